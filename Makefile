@@ -221,7 +221,7 @@ $(BUILD)/.deps-lib $(BUILD)/.deps-build: $(BUILD)/.deps-%: tools/setup.sh
 .PHONY: all lib examples run run-ensemble run-broker test gates unit golden fuzz-replay \
         sim-seeds e2e bench bench-broker sim sim-broker fuzz e2e-long releases tidy format install \
         uninstall deb clean help san test-bins fuzz-bins pure-archives zoocfg-verdicts \
-        kafka-suites kafka-answers
+        kafka-suites kafka-answers run-broker-cluster
 
 all: $(call programs,) lib ## build everything that is shipped (build/reeved and its company)
 
@@ -243,6 +243,12 @@ run-broker: ## the same, but a whole Kafka of one broker on 127.0.0.1:9092 (DATA
 	@tools/setup.sh build
 	@$(MAKE) --no-print-directory -j$$(nproc) all
 	@exec $(BUILD)/reeve-broker --data-dir $(DATA)/kafka
+
+run-broker-cluster: ## the same, but three brokers on 127.0.0.1:9092 to 9094 and three servers
+	@tools/setup.sh build
+	@$(MAKE) --no-print-directory -j$$(nproc) all
+	@exec $(PYTHON) tools/ensemble --reeved $(BUILD)/reeved --port $(PORT) --brokers 3 \
+	    --data $(DATA)/cluster
 
 san: $(call programs,san/) ## the programs with AddressSanitizer and UBSan, in build/san
 test-bins: $(TEST_BINS)
@@ -287,8 +293,8 @@ releases: all ## directories and ensembles shared with each release of Apache's 
 	    REEVE_CACHE=$(abspath $(BUILD))/cache $(PYTHON) -m pytest -q -p no:cacheprovider \
 	    $(addprefix test/e2e/test_,takeover.py mixed.py datadir.py reconfig.py) || exit 1; done
 
-kafka-suites: all ## test suites of Kafka clients: FRANZ_GO=checkout LIBRDKAFKA=checkout
-	@tools/kafka-suites '$(BUILD)' '$(FRANZ_GO)' '$(LIBRDKAFKA)'
+kafka-suites: all ## test suites of Kafka clients, from checkouts: FRANZ_GO= LIBRDKAFKA= SARAMA=
+	@tools/kafka-suites '$(BUILD)' '$(FRANZ_GO)' '$(LIBRDKAFKA)' '$(SARAMA)'
 
 zoocfg-verdicts: ## record anew what Apache's server does with each setting (long)
 	@$(SETUP_TEST)
