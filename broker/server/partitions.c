@@ -372,6 +372,7 @@ static void on_moved(struct kbroker *b, struct ktask *task)
         p->no_space = task->work->open.no_space;
         if (error) {
             p->state = KPARTITION_BROKEN;
+            b->store.offline_changed = true;
         } else {
             enter(b, p, task->work->epoch);
         }

@@ -222,6 +222,8 @@ struct kstore {
     // and other partitions are served in between. None while logs are being synced.
     struct ktasks moves;
     TAILQ_HEAD(, kpartition) risen; // the high watermark has moved, and the log has not heard of it
+    bool
+        offline_changed; // a partition has become BROKEN or ceased to be; the controller is to hear
     // The lane's.
     size_t *dirs_used;        // logs in each
     struct kpartition **logs; // that are open
