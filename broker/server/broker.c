@@ -157,6 +157,12 @@ static void stop(struct kbroker *b)
     }
 }
 
+void kbroker_fail(struct kbroker *b)
+{
+    b->failed = true;
+    stop(b);
+}
+
 // In a cluster others first take over what is led here, so that clients have to wait for nothing. A
 // second signal stops at once.
 static void resign(struct kbroker *b)
@@ -198,6 +204,16 @@ bool kbroker_stopped(const struct kbroker *b, bool *failed)
 
 // ---- news of the cluster
 
+const struct kcluster_broker *kbroker_find(const struct kbroker *b, int32_t id)
+{
+    for (int32_t i = 0; b->brokers && i < b->brokers->brokers_n; i++) {
+        if (b->brokers->brokers[i].id == id) {
+            return &b->brokers->brokers[i];
+        }
+    }
+    return NULL;
+}
+
 static void on_news(struct kbroker *b, struct kcluster_news *n)
 {
     switch (n->type) {
@@ -228,8 +244,7 @@ static void on_news(struct kbroker *b, struct kcluster_news *n)
         break;
     case KCLUSTER_FAILED:
         log_error(&b->env->log, "%.*s", SLICE_ARG(n->text));
-        b->failed = true;
-        stop(b);
+        kbroker_fail(b);
         break;
     case KCLUSTER_LEFT:
         b->left = true;

@@ -28,6 +28,7 @@ struct kstop;
 struct kcontrol {
     int32_t epoch; // the greatest of a controller so far
     TAILQ_HEAD(, kstop) stops;
+    bool offline_changed; // a partition has entered or left the state KPARTITION_BROKEN
 };
 
 void kcontrol_init(struct kbroker *b);

@@ -87,7 +87,7 @@ static bool take_answer(struct kbroker *b, struct kpeer *p, struct slice frame)
     struct kin in = kin_of(frame);
     bool good = kin_i32(&in) == p->correlation && (!form.flexible || kin_i8(&in) == 0);
     if (good) {
-        kmsg_decode(&in, form, 1 << 20, &mem, msg);
+        kmsg_decode(&in, form, ANSWER_MAX, &mem, msg);
     }
     p->asked = -1;
     good = good && !in.err && p->answered(b, p, key, msg);

@@ -132,6 +132,10 @@ struct kbroker {
     bool resigning, stopping, closing, leaving, left, failed;
 };
 
+// Stops the broker because it cannot go on. The caller has logged why.
+void kbroker_fail(struct kbroker *b);
+// The registration of a broker. NULL: it has none.
+const struct kcluster_broker *kbroker_find(const struct kbroker *b, int32_t id);
 // Where a listener of the settings listens.
 must_check enum err kbroker_resolve(struct kbroker *b, const struct klistener *l,
                                     struct net_addr *at);
