@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/main/program.h"
+
+#include <stdio.h>
+
+#include "base/mem.h"
+
+enum err kprogram_open(struct kprogram *p)
+{
+    const struct ksettings *s = p->set;
+    p->dirs = mem_zalloc(s->dirs_n * sizeof(struct plog_dir *));
+    p->was_clean = true;
+    for (size_t i = 0; i < s->dirs_n; i++) {
+        enum err e = plog_dir_open(p->env, s->dirs[i], &p->dirs[i]);
+        if (e) {
+            log_error(&p->env->log, "log.dirs: %s: %s", s->dirs[i], err_text(e));
+            return e;
+        }
+        p->dirs_n++;
+        p->was_clean &= plog_dir_was_clean(p->dirs[i]);
+    }
+    return ERR_OK;
+}
+
+static enum err claim_dirs(struct kprogram *p)
+{
+    struct plog_owner owner = {.broker_id = p->self.id};
+    snprintf(owner.cluster_id, sizeof(owner.cluster_id), "%s", p->self.cluster_id);
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < p->dirs_n && e == ERR_OK; i++) {
+        e = plog_dir_claim(p->dirs[i], &owner);
+    }
+    return e;
+}
+
+static enum err reach_cluster(struct kprogram *p, uint16_t own_port)
+{
+    const struct ksettings *s = p->set;
+    char own[32];
+    snprintf(own, sizeof(own), "127.0.0.1:%u", own_port);
+    struct kzk_options o = {.env = p->env,
+                            .connect = own_port ? own : s->zookeeper_connect,
+                            .session_ms = (int32_t)s->session_ms,
+                            .connect_ms = (int32_t)s->connect_ms,
+                            .own = own_port != 0,
+                            .unclean = s->topic.unclean_election,
+                            .balance_ms = s->balance ? s->balance_s * 1000 : 0};
+    return kzk_new(&o, &p->kzk);
+}
+
+static enum err find_self(struct kprogram *p)
+{
+    int32_t id = (int32_t)p->set->broker_id;
+    if (id < 0) { // it got one at an earlier start
+        id = plog_dir_owner(p->dirs[0])->broker_id;
+    }
+    p->self = (struct kbroker_self){
+        .id = id, .cluster_id = kzk_cluster_id(p->kzk), .host_name = p->host_name};
+    return id < 0 ? kzk_new_broker_id(p->kzk, &p->self.id) : ERR_OK;
+}
+
+enum err kprogram_join(struct kprogram *p, uint16_t own_port)
+{
+    enum err e = reach_cluster(p, own_port);
+    if (e == ERR_OK) {
+        e = find_self(p);
+    }
+    if (e == ERR_OK) {
+        e = claim_dirs(p);
+    }
+    if (e == ERR_OK) {
+        struct kbroker_parts parts = {.set = p->set,
+                                      .self = p->self,
+                                      .cluster = kzk_port(p->kzk),
+                                      .dirs = p->dirs,
+                                      .dirs_n = p->dirs_n};
+        e = kbroker_new(p->env, &parts, &p->broker);
+    }
+    if (e == ERR_OK) {
+        struct arena mem = {0};
+        struct kcluster_broker endpoints;
+        kbroker_endpoints(p->broker, &mem, &endpoints);
+        e = kzk_join(p->kzk, &endpoints, !p->was_clean);
+        arena_fini(&mem);
+    }
+    return e;
+}
+
+enum err kprogram_end(struct kprogram *p, bool clean)
+{
+    enum err first = ERR_OK;
+    if (p->broker) {
+        kbroker_free(&p->broker);
+    }
+    for (size_t i = 0; i < p->dirs_n; i++) {
+        enum err e = plog_dir_close(&p->dirs[i], clean, -1);
+        first = first ? first : e;
+    }
+    mem_free(p->dirs);
+    if (p->kzk) {
+        kzk_free(&p->kzk);
+    }
+    return first;
+}

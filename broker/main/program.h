@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kprogram: the parts of a running broker, and the order in which they start and end. It
+// uses only its env and libreeve, so the simulator starts a broker with the same code as main.c.
+#pragma once
+
+#include "broker/cluster/kzk.h"
+#include "broker/server/broker.h"
+
+struct kprogram {
+    // Set by the caller.
+    struct env *env;
+    const struct ksettings *set;
+    const char *host_name;
+
+    struct plog_dir **dirs;
+    size_t dirs_n; // that are open
+    bool was_clean;
+    struct kbroker_self self;
+    struct kzk *kzk;
+    struct kbroker *broker;
+};
+
+// Opens and locks the log directories. This comes first, so that no other broker uses them.
+must_check enum err kprogram_open(struct kprogram *p);
+// Waits for the coordination service, makes the core, and begins to register it. own_port: of an
+// embedded coordination service; 0: the settings name one. A failure has been logged.
+must_check enum err kprogram_join(struct kprogram *p, uint16_t own_port);
+// Ends whatever has started. clean: the logs are as a clean stop leaves them.
+must_check enum err kprogram_end(struct kprogram *p, bool clean);
