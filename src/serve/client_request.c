@@ -26,7 +26,7 @@ static void watch(struct serve *s, struct conn *c, struct slice path, unsigned m
     c->has_watches = true;
 }
 
-// exists, getData, getChildren, getChildren2: a path, and whether to set a watch.
+// exists, getData, getChildren, getChildren2, firstPage: a path, and whether to set a watch.
 static enum zkerr read_watching(struct serve *s, struct conn *c, const struct request *r,
                                 struct slice *path, struct buf *out)
 {
@@ -45,6 +45,10 @@ static enum zkerr read_watching(struct serve *s, struct conn *c, const struct re
     case OP_EXISTS:
         e = read_exists(s->tree, c->auth, *path, out);
         wanted = wanted && (!e || e == ZK_NONODE); // the watch may wait for the node's creation
+        break;
+    case OP_FIRST_PAGE:
+        e = read_first_page(s->tree, c->auth, *path, c->id, out);
+        mode = WATCH_CHILD;
         break;
     default:
         e = read_children(s->tree, c->auth, *path, r->op == OP_GET_CHILDREN2, out);
@@ -93,6 +97,18 @@ static enum zkerr read_recursive(struct serve *s, struct conn *c, const struct r
                   : read_descendants(s->tree, c->auth, *path, (uint32_t)q.limit, out);
 }
 
+static enum zkerr read_next_page(struct serve *s, struct conn *c, const struct request *r,
+                                 struct buf *out)
+{
+    struct next_page_request q = {0};
+    struct jute_in in = jute_in(r->body, s->cfg.bytes_max);
+    jute_get_record(&in, &record_next_page_request, &q, NULL);
+    if (in.err) {
+        return ZK_MARSHALLINGERROR;
+    }
+    return listing_next(s->tree, c->id, q.cursor, q.stop, out) ? ZK_OK : ZK_BADARGUMENTS;
+}
+
 // getACL, getAllChildrenNumber, getEphemerals: only a path.
 static enum zkerr read_plain(struct serve *s, struct conn *c, const struct request *r,
                              struct slice *path, struct buf *out)
@@ -132,7 +148,10 @@ static enum zkerr read_any(struct serve *s, struct conn *c, const struct request
     case OP_EXISTS:
     case OP_GET_CHILDREN:
     case OP_GET_CHILDREN2:
+    case OP_FIRST_PAGE:
         return read_watching(s, c, r, path, out);
+    case OP_NEXT_PAGE:
+        return read_next_page(s, c, r, out);
     case OP_GET_ACL:
     case OP_GET_ALL_CHILDREN_NUMBER:
     case OP_GET_EPHEMERALS:

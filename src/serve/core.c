@@ -191,6 +191,7 @@ void core_let_go(struct serve *s, struct conn *c)
     while (c->order.n) {
         core_pop(s, c);
     }
+    listings_drop(s->tree, c->id);
     if (c->has_watches) {
         watch_drop(s->watches, c->id);
         c->has_watches = false;

@@ -33,8 +33,10 @@ static const struct feature_node {
     // for clients that do not know the flags; 1: FILTERED_LIST
     {SLICE_LIT("/keeper/api_version"), SLICE_LIT("api_version"), SLICE_LIT("1")},
     {SLICE_LIT("/keeper/feature_flags"), SLICE_LIT("feature_flags"), {flags, sizeof(flags)}},
+    // Reeve's own. It is not listed, so that /keeper looks as on ClickHouse Keeper.
+    {SLICE_LIT("/keeper/pages"), SLICE_LIT("pages"), SLICE_LIT("1")},
 };
-enum { NODES = sizeof(nodes) / sizeof(nodes[0]) };
+enum { NODES = sizeof(nodes) / sizeof(nodes[0]), LISTED = 2 };
 
 bool features_serves(const struct serve_config *cfg, int32_t op)
 {
@@ -50,7 +52,7 @@ enum zkerr features_read(int32_t op, struct slice path, struct buf *out)
     if (i == NODES) {
         return ZK_NONODE;
     }
-    int32_t children = i == 0 ? NODES - 1 : 0;
+    int32_t children = i == 0 ? LISTED : 0;
     struct node_stat stat = {.data_length = (int32_t)nodes[i].data.n, .num_children = children};
     if (op == OP_GET_DATA) {
         jute_put_bytes(out, nodes[i].data);
@@ -62,6 +64,9 @@ enum zkerr features_read(int32_t op, struct slice path, struct buf *out)
     }
     if (op != OP_GET_CHILDREN) {
         jute_put_record(out, &record_node_stat, &stat);
+    }
+    if (op == OP_FIRST_PAGE) {
+        buf_put_i64(out, 0);
     }
     return ZK_OK;
 }

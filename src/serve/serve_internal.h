@@ -36,6 +36,7 @@
 #include "serve/serve.h"
 #include "serve/session_id.h"
 #include "serve/throttle.h"
+#include "tree/listing.h"
 #include "tree/watch.h"
 
 enum {

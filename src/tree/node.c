@@ -184,6 +184,7 @@ static void remove_leaf(struct tree *t, uint32_t h)
     walk_touch(t, h);
     t->digest -= node_digest(t, h);
     t->data_size -= (int64_t)(node_path_len(t, h) + node_data_len(n));
+    listings_on_remove(t, h);
     unlink_child(t, h);
     index_del(&t->names, h);
     if (n->kind != NODE_PLAIN) {

@@ -13,6 +13,7 @@
 #include "base/hash.h"
 #include "base/index.h"
 #include "base/mem.h"
+#include "tree/listing.h"
 #include "tree/tree.h"
 #include "tree/walk.h"
 
@@ -140,6 +141,7 @@ struct tree {
     struct loading load;
 
     struct walk walk;
+    struct listings *listings;
 };
 
 static inline struct node *node_at(const struct tree *t, uint32_t h)

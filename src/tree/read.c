@@ -128,6 +128,17 @@ enum zkerr read_children(const struct tree *t, const struct auth *who, struct sl
     return ZK_OK;
 }
 
+enum zkerr read_first_page(const struct tree *t, const struct auth *who, struct slice path,
+                           uint32_t reader, struct buf *out)
+{
+    uint32_t h;
+    enum zkerr e = find(t, who, path, PERM_READ, &h);
+    if (!e) {
+        listing_first(t, reader, h, out);
+    }
+    return e;
+}
+
 // ---- ClickHouse Keeper's lists ------------------------------------------------------------------
 
 static bool is_listed(const struct node *n, uint8_t filter)

@@ -18,6 +18,9 @@ enum zkerr read_acl(const struct tree *t, const struct auth *who, struct slice p
 // with_stat: for getChildren2.
 enum zkerr read_children(const struct tree *t, const struct auth *who, struct slice path,
                          bool with_stat, struct buf *out);
+// The first page of the children (listing.h).
+enum zkerr read_first_page(const struct tree *t, const struct auth *who, struct slice path,
+                           uint32_t reader, struct buf *out);
 
 // Which children a list has.
 enum list_filter { LIST_ALL, LIST_PERSISTENT, LIST_EPHEMERAL };

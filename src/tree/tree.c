@@ -56,6 +56,7 @@ static void init(struct tree *t)
     t->sessions = session_table_new(t->cfg.seed);
     owners_init(&t->owners, t->cfg.seed);
     quotas_init(&t->quotas);
+    t->listings = listings_new();
     t->root = 0;
     t->zxid = 0;
     t->digest = 0;
@@ -77,6 +78,7 @@ static void fini(struct tree *t)
     owners_fini(&t->owners);
     quotas_fini(&t->quotas);
     walk_fini(&t->walk);
+    listings_free(&t->listings);
     load_fini(&t->load);
 }
 
@@ -129,6 +131,11 @@ void tree_empty(struct tree *t)
 const struct tree_config *tree_config(const struct tree *t)
 {
     return &t->cfg;
+}
+
+struct listings *tree_listings(const struct tree *t)
+{
+    return t->listings;
 }
 
 int64_t tree_zxid(const struct tree *t)
