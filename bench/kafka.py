@@ -1,43 +1,35 @@
 # SPDX-License-Identifier: Apache-2.0
 """The two brokers that bench/broker compares: reeve-broker and Apache Kafka. Each one has a reeved
 of its own as its coordination service, and the same settings."""
+import contextlib
 import os
 import shutil
 import signal
-import socket
-import struct
 import subprocess
 import time
+from collections.abc import Callable
 
 import clients
 import servers
+from kafka_wire import Connection
 
 TOP = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 RELEASE = "3.9.1"
 # As Kafka's own start script has them. Only warnings are logged.
-JAVA = ["java", "-Xms1G", "-Xmx1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
+JAVA = ["java", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
         "-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent",
         "-Djava.awt.headless=true", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
 SETTINGS = {"broker.id": 0, "zookeeper.session.timeout.ms": 4000,
             "offsets.topic.replication.factor": 1, "group.initial.rebalance.delay.ms": 0}
-LIST_OFFSETS, CREATE_TOPICS = 2, 19
-TOPIC_ALREADY_EXISTS = 36
+PATIENCE_S = 300
 
 
-def text(value: str) -> bytes:
-    return struct.pack(">h", len(value)) + value.encode()
-
-
-def ask(port: int, api: int, version: int, body: bytes, timeout_s: float = 60) -> bytes:
-    """Sends one request of Kafka's protocol and returns the body of the answer."""
-    with socket.create_connection(("127.0.0.1", port), timeout_s) as s:
-        head = struct.pack(">hhi", api, version, 1) + text("bench")
-        s.sendall(struct.pack(">i", len(head) + len(body)) + head + body)
-        with s.makefile("rb") as answer:
-            size = answer.read(4)
-            if len(size) < 4:
-                raise ConnectionError("the broker closed the connection")
-            return answer.read(struct.unpack(">i", size)[0])[4:]
+def wait_until(condition: Callable[[], object], failure: str, every_s: float = 0.05) -> None:
+    deadline = time.monotonic() + PATIENCE_S
+    while not condition():
+        if time.monotonic() > deadline:
+            raise servers.Failed(failure)
+        time.sleep(every_s)
 
 
 class Door:
@@ -45,24 +37,15 @@ class Door:
 
     def __init__(self, port: int, topic: str | None, partitions: int):
         self.port, self.opened = port, 0.0
-        self.body = struct.pack(">ii", -1, 1 if topic else 0)
-        if topic:
-            self.body += text(topic) + struct.pack(">i", partitions) + b"".join(
-                struct.pack(">iq", p, -1) for p in range(partitions))
-            self.first = 4 + 2 + len(topic) + 4
+        self.partitions = [(topic, p) for p in range(partitions)] if topic else []
 
     def knock(self) -> bool:
-        try:
-            answer = ask(self.port, LIST_OFFSETS, 1, self.body, 10)
-        except OSError:
-            time.sleep(0.005)
-            return False
-        if len(self.body) > 8 and any(error for _, error, _, _ in
-                                      struct.iter_unpack(">ihqq", answer[self.first:])):
-            time.sleep(0.005)
-            return False
-        self.opened = time.monotonic()
-        return True
+        with contextlib.suppress(OSError), Connection(self.port, 10) as c:
+            if c.serves(self.partitions):
+                self.opened = time.monotonic()
+                return True
+        time.sleep(0.005)
+        return False
 
 
 class Broker(servers.Server):
@@ -74,6 +57,7 @@ class Broker(servers.Server):
         self.topic: str | None = None
         self.partitions = 0
         self.class_path = ""  # of Kafka's own programs
+        self.heap = "1G"  # of Kafka
 
     def door(self) -> Door:
         return Door(self.port, self.topic, self.partitions)
@@ -94,11 +78,7 @@ class Broker(servers.Server):
         """Ends the broker like a crash, and waits until its registration has expired: Kafka does
         not start before that."""
         self.stop(signal.SIGKILL)
-        deadline = time.monotonic() + 60
-        while self.registrations():
-            if time.monotonic() > deadline:
-                raise servers.Failed(f"{self.name}: its registration does not expire")
-            time.sleep(0.05)
+        wait_until(lambda: not self.registrations(), f"{self.name} stays registered")
 
     def registrations(self) -> int:
         facts = clients.facts(self.zookeeper)
@@ -114,19 +94,11 @@ class Broker(servers.Server):
 
     def create(self, topic: str, partitions: int = 1) -> None:
         """Creates a topic and waits until all of its partitions are served."""
-        body = (struct.pack(">i", 1) + text(topic) + struct.pack(">ihii", partitions, 1, 0, 0)
-                + struct.pack(">i", 60000))
-        deadline = time.monotonic() + 120
-        while struct.unpack(">h", ask(self.port, CREATE_TOPICS, 0, body)[-2:])[0] not in (
-                0, TOPIC_ALREADY_EXISTS):
-            if time.monotonic() > deadline:
-                raise servers.Failed(f"{self.name}: does not create {topic}")
-            time.sleep(0.05)  # the broker has no controller yet
+        with Connection(self.port) as c:  # a new broker may have no controller yet
+            wait_until(lambda: c.create([topic], [[0]] * partitions),
+                       f"{self.name} does not create {topic}")
         self.topic, self.partitions = topic, partitions
-        door = self.door()
-        while not door.knock():
-            if time.monotonic() > deadline:
-                raise servers.Failed(f"{self.name}: does not serve {topic}")
+        wait_until(self.door().knock, f"{self.name} does not serve {topic}", 0)
 
 
 class ReeveBroker(Broker):
@@ -165,4 +137,5 @@ class Kafka(Broker):
         with open(config, "w", encoding="utf-8") as file:
             lines = {**self.settings(), **settings}.items()
             file.writelines(f"{key}={value}\n" for key, value in lines)
-        return [*JAVA, "-cp", self.class_path, "kafka.Kafka", config]
+        return [*JAVA, "-Xms" + self.heap, "-Xmx" + self.heap, "-cp", self.class_path,
+                "kafka.Kafka", config]

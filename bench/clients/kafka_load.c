@@ -29,6 +29,7 @@ struct load {
 struct producer {
     const struct load *load;
     rd_kafka_t *rk;
+    rd_kafka_topic_t *topic;
     long sent, answered, failed;
     int64_t *latency_us; // one per record
     pthread_t thread;
@@ -106,7 +107,6 @@ static void *produce(void *arg)
     for (long i = 0; i < l->size; i++) {
         value[i] = (char)(32 + i * 7 % 95);
     }
-    rd_kafka_topic_t *topic = rd_kafka_topic_new(p->rk, l->topic, NULL);
     int64_t begin_us = now_us();
     while (p->answered < l->count / l->clients) {
         bool full = p->sent - p->answered >= l->window || p->sent == l->count / l->clients;
@@ -114,7 +114,7 @@ static void *produce(void *arg)
             rd_kafka_poll(p->rk, full ? FULL_MS : 1);
             continue;
         }
-        if (rd_kafka_produce(topic, 0, RD_KAFKA_MSG_F_COPY, value, (size_t)l->size, NULL, 0,
+        if (rd_kafka_produce(p->topic, 0, RD_KAFKA_MSG_F_COPY, value, (size_t)l->size, NULL, 0,
                              (void *)(intptr_t)now_us()) == 0) {
             p->sent++;
         }
@@ -122,7 +122,6 @@ static void *produce(void *arg)
             rd_kafka_poll(p->rk, 0);
         }
     }
-    rd_kafka_topic_destroy(topic);
     free(value);
     return NULL;
 }
@@ -131,6 +130,19 @@ static int compare(const void *a, const void *b)
 {
     int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
     return (x > y) - (x < y);
+}
+
+// The search for the leader must not count as the latency of the first records.
+static void connect_to_leader(struct producer *p)
+{
+    enum { WAIT_MS = 60000 };
+    int64_t first, end;
+    p->topic = rd_kafka_topic_new(p->rk, p->load->topic, NULL);
+    rd_kafka_resp_err_t e =
+        rd_kafka_query_watermark_offsets(p->rk, p->load->topic, 0, &first, &end, WAIT_MS);
+    if (e) {
+        fail(p->load->topic, rd_kafka_err2str(e));
+    }
 }
 
 static void run_producers(const struct load *l)
@@ -144,6 +156,7 @@ static void run_producers(const struct load *l)
         rd_kafka_conf_set_dr_msg_cb(conf, on_answer);
         rd_kafka_conf_set_opaque(conf, &all[i]);
         all[i].rk = client(l, RD_KAFKA_PRODUCER, conf);
+        connect_to_leader(&all[i]);
     }
     int64_t begin_us = now_us();
     for (long i = 0; i < l->clients; i++) {

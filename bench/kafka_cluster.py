@@ -1,0 +1,186 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Three brokers of one kind for bench/broker, and the measurement of a failover.
+
+A failover begins when the session of the killed broker ends. That time is read from the transaction
+log of the coordination service, because a watch would report it later than it was.
+"""
+import json
+import os
+import signal
+import socket
+import subprocess
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
+
+import kafka
+import servers
+from kafka import wait_until
+from kafka_wire import Connection, Partition, State
+from kazoo.client import KazooClient  # type: ignore[import-untyped,import-not-found]
+
+IDS = [1, 2, 3]
+STAND_INS = [101, 102, 103]
+SETTINGS = {"min.insync.replicas": 2, "zookeeper.session.timeout.ms": 6000,
+            "auto.create.topics.enable": "false", "auto.leader.rebalance.enable": "false"}
+TOPIC_PARTITIONS = 100
+STORED_MAX = 10000  # partitions on the three brokers, each of which needs an open file for each
+RETRY_S = 0.002
+
+
+class Failover(NamedTuple):
+    """Milliseconds since the end of the session, for the partitions that the dead broker led."""
+    first_decision: float  # the controller has written a new leader for one of them
+    longest_gap: float  # each of them has acknowledged a record with acks=all
+
+
+def spread(ids: list[int], partitions: int) -> list[list[int]]:
+    """Returns the replicas of each partition. Leaders and their successors are spread evenly."""
+    return [[ids[(p + k * (1 + p // 3 % 2)) % 3] for k in range(3)] for p in range(partitions)]
+
+
+class Cluster:
+    def __init__(self, kind: type[kafka.Broker], top: str, build: str):
+        top = os.path.join(top, kind.name + "-cluster")
+        self.name, self.build = kind.name, build
+        self.zookeeper = servers.Reeve(top, build)
+        self.brokers = {i: kind(os.path.join(top, str(i)), build) for i in IDS}
+        for broker in self.brokers.values():
+            broker.zookeeper, broker.heap = self.zookeeper, "2G"
+        self.port = self.brokers[IDS[0]].port
+        self.zk = KazooClient(f"127.0.0.1:{self.zookeeper.port}", timeout=40)
+        self.closed_port = socket.socket()
+        self.topics: list[str] = []  # those that a failover is measured with
+        self.partitions = 0  # of these, and of the topics on stand-ins
+
+    def start(self) -> None:
+        self.zookeeper.start()
+        self.zk.start()
+        self.revive()
+
+    def end(self) -> None:
+        for broker in self.brokers.values():
+            broker.stop(signal.SIGKILL)
+        self.zk.stop()
+        self.zookeeper.stop()
+        self.closed_port.close()
+
+    def cpu(self) -> float:
+        return sum(broker.cpu() for broker in self.brokers.values())
+
+    def controller(self) -> int:
+        wait_until(lambda: self.zk.exists("/controller"), f"{self.name} has no controller")
+        return json.loads(self.zk.get("/controller")[0])["brokerid"]
+
+    def connect(self, broker: int | None = None) -> Connection:
+        """Connects to a broker, or else to the controller."""
+        return Connection(self.brokers[broker or self.controller()].port)
+
+    def revive(self) -> None:
+        """Starts the brokers that do not run."""
+        for i, broker in self.brokers.items():
+            if broker.child is None:
+                broker.start(fresh=False, settings={**SETTINGS, "broker.id": i})
+        self.wait_for_brokers(IDS)
+
+    def wait_for_brokers(self, ids: list[int]) -> None:
+        with self.connect() as c:
+            wait_until(lambda: set(ids) <= set(c.metadata([])[0]), f"{self.name} lacks a broker")
+
+    # -- topics
+
+    def create(self, topic: str) -> None:
+        """Creates a topic with one partition and three replicas."""
+        self.create_all([topic], [IDS])
+        self.write_to(IDS[0], [(topic, 0)])
+
+    def create_all(self, topics: list[str], replicas: list[list[int]]) -> None:
+        with self.connect() as c:
+            wait_until(lambda: c.create(topics, replicas), f"{self.name} does not create topics")
+
+    def grow(self, partitions: int) -> None:
+        """Adds topics until there are so many partitions. Those above STORED_MAX are placed on
+        stand-ins, so the controller has the state of a cluster that no single machine can hold."""
+        for ids, total in ((IDS, min(partitions, STORED_MAX)), (STAND_INS, partitions)):
+            if ids is STAND_INS and self.partitions == STORED_MAX < total:
+                self.register_stand_ins()
+            while self.partitions < total:
+                size = min(TOPIC_PARTITIONS, total - self.partitions)
+                topics = [f"many{n}" for n in range(self.partitions, total - size + 1, size)]
+                self.create_all(topics, spread(ids, size))
+                self.partitions += len(topics) * size
+                if ids is IDS:
+                    self.topics += topics
+
+    def register_stand_ins(self) -> None:
+        """Registers brokers like the real ones, at a port that refuses connections."""
+        self.closed_port.bind(("127.0.0.1", 0))
+        port = self.closed_port.getsockname()[1]
+        node = json.loads(self.zk.get(f"/brokers/ids/{IDS[0]}")[0])
+        node.update(port=port, endpoints=[f"PLAINTEXT://127.0.0.1:{port}"])
+        for i in STAND_INS:
+            self.zk.create(f"/brokers/ids/{i}", json.dumps(node).encode(), ephemeral=True)
+        self.wait_for_brokers(STAND_INS)
+
+    def write_to(self, broker: int, partitions: list[Partition]) -> float:
+        """Returns the time by which each partition has acknowledged a record. It retries with a
+        single partition, because refusing thousands again and again would slow the broker down."""
+        with self.connect(broker) as c:
+            while partitions := c.produce(partitions):
+                wait_until(lambda: c.serves(partitions[-1:]),
+                           f"{self.name} does not serve {partitions[-1]}", RETRY_S)
+        return time.time()
+
+    def settle(self) -> dict[Partition, State]:
+        """Waits until each partition has all replicas in sync, its preferred leader, and a record
+        of that leader."""
+        def is_settled() -> bool:
+            with self.connect() as c:
+                states.update(c.metadata(self.topics)[1])
+                if sum(len(s.in_sync) == len(IDS) for s in states.values()) < stored:
+                    return False
+                if moved := [p for p, s in states.items() if s.leader != s.replicas[0]]:
+                    c.elect_preferred(moved)
+                return not moved
+
+        states: dict[Partition, State] = {}
+        stored = min(self.partitions, STORED_MAX)
+        wait_until(is_settled, f"{self.name} does not bring its replicas in sync", 0.5)
+        for i in IDS:
+            self.write_to(i, [p for p, s in states.items() if s.leader == i])
+        return states
+
+    # -- failover
+
+    def fail_over(self, partitions: int, of_controller: bool) -> Failover:
+        """Kills the controller, or another broker, in a cluster with so many partitions."""
+        self.revive()
+        self.grow(partitions)
+        states = self.settle()
+        controller = self.controller()
+        victim = next(i for i in IDS if (i == controller) == of_controller)
+        heirs = {i: [p for p, s in states.items() if s.replicas[:2] == (victim, i)]
+                 for i in IDS if i != victim}
+        gone = threading.Event()
+        before = self.zk.exists("/brokers/ids")
+        self.zk.exists(f"/brokers/ids/{victim}", lambda _: gone.set())
+        self.brokers[victim].stop(signal.SIGKILL)
+        if not gone.wait(60):
+            raise servers.Failed(f"{self.name}: the session of broker {victim} does not end")
+        with ThreadPoolExecutor() as pool:
+            served = max(pool.map(self.write_to, heirs, heirs.values()))
+        after = self.zk.exists("/brokers/ids")
+        if after.cversion != before.cversion + 1:
+            raise servers.Failed(f"{self.name}: another broker has lost its session, too")
+        stats = [self.zk.exists_async(f"/brokers/topics/{topic}/partitions/{index}/state")
+                 for led in heirs.values() for topic, index in led]
+        begin_ms = self.time_of(after.pzxid)
+        return Failover(min(s.get().mtime for s in stats) - begin_ms, served * 1000 - begin_ms)
+
+    def time_of(self, zxid: int) -> int:
+        """Returns the time of a transaction of the coordination service, in milliseconds."""
+        out = subprocess.check_output(
+            [os.path.join(self.build, "reeve"), "log", "--json", "--from", hex(zxid), "--to",
+             hex(zxid), os.path.join(self.zookeeper.dir, "data", "version-2")])
+        return json.loads(out)["time_ms"]

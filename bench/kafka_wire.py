@@ -1,0 +1,153 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The few requests of Kafka's protocol that bench/broker sends itself. A client library would add
+its own waits to the time of a start or of a failover."""
+import itertools
+import socket
+import struct
+import time
+from collections.abc import Iterable
+from typing import NamedTuple, Self
+
+PRODUCE, LIST_OFFSETS, METADATA, CREATE_TOPICS, ELECT_LEADERS = 0, 2, 3, 19, 43
+TOPIC_ALREADY_EXISTS = 36
+TIMEOUT_MS = 300000
+
+Partition = tuple[str, int]
+
+
+class State(NamedTuple):
+    leader: int
+    replicas: tuple[int, ...]
+    in_sync: tuple[int, ...]
+
+
+def text(value: str) -> bytes:
+    return struct.pack(">h", len(value)) + value.encode()
+
+
+def int32(value: int) -> bytes:
+    return struct.pack(">i", value)
+
+
+def array(items: Iterable[bytes]) -> bytes:
+    parts = list(items)
+    return int32(len(parts)) + b"".join(parts)
+
+
+def by_topic(partitions: Iterable[Partition], each: bytes = b"") -> bytes:
+    """Encodes topics with their partitions. `each` follows the number of each partition."""
+    return array(text(topic) + array(int32(index) + each for _, index in group)
+                 for topic, group in itertools.groupby(sorted(partitions), lambda p: p[0]))
+
+
+def crc32c(data: bytes) -> int:
+    crc = 0xffffffff
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82f63b78 if crc & 1 else 0)
+    return crc ^ 0xffffffff
+
+
+def small_batch() -> bytes:
+    """Returns a batch of one record, which has no key and the value "x"."""
+    now_ms = int(time.time() * 1000)
+    checked = struct.pack(">hiqqqhii", 0, 0, now_ms, now_ms, -1, -1, -1, 1) + b"\x0e\0\0\0\1\2x\0"
+    return struct.pack(">qiibI", 0, 9 + len(checked), -1, 2, crc32c(checked)) + checked
+
+
+class Answer:
+    def __init__(self, data: bytes):
+        self.data, self.at = data, 4  # behind the correlation id
+
+    def take(self, layout: str) -> tuple[int, ...]:
+        values = struct.unpack_from(layout, self.data, self.at)
+        self.at += struct.calcsize(layout)
+        return values
+
+    def items(self) -> range:
+        return range(self.take(">i")[0])
+
+    def ids(self) -> tuple[int, ...]:
+        return self.take(f">{len(self.items())}i")
+
+    def text(self) -> str:
+        size = max(0, self.take(">h")[0])
+        self.at += size
+        return self.data[self.at - size:self.at].decode()
+
+    def refused(self) -> list[Partition]:
+        """Returns the partitions with an error. Produce 3 and ListOffsets 1 have this layout."""
+        found = []
+        for _ in self.items():
+            topic = self.text()
+            for _ in self.items():
+                index, error, _, _ = self.take(">ihqq")
+                if error:
+                    found.append((topic, index))
+        return found
+
+
+class Connection:
+    """A connection to a broker on this machine, for a `with` statement."""
+
+    def __init__(self, port: int, timeout_s: float = TIMEOUT_MS / 1000):
+        self.socket = socket.create_connection(("127.0.0.1", port), timeout_s)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.input = self.socket.makefile("rb")
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.input.close()
+        self.socket.close()
+
+    def ask(self, api: int, version: int, body: bytes) -> Answer:
+        head = struct.pack(">hhi", api, version, 1) + text("bench")
+        self.socket.sendall(int32(len(head) + len(body)) + head + body)
+        size = self.input.read(4)
+        if len(size) < 4:
+            raise ConnectionError("the broker closed the connection")
+        return Answer(self.input.read(struct.unpack(">i", size)[0]))
+
+    def serves(self, partitions: Iterable[Partition]) -> bool:
+        """Returns whether the broker can name the last offset of each partition."""
+        body = int32(-1) + by_topic(partitions, struct.pack(">q", -1))
+        return not self.ask(LIST_OFFSETS, 1, body).refused()
+
+    def produce(self, partitions: Iterable[Partition]) -> list[Partition]:
+        """Writes a record to each partition with acks=all, and returns those that refuse it."""
+        batch = small_batch()
+        records = by_topic(partitions, int32(len(batch)) + batch)
+        return self.ask(PRODUCE, 3, struct.pack(">hhi", -1, -1, TIMEOUT_MS) + records).refused()
+
+    def create(self, topics: list[str], replicas: list[list[int]]) -> bool:
+        """Creates topics that have a partition for each list of replicas."""
+        layout = array(int32(i) + array(map(int32, ids)) for i, ids in enumerate(replicas))
+        body = array(text(t) + struct.pack(">ih", -1, -1) + layout + array([]) for t in topics)
+        answer = self.ask(CREATE_TOPICS, 0, body + int32(TIMEOUT_MS))
+        errors = {answer.text(): answer.take(">h")[0] for _ in answer.items()}
+        return set(errors.values()) <= {0, TOPIC_ALREADY_EXISTS}
+
+    def elect_preferred(self, partitions: Iterable[Partition]) -> None:
+        self.ask(ELECT_LEADERS, 0, by_topic(partitions) + int32(TIMEOUT_MS))
+
+    def metadata(self, topics: list[str]) -> tuple[list[int], dict[Partition, State]]:
+        """Returns the live brokers, and the state of each partition of the topics."""
+        answer = self.ask(METADATA, 1, array(map(text, topics)))
+        brokers, states = [], {}
+        for _ in answer.items():
+            brokers.append(answer.take(">i")[0])
+            answer.text()  # host
+            answer.take(">i")  # port
+            answer.text()  # rack
+        answer.take(">i")  # controller
+        for _ in answer.items():
+            answer.take(">h")  # error
+            topic = answer.text()
+            answer.take(">b")  # internal
+            for _ in answer.items():
+                _, index, leader = answer.take(">hii")
+                states[topic, index] = State(leader, answer.ids(), answer.ids())
+        return brokers, states
