@@ -18,6 +18,7 @@
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -286,7 +287,10 @@ static void try_address(struct dial *d, struct target *t, const struct addrinfo 
     a->fd = fd;
     a->target = t;
     TAILQ_INSERT_TAIL(&d->attempts, a, all);
+    int on = 1;
+    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
     uv_poll_start(&a->poll, UV_WRITABLE, on_connected);
+    e->loop_due = true; // libuv tells the kernel only when it runs
 }
 
 static void try_addresses(struct dial *d, struct target *t, const struct addrinfo *found)

@@ -1,23 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The event loop of a server on Linux. One round of libuv's loop is one batch:
+// The event loop of a server on Linux. One round is one batch:
 //
-//   [before_poll: user->turn, if there were events] -> epoll -> events, each given to user->step
+//   user->turn, if there were events -> epoll -> events, each given to user->step
 //
 // So everything that the steps of a batch have collected (replies, log entries) is sent
 // together, before the loop sleeps again. The clock is read at the first event of a batch and
 // then every CLOCK_EVENTS events, because in a busy server reading it for each event would cost
 // more than the event.
 //
+// libuv's loop is embedded in this one. It has the timers, signals, dials and messages of helper
+// threads, and runs only in rounds in which one of them is due.
+//
 // The timer of struct env is a libuv timer that is set again only when it must be. If the user
 // moves it to a later time, it fires early once and is set again then. So a server that moves its
 // next deadline in every turn pays nothing for that.
 #include "os/env_uv.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/random.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/mem.h"
 #include "os/os.h"
@@ -63,18 +69,27 @@ void env_uv_emit(struct env_uv *e, struct env_event *ev)
     e->user->step(e->user->ctx, ev);
 }
 
-static void on_before_poll(uv_prepare_t *p)
+static void on_loop_ready(struct env_uv *e, struct polled *p, uint32_t events)
 {
-    struct env_uv *e = p->data;
-    if (e->turn_due) {
-        e->turn_due = false;
-        e->user->turn(e->user->ctx);
-        if (e->user->stopped(e->user->ctx)) {
-            uv_stop(&e->loop);
-        }
-    }
+    (void)p;
+    (void)events;
+    e->loop_due = true;
+}
+
+static void run_round(struct env_uv *e)
+{
+    uv_update_time(&e->loop);
+    bool at_once = e->loop_due || !TAILQ_EMPTY(&e->gone);
+    poller_wait(&e->poller, at_once ? 0 : uv_backend_timeout(&e->loop));
+    uv_update_time(&e->loop);
     e->clock_stale = true;
     e->events_n = 0;
+    poller_deliver(&e->poller, e);
+    if (e->loop_due || uv_backend_timeout(&e->loop) == 0) {
+        e->loop_due = false;
+        uv_run(&e->loop, UV_RUN_NOWAIT);
+    }
+    sock_report_gone(e);
 }
 
 // ---- timer
@@ -133,9 +148,11 @@ static void post(struct env *env, struct env_job *message)
     lane_post(&env_uv_of(env)->lanes[ENV_LANE_LOG], message);
 }
 
-static void on_job_done(uv_async_t *a)
+// The eventfd is edge-triggered. So each write wakes the loop, and it never has to be read.
+static void on_job_done(struct env_uv *e, struct polled *p, uint32_t events)
 {
-    struct env_uv *e = a->data;
+    (void)p;
+    (void)events;
     for (int i = 0; i < ENV_LANES; i++) {
         lane_take_done(&e->lanes[i], &e->done, &e->done_n, &e->done_cap);
         for (size_t k = 0; k < e->done_n; k++) {
@@ -194,16 +211,40 @@ static const struct env_ops ops = {
 
 static void init_handles(struct env_uv *e)
 {
-    uv_prepare_init(&e->loop, &e->before_poll);
     uv_timer_init(&e->loop, &e->timer);
-    e->before_poll.data = e;
     e->timer.data = e;
-    e->job_done.data = e;
     signal_init(e);
     listener_init(e);
     sock_init(e);
     names_init(e);
     dial_init(e);
+}
+
+static void close_loop(struct env_uv *e)
+{
+    int r = uv_loop_close(&e->loop);
+    must(r == 0);
+    close(e->job_done.fd);
+    close(e->poller.fd);
+}
+
+// Returns 0, or an error of libuv.
+static int open_loop(struct env_uv *e)
+{
+    int r = uv_loop_init(&e->loop);
+    if (r) {
+        return r;
+    }
+    e->poller.fd = epoll_create1(EPOLL_CLOEXEC);
+    e->job_done = (struct polled){.fd = eventfd(0, EFD_CLOEXEC), .on_ready = on_job_done};
+    e->loop_fd = (struct polled){.fd = uv_backend_fd(&e->loop), .on_ready = on_loop_ready};
+    if (e->poller.fd < 0 || e->job_done.fd < 0 ||
+        !poller_watch(&e->poller, &e->job_done, EPOLLIN | EPOLLET) ||
+        !poller_watch(&e->poller, &e->loop_fd, EPOLLIN)) {
+        r = uv_translate_sys_error(errno);
+        close_loop(e);
+    }
+    return r;
 }
 
 enum err env_uv_new(enum log_level level, struct env **env)
@@ -217,10 +258,7 @@ enum err env_uv_new(enum log_level level, struct env **env)
         e->env.seed = uv_hrtime();
     }
     env_uv_refresh_clock(e);
-    int r = uv_loop_init(&e->loop);
-    if (r == 0) {
-        r = uv_async_init(&e->loop, &e->job_done, on_job_done);
-    }
+    int r = open_loop(e);
     if (r) {
         log_error(&e->env.log, "cannot make an event loop: %s; raise the limit of open files",
                   uv_strerror(r));
@@ -248,14 +286,19 @@ void env_uv_run(struct env *env, const struct env_uv_user *user)
 {
     struct env_uv *e = env_uv_of(env);
     e->user = user;
-    e->turn_due = true; // for what was collected before the loop
+    e->loop_due = true;
     env_uv_refresh_clock(e);
     signal_start(e);
     process_settle();
     stderr_reopen(&env->log); // SIGHUP was ignored until here
-    uv_prepare_start(&e->before_poll, on_before_poll);
-    uv_run(&e->loop, UV_RUN_DEFAULT);
-    uv_prepare_stop(&e->before_poll);
+    user->turn(user->ctx);    // for what was collected before the loop
+    while (!user->stopped(user->ctx)) {
+        e->turn_due = false;
+        while (!e->turn_due) {
+            run_round(e);
+        }
+        user->turn(user->ctx);
+    }
     signal_stop(e);
     e->user = NULL;
 }
@@ -272,13 +315,10 @@ void env_uv_free(struct env **env)
     secure_fini(e);
     listener_fini(e);
     sock_fini(e);
-    uv_close((uv_handle_t *)&e->before_poll, NULL);
     uv_close((uv_handle_t *)&e->timer, NULL);
     signal_fini(e);
-    uv_close((uv_handle_t *)&e->job_done, NULL);
     uv_run(&e->loop, UV_RUN_DEFAULT);
-    int r = uv_loop_close(&e->loop);
-    must(r == 0);
+    close_loop(e);
     listener_free(e);
     sock_free(e);
     secure_free(e);

@@ -7,6 +7,7 @@
 // one eventfd write, and a side that is awake is not signalled at all.
 #include <signal.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/resource.h>
 
 #include "base/mem.h"
@@ -38,7 +39,7 @@ void lane_post(struct lane *l, struct env_job *job)
     bool first = l->done_n == 1;
     pthread_mutex_unlock(&l->mutex);
     if (first) {
-        uv_async_send(&l->e->job_done);
+        must(eventfd_write(l->e->job_done.fd, 1) == 0);
     }
 }
 

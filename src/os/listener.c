@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -21,21 +22,19 @@
 enum {
     // After this many, other events get their turn, even during a flood of connections.
     ACCEPTS_PER_WAKEUP = 256,
+    FDS_PLENTY = 1024,
     ACCEPT_WARN_MS = 10000,
     PORT_TRIES = 16 // to find a port that is free on both addresses of NET_LOCAL
 };
 
 struct listener {
-    uv_poll_t poll;
-    int fd;
+    struct polled poll; // must be first
     uint32_t id;
     struct listener *twin; // the other socket of the same listener, or NULL
     bool any;              // bound to every address, so the local one differs per connection
     enum env_security security;
     struct net_addr bound;
 };
-
-static void on_pending(uv_poll_t *poll, int status, int events);
 
 // ---- addresses
 
@@ -67,11 +66,7 @@ static void rest_or_listen(struct env_uv *e, bool rest)
 {
     for (size_t i = 0; i < e->listeners_n; i++) {
         for (struct listener *l = e->listeners[i]; l; l = l->twin) {
-            if (rest) {
-                uv_poll_stop(&l->poll);
-            } else {
-                uv_poll_start(&l->poll, UV_READABLE, on_pending);
-            }
+            must(poller_watch(&e->poller, &l->poll, rest ? 0 : EPOLLIN));
         }
     }
 }
@@ -151,29 +146,31 @@ int listener_first_reserved_fd(void)
 // one, as the copy made here does.
 static bool have_fd(const struct listener *l, int reserved)
 {
-    int fd = fcntl(l->fd, F_DUPFD_CLOEXEC, 0);
+    int fd = fcntl(l->poll.fd, F_DUPFD_CLOEXEC, 0);
     if (fd >= 0) {
         close(fd);
     }
     return fd >= 0 && fd < reserved;
 }
 
-static void on_pending(uv_poll_t *poll, int status, int events)
+static void on_pending(struct env_uv *e, struct polled *p, uint32_t events)
 {
-    struct listener *l = (struct listener *)poll;
-    struct env_uv *e = poll->data;
-    (void)status;
+    const struct listener *l = (const struct listener *)p;
+    uint32_t id = l->id; // the user may close the listener in an event, which frees it
     (void)events;
     int reserved = listener_first_reserved_fd();
-    for (int i = 0; i < ACCEPTS_PER_WAKEUP && !uv_is_closing((uv_handle_t *)poll); i++) {
-        if (!have_fd(l, reserved)) {
+    for (int i = 0; i < ACCEPTS_PER_WAKEUP && e->listeners[id]; i++) {
+        // The test takes two system calls. A server that is far from its limit saves them.
+        bool plenty = e->accepted_fd_max + FDS_PLENTY < reserved;
+        if (!plenty && !have_fd(l, reserved)) {
             on_accept_failed(e, EMFILE);
             return;
         }
         struct sockaddr_storage peer;
         socklen_t n = sizeof(peer);
-        int fd = accept4(l->fd, (struct sockaddr *)&peer, &n, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        int fd = accept4(l->poll.fd, (struct sockaddr *)&peer, &n, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
+            e->accepted_fd_max = fd > e->accepted_fd_max ? fd : e->accepted_fd_max;
             take(e, l, fd, &peer);
         } else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
             on_accept_failed(e, errno);
@@ -201,6 +198,7 @@ static int bind_to(const struct net_addr *at, bool any)
     }
     int on = 1, off = 0, r;
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)); // connections inherit it
     if (six) {
         setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, any ? &off : &on, sizeof(on));
         struct sockaddr_in6 sa = {.sin6_family = AF_INET6, .sin6_port = htons(at->port)};
@@ -256,26 +254,20 @@ static enum err open_one(struct env_uv *e, const struct net_addr *at, int backlo
         return err;
     }
     struct listener *l = mem_zalloc(sizeof(*l));
-    *l = (struct listener){.fd = fd, .any = any, .bound = addr_of(&sa)};
-    int r = uv_poll_init(&e->loop, &l->poll, fd);
-    must(r == 0);
-    l->poll.data = e;
-    uv_poll_start(&l->poll, UV_READABLE, on_pending);
+    *l = (struct listener){
+        .poll = {.fd = fd, .on_ready = on_pending}, .any = any, .bound = addr_of(&sa)};
+    must(poller_watch(&e->poller, &l->poll, EPOLLIN));
     *out = l;
     return ERR_OK;
 }
 
-static void on_unlistened(uv_handle_t *h)
-{
-    mem_free(h);
-}
-
-static void close_all(struct listener *l)
+static void close_all(struct env_uv *e, struct listener *l)
 {
     while (l) {
         struct listener *twin = l->twin;
-        uv_close((uv_handle_t *)&l->poll, on_unlistened);
-        close(l->fd);
+        poller_watch(&e->poller, &l->poll, 0);
+        close(l->poll.fd);
+        mem_free(l);
         l = twin;
     }
 }
@@ -296,7 +288,7 @@ static enum err open_local(struct env_uv *e, uint16_t port, int backlog, struct 
         if (err == ERR_NOTFOUND) {
             err = ERR_OK;
         } else if (err) {
-            close_all(*out);
+            close_all(e, *out);
         }
     }
     return err;
@@ -330,7 +322,7 @@ void listener_close(struct env *env, uint32_t listener)
     struct env_uv *e = env_uv_of(env);
     must(listener < e->listeners_n);
     must(e->listeners[listener]);
-    close_all(e->listeners[listener]);
+    close_all(e, e->listeners[listener]);
     e->listeners[listener] = NULL; // ids of listeners are not reused
 }
 

@@ -5,7 +5,9 @@
 //   env_uv.c   the loop, the clock, the timer, the table of calls
 //   signal.c   signals that stop the server, and signals that do not
 //   listener.c incoming connections
-//   sock.c     open connections
+//   sock.c     open connections: their states and events
+//   stream.c   the bytes of a connection, with or without TLS
+//   poller.c   waits for listeners and connections
 //   dial.c     outgoing connections
 //   secure.c   TLS handshakes, in a thread of their own
 //   keys.c     certificates and rules for TLS, read again when their files change
@@ -21,6 +23,8 @@
 
 #include "env.h"
 #include "os/env_uv.h"
+#include "os/poller.h"
+#include "os/stream.h"
 #include "tls/engine.h"
 
 enum { SIGNALS = 7 }; // the signals in the table of signal.c
@@ -53,10 +57,12 @@ struct lane {
 struct env_uv {
     struct env env; // must be first: a struct env * is also a struct env_uv *
     uv_loop_t loop;
-    uv_prepare_t before_poll; // ends a batch: calls user->turn
+    struct poller poller;
+    struct polled loop_fd; // readable when libuv has something to deliver
+    bool loop_due;         // libuv must run in this round
     uv_timer_t timer;
     uv_signal_t signals[SIGNALS];
-    uv_async_t job_done;
+    struct polled job_done;         // an eventfd
     const struct env_uv_user *user; // NULL unless the loop runs
     bool clock_stale;               // env.now is from an earlier batch
     bool turn_due;
@@ -73,15 +79,15 @@ struct env_uv {
     size_t free_ids_n, free_ids_cap;
     struct conn_list leaving; // closed by this side and not yet gone; oldest first
     uv_timer_t reaper;        // runs while `leaving` is not empty
-    uint8_t *page;            // buffer for reads, shared by all connections
-    uint8_t *plain;           // for what was decrypted; NULL until there is TLS
-    struct buf sealed;        // for what is encrypted
+    struct conn_list gone;    // their ENV_CLOSED is still to be delivered
+    struct stream_buffers buffers;
 
     // listener.c
     struct listener **listeners; // by id; NULL: closed
     size_t listeners_n, listeners_cap;
     uv_timer_t accept_again; // runs while no descriptors are left for new connections
     struct mono accept_warned;
+    int accepted_fd_max;
 
     // dial.c
     struct dial_list dials; // without a result yet
@@ -122,6 +128,7 @@ void signal_fini(struct env_uv *e); // the loop must run once more
 void sock_init(struct env_uv *e);
 void sock_fini(struct env_uv *e); // closes everything; the loop must run once more
 void sock_free(struct env_uv *e); // after sock_fini() and that run
+void sock_report_gone(struct env_uv *e);
 size_t sock_send(struct env *env, uint32_t conn, struct buf *b);
 size_t sock_send_file(struct env *env, uint32_t conn, struct buf *b, int fd, uint64_t at, size_t n);
 void sock_offer(struct env *env, uint32_t conn, uint8_t *p, size_t n);

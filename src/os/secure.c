@@ -14,7 +14,6 @@
 // half handshakes cost a descriptor and a few kilobytes for that time and nothing else.
 #include <errno.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -314,7 +313,6 @@ static void add(struct secure *s, struct peer *p)
     k->timer.data = k;
     k->open = 2;
     TAILQ_INSERT_TAIL(&s->all, k, all);
-    setsockopt(p->fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     wait_for_answer(k);
     step(k);
 }
@@ -466,7 +464,6 @@ static struct secure *secure_new(struct env_uv *e)
     s->loop.data = s->ready.data = s;
     uv_timer_init(&s->loop, &s->timer);
     uv_timer_start(&s->timer, on_look, LOOK_MS, LOOK_MS);
-    e->plain = mem_alloc(LIMIT_READ_CHUNK + TLS_RECORD_MAX);
     return s;
 }
 
@@ -531,6 +528,4 @@ void secure_free(struct env_uv *e)
         mem_free(s);
         e->secure = NULL;
     }
-    mem_free(e->plain);
-    buf_fini(&e->sealed);
 }

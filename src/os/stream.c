@@ -1,0 +1,272 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "os/stream.h"
+
+#include <errno.h>
+#include <sys/queue.h>
+#include <sys/sendfile.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+enum {
+    FILE_CHUNK = 256 * 1024, // of a file that is encrypted
+    SEALED_KEPT = 1024 * 1024
+};
+
+// Bytes to be sent, and behind them a part of a file.
+struct piece {
+    TAILQ_ENTRY(piece) link;
+    struct buf bytes;
+    size_t sent; // of the bytes
+    struct file_part file;
+};
+
+// What a full socket did not accept, in order.
+struct unsent {
+    TAILQ_HEAD(pieces, piece) pieces;
+    size_t n; // bytes of all pieces that are not sent
+};
+
+static bool again(int e)
+{
+    return e == EAGAIN || e == EWOULDBLOCK || e == EINTR;
+}
+
+static enum err err_of(int e)
+{
+    switch (e) {
+    case 0:
+        return ERR_CUT; // a file that was to be sent
+    case ECONNRESET:
+    case EPIPE:
+    case ETIMEDOUT:
+    case EHOSTUNREACH:
+    case ENETUNREACH:
+    case ENOTCONN:
+        return ERR_CLOSED;
+    default:
+        return ERR_IO;
+    }
+}
+
+// ---- sending
+
+// Sends what the socket accepts of the bytes from *sent on, and then of the file. Returns false if
+// the connection has failed; errno says why, and is 0 if the file is too short.
+static bool put(const struct stream *s, struct slice bytes, size_t *sent, struct file_part *f)
+{
+    if (*sent < bytes.n) {
+        // MSG_MORE: the beginning of the file is in the same packet.
+        int flags = MSG_NOSIGNAL | (f->n ? MSG_MORE : 0);
+        ssize_t n = send(s->fd, bytes.p + *sent, bytes.n - *sent, flags);
+        if (n < 0) {
+            return again(errno);
+        }
+        *sent += (size_t)n;
+    }
+    if (*sent == bytes.n && f->n) {
+        off_t at = (off_t)f->at;
+        ssize_t n = sendfile(s->fd, f->fd, &at, f->n);
+        if (n < 0) {
+            return again(errno);
+        }
+        if (n == 0) {
+            errno = 0;
+            return false;
+        }
+        f->at += (uint64_t)n;
+        f->n -= (size_t)n;
+    }
+    return true;
+}
+
+static void unsent_free(struct stream *s)
+{
+    struct piece *p;
+    while (s->unsent && (p = TAILQ_FIRST(&s->unsent->pieces))) {
+        TAILQ_REMOVE(&s->unsent->pieces, p, link);
+        buf_fini(&p->bytes);
+        mem_free(p);
+    }
+    mem_free(s->unsent);
+    s->unsent = NULL;
+}
+
+static void fail(struct stream *s, enum err why)
+{
+    s->send_failed = why;
+    unsent_free(s);
+}
+
+// Keeps the bytes of *b from `sent` on, and the part of the file behind them.
+static void keep_unsent(struct stream *s, struct buf *b, size_t sent, const struct file_part *f)
+{
+    if (!s->unsent) {
+        s->unsent = mem_zalloc(sizeof(*s->unsent));
+        TAILQ_INIT(&s->unsent->pieces);
+    }
+    struct unsent *u = s->unsent;
+    u->n += b->n - sent + f->n;
+    struct piece *last = TAILQ_LAST(&u->pieces, pieces);
+    // The first piece may be large. To let it grow could copy it each time.
+    if (last && last != TAILQ_FIRST(&u->pieces) && last->file.n == 0) {
+        buf_put(&last->bytes, b->p + sent, b->n - sent);
+        last->file = *f;
+        buf_clear(b);
+        return;
+    }
+    struct piece *p = mem_alloc(sizeof(*p));
+    *p = (struct piece){.bytes = *b, .sent = sent, .file = *f};
+    *b = (struct buf){0};
+    TAILQ_INSERT_TAIL(&u->pieces, p, link);
+}
+
+void stream_flush(struct stream *s)
+{
+    struct unsent *u = s->unsent;
+    struct piece *p;
+    while ((p = TAILQ_FIRST(&u->pieces))) {
+        size_t before = p->bytes.n - p->sent + p->file.n;
+        if (!put(s, buf_slice(&p->bytes), &p->sent, &p->file)) {
+            fail(s, err_of(errno));
+            return;
+        }
+        size_t left = p->bytes.n - p->sent + p->file.n;
+        u->n -= before - left;
+        if (left) {
+            return;
+        }
+        TAILQ_REMOVE(&u->pieces, p, link);
+        buf_fini(&p->bytes);
+        mem_free(p);
+    }
+    unsent_free(s);
+}
+
+size_t stream_unsent(const struct stream *s)
+{
+    return s->unsent ? s->unsent->n : 0;
+}
+
+static void send_piece(struct stream *s, struct buf *b, struct file_part f)
+{
+    size_t sent = 0;
+    if (!s->send_failed && !s->unsent && !put(s, buf_slice(b), &sent, &f)) {
+        fail(s, err_of(errno));
+    }
+    if (!s->send_failed && (sent < b->n || f.n)) {
+        keep_unsent(s, b, sent, &f);
+    }
+    buf_clear(b);
+}
+
+static struct tls_io sealed_room(struct stream_buffers *m, size_t n)
+{
+    buf_grow(&m->sealed_out, n);
+    return (struct tls_io){.out = m->sealed_out.p, .out_cap = m->sealed_out.cap};
+}
+
+static void send_sealed(struct stream *s, struct stream_buffers *m, const struct tls_io *io)
+{
+    m->sealed_out.n = io->out_n;
+    send_piece(s, &m->sealed_out, (struct file_part){0});
+    if (m->sealed_out.cap > SEALED_KEPT) {
+        buf_fini(&m->sealed_out);
+    }
+}
+
+static void encrypt(struct stream *s, struct stream_buffers *m, struct slice bytes)
+{
+    struct tls_io io = sealed_room(m, tls_room_for(bytes.n));
+    size_t taken;
+    if (tls_write(s->tls, &io, bytes.p, bytes.n, &taken) == TLS_OK && taken == bytes.n) {
+        send_sealed(s, m, &io);
+    } else {
+        fail(s, ERR_IO);
+    }
+}
+
+void stream_send(struct stream *s, struct stream_buffers *m, struct buf *b, struct file_part f)
+{
+    if (!s->tls) {
+        send_piece(s, b, f);
+        return;
+    }
+    while (!s->send_failed && b->n + f.n > 0) {
+        size_t n = f.n < FILE_CHUNK ? f.n : FILE_CHUNK;
+        ssize_t got = n ? pread(f.fd, buf_reserve(b, n), n, (off_t)f.at) : 0;
+        if (n && got <= 0) {
+            fail(s, got < 0 ? ERR_IO : ERR_CUT);
+            break;
+        }
+        f.at += (uint64_t)got;
+        f.n -= (size_t)got;
+        encrypt(s, m, slice_of(b->p, b->n - (n - (size_t)got)));
+        buf_clear(b);
+    }
+    buf_clear(b);
+}
+
+// ---- receiving
+
+static struct stream_received receive(const struct stream *s, uint8_t *to, size_t room)
+{
+    ssize_t n = recv(s->fd, to, room, 0);
+    if (n < 0) {
+        return (struct stream_received){.failed = again(errno) ? ERR_OK : err_of(errno)};
+    }
+    return (struct stream_received){.n = (size_t)n, .any = n > 0, .ended = n == 0};
+}
+
+struct stream_received stream_receive(struct stream *s, struct stream_buffers *m, uint8_t *to,
+                                      size_t room)
+{
+    if (!s->tls) {
+        return receive(s, to, room);
+    }
+    buf_grow(&m->sealed_in, LIMIT_READ_CHUNK);
+    struct stream_received r = receive(s, m->sealed_in.p, LIMIT_READ_CHUNK);
+    if (r.any) {
+        struct tls_io io = sealed_room(m, TLS_RECORD_MAX);
+        io.in = m->sealed_in.p;
+        io.in_n = r.n;
+        enum tls_result result = tls_read(s->tls, &io, to, room, &r.n);
+        send_sealed(s, m, &io); // OpenSSL may have an answer of its own
+        r.ended = result == TLS_ENDED;
+        r.failed = result == TLS_FAILED ? ERR_MALFORMED : ERR_OK;
+    }
+    return r;
+}
+
+// ---- the end
+
+void stream_end_tls(struct stream *s, struct stream_buffers *m)
+{
+    if (s->tls) {
+        struct tls_io io = sealed_room(m, TLS_RECORD_MAX);
+        tls_close(s->tls, &io);
+        send_sealed(s, m, &io);
+        tls_free(&s->tls);
+    }
+}
+
+enum err stream_error(const struct stream *s)
+{
+    int broken = 0;
+    socklen_t n = sizeof(broken);
+    getsockopt(s->fd, SOL_SOCKET, SO_ERROR, &broken, &n);
+    return broken ? err_of(broken) : ERR_CLOSED;
+}
+
+void stream_fini(struct stream *s)
+{
+    unsent_free(s);
+    tls_free(&s->tls);
+    close(s->fd);
+}
+
+void stream_buffers_fini(struct stream_buffers *m)
+{
+    buf_fini(&m->plain);
+    buf_fini(&m->sealed_in);
+    buf_fini(&m->sealed_out);
+}
