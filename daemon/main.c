@@ -80,6 +80,7 @@ static int serve(const struct config *c, const struct buf *warnings)
         env_uv_free(&s.env);
         return 1;
     }
+    env_uv_read_with(s.env, node_reader(s.node), (size_t)c->socket_threads);
     env_uv_catch_signals(s.env);
     hello_print(c, node_client_addr(s.node), node_secure_addr(s.node));
     process_notify_ready();

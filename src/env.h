@@ -26,6 +26,7 @@
 #include "base/log.h"
 #include "base/mtime.h"
 #include "base/slice.h"
+#include "base/summary.h"
 
 // An IP address in network byte order; family 4 or 6. For a listener, family may also be NET_ANY
 // (every address of the machine) or NET_LOCAL (127.0.0.1 and ::1).
@@ -94,6 +95,31 @@ enum env_event_type {
     ENV_STOP       // stop cleanly (SIGTERM and the like)
 };
 
+// What a reader has done with the bytes of an ENV_DATA before the event was delivered.
+struct env_answered {
+    size_t taken;           // bytes at the start of the data whose requests are answered
+    size_t last_at;         // where the last of these requests begins
+    struct summary replies; // their sizes
+    int64_t last_reply;     // the size of the last one
+    int64_t version;        // of the state that they show
+    size_t unsent;          // set by env: what send() would have returned
+};
+
+// Answers requests that change nothing, on any thread. The rules of the hand-over:
+// - env calls answer() only between two steps, so the server's state stands still. Several calls
+//   can run at the same time, each for another connection.
+// - env sends the replies before anything that is passed to send() later.
+// - The ENV_DATA with all the bytes follows in the same round, before any other event of that
+//   connection. Steps for other connections can come first, and must not pause this one.
+// - env may deliver any ENV_DATA without asking the reader.
+struct env_reader {
+    const void *ctx;
+    bool (*serves)(const void *ctx, uint32_t conn); // core thread
+    // Appends the replies to *out, and fills in *a, which is zeroed.
+    void (*answer)(const void *ctx, uint32_t conn, struct slice data, struct buf *out,
+                   struct env_answered *a);
+};
+
 struct env_event {
     enum env_event_type type;
     struct mono now;
@@ -118,7 +144,10 @@ struct env_event {
             enum err why;         // ERR_NOTFOUND: the name is unknown
             struct net_addr addr; // without a port
         } looked_up;
-        struct slice data;
+        struct {
+            struct slice data;
+            const struct env_answered *answered; // NULL: nothing is
+        };
         enum err closed; // ERR_OK: an orderly close by either side
         struct env_job *job;
     };

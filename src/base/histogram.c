@@ -27,10 +27,15 @@ static int64_t cell_top(uint32_t cell)
     return ((head + 1) << shift) - 1;
 }
 
+void histogram_add_times(struct histogram *h, int64_t v, int64_t n)
+{
+    summary_merge(&h->all, &(struct summary){n, n * v, v, v});
+    h->cells[cell_of(v)] += (uint64_t)n;
+}
+
 void histogram_add(struct histogram *h, int64_t v)
 {
-    summary_add(&h->all, v);
-    h->cells[cell_of(v)]++;
+    histogram_add_times(h, v, 1);
 }
 
 void histogram_merge(struct histogram *h, const struct histogram *from)

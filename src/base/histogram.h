@@ -17,6 +17,7 @@ struct histogram {
 };
 
 void histogram_add(struct histogram *h, int64_t v); // negative values count in the first cell
+void histogram_add_times(struct histogram *h, int64_t v, int64_t n);
 void histogram_merge(struct histogram *h, const struct histogram *from);
 // The smallest value that at least per_mille of 1000 values do not exceed. It is the upper end of
 // the value's cell, but never above the largest value seen. 0 if the histogram is empty.

@@ -18,6 +18,16 @@ static void add_proved(struct clients *c, uint32_t conn, struct slice name)
     serve_add_identity(c->serve, conn, SLICE_LIT("x509"), name);
 }
 
+static void on_data(struct clients *c, const struct env_event *ev)
+{
+    struct slice rest = ev->data;
+    if (ev->answered) {
+        serve_on_answered(c->serve, ev->conn, rest, ev->answered, ev->now);
+        rest = slice_skip(rest, ev->answered->taken);
+    }
+    serve_on_data(c->serve, ev->conn, rest, ev->now, ev->wall);
+}
+
 void clients_on_env(struct clients *c, const struct env_event *ev)
 {
     switch ((int)ev->type) {
@@ -30,7 +40,7 @@ void clients_on_env(struct clients *c, const struct env_event *ev)
         add_proved(c, ev->conn, ev->accept.name);
         break;
     case ENV_DATA:
-        serve_on_data(c->serve, ev->conn, ev->data, ev->now, ev->wall);
+        on_data(c, ev);
         break;
     case ENV_DRAINED:
         serve_on_drained(c->serve, ev->conn, ev->now, ev->wall);

@@ -459,6 +459,24 @@ void node_step(struct node *n, const struct env_event *ev)
     hold_writes(n);
 }
 
+static bool is_client(const void *ctx, uint32_t conn)
+{
+    const struct node *n = ctx;
+    return n->state != NODE_STOPPED && n->conns[conn] == CONN_CLIENTS;
+}
+
+static void answer_early(const void *ctx, uint32_t conn, struct slice data, struct buf *out,
+                         struct env_answered *a)
+{
+    const struct node *n = ctx;
+    serve_answer_early(n->clients.serve, conn, data, out, a);
+}
+
+struct env_reader node_reader(const struct node *n)
+{
+    return (struct env_reader){n, is_client, answer_early};
+}
+
 // ---- turns --------------------------------------------------------------------------------------
 
 static void reap(struct node *n)

@@ -20,6 +20,8 @@ void node_free(struct node **n);
 void node_step(struct node *n, const struct env_event *ev);
 // After each batch of events (and at least when the env's timer fires).
 void node_turn(struct node *n);
+// Answers the plain reads of clients between steps, on any thread.
+struct env_reader node_reader(const struct node *n);
 // True when a stop (ENV_STOP) is finished: connections are closed, and the log is synced. failed:
 // the server could not go on, because its disk failed, and the process should exit with an error.
 bool node_stopped(const struct node *n, bool *failed);

@@ -85,6 +85,7 @@ static void run_round(struct env_uv *e)
     e->clock_stale = true;
     e->events_n = 0;
     poller_deliver(&e->poller, e);
+    readers_run(e);
     if (e->loop_due || uv_backend_timeout(&e->loop) == 0) {
         e->loop_due = false;
         uv_run(&e->loop, UV_RUN_NOWAIT);
@@ -133,6 +134,21 @@ static void set_timer(struct env *env, struct mono at)
 }
 
 // ---- jobs
+
+enum err env_uv_start_thread(struct env_uv *e, pthread_t *thread, void *(*run)(void *), void *arg)
+{
+    // Only the core thread handles signals.
+    sigset_t all, before;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    int r = pthread_create(thread, NULL, run, arg);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (r) {
+        log_error(&e->env.log, "cannot start a thread: %s", strerror(r));
+        return ERR_IO;
+    }
+    return ERR_OK;
+}
 
 static void put_job(struct env *env, enum env_lane lane, struct env_job *job)
 {
@@ -310,6 +326,7 @@ void env_uv_free(struct env **env)
     for (int i = 0; i < ENV_LANES; i++) {
         lane_stop(&e->lanes[i]);
     }
+    readers_free(e);
     dial_fini(e);
     names_fini(e);
     secure_fini(e);

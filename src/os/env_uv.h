@@ -35,6 +35,10 @@ struct env_uv_keys {
 must_check enum err env_uv_secure(struct env *env, const struct env_uv_keys *clients,
                                   const struct env_uv_keys *servers, const struct env_uv_keys *web);
 
+// Lets `reader` answer requests on so many threads, of which the core thread is one. At most once,
+// before the loop runs. If the system refuses a thread, that is logged and fewer are used.
+void env_uv_read_with(struct env *env, struct env_reader reader, size_t threads);
+
 struct env_uv_user {
     void *ctx;
     void (*step)(void *ctx, const struct env_event *ev); // for each event

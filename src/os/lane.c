@@ -5,7 +5,6 @@
 //
 // Every durable write needs this hand-over twice, there and back. So it costs one futex wake and
 // one eventfd write, and a side that is awake is not signalled at all.
-#include <signal.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
@@ -67,18 +66,9 @@ enum err lane_start(struct lane *l, struct env_uv *e, int nice)
     *l = (struct lane){.e = e, .nice = nice};
     pthread_mutex_init(&l->mutex, NULL);
     pthread_cond_init(&l->wake, NULL);
-    // Only the core thread handles signals.
-    sigset_t all, before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    int r = pthread_create(&l->thread, NULL, work, l);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (r) {
-        log_error(&e->env.log, "cannot start a thread: %s", strerror(r));
-        return ERR_IO;
-    }
-    l->started = true;
-    return ERR_OK;
+    enum err err = env_uv_start_thread(e, &l->thread, work, l);
+    l->started = err == ERR_OK;
+    return err;
 }
 
 void lane_stop(struct lane *l)

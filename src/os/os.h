@@ -7,6 +7,7 @@
 //   listener.c incoming connections
 //   sock.c     open connections: their states and events
 //   stream.c   the bytes of a connection, with or without TLS
+//   readers.c  answers reads on several threads
 //   poller.c   waits for listeners and connections
 //   dial.c     outgoing connections
 //   secure.c   TLS handshakes, in a thread of their own
@@ -82,6 +83,8 @@ struct env_uv {
     struct conn_list gone;    // their ENV_CLOSED is still to be delivered
     struct stream_buffers buffers;
 
+    struct readers *readers; // readers.c; NULL: there are none
+
     // listener.c
     struct listener **listeners; // by id; NULL: closed
     size_t listeners_n, listeners_cap;
@@ -117,6 +120,13 @@ static inline struct env_uv *env_uv_of(struct env *e)
 // env_uv.c: gives an event to the user and sets its time.
 void env_uv_emit(struct env_uv *e, struct env_event *ev);
 void env_uv_refresh_clock(struct env_uv *e);
+// ERR_IO: the reason has been logged.
+enum err env_uv_start_thread(struct env_uv *e, pthread_t *thread, void *(*run)(void *), void *arg);
+
+// readers.c
+bool readers_take(struct env_uv *e, uint32_t conn); // it is readable; false: not one of theirs
+void readers_run(struct env_uv *e);                 // serves the connections that were taken
+void readers_free(struct env_uv *e);
 
 // signal.c
 void signal_init(struct env_uv *e);
@@ -129,6 +139,10 @@ void sock_init(struct env_uv *e);
 void sock_fini(struct env_uv *e); // closes everything; the loop must run once more
 void sock_free(struct env_uv *e); // after sock_fini() and that run
 void sock_report_gone(struct env_uv *e);
+// For readers.c: the stream of a connection, NULL if it is closed or paused; then the result of
+// reading it.
+struct stream *sock_to_read(struct env_uv *e, uint32_t conn);
+void sock_on_read(struct env_uv *e, const struct stream_received *r, struct env_event *ev);
 size_t sock_send(struct env *env, uint32_t conn, struct buf *b);
 size_t sock_send_file(struct env *env, uint32_t conn, struct buf *b, int fd, uint64_t at, size_t n);
 void sock_offer(struct env *env, uint32_t conn, uint8_t *p, size_t n);

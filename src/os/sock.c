@@ -235,8 +235,26 @@ static bool receive(struct env_uv *e, struct conn *c, bool *full)
     return r.any;
 }
 
+struct stream *sock_to_read(struct env_uv *e, uint32_t id)
+{
+    struct conn *c = find(e, id);
+    return delivers(c) ? &c->stream : NULL;
+}
+
+void sock_on_read(struct env_uv *e, const struct stream_received *r, struct env_event *ev)
+{
+    struct conn *c = find(e, ev->conn);
+    if (c->state == CONN_OPEN) {
+        must(!c->paused);
+        deliver(e, c, r, ev);
+    }
+}
+
 static void on_readable(struct env_uv *e, struct conn *c)
 {
+    if (c->state == CONN_OPEN && readers_take(e, c->id)) {
+        return;
+    }
     bool full;
     while (receive(e, c, &full) && full && c->room.cap && delivers(c)) {
     }

@@ -26,6 +26,22 @@ static void watch(struct serve *s, struct conn *c, struct slice path, unsigned m
     c->has_watches = true;
 }
 
+enum zkerr client_request_read(const struct serve *s, const struct conn *c, int32_t op,
+                               struct slice path, struct buf *out)
+{
+    enum zkerr e;
+    if (op == OP_GET_DATA) {
+        e = read_data(s->tree, c->auth, path, out);
+    } else if (op == OP_EXISTS) {
+        e = read_exists(s->tree, c->auth, path, out);
+    } else if (op == OP_FIRST_PAGE) {
+        e = read_first_page(s->tree, c->auth, path, c->id, out);
+    } else {
+        e = read_children(s->tree, c->auth, path, op == OP_GET_CHILDREN2, out);
+    }
+    return e == ZK_NONODE && s->cfg.keeper_operations ? features_read(op, path, out) : e;
+}
+
 // exists, getData, getChildren, getChildren2, firstPage: a path, and whether to set a watch.
 static enum zkerr read_watching(struct serve *s, struct conn *c, const struct request *r,
                                 struct slice *path, struct buf *out)
@@ -36,30 +52,10 @@ static enum zkerr read_watching(struct serve *s, struct conn *c, const struct re
     if (in.err || slice_is_null(*path)) {
         return ZK_MARSHALLINGERROR;
     }
-    enum zkerr e;
-    unsigned mode = WATCH_DATA;
-    switch (r->op) {
-    case OP_GET_DATA:
-        e = read_data(s->tree, c->auth, *path, out);
-        break;
-    case OP_EXISTS:
-        e = read_exists(s->tree, c->auth, *path, out);
-        wanted = wanted && (!e || e == ZK_NONODE); // the watch may wait for the node's creation
-        break;
-    case OP_FIRST_PAGE:
-        e = read_first_page(s->tree, c->auth, *path, c->id, out);
-        mode = WATCH_CHILD;
-        break;
-    default:
-        e = read_children(s->tree, c->auth, *path, r->op == OP_GET_CHILDREN2, out);
-        mode = WATCH_CHILD;
-        break;
-    }
-    if (e == ZK_NONODE && s->cfg.keeper_operations) {
-        e = features_read(r->op, *path, out);
-    }
-    if (wanted && (!e || r->op == OP_EXISTS)) {
-        watch(s, c, *path, mode);
+    enum zkerr e = client_request_read(s, c, r->op, *path, out);
+    // The watch of exists may wait for the node's creation.
+    if (wanted && (!e || (r->op == OP_EXISTS && e == ZK_NONODE))) {
+        watch(s, c, *path, r->op == OP_GET_DATA || r->op == OP_EXISTS ? WATCH_DATA : WATCH_CHILD);
     }
     return e;
 }
@@ -205,7 +201,7 @@ static void answer_read(struct serve *s, struct conn *c, const struct request *r
     size_t at = reply_begin(s, c);
     enum zkerr e = read_any(s, c, r, &to.path, &c->out);
     if (r->op == OP_PING) {
-        to.xid = -2;
+        to.xid = REPLY_XID_PING;
     }
     c->work += work_of(r->op, e, c->out.p + at, c->out.n - at);
     reply_end(s, c, at, &to, e == ZK_UNIMPLEMENTED ? -1 : zxid, e);
@@ -412,23 +408,6 @@ static void dispatch(struct serve *s, struct conn *c, const struct request *r)
     }
 }
 
-// Looks at one request in HOT_EVERY. Most requests begin with a path; a multi has several.
-static void count_hot(struct serve *s, const struct conn *c, const struct request *r)
-{
-    struct jute_in in = jute_in(r->body, s->cfg.bytes_max);
-    struct slice path = jute_get_bytes(&in);
-    struct buf client = {0};
-    s->hot_n = 0;
-    if (path.n && path.p[0] == '/') {
-        hot_add(&s->hot_paths, path);
-    } else if (r->op == OP_MULTI) {
-        hot_add(&s->hot_paths, SLICE_LIT("(multi)"));
-    }
-    auth_addr_fmt(&c->peer, &client);
-    hot_add(&s->hot_clients, buf_slice(&client));
-    buf_fini(&client);
-}
-
 void client_request_serve(struct serve *s, struct conn *c, struct slice frame, struct mono arrived,
                           bool late)
 {
@@ -455,9 +434,7 @@ void client_request_serve(struct serve *s, struct conn *c, struct slice frame, s
         s->stats.throttled_ops++;
         take_refused(s, c, &r, ZK_THROTTLEDOP);
     } else {
-        if (++s->hot_n == HOT_EVERY) {
-            count_hot(s, c, &r);
-        }
+        core_sample(s, c, frame);
         dispatch(s, c, &r);
     }
 }

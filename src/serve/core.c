@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "base/hash.h"
+#include "wire/jute.h"
 #include "wire/ops.h"
 
 // ---- memory of an event -------------------------------------------------------------------------
@@ -65,6 +66,24 @@ void core_blame(const struct serve *s, const struct conn *c, enum log_level leve
     uint64_t subject = hash_bytes((uintptr_t)fmt, slice_of(c->peer.ip, sizeof(c->peer.ip)));
     log_some(s->log, level, LOG_ONE, subject, "client %.*s: %s", SLICE_ARG(buf_slice(&who)), text);
     buf_fini(&who);
+}
+
+// Most requests begin with a path; a multi has several.
+void core_count_hot(struct serve *s, const struct conn *c, struct slice frame)
+{
+    struct jute_in in = jute_in(slice_skip(frame, 4), s->cfg.bytes_max);
+    int32_t op = jute_get_int(&in);
+    struct slice path = jute_get_bytes(&in);
+    struct buf client = {0};
+    if (path.n && path.p[0] == '/') {
+        hot_add(&s->hot_paths, path, s->hot_n);
+    } else if (op == OP_MULTI) {
+        hot_add(&s->hot_paths, SLICE_LIT("(multi)"), s->hot_n);
+    }
+    auth_addr_fmt(&c->peer, &client);
+    hot_add(&s->hot_clients, buf_slice(&client), s->hot_n);
+    buf_fini(&client);
+    s->hot_n = 0;
 }
 
 // ---- outputs ------------------------------------------------------------------------------------

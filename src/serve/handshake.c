@@ -146,8 +146,8 @@ void handshake_answer(struct serve *s, struct conn *c, bool valid)
     c->stats.sent++;
     if (valid && !c->renew_tag) {
         int64_t zxid = tree_zxid(s->tree);
-        stats_latency(&s->stats, true, mono_diff_ms(s->now, c->stalled_at));
-        conn_stats_reply(&c->stats, 0, OP_CREATE_SESSION, zxid, c->stalled_at, s->now);
+        stats_latencies(&s->stats, true, mono_diff_ms(s->now, c->stalled_at), 1);
+        conn_stats_replies(&c->stats, 0, OP_CREATE_SESSION, zxid, c->stalled_at, s->now, 1);
     }
     core_order_send(s, c);
     if (!valid) {

@@ -4,25 +4,27 @@
 // A count loses a tenth each second. So a steady rate r leads to a weight of 10 r.
 static const double keep = 0.9;
 
-void hot_add(struct hot *h, struct slice key)
+void hot_add(struct hot *h, struct slice key, uint32_t requests)
 {
+    h->samples++;
     size_t n = key.n < HOT_KEY_MAX ? key.n : HOT_KEY_MAX;
     struct hot_row *least = &h->rows[0];
     for (size_t i = 0; i < HOT_ROWS; i++) {
         struct hot_row *r = &h->rows[i];
         if (r->weight > 0 && r->n == n && memcmp(r->key, key.p, n) == 0) {
-            r->weight += HOT_EVERY;
+            r->weight += requests;
             return;
         }
         least = r->weight < least->weight ? r : least;
     }
     memcpy(least->key, key.p, n);
     least->n = n;
-    least->weight += HOT_EVERY;
+    least->weight += requests;
 }
 
 void hot_fade(struct hot *h)
 {
+    h->samples = 0;
     for (size_t i = 0; i < HOT_ROWS; i++) {
         double w = h->rows[i].weight * keep;
         h->rows[i].weight = w < 1 ? 0 : w;

@@ -8,14 +8,6 @@
 #include "base/hash.h"
 #include "wire/jute.h"
 
-static void put_head(uint8_t *p, size_t frame_n, int32_t xid, int64_t zxid, enum zkerr err)
-{
-    be32_put(p, (uint32_t)(frame_n - 4));
-    be32_put(p + 4, (uint32_t)xid);
-    be64_put(p + 8, (uint64_t)zxid);
-    be32_put(p + 16, (uint32_t)err);
-}
-
 size_t reply_begin(struct serve *s, struct conn *c)
 {
     struct buf *out = core_conn_out(s, c);
@@ -36,18 +28,26 @@ static void log_large(struct serve *s, const struct conn *c, struct slice path, 
              (uint64_t)c->session, s->cfg.frame_max);
 }
 
+void reply_count(struct serve *s, struct conn *c, const struct reply_to *last, int64_t zxid,
+                 const struct summary *sizes, int64_t last_size)
+{
+    s->stats.sent += sizes->n;
+    c->stats.sent += sizes->n;
+    stats_responses(&s->stats, sizes, last_size);
+    const struct op_info *op = op_find(last->op);
+    stats_latencies(&s->stats, op && op->kind == OP_KIND_WRITE, mono_diff_ms(s->now, last->arrived),
+                    sizes->n);
+    conn_stats_replies(&c->stats, last->xid, last->op, zxid, last->arrived, s->now, sizes->n);
+    if ((size_t)last_size > s->cfg.frame_max) {
+        log_large(s, c, last->path, (size_t)last_size);
+    }
+}
+
 void reply_account(struct serve *s, struct conn *c, const struct reply_to *to, int64_t zxid,
                    size_t n)
 {
-    s->stats.sent++;
-    c->stats.sent++;
-    stats_response(&s->stats, n - 4);
-    const struct op_info *op = op_find(to->op);
-    stats_latency(&s->stats, op && op->kind == OP_KIND_WRITE, mono_diff_ms(s->now, to->arrived));
-    conn_stats_reply(&c->stats, to->xid, to->op, zxid, to->arrived, s->now);
-    if (n - 4 > s->cfg.frame_max) {
-        log_large(s, c, to->path, n - 4);
-    }
+    int64_t size = (int64_t)n - 4;
+    reply_count(s, c, to, zxid, &(struct summary){1, size, size, size}, size);
     core_order_send(s, c);
 }
 
@@ -63,7 +63,7 @@ void reply_end(struct serve *s, struct conn *c, size_t at, const struct reply_to
         c->out.n = at + REPLY_HEAD;
     }
     size_t n = c->out.n - at;
-    put_head(c->out.p + at, n, to->xid, zxid, err);
+    reply_put_head(c->out.p + at, n, to->xid, zxid, err);
     reply_account(s, c, to, zxid, n);
 }
 
@@ -71,13 +71,13 @@ void reply_head(struct serve *s, struct conn *c, const struct reply_to *to, int6
                 enum zkerr err)
 {
     size_t at = reply_begin(s, c);
-    put_head(c->out.p + at, REPLY_HEAD, to->xid, zxid, err);
+    reply_put_head(c->out.p + at, REPLY_HEAD, to->xid, zxid, err);
     reply_account(s, c, to, zxid, REPLY_HEAD);
 }
 
 void reply_head_encode(struct buf *b, int32_t xid, int64_t zxid, enum zkerr err)
 {
-    put_head(buf_reserve(b, REPLY_HEAD), REPLY_HEAD, xid, zxid, err);
+    reply_put_head(buf_reserve(b, REPLY_HEAD), REPLY_HEAD, xid, zxid, err);
 }
 
 static void put_multi_header(struct buf *b, int32_t type, bool done, int32_t err)
@@ -193,5 +193,5 @@ void reply_txn_encode(struct buf *b, int32_t xid, int32_t op, struct slice forms
     if (!err) {
         put_body(b, op, forms, txn, r);
     }
-    put_head(b->p + at, b->n - at, xid, txn->hdr.zxid, err);
+    reply_put_head(b->p + at, b->n - at, xid, txn->hdr.zxid, err);
 }

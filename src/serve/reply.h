@@ -8,6 +8,16 @@
 #include "serve/serve_internal.h"
 
 enum { REPLY_HEAD = 20 }; // length, xid, zxid, err
+enum { REPLY_XID_PING = -2 };
+
+static inline void reply_put_head(uint8_t *p, size_t frame_n, int32_t xid, int64_t zxid,
+                                  enum zkerr err)
+{
+    be32_put(p, (uint32_t)(frame_n - 4));
+    be32_put(p + 4, (uint32_t)xid);
+    be64_put(p + 8, (uint64_t)zxid);
+    be32_put(p + 16, (uint32_t)err);
+}
 
 // The request that a reply belongs to.
 struct reply_to {
@@ -41,3 +51,7 @@ void reply_head_encode(struct buf *b, int32_t xid, int64_t zxid, enum zkerr err)
 // Updates the statistics for a complete reply of n bytes in the output buffer.
 void reply_account(struct serve *s, struct conn *c, const struct reply_to *to, int64_t zxid,
                    size_t n);
+// Only the statistics, for several replies to requests that arrived together. Sizes are without the
+// length in front.
+void reply_count(struct serve *s, struct conn *c, const struct reply_to *last, int64_t zxid,
+                 const struct summary *sizes, int64_t last_size);

@@ -207,6 +207,12 @@ void serve_on_accept(struct serve *s, uint32_t conn, const struct net_addr *peer
 void serve_add_identity(struct serve *s, uint32_t conn, struct slice scheme, struct slice id);
 void serve_on_data(struct serve *s, uint32_t conn, struct slice bytes, struct mono now,
                    struct wall wall);
+// env_reader.answer, on any thread. serve_on_answered() then gets the same bytes, and
+// serve_on_data() the rest of them, which may be empty.
+void serve_answer_early(const struct serve *s, uint32_t conn, struct slice in, struct buf *out,
+                        struct env_answered *a);
+void serve_on_answered(struct serve *s, uint32_t conn, struct slice in,
+                       const struct env_answered *a, struct mono now);
 void serve_on_drained(struct serve *s, uint32_t conn, struct mono now, struct wall wall);
 void serve_on_closed(struct serve *s, uint32_t conn);
 // Called once per round of events. Connections that have used their share of the last round

@@ -6,6 +6,7 @@
 //   core.c            memory of an event, lists of outputs, closing a connection
 //   conn_input.c      splits bytes into frames; pauses and resumes connections
 //   client_request.c  answers, submits or queues a request
+//   early.c           answers plain reads on any thread
 //   identity.c        requests that authenticate the client
 //   audit.c           the audit log
 //   features.c        what only ClickHouse Keeper's clients know
@@ -144,6 +145,15 @@ void core_pop(struct serve *s, struct conn *c);           // removes the oldest 
 // it in a loop, so each message is logged once a minute for each address.
 void core_blame(const struct serve *s, const struct conn *c, enum log_level level, const char *fmt,
                 ...) __attribute__((format(printf, 4, 5)));
+void core_count_hot(struct serve *s, const struct conn *c, struct slice frame);
+
+// Counts one request in so many towards the busiest paths and clients.
+static inline void core_sample(struct serve *s, const struct conn *c, struct slice frame)
+{
+    if (++s->hot_n >= hot_every(&s->hot_clients)) {
+        core_count_hot(s, c, frame);
+    }
+}
 
 // conn_input.c
 void conn_input_bytes(struct serve *s, struct conn *c, struct slice in);
@@ -178,6 +188,10 @@ void local_upgrade(struct serve *s, struct conn *c); // submits the creation of 
 // `late`: the request has waited longer than throttled_op_wait_time and is refused.
 void client_request_serve(struct serve *s, struct conn *c, struct slice frame, struct mono arrived,
                           bool late);
+// Appends the result of exists, getData, getChildren, getChildren2 or firstPage; nothing after an
+// error. firstPage may open a listing, so it is only for the core thread.
+enum zkerr client_request_read(const struct serve *s, const struct conn *c, int32_t op,
+                               struct slice path, struct buf *out);
 void client_request_run_ready(struct serve *s, struct conn *c); // answers what can be answered
 
 // identity.c. These requests are answered at once, ahead of others that wait.

@@ -27,16 +27,15 @@ void stats_init(struct stats *s)
     s->response_last = s->response_min = s->response_max = -1;
 }
 
-void stats_response(struct stats *s, size_t n)
+void stats_responses(struct stats *s, const struct summary *sizes, int64_t last)
 {
-    int64_t size = (int64_t)n;
-    s->response_last = size;
-    s->response_bytes += size;
-    if (s->response_min < 0 || size < s->response_min) {
-        s->response_min = size;
+    s->response_last = last;
+    s->response_bytes += sizes->sum;
+    if (s->response_min < 0 || sizes->min < s->response_min) {
+        s->response_min = sizes->min;
     }
-    if (size > s->response_max) {
-        s->response_max = size;
+    if (sizes->max > s->response_max) {
+        s->response_max = sizes->max;
     }
 }
 

@@ -29,13 +29,13 @@ struct stats {
 };
 
 void stats_init(struct stats *s); // *s is zeroed
-// Records one answered request.
-static inline void stats_latency(struct stats *s, bool update, int64_t ms)
+// Records n answered requests.
+static inline void stats_latencies(struct stats *s, bool update, int64_t ms, int64_t n)
 {
-    summary_add(&s->latency, ms);
-    histogram_add(update ? &s->updates : &s->reads, ms);
+    summary_merge(&s->latency, &(struct summary){n, n * ms, ms, ms});
+    histogram_add_times(update ? &s->updates : &s->reads, ms, n);
 }
-void stats_response(struct stats *s, size_t n);
+void stats_responses(struct stats *s, const struct summary *sizes, int64_t last);
 
 struct conn_stats {
     int64_t received, sent;
@@ -48,8 +48,8 @@ struct conn_stats {
 };
 
 void conn_stats_init(struct conn_stats *s); // also for the word crst
-static inline void conn_stats_reply(struct conn_stats *s, int32_t cxid, int32_t op, int64_t zxid,
-                                    struct mono arrived, struct mono now)
+static inline void conn_stats_replies(struct conn_stats *s, int32_t cxid, int32_t op, int64_t zxid,
+                                      struct mono arrived, struct mono now, int64_t n)
 {
     int64_t ms = mono_diff_ms(now, arrived);
     int32_t latency = ms < 0 ? 0 : ms > INT32_MAX ? INT32_MAX : (int32_t)ms;
@@ -60,8 +60,8 @@ static inline void conn_stats_reply(struct conn_stats *s, int32_t cxid, int32_t 
     s->last_zxid = zxid;
     s->last_response_ms = now.ns / 1000000;
     s->last_latency = latency;
-    s->latency_n++;
-    s->latency_sum += latency;
+    s->latency_n += n;
+    s->latency_sum += n * latency;
     if (latency < s->latency_min) {
         s->latency_min = latency;
     }

@@ -21,10 +21,10 @@ static void steady_rates(void **state)
     double per_s;
     for (int second = 0; second < 60; second++) {
         for (int i = 0; i < 1600 / HOT_EVERY; i++) {
-            hot_add(&h, SLICE_LIT("/busy"));
+            hot_add(&h, SLICE_LIT("/busy"), HOT_EVERY);
         }
         for (int i = 0; i < 160 / HOT_EVERY; i++) {
-            hot_add(&h, SLICE_LIT("/calm"));
+            hot_add(&h, SLICE_LIT("/calm"), HOT_EVERY);
         }
         hot_fade(&h);
     }
@@ -49,9 +49,9 @@ static void many_keys(void **state)
     char name[2 * HOT_KEY_MAX];
     for (int i = 0; i < 20000; i++) {
         int n = snprintf(name, sizeof(name), "/%0250d", i);
-        hot_add(&h, slice_of(name, (size_t)n));
+        hot_add(&h, slice_of(name, (size_t)n), HOT_EVERY);
         if (i % 10 == 0) {
-            hot_add(&h, SLICE_LIT("/frequent"));
+            hot_add(&h, SLICE_LIT("/frequent"), HOT_EVERY);
         }
     }
     assert_true(hot_top(&h, 0, &key, &per_s));

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Early reads: requests that a reader (struct env_reader) answers before serve gets their bytes.
+//
+// A request is answered early only if the step would answer it at once, with the same bytes, and
+// would change nothing but statistics. The first other request ends this, and the step continues
+// there. A connection with output that env has not got yet is left to the step. So the notification
+// of a change is always sent before a reply that shows the change.
+#include "serve/reply.h"
+#include "wire/jute.h"
+#include "wire/ops.h"
+
+// Beyond this the step decides how much more one connection may do in a round.
+enum { OUTPUT_MAX = 128 * 1024 };
+
+// The frame at `at`. Null: it is incomplete.
+static struct slice frame_at(struct slice in, size_t at)
+{
+    bool whole = in.n - at >= 4 && be32_get(in.p + at) <= in.n - at - 4;
+    return whole ? slice_of(in.p + at + 4, be32_get(in.p + at)) : SLICE_NULL;
+}
+
+// False: it is no request that can be answered early.
+static inline bool decode(const struct serve *s, struct slice frame, struct reply_to *to)
+{
+    struct jute_in in = jute_in(frame, s->cfg.bytes_max);
+    to->xid = jute_get_int(&in);
+    to->op = jute_get_int(&in);
+    switch (to->op) {
+    case OP_PING:
+        to->xid = REPLY_XID_PING;
+        return !in.err;
+    case OP_GET_DATA:
+    case OP_EXISTS:
+    case OP_GET_CHILDREN:
+    case OP_GET_CHILDREN2:
+        to->path = jute_get_bytes(&in);
+        bool watch = jute_get_bool(&in);
+        return !watch && !in.err && !slice_is_null(to->path);
+    default:
+        return false;
+    }
+}
+
+static bool is_idle(const struct serve *s, const struct conn *c)
+{
+    return c->state == CONN_LIVE && c->auth_enough && !c->token_tag && c->in.n == 0 &&
+           c->order.n == 0 && c->out.n == 0 && c->unsent == 0 && !throttle_queues(&s->throttle);
+}
+
+void serve_answer_early(const struct serve *s, uint32_t conn, struct slice in, struct buf *out,
+                        struct env_answered *a)
+{
+    const struct conn *c = conn_get(&s->conns, conn);
+    if (!c || !is_idle(s, c)) {
+        return;
+    }
+    a->version = tree_zxid(s->tree);
+    // A reply that is large enough for a warning is the last one, because the step logs that one.
+    while (out->n < OUTPUT_MAX && (size_t)a->last_reply <= s->cfg.frame_max) {
+        struct slice frame = frame_at(in, a->taken);
+        struct reply_to to = {0};
+        if (frame.n > s->cfg.frame_max || !decode(s, frame, &to) ||
+            throttle_large_of(&s->throttle, frame.n)) {
+            return;
+        }
+        if (to.op == OP_PING && a->taken) {
+            return; // the statistics need the xid of the read before it
+        }
+        size_t at = out->n;
+        buf_reserve(out, REPLY_HEAD);
+        enum zkerr e = to.op == OP_PING ? ZK_OK : client_request_read(s, c, to.op, to.path, out);
+        if (out->n - at > INT32_MAX) {
+            out->n = at; // it fits into no frame, which the step reports
+            return;
+        }
+        reply_put_head(out->p + at, out->n - at, to.xid, a->version, e);
+        a->last_reply = (int64_t)(out->n - at - 4);
+        summary_add(&a->replies, a->last_reply);
+        a->last_at = a->taken;
+        a->taken += 4 + frame.n;
+    }
+}
+
+void serve_on_answered(struct serve *s, uint32_t conn, struct slice in,
+                       const struct env_answered *a, struct mono now)
+{
+    struct conn *c = conn_get(&s->conns, conn);
+    must(c != NULL);
+    c->unsent = a->unsent;
+    c->stats.received += a->replies.n;
+    s->stats.received += a->replies.n;
+    s->stats.bytes_received += (int64_t)a->taken;
+    for (size_t at = 0; at < a->taken;) {
+        struct slice frame = frame_at(in, at);
+        core_sample(s, c, frame);
+        at += 4 + frame.n;
+    }
+    struct reply_to last = {.arrived = now};
+    must(decode(s, frame_at(in, a->last_at), &last));
+    s->now = now;
+    reply_count(s, c, &last, a->version, &a->replies, a->last_reply);
+}
