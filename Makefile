@@ -58,6 +58,8 @@ prog_cli    := reeve
 prog_bench  := reeve-bench
 prog_sim    := reeve-sim
 prog_broker/main := reeve-broker
+# More files of a program. These replace a part of libreeve, so no test may link them.
+more_sim := $(wildcard sim/broker/*.c) broker/main/program.c
 PROGRAMS := $(foreach d,$(PROGDIRS),$(if $(wildcard $(d)/main.c),$(prog_$(d))))
 
 sources   = $(filter-out %/main.c,$(wildcard $(1)/*.c))
@@ -144,7 +146,8 @@ $(foreach d,$(LIB_ALL) $(LIB_TLS) $(LIB_USED),$(eval $(call archive_rules,pic,$(
 
 # $(1): flavour, $(2): folder, $(3): the program's path.
 define program_rules
-$(3): $(patsubst %.c,$(BUILD)/$(1)/obj/%.o,$(wildcard $(2)/*.c)) $(call archives,$(1),$(LAYERS))
+$(3): $(patsubst %.c,$(BUILD)/$(1)/obj/%.o,$(wildcard $(2)/*.c) $(more_$(2))) \
+      $(call archives,$(1),$(LAYERS))
 	$$(call say,LINK,$$@)
 	$(Q)mkdir -p $$(@D)
 	$(Q)$$(cc_$(1)) $$(LDFLAGS_$(1)) $$^ $$(LIBS_$(1)) -o $$@

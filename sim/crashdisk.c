@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "base/must.h"
 
-enum { SECTOR = 512, FDS_MAX = 64, FIRST_FD = 3, LOCKS_MAX = 4 };
+enum { SECTOR = 512, FDS_USUAL = 64, FDS_MAX = 1024, FIRST_FD = 3, LOCKS_MAX = 4 };
 
 struct change { // a write or, if is_truncate, a truncation to off
     uint64_t off;
@@ -44,6 +44,7 @@ struct crashdisk {
     struct names seen, synced;
     struct move *journal;
     size_t journal_n, journal_cap;
+    int open_max;
     struct file *fds[FDS_MAX];
     char *locks[LOCKS_MAX];
 };
@@ -161,6 +162,7 @@ struct crashdisk *crashdisk_new(struct rng *rng)
 {
     struct crashdisk *d = mem_zalloc(sizeof(*d));
     d->rng = rng;
+    d->open_max = FDS_USUAL;
     d->capacity = UINT64_MAX;
     return d;
 }
@@ -174,7 +176,7 @@ static void clear(struct names *ns)
 
 static void close_all(struct crashdisk *d)
 {
-    for (int i = 0; i < FDS_MAX; i++) {
+    for (int i = 0; i < d->open_max; i++) {
         if (d->fds[i]) {
             unref(d->fds[i]);
             d->fds[i] = NULL;
@@ -316,6 +318,12 @@ void crashdisk_set_errors(struct crashdisk *d, uint32_t one_in)
     d->errors_one_in = one_in;
 }
 
+void crashdisk_set_open_max(struct crashdisk *d, int files)
+{
+    must(files <= FDS_MAX);
+    d->open_max = files;
+}
+
 void crashdisk_set_lying(struct crashdisk *d, bool lying)
 {
     d->lying = lying;
@@ -382,7 +390,7 @@ enum err crashdisk_open(struct crashdisk *d, const char *path, unsigned flags, i
     } else if ((flags & ENV_OPEN_TRUNC) && f->seen.n) {
         resize(f, 0);
     }
-    for (int i = 0; i < FDS_MAX; i++) {
+    for (int i = 0; i < d->open_max; i++) {
         if (!d->fds[i]) {
             d->fds[i] = f;
             f->refs++;
@@ -447,7 +455,7 @@ enum err crashdisk_write(struct crashdisk *d, int fd, uint64_t off, const void *
         return e;
     }
     struct file *f = at(d, fd);
-    uint64_t used = crashdisk_used(d);
+    uint64_t used = d->capacity == UINT64_MAX ? 0 : crashdisk_used(d);
     uint64_t end = off + n;
     size_t take = n;
     if (e) {

@@ -35,6 +35,7 @@ void crashdisk_set_capacity(struct crashdisk *d, uint64_t bytes); // UINT64_MAX:
 uint64_t crashdisk_used(const struct crashdisk *d);
 // whether a write has found no space since the last call of this function
 bool crashdisk_refused(struct crashdisk *d);
+void crashdisk_set_open_max(struct crashdisk *d, int files);     // at first 64
 void crashdisk_set_errors(struct crashdisk *d, uint32_t one_in); // 0: never
 void crashdisk_set_lying(struct crashdisk *d, bool lying);       // plant: sync does nothing
 

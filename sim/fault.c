@@ -18,9 +18,10 @@ const char *fault_name(enum fault_kind k)
     return names[k];
 }
 
-void faults_init(struct world *w)
+void faults_init(struct world *w, uint32_t targets_n)
 {
     struct faults *f = &w->faults;
+    f->targets_n = targets_n;
     f->mean_gap_ns = (int64_t)(200 + world_below(w, 4000)) * SIM_MS;
     for (int k = 0; k < FAULT_HAND_OVER; k++) {
         bool on = (w->opt.faults & 1u << k) && world_chance(w, 3, 5);
@@ -30,7 +31,7 @@ void faults_init(struct world *w)
     bool hand_over = w->opt.faults == 1u << FAULT_HAND_OVER ||
                      (w->opt.faults & 1u << FAULT_HAND_OVER && w->opt.seed % 4 == 3);
     f->weight[FAULT_HAND_OVER] = hand_over ? 3 : 0;
-    for (int k = FAULT_SPLIT; k < FAULTS && w->conf.voters + w->conf.observers == 1; k++) {
+    for (int k = FAULT_SPLIT; k < FAULTS && targets_n == 1; k++) {
         f->weight[k] = 0;
     }
     if (!w->conf.expect_data) {
@@ -157,10 +158,11 @@ static void lose(struct host *h)
 
 static void strike_host(struct world *w, struct host *h, enum fault_kind k)
 {
+    report_line(&w->report, "host %u: %s", h->index, names[k]);
     switch (k) {
     case FAULT_POWER:
     case FAULT_KILL:
-        if (h->node) {
+        if (host_runs(h) && !h->waits) {
             host_down(h, k == FAULT_POWER);
             host_boot_later(h, faults_up_to(w, 1500));
         }
@@ -199,24 +201,24 @@ static void strike_host(struct world *w, struct host *h, enum fault_kind k)
 static struct host *any_host(struct world *w)
 {
     struct host *leader = trail_leader(w);
-    if (leader && w->hosts_n > 1 && world_chance(w, 1, 4)) {
+    if (leader && w->faults.targets_n > 1 && world_chance(w, 1, 4)) {
         return leader;
     }
-    return w->hosts[world_below(w, w->hosts_n)];
+    return w->hosts[world_below(w, w->faults.targets_n)];
 }
 
 // Strikes a majority or more, at the same moment or nearly so.
 static void strike_many(struct world *w, enum fault_kind k)
 {
-    uint32_t from = (uint32_t)world_below(w, w->hosts_n);
-    uint32_t most = w->hosts_n / 2 + 1;
-    uint32_t n = most + (uint32_t)world_below(w, w->hosts_n - most + 1);
+    uint32_t from = (uint32_t)world_below(w, w->faults.targets_n);
+    uint32_t most = w->faults.targets_n / 2 + 1;
+    uint32_t n = most + (uint32_t)world_below(w, w->faults.targets_n - most + 1);
     enum fault_kind one = k == FAULT_MANY_IN_JOB   ? FAULT_POWER_IN_JOB
                           : k == FAULT_ALL_RESTART ? FAULT_RESTART
                           : world_chance(w, 2, 3)  ? FAULT_POWER
                                                    : FAULT_KILL;
     for (uint32_t i = 0; i < n; i++) {
-        strike_host(w, w->hosts[(from + i) % w->hosts_n], one);
+        strike_host(w, w->hosts[(from + i) % w->faults.targets_n], one);
     }
 }
 
@@ -240,7 +242,9 @@ void faults_strike(struct world *w)
     }
     w->fig.faults[k]++;
     report_line(&w->report, "fault: %s", names[k]);
-    if (fault_is_of_net((enum fault_kind)k)) {
+    if (k >= FAULT_AWAY) {
+        w->opt.scenario->strike(w, (enum fault_kind)k);
+    } else if (fault_is_of_net((enum fault_kind)k)) {
         fault_net_strike(w, (enum fault_kind)k);
     } else if (k == FAULT_MANY_DOWN || k == FAULT_MANY_IN_JOB || k == FAULT_ALL_RESTART) {
         strike_many(w, (enum fault_kind)k);
@@ -277,7 +281,7 @@ void faults_end(struct world *w, enum fault_kind k, uint32_t at)
 void faults_heal(struct world *w)
 {
     w->faults.healed_ns = w->now_ns;
-    for (uint32_t i = 0; i < w->hosts_n; i++) {
+    for (uint32_t i = 0; i < w->faults.targets_n; i++) {
         struct host *h = w->hosts[i];
         if (!crashdisk_is_down(h->disk)) {
             crashdisk_crash_after(h->disk, 0);

@@ -33,7 +33,11 @@
     FAULT(MANY_IN_JOB, "majority-job") \
     FAULT(ALL_RESTART, "all-restart")  \
     FAULT(LOSS, "lost-disk")           \
-    FAULT(HAND_OVER, "hand-over")
+    FAULT(HAND_OVER, "hand-over")      \
+    /* of Kafka clusters: */           \
+    FAULT(AWAY, "service-away")        \
+    FAULT(EXPIRY, "lost-session")      \
+    FAULT(OUTAGE, "long-outage")
 
 enum fault_kind {
 #define FAULT(id, name) FAULT_##id,
@@ -45,6 +49,7 @@ enum fault_kind {
 struct world;
 
 struct faults {
+    uint32_t targets_n; // the first hosts; faults of the others are only those of the network
     int64_t mean_gap_ns;
     int64_t healed_ns;       // when the storm ended
     uint32_t paths_gen;      // the number of changes of paths so far
@@ -52,7 +57,7 @@ struct faults {
 };
 
 const char *fault_name(enum fault_kind k);
-void faults_init(struct world *w);
+void faults_init(struct world *w, uint32_t targets_n);
 void faults_strike(struct world *w);                                // SCHED_FAULT
 void faults_end(struct world *w, enum fault_kind k, uint32_t host); // SCHED_UNFAULT
 // fault_net.c

@@ -86,7 +86,7 @@ static void split(struct world *w)
 // Blocks one direction between a host and others.
 static void one_way(struct world *w)
 {
-    uint32_t a = (uint32_t)world_below(w, w->hosts_n);
+    uint32_t a = (uint32_t)world_below(w, w->faults.targets_n);
     bool out = world_chance(w, 1, 2), all = world_chance(w, 1, 2);
     report_line(&w->report, "host %u %s%s", a, out ? "is not heard" : "does not hear",
                 all ? "" : " by all");
@@ -110,7 +110,7 @@ static void partial(struct world *w)
 
 static void long_way(struct world *w)
 {
-    uint32_t a = (uint32_t)world_below(w, w->hosts_n);
+    uint32_t a = (uint32_t)world_below(w, w->faults.targets_n);
     int64_t delay_ns = faults_up_to(w, 400);
     for (uint32_t b = 0; b < w->hosts_n; b++) {
         w->net.bad_ns = w->now_ns + delay_ns;

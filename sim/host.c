@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sim/host.h"
 
-#include "node/node.h"
 #include "node/node_handover.h"
-#include "sim/check_tree.h"
-#include "sim/client.h"
-#include "sim/hostconf.h"
 #include "sim/tamper.h"
 #include "sim/world.h"
 
-enum { CHECK_EVERY_TURNS = 16, STOP_MAX_S = 25, LONG_PAUSE_MS = 1000 };
+enum { STOP_MAX_S = 25, LONG_PAUSE_MS = 1000 };
 
 static void log_line(void *ctx, enum log_level level, const char *line)
 {
@@ -19,18 +15,19 @@ static void log_line(void *ctx, enum log_level level, const char *line)
     }
 }
 
-struct host *host_new(struct world *w, uint32_t index)
+struct host *host_new(struct world *w, uint32_t index, const struct program *program)
 {
     struct host *h = mem_zalloc(sizeof(*h));
     h->w = w;
     h->index = index;
+    h->program = program;
     h->disk = crashdisk_new(&w->rng);
     h->clock.speed = w->opt.plant == PLANT_EARLY_EXPIRY ? 400 : CLOCK_TRUE_SPEED;
     h->job_delay_ns = (int64_t)(50 + world_below(w, 4000)) * 1000;
     crashdisk_set_lying(h->disk,
                         w->opt.plant == PLANT_LYING_SYNC || w->opt.plant == PLANT_ACK_UNSYNCED);
     host_net_reset(h);
-    hostconf_make(h);
+    config_init(&h->cfg);
     return h;
 }
 
@@ -38,7 +35,6 @@ void host_free(struct host **hp)
 {
     struct host *h = *hp;
     *hp = NULL;
-    host_down(h, false);
     crashdisk_free(&h->disk);
     config_fini(&h->cfg);
     mem_free(h->inbox);
@@ -48,10 +44,10 @@ void host_free(struct host **hp)
 
 // ---- inbox -----------------------------------------------------------------------------------
 
-static void turn_soon(struct host *h)
+void host_turn_soon(struct host *h)
 {
     struct world *w = h->w;
-    if (!h->turn_due && h->node) {
+    if (!h->turn_due && host_runs(h)) {
         h->turn_due = true;
         int64_t in = world_delay(w, 30 * 1000);
         int64_t pause = h->paused_until_ns - w->now_ns;
@@ -60,9 +56,23 @@ static void turn_soon(struct host *h)
     }
 }
 
+void host_wake(struct host *h, int64_t in_ns)
+{
+    world_later(h->w, in_ns,
+                (struct sched_event){.kind = SCHED_WAKE, .a = h->index, .gen = h->boot});
+}
+
+bool host_wait(struct host *h)
+{
+    h->waits = true;
+    bool goes_on = !h->dropping && world_step(h->w);
+    h->waits = false;
+    return goes_on;
+}
+
 void host_post(struct host *h, struct inbox_item item)
 {
-    if (!h->node) {
+    if (!host_runs(h)) {
         return;
     }
     if (item.kind <= INBOX_CLOSED) {
@@ -70,13 +80,13 @@ void host_post(struct host *h, struct inbox_item item)
     }
     mem_grow((void **)&h->inbox, &h->inbox_cap, h->inbox_n + 1, sizeof(*h->inbox));
     h->inbox[h->inbox_n++] = item;
-    turn_soon(h);
+    host_turn_soon(h);
 }
 
 void host_pause(struct host *h, int64_t for_ns, bool unseen)
 {
     int64_t now = h->w->now_ns;
-    if (h->node && h->paused_until_ns <= now) { // one pause at a time
+    if (host_runs(h) && h->paused_until_ns <= now) { // one pause at a time
         h->paused_until_ns = now + for_ns;
         h->pause_counts = for_ns > LONG_PAUSE_MS * SIM_MS;
         h->paused_total_ns += h->pause_counts ? for_ns : 0;
@@ -108,20 +118,20 @@ static void deliver(struct host *h, const struct inbox_item *it)
     switch (it->kind) {
     case INBOX_TIMER:
         ev = host_event(h, ENV_TIMER);
-        node_step(h->node, &ev);
+        h->program->step(h, &ev);
         break;
     case INBOX_JOB:
         ev = host_event(h, ENV_JOB_DONE);
         ev.job = it->job;
-        node_step(h->node, &ev);
+        h->program->step(h, &ev);
         break;
     case INBOX_STOP:
         ev = host_event(h, ENV_STOP);
-        node_step(h->node, &ev);
+        h->program->step(h, &ev);
         break;
     case INBOX_HAND_OVER:
         ev = host_event(h, ENV_TIMER);
-        node_step(h->node, &ev);
+        h->program->step(h, &ev);
         (void)node_hand_over(h->node);
         break;
     case INBOX_DIAL_FAILED:
@@ -132,7 +142,7 @@ static void deliver(struct host *h, const struct inbox_item *it)
         ev.looked_up.id = it->dial;
         ev.looked_up.why = it->err;
         ev.looked_up.addr = it->addr;
-        node_step(h->node, &ev);
+        h->program->step(h, &ev);
         break;
     default:
         host_deliver_link(h, it);
@@ -150,11 +160,10 @@ static void after_turn(struct host *h)
 {
     struct world *w = h->w;
     bool failed;
-    check_tree_follow(w->check, h);
-    if (++h->turns % CHECK_EVERY_TURNS == 0) {
-        node_check(h->node);
+    if (h->waits || !h->program->exits) {
+        return;
     }
-    if (!node_stopped(h->node, &failed)) {
+    if (!h->program->exits(h, &failed)) {
         if (h->stopping && w->now_ns - h->stop_since_ns > STOP_MAX_S * SIM_S + h->paused_total_ns) {
             report_fail(&w->report, "host %u was asked to stop %d s ago and has not", h->index,
                         STOP_MAX_S);
@@ -167,7 +176,7 @@ static void after_turn(struct host *h)
         report_fail(&w->report, "host %u stopped by itself%s", h->index, failed ? ", failed" : "");
     }
     bool again = w->phase < PHASE_STOP;
-    host_down(h, false);
+    host_down(h, crashdisk_is_down(h->disk) && !h->kill_only);
     if (again) {
         host_boot_later(h, world_delay(w, 500 * SIM_MS));
     }
@@ -177,11 +186,11 @@ void host_on_turn(struct host *h)
 {
     struct world *w = h->w;
     h->turn_due = false;
-    if (!h->node) {
+    if (!host_runs(h)) {
         return;
     }
     if (h->paused_until_ns > w->now_ns) {
-        turn_soon(h);
+        host_turn_soon(h);
         return;
     }
     set_time(h);
@@ -199,9 +208,9 @@ void host_on_turn(struct host *h)
     if (n) {
         memmove(h->inbox, h->inbox + n, h->inbox_n * sizeof(*h->inbox));
     }
-    node_turn(h->node);
+    h->program->turn(h);
     if (h->inbox_n) {
-        turn_soon(h);
+        host_turn_soon(h);
     }
     after_turn(h);
 }
@@ -213,7 +222,7 @@ void host_on_timer(struct host *h)
 
 void host_stop(struct host *h)
 {
-    if (h->node && !h->stopping) {
+    if (host_runs(h) && !h->stopping) {
         report_line(&h->w->report, "host %u is asked to stop", h->index);
         h->stopping = true;
         h->stop_since_ns = h->w->now_ns;
@@ -277,12 +286,13 @@ void host_on_job_done(struct host *h, enum env_lane lane)
 // ---- life ------------------------------------------------------------------------------------
 
 // Ends the unfinished jobs, so that nothing is in flight when the node is freed.
-static void finish_jobs(struct host *h)
+void host_finish_jobs(struct host *h)
 {
     struct inbox_item it = {.kind = INBOX_JOB};
     for (size_t i = 0; i < h->inbox_n; i++) {
         if (h->inbox[i].kind == INBOX_JOB) {
-            deliver(h, &h->inbox[i]);
+            it.job = h->inbox[i].job;
+            deliver(h, &it);
         }
     }
     h->inbox_n = 0;
@@ -305,11 +315,12 @@ static void finish_jobs(struct host *h)
 
 void host_down(struct host *h, bool power)
 {
-    if (!h->node) {
+    if (!host_runs(h)) {
         return;
     }
     report_line(&h->w->report, "host %u goes down, %s", h->index,
                 power ? "power cut" : "process ends");
+    must(!h->waits);
     h->dropping = true;
     // The rest of a pause, which ends with the process.
     int64_t left = h->paused_until_ns - h->w->now_ns;
@@ -318,16 +329,17 @@ void host_down(struct host *h, bool power)
     // A process that has ended by itself has nothing in flight. For the others every file call
     // fails from now on.
     crashdisk_crash_after(h->disk, 1);
-    finish_jobs(h);
+    host_finish_jobs(h);
+    power = h->program->drop && h->program->drop(h, power);
+    h->process = NULL;
     host_net_down(h, power);
-    node_free(&h->node);
-    trail_end(h);
     crashdisk_down(h->disk, power);
     for (int lane = 0; lane < ENV_LANES; lane++) {
         h->lanes[lane] = (struct lane){0};
     }
     h->boot++;
     h->timer_gen++;
+    h->inbox_n = 0;
     h->dropping = h->turn_due = h->stopping = false;
 }
 
@@ -345,7 +357,7 @@ static bool may_refuse_to_start(const struct host *h, enum err e)
 void host_boot(struct host *h)
 {
     struct world *w = h->w;
-    must(!h->node);
+    must(!host_runs(h));
     crashdisk_up(h->disk);
     if (w->faults.weight[FAULT_POWER_IN_JOB] && w->phase == PHASE_STORM && world_chance(w, 1, 6)) {
         crashdisk_crash_after(h->disk, 1 + world_below(w, 60)); // it dies during the recovery
@@ -363,19 +375,18 @@ void host_boot(struct host *h)
     h->env.seed = rng_next(&w->rng);
     w->fig.boots++;
     report_line(&w->report, "host %u boots", h->index);
-    enum err e = node_new(&h->env, &h->cfg, &h->node);
+    enum err e = h->program->start(h);
     if (e) {
         report_line(&w->report, "host %u did not start: %s", h->index, err_text(e));
         if (!may_refuse_to_start(h, e)) {
             report_fail(&w->report, "host %u does not start: %s", h->index, err_text(e));
         }
-        must(!h->node);
+        must(!host_runs(h));
         h->boot++;
         bool power = crashdisk_is_down(h->disk) && !h->kill_only;
         crashdisk_down(h->disk, power);
         host_boot_later(h, world_delay(w, 500 * SIM_MS));
         return;
     }
-    check_tree_boot(w->check, h);
-    turn_soon(h); // the event loop also begins with a turn
+    host_turn_soon(h); // the event loop also begins with a turn
 }

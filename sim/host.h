@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct host: one machine. It has a crash disk, clocks and, while it runs, a server process. It
-// is the environment (struct env) of that process and runs the real server code: node_new,
-// node_step, node_turn.
+// struct host: one machine. It has a crash disk, clocks and, while it runs, a process. It is the
+// environment (struct env) of that process, whose program is the real code of a server or a broker.
 //
 // Events for the server are queued in its inbox. A turn delivers some of them in order and ends
-// with node_turn. A paused process gets no turns. Each job runs at some time between its submission
+// the round. A paused process gets no turns. Each job runs at some time between its submission
 // and its ENV_JOB_DONE, one at a time per lane.
 //
 // A machine may go down at any time. From then on every file call fails, unfinished jobs end with
@@ -87,8 +86,22 @@ struct lane {
     bool ran;
 };
 
+struct host;
 struct node;
 struct world;
+
+struct program {
+    enum err (*start)(struct host *h); // sets h->node or h->process
+    void (*step)(struct host *h, const struct env_event *ev);
+    void (*turn)(struct host *h);
+    // The next two are NULL for a program that never ends.
+    bool (*exits)(struct host *h, bool *failed); // after each turn: whether it ends by itself
+    // Frees the process when it has ended in any way. Returns whether the power is cut, which the
+    // program may refuse.
+    bool (*drop)(struct host *h, bool power);
+};
+
+extern const struct program server_program;
 
 struct host {
     struct env env; // must be first: the server's pointer to its environment is the host
@@ -97,7 +110,10 @@ struct host {
     struct crashdisk *disk;
     struct clock clock;
     struct config cfg;
-    struct node *node; // NULL: not running
+    const struct program *program;
+    struct node *node; // of a Reeve server that runs
+    void *process;     // of any other program that runs
+    bool waits;        // it is inside host_wait(), and cannot be killed
     uint64_t boot;     // the generation of everything that ends with the process
     bool dropping, turn_due, stopping;
     int64_t stop_since_ns, booted_ns;
@@ -123,13 +139,24 @@ struct host {
     uint64_t turns, boots;
 };
 
-struct host *host_new(struct world *w, uint32_t index);
+static inline bool host_runs(const struct host *h)
+{
+    return h->node || h->process;
+}
+
+struct host *host_new(struct world *w, uint32_t index, const struct program *program);
 void host_free(struct host **h);
 void host_boot(struct host *h);
 void host_down(struct host *h, bool power);
 void host_boot_later(struct host *h, int64_t in_ns);
 void host_stop(struct host *h); // SIGTERM
 
+// For a call that blocks while the program starts or ends: runs one event of the world. False: the
+// run or the process is over.
+bool host_wait(struct host *h);
+void host_wake(struct host *h, int64_t in_ns);
+void host_turn_soon(struct host *h);
+void host_finish_jobs(struct host *h); // while it goes down
 void host_post(struct host *h, struct inbox_item item);
 struct env_event host_event(const struct host *h, enum env_event_type type);
 // unseen: its monotonic clock stops, as in a suspended machine.

@@ -142,7 +142,6 @@ void hostconf_make(struct host *h)
 {
     struct buf why = {0};
     bool alone = h->w->conf.voters + h->w->conf.observers == 1;
-    config_init(&h->cfg);
     if (alone || !h->w->conf.ports_in_lines) {
         set(h, "clientPort", "2181");
     }

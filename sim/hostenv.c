@@ -6,7 +6,6 @@
 
 #include "sim/host.h"
 #include "sim/plant.h"
-#include "sim/tamper.h"
 #include "sim/world.h"
 
 static struct host *of(struct env *e)
@@ -84,7 +83,7 @@ static size_t env_send(struct env *e, uint32_t conn, struct buf *b)
     size_t unsent = 0;
     if (!h->dropping) {
         const struct host_conn *c = conn_of(h, conn);
-        unsent = tamper_send(h->w, c->link, c->side, b);
+        unsent = h->w->opt.scenario->send(h->w, c->link, c->side, b);
     }
     buf_clear(b);
     return unsent;
@@ -184,9 +183,7 @@ static void env_job(struct env *e, enum env_lane lane, struct env_job *job)
 static void env_post(struct env *e, struct env_job *message)
 {
     message->env = e;
-    if (!of(e)->dropping) {
-        host_post(of(e), (struct inbox_item){.kind = INBOX_JOB, .job = message});
-    }
+    host_post(of(e), (struct inbox_item){.kind = INBOX_JOB, .job = message});
 }
 
 static enum err env_file_open(struct env *e, const char *path, unsigned flags, int *fd)
@@ -219,11 +216,10 @@ static enum err env_file_warm(struct env *e, int fd, uint64_t off, size_t n)
 
 static bool env_file_is_warm(struct env *e, int fd, uint64_t off, size_t n)
 {
-    (void)e;
     (void)fd;
     (void)off;
     (void)n;
-    return false;
+    return world_chance(of(e)->w, 7, 8);
 }
 
 static enum err env_file_write(struct env *e, int fd, uint64_t off, const void *p, size_t n)

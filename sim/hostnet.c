@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The network of one host's server: listeners, connection numbers and dials, and their events from
-// the inbox to node_step.
+// the inbox to its program.
 //
 // A dial tries its targets in any order. A machine that is up and has no listener refuses it. One
 // that is off, or behind a blocked path, does not answer, and the dial continues until its timeout.
 #include <stdio.h>
 
-#include "node/node.h"
 #include "sim/check_tree.h"
 #include "sim/client.h"
 #include "sim/host.h"
@@ -62,7 +61,7 @@ bool host_resolve(const struct world *w, struct slice name, uint32_t *index)
 
 static uint32_t listener_on(const struct host *h, uint16_t port)
 {
-    for (uint32_t i = 0; i < LISTENERS_MAX && h->node && !h->dropping; i++) {
+    for (uint32_t i = 0; i < LISTENERS_MAX && host_runs(h) && !h->dropping; i++) {
         if (h->listeners[i].open && h->listeners[i].port == port) {
             return i;
         }
@@ -191,7 +190,7 @@ void host_deliver_dial_failed(struct host *h, const struct inbox_item *it)
         ev.dialed.dial = d->name;
         ev.dialed.why = it->err;
         d->gen = 0;
-        node_step(h->node, &ev);
+        h->program->step(h, &ev);
     }
 }
 
@@ -249,7 +248,7 @@ static void accept_link(struct host *h, const struct inbox_item *it)
     ev.accept.listener = listener;
     ev.accept.peer = peer_of(l, it->link);
     ev.accept.local = host_addr(h->index, l->port);
-    node_step(h->node, &ev);
+    h->program->step(h, &ev);
     net_pause(h->w, it->link, it->side, false); // data that has arrived can be read now
 }
 
@@ -264,7 +263,7 @@ static void dialed(struct host *h, const struct inbox_item *it)
     ev.dialed.dial = d->name;
     d->gen = 0;
     if (take_number(h, it, &ev.conn)) {
-        node_step(h->node, &ev);
+        h->program->step(h, &ev);
         net_pause(h->w, it->link, it->side, false);
     }
 }
@@ -276,7 +275,7 @@ static void close_link(struct host *h, const struct inbox_item *it, uint32_t con
     ev.closed = why;
     h->conns[conn].link = LINK_NONE;
     net_forget(h->w, it->link, it->side);
-    node_step(h->node, &ev);
+    h->program->step(h, &ev);
 }
 
 static void read_link(struct host *h, const struct inbox_item *it)
@@ -295,7 +294,7 @@ static void read_link(struct host *h, const struct inbox_item *it)
         if (!peer->is_host) {
             check_tree_heard(h->w->check, h, client_session(h->w->clients[peer->who], it->link));
         }
-        node_step(h->node, &ev);
+        h->program->step(h, &ev);
     } else if (e->eof) {
         close_link(h, it, e->conn, ERR_OK);
     } else {
@@ -323,6 +322,6 @@ void host_deliver_link(struct host *h, const struct inbox_item *it)
     } else if (e->open && !e->want_drained) {
         struct env_event ev = host_event(h, ENV_DRAINED);
         ev.conn = e->conn;
-        node_step(h->node, &ev);
+        h->program->step(h, &ev);
     }
 }

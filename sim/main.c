@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "sim/broker/cluster.h"
 #include "sim/guest.h"
 #include "sim/world.h"
 
@@ -21,6 +22,7 @@ static const char usage[] =
     "reeve-sim --plants [--seed N]      show that each planted bug is found, from seed N on\n"
     "  --plant NAME   plant one bug            --storm S     seconds of faults (30)\n"
     "  --servers N    voters (1..5; 0: by chance)   --observers N (0..2)\n"
+    "  --brokers N    a Kafka cluster instead of clients (1..5; 0: by chance)\n"
     "  --clients N    how many clients (1..12) --no-faults   only load\n"
     "  --guests N     how many more use the client library and its recipes (0..4)\n"
     "  --parts LIST   what these do: calls,locks,... (by chance)\n"
@@ -44,22 +46,33 @@ static void add(struct total *t, const struct figures *f)
     t->fig.leaders += f->leaders;
     t->fig.grants += f->grants;
     t->fig.calls += f->calls;
+    t->fig.batches += f->batches;
+    t->fig.cut_short += f->cut_short;
     t->fig.sim_ns += f->sim_ns;
     for (int k = 0; k < FAULTS; k++) {
         t->fig.faults[k] += f->faults[k];
     }
 }
 
-static void print_total(const struct total *t)
+static void print_total(const struct options *o, const struct total *t)
 {
+    const struct figures *f = &t->fig;
+    bool cluster = o->scenario == &cluster_scenario;
     printf("%" PRIu64 " seeds, %.2f simulated hours, %" PRIu64 " steps: %" PRIu64
-           " requests, %" PRIu64 " replies, %" PRIu64 " notifications, %" PRIu64
-           " transactions, %" PRIu64 " sessions, %" PRIu64 " starts, %" PRIu64 " leaders, %" PRIu64
-           " calls and %" PRIu64 " grants of guests\nfaults:",
-           t->seeds, (double)t->fig.sim_ns / 3.6e12, t->fig.steps, t->fig.requests, t->fig.replies,
-           t->fig.notifications, t->fig.commits, t->fig.sessions, t->fig.boots, t->fig.leaders,
-           t->fig.calls, t->fig.grants);
-    for (int k = 0; k < FAULTS; k++) {
+           " requests, %" PRIu64 " replies, ",
+           t->seeds, (double)f->sim_ns / 3.6e12, f->steps, f->requests, f->replies);
+    if (cluster) {
+        printf("%" PRIu64 " batches, %" PRIu64 " transactions, %" PRIu64 " starts, %" PRIu64
+               " leaders, %" PRIu64 " allowed losses\n",
+               f->batches, f->commits, f->boots, f->leaders, f->cut_short);
+    } else {
+        printf("%" PRIu64 " notifications, %" PRIu64 " transactions, %" PRIu64 " sessions, %" PRIu64
+               " starts, %" PRIu64 " leaders, %" PRIu64 " calls and %" PRIu64 " grants of guests\n",
+               f->notifications, f->commits, f->sessions, f->boots, f->leaders, f->calls,
+               f->grants);
+    }
+    printf("faults:");
+    for (int k = 0; k < (cluster ? FAULTS : FAULT_AWAY); k++) {
         printf(" %s %" PRIu64, fault_name((enum fault_kind)k), t->fig.faults[k]);
     }
     printf("\n");
@@ -99,7 +112,7 @@ static int run_range(struct options *o, uint64_t from, uint64_t to)
         }
         bad += !run(o, &t, NULL);
     }
-    print_total(&t);
+    print_total(o, &t);
     return bad ? 1 : 0;
 }
 
@@ -107,7 +120,9 @@ static int run_plants(struct options *o, uint64_t from)
 {
     int missed = 0;
     o->silent = true;
-    for (int p = PLANT_NONE + 1; p < PLANTS_COUNT; p++) {
+    bool cluster = o->scenario == &cluster_scenario;
+    int end = cluster ? PLANTS_COUNT : PLANTS_OF_CLUSTERS;
+    for (int p = cluster ? PLANTS_OF_CLUSTERS : PLANT_NONE + 1; p < end; p++) {
         struct total t = {0};
         bool found = false;
         char why[WHY_MAX] = "";
@@ -133,6 +148,7 @@ static bool parse_plant(struct options *o, const char *name)
             o->servers = plant_servers(o->plant);
             o->guests = plant_guests(o->plant);
             o->parts = plant_parts(o->plant);
+            o->scenario = p >= PLANTS_OF_CLUSTERS ? &cluster_scenario : o->scenario;
             return true;
         }
     }
@@ -194,6 +210,11 @@ static bool parse_value(struct command *c, const char *key, const char *value)
     }
     if (strcmp(key, "--servers") == 0 && n <= 5) {
         c->o.servers = (int)n;
+        return true;
+    }
+    if (strcmp(key, "--brokers") == 0 && n <= BROKERS_MAX) {
+        c->o.scenario = &cluster_scenario;
+        c->o.brokers = (int)n;
         return true;
     }
     if (strcmp(key, "--observers") == 0 && n <= 2) {

@@ -37,13 +37,28 @@
     PLANT(NO_TOUCH, 3, "no-touch", "learners tell the leader of no live session")               \
     PLANT(SLOW_GUEST, 1, "slow-guest", "a library's clock goes at half speed: it is told late") \
     PLANT(NO_LOST, 1, "no-lost", "a guest that loses a lock does not notice")                   \
-    PLANT(KEEP_ITEM, 1, "keep-item", "a guest that loses an item of a queue does not notice")
+    PLANT(KEEP_ITEM, 1, "keep-item", "a guest that loses an item of a queue does not notice")   \
+    /* of Kafka clusters: */                                                                    \
+    PLANT(EARLY_ACK, 0, "early-ack", "acks=all is answered when only the leader has the batch") \
+    PLANT(EARLY_COMMIT, 0, "early-commit", "a leader commits what one follower lacks")          \
+    PLANT(UNCLEAN, 0, "unclean", "a replica that is not in sync is elected")                    \
+    PLANT(TWO_LEADERS, 0, "two-leaders", "a follower leads in its leader's epoch")              \
+    PLANT(OTHER_BATCH, 0, "other-batch", "a follower stores other bytes than its leader")       \
+    PLANT(DEEP_CUT, 0, "deep-cut", "a follower truncates committed records")                    \
+    PLANT(UNSYNCED_LOG, 0, "unsynced-log", "a clean stop does not sync the logs")               \
+    PLANT(NO_SEQUENCE, 0, "no-sequence", "a repeated batch is not recognised")                  \
+    PLANT(WRONG_MARKER, 0, "wrong-marker", "one partition aborts a committed transaction")      \
+    PLANT(NO_ABORTED, 0, "no-aborted", "consumers are not told of aborted transactions")        \
+    PLANT(LOST_OFFSET, 0, "lost-offset", "a group's offset is acknowledged and not stored")     \
+    PLANT(DEAF_BROKER, 0, "deaf-broker", "a broker hears nothing more about topics")            \
+    PLANT(NEEDS_SERVICE, 0, "needs-service", "brokers wait for the coordination service")
 
 enum plant {
 #define PLANT(id, servers, name, what) PLANT_##id,
     PLANTS
 #undef PLANT
-        PLANTS_COUNT
+        PLANTS_COUNT,
+    PLANTS_OF_CLUSTERS = PLANT_EARLY_ACK // the first of them
 };
 
 const char *plant_name(enum plant p);

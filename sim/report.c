@@ -44,5 +44,6 @@ void report_print(const struct report *r, uint64_t seed, uint64_t steps)
         }
     }
     printf("seed %" PRIu64 " failed at step %" PRIu64 ": %s\n", seed, steps, r->why);
-    printf("the whole history: reeve-sim --seed %" PRIu64 " --trace\n", seed);
+    printf("the whole history: reeve-sim --seed %" PRIu64 " --trace, with the same options\n",
+           seed);
 }

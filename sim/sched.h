@@ -12,6 +12,7 @@
 
 enum sched_kind {
     SCHED_TURN,     // a: host; it processes events
+    SCHED_WAKE,     // a: host; it gets a turn without an event
     SCHED_TIMER,    // a: host
     SCHED_JOB_RUN,  // a: host, b: lane
     SCHED_JOB_DONE, // a: host, b: lane

@@ -1,27 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sim/world.h"
 
-#include <inttypes.h>
-
 #include "base/mem.h"
-#include "node/node.h"
-#include "sim/check_tree.h"
 #include "sim/client.h"
-#include "sim/guest.h"
 #include "sim/host.h"
 
-enum {
-    CALM_S = 25,  // longer than the clients' patience, so that a client that is stuck is noticed
-    DRAIN_S = 14, // longer than the longest session timeout and a tick
-    STOP_S = 30,
-    AGAIN_S = 2,
-    AGAIN_ENSEMBLE_S = 8,
-    STEPS_MAX = 4000000 // no seed needs so many, so more steps mean an endless loop
-};
+enum { STEPS_MAX = 4000000 }; // in a storm of 30 s no seed needs so many, except in an endless loop
 
 void options_init(struct options *o, uint64_t seed)
 {
-    *o = (struct options){.seed = seed,
+    *o = (struct options){.scenario = &ensemble_scenario,
+                          .seed = seed,
                           .storm_s = 30,
                           .servers = 0,
                           .observers = -1,
@@ -54,18 +43,6 @@ int64_t world_delay(struct world *w, int64_t mean_ns)
     return (int64_t)d;
 }
 
-// A third of the worlds has a standalone server, and most others have three servers.
-static void draw_servers(struct world *w)
-{
-    static const uint32_t voters[] = {1, 1, 1, 1, 3, 3, 3, 3, 3, 3, 4, 5};
-    uint32_t n = voters[world_below(w, sizeof(voters) / sizeof(voters[0]))];
-    n = w->opt.servers ? (uint32_t)w->opt.servers : n;
-    uint32_t o = n > 1 && world_chance(w, 1, 3) ? 1 + (uint32_t)world_below(w, 2) : 0;
-    o = w->opt.observers >= 0 ? (uint32_t)w->opt.observers : o;
-    hostconf_draw(w, n, o);
-    w->hosts_n = n + o;
-}
-
 struct world *world_new(const struct options *o)
 {
     struct world *w = mem_zalloc(sizeof(*w));
@@ -74,28 +51,7 @@ struct world *world_new(const struct options *o)
     w->report.trace = o->trace;
     w->report.silent = o->silent;
     net_init(w);
-    w->check = check_tree_new();
-    draw_servers(w);
-    faults_init(w);
-    for (uint32_t i = 0; i < w->hosts_n; i++) {
-        w->hosts[i] = host_new(w, i);
-        host_boot_later(w->hosts[i], 0);
-    }
-    uint32_t plain = o->clients ? (uint32_t)o->clients : 2 + (uint32_t)world_below(w, 6);
-    w->clients_n = plain + (uint32_t)o->guests;
-    w->guests = guest_common_new(w);
-    for (uint32_t i = 0; i < w->clients_n; i++) {
-        bool chaos = i > 0 && i + 1 == plain && world_chance(w, 1, 2);
-        w->clients[i] = simclient_new(w, i,
-                                      i >= plain ? CLIENT_GUEST
-                                      : chaos    ? CLIENT_CHAOS
-                                                 : CLIENT_PLAIN);
-        world_later(w, world_delay(w, 200 * SIM_MS),
-                    (struct sched_event){.kind = SCHED_CLIENT, .a = i});
-    }
-    world_later(w, world_delay(w, w->faults.mean_gap_ns),
-                (struct sched_event){.kind = SCHED_FAULT});
-    world_later(w, o->storm_s * SIM_S, (struct sched_event){.kind = SCHED_PHASE});
+    o->scenario->begin(w);
     return w;
 }
 
@@ -104,103 +60,24 @@ void world_free(struct world **wp)
     struct world *w = *wp;
     *wp = NULL;
     for (uint32_t i = 0; i < w->hosts_n; i++) {
+        host_down(w->hosts[i], false);
+    }
+    for (uint32_t i = 0; i < w->hosts_n; i++) {
         host_free(&w->hosts[i]);
     }
-    for (uint32_t i = 0; i < w->clients_n; i++) {
-        simclient_free(&w->clients[i]);
-    }
-    guest_common_free(&w->guests);
-    check_tree_free(&w->check);
+    w->opt.scenario->end(w);
     net_fini(w);
     sched_fini(&w->sched);
     mem_free(w);
 }
 
-// ---- phases ----------------------------------------------------------------------------------
-
-static void begin_calm(struct world *w)
+struct host *world_add_host(struct world *w, const struct program *program)
 {
-    faults_heal(w);
-    world_later(w, CALM_S * SIM_S, (struct sched_event){.kind = SCHED_PHASE});
-}
-
-static void begin_drain(struct world *w)
-{
-    for (uint32_t i = 0; i < w->clients_n; i++) {
-        const struct client *c = w->clients[i];
-        if (!c->chaos && c->answered == 0) {
-            report_fail(&w->report, "client %u was never answered", i);
-        }
-    }
-    world_later(w, DRAIN_S * SIM_S, (struct sched_event){.kind = SCHED_PHASE});
-}
-
-static void begin_stop(struct world *w)
-{
-    check_tree_equal(w->check, w);
-    check_tree_end(w->check, w);
-    guest_common_end(w->guests, w);
-    for (uint32_t i = 0; i < w->hosts_n; i++) {
-        if (!w->hosts[i]->node) {
-            report_fail(&w->report, "host %u is down, and nothing is wrong any more", i);
-            return;
-        }
-        host_stop(w->hosts[i]);
-    }
-    world_later(w, STOP_S * SIM_S, (struct sched_event){.kind = SCHED_PHASE});
-}
-
-// What a clean stop has written survives even a power cut. A standalone server compares its tree at
-// each of these starts; an ensemble must first elect its leader.
-static void begin_again(struct world *w)
-{
-    for (uint32_t i = 0; i < w->hosts_n; i++) {
-        if (w->hosts[i]->node) {
-            report_fail(&w->report, "host %u has not stopped", i);
-            return;
-        }
-        host_boot(w->hosts[i]);
-        if (w->report.failed) {
-            return;
-        }
-        host_down(w->hosts[i], true);
-        host_boot(w->hosts[i]);
-    }
-    world_later(w, (w->hosts_n > 1 ? AGAIN_ENSEMBLE_S : AGAIN_S) * SIM_S,
-                (struct sched_event){.kind = SCHED_PHASE});
-}
-
-static void begin_over(struct world *w)
-{
-    if (w->hosts_n > 1) {
-        check_tree_equal(w->check, w);
-    }
-}
-
-static void next_phase(struct world *w)
-{
-    static const char *const names[] = {"storm", "calm", "drain", "stop", "again", "over"};
-    w->phase++;
-    report_line(&w->report, "phase: %s", names[w->phase]);
-    switch (w->phase) {
-    case PHASE_CALM:
-        begin_calm(w);
-        break;
-    case PHASE_DRAIN:
-        begin_drain(w);
-        break;
-    case PHASE_STOP:
-        begin_stop(w);
-        break;
-    case PHASE_AGAIN:
-        begin_again(w);
-        break;
-    case PHASE_OVER:
-        begin_over(w);
-        break;
-    default:
-        break;
-    }
+    must(w->hosts_n < HOSTS_MAX);
+    struct host *h = host_new(w, w->hosts_n, program);
+    w->hosts[w->hosts_n++] = h;
+    host_boot_later(h, 0);
+    return h;
 }
 
 // ---- steps -----------------------------------------------------------------------------------
@@ -214,6 +91,9 @@ static void step_host(struct world *w, const struct sched_event *ev)
     switch (ev->kind) {
     case SCHED_TURN:
         host_on_turn(h);
+        break;
+    case SCHED_WAKE:
+        host_turn_soon(h);
         break;
     case SCHED_TIMER:
         host_on_timer(h);
@@ -262,6 +142,7 @@ static void step(struct world *w, const struct sched_event *ev)
 {
     switch (ev->kind) {
     case SCHED_TURN:
+    case SCHED_WAKE:
     case SCHED_TIMER:
     case SCHED_JOB_RUN:
     case SCHED_JOB_DONE:
@@ -289,21 +170,29 @@ static void step(struct world *w, const struct sched_event *ev)
         faults_end(w, (enum fault_kind)ev->a, ev->b);
         break;
     case SCHED_PHASE:
-        next_phase(w);
+        w->opt.scenario->on_phase(w);
         break;
     }
 }
 
-bool world_run(struct world *w)
+bool world_step(struct world *w)
 {
     struct sched_event ev;
-    while (w->phase != PHASE_OVER && !w->report.failed && sched_next(&w->sched, &ev)) {
-        must(ev.at_ns >= w->now_ns);
-        w->now_ns = w->report.now_ns = w->fig.sim_ns = ev.at_ns;
-        if (++w->fig.steps > STEPS_MAX) {
-            report_fail(&w->report, "more than %d steps", STEPS_MAX);
-        }
-        step(w, &ev);
+    if (w->phase == PHASE_OVER || w->report.failed || !sched_next(&w->sched, &ev)) {
+        return false;
+    }
+    must(ev.at_ns >= w->now_ns);
+    w->now_ns = w->report.now_ns = w->fig.sim_ns = ev.at_ns;
+    if (++w->fig.steps > STEPS_MAX * (1 + (uint64_t)w->opt.storm_s / 60)) {
+        report_fail(&w->report, "too many steps");
+    }
+    step(w, &ev);
+    return true;
+}
+
+bool world_run(struct world *w)
+{
+    while (world_step(w)) {
     }
     return !w->report.failed;
 }

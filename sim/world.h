@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct world: one simulated run. It has hosts (machines with a disk, each running one server),
+// struct world: one simulated run. It has hosts (machines with a disk, each running a program),
 // clients, the links between them, the faults, the checkers, and the only random generator.
 //
 //   sched -> world_step -> host | net | client | fault -> sched ...
-//                            '-> after each turn of a host: check_tree follows its log
+//                            '-> after each turn of a host: the scenario's checks
+//
+// A scenario says who lives in the world: Reeve with its clients (ensemble.c), or a Kafka cluster
+// (broker/cluster.h).
 //
 // Phases: STORM (faults) -> CALM (none; everybody must be served in bounded time) -> DRAIN (clients
 // leave, sessions expire) -> STOP (clean stop) -> AGAIN (recovery after the stop) -> OVER.
@@ -19,7 +22,7 @@
 #include "sim/report.h"
 #include "sim/sched.h"
 
-enum { HOSTS_MAX = 8, CLIENTS_MAX = 16, GUESTS_MAX = 4 };
+enum { HOSTS_MAX = NET_HOSTS_MAX, BROKERS_MAX = 5, CLIENTS_MAX = 16, GUESTS_MAX = 4 };
 _Static_assert((int)THING_GUESTS_MAX == (int)CLIENTS_MAX, "a token each");
 
 #define SIM_MS ((int64_t)1000000)
@@ -27,7 +30,26 @@ _Static_assert((int)THING_GUESTS_MAX == (int)CLIENTS_MAX, "a token each");
 
 enum phase { PHASE_STORM, PHASE_CALM, PHASE_DRAIN, PHASE_STOP, PHASE_AGAIN, PHASE_OVER };
 
+struct host;
+struct program;
+struct world;
+
+struct scenario {
+    void (*begin)(struct world *w); // adds the hosts and schedules the first events
+    void (*end)(struct world *w);   // frees its state, when the hosts are gone
+    void (*on_phase)(struct world *w);
+    // After a Reeve server has started, and after each of its turns.
+    void (*on_boot)(struct host *h);
+    void (*on_turn)(struct host *h);
+    // As net_send(), for everything that a host sends.
+    size_t (*send)(struct world *w, uint32_t link, enum side s, struct buf *b);
+    void (*strike)(struct world *w, enum fault_kind k); // the faults from FAULT_AWAY on
+};
+
+extern const struct scenario ensemble_scenario;
+
 struct options {
+    const struct scenario *scenario;
     uint64_t seed;
     bool trace;
     bool silent; // records no history, which is several times faster
@@ -37,6 +59,7 @@ struct options {
     int guests;        // additional clients that use the library
     unsigned parts;    // the parts of their program, as bits; 0: random
     int servers;       // voters; 0: random
+    int brokers;       // of a cluster; 0: random
     int observers;     // -1: random
     unsigned faults;   // the kinds that may happen, as bits 1 << enum fault_kind
     bool verbose_node; // the history includes the servers' own log lines
@@ -45,12 +68,13 @@ struct options {
 struct figures {
     uint64_t steps, turns, requests, replies, notifications, sessions, boots, commits, leaders,
         grants, calls;
+    uint64_t batches, cut_short; // of clusters
     uint64_t faults[FAULTS];
     int64_t sim_ns;
 };
 
-struct host;
 struct client;
+struct cluster;
 struct guest_common;
 struct check_tree;
 
@@ -69,6 +93,7 @@ struct world {
     struct check_tree *check;
     struct guest_common *guests;
     struct thing things[THINGS];
+    struct cluster *cluster;
     struct faults faults;
     enum phase phase;
     struct figures fig;
@@ -79,6 +104,8 @@ struct world *world_new(const struct options *o);
 void world_free(struct world **w);
 // Runs to the end. True: all checks passed.
 bool world_run(struct world *w);
+bool world_step(struct world *w); // runs one event; false: the run is over
+struct host *world_add_host(struct world *w, const struct program *program); // it boots at once
 
 void world_later(struct world *w, int64_t in_ns, struct sched_event ev);
 uint64_t world_below(struct world *w, uint64_t n);

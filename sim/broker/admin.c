@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// An administrator. It creates the steady topic. During the storm it moves partitions of all
+// topics, cancels moves, asks for preferred leaders, and creates, grows, trims and deletes the
+// scratch topic. Most answers do not matter: whatever has begun must end, and lose nothing.
+#include "sim/broker/user.h"
+
+struct admin {
+    struct user user;
+    int creates; // the topic of the last such request
+};
+
+static void create(struct user *u, int topic, int32_t partitions)
+{
+    struct create_topics_request_topic t = {.name = slice_str(topic_names[topic]),
+                                            .num_partitions = partitions,
+                                            .replication_factor = u->cluster->replicas};
+    struct create_topics_request q = {.topics = &t, .topics_n = 1, .timeout_ms = BROKER_TIMEOUT_MS};
+    ((struct admin *)u)->creates = topic;
+    user_ask(u, u->controller, KAPI_create_topics, 5, &q);
+}
+
+static void change_scratch(struct user *u, const struct topic *t)
+{
+    struct slice name = slice_str(t->name);
+    uint64_t what = world_below(u->w, 4);
+    if (what == 0) {
+        struct delete_topics_request q = {
+            .topic_names = &name, .topic_names_n = 1, .timeout_ms = BROKER_TIMEOUT_MS};
+        user_ask(u, u->controller, KAPI_delete_topics, 4, &q);
+    } else if (what == 1 && t->partitions_n < PARTITIONS_MAX) {
+        struct create_partitions_request_topic more = {.name = name, .count = t->partitions_n + 1};
+        struct create_partitions_request q = {
+            .topics = &more, .topics_n = 1, .timeout_ms = BROKER_TIMEOUT_MS};
+        user_ask(u, u->controller, KAPI_create_partitions, 2, &q);
+    } else {
+        struct delete_records_request_partition p = {0, t->partitions[0].end -
+                                                            (int64_t)world_below(u->w, 4)};
+        struct delete_records_request_topic topic = {name, &p, 1};
+        user_ask(u, t->partitions[0].leader, KAPI_delete_records, 2,
+                 &(struct delete_records_request){&topic, 1, BROKER_TIMEOUT_MS});
+    }
+}
+
+static void reassign(struct user *u, const struct partition *p)
+{
+    int32_t ids[BROKERS_MAX] = {0};
+    for (int32_t i = 0; i < u->cluster->brokers_n; i++) {
+        uint64_t k = world_below(u->w, (uint64_t)i + 1);
+        ids[i] = ids[k];
+        ids[k] = i;
+    }
+    struct alter_partition_reassignments_request_topic_partition to = {.partition_index = p->index};
+    if (!p->moving || world_chance(u->w, 1, 2)) { // else the move is cancelled
+        to.replicas = ids;
+        to.replicas_n =
+            u->cluster->replicas - (u->cluster->replicas > 2 && world_chance(u->w, 1, 4));
+    }
+    struct alter_partition_reassignments_request_topic t = {slice_str(p->topic->name), &to, 1};
+    struct alter_partition_reassignments_request q = {BROKER_TIMEOUT_MS, &t, 1};
+    user_ask(u, u->controller, KAPI_alter_partition_reassignments, 0, &q);
+}
+
+static const struct partition *any_partition(struct user *u)
+{
+    const struct partition *p = NULL;
+    uint64_t n = 0;
+    for (const struct topic *t = u->cluster->truth.topics; t; t = t->older) {
+        for (int32_t i = 0; t->exists && i < t->partitions_n; i++) {
+            p = world_chance(u->w, 1, ++n) ? &t->partitions[i] : p;
+        }
+    }
+    must(p);
+    return p;
+}
+
+static void begin_round(struct user *u)
+{
+    const struct truth *truth = &u->cluster->truth;
+    const struct topic *scratch = truth_topic(truth, topic_names[SCRATCH]);
+    if (user_controller(u) < 0) {
+        return;
+    }
+    if (!truth_topic(truth, topic_names[STEADY])) {
+        create(u, STEADY, STEADY_PARTITIONS);
+    } else if (!scratch || !scratch->exists) {
+        create(u, SCRATCH, 2);
+    } else if (u->cluster->stage != STAGE_STORM) {
+        user_succeed(u);
+    } else if (world_chance(u->w, 2, 5)) {
+        change_scratch(u, scratch);
+    } else if (world_chance(u->w, 1, 4)) {
+        user_ask(u, u->controller, KAPI_elect_leaders, 2,
+                 &(struct elect_leaders_request){.timeout_ms = BROKER_TIMEOUT_MS});
+    } else {
+        reassign(u, any_partition(u));
+    }
+}
+
+static void on_answer(struct user *u, int16_t key, const void *answer)
+{
+    report_line(&u->w->report, "%s: broker %d has answered %s", u->name, u->broker,
+                kapi_find(key)->name);
+    if (key == KAPI_create_topics) {
+        const struct create_topics_response *a = answer;
+        const char *name = topic_names[((struct admin *)u)->creates];
+        (void)user_retries(u, a->topics->error_code);
+        if (!a->topics->error_code && !truth_topic(&u->cluster->truth, name)) {
+            report_fail(&u->w->report, "topic %s is reported as created and does not exist", name);
+        }
+    }
+    if (world_chance(u->w, 1, 3)) {
+        u->controller = -1;
+    }
+}
+
+const struct role admin_role = {"administrator", sizeof(struct admin), 400,
+                                false,           begin_round,          on_answer};

@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "sim/broker/cluster.h"
+
+#include "base/mem.h"
+#include "sim/broker/user.h"
+
+enum {
+    LOOK_MS = 250,
+    // For a stage to reach its goal. A broker gives up a silent connection after 30 s, and a
+    // transaction may meet two of them in a row.
+    PATIENCE_S = 100,
+    AWAY_PATIENCE_S = 30 // between two successes of a user while the service is away
+};
+
+static const char *const stage_names[] = {"begin", "storm", "calm", "away",
+                                          "back",  "drain", "stop", "again"};
+
+struct broker *cluster_broker(const struct host *h)
+{
+    return h->program == &broker_program ? &h->w->cluster->brokers[h->index - h->w->conf.voters]
+                                         : NULL;
+}
+
+static void look_later(struct world *w)
+{
+    world_later(w, LOOK_MS * SIM_MS, (struct sched_event){.kind = SCHED_PHASE});
+}
+
+static void begin(struct world *w)
+{
+    static const struct role *const roles[USERS_MAX] = {
+        &admin_role,      &plain_producer_role, &producer_role, &transactor_role,
+        &transactor_role, &transactor_role,     &consumer_role, &committed_consumer_role,
+        &member_role,     &member_role};
+    struct cluster *c = mem_zalloc(sizeof(*c));
+    w->cluster = c;
+    c->w = c->truth.w = w;
+    uint32_t servers = world_chance(w, 1, 2) ? 1 : 3;
+    hostconf_draw(w, w->opt.servers ? (uint32_t)w->opt.servers : servers, 0);
+    while (w->hosts_n < w->conf.voters) {
+        hostconf_make(world_add_host(w, &server_program));
+    }
+    c->brokers_n = w->opt.brokers ? w->opt.brokers : 3 + (int32_t)world_below(w, BROKERS_MAX - 2);
+    c->away_ns = world_chance(w, 1, 4) ? (120 + (int64_t)world_below(w, 120)) * SIM_S : 0;
+    cluster_draw_settings(c);
+    for (int32_t i = 0; i < c->brokers_n; i++) {
+        c->brokers[i] = (struct broker){.host = world_add_host(w, &broker_program), .id = i};
+        broker_draw_settings(c, &c->brokers[i]);
+    }
+    cluster_draw_faults(c);
+    for (; c->users_n < USERS_MAX; c->users_n++) {
+        c->users[c->users_n] = user_new(c, roles[c->users_n]);
+    }
+    look_later(w);
+}
+
+static void end(struct world *w)
+{
+    struct cluster *c = w->cluster;
+    for (int32_t i = 0; i < c->brokers_n; i++) {
+        ksettings_fini(&c->brokers[i].settings);
+    }
+    for (size_t i = 0; i < c->users_n; i++) {
+        user_free(&c->users[i]);
+    }
+    truth_fini(&c->truth);
+    mem_free(c);
+}
+
+// ---- stages ----------------------------------------------------------------------------------
+
+static void enter(struct cluster *c, enum stage stage)
+{
+    report_line(&c->w->report, "stage: %s", stage_names[stage]);
+    c->stage = stage;
+    c->stage_ns = c->w->now_ns;
+}
+
+static bool users_got_on(const struct cluster *c, int64_t since_ns, struct buf *why)
+{
+    for (size_t i = 0; i < c->users_n; i++) {
+        const struct user *u = c->users[i];
+        if (user_works(u) && u->success_ns < since_ns) {
+            buf_fmt(why, "%s makes no progress (%s)", u->name, u->trouble);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool brokers_are_down(const struct cluster *c, struct buf *why)
+{
+    for (int32_t i = 0; i < c->brokers_n; i++) {
+        if (host_runs(c->brokers[i].host)) {
+            buf_fmt(why, "broker %d has not stopped", i);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_reached(const struct cluster *c, struct buf *why)
+{
+    struct world *w = c->w;
+    int64_t for_ns = w->now_ns - c->stage_ns;
+    switch (c->stage) {
+    case STAGE_BEGIN: // some storms hit a cluster that is still forming
+        return w->opt.seed % 8 == 0 || users_got_on(c, 1, why);
+    case STAGE_STORM:
+        return for_ns >= w->opt.storm_s * SIM_S;
+    case STAGE_AWAY:
+        if (for_ns > AWAY_PATIENCE_S * SIM_S &&
+            !users_got_on(c, w->now_ns - AWAY_PATIENCE_S * SIM_S, why)) {
+            report_fail(&w->report, "without the coordination service %.*s", SLICE_ARG(*why));
+        }
+        return for_ns >= c->away_ns;
+    case STAGE_CALM:
+    case STAGE_BACK: {
+        // Until then a session may still expire because of what has happened before.
+        int64_t settled_ns = c->stage_ns + 20 * SIM_S;
+        return w->now_ns > settled_ns && cluster_is_healthy(c, why) &&
+               users_got_on(c, settled_ns, why);
+    }
+    case STAGE_STOP:
+        return brokers_are_down(c, why);
+    default:
+        return cluster_is_healthy(c, why) && cluster_is_at_rest(c, why) &&
+               users_got_on(c, c->stage_ns, why);
+    }
+}
+
+static void next_stage(struct cluster *c)
+{
+    struct world *w = c->w;
+    if (c->stage == STAGE_AGAIN) {
+        w->phase = PHASE_OVER;
+        return;
+    }
+    enter(c, c->stage == STAGE_CALM && !c->away_ns ? STAGE_DRAIN : c->stage + 1);
+    switch (c->stage) {
+    case STAGE_STORM:
+        world_later(w, 0, (struct sched_event){.kind = SCHED_FAULT});
+        break;
+    case STAGE_CALM:
+        w->phase = PHASE_CALM;
+        cluster_heal(c);
+        break;
+    case STAGE_AWAY:
+        cluster_stop_service(c, c->away_ns);
+        break;
+    case STAGE_STOP:
+        w->phase = PHASE_STOP;
+        for (int32_t i = 0; i < c->brokers_n; i++) {
+            host_stop(c->brokers[i].host);
+        }
+        break;
+    case STAGE_AGAIN:
+        for (int32_t i = 0; i < c->brokers_n; i++) {
+            crashdisk_down(c->brokers[i].host->disk, true);
+            host_boot_later(c->brokers[i].host, faults_up_to(w, 1000));
+        }
+        break;
+    default:
+        break;
+    }
+}
+
+static void look(struct world *w)
+{
+    struct cluster *c = w->cluster;
+    struct buf why = {0};
+    if (is_reached(c, &why)) {
+        next_stage(c);
+    } else if (why.n && w->now_ns - c->stage_ns > PATIENCE_S * SIM_S) {
+        report_fail(&w->report, "after %d s of stage %s, %.*s", PATIENCE_S, stage_names[c->stage],
+                    SLICE_ARG(why));
+    }
+    buf_fini(&why);
+    look_later(w);
+}
+
+// ---- hosts -----------------------------------------------------------------------------------
+
+static void follow(struct host *h)
+{
+    if (h->node) {
+        truth_read_znodes(&h->w->cluster->truth, h->node);
+    }
+}
+
+static size_t send(struct world *w, uint32_t link, enum side s, struct buf *b)
+{
+    return net_send(w, link, s, buf_slice(b));
+}
+
+const struct scenario cluster_scenario = {.begin = begin,
+                                          .end = end,
+                                          .on_phase = look,
+                                          .on_boot = follow,
+                                          .on_turn = follow,
+                                          .send = send,
+                                          .strike = cluster_strike};

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct cluster: a world with a Kafka cluster. Its first hosts run Reeve, the next ones
+// reeve-broker, and the last ones Kafka clients, which are called users here. All of them have the
+// network, the disks and the faults of sim/.
+//
+//   cluster.c    who is there, and the stages of a run      faults.c   faults that only it has
+//   process.c    a broker on its host                       session.c  its libreeve client
+//   settings.c   its server.properties                      plants.c   bugs planted on purpose
+//   truth.h      what is committed, and all checks of safety
+//   health.c     whether the cluster has recovered
+//   user.h       producers, consumers, members of a group, an administrator
+#pragma once
+
+#include "broker/main/program.h"
+#include "sim/broker/session.h"
+#include "sim/broker/truth.h"
+#include "sim/world.h"
+
+enum { USERS_MAX = 10, PORT_KAFKA = 9092 };
+
+enum stage {
+    STAGE_BEGIN, // the cluster forms
+    STAGE_STORM,
+    STAGE_CALM,  // no more faults: the cluster recovers, and every user makes progress
+    STAGE_AWAY,  // the coordination service is down for minutes, and the users go on
+    STAGE_BACK,  // as CALM
+    STAGE_DRAIN, // no more writes: transactions end, and all replicas become equal
+    STAGE_STOP,  // the brokers stop cleanly and then lose their power
+    STAGE_AGAIN  // they start, and the consumers read everything again
+};
+
+struct broker {
+    struct host *host;
+    int32_t id; // its index in cluster.brokers
+    struct ksettings settings;
+    struct kprogram run;
+    struct session session;
+    bool started; // the start of this process has succeeded
+};
+
+struct cluster {
+    struct world *w;
+    struct broker brokers[BROKERS_MAX];
+    int32_t brokers_n;
+    struct user *users[USERS_MAX];
+    size_t users_n;
+    struct truth truth;
+    enum stage stage;
+    int64_t stage_ns; // when it began
+    int64_t away_ns;  // the length of STAGE_AWAY; 0: this run has none
+
+    // Settings that all brokers share.
+    int16_t replicas;
+    int32_t min_insync, session_ms, lag_ms;
+    bool racks;
+};
+
+extern const struct scenario cluster_scenario;
+extern const struct program broker_program;
+
+struct broker *cluster_broker(const struct host *h); // NULL: the host is no broker's
+
+// settings.c
+void cluster_draw_settings(struct cluster *c);
+void broker_draw_settings(struct cluster *c, struct broker *b);
+
+// faults.c
+void cluster_draw_faults(struct cluster *c);
+void cluster_strike(struct world *w, enum fault_kind k);
+void cluster_stop_service(struct cluster *c, int64_t for_ns);
+void cluster_heal(struct cluster *c);
+
+// health.c: false if something is left to do, which `why` then says.
+bool cluster_is_healthy(const struct cluster *c, struct buf *why);
+bool cluster_is_at_rest(const struct cluster *c, struct buf *why);
+
+// plants.c
+bool plant_drops_event(struct broker *b, const struct env_event *ev);
+void plant_in_broker(struct broker *b);

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What must become true by itself when the faults are over.
+#include <inttypes.h>
+
+#include "broker/server/server.h"
+#include "sim/broker/cluster.h"
+
+static bool broker_is_healthy(const struct cluster *c, const struct broker *b, struct buf *why)
+{
+    if (!b->started || b->host->stopping || !b->run.broker) {
+        buf_fmt(why, "broker %d does not run", b->id);
+    } else if (!(c->truth.registered & 1U << b->id)) {
+        buf_fmt(why, "broker %d is not registered", b->id);
+    } else if (!b->run.broker->ready) {
+        buf_fmt(why, "broker %d does not serve", b->id);
+    } else if (c->truth.controller < 0 || b->run.broker->controller != c->truth.controller) {
+        buf_fmt(why, "broker %d knows controller %d, and it is %d", b->id,
+                b->run.broker->controller, c->truth.controller);
+    }
+    return why->n == 0;
+}
+
+static bool partition_is_healthy(const struct partition *p, struct buf *why)
+{
+    if (p->leader < 0 || p->in_sync != p->assigned || p->moving) {
+        buf_fmt(why, "%s has leader %d and in-sync replicas 0x%x of 0x%x%s", p->name, p->leader,
+                p->in_sync, p->assigned, p->moving ? ", and is being moved" : "");
+    }
+    for (int32_t id = 0; id < BROKERS_MAX && !why->n; id++) {
+        const struct kpartition *is = p->replicas[id].open;
+        if (p->assigned & 1U << id ? !is || is->core.epoch != p->epoch : is != NULL) {
+            buf_fmt(why, "broker %d has not followed the last decision about %s", id, p->name);
+        }
+    }
+    return why->n == 0;
+}
+
+static bool partition_is_at_rest(const struct partition *p, struct buf *why)
+{
+    if (p->stable < p->end) {
+        buf_fmt(why, "a transaction of producer %" PRId64 " is open at %" PRId64 " of %s",
+                p->entries[p->stable].producer_id, p->stable, p->name);
+    }
+    for (int32_t id = 0; id < BROKERS_MAX && !why->n; id++) {
+        const struct kpartition *is = p->replicas[id].open;
+        if (is && (is->core.log.end != p->end || is->core.high_watermark != p->end)) {
+            buf_fmt(why,
+                    "%s ends at %" PRId64 ", but on broker %d at %" PRId64
+                    " with high watermark %" PRId64,
+                    p->name, p->end, id, is->core.log.end, is->core.high_watermark);
+        }
+    }
+    return why->n == 0;
+}
+
+static bool all_partitions(const struct cluster *c,
+                           bool (*good)(const struct partition *p, struct buf *why),
+                           struct buf *why)
+{
+    for (const struct topic *t = c->truth.topics; t; t = t->older) {
+        if (t->exists && t->deleted) {
+            buf_fmt(why, "the deletion of %s has not ended", t->name);
+            return false;
+        }
+        for (int32_t i = 0; t->exists && i < t->partitions_n; i++) {
+            if (!good(&t->partitions[i], why)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+bool cluster_is_healthy(const struct cluster *c, struct buf *why)
+{
+    for (int32_t i = 0; i < c->brokers_n; i++) {
+        if (!broker_is_healthy(c, &c->brokers[i], why)) {
+            return false;
+        }
+    }
+    if (all_partitions(c, partition_is_healthy, why) && c->truth.wishes) {
+        buf_fmt(why, "a reassignment or an election has not ended");
+    }
+    return why->n == 0;
+}
+
+bool cluster_is_at_rest(const struct cluster *c, struct buf *why)
+{
+    return all_partitions(c, partition_is_at_rest, why);
+}

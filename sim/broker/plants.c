@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The planted bugs that reach into a broker from outside: they change its news, its state or its
+// tasks. Those of the users change a request or an answer, and are where that is made.
+#include "broker/server/server.h"
+#include "sim/broker/cluster.h"
+
+bool plant_drops_event(struct broker *b, const struct env_event *ev)
+{
+    struct world *w = b->host->w;
+    if (w->opt.plant != PLANT_DEAF_BROKER || ev->type != ENV_JOB_DONE ||
+        w->cluster->stage == STAGE_BEGIN) {
+        return false;
+    }
+    const struct kcluster_news *n = kcluster_news_of(ev->job);
+    return n && b->id == 0 && n->type == KCLUSTER_TOPIC;
+}
+
+static void plant_in_partition(struct broker *b, struct kpartition *p)
+{
+    struct world *w = b->host->w;
+    struct kpart *core = &p->core;
+    if (w->opt.plant == PLANT_EARLY_COMMIT && core->role == KPART_LEADER) {
+        core->replicas[core->replicas_n - 1].end = core->log.end;
+    } else if (w->opt.plant == PLANT_TWO_LEADERS && core->role == KPART_FOLLOWER) {
+        core->role = KPART_LEADER; // only for the check, because the broker would not survive it
+        truth_check_broker(&w->cluster->truth, b->id, b->run.broker);
+        core->role = KPART_FOLLOWER;
+    }
+}
+
+static void plant_in_work(struct world *w, enum ktask_op op, struct kwork *work)
+{
+    if (w->opt.plant == PLANT_WRONG_MARKER && op == KTASK_END_TXN && work->partition->index == 1) {
+        work->end_txn.txn.commit = false;
+    } else if (w->opt.plant == PLANT_DEEP_CUT && op == KTASK_TRUNCATE) {
+        work->truncate = work->partition->is.start;
+    } else if (w->opt.plant == PLANT_OTHER_BATCH && op == KTASK_FOLLOW) {
+        struct slice bytes = slice_of(work->append.batch, work->append.n);
+        struct kbatch batch;
+        if (kbatch_next(&bytes, &batch) == ERR_OK) {
+            kbatch_stamp(work->append.batch, batch.bytes.n, CLOCK_EPOCH_MS);
+        }
+    }
+}
+
+void plant_in_broker(struct broker *b)
+{
+    struct world *w = b->host->w;
+    struct kbroker *core = b->run.broker;
+    if (w->opt.plant == PLANT_NONE || b->host->dropping) {
+        return;
+    }
+    if (w->opt.plant == PLANT_NEEDS_SERVICE && w->cluster->stage == STAGE_AWAY) {
+        host_pause(b->host, w->cluster->away_ns, false);
+    }
+    size_t at = 0;
+    for (struct kname *x; (x = knames_next(&core->topics.table, &at));) {
+        const struct ktopic *t = (struct ktopic *)x;
+        for (int32_t i = 0; i < t->partitions_n; i++) {
+            plant_in_partition(b, t->partitions[i]);
+        }
+    }
+    for (struct ktask *t = TAILQ_FIRST(&core->store.running); t; t = TAILQ_NEXT(t, link)) {
+        for (int32_t i = 0; i < t->work_n; i++) {
+            plant_in_work(w, t->op, &t->work[i]);
+        }
+    }
+}

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Compares what is committed with what the producers have sent and were told:
+// - A batch that is acknowledged with acks=all is committed, at the offset of the answer.
+// - A batch is committed once, however often it was sent, and in the order of its producer.
+// - A transaction has one fate in all partitions, in its group's offsets and in the answer to its
+//   producer. It is committed only if the producer has asked for that.
+#include <inttypes.h>
+
+#include "base/mem.h"
+#include "sim/broker/truth.h"
+
+size_t truth_new_sent(struct truth *truth, size_t txn, size_t behind)
+{
+    mem_grow((void **)&truth->sent, &truth->sent_cap, truth->sent_n + 2, sizeof(*truth->sent));
+    truth->sent[++truth->sent_n] = (struct sent){.txn = txn, .behind = behind, .offset = -1};
+    return truth->sent_n;
+}
+
+size_t truth_new_txn(struct truth *truth)
+{
+    mem_grow((void **)&truth->txns, &truth->txns_cap, truth->txns_n + 2, sizeof(*truth->txns));
+    truth->txns[++truth->txns_n] = (struct txn){0};
+    return truth->txns_n;
+}
+
+void truth_on_acknowledged(struct truth *truth, size_t sent, int64_t offset)
+{
+    if (truth->sent[sent].offset != offset) {
+        report_fail(&truth->w->report,
+                    "batch %zu is acknowledged at offset %" PRId64 " and committed at %" PRId64,
+                    sent, offset, truth->sent[sent].offset);
+    }
+}
+
+void truth_on_fate(struct truth *truth, size_t txn, enum fate fate, const char *witness)
+{
+    struct txn *t = &truth->txns[txn];
+    if (fate == FATE_COMMITTED && !t->commit_asked) {
+        report_fail(&truth->w->report,
+                    "transaction %zu is committed in %s, which nobody has asked for", txn, witness);
+    } else if (t->fate != FATE_OPEN && t->fate != fate) {
+        report_fail(&truth->w->report, "transaction %zu is %s in %s, and the opposite elsewhere",
+                    txn, fate == FATE_COMMITTED ? "committed" : "aborted", witness);
+    }
+    truth->w->fig.commits += t->fate == FATE_OPEN;
+    t->fate = fate;
+}
+
+static struct krecord first_record(const struct kbatch *b)
+{
+    struct kin in = kin_of(b->records);
+    struct krecord r;
+    krecord_next(&in, &r);
+    must(in.err == ERR_OK);
+    return r;
+}
+
+enum fate marker_fate(const struct kbatch *marker)
+{
+    return be32_get(first_record(marker).key.p) == 1 ? FATE_COMMITTED : FATE_ABORTED;
+}
+
+static void take_marker(struct truth *truth, struct partition *p, const struct kbatch *b)
+{
+    enum fate fate = marker_fate(b);
+    report_line(&truth->w->report, "%s: %s marker of producer %" PRId64 "/%d at %" PRId64, p->name,
+                fate == FATE_COMMITTED ? "commit" : "abort", b->producer_id, b->producer_epoch,
+                b->base_offset);
+    for (int64_t at = p->stable; at < p->end; at++) {
+        struct entry *e = &p->entries[at];
+        if (e->fate == FATE_OPEN && e->producer_id == b->producer_id) {
+            e->fate = fate;
+            if (e->sent) {
+                truth_on_fate(truth, truth->sent[e->sent].txn, fate, p->name);
+            }
+        }
+    }
+}
+
+static size_t take_records(struct truth *truth, const struct partition *p, const struct kbatch *b)
+{
+    size_t i = be32_get(first_record(b).value.p);
+    must(i > 0 && i <= truth->sent_n);
+    struct sent *s = &truth->sent[i];
+    report_line(&truth->w->report, "%s: batch %zu of producer %" PRId64 "/%d at %" PRId64, p->name,
+                i, b->producer_id, b->producer_epoch, b->base_offset);
+    if (s->offset >= 0) {
+        report_fail(&truth->w->report,
+                    "batch %zu is committed at %" PRId64 ", and again at %" PRId64 " of %s", i,
+                    s->offset, b->base_offset, p->name);
+    } else if (s->behind && truth->sent[s->behind].offset < 0) {
+        report_fail(&truth->w->report, "batch %zu has overtaken batch %zu in %s", i, s->behind,
+                    p->name);
+    }
+    s->offset = b->base_offset;
+    return i;
+}
+
+void truth_commit(struct truth *truth, struct partition *p, const struct kbatch *b)
+{
+    struct entry e = {.base = b->base_offset,
+                      .producer_id = b->producer_id,
+                      .leader_epoch = b->leader_epoch,
+                      .crc = b->crc,
+                      .fate = FATE_COMMITTED};
+    if (b->attributes & KBATCH_CONTROL) {
+        take_marker(truth, p, b);
+    } else {
+        e.sent = p->topic->internal ? 0 : take_records(truth, p, b);
+        e.fate = b->attributes & KBATCH_TRANSACTIONAL ? FATE_OPEN : FATE_COMMITTED;
+    }
+    mem_grow((void **)&p->entries, &p->entries_cap, (size_t)kbatch_last_offset(b) + 1, sizeof(e));
+    while (p->end <= kbatch_last_offset(b)) {
+        p->entries[p->end++] = e;
+    }
+    while (p->stable < p->end && p->entries[p->stable].fate != FATE_OPEN) {
+        p->stable++;
+    }
+    truth->w->fig.batches++;
+}

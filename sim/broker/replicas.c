@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Compares the replicas with the truth, by the bytes in their files:
+// - Each epoch of a partition has one leader, and the newest leader has all that is committed.
+// - Below its high watermark a replica equals the truth. So replicas are equal there, and the
+//   offset of a record never changes.
+// - Each in-sync replica has all that is committed. So the high watermark never passes one of them,
+//   and no acknowledged record is lost while one of them lives.
+#include <inttypes.h>
+
+#include "base/mem.h"
+#include "broker/log/log.h"
+#include "broker/server/server.h"
+#include "sim/broker/user.h"
+
+static bool has_intact(const struct partition *p, unsigned among)
+{
+    for (int32_t id = 0; id < BROKERS_MAX; id++) {
+        if (among & 1U << id && !p->replicas[id].damaged) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// ---- files -----------------------------------------------------------------------------------
+
+// Compaction removes batches, and records from batches.
+static bool is_as_committed(const struct partition *p, const struct replica *r,
+                            const struct kbatch *b)
+{
+    const struct entry *e = &p->entries[b->base_offset];
+    return e->base == b->base_offset && e->leader_epoch == b->leader_epoch &&
+           e->producer_id == b->producer_id &&
+           (p->topic->internal || (e->crc == b->crc && b->base_offset <= r->checked));
+}
+
+static void compare_file(struct truth *truth, struct partition *p, int32_t id, struct slice file,
+                         int64_t to)
+{
+    struct replica *r = &p->replicas[id];
+    struct slice rest = slice_skip(file, r->at);
+    struct kbatch b;
+    while (kbatch_next(&rest, &b) == ERR_OK && b.base_offset < to) {
+        if (b.base_offset == p->end && r->open->core.role == KPART_LEADER) {
+            truth_commit(truth, p, &b);
+        }
+        if (b.base_offset >= p->end || !is_as_committed(p, r, &b) || !kbatch_sum_is_right(&b)) {
+            report_fail(&truth->w->report,
+                        "%s on broker %d has a batch at %" PRId64
+                        " (epoch %d) that was not committed there",
+                        p->name, id, b.base_offset, b.leader_epoch);
+            return;
+        }
+        r->checked = kbatch_last_offset(&b) < r->checked ? r->checked : kbatch_last_offset(&b) + 1;
+        r->at = file.n - rest.n;
+    }
+}
+
+// Checks an open replica below the offset `to`. What a leader has beyond the truth is added to it.
+static void compare(struct truth *truth, struct partition *p, int32_t id, int64_t to)
+{
+    struct replica *r = &p->replicas[id];
+    const struct plog *log = r->open->log;
+    if (!log || log->failed) {
+        return;
+    }
+    if (r->cuts != log->cuts || log->end < r->checked) {
+        r->cuts = log->cuts;
+        r->checked = r->segment = -1;
+    }
+    r->end = log->end;
+    r->checked = r->checked < log->start ? log->start : r->checked;
+    to = to < log->end ? to : log->end;
+    for (size_t i = 0; r->checked < to && i < log->segments_n; i++) {
+        if (plog_segment_end(log, i) <= r->checked) {
+            continue;
+        }
+        char name[PLOG_NAME_MAX], path[PLOG_PATH_MAX];
+        r->at = r->segment == log->segments[i].base ? r->at : 0;
+        r->segment = log->segments[i].base;
+        plog_name_fmt(name, r->segment, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
+        plog_path(path, log->path, name, "");
+        compare_file(truth, p, id, crashdisk_peek(truth->w->cluster->brokers[id].host->disk, path),
+                     to);
+    }
+    bool trimmed =
+        log->start > 0 && !p->topic->internal && strcmp(p->topic->name, topic_names[SCRATCH]) != 0;
+    if (trimmed || (r->checked < to && !p->topic->internal)) {
+        report_fail(&truth->w->report, "the files of %s on broker %d lack records below %" PRId64,
+                    p->name, id, to);
+    }
+}
+
+// ---- replicas --------------------------------------------------------------------------------
+
+void truth_check_in_sync(struct truth *truth, struct partition *p)
+{
+    for (int32_t id = 0; id < BROKERS_MAX && !p->topic->deleted; id++) {
+        const struct replica *r = &p->replicas[id];
+        if (!(p->in_sync & 1U << id) || r->damaged) {
+            continue;
+        }
+        if (r->open) {
+            compare(truth, p, id, p->end);
+        }
+        if (r->end < p->end) {
+            report_fail(&truth->w->report,
+                        "%s is committed below %" PRId64 ", but ends at %" PRId64
+                        " on broker %d, which is in sync",
+                        p->name, p->end, r->end, id);
+        }
+    }
+}
+
+bool truth_leads(const struct partition *p, int32_t id)
+{
+    const struct kpartition *is = p->replicas[id].open;
+    return p->leader == id && is && is->core.epoch == p->epoch;
+}
+
+static void check_leader(struct truth *truth, struct partition *p, int32_t id,
+                         const struct kpart *core)
+{
+    for (; p->leaders_n <= (size_t)core->epoch; p->leaders_n++) {
+        mem_grow((void **)&p->leaders, &p->leaders_cap, p->leaders_n + 1, sizeof(*p->leaders));
+        p->leaders[p->leaders_n] = -1;
+    }
+    int32_t *leader = &p->leaders[core->epoch];
+    if (*leader >= 0 && *leader != id) {
+        report_fail(&truth->w->report, "brokers %d and %d lead %s in epoch %d", *leader, id,
+                    p->name, core->epoch);
+    }
+    *leader = id;
+    if (core->epoch < p->epoch || core->log.end >= p->end || p->topic->deleted) {
+        return;
+    }
+    if (has_intact(p, p->in_sync)) {
+        report_fail(&truth->w->report,
+                    "broker %d leads %s in epoch %d without the committed records from %" PRId64
+                    " on",
+                    id, p->name, core->epoch, core->log.end);
+    } else if (truth->w->phase != PHASE_OVER) {
+        report_line(&truth->w->report, "%s has lost records with its last in-sync replica",
+                    p->name);
+        truth->w->fig.cut_short++;
+        truth->w->phase = PHASE_OVER;
+    }
+}
+
+static void check_replica(struct truth *truth, struct partition *p, int32_t id,
+                          const struct kpartition *is)
+{
+    struct replica *r = &p->replicas[id];
+    int64_t committed = p->end, end = r->end;
+    r->open = is;
+    if (is->core.role == KPART_LEADER) {
+        check_leader(truth, p, id, &is->core);
+    }
+    if (truth->w->phase == PHASE_OVER || (p->topic->deleted && r->damaged)) {
+        return;
+    }
+    compare(truth, p, id, is->core.high_watermark);
+    // In the same epoch the leader may still count on what the replica had before.
+    r->damaged &= r->checked < p->end || is->core.epoch <= r->damaged_epoch;
+    if (p->end > committed || r->end < end) {
+        truth_check_in_sync(truth, p);
+    }
+}
+
+static void on_closed(struct replica *r)
+{
+    r->open = NULL;
+    r->checked = r->segment = -1;
+}
+
+void truth_check_broker(struct truth *truth, int32_t id, const struct kbroker *b)
+{
+    for (struct topic *t = truth->topics; t; t = t->older) {
+        const struct ktopic *has = ktopics_get(&b->topics, slice_str(t->name));
+        int32_t n = has && has->is->created == t->created ? has->partitions_n : 0;
+        for (int32_t i = 0; i < t->partitions_n; i++) {
+            const struct kpartition *is = i < n ? has->partitions[i] : NULL;
+            if (is && is->state == KPARTITION_OPEN && is->log) {
+                check_replica(truth, &t->partitions[i], id, is);
+            } else {
+                on_closed(&t->partitions[i].replicas[id]);
+            }
+        }
+    }
+}
+
+// ---- crashes ---------------------------------------------------------------------------------
+
+void truth_on_exit(struct truth *truth, int32_t id)
+{
+    for (struct topic *t = truth->topics; t; t = t->older) {
+        for (int32_t i = 0; i < t->partitions_n; i++) {
+            on_closed(&t->partitions[i].replicas[id]);
+        }
+    }
+}
+
+bool truth_allows_power_cut(struct truth *truth, int32_t id)
+{
+    for (const struct topic *t = truth->topics; t; t = t->older) {
+        for (int32_t i = 0; i < t->partitions_n && !t->deleted; i++) {
+            const struct partition *p = &t->partitions[i];
+            if (p->in_sync & 1U << id && !has_intact(p, p->in_sync & ~(1U << id))) {
+                report_line(&truth->w->report, "broker %d keeps its power for %s", id, p->name);
+                return false;
+            }
+        }
+    }
+    for (struct topic *t = truth->topics; t; t = t->older) {
+        for (int32_t i = 0; i < t->partitions_n; i++) {
+            struct partition *p = &t->partitions[i];
+            p->replicas[id].damaged = true;
+            p->replicas[id].damaged_epoch = p->in_sync & 1U << id ? p->epoch : -1;
+        }
+    }
+    return true;
+}

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The settings of the brokers. Times and sizes are small, so that segments roll, logs are compacted
+// and in-sync replicas change many times in a run.
+#include "sim/broker/cluster.h"
+
+enum { OPEN_FILES_MAX = 1024 };
+
+void cluster_draw_settings(struct cluster *c)
+{
+    struct world *w = c->w;
+    int32_t replicas = world_chance(w, 1, 4) ? 2 : 3;
+    c->replicas = (int16_t)(replicas < c->brokers_n ? replicas : c->brokers_n);
+    c->min_insync = c->replicas > 1 && world_chance(w, 1, 2) ? 2 : 1;
+    c->session_ms = 2000 + (int32_t)world_below(w, 5000);
+    c->lag_ms = 2000 + (int32_t)world_below(w, 6000);
+    c->racks = world_chance(w, 1, 2);
+}
+
+static void put_cluster(struct buf *text, const struct cluster *c)
+{
+    buf_fmt(text, "zookeeper.connect=");
+    for (uint32_t i = 0; i < c->w->conf.voters; i++) {
+        buf_fmt(text, "%sh%u:%d", i ? "," : "", i, PORT_CLIENT);
+    }
+    buf_fmt(text, "\nzookeeper.session.timeout.ms=%d\n", c->session_ms);
+    buf_fmt(text, "replica.lag.time.max.ms=%d\n", c->lag_ms);
+    buf_fmt(text, "min.insync.replicas=%d\n", c->min_insync);
+    buf_fmt(text, "transaction.state.log.min.isr=%d\n", c->min_insync);
+    buf_fmt(text, "offsets.topic.replication.factor=%d\n", c->replicas);
+    buf_fmt(text, "transaction.state.log.replication.factor=%d\n", c->replicas);
+    buf_fmt(text, "zookeeper.connection.timeout.ms=3000\n"
+                  "offsets.topic.num.partitions=2\n"
+                  "transaction.state.log.num.partitions=2\n"
+                  "group.initial.rebalance.delay.ms=100\n"
+                  "log.retention.check.interval.ms=3000\n");
+    if (c->w->opt.plant == PLANT_UNCLEAN) {
+        buf_fmt(text, "unclean.leader.election.enable=true\n");
+    }
+}
+
+static void put_own(struct buf *text, const struct cluster *c, const struct broker *b)
+{
+    struct world *w = c->w;
+    buf_fmt(text, "broker.id=%d\nlisteners=PLAINTEXT://h%u:%d\n", b->id, b->host->index,
+            PORT_KAFKA);
+    buf_fmt(text, "log.dirs=%s\n", world_chance(w, 1, 3) ? "/one,/two" : "/one");
+    buf_fmt(text, "log.segment.bytes=%d\n", 4096 << world_below(w, 6));
+    buf_fmt(text, "log.index.interval.bytes=%d\n", 128 << world_below(w, 6));
+    buf_fmt(text, "offsets.topic.segment.bytes=%d\n", 2048 << world_below(w, 5));
+    buf_fmt(text, "transaction.state.log.segment.bytes=%d\n", 2048 << world_below(w, 5));
+    buf_fmt(text, "log.cleaner.backoff.ms=%d\n", 1000 << world_below(w, 5));
+    buf_fmt(text, "leader.imbalance.check.interval.seconds=%d\n", world_chance(w, 1, 2) ? 4 : 3000);
+    if (c->racks) {
+        buf_fmt(text,
+                "broker.rack=rack%d\nreplica.selector.class="
+                "org.apache.kafka.common.replica.RackAwareReplicaSelector\n",
+                b->id % 3);
+    }
+}
+
+void broker_draw_settings(struct cluster *c, struct broker *b)
+{
+    struct buf text = {0}, why = {0};
+    put_cluster(&text, c);
+    put_own(&text, c, b);
+    ksettings_init(&b->settings);
+    if (ksettings_parse(&b->settings, "server.properties", buf_slice(&text), &why) ||
+        ksettings_finish(&b->settings, &why, &why)) {
+        report_fail(&c->w->report, "the settings are refused: %.*s", SLICE_ARG(why));
+    }
+    crashdisk_set_open_max(b->host->disk, OPEN_FILES_MAX);
+    crashdisk_set_lying(b->host->disk, c->w->opt.plant == PLANT_UNSYNCED_LOG);
+    buf_fini(&text);
+    buf_fini(&why);
+}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct truth: what is true in the cluster, whatever a broker or a user believes.
+//
+//   the tree of the coordination service --> znodes.c   --> leader and in-sync replicas
+//   high watermarks and log files        --> replicas.c --> the committed batches of each partition
+//   what users have sent and were told   --> records.c  --> each once, in order, transactions whole
+//
+// A batch enters the truth when a leader's high watermark passes it, and never changes there.
+//
+// Brokers do not sync before they acknowledge, so a power cut may take committed records from a
+// replica. It counts as damaged until it has caught up. The last intact in-sync replica of a
+// partition never loses its power. But it may leave the in-sync replicas for another reason before
+// the damaged one does. If records are lost then, the protocol allows that, and the run ends early.
+#pragma once
+
+#include "broker/base/news.h"
+#include "broker/wire/batch.h"
+#include "sim/world.h"
+
+enum { PARTITIONS_MAX = 4, TOPIC_NAME_MAX = 32 };
+
+enum fate { FATE_OPEN, FATE_COMMITTED, FATE_ABORTED };
+
+// One offset of a partition.
+struct entry {
+    int64_t base; // of its batch
+    int64_t producer_id;
+    int32_t leader_epoch;
+    uint32_t crc;
+    size_t sent;    // index in truth.sent; 0: a marker, or a coordinator's record
+    enum fate fate; // OPEN: of a transaction without a marker here
+};
+
+// What was last seen of a replica.
+struct replica {
+    const struct kpartition *open; // NULL: its log is closed, or its broker is down
+    int64_t end;
+    int64_t checked; // it equals the truth below this offset
+    uint64_t cuts;   // of its log, at that time
+    int64_t segment; // the base of the file, and the place in it, where the check goes on
+    size_t at;
+    bool damaged;
+    int32_t damaged_epoch;
+};
+
+struct partition {
+    struct topic *topic;
+    int32_t index;
+    char name[TOPIC_NAME_MAX + 16];
+    // As the coordination service has it. Sets of brokers are bits.
+    int32_t leader, epoch;
+    unsigned assigned, in_sync;
+    bool moving;
+
+    int32_t *leaders; // who has acted as the leader of each epoch; -1: nobody
+    size_t leaders_n, leaders_cap;
+    struct entry *entries;
+    int64_t end;
+    size_t entries_cap;
+    int64_t stable; // no transaction is open below
+    struct replica replicas[BROKERS_MAX];
+};
+
+// A topic that is created again is another one.
+struct topic {
+    struct topic *older;
+    char name[TOPIC_NAME_MAX];
+    int64_t created; // czxid of its znode
+    bool internal;
+    bool exists, deleted; // deleted: its deletion has begun or ended
+    struct partition partitions[PARTITIONS_MAX];
+    int32_t partitions_n;
+};
+
+// A batch that a user has made. Its records begin with its index in truth.sent.
+struct sent {
+    size_t txn;     // index in truth.txns; 0: none
+    size_t behind;  // the batch that must be committed before it; 0: none
+    int64_t offset; // -1: it is not committed
+};
+
+struct txn {
+    bool commit_asked;
+    enum fate fate; // as the first marker, answer or offset has shown it
+};
+
+struct truth {
+    struct world *w;
+    int64_t zxid;
+    unsigned registered;
+    int32_t controller;
+    bool wishes;          // a reassignment or an election is asked for
+    struct topic *topics; // the newest first
+    struct sent *sent;
+    size_t sent_n, sent_cap;
+    struct txn *txns;
+    size_t txns_n, txns_cap;
+};
+
+struct kbroker;
+struct node;
+
+// znodes.c
+void truth_fini(struct truth *truth);
+void truth_read_znodes(struct truth *truth, const struct node *server);
+struct topic *truth_topic(const struct truth *truth, const char *name); // the newest; NULL: none
+struct topic *truth_topic_of(const struct truth *truth, int64_t created);
+
+// replicas.c
+void truth_check_broker(struct truth *truth, int32_t id, const struct kbroker *b);
+void truth_check_in_sync(struct truth *truth, struct partition *p);
+bool truth_leads(const struct partition *p, int32_t id); // and knows its present epoch
+void truth_on_exit(struct truth *truth, int32_t id);
+bool truth_allows_power_cut(struct truth *truth, int32_t id); // if so, its replicas are damaged
+
+// records.c
+size_t truth_new_sent(struct truth *truth, size_t txn, size_t behind);
+size_t truth_new_txn(struct truth *truth);
+void truth_commit(struct truth *truth, struct partition *p, const struct kbatch *b);
+void truth_on_acknowledged(struct truth *truth, size_t sent, int64_t offset);
+void truth_on_fate(struct truth *truth, size_t txn, enum fate fate, const char *witness);
+enum fate marker_fate(const struct kbatch *marker);
