@@ -38,7 +38,6 @@ void host_free(struct host **hp)
     crashdisk_free(&h->disk);
     config_fini(&h->cfg);
     mem_free(h->inbox);
-    buf_fini(&h->scratch);
     mem_free(h);
 }
 
@@ -204,6 +203,7 @@ void host_on_turn(struct host *h)
         struct inbox_item it = h->inbox[i];
         deliver(h, &it);
     }
+    host_run_readers(h);
     h->inbox_n -= n;
     if (n) {
         memmove(h->inbox, h->inbox + n, h->inbox_n * sizeof(*h->inbox));

@@ -79,6 +79,13 @@ struct dial {
     size_t to_n;
 };
 
+// A connection that has bytes to read.
+struct reading {
+    struct inbox_item item;
+    struct buf bytes;
+    struct env_answered answered;
+};
+
 struct lane {
     struct env_job *jobs[JOBS_MAX];
     uint32_t n;
@@ -135,7 +142,8 @@ struct host {
     bool full_now;       // its disk has a limit
     int64_t full_end_ns; // when the last limit was lifted
     struct trail trail;  // what it has applied, compared with the committed history
-    struct buf scratch;
+    struct reading readings[CONNS_MAX]; // of this turn
+    size_t readings_n;
     uint64_t turns, boots;
 };
 
@@ -177,6 +185,10 @@ void host_undial(struct host *h, uint64_t name);
 void host_on_dial(struct host *h, uint64_t gen);
 bool host_resolve(const struct world *w, struct slice name, uint32_t *index);
 struct net_addr host_addr(uint32_t index, uint16_t port);
+
+// hostread.c
+void host_read(struct host *h, const struct inbox_item *it);
+void host_run_readers(struct host *h); // after the other events of a turn
 
 // From the scheduler.
 void host_on_turn(struct host *h);

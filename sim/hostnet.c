@@ -7,8 +7,6 @@
 // that is off, or behind a blocked path, does not answer, and the dial continues until its timeout.
 #include <stdio.h>
 
-#include "sim/check_tree.h"
-#include "sim/client.h"
 #include "sim/host.h"
 #include "sim/world.h"
 
@@ -209,7 +207,7 @@ bool host_accept(struct host *h, uint32_t link)
 // is no longer wanted.
 static bool take_number(struct host *h, const struct inbox_item *it, uint32_t *conn)
 {
-    uint32_t c = 0;
+    uint32_t c = 1; // as on Linux, 0 is no connection
     while (c < CONNS_MAX && h->conns[c].link != LINK_NONE) {
         c++;
     }
@@ -282,19 +280,10 @@ static void read_link(struct host *h, const struct inbox_item *it)
 {
     struct link *l = &h->w->net.links[it->link];
     struct end *e = &l->end[it->side];
-    const struct end *peer = &l->end[!it->side];
     if (!e->open || e->closing || e->paused) {
         e->told = false;
     } else if (e->rx.n) {
-        struct env_event ev = host_event(h, ENV_DATA);
-        ev.conn = e->conn;
-        buf_clear(&h->scratch);
-        net_read(h->w, it->link, it->side, &h->scratch);
-        ev.data = buf_slice(&h->scratch);
-        if (!peer->is_host) {
-            check_tree_heard(h->w->check, h, client_session(h->w->clients[peer->who], it->link));
-        }
-        h->program->step(h, &ev);
+        host_read(h, it);
     } else if (e->eof) {
         close_link(h, it, e->conn, ERR_OK);
     } else {

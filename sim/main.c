@@ -23,6 +23,7 @@ static const char usage[] =
     "  --plant NAME   plant one bug            --storm S     seconds of faults (30)\n"
     "  --servers N    voters (1..5; 0: by chance)   --observers N (0..2)\n"
     "  --brokers N    a Kafka cluster instead of clients (1..5; 0: by chance)\n"
+    "  --readers N    threads that answer reads early (0, 1, 2: several; by chance)\n"
     "  --clients N    how many clients (1..12) --no-faults   only load\n"
     "  --guests N     how many more use the client library and its recipes (0..4)\n"
     "  --parts LIST   what these do: calls,locks,... (by chance)\n"
@@ -215,6 +216,10 @@ static bool parse_value(struct command *c, const char *key, const char *value)
     if (strcmp(key, "--brokers") == 0 && n <= BROKERS_MAX) {
         c->o.scenario = &cluster_scenario;
         c->o.brokers = (int)n;
+        return true;
+    }
+    if (strcmp(key, "--readers") == 0 && n <= 2) {
+        c->o.readers = (int)n;
         return true;
     }
     if (strcmp(key, "--observers") == 0 && n <= 2) {

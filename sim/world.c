@@ -14,6 +14,7 @@ void options_init(struct options *o, uint64_t seed)
                           .storm_s = 30,
                           .servers = 0,
                           .observers = -1,
+                          .readers = -1,
                           .faults = ~0u,
                           .verbose_node = true};
 }
@@ -50,6 +51,8 @@ struct world *world_new(const struct options *o)
     w->rng.state = o->seed * 0x9e3779b97f4a7c15u + 1;
     w->report.trace = o->trace;
     w->report.silent = o->silent;
+    // No random number decides this, so that a seed keeps its history with --readers 0.
+    w->opt.readers = o->readers < 0 ? (int)(o->seed % 3) : o->readers;
     net_init(w);
     o->scenario->begin(w);
     return w;
@@ -59,6 +62,7 @@ void world_free(struct world **wp)
 {
     struct world *w = *wp;
     *wp = NULL;
+    w->report.silent = true;
     for (uint32_t i = 0; i < w->hosts_n; i++) {
         host_down(w->hosts[i], false);
     }

@@ -60,6 +60,7 @@ struct options {
     unsigned parts;    // the parts of their program, as bits; 0: random
     int servers;       // voters; 0: random
     int brokers;       // of a cluster; 0: random
+    int readers;       // threads that answer reads between steps: 0, 1 or several; -1: random
     int observers;     // -1: random
     unsigned faults;   // the kinds that may happen, as bits 1 << enum fault_kind
     bool verbose_node; // the history includes the servers' own log lines

@@ -31,7 +31,7 @@ static bool is_as_committed(const struct partition *p, const struct replica *r,
 {
     const struct entry *e = &p->entries[b->base_offset];
     return e->base == b->base_offset && e->leader_epoch == b->leader_epoch &&
-           e->producer_id == b->producer_id &&
+           (e->producer_id == b->producer_id || b->count == 0) &&
            (p->topic->internal || (e->crc == b->crc && b->base_offset <= r->checked));
 }
 
@@ -68,6 +68,10 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
     if (r->cuts != log->cuts || log->end < r->checked) {
         r->cuts = log->cuts;
         r->checked = r->segment = -1;
+    }
+    if (r->old_bytes != log->old_bytes) { // compaction may have replaced the file
+        r->old_bytes = log->old_bytes;
+        r->segment = -1;
     }
     r->end = log->end;
     r->checked = r->checked < log->start ? log->start : r->checked;

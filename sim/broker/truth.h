@@ -36,9 +36,9 @@ struct entry {
 struct replica {
     const struct kpartition *open; // NULL: its log is closed, or its broker is down
     int64_t end;
-    int64_t checked; // it equals the truth below this offset
-    uint64_t cuts;   // of its log, at that time
-    int64_t segment; // the base of the file, and the place in it, where the check goes on
+    int64_t checked;          // it equals the truth below this offset
+    uint64_t cuts, old_bytes; // of its log, at that time
+    int64_t segment;          // the base of the file, and the place in it, where the check goes on
     size_t at;
     bool damaged;
     int32_t damaged_epoch;
