@@ -27,7 +27,7 @@ static void receive(struct host *h, struct reading *r)
     }
 }
 
-static void answer(struct host *h, struct reading *r, uint32_t conn)
+static void answer_early(struct host *h, struct reading *r, uint32_t conn)
 {
     struct env_reader reader = node_reader(h->node);
     struct buf out = {0};
@@ -60,7 +60,7 @@ void host_run_readers(struct host *h)
             e->told = false;
         } else if (e) {
             receive(h, &h->readings[i]);
-            answer(h, &h->readings[i], e->conn);
+            answer_early(h, &h->readings[i], e->conn);
         }
     }
     for (size_t i = 0; i < h->readings_n; i++) {
