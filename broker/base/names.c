@@ -102,11 +102,16 @@ struct kname *knames_next(const struct knames *t, size_t *i)
     return NULL;
 }
 
+int kname_compare(struct slice a, struct slice b)
+{
+    size_t n = a.n < b.n ? a.n : b.n;
+    int order = n ? memcmp(a.p, b.p, n) : 0;
+    return order ? order : (a.n > b.n) - (a.n < b.n);
+}
+
 static int compare(const void *x, const void *y)
 {
-    struct slice a = (*(struct kname *const *)x)->name, b = (*(struct kname *const *)y)->name;
-    int c = memcmp(a.p, b.p, a.n < b.n ? a.n : b.n);
-    return c ? c : (a.n > b.n) - (a.n < b.n);
+    return kname_compare((*(struct kname *const *)x)->name, (*(struct kname *const *)y)->name);
 }
 
 struct kname **knames_sorted(const struct knames *t, struct arena *a)

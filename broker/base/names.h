@@ -20,6 +20,8 @@ struct knames {
     uint64_t seed; // random, since clients choose the names
 };
 
+int kname_compare(struct slice a, struct slice b); // as strcmp()
+
 void knames_init(struct knames *t, uint64_t seed);
 void knames_fini(struct knames *t);                                  // not what is in it
 void knames_put(struct knames *t, struct kname *x);                  // no other may have its name

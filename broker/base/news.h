@@ -16,6 +16,10 @@ struct kcluster_partition {
     // While it is being reassigned: those of its replicas that are new, and those that will go.
     const int32_t *adding, *removing;
     int32_t adding_n, removing_n;
+    int64_t written; // mzxid of the znode with its state
+    // The state names this broker as the leader, but is older than a crash in which the broker may
+    // have lost records. It counts only if a controller that knows of the new start repeats it.
+    bool doubted;
 };
 
 struct kcluster_setting {
@@ -46,7 +50,7 @@ struct kcluster_wish {
 struct kcluster_endpoint {
     struct slice listener, host;
     int32_t port;
-    struct slice protocol; // only of this broker: "PLAINTEXT", "SASL_SSL"
+    struct slice protocol; // "PLAINTEXT", "SASL_SSL"
 };
 
 struct kcluster_broker {
@@ -56,6 +60,43 @@ struct kcluster_broker {
     bool ours;         // a reeve-broker
     const struct kcluster_endpoint *endpoints;
     int32_t endpoints_n;
+    bool crashed; // ours: it may have lost records before its start
+    bool too_old; // its inter.broker.protocol.version is below 2.7
+};
+
+// What a partition means for the broker that the controller tells of it.
+enum kctl_part {
+    KCTL_KNOWS,  // UpdateMetadata only. The others are a part of that, too
+    KCTL_HOLDS,  // LeaderAndIsr
+    KCTL_STOPS,  // StopReplica
+    KCTL_DELETES // StopReplica, and its files are to be deleted
+};
+
+enum { KCTL_LEADER_DELETED = -2 };
+
+// One partition in a message from or to the controller.
+struct kctl_item {
+    enum kctl_part part;
+    struct slice topic;
+    uint8_t topic_id[16];
+    int32_t partition;
+    struct kcluster_partition is; // leader KCTL_LEADER_DELETED: the topic goes
+    const int32_t *offline;       // brokers that run and cannot use their replicas
+    int32_t offline_n;
+    int16_t error; // in the answer to KCLUSTER_PROPOSALS
+};
+
+// Copies items with all that they point to.
+struct kctl_item *kctl_items_copy(struct arena *a, const struct kctl_item *from, int32_t n);
+int32_t *kcluster_ids_copy(struct arena *a, const int32_t *ids, int32_t n);
+bool kcluster_ids_have(const int32_t *ids, int32_t n, int32_t id);
+
+// The other broker in a message from or to the controller.
+struct kcluster_party {
+    int32_t id;
+    int64_t epoch;
+    int32_t controller_epoch; // ORDERS, OBEYED
+    bool first;               // ORDERS: they repeat all that the controller knows
 };
 
 enum kcluster_news_type {
@@ -66,7 +107,8 @@ enum kcluster_news_type {
     KCLUSTER_ENTITY,     // topic: the settings of a user, client, address or broker. Its name is
                          // their path below /config, such as users/U/clients/C
     KCLUSTER_READY,      // the first time that all of the above has been told
-    KCLUSTER_ANSWER,     // ask, error, text, number
+    KCLUSTER_ANSWER,     // ask, error, text, number, items
+    KCLUSTER_ORDERS,     // party, items: this controller tells a broker of Apache Kafka
     KCLUSTER_FAILED,     // text: why this broker cannot be a part of the cluster
     KCLUSTER_LEFT        // the answer to KCLUSTER_LEAVE, and the last news
 };
@@ -82,6 +124,9 @@ struct kcluster_news {
     int16_t error; // enum kerr
     struct slice text;
     int64_t number;
+    struct kcluster_party party;
+    struct kctl_item *items;
+    int32_t items_n;
 };
 
 struct kcluster_news *kcluster_news_new(enum kcluster_news_type type);
@@ -95,13 +140,19 @@ enum kcluster_ask_type {
     KCLUSTER_CONFIGURE_ENTITY, // the same for what KCLUSTER_ENTITY tells
     KCLUSTER_REASSIGN,         // wishes: other replicas
     KCLUSTER_PREFER,           // wishes: their first replicas are to lead
+    KCLUSTER_UNCLEAN,          // wishes: any replica is to lead. Only the controller takes it
     // topic: its name, and one partition as its leader wants it
     KCLUSTER_ALTER_ISR,
     KCLUSTER_DELETE,       // topic: its name
     KCLUSTER_FORGET,       // the same; its replicas are gone. There is no answer
     KCLUSTER_PRODUCER_IDS, // number of the answer: the first of KCLUSTER_PRODUCER_BLOCK new ids
-    KCLUSTER_RESIGN, // the broker is about to stop: others lead from now on. There is no answer
-    KCLUSTER_LEAVE   // the broker stops
+    KCLUSTER_OFFLINE,      // wishes: all replicas that this broker cannot use. There is no answer
+    // The result of KCLUSTER_ORDERS. party, error; wishes: offline replicas. There is no answer
+    KCLUSTER_OBEYED,
+    KCLUSTER_PROPOSALS, // party, items: AlterPartition. The answer has the same items as they are
+    KCLUSTER_SHUTDOWN,  // party: ControlledShutdown. The answer has the items that it still leads
+    KCLUSTER_RESIGN,    // the broker is about to stop: others lead from now on. There is no answer
+    KCLUSTER_LEAVE      // the broker stops
 };
 
 enum { KCLUSTER_PRODUCER_BLOCK = 1000 };
@@ -112,14 +163,21 @@ struct kcluster_ask {
     struct arena mem;
     struct kcluster_topic topic;
     int32_t partition; // ALTER_ISR: which one
-    const struct kcluster_wish *wishes;
+    struct kcluster_wish *wishes;
     int32_t wishes_n;
+    struct kcluster_party party;
+    struct kctl_item *items;
+    int32_t items_n;
+    int16_t error;
     void *owner; // this and `number`: of whoever it was given to
     int64_t number;
 };
 
 struct kcluster_ask *kcluster_ask_new(enum kcluster_ask_type type, uint64_t id);
 void kcluster_ask_free(struct kcluster_ask **a);
+// Adds a wish without replicas. The result is valid until the next one is added.
+struct kcluster_wish *kcluster_ask_wish(struct kcluster_ask *a, struct slice topic,
+                                        int32_t partition);
 
 // How the core reaches broker/cluster. The callee takes over the ask and only enqueues it.
 struct kcluster_port {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/cluster/asks.h"
 
+#include <stdlib.h>
+
 #include "base/mem.h"
 #include "broker/cluster/znodes.h"
 #include "broker/wire/api.h"
@@ -35,9 +37,6 @@ static int16_t error_of(const struct kcluster_ask *a, enum reeve_error e)
     case REEVE_OK:
         return KERR_NONE;
     case REEVE_NODE_EXISTS:
-        if (a->type == KCLUSTER_REASSIGN || a->type == KCLUSTER_PREFER) {
-            return KERR_REASSIGNMENT_IN_PROGRESS; // somebody was faster
-        }
         return a->type == KCLUSTER_CREATE ? KERR_TOPIC_ALREADY_EXISTS : KERR_NONE;
     case REEVE_NO_NODE:
         return KERR_UNKNOWN_TOPIC_OR_PARTITION;
@@ -70,7 +69,7 @@ static void finish(struct kcluster_ask *a, const struct reeve_result *r)
     }
     int64_t version = a->type == KCLUSTER_CONFIGURE && !error ? r->stat.version + 1 : 0;
     const char *why = error == KERR_TOPIC_ALREADY_EXISTS ? "somebody else was faster" : text;
-    if (!error) {
+    if (!error || error == KERR_REQUEST_TIMED_OUT) { // it may have been written
         note(a);
     }
     kzk_answer(of(a), a->id, error, r && error ? why : NULL, version);
@@ -101,7 +100,9 @@ static void create_topic(struct kzk *k, struct kcluster_ask *a)
         kcluster_ask_free(&a);
         return;
     }
-    kzk_draw_id(k, a->topic.id);
+    if (!k->no_topic_ids) {
+        kzk_draw_id(k, a->topic.id);
+    }
     kznode_put_topic(&topic, &a->topic);
     kznode_put_settings(&settings, &a->topic);
     // Settings may be left from a topic of that name; both are written, or neither.
@@ -170,46 +171,81 @@ static void alter_isr(struct kzk *k, struct kcluster_ask *a)
     buf_fini(&json);
 }
 
-static bool is_among(const struct kcluster_wish *w, const struct kcluster_wish *all, int32_t n)
-{
-    for (int32_t i = 0; i < n; i++) {
-        if (all[i].partition == w->partition && slice_eq(all[i].topic, w->topic)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-// The controller works on the wishes in the znode; later ones for a partition replace earlier ones.
-static void add_wishes(struct kzk *k, struct kcluster_ask *a, const char *name)
-{
-    struct buf json = {0};
-    struct slice data;
-    struct reeve_stat stat;
-    int32_t old_n = 0, n = a->wishes_n;
-    const char *path = kzk_path(k, &a->mem, "%s", name);
-    bool there = kzk_node(k, KZK_ADMIN, path, &a->mem, &data, &stat);
-    const struct kcluster_wish *old = there ? kznode_get_wishes(data, &a->mem, &old_n) : NULL;
-    struct kcluster_wish *all = arena_alloc(&a->mem, (size_t)(old_n + n) * sizeof(*all));
-    memcpy(all, a->wishes, (size_t)n * sizeof(*all));
-    for (int32_t i = 0; i < old_n; i++) {
-        if (!is_among(&old[i], a->wishes, a->wishes_n)) {
-            all[n++] = old[i];
-        }
-    }
-    kznode_put_wishes(&json, all, n);
-    struct reeve_request q = there ? reeve_request_set(path, json.p, json.n, stat.version)
-                                   : reeve_request_create(path, json.p, json.n, REEVE_PERSISTENT);
-    submit(a, &q);
-    buf_fini(&json);
-}
-
 static void delete_topic(struct kzk *k, struct kcluster_ask *a)
 {
     struct reeve_request q = reeve_request_create(
         kzk_path(k, &a->mem, "/admin/delete_topics/%.*s", SLICE_ARG(a->topic.name)), NULL, 0,
         REEVE_PERSISTENT);
     submit(a, &q);
+}
+
+// ---- wishes
+
+static void add_wishes(struct kcluster_ask *a);
+
+static int compare_wishes(const void *x, const void *y)
+{
+    const struct kcluster_wish *a = x, *b = y;
+    int order = kname_compare(a->topic, b->topic);
+    return order ? order : (a->partition > b->partition) - (a->partition < b->partition);
+}
+
+static void on_wished(void *ctx, const struct reeve_result *r)
+{
+    enum { TRIES = 20 };
+    struct kcluster_ask *a = ctx;
+    if (r->error != REEVE_NODE_EXISTS && r->error != REEVE_BAD_VERSION &&
+        r->error != REEVE_NO_NODE) {
+        finish(a, r);
+    } else if (++a->number < TRIES) {
+        add_wishes(a); // the controller or another broker was faster
+    } else {
+        finish(a, NULL);
+    }
+}
+
+// The controller works on the wishes in the znode; later ones for a partition replace earlier ones.
+static void on_old_wishes(void *ctx, const struct reeve_result *r)
+{
+    struct kcluster_ask *a = ctx;
+    if (r->error && r->error != REEVE_NO_NODE) {
+        finish(a, r);
+        return;
+    }
+    int32_t old_n, n = a->wishes_n;
+    const struct kcluster_wish *old =
+        kznode_get_wishes(slice_of(r->data, r->data_len), &a->mem, &old_n);
+    struct kcluster_wish *all = arena_alloc(&a->mem, (size_t)(old_n + n) * sizeof(*all));
+    memcpy(all, a->wishes, (size_t)n * sizeof(*all));
+    qsort(all, (size_t)n, sizeof(*all), compare_wishes);
+    for (int32_t i = 0; i < old_n; i++) {
+        if (!bsearch(&old[i], all, (size_t)a->wishes_n, sizeof(*all), compare_wishes)) {
+            all[n++] = old[i];
+        }
+    }
+    struct buf json = {0};
+    kznode_put_wishes(&json, all, n);
+    struct reeve_request q = r->error
+                                 ? reeve_request_create(r->path, json.p, json.n, REEVE_PERSISTENT)
+                                 : reeve_request_set(r->path, json.p, json.n, r->stat.version);
+    if (json.n > KZK_NODE_MAX) {
+        kzk_answer(of(a), a->id, KERR_INVALID_REQUEST,
+                   "too many partitions at a time: their list must fit into a znode of 1 MB", 0);
+        kcluster_ask_free(&a);
+    } else if (reeve_submit(of(a)->zk, &q, on_wished, a)) {
+        finish(a, NULL);
+    }
+    buf_fini(&json);
+}
+
+static void add_wishes(struct kcluster_ask *a)
+{
+    const char *name =
+        a->type == KCLUSTER_REASSIGN ? "reassign_partitions" : "preferred_replica_election";
+    if (reeve_get_async(of(a)->zk, kzk_path(of(a), &a->mem, "/admin/%s", name), NULL, on_old_wishes,
+                        a)) {
+        finish(a, NULL);
+    }
 }
 
 // ---- producer ids
@@ -255,19 +291,11 @@ static void take_producer_ids(struct kcluster_ask *a)
 
 // ---- all
 
-// Without its registration the controller takes this broker as dead, and moves what it leads.
-static void resign(struct kzk *k, struct kcluster_ask *a)
+static void elect_unclean(struct kzk *k, const struct kcluster_ask *a)
 {
-    const char *own = kzk_path(k, &a->mem, "/brokers/ids/%d", k->self.id);
-    k->resigned = true;
-    k->registered = false;
-    reeve_delete_async(k->zk, own, REEVE_ANY_VERSION, NULL, NULL);
-    if (k->leading) {
-        kzk_end_term(k);
-        reeve_delete_async(k->zk, kzk_path(k, &a->mem, "/controller"), REEVE_ANY_VERSION, NULL,
-                           NULL);
-    }
-    kcluster_ask_free(&a);
+    kzk_control(k, &(struct kctl_event){
+                       .type = KCTL_UNCLEAN, .wishes = a->wishes, .wishes_n = a->wishes_n});
+    kzk_answer(k, a->id, k->controller ? KERR_NONE : KERR_NOT_CONTROLLER, NULL, 0);
 }
 
 static void leave(struct kzk *k, struct kcluster_ask *a)
@@ -284,6 +312,10 @@ void kzk_on_ask(void *ctx)
 {
     struct kcluster_ask *a = ctx;
     struct kzk *k = of(a);
+    if (k->left) {
+        kcluster_ask_free(&a);
+        return;
+    }
     switch (a->type) {
     case KCLUSTER_CREATE:
         create_topic(k, a);
@@ -298,10 +330,8 @@ void kzk_on_ask(void *ctx)
         kzk_set_entity(k, a);
         break;
     case KCLUSTER_REASSIGN:
-        add_wishes(k, a, "/admin/reassign_partitions");
-        break;
     case KCLUSTER_PREFER:
-        add_wishes(k, a, "/admin/preferred_replica_election");
+        add_wishes(a);
         break;
     case KCLUSTER_ALTER_ISR:
         alter_isr(k, a);
@@ -317,7 +347,24 @@ void kzk_on_ask(void *ctx)
         take_producer_ids(a);
         break;
     case KCLUSTER_RESIGN:
-        resign(k, a);
+        kzk_resign(k);
+        kcluster_ask_free(&a);
+        break;
+    case KCLUSTER_UNCLEAN:
+        elect_unclean(k, a);
+        kcluster_ask_free(&a);
+        break;
+    case KCLUSTER_OFFLINE:
+        kzk_on_offline(k, a);
+        kcluster_ask_free(&a);
+        break;
+    case KCLUSTER_OBEYED:
+        kzk_on_obeyed(k, a);
+        kcluster_ask_free(&a);
+        break;
+    case KCLUSTER_PROPOSALS:
+    case KCLUSTER_SHUTDOWN:
+        kzk_petition(k, a);
         break;
     case KCLUSTER_LEAVE:
         leave(k, a);

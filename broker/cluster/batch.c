@@ -169,6 +169,14 @@ static void add_assignment(struct kzk_batch **bp, const struct kctl_write *w)
     buf_fini(&json);
 }
 
+// Under another version the node has wishes that the controller does not know yet.
+static void add_fulfilled(struct kzk_batch **bp, const struct kctl_write *w, const char *path,
+                          int32_t version)
+{
+    begin_entry(bp, (struct entry){.write = *w});
+    add_part(*bp, delete_of(kzk_path((*bp)->k, &(*bp)->mem, "%s", path), version));
+}
+
 void kzk_batch_add(struct kzk_batch **bp, const struct kctl_write *w)
 {
     switch (w->type) {
@@ -183,13 +191,10 @@ void kzk_batch_add(struct kzk_batch **bp, const struct kctl_write *w)
         add_removal(bp, w);
         break;
     case KCTL_REASSIGNED:
+        add_fulfilled(bp, w, "/admin/reassign_partitions", (*bp)->k->reassign_version);
+        break;
     case KCTL_PREFERRED:
-        begin_entry(bp, (struct entry){.write = *w});
-        add_part(*bp, delete_of(kzk_path((*bp)->k, &(*bp)->mem,
-                                         w->type == KCTL_REASSIGNED
-                                             ? "/admin/reassign_partitions"
-                                             : "/admin/preferred_replica_election"),
-                                REEVE_ANY_VERSION));
+        add_fulfilled(bp, w, "/admin/preferred_replica_election", (*bp)->k->prefer_version);
         break;
     }
 }

@@ -2,7 +2,7 @@
 //
 // The session: each new one registers this broker and takes part in the election of the controller.
 //
-//   CONNECTED, renewed -> who else is there? -> register -> elect -> lead, or let another one lead
+//   CONNECTED, the caches are filled -> register -> elect -> lead, or let another one lead
 //
 // After kill -9 the nodes of the former run live on until its session ends. The port that they name
 // is ours now, so their owner is dead, and they are replaced instead of waited for.
@@ -20,22 +20,39 @@ static int64_t wall_ms(void) // only written down for others to read
     return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
-static void look_who_is_there(void *ctx);
-static void elect_again(void *ctx);
+static void read_controller(struct kzk *k);
 
-// A request that is lost with its connection is made again; a lost session begins anew by itself.
-static bool again_later(struct kzk *k, const struct reeve_result *r, reeve_task_fn *what)
+// A step that fails ends its attempt. The next look begins another one.
+static void look_again(void *ctx)
 {
-    if (r->error == REEVE_CLOSED || r->error == REEVE_SESSION_EXPIRED || !k->connected) {
-        return false;
-    }
-    reeve_after(k->zk, KZK_AGAIN_MS, what, k);
-    return true;
+    struct kzk *k = ctx;
+    kzk_look_soon(k);
+    kzk_elect(k);
+}
+
+static void give_up(struct kzk *k, bool *attempt)
+{
+    *attempt = false;
+    kzk_later(k, look_again);
 }
 
 // ---- registration
 
 static void on_registered(void *ctx, const struct reeve_result *r);
+
+static void enter(struct kzk *k, int64_t epoch)
+{
+    k->registering = false;
+    if (k->resigned) {
+        kzk_resign(k);
+        return;
+    }
+    log_info(&k->log, "registered as broker %d of cluster %s", k->self.id, k->cluster_id);
+    k->registered = k->reports_due = true;
+    k->self.epoch = epoch;
+    k->born = k->born ? k->born : epoch;
+    look_again(k);
+}
 
 static void do_register(struct kzk *k)
 {
@@ -60,7 +77,7 @@ static void on_removed(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
     if (r->error && r->error != REEVE_NO_NODE) {
-        again_later(k, r, look_who_is_there);
+        give_up(k, &k->registering);
         return;
     }
     do_register(k);
@@ -85,15 +102,14 @@ static void on_other(void *ctx, const struct reeve_result *r)
         return;
     }
     if (r->error) {
-        again_later(k, r, look_who_is_there);
+        give_up(k, &k->registering);
         return;
     }
     struct arena a = {0};
     struct kcluster_broker other = {0};
     bool read = kznode_get_broker(slice_of(r->data, r->data_len), &a, &other);
     if (r->stat.ephemeral_owner == k->session) {
-        k->registered = true; // the answer to our own request had been lost
-        kzk_elect(k);
+        enter(k, r->stat.czxid); // the answer to our own request had been lost
     } else if (k->own || (read && same_endpoints(&other, &k->self))) {
         reeve_delete_async(k->zk, r->path, r->stat.version, on_removed, k);
     } else if (reeve_now_ms(k->zk) > k->alone_by_ms) {
@@ -108,7 +124,7 @@ static void on_other(void *ctx, const struct reeve_result *r)
                      k->self.id);
             k->waiting = true;
         }
-        reeve_after(k->zk, KZK_AGAIN_MS, look_who_is_there, k);
+        give_up(k, &k->registering);
     }
     arena_fini(&a);
 }
@@ -120,73 +136,38 @@ static void on_registered(void *ctx, const struct reeve_result *r)
     if (r->error == REEVE_NODE_EXISTS) {
         reeve_get_async(k->zk, kzk_path(k, &a, "/brokers/ids/%d", k->self.id), NULL, on_other, k);
     } else if (r->error) {
-        again_later(k, r, look_who_is_there);
+        give_up(k, &k->registering);
     } else {
-        log_info(&k->log, "registered as broker %d of cluster %s", k->self.id, k->cluster_id);
-        k->registered = true;
-        kzk_say_removed(k);
-        kzk_elect(k);
+        enter(k, r->parts[1].stat.czxid);
     }
     arena_fini(&a);
 }
 
-// ---- who else is there
-
-// Kafka's brokers expect requests of a controller, which nothing here sends yet.
-static void on_peer(void *ctx, const struct reeve_result *r)
+void kzk_register(struct kzk *k)
 {
-    struct kzk *k = ctx;
-    struct arena a = {0};
-    struct kcluster_broker other = {0};
-    if (r->error && r->error != REEVE_NO_NODE) {
-        again_later(k, r, look_who_is_there);
-    } else if (r->error ||
-               (kznode_get_broker(slice_of(r->data, r->data_len), &a, &other) && other.ours)) {
-        k->peers++;
-        look_who_is_there(k);
-    } else if (reeve_now_ms(k->zk) > k->alone_by_ms) {
-        kzk_fail(k,
-                 "%s is a broker of Apache Kafka, and this version works only beside its own kind; "
-                 "use another path in zookeeper.connect, as host:port/path",
-                 r->path);
-    } else {
-        if (!k->waiting) {
-            log_info(&k->log, "waiting for the broker of Apache Kafka at %s to go", r->path);
-            k->waiting = true;
-        }
-        reeve_after(k->zk, KZK_AGAIN_MS, look_who_is_there, k);
-    }
-    arena_fini(&a);
-}
-
-static void on_brokers(void *ctx, const struct reeve_result *r)
-{
-    struct kzk *k = ctx;
-    if (r->error) {
-        again_later(k, r, look_who_is_there);
-        return;
-    }
-    struct arena a = {0};
-    const char *own = arena_fmt(&a, "%d", k->self.id), *next = NULL;
-    size_t seen = 0;
-    for (size_t i = 0; i < r->children_n && !next; i++) {
-        bool other = strcmp(r->children[i], own) != 0;
-        next = other && seen == k->peers ? r->children[i] : NULL;
-        seen += other;
-    }
-    if (next) {
-        reeve_get_async(k->zk, kzk_path(k, &a, "/brokers/ids/%s", next), NULL, on_peer, k);
-    } else {
+    if (k->connected && !k->registered && !k->registering && !k->resigned) {
+        k->registering = true;
         do_register(k);
     }
-    arena_fini(&a);
 }
 
-static void look_who_is_there(void *ctx)
+static void delete_if_own(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
+    if (!r->error && r->stat.ephemeral_owner == k->session) {
+        reeve_delete_async(k->zk, r->path, r->stat.version, NULL, NULL);
+    }
+}
+
+// Without its registration the controller takes this broker as dead, and moves what it leads.
+void kzk_resign(struct kzk *k)
+{
     struct arena a = {0};
-    reeve_children_async(k->zk, kzk_path(k, &a, "/brokers/ids"), NULL, on_brokers, k);
+    k->resigned = true;
+    k->registered = false;
+    kzk_end_term(k);
+    reeve_get_async(k->zk, kzk_path(k, &a, "/brokers/ids/%d", k->self.id), NULL, delete_if_own, k);
+    reeve_get_async(k->zk, kzk_path(k, &a, "/controller"), NULL, delete_if_own, k);
     arena_fini(&a);
 }
 
@@ -196,12 +177,16 @@ static void on_elected(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
     if (r->error == REEVE_NODE_EXISTS || r->error == REEVE_BAD_VERSION) {
-        elect_again(k);
+        read_controller(k);
         return;
     }
     k->electing = false;
     if (r->error) {
-        again_later(k, r, elect_again);
+        give_up(k, &k->electing);
+        return;
+    }
+    if (k->resigned) {
+        kzk_resign(k);
         return;
     }
     k->leading = true;
@@ -219,10 +204,9 @@ static void on_epoch(void *ctx, const struct reeve_result *r)
     const char *path = kzk_path(k, &a, "/controller_epoch");
     if (r->error == REEVE_NO_NODE) {
         reeve_create_async(k->zk, path, "0", 1, REEVE_PERSISTENT, NULL, NULL);
-        elect_again(k);
+        read_controller(k);
     } else if (r->error) {
-        k->electing = false;
-        again_later(k, r, elect_again);
+        give_up(k, &k->electing);
     } else {
         struct buf json = {0};
         k->epoch = r->data ? (int32_t)strtol(r->data, NULL, 10) : 0;
@@ -251,20 +235,19 @@ static void read_epoch(struct kzk *k)
 static void on_old_gone(void *ctx, const struct reeve_result *r)
 {
     (void)r;
-    elect_again(ctx);
+    read_controller(ctx);
 }
 
 static void on_controller(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
     int32_t id = -1;
-    if (r->error == REEVE_NO_NODE) {
+    if (r->error == REEVE_NO_NODE && !k->abstains && k->registered) {
         read_epoch(k);
         return;
     }
-    if (r->error) {
-        k->electing = false;
-        again_later(k, r, elect_again);
+    if (r->error && r->error != REEVE_NO_NODE) {
+        give_up(k, &k->electing);
         return;
     }
     kznode_get_controller(slice_of(r->data, r->data_len), &id);
@@ -276,9 +259,8 @@ static void on_controller(void *ctx, const struct reeve_result *r)
     k->electing = false; // the cache of /controller tells when it is gone
 }
 
-static void elect_again(void *ctx)
+static void read_controller(struct kzk *k)
 {
-    struct kzk *k = ctx;
     struct arena a = {0};
     k->electing = true;
     reeve_get_async(k->zk, kzk_path(k, &a, "/controller"), NULL, on_controller, k);
@@ -287,8 +269,8 @@ static void elect_again(void *ctx)
 
 void kzk_elect(struct kzk *k)
 {
-    if (k->registered && !k->leading && !k->electing) {
-        elect_again(k);
+    if (k->connected && k->registered && !k->left && !k->leading && !k->electing) {
+        read_controller(k);
     }
 }
 
@@ -307,16 +289,15 @@ void kzk_on_session(void *ctx, const struct reeve_session *s)
     // Told at the start as well, whether this session is new or not.
     if (k->connected && s->id != k->session) {
         k->session = s->id;
-        k->registered = k->electing = k->waiting = false;
-        k->peers = 0;
+        k->registered = k->waiting = false;
         kzk_end_term(k);
         k->alone_by_ms = reeve_now_ms(k->zk) + k->session_ms + 2000;
-        reeve_cancel(k->zk, look_who_is_there, k);
-        reeve_cancel(k->zk, elect_again, k);
-        if (!k->resigned) {
-            look_who_is_there(k);
-        }
     } else if (k->connected) {
         log_info(&k->log, "connected to the coordination service again");
+    }
+    if (k->connected && k->resigned) {
+        kzk_resign(k);
+    } else if (k->connected) {
+        look_again(k);
     }
 }

@@ -8,7 +8,7 @@
 #include "broker/cluster/znodes.h"
 #include "broker/wire/kid.h"
 
-// What every Kafka makes at its start, and tools expect.
+// What every Kafka makes at its start, and tools expect; and the folder of reports.c.
 static const char *const standing[] = {
     "/consumers",
     "/brokers/ids",
@@ -21,6 +21,7 @@ static const char *const standing[] = {
     "/config/ips",
     "/config/changes",
     "/admin/delete_topics",
+    KZK_REPORTS,
     "/kafka-acl",
     "/kafka-acl-extended/prefixed",
     "/isr_change_notification",
@@ -36,6 +37,12 @@ char *kzk_path(const struct kzk *k, struct arena *a, const char *fmt, ...)
     vsnprintf(text, sizeof(text), fmt, ap);
     va_end(ap);
     return arena_fmt(a, "%s%s", k->root, text);
+}
+
+void kzk_later(struct kzk *k, reeve_task_fn *fn)
+{
+    reeve_cancel(k->zk, fn, k);
+    reeve_after(k->zk, KZK_AGAIN_MS, fn, k);
 }
 
 // ---- to the core
@@ -212,6 +219,8 @@ enum err kzk_new(const struct kzk_options *o, struct kzk **to)
         .own = o->own,
         .unclean = o->unclean,
         .balance_ms = o->balance_ms,
+        .abstains = o->abstains,
+        .no_topic_ids = o->no_topic_ids,
     };
     TAILQ_INIT(&k->dirty);
     LIST_INIT(&k->told);
@@ -277,7 +286,7 @@ static void start_view(void *ctx)
 enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool again)
 {
     copy_self(k, self);
-    k->again = again;
+    k->self.crashed = again;
     bool good = !reeve_post(k->zk, start_view, k) && !reeve_listen(k->zk, kzk_on_session, k);
     return good ? ERR_OK : ERR_IO;
 }
@@ -295,9 +304,12 @@ void kzk_free(struct kzk **kp)
         mem_free(x);
     }
     knames_fini(&k->topics);
+    k->left = true;
     kzk_end_term(k);
     kctl_out_fini(&k->out);
     buf_fini(&k->isr_changes);
+    buf_fini(&k->offline);
+    arena_fini(&k->brokers_mem);
     arena_fini(&k->mem);
     mem_free(k->root);
     mem_free(k);

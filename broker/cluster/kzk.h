@@ -6,9 +6,6 @@
 // It runs on the thread of its libreeve client. The core is told by messages of env (news.h) and
 // asks through kzk_port(). Nothing that clients do waits for the coordination service: without it
 // the core goes on with what it was told last, and only topics cannot be made or changed.
-//
-// This version works only beside brokers of its own kind: it does not register while one of Apache
-// Kafka is there.
 #pragma once
 
 #include "broker/base/news.h"
@@ -24,6 +21,8 @@ struct kzk_options {
     bool own;
     bool unclean;       // unclean.leader.election.enable
     int64_t balance_ms; // how often leaders go back to the first replicas; 0: never
+    bool abstains;      // it never becomes the controller
+    bool no_topic_ids;  // as below inter.broker.protocol.version 2.8
 };
 
 // Connects, makes the nodes that Kafka expects, and reads the cluster's id, or makes one. Waits for

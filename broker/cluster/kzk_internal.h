@@ -7,8 +7,10 @@
 //   view.c      caches of the znodes -> what is dirty -> news for the core, and for the controller
 //   lead.c      a term as the controller: broker/controller decides, what it writes is written
 //   batch.c     its writes, many in one transaction
+//   petitions.c what brokers of Apache Kafka ask this controller
+//   reports.c   what brokers of ours tell a controller of ours: deleted logs, failed disks
 //   entities.c  settings of users, clients, addresses and brokers, and access rules
-//   notes.c     notes of changes, for brokers of Apache Kafka
+//   notes.c     notes of changes, for and from brokers of Apache Kafka
 //   znodes.c    the JSON in the znodes
 //
 // A change of a node makes its topic dirty, and a dirty topic is looked at as a whole (view.c). So
@@ -22,17 +24,21 @@
 #include "broker/controller/kctl.h"
 #include "reeve/cache.h"
 
-enum { KZK_AGAIN_MS = 500 }; // before something that failed is tried again
+enum { KZK_AGAIN_MS = 500 };         // before something that failed is tried again
+enum { KZK_NODE_MAX = 1000 * 1000 }; // bytes of a znode, a little below jute.maxbuffer
+
+#define KZK_REPORTS "/admin/reeve_reports"
 
 struct kzk_topic {
     struct kname name; // first
     bool dirty, told;  // told: the core knows it
-    bool removed;      // it is being deleted, and the core has removed its logs
+    int64_t deleting;  // its czxid, if the core was told to remove its logs; else 0
+    bool removed;      // the core has done so
     TAILQ_ENTRY(kzk_topic) link;
 };
 TAILQ_HEAD(kzk_topics, kzk_topic);
 
-// A broker that has been told something, and the topics whose logs it has to remove before it can
+// A broker of ours that has been told something, and the topics whose logs it has to remove before it can
 // be told more.
 struct kzk_told {
     LIST_ENTRY(kzk_told) link;
@@ -50,6 +56,8 @@ enum kzk_cache {
     KZK_CONTROLLER,
     KZK_ACLS,
     KZK_PREFIXED_ACLS,
+    KZK_ISR_NOTES,
+    KZK_DIR_NOTES,
     KZK_CACHES
 };
 
@@ -64,32 +72,44 @@ struct kzk {
 
     struct arena mem; // of self
     struct kcluster_broker self;
-    bool again, own, unclean;
+    bool own, unclean, abstains, no_topic_ids;
 
     // join.c
     bool connected, registered, leading;
     bool resigned; // it does not register any more
-    bool electing;
+    bool registering, electing;
     int32_t epoch, epoch_version; // of the controller, while leading
     int64_t session;
-    int64_t alone_by_ms; // until then brokers of another kind may go
-    size_t peers;        // brokers of ours that were seen
+    int64_t born;        // czxid of the first registration of this process; 0: none yet
+    int64_t alone_by_ms; // until then another broker with this id may go
     int32_t leader;      // the controller's id; -1: none
     bool waiting;        // that was logged
 
     // lead.c
     struct kctl *controller; // NULL: this broker is not, or has not begun
     bool loaded;             // it has heard of everything
+    bool again_due;          // brokers that could not be reached will be told again
     struct kctl_out out;
     int64_t terms; // so far
     LIST_HEAD(, kzk_told) told;
+    int32_t reassign_version, prefer_version; // of the znodes, as the controller knows them
+    LIST_HEAD(, kzk_petition) petitions;      // without an answer
+    uint64_t questions;                       // so far, of petitions
+
+    // reports.c
+    struct buf offline; // the report of failed disks; empty: there are none
+    bool reports_due;   // the znodes may not say what they should
+    int32_t reporting;  // writes under way
 
     // view.c
     struct reeve_cache *caches[KZK_CACHES];
     unsigned caches_ready;
     struct knames topics; // struct kzk_topic
     struct kzk_topics dirty;
-    bool brokers_dirty, controller_dirty, wishes_dirty, look_due;
+    bool brokers_dirty, controller_dirty, wishes_dirty, offline_dirty, notes_dirty, look_due;
+    struct arena brokers_mem;
+    const struct kcluster_broker *brokers; // that are registered
+    int32_t brokers_n;
     bool ready;        // the core was told so
     bool beside_kafka; // a broker of Apache Kafka is registered
 
@@ -103,11 +123,14 @@ char *kzk_path(const struct kzk *k, struct arena *a, const char *fmt, ...)
 void kzk_tell(struct kzk *k, struct kcluster_news *n); // takes it
 void kzk_answer(struct kzk *k, uint64_t ask, int16_t error, const char *text, int64_t number);
 void kzk_fail(struct kzk *k, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void kzk_later(struct kzk *k, reeve_task_fn *fn); // calls fn(k) once, after KZK_AGAIN_MS
 void kzk_draw_id(struct kzk *k, uint8_t id[16]);
 
 // join.c
 void kzk_on_session(void *ctx, const struct reeve_session *s);
-void kzk_elect(struct kzk *k); // if nobody leads
+void kzk_register(struct kzk *k); // if it is not registered
+void kzk_elect(struct kzk *k);    // if nobody leads
+void kzk_resign(struct kzk *k);
 
 // view.c
 must_check enum err kzk_view_start(struct kzk *k);
@@ -115,6 +138,7 @@ void kzk_view_stop(struct kzk *k);
 void kzk_look_soon(struct kzk *k);
 void kzk_mark_topic(struct kzk *k, struct slice name);
 void kzk_mark_all(struct kzk *k);
+const struct kcluster_broker *kzk_broker(const struct kzk *k, int32_t id); // NULL: not registered
 // Whether a node exists; its data in the arena. `data` and `stat` may be NULL.
 bool kzk_node(const struct kzk *k, enum kzk_cache cache, const char *path, struct arena *a,
               struct slice *data, struct reeve_stat *stat);
@@ -129,6 +153,20 @@ void kzk_note_config(struct kzk *k, const char *kind, struct slice name);
 // name: "Topic/T", as the rules' znode is called.
 void kzk_note_acls(struct kzk *k, bool prefixed, struct slice name);
 void kzk_note_isr(struct kzk *k, struct slice topic, int32_t partition);
+void kzk_note_offline(struct kzk *k);
+void kzk_take_notes(struct kzk *k); // as the controller
+
+// reports.c
+void kzk_on_removed(struct kzk *k, struct slice topic); // the core has deleted its logs
+void kzk_on_offline(struct kzk *k, const struct kcluster_ask *a);
+void kzk_report(struct kzk *k); // writes and deletes what is due
+bool kzk_has_removed(const struct kzk *k, int64_t broker_epoch, struct slice topic);
+void kzk_tell_offline(struct kzk *k); // to the controller
+
+// petitions.c
+void kzk_petition(struct kzk *k, struct kcluster_ask *a); // takes it
+void kzk_on_verdict(struct kzk *k, const struct kctl_action *a);
+void kzk_drop_petitions(struct kzk *k);
 
 // lead.c
 // Begins the term that was won, if the caches show the registration of this broker.
@@ -137,10 +175,11 @@ void kzk_end_term(struct kzk *k);
 void kzk_on_deposed(struct kzk *k); // /controller_epoch is another one
 // An event for the controller, if there is one, and all that follows from it.
 void kzk_control(struct kzk *k, const struct kctl_event *ev);
+// The same for several, whose writes share transactions.
+void kzk_control_all(struct kzk *k, const struct kctl_event *all, int32_t n);
 void kzk_tell_brokers(struct kzk *k); // to the controller
 void kzk_tell_wishes(struct kzk *k);
-void kzk_on_removed(struct kzk *k, struct slice topic); // the core has deleted its logs
-void kzk_say_removed(struct kzk *k);                    // of all such topics, to a controller
+void kzk_on_obeyed(struct kzk *k, const struct kcluster_ask *a);
 
 // batch.c
 struct kzk_batch;

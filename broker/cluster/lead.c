@@ -3,11 +3,9 @@
 // A term as the controller. broker/controller decides; here it gets what the caches show, and its
 // actions are carried out.
 //
-// Every broker sees in its own caches what Kafka's controller would tell it, so no request is sent.
-// Only the deletion of logs has to be waited for. A broker that has deleted those of topic T says
-// so by an ephemeral node below /admin/delete_topics/T.
-#include <stdlib.h>
-
+// A broker of Apache Kafka is told by requests, which the core sends (broker/server/orders.c). A
+// broker of ours sees the same in its own caches, so nothing is sent. Only its deletion of logs has
+// to be waited for (reports.c).
 #include "base/mem.h"
 #include "broker/cluster/kzk_internal.h"
 #include "broker/cluster/znodes.h"
@@ -22,6 +20,7 @@ static void free_told(struct kzk_told *t)
 void kzk_end_term(struct kzk *k)
 {
     k->leading = false;
+    kzk_drop_petitions(k);
     for (struct kzk_told *t; (t = LIST_FIRST(&k->told));) {
         free_told(t);
     }
@@ -39,8 +38,45 @@ void kzk_on_deposed(struct kzk *k)
 
 // ---- what the controller tells brokers
 
+static void send_orders(struct kzk *k, const struct kctl_action *a)
+{
+    struct kcluster_news *n = kcluster_news_new(KCLUSTER_ORDERS);
+    n->party = (struct kcluster_party){a->tell.broker, a->tell.epoch, k->epoch, a->tell.first};
+    n->items = kctl_items_copy(&n->mem, a->tell.items, a->tell.items_n);
+    n->items_n = a->tell.items_n;
+    kzk_tell(k, n);
+}
+
+static void tell_again(void *ctx)
+{
+    struct kzk *k = ctx;
+    k->again_due = false;
+    kzk_control(k, &(struct kctl_event){.type = KCTL_AGAIN});
+}
+
+void kzk_on_obeyed(struct kzk *k, const struct kcluster_ask *a)
+{
+    enum { AGAIN_MS = 100 }; // as Kafka's controller
+    if (a->party.controller_epoch != k->epoch) {
+        return;
+    }
+    const struct kctl_event both[] = {
+        {.type = KCTL_OFFLINE, .offline = {a->party.id, a->party.epoch, a->wishes, a->wishes_n}},
+        {.type = KCTL_TOLD, .told = {a->party.id, a->party.epoch, !a->error}},
+    };
+    kzk_control_all(k, both, 2);
+    if (a->error && !k->again_due) {
+        k->again_due = !reeve_after(k->zk, AGAIN_MS, tell_again, k);
+    }
+}
+
 static void on_tell(struct kzk *k, const struct kctl_action *a)
 {
+    const struct kcluster_broker *to = kzk_broker(k, a->tell.broker);
+    if (to && !to->ours) {
+        send_orders(k, a);
+        return;
+    }
     struct kzk_told *t = mem_zalloc(sizeof(*t));
     t->broker = a->tell.broker;
     t->epoch = a->tell.epoch;
@@ -55,84 +91,60 @@ static void on_tell(struct kzk *k, const struct kctl_action *a)
     LIST_INSERT_HEAD(&k->told, t, link);
 }
 
-static bool has_obeyed(const struct kzk *k, const struct kzk_told *t)
+static bool has_obeyed(const struct kzk *k, struct kzk_told *t)
 {
-    struct arena a = {0};
-    bool all = true;
-    for (int32_t i = 0; all && i < t->topics_n; i++) {
-        const char *wish = kzk_path(k, &a, "/admin/delete_topics/%.*s", SLICE_ARG(t->topics[i]));
-        all = !kzk_node(k, KZK_ADMIN, wish, NULL, NULL, NULL) ||
-              kzk_node(k, KZK_ADMIN, arena_fmt(&a, "%s/%d", wish, t->broker), NULL, NULL, NULL);
+    while (t->topics_n && kzk_has_removed(k, t->epoch, t->topics[t->topics_n - 1])) {
+        t->topics_n--;
     }
-    arena_fini(&a);
-    return all;
-}
-
-static void say_removed(struct kzk *k, struct slice topic)
-{
-    struct arena a = {0};
-    const char *path =
-        kzk_path(k, &a, "/admin/delete_topics/%.*s/%d", SLICE_ARG(topic), k->self.id);
-    reeve_create_async(k->zk, path, NULL, 0, REEVE_EPHEMERAL, NULL, NULL);
-    arena_fini(&a);
-}
-
-void kzk_on_removed(struct kzk *k, struct slice topic)
-{
-    struct kzk_topic *t = (struct kzk_topic *)knames_get(&k->topics, topic);
-    if (t) {
-        t->removed = true;
-        say_removed(k, topic);
-    }
-}
-
-void kzk_say_removed(struct kzk *k)
-{
-    size_t i = 0;
-    for (struct kname *x; (x = knames_next(&k->topics, &i));) {
-        if (((struct kzk_topic *)x)->removed) {
-            say_removed(k, x->name);
-        }
-    }
+    return t->topics_n == 0;
 }
 
 // ---- events
 
-static void step(struct kzk *k, const struct kctl_event *ev)
+static void step(struct kzk *k, const struct kctl_event *ev, struct kzk_batch **b)
 {
     kctl_step(k->controller, ev, &k->out);
-    struct kzk_batch *b = kzk_batch_new(k);
     for (size_t i = 0; i < k->out.n; i++) {
         const struct kctl_action *a = &k->out.actions[i];
         switch (a->type) {
         case KCTL_WRITE:
-            kzk_batch_add(&b, &a->write);
+            kzk_batch_add(b, &a->write);
             break;
         case KCTL_TELL:
             on_tell(k, a);
             break;
         case KCTL_ANSWER:
-            must(false); // nobody asks
+            kzk_on_verdict(k, a);
+            break;
         }
     }
-    kzk_batch_submit(b);
 }
 
 void kzk_control(struct kzk *k, const struct kctl_event *ev)
 {
-    if (k->controller && ev) {
-        step(k, ev);
+    kzk_control_all(k, ev, 1);
+}
+
+void kzk_control_all(struct kzk *k, const struct kctl_event *all, int32_t n)
+{
+    if (!k->controller) {
+        return;
+    }
+    struct kzk_batch *b = kzk_batch_new(k);
+    for (int32_t i = 0; i < n; i++) {
+        step(k, &all[i], &b);
     }
     for (struct kzk_told *t = LIST_FIRST(&k->told), *next; t; t = next) {
         next = LIST_NEXT(t, link);
-        if (k->controller && has_obeyed(k, t)) {
+        if (has_obeyed(k, t)) {
             struct kctl_event told = {
                 .type = KCTL_TOLD, .told = {.broker = t->broker, .epoch = t->epoch, .good = true}};
             free_told(t);
-            step(k, &told);
+            step(k, &told, &b);
             next = LIST_FIRST(&k->told); // there may be new ones
         }
     }
+    kzk_batch_submit(b);
 }
 
 // ---- what the caches show
@@ -150,35 +162,26 @@ static bool has_self(const struct kzk *k)
 
 void kzk_tell_brokers(struct kzk *k)
 {
-    struct arena a = {0};
-    struct reeve_result r;
-    reeve_cache_children(k->caches[KZK_BROKERS], kzk_path(k, &a, "/brokers/ids"), &r);
-    struct kctl_broker_is *all = arena_alloc(&a, (r.children_n + 1) * sizeof(*all));
-    int32_t n = 0;
-    for (size_t i = 0; i < r.children_n; i++) {
-        struct slice data;
-        struct reeve_stat stat;
-        struct kcluster_broker is = {0};
-        const char *path = kzk_path(k, &a, "/brokers/ids/%s", r.children[i]);
-        if (kzk_node(k, KZK_BROKERS, path, &a, &data, &stat) && kznode_get_broker(data, &a, &is) &&
-            is.ours) {
-            int32_t id = (int32_t)strtol(r.children[i], NULL, 10);
-            all[n++] = (struct kctl_broker_is){
-                .id = id, .epoch = stat.czxid, .lost = id == k->self.id && k->again};
-        }
+    int32_t n = k->brokers_n;
+    struct kctl_broker_is *all = mem_alloc(((size_t)n + 1) * sizeof(*all));
+    for (int32_t i = 0; i < n; i++) {
+        const struct kcluster_broker *b = &k->brokers[i];
+        // Kafka's brokers do not say how they have stopped.
+        all[i] = (struct kctl_broker_is){b->id, b->epoch, b->crashed || !b->ours};
     }
-    reeve_result_fini(&r);
     kzk_control(k, &(struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = n});
-    arena_fini(&a);
+    mem_free(all);
 }
 
-static void tell_wish(struct kzk *k, enum kctl_event_type type, const char *path)
+static void tell_wish(struct kzk *k, enum kctl_event_type type, const char *path, int32_t *version)
 {
+    struct reeve_stat stat;
     struct arena a = {0};
     struct slice data;
     struct kctl_event ev = {.type = type};
-    ev.wished = kzk_node(k, KZK_ADMIN, kzk_path(k, &a, "%s", path), &a, &data, NULL);
+    ev.wished = kzk_node(k, KZK_ADMIN, kzk_path(k, &a, "%s", path), &a, &data, &stat);
     if (ev.wished) {
+        *version = stat.version;
         ev.wishes = kznode_get_wishes(data, &a, &ev.wishes_n);
     }
     kzk_control(k, &ev);
@@ -187,8 +190,8 @@ static void tell_wish(struct kzk *k, enum kctl_event_type type, const char *path
 
 void kzk_tell_wishes(struct kzk *k)
 {
-    tell_wish(k, KCTL_REASSIGN, "/admin/reassign_partitions");
-    tell_wish(k, KCTL_PREFER, "/admin/preferred_replica_election");
+    tell_wish(k, KCTL_REASSIGN, "/admin/reassign_partitions", &k->reassign_version);
+    tell_wish(k, KCTL_PREFER, "/admin/preferred_replica_election", &k->prefer_version);
 }
 
 static void balance(void *ctx)
@@ -208,7 +211,7 @@ void kzk_begin_term(struct kzk *k)
     k->terms++;
     k->controller = kctl_new(k->unclean, k->env->seed);
     k->loaded = false;
-    k->brokers_dirty = k->wishes_dirty = true;
+    k->brokers_dirty = k->wishes_dirty = k->notes_dirty = true;
     kzk_mark_all(k);
     reeve_cancel(k->zk, balance, k); // of an earlier term
     if (k->balance_ms) {

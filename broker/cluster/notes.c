@@ -2,13 +2,13 @@
 //
 // Notes for brokers of Apache Kafka: sequential znodes that say what has changed. A reeve-broker
 // sees the change itself in its caches, so none are written where it is among its own kind. The
-// receivers delete them.
+// receivers delete them. Notes for the controller also come from Kafka's brokers.
 #include "base/mem.h"
 #include "broker/cluster/kzk_internal.h"
 #include "broker/cluster/znodes.h"
 
 enum {
-    ISR_MS = 500,               // changes of that time share a note
+    ISR_MS = 100,               // changes of that time share a note
     ISR_BYTES_MAX = 512 * 1024, // a znode may have 1 MB
 };
 
@@ -96,4 +96,42 @@ void kzk_note_isr(struct kzk *k, struct slice topic, int32_t partition)
     if (k->isr_changes.n > ISR_BYTES_MAX || (first && reeve_after(k->zk, ISR_MS, write_isr, k))) {
         write_isr(k);
     }
+}
+
+// Kafka's controller then sends LeaderAndIsr, whose answer names the offline replicas.
+void kzk_note_offline(struct kzk *k)
+{
+    if (k->beside_kafka) {
+        struct note *n = new_note(k, "/log_dir_event_notification/log_dir_event_");
+        kznode_put_dir_event(&n->data, k->self.id);
+        write_note(n);
+    }
+}
+
+// ---- as the controller
+
+static void take_notes(struct kzk *k, enum kzk_cache cache, const char *folder)
+{
+    struct arena a = {0};
+    struct reeve_result r;
+    struct kzk_batch *b = kzk_batch_new(k);
+    reeve_cache_children(k->caches[cache], kzk_path(k, &a, "%s", folder), &r);
+    for (size_t i = 0; i < r.children_n; i++) {
+        struct slice data;
+        const char *path = kzk_path(k, &a, "%s/%s", folder, r.children[i]);
+        if (cache == KZK_DIR_NOTES && kzk_node(k, cache, path, &a, &data, NULL)) {
+            kzk_control(k, &(struct kctl_event){.type = KCTL_RETELL,
+                                                .told.broker = kznode_get_dir_event(data)});
+        }
+        kzk_batch_delete(&b, path);
+    }
+    kzk_batch_submit(b);
+    reeve_result_fini(&r);
+    arena_fini(&a);
+}
+
+void kzk_take_notes(struct kzk *k)
+{
+    take_notes(k, KZK_ISR_NOTES, "/isr_change_notification"); // the caches show these changes
+    take_notes(k, KZK_DIR_NOTES, "/log_dir_event_notification");
 }

@@ -8,9 +8,14 @@
 #include "broker/cluster/znodes.h"
 
 static const char *const cached[KZK_CACHES] = {
-    [KZK_BROKERS] = "/brokers", [KZK_CONFIGS] = "/config",
-    [KZK_ADMIN] = "/admin",     [KZK_CONTROLLER] = "/controller",
-    [KZK_ACLS] = "/kafka-acl",  [KZK_PREFIXED_ACLS] = "/kafka-acl-extended",
+    [KZK_BROKERS] = "/brokers",
+    [KZK_CONFIGS] = "/config",
+    [KZK_ADMIN] = "/admin",
+    [KZK_CONTROLLER] = "/controller",
+    [KZK_ACLS] = "/kafka-acl",
+    [KZK_PREFIXED_ACLS] = "/kafka-acl-extended",
+    [KZK_ISR_NOTES] = "/isr_change_notification",
+    [KZK_DIR_NOTES] = "/log_dir_event_notification",
 };
 
 bool kzk_node(const struct kzk *k, enum kzk_cache cache, const char *path, struct arena *a,
@@ -84,10 +89,6 @@ static void on_own_deleted(struct kzk *k, const char *path)
         log_warn(&k->log, "somebody has deleted %s; registering again", path);
         k->registered = false;
         kzk_end_term(k);
-        k->session = 0;
-        struct reeve_session s;
-        reeve_get_session(k->zk, &s);
-        kzk_on_session(k, &s);
     }
 }
 
@@ -107,6 +108,12 @@ static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
     k->brokers_dirty |= registration;
     k->wishes_dirty |= strcmp(path, "/admin/reassign_partitions") == 0 ||
                        strcmp(path, "/admin/preferred_replica_election") == 0;
+    struct slice report = name_behind(path, KZK_REPORTS "/");
+    k->reports_due |= report.n > 0;
+    k->offline_dirty |= report.n > 0;
+    k->notes_dirty |=
+        ev->type == REEVE_CACHE_CREATED && (name_behind(path, "/isr_change_notification/").n ||
+                                            name_behind(path, "/log_dir_event_notification/").n);
     if (ev->type == REEVE_CACHE_DELETED && ev->old->stat.ephemeral_owner == k->session &&
         k->session && ((controller && k->leading) || (registration && k->registered))) {
         on_own_deleted(k, path);
@@ -132,8 +139,10 @@ static void on_cache(void *ctx, const struct reeve_cache_event *ev)
         kzk_fail(k, "cannot follow %s in the coordination service: %s", ev->path,
                  reeve_error_text(ev->error));
         break;
-    case REEVE_CACHE_GAP:
     case REEVE_CACHE_RESYNCED:
+        kzk_look_soon(k);
+        break;
+    case REEVE_CACHE_GAP:
         break;
     }
 }
@@ -165,30 +174,80 @@ void kzk_view_stop(struct kzk *k)
 
 // ---- what the core is told
 
-static void tell_brokers(struct kzk *k)
+static const struct kcluster_broker *read_brokers(const struct kzk *k, struct arena *a, int32_t *n)
 {
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_BROKERS);
     struct reeve_result r;
-    const char *ids = kzk_path(k, &n->mem, "/brokers/ids");
-    reeve_cache_children(k->caches[KZK_BROKERS], ids, &r);
-    struct kcluster_broker *all = arena_zalloc(&n->mem, (r.children_n + 1) * sizeof(*all));
-    k->beside_kafka = false;
+    reeve_cache_children(k->caches[KZK_BROKERS], kzk_path(k, a, "/brokers/ids"), &r);
+    struct kcluster_broker *all = arena_zalloc(a, (r.children_n + 1) * sizeof(*all));
+    *n = 0;
     for (size_t i = 0; i < r.children_n; i++) {
         struct slice data;
         struct reeve_stat stat;
-        struct kcluster_broker *to = &all[n->brokers_n];
-        const char *path = kzk_path(k, &n->mem, "/brokers/ids/%s", r.children[i]);
+        struct kcluster_broker *to = &all[*n];
+        const char *path = kzk_path(k, a, "/brokers/ids/%s", r.children[i]);
         to->id = (int32_t)strtol(r.children[i], NULL, 10);
-        if (kzk_node(k, KZK_BROKERS, path, &n->mem, &data, &stat) &&
-            kznode_get_broker(data, &n->mem, to)) {
+        if (kzk_node(k, KZK_BROKERS, path, a, &data, &stat) && kznode_get_broker(data, a, to)) {
             to->epoch = stat.czxid;
-            k->beside_kafka |= !to->ours;
-            n->brokers_n++;
+            ++*n;
         }
     }
     reeve_result_fini(&r);
-    n->brokers = all;
+    return all;
+}
+
+const struct kcluster_broker *kzk_broker(const struct kzk *k, int32_t id)
+{
+    for (int32_t i = 0; i < k->brokers_n; i++) {
+        if (k->brokers[i].id == id) {
+            return &k->brokers[i];
+        }
+    }
+    return NULL;
+}
+
+// A broker that starts does not join such a cluster. One that runs has clients, and goes on.
+static void on_too_old(struct kzk *k, int32_t id)
+{
+    const char *why =
+        arena_fmt(&k->brokers_mem,
+                  "broker %d has an inter.broker.protocol.version below 2.7, the oldest that "
+                  "reeve-broker works with; raise it at all brokers of Apache Kafka",
+                  id);
+    if (k->born) {
+        log_error(&k->log, "%s", why);
+    } else if (!k->resigned) {
+        k->resigned = true;
+        kzk_fail(k, "%s", why);
+    }
+}
+
+static void tell_brokers(struct kzk *k)
+{
+    arena_reset(&k->brokers_mem);
+    k->brokers = read_brokers(k, &k->brokers_mem, &k->brokers_n);
+    k->beside_kafka = false;
+    for (int32_t i = 0; i < k->brokers_n; i++) {
+        k->beside_kafka |= !k->brokers[i].ours;
+        if (k->brokers[i].too_old && k->brokers[i].id != k->self.id) {
+            on_too_old(k, k->brokers[i].id);
+        }
+    }
+    struct kcluster_news *n = kcluster_news_new(KCLUSTER_BROKERS);
+    n->brokers = read_brokers(k, &n->mem, &n->brokers_n);
     kzk_tell(k, n);
+}
+
+// Deletions wait for a controller of ours: see is_deleting().
+static void mark_deletions(struct kzk *k)
+{
+    struct arena a = {0};
+    struct reeve_result r;
+    reeve_cache_children(k->caches[KZK_ADMIN], kzk_path(k, &a, "/admin/delete_topics"), &r);
+    for (size_t i = 0; i < r.children_n; i++) {
+        kzk_mark_topic(k, slice_str(r.children[i]));
+    }
+    reeve_result_fini(&r);
+    arena_fini(&a);
 }
 
 static void tell_controller(struct kzk *k)
@@ -217,12 +276,31 @@ static void read_partition(const struct kzk *k, const char *topic, int32_t i, st
     if (kzk_node(k, KZK_BROKERS, path, a, &data, &stat)) {
         (void)kznode_get_state(data, a, p);
         p->version = stat.version;
+        p->written = stat.mzxid;
+        p->doubted = k->self.crashed && p->leader == k->self.id && p->written < k->born;
     }
 }
 
-// Fills in what the caches have of a topic. NULL: it does not exist.
-static const struct kcluster_topic *read_topic(struct kzk *k, struct slice name, struct arena *a)
+// Whether the core is to remove the logs of a topic. Kafka's controller says so by StopReplica
+// instead, and may first finish a reassignment.
+static bool is_deleting(struct kzk *k, struct kzk_topic *t, int64_t created, struct arena *a)
 {
+    const char *path = kzk_path(k, a, "/admin/delete_topics/%.*s", SLICE_ARG(t->name.name));
+    const struct kcluster_broker *controller = kzk_broker(k, k->leader);
+    bool begun = t->deleting == created || k->leading || (controller && controller->ours);
+    int64_t deleting = begun && kzk_node(k, KZK_ADMIN, path, a, NULL, NULL) ? created : 0;
+    if (deleting != t->deleting) {
+        k->reports_due |= t->removed;
+        t->removed = false;
+        t->deleting = deleting;
+    }
+    return deleting != 0;
+}
+
+// Fills in what the caches have of a topic. NULL: it does not exist.
+static const struct kcluster_topic *read_topic(struct kzk *k, struct kzk_topic *of, struct arena *a)
+{
+    struct slice name = of->name.name;
     struct slice data;
     struct reeve_stat stat;
     struct kcluster_topic *t = arena_zalloc(a, sizeof(*t));
@@ -248,8 +326,7 @@ static const struct kcluster_topic *read_topic(struct kzk *k, struct slice name,
             (void)kznode_get_settings(data, a, t);
         }
     }
-    path = kzk_path(k, a, "/admin/delete_topics/%.*s", SLICE_ARG(name));
-    t->deleting = kzk_node(k, KZK_ADMIN, path, a, NULL, NULL);
+    t->deleting = is_deleting(k, of, t->created, a);
     return t;
 }
 
@@ -262,6 +339,7 @@ static void forget_topic(struct kzk *k, struct kzk_topic *t, struct kcluster_new
         kzk_batch_delete(&b, path);
         kzk_batch_submit(b);
     }
+    t->deleting = 0;
     kzk_control(k, &(struct kctl_event){.type = KCTL_GONE, .name = t->name.name});
     if (t->told) {
         struct kcluster_topic *gone = arena_zalloc(&n->mem, sizeof(*gone));
@@ -272,6 +350,7 @@ static void forget_topic(struct kzk *k, struct kzk_topic *t, struct kcluster_new
     } else {
         kcluster_news_free(&n);
     }
+    k->reports_due |= t->removed;
     knames_del(&k->topics, &t->name);
     mem_free((void *)(uintptr_t)t->name.name.p);
     mem_free(t);
@@ -288,7 +367,7 @@ static bool is_late(const struct kzk *k, const struct kzk_topic *t, const struct
     if (!has_other_controller(k)) {
         return !k->controller || kctl_is_late(k->controller, t->name.name);
     }
-    for (int32_t i = 0; is && i < is->partitions_n; i++) {
+    for (int32_t i = 0; is && k->ready && !is->deleting && i < is->partitions_n; i++) {
         if (is->partitions[i].version < 0) {
             return true;
         }
@@ -302,12 +381,11 @@ static void look_at_topic(struct kzk *k, struct kzk_topic *t)
         return; // the last result leads here again; until then nobody needs to know
     }
     struct kcluster_news *n = kcluster_news_new(KCLUSTER_TOPIC);
-    n->topic = read_topic(k, t->name.name, &n->mem);
+    n->topic = read_topic(k, t, &n->mem);
     if (!n->topic) {
         forget_topic(k, t, n);
         return;
     }
-    t->removed &= n->topic->deleting;
     kzk_control(k, &(struct kctl_event){.type = KCTL_TOPIC, .topic = n->topic});
     // The core hears of a topic when its leaders have been chosen.
     if (!t->told && is_late(k, t, n->topic)) {
@@ -345,7 +423,8 @@ static void end_loading(struct kzk *k)
 static bool is_settled(const struct kzk *k)
 {
     if (has_other_controller(k)) {
-        return k->registered;
+        const struct kcluster_broker *self = kzk_broker(k, k->self.id);
+        return k->registered && self && self->epoch == k->self.epoch;
     }
     size_t i = 0;
     for (struct kname *x; (x = knames_next(&k->topics, &i));) {
@@ -363,11 +442,25 @@ static void look(void *ctx)
     if (k->left || k->caches_ready < KZK_CACHES) {
         return;
     }
+    if (k->born) {
+        kzk_register(k);
+    }
+    if (!reeve_cache_in_sync(k->caches[KZK_BROKERS])) {
+        return; // it has old nodes beside new ones
+    }
     kzk_begin_term(k);
+    if (k->brokers_dirty || k->controller_dirty) {
+        mark_deletions(k);
+    }
     if (k->brokers_dirty) {
         k->brokers_dirty = false;
+        k->offline_dirty = true;
         tell_brokers(k);
         kzk_tell_brokers(k);
+    }
+    if (!k->born) { // which states are doubted depends on it
+        kzk_register(k);
+        return;
     }
     if (k->controller_dirty) {
         k->controller_dirty = false;
@@ -375,6 +468,15 @@ static void look(void *ctx)
         kzk_mark_all(k); // a topic may have waited for its controller
     }
     look_at_topics(k);
+    kzk_report(k);
+    if (k->offline_dirty && k->controller) {
+        k->offline_dirty = false;
+        kzk_tell_offline(k);
+    }
+    if (k->notes_dirty && k->controller) {
+        k->notes_dirty = false;
+        kzk_take_notes(k);
+    }
     if (k->wishes_dirty && k->controller) {
         k->wishes_dirty = false;
         kzk_tell_wishes(k);
@@ -383,7 +485,6 @@ static void look(void *ctx)
         end_loading(k);
     } else if (!k->ready && is_settled(k)) {
         k->ready = true;
-        k->again = false;
         kzk_tell(k, kcluster_news_new(KCLUSTER_READY));
     }
 }

@@ -340,16 +340,24 @@ static bool get_endpoint(struct slice text, struct kcluster_endpoint *e)
 bool kznode_get_broker(struct slice text, struct arena *a, struct kcluster_broker *to)
 {
     json_t *j = parse(text), *endpoints = json_object_get(j, "endpoints");
+    const json_t *protocols = json_object_get(j, "listener_security_protocol_map");
     struct kcluster_endpoint *all =
         arena_zalloc(a, (json_array_size(endpoints) + 1) * sizeof(*all));
     to->endpoints = all;
     to->endpoints_n = 0;
     for (size_t i = 0; i < json_array_size(endpoints); i++) {
         struct slice s = text_of(json_array_get(endpoints, i), a);
-        to->endpoints_n += s.p && get_endpoint(s, &all[to->endpoints_n]);
+        struct kcluster_endpoint *e = &all[to->endpoints_n];
+        if (s.p && get_endpoint(s, e)) {
+            const char *name = arena_fmt(a, "%.*s", SLICE_ARG(e->listener));
+            e->protocol = text_of(json_object_get(protocols, name), a);
+            to->endpoints_n++;
+        }
     }
     to->rack = text_of(json_object_get(j, "rack"), a);
     to->ours = json_is_true(json_object_get(j, "reeve"));
+    to->crashed = json_is_true(json_object_get(j, "reeve_crashed"));
+    to->too_old = j && number_of(json_object_get(j, "version"), 0) < 5;
     json_decref(j);
     return to->endpoints_n > 0;
 }
@@ -370,6 +378,9 @@ void kznode_put_broker(struct buf *b, const struct kcluster_broker *of, int64_t 
                 SLICE_ARG(e->host), ip6 ? "]" : "", e->port);
     }
     buf_fmt(b, "],");
+    if (of->crashed) {
+        buf_fmt(b, "\"reeve_crashed\":true,");
+    }
     if (of->rack.p) {
         buf_fmt(b, "\"rack\":");
         put_text(b, of->rack);
@@ -418,6 +429,19 @@ void kznode_put_isr_changes(struct buf *b, struct slice all)
     buf_fmt(b, "{\"version\":1,\"partitions\":[");
     buf_put(b, all.p, all.n);
     buf_fmt(b, "]}");
+}
+
+int32_t kznode_get_dir_event(struct slice text)
+{
+    json_t *j = parse(text);
+    int32_t broker = (int32_t)number_of(json_object_get(j, "broker"), -1);
+    json_decref(j);
+    return broker;
+}
+
+void kznode_put_dir_event(struct buf *b, int32_t broker)
+{
+    buf_fmt(b, "{\"version\":1,\"broker\":%d,\"event\":1}", broker);
 }
 
 // ---- the cluster

@@ -48,6 +48,10 @@ void kznode_put_config_change(struct buf *b, const char *kind, struct slice name
 void kznode_put_isr_change(struct buf *all, struct slice topic, int32_t partition);
 void kznode_put_isr_changes(struct buf *b, struct slice all);
 
+// /log_dir_event_notification/log_dir_event_N: the broker that has lost a directory; -1: none.
+int32_t kznode_get_dir_event(struct slice text);
+void kznode_put_dir_event(struct buf *b, int32_t broker);
+
 // /cluster/id. Returns null if there is none.
 struct slice kznode_get_cluster_id(struct slice text, struct arena *a);
 void kznode_put_cluster_id(struct buf *b, const char *id);

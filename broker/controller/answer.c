@@ -24,7 +24,7 @@ void kctl_answer(struct kctl_out *out, uint64_t ask, int16_t error, const struct
 void kctl_on_leave(struct kctl *c, const struct kctl_event *ev, struct kctl_out *out)
 {
     struct kctl_broker *b = kctl_find_broker(c, ev->leave.broker);
-    if (!b || b->epoch > ev->leave.epoch) {
+    if (!b || (ev->leave.epoch >= 0 && ev->leave.epoch < b->epoch)) {
         kctl_answer(out, ev->leave.ask, b ? KERR_STALE_BROKER_EPOCH : KERR_BROKER_NOT_AVAILABLE,
                     NULL, 0);
         return;
@@ -106,8 +106,9 @@ static int16_t check_alter(const struct kctl *c, const struct kctl_event *ev,
     bool has_leader = false;
     for (int32_t i = 0; i < ev->alter.isr_n; i++) {
         const struct kctl_broker *member = kctl_find_broker(c, ev->alter.isr[i]);
-        if (!member || member->leaving ||
-            (!klist_has(replicas, member->id) && !klist_has(p->is.isr, member->id))) {
+        bool may_join = member && !member->leaving && klist_has(replicas, member->id) &&
+                        !klist_has(p->offline, member->id);
+        if (!may_join && !klist_has(p->is.isr, ev->alter.isr[i])) {
             return KERR_INELIGIBLE_REPLICA;
         }
         has_leader |= member == b;
@@ -138,7 +139,7 @@ void kctl_on_alter(struct kctl *c, const struct kctl_event *ev, struct kctl_out 
     p->writing = true;
     p->altered = ev->alter.ask;
     p->next = (struct kctl_state){.leader = p->is.leader, .epoch = p->is.epoch, .isr = isr};
-    p->written_cause = (struct kctl_cause){.fell = -1};
+    p->written_cause = (struct kctl_cause){0};
     struct kctl_write *w = kctl_write(c, t, KCTL_STATE, out);
     w->partition = i;
     w->version = p->version;

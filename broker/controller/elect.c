@@ -6,16 +6,28 @@
 #include "broker/controller/state.h"
 #include "broker/wire/api.h"
 
-// Whether a replica counts. Each level is less strict, and is used if no replica passes the one
-// before: without doubts; fell and came back; is about to leave; is no replica any more.
-enum { LEVELS = 4 };
+void kctl_note_fall(struct kctl_partition *p, int64_t epoch)
+{
+    if (epoch && (!p->cause.fell || epoch < p->cause.fell)) {
+        p->cause.fell = epoch;
+    }
+}
+
+static bool has_fallen(const struct kctl_partition *p, const struct kctl_broker *b)
+{
+    return b && p->cause.fell && b->epoch >= p->cause.fell;
+}
+
+// Whether a replica counts. A level is used if no replica passes the one before: without doubts; is
+// about to leave, but has all records; fell and came back; both; is no replica any more.
+enum { LEVELS = 5 };
 
 static bool counts(const struct kctl *c, const struct kctl_partition *p, const struct klist *set,
                    int32_t id, int level)
 {
     const struct kctl_broker *b = kctl_find_broker(c, id);
-    return b && (level > 0 || id != p->cause.fell) && (level > 1 || !b->leaving) &&
-           (level > 2 || klist_has(set, id));
+    return b && !klist_has(p->offline, id) && (level > 1 || !has_fallen(p, b)) &&
+           (level == 1 || level > 2 || !b->leaving) && (level > 3 || klist_has(set, id));
 }
 
 static struct klist *those_that_count(const struct kctl *c, const struct kctl_partition *p,
@@ -67,7 +79,7 @@ static bool choose(const struct kctl *c, const struct kctl_topic *t, const struc
     bool ends = p->heirs || kctl_can_finish(c, p);
     struct klist *set = klist_without(p->replicas, ends ? p->removing : NULL);
     struct klist *isr = those_that_count(c, p, set, is_new ? set : p->is.isr, LEVELS);
-    if (!isr && !is_new && t->unclean) { // what only the others had is lost
+    if (!isr && !is_new && (t->unclean || p->unclean)) { // what only the others had is lost
         isr = those_that_count(c, p, set, set, LEVELS - 1);
         if (isr) {
             isr->n = 1;
@@ -85,11 +97,12 @@ static bool choose(const struct kctl *c, const struct kctl_topic *t, const struc
     return isr || !is_new;
 }
 
-static bool is_due(const struct kctl_partition *p, const struct kctl_state *next)
+static bool is_due(const struct kctl *c, const struct kctl_partition *p,
+                   const struct kctl_state *next)
 {
     return p->is.epoch < 0 || p->cause.replicas || p->cause.heirs || p->cause.stale_leader ||
            next->leader != p->is.leader || !klist_match(next->isr, p->is.isr) ||
-           klist_has(next->isr, p->cause.fell);
+           has_fallen(p, kctl_find_broker(c, next->leader));
 }
 
 static void write_state(struct kctl *c, struct kctl_topic *t, int32_t i, struct kctl_out *out)
@@ -109,16 +122,17 @@ void kctl_look_at_partition(struct kctl *c, struct kctl_topic *t, int32_t i, str
         return;
     }
     p->cause.heirs = !p->heirs && next.leader >= 0 && kctl_can_finish(c, p);
-    if (is_due(p, &next)) {
+    if (is_due(c, p, &next)) {
         p->writing = true;
         p->next = next;
         p->written_cause = p->cause;
-        p->cause = (struct kctl_cause){.fell = -1};
+        p->cause = (struct kctl_cause){0};
         write_state(c, t, i, out);
         return;
     }
     klist_free(&next.isr);
-    p->cause.fell = -1;
+    p->cause.fell = 0;
+    p->unclean = false;
     kctl_set_prefer(c, p, false); // it is done, or cannot be
     if (p->trust == KCTL_READ) {
         p->checking = true;
@@ -135,7 +149,7 @@ static void fail(struct kctl_partition *p, int32_t version)
     if (p->writing) {
         p->cause.replicas |= p->written_cause.replicas;
         p->cause.stale_leader |= p->written_cause.stale_leader;
-        p->cause.fell = p->cause.fell < 0 ? p->written_cause.fell : p->cause.fell;
+        kctl_note_fall(p, p->written_cause.fell);
     }
 }
 
@@ -161,7 +175,7 @@ void kctl_on_state_written(struct kctl *c, const struct kctl_write *w, enum kctl
         kctl_changed(c, w->owner, p);
     }
     klist_free(&p->next.isr);
-    p->written_cause = (struct kctl_cause){.fell = -1};
+    p->written_cause = (struct kctl_cause){0};
     p->writing = p->checking = false;
     p->altered = 0;
     if (altered) {

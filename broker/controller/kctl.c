@@ -162,7 +162,7 @@ static void on_event(struct kctl *c, const struct kctl_event *ev, struct kctl_ou
 {
     switch (ev->type) {
     case KCTL_BROKERS:
-        kctl_on_brokers(c, ev->brokers, ev->brokers_n);
+        kctl_on_brokers(c, ev->brokers, ev->brokers_n, out);
         break;
     case KCTL_TOPIC:
         kctl_on_topic(c, ev->topic);
@@ -175,6 +175,15 @@ static void on_event(struct kctl *c, const struct kctl_event *ev, struct kctl_ou
         break;
     case KCTL_PREFER:
         kctl_on_prefer(c, ev);
+        break;
+    case KCTL_UNCLEAN:
+        kctl_on_unclean(c, ev);
+        break;
+    case KCTL_OFFLINE:
+        kctl_on_offline(c, ev);
+        break;
+    case KCTL_RETELL:
+        kctl_on_retell(c, ev->told.broker);
         break;
     case KCTL_LOADED:
         c->loaded = true;

@@ -36,8 +36,8 @@ struct kctl_topic;
 struct kctl_broker_is {
     int32_t id;
     int64_t epoch; // czxid of its registration
-    // It may have lost records before this term. What it leads begins a new leader epoch, and other
-    // replicas in sync are preferred.
+    // It may have lost records before it registered. Where a partition's state is older than that,
+    // other in-sync replicas are preferred, and a new leader epoch begins.
     bool lost;
 };
 
@@ -71,6 +71,9 @@ enum kctl_event_type {
     KCTL_GONE,     // name: of a topic whose znode is gone
     KCTL_REASSIGN, // wishes: what /admin/reassign_partitions says; none: it does not exist
     KCTL_PREFER,   // wishes: what /admin/preferred_replica_election says
+    KCTL_UNCLEAN,  // wishes: if they have no leader, a replica that is not in sync is to lead
+    KCTL_OFFLINE,  // offline: replicas that a broker cannot use, because their disk has failed
+    KCTL_RETELL,   // told.broker: it is told everything again, to learn which replicas those are
     KCTL_LOADED,   // everything was told once; decisions begin
     KCTL_WRITTEN,  // written: one write, or several with the same outcome
     KCTL_TOLD,     // told
@@ -105,6 +108,13 @@ struct kctl_event {
             bool good;
         } told;
         struct {
+            int32_t broker;
+            int64_t epoch;
+            const struct kcluster_wish *replicas;
+            int32_t replicas_n;
+            bool all; // it can use the others, whatever it has said before
+        } offline;
+        struct {
             uint64_t ask; // > 0
             int32_t broker;
             int64_t epoch;
@@ -121,24 +131,6 @@ struct kctl_event {
     };
 };
 
-// What a partition means for the broker that is told.
-enum kctl_part {
-    KCTL_KNOWS,  // UpdateMetadata only. The others are a part of that, too
-    KCTL_HOLDS,  // LeaderAndIsr
-    KCTL_STOPS,  // StopReplica
-    KCTL_DELETES // StopReplica, and its files are to be deleted
-};
-
-struct kctl_item {
-    enum kctl_part part;
-    struct slice topic;
-    uint8_t topic_id[16];
-    int32_t partition;
-    struct kcluster_partition is; // leader KCTL_LEADER_DELETED: the topic goes
-};
-
-enum { KCTL_LEADER_DELETED = -2 };
-
 enum kctl_action_type { KCTL_WRITE, KCTL_TELL, KCTL_ANSWER };
 
 // What it points to lives until the next step.
@@ -149,7 +141,7 @@ struct kctl_action {
         struct {
             int32_t broker;
             int64_t epoch;
-            // The first one to this broker in this term: it needs the list of brokers before all.
+            // It has all that is known: the first one to this broker, or the first after RETELL.
             bool first;
             const struct kctl_item *items;
             int32_t items_n;

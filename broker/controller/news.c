@@ -3,6 +3,58 @@
 
 #include "base/mem.h"
 #include "broker/controller/state.h"
+#include "broker/wire/api.h"
+
+static void replace(struct klist **l, struct klist *by)
+{
+    klist_free(l);
+    *l = by;
+}
+
+// ---- replicas on failed disks
+
+static void set_offline(struct kctl *c, struct kctl_topic *t, struct kctl_partition *p, int32_t id,
+                        bool to)
+{
+    if (klist_has(p->offline, id) != to) {
+        struct klist *one = klist_new(&id, 1);
+        replace(&p->offline, (to ? klist_with : klist_without)(p->offline, one));
+        klist_free(&one);
+        kctl_changed(c, t, p);
+        kctl_mark(c, t);
+    }
+}
+
+static void clear_offline(struct kctl *c, struct kctl_broker *b)
+{
+    size_t at = 0;
+    for (struct kname *x; b->has_offline && (x = knames_next(&c->topics, &at));) {
+        struct kctl_topic *t = (struct kctl_topic *)x;
+        for (int32_t i = 0; i < t->partitions_n; i++) {
+            set_offline(c, t, &t->partitions[i], b->id, false);
+        }
+    }
+    b->has_offline = false;
+}
+
+void kctl_on_offline(struct kctl *c, const struct kctl_event *ev)
+{
+    struct kctl_broker *b = kctl_find_broker(c, ev->offline.broker);
+    if (!b || b->epoch != ev->offline.epoch) {
+        return;
+    }
+    if (ev->offline.all) {
+        clear_offline(c, b);
+    }
+    for (int32_t i = 0; i < ev->offline.replicas_n; i++) {
+        const struct kcluster_wish *w = &ev->offline.replicas[i];
+        struct kctl_topic *t = kctl_find_topic(c, w->topic);
+        if (t && w->partition >= 0 && w->partition < t->partitions_n) {
+            set_offline(c, t, &t->partitions[w->partition], b->id, true);
+            b->has_offline = true;
+        }
+    }
+}
 
 // ---- brokers
 
@@ -12,21 +64,23 @@ static int compare(const void *x, const void *y)
     return (a->id > b->id) - (a->id < b->id);
 }
 
-// The broker was down, and came back before anybody noticed. What it leads needs a new epoch, and
-// what it follows may lack records.
-static void note_fall(struct kctl *c, int32_t id)
+// The broker was down, and has come back. Where it still counts as in sync, it may lack records,
+// and what it leads needs a new epoch.
+static void note_fall(struct kctl *c, const struct kctl_broker *b)
 {
     struct kctl_topic *t;
     TAILQ_FOREACH (t, &c->all, link) {
         for (int32_t i = 0; i < t->partitions_n; i++) {
-            if (klist_has(t->partitions[i].is.isr, id)) {
-                t->partitions[i].cause.fell = id;
+            if (klist_has(t->partitions[i].is.isr, b->id) ||
+                klist_has(t->partitions[i].next.isr, b->id)) {
+                kctl_note_fall(&t->partitions[i], b->epoch);
             }
         }
     }
 }
 
-void kctl_on_brokers(struct kctl *c, const struct kctl_broker_is *all, int32_t n)
+void kctl_on_brokers(struct kctl *c, const struct kctl_broker_is *all, int32_t n,
+                     struct kctl_out *out)
 {
     struct kctl old = *c;
     c->brokers = mem_zalloc((size_t)(n + 1) * sizeof(*c->brokers));
@@ -39,23 +93,26 @@ void kctl_on_brokers(struct kctl *c, const struct kctl_broker_is *all, int32_t n
         }
         c->brokers[i] =
             (struct kctl_broker){.id = all[i].id, .epoch = all[i].epoch, .lost = all[i].lost};
-        if (known) {
-            note_fall(c, known->id);
-        }
+        note_fall(c, &c->brokers[i]);
     }
     qsort(c->brokers, (size_t)n, sizeof(*c->brokers), compare);
+    for (int32_t i = 0; i < old.brokers_n; i++) {
+        struct kctl_broker *was = &old.brokers[i];
+        const struct kctl_broker *is = kctl_find_broker(c, was->id);
+        if (is && is->epoch == was->epoch) {
+            continue;
+        }
+        clear_offline(c, was);
+        if (was->leave) {
+            kctl_answer(out, was->leave, KERR_BROKER_NOT_AVAILABLE, NULL, 0);
+        }
+    }
     mem_free(old.brokers);
     c->brokers_changed = ++c->changes;
     kctl_mark_all(c);
 }
 
 // ---- partitions
-
-static void replace(struct klist **l, struct klist *by)
-{
-    klist_free(l);
-    *l = by;
-}
 
 static void take_replicas(struct kctl *c, struct kctl_topic *t, struct kctl_partition *p,
                           const struct kcluster_partition *is, bool fresh)
@@ -83,7 +140,7 @@ static void take_replicas(struct kctl *c, struct kctl_topic *t, struct kctl_part
 }
 
 static void take_state(struct kctl *c, struct kctl_topic *t, struct kctl_partition *p,
-                       const struct kcluster_partition *is, bool fresh)
+                       const struct kcluster_partition *is)
 {
     if (p->trust != KCTL_LOST && is->version <= p->version) {
         t->late |= is->version < p->version;
@@ -93,9 +150,11 @@ static void take_state(struct kctl *c, struct kctl_topic *t, struct kctl_partiti
     p->is.epoch = is->leader_epoch;
     p->version = is->version;
     replace(&p->is.isr, klist_new(is->isr, is->isr_n));
-    for (int32_t i = 0; fresh && i < is->isr_n; i++) {
+    for (int32_t i = 0; i < is->isr_n; i++) {
         const struct kctl_broker *b = kctl_find_broker(c, is->isr[i]);
-        p->cause.fell = b && b->lost ? b->id : p->cause.fell;
+        if (b && b->lost && b->epoch > is->written) {
+            kctl_note_fall(p, b->epoch);
+        }
     }
     if (p->trust == KCTL_SURE) { // the leader has changed who is in sync
         kctl_changed(c, t, p);
@@ -110,6 +169,7 @@ static void free_partition(struct kctl_partition *p)
     klist_free(&p->adding);
     klist_free(&p->removing);
     klist_free(&p->former);
+    klist_free(&p->offline);
     klist_free(&p->target);
     klist_free(&p->heirs);
     klist_free(&p->is.isr);
@@ -145,10 +205,8 @@ static void add_partitions(struct kctl_topic *t, int32_t n)
 {
     t->partitions = mem_realloc(t->partitions, (size_t)n * sizeof(*t->partitions));
     for (; t->partitions_n < n; t->partitions_n++) {
-        t->partitions[t->partitions_n] = (struct kctl_partition){.is = {.leader = -1, .epoch = -1},
-                                                                 .version = -1,
-                                                                 .ruled_epoch = -1,
-                                                                 .cause = {.fell = -1}};
+        t->partitions[t->partitions_n] = (struct kctl_partition){
+            .is = {.leader = -1, .epoch = -1}, .version = -1, .ruled_epoch = -1};
     }
 }
 
@@ -193,7 +251,7 @@ void kctl_on_topic(struct kctl *c, const struct kcluster_topic *is)
     }
     for (int32_t i = 0; i < is->partitions_n; i++) {
         take_replicas(c, t, &t->partitions[i], &is->partitions[i], i >= old_n);
-        take_state(c, t, &t->partitions[i], &is->partitions[i], i >= old_n);
+        take_state(c, t, &t->partitions[i], &is->partitions[i]);
     }
     if (t->deleting != is->deleting) {
         set_deleting(c, t, is->deleting);

@@ -34,7 +34,8 @@ static struct kctl_partition *find(struct kctl *c, const struct kcluster_wish *w
     return &t->partitions[w->partition];
 }
 
-static bool can_be_target(const struct kctl *c, const struct kcluster_wish *w)
+static bool can_be_target(const struct kctl *c, const struct kctl_partition *p,
+                          const struct kcluster_wish *w)
 {
     for (int32_t i = 0; i < w->replicas_n; i++) {
         for (int32_t k = 0; k < i; k++) {
@@ -42,7 +43,7 @@ static bool can_be_target(const struct kctl *c, const struct kcluster_wish *w)
                 return false;
             }
         }
-        if (!kctl_find_broker(c, w->replicas[i])) {
+        if (!kctl_find_broker(c, w->replicas[i]) && !klist_has(p->replicas, w->replicas[i])) {
             return false;
         }
     }
@@ -59,7 +60,7 @@ void kctl_on_reassign(struct kctl *c, const struct kctl_event *ev)
     }
     for (int32_t i = 0; i < ev->wishes_n; i++) {
         struct kctl_partition *p = find(c, &ev->wishes[i]);
-        if (p && can_be_target(c, &ev->wishes[i])) {
+        if (p && can_be_target(c, p, &ev->wishes[i])) {
             kctl_drop_target(c, p);
             p->target = klist_new(ev->wishes[i].replicas, ev->wishes[i].replicas_n);
             c->reassign.left++;
@@ -79,6 +80,16 @@ void kctl_on_prefer(struct kctl *c, const struct kctl_event *ev)
     }
     c->prefer.wished = ev->wished;
     c->prefer.renewed = c->prefer.writing;
+}
+
+void kctl_on_unclean(struct kctl *c, const struct kctl_event *ev)
+{
+    for (int32_t i = 0; i < ev->wishes_n; i++) {
+        struct kctl_partition *p = find(c, &ev->wishes[i]);
+        if (p && p->is.leader < 0) {
+            p->unclean = true;
+        }
+    }
 }
 
 void kctl_look_at_wishes(struct kctl *c, struct kctl_out *out)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A topic is deleted in this order, so that no broker keeps files of a topic that nobody knows: all
-// its replicas delete their files; then its znodes go. So a broker that is down delays it.
+// its replicas delete their files; then its znodes go. So a broker or disk that is down delays it.
 #include "broker/controller/state.h"
 
 static bool is_deleted_at(const struct kctl *c, const struct kctl_topic *t,
@@ -20,7 +20,7 @@ void kctl_look_at_deletion(struct kctl *c, struct kctl_topic *t, struct kctl_out
 {
     bool done = t->write == KCTL_NOTHING && t->writes == 0;
     for (int32_t i = 0; done && i < t->partitions_n; i++) {
-        done = is_deleted_at(c, t, t->partitions[i].replicas);
+        done = !t->partitions[i].offline && is_deleted_at(c, t, t->partitions[i].replicas);
     }
     if (done) {
         t->write = KCTL_REMOVING;

@@ -34,13 +34,15 @@ struct kctl_cause {
     bool replicas;     // they have changed
     bool heirs;        // the reassignment comes to its end
     bool stale_leader; // it does not know the present version
-    int32_t fell;      // this in-sync replica was down, unnoticed until now; -1: none
+    // In-sync replicas whose brokers have this epoch or a later one were down unnoticed; 0: none.
+    int64_t fell;
 };
 
 struct kctl_partition {
     struct klist *replicas, *adding, *removing; // as in the topic's znode
-    struct klist *former; // were replicas in this term, and delete their files
-    struct klist *target; // wished for by /admin/reassign_partitions
+    struct klist *former;  // were replicas in this term, and delete their files
+    struct klist *offline; // their brokers run, and cannot use them
+    struct klist *target;  // wished for by /admin/reassign_partitions
     // At the end of a reassignment: the replicas that stay, the only ones that the leader knows.
     struct klist *heirs;
     struct kctl_state is;
@@ -54,7 +56,8 @@ struct kctl_partition {
     // replicas must know.
     uint64_t changed, ruled;
     int32_t ruled_epoch;
-    bool prefer; // the first replica is to lead
+    bool prefer;  // the first replica is to lead
+    bool unclean; // an administrator has asked for an unclean election
 };
 
 // What is being done to the topic's own znode.
@@ -95,6 +98,8 @@ struct kctl_broker {
     uint64_t told;    // knows all changes up to this one
     uint64_t telling; // after the TELL that is under way; 0: there is none
     bool silent;      // could not be reached
+    bool retell;      // the next TELL has everything
+    bool has_offline; // replicas
 };
 
 struct kctl {
@@ -129,12 +134,15 @@ struct kctl_write *kctl_write(struct kctl *c, struct kctl_topic *t, enum kctl_wr
 struct kcluster_partition kctl_view(const struct kctl_partition *p, const struct kctl_state *s);
 
 // news.c
-void kctl_on_brokers(struct kctl *c, const struct kctl_broker_is *all, int32_t n);
+void kctl_on_brokers(struct kctl *c, const struct kctl_broker_is *all, int32_t n,
+                     struct kctl_out *out);
+void kctl_on_offline(struct kctl *c, const struct kctl_event *ev);
 void kctl_on_topic(struct kctl *c, const struct kcluster_topic *is);
 void kctl_on_gone(struct kctl *c, struct slice name);
 void kctl_free_topic(struct kctl *c, struct kctl_topic *t);
 
 // elect.c
+void kctl_note_fall(struct kctl_partition *p, int64_t epoch); // see kctl_cause.fell
 void kctl_look_at_partition(struct kctl *c, struct kctl_topic *t, int32_t i, struct kctl_out *out);
 void kctl_on_state_written(struct kctl *c, const struct kctl_write *w, enum kctl_outcome outcome,
                            struct kctl_out *out);
@@ -142,6 +150,7 @@ void kctl_on_state_written(struct kctl *c, const struct kctl_write *w, enum kctl
 // reassign.c
 void kctl_on_reassign(struct kctl *c, const struct kctl_event *ev);
 void kctl_on_prefer(struct kctl *c, const struct kctl_event *ev);
+void kctl_on_unclean(struct kctl *c, const struct kctl_event *ev);
 void kctl_balance(struct kctl *c);
 void kctl_set_prefer(struct kctl *c, struct kctl_partition *p, bool to);
 void kctl_drop_target(struct kctl *c, struct kctl_partition *p);
@@ -157,6 +166,7 @@ void kctl_sweep(struct kctl *c); // topics that everybody has forgotten
 // tell.c
 void kctl_tell(struct kctl *c, struct kctl_out *out);
 void kctl_on_told(struct kctl *c, int32_t broker, int64_t epoch, bool good);
+void kctl_on_retell(struct kctl *c, int32_t broker);
 struct kctl_item kctl_item(const struct kctl_topic *t, int32_t i);
 
 // answer.c

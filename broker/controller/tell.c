@@ -15,7 +15,11 @@ struct kctl_item kctl_item(const struct kctl_topic *t, int32_t i)
     if (heirs) {
         item.is.replicas = heirs->id;
         item.is.replicas_n = heirs->n;
+        item.is.adding_n = item.is.removing_n = 0;
     }
+    const struct klist *offline = t->partitions[i].offline;
+    item.offline = offline ? offline->id : NULL;
+    item.offline_n = klist_n(offline);
     memcpy(item.topic_id, t->id, sizeof(item.topic_id));
     return item;
 }
@@ -35,7 +39,8 @@ static enum kctl_part part_of(const struct kctl_broker *b, const struct kctl_top
     if (p->ruled <= b->told) {
         return KCTL_KNOWS; // only the in-sync replicas have changed, as the leader has proposed
     }
-    return b->leaving && p->is.leader != b->id ? KCTL_STOPS : KCTL_HOLDS;
+    bool goes = p->heirs && !klist_has(p->heirs, b->id) && !klist_has(p->is.isr, b->id);
+    return (goes || b->leaving) && p->is.leader != b->id ? KCTL_STOPS : KCTL_HOLDS;
 }
 
 // The first topic that has changed since the broker was told.
@@ -88,9 +93,21 @@ void kctl_tell(struct kctl *c, struct kctl_out *out)
 {
     for (int32_t i = 0; i < c->brokers_n; i++) {
         struct kctl_broker *b = &c->brokers[i];
+        if (b->retell && !b->telling) {
+            b->retell = false;
+            b->told = 0;
+        }
         if (!b->telling && !b->silent && b->told < c->changes) {
             tell_broker(c, b, out);
         }
+    }
+}
+
+void kctl_on_retell(struct kctl *c, int32_t broker)
+{
+    struct kctl_broker *b = kctl_find_broker(c, broker);
+    if (b) {
+        b->retell = true;
     }
 }
 

@@ -2,6 +2,7 @@
 #include "broker/main/program.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/mem.h"
 
@@ -33,16 +34,38 @@ static enum err claim_dirs(struct kprogram *p)
     return e;
 }
 
+// inter.broker.protocol.version as one number: 2.8-IV1 is 208. -1: it is no version.
+static long protocol_of(const char *text)
+{
+    char *end;
+    long major = strtol(text, &end, 10);
+    if (major < 0 || major > 99 || end[0] != '.' || end[1] < '0' || end[1] > '9') {
+        return -1;
+    }
+    long minor = strtol(end + 1, &end, 10);
+    return minor < 100 && (!*end || *end == '.' || *end == '-') ? major * 100 + minor : -1;
+}
+
 static enum err reach_cluster(struct kprogram *p, uint16_t own_port)
 {
     const struct ksettings *s = p->set;
     char own[32];
     snprintf(own, sizeof(own), "127.0.0.1:%u", own_port);
+    enum { PROTOCOL_TOPIC_IDS = 208 };
+    long protocol = protocol_of(s->protocol_version);
+    if (protocol < 0) {
+        log_error(&p->env->log,
+                  "inter.broker.protocol.version=%s: must be a version of Kafka, such as 3.9",
+                  s->protocol_version);
+        return ERR_INVALID;
+    }
     struct kzk_options o = {.env = p->env,
                             .connect = own_port ? own : s->zookeeper_connect,
                             .session_ms = (int32_t)s->session_ms,
                             .connect_ms = (int32_t)s->connect_ms,
                             .own = own_port != 0,
+                            .abstains = !s->eligible,
+                            .no_topic_ids = protocol < PROTOCOL_TOPIC_IDS,
                             .unclean = s->topic.unclean_election,
                             .balance_ms = s->balance ? s->balance_s * 1000 : 0};
     return kzk_new(&o, &p->kzk);

@@ -124,10 +124,13 @@ void kadmin_ask(struct kbroker *b, struct kadmin_item *i, struct kcluster_ask *a
 // What was answered may still have to arrive here.
 static bool is_done(const struct kbroker *b, const struct kadmin *a, const struct kadmin_item *i)
 {
-    const struct ktopic *t = ktopics_get(&b->topics, i->name);
     if (i->done || i->ask) {
         return i->done;
     }
+    if (a->is_shown) {
+        return a->is_shown(b, a);
+    }
+    const struct ktopic *t = ktopics_get(&b->topics, i->name);
     if (i->is_entity) {
         const struct kentity *e = kentities_get(&b->entities, i->name);
         return e && e->is->settings_version >= i->settings;
@@ -193,6 +196,10 @@ void kadmins_on_answer(struct kbroker *b, const struct kcluster_news *n)
             item->settings = n->number;
             item->done = n->error != 0;
             b->topics_changed = true; // looks at it again
+            if (a->needs_only_answer) {
+                a->told = n;
+                finish(b, a);
+            }
             return;
         }
     }

@@ -28,6 +28,11 @@ struct kadmin {
     int32_t items_n;
     void *answer;                                        // for `finish`
     void (*finish)(struct kbroker *b, struct kadmin *a); // answers
+    // For a request with one ask that is not about one topic: `finish` comes with the answer, which
+    // is `told` unless the item has an error; or when `is_shown` says that the news show the change.
+    bool needs_only_answer;
+    const struct kcluster_news *told;
+    bool (*is_shown)(const struct kbroker *b, const struct kadmin *a);
 };
 TAILQ_HEAD(kadmins, kadmin);
 

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "broker/server/markers.h"
 #include "broker/server/metrics.h"
+#include "broker/server/orders.h"
 #include "broker/server/partitions.h"
 #include "broker/server/produce.h"
 #include "broker/server/replica_fetch.h"
@@ -152,7 +153,6 @@ static void stop(struct kbroker *b)
         kconns_close_all(b);
         kmetrics_close(b);
         kreplicas_close(b);
-        kcalls_close(b);
         kpeers_close(b);
     }
 }
@@ -168,22 +168,23 @@ void kbroker_fail(struct kbroker *b)
 static void resign(struct kbroker *b)
 {
     bool others = b->ready && b->brokers->brokers_n > 1;
-    if (b->resigning || !others || !kpartitions_are_led(b)) {
+    if (b->resigning || !others) {
         stop(b);
         return;
     }
     b->resigning = true;
-    if (!kcalls_leave(b)) {
-        b->cluster.ask(b->cluster.ctx, kcluster_ask_new(KCLUSTER_RESIGN, 0));
-    }
+    kcalls_leave(b);
     begin_timer(b, &b->resign, KTIMER_RESIGN, RESIGN_MS);
 }
 
 // The next step of a stop, when the one before is done.
 static void go_on_stopping(struct kbroker *b)
 {
+    if (b->resigning && !b->stopping && kcalls_has_left(b)) {
+        stop(b);
+    }
     if (b->stopping && !b->closing && b->conns.n == 0 && kreplicas_are_closed(b) &&
-        kcalls_are_closed(b) && kpeers_are_closed(b) && kmetrics_are_closed(b)) {
+        kpeers_are_closed(b) && kmetrics_are_closed(b)) {
         b->closing = true;
         kadmins_drop(b);
         kcontrol_drop(b);
@@ -220,6 +221,7 @@ static void on_news(struct kbroker *b, struct kcluster_news *n)
     case KCLUSTER_BROKERS:
         kcluster_news_free(&b->brokers);
         b->brokers = n;
+        kpeers_on_brokers(b);
         return;
     case KCLUSTER_TOPIC:
     case KCLUSTER_GONE:
@@ -227,6 +229,9 @@ static void on_news(struct kbroker *b, struct kcluster_news *n)
         return;
     case KCLUSTER_ENTITY:
         kentities_on_news(b, n);
+        return;
+    case KCLUSTER_ORDERS:
+        korders_on_news(b, n);
         return;
     case KCLUSTER_CONTROLLER:
         b->controller = (int32_t)n->number;
@@ -367,7 +372,7 @@ static void on_timer(struct kbroker *b)
 // Whether it is about a connection that this broker has made.
 static bool is_of_brokers(struct kbroker *b, const struct env_event *ev)
 {
-    return kreplicas_on_event(b, ev) || kcalls_on_event(b, ev) || kpeers_on_event(b, ev);
+    return kreplicas_on_event(b, ev) || kpeers_on_event(b, ev);
 }
 
 void kbroker_step(struct kbroker *b, const struct env_event *ev)
@@ -417,9 +422,6 @@ void kbroker_turn(struct kbroker *b)
         kby_use_check(b);
         kadmins_check(b);
         kcontrol_check(b);
-        if (b->resigning && !kpartitions_are_led(b) && !b->calls.leaves) {
-            stop(b);
-        }
     }
     kstates_run(b);
     kgroups_run(b);
@@ -427,6 +429,7 @@ void kbroker_turn(struct kbroker *b)
     kfetches_run(b);
     kconns_run(b);
     kreplicas_run(b);
+    kcontrol_run(b);
     kcalls_run(b);
     kpeers_run(b);
     go_on_stopping(b);

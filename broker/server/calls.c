@@ -16,12 +16,10 @@ struct kcall {
     struct kcluster_ask *ask;
 };
 
-static bool answered(struct kbroker *b, struct kpeer *p, int16_t key, const void *msg);
-static void lost(struct kbroker *b, struct kpeer *p);
-
 void kcalls_init(struct kbroker *b)
 {
-    b->calls.peer = (struct kpeer){.id = -1, .asked = -1, .answered = answered, .lost = lost};
+    b->calls.call.use = KPEERS_CALLS;
+    b->calls.asked = -1;
     b->calls.again.kind = KTIMER_CALLS;
     TAILQ_INIT(&b->calls.due);
     TAILQ_INIT(&b->calls.sent);
@@ -49,47 +47,31 @@ void kcalls_fini(struct kbroker *b)
     drop(&b->calls.due);
     drop(&b->calls.sent);
     ktimers_clear(&b->timers, &b->calls.again);
-    kpeer_fini(&b->calls.peer);
-}
-
-void kcalls_close(struct kbroker *b)
-{
-    b->calls.closing = true;
-    kpeer_close(b, &b->calls.peer);
-}
-
-bool kcalls_are_closed(const struct kbroker *b)
-{
-    return !b->calls.peer.conn;
 }
 
 // ---- the controller
 
-static const struct kcluster_broker *find(const struct kbroker *b, int32_t id)
+bool kcalls_has_controller(const struct kbroker *b)
 {
-    for (int32_t i = 0; b->brokers && i < b->brokers->brokers_n; i++) {
-        if (b->brokers->brokers[i].id == id) {
-            return &b->brokers->brokers[i];
-        }
-    }
-    return NULL;
-}
-
-static bool has_controller(const struct kbroker *b)
-{
-    const struct kcluster_broker *c = find(b, b->controller);
+    const struct kcluster_broker *c = kbroker_find(b, b->controller);
     return c && !c->ours && c->id != b->self.id;
 }
 
 static int64_t own_epoch(const struct kbroker *b)
 {
-    const struct kcluster_broker *self = find(b, b->self.id);
+    const struct kcluster_broker *self = kbroker_find(b, b->self.id);
     return self ? self->epoch : -1;
 }
 
+// A proposal is sent only once for each version of a partition, and is written into the znode after
+// that. So a refusal by the controller means that no attempt has taken effect.
 bool kcalls_alter(struct kbroker *b, struct kcluster_ask *ask)
 {
-    if (!has_controller(b) || b->calls.closing) {
+    struct kpartition *p = kcontrol_find(b, ask->topic.name, ask->partition);
+    int32_t version = ask->topic.partitions->version;
+    bool is_first = version >= p->ruling.untried;
+    p->ruling.untried = version + 1;
+    if (!is_first || !kcalls_has_controller(b) || b->stopping) {
         return false;
     }
     struct kcall *c = mem_zalloc(sizeof(*c));
@@ -98,84 +80,86 @@ bool kcalls_alter(struct kbroker *b, struct kcluster_ask *ask)
     return true;
 }
 
-bool kcalls_leave(struct kbroker *b)
+void kcalls_leave(struct kbroker *b)
 {
-    b->calls.leaves = has_controller(b);
-    return b->calls.leaves;
+    b->calls.leaves = true;
+}
+
+bool kcalls_has_left(const struct kbroker *b)
+{
+    return b->calls.may_leave || (!b->calls.leaves && !kpartitions_are_led(b));
 }
 
 // ---- answers
 
+static void refuse(struct kbroker *b, struct kpartition *p)
+{
+    p->proposal = 0;
+    kpartition_step(b, p,
+                    (struct kpart_event){.type = KPART_ANSWERED, .answered.epoch = p->core.epoch});
+}
+
+// Whether the partition still waits for the answer to the ask with this id.
+static bool waits(const struct kpartition *p, uint64_t ask)
+{
+    return p && p->proposal == ask && p->core.role == KPART_LEADER && p->core.proposes;
+}
+
 static void take_partition(struct kbroker *b, struct slice topic,
                            const struct alter_partition_response_partition *from)
 {
-    struct kcall *c;
-    TAILQ_FOREACH (c, &b->calls.sent, link) {
-        if (c->ask->partition == from->partition_index && slice_eq(c->ask->topic.name, topic)) {
-            break;
-        }
+    struct kpartition *p = kcontrol_find(b, topic, from->partition_index);
+    if (p && !from->error_code) {
+        kcontrol_rule(b, p,
+                      (struct kcluster_partition){.leader = from->leader_id,
+                                                  .leader_epoch = from->leader_epoch,
+                                                  .version = from->partition_epoch,
+                                                  .isr = from->isr,
+                                                  .isr_n = from->isr_n});
+    } else if (p && from->error_code == KERR_OPERATION_NOT_ATTEMPTED && waits(p, p->ruling.sent)) {
+        p->ruling.untried = p->core.version;
+        refuse(b, p); // a replica in it does not run
     }
-    if (!c) {
-        return;
-    }
-    struct kcluster_ask *ask = take(&b->calls.sent, c);
-    if (!from->error_code) {
-        const struct kcluster_partition is = {.leader = from->leader_id,
-                                              .leader_epoch = from->leader_epoch,
-                                              .version = from->partition_epoch,
-                                              .isr = from->isr,
-                                              .isr_n = from->isr_n};
-        kcontrol_rule(b, topic, from->partition_index, &is);
-    }
-    kpartitions_on_refused(b, ask->id); // unless the partition has what it wanted
-    kcluster_ask_free(&ask);
 }
 
-static void take_partitions(struct kbroker *b, const struct alter_partition_response *a)
+// Proposals that are still open go the other way: into the znodes.
+static void give_back(struct kbroker *b, struct kcall_list *all)
 {
-    for (int32_t i = 0; i < a->topics_n; i++) {
+    for (struct kcall *c = TAILQ_FIRST(all), *next; c; c = next) {
+        next = TAILQ_NEXT(c, link);
+        struct kcluster_ask *ask = take(all, c);
+        if (waits(kcontrol_find(b, ask->topic.name, ask->partition), ask->id)) {
+            b->cluster.ask(b->cluster.ctx, ask);
+        } else {
+            kcluster_ask_free(&ask);
+        }
+    }
+}
+
+static void on_altered(struct kbroker *b, struct kpeers_call *c, const void *answer)
+{
+    (void)c;
+    const struct alter_partition_response *a = answer;
+    b->calls.asked = -1;
+    for (int32_t i = 0; a && i < a->topics_n; i++) {
         for (int32_t k = 0; k < a->topics[i].partitions_n; k++) {
             take_partition(b, a->topics[i].topic_name, &a->topics[i].partitions[k]);
         }
     }
+    give_back(b, &b->calls.sent);
 }
 
-// Those without an answer go the other way: into the znodes.
-static void give_back(struct kbroker *b)
+static void on_left(struct kbroker *b, struct kpeers_call *c, const void *answer)
 {
-    for (struct kcall *c; (c = TAILQ_FIRST(&b->calls.sent));) {
-        b->cluster.ask(b->cluster.ctx, take(&b->calls.sent, c));
-    }
-}
-
-static void wait(struct kbroker *b)
-{
-    if (!b->calls.closing && !b->calls.again.place) {
+    (void)c;
+    const struct controlled_shutdown_response *a = answer;
+    b->calls.asked = -1;
+    if (a && !a->error_code && !a->remaining_partitions_n) {
+        b->calls.leaves = false;
+        b->calls.may_leave = true;
+    } else {
         ktimers_set(&b->timers, &b->calls.again, mono_add_ms(b->env->now, AGAIN_MS));
     }
-}
-
-static bool answered(struct kbroker *b, struct kpeer *p, int16_t key, const void *msg)
-{
-    (void)p;
-    if (key == KAPI_alter_partition) {
-        take_partitions(b, msg);
-        give_back(b);
-    } else {
-        const struct controlled_shutdown_response *a = msg;
-        b->calls.leaves = a->error_code || a->remaining_partitions_n;
-        b->topics_changed = true; // the stop may go on
-        wait(b);
-    }
-    return true;
-}
-
-static void lost(struct kbroker *b, struct kpeer *p)
-{
-    (void)p;
-    TAILQ_CONCAT(&b->calls.sent, &b->calls.due, link);
-    give_back(b);
-    wait(b);
 }
 
 // ---- requests
@@ -194,46 +178,49 @@ static void ask_alter(struct kbroker *b)
         .broker_id = b->self.id, .broker_epoch = own_epoch(b), .topics = t};
     TAILQ_FOREACH (c, &b->calls.due, link) {
         const struct kcluster_partition *is = c->ask->topic.partitions;
+        struct kpartition *of = kcontrol_find(b, c->ask->topic.name, c->ask->partition);
+        if (!waits(of, c->ask->id)) {
+            continue;
+        }
+        of->ruling.sent = c->ask->id;
         struct alter_partition_request_partition *to = &p[q.topics_n];
         *to = (struct alter_partition_request_partition){
             .partition_index = c->ask->partition,
             .leader_epoch = is->leader_epoch,
-            .new_isr = arena_alloc(&mem, (size_t)is->isr_n * sizeof(int32_t)),
+            .new_isr = kcluster_ids_copy(&mem, is->isr, is->isr_n),
             .new_isr_n = is->isr_n,
             .partition_epoch = is->version};
-        memcpy(to->new_isr, is->isr, (size_t)is->isr_n * sizeof(int32_t));
         t[q.topics_n++] = (struct alter_partition_request_topic){
             .topic_name = c->ask->topic.name, .partitions = to, .partitions_n = 1};
     }
     TAILQ_CONCAT(&b->calls.sent, &b->calls.due, link);
-    kpeer_ask(b, &b->calls.peer, KAPI_alter_partition, ALTER_VERSION, &q);
+    b->calls.asked = b->controller;
+    b->calls.call.done = on_altered;
+    kpeers_ask(b, b->controller, KAPI_alter_partition, ALTER_VERSION, &q, &b->calls.call);
     arena_fini(&mem);
-}
-
-bool kcalls_on_event(struct kbroker *b, const struct env_event *ev)
-{
-    return kpeer_on_event(b, &b->calls.peer, ev);
 }
 
 void kcalls_run(struct kbroker *b)
 {
     struct kcalls *c = &b->calls;
-    bool due = !TAILQ_EMPTY(&c->due) || c->leaves;
-    if (!due || c->closing || c->again.place || c->peer.dial) {
+    if (c->asked >= 0 && c->asked != b->controller) {
+        kpeers_hang_up(b, c->asked, KPEERS_CALLS);
+    }
+    if (c->asked >= 0 || b->stopping || (TAILQ_EMPTY(&c->due) && !c->leaves)) {
         return;
     }
-    if (c->peer.conn && c->peer.id != b->controller) {
-        kpeer_close(b, &c->peer);
-    } else if (!c->peer.conn) {
-        c->peer.id = b->controller;
-        kpeer_dial(b, &c->peer);
-        if (!c->peer.dial) {
-            lost(b, &c->peer); // it is not in the cluster
+    if (!kcalls_has_controller(b)) {
+        give_back(b, &c->due);
+        if (c->leaves) {
+            c->leaves = false;
+            b->cluster.ask(b->cluster.ctx, kcluster_ask_new(KCLUSTER_RESIGN, 0));
         }
-    } else if (kpeer_is_free(&c->peer) && !TAILQ_EMPTY(&c->due)) {
+    } else if (!TAILQ_EMPTY(&c->due)) {
         ask_alter(b);
-    } else if (kpeer_is_free(&c->peer)) {
+    } else if (!c->again.place) {
         struct controlled_shutdown_request q = {b->self.id, own_epoch(b)};
-        kpeer_ask(b, &c->peer, KAPI_controlled_shutdown, LEAVE_VERSION, &q);
+        c->asked = b->controller;
+        c->call.done = on_left;
+        kpeers_ask(b, c->asked, KAPI_controlled_shutdown, LEAVE_VERSION, &q, &c->call);
     }
 }

@@ -9,25 +9,25 @@
 
 #include "broker/base/news.h"
 #include "broker/base/timers.h"
-#include "broker/server/peer.h"
+#include "broker/server/peers.h"
 
 struct kcall;
 
 struct kcalls {
-    struct kpeer peer;
-    struct ktimer again; // set: nobody is dialed until then
+    struct kpeers_call call;
+    int32_t asked;       // the controller that has not answered the call; -1: none
+    struct ktimer again; // set: no ControlledShutdown is sent until then
     TAILQ_HEAD(kcall_list, kcall) due, sent;
-    bool leaves, closing;
+    bool leaves, may_leave; // ControlledShutdown is due; it has succeeded
 };
 
 void kcalls_init(struct kbroker *b);
 void kcalls_fini(struct kbroker *b);
-void kcalls_close(struct kbroker *b);
-bool kcalls_are_closed(const struct kbroker *b);
+bool kcalls_has_controller(const struct kbroker *b); // whether that is a broker of Apache Kafka
 // Takes over an ask KCLUSTER_ALTER_ISR. False: it is the cluster's, as no broker of Apache Kafka
 // controls.
 bool kcalls_alter(struct kbroker *b, struct kcluster_ask *ask);
-// The same for KCLUSTER_RESIGN. `leaves` is set until the controller has told the others.
-bool kcalls_leave(struct kbroker *b);
-bool kcalls_on_event(struct kbroker *b, const struct env_event *ev);
+// Asks the controller, of either kind, to let others lead. The second says whether they do.
+void kcalls_leave(struct kbroker *b);
+bool kcalls_has_left(const struct kbroker *b);
 void kcalls_run(struct kbroker *b); // ends a round: sends what is due

@@ -13,23 +13,27 @@ void kruling_fini(struct kruling *r)
     *r = (struct kruling){0};
 }
 
-static const struct kcluster_partition *newer(const struct kpartition *p)
+static bool replaces(const struct kcluster_partition *is, const struct kcluster_partition *old)
+{
+    return is->version > old->version || (is->version == old->version && old->doubted);
+}
+
+const struct kcluster_partition *kruling_known(const struct kpartition *p)
 {
     const struct kcluster_partition *told = &p->topic->is->partitions[p->index];
     const struct kruling *r = &p->ruling;
-    bool ahead = r->is && r->created == p->topic->is->created && r->is->version > told->version;
-    return ahead ? r->is : told;
+    return r->is && replaces(r->is, told) ? r->is : told;
 }
 
 static bool is_stopped(const struct kpartition *p)
 {
     const struct kruling *r = &p->ruling;
-    return r->stopped && r->created == p->topic->is->created && newer(p)->leader_epoch <= r->until;
+    return r->stopped && kruling_known(p)->leader_epoch <= r->until;
 }
 
 const struct kcluster_partition *kruling_latest(const struct kpartition *p)
 {
-    return is_stopped(p) ? NULL : newer(p);
+    return is_stopped(p) || kruling_known(p)->doubted ? NULL : kruling_known(p);
 }
 
 bool kruling_deletes(const struct kpartition *p)
@@ -39,7 +43,7 @@ bool kruling_deletes(const struct kpartition *p)
 
 bool kruling_keeps(const struct kpartition *p)
 {
-    return !p->ruling.deletes && is_stopped(p);
+    return !kruling_latest(p) && !kruling_deletes(p);
 }
 
 static struct kcluster_partition *copy(const struct kcluster_partition *from)
@@ -63,54 +67,34 @@ static struct kcluster_partition *copy(const struct kcluster_partition *from)
     return to;
 }
 
-static bool has(const int32_t *ids, int32_t n, int32_t id)
+void kcontrol_rule(struct kbroker *b, struct kpartition *p, struct kcluster_partition is)
 {
-    int32_t i = 0;
-    while (i < n && ids[i] != id) {
-        i++;
-    }
-    return i < n;
-}
-
-static void rule(struct kbroker *b, struct kpartition *p, struct kcluster_partition is)
-{
-    const struct kcluster_partition *old = newer(p);
-    if (is.version <= old->version) {
+    const struct kcluster_partition *old = kruling_known(p);
+    if (!replaces(&is, old)) {
+        kpartition_update(b, p);
         return;
     }
     // At the end of a reassignment a replica that will go hears of the others only. Its log stays
     // until a StopReplica or the znode of the topic says that it goes.
-    if (!has(is.replicas, is.replicas_n, b->self.id)) {
+    if (!kcluster_ids_have(is.replicas, is.replicas_n, b->self.id)) {
         is.replicas = old->replicas;
         is.replicas_n = old->replicas_n;
     }
     struct kcluster_partition *now = copy(&is);
     mem_free(p->ruling.is);
     p->ruling.is = now;
-    p->ruling.stopped &= p->ruling.created == p->topic->is->created;
-    p->ruling.created = p->topic->is->created;
     kpartition_update(b, p);
 }
 
 // ---- who may say so
-
-static const struct kcluster_broker *find_broker(const struct kbroker *b, int32_t id)
-{
-    for (int32_t i = 0; b->brokers && i < b->brokers->brokers_n; i++) {
-        if (b->brokers->brokers[i].id == id) {
-            return &b->brokers->brokers[i];
-        }
-    }
-    return NULL;
-}
 
 // Kafka: KafkaApis, isBrokerEpochStale; ReplicaManager, controllerEpoch. A request may be meant for
 // a former registration of this broker, or come from a controller that was deposed.
 static int16_t check_sender(struct kbroker *b, int32_t controller, int32_t epoch,
                             int64_t broker_epoch)
 {
-    const struct kcluster_broker *self = find_broker(b, b->self.id);
-    const struct kcluster_broker *from = find_broker(b, controller);
+    const struct kcluster_broker *self = kbroker_find(b, b->self.id);
+    const struct kcluster_broker *from = kbroker_find(b, controller);
     if (!from || from->ours || from == self) {
         return KERR_CLUSTER_AUTHORIZATION_FAILED;
     }
@@ -124,21 +108,11 @@ static int16_t check_sender(struct kbroker *b, int32_t controller, int32_t epoch
     return KERR_NONE;
 }
 
-// NULL: the cluster's news have not brought it yet, or no longer have it.
-static struct kpartition *find(const struct kbroker *b, struct slice topic, int32_t index)
+struct kpartition *kcontrol_find(const struct kbroker *b, struct slice topic, int32_t index)
 {
     const struct ktopic *t = ktopics_get(&b->topics, topic);
     bool there = t && index >= 0 && index < t->partitions_n && index < t->is->partitions_n;
     return there ? t->partitions[index] : NULL;
-}
-
-void kcontrol_rule(struct kbroker *b, struct slice topic, int32_t partition,
-                   const struct kcluster_partition *is)
-{
-    struct kpartition *p = find(b, topic, partition);
-    if (p) {
-        rule(b, p, *is);
-    }
 }
 
 // ---- UpdateMetadata
@@ -157,7 +131,7 @@ void kserve_update_metadata(struct kbroker *b, struct krequest *r)
 static int16_t take_decision(struct kbroker *b, const struct leader_and_isr_request_topic *t,
                              const struct leader_and_isr_request_partition *from)
 {
-    struct kpartition *p = find(b, t->topic_name, from->partition_index);
+    struct kpartition *p = kcontrol_find(b, t->topic_name, from->partition_index);
     if (!p || (!ktopic_id_is_null(&t->topic_id) &&
                memcmp(p->topic->is->id, t->topic_id.bytes, sizeof(t->topic_id.bytes)) != 0)) {
         return KERR_NONE; // the news will bring it
@@ -165,14 +139,19 @@ static int16_t take_decision(struct kbroker *b, const struct leader_and_isr_requ
     if (p->state == KPARTITION_BROKEN) {
         return KERR_KAFKA_STORAGE_ERROR; // the controller chooses another leader
     }
-    rule(b, p,
-         (struct kcluster_partition){.leader = from->leader,
-                                     .leader_epoch = from->leader_epoch,
-                                     .version = from->partition_epoch,
-                                     .replicas = from->replicas,
-                                     .replicas_n = from->replicas_n,
-                                     .isr = from->isr,
-                                     .isr_n = from->isr_n});
+    // Requests come in order, so this one ends an earlier stop even in the same epoch.
+    if (p->ruling.stopped && from->leader_epoch >= p->ruling.until &&
+        kcluster_ids_have(from->replicas, from->replicas_n, b->self.id)) {
+        p->ruling.stopped = false;
+    }
+    kcontrol_rule(b, p,
+                  (struct kcluster_partition){.leader = from->leader,
+                                              .leader_epoch = from->leader_epoch,
+                                              .version = from->partition_epoch,
+                                              .replicas = from->replicas,
+                                              .replicas_n = from->replicas_n,
+                                              .isr = from->isr,
+                                              .isr_n = from->isr_n});
     return KERR_NONE;
 }
 
@@ -222,7 +201,7 @@ struct kstop {
 static int16_t stop(struct kbroker *b, struct slice topic, int32_t index, int32_t epoch,
                     bool deletes)
 {
-    struct kpartition *p = find(b, topic, index);
+    struct kpartition *p = kcontrol_find(b, topic, index);
     if (!p) {
         return KERR_NONE;
     }
@@ -233,13 +212,9 @@ static int16_t stop(struct kbroker *b, struct slice topic, int32_t index, int32_
     if (epoch >= 0 && epoch < p->core.epoch) {
         return KERR_FENCED_LEADER_EPOCH;
     }
-    if (p->ruling.created != p->topic->is->created) {
-        kruling_fini(&p->ruling);
-    }
-    p->ruling.created = p->topic->is->created;
     p->ruling.stopped = true;
     p->ruling.deletes = deletes;
-    p->ruling.until = epoch >= 0 ? epoch : epoch == -2 ? INT32_MAX : newer(p)->leader_epoch;
+    p->ruling.until = epoch >= 0 ? epoch : epoch == -2 ? INT32_MAX : kruling_known(p)->leader_epoch;
     kpartition_update(b, p);
     return KERR_NONE;
 }
@@ -255,7 +230,8 @@ static void add_stop(struct kbroker *b, struct kstop *s, struct slice topic, int
 
 static bool is_done(const struct kbroker *b, const struct stop_replica_response_partition_error *e)
 {
-    const struct kpartition *p = e->error_code ? NULL : find(b, e->topic_name, e->partition_index);
+    const struct kpartition *p =
+        e->error_code ? NULL : kcontrol_find(b, e->topic_name, e->partition_index);
     return !p || p->state == KPARTITION_ELSEWHERE || p->state == KPARTITION_BROKEN ||
            kruling_latest(p);
 }
@@ -309,6 +285,29 @@ void kserve_stop_replica(struct kbroker *b, struct krequest *r)
     }
     TAILQ_INSERT_TAIL(&b->control.stops, s, link);
     check(b, s);
+}
+
+// ---- offline replicas
+
+// Those of a topic that is being deleted are left out, so that they do not delay it.
+void kcontrol_run(struct kbroker *b)
+{
+    if (!b->control.offline_changed || b->stopping) {
+        return;
+    }
+    b->control.offline_changed = false;
+    struct kcluster_ask *ask = kcluster_ask_new(KCLUSTER_OFFLINE, 0);
+    size_t at = 0;
+    for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
+        const struct ktopic *t = (struct ktopic *)x;
+        for (int32_t i = 0; i < t->partitions_n && !t->is->deleting; i++) {
+            if (t->partitions[i]->state == KPARTITION_BROKEN) {
+                kcluster_ask_wish(ask, t->is->name, i);
+            }
+        }
+    }
+    b->control.offline_n = ask->wishes_n;
+    b->cluster.ask(b->cluster.ctx, ask);
 }
 
 // ---- waiting

@@ -16,11 +16,13 @@ struct kpartition;
 
 // What the requests say of one partition.
 struct kruling {
-    int64_t created;               // of the topic that it is about
     struct kcluster_partition *is; // LeaderAndIsr; NULL: none
     bool stopped;                  // StopReplica: it has no part in epochs up to `until`
     bool deletes;                  // and its log goes
     int32_t until;
+    // calls.c: the first version for which nothing was proposed, and the ask that was sent last.
+    int32_t untried;
+    uint64_t sent;
 };
 
 struct kstop;
@@ -29,16 +31,21 @@ struct kcontrol {
     int32_t epoch; // the greatest of a controller so far
     TAILQ_HEAD(, kstop) stops;
     bool offline_changed; // a partition has entered or left the state KPARTITION_BROKEN
+    int32_t offline_n;    // replicas, as the cluster was told
 };
 
 void kcontrol_init(struct kbroker *b);
 // A decision on a partition. replicas_n 0: not told.
-void kcontrol_rule(struct kbroker *b, struct slice topic, int32_t partition,
-                   const struct kcluster_partition *is);
+void kcontrol_rule(struct kbroker *b, struct kpartition *p, struct kcluster_partition is);
+// NULL: the cluster's news have not brought it yet, or no longer have it.
+struct kpartition *kcontrol_find(const struct kbroker *b, struct slice topic, int32_t index);
+void kcontrol_run(struct kbroker *b);   // ends a round: the controller hears of offline replicas
 void kcontrol_check(struct kbroker *b); // after partitions have changed
 void kcontrol_drop(struct kbroker *b);  // the broker stops
 
-// The latest decision on a partition of a topic that exists. NULL: it is not to be served here.
+// The latest decision on a partition of a topic that exists.
+const struct kcluster_partition *kruling_known(const struct kpartition *p);
+// The same, or NULL if it is not to be served here.
 const struct kcluster_partition *kruling_latest(const struct kpartition *p);
 // That it is not to be served here, and whether its log goes or stays.
 bool kruling_deletes(const struct kpartition *p);

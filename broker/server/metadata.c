@@ -32,13 +32,29 @@ static void put_brokers(struct kbroker *b, struct krequest *r, struct metadata_r
     }
 }
 
+// Replicas whose brokers do not run, and the own one if its disk has failed.
+static void put_offline(const struct kbroker *b, struct krequest *r, const struct kpartition *of,
+                        struct metadata_response_partition *p)
+{
+    if (p->isr_nodes_n == p->replica_nodes_n && !p->error_code) {
+        return;
+    }
+    p->offline_replicas = kcluster_ids_copy(&r->mem, p->replica_nodes, p->replica_nodes_n);
+    for (int32_t i = 0; i < p->replica_nodes_n; i++) {
+        int32_t id = p->replica_nodes[i];
+        if (id == b->self.id ? of->state == KPARTITION_BROKEN : !kbroker_find(b, id)) {
+            p->offline_replicas[p->offline_replicas_n++] = id;
+        }
+    }
+}
+
 static void put_partitions(const struct kbroker *b, struct krequest *r, const struct ktopic *t,
                            struct metadata_response_topic *to)
 {
     to->partitions = krequest_make(r, &kmsg_metadata_response_partition, t->is->partitions_n);
     to->partitions_n = t->is->partitions_n;
     for (int32_t i = 0; i < to->partitions_n; i++) {
-        const struct kcluster_partition *is = &t->is->partitions[i];
+        const struct kcluster_partition *is = kruling_known(t->partitions[i]);
         struct metadata_response_partition *p = &to->partitions[i];
         // A log that is still being opened is a leader that is not there yet.
         bool there = is->leader >= 0 &&
@@ -51,6 +67,7 @@ static void put_partitions(const struct kbroker *b, struct krequest *r, const st
         p->replica_nodes_n = is->replicas_n;
         p->isr_nodes = (int32_t *)(uintptr_t)is->isr;
         p->isr_nodes_n = is->isr_n;
+        put_offline(b, r, t->partitions[i], p);
     }
 }
 

@@ -13,6 +13,8 @@ enum {
 struct kline {
     struct kpeer peer; // first
     LIST_ENTRY(kline) link;
+    enum kpeers_use use;
+    int64_t epoch; // of the broker; -1: it is not registered
     struct kpeers_calls due;
     struct kpeers_call *sent; // NULL: none
     // Without a connection: nobody is dialed until then. With one: when an answer is too late.
@@ -53,16 +55,24 @@ static void on_lost(struct kbroker *b, struct kpeer *p)
     fail(b, l);
 }
 
-static struct kline *find(struct kbroker *b, int32_t id)
+static int64_t epoch_of(const struct kbroker *b, int32_t id)
+{
+    const struct kcluster_broker *is = kbroker_find(b, id);
+    return is ? is->epoch : -1;
+}
+
+static struct kline *find(struct kbroker *b, int32_t id, enum kpeers_use use)
 {
     struct kline *l;
     LIST_FOREACH (l, &b->peers.lines, link) {
-        if (l->peer.id == id) {
+        if (l->peer.id == id && l->use == use) {
             return l;
         }
     }
     l = mem_zalloc(sizeof(*l));
     l->peer = (struct kpeer){.id = id, .asked = -1, .answered = on_answer, .lost = on_lost};
+    l->use = use;
+    l->epoch = epoch_of(b, id);
     l->timer.kind = KTIMER_PEERS;
     l->timer.owner = l;
     TAILQ_INIT(&l->due);
@@ -84,7 +94,7 @@ void kpeers_fini(struct kbroker *b)
 void kpeers_ask(struct kbroker *b, int32_t broker, int16_t key, int16_t version, const void *msg,
                 struct kpeers_call *c)
 {
-    struct kline *l = find(b, broker);
+    struct kline *l = find(b, broker, c->use);
     c->frame = (struct buf){0};
     kpeer_encode(&c->frame, key, version, msg);
     TAILQ_INSERT_TAIL(&l->due, c, link);
@@ -142,15 +152,37 @@ void kpeers_run(struct kbroker *b)
     }
 }
 
+static void hang_up(struct kbroker *b, struct kline *l)
+{
+    kpeer_close(b, &l->peer);
+    if (!l->peer.conn) {
+        fail(b, l);
+    }
+}
+
+void kpeers_hang_up(struct kbroker *b, int32_t broker, enum kpeers_use use)
+{
+    hang_up(b, find(b, broker, use));
+}
+
+void kpeers_on_brokers(struct kbroker *b)
+{
+    struct kline *l;
+    LIST_FOREACH (l, &b->peers.lines, link) {
+        int64_t was = l->epoch;
+        l->epoch = epoch_of(b, l->peer.id);
+        if (was >= 0 && was != l->epoch) {
+            hang_up(b, l);
+        }
+    }
+}
+
 void kpeers_close(struct kbroker *b)
 {
     struct kline *l;
     b->peers.closing = true;
     LIST_FOREACH (l, &b->peers.lines, link) {
-        kpeer_close(b, &l->peer);
-        if (!l->peer.conn) {
-            fail(b, l);
-        }
+        hang_up(b, l);
     }
 }
 

@@ -13,9 +13,14 @@ struct env_event;
 struct kbroker;
 struct kline; // to one broker
 
+// Requests from and to the controller have connections of their own. A marker of a transaction can
+// wait for a replica that only such a request brings back.
+enum kpeers_use { KPEERS_DATA, KPEERS_ORDERS, KPEERS_CALLS };
+
 struct kpeers_call {
     TAILQ_ENTRY(kpeers_call) link;
     struct buf frame;
+    enum kpeers_use use;
     // Called once, never from inside kpeers_ask(). answer: the response's struct, valid during the
     // call. NULL: there is none, and it is not known whether the other one has got the request.
     void (*done)(struct kbroker *b, struct kpeers_call *c, const void *answer);
@@ -31,6 +36,10 @@ void kpeers_fini(struct kbroker *b); // all connections are closed
 // c->done is set, and *c stays where it is until the call of it.
 void kpeers_ask(struct kbroker *b, int32_t broker, int16_t key, int16_t version, const void *msg,
                 struct kpeers_call *c);
+// Ends a connection. Its calls end without an answer, at once or soon.
+void kpeers_hang_up(struct kbroker *b, int32_t broker, enum kpeers_use use);
+// The same for each broker whose registration has ended: its machine may be gone without a trace.
+void kpeers_on_brokers(struct kbroker *b);
 void kpeers_run(struct kbroker *b); // ends a round
 void kpeers_on_timer(struct kbroker *b, struct kline *l);
 bool kpeers_on_event(struct kbroker *b, const struct env_event *ev); // false: somebody else's

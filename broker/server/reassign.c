@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // ElectLeaders, AlterPartitionReassignments, ListPartitionReassignments and UpdateFeatures. What
-// has to be done is a wish that the controller finds in the coordination service.
+// has to be done is a wish that the controller finds in the coordination service. Kafka's controller
+// overlooks a wish that is added to others, so clients are sent to it instead.
 #include "broker/server/admin.h"
 #include "broker/server/server.h"
 
@@ -13,20 +14,46 @@ static const struct ktopic *find(const struct kbroker *b, struct slice topic, in
 
 // ---- wishes
 
-static struct kcluster_wish *add_wish(struct kcluster_ask *ask, struct slice topic,
-                                      int32_t partition)
+// A request whose wishes are on their way.
+struct wished {
+    void *answer;
+    enum kcluster_ask_type type;
+    struct kcluster_wish *open; // that the news do not show yet
+    int32_t open_n;
+};
+
+// Whether the replicas of a partition are those of the wish, or will be.
+static bool is_heading(const struct kcluster_partition *is, const struct kcluster_wish *w)
 {
-    struct kcluster_wish *all = arena_alloc(&ask->mem, ((size_t)ask->wishes_n + 1) * sizeof(*all));
-    if (ask->wishes_n) {
-        memcpy(all, ask->wishes, (size_t)ask->wishes_n * sizeof(*all));
-    }
-    ask->wishes = all;
-    all += ask->wishes_n++;
-    *all = (struct kcluster_wish){.topic = arena_copy(&ask->mem, topic), .partition = partition};
-    return all;
+    return is->replicas_n - is->removing_n == w->replicas_n &&
+           memcmp(is->replicas, w->replicas, (size_t)w->replicas_n * sizeof(*w->replicas)) == 0;
 }
 
-// Answers when the wishes are stored; at once if there are none.
+static bool is_granted(const struct kbroker *b, enum kcluster_ask_type type,
+                       const struct kcluster_wish *w)
+{
+    const struct ktopic *t = find(b, w->topic, w->partition);
+    if (!t || t->is->deleting) {
+        return true;
+    }
+    const struct kcluster_partition *is = &t->is->partitions[w->partition];
+    if (type == KCLUSTER_REASSIGN) {
+        return is_heading(is, w);
+    }
+    return type == KCLUSTER_UNCLEAN ? is->leader >= 0
+                                    : is->replicas_n && is->leader == is->replicas[0];
+}
+
+static bool is_shown(const struct kbroker *b, const struct kadmin *a)
+{
+    struct wished *x = a->answer;
+    while (x->open_n && is_granted(b, x->type, &x->open[x->open_n - 1])) {
+        x->open_n--;
+    }
+    return x->open_n == 0;
+}
+
+// Answers when the controller has acted on the wishes; at once if there are none.
 static void submit(struct kbroker *b, struct krequest *r, struct kcluster_ask *ask, void *answer,
                    void (*finish)(struct kbroker *b, struct kadmin *a), int32_t timeout_ms)
 {
@@ -35,10 +62,25 @@ static void submit(struct kbroker *b, struct krequest *r, struct kcluster_ask *a
         krequest_answer(b, r, answer);
         return;
     }
+    struct wished *x = arena_alloc(&r->mem, sizeof(*x));
+    *x = (struct wished){.answer = answer, .type = ask->type, .open_n = ask->wishes_n};
+    x->open = arena_alloc(&r->mem, (size_t)x->open_n * sizeof(*x->open));
+    for (int32_t i = 0; i < x->open_n; i++) {
+        const struct kcluster_wish *w = &ask->wishes[i];
+        x->open[i] = *w;
+        x->open[i].topic = arena_copy(&r->mem, w->topic);
+        x->open[i].replicas = kcluster_ids_copy(&r->mem, w->replicas, w->replicas_n);
+    }
     struct kadmin *a = kadmin_new(r, 1, finish);
-    a->answer = answer;
-    a->items[0].name = arena_copy(&r->mem, ask->wishes[0].topic);
-    kadmin_ask(b, &a->items[0], ask);
+    a->answer = x;
+    a->is_shown = is_shown;
+    if (kcalls_has_controller(b)) {
+        kcluster_ask_free(&ask);
+        kadmin_refuse(a, &a->items[0], KERR_NOT_CONTROLLER, "the controller is broker %d",
+                      b->controller);
+    } else {
+        kadmin_ask(b, &a->items[0], ask);
+    }
     kadmin_wait(b, a, timeout_ms);
 }
 
@@ -46,10 +88,10 @@ static void submit(struct kbroker *b, struct krequest *r, struct kcluster_ask *a
 
 enum { ELECT_PREFERRED, ELECT_UNCLEAN };
 
-static bool has(const int32_t *ids, int32_t n, int32_t id)
+static bool has_live_replica(const struct kbroker *b, const struct kcluster_partition *is)
 {
-    for (int32_t i = 0; i < n; i++) {
-        if (ids[i] == id) {
+    for (int32_t i = 0; i < is->replicas_n; i++) {
+        if (kbroker_find(b, is->replicas[i])) {
             return true;
         }
     }
@@ -73,33 +115,48 @@ static void elect(const struct kbroker *b, struct kcluster_ask *ask, int8_t type
     } else if (is->leader >= 0 && (type == ELECT_UNCLEAN || is->leader == preferred)) {
         to->error_code = KERR_ELECTION_NOT_NEEDED;
         to->error_message = SLICE_LIT("the partition has its leader");
-    } else if (type == ELECT_UNCLEAN) {
+    } else if (type == ELECT_UNCLEAN && !has_live_replica(b, is)) {
         to->error_code = KERR_ELIGIBLE_LEADERS_NOT_AVAILABLE;
-        to->error_message = SLICE_LIT("set unclean.leader.election.enable of the topic instead");
-    } else if (!has(is->isr, is->isr_n, preferred) || is->leader < 0) {
+        to->error_message = SLICE_LIT("none of its replicas runs");
+    } else if (type == ELECT_PREFERRED &&
+               (!kcluster_ids_have(is->isr, is->isr_n, preferred) || is->leader < 0)) {
         to->error_code = KERR_PREFERRED_LEADER_NOT_AVAILABLE;
         to->error_message = SLICE_LIT("its first replica is not in sync");
     } else {
-        add_wish(ask, topic, partition);
+        kcluster_ask_wish(ask, topic, partition);
     }
 }
 
-// What an election without a list is about.
-static void elect_all(const struct kbroker *b, struct kcluster_ask *ask, int8_t type)
+// An election without a list is about all partitions. The answer has those that needed it.
+static void elect_all(const struct kbroker *b, struct krequest *r, struct kcluster_ask *ask,
+                      struct elect_leaders_response *a)
 {
+    const struct elect_leaders_request *q = r->msg;
+    a->replica_election_results = krequest_make(
+        r, &kmsg_elect_leaders_response_replica_election_result, (int32_t)b->topics.table.n);
     size_t at = 0;
     for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
         const struct kcluster_topic *t = ((struct ktopic *)x)->is;
+        struct elect_leaders_response_replica_election_result *to =
+            &a->replica_election_results[a->replica_election_results_n];
+        to->topic = arena_copy(&r->mem, t->name);
+        to->partition_result =
+            krequest_make(r, &kmsg_elect_leaders_response_replica_election_result_partition_result,
+                          t->partitions_n);
         for (int32_t i = 0; i < t->partitions_n; i++) {
-            struct elect_leaders_response_replica_election_result_partition_result unused;
-            elect(b, ask, type, t->name, i, &unused);
+            struct elect_leaders_response_replica_election_result_partition_result one = {0};
+            elect(b, ask, q->election_type, t->name, i, &one);
+            if (one.error_code != KERR_ELECTION_NOT_NEEDED) {
+                to->partition_result[to->partition_result_n++] = one;
+            }
         }
+        a->replica_election_results_n += to->partition_result_n > 0;
     }
 }
 
 static void finish_elect(struct kbroker *b, struct kadmin *a)
 {
-    struct elect_leaders_response *to = a->answer;
+    struct elect_leaders_response *to = ((struct wished *)a->answer)->answer;
     to->error_code = a->items[0].error;
     krequest_answer(b, a->request, to);
 }
@@ -108,11 +165,9 @@ void kserve_elect_leaders(struct kbroker *b, struct krequest *r)
 {
     const struct elect_leaders_request *q = r->msg;
     struct elect_leaders_response *a = krequest_make(r, &kmsg_elect_leaders_response, 1);
-    struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_PREFER, SLICE_LIT(""));
+    struct kcluster_ask *ask = kadmin_make_ask(
+        b, q->election_type == ELECT_UNCLEAN ? KCLUSTER_UNCLEAN : KCLUSTER_PREFER, SLICE_LIT(""));
     int32_t n = q->topic_partitions ? q->topic_partitions_n : 0;
-    if (!q->topic_partitions) {
-        elect_all(b, ask, q->election_type);
-    }
     a->replica_election_results_n = n;
     a->replica_election_results =
         krequest_make(r, &kmsg_elect_leaders_response_replica_election_result, n);
@@ -129,6 +184,9 @@ void kserve_elect_leaders(struct kbroker *b, struct krequest *r)
                   &to->partition_result[k]);
         }
     }
+    if (!q->topic_partitions) {
+        elect_all(b, r, ask, a);
+    }
     submit(b, r, ask, a, finish_elect, q->timeout_ms);
 }
 
@@ -143,10 +201,10 @@ static bool is_running(const struct kcluster_partition *is)
 static void cancel(struct kcluster_ask *ask, struct slice topic, int32_t partition,
                    const struct kcluster_partition *is)
 {
-    struct kcluster_wish *w = add_wish(ask, topic, partition);
+    struct kcluster_wish *w = kcluster_ask_wish(ask, topic, partition);
     int32_t *ids = arena_alloc(&ask->mem, (size_t)is->replicas_n * sizeof(*ids));
     for (int32_t i = 0; i < is->replicas_n; i++) {
-        if (!has(is->adding, is->adding_n, is->replicas[i])) {
+        if (!kcluster_ids_have(is->adding, is->adding_n, is->replicas[i])) {
             ids[w->replicas_n++] = is->replicas[i];
         }
     }
@@ -173,16 +231,15 @@ static void reassign(const struct kbroker *b, struct kcluster_ask *ask, struct s
         to->error_message = SLICE_LIT("replicas are different brokers that run");
     } else if (is_running(is) || is->replicas_n != q->replicas_n ||
                memcmp(is->replicas, q->replicas, (size_t)q->replicas_n * sizeof(*q->replicas))) {
-        struct kcluster_wish *w = add_wish(ask, topic, q->partition_index);
-        struct slice ids = slice_of(q->replicas, (size_t)q->replicas_n * sizeof(*q->replicas));
-        w->replicas = (const int32_t *)(const void *)arena_copy(&ask->mem, ids).p;
+        struct kcluster_wish *w = kcluster_ask_wish(ask, topic, q->partition_index);
+        w->replicas = kcluster_ids_copy(&ask->mem, q->replicas, q->replicas_n);
         w->replicas_n = q->replicas_n;
     }
 }
 
 static void finish_reassign(struct kbroker *b, struct kadmin *a)
 {
-    struct alter_partition_reassignments_response *to = a->answer;
+    struct alter_partition_reassignments_response *to = ((struct wished *)a->answer)->answer;
     to->error_code = a->items[0].error;
     to->error_message = a->items[0].text;
     krequest_answer(b, a->request, to);
@@ -216,7 +273,8 @@ static bool is_asked(const struct list_partition_reassignments_request *q, struc
 {
     for (int32_t i = 0; q->topics && i < q->topics_n; i++) {
         if (slice_eq(q->topics[i].name, topic) &&
-            has(q->topics[i].partition_indexes, q->topics[i].partition_indexes_n, partition)) {
+            kcluster_ids_have(q->topics[i].partition_indexes, q->topics[i].partition_indexes_n,
+                              partition)) {
             return true;
         }
     }

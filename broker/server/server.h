@@ -20,6 +20,7 @@
 //   metrics.c     what Prometheus reads
 //   admin.c       what requests that change the cluster share
 //   control.c     what a controller of Apache Kafka tells; calls.c: what it is asked
+//   orders.c      what this controller tells Kafka's brokers; petitions.c: what they ask
 //   peer.c        a connection to another broker
 //
 // Handlers never wait and never call each other. One that cannot answer yet keeps the request and
@@ -38,6 +39,7 @@
 #include "broker/server/fetch.h"
 #include "broker/server/groups.h"
 #include "broker/server/metrics.h"
+#include "broker/server/peer.h"
 #include "broker/server/peers.h"
 #include "broker/server/replicas.h"
 #include "broker/server/store.h"

@@ -131,13 +131,6 @@ static void fill(const struct kbroker *b, struct krequest *r, const struct kclus
     }
 }
 
-static const int32_t *copy_ids(struct kcluster_ask *ask, const int32_t *ids, int32_t n)
-{
-    int32_t *to = arena_alloc(&ask->mem, (size_t)n * sizeof(*to));
-    memcpy(to, ids, (size_t)n * sizeof(*to));
-    return to;
-}
-
 static void create(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
                    const struct create_topics_request_topic *q,
                    struct create_topics_response_topic *to, bool only_check)
@@ -165,7 +158,7 @@ static void create(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
     }
     struct kcluster_partition *p = kadmin_assign(b, ask, i->partitions, replicas);
     for (int32_t k = 0; k < q->assignments_n; k++) {
-        p[k].replicas = copy_ids(ask, q->assignments[k].broker_ids, replicas);
+        p[k].replicas = kcluster_ids_copy(&ask->mem, q->assignments[k].broker_ids, replicas);
     }
     kadmin_ask(b, i, ask);
 }
@@ -318,7 +311,7 @@ static void grow(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
     memcpy(ask->topic.id, t->is->id, sizeof(ask->topic.id));
     struct kcluster_partition *p = kadmin_assign(b, ask, q->count, replicas);
     for (int32_t k = 0; k < q->assignments_n; k++) {
-        p[old + k].replicas = copy_ids(ask, q->assignments[k].broker_ids, replicas);
+        p[old + k].replicas = kcluster_ids_copy(&ask->mem, q->assignments[k].broker_ids, replicas);
     }
     kadmin_ask(b, i, ask);
 }

@@ -110,17 +110,20 @@ static void on_topic(struct kbroker *b, struct kcluster_news *n)
 void ktopics_on_news(struct kbroker *b, struct kcluster_news *n)
 {
     b->topics_changed = true;
-    if (n->type == KCLUSTER_TOPIC) {
-        on_topic(b, n);
-        return;
-    }
     struct ktopic *t = ktopics_get(&b->topics, n->topic->name);
-    if (t) {
+    // While the coordination service was away, another topic may have taken the name.
+    bool gone = t && (n->type == KCLUSTER_GONE || n->topic->created != t->is->created);
+    b->control.offline_changed |= b->control.offline_n && (gone || n->topic->deleting);
+    if (gone) {
         kgroups_on_topic_gone(b, t->is->name);
         kpartitions_abandon(b, t);
         forget(&b->topics, t);
     }
-    kcluster_news_free(&n);
+    if (n->type == KCLUSTER_TOPIC) {
+        on_topic(b, n);
+    } else {
+        kcluster_news_free(&n);
+    }
 }
 
 void ktopics_configure(struct kbroker *b)

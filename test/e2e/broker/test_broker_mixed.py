@@ -1,0 +1,257 @@
+# SPDX-License-Identifier: Apache-2.0
+"""reeve-broker (R) and Apache Kafka (K) in one cluster. `make e2e-long ONLY=broker_mixed` runs all
+of it; REEVE_E2E_SEED repeats the faults of a storm."""
+import json
+import os
+import random
+import signal
+import time
+
+import pytest
+from brokers import kcat
+from kmixed import EVERYBODY, SERVICE, Cluster, Load
+
+LONG_S = float(os.environ.get("REEVE_E2E_LONG", "0"))
+long_test = pytest.mark.skipif(not LONG_S, reason="make e2e-long ONLY=broker_mixed")
+NOT_CONTROLLER = 41
+
+
+@pytest.fixture
+def make_cluster(make_server, tmp_path):
+    def make(kinds, replicas, protocol="3.9"):
+        """The first member controls. A member "-" does not run yet."""
+        c = Cluster(tmp_path, make_server(), len(kinds), replicas,
+                    {"inter.broker.protocol.version": protocol})
+        made.append(c)
+        for member, kind in zip(c.members, kinds):
+            if kind != "-":
+                c.start(member, kind)
+                c.controller()
+        c.settle()
+        return c
+
+    made = []
+    yield make
+    for cluster in made:
+        cluster.close()
+
+
+def move(member, topic, replicas):
+    return member.ask("alter_partition_reassignments", 0, timeout_ms=60000, topics=[
+        {"name": topic, "partitions": [{"partition_index": 0, "replicas": replicas}]}])["error_code"]
+
+
+def read(member, topic):
+    return kcat(member, "-C", "-q", "-e", "-o", "beginning", "-t", topic)
+
+
+def life_of_a_topic(c):
+    """It is created at one member, moves to the other one and back, and is deleted."""
+    c.create("brief", [[1]])
+    kcat(c.members[0], "-P", "-t", "brief", stdin="only\n")
+    for to, away in (c.members[::-1], c.members):
+        assert move(c.controller(), "brief", [to.id]) == 0
+        c.wait(lambda away=away: not away.folders("brief"), "the old replica is deleted")
+        c.settle()
+        assert read(to, "brief") == "only\n"
+    assert move(c.controller(), "brief", [1, 2]) == 0
+    c.delete("brief")
+
+
+@pytest.mark.parametrize("protocol", ["3.9", "2.8", "2.7"] if LONG_S else ["3.9"])
+def test_each_kind_in_each_role(make_cluster, protocol):
+    c = make_cluster("RK", 2, protocol)
+    ours, kafka = c.members
+    load = Load(c)  # Kafka gets its producer ids from our controller
+    life_of_a_topic(c)
+
+    ours.stop()
+    assert c.controller() is kafka
+    load.goes_on()
+    c.start(ours)
+    c.settle()
+    c.prefer_leaders()
+    assert move(ours, "plain", [1]) == NOT_CONTROLLER
+    life_of_a_topic(c)
+    for end in (ours.kill, ours.stop):
+        end()
+        c.start(ours)
+        load.goes_on()
+        c.settle()
+
+    c.hand_control_to(ours)
+    c.prefer_leaders()
+    load.finish()
+    kafka.stop()
+    c.settle()
+
+
+def test_a_cluster_that_is_too_old(make_cluster):
+    c = make_cluster("--", 2, "2.6")
+    if LONG_S:
+        c.start(c.members[0], "K")
+    else:
+        old = {"version": 4, "endpoints": [f"PLAINTEXT://{c.members[0].address}"]}
+        c.zk.create("/brokers/ids/1", json.dumps(old).encode(), makepath=True)
+    ours = c.members[1]
+    ours.start("R", {})
+    assert ours.program.process.wait(60) == 1
+    assert "broker 1 has an inter.broker.protocol.version below 2.7" in ours.log()
+    assert c.zk.exists("/brokers/ids").cversion == 1  # it has never registered
+
+
+# ---- faults
+
+def crash(c, load, m):
+    m.kill()
+    load.goes_on()
+    c.start(m)
+
+
+def bounce(c, _load, m):
+    m.kill()
+    c.start(m)
+
+
+def restart(c, load, m):
+    m.stop()
+    load.goes_on()
+    c.start(m)
+
+
+def pause(c, load, m):
+    m.signal(signal.SIGSTOP)
+    c.wait_gone(m)
+    load.goes_on()
+    m.signal(signal.SIGCONT)
+
+
+def cut_connections(c, _load, m):
+    for mode in ("cut", "open"):
+        c.relay.set(EVERYBODY, m.id, mode)
+        c.relay.set(m.id, SERVICE, mode)
+
+
+def lose_session(c, _load, m):
+    """It goes on as a leader, and perhaps as the controller, after others have taken over."""
+    c.relay.set(m.id, SERVICE, "cut")
+    c.wait_gone(m)
+    c.wait(lambda: all(m.id not in p["isr_nodes"] for other in c.live() if other is not m
+                       for p in other.partitions().values()), "others take over")
+    c.relay.set(m.id, SERVICE, "open")
+
+
+@long_test
+@pytest.mark.parametrize(("kinds", "protocol"), [("KRR", "3.9"), ("RKK", "3.9"), ("RKR", "2.7")])
+def test_storm(make_cluster, kinds, protocol):
+    """Each fault hits each kind under a controller of each kind, as far as the time reaches."""
+    seed = int(os.environ.get("REEVE_E2E_SEED", random.randrange(1 << 30)))
+    print("seed", seed)
+    rng = random.Random(seed)
+    c = make_cluster(kinds, 3, protocol)
+    load = Load(c)
+    plan = [(fault, victim, controller) for victim in "RK" for controller in "RK"
+            for fault in (crash, bounce, restart, pause, cut_connections, lose_session)]
+    rng.shuffle(plan)
+    end = time.monotonic() + LONG_S
+    while plan and time.monotonic() < end:
+        fault, *roles = plan.pop()
+        victim, controller = (rng.choice([m for m in c.members if m.kind == k]) for k in roles)
+        print(time.strftime("%T"), fault.__name__, f"of {victim.kind}{victim.id}",
+              f"under {controller.kind}{controller.id}", flush=True)
+        c.hand_control_to(controller)
+        c.prefer_leaders()
+        fault(c, load, victim)
+        load.goes_on()
+        c.settle()
+        assert c.live() == c.members
+    load.finish()
+
+
+@long_test
+@pytest.mark.parametrize("kinds", ["RK", "KR", "RR"])
+def test_a_failed_directory(make_cluster, kinds):
+    """The second member loses one of two directories, and goes on leading in the other one."""
+    c = make_cluster(kinds[0] + "-", 2)
+    controller, m = c.members
+    m.dirs.append(m.folder / "more")
+    c.start(m, kinds[1], **{"log.roll.ms": 1})  # each write needs a new file
+    c.settle()
+    c.create("t", [[2, 1], [2, 1]])
+    kcat(m, "-P", "-t", "t", "-p", 0, stdin="before\n")
+    failed = m.folders("t", 0)[0].parent
+    assert failed != m.folders("t", 1)[0].parent
+    failed.rename(m.folder / "away")
+    failed.touch()
+    kcat(m, "-P", "-t", "t", "-p", 0, "-X", "enable.idempotence=true", stdin="after\n")
+    c.wait(lambda: m.partitions()["t", 0]["isr_nodes"] == [1], m.partitions)
+    assert m.partitions()["t", 0]["offline_replicas"] == [2]
+    assert m.partitions()["t", 1]["leader_id"] == 2
+    assert read(controller, "t") == "before\nafter\n"
+    c.wait(lambda: not c.zk.get_children("/log_dir_event_notification"), "the note is deleted")
+    m.kill()
+    failed.unlink()  # an empty disk takes its place
+    c.start(m)
+    c.settle()
+    c.check_replicas()
+
+
+# ---- docs/broker/migrate.md
+
+@long_test
+def test_migration_in_place(make_cluster):
+    c = make_cluster("KKK", 3)
+    load = Load(c)
+    for kind in "RK":
+        for m in c.members:
+            m.stop()
+            c.start(m, kind)
+            c.settle()
+            assert not c.tool("TopicCommand", "--describe", "--under-replicated-partitions")
+            c.tool("LeaderElectionCommand", "--election-type", "preferred", "--all-topic-partitions")
+            load.goes_on()
+    load.finish()
+
+
+def reassign_all(c, to, throttle):
+    def tool(*args):
+        return c.tool("reassign.ReassignPartitionsCommand", *args)
+
+    topics, plan = c.folder / "topics.json", c.folder / "plan.json"
+    names = c.tool("TopicCommand", "--list").split()
+    topics.write_text(json.dumps({"version": 1, "topics": [{"topic": name} for name in names]}))
+    plan.write_text(tool("--generate", "--topics-to-move-json-file", topics,
+                         "--broker-list", ",".join(str(m.id) for m in to)).splitlines()[-1])
+    tool("--execute", "--reassignment-json-file", plan, "--throttle", throttle)
+    began = time.monotonic()
+    c.wait(lambda: not any(c.node(f"/brokers/topics/{name}")["removing_replicas"] for name in names),
+           "the partitions have moved")
+    took = time.monotonic() - began
+    c.settle()
+    text = tool("--verify", "--reassignment-json-file", plan)
+    assert text.count("is completed") == len(json.loads(plan.read_text())["partitions"]), text
+    assert not any(c.node(f"/config/brokers/{m.id}")["config"] for m in c.live())
+    return took
+
+
+@long_test
+def test_migration_to_other_brokers(make_cluster):
+    megabytes = 30
+    c = make_cluster("KK--", 2)
+    c.create("bulk", [[1, 2]])
+    kcat(c.members[0], "-P", "-t", "bulk", stdin=("x" * 999 + "\n") * 1000 * megabytes)
+    load = Load(c)
+    old, new = c.members[:2], c.members[2:]
+    for kind in "RK":
+        for m in new:
+            c.start(m, kind)
+        c.settle()
+        took = reassign_all(c, new, throttle=2_000_000)
+        print(f"{megabytes} MB to two brokers {kind} at 2 MB/s: {took:.0f} s")
+        assert took > megabytes / 2 / 3, "the throttle has no effect"
+        for m in old:
+            load.goes_on()
+            m.stop()
+        load.goes_on()
+        old, new = new, old
+    load.finish()
