@@ -141,7 +141,7 @@ enum kcluster_ask_type {
     KCLUSTER_REASSIGN,         // wishes: other replicas
     KCLUSTER_PREFER,           // wishes: their first replicas are to lead
     KCLUSTER_UNCLEAN,          // wishes: any replica is to lead. Only the controller takes it
-    // topic: its name, and one partition as its leader wants it
+    // topic: its name and version, and one partition as its leader wants it
     KCLUSTER_ALTER_ISR,
     KCLUSTER_DELETE,       // topic: its name
     KCLUSTER_FORGET,       // the same; its replicas are gone. There is no answer

@@ -156,7 +156,7 @@ static void configure_topic(struct kzk *k, struct kcluster_ask *a)
 }
 
 // As Kafka's leaders do before inter.broker.protocol.version 2.7. The controller sees it in its own
-// copy of the znode.
+// copy of the znode. Under another version of the topic, a replica in it may have deleted its log.
 static void alter_isr(struct kzk *k, struct kcluster_ask *a)
 {
     struct buf json = {0};
@@ -166,7 +166,13 @@ static void alter_isr(struct kzk *k, struct kcluster_ask *a)
                                 SLICE_ARG(a->topic.name), a->partition);
     (void)kzk_node(k, KZK_BROKERS, path, &a->mem, &old, NULL);
     kznode_put_state(&json, is, kznode_get_controller_epoch(old));
-    struct reeve_request q = reeve_request_set(path, json.p, json.n, is->version);
+    const char *topic = kzk_path(k, &a->mem, "/brokers/topics/%.*s", SLICE_ARG(a->topic.name));
+    struct reeve_request parts[] = {reeve_request_of(REEVE_OP_CHECK, topic),
+                                    reeve_request_set(path, json.p, json.n, is->version)};
+    parts[0].version = a->topic.version;
+    struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
+    q.parts = parts;
+    q.parts_n = 2;
     submit(a, &q);
     buf_fini(&json);
 }

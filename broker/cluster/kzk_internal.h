@@ -38,8 +38,8 @@ struct kzk_topic {
 };
 TAILQ_HEAD(kzk_topics, kzk_topic);
 
-// A broker of ours that has been told something, and the topics whose logs it has to remove before it can
-// be told more.
+// A broker of ours that has been told something, and the topics whose logs it has to remove before
+// it can be told more.
 struct kzk_told {
     LIST_ENTRY(kzk_told) link;
     int32_t broker;

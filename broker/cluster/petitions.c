@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What brokers of Apache Kafka ask this controller: AlterPartition and ControlledShutdown. A request
+// What Kafka's brokers ask this controller: AlterPartition and ControlledShutdown. A request
 // becomes one or more numbered questions to broker/controller. It is answered when all of them are,
 // or when the term ends.
 #include "base/mem.h"

@@ -29,7 +29,7 @@ struct kadmin {
     void *answer;                                        // for `finish`
     void (*finish)(struct kbroker *b, struct kadmin *a); // answers
     // For a request with one ask that is not about one topic: `finish` comes with the answer, which
-    // is `told` unless the item has an error; or when `is_shown` says that the news show the change.
+    // is `told` unless the item has an error; or when `is_shown` finds the change in the news.
     bool needs_only_answer;
     const struct kcluster_news *told;
     bool (*is_shown)(const struct kbroker *b, const struct kadmin *a);

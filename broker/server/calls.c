@@ -23,6 +23,7 @@ void kcalls_init(struct kbroker *b)
     b->calls.again.kind = KTIMER_CALLS;
     TAILQ_INIT(&b->calls.due);
     TAILQ_INIT(&b->calls.sent);
+    TAILQ_INIT(&b->calls.barred);
 }
 
 // Takes the ask out of its list.
@@ -46,6 +47,7 @@ void kcalls_fini(struct kbroker *b)
 {
     drop(&b->calls.due);
     drop(&b->calls.sent);
+    drop(&b->calls.barred);
     ktimers_clear(&b->timers, &b->calls.again);
 }
 
@@ -63,6 +65,25 @@ static int64_t own_epoch(const struct kbroker *b)
     return self ? self->epoch : -1;
 }
 
+// Whether a proposal adds a replica that deletes its log, or is about to. A reassignment ends in
+// two writes, and between them the replicas that go still fetch.
+static bool adds_outgoing(const struct kpartition *p, const struct kcluster_partition *wanted)
+{
+    const struct kcluster_partition *is = kruling_known(p),
+                                    *of = &p->topic->is->partitions[p->index];
+    bool ends = true, adds = false;
+    for (int32_t i = 0; i < of->replicas_n; i++) {
+        ends &= kcluster_ids_have(is->isr, is->isr_n, of->replicas[i]) ||
+                kcluster_ids_have(of->removing, of->removing_n, of->replicas[i]);
+    }
+    for (int32_t i = 0; i < wanted->isr_n; i++) {
+        int32_t id = wanted->isr[i];
+        adds |= !kcluster_ids_have(is->isr, is->isr_n, id) &&
+                (ends || !kcluster_ids_have(of->replicas, of->replicas_n, id));
+    }
+    return adds;
+}
+
 // A proposal is sent only once for each version of a partition, and is written into the znode after
 // that. So a refusal by the controller means that no attempt has taken effect.
 bool kcalls_alter(struct kbroker *b, struct kcluster_ask *ask)
@@ -70,13 +91,20 @@ bool kcalls_alter(struct kbroker *b, struct kcluster_ask *ask)
     struct kpartition *p = kcontrol_find(b, ask->topic.name, ask->partition);
     int32_t version = ask->topic.partitions->version;
     bool is_first = version >= p->ruling.untried;
-    p->ruling.untried = version + 1;
-    if (!is_first || !kcalls_has_controller(b) || b->stopping) {
+    bool barred = adds_outgoing(p, ask->topic.partitions);
+    if (barred && !is_first) { // the change of the replicas brings a new epoch, which ends it
+        kcluster_ask_free(&ask);
+        return true;
+    }
+    ask->topic.version = p->topic->is->version;
+    p->ruling.untried = version + !barred;
+    if (!barred && (!is_first || !kcalls_has_controller(b))) {
         return false;
     }
+    struct kcall_list *list = barred ? &b->calls.barred : &b->calls.due;
     struct kcall *c = mem_zalloc(sizeof(*c));
     c->ask = ask;
-    TAILQ_INSERT_TAIL(&b->calls.due, c, link);
+    TAILQ_INSERT_TAIL(list, c, link);
     return true;
 }
 
@@ -134,6 +162,18 @@ static void give_back(struct kbroker *b, struct kcall_list *all)
             kcluster_ask_free(&ask);
         }
     }
+}
+
+static void refuse_barred(struct kbroker *b)
+{
+    const struct kcall *c;
+    TAILQ_FOREACH (c, &b->calls.barred, link) {
+        struct kpartition *p = kcontrol_find(b, c->ask->topic.name, c->ask->partition);
+        if (waits(p, c->ask->id)) {
+            refuse(b, p);
+        }
+    }
+    drop(&b->calls.barred);
 }
 
 static void on_altered(struct kbroker *b, struct kpeers_call *c, const void *answer)
@@ -203,6 +243,7 @@ static void ask_alter(struct kbroker *b)
 void kcalls_run(struct kbroker *b)
 {
     struct kcalls *c = &b->calls;
+    refuse_barred(b);
     if (c->asked >= 0 && c->asked != b->controller) {
         kpeers_hang_up(b, c->asked, KPEERS_CALLS);
     }

@@ -17,7 +17,7 @@ struct kcalls {
     struct kpeers_call call;
     int32_t asked;       // the controller that has not answered the call; -1: none
     struct ktimer again; // set: no ControlledShutdown is sent until then
-    TAILQ_HEAD(kcall_list, kcall) due, sent;
+    TAILQ_HEAD(kcall_list, kcall) due, sent, barred;
     bool leaves, may_leave; // ControlledShutdown is due; it has succeeded
 };
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // ElectLeaders, AlterPartitionReassignments, ListPartitionReassignments and UpdateFeatures. What
-// has to be done is a wish that the controller finds in the coordination service. Kafka's controller
-// overlooks a wish that is added to others, so clients are sent to it instead.
+// has to be done is a wish that the controller finds in the coordination service. Kafka's
+// controller overlooks a wish that is added to others, so clients are sent to it instead.
 #include "broker/server/admin.h"
 #include "broker/server/server.h"
 

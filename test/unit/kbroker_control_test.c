@@ -298,11 +298,32 @@ static void test_it_finds_the_log_of_its_leader(void **state)
 
 // ---- what the controller is asked
 
+static void tell_leader(int32_t leader, int32_t epoch)
+{
+    static const int32_t both[] = {SELF, KAFKA};
+    struct kcluster_news *n = kcluster_news_new(KCLUSTER_TOPIC);
+    struct kcluster_topic *t = arena_zalloc(&n->mem, sizeof(*t));
+    struct kcluster_partition *p = arena_zalloc(&n->mem, sizeof(*p));
+    *p = (struct kcluster_partition){.leader = leader,
+                                     .leader_epoch = epoch,
+                                     .version = ++w.version,
+                                     .replicas = both,
+                                     .replicas_n = 2,
+                                     .isr = both,
+                                     .isr_n = 2};
+    *t = (struct kcluster_topic){
+        .name = SLICE_LIT("t"), .id = {'t'}, .partitions = p, .partitions_n = 1};
+    n->topic = t;
+    krig_tell(w.r, n);
+    krig_turn(w.r);
+}
+
 static void kafka_controls(void)
 {
     struct kcluster_news *n = kcluster_news_new(KCLUSTER_CONTROLLER);
     n->number = KAFKA;
     krig_tell(w.r, n);
+    tell_leader(SELF, 9);
     decide(SELF, 10);
     heard = 0;
     while (w.r->asks_n) { // for producer ids
@@ -382,26 +403,6 @@ static void test_the_znodes_are_the_other_way(void **state)
     assert_int_equal(w.r->asks_n, 1);
     assert_int_equal(w.r->asks[0]->type, KCLUSTER_ALTER_ISR);
     assert_int_equal(w.r->asks[0]->topic.partitions->isr_n, 2);
-}
-
-static void tell_leader(int32_t leader, int32_t epoch)
-{
-    static const int32_t both[] = {SELF, KAFKA};
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_TOPIC);
-    struct kcluster_topic *t = arena_zalloc(&n->mem, sizeof(*t));
-    struct kcluster_partition *p = arena_zalloc(&n->mem, sizeof(*p));
-    *p = (struct kcluster_partition){.leader = leader,
-                                     .leader_epoch = epoch,
-                                     .version = ++w.version,
-                                     .replicas = both,
-                                     .replicas_n = 2,
-                                     .isr = both,
-                                     .isr_n = 2};
-    *t = (struct kcluster_topic){
-        .name = SLICE_LIT("t"), .id = {'t'}, .partitions = p, .partitions_n = 1};
-    n->topic = t;
-    krig_tell(w.r, n);
-    krig_turn(w.r);
 }
 
 static void test_it_stops_when_the_controller_has_answered(void **state)

@@ -158,7 +158,8 @@ class Cluster:
         ids = {m.id for m in self.live()}
         views = [m.partitions() for m in self.live()]
         wrong = [(key, p) for view in views for key, p in view.items()
-                 if p["leader_id"] not in ids or set(p["isr_nodes"]) != set(p["replica_nodes"]) & ids]
+                 if p["leader_id"] not in ids or
+                 set(p["isr_nodes"]) != set(p["replica_nodes"]) & ids]
         leaders = [{key: (p["leader_id"], p["replica_nodes"]) for key, p in view.items()}
                    for view in views]
         brokers = [{b["node_id"] for b in m.ask("metadata", 9, topics=[])["brokers"]}
@@ -203,13 +204,14 @@ class Cluster:
 
 
 class Load:
-    """Kafka's verifiable producer and consumer on the topic "plain", and Ledger.java on "ledger"."""
+    """Kafka's verifiable producer and consumer on "plain", and Ledger.java on "ledger"."""
 
     def __init__(self, cluster):
         self.cluster, self.partitions = cluster, cluster.replicas
         ids = [m.id for m in cluster.live()]
         for topic in ("plain", "ledger"):
-            cluster.create(topic, [(ids * 2)[i:i + self.partitions] for i in range(self.partitions)])
+            cluster.create(topic,
+                           [(ids * 2)[i:i + self.partitions] for i in range(self.partitions)])
         addresses = ",".join(f"127.0.0.1:{m.public_port}" for m in cluster.live())
         settings = cluster.folder / "client.properties"
         settings.write_text("enable.idempotence=true\nretries=2147483647\nrequest.timeout.ms=5000\n"
@@ -220,7 +222,8 @@ class Load:
                                    "--throughput", 200, "--repeating-keys", 50,
                                    "--producer.config", settings)
         self.consumer = self.spawn("consumer", "org.apache.kafka.tools.VerifiableConsumer", *common,
-                                   "--group-id", "readers", "--verbose", "--consumer.config", settings)
+                                   "--group-id", "readers", "--verbose",
+                                   "--consumer.config", settings)
         self.ledger = self.spawn("ledger", "Ledger", addresses, "ledger", self.partitions)
         self.goes_on()
 
@@ -229,7 +232,8 @@ class Load:
         path = f"{class_path(RELEASE + '-server')}:{classes(str(folder.parent / 'classes'))}"
         with open(folder / f"{name}.out", "wb") as out, open(folder / f"{name}.err", "wb") as err:
             self.cluster.clients.append(subprocess.Popen(
-                [*JAVA, "-cp", path, *map(str, argv)], stdin=subprocess.PIPE, stdout=out, stderr=err))
+                [*JAVA, "-cp", path, *map(str, argv)], stdin=subprocess.PIPE,
+                stdout=out, stderr=err))
         return self.cluster.clients[-1]
 
     def lines(self, name):
@@ -249,7 +253,8 @@ class Load:
         """Waits until each client has got further, and every transactional id has had its turn."""
         def has_grown():
             assert all(c.poll() is None for c in self.cluster.clients), self.complaints()
-            return all(len(self.lines(name)) > n + self.partitions + 2 for name, n in before.items())
+            return all(len(self.lines(name)) > n + self.partitions + 2
+                       for name, n in before.items())
         before = {name: len(self.lines(name)) for name in ("producer", "consumer", "ledger")}
         self.cluster.wait(has_grown, self.complaints)
 
@@ -266,14 +271,16 @@ class Load:
                     if "close" not in e["message"]]
         sent = self.records("producer", "producer_send_success")
         assert sent == self.stored("plain")
-        self.cluster.wait(lambda: self.records("consumer", "record_data") == sent, "all is consumed")
+        self.cluster.wait(lambda: self.records("consumer", "record_data") == sent, "all is read")
         self.consumer.terminate()
         self.consumer.wait(WAIT_S)
         return len(sent)
 
     def group_offsets(self, group):
-        answers = [m.ask("offset_fetch", 5, group_id=group, topics=None) for m in self.cluster.live()]
-        return [p["committed_offset"] for a in answers for t in a["topics"] for p in t["partitions"]]
+        answers = [m.ask("offset_fetch", 5, group_id=group, topics=None)
+                   for m in self.cluster.live()]
+        return [p["committed_offset"]
+                for a in answers for t in a["topics"] for p in t["partitions"]]
 
     def check_ledger(self):
         self.ledger.communicate(b"\n", WAIT_S)

@@ -37,8 +37,9 @@ def make_cluster(make_server, tmp_path):
 
 
 def move(member, topic, replicas):
-    return member.ask("alter_partition_reassignments", 0, timeout_ms=60000, topics=[
-        {"name": topic, "partitions": [{"partition_index": 0, "replicas": replicas}]}])["error_code"]
+    answer = member.ask("alter_partition_reassignments", 0, timeout_ms=60000, topics=[
+        {"name": topic, "partitions": [{"partition_index": 0, "replicas": replicas}]}])
+    return answer["error_code"]
 
 
 def read(member, topic):
@@ -208,7 +209,8 @@ def test_migration_in_place(make_cluster):
             c.start(m, kind)
             c.settle()
             assert not c.tool("TopicCommand", "--describe", "--under-replicated-partitions")
-            c.tool("LeaderElectionCommand", "--election-type", "preferred", "--all-topic-partitions")
+            c.tool("LeaderElectionCommand", "--election-type", "preferred",
+                   "--all-topic-partitions")
             load.goes_on()
     load.finish()
 
@@ -224,7 +226,7 @@ def reassign_all(c, to, throttle):
                          "--broker-list", ",".join(str(m.id) for m in to)).splitlines()[-1])
     tool("--execute", "--reassignment-json-file", plan, "--throttle", throttle)
     began = time.monotonic()
-    c.wait(lambda: not any(c.node(f"/brokers/topics/{name}")["removing_replicas"] for name in names),
+    c.wait(lambda: not any(c.node(f"/brokers/topics/{t}")["removing_replicas"] for t in names),
            "the partitions have moved")
     took = time.monotonic() - began
     c.settle()
