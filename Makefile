@@ -224,7 +224,7 @@ $(BUILD)/.deps-lib $(BUILD)/.deps-build: $(BUILD)/.deps-%: tools/setup.sh
 .PHONY: all lib examples run run-ensemble run-broker test gates unit golden fuzz-replay \
         sim-seeds e2e bench bench-broker sim sim-broker fuzz e2e-long releases tidy format install \
         uninstall deb clean help san test-bins fuzz-bins pure-archives zoocfg-verdicts \
-        kafka-suites kafka-answers run-broker-cluster
+        kafka-suites kafka-answers run-broker-cluster lint
 
 all: $(call programs,) lib ## build everything that is shipped (build/reeved and its company)
 
@@ -269,6 +269,9 @@ test: ## install what the tests need and run every ring of them
 
 gates: ## only the tidy and purity gates, as `make test` runs them
 	@$(RINGS) gates
+lint: ## only clang-tidy, ruff, mypy and shellcheck
+	@$(SETUP_TEST)
+	@$(RINGS) lint
 unit: ## only the unit tests (ONLY=word picks some)
 	@$(SETUP_TEST)
 	@$(RINGS) unit
@@ -313,7 +316,8 @@ fuzz: ## run every fuzzer for TIME=60 seconds each (ONLY=word picks some)
 	@$(RINGS) fuzz-long
 sim: ## run the simulator on SEEDS=100 new seeds, or as many as fit into TIME= seconds
 	@$(RINGS) sim-long
-sim-broker: ## let reeve-broker's core and its controller fail in SEEDS=1000 simulated histories
+sim-broker: ## simulate Kafka clusters, then one broker and the controller: SEEDS=1000 of each
+	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --brokers sim-long
 	@$(MAKE) --no-print-directory $(BUILD)/san/test/unit/kbroker_crash_test \
 	    $(BUILD)/san/test/unit/kctl_net_test
 	@REEVE_SEEDS=$(or $(SEEDS),1000) $(BUILD)/san/test/unit/kbroker_crash_test

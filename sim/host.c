@@ -48,7 +48,9 @@ void host_turn_soon(struct host *h)
     struct world *w = h->w;
     if (!h->turn_due && host_runs(h)) {
         h->turn_due = true;
-        int64_t in = world_delay(w, 30 * 1000);
+        // A busy process finds many events in one turn, which is when readers can go wrong.
+        bool busy = w->opt.readers && w->opt.seed % 2;
+        int64_t in = world_delay(w, busy ? 2 * SIM_MS : SIM_MS * 3 / 100);
         int64_t pause = h->paused_until_ns - w->now_ns;
         world_later(w, in > pause ? in : pause,
                     (struct sched_event){.kind = SCHED_TURN, .a = h->index, .gen = h->boot});

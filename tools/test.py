@@ -10,6 +10,7 @@ A ring is one of
                test/<ring>/*_test.c, each a cmocka program built with the sanitizers
     fuzz       fuzz/*.c with fuzz/corpus/<name>/, then new inputs for --time seconds (3) each
     sim        reeve-sim with sanitizers, once per line of test/seeds.txt: a seed and options
+    lint       tools/lint, after its self-test
     e2e        pytest in test/e2e, with the programs in the build folder
     all        the above in this order
 or a long run, which `all` does not include:
@@ -45,12 +46,12 @@ import xml.etree.ElementTree
 
 TOP = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 PYTHON = "/usr/bin/python3"
-RINGS = ["gates", "unit", "golden", "fuzz", "sim", "e2e"]
+RINGS = ["gates", "unit", "golden", "fuzz", "sim", "lint", "e2e"]
 LONG_RINGS = ["fuzz-long", "sim-long"]
 
 # The simulator only computes, and the end-to-end tests mostly wait. So if both run, they run at the
 # same time, and the simulator gets what the tests leave. Linux can give each session the same share
-# of the processors, so the session needs the low priority, too.
+# of the processors, so the session needs the low priority, too. The linters follow the simulator.
 BESIDE = ["sh", "-c", "echo 10 2>/dev/null >/proc/self/autogroup; exec nice -n 10 \"$@\"", "sh"]
 
 # Timeouts in seconds.
@@ -200,6 +201,12 @@ class Runner:
         for name, code, output in self.each(one, gates):
             result.add(name, int(code == 0), int(code != 0), output)
 
+    def ring_lint(self, result):
+        for words in (["lint", "--self-test"], ["lint"]):
+            argv = [*self.beside, PYTHON, "tools/lint", *words[1:]]
+            code, output = self.run(" ".join(words), argv, BUILD_TIMEOUT)
+            result.add(" ".join(words), int(code == 0), int(code != 0), output)
+
     def ring_cmocka(self, result):
         sources = self.wanted(glob.glob(f"test/{result.ring}/*_test.c", root_dir=TOP))
         bins = self.built(result, [f"{self.args.build}/san/{s[:-2]}" for s in sources])
@@ -298,7 +305,8 @@ class Runner:
     # process runs the rest.
     def sim_block(self, result, program, at, last, total, over):
         while at <= last and not over():
-            code, output = self.run(f"sim-{at}", [program, "--seeds", f"{at}..{last}"],
+            world = ["--brokers", "0"] if self.args.brokers else []
+            code, output = self.run(f"sim-{at}", [program, *world, "--seeds", f"{at}..{last}"],
                                     SEED_TIMEOUT)
             begun = [int(n) for n in re.findall(r"^seed (\d+)$", output, re.M)]
             bad = {int(n) for n in re.findall(r"^seed (\d+) failed", output, re.M)}
@@ -309,8 +317,8 @@ class Runner:
                 total.add(output)
                 result.passed += len(set(begun) - bad)
                 for seed in sorted(bad):
-                    result.add(f"seed {seed} (reeve-sim --seed {seed})", 0, 1,
-                               seed_output(output, seed))
+                    command = " ".join(["reeve-sim", *world, "--seed", str(seed)])
+                    result.add(f"seed {seed} ({command})", 0, 1, seed_output(output, seed))
             if code == 0:
                 os.unlink(os.path.join(self.logs, f"sim-{at}.log"))
             at = last + 1 if whole else (begun[-1] if begun else at) + 1
@@ -372,13 +380,13 @@ class Runner:
     def rings(self, names):
         if not {"sim", "e2e"} <= set(names):
             return [self.ring(name) for name in names]
-        results = [self.ring(name) for name in names if name not in ("sim", "e2e")]
+        results = [self.ring(name) for name in names if name not in ("sim", "lint", "e2e")]
         # Two builds at a time would disturb each other.
         self.make("programs", ["all", f"{self.args.build}/san/reeve-sim"])
         self.beside = BESIDE
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            sim = pool.submit(self.ring, "sim")
-            return [*results, self.ring("e2e"), sim.result()]
+            beside = pool.map(self.ring, [name for name in names if name in ("sim", "lint")])
+            return [*results, self.ring("e2e"), *beside]
 
     def ring(self, name):
         result = Result(name)
@@ -475,6 +483,7 @@ def main():
     parser.add_argument("--only", help="only tests whose name contains this word")
     parser.add_argument("--time", type=int, help="seconds for each fuzzer, or for sim-long")
     parser.add_argument("--seeds", type=int, help="how many seeds sim-long tries")
+    parser.add_argument("--brokers", action="store_true", help="sim-long runs Kafka clusters")
     parser.add_argument("rings", nargs="+", choices=RINGS + LONG_RINGS + ["all"], metavar="RING")
     args = parser.parse_args()
     os.chdir(TOP)
