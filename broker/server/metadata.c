@@ -48,6 +48,21 @@ static void put_offline(const struct kbroker *b, struct krequest *r, const struc
     }
 }
 
+// In version 0 a list names only brokers that the answer describes. Kafka's clients up to 0.9 cannot
+// read the answer otherwise.
+static void keep_reachable(const struct kbroker *b, struct krequest *r, int32_t **ids, int32_t *n)
+{
+    int32_t *kept = kcluster_ids_copy(&r->mem, *ids, *n), kept_n = 0;
+    for (int32_t i = 0; i < *n; i++) {
+        const struct kcluster_broker *of = kbroker_find(b, kept[i]);
+        if (of && kbroker_endpoint(b, r, of)) {
+            kept[kept_n++] = of->id;
+        }
+    }
+    *ids = kept;
+    *n = kept_n;
+}
+
 static void put_partitions(const struct kbroker *b, struct krequest *r, const struct ktopic *t,
                            struct metadata_response_topic *to)
 {
@@ -68,6 +83,13 @@ static void put_partitions(const struct kbroker *b, struct krequest *r, const st
         p->isr_nodes = (int32_t *)(uintptr_t)is->isr;
         p->isr_nodes_n = is->isr_n;
         put_offline(b, r, t->partitions[i], p);
+        if (r->head.version == 0) {
+            keep_reachable(b, r, &p->replica_nodes, &p->replica_nodes_n);
+            keep_reachable(b, r, &p->isr_nodes, &p->isr_nodes_n);
+            if (there && p->replica_nodes_n < is->replicas_n) {
+                p->error_code = KERR_REPLICA_NOT_AVAILABLE;
+            }
+        }
     }
 }
 
