@@ -297,11 +297,19 @@ static void take_producer_ids(struct kcluster_ask *a)
 
 // ---- all
 
-static void elect_unclean(struct kzk *k, const struct kcluster_ask *a)
+// The controller needs no znode, and so has no limit on the number of partitions.
+static void elect(struct kzk *k, struct kcluster_ask *a)
 {
-    kzk_control(k, &(struct kctl_event){
-                       .type = KCTL_UNCLEAN, .wishes = a->wishes, .wishes_n = a->wishes_n});
+    if (!k->controller && a->type == KCLUSTER_PREFER) {
+        add_wishes(a);
+        return;
+    }
+    kzk_control(k,
+                &(struct kctl_event){.type = a->type == KCLUSTER_PREFER ? KCTL_ELECT : KCTL_UNCLEAN,
+                                     .wishes = a->wishes,
+                                     .wishes_n = a->wishes_n});
     kzk_answer(k, a->id, k->controller ? KERR_NONE : KERR_NOT_CONTROLLER, NULL, 0);
+    kcluster_ask_free(&a);
 }
 
 static void leave(struct kzk *k, struct kcluster_ask *a)
@@ -336,7 +344,6 @@ void kzk_on_ask(void *ctx)
         kzk_set_entity(k, a);
         break;
     case KCLUSTER_REASSIGN:
-    case KCLUSTER_PREFER:
         add_wishes(a);
         break;
     case KCLUSTER_ALTER_ISR:
@@ -356,9 +363,9 @@ void kzk_on_ask(void *ctx)
         kzk_resign(k);
         kcluster_ask_free(&a);
         break;
+    case KCLUSTER_PREFER:
     case KCLUSTER_UNCLEAN:
-        elect_unclean(k, a);
-        kcluster_ask_free(&a);
+        elect(k, a);
         break;
     case KCLUSTER_OFFLINE:
         kzk_on_offline(k, a);

@@ -176,8 +176,9 @@ static void on_event(struct kctl *c, const struct kctl_event *ev, struct kctl_ou
     case KCTL_PREFER:
         kctl_on_prefer(c, ev);
         break;
+    case KCTL_ELECT:
     case KCTL_UNCLEAN:
-        kctl_on_unclean(c, ev);
+        kctl_on_elect(c, ev);
         break;
     case KCTL_OFFLINE:
         kctl_on_offline(c, ev);

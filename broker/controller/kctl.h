@@ -71,6 +71,7 @@ enum kctl_event_type {
     KCTL_GONE,     // name: of a topic whose znode is gone
     KCTL_REASSIGN, // wishes: what /admin/reassign_partitions says; none: it does not exist
     KCTL_PREFER,   // wishes: what /admin/preferred_replica_election says
+    KCTL_ELECT,    // wishes: the same from a request
     KCTL_UNCLEAN,  // wishes: if they have no leader, a replica that is not in sync is to lead
     KCTL_OFFLINE,  // offline: replicas that a broker cannot use, because their disk has failed
     KCTL_RETELL,   // told.broker: it is told everything again, to learn which replicas those are

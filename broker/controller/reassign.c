@@ -70,26 +70,23 @@ void kctl_on_reassign(struct kctl *c, const struct kctl_event *ev)
     c->reassign.renewed = c->reassign.writing;
 }
 
-void kctl_on_prefer(struct kctl *c, const struct kctl_event *ev)
+void kctl_on_elect(struct kctl *c, const struct kctl_event *ev)
 {
     for (int32_t i = 0; i < ev->wishes_n; i++) {
         struct kctl_partition *p = find(c, &ev->wishes[i]);
-        if (p) {
+        if (p && ev->type == KCTL_UNCLEAN) {
+            p->unclean = p->is.leader < 0;
+        } else if (p) {
             kctl_set_prefer(c, p, true);
         }
     }
-    c->prefer.wished = ev->wished;
-    c->prefer.renewed = c->prefer.writing;
 }
 
-void kctl_on_unclean(struct kctl *c, const struct kctl_event *ev)
+void kctl_on_prefer(struct kctl *c, const struct kctl_event *ev)
 {
-    for (int32_t i = 0; i < ev->wishes_n; i++) {
-        struct kctl_partition *p = find(c, &ev->wishes[i]);
-        if (p && p->is.leader < 0) {
-            p->unclean = true;
-        }
-    }
+    kctl_on_elect(c, ev);
+    c->prefer.wished = ev->wished;
+    c->prefer.renewed = c->prefer.writing;
 }
 
 void kctl_look_at_wishes(struct kctl *c, struct kctl_out *out)

@@ -150,7 +150,7 @@ void kctl_on_state_written(struct kctl *c, const struct kctl_write *w, enum kctl
 // reassign.c
 void kctl_on_reassign(struct kctl *c, const struct kctl_event *ev);
 void kctl_on_prefer(struct kctl *c, const struct kctl_event *ev);
-void kctl_on_unclean(struct kctl *c, const struct kctl_event *ev);
+void kctl_on_elect(struct kctl *c, const struct kctl_event *ev);
 void kctl_balance(struct kctl *c);
 void kctl_set_prefer(struct kctl *c, struct kctl_partition *p, bool to);
 void kctl_drop_target(struct kctl *c, struct kctl_partition *p);

@@ -59,60 +59,6 @@ struct kcluster_ask *kadmin_make_ask(struct kbroker *b, enum kcluster_ask_type t
     return ask;
 }
 
-int32_t kadmin_replicas(const struct kbroker *b, int64_t wanted)
-{
-    int32_t all = b->brokers->brokers_n ? b->brokers->brokers_n : 1;
-    return wanted < all ? (int32_t)wanted : all;
-}
-
-// While this broker itself is not registered, nobody may be.
-static int32_t broker_at(const struct kbroker *b, int32_t i)
-{
-    int32_t n = b->brokers->brokers_n;
-    return n ? b->brokers->brokers[i % n].id : b->self.id;
-}
-
-// Kafka: AdminUtils.assignReplicasToBrokersRackUnaware
-struct kcluster_partition *kadmin_assign(const struct kbroker *b, struct kcluster_ask *ask,
-                                         int32_t n, int32_t replicas)
-{
-    struct kcluster_partition *p = arena_zalloc(&ask->mem, (size_t)n * sizeof(*p));
-    int32_t all = b->brokers->brokers_n ? b->brokers->brokers_n : 1;
-    int32_t start = (int32_t)(ask->id % (uint64_t)all), shift = start;
-    must(replicas > 0);
-    must(replicas <= all);
-    for (int32_t i = 0; i < n; i++) {
-        int32_t *ids = arena_alloc(&ask->mem, (size_t)replicas * sizeof(*ids));
-        int32_t first = (start + i) % all;
-        shift += i > 0 && i % all == 0;
-        ids[0] = broker_at(b, first);
-        for (int32_t k = 1; k < replicas; k++) {
-            int32_t step = 1 + (shift + k - 1) % (all - 1);
-            ids[k] = broker_at(b, first + step);
-        }
-        p[i] = (struct kcluster_partition){.leader = -1, .replicas = ids, .replicas_n = replicas};
-    }
-    ask->topic.partitions = p;
-    ask->topic.partitions_n = n;
-    return p;
-}
-
-bool kadmin_are_replicas(const struct kbroker *b, const int32_t *ids, int32_t n)
-{
-    bool good = n > 0;
-    for (int32_t i = 0; good && i < n; i++) {
-        bool alive = false, twice = false;
-        for (int32_t k = 0; k < b->brokers->brokers_n; k++) {
-            alive |= b->brokers->brokers[k].id == ids[i];
-        }
-        for (int32_t k = 0; k < i; k++) {
-            twice |= ids[k] == ids[i];
-        }
-        good = alive && !twice;
-    }
-    return good;
-}
-
 void kadmin_ask(struct kbroker *b, struct kadmin_item *i, struct kcluster_ask *ask)
 {
     i->ask = ask->id;

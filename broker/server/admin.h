@@ -50,9 +50,11 @@ void kadmin_wait(struct kbroker *b, struct kadmin *a, int32_t timeout_ms);
 
 struct kcluster_ask *kadmin_make_ask(struct kbroker *b, enum kcluster_ask_type type,
                                      struct slice topic);
+
+// placement.c
 // As many replicas as are wanted, but not more than there are brokers.
 int32_t kadmin_replicas(const struct kbroker *b, int64_t wanted);
-// n partitions with so many replicas, spread over the brokers, in the ask's memory.
+// n partitions with so many replicas, spread over the brokers and racks, in the ask's memory.
 struct kcluster_partition *kadmin_assign(const struct kbroker *b, struct kcluster_ask *ask,
                                          int32_t n, int32_t replicas);
 // Whether a partition can have these replicas: brokers that live, each once.

@@ -235,6 +235,7 @@ static void on_news(struct kbroker *b, struct kcluster_news *n)
         return;
     case KCLUSTER_CONTROLLER:
         b->controller = (int32_t)n->number;
+        kcontrol_on_controller(b);
         break;
     case KCLUSTER_READY:
         b->ready = true;

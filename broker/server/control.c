@@ -212,7 +212,7 @@ static int16_t stop(struct kbroker *b, struct slice topic, int32_t index, int32_
     if (epoch >= 0 && epoch < p->core.epoch) {
         return KERR_FENCED_LEADER_EPOCH;
     }
-    p->ruling.stopped = true;
+    p->ruling.stopped = b->control.has_stopped = true;
     p->ruling.deletes = deletes;
     p->ruling.until = epoch >= 0 ? epoch : epoch == -2 ? INT32_MAX : kruling_known(p)->leader_epoch;
     kpartition_update(b, p);
@@ -285,6 +285,27 @@ void kserve_stop_replica(struct kbroker *b, struct krequest *r)
     }
     TAILQ_INSERT_TAIL(&b->control.stops, s, link);
     check(b, s);
+}
+
+// Kafka's controller stops the replicas of a broker that has lost its session, and then starts them
+// by LeaderAndIsr. If one of ours takes over in between, that request never comes.
+void kcontrol_on_controller(struct kbroker *b)
+{
+    if (!b->control.has_stopped || b->controller < 0 || kcalls_has_controller(b) || b->resigning) {
+        return;
+    }
+    b->control.has_stopped = false;
+    size_t at = 0;
+    for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
+        const struct ktopic *t = (struct ktopic *)x;
+        for (int32_t i = 0; i < t->partitions_n; i++) {
+            struct kpartition *p = t->partitions[i];
+            if (p->ruling.stopped && !p->ruling.deletes) {
+                p->ruling.stopped = false;
+                kpartition_update(b, p);
+            }
+        }
+    }
 }
 
 // ---- offline replicas

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A controller and a leader of Apache Kafka, played by the test, and a broker that obeys the one
-// and follows the other.
+// A broker of Apache Kafka, played by the test: as the controller, as a leader, and under our
+// controller.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -298,7 +298,7 @@ static void test_it_finds_the_log_of_its_leader(void **state)
 
 // ---- what the controller is asked
 
-static void tell_leader(int32_t leader, int32_t epoch)
+static void tell_state(int32_t leader, int32_t epoch, bool doubted)
 {
     static const int32_t both[] = {SELF, KAFKA};
     struct kcluster_news *n = kcluster_news_new(KCLUSTER_TOPIC);
@@ -307,6 +307,7 @@ static void tell_leader(int32_t leader, int32_t epoch)
     *p = (struct kcluster_partition){.leader = leader,
                                      .leader_epoch = epoch,
                                      .version = ++w.version,
+                                     .doubted = doubted,
                                      .replicas = both,
                                      .replicas_n = 2,
                                      .isr = both,
@@ -323,7 +324,7 @@ static void kafka_controls(void)
     struct kcluster_news *n = kcluster_news_new(KCLUSTER_CONTROLLER);
     n->number = KAFKA;
     krig_tell(w.r, n);
-    tell_leader(SELF, 9);
+    tell_state(SELF, 9, false);
     decide(SELF, 10);
     heard = 0;
     while (w.r->asks_n) { // for producer ids
@@ -419,11 +420,176 @@ static void test_it_stops_when_the_controller_has_answered(void **state)
         request(conn, KAPI_controlled_shutdown, &correlation);
     assert_int_equal(q->broker_id, SELF);
     assert_int_equal(q->broker_epoch, EPOCH);
-    tell_leader(KAFKA, 11); // the znodes are faster than the controller's requests
+    tell_state(KAFKA, 11, false); // the znodes are faster than the controller's requests
     assert_false(krig_is_closed(w.r, w.client));
     struct controlled_shutdown_response a = {0};
     reply(conn, KAPI_controlled_shutdown, 3, correlation, &a);
     assert_true(krig_is_closed(w.r, w.client));
+}
+
+static void test_a_refused_follower_is_proposed_again(void **state)
+{
+    (void)state;
+    int32_t correlation;
+    kafka_controls();
+    follow(0);
+    uint32_t conn = krig_dialed(w.r, KAFKA_PORT);
+    krig_turn(w.r);
+    asked_isr(conn, &correlation);
+    struct alter_partition_response_partition p = {.error_code = KERR_OPERATION_NOT_ATTEMPTED};
+    struct alter_partition_response_topic t = {
+        .topic_name = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
+    reply(conn, KAPI_alter_partition, 0, correlation,
+          &(struct alter_partition_response){.topics = &t, .topics_n = 1});
+    assert_int_equal(w.r->asks_n, 0);
+    follow(0);
+    asked_isr(conn, &correlation);
+}
+
+static void test_after_a_crash_it_waits_for_the_controller(void **state)
+{
+    (void)state;
+    expect_offset(0);
+    tell_state(SELF, 10, true);
+    expect_not_leader();
+    w.version--; // the controller repeats that state
+    decide(SELF, 10);
+    expect_offset(1);
+}
+
+static void test_a_stop_ends_within_its_epoch(void **state)
+{
+    (void)state;
+    decide(SELF, 10);
+    assert_int_equal(stop(10, false), 0);
+    w.version--;
+    decide(SELF, 10);
+    expect_offset(0);
+    assert_int_equal(stop(10, false), 0);
+    struct kcluster_news *n = kcluster_news_new(KCLUSTER_CONTROLLER);
+    n->number = SELF;
+    krig_tell(w.r, n);
+    krig_turn(w.r);
+    expect_offset(1);
+}
+
+// ---- this broker controls
+
+// A topic "u" is gone, and another one has its name. Returns the connection to Kafka.
+static uint32_t give_orders(void)
+{
+    static const int32_t replicas[] = {KAFKA, KAFKA + 1};
+    const struct kctl_item items[] = {
+        {KCTL_KNOWS, SLICE_LIT("u"), {1}, .is.leader = KCTL_LEADER_DELETED},
+        {KCTL_HOLDS,
+         SLICE_LIT("u"),
+         {2},
+         .is = {.leader = KAFKA, .replicas = replicas, .replicas_n = 2}},
+        {KCTL_DELETES, SLICE_LIT("t"), {'t'}, .is = {.leader = SELF, .leader_epoch = 4}},
+    };
+    struct kcluster_news *n = kcluster_news_new(KCLUSTER_ORDERS);
+    n->party = (struct kcluster_party){.id = KAFKA, .controller_epoch = CONTROLLER_EPOCH};
+    n->items_n = 3;
+    n->items = kctl_items_copy(&n->mem, items, n->items_n);
+    heard = 0;
+    krig_tell(w.r, n);
+    krig_turn(w.r);
+    uint32_t conn = krig_dialed(w.r, KAFKA_PORT);
+    krig_turn(w.r);
+    return conn;
+}
+
+static const struct update_metadata_request *take_metadata(uint32_t conn)
+{
+    int32_t correlation;
+    const struct update_metadata_request *q = request(conn, KAPI_update_metadata, &correlation);
+    assert_int_equal(q->live_brokers_n, 2);
+    reply(conn, KAPI_update_metadata, 7, correlation, &(struct update_metadata_response){0});
+    return q;
+}
+
+static const struct kcluster_ask *last_ask(enum kcluster_ask_type type)
+{
+    assert_true(w.r->asks_n > 0);
+    assert_int_equal(w.r->asks[w.r->asks_n - 1]->type, type);
+    return w.r->asks[w.r->asks_n - 1];
+}
+
+static void test_orders_become_requests(void **state)
+{
+    (void)state;
+    int32_t correlation;
+    uint32_t conn = give_orders();
+    const struct update_metadata_request *m = take_metadata(conn);
+    assert_int_equal(m->topic_states_n, 1);
+    assert_int_equal(m->topic_states[0].topic_id.bytes[0], 1);
+
+    const struct leader_and_isr_request *q = request(conn, KAPI_leader_and_isr, &correlation);
+    assert_int_equal(q->topic_states_n, 1);
+    assert_true(q->topic_states[0].partition_states[0].is_new);
+    struct leader_and_isr_response_topic_partition_error e = {0, KERR_KAFKA_STORAGE_ERROR};
+    struct leader_and_isr_response_topic t = {{{2}}, &e, 1};
+    reply(conn, KAPI_leader_and_isr, 5, correlation,
+          &(struct leader_and_isr_response){.topics = &t, .topics_n = 1});
+
+    m = take_metadata(conn);
+    assert_int_equal(m->topic_states_n, 2);
+    assert_int_equal(m->topic_states[0].partition_states[0].offline_replicas_n, 1);
+
+    const struct stop_replica_request *s = request(conn, KAPI_stop_replica, &correlation);
+    assert_true(s->topic_states[0].partition_states[0].delete_partition);
+    assert_int_equal(s->topic_states[0].partition_states[0].leader_epoch, 4);
+    reply(conn, KAPI_stop_replica, 3, correlation, &(struct stop_replica_response){0});
+
+    const struct kcluster_ask *result = last_ask(KCLUSTER_OBEYED);
+    assert_int_equal(result->error, 0);
+    assert_int_equal(result->wishes_n, 1);
+    assert_true(slice_eq_str(result->wishes[0].topic, "u"));
+}
+
+static void test_nobody_waits_for_a_broker_that_is_gone(void **state)
+{
+    (void)state;
+    uint32_t conn = give_orders();
+    take_metadata(conn);
+    krig_tell(w.r, kcluster_news_new(KCLUSTER_BROKERS));
+    krig_turn(w.r);
+    assert_true(krig_is_closed(w.r, conn));
+    krig_disconnect(w.r, conn);
+    assert_int_equal(last_ask(KCLUSTER_OBEYED)->error, KERR_BROKER_NOT_AVAILABLE);
+}
+
+static void test_replicas_are_spread_over_racks(void **state)
+{
+    (void)state;
+    enum { BROKERS = 6, RACKS = 3, PARTITIONS = 30 };
+    struct kcluster_news *n = kcluster_news_new(KCLUSTER_BROKERS);
+    struct kcluster_broker *all = arena_zalloc(&n->mem, BROKERS * sizeof(*all));
+    for (int32_t i = 0; i < BROKERS; i++) {
+        all[i] = (struct kcluster_broker){.id = i, .rack = slice_of(&"abc"[i / 2], 1)};
+    }
+    n->brokers = all;
+    n->brokers_n = BROKERS;
+    krig_tell(w.r, n);
+    struct create_topics_request_topic t = {
+        .name = SLICE_LIT("u"), .num_partitions = PARTITIONS, .replication_factor = RACKS};
+    krig_ask(w.r, w.client, KAPI_create_topics, 4, 1,
+             &(struct create_topics_request){.topics = &t, .topics_n = 1});
+    const struct kcluster_partition *p = last_ask(KCLUSTER_CREATE)->topic.partitions;
+    int leads[BROKERS] = {0}, holds[BROKERS] = {0};
+    for (int i = 0; i < PARTITIONS; i++) {
+        int racks = 0;
+        for (int k = 0; k < RACKS; k++) {
+            racks |= 1 << (p[i].replicas[k] / 2);
+            holds[p[i].replicas[k]]++;
+        }
+        leads[p[i].replicas[0]]++;
+        assert_int_equal(racks, (1 << RACKS) - 1);
+    }
+    for (int i = 0; i < BROKERS; i++) {
+        assert_int_equal(leads[i], PARTITIONS / BROKERS);
+        assert_int_equal(holds[i], PARTITIONS * RACKS / BROKERS);
+    }
 }
 
 #define WITH_RIG(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -440,6 +606,12 @@ int main(void)
         WITH_RIG(test_a_follower_comes_in_sync),
         WITH_RIG(test_the_znodes_are_the_other_way),
         WITH_RIG(test_it_stops_when_the_controller_has_answered),
+        WITH_RIG(test_a_refused_follower_is_proposed_again),
+        WITH_RIG(test_after_a_crash_it_waits_for_the_controller),
+        WITH_RIG(test_a_stop_ends_within_its_epoch),
+        WITH_RIG(test_orders_become_requests),
+        WITH_RIG(test_nobody_waits_for_a_broker_that_is_gone),
+        WITH_RIG(test_replicas_are_spread_over_racks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -261,6 +261,57 @@ static void test_a_conflict_waits_for_what_is_there(void **state)
     expect(2, 1, "23");
 }
 
+static void test_a_new_controller_sees_who_has_crashed(void **state)
+{
+    (void)state;
+    struct kctl_broker_is all[] = {{1, 60, true}, {2, 70, true}, {3, 30, true}};
+    kctl_free(&is.c);
+    is.c = kctl_new(false, 1);
+    is.partitions[0].written = 50;
+    step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = 3});
+    tell_topic();
+    step((struct kctl_event){.type = KCTL_LOADED});
+    expect(3, 1, "3");
+}
+
+static void test_an_unclean_election_on_request(void **state)
+{
+    (void)state;
+    struct kcluster_wish wish = {.topic = SLICE_LIT("t")};
+    brokers(3, "23");
+    brokers(3, "1");
+    step((struct kctl_event){.type = KCTL_UNCLEAN, .wishes = &wish, .wishes_n = 1});
+    expect(2, 3, "2");
+    brokers(3, "12");
+    expect(-1, 4, "2"); // the request has counted once
+}
+
+static void set_offline(int32_t broker, bool to)
+{
+    struct kcluster_wish replica = {.topic = SLICE_LIT("t")};
+    step((struct kctl_event){.type = KCTL_OFFLINE,
+                             .offline = {broker, 10 * (int64_t)broker, &replica, to, true}});
+}
+
+static void test_a_replica_on_a_failed_disk_does_not_count(void **state)
+{
+    (void)state;
+    is.told[1] = KCTL_KNOWS;
+    step((struct kctl_event){.type = KCTL_RETELL, .told.broker = 1});
+    assert_int_equal(is.told[1], KCTL_HOLDS);
+    set_offline(1, true);
+    expect(2, 1, "23");
+    set_offline(3, true);
+    set_offline(2, true);
+    expect(-1, 3, "2");
+    set_offline(2, false);
+    expect(2, 4, "2");
+    set_offline(2, true);
+    brokers(3, "2");
+    brokers(3, ""); // with a repaired disk
+    expect(2, 6, "2");
+}
+
 // ---- what brokers ask
 
 static void test_a_broker_leaves(void **state)
@@ -368,6 +419,9 @@ int main(void)
         RULE(test_a_broker_that_was_down_unnoticed_loses_its_place),
         RULE(test_the_preferred_leader_returns),
         RULE(test_a_conflict_waits_for_what_is_there),
+        RULE(test_a_new_controller_sees_who_has_crashed),
+        RULE(test_an_unclean_election_on_request),
+        RULE(test_a_replica_on_a_failed_disk_does_not_count),
         RULE(test_a_broker_leaves),
         RULE(test_a_leader_changes_who_is_in_sync),
         RULE(test_a_reassignment),

@@ -251,12 +251,12 @@ class Load:
 
     def goes_on(self):
         """Waits until each client has got further, and every transactional id has had its turn."""
-        def has_grown():
+        def stuck():
             assert all(c.poll() is None for c in self.cluster.clients), self.complaints()
-            return all(len(self.lines(name)) > n + self.partitions + 2
-                       for name, n in before.items())
+            return [name for name, n in before.items()
+                    if len(self.lines(name)) <= n + self.partitions + 2]
         before = {name: len(self.lines(name)) for name in ("producer", "consumer", "ledger")}
-        self.cluster.wait(has_grown, self.complaints)
+        self.cluster.wait(lambda: not stuck(), lambda: f"stuck: {stuck()}{self.complaints()}")
 
     def stored(self, topic):
         text = kcat(self.cluster.live()[0], "-C", "-q", "-e", "-o", "beginning", "-t", topic,

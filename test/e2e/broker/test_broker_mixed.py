@@ -17,10 +17,10 @@ NOT_CONTROLLER = 41
 
 
 @pytest.fixture
-def make_cluster(make_server, tmp_path):
+def make_cluster(make_server, tmp_path_factory):
     def make(kinds, replicas, protocol="3.9"):
         """The first member controls. A member "-" does not run yet."""
-        c = Cluster(tmp_path, make_server(), len(kinds), replicas,
+        c = Cluster(tmp_path_factory.mktemp("mixed"), make_server(), len(kinds), replicas,
                     {"inter.broker.protocol.version": protocol})
         made.append(c)
         for member, kind in zip(c.members, kinds):
