@@ -275,9 +275,13 @@ void crashdisk_down(struct crashdisk *d, bool power)
     d->down = true;
     d->crash_after = 0;
     close_all(d);
-    if (!power) {
-        return;
+    if (power) {
+        crashdisk_lose_unsynced(d);
     }
+}
+
+void crashdisk_lose_unsynced(struct crashdisk *d)
+{
     survive_names(d);
     for (size_t i = 0; i < d->seen.n; i++) {
         survive(d, d->seen.v[i].file);

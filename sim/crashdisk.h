@@ -27,6 +27,7 @@ void crashdisk_free(struct crashdisk **d);
 // The machine goes down: files are closed and locks released. With power,
 // unsynced data may be lost.
 void crashdisk_down(struct crashdisk *d, bool power);
+void crashdisk_lose_unsynced(struct crashdisk *d); // only that, while no file is open
 void crashdisk_up(struct crashdisk *d);
 bool crashdisk_is_down(const struct crashdisk *d);
 // The power fails at the ops-th file call from now; 0: it does not.

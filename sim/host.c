@@ -332,10 +332,12 @@ void host_down(struct host *h, bool power)
     // fails from now on.
     crashdisk_crash_after(h->disk, 1);
     host_finish_jobs(h);
-    power = h->program->drop && h->program->drop(h, power);
+    if (h->program->drop) {
+        h->program->drop(h, power);
+    }
     h->process = NULL;
     host_net_down(h, power);
-    crashdisk_down(h->disk, power);
+    crashdisk_down(h->disk, power && !h->program->cuts_disk);
     for (int lane = 0; lane < ENV_LANES; lane++) {
         h->lanes[lane] = (struct lane){0};
     }

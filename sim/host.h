@@ -103,9 +103,8 @@ struct program {
     void (*turn)(struct host *h);
     // The next two are NULL for a program that never ends.
     bool (*exits)(struct host *h, bool *failed); // after each turn: whether it ends by itself
-    // Frees the process when it has ended in any way. Returns whether the power is cut, which the
-    // program may refuse.
-    bool (*drop)(struct host *h, bool power);
+    void (*drop)(struct host *h, bool power);    // frees the process when it has ended in any way
+    bool cuts_disk; // the program decides what a power cut does to its disk
 };
 
 extern const struct program server_program;

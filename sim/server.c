@@ -35,11 +35,11 @@ static bool exits(struct host *h, bool *failed)
     return node_stopped(h->node, failed);
 }
 
-static bool drop(struct host *h, bool power)
+static void drop(struct host *h, bool power)
 {
+    (void)power;
     node_free(&h->node);
     trail_end(h);
-    return power;
 }
 
-const struct program server_program = {start, step, turn, exits, drop};
+const struct program server_program = {start, step, turn, exits, drop, false};

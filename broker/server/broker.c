@@ -200,7 +200,7 @@ static void go_on_stopping(struct kbroker *b)
 bool kbroker_stopped(const struct kbroker *b, bool *failed)
 {
     *failed = b->failed;
-    return b->left;
+    return b->left && kstore_is_idle(&b->store); // a timer may have begun another job
 }
 
 // ---- news of the cluster

@@ -105,7 +105,7 @@ static bool is_reached(const struct cluster *c, struct buf *why)
     int64_t for_ns = w->now_ns - c->stage_ns;
     switch (c->stage) {
     case STAGE_BEGIN: // some storms hit a cluster that is still forming
-        return w->opt.seed % 8 == 0 || users_got_on(c, 1, why);
+        return w->opt.seed % 8 == 0 || (cluster_is_healthy(c, why) && users_got_on(c, 1, why));
     case STAGE_STORM:
         return for_ns >= w->opt.storm_s * SIM_S;
     case STAGE_AWAY:

@@ -36,7 +36,8 @@ struct broker {
     struct ksettings settings;
     struct kprogram run;
     struct session session;
-    bool started; // the start of this process has succeeded
+    bool lost_power; // the next start decides whether that has cost unsynced data
+    bool started;    // the start of this process has succeeded
 };
 
 struct cluster {

@@ -13,6 +13,10 @@ static enum err start(struct host *h)
     h->process = b;
     b->run = (struct kprogram){.env = &h->env, .set = &b->settings, .host_name = "unused"};
     b->started = false;
+    if (b->lost_power && truth_allows_power_cut(&h->w->cluster->truth, b->id)) {
+        crashdisk_lose_unsynced(h->disk);
+    }
+    b->lost_power = false;
     session_init(&b->session, h);
     b->started = kprogram_open(&b->run) == ERR_OK && kprogram_join(&b->run, 0) == ERR_OK;
     if (b->started && h->stopping) { // the signal came during the start
@@ -65,9 +69,9 @@ static void end(struct broker *b, bool clean)
 {
     if (b->run.env) {
         truth_on_exit(&b->host->w->cluster->truth, b->id);
+        b->started = false;
         (void)!kprogram_end(&b->run, clean);
         b->run.env = NULL;
-        b->started = false;
     }
 }
 
@@ -83,12 +87,12 @@ static bool exits(struct host *h, bool *failed)
 
 // A broker frees its memory only by stopping. So one that is killed stops, and nothing of that
 // reaches the disk or the network. This also tests that it can stop in every state.
-static bool drop(struct host *h, bool power)
+static void drop(struct host *h, bool power)
 {
     struct broker *b = h->process;
     struct env_event ev = host_event(h, ENV_STOP);
     bool failed;
-    power = power && truth_allows_power_cut(&h->w->cluster->truth, b->id);
+    b->lost_power |= power;
     step(h, &ev);
     step(h, &ev); // the others need not take over
     ev.type = ENV_CLOSED;
@@ -104,7 +108,6 @@ static bool drop(struct host *h, bool power)
     }
     end(b, false);
     host_finish_jobs(h);
-    return power;
 }
 
-const struct program broker_program = {start, step, turn, exits, drop};
+const struct program broker_program = {start, step, turn, exits, drop, true};

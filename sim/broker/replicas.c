@@ -62,7 +62,11 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
 {
     struct replica *r = &p->replicas[id];
     const struct plog *log = r->open->log;
-    if (!log || log->failed) {
+    if (!log) {
+        return;
+    }
+    r->end = log->end;
+    if (log->failed && r->open->core.role != KPART_LEADER) { // perhaps within a truncation
         return;
     }
     if (r->cuts != log->cuts || log->end < r->checked) {
@@ -73,7 +77,6 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
         r->old_bytes = log->old_bytes;
         r->segment = -1;
     }
-    r->end = log->end;
     r->checked = r->checked < log->start ? log->start : r->checked;
     to = to < log->end ? to : log->end;
     for (size_t i = 0; r->checked < to && i < log->segments_n; i++) {
@@ -207,11 +210,16 @@ void truth_on_exit(struct truth *truth, int32_t id)
 
 bool truth_allows_power_cut(struct truth *truth, int32_t id)
 {
+    unsigned live = 0;
+    for (int32_t other = 0; other < BROKERS_MAX; other++) {
+        const struct broker *b = &truth->w->cluster->brokers[other];
+        live |= b->started && b->run.broker->ready ? truth->registered & 1U << other : 0;
+    }
     for (const struct topic *t = truth->topics; t; t = t->older) {
         for (int32_t i = 0; i < t->partitions_n && !t->deleted; i++) {
             const struct partition *p = &t->partitions[i];
-            if (p->in_sync & 1U << id && !has_intact(p, p->in_sync & ~(1U << id))) {
-                report_line(&truth->w->report, "broker %d keeps its power for %s", id, p->name);
+            if (p->in_sync & 1U << id && !has_intact(p, p->in_sync & live)) {
+                report_line(&truth->w->report, "broker %d keeps its data for %s", id, p->name);
                 return false;
             }
         }

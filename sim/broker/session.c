@@ -185,7 +185,7 @@ void reeve_close(struct reeve **zk)
     begin_close(s, !s->host->dropping);
     while (!client_is_over(s->zk) && host_wait(s->host)) {
     }
-    client_free(zk);
-    s->zk = NULL;
+    client_free(&s->zk);
+    *zk = NULL;
     with_client[s->host->index] = NULL;
 }

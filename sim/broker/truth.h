@@ -9,9 +9,9 @@
 // A batch enters the truth when a leader's high watermark passes it, and never changes there.
 //
 // Brokers do not sync before they acknowledge, so a power cut may take committed records from a
-// replica. It counts as damaged until it has caught up. The last intact in-sync replica of a
-// partition never loses its power. But it may leave the in-sync replicas for another reason before
-// the damaged one does. If records are lost then, the protocol allows that, and the run ends early.
+// replica. It counts as damaged until it has caught up. A broker loses data only if, when it starts
+// again, each of its partitions has an intact in-sync replica that runs. That one may fail, too,
+// before the controller has acted. Records may then be lost as in Kafka, and the run ends early.
 #pragma once
 
 #include "broker/base/news.h"

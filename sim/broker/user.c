@@ -12,6 +12,9 @@ const char *const topic_names[TOPICS] = {"steady", "scratch"};
 bool user_works(const struct user *u)
 {
     enum stage stage = u->cluster->stage;
+    if (stage == STAGE_BEGIN && u->cluster->truth.registered + 1 != 1U << u->cluster->brokers_n) {
+        return false; // the topics of coordinators would get fewer replicas
+    }
     if (stage == STAGE_AWAY) {
         return u->role != &admin_role;
     }
