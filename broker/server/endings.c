@@ -3,6 +3,8 @@
 // A transaction has ended: the leaders of its partitions write markers. Those that are led here are
 // written at once, and the other leaders get a request. What fails is tried again with the leaders
 // of that moment, until all have theirs or another broker coordinates the transaction.
+#include <stdlib.h>
+
 #include "base/mem.h"
 #include "broker/server/markers.h"
 #include "broker/server/partitions.h"
@@ -10,14 +12,16 @@
 
 enum {
     AGAIN_MS = 100,
-    VERSION = 1 // of WriteTxnMarkers
+    UNKNOWN = -2, // instead of a leader: the partition is deleted, or not known here yet
+    VERSION = 1   // of WriteTxnMarkers
 };
 
 struct place {
     struct slice topic;
     int32_t partition;
     bool done;
-    bool asked; // in this round
+    bool asked;   // in this round
+    bool missing; // this broker did not know the partition in the last round
 };
 
 struct kending {
@@ -41,6 +45,16 @@ struct share {
     int32_t n;
 };
 
+static int by_name(const void *a, const void *b)
+{
+    const struct place *x = a, *y = b;
+    if (x->topic.n != y->topic.n) {
+        return x->topic.n < y->topic.n ? -1 : 1;
+    }
+    int order = memcmp(x->topic.p, y->topic.p, x->topic.n);
+    return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
 void kendings_add(struct kbroker *b, const struct ktxn_action *a)
 {
     struct kending *e = mem_zalloc(sizeof(*e));
@@ -61,6 +75,7 @@ void kendings_add(struct kbroker *b, const struct ktxn_action *a)
                 (struct place){.topic = topic, .partition = t->partition_ids[k]};
         }
     }
+    qsort(e->places, (size_t)all, sizeof(*e->places), by_name);
     e->due = true;
     e->again.kind = KTIMER_ENDING;
     e->again.owner = e;
@@ -131,14 +146,21 @@ static void on_written(struct kbroker *b, struct kmarkers *m)
     end_share(b, s);
 }
 
+// Kafka answers in an order of its own.
 static void on_answer(struct kbroker *b, struct kpeers_call *ask, const void *answer)
 {
     struct share *s = (struct share *)ask;
     const struct write_txn_markers_response *a = answer;
     const struct write_txn_markers_response_marker *m = a && a->markers_n ? a->markers : NULL;
-    for (int32_t i = 0; m && i < s->n && i < m->topics_n; i++) {
-        if (m->topics[i].partitions_n) {
-            take(s->places[i], m->topics[i].partitions[0].error_code);
+    for (int32_t i = 0; m && i < m->topics_n; i++) {
+        for (int32_t k = 0; k < m->topics[i].partitions_n; k++) {
+            const struct write_txn_markers_response_partition *is = &m->topics[i].partitions[k];
+            struct place key = {.topic = m->topics[i].name, .partition = is->partition_index};
+            struct place *p =
+                bsearch(&key, s->of->places, (size_t)s->of->places_n, sizeof(key), by_name);
+            if (p) {
+                take(p, is->error_code);
+            }
         }
     }
     end_share(b, s);
@@ -172,12 +194,12 @@ static void send_to(struct kbroker *b, int32_t leader, struct share *s)
     arena_fini(&mem);
 }
 
-// -1: it has none at present; -2: the partition was deleted, and needs no marker.
+// -1: it has none at present.
 static int32_t leader_of(const struct kbroker *b, const struct place *p)
 {
     const struct ktopic *t = ktopics_get(&b->topics, p->topic);
     bool there = t && !t->is->deleting && p->partition < t->is->partitions_n;
-    return there ? t->is->partitions[p->partition].leader : -2;
+    return there ? t->is->partitions[p->partition].leader : UNKNOWN;
 }
 
 // All places of the leader of e->places[first].
@@ -204,7 +226,12 @@ static void ask_leader(struct kbroker *b, struct kending *e, int32_t first, int3
 static void run(struct kbroker *b, struct kending *e)
 {
     bool all = true;
+    int16_t error;
     e->due = false;
+    // This broker may have missed an epoch in which another one has written markers.
+    const struct kpartition *own =
+        kpartition_find(b, SLICE_LIT(KTXNS_TOPIC), e->partition, -1, &error);
+    e->txn.coordinator_epoch = own ? own->core.epoch : e->txn.coordinator_epoch;
     for (int32_t i = 0; i < e->places_n; i++) {
         e->places[i].asked = false;
     }
@@ -212,7 +239,9 @@ static void run(struct kbroker *b, struct kending *e)
     for (int32_t i = 0; i < e->places_n; i++) {
         struct place *p = &e->places[i];
         int32_t leader = p->done || p->asked ? -1 : leader_of(b, p);
-        p->done |= leader == -2;
+        // News of topics comes one by one, and at a start __transaction_state may be the first.
+        p->done |= leader == UNKNOWN && p->missing;
+        p->missing = leader == UNKNOWN && b->ready;
         if (leader >= 0) {
             ask_leader(b, e, i, leader);
         }

@@ -20,18 +20,32 @@ const struct kstate_user *kstate_user_of(struct slice topic)
 
 // ---- writes
 
+struct wait {
+    struct kpart_producer is; // first
+    void (*done)(struct kbroker *b, void *owner, int16_t error);
+    void *owner;
+};
+
+// Until the in-sync replicas have the record at this offset.
+static void wait_for(struct kbroker *b, struct kpartition *p, int64_t offset, struct wait *w)
+{
+    w->is = (struct kpart_producer){.kind = KWAIT_STATE, .last_offset = offset};
+    kpartition_step(b, p, (struct kpart_event){.type = KPART_PRODUCED, .producer = &w->is});
+}
+
 struct write {
     struct ktask task;
     struct kwork work;
     struct buf batch;
     const struct kstate_user *user;
     uint64_t id;
-    struct kpart_producer waits;
+    struct wait waits;
     struct ktimer timer;
 };
 
-static void end_write(struct kbroker *b, struct write *w, int16_t error)
+static void end_write(struct kbroker *b, void *write, int16_t error)
 {
+    struct write *w = write;
     const struct kstate_user *user = w->user;
     uint64_t id = w->id;
     ktimers_clear(&b->timers, &w->timer);
@@ -42,7 +56,8 @@ static void end_write(struct kbroker *b, struct write *w, int16_t error)
 
 void kstate_on_acknowledged(struct kbroker *b, struct kpart_producer *p, int16_t error)
 {
-    end_write(b, (struct write *)(void *)((uint8_t *)p - offsetof(struct write, waits)), error);
+    struct wait *w = (struct wait *)p;
+    w->done(b, w->owner, error);
 }
 
 // What a client was told of must not be lost with this broker, so its answer waits until the
@@ -59,15 +74,17 @@ static void on_written(struct kbroker *b, struct ktask *t)
     w->timer.kind = KTIMER_STATE;
     w->timer.owner = w;
     ktimers_set(&b->timers, &w->timer, mono_add_ms(b->env->now, WRITE_TIMEOUT_MS));
-    w->waits.kind = KWAIT_STATE;
-    w->waits.last_offset = w->work.append.out.last_offset;
-    kpartition_step(b, p, (struct kpart_event){.type = KPART_PRODUCED, .producer = &w->waits});
+    w->waits = (struct wait){.done = end_write, .owner = w};
+    wait_for(b, p, w->work.append.out.last_offset, &w->waits);
 }
 
 void kstate_on_timer(struct kbroker *b, void *write)
 {
     struct write *w = write; // it may still be committed; the client tries again
-    kpart_forget_producer(&w->work.partition->core, &w->waits);
+    if (!w) {
+        return; // kstates.round
+    }
+    kpart_forget_producer(&w->work.partition->core, &w->waits.is);
     end_write(b, w, KERR_REQUEST_TIMED_OUT);
 }
 
@@ -77,9 +94,12 @@ void kstate_write(struct kbroker *b, const struct kstate_user *user, int32_t par
     struct kstates *s = &b->states;
     int16_t error;
     struct kpartition *p = kpartition_find(b, slice_str(user->topic), partition, -1, &error);
-    if (!p) {
+    if (!p || !kpart_has_enough(&p->core)) {
+        error = p ? KERR_NOT_ENOUGH_REPLICAS : KERR_NOT_LEADER_OR_FOLLOWER;
         mem_grow((void **)&s->failed, &s->failed_cap, s->failed_n + 1, sizeof(*s->failed));
-        s->failed[s->failed_n++] = (struct kstate_failure){user, id};
+        s->failed[s->failed_n++] = (struct kstate_failure){user, id, error};
+        s->round.kind = KTIMER_STATE;
+        ktimers_set(&b->timers, &s->round, b->env->now);
         return;
     }
     struct write *w = mem_zalloc(sizeof(*w));
@@ -98,7 +118,7 @@ void kstates_run(struct kbroker *b)
     struct kstates *s = &b->states;
     for (size_t i = 0; i < s->failed_n; i++) { // more may fail meanwhile
         struct kstate_failure f = s->failed[i];
-        f.user->on_written(b, f.id, KERR_NOT_LEADER_OR_FOLLOWER);
+        f.user->on_written(b, f.id, f.error);
     }
     s->failed_n = 0;
 }
@@ -114,6 +134,7 @@ struct kstate_load {
     struct ktask task;
     struct kwork work;
     int32_t partition;
+    struct wait waits;
 };
 
 static void read_next(struct kbroker *b, struct kstate_load *l, int64_t offset);
@@ -167,6 +188,17 @@ static void read_next(struct kbroker *b, struct kstate_load *l, int64_t offset)
     kstore_put(&b->store, &l->task);
 }
 
+static void begin_reading(struct kbroker *b, void *load, int16_t error)
+{
+    struct kstate_load *l = load;
+    if (error == KERR_NOT_LEADER_OR_FOLLOWER) {
+        l->work.partition->loading = NULL;
+        mem_free(l);
+    } else {
+        read_next(b, l, l->work.partition->is.start);
+    }
+}
+
 void kstate_on_open(struct kbroker *b, struct kpartition *p)
 {
     struct kstate_load *l = mem_zalloc(sizeof(*l));
@@ -174,7 +206,8 @@ void kstate_on_open(struct kbroker *b, struct kpartition *p)
     l->work.partition = p;
     p->loading = l;
     p->user->on_load(b, p);
-    read_next(b, l, p->is.start);
+    l->waits = (struct wait){.done = begin_reading, .owner = l};
+    wait_for(b, p, p->user->loads_committed ? p->core.log.end - 1 : -1, &l->waits);
 }
 
 void kstate_on_close(struct kbroker *b, struct kpartition *p)

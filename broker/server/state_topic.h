@@ -5,11 +5,15 @@
 // acknowledged when the in-sync replicas have it, since clients are told of it.
 #pragma once
 
+#include "broker/base/timers.h"
 #include "broker/server/store.h"
 
 // A coordinator. Each write gets one on_written, also after on_unload.
 struct kstate_user {
     const char *topic;
+    // It acts on what it loads. So it waits until the whole log is committed, or the next leader
+    // might lack a decision that has been carried out.
+    bool loads_committed;
     void (*on_load)(struct kbroker *b, const struct kpartition *p);
     void (*on_records)(struct kbroker *b, int32_t partition, struct slice batches); // next ones
     void (*on_loaded)(struct kbroker *b, int32_t partition, int16_t error);
@@ -20,6 +24,7 @@ struct kstate_user {
 struct kstate_failure {
     const struct kstate_user *user;
     uint64_t id;
+    int16_t error;
 };
 
 struct kstates {
@@ -27,6 +32,7 @@ struct kstates {
     // call to it.
     struct kstate_failure *failed;
     size_t failed_n, failed_cap;
+    struct ktimer round; // brings about another one
 };
 
 const struct kstate_user *kstate_user_of(struct slice topic); // NULL: an ordinary topic

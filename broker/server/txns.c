@@ -147,6 +147,7 @@ static void on_written(struct kbroker *b, uint64_t id, int16_t error)
 }
 
 const struct kstate_user ktxns_state = {.topic = KTXNS_TOPIC,
+                                        .loads_committed = true,
                                         .on_load = on_load,
                                         .on_records = on_records,
                                         .on_loaded = on_loaded,

@@ -71,6 +71,7 @@ static int16_t error_of(int16_t error)
     switch (error) {
     case KERR_NONE:
     case KERR_INVALID_PRODUCER_ID_MAPPING:
+    case KERR_INVALID_TXN_STATE: // of Kafka before 3.8
     case KERR_TRANSACTION_ABORTABLE:
         return error;
     case KERR_PRODUCER_FENCED:
@@ -95,18 +96,31 @@ static void take_part(struct kbroker *b, const struct kquestion *q, struct kques
     }
 }
 
+// reeve-broker answers in the order of the request, so the search begins there. Kafka has its own.
+static int16_t result_of(const struct add_partitions_to_txn_response_transaction *a,
+                         const struct kquestion_part *part, int32_t from)
+{
+    for (int32_t i = 0; i < a->topic_results_n; i++) {
+        const struct add_partitions_to_txn_response_topic *t =
+            &a->topic_results[(from + i) % a->topic_results_n];
+        int32_t n = slice_eq(t->name, part->topic) ? t->results_by_partition_n : 0;
+        for (int32_t k = 0; k < n; k++) {
+            if (t->results_by_partition[k].partition_index == part->partition) {
+                return t->results_by_partition[k].partition_error_code;
+            }
+        }
+    }
+    return KERR_COORDINATOR_NOT_AVAILABLE;
+}
+
 static void take_answer(struct kbroker *b, struct kquestion *q,
                         const struct add_partitions_to_txn_response *a)
 {
-    bool good = a && !a->error_code && a->results_by_transaction_n == 1 &&
-                a->results_by_transaction[0].topic_results_n == q->parts_n;
+    bool good = a && !a->error_code && a->results_by_transaction_n == 1;
     for (int32_t i = 0; i < q->parts_n; i++) {
-        const struct add_partitions_to_txn_response_topic *t =
-            good ? &a->results_by_transaction[0].topic_results[i] : NULL;
         take_part(b, q, &q->parts[i],
-                  t && t->results_by_partition_n == 1
-                      ? t->results_by_partition[0].partition_error_code
-                      : KERR_COORDINATOR_NOT_AVAILABLE);
+                  good ? result_of(a->results_by_transaction, &q->parts[i], i)
+                       : KERR_COORDINATOR_NOT_AVAILABLE);
     }
     q->done(b, q);
 }
@@ -125,6 +139,14 @@ static void on_own_answer(struct kbroker *b, void *question, const void *answer)
 
 void kquestion_ask(struct kbroker *b, struct kquestion *q)
 {
+    if (!b->set->txn_verification) {
+        for (int32_t i = 0; i < q->parts_n; i++) {
+            note_question(b, q, &q->parts[i]);
+            take_part(b, q, &q->parts[i], KERR_NONE);
+        }
+        q->done(b, q);
+        return;
+    }
     int32_t partition;
     struct arena mem = {0};
     struct add_partitions_to_txn_request_topic *t =

@@ -233,14 +233,37 @@ static void test_a_crash_before_the_markers(void **state)
     assert_true(krig_run_job(w.r, ENV_LANE_LOG));
     krig_crash(w.r, false);
     w.c = krig_connect(w.r);
+    krig_topic(w.r, "__transaction_state", 2); // t is not known yet, and not deleted either
     krig_topic(w.r, "t", 1);
     krig_topic(w.r, "__consumer_offsets", 2);
     assert_int_equal(fetch(&w, 0)->last_stable_offset, 0);
-    krig_topic(w.r, "__transaction_state", 2);
     krig_pass_ms(w.r, 1000);
     const struct fetch_response_partition *p = fetch(&w, 0);
     assert_true(p->records.n > 0);
     assert_int_equal(p->aborted_transactions_n, 0);
+    krig_free(&w.r);
+}
+
+static void test_a_deleted_topic_needs_no_marker(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    assert_int_equal(add(&w, "t"), 0);
+    krig_topic_gone(w.r, "t");
+    assert_int_equal(end(&w, true), 0);
+    krig_pass_ms(w.r, 1000);
+    assert_int_equal(init(&w), 0);
+    krig_free(&w.r);
+}
+
+static void test_without_verification(void **state)
+{
+    (void)state;
+    struct world w = {.r = krig_new("transaction.partition.verification.enable=false")};
+    w.c = krig_connect(w.r);
+    krig_topic(w.r, "t", 1);
+    assert_int_equal(produce(&w, "a"), 0); // there is no coordinator to ask
     krig_free(&w.r);
 }
 
@@ -252,6 +275,8 @@ int main(void)
         cmocka_unit_test(test_an_old_producer_is_fenced),
         cmocka_unit_test(test_offsets_appear_with_the_commit),
         cmocka_unit_test(test_a_crash_before_the_markers),
+        cmocka_unit_test(test_a_deleted_topic_needs_no_marker),
+        cmocka_unit_test(test_without_verification),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
