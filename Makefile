@@ -83,7 +83,7 @@ WARN     := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes $(WERROR)
 CPPFLAGS += -Isrc -Iinclude -I. -MMD -MP
 STD      := -std=gnu11 -pthread
 LIBS     := -Wl,--as-needed -luv -lssl -lcrypto -ldeflate -lz -lsnappy -llz4 -lzstd \
-            -ledit -ljansson -lpthread
+            -luring -ledit -ljansson -lpthread
 # snappy is written in C++. As a shared library it would load the whole C++ runtime into every
 # process. The static archives are linked instead where they are installed, which adds a small part
 # of it.
