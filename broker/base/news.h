@@ -61,6 +61,7 @@ struct kcluster_broker {
     const struct kcluster_endpoint *endpoints;
     int32_t endpoints_n;
     bool crashed; // ours: it may have lost records before its start
+    int64_t born; // ours: the epoch of the first registration of its process; 0: this one
     bool too_old; // its inter.broker.protocol.version is below 2.7
 };
 

@@ -58,6 +58,7 @@ static void do_register(struct kzk *k)
 {
     struct arena a = {0};
     struct buf json = {0};
+    k->self.born = k->born;
     kznode_put_broker(&json, &k->self, wall_ms());
     const char *path = kzk_path(k, &a, "/brokers/ids/%d", k->self.id);
     // Kafka creates the node without data and then sets it: its czxid is the broker's epoch.
@@ -143,9 +144,60 @@ static void on_registered(void *ctx, const struct reeve_result *r)
     arena_fini(&a);
 }
 
+// Whether a partition has this broker and others in sync, and none of the others is registered.
+static bool lacks_others(const struct kzk *k, const struct kcluster_partition *p)
+{
+    bool lacks = p->isr_n > 1 && kcluster_ids_have(p->isr, p->isr_n, k->self.id);
+    for (int32_t i = 0; lacks && i < p->isr_n; i++) {
+        lacks = p->isr[i] == k->self.id || !kzk_broker(k, p->isr[i]);
+    }
+    return lacks;
+}
+
+static bool would_lead_alone(const struct kzk *k)
+{
+    struct arena a = {0};
+    bool would = false;
+    size_t at = 0;
+    for (struct kname *x; !would && (x = knames_next(&k->topics, &at));) {
+        for (int32_t i = 0; !would; i++) {
+            struct slice data;
+            struct kcluster_partition p;
+            arena_reset(&a);
+            const char *path =
+                kzk_path(k, &a, "/brokers/topics/%.*s/partitions/%d/state", SLICE_ARG(x->name), i);
+            if (!kzk_node(k, KZK_BROKERS, path, &a, &data, NULL)) {
+                break;
+            }
+            would = kznode_get_state(data, &a, &p) && lacks_others(k, &p);
+        }
+    }
+    arena_fini(&a);
+    return would;
+}
+
+// The first in-sync replica that registers leads, and the others cut their logs to its end. So one
+// that may have lost records lets them go first, for as long as a session lasts.
+static bool yields(struct kzk *k)
+{
+    int64_t left_ms = k->alone_by_ms - reeve_now_ms(k->zk);
+    if (!k->self.crashed || k->born || left_ms <= 0 || !would_lead_alone(k)) {
+        return false;
+    }
+    if (!k->waiting) {
+        log_info(&k->log,
+                 "the last stop was not clean; waiting up to %lld ms for other in-sync replicas, "
+                 "which may have more records",
+                 (long long)left_ms);
+        k->waiting = true;
+    }
+    kzk_later(k, look_again);
+    return true;
+}
+
 void kzk_register(struct kzk *k)
 {
-    if (k->connected && !k->registered && !k->registering && !k->resigned) {
+    if (k->connected && !k->registered && !k->registering && !k->resigned && !yields(k)) {
         k->registering = true;
         do_register(k);
     }

@@ -167,7 +167,8 @@ void kzk_tell_brokers(struct kzk *k)
     for (int32_t i = 0; i < n; i++) {
         const struct kcluster_broker *b = &k->brokers[i];
         // Kafka's brokers do not say how they have stopped.
-        all[i] = (struct kctl_broker_is){b->id, b->epoch, b->crashed || !b->ours};
+        int64_t born = b->born ? b->born : b->epoch;
+        all[i] = (struct kctl_broker_is){b->id, b->epoch, b->crashed || !b->ours ? born : 0};
     }
     kzk_control(k, &(struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = n});
     mem_free(all);

@@ -357,6 +357,7 @@ bool kznode_get_broker(struct slice text, struct arena *a, struct kcluster_broke
     to->rack = text_of(json_object_get(j, "rack"), a);
     to->ours = json_is_true(json_object_get(j, "reeve"));
     to->crashed = json_is_true(json_object_get(j, "reeve_crashed"));
+    to->born = number_of(json_object_get(j, "reeve_born"), 0);
     to->too_old = j && number_of(json_object_get(j, "version"), 0) < 5;
     json_decref(j);
     return to->endpoints_n > 0;
@@ -379,7 +380,7 @@ void kznode_put_broker(struct buf *b, const struct kcluster_broker *of, int64_t 
     }
     buf_fmt(b, "],");
     if (of->crashed) {
-        buf_fmt(b, "\"reeve_crashed\":true,");
+        buf_fmt(b, "\"reeve_crashed\":true,\"reeve_born\":%lld,", (long long)of->born);
     }
     if (of->rack.p) {
         buf_fmt(b, "\"rack\":");

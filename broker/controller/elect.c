@@ -15,7 +15,7 @@ void kctl_note_fall(struct kctl_partition *p, int64_t epoch)
 
 static bool has_fallen(const struct kctl_partition *p, const struct kctl_broker *b)
 {
-    return b && p->cause.fell && b->epoch >= p->cause.fell;
+    return b && p->cause.fell && b->lost >= p->cause.fell;
 }
 
 // Whether a replica counts. A level is used if no replica passes the one before: without doubts; is

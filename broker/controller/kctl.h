@@ -36,9 +36,9 @@ struct kctl_topic;
 struct kctl_broker_is {
     int32_t id;
     int64_t epoch; // czxid of its registration
-    // It may have lost records before it registered. Where a partition's state is older than that,
-    // other in-sync replicas are preferred, and a new leader epoch begins.
-    bool lost;
+    // The epoch of its first registration after it may have lost records; 0: never. Where
+    // a partition's state is older, other in-sync replicas are preferred, in a new leader epoch.
+    int64_t lost;
 };
 
 enum kctl_write_type {

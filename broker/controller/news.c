@@ -66,14 +66,15 @@ static int compare(const void *x, const void *y)
 
 // The broker was down, and has come back. Where it still counts as in sync, it may lack records,
 // and what it leads needs a new epoch.
-static void note_fall(struct kctl *c, const struct kctl_broker *b)
+static void note_fall(struct kctl *c, const struct kctl_broker *b, bool unnoticed)
 {
     struct kctl_topic *t;
     TAILQ_FOREACH (t, &c->all, link) {
         for (int32_t i = 0; i < t->partitions_n; i++) {
-            if (klist_has(t->partitions[i].is.isr, b->id) ||
-                klist_has(t->partitions[i].next.isr, b->id)) {
-                kctl_note_fall(&t->partitions[i], b->epoch);
+            struct kctl_partition *p = &t->partitions[i];
+            if ((unnoticed || b->lost > p->written) &&
+                (klist_has(p->is.isr, b->id) || klist_has(p->next.isr, b->id))) {
+                kctl_note_fall(p, b->lost);
             }
         }
     }
@@ -93,7 +94,8 @@ void kctl_on_brokers(struct kctl *c, const struct kctl_broker_is *all, int32_t n
         }
         c->brokers[i] =
             (struct kctl_broker){.id = all[i].id, .epoch = all[i].epoch, .lost = all[i].lost};
-        note_fall(c, &c->brokers[i]);
+        bool unnoticed = known ? all[i].lost > known->epoch : all[i].lost == all[i].epoch;
+        note_fall(c, &c->brokers[i], unnoticed);
     }
     qsort(c->brokers, (size_t)n, sizeof(*c->brokers), compare);
     for (int32_t i = 0; i < old.brokers_n; i++) {
@@ -142,6 +144,7 @@ static void take_replicas(struct kctl *c, struct kctl_topic *t, struct kctl_part
 static void take_state(struct kctl *c, struct kctl_topic *t, struct kctl_partition *p,
                        const struct kcluster_partition *is)
 {
+    p->written = is->written;
     if (p->trust != KCTL_LOST && is->version <= p->version) {
         t->late |= is->version < p->version;
         return;
@@ -152,8 +155,8 @@ static void take_state(struct kctl *c, struct kctl_topic *t, struct kctl_partiti
     replace(&p->is.isr, klist_new(is->isr, is->isr_n));
     for (int32_t i = 0; i < is->isr_n; i++) {
         const struct kctl_broker *b = kctl_find_broker(c, is->isr[i]);
-        if (b && b->lost && b->epoch > is->written) {
-            kctl_note_fall(p, b->epoch);
+        if (b && b->lost > is->written) {
+            kctl_note_fall(p, b->lost);
         }
     }
     if (p->trust == KCTL_SURE) { // the leader has changed who is in sync

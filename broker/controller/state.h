@@ -34,7 +34,7 @@ struct kctl_cause {
     bool replicas;     // they have changed
     bool heirs;        // the reassignment comes to its end
     bool stale_leader; // it does not know the present version
-    // In-sync replicas whose brokers have this epoch or a later one were down unnoticed; 0: none.
+    // In-sync replicas whose brokers have at least this `lost` may lack records; 0: none.
     int64_t fell;
 };
 
@@ -47,6 +47,7 @@ struct kctl_partition {
     struct klist *heirs;
     struct kctl_state is;
     int32_t version; // of the znode that says so; -1: there is none
+    int64_t written; // mzxid of that znode, as it was told last
     enum kctl_trust trust;
     bool writing, checking; // one of them: `next`, or only the version, is under way
     struct kctl_state next;
@@ -92,7 +93,7 @@ TAILQ_HEAD(kctl_topics, kctl_topic);
 struct kctl_broker {
     int32_t id;
     int64_t epoch;
-    bool lost;
+    int64_t lost;
     bool leaving;
     uint64_t leave;   // the ask to be answered; 0: none
     uint64_t told;    // knows all changes up to this one

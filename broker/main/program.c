@@ -113,6 +113,8 @@ enum err kprogram_end(struct kprogram *p, bool clean)
 {
     enum err first = ERR_OK;
     if (p->broker) {
+        // The cluster has yet to hear of an earlier crash.
+        clean &= p->was_clean || kbroker_has_joined(p->broker);
         kbroker_free(&p->broker);
     }
     for (size_t i = 0; i < p->dirs_n; i++) {

@@ -141,6 +141,11 @@ void kbroker_endpoints(const struct kbroker *b, struct arena *mem, struct kclust
                                    .endpoints_n = (int32_t)b->bound_n};
 }
 
+bool kbroker_has_joined(const struct kbroker *b)
+{
+    return b->ready;
+}
+
 // ---- stop
 
 static void stop(struct kbroker *b)

@@ -66,7 +66,7 @@ static bool belongs(const struct kctl_item *item, enum step step)
 
 static bool begins_topic(const struct draft *d, int32_t i)
 {
-    return i == 0 || !slice_eq(d->items[i]->topic, d->items[i - 1]->topic);
+    return i == 0 || kname_compare(d->items[i]->topic, d->items[i - 1]->topic) != 0;
 }
 
 static int32_t *ids(const int32_t *of) // the encoder only reads them

@@ -52,7 +52,7 @@ static struct ring make_ring(const struct kbroker *b, struct arena *mem)
     for (int32_t i = 1; i < r.n; i++) {
         r.seats[i] = (struct seat){.id = all[i].id, .rack = r.racks};
         for (int32_t k = 0; k < i; k++) {
-            if (slice_eq(all[k].rack, all[i].rack)) {
+            if (kname_compare(all[k].rack, all[i].rack) == 0) {
                 r.seats[i].rack = r.seats[k].rack;
                 r.seats[i].rank++;
             }

@@ -11,7 +11,8 @@ void kw_feed_brokers(struct kw *w, int node)
     int32_t n = 0;
     for (int i = KW_NODES - 1; i >= 0; i--) {
         if (w->nodes[node].copy.brokers[i]) {
-            all[n++] = (struct kctl_broker_is){.id = i, .epoch = w->nodes[node].copy.brokers[i]};
+            int64_t epoch = w->nodes[node].copy.brokers[i];
+            all[n++] = (struct kctl_broker_is){.id = i, .epoch = epoch, .lost = epoch};
         }
     }
     kw_step(w, node, &(struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = n});
@@ -31,6 +32,7 @@ void kw_feed_topic(struct kw *w, int node, int topic)
     for (int i = 0; i < t->partitions_n; i++) {
         p[i] = (struct kcluster_partition){.leader = t->is[i].leader,
                                            .leader_epoch = t->is[i].epoch,
+                                           .written = INT64_MAX, // this world loses no records
                                            .version = t->is[i].version,
                                            .replicas = t->replicas[i].id,
                                            .replicas_n = t->replicas[i].n,

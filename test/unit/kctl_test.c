@@ -223,10 +223,10 @@ static void test_an_unclean_election_only_if_allowed(void **state)
 static void test_a_broker_that_was_down_unnoticed_loses_its_place(void **state)
 {
     (void)state;
-    struct kctl_broker_is all[] = {{.id = 2, .epoch = 20}, {.id = 1, .epoch = 99}};
+    struct kctl_broker_is all[] = {{.id = 2, .epoch = 20}, {.id = 1, .epoch = 99, .lost = 99}};
     step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = 2});
     expect(2, 1, "2");
-    all[0].epoch = 100;
+    all[0].epoch = all[0].lost = 100;
     step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = 2});
     expect(2, 2, "2"); // nobody else can lead, but in a new epoch
 }
@@ -264,7 +264,7 @@ static void test_a_conflict_waits_for_what_is_there(void **state)
 static void test_a_new_controller_sees_who_has_crashed(void **state)
 {
     (void)state;
-    struct kctl_broker_is all[] = {{1, 60, true}, {2, 70, true}, {3, 30, true}};
+    struct kctl_broker_is all[] = {{1, 60, 60}, {2, 70, 55}, {3, 80, 30}}; // 3 has a new session
     kctl_free(&is.c);
     is.c = kctl_new(false, 1);
     is.partitions[0].written = 50;
