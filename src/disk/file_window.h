@@ -7,7 +7,7 @@
 
 #include "env.h"
 
-enum { FILE_WINDOW_BYTES = 1024 * 1024 };
+enum { FILE_WINDOW_BYTES = 128 * 1024 };
 
 struct file_window {
     struct env *env;

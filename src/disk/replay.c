@@ -255,9 +255,11 @@ static enum err replay_entry(struct reader *rd, struct slice entry)
         return damaged(rd, ERR_CORRUPT, "a record is malformed");
     }
     struct apply_out out = {0};
+    int32_t changes = txn_changes(entry);
+    tree_replay_expect(rd->tree, changes);
     apply_txn(rd->tree, &txn, &rd->arena, &out);
     rd->r->txns++;
-    rd->r->changes += txn_changes(entry);
+    rd->r->changes += changes;
     if (rd->options->tail) {
         log_tail_put(rd->options->tail, hdr.zxid, entry);
     }

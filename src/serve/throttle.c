@@ -122,7 +122,7 @@ void throttle_check(const struct throttle *t)
     size_t conns = 0;
     index_check(&t->by_addr);
     for (uint32_t b = 0; b < t->by_addr.buckets; b++) {
-        for (uint32_t h = *index_head(&t->by_addr, b); h; h = addr_at(t, h)->link.next) {
+        for (uint32_t h = index_chain_at(&t->by_addr, b)->first; h; h = addr_at(t, h)->link.next) {
             must(addr_at(t, h)->n > 0);
             conns += addr_at(t, h)->n;
         }

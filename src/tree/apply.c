@@ -7,11 +7,16 @@
 #include "tree/node.h"
 #include "wire/path.h"
 
+enum { PARTS_AHEAD = 3 };
+
 struct ctx {
     struct tree *t;
     const struct txn_header *hdr;
     struct arena *a;
     struct apply_out *out;
+    // The parent of the last created node, because a multi often creates siblings. 0: none.
+    uint32_t parent;
+    struct slice parent_path;
 };
 
 static void fire(struct ctx *c, enum watch_list list, int32_t type, struct slice path, int32_t acl,
@@ -77,18 +82,30 @@ static void create_again(struct ctx *c, uint32_t parent, uint32_t h, const struc
     r->err = ZK_NODEEXISTS;
 }
 
+static uint32_t find_parent(struct ctx *c, struct slice up)
+{
+    // A parent is stored as "" or is longer than "/". Otherwise "//x" would be a
+    // second name of "/x".
+    if (!up.p || up.n == 1) {
+        return 0;
+    }
+    if (!c->parent || !slice_eq(up, c->parent_path)) {
+        c->parent = tree_find(c->t, up);
+        c->parent_path = up;
+    }
+    return c->parent;
+}
+
 static void apply_create(struct ctx *c, const struct creation *x, struct apply_result *r)
 {
     struct tree *t = c->t;
     struct slice up = path_parent(x->path);
-    // A parent is stored as "" or is longer than "/". Otherwise "//x" would be a
-    // second name of "/x".
-    uint32_t parent = up.p && up.n != 1 ? tree_find(t, up) : 0;
+    uint32_t parent = find_parent(c, up);
     if (!parent) {
         r->err = ZK_NONODE;
         return;
     }
-    struct slice name = path_base(x->path);
+    struct slice name = slice_skip(x->path, up.n + 1);
     if (!name.n) {
         r->err = ZK_NONODE;
         return;
@@ -144,6 +161,7 @@ static void apply_delete(struct ctx *c, struct slice path, struct apply_result *
     int32_t acl = node_at(t, h)->acl;
     uint32_t data_len = node_data_len(node_at(t, h));
     node_remove(t, h);
+    c->parent = 0;
     quota_on_delete(t, path, data_len);
     fire(c, WATCH_LIST_DATA, EVENT_DELETED, path, acl, false);
     fire(c, WATCH_LIST_CHILD, EVENT_DELETED, path, acl, true);
@@ -264,6 +282,11 @@ static void apply_multi(struct ctx *c, const struct txn *txn, struct apply_resul
     r->parts_n = txn->parts_n;
     for (int32_t i = 0; i < txn->parts_n; i++) {
         struct apply_result *part = &r->parts[i];
+        if (c->parent && i + PARTS_AHEAD < txn->parts_n &&
+            txn->parts[i + PARTS_AHEAD].type == OP_CREATE) {
+            node_prefetch_child(c->t, c->parent,
+                                path_base(txn->parts[i + PARTS_AHEAD].create.path));
+        }
         if (!failed || txn->parts[i].type == OP_ERROR) {
             apply_body(c, &txn->parts[i], part);
             behind = failed;
@@ -276,7 +299,7 @@ static void apply_multi(struct ctx *c, const struct txn *txn, struct apply_resul
 
 void apply_txn(struct tree *t, const struct txn *txn, struct arena *a, struct apply_out *out)
 {
-    struct ctx c = {t, &txn->hdr, a, out};
+    struct ctx c = {.t = t, .hdr = &txn->hdr, .a = a, .out = out};
     *out = (struct apply_out){0};
     for (size_t i = 0; i < t->acl_dropped_n; i++) {
         acl_table_unref(t->acls, t->acl_dropped[i]);

@@ -57,10 +57,6 @@ static void enqueue(struct tree *t, uint32_t h)
     }
     l->queue[l->queued++ % LOAD_QUEUE] = h;
     index_prefetch(&t->names, node_at(t, h)->link.hash);
-    if (l->queued - l->settled > LOAD_QUEUE / 2) {
-        uint32_t earlier = l->queue[(l->queued - LOAD_QUEUE / 2) % LOAD_QUEUE];
-        index_prefetch_item(&t->names, node_at(t, earlier)->link.hash);
-    }
 }
 
 static bool is_path(const struct buf *b, struct slice path)
@@ -151,6 +147,13 @@ void tree_load_digest(struct tree *t, int64_t zxid, uint64_t digest)
     t->target_set = true;
     if (zxid == t->zxid) {
         digest_applied(t, zxid, false, 0, 0);
+    }
+}
+
+void tree_replay_expect(struct tree *t, int32_t changes)
+{
+    if (t->nodes.free_head == 0 && t->names.count + (uint32_t)changes > t->names.buckets) {
+        index_double(&t->names);
     }
 }
 

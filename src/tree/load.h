@@ -22,3 +22,6 @@ must_check enum err tree_load_end(struct tree *t, int64_t zxid);
 void tree_load_digest(struct tree *t, int64_t zxid, uint64_t digest);
 // After the replay of the log: recounts quotas and removes unused ACL lists.
 void tree_replay_end(struct tree *t);
+// Before a transaction with so many changes is replayed. No client waits during a replay, so the
+// index may grow in one long step, which is cheaper than many short ones.
+void tree_replay_expect(struct tree *t, int32_t changes);

@@ -13,6 +13,7 @@ uint32_t node_child(const struct tree *t, uint32_t parent, struct slice name)
     uint32_t h = index_first(&t->names, hash_name(t, parent, name));
     while (h) {
         const struct node *n = node_at(t, h);
+        __builtin_prefetch(&n->mtime); // the caller wants the stat, too
         if (n->parent == parent && n->block->name_len == name.n &&
             memcmp(n->block->bytes, name.p, name.n) == 0) {
             break;
@@ -20,6 +21,11 @@ uint32_t node_child(const struct tree *t, uint32_t parent, struct slice name)
         h = index_next(&t->names, h);
     }
     return h;
+}
+
+void node_prefetch_child(const struct tree *t, uint32_t parent, struct slice name)
+{
+    index_prefetch(&t->names, hash_name(t, parent, name));
 }
 
 int64_t node_owner(const struct tree *t, uint32_t h)

@@ -34,6 +34,7 @@ struct block {
 struct node {
     uint32_t parent, first_child, next, prev;
     struct index_link link;
+    struct block *block; // what a search needs is in these 32 bytes, and so in one cache line
     uint32_t children : 28;
     uint32_t kind : 2;   // enum node_kind
     uint32_t walked : 1; // equal to walk.mark: the current walk has written the node or will not,
@@ -43,7 +44,6 @@ struct node {
     int32_t version, cversion, aversion;
     uint32_t crc; // CRC-32 of path and data, from which the node's digest is computed
     int64_t czxid, mzxid, pzxid, ctime, mtime;
-    struct block *block;
 };
 _Static_assert(sizeof(struct node) == 96, "the memory budget of a node");
 
@@ -190,6 +190,8 @@ struct node_init {
 };
 
 uint32_t node_child(const struct tree *t, uint32_t parent, struct slice name);
+// Prepares a later node_child().
+void node_prefetch_child(const struct tree *t, uint32_t parent, struct slice name);
 // Creates a node. It must not exist yet. `path` is its full path; parent 0 creates the root.
 uint32_t node_create(struct tree *t, uint32_t parent, struct slice path,
                      const struct node_init *in);
