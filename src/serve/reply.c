@@ -98,11 +98,11 @@ static void put_part(struct buf *b, const struct apply_result *r, bool with_stat
     case OP_CREATE_TTL:
         put_multi_header(b, OP_CREATE2, false, 0);
         jute_put_bytes(b, r->path);
-        jute_put_record(b, &record_node_stat, &r->stat);
+        jute_put_stat(b, &r->stat);
         break;
     case OP_SET_DATA:
         put_multi_header(b, OP_SET_DATA, false, 0);
-        jute_put_record(b, &record_node_stat, &r->stat);
+        jute_put_stat(b, &r->stat);
         break;
     case OP_ERROR:
         put_multi_header(b, OP_ERROR, false, r->err);
@@ -162,15 +162,15 @@ static void put_body(struct buf *b, int32_t op, struct slice forms, const struct
     case OP_CREATE_CONTAINER:
     case OP_CREATE_TTL:
         jute_put_bytes(b, r->path);
-        jute_put_record(b, &record_node_stat, &r->stat);
+        jute_put_stat(b, &r->stat);
         break;
     case OP_RECONFIG:
         jute_put_bytes(b, txn->body.type == OP_RECONFIG ? txn->body.set_data.data : SLICE_NULL);
-        jute_put_record(b, &record_node_stat, &r->stat);
+        jute_put_stat(b, &r->stat);
         break;
     case OP_SET_DATA:
     case OP_SET_ACL:
-        jute_put_record(b, &record_node_stat, &r->stat);
+        jute_put_stat(b, &r->stat);
         break;
     case OP_MULTI:
         put_parts(b, forms, txn, r);

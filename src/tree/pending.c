@@ -143,7 +143,7 @@ static uint32_t make_rec(struct pending *p, struct slice stored, uint32_t hash)
     return h;
 }
 
-uint32_t pending_touch(struct pending *p, struct slice path)
+uint32_t pending_touch(struct pending *p, struct slice path, const struct pnode *known)
 {
     struct slice stored = path_stored(path);
     uint32_t hash = hash_path(p, stored);
@@ -151,10 +151,12 @@ uint32_t pending_touch(struct pending *p, struct slice path)
     if (h) {
         note_undo(p, h, false);
     } else {
-        uint32_t node = tree_find(p->t, path);
-        must(node != 0);
         h = make_rec(p, stored, hash);
-        from_tree(p->t, node, &rec_at(p, h)->n);
+        if (known) {
+            rec_at(p, h)->n = *known;
+        } else {
+            from_tree(p->t, tree_find(p->t, path), &rec_at(p, h)->n);
+        }
     }
     must(!rec_at(p, h)->n.deleted);
     p->digest -= digest_of(p, rec_at(p, h));
@@ -213,7 +215,7 @@ void pending_set_acl(struct pending *p, uint32_t h, const struct acl_vec *v)
 
 void pending_delete(struct pending *p, struct slice path, int64_t zxid)
 {
-    uint32_t up = pending_touch(p, path_parent(path));
+    uint32_t up = pending_touch(p, path_parent(path), NULL);
     struct pnode *parent = &rec_at(p, up)->n;
     must(parent->children > 0);
     parent->children--;
@@ -221,7 +223,7 @@ void pending_delete(struct pending *p, struct slice path, int64_t zxid)
         parent->pzxid = zxid;
     }
     pending_done(p, up);
-    uint32_t h = pending_touch(p, path);
+    uint32_t h = pending_touch(p, path, NULL);
     rec_at(p, h)->n.deleted = true;
     pending_done(p, h);
 }

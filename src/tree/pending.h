@@ -92,7 +92,8 @@ void pending_rollback(struct pending *p);
 bool pending_get(const struct pending *p, struct slice path, struct pnode *n);
 const struct acl_vec *pending_acl(const struct pending *p, const struct pnode *n);
 // Returns the record of an existing node, to change it. pending_done() must follow the change.
-uint32_t pending_touch(struct pending *p, struct slice path);
+// `known` is NULL, or what pending_get() has just returned, which saves a search in the tree.
+uint32_t pending_touch(struct pending *p, struct slice path, const struct pnode *known);
 void pending_done(struct pending *p, uint32_t h);
 // Creates a record for a node that does not exist or is deleted. All its fields are zero.
 uint32_t pending_make(struct pending *p, struct slice path, struct slice data);

@@ -99,9 +99,9 @@ static void fill_create(struct txn_body *out, const struct create_order *o, stru
 
 // Updates the parent. The counter for sequential names wraps around; the cversion that
 // apply stores only grows.
-static int32_t count_creation(struct prep *x, struct slice parent_path)
+static int32_t count_creation(struct prep *x, struct slice parent_path, const struct pnode *parent)
 {
-    uint32_t h = pending_touch(x->p, parent_path);
+    uint32_t h = pending_touch(x->p, parent_path, parent);
     struct pnode *n = &rec_at(x->p, h)->n;
     n->cversion_seq = wrap_add(n->cversion_seq, 1);
     int32_t stored = n->cversion_seq == -1 ? wrap_add(n->cversion, 1) : n->cversion_seq;
@@ -171,7 +171,7 @@ enum zkerr prep_create(struct prep *x, const struct create_order *o, struct txn_
         return ZK_QUOTAEXCEEDED;
     }
     int64_t owner = owner_of(x, o);
-    int32_t cversion = count_creation(x, up);
+    int32_t cversion = count_creation(x, up, &parent);
     put_node(x, path, o, &acl, owner);
     fill_create(out, o, path, &acl, cversion, owner);
     return ZK_OK;
@@ -291,7 +291,7 @@ enum zkerr prep_set_data(struct prep *x, const struct set_data_request *r, struc
     if (!version_fits(node.version, r->version)) {
         return ZK_BADVERSION;
     }
-    uint32_t h = pending_touch(x->p, r->path);
+    uint32_t h = pending_touch(x->p, r->path, &node);
     struct pnode *n = &rec_at(x->p, h)->n;
     n->version = wrap_add(n->version, 1);
     n->mzxid = x->zxid;
@@ -327,7 +327,7 @@ enum zkerr prep_set_acl(struct prep *x, const struct set_acl_request *r, struct 
     if (!version_fits(node.aversion, r->version)) {
         return ZK_BADVERSION;
     }
-    uint32_t h = pending_touch(x->p, r->path);
+    uint32_t h = pending_touch(x->p, r->path, &node);
     rec_at(x->p, h)->n.aversion = wrap_add(node.aversion, 1);
     pending_set_acl(x->p, h, &acl);
     pending_done(x->p, h);
@@ -348,7 +348,7 @@ enum zkerr prep_reconfig(struct prep *x, struct txn_body *out)
     if (e) {
         return e;
     }
-    uint32_t h = pending_touch(x->p, path);
+    uint32_t h = pending_touch(x->p, path, NULL);
     struct pnode *n = &rec_at(x->p, h)->n;
     n->version = -1;
     n->mzxid = x->zxid;

@@ -9,24 +9,11 @@
 #include "wire/ops.h"
 #include "wire/path.h"
 
-enum { STAT_LEN = 68 };
-
 static void put_stat(const struct tree *t, uint32_t h, struct buf *out)
 {
     struct node_stat st;
     tree_node_stat(t, h, &st);
-    uint8_t *p = buf_reserve(out, STAT_LEN);
-    be64_put(p, (uint64_t)st.czxid);
-    be64_put(p + 8, (uint64_t)st.mzxid);
-    be64_put(p + 16, (uint64_t)st.ctime);
-    be64_put(p + 24, (uint64_t)st.mtime);
-    be32_put(p + 32, (uint32_t)st.version);
-    be32_put(p + 36, (uint32_t)st.cversion);
-    be32_put(p + 40, (uint32_t)st.aversion);
-    be64_put(p + 44, (uint64_t)st.ephemeral_owner);
-    be32_put(p + 52, (uint32_t)st.data_length);
-    be32_put(p + 56, (uint32_t)st.num_children);
-    be64_put(p + 60, (uint64_t)st.pzxid);
+    jute_put_stat(out, &st);
 }
 
 static bool may(const struct tree *t, const struct auth *who, uint32_t h, int32_t perms)
@@ -159,7 +146,7 @@ static enum zkerr check_details(const struct tree *t, const struct auth *who,
         if (!may(t, who, c, PERM_READ)) {
             return ZK_NOAUTH;
         }
-        bytes += (q->with_stat ? STAT_LEN : 0) + (q->with_data ? 4 + node_data_len(n) : 0);
+        bytes += (q->with_stat ? JUTE_STAT_LEN : 0) + (q->with_data ? 4 + node_data_len(n) : 0);
     }
     return bytes > LIMIT_LIST_BYTES ? ZK_SYSTEMERROR : ZK_OK;
 }

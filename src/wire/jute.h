@@ -108,6 +108,26 @@ static inline void jute_put_bytes(struct buf *b, struct slice s)
 }
 
 void jute_put_record(struct buf *b, const struct record_type *type, const void *rec);
+
+enum { JUTE_STAT_LEN = 68 };
+
+// The same for the record that is in most replies, without the table.
+static inline void jute_put_stat(struct buf *b, const struct node_stat *st)
+{
+    uint8_t *p = buf_reserve(b, JUTE_STAT_LEN);
+    be64_put(p, (uint64_t)st->czxid);
+    be64_put(p + 8, (uint64_t)st->mzxid);
+    be64_put(p + 16, (uint64_t)st->ctime);
+    be64_put(p + 24, (uint64_t)st->mtime);
+    be32_put(p + 32, (uint32_t)st->version);
+    be32_put(p + 36, (uint32_t)st->cversion);
+    be32_put(p + 40, (uint32_t)st->aversion);
+    be64_put(p + 44, (uint64_t)st->ephemeral_owner);
+    be32_put(p + 52, (uint32_t)st->data_length);
+    be32_put(p + 56, (uint32_t)st->num_children);
+    be64_put(p + 60, (uint64_t)st->pzxid);
+}
+
 // The number of bytes that jute_put_record() writes.
 size_t jute_size_record(const struct record_type *type, const void *rec);
 

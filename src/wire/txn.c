@@ -122,10 +122,20 @@ static void get_parts(struct jute_in *in, struct txn *t, struct arena *a)
     }
 }
 
+// Each server reads the header of a transaction several times, so it does without the table.
+static inline void get_header(struct jute_in *in, struct txn_header *h)
+{
+    h->client_id = jute_get_long(in);
+    h->cxid = jute_get_int(in);
+    h->zxid = jute_get_long(in);
+    h->time = jute_get_long(in);
+    h->type = jute_get_int(in);
+}
+
 enum err txn_decode_header(struct slice s, struct txn_header *h)
 {
     struct jute_in in = jute_in(s, 0);
-    jute_get_record(&in, &record_txn_header, h, NULL);
+    get_header(&in, h);
     return in.err;
 }
 
@@ -133,7 +143,7 @@ int32_t txn_changes(struct slice s)
 {
     struct jute_in in = jute_in(s, 0);
     struct txn_header h;
-    jute_get_record(&in, &record_txn_header, &h, NULL);
+    get_header(&in, &h);
     int32_t n = in.err || h.type != OP_MULTI ? 1 : jute_get_count(&in, PART_MIN);
     return n > 1 ? n : 1;
 }
@@ -142,7 +152,7 @@ enum err txn_decode(struct slice s, size_t bytes_max, struct arena *a, struct tx
 {
     memset(t, 0, sizeof(*t));
     struct jute_in in = jute_in(s, bytes_max);
-    jute_get_record(&in, &record_txn_header, &t->hdr, NULL);
+    get_header(&in, &t->hdr);
     if (in.err) {
         return in.err;
     }
@@ -161,7 +171,11 @@ enum err txn_decode(struct slice s, size_t bytes_max, struct arena *a, struct tx
 
 void txn_encode_header(struct buf *b, const struct txn_header *h)
 {
-    jute_put_record(b, &record_txn_header, h);
+    buf_put_i64(b, h->client_id);
+    buf_put_i32(b, h->cxid);
+    buf_put_i64(b, h->zxid);
+    buf_put_i64(b, h->time);
+    buf_put_i32(b, h->type);
 }
 
 static void encode_body(struct buf *b, const struct txn_body *body)
