@@ -12,6 +12,10 @@ enum {
     // last is about what a disk writes in a few milliseconds.
     STEP_MIN = 64 * 1024,
     STEP_MAX = 4 * 1024 * 1024,
+    // Zeros double what the disk has to write, and save each sync a commit of the file system's
+    // journal. From this mean size of batches on, they cost more than they save.
+    BATCH_WITHOUT_ZEROS = 128 * 1024,
+    BATCHES_IN_MEAN = 32,
     RETRY_MS = 500
 };
 
@@ -110,6 +114,9 @@ bool log_append(struct log *l, struct slice entry, int64_t zxid)
 // The step grows with the file, so an idle server uses little space and a busy one fills rarely.
 static uint64_t fill_step(const struct log *l)
 {
+    if (l->batch_mean >= BATCH_WITHOUT_ZEROS) {
+        return 0;
+    }
     uint64_t most = l->cfg->prealloc_bytes > 0 ? (uint64_t)l->cfg->prealloc_bytes : 0;
     most = most < STEP_MAX ? most : STEP_MAX;
     uint64_t step = l->place.fd < 0 ? 0 : l->place.pos;
@@ -294,6 +301,7 @@ static int on_write(struct log *l, struct disk_event *event)
     l->reeve_zxid = w->reeve_zxid;
     if (w->err == ERR_OK) {
         count_sync(l);
+        l->batch_mean += ((int64_t)w->batch->bytes.n - l->batch_mean) / BATCHES_IN_MEAN;
         if (same_file && filled > l->place.filled) {
             l->place.filled = filled;
         }

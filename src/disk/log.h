@@ -9,7 +9,7 @@
 // Zeros are written ahead of the records. An append then changes only blocks that the file already
 // has, and its sync needs no journal commit of the file system. A filler job writes the zeros
 // between batches, in steps that grow with use. If there are not enough zeros for a batch, its own
-// job adds them.
+// job adds them. While batches are large, they are appended without zeros.
 //
 // - The bytes [pos, filled) of the file are durable zeros.
 // - Filler and batch never write the same bytes: a batch that would reach beyond `filled` waits for
@@ -94,6 +94,7 @@ struct log {
     int64_t reeve_zxid;      // as in struct log_write
     int64_t last_durable;
     size_t backlog;       // bytes that are appended and not durable yet
+    int64_t batch_mean;   // bytes; a moving average
     uint64_t probe_bytes; // size of the batch that did not fit
     int64_t closed_bytes; // size of all log files except the present one
     struct mono retry_at; // FULL: when to check for space; WRITING: when to fill again
