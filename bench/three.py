@@ -257,7 +257,7 @@ ROWS = [
     Row("three-set-100", "setData, durable, 100 connections over the three",
         ["--op", "set", "--connections", "100"], *CPU, 20, 101, True),
     Row("three-set-1000", "setData, durable, 100 connections, 10 outstanding each",
-        ["--op", "set", "--connections", "100", "--outstanding", "10"], *CPU, 10, 75, True),
+        ["--op", "set", "--connections", "100", "--outstanding", "10"], *CPU, 7.5, 75, True),
     Row("three-get-100", "getData, 100 connections over the three",
         ["--op", "get", "--connections", "100"], *CPU, None, 27, True),
 ]
