@@ -158,6 +158,29 @@ static void a_large_batch_fills_for_itself(void **state)
     expect_records(k, "log.1", 1, 101);
 }
 
+// Returns whether the file is filled up to a whole block afterwards.
+static bool write_batches(struct dkit *k, int batches, size_t bytes)
+{
+    for (int i = 0; i < batches; i++) {
+        while (disk_backlog(k->disk) < bytes) {
+            dkit_append(k);
+        }
+        disk_flush(k->disk);
+        while (dkit_job(k, ENV_LANE_LOG) || dkit_job(k, ENV_LANE_BACKGROUND)) {
+        }
+    }
+    expect_records(k, "log.1", 1, (int)k->appended);
+    return size_of(k, DKIT_V2 "/log.1") % 4096 == 0;
+}
+
+static void zeros_pause_while_batches_are_large(void **state)
+{
+    struct dkit *k = *state;
+    assert_true(write_batches(k, 1, 1000000));
+    assert_false(write_batches(k, 5, 1000000));
+    assert_true(write_batches(k, 20, 1));
+}
+
 static void without_preallocation_the_file_is_its_records(void **state)
 {
     struct dkit *k = *state;
@@ -455,6 +478,7 @@ int main(void)
         T(appends_go_into_zeros),
         T(a_batch_waits_for_the_filler),
         T(a_large_batch_fills_for_itself),
+        T(zeros_pause_while_batches_are_large),
         T(without_preallocation_the_file_is_its_records),
         T(a_file_over_its_limit_is_followed_by_the_next),
         T(sizes_are_kept),
