@@ -67,6 +67,13 @@ struct env_target {
     enum env_security security;
 };
 
+struct env_output {
+    uint32_t conn;
+    struct buf *bytes;
+};
+
+enum { ENV_OUTPUTS_MAX = 64 };
+
 struct env_job {
     void (*run)(struct env_job *job); // runs on the lane; may use the file calls of job->env
     struct env *env;                  // set by job()
@@ -211,6 +218,11 @@ struct env_ops {
     // ENV_CLOSED has come. If the file ends early, the connection ends with ERR_CUT, because the
     // peer was promised more.
     size_t (*send_file)(struct env *e, uint32_t conn, struct buf *b, int fd, uint64_t at, size_t n);
+    // Sends what is cheaper to send for several connections together, and removes it from the start
+    // of their buffers. That may be nothing. The caller then passes each buffer to send(), as it
+    // would without this call. The connections differ, and n is at most ENV_OUTPUTS_MAX. NULL in an
+    // env that gains nothing from it.
+    void (*send_ahead)(struct env *e, const struct env_output *v, size_t n);
     // Closes in order: first the data is sent, within a time limit of env, then ENV_CLOSED follows.
     // No ENV_DATA comes after this call.
     void (*close)(struct env *e, uint32_t conn);

@@ -160,11 +160,30 @@ static void carry_out(struct clients *c, const struct conn_order *o)
     }
 }
 
+// Until orders are carried out, a connection has one CONN_SEND at most.
+static void send_ahead(struct clients *c)
+{
+    for (size_t i = 0; i < c->out->orders_n;) {
+        struct env_output v[ENV_OUTPUTS_MAX];
+        size_t n = 0;
+        for (; i < c->out->orders_n && n < ENV_OUTPUTS_MAX; i++) {
+            const struct conn_order *o = &c->out->orders[i];
+            if (o->kind == CONN_SEND && !talk_of(c, o->conn)) {
+                v[n++] = (struct env_output){o->conn, serve_conn_out(c->serve, o->conn)};
+            }
+        }
+        c->env->ops->send_ahead(c->env, v, n);
+    }
+}
+
 bool clients_send(struct clients *c)
 {
     struct serve_out *out = c->out;
     if (!out->orders_n) {
         return false;
+    }
+    if (c->env->ops->send_ahead) {
+        send_ahead(c);
     }
     for (size_t i = 0; i < out->orders_n; i++) { // the list may grow
         carry_out(c, &out->orders[i]);

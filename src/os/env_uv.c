@@ -190,6 +190,7 @@ static const struct env_ops ops = {
     .look_up = names_look_up,
     .send = sock_send,
     .send_file = sock_send_file,
+    .send_ahead = ring_send,
     .offer = sock_offer,
     .close = sock_close,
     .watch = sock_watch,
@@ -327,6 +328,7 @@ void env_uv_free(struct env **env)
         lane_stop(&e->lanes[i]);
     }
     readers_free(e);
+    ring_free(e);
     dial_fini(e);
     names_fini(e);
     secure_fini(e);

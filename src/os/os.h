@@ -8,6 +8,7 @@
 //   sock.c     open connections: their states and events
 //   stream.c   the bytes of a connection, with or without TLS
 //   readers.c  answers reads on several threads
+//   ring.c     many sends in one system call
 //   poller.c   waits for listeners and connections
 //   dial.c     outgoing connections
 //   secure.c   TLS handshakes, in a thread of their own
@@ -85,6 +86,10 @@ struct env_uv {
 
     struct readers *readers; // readers.c; NULL: there are none
 
+    // ring.c
+    struct io_uring *ring; // NULL: not needed yet, or not to be had
+    bool ring_tried;
+
     // listener.c
     struct listener **listeners; // by id; NULL: closed
     size_t listeners_n, listeners_cap;
@@ -128,6 +133,10 @@ bool readers_take(struct env_uv *e, uint32_t conn); // it is readable; false: no
 void readers_run(struct env_uv *e);                 // serves the connections that were taken
 void readers_free(struct env_uv *e);
 
+// ring.c
+void ring_send(struct env *env, const struct env_output *v, size_t n);
+void ring_free(struct env_uv *e);
+
 // signal.c
 void signal_init(struct env_uv *e);
 void signal_start(struct env_uv *e);
@@ -143,6 +152,8 @@ void sock_report_gone(struct env_uv *e);
 // reading it.
 struct stream *sock_to_read(struct env_uv *e, uint32_t conn);
 void sock_on_read(struct env_uv *e, const struct stream_received *r, struct env_event *ev);
+// For ring.c: the socket, if the next bytes can be written to it as they are. Otherwise -1.
+int sock_plain_fd(struct env_uv *e, uint32_t conn);
 size_t sock_send(struct env *env, uint32_t conn, struct buf *b);
 size_t sock_send_file(struct env *env, uint32_t conn, struct buf *b, int fd, uint64_t at, size_t n);
 void sock_offer(struct env *env, uint32_t conn, uint8_t *p, size_t n);

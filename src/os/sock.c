@@ -322,6 +322,13 @@ size_t sock_send_file(struct env *env, uint32_t id, struct buf *b, int fd, uint6
     return stream_unsent(&c->stream);
 }
 
+int sock_plain_fd(struct env_uv *e, uint32_t id)
+{
+    const struct conn *c = find(e, id);
+    const struct stream *s = &c->stream;
+    return c->state == CONN_OPEN && !s->tls && !s->unsent && !s->send_failed ? s->fd : -1;
+}
+
 void sock_offer(struct env *env, uint32_t id, uint8_t *p, size_t n)
 {
     struct conn *c = find(env_uv_of(env), id);
