@@ -3,12 +3,16 @@
 // The writes of the controller. Many of them go in one transaction, which first checks the
 // controller's epoch, as Kafka's do. So a controller that has lost its session without knowing
 // changes nothing. If one of them does not fit any more, the others are submitted again.
+//
+// The service answers a session in order. So only a few transactions are in flight: behind a long
+// queue the reads of the caches would wait, and the session would seem lost. A new controller also
+// checks the version of each state that it does not change. These checks go after the writes.
 #include "base/mem.h"
 #include "broker/cluster/kzk_internal.h"
 #include "broker/cluster/znodes.h"
 
 // Operations of one transaction: some 250 KB of requests, well below jute.maxbuffer.
-enum { PARTS_MAX = 900 };
+enum { PARTS_MAX = 900, FLYING_MAX = 4 * PARTS_MAX };
 
 // One write with its operations, or a step towards the next ones that may be done already.
 struct entry {
@@ -20,6 +24,7 @@ struct entry {
 struct kzk_batch {
     struct kzk *k;
     int64_t term;
+    TAILQ_ENTRY(kzk_batch) link;
     struct arena mem;
     struct reeve_request *parts; // the first one checks the epoch
     size_t parts_n, parts_cap;
@@ -177,12 +182,20 @@ static void add_fulfilled(struct kzk_batch **bp, const struct kctl_write *w, con
     add_part(*bp, delete_of(kzk_path((*bp)->k, &(*bp)->mem, "%s", path), version));
 }
 
+static void check_later(struct kzk *k, const struct kctl_write *w)
+{
+    mem_grow((void **)&k->checks, &k->checks_cap, k->checks_n + 1, sizeof(*k->checks));
+    k->checks[k->checks_n++] = *w;
+}
+
 void kzk_batch_add(struct kzk_batch **bp, const struct kctl_write *w)
 {
     switch (w->type) {
     case KCTL_STATE:
-    case KCTL_CHECK:
         add_state(bp, w);
+        break;
+    case KCTL_CHECK:
+        check_later((*bp)->k, w);
         break;
     case KCTL_ASSIGNMENT:
         add_assignment(bp, w);
@@ -256,11 +269,14 @@ static void go_on_without(struct kzk_batch *b, size_t part, enum reeve_error e)
     report(alone, done ? KCTL_DONE : KCTL_CONFLICT);
 }
 
+static void run_batches(struct kzk *k);
+
 static void on_result(void *ctx, const struct reeve_result *r)
 {
     struct kzk_batch *b = ctx;
     struct kzk *k = b->k;
     size_t failed = 0;
+    k->flying -= b->parts_n;
     while (failed < r->parts_n && !r->parts[failed].error) {
         failed++;
     }
@@ -276,17 +292,67 @@ static void on_result(void *ctx, const struct reeve_result *r)
     } else if (reeve_after(k->zk, KZK_AGAIN_MS, report_unknown, b)) {
         free_batch(b); // the client is closed
     }
+    run_batches(k);
+}
+
+// ---- the queue
+
+static void drop_checks(struct kzk *k)
+{
+    mem_free(k->checks);
+    k->checks = NULL;
+    k->checks_n = k->checks_cap = 0;
+}
+
+// NULL: nothing may be submitted now.
+static struct kzk_batch *next_batch(struct kzk *k)
+{
+    struct kzk_batch *b = k->flying < FLYING_MAX ? TAILQ_FIRST(&k->batches) : NULL;
+    if (b) {
+        TAILQ_REMOVE(&k->batches, b, link);
+    } else if (k->checks_n && k->flying < PARTS_MAX) {
+        b = kzk_batch_new(k);
+        while (k->checks_n && b->parts_n < PARTS_MAX) {
+            add_state(&b, &k->checks[--k->checks_n]);
+        }
+        if (!k->checks_n) {
+            drop_checks(k);
+        }
+    }
+    return b;
+}
+
+static void run_batches(struct kzk *k)
+{
+    for (struct kzk_batch *b; (b = next_batch(k));) {
+        struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
+        q.parts = b->parts;
+        q.parts_n = b->parts_n;
+        if (!reeve_submit(k->zk, &q, on_result, b)) {
+            k->flying += b->parts_n;
+        } else if (reeve_after(k->zk, KZK_AGAIN_MS, report_unknown, b)) {
+            free_batch(b);
+        }
+    }
 }
 
 void kzk_batch_submit(struct kzk_batch *b)
 {
-    struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
-    q.parts = b->parts;
-    q.parts_n = b->parts_n;
-    if (!b->entries_n) {
-        free_batch(b);
-    } else if (reeve_submit(b->k->zk, &q, on_result, b) &&
-               reeve_after(b->k->zk, KZK_AGAIN_MS, report_unknown, b)) {
+    struct kzk *k = b->k;
+    if (b->entries_n) {
+        TAILQ_INSERT_TAIL(&k->batches, b, link);
+    } else {
         free_batch(b);
     }
+    run_batches(k);
+}
+
+void kzk_batches_drop(struct kzk *k)
+{
+    for (struct kzk_batch *b = TAILQ_FIRST(&k->batches), *next; b; b = next) {
+        next = TAILQ_NEXT(b, link);
+        free_batch(b);
+    }
+    TAILQ_INIT(&k->batches);
+    drop_checks(k);
 }

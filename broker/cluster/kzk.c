@@ -223,6 +223,7 @@ enum err kzk_new(const struct kzk_options *o, struct kzk **to)
         .no_topic_ids = o->no_topic_ids,
     };
     TAILQ_INIT(&k->dirty);
+    TAILQ_INIT(&k->batches);
     LIST_INIT(&k->told);
     k->leader = -1;
     knames_init(&k->topics, o->env->seed);
@@ -300,8 +301,7 @@ void kzk_free(struct kzk **kp)
     }
     size_t i = 0;
     for (struct kname *x; (x = knames_next(&k->topics, &i));) {
-        mem_free((void *)(uintptr_t)x->name.p);
-        mem_free(x);
+        kzk_free_topic((struct kzk_topic *)x);
     }
     knames_fini(&k->topics);
     k->left = true;

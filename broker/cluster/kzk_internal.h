@@ -11,6 +11,7 @@
 //   reports.c   what brokers of ours tell a controller of ours: deleted logs, failed disks
 //   entities.c  settings of users, clients, addresses and brokers, and access rules
 //   notes.c     notes of changes, for and from brokers of Apache Kafka
+//   parsed.c    a topic as it was read from its znodes
 //   znodes.c    the JSON in the znodes
 //
 // A change of a node makes its topic dirty, and a dirty topic is looked at as a whole (view.c). So
@@ -21,6 +22,7 @@
 
 #include "broker/base/names.h"
 #include "broker/cluster/kzk.h"
+#include "broker/cluster/parsed.h"
 #include "broker/controller/kctl.h"
 #include "reeve/cache.h"
 
@@ -30,10 +32,12 @@ enum { KZK_NODE_MAX = 1000 * 1000 }; // bytes of a znode, a little below jute.ma
 #define KZK_REPORTS "/admin/reeve_reports"
 
 struct kzk_topic {
-    struct kname name; // first
-    bool dirty, told;  // told: the core knows it
-    int64_t deleting;  // its czxid, if the core was told to remove its logs; else 0
-    bool removed;      // the core has done so
+    struct kname name;     // first
+    bool dirty, told;      // told: the core knows it
+    int64_t deleting;      // its czxid, if the core was told to remove its logs; else 0
+    bool removed;          // the core has done so
+    bool changed;          // since the core was told
+    struct kparsed parsed; // empty: it has to be read from the cache
     TAILQ_ENTRY(kzk_topic) link;
 };
 TAILQ_HEAD(kzk_topics, kzk_topic);
@@ -96,6 +100,12 @@ struct kzk {
     LIST_HEAD(, kzk_petition) petitions;      // without an answer
     uint64_t questions;                       // so far, of petitions
 
+    // batch.c
+    struct kctl_write *checks; // that are not submitted yet
+    size_t checks_n, checks_cap;
+    TAILQ_HEAD(, kzk_batch) batches; // that wait for their turn
+    size_t flying;                   // operations without an answer, also of earlier terms
+
     // reports.c
     struct buf offline; // the report of failed disks; empty: there are none
     bool reports_due;   // the znodes may not say what they should
@@ -136,7 +146,8 @@ void kzk_resign(struct kzk *k);
 must_check enum err kzk_view_start(struct kzk *k);
 void kzk_view_stop(struct kzk *k);
 void kzk_look_soon(struct kzk *k);
-void kzk_mark_topic(struct kzk *k, struct slice name);
+struct kzk_topic *kzk_mark_topic(struct kzk *k, struct slice name);
+void kzk_free_topic(struct kzk_topic *t);
 void kzk_mark_all(struct kzk *k);
 const struct kcluster_broker *kzk_broker(const struct kzk *k, int32_t id); // NULL: not registered
 // Whether a node exists; its data in the arena. `data` and `stat` may be NULL.
@@ -187,4 +198,5 @@ struct kzk_batch *kzk_batch_new(struct kzk *k);
 // May submit what is in it, and begin another one.
 void kzk_batch_add(struct kzk_batch **b, const struct kctl_write *w);
 void kzk_batch_delete(struct kzk_batch **b, const char *path); // if it is there
+void kzk_batches_drop(struct kzk *k);                          // those that are not submitted yet
 void kzk_batch_submit(struct kzk_batch *b);                    // takes it

@@ -20,6 +20,7 @@ static void free_told(struct kzk_told *t)
 void kzk_end_term(struct kzk *k)
 {
     k->leading = false;
+    kzk_batches_drop(k);
     kzk_drop_petitions(k);
     for (struct kzk_told *t; (t = LIST_FIRST(&k->told));) {
         free_told(t);

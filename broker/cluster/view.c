@@ -7,6 +7,9 @@
 #include "broker/cluster/kzk_internal.h"
 #include "broker/cluster/znodes.h"
 
+// Reads in flight. The death of a broker changes the state of each partition that it had.
+enum { READS_MAX = 1000 };
+
 static const char *const cached[KZK_CACHES] = {
     [KZK_BROKERS] = "/brokers",
     [KZK_CONFIGS] = "/config",
@@ -44,7 +47,7 @@ void kzk_look_soon(struct kzk *k)
     }
 }
 
-void kzk_mark_topic(struct kzk *k, struct slice name)
+struct kzk_topic *kzk_mark_topic(struct kzk *k, struct slice name)
 {
     struct kzk_topic *t = (struct kzk_topic *)knames_get(&k->topics, name);
     if (!t) {
@@ -59,6 +62,25 @@ void kzk_mark_topic(struct kzk *k, struct slice name)
         TAILQ_INSERT_TAIL(&k->dirty, t, link);
     }
     kzk_look_soon(k);
+    return t;
+}
+
+void kzk_free_topic(struct kzk_topic *t)
+{
+    kparsed_fini(&t->parsed);
+    mem_free((void *)(uintptr_t)t->name.name.p);
+    mem_free(t);
+}
+
+// The topics that the core has not heard of may have waited for a controller.
+static void mark_untold(struct kzk *k)
+{
+    size_t i = 0;
+    for (struct kname *x; (x = knames_next(&k->topics, &i));) {
+        if (!((struct kzk_topic *)x)->told) {
+            kzk_mark_topic(k, x->name);
+        }
+    }
 }
 
 void kzk_mark_all(struct kzk *k)
@@ -92,14 +114,50 @@ static void on_own_deleted(struct kzk *k, const char *path)
     }
 }
 
+// node: NULL: the partition has no state.
+static void take_state(const struct kzk *k, struct kzk_topic *t, int32_t i,
+                       const struct reeve_cache_node *node)
+{
+    struct arena a = {0};
+    struct kcluster_partition p = t->parsed.partitions[i];
+    p.leader = p.leader_epoch = -1;
+    p.isr_n = 0;
+    p.version = node ? node->stat.version : -1;
+    p.written = node ? node->stat.mzxid : 0;
+    if (node) {
+        (void)kznode_get_state(slice_of(node->data, node->data_len), &a, &p);
+    }
+    p.doubted = k->self.crashed && p.leader == k->self.id && p.written < k->born;
+    kparsed_put(&t->parsed, i, &p);
+    arena_fini(&a);
+}
+
+// below: the rest of the path behind /brokers/topics/T.
+static void on_topic_node(const struct kzk *k, struct kzk_topic *t, const char *below,
+                          const struct reeve_cache_node *node)
+{
+    int32_t i = kznode_state_index(below);
+    if (!*below) {
+        kparsed_fini(&t->parsed);
+    } else if (i >= 0 && i < t->parsed.is.partitions_n) {
+        take_state(k, t, i, node);
+    }
+}
+
 static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
 {
     const char *path = ev->path + strlen(k->root);
     struct slice topic = name_behind(path, "/brokers/topics/");
-    topic = topic.n ? topic : name_behind(path, "/config/topics/");
+    if (topic.n) {
+        struct kzk_topic *t = kzk_mark_topic(k, topic);
+        t->changed = true;
+        on_topic_node(k, t, (const char *)topic.p + topic.n, ev->node);
+        return;
+    }
+    topic = name_behind(path, "/config/topics/");
     topic = topic.n ? topic : name_behind(path, "/admin/delete_topics/");
     if (topic.n) {
-        kzk_mark_topic(k, topic);
+        kzk_mark_topic(k, topic)->changed = true;
     }
     kzk_tell_entity(k, path);
     bool controller = strcmp(path, cached[KZK_CONTROLLER]) == 0;
@@ -155,6 +213,7 @@ enum err kzk_view_start(struct kzk *k)
         struct reeve_cache_options o = {.event = on_cache,
                                         .ctx = k,
                                         .one_node = i == KZK_CONTROLLER,
+                                        .reads_max = i == KZK_BROKERS ? READS_MAX : 0,
                                         .nodes_max = 16 * 1024 * 1024,
                                         .bytes_max = (uint64_t)4 << 30};
         e = reeve_cache_new(&k->caches[i], k->zk, kzk_path(k, &a, "%s", cached[i]), &o);
@@ -267,18 +326,28 @@ static void tell_controller(struct kzk *k)
     arena_fini(&a);
 }
 
-static void read_partition(const struct kzk *k, const char *topic, int32_t i, struct arena *a,
-                           struct kcluster_partition *p)
+// False: the topic does not exist.
+static bool parse_topic(const struct kzk *k, struct kzk_topic *t, struct arena *a)
 {
     struct slice data;
     struct reeve_stat stat;
-    const char *path = arena_fmt(a, "%s/partitions/%d/state", topic, i);
-    if (kzk_node(k, KZK_BROKERS, path, a, &data, &stat)) {
-        (void)kznode_get_state(data, a, p);
-        p->version = stat.version;
-        p->written = stat.mzxid;
-        p->doubted = k->self.crashed && p->leader == k->self.id && p->written < k->born;
+    const char *path = kzk_path(k, a, "/brokers/topics/%.*s", SLICE_ARG(t->name.name));
+    if (!kzk_node(k, KZK_BROKERS, path, a, &data, &stat)) {
+        return false;
     }
+    struct kcluster_topic is = {.created = stat.czxid, .version = stat.version};
+    if (!kznode_get_topic(data, a, &is)) {
+        log_warn(&k->log, "%s is not what Kafka writes there; the topic is left out", path);
+        return false;
+    }
+    kparsed_init(&t->parsed, &is);
+    for (int32_t i = 0; i < is.partitions_n; i++) {
+        const char *state = arena_fmt(a, "%s/partitions/%d/state", path, i);
+        if (kzk_node(k, KZK_BROKERS, state, a, &data, &stat)) {
+            take_state(k, t, i, &(struct reeve_cache_node){(const void *)data.p, data.n, stat});
+        }
+    }
+    return true;
 }
 
 // Whether the core is to remove the logs of a topic. Kafka's controller says so by StopReplica
@@ -293,33 +362,26 @@ static bool is_deleting(struct kzk *k, struct kzk_topic *t, int64_t created, str
         k->reports_due |= t->removed;
         t->removed = false;
         t->deleting = deleting;
+        t->changed = true;
     }
     return deleting != 0;
 }
 
-// Fills in what the caches have of a topic. NULL: it does not exist.
-static const struct kcluster_topic *read_topic(struct kzk *k, struct kzk_topic *of, struct arena *a)
+// What the caches have of a topic; its partitions are those of of->parsed. NULL: it does not exist.
+static struct kcluster_topic *read_topic(struct kzk *k, struct kzk_topic *of, struct arena *a)
 {
-    struct slice name = of->name.name;
+    struct arena scratch = {0};
+    bool exists = of->parsed.partitions || parse_topic(k, of, &scratch);
+    arena_fini(&scratch);
+    if (!exists) {
+        return NULL;
+    }
     struct slice data;
     struct reeve_stat stat;
-    struct kcluster_topic *t = arena_zalloc(a, sizeof(*t));
-    const char *path = kzk_path(k, a, "/brokers/topics/%.*s", SLICE_ARG(name));
-    if (!kzk_node(k, KZK_BROKERS, path, a, &data, &stat)) {
-        return NULL;
-    }
-    if (!kznode_get_topic(data, a, t)) {
-        log_warn(&k->log, "%s is not what Kafka writes there; the topic is left out", path);
-        return NULL;
-    }
-    t->name = arena_copy(a, name);
-    t->created = stat.czxid;
-    t->version = stat.version;
-    for (int32_t i = 0; i < t->partitions_n; i++) {
-        // It was made by kznode_get_topic() in the same arena.
-        read_partition(k, path, i, a, (struct kcluster_partition *)(uintptr_t)&t->partitions[i]);
-    }
-    path = kzk_path(k, a, "/config/topics/%.*s", SLICE_ARG(name));
+    struct kcluster_topic *t = arena_alloc(a, sizeof(*t));
+    *t = of->parsed.is;
+    t->name = arena_copy(a, of->name.name);
+    const char *path = kzk_path(k, a, "/config/topics/%.*s", SLICE_ARG(t->name));
     if (kzk_node(k, KZK_CONFIGS, path, a, &data, &stat)) {
         t->settings_version = stat.version + 1; // 0: there are none
         if (data.n) {
@@ -352,8 +414,7 @@ static void forget_topic(struct kzk *k, struct kzk_topic *t, struct kcluster_new
     }
     k->reports_due |= t->removed;
     knames_del(&k->topics, &t->name);
-    mem_free((void *)(uintptr_t)t->name.name.p);
-    mem_free(t);
+    kzk_free_topic(t);
 }
 
 static bool has_other_controller(const struct kzk *k)
@@ -381,18 +442,21 @@ static void look_at_topic(struct kzk *k, struct kzk_topic *t)
         return; // the last result leads here again; until then nobody needs to know
     }
     struct kcluster_news *n = kcluster_news_new(KCLUSTER_TOPIC);
-    n->topic = read_topic(k, t, &n->mem);
+    struct kcluster_topic *is = read_topic(k, t, &n->mem);
+    n->topic = is;
     if (!n->topic) {
         forget_topic(k, t, n);
         return;
     }
     kzk_control(k, &(struct kctl_event){.type = KCTL_TOPIC, .topic = n->topic});
-    // The core hears of a topic when its leaders have been chosen.
-    if (!t->told && is_late(k, t, n->topic)) {
+    // The core hears of a topic when its leaders have been chosen, and then of each change.
+    if (t->told ? !t->changed : is_late(k, t, is)) {
         kcluster_news_free(&n);
         return;
     }
+    is->partitions = kparsed_copy(&t->parsed, &n->mem);
     t->told = true;
+    t->changed = false;
     kzk_tell(k, n);
 }
 
@@ -411,12 +475,7 @@ static void end_loading(struct kzk *k)
 {
     k->loaded = true;
     kzk_control(k, &(struct kctl_event){.type = KCTL_LOADED});
-    size_t i = 0;
-    for (struct kname *x; (x = knames_next(&k->topics, &i));) {
-        if (!is_late(k, (struct kzk_topic *)x, NULL)) {
-            kzk_mark_topic(k, x->name);
-        }
-    }
+    mark_untold(k);
     kzk_look_soon(k);
 }
 
@@ -465,7 +524,7 @@ static void look(void *ctx)
     if (k->controller_dirty) {
         k->controller_dirty = false;
         tell_controller(k);
-        kzk_mark_all(k); // a topic may have waited for its controller
+        mark_untold(k);
     }
     look_at_topics(k);
     kzk_report(k);

@@ -187,8 +187,58 @@ void kznode_put_wishes(struct buf *b, const struct kcluster_wish *w, int32_t n)
     buf_fmt(b, "]}");
 }
 
+// Takes the literal and the digits behind it from the front of the text.
+static bool take_number(struct slice *text, const char *literal, int32_t *v)
+{
+    enum { DIGITS_MAX = 9 };
+    if (!slice_has_prefix(*text, slice_str(literal))) {
+        return false;
+    }
+    struct slice s = slice_skip(*text, strlen(literal));
+    size_t n = 0;
+    for (*v = 0; n < s.n && n < DIGITS_MAX && s.p[n] >= '0' && s.p[n] <= '9'; n++) {
+        *v = *v * 10 + (s.p[n] - '0');
+    }
+    if (n == 0 || (n > 1 && s.p[0] == '0')) {
+        return false;
+    }
+    *text = slice_skip(s, n);
+    return true;
+}
+
+int32_t kznode_state_index(const char *below)
+{
+    struct slice rest = slice_str(below);
+    int32_t i;
+    return take_number(&rest, "/partitions/", &i) && slice_eq_str(rest, "/state") ? i : -1;
+}
+
+// A failover changes thousands of states at once. This reads the form of kznode_put_state() without
+// building a JSON tree. False: the text has another form.
+static bool get_usual_state(struct slice text, struct arena *a, struct kcluster_partition *p)
+{
+    enum { ISR_MAX = 16 };
+    int32_t isr[ISR_MAX], n = 1, controller_epoch;
+    bool good = take_number(&text, "{\"controller_epoch\":", &controller_epoch) &&
+                take_number(&text, ",\"leader\":", &p->leader) &&
+                take_number(&text, ",\"version\":1,\"leader_epoch\":", &p->leader_epoch) &&
+                take_number(&text, ",\"isr\":[", &isr[0]);
+    while (good && n < ISR_MAX && take_number(&text, ",", &isr[n])) {
+        n++;
+    }
+    if (!good || !slice_eq_str(text, "]}")) {
+        return false;
+    }
+    p->isr = kcluster_ids_copy(a, isr, n);
+    p->isr_n = n;
+    return true;
+}
+
 bool kznode_get_state(struct slice text, struct arena *a, struct kcluster_partition *p)
 {
+    if (get_usual_state(text, a, p)) {
+        return true;
+    }
     json_t *j = parse(text);
     p->leader = (int32_t)number_of(json_object_get(j, "leader"), -1);
     p->leader_epoch = (int32_t)number_of(json_object_get(j, "leader_epoch"), -1);

@@ -15,6 +15,8 @@ void kznode_put_topic(struct buf *b, const struct kcluster_topic *t);
 // /brokers/topics/T/partitions/N/state: leader, leader_epoch, isr.
 bool kznode_get_state(struct slice text, struct arena *a, struct kcluster_partition *p);
 int32_t kznode_get_controller_epoch(struct slice text); // of the same; 0: there is none
+// N, if the rest of a path behind a topic is "/partitions/N/state"; else -1.
+int32_t kznode_state_index(const char *below);
 void kznode_put_state(struct buf *b, const struct kcluster_partition *p, int32_t controller_epoch);
 
 // /brokers/ids/N; the id is the caller's.

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// broker/cluster/znodes and parsed: the state of a partition in each form that it can have.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "broker/cluster/parsed.h"
+#include "broker/cluster/znodes.h"
+
+// A space in front of the text makes the general parser read it.
+static void assert_parsers_agree(struct slice text)
+{
+    struct arena a = {0};
+    struct kcluster_partition quick = {0}, general = {0};
+    struct slice spaced = slice_str(arena_fmt(&a, " %.*s", SLICE_ARG(text)));
+    assert_int_equal(kznode_get_state(text, &a, &quick), kznode_get_state(spaced, &a, &general));
+    assert_int_equal(quick.leader, general.leader);
+    assert_int_equal(quick.leader_epoch, general.leader_epoch);
+    assert_int_equal(quick.isr_n, general.isr_n);
+    assert_memory_equal(quick.isr, general.isr, (size_t)quick.isr_n * sizeof(int32_t));
+    arena_fini(&a);
+}
+
+static void both_parsers_read_the_same_state(void **state)
+{
+    (void)state;
+    static const int32_t ids[18] = {1001, 2, 999999999}, leaders[] = {-1, 0, 1001, INT32_MAX};
+    for (int32_t n = 0; n <= 18; n++) {
+        struct buf b = {0};
+        struct kcluster_partition p = {
+            .leader = leaders[n % 4], .leader_epoch = n, .isr = ids, .isr_n = n};
+        kznode_put_state(&b, &p, 7);
+        assert_parsers_agree(buf_slice(&b));
+        for (size_t i = 0; i < b.n; i++) {
+            assert_parsers_agree(slice_of(b.p, i));
+            uint8_t was = b.p[i];
+            for (const char *c = "09,-]."; *c; c++) {
+                b.p[i] = (uint8_t)*c;
+                assert_parsers_agree(buf_slice(&b));
+            }
+            b.p[i] = was;
+        }
+        buf_fini(&b);
+    }
+}
+
+static void only_the_path_of_a_state_has_an_index(void **state)
+{
+    (void)state;
+    assert_int_equal(kznode_state_index("/partitions/0/state"), 0);
+    assert_int_equal(kznode_state_index("/partitions/120/state"), 120);
+    assert_int_equal(kznode_state_index("/partitions/1"), -1);
+    assert_int_equal(kznode_state_index("/partitions/01/state"), -1);
+    assert_int_equal(kznode_state_index("/partitions/1/state/x"), -1);
+    assert_int_equal(kznode_state_index("/partitions/4294967297/state"), -1);
+}
+
+static void a_copy_outlives_the_parsed_topic(void **state)
+{
+    (void)state;
+    struct arena a = {0};
+    struct kcluster_topic t = {0};
+    struct kparsed parsed = {0};
+    const char *text = "{\"partitions\":{\"0\":[1,2]},\"removing_replicas\":{\"0\":[2]}}";
+    assert_true(kznode_get_topic(slice_str(text), &a, &t));
+    kparsed_init(&parsed, &t);
+    arena_fini(&a);
+    struct kcluster_partition p = parsed.partitions[0];
+    p.isr = p.replicas;
+    p.isr_n = 1;
+    kparsed_put(&parsed, 0, &p);
+    p = *kparsed_copy(&parsed, &a);
+    kparsed_fini(&parsed);
+    assert_int_equal(p.replicas[1], 2);
+    assert_int_equal(p.isr[0], 1);
+    assert_int_equal(p.removing[0], 2);
+    arena_fini(&a);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(both_parsers_read_the_same_state),
+        cmocka_unit_test(only_the_path_of_a_state_has_an_index),
+        cmocka_unit_test(a_copy_outlives_the_parsed_topic),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
