@@ -1,0 +1,38 @@
+# SPDX-License-Identifier: Apache-2.0
+"""tools/ensemble as `make run-broker-cluster` starts it, with the demonstration of the README."""
+import subprocess
+
+from harness import REEVE_BIN, free_port, poll_until
+from stream import Stream
+from test_run_ensemble import TOOL, Tool
+
+
+def three_ports():
+    ports = [free_port() for _ in range(3)]
+    return ports[0] if ports[2] == ports[0] + 2 else None
+
+
+def test_a_producer_goes_on_while_each_kind_of_process_is_killed(tmp_path):
+    tool = Tool(tmp_path)
+    three_ports()  # those that follow tool.port belong to the servers
+    with open(tool.output, "wb") as out:
+        process = tool.proc = subprocess.Popen(
+            [TOOL, "--reeved", REEVE_BIN, "--data", tool.data, "--port", str(tool.port),
+             "--brokers", "3", "--broker-port", str(poll_until(three_ports))],
+            stdin=subprocess.PIPE, stdout=out, stderr=out)
+    try:
+        with Stream(tmp_path, tool.wait(r"Kafka clients connect to (\S+);")[1]) as stream:
+            stream.flows()
+            controller = tool.wait(r"(broker b\d) is the controller")[1]
+            killed = []
+            for victim in ("broker", "controller", "leader"):
+                tool.say(f"kill {victim}")
+                killed.append(tool.wait(r"(\w+ \w+) \(pid \d+\) was ended", len(killed) + 1)[1])
+                stream.flows()
+                tool.say("start")
+        assert killed[0] != controller == killed[1]
+        assert killed[2].startswith("server")
+        assert tool.end() == 0
+    finally:
+        process.kill()
+        process.wait()
