@@ -28,7 +28,7 @@ def pair(make_server, make_broker):
 def partitions(broker, topic):
     """Leader and in-sync replicas of each partition."""
     text = kcat(broker, "-L", "-t", topic)
-    found = re.findall(r"leader (-?\d+), replicas: [\d,]+, isrs: ([\d,]+)", text)
+    found = re.findall(r"leader (-?\d+), replicas: [\d,]+, isrs: ([\d,]*\d)", text)
     return [(int(leader), sorted(map(int, isr.split(",")))) for leader, isr in found]
 
 

@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The consumers of Kafka 0.8 and 0.9. They find the brokers in the coordination service, divide the
+partitions among themselves there, and fetch records in the oldest format."""
+import os
+import subprocess
+
+import harness
+import kafka_env
+import pytest
+from brokers import kcat
+from harness import poll_until
+from test_broker_cluster import wait_for
+from test_kafka import owners
+
+
+def jars_of_0_8():
+    pins = os.path.join(os.path.dirname(__file__), "kafka-0.8-jars.txt")
+    done = subprocess.run([os.path.join(harness.REPO, "tools", "apache-release"), "--pins", pins,
+                           "0.8.2.2"], capture_output=True, text=True, check=False)
+    if done.returncode:
+        harness.lacking(done.stderr.strip())
+    return done.stdout.strip()
+
+
+@pytest.fixture
+def old(make_server, tmp_path):
+    """The programs of Kafka 0.9, without any of its brokers."""
+    cluster = kafka_env.Cluster(tmp_path, make_server({"tickTime": 500}), brokers=0)
+    cluster.eye.start(timeout=60)
+    yield cluster
+    cluster.stop()
+
+
+def test_they_share_partitions_and_rebalance(old, make_broker):
+    def logs():
+        return "\n".join(kafka_env.tail(c.err) for c in old.consumers)
+
+    def wait_shares(*shares):
+        poll_until(lambda: tuple(owners(old, "g", "t").values()) == shares, 90, logs, every_s=0.2)
+
+    def committed():
+        nodes = (old.get(f"/consumers/g/offsets/t/{p}") for p in range(4))
+        return sum(int(node[0]) for node in nodes if node)
+
+    def deliver(tag):
+        """Sends 50 records to each partition, and returns how many each consumer has got."""
+        for partition, codec in enumerate(("none", "gzip", "snappy", "lz4")):
+            lines = [f"{tag} {partition} {n}" for n in range(50)]
+            kcat(brokers[2], "-P", "-t", "t", "-p", partition, "-z", codec,
+                 "-X", "enable.idempotence=true", stdin="\n".join(lines) + "\n")
+            sent.extend(lines)
+        poll_until(lambda: sorted(x for c in old.consumers for x in c.lines()) == sorted(sent)
+                   and committed() == len(sent), 90, logs, every_s=0.2)
+        return [sum(line.startswith(tag) for line in c.lines()) for c in old.consumers]
+
+    sent = []
+    brokers = [make_broker(zookeeper=old.connect, broker_id=i, zookeeper_session_timeout_ms=3000)
+               for i in (1, 2, 3)]
+    old.create_topic("t", partitions=4, replication=3)
+    of_0_9 = old.consumer("g", "t", "--from-beginning")
+    wait_shares(4)
+    assert deliver("alone") == [200]
+
+    old.class_path = jars_of_0_8() + ":" + old.class_path
+    old.consumer("g", "t")
+    wait_shares(2, 2)
+    assert deliver("shared") == [100, 100]
+
+    brokers[0].kill()
+    wait_for(brokers[2], "t", [2, 3], [2, 3])
+    assert deliver("failover") == [100, 100]
+
+    of_0_9.kill()
+    wait_shares(4)
+    assert deliver("inherited") == [0, 200]
