@@ -40,7 +40,7 @@ say      = $(if $(filter 1,$(V)),@:,@printf '  %-5s %s\n' $(1) $(2))
 
 # Highest layer first, because the linker resolves archives in this order.
 BROKER := broker/server broker/group broker/txn broker/partition broker/cluster broker/controller \
-          broker/log broker/base broker/wire
+          broker/coord broker/log broker/base broker/wire
 LAYERS := $(BROKER) offline recipes src/node src/admin src/http src/config src/serve src/disk \
           src/zab src/fle src/tree src/client_tls src/client src/os src/tls src/wire \
           src/sasl src/base

@@ -90,18 +90,19 @@ void kgroup_check(const struct kgroup_coord *c)
 {
     size_t groups = 0;
     int32_t used = 0;
-    for (int32_t i = 0; i < c->parts_n; i++) {
+    for (int32_t i = 0; i < c->frame.parts_n; i++) {
         const struct kgroup_part *part = &c->parts[i];
-        used += part->state != KGROUP_PART_AWAY;
-        must((part->load != NULL) == (part->state == KGROUP_PART_LOADING));
+        used += kframe_state(&c->frame, part->index) != KFRAME_AWAY;
+        must((part->load != NULL) == (kframe_state(&c->frame, part->index) == KFRAME_LOADING));
         const struct kgroup *g;
         TAILQ_FOREACH (g, &part->groups, link) {
-            must(part->state == KGROUP_PART_LOADING || part->state == KGROUP_PART_HERE);
+            must(kframe_state(&c->frame, part->index) == KFRAME_LOADING ||
+                 kframe_state(&c->frame, part->index) == KFRAME_HERE);
             must(g->part == part);
-            must(ktext_partition(g->id.name, c->parts_n) == i);
+            must(ktext_partition(g->id.name, c->frame.parts_n) == i);
             must(kcoord_find(c, g->id.name) == g);
             groups++;
-            if (part->state == KGROUP_PART_HERE) {
+            if (kframe_state(&c->frame, part->index) == KFRAME_HERE) {
                 check_counts(g);
                 check_state(g);
                 check_offsets(g);
@@ -109,6 +110,6 @@ void kgroup_check(const struct kgroup_coord *c)
         }
     }
     must(groups == c->groups.n);
-    must(used == c->parts_used);
+    must(used == c->frame.parts_used);
     must((c->expiry.place != 0) == (used > 0));
 }

@@ -85,7 +85,7 @@ static void store(struct kgroup_coord *c, struct kgroup *g, struct kwaiter *t)
     }
     const struct offset_commit_request_partition *p;
     for (struct place at = {-1, -1, -1}; (p = next(t, &at));) {
-        struct offset_commit_value v = value_of(t, c->wall, p);
+        struct offset_commit_value v = value_of(t, c->frame.wall, p);
         krecords_put_offset(&s, q->topics[at.topic].name, p->partition_index, &v);
         struct koffset *o = koffset_make(c, g, q->topics[at.topic].name, p->partition_index);
         o->born = o->known || o->pending ? o->born : c->writes_so_far + 1;
@@ -186,8 +186,8 @@ void kcoord_on_offset_commit(struct kgroup_coord *c, const struct kgroup_request
 void kcommit_answer(struct kgroup_coord *c, const struct kwaiter *t)
 {
     const struct offset_commit_request *q = t->request->msg;
-    struct offset_commit_response *a = kcoord_make(c, &kmsg_offset_commit_response, 1);
-    a->topics = kcoord_make(c, &kmsg_offset_commit_response_topic, q->topics_n);
+    struct offset_commit_response *a = kframe_make(&c->frame, &kmsg_offset_commit_response, 1);
+    a->topics = kframe_make(&c->frame, &kmsg_offset_commit_response_topic, q->topics_n);
     a->topics_n = q->topics_n;
     const int16_t *error = t->errors;
     for (int32_t i = 0; i < q->topics_n; i++) {
@@ -195,11 +195,12 @@ void kcommit_answer(struct kgroup_coord *c, const struct kwaiter *t)
         struct offset_commit_response_topic *to = &a->topics[i];
         to->name = from->name;
         to->partitions_n = from->partitions_n;
-        to->partitions = kcoord_make(c, &kmsg_offset_commit_response_partition, from->partitions_n);
+        to->partitions =
+            kframe_make(&c->frame, &kmsg_offset_commit_response_partition, from->partitions_n);
         for (int32_t k = 0; k < from->partitions_n; k++) {
             to->partitions[k].partition_index = from->partitions[k].partition_index;
             to->partitions[k].error_code = *error++;
         }
     }
-    kcoord_answer(c, t->request, a);
+    kframe_answer(&c->frame, t->request, a);
 }

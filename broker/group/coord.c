@@ -1,10 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/group/coord.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-
-#include "base/hash.h"
 #include "base/mem.h"
 #include "broker/base/text.h"
 
@@ -35,76 +31,23 @@ struct kgroup_coord *kgroup_new(const struct kgroup_settings *s)
     return c;
 }
 
-// ---- actions
-
-static struct kgroup_action *act(struct kgroup_coord *c, enum kgroup_action_type type)
-{
-    mem_grow((void **)&c->actions, &c->actions_cap, c->actions_n + 1, sizeof(*c->actions));
-    struct kgroup_action *a = &c->actions[c->actions_n++];
-    *a = (struct kgroup_action){.type = type};
-    return a;
-}
-
-static void forget_actions(struct kgroup_coord *c)
-{
-    for (size_t i = 0; i < c->actions_n; i++) {
-        if (c->actions[i].type == KGROUP_WRITE) {
-            buf_fini(&c->actions[i].write.batch); // unless the caller has taken it
-        }
-    }
-    c->actions_n = 0;
-    arena_reset(&c->mem);
-}
-
-void *kcoord_make(struct kgroup_coord *c, const struct kmsg_struct *type, int32_t n)
-{
-    return kmsg_make(&c->mem, type, n);
-}
-
-void kcoord_answer(struct kgroup_coord *c, const struct kgroup_request *r, const void *msg)
-{
-    struct kgroup_action *a = act(c, KGROUP_ANSWER);
-    a->answer.request = r;
-    a->answer.msg = msg;
-}
-
-// Names can have 32 KB.
-enum { LINE_MAX_BYTES = 1024, NAME_MAX_BYTES = 256 };
-
-static void say(struct kgroup_coord *c, enum log_level level, uint64_t subject, const char *prefix,
-                const char *fmt, va_list ap)
-{
-    char text[LINE_MAX_BYTES];
-    vsnprintf(text, sizeof(text), fmt, ap);
-    struct kgroup_action *a = act(c, KGROUP_SAY);
-    a->say.level = level;
-    a->say.subject = subject ^ hash_bytes(0, slice_str(fmt));
-    a->say.text = arena_fmt(&c->mem, "%s%s", prefix, text);
-}
-
-void kcoord_say(struct kgroup_coord *c, enum log_level level, const char *fmt, ...)
-{
-    va_list ap;
-    va_start(ap, fmt);
-    say(c, level, 0, "", fmt, ap);
-    va_end(ap);
-}
+enum { NAME_MAX_BYTES = 256 }; // in the log; names can have 32 KB
 
 void kgroup_say(struct kgroup_coord *c, const struct kgroup *g, enum log_level level,
                 const char *fmt, ...)
 {
     struct slice id = g->id.name;
     const char *prefix = arena_fmt(
-        &c->mem, "group %.*s: ", (int)(id.n < NAME_MAX_BYTES ? id.n : NAME_MAX_BYTES), id.p);
+        &c->frame.mem, "group %.*s: ", (int)(id.n < NAME_MAX_BYTES ? id.n : NAME_MAX_BYTES), id.p);
     va_list ap;
     va_start(ap, fmt);
-    say(c, level, g->id.hash, prefix, fmt, ap);
+    kframe_say_about(&c->frame, level, g->id.hash, prefix, fmt, ap);
     va_end(ap);
 }
 
 void kcoord_set_timer(struct kgroup_coord *c, struct ktimer *t, int64_t ms)
 {
-    ktimers_set(&c->timers, t, mono_add_ms(c->now, ms));
+    ktimers_set(&c->timers, t, mono_add_ms(c->frame.now, ms));
 }
 
 // ---- groups
@@ -119,20 +62,7 @@ int16_t kcoord_status(const struct kgroup_coord *c, struct slice group_id, bool 
     if (!group_id.p || (!group_id.n && !may_be_empty)) {
         return KERR_INVALID_GROUP_ID;
     }
-    if (!c->parts_n) {
-        return KERR_NOT_COORDINATOR;
-    }
-    switch (c->parts[ktext_partition(group_id, c->parts_n)].state) {
-    case KGROUP_PART_LOADING:
-        return KERR_COORDINATOR_LOAD_IN_PROGRESS;
-    case KGROUP_PART_BROKEN:
-        return KERR_COORDINATOR_NOT_AVAILABLE;
-    case KGROUP_PART_HERE:
-        return KERR_NONE;
-    case KGROUP_PART_AWAY:
-        break;
-    }
-    return KERR_NOT_COORDINATOR;
+    return kframe_status(&c->frame, group_id);
 }
 
 void kcoord_put(struct kgroup_coord *c, struct knames *t, struct kname *x)
@@ -153,14 +83,11 @@ struct kwrite *kcoord_write(struct kgroup_coord *c, enum kwrite_kind kind, struc
     w->name.name = slice_of(&w->id, sizeof(w->id));
     w->kind = kind;
     w->group = g;
-    w->wall = c->wall;
+    w->wall = c->frame.wall;
     w->item = -1;
     knames_put(&c->writes, &w->name);
     TAILQ_INSERT_TAIL(&g->writes, w, link);
-    struct kgroup_action *a = act(c, KGROUP_WRITE);
-    a->write.id = w->id;
-    a->write.partition = g->part->index;
-    a->write.batch = *batch;
+    *kframe_write(&c->frame, w->id, g->part->index) = *batch;
     *batch = (struct buf){0};
     return w;
 }
@@ -321,10 +248,10 @@ static void on_timer(struct kgroup_coord *c, struct ktimer *t)
 static void on_tick(struct kgroup_coord *c)
 {
     struct mono due;
-    int64_t late_ms = ktimers_next(&c->timers, &due) ? mono_diff_ms(c->now, due) : 0;
+    int64_t late_ms = ktimers_next(&c->timers, &due) ? mono_diff_ms(c->frame.now, due) : 0;
     bool give_back = late_ms >= LATE_MS && !c->was_late;
     c->was_late = late_ms >= LATE_MS;
-    for (struct ktimer *t; (t = ktimers_due(&c->timers, c->now));) {
+    for (struct ktimer *t; (t = ktimers_due(&c->timers, c->frame.now));) {
         if (give_back && t->kind != KGROUP_TIMER_EXPIRY) {
             kcoord_set_timer(c, t, late_ms);
         } else {
@@ -371,12 +298,10 @@ static void handle(struct kgroup_coord *c, const struct kgroup_event *ev)
 
 void kgroup_step(struct kgroup_coord *c, const struct kgroup_event *ev, struct kgroup_out *out)
 {
-    forget_actions(c);
-    c->now = ev->now;
-    c->wall = ev->wall;
+    kframe_begin_step(&c->frame, ev->now, ev->wall);
     handle(c, ev);
     kgroup_drop_unused(c);
-    *out = (struct kgroup_out){c->actions, c->actions_n};
+    *out = (struct kgroup_out){c->frame.actions, c->frame.actions_n};
 }
 
 bool kgroup_next(const struct kgroup_coord *c, struct mono *at)
@@ -387,11 +312,9 @@ bool kgroup_next(const struct kgroup_coord *c, struct mono *at)
 void kgroup_free(struct kgroup_coord **cp)
 {
     struct kgroup_coord *c = *cp;
-    forget_actions(c);
-    for (int32_t i = 0; i < c->parts_n; i++) {
+    for (int32_t i = 0; i < c->frame.parts_n; i++) {
         kload_undo(c, i);
     }
-    forget_actions(c);
     size_t i = 0;
     for (struct kwrite *w; (w = (struct kwrite *)knames_next(&c->writes, &i));) {
         if (w->waiter && --w->waiter->writes == 0) {
@@ -402,10 +325,9 @@ void kgroup_free(struct kgroup_coord **cp)
     knames_fini(&c->writes);
     knames_fini(&c->groups);
     ktimers_fini(&c->timers);
-    arena_fini(&c->mem);
+    kframe_fini(&c->frame);
     mem_free(c->parts);
     mem_free(c->touched);
-    mem_free(c->actions);
     mem_free(c);
     *cp = NULL;
 }

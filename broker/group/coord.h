@@ -2,7 +2,7 @@
 //
 // struct kgroup_coord from the inside, for the files of this folder. An event goes this way:
 //
-//   coord.c       event -> request, timer, result of a write; actions; what waits for writes
+//   coord.c       event -> request, timer, result of a write; what waits for writes
 //   join.c        JoinGroup: new, known and replaced members
 //   sync.c        SyncGroup, Heartbeat, LeaveGroup, and members that are no longer heard
 //   rebalance.c   the states of a group
@@ -31,6 +31,7 @@
 #include "base/rng.h"
 #include "broker/base/names.h"
 #include "broker/base/timers.h"
+#include "broker/coord/frame.h"
 #include "broker/group/kgroup.h"
 #include "broker/wire/batch.h"
 
@@ -123,13 +124,6 @@ struct kgroup {
     size_t touched;      // its place in kgroup_coord.touched, from 1; 0: it is not there
 };
 
-enum kgroup_part_state {
-    KGROUP_PART_AWAY,
-    KGROUP_PART_LOADING,
-    KGROUP_PART_HERE,
-    KGROUP_PART_BROKEN // its log cannot be read
-};
-
 // An offset that a transaction commits, as its record has it.
 struct kopen {
     TAILQ_ENTRY(kopen) link;
@@ -139,7 +133,6 @@ struct kopen {
 };
 
 struct kgroup_part {
-    enum kgroup_part_state state;
     int32_t index;
     TAILQ_HEAD(, kgroup) groups;
     TAILQ_HEAD(, kopen) open; // in the order of the log
@@ -175,11 +168,11 @@ struct kwaiter {
 };
 
 struct kgroup_coord {
+    struct kframe frame;
     struct kgroup_settings set;
     struct rng rng;
     struct knames groups;
     struct kgroup_part *parts; // of __consumer_offsets
-    int32_t parts_n, parts_used;
     struct ktimers timers;
     struct ktimer expiry;
     int32_t expiry_next; // partition
@@ -188,21 +181,10 @@ struct kgroup_coord {
     struct kgroup **touched; // that may be of no more use at the end of this step
     size_t touched_n, touched_cap;
     bool was_late; // the last TICK
-    // Of this step.
-    struct mono now;
-    struct wall wall;
-    struct arena mem;
-    struct kgroup_action *actions;
-    size_t actions_n, actions_cap;
 };
 
 // ---- coord.c
 
-// Memory of this step for n structs of an answer, each field at its default.
-void *kcoord_make(struct kgroup_coord *c, const struct kmsg_struct *type, int32_t n);
-void kcoord_answer(struct kgroup_coord *c, const struct kgroup_request *r, const void *msg);
-void kcoord_say(struct kgroup_coord *c, enum log_level level, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
 void kgroup_say(struct kgroup_coord *c, const struct kgroup *g, enum log_level level,
                 const char *fmt, ...) __attribute__((format(printf, 4, 5)));
 void kcoord_set_timer(struct kgroup_coord *c, struct ktimer *t, int64_t ms);

@@ -21,12 +21,12 @@ static bool has_word(const struct slice *of, int32_t n, const char *word)
 void kcoord_on_list_groups(struct kgroup_coord *c, const struct kgroup_request *r)
 {
     const struct list_groups_request *q = r->msg;
-    struct list_groups_response *a = kcoord_make(c, &kmsg_list_groups_response, 1);
-    a->groups = kcoord_make(c, &kmsg_list_groups_response_group, (int32_t)c->groups.n);
+    struct list_groups_response *a = kframe_make(&c->frame, &kmsg_list_groups_response, 1);
+    a->groups = kframe_make(&c->frame, &kmsg_list_groups_response_group, (int32_t)c->groups.n);
     bool any = has_word(q->types_filter, q->types_filter_n, "classic");
-    for (int32_t i = 0; i < c->parts_n; i++) {
+    for (int32_t i = 0; i < c->frame.parts_n; i++) {
         const struct kgroup_part *part = &c->parts[i];
-        if (part->state == KGROUP_PART_LOADING) {
+        if (kframe_state(&c->frame, part->index) == KFRAME_LOADING) {
             a->error_code = KERR_COORDINATOR_LOAD_IN_PROGRESS;
             continue;
         }
@@ -39,7 +39,7 @@ void kcoord_on_list_groups(struct kgroup_coord *c, const struct kgroup_request *
             }
         }
     }
-    kcoord_answer(c, r, a);
+    kframe_answer(&c->frame, r, a);
 }
 
 static void describe(struct kgroup_coord *c, const struct kgroup *g,
@@ -49,7 +49,7 @@ static void describe(struct kgroup_coord *c, const struct kgroup *g,
     to->group_state = slice_str(kgroup_state_name(g->state));
     to->protocol_type = g->protocol_type;
     to->protocol_data = stable ? g->protocol : SLICE_LIT("");
-    to->members = kcoord_make(c, &kmsg_describe_groups_response_member, g->members_n);
+    to->members = kframe_make(&c->frame, &kmsg_describe_groups_response_member, g->members_n);
     const struct kmember *m;
     TAILQ_FOREACH (m, &g->members, link) {
         to->members[to->members_n++] = (struct describe_groups_response_member){
@@ -65,8 +65,8 @@ static void describe(struct kgroup_coord *c, const struct kgroup *g,
 void kcoord_on_describe_groups(struct kgroup_coord *c, const struct kgroup_request *r)
 {
     const struct describe_groups_request *q = r->msg;
-    struct describe_groups_response *a = kcoord_make(c, &kmsg_describe_groups_response, 1);
-    a->groups = kcoord_make(c, &kmsg_describe_groups_response_group, q->groups_n);
+    struct describe_groups_response *a = kframe_make(&c->frame, &kmsg_describe_groups_response, 1);
+    a->groups = kframe_make(&c->frame, &kmsg_describe_groups_response_group, q->groups_n);
     a->groups_n = q->groups_n;
     for (int32_t i = 0; i < q->groups_n; i++) {
         struct describe_groups_response_group *to = &a->groups[i];
@@ -82,5 +82,5 @@ void kcoord_on_describe_groups(struct kgroup_coord *c, const struct kgroup_reque
             to->authorized_operations = ALL_OPERATIONS;
         }
     }
-    kcoord_answer(c, r, a);
+    kframe_answer(&c->frame, r, a);
 }

@@ -25,8 +25,9 @@ static void tell_all(struct kgroup_coord *c, const struct kgroup *g, bool requir
 {
     struct koffset **all = koffset_sorted(c, g);
     int32_t n = (int32_t)g->offsets.n;
-    to->topics = kcoord_make(c, &kmsg_offset_fetch_response_group_topic, n);
-    answer_partition *p = kcoord_make(c, &kmsg_offset_fetch_response_group_topic_partition, n);
+    to->topics = kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic, n);
+    answer_partition *p =
+        kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic_partition, n);
     struct offset_fetch_response_group_topic *topic = NULL;
     for (; *all; all++) {
         if (!(*all)->known) {
@@ -49,14 +50,15 @@ static const int16_t *tell_some(struct kgroup_coord *c, const struct kgroup *g, 
                                 const int16_t *refused, struct offset_fetch_response_group *to)
 {
     to->topics_n = from->topics_n;
-    to->topics = kcoord_make(c, &kmsg_offset_fetch_response_group_topic, from->topics_n);
+    to->topics = kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic, from->topics_n);
     for (int32_t i = 0; i < from->topics_n; i++) {
         const struct offset_fetch_request_group_topic *asked = &from->topics[i];
         struct offset_fetch_response_group_topic *topic = &to->topics[i];
         topic->name = asked->name;
         topic->partitions_n = asked->partition_indexes_n;
-        topic->partitions = kcoord_make(c, &kmsg_offset_fetch_response_group_topic_partition,
-                                        asked->partition_indexes_n);
+        topic->partitions =
+            kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic_partition,
+                        asked->partition_indexes_n);
         for (int32_t k = 0; k < asked->partition_indexes_n; k++) {
             answer_partition *p = &topic->partitions[k];
             int32_t index = asked->partition_indexes[k];
@@ -74,16 +76,17 @@ static const int16_t *tell_some(struct kgroup_coord *c, const struct kgroup *g, 
 static void answer_one(struct kgroup_coord *c, const struct kgroup_request *r,
                        const struct offset_fetch_response_group *g)
 {
-    struct offset_fetch_response *a = kcoord_make(c, &kmsg_offset_fetch_response, 1);
+    struct offset_fetch_response *a = kframe_make(&c->frame, &kmsg_offset_fetch_response, 1);
     a->error_code = g->error_code;
     a->topics_n = g->topics_n;
-    a->topics = kcoord_make(c, &kmsg_offset_fetch_response_topic, g->topics_n);
+    a->topics = kframe_make(&c->frame, &kmsg_offset_fetch_response_topic, g->topics_n);
     for (int32_t i = 0; i < g->topics_n; i++) {
         const struct offset_fetch_response_group_topic *from = &g->topics[i];
         struct offset_fetch_response_topic *to = &a->topics[i];
         to->name = from->name;
         to->partitions_n = from->partitions_n;
-        to->partitions = kcoord_make(c, &kmsg_offset_fetch_response_partition, from->partitions_n);
+        to->partitions =
+            kframe_make(&c->frame, &kmsg_offset_fetch_response_partition, from->partitions_n);
         for (int32_t k = 0; k < from->partitions_n; k++) {
             const answer_partition *p = &from->partitions[k];
             to->partitions[k] = (struct offset_fetch_response_partition){
@@ -91,7 +94,7 @@ static void answer_one(struct kgroup_coord *c, const struct kgroup_request *r,
                 r->version < VERSION_GROUP_ERROR && g->error_code ? g->error_code : p->error_code};
         }
     }
-    kcoord_answer(c, r, a);
+    kframe_answer(&c->frame, r, a);
 }
 
 static const struct offset_fetch_request_group *groups_of(struct kgroup_coord *c,
@@ -103,11 +106,12 @@ static const struct offset_fetch_request_group *groups_of(struct kgroup_coord *c
         *n = q->groups_n;
         return q->groups;
     }
-    struct offset_fetch_request_group *g = kcoord_make(c, &kmsg_offset_fetch_request_group, 1);
+    struct offset_fetch_request_group *g =
+        kframe_make(&c->frame, &kmsg_offset_fetch_request_group, 1);
     g->group_id = q->group_id;
     if (q->topics) {
         g->topics_n = q->topics_n;
-        g->topics = kcoord_make(c, &kmsg_offset_fetch_request_group_topic, q->topics_n);
+        g->topics = kframe_make(&c->frame, &kmsg_offset_fetch_request_group_topic, q->topics_n);
     }
     for (int32_t i = 0; i < g->topics_n; i++) {
         const struct offset_fetch_request_topic *from = &q->topics[i];
@@ -123,7 +127,8 @@ void kcoord_on_offset_fetch(struct kgroup_coord *c, const struct kgroup_request 
     const struct offset_fetch_request *q = r->msg;
     int32_t n;
     const struct offset_fetch_request_group *from = groups_of(c, r, &n);
-    struct offset_fetch_response_group *to = kcoord_make(c, &kmsg_offset_fetch_response_group, n);
+    struct offset_fetch_response_group *to =
+        kframe_make(&c->frame, &kmsg_offset_fetch_response_group, n);
     const int16_t *refused = r->refused;
     for (int32_t i = 0; i < n; i++) {
         to[i].group_id = from[i].group_id;
@@ -142,8 +147,8 @@ void kcoord_on_offset_fetch(struct kgroup_coord *c, const struct kgroup_request 
         answer_one(c, r, to);
         return;
     }
-    struct offset_fetch_response *a = kcoord_make(c, &kmsg_offset_fetch_response, 1);
+    struct offset_fetch_response *a = kframe_make(&c->frame, &kmsg_offset_fetch_response, 1);
     a->groups = to;
     a->groups_n = n;
-    kcoord_answer(c, r, a);
+    kframe_answer(&c->frame, r, a);
 }

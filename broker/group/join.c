@@ -25,34 +25,34 @@ enum {
 void kjoin_answer_error(struct kgroup_coord *c, const struct kgroup_request *r, struct slice id,
                         int16_t error)
 {
-    struct join_group_response *a = kcoord_make(c, &kmsg_join_group_response, 1);
+    struct join_group_response *a = kframe_make(&c->frame, &kmsg_join_group_response, 1);
     a->error_code = error;
-    a->member_id = arena_copy(&c->mem, id);
-    kcoord_answer(c, r, a);
+    a->member_id = arena_copy(&c->frame.mem, id);
+    kframe_answer(&c->frame, r, a);
 }
 
 void kjoin_answer_generation(struct kgroup_coord *c, const struct kgroup_request *r,
                              const struct kmember *m, struct slice leader, bool skip_assignment)
 {
     struct kgroup *g = m->group;
-    struct join_group_response *a = kcoord_make(c, &kmsg_join_group_response, 1);
+    struct join_group_response *a = kframe_make(&c->frame, &kmsg_join_group_response, 1);
     a->generation_id = g->generation;
-    a->protocol_type = arena_copy(&c->mem, g->protocol_type);
-    a->protocol_name = arena_copy(&c->mem, g->protocol);
-    a->leader = arena_copy(&c->mem, leader);
-    a->member_id = arena_copy(&c->mem, m->id.name);
+    a->protocol_type = arena_copy(&c->frame.mem, g->protocol_type);
+    a->protocol_name = arena_copy(&c->frame.mem, g->protocol);
+    a->leader = arena_copy(&c->frame.mem, leader);
+    a->member_id = arena_copy(&c->frame.mem, m->id.name);
     a->skip_assignment = skip_assignment;
     if (slice_eq(leader, m->id.name)) {
-        a->members = kcoord_make(c, &kmsg_join_group_response_member, g->members_n);
+        a->members = kframe_make(&c->frame, &kmsg_join_group_response_member, g->members_n);
         const struct kmember *of;
         TAILQ_FOREACH (of, &g->members, link) {
             a->members[a->members_n++] = (struct join_group_response_member){
-                .member_id = arena_copy(&c->mem, of->id.name),
-                .group_instance_id = arena_copy(&c->mem, of->instance.name),
-                .metadata = arena_copy(&c->mem, kmember_metadata(of))};
+                .member_id = arena_copy(&c->frame.mem, of->id.name),
+                .group_instance_id = arena_copy(&c->frame.mem, of->instance.name),
+                .metadata = arena_copy(&c->frame.mem, kmember_metadata(of))};
         }
     }
-    kcoord_answer(c, r, a);
+    kframe_answer(&c->frame, r, a);
 }
 
 // ---- member ids
@@ -65,7 +65,7 @@ static struct slice make_id(struct kgroup_coord *c, const struct kgroup_request 
     uint64_t a = rng_next(&c->rng), b = rng_next(&c->rng);
     a = (a & ~(uint64_t)0xf000) | 0x4000;               // version 4: random
     b = (b & ~((uint64_t)3 << 62)) | (uint64_t)1 << 63; // its variant
-    uint8_t *p = arena_alloc(&c->mem, name.n + UUID_TEXT + 2);
+    uint8_t *p = arena_alloc(&c->frame.mem, name.n + UUID_TEXT + 2);
     if (name.n) {
         memcpy(p, name.p, name.n);
     }
@@ -145,7 +145,7 @@ static void add(struct kgroup_coord *c, struct kgroup *g, struct slice id,
     struct kmember *m = kmember_new(c, g, id, q->group_instance_id);
     m->client_id = ktext_keep(r->client_id.p ? r->client_id : SLICE_LIT(""));
     m->client_host = ktext_keep(slice_str(
-        arena_fmt(&c->mem, "/%.*s", SLICE_ARG(r->client_host)))); // as Java prints an address
+        arena_fmt(&c->frame.mem, "/%.*s", SLICE_ARG(r->client_host)))); // as Java prints an address
     m->is_new = true;
     g->initial.more_came |= g->state == KGROUP_PREPARING_REBALANCE && !g->generation;
     update(c, m, r);
@@ -161,7 +161,7 @@ static void replace(struct kgroup_coord *c, struct kmember *m, struct slice id,
     struct kgroup *g = m->group;
     kmember_fail_join(c, m, m->id.name, KERR_FENCED_INSTANCE_ID);
     kmember_answer_sync(c, m, KERR_FENCED_INSTANCE_ID);
-    struct slice old = arena_copy(&c->mem, m->id.name);
+    struct slice old = arena_copy(&c->frame.mem, m->id.name);
     kmember_rename(c, m, id);
     kmember_is_alive(c, m);
     update(c, m, r);

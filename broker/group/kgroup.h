@@ -33,10 +33,8 @@
 //   comes for each.
 #pragma once
 
-#include "base/buf.h"
-#include "base/log.h"
 #include "base/mtime.h"
-#include "broker/wire/api.h"
+#include "broker/coord/action.h"
 
 struct kgroup_settings {
     uint64_t seed;              // random: for member ids and tables
@@ -97,35 +95,9 @@ struct kgroup_event {
     bool commit;
 };
 
-enum kgroup_action_type {
-    KGROUP_ANSWER, // answer: msg is the response's struct, for the request's key and version
-    KGROUP_WRITE,  // write: append the batch to that partition, with acks=all
-    KGROUP_SAY     // say: a line for the log
-};
-
-struct kgroup_action {
-    enum kgroup_action_type type;
-    union {
-        struct {
-            const struct kgroup_request *request;
-            const void *msg;
-        } answer;
-        struct {
-            uint64_t id; // for WRITTEN
-            int32_t partition;
-            struct buf batch; // may be taken over by leaving an empty buf here
-        } write;
-        struct {
-            enum log_level level;
-            uint64_t subject; // for log_some(): clients cause lines as often as they like
-            const char *text;
-        } say;
-    };
-};
-
 // The actions of one step, in order. What they point to is valid until the next step.
 struct kgroup_out {
-    struct kgroup_action *actions;
+    struct kaction *actions;
     size_t n;
 };
 

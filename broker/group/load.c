@@ -30,15 +30,15 @@ static bool decode(struct kgroup_coord *c, struct kin *in, int16_t version,
     }
     // An array takes a few times the memory of its bytes.
     size_t most = 64 * kin_left(in) + 1024;
-    kmsg_decode(in, (struct kmsg_form){type, version, version >= VALUE_FLEXIBLE}, most, &c->mem,
-                msg);
+    kmsg_decode(in, (struct kmsg_form){type, version, version >= VALUE_FLEXIBLE}, most,
+                &c->frame.mem, msg);
     return !in->err;
 }
 
 // NULL: the group has been in another partition since the topic got more of them.
 static struct kgroup *group_of(struct kgroup_coord *c, const struct kload *l, struct slice id)
 {
-    if (ktext_partition(id, c->parts_n) != l->partition) {
+    if (ktext_partition(id, c->frame.parts_n) != l->partition) {
         return NULL;
     }
     struct kgroup *g = kcoord_find(c, id);
@@ -159,7 +159,7 @@ static void take_batch(struct kgroup_coord *c, struct kload *l, const struct kba
 
 void kload_take(struct kgroup_coord *c, int32_t partition, struct slice batches)
 {
-    struct kload *l = partition < c->parts_n ? c->parts[partition].load : NULL;
+    struct kload *l = partition < c->frame.parts_n ? c->parts[partition].load : NULL;
     while (l && batches.n && !l->failed) {
         struct kbatch b;
         if (kbatch_next(&batches, &b)) {
@@ -244,44 +244,39 @@ static void drop_groups(struct kgroup_coord *c, struct kgroup_part *part)
 
 void kload_begin(struct kgroup_coord *c, int32_t partition, int32_t partitions)
 {
-    if (!c->parts_used) {
-        c->parts_n = partitions;
+    if (kframe_resize(&c->frame, partitions)) {
         c->parts = mem_realloc(c->parts, (size_t)partitions * sizeof(*c->parts));
         for (int32_t i = 0; i < partitions; i++) {
-            c->parts[i] = (struct kgroup_part){.state = KGROUP_PART_AWAY, .index = i};
+            c->parts[i] = (struct kgroup_part){.index = i};
             TAILQ_INIT(&c->parts[i].groups);
             TAILQ_INIT(&c->parts[i].open);
         }
         c->expiry_next = 0;
         kcoord_set_timer(c, &c->expiry, c->set.retention_check_ms / partitions + 1);
     }
-    if (partition >= c->parts_n) {
-        return; // it was added while others are led here, and no group is in it yet
+    if (!kframe_begin_load(&c->frame, partition)) {
+        return;
     }
     struct kgroup_part *part = &c->parts[partition];
-    must(part->state == KGROUP_PART_AWAY);
-    part->state = KGROUP_PART_LOADING;
     part->load = mem_zalloc(sizeof(*part->load));
     part->load->partition = partition;
-    c->parts_used++;
 }
 
 void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error)
 {
-    struct kgroup_part *part = partition < c->parts_n ? &c->parts[partition] : NULL;
+    struct kgroup_part *part = partition < c->frame.parts_n ? &c->parts[partition] : NULL;
     struct kload *l = part ? part->load : NULL;
     if (!l) {
         return; // unloaded meanwhile
     }
     const char *why = error ? kerr_name(error) : l->failed;
+    kframe_end_load(&c->frame, partition, !why);
     if (why) {
-        part->state = KGROUP_PART_BROKEN;
         drop_groups(c, part);
-        kcoord_say(c, LOG_ERROR,
+        kframe_say(&c->frame, LOG_ERROR,
                    "the groups in partition %d of __consumer_offsets are not served: %s", partition,
                    why);
     } else {
-        part->state = KGROUP_PART_HERE;
         if (c->writes_so_far < (uint64_t)l->end) {
             c->writes_so_far = (uint64_t)l->end; // later writes have higher numbers
         }
@@ -292,7 +287,7 @@ void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error)
         }
     }
     if (l->odd) {
-        kcoord_say(c, LOG_ERROR,
+        kframe_say(&c->frame, LOG_ERROR,
                    "partition %d of __consumer_offsets has %llu records that cannot be "
                    "read; older ones of the same groups and offsets hold",
                    partition, (unsigned long long)l->odd);
@@ -302,15 +297,14 @@ void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error)
 
 void kload_undo(struct kgroup_coord *c, int32_t partition)
 {
-    struct kgroup_part *part = partition < c->parts_n ? &c->parts[partition] : NULL;
-    if (!part || part->state == KGROUP_PART_AWAY) {
+    struct kgroup_part *part = partition < c->frame.parts_n ? &c->parts[partition] : NULL;
+    if (!part || kframe_state(&c->frame, part->index) == KFRAME_AWAY) {
         return;
     }
     drop_groups(c, part);
     fini(part);
-    part->state = KGROUP_PART_AWAY;
-    c->parts_used--;
-    if (!c->parts_used) {
+    kframe_unload(&c->frame, partition);
+    if (!c->frame.parts_used) {
         ktimers_clear(&c->timers, &c->expiry);
     }
 }

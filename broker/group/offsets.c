@@ -9,7 +9,7 @@
 
 static struct slice key_of(struct kgroup_coord *c, struct slice topic, int32_t partition)
 {
-    uint8_t *p = arena_alloc(&c->mem, topic.n + 4);
+    uint8_t *p = arena_alloc(&c->frame.mem, topic.n + 4);
     if (topic.n) {
         memcpy(p, topic.p, topic.n);
     }
@@ -90,7 +90,8 @@ static int compare(const void *a, const void *b)
 
 struct koffset **koffset_sorted(struct kgroup_coord *c, const struct kgroup *g)
 {
-    struct koffset **all = arena_alloc(&c->mem, (g->offsets.n + 1) * sizeof(struct koffset *));
+    struct koffset **all =
+        arena_alloc(&c->frame.mem, (g->offsets.n + 1) * sizeof(struct koffset *));
     size_t n = 0, at = 0;
     while (n < g->offsets.n) {
         all[n++] = (struct koffset *)knames_next(&g->offsets, &at);

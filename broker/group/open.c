@@ -33,7 +33,7 @@ void kopen_count(struct kgroup_coord *c, struct kgroup_part *part)
         struct offset_commit_key k;
         struct offset_commit_value v;
         if (!kload_decode_offset(c, o->key, o->value, &k, &v) ||
-            ktext_partition(k.group, c->parts_n) != part->index) {
+            ktext_partition(k.group, c->frame.parts_n) != part->index) {
             kopen_drop(part, o);
             continue;
         }
@@ -62,8 +62,8 @@ static void end(struct kgroup_coord *c, const struct kopen *open, bool commit)
 
 void kopen_end(struct kgroup_coord *c, int32_t partition, int64_t producer, bool commit)
 {
-    struct kgroup_part *part = partition < c->parts_n ? &c->parts[partition] : NULL;
-    if (!part || part->state != KGROUP_PART_HERE) {
+    struct kgroup_part *part = partition < c->frame.parts_n ? &c->parts[partition] : NULL;
+    if (!part || kframe_state(&c->frame, part->index) != KFRAME_HERE) {
         return; // its log has the marker for whoever reads it
     }
     struct kopen *o, *next;

@@ -9,11 +9,11 @@ struct kgroup *kgroup_make(struct kgroup_coord *c, struct slice id)
 {
     struct kgroup *g = mem_zalloc(sizeof(*g));
     g->id.name = ktext_keep(id);
-    g->since_ms = c->wall.ms;
+    g->since_ms = c->frame.wall.ms;
     g->timer.kind = KGROUP_TIMER_GROUP;
     TAILQ_INIT(&g->members);
     TAILQ_INIT(&g->writes);
-    g->part = &c->parts[ktext_partition(id, c->parts_n)];
+    g->part = &c->parts[ktext_partition(id, c->frame.parts_n)];
     TAILQ_INSERT_TAIL(&g->part->groups, g, link);
     knames_put(&c->groups, &g->id);
     kgroup_touch(c, g);
@@ -68,8 +68,8 @@ void kgroup_drop_unused(struct kgroup_coord *c)
             continue;
         }
         g->touched = 0;
-        if (g->part->state == KGROUP_PART_HERE && g->state == KGROUP_EMPTY && !g->generation &&
-            !g->promises.n && !g->offsets.n) {
+        if (kframe_state(&c->frame, g->part->index) == KFRAME_HERE && g->state == KGROUP_EMPTY &&
+            !g->generation && !g->promises.n && !g->offsets.n) {
             kgroup_drop(c, g);
         }
     }
@@ -97,7 +97,7 @@ static void move(struct kgroup_coord *c, struct kgroup *g, enum kgroup_state to)
 {
     must(states[to].from & 1u << g->state);
     g->state = to;
-    g->since_ms = c->wall.ms;
+    g->since_ms = c->frame.wall.ms;
 }
 
 static int32_t rebalance_timeout_ms(const struct kgroup *g)

@@ -14,14 +14,14 @@ enum {
 void krecords_begin(struct krecords *s, struct kgroup_coord *c, struct kgroup *g)
 {
     *s = (struct krecords){.c = c, .g = g};
-    kbatch_begin(&s->maker, &s->batch, 0, c->wall.ms);
+    kbatch_begin(&s->maker, &s->batch, 0, c->frame.wall.ms);
 }
 
 void krecords_begin_txn(struct krecords *s, struct kgroup_coord *c, struct kgroup *g,
                         int64_t producer_id, int16_t epoch)
 {
     *s = (struct krecords){.c = c, .g = g};
-    kbatch_begin(&s->maker, &s->batch, KBATCH_TRANSACTIONAL, c->wall.ms);
+    kbatch_begin(&s->maker, &s->batch, KBATCH_TRANSACTIONAL, c->frame.wall.ms);
     kbatch_set_producer(&s->maker, producer_id, epoch, -1);
 }
 
@@ -35,7 +35,7 @@ static void encode(struct buf *b, const struct kmsg_struct *type, int16_t versio
 static void put(struct krecords *s, bool has_value)
 {
     kbatch_put(&s->maker, buf_slice(&s->key), has_value ? buf_slice(&s->value) : SLICE_NULL,
-               s->c->wall.ms);
+               s->c->frame.wall.ms);
 }
 
 void krecords_encode_offset(struct buf *key, struct buf *value, struct slice group,
@@ -88,7 +88,7 @@ struct kwrite *krecords_of_group(struct kgroup_coord *c, struct kgroup *g, enum 
         .protocol = g->protocol,
         .leader = g->leader ? g->leader->id.name : SLICE_NULL,
         .current_state_timestamp = g->since_ms,
-        .members = kcoord_make(c, &kmsg_group_metadata_value_member, g->members_n)};
+        .members = kframe_make(&c->frame, &kmsg_group_metadata_value_member, g->members_n)};
     const struct kmember *m;
     TAILQ_FOREACH (m, &g->members, link) {
         v.members[v.members_n++] = (struct group_metadata_value_member){

@@ -96,14 +96,14 @@ void kcoord_on_delete_groups(struct kgroup_coord *c, const struct kgroup_request
 void kremove_answer_groups(struct kgroup_coord *c, const struct kwaiter *t)
 {
     const struct delete_groups_request *q = t->request->msg;
-    struct delete_groups_response *a = kcoord_make(c, &kmsg_delete_groups_response, 1);
-    a->results = kcoord_make(c, &kmsg_delete_groups_response_result, q->groups_names_n);
+    struct delete_groups_response *a = kframe_make(&c->frame, &kmsg_delete_groups_response, 1);
+    a->results = kframe_make(&c->frame, &kmsg_delete_groups_response_result, q->groups_names_n);
     a->results_n = q->groups_names_n;
     for (int32_t i = 0; i < a->results_n; i++) {
         a->results[i].group_id = q->groups_names[i];
         a->results[i].error_code = t->errors[i];
     }
-    kcoord_answer(c, t->request, a);
+    kframe_answer(&c->frame, t->request, a);
 }
 
 // ---- OffsetDelete
@@ -127,9 +127,9 @@ void kcoord_on_offset_delete(struct kgroup_coord *c, const struct kgroup_request
     struct kgroup *g;
     int16_t error = check_delete(c, q, &g);
     if (error) {
-        struct offset_delete_response *a = kcoord_make(c, &kmsg_offset_delete_response, 1);
+        struct offset_delete_response *a = kframe_make(&c->frame, &kmsg_offset_delete_response, 1);
         a->error_code = error;
-        kcoord_answer(c, r, a);
+        kframe_answer(&c->frame, r, a);
         return;
     }
     int32_t n = 0;
@@ -163,8 +163,8 @@ void kcoord_on_offset_delete(struct kgroup_coord *c, const struct kgroup_request
 void kremove_answer_offsets(struct kgroup_coord *c, const struct kwaiter *t)
 {
     const struct offset_delete_request *q = t->request->msg;
-    struct offset_delete_response *a = kcoord_make(c, &kmsg_offset_delete_response, 1);
-    a->topics = kcoord_make(c, &kmsg_offset_delete_response_topic, q->topics_n);
+    struct offset_delete_response *a = kframe_make(&c->frame, &kmsg_offset_delete_response, 1);
+    a->topics = kframe_make(&c->frame, &kmsg_offset_delete_response_topic, q->topics_n);
     a->topics_n = q->topics_n;
     const int16_t *error = t->errors;
     for (int32_t i = 0; i < q->topics_n; i++) {
@@ -172,13 +172,14 @@ void kremove_answer_offsets(struct kgroup_coord *c, const struct kwaiter *t)
         struct offset_delete_response_topic *to = &a->topics[i];
         to->name = from->name;
         to->partitions_n = from->partitions_n;
-        to->partitions = kcoord_make(c, &kmsg_offset_delete_response_partition, from->partitions_n);
+        to->partitions =
+            kframe_make(&c->frame, &kmsg_offset_delete_response_partition, from->partitions_n);
         for (int32_t k = 0; k < from->partitions_n; k++) {
             to->partitions[k].partition_index = from->partitions[k].partition_index;
             to->partitions[k].error_code = *error++;
         }
     }
-    kcoord_answer(c, t->request, a);
+    kframe_answer(&c->frame, t->request, a);
 }
 
 // ---- topics and time
@@ -189,7 +190,9 @@ static void each_group(struct kgroup_coord *c, int32_t partition,
 {
     struct kgroup_part *part = &c->parts[partition];
     struct kgroup *g, *next;
-    for (g = part->state == KGROUP_PART_HERE ? TAILQ_FIRST(&part->groups) : NULL; g; g = next) {
+    for (g = kframe_state(&c->frame, part->index) == KFRAME_HERE ? TAILQ_FIRST(&part->groups)
+                                                                 : NULL;
+         g; g = next) {
         next = TAILQ_NEXT(g, link);
         struct burial b = {.c = c, .g = g, .item = -1};
         f(&b, arg);
@@ -203,8 +206,9 @@ static void remove_topic(struct burial *b, const void *topic)
     struct koffset **found = NULL;
     for (struct koffset *o; b->g->offsets.n && (o = (void *)knames_next(&b->g->offsets, &at));) {
         if (slice_eq(koffset_topic(o), *(const struct slice *)topic)) {
-            found =
-                found ? found : arena_alloc(&b->c->mem, b->g->offsets.n * sizeof(struct koffset *));
+            found = found
+                        ? found
+                        : arena_alloc(&b->c->frame.mem, b->g->offsets.n * sizeof(struct koffset *));
             found[n++] = o;
         }
     }
@@ -215,7 +219,7 @@ static void remove_topic(struct burial *b, const void *topic)
 
 void kremove_topic(struct kgroup_coord *c, struct slice topic)
 {
-    for (int32_t i = 0; i < c->parts_n; i++) {
+    for (int32_t i = 0; i < c->frame.parts_n; i++) {
         each_group(c, i, remove_topic, &topic);
     }
 }
@@ -239,8 +243,8 @@ static bool is_expired(const struct kgroup_coord *c, const struct kgroup *g,
     if (o->pending || since == -1) {
         return false;
     }
-    return o->expire_ms == -1 ? since <= c->wall.ms - c->set.retention_ms
-                              : c->wall.ms >= o->expire_ms;
+    return o->expire_ms == -1 ? since <= c->frame.wall.ms - c->set.retention_ms
+                              : c->frame.wall.ms >= o->expire_ms;
 }
 
 static void remove_expired(struct burial *b, const void *arg)
@@ -251,8 +255,8 @@ static void remove_expired(struct burial *b, const void *arg)
     struct koffset **found = NULL;
     for (struct koffset *o; b->g->offsets.n && (o = (void *)knames_next(&b->g->offsets, &at));) {
         if (is_expired(c, b->g, o)) {
-            found =
-                found ? found : arena_alloc(&c->mem, b->g->offsets.n * sizeof(struct koffset *));
+            found = found ? found
+                          : arena_alloc(&c->frame.mem, b->g->offsets.n * sizeof(struct koffset *));
             found[n++] = o;
         }
     }
@@ -277,11 +281,11 @@ static void remove_expired(struct burial *b, const void *arg)
 // One partition at a time, so that each is looked through once in retention_check_ms.
 void kremove_expired(struct kgroup_coord *c)
 {
-    if (!c->parts_used) {
+    if (!c->frame.parts_used) {
         return;
     }
     each_group(c, c->expiry_next, remove_expired, NULL);
-    c->expiry_next = (c->expiry_next + 1) % c->parts_n;
-    int64_t ms = c->set.retention_check_ms / c->parts_n;
+    c->expiry_next = (c->expiry_next + 1) % c->frame.parts_n;
+    int64_t ms = c->set.retention_check_ms / c->frame.parts_n;
     kcoord_set_timer(c, &c->expiry, ms > 0 ? ms : 1);
 }

@@ -13,7 +13,7 @@ static bool take_topics(struct ksubscription *s, struct kgroup_coord *c, struct 
     for (int32_t n = kin_i32(&in); n > 0 && !in.err; n--) {
         struct slice topic = kin_str(&in);
         if (topic.p && !kcoord_get(&s->topics, topic)) {
-            struct kname *x = arena_zalloc(&c->mem, sizeof(*x));
+            struct kname *x = arena_zalloc(&c->frame.mem, sizeof(*x));
             x->name = topic;
             kcoord_put(c, &s->topics, x);
         }

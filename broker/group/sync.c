@@ -9,14 +9,14 @@ enum { VERSION_PROTOCOL_NAMED = 5, VERSION_LEAVE_MANY = 3 };
 void ksync_answer(struct kgroup_coord *c, const struct kgroup_request *r, const struct kmember *m,
                   int16_t error)
 {
-    struct sync_group_response *a = kcoord_make(c, &kmsg_sync_group_response, 1);
+    struct sync_group_response *a = kframe_make(&c->frame, &kmsg_sync_group_response, 1);
     a->error_code = error;
     if (m) {
-        a->protocol_type = arena_copy(&c->mem, m->group->protocol_type);
-        a->protocol_name = arena_copy(&c->mem, m->group->protocol);
-        a->assignment = arena_copy(&c->mem, m->assignment);
+        a->protocol_type = arena_copy(&c->frame.mem, m->group->protocol_type);
+        a->protocol_name = arena_copy(&c->frame.mem, m->group->protocol);
+        a->assignment = arena_copy(&c->frame.mem, m->assignment);
     }
-    kcoord_answer(c, r, a);
+    kframe_answer(&c->frame, r, a);
 }
 
 // Who is not named gets nothing to do.
@@ -105,8 +105,8 @@ void kcoord_on_sync_group(struct kgroup_coord *c, const struct kgroup_request *r
 void kcoord_on_heartbeat(struct kgroup_coord *c, const struct kgroup_request *r)
 {
     const struct heartbeat_request *q = r->msg;
-    struct heartbeat_response *a = kcoord_make(c, &kmsg_heartbeat_response, 1);
-    kcoord_answer(c, r, a);
+    struct heartbeat_response *a = kframe_make(&c->frame, &kmsg_heartbeat_response, 1);
+    kframe_answer(&c->frame, r, a);
     a->error_code = kcoord_status(c, q->group_id, false);
     if (a->error_code) {
         if (a->error_code == KERR_COORDINATOR_LOAD_IN_PROGRESS) {
@@ -156,13 +156,13 @@ static int16_t leave(struct kgroup_coord *c, struct kgroup *g, struct slice id,
 void kcoord_on_leave_group(struct kgroup_coord *c, const struct kgroup_request *r)
 {
     const struct leave_group_request *q = r->msg;
-    struct leave_group_response *a = kcoord_make(c, &kmsg_leave_group_response, 1);
+    struct leave_group_response *a = kframe_make(&c->frame, &kmsg_leave_group_response, 1);
     a->error_code = kcoord_status(c, q->group_id, false);
     struct kgroup *g = a->error_code ? NULL : kcoord_find(c, q->group_id);
     if (!a->error_code && r->version < VERSION_LEAVE_MANY) {
         a->error_code = g ? leave(c, g, q->member_id, SLICE_NULL) : KERR_UNKNOWN_MEMBER_ID;
     } else if (!a->error_code) {
-        a->members = kcoord_make(c, &kmsg_leave_group_response_member, q->members_n);
+        a->members = kframe_make(&c->frame, &kmsg_leave_group_response_member, q->members_n);
         a->members_n = q->members_n;
         for (int32_t i = 0; i < q->members_n; i++) {
             const struct leave_group_request_member *from = &q->members[i];
@@ -173,7 +173,7 @@ void kcoord_on_leave_group(struct kgroup_coord *c, const struct kgroup_request *
                                 : KERR_UNKNOWN_MEMBER_ID};
         }
     }
-    kcoord_answer(c, r, a);
+    kframe_answer(&c->frame, r, a);
 }
 
 // Java: GroupCoordinator.onExpireHeartbeat

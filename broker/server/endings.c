@@ -55,7 +55,7 @@ static int by_name(const void *a, const void *b)
     return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
 }
 
-void kendings_add(struct kbroker *b, const struct ktxn_action *a)
+void kendings_add(struct kbroker *b, const struct kaction *a)
 {
     struct kending *e = mem_zalloc(sizeof(*e));
     e->mark = a->mark.id;

@@ -294,10 +294,10 @@ void kgroups_on_txn_end(struct kbroker *b, int32_t partition, int64_t producer_i
 
 // ---- the coordinator
 
-static void act(struct kbroker *b, struct kgroup_action *a)
+static void act(struct kbroker *b, struct kaction *a)
 {
     switch (a->type) {
-    case KGROUP_ANSWER: {
+    case KACTION_ANSWER: {
         struct krequest *r = ((const struct kgroup_asked *)a->answer.request)->request;
         r->group = NULL;
         if (r->head.key == KAPI_txn_offset_commit) {
@@ -307,12 +307,14 @@ static void act(struct kbroker *b, struct kgroup_action *a)
         }
         break;
     }
-    case KGROUP_WRITE:
+    case KACTION_WRITE:
         kstate_write(b, &kgroups_state, a->write.partition, a->write.id, &a->write.batch);
         break;
-    case KGROUP_SAY:
+    case KACTION_SAY:
         log_fmt(&b->env->log, a->say.level, "%s", a->say.text);
         break;
+    case KACTION_MARK:
+        must(false);
     }
 }
 

@@ -161,10 +161,10 @@ void ktxns_on_marked(struct kbroker *b, uint64_t mark)
 
 // ---- the coordinator
 
-static void act(struct kbroker *b, struct ktxn_action *a)
+static void act(struct kbroker *b, struct kaction *a)
 {
     switch (a->type) {
-    case KTXN_ANSWER: {
+    case KACTION_ANSWER: {
         const struct asked *q = (const struct asked *)a->answer.request;
         if (q->request) {
             krequest_answer(b, q->request, a->answer.msg);
@@ -173,13 +173,13 @@ static void act(struct kbroker *b, struct ktxn_action *a)
         }
         break;
     }
-    case KTXN_WRITE:
+    case KACTION_WRITE:
         kstate_write(b, &ktxns_state, a->write.partition, a->write.id, &a->write.batch);
         break;
-    case KTXN_MARK:
+    case KACTION_MARK:
         kendings_add(b, a);
         break;
-    case KTXN_SAY:
+    case KACTION_SAY:
         log_some(&b->env->log, a->say.level, LOG_MANY, 0, "%s", a->say.text);
         break;
     }

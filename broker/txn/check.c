@@ -14,8 +14,8 @@ static void check(const struct ktxn_coord *c, const struct ktxn_part *part, cons
 {
     must(x->part == part);
     must(ktxn_find(c, x->id.name) == x);
-    must(ktext_partition(x->id.name, c->parts_n) == part->index);
-    if (part->state != KTXN_PART_HERE) {
+    must(ktext_partition(x->id.name, c->frame.parts_n) == part->index);
+    if (kframe_state(&c->frame, part->index) != KFRAME_HERE) {
         return;
     }
     must((x->write != NULL) + (x->mark_id != 0) + (x->timer.place != 0) == 1);
@@ -29,10 +29,11 @@ void ktxn_check(const struct ktxn_coord *c)
 {
     size_t n = 0;
     int32_t used = 0;
-    for (int32_t i = 0; i < c->parts_n; i++) {
+    for (int32_t i = 0; i < c->frame.parts_n; i++) {
         const struct ktxn_part *part = &c->parts[i];
-        bool has_ids = part->state == KTXN_PART_HERE || part->state == KTXN_PART_LOADING;
-        used += part->state != KTXN_PART_AWAY;
+        bool has_ids = kframe_state(&c->frame, part->index) == KFRAME_HERE ||
+                       kframe_state(&c->frame, part->index) == KFRAME_LOADING;
+        used += kframe_state(&c->frame, part->index) != KFRAME_AWAY;
         const struct ktxn *x;
         TAILQ_FOREACH (x, &part->txns, link) {
             must(has_ids);
@@ -41,5 +42,5 @@ void ktxn_check(const struct ktxn_coord *c)
         }
     }
     must(n == c->txns.n);
-    must(used == c->parts_used);
+    must(used == c->frame.parts_used);
 }

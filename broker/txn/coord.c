@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/txn/coord.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-
 #include "base/mem.h"
 #include "base/must.h"
 #include "broker/base/text.h"
@@ -25,52 +22,6 @@ struct ktxn_coord *ktxn_new(const struct ktxn_settings *s)
     return c;
 }
 
-// ---- actions
-
-struct ktxn_action *ktxn_act(struct ktxn_coord *c, enum ktxn_action_type type)
-{
-    mem_grow((void **)&c->actions, &c->actions_cap, c->actions_n + 1, sizeof(*c->actions));
-    struct ktxn_action *a = &c->actions[c->actions_n++];
-    *a = (struct ktxn_action){.type = type};
-    return a;
-}
-
-static void forget_actions(struct ktxn_coord *c)
-{
-    for (size_t i = 0; i < c->actions_n; i++) {
-        if (c->actions[i].type == KTXN_WRITE) {
-            buf_fini(&c->actions[i].write.batch); // unless the caller has taken it
-        }
-    }
-    c->actions_n = 0;
-    arena_reset(&c->mem);
-}
-
-void *ktxn_make(struct ktxn_coord *c, const struct kmsg_struct *type, int32_t n)
-{
-    return kmsg_make(&c->mem, type, n);
-}
-
-void ktxn_answer(struct ktxn_coord *c, const struct ktxn_request *r, const void *msg)
-{
-    struct ktxn_action *a = ktxn_act(c, KTXN_ANSWER);
-    a->answer.request = r;
-    a->answer.msg = msg;
-}
-
-void ktxn_say(struct ktxn_coord *c, enum log_level level, const char *fmt, ...)
-{
-    enum { LINE_MAX_BYTES = 1024 }; // names can have 32 KB
-    char text[LINE_MAX_BYTES];
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(text, sizeof(text), fmt, ap);
-    va_end(ap);
-    struct ktxn_action *a = ktxn_act(c, KTXN_SAY);
-    a->say.level = level;
-    a->say.text = arena_fmt(&c->mem, "%s", text);
-}
-
 // ---- requests
 
 int16_t ktxn_status(const struct ktxn_coord *c, struct slice id)
@@ -78,20 +29,7 @@ int16_t ktxn_status(const struct ktxn_coord *c, struct slice id)
     if (!id.n) {
         return KERR_INVALID_REQUEST;
     }
-    if (!c->parts_n) {
-        return KERR_NOT_COORDINATOR;
-    }
-    switch (c->parts[ktext_partition(id, c->parts_n)].state) {
-    case KTXN_PART_LOADING:
-        return KERR_COORDINATOR_LOAD_IN_PROGRESS;
-    case KTXN_PART_BROKEN:
-        return KERR_COORDINATOR_NOT_AVAILABLE;
-    case KTXN_PART_HERE:
-        return KERR_NONE;
-    case KTXN_PART_AWAY:
-        break;
-    }
-    return KERR_NOT_COORDINATOR;
+    return kframe_status(&c->frame, id);
 }
 
 struct ktxn_waiter *ktxn_waiter_new(const struct ktxn_request *r, int32_t items_n)
@@ -159,8 +97,9 @@ static void on_written(struct ktxn_coord *c, uint64_t id, int16_t error)
     if (x) {
         x->write = NULL;
         if (error) {
-            ktxn_say(c, LOG_WARN, "a write to partition %d of __transaction_state failed: %s",
-                     x->part->index, kerr_name(error));
+            kframe_say(&c->frame, LOG_WARN,
+                       "a write to partition %d of __transaction_state failed: %s", x->part->index,
+                       kerr_name(error));
         } else {
             struct slice old = x->is.record;
             x->is = w->next;
@@ -205,7 +144,7 @@ static void handle(struct ktxn_coord *c, const struct ktxn_event *ev)
         on_request(c, ev->request);
         break;
     case KTXN_TICK:
-        for (struct ktimer *t; (t = ktimers_due(&c->timers, c->now));) {
+        for (struct ktimer *t; (t = ktimers_due(&c->timers, c->frame.now));) {
             ktxn_on_timer(c, t->owner);
         }
         break;
@@ -232,13 +171,11 @@ static void handle(struct ktxn_coord *c, const struct ktxn_event *ev)
 
 void ktxn_step(struct ktxn_coord *c, const struct ktxn_event *ev, struct ktxn_out *out)
 {
-    forget_actions(c);
-    c->now = ev->now;
-    c->wall = ev->wall;
+    kframe_begin_step(&c->frame, ev->now, ev->wall);
     c->fresh_id = ev->type == KTXN_REQUEST ? ev->fresh_id : -1;
     c->took_id = false;
     handle(c, ev);
-    *out = (struct ktxn_out){c->actions, c->actions_n, c->took_id};
+    *out = (struct ktxn_out){c->frame.actions, c->frame.actions_n, c->took_id};
 }
 
 bool ktxn_next(const struct ktxn_coord *c, struct mono *at)
@@ -249,10 +186,9 @@ bool ktxn_next(const struct ktxn_coord *c, struct mono *at)
 void ktxn_free(struct ktxn_coord **cp)
 {
     struct ktxn_coord *c = *cp;
-    for (int32_t i = 0; i < c->parts_n; i++) {
+    for (int32_t i = 0; i < c->frame.parts_n; i++) {
         ktxn_load_undo(c, i);
     }
-    forget_actions(c);
     size_t i = 0;
     for (struct ktxn_write *w; (w = (struct ktxn_write *)knames_next(&c->writes, &i));) {
         if (w->waiter && --w->waiter->writes == 0) {
@@ -265,9 +201,8 @@ void ktxn_free(struct ktxn_coord **cp)
     knames_fini(&c->writes);
     knames_fini(&c->marks);
     ktimers_fini(&c->timers);
-    arena_fini(&c->mem);
+    kframe_fini(&c->frame);
     mem_free(c->parts);
-    mem_free(c->actions);
     mem_free(c);
     *cp = NULL;
 }

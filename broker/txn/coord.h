@@ -2,7 +2,7 @@
 //
 // struct ktxn_coord from the inside, for the files of this folder. An event goes this way:
 //
-//   coord.c    event -> request, timer, result of a write; actions; what waits for writes
+//   coord.c    event -> request, timer, result of a write; what waits for writes
 //   serve.c    InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn
 //   life.c     what a transaction does by itself: markers, timeout, expiry; its records
 //   tell.c     DescribeTransactions, ListTransactions
@@ -29,6 +29,7 @@
 #include "base/rng.h"
 #include "broker/base/names.h"
 #include "broker/base/timers.h"
+#include "broker/coord/frame.h"
 #include "broker/txn/ktxn.h"
 
 enum ktxn_state { // as the records have it
@@ -62,15 +63,7 @@ struct ktxn {
     struct ktimer timer;
 };
 
-enum ktxn_part_state {
-    KTXN_PART_AWAY,
-    KTXN_PART_LOADING,
-    KTXN_PART_HERE,
-    KTXN_PART_BROKEN // its log cannot be read
-};
-
 struct ktxn_part {
-    enum ktxn_part_state state;
     int32_t index, epoch;
     const char *failed; // while loading: why the log cannot be read
     TAILQ_HEAD(, ktxn) txns;
@@ -108,31 +101,20 @@ struct ktxn_places {
 };
 
 struct ktxn_coord {
+    struct kframe frame;
     struct ktxn_settings set;
     struct rng rng;
     struct knames txns, writes, marks;
     struct ktxn_part *parts; // of __transaction_state
-    int32_t parts_n, parts_used;
     struct ktimers timers;
     uint64_t ids; // of writes and marks, so far
     // Of this step.
-    struct mono now;
-    struct wall wall;
     int64_t fresh_id;
     bool took_id;
-    struct arena mem;
-    struct ktxn_action *actions;
-    size_t actions_n, actions_cap;
 };
 
 // ---- coord.c
 
-struct ktxn_action *ktxn_act(struct ktxn_coord *c, enum ktxn_action_type type);
-// Memory of this step for n structs of an answer, each field at its default.
-void *ktxn_make(struct ktxn_coord *c, const struct kmsg_struct *type, int32_t n);
-void ktxn_answer(struct ktxn_coord *c, const struct ktxn_request *r, const void *msg);
-void ktxn_say(struct ktxn_coord *c, enum log_level level, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
 // Why this broker cannot speak for an id; 0: it can.
 int16_t ktxn_status(const struct ktxn_coord *c, struct slice id);
 struct ktxn_waiter *ktxn_waiter_new(const struct ktxn_request *r, int32_t items_n);

@@ -32,10 +32,8 @@
 //   producer.
 #pragma once
 
-#include "base/buf.h"
-#include "base/log.h"
 #include "base/mtime.h"
-#include "broker/wire/api.h"
+#include "broker/coord/action.h"
 
 struct ktxn_settings {
     uint64_t seed;          // random: for tables
@@ -81,45 +79,9 @@ struct ktxn_event {
     struct slice batches;
 };
 
-enum ktxn_action_type {
-    KTXN_ANSWER, // answer: msg is the response's struct, for the request's key and version
-    KTXN_WRITE,  // write: append the batch to that partition, with acks=all
-    KTXN_MARK,   // mark: write markers until all have theirs, or `partition` is unloaded
-    KTXN_SAY     // say: a line for the log
-};
-
-struct ktxn_action {
-    enum ktxn_action_type type;
-    union {
-        struct {
-            const struct ktxn_request *request;
-            const void *msg;
-        } answer;
-        struct {
-            uint64_t id; // for WRITTEN
-            int32_t partition;
-            struct buf batch; // may be taken over by leaving an empty buf here
-        } write;
-        struct {
-            uint64_t id; // for MARKED
-            int32_t partition;
-            int64_t producer_id;
-            int16_t producer_epoch;
-            bool commit;
-            int32_t coordinator_epoch;
-            const struct transaction_log_value_topic *topics; // that get a marker
-            int32_t topics_n;
-        } mark;
-        struct {
-            enum log_level level;
-            const char *text;
-        } say;
-    };
-};
-
 // The actions of one step, in order. What they point to is valid until the next step.
 struct ktxn_out {
-    struct ktxn_action *actions;
+    struct kaction *actions;
     size_t n;
     bool took_id; // fresh_id belongs to a producer now
 };

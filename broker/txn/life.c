@@ -32,7 +32,7 @@ struct ktxn *ktxn_add(struct ktxn_coord *c, struct slice id)
 {
     struct ktxn *x = mem_zalloc(sizeof(*x));
     x->id.name = ktext_keep(id);
-    x->part = &c->parts[ktext_partition(id, c->parts_n)];
+    x->part = &c->parts[ktext_partition(id, c->frame.parts_n)];
     x->is = (struct ktxn_is){.producer = -1,
                              .last_producer = -1,
                              .epoch = -1,
@@ -107,12 +107,9 @@ struct ktxn_write *ktxn_store(struct ktxn_coord *c, struct ktxn *x, const struct
     struct buf key = {0};
     kout_i16(&key, KEY_VERSION);
     kmsg_encode(&key, (struct kmsg_form){&kmsg_transaction_log_key, KEY_VERSION, false}, &k);
-    struct ktxn_action *a = ktxn_act(c, KTXN_WRITE);
-    a->write.id = w->id;
-    a->write.partition = x->part->index;
     struct kbatch_maker m;
-    kbatch_begin(&m, &a->write.batch, 0, c->wall.ms);
-    kbatch_put(&m, buf_slice(&key), w->next.record, c->wall.ms);
+    kbatch_begin(&m, kframe_write(&c->frame, w->id, x->part->index), 0, c->frame.wall.ms);
+    kbatch_put(&m, buf_slice(&key), w->next.record, c->frame.wall.ms);
     kbatch_end(&m);
     buf_fini(&key);
     return w;
@@ -128,7 +125,7 @@ struct ktxn_write *ktxn_abort(struct ktxn_coord *c, struct ktxn *x)
         next.epoch++;
     }
     next.last_epoch = -1;
-    next.updated_ms = c->wall.ms;
+    next.updated_ms = c->frame.wall.ms;
     return ktxn_store(c, x, &next, ktxn_places_of(c, x, 0));
 }
 
@@ -136,7 +133,7 @@ static void complete(struct ktxn_coord *c, struct ktxn *x)
 {
     struct ktxn_is next = x->is;
     next.state = x->is.state == KTXN_PREPARE_COMMIT ? KTXN_COMPLETE_COMMIT : KTXN_COMPLETE_ABORT;
-    next.updated_ms = c->wall.ms;
+    next.updated_ms = c->frame.wall.ms;
     ktxn_store(c, x, &next, (struct ktxn_places){0});
 }
 
@@ -152,7 +149,7 @@ static void mark(struct ktxn_coord *c, struct ktxn *x)
     knames_put(&c->marks, &x->mark);
     int32_t n;
     const struct transaction_log_value_topic *topics = ktxn_places_topics(c, &places, &n);
-    struct ktxn_action *a = ktxn_act(c, KTXN_MARK);
+    struct kaction *a = kframe_act(&c->frame, KACTION_MARK);
     a->mark.id = x->mark_id;
     a->mark.partition = x->part->index;
     a->mark.producer_id = x->is.producer;
@@ -187,7 +184,7 @@ static int64_t time_left(const struct ktxn_coord *c, const struct ktxn *x)
     bool open = x->is.state == KTXN_ONGOING;
     int64_t all = open ? x->is.timeout_ms : c->set.expiration_ms;
     int64_t since = open ? x->is.started_ms : x->is.updated_ms;
-    int64_t used = c->wall.ms - since;
+    int64_t used = c->frame.wall.ms - since;
     return used <= 0 ? all : used >= all ? 0 : all - used;
 }
 
@@ -203,7 +200,7 @@ void ktxn_go_on(struct ktxn_coord *c, struct ktxn *x, bool failed)
     }
     int64_t ms = is_ending(x) ? RETRY_MS : time_left(c, x);
     ktimers_set(&c->timers, &x->timer,
-                mono_add_ms(c->now, failed && ms < RETRY_MS ? RETRY_MS : ms));
+                mono_add_ms(c->frame.now, failed && ms < RETRY_MS ? RETRY_MS : ms));
 }
 
 void ktxn_on_timer(struct ktxn_coord *c, struct ktxn *x)
@@ -211,8 +208,9 @@ void ktxn_on_timer(struct ktxn_coord *c, struct ktxn *x)
     if (is_ending(x)) { // the markers are there, and the record is not
         complete(c, x);
     } else if (x->is.state == KTXN_ONGOING) {
-        ktxn_say(c, LOG_INFO, "transaction %.*s was open for more than %d ms and is aborted",
-                 SLICE_ARG(x->id.name), x->is.timeout_ms);
+        kframe_say(&c->frame, LOG_INFO,
+                   "transaction %.*s was open for more than %d ms and is aborted",
+                   SLICE_ARG(x->id.name), x->is.timeout_ms);
         ktxn_abort(c, x);
     } else {
         struct ktxn_is next = x->is;

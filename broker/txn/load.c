@@ -23,7 +23,7 @@ bool ktxn_decode(struct ktxn_coord *c, struct slice record, struct transaction_l
     size_t most = 64 * kin_left(&in) + 1024;
     kmsg_decode(&in,
                 (struct kmsg_form){&kmsg_transaction_log_value, version, version >= VALUE_FLEXIBLE},
-                most, &c->mem, v);
+                most, &c->frame.mem, v);
     return !in.err && v->transaction_status >= KTXN_EMPTY && v->transaction_status < KTXN_DEAD &&
            v->producer_epoch >= 0;
 }
@@ -39,12 +39,12 @@ static bool take_record(struct ktxn_coord *c, const struct ktxn_part *part, stru
     if (version > KEY_LAST) {
         return true; // of a later release, which Kafka skips, too
     }
-    kmsg_decode(&in, (struct kmsg_form){&kmsg_transaction_log_key, version, false}, key.n, &c->mem,
-                &k);
+    kmsg_decode(&in, (struct kmsg_form){&kmsg_transaction_log_key, version, false}, key.n,
+                &c->frame.mem, &k);
     if (in.err || version < 0 || !k.transactional_id.n) {
         return false;
     }
-    if (ktext_partition(k.transactional_id, c->parts_n) != part->index) {
+    if (ktext_partition(k.transactional_id, c->frame.parts_n) != part->index) {
         return true; // the id has been in another partition since the topic got more of them
     }
     struct ktxn *x = ktxn_find(c, k.transactional_id);
@@ -75,8 +75,9 @@ static void take_batch(struct ktxn_coord *c, struct ktxn_part *part, const struc
 
 void ktxn_load_take(struct ktxn_coord *c, int32_t partition, struct slice batches)
 {
-    struct ktxn_part *part = partition < c->parts_n ? &c->parts[partition] : NULL;
-    while (part && part->state == KTXN_PART_LOADING && batches.n && !part->failed) {
+    struct ktxn_part *part = partition < c->frame.parts_n ? &c->parts[partition] : NULL;
+    while (part && kframe_state(&c->frame, part->index) == KFRAME_LOADING && batches.n &&
+           !part->failed) {
         struct kbatch b;
         if (kbatch_next(&batches, &b)) {
             part->failed = "a batch is damaged";
@@ -105,23 +106,19 @@ static bool restore(struct ktxn_coord *c, struct ktxn *x)
 
 void ktxn_load_begin(struct ktxn_coord *c, const struct ktxn_event *ev)
 {
-    if (!c->parts_used) {
-        c->parts_n = ev->partitions;
+    if (kframe_resize(&c->frame, ev->partitions)) {
         c->parts = mem_realloc(c->parts, (size_t)ev->partitions * sizeof(*c->parts));
         for (int32_t i = 0; i < ev->partitions; i++) {
-            c->parts[i] = (struct ktxn_part){.state = KTXN_PART_AWAY, .index = i};
+            c->parts[i] = (struct ktxn_part){.index = i};
             TAILQ_INIT(&c->parts[i].txns);
         }
     }
-    if (ev->partition >= c->parts_n) {
-        return; // it was added while others are led here, and no id is in it yet
+    if (!kframe_begin_load(&c->frame, ev->partition)) {
+        return;
     }
     struct ktxn_part *part = &c->parts[ev->partition];
-    must(part->state == KTXN_PART_AWAY);
-    part->state = KTXN_PART_LOADING;
     part->epoch = ev->epoch;
     part->failed = NULL;
-    c->parts_used++;
 }
 
 static void drop_txns(struct ktxn_coord *c, struct ktxn_part *part)
@@ -133,8 +130,8 @@ static void drop_txns(struct ktxn_coord *c, struct ktxn_part *part)
 
 void ktxn_load_end(struct ktxn_coord *c, int32_t partition, int16_t error)
 {
-    struct ktxn_part *part = partition < c->parts_n ? &c->parts[partition] : NULL;
-    if (!part || part->state != KTXN_PART_LOADING) {
+    struct ktxn_part *part = partition < c->frame.parts_n ? &c->parts[partition] : NULL;
+    if (!part || kframe_state(&c->frame, part->index) != KFRAME_LOADING) {
         return; // unloaded meanwhile
     }
     struct ktxn *x;
@@ -144,15 +141,14 @@ void ktxn_load_end(struct ktxn_coord *c, int32_t partition, int16_t error)
         }
     }
     const char *why = error ? kerr_name(error) : part->failed;
+    kframe_end_load(&c->frame, partition, !why);
     if (why) { // a transaction that was left out would never end
-        part->state = KTXN_PART_BROKEN;
         drop_txns(c, part);
-        ktxn_say(c, LOG_ERROR,
-                 "the transactions in partition %d of __transaction_state are not served: %s",
-                 partition, why);
+        kframe_say(&c->frame, LOG_ERROR,
+                   "the transactions in partition %d of __transaction_state are not served: %s",
+                   partition, why);
         return;
     }
-    part->state = KTXN_PART_HERE;
     TAILQ_FOREACH (x, &part->txns, link) {
         ktxn_go_on(c, x, false);
     }
@@ -160,10 +156,9 @@ void ktxn_load_end(struct ktxn_coord *c, int32_t partition, int16_t error)
 
 void ktxn_load_undo(struct ktxn_coord *c, int32_t partition)
 {
-    struct ktxn_part *part = partition < c->parts_n ? &c->parts[partition] : NULL;
-    if (part && part->state != KTXN_PART_AWAY) {
+    struct ktxn_part *part = partition < c->frame.parts_n ? &c->parts[partition] : NULL;
+    if (part && kframe_state(&c->frame, part->index) != KFRAME_AWAY) {
         drop_txns(c, part);
-        part->state = KTXN_PART_AWAY;
-        c->parts_used--;
+        kframe_unload(&c->frame, partition);
     }
 }

@@ -25,7 +25,7 @@ struct ktxn_places ktxn_places_of(struct ktxn_coord *c, const struct ktxn *x, in
     for (int32_t i = 0; i < v.transaction_partitions_n; i++) {
         n += v.transaction_partitions[i].partition_ids_n;
     }
-    struct ktxn_places s = {arena_alloc(&c->mem, (size_t)(n + more + 1) * sizeof(*s.at)), 0};
+    struct ktxn_places s = {arena_alloc(&c->frame.mem, (size_t)(n + more + 1) * sizeof(*s.at)), 0};
     for (int32_t i = 0; i < v.transaction_partitions_n; i++) {
         const struct transaction_log_value_topic *t = &v.transaction_partitions[i];
         for (int32_t k = 0; k < t->partition_ids_n; k++) {
@@ -57,8 +57,9 @@ bool ktxn_places_have(const struct ktxn_places *s, struct slice topic, int32_t p
 struct transaction_log_value_topic *ktxn_places_topics(struct ktxn_coord *c,
                                                        const struct ktxn_places *s, int32_t *n)
 {
-    struct transaction_log_value_topic *t = arena_alloc(&c->mem, (size_t)(s->n + 1) * sizeof(*t));
-    int32_t *ids = arena_alloc(&c->mem, (size_t)(s->n + 1) * sizeof(*ids));
+    struct transaction_log_value_topic *t =
+        arena_alloc(&c->frame.mem, (size_t)(s->n + 1) * sizeof(*t));
+    int32_t *ids = arena_alloc(&c->frame.mem, (size_t)(s->n + 1) * sizeof(*ids));
     *n = 0;
     for (int32_t i = 0; i < s->n; i++) {
         if (!i || !slice_eq(s->at[i].topic, s->at[i - 1].topic)) {

@@ -56,7 +56,7 @@ static int16_t renew(struct ktxn_coord *c, const struct init_producer_id_request
     next->state = KTXN_EMPTY;
     next->timeout_ms = q->transaction_timeout_ms;
     next->started_ms = -1;
-    next->updated_ms = c->wall.ms;
+    next->updated_ms = c->frame.wall.ms;
     if (goes_on && is->epoch != -1 && q->producer_epoch != is->epoch) {
         // It has not heard the last answer, which is repeated; or another one has come since.
         return q->producer_epoch == is->last_epoch ? KERR_NONE : KERR_PRODUCER_FENCED;
@@ -155,8 +155,8 @@ static struct ktxn_write *add(struct ktxn_coord *c, struct ktxn *x, struct ktxn_
         return NULL;
     }
     next.state = KTXN_ONGOING;
-    next.updated_ms = c->wall.ms;
-    next.started_ms = x->is.state == KTXN_ONGOING ? x->is.started_ms : c->wall.ms;
+    next.updated_ms = c->frame.wall.ms;
+    next.started_ms = x->is.state == KTXN_ONGOING ? x->is.started_ms : c->frame.wall.ms;
     return ktxn_store(c, x, &next, places);
 }
 
@@ -188,7 +188,7 @@ static const asked *transactions_of(struct ktxn_coord *c, const struct ktxn_requ
         *n = q->transactions_n;
         return q->transactions;
     }
-    asked *one = ktxn_make(c, &kmsg_add_partitions_to_txn_request_transaction, 1);
+    asked *one = kframe_make(&c->frame, &kmsg_add_partitions_to_txn_request_transaction, 1);
     *one = (asked){.transactional_id = q->v3_and_below_transactional_id,
                    .producer_id = q->v3_and_below_producer_id,
                    .producer_epoch = q->v3_and_below_producer_epoch,
@@ -299,7 +299,7 @@ static int16_t end(struct ktxn_coord *c, const struct end_txn_request *q, struct
     if (x->is.state == KTXN_ONGOING) {
         struct ktxn_is next = x->is;
         next.state = q->committed ? KTXN_PREPARE_COMMIT : KTXN_PREPARE_ABORT;
-        next.updated_ms = c->wall.ms;
+        next.updated_ms = c->frame.wall.ms;
         *w = ktxn_store(c, x, &next, ktxn_places_of(c, x, 0));
         return KERR_NONE;
     }
@@ -333,18 +333,20 @@ static void answer_added(struct ktxn_coord *c, const struct ktxn_waiter *t)
     const asked *q = transactions_of(c, t->request, &n);
     const int16_t *error = t->errors;
     struct add_partitions_to_txn_response *a =
-        ktxn_make(c, &kmsg_add_partitions_to_txn_response, 1);
-    a->results_by_transaction = ktxn_make(c, &kmsg_add_partitions_to_txn_response_transaction, n);
+        kframe_make(&c->frame, &kmsg_add_partitions_to_txn_response, 1);
+    a->results_by_transaction =
+        kframe_make(&c->frame, &kmsg_add_partitions_to_txn_response_transaction, n);
     a->results_by_transaction_n = n;
     for (int32_t i = 0; i < n; i++) {
         struct add_partitions_to_txn_response_transaction *to = &a->results_by_transaction[i];
         to->transactional_id = q[i].transactional_id;
         to->topic_results_n = q[i].topics_n;
-        to->topic_results = ktxn_make(c, &kmsg_add_partitions_to_txn_response_topic, q[i].topics_n);
+        to->topic_results =
+            kframe_make(&c->frame, &kmsg_add_partitions_to_txn_response_topic, q[i].topics_n);
         for (int32_t k = 0; k < q[i].topics_n; k++) {
             int32_t all = q[i].topics[k].partitions_n;
             struct add_partitions_to_txn_response_partition *p =
-                ktxn_make(c, &kmsg_add_partitions_to_txn_response_partition, all);
+                kframe_make(&c->frame, &kmsg_add_partitions_to_txn_response_partition, all);
             to->topic_results[k] =
                 (struct add_partitions_to_txn_response_topic){q[i].topics[k].name, p, all};
             for (int32_t j = 0; j < all; j++) {
@@ -357,7 +359,7 @@ static void answer_added(struct ktxn_coord *c, const struct ktxn_waiter *t)
         a->results_by_topic_v3_and_below = a->results_by_transaction[0].topic_results;
         a->results_by_topic_v3_and_below_n = a->results_by_transaction[0].topic_results_n;
     }
-    ktxn_answer(c, t->request, a);
+    kframe_answer(&c->frame, t->request, a);
 }
 
 void ktxn_serve_answer(struct ktxn_coord *c, const struct ktxn_waiter *t)
@@ -368,18 +370,20 @@ void ktxn_serve_answer(struct ktxn_coord *c, const struct ktxn_waiter *t)
     }
     int16_t error = error_for(t->request, t->errors[0]);
     if (t->request->key == KAPI_init_producer_id) {
-        struct init_producer_id_response *a = ktxn_make(c, &kmsg_init_producer_id_response, 1);
+        struct init_producer_id_response *a =
+            kframe_make(&c->frame, &kmsg_init_producer_id_response, 1);
         a->error_code = error;
         a->producer_id = error ? -1 : t->producer;
         a->producer_epoch = error ? -1 : t->epoch;
-        ktxn_answer(c, t->request, a);
+        kframe_answer(&c->frame, t->request, a);
     } else if (t->request->key == KAPI_end_txn) {
-        struct end_txn_response *a = ktxn_make(c, &kmsg_end_txn_response, 1);
+        struct end_txn_response *a = kframe_make(&c->frame, &kmsg_end_txn_response, 1);
         a->error_code = error;
-        ktxn_answer(c, t->request, a);
+        kframe_answer(&c->frame, t->request, a);
     } else {
-        struct add_offsets_to_txn_response *a = ktxn_make(c, &kmsg_add_offsets_to_txn_response, 1);
+        struct add_offsets_to_txn_response *a =
+            kframe_make(&c->frame, &kmsg_add_offsets_to_txn_response, 1);
         a->error_code = error;
-        ktxn_answer(c, t->request, a);
+        kframe_answer(&c->frame, t->request, a);
     }
 }

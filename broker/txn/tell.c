@@ -15,7 +15,7 @@ static void describe(struct ktxn_coord *c, const struct ktxn *x,
     to->transaction_start_time_ms = x->is.started_ms;
     to->producer_id = x->is.producer;
     to->producer_epoch = x->is.epoch;
-    to->topics = ktxn_make(c, &kmsg_describe_transactions_response_topic, n);
+    to->topics = kframe_make(&c->frame, &kmsg_describe_transactions_response_topic, n);
     to->topics_n = n;
     for (int32_t i = 0; i < n; i++) {
         to->topics[i] = (struct describe_transactions_response_topic){
@@ -28,8 +28,8 @@ void ktxn_on_describe(struct ktxn_coord *c, const struct ktxn_request *r)
     const struct describe_transactions_request *q = r->msg;
     int32_t n = q->transactional_ids_n;
     struct describe_transactions_response *a =
-        ktxn_make(c, &kmsg_describe_transactions_response, 1);
-    a->transaction_states = ktxn_make(c, &kmsg_describe_transactions_response_state, n);
+        kframe_make(&c->frame, &kmsg_describe_transactions_response, 1);
+    a->transaction_states = kframe_make(&c->frame, &kmsg_describe_transactions_response_state, n);
     a->transaction_states_n = n;
     for (int32_t i = 0; i < n; i++) {
         struct describe_transactions_response_state *to = &a->transaction_states[i];
@@ -42,7 +42,7 @@ void ktxn_on_describe(struct ktxn_coord *c, const struct ktxn_request *r)
             to->error_code = KERR_TRANSACTIONAL_ID_NOT_FOUND;
         }
     }
-    ktxn_answer(c, r, a);
+    kframe_answer(&c->frame, r, a);
 }
 
 // ---- ListTransactions
@@ -78,29 +78,30 @@ static bool is_wanted(const struct ktxn_coord *c, const struct ktxn *x,
                       const struct list_transactions_request *q)
 {
     return has_state(q, ktxn_state_name(x->is.state)) && has_producer(q, x->is.producer) &&
-           (q->duration_filter < 0 || c->wall.ms - x->is.started_ms > q->duration_filter);
+           (q->duration_filter < 0 || c->frame.wall.ms - x->is.started_ms > q->duration_filter);
 }
 
 void ktxn_on_list(struct ktxn_coord *c, const struct ktxn_request *r)
 {
     const struct list_transactions_request *q = r->msg;
-    struct list_transactions_response *a = ktxn_make(c, &kmsg_list_transactions_response, 1);
+    struct list_transactions_response *a =
+        kframe_make(&c->frame, &kmsg_list_transactions_response, 1);
     a->unknown_state_filters =
-        arena_alloc(&c->mem, (size_t)(q->state_filters_n + 1) * sizeof(struct slice));
+        arena_alloc(&c->frame.mem, (size_t)(q->state_filters_n + 1) * sizeof(struct slice));
     for (int32_t i = 0; i < q->state_filters_n; i++) {
         if (!is_state(q->state_filters[i])) {
             a->unknown_state_filters[a->unknown_state_filters_n++] = q->state_filters[i];
         }
     }
     a->transaction_states =
-        ktxn_make(c, &kmsg_list_transactions_response_state, (int32_t)c->txns.n);
-    for (int32_t i = 0; i < c->parts_n; i++) {
-        if (c->parts[i].state == KTXN_PART_LOADING) {
+        kframe_make(&c->frame, &kmsg_list_transactions_response_state, (int32_t)c->txns.n);
+    for (int32_t i = 0; i < c->frame.parts_n; i++) {
+        if (kframe_state(&c->frame, i) == KFRAME_LOADING) {
             a->error_code = KERR_COORDINATOR_LOAD_IN_PROGRESS;
         }
         const struct ktxn *x;
         TAILQ_FOREACH (x, &c->parts[i].txns, link) {
-            if (c->parts[i].state == KTXN_PART_HERE && is_wanted(c, x, q)) {
+            if (kframe_state(&c->frame, i) == KFRAME_HERE && is_wanted(c, x, q)) {
                 a->transaction_states[a->transaction_states_n++] =
                     (struct list_transactions_response_state){
                         x->id.name, x->is.producer, slice_str(ktxn_state_name(x->is.state))};
@@ -110,5 +111,5 @@ void ktxn_on_list(struct ktxn_coord *c, const struct ktxn_request *r)
     if (a->error_code) {
         a->transaction_states_n = a->unknown_state_filters_n = 0;
     }
-    ktxn_answer(c, r, a);
+    kframe_answer(&c->frame, r, a);
 }

@@ -201,8 +201,8 @@ static void test_a_group_is_written_as_kafka_writes_it(void **state)
         struct kgroup *g = kcoord_find(r.c, slice_skip(key, 4));
         assert_non_null(g);
         krecords_of_group(r.c, g, KWRITE_GROUP);
-        const struct kgroup_action *a = &r.c->actions[r.c->actions_n - 1];
-        assert_int_equal(a->type, KGROUP_WRITE);
+        const struct kaction *a = &r.c->frame.actions[r.c->frame.actions_n - 1];
+        assert_int_equal(a->type, KACTION_WRITE);
         struct slice ours = last_record(buf_slice(&a->write.batch), key);
         struct slice theirs = last_record(buf_slice(&r.logs[0]), key);
         assert_true(theirs.n > 20);

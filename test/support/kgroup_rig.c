@@ -63,22 +63,24 @@ void kgroup_rig_written(struct kgroup_rig *r, int16_t error)
     kgroup_rig_step(r, (struct kgroup_event){KGROUP_WRITTEN, .write = w.id, .error = error});
 }
 
-static void on_action(struct kgroup_rig *r, struct kgroup_action *a)
+static void on_action(struct kgroup_rig *r, struct kaction *a)
 {
     switch (a->type) {
-    case KGROUP_ANSWER:
+    case KACTION_ANSWER:
         on_answer(r, a->answer.request, a->answer.msg);
         break;
-    case KGROUP_WRITE:
+    case KACTION_WRITE:
         mem_grow((void **)&r->writes, &r->writes_cap, r->writes_n + 1, sizeof(*r->writes));
         r->writes[r->writes_n++] =
             (struct kgroup_rig_write){a->write.id, a->write.partition, a->write.batch, false};
         a->write.batch = (struct buf){0};
         break;
-    case KGROUP_SAY:
+    case KACTION_SAY:
         r->says++;
         snprintf(r->said, sizeof(r->said), "%s", a->say.text);
         break;
+    case KACTION_MARK:
+        must(false);
     }
 }
 

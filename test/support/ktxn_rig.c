@@ -36,7 +36,7 @@ static void on_answer(struct ktxn_rig *r, const struct ktxn_request *q, const vo
     arena_fini(&a->asked);
 }
 
-static void on_mark(struct ktxn_rig *r, int broker, const struct ktxn_action *a)
+static void on_mark(struct ktxn_rig *r, int broker, const struct kaction *a)
 {
     mem_grow((void **)&r->marks, &r->marks_cap, r->marks_n + 1, sizeof(*r->marks));
     struct ktxn_rig_mark *m = &r->marks[r->marks_n++];
@@ -56,13 +56,13 @@ static void on_mark(struct ktxn_rig *r, int broker, const struct ktxn_action *a)
     m->topics_n = copy->transaction_partitions_n;
 }
 
-static void on_action(struct ktxn_rig *r, int broker, struct ktxn_action *a)
+static void on_action(struct ktxn_rig *r, int broker, struct kaction *a)
 {
     switch (a->type) {
-    case KTXN_ANSWER:
+    case KACTION_ANSWER:
         on_answer(r, a->answer.request, a->answer.msg);
         break;
-    case KTXN_WRITE:
+    case KACTION_WRITE:
         mem_grow((void **)&r->writes, &r->writes_cap, r->writes_n + 1, sizeof(*r->writes));
         r->writes[r->writes_n++] = (struct ktxn_rig_write){.broker = broker,
                                                            .id = a->write.id,
@@ -70,10 +70,10 @@ static void on_action(struct ktxn_rig *r, int broker, struct ktxn_action *a)
                                                            .batch = a->write.batch};
         a->write.batch = (struct buf){0};
         break;
-    case KTXN_MARK:
+    case KACTION_MARK:
         on_mark(r, broker, a);
         break;
-    case KTXN_SAY:
+    case KACTION_SAY:
         r->says++;
         break;
     }

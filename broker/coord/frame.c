@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/coord/frame.h"
+
+#include <stdio.h>
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "base/must.h"
+#include "broker/base/text.h"
+
+enum { LINE_MAX_BYTES = 1024 }; // names can have 32 KB
+
+void kframe_fini(struct kframe *f)
+{
+    kframe_begin_step(f, f->now, f->wall);
+    arena_fini(&f->mem);
+    mem_free(f->actions);
+    mem_free(f->states);
+}
+
+// ---- actions
+
+void kframe_begin_step(struct kframe *f, struct mono now, struct wall wall)
+{
+    for (size_t i = 0; i < f->actions_n; i++) {
+        if (f->actions[i].type == KACTION_WRITE) {
+            buf_fini(&f->actions[i].write.batch); // unless the caller has taken it
+        }
+    }
+    f->actions_n = 0;
+    arena_reset(&f->mem);
+    f->now = now;
+    f->wall = wall;
+}
+
+struct kaction *kframe_act(struct kframe *f, enum kaction_type type)
+{
+    mem_grow((void **)&f->actions, &f->actions_cap, f->actions_n + 1, sizeof(*f->actions));
+    struct kaction *a = &f->actions[f->actions_n++];
+    memset(a, 0, sizeof(*a));
+    a->type = type;
+    return a;
+}
+
+void *kframe_make(struct kframe *f, const struct kmsg_struct *type, int32_t n)
+{
+    return kmsg_make(&f->mem, type, n);
+}
+
+void kframe_answer(struct kframe *f, const void *request, const void *msg)
+{
+    struct kaction *a = kframe_act(f, KACTION_ANSWER);
+    a->answer.request = request;
+    a->answer.msg = msg;
+}
+
+struct buf *kframe_write(struct kframe *f, uint64_t id, int32_t partition)
+{
+    struct kaction *a = kframe_act(f, KACTION_WRITE);
+    a->write.id = id;
+    a->write.partition = partition;
+    return &a->write.batch;
+}
+
+void kframe_say_about(struct kframe *f, enum log_level level, uint64_t subject, const char *prefix,
+                      const char *fmt, va_list ap)
+{
+    char text[LINE_MAX_BYTES];
+    vsnprintf(text, sizeof(text), fmt, ap);
+    struct kaction *a = kframe_act(f, KACTION_SAY);
+    a->say.level = level;
+    a->say.subject = subject ^ hash_bytes(0, slice_str(fmt));
+    a->say.text = arena_fmt(&f->mem, "%s%s", prefix, text);
+}
+
+void kframe_say(struct kframe *f, enum log_level level, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    kframe_say_about(f, level, 0, "", fmt, ap);
+    va_end(ap);
+}
+
+// ---- partitions
+
+bool kframe_resize(struct kframe *f, int32_t partitions)
+{
+    if (f->parts_used) {
+        return false;
+    }
+    mem_free(f->states);
+    f->states = mem_zalloc((size_t)partitions * sizeof(*f->states));
+    f->parts_n = partitions;
+    return true;
+}
+
+bool kframe_begin_load(struct kframe *f, int32_t partition)
+{
+    if (partition >= f->parts_n) {
+        return false;
+    }
+    must(f->states[partition] == KFRAME_AWAY);
+    f->states[partition] = KFRAME_LOADING;
+    f->parts_used++;
+    return true;
+}
+
+void kframe_end_load(struct kframe *f, int32_t partition, bool good)
+{
+    must(kframe_state(f, partition) == KFRAME_LOADING);
+    f->states[partition] = good ? KFRAME_HERE : KFRAME_BROKEN;
+}
+
+void kframe_unload(struct kframe *f, int32_t partition)
+{
+    must(kframe_state(f, partition) != KFRAME_AWAY);
+    f->states[partition] = KFRAME_AWAY;
+    f->parts_used--;
+}
+
+enum kframe_state kframe_state(const struct kframe *f, int32_t partition)
+{
+    return partition < f->parts_n ? f->states[partition] : KFRAME_AWAY;
+}
+
+int16_t kframe_status(const struct kframe *f, struct slice id)
+{
+    static const int16_t errors[] = {[KFRAME_AWAY] = KERR_NOT_COORDINATOR,
+                                     [KFRAME_LOADING] = KERR_COORDINATOR_LOAD_IN_PROGRESS,
+                                     [KFRAME_HERE] = KERR_NONE,
+                                     [KFRAME_BROKEN] = KERR_COORDINATOR_NOT_AVAILABLE};
+    return errors[f->parts_n ? f->states[ktext_partition(id, f->parts_n)] : KFRAME_AWAY];
+}

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kframe: what the coordinators of groups and of transactions have in common. Both keep
+// their state in the partitions of an internal topic, speak for the ids of those that are loaded
+// here, and collect the actions of a step. All zeros is a frame without partitions.
+#pragma once
+
+#include <stdarg.h>
+
+#include "base/mtime.h"
+#include "broker/coord/action.h"
+
+enum kframe_state {
+    KFRAME_AWAY,
+    KFRAME_LOADING,
+    KFRAME_HERE,
+    KFRAME_BROKEN // its log cannot be read
+};
+
+struct kframe {
+    enum kframe_state *states;   // of the partitions
+    int32_t parts_n, parts_used; // all; those that are not AWAY
+    // Of this step.
+    struct mono now;
+    struct wall wall;
+    struct arena mem;
+    struct kaction *actions;
+    size_t actions_n, actions_cap;
+};
+
+void kframe_fini(struct kframe *f);
+
+// Drops the actions and the memory of the last step.
+void kframe_begin_step(struct kframe *f, struct mono now, struct wall wall);
+struct kaction *kframe_act(struct kframe *f, enum kaction_type type);
+// Memory of this step for n structs of an answer, each field at its default.
+void *kframe_make(struct kframe *f, const struct kmsg_struct *type, int32_t n);
+void kframe_answer(struct kframe *f, const void *request, const void *msg);
+// Returns the empty batch of the write, which is valid until the next action.
+struct buf *kframe_write(struct kframe *f, uint64_t id, int32_t partition);
+void kframe_say(struct kframe *f, enum log_level level, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+void kframe_say_about(struct kframe *f, enum log_level level, uint64_t subject, const char *prefix,
+                      const char *fmt, va_list ap);
+
+// Takes the topic's number of partitions, unless one is in use: another number moves all ids. True:
+// the caller makes its own partitions anew.
+bool kframe_resize(struct kframe *f, int32_t partitions);
+// False: the partition was added while others are led here, and no id is in it yet.
+bool kframe_begin_load(struct kframe *f, int32_t partition);
+void kframe_end_load(struct kframe *f, int32_t partition, bool good);
+void kframe_unload(struct kframe *f, int32_t partition);
+enum kframe_state kframe_state(const struct kframe *f, int32_t partition); // AWAY if it is unknown
+// Why this broker cannot speak for an id; 0: it can.
+int16_t kframe_status(const struct kframe *f, struct slice id);
