@@ -154,6 +154,9 @@ void hostconf_make(struct host *h)
     set(h, "znode.container.checkIntervalMs", "700");
     set_one_of(h, "snapCount", ONE_OF("20", "100", "400", "100000"));
     set_one_of(h, "preAllocSize", ONE_OF("1", "4", "16", "64"));
+    if (h->w->opt.readers && h->w->opt.seed % 5 == 0) { // --readers 0 keeps a seed's history
+        set(h, "preAllocSize", "0");
+    }
     set_one_of(h, "txnLogSizeLimitInKb", ONE_OF("-1", "8", "64"));
     set_one_of(h, "snapshot.compression.method", ONE_OF("", "", "gz", "snappy"));
     set_one_of(h, "globalOutstandingLimit", ONE_OF("4", "100", "1000"));

@@ -13,12 +13,18 @@ static enum err start(struct host *h)
     h->process = b;
     b->run = (struct kprogram){.env = &h->env, .set = &b->settings, .host_name = "unused"};
     b->started = false;
-    if (b->lost_power && truth_allows_power_cut(&h->w->cluster->truth, b->id)) {
+    struct truth *truth = &h->w->cluster->truth;
+    if (b->lost_power && truth_allows_loss(truth, b->id)) {
         crashdisk_lose_unsynced(h->disk);
+        truth_on_crash(truth, b->id, true);
     }
     b->lost_power = false;
     session_init(&b->session, h);
-    b->started = kprogram_open(&b->run) == ERR_OK && kprogram_join(&b->run, 0) == ERR_OK;
+    enum err e = kprogram_open(&b->run);
+    if (!b->run.was_clean) {
+        truth_on_crash(truth, b->id, false);
+    }
+    b->started = e == ERR_OK && kprogram_join(&b->run, 0) == ERR_OK;
     if (b->started && h->stopping) { // the signal came during the start
         host_post(h, (struct inbox_item){.kind = INBOX_STOP});
     }

@@ -16,7 +16,7 @@
 static bool has_intact(const struct partition *p, unsigned among)
 {
     for (int32_t id = 0; id < BROKERS_MAX; id++) {
-        if (among & 1U << id && !p->replicas[id].damaged) {
+        if (among & 1U << id && !p->replicas[id].crashed) {
             return true;
         }
     }
@@ -142,7 +142,7 @@ static void check_leader(struct truth *truth, struct partition *p, int32_t id,
     if (core->epoch < p->epoch || core->log.end >= p->end || p->topic->deleted) {
         return;
     }
-    if (has_intact(p, p->in_sync)) {
+    if (!p->replicas[id].damaged || has_intact(p, p->in_sync)) {
         report_fail(&truth->w->report,
                     "broker %d leads %s in epoch %d without the committed records from %" PRId64
                     " on",
@@ -169,7 +169,8 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     }
     compare(truth, p, id, is->core.high_watermark);
     // In the same epoch the leader may still count on what the replica had before.
-    r->damaged &= r->checked < p->end || is->core.epoch <= r->damaged_epoch;
+    r->crashed &= r->checked < p->end || is->core.epoch <= r->crash_epoch;
+    r->damaged &= r->crashed;
     if (p->end > committed || r->end < end) {
         truth_check_in_sync(truth, p);
     }
@@ -208,7 +209,7 @@ void truth_on_exit(struct truth *truth, int32_t id)
     }
 }
 
-bool truth_allows_power_cut(struct truth *truth, int32_t id)
+bool truth_allows_loss(struct truth *truth, int32_t id)
 {
     unsigned live = 0;
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
@@ -224,12 +225,17 @@ bool truth_allows_power_cut(struct truth *truth, int32_t id)
             }
         }
     }
+    return true;
+}
+
+void truth_on_crash(struct truth *truth, int32_t id, bool damaged)
+{
     for (struct topic *t = truth->topics; t; t = t->older) {
         for (int32_t i = 0; i < t->partitions_n; i++) {
             struct partition *p = &t->partitions[i];
-            p->replicas[id].damaged = true;
-            p->replicas[id].damaged_epoch = p->in_sync & 1U << id ? p->epoch : -1;
+            p->replicas[id].crashed = true;
+            p->replicas[id].damaged |= damaged;
+            p->replicas[id].crash_epoch = p->in_sync & 1U << id ? p->epoch : -1;
         }
     }
-    return true;
 }

@@ -40,8 +40,9 @@ struct replica {
     uint64_t cuts, old_bytes; // of its log, at that time
     int64_t segment;          // the base of the file, and the place in it, where the check goes on
     size_t at;
+    bool crashed; // and has not caught up since, so the controller cannot know that it is intact
     bool damaged;
-    int32_t damaged_epoch;
+    int32_t crash_epoch; // in which it was in sync when it started again; -1: it was not
 };
 
 struct partition {
@@ -112,7 +113,8 @@ void truth_check_broker(struct truth *truth, int32_t id, const struct kbroker *b
 void truth_check_in_sync(struct truth *truth, struct partition *p);
 bool truth_leads(const struct partition *p, int32_t id); // and knows its present epoch
 void truth_on_exit(struct truth *truth, int32_t id);
-bool truth_allows_power_cut(struct truth *truth, int32_t id); // if so, its replicas are damaged
+bool truth_allows_loss(struct truth *truth, int32_t id);
+void truth_on_crash(struct truth *truth, int32_t id, bool damaged); // when it starts again
 
 // records.c
 size_t truth_new_sent(struct truth *truth, size_t txn, size_t behind);
