@@ -163,7 +163,7 @@ struct reeve_options {
     int32_t close_timeout_ms; // how long reeve_close() may wait for the server: 2,000
     uint32_t request_max;     // the largest request: 1,048,575, the servers' default
                               // (jute.maxbuffer)
-    uint32_t answer_max;      // the largest answer: 67,108,864
+    uint32_t answer_max;      // the largest answer, also if it comes in pages: 67,108,864
     bool read_only;           // accept a server without a quorum if there is no other
     bool no_shuffle;          // try the servers in the given order
     bool one_session;         // do not begin a new session when this one is lost

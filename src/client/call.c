@@ -506,3 +506,9 @@ void call_set_xid(struct call *c, int32_t xid)
     c->xid = xid;
     be32_put(c->frame + XID_AT, (uint32_t)xid);
 }
+
+void call_set_opcode(struct call *c, int32_t opcode)
+{
+    c->opcode = opcode;
+    be32_put(c->frame + XID_AT + 4, (uint32_t)opcode);
+}

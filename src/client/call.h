@@ -56,3 +56,4 @@ enum reeve_error call_new(const struct reeve_allocator *a, const char *chroot, u
 size_t call_size(const char *chroot, const struct reeve_request *q);
 void call_free(struct call **c);
 void call_set_xid(struct call *c, int32_t xid);
+void call_set_opcode(struct call *c, int32_t opcode); // to one with the same record

@@ -153,6 +153,8 @@ void engine_free(struct engine **p)
     }
     credentials_fini(&e->credentials);
     sasl_fini(e);
+    pages_reset(e);
+    pages_release(e);
     restore_drop(&e->restore);
     answer_room_fini(&e->room);
     hosts_fini(&e->hosts);
@@ -258,6 +260,7 @@ static bool advance_session(struct engine *e)
 static bool engine_advance(struct engine *e)
 {
     port_in_release(&e->in);
+    pages_release(e);
     if (e->state == REEVE_STATE_ENDED) {
         return false;
     }
@@ -442,6 +445,8 @@ static void check_state(const struct engine *e)
     must(up || !e->sent.first);
     must(up || !e->restore.first);
     must(up || !e->leaving);
+    must(up || !e->pages.first);
+    must(e->sent.first || !e->pages.list);
     bool over = e->state == REEVE_STATE_ENDED || e->state == REEVE_STATE_AUTH_FAILED ||
                 e->state == REEVE_STATE_LOST;
     must(!over || e->main < 0);

@@ -73,6 +73,8 @@ bool engine_next(struct engine *e, struct engine_happening *h);
 // Takes over the call (call.h). ENGINE_DONE follows in every case, even if the state allows no more
 // calls.
 void engine_submit(struct engine *e, struct call *c);
+// Reads lists of children in pages from servers that have them. Before the first dial.
+void engine_use_pages(struct engine *e);
 // For reeve_use_sasl(): before the first dial.
 enum reeve_error engine_use_sasl(struct engine *e, const char *user, const char *password);
 // For reeve_set_servers(), reeve_unwatch(), reeve_close() (end_session true) and reeve_abandon()

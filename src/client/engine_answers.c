@@ -173,6 +173,11 @@ static void on_answer(struct engine *e, const struct header *h, uint8_t *body, s
         links_drop(e, REEVE_LOG_ERROR, "it answered what was not asked (xid %d)", (int)h->xid);
         return;
     }
+    if (pages_learn(e, h->err, slice_of(body, n))) {
+        c->sent--;
+        call_list_add_first(&e->queue, c);
+        return;
+    }
     if (h->err == REEVE_UNIMPLEMENTED && c->newer) {
         links_refused(e, c->op);
     }
@@ -194,7 +199,7 @@ static void on_unread(struct engine *e, const struct header *h, size_t n, enum r
                    (int)h->xid);
         return;
     }
-    port_in_skip(&e->in, n + PORT_LENGTH_BYTES);
+    (void)pages_learn(e, error, SLICE_NULL);
     if (error == REEVE_TOO_BIG) {
         snprintf(e->result_why, sizeof(e->result_why), "an answer of %zu bytes, answer_max is %u",
                  n, (unsigned)e->options.answer_max);
@@ -206,10 +211,19 @@ static void on_unread(struct engine *e, const struct header *h, size_t n, enum r
     settle(e, c, h);
 }
 
-static void on_frame(struct engine *e, const struct header *h, size_t n)
+// Only the oldest request may have an answer that needs its own memory or must be skipped. Between
+// the pages of its list, later requests are answered, too.
+static bool is_expected(const struct engine *e, int32_t xid)
 {
-    uint8_t *body =
-        port_in_hold(&e->in, n + PORT_LENGTH_BYTES) + PORT_LENGTH_BYTES + ENGINE_HEADER_BYTES;
+    if (e->pages.list) {
+        return xid > 0 || xid == PAGE_XID;
+    }
+    return e->sent.first && e->sent.first->xid == xid;
+}
+
+static void on_frame(struct engine *e, const struct header *h, uint8_t *frame, size_t n)
+{
+    uint8_t *body = frame + ENGINE_HEADER_BYTES;
     size_t body_n = n - ENGINE_HEADER_BYTES;
     switch (h->xid) {
     case XID_EVENT:
@@ -231,14 +245,48 @@ static void on_frame(struct engine *e, const struct header *h, size_t n)
         sasl_answered(e, h->err, slice_of(body, body_n));
         break;
     default:
-        on_answer(e, h, body, body_n);
+        if (h->err || !is_expected(e, h->xid) || !pages_begin(e, slice_of(frame, n))) {
+            on_answer(e, h, body, body_n);
+        }
     }
 }
 
-// Only the oldest request may have an answer that needs its own memory or must be skipped.
-static bool is_expected(const struct engine *e, int32_t xid)
+// Handles a complete frame of the connection.
+static void take(struct engine *e, const struct header *h, size_t n)
 {
-    return e->sent.first && e->sent.first->xid == xid;
+    uint8_t *frame = port_in_hold(&e->in, n + PORT_LENGTH_BYTES) + PORT_LENGTH_BYTES;
+    if (!e->pages.list) {
+        on_frame(e, h, frame, n);
+    } else if (h->xid == PAGE_XID) {
+        pages_answered(e, h->err, slice_of(frame, n));
+    } else {
+        pages_hold(e, slice_of(frame, n), REEVE_OK);
+    }
+}
+
+// Drops an answer of the connection, of which at least the header has arrived.
+static void skip(struct engine *e, const struct header *h, size_t n, enum reeve_error error)
+{
+    if (!e->pages.list) {
+        on_unread(e, h, n, error);
+    } else if (h->xid == PAGE_XID) {
+        pages_answered(e, error, SLICE_NULL);
+    } else {
+        pages_hold(e, slice_of(port_in_bytes(&e->in).p + PORT_LENGTH_BYTES, n), error);
+    }
+    if (e->main >= 0) {
+        port_in_skip(&e->in, n + PORT_LENGTH_BYTES);
+    }
+}
+
+static void on_held(struct engine *e, struct held_frame *f)
+{
+    struct header h = read_header(f->bytes);
+    if (f->unread) {
+        on_unread(e, &h, f->n, f->unread);
+    } else {
+        on_frame(e, &h, f->bytes, f->n);
+    }
 }
 
 // Handles the first part of a frame that is larger than the buffer. False: wait for the rest.
@@ -257,7 +305,7 @@ static bool on_large(struct engine *e, const struct header *h, size_t n)
         return false;
     }
     if (answer) {
-        on_unread(e, h, n, REEVE_NO_MEMORY);
+        skip(e, h, n, REEVE_NO_MEMORY);
     } else {
         // A skipped event would be lost. After a new connect the server sends it again.
         links_drop(e, REEVE_LOG_ERROR, "there is no memory for an event of %zu bytes", n);
@@ -267,6 +315,11 @@ static bool on_large(struct engine *e, const struct header *h, size_t n)
 
 bool answers_read(struct engine *e)
 {
+    struct held_frame *held = pages_take_held(e);
+    if (held) {
+        on_held(e, held);
+        return true;
+    }
     struct slice have = port_in_bytes(&e->in);
     if (have.n < PORT_LENGTH_BYTES) {
         return false;
@@ -281,11 +334,11 @@ bool answers_read(struct engine *e)
     }
     struct header h = read_header(have.p + PORT_LENGTH_BYTES);
     if (n > e->options.answer_max && is_expected(e, h.xid)) {
-        on_unread(e, &h, n, REEVE_TOO_BIG);
+        skip(e, &h, n, REEVE_TOO_BIG);
         return true;
     }
     if (have.n >= (size_t)n + PORT_LENGTH_BYTES) {
-        on_frame(e, &h, n);
+        take(e, &h, n);
         return true;
     }
     return !e->in.large && on_large(e, &h, n);

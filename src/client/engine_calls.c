@@ -24,6 +24,14 @@ void call_list_add(struct call_list *l, struct call *c)
     l->n++;
 }
 
+void call_list_add_first(struct call_list *l, struct call *c)
+{
+    c->next = l->first;
+    l->first = c;
+    l->last = l->last ? l->last : c;
+    l->n++;
+}
+
 struct call *call_list_take(struct call_list *l)
 {
     struct call *c = l->first;
@@ -344,17 +352,21 @@ bool calls_refuse(struct engine *e)
 
 static bool fill_call(struct engine *e, struct call *c)
 {
-    if (is_unknown(e, c)) {
+    if (is_unknown(e, c) || e->pages.support == PAGES_ASKED) {
         return false;
     }
     if (c->op == REEVE_OP_ADD_AUTH) {
         return fill_auth(e, c);
     }
-    if (!port_out_fits(&e->out, c->frame_n)) {
+    uint8_t question[PAGES_QUESTION_BYTES];
+    bool lists = c->op == REEVE_OP_CHILDREN;
+    if (!port_out_fits(&e->out, c->frame_n) ||
+        (lists && !port_out_fits(&e->out, sizeof(question)))) {
         return false;
     }
     call_set_xid(c, next_xid(e));
-    must(port_out_put(&e->out, slice_of(c->frame, c->frame_n)));
+    struct slice frame = lists ? pages_request(e, c, question) : slice_of(c->frame, c->frame_n);
+    must(port_out_put(&e->out, frame));
     c->sent = (uint8_t)(c->sent < UINT8_MAX ? c->sent + 1 : UINT8_MAX);
     c->sent_at = e->now;
     c->sent_end = e->out.put;
@@ -366,7 +378,7 @@ static bool fill_call(struct engine *e, struct call *c)
 
 static void fill_close(struct engine *e)
 {
-    if (!e->closing || !e->close_end_session || e->close_sent) {
+    if (!e->closing || !e->close_end_session || e->close_sent || pages_may_follow(e)) {
         return;
     }
     uint8_t frame[12];
@@ -382,6 +394,10 @@ static void fill_close(struct engine *e)
 
 void calls_fill(struct engine *e)
 {
+    if (e->pages.list) { // the answers to further requests would have to be held back
+        pages_fill(e);
+        return;
+    }
     if (e->sasl.busy || e->close_sent || !fill_first(e) || e->leaving) {
         return;
     }

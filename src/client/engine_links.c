@@ -68,6 +68,7 @@ static void cut(struct engine *e, int i)
     if (e->main == i) {
         e->main = -1;
         port_in_reset(&e->in);
+        pages_reset(e);
     }
     if (e->probe == i) {
         e->probe = -1;

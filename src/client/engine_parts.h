@@ -2,7 +2,7 @@
 //
 // The inside of struct engine. Only these files include it: engine.c (states, order of events),
 // engine_links.c (dials, handshakes, ends), engine_sasl.c, engine_ports.c (bytes), engine_calls.c
-// (requests) and engine_answers.c.
+// (requests), engine_answers.c and engine_pages.c (long lists).
 //
 // The functions that take inputs only record them: a flag, bytes, or a call in the queue.
 // engine_next() first reports all events that are ready. Only when there is none does
@@ -74,6 +74,25 @@ struct engine_sasl {
     bool busy; // the conversation on `main` is not over
 };
 
+// A frame without its length, and one more writable byte.
+struct held_frame {
+    struct held_frame *next;
+    size_t n;
+    enum reeve_error unread; // not OK: why only its header is here
+    uint8_t bytes[];
+};
+
+struct engine_pages {
+    bool wanted;
+    enum { PAGES_UNKNOWN, PAGES_ASKED, PAGES_SERVED, PAGES_MISSING } support; // on `main`
+    struct held_frame *list; // the answer to the oldest request, so far; NULL: no page is missing
+    size_t list_cap;
+    uint64_t cursor;                 // of the page to ask for; 0: it was asked for
+    struct mono asked;               // when
+    struct held_frame *first, *last; // to be handled before what `in` has
+    struct held_frame *current;      // the last event may point into it
+};
+
 struct engine {
     struct reeve_allocator allocator;
     struct reeve_options options; // with defaults set; servers is NULL
@@ -121,6 +140,7 @@ struct engine {
     struct answer_room room;
     struct credentials credentials;
     struct engine_sasl sasl;
+    struct engine_pages pages;
     struct restore restore;
     struct watchers *watches;
     bool watches_due;
@@ -142,6 +162,7 @@ struct engine {
 };
 
 void call_list_add(struct call_list *l, struct call *c);
+void call_list_add_first(struct call_list *l, struct call *c);
 struct call *call_list_take(struct call_list *l); // NULL: empty
 
 // ---- engine.c -----------------------------------------------------------------------------------
@@ -189,3 +210,22 @@ bool calls_refuse(struct engine *e);
 
 // Handles one frame of the session's connection. False: there is none.
 bool answers_read(struct engine *e);
+
+// ---- engine_pages.c -----------------------------------------------------------------------------
+
+enum { PAGE_XID = -10, PAGES_QUESTION_BYTES = 30 };
+// The frame to send for a request for children. It may be the question for pages, in `room`.
+struct slice pages_request(struct engine *e, struct call *c, uint8_t room[PAGES_QUESTION_BYTES]);
+// True: this answers that question, and the request itself is still to be sent.
+bool pages_learn(struct engine *e, int32_t err, struct slice body);
+bool pages_may_follow(const struct engine *e); // a request that was sent may need further ones
+// Takes the answer to the oldest request. False: it is not the first of several pages.
+bool pages_begin(struct engine *e, struct slice frame);
+// While there is a `list`: asks for its next page, takes that page, and holds other frames back.
+void pages_fill(struct engine *e);
+void pages_answered(struct engine *e, int32_t err, struct slice frame);
+void pages_hold(struct engine *e, struct slice frame, enum reeve_error unread);
+// The next frame whose turn has come; NULL: none. It is valid until pages_release().
+struct held_frame *pages_take_held(struct engine *e);
+void pages_release(struct engine *e);
+void pages_reset(struct engine *e); // at the end of a connection

@@ -102,6 +102,7 @@ enum reeve_error reeve_new(struct reeve **zk, const struct reeve_options *option
         }
         return e;
     }
+    engine_use_pages(client_engine(l->zk));
     gate_init(&l->over, l->zk);
     *zk = l->zk;
     return REEVE_OK;

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""ClickHouse Keeper's operations, and the nodes by which its clients find them."""
+"""ClickHouse Keeper's operations, pages of children, and the nodes by which clients find them."""
+import re
+import subprocess
+from pathlib import Path
+
 import harness
 import pytest
 import zk
@@ -67,6 +71,43 @@ def test_recursive_list(connect, root):
     r.end()
     r = zk.Reader(conn.must(zk.LIST_RECURSIVE, recursive(root, 2), "list").body)
     assert sorted(r.vec(r.ustr)) == [root + "/a", root + "/d"]
+
+
+def page(conn, op, request):
+    """Returns the names and the cursor."""
+    body = conn.must(op, request, "page").body
+    assert len(body) < 300_000
+    r = zk.Reader(body)
+    names, _, cursor = r.vec(r.ustr), r.stat(), r.i64()
+    r.end()
+    return names, cursor
+
+
+def test_long_list_in_pages(make_server):
+    server = make_server()
+    names = [f"{i:010}" * 1000 for i in range(200)]
+    first = zk.ustr("/long") + zk.boolean(False)
+    with zk.Conn(server.port) as conn:
+        conn.create("/long")
+        for name in names:
+            conn.create("/long/" + name)
+        got, cursor = page(conn, zk.FIRST_PAGE, first)
+        conn.delete("/long/" + names[0])
+        conn.create("/long/new")
+        while cursor:
+            more, cursor = page(conn, zk.NEXT_PAGE, zk.i64(cursor) + zk.boolean(False))
+            got += more
+        assert sorted(got) == names
+
+        stop = zk.i64(page(conn, zk.FIRST_PAGE, first)[1]) + zk.boolean(True)
+        assert page(conn, zk.NEXT_PAGE, stop) == ([], 0)
+        assert conn.err(zk.NEXT_PAGE, stop) == zk.BADARGUMENTS
+        assert conn.err(zk.NEXT_PAGE, b"") == zk.MARSHALLINGERROR
+
+    shell = Path(harness.REEVE_BIN).with_name("reeve")
+    out = subprocess.check_output([shell, "-s", server.hosts, "ls", "/long"], text=True)
+    assert re.findall(r"\w+", out) == [*names[1:], "new"]
+    assert float(server.mntr()["zk_max_client_response_size"]) < 300_000
 
 
 def results_of(conn, ops):
