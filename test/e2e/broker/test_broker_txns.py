@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Transactions with Kafka 3.9.1's Java clients, at one broker and at two."""
+import concurrent.futures
 import re
 
 from brokers import kcat
@@ -36,3 +37,37 @@ def test_two_brokers(make_server, make_broker, tmp_path):
                 for i in (1, 2)]
     poll_until(lambda: "2 brokers" in kcat(first, "-L"), 20, first.log)
     transfer(first, tmp_path)
+
+
+def test_a_broker_dies(make_server, make_broker, tmp_path):
+    """Half of all coordinators and partitions move to the other broker during the copy. The records
+    come in three parts, so the copy cannot end before the broker has died and returned."""
+    zk = make_server({"tickTime": 500})
+    first, second = [make_broker(zookeeper=zk.hosts, broker_id=i, default_replication_factor=2,
+                                 num_partitions=4, group_initial_rebalance_delay_ms=0,
+                                 transaction_state_log_min_isr=1,
+                                 zookeeper_session_timeout_ms=4000)
+                     for i in (1, 2)]
+    poll_until(lambda: "2 brokers" in kcat(first, "-L"), 20, first.log)
+    poll_until(lambda: "4 partitions" in kcat(first, "-L", "-t", "to"), 20, first.log)
+    lines = [f"value {i}" for i in range(3 * RECORDS)]
+
+    def feed(part):
+        kcat(first, "-P", "-t", "from", "-X", "enable.idempotence=true",
+             stdin="\n".join(lines[part::3]) + "\n")
+
+    def committed():
+        return len(kcat(first, "-C", "-q", "-e", "-o", "beginning", "-t", "to", "-X",
+                        "fetch.wait.max.ms=10").splitlines())
+
+    feed(0)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        done = pool.submit(java, "Transfer", first.address, "from", "to", len(lines),
+                           folder=str(tmp_path))
+        poll_until(committed, 120, first.log, every_s=0.1)
+        second.kill()
+        feed(1)
+        poll_until(lambda: committed() > RECORDS, 120, first.log, every_s=0.1)
+        second.start()
+        feed(2)
+        assert sorted(done.result().splitlines()) == sorted(lines)
