@@ -105,6 +105,28 @@ static size_t env_send_file(struct env *e, uint32_t conn, struct buf *b, int fd,
     return unsent;
 }
 
+// Sends nothing, a part or all of each buffer. Planted bugs need whole frames.
+static void env_send_ahead(struct env *e, const struct env_output *v, size_t n)
+{
+    struct host *h = of(e);
+    struct world *w = h->w;
+    must(n <= ENV_OUTPUTS_MAX);
+    for (size_t i = 0; i < n && w->opt.readers && !w->opt.plant && !h->dropping; i++) {
+        for (size_t k = 0; k < i; k++) {
+            must(v[k].conn != v[i].conn);
+        }
+        const struct host_conn *c = conn_of(h, v[i].conn);
+        const struct end *end = &w->net.links[c->link].end[c->side];
+        size_t room = end->out.bytes.n < end->out_max ? end->out_max - end->out.bytes.n : 0;
+        size_t part = world_chance(w, 1, 2) ? v[i].bytes->n : world_below(w, v[i].bytes->n + 1);
+        part = part < room ? part : room;
+        if (part) {
+            net_send(w, c->link, c->side, slice_head(buf_slice(v[i].bytes), part));
+            buf_consume(v[i].bytes, part);
+        }
+    }
+}
+
 static void env_offer(struct env *e, uint32_t conn, uint8_t *p, size_t n)
 {
     (void)e;
@@ -307,6 +329,7 @@ const struct env_ops host_env_ops = {
     .look_up = env_look_up,
     .send = env_send,
     .send_file = env_send_file,
+    .send_ahead = env_send_ahead,
     .offer = env_offer,
     .close = env_close,
     .watch = env_watch,

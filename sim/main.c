@@ -48,7 +48,7 @@ static void add(struct total *t, const struct figures *f)
     t->fig.grants += f->grants;
     t->fig.calls += f->calls;
     t->fig.batches += f->batches;
-    t->fig.cut_short += f->cut_short;
+    t->fig.losses += f->losses;
     t->fig.sim_ns += f->sim_ns;
     for (int k = 0; k < FAULTS; k++) {
         t->fig.faults[k] += f->faults[k];
@@ -65,7 +65,7 @@ static void print_total(const struct options *o, const struct total *t)
     if (cluster) {
         printf("%" PRIu64 " batches, %" PRIu64 " transactions, %" PRIu64 " starts, %" PRIu64
                " leaders, %" PRIu64 " allowed losses\n",
-               f->batches, f->commits, f->boots, f->leaders, f->cut_short);
+               f->batches, f->commits, f->boots, f->leaders, f->losses);
     } else {
         printf("%" PRIu64 " notifications, %" PRIu64 " transactions, %" PRIu64 " sessions, %" PRIu64
                " starts, %" PRIu64 " leaders, %" PRIu64 " calls and %" PRIu64 " grants of guests\n",

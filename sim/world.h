@@ -69,7 +69,7 @@ struct options {
 struct figures {
     uint64_t steps, turns, requests, replies, notifications, sessions, boots, commits, leaders,
         grants, calls;
-    uint64_t batches, cut_short; // of clusters
+    uint64_t batches, losses; // of clusters
     uint64_t faults[FAULTS];
     int64_t sim_ns;
 };

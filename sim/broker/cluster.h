@@ -74,7 +74,7 @@ void cluster_heal(struct cluster *c);
 
 // health.c: false if something is left to do, which `why` then says.
 bool cluster_is_healthy(const struct cluster *c, struct buf *why);
-bool cluster_is_at_rest(const struct cluster *c, struct buf *why);
+bool cluster_is_at_rest(const struct cluster *c, struct buf *why); // of a healthy one
 
 // plants.c
 bool plant_drops_event(struct broker *b, const struct env_event *ev);

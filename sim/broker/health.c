@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "broker/server/server.h"
-#include "sim/broker/cluster.h"
+#include "sim/broker/user.h"
 
 static bool broker_is_healthy(const struct cluster *c, const struct broker *b, struct buf *why)
 {
@@ -85,7 +85,24 @@ bool cluster_is_healthy(const struct cluster *c, struct buf *why)
     return why->n == 0;
 }
 
+static bool replicas_are_equal(const struct cluster *c, struct buf *why)
+{
+    const struct topic *t = truth_topic(&c->truth, topic_names[STEADY]);
+    for (int32_t i = 0; i < t->partitions_n; i++) {
+        const struct partition *p = &t->partitions[i];
+        uint32_t sum = truth_sum_of_log(&c->truth, p, p->leader);
+        for (int32_t id = 0; id < BROKERS_MAX; id++) {
+            if (p->replicas[id].open && truth_sum_of_log(&c->truth, p, id) != sum) {
+                buf_fmt(why, "%s has other bytes on broker %d than on its leader", p->name, id);
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
 bool cluster_is_at_rest(const struct cluster *c, struct buf *why)
 {
-    return all_partitions(c, partition_is_at_rest, why);
+    return (c->truth.lost || all_partitions(c, partition_is_at_rest, why)) &&
+           replicas_are_equal(c, why);
 }

@@ -69,7 +69,7 @@ static void on_plain_answer(struct user *u, int16_t key, const void *answer)
     if (user_failed(u, a->error_code)) {
         return;
     }
-    if (o->acks == -1) {
+    if (o->acks == -1 && !u->cluster->truth.lost) {
         truth_on_acknowledged(&u->cluster->truth, o->sent, a->base_offset);
     }
     user_succeed(u);

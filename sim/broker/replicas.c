@@ -8,6 +8,7 @@
 //   and no acknowledged record is lost while one of them lives.
 #include <inttypes.h>
 
+#include "base/crc32c.h"
 #include "base/mem.h"
 #include "broker/log/log.h"
 #include "broker/server/server.h"
@@ -24,6 +25,24 @@ static bool has_intact(const struct partition *p, unsigned among)
 }
 
 // ---- files -----------------------------------------------------------------------------------
+
+static struct slice file_of(const struct truth *truth, int32_t id, const struct plog *log, size_t i)
+{
+    char name[PLOG_NAME_MAX], path[PLOG_PATH_MAX];
+    plog_name_fmt(name, log->segments[i].base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
+    plog_path(path, log->path, name, "");
+    return crashdisk_peek(truth->w->cluster->brokers[id].host->disk, path);
+}
+
+uint32_t truth_sum_of_log(const struct truth *truth, const struct partition *p, int32_t id)
+{
+    const struct plog *log = p->replicas[id].open->log;
+    uint32_t sum = 0;
+    for (size_t i = 0; i < log->segments_n; i++) {
+        sum = log->segments[i].size ? crc32c(sum, file_of(truth, id, log, i)) : sum;
+    }
+    return sum;
+}
 
 // Compaction removes batches, and records from batches.
 static bool is_as_committed(const struct partition *p, const struct replica *r,
@@ -83,13 +102,9 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
         if (plog_segment_end(log, i) <= r->checked) {
             continue;
         }
-        char name[PLOG_NAME_MAX], path[PLOG_PATH_MAX];
         r->at = r->segment == log->segments[i].base ? r->at : 0;
         r->segment = log->segments[i].base;
-        plog_name_fmt(name, r->segment, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
-        plog_path(path, log->path, name, "");
-        compare_file(truth, p, id, crashdisk_peek(truth->w->cluster->brokers[id].host->disk, path),
-                     to);
+        compare_file(truth, p, id, file_of(truth, id, log, i), to);
     }
     bool trimmed =
         log->start > 0 && !p->topic->internal && strcmp(p->topic->name, topic_names[SCRATCH]) != 0;
@@ -103,7 +118,7 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
 
 void truth_check_in_sync(struct truth *truth, struct partition *p)
 {
-    for (int32_t id = 0; id < BROKERS_MAX && !p->topic->deleted; id++) {
+    for (int32_t id = 0; id < BROKERS_MAX && !p->topic->deleted && !truth->lost; id++) {
         const struct replica *r = &p->replicas[id];
         if (!(p->in_sync & 1U << id) || r->damaged) {
             continue;
@@ -139,7 +154,7 @@ static void check_leader(struct truth *truth, struct partition *p, int32_t id,
                     p->name, core->epoch);
     }
     *leader = id;
-    if (core->epoch < p->epoch || core->log.end >= p->end || p->topic->deleted) {
+    if (core->epoch < p->epoch || core->log.end >= p->end || p->topic->deleted || truth->lost) {
         return;
     }
     if (!p->replicas[id].damaged || has_intact(p, p->in_sync)) {
@@ -147,11 +162,8 @@ static void check_leader(struct truth *truth, struct partition *p, int32_t id,
                     "broker %d leads %s in epoch %d without the committed records from %" PRId64
                     " on",
                     id, p->name, core->epoch, core->log.end);
-    } else if (truth->w->phase != PHASE_OVER) {
-        report_line(&truth->w->report, "%s has lost records with its last in-sync replica",
-                    p->name);
-        truth->w->fig.cut_short++;
-        truth->w->phase = PHASE_OVER;
+    } else {
+        truth_on_loss(truth, p);
     }
 }
 
@@ -164,7 +176,7 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     if (is->core.role == KPART_LEADER) {
         check_leader(truth, p, id, &is->core);
     }
-    if (truth->w->phase == PHASE_OVER || (p->topic->deleted && r->damaged)) {
+    if (truth->lost || (p->topic->deleted && r->damaged)) {
         return;
     }
     compare(truth, p, id, is->core.high_watermark);
@@ -199,6 +211,13 @@ void truth_check_broker(struct truth *truth, int32_t id, const struct kbroker *b
 }
 
 // ---- crashes ---------------------------------------------------------------------------------
+
+void truth_on_loss(struct truth *truth, const struct partition *p)
+{
+    report_line(&truth->w->report, "%s has lost its last intact in-sync replica", p->name);
+    truth->w->fig.losses = 1;
+    truth->lost = true;
+}
 
 void truth_on_exit(struct truth *truth, int32_t id)
 {

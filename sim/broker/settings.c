@@ -14,6 +14,7 @@ void cluster_draw_settings(struct cluster *c)
     c->min_insync = c->replicas > 1 && world_chance(w, 1, 2) ? 2 : 1;
     c->session_ms = 2000 + (int32_t)world_below(w, 5000);
     c->lag_ms = 2000 + (int32_t)world_below(w, 6000);
+    c->truth.unclean = w->opt.seed % 10 == 9;
     c->racks = world_chance(w, 1, 2);
 }
 
@@ -34,7 +35,7 @@ static void put_cluster(struct buf *text, const struct cluster *c)
                   "transaction.state.log.num.partitions=2\n"
                   "group.initial.rebalance.delay.ms=100\n"
                   "log.retention.check.interval.ms=3000\n");
-    if (c->w->opt.plant == PLANT_UNCLEAN) {
+    if (c->truth.unclean || c->w->opt.plant == PLANT_UNCLEAN) {
         buf_fmt(text, "unclean.leader.election.enable=true\n");
     }
 }

@@ -11,7 +11,8 @@
 // Brokers do not sync before they acknowledge, so a power cut may take committed records from a
 // replica. It counts as damaged until it has caught up. A broker loses data only if, when it starts
 // again, each of its partitions has an intact in-sync replica that runs. That one may fail, too,
-// before the controller has acted. Records may then be lost as in Kafka, and the run ends early.
+// before the controller has acted. Records may then be lost as in Kafka, or by an unclean election.
+// From then on the cluster only has to recover, and its replicas have to become equal.
 #pragma once
 
 #include "broker/base/news.h"
@@ -88,6 +89,8 @@ struct txn {
 
 struct truth {
     struct world *w;
+    bool unclean; // such elections are enabled
+    bool lost;    // committed records are, in a way that is allowed
     int64_t zxid;
     unsigned registered;
     int32_t controller;
@@ -112,6 +115,8 @@ struct topic *truth_topic_of(const struct truth *truth, int64_t created);
 void truth_check_broker(struct truth *truth, int32_t id, const struct kbroker *b);
 void truth_check_in_sync(struct truth *truth, struct partition *p);
 bool truth_leads(const struct partition *p, int32_t id); // and knows its present epoch
+void truth_on_loss(struct truth *truth, const struct partition *p);
+uint32_t truth_sum_of_log(const struct truth *truth, const struct partition *p, int32_t id);
 void truth_on_exit(struct truth *truth, int32_t id);
 bool truth_allows_loss(struct truth *truth, int32_t id);
 void truth_on_crash(struct truth *truth, int32_t id, bool damaged); // when it starts again

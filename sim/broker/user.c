@@ -15,6 +15,9 @@ bool user_works(const struct user *u)
     if (stage == STAGE_BEGIN && u->cluster->truth.registered + 1 != 1U << u->cluster->brokers_n) {
         return false; // the topics of coordinators would get fewer replicas
     }
+    if (u->cluster->truth.lost) {
+        return u->role == &plain_producer_role && stage < STAGE_DRAIN;
+    }
     if (stage == STAGE_AWAY) {
         return u->role != &admin_role;
     }
@@ -192,7 +195,7 @@ static void take_frame(struct user *u, struct slice frame)
     } else if (u->key == KAPI_find_coordinator) {
         const struct find_coordinator_response *a = answer;
         u->coordinators[u->seeks] = user_failed(u, a->error_code) ? -1 : a->node_id;
-    } else {
+    } else if (!u->cluster->truth.lost || user_works(u)) {
         u->role->on_answer(u, u->key, answer);
     }
 }

@@ -87,6 +87,9 @@ static void take_state(struct truth *truth, struct partition *p,
                     p->name, p->leader, p->epoch, is->leader, is->leader_epoch);
     }
     truth->w->fig.leaders += is->leader >= 0 && is->leader != p->leader;
+    if (truth->unclean && p->in_sync && !(p->in_sync & in_sync)) {
+        truth_on_loss(truth, p);
+    }
     p->leader = is->leader;
     p->epoch = is->leader_epoch;
     p->in_sync = in_sync;
