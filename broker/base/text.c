@@ -92,5 +92,6 @@ void ktext_set(struct slice *to, struct slice s)
 int32_t ktext_partition(struct slice id, int32_t partitions)
 {
     must(partitions > 0);
-    return (ktext_hash(id) & INT32_MAX) % partitions;
+    int32_t hash = ktext_hash(id); // Kafka: Utils.abs
+    return hash == INT32_MIN ? 0 : (hash < 0 ? -hash : hash) % partitions;
 }

@@ -41,6 +41,7 @@ static void test_the_partition_is_never_negative(void **state)
 {
     (void)state;
     assert_int_equal(ktext_partition(SLICE_LIT("g1"), 50), 0xcaa % 50);
+    assert_int_equal(ktext_partition(SLICE_LIT("group0"), 3), 2); // its hash is negative
     assert_int_equal(ktext_partition(SLICE_LIT("polygenelubricants"), 50), 0);
     assert_int_equal(ktext_partition(SLICE_LIT("zzzzzzz"), 1), 0);
 }

@@ -11,7 +11,7 @@ from kafka_java import Kafka
 
 # Small segments and many index entries.
 LOGS = {"broker.id": "7", "log.segment.bytes": "3000", "log.index.interval.bytes": "300",
-        "offsets.topic.num.partitions": "1", "group.initial.rebalance.delay.ms": "0",
+        "offsets.topic.num.partitions": "3", "group.initial.rebalance.delay.ms": "0",
         "zookeeper.session.timeout.ms": "8000"}
 
 
@@ -82,11 +82,11 @@ def test_there_and_back(pair):
 
 
 def read_as_group(broker, n):
-    """The next records of a group that commits what it has read."""
+    """The next records of a group that commits what it has read. Its name has a negative hash."""
     poll_until(lambda: leads(broker), 30, broker.log)
     # After a crash the group waits for its former member until the session times out.
     return kcat(broker, "-q", "-X", "auto.offset.reset=earliest", "-X", "session.timeout.ms=6000",
-                "-c", n, "-G", "readers", "shared", timeout=200)
+                "-c", n, "-G", "group0", "shared", timeout=200)
 
 
 def test_groups_after_crashes(pair):
