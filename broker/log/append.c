@@ -57,6 +57,10 @@ enum err plog_roll(struct plog *log)
     struct plog_segment *old = plog_active(log);
     must(old->base < log->end);
     enum err e = sync_oldest(log);
+    // If a power cut took only the first file, the log would look as if retention had removed it.
+    if (!e && log->segments_n == 1 && log->recovery_point <= old->base) {
+        e = log->env->ops->sync_dir(log->env, log->path);
+    }
     e = e ? e : plog_write_snapshot(log);
     e = e ? e : plog_segment_write_indexes(old, log->env, log->path);
     e = e ? e : plog_add_segment(log, log->end);

@@ -36,8 +36,8 @@ struct plog_compaction {
     char *path;
     struct plog_conf conf;
     struct source *sources;
-    size_t n;
-    int64_t dirty_from; // offsets below were compacted before
+    size_t n, segments_n; // the first n are compacted
+    int64_t dirty_from;   // offsets below were compacted before
     uint64_t cuts;
     struct wall began_at;
     struct plog_keymap keys;
@@ -126,10 +126,12 @@ struct plog_compaction *plog_compact_begin(struct plog *log, struct wall now)
     c->began_at = now;
     c->dirty_from = log->entry->fact[PLOG_FACT_COMPACTED];
     c->cuts = log->cuts;
-    c->sources = mem_alloc(n * sizeof(*c->sources));
-    for (; c->n < n; c->n++) {
-        const struct plog_segment *s = &log->segments[c->n];
-        c->sources[c->n] = (struct source){s->base, plog_segment_end(log, c->n), s->size};
+    c->n = n;
+    c->segments_n = log->segments_n;
+    c->sources = mem_alloc(c->segments_n * sizeof(*c->sources));
+    for (size_t i = 0; i < c->segments_n; i++) {
+        const struct plog_segment *s = &log->segments[i];
+        c->sources[i] = (struct source){s->base, plog_segment_end(log, i), s->size};
     }
     struct plog_filter *f = &c->filter;
     f->now_ms = now.ms;
@@ -360,7 +362,8 @@ static enum err copy(struct plog_compaction *c, size_t *bytes)
 static enum err begin(struct plog_compaction *c)
 {
     enum err e = ERR_OK;
-    for (size_t i = 0; i < c->n && !e; i++) {
+    // A transaction is listed in the segment of its marker, which may be any later one.
+    for (size_t i = 0; i < c->segments_n && !e; i++) {
         e = plog_txnindex_load(c->env, c->path, c->sources[i].base, &c->filter.aborted);
     }
     plog_filter_init(&c->filter);

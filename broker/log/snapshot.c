@@ -142,7 +142,8 @@ enum err plog_load_producers(struct plog *log, int64_t rebuilt, struct wall now)
     int64_t from = rebuilt < plog_active(log)->base ? rebuilt : plog_active(log)->base;
     enum err e = load_latest(log, rebuilt < log->end ? rebuilt : log->end, &from);
     for (size_t i = 0; i < log->segments_n && !e; i++) {
-        if (plog_segment_end(log, i) > from) {
+        // An empty segment may have the index of aborted transactions from before it was cut.
+        if (plog_segment_end(log, i) > from || log->segments[i].base >= rebuilt) {
             e = replay(log, i, from, rebuilt);
         }
     }

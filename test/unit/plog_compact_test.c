@@ -179,6 +179,26 @@ static void test_transactions(void **state)
     pkit_fini(&k);
 }
 
+static void test_an_abort_behind_what_is_compacted(void **state)
+{
+    (void)state;
+    struct pkit k;
+    setup(&k);
+    put(&k, "a", "first");
+    struct pkit_batch b = {.tag = "aborted",
+                           .n = 1,
+                           .ms = k.now.ms++,
+                           .producer = 5,
+                           .key = "a",
+                           .attributes = KBATCH_TRANSACTIONAL};
+    assert_int_equal(pkit_append(&k, &b).error, KERR_NONE);
+    roll(&k);
+    marker(&k, 5, false);
+    assert_true(compact(&k));
+    assert_text(&k, 2, "0:a=first 0 ");
+    pkit_fini(&k);
+}
+
 static void test_every_codec(void **state)
 {
     (void)state;
@@ -239,6 +259,7 @@ int main(void)
         cmocka_unit_test(test_tombstones_stay_for_a_while),
         cmocka_unit_test(test_tombstones_that_stay_for_ever),
         cmocka_unit_test(test_transactions),
+        cmocka_unit_test(test_an_abort_behind_what_is_compacted),
         cmocka_unit_test(test_every_codec),
         cmocka_unit_test(test_a_log_that_is_cut_meanwhile),
     };
