@@ -15,7 +15,7 @@ void kframe_fini(struct kframe *f)
     kframe_begin_step(f, f->now, f->wall);
     arena_fini(&f->mem);
     mem_free(f->actions);
-    mem_free(f->states);
+    mem_free(f->parts);
 }
 
 // ---- actions
@@ -88,8 +88,8 @@ bool kframe_resize(struct kframe *f, int32_t partitions)
     if (f->parts_used) {
         return false;
     }
-    mem_free(f->states);
-    f->states = mem_zalloc((size_t)partitions * sizeof(*f->states));
+    mem_free(f->parts);
+    f->parts = mem_zalloc((size_t)partitions * sizeof(*f->parts));
     f->parts_n = partitions;
     return true;
 }
@@ -99,28 +99,46 @@ bool kframe_begin_load(struct kframe *f, int32_t partition)
     if (partition >= f->parts_n) {
         return false;
     }
-    must(f->states[partition] == KFRAME_AWAY);
-    f->states[partition] = KFRAME_LOADING;
+    must(f->parts[partition].state == KFRAME_AWAY);
+    f->parts[partition] = (struct kframe_part){.state = KFRAME_LOADING};
     f->parts_used++;
     return true;
+}
+
+bool kframe_belongs(struct kframe *f, int32_t partition, struct slice id)
+{
+    struct kframe_part *p = &f->parts[partition];
+    bool belongs = ktext_partition(id, f->parts_n) == partition;
+    if (!belongs && p->strays++ == 0) {
+        snprintf(p->stray_id, sizeof(p->stray_id), "%.*s", SLICE_ARG(id));
+    }
+    return belongs;
 }
 
 void kframe_end_load(struct kframe *f, int32_t partition, bool good)
 {
     must(kframe_state(f, partition) == KFRAME_LOADING);
-    f->states[partition] = good ? KFRAME_HERE : KFRAME_BROKEN;
+    struct kframe_part *p = &f->parts[partition];
+    p->state = good ? KFRAME_HERE : KFRAME_BROKEN;
+    if (p->strays) {
+        kframe_say(
+            f, LOG_WARN,
+            "%zu records in partition %d of %s are ignored, because their ids, such as \"%s\", "
+            "belong to other partitions; see docs/broker/migrate.md",
+            p->strays, partition, f->topic, p->stray_id);
+    }
 }
 
 void kframe_unload(struct kframe *f, int32_t partition)
 {
     must(kframe_state(f, partition) != KFRAME_AWAY);
-    f->states[partition] = KFRAME_AWAY;
+    f->parts[partition].state = KFRAME_AWAY;
     f->parts_used--;
 }
 
 enum kframe_state kframe_state(const struct kframe *f, int32_t partition)
 {
-    return partition < f->parts_n ? f->states[partition] : KFRAME_AWAY;
+    return partition < f->parts_n ? f->parts[partition].state : KFRAME_AWAY;
 }
 
 int16_t kframe_status(const struct kframe *f, struct slice id)
@@ -129,5 +147,5 @@ int16_t kframe_status(const struct kframe *f, struct slice id)
                                      [KFRAME_LOADING] = KERR_COORDINATOR_LOAD_IN_PROGRESS,
                                      [KFRAME_HERE] = KERR_NONE,
                                      [KFRAME_BROKEN] = KERR_COORDINATOR_NOT_AVAILABLE};
-    return errors[f->parts_n ? f->states[ktext_partition(id, f->parts_n)] : KFRAME_AWAY];
+    return errors[f->parts_n ? f->parts[ktext_partition(id, f->parts_n)].state : KFRAME_AWAY];
 }

@@ -2,7 +2,7 @@
 //
 // struct kframe: what the coordinators of groups and of transactions have in common. Both keep
 // their state in the partitions of an internal topic, speak for the ids of those that are loaded
-// here, and collect the actions of a step. All zeros is a frame without partitions.
+// here, and collect the actions of a step. The owner zeroes it and sets the topic.
 #pragma once
 
 #include <stdarg.h>
@@ -17,8 +17,15 @@ enum kframe_state {
     KFRAME_BROKEN // its log cannot be read
 };
 
+struct kframe_part {
+    enum kframe_state state;
+    size_t strays;     // records of this load whose id belongs to another partition
+    char stray_id[64]; // of the first one
+};
+
 struct kframe {
-    enum kframe_state *states;   // of the partitions
+    const char *topic;
+    struct kframe_part *parts;
     int32_t parts_n, parts_used; // all; those that are not AWAY
     // Of this step.
     struct mono now;
@@ -51,5 +58,8 @@ bool kframe_begin_load(struct kframe *f, int32_t partition);
 void kframe_end_load(struct kframe *f, int32_t partition, bool good);
 void kframe_unload(struct kframe *f, int32_t partition);
 enum kframe_state kframe_state(const struct kframe *f, int32_t partition); // AWAY if it is unknown
+// For the id of a record that is being loaded. One that belongs to another partition is counted,
+// and the end of the load logs a warning.
+bool kframe_belongs(struct kframe *f, int32_t partition, struct slice id);
 // Why this broker cannot speak for an id; 0: it can.
 int16_t kframe_status(const struct kframe *f, struct slice id);

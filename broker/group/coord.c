@@ -23,6 +23,7 @@ struct kgroup_settings kgroup_settings_default(void)
 struct kgroup_coord *kgroup_new(const struct kgroup_settings *s)
 {
     struct kgroup_coord *c = mem_zalloc(sizeof(*c));
+    c->frame.topic = "__consumer_offsets";
     c->set = *s;
     c->rng.state = s->seed;
     c->expiry.kind = KGROUP_TIMER_EXPIRY;

@@ -38,7 +38,7 @@ static bool decode(struct kgroup_coord *c, struct kin *in, int16_t version,
 // NULL: the group has been in another partition since the topic got more of them.
 static struct kgroup *group_of(struct kgroup_coord *c, const struct kload *l, struct slice id)
 {
-    if (ktext_partition(id, c->frame.parts_n) != l->partition) {
+    if (!kframe_belongs(&c->frame, l->partition, id)) {
         return NULL;
     }
     struct kgroup *g = kcoord_find(c, id);

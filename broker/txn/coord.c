@@ -14,6 +14,7 @@ struct ktxn_settings ktxn_settings_default(void)
 struct ktxn_coord *ktxn_new(const struct ktxn_settings *s)
 {
     struct ktxn_coord *c = mem_zalloc(sizeof(*c));
+    c->frame.topic = "__transaction_state";
     c->set = *s;
     c->rng.state = s->seed;
     knames_init(&c->txns, rng_next(&c->rng));

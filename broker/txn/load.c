@@ -44,7 +44,7 @@ static bool take_record(struct ktxn_coord *c, const struct ktxn_part *part, stru
     if (in.err || version < 0 || !k.transactional_id.n) {
         return false;
     }
-    if (ktext_partition(k.transactional_id, c->frame.parts_n) != part->index) {
+    if (!kframe_belongs(&c->frame, part->index, k.transactional_id)) {
         return true; // the id has been in another partition since the topic got more of them
     }
     struct ktxn *x = ktxn_find(c, k.transactional_id);

@@ -4,6 +4,7 @@
 // reads them back. It must find the last acknowledged offset, or one whose result it was not told.
 #include <inttypes.h>
 
+#include "broker/base/text.h"
 #include "sim/broker/user.h"
 
 enum { SESSION_MS = 6000, REBALANCE_MS = 3000, MEMBER_ID_MAX = 128, OFFSETS_MAX = 1 << 16 };
@@ -26,13 +27,10 @@ void user_fetch_offset(struct user *u, struct slice group, int32_t partition)
     struct offset_fetch_request q = {
         .group_id = group, .topics = &t, .topics_n = 1, .require_stable = true};
     int32_t coordinator = user_coordinator(u, OF_GROUP, group);
-    uint32_t hash = 0; // as Java's
-    for (size_t i = 0; i < group.n; i++) {
-        hash = hash * 31 + group.p[i];
-    }
     const struct topic *offsets = truth_topic(&u->cluster->truth, "__consumer_offsets");
     if (coordinator >= 0 &&
-        !truth_leads(&offsets->partitions[hash % (uint32_t)offsets->partitions_n], coordinator)) {
+        !truth_leads(&offsets->partitions[ktext_partition(group, offsets->partitions_n)],
+                     coordinator)) {
         u->coordinators[OF_GROUP] = -1; // as in Kafka, a deposed one would answer with old offsets
         return;
     }
