@@ -165,7 +165,9 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
         struct plog_entry *entry = log->entry;
         free_log(&log);
         if (!known || e == ERR_NOTFOUND) {
+            bool forgot = d->forgot || known; // no file names an entry that was made just now
             plog_dir_forget(d, entry);
+            d->forgot = forgot;
         }
         return e;
     }
