@@ -109,8 +109,8 @@ static void create_topic(struct kzk *k, struct kcluster_ask *a)
     bool left = kzk_node(k, KZK_CONFIGS, conf, &a->mem, NULL, NULL);
     struct reeve_request parts[] = {
         left ? reeve_request_set(conf, settings.p, settings.n, REEVE_ANY_VERSION)
-             : reeve_request_create(conf, settings.p, settings.n, REEVE_PERSISTENT),
-        reeve_request_create(path, topic.p, topic.n, REEVE_PERSISTENT),
+             : kzk_create(k, conf, settings.p, settings.n, REEVE_PERSISTENT),
+        kzk_create(k, path, topic.p, topic.n, REEVE_PERSISTENT),
     };
     struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
     q.parts = parts;
@@ -150,7 +150,7 @@ static void configure_topic(struct kzk *k, struct kcluster_ask *a)
     bool there = kzk_node(k, KZK_CONFIGS, path, &a->mem, NULL, NULL);
     struct reeve_request q =
         there ? reeve_request_set(path, settings.p, settings.n, REEVE_ANY_VERSION)
-              : reeve_request_create(path, settings.p, settings.n, REEVE_PERSISTENT);
+              : kzk_create(k, path, settings.p, settings.n, REEVE_PERSISTENT);
     submit(a, &q);
     buf_fini(&settings);
 }
@@ -179,9 +179,9 @@ static void alter_isr(struct kzk *k, struct kcluster_ask *a)
 
 static void delete_topic(struct kzk *k, struct kcluster_ask *a)
 {
-    struct reeve_request q = reeve_request_create(
-        kzk_path(k, &a->mem, "/admin/delete_topics/%.*s", SLICE_ARG(a->topic.name)), NULL, 0,
-        REEVE_PERSISTENT);
+    struct reeve_request q =
+        kzk_create(k, kzk_path(k, &a->mem, "/admin/delete_topics/%.*s", SLICE_ARG(a->topic.name)),
+                   NULL, 0, REEVE_PERSISTENT);
     submit(a, &q);
 }
 
@@ -231,9 +231,8 @@ static void on_old_wishes(void *ctx, const struct reeve_result *r)
     }
     struct buf json = {0};
     kznode_put_wishes(&json, all, n);
-    struct reeve_request q = r->error
-                                 ? reeve_request_create(r->path, json.p, json.n, REEVE_PERSISTENT)
-                                 : reeve_request_set(r->path, json.p, json.n, r->stat.version);
+    struct reeve_request q = r->error ? kzk_create(of(a), r->path, json.p, json.n, REEVE_PERSISTENT)
+                                      : reeve_request_set(r->path, json.p, json.n, r->stat.version);
     if (json.n > KZK_NODE_MAX) {
         kzk_answer(of(a), a->id, KERR_INVALID_REQUEST,
                    "too many partitions at a time: their list must fit into a znode of 1 MB", 0);

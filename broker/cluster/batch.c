@@ -79,7 +79,7 @@ static void set_or_create(struct kzk_batch *b, const char *path, const struct bu
                           int32_t version)
 {
     struct slice s = arena_copy(&b->mem, buf_slice(text));
-    add_part(b, version < 0 ? reeve_request_create(path, s.p, s.n, REEVE_PERSISTENT)
+    add_part(b, version < 0 ? kzk_create(b->k, path, s.p, s.n, REEVE_PERSISTENT)
                             : reeve_request_set(path, s.p, s.n, version));
 }
 
@@ -92,15 +92,14 @@ static void add_state(struct kzk_batch **bp, const struct kctl_write *w)
         !kzk_node(k, KZK_BROKERS, all, NULL, NULL, NULL)) {
         begin_entry(bp, (struct entry){.is_step = true});
         (*bp)->topic = arena_copy(&(*bp)->mem, w->topic);
-        add_part(*bp, reeve_request_create(arena_fmt(&(*bp)->mem, "%s", all), NULL, 0,
-                                           REEVE_PERSISTENT));
+        add_part(*bp, kzk_create(k, arena_fmt(&(*bp)->mem, "%s", all), NULL, 0, REEVE_PERSISTENT));
     }
     begin_entry(bp, (struct entry){.write = *w});
     struct kzk_batch *b = *bp;
     const char *one = arena_fmt(&b->mem, "%s/%d", all, w->partition);
     const char *path = arena_fmt(&b->mem, "%s/state", one);
     if (w->version < 0 && !kzk_node(k, KZK_BROKERS, one, NULL, NULL, NULL)) {
-        add_part(b, reeve_request_create(one, NULL, 0, REEVE_PERSISTENT));
+        add_part(b, kzk_create(b->k, one, NULL, 0, REEVE_PERSISTENT));
     }
     if (w->type == KCTL_CHECK) {
         struct reeve_request q = reeve_request_of(REEVE_OP_CHECK, path);

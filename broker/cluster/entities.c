@@ -135,7 +135,7 @@ static void make_parent(struct kcluster_ask *a)
     a->number++;
     a->number += (int64_t)strcspn(path + a->number, "/");
     const char *part = kzk_path(a->owner, &a->mem, "%.*s", (int)a->number, path);
-    struct reeve_request q = reeve_request_create(part, NULL, 0, REEVE_PERSISTENT);
+    struct reeve_request q = kzk_create(a->owner, part, NULL, 0, REEVE_PERSISTENT);
     submit(a, &q, on_parent);
 }
 

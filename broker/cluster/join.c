@@ -63,7 +63,7 @@ static void do_register(struct kzk *k)
     const char *path = kzk_path(k, &a, "/brokers/ids/%d", k->self.id);
     // Kafka creates the node without data and then sets it: its czxid is the broker's epoch.
     struct reeve_request parts[] = {
-        reeve_request_create(path, NULL, 0, REEVE_EPHEMERAL),
+        kzk_create(k, path, NULL, 0, REEVE_EPHEMERAL),
         reeve_request_set(path, json.p, json.n, 0),
     };
     struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
@@ -136,6 +136,11 @@ static void on_registered(void *ctx, const struct reeve_result *r)
     struct arena a = {0};
     if (r->error == REEVE_NODE_EXISTS) {
         reeve_get_async(k->zk, kzk_path(k, &a, "/brokers/ids/%d", k->self.id), NULL, on_other, k);
+    } else if (r->error == REEVE_NO_AUTH || r->error == REEVE_INVALID_ACL) {
+        kzk_fail(k,
+                 "cannot register in the coordination service: %s; it needs the same login or "
+                 "certificate there as the other brokers",
+                 reeve_error_text(r->error));
     } else if (r->error) {
         give_up(k, &k->registering);
     } else {
@@ -248,6 +253,17 @@ static void on_elected(void *ctx, const struct reeve_result *r)
     kzk_look_soon(k);
 }
 
+// A step that an election needs first is done, perhaps by somebody else.
+static void on_prepared(void *ctx, const struct reeve_result *r)
+{
+    struct kzk *k = ctx;
+    if (r->error && r->error != REEVE_NO_NODE && r->error != REEVE_NODE_EXISTS) {
+        give_up(k, &k->electing);
+    } else {
+        read_controller(k);
+    }
+}
+
 // The epoch as text, and 0 before the first election.
 static void on_epoch(void *ctx, const struct reeve_result *r)
 {
@@ -255,8 +271,8 @@ static void on_epoch(void *ctx, const struct reeve_result *r)
     struct arena a = {0};
     const char *path = kzk_path(k, &a, "/controller_epoch");
     if (r->error == REEVE_NO_NODE) {
-        reeve_create_async(k->zk, path, "0", 1, REEVE_PERSISTENT, NULL, NULL);
-        read_controller(k);
+        struct reeve_request q = kzk_create(k, path, "0", 1, REEVE_PERSISTENT);
+        reeve_submit(k->zk, &q, on_prepared, k);
     } else if (r->error) {
         give_up(k, &k->electing);
     } else {
@@ -265,7 +281,7 @@ static void on_epoch(void *ctx, const struct reeve_result *r)
         const char *next = arena_fmt(&a, "%d", k->epoch + 1);
         kznode_put_controller(&json, k->self.id, wall_ms());
         struct reeve_request parts[] = {
-            reeve_request_create(kzk_path(k, &a, "/controller"), json.p, json.n, REEVE_EPHEMERAL),
+            kzk_create(k, kzk_path(k, &a, "/controller"), json.p, json.n, REEVE_EPHEMERAL),
             reeve_request_set(path, next, strlen(next), r->stat.version),
         };
         struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
@@ -284,12 +300,6 @@ static void read_epoch(struct kzk *k)
     arena_fini(&a);
 }
 
-static void on_old_gone(void *ctx, const struct reeve_result *r)
-{
-    (void)r;
-    read_controller(ctx);
-}
-
 static void on_controller(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
@@ -305,7 +315,7 @@ static void on_controller(void *ctx, const struct reeve_result *r)
     kznode_get_controller(slice_of(r->data, r->data_len), &id);
     // Ours, from this session or a former run of this broker: it is made anew.
     if (id == k->self.id) {
-        reeve_delete_async(k->zk, r->path, r->stat.version, on_old_gone, k);
+        reeve_delete_async(k->zk, r->path, r->stat.version, on_prepared, k);
         return;
     }
     k->electing = false; // the cache of /controller tells when it is gone

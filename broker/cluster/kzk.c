@@ -39,6 +39,24 @@ char *kzk_path(const struct kzk *k, struct arena *a, const char *fmt, ...)
     return arena_fmt(a, "%s%s", k->root, text);
 }
 
+// Kafka: ZkData.defaultAcls. Old consumers write below /consumers, and the settings of users and
+// brokers have secrets.
+struct reeve_request kzk_create(const struct kzk *k, const char *path, const void *data, size_t n,
+                                uint32_t flags)
+{
+    static const struct reeve_acl acl[] = {{REEVE_PERM_ALL, "auth", ""},
+                                           {REEVE_PERM_READ, "world", "anyone"}};
+    struct reeve_request q = reeve_request_create(path, data, n, flags);
+    struct slice rest = slice_str(path + strnlen(path, strlen(k->root)));
+    if (k->protects && !slice_eq_str(rest, "/consumers")) {
+        bool secret = slice_has_prefix(rest, SLICE_LIT("/config/users")) ||
+                      slice_has_prefix(rest, SLICE_LIT("/config/brokers"));
+        q.acl = acl;
+        q.acl_n = secret ? 1 : 2;
+    }
+    return q;
+}
+
 void kzk_later(struct kzk *k, reeve_task_fn *fn)
 {
     reeve_cancel(k->zk, fn, k);
@@ -103,8 +121,10 @@ static enum err make_node(struct kzk *k, const char *path)
         end = strchr(end + 1, '/') ? strchr(end + 1, '/') : end + strlen(end);
         struct reeve_result r;
         char *part = arena_fmt(&a, "%.*s", (int)(end - path), path);
-        enum reeve_error re = reeve_create(k->zk, part, NULL, 0, REEVE_PERSISTENT, &r);
-        if (re && re != REEVE_NODE_EXISTS) {
+        struct reeve_request q = kzk_create(k, part, NULL, 0, REEVE_PERSISTENT);
+        enum reeve_error re = reeve_call(k->zk, &q, &r);
+        // A parent may exist below a node that is closed to brokers.
+        if (re && re != REEVE_NODE_EXISTS && !(re == REEVE_NO_AUTH && *end)) {
             e = failed(k, &r);
         }
         reeve_result_fini(&r);
@@ -154,7 +174,8 @@ static enum err read_cluster_id(struct kzk *k)
         kznode_put_cluster_id(&json, id_text);
         e = make_node(k, kzk_path(k, &a, "/cluster"));
         // Another broker may be faster; what it wrote counts.
-        reeve_create(k->zk, path, json.p, json.n, REEVE_PERSISTENT, NULL);
+        struct reeve_request q = kzk_create(k, path, json.p, json.n, REEVE_PERSISTENT);
+        reeve_call(k->zk, &q, NULL);
         reeve_get(k->zk, path, NULL, &r);
     }
     struct slice id = kznode_get_cluster_id(slice_of(r.data, r.data_len), &a);
@@ -172,8 +193,9 @@ static enum err read_cluster_id(struct kzk *k)
     return e;
 }
 
-static enum err start_client(struct kzk *k, const char *connect)
+static enum err start_client(struct kzk *k, const struct kzk_options *how)
 {
+    const char *connect = how->connect;
     const char *slash = strchr(connect, '/');
     size_t n = slash ? (size_t)(slash - connect) : strlen(connect);
     size_t root_n = slash ? strlen(slash) : 0;
@@ -191,8 +213,11 @@ static enum err start_client(struct kzk *k, const char *connect)
                               .log = on_log,
                               .log_ctx = k};
     enum reeve_error e = n ? reeve_new(&k->zk, &o) : REEVE_BAD_ARGUMENTS;
-    e = e ? e : reeve_start(k->zk);
     mem_free(servers);
+    if (!e && how->secure && how->secure(how->secure_ctx, k->zk)) {
+        return ERR_INVALID;
+    }
+    e = e ? e : reeve_start(k->zk);
     if (e) {
         log_error(&k->log, "zookeeper.connect=%s: %s", connect,
                   e == REEVE_BAD_ARGUMENTS ? "must be host:port,host:port/path"
@@ -200,7 +225,7 @@ static enum err start_client(struct kzk *k, const char *connect)
         return ERR_INVALID;
     }
     e = reeve_wait_connected(k->zk, k->connect_ms);
-    if (e) {
+    if (e && e != REEVE_AUTH_FAILED) { // the first request reports a refused login
         log_error(&k->log, "zookeeper.connect=%s: no server there has answered for %d ms", connect,
                   k->connect_ms);
         return ERR_IO;
@@ -220,6 +245,7 @@ enum err kzk_new(const struct kzk_options *o, struct kzk **to)
         .unclean = o->unclean,
         .balance_ms = o->balance_ms,
         .abstains = o->abstains,
+        .protects = o->protects,
         .no_topic_ids = o->no_topic_ids,
     };
     TAILQ_INIT(&k->dirty);
@@ -227,7 +253,7 @@ enum err kzk_new(const struct kzk_options *o, struct kzk **to)
     LIST_INIT(&k->told);
     k->leader = -1;
     knames_init(&k->topics, o->env->seed);
-    enum err e = start_client(k, o->connect);
+    enum err e = start_client(k, o);
     if (e == ERR_OK) {
         e = make_standing(k);
     }

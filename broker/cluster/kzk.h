@@ -11,6 +11,10 @@
 #include "broker/base/news.h"
 
 struct kzk;
+struct reeve;
+
+// Gives a new client its TLS and its login. On failure a line has been logged.
+typedef enum err kzk_secure_fn(void *ctx, struct reeve *zk);
 
 struct kzk_options {
     struct env *env;     // for messages and log lines
@@ -19,10 +23,13 @@ struct kzk_options {
     // The coordination service is this broker's own: whoever is registered there under its number
     // is a former run of it.
     bool own;
-    bool unclean;       // unclean.leader.election.enable
-    int64_t balance_ms; // how often leaders go back to the first replicas; 0: never
-    bool abstains;      // it never becomes the controller
-    bool no_topic_ids;  // as below inter.broker.protocol.version 2.8
+    bool unclean;          // unclean.leader.election.enable
+    int64_t balance_ms;    // how often leaders go back to the first replicas; 0: never
+    bool abstains;         // it never becomes the controller
+    bool no_topic_ids;     // as below inter.broker.protocol.version 2.8
+    bool protects;         // zookeeper.set.acl
+    kzk_secure_fn *secure; // may be NULL
+    void *secure_ctx;
 };
 
 // Connects, makes the nodes that Kafka expects, and reads the cluster's id, or makes one. Waits for

@@ -76,7 +76,7 @@ struct kzk {
 
     struct arena mem; // of self
     struct kcluster_broker self;
-    bool own, unclean, abstains, no_topic_ids;
+    bool own, unclean, abstains, no_topic_ids, protects;
 
     // join.c
     bool connected, registered, leading;
@@ -130,6 +130,9 @@ struct kzk {
 // A path below the root, in memory of the arena.
 char *kzk_path(const struct kzk *k, struct arena *a, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+// As reeve_request_create(), with the ACL that the node is to have.
+struct reeve_request kzk_create(const struct kzk *k, const char *path, const void *data, size_t n,
+                                uint32_t flags);
 void kzk_tell(struct kzk *k, struct kcluster_news *n); // takes it
 void kzk_answer(struct kzk *k, uint64_t ask, int16_t error, const char *text, int64_t number);
 void kzk_fail(struct kzk *k, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

@@ -41,8 +41,9 @@ static void write_note(void *ctx)
 {
     struct note *n = ctx;
     struct arena a = {0};
-    if (reeve_create_async(n->k->zk, kzk_path(n->k, &a, "%s", n->path), n->data.p, n->data.n,
-                           REEVE_SEQUENTIAL, on_written, n)) {
+    struct reeve_request q =
+        kzk_create(n->k, kzk_path(n->k, &a, "%s", n->path), n->data.p, n->data.n, REEVE_SEQUENTIAL);
+    if (reeve_submit(n->k->zk, &q, on_written, n)) {
         free_note(n); // the client is closed
     }
     arena_fini(&a);

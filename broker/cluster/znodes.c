@@ -327,6 +327,12 @@ void kznode_put_acls_change(struct buf *b, bool prefixed, struct slice name)
     const uint8_t *slash = memchr(name.p, '/', name.n);
     struct slice type = slice_head(name, slash ? (size_t)(slash - name.p) : name.n);
     struct slice rest = slice_skip(name, type.n + (slash != NULL));
+    // A note has the name of Java's constant, in any case, and a path has it without underscores.
+    if (slice_eq_str(type, "TransactionalId")) {
+        type = SLICE_LIT("TRANSACTIONAL_ID");
+    } else if (slice_eq_str(type, "DelegationToken")) {
+        type = SLICE_LIT("DELEGATION_TOKEN");
+    }
     if (!prefixed) {
         buf_fmt(b, "%.*s:%.*s", SLICE_ARG(type), SLICE_ARG(rest));
         return;

@@ -11,6 +11,7 @@
 #include "broker/main/options.h"
 #include "broker/main/program.h"
 #include "broker/main/secure.h"
+#include "broker/main/service.h"
 #include "os/env_uv.h"
 #include "os/process.h"
 
@@ -66,8 +67,10 @@ static enum err start(struct program *p)
     if (gethostname(p->host_name, sizeof(p->host_name) - 1)) {
         snprintf(p->host_name, sizeof(p->host_name), "localhost");
     }
-    p->run =
-        (struct kprogram){.env = p->env, .set = &p->options->settings, .host_name = p->host_name};
+    p->run = (struct kprogram){.env = p->env,
+                               .set = &p->options->settings,
+                               .host_name = p->host_name,
+                               .secure = service_secure};
     enum err e = secure_listeners(p->env, &p->options->settings);
     if (e == ERR_OK) {
         e = kprogram_open(&p->run);

@@ -65,6 +65,9 @@ static enum err reach_cluster(struct kprogram *p, uint16_t own_port)
                             .connect_ms = (int32_t)s->connect_ms,
                             .own = own_port != 0,
                             .abstains = !s->eligible,
+                            .protects = s->zk_set_acl,
+                            .secure = own_port ? NULL : p->secure,
+                            .secure_ctx = p,
                             .no_topic_ids = protocol < PROTOCOL_TOPIC_IDS,
                             .unclean = s->topic.unclean_election,
                             .balance_ms = s->balance ? s->balance_s * 1000 : 0};

@@ -12,6 +12,7 @@ struct kprogram {
     struct env *env;
     const struct ksettings *set;
     const char *host_name;
+    kzk_secure_fn *secure; // is given this struct; may be NULL
 
     struct plog_dir **dirs;
     size_t dirs_n; // that are open

@@ -48,8 +48,8 @@ static void put_offline(const struct kbroker *b, struct krequest *r, const struc
     }
 }
 
-// In version 0 a list names only brokers that the answer describes. Kafka's clients up to 0.9 cannot
-// read the answer otherwise.
+// In version 0 a list names only brokers that the answer describes. Kafka's clients up to 0.9
+// cannot read the answer otherwise.
 static void keep_reachable(const struct kbroker *b, struct krequest *r, int32_t **ids, int32_t *n)
 {
     int32_t *kept = kcluster_ids_copy(&r->mem, *ids, *n), kept_n = 0;

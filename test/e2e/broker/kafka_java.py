@@ -71,7 +71,8 @@ class Kafka:
         return self.out.read_text(errors="replace")[-last:]
 
     def start(self):
-        argv = [*JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=info", "-cp",
+        argv = [*JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=info",
+                *os.environ.get("KAFKA_OPTS", "").split(), "-cp",
                 class_path(RELEASE + "-server"), "kafka.Kafka", str(self.conf)]
         with open(self.out, "wb") as out:
             self.process = subprocess.Popen(argv, stdout=out, stderr=out)

@@ -15,6 +15,8 @@ from relay import Relay
 
 WAIT_S = 60
 EVERYBODY, SERVICE = 0, -1  # ends of relayed connections, beside the ids of brokers
+# A producer retries the requests of a transaction without a warning.
+VERBOSE = "-Dorg.slf4j.simpleLogger.log.org.apache.kafka.clients.producer.internals=debug"
 
 
 class Member:
@@ -224,7 +226,7 @@ class Load:
         self.consumer = self.spawn("consumer", "org.apache.kafka.tools.VerifiableConsumer", *common,
                                    "--group-id", "readers", "--verbose",
                                    "--consumer.config", settings)
-        self.ledger = self.spawn("ledger", "Ledger", addresses, "ledger", self.partitions)
+        self.ledger = self.spawn("ledger", VERBOSE, "Ledger", addresses, "ledger", self.partitions)
         self.goes_on()
 
     def spawn(self, name, *argv):

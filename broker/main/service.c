@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/main/service.h"
+
+#include <stdlib.h>
+
+#include "broker/main/program.h"
+#include "reeve/tls.h"
+#include "sasl/jaas.h"
+
+static enum err use_tls(const struct kprogram *p, struct reeve *zk)
+{
+    const struct ksettings *s = p->set;
+    struct reeve_tls_options o = {
+        .trust_file = *s->zk_trust_store ? s->zk_trust_store : NULL,
+        .trust_password = *s->zk_trust_password ? s->zk_trust_password : NULL,
+        .key_file = *s->zk_key_store ? s->zk_key_store : NULL,
+        .key_password = *s->zk_key_password ? s->zk_key_password : NULL,
+        .any_host = !*s->zk_check_hosts,
+    };
+    if (reeve_use_tls(zk, &o)) { // it has logged which file is wrong
+        log_error(&p->env->log, "zookeeper.ssl.*: cannot use TLS for the coordination service");
+        return ERR_INVALID;
+    }
+    return ERR_OK;
+}
+
+static enum err use_module(const struct jaas_module *m, struct reeve *zk, struct buf *why)
+{
+    struct arena a = {0};
+    struct slice user = jaas_option(m, "username"), password = jaas_option(m, "password");
+    bool good = user.n && password.p &&
+                !reeve_use_sasl(zk, arena_fmt(&a, "%.*s", SLICE_ARG(user)),
+                                arena_fmt(&a, "%.*s", SLICE_ARG(password)));
+    if (!good) {
+        buf_fmt(why, "the section Client of the JAAS file needs a username and a password");
+    }
+    arena_fini(&a);
+    return good ? ERR_OK : ERR_INVALID;
+}
+
+// Whether the client has got a login. If the file has one that cannot be used, a warning says why.
+static bool use_login(const struct kprogram *p, struct reeve *zk)
+{
+    const char *flags = getenv("KAFKA_OPTS");
+    if (!p->set->jaas_text.n || (flags && strstr(flags, "-Dzookeeper.sasl.client=false"))) {
+        return false;
+    }
+    struct jaas file = {0};
+    struct buf why = {0};
+    enum err e = jaas_read(&file, p->set->jaas_file, p->set->jaas_text, &why);
+    const struct jaas_section *client = e ? NULL : jaas_find(&file, SLICE_LIT("Client"));
+    bool has = client && client->n && use_module(&client->modules[0], zk, &why) == ERR_OK;
+    if (why.n) {
+        log_warn(&p->env->log, "no login at the coordination service: %.*s",
+                 SLICE_ARG(buf_slice(&why)));
+    }
+    jaas_fini(&file);
+    buf_fini(&why);
+    return has;
+}
+
+enum err service_secure(void *program, struct reeve *zk)
+{
+    const struct kprogram *p = program;
+    bool is_known = use_login(p, zk) || (p->set->zk_tls && *p->set->zk_key_store);
+    if (p->set->zk_set_acl && !is_known) {
+        log_error(&p->env->log, "zookeeper.set.acl=true needs a login in the section Client of the "
+                                "JAAS file, or TLS with zookeeper.ssl.keystore.location");
+        return ERR_INVALID;
+    }
+    return p->set->zk_tls ? use_tls(p, zk) : ERR_OK;
+}

@@ -1,0 +1,167 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A cluster that is secured throughout: the coordination service, its znodes, and the requests
+between brokers."""
+import contextlib
+import os
+import signal
+
+import kwire
+import pytest
+from brokers import kcat
+from certificates import Authority
+from harness import free_port, poll_until
+from kafka_java import Kafka
+from kazoo.client import KazooClient
+from kazoo.exceptions import NoAuthError
+
+DIGEST = "org.apache.zookeeper.server.auth.DigestLoginModule required"
+JAAS = f"""
+Server {{ {DIGEST} user_kafka="zk-secret"; }};
+Client {{ {DIGEST} username="kafka" password="zk-secret"; }};
+KafkaServer {{ org.apache.kafka.common.security.plain.PlainLoginModule required
+    username="broker" password="b-secret" user_broker="b-secret"; }};
+"""
+TOPIC, CLUSTER, TRANSACTIONAL_ID = 2, 4, 5
+LITERAL, PREFIXED = 3, 4
+WRITE, CLUSTER_ACTION = 4, 9
+ALLOW = 3
+
+
+@pytest.fixture
+def service(make_server, tmp_path, monkeypatch):
+    """A server with a user for brokers and a port for TLS. `guest` is a client without a login."""
+    ca, jaas, port = Authority(tmp_path / "ca"), tmp_path / "jaas.conf", free_port()
+    jaas.write_text(JAAS)
+    monkeypatch.setenv("KAFKA_OPTS", f"-Djava.security.auth.login.config={jaas}")
+    s = make_server({
+        "java.security.auth.login.config": jaas, "secureClientPort": port,
+        "authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
+        "secureClientPortAddress": "127.0.0.1", "ssl.trustStore.location": ca.trust,
+        "ssl.keyStore.location": ca.issue("service", hosts=["127.0.0.1"])})
+    s.ca, s.jaas, s.tls = ca, jaas, f"127.0.0.1:{port}"
+    s.guest = KazooClient(s.hosts, timeout=40)
+    s.guest.start(60)
+    yield s
+    s.guest.stop()
+    s.guest.close()
+
+
+def open_to_guests(guest, path):
+    """The nodes that a guest can read, and whether it can change each."""
+    try:
+        found = {path: any(a.id.scheme == "world" and a.perms != 1
+                           for a in guest.get_acls(path)[0])}
+        for child in guest.get_children(path):
+            found |= open_to_guests(guest, f"{path}/{child}")
+    except NoAuthError:
+        return {}
+    return found
+
+
+def check_znodes(guest):
+    found = open_to_guests(guest, "/kafka")
+    assert [path for path, writable in found.items() if writable] == ["/kafka/consumers"]
+    assert "/kafka/brokers/topics/t/partitions/0/state" in found
+    assert "/kafka/config/users" not in found
+
+
+@pytest.mark.parametrize("proof", ["login", "certificate"])
+def test_protected_znodes(service, make_broker, monkeypatch, proof):
+    settings = {"zookeeper": f"{service.hosts}/kafka"}
+    if proof == "certificate":
+        monkeypatch.delenv("KAFKA_OPTS")
+        settings = {"zookeeper": f"{service.tls}/kafka", "zookeeper.ssl.client.enable": "true",
+                    "zookeeper.ssl.truststore.location": service.ca.trust,
+                    "zookeeper.ssl.keystore.location": service.ca.issue("broker")}
+    b = make_broker(zookeeper_set_acl="true", **settings)
+    kcat(b, "-P", "-t", "t", stdin="one\n")
+    check_znodes(service.guest)
+    b.restart(kill=True)
+    assert kcat(b, "-C", "-q", "-e", "-o", "beginning", "-t", "t") == "one\n"
+    b.stop()
+
+
+def test_a_wrong_or_missing_login(service, make_broker, monkeypatch):
+    service.jaas.write_text(JAAS.replace('password="zk-secret"', 'password="other"'))
+    with pytest.raises(AssertionError, match="refused the credentials"):
+        make_broker(zookeeper=service.hosts)
+    monkeypatch.delenv("KAFKA_OPTS")
+    with pytest.raises(AssertionError, match="acl=true needs a login"):
+        make_broker(zookeeper=service.hosts, zookeeper_set_acl="true")
+
+
+def ask(broker, name, version, **values):
+    with contextlib.closing(kwire.Conn(broker.port)) as conn:
+        return conn.ask(name, version, values)
+
+
+def allow(broker, resource, name, pattern, operation):
+    (result,) = ask(broker, "create_acls", 2, creations=[{
+        "resource_type": resource, "resource_name": name, "resource_pattern_type": pattern,
+        "principal": "User:broker", "host": "*", "operation": operation,
+        "permission_type": ALLOW}])["results"]
+    assert result["error_code"] == 0, result
+
+
+def changes_arrive(source, other, tag):
+    """Access rules and settings that one broker changes hold at the other one."""
+    def is_known():
+        rules = ask(other, "describe_acls", 2, resource_type_filter=1, resource_name_filter=tag,
+                    pattern_type_filter=1, principal_filter=None, host_filter=None, operation=1,
+                    permission_type=1)["resources"]
+        big = ask(other, "produce", 7, acks=1, timeout_ms=30000, topic_data=[
+            {"name": "t", "partition_data": [{"index": i, "records": kwire.batch([b"x" * int(tag)])}
+                                             for i in (0, 1)]}])["responses"][0]
+        errors = {kwire.error_names()[p["error_code"]] for p in big["partition_responses"]}
+        return len(rules) == 2 and "MESSAGE_TOO_LARGE" in errors
+
+    allow(source, TRANSACTIONAL_ID, tag, LITERAL, WRITE)
+    allow(source, TRANSACTIONAL_ID, tag, PREFIXED, WRITE)
+    ask(source, "alter_configs", 1, resources=[{
+        "resource_type": TOPIC, "resource_name": "t",
+        "configs": [{"name": "max.message.bytes", "value": tag}]}])
+    poll_until(is_known, 20, other.log, every_s=0.2)
+
+
+@pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="make e2e-long ONLY=broker_mixed")
+def test_beside_kafka(service, make_broker, tmp_path):
+    """The brokers' user is no super user. It has only the right that Kafka asks of brokers."""
+    def settings(number, port):
+        return {
+            "broker.id": number, "inter.broker.listener.name": "INNER",
+            "listeners": f"PLAINTEXT://127.0.0.1:{port},INNER://127.0.0.1:{free_port()}",
+            "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,INNER:SASL_SSL",
+            "sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN",
+            "ssl.keystore.type": "PKCS12", "ssl.keystore.password": "secret",
+            "ssl.keystore.location": service.ca.issue(f"broker{number}", ["127.0.0.1", "localhost"],
+                                                      password="secret", kind="p12"),
+            "ssl.truststore.type": "PEM", "ssl.truststore.location": service.ca.trust,
+            "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer",
+            "super.users": "User:ANONYMOUS", "zookeeper.set.acl": "true",
+            "zookeeper.session.timeout.ms": 30000, "controlled.shutdown.enable": "true",
+            "num.partitions": 2, "default.replication.factor": 2}
+
+    def wait_in_sync():
+        poll_until(lambda: all(kcat(b, "-L").replace("2,1", "1,2").count("isrs: 1,2") == 2
+                               for b in (ours, kafka)), 30, lambda: ours.log() + kafka.log(), 0.2)
+
+    root, ports = f"{service.hosts}/kafka", (free_port(), free_port())
+    ours = make_broker(zookeeper=root, **settings(1, ports[0]))
+    kafka = Kafka(tmp_path, tmp_path / "logs", root, settings(2, ports[1]))
+    ours.port, kafka.port, kafka.address = *ports, f"127.0.0.1:{ports[1]}"
+    allow(ours, CLUSTER, "kafka-cluster", LITERAL, CLUSTER_ACTION)
+    try:
+        kafka.start()
+        kcat(ours, "-P", "-t", "t", stdin="one\n")
+        wait_in_sync()
+        changes_arrive(ours, kafka, "2000")
+        changes_arrive(kafka, ours, "1000")
+        kafka.end()
+        assert "Controlled shutdown request returned successfully" in kafka.log(0)
+        kafka.start()
+        wait_in_sync()
+        ours.restart()  # Kafka controls and leads
+        wait_in_sync()
+        check_znodes(service.guest)
+    finally:
+        kafka.end(signal.SIGKILL)
