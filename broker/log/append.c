@@ -387,12 +387,23 @@ void plog_end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epo
 
 // ---- a follower
 
+// An empty log begins where its leader's does, which DeleteRecords may have put inside a batch.
+// Kafka: Partition.appendRecordsToFollowerOrFutureReplica
+static enum err begin_with(struct plog *log, struct slice batches)
+{
+    struct kbatch b;
+    bool inside = log->start == log->end && kbatch_next(&batches, &b) == ERR_OK &&
+                  b.base_offset >= 0 && b.base_offset < log->end &&
+                  kbatch_last_offset(&b) >= log->end;
+    return inside ? plog_reset(log, b.base_offset) : ERR_OK;
+}
+
 void plog_append_as_follower(struct plog *log, struct slice batches, struct wall now,
                              struct plog_appended *r)
 {
     (void)now;
     *r = (struct plog_appended){.base_offset = -1, .last_offset = -1, .append_time_ms = -1};
-    if (log->failed) {
+    if (log->failed || begin_with(log, batches)) {
         r->error = KERR_KAFKA_STORAGE_ERROR;
         return;
     }

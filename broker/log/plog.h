@@ -160,7 +160,8 @@ int64_t plog_append_later(struct plog *log, uint8_t *batch, size_t n, int32_t le
 void plog_append_end(struct plog *log);
 
 // Batches as the leader of this partition sent them, whole ones, appended byte for byte. The first
-// must not begin below the end offset. A cut last batch is left out. [cache]
+// must not begin below the end offset, unless the log is empty. A cut last batch is left out.
+// [cache]
 void plog_append_as_follower(struct plog *log, struct slice batches, struct wall now,
                              struct plog_appended *r);
 

@@ -55,6 +55,9 @@ static int64_t within(const struct kpart_log *log, int64_t offset)
 // Kafka: Partition.makeLeader, makeFollower
 static void assign(struct kpart *p, const struct kpart_event *ev, struct kpart_out *out)
 {
+    if (ev->assigned.epoch == p->epoch && p->role == KPART_LEADER) {
+        kpart_leader_step(p, ev, out);
+    }
     if (ev->assigned.epoch <= p->epoch) {
         return;
     }

@@ -113,7 +113,7 @@ struct kpart {
 };
 
 enum kpart_event_type {
-    KPART_ASSIGNED,   // assigned. Ignored unless its epoch is higher than the known one
+    KPART_ASSIGNED,   // assigned. In the known epoch only a leader's list of replicas counts
     KPART_STOPPED,    // this broker has the replica no longer, or stops. Epochs begin anew
     KPART_CONFIGURED, // min_insync
     KPART_LOGGED,     // logged. At a follower: the APPEND or TRUNCATE is done

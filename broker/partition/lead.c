@@ -158,6 +158,27 @@ static void lose(struct kpart *p, int32_t broker)
     }
 }
 
+// A reassignment changes the replicas in another write than the epoch. One that has left must not
+// hold the high watermark back, but one that may be in sync stays until the next epoch.
+static void take_replicas(struct kpart *p, const int32_t *ids, int32_t ids_n)
+{
+    int32_t n = 0;
+    for (int32_t i = 0; i < p->replicas_n; i++) {
+        struct kpart_replica r = p->replicas[i];
+        if (r.in_sync || r.proposed || is_in(ids, ids_n, r.id)) {
+            p->replicas[n++] = r;
+        }
+    }
+    p->replicas_n = n;
+    for (int32_t i = 0; i < ids_n; i++) {
+        if (!find(p, ids[i])) {
+            p->replicas =
+                mem_realloc(p->replicas, ((size_t)p->replicas_n + 1) * sizeof(*p->replicas));
+            p->replicas[p->replicas_n++] = (struct kpart_replica){.id = ids[i], .end = -1};
+        }
+    }
+}
+
 // ---- the role
 
 void kpart_lead(struct kpart *p, const struct kpart_event *ev, struct kpart_out *out)
@@ -184,6 +205,9 @@ void kpart_lead(struct kpart *p, const struct kpart_event *ev, struct kpart_out 
 void kpart_leader_step(struct kpart *p, const struct kpart_event *ev, struct kpart_out *out)
 {
     switch (ev->type) {
+    case KPART_ASSIGNED:
+        take_replicas(p, ev->assigned.replicas, ev->assigned.replicas_n);
+        break;
     case KPART_LOGGED:
         kpart_mark(p, ev->logged.bytes);
         break;

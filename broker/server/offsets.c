@@ -58,6 +58,18 @@ static int64_t wanted_time(const struct krequest *r, int64_t time, int16_t *erro
     return time == EARLIEST_LOCAL ? PLOG_EARLIEST : time;
 }
 
+// A new leader's high watermark may be below that of the former one, and the latest offset must not
+// go back. Kafka: Partition.fetchOffsetForTimestamp
+static int16_t check_latest(const struct krequest *r, const struct kpart *core)
+{
+    enum { VERSION_NOT_AVAILABLE = 5 };
+    if (core->high_watermark >= core->epoch_start) {
+        return KERR_NONE;
+    }
+    return r->head.version >= VERSION_NOT_AVAILABLE ? KERR_OFFSET_NOT_AVAILABLE
+                                                    : KERR_LEADER_NOT_AVAILABLE;
+}
+
 static void put_offset(struct krequest *r, const struct kwork *w,
                        struct list_offsets_response_partition *to)
 {
@@ -110,6 +122,9 @@ void kserve_list_offsets(struct kbroker *b, struct krequest *r)
                 kpartition_find(b, from->name, p->partition_index, p->current_leader_epoch,
                                 &to->partitions[k].error_code);
             int64_t time = wanted_time(r, p->timestamp, &to->partitions[k].error_code);
+            if (at && m->replica_id < 0 && time == PLOG_LATEST) {
+                to->partitions[k].error_code = check_latest(r, &at->core);
+            }
             if (at && !to->partitions[k].error_code && time != LATEST_TIERED) {
                 int64_t limit =
                     m->replica_id >= 0

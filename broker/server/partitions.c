@@ -366,7 +366,9 @@ static void on_moved(struct kbroker *b, struct ktask *task)
 {
     struct kpartition *p = task->work->partition;
     int16_t error = task->work->error;
-    kpartition_saw(b, p, task->work, 0);
+    if (p->core.role != KPART_FOLLOWER) { // which would take it for the end of its own append
+        kpartition_saw(b, p, task->work, 0);
+    }
     switch (task->op) {
     case KTASK_OPEN:
         p->no_space = task->work->open.no_space;

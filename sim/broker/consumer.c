@@ -27,6 +27,7 @@ struct consumer {
     struct fetch_session sessions[BROKERS_MAX];
     enum stage stage; // of the goals
     int32_t rounds;
+    int64_t committed; // when it asked the present leader for the latest offset
 };
 
 static const struct partition *partition_of(const struct user *u, int32_t i)
@@ -90,6 +91,15 @@ static void fetch(struct consumer *c, int32_t broker)
     user_ask(u, broker, KAPI_fetch, 12, q);
 }
 
+static void ask_latest(struct user *u, int32_t i)
+{
+    struct list_offsets_request_partition p = {i, u->epochs[STEADY][i], PLOG_LATEST, 1};
+    struct list_offsets_request_topic t = {slice_str(topic_names[STEADY]), &p, 1};
+    struct list_offsets_request q = {.replica_id = -1, .topics = &t, .topics_n = 1};
+    ((struct consumer *)u)->committed = partition_of(u, i)->end;
+    user_ask(u, u->leaders[STEADY][i], KAPI_list_offsets, 6, &q);
+}
+
 static void begin_round(struct user *u)
 {
     struct consumer *c = (struct consumer *)u;
@@ -114,7 +124,12 @@ static void begin_round(struct user *u)
     if (c->stage == STAGE_STORM && world_chance(u->w, 1, 20)) {
         c->places[i].offset = (int64_t)world_below(u->w, (uint64_t)c->places[i].offset + 1);
     }
-    fetch(c, source_of(c, i));
+    if (c->stage == STAGE_STORM && u->epochs[STEADY][i] == partition_of(u, i)->epoch &&
+        world_chance(u->w, 1, 3)) {
+        ask_latest(u, i);
+    } else {
+        fetch(c, source_of(c, i));
+    }
 }
 
 // ---- answers ---------------------------------------------------------------------------------
@@ -181,11 +196,25 @@ static void take_partition(struct consumer *c, const struct fetch_response_parti
     }
 }
 
+static void take_latest(struct consumer *c, const struct list_offsets_response *answer)
+{
+    struct user *u = &c->user;
+    const struct list_offsets_response_partition *a = answer->topics->partitions;
+    const struct partition *p = partition_of(u, a->partition_index);
+    if (!user_failed(u, a->error_code) && (a->offset < c->committed || a->offset > p->end)) {
+        report_fail(&u->w->report, "%s is committed below %" PRId64 ", and broker %d says %" PRId64,
+                    p->name, c->committed, u->broker, a->offset);
+    }
+}
+
 static void on_answer(struct user *u, int16_t key, const void *answer)
 {
     struct consumer *c = (struct consumer *)u;
     const struct fetch_response *a = answer;
-    (void)key;
+    if (key == KAPI_list_offsets) {
+        take_latest(c, answer);
+        return;
+    }
     c->sessions[u->broker].id = a->session_id;
     if (a->error_code || !a->session_id) {
         c->sessions[u->broker] = (struct fetch_session){0};

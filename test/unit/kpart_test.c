@@ -118,6 +118,24 @@ static void test_below_min_insync_nothing_is_committed(void **state)
     end(&r);
 }
 
+static void test_a_removed_replica_holds_nothing_back(void **state)
+{
+    (void)state;
+    struct rig r;
+    lead(&r, 2, 1);
+    fetched(&r, THIRD, 0);
+    step(&r, (struct kpart_event){.type = KPART_ANSWERED, .answered = {.epoch = 5}});
+    append(&r, 10, 100, -1);
+    fetched(&r, SECOND, 7);
+    assert_int_equal(r.p.high_watermark, 0);
+    step(&r, (struct kpart_event){
+                 .type = KPART_ASSIGNED,
+                 .assigned = {
+                     .leader = SELF, .epoch = 5, .replicas = (int32_t[]){SELF}, .replicas_n = 1}});
+    assert_int_equal(r.p.high_watermark, 7); // the second one is still in sync
+    end(&r);
+}
+
 static void test_a_slow_follower_leaves(void **state)
 {
     (void)state;
@@ -211,6 +229,7 @@ int main(void)
         cmocka_unit_test(test_all_in_sync_replicas_commit),
         cmocka_unit_test(test_below_min_insync_nothing_is_committed),
         cmocka_unit_test(test_a_slow_follower_leaves),
+        cmocka_unit_test(test_a_removed_replica_holds_nothing_back),
         cmocka_unit_test(test_readers_hear_of_committed_bytes),
         cmocka_unit_test(test_epochs),
         cmocka_unit_test(test_a_follower_cuts_what_its_leader_lacks),

@@ -388,6 +388,24 @@ static void test_a_follower_copies(void **state)
     pkit_fini(&k);
 }
 
+static void test_a_follower_begins_inside_a_batch(void **state)
+{
+    (void)state;
+    struct pkit k;
+    struct buf batch = {0};
+    struct plog_appended r;
+    pkit_init(&k, 1);
+    pkit_must_open(&k);
+    pkit_make(&batch, &(struct pkit_batch){.tag = "a", .n = 3, .ms = k.now.ms, .producer = -1});
+    kbatch_place(batch.p, 10, 0);
+    assert_int_equal(plog_reset(k.log, 11), ERR_OK);
+    plog_append_as_follower(k.log, buf_slice(&batch), k.now, &r);
+    assert_int_equal(r.error, KERR_NONE);
+    assert_int_equal(plog_state(k.log).end, 13);
+    buf_fini(&batch);
+    pkit_fini(&k);
+}
+
 // Retention makes space, although the active segment cannot end.
 static void test_retention_on_a_full_disk(void **state)
 {
@@ -672,6 +690,7 @@ static void test_power_fails_after_an_empty_log_was_closed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_follower_begins_inside_a_batch),
         cmocka_unit_test(test_append_and_read),
         cmocka_unit_test(test_segments_and_their_files),
         cmocka_unit_test(test_a_missing_index),
