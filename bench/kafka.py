@@ -15,10 +15,11 @@ from kafka_wire import Connection
 
 TOP = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 RELEASE = "3.9.1"
-# As Kafka's own start script has them. Only warnings are logged.
+# As Kafka's own start script has them. Only errors are logged.
 JAVA = ["java", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
         "-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent",
-        "-Djava.awt.headless=true", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
+        "-Djava.awt.headless=true", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+        "-Dorg.slf4j.simpleLogger.log.state.change.logger=off"]
 SETTINGS = {"broker.id": 0, "zookeeper.session.timeout.ms": 4000,
             "offsets.topic.replication.factor": 1, "group.initial.rebalance.delay.ms": 0}
 PATIENCE_S = 300
@@ -95,8 +96,7 @@ class Broker(servers.Server):
     def create(self, topic: str, partitions: int = 1) -> None:
         """Creates a topic and waits until all of its partitions are served."""
         with Connection(self.port) as c:  # a new broker may have no controller yet
-            wait_until(lambda: c.create([topic], [[0]] * partitions),
-                       f"{self.name} does not create {topic}")
+            wait_until(lambda: c.create(topic, partitions), f"{self.name} does not create {topic}")
         self.topic, self.partitions = topic, partitions
         wait_until(self.door().knock, f"{self.name} does not serve {topic}", 0)
 

@@ -6,6 +6,7 @@ log of the coordination service, because a watch would report it later than it w
 """
 import json
 import os
+import secrets
 import signal
 import socket
 import subprocess
@@ -25,6 +26,7 @@ STAND_INS = [101, 102, 103]
 SETTINGS = {"min.insync.replicas": 2, "zookeeper.session.timeout.ms": 6000,
             "auto.create.topics.enable": "false", "auto.leader.rebalance.enable": "false"}
 TOPIC_PARTITIONS = 100
+TOPICS_AT_ONCE = 300  # a transaction may have 1 MB
 STORED_MAX = 10000  # partitions on the three brokers, each of which needs an open file for each
 RETRY_S = 0.002
 
@@ -96,8 +98,19 @@ class Cluster:
         self.write_to(IDS[0], [(topic, 0)])
 
     def create_all(self, topics: list[str], replicas: list[list[int]]) -> None:
+        """Writes the znodes in one transaction. Kafka's controller needs far longer if it hears of
+        the topics one by one."""
+        multi = self.zk.transaction()
+        for topic in topics:
+            node = {"version": 3, "partitions": dict(enumerate(replicas)),
+                    "topic_id": secrets.token_urlsafe(16)}
+            multi.create(f"/config/topics/{topic}", b'{"version":1,"config":{}}')
+            multi.create(f"/brokers/topics/{topic}", json.dumps(node).encode())
+        if any(isinstance(result, Exception) for result in multi.commit()):
+            raise servers.Failed(f"{self.name}: cannot create {topics[0]}")
         with self.connect() as c:
-            wait_until(lambda: c.create(topics, replicas), f"{self.name} does not create topics")
+            wait_until(lambda: len(c.metadata(topics)[1]) == len(topics) * len(replicas),
+                       f"{self.name} does not create topics", 0.5)
 
     def grow(self, partitions: int) -> None:
         """Adds topics until there are so many partitions. Those above STORED_MAX are placed on
@@ -107,7 +120,8 @@ class Cluster:
                 self.register_stand_ins()
             while self.partitions < total:
                 size = min(TOPIC_PARTITIONS, total - self.partitions)
-                topics = [f"many{n}" for n in range(self.partitions, total - size + 1, size)]
+                firsts = range(self.partitions, total - size + 1, size)
+                topics = [f"many{n}" for n in firsts[:TOPICS_AT_ONCE]]
                 self.create_all(topics, spread(ids, size))
                 self.partitions += len(topics) * size
                 if ids is IDS:

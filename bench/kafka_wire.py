@@ -122,13 +122,11 @@ class Connection:
         records = by_topic(partitions, int32(len(batch)) + batch)
         return self.ask(PRODUCE, 3, struct.pack(">hhi", -1, -1, TIMEOUT_MS) + records).refused()
 
-    def create(self, topics: list[str], replicas: list[list[int]]) -> bool:
-        """Creates topics that have a partition for each list of replicas."""
-        layout = array(int32(i) + array(map(int32, ids)) for i, ids in enumerate(replicas))
-        body = array(text(t) + struct.pack(">ih", -1, -1) + layout + array([]) for t in topics)
-        answer = self.ask(CREATE_TOPICS, 0, body + int32(TIMEOUT_MS))
-        errors = {answer.text(): answer.take(">h")[0] for _ in answer.items()}
-        return set(errors.values()) <= {0, TOPIC_ALREADY_EXISTS}
+    def create(self, topic: str, partitions: int) -> bool:
+        """Creates a topic with one replica, and returns whether it exists."""
+        body = array([text(topic) + struct.pack(">ihii", partitions, 1, 0, 0)]) + int32(TIMEOUT_MS)
+        error, = struct.unpack(">h", self.ask(CREATE_TOPICS, 0, body).data[-2:])
+        return error in (0, TOPIC_ALREADY_EXISTS)
 
     def elect_preferred(self, partitions: Iterable[Partition]) -> None:
         self.ask(ELECT_LEADERS, 0, by_topic(partitions) + int32(TIMEOUT_MS))
