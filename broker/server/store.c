@@ -5,7 +5,8 @@
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
 
-enum { MOVES_MAX = 4 }; // in a job: each may sync some files
+enum { MOVES_MAX = 4 };  // in a job: each may sync some files
+enum { SYNCS_MAX = 32 }; // logs in one part of a round of syncs
 
 // ---- tasks, on the lane
 
@@ -234,8 +235,10 @@ static void tend(struct kstore *s)
 
 static void begin_syncs(struct kstore *s)
 {
-    for (size_t i = 0; i < s->logs_n; i++) {
-        struct kpartition *p = s->logs[i];
+    // remove_log() fills a hole with the last log, so none is missed in this direction.
+    s->sync_left = s->sync_left < s->logs_n ? s->sync_left : s->logs_n;
+    while (s->sync_left && s->syncing_n < SYNCS_MAX) {
+        struct kpartition *p = s->logs[--s->sync_left];
         if (s->syncs_some && !plog_compact_needs_sync(p->log)) {
             continue;
         }
@@ -266,7 +269,7 @@ static void end_syncs(struct kstore *s)
         (void)!plog_sync_end(&s->syncing[i]);
     }
     s->syncing_n = 0;
-    for (size_t i = 0; i < s->dirs_n; i++) {
+    for (size_t i = 0; !s->sync_left && i < s->dirs_n; i++) {
         (void)!plog_dir_checkpoint(s->dirs[i]);
     }
 }
@@ -356,15 +359,28 @@ bool kstore_is_idle(const struct kstore *s)
            TAILQ_EMPTY(&s->moves) && kreads_is_idle(&s->reads);
 }
 
-static bool moves_logs(const struct ktask *t)
+// New settings, with which a leader's epoch begins, need no disk and so do not wait. The exception
+// is flush.messages: appends cannot begin to sync a log that the background lane is syncing.
+static bool is_move(const struct ktask *t)
 {
-    return t->op == KTASK_OPEN || t->op == KTASK_CONFIGURE || t->op == KTASK_CLOSE ||
-           t->op == KTASK_DELETE;
+    if (t->op == KTASK_CONFIGURE) {
+        const struct kpartition *p = t->work->partition;
+        return p->moves || (!p->flushes && t->work->open.flush_messages != INT64_MAX);
+    }
+    return t->op == KTASK_OPEN || t->op == KTASK_CLOSE || t->op == KTASK_DELETE;
 }
 
 void kstore_put(struct kstore *s, struct ktask *t)
 {
-    TAILQ_INSERT_TAIL(moves_logs(t) ? &s->moves : &s->next, t, link);
+    if (is_move(t)) {
+        t->work->partition->moves++;
+        TAILQ_INSERT_TAIL(&s->moves, t, link);
+    } else {
+        TAILQ_INSERT_TAIL(&s->next, t, link);
+    }
+    if (t->op == KTASK_OPEN || t->op == KTASK_CONFIGURE) {
+        t->work->partition->flushes = t->work->open.flush_messages != INT64_MAX;
+    }
 }
 
 void kstore_raise(struct kstore *s, struct kpartition *p)
@@ -387,10 +403,12 @@ static void tell_risen(struct kstore *s)
 static void take_moves(struct kstore *s)
 {
     struct ktask *t;
-    for (int i = 0; i < MOVES_MAX && !s->syncs && (t = TAILQ_FIRST(&s->moves)); i++) {
-        if (kcompact_is_in_the_way(&s->compact, t) || kreads_are_in_the_way(s, t)) {
+    for (int i = 0; i < MOVES_MAX && (t = TAILQ_FIRST(&s->moves)); i++) {
+        if ((s->syncs == KSYNC_PART && t->op != KTASK_OPEN) ||
+            kcompact_is_in_the_way(&s->compact, t) || kreads_are_in_the_way(s, t)) {
             return;
         }
+        t->work->partition->moves--;
         TAILQ_REMOVE(&s->moves, t, link);
         TAILQ_INSERT_TAIL(&s->next, t, link);
     }
@@ -403,6 +421,11 @@ void kstore_turn(struct kstore *s)
         return;
     }
     take_moves(s);
+    if (s->syncs == KSYNC_BETWEEN) {
+        s->syncs = KSYNC_PART;
+        s->sync = (struct ktask){.op = KTASK_SYNC_BEGIN, .done = on_synced};
+        kstore_put(s, &s->sync);
+    }
     tell_risen(s);
     if (!TAILQ_EMPTY(&s->next)) {
         TAILQ_CONCAT(&s->running, &s->next, link);
@@ -489,7 +512,11 @@ static void on_synced(struct kbroker *b, struct ktask *t)
         s->env->ops->job(s->env, ENV_LANE_BACKGROUND, &s->sync_job);
         return;
     }
-    s->syncs = false;
+    if (s->sync_left) {
+        s->syncs = KSYNC_BETWEEN;
+        return;
+    }
+    s->syncs = KSYNC_IDLE;
     kcompact_on_synced(s);
     if (s->sync_due) {
         kstore_sync(s);
@@ -505,10 +532,9 @@ static void on_tended(struct kbroker *b, struct ktask *t)
 static void sync_logs(struct kstore *s, bool some)
 {
     if (!s->syncs) {
-        s->syncs = true;
+        s->syncs = KSYNC_BETWEEN;
         s->syncs_some = some;
-        s->sync = (struct ktask){.op = KTASK_SYNC_BEGIN, .done = on_synced};
-        kstore_put(s, &s->sync);
+        s->sync_left = SIZE_MAX;
     }
 }
 

@@ -68,6 +68,8 @@ struct kpartition {
     size_t dir;                            // of log.dirs, once it is open
     bool risen;                            // it is in the store's list of that name
     TAILQ_ENTRY(kpartition) risen_link;
+    int32_t moves; // its tasks in the store's list of that name
+    bool flushes;  // its latest settings have flush.messages
     // The lane's: the core does not look.
     struct plog *log;
     int64_t flush_messages;
@@ -201,6 +203,9 @@ struct kreads {
     size_t to_close_n, to_close_cap, closing_n, closing_cap;
 };
 
+// A round of syncs takes the logs in parts. Between two parts, logs can be closed.
+enum ksync_state { KSYNC_IDLE, KSYNC_BETWEEN, KSYNC_PART };
+
 struct kstore {
     struct env *env;
     struct plog_dir **dirs; // of log.dirs
@@ -213,13 +218,14 @@ struct kstore {
     // Upkeep: its tasks have no partitions and are the store's own.
     struct env_job sync_job; // on the background lane
     struct ktask sync, tend;
-    bool syncs, tends;
+    enum ksync_state syncs;
+    bool tends;
     bool syncs_some; // only what is to be compacted next
     bool sync_due;   // all logs, when that has ended
     struct kcompact compact;
     struct kreads reads;
     // What opens and closes logs, oldest first. It waits for the disk, so a few go with each job,
-    // and other partitions are served in between. None while logs are being synced.
+    // and other partitions are served in between. No log is closed while some are being synced.
     struct ktasks moves;
     TAILQ_HEAD(, kpartition) risen; // the high watermark has moved, and the log has not heard of it
     bool
@@ -230,6 +236,7 @@ struct kstore {
     size_t logs_n, logs_cap;
     struct plog_sync **syncing;
     size_t syncing_n, syncing_cap;
+    size_t sync_left; // the round has yet to look at so many of `logs`, from the last to the first
 };
 
 // The directories are open and ours; they stay the caller's.

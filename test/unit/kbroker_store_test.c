@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// broker/server/store: what goes on while the disk is busy with a round of syncs.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "broker/server/server.h"
+#include "test/support/kbroker_rig.h"
+
+enum { TOPICS = 40 };
+
+static void run_without_syncs(struct krig *r)
+{
+    do {
+        krig_end_round(r);
+    } while (krig_run_job(r, ENV_LANE_LOG));
+}
+
+static const struct kpartition *partition(const struct krig *r, const char *topic)
+{
+    return ktopics_get(&r->b->topics, slice_str(topic))->partitions[0];
+}
+
+static void tell(struct krig *r, const char *name, struct kcluster_topic t)
+{
+    t.name = slice_str(name);
+    t.partitions_n = 1;
+    krig_tell_topic(r, &t);
+    run_without_syncs(r);
+}
+
+// Topics t0 to t39 have a record each, and the first part of the round waits for the disk.
+static struct krig *begin_round(void)
+{
+    struct krig *r = krig_new("");
+    uint32_t conn = krig_connect(r);
+    for (int i = 0; i < TOPICS; i++) {
+        char name[16];
+        snprintf(name, sizeof(name), "t%d", i);
+        krig_topic(r, name, 1);
+        assert_int_equal(krig_produce(r, conn, name, "x")->error_code, KERR_NONE);
+    }
+    kstore_sync(&r->b->store);
+    run_without_syncs(r);
+    return r;
+}
+
+static void epochs_begin_and_logs_open(void **state)
+{
+    (void)state;
+    struct krig *r = begin_round();
+    r->leader_epoch++;
+    tell(r, "t39", (struct kcluster_topic){0});
+    assert_int_equal(plog_state(partition(r, "t39")->log).leader_epoch, r->leader_epoch);
+    tell(r, "new", (struct kcluster_topic){0});
+    assert_int_equal(partition(r, "new")->state, KPARTITION_OPEN);
+    krig_free(&r);
+}
+
+static void a_log_is_deleted_between_parts_and_no_other_is_missed(void **state)
+{
+    (void)state;
+    struct krig *r = begin_round();
+    tell(r, "t0", (struct kcluster_topic){.deleting = true});
+    assert_true(krig_run_job(r, ENV_LANE_BACKGROUND));
+    run_without_syncs(r);
+    assert_null(partition(r, "t0")->log);
+    assert_int_equal(plog_state(partition(r, "t1")->log).recovery_point, 0);
+    krig_turn(r);
+    assert_int_equal(r->b->store.logs_n, TOPICS - 1);
+    for (size_t i = 0; i < r->b->store.logs_n; i++) {
+        assert_int_equal(plog_state(r->b->store.logs[i]->log).recovery_point, 1);
+    }
+    krig_free(&r);
+}
+
+static void flush_messages_waits_for_the_part_and_is_not_overtaken(void **state)
+{
+    (void)state;
+    static const struct kcluster_setting flush = {SLICE_LIT("flush.messages"), SLICE_LIT("1")};
+    struct krig *r = begin_round();
+    tell(r, "t39",
+         (struct kcluster_topic){.settings = &flush, .settings_n = 1, .settings_version = 1});
+    assert_int_equal(partition(r, "t39")->flush_messages, INT64_MAX);
+    tell(r, "t39", (struct kcluster_topic){.settings_version = 2});
+    krig_turn(r);
+    assert_int_equal(partition(r, "t39")->flush_messages, INT64_MAX);
+    krig_free(&r);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(epochs_begin_and_logs_open),
+        cmocka_unit_test(a_log_is_deleted_between_parts_and_no_other_is_missed),
+        cmocka_unit_test(flush_messages_waits_for_the_part_and_is_not_overtaken),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
