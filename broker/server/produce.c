@@ -54,6 +54,12 @@ static int16_t check(const struct krequest *r, const struct produce_request *q,
     return KERR_NONE;
 }
 
+// Kafka: Partition.appendRecordsToLeader
+static bool lacks_replicas(const struct produce_request *q, const struct kpartition *p)
+{
+    return q->acks == -1 && !kpart_has_enough(&p->core);
+}
+
 // ---- transactions
 
 // Whether it is a batch of a transaction, of whose producer the coordinator has to be asked.
@@ -159,6 +165,9 @@ static void add(struct kbroker *b, struct krequest *r, struct produce *p, struct
         if (to->error_code == KERR_INVALID_TXN_STATE) {
             to->error_message = SLICE_LIT("the partition is not in the producer's transaction");
         }
+    }
+    if (at && !to->error_code && lacks_replicas(r->msg, at)) {
+        to->error_code = KERR_NOT_ENOUGH_REPLICAS;
     }
     if (to->error_code) {
         p->failed = true;

@@ -140,15 +140,35 @@ def test_a_group_survives_its_coordinator(pair):
     assert sorted(kcat(second, *read).split("\n")[:-1]) == sorted(lines)
 
 
-def delete_topic(broker, name):
-    """DeleteTopics, version 1; returns the error code."""
+def ask_about_topic(broker, api, version, name, rest=b""):
+    """Sends a request with one topic and a timeout, and returns the error code."""
     text = struct.pack(">h", len(name)) + name.encode()
-    body = struct.pack(">hhihi", 20, 1, 1, -1, 1) + text + struct.pack(">i", 20000)
+    body = struct.pack(">hhihi", api, version, 1, -1, 1) + text + rest + struct.pack(">i", 20000)
     with socket.create_connection(("127.0.0.1", broker.port), timeout=30) as s:
         s.sendall(struct.pack(">i", len(body)) + body)
         answer = s.makefile("rb")
         size, = struct.unpack(">i", answer.read(4))
         return struct.unpack(">h", answer.read(size)[-2:])[0]
+
+
+def delete_topic(broker, name):
+    return ask_about_topic(broker, 20, 1, name)
+
+
+def test_too_few_replicas_refuse_a_record_before_it_is_stored(make_server, make_broker):
+    zk = make_server({"tickTime": 500})
+    first, second = [make_broker(zookeeper=zk.hosts, broker_id=i, default_replication_factor=2,
+                                 min_insync_replicas=2) for i in (1, 2)]
+    poll_until(lambda: "2 brokers" in kcat(first, "-L"), 20, first.log)
+    lines = put(first, "t", "both", 1)
+    second.stop()
+    wait_for(first, "t", [1], [1])
+    with pytest.raises(AssertionError, match="Not enough in-sync replicas"):
+        kcat(first, "-P", "-t", "t", "-X", "retries=0", stdin="refused\n")
+    second.start()
+    wait_for(first, "t", [1, 2], [1, 2])
+    lines += put(first, "t", "later", 1)
+    assert everything(first, "t") == lines
 
 
 def folders(broker):
