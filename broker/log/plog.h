@@ -251,6 +251,9 @@ struct plog_epoch_end {
 
 // Answers OffsetForLeaderEpoch: the greatest known epoch <= `epoch`, and where it ends. [memory]
 struct plog_epoch_end plog_epoch_end(const struct plog *log, int32_t epoch);
+// Makes *to a copy of all epochs. [memory]
+struct plog_epochs;
+void plog_copy_epochs(const struct plog *log, struct plog_epochs *to);
 // This replica has become leader with this epoch; its first record will be at the end. [memory]
 void plog_begin_epoch(struct plog *log, int32_t epoch);
 

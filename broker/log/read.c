@@ -322,6 +322,14 @@ struct plog_epoch_end plog_epoch_end(const struct plog *log, int32_t epoch)
     return (struct plog_epoch_end){end.epoch, end.start};
 }
 
+void plog_copy_epochs(const struct plog *log, struct plog_epochs *to)
+{
+    mem_grow((void **)&to->v, &to->cap, log->epochs.n, sizeof(*to->v));
+    for (to->n = 0; to->n < log->epochs.n; to->n++) {
+        to->v[to->n] = log->epochs.v[to->n];
+    }
+}
+
 void plog_begin_epoch(struct plog *log, int32_t epoch)
 {
     if (epoch > plog_epochs_latest(&log->epochs)) {

@@ -60,6 +60,7 @@ void kpart_follower_step(struct kpart *p, const struct kpart_event *ev, struct k
     if (ev->type == KPART_RECEIVED) {
         take_answer(p, ev, out);
     } else if (ev->type == KPART_LOGGED) {
+        p->bytes_committed += ev->logged.bytes;
         follow_high_watermark(p, out);
         fetch(p, out);
     }

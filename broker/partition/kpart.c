@@ -14,13 +14,11 @@ void kpart_init(struct kpart *p, int32_t self, int64_t lag_max_ms)
                         .version = -1,
                         .log = {.open_txn = -1}};
     TAILQ_INIT(&p->producers);
-    TAILQ_INIT(&p->readers);
 }
 
 void kpart_fini(struct kpart *p)
 {
     must(TAILQ_EMPTY(&p->producers));
-    must(TAILQ_EMPTY(&p->readers));
     mem_free(p->replicas);
     p->replicas = NULL;
 }
@@ -97,13 +95,11 @@ void kpart_step(struct kpart *p, const struct kpart_event *ev, struct kpart_out 
         p->min_insync = ev->min_insync;
         break;
     case KPART_LOGGED:
+        kpart_before_logged(p, ev->now);
         p->log = ev->logged.log;
         break;
     case KPART_PRODUCED:
         kpart_wait_to_write(p, ev->producer, out);
-        return;
-    case KPART_READ:
-        kpart_wait_to_read(p, ev->reader, out);
         return;
     default:
         break;
@@ -120,6 +116,11 @@ int16_t kpart_check_epoch(const struct kpart *p, int32_t epoch)
     if (p->role != KPART_LEADER) {
         return KERR_NOT_LEADER_OR_FOLLOWER;
     }
+    return kpart_compare_epoch(p, epoch);
+}
+
+int16_t kpart_compare_epoch(const struct kpart *p, int32_t epoch)
+{
     if (epoch < 0 || epoch == p->epoch) {
         return KERR_NONE;
     }
@@ -158,7 +159,6 @@ void kpart_check(const struct kpart *p)
         check_leader(p);
     } else {
         must(TAILQ_EMPTY(&p->producers));
-        must(TAILQ_EMPTY(&p->readers));
     }
     int64_t last = p->high_watermark;
     const struct kpart_producer *w;

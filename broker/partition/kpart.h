@@ -10,7 +10,6 @@
 //     LOGGED (its log has changed) ->
 //     FETCHED (a follower asks for more) ->
 //                                           <- HIGH_WATERMARK
-//                                           <- READABLE, to each reader that waits
 //     PRODUCED (waits for acks=all) ->
 //                                           <- ACKNOWLEDGED, in this step or in a later one
 //     TICK, FETCHED ->
@@ -30,7 +29,7 @@
 // - When ASSIGNED changes who leads, nothing is under way in the log. A new leader's log has begun
 //   the epoch (plog_begin_epoch). After a restart it leads in a new epoch only.
 // - LOGGED comes in the order of the changes.
-// - A kpart_producer or kpart_reader stays where it is until its last action or kpart_forget_*().
+// - A kpart_producer stays where it is until its last action or kpart_forget_producer().
 #pragma once
 
 #include <stdbool.h>
@@ -53,6 +52,7 @@ struct kpart_replica {
     bool in_sync;  // as the controller knows it
     bool proposed; // the same, unless a change is under way
     int64_t end;   // it has every record below; -1: it has not fetched in this epoch
+    int64_t start; // of its log
     // Until when it had all that there was; valid if was_caught_up.
     struct mono caught_up;
     bool was_caught_up;
@@ -67,15 +67,6 @@ struct kpart_producer {
     int kind;            // for whoever is told that it is acknowledged
     bool waits;
     TAILQ_ENTRY(kpart_producer) link;
-};
-
-// A request that waits until there is more to read.
-struct kpart_reader {
-    bool committed; // it reads no open transactions (isolation.level=read_committed)
-    bool waits;
-    int64_t limit; // it has been told of all records below
-    int64_t bytes; // the core's count at that time
-    TAILQ_ENTRY(kpart_reader) link;
 };
 
 // Batches that are stored and not committed. If there are more than fit, the last mark covers
@@ -106,7 +97,6 @@ struct kpart {
     int marks_n;
     int64_t bytes_committed;
     TAILQ_HEAD(kpart_producers, kpart_producer) producers; // by last_offset
-    TAILQ_HEAD(kpart_readers, kpart_reader) readers;
 
     // Of a follower.
     int64_t leader_high_watermark; // as the leader has said it
@@ -123,7 +113,6 @@ enum kpart_event_type {
                       // ASSIGNED follows then
     KPART_TICK,       // now and then: has a follower fallen behind?
     KPART_PRODUCED,   // producer: its records are in the log
-    KPART_READ,       // reader: has read to its limit, and waits for more
     KPART_RECEIVED    // received
 };
 
@@ -150,6 +139,8 @@ struct kpart_event {
         } logged;
         struct { // kpart_check_epoch() has let it pass
             int32_t replica;
+            bool is_gone;  // it is not registered, so it cannot join the ISR
+            int64_t start; // of its log
             int64_t offset;
             int32_t last_epoch;          // of the follower's last record; -1: not known
             struct kpart_epoch_end ours; // the greatest epoch <= last_epoch in the own log
@@ -159,9 +150,12 @@ struct kpart_event {
             int32_t epoch; // in which it was proposed
             bool accepted;
             int32_t version; // if accepted
+            // What the controller has in that version, also if nothing was proposed. NULL: the
+            // proposal.
+            const int32_t *isr;
+            int32_t isr_n;
         } answered;
         struct kpart_producer *producer;
-        struct kpart_reader *reader;
         struct {
             int32_t epoch; // in which the leader was asked
             int64_t high_watermark;
@@ -175,8 +169,6 @@ struct kpart_event {
 enum kpart_action_type {
     KPART_HIGH_WATERMARK, // offset
     KPART_ACKNOWLEDGED,   // producer, error: it does not wait any more
-    KPART_READABLE,       // reader, bytes: so many more than it knew; it goes on waiting
-    KPART_UNREADABLE,     // reader, error: it does not wait any more
     KPART_PROPOSE,        // ask the controller for a change from `version`, and give its ANSWERED
     KPART_DIVERGES,       // the answer to FETCHED, instead of records: epoch_end
     KPART_FETCH,          // from `offset` on
@@ -190,10 +182,6 @@ struct kpart_action {
     union {
         int64_t offset;
         struct kpart_producer *producer;
-        struct {
-            struct kpart_reader *reader;
-            int64_t bytes;
-        };
         struct kpart_epoch_end epoch_end;
     };
 };
@@ -213,12 +201,16 @@ void kpart_check(const struct kpart *p); // its invariants
 // For a request to the leader that names the epoch it knows (-1: none): NONE,
 // NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH.
 int16_t kpart_check_epoch(const struct kpart *p, int32_t epoch);
+// The same for a request that a follower may serve, too.
+int16_t kpart_compare_epoch(const struct kpart *p, int32_t epoch);
 // Whether enough replicas are in sync to take records with acks=all.
 bool kpart_has_enough(const struct kpart *p);
 // A consumer reads below it: the high watermark, or the last stable offset if it wants committed
 // records only.
 int64_t kpart_limit(const struct kpart *p, bool committed);
-// Before a read up to kpart_limit(), so that READ reports all that has come since.
-void kpart_reader_begin(const struct kpart *p, struct kpart_reader *r, bool committed);
-void kpart_forget_reader(struct kpart *p, struct kpart_reader *r);
+// A count of the bytes that were appended, or of those that are committed. Only its growth has a
+// meaning. A follower does not tell the two apart.
+int64_t kpart_bytes(const struct kpart *p, bool committed);
+// What a leader knows of a replica. NULL: it is not assigned, or this one does not lead.
+const struct kpart_replica *kpart_replica(const struct kpart *p, int32_t id);
 void kpart_forget_producer(struct kpart *p, struct kpart_producer *r);

@@ -27,6 +27,11 @@ static struct kpart_replica *find(const struct kpart *p, int32_t id)
     return NULL;
 }
 
+const struct kpart_replica *kpart_replica(const struct kpart *p, int32_t id)
+{
+    return p->role == KPART_LEADER ? find(p, id) : NULL;
+}
+
 // ---- the high watermark
 
 bool kpart_has_enough(const struct kpart *p)
@@ -104,11 +109,13 @@ static void take_answer(struct kpart *p, const struct kpart_event *ev)
     if (ev->answered.epoch != p->epoch) {
         return;
     }
-    must(p->proposes);
+    must(p->proposes || ev->answered.isr);
     p->proposes = false;
     for (int32_t i = 0; i < p->replicas_n; i++) {
         struct kpart_replica *r = &p->replicas[i];
-        if (ev->answered.accepted) {
+        if (ev->answered.isr) {
+            r->in_sync = r->proposed = is_in(ev->answered.isr, ev->answered.isr_n, r->id);
+        } else if (ev->answered.accepted) {
             r->in_sync = r->proposed;
         } else {
             r->proposed = r->in_sync;
@@ -132,7 +139,8 @@ static void take_fetch(struct kpart *p, const struct kpart_event *ev, struct kpa
         return;
     }
     struct kpart_replica *r = find(p, ev->fetched.replica);
-    if (!r || r->id == p->self || offset > p->log.end) {
+    if (!r || r->id == p->self || offset > p->log.end ||
+        (ev->fetched.is_gone && !r->in_sync && !r->proposed)) {
         return;
     }
     if (offset == p->log.end) {
@@ -144,9 +152,22 @@ static void take_fetch(struct kpart *p, const struct kpart_event *ev, struct kpa
     }
     r->fetched = ev->now;
     r->fetched_end = p->log.end;
+    r->start = ev->fetched.start;
     r->end = offset;
     expand(p, r, out);
     commit(p, ev->now, out);
+}
+
+// A fetch session does not repeat an offset. An in-sync follower at the end of the log was caught
+// up until now, however old its last FETCHED is.
+void kpart_before_logged(struct kpart *p, struct mono now)
+{
+    for (int32_t i = 0; p->role == KPART_LEADER && i < p->replicas_n; i++) {
+        struct kpart_replica *r = &p->replicas[i];
+        if (r->in_sync && r->end == p->log.end) {
+            r->caught_up = r->fetched = now;
+        }
+    }
 }
 
 static void lose(struct kpart *p, int32_t broker)

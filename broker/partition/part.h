@@ -11,6 +11,7 @@ void kpart_move_high_watermark(struct kpart *p, int64_t to, struct kpart_out *ou
 
 // ---- lead.c
 void kpart_lead(struct kpart *p, const struct kpart_event *ev, struct kpart_out *out);
+void kpart_before_logged(struct kpart *p, struct mono now);
 void kpart_leader_step(struct kpart *p, const struct kpart_event *ev, struct kpart_out *out);
 
 // ---- follow.c
@@ -20,6 +21,5 @@ void kpart_follower_step(struct kpart *p, const struct kpart_event *ev, struct k
 // ---- wait.c
 void kpart_mark(struct kpart *p, int64_t bytes); // appended up to the end of the log
 void kpart_wait_to_write(struct kpart *p, struct kpart_producer *w, struct kpart_out *out);
-void kpart_wait_to_read(struct kpart *p, struct kpart_reader *r, struct kpart_out *out);
 void kpart_wake(struct kpart *p, struct kpart_out *out); // after a limit has moved
 void kpart_refuse_all(struct kpart *p, struct kpart_out *out);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Who waits at a leader: producers for the high watermark, readers for more records.
+// What waits at a leader for the high watermark: producers, and bytes that become readable.
 #include "broker/partition/part.h"
 
 // ---- bytes that become readable
@@ -10,7 +10,7 @@ void kpart_mark(struct kpart *p, int64_t bytes)
     if (bytes == 0) {
         return;
     }
-    int64_t before = p->marks_n ? p->marks[p->marks_n - 1].bytes : p->bytes_committed;
+    int64_t before = kpart_bytes(p, false);
     if (p->marks_n < KPART_MARKS) {
         p->marks_n++;
     }
@@ -29,47 +29,9 @@ static void take_marks(struct kpart *p)
     }
 }
 
-// ---- readers
-
-void kpart_reader_begin(const struct kpart *p, struct kpart_reader *r, bool committed)
+int64_t kpart_bytes(const struct kpart *p, bool committed)
 {
-    r->committed = committed;
-    r->limit = kpart_limit(p, committed);
-    r->bytes = p->bytes_committed;
-}
-
-// A reader of committed records hears of them when the last stable offset moves. The bytes are
-// those up to the high watermark then, so it may be woken for less than it has asked for.
-static void tell(const struct kpart *p, struct kpart_reader *r, struct kpart_out *out)
-{
-    if (kpart_limit(p, r->committed) > r->limit) {
-        struct kpart_action *a = kpart_act(out, KPART_READABLE);
-        a->reader = r;
-        a->bytes = p->bytes_committed - r->bytes;
-        kpart_reader_begin(p, r, r->committed);
-    }
-}
-
-void kpart_wait_to_read(struct kpart *p, struct kpart_reader *r, struct kpart_out *out)
-{
-    must(!r->waits);
-    if (p->role != KPART_LEADER) {
-        struct kpart_action *a = kpart_act(out, KPART_UNREADABLE);
-        a->error = KERR_NOT_LEADER_OR_FOLLOWER;
-        a->reader = r;
-        return;
-    }
-    r->waits = true;
-    TAILQ_INSERT_TAIL(&p->readers, r, link);
-    tell(p, r, out);
-}
-
-void kpart_forget_reader(struct kpart *p, struct kpart_reader *r)
-{
-    if (r->waits) {
-        r->waits = false;
-        TAILQ_REMOVE(&p->readers, r, link);
-    }
+    return !committed && p->marks_n ? p->marks[p->marks_n - 1].bytes : p->bytes_committed;
 }
 
 // ---- producers
@@ -130,10 +92,6 @@ void kpart_wake(struct kpart *p, struct kpart_out *out)
         kpart_forget_producer(p, w);
         acknowledge(p, w, out);
     }
-    struct kpart_reader *r;
-    TAILQ_FOREACH (r, &p->readers, link) {
-        tell(p, r, out);
-    }
 }
 
 void kpart_refuse_all(struct kpart *p, struct kpart_out *out)
@@ -141,12 +99,6 @@ void kpart_refuse_all(struct kpart *p, struct kpart_out *out)
     for (struct kpart_producer *w; (w = TAILQ_FIRST(&p->producers));) {
         kpart_forget_producer(p, w);
         refuse(w, out);
-    }
-    for (struct kpart_reader *r; (r = TAILQ_FIRST(&p->readers));) {
-        kpart_forget_reader(p, r);
-        struct kpart_action *a = kpart_act(out, KPART_UNREADABLE);
-        a->error = KERR_NOT_LEADER_OR_FOLLOWER;
-        a->reader = r;
     }
     p->marks_n = 0;
 }

@@ -6,7 +6,6 @@
 #include "broker/server/orders.h"
 #include "broker/server/partitions.h"
 #include "broker/server/produce.h"
-#include "broker/server/replica_fetch.h"
 #include "broker/server/server.h"
 
 enum {
@@ -64,7 +63,8 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     struct kbroker *b = mem_zalloc(sizeof(*b));
     *b = (struct kbroker){
         .env = env, .set = set, .self = parts->self, .cluster = parts->cluster, .controller = -1};
-    TAILQ_INIT(&b->fetches_due);
+    kfetches_init(b);
+    kisr_init(b);
     TAILQ_INIT(&b->admins);
     kby_use_init(&b->by_use, env->seed);
     kgroups_init(b);
@@ -227,6 +227,8 @@ static void on_news(struct kbroker *b, struct kcluster_news *n)
         kcluster_news_free(&b->brokers);
         b->brokers = n;
         kpeers_on_brokers(b);
+        kreplicas_on_brokers(b);
+        kisr_check(b);
         return;
     case KCLUSTER_TOPIC:
     case KCLUSTER_GONE:
@@ -251,7 +253,7 @@ static void on_news(struct kbroker *b, struct kcluster_news *n)
         kadmins_on_answer(b, n);
         kby_use_on_answer(b, n);
         kproducer_ids_on_answer(b, n);
-        kpartitions_on_answer(b, n);
+        kisr_on_answer(b, n->ask, n->error);
         break;
     case KCLUSTER_FAILED:
         log_error(&b->env->log, "%.*s", SLICE_ARG(n->text));
@@ -301,7 +303,7 @@ static void on_upkeep(struct kbroker *b, struct ktimer *t)
         begin_timer(b, t, KTIMER_COMPACT, b->set->cleaner_backoff_ms);
         break;
     case KTIMER_LAG:
-        kpartitions_tick(b);
+        kisr_check(b);
         begin_timer(b, t, KTIMER_LAG, b->set->replica_lag_ms / 2);
         break;
     default:
@@ -366,8 +368,8 @@ static void on_timer(struct kbroker *b)
         case KTIMER_REPLICAS:
             kreplicas_on_timer(b, t->owner);
             break;
-        case KTIMER_REPLICA_FETCH:
-            kreplica_fetch_on_timer(b, t->owner);
+        case KTIMER_ISR:
+            kisr_on_timer(b);
             break;
         case KTIMER_CALLS: // the end of the round goes on
             break;
@@ -429,11 +431,13 @@ void kbroker_turn(struct kbroker *b)
         kadmins_check(b);
         kcontrol_check(b);
     }
-    kstates_run(b);
-    kgroups_run(b);
-    ktxns_run(b);
-    kfetches_run(b);
-    kconns_run(b);
+    do { // a follower's fetch can commit what a coordinator or another connection waits for
+        kfetches_run(b);
+        kstates_run(b);
+        kgroups_run(b);
+        ktxns_run(b);
+        kconns_run(b);
+    } while (kfetches_are_due(b));
     kreplicas_run(b);
     kcontrol_run(b);
     kcalls_run(b);

@@ -5,8 +5,10 @@
 
 #include "broker/server/server.h"
 
-#define FOLDER "brokers/"
-#define OF_ALL FOLDER "<default>"
+#define FOLDER       "brokers/"
+#define OF_ALL       FOLDER "<default>"
+#define SENT_RATE    "leader.replication.throttled.rate"
+#define FETCHED_RATE "follower.replication.throttled.rate"
 
 bool kbroker_config_is(struct slice path)
 {
@@ -38,6 +40,16 @@ static void apply(struct kbroker *b, struct slice path)
     }
 }
 
+static int64_t rate_of(const struct kbroker *b, struct slice own_path, const char *key)
+{
+    struct slice text = kentity_value(kentities_get(&b->entities, own_path), key);
+    if (!text.p) {
+        text = kentity_value(kentities_get(&b->entities, SLICE_LIT(OF_ALL)), key);
+    }
+    int64_t rate;
+    return text.p && ksetting_read_rate(text, &rate) ? rate : INT64_MAX;
+}
+
 void kbroker_config_on_news(struct kbroker *b)
 {
     struct arena a = {0};
@@ -45,7 +57,10 @@ void kbroker_config_on_news(struct kbroker *b)
     snprintf(own, sizeof(own), "%d", b->self.id);
     b->topic_defaults = b->set->topic;
     apply(b, SLICE_LIT(OF_ALL));
-    apply(b, kbroker_config_path(b, slice_str(own), &a));
+    struct slice path = kbroker_config_path(b, slice_str(own), &a);
+    apply(b, path);
+    kreplica_rate_set(&b->replicas.sent, b->env->now, rate_of(b, path, SENT_RATE));
+    kreplica_rate_set(&b->replicas.fetched, b->env->now, rate_of(b, path, FETCHED_RATE));
     arena_fini(&a);
     ktopics_configure(b);
 }
@@ -87,6 +102,13 @@ static bool check(const struct kbroker *b, struct kadmin *a, struct kadmin_item 
             kconfig_edit_list(value_now(b, k, mem), c->value, c->operation == KCONFIG_APPEND, mem);
     } else if (c->operation != KCONFIG_SET || !c->value.p) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "%.*s needs a value, and no other operation",
+                      SLICE_ARG(c->key));
+        return false;
+    }
+    int64_t rate;
+    if ((slice_eq_str(c->key, SENT_RATE) || slice_eq_str(c->key, FETCHED_RATE)) &&
+        !ksetting_read_rate(c->value, &rate)) {
+        kadmin_refuse(a, i, KERR_INVALID_REQUEST, "%.*s must be a number of bytes per second",
                       SLICE_ARG(c->key));
         return false;
     }

@@ -2,7 +2,8 @@
 //
 // The configuration of brokers at run time. The defaults of topics can be changed: what
 // topic_settings.def has a broker's key for. The cluster keeps the changes, for one broker or for
-// all of them. They stand above server.properties. Other keys of Kafka are kept without effect.
+// all of them. They stand above server.properties. The rates of replication throttles can be set,
+// too. Other keys of Kafka are kept without effect.
 #pragma once
 
 #include "broker/server/admin.h"

@@ -122,7 +122,7 @@ bool kcalls_has_left(const struct kbroker *b)
 
 static void refuse(struct kbroker *b, struct kpartition *p)
 {
-    p->proposal = 0;
+    kisr_forget(p);
     kpartition_step(b, p,
                     (struct kpart_event){.type = KPART_ANSWERED, .answered.epoch = p->core.epoch});
 }
@@ -130,7 +130,8 @@ static void refuse(struct kbroker *b, struct kpartition *p)
 // Whether the partition still waits for the answer to the ask with this id.
 static bool waits(const struct kpartition *p, uint64_t ask)
 {
-    return p && p->proposal == ask && p->core.role == KPART_LEADER && p->core.proposes;
+    return p && p->proposal.list && p->proposal.ask == ask && p->core.role == KPART_LEADER &&
+           p->core.proposes;
 }
 
 static void take_partition(struct kbroker *b, struct slice topic,

@@ -152,6 +152,7 @@ void kconn_on_closed(struct kbroker *b, uint32_t id)
     buf_fini(&c->out);
     kauth_fini(&c->auth);
     kthrottle_drop(b, c);
+    ksessions_drop(b, c);
     set_unsent(b, c, 0);
     mem_free(c->files);
     mem_free(c);

@@ -19,8 +19,9 @@
 #include "env.h"
 
 struct kconn {
-    uint32_t id;       // env's
-    uint32_t listener; // index in the settings
+    struct ksession *session; // its cached fetch session; NULL: none
+    uint32_t id;              // env's
+    uint32_t listener;        // index in the settings
     struct net_addr peer;
     struct kauth auth;
     struct kthrottled throttle;

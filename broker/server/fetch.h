@@ -1,44 +1,72 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Fetch waits: a request that finds less than min.bytes stays until enough has been appended to its
-// partitions, or until max.wait has passed. It holds no records meanwhile.
+// Fetch, by consumers and by followers.
+//
+//   request -> its session (fetch_session.c) -> DUE: what has each dirty slot? (fetch_slot.c)
+//        records: READING -> answer (fetch_answer.c)
+//        too few: WAITING -> enough was appended, or max.wait has passed -> DUE, for the last time
+//
+// A fetch holds no records while it waits.
 #pragma once
 
-#include "broker/server/request.h"
-#include "broker/server/store.h"
+#include "broker/server/fetch_session.h"
 
-// One partition of a fetch.
-struct kfetch_part {
-    struct kpart_reader reader; // first
-    struct kfetch *fetch;
-    struct kpartition *partition; // NULL: it was closed while the fetch waited
-    struct fetch_response_partition *to;
-    int64_t offset;
-    size_t max;
-};
+// From these versions on clients expect records in format 1, and in format 2.
+enum { KFETCH_VERSION_FORMAT_1 = 2, KFETCH_VERSION_FORMAT_2 = 4 };
+
+enum kfetch_state { KFETCH_DUE, KFETCH_READING, KFETCH_WAITING };
 
 struct kfetch {
     struct krequest *request;
-    struct fetch_response *answer;
-    struct kfetch_part *parts; // those without an error
-    int32_t parts_n;
+    struct ksession *session;
+    enum kfetch_state state;
     struct ktask task;
-    int64_t min_bytes, found; // found: at the last read, and new since
-    size_t room;
-    bool committed; // it reads no open transactions
-    bool waits;
-    bool last; // it is answered after this read, whatever it finds
-    TAILQ_ENTRY(kfetch) due_link;
-    bool due; // in the broker's list of those that need not wait any more
+    struct mono deadline;
+    int64_t min_bytes, found; // found: by the last read, and new since it began
+    size_t room;              // for records
+    bool has_waited;
+    bool last; // it does not wait any more
+    TAILQ_ENTRY(kfetch) link;
 };
-TAILQ_HEAD(kfetches, kfetch);
 
-// There are so many bytes more for one that waits.
-void kfetch_on_readable(struct kbroker *b, struct kpart_reader *r, int64_t bytes);
-// The partition is not served any more.
-void kfetch_on_unreadable(struct kbroker *b, struct kpart_reader *r, int16_t error);
+struct kfetches {
+    struct ksessions sessions;
+    TAILQ_HEAD(, kfetch) due, followers; // the latter: those of followers that are WAITING
+    struct mono led_since;               // when the latest epoch with followers began here
+};
+
+void kfetches_init(struct kbroker *b);
+// Continues the fetches that are due.
+void kfetches_run(struct kbroker *b);
+bool kfetches_are_due(const struct kbroker *b);
+// An offset, the epoch or the in-sync replicas of a partition have changed.
+void kfetches_on_change(struct kbroker *b, struct kpartition *p);
+// The partition is not served any more, or changes its role.
+void kfetches_on_stop(struct kbroker *b, struct kpartition *p);
+// This broker has begun an epoch as the leader of a partition with followers.
+void kfetches_on_epoch(struct kbroker *b);
+
 void kfetch_on_timer(struct kbroker *b, struct krequest *r);
 // The connection of the request is closed.
 void kfetch_drop(struct kbroker *b, struct krequest *r);
-// Continues the fetches that need not wait any more.
-void kfetches_run(struct kbroker *b);
+
+// ---- fetch_slot.c, for the files of Fetch. All but the first need a slot that is attached.
+
+// Attaches the slot if its partition is open, and sets x->found.
+void kslot_examine(struct kbroker *b, struct kslot *x);
+struct kborders kslot_borders(const struct kslot *x);
+// How many bytes have become readable since the slot last looked.
+int64_t kslot_take_gain(struct kslot *x);
+// Whether the client has to hear of a change at once, also without records.
+bool kslot_is_urgent(const struct kbroker *b, const struct kslot *x);
+// Whether the next fetch would find nothing, unless the partition changes.
+bool kslot_is_settled(const struct kslot *x);
+// Whether leader.replication.throttled.rate limits what it gets.
+bool kslot_is_throttled(const struct kslot *x);
+
+// ---- fetch_answer.c
+
+// Answers with what was found and read. The fetch is gone afterwards.
+void kfetch_answer(struct kbroker *b, struct kfetch *f);
+// Frees what was read.
+void kfetch_forget_records(struct kbroker *b, struct kfetch *f);

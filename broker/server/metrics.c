@@ -38,11 +38,9 @@ void kmetrics_on_appended(struct kbroker *b, struct ktopic *t, int64_t messages,
     count(b, t, KTRAFFIC_BYTES_IN, (int64_t)bytes);
 }
 
-void kmetrics_on_fetched(struct kbroker *b, const struct ktask *t)
+void kmetrics_on_fetched(struct kbroker *b, struct ktopic *t, size_t bytes)
 {
-    for (int32_t i = 0; i < t->work_n; i++) {
-        count(b, t->work[i].partition->topic, KTRAFFIC_BYTES_OUT, (int64_t)t->work[i].read.n);
-    }
+    count(b, t, KTRAFFIC_BYTES_OUT, (int64_t)bytes);
 }
 
 // ---- the text

@@ -34,4 +34,4 @@ void kmetrics_on_timer(struct kbroker *b);
 
 void kmetrics_on_answered(struct kbroker *b, const struct krequest *r);
 void kmetrics_on_appended(struct kbroker *b, struct ktopic *t, int64_t messages, size_t bytes);
-void kmetrics_on_fetched(struct kbroker *b, const struct ktask *t); // a READ for a consumer
+void kmetrics_on_fetched(struct kbroker *b, struct ktopic *t, size_t bytes); // by a consumer

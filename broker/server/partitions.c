@@ -6,13 +6,13 @@
 #include "broker/server/markers.h"
 #include "broker/server/metrics.h"
 #include "broker/server/produce.h"
-#include "broker/server/replica_fetch.h"
 #include "broker/server/server.h"
 
 static void free_partition(struct kpartition *p)
 {
     kwriters_clear(&p->writers);
     kpart_fini(&p->core);
+    plog_epochs_fini(&p->epochs);
     kruling_fini(&p->ruling);
     mem_free(p);
 }
@@ -100,93 +100,10 @@ static const struct kcluster_partition *decided(const struct kbroker *b, const s
     return here ? is : NULL;
 }
 
-// ---- the in-sync replicas
-
-// Asks the cluster for those that the core wants.
-static void propose(struct kbroker *b, struct kpartition *p)
+bool kpartition_is_in_sync(const struct kbroker *b, const struct kpartition *p)
 {
-    struct kcluster_ask *a = kadmin_make_ask(b, KCLUSTER_ALTER_ISR, p->topic->is->name);
-    struct kcluster_partition *is = arena_zalloc(&a->mem, sizeof(*is));
-    int32_t *isr = arena_alloc(&a->mem, (size_t)p->core.replicas_n * sizeof(*isr));
-    for (int32_t i = 0; i < p->core.replicas_n; i++) {
-        if (p->core.replicas[i].proposed) {
-            isr[is->isr_n++] = p->core.replicas[i].id;
-        }
-    }
-    is->leader = b->self.id;
-    is->leader_epoch = p->core.epoch;
-    is->version = p->core.version;
-    is->isr = isr;
-    a->topic.partitions = is;
-    a->topic.partitions_n = 1;
-    a->partition = p->index;
-    p->proposal = a->id;
-    if (!kcalls_alter(b, a)) {
-        b->cluster.ask(b->cluster.ctx, a);
-    }
-}
-
-static bool is_as_proposed(const struct kpart *core, const struct kcluster_partition *is)
-{
-    for (int32_t i = 0; i < core->replicas_n; i++) {
-        const struct kpart_replica *r = &core->replicas[i];
-        if (r->proposed != has(is->isr, is->isr_n, r->id)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-// The news of the cluster shows a proposal that was accepted.
-static void check_proposal(struct kbroker *b, struct kpartition *p,
-                           const struct kcluster_partition *is)
-{
-    const struct kpart *core = &p->core;
-    if (core->role == KPART_LEADER && core->proposes && is->leader_epoch == core->epoch &&
-        is->version > core->version && is_as_proposed(core, is)) {
-        p->proposal = 0;
-        kpartition_step(
-            b, p,
-            (struct kpart_event){
-                .type = KPART_ANSWERED,
-                .answered = {.epoch = core->epoch, .accepted = true, .version = is->version}});
-    }
-}
-
-void kpartitions_on_answer(struct kbroker *b, const struct kcluster_news *n)
-{
-    if (n->error) {
-        kpartitions_on_refused(b, n->ask);
-    }
-}
-
-void kpartitions_on_refused(struct kbroker *b, uint64_t ask)
-{
-    size_t at = 0;
-    for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
-        const struct ktopic *t = (struct ktopic *)x;
-        for (int32_t i = 0; i < t->partitions_n; i++) {
-            if (t->partitions[i]->proposal == ask) {
-                t->partitions[i]->proposal = 0; // the next tick asks again
-            }
-        }
-    }
-}
-
-void kpartitions_tick(struct kbroker *b)
-{
-    size_t at = 0;
-    for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
-        const struct ktopic *t = (struct ktopic *)x;
-        for (int32_t i = 0; i < t->partitions_n; i++) {
-            struct kpartition *p = t->partitions[i];
-            if (p->core.role == KPART_LEADER && p->core.proposes && !p->proposal) {
-                propose(b, p);
-            } else if (p->core.role == KPART_LEADER && p->core.replicas_n > 1) {
-                kpartition_step(b, p, (struct kpart_event){.type = KPART_TICK});
-            }
-        }
-    }
+    const struct kcluster_partition *is = decided(b, p);
+    return is && kcluster_ids_have(is->isr, is->isr_n, b->self.id);
 }
 
 // ---- the core
@@ -206,14 +123,8 @@ static void act(struct kbroker *b, struct kpartition *p, const struct kpart_acti
             kproduce_on_acknowledged(b, a->producer, a->error);
         }
         break;
-    case KPART_READABLE:
-        kfetch_on_readable(b, a->reader, a->bytes);
-        break;
-    case KPART_UNREADABLE:
-        kfetch_on_unreadable(b, a->reader, a->error);
-        break;
     case KPART_PROPOSE:
-        propose(b, p);
+        kisr_propose(b, p);
         break;
     case KPART_DIVERGES:
         p->diverging = a->epoch_end;
@@ -232,8 +143,22 @@ static void act(struct kbroker *b, struct kpartition *p, const struct kpart_acti
 
 void kpartition_step(struct kbroker *b, struct kpartition *p, struct kpart_event ev)
 {
+    const struct kpart *core = &p->core;
+    struct kpart_log log = core->log;
+    int64_t high_watermark = core->high_watermark;
+    int32_t epoch = core->epoch, version = core->version;
     ev.now = b->env->now;
     kpart_step(&p->core, &ev, &b->part_out);
+    if (epoch != core->epoch) {
+        kisr_forget(p);
+    }
+    if (epoch != core->epoch && core->role == KPART_LEADER && core->replicas_n > 1) {
+        kfetches_on_epoch(b);
+    }
+    if (epoch != core->epoch || version != core->version ||
+        high_watermark != core->high_watermark || memcmp(&log, &core->log, sizeof(log)) != 0) {
+        kfetches_on_change(b, p);
+    }
     for (size_t i = 0; i < b->part_out.n; i++) {
         act(b, p, &b->part_out.actions[i]);
     }
@@ -269,11 +194,11 @@ static void assign(struct kbroker *b, struct kpartition *p, const struct kcluste
 
 static void stop_core(struct kbroker *b, struct kpartition *p)
 {
+    kfetches_on_stop(b, p);
     kpartition_step(b, p, (struct kpart_event){.type = KPART_STOPPED});
-    kreplica_fetches_refuse(b, p);
-    kreplicas_forget(b, p);
+    kreplicas_forget(p);
     kwriters_clear(&p->writers);
-    p->proposal = 0;
+    plog_epochs_fini(&p->epochs);
     if (p->coordinates) {
         p->coordinates = false;
         kstate_on_close(b, p);
@@ -325,7 +250,7 @@ static void update(struct kbroker *b, struct kpartition *p, bool configure)
         bool delete = p->topic && !b->closing && !kruling_keeps(p);
         begin(b, p, delete ? KTASK_DELETE : KTASK_CLOSE, -1);
     } else if (p->state == KPARTITION_OPEN && leads && p->core.role == KPART_LEADER) {
-        check_proposal(b, p, is);
+        kisr_on_decision(b, p, is);
         if (epoch > p->core.epoch || configure) {
             assign(b, p, is);
             begin(b, p, KTASK_CONFIGURE, p->core.epoch);
@@ -366,9 +291,7 @@ static void on_moved(struct kbroker *b, struct ktask *task)
 {
     struct kpartition *p = task->work->partition;
     int16_t error = task->work->error;
-    if (p->core.role != KPART_FOLLOWER) { // which would take it for the end of its own append
-        kpartition_saw(b, p, task->work, 0);
-    }
+    kpartition_saw(b, p, task->work, 0);
     switch (task->op) {
     case KTASK_OPEN:
         p->no_space = task->work->open.no_space;
@@ -412,11 +335,12 @@ void kpartitions_update(struct kbroker *b, struct ktopic *t)
             struct kpartition *p = mem_zalloc(sizeof(*p));
             *p = (struct kpartition){.topic = t, .index = i, .user = user};
             kpart_init(&p->core, b->self.id, b->set->replica_lag_ms);
-            TAILQ_INIT(&p->followers);
+            TAILQ_INIT(&p->slots);
             t->partitions[i] = p;
         }
         t->partitions_n = n;
     }
+    kreplica_rates_mark(b, t);
     for (int32_t i = 0; i < t->partitions_n; i++) {
         update(b, t->partitions[i], true);
     }
@@ -491,10 +415,8 @@ void kpartitions_free(struct ktopic *t)
     mem_free(t->partitions);
 }
 
-struct kpartition *kpartition_find(struct kbroker *b, struct slice topic, int32_t index,
-                                   int32_t epoch, int16_t *error)
+struct kpartition *kpartition_find_open(const struct ktopic *t, int32_t index, int16_t *error)
 {
-    const struct ktopic *t = ktopics_get(&b->topics, topic);
     if (!t || index < 0 || index >= t->is->partitions_n) {
         *error = KERR_UNKNOWN_TOPIC_OR_PARTITION;
         return NULL;
@@ -505,7 +427,18 @@ struct kpartition *kpartition_find(struct kbroker *b, struct slice topic, int32_
             p->state == KPARTITION_BROKEN ? KERR_KAFKA_STORAGE_ERROR : KERR_NOT_LEADER_OR_FOLLOWER;
         return NULL;
     }
-    *error = kpart_check_epoch(&p->core, epoch);
+    *error = KERR_NONE;
+    return p;
+}
+
+struct kpartition *kpartition_find(struct kbroker *b, struct slice topic, int32_t index,
+                                   int32_t epoch, int16_t *error)
+{
+    const struct ktopic *t = ktopics_get(&b->topics, topic);
+    struct kpartition *p = kpartition_find_open(t, index, error);
+    if (p) {
+        *error = kpart_check_epoch(&p->core, epoch);
+    }
     return *error ? NULL : p;
 }
 
@@ -520,8 +453,8 @@ void kpartition_saw(struct kbroker *b, struct kpartition *p, const struct kwork 
             b, p,
             (struct kpart_event){.type = KPART_LOGGED,
                                  .logged = {.log = log_of(&w->is), .bytes = (int64_t)appended}});
-        if (appended) {
-            kreplica_fetches_wake(b, p);
+        if (p->is.leader_epoch != plog_epochs_latest(&p->epochs) && !b->store.runs && p->log) {
+            plog_copy_epochs(p->log, &p->epochs);
         }
     }
 }

@@ -15,11 +15,8 @@ void kpartitions_reopen(struct kbroker *b);
 void kpartitions_abandon(struct kbroker *b, struct ktopic *t);
 // Whether the topic has at least n partitions and the first n serve. t may be NULL.
 bool kpartitions_are_open(const struct kbroker *b, const struct ktopic *t, int32_t n);
-// The answer to an ask of a partition, if it is one.
-void kpartitions_on_answer(struct kbroker *b, const struct kcluster_news *n);
-void kpartitions_on_refused(struct kbroker *b, uint64_t ask);
-// Now and then: has a follower fallen behind?
-void kpartitions_tick(struct kbroker *b);
+// Whether the cluster has this broker among the in-sync replicas.
+bool kpartition_is_in_sync(const struct kbroker *b, const struct kpartition *p);
 // Whether the cluster has any partition led here.
 bool kpartitions_are_led(const struct kbroker *b);
 // Begins what a partition needs to follow the latest decision.
@@ -31,6 +28,8 @@ void kpartitions_free(struct ktopic *t);
 // leader epoch that the client has sent, or -1.
 struct kpartition *kpartition_find(struct kbroker *b, struct slice topic, int32_t index,
                                    int32_t epoch, int16_t *error);
+// The same for a replica in any role. t may be NULL.
+struct kpartition *kpartition_find_open(const struct ktopic *t, int32_t index, int16_t *error);
 // What a task has seen of a partition; `appended`: so many bytes are new in it.
 void kpartition_saw(struct kbroker *b, struct kpartition *p, const struct kwork *w,
                     size_t appended);

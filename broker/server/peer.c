@@ -139,21 +139,35 @@ static bool take_frame(struct kbroker *b, struct kpeer *p, struct slice frame)
     return good;
 }
 
+void kpeer_keep_answer(struct kpeer *p, struct buf *to)
+{
+    struct buf spare = *to;
+    *to = p->in;
+    p->in = spare;
+}
+
+// There is one request at a time, so nothing may follow an answer. The rest of a long one is read
+// into its place.
 static void on_data(struct kbroker *b, struct kpeer *p, struct slice data)
 {
-    buf_put(&p->in, data.p, data.n);
-    while (p->in.n >= 4 && !p->closing) {
-        uint32_t n = be32_get(p->in.p);
-        if (n <= ANSWER_MAX && p->in.n - 4 < n) {
-            return;
-        }
-        if (n > ANSWER_MAX || !take_frame(b, p, slice_of(p->in.p + 4, n))) {
-            kpeer_close(b, p);
-            return;
-        }
-        memmove(p->in.p, p->in.p + 4 + n, p->in.n - 4 - n);
-        p->in.n -= 4 + n;
+    if (p->in.n && data.p == p->in.p + p->in.n) {
+        p->in.n += data.n;
+    } else {
+        buf_put_slice(&p->in, data);
     }
+    if (p->in.n < 4 || p->closing) {
+        return;
+    }
+    size_t n = be32_get(p->in.p), got = p->in.n - 4;
+    if (got < n && n <= ANSWER_MAX) {
+        buf_grow(&p->in, n - got);
+        b->env->ops->offer(b->env, p->conn, p->in.p + p->in.n, n - got);
+        return;
+    }
+    if (got != n || !take_frame(b, p, slice_of(p->in.p + 4, n))) {
+        kpeer_close(b, p);
+    }
+    buf_clear(&p->in);
 }
 
 bool kpeer_on_event(struct kbroker *b, struct kpeer *p, const struct env_event *ev)

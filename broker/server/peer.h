@@ -37,6 +37,8 @@ void kpeer_ask(struct kbroker *b, struct kpeer *p, int16_t key, int16_t version,
 // The same in two steps, for a request that has to wait.
 void kpeer_encode(struct buf *frame, int16_t key, int16_t version, const void *msg);
 void kpeer_send(struct kbroker *b, struct kpeer *p, struct buf *frame); // frees it
+// Inside answered(): the bytes of the answer stay valid in *to, whose memory is used for the next.
+void kpeer_keep_answer(struct kpeer *p, struct buf *to);
 // False: the event belongs to somebody else.
 bool kpeer_on_event(struct kbroker *b, struct kpeer *p, const struct env_event *ev);
 // The connection is closed when `conn` is 0.

@@ -1,32 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-//   DUE --one request for all--> ASKED --answer--> the core decides --> DUE again
-//                                  |                    '--> the log changes (BUSY) --> DUE again
-//                                  '--error--> LATE --some time--> DUE
-//
-// A follower's next fetch acknowledges what it has stored. So the next request waits until no log
-// is being changed: it would be held by a leader without news, and the acknowledgement with it.
+// Requests to the leaders. A follower's next fetch acknowledges what it has stored. So the next
+// request waits until no log is being changed: it would be held by a leader without news, and the
+// acknowledgement with it.
 #include "broker/server/replicas.h"
 
 #include "base/mem.h"
+#include "broker/server/leader.h"
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
 
 enum {
-    FETCH_VERSION = 12,           // the first one that says where the logs part
-    OFFSETS_VERSION = 5,          // of ListOffsets; every leader has it that has this Fetch
-    FETCH_WAIT_MS = 500,          // replica.fetch.wait.max.ms
-    FETCH_MAX = 10 * 1024 * 1024, // replica.fetch.response.max.bytes
-    PARTITION_MAX = 1024 * 1024,  // replica.fetch.max.bytes
-    AGAIN_MS = 200                // after an error
-};
-
-struct kleader {
-    struct kpeer peer; // first
-    LIST_ENTRY(kleader) link;
-    int32_t busy; // partitions whose logs are being changed
-    TAILQ_HEAD(kfollowed, kpartition) due, sent, late;
-    struct ktimer again; // set: nothing is sent and nobody dialed until then
+    FETCH_VERSION = 12,  // the first one that says where the logs part
+    OFFSETS_VERSION = 5, // of ListOffsets; every leader has it that has this Fetch
+    AGAIN_MIN_MS = 2,
+    AGAIN_MAX_MS = 200
 };
 
 static bool answered(struct kbroker *b, struct kpeer *p, int16_t key, const void *msg);
@@ -42,11 +30,10 @@ static struct kleader *find(struct kbroker *b, int32_t id)
     }
     l = mem_zalloc(sizeof(*l));
     l->peer = (struct kpeer){.id = id, .asked = -1, .answered = answered, .lost = lost};
-    l->again.kind = KTIMER_REPLICAS;
-    l->again.owner = l;
-    TAILQ_INIT(&l->due);
-    TAILQ_INIT(&l->sent);
-    TAILQ_INIT(&l->late);
+    l->again = l->silence = (struct ktimer){.kind = KTIMER_REPLICAS, .owner = l};
+    for (int i = 0; i < KFOLLOW_STATES; i++) {
+        TAILQ_INIT(&l->with[i]);
+    }
     LIST_INSERT_HEAD(&b->replicas.leaders, l, link);
     return l;
 }
@@ -58,374 +45,323 @@ void kreplicas_init(struct kbroker *b)
 
 void kreplicas_fini(struct kbroker *b)
 {
-    for (struct kleader *l; (l = LIST_FIRST(&b->replicas.leaders));) {
-        must(TAILQ_EMPTY(&l->due) && TAILQ_EMPTY(&l->sent) && TAILQ_EMPTY(&l->late));
+    for (struct kleader *l = LIST_FIRST(&b->replicas.leaders), *next; l; l = next) {
+        next = LIST_NEXT(l, link);
+        for (int i = 0; i < KFOLLOW_STATES; i++) {
+            must(TAILQ_EMPTY(&l->with[i]));
+        }
         ktimers_clear(&b->timers, &l->again);
-        LIST_REMOVE(l, link);
+        ktimers_clear(&b->timers, &l->silence);
         kpeer_fini(&l->peer);
+        arena_fini(&l->mem);
+        buf_fini(&l->answer);
+        mem_free(l->forgotten);
+        mem_free(l->append.work);
         mem_free(l);
     }
 }
 
-// ---- which list a partition is in
+// ---- the states of a partition
 
-static void move(struct kpartition *p, struct kleader *l, enum kfollow_state to)
+static void leave_session(struct kleader *l, struct kpartition *p)
 {
-    must(l || to == KFOLLOW_NOT);
-    struct kfollowed *lists[] = {[KFOLLOW_DUE] = l ? &l->due : NULL,
-                                 [KFOLLOW_ASKED] = l ? &l->sent : NULL,
-                                 [KFOLLOW_LATE] = l ? &l->late : NULL};
-    if (p->follow.state == KFOLLOW_BUSY) {
-        p->follow.leader->busy--;
-    } else if (p->follow.state != KFOLLOW_NOT) {
-        struct kleader *old = p->follow.leader;
-        TAILQ_REMOVE(p->follow.state == KFOLLOW_DUE     ? &old->due
-                     : p->follow.state == KFOLLOW_ASKED ? &old->sent
-                                                        : &old->late,
-                     p, follow.link);
+    p->follow.in_session = false;
+    if (!p->topic) {
+        l->session_is_wrong = true;
+        return;
     }
-    p->follow.state = to;
-    p->follow.leader = l;
-    if (to == KFOLLOW_BUSY) {
-        l->busy++;
-    } else if (to != KFOLLOW_NOT) {
-        TAILQ_INSERT_TAIL(lists[to], p, follow.link);
-    }
+    int32_t *index = arena_alloc(&l->mem, sizeof(*index));
+    *index = p->index;
+    mem_grow((void **)&l->forgotten, &l->forgotten_cap, l->forgotten_n + 1, sizeof(*l->forgotten));
+    l->forgotten[l->forgotten_n++] = (struct fetch_request_forgotten_topic){
+        .topic = arena_copy(&l->mem, p->topic->is->name), .partitions = index, .partitions_n = 1};
 }
 
-void kreplicas_fetch(struct kbroker *b, struct kpartition *p)
-{
-    p->follow.lost = KLOST_NOT;
-    move(p, find(b, p->core.leader), KFOLLOW_DUE);
-}
-
-void kreplicas_forget(struct kbroker *b, struct kpartition *p)
-{
-    (void)b;
-    move(p, NULL, KFOLLOW_NOT);
-}
-
-static void fetch_later(struct kbroker *b, struct kpartition *p)
+void kleader_move(struct kpartition *p, enum kfollow_state to)
 {
     struct kleader *l = p->follow.leader;
-    move(p, l, KFOLLOW_LATE);
-    if (!l->again.place) {
-        ktimers_set(&b->timers, &l->again, mono_add_ms(b->env->now, AGAIN_MS));
+    if (p->follow.state != KFOLLOW_NOT) {
+        TAILQ_REMOVE(&l->with[p->follow.state], p, follow.link);
+    }
+    p->follow.state = to;
+    if (to != KFOLLOW_NOT) {
+        TAILQ_INSERT_TAIL(&l->with[to], p, follow.link);
+    }
+    if (p->follow.in_session && (to == KFOLLOW_NOT || to == KFOLLOW_LATE)) {
+        leave_session(l, p);
+    }
+}
+
+static bool has(const struct kleader *l, enum kfollow_state state)
+{
+    return !TAILQ_EMPTY(&l->with[state]);
+}
+
+static size_t count(const struct kleader *l, enum kfollow_state state)
+{
+    const struct kpartition *p;
+    size_t n = 0;
+    TAILQ_FOREACH (p, &l->with[state], follow.link) {
+        n++;
+    }
+    return n;
+}
+
+// They have waited longer than those that are due already, and come first.
+static void make_due(struct kleader *l, enum kfollow_state from)
+{
+    struct kpartition *p;
+    TAILQ_FOREACH (p, &l->with[from], follow.link) {
+        p->follow.state = KFOLLOW_DUE;
+    }
+    TAILQ_CONCAT(&l->with[from], &l->with[KFOLLOW_DUE], follow.link);
+    TAILQ_CONCAT(&l->with[KFOLLOW_DUE], &l->with[from], follow.link);
+}
+
+struct kpartition *kleader_find(const struct kleader *l, const struct ktopic *t, int32_t index,
+                                enum kfollow_state state)
+{
+    struct kpartition *p = t && index >= 0 && index < t->partitions_n ? t->partitions[index] : NULL;
+    return p && p->follow.state == state && p->follow.leader == l ? p : NULL;
+}
+
+// In any other state the session has its position, or gets it when a change of the log has ended.
+void kreplicas_fetch(struct kbroker *b, struct kpartition *p)
+{
+    if (p->follow.state == KFOLLOW_NOT) {
+        p->follow = (struct kfollow){.leader = find(b, p->core.leader)};
+        p->follow.leader->followed_since = b->env->now;
+        kleader_move(p, KFOLLOW_DUE);
+    }
+}
+
+void kreplicas_forget(struct kpartition *p)
+{
+    kleader_move(p, KFOLLOW_NOT);
+}
+
+// ---- waiting
+
+static void wake_within(struct kbroker *b, struct kleader *l, int64_t ms)
+{
+    struct mono at = mono_add_ms(b->env->now, ms);
+    if (!l->again.place || at.ns < l->again.at.ns) {
+        ktimers_set(&b->timers, &l->again, at);
+    }
+}
+
+// Right after an election an error means that the leader has not heard of it yet, and producers
+// wait for the retry. The pauses grow with the time since then.
+static void back_off(struct kbroker *b, struct kleader *l)
+{
+    int64_t ms = AGAIN_MIN_MS + mono_diff_ms(b->env->now, l->followed_since) / 2;
+    wake_within(b, l, ms < AGAIN_MAX_MS ? ms : AGAIN_MAX_MS);
+}
+
+void kleader_retry(struct kbroker *b, struct kpartition *p)
+{
+    kleader_move(p, KFOLLOW_LATE);
+    back_off(b, p->follow.leader);
+}
+
+static void expect_answer(struct kbroker *b, struct kleader *l, bool owes)
+{
+    int64_t ms = b->set->replica_timeout_ms + b->set->replica_wait_ms;
+    l->owes = owes;
+    if (owes) {
+        ktimers_set(&b->timers, &l->silence, mono_add_ms(b->env->now, ms));
+    } else {
+        ktimers_clear(&b->timers, &l->silence);
     }
 }
 
 void kreplicas_on_timer(struct kbroker *b, struct kleader *l)
 {
-    (void)b;
-    for (struct kpartition *p; (p = TAILQ_FIRST(&l->late));) {
-        move(p, l, KFOLLOW_DUE);
+    if (!l->again.place) {
+        make_due(l, KFOLLOW_LATE);
+    }
+    if (l->owes && !l->silence.place) {
+        l->owes = false;
+        kpeer_close(b, &l->peer);
     }
 }
 
-// ---- changes of a log
-
-struct change {
-    struct ktask task;
-    struct kwork work;
-    struct buf records;
-    int32_t epoch;
-};
-
-static void on_changed(struct kbroker *b, struct ktask *t)
+// Postpones the throttled partitions that have to wait. Returns the most bytes for the answer.
+static size_t throttle(struct kbroker *b, struct kleader *l)
 {
-    struct change *c = (struct change *)t;
-    struct kpartition *p = c->work.partition;
-    bool is_ours = p->follow.state == KFOLLOW_BUSY && p->core.epoch == c->epoch;
-    if (is_ours && c->work.error) {
-        log_some(&b->env->log, LOG_WARN, LOG_ONE, 0,
-                 "a replica cannot take what its leader has sent: %s", kerr_name(c->work.error));
-        fetch_later(b, p);
-    } else if (is_ours) {
-        kpartition_saw(b, p, &c->work, c->records.n);
-    }
-    buf_fini(&c->records);
-    mem_free(c);
-}
-
-static struct change *begin_change(struct kpartition *p, enum ktask_op op)
-{
-    struct change *c = mem_zalloc(sizeof(*c));
-    move(p, p->follow.leader, KFOLLOW_BUSY);
-    c->epoch = p->core.epoch;
-    c->work.partition = p;
-    c->task = (struct ktask){.op = op, .work = &c->work, .work_n = 1, .done = on_changed};
-    return c;
-}
-
-void kreplicas_append(struct kbroker *b, struct kpartition *p)
-{
-    struct change *c = begin_change(p, KTASK_FOLLOW);
-    buf_put(&c->records, b->replicas.records.p, b->replicas.records.n);
-    c->work.append.batch = c->records.p;
-    c->work.append.n = c->records.n;
-    kstore_put(&b->store, &c->task);
-}
-
-void kreplicas_truncate(struct kbroker *b, struct kpartition *p, int64_t offset)
-{
-    struct change *c = begin_change(p, KTASK_TRUNCATE);
-    c->work.truncate = offset;
-    kstore_put(&b->store, &c->task);
-}
-
-// ---- answers
-
-static void receive(struct kbroker *b, struct kpartition *p,
-                    const struct fetch_response_partition *from, struct kpart_epoch_end ours)
-{
-    b->replicas.records = from->records;
-    kpartition_step(
-        b, p,
-        (struct kpart_event){.type = KPART_RECEIVED,
-                             .received = {.epoch = p->core.epoch,
-                                          .high_watermark = from->high_watermark,
-                                          .has_records = from->records.n > 0,
-                                          .diverging = {from->diverging_epoch.epoch,
-                                                        from->diverging_epoch.end_offset},
-                                          .ours = ours}});
-}
-
-struct start {
-    struct ktask task;
-    struct kwork work;
-};
-
-static void on_started(struct kbroker *b, struct ktask *t)
-{
-    (void)b;
-    mem_free(t); // the next change of the log shows it
-}
-
-// What was deleted at the leader goes here as well, once it is below the high watermark.
-static void follow_start(struct kbroker *b, struct kpartition *p, int64_t start)
-{
-    if (start <= p->is.start || start > p->core.high_watermark) {
-        return;
-    }
-    struct start *s = mem_zalloc(sizeof(*s));
-    s->work.partition = p;
-    s->work.delete_before = start;
-    s->task = (struct ktask){
-        .op = KTASK_DELETE_RECORDS, .work = &s->work, .work_n = 1, .done = on_started};
-    p->is.start = start;
-    kstore_put(&b->store, &s->task);
-}
-
-// The logs part. Before the core can say where, the own log must say where that epoch ends.
-struct parting {
-    struct ktask task;
-    struct kwork work;
-    struct fetch_response_partition from;
-    int32_t epoch;
-};
-
-static void on_parting(struct kbroker *b, struct ktask *t)
-{
-    struct parting *x = (struct parting *)t;
-    struct kpartition *p = x->work.partition;
-    if (p->follow.state == KFOLLOW_BUSY && p->core.epoch == x->epoch) {
-        receive(b, p, &x->from,
-                (struct kpart_epoch_end){x->work.epoch_end.out.epoch,
-                                         x->work.epoch_end.out.end_offset});
-    }
-    mem_free(x);
-}
-
-static void begin_parting(struct kbroker *b, struct kpartition *p,
-                          const struct fetch_response_partition *from)
-{
-    struct parting *x = mem_zalloc(sizeof(*x));
-    move(p, p->follow.leader, KFOLLOW_BUSY);
-    x->from = *from;
-    x->from.records = SLICE_LIT("");
-    x->epoch = p->core.epoch;
-    x->work.partition = p;
-    x->work.epoch_end.wanted = from->diverging_epoch.epoch;
-    x->task =
-        (struct ktask){.op = KTASK_FIND_EPOCH, .work = &x->work, .work_n = 1, .done = on_parting};
-    kstore_put(&b->store, &x->task);
-}
-
-// The partition that an answer is about. NULL: it was not asked for, or has another leader.
-static struct kpartition *find_asked(struct kbroker *b, struct kleader *l, struct slice topic,
-                                     int32_t index)
-{
-    const struct ktopic *t = ktopics_get(&b->topics, topic);
-    struct kpartition *p = t && index >= 0 && index < t->partitions_n ? t->partitions[index] : NULL;
-    bool asked = p && p->follow.state == KFOLLOW_ASKED && p->follow.leader == l &&
-                 p->follow.epoch == p->core.epoch;
-    return asked ? p : NULL;
-}
-
-static void take_partition(struct kbroker *b, struct kleader *l, struct slice topic,
-                           const struct fetch_response_partition *from)
-{
-    struct kpartition *p = find_asked(b, l, topic, from->partition_index);
-    if (!p) {
-        return;
-    }
-    if (from->error_code == KERR_OFFSET_OUT_OF_RANGE && from->log_start_offset > p->core.log.end) {
-        kreplicas_truncate(b, p, from->log_start_offset); // what is missing was deleted
-    } else if (from->error_code == KERR_OFFSET_OUT_OF_RANGE) {
-        p->follow.lost = KLOST_END;
-        move(p, l, KFOLLOW_DUE);
-    } else if (from->error_code) {
-        fetch_later(b, p); // until the cluster names another leader
-    } else if (from->diverging_epoch.epoch >= 0) {
-        begin_parting(b, p, from);
-    } else {
-        receive(b, p, from, (struct kpart_epoch_end){-1, -1});
-        follow_start(b, p, from->log_start_offset);
-    }
-}
-
-// Kafka: AbstractFetcherThread.fetchOffsetAndTruncate
-static void take_offset(struct kbroker *b, struct kleader *l, struct slice topic,
-                        const struct list_offsets_response_partition *from)
-{
-    struct kpartition *p = find_asked(b, l, topic, from->partition_index);
-    if (!p) {
-        return;
-    }
-    enum kfollow_lost lost = p->follow.lost;
-    p->follow.lost = KLOST_NOT;
-    if (from->error_code || from->offset < 0) {
-        fetch_later(b, p);
-    } else if (lost == KLOST_END && from->offset >= p->core.log.end) {
-        p->follow.lost = KLOST_START;
-        move(p, l, KFOLLOW_DUE);
-    } else if (lost == KLOST_START && from->offset <= p->core.log.end) {
-        fetch_later(b, p); // the leader's log has changed in between
-    } else {
-        kreplicas_truncate(b, p, from->offset);
-    }
-}
-
-static void take_records(struct kbroker *b, struct kleader *l, const struct fetch_response *a)
-{
-    for (int32_t i = 0; i < a->responses_n; i++) {
-        for (int32_t k = 0; k < a->responses[i].partitions_n; k++) {
-            take_partition(b, l, a->responses[i].topic, &a->responses[i].partitions[k]);
+    struct kreplica_rate *rate = &b->replicas.fetched;
+    size_t room = (size_t)b->set->replica_answer_max;
+    int64_t ms = kreplica_rate_wait_ms(rate, b->env->now);
+    bool any = false;
+    for (int state = KFOLLOW_ASKED; rate->is_on && state >= KFOLLOW_DUE; state--) {
+        if (state == KFOLLOW_ASKED && !l->has_throttled) {
+            continue;
+        }
+        for (struct kpartition *p = TAILQ_FIRST(&l->with[state]), *next; p; p = next) {
+            next = TAILQ_NEXT(p, follow.link);
+            if (!p->throttles_follower || kpartition_is_in_sync(b, p)) {
+                continue;
+            }
+            any = true;
+            if (ms) {
+                kleader_move(p, KFOLLOW_LATE);
+                wake_within(b, l, ms);
+            }
         }
     }
-}
-
-static void take_offsets(struct kbroker *b, struct kleader *l,
-                         const struct list_offsets_response *a)
-{
-    for (int32_t i = 0; i < a->topics_n; i++) {
-        for (int32_t k = 0; k < a->topics[i].partitions_n; k++) {
-            take_offset(b, l, a->topics[i].name, &a->topics[i].partitions[k]);
-        }
-    }
-}
-
-static bool answered(struct kbroker *b, struct kpeer *p, int16_t key, const void *msg)
-{
-    struct kleader *l = (struct kleader *)p;
-    bool good = key != KAPI_fetch || !((const struct fetch_response *)msg)->error_code;
-    if (good && key == KAPI_fetch) {
-        take_records(b, l, msg);
-    } else if (good) {
-        take_offsets(b, l, msg);
-    }
-    for (struct kpartition *x; (x = TAILQ_FIRST(&l->sent));) { // not in the answer
-        fetch_later(b, x);
-    }
-    return good;
+    l->has_throttled = any && !ms;
+    return l->has_throttled ? kreplica_rate_room(rate, room) : room;
 }
 
 // ---- requests
 
-// For those whose fetch was outside of the leader's log. False: there are none.
-static bool ask_offsets(struct kbroker *b, struct kleader *l)
+// For those whose fetch was outside of the leader's log.
+static void ask_offsets(struct kbroker *b, struct kleader *l)
 {
     struct arena mem = {0};
-    struct kpartition *p, *next;
-    int32_t n = 0;
-    TAILQ_FOREACH (p, &l->due, follow.link) {
-        n += p->follow.lost != KLOST_NOT;
-    }
-    struct list_offsets_request_topic *topics =
-        arena_zalloc(&mem, ((size_t)n + 1) * sizeof(*topics));
-    struct list_offsets_request_partition *all = arena_zalloc(&mem, ((size_t)n + 1) * sizeof(*all));
-    struct list_offsets_request q = {.replica_id = b->self.id, .topics = topics};
-    for (p = n ? TAILQ_FIRST(&l->due) : NULL; p; p = next) {
-        next = TAILQ_NEXT(p, follow.link);
-        if (p->follow.lost == KLOST_NOT) {
-            continue;
-        }
-        struct list_offsets_request_partition *to = &all[q.topics_n];
+    size_t n = count(l, KFOLLOW_LOST);
+    struct list_offsets_request_partition *to = arena_alloc(&mem, n * sizeof(*to));
+    struct list_offsets_request q = {.replica_id = b->self.id,
+                                     .topics = arena_alloc(&mem, n * sizeof(*q.topics))};
+    for (struct kpartition *p; (p = TAILQ_FIRST(&l->with[KFOLLOW_LOST])); to++) {
         *to = (struct list_offsets_request_partition){
             .partition_index = p->index,
             .current_leader_epoch = p->core.epoch,
             .timestamp = p->follow.lost == KLOST_END ? PLOG_LATEST : PLOG_EARLIEST};
-        topics[q.topics_n++] = (struct list_offsets_request_topic){
+        q.topics[q.topics_n++] = (struct list_offsets_request_topic){
             .name = p->topic->is->name, .partitions = to, .partitions_n = 1};
-        p->follow.epoch = p->core.epoch;
-        move(p, l, KFOLLOW_ASKED);
+        kleader_move(p, KFOLLOW_SEEKING);
     }
-    if (n) {
-        kpeer_ask(b, &l->peer, KAPI_list_offsets, OFFSETS_VERSION, &q);
-    }
+    kpeer_ask(b, &l->peer, KAPI_list_offsets, OFFSETS_VERSION, &q);
+    expect_answer(b, l, true);
     arena_fini(&mem);
-    return n > 0;
+}
+
+static void put_due(const struct kbroker *b, struct kleader *l, struct fetch_request *q)
+{
+    size_t n = count(l, KFOLLOW_DUE);
+    struct fetch_request_partition *to = arena_alloc(&l->mem, n * sizeof(*to));
+    const struct ktopic *last = NULL;
+    q->topics = arena_alloc(&l->mem, n * sizeof(*q->topics));
+    for (struct kpartition *p; (p = TAILQ_FIRST(&l->with[KFOLLOW_DUE])); to++) {
+        if (!last || p->topic != last) {
+            last = p->topic;
+            q->topics[q->topics_n++] =
+                (struct fetch_request_topic){.topic = last->is->name, .partitions = to};
+        }
+        q->topics[q->topics_n - 1].partitions_n++;
+        *to = (struct fetch_request_partition){.partition = p->index,
+                                               .current_leader_epoch = p->core.epoch,
+                                               .fetch_offset = p->core.log.end,
+                                               .last_fetched_epoch = p->is.leader_epoch,
+                                               .log_start_offset = p->core.log.start,
+                                               .partition_max_bytes =
+                                                   (int32_t)b->set->replica_partition_max};
+        p->follow.in_session = true;
+        kleader_move(p, KFOLLOW_ASKED);
+    }
+}
+
+// Those that have left the session, unless they are back.
+static void put_forgotten(const struct kbroker *b, struct kleader *l, struct fetch_request *q)
+{
+    q->forgotten_topics_data = l->forgotten;
+    for (size_t i = 0; l->session_epoch && i < l->forgotten_n; i++) {
+        struct fetch_request_forgotten_topic x = l->forgotten[i];
+        if (!kleader_find(l, ktopics_get(&b->topics, x.topic), x.partitions[0], KFOLLOW_ASKED)) {
+            q->forgotten_topics_data[q->forgotten_topics_data_n++] = x;
+        }
+    }
+    l->forgotten_n = 0;
+}
+
+// The next request is a full one. It has the id of the old session, which ends that.
+static void end_session(struct kleader *l)
+{
+    l->session_epoch = 0;
+    l->session_is_wrong = false;
+    make_due(l, KFOLLOW_ASKED);
 }
 
 static void ask(struct kbroker *b, struct kleader *l)
 {
-    struct arena mem = {0};
-    struct kpartition *p;
-    int32_t n = 0;
-    TAILQ_FOREACH (p, &l->due, follow.link) {
-        n++;
+    if (l->session_is_wrong) {
+        end_session(l);
     }
-    struct fetch_request_topic *topics = arena_zalloc(&mem, (size_t)n * sizeof(*topics));
-    struct fetch_request_partition *all = arena_zalloc(&mem, (size_t)n * sizeof(*all));
-    for (int32_t i = 0; i < n; i++) {
-        p = TAILQ_FIRST(&l->due);
-        topics[i] = (struct fetch_request_topic){
-            .topic = p->topic->is->name, .partitions = &all[i], .partitions_n = 1};
-        all[i] = (struct fetch_request_partition){.partition = p->index,
-                                                  .current_leader_epoch = p->core.epoch,
-                                                  .fetch_offset = p->core.log.end,
-                                                  .last_fetched_epoch = p->is.leader_epoch,
-                                                  .log_start_offset = p->core.log.start,
-                                                  .partition_max_bytes = PARTITION_MAX};
-        p->follow.epoch = p->core.epoch;
-        move(p, l, KFOLLOW_ASKED);
+    size_t room = throttle(b, l);
+    if (!has(l, KFOLLOW_DUE) && !has(l, KFOLLOW_ASKED)) {
+        return;
+    }
+    int64_t wait_ms = b->set->replica_wait_ms;
+    if (has(l, KFOLLOW_LATE) && mono_diff_ms(l->again.at, b->env->now) < wait_ms) {
+        wait_ms = mono_diff_ms(l->again.at, b->env->now) + 1;
     }
     struct fetch_request q = {.replica_id = b->self.id,
-                              .max_wait_ms = FETCH_WAIT_MS,
+                              .max_wait_ms = wait_ms > 0 ? (int32_t)wait_ms : 1,
                               .min_bytes = 1,
-                              .max_bytes = FETCH_MAX,
-                              .session_epoch = -1,
-                              .topics = topics,
-                              .topics_n = n,
+                              .max_bytes = (int32_t)room,
+                              .session_id = l->session_id,
+                              .session_epoch = l->session_epoch,
                               .rack_id = SLICE_LIT(""),
                               .replica_state = {-1, -1}};
+    put_due(b, l, &q);
+    put_forgotten(b, l, &q);
     kpeer_ask(b, &l->peer, KAPI_fetch, FETCH_VERSION, &q);
-    arena_fini(&mem);
+    expect_answer(b, l, true);
+    arena_reset(&l->mem);
+}
+
+static void dial(struct kbroker *b, struct kleader *l)
+{
+    const struct kcluster_broker *to = kbroker_find(b, l->peer.id);
+    if (to) {
+        l->registration = to->epoch;
+        kpeer_dial(b, &l->peer);
+        expect_answer(b, l, true); // to the login, too
+    }
 }
 
 void kreplicas_run(struct kbroker *b)
 {
     struct kleader *l;
     LIST_FOREACH (l, &b->replicas.leaders, link) {
-        if (TAILQ_EMPTY(&l->due) || l->busy || b->replicas.closing) {
+        bool wants = has(l, KFOLLOW_DUE) || has(l, KFOLLOW_ASKED) || has(l, KFOLLOW_LOST);
+        if (!wants || has(l, KFOLLOW_BUSY) || l->append.work_n || b->replicas.closing) {
             continue;
         }
         if (!l->peer.conn && !l->peer.dial && !l->again.place) {
-            kpeer_dial(b, &l->peer);
-        } else if (kpeer_is_free(&l->peer) && !ask_offsets(b, l)) {
+            dial(b, l);
+        } else if (kpeer_is_free(&l->peer) && has(l, KFOLLOW_LOST)) {
+            ask_offsets(b, l);
+        } else if (kpeer_is_free(&l->peer)) {
             ask(b, l);
         }
     }
+}
+
+// ---- answers
+
+static bool answered(struct kbroker *b, struct kpeer *p, int16_t key, const void *msg)
+{
+    struct kleader *l = (struct kleader *)p;
+    expect_answer(b, l, false);
+    if (key == KAPI_list_offsets) {
+        kleader_take_offsets(b, l, msg);
+        return true;
+    }
+    const struct fetch_response *a = msg;
+    if (a->error_code) { // the leader may have evicted the session
+        bool was_incremental = l->session_epoch > 0;
+        end_session(l);
+        return was_incremental;
+    }
+    kleader_take_records(b, l, a);
+    l->session_id = a->session_id;
+    l->session_epoch = ksession_next_epoch(l->session_epoch);
+    if (!a->session_id) {
+        end_session(l);
+    }
+    return true;
 }
 
 // ---- connections
@@ -433,11 +369,21 @@ void kreplicas_run(struct kbroker *b)
 static void lost(struct kbroker *b, struct kpeer *p)
 {
     struct kleader *l = (struct kleader *)p;
-    for (struct kpartition *x; (x = TAILQ_FIRST(&l->sent));) {
-        move(x, l, KFOLLOW_DUE);
-    }
-    if (!b->replicas.closing) {
-        ktimers_set(&b->timers, &l->again, mono_add_ms(b->env->now, AGAIN_MS));
+    expect_answer(b, l, false);
+    end_session(l);
+    make_due(l, KFOLLOW_SEEKING);
+    back_off(b, l);
+}
+
+// A machine that has lost its power does not close its connections.
+void kreplicas_on_brokers(struct kbroker *b)
+{
+    struct kleader *l;
+    LIST_FOREACH (l, &b->replicas.leaders, link) {
+        const struct kcluster_broker *is = kbroker_find(b, l->peer.id);
+        if (is && is->epoch != l->registration) {
+            kpeer_close(b, &l->peer);
+        }
     }
 }
 

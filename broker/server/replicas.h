@@ -5,6 +5,7 @@
 #pragma once
 
 #include "broker/base/timers.h"
+#include "broker/server/replica_rate.h"
 #include "broker/server/store.h"
 
 struct env_event;
@@ -12,8 +13,7 @@ struct kleader; // a broker that leads what is followed here
 
 struct kreplicas {
     LIST_HEAD(, kleader) leaders;
-    // The records that the present RECEIVED brings.
-    struct slice records;
+    struct kreplica_rate sent, fetched; // of throttled replicas
     bool closing;
 };
 
@@ -28,9 +28,10 @@ void kreplicas_fetch(struct kbroker *b, struct kpartition *p);
 void kreplicas_append(struct kbroker *b, struct kpartition *p);
 void kreplicas_truncate(struct kbroker *b, struct kpartition *p, int64_t offset);
 // The partition has another leader, or none.
-void kreplicas_forget(struct kbroker *b, struct kpartition *p);
+void kreplicas_forget(struct kpartition *p);
 
 // False: the event belongs to somebody else.
 bool kreplicas_on_event(struct kbroker *b, const struct env_event *ev);
+void kreplicas_on_brokers(struct kbroker *b); // their registrations have changed
 void kreplicas_on_timer(struct kbroker *b, struct kleader *l);
 void kreplicas_run(struct kbroker *b); // ends a round: sends what is due

@@ -13,6 +13,7 @@
 //   store.c       tasks for their logs -> jobs on the log lane -> results
 //   reads.c       tasks that read; compact.c: compaction
 //   fetch.c produce.c offsets.c metadata.c ...    handlers, one family of requests each
+//   replicas.c    fetches what is followed here; isr.c: changes the in-sync replicas
 //   groups.c      requests of consumer groups -> broker/group -> answers and records
 //   txns.c        the same for transactions and broker/txn; endings.c: its markers -> leaders
 //   markers.c     markers -> partitions that are led here; writers.c: who may write to them
@@ -38,6 +39,7 @@
 #include "broker/server/entities.h"
 #include "broker/server/fetch.h"
 #include "broker/server/groups.h"
+#include "broker/server/isr.h"
 #include "broker/server/metrics.h"
 #include "broker/server/peer.h"
 #include "broker/server/peers.h"
@@ -68,8 +70,8 @@ enum ktimer_kind {
     KTIMER_RESIGN,   // the others have not taken over
     KTIMER_LAG,      // followers that have fallen behind are looked for
     KTIMER_REPLICAS, // a leader is asked again
-    KTIMER_REPLICA_FETCH,
-    KTIMER_CALLS // a controller is asked again
+    KTIMER_ISR,      // a change of the in-sync replicas is asked for again
+    KTIMER_CALLS     // a controller is asked again
 };
 
 // A bit for each of Kafka's operations that exist for a topic or the cluster.
@@ -95,7 +97,8 @@ struct kbroker {
     struct ktimer idle, sync, tend, compact, lag, resign;
     struct kstore store;
     struct kpart_out part_out; // of the present kpartition_step()
-    struct kfetches fetches_due;
+    struct kfetches fetches;
+    struct kisr isr;
     struct kadmins admins;
     uint64_t asks;   // so far, of the cluster
     uint64_t nonces; // so far, for SCRAM

@@ -144,15 +144,25 @@ static bool read_cleanup(struct slice text, int64_t *v)
     return true; // an empty list: records stay for ever
 }
 
+bool ksetting_next_replica(struct slice *list, int64_t *partition, int64_t *broker)
+{
+    struct slice second = next_word(list, ','), first = next_word(&second, ':');
+    return read_number(first, partition) && read_number(second, broker);
+}
+
+bool ksetting_read_rate(struct slice text, int64_t *rate)
+{
+    return read_number(slice_trim(text), rate) && *rate >= 0;
+}
+
 // "*", or partition:broker with commas.
 static bool read_replicas(struct slice text, bool *any)
 {
     *any = text.n > 0;
     bool all = slice_eq_str(text, "*");
     while (text.n && !all) {
-        struct slice broker = next_word(&text, ','), partition = next_word(&broker, ':');
-        int64_t number;
-        if (!read_number(partition, &number) || !read_number(broker, &number)) {
+        int64_t partition, broker;
+        if (!ksetting_next_replica(&text, &partition, &broker)) {
             return false;
         }
     }

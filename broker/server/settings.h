@@ -156,3 +156,6 @@ bool ksetting_has_units(const struct ksetting *k); // SETTING_UNIT rows stand fo
 bool ktopic_conf_set(struct ktopic_conf *c, const struct ksetting *k, struct slice value,
                      struct buf *why);
 void ktopic_conf_fmt(const struct ktopic_conf *c, const struct ksetting *k, struct buf *b);
+// Takes the first partition:broker off a list of replicas. False: it is malformed.
+bool ksetting_next_replica(struct slice *list, int64_t *partition, int64_t *broker);
+bool ksetting_read_rate(struct slice text, int64_t *rate); // false: it is no number from 0 on

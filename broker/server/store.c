@@ -171,11 +171,12 @@ static void run_work(struct kstore *s, struct ktask *t, struct kwork *w)
         plog_end_txn(p->log, &w->end_txn.txn, w->epoch, s->now, &w->end_txn.out);
         w->error = w->end_txn.out.error;
         break;
-    case KTASK_FOLLOW:
-        plog_append_as_follower(p->log, slice_of(w->append.batch, w->append.n), s->now,
-                                &w->append.out);
-        w->error = w->append.out.error;
+    case KTASK_FOLLOW: {
+        struct plog_appended out;
+        plog_append_as_follower(p->log, w->follow, s->now, &out);
+        w->error = out.error;
         break;
+    }
     case KTASK_TRUNCATE:
         w->error =
             error_of(w->truncate > plog_state(p->log).end ? plog_reset(p->log, w->truncate)

@@ -13,6 +13,7 @@
 
 #include <sys/queue.h>
 
+#include "broker/log/epochs.h"
 #include "broker/log/plog.h"
 #include "broker/partition/kpart.h"
 #include "broker/server/control.h"
@@ -33,18 +34,35 @@ enum kpartition_state {
     KPARTITION_BROKEN   // the log could not be opened; a log line says why
 };
 
-// What a partition that is followed here waits for: see replicas.c.
-enum kfollow_state { KFOLLOW_NOT, KFOLLOW_DUE, KFOLLOW_ASKED, KFOLLOW_BUSY, KFOLLOW_LATE };
+// What a partition that is followed here waits for: see leader.h.
+enum kfollow_state {
+    KFOLLOW_NOT,
+    KFOLLOW_DUE,
+    KFOLLOW_ASKED,
+    KFOLLOW_BUSY,
+    KFOLLOW_LATE,
+    KFOLLOW_LOST,    // its offset is outside of the leader's log
+    KFOLLOW_SEEKING, // the leader is being asked where that is
+    KFOLLOW_STATES
+};
 
 // Kafka's leaders do not say where their log is if a fetch is outside of it. The follower asks for
 // its end, and then for its start.
-enum kfollow_lost { KLOST_NOT, KLOST_END, KLOST_START };
+enum kfollow_lost { KLOST_END, KLOST_START };
 
 struct kfollow {
     enum kfollow_state state;
     enum kfollow_lost lost;
     struct kleader *leader; // unless NOT
-    int32_t epoch;          // ASKED: in which the leader was asked
+    bool in_session;        // the leader's fetch session has it
+    int64_t leader_start;   // of the leader's log
+    TAILQ_ENTRY(kpartition) link;
+};
+
+// The ask for other in-sync replicas: see isr.h.
+struct kproposal {
+    uint64_t ask;
+    struct kproposals *list; // NULL: none is open
     TAILQ_ENTRY(kpartition) link;
 };
 
@@ -62,11 +80,13 @@ struct kpartition {
     struct kwriters writers;        // producers with a transaction here
     struct kruling ruling;          // of a controller of Apache Kafka
     struct kfollow follow;
-    TAILQ_HEAD(, kreplica_part) followers; // that wait for records
-    struct kpart_epoch_end diverging;      // the answer to the last FETCHED; -2: none
-    uint64_t proposal;                     // ask for other in-sync replicas; 0: none
-    size_t dir;                            // of log.dirs, once it is open
-    bool risen;                            // it is in the store's list of that name
+    TAILQ_HEAD(, kslot) slots; // of the fetch sessions that read it
+    struct plog_epochs epochs; // a copy of the log's, so that a fetch needs no job for them
+    bool throttles_leader, throttles_follower; // its topic lists it as throttled
+    struct kpart_epoch_end diverging;          // the answer to the last FETCHED; -2: none
+    struct kproposal proposal;
+    size_t dir; // of log.dirs, once it is open
+    bool risen; // it is in the store's list of that name
     TAILQ_ENTRY(kpartition) risen_link;
     int32_t moves; // its tasks in the store's list of that name
     bool flushes;  // its latest settings have flush.messages
@@ -151,6 +171,7 @@ struct kwork {
             struct plog_txn txn;
             struct plog_appended out;
         } end_txn;
+        struct slice follow;   // FOLLOW: the records
         int64_t delete_before; // DELETE_RECORDS
         int64_t truncate;      // TRUNCATE: to this end; above the present one: it begins anew there
     };

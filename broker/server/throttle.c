@@ -151,25 +151,25 @@ static struct kaccount *account_of(struct kbroker *b, const struct krequest *r, 
 
 static void pay(struct kaccount *a, struct mono now)
 {
-    a->owed -= a->rate * (double)mono_diff_ms(now, a->at) / 1000;
+    a->owed -= a->rate * (double)(now.ns - a->at.ns) / 1e9;
     a->owed = a->owed > 0 ? a->owed : 0;
     a->at = now;
 }
 
-static int32_t wait_of(struct kaccount *a, struct mono now, int32_t most)
+int32_t kaccount_wait_ms(struct kaccount *a, struct mono now, int32_t credit_ms, int32_t most)
 {
     if (!a) {
         return 0;
     }
     pay(a, now);
-    double above = a->owed - a->rate * WINDOW_S;
+    double above = a->owed - a->rate * credit_ms / 1000;
     if (above <= 0) {
         return 0;
     }
     return above * 1000 >= a->rate * most ? most : (int32_t)(above * 1000 / a->rate) + 1;
 }
 
-static void owe(struct kaccount *a, struct mono now, double amount)
+void kaccount_owe(struct kaccount *a, struct mono now, double amount)
 {
     if (a) {
         pay(a, now);
@@ -192,13 +192,15 @@ int32_t kthrottle_on_answer(struct kbroker *b, struct krequest *r)
     }
     if (r->head.key == KAPI_produce) {
         bytes = account_of(b, r, KQUOTA_PRODUCE);
-        owe(bytes, now, (double)r->frame.n);
+        kaccount_owe(bytes, now, (double)r->frame.n);
     } else if (r->head.key == KAPI_fetch) {
         bytes = account_of(b, r, KQUOTA_FETCH);
-        owe(bytes, now, (double)be32_get(r->out.p)); // with the records that are still in files
+        kaccount_owe(bytes, now,
+                     (double)be32_get(r->out.p)); // with the records that are still in files
     }
-    int32_t ms = wait_of(bytes, now, WAIT_MAX_MS);
-    int32_t work_ms = wait_of(account_of(b, r, KQUOTA_REQUESTS), now, WORK_WAIT_MAX_MS);
+    int32_t ms = kaccount_wait_ms(bytes, now, WINDOW_S * 1000, WAIT_MAX_MS);
+    int32_t work_ms =
+        kaccount_wait_ms(account_of(b, r, KQUOTA_REQUESTS), now, WINDOW_S * 1000, WORK_WAIT_MAX_MS);
     ms = ms > work_ms ? ms : work_ms;
     if (ms && r->conn) {
         struct ktimer *t = &r->conn->throttle.timer;
@@ -211,7 +213,7 @@ int32_t kthrottle_on_answer(struct kbroker *b, struct krequest *r)
 
 void kthrottle_on_work(struct kbroker *b, const struct krequest *r, double ms)
 {
-    owe(account_of(b, r, KQUOTA_REQUESTS), b->env->now, ms);
+    kaccount_owe(account_of(b, r, KQUOTA_REQUESTS), b->env->now, ms);
 }
 
 int64_t kthrottle_room(struct kbroker *b, const struct krequest *r)

@@ -22,6 +22,11 @@ struct kaccount {
     struct mono at; // when that was so
 };
 
+// Both take NULL for a client without a quota.
+void kaccount_owe(struct kaccount *a, struct mono now, double amount);
+// How long it takes until the account owes no more than credit_ms of its rate, up to `most`.
+int32_t kaccount_wait_ms(struct kaccount *a, struct mono now, int32_t credit_ms, int32_t most);
+
 struct kthrottle {
     struct knames accounts;
     size_t quotas_n[KQUOTAS]; // that the cluster has

@@ -9,8 +9,8 @@ enum {
     BUCKETS_MIN = 16,
     SPLIT_DEPTH = 3,
     SEG_BYTES = INDEX_SEG * sizeof(struct index_chain),
-    // A large table grows by so many segments, which are one huge page. With small pages each search
-    // would miss the TLB.
+    // A large table grows by so many segments, which are one huge page. With small pages each
+    // search would miss the TLB.
     GROUP = 512
 };
 
@@ -71,8 +71,8 @@ void index_double(struct index *x)
 }
 
 // The buckets are split one after the other, so the items of later splits are known. Loading them
-// early makes a split several times cheaper in a large table. The nearer a split is, the more of its
-// chain has been loaded, and the next item can be asked for.
+// early makes a split several times cheaper in a large table. The nearer a split is, the more of
+// its chain has been loaded, and the next item can be asked for.
 static inline __attribute__((always_inline)) void prefetch_splits(const struct index *x)
 {
     for (uint32_t depth = 0; depth < SPLIT_DEPTH; depth++) {

@@ -35,8 +35,8 @@ void process_hold_standard_fds(void)
 }
 
 // A start that fills a large slab also fills the heap, where a fault for each small page takes a
-// fifth of its time. So the next part of the heap is taken, marked for huge pages, and given back to
-// malloc, which keeps it until process_settle().
+// fifth of its time. So the next part of the heap is taken, marked for huge pages, and given back
+// to malloc, which keeps it until process_settle().
 static void prepare_heap(void)
 {
     mallopt(M_TOP_PAD, TOP_PAD);

@@ -155,32 +155,37 @@ static void test_a_slow_follower_leaves(void **state)
     end(&r);
 }
 
-static void test_readers_hear_of_committed_bytes(void **state)
+static void test_committed_bytes_are_counted(void **state)
 {
     (void)state;
     struct rig r;
     lead(&r, 2, 1);
-    struct kpart_reader all, committed;
-    kpart_reader_begin(&r.p, &all, false);
-    kpart_reader_begin(&r.p, &committed, true);
-    all.waits = committed.waits = false;
     append(&r, 10, 100, -1);
-    fetched(&r, SECOND, 10); // between the read and the wait
-    step(&r, (struct kpart_event){.type = KPART_READ, .reader = &all});
-    assert_int_equal(action(&r, KPART_READABLE)->bytes, 100);
-    step(&r, (struct kpart_event){.type = KPART_READ, .reader = &committed});
-    assert_int_equal(action(&r, KPART_READABLE)->bytes, 100);
+    fetched(&r, SECOND, 10);
     append(&r, 5, 50, 10);
     append(&r, 5, 70, 10);
-    assert_null(action(&r, KPART_READABLE));
+    assert_int_equal(kpart_bytes(&r.p, true), 100);
+    assert_int_equal(kpart_bytes(&r.p, false), 220);
     fetched(&r, SECOND, 15);
-    assert_int_equal(r.out.n, 2); // the one with open transactions, and the high watermark
-    assert_ptr_equal(action(&r, KPART_READABLE)->reader, &all);
-    assert_int_equal(action(&r, KPART_READABLE)->bytes, 50);
+    assert_int_equal(kpart_bytes(&r.p, true), 150);
     assert_int_equal(kpart_limit(&r.p, true), 10);
-    step(&r, (struct kpart_event){.type = KPART_STOPPED});
-    assert_int_equal(r.out.n, 2);
-    assert_int_equal(action(&r, KPART_UNREADABLE)->error, KERR_NOT_LEADER_OR_FOLLOWER);
+    end(&r);
+}
+
+static void test_an_idle_follower_lags_from_the_next_append_on(void **state)
+{
+    (void)state;
+    struct rig r;
+    lead(&r, 2, 1);
+    fetched(&r, SECOND, 0);
+    r.now = mono_add_ms(r.now, 2 * r.p.lag_max_ms);
+    append(&r, 1, 10, -1);
+    step(&r, (struct kpart_event){.type = KPART_TICK});
+    assert_null(action(&r, KPART_PROPOSE));
+    r.now = mono_add_ms(r.now, 2 * r.p.lag_max_ms);
+    append(&r, 1, 10, -1);
+    step(&r, (struct kpart_event){.type = KPART_TICK});
+    assert_non_null(action(&r, KPART_PROPOSE));
     end(&r);
 }
 
@@ -230,7 +235,8 @@ int main(void)
         cmocka_unit_test(test_below_min_insync_nothing_is_committed),
         cmocka_unit_test(test_a_slow_follower_leaves),
         cmocka_unit_test(test_a_removed_replica_holds_nothing_back),
-        cmocka_unit_test(test_readers_hear_of_committed_bytes),
+        cmocka_unit_test(test_committed_bytes_are_counted),
+        cmocka_unit_test(test_an_idle_follower_lags_from_the_next_append_on),
         cmocka_unit_test(test_epochs),
         cmocka_unit_test(test_a_follower_cuts_what_its_leader_lacks),
     };

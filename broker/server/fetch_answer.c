@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The answer to a fetch. A full one has all partitions in the order of the request. An incremental
+// one has those with records, an error, or other offsets than the client was told.
+#include "base/mem.h"
+#include "broker/log/old_format.h"
+#include "broker/server/server.h"
+#include "broker/wire/batch.h"
+
+// ---- records
+
+// Behind the last whole batch.
+static int64_t end_of(struct slice records)
+{
+    int64_t end = INT64_MAX; // records in a file are not looked at
+    struct kbatch batch;
+    while (records.p && !kbatch_next(&records, &batch)) {
+        end = kbatch_last_offset(&batch) + 1;
+    }
+    return end;
+}
+
+// The aborted transactions that may have records in what was read.
+static void put_aborted(struct krequest *r, const struct kwork *w,
+                        struct fetch_response_partition *to)
+{
+    int64_t end = end_of(to->records);
+    to->aborted_transactions =
+        krequest_make(r, &kmsg_fetch_response_aborted, (int32_t)w->read.aborted_n);
+    for (size_t i = 0; i < w->read.aborted_n; i++) {
+        if (w->read.aborted[i].first_offset < end) {
+            to->aborted_transactions[to->aborted_transactions_n++] =
+                (struct fetch_response_aborted){w->read.aborted[i].producer_id,
+                                                w->read.aborted[i].first_offset};
+        }
+    }
+}
+
+// Gives an old client the records in the format that it knows.
+static void downgrade(struct kbroker *b, struct krequest *r, int64_t offset,
+                      struct fetch_response_partition *to)
+{
+    struct buf messages = {0};
+    int8_t format = (int8_t)(r->head.version >= KFETCH_VERSION_FORMAT_1);
+    if (plog_to_old(to->records, format, offset, &messages)) {
+        log_some(&b->env->log, LOG_WARN, LOG_ONE, 0,
+                 "a consumer before Kafka 0.11 asks for records that cannot be unpacked");
+        to->error_code = KERR_CORRUPT_MESSAGE;
+    }
+    to->records = messages.n ? arena_copy(&r->mem, buf_slice(&messages)) : SLICE_LIT("");
+    buf_fini(&messages);
+}
+
+static void put_records(struct kbroker *b, struct kfetch *f, const struct kslot *x,
+                        struct fetch_response_partition *to)
+{
+    struct krequest *r = f->request;
+    struct kwork *w = x->found.read;
+    if (w->read.range.file) {
+        r->files[r->files_n++].range = w->read.range;
+        w->read.range.file = NULL;
+        to->records = (struct slice){NULL, w->read.n};
+    } else {
+        to->records = slice_of(f->task.data.p + w->read.at, w->read.n);
+    }
+    if (w->read.aborted_n) {
+        put_aborted(r, w, to);
+    }
+    if (r->head.version < KFETCH_VERSION_FORMAT_2) {
+        downgrade(b, r, x->asked.fetch_offset, to);
+    }
+    if (f->session->replica < 0) {
+        kmetrics_on_fetched(b, x->partition->topic, w->read.n);
+    } else if (x->partition->throttles_leader) {
+        kreplica_rate_add(&b->replicas.sent, b->env->now, w->read.n);
+    }
+}
+
+void kfetch_forget_records(struct kbroker *b, struct kfetch *f)
+{
+    for (int32_t i = 0; i < f->task.work_n; i++) {
+        kreads_close(&b->store.reads, &f->task.work[i].read.range);
+        mem_free(f->task.work[i].read.aborted);
+    }
+    f->task.work_n = 0;
+    buf_fini(&f->task.data);
+}
+
+// ---- partitions
+
+// Returns whether it has anything that the client does not know.
+static bool put_partition(struct kbroker *b, struct kfetch *f, struct kslot *x,
+                          struct fetch_response_partition *to)
+{
+    const struct kfinding *found = &x->found;
+    int16_t error = found->error;
+    if (!error && found->read) {
+        error = found->read->error;
+    }
+    struct kborders before = x->told;
+    x->told = found->error ? (struct kborders){-1, -1, -1} : kslot_borders(x);
+    *to = (struct fetch_response_partition){
+        .partition_index = x->asked.partition,
+        .error_code = error,
+        .high_watermark = x->told.high_watermark,
+        .last_stable_offset = x->told.stable,
+        .log_start_offset = x->told.start,
+        .preferred_read_replica = found->preferred,
+        .records = SLICE_LIT(""), // clients do not take null
+        .diverging_epoch = {found->diverging.epoch, found->diverging.end},
+        .current_leader = {-1, -1},
+        .snapshot_id = {-1, -1}};
+    if (f->session->committed || error == KERR_UNKNOWN_TOPIC_OR_PARTITION ||
+        error == KERR_UNKNOWN_TOPIC_ID) {
+        to->aborted_transactions = krequest_make(f->request, &kmsg_fetch_response_aborted, 0);
+    }
+    if (error == KERR_OFFSET_OUT_OF_RANGE && f->session->replica >= 0) {
+        to->log_start_offset = x->partition->core.log.start; // a follower goes on from there
+    }
+    if (!error && found->read && found->read->read.n) {
+        put_records(b, f, x, to);
+    }
+    bool repeats = error || found->preferred >= 0 || found->diverging.epoch >= 0;
+    if (to->records.n) { // the others are read first next time
+        kslot_set_dirty(x, false);
+    }
+    kslot_set_dirty(x, repeats || !kslot_is_settled(x));
+    return repeats || to->records.n || memcmp(&before, &x->told, sizeof(before)) != 0;
+}
+
+static struct fetch_response_topic topic_of(const struct kslot *x,
+                                            struct fetch_response_partition *first)
+{
+    struct fetch_response_topic t = {.topic = x->topic, .partitions = first};
+    if (x->session->by_id) {
+        memcpy(t.topic_id.bytes, x->topic.p, sizeof(t.topic_id.bytes));
+    }
+    return t;
+}
+
+// Slots that have become dirty during a read are behind those with a finding. They are left to the
+// next fetch.
+static void put_topics(struct kbroker *b, struct kfetch *f, struct fetch_response *a)
+{
+    struct krequest *r = f->request;
+    bool is_full = ((const struct fetch_request *)r->msg)->session_epoch <= 0;
+    struct kslot *x, *next;
+    size_t n = 0;
+    TAILQ_FOREACH (x, &f->session->dirty, dirty_link) {
+        n += x->found.is_valid;
+    }
+    struct fetch_response_partition *to = arena_alloc(&r->mem, n * sizeof(*to));
+    a->responses = arena_alloc(&r->mem, n * sizeof(*a->responses));
+    for (x = TAILQ_FIRST(&f->session->dirty); x && x->found.is_valid; x = next) {
+        next = TAILQ_NEXT(x, dirty_link);
+        x->found.is_valid = false;
+        if (!put_partition(b, f, x, to) && !is_full) {
+            continue;
+        }
+        if (!a->responses_n || !slice_eq(a->responses[a->responses_n - 1].topic, x->topic)) {
+            a->responses[a->responses_n++] = topic_of(x, to);
+        }
+        a->responses[a->responses_n - 1].partitions_n++;
+        to++;
+    }
+}
+
+void kfetch_answer(struct kbroker *b, struct kfetch *f)
+{
+    struct krequest *r = f->request;
+    struct ksession *s = f->session;
+    struct fetch_response a = {.session_id = s->conn ? s->id : 0};
+    r->files = arena_alloc(&r->mem, (size_t)f->task.work_n * sizeof(*r->files));
+    put_topics(b, f, &a);
+    struct buf data = f->task.data; // the answer points into it, and into the session
+    f->task.data = (struct buf){0};
+    kfetch_forget_records(b, f);
+    r->fetch = NULL;
+    krequest_answer(b, r, &a);
+    buf_fini(&data);
+    ksession_end(b, s);
+}

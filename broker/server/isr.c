@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/server/isr.h"
+
+#include "broker/server/partitions.h"
+#include "broker/server/server.h"
+
+enum { AGAIN_MS = 500 };
+
+void kisr_init(struct kbroker *b)
+{
+    TAILQ_INIT(&b->isr.asked);
+    TAILQ_INIT(&b->isr.failed);
+    b->isr.again.kind = KTIMER_ISR;
+}
+
+static void move(struct kpartition *p, struct kproposals *to)
+{
+    if (p->proposal.list) {
+        TAILQ_REMOVE(p->proposal.list, p, proposal.link);
+    }
+    p->proposal.list = to;
+    if (to) {
+        TAILQ_INSERT_TAIL(to, p, proposal.link);
+    }
+}
+
+void kisr_forget(struct kpartition *p)
+{
+    move(p, NULL);
+}
+
+void kisr_propose(struct kbroker *b, struct kpartition *p)
+{
+    struct kcluster_ask *a = kadmin_make_ask(b, KCLUSTER_ALTER_ISR, p->topic->is->name);
+    struct kcluster_partition *is = arena_zalloc(&a->mem, sizeof(*is));
+    int32_t *isr = arena_alloc(&a->mem, (size_t)p->core.replicas_n * sizeof(*isr));
+    for (int32_t i = 0; i < p->core.replicas_n; i++) {
+        if (p->core.replicas[i].proposed) {
+            isr[is->isr_n++] = p->core.replicas[i].id;
+        }
+    }
+    is->leader = b->self.id;
+    is->leader_epoch = p->core.epoch;
+    is->version = p->core.version;
+    is->isr = isr;
+    a->topic.partitions = is;
+    a->topic.partitions_n = 1;
+    a->partition = p->index;
+    p->proposal.ask = a->id;
+    move(p, &b->isr.asked);
+    if (!kcalls_alter(b, a)) {
+        b->cluster.ask(b->cluster.ctx, a);
+    }
+}
+
+// A newer version ends a proposal, whatever it says: a change of the old one cannot succeed.
+void kisr_on_decision(struct kbroker *b, struct kpartition *p, const struct kcluster_partition *is)
+{
+    if (is->leader_epoch == p->core.epoch && is->version > p->core.version) {
+        kisr_forget(p);
+        kpartition_step(b, p,
+                        (struct kpart_event){.type = KPART_ANSWERED,
+                                             .answered = {.epoch = is->leader_epoch,
+                                                          .accepted = true,
+                                                          .version = is->version,
+                                                          .isr = is->isr,
+                                                          .isr_n = is->isr_n}});
+    }
+}
+
+void kisr_on_answer(struct kbroker *b, uint64_t ask, int16_t error)
+{
+    struct kpartition *p = TAILQ_FIRST(&b->isr.asked);
+    while (p && p->proposal.ask < ask) {
+        p = TAILQ_NEXT(p, proposal.link);
+    }
+    if (!p || p->proposal.ask != ask) {
+        return;
+    }
+    kisr_forget(p);
+    if (error) {
+        move(p, &b->isr.failed);
+        if (!b->isr.again.place) {
+            ktimers_set(&b->timers, &b->isr.again, mono_add_ms(b->env->now, AGAIN_MS));
+        }
+    }
+}
+
+void kisr_on_timer(struct kbroker *b)
+{
+    for (struct kpartition *p; (p = TAILQ_FIRST(&b->isr.failed));) {
+        kisr_propose(b, p);
+    }
+}
+
+static void check(struct kbroker *b, struct kpartition *p)
+{
+    for (int32_t i = 0; i < p->core.replicas_n; i++) {
+        const struct kpart_replica *r = &p->core.replicas[i];
+        if (!r->in_sync && !kbroker_find(b, r->id)) {
+            kpartition_step(b, p, (struct kpart_event){.type = KPART_GONE, .broker = r->id});
+        }
+    }
+    kpartition_step(b, p, (struct kpart_event){.type = KPART_TICK});
+}
+
+void kisr_check(struct kbroker *b)
+{
+    size_t at = 0;
+    for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
+        const struct ktopic *t = (struct ktopic *)x;
+        for (int32_t i = 0; i < t->partitions_n; i++) {
+            struct kpartition *p = t->partitions[i];
+            if (p->core.role == KPART_LEADER && p->core.replicas_n > 1) {
+                check(b, p);
+            }
+        }
+    }
+}

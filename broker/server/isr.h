@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Changes of the in-sync replicas of partitions that are led here. The partition's core proposes
+// one, and the cluster is asked until it shows a newer state or refuses for good.
+#pragma once
+
+#include "broker/base/news.h"
+#include "broker/server/store.h"
+
+struct kisr {
+    TAILQ_HEAD(kproposals, kpartition) asked, failed; // the former in the order of their asks
+    struct ktimer again;                              // for those that have failed
+};
+
+void kisr_init(struct kbroker *b);
+void kisr_propose(struct kbroker *b, struct kpartition *p); // what its core wants
+void kisr_forget(struct kpartition *p);                     // the epoch has ended
+// The latest decision on a partition that is led here.
+void kisr_on_decision(struct kbroker *b, struct kpartition *p, const struct kcluster_partition *is);
+// The answer to an ask, if it is one of these. Without an error the decision follows, or has come.
+void kisr_on_answer(struct kbroker *b, uint64_t ask, int16_t error);
+void kisr_on_timer(struct kbroker *b);
+// Looks for followers that have fallen behind or have left the cluster.
+void kisr_check(struct kbroker *b);

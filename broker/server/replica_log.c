@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a leader's answers do to the logs of a follower: records are appended, what the leader lacks
+// is truncated, and what it has deleted is deleted. A partition is BUSY during each change. If its
+// role ends meanwhile, the next one begins behind the change.
+#include "base/mem.h"
+#include "broker/server/leader.h"
+#include "broker/server/partitions.h"
+#include "broker/server/server.h"
+#include "broker/wire/batch.h"
+
+// A task about one partition.
+struct change {
+    struct ktask task;
+    struct kwork work;
+    struct kpart_epoch_end diverging; // FIND_EPOCH: of the leader's log
+};
+
+static void on_changed(struct kbroker *b, struct ktask *t);
+
+static struct change *begin_change(struct kbroker *b, struct kpartition *p, enum ktask_op op)
+{
+    struct change *c = mem_zalloc(sizeof(*c));
+    kleader_move(p, KFOLLOW_BUSY);
+    c->work.partition = p;
+    c->task = (struct ktask){.op = op, .work = &c->work, .work_n = 1, .done = on_changed};
+    kstore_put(&b->store, &c->task);
+    return c;
+}
+
+// What was deleted at the leader goes here as well, once it is below the high watermark.
+static void follow_start(struct kbroker *b, struct kpartition *p)
+{
+    int64_t start = p->follow.leader_start;
+    if (start > p->core.log.start && start <= p->core.high_watermark) {
+        begin_change(b, p, KTASK_DELETE_RECORDS)->work.delete_before = start;
+    }
+}
+
+static void end_change(struct kbroker *b, const struct kwork *w, size_t appended)
+{
+    struct kpartition *p = w->partition;
+    kpartition_saw(b, p, w, w->error ? 0 : appended);
+    if (p->follow.state != KFOLLOW_BUSY) {
+        return;
+    }
+    if (w->error) {
+        log_some(&b->env->log, LOG_WARN, LOG_ONE, 0,
+                 "%.*s-%d cannot take what its leader has sent: %s", SLICE_ARG(p->topic->is->name),
+                 p->index, kerr_name(w->error));
+        kleader_retry(b, p);
+        return;
+    }
+    kleader_move(p, KFOLLOW_DUE);
+    follow_start(b, p);
+}
+
+static void on_changed(struct kbroker *b, struct ktask *t)
+{
+    struct change *c = (struct change *)t;
+    struct kpartition *p = c->work.partition;
+    if (t->op == KTASK_FIND_EPOCH && p->follow.state == KFOLLOW_BUSY && !c->work.error) {
+        struct plog_epoch_end ours = c->work.epoch_end.out;
+        kpartition_step(b, p,
+                        (struct kpart_event){.type = KPART_RECEIVED,
+                                             .received = {.epoch = p->core.epoch,
+                                                          .diverging = c->diverging,
+                                                          .ours = {ours.epoch, ours.end_offset}}});
+    } else {
+        end_change(b, &c->work, 0);
+    }
+    mem_free(c);
+}
+
+void kreplicas_truncate(struct kbroker *b, struct kpartition *p, int64_t offset)
+{
+    if (offset < p->core.high_watermark) {
+        log_warn(&b->env->log,
+                 "%.*s-%d: committed records from offset %lld to %lld are removed, because the "
+                 "leader, broker %d, lacks them",
+                 SLICE_ARG(p->topic->is->name), p->index, (long long)offset,
+                 (long long)p->core.high_watermark - 1, p->core.leader);
+    }
+    begin_change(b, p, KTASK_TRUNCATE)->work.truncate = offset;
+}
+
+// ---- records
+
+static void on_appended(struct kbroker *b, struct ktask *t)
+{
+    for (int32_t i = 0; i < t->work_n; i++) {
+        end_change(b, &t->work[i], t->work[i].follow.n);
+    }
+    t->work_n = 0;
+}
+
+void kreplicas_append(struct kbroker *b, struct kpartition *p)
+{
+    struct kleader *l = p->follow.leader;
+    struct ktask *t = &l->append;
+    mem_grow((void **)&t->work, &l->append_cap, (size_t)t->work_n + 1, sizeof(*t->work));
+    t->work[t->work_n++] = (struct kwork){.partition = p, .follow = l->records};
+    kleader_move(p, KFOLLOW_BUSY);
+    if (p->throttles_follower) {
+        kreplica_rate_add(&b->replicas.fetched, b->env->now, l->records.n);
+    }
+}
+
+// A leader sends from its file. If it is deposed meanwhile and rewrites the file, the answer can
+// begin with its own records and go on with those of its successor.
+static bool has_later_epoch(struct slice records, int32_t epoch)
+{
+    struct kbatch batch;
+    while (records.n && kbatch_next(&records, &batch) == ERR_OK) {
+        if (batch.leader_epoch > epoch) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void receive(struct kbroker *b, struct kpartition *p,
+                    const struct fetch_response_partition *from)
+{
+    p->follow.leader->records = from->records;
+    p->follow.leader_start = from->log_start_offset;
+    kpartition_step(b, p,
+                    (struct kpart_event){.type = KPART_RECEIVED,
+                                         .received = {.epoch = p->core.epoch,
+                                                      .high_watermark = from->high_watermark,
+                                                      .has_records = from->records.n > 0,
+                                                      .diverging = {-1, -1}}});
+    if (!from->records.n) {
+        follow_start(b, p);
+    }
+}
+
+static void take_partition(struct kbroker *b, struct kpartition *p,
+                           const struct fetch_response_partition *from)
+{
+    if (from->error_code == KERR_OFFSET_OUT_OF_RANGE && from->log_start_offset > p->core.log.end) {
+        kreplicas_truncate(b, p, from->log_start_offset); // what is missing was deleted
+    } else if (from->error_code == KERR_OFFSET_OUT_OF_RANGE) {
+        p->follow.lost = KLOST_END;
+        kleader_move(p, KFOLLOW_LOST);
+    } else if (from->error_code || has_later_epoch(from->records, p->core.epoch)) {
+        kleader_retry(b, p); // until both have heard of the latest decision
+    } else if (from->diverging_epoch.epoch >= 0) {
+        // Before the core can say where the logs part, the own log must say where that epoch ends.
+        struct change *c = begin_change(b, p, KTASK_FIND_EPOCH);
+        c->work.epoch_end.wanted = from->diverging_epoch.epoch;
+        c->diverging =
+            (struct kpart_epoch_end){from->diverging_epoch.epoch, from->diverging_epoch.end_offset};
+    } else {
+        receive(b, p, from);
+    }
+}
+
+void kleader_take_records(struct kbroker *b, struct kleader *l, const struct fetch_response *a)
+{
+    must(l->append.work_n == 0);
+    for (int32_t i = 0; i < a->responses_n; i++) {
+        const struct fetch_response_topic *from = &a->responses[i];
+        const struct ktopic *t = ktopics_get(&b->topics, from->topic);
+        for (int32_t k = 0; k < from->partitions_n; k++) {
+            struct kpartition *p =
+                kleader_find(l, t, from->partitions[k].partition_index, KFOLLOW_ASKED);
+            if (p) {
+                take_partition(b, p, &from->partitions[k]);
+            }
+        }
+    }
+    if (l->append.work_n) {
+        kpeer_keep_answer(&l->peer, &l->answer);
+        l->append.op = KTASK_FOLLOW;
+        l->append.done = on_appended;
+        kstore_put(&b->store, &l->append);
+    }
+}
+
+// ---- a fetch outside of the leader's log
+
+// Kafka: AbstractFetcherThread.fetchOffsetAndTruncate
+static void take_offset(struct kbroker *b, struct kpartition *p,
+                        const struct list_offsets_response_partition *from)
+{
+    bool has_changed = p->follow.lost == KLOST_START && from->offset <= p->core.log.end;
+    if (from->error_code || from->offset < 0 || has_changed) {
+        kleader_retry(b, p);
+    } else if (p->follow.lost == KLOST_END && from->offset >= p->core.log.end) {
+        p->follow.lost = KLOST_START;
+        kleader_move(p, KFOLLOW_LOST);
+    } else {
+        kreplicas_truncate(b, p, from->offset);
+    }
+}
+
+void kleader_take_offsets(struct kbroker *b, struct kleader *l,
+                          const struct list_offsets_response *a)
+{
+    struct kpartition *p;
+    for (int32_t i = 0; i < a->topics_n; i++) {
+        const struct list_offsets_response_topic *from = &a->topics[i];
+        const struct ktopic *t = ktopics_get(&b->topics, from->name);
+        for (int32_t k = 0; k < from->partitions_n; k++) {
+            p = kleader_find(l, t, from->partitions[k].partition_index, KFOLLOW_SEEKING);
+            if (p) {
+                take_offset(b, p, &from->partitions[k]);
+            }
+        }
+    }
+    while ((p = TAILQ_FIRST(&l->with[KFOLLOW_SEEKING]))) { // not in the answer
+        kleader_retry(b, p);
+    }
+}
