@@ -508,7 +508,7 @@ static void look(void *ctx)
         return; // it has old nodes beside new ones
     }
     kzk_begin_term(k);
-    if (k->brokers_dirty || k->controller_dirty) {
+    if (k->born && (k->brokers_dirty || k->controller_dirty)) {
         mark_deletions(k);
     }
     if (k->brokers_dirty) {
