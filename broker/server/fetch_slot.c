@@ -126,7 +126,7 @@ static int32_t choose_replica(const struct kbroker *b, const struct kslot *x, st
         const struct kpart_replica *r = &core->replicas[i];
         const struct kcluster_broker *at = kbroker_find(b, r->id);
         if (at && r->id != b->self.id && r->in_sync && r->start <= offset && offset <= r->end &&
-            slice_eq(at->rack, rack) && (!best || r->end > best->end)) {
+            at->rack.p && slice_eq(at->rack, rack) && (!best || r->end > best->end)) {
             best = r;
         }
     }
