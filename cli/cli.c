@@ -124,6 +124,7 @@ static struct reeve *new_client(struct cli *c, const char *given, const char *se
     struct reeve_options o = {
         .servers = servers,
         .session_timeout_ms = c->opt.session_timeout_ms,
+        .answer_max = INT32_MAX, // an operator must be able to list and empty any node
         .read_only = c->opt.read_only,
         .log = on_log,
         .log_ctx = c,
