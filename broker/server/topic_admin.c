@@ -41,15 +41,18 @@ static bool check_assignments(struct kbroker *b, struct kadmin *a, struct kadmin
                       "a topic with an assignment has no numbers of partitions and replicas");
         return false;
     }
-    for (int32_t k = 0; k < q->assignments_n; k++) {
+    bool *seen = arena_zalloc(&a->request->mem, ((size_t)q->assignments_n + 1) * sizeof(*seen));
+    for (int32_t k = 0; k < q->assignments_n; k++) { // they may come in any order
         const struct create_topics_request_assignment *x = &q->assignments[k];
-        if (x->partition_index != k || x->broker_ids_n != q->assignments[0].broker_ids_n ||
+        if (x->partition_index < 0 || x->partition_index >= q->assignments_n ||
+            seen[x->partition_index] || x->broker_ids_n != q->assignments[0].broker_ids_n ||
             !kadmin_are_replicas(b, x->broker_ids, x->broker_ids_n)) {
             kadmin_refuse(a, i, KERR_INVALID_REPLICA_ASSIGNMENT,
                           "partitions must be numbered from 0, and have the same number of "
                           "replicas, on different brokers that run");
             return false;
         }
+        seen[x->partition_index] = true;
     }
     return true;
 }
@@ -158,7 +161,8 @@ static void create(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
     }
     struct kcluster_partition *p = kadmin_assign(b, ask, i->partitions, replicas);
     for (int32_t k = 0; k < q->assignments_n; k++) {
-        p[k].replicas = kcluster_ids_copy(&ask->mem, q->assignments[k].broker_ids, replicas);
+        p[q->assignments[k].partition_index].replicas =
+            kcluster_ids_copy(&ask->mem, q->assignments[k].broker_ids, replicas);
     }
     kadmin_ask(b, i, ask);
 }

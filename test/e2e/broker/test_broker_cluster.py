@@ -155,6 +155,18 @@ def delete_topic(broker, name):
     return ask_about_topic(broker, 20, 1, name)
 
 
+def test_an_assignment_names_its_partitions_in_any_order(pair):
+    def create(*places):
+        items = b"".join(struct.pack(">iii", index, 1, broker) for index, broker in places)
+        rest = struct.pack(">ihi", -1, -1, len(places)) + items + struct.pack(">i", 0)
+        return ask_about_topic(pair[0], 19, 0, "t", rest)
+
+    poll_until(lambda: "2 brokers" in kcat(pair[0], "-L"), 20, pair[0].log)
+    assert create((1, 1), (1, 2)) == create((0, 1), (2, 2)) == 39
+    assert create((1, 1), (0, 2)) == 0
+    poll_until(lambda: partitions(pair[0], "t") == [(2, [2]), (1, [1])], 20, pair[0].log)
+
+
 def test_too_few_replicas_refuse_a_record_before_it_is_stored(make_server, make_broker):
     zk = make_server({"tickTime": 500})
     first, second = [make_broker(zookeeper=zk.hosts, broker_id=i, default_replication_factor=2,
