@@ -63,6 +63,7 @@ enum err secure_connections(struct env *env, const struct config *c)
     }
     return env_uv_secure(env,
                          &(struct env_uv_keys){.settings = for_clients ? &clients : NULL,
+                                               .record_per_frame = true,
                                                .reload = c->client_reload,
                                                .answer_ms = (int32_t)c->ssl_answer_ms},
                          &(struct env_uv_keys){.settings = for_servers ? &servers : NULL,

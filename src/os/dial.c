@@ -166,7 +166,8 @@ static int result_of(int fd, int status)
 static bool win(struct dial *d, int fd, struct tls *tls)
 {
     struct env_uv *e = d->timer.data;
-    struct env_event ev = {.type = ENV_DIALED, .conn = sock_adopt(e, fd, tls)};
+    struct env_event ev = {.type = ENV_DIALED,
+                           .conn = sock_adopt(e, (struct stream){.fd = fd, .tls = tls})};
     if (!ev.conn) {
         return false;
     }

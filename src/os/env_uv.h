@@ -28,6 +28,9 @@ struct env_uv_keys {
     const struct tls_settings *settings; // NULL: there is no TLS. The texts must outlive env
     bool reload;                         // the files are read again when they change
     int32_t answer_ms;                   // how long a peer may take for an answer in a handshake
+    // Each send consists of frames that begin with their length, and no two share a TLS record.
+    // kazoo would not see the second one until more bytes arrive.
+    bool record_per_frame;
 };
 
 // Needed before the first listen() or dial() with TLS, at most once. If changed files are wrong,

@@ -91,7 +91,8 @@ static void on_accept_failed(struct env_uv *e, int error)
 
 static void accepted(struct env_uv *e, const struct peer *p)
 {
-    struct env_event ev = {.type = ENV_ACCEPT, .conn = sock_adopt(e, p->fd, p->tls)};
+    struct stream s = {.fd = p->fd, .tls = p->tls, .record_per_frame = p->record_per_frame};
+    struct env_event ev = {.type = ENV_ACCEPT, .conn = sock_adopt(e, s)};
     ev.accept.listener = p->listener;
     ev.accept.peer = p->addr;
     ev.accept.local = p->local;

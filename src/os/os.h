@@ -161,9 +161,9 @@ void sock_close(struct env *env, uint32_t conn);
 void sock_watch(struct env *env, uint32_t conn, bool probes, int32_t unacked_ms);
 void sock_pause(struct env *env, uint32_t conn, bool paused);
 bool sock_is_host(struct env *env, uint32_t conn, const struct slice *hosts, size_t n);
-// Makes a connection of a connected socket and returns its id. tls: its handshake is complete;
+// Makes a connection of a connected socket and returns its id. s.tls: its handshake is complete;
 // NULL: plaintext. 0: that is impossible, and the socket is closed.
-uint32_t sock_adopt(struct env_uv *e, int fd, struct tls *tls);
+uint32_t sock_adopt(struct env_uv *e, struct stream s);
 
 // listener.c
 void listener_init(struct env_uv *e);
@@ -201,9 +201,10 @@ struct peer {
     char host[NAME_HOST_MAX];    // DIALED: the name to which the certificate must belong
     uint16_t port;
 
-    struct tls *tls;   // NULL: it speaks plaintext, where that is allowed
-    char *name;        // of its certificate; NULL: none
-    char why[TLS_WHY]; // fd -1: the reason
+    struct tls *tls;       // NULL: it speaks plaintext, where that is allowed
+    bool record_per_frame; // as its keys say
+    char *name;            // of its certificate; NULL: none
+    char why[TLS_WHY];     // fd -1: the reason
     struct peer *next;
 };
 
@@ -219,7 +220,7 @@ void secure_say_failed(struct env_uv *e, const struct peer *p);
 struct keys {
     const struct logger *log;
     struct tls_settings settings;
-    bool reload;
+    bool reload, record_per_frame;
     int32_t answer_ms;
     struct tls_context *context;
     uint64_t seen, changing; // the state of the files at the last read, and since

@@ -182,6 +182,7 @@ static bool begin(struct handshake *k)
         refuse(k, "it has disconnected without a word");
     } else if (first == TLS_FIRST_BYTE) {
         p->tls = tls_new(keys_of(s, p)->context, p->dial ? p->host : NULL);
+        p->record_per_frame = keys_of(s, p)->record_per_frame;
         if (!p->tls) {
             refuse(k, "there is no memory for TLS");
         }
@@ -475,6 +476,7 @@ static enum err read_keys(struct secure *s, struct keys *k, const struct env_uv_
     k->log = &s->e->env.log;
     k->settings = *from->settings;
     k->reload = from->reload;
+    k->record_per_frame = from->record_per_frame;
     k->answer_ms = from->answer_ms;
     return keys_read(k);
 }

@@ -387,10 +387,10 @@ bool sock_is_host(struct env *env, uint32_t id, const struct slice *hosts, size_
     return !c->stream.tls;
 }
 
-uint32_t sock_adopt(struct env_uv *e, int fd, struct tls *tls)
+uint32_t sock_adopt(struct env_uv *e, struct stream s)
 {
     struct conn *c = mem_alloc(sizeof(*c));
-    *c = (struct conn){.poll = {.fd = fd, .on_ready = on_ready}, .stream = {.fd = fd, .tls = tls}};
+    *c = (struct conn){.poll = {.fd = s.fd, .on_ready = on_ready}, .stream = s};
     if (!poller_watch(&e->poller, &c->poll, EPOLLIN)) {
         stream_fini(&c->stream);
         mem_free(c);

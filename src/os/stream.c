@@ -174,15 +174,29 @@ static void send_sealed(struct stream *s, struct stream_buffers *m, const struct
     }
 }
 
+// The bytes that may share a record. Text, like the answer to a four letter word, has no frames.
+static size_t sealed_together(const struct stream *s, struct slice bytes)
+{
+    bool frame = s->record_per_frame && bytes.n >= 4 && be32_get(bytes.p) <= bytes.n - 4;
+    return frame ? 4 + (size_t)be32_get(bytes.p) : bytes.n;
+}
+
 static void encrypt(struct stream *s, struct stream_buffers *m, struct slice bytes)
 {
-    struct tls_io io = sealed_room(m, tls_room_for(bytes.n));
-    size_t taken;
-    if (tls_write(s->tls, &io, bytes.p, bytes.n, &taken) == TLS_OK && taken == bytes.n) {
-        send_sealed(s, m, &io);
-    } else {
-        fail(s, ERR_IO);
+    size_t room = 0;
+    for (size_t at = 0, n; at < bytes.n; at += n) {
+        n = sealed_together(s, slice_skip(bytes, at));
+        room += tls_room_for(n);
     }
+    struct tls_io io = sealed_room(m, room);
+    for (size_t at = 0, n, taken; at < bytes.n; at += n) {
+        n = sealed_together(s, slice_skip(bytes, at));
+        if (tls_write(s->tls, &io, bytes.p + at, n, &taken) != TLS_OK || taken != n) {
+            fail(s, ERR_IO);
+            return;
+        }
+    }
+    send_sealed(s, m, &io);
 }
 
 void stream_send(struct stream *s, struct stream_buffers *m, struct buf *b, struct file_part f)

@@ -27,6 +27,7 @@ struct stream {
     enum err send_failed;  // why nothing can be sent any more; the unsent bytes are dropped
     struct tls *tls;       // NULL: plaintext
     struct unsent *unsent; // what a full socket did not accept, encrypted; NULL: nothing
+    bool record_per_frame; // see struct env_uv_keys
 };
 
 // The memory of one thread, which all streams share.

@@ -112,6 +112,18 @@ def test_client(secure, keys):
 
 
 @harness.best_of_three
+def test_each_frame_has_its_own_record(secure, keys):
+    """kazoo waits for the socket after each frame, even if it has decrypted the next one."""
+    server = secure()
+    with socket.create_connection(("127.0.0.1", server.secure_port), timeout=30) as s, \
+            context(keys).wrap_socket(s, server_hostname="localhost") as t:
+        t.sendall(zk.buf(bytes(12) + zk.i32(10000) + bytes(8) + zk.buf(bytes(16))))
+        assert t.recv(1000)
+        t.sendall(zk.buf(zk.i32(-2) + zk.i32(zk.PING)) * 500)
+        for _ in range(500):
+            assert len(t.recv(1000)) == 20
+
+
 def test_refused_clients(secure, keys):
     """Each wrong client is refused at once, and the log says why."""
     server = secure()

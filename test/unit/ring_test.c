@@ -49,7 +49,7 @@ static void send_rounds(bool with_ring)
         assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
         setsockopt(fds[0], SOL_SOCKET, SO_SNDBUF, &room, sizeof(room));
         pairs[i].peer = fds[1];
-        v[i] = (struct env_output){sock_adopt(e, fds[0], NULL), &pairs[i].out};
+        v[i] = (struct env_output){sock_adopt(e, (struct stream){.fd = fds[0]}), &pairs[i].out};
     }
     close(pairs[CONNS - 1].peer);
     size_t ahead = 0;
