@@ -61,6 +61,7 @@ enum err plog_roll(struct plog *log)
     if (!e && log->segments_n == 1 && log->recovery_point <= old->base) {
         e = log->env->ops->sync_dir(log->env, log->path);
     }
+    e = e ? e : plog_txnindex_write(log, old->base);
     e = e ? e : plog_write_snapshot(log);
     e = e ? e : plog_segment_write_indexes(old, log->env, log->path);
     e = e ? e : plog_add_segment(log, log->end);
@@ -87,7 +88,7 @@ static bool must_roll(const struct plog *log, size_t n, int64_t last_offset, int
 // ---- writing
 
 // One batch that is in the file: everything that follows from the log learns of it.
-static enum err note(struct plog *log, const struct kbatch *b, uint64_t at)
+static void note(struct plog *log, const struct kbatch *b, uint64_t at)
 {
     plog_segment_note(plog_active(log), b, at, log->conf.index_interval_bytes);
     if (b->leader_epoch > plog_epochs_latest(&log->epochs)) {
@@ -95,18 +96,18 @@ static enum err note(struct plog *log, const struct kbatch *b, uint64_t at)
     }
     log->end = kbatch_last_offset(b) + 1;
     if (b->attributes & KBATCH_CONTROL) {
-        return plog_txn_end(log, b, plog_active(log)->base);
+        plog_txn_end(log, b, false);
+    } else {
+        plog_producers_note(&log->producers, b);
     }
-    plog_producers_note(&log->producers, b);
-    return ERR_OK;
 }
 
 // Writes whole batches behind the log's end. After an error the log is as before.
 static int16_t write_batches(struct plog *log, struct slice batches, int64_t last_offset,
                              int64_t latest_ms)
 {
-    enum err e = ERR_OK;
-    if (must_roll(log, batches.n, last_offset, latest_ms)) {
+    enum err e = plog_txnindex_write(log, plog_active(log)->base);
+    if (!e && must_roll(log, batches.n, last_offset, latest_ms)) {
         e = plog_roll(log);
     }
     struct plog_segment *s = plog_active(log);
@@ -124,8 +125,12 @@ static int16_t write_batches(struct plog *log, struct slice batches, int64_t las
     while (!e && batches.n) {
         e = kbatch_next(&batches, &b);
         must(!e);
-        e = note(log, &b, at);
+        note(log, &b, at);
         at += b.bytes.n;
+    }
+    if (!e) {
+        e = plog_txnindex_write(log, s->base);
+        e = e == ERR_NOSPACE ? ERR_OK : e;
     }
     if (e) {
         plog_fail(log, e, "an append");

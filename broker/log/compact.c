@@ -74,7 +74,8 @@ static bool may_take(struct plog *log, size_t i, struct wall now, bool *overdue)
 static size_t count_sources(struct plog *log, struct wall now, double *ratio)
 {
     *ratio = 0;
-    if (log->failed || !log->conf.cleanup_compact || now.ms < log->compact_from.ms) {
+    if (log->failed || log->unlisted.n || !log->conf.cleanup_compact ||
+        now.ms < log->compact_from.ms) {
         return 0;
     }
     int64_t dirty_from = log->entry->fact[PLOG_FACT_COMPACTED];

@@ -141,6 +141,7 @@ enum err plog_reset(struct plog *log, int64_t offset)
     log->start = log->high_watermark = log->recovery_point = offset;
     plog_epochs_cut(&log->epochs, offset, offset);
     plog_producers_clear(&log->producers);
+    log->unlisted.n = 0;
     e = plog_trim_snapshots(log, -1);
     return e ? plog_fail(log, e, "a truncation") : ERR_OK;
 }

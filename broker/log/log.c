@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "broker/log/folder.h"
 #include "broker/log/topicid.h"
+#include "broker/log/txnindex.h"
 
 struct plog_conf plog_conf_default(void)
 {
@@ -117,6 +118,7 @@ static void free_log(struct plog **lp)
     must(log->gathered.n == 0);
     buf_fini(&log->gathered.bytes);
     mem_free(log->gathered.v);
+    mem_free(log->unlisted.v);
     for (size_t i = 0; i < log->segments_n; i++) {
         plog_segment_fini(&log->segments[i]);
     }
@@ -184,7 +186,8 @@ static enum err close_clean(struct plog *log)
         return ERR_OK; // the files are as the last clean stop has left them
     }
     log->closing = true;
-    enum err e = plog_write_snapshot(log);
+    enum err e = plog_txnindex_write(log, plog_active(log)->base);
+    e = e ? e : plog_write_snapshot(log);
     e = e ? e : plog_segment_write_indexes(plog_active(log), log->env, log->path);
     return e ? e : plog_flush(log);
 }

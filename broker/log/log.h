@@ -31,6 +31,17 @@ struct plog_gathered {
     int64_t latest_ms;
 };
 
+struct plog_aborted {
+    int64_t producer_id;
+    int64_t first, last; // offsets; the last is the marker's
+    int64_t stable;      // last stable offset behind the marker
+};
+
+struct plog_aborted_list {
+    struct plog_aborted *v;
+    size_t n, cap;
+};
+
 struct plog {
     struct env *env;
     struct plog_dir *dir;
@@ -45,6 +56,9 @@ struct plog {
     struct plog_epochs epochs;
     struct plog_producers producers;
     struct plog_gathered gathered;
+    // Aborted transactions that the active segment's index lacks, because the disk is full. Readers
+    // find them here, and nothing is appended or compacted until they are written.
+    struct plog_aborted_list unlisted;
     struct plog_sync *sync;             // under way
     struct plog_compaction *compaction; // the same
     struct wall compact_from;           // not before, because the last one has failed

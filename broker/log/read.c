@@ -194,6 +194,9 @@ enum err plog_each_aborted(struct plog *log, int64_t from, int64_t to,
     for (size_t i = segment_of(log, from); i < log->segments_n && !e && !all; i++) {
         l.n = 0;
         e = plog_txnindex_load(log->env, log->path, log->segments[i].base, &l);
+        for (size_t j = 0; i + 1 == log->segments_n && j < log->unlisted.n; j++) {
+            plog_aborted_add(&l, log->unlisted.v[j]);
+        }
         for (size_t j = 0; j < l.n && !all; j++) {
             const struct plog_aborted *a = &l.v[j];
             if (a->last >= from && a->first < to) {

@@ -97,7 +97,9 @@ static enum err replay_batch(struct plog *log, struct plog_walk *w, int64_t base
     }
     if (b.attributes & KBATCH_CONTROL) {
         e = plog_walk_look(w, true, &b);
-        e = e ? e : plog_txn_end(log, &b, base >= rebuilt ? base : -1);
+        if (!e) {
+            plog_txn_end(log, &b, base < rebuilt);
+        }
     } else {
         plog_producers_note(&log->producers, &b);
     }
@@ -131,12 +133,14 @@ static enum err replay(struct plog *log, size_t i, int64_t from, int64_t rebuilt
         plog_walk_fini(&w);
     }
     plog_file_drop(&f);
-    return e == ERR_NOTFOUND ? ERR_OK : e;
+    e = e == ERR_NOTFOUND ? plog_txnindex_write(log, s->base) : e;
+    return e == ERR_NOSPACE && log->unlisted.n && s == plog_active(log) ? ERR_OK : e;
 }
 
 enum err plog_load_producers(struct plog *log, int64_t rebuilt, struct wall now)
 {
     plog_producers_clear(&log->producers);
+    log->unlisted.n = 0;
     // Without a snapshot only what is read anyway is worth reading: a log may be large, and
     // producers that wrote long ago do not repeat a batch.
     int64_t from = rebuilt < plog_active(log)->base ? rebuilt : plog_active(log)->base;

@@ -3,6 +3,12 @@
 
 enum { ENTRY = 34 };
 
+void plog_aborted_add(struct plog_aborted_list *l, struct plog_aborted a)
+{
+    mem_grow((void **)&l->v, &l->cap, l->n + 1, sizeof(*l->v));
+    l->v[l->n++] = a;
+}
+
 void plog_txnindex_encode(struct buf *b, const struct plog_aborted *a)
 {
     kout_i16(b, 0); // version
@@ -26,8 +32,7 @@ enum err plog_txnindex_load(struct env *env, const char *dir, int64_t segment_ba
         a.first = kin_i64(&in);
         a.last = kin_i64(&in);
         a.stable = kin_i64(&in);
-        mem_grow((void **)&l->v, &l->cap, l->n + 1, sizeof(*l->v));
-        l->v[l->n++] = a;
+        plog_aborted_add(l, a);
     }
     buf_fini(&b);
     return e == ERR_NOTFOUND ? ERR_OK : e;
@@ -52,23 +57,35 @@ static enum err append(struct plog *log, int64_t segment_base, const struct buf 
     return e;
 }
 
-// Kafka: ProducerAppendInfo.appendEndTxnMarker, AbortedTxn.
-enum err plog_txn_end(struct plog *log, const struct kbatch *b, int64_t segment_base)
+enum err plog_txnindex_write(struct plog *log, int64_t segment_base)
 {
-    struct plog_marker m = plog_marker_of(b);
-    if (!m.is_marker) {
-        return ERR_OK;
-    }
-    int64_t first = plog_producers_end_txn(&log->producers, b, &m);
-    if (segment_base < 0 || !m.aborted || first < 0) {
-        return ERR_OK;
-    }
-    int64_t open = plog_producers_open_txn(&log->producers);
-    struct plog_aborted a = {b->producer_id, first, b->base_offset,
-                             open >= 0 ? open : b->base_offset + 1};
+    struct plog_aborted_list *l = &log->unlisted;
     struct buf entry = {0};
-    plog_txnindex_encode(&entry, &a);
-    enum err e = append(log, segment_base, &entry);
+    enum err e = ERR_OK;
+    size_t done = 0;
+    while (done < l->n && !e) {
+        buf_clear(&entry);
+        plog_txnindex_encode(&entry, &l->v[done]);
+        e = append(log, segment_base, &entry);
+        done += !e;
+    }
+    if (done) {
+        l->n -= done;
+        memmove(l->v, l->v + done, l->n * sizeof(*l->v));
+    }
     buf_fini(&entry);
     return e;
+}
+
+// Kafka: ProducerAppendInfo.appendEndTxnMarker, AbortedTxn.
+void plog_txn_end(struct plog *log, const struct kbatch *b, bool listed)
+{
+    struct plog_marker m = plog_marker_of(b);
+    int64_t first = m.is_marker ? plog_producers_end_txn(&log->producers, b, &m) : -1;
+    if (listed || !m.aborted || first < 0) {
+        return;
+    }
+    int64_t open = plog_producers_open_txn(&log->producers);
+    plog_aborted_add(&log->unlisted, (struct plog_aborted){b->producer_id, first, b->base_offset,
+                                                           open >= 0 ? open : b->base_offset + 1});
 }

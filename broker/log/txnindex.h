@@ -6,22 +6,14 @@
 
 #include "broker/log/log.h"
 
-struct plog_aborted {
-    int64_t producer_id;
-    int64_t first, last; // offsets; the last is the marker's
-    int64_t stable;      // last stable offset behind the marker
-};
-
-struct plog_aborted_list {
-    struct plog_aborted *v;
-    size_t n, cap;
-};
-
+void plog_aborted_add(struct plog_aborted_list *l, struct plog_aborted a);
 // Adds the entries of a segment. No file is no error.
 must_check enum err plog_txnindex_load(struct env *env, const char *dir, int64_t segment_base,
                                        struct plog_aborted_list *l);
 void plog_txnindex_encode(struct buf *b, const struct plog_aborted *a);
 
-// A control batch that is in the log: ends the producer's transaction. An aborted one is entered
-// into the index of the segment with this base; -1: it stands there already.
-must_check enum err plog_txn_end(struct plog *log, const struct kbatch *b, int64_t segment_base);
+// A control batch that is in the log: ends the producer's transaction. An aborted one is added to
+// log->unlisted, unless it is in its index already.
+void plog_txn_end(struct plog *log, const struct kbatch *b, bool listed);
+// Moves log->unlisted into the index of the segment with this base.
+must_check enum err plog_txnindex_write(struct plog *log, int64_t segment_base);

@@ -14,7 +14,7 @@
 #include "broker/server/server.h"
 #include "sim/broker/user.h"
 
-static bool has_intact(const struct partition *p, unsigned among)
+bool truth_has_intact(const struct partition *p, unsigned among)
 {
     for (int32_t id = 0; id < BROKERS_MAX; id++) {
         if (among & 1U << id && !p->replicas[id].crashed) {
@@ -157,7 +157,7 @@ static void check_leader(struct truth *truth, struct partition *p, int32_t id,
     if (core->epoch < p->epoch || core->log.end >= p->end || p->topic->deleted || truth->lost) {
         return;
     }
-    if (!p->replicas[id].damaged || has_intact(p, p->in_sync)) {
+    if (!p->replicas[id].damaged || (p->had_intact && truth_has_intact(p, p->in_sync))) {
         report_fail(&truth->w->report,
                     "broker %d leads %s in epoch %d without the committed records from %" PRId64
                     " on",
@@ -238,7 +238,7 @@ bool truth_allows_loss(struct truth *truth, int32_t id)
     for (const struct topic *t = truth->topics; t; t = t->older) {
         for (int32_t i = 0; i < t->partitions_n && !t->deleted; i++) {
             const struct partition *p = &t->partitions[i];
-            if (p->in_sync & 1U << id && !has_intact(p, p->in_sync & live)) {
+            if (p->in_sync & 1U << id && !truth_has_intact(p, p->in_sync & live)) {
                 report_line(&truth->w->report, "broker %d keeps its data for %s", id, p->name);
                 return false;
             }

@@ -54,6 +54,7 @@ struct partition {
     int32_t leader, epoch;
     unsigned assigned, in_sync;
     bool moving;
+    bool had_intact; // an in-sync replica had not crashed when the epoch began
 
     int32_t *leaders; // who has acted as the leader of each epoch; -1: nobody
     size_t leaders_n, leaders_cap;
@@ -115,6 +116,7 @@ struct topic *truth_topic_of(const struct truth *truth, int64_t created);
 void truth_check_broker(struct truth *truth, int32_t id, const struct kbroker *b);
 void truth_check_in_sync(struct truth *truth, struct partition *p);
 bool truth_leads(const struct partition *p, int32_t id); // and knows its present epoch
+bool truth_has_intact(const struct partition *p, unsigned among);
 void truth_on_loss(struct truth *truth, const struct partition *p);
 uint32_t truth_sum_of_log(const struct truth *truth, const struct partition *p, int32_t id);
 void truth_on_exit(struct truth *truth, int32_t id);

@@ -90,6 +90,7 @@ static void take_state(struct truth *truth, struct partition *p,
     if (truth->unclean && p->in_sync && !(p->in_sync & in_sync)) {
         truth_on_loss(truth, p);
     }
+    p->had_intact = is->leader_epoch == p->epoch ? p->had_intact : truth_has_intact(p, in_sync);
     p->leader = is->leader;
     p->epoch = is->leader_epoch;
     p->in_sync = in_sync;

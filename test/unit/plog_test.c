@@ -406,6 +406,38 @@ static void test_a_follower_begins_inside_a_batch(void **state)
     pkit_fini(&k);
 }
 
+static void count_aborted(void *ctx, int64_t producer_id, int64_t first_offset)
+{
+    assert_int_equal(producer_id, 5);
+    assert_int_equal(first_offset, 0);
+    ++*(int *)ctx;
+}
+
+static void test_an_abort_whose_index_finds_no_space(void **state)
+{
+    (void)state;
+    enum { MARKER_BYTES = 78 };
+    struct pkit k;
+    struct plog_appended r;
+    int n = 0;
+    pkit_init(&k, 1);
+    pkit_must_open(&k);
+    struct pkit_batch b = {
+        .tag = "a", .n = 1, .ms = k.now.ms, .producer = 5, .attributes = KBATCH_TRANSACTIONAL};
+    assert_int_equal(pkit_append(&k, &b).error, KERR_NONE);
+    crashdisk_set_capacity(k.f->disk, crashdisk_used(k.f->disk) + MARKER_BYTES + 10);
+    plog_end_txn(k.log, &(struct plog_txn){.producer_id = 5}, 0, k.now, &r);
+    assert_int_equal(r.error, KERR_NONE);
+    assert_int_equal(plog_each_aborted(k.log, 0, 2, count_aborted, &n), ERR_OK);
+    assert_int_equal(n, 1);
+    crashdisk_set_capacity(k.f->disk, UINT64_MAX);
+    pkit_put(&k, "b", 1);
+    pkit_reopen(&k, true);
+    assert_int_equal(plog_each_aborted(k.log, 0, 3, count_aborted, &n), ERR_OK);
+    assert_int_equal(n, 2);
+    pkit_fini(&k);
+}
+
 // Retention makes space, although the active segment cannot end.
 static void test_retention_on_a_full_disk(void **state)
 {
@@ -690,6 +722,7 @@ static void test_power_fails_after_an_empty_log_was_closed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_an_abort_whose_index_finds_no_space),
         cmocka_unit_test(test_a_follower_begins_inside_a_batch),
         cmocka_unit_test(test_append_and_read),
         cmocka_unit_test(test_segments_and_their_files),
