@@ -194,7 +194,7 @@ static void go_on_stopping(struct kbroker *b)
         kadmins_drop(b);
         kcontrol_drop(b);
         kby_use_drop(b);
-        ktopics_close(b);
+        ktopics_update(b);
     }
     if (b->closing && !b->leaving && kstore_is_idle(&b->store)) {
         b->leaving = true;
@@ -425,6 +425,10 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
 
 void kbroker_turn(struct kbroker *b)
 {
+    if (b->store.dirs_changed) {
+        b->store.dirs_changed = false;
+        ktopics_update(b);
+    }
     if (b->topics_changed) {
         b->topics_changed = false;
         kby_use_check(b);

@@ -322,7 +322,7 @@ void kcontrol_run(struct kbroker *b)
     for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
         const struct ktopic *t = (struct ktopic *)x;
         for (int32_t i = 0; i < t->partitions_n && !t->is->deleting; i++) {
-            if (t->partitions[i]->state == KPARTITION_BROKEN) {
+            if (t->partitions[i]->state == KPARTITION_BROKEN || t->partitions[i]->no_space) {
                 kcluster_ask_wish(ask, t->is->name, i);
             }
         }

@@ -35,6 +35,10 @@ void kserve_describe_log_dirs(struct kbroker *b, struct krequest *r)
     for (size_t dir = 0; dir < b->set->dirs_n; dir++) {
         struct describe_log_dirs_response_result *to = &a->results[dir];
         to->log_dir = slice_str(b->set->dirs[dir]);
+        if (b->store.dirs_failed[dir]) {
+            to->error_code = KERR_KAFKA_STORAGE_ERROR;
+            continue;
+        }
         to->topics = krequest_make(r, &kmsg_describe_log_dirs_response_topic, (int32_t)n);
         for (size_t i = 0; i < n; i++) {
             const struct describe_log_dirs_request_topic *wanted = all ? NULL : &q->topics[i];

@@ -53,6 +53,16 @@ static struct plog_conf conf_of(const struct kbroker *b, const struct ktopic_con
     return conf;
 }
 
+// Whether this broker cannot have records of the partition that anybody relies on.
+static bool is_new(const struct kbroker *b, const struct kpartition *p)
+{
+    const struct kcluster_partition *is = kruling_known(p);
+    const struct kcluster_broker *self = kbroker_find(b, b->self.id);
+    bool is_young = is->version == 0 && self && is->written > self->epoch;
+    bool was_open = p->is.segments && !p->removed;
+    return !was_open && (is_young || !kcluster_ids_have(is->isr, is->isr_n, b->self.id));
+}
+
 static void begin(struct kbroker *b, struct kpartition *p, enum ktask_op op, int32_t epoch)
 {
     struct move *m = mem_zalloc(sizeof(*m));
@@ -65,6 +75,7 @@ static void begin(struct kbroker *b, struct kpartition *p, enum ktask_op op, int
         m->work.open.id.topic = slice_of(m->name, name.n);
         m->work.open.id.partition = p->index;
         memcpy(m->work.open.id.topic_id, p->topic->is->id, sizeof(p->topic->is->id));
+        m->work.open.is_new = op == KTASK_OPEN && is_new(b, p);
         m->work.open.conf = conf_of(b, &p->topic->conf);
         m->work.open.conf.internal = p->user != NULL;
         m->work.open.flush_messages = p->topic->conf.flush_messages;
@@ -232,6 +243,14 @@ static bool must_delete(const struct kbroker *b, const struct kpartition *p)
     return p->topic && !p->removed && !b->closing && (p->topic->is->deleting || kruling_deletes(p));
 }
 
+// The last in-sync replica serves as well as it can, also its followers, until one of them has
+// caught up.
+static bool must_go_offline(const struct kbroker *b, const struct kpartition *p,
+                            const struct kcluster_partition *is)
+{
+    return b->store.dirs_failed[p->dir] && (is->isr_n != 1 || is->isr[0] != b->self.id);
+}
+
 // The next step of one partition, if there is one.
 static void update(struct kbroker *b, struct kpartition *p, bool configure)
 {
@@ -249,6 +268,10 @@ static void update(struct kbroker *b, struct kpartition *p, bool configure)
         stop_core(b, p);
         bool delete = p->topic && !b->closing && !kruling_keeps(p);
         begin(b, p, delete ? KTASK_DELETE : KTASK_CLOSE, -1);
+    } else if (p->state == KPARTITION_OPEN && must_go_offline(b, p, is)) {
+        p->state = KPARTITION_CLOSING;
+        stop_core(b, p);
+        begin(b, p, KTASK_CLOSE, -1);
     } else if (p->state == KPARTITION_OPEN && leads && p->core.role == KPART_LEADER) {
         kisr_on_decision(b, p, is);
         if (epoch > p->core.epoch || configure) {
@@ -294,10 +317,11 @@ static void on_moved(struct kbroker *b, struct ktask *task)
     kpartition_saw(b, p, task->work, 0);
     switch (task->op) {
     case KTASK_OPEN:
+        b->control.offline_changed |= error || p->no_space;
         p->no_space = task->work->open.no_space;
+        p->removed = false;
         if (error) {
             p->state = KPARTITION_BROKEN;
-            b->store.offline_changed = true;
         } else {
             enter(b, p, task->work->epoch);
         }
@@ -311,6 +335,10 @@ static void on_moved(struct kbroker *b, struct ktask *task)
     case KTASK_DELETE:
         p->removed = task->op == KTASK_DELETE;
         p->state = KPARTITION_ELSEWHERE;
+        if (!p->removed && b->store.dirs_failed[p->dir]) {
+            p->state = KPARTITION_BROKEN;
+            b->control.offline_changed = true;
+        }
         break;
     default:
         break;

@@ -15,14 +15,19 @@ static int16_t error_of(enum err e)
     return e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
-// The directory that has the log, or else the one with the fewest.
+// The directory that has the log, or else the sound one with the fewest.
 static enum err open_log(struct kstore *s, struct kwork *w, struct wall now)
 {
     struct kpartition *p = w->partition;
     enum err e = ERR_NOTFOUND;
     size_t best = 0;
     for (size_t i = 0; i < s->dirs_n && e == ERR_NOTFOUND; i++) {
-        best = s->dirs_used[i] < s->dirs_used[best] ? i : best;
+        if (!s->dirs_failed[i] && (s->dirs_failed[best] || s->dirs_used[i] < s->dirs_used[best])) {
+            best = i;
+        }
+        if (s->dirs_failed[i] && w->open.is_new) {
+            continue;
+        }
         e = plog_open(s->dirs[i], &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING, now, &p->log);
         p->dir = i;
     }
@@ -334,6 +339,7 @@ void kstore_init(struct kstore *s, struct env *env, struct plog_dir **dirs, size
                          .dirs = dirs,
                          .dirs_n = dirs_n,
                          .dirs_used = mem_zalloc((dirs_n + 1) * sizeof(size_t)),
+                         .dirs_failed = mem_zalloc((dirs_n + 1) * sizeof(bool)),
                          .job = {.run = run, .owner = s},
                          .sync_job = {.run = run_syncs, .owner = s},
                          .compact = {.job = {.run = kcompact_run, .owner = &s->compact}}};
@@ -350,6 +356,7 @@ void kstore_fini(struct kstore *s)
     must(s->logs_n == 0);
     kreads_fini(&s->reads);
     mem_free(s->dirs_used);
+    mem_free(s->dirs_failed);
     mem_free(s->logs);
     mem_free(s->syncing);
 }
@@ -448,6 +455,21 @@ static void tell_no_space(const struct kstore *s, const struct ktask *t)
     }
 }
 
+static void note_failures(struct kbroker *b, const struct ktask *t)
+{
+    struct kstore *s = &b->store;
+    for (int32_t i = 0; i < t->work_n; i++) {
+        const struct kwork *w = &t->work[i];
+        if (w->is.failed && !s->dirs_failed[w->partition->dir]) {
+            s->dirs_failed[w->partition->dir] = s->dirs_changed = true;
+            log_error(&s->env->log,
+                      "log.dirs: %s has failed; its replicas go offline where others are in sync. "
+                      "Repair or replace it, and restart this broker",
+                      b->set->dirs[w->partition->dir]);
+        }
+    }
+}
+
 // What the log lane has seen is told now. It may be outdated when the task ends.
 static void begin_cold_read(struct kbroker *b, struct ktask *t)
 {
@@ -495,6 +517,7 @@ bool kstore_on_job(struct kbroker *b, struct env_job *job)
     for (struct ktask *t; (t = TAILQ_FIRST(&done));) {
         TAILQ_REMOVE(&done, t, link);
         tell_no_space(s, t);
+        note_failures(b, t);
         if (t->cold) {
             begin_cold_read(b, t);
         } else {

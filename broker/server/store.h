@@ -31,7 +31,7 @@ enum kpartition_state {
     KPARTITION_OPENING,
     KPARTITION_OPEN,
     KPARTITION_CLOSING, // it goes when its log has gone
-    KPARTITION_BROKEN   // the log could not be opened; a log line says why
+    KPARTITION_BROKEN   // the log could not be opened, or its directory has failed
 };
 
 // What a partition that is followed here waits for: see leader.h.
@@ -133,6 +133,7 @@ struct kwork {
             struct plog_id id;
             struct plog_conf conf;
             int64_t flush_messages;
+            bool is_new;   // it cannot be in a directory that has failed
             bool no_space; // out: why it failed
         } open;
         struct {
@@ -231,6 +232,9 @@ struct kstore {
     struct env *env;
     struct plog_dir **dirs; // of log.dirs
     size_t dirs_n;
+    // For each: a write to it has failed. It changes only between jobs, so the lane may read it.
+    bool *dirs_failed;
+    bool dirs_changed; // and the partitions have not been looked at since
     struct env_job job;
     struct ktasks next;    // gather for the next job
     struct ktasks running; // in the job
@@ -249,8 +253,6 @@ struct kstore {
     // and other partitions are served in between. No log is closed while some are being synced.
     struct ktasks moves;
     TAILQ_HEAD(, kpartition) risen; // the high watermark has moved, and the log has not heard of it
-    bool
-        offline_changed; // a partition has become BROKEN or ceased to be; the controller is to hear
     // The lane's.
     size_t *dirs_used;        // logs in each
     struct kpartition **logs; // that are open

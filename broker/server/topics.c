@@ -135,7 +135,7 @@ void ktopics_configure(struct kbroker *b)
     }
 }
 
-void ktopics_close(struct kbroker *b)
+void ktopics_update(struct kbroker *b)
 {
     size_t i = 0;
     for (struct kname *x; (x = knames_next(&b->topics.table, &i));) {

@@ -48,8 +48,8 @@ struct ktopic **ktopics_sorted(const struct ktopics *ts, struct arena *a);
 void ktopics_on_news(struct kbroker *b, struct kcluster_news *n);
 // The defaults of topics have changed.
 void ktopics_configure(struct kbroker *b);
-// The broker stops: all logs are closed.
-void ktopics_close(struct kbroker *b);
+// Looks at all partitions again, because the broker stops or a directory has failed.
+void ktopics_update(struct kbroker *b);
 
 // Kafka's rule for names: 1 to 249 letters, digits, '.', '_' and '-', but neither "." nor "..".
 bool ktopic_name_is_valid(struct slice name);

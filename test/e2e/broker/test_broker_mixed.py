@@ -169,8 +169,7 @@ def test_storm(make_cluster, kinds, protocol):
     load.finish()
 
 
-@long_test
-@pytest.mark.parametrize("kinds", ["RK", "KR", "RR"])
+@pytest.mark.parametrize("kinds", ["RR", "RK", "KR"] if LONG_S else ["RR"])
 def test_a_failed_directory(make_cluster, kinds):
     """The second member loses one of two directories, and goes on leading in the other one."""
     c = make_cluster(kinds[0] + "-", 2)
@@ -190,6 +189,9 @@ def test_a_failed_directory(make_cluster, kinds):
     assert m.partitions()["t", 1]["leader_id"] == 2
     assert read(controller, "t") == "before\nafter\n"
     c.wait(lambda: not c.zk.get_children("/log_dir_event_notification"), "the note is deleted")
+    controller.ask("create_topics", 5, timeout_ms=60000, topics=[
+        {"name": "new", "num_partitions": 2, "replication_factor": 2}])
+    c.wait(lambda: len(m.folders("new")) == 2, "new replicas go to the other directory")
     m.kill()
     failed.unlink()  # an empty disk takes its place
     c.start(m)
