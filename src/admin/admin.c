@@ -104,9 +104,8 @@ static void ask_for_restore(struct admin *a, const struct admin_view *v, struct 
 {
     if (!v->cfg->admin_restore) {
         say_end(reply, 503, name, NULL);
-    } else if (v->members) {
-        say_end(reply, 501, name,
-                "All members of an ensemble must be restored together, while they are stopped");
+    } else if (v->no_restore) {
+        say_end(reply, 409, name, v->no_restore);
     } else if (v->now.ns < a->restore_at.ns) {
         say_end(reply, 429, name, NULL);
     } else {
@@ -115,11 +114,11 @@ static void ask_for_restore(struct admin *a, const struct admin_view *v, struct 
     }
 }
 
-void admin_fmt_restore(int64_t zxid, struct admin_reply *reply)
+void admin_fmt_restore(int64_t zxid, const char *error, struct admin_reply *reply)
 {
     struct json j = {.b = &reply->body};
     if (zxid < 0) {
-        say_end(reply, 500, SLICE_LIT("restore"), NULL);
+        say_end(reply, 500, SLICE_LIT("restore"), error);
         return;
     }
     reply->status = 200;

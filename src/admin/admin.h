@@ -49,6 +49,6 @@ void admin_fmt_talk(struct slice heard, struct admin_reply *reply);
 // The reply to ADMIN_SNAPSHOT without the file. zxid -1: it has failed.
 void admin_fmt_snapshot(int64_t zxid, uint64_t bytes, bool stream, struct admin_reply *reply);
 // The reply to ADMIN_RESTORE. zxid -1: it has failed.
-void admin_fmt_restore(int64_t zxid, struct admin_reply *reply);
+void admin_fmt_restore(int64_t zxid, const char *error, struct admin_reply *reply);
 // The reply to ADMIN_MAINTAIN. NULL: it has begun.
 void admin_fmt_maintain(const char *why_not, struct admin_reply *reply);

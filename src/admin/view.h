@@ -27,4 +27,6 @@ struct admin_view {
     bool log_full;  // no space for the transaction log
     bool log_slow;  // so much waits for its disk that writes are held back
     int64_t lag_ms; // how long a transaction has been waiting for its commit
+
+    const char *no_restore; // why a restore is refused now; NULL: it is not
 };

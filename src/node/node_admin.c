@@ -40,6 +40,7 @@ static void view(struct node *n, struct admin_view *v)
         .sid = n->member ? n->membership.sid : 0,
         .leader = n->member && n->role.serving ? n->role.leader_sid : MEMBERS_NOBODY,
         .serving = n->clients.mode != SERVE_OFF && n->state == NODE_RUNNING,
+        .no_restore = node_restore_obstacle(n),
         .log_full = n->storage.log_full,
         .log_slow = n->writes_held,
         .lag_ms = n->admin.lag_zxid ? mono_diff_ms(n->env->now, n->admin.lag_since) : 0};
@@ -280,6 +281,7 @@ void node_admin_on_env(struct node *n, const struct env_event *ev)
 {
     if (ev->type == ENV_CLOSED) {
         clients_end_talk(&n->clients, ev->conn);
+        node_restore_on_closed(n, ev->conn);
     }
     http_on_env(n->admin.http, ev);
     answer_requests(n);

@@ -10,9 +10,7 @@ enum {
     ASIDE_MS = 500       // far more than an election among connected servers takes
 };
 
-// Whether more than half of the voters are synchronised followers. With weights or groups this is
-// not exactly a quorum; then this server may be elected again.
-static bool others_can_elect(const struct node *n)
+size_t node_live_followers(const struct node *n)
 {
     const struct leader *l = n->role.leader;
     size_t live = 0;
@@ -20,7 +18,14 @@ static bool others_can_elect(const struct node *n)
         struct leader_peer p = leader_peer_at(l, i);
         live += p.is == LEARNER_IS_LIVE && !p.observer;
     }
-    return 2 * live > n->membership.committed->voters_n;
+    return live;
+}
+
+// Whether more than half of the voters are synchronised followers. With weights or groups this is
+// not exactly a quorum; then this server may be elected again.
+static bool others_can_elect(const struct node *n)
+{
+    return 2 * node_live_followers(n) > n->membership.committed->voters_n;
 }
 
 const char *node_hand_over(struct node *n)

@@ -12,6 +12,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stddef.h>
 
 #include "base/mtime.h"
 
@@ -31,3 +32,5 @@ void node_drain_on_tick(struct node *n);
 // Begins it. Returns NULL, or the reason why this server cannot hand over.
 const char *node_hand_over(struct node *n);
 void node_continue_handover(struct node *n); // once per turn
+
+size_t node_live_followers(const struct node *n); // of a leader: the synchronised voters

@@ -8,6 +8,9 @@
 #include "limits.h"
 #include "node/node_parts.h"
 
+// The counter of the zxid that a leader gives to the restored state: above all its proposals.
+#define RESTORED_COUNTER 0xfffffff0
+
 // ---- the end ------------------------------------------------------------------------------------
 
 static void serve_again(struct node *n)
@@ -19,7 +22,7 @@ static void serve_again(struct node *n)
     }
 }
 
-static void finish(struct node *n, int64_t zxid)
+static void finish(struct node *n, int64_t zxid, const char *error)
 {
     struct restore *r = &n->restore;
     struct admin_reply reply = {0};
@@ -27,8 +30,10 @@ static void finish(struct node *n, int64_t zxid)
     buf_clear(&r->head);
     buf_clear(&r->seal);
     r->ended = false;
-    admin_fmt_restore(zxid, &reply);
-    node_admin_answer(n, r->conn, &reply);
+    admin_fmt_restore(zxid, error, &reply);
+    if (!r->gone) {
+        node_admin_answer(n, r->conn, &reply);
+    }
     admin_reply_fini(&reply);
 }
 
@@ -37,10 +42,40 @@ static void fail(struct node *n, const char *why)
     log_warn(&n->env->log,
              "the snapshot that a client of the admin server sends is not restored: %s", why);
     disk_snap_receive_abandon(n->storage.disk);
-    finish(n, -1);
+    finish(n, -1, n->member ? why : NULL);
+}
+
+static void succeed(struct node *n)
+{
+    log_info(&n->env->log,
+             "restored the state that a client of the admin server has sent: %zu nodes",
+             tree_node_count(n->storage.tree));
+    finish(n, n->restore.zxid, NULL);
+}
+
+void node_restore_on_closed(struct node *n, uint32_t conn)
+{
+    n->restore.gone |= n->restore.conn == conn;
 }
 
 // ---- receiving ----------------------------------------------------------------------------------
+
+// Apache's server keeps its old log beside a snapshot that it receives. As a later leader it could
+// send that log to a voter that was away, which would then miss the restore (ZOOKEEPER-2846).
+const char *node_restore_obstacle(const struct node *n)
+{
+    if (!n->member) {
+        return NULL;
+    }
+    if (!role_leads(&n->role)) {
+        return "this server does not lead: send the snapshot to the leader, which restores all "
+               "members";
+    }
+    if (node_live_followers(n) + 1 < n->membership.committed->voters_n) {
+        return "a voter is not synchronised: start it, or stop all members and use reeve restore";
+    }
+    return NULL;
+}
 
 bool node_restore_begin(struct node *n, uint32_t conn)
 {
@@ -48,12 +83,39 @@ bool node_restore_begin(struct node *n, uint32_t conn)
     if (r->state != RESTORE_NONE) {
         return false;
     }
-    int64_t epoch = (tree_zxid(n->storage.tree) >> 32) + 1;
     r->state = RESTORE_RECEIVING;
     r->conn = conn;
+    r->gone = false;
     r->adler = HASH_ADLER_INIT;
-    disk_snap_receive_begin(n->storage.disk, epoch << 32);
+    r->zxid = n->member ? zxid_of_epoch(role_epoch(&n->role)) + RESTORED_COUNTER
+                        : zxid_of_epoch(zxid_epoch(tree_zxid(n->storage.tree)) + 1);
+    disk_snap_receive_begin(n->storage.disk, r->zxid);
     return true;
+}
+
+// Only the leader of its epoch may use a zxid, and only once.
+static bool owns_zxid(const struct node *n)
+{
+    const struct role *role = &n->role;
+    return role->leader && !role->over && role_epoch(role) == zxid_epoch(n->restore.zxid) &&
+           leader_next_zxid(role->leader) <= n->restore.zxid;
+}
+
+static void stop_serving(struct node *n)
+{
+    n->role.serving = false;
+    clients_set_mode(&n->clients, SERVE_OFF);
+}
+
+static void drain(struct node *n)
+{
+    n->restore.state = RESTORE_DRAINING;
+    if (n->member) {
+        stop_serving(n); // this also ignores the requests that learners forward
+        disk_allow_snapshots(n->storage.disk, false);
+    } else {
+        serve_hold_writes(n->clients.serve, true);
+    }
 }
 
 // Takes up to `want` bytes in total into *b. False: there are fewer so far.
@@ -109,19 +171,19 @@ static void receive(struct node *n)
     const char *why = NULL;
     while (got == HTTP_BODY_PART && !why &&
            disk_snap_receive_backlog(n->storage.disk) < LIMIT_SNAP_RECEIVE_BACKLOG) {
-        got = http_take_body(n->admin.http, r->conn, &part);
+        got = r->gone ? HTTP_BODY_BAD : http_take_body(n->admin.http, r->conn, &part);
         why = got == HTTP_BODY_BAD ? "the client has disconnected" : put(n, buf_slice(&part));
         buf_clear(&part);
     }
     buf_fini(&part);
-    if (!why && got == HTTP_BODY_END && !(r->ended && is_sealed(r))) {
-        why = "it is incomplete, or its checksum is wrong";
+    if (!why && got == HTTP_BODY_END) {
+        why = r->ended && is_sealed(r) ? node_restore_obstacle(n)
+                                       : "it is incomplete, or its checksum is wrong";
     }
     if (why) {
         fail(n, why);
     } else if (got == HTTP_BODY_END) {
-        r->state = RESTORE_DRAINING;
-        serve_hold_writes(n->clients.serve, true);
+        drain(n);
     }
 }
 
@@ -133,19 +195,50 @@ static void install(struct node *n)
         return;
     }
     n->restore.state = RESTORE_INSTALLING;
-    n->role.serving = false;
-    clients_set_mode(&n->clients, SERVE_OFF);
+    if (!n->member) {
+        stop_serving(n);
+    }
     storage_install(&n->storage);
 }
 
 void node_restore_continue(struct node *n)
 {
-    if (n->restore.state == RESTORE_RECEIVING) {
+    struct restore *r = &n->restore;
+    bool undecided = r->state == RESTORE_RECEIVING || r->state == RESTORE_DRAINING;
+    if (undecided && n->member && !owns_zxid(n)) {
+        fail(n, "the epoch of this leader has ended");
+    }
+    if (r->state == RESTORE_RECEIVING) {
         receive(n);
     }
-    if (n->restore.state == RESTORE_DRAINING) {
+    if (r->state == RESTORE_DRAINING) {
         install(n);
     }
+    if (r->state == RESTORE_ELECTING && n->role.serving) {
+        succeed(n);
+    }
+}
+
+// An installed snapshot goes on to the storage and the history, like one from a leader.
+static bool on_disk_of_member(struct node *n, bool installed)
+{
+    struct restore *r = &n->restore;
+    if (r->state == RESTORE_ELECTING) {
+        const char *why = "the ensemble has elected another leader during the restore, and may "
+                          "have its former data: send the snapshot again";
+        log_warn(&n->env->log, "%s", why);
+        finish(n, -1, why);
+        return false;
+    }
+    if (r->state != RESTORE_RECEIVING) {
+        role_resign(&n->role, installed ? "a snapshot is restored" : "a restore has failed");
+    }
+    if (installed) {
+        r->state = RESTORE_ELECTING;
+    } else {
+        finish(n, -1, "the snapshot cannot be installed: the server's log has the reason");
+    }
+    return !installed;
 }
 
 bool node_restore_on_disk(struct node *n, const struct disk_event *ev)
@@ -155,19 +248,19 @@ bool node_restore_on_disk(struct node *n, const struct disk_event *ev)
         (ev->type != DISK_INSTALLED && ev->type != DISK_CHANGE_FAILED)) {
         return false;
     }
+    if (n->member) {
+        return on_disk_of_member(n, ev->type == DISK_INSTALLED);
+    }
     if (ev->type == DISK_CHANGE_FAILED) {
-        finish(n, -1); // the disk has logged the reason
+        finish(n, -1, NULL); // the disk has logged the reason
         serve_again(n);
         return true;
     }
     (void)storage_on_disk(&n->storage, ev, &ignored); // exchanges the tree
     role_restart_alone(&n->role, ev->zxid);
     serve_hold_writes(n->clients.serve, n->writes_held);
-    log_info(&n->env->log,
-             "restored the state that a client of the admin server has sent: %zu nodes",
-             tree_node_count(n->storage.tree));
     node_step_role(n, &(struct role_event){.type = ROLE_IN_START});
-    finish(n, ev->zxid);
+    succeed(n);
     return true;
 }
 

@@ -93,7 +93,9 @@ void listings_on_remove(const struct tree *t, uint32_t node)
             continue;
         }
         size_t before = l->kept.n;
-        jute_put_bytes(&l->kept, tree_node_name(t, node));
+        struct slice name = tree_node_name(t, node);
+        must(name.p);
+        jute_put_bytes(&l->kept, name);
         ls->kept_bytes += l->kept.n - before;
         if (ls->kept_bytes > LIMIT_LIST_BYTES) {
             end(ls, l);

@@ -1,0 +1,103 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A snapshot that is sent to the admin server of a leader restores all members, or none."""
+import http.client
+import json
+import subprocess
+from pathlib import Path
+
+import ensemble
+import harness
+import pytest
+from test_admin import DIGEST, Admin, restore
+
+pytestmark = pytest.mark.reeve_only(reason="Apache's server restores one member")
+
+
+@pytest.fixture
+def changed(make_ensemble):
+    """Makes an ensemble with the node /after, and a snapshot that has /before instead."""
+    def make(members="RRR"):
+        admins = {sid: {"admin.enableServer": "true", "admin.serverPort": harness.free_port(),
+                        "admin.rateLimiterIntervalInMS": 0}
+                  for sid, kind in enumerate(members, 1) if kind == "R"}
+        servers = make_ensemble(members, per_member=admins).start(leader=3)
+        with ensemble.connect(servers[3]) as conn:
+            conn.create("/before", b"x" * 900_000)
+            conn.create("/before/more", b"x" * 900_000)
+            snapshot = Admin(servers[3]).get("/commands/snapshot", DIGEST)[2]
+            conn.delete("/before/more")
+            conn.delete("/before")
+            conn.create("/after")
+        return servers, snapshot
+    return make
+
+
+def names(servers):
+    servers.wait_serving()
+    servers.wait_equal()
+    with ensemble.connect(servers[1]) as conn:
+        return set(conn.children("/")) - {"zookeeper"}
+
+
+def shell(*words):
+    return subprocess.check_output([Path(harness.REEVE_BIN).with_name("reeve"), *words], text=True)
+
+
+@pytest.mark.parametrize("members", ["RRR", "ARR"])
+def test_all_members_are_restored(changed, members, tmp_path):
+    servers, snapshot = changed(members)
+    shell("backup", servers[1].data_dir, tmp_path / "backup")
+    assert restore(Admin(servers[3]), snapshot)[0] == 200
+    assert names(servers) == {"before"}
+
+    # A backup does not append the new transactions to the former state.
+    shell("backup", servers[1].data_dir, tmp_path / "backup")
+    (tmp_path / "copy").mkdir()
+    shell("restore", tmp_path / "backup", tmp_path / "copy")
+    assert "/before/more" in shell("snapshot", tmp_path / "copy")
+
+    servers.kill()
+    servers.start()
+    assert names(servers) == {"before"}
+
+
+def test_refusals_change_nothing(changed):
+    servers, snapshot = changed()
+    status, answer = restore(Admin(servers[1]), snapshot[:100])
+    assert status == 409 and "does not lead" in answer["error"]
+    status, answer = restore(Admin(servers[3]), snapshot[:-100])
+    assert status == 500 and "incomplete" in answer["error"]
+    servers[2].kill()
+    harness.poll_until(lambda: servers[3].mntr()["zk_synced_followers"] == "1", what="one follower")
+    status, answer = restore(Admin(servers[3]), snapshot[:100])
+    assert status == 409 and "not synchronised" in answer["error"]
+    servers[2].start()
+    assert names(servers) == {"after"}
+
+
+def test_leader_changes_while_the_snapshot_arrives(changed):
+    servers, snapshot = changed()
+    admin = Admin(servers[3])
+    upload = http.client.HTTPConnection("127.0.0.1", admin.port, timeout=30)
+    upload.request("POST", "/commands/restore", snapshot[:-10],
+                   {**DIGEST, "Content-Length": str(len(snapshot))})
+    folder = Path(servers[3].data_dir, "version-2")
+    harness.poll_until(lambda: list(folder.glob("*taken.snapshot.*")), what="a part of the snapshot")
+    assert admin.get("/commands/resign", DIGEST, "POST")[0] == 200
+    assert "has ended" in json.load(upload.getresponse())["error"]
+    upload.close()
+    assert names(servers) == {"after"}
+
+
+def test_others_go_on_without_the_restored_leader(changed):
+    """These are the files of a leader that died directly after it had installed the snapshot."""
+    servers, snapshot = changed()
+    zxid = servers[3].zxid() >> 32 << 32 | 0xFFFFFFF0
+    servers[3].kill()
+    folder = Path(servers[3].data_dir, "version-2")
+    for file in [*folder.glob("log.*"), *folder.glob("snapshot.*")]:
+        file.unlink()
+    (folder / f"snapshot.{zxid:x}").write_bytes(snapshot)
+    servers.wait_leader()
+    servers[3].start()
+    assert names(servers) == {"after"}
