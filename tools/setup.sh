@@ -20,7 +20,8 @@ build='libuv1-dev libssl-dev libkrb5-dev libdeflate-dev zlib1g-dev libsnappy-dev
     liburing-dev libedit-dev libjansson-dev liblz4-dev libzstd-dev'
 test='python3 libcmocka-dev clang libclang-rt-14-dev lld clang-format python3-pytest
     python3-pytest-timeout python3-pytest-xdist python3-kazoo python3-pure-sasl
-    krb5-kdc krb5-admin-server clang-tidy mypy shellcheck python3-pip
+    krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit python3-gssapi
+    clang-tidy mypy shellcheck python3-pip
     python3-prometheus-client python3-cryptography openssl zookeeper libzookeeper-java
     libzookeeper-mt-dev librdkafka-dev
     libzookeeper-mt2 libcurator-client-java libcurator-framework-java libcurator-recipes-java

@@ -109,18 +109,28 @@ static void set_own(struct options *o)
     }
 }
 
-// Kafka's scripts pass KAFKA_OPTS to Java, and administrators name the JAAS file there.
+bool options_java_property(const char *name, char *value, size_t size)
+{
+    char flag[128];
+    snprintf(flag, sizeof(flag), "-D%s=", name);
+    const char *flags = getenv("KAFKA_OPTS"), *at = flags ? strstr(flags, flag) : NULL;
+    if (at) {
+        at += strlen(flag);
+        at += *at == '='; // Java: instead of the files that it knows, and not beside them
+        snprintf(value, size, "%.*s", (int)strcspn(at, " \t\n"), at);
+    }
+    return at != NULL;
+}
+
 static void read_jaas(struct options *o, struct buf *warnings)
 {
-    static const char flag[] = "-Djava.security.auth.login.config=";
-    const char *flags = getenv("KAFKA_OPTS"), *at = flags ? strstr(flags, flag) : NULL;
     char path[4096];
-    if (!at) {
+    if (options_java_property("java.security.krb5.conf", path, sizeof(path))) {
+        setenv("KRB5_CONFIG", path, 1); // for MIT's library; no other thread runs yet
+    }
+    if (!options_java_property("java.security.auth.login.config", path, sizeof(path))) {
         return;
     }
-    at += strlen(flag);
-    at += *at == '='; // Java: instead of the files that it knows, and not beside them
-    snprintf(path, sizeof(path), "%.*s", (int)strcspn(at, " \t\n"), at);
     struct buf text = {0}, why = {0};
     if (read_text(path, &text, &why) == ERR_OK) {
         ksettings_set_jaas(&o->settings, path, buf_slice(&text));

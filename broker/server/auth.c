@@ -20,8 +20,15 @@ static const struct klistener *listener_of(const struct kbroker *b, const struct
     return &b->set->listeners[c->listener];
 }
 
-void kauth_fini(struct kauth *a)
+void kauth_on_closed(struct kbroker *b, struct kconn *c)
 {
+    struct kauth *a = &c->auth;
+    if (a->mechanism == KSASL_GSSAPI) {
+        kerberos_closed(&b->gssapi.talks, c->id);
+    }
+    if (a->waiting) {
+        krequest_free(b, &a->waiting);
+    }
     mem_free(a->user);
     scram_server_fini(&a->scram);
     arena_fini(&a->name);
@@ -161,12 +168,45 @@ static void enter(struct kbroker *b, struct kconn *c)
     a->state = KAUTH_IN;
 }
 
-static enum result step(struct kbroker *b, struct kconn *c, struct slice token, struct buf *out)
+static void answer_raw(struct kbroker *b, struct kconn *c, enum result result, struct slice token)
+{
+    c->auth.raw = result == MORE;
+    if (result == REFUSED) {
+        kconn_close(b, c); // this version of the protocol has no other answer
+    } else if (result == MORE || c->auth.mechanism != KSASL_GSSAPI) {
+        struct buf out = {0};
+        buf_put_i32(&out, (int32_t)token.n);
+        buf_put_slice(&out, token);
+        b->env->ops->send(b->env, c->id, &out);
+        buf_fini(&out);
+    }
+}
+
+static void answer_request(struct kbroker *b, struct krequest *r, enum result result,
+                           struct slice token)
+{
+    struct sasl_authenticate_response *a = krequest_make(r, &kmsg_sasl_authenticate_response, 1);
+    if (result == REFUSED) {
+        // The client is not told which of the two is wrong.
+        a->error_code = KERR_SASL_AUTHENTICATION_FAILED;
+        a->error_message =
+            r->conn->auth.mechanism == KSASL_GSSAPI
+                ? SLICE_LIT("Authentication failed: the ticket or principal is refused")
+                : SLICE_LIT("Authentication failed: wrong user name or password");
+    } else {
+        a->auth_bytes = arena_copy(&r->mem, token);
+        a->session_lifetime_ms = result == PROVED ? b->set->reauth_ms : 0;
+    }
+    krequest_answer(b, r, a);
+}
+
+// Acts on what the mechanism has made of a token, and answers the client.
+static void conclude(struct kbroker *b, struct kconn *c, enum result result, const char *why,
+                     struct slice token)
 {
     struct kauth *a = &c->auth;
-    const char *why = NULL;
-    enum result result = a->mechanism == KSASL_PLAIN ? step_plain(b, c, token, &why)
-                                                     : step_scram(b, c, token, out, &why);
+    struct krequest *r = a->waiting;
+    a->waiting = NULL;
     if (result == PROVED && a->user && !slice_eq_str(a->asks, a->user)) {
         why = "it has authenticated again as another user";
         result = REFUSED;
@@ -180,22 +220,73 @@ static enum result step(struct kbroker *b, struct kconn *c, struct slice token, 
         a->asks = SLICE_NULL;
         arena_reset(&a->name);
     }
-    return result;
+    if (r) {
+        answer_request(b, r, result, token);
+    } else {
+        answer_raw(b, c, result, token);
+    }
+}
+
+static void step(struct kbroker *b, struct kconn *c, struct slice token)
+{
+    if (c->auth.mechanism == KSASL_GSSAPI) {
+        c->auth.checking = true;
+        kgssapi_accept(b, c, token);
+        return;
+    }
+    struct buf out = {0};
+    const char *why = NULL;
+    enum result result = c->auth.mechanism == KSASL_PLAIN ? step_plain(b, c, token, &why)
+                                                          : step_scram(b, c, token, &out, &why);
+    conclude(b, c, result, why, buf_slice(&out));
+    buf_fini(&out);
+}
+
+void kauth_on_kerberos(struct kbroker *b, struct kconn *c, const struct kerberos_answer *answer)
+{
+    struct kauth *a = &c->auth;
+    struct buf user = {0};
+    a->checking = false;
+    if (c->closing) {
+        return;
+    }
+    if (answer->result == ENV_GSS_MORE) {
+        conclude(b, c, MORE, NULL, answer->text);
+    } else if (answer->result == ENV_GSS_FAILED) {
+        conclude(b, c, REFUSED, arena_fmt(&a->name, "Kerberos: %.*s", SLICE_ARG(answer->text)),
+                 SLICE_NULL);
+    } else if (kgssapi_user(b, c, answer->text, &user)) {
+        a->asks = buf_slice(&user);
+        conclude(b, c, PROVED, NULL, SLICE_LIT(""));
+    } else {
+        a->asks = answer->text;
+        conclude(b, c, REFUSED, "sasl.kerberos.principal.to.local.rules gives it no name",
+                 SLICE_NULL);
+    }
+    buf_fini(&user);
+    kconn_on_waited(b, c);
+}
+
+// Clients that follow Kafka 0.9 begin with a token of GSSAPI, whose first byte begins no request.
+// The last token of GSSAPI gets no answer, so a request may come while that is being checked.
+bool kauth_is_raw(const struct kbroker *b, const struct kconn *c, struct slice frame)
+{
+    enum { FIRST_TOKEN_TAG = 0x60 };
+    if (c->auth.state == KAUTH_OUT) {
+        return listener_of(b, c)->sasl.kerberos.principal && !c->queued && frame.n &&
+               frame.p[0] == FIRST_TOKEN_TAG;
+    }
+    return c->auth.raw && !c->auth.checking;
 }
 
 void kauth_on_raw(struct kbroker *b, struct kconn *c, struct slice token)
 {
-    struct buf out = {0};
-    buf_put_i32(&out, 0);
-    enum result result = step(b, c, token, &out);
-    if (result == REFUSED) {
-        kconn_close(b, c); // this version of the protocol has no other answer
-    } else {
-        be32_put(out.p, (uint32_t)(out.n - 4));
-        b->env->ops->send(b->env, c->id, &out);
+    if (c->auth.state == KAUTH_OUT) {
+        c->auth.state = KAUTH_TALKS;
+        c->auth.mechanism = KSASL_GSSAPI;
+        c->auth.raw = true;
     }
-    c->auth.raw = result == MORE;
-    buf_fini(&out);
+    step(b, c, token);
 }
 
 // ---- requests
@@ -233,22 +324,16 @@ void kserve_sasl_handshake(struct kbroker *b, struct krequest *r)
 void kserve_sasl_authenticate(struct kbroker *b, struct krequest *r)
 {
     const struct sasl_authenticate_request *q = r->msg;
-    struct sasl_authenticate_response *a = krequest_make(r, &kmsg_sasl_authenticate_response, 1);
     struct kconn *c = r->conn;
-    struct buf out = {0};
-    if (c->auth.state != KAUTH_TALKS) {
-        a->error_code = KERR_ILLEGAL_SASL_STATE;
-        a->error_message = listener_of(b, c)->sasl.is_on
-                               ? SLICE_LIT("SaslHandshake has to come first")
-                               : SLICE_LIT("this listener asks nobody for a password");
-    } else if (step(b, c, q->auth_bytes, &out) == REFUSED) {
-        // The client is not told which of the two is wrong.
-        a->error_code = KERR_SASL_AUTHENTICATION_FAILED;
-        a->error_message = SLICE_LIT("Authentication failed: wrong user name or password");
-    } else {
-        a->auth_bytes = arena_copy(&r->mem, buf_slice(&out));
-        a->session_lifetime_ms = c->auth.state == KAUTH_IN ? b->set->reauth_ms : 0;
+    if (c->auth.state == KAUTH_TALKS && !c->auth.raw) {
+        c->auth.waiting = r;
+        step(b, c, q->auth_bytes);
+        return;
     }
+    struct sasl_authenticate_response *a = krequest_make(r, &kmsg_sasl_authenticate_response, 1);
+    a->error_code = KERR_ILLEGAL_SASL_STATE;
+    a->error_message = listener_of(b, c)->sasl.is_on
+                           ? SLICE_LIT("SaslHandshake has to come first")
+                           : SLICE_LIT("this listener asks nobody for a password");
     krequest_answer(b, r, a);
-    buf_fini(&out);
 }

@@ -3,7 +3,7 @@
 // struct kauth: how far a client has come with its authentication. Before it is complete, a
 // connection of a SASL listener may do nothing else.
 //
-//   OUT --SaslHandshake--> TALKS --SaslAuthenticate, once or twice--> IN
+//   OUT --SaslHandshake--> TALKS --SaslAuthenticate, up to 3 times--> IN
 //                           ^  '--refused--> OVER                      |
 //                           '--------SaslHandshake, again--------------'
 //
@@ -16,6 +16,7 @@
 
 struct kbroker;
 struct kconn;
+struct kerberos_answer;
 struct krequest;
 
 enum kauth_state { KAUTH_OUT, KAUTH_TALKS, KAUTH_IN, KAUTH_OVER };
@@ -30,12 +31,17 @@ struct kauth {
     struct slice asks; // as whom; in `name`
     struct arena name;
     struct scram_server scram;
+    bool checking;            // GSSAPI: a job has the last token
+    struct krequest *waiting; // which this request has brought, unless `raw`
 };
 
-void kauth_fini(struct kauth *a);
+void kauth_on_closed(struct kbroker *b, struct kconn *c); // after its requests have left the queue
 // Whether the client may send large requests, and others than those that authenticate it.
 bool kauth_is_in(const struct kbroker *b, const struct kconn *c);
 // The same for one request. False: the reason has been logged, and the connection must end.
 bool kauth_allows(struct kbroker *b, const struct kconn *c, const struct krequest *r);
+// Whether this frame is a token rather than a request.
+bool kauth_is_raw(const struct kbroker *b, const struct kconn *c, struct slice frame);
 // A token without the header of a request. The connection may be closed.
 void kauth_on_raw(struct kbroker *b, struct kconn *c, struct slice token);
+void kauth_on_kerberos(struct kbroker *b, struct kconn *c, const struct kerberos_answer *answer);

@@ -86,7 +86,7 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     if (set->cleaner) {
         begin_timer(b, &b->compact, KTIMER_COMPACT, set->cleaner_backoff_ms);
     }
-    enum err e = ERR_OK;
+    enum err e = kgssapi_open(b);
     for (size_t i = 0; i < set->listeners_n && e == ERR_OK; i++) {
         e = listen_at(b, &set->listeners[i]);
     }
@@ -105,6 +105,7 @@ void kbroker_free(struct kbroker **bp)
     b->env->log.rate = NULL;
     kmetrics_fini(b);
     kconns_fini(&b->conns);
+    kgssapi_fini(b);
     kby_use_fini(&b->by_use);
     kgroups_fini(b);
     ktxns_fini(b);
@@ -205,7 +206,8 @@ static void go_on_stopping(struct kbroker *b)
 bool kbroker_stopped(const struct kbroker *b, bool *failed)
 {
     *failed = b->failed;
-    return b->left && kstore_is_idle(&b->store); // a timer may have begun another job
+    // A timer may have begun another job.
+    return b->left && kstore_is_idle(&b->store) && kerberos_is_idle(&b->gssapi.talks);
 }
 
 // ---- news of the cluster
@@ -407,7 +409,7 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
         on_timer(b);
         break;
     case ENV_JOB_DONE:
-        if (!kstore_on_job(b, ev->job)) {
+        if (!kstore_on_job(b, ev->job) && !kgssapi_on_job(b, ev->job)) {
             on_news(b, kcluster_news_of(ev->job));
         }
         break;

@@ -150,7 +150,7 @@ void kconn_on_closed(struct kbroker *b, uint32_t id)
     b->conns.n--;
     kintake_drop(b, c);
     buf_fini(&c->out);
-    kauth_fini(&c->auth);
+    kauth_on_closed(b, c);
     kthrottle_drop(b, c);
     ksessions_drop(b, c);
     set_unsent(b, c, 0);
@@ -173,7 +173,7 @@ void kconn_on_request(struct kbroker *b, struct kconn *c, struct krequest *r)
 
 static bool may_begin(const struct kconn *c, const struct krequest *r)
 {
-    if (c->unsent > UNSENT_MAX || c->closing || c->throttle.timer.place) {
+    if (c->unsent > UNSENT_MAX || c->closing || c->throttle.timer.place || c->auth.checking) {
         return false;
     }
     const struct krequest *before = TAILQ_PREV(r, krequests, link);

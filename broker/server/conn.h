@@ -59,7 +59,7 @@ struct kconn *kconn_at(struct kbroker *b, uint32_t id);
 void kconn_on_accept(struct kbroker *b, const struct env_event *ev, uint32_t listener);
 void kconn_on_request(struct kbroker *b, struct kconn *c, struct krequest *r); // a whole one
 void kconn_update_pause(struct kbroker *b, struct kconn *c);
-void kconn_on_waited(struct kbroker *b, struct kconn *c); // as its quota wanted
+void kconn_on_waited(struct kbroker *b, struct kconn *c); // for its quota, or for Kerberos
 void kconn_on_drained(struct kbroker *b, uint32_t id);
 void kconn_on_closed(struct kbroker *b, uint32_t id);
 void kconn_on_answer(struct kbroker *b, struct kconn *c, struct krequest *r);

@@ -195,7 +195,7 @@ static void end_frame(struct kbroker *b, struct kconn *c)
 {
     struct buf why = {0};
     c->in.head_n = 0;
-    if (c->auth.raw) {
+    if (kauth_is_raw(b, c, buf_slice(&c->in.frame))) {
         kauth_on_raw(b, c, buf_slice(&c->in.frame));
         kintake_recycle(&b->conns.intake, &c->in.frame);
         release(b, c);

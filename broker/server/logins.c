@@ -7,6 +7,7 @@
 #include "broker/server/logins.h"
 
 #include "sasl/jaas.h"
+#include "sasl/principal.h"
 
 static const struct {
     const char *name, *key, *module; // the end of the module's class
@@ -16,6 +17,7 @@ static const struct {
                              ".ScramLoginModule"},
     [KSASL_SCRAM_SHA_512] = {"SCRAM-SHA-512", "scram-sha-512.sasl.jaas.config",
                              ".ScramLoginModule"},
+    [KSASL_GSSAPI] = {"GSSAPI", "gssapi.sasl.jaas.config", ".Krb5LoginModule"},
 };
 
 const char *ksasl_name(enum ksasl_mechanism m)
@@ -65,6 +67,13 @@ static void take_users(struct ksettings *s, struct ksasl *to, const struct jaas_
     to->users = all;
 }
 
+// NULL: the option is missing or empty.
+static const char *option(struct ksettings *s, const struct jaas_module *m, const char *key)
+{
+    struct slice value = jaas_option(m, key);
+    return value.n ? arena_fmt(&s->mem, "%.*s", SLICE_ARG(value)) : NULL;
+}
+
 // Takes what a section says about one mechanism. False: nothing.
 static bool take_section(struct ksettings *s, struct ksasl *to, enum ksasl_mechanism m,
                          const struct jaas_section *section)
@@ -78,6 +87,10 @@ static bool take_section(struct ksettings *s, struct ksasl *to, enum ksasl_mecha
         any = true;
         if (m == KSASL_PLAIN) {
             take_users(s, to, module);
+        } else if (m == KSASL_GSSAPI) {
+            to->kerberos = (struct ksasl_kerberos){.principal = option(s, module, "principal"),
+                                                   .keytab = option(s, module, "keyTab"),
+                                                   .service = option(s, module, "serviceName")};
         }
         if (m == to->own_mechanism) {
             to->own.name = arena_copy(&s->mem, jaas_option(module, "username"));
@@ -130,7 +143,7 @@ static enum err read_mechanisms(const struct ksettings *s, struct klistener *l, 
         enum ksasl_mechanism m = ksasl_find(name);
         if (m == KSASL_MECHANISMS) {
             buf_fmt(why,
-                    "sasl.enabled.mechanisms: %s has %.*s, and this version has PLAIN, "
+                    "sasl.enabled.mechanisms: %s has %.*s, and this version has GSSAPI, PLAIN, "
                     "SCRAM-SHA-256 and SCRAM-SHA-512",
                     l->name, SLICE_ARG(name));
             return ERR_UNSUPPORTED;
@@ -145,6 +158,41 @@ static enum err read_mechanisms(const struct ksettings *s, struct klistener *l, 
     return ERR_OK;
 }
 
+static enum err read_kerberos(struct ksettings *s, struct klistener *l, struct buf *why)
+{
+    static const char rules_key[] = "sasl.kerberos.principal.to.local.rules";
+    struct ksasl_kerberos *k = &l->sasl.kerberos;
+    const char *service = ksettings_of_listener(s, l->name, "sasl.kerberos.service.name");
+    if (!k->principal) {
+        buf_fmt(why,
+                "listeners: %s has GSSAPI, and nothing names its principal and keyTab: set "
+                "listener.name.%s.%s, with com.sun.security.auth.module.Krb5LoginModule, or "
+                "change sasl.enabled.mechanisms",
+                l->name, l->name, mechanisms[KSASL_GSSAPI].key);
+        return ERR_INVALID;
+    }
+    if (*service && k->service && strcmp(service, k->service) != 0) {
+        buf_fmt(why, "sasl.kerberos.service.name=%s: the login module of %s has serviceName=%s",
+                service, l->name, k->service);
+        return ERR_INVALID;
+    }
+    if (*service) {
+        k->service = service;
+    } else if (!k->service) {
+        k->service = arena_fmt(&s->mem, "%.*s", (int)strcspn(k->principal, "/@"), k->principal);
+    }
+    struct principal_rules *rules;
+    struct buf wrong = {0};
+    k->rules = ksettings_of_listener(s, l->name, rules_key);
+    enum err e = principal_rules_of_kafka(k->rules, &rules, &wrong);
+    if (e) {
+        buf_fmt(why, "%s %.*s", rules_key, SLICE_ARG(buf_slice(&wrong)));
+    }
+    principal_rules_free(&rules);
+    buf_fini(&wrong);
+    return e;
+}
+
 // How this broker logs in at the others.
 static enum err check_own(const struct ksettings *s, const struct klistener *l, struct buf *why)
 {
@@ -156,7 +204,7 @@ static enum err check_own(const struct ksettings *s, const struct klistener *l, 
                 s->sasl_inter, l->name);
         return ERR_INVALID;
     }
-    if (!is->own.name.n || !is->own.password.n) {
+    if (is->own_mechanism != KSASL_GSSAPI && (!is->own.name.n || !is->own.password.n)) {
         buf_fmt(why,
                 "listeners: brokers connect to each other on %s, so its login module for %s needs "
                 "a username and a password",
@@ -184,6 +232,9 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, const st
                     l->name, l->name, mechanisms[m].key);
             e = ERR_INVALID;
         }
+    }
+    if (e == ERR_OK && l->sasl.mechanisms & 1U << KSASL_GSSAPI) {
+        e = read_kerberos(s, l, why);
     }
     return e == ERR_OK && is_inter ? check_own(s, l, why) : e;
 }

@@ -28,14 +28,14 @@ void kown_login_begin(struct kown_login *l, const struct ksasl *as, struct slice
     kown_login_fini(l);
     l->as = as;
     if (as->own_mechanism == KSASL_PLAIN) {
-        buf_put_u8(&l->first, 0);
-        buf_put_slice(&l->first, as->own.name);
-        buf_put_u8(&l->first, 0);
-        buf_put_slice(&l->first, as->own.password);
-    } else {
+        buf_put_u8(&l->token, 0);
+        buf_put_slice(&l->token, as->own.name);
+        buf_put_u8(&l->token, 0);
+        buf_put_slice(&l->token, as->own.password);
+    } else if (as->own_mechanism != KSASL_GSSAPI) {
         scram_client_begin(&l->scram,
                            as->own_mechanism == KSASL_SCRAM_SHA_256 ? SCRAM_SHA_256 : SCRAM_SHA_512,
-                           as->own.name, nonce, &l->first);
+                           as->own.name, nonce, &l->token);
     }
     struct sasl_handshake_request q = {.mechanism = slice_str(ksasl_name(as->own_mechanism))};
     put_request(l, KAPI_sasl_handshake, &q, out);
@@ -67,7 +67,7 @@ static bool take(struct kown_login *l, struct kin *in, struct arena *mem, struct
     int16_t key = begins ? KAPI_sasl_handshake : KAPI_sasl_authenticate, error;
     struct sasl_handshake_response h = {0};
     struct sasl_authenticate_response a = {0};
-    bool good = kin_i32(in) == l->correlation;
+    bool good = kin_i32(in) == l->correlation && l->state != KOWN_LOGIN_KERBEROS;
     kmsg_decode(in, kapi_response_form(kapi_find(key), VERSION), DECODED_MAX, mem,
                 begins ? (void *)&h : (void *)&a);
     error = begins ? h.error_code : a.error_code;
@@ -79,9 +79,15 @@ static bool take(struct kown_login *l, struct kin *in, struct arena *mem, struct
         buf_fmt(why, "%s %.*s", kerr_name(error), SLICE_ARG(a.error_message));
         return false;
     }
+    if (l->as->own_mechanism == KSASL_GSSAPI) {
+        l->state = l->state == KOWN_LOGIN_PROOF ? KOWN_LOGIN_DONE : KOWN_LOGIN_KERBEROS;
+        buf_clear(&l->token);
+        buf_put_slice(&l->token, a.auth_bytes);
+        return true;
+    }
     if (begins) {
         l->state = KOWN_LOGIN_TOKEN;
-        put_token(l, buf_slice(&l->first), out);
+        put_token(l, buf_slice(&l->token), out);
         return true;
     }
     if (!step_token(l, a.auth_bytes, out)) {
@@ -100,9 +106,16 @@ bool kown_login_step(struct kown_login *l, struct slice answer, struct buf *out,
     return good;
 }
 
+void kown_login_on_kerberos(struct kown_login *l, struct slice token, bool is_last, struct buf *out)
+{
+    must(l->state == KOWN_LOGIN_KERBEROS);
+    l->state = is_last ? KOWN_LOGIN_PROOF : KOWN_LOGIN_TOKEN;
+    put_token(l, token.n ? token : SLICE_LIT(""), out);
+}
+
 void kown_login_fini(struct kown_login *l)
 {
-    buf_fini(&l->first);
+    buf_fini(&l->token);
     scram_client_fini(&l->scram);
     *l = (struct kown_login){0};
 }

@@ -107,6 +107,31 @@ static void begin_login(struct kbroker *b, struct kpeer *p, const struct ksasl *
     buf_fini(&out);
 }
 
+// False: the broker has left the cluster.
+static bool ask_kerberos(struct kbroker *b, struct kpeer *p)
+{
+    const struct kcluster_broker *to = kbroker_find(b, p->id);
+    if (!to || !to->endpoints_n) {
+        return false;
+    }
+    kgssapi_ask(b, p, endpoint_of(b, to)->host, buf_slice(&p->login.token));
+    return true;
+}
+
+void kpeer_on_kerberos(struct kbroker *b, struct kpeer *p, const struct kerberos_answer *a)
+{
+    if (a->result == ENV_GSS_FAILED) {
+        log_some(&b->env->log, LOG_WARN, LOG_ONE, (uint64_t)p->id,
+                 "cannot log in at broker %d with Kerberos: %.*s", p->id, SLICE_ARG(a->text));
+        kpeer_close(b, p);
+    } else if (!p->closing) {
+        struct buf out = {0};
+        kown_login_on_kerberos(&p->login, a->text, a->result == ENV_GSS_DONE, &out);
+        b->env->ops->send(b->env, p->conn, &out);
+        buf_fini(&out);
+    }
+}
+
 static bool take_login(struct kbroker *b, struct kpeer *p, struct slice frame)
 {
     struct buf out = {0}, why = {0};
@@ -115,6 +140,8 @@ static bool take_login(struct kbroker *b, struct kpeer *p, struct slice frame)
         log_some(&b->env->log, LOG_WARN, LOG_ONE, (uint64_t)p->id,
                  "broker %d refuses the login of this one: %.*s", p->id,
                  SLICE_ARG(buf_slice(&why)));
+    } else if (p->login.state == KOWN_LOGIN_KERBEROS) {
+        good = ask_kerberos(b, p);
     } else if (out.n) {
         b->env->ops->send(b->env, p->conn, &out);
     }
@@ -188,6 +215,7 @@ bool kpeer_on_event(struct kbroker *b, struct kpeer *p, const struct env_event *
     } else if (ev->type == ENV_DATA) {
         on_data(b, p, ev->data);
     } else if (ev->type != ENV_DRAINED) {
+        kerberos_closed(&b->gssapi.talks, p->conn);
         p->dial = p->conn = 0;
         p->asked = -1;
         p->closing = p->is_in = false;

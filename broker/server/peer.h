@@ -9,6 +9,7 @@
 #include "env.h"
 
 struct kbroker;
+struct kerberos_answer;
 
 struct kpeer {
     int32_t id;
@@ -41,5 +42,6 @@ void kpeer_send(struct kbroker *b, struct kpeer *p, struct buf *frame); // frees
 void kpeer_keep_answer(struct kpeer *p, struct buf *to);
 // False: the event belongs to somebody else.
 bool kpeer_on_event(struct kbroker *b, struct kpeer *p, const struct env_event *ev);
+void kpeer_on_kerberos(struct kbroker *b, struct kpeer *p, const struct kerberos_answer *a);
 // The connection is closed when `conn` is 0.
 void kpeer_close(struct kbroker *b, struct kpeer *p);

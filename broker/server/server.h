@@ -5,6 +5,7 @@
 //   broker.c      takes env's events and the cluster's news, and ends each round
 //   intake.c      bytes of a connection -> requests
 //   auth.c        SASL: what a connection may do (logins.c: users in the settings, scram.c)
+//   gssapi.c      Kerberos, for auth.c and peer.c
 //   access.c      access rules: what is taken out of a request (acl.c: the decision)
 //   throttle.c    quotas
 //   conn.c        requests -> answers -> bytes, in the order of the requests
@@ -39,6 +40,7 @@
 #include "broker/server/entities.h"
 #include "broker/server/fetch.h"
 #include "broker/server/groups.h"
+#include "broker/server/gssapi.h"
 #include "broker/server/isr.h"
 #include "broker/server/metrics.h"
 #include "broker/server/peer.h"
@@ -93,6 +95,7 @@ struct kbroker {
     size_t bound_n;
 
     struct kconns conns;
+    struct kgssapi gssapi;
     struct ktimers timers;
     struct ktimer idle, sync, tend, compact, lag, resign;
     struct kstore store;

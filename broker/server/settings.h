@@ -47,10 +47,23 @@ struct ktls {
 // Listeners with equal TLS settings share a set.
 enum ktls_set { KTLS_CLIENTS, KTLS_BROKERS, KTLS_OTHERS, KTLS_SETS };
 
-enum ksasl_mechanism { KSASL_PLAIN, KSASL_SCRAM_SHA_256, KSASL_SCRAM_SHA_512, KSASL_MECHANISMS };
+enum ksasl_mechanism {
+    KSASL_PLAIN,
+    KSASL_SCRAM_SHA_256,
+    KSASL_SCRAM_SHA_512,
+    KSASL_GSSAPI,
+    KSASL_MECHANISMS
+};
 
 struct ksasl_user {
     struct slice name, password;
+};
+
+struct ksasl_kerberos {
+    const char *principal; // NULL: the listener has no GSSAPI
+    const char *keytab;    // NULL: the system's
+    const char *service;   // the first part of the principals of all brokers
+    const char *rules;     // from principals to user names
 };
 
 struct ksasl {
@@ -58,6 +71,7 @@ struct ksasl {
     unsigned mechanisms;            // a bit for each
     const struct ksasl_user *users; // of PLAIN
     size_t users_n;
+    struct ksasl_kerberos kerberos;
     // How this broker logs in at others; only of the listener between brokers.
     enum ksasl_mechanism own_mechanism;
     struct ksasl_user own;

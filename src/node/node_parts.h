@@ -18,7 +18,6 @@
 #include "node/clients.h"
 #include "node/election_port.h"
 #include "node/forwarder.h"
-#include "node/kerberos.h"
 #include "node/learner_feed.h"
 #include "node/membership.h"
 #include "node/more_ports.h"
@@ -36,6 +35,7 @@
 #include "node/status.h"
 #include "node/storage.h"
 #include "node/work.h"
+#include "sasl/kerberos.h"
 
 enum node_state { NODE_RUNNING, NODE_STOPPING, NODE_STOPPED };
 

@@ -10,7 +10,7 @@
 
 #include "base/mtime.h"
 #include "env.h"
-#include "node/kerberos.h"
+#include "sasl/kerberos.h"
 #include "sasl/quorum_auth.h"
 #include "wire/members.h"
 

@@ -13,6 +13,7 @@ struct rule {
     bool has_match, has_from, repeat;
     regex_t match, from;
     char *to;
+    bool lower, upper;
 };
 
 struct principal_rules {
@@ -114,7 +115,26 @@ static bool read_rule(struct rule *rule, struct slice *rest)
     return true;
 }
 
-enum err principal_rules_new(const char *text, struct principal_rules **r, struct buf *why)
+static bool take(struct slice *rest, char c)
+{
+    bool is_next = rest->n && rest->p[0] == (uint8_t)c;
+    *rest = slice_skip(*rest, is_next);
+    return is_next;
+}
+
+static bool read_kafka_ending(struct rule *rule, struct slice *rest)
+{
+    if (!rule->is_default) {
+        take(rest, '/');
+        rule->lower = take(rest, 'L');
+        rule->upper = !rule->lower && take(rest, 'U');
+    }
+    *rest = slice_trim(*rest);
+    return !rest->n || take(rest, ',');
+}
+
+static enum err read_rules(const char *text, bool of_kafka, struct principal_rules **r,
+                           struct buf *why)
 {
     static const struct slice usual = SLICE_LIT("DEFAULT"), begin = SLICE_LIT("RULE:[");
     struct principal_rules *rules = mem_zalloc(sizeof(*rules));
@@ -132,7 +152,7 @@ enum err principal_rules_new(const char *text, struct principal_rules **r, struc
             rest = slice_skip(rest, begin.n);
             ok = read_rule(rule, &rest);
         }
-        if (!ok) {
+        if (!ok || (of_kafka && !read_kafka_ending(rule, &rest))) {
             buf_fmt(why, "has a rule that cannot be read, from here on: %.*s", SLICE_ARG(at));
             principal_rules_free(r);
             return ERR_INVALID;
@@ -140,6 +160,16 @@ enum err principal_rules_new(const char *text, struct principal_rules **r, struc
         rest = slice_trim(rest);
     }
     return ERR_OK;
+}
+
+enum err principal_rules_new(const char *text, struct principal_rules **r, struct buf *why)
+{
+    return read_rules(text, false, r, why);
+}
+
+enum err principal_rules_of_kafka(const char *text, struct principal_rules **r, struct buf *why)
+{
+    return read_rules(text, true, r, why);
 }
 
 void principal_rules_free(struct principal_rules **r)
@@ -211,6 +241,16 @@ static bool substitute(const struct rule *rule, const char *base, struct buf *b)
     return true;
 }
 
+static void change_case(const struct rule *rule, struct buf *name)
+{
+    for (size_t i = 0; i < name->n; i++) {
+        uint8_t c = name->p[i];
+        if ((rule->lower && c >= 'A' && c <= 'Z') || (rule->upper && c >= 'a' && c <= 'z')) {
+            name->p[i] ^= 'a' - 'A';
+        }
+    }
+}
+
 // Appends the short name if the rule is for this principal.
 static bool apply(const struct rule *rule, const char *default_realm, const struct slice *parts,
                   size_t n, struct buf *name)
@@ -233,6 +273,7 @@ static bool apply(const struct rule *rule, const char *default_realm, const stru
     } else if (ok) {
         buf_put(name, text, strlen(text));
     }
+    change_case(rule, name);
     buf_fini(&base);
     return ok;
 }
@@ -242,7 +283,7 @@ static bool is_simple(struct slice s)
     return !s.n || (!memchr(s.p, '/', s.n) && !memchr(s.p, '@', s.n));
 }
 
-static bool short_name(const struct principal_naming *n, const struct principal *p, struct buf *b)
+bool principal_shorten(const struct principal_naming *n, const struct principal *p, struct buf *b)
 {
     static struct rule first = {.is_default = true};
     static const struct principal_rules usual = {&first, 1, 1};
@@ -269,7 +310,7 @@ bool principal_name(const struct principal_naming *n, struct slice authenticated
     if (!principal_read(authenticated, &p)) {
         return false;
     }
-    if (!short_name(n, &p, &b)) {
+    if (!principal_shorten(n, &p, &b)) {
         buf_put_slice(name, authenticated);
         buf_fini(&b);
         return true;

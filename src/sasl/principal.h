@@ -28,6 +28,10 @@ struct principal_rules; // NULL counts as DEFAULT without a default realm
 // ERR_INVALID: `why` is a part of a sentence that begins with the name of the setting.
 must_check enum err principal_rules_new(const char *text, struct principal_rules **r,
                                         struct buf *why);
+// The same for Kafka's sasl.kerberos.principal.to.local.rules. Commas separate these rules, and /L
+// or /U at the end of one turns the name into lower or upper case.
+must_check enum err principal_rules_of_kafka(const char *text, struct principal_rules **r,
+                                             struct buf *why);
 void principal_rules_free(struct principal_rules **r);
 
 struct principal_naming {
@@ -35,6 +39,9 @@ struct principal_naming {
     const char *default_realm;  // "": none
     bool drop_host, drop_realm; // kerberos.removeHostFromPrincipal, removeRealmFromPrincipal
 };
+// Gives the result of the first rule that applies to the empty `b`. False: none applies, or the
+// result has a '/' or an '@'.
+bool principal_shorten(const struct principal_naming *n, const struct principal *p, struct buf *b);
 // Appends the name that an authenticated user gets in ACLs. If no rule applies, this is the name
 // as it was authenticated, as on Apache's server. False: the name is malformed.
 bool principal_name(const struct principal_naming *n, struct slice authenticated, struct buf *name);

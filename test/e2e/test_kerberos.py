@@ -8,22 +8,18 @@ import kdc
 import pytest
 import zk
 
-KRB5_CLASS = "com.sun.security.auth.module.Krb5LoginModule"
 PROVIDER = "org.apache.zookeeper.server.auth.SASLAuthenticationProvider"
 SERVICE = "zookeeper/localhost"
 
 
 @pytest.fixture(scope="module")
 def realm(tmp_path_factory):
-    if kdc.Kdc.missing():
-        harness.lacking(f"{kdc.Kdc.missing()} are not installed (krb5-kdc krb5-admin-server)")
-    k = kdc.Kdc(tmp_path_factory.mktemp("kdc")).start()
-    yield k
-    k.stop()
+    with kdc.running(tmp_path_factory.mktemp("kdc")) as k:
+        yield k
 
 
 def section(name, keytab, principal):
-    return (f'{name} {{ {KRB5_CLASS} required useKeyTab=true storeKey=true useTicketCache=false '
+    return (f'{name} {{ {kdc.KRB5_CLASS} required useKeyTab=true storeKey=true '
             f'keyTab="{keytab}" principal="{principal}@{kdc.REALM}"; }};\n')
 
 
@@ -67,9 +63,8 @@ def test_java_client(make_server, realm, jaas, settings, name):
 
 
 @pytest.mark.parametrize("members", ["RRR", "RAR", "ARA"])
-def test_servers_authenticate(make_ensemble, realm, monkeypatch, members):
+def test_servers_authenticate(make_ensemble, realm, members):
     """Each program leads, and follows the other one."""
-    monkeypatch.setenv("KRB5_CONFIG", realm.krb5_conf)
     jaas = realm.write(f"quorum-{members}.conf",
                        section("QuorumServer", realm.keytab("zkquorum/localhost"),
                                "zkquorum/localhost")
@@ -87,8 +82,7 @@ def test_servers_authenticate(make_ensemble, realm, monkeypatch, members):
     e.wait_equal()
 
 
-def test_a_server_of_another_host_is_refused(make_ensemble, realm, monkeypatch):
-    monkeypatch.setenv("KRB5_CONFIG", realm.krb5_conf)
+def test_a_server_of_another_host_is_refused(make_ensemble, realm):
     good, bad = (realm.write(f"{host}.conf",
                              section("QuorumServer", realm.keytab("zkquorum/localhost"),
                                      "zkquorum/localhost")

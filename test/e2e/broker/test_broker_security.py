@@ -191,7 +191,9 @@ def test_access_rules(tmp_path, ca):
 @pytest.mark.parametrize("settings, says", [
     ("listeners=SSL://:0", "set inter.broker.listener.name=SSL"),
     ("listeners=SSL://:0,PLAINTEXT://:1", "SSL needs a certificate"),
-    ("listeners=SASL_PLAINTEXT://:0,PLAINTEXT://:1", "has GSSAPI, and this version has PLAIN"),
+    ("listeners=SASL_PLAINTEXT://:0,PLAINTEXT://:1", "has GSSAPI, and nothing names its principal"),
+    ("listeners=SASL_PLAINTEXT://:0,PLAINTEXT://:1 sasl.enabled.mechanisms=OAUTHBEARER",
+     "has OAUTHBEARER, and this version has GSSAPI, PLAIN"),
     ("listeners=SASL_PLAINTEXT://:0,PLAINTEXT://:1 sasl.enabled.mechanisms=PLAIN",
      "nothing names the users of SASL_PLAINTEXT"),
     ("listeners=SASL_PLAINTEXT://:0 inter.broker.listener.name=SASL_PLAINTEXT"

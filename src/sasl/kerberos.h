@@ -14,11 +14,14 @@ struct kerberos_talk;
 struct kerberos {
     struct env *env;
     struct kerberos_talk *first;
+    // Logins at others use the background lane, so that a silent KDC delays no client.
+    bool asks_in_background;
 };
 
 struct kerberos_ask {
     uint32_t conn;
     uint64_t tag;        // the answer returns it
+    void *owner;         // and this
     struct env_gss *gss; // borrowed
     const char *to;      // whom this side asks, copied; NULL: the other side asks
     struct slice token;  // copied
@@ -27,6 +30,7 @@ struct kerberos_ask {
 struct kerberos_answer {
     uint32_t conn;
     uint64_t tag;
+    void *owner;
     enum env_gss_result result;
     // MORE: a token; DONE: the principal, or the last token if this side asks; FAILED: the reason
     struct slice text;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "node/kerberos.h"
+#include "sasl/kerberos.h"
 
 #include "base/mem.h"
 
@@ -10,6 +10,7 @@ struct kerberos_talk {
     char *to;
     uint32_t conn;
     uint64_t tag;
+    void *owner;
     bool busy, gone; // its job runs; its connection has ended
     struct env_gss_talk *state;
     struct buf token, out;
@@ -73,9 +74,11 @@ void kerberos_step(struct kerberos *k, const struct kerberos_ask *a)
     must(!t->busy);
     t->busy = true;
     t->tag = a->tag;
+    t->owner = a->owner;
     buf_clear(&t->token);
     buf_put_slice(&t->token, a->token);
-    k->env->ops->job(k->env, ENV_LANE_READ, &t->job);
+    k->env->ops->job(k->env, t->to && k->asks_in_background ? ENV_LANE_BACKGROUND : ENV_LANE_READ,
+                     &t->job);
 }
 
 bool kerberos_owns(const struct kerberos *k, const struct env_job *job)
@@ -95,7 +98,7 @@ bool kerberos_on_job(struct kerberos *k, struct env_job *job, struct kerberos_an
         end(k, t);
         return false;
     }
-    *a = (struct kerberos_answer){t->conn, t->tag, t->result, buf_slice(&t->out)};
+    *a = (struct kerberos_answer){t->conn, t->tag, t->owner, t->result, buf_slice(&t->out)};
     return true;
 }
 
