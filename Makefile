@@ -42,13 +42,14 @@ say      = $(if $(filter 1,$(V)),@:,@printf '  %-5s %s\n' $(1) $(2))
 BROKER := broker/server broker/group broker/txn broker/partition broker/cluster broker/controller \
           broker/coord broker/log broker/base broker/wire
 LAYERS := $(BROKER) offline recipes src/node src/admin src/http src/config src/serve src/disk \
-          src/zab src/fle src/tree src/client_tls src/client src/os src/tls src/wire \
-          src/sasl src/base
+          src/zab src/fle src/tree src/client_tls src/client_kerberos src/client src/os src/tls \
+          src/gss src/wire src/sasl src/base
 # Folders of programs. Their files except main.c also go into archives, so that tests can link them.
 PROGDIRS := daemon cli bench sim broker/main
 # The client library consists of these layers. The linker takes only the parts that are used.
 LIB_ALL  := recipes src/client
 LIB_TLS  := src/client_tls src/tls
+LIB_GSS  := src/client_kerberos src/gss
 LIB_USED := src/wire src/sasl src/base
 # Code that the test programs share.
 SUPPORT := test/support
@@ -172,12 +173,27 @@ $(BUILD)/pic/reeve_tls.o: $(foreach d,$(LIB_TLS),$(patsubst %.c,$(BUILD)/pic/obj
 	$(Q)$(LD) -r $^ -o $@
 	$(Q)$(OBJCOPY) --localize-hidden $@
 
-$(BUILD)/libreeve.a: $(BUILD)/pic/reeve.o $(BUILD)/pic/reeve_tls.o
+# The same for reeve_use_kerberos(). Without the headers of libkrb5-dev it is left out.
+GSS_OBJS := $(foreach d,$(LIB_GSS),$(patsubst %.c,$(BUILD)/pic/obj/%.o,$(call sources,$(d))))
+$(BUILD)/pic/reeve_gss.o: $(GSS_OBJS)
+	$(Q)$(LD) -r $^ -o $@
+	$(Q)$(OBJCOPY) --localize-hidden $@
+
+# Unless the library is all that is built, tools/setup.sh installs them first.
+ifeq ($(filter-out lib $(LIBS_OF_REEVE),$(or $(MAKECMDGOALS),all)),)
+HAS_GSS := $(shell $(CC) -E -include gssapi/gssapi_ext.h -xc /dev/null >/dev/null 2>&1 && echo yes)
+else
+HAS_GSS := yes
+$(GSS_OBJS): | $(BUILD)/.deps-build
+endif
+LIB_PARTS := $(patsubst %,$(BUILD)/pic/%.o,reeve reeve_tls $(if $(HAS_GSS),reeve_gss))
+
+$(BUILD)/libreeve.a: $(LIB_PARTS)
 	$(call say,LINK,$@)
 	$(Q)rm -f $@
 	$(Q)$(AR) rcs $@ $^
 
-$(BUILD)/$(SONAME): $(BUILD)/pic/reeve.o $(BUILD)/pic/reeve_tls.o
+$(BUILD)/$(SONAME): $(LIB_PARTS)
 	$(call say,LINK,$@)
 	$(Q)$(CC) -shared -Wl,-soname,$(SONAME) $(LDFLAGS_pic) $^ $(LIBS_pic) -lssl -lcrypto -o $@
 
@@ -195,7 +211,7 @@ ALL_SAN  := $(call archives,san,$(SUPPORT) $(PROGDIRS) $(LAYERS))
 
 # Clang takes half a second for each object, so layers that no fuzzer uses are left out.
 FUZZED   := $(SUPPORT) $(filter-out offline recipes src/node src/fle src/os src/tls src/client_tls \
-            broker/server broker/partition broker/cluster broker/controller,$(LAYERS))
+            $(LIB_GSS) broker/server broker/partition broker/cluster broker/controller,$(LAYERS))
 ALL_FUZZ := $(patsubst %,$(BUILD)/fuzz/obj/%.o,recipes/jview sim/crashdisk) \
             $(call archives,fuzz,$(FUZZED))
 

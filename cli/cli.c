@@ -167,9 +167,7 @@ static void add_auths(struct cli *c)
 enum reeve_error cli_start(const struct cli_options *o, struct reeve *zk)
 {
     enum reeve_error e = o->tls.on ? reeve_use_tls(zk, &o->tls.options) : REEVE_OK;
-    if (!e && o->sasl.user) {
-        e = reeve_use_sasl(zk, o->sasl.user, o->sasl.password);
-    }
+    e = e ? e : sasl_use(&o->sasl, zk);
     return e ? e : reeve_start(zk);
 }
 
@@ -199,7 +197,12 @@ bool cli_connect(struct cli *c, const char *given)
     enum reeve_error e = reeve_listen(zk, on_state, c);
     e = e ? e : cli_start(&c->opt, zk);
     if (e != REEVE_OK) {
-        out_error(&c->out, "cannot begin: %s (%s)", reeve_error_text(e), reeve_error_name(e));
+        struct string logged = {0};
+        dials_last_line(c->dials, &logged);
+        const char *text = string_of(&logged);
+        out_error(&c->out, "cannot begin: %s (%s)", text[0] ? text : reeve_error_text(e),
+                  reeve_error_name(e));
+        string_fini(&logged);
         cli_close(c);
         return false;
     }

@@ -88,7 +88,8 @@ static bool is_useless(const char *cause)
             return true;
         }
     }
-    return strstr(cause, "does not speak ZooKeeper's protocol") != NULL;
+    return strstr(cause, "Kerberos: ") == cause ||
+           strstr(cause, "does not speak ZooKeeper's protocol") != NULL;
 }
 
 void dials_hear(struct dials *d, const char *line)

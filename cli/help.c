@@ -22,6 +22,11 @@ static const struct {
                            "REEVE_AUTH, which others on the machine cannot see"},
     {"--jaas FILE", "authenticate by SASL as the user in section Client of a JAAS file; also "
                     "--auth sasl:user:password"},
+    {"--kerberos", "authenticate with the Kerberos ticket that kinit has got"},
+    {"--keytab FILE", "Kerberos: get the ticket with this keytab"},
+    {"--principal NAME", "Kerberos: who to be, if the keytab or cache has several principals"},
+    {"--server-principal NAME",
+     "Kerberos: the principal of all servers, or its part before /HOST: zookeeper"},
     {"--ca FILE", "connect with TLS, and trust the issuers in this file (PEM or PKCS12); or the "
                   "variable REEVE_CA"},
     {"--cert FILE", "connect with TLS, and show the certificate in this file, which has its key, "

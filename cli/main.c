@@ -33,6 +33,7 @@ static bool take_switch(struct settings *s, const char *name)
     } switches[] = {
         {"r", "read-only", &s->cli.read_only},
         {"json", NULL, &s->json},
+        {"kerberos", NULL, &s->cli.sasl.kerberos},
         {"keep-going", NULL, &s->cli.keep_going},
         {"waitforconnection", NULL, &s->cli.wait_for_connection},
         {"h", "help", &s->help},
@@ -103,6 +104,9 @@ static bool set_value(struct settings *s, const char *name, const char *word, co
         const char *what = sasl_take_file(&s->cli.sasl, value);
         return !what || wrong(s, what, word);
     }
+    if (sasl_take_option(&s->cli.sasl, name, value)) {
+        return true;
+    }
     bool connect = strcmp(name, "connect-timeout") == 0;
     int64_t ms;
     if (!parse_i64(value, 1, INT32_MAX, &ms)) {
@@ -118,7 +122,8 @@ static bool takes_value(const char *name)
     return strcmp(name, "s") == 0 || strcmp(name, "server") == 0 || strcmp(name, "timeout") == 0 ||
            strcmp(name, "connect-timeout") == 0 || strcmp(name, "auth") == 0 ||
            strcmp(name, "jaas") == 0 || strcmp(name, "ca") == 0 || strcmp(name, "cert") == 0 ||
-           strcmp(name, "client-configuration") == 0;
+           strcmp(name, "client-configuration") == 0 || strcmp(name, "keytab") == 0 ||
+           strcmp(name, "principal") == 0 || strcmp(name, "server-principal") == 0;
 }
 
 // Handles the option at *i and its value.

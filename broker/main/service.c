@@ -3,9 +3,11 @@
 
 #include <stdlib.h>
 
+#include "broker/main/options.h"
 #include "broker/main/program.h"
+#include "reeve/kerberos.h"
 #include "reeve/tls.h"
-#include "sasl/jaas.h"
+#include "sasl/login.h"
 
 static enum err use_tls(const struct kprogram *p, struct reeve *zk)
 {
@@ -38,6 +40,36 @@ static enum err use_module(const struct jaas_module *m, struct reeve *zk, struct
     return good ? ERR_OK : ERR_INVALID;
 }
 
+static enum err use_kerberos(const struct login *l, struct reeve *zk, struct buf *why)
+{
+    char service[256], server[512];
+    struct reeve_kerberos_options o = {
+        .principal = l->principal, .keytab = login_keytab(l), .ticket_cache = l->ticket_cache};
+    if (options_java_property("zookeeper.sasl.client.username", service, sizeof(service))) {
+        o.service = service;
+    }
+    if (options_java_property("zookeeper.server.principal", server, sizeof(server))) {
+        o.server_principal = server;
+    }
+    if (reeve_use_kerberos(zk, &o)) { // it has logged what is missing
+        buf_fmt(why, "the section Client of the JAAS file has no usable keytab or ticket");
+        return ERR_INVALID;
+    }
+    return ERR_OK;
+}
+
+// A module of any class may have a username and a password, even one that login_read() refuses.
+static enum err use_section(const struct jaas *file, const struct jaas_section *client,
+                            struct reeve *zk, struct buf *why)
+{
+    struct login l;
+    bool kerberos = login_read(&l, file, "Client", why) == ERR_OK && l.kerberos;
+    buf_clear(why);
+    enum err e = kerberos ? use_kerberos(&l, zk, why) : use_module(&client->modules[0], zk, why);
+    login_fini(&l);
+    return e;
+}
+
 // Whether the client has got a login. If the file has one that cannot be used, a warning says why.
 static bool use_login(const struct kprogram *p, struct reeve *zk)
 {
@@ -49,7 +81,7 @@ static bool use_login(const struct kprogram *p, struct reeve *zk)
     struct buf why = {0};
     enum err e = jaas_read(&file, p->set->jaas_file, p->set->jaas_text, &why);
     const struct jaas_section *client = e ? NULL : jaas_find(&file, SLICE_LIT("Client"));
-    bool has = client && client->n && use_module(&client->modules[0], zk, &why) == ERR_OK;
+    bool has = client && client->n && use_section(&file, client, zk, &why) == ERR_OK;
     if (why.n) {
         log_warn(&p->env->log, "no login at the coordination service: %.*s",
                  SLICE_ARG(buf_slice(&why)));

@@ -29,6 +29,7 @@
 #include "base/err.h"
 #include "base/mtime.h"
 #include "base/slice.h"
+#include "client/mechanism.h"
 #include "reeve/reeve.h"
 
 enum { ENGINE_LINKS_MAX = 4 };
@@ -77,6 +78,10 @@ void engine_submit(struct engine *e, struct call *c);
 void engine_use_pages(struct engine *e);
 // For reeve_use_sasl(): before the first dial.
 enum reeve_error engine_use_sasl(struct engine *e, const char *user, const char *password);
+// The same for a mechanism of the driver, which answers the tokens of each link. A null token asks
+// for the first one. False: it is too late.
+typedef struct mechanism_token engine_mechanism_fn(void *ctx, uint32_t link, struct slice token);
+bool engine_use_mechanism(struct engine *e, engine_mechanism_fn *fn, void *ctx);
 // For reeve_set_servers(), reeve_unwatch(), reeve_close() (end_session true) and reeve_abandon()
 // (false).
 enum reeve_error engine_set_servers(struct engine *e, const char *servers);

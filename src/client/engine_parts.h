@@ -68,10 +68,13 @@ struct call_list {
 };
 
 struct engine_sasl {
-    char *user, *password; // NULL: no SASL
+    char *user, *password; // NULL: no DIGEST-MD5
     struct digest_client digest;
     char cnonce[DIGEST_NONCE];
-    bool busy; // the conversation on `main` is not over
+    engine_mechanism_fn *mechanism; // NULL: none
+    void *mechanism_ctx;
+    bool sent_last; // the mechanism's last token
+    bool busy;      // the conversation on `main` is not over
 };
 
 // A frame without its length, and one more writable byte.

@@ -23,11 +23,26 @@ static char *copy(const struct reeve_allocator *a, const char *text)
     return p;
 }
 
+static bool is_too_late(const struct engine *e)
+{
+    return e->main >= 0 || e->alive || e->dialed_at.ns || e->close_asked || e->sasl.user ||
+           e->sasl.mechanism;
+}
+
+bool engine_use_mechanism(struct engine *e, engine_mechanism_fn *fn, void *ctx)
+{
+    if (is_too_late(e)) {
+        return false;
+    }
+    e->sasl.mechanism = fn;
+    e->sasl.mechanism_ctx = ctx;
+    return true;
+}
+
 enum reeve_error engine_use_sasl(struct engine *e, const char *user, const char *password)
 {
     struct engine_sasl *s = &e->sasl;
-    bool begun = e->main >= 0 || e->alive || e->dialed_at.ns || e->close_asked || s->user;
-    if (begun || !user || !password || !user[0] || strlen(user) > TEXT_MAX ||
+    if (is_too_late(e) || !user || !password || !user[0] || strlen(user) > TEXT_MAX ||
         strlen(password) > TEXT_MAX) {
         return REEVE_BAD_ARGUMENTS;
     }
@@ -63,11 +78,24 @@ static void send_token(struct engine *e, struct slice token)
     heartbeat_ask(&e->beat, e->now);
 }
 
+// Sends the mechanism's answer to a token. Returns why it has none, or NULL.
+static const char *step_mechanism(struct engine *e, struct slice token)
+{
+    struct mechanism_token t = e->sasl.mechanism(e->sasl.mechanism_ctx, (uint32_t)e->main, token);
+    e->sasl.sent_last = t.is_last;
+    if (!t.why) {
+        send_token(e, slice_of(t.p, t.n));
+    }
+    return t.why;
+}
+
 void sasl_begin(struct engine *e)
 {
     struct engine_sasl *s = &e->sasl;
-    s->busy = s->user != NULL;
-    if (s->busy) {
+    s->busy = s->user || s->mechanism;
+    if (s->mechanism) {
+        must(!step_mechanism(e, SLICE_NULL)); // the link has had it since before it connected
+    } else if (s->user) {
         s->digest = (struct digest_client){0};
         digest_nonce(rng_next(&e->rng), rng_next(&e->rng), s->cnonce);
         send_token(e, SLICE_LIT(""));
@@ -81,6 +109,24 @@ static void refused(struct engine *e, const char *what)
     engine_lose(e, REEVE_STATE_AUTH_FAILED, REEVE_AUTH_FAILED, why);
 }
 
+static void on_mechanism_answer(struct engine *e, int32_t err, struct slice token)
+{
+    if (err) {
+        refused(e, "refused the Kerberos ticket: it has another principal or key, or no Kerberos");
+    } else if (e->sasl.sent_last) {
+        e->sasl.busy = false;
+    } else if (!token.n) {
+        refused(e, "does not offer SASL with Kerberos");
+    } else {
+        const char *why = step_mechanism(e, token);
+        if (why) {
+            char what[ENGINE_WHY_MAX / 2];
+            snprintf(what, sizeof(what), "cannot prove by Kerberos who it is: %s", why);
+            refused(e, what);
+        }
+    }
+}
+
 void sasl_answered(struct engine *e, int32_t err, struct slice body)
 {
     struct engine_sasl *s = &e->sasl;
@@ -90,6 +136,8 @@ void sasl_answered(struct engine *e, int32_t err, struct slice body)
     struct slice token = jute_get_bytes(&in);
     if (!s->busy) {
         links_drop(e, REEVE_LOG_ERROR, "it sent a SASL token that was not asked for");
+    } else if (s->mechanism) {
+        on_mechanism_answer(e, err, in.err ? SLICE_NULL : token);
     } else if (err) {
         refused(e, "refused the user by SASL: the password is wrong, or DIGEST-MD5 is off there "
                    "(fips-mode)");

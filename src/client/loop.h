@@ -7,6 +7,7 @@
 //   loop_epoll.c    moves bytes between sockets and engine; one round of the loop
 //   loop_dial.c     connects a link: tries addresses one after the other
 //   loop_cipher.c   TLS on a link
+//   loop_mechanism.c  Kerberos on a link
 //   loop_resolve.c  resolves names, in separate threads
 //   loop_wait.c     decides which thread runs the client
 //   loop_thread.c   reeve_new(), reeve_close(), reeve_start(), reeve_process()
@@ -41,7 +42,8 @@ struct loop_address {
 struct loop_addresses {
     struct loop_address v[LOOP_ADDRESSES_MAX];
     size_t n;
-    char why[128]; // if n is 0: the reason
+    char why[128];  // if n is 0: the reason
+    bool no_ticket; // which is that the SASL mechanism has failed
 };
 
 // ---- loop_resolve.c -----------------------------------------------------------------------------
@@ -52,12 +54,16 @@ struct lookup;   // the resolution of one name
 // wake_fd is an eventfd, which is written to when a lookup is done. NULL: no memory.
 struct resolver *resolver_new(int wake_fd);
 void resolver_free(struct resolver **r); // never waits
+// Before the first lookup: each one also opens a conversation. The resolver frees the mechanism.
+void resolver_use(struct resolver *r, const struct reeve_mechanism *m);
 
-// True: `host` is an address, and *a has it. False: *k is a lookup; if it is NULL, a->why has the
-// reason.
+// True: there is nothing to wait for, and *a has the address. False: *k is a lookup; if it is NULL,
+// a->why has the reason.
 bool resolver_look_up(struct resolver *r, const char *host, uint16_t port, struct loop_addresses *a,
                       struct lookup **k);
 bool lookup_is_done(struct lookup *k, struct loop_addresses *a);
+// A step in the conversation of a lookup that has found addresses.
+struct mechanism_token lookup_step(struct lookup *k, struct slice token);
 void lookup_free(struct lookup **k); // even if it is not done
 
 // ---- links --------------------------------------------------------------------------------------
@@ -78,7 +84,7 @@ struct loop_socket {
 
 struct loop_link {
     enum link_state state;
-    struct lookup *lookup;           // RESOLVING
+    struct lookup *lookup;           // kept until the next dial, for its conversation
     struct loop_addresses addresses; // CONNECTING
     size_t tried;                    // how many of them were tried
     struct mono next_at;             // when to try the next one even if the others have not failed
@@ -103,6 +109,7 @@ struct loop {
     _Atomic bool sleeping;
     _Atomic bool watched; // reeve_fd() was called
     bool no_shuffle;
+    bool no_ticket; // for the last lookup; only the first failure in a row is a warning
     uint64_t serial;
     struct reeve_cipher cipher; // open NULL: plaintext
     struct resolver *resolver;

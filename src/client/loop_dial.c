@@ -91,6 +91,7 @@ void loop_dial(struct reeve *zk, void *ctx, uint32_t link, const char *host, uin
     (void)zk;
     struct loop *l = ctx;
     struct loop_link *k = &l->links[link];
+    lookup_free(&k->lookup);
     k->state = LINK_RESOLVING;
     snprintf(k->host, sizeof(k->host), "%s", host);
     if (resolver_look_up(l->resolver, host, port, &k->addresses, &k->lookup) || !k->lookup) {
@@ -102,7 +103,10 @@ void loop_dial_look(struct loop *l, uint32_t link)
 {
     struct loop_link *k = &l->links[link];
     if (k->state == LINK_RESOLVING && lookup_is_done(k->lookup, &k->addresses)) {
-        lookup_free(&k->lookup);
+        if (k->addresses.no_ticket && !l->no_ticket) {
+            engine_log(client_engine(l->zk), REEVE_LOG_WARN, "%s", k->addresses.why);
+        }
+        l->no_ticket = k->addresses.no_ticket;
         begin(l, k);
     } else if (k->state == LINK_CONNECTING && k->next_at.ns <= l->now.ns) {
         try_next(l, k);

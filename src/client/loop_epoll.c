@@ -52,7 +52,6 @@ static void want(struct loop *l, const struct loop_socket *s, uint32_t events)
 
 static void clear(struct loop_link *k)
 {
-    lookup_free(&k->lookup);
     loop_cipher_end(k);
     for (size_t i = 0; i < LOOP_ADDRESSES_MAX; i++) {
         loop_socket_close(&k->sockets[i]);
@@ -121,7 +120,9 @@ void loop_link_up(struct loop *l, uint32_t link, struct loop_socket s)
 void loop_cut(struct reeve *zk, void *ctx, uint32_t link)
 {
     (void)zk;
-    clear(&((struct loop *)ctx)->links[link]);
+    struct loop_link *k = &((struct loop *)ctx)->links[link];
+    lookup_free(&k->lookup);
+    clear(k);
 }
 
 // ---- bytes --------------------------------------------------------------------------------------

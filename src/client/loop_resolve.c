@@ -3,7 +3,7 @@
 // Resolves names. getaddrinfo() may wait half a minute for a name server and cannot be interrupted,
 // so each name gets a short-lived thread. The thread shares one lookup with the loop, and all
 // lookups share the resolver. The last owner frees each of them. So a client can be closed without
-// waiting for them.
+// waiting for them. The same thread gets the Kerberos ticket, because a KDC may be as slow.
 //
 // This memory may outlive the client, so it comes from malloc and not from the user's allocator.
 #include <errno.h>
@@ -22,7 +22,8 @@ struct resolver {
     pthread_mutex_t lock;
     int wake_fd; // -1: the loop has ended
     size_t threads;
-    size_t refs; // one for the loop, and one for each lookup
+    size_t refs;                      // one for the loop, and one for each lookup
+    struct reeve_mechanism mechanism; // open NULL: none
 };
 
 struct lookup {
@@ -32,6 +33,7 @@ struct lookup {
     size_t refs; // one for the loop, one for the thread
     bool done;
     struct loop_addresses found;
+    void *talk; // of the mechanism
 };
 
 struct resolver *resolver_new(int wake_fd)
@@ -45,12 +47,20 @@ struct resolver *resolver_new(int wake_fd)
     return r;
 }
 
+void resolver_use(struct resolver *r, const struct reeve_mechanism *m)
+{
+    r->mechanism = *m;
+}
+
 // Releases a reference. The caller holds the lock, and this function unlocks it.
 static void let_go(struct resolver *r)
 {
     bool last = --r->refs == 0;
     pthread_mutex_unlock(&r->lock);
     if (last) {
+        if (r->mechanism.free) {
+            r->mechanism.free(r->mechanism.ctx);
+        }
         pthread_mutex_destroy(&r->lock);
         free(r);
     }
@@ -80,6 +90,9 @@ void lookup_free(struct lookup **kp)
         pthread_mutex_unlock(&r->lock);
         return;
     }
+    if (k->talk) {
+        r->mechanism.close(k->talk);
+    }
     free(k);
     let_go(r);
 }
@@ -93,6 +106,11 @@ bool lookup_is_done(struct lookup *k, struct loop_addresses *a)
     }
     pthread_mutex_unlock(&k->resolver->lock);
     return done;
+}
+
+struct mechanism_token lookup_step(struct lookup *k, struct slice token)
+{
+    return k->resolver->mechanism.step(k->talk, token.p, token.n);
 }
 
 static void ask(const char *host, const char *port, int flags, struct loop_addresses *a)
@@ -123,10 +141,17 @@ static void *run(void *ctx)
 {
     struct lookup *k = ctx;
     struct resolver *r = k->resolver;
-    struct loop_addresses found;
+    struct loop_addresses found = {0};
     ask(k->host, k->port, 0, &found);
+    void *talk = NULL;
+    if (found.n && r->mechanism.open) {
+        talk = r->mechanism.open(r->mechanism.ctx, k->host, found.why, sizeof(found.why));
+        found.n = talk ? found.n : 0;
+        found.no_ticket = !talk;
+    }
     pthread_mutex_lock(&r->lock);
     k->found = found;
+    k->talk = talk;
     k->done = true;
     r->threads--;
     if (r->wake_fd >= 0) {
@@ -180,9 +205,10 @@ bool resolver_look_up(struct resolver *r, const char *host, uint16_t port, struc
     snprintf(text, sizeof(text), "%u", port);
     *k = NULL;
     ask(host, text, AI_NUMERICHOST, a);
-    if (a->n) {
+    if (a->n && !r->mechanism.open) {
         return true;
     }
+    a->n = 0;
     *k = look_up(r, host, text);
     if (!*k) {
         snprintf(a->why, sizeof(a->why), "no thread to look up the name");

@@ -52,7 +52,8 @@ static enum err read_module(struct login *l, const struct jaas *j, const struct 
                             struct buf *why)
 {
     add_users(l, m); // of every module, as Apache's server does
-    if (slice_eq_str(m->class, digest_class)) {
+    // Guides for Kafka often have its class here. Apache reads only the options.
+    if (slice_eq_str(m->class, digest_class) || ends_with(m->class, ".PlainLoginModule")) {
         set(&l->self.name, m, "username");
         set(&l->self.password, m, "password");
         return ERR_OK;
@@ -97,6 +98,14 @@ enum err login_read(struct login *l, const struct jaas *j, const char *section, 
         e = ERR_INVALID;
     }
     return e;
+}
+
+const char *login_keytab(const struct login *l)
+{
+    if (!l->use_keytab) {
+        return NULL;
+    }
+    return l->keytab ? l->keytab : "/etc/krb5.keytab";
 }
 
 void login_fini(struct login *l)

@@ -28,6 +28,7 @@ struct login {
 // module is unknown. ERR_INVALID: an option has an impossible value.
 must_check enum err login_read(struct login *l, const struct jaas *j, const char *section,
                                struct buf *why);
+const char *login_keytab(const struct login *l); // of a client; NULL: it uses a ticket cache
 void login_fini(struct login *l);
 // The users of `l` for digest_server_step. If `super_password` is not NULL, it replaces the
 // password of the user super. Java: SaslServerCallbackHandler.

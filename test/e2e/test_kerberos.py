@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Kerberos (SASL GSSAPI): clients that authenticate as Apache's Java client does, and servers with
 each other."""
+import os
+import signal
 import subprocess
 
 import harness
@@ -118,3 +120,92 @@ def test_missing_key(make_server, realm, jaas):
     srv.start(wait=False, env={"KRB5_CONFIG": realm.krb5_conf})
     assert srv.wait_exit() == 1
     assert f"no key of {SERVICE}@{kdc.REALM} in {realm.dir}/none" in srv.stderr_text()
+
+
+# ---- Reeve's own shell and library
+
+BUILD = os.path.dirname(harness.REEVE_BIN)
+
+
+def reeve(server, *words, **env):
+    done = subprocess.run([f"{BUILD}/reeve", "-s", f"localhost:{server.port}", *words, "whoami"],
+                          capture_output=True, text=True, timeout=60, env={**os.environ, **env},
+                          check=False)
+    return done.stdout + done.stderr
+
+
+def test_shell_of_reeve(make_server, realm, jaas):
+    srv = start(make_server, realm, jaas, sessionRequireClientSASLAuth="true")
+    ann, keytab = f"sasl: ann@{kdc.REALM}", ("--keytab", realm.keytab("ann"))
+    cached = realm.write("cached.conf", f"Client {{ {kdc.KRB5_CLASS} required useTicketCache=true "
+                                        f'ticketCache="{realm.tickets("ann")}"; }};')
+    assert ann in reeve(srv, "--kerberos", KRB5CCNAME=realm.tickets("ann"))
+    assert ann in reeve(srv, *keytab)
+    assert ann in reeve(srv, *keytab, "-s", srv.hosts, "--server-principal", SERVICE)
+    assert ann in reeve(srv, "--jaas", cached)
+    assert f"sasl: app/host1@{kdc.REALM}" in reeve(srv, "--jaas", jaas)
+
+    assert "no Kerberos ticket" in reeve(srv, "--kerberos")
+    assert "no key of eve in" in reeve(srv, *keytab, "--principal", "eve")
+    assert "Server zk/localhost" in reeve(srv, *keytab, "--server-principal", "zk")
+    assert "refused the Kerberos ticket" in reeve(srv, *keytab, "--server-principal", "app/host1")
+
+
+@pytest.mark.reeve_only("it has the login module only with the jars of Kafka")
+def test_servers_without_kerberos(make_server, realm, jaas):
+    assert "does not offer SASL with Kerberos" in reeve(make_server(), "--jaas", jaas)
+    plain = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+    users = realm.write("plain.conf", f"Server {{ {plain} user_bob=x; }};"
+                                      f"Client {{ {plain} username=bob password=x; }};")
+    srv = start(make_server, realm, users, **{"fips-mode": "false"})
+    assert "who it is: Invalid token" in reeve(srv, "--jaas", jaas)
+    assert "sasl: bob" in reeve(srv, "--jaas", users)
+
+
+def test_a_silent_kdc_blocks_nothing(make_server, realm, jaas):
+    srv = start(make_server, realm, jaas)
+    realm.proc.send_signal(signal.SIGSTOP)
+    try:
+        assert "no answer" in reeve(srv, "--jaas", jaas, "--connect-timeout", "300")
+    finally:
+        realm.proc.send_signal(signal.SIGCONT)
+
+
+PROGRAM = r"""
+#include <reeve/kerberos.h>
+#include <stdio.h>
+
+int main(int argc, char **argv)
+{
+    struct reeve *zk;
+    struct reeve_options o = {.servers = argv[1], .session_timeout_ms = 40000};
+    struct reeve_kerberos_options k = {.keytab = argv[2]};
+    if (reeve_new(&zk, &o) || reeve_use_kerberos(zk, &k) || !reeve_use_kerberos(zk, &k) ||
+        !reeve_use_sasl(zk, "too", "late") || reeve_start(zk)) {
+        return 1;
+    }
+    while (getchar() != EOF) {
+        struct reeve_request q = {.op = REEVE_OP_SYNC, .path = "/"};
+        puts(reeve_error_name(reeve_call(zk, &q, NULL)));
+        fflush(stdout);
+    }
+    reeve_close(&zk);
+}
+"""
+
+
+def test_library_authenticates_each_connection(make_server, realm, jaas, tmp_path):
+    def is_served():
+        client.stdin.write(b"\n")
+        return client.stdout.readline() == b"OK\n"
+
+    subprocess.run(["cc", f"-I{harness.REPO}/include", "-xc", "-", "-xnone", f"{BUILD}/libreeve.a",
+                    "-lpthread", "-o", tmp_path / "p"], input=PROGRAM, text=True, check=True)
+    srv = start(make_server, realm, jaas, sessionRequireClientSASLAuth="true")
+    with subprocess.Popen([tmp_path / "p", f"localhost:{srv.port}", realm.keytab("ann")],
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as client:
+        assert is_served()
+        srv.stop()
+        srv.start()
+        harness.poll_until(is_served, 30, "a request after the restart")
+    assert client.returncode == 0

@@ -11,6 +11,7 @@ import kwire
 import pytest
 from harness import free_port, poll_until
 from kafka_java import Kafka, java
+from kazoo.client import KazooClient
 
 SERVICE = "kafka/localhost"
 AUTHENTICATION_FAILED = 58
@@ -143,6 +144,26 @@ def test_wrong_settings(realm, start):
         start(sasl_jaas_config=module.replace(";", " serviceName=other;"))
     with pytest.raises(AssertionError, match="cannot be read, from here on: RULE:x"):
         start(sasl_kerberos_principal_to_local_rules="DEFAULT,RULE:x")
+
+
+def test_login_at_the_coordination_service(realm, start, make_server, monkeypatch):
+    jaas = realm.write("service.conf", f"Server {{ {realm.module('zk/localhost')} }};"
+                                       f"Client {{ {realm.module(SERVICE)} }};")
+    monkeypatch.setenv("KAFKA_OPTS", f"-Djava.security.auth.login.config={jaas} "
+                                     "-Dzookeeper.sasl.client.username=zk")
+    zk = make_server({
+        "java.security.auth.login.config": jaas,
+        "authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider"})
+    start(zookeeper=f"localhost:{zk.port}", zookeeper_set_acl="true").restart().stop()
+    guest = KazooClient(zk.hosts, timeout=40)
+    guest.start(60)
+    owners = [a.id.id for a in guest.get_acls("/brokers/ids")[0] if a.id.scheme == "sasl"]
+    guest.stop()
+    guest.close()
+    assert owners == [f"{SERVICE}@{kdc.REALM}"]
+    monkeypatch.setenv("KAFKA_OPTS", f"-Djava.security.auth.login.config={jaas}")
+    with pytest.raises(AssertionError, match="Kerberos: Server zookeeper/localhost"):
+        start(zookeeper=f"localhost:{zk.port}", zookeeper_connection_timeout_ms=3000)
 
 
 PAIR = {"num.partitions": 2, "default.replication.factor": 2, "min.insync.replicas": 2}
