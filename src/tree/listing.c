@@ -82,6 +82,13 @@ static bool is_owed(const struct tree *t, const struct listing *l, uint32_t chil
     return stat.czxid <= l->zxid;
 }
 
+static void put_name(struct buf *b, const struct tree *t, uint32_t node)
+{
+    struct slice name = tree_node_name(t, node);
+    must(name.p);
+    jute_put_bytes(b, name);
+}
+
 void listings_on_remove(const struct tree *t, uint32_t node)
 {
     struct listings *ls = tree_listings(t);
@@ -93,9 +100,7 @@ void listings_on_remove(const struct tree *t, uint32_t node)
             continue;
         }
         size_t before = l->kept.n;
-        struct slice name = tree_node_name(t, node);
-        must(name.p);
-        jute_put_bytes(&l->kept, name);
+        put_name(&l->kept, t, node);
         ls->kept_bytes += l->kept.n - before;
         if (ls->kept_bytes > LIMIT_LIST_BYTES) {
             end(ls, l);
@@ -129,7 +134,7 @@ static void end_page(const struct page *p, const struct node_stat *stat, int64_t
 static uint32_t put_siblings(const struct tree *t, uint32_t child, struct page *p)
 {
     for (; child && p->out->n < p->full; child = tree_next_sibling(t, child)) {
-        jute_put_bytes(p->out, tree_node_name(t, child));
+        put_name(p->out, t, child);
         p->names++;
     }
     return child;

@@ -82,7 +82,7 @@ def test_leader_changes_while_the_snapshot_arrives(changed):
     upload.request("POST", "/commands/restore", snapshot[:-10],
                    {**DIGEST, "Content-Length": str(len(snapshot))})
     folder = Path(servers[3].data_dir, "version-2")
-    harness.poll_until(lambda: list(folder.glob("*taken.snapshot.*")), what="a part of the snapshot")
+    harness.poll_until(lambda: list(folder.glob("*taken.snapshot.*")), what="a part of it")
     assert admin.get("/commands/resign", DIGEST, "POST")[0] == 200
     assert "has ended" in json.load(upload.getresponse())["error"]
     upload.close()

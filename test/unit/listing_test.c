@@ -52,7 +52,9 @@ static size_t read_page(struct kit *k, struct reader *r)
     }
     struct jute_in in = jute_in(buf_slice(&out), out.n);
     for (int32_t n = jute_get_int(&in); n > 0; n--) {
-        r->seen[strtoul((const char *)jute_get_bytes(&in).p, NULL, 10)]++;
+        const char *name = (const char *)jute_get_bytes(&in).p;
+        must(name);
+        r->seen[strtoul(name, NULL, 10)]++;
     }
     jute_get_record(&in, &record_node_stat, &r->stat, NULL);
     r->cursor = jute_get_long(&in);
