@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The part of bench/run that shows what TLS costs a server, beside plaintext and beside Apache's.
 
-Each server accepts both on one port, for which Apache's needs Netty. Both sides show a certificate
-with a key on P-256. The load is `reeve bench`.
+Each server has a second port for TLS, for which Apache's needs Netty. Both sides show a
+certificate with a key on P-256. The load is `reeve bench`.
 """
 import os
 import socket
@@ -86,13 +86,15 @@ def measure(apache: servers.Apache, reeve: servers.Reeve, seconds: float,
     for server in (apache, reeve):
         if server.missing:
             raise servers.Failed(server.missing)
+        secure = servers.free_port()
         server.start(settings={
             "serverCnxnFactory": "org.apache.zookeeper.server.NettyServerCnxnFactory",
-            "client.portUnification": "true",
+            "secureClientPort": secure, "secureClientPortAddress": "127.0.0.1",
             "ssl.keyStore.location": pem, "ssl.trustStore.location": pem,
-            "ssl.protocol": "TLSv1.3", "ssl.ciphersuites": "TLS_AES_256_GCM_SHA384"})
+            "ssl.protocol": "TLSv1.3", "ssl.enabledProtocols": "TLSv1.3",
+            "ssl.ciphersuites": "TLS_AES_256_GCM_SHA384"})
         for title, work in works.items():
-            rows[title] += [cost(server, partial(work, server.port, identity), repeat)
-                            for identity in (None, pem)]
+            rows[title] += [cost(server, partial(work, port, identity), repeat)
+                            for port, identity in ((server.port, None), (secure, pem))]
         server.stop()
     return [[title, *map(number, row), number(row[1] / row[3])] for title, row in rows.items()]
