@@ -231,6 +231,7 @@ static bool on_disk_of_member(struct node *n, bool installed)
         return false;
     }
     if (r->state != RESTORE_RECEIVING) {
+        n->role.failures = 0; // the pause after failed roles would let the others elect first
         role_resign(&n->role, installed ? "a snapshot is restored" : "a restore has failed");
     }
     if (installed) {

@@ -61,6 +61,13 @@ def test_all_members_are_restored(changed, members, tmp_path):
     assert names(servers) == {"before"}
 
 
+def test_one_restore_after_another(changed):
+    servers, snapshot = changed()
+    for _ in range(7):
+        assert restore(Admin(servers[3]), snapshot)[0] == 200
+        assert names(servers) == {"before"}
+
+
 def test_refusals_change_nothing(changed):
     servers, snapshot = changed()
     status, answer = restore(Admin(servers[1]), snapshot[:100])
