@@ -65,7 +65,8 @@ def test_a_session_tells_only_changes(make_broker):
         put(broker, partition)
     assert s.next({}, max_bytes=1) == {0: True, 2: False}
     assert s.next({}, max_bytes=1) == {2: True}  # they take turns
-    assert fetch(s.conn, {}, session_id=s.id, session_epoch=1)[0]["error_code"] == WRONG_SESSION_EPOCH
+    stale, _ = fetch(s.conn, {}, session_id=s.id, session_epoch=1)
+    assert stale["error_code"] == WRONG_SESSION_EPOCH
     foreign, _ = fetch(kwire.Conn(broker.port), {}, session_id=s.id, session_epoch=s.epoch + 1)
     assert foreign["error_code"] == SESSION_NOT_FOUND
     broker.stop()
