@@ -9,12 +9,13 @@
 #include "offline/log_recover.h"
 
 // A server that was sent a snapshot lacks the transactions before it in its log. Its snapshot file
-// lies in the gap (ZOOKEEPER-2846). A snapshot at the beginning of an epoch proves nothing.
+// lies in the gap (ZOOKEEPER-2846). That includes the beginning of an epoch, which Apache's server
+// uses as the name of a snapshot that it gets before the epoch's first transaction.
 static bool snapshot_between(const struct offline_files *snaps, int64_t last, int64_t next)
 {
     for (size_t i = 0; i < snaps->n; i++) {
         int64_t zxid = snaps->v[i].name.zxid;
-        if (zxid > last && zxid < next && (zxid & UINT32_MAX) != 0) {
+        if (zxid > last && zxid < next) {
             return true;
         }
     }

@@ -93,10 +93,10 @@ def test_build_dependencies():
 
 @pytest.mark.parametrize("words, found", [
     (["getAllC"], ["getAllChildrenNumber"]),
-    (["--serv"], ["--server"]),
+    (["--serv"], ["--server", "--server-principal"]),
     (["get", "/ops/a"], ["/ops/a b", "/ops/ab"]),
     (["find", "-ow"], ["-owner"]),
-    (["--server"], ["--server"]),
+    (["--server-principal"], ["--server-principal"]),
     (["nonsense", "/"], []),
 ])
 def test_completion(server, words, found):
@@ -274,6 +274,23 @@ def test_backup_of_what_was_never_committed(make_server, tmp_path):
         shutil.rmtree(server.data_dir)
         shutil.copytree(tmp_path / "before", server.data_dir)
     assert data_of(to, "/a") == "kept"
+
+
+def test_backup_after_a_snapshot_from_the_leader(make_server, tmp_path):
+    """Apache's server gives it the first zxid of the epoch, so the log seems to have no gap."""
+    server = make_server()
+    to, lagging = tmp_path / "backup", tmp_path / "lagging"
+    backup(server, to)
+    shutil.copytree(server.data_dir, lagging)
+    client = kazoo_of(server)
+    client.create("/a", b"missed")
+    client.stop()
+    client.close()
+    backup(server, tmp_path / "leader")
+    (snapshot,) = (tmp_path / "leader").glob("snapshot.*")
+    snapshot.rename(lagging / "version-2" / "snapshot.100000000.gz")
+    assert "begins anew with a snapshot" in run("backup", lagging, to)
+    assert data_of(to, "/a") == "missed"
 
 
 def test_restore_of_an_ensemble(make_ensemble, tmp_path):
