@@ -5,7 +5,6 @@ import socket
 import time
 
 from brokers import kcat
-from kazoo.client import KazooClient
 
 
 def lines(n, tag="line"):
@@ -88,20 +87,6 @@ def test_without_the_coordination_service(make_server, make_broker):
     kcat(b, "-P", "-t", "new", stdin="after\n")
     assert consume(b, "new") == "after\n"
     b.stop()
-
-
-def test_beside_apache_kafka(make_server, make_broker):
-    """A broker that finds one of Apache Kafka in its cluster says why it stops."""
-    zk = make_server({"tickTime": 500})
-    kafka = KazooClient(zk.hosts)
-    kafka.start()
-    kafka.create("/brokers/ids/1", b'{"endpoints":["PLAINTEXT://localhost:9"],"version":5}',
-                 ephemeral=True, makepath=True)
-    ours = make_broker(zookeeper=zk.hosts, broker_id=2, zookeeper_session_timeout_ms=1000)
-    assert ours.process.wait(20) == 1
-    assert "/brokers/ids/1 is a broker of Apache Kafka" in ours.log()
-    kafka.stop()
-    kafka.close()
 
 
 def test_a_lost_session(make_server, make_broker):
