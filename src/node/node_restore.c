@@ -7,6 +7,8 @@
 #include "disk/snapfile.h"
 #include "limits.h"
 #include "node/node_parts.h"
+#include "wire/ops.h"
+#include "zab/epoch.h"
 
 // The counter of the zxid that a leader gives to the restored state: above all its proposals.
 #define RESTORED_COUNTER 0xfffffff0
@@ -189,6 +191,26 @@ static void receive(struct node *n)
 
 // ---- the change ---------------------------------------------------------------------------------
 
+// The latest epoch in which a node has changed. Numbers that would use up the epochs are ignored.
+static int64_t latest_epoch(const struct tree *t)
+{
+    int64_t latest = 0;
+    uint32_t root = tree_find(t, SLICE_LIT("/"));
+    for (uint32_t node = root, next; node; node = next) {
+        struct node_stat stat;
+        tree_node_stat(t, node, &stat);
+        int64_t zxid = stat.mzxid > stat.pzxid ? stat.mzxid : stat.pzxid;
+        if (zxid > zxid_of_epoch(latest) && zxid < zxid_of_epoch(EPOCH_FAR)) {
+            latest = zxid_epoch(zxid);
+        }
+        next = tree_first_child(t, node);
+        for (; !next && node != root; node = tree_parent(t, node)) {
+            next = tree_next_sibling(t, node);
+        }
+    }
+    return latest;
+}
+
 static void install(struct node *n)
 {
     if (leader_in_flight(n->role.leader) > 0 || !disk_settled(n->storage.disk)) {
@@ -215,6 +237,29 @@ void node_restore_continue(struct node *n)
         install(n);
     }
     if (r->state == RESTORE_ELECTING && n->role.serving) {
+        succeed(n);
+    }
+    if (r->state == RESTORE_LOGGING &&
+        (tree_zxid(n->storage.tree) > r->zxid || n->storage.log_full)) {
+        r->zxid = tree_zxid(n->storage.tree);
+        succeed(n);
+    }
+}
+
+// A standalone server has no file for its epoch. So if it skips epochs, it logs a failed write,
+// which changes nothing but the zxid.
+static void restart_alone(struct node *n)
+{
+    struct restore *r = &n->restore;
+    int64_t ahead = zxid_of_epoch(r->epoch + 1);
+    role_restart_alone(&n->role, ahead > r->zxid ? ahead : r->zxid);
+    serve_hold_writes(n->clients.serve, n->writes_held);
+    node_step_role(n, &(struct role_event){.type = ROLE_IN_START});
+    if (ahead > r->zxid) {
+        r->state = RESTORE_LOGGING;
+        work_put(&n->work,
+                 (struct work){.type = WORK_REQUEST, .sid = n->clients.sid, .op = OP_ERROR});
+    } else {
         succeed(n);
     }
 }
@@ -249,6 +294,9 @@ bool node_restore_on_disk(struct node *n, const struct disk_event *ev)
         (ev->type != DISK_INSTALLED && ev->type != DISK_CHANGE_FAILED)) {
         return false;
     }
+    if (n->restore.state == RESTORE_INSTALLING && ev->type == DISK_INSTALLED) {
+        n->restore.epoch = latest_epoch(ev->answer->tree);
+    }
     if (n->member) {
         return on_disk_of_member(n, ev->type == DISK_INSTALLED);
     }
@@ -258,10 +306,7 @@ bool node_restore_on_disk(struct node *n, const struct disk_event *ev)
         return true;
     }
     (void)storage_on_disk(&n->storage, ev, &ignored); // exchanges the tree
-    role_restart_alone(&n->role, ev->zxid);
-    serve_hold_writes(n->clients.serve, n->writes_held);
-    node_step_role(n, &(struct role_event){.type = ROLE_IN_START});
-    succeed(n);
+    restart_alone(n);
     return true;
 }
 

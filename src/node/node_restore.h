@@ -7,10 +7,12 @@
 //   DRAINING    no more writes are accepted, and what was accepted becomes durable
 //   INSTALLING  clients are disconnected, and the snapshot replaces the data in one durable step
 //   ELECTING    only in an ensemble: the leader has resigned, and waits for the next epoch
+//   LOGGING     only standalone: the first transaction of a later epoch becomes durable
 //
 // The new state begins with an epoch of its own, so clients that have seen later zxids of the old
-// one come back. What was there before is kept in version-2/replaced. If anything fails, the server
-// goes on with what it had.
+// one come back. That epoch is also later than those of the snapshot's nodes, which may come from
+// another service, so that zxids stay good fencing tokens. What was there before is kept in
+// version-2/replaced. If anything fails, the server goes on with what it had.
 //
 // In an ensemble the leader does this, and the snapshot gets a zxid at the end of its epoch. To Zab
 // it is that leader's last proposal, which only the leader has. With the highest zxid it wins the
@@ -31,9 +33,11 @@ struct restore {
         RESTORE_RECEIVING,
         RESTORE_DRAINING,
         RESTORE_INSTALLING,
-        RESTORE_ELECTING
+        RESTORE_ELECTING,
+        RESTORE_LOGGING
     } state;
     int64_t zxid;    // of the restored state
+    int64_t epoch;   // the latest one of its nodes; this server leads only later ones
     uint32_t conn;   // of the client that waits for the answer
     bool gone;       // that client has disconnected
     struct buf head; // the file's header, while it arrives

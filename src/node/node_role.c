@@ -49,6 +49,9 @@ static void begin_role(struct node *n, enum run run, int64_t leader)
     bool no_log = run == RUN_OBSERVING && !n->cfg->observer_log;
     storage_begin_role(&n->storage, no_log);
     disk_get_epochs(n->storage.disk, &epochs);
+    if (run == RUN_LEADING && epochs.accepted < n->restore.epoch) {
+        epochs.accepted = n->restore.epoch; // the new epoch is the next one
+    }
     clients_set_mode(&n->clients, SERVE_OFF); // those that only read while there was no leader
     membership_begin_role(m, leader, run == RUN_OBSERVING);
     quorum_port_set_members(&n->quorum_port, m->committed, m->last_seen);

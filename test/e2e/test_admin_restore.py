@@ -8,6 +8,7 @@ from pathlib import Path
 import ensemble
 import harness
 import pytest
+import zk
 from test_admin import DIGEST, Admin, restore
 
 pytestmark = pytest.mark.reeve_only(reason="Apache's server restores one member")
@@ -66,6 +67,30 @@ def test_one_restore_after_another(changed):
     for _ in range(7):
         assert restore(Admin(servers[3]), snapshot)[0] == 200
         assert names(servers) == {"before"}
+
+
+@pytest.mark.parametrize("alone", [True, False])
+def test_snapshot_of_a_service_with_later_zxids(make_server, changed, alone):
+    """Fencing tokens go on rising, and the clients of the lost service are let in."""
+    def standalone():
+        return make_server({"admin.enableServer": "true", "admin.serverPort": harness.free_port()})
+
+    lost = standalone()
+    lost.stop()
+    folder = Path(lost.data_dir, "version-2")
+    (folder / "snapshot.0").rename(folder / "snapshot.900000000")
+    lost.start()
+    with zk.Conn(lost.port) as conn:
+        conn.create("/old")
+    seen = int(lost.srvr()["Zxid"], 16)
+    assert seen > 0x900000000
+    server = standalone() if alone else changed()[0][3]
+    assert restore(Admin(server), Admin(lost).get("/commands/snapshot", DIGEST)[2])[0] == 200
+    if alone:
+        server.restart()
+    with zk.Conn(server.port, last_zxid=seen) as conn:
+        conn.create("/new")
+        assert conn.get("/new")[1].czxid > conn.get("/old")[1].czxid
 
 
 def test_refusals_change_nothing(changed):
