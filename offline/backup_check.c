@@ -47,15 +47,15 @@ static enum err check_runs(struct offline_print *p, struct backup_set *set)
 }
 
 // Rebuilds the newest state, as a restore does.
-static enum err check_state(struct offline_print *p, const struct backup_set *set)
+static enum err check_state(struct offline_print *p, struct backup_set *set)
 {
+    const struct rebuild_until newest = {INT64_MAX, INT64_MAX};
     struct offline_files snaps = {0}, logs = {0};
-    struct rebuild state;
-    backup_set_list(set, INT64_MAX, &snaps, &logs);
-    enum err e =
-        rebuild_run(&state, &p->o, &snaps, &logs, (struct rebuild_until){INT64_MAX, INT64_MAX});
+    struct rebuild state = {0};
+    enum err e = backup_set_choose(set, &p->o, newest, &snaps, &logs);
+    e = e ? e : rebuild_run(&state, &p->o, &snaps, &logs, newest);
     if (e) {
-        offline_print_say(p, "%s", state.why);
+        offline_print_say(p, "%s", state.why[0] ? state.why : set->why);
     } else if (!p->sh->json) {
         buf_fmt(&p->out, "the newest state has %" PRIu64 " nodes, zxid 0x%" PRIx64 "\n",
                 state.snap.nodes, (uint64_t)state.snap.zxid);

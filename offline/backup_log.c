@@ -106,6 +106,7 @@ enum err backup_log_copy(struct backup_log *c, struct offline *o, const struct b
     history_begin(&h, o, logs, before->last - 1);
     enum err e = history_next(&h, &item);
     e = e ? e : check_first(c, before, &item, &known);
+    c->behind = !e && item.kind != LOG_ITEM_RECORD && snaps->v[snaps->n - 1].name.zxid < c->last;
     if (!e && known) {
         e = history_next(&h, &item);
     }

@@ -11,6 +11,7 @@ struct backup_log {
     int64_t last;             // the last zxid that was copied, or the one before
     uint32_t last_sum;        // checksum of that entry
     uint64_t count;
+    bool behind;   // the server has nothing as late as the end of the backup
     char why[512]; // after ERR_INVALID and ERR_CORRUPT
 };
 

@@ -126,6 +126,14 @@ static enum err add_files(struct run *r, const struct offline_files *snaps,
         return add_snapshot(r, snaps, logs, INT64_MAX);
     }
     enum err e = add_log(r, before, snaps, logs);
+    if (!e && r->log.behind) { // an empty or wrong server must not become the newest state
+        snprintf(r->why, sizeof(r->why),
+                 "%s is behind the backup, which ends with zxid 0x%" PRIx64
+                 ": it has lost data, or "
+                 "belongs to another service. Restore it, or name another folder for its backups",
+                 r->server.data_dir, (uint64_t)before->last);
+        return ERR_INVALID;
+    }
     if (e == ERR_INVALID) {
         offline_print_say(&r->p, "%s: this backup begins anew with a snapshot", r->why);
         r->new.files_n = 0;
@@ -202,6 +210,32 @@ static enum err remove_old(struct run *r)
 
 // ---- the command --------------------------------------------------------------------------------
 
+// This file marks a folder until its first run is complete. Then what a failed first run has left
+// is known not to be somebody's data.
+#define BEGUN ".first-backup"
+
+static enum err begin_set(struct run *r)
+{
+    struct env *env = r->p.o.env;
+    bool begun;
+    enum err e = disk_file_exists(env, r->q->to, BEGUN, &begun);
+    if (!e && !begun && (r->set.has_data || server_files_inside(r->q->to))) {
+        snprintf(r->why, sizeof(r->why),
+                 "%s has snapshots or logs, and no list of a complete backup: they may belong to a "
+                 "server. Name another folder or empty it",
+                 r->q->to);
+        return ERR_EXISTS;
+    }
+    int fd;
+    char *path = disk_path(r->q->to, BEGUN);
+    e = e ? e : env->ops->file_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &fd);
+    if (!e) {
+        env->ops->file_close(env, fd);
+    }
+    mem_free(path);
+    return e;
+}
+
 static enum err open_set(struct run *r)
 {
     struct offline *o = &r->p.o;
@@ -212,14 +246,17 @@ static enum err open_set(struct run *r)
         mem_free(lock);
     }
     e = e ? e : backup_set_read(&r->set, o, r->q->to);
-    if (!e && !r->set.n && (r->set.has_data || server_files_inside(r->q->to))) {
-        snprintf(r->why, sizeof(r->why),
-                 "%s has snapshots or logs, and no list of a complete backup: they belong to a "
-                 "server, or to a first backup that was cut off. Name another folder or empty it",
-                 r->q->to);
-        return ERR_EXISTS;
-    }
     snprintf(r->why, sizeof(r->why), "%s", r->set.why);
+    return e || r->set.n ? e : begin_set(r);
+}
+
+static enum err commit(struct run *r)
+{
+    struct env *env = r->p.o.env;
+    char *begun = disk_path(r->q->to, BEGUN);
+    enum err e = backup_set_commit(&r->set, &r->p.o, &r->new);
+    e = e || r->new.number > 1 ? e : env->ops->unlink(env, begun);
+    mem_free(begun);
     return e;
 }
 
@@ -230,7 +267,7 @@ static enum err to_folder(struct run *r)
     enum err e = open_set(r);
     e = e ? e : read_server(r);
     if (!e && r->new.files_n) {
-        e = backup_set_commit(&r->set, &r->p.o, &r->new);
+        e = commit(r);
     }
     if (!e) {
         tell(r);

@@ -66,20 +66,28 @@ enum err backup_set_add_file(struct backup_set *s, struct offline *o, struct bac
     return e;
 }
 
+static enum err check_file(struct backup_set *s, struct offline *o, const struct backup_file *f)
+{
+    char *path = disk_path(s->dir, f->name);
+    char sum[BACKUP_SUM_LEN + 1];
+    uint64_t size;
+    enum err e = sum_of(o, path, sum, &size);
+    if (e || strcmp(sum, f->sum) != 0) {
+        snprintf(s->why, sizeof(s->why), "%s %s", path,
+                 e == ERR_NOTFOUND ? "is missing"
+                 : e               ? "cannot be read"
+                                   : "does not have the content that was written");
+        e = ERR_CORRUPT;
+    }
+    mem_free(path);
+    return e;
+}
+
 enum err backup_set_check(struct backup_set *s, struct offline *o, const struct backup_run *run)
 {
     enum err e = ERR_OK;
     for (size_t i = 0; !e && i < run->files_n; i++) {
-        char *path = disk_path(s->dir, run->files[i].name);
-        char sum[BACKUP_SUM_LEN + 1];
-        uint64_t size;
-        e = sum_of(o, path, sum, &size);
-        if (e == ERR_NOTFOUND || (!e && strcmp(sum, run->files[i].sum) != 0)) {
-            snprintf(s->why, sizeof(s->why), "%s %s", path,
-                     e ? "is missing" : "does not have the content that was written");
-            e = ERR_CORRUPT;
-        }
-        mem_free(path);
+        e = check_file(s, o, &run->files[i]);
     }
     return e;
 }
@@ -227,22 +235,74 @@ enum err backup_set_remove(struct backup_set *s, struct offline *o, const struct
     return e;
 }
 
-void backup_set_list(const struct backup_set *s, int64_t ms, struct offline_files *snaps,
-                     struct offline_files *logs)
+// ---- what a restore needs -----------------------------------------------------------------------
+
+// Adds the run's file of this kind to the list, if it has the right checksum.
+static bool take_file(struct backup_set *s, struct offline *o, const struct backup_run *run,
+                      enum disk_name_kind kind, struct offline_files *to)
 {
-    for (size_t i = 0; i < s->n; i++) {
-        const struct backup_run *run = &s->runs[i];
-        for (size_t k = 0; k < run->files_n; k++) {
-            struct disk_file name;
-            disk_name_parse(run->files[k].name, &name);
-            bool is_log = name.kind == DISK_NAME_LOG;
-            if (is_log || run->read_ms <= ms) {
-                char *path = disk_path(s->dir, run->files[k].name);
-                offline_files_put(is_log ? logs : snaps, path, s->dir, &name);
-                mem_free(path);
+    for (size_t i = 0; i < run->files_n; i++) {
+        struct disk_file name;
+        disk_name_parse(run->files[i].name, &name);
+        if (name.kind == kind && check_file(s, o, &run->files[i]) == ERR_OK) {
+            char *path = disk_path(s->dir, run->files[i].name);
+            offline_files_put(to, path, s->dir, &name);
+            mem_free(path);
+            return true;
+        }
+    }
+    return false;
+}
+
+// Returns the run with the newest good snapshot that is not after the moment, or NULL.
+static const struct backup_run *take_snapshot(struct backup_set *s, struct offline *o,
+                                              struct rebuild_until until, struct offline_files *to)
+{
+    for (size_t i = s->n; i > 0; i--) {
+        const struct backup_run *run = &s->runs[i - 1];
+        if (run->has_snap && run->read_ms <= until.ms && run->last <= until.zxid &&
+            take_file(s, o, run, DISK_NAME_SNAPSHOT, to)) {
+            return run;
+        }
+    }
+    if (!s->why[0]) {
+        snprintf(s->why, sizeof(s->why), "there is no snapshot from before that moment");
+    }
+    return NULL;
+}
+
+// Says why the history cannot be followed beyond a run.
+static enum err ends_at(struct backup_set *s, const struct backup_run *run)
+{
+    if (!run[1].has_log && !s->why[0]) {
+        snprintf(s->why, sizeof(s->why),
+                 "the transactions between the backups %" PRIu32 " and %" PRIu32 " were not copied",
+                 run->number, run[1].number);
+    }
+    size_t n = strlen(s->why);
+    snprintf(s->why + n, sizeof(s->why) - n, "; --zxid 0x%" PRIx64 " restores the state before",
+             (uint64_t)run->last);
+    return ERR_CORRUPT;
+}
+
+enum err backup_set_choose(struct backup_set *s, struct offline *o, struct rebuild_until until,
+                           struct offline_files *snaps, struct offline_files *logs)
+{
+    s->why[0] = '\0';
+    const struct backup_run *run = take_snapshot(s, o, until, snaps);
+    if (!run) {
+        return ERR_CORRUPT;
+    }
+    // A later run may still have transactions from before the time, if the server was behind.
+    for (; run + 1 < s->runs + s->n && run->last < until.zxid; run++) {
+        if (!take_file(s, o, run + 1, DISK_NAME_LOG, logs)) {
+            if (run->read_ms < until.ms) {
+                return ends_at(s, run);
             }
+            break;
         }
     }
     offline_files_settle(snaps);
     offline_files_settle(logs);
+    return ERR_OK;
 }

@@ -11,7 +11,7 @@
 // sha256sum does. Without this list the files do not count: the run was cut off.
 #pragma once
 
-#include "offline/offline.h"
+#include "offline/rebuild.h"
 
 enum { BACKUP_FILES_MAX = 2, BACKUP_SUM_LEN = 64, BACKUP_PATH_MAX = 64 };
 
@@ -56,7 +56,8 @@ must_check enum err backup_set_commit(struct backup_set *s, struct offline *o,
 // Removes a run and its files.
 must_check enum err backup_set_remove(struct backup_set *s, struct offline *o,
                                       const struct backup_run *run);
-// Adds the files of the complete runs to lists for rebuild_run(). Snapshots of runs after `ms` are
-// left out.
-void backup_set_list(const struct backup_set *s, int64_t ms, struct offline_files *snaps,
-                     struct offline_files *logs);
+// Adds the files that lead to a moment to lists for rebuild_run(), and checks them. ERR_CORRUPT:
+// why. After ERR_OK, `why` may name a damaged file that is not needed.
+must_check enum err backup_set_choose(struct backup_set *s, struct offline *o,
+                                      struct rebuild_until until, struct offline_files *snaps,
+                                      struct offline_files *logs);

@@ -77,18 +77,19 @@ static bool load_set(struct run *r)
     struct backup_set set;
     struct offline_files snaps = {0}, logs = {0};
     enum err e = backup_set_read(&set, &r->p.o, r->q->from);
-    bool done = !e && set.n > 0;
-    for (size_t i = 0; done && i < set.n; i++) {
+    for (size_t i = 0; i < set.n; i++) {
         see_epoch(r, set.runs[i].last);
-        done = backup_set_check(&set, &r->p.o, &set.runs[i]) == ERR_OK;
     }
-    if (!done) {
+    if (!e && set.n) {
+        struct rebuild_until until = {r->q->zxid, r->q->ms};
+        e = backup_set_choose(&set, &r->p.o, until, &snaps, &logs);
+    }
+    if (e || !set.n) {
         say(r, set.why[0] ? set.why : e ? err_text(e) : "the folder has no complete backup");
-    } else {
-        backup_set_list(&set, r->q->ms, &snaps, &logs);
-        done = snaps.n ? rebuild(r, &snaps, &logs)
-                       : say(r, "there is no snapshot from before that time");
+    } else if (set.why[0]) {
+        offline_print_say(&r->p, "%s; the restore does without it", set.why);
     }
+    bool done = !e && set.n && rebuild(r, &snaps, &logs);
     offline_files_fini(&snaps);
     offline_files_fini(&logs);
     backup_set_fini(&set);
@@ -237,6 +238,21 @@ static bool give(const struct run *r, const char *path)
            (stat(r->server.data_dir, &st) == 0 && chown(path, st.st_uid, st.st_gid) == 0);
 }
 
+// A killed restore may have left a snapshot with a later zxid, which a server would prefer.
+static enum err make_empty(struct env *env, const char *dir)
+{
+    struct disk_files files = {0};
+    enum err e = env->ops->make_dir(env, dir);
+    e = e ? e : disk_files_list(env, dir, &files);
+    for (size_t i = 0; !e && i < files.n; i++) {
+        char *path = disk_path(dir, files.v[i].name);
+        e = env->ops->unlink(env, path);
+        mem_free(path);
+    }
+    disk_files_fini(&files);
+    return e;
+}
+
 static bool prepare(struct run *r)
 {
     static const struct disk_config format = {.compression = DISK_PLAIN};
@@ -245,7 +261,7 @@ static bool prepare(struct run *r)
     int64_t zxid = (r->epoch + 1) << 32;
     struct offline_file file = {.dir = r->prepared};
     begin_epoch(r);
-    enum err e = env->ops->make_dir(env, r->prepared);
+    enum err e = make_empty(env, r->prepared);
     e = e ? e : snapshot_write_now(env, &format, r->prepared, r->state.snap.tree, &bytes);
     // A server takes a folder without this file for one that Apache's server has left.
     char *lock = disk_path(r->prepared, DISK_LOCK);

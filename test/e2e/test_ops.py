@@ -16,6 +16,7 @@ import harness
 import kazoo.client
 import kazoo.handlers.threading
 import pytest
+import zk
 
 pytestmark = pytest.mark.reeve_only(reason="Apache's server has nothing of this")
 BUILD = os.path.dirname(harness.REEVE_BIN)
@@ -215,6 +216,71 @@ def test_backup_that_was_cut_off_or_damaged(make_server, tmp_path):
     assert "does not have the content" in run("backup", "--check", to, code=1)
     assert "does not have the content" in run("restore", "--replace", to, target, code=1)
     assert data_of(target, "/a") == "1"
+
+
+def backups_of_nodes(server, to, full=()):
+    """Five runs, each after the creation of a node. Returns the zxid of each."""
+    client, zxids = kazoo_of(server), {}
+    for number in range(1, 6):
+        zxids[number] = hex(client.create(f"/{number}", include_data=True)[1].czxid)
+        run("backup", *(["--full"] if number in full else []), server.data_dir, to)
+    client.stop()
+    client.close()
+    return zxids
+
+
+def restored(backups, target, *options):
+    """The nodes of backups_of_nodes() that a restore brings back."""
+    target.mkdir(exist_ok=True)
+    run("restore", "--replace", *options, backups, target)
+    return [number for number in range(1, 6) if data_of(target, f"/{number}") is not None]
+
+
+def test_a_damaged_backup_costs_only_the_moments_that_need_it(make_server, tmp_path):
+    to, target = tmp_path / "backup", tmp_path / "target"
+    zxids = backups_of_nodes(make_server(), to, full=[3])
+    (to / f"snapshot.{zxids[3][2:]}.gz").rename(tmp_path / "kept")
+    assert restored(to, target) == [1, 2, 3, 4, 5]
+    (tmp_path / "kept").rename(to / f"snapshot.{zxids[3][2:]}.gz")
+    (to / f"log.{zxids[2][2:]}").write_text("damaged")
+    assert restored(to, target) == [1, 2, 3, 4, 5]
+    (to / f"log.{zxids[5][2:]}").write_text("damaged")
+    assert f"--zxid {zxids[4]} restores" in run("restore", "--replace", to, target, code=1)
+    assert restored(to, target, "--zxid", zxids[4]) == [1, 2, 3, 4]
+
+
+def test_moments_before_a_gap_are_restored(make_server, tmp_path):
+    """The backups go on in the same folder after the server was restored."""
+    server, to = make_server(), tmp_path / "backup"
+    zxids = backups_of_nodes(server, to)
+    server.stop()
+    run("restore", "--replace", "--zxid", zxids[1], to, server.data_dir)
+    server.start()
+    for _ in range(2):
+        zk.Conn(server.port).close()
+        run("backup", server.data_dir, to)
+    read = [json.loads(line)["read"] for line in run("--json", "backup", "--check", to).split()]
+    assert restored(to, tmp_path / "target") == [1]
+    assert restored(to, tmp_path / "target", "--time", read[4]) == [1, 2, 3, 4, 5]
+
+
+def test_backup_of_a_server_that_has_lost_its_data(make_server, tmp_path):
+    to = tmp_path / "backup"
+    backups_of_nodes(make_server(), to)
+    assert "is behind the backup" in run("backup", make_server().data_dir, to, code=1)
+    assert restored(to, tmp_path / "target") == [1, 2, 3, 4, 5]
+
+
+def test_runs_that_failed_do_not_disturb_the_next(make_server, tmp_path):
+    server, to, target = make_server(), tmp_path / "backup", tmp_path / "target"
+    (to / "tmp.list").mkdir(parents=True)  # the first backup fails at its last step
+    run("backup", server.data_dir, to, code=1)
+    (to / "tmp.list").rmdir()
+    backups_of_nodes(server, to)
+    (target / "version-2.new").mkdir(parents=True)  # of a restore that was killed
+    shutil.copy(f"{server.data_dir}/version-2/snapshot.0",
+                target / "version-2.new" / "snapshot.900000000")
+    assert restored(to, target) == [1, 2, 3, 4, 5]
 
 
 def test_old_backups_are_removed(make_server, tmp_path):
