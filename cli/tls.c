@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/properties.h"
 #include "cli/mem.h"
@@ -18,53 +19,89 @@ static const char *refuse(const char *path, const char *why)
     return t.s;
 }
 
-// A file of Apache's client names passwords in files by other keys, ending with passwordPath.
-static char *read_password(const char *path)
+// Returns what is wrong, or NULL.
+static const char *read_password(const char *path, char **password)
 {
     char text[1024];
     FILE *f = fopen(path, "re");
     size_t n = f ? fread(text, 1, sizeof(text), f) : 0;
+    const char *wrong = !f || ferror(f) ? refuse(path, strerror(errno)) : NULL;
     if (f) {
         fclose(f);
     }
     while (n && (text[n - 1] == '\n' || text[n - 1] == '\r')) {
         n--;
     }
-    return cli_dup_n(text, n);
+    free(*password);
+    *password = cli_dup_n(text, n);
+    return wrong;
 }
 
-enum { TEXTS = 6 };
-static char *kept[TEXTS]; // the texts that the options point to
+enum key {
+    KEY_FILE,
+    KEY_PASSWORD,
+    KEY_PASSWORD_FILE,
+    TRUST_FILE,
+    TRUST_PASSWORD,
+    TRUST_PASSWORD_FILE,
+    SECURE,
+    VERIFY,
+    KEYS
+};
+static const char *const keys[KEYS] = {[KEY_FILE] = "ssl.keyStore.location",
+                                       [KEY_PASSWORD] = "ssl.keyStore.password",
+                                       [KEY_PASSWORD_FILE] = "ssl.keyStore.passwordPath",
+                                       [TRUST_FILE] = "ssl.trustStore.location",
+                                       [TRUST_PASSWORD] = "ssl.trustStore.password",
+                                       [TRUST_PASSWORD_FILE] = "ssl.trustStore.passwordPath",
+                                       [SECURE] = "client.secure",
+                                       [VERIFY] = "ssl.hostnameVerification"};
+static char *values[KEYS]; // the options point to them
 
-static void set(struct cli_tls *t, struct slice key, struct slice value)
+static void keep(struct slice key, struct slice value)
 {
-    const struct {
-        const char *key;
-        const char **to;
-    } texts[TEXTS] = {{"ssl.keyStore.location", &t->options.key_file},
-                      {"ssl.keyStore.password", &t->options.key_password},
-                      {"ssl.trustStore.location", &t->options.trust_file},
-                      {"ssl.trustStore.password", &t->options.trust_password},
-                      {"ssl.keyStore.passwordPath", &t->options.key_password},
-                      {"ssl.trustStore.passwordPath", &t->options.trust_password}};
     struct slice prefix = SLICE_LIT("zookeeper.");
     key = slice_has_prefix(key, prefix) ? slice_skip(key, prefix.n) : key;
-    for (size_t i = 0; i < TEXTS; i++) {
-        if (slice_eq_str(key, texts[i].key) && value.n) {
-            char *text = cli_dup_n((const char *)value.p, value.n);
-            free(kept[i]);
-            kept[i] = strstr(texts[i].key, "Path") ? read_password(text) : text;
-            *texts[i].to = kept[i];
-            if (kept[i] != text) {
-                free(text);
-            }
+    for (size_t i = 0; i < KEYS; i++) {
+        if (slice_eq_str(key, keys[i]) && value.n) {
+            free(values[i]);
+            values[i] = cli_dup_n((const char *)value.p, value.n);
         }
     }
-    if (slice_eq_str(key, "client.secure")) {
-        t->on = slice_eq_str(value, "true");
-    } else if (slice_eq_str(key, "ssl.hostnameVerification")) {
-        t->options.any_host = slice_eq_str(value, "false");
+}
+
+// Java takes every other word for false, and a mistake would then turn the protection off.
+static const char *set_switch(const char *path, enum key key, const char *on, bool *to)
+{
+    if (!values[key]) {
+        return NULL;
     }
+    if (strcasecmp(values[key], "true") != 0 && strcasecmp(values[key], "false") != 0) {
+        char why[64];
+        snprintf(why, sizeof(why), "%s must be true or false", keys[key]);
+        return refuse(path, why);
+    }
+    *to = strcasecmp(values[key], on) == 0;
+    return NULL;
+}
+
+// A password in a file wins over one in the settings, as in Apache's client.
+static const char *set_store(const char **file, const char **password, enum key location)
+{
+    char **v = &values[location]; // location, password, file with the password
+    const char *wrong = v[2] ? read_password(v[2], &v[1]) : NULL;
+    *file = v[0] ? v[0] : *file;
+    *password = v[1] ? v[1] : *password;
+    return wrong;
+}
+
+static const char *set(struct cli_tls *t, const char *path)
+{
+    struct reeve_tls_options *o = &t->options;
+    const char *wrong = set_switch(path, SECURE, "true", &t->on);
+    wrong = wrong ? wrong : set_switch(path, VERIFY, "false", &o->any_host);
+    wrong = wrong ? wrong : set_store(&o->key_file, &o->key_password, KEY_FILE);
+    return wrong ? wrong : set_store(&o->trust_file, &o->trust_password, TRUST_FILE);
 }
 
 const char *tls_take_file(struct cli_tls *t, const char *path)
@@ -80,11 +117,12 @@ const char *tls_take_file(struct cli_tls *t, const char *path)
     struct properties p;
     properties_init(&p, buf_slice(&text));
     while (!e && properties_next(&p, &e)) {
-        set(t, buf_slice(&p.key), buf_slice(&p.value));
+        keep(buf_slice(&p.key), buf_slice(&p.value));
     }
     properties_fini(&p);
     buf_put_u8(&why, 0);
-    const char *wrong = e ? refuse(path, why.n > 1 ? (const char *)why.p : err_text(e)) : NULL;
+    const char *wrong =
+        e ? refuse(path, why.n > 1 ? (const char *)why.p : err_text(e)) : set(t, path);
     buf_fini(&text);
     buf_fini(&why);
     return wrong;

@@ -413,6 +413,25 @@ def test_shell(secure, keys, tmp_path):
     assert "requires a certificate" in text
 
 
+def test_shell_with_a_file_of_apaches_client(secure, keys, tmp_path):
+    reeve = os.path.join(os.path.dirname(harness.REEVE_BIN), "reeve")
+    at = f"localhost:{secure().secure_port}"
+    locked = keys.authority.issue("locked", password="right")
+    (tmp_path / "password").write_text("right\n")
+
+    def whoami(switch, password_file):
+        (tmp_path / "client.cfg").write_text(
+            f"zookeeper.client.secure={switch}\nzookeeper.ssl.keyStore.location={locked}\n"
+            f"zookeeper.ssl.keyStore.passwordPath={tmp_path / password_file}\n"
+            f"zookeeper.ssl.keyStore.password=wrong\n"
+            f"zookeeper.ssl.trustStore.location={keys.trust}\n", encoding="utf-8")
+        return run(reeve, "-s", at, "-client-configuration", tmp_path / "client.cfg", "whoami")[1]
+
+    assert "CN=locked" in whoami("True", "password")
+    assert "client.secure must be true or false" in whoami("true # TLS", "password")
+    assert "missing: No such file" in whoami("true", "missing")
+
+
 def test_shell_asks_the_other_members_in_plaintext(make_ensemble, keys):
     """Only the named server has a port for TLS. The server.N lines name the others' ports."""
     port = harness.free_port()
