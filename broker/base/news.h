@@ -32,6 +32,9 @@ struct kcluster_topic {
     int64_t created; // czxid of its znode
     int32_t version; // of its znode
     bool deleting;   // its replicas are to be removed; then comes an ask KCLUSTER_FORGET
+    // One transaction has created its znode and that of its settings. Kafka never does that. For a
+    // coordinator's topic only the release with the former hash did (ktext_partition_by).
+    bool created_at_once;
     const struct kcluster_partition *partitions;
     int32_t partitions_n;
     const struct kcluster_setting *settings; // that differ from the broker's

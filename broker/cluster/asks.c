@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "broker/base/text.h"
 #include "broker/cluster/znodes.h"
 #include "broker/wire/api.h"
 
@@ -107,6 +108,12 @@ static void create_topic(struct kzk *k, struct kcluster_ask *a)
     kznode_put_settings(&settings, &a->topic);
     // Settings may be left from a topic of that name; both are written, or neither.
     bool left = kzk_node(k, KZK_CONFIGS, conf, &a->mem, NULL, NULL);
+    if (!left && ktopic_name_is_internal(a->topic.name)) {
+        // It must not look created_at_once. If this request fails, so does the next one.
+        struct reeve_request first = kzk_create(k, conf, settings.p, settings.n, REEVE_PERSISTENT);
+        reeve_submit(k->zk, &first, NULL, NULL);
+        left = true;
+    }
     struct reeve_request parts[] = {
         left ? reeve_request_set(conf, settings.p, settings.n, REEVE_ANY_VERSION)
              : kzk_create(k, conf, settings.p, settings.n, REEVE_PERSISTENT),

@@ -384,6 +384,7 @@ static struct kcluster_topic *read_topic(struct kzk *k, struct kzk_topic *of, st
     const char *path = kzk_path(k, a, "/config/topics/%.*s", SLICE_ARG(t->name));
     if (kzk_node(k, KZK_CONFIGS, path, a, &data, &stat)) {
         t->settings_version = stat.version + 1; // 0: there are none
+        t->created_at_once = stat.czxid == t->created;
         if (data.n) {
             (void)kznode_get_settings(data, a, t);
         }

@@ -28,6 +28,7 @@ void kframe_begin_step(struct kframe *f, struct mono now, struct wall wall)
         }
     }
     f->actions_n = 0;
+    f->other_hash = false;
     arena_reset(&f->mem);
     f->now = now;
     f->wall = wall;
@@ -83,7 +84,7 @@ void kframe_say(struct kframe *f, enum log_level level, const char *fmt, ...)
 
 // ---- partitions
 
-bool kframe_resize(struct kframe *f, int32_t partitions)
+bool kframe_resize(struct kframe *f, int32_t partitions, bool former_hash)
 {
     if (f->parts_used) {
         return false;
@@ -91,7 +92,13 @@ bool kframe_resize(struct kframe *f, int32_t partitions)
     mem_free(f->parts);
     f->parts = mem_zalloc((size_t)partitions * sizeof(*f->parts));
     f->parts_n = partitions;
+    f->former_hash = former_hash;
     return true;
+}
+
+int32_t kframe_partition(const struct kframe *f, struct slice id)
+{
+    return ktext_partition_by(f->former_hash, id, f->parts_n);
 }
 
 bool kframe_begin_load(struct kframe *f, int32_t partition)
@@ -108,11 +115,14 @@ bool kframe_begin_load(struct kframe *f, int32_t partition)
 bool kframe_belongs(struct kframe *f, int32_t partition, struct slice id)
 {
     struct kframe_part *p = &f->parts[partition];
-    bool belongs = ktext_partition(id, f->parts_n) == partition;
-    if (!belongs && p->strays++ == 0) {
+    if (kframe_partition(f, id) == partition) {
+        return true;
+    }
+    p->explained += ktext_partition_by(!f->former_hash, id, f->parts_n) == partition;
+    if (p->strays++ == 0) {
         snprintf(p->stray_id, sizeof(p->stray_id), "%.*s", SLICE_ARG(id));
     }
-    return belongs;
+    return false;
 }
 
 void kframe_end_load(struct kframe *f, int32_t partition, bool good)
@@ -121,10 +131,11 @@ void kframe_end_load(struct kframe *f, int32_t partition, bool good)
     struct kframe_part *p = &f->parts[partition];
     p->state = good ? KFRAME_HERE : KFRAME_BROKEN;
     if (p->strays) {
+        f->other_hash = p->explained == p->strays;
         kframe_say(
             f, LOG_WARN,
             "%zu records in partition %d of %s are ignored, because their ids, such as \"%s\", "
-            "belong to other partitions; see docs/broker/migrate.md",
+            "belong to other partitions; see docs/broker/upgrade.md",
             p->strays, partition, f->topic, p->stray_id);
     }
 }
@@ -147,5 +158,5 @@ int16_t kframe_status(const struct kframe *f, struct slice id)
                                      [KFRAME_LOADING] = KERR_COORDINATOR_LOAD_IN_PROGRESS,
                                      [KFRAME_HERE] = KERR_NONE,
                                      [KFRAME_BROKEN] = KERR_COORDINATOR_NOT_AVAILABLE};
-    return errors[f->parts_n ? f->parts[ktext_partition(id, f->parts_n)].state : KFRAME_AWAY];
+    return errors[f->parts_n ? f->parts[kframe_partition(f, id)].state : KFRAME_AWAY];
 }

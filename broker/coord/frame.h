@@ -20,6 +20,7 @@ enum kframe_state {
 struct kframe_part {
     enum kframe_state state;
     size_t strays;     // records of this load whose id belongs to another partition
+    size_t explained;  // those of them that the other hash puts here
     char stray_id[64]; // of the first one
 };
 
@@ -27,7 +28,9 @@ struct kframe {
     const char *topic;
     struct kframe_part *parts;
     int32_t parts_n, parts_used; // all; those that are not AWAY
+    bool former_hash;            // see ktext_partition_by()
     // Of this step.
+    bool other_hash; // a load has ended whose strays were all stored with the other hash
     struct mono now;
     struct wall wall;
     struct arena mem;
@@ -50,9 +53,10 @@ void kframe_say(struct kframe *f, enum log_level level, const char *fmt, ...)
 void kframe_say_about(struct kframe *f, enum log_level level, uint64_t subject, const char *prefix,
                       const char *fmt, va_list ap);
 
-// Takes the topic's number of partitions, unless one is in use: another number moves all ids. True:
-// the caller makes its own partitions anew.
-bool kframe_resize(struct kframe *f, int32_t partitions);
+// Takes the topic's number of partitions and its hash, unless a partition is in use: a change of
+// either moves the ids. True: the caller makes its own partitions anew.
+bool kframe_resize(struct kframe *f, int32_t partitions, bool former_hash);
+int32_t kframe_partition(const struct kframe *f, struct slice id);
 // False: the partition was added while others are led here, and no id is in it yet.
 bool kframe_begin_load(struct kframe *f, int32_t partition);
 void kframe_end_load(struct kframe *f, int32_t partition, bool good);

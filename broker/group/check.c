@@ -99,7 +99,7 @@ void kgroup_check(const struct kgroup_coord *c)
             must(kframe_state(&c->frame, part->index) == KFRAME_LOADING ||
                  kframe_state(&c->frame, part->index) == KFRAME_HERE);
             must(g->part == part);
-            must(ktext_partition(g->id.name, c->frame.parts_n) == i);
+            must(kframe_partition(&c->frame, g->id.name) == i);
             must(kcoord_find(c, g->id.name) == g);
             groups++;
             if (kframe_state(&c->frame, part->index) == KFRAME_HERE) {

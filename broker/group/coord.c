@@ -277,7 +277,7 @@ static void handle(struct kgroup_coord *c, const struct kgroup_event *ev)
         on_written(c, ev->write, ev->error);
         break;
     case KGROUP_LOAD:
-        kload_begin(c, ev->partition, ev->partitions);
+        kload_begin(c, ev->partition, ev->partitions, ev->former_hash);
         break;
     case KGROUP_RECORDS:
         kload_take(c, ev->partition, ev->batches);
@@ -302,7 +302,7 @@ void kgroup_step(struct kgroup_coord *c, const struct kgroup_event *ev, struct k
     kframe_begin_step(&c->frame, ev->now, ev->wall);
     handle(c, ev);
     kgroup_drop_unused(c);
-    *out = (struct kgroup_out){c->frame.actions, c->frame.actions_n};
+    *out = (struct kgroup_out){c->frame.actions, c->frame.actions_n, c->frame.other_hash};
 }
 
 bool kgroup_next(const struct kgroup_coord *c, struct mono *at)

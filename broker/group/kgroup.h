@@ -22,7 +22,7 @@
 // DescribeGroups, DeleteGroups and OffsetDelete in all versions of broker/wire/api.def; also
 // version 0 of OffsetCommit and OffsetFetch, for which Kafka has another place. The server
 // answers FindCoordinator itself: the coordinator of a group is the leader of partition
-// ktext_partition() of __consumer_offsets.
+// ktext_partition_by() of __consumer_offsets.
 //
 // The caller guarantees:
 // - Each WRITE is followed by one WRITTEN, also after an UNLOAD, and the batches of a partition are
@@ -89,6 +89,7 @@ struct kgroup_event {
     int32_t partition;
     int32_t partitions; // LOAD: how many __consumer_offsets has. The number of the first LOAD holds
                         // until no partition is loaded, since another one moves all groups
+    bool former_hash;   // LOAD: see ktext_partition_by(). It holds for as long as that number
     struct slice batches;
     struct slice topic;
     int64_t producer_id;
@@ -99,6 +100,7 @@ struct kgroup_event {
 struct kgroup_out {
     struct kaction *actions;
     size_t n;
+    bool other_hash; // LOADED: the partition has records that were stored with the other hash
 };
 
 struct kgroup_coord;

@@ -242,9 +242,9 @@ static void drop_groups(struct kgroup_coord *c, struct kgroup_part *part)
     }
 }
 
-void kload_begin(struct kgroup_coord *c, int32_t partition, int32_t partitions)
+void kload_begin(struct kgroup_coord *c, int32_t partition, int32_t partitions, bool former_hash)
 {
-    if (kframe_resize(&c->frame, partitions)) {
+    if (kframe_resize(&c->frame, partitions, former_hash)) {
         c->parts = mem_realloc(c->parts, (size_t)partitions * sizeof(*c->parts));
         for (int32_t i = 0; i < partitions; i++) {
             c->parts[i] = (struct kgroup_part){.index = i};

@@ -33,7 +33,7 @@ void kopen_count(struct kgroup_coord *c, struct kgroup_part *part)
         struct offset_commit_key k;
         struct offset_commit_value v;
         if (!kload_decode_offset(c, o->key, o->value, &k, &v) ||
-            ktext_partition(k.group, c->frame.parts_n) != part->index) {
+            kframe_partition(&c->frame, k.group) != part->index) {
             kopen_drop(part, o);
             continue;
         }

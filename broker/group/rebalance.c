@@ -13,7 +13,7 @@ struct kgroup *kgroup_make(struct kgroup_coord *c, struct slice id)
     g->timer.kind = KGROUP_TIMER_GROUP;
     TAILQ_INIT(&g->members);
     TAILQ_INIT(&g->writes);
-    g->part = &c->parts[ktext_partition(id, c->frame.parts_n)];
+    g->part = &c->parts[kframe_partition(&c->frame, id)];
     TAILQ_INSERT_TAIL(&g->part->groups, g, link);
     knames_put(&c->groups, &g->id);
     kgroup_touch(c, g);

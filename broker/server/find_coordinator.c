@@ -8,6 +8,19 @@
 enum { KEY_GROUP, KEY_TRANSACTION }; // key_type
 enum { VERSION_MANY_KEYS = 4 };
 
+static void warn_of_kafka(const struct kbroker *b, const char *topic)
+{
+    for (int32_t i = 0; i < b->brokers->brokers_n; i++) {
+        if (!b->brokers->brokers[i].ours) {
+            log_some(
+                &b->env->log, LOG_ERROR, LOG_ONE, 0,
+                "broker %d is Apache Kafka, which does not know the former hash of %s: half of "
+                "all ids find no coordinator; see docs/broker/upgrade.md",
+                b->brokers->brokers[i].id, topic);
+        }
+    }
+}
+
 const struct kcluster_broker *kbroker_coordinator(struct kbroker *b, const struct kstate_user *user,
                                                   struct slice id, int32_t *partition)
 {
@@ -16,7 +29,11 @@ const struct kcluster_broker *kbroker_coordinator(struct kbroker *b, const struc
         kby_use_create(b, slice_str(user->topic));
         return NULL;
     }
-    *partition = ktext_partition(id, t->is->partitions_n);
+    bool former_hash = kstate_has_former_hash(b, t);
+    if (former_hash) {
+        warn_of_kafka(b, user->topic);
+    }
+    *partition = ktext_partition_by(former_hash, id, t->is->partitions_n);
     int32_t leader = t->is->partitions[*partition].leader;
     if (leader == b->self.id && t->partitions[*partition]->state != KPARTITION_OPEN) {
         return NULL;

@@ -248,7 +248,8 @@ static void on_load(struct kbroker *b, const struct kpartition *p)
 {
     step(b, (struct kgroup_event){.type = KGROUP_LOAD,
                                   .partition = p->index,
-                                  .partitions = p->topic->is->partitions_n});
+                                  .partitions = p->topic->is->partitions_n,
+                                  .former_hash = kstate_has_former_hash(b, p->topic)});
 }
 
 static void on_records(struct kbroker *b, int32_t partition, struct slice batches)
@@ -327,6 +328,9 @@ static void step(struct kbroker *b, struct kgroup_event ev)
     kgroup_step(g->coord, &ev, &out);
     for (size_t i = 0; i < out.n; i++) {
         act(b, &out.actions[i]);
+    }
+    if (out.other_hash) {
+        kstate_on_other_hash(b, &kgroups_state);
     }
 }
 

@@ -18,6 +18,31 @@ const struct kstate_user *kstate_user_of(struct slice topic)
                                                     : NULL;
 }
 
+// ---- the hash
+
+enum { HASH_AUTO, HASH_KAFKA, HASH_FORMER }; // coordinator.hash
+
+// A topic keeps the hash of the program that has created it. So no record has to move, and the
+// brokers of a cluster agree while they are upgraded one by one.
+bool kstate_has_former_hash(const struct kbroker *b, const struct ktopic *t)
+{
+    return b->set->coordinator_hash == HASH_AUTO ? t->is->created_at_once
+                                                 : b->set->coordinator_hash == HASH_FORMER;
+}
+
+void kstate_on_other_hash(struct kbroker *b, const struct kstate_user *user)
+{
+    if (b->set->coordinator_hash == HASH_AUTO && !b->failed) {
+        log_error(&b->env->log,
+                  "%s was used by Apache Kafka and by an earlier reeve-broker, which store some "
+                  "records in different partitions. Set coordinator.hash=former at all brokers if "
+                  "that reeve-broker ran last, and else coordinator.hash=kafka; see "
+                  "docs/broker/upgrade.md",
+                  user->topic);
+        kbroker_fail(b);
+    }
+}
+
 // ---- writes
 
 struct wait {

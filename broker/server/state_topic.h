@@ -8,6 +8,8 @@
 #include "broker/base/timers.h"
 #include "broker/server/store.h"
 
+struct ktopic;
+
 // A coordinator. Each write gets one on_written, also after on_unload.
 struct kstate_user {
     const char *topic;
@@ -36,6 +38,11 @@ struct kstates {
 };
 
 const struct kstate_user *kstate_user_of(struct slice topic); // NULL: an ordinary topic
+// Whether the ids of a coordinator's topic are spread by the former hash (ktext_partition_by).
+bool kstate_has_former_hash(const struct kbroker *b, const struct ktopic *t);
+// The coordinator has loaded records of the other hash. Stops the broker, unless coordinator.hash
+// says which records count.
+void kstate_on_other_hash(struct kbroker *b, const struct kstate_user *user);
 // Takes the batch.
 void kstate_write(struct kbroker *b, const struct kstate_user *user, int32_t partition, uint64_t id,
                   struct buf *batch);

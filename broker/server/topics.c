@@ -158,8 +158,3 @@ bool ktopic_name_is_valid(struct slice name)
     }
     return true;
 }
-
-bool ktopic_name_is_internal(struct slice name)
-{
-    return slice_eq_str(name, "__consumer_offsets") || slice_eq_str(name, "__transaction_state");
-}

@@ -5,6 +5,7 @@
 
 #include "broker/base/names.h"
 #include "broker/base/news.h"
+#include "broker/base/text.h"
 #include "broker/server/settings.h"
 #include "broker/wire/kmsg.h"
 
@@ -53,4 +54,3 @@ void ktopics_update(struct kbroker *b);
 
 // Kafka's rule for names: 1 to 249 letters, digits, '.', '_' and '-', but neither "." nor "..".
 bool ktopic_name_is_valid(struct slice name);
-bool ktopic_name_is_internal(struct slice name);

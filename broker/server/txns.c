@@ -122,6 +122,7 @@ static void on_load(struct kbroker *b, const struct kpartition *p)
     step(b, (struct ktxn_event){.type = KTXN_LOAD,
                                 .partition = p->index,
                                 .partitions = p->topic->is->partitions_n,
+                                .former_hash = kstate_has_former_hash(b, p->topic),
                                 .epoch = p->core.epoch});
 }
 
@@ -197,6 +198,9 @@ static void step(struct kbroker *b, struct ktxn_event ev)
     }
     for (size_t i = 0; i < out.n; i++) {
         act(b, &out.actions[i]);
+    }
+    if (out.other_hash) {
+        kstate_on_other_hash(b, &ktxns_state);
     }
 }
 

@@ -7,14 +7,13 @@
 //   markers    are written only for a transaction whose end is durable
 //   places     an id is in the partition that its hash says, and none in one that is led elsewhere
 #include "base/must.h"
-#include "broker/base/text.h"
 #include "broker/txn/coord.h"
 
 static void check(const struct ktxn_coord *c, const struct ktxn_part *part, const struct ktxn *x)
 {
     must(x->part == part);
     must(ktxn_find(c, x->id.name) == x);
-    must(ktext_partition(x->id.name, c->frame.parts_n) == part->index);
+    must(kframe_partition(&c->frame, x->id.name) == part->index);
     if (kframe_state(&c->frame, part->index) != KFRAME_HERE) {
         return;
     }

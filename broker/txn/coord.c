@@ -176,7 +176,7 @@ void ktxn_step(struct ktxn_coord *c, const struct ktxn_event *ev, struct ktxn_ou
     c->fresh_id = ev->type == KTXN_REQUEST ? ev->fresh_id : -1;
     c->took_id = false;
     handle(c, ev);
-    *out = (struct ktxn_out){c->frame.actions, c->frame.actions_n, c->took_id};
+    *out = (struct ktxn_out){c->frame.actions, c->frame.actions_n, c->took_id, c->frame.other_hash};
 }
 
 bool ktxn_next(const struct ktxn_coord *c, struct mono *at)

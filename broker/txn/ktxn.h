@@ -19,7 +19,7 @@
 //
 // It serves InitProducerId with a transactional id, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn,
 // DescribeTransactions and ListTransactions in all versions of broker/wire/api.def. The coordinator
-// of an id is the leader of partition ktext_partition() of __transaction_state.
+// of an id is the leader of partition ktext_partition_by() of __transaction_state.
 //
 // The caller guarantees:
 // - Each WRITE is followed by one WRITTEN, also after an UNLOAD, and the batches of a partition are
@@ -75,6 +75,7 @@ struct ktxn_event {
     int32_t partition;
     int32_t partitions; // LOAD: how many __transaction_state has. The number of the first LOAD
                         // holds until no partition is loaded, since another one moves all ids
+    bool former_hash;   // LOAD: see ktext_partition_by(). It holds for as long as that number
     int32_t epoch;      // LOAD: of this broker as the partition's leader
     struct slice batches;
 };
@@ -83,7 +84,8 @@ struct ktxn_event {
 struct ktxn_out {
     struct kaction *actions;
     size_t n;
-    bool took_id; // fresh_id belongs to a producer now
+    bool took_id;    // fresh_id belongs to a producer now
+    bool other_hash; // LOADED: the partition has records that were stored with the other hash
 };
 
 struct ktxn_coord;

@@ -32,7 +32,7 @@ struct ktxn *ktxn_add(struct ktxn_coord *c, struct slice id)
 {
     struct ktxn *x = mem_zalloc(sizeof(*x));
     x->id.name = ktext_keep(id);
-    x->part = &c->parts[ktext_partition(id, c->frame.parts_n)];
+    x->part = &c->parts[kframe_partition(&c->frame, id)];
     x->is = (struct ktxn_is){.producer = -1,
                              .last_producer = -1,
                              .epoch = -1,

@@ -13,13 +13,14 @@ static void test_records_of_other_partitions_are_reported_once(void **state)
 {
     (void)state;
     struct kframe f = {.topic = "state"};
-    assert_true(kframe_resize(&f, 2));
+    assert_true(kframe_resize(&f, 2, false));
     assert_true(kframe_begin_load(&f, 0));
     assert_true(kframe_belongs(&f, 0, SLICE_LIT("b")));
     assert_false(kframe_belongs(&f, 0, SLICE_LIT("a")));
     assert_false(kframe_belongs(&f, 0, SLICE_LIT("c")));
     kframe_end_load(&f, 0, true);
     assert_int_equal(f.actions_n, 1);
+    assert_false(f.other_hash);
     assert_non_null(strstr(f.actions[0].say.text, "2 records in partition 0 of state"));
     assert_non_null(strstr(f.actions[0].say.text, "\"a\""));
     assert_int_equal(kframe_status(&f, SLICE_LIT("b")), KERR_NONE);
@@ -27,10 +28,42 @@ static void test_records_of_other_partitions_are_reported_once(void **state)
     kframe_fini(&f);
 }
 
+// With three partitions Kafka's hash puts "group0" into the last, and the former into the first.
+static void test_records_of_the_other_hash_are_recognised(void **state)
+{
+    (void)state;
+    for (int former = 0; former < 2; former++) {
+        struct kframe f = {.topic = "state"};
+        int32_t own = former ? 0 : 2, other = 2 - own;
+        assert_true(kframe_resize(&f, 3, former));
+        assert_true(kframe_begin_load(&f, own));
+        assert_true(kframe_belongs(&f, own, SLICE_LIT("group0")));
+        kframe_end_load(&f, own, true);
+        assert_false(f.other_hash);
+        assert_int_equal(kframe_status(&f, SLICE_LIT("group0")), KERR_NONE);
+
+        assert_true(kframe_begin_load(&f, other));
+        assert_false(kframe_belongs(&f, other, SLICE_LIT("group0")));
+        kframe_end_load(&f, other, true);
+        assert_true(f.other_hash);
+
+        // A record that no hash explains: the topic has got more partitions.
+        kframe_begin_step(&f, f.now, f.wall);
+        kframe_unload(&f, other);
+        assert_true(kframe_begin_load(&f, other));
+        assert_false(kframe_belongs(&f, other, SLICE_LIT("group0")));
+        assert_false(kframe_belongs(&f, other, SLICE_LIT("a")));
+        kframe_end_load(&f, other, true);
+        assert_false(f.other_hash);
+        kframe_fini(&f);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_records_of_other_partitions_are_reported_once),
+        cmocka_unit_test(test_records_of_the_other_hash_are_recognised),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
