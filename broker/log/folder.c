@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/log/folder.h"
 
+#include <stdio.h>
+
 #include "broker/log/checkpoint.h"
 #include "broker/log/file.h"
 #include "broker/log/names.h"
+#include "broker/log/topicid.h"
 
 #define DELETED_FILE ".deleted"
 
@@ -86,6 +89,57 @@ enum err plog_folder_remove(struct plog_dir *d, const char *path)
     e = e ? e : empty(d->env, path, &names);
     buf_fini(&names);
     return e ? e : drop(d, path);
+}
+
+// ---- the folder of a former topic
+
+static enum err move(struct env *env, const char *from, const char *to, const char *name)
+{
+    char old[PLOG_PATH_MAX], new[PLOG_PATH_MAX];
+    plog_path(old, from, name, "");
+    plog_path(new, to, name, "");
+    return env->ops->rename(env, old, new);
+}
+
+static enum err sync_both(struct env *env, const char *from, const char *to)
+{
+    enum err e = env->ops->sync_dir(env, to);
+    return e ? e : env->ops->sync_dir(env, from);
+}
+
+// The topic id goes last, so that what a crash leaves behind is never taken for the new topic's.
+static enum err move_all(struct env *env, const char *from, const char *to)
+{
+    struct buf names = {0};
+    enum err e = list(env, from, &names);
+    size_t at = 0;
+    for (const char *name; !e && (name = next_name(&names, &at));) {
+        e = strcmp(name, PLOG_TOPIC_ID_FILE) == 0 ? ERR_OK : move(env, from, to, name);
+    }
+    buf_fini(&names);
+    e = e ? e : sync_both(env, from, to);
+    e = e ? e : move(env, from, to, PLOG_TOPIC_ID_FILE);
+    return e ? e : sync_both(env, from, to);
+}
+
+enum err plog_set_aside(struct plog_dir *d, const struct plog_id *id)
+{
+    enum { TOPIC_MAX = 200 }; // so that the name has 255 bytes at most
+    char name[256], from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
+    snprintf(name, sizeof(name), "%.*s-%d.%016llx%016llx-stray",
+             (int)(id->topic.n < TOPIC_MAX ? id->topic.n : TOPIC_MAX), id->topic.p, id->partition,
+             (unsigned long long)be64_get(id->topic_id),
+             (unsigned long long)be64_get(id->topic_id + 8));
+    plog_path(to, d->path, name, "");
+    plog_dir_path(d, plog_dir_entry(d, id->topic, id->partition, true), from);
+    log_warn(&d->env->log,
+             "%s holds records of a former topic of this name; they are moved to %s, which can be "
+             "deleted",
+             from, to);
+    enum err e = d->env->ops->make_dir(d->env, to);
+    e = e ? e : d->env->ops->sync_dir(d->env, d->path);
+    e = e ? e : move_all(d->env, from, to);
+    return e ? e : drop(d, from);
 }
 
 // ---- at a start

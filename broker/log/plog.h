@@ -97,11 +97,14 @@ enum plog_open_mode { PLOG_OPEN_EXISTING, PLOG_OPEN_OR_CREATE };
 // Opens a log and recovers it: after a clean stop in a moment, otherwise by checking all batches
 // behind the recovery point and cutting a torn end off. ERR_NOTFOUND: there is no such log;
 // ERR_EXISTS: the folder is that of another topic of this name (partition.metadata has another
-// topic id; to remove it, open it without an id and delete it); ERR_INVALID: no name of a topic.
+// topic id; see plog_set_aside()); ERR_INVALID: no name of a topic.
 // The directory must outlive the log. [disk]
 must_check enum err plog_open(struct plog_dir *d, const struct plog_id *id,
                               const struct plog_conf *conf, enum plog_open_mode mode,
                               struct wall now, struct plog **log);
+// After ERR_EXISTS: moves the files of the other topic into <topic>-<partition>.<id>-stray, a name
+// that Kafka knows. If that is cut short, plog_open() returns ERR_EXISTS again. [disk]
+must_check enum err plog_set_aside(struct plog_dir *d, const struct plog_id *id);
 // New settings hold from the next call on. [memory]
 void plog_configure(struct plog *log, const struct plog_conf *conf);
 // clean: everything is synced and the next start trusts it. Frees *log in any case. [disk]

@@ -15,6 +15,18 @@ static int16_t error_of(enum err e)
     return e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
+// A broker that was away, or whose disk had failed, may have missed the deletion of a topic.
+static enum err open_existing(struct plog_dir *d, struct kwork *w, struct wall now)
+{
+    struct plog **log = &w->partition->log;
+    enum err e = plog_open(d, &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING, now, log);
+    if (e != ERR_EXISTS) {
+        return e;
+    }
+    e = plog_set_aside(d, &w->open.id);
+    return e ? e : plog_open(d, &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING, now, log);
+}
+
 // The directory that has the log, or else the sound one with the fewest.
 static enum err open_log(struct kstore *s, struct kwork *w, struct wall now)
 {
@@ -28,7 +40,7 @@ static enum err open_log(struct kstore *s, struct kwork *w, struct wall now)
         if (s->dirs_failed[i] && w->open.is_new) {
             continue;
         }
-        e = plog_open(s->dirs[i], &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING, now, &p->log);
+        e = open_existing(s->dirs[i], w, now);
         p->dir = i;
     }
     if (e == ERR_NOTFOUND) {
@@ -46,10 +58,7 @@ static void do_open(struct kstore *s, struct kwork *w)
     w->open.no_space = e == ERR_NOSPACE;
     if (e) {
         log_error(&s->env->log, "%.*s-%d: cannot open the log: %s", SLICE_ARG(w->open.id.topic),
-                  p->index,
-                  e == ERR_EXISTS ? "its folder holds records of a former topic of this name; move "
-                                    "it away and start again"
-                                  : err_text(e));
+                  p->index, err_text(e));
         return;
     }
     s->dirs_used[p->dir]++;

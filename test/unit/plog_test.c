@@ -527,6 +527,37 @@ static void test_a_topic_made_again(void **state)
     pkit_fini(&k);
 }
 
+// The power fails at each file call in turn.
+static void test_a_former_topic_is_set_aside(void **state)
+{
+    (void)state;
+    const struct plog_id id = {.topic = SLICE_LIT("t"), .topic_id = {9}};
+    const char *kept =
+        PKIT_DIR "/t-0.09000000000000000000000000000000-stray/00000000000000000000.log";
+    enum err whole = ERR_CRASHED;
+    for (uint64_t calls = 1; whole; calls++) {
+        struct pkit k;
+        pkit_init(&k, calls);
+        pkit_must_open(&k);
+        pkit_put(&k, "old", 1);
+        assert_int_equal(plog_close(&k.log, true), ERR_OK);
+        assert_int_equal(plog_dir_checkpoint(k.dir), ERR_OK);
+        crashdisk_crash_after(k.f->disk, calls);
+        whole = plog_set_aside(k.dir, &id);
+        pkit_reboot(&k, true);
+        assert_int_equal(plog_dir_open(&k.f->env, PKIT_DIR, &k.dir), ERR_OK);
+        enum err e = plog_open(k.dir, &id, &k.conf, PLOG_OPEN_OR_CREATE, k.now, &k.log);
+        if (whole && e == ERR_EXISTS) {
+            assert_int_equal(plog_set_aside(k.dir, &id), ERR_OK);
+            e = plog_open(k.dir, &id, &k.conf, PLOG_OPEN_OR_CREATE, k.now, &k.log);
+        }
+        assert_int_equal(e, ERR_OK);
+        assert_int_equal(plog_state(k.log).end, 0);
+        assert_true(crashdisk_peek(k.f->disk, kept).n > 0);
+        pkit_fini(&k);
+    }
+}
+
 // What the checkpoint files say of the former topic does not hold for the new one.
 static void test_a_name_used_again(void **state)
 {
@@ -740,6 +771,7 @@ int main(void)
         cmocka_unit_test(test_retention_on_a_full_disk),
         cmocka_unit_test(test_whose_directory_it_is),
         cmocka_unit_test(test_a_topic_made_again),
+        cmocka_unit_test(test_a_former_topic_is_set_aside),
         cmocka_unit_test(test_a_name_used_again),
         cmocka_unit_test(test_folders_at_a_start),
         cmocka_unit_test(test_a_deletion_cut_short),
