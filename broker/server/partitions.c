@@ -317,6 +317,9 @@ static void on_moved(struct kbroker *b, struct ktask *task)
     kpartition_saw(b, p, task->work, 0);
     switch (task->op) {
     case KTASK_OPEN:
+        if (p->state == KPARTITION_CLOSING) { // abandoned meanwhile
+            break;
+        }
         b->control.offline_changed |= error || p->no_space;
         p->no_space = task->work->open.no_space;
         p->removed = false;
@@ -397,6 +400,10 @@ void kpartitions_abandon(struct kbroker *b, struct ktopic *t)
         p->topic = NULL;
         if (p->state == KPARTITION_ELSEWHERE || p->state == KPARTITION_BROKEN) {
             free_partition(p);
+        } else if (p->state == KPARTITION_OPENING) {
+            // Its log must be closed before the next topic of this name opens the same folder.
+            p->state = KPARTITION_CLOSING;
+            begin(b, p, KTASK_CLOSE, -1);
         } else {
             update(b, p, false);
         }

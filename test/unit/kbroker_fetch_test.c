@@ -149,6 +149,24 @@ static void test_a_topic_is_deleted_while_it_is_sent(void **state)
     krig_free(&r);
 }
 
+static void test_a_topic_is_replaced_while_its_log_is_opened(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    struct kcluster_topic t = {.name = SLICE_LIT("t"), .partitions_n = 1};
+    krig_tell_topic(r, &t);
+    t.created++;
+    t.id[15]++;
+    krig_topic_with(r, &t);
+    uint32_t conn = krig_connect(r);
+    int16_t error;
+    fill(r, conn, "t", 0, 1);
+    ask(r, conn, "t", 0, ALL);
+    krig_turn(r);
+    assert_int_equal(check(r, conn, "t", 0, &error), 1);
+    krig_free(&r);
+}
+
 static void test_a_file_is_cut_while_it_is_sent(void **state)
 {
     (void)state;
@@ -283,6 +301,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_reads_from_files),
         cmocka_unit_test(test_a_topic_is_deleted_while_it_is_sent),
+        cmocka_unit_test(test_a_topic_is_replaced_while_its_log_is_opened),
         cmocka_unit_test(test_a_file_is_cut_while_it_is_sent),
         cmocka_unit_test(test_walks),
     };
