@@ -125,6 +125,9 @@ static bool put_partition(struct kbroker *b, struct kfetch *f, struct kslot *x,
         kslot_set_dirty(x, false);
     }
     kslot_set_dirty(x, repeats || !kslot_is_settled(x));
+    if (repeats) { // the client does not take the offsets of such an answer
+        x->told = (struct kborders){-1, -1, -1};
+    }
     return repeats || to->records.n || memcmp(&before, &x->told, sizeof(before)) != 0;
 }
 

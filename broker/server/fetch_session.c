@@ -209,6 +209,9 @@ static void update(struct ksessions *all, struct ksession *s, const struct fetch
         for (int32_t k = 0; k < t->partitions_n; k++) {
             struct kslot *x = find_slot(s, topic, t->partitions[k].partition);
             x = x ? x : add_slot(all, s, topic, t->partitions[k].partition);
+            if (x->asked.current_leader_epoch != t->partitions[k].current_leader_epoch) {
+                x->told = (struct kborders){-1, -1, -1}; // it may have dropped the last answer
+            }
             x->asked = t->partitions[k];
             kslot_set_dirty(x, true);
         }

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "broker/server/server.h"
 #include "broker/wire/batch.h"
 #include "test/support/kbroker_rig.h"
 
@@ -306,6 +307,30 @@ static void test_what_is_deleted_does_not_return(void **state)
     expect_from(2, 1, "b");
 }
 
+static int64_t high_watermark(int32_t id)
+{
+    return ktopics_get(&w.r[id]->b->topics, SLICE_LIT("t"))->partitions[0]->core.high_watermark;
+}
+
+// The follower's truncation leaves nothing to fetch, so no records bring the high watermark.
+static void test_a_follower_that_has_truncated_learns_the_high_watermark(void **state)
+{
+    (void)state;
+    send(1, 1, "a");
+    assert_int_equal(answer(1), 0);
+    assert_true(carry(w.r[1], w.in[2], &w.answered[2], w.r[2], w.out[2]));
+    w.cut = true;
+    run();
+    send(1, 1, "b");
+    assert_int_equal(answer(1), 0);
+    decide(2, 1, 2);
+    assert_int_equal(high_watermark(1), 0);
+    w.cut = false;
+    pass_ms(2000);
+    assert_int_equal(high_watermark(2), 1);
+    assert_int_equal(high_watermark(1), 1);
+}
+
 #define WITH_TWO(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -315,6 +340,7 @@ int main(void)
         WITH_TWO(test_a_follower_takes_over),
         WITH_TWO(test_the_in_sync_replicas_shrink_and_grow),
         WITH_TWO(test_what_is_deleted_does_not_return),
+        WITH_TWO(test_a_follower_that_has_truncated_learns_the_high_watermark),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
