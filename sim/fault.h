@@ -37,7 +37,8 @@
     /* of Kafka clusters: */           \
     FAULT(AWAY, "service-away")        \
     FAULT(EXPIRY, "lost-session")      \
-    FAULT(OUTAGE, "long-outage")
+    FAULT(OUTAGE, "long-outage")       \
+    FAULT(NEW_DISK, "new-disk")
 
 enum fault_kind {
 #define FAULT(id, name) FAULT_##id,

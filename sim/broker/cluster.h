@@ -37,6 +37,7 @@ struct broker {
     struct kprogram run;
     struct session session;
     bool lost_power; // the next start decides whether that has cost unsynced data
+    bool new_disk;   // the same for all its data
     bool started;    // the start of this process has succeeded
 };
 

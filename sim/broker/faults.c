@@ -10,7 +10,9 @@ void cluster_draw_faults(struct cluster *c)
     faults_init(w, w->hosts_n);
     weight[FAULT_ROT] = weight[FAULT_LOSS] = weight[FAULT_STALL] = 0;
     for (int k = FAULT_AWAY; k < FAULTS; k++) {
-        weight[k] = w->opt.faults & 1U << k ? (unsigned)world_below(w, k == FAULT_AWAY ? 3 : 8) : 0;
+        unsigned most = k == FAULT_AWAY || k == FAULT_NEW_DISK ? 2 : 7;
+        bool only = w->opt.faults == 1U << k;
+        weight[k] = w->opt.faults & 1U << k ? only + (unsigned)world_below(w, most + 1) : 0;
     }
 }
 
@@ -56,6 +58,10 @@ void cluster_strike(struct world *w, enum fault_kind k)
     } else if (k == FAULT_OUTAGE && host_runs(h) && !h->waits) {
         host_down(h, world_chance(w, 1, 2));
         host_boot_later(h, for_ns);
+    } else if (k == FAULT_NEW_DISK && host_runs(h) && !h->waits) {
+        cluster_broker(h)->new_disk = true;
+        host_down(h, true);
+        host_boot_later(h, world_chance(w, 1, 2) ? for_ns : faults_up_to(w, 1000));
     }
 }
 

@@ -2,6 +2,7 @@
 //
 // reeve-broker as the program of a host. It starts and ends as in broker/main/main.c, and its
 // replicas are checked after every event.
+#include "broker/cluster/kzk_internal.h"
 #include "sim/broker/cluster.h"
 
 enum { DROP_ROUNDS_MAX = 1000 };
@@ -16,9 +17,13 @@ static enum err start(struct host *h)
     struct truth *truth = &h->w->cluster->truth;
     if (b->lost_power && truth_allows_loss(truth, b->id)) {
         crashdisk_lose_unsynced(h->disk);
+        if (b->new_disk) {
+            report_line(&h->w->report, "broker %d has an empty disk", b->id);
+            crashdisk_lose(h->disk, "/");
+        }
         truth_on_crash(truth, b->id, true);
     }
-    b->lost_power = false;
+    b->lost_power = b->new_disk = false;
     session_init(&b->session, h);
     enum err e = kprogram_open(&b->run);
     if (!b->run.was_clean) {
@@ -35,7 +40,9 @@ static enum err start(struct host *h)
 static void check(struct broker *b)
 {
     if (!b->host->dropping) {
-        truth_check_broker(&b->host->w->cluster->truth, b->id, b->run.broker);
+        struct truth *truth = &b->host->w->cluster->truth;
+        truth->born[b->id] = b->run.kzk->born;
+        truth_check_broker(truth, b->id, b->run.broker);
     }
 }
 

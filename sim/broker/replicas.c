@@ -181,7 +181,9 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     }
     compare(truth, p, id, is->core.high_watermark);
     // In the same epoch the leader may still count on what the replica had before.
-    r->crashed &= r->checked < p->end || is->core.epoch <= r->crash_epoch;
+    // The controller doubts it until a state has been written that is younger than its process.
+    r->crashed &=
+        r->checked < p->end || is->core.epoch <= r->crash_epoch || p->written < truth->born[id];
     r->damaged &= r->crashed;
     if (p->end > committed || r->end < end) {
         truth_check_in_sync(truth, p);

@@ -52,6 +52,7 @@ struct partition {
     char name[TOPIC_NAME_MAX + 16];
     // As the coordination service has it. Sets of brokers are bits.
     int32_t leader, epoch;
+    int64_t written; // the zxid of its last change
     unsigned assigned, in_sync;
     bool moving;
     bool had_intact; // an in-sync replica had not crashed when the epoch began
@@ -94,6 +95,7 @@ struct truth {
     bool lost;    // committed records are, in a way that is allowed
     int64_t zxid;
     unsigned registered;
+    int64_t born[BROKERS_MAX]; // the zxid of the first registration of each broker's process
     int32_t controller;
     bool wishes;          // a reassignment or an election is asked for
     struct topic *topics; // the newest first

@@ -16,7 +16,8 @@ bool user_works(const struct user *u)
         return false; // the topics of coordinators would get fewer replicas
     }
     if (u->cluster->truth.lost) {
-        return u->role == &plain_producer_role && stage < STAGE_DRAIN;
+        bool has_topic = truth_topic(&u->cluster->truth, topic_names[STEADY]) != NULL;
+        return u->role == (has_topic ? &plain_producer_role : &admin_role) && stage < STAGE_DRAIN;
     }
     if (stage == STAGE_AWAY) {
         return u->role != &admin_role;

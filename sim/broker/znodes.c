@@ -118,6 +118,10 @@ static void read_topic(struct truth *truth, const struct tree *tree, uint32_t no
         struct kcluster_partition p = is.partitions[i];
         node = find(tree, arena_fmt(a, "/brokers/topics/%s/partitions/%d/state", t->name, i));
         must(!node || kznode_get_state(tree_node_data(tree, node), a, &p));
+        if (node) {
+            tree_node_stat(tree, node, &stat);
+            t->partitions[i].written = stat.mzxid;
+        }
         take_state(truth, &t->partitions[i], &p);
     }
 }
