@@ -93,6 +93,12 @@ static bool choose(const struct kctl *c, const struct kctl_topic *t, const struc
     } else {
         to->leader = klist_has(isr, p->is.leader) ? p->is.leader : first_of(set, isr);
     }
+    if (isr && has_fallen(p, kctl_find_broker(c, to->leader))) {
+        // All may have lost records. The others must show that they have what the leader has, or
+        // the next election would take them for intact.
+        isr->id[0] = to->leader;
+        isr->n = 1;
+    }
     klist_free(&set);
     return isr || !is_new;
 }

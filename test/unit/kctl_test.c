@@ -231,6 +231,16 @@ static void test_a_broker_that_was_down_unnoticed_loses_its_place(void **state)
     expect(2, 2, "2"); // nobody else can lead, but in a new epoch
 }
 
+static void test_after_a_crash_of_all_only_the_leader_is_in_sync(void **state)
+{
+    (void)state;
+    struct kctl_broker_is all[] = {{1, 98, 98}, {2, 99, 99}, {3, 100, 100}};
+    step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = 3});
+    expect(1, 1, "1");
+    step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all + 1, .brokers_n = 2});
+    expect(-1, 2, "1"); // the others have not shown that they have its records
+}
+
 static void test_the_preferred_leader_returns(void **state)
 {
     (void)state;
@@ -417,6 +427,7 @@ int main(void)
         RULE(test_who_dies_is_not_in_sync_any_more),
         RULE(test_an_unclean_election_only_if_allowed),
         RULE(test_a_broker_that_was_down_unnoticed_loses_its_place),
+        RULE(test_after_a_crash_of_all_only_the_leader_is_in_sync),
         RULE(test_the_preferred_leader_returns),
         RULE(test_a_conflict_waits_for_what_is_there),
         RULE(test_a_new_controller_sees_who_has_crashed),
