@@ -4,6 +4,9 @@
 // controller's epoch, as Kafka's do. So a controller that has lost its session without knowing
 // changes nothing. If one of them does not fit any more, the others are submitted again.
 //
+// A transaction with states also checks the version of /brokers/ids, which a broker raises when it
+// returns from a crash. Else a write that was delayed could elect it as if it had all its records.
+//
 // The service answers a session in order. So only a few transactions are in flight: behind a long
 // queue the reads of the caches would wait, and the session would seem lost. A new controller also
 // checks the version of each state that it does not change. These checks go after the writes.
@@ -13,6 +16,7 @@
 
 // Operations of one transaction: some 250 KB of requests, well below jute.maxbuffer.
 enum { PARTS_MAX = 900, FLYING_MAX = 4 * PARTS_MAX };
+enum { PART_EPOCH, PART_BROKERS, PARTS_FIXED };
 
 // One write with its operations, or a step towards the next ones that may be done already.
 struct entry {
@@ -26,7 +30,7 @@ struct kzk_batch {
     int64_t term;
     TAILQ_ENTRY(kzk_batch) link;
     struct arena mem;
-    struct reeve_request *parts; // the first one checks the epoch
+    struct reeve_request *parts; // the two checks come first
     size_t parts_n, parts_cap;
     struct entry *entries;
     size_t entries_n, entries_cap;
@@ -38,10 +42,13 @@ struct kzk_batch *kzk_batch_new(struct kzk *k)
     struct kzk_batch *b = mem_zalloc(sizeof(*b));
     b->k = k;
     b->term = k->terms;
-    mem_grow((void **)&b->parts, &b->parts_cap, 1, sizeof(*b->parts));
-    b->parts[0] = reeve_request_of(REEVE_OP_CHECK, kzk_path(k, &b->mem, "/controller_epoch"));
-    b->parts[0].version = k->epoch_version;
-    b->parts_n = 1;
+    mem_grow((void **)&b->parts, &b->parts_cap, PARTS_FIXED, sizeof(*b->parts));
+    b->parts[PART_EPOCH] =
+        reeve_request_of(REEVE_OP_CHECK, kzk_path(k, &b->mem, "/controller_epoch"));
+    b->parts[PART_EPOCH].version = k->epoch_version;
+    b->parts[PART_BROKERS] = reeve_request_of(REEVE_OP_CHECK, kzk_path(k, &b->mem, "/brokers/ids"));
+    b->parts[PART_BROKERS].version = REEVE_ANY_VERSION;
+    b->parts_n = PARTS_FIXED;
     return b;
 }
 
@@ -107,6 +114,7 @@ static void add_state(struct kzk_batch **bp, const struct kctl_write *w)
         add_part(b, q);
     } else {
         struct buf json = {0};
+        b->parts[PART_BROKERS].version = k->brokers_version;
         kznode_put_state(&json, &w->state, k->epoch);
         set_or_create(b, path, &json, w->version);
         buf_fini(&json);
@@ -249,7 +257,7 @@ static void report_unknown(void *ctx)
 // Takes out the entry of a failed operation, and submits the others again.
 static void go_on_without(struct kzk_batch *b, size_t part, enum reeve_error e)
 {
-    size_t i = 0, from = 1;
+    size_t i = 0, from = PARTS_FIXED;
     while (part >= from + b->entries[i].parts_n) {
         from += b->entries[i++].parts_n;
         must(i < b->entries_n);
@@ -283,9 +291,11 @@ static void on_result(void *ctx, const struct reeve_result *r)
         free_batch(b);
     } else if (!r->error) {
         report(b, KCTL_DONE);
-    } else if (r->parts_n && failed == 0) {
+    } else if (r->parts_n && failed == PART_EPOCH) {
         free_batch(b);
         kzk_on_deposed(k);
+    } else if (r->parts_n && failed == PART_BROKERS) {
+        report(b, KCTL_CONFLICT);
     } else if (failed < r->parts_n) {
         go_on_without(b, failed, r->parts[failed].error);
     } else if (reeve_after(k->zk, KZK_AGAIN_MS, report_unknown, b)) {

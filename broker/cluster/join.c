@@ -65,10 +65,12 @@ static void do_register(struct kzk *k)
     struct reeve_request parts[] = {
         kzk_create(k, path, NULL, 0, REEVE_EPHEMERAL),
         reeve_request_set(path, json.p, json.n, 0),
+        // After a crash, what the controller has decided so far must not take effect (batch.c).
+        reeve_request_set(kzk_path(k, &a, "/brokers/ids"), NULL, 0, REEVE_ANY_VERSION),
     };
     struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
     q.parts = parts;
-    q.parts_n = 2;
+    q.parts_n = k->self.crashed && !k->born ? 3 : 2;
     reeve_submit(k->zk, &q, on_registered, k);
     buf_fini(&json);
     arena_fini(&a);

@@ -120,8 +120,9 @@ struct kzk {
     struct arena brokers_mem;
     const struct kcluster_broker *brokers; // that are registered
     int32_t brokers_n;
-    bool ready;        // the core was told so
-    bool beside_kafka; // a broker of Apache Kafka is registered
+    int32_t brokers_version; // of /brokers/ids, when they were read
+    bool ready;              // the core was told so
+    bool beside_kafka;       // a broker of Apache Kafka is registered
 
     struct buf isr_changes; // notes.c: that are not written yet
     bool left;

@@ -163,7 +163,7 @@ static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
     bool controller = strcmp(path, cached[KZK_CONTROLLER]) == 0;
     bool registration = name_behind(path, "/brokers/ids/").n > 0;
     k->controller_dirty |= controller;
-    k->brokers_dirty |= registration;
+    k->brokers_dirty |= registration || strcmp(path, "/brokers/ids") == 0;
     k->wishes_dirty |= strcmp(path, "/admin/reassign_partitions") == 0 ||
                        strcmp(path, "/admin/preferred_replica_election") == 0;
     struct slice report = name_behind(path, KZK_REPORTS "/");
@@ -284,6 +284,9 @@ static void tell_brokers(struct kzk *k)
 {
     arena_reset(&k->brokers_mem);
     k->brokers = read_brokers(k, &k->brokers_mem, &k->brokers_n);
+    struct reeve_stat stat;
+    (void)kzk_node(k, KZK_BROKERS, kzk_path(k, &k->brokers_mem, "/brokers/ids"), NULL, NULL, &stat);
+    k->brokers_version = stat.version;
     k->beside_kafka = false;
     for (int32_t i = 0; i < k->brokers_n; i++) {
         k->beside_kafka |= !k->brokers[i].ours;
