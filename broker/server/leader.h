@@ -26,6 +26,7 @@ struct kleader {
     // The fetch session.
     int32_t session_id, session_epoch; // of the next request; epoch 0: it is a full one
     bool session_is_wrong;             // it has a partition that cannot be named any more
+    bool by_id;                        // it names topics by their ids
     struct fetch_request_forgotten_topic *forgotten; // one partition each
     size_t forgotten_n, forgotten_cap;
     struct arena mem; // of the next request

@@ -161,7 +161,8 @@ void kleader_take_records(struct kbroker *b, struct kleader *l, const struct fet
     must(l->append.work_n == 0);
     for (int32_t i = 0; i < a->responses_n; i++) {
         const struct fetch_response_topic *from = &a->responses[i];
-        const struct ktopic *t = ktopics_get(&b->topics, from->topic);
+        const struct ktopic *t = l->by_id ? ktopics_get_id(&b->topics, &from->topic_id)
+                                          : ktopics_get(&b->topics, from->topic);
         for (int32_t k = 0; k < from->partitions_n; k++) {
             struct kpartition *p =
                 kleader_find(l, t, from->partitions[k].partition_index, KFOLLOW_ASKED);

@@ -11,7 +11,8 @@
 #include "broker/server/server.h"
 
 enum {
-    FETCH_VERSION = 12,  // the first one that says where the logs part
+    FETCH_VERSION = 12, // the first one that says where the logs part
+    FETCH_VERSION_IDS = 13,
     OFFSETS_VERSION = 5, // of ListOffsets; every leader has it that has this Fetch
     AGAIN_MIN_MS = 2,
     AGAIN_MAX_MS = 200
@@ -63,6 +64,13 @@ void kreplicas_fini(struct kbroker *b)
 
 // ---- the states of a partition
 
+static struct kmsg_uuid id_of(const struct ktopic *t)
+{
+    struct kmsg_uuid id;
+    memcpy(id.bytes, t->is->id, sizeof(id.bytes));
+    return id;
+}
+
 static void leave_session(struct kleader *l, struct kpartition *p)
 {
     p->follow.in_session = false;
@@ -73,8 +81,11 @@ static void leave_session(struct kleader *l, struct kpartition *p)
     int32_t *index = arena_alloc(&l->mem, sizeof(*index));
     *index = p->index;
     mem_grow((void **)&l->forgotten, &l->forgotten_cap, l->forgotten_n + 1, sizeof(*l->forgotten));
-    l->forgotten[l->forgotten_n++] = (struct fetch_request_forgotten_topic){
-        .topic = arena_copy(&l->mem, p->topic->is->name), .partitions = index, .partitions_n = 1};
+    l->forgotten[l->forgotten_n++] =
+        (struct fetch_request_forgotten_topic){.topic = arena_copy(&l->mem, p->topic->is->name),
+                                               .topic_id = id_of(p->topic),
+                                               .partitions = index,
+                                               .partitions_n = 1};
 }
 
 void kleader_move(struct kpartition *p, enum kfollow_state to)
@@ -246,8 +257,8 @@ static void put_due(const struct kbroker *b, struct kleader *l, struct fetch_req
     for (struct kpartition *p; (p = TAILQ_FIRST(&l->with[KFOLLOW_DUE])); to++) {
         if (!last || p->topic != last) {
             last = p->topic;
-            q->topics[q->topics_n++] =
-                (struct fetch_request_topic){.topic = last->is->name, .partitions = to};
+            q->topics[q->topics_n++] = (struct fetch_request_topic){
+                .topic = last->is->name, .topic_id = id_of(last), .partitions = to};
         }
         q->topics[q->topics_n - 1].partitions_n++;
         *to = (struct fetch_request_partition){.partition = p->index,
@@ -268,7 +279,9 @@ static void put_forgotten(const struct kbroker *b, struct kleader *l, struct fet
     q->forgotten_topics_data = l->forgotten;
     for (size_t i = 0; l->session_epoch && i < l->forgotten_n; i++) {
         struct fetch_request_forgotten_topic x = l->forgotten[i];
-        if (!kleader_find(l, ktopics_get(&b->topics, x.topic), x.partitions[0], KFOLLOW_ASKED)) {
+        const struct ktopic *t =
+            l->by_id ? ktopics_get_id(&b->topics, &x.topic_id) : ktopics_get(&b->topics, x.topic);
+        if (!kleader_find(l, t, x.partitions[0], KFOLLOW_ASKED)) {
             q->forgotten_topics_data[q->forgotten_topics_data_n++] = x;
         }
     }
@@ -283,11 +296,33 @@ static void end_session(struct kleader *l)
     make_due(l, KFOLLOW_ASKED);
 }
 
-static void ask(struct kbroker *b, struct kleader *l)
+static bool due_have_ids(const struct kleader *l)
 {
-    if (l->session_is_wrong) {
+    const struct kpartition *p;
+    TAILQ_FOREACH (p, &l->with[KFOLLOW_DUE], follow.link) {
+        if (!p->topic->has_id) {
+            return false;
+        }
+    }
+    return true;
+}
+
+// By its name, a follower that has missed a topic's deletion would acknowledge records of the next
+// topic of that name, and put them into the old log. Kafka knows ids here only from 3.1 on.
+static void choose_naming(const struct kbroker *b, struct kleader *l)
+{
+    if (l->session_is_wrong || (l->by_id && !due_have_ids(l))) {
         end_session(l);
     }
+    if (!l->session_epoch) {
+        const struct kcluster_broker *to = kbroker_find(b, l->peer.id);
+        l->by_id = (to ? to->ours : l->by_id) && due_have_ids(l);
+    }
+}
+
+static void ask(struct kbroker *b, struct kleader *l)
+{
+    choose_naming(b, l);
     size_t room = throttle(b, l);
     if (!has(l, KFOLLOW_DUE) && !has(l, KFOLLOW_ASKED)) {
         return;
@@ -306,7 +341,7 @@ static void ask(struct kbroker *b, struct kleader *l)
                               .replica_state = {-1, -1}};
     put_due(b, l, &q);
     put_forgotten(b, l, &q);
-    kpeer_ask(b, &l->peer, KAPI_fetch, FETCH_VERSION, &q);
+    kpeer_ask(b, &l->peer, KAPI_fetch, l->by_id ? FETCH_VERSION_IDS : FETCH_VERSION, &q);
     expect_answer(b, l, true);
     arena_reset(&l->mem);
 }

@@ -33,13 +33,14 @@ static void tell_brokers(int32_t id)
     struct kcluster_broker *all = arena_zalloc(&n->mem, MEMBERS * sizeof(*all));
     for (int32_t i = 1; i <= MEMBERS; i++) {
         kbroker_endpoints(w.r[i]->b, &n->mem, &all[i - 1]);
+        all[i - 1].ours = true;
     }
     n->brokers = all;
     n->brokers_n = MEMBERS;
     krig_tell(w.r[id], n);
 }
 
-static void tell_topic(int32_t id)
+static void tell_topic_created(int32_t id, uint8_t created)
 {
     static const int32_t replicas[] = {1, 2};
     struct kcluster_news *n = kcluster_news_new(KCLUSTER_TOPIC);
@@ -49,10 +50,18 @@ static void tell_topic(int32_t id)
     p->replicas = replicas;
     p->replicas_n = MEMBERS;
     p->isr = (const int32_t *)(const void *)arena_copy(&n->mem, slice_of(w.isr, sizeof(w.isr))).p;
-    *t = (struct kcluster_topic){
-        .name = SLICE_LIT("t"), .id = {1}, .partitions = p, .partitions_n = 1};
+    *t = (struct kcluster_topic){.name = SLICE_LIT("t"),
+                                 .id = {1, created},
+                                 .created = created,
+                                 .partitions = p,
+                                 .partitions_n = 1};
     n->topic = t;
     krig_tell(w.r[id], n);
+}
+
+static void tell_topic(int32_t id)
+{
+    tell_topic_created(id, 0);
 }
 
 static void decide(int32_t leader, int32_t isr_n, int32_t first)
@@ -331,6 +340,20 @@ static void test_a_follower_that_has_truncated_learns_the_high_watermark(void **
     assert_int_equal(high_watermark(1), 1);
 }
 
+// Both topics have the same leader and epoch.
+static void test_a_follower_of_a_deleted_topic_acknowledges_nothing_of_the_next(void **state)
+{
+    (void)state;
+    tell_topic_created(1, 1);
+    pass_ms(1000);
+    send(1, -1, "a");
+    pass_ms(1000);
+    assert_false(krig_has_answer(w.r[1], w.client[1]));
+    tell_topic_created(2, 1);
+    pass_ms(1000);
+    assert_int_equal(answer(1), 0);
+}
+
 #define WITH_TWO(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -341,6 +364,7 @@ int main(void)
         WITH_TWO(test_the_in_sync_replicas_shrink_and_grow),
         WITH_TWO(test_what_is_deleted_does_not_return),
         WITH_TWO(test_a_follower_that_has_truncated_learns_the_high_watermark),
+        WITH_TWO(test_a_follower_of_a_deleted_topic_acknowledges_nothing_of_the_next),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
