@@ -57,7 +57,8 @@ static int print_answer(struct cli *c, const char *answer)
     if (error || status != 200) {
         code = cli_refuse(c, "%s (HTTP status %d)", error ? error : "refused", status);
     } else {
-        fputs(body, c->out.to);
+        size_t n = strlen(body);
+        fprintf(c->out.to, "%s%s", body, n && body[n - 1] != '\n' ? "\n" : "");
     }
     json_decref(json);
     return code;

@@ -13,6 +13,9 @@ int cli_no_connection(struct cli *c, int64_t waited_ms)
         string_addf(&why, "%s; ", c->why);
     }
     dials_say(c->dials, &why);
+    if (!c->opt.tls.on && strstr(string_of(&why), "the server closed the connection")) {
+        string_add(&why, "; a port for TLS needs --ca");
+    }
     bool many = strchr(c->opt.servers, ',') != NULL;
     out_error(&c->out, "%s: no connection to %s within %g seconds: %s%s", c->command, c->server,
               (double)(waited_ms - waited_ms % 100) / 1000.0, string_of(&why),

@@ -9,6 +9,7 @@
 #include "admin/guard.h"
 #include "admin/health.h"
 #include "admin/json.h"
+#include "base/prometheus.h"
 
 static const char json_type[] = "application/json";
 
@@ -222,6 +223,22 @@ static void wanted_names(struct slice query, struct buf *names)
     }
 }
 
+static void put_certificates(const struct admin_view *v, struct prom p)
+{
+    static const char name[] = "reeve_tls_certificate_days";
+    static const char *const labels[] = {"kind=\"client\",", "kind=\"quorum\","};
+    const int64_t ends_s[] = {v->facts->sys.client_cert_ends_s, v->facts->sys.server_cert_ends_s};
+    if (!prom_family(&p, name, "gauge", "days until the server's certificate expires")) {
+        return;
+    }
+    for (size_t i = 0; i < 2; i++) {
+        int64_t left_s = ends_s[i] - v->wall.ms / 1000;
+        if (ends_s[i]) {
+            prom_value(&p, name, labels[i], (double)left_s / 86400);
+        }
+    }
+}
+
 static void serve_metrics(const struct admin_view *v, const struct http_request *r,
                           struct admin_reply *reply)
 {
@@ -230,6 +247,7 @@ static void serve_metrics(const struct admin_view *v, const struct http_request 
     reply->status = 200;
     reply->type = "text/plain; version=0.0.4; charset=utf-8";
     serve_fmt_metrics(v->serve, v->facts, v->cfg->metrics_process, buf_slice(&names), &reply->body);
+    put_certificates(v, (struct prom){&reply->body, buf_slice(&names)});
     buf_fini(&names);
 }
 
@@ -272,7 +290,12 @@ static void change_data(const struct admin_view *v, const struct http_request *r
         say(reply, 503, "this server serves no clients now");
         return;
     }
-    const char *why = console_talk_put(r, what, &reply->body);
+    const char *why = console_refusal(v, r);
+    if (why) {
+        say(reply, 403, why);
+        return;
+    }
+    why = console_talk_put(r, what, &reply->body);
     if (why) {
         buf_clear(&reply->body);
         say(reply, 400, why);

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 
 #include "admin/json.h"
+#include "config/address.h"
+#include "serve/auth.h"
 #include "tree/read.h"
 #include "wire/jute.h"
 
@@ -116,7 +118,7 @@ static void put_status(const struct admin_view *v, const struct admin_history *h
     json_int(j, "now", v->wall.ms);
     json_text(j, "version", slice_str(v->version));
     json_text(j, "host", slice_str(v->facts->sys.host_name));
-    json_int(j, "port", v->client_port);
+    json_int(j, "port", v->client_port ? v->client_port : v->cfg->secure_port);
     json_text(j, "mode", slice_str(v->facts->mode));
     json_bool(j, "serving", v->serving);
     json_bool(j, "read_only", serve_mode(v->serve) == SERVE_READ_ONLY);
@@ -169,6 +171,41 @@ static bool identify(const struct admin_view *v, const struct http_request *r, s
     size_t n = blank ? (size_t)(blank - given.p) : 0;
     return serve_identify(v->serve, &r->peer, blank ? slice_head(given, n) : SLICE_NULL,
                           blank ? slice_skip(given, n + 1) : SLICE_NULL, who) == ERR_OK;
+}
+
+// Whether a client on the browser's machine could connect only with a certificate.
+static bool clients_need_certificates(const struct admin_view *v, const struct http_request *r)
+{
+    bool plaintext = v->client_port && (!v->client_port_is_local || address_is_local(&r->peer));
+    return !plaintext && v->cfg->secure_port && strcmp(v->cfg->ssl_client_auth, "need") == 0;
+}
+
+// The server may refuse clients before any ACL counts. Returns why it would refuse this one.
+static const char *refusal(const struct admin_view *v, const struct http_request *r,
+                           const struct auth *who)
+{
+    const struct config *c = v->cfg;
+    if (c->sasl_required) {
+        return "Clients must authenticate by SASL (sessionRequireClientSASLAuth), which the "
+               "console cannot do. Use the shell.";
+    }
+    if (c->enforce_auth && !auth_has_scheme(who, c->enforce_auth_schemes)) {
+        return "Clients must authenticate with one of enforce.auth.schemes. Log in if digest is "
+               "among them, or use the shell.";
+    }
+    if (clients_need_certificates(v, r) && !(c->admin_https && c->admin_client_auth)) {
+        return "Clients need a certificate, and so does the console: set admin.forceHttps and "
+               "admin.needClientAuth, or use the shell.";
+    }
+    return NULL;
+}
+
+const char *console_refusal(const struct admin_view *v, const struct http_request *r)
+{
+    struct auth *who;
+    const char *why = identify(v, r, &who) ? refusal(v, r, who) : "The login was refused.";
+    mem_free(who);
+    return why;
 }
 
 static void put_whoami(const struct auth *who, struct json *j)
@@ -362,6 +399,10 @@ void console_ask(const struct admin_view *v, const struct admin_history *h,
         put_whoami(who, &j);
     } else if (!v->serving) {
         a->status = 503;
+    } else if (refusal(v, r, who)) {
+        a->status = 403;
+        a->type = "text/plain; charset=utf-8";
+        buf_fmt(&a->body, "%s", refusal(v, r, who));
     } else {
         ask_node(v, r, what, who, a);
     }

@@ -28,3 +28,5 @@ void console_ask(const struct admin_view *v, const struct admin_history *h,
                  const struct http_request *r, struct slice what, struct console_answer *a);
 // A file of the console: "" is the page. False: there is none with this name.
 bool console_file(struct slice name, const char **type, struct slice *content);
+// Why a client like this browser would not be served, as a text for its user; NULL: it would be.
+const char *console_refusal(const struct admin_view *v, const struct http_request *r);

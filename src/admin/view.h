@@ -16,7 +16,8 @@ struct admin_view {
     struct serve *serve; // only its inspect.h is used
     const struct tree *tree;
     const struct serve_facts *facts;
-    int64_t client_port;
+    int64_t client_port; // 0: there is only the port for TLS
+    bool client_port_is_local;
     int64_t snap_zxid, snap_wall_ms; // of the newest snapshot; -1: none, or its time is unknown
     struct slice config_text;        // of a standalone server's zoo.cfg; null: there is none
 

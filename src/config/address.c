@@ -65,7 +65,7 @@ void address_fmt(const struct net_addr *at, struct buf *b)
     }
 }
 
-static bool is_local(const struct net_addr *a)
+bool address_is_local(const struct net_addr *a)
 {
     static const uint8_t four[4] = {127, 0, 0, 1}, six[16] = {[15] = 1};
     return a->family == NET_LOCAL || (a->family == 4 && memcmp(a->ip, four, 4) == 0) ||
@@ -81,7 +81,7 @@ bool address_equal(const struct net_addr *a, const struct net_addr *b)
         return net_is_any(a) && net_is_any(b);
     }
     if (a->family == NET_LOCAL || b->family == NET_LOCAL) {
-        return is_local(a) && is_local(b);
+        return address_is_local(a) && address_is_local(b);
     }
     return a->family == b->family && memcmp(a->ip, b->ip, a->family == 4 ? 4 : 16) == 0;
 }

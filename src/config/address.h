@@ -12,6 +12,7 @@ bool address_parse(struct slice text, struct net_addr *at);
 // Appends the address as "10.0.0.1:2181", "[::1]:2181", "localhost:2181" or "every address, port
 // 2181".
 void address_fmt(const struct net_addr *at, struct buf *b);
+bool address_is_local(const struct net_addr *a); // localhost, 127.0.0.1 or ::1
 // Whether both stand for the same address. localhost equals 127.0.0.1 and ::1.
 bool address_equal(const struct net_addr *a, const struct net_addr *b);
 

@@ -33,6 +33,7 @@ static void view(struct node *n, struct admin_view *v)
         .tree = n->storage.tree,
         .facts = status_facts(n),
         .client_port = n->client_port.addr.port,
+        .client_port_is_local = address_is_local(&n->client_port.addr),
         .snap_zxid = disk.last_snap_zxid,
         .snap_wall_ms = disk.last_snap_wall_ms > 0 ? disk.last_snap_wall_ms : -1,
         .config_text = n->admin.config_text.n ? buf_slice(&n->admin.config_text) : SLICE_NULL,

@@ -61,6 +61,13 @@ char *store_read_password(const char *path, char why[TLS_WHY])
     return (char *)f.p;
 }
 
+// As for Apache's server, only one line end of a file is no part of the password in it.
+static const char *password_hint(const char *password)
+{
+    size_t n = password ? strlen(password) : 0;
+    return n && strchr(" \t\r\n", password[n - 1]) ? "; it ends with a blank or an empty line" : "";
+}
+
 static int give_password(char *to, int room, int writing, void *password)
 {
     (void)writing;
@@ -127,13 +134,13 @@ static bool read_pem_key(const struct file *f, const char *password, struct stor
     }
     bool encrypted = strstr((char *)f->p, "ENCRYPTED") != NULL;
     bool any = strstr((char *)f->p, "PRIVATE KEY-----") != NULL;
-    snprintf(why, TLS_WHY,
-             !any ? "%.400s has no private key; the key and its certificate belong into one file"
-             : !encrypted                ? "%.400s: the private key is damaged"
-             : !password || !password[0] ? "%.400s: the private key is encrypted, and no password "
-                                           "is set (keyStore.password)"
-                                         : "%.400s: the password of the private key is wrong",
-             f->path);
+    const char *wrong =
+        !any         ? " has no private key; the key and its certificate belong into one file"
+        : !encrypted ? ": the private key is damaged"
+        : !password || !password[0]
+            ? ": the private key is encrypted, and no password is set (keyStore.password)"
+            : ": the password of the private key is wrong";
+    snprintf(why, TLS_WHY, "%.400s%s%s", f->path, wrong, encrypted ? password_hint(password) : "");
     return false;
 }
 
@@ -205,10 +212,10 @@ static bool read_pkcs12(const struct file *f, const char *password, bool keys, s
         good = parse_pkcs12(p12, password, s);
     }
     PKCS12_free(p12);
-    if (!good) {
-        snprintf(why, TLS_WHY,
-                 wrong ? "%.400s: the password is wrong"
-                       : "%.400s: cannot be decrypted; write it anew with a current keytool",
+    if (!good && wrong) {
+        snprintf(why, TLS_WHY, "%.400s: the password is wrong%s", f->path, password_hint(password));
+    } else if (!good) {
+        snprintf(why, TLS_WHY, "%.400s: cannot be decrypted; write it anew with a current keytool",
                  f->path);
     } else if (keys && !s->key) {
         snprintf(why, TLS_WHY, "%.400s has no private key", f->path);

@@ -57,6 +57,17 @@ def test_changes_are_those_of_a_client(console):
                        what="no session is left")
 
 
+def test_enforced_schemes_hold_for_the_console(make_server):
+    server = make_server({**SETTINGS, "admin.serverPort": harness.free_port(),
+                          "enforce.auth.enabled": "true", "enforce.auth.schemes": "digest"})
+    console, user = Admin(server), {"Authorization": "digest ann:secret"}
+    assert change(console, "create?path=/open", b"1", **user)[0] == 200
+    assert ask(console, "data?path=/open", **user)[::2] == (200, b"1")
+    for status, _, text in (ask(console, "data?path=/open"), ask(console, "node?path=/"),
+                            change(console, "delete?path=/open")):
+        assert status == 403 and b"enforce.auth" in text
+
+
 def test_foreign_pages_change_nothing(console):
     make = "create?path=/foreign"
     assert console.get(f"/console/api/{make}", {}, "POST", b"")[0] == 403  # as a form would

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """TLS with real partners: clients on the port for TLS, and servers with each other."""
 import os
+import re
 import socket
 import ssl
 import subprocess
@@ -150,10 +151,10 @@ def test_one_port(make_server, keys):
     assert ask(server.port, context(keys, cert=None, newest=ssl.TLSVersion.TLSv1_2)) == "imok"
 
 
-def test_tls_only(make_server, keys):
-    """Without clientPort there is no plaintext."""
+def start_tls_only(make_server, keys, more=None):
     port = harness.free_port()
-    server = make_server(settings(keys, secureClientPort=port, clientPort=""), start=False)
+    server = make_server(settings(keys, secureClientPort=port, clientPort="", **(more or {})),
+                         start=False)
     path = server.write_config()
     with open(path, encoding="utf-8") as f:
         lines = [x for x in f if not x.startswith("clientPort")]
@@ -162,8 +163,32 @@ def test_tls_only(make_server, keys):
     server.command = lambda: [harness.REEVE_BIN, path]
     server.start(wait=False)
     harness.poll_until(lambda: "(TLS)" in server.stderr_text(), 20, server.stderr_tail)
+    return port
+
+
+def test_tls_only(make_server, keys):
+    """Without clientPort there is no plaintext."""
+    port = start_tls_only(make_server, keys)
     assert ask(port, context(keys)) == "imok"
     assert f"clientPort=-1\nsecureClientPort={port}\n" in ask(port, context(keys), b"conf")
+
+
+@pytest.mark.parametrize("https", [False, True])
+def test_the_console_is_no_way_around_certificates(make_server, keys, https):
+    admin = harness.free_port()
+    port = start_tls_only(make_server, keys, quorum(keys, **{
+        "admin.enableServer": "true", "admin.serverPort": admin,
+        "admin.forceHttps": str(https).lower(), "admin.needClientAuth": "true"}))
+
+    def console(request):
+        request = f"{request} HTTP/1.0\r\nX-Reeve-Console: 1\r\nContent-Length: 0\r\n\r\n".encode()
+        return ask(admin, context(keys), request) if https else harness.four_letter(admin, request)
+
+    for request in ("POST /console/api/create?path=/a", "GET /console/api/node?path=/a"):
+        assert console(request).split()[1] == ("200" if https else "403")
+    assert f'"port" : {port},' in console("GET /console/api/status")
+    days = re.search(r"\nreeve_tls_certificate_days{kind=.client.,} (.*)", console("GET /metrics"))
+    assert 363 <= float(days[1]) <= 365
 
 
 @harness.best_of_three
@@ -411,6 +436,7 @@ def test_shell(secure, keys, tmp_path):
     code, text = run(reeve, *at, "--connect-timeout", "2000", "--ca", keys.trust, "ls", "/")
     assert code == 3
     assert "requires a certificate" in text
+    assert "a port for TLS needs --ca" in run(reeve, *at, "--connect-timeout", "1000", "ls", "/")[1]
 
 
 def test_shell_with_a_file_of_apaches_client(secure, keys, tmp_path):

@@ -72,6 +72,7 @@ static void test_passwords(void **state)
     expect("plain", "unneeded", NULL);
     expect("locked", "secret", NULL);
     expect("locked", "wrong", "the password of the private key is wrong");
+    expect("locked", "wrong\n", "is wrong; it ends with a blank or an empty line");
     expect("locked", NULL, "is encrypted, and no password is set");
     expect("locked", "", "is encrypted, and no password is set");
     expect("missing", NULL, "missing: No such file");
@@ -148,6 +149,7 @@ static void test_pkcs12(void **state)
     write_pkcs12("new.p12", "secret", 0);
     expect("new.p12", "secret", NULL);
     expect("new.p12", "wrong", "the password is wrong");
+    expect("new.p12", "wrong ", "is wrong; it ends with a blank or an empty line");
     expect("new.p12", NULL, "the password is wrong");
     write_pkcs12("open.p12", "", 0);
     expect("open.p12", NULL, NULL);
