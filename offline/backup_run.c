@@ -146,16 +146,22 @@ static enum err add_files(struct run *r, const struct offline_files *snaps,
     return e;
 }
 
+static enum err list_server(struct run *r, struct offline_files *snaps, struct offline_files *logs)
+{
+    enum err e = server_files_list(&r->server, &r->p.o, snaps, logs);
+    if (!e && !snaps->n) {
+        snprintf(r->why, sizeof(r->why), "%s has no snapshot", r->server.snap_dir);
+        e = ERR_INVALID;
+    }
+    return e;
+}
+
 static enum err read_server(struct run *r)
 {
     enum err e = ERR_NOTFOUND;
     for (int i = 0; i < ATTEMPTS && (e == ERR_NOTFOUND || e == ERR_CORRUPT); i++) {
         struct offline_files snaps = {0}, logs = {0};
-        e = server_files_list(&r->server, &r->p.o, &snaps, &logs);
-        if (!e && !snaps.n) {
-            snprintf(r->why, sizeof(r->why), "%s has no snapshot", r->server.snap_dir);
-            e = ERR_INVALID;
-        }
+        e = list_server(r, &snaps, &logs);
         e = e ? e : add_files(r, &snaps, &logs);
         offline_files_fini(&snaps);
         offline_files_fini(&logs);
@@ -245,7 +251,13 @@ static enum err open_set(struct run *r)
         e = o->env->ops->lock(o->env, lock);
         mem_free(lock);
     }
-    e = e ? e : backup_set_read(&r->set, o, r->q->to);
+    if (e && !o->said[0]) {
+        snprintf(r->why, sizeof(r->why), "%s: %s", r->q->to, err_text(e));
+    }
+    if (e) {
+        return e;
+    }
+    e = backup_set_read(&r->set, o, r->q->to);
     snprintf(r->why, sizeof(r->why), "%s", r->set.why);
     return e || r->set.n ? e : begin_set(r);
 }
@@ -282,9 +294,11 @@ static enum err to_pipe(struct run *r)
 {
     struct offline_files snaps = {0}, logs = {0};
     struct rebuild state = {0};
-    enum err e = server_files_list(&r->server, &r->p.o, &snaps, &logs);
-    e = e ? e : rebuild_run(&state, &r->p.o, &snaps, &logs, everything);
-    snprintf(r->why, sizeof(r->why), "%s", state.why);
+    enum err e = list_server(r, &snaps, &logs);
+    if (!e) {
+        e = rebuild_run(&state, &r->p.o, &snaps, &logs, everything);
+        snprintf(r->why, sizeof(r->why), "%s", state.why);
+    }
     if (!e) {
         e = snap_stream_write(state.snap.tree, r->q->sh.out);
     }

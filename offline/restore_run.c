@@ -339,10 +339,12 @@ int restore_run(const struct restore_request *q)
     uint64_t nodes = r.state.snap.nodes;
     int64_t last_ms = r.state.last_ms;
     if (done && !q->look_only) {
+        mode_t before = umask(027); // the snapshot has what access control lists protect
         r.prepared = disk_path(r.server.data_dir, "version-2.new");
         done = is_free(&r, r.server.snap_dir) &&
                (r.server.one_dir || is_free(&r, r.server.log_dir)) && prepare(&r) &&
                put_in_place(&r);
+        umask(before);
     }
     if (done) {
         tell(&r, nodes, last_ms);

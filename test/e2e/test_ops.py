@@ -233,6 +233,7 @@ def restored(backups, target, *options):
     """The nodes of backups_of_nodes() that a restore brings back."""
     target.mkdir(exist_ok=True)
     run("restore", "--replace", *options, backups, target)
+    assert all(path.stat().st_mode & 0o007 == 0 for path in target.glob("version-2/snapshot.*"))
     return [number for number in range(1, 6) if data_of(target, f"/{number}") is not None]
 
 
@@ -267,12 +268,15 @@ def test_moments_before_a_gap_are_restored(make_server, tmp_path):
 def test_backup_of_a_server_that_has_lost_its_data(make_server, tmp_path):
     to = tmp_path / "backup"
     backups_of_nodes(make_server(), to)
+    assert f"{tmp_path}/version-2 has no snapshot" in run("backup", tmp_path, "-", code=1)
     assert "is behind the backup" in run("backup", make_server().data_dir, to, code=1)
     assert restored(to, tmp_path / "target") == [1, 2, 3, 4, 5]
 
 
 def test_runs_that_failed_do_not_disturb_the_next(make_server, tmp_path):
     server, to, target = make_server(), tmp_path / "backup", tmp_path / "target"
+    used = f"{server.data_dir}/version-2"
+    assert f"{used}: in use" in run("backup", server.data_dir, used, code=1)
     (to / "tmp.list").mkdir(parents=True)  # the first backup fails at its last step
     run("backup", server.data_dir, to, code=1)
     (to / "tmp.list").rmdir()
