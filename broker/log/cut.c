@@ -131,6 +131,9 @@ enum err plog_reset(struct plog *log, int64_t offset)
     enum err e = plog_dir_lower(log->dir, log->entry, offset < log->end ? offset : log->end);
     // While there is no segment, the log start says where the log goes on.
     e = e ? e : plog_dir_set_start(log->dir, log->entry, offset);
+    if (e == ERR_NOSPACE) {
+        return e; // nothing has changed, and it may fit later
+    }
     e = e ? e : plog_remove_segments(log, 0, log->segments_n);
     e = e ? e : plog_add_segment(log, offset);
     e = e ? e : log->env->ops->sync_dir(log->env, log->path);

@@ -192,8 +192,13 @@ enum err plog_dir_lower(struct plog_dir *d, struct plog_entry *e, int64_t offset
 
 enum err plog_dir_set_start(struct plog_dir *d, struct plog_entry *e, int64_t offset)
 {
+    int64_t old = e->fact[PLOG_FACT_START];
     e->fact[PLOG_FACT_START] = offset;
-    return write_facts(d, PLOG_FACT_START);
+    enum err err = write_facts(d, PLOG_FACT_START);
+    if (err) {
+        e->fact[PLOG_FACT_START] = old;
+    }
+    return err;
 }
 
 enum err plog_dir_renew(struct plog_dir *d, struct plog_entry *e)

@@ -457,6 +457,23 @@ static void test_retention_on_a_full_disk(void **state)
     pkit_fini(&k);
 }
 
+static void test_a_reset_waits_for_space(void **state)
+{
+    (void)state;
+    struct pkit k;
+    pkit_init(&k, 1);
+    pkit_must_open(&k);
+    pkit_put(&k, "old", 1);
+    crashdisk_set_capacity(k.f->disk, crashdisk_used(k.f->disk));
+    assert_int_equal(plog_reset(k.log, 10), ERR_NOSPACE);
+    assert_false(plog_state(k.log).failed);
+    assert_int_equal(plog_state(k.log).end, 1);
+    crashdisk_set_capacity(k.f->disk, UINT64_MAX);
+    assert_int_equal(plog_reset(k.log, 10), ERR_OK);
+    assert_int_equal(pkit_put(&k, "new", 1), 10);
+    pkit_fini(&k);
+}
+
 static void test_a_full_disk(void **state)
 {
     (void)state;
@@ -768,6 +785,7 @@ int main(void)
         cmocka_unit_test(test_leader_epochs),
         cmocka_unit_test(test_a_follower_copies),
         cmocka_unit_test(test_a_full_disk),
+        cmocka_unit_test(test_a_reset_waits_for_space),
         cmocka_unit_test(test_retention_on_a_full_disk),
         cmocka_unit_test(test_whose_directory_it_is),
         cmocka_unit_test(test_a_topic_made_again),
