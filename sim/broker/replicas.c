@@ -44,11 +44,15 @@ uint32_t truth_sum_of_log(const struct truth *truth, const struct partition *p, 
     return sum;
 }
 
-// Compaction removes batches, and records from batches.
+// Compaction removes batches, and records from batches. What a leader has deleted, it cannot
+// compare with a returning follower's log, and the follower deletes it next.
 static bool is_as_committed(const struct partition *p, const struct replica *r,
                             const struct kbatch *b)
 {
     const struct entry *e = &p->entries[b->base_offset];
+    if (kbatch_last_offset(b) < p->start) {
+        return true;
+    }
     return e->base == b->base_offset && e->leader_epoch == b->leader_epoch &&
            (e->producer_id == b->producer_id || b->count == 0) &&
            (p->topic->internal || (e->crc == b->crc && b->base_offset <= r->checked));
@@ -154,6 +158,7 @@ static void check_leader(struct truth *truth, struct partition *p, int32_t id,
                     p->name, core->epoch);
     }
     *leader = id;
+    p->start = core->log.start > p->start ? core->log.start : p->start;
     if (core->epoch < p->epoch || core->log.end >= p->end || p->topic->deleted || truth->lost) {
         return;
     }

@@ -60,7 +60,7 @@ struct partition {
     int32_t *leaders; // who has acted as the leader of each epoch; -1: nobody
     size_t leaders_n, leaders_cap;
     struct entry *entries;
-    int64_t end;
+    int64_t start, end; // a leader has deleted the records below start
     size_t entries_cap;
     int64_t stable; // no transaction is open below
     struct replica replicas[BROKERS_MAX];
