@@ -34,6 +34,7 @@ static enum err start(struct host *h)
         host_post(h, (struct inbox_item){.kind = INBOX_STOP});
     }
     h->stopping |= !b->started;
+    h->stop_since_ns = h->w->now_ns; // a start waits for the service, and only then sees a signal
     return ERR_OK;
 }
 
