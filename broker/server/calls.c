@@ -84,6 +84,23 @@ static bool adds_outgoing(const struct kpartition *p, const struct kcluster_part
     return adds;
 }
 
+// An earlier attempt may still take effect, so a proposal cannot simply be withdrawn. Writing the
+// present in-sync replicas again ends it, because either write gives the partition a new version.
+static void keep_isr(const struct kpartition *p, struct kcluster_ask *ask)
+{
+    struct kcluster_partition *is = arena_alloc(&ask->mem, sizeof(*is));
+    int32_t *isr = arena_alloc(&ask->mem, (size_t)p->core.replicas_n * sizeof(*isr));
+    *is = *ask->topic.partitions;
+    is->isr = isr;
+    is->isr_n = 0;
+    for (int32_t i = 0; i < p->core.replicas_n; i++) {
+        if (p->core.replicas[i].in_sync) {
+            isr[is->isr_n++] = p->core.replicas[i].id;
+        }
+    }
+    ask->topic.partitions = is;
+}
+
 // A proposal is sent only once for each version of a partition, and is written into the znode after
 // that. So a refusal by the controller means that no attempt has taken effect.
 bool kcalls_alter(struct kbroker *b, struct kcluster_ask *ask)
@@ -92,9 +109,9 @@ bool kcalls_alter(struct kbroker *b, struct kcluster_ask *ask)
     int32_t version = ask->topic.partitions->version;
     bool is_first = version >= p->ruling.untried;
     bool barred = adds_outgoing(p, ask->topic.partitions);
-    if (barred && !is_first) { // the change of the replicas brings a new epoch, which ends it
-        kcluster_ask_free(&ask);
-        return true;
+    if (barred && !is_first) {
+        keep_isr(p, ask);
+        barred = false;
     }
     ask->topic.version = p->topic->is->version;
     p->ruling.untried = version + !barred;

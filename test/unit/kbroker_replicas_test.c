@@ -22,6 +22,7 @@ static struct {
     uint32_t out[MEMBERS + 1], in[MEMBERS + 1];
     size_t asked[MEMBERS + 1], answered[MEMBERS + 1]; // bytes that were delivered
     bool cut;
+    bool moved; // broker 2 is no replica any more
     uint32_t client[MEMBERS + 1];
     struct kcluster_partition is; // as the cluster has it
     int32_t isr[MEMBERS];
@@ -48,7 +49,7 @@ static void tell_topic_created(int32_t id, uint8_t created)
     struct kcluster_partition *p = arena_zalloc(&n->mem, sizeof(*p));
     *p = w.is;
     p->replicas = replicas;
-    p->replicas_n = MEMBERS;
+    p->replicas_n = MEMBERS - w.moved;
     p->isr = (const int32_t *)(const void *)arena_copy(&n->mem, slice_of(w.isr, sizeof(w.isr))).p;
     *t = (struct kcluster_topic){.name = SLICE_LIT("t"),
                                  .id = {1, created},
@@ -354,6 +355,26 @@ static void test_a_follower_of_a_deleted_topic_acknowledges_nothing_of_the_next(
     assert_int_equal(answer(1), 0);
 }
 
+// The end of a reassignment changes the replicas without a new epoch.
+static void test_a_proposal_ends_when_its_replica_has_gone(void **state)
+{
+    (void)state;
+    decide(1, 1, 1);
+    pass_ms(1000);
+    while (w.r[1]->asks_n && w.r[1]->asks[0]->type != KCLUSTER_ALTER_ISR) {
+        krig_drop_ask(w.r[1]);
+    }
+    w.moved = true;
+    tell_topic(1);
+    tell_topic(2);
+    krig_answer_ask(w.r[1], KERR_INVALID_REQUEST, 0);
+    pass_ms(1000);
+    accept_proposal(1, 1);
+    send(1, -1, "a");
+    run();
+    assert_int_equal(answer(1), 0);
+}
+
 #define WITH_TWO(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -365,6 +386,7 @@ int main(void)
         WITH_TWO(test_what_is_deleted_does_not_return),
         WITH_TWO(test_a_follower_that_has_truncated_learns_the_high_watermark),
         WITH_TWO(test_a_follower_of_a_deleted_topic_acknowledges_nothing_of_the_next),
+        WITH_TWO(test_a_proposal_ends_when_its_replica_has_gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
