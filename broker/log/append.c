@@ -48,6 +48,13 @@ static enum err sync_oldest(struct plog *log)
         return ERR_OK;
     }
     enum err e = log->env->ops->file_sync(log->env, oldest->written->fd);
+    // No later sync comes to a segment below the recovery point, whose indexes were built anew.
+    bool below = plog_segment_end(log, (size_t)(oldest - log->segments)) <= log->recovery_point;
+    for (int kind = PLOG_KIND_INDEX; below && kind < PLOG_KINDS && !e; kind++) {
+        char name[PLOG_NAME_MAX];
+        plog_name_fmt(name, oldest->base, (enum plog_kind)kind, PLOG_STAGE_LIVE);
+        e = plog_small_sync(log->env, log->path, name);
+    }
     plog_file_drop(&oldest->written);
     return e;
 }

@@ -438,6 +438,38 @@ static void test_an_abort_whose_index_finds_no_space(void **state)
     pkit_fini(&k);
 }
 
+// A start after a crash writes the list of aborted transactions anew. Its segment gets no more
+// records here, and many others follow before the next sync.
+static void test_a_rebuilt_list_of_aborted_transactions_is_synced(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct pkit k;
+        struct plog_appended r;
+        int n = 0;
+        pkit_init(&k, seed);
+        k.conf.segment_ms = 1;
+        pkit_must_open(&k);
+        struct pkit_batch b = {
+            .tag = "a", .n = 1, .ms = k.now.ms, .producer = 5, .attributes = KBATCH_TRANSACTIONAL};
+        assert_int_equal(pkit_append(&k, &b).error, KERR_NONE);
+        plog_end_txn(k.log, &(struct plog_txn){.producer_id = 5}, 0, k.now, &r);
+        pkit_reopen(&k, true);
+        pkit_reboot(&k, false);
+        pkit_must_open(&k);
+        while (plog_state(k.log).segments < 12) {
+            k.now.ms += 2;
+            pkit_put(&k, "b", 1);
+        }
+        assert_int_equal(pkit_close(&k, true), ERR_OK);
+        pkit_reboot(&k, true);
+        pkit_must_open(&k);
+        assert_int_equal(plog_each_aborted(k.log, 1, 2, count_aborted, &n), ERR_OK);
+        assert_int_equal(n, 1);
+        pkit_fini(&k);
+    }
+}
+
 // Retention makes space, although the active segment cannot end.
 static void test_retention_on_a_full_disk(void **state)
 {
@@ -786,6 +818,7 @@ int main(void)
         cmocka_unit_test(test_a_follower_copies),
         cmocka_unit_test(test_a_full_disk),
         cmocka_unit_test(test_a_reset_waits_for_space),
+        cmocka_unit_test(test_a_rebuilt_list_of_aborted_transactions_is_synced),
         cmocka_unit_test(test_retention_on_a_full_disk),
         cmocka_unit_test(test_whose_directory_it_is),
         cmocka_unit_test(test_a_topic_made_again),
