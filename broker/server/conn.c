@@ -56,9 +56,16 @@ static void mark_due(struct kbroker *b, struct kconn *c)
     }
 }
 
+// The requests that hold the memory may wait for others, as producers do for the fetches of
+// followers. So a connection without requests is still read, and a request that has its memory.
+static bool lacks_memory(const struct kconns *cs, const struct kconn *c)
+{
+    return cs->full && c->queued && !c->in.reserved;
+}
+
 void kconn_update_pause(struct kbroker *b, struct kconn *c)
 {
-    bool pause = !b->ready || b->conns.full || c->queued >= QUEUED_MAX || c->unsent > UNSENT_MAX ||
+    bool pause = !b->ready || lacks_memory(&b->conns, c) || c->queued >= QUEUED_MAX || c->unsent > UNSENT_MAX ||
                  c->in.waits || c->throttle.timer.place;
     if (pause != c->paused && !c->closing) {
         c->paused = pause;
@@ -292,6 +299,7 @@ void kconns_run(struct kbroker *b)
     bool full = cs->held > HELD_MAX;
     if (full != cs->full) {
         cs->full = full;
+        kintake_serve_waiting(b);
         kconns_resume(b);
     }
 }

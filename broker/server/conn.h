@@ -7,9 +7,9 @@
 // same effect as requests that wait for each other. Produce requests are the exception: several may
 // be handled at a time, because their batches reach the log in order anyway.
 //
-// A connection is not read while it has many requests in the queue, while its client does not read
-// the answers, or while all requests together hold too much memory. intake.h has the requests that
-// are still coming in.
+// A connection is not read while it has many requests in the queue, or while its client does not
+// read the answers. While all requests together hold too much memory, it may have one small
+// request. intake.h has the requests that are still coming in.
 #pragma once
 
 #include "broker/server/auth.h"
@@ -49,7 +49,7 @@ struct kconns {
     size_t at_cap, n;
     struct kconn_list due; // connections that kconns_run() has to look at
     size_t held;           // bytes of all frames that wait for an answer
-    bool full;             // `held` is above its limit: no connection is read
+    bool full;             // `held` is above its limit
 };
 
 void kconns_init(struct kconns *cs);

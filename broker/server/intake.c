@@ -69,7 +69,7 @@ static bool reserve(struct kbroker *b, struct kconn *c)
 {
     struct kintake *in = &b->conns.intake;
     size_t n = c->in.frame_len;
-    if (in->reserved && in->reserved + n > RESERVED_MAX) {
+    if (b->conns.full || (in->reserved && in->reserved + n > RESERVED_MAX)) {
         return false;
     }
     in->reserved += n;
@@ -116,7 +116,7 @@ static bool is_slow(const struct kbroker *b, const struct kconn *c)
 
 // Serves those that wait, oldest first. A smaller request overtakes a larger one for which there is
 // not enough, or a few slow clients could hold up everybody.
-static void serve_waiting(struct kbroker *b)
+void kintake_serve_waiting(struct kbroker *b)
 {
     struct kconn *c = TAILQ_FIRST(&b->conns.intake.waiting), *next;
     for (; c; c = next) {
@@ -132,7 +132,7 @@ static void release(struct kbroker *b, struct kconn *c)
 {
     b->conns.intake.reserved -= c->in.reserved;
     c->in.reserved = 0;
-    serve_waiting(b);
+    kintake_serve_waiting(b);
 }
 
 void kintake_drop(struct kbroker *b, struct kconn *c)
@@ -232,7 +232,7 @@ static void go_on(struct kbroker *b, struct kconn *c)
         offer(b, c);
     } else {
         wait(b, c);
-        serve_waiting(b);
+        kintake_serve_waiting(b);
     }
 }
 

@@ -45,6 +45,8 @@ void kintake_init(struct kintake *in);
 void kintake_fini(struct kintake *in);
 void kintake_on_data(struct kbroker *b, const struct env_event *ev);
 void kintake_on_timer(struct kbroker *b);
+// Reads the requests that have waited for memory, as far as there is some.
+void kintake_serve_waiting(struct kbroker *b);
 // Gives up what has come in of the present frame.
 void kintake_drop(struct kbroker *b, struct kconn *c);
 // The frame of a request that is answered.

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "base/mem.h"
 #include "broker/server/server.h"
 #include "broker/wire/batch.h"
 #include "test/support/kbroker_rig.h"
@@ -83,7 +84,7 @@ static void decide(int32_t leader, int32_t isr_n, int32_t first)
 static bool carry(struct krig *from, uint32_t conn, size_t *done, struct krig *to, uint32_t at)
 {
     struct slice new = slice_skip(buf_slice(&from->f->net.conns[conn].sent), *done);
-    if (!new.n || w.cut) {
+    if (!new.n || w.cut || to->f->net.conns[at].paused) {
         return false;
     }
     *done += new.n;
@@ -154,20 +155,31 @@ static void accept_proposal(int32_t leader, int32_t isr_n)
 
 // ---- clients
 
-static void send(int32_t id, int16_t acks, const char *value)
+// padding: bytes for a partition that does not exist.
+static void put_produce(struct buf *frame, int16_t acks, const char *value, struct slice padding)
 {
     struct buf batch = {0};
     struct kbatch_maker m;
     kbatch_begin(&m, &batch, 0, 1);
     kbatch_put(&m, SLICE_NULL, slice_str(value), 1);
     kbatch_end(&m);
-    struct produce_request_partition p = {.index = 0, .records = buf_slice(&batch)};
+    struct produce_request_partition p[] = {{.index = 0, .records = buf_slice(&batch)},
+                                            {.index = 1, .records = padding}};
     struct produce_request_topic t = {
-        .name = SLICE_LIT("t"), .partition_data = &p, .partition_data_n = 1};
+        .name = SLICE_LIT("t"), .partition_data = p, .partition_data_n = padding.n ? 2 : 1};
     struct produce_request q = {
         .acks = acks, .timeout_ms = 60000, .topic_data = &t, .topic_data_n = 1};
-    krig_ask(w.r[id], w.client[id], KAPI_produce, 8, 5, &q);
+    krig_put_request(frame, KAPI_produce, 8, 5, &q);
     buf_fini(&batch);
+}
+
+static void send(int32_t id, int16_t acks, const char *value)
+{
+    struct buf frame = {0};
+    put_produce(&frame, acks, value, SLICE_NULL);
+    krig_bytes(w.r[id], w.client[id], buf_slice(&frame));
+    krig_turn(w.r[id]);
+    buf_fini(&frame);
 }
 
 static int16_t answer(int32_t id)
@@ -375,6 +387,34 @@ static void test_a_proposal_ends_when_its_replica_has_gone(void **state)
     assert_int_equal(answer(1), 0);
 }
 
+static void test_producers_that_fill_the_memory_do_not_block_followers(void **state)
+{
+    (void)state;
+    enum { PADDING = 90 << 20, PRODUCERS = 3, BEGINNING = 256 << 10 };
+    struct krig *leader = w.r[1];
+    struct buf frame = {0};
+    uint8_t *padding = mem_zalloc(PADDING);
+    put_produce(&frame, -1, "a", slice_of(padding, PADDING));
+    mem_free(padding);
+    w.cut = true;
+    for (int i = 0; i < PRODUCERS; i++) {
+        krig_bytes(leader, w.client[1], buf_slice(&frame));
+        krig_turn(leader);
+    }
+    uint32_t late = krig_connect(leader);
+    krig_bytes(leader, late, slice_head(buf_slice(&frame), BEGINNING));
+    assert_true(leader->f->net.conns[w.client[1]].paused);
+    assert_true(leader->f->net.conns[late].paused);
+    w.cut = false;
+    run();
+    for (int i = 0; i < PRODUCERS; i++) {
+        assert_int_equal(answer(1), 0);
+    }
+    assert_false(leader->f->net.conns[w.client[1]].paused);
+    assert_false(leader->f->net.conns[late].paused);
+    buf_fini(&frame);
+}
+
 #define WITH_TWO(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -387,6 +427,7 @@ int main(void)
         WITH_TWO(test_a_follower_that_has_truncated_learns_the_high_watermark),
         WITH_TWO(test_a_follower_of_a_deleted_topic_acknowledges_nothing_of_the_next),
         WITH_TWO(test_a_proposal_ends_when_its_replica_has_gone),
+        WITH_TWO(test_producers_that_fill_the_memory_do_not_block_followers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
