@@ -364,6 +364,23 @@ static bool may_item(struct kbroker *b, const struct krequest *r, const struct r
     return false;
 }
 
+// room: for so many items, if it is new.
+static struct kaccess_denied *denied_of(struct krequest *r, const struct rule *rule,
+                                        const struct kmsg_field *list, int16_t error, int32_t room)
+{
+    struct kaccess_denied *d = r->denied;
+    while (d && (d->rule != rule || d->error != error)) {
+        d = d->next;
+    }
+    if (!d) {
+        d = arena_zalloc(&r->mem, sizeof(*d));
+        *d = (struct kaccess_denied){rule, list, NULL, 0, error, r->denied};
+        d->items = arena_alloc(&r->mem, (size_t)room * size_of(list));
+        r->denied = d;
+    }
+    return d;
+}
+
 // Moves the items that are denied from the request to r->denied.
 static void sift(struct kbroker *b, struct krequest *r, const struct rule *rule)
 {
@@ -379,13 +396,7 @@ static void sift(struct kbroker *b, struct krequest *r, const struct rule *rule)
             memmove(items + (size_t)kept++ * size, item, size);
             continue;
         }
-        struct kaccess_denied *d = r->denied;
-        if (!d || d->rule != rule || d->error != error) {
-            d = arena_zalloc(&r->mem, sizeof(*d));
-            *d = (struct kaccess_denied){rule, list, NULL, 0, error, r->denied};
-            d->items = arena_alloc(&r->mem, (size_t)(*n - i) * size);
-            r->denied = d;
-        }
+        struct kaccess_denied *d = denied_of(r, rule, list, error, *n - i);
         memcpy(d->items + (size_t)d->n++ * size, item, size);
     }
     *n = kept;
@@ -402,12 +413,27 @@ static bool is_from_broker(const struct krequest *r)
     return r->head.key == KAPI_add_partitions_to_txn && r->head.version >= 4;
 }
 
-// An operation on the cluster may stand for the one on each topic.
+static bool may_on_cluster(struct kbroker *b, const struct krequest *r, enum kacl_operation op)
+{
+    return kaccess(b, r, KACL_CLUSTER, KACL_CLUSTER_NAME, op);
+}
+
+// An operation on the cluster may stand for the one in the table.
 static bool is_exempt(struct kbroker *b, const struct krequest *r)
 {
-    return (r->head.key == KAPI_create_topics &&
-            kaccess(b, r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CREATE)) ||
-           (is_replica(r) && kaccess(b, r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CLUSTER_ACTION));
+    switch (r->head.key) {
+    case KAPI_create_topics:
+        return may_on_cluster(b, r, KACL_CREATE);
+    case KAPI_write_txn_markers: // an administrator aborts a transaction that hangs
+        return may_on_cluster(b, r, KACL_ALTER);
+    case KAPI_offset_for_leader_epoch:
+        return may_on_cluster(b, r, KACL_CLUSTER_ACTION);
+    case KAPI_list_offsets: // a follower whose offset is outside of the log
+        return ((const struct list_offsets_request *)r->msg)->replica_id >= 0 &&
+               may_on_cluster(b, r, KACL_CLUSTER_ACTION);
+    default:
+        return is_replica(r) && may_on_cluster(b, r, KACL_CLUSTER_ACTION);
+    }
 }
 
 static bool pass(struct kbroker *b, struct krequest *r, const struct rule *rule)
@@ -432,6 +458,10 @@ static bool pass(struct kbroker *b, struct krequest *r, const struct rule *rule)
     }
     if (rule->kind == EACH || rule->kind == CONFIGS) {
         sift(b, r, rule);
+        if (r->denied && rule->key == KAPI_add_partitions_to_txn) { // adds all or none
+            refuse_all(b, r, rule, KERR_OPERATION_NOT_ATTEMPTED);
+            return false;
+        }
         return true;
     }
     if (rule->kind == GROUP || rule->kind == TXN) {
@@ -500,34 +530,62 @@ static void filter_transactions(struct kbroker *b, struct krequest *r,
     a->transaction_states_n = kept;
 }
 
-// Offsets of topics that the client may not see are left out, as if there were none.
+// Offsets of topics that the client may not see are left out if it has asked for all. Those that it
+// has named get an error. Before version 2 that is also the only place for the error of the group.
 static void filter_offsets(struct kbroker *b, struct krequest *r, struct offset_fetch_response *a)
 {
     const struct offset_fetch_request *q = r->msg;
+    bool may = kaccess(b, r, KACL_GROUP, q->group_id, KACL_DESCRIBE);
+    int16_t error = error_of(may ? KACL_TOPIC : KACL_GROUP);
     int32_t kept = 0;
-    if (r->head.version < 8 && !kaccess(b, r, KACL_GROUP, q->group_id, KACL_DESCRIBE)) {
-        a->error_code = KERR_GROUP_AUTHORIZATION_FAILED;
-        a->topics_n = 0;
+    if (!may && r->head.version >= 2) {
+        *a = (struct offset_fetch_response){.error_code = error};
     }
     for (int32_t i = 0; i < a->topics_n; i++) {
-        if (kaccess(b, r, KACL_TOPIC, a->topics[i].name, KACL_DESCRIBE)) {
-            a->topics[kept++] = a->topics[i];
+        struct offset_fetch_response_topic t = a->topics[i];
+        bool sees = may && kaccess(b, r, KACL_TOPIC, t.name, KACL_DESCRIBE);
+        for (int32_t k = 0; !sees && k < t.partitions_n; k++) {
+            t.partitions[k] = (struct offset_fetch_response_partition){
+                t.partitions[k].partition_index, -1, -1, SLICE_LIT(""), error};
+        }
+        if (sees || q->topics) {
+            a->topics[kept++] = t;
         }
     }
     a->topics_n = kept;
+}
+
+// The same from version 8 on, for one of the groups.
+static void filter_group(struct kbroker *b, struct krequest *r, bool names_topics,
+                         struct offset_fetch_response_group *g)
+{
+    int32_t kept = 0;
+    if (!kaccess(b, r, KACL_GROUP, g->group_id, KACL_DESCRIBE)) {
+        g->error_code = KERR_GROUP_AUTHORIZATION_FAILED;
+        g->topics_n = 0;
+    }
+    for (int32_t i = 0; i < g->topics_n; i++) {
+        struct offset_fetch_response_group_topic t = g->topics[i];
+        bool sees = kaccess(b, r, KACL_TOPIC, t.name, KACL_DESCRIBE);
+        for (int32_t k = 0; !sees && k < t.partitions_n; k++) {
+            t.partitions[k] = (struct offset_fetch_response_group_topic_partition){
+                t.partitions[k].partition_index, -1, -1, SLICE_LIT(""),
+                KERR_TOPIC_AUTHORIZATION_FAILED};
+        }
+        if (sees || names_topics) {
+            g->topics[kept++] = t;
+        }
+    }
+    g->topics_n = kept;
+}
+
+static void filter_groups_offsets(struct kbroker *b, struct krequest *r,
+                                  struct offset_fetch_response *a)
+{
+    const struct offset_fetch_request *q = r->msg;
     for (int32_t i = 0; i < a->groups_n; i++) {
-        struct offset_fetch_response_group *g = &a->groups[i];
-        if (!kaccess(b, r, KACL_GROUP, g->group_id, KACL_DESCRIBE)) {
-            g->error_code = KERR_GROUP_AUTHORIZATION_FAILED;
-            g->topics_n = 0;
-        }
-        kept = 0;
-        for (int32_t k = 0; k < g->topics_n; k++) {
-            if (kaccess(b, r, KACL_TOPIC, g->topics[k].name, KACL_DESCRIBE)) {
-                g->topics[kept++] = g->topics[k];
-            }
-        }
-        g->topics_n = kept;
+        bool is_same = i < q->groups_n && slice_eq(q->groups[i].group_id, a->groups[i].group_id);
+        filter_group(b, r, is_same && q->groups[i].topics, &a->groups[i]);
     }
 }
 
@@ -546,6 +604,6 @@ void kaccess_end(struct kbroker *b, struct krequest *r, void *answer)
     } else if (r->head.key == KAPI_list_transactions) {
         filter_transactions(b, r, answer);
     } else if (r->head.key == KAPI_offset_fetch) {
-        filter_offsets(b, r, answer);
+        (r->head.version < 8 ? filter_offsets : filter_groups_offsets)(b, r, answer);
     }
 }

@@ -142,8 +142,7 @@ static bool is_open(int16_t key, int16_t version)
            key == KAPI_list_groups || key == KAPI_list_transactions ||
            key == KAPI_create_delegation_token || key == KAPI_renew_delegation_token ||
            key == KAPI_expire_delegation_token || key == KAPI_describe_delegation_token ||
-           (key == KAPI_describe_log_dirs && version < 3) ||
-           (key == KAPI_offset_fetch && version < 2);
+           (key == KAPI_describe_log_dirs && version < 3);
 }
 
 static void test_every_request(void **state)
@@ -215,6 +214,103 @@ static void test_a_part(void **state)
     krig_free(&r);
 }
 
+// Asks with one item in each list; true if any of it is denied.
+static bool is_denied(struct krig *r, int16_t key, int16_t version)
+{
+    struct arena a = {0};
+    struct kmsg_form form = kapi_request_form(kapi_find(key), version);
+    uint8_t *q = arena_zalloc(&a, form.type->size);
+    fill(form.type, q, &a);
+    uint32_t c = krig_connect(r);
+    krig_ask(r, c, key, version, 1, q);
+    arena_fini(&a);
+    return has_denial(kapi_response_form(kapi_find(key), version).type,
+                      krig_answer(r, c, key, version, 1));
+}
+
+static void test_what_rights_on_the_cluster_allow(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(ON);
+    krig_topic(r, "x", 1);
+    tell_rule(r, "acls/literal/Cluster/kafka-cluster", "Allow ClusterAction *");
+    assert_false(is_denied(r, KAPI_offset_for_leader_epoch, 4));
+    assert_false(is_denied(r, KAPI_list_offsets, 5)); // of replica 0
+    assert_true(is_denied(r, KAPI_delete_records, 1));
+    krig_free(&r);
+    r = krig_new(ON);
+    tell_rule(r, "acls/literal/Cluster/kafka-cluster", "Allow Alter *");
+    assert_false(is_denied(r, KAPI_write_txn_markers, 1));
+    assert_true(is_denied(r, KAPI_offset_for_leader_epoch, 4));
+    krig_free(&r);
+}
+
+static void test_offsets_of_a_hidden_topic(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(ON);
+    krig_topic(r, "__consumer_offsets", 1);
+    tell_rule(r, "acls/literal/Group/x", "Allow Read *");
+    for (int16_t version = 1; version <= 9; version++) {
+        assert_true(is_denied(r, KAPI_offset_fetch, version));
+    }
+    tell_rule(r, "acls/literal/Topic/x", "Allow Describe *");
+    for (int16_t version = 1; version <= 9; version++) {
+        assert_false(is_denied(r, KAPI_offset_fetch, version));
+    }
+    krig_free(&r);
+}
+
+static void test_a_transaction_gets_all_partitions_or_none(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(ON);
+    krig_topic(r, "mine", 1);
+    tell_rule(r, "acls/literal/TransactionalId/id", "Allow Write *");
+    tell_rule(r, "acls/literal/Topic/mine", "Allow Write *");
+    uint32_t c = krig_connect(r);
+    int32_t index = 0;
+    struct add_partitions_to_txn_request_topic topics[] = {{SLICE_LIT("mine"), &index, 1},
+                                                           {SLICE_LIT("other"), &index, 1}};
+    struct add_partitions_to_txn_request q = {.v3_and_below_transactional_id = SLICE_LIT("id"),
+                                              .v3_and_below_topics = topics,
+                                              .v3_and_below_topics_n = 2};
+    krig_ask(r, c, KAPI_add_partitions_to_txn, 3, 1, &q);
+    const struct add_partitions_to_txn_response *a =
+        krig_answer(r, c, KAPI_add_partitions_to_txn, 3, 1);
+    assert_int_equal(a->results_by_topic_v3_and_below_n, 2);
+    assert_int_equal(a->results_by_topic_v3_and_below[0].results_by_partition->partition_error_code,
+                     KERR_OPERATION_NOT_ATTEMPTED);
+    assert_int_equal(a->results_by_topic_v3_and_below[1].results_by_partition->partition_error_code,
+                     KERR_TOPIC_AUTHORIZATION_FAILED);
+    krig_free(&r);
+}
+
+// Items with the same error share their memory, and so stand together in the answer. A piece for
+// each change of the error would grow with the square of the items.
+static void test_many_denials_of_two_kinds(void **state)
+{
+    (void)state;
+    enum { ITEMS = 100, OF_TOPIC = 2, OF_BROKER = 4 };
+    struct krig *r = krig_new(ON);
+    uint32_t c = krig_connect(r);
+    struct describe_configs_request q = {
+        .resources = arena_zalloc(&r->mem, ITEMS * sizeof(*q.resources)), .resources_n = ITEMS};
+    for (int i = 0; i < ITEMS; i++) {
+        q.resources[i].resource_type = i % 2 ? OF_TOPIC : OF_BROKER;
+        q.resources[i].resource_name = SLICE_LIT("7");
+    }
+    krig_ask(r, c, KAPI_describe_configs, 4, 1, &q);
+    const struct describe_configs_response *a = krig_answer(r, c, KAPI_describe_configs, 4, 1);
+    assert_int_equal(a->results_n, ITEMS);
+    for (int i = 0; i < ITEMS; i++) {
+        assert_int_equal(a->results[i].error_code, i < ITEMS / 2
+                                                       ? KERR_TOPIC_AUTHORIZATION_FAILED
+                                                       : KERR_CLUSTER_AUTHORIZATION_FAILED);
+    }
+    krig_free(&r);
+}
+
 static void test_super_users(void **state)
 {
     (void)state;
@@ -256,9 +352,15 @@ static void test_create(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_decision), cmocka_unit_test(test_every_request),
-        cmocka_unit_test(test_a_part),   cmocka_unit_test(test_super_users),
+        cmocka_unit_test(test_decision),
+        cmocka_unit_test(test_every_request),
+        cmocka_unit_test(test_a_part),
+        cmocka_unit_test(test_super_users),
         cmocka_unit_test(test_create),
+        cmocka_unit_test(test_what_rights_on_the_cluster_allow),
+        cmocka_unit_test(test_offsets_of_a_hidden_topic),
+        cmocka_unit_test(test_a_transaction_gets_all_partitions_or_none),
+        cmocka_unit_test(test_many_denials_of_two_kinds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
