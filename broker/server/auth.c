@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "broker/server/logins.h"
 #include "broker/server/server.h"
+#include "broker/server/subjects.h"
 #include "sasl/digest_md5.h"
 
 enum result { MORE, PROVED, REFUSED };
@@ -65,6 +66,24 @@ bool kauth_allows(struct kbroker *b, const struct kconn *c, const struct kreques
                  : "it has not authenticated (client: security.protocol, sasl.mechanism)");
     }
     return false;
+}
+
+void kauth_on_certificate(struct kbroker *b, struct kconn *c, struct slice subject)
+{
+    const struct klistener *l = listener_of(b, c);
+    struct buf user = {0};
+    if (l->sasl.is_on) {
+        return;
+    }
+    if (ksubject_user(l->subjects, subject, &user)) {
+        c->auth.user = mem_text(buf_slice(&user));
+    } else {
+        say(b, c,
+            arena_fmt(&c->auth.name, "ssl.principal.mapping.rules has no rule for %.*s",
+                      SLICE_ARG(subject)));
+        kconn_close(b, c);
+    }
+    buf_fini(&user);
 }
 
 // ---- mechanisms

@@ -25,7 +25,7 @@ struct kauth {
     enum kauth_state state;
     enum ksasl_mechanism mechanism;
     bool raw;   // tokens come without the header of a request, after version 0 of SaslHandshake
-    char *user; // or the subject of the certificate; NULL: unknown
+    char *user; // by SASL or by the certificate; NULL: unknown
     struct mono until; // when the client must have authenticated again; ns 0: never
     bool proving;      // SCRAM: the server has sent its challenge
     struct slice asks; // as whom; in `name`
@@ -36,6 +36,8 @@ struct kauth {
 };
 
 void kauth_on_closed(struct kbroker *b, struct kconn *c); // after its requests have left the queue
+// A new client has shown a certificate. The connection may be closed.
+void kauth_on_certificate(struct kbroker *b, struct kconn *c, struct slice subject);
 // Whether the client may send large requests, and others than those that authenticate it.
 bool kauth_is_in(const struct kbroker *b, const struct kconn *c);
 // The same for one request. False: the reason has been logged, and the connection must end.

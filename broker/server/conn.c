@@ -65,8 +65,8 @@ static bool lacks_memory(const struct kconns *cs, const struct kconn *c)
 
 void kconn_update_pause(struct kbroker *b, struct kconn *c)
 {
-    bool pause = !b->ready || lacks_memory(&b->conns, c) || c->queued >= QUEUED_MAX || c->unsent > UNSENT_MAX ||
-                 c->in.waits || c->throttle.timer.place;
+    bool pause = !b->ready || lacks_memory(&b->conns, c) || c->queued >= QUEUED_MAX ||
+                 c->unsent > UNSENT_MAX || c->in.waits || c->throttle.timer.place;
     if (pause != c->paused && !c->closing) {
         c->paused = pause;
         b->env->ops->pause(b->env, c->id, pause);
@@ -85,9 +85,6 @@ void kconn_on_accept(struct kbroker *b, const struct env_event *ev, uint32_t lis
     *c = (struct kconn){
         .id = ev->conn, .listener = listener, .peer = ev->accept.peer, .heard = ev->now};
     TAILQ_INIT(&c->queue);
-    if (ev->accept.name.p && !b->set->listeners[listener].sasl.is_on) {
-        c->auth.user = mem_text(ev->accept.name);
-    }
     cs->at[c->id] = c;
     cs->n++;
     b->env->ops->watch(b->env, c->id, true, 0);
@@ -97,6 +94,9 @@ void kconn_on_accept(struct kbroker *b, const struct env_event *ev, uint32_t lis
                  (long long)b->set->connections_max);
         kconn_close(b, c);
         return;
+    }
+    if (ev->accept.name.p) {
+        kauth_on_certificate(b, c, ev->accept.name);
     }
     kconn_update_pause(b, c);
 }

@@ -5,6 +5,7 @@
 //   broker.c      takes env's events and the cluster's news, and ends each round
 //   intake.c      bytes of a connection -> requests
 //   auth.c        SASL: what a connection may do (logins.c: users in the settings, scram.c)
+//   subjects.c    from certificates to users (pattern.c: regular expressions)
 //   gssapi.c      Kerberos, for auth.c and peer.c
 //   access.c      access rules: what is taken out of a request (acl.c: the decision)
 //   throttle.c    quotas

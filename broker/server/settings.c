@@ -71,9 +71,9 @@ static const struct {
 enum { IDLE = sizeof(idle) / sizeof(*idle) };
 
 static const struct {
-    const char *key, *off, *what;
+    const char *keys, *off, *what;
 } refused[] = {
-#define SETTING_REFUSE(key, off, what) {key, off, what},
+#define SETTING_REFUSE(keys, off, what) {keys, off, what},
 #include "broker/server/settings.def"
 };
 
@@ -347,6 +347,31 @@ static const struct kgiven *take(struct ksettings *s, const char *key)
     return last;
 }
 
+// One '*' may stand at either end.
+static bool is_like(const char *key, const char *keys)
+{
+    size_t n = strlen(key), most = strlen(keys);
+    if (keys[0] == '*') {
+        return n >= most - 1 && strcmp(key + n - (most - 1), keys + 1) == 0;
+    }
+    return keys[most - 1] == '*' ? strncmp(key, keys, most - 1) == 0 : strcmp(key, keys) == 0;
+}
+
+static enum err check_refused(struct ksettings *s, const char *key, struct buf *why)
+{
+    for (size_t i = 0; i < sizeof(refused) / sizeof(*refused); i++) {
+        const struct kgiven *g = is_like(key, refused[i].keys) ? take(s, key) : NULL;
+        const char *value =
+            g ? arena_fmt(&s->mem, "%.*s", SLICE_ARG(slice_trim(slice_str(g->value)))) : "";
+        if (*value && strcasecmp(value, refused[i].off) != 0) {
+            buf_fmt(why, "%s: %s=%s asks for %s; take the line out to start without it", g->where,
+                    key, value, refused[i].what);
+            return ERR_UNSUPPORTED;
+        }
+    }
+    return ERR_OK;
+}
+
 static enum err apply(struct ksettings *s, struct buf *why)
 {
     for (size_t i = 0; i < SETTINGS; i++) {
@@ -358,25 +383,11 @@ static enum err apply(struct ksettings *s, struct buf *why)
             return ERR_INVALID;
         }
     }
-    for (size_t i = 0; i < sizeof(refused) / sizeof(*refused); i++) {
-        const struct kgiven *g = take(s, refused[i].key);
-        if (g && *g->value && strcasecmp(g->value, refused[i].off) != 0) {
-            buf_fmt(why, "%s: %s=%s asks for %s; take the line out to start without it", g->where,
-                    g->key, g->value, refused[i].what);
-            return ERR_UNSUPPORTED;
-        }
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < s->given_n && e == ERR_OK; i++) {
+        e = s->given[i].used ? ERR_OK : check_refused(s, s->given[i].key, why);
     }
-    return ERR_OK;
-}
-
-// One '*' may stand at either end.
-static bool is_like(const char *key, const char *keys)
-{
-    size_t n = strlen(key), most = strlen(keys);
-    if (keys[0] == '*') {
-        return n >= most - 1 && strcmp(key + n - (most - 1), keys + 1) == 0;
-    }
-    return keys[most - 1] == '*' ? strncmp(key, keys, most - 1) == 0 : strcmp(key, keys) == 0;
+    return e;
 }
 
 static bool same_letters(const char *a, const char *b)

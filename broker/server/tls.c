@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "broker/server/subjects.h"
+
 static const struct {
     const char *key;
     size_t at;
@@ -119,7 +121,9 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, struct b
     l->tls.client_auth = l->sasl.is_on ? (auth ? auth : "none") : l->tls.client_auth;
     l->tls.own_pem = *l->tls.key ? make_pem(s, l->tls.key, l->tls.chain) : NULL;
     l->tls.issuers_pem = *l->tls.issuers ? make_pem(s, "", l->tls.issuers) : NULL;
-    return check(l, why);
+    const char *rules = ksettings_of_listener(s, l->name, "ssl.principal.mapping.rules");
+    enum err e = l->sasl.is_on ? ERR_OK : ksubject_rules_read(rules, &s->mem, &l->subjects, why);
+    return e ? e : check(l, why);
 }
 
 // ---- all of them

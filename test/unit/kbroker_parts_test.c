@@ -183,6 +183,14 @@ static void test_wrong_settings(void **state)
         {"authorizer.class.name=org.example.Own\n",
          "authorizer.class.name=org.example.Own: a Java class cannot be loaded; there is "
          "kafka.security.authorizer.AclAuthorizer"},
+        {"listener.name.a.principal.builder.class=Own \n",
+         "f:1: listener.name.a.principal.builder.class=Own asks for a Java class that decides who "
+         "a client is; take the line out to start without it"},
+        {"listener.name.a.plain.sasl.server.callback.handler.class=Ldap\n",
+         "f:1: listener.name.a.plain.sasl.server.callback.handler.class=Ldap asks for a Java class "
+         "that decides who gets in; take the line out to start without it"},
+        {"listeners=SSL://:1,PLAINTEXT://:2\nssl.principal.mapping.rules=DEFAULT, RULE:(a//\n",
+         "ssl.principal.mapping.rules has a rule that cannot be read, from here on: RULE:(a//"},
         {"listeners=SSL://:9093\n",
          "listeners: none has the protocol PLAINTEXT, with which brokers connect to each other; "
          "set inter.broker.listener.name=SSL"},

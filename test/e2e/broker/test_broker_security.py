@@ -86,6 +86,27 @@ def test_certificates(secure, ca):
     secure.wait_logged("it speaks plaintext, and this port is for TLS")
 
 
+def test_users_of_certificates(make_broker, ca):
+    """Rights belong to the name that the rules make of a subject."""
+    at = f"127.0.0.1:{free_port()}"
+    b = make_broker(listeners=f"SSL://{at}", security_inter_broker_protocol="SSL",
+                    ssl_keystore_location=ca.server, ssl_truststore_location=ca.trust,
+                    ssl_client_auth="required", super_users="User:ADMIN",
+                    ssl_principal_mapping_rules="RULE:^CN=(admin|guest),O=.*?$/$1/U",
+                    authorizer_class_name="kafka.security.authorizer.AclAuthorizer")
+
+    def as_(name):
+        own = ca.issue(name)
+        return {"security.protocol": "ssl", "ssl.ca.location": ca.trust,
+                "ssl.certificate.location": own, "ssl.key.location": own}
+
+    passes(at, as_("admin"), "t")
+    assert "authorization failed" in cat(at, as_("guest"), "-L", "-t", "t")[1]
+    refused(at, as_("stranger"))
+    b.wait_logged("ssl.principal.mapping.rules has no rule for CN=stranger,O=Reeve tests")
+    b.stop()
+
+
 def login(ca, mechanism, user, password, protocol="sasl_ssl"):
     return {"security.protocol": protocol, "ssl.ca.location": ca.trust,
             "sasl.mechanism": mechanism, "sasl.username": user, "sasl.password": password}
