@@ -281,7 +281,7 @@ static void on_epoch(void *ctx, const struct reeve_result *r)
         struct buf json = {0};
         k->epoch = r->data ? (int32_t)strtol(r->data, NULL, 10) : 0;
         const char *next = arena_fmt(&a, "%d", k->epoch + 1);
-        kznode_put_controller(&json, k->self.id, wall_ms());
+        kznode_put_controller(&json, k->self.id, k->keeps_topics, wall_ms());
         struct reeve_request parts[] = {
             kzk_create(k, kzk_path(k, &a, "/controller"), json.p, json.n, REEVE_EPHEMERAL),
             reeve_request_set(path, next, strlen(next), r->stat.version),

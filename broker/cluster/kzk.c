@@ -246,6 +246,7 @@ enum err kzk_new(const struct kzk_options *o, struct kzk **to)
         .balance_ms = o->balance_ms,
         .abstains = o->abstains,
         .protects = o->protects,
+        .keeps_topics = o->keeps_topics,
         .no_topic_ids = o->no_topic_ids,
     };
     TAILQ_INIT(&k->dirty);

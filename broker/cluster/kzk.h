@@ -26,6 +26,7 @@ struct kzk_options {
     bool unclean;          // unclean.leader.election.enable
     int64_t balance_ms;    // how often leaders go back to the first replicas; 0: never
     bool abstains;         // it never becomes the controller
+    bool keeps_topics;     // not delete.topic.enable
     bool no_topic_ids;     // as below inter.broker.protocol.version 2.8
     bool protects;         // zookeeper.set.acl
     kzk_secure_fn *secure; // may be NULL

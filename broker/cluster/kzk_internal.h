@@ -76,7 +76,7 @@ struct kzk {
 
     struct arena mem; // of self
     struct kcluster_broker self;
-    bool own, unclean, abstains, no_topic_ids, protects;
+    bool own, unclean, abstains, keeps_topics, no_topic_ids, protects;
 
     // join.c
     bool connected, registered, leading;
@@ -87,12 +87,14 @@ struct kzk {
     int64_t born;        // czxid of the first registration of this process; 0: none yet
     int64_t alone_by_ms; // until then another broker with this id may go
     int32_t leader;      // the controller's id; -1: none
+    bool leader_keeps;   // it deletes no topics
     bool waiting;        // that was logged
 
     // lead.c
     struct kctl *controller; // NULL: this broker is not, or has not begun
     bool loaded;             // it has heard of everything
     bool again_due;          // brokers that could not be reached will be told again
+    bool unclean_default;    // for topics that do not say, with what was set at run time
     struct kctl_out out;
     int64_t terms; // so far
     LIST_HEAD(, kzk_told) told;
@@ -193,6 +195,8 @@ void kzk_control(struct kzk *k, const struct kctl_event *ev);
 // The same for several, whose writes share transactions.
 void kzk_control_all(struct kzk *k, const struct kctl_event *all, int32_t n);
 void kzk_tell_brokers(struct kzk *k); // to the controller
+void kzk_tell_topic(struct kzk *k, const struct kcluster_topic *is);
+void kzk_read_defaults(struct kzk *k); // after the settings of brokers have changed
 void kzk_tell_wishes(struct kzk *k);
 void kzk_on_obeyed(struct kzk *k, const struct kcluster_ask *a);
 

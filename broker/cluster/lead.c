@@ -175,6 +175,53 @@ void kzk_tell_brokers(struct kzk *k)
     mem_free(all);
 }
 
+#define UNCLEAN "unclean.leader.election.enable"
+
+// What the settings say about unclean elections, or else `otherwise`.
+static bool is_unclean(const struct kcluster_topic *of, bool otherwise)
+{
+    for (int32_t i = 0; i < of->settings_n; i++) {
+        if (slice_eq_str(of->settings[i].key, UNCLEAN)) {
+            struct slice value = slice_trim(of->settings[i].value);
+            return value.n == 4 && strncasecmp((const char *)value.p, "true", 4) == 0;
+        }
+    }
+    return otherwise;
+}
+
+// As in Kafka, what is set for the controller's own broker comes before what is set for all.
+void kzk_read_defaults(struct kzk *k)
+{
+    struct arena a = {0};
+    const char *paths[] = {kzk_path(k, &a, "/config/brokers/<default>"),
+                           kzk_path(k, &a, "/config/brokers/%d", k->self.id)};
+    bool unclean = k->unclean;
+    for (size_t i = 0; i < sizeof(paths) / sizeof(*paths); i++) {
+        struct slice data;
+        struct kcluster_topic of = {0};
+        if (kzk_node(k, KZK_CONFIGS, paths[i], &a, &data, NULL) && data.n) {
+            (void)kznode_get_settings(data, &a, &of);
+        }
+        unclean = is_unclean(&of, unclean);
+    }
+    if (unclean != k->unclean_default) {
+        k->unclean_default = unclean;
+        kzk_mark_all(k);
+    }
+    arena_fini(&a);
+}
+
+// The controller needs one setting, and gets the value that is in force.
+void kzk_tell_topic(struct kzk *k, const struct kcluster_topic *is)
+{
+    struct kcluster_setting unclean = {
+        SLICE_LIT(UNCLEAN), slice_str(is_unclean(is, k->unclean_default) ? "true" : "false")};
+    struct kcluster_topic topic = *is;
+    topic.settings = &unclean;
+    topic.settings_n = 1;
+    kzk_control(k, &(struct kctl_event){.type = KCTL_TOPIC, .topic = &topic});
+}
+
 static void tell_wish(struct kzk *k, enum kctl_event_type type, const char *path, int32_t *version)
 {
     struct reeve_stat stat;
@@ -214,6 +261,7 @@ void kzk_begin_term(struct kzk *k)
     k->controller = kctl_new(k->unclean, k->env->seed);
     k->loaded = false;
     k->brokers_dirty = k->wishes_dirty = k->notes_dirty = true;
+    kzk_read_defaults(k);
     kzk_mark_all(k);
     reeve_cancel(k->zk, balance, k); // of an earlier term
     if (k->balance_ms) {

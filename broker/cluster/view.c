@@ -160,6 +160,9 @@ static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
         kzk_mark_topic(k, topic)->changed = true;
     }
     kzk_tell_entity(k, path);
+    if (k->controller && name_behind(path, "/config/brokers/").n) {
+        kzk_read_defaults(k);
+    }
     bool controller = strcmp(path, cached[KZK_CONTROLLER]) == 0;
     bool registration = name_behind(path, "/brokers/ids/").n > 0;
     k->controller_dirty |= controller;
@@ -323,6 +326,7 @@ static void tell_controller(struct kzk *k)
         kzk_elect(k);
     }
     k->leader = id;
+    k->leader_keeps = id >= 0 && kznode_keeps_topics(data);
     struct kcluster_news *n = kcluster_news_new(KCLUSTER_CONTROLLER);
     n->number = id;
     kzk_tell(k, n);
@@ -359,7 +363,9 @@ static bool is_deleting(struct kzk *k, struct kzk_topic *t, int64_t created, str
 {
     const char *path = kzk_path(k, a, "/admin/delete_topics/%.*s", SLICE_ARG(t->name.name));
     const struct kcluster_broker *controller = kzk_broker(k, k->leader);
-    bool begun = t->deleting == created || k->leading || (controller && controller->ours);
+    bool deletes =
+        k->leading ? !k->keeps_topics : controller && controller->ours && !k->leader_keeps;
+    bool begun = t->deleting == created || deletes;
     int64_t deleting = begun && kzk_node(k, KZK_ADMIN, path, a, NULL, NULL) ? created : 0;
     if (deleting != t->deleting) {
         k->reports_due |= t->removed;
@@ -396,15 +402,23 @@ static struct kcluster_topic *read_topic(struct kzk *k, struct kzk_topic *of, st
     return t;
 }
 
+// The controller removes the request to delete a topic. False: there is none, or no controller.
+static bool drop_deletion(struct kzk *k, const struct kzk_topic *t, struct arena *a)
+{
+    const char *path = kzk_path(k, a, "/admin/delete_topics/%.*s", SLICE_ARG(t->name.name));
+    if (!k->controller || !kzk_node(k, KZK_ADMIN, path, NULL, NULL, NULL)) {
+        return false;
+    }
+    struct kzk_batch *b = kzk_batch_new(k);
+    kzk_batch_delete(&b, path);
+    kzk_batch_submit(b);
+    return true;
+}
+
 // The topic does not exist. A request to delete it may be left, or have been a mistake.
 static void forget_topic(struct kzk *k, struct kzk_topic *t, struct kcluster_news *n)
 {
-    const char *path = kzk_path(k, &n->mem, "/admin/delete_topics/%.*s", SLICE_ARG(t->name.name));
-    if (k->controller && kzk_node(k, KZK_ADMIN, path, NULL, NULL, NULL)) {
-        struct kzk_batch *b = kzk_batch_new(k);
-        kzk_batch_delete(&b, path);
-        kzk_batch_submit(b);
-    }
+    drop_deletion(k, t, &n->mem);
     t->deleting = 0;
     kzk_control(k, &(struct kctl_event){.type = KCTL_GONE, .name = t->name.name});
     if (t->told) {
@@ -452,7 +466,11 @@ static void look_at_topic(struct kzk *k, struct kzk_topic *t)
         forget_topic(k, t, n);
         return;
     }
-    kzk_control(k, &(struct kctl_event){.type = KCTL_TOPIC, .topic = n->topic});
+    if (k->keeps_topics && !is->deleting && drop_deletion(k, t, &n->mem)) {
+        log_warn(&k->log, "topic %.*s is not deleted, because of delete.topic.enable=false",
+                 SLICE_ARG(is->name));
+    }
+    kzk_tell_topic(k, is);
     // The core hears of a topic when its leaders have been chosen, and then of each change.
     if (t->told ? !t->changed : is_late(k, t, is)) {
         kcluster_news_free(&n);

@@ -457,10 +457,19 @@ bool kznode_get_controller(struct slice text, int32_t *id)
     return *id >= 0;
 }
 
-void kznode_put_controller(struct buf *b, int32_t id, int64_t now_ms)
+bool kznode_keeps_topics(struct slice controller)
 {
-    buf_fmt(b, "{\"version\":2,\"brokerid\":%d,\"timestamp\":\"%lld\",\"kraftControllerEpoch\":-1}",
-            id, (long long)now_ms);
+    json_t *j = parse(controller);
+    bool keeps = json_is_true(json_object_get(j, "reeve_keeps_topics"));
+    json_decref(j);
+    return keeps;
+}
+
+void kznode_put_controller(struct buf *b, int32_t id, bool keeps_topics, int64_t now_ms)
+{
+    buf_fmt(b,
+            "{\"version\":2,\"brokerid\":%d,\"timestamp\":\"%lld\",\"kraftControllerEpoch\":-1%s}",
+            id, (long long)now_ms, keeps_topics ? ",\"reeve_keeps_topics\":true" : "");
 }
 
 // ---- notes of changes

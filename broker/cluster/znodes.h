@@ -25,7 +25,8 @@ void kznode_put_broker(struct buf *b, const struct kcluster_broker *of, int64_t 
 
 // /controller
 bool kznode_get_controller(struct slice text, int32_t *id);
-void kznode_put_controller(struct buf *b, int32_t id, int64_t now_ms);
+bool kznode_keeps_topics(struct slice controller); // it has delete.topic.enable=false
+void kznode_put_controller(struct buf *b, int32_t id, bool keeps_topics, int64_t now_ms);
 
 // /config/topics/T; the settings of t.
 bool kznode_get_settings(struct slice text, struct arena *a, struct kcluster_topic *t);

@@ -65,6 +65,7 @@ static enum err reach_cluster(struct kprogram *p, uint16_t own_port)
                             .connect_ms = (int32_t)s->connect_ms,
                             .own = own_port != 0,
                             .abstains = !s->eligible,
+                            .keeps_topics = !s->delete_topics,
                             .protects = s->zk_set_acl,
                             .secure = own_port ? NULL : p->secure,
                             .secure_ctx = p,

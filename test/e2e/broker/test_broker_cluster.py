@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Several brokers of ours in one cluster, while they die and return."""
+import contextlib
 import json
 import os
+import pathlib
 import re
 import socket
 import struct
 import subprocess
 
+import kwire
 import pytest
 from brokers import kcat
 from harness import poll_until
@@ -205,6 +208,47 @@ def test_a_topic_is_deleted_everywhere(pair):
         else:
             assert delete_topic(second, "t") == 0
         poll_until(lambda: not folders(first) + folders(second), 20, second.log)
+
+
+def test_a_controller_that_may_not_delete_topics(make_server, make_broker):
+    """Old tools ask with a znode. The controller's setting counts, also for the other broker."""
+    server = make_server({"tickTime": 500})
+    first = make_broker(zookeeper=server.hosts, broker_id=1, default_replication_factor=2,
+                        delete_topic_enable="false")
+    first.wait_logged("controller of the cluster")
+    second = make_broker(zookeeper=server.hosts, broker_id=2)
+    poll_until(lambda: "2 brokers" in kcat(first, "-L"), 20, first.log)
+    lines = put(first, "t", "some", 10)
+    (segment,) = pathlib.Path(second.directory).glob("data/logs/t-0/*.log")
+    zk = KazooClient(server.hosts)
+    zk.start()
+    with segment.open() as kept:
+        zk.create("/admin/delete_topics/t")
+        poll_until(lambda: not zk.exists("/admin/delete_topics/t"), 20, first.log)
+        lines += put(second, "t", "more", 10)
+        assert everything(first, "t") == sorted(lines)
+        assert os.path.samestat(os.fstat(kept.fileno()), segment.stat())
+    zk.stop()
+    zk.close()
+
+
+def test_unclean_elections_are_allowed_at_run_time(pair):
+    first, second = pair
+    poll_until(lambda: "2 brokers" in kcat(first, "-L"), 20, first.log)
+    lines = put(first, "t", "both")
+    first.stop()
+    wait_for(second, "t", [2], [2])
+    put(second, "t", "lost")
+    second.stop()
+    first.start()
+    wait_for(first, "t", [-1], [2])
+    with contextlib.closing(kwire.Conn(first.port)) as conn:
+        answer = conn.ask("incremental_alter_configs", 0, {"resources": [{
+            "resource_type": 4, "resource_name": "",
+            "configs": [{"name": "unclean.leader.election.enable", "value": "true"}]}]})
+    assert answer["responses"][0]["error_code"] == 0
+    wait_for(first, "t", [1], [1])
+    assert everything(first, "t") == sorted(lines)
 
 
 def test_partitions_move(pair):
