@@ -431,14 +431,14 @@ void kbroker_turn(struct kbroker *b)
         b->store.dirs_changed = false;
         ktopics_update(b);
     }
-    if (b->topics_changed) {
-        b->topics_changed = false;
-        kby_use_check(b);
-        kadmins_check(b);
-        kcontrol_check(b);
-    }
     do { // a follower's fetch can commit what a coordinator or another connection waits for
         kfetches_run(b);
+        if (b->topics_changed) {
+            b->topics_changed = false;
+            kby_use_check(b);
+            kadmins_check(b);
+            kcontrol_check(b);
+        }
         kstates_run(b);
         kgroups_run(b);
         ktxns_run(b);

@@ -93,6 +93,8 @@ static void examine_for_follower(struct kbroker *b, struct kslot *x)
     if (x->session->fetch->has_waited || q->fetch_offset < p->core.log.start) {
         return; // an offset says what the follower had when it asked
     }
+    // A DeleteRecords request may wait for the follower's new start.
+    b->topics_changed |= q->log_start_offset > kpart_replica(&p->core, replica)->start;
     struct plog_epoch ours = plog_epochs_end(&p->epochs, q->last_fetched_epoch, p->core.log.end);
     p->diverging = (struct kpart_epoch_end){-2, -1};
     kpartition_step(b, p,

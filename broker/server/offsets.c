@@ -258,6 +258,55 @@ void kserve_describe_producers(struct kbroker *b, struct krequest *r)
 
 enum { TO_HIGH_WATERMARK = -1 }; // instead of an offset
 
+// What the client would be told now of records that the leader has deleted. They could return
+// with a new leader until all in-sync replicas have deleted them.
+static int16_t deletion_result(const struct kbroker *b, struct slice topic,
+                               const struct delete_records_response_partition *is)
+{
+    if (is->error_code) {
+        return is->error_code;
+    }
+    int16_t error;
+    const struct kpartition *p =
+        kpartition_find_open(ktopics_get(&b->topics, topic), is->partition_index, &error);
+    if (!p) {
+        return error;
+    }
+    for (int32_t i = 0; p->core.role == KPART_LEADER && i < p->core.replicas_n; i++) {
+        const struct kpart_replica *r = &p->core.replicas[i];
+        if (r->in_sync && r->id != b->self.id && r->start < is->low_watermark) {
+            return KERR_REQUEST_TIMED_OUT;
+        }
+    }
+    return kpart_check_epoch(&p->core, -1);
+}
+
+static bool followers_have_deleted(const struct kbroker *b, const struct kadmin *a)
+{
+    const struct delete_records_response *all = a->answer;
+    for (int32_t i = 0; i < all->topics_n; i++) {
+        const struct delete_records_response_topic *t = &all->topics[i];
+        for (int32_t k = 0; k < t->partitions_n; k++) {
+            if (deletion_result(b, t->name, &t->partitions[k]) == KERR_REQUEST_TIMED_OUT) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static void finish_deletion(struct kbroker *b, struct kadmin *a)
+{
+    const struct delete_records_response *all = a->answer;
+    for (int32_t i = 0; i < all->topics_n; i++) {
+        const struct delete_records_response_topic *t = &all->topics[i];
+        for (int32_t k = 0; k < t->partitions_n; k++) {
+            t->partitions[k].error_code = deletion_result(b, t->name, &t->partitions[k]);
+        }
+    }
+    krequest_answer(b, a->request, all);
+}
+
 static void on_deleted(struct kbroker *b, struct ktask *t)
 {
     struct question *q = (struct question *)t;
@@ -267,7 +316,15 @@ static void on_deleted(struct kbroker *b, struct ktask *t)
         to->error_code = t->work[i].error;
         to->low_watermark = t->work[i].error ? -1 : t->work[i].is.start;
     }
-    krequest_answer(b, t->request, q->answer);
+    const struct delete_records_request *m = t->request->msg;
+    struct kadmin *a = kadmin_new(t->request, 1, finish_deletion);
+    a->answer = (void *)(uintptr_t)q->answer;
+    a->is_shown = followers_have_deleted;
+    if (b->closing) { // those that wait have been dropped already
+        finish_deletion(b, a);
+    } else {
+        kadmin_wait(b, a, m->timeout_ms);
+    }
 }
 
 void kserve_delete_records(struct kbroker *b, struct krequest *r)

@@ -322,9 +322,19 @@ static void test_what_is_deleted_does_not_return(void **state)
         assert_int_equal(answer(1), 0);
     }
     krig_ask(w.r[1], w.client[1], KAPI_delete_records, 1, 7, &q);
-    krig_answer(w.r[1], w.client[1], KAPI_delete_records, 1, 7);
+    assert_false(krig_has_answer(w.r[1], w.client[1])); // the follower still has the record
+    run();
+    const struct delete_records_response *a =
+        krig_answer(w.r[1], w.client[1], KAPI_delete_records, 1, 7);
+    assert_int_equal(a->topics->partitions->error_code, 0);
+    assert_int_equal(a->topics->partitions->low_watermark, 1);
+    w.cut = true;
+    p.offset = 2;
+    krig_ask(w.r[1], w.client[1], KAPI_delete_records, 1, 8, &q);
     pass_ms(1000);
-    decide(2, 2, 2);
+    a = krig_answer(w.r[1], w.client[1], KAPI_delete_records, 1, 8);
+    assert_int_equal(a->topics->partitions->error_code, KERR_REQUEST_TIMED_OUT);
+    decide(2, 1, 2);
     run();
     expect_from(2, 1, "b");
 }
