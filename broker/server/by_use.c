@@ -58,11 +58,32 @@ static struct slice number(struct kcluster_ask *ask, int64_t n)
     return slice_str(arena_fmt(&ask->mem, "%lld", (long long)n));
 }
 
+// How many replicas a topic of coordinators gets. A single broker must work with the defaults, so
+// without the key it may get fewer, but not fewer than other topics.
+static int64_t internal_replicas(const struct kbroker *b, const char *key, int64_t wanted)
+{
+    int64_t least = b->set->replication_factor < wanted ? b->set->replication_factor : wanted;
+    int64_t possible = kadmin_replicas(b, wanted);
+    return ksettings_is_given(b->set, key) ? wanted : possible < least ? least : possible;
+}
+
+static int64_t replicas_of(const struct kbroker *b, struct slice name)
+{
+    const struct ksettings *set = b->set;
+    if (slice_eq(name, SLICE_LIT(KGROUPS_TOPIC))) {
+        return internal_replicas(b, "offsets.topic.replication.factor", set->offsets_replicas);
+    }
+    if (slice_eq(name, SLICE_LIT(KTXNS_TOPIC))) {
+        return internal_replicas(b, "transaction.state.log.replication.factor", set->txn_replicas);
+    }
+    return set->replication_factor;
+}
+
 // The topics of coordinators are made as Kafka makes them, whoever names them first.
 static int32_t fill(const struct kbroker *b, struct kcluster_ask *ask)
 {
     const struct ksettings *set = b->set;
-    int64_t n = set->partitions, replicas = set->replication_factor;
+    int64_t n = set->partitions;
     if (slice_eq(ask->topic.name, SLICE_LIT(KGROUPS_TOPIC))) {
         set_all(ask,
                 (struct kcluster_setting[]){
@@ -71,7 +92,6 @@ static int32_t fill(const struct kbroker *b, struct kcluster_ask *ask)
                     {SLICE_LIT("segment.bytes"), number(ask, set->offsets_segment_bytes)}},
                 3);
         n = set->offsets_partitions;
-        replicas = set->offsets_replicas;
     } else if (slice_eq(ask->topic.name, SLICE_LIT(KTXNS_TOPIC))) {
         set_all(ask,
                 (struct kcluster_setting[]){
@@ -82,10 +102,9 @@ static int32_t fill(const struct kbroker *b, struct kcluster_ask *ask)
                     {SLICE_LIT("unclean.leader.election.enable"), SLICE_LIT("false")}},
                 5);
         n = set->txn_partitions;
-        replicas = set->txn_replicas;
     }
     n = n < KTOPIC_PARTITIONS_MAX ? n : KTOPIC_PARTITIONS_MAX;
-    kadmin_assign(b, ask, (int32_t)n, kadmin_replicas(b, replicas));
+    kadmin_assign(b, ask, (int32_t)n, (int32_t)replicas_of(b, ask->topic.name));
     return (int32_t)n;
 }
 
@@ -93,6 +112,12 @@ bool kby_use_create(struct kbroker *b, struct slice name)
 {
     if (find(&b->by_use, name) || b->by_use.coming.n == COMING_MAX) {
         return false; // the client asks again
+    }
+    if (kadmin_replicas(b, INT32_MAX) < replicas_of(b, name)) { // the client waits for more
+        log_some(&b->env->log, LOG_WARN, LOG_MANY, 0,
+                 "cannot create topic %.*s: its replication factor is %lld, and fewer brokers run",
+                 SLICE_ARG(name), (long long)replicas_of(b, name));
+        return false;
     }
     struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_CREATE, name);
     struct kcoming *c = mem_alloc(sizeof(*c) + name.n);

@@ -22,7 +22,8 @@ struct kby_use {
 
 void kby_use_init(struct kby_use *u, uint64_t seed);
 void kby_use_fini(struct kby_use *u);
-// Makes the topic with the broker's defaults, unless that is under way (false). The name is valid.
+// Makes the topic with the broker's defaults. The name is valid. False: that is under way, or there
+// are too few brokers.
 bool kby_use_create(struct kbroker *b, struct slice name);
 // A Metadata request has named topics that are being made. True: it waits, and kmetadata_answer()
 // is called for it later. made: it is the first to name one of them.

@@ -69,14 +69,18 @@ static int32_t check_partitions(struct kbroker *b, struct kadmin *a, struct kadm
                       KTOPIC_PARTITIONS_MAX);
         return 0;
     }
-    if (!q->assignments_n && q->replication_factor != -1 &&
-        (q->replication_factor < 1 || q->replication_factor > b->brokers->brokers_n)) {
-        kadmin_refuse(a, i, KERR_INVALID_REPLICATION_FACTOR,
-                      "Replication factor: %d larger than available brokers: %d.",
-                      q->replication_factor, b->brokers->brokers_n);
-        return 0;
-    }
     return (int32_t)n;
+}
+
+static bool check_replicas(struct kbroker *b, struct kadmin *a, struct kadmin_item *i, int32_t n)
+{
+    if (n < 1 || kadmin_replicas(b, n) < n) {
+        kadmin_refuse(a, i, KERR_INVALID_REPLICATION_FACTOR,
+                      "Replication factor: %d larger than available brokers: %d.", n,
+                      b->brokers->brokers_n);
+        return false;
+    }
+    return true;
 }
 
 // Of a key that is given twice the last value counts.
@@ -142,13 +146,12 @@ static void create(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
         return;
     }
     i->partitions = check_partitions(b, a, i, q);
-    if (!i->partitions) {
+    int32_t replicas = q->assignments_n              ? q->assignments[0].broker_ids_n
+                       : q->replication_factor == -1 ? (int32_t)b->set->replication_factor
+                                                     : q->replication_factor;
+    if (!i->partitions || !check_replicas(b, a, i, replicas)) {
         return;
     }
-    int32_t replicas = q->assignments_n ? q->assignments[0].broker_ids_n
-                       : q->replication_factor == -1
-                           ? kadmin_replicas(b, b->set->replication_factor)
-                           : q->replication_factor;
     struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_CREATE, q->name);
     bool good = take_settings(a, i, q, ask);
     if (good && a->request->head.version >= VERSION_CONFIGS) {
@@ -281,7 +284,7 @@ static void grow(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
     i->partitions = q->count;
     const struct ktopic *t = ktopics_get(&b->topics, q->name);
     int32_t old = t ? t->is->partitions_n : 0;
-    int32_t replicas = old ? kadmin_replicas(b, t->is->partitions[0].replicas_n) : 1;
+    int32_t replicas = old ? t->is->partitions->replicas_n - t->is->partitions->removing_n : 1;
     if (i->twin) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "the request names this topic twice");
         return;
@@ -307,7 +310,7 @@ static void grow(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
                       q->count - old, replicas);
         return;
     }
-    if (only_check) {
+    if (!check_replicas(b, a, i, replicas) || only_check) {
         i->done = true;
         return;
     }

@@ -120,6 +120,41 @@ static void test_create_refused(void **state)
     krig_free(&r);
 }
 
+static int16_t use(struct krig *r, uint32_t c, const char *name)
+{
+    struct metadata_request_topic t = {.name = slice_str(name)};
+    struct metadata_request q = {.topics = &t, .topics_n = 1, .allow_auto_topic_creation = true};
+    krig_ask(r, c, KAPI_metadata, 8, 1, &q);
+    krig_pass_ms(r, 1000);
+    return ((const struct metadata_response *)krig_answer(r, c, KAPI_metadata, 8, 1))
+        ->topics->error_code;
+}
+
+// A topic would keep its small number of replicas when the other brokers are back.
+static void test_too_few_brokers(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("default.replication.factor=2\n");
+    uint32_t c = krig_connect(r);
+    size_t asks = r->asks_n;
+    create(r, c,
+           (struct create_topics_request_topic){
+               .name = SLICE_LIT("t"), .num_partitions = 1, .replication_factor = -1});
+    assert_int_equal(created(r, c)->error_code, KERR_INVALID_REPLICATION_FACTOR);
+    assert_int_equal(use(r, c, "t"), KERR_LEADER_NOT_AVAILABLE);
+    assert_int_equal(use(r, c, "__consumer_offsets"), KERR_LEADER_NOT_AVAILABLE);
+    assert_int_equal(r->asks_n, asks);
+    assert_true(fake_env_logged(r->f, "its replication factor is 2, and fewer brokers run"));
+    krig_free(&r);
+    r = krig_new("offsets.topic.replication.factor=3\n");
+    c = krig_connect(r);
+    assert_int_equal(use(r, c, "__consumer_offsets"), KERR_LEADER_NOT_AVAILABLE);
+    assert_int_equal(r->asks_n, asks);
+    assert_int_equal(use(r, c, "__transaction_state"), KERR_LEADER_NOT_AVAILABLE);
+    assert_int_equal(r->asks[asks]->topic.partitions->replicas_n, 1);
+    krig_free(&r);
+}
+
 static void test_delete(void **state)
 {
     (void)state;
@@ -258,9 +293,10 @@ static void test_lists(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_create),   cmocka_unit_test(test_create_refused),
-        cmocka_unit_test(test_delete),   cmocka_unit_test(test_producer_ids),
-        cmocka_unit_test(test_log_dirs), cmocka_unit_test(test_lists),
+        cmocka_unit_test(test_create),          cmocka_unit_test(test_create_refused),
+        cmocka_unit_test(test_delete),          cmocka_unit_test(test_producer_ids),
+        cmocka_unit_test(test_log_dirs),        cmocka_unit_test(test_lists),
+        cmocka_unit_test(test_too_few_brokers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
