@@ -83,8 +83,9 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     begin_timer(b, &b->sync, KTIMER_SYNC, SYNC_MS);
     begin_timer(b, &b->tend, KTIMER_TEND, set->retention_check_ms);
     begin_timer(b, &b->lag, KTIMER_LAG, set->replica_lag_ms / 2);
+    b->compact_ms = set->cleaner_backoff_ms;
     if (set->cleaner) {
-        begin_timer(b, &b->compact, KTIMER_COMPACT, set->cleaner_backoff_ms);
+        begin_timer(b, &b->compact, KTIMER_COMPACT, b->compact_ms);
     }
     enum err e = kgssapi_open(b);
     for (size_t i = 0; i < set->listeners_n && e == ERR_OK; i++) {
@@ -302,7 +303,7 @@ static void on_upkeep(struct kbroker *b, struct ktimer *t)
         break;
     case KTIMER_COMPACT:
         kstore_compact(&b->store);
-        begin_timer(b, t, KTIMER_COMPACT, b->set->cleaner_backoff_ms);
+        begin_timer(b, t, KTIMER_COMPACT, b->compact_ms);
         break;
     case KTIMER_LAG:
         kisr_check(b);

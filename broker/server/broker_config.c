@@ -40,14 +40,43 @@ static void apply(struct kbroker *b, struct slice path)
     }
 }
 
-static int64_t rate_of(const struct kbroker *b, struct slice own_path, const char *key)
+// What was set at run time. *source stays if that is nothing.
+static int64_t number_of(const struct kbroker *b, const char *key, int64_t otherwise,
+                         int8_t *source)
 {
-    struct slice text = kentity_value(kentities_get(&b->entities, own_path), key);
-    if (!text.p) {
-        text = kentity_value(kentities_get(&b->entities, SLICE_LIT(OF_ALL)), key);
+    char own[32];
+    snprintf(own, sizeof(own), FOLDER "%d", b->self.id);
+    struct slice one = kentity_value(kentities_get(&b->entities, slice_str(own)), key);
+    struct slice all = kentity_value(kentities_get(&b->entities, SLICE_LIT(OF_ALL)), key);
+    int64_t n;
+    if (!ksetting_read_rate(one.p ? one : all, &n)) {
+        return otherwise;
     }
-    int64_t rate;
-    return text.p && ksetting_read_rate(text, &rate) ? rate : INT64_MAX;
+    *source = one.p ? KCONFIG_ONE_BROKER : KCONFIG_ALL_BROKERS;
+    return n;
+}
+
+static int64_t rate_of(const struct kbroker *b, const char *key)
+{
+    int8_t source;
+    return number_of(b, key, INT64_MAX, &source);
+}
+
+int64_t kbroker_config_backoff_ms(const struct kbroker *b, int8_t *source)
+{
+    *source = ksettings_is_given(b->set, KCONFIG_BACKOFF) ? KCONFIG_BROKER : KCONFIG_DEFAULT;
+    int64_t ms = number_of(b, KCONFIG_BACKOFF, b->set->cleaner_backoff_ms, source);
+    return ms < 1 ? 1 : ms < INT32_MAX ? ms : INT32_MAX;
+}
+
+static void set_backoff(struct kbroker *b)
+{
+    int8_t source;
+    int64_t ms = kbroker_config_backoff_ms(b, &source);
+    if (ms != b->compact_ms && b->compact.place) {
+        ktimers_set(&b->timers, &b->compact, mono_add_ms(b->env->now, ms));
+    }
+    b->compact_ms = ms;
 }
 
 void kbroker_config_on_news(struct kbroker *b)
@@ -57,10 +86,10 @@ void kbroker_config_on_news(struct kbroker *b)
     snprintf(own, sizeof(own), "%d", b->self.id);
     b->topic_defaults = b->set->topic;
     apply(b, SLICE_LIT(OF_ALL));
-    struct slice path = kbroker_config_path(b, slice_str(own), &a);
-    apply(b, path);
-    kreplica_rate_set(&b->replicas.sent, b->env->now, rate_of(b, path, SENT_RATE));
-    kreplica_rate_set(&b->replicas.fetched, b->env->now, rate_of(b, path, FETCHED_RATE));
+    apply(b, kbroker_config_path(b, slice_str(own), &a));
+    set_backoff(b);
+    kreplica_rate_set(&b->replicas.sent, b->env->now, rate_of(b, SENT_RATE));
+    kreplica_rate_set(&b->replicas.fetched, b->env->now, rate_of(b, FETCHED_RATE));
     arena_fini(&a);
     ktopics_configure(b);
 }
@@ -71,7 +100,7 @@ static bool is_static(struct slice key)
 {
     for (size_t i = 0; i < ksettings_n; i++) {
         if (slice_eq_str(key, ksettings_rows[i].key)) {
-            return !ktopic_setting_of_broker(key);
+            return !ktopic_setting_of_broker(key) && !slice_eq_str(key, KCONFIG_BACKOFF);
         }
     }
     return false;
@@ -88,7 +117,9 @@ static bool check(const struct kbroker *b, struct kadmin *a, struct kadmin_item 
 {
     const struct ksetting *k = ktopic_setting_of_broker(c->key);
     struct arena *mem = &a->request->mem;
-    if (is_static(c->key)) {
+    // What a broker of Kafka has stored for a listener can be removed.
+    bool is_of_listener = slice_has_prefix(c->key, SLICE_LIT("listener.name."));
+    if (is_static(c->key) || (is_of_listener && c->operation != KCONFIG_DELETE)) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "%.*s can only be changed in server.properties",
                       SLICE_ARG(c->key));
         return false;
@@ -110,6 +141,10 @@ static bool check(const struct kbroker *b, struct kadmin *a, struct kadmin_item 
         !ksetting_read_rate(c->value, &rate)) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "%.*s must be a number of bytes per second",
                       SLICE_ARG(c->key));
+        return false;
+    }
+    if (slice_eq_str(c->key, KCONFIG_BACKOFF) && !ksetting_read_rate(c->value, &rate)) {
+        kadmin_refuse(a, i, KERR_INVALID_REQUEST, KCONFIG_BACKOFF " must be a number from 0 on");
         return false;
     }
     struct ktopic_conf scratch;

@@ -2,13 +2,16 @@
 //
 // The configuration of brokers at run time. The defaults of topics can be changed: what
 // topic_settings.def has a broker's key for. The cluster keeps the changes, for one broker or for
-// all of them. They stand above server.properties. The rates of replication throttles can be set,
-// too. Other keys of Kafka are kept without effect.
+// all of them. They stand above server.properties. The rates of replication throttles and the pause
+// of compaction can be set, too. Keys that have no effect in the file are kept without effect.
 #pragma once
 
 #include "broker/server/admin.h"
 #include "broker/server/topic_config.h"
 
+#define KCONFIG_BACKOFF "log.cleaner.backoff.ms"
+
+int64_t kbroker_config_backoff_ms(const struct kbroker *b, int8_t *source); // in force
 // The values in force have changed: all topics follow. After news of a broker's settings.
 void kbroker_config_on_news(struct kbroker *b);
 // Whether it is a broker's path among the entities.

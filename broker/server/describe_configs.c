@@ -157,7 +157,13 @@ static void describe_broker(struct kbroker *b, struct krequest *r,
         buf_clear(&value);
         ksettings_fmt(b->set, k, &value);
         int8_t source = ksettings_is_given(b->set, k->key) ? KCONFIG_BROKER : KCONFIG_DEFAULT;
-        put_row(r, k->key, k, arena_copy(&r->mem, buf_slice(&value)), source, to)->read_only = true;
+        bool can_change = strcmp(k->key, KCONFIG_BACKOFF) == 0;
+        if (can_change) {
+            buf_clear(&value);
+            buf_fmt(&value, "%lld", (long long)kbroker_config_backoff_ms(b, &source));
+        }
+        put_row(r, k->key, k, arena_copy(&r->mem, buf_slice(&value)), source, to)->read_only =
+            !can_change;
     }
     buf_fini(&value);
     for (size_t i = 0; i < ktopic_settings_n; i++) {

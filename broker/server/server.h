@@ -99,6 +99,7 @@ struct kbroker {
     struct kgssapi gssapi;
     struct ktimers timers;
     struct ktimer idle, sync, tend, compact, lag, resign;
+    int64_t compact_ms; // from one round of compaction to the next
     struct kstore store;
     struct kpart_out part_out; // of the present kpartition_step()
     struct kfetches fetches;

@@ -64,6 +64,55 @@ static void test_settings(void **state)
     }
 }
 
+static void set_for_all(struct krig *r, uint32_t c, const char *key, const char *value)
+{
+    struct incremental_alter_configs_request_config config = {.name = slice_str(key),
+                                                              .value = slice_str(value)};
+    struct incremental_alter_configs_request_resource all = {
+        .resource_type = 4, .resource_name = SLICE_LIT(""), .configs = &config, .configs_n = 1};
+    struct incremental_alter_configs_request q = {.resources = &all, .resources_n = 1};
+    krig_ask(r, c, KAPI_incremental_alter_configs, 1, 1, &q);
+}
+
+static int16_t result(struct krig *r, uint32_t c)
+{
+    const struct incremental_alter_configs_response *a =
+        krig_answer(r, c, KAPI_incremental_alter_configs, 1, 1);
+    return a->responses->error_code;
+}
+
+static void test_settings_at_run_time(void **state)
+{
+    (void)state;
+    struct krig *r = begin(COMPACTED "log.cleaner.backoff.ms=1000000\n");
+    uint32_t c = krig_connect(r);
+    while (r->asks_n) {
+        krig_drop_ask(r);
+    }
+    set_for_all(r, c, "listener.name.ssl.ssl.keystore.location", "/new");
+    assert_int_equal(result(r, c), KERR_INVALID_REQUEST);
+    set_for_all(r, c, "log.cleaner.backoff.ms", "soon");
+    assert_int_equal(result(r, c), KERR_INVALID_REQUEST);
+    set_for_all(r, c, "log.cleaner.backoff.ms", "500");
+    assert_int_equal(r->asks_n, 1);
+    struct kcluster_topic stored = r->asks[0]->topic;
+    struct kcluster_setting setting = {SLICE_LIT("log.cleaner.backoff.ms"), SLICE_LIT("500")};
+    assert_true(slice_eq(stored.settings->value, setting.value));
+    stored = (struct kcluster_topic){.name = SLICE_LIT("brokers/<default>"),
+                                     .settings = &setting,
+                                     .settings_n = 1,
+                                     .settings_version = 1};
+    struct kcluster_news *n = kcluster_news_new(KCLUSTER_ENTITY);
+    n->topic = &stored;
+    krig_answer_ask(r, 0, 1);
+    krig_tell(r, n);
+    krig_turn(r);
+    assert_int_equal(result(r, c), 0);
+    krig_pass_ms(r, 500);
+    assert_false(first_file_has(r, "old"));
+    krig_free(&r);
+}
+
 // The topic goes while its log is compacted: before the first part of the work, or after it.
 static void test_deleted_meanwhile(void **state)
 {
@@ -91,6 +140,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_compacts),
         cmocka_unit_test(test_settings),
+        cmocka_unit_test(test_settings_at_run_time),
         cmocka_unit_test(test_deleted_meanwhile),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
