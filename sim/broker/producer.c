@@ -43,6 +43,16 @@ const struct produce_response_partition *produce_result(const void *answer)
     return a->responses[0].partition_responses;
 }
 
+// As in Kafka, a deposed leader that has missed a producer's last batch refuses the next one.
+int16_t produce_error(const struct user *u, const void *answer)
+{
+    const struct produce_response_partition *a = produce_result(answer);
+    const struct topic *t = truth_topic(&u->cluster->truth, topic_names[STEADY]);
+    bool deposed = a->error_code == KERR_OUT_OF_ORDER_SEQUENCE_NUMBER &&
+                   !truth_leads(&t->partitions[a->index], u->broker);
+    return deposed ? KERR_NOT_LEADER_OR_FOLLOWER : a->error_code;
+}
+
 // ---- plain -----------------------------------------------------------------------------------
 
 struct plain {
@@ -135,7 +145,7 @@ static void on_answer(struct user *u, int16_t key, const void *answer)
     }
     struct window *win = &p->windows[p->next.partition];
     const struct produce_response_partition *a = produce_result(answer);
-    p->failed = p->failed || user_failed(u, a->error_code);
+    p->failed = p->failed || user_failed(u, produce_error(u, answer));
     if (!p->failed) {
         truth_on_acknowledged(&u->cluster->truth, win->sent[0], a->base_offset);
         win->sequence += outgoing_records(win->sent[0]);

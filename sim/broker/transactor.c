@@ -128,7 +128,7 @@ static void begin_round(struct user *u)
 
 // ---- answers ---------------------------------------------------------------------------------
 
-static int16_t error_of(int16_t key, const void *answer)
+static int16_t error_of(const struct user *u, int16_t key, const void *answer)
 {
     switch (key) {
     case KAPI_init_producer_id:
@@ -138,7 +138,7 @@ static int16_t error_of(int16_t key, const void *answer)
         return a->results_by_topic_v3_and_below->results_by_partition->partition_error_code;
     }
     case KAPI_produce:
-        return produce_result(answer)->error_code;
+        return produce_error(u, answer);
     case KAPI_add_offsets_to_txn:
         return ((const struct add_offsets_to_txn_response *)answer)->error_code;
     case KAPI_txn_offset_commit:
@@ -209,10 +209,10 @@ static void on_answer(struct user *u, int16_t key, const void *answer)
     struct transactor *t = (struct transactor *)u;
     if (key == KAPI_offset_fetch) {
         on_offset(t, answer);
-    } else if (ends_producer(error_of(key, answer))) {
-        (void)user_retries(u, error_of(key, answer));
+    } else if (ends_producer(error_of(u, key, answer))) {
+        (void)user_retries(u, error_of(u, key, answer));
         t->step = INIT;
-    } else if (!user_failed(u, error_of(key, answer))) {
+    } else if (!user_failed(u, error_of(u, key, answer))) {
         on_done(t, answer);
     }
 }

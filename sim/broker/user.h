@@ -88,6 +88,7 @@ struct outgoing {
 int32_t outgoing_records(size_t sent);
 void user_produce(struct user *u, int32_t broker, const struct outgoing *o);
 const struct produce_response_partition *produce_result(const void *answer);
+int16_t produce_error(const struct user *u, const void *answer); // of a batch for STEADY
 
 // member.c: a group's offset for a partition of STEADY. False: the request has failed.
 void user_fetch_offset(struct user *u, struct slice group, int32_t partition);
