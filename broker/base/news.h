@@ -20,6 +20,7 @@ struct kcluster_partition {
     // The state names this broker as the leader, but is older than a crash in which the broker may
     // have lost records. It counts only if a controller that knows of the new start repeats it.
     bool doubted;
+    bool before_crash; // the state is older than such a crash, whoever leads
 };
 
 struct kcluster_setting {

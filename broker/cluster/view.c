@@ -127,7 +127,8 @@ static void take_state(const struct kzk *k, struct kzk_topic *t, int32_t i,
     if (node) {
         (void)kznode_get_state(slice_of(node->data, node->data_len), &a, &p);
     }
-    p.doubted = k->self.crashed && p.leader == k->self.id && p.written < k->born;
+    p.before_crash = k->self.crashed && p.written < k->born;
+    p.doubted = p.before_crash && p.leader == k->self.id;
     kparsed_put(&t->parsed, i, &p);
     arena_fini(&a);
 }

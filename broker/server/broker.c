@@ -145,6 +145,16 @@ void kbroker_endpoints(const struct kbroker *b, struct arena *mem, struct kclust
 
 bool kbroker_has_joined(const struct kbroker *b)
 {
+    size_t at = 0;
+    for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
+        const struct kcluster_topic *t = ((struct ktopic *)x)->is;
+        for (int32_t i = 0; i < t->partitions_n && !t->deleting; i++) {
+            const struct kcluster_partition *p = &t->partitions[i];
+            if (p->before_crash && kcluster_ids_have(p->isr, p->isr_n, b->self.id)) {
+                return false;
+            }
+        }
+    }
     return b->ready;
 }
 

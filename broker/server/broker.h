@@ -41,7 +41,8 @@ void kbroker_endpoints(const struct kbroker *b, struct arena *mem, struct kclust
 void kbroker_step(struct kbroker *b, const struct env_event *ev);
 // After each batch of events: handles the requests that have come, and sends the answers.
 void kbroker_turn(struct kbroker *b);
-// Whether it has become a member of the cluster.
+// Whether it has become a member of the cluster, and no partition still counts it as in sync by a
+// state from before its crash.
 bool kbroker_has_joined(const struct kbroker *b);
 // True when a stop has been carried out. failed: it stopped because it could not go on.
 bool kbroker_stopped(const struct kbroker *b, bool *failed);

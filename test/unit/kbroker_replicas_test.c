@@ -425,6 +425,18 @@ static void test_producers_that_fill_the_memory_do_not_block_followers(void **st
     buf_fini(&frame);
 }
 
+// Until then a stop must not leave the mark of a clean one.
+static void test_a_crash_counts_until_the_controller_has_acted(void **state)
+{
+    (void)state;
+    w.is.before_crash = true;
+    tell_topic(2);
+    assert_false(kbroker_has_joined(w.r[2]->b));
+    w.is.before_crash = false;
+    decide(1, 1, 1);
+    assert_true(kbroker_has_joined(w.r[2]->b));
+}
+
 #define WITH_TWO(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -437,6 +449,7 @@ int main(void)
         WITH_TWO(test_a_follower_that_has_truncated_learns_the_high_watermark),
         WITH_TWO(test_a_follower_of_a_deleted_topic_acknowledges_nothing_of_the_next),
         WITH_TWO(test_a_proposal_ends_when_its_replica_has_gone),
+        WITH_TWO(test_a_crash_counts_until_the_controller_has_acted),
         WITH_TWO(test_producers_that_fill_the_memory_do_not_block_followers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
