@@ -111,7 +111,8 @@ static enum err sync_both(struct env *env, const char *from, const char *to)
 static enum err move_all(struct env *env, const char *from, const char *to)
 {
     struct buf names = {0};
-    enum err e = list(env, from, &names);
+    enum err e = env->ops->sync_dir(env, from); // or an old name might come back after its move
+    e = e ? e : list(env, from, &names);
     size_t at = 0;
     for (const char *name; !e && (name = next_name(&names, &at));) {
         e = strcmp(name, PLOG_TOPIC_ID_FILE) == 0 ? ERR_OK : move(env, from, to, name);

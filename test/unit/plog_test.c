@@ -589,8 +589,12 @@ static void test_a_former_topic_is_set_aside(void **state)
         pkit_init(&k, calls);
         pkit_must_open(&k);
         pkit_put(&k, "old", 1);
-        assert_int_equal(plog_close(&k.log, true), ERR_OK);
+        assert_int_equal(plog_flush(k.log), ERR_OK);
         assert_int_equal(plog_dir_checkpoint(k.dir), ERR_OK);
+        while (plog_state(k.log).segments < 3) { // whose names are not synced
+            pkit_put(&k, "old", 1);
+        }
+        assert_int_equal(plog_close(&k.log, false), ERR_OK);
         crashdisk_crash_after(k.f->disk, calls);
         whole = plog_set_aside(k.dir, &id);
         pkit_reboot(&k, true);
