@@ -178,10 +178,16 @@ void kpartition_step(struct kbroker *b, struct kpartition *p, struct kpart_event
 // This broker leads or follows from now on. The log is open; a leader has begun the epoch in it.
 static void assign(struct kbroker *b, struct kpartition *p, const struct kcluster_partition *is)
 {
-    int32_t *replicas = mem_alloc(((size_t)is->replicas_n + 1) * sizeof(*replicas));
+    int32_t *replicas =
+        mem_alloc(((size_t)is->replicas_n + (size_t)is->isr_n + 1) * sizeof(*replicas));
     int32_t n = 0;
     for (int32_t i = 0; i < is->replicas_n; i++) {
         replicas[n++] = is->replicas[i];
+    }
+    for (int32_t i = 0; i < is->isr_n; i++) { // a reassignment may have been cancelled at its end
+        if (!has(replicas, n, is->isr[i])) {
+            replicas[n++] = is->isr[i];
+        }
     }
     if (!has(replicas, n, b->self.id)) { // it leads until the others are in sync
         replicas[n++] = b->self.id;
