@@ -103,10 +103,7 @@ static enum snapfile_item next_acl(struct snapfile_parser *p, struct snapfile_va
     arena_reset(&p->arena);
     struct jute_in in = jute_in(slice_of(p->cur, left(p)), p->bytes_max);
     v->id = jute_get_long(&in);
-    // A record with one field: a vector of ACLs.
-    static const struct record_field fields[] = {{FIELD_av, "acl"}};
-    static const struct record_type type = {"acl_list", fields, 1, sizeof(struct acl_vec)};
-    jute_get_record(&in, &type, &v->acl, &p->arena);
+    v->acl = jute_get_acls(&in, &p->arena);
     if (in.err == ERR_CUT && left(p) < ACL_LEN_MAX) {
         return more(p);
     }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// One encoder, decoder and printer for all records. They walk the field table of a record.
-// The position of a field in the struct follows from the kinds of the fields before it;
-// field_at() has that rule.
+// The vectors of records, and the size and the text of any record. Those two walk the record's
+// field table. The position of a field in the struct follows from the kinds of the fields before
+// it; field_at() has that rule. records.c has the encoders and decoders.
 #include "wire/jute.h"
 
 #include <inttypes.h>
@@ -45,7 +45,7 @@ int32_t jute_get_count(struct jute_in *in, size_t elem_min)
     return n;
 }
 
-static struct slice_vec get_slices(struct jute_in *in, struct arena *a)
+struct slice_vec jute_get_slices(struct jute_in *in, struct arena *a)
 {
     struct slice_vec v = {NULL, jute_get_count(in, 4)};
     if (v.n > 0) {
@@ -57,7 +57,7 @@ static struct slice_vec get_slices(struct jute_in *in, struct arena *a)
     return v;
 }
 
-static struct acl_vec get_acls(struct jute_in *in, struct arena *a)
+struct acl_vec jute_get_acls(struct jute_in *in, struct arena *a)
 {
     struct acl_vec v = {NULL, jute_get_count(in, 12)};
     if (v.n > 0) {
@@ -71,7 +71,7 @@ static struct acl_vec get_acls(struct jute_in *in, struct arena *a)
     return v;
 }
 
-static struct id_vec get_ids(struct jute_in *in, struct arena *a)
+struct id_vec jute_get_ids(struct jute_in *in, struct arena *a)
 {
     struct id_vec v = {NULL, jute_get_count(in, 8)};
     if (v.n > 0) {
@@ -84,41 +84,7 @@ static struct id_vec get_ids(struct jute_in *in, struct arena *a)
     return v;
 }
 
-void jute_get_record(struct jute_in *in, const struct record_type *type, void *rec, struct arena *a)
-{
-    size_t off = 0;
-    for (int i = 0; i < type->fields_n; i++) {
-        void *f = field_at(rec, &off, type->fields[i].kind);
-        switch (type->fields[i].kind) {
-        case FIELD_b:
-            *(bool *)f = jute_get_bool(in);
-            break;
-        case FIELD_u:
-            *(uint8_t *)f = jute_get_byte(in);
-            break;
-        case FIELD_i:
-            *(int32_t *)f = jute_get_int(in);
-            break;
-        case FIELD_l:
-            *(int64_t *)f = jute_get_long(in);
-            break;
-        case FIELD_s:
-            *(struct slice *)f = jute_get_bytes(in);
-            break;
-        case FIELD_sv:
-            *(struct slice_vec *)f = get_slices(in, a);
-            break;
-        case FIELD_av:
-            *(struct acl_vec *)f = get_acls(in, a);
-            break;
-        case FIELD_iv:
-            *(struct id_vec *)f = get_ids(in, a);
-            break;
-        }
-    }
-}
-
-static void put_slices(struct buf *b, const struct slice_vec *v)
+void jute_put_slices(struct buf *b, const struct slice_vec *v)
 {
     buf_put_i32(b, v->n);
     for (int32_t i = 0; i < v->n; i++) {
@@ -126,7 +92,7 @@ static void put_slices(struct buf *b, const struct slice_vec *v)
     }
 }
 
-static void put_acls(struct buf *b, const struct acl_vec *v)
+void jute_put_acls(struct buf *b, const struct acl_vec *v)
 {
     buf_put_i32(b, v->n);
     for (int32_t i = 0; i < v->n; i++) {
@@ -136,46 +102,12 @@ static void put_acls(struct buf *b, const struct acl_vec *v)
     }
 }
 
-static void put_ids(struct buf *b, const struct id_vec *v)
+void jute_put_ids(struct buf *b, const struct id_vec *v)
 {
     buf_put_i32(b, v->n);
     for (int32_t i = 0; i < v->n; i++) {
         jute_put_bytes(b, v->v[i].scheme);
         jute_put_bytes(b, v->v[i].id);
-    }
-}
-
-void jute_put_record(struct buf *b, const struct record_type *type, const void *rec)
-{
-    size_t off = 0;
-    for (int i = 0; i < type->fields_n; i++) {
-        const void *f = field_at(rec, &off, type->fields[i].kind);
-        switch (type->fields[i].kind) {
-        case FIELD_b:
-            jute_put_bool(b, *(const bool *)f);
-            break;
-        case FIELD_u:
-            buf_put_u8(b, *(const uint8_t *)f);
-            break;
-        case FIELD_i:
-            buf_put_i32(b, *(const int32_t *)f);
-            break;
-        case FIELD_l:
-            buf_put_i64(b, *(const int64_t *)f);
-            break;
-        case FIELD_s:
-            jute_put_bytes(b, *(const struct slice *)f);
-            break;
-        case FIELD_sv:
-            put_slices(b, f);
-            break;
-        case FIELD_av:
-            put_acls(b, f);
-            break;
-        case FIELD_iv:
-            put_ids(b, f);
-            break;
-        }
     }
 }
 

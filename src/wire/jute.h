@@ -91,10 +91,18 @@ static inline struct slice jute_get_bytes(struct jute_in *in)
 // Other negative counts are 0, as in Apache. A count that does not fit the rest of the input fails.
 int32_t jute_get_count(struct jute_in *in, size_t elem_min);
 
+// Read a vector into `a`.
+struct slice_vec jute_get_slices(struct jute_in *in, struct arena *a);
+struct acl_vec jute_get_acls(struct jute_in *in, struct arena *a);
+struct id_vec jute_get_ids(struct jute_in *in, struct arena *a);
+
 // Reads one record: the fields of `type` into the struct at `rec`, vectors into `a`. Bytes after
 // the last field are left unread. After an error the struct has zeros from the bad field on.
-void jute_get_record(struct jute_in *in, const struct record_type *type, void *rec,
-                     struct arena *a);
+static inline void jute_get_record(struct jute_in *in, const struct record_type *type, void *rec,
+                                   struct arena *a)
+{
+    type->get(in, rec, a);
+}
 
 static inline void jute_put_bool(struct buf *b, bool v)
 {
@@ -107,11 +115,18 @@ static inline void jute_put_bytes(struct buf *b, struct slice s)
     buf_put_slice(b, s);
 }
 
-void jute_put_record(struct buf *b, const struct record_type *type, const void *rec);
+void jute_put_slices(struct buf *b, const struct slice_vec *v);
+void jute_put_acls(struct buf *b, const struct acl_vec *v);
+void jute_put_ids(struct buf *b, const struct id_vec *v);
+
+static inline void jute_put_record(struct buf *b, const struct record_type *type, const void *rec)
+{
+    type->put(b, rec);
+}
 
 enum { JUTE_STAT_LEN = 68 };
 
-// The same for the record that is in most replies, without the table.
+// The same for the record that is in most replies, with one check for room.
 static inline void jute_put_stat(struct buf *b, const struct node_stat *st)
 {
     uint8_t *p = buf_reserve(b, JUTE_STAT_LEN);

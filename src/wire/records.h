@@ -69,6 +69,10 @@ struct record_field {
     const char *name;
 };
 
+struct arena;
+struct buf;
+struct jute_in;
+
 // The fields of a record, in the order of the protocol and of the struct. jute.c computes the
 // position of a field by C's alignment rules.
 struct record_type {
@@ -76,6 +80,8 @@ struct record_type {
     const struct record_field *fields;
     int fields_n;
     size_t size; // sizeof the struct
+    void (*get)(struct jute_in *in, void *rec, struct arena *a);
+    void (*put)(struct buf *b, const void *rec);
 };
 
 extern const struct record_type record_none; // no fields

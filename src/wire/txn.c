@@ -122,7 +122,7 @@ static void get_parts(struct jute_in *in, struct txn *t, struct arena *a)
     }
 }
 
-// Each server reads the header of a transaction several times, so it does without the table.
+// Each server reads the header of a transaction several times, so this is inlined.
 static inline void get_header(struct jute_in *in, struct txn_header *h)
 {
     h->client_id = jute_get_long(in);

@@ -302,12 +302,9 @@ struct tree *kit_reload(const struct kit *k, struct slice snapshot, int64_t zxid
         int64_t id = jute_get_long(&in);
         tree_load_session(t, id, jute_get_int(&in));
     }
-    static const struct record_field acl_field[] = {{FIELD_av, "acl"}};
-    static const struct record_type acl_record = {"acl", acl_field, 1, sizeof(struct acl_vec)};
     for (int32_t n = jute_get_int(&in); n > 0; n--) {
         int64_t id = jute_get_long(&in);
-        struct acl_vec v;
-        jute_get_record(&in, &acl_record, &v, &a);
+        struct acl_vec v = jute_get_acls(&in, &a);
         must(tree_load_acl(t, id, &v) == ERR_OK);
     }
     for (;;) {

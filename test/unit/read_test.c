@@ -98,13 +98,10 @@ static void errors_leave_no_body(void **state)
 
 static struct slice shown_id(struct kit *k)
 {
-    struct acl_vec v;
-    static const struct record_field field[] = {{FIELD_av, "acl"}};
-    static const struct record_type type = {"acl", field, 1, sizeof(struct acl_vec)};
     buf_clear(&out);
     assert_int_equal(read_acl(k->t, &k->who, SLICE_LIT("/secret"), &out), ZK_OK);
     struct jute_in in = answer();
-    jute_get_record(&in, &type, &v, &arena);
+    struct acl_vec v = jute_get_acls(&in, &arena);
     assert_int_equal(v.n, 2);
     assert_int_equal(jute_left(&in), 68);
     return v.v[0].id.id;
