@@ -79,11 +79,8 @@ void mem_free(void *p)
     free(p);
 }
 
-void mem_grow(void **v, size_t *cap, size_t need, size_t size)
+void mem_enlarge(void **v, size_t *cap, size_t need, size_t size)
 {
-    if (need <= *cap) {
-        return;
-    }
     size_t n = *cap ? *cap : 8;
     while (n < need) {
         must(n <= SIZE_MAX / 2 / size);

@@ -21,5 +21,12 @@ void *mem_alloc_huge(size_t n);
 extern void (*mem_want_huge)(void *p, size_t n);
 void mem_free(void *p); // for all of these
 
+void mem_enlarge(void **v, size_t *cap, size_t need, size_t size); // for mem_grow()
+
 // Grows the array *v, with elements of `size` bytes, to at least `need` elements, and updates *cap.
-void mem_grow(void **v, size_t *cap, size_t need, size_t size);
+static inline void mem_grow(void **v, size_t *cap, size_t need, size_t size)
+{
+    if (need > *cap) {
+        mem_enlarge(v, cap, need, size);
+    }
+}

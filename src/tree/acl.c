@@ -18,6 +18,7 @@ struct entry {
 struct acl_table {
     uint64_t seed;
     int32_t id_last; // the highest id assigned so far
+    int32_t id_open; // of a list that equals open_list, which most nodes have; or ACL_ID_OPEN
     struct slab slab;
     struct index by_id, by_list;
 };
@@ -94,6 +95,7 @@ struct acl_table *acl_table_new(uint64_t seed)
 {
     struct acl_table *t = mem_zalloc(sizeof(*t));
     t->seed = seed;
+    t->id_open = ACL_ID_OPEN;
     slab_init(&t->slab, sizeof(struct entry));
     index_init(&t->by_id, &t->slab, offsetof(struct entry, by_id));
     index_init(&t->by_list, &t->slab, offsetof(struct entry, by_list));
@@ -146,11 +148,17 @@ static uint32_t add(struct acl_table *t, int32_t id, const struct acl_vec *v, ui
     if (id > t->id_last) {
         t->id_last = id;
     }
+    if (list_eq(v, &open_list)) {
+        t->id_open = id;
+    }
     return h;
 }
 
 static void forget(struct acl_table *t, uint32_t h)
 {
+    if (at(t, h)->id == t->id_open) {
+        t->id_open = ACL_ID_OPEN;
+    }
     index_del(&t->by_id, h);
     index_del(&t->by_list, h);
     mem_free(at(t, h)->list.v);
@@ -205,7 +213,7 @@ void acl_table_unref(struct acl_table *t, int32_t id)
 
 const struct acl_vec *acl_table_list(const struct acl_table *t, int32_t id)
 {
-    if (id == ACL_ID_OPEN) {
+    if (id == t->id_open || id == ACL_ID_OPEN) {
         return &open_list;
     }
     uint32_t h = find_id(t, id);

@@ -337,6 +337,9 @@ size_t watch_trigger(struct watches *w, enum watch_list list, struct slice path,
                      size_t *hits_cap)
 {
     struct hits out = {hits, hits_cap, 0};
+    if (w->paths.live == 0) {
+        return 0;
+    }
     if (++w->stamp == 0) { // after 2^32 triggers an old stamp could match again
         for (size_t i = 0; i < w->watchers_n; i++) {
             w->watchers[i].stamp = 0;

@@ -7,6 +7,8 @@
 
 #include <stdint.h>
 
+#include "base/endian.h"
+
 // Decodes the multi-byte character at s. 0: it is malformed or outside the BMP.
 static uint32_t decode(struct slice s, size_t *len)
 {
@@ -34,6 +36,18 @@ static bool component_is_dots(struct slice c)
     return (c.n == 1 && c.p[0] == '.') || (c.n == 2 && c.p[0] == '.' && c.p[1] == '.');
 }
 
+// Counts the bytes at the start of s, up to eight, that are above '/' and below 0x7f.
+static size_t plain_bytes(struct slice s)
+{
+    const uint64_t each = 0x0101010101010101U;
+    if (s.n < 8) {
+        return s.p[0] > '/' && s.p[0] < 0x7f;
+    }
+    uint64_t word = be64_get(s.p), ascii = word & 0x7f * each;
+    uint64_t others = (word | (ascii + each) | ~(ascii + (0x7f - '/') * each)) & 0x80 * each;
+    return others ? (size_t)__builtin_clzll(others) / 8 : 8;
+}
+
 bool path_is_valid(struct slice path)
 {
     if (path.n == 0 || path.p[0] != '/') {
@@ -41,14 +55,14 @@ bool path_is_valid(struct slice path)
     }
     size_t start = 1; // of the current component
     for (size_t i = 1; i < path.n;) {
-        uint8_t c = path.p[i];
-        if (c > '/' && c < 0x7f) { // the fast path for most bytes
-            i++;
+        size_t plain = plain_bytes(slice_skip(path, i));
+        if (plain) {
+            i += plain;
             continue;
         }
-        uint32_t u = c;
+        uint32_t u = path.p[i];
         size_t len = 1;
-        if (c >= 0x80) {
+        if (u >= 0x80) {
             u = decode(slice_skip(path, i), &len);
         }
         if (char_is_refused(u)) {

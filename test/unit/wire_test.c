@@ -335,6 +335,14 @@ static void paths_are_judged_as_apache_does(void **state)
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         assert_false(path_is_valid(slice_str(bad[i])));
     }
+    for (size_t at = 1; at < 20; at++) { // long paths are checked eight bytes at a time
+        for (int c = 0; c < 256; c++) {
+            uint8_t path[] = "/abcdefghijklmnopqrst";
+            path[at] = (uint8_t)c;
+            bool valid = c >= ' ' && c < 0x7f && (c != '/' || at > 1);
+            assert_int_equal(path_is_valid(slice_of(path, sizeof(path) - 1)), valid);
+        }
+    }
     assert_false(path_is_valid(SLICE_NULL));
     assert_false(path_is_valid(slice_of("/a\0b", 4)));
     assert_true(path_has_nul(slice_of("/a\0b", 4)));
