@@ -8,6 +8,7 @@
 // until they are sent.
 //
 // Opening and closing a session count as writes, because both are transactions on a real server.
+// Each setData notifies all connections that have ever sent an addWatch.
 #define _GNU_SOURCE // accept4
 #include "bare.h"
 
@@ -21,6 +22,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
+#include <sys/queue.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -40,6 +42,8 @@ struct peer {
     bool greeted;
     bool leaving; // closeSession was answered
     bool blocked;
+    bool watches;
+    LIST_ENTRY(peer) watchers;
     struct bytes in;  // the part of a frame that has arrived
     struct bytes out; // replies to send
 };
@@ -58,6 +62,9 @@ struct bare {
     struct bytes int_reply;
     struct bytes empty_reply;
     struct bytes multi_reply;
+    struct bytes notification;
+    LIST_HEAD(, peer) watchers;
+    bool notified; // in this wake-up
     uint64_t sessions;
 };
 
@@ -86,8 +93,8 @@ static void put_zeros(struct bytes *b, size_t n)
 
 static void replies_build(struct bare *s, uint32_t size)
 {
-    struct bytes *all[] = {&s->get_reply, &s->stat_reply,  &s->path_reply,
-                           &s->int_reply, &s->empty_reply, &s->multi_reply};
+    struct bytes *all[] = {&s->get_reply,   &s->stat_reply,  &s->path_reply,  &s->int_reply,
+                           &s->empty_reply, &s->multi_reply, &s->notification};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         reply_begin(all[i]);
     }
@@ -99,6 +106,9 @@ static void replies_build(struct bare *s, uint32_t size)
     char path[ROOT_LEN + 2 + KEY_DIGITS];
     memset(path, '/', sizeof path);
     bench_bytes_put_string(&s->path_reply, path, sizeof path);
+    be32_put(s->notification.at + 4, UINT32_MAX); // its xid
+    put_zeros(&s->notification, 8);
+    bench_bytes_put_string(&s->notification, path, sizeof path);
     put_zeros(&s->int_reply, 4);
     bench_bytes_put32(&s->multi_reply, UINT32_MAX);
     bench_bytes_put(&s->multi_reply, (const char[]){1}, 1);
@@ -214,6 +224,9 @@ static void peer_accept(struct bare *s)
 
 static void peer_close(struct peer *p)
 {
+    if (p->watches) {
+        LIST_REMOVE(p, watchers);
+    }
     close(p->fd);
     bench_bytes_fini(&p->in);
     bench_bytes_fini(&p->out);
@@ -233,6 +246,19 @@ static void greet(struct bare *s, struct peer *p, const uint8_t *frame, size_t l
     log_put(s, frame, len);
 }
 
+static void watch_or_notify(struct bare *s, struct peer *p, int32_t op)
+{
+    if (op == OP_ADD_WATCH && !p->watches) {
+        p->watches = true;
+        LIST_INSERT_HEAD(&s->watchers, p, watchers);
+    } else if (op == OP_SET_DATA) {
+        LIST_FOREACH (p, &s->watchers, watchers) {
+            bench_bytes_put(&p->out, s->notification.at, s->notification.len);
+            s->notified = true;
+        }
+    }
+}
+
 static void answer(struct bare *s, struct peer *p, const uint8_t *frame, size_t len)
 {
     if (!p->greeted) {
@@ -247,6 +273,7 @@ static void answer(struct bare *s, struct peer *p, const uint8_t *frame, size_t 
     if (len >= FRAME_HEADER_LEN) {
         memcpy(at + 4, frame + 4, 4);
     }
+    watch_or_notify(s, p, op);
     if (is_write(op)) {
         log_put(s, frame, len);
         p->leaving = op == OP_CLOSE_SESSION;
@@ -303,6 +330,15 @@ static bool peer_write(struct bare *s, struct peer *p)
     return blocked || !p->leaving;
 }
 
+// A connection that has failed is closed when epoll reports it.
+static void send_notifications(struct bare *s)
+{
+    for (struct peer *p = LIST_FIRST(&s->watchers); s->notified && p; p = LIST_NEXT(p, watchers)) {
+        (void)peer_write(s, p);
+    }
+    s->notified = false;
+}
+
 static void serve(struct bare *s)
 {
     struct epoll_event events[EVENTS_MAX];
@@ -322,11 +358,9 @@ static void serve(struct bare *s)
             events[i].data.ptr = NULL;
         }
     }
-    if (s->log_fd < 0) {
-        return;
-    }
     log_sync(s);
-    for (int i = 0; i < n; i++) {
+    send_notifications(s);
+    for (int i = 0; s->log_fd >= 0 && i < n; i++) {
         struct peer *p = events[i].data.ptr;
         if (p != NULL && !peer_write(s, p)) {
             peer_close(p);
@@ -408,8 +442,9 @@ int bare_main(int argc, char **argv)
         serve(&s);
     }
     // The kernel closes connections that are still open when the process exits.
-    struct bytes *all[] = {&s.get_reply,   &s.stat_reply,  &s.path_reply, &s.int_reply,
-                           &s.empty_reply, &s.multi_reply, &s.log,        &s.page};
+    struct bytes *all[] = {&s.get_reply, &s.stat_reply,  &s.path_reply,
+                           &s.int_reply, &s.empty_reply, &s.multi_reply,
+                           &s.log,       &s.page,        &s.notification};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         bench_bytes_fini(all[i]);
     }

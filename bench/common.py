@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What bench/run and bench/broker share: progress on stderr, numbers and tables in Markdown, and
 the description of the machine."""
+import mmap
 import os
 import platform
 import signal
@@ -50,6 +51,13 @@ def filesystem(path: str) -> str:
             if inside and len(where) > longest:
                 kind, longest = fs, len(where)
     return kind
+
+
+def warm_memory(megabytes: int) -> None:
+    """Uses so much memory and frees it. A virtual machine gives free memory back to its host. The
+    first use of such a page costs several times as much, and counts as CPU time of the server."""
+    flags = mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | mmap.MAP_POPULATE
+    mmap.mmap(-1, megabytes << 20, flags).close()
 
 
 def limit_time(program: str, seconds: int) -> None:

@@ -314,7 +314,7 @@ class Three:
         cells = {name: statistics.median(v) for name, v in found.items()}
         rates = {name: statistics.median(v) for name, v in rates.items()}
         self.add(f"{row.title}, {row.unit}", cells, row.target, row.then)
-        self.add(f"{row.title}, per second", rates, None, None)
+        self.add(f"{row.title}, per second", rates, None, None, more_is_better=True)
 
     def measure(self, trio, ports, args, seconds, warmup):
         child = self.bench.spawn_at(ports, trio.pids(), args, seconds, warmup)
@@ -396,7 +396,7 @@ class Three:
 
     # -- the table
 
-    def add(self, title, cells, target, then):
+    def add(self, title, cells, target, then, more_is_better=False):
         apache, reeve = cells.get("Apache"), cells.get("Reeve")
         text, met = "-", "-"
         if target is not None:
@@ -407,5 +407,7 @@ class Three:
             if reeve is not None:
                 met = ("yes" if reeve <= target else
                        "yes, at this machine's pace" if reeve <= target * scale else "no")
-        times = f"{apache / reeve:.1f}" if reeve and apache is not None else "-"
+        times = "-"
+        if reeve and apache:
+            times = f"{reeve / apache if more_is_better else apache / reeve:.1f}"
         self.table.append([title, self.number(apache), self.number(reeve), times, text, met])
