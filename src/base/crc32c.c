@@ -103,7 +103,10 @@ __attribute__((target("sse4.2"))) static uint32_t by_instruction(uint32_t c, con
     }
     for (; n >= 3 * STRIPE; p += 3 * STRIPE, n -= 3 * STRIPE) {
         uint64_t first = c, second = 0, third = 0;
+        // The processor's own prefetching does not follow three short streams.
+        const uint8_t *next = n >= (size_t)6 * STRIPE ? p + (size_t)3 * STRIPE : p;
         for (size_t i = 0; i < STRIPE; i += 8) {
+            __builtin_prefetch(next + 3 * i);
             first = add_eight(first, p + i);
             second = add_eight(second, p + STRIPE + i);
             third = add_eight(third, p + 2 * STRIPE + i);
