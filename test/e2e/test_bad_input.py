@@ -420,8 +420,7 @@ def test_memory_comes_back(make_server):
                 conn.send(zk.CREATE, zk.create_request(f"/n{n}-{k}", b"x" * 1000,
                                                        flags=zk.EPHEMERAL))
                 conn.send(zk.EXISTS, zk.ustr(f"/watched-{n}-{k}") + zk.boolean(True))
-        for conn in conns:
-            for _ in range(20):
+            for _ in range(20):  # at once, because buffers keep the size of the largest burst
                 assert conn.recv_reply().err == 0
                 assert conn.recv_reply().err == zk.NONODE
         for conn in conns:
