@@ -22,8 +22,10 @@ import time
 import zlib
 
 APACHE_JAR = "/usr/share/java/zookeeper.jar"
-# Writing a log takes time. Apache's log is switched off; Reeve's goes to a file.
-APACHE_CLASSPATH = "/usr/share/java/slf4j-nop.jar:" + APACHE_JAR
+# Writing a log takes time. Apache's log is switched off; Reeve's goes to a file. Debian's jar does
+# not name all parts of Netty that TLS needs.
+NETTY = ["netty-codec", "netty-resolver", "netty-transport-native-unix-common"]
+APACHE_CLASSPATH = ":".join(f"/usr/share/java/{j}.jar" for j in ["slf4j-nop", "zookeeper", *NETTY])
 APACHE_MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 FILES_WANTED = 65536
 PR_SET_PDEATHSIG = 1
@@ -258,10 +260,9 @@ class Apache(Server):
         with open(config, "w") as f:
             f.write(f"tickTime=2000\nclientPort={self.port}\nclientPortAddress=127.0.0.1\n"
                     f"dataDir={self.dir}/data\nmaxClientCnxns=0\nadmin.enableServer=false\n")
+            f.writelines(f"{k}={v}\n" for k, v in settings.items() if k != "heap_mb")
         heap_mb = settings.get("heap_mb", self.heap_mb)
-        properties = [f"-Dzookeeper.{k}={v}" for k, v in settings.items() if k != "heap_mb"]
-        return ["java", f"-Xmx{heap_mb}m", *properties, "-cp", APACHE_CLASSPATH, APACHE_MAIN,
-                config]
+        return ["java", f"-Xmx{heap_mb}m", "-cp", APACHE_CLASSPATH, APACHE_MAIN, config]
 
     def attach(self, *words):
         """Runs a diagnostic command in the Java process, as jcmd does."""
