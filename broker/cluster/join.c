@@ -5,7 +5,8 @@
 //   CONNECTED, the caches are filled -> register -> elect -> lead, or let another one lead
 //
 // After kill -9 the nodes of the former run live on until its session ends. The port that they name
-// is ours now, so their owner is dead, and they are replaced instead of waited for.
+// is ours now, so their owner is dead, and they are replaced instead of waited for. If the
+// owner registers again, it runs on another machine with the same settings, and this one stops.
 #include <stdlib.h>
 #include <time.h>
 
@@ -113,6 +114,11 @@ static void on_other(void *ctx, const struct reeve_result *r)
     bool read = kznode_get_broker(slice_of(r->data, r->data_len), &a, &other);
     if (r->stat.ephemeral_owner == k->session) {
         enter(k, r->stat.czxid); // the answer to our own request had been lost
+    } else if (read && other.born && other.born < k->born) {
+        kzk_fail(k,
+                 "a broker that was started earlier has the same broker.id=%d and the same "
+                 "address; give each broker its own id and advertised.listeners",
+                 k->self.id);
     } else if (k->own || (read && same_endpoints(&other, &k->self))) {
         reeve_delete_async(k->zk, r->path, r->stat.version, on_removed, k);
     } else if (reeve_now_ms(k->zk) > k->alone_by_ms) {

@@ -5,6 +5,7 @@ import socket
 import time
 
 from brokers import kcat
+from harness import free_port
 
 
 def lines(n, tag="line"):
@@ -87,6 +88,18 @@ def test_without_the_coordination_service(make_server, make_broker):
     kcat(b, "-P", "-t", "new", stdin="after\n")
     assert consume(b, "new") == "after\n"
     b.stop()
+
+
+def test_a_copy_of_a_running_broker_stops(make_server, make_broker):
+    """It takes the registration for one of its own former run, until the other one returns."""
+    same = {"zookeeper": make_server().hosts, "broker_id": 1,
+            "advertised_listeners": f"PLAINTEXT://127.0.0.1:{free_port()}"}
+    first = make_broker(**same)
+    first.wait_logged("registered as broker 1")
+    copy = make_broker(**same)
+    assert copy.process.wait(30) == 1
+    assert "has the same broker.id=1 and the same address" in copy.log()
+    first.stop()
 
 
 def test_a_lost_session(make_server, make_broker):
