@@ -16,7 +16,9 @@ struct kcluster_partition {
     // While it is being reassigned: those of its replicas that are new, and those that will go.
     const int32_t *adding, *removing;
     int32_t adding_n, removing_n;
-    int64_t written; // mzxid of the znode with its state
+    // The mzxid of the znode with its state. A state without a leader keeps that of the state
+    // before, because nobody could check whether its in-sync replicas had crashed in between.
+    int64_t written;
     // The state names this broker as the leader, but is older than a crash in which the broker may
     // have lost records. It counts only if a controller that knows of the new start repeats it.
     bool doubted;

@@ -242,6 +242,7 @@ bool kznode_get_state(struct slice text, struct arena *a, struct kcluster_partit
     json_t *j = parse(text);
     p->leader = (int32_t)number_of(json_object_get(j, "leader"), -1);
     p->leader_epoch = (int32_t)number_of(json_object_get(j, "leader_epoch"), -1);
+    p->written = number_of(json_object_get(j, "reeve_isr_zxid"), p->written);
     bool good = ids_of(json_object_get(j, "isr"), a, &p->isr, &p->isr_n) && p->leader_epoch >= 0;
     json_decref(j);
     return good;
@@ -260,6 +261,9 @@ void kznode_put_state(struct buf *b, const struct kcluster_partition *p, int32_t
     buf_fmt(b, "{\"controller_epoch\":%d,\"leader\":%d,\"version\":1,\"leader_epoch\":%d,\"isr\":",
             controller_epoch, p->leader, p->leader_epoch);
     put_ids(b, p->isr, p->isr_n);
+    if (p->leader < 0 && p->written > 0) {
+        buf_fmt(b, ",\"reeve_isr_zxid\":%lld", (long long)p->written);
+    }
     buf_put_u8(b, '}');
 }
 

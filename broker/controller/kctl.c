@@ -108,6 +108,7 @@ struct kcluster_partition kctl_view(const struct kctl_partition *p, const struct
         .leader = s->leader,
         .leader_epoch = s->epoch,
         .version = p->version,
+        .written = p->written,
         .replicas = p->replicas ? p->replicas->id : NULL,
         .isr = s->isr ? s->isr->id : NULL,
         .adding = p->adding ? p->adding->id : NULL,

@@ -47,7 +47,7 @@ struct kctl_partition {
     struct klist *heirs;
     struct kctl_state is;
     int32_t version; // of the znode that says so; -1: there is none
-    int64_t written; // mzxid of that znode, as it was told last
+    int64_t written; // as in struct kcluster_partition, as it was told last
     enum kctl_trust trust;
     bool writing, checking; // one of them: `next`, or only the version, is under way
     struct kctl_state next;

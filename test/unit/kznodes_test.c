@@ -48,6 +48,24 @@ static void both_parsers_read_the_same_state(void **state)
     }
 }
 
+static void only_a_state_without_a_leader_keeps_its_age(void **state)
+{
+    (void)state;
+    static const int32_t isr[] = {1, 2};
+    for (int32_t leader = -1; leader <= 1; leader++) {
+        struct arena a = {0};
+        struct buf b = {0};
+        struct kcluster_partition p = {
+            .leader = leader, .isr = isr, .isr_n = 2, .written = 0x300000007};
+        kznode_put_state(&b, &p, 7);
+        p.written = 0x400000001;
+        assert_true(kznode_get_state(buf_slice(&b), &a, &p));
+        assert_int_equal(p.written, leader < 0 ? 0x300000007 : 0x400000001);
+        buf_fini(&b);
+        arena_fini(&a);
+    }
+}
+
 static void only_the_path_of_a_state_has_an_index(void **state)
 {
     (void)state;
@@ -85,6 +103,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(both_parsers_read_the_same_state),
+        cmocka_unit_test(only_a_state_without_a_leader_keeps_its_age),
         cmocka_unit_test(only_the_path_of_a_state_has_an_index),
         cmocka_unit_test(a_copy_outlives_the_parsed_topic),
     };
