@@ -187,7 +187,9 @@ static void run_work(struct kstore *s, struct ktask *t, struct kwork *w)
         break;
     case KTASK_FOLLOW: {
         struct plog_appended out;
+        int64_t before = plog_state(p->log).end;
         plog_append_as_follower(p->log, w->follow, s->now, &out);
+        p->unsynced += plog_state(p->log).end - before;
         w->error = out.error;
         break;
     }
@@ -210,11 +212,16 @@ static void run_work(struct kstore *s, struct ktask *t, struct kwork *w)
     }
 }
 
-// Topics with flush.messages: their records are durable before the producer has its answer. All
-// appends of a job to one partition share the sync.
+static bool appends(const struct ktask *t)
+{
+    return t->op == KTASK_APPEND || t->op == KTASK_FOLLOW;
+}
+
+// Topics with flush.messages: their records are durable before the producer has its answer, and
+// before a follower acknowledges them. All appends of a job to one partition share the sync.
 static void flush_appended(struct ktask *t)
 {
-    for (int32_t i = 0; t->op == KTASK_APPEND && i < t->work_n; i++) {
+    for (int32_t i = 0; appends(t) && i < t->work_n; i++) {
         struct kpartition *p = t->work[i].partition;
         if (p->log && p->unsynced >= p->flush_messages) {
             p->unsynced = 0;
@@ -225,7 +232,7 @@ static void flush_appended(struct ktask *t)
 
 static void check_flushed(struct ktask *t)
 {
-    for (int32_t i = 0; t->op == KTASK_APPEND && i < t->work_n; i++) {
+    for (int32_t i = 0; appends(t) && i < t->work_n; i++) {
         struct kwork *w = &t->work[i];
         const struct kpartition *p = w->partition;
         if (w->error || p->flush_messages == INT64_MAX) {

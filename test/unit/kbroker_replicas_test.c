@@ -224,14 +224,15 @@ static void expect(int32_t id, const char *values)
 
 // ---- tests
 
+// *state: the brokers' properties, if they are not the usual ones.
 static int setup(void **state)
 {
-    (void)state;
+    const char *properties = *state ? *state : "replica.lag.time.max.ms=10000\n";
     memset(&w, 0, sizeof(w));
     w.is.leader_epoch = -1;
     w.is.version = -1;
     for (int32_t id = 1; id <= MEMBERS; id++) {
-        w.r[id] = krig_new_member(id, "replica.lag.time.max.ms=10000\n");
+        w.r[id] = krig_new_member(id, properties);
         w.client[id] = krig_connect(w.r[id]);
     }
     for (int32_t id = 1; id <= MEMBERS; id++) {
@@ -265,6 +266,21 @@ static void test_a_follower_has_what_is_acknowledged(void **state)
     expect(1, "a");
     send(2, 1, "b");
     assert_int_equal(answer(2), KERR_NOT_LEADER_OR_FOLLOWER);
+}
+
+static void test_a_follower_syncs_before_it_acknowledges(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 20; i++) {
+        send(1, -1, "a");
+        run();
+        assert_int_equal(answer(1), 0);
+    }
+    krig_crash(w.r[2], true);
+    tell_brokers(2);
+    decide(2, 1, 2);
+    krig_turn(w.r[2]);
+    expect(2, "aaaaaaaaaaaaaaaaaaaa");
 }
 
 static void test_a_follower_takes_over(void **state)
@@ -443,6 +459,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_TWO(test_a_follower_has_what_is_acknowledged),
+        cmocka_unit_test_prestate_setup_teardown(test_a_follower_syncs_before_it_acknowledges,
+                                                 setup, teardown,
+                                                 "log.flush.interval.messages=1\n"),
         WITH_TWO(test_a_follower_takes_over),
         WITH_TWO(test_the_in_sync_replicas_shrink_and_grow),
         WITH_TWO(test_what_is_deleted_does_not_return),
