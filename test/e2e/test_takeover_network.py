@@ -290,10 +290,15 @@ def test_names_that_nobody_answers_for(machines):
 def test_keepalive(machines, on):
     """tcpKeepAlive works for servers and clientTcpKeepAlive for clients. ss shows the timers."""
     e = machines("RRR", config={"tcpKeepAlive": on, "clientTcpKeepAlive": on}).start(leader=3)
+
+    def sockets():
+        return subprocess.check_output(["ip", "netns", "exec", e[3].space, "ss", "-Htno", "state",
+                                        "established"], text=True)
+
     with ensemble.connect(e[3]):
-        text = subprocess.run(["ip", "netns", "exec", e[3].space, "ss", "-Htno", "state",
-                               "established"], capture_output=True, text=True, check=True).stdout
-    lines = text.splitlines()
-    assert len(lines) >= 5      # two for elections, two for learners and one of a client
-    idle = [line for line in lines if "keepalive" in line]
-    assert (len(idle) >= 3) if on else not idle, text
+        # There are two for elections, two for learners and one of a client.
+        assert len(sockets().splitlines()) >= 5
+        if on:  # a socket with unacknowledged data shows another timer
+            harness.poll_until(lambda: sockets().count("keepalive") >= 3, 30, sockets)
+        else:
+            assert "keepalive" not in sockets()
