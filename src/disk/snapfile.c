@@ -115,7 +115,7 @@ static enum snapfile_item next_acl(struct snapfile_parser *p, struct snapfile_va
     return SNAPFILE_ACL;
 }
 
-// Decodes a node without its data. It does not use the record tables, because a start reads
+// Decodes a node without its data. It does not call the record's decoder, because a start reads
 // millions of nodes.
 static void get_node_fixed(const uint8_t *q, struct data_node *n)
 {
