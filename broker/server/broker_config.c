@@ -40,6 +40,14 @@ static void apply(struct kbroker *b, struct slice path)
     }
 }
 
+static struct slice stored_value(const struct kbroker *b, const char *key)
+{
+    char own[32];
+    snprintf(own, sizeof(own), FOLDER "%d", b->self.id);
+    struct slice one = kentity_value(kentities_get(&b->entities, slice_str(own)), key);
+    return one.p ? one : kentity_value(kentities_get(&b->entities, SLICE_LIT(OF_ALL)), key);
+}
+
 // What was set at run time. *source stays if that is nothing.
 static int64_t number_of(const struct kbroker *b, const char *key, int64_t otherwise,
                          int8_t *source)
@@ -60,6 +68,41 @@ static int64_t rate_of(const struct kbroker *b, const char *key)
 {
     int8_t source;
     return number_of(b, key, INT64_MAX, &source);
+}
+
+static int64_t limit_of_listener(const struct kbroker *b, const char *name, const char *key)
+{
+    struct arena a = {0};
+    char *whole = arena_fmt(&a, "listener.name.%s.%s", name, key);
+    for (char *c = whole; *c; c++) {
+        *c = (char)(*c >= 'A' && *c <= 'Z' ? *c + 32 : *c);
+    }
+    int8_t source;
+    int64_t n;
+    const char *in_file = ksettings_own_of_listener(b->set, name, key);
+    n = number_of(b, whole, in_file && ksetting_read_rate(slice_str(in_file), &n) ? n : INT32_MAX,
+                  &source);
+    arena_fini(&a);
+    return n;
+}
+
+struct kconnection_limits kbroker_config_connection_limits(const struct kbroker *b)
+{
+    static const char count[] = "max.connections", rate[] = "max.connection.creation.rate";
+    const struct ksettings *s = b->set;
+    int8_t source;
+    struct slice overrides = stored_value(b, "max.connections.per.ip.overrides");
+    struct kconnection_limits l = {
+        .count_max = number_of(b, count, s->connections_max, &source),
+        .rate_max = number_of(b, rate, s->connection_rate_max, &source),
+        .per_ip_max = number_of(b, "max.connections.per.ip", s->connections_per_ip_max, &source),
+        .per_ip_overrides = overrides.p ? overrides : slice_str(s->connections_per_ip_overrides),
+    };
+    for (size_t i = 0; i < s->listeners_n; i++) {
+        l.of_listener[i].count_max = limit_of_listener(b, s->listeners[i].name, count);
+        l.of_listener[i].rate_max = limit_of_listener(b, s->listeners[i].name, rate);
+    }
+    return l;
 }
 
 int64_t kbroker_config_backoff_ms(const struct kbroker *b, int8_t *source)
@@ -98,6 +141,9 @@ void kbroker_config_on_news(struct kbroker *b)
 
 static bool is_static(struct slice key)
 {
+    if (slice_has_prefix(key, SLICE_LIT("max.connection"))) {
+        return false;
+    }
     for (size_t i = 0; i < ksettings_n; i++) {
         if (slice_eq_str(key, ksettings_rows[i].key)) {
             return !ktopic_setting_of_broker(key) && !slice_eq_str(key, KCONFIG_BACKOFF);

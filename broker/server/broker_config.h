@@ -11,6 +11,18 @@
 
 #define KCONFIG_BACKOFF "log.cleaner.backoff.ms"
 
+// The limits of connections. INT32_MAX stands for no limit.
+struct kconnection_limits {
+    int64_t count_max, rate_max; // max.connections and max.connection.creation.rate
+    struct {
+        int64_t count_max, rate_max;
+    } of_listener[KLISTENERS_MAX]; // the same keys behind listener.name.NAME.
+    int64_t per_ip_max;            // max.connections.per.ip
+    struct slice per_ip_overrides; // for ksetting_next_override(); valid until the next news
+};
+
+// The limits in force. They can only change in kbroker_config_on_news().
+struct kconnection_limits kbroker_config_connection_limits(const struct kbroker *b);
 int64_t kbroker_config_backoff_ms(const struct kbroker *b, int8_t *source); // in force
 // The values in force have changed: all topics follow. After news of a broker's settings.
 void kbroker_config_on_news(struct kbroker *b);

@@ -150,6 +150,20 @@ bool ksetting_next_replica(struct slice *list, int64_t *partition, int64_t *brok
     return read_number(first, partition) && read_number(second, broker);
 }
 
+bool ksetting_next_override(struct slice *list, struct slice *host, int64_t *count)
+{
+    struct slice entry = next_word(list, ',');
+    size_t n = entry.n;
+    while (n && entry.p[n - 1] != ':') { // the last one, since an IPv6 address has several
+        n--;
+    }
+    *host = slice_trim(slice_head(entry, n ? n - 1 : 0));
+    if (host->n >= 2 && host->p[0] == '[' && host->p[host->n - 1] == ']') {
+        *host = slice_of(host->p + 1, host->n - 2);
+    }
+    return host->n && ksetting_read_rate(slice_skip(entry, n), count) && *count <= INT32_MAX;
+}
+
 bool ksetting_read_rate(struct slice text, int64_t *rate)
 {
     return read_number(slice_trim(text), rate) && *rate >= 0;

@@ -173,4 +173,6 @@ bool ktopic_conf_set(struct ktopic_conf *c, const struct ksetting *k, struct sli
 void ktopic_conf_fmt(const struct ktopic_conf *c, const struct ksetting *k, struct buf *b);
 // Takes the first partition:broker off a list of replicas. False: it is malformed.
 bool ksetting_next_replica(struct slice *list, int64_t *partition, int64_t *broker);
+// Takes the first host:count off max.connections.per.ip.overrides. False: it is malformed.
+bool ksetting_next_override(struct slice *list, struct slice *host, int64_t *count);
 bool ksetting_read_rate(struct slice text, int64_t *rate); // false: it is no number from 0 on
