@@ -141,13 +141,15 @@ struct kcluster_news *kcluster_news_of(struct env_job *job); // NULL: it is anot
 void kcluster_news_free(struct kcluster_news **n);
 
 enum kcluster_ask_type {
-    KCLUSTER_CREATE,           // topic, with the replicas of each partition
-    KCLUSTER_GROW,             // topic: more partitions, the old ones included
-    KCLUSTER_CONFIGURE,        // topic: all its settings. number of the answer: their new version
-    KCLUSTER_CONFIGURE_ENTITY, // the same for what KCLUSTER_ENTITY tells
-    KCLUSTER_REASSIGN,         // wishes: other replicas
-    KCLUSTER_PREFER,           // wishes: their first replicas are to lead
-    KCLUSTER_UNCLEAN,          // wishes: any replica is to lead. Only the controller takes it
+    KCLUSTER_CREATE,    // topic, with the replicas of each partition
+    KCLUSTER_GROW,      // topic: more partitions, the old ones included
+    KCLUSTER_CONFIGURE, // topic: all its settings. number of the answer: their new version
+    // topic: what changes of that which KCLUSTER_ENTITY tells. A setting with a null value is
+    // removed. ACLs are added, or removed with removes_acls. The answer is that of CONFIGURE
+    KCLUSTER_CONFIGURE_ENTITY,
+    KCLUSTER_REASSIGN, // wishes: other replicas
+    KCLUSTER_PREFER,   // wishes: their first replicas are to lead
+    KCLUSTER_UNCLEAN,  // wishes: any replica is to lead. Only the controller takes it
     // topic: its name and version, and one partition as its leader wants it
     KCLUSTER_ALTER_ISR,
     KCLUSTER_DELETE,       // topic: its name
@@ -170,6 +172,7 @@ struct kcluster_ask {
     struct arena mem;
     struct kcluster_topic topic;
     int32_t partition; // ALTER_ISR: which one
+    bool removes_acls;
     struct kcluster_wish *wishes;
     int32_t wishes_n;
     struct kcluster_party party;

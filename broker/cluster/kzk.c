@@ -254,6 +254,7 @@ enum err kzk_new(const struct kzk_options *o, struct kzk **to)
     LIST_INIT(&k->told);
     k->leader = -1;
     knames_init(&k->topics, o->env->seed);
+    knames_init(&k->entity_changes, o->env->seed);
     enum err e = start_client(k, o);
     if (e == ERR_OK) {
         e = make_standing(k);
@@ -331,6 +332,7 @@ void kzk_free(struct kzk **kp)
         kzk_free_topic((struct kzk_topic *)x);
     }
     knames_fini(&k->topics);
+    knames_fini(&k->entity_changes);
     k->left = true;
     kzk_end_term(k);
     kctl_out_fini(&k->out);

@@ -126,6 +126,8 @@ struct kzk {
     bool ready;              // the core was told so
     bool beside_kafka;       // a broker of Apache Kafka is registered
 
+    struct knames entity_changes; // entities.c: those that are in progress, by znode
+
     struct buf isr_changes; // notes.c: that are not written yet
     bool left;
 };

@@ -45,12 +45,6 @@ static bool read_path(struct slice path, struct resource *r)
     return r->type != 0;
 }
 
-static bool same(const struct kacl *a, const struct kacl *b)
-{
-    return slice_eq(a->principal, b->principal) && slice_eq(a->host, b->host) &&
-           a->operation == b->operation && a->permission == b->permission;
-}
-
 // ---- filters: those of DescribeAcls and DeleteAcls have the same fields
 
 struct filter {
@@ -143,18 +137,19 @@ void kserve_describe_acls(struct kbroker *b, struct krequest *r)
 
 // ---- changes
 
-static void ask(struct kbroker *b, struct kadmin_item *item, const struct kacl *rules, int32_t n)
+// Adds or removes ACLs of the item's resource.
+static void ask(struct kbroker *b, struct kadmin_item *item, const struct kcluster_setting *acls,
+                int32_t n, bool removes)
 {
     struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_CONFIGURE_ENTITY, item->name);
-    const struct kentity *e = kentities_get(&b->entities, item->name);
     struct kcluster_setting *all = arena_alloc(&ask->mem, (size_t)(n + 1) * sizeof(*all));
     for (int32_t i = 0; i < n; i++) {
-        all[i] = (struct kcluster_setting){arena_copy(&ask->mem, rules[i].principal),
-                                           kacl_fmt(&rules[i], &ask->mem)};
+        all[i] = (struct kcluster_setting){arena_copy(&ask->mem, acls[i].key),
+                                           arena_copy(&ask->mem, acls[i].value)};
     }
     ask->topic.settings = all;
     ask->topic.settings_n = n;
-    ask->topic.settings_version = e ? e->is->settings_version : 0;
+    ask->removes_acls = removes;
     item->is_entity = true;
     kadmin_ask(b, item, ask);
 }
@@ -218,31 +213,20 @@ static void finish_create(struct kbroker *b, struct kadmin *a)
     krequest_answer(b, a->request, c->answer);
 }
 
-// All rules that the request has for one resource, behind those that there are.
+// All ACLs that the request has for one resource. `all` has room for those of the whole request.
 static void create_for(struct kbroker *b, struct krequest *r, const struct creations *c,
-                       struct kadmin_item *item)
+                       struct kadmin_item *item, struct kcluster_setting *all)
 {
     const struct create_acls_request *q = r->msg;
-    const struct kentity *e = kentities_get(&b->entities, item->name);
-    int32_t n = e ? e->acls_n : 0, old = n;
-    struct kacl *all = arena_alloc(&r->mem, (size_t)(n + q->creations_n) * sizeof(*all));
-    memcpy(all, n ? e->acls : all, (size_t)n * sizeof(*all));
+    int32_t n = 0;
     for (int32_t i = 0; i < q->creations_n; i++) {
         const struct create_acls_request_creation *x = &q->creations[i];
-        struct kacl one = {x->principal, x->host, x->operation, x->permission_type};
-        bool there = c->items[i] != item;
-        for (int32_t k = 0; k < n && !there; k++) {
-            there = same(&all[k], &one);
-        }
-        if (!there) {
-            all[n++] = one;
+        if (c->items[i] == item) {
+            struct kacl one = {x->principal, x->host, x->operation, x->permission_type};
+            all[n++] = (struct kcluster_setting){x->principal, kacl_fmt(&one, &r->mem)};
         }
     }
-    if (n == old) {
-        item->done = true;
-    } else {
-        ask(b, item, all, n);
-    }
+    ask(b, item, all, n, false);
 }
 
 void kserve_create_acls(struct kbroker *b, struct krequest *r)
@@ -269,8 +253,10 @@ void kserve_create_acls(struct kbroker *b, struct krequest *r)
         struct resource is = {x->resource_type, x->resource_pattern_type, x->resource_name};
         c->items[i] = item_of(a, path_of(&is, &r->mem));
     }
+    struct kcluster_setting *all =
+        arena_alloc(&r->mem, (size_t)(q->creations_n + 1) * sizeof(*all));
     for (int32_t i = 0; i < a->items_n; i++) {
-        create_for(b, r, c, &a->items[i]);
+        create_for(b, r, c, &a->items[i], all);
     }
     kadmin_wait(b, a, TIMEOUT_MS);
 }
@@ -323,7 +309,7 @@ static void delete_from(struct kbroker *b, struct kadmin *a, const struct kentit
     struct krequest *r = a->request;
     const struct delete_acls_request *q = r->msg;
     struct delete_acls_response *to = a->answer;
-    struct kacl *kept = arena_alloc(&r->mem, (size_t)(e->acls_n + 1) * sizeof(*kept));
+    struct kcluster_setting *gone = arena_alloc(&r->mem, (size_t)(e->acls_n + 1) * sizeof(*gone));
     int32_t n = 0;
     for (int32_t i = 0; i < e->acls_n; i++) {
         bool goes = false;
@@ -335,14 +321,14 @@ static void delete_from(struct kbroker *b, struct kadmin *a, const struct kentit
                 goes = true;
             }
         }
-        if (!goes) {
-            kept[n++] = e->acls[i];
+        if (goes) {
+            gone[n++] = e->is->settings[i];
         }
     }
-    if (n < e->acls_n) {
+    if (n) {
         struct kadmin_item *item = &a->items[a->items_n++];
         item->name = arena_copy(&r->mem, e->is->name);
-        ask(b, item, kept, n);
+        ask(b, item, gone, n, true);
     }
 }
 

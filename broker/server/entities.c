@@ -7,14 +7,15 @@
 
 #define DEFAULTS "<default>" // instead of a name
 
+static const struct slice of_acls = SLICE_LIT("acls/"), of_prefixed = SLICE_LIT("acls/prefixed/");
+
 void kentities_init(struct kentities *es, uint64_t seed)
 {
     knames_init(&es->table, seed);
 }
 
-static void forget(struct kentities *es, struct kentity *e)
+static void free_entity(struct kentity *e)
 {
-    knames_del(&es->table, &e->name);
     kcluster_news_free(&e->told);
     mem_free(e);
 }
@@ -22,18 +23,36 @@ static void forget(struct kentities *es, struct kentity *e)
 void kentities_fini(struct kentities *es)
 {
     size_t i = 0;
-    for (struct kname *x; (x = knames_next(&es->table, &i)); i = 0) { // a deletion moves others
-        forget(es, (struct kentity *)x);
+    for (struct kname *x; (x = knames_next(&es->table, &i));) {
+        free_entity((struct kentity *)x);
     }
     knames_fini(&es->table);
 }
 
-const struct kentity *kentities_get(const struct kentities *es, struct slice path)
+// Earlier releases wrote the ~ in the name of a user or client as it is, and Kafka writes %7E.
+// Returns the entity with the earlier spelling of this path; NULL: there is none.
+static const struct kentity *with_tildes(const struct kentities *es, struct slice path)
 {
-    return (struct kentity *)knames_get(&es->table, path);
+    static const struct slice encoded = SLICE_LIT("%7E");
+    if (slice_has_prefix(path, of_acls) || !path.n || !memchr(path.p, '%', path.n)) {
+        return NULL;
+    }
+    struct buf other = {0};
+    while (path.n) {
+        bool is_tilde = slice_has_prefix(path, encoded);
+        buf_put_u8(&other, is_tilde ? '~' : path.p[0]);
+        path = slice_skip(path, is_tilde ? encoded.n : 1);
+    }
+    const struct kentity *e = (struct kentity *)knames_get(&es->table, buf_slice(&other));
+    buf_fini(&other);
+    return e;
 }
 
-static const struct slice of_acls = SLICE_LIT("acls/"), of_prefixed = SLICE_LIT("acls/prefixed/");
+const struct kentity *kentities_get(const struct kentities *es, struct slice path)
+{
+    const struct kentity *e = with_tildes(es, path);
+    return e ? e : (struct kentity *)knames_get(&es->table, path);
+}
 
 // A rule that cannot be read must not open anything, so it denies its principal everything.
 static void read_acls(struct kbroker *b, struct kentity *e)
@@ -58,7 +77,8 @@ void kentities_on_news(struct kbroker *b, struct kcluster_news *n)
     if (e) {
         kthrottle_on_entity(b, e, false);
         b->acl_prefixes -= slice_has_prefix(e->is->name, of_prefixed);
-        forget(es, e);
+        knames_del(&es->table, &e->name);
+        free_entity(e);
     }
     b->topics_changed = true; // somebody may wait for it
     bool of_broker = kbroker_config_is(n->topic->name);
@@ -105,7 +125,7 @@ static bool is_plain(uint8_t c)
 {
     uint8_t letter = c | 0x20;
     return (letter >= 'a' && letter <= 'z') || (c >= '0' && c <= '9') || c == '.' || c == '-' ||
-           c == '_' || c == '~';
+           c == '_';
 }
 
 struct slice kentity_encode(struct slice name, struct arena *a)
@@ -146,37 +166,20 @@ struct slice kentity_decode(struct slice part, struct arena *a)
 
 // ---- changes
 
-static bool is_changed(const struct kentity_change *changes, int32_t n, struct slice key)
-{
-    for (int32_t i = 0; i < n; i++) {
-        if (slice_eq(changes[i].key, key)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void kentity_ask(struct kbroker *b, struct kadmin_item *i, struct slice path,
                  const struct kentity_change *changes, int32_t n)
 {
-    struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_CONFIGURE_ENTITY, path);
     const struct kentity *e = kentities_get(&b->entities, path);
-    int32_t old = e ? e->is->settings_n : 0;
-    struct kcluster_setting *all = arena_alloc(&ask->mem, (size_t)(old + n + 1) * sizeof(*all));
-    ask->topic.settings = all;
-    for (int32_t k = 0; k < old; k++) {
-        const struct kcluster_setting *s = &e->is->settings[k];
-        if (!is_changed(changes, n, s->key)) {
-            all[ask->topic.settings_n++] = (struct kcluster_setting){
-                arena_copy(&ask->mem, s->key), arena_copy(&ask->mem, s->value)};
-        }
-    }
+    struct kcluster_ask *ask =
+        kadmin_make_ask(b, KCLUSTER_CONFIGURE_ENTITY, e ? e->is->name : path);
+    struct kcluster_setting *all = arena_alloc(&ask->mem, (size_t)(n + 1) * sizeof(*all));
     for (int32_t k = 0; k < n; k++) {
-        if (changes[k].value.p) {
-            all[ask->topic.settings_n++] = (struct kcluster_setting){
-                arena_copy(&ask->mem, changes[k].key), arena_copy(&ask->mem, changes[k].value)};
-        }
+        struct slice value = changes[k].value;
+        all[k] = (struct kcluster_setting){arena_copy(&ask->mem, changes[k].key),
+                                           value.p ? arena_copy(&ask->mem, value) : SLICE_NULL};
     }
+    ask->topic.settings = all;
+    ask->topic.settings_n = n;
     i->name = path;
     i->is_entity = true;
     kadmin_ask(b, i, ask);

@@ -343,9 +343,9 @@ static void test_create(void **state)
     assert_int_equal(r->asks_n, before + 1);
     const struct kcluster_topic *t = &r->asks[before]->topic;
     assert_true(slice_eq_str(t->name, "acls/literal/Topic/t"));
-    assert_int_equal(t->settings_n, 3);
-    assert_true(slice_eq_str(t->settings[0].key, "User:ANONYMOUS"));
-    assert_true(slice_eq_str(t->settings[2].value, "Deny Read *"));
+    assert_int_equal(t->settings_n, 2);
+    assert_true(slice_eq_str(t->settings[0].key, "User:a"));
+    assert_true(slice_eq_str(t->settings[1].value, "Deny Read *"));
     krig_free(&r);
 }
 

@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+"""ACLs and quotas in their znodes: changes at the same time, and what Kafka finds there."""
+import json
+
+import pytest
+from harness import poll_until
+from kazoo.client import KazooClient
+from kwire import Conn
+
+TOPIC, LITERAL, READ, ALLOW, ANY = 2, 3, 3, 3, 1
+INVALID_REQUEST, TOPIC_AUTHORIZATION_FAILED = 42, 29
+AUTHORIZER = {"authorizer_class_name": "kafka.security.authorizer.AclAuthorizer",
+              "allow_everyone_if_no_acl_found": "true"}
+
+
+@pytest.fixture
+def cluster(make_server, make_broker):
+    """Two brokers, and a client of their coordination service."""
+    server = make_server({"tickTime": 500})
+    both = [make_broker(zookeeper=server.hosts, broker_id=i, **AUTHORIZER) for i in (1, 2)]
+    zk = KazooClient(server.hosts)
+    zk.start()
+    yield both, zk
+    zk.stop()
+
+
+def creation(principal, topic="t"):
+    return {"resource_type": TOPIC, "resource_name": topic, "resource_pattern_type": LITERAL,
+            "principal": principal, "host": "*", "operation": READ, "permission_type": ALLOW}
+
+
+def deletion(principal):
+    return {"resource_type_filter": TOPIC, "resource_name_filter": "t",
+            "pattern_type_filter": LITERAL, "principal_filter": principal, "host_filter": None,
+            "operation": ANY, "permission_type": ANY}
+
+
+def quota(user, key, value):
+    return {"entries": [{"entity": [{"entity_type": "user", "entity_name": user}],
+                         "ops": [{"key": key, "value": value, "remove": False}]}]}
+
+
+def at_once(brokers, requests):
+    """Sends each request on a connection of its own, then reads the responses."""
+    conns = [Conn(brokers[i % len(brokers)].port) for i in range(len(requests))]
+    for c, (name, version, values) in zip(conns, requests):
+        c.send(c.frame(name, version, values))
+    return [c.answer(name, version) for c, (name, version, _) in zip(conns, requests)]
+
+
+def principals(zk):
+    return {acl["principal"] for acl in json.loads(zk.get("/kafka-acl/Topic/t")[0])["acls"]}
+
+
+def test_changes_of_one_znode_at_the_same_time_all_count(cluster):
+    brokers, zk = cluster
+    first, second = ([f"User:{x}{i}" for i in range(20)] for x in "ab")
+    got = at_once(brokers, [("create_acls", 1, {"creations": [creation(p)]}) for p in first])
+    assert [r["results"][0]["error_code"] for r in got] == [0] * 20
+    assert principals(zk) == set(first)
+
+    # Each ACL is deleted at the broker that has created it, which therefore knows it.
+    at_once(brokers, [("delete_acls", 1, {"filters": [deletion(p)]}) for p in first] +
+            [("create_acls", 1, {"creations": [creation(p)]}) for p in second])
+    assert principals(zk) == set(second)
+
+    keys = ["producer_byte_rate", "consumer_byte_rate", "request_percentage"]
+    at_once(brokers, [("alter_client_quotas", 0, quota("ann", key, 50.0)) for key in keys])
+    assert set(json.loads(zk.get("/config/users/ann")[0])["config"]) == set(keys)
+
+
+def test_what_a_znode_cannot_hold_is_refused(cluster):
+    brokers, zk = cluster
+    c = Conn(brokers[0].port)
+
+    def create(names):
+        got = c.ask("create_acls", 1, {"creations": [creation(p) for p in names]})
+        return {r["error_code"] for r in got["results"]}
+
+    assert create(["User:ann"]) == {0}
+    assert create([f"User:{i}" + "x" * 1500 for i in range(900)]) == {INVALID_REQUEST}
+    assert create(["User:a\0b"]) == {INVALID_REQUEST}
+    assert principals(zk) == {"User:ann"}
+
+
+def test_acls_that_cannot_be_read_deny_and_are_kept(cluster):
+    brokers, zk = cluster
+    c = Conn(brokers[0].port)
+    cut = b'{"version":1,"acls":[{"principal":"User:*","permissionType":"Deny"'
+    zk.create("/kafka-acl/Topic/t", cut, makepath=True)
+    asked = {"topics": [{"name": "t"}], "allow_auto_topic_creation": False}
+    poll_until(lambda: c.ask("metadata", 4, asked)["topics"][0]["error_code"] ==
+               TOPIC_AUTHORIZATION_FAILED, 20, "the topic is denied")
+    got = c.ask("create_acls", 1, {"creations": [creation("User:ann")]})
+    assert got["results"][0]["error_code"] == INVALID_REQUEST
+    assert zk.get("/kafka-acl/Topic/t")[0] == cut
+
+
+def test_a_tilde_is_written_as_kafka_writes_it_and_found_in_both_spellings(cluster):
+    brokers, zk = cluster
+    c = Conn(brokers[0].port)
+    zk.create("/config/users/old~user", b'{"version":1,"config":{"producer_byte_rate":"7"}}')
+    everybody = {"components": [], "strict": False}
+    poll_until(lambda: c.ask("describe_client_quotas", 0, everybody)["entries"], 20, "the quota")
+    for user in ("old~user", "new~user"):
+        got = c.ask("alter_client_quotas", 0, quota(user, "consumer_byte_rate", 9.0))
+        assert got["entries"][0]["error_code"] == 0
+    assert sorted(zk.get_children("/config/users")) == ["new%7Euser", "old~user"]
+    described = {e["entity"][0]["entity_name"]: len(e["values"])
+                 for e in c.ask("describe_client_quotas", 0, everybody)["entries"]}
+    assert described == {"old~user": 2, "new~user": 1}
