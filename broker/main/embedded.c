@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/main/embedded.h"
 
+#include <errno.h>
 #include <pthread.h>
+#include <stdatomic.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
 
 #include "base/mem.h"
+#include "client/connector.h"
 #include "config/config.h"
 #include "node/node.h"
 #include "os/env_uv.h"
@@ -14,8 +19,69 @@ struct embedded {
     struct config config;
     pthread_t thread;
     bool runs;
+    _Atomic bool ended;  // its loop takes no more messages
     struct env_job stop; // the message that ends it
+    struct env_ops ops;  // those of Linux, but for listeners
 };
+
+// The message that brings the server's end of a new connection.
+struct arrival {
+    struct env_job message; // first; its owner is the struct embedded
+    int fd;
+};
+
+static const struct net_addr loopback = {.family = 4, .ip = {127, 0, 0, 1}};
+
+static enum err listen_nowhere(struct env *env, const struct net_addr *at,
+                               enum env_security security, int backlog, uint32_t *listener,
+                               struct net_addr *bound)
+{
+    (void)env, (void)security, (void)backlog;
+    *listener = 0;
+    *bound = *at;
+    return ERR_OK;
+}
+
+static void unlisten_nowhere(struct env *env, uint32_t listener)
+{
+    (void)env, (void)listener;
+}
+
+static int connect_inside(void *ctx)
+{
+    struct embedded *e = ctx;
+    int ends[2];
+    if (e->ended) {
+        errno = ECONNREFUSED;
+        return -1;
+    }
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends)) {
+        return -1;
+    }
+    struct arrival *a = mem_alloc(sizeof(*a));
+    *a = (struct arrival){.message.owner = e, .fd = ends[1]};
+    e->env->ops->post(e->env, &a->message);
+    return ends[0];
+}
+
+void embedded_admit(struct embedded *e, struct reeve *zk)
+{
+    client_use_connector(zk, connect_inside, e);
+}
+
+static void on_arrival(struct embedded *e, const struct env_event *ev)
+{
+    struct arrival *a = (struct arrival *)ev->job;
+    struct env_event accepted = {.type = ENV_ACCEPT,
+                                 .now = ev->now,
+                                 .wall = ev->wall,
+                                 .conn = env_uv_adopt(e->env, a->fd),
+                                 .accept = {.peer = loopback, .local = loopback}};
+    mem_free(a);
+    if (accepted.conn) {
+        node_step(e->node, &accepted);
+    }
+}
 
 // Signals are for the whole process, and the broker, which needs this service to leave the cluster,
 // stops first. So only embedded_stop() ends it.
@@ -25,6 +91,8 @@ static void step(void *ctx, const struct env_event *ev)
     struct env_event stop = {.type = ENV_STOP, .now = ev->now, .wall = ev->wall};
     if (ev->type == ENV_JOB_DONE && ev->job == &e->stop) {
         node_step(e->node, &stop);
+    } else if (ev->type == ENV_JOB_DONE && ev->job->owner == e) {
+        on_arrival(e, ev);
     } else if (ev->type != ENV_STOP) {
         node_step(e->node, ev);
     }
@@ -45,6 +113,7 @@ static void *run(void *ctx)
 {
     struct embedded *e = ctx;
     env_uv_run(e->env, &(struct env_uv_user){e, step, turn, stopped});
+    e->ended = true;
     return NULL;
 }
 
@@ -57,15 +126,27 @@ static enum err configure(struct config *c, const char *dir, struct buf *why)
         e = config_set(c, SLICE_LIT("clientPort"), SLICE_LIT("0"), why);
     }
     if (e == ERR_OK) {
-        e = config_set(c, SLICE_LIT("clientPortAddress"), SLICE_LIT("127.0.0.1"), why);
-    }
-    if (e == ERR_OK) {
         e = config_set(c, SLICE_LIT("admin.enableServer"), SLICE_LIT("false"), why);
     }
     if (e == ERR_OK) {
         e = config_finish(c, &warnings, why);
     }
     buf_fini(&warnings);
+    return e;
+}
+
+// Also a folder that an earlier release has made, whose files everybody may read.
+static enum err close_folder(struct env *env, const char *dir, struct buf *why)
+{
+    enum err e = env->ops->make_dir(env, dir);
+    struct stat is;
+    if (e) {
+        buf_fmt(why, "cannot create %s: %s", dir, err_text(e));
+    } else if (chmod(dir, S_IRWXU) && (stat(dir, &is) || (is.st_mode & S_IRWXO))) {
+        buf_fmt(why, "%s is open to all users, and only its owner can change that: chmod o= %s",
+                dir, dir);
+        e = ERR_DENIED;
+    }
     return e;
 }
 
@@ -76,7 +157,14 @@ enum err embedded_start(const char *dir, struct embedded **to)
     *to = e;
     enum err err = env_uv_new(LOG_WARN, &e->env);
     if (err == ERR_OK) {
+        e->ops = *e->env->ops;
+        e->ops.listen = listen_nowhere;
+        e->ops.unlisten = unlisten_nowhere;
+        e->env->ops = &e->ops;
         err = configure(&e->config, dir, &why);
+    }
+    if (err == ERR_OK) {
+        err = close_folder(e->env, dir, &why);
     }
     if (why.n) {
         log_error(&e->env->log, "coordination service: %.*s", SLICE_ARG(buf_slice(&why)));
@@ -95,11 +183,6 @@ enum err embedded_start(const char *dir, struct embedded **to)
     return err;
 }
 
-uint16_t embedded_port(const struct embedded *e)
-{
-    return node_client_addr(e->node)->port;
-}
-
 void embedded_stop(struct embedded **ep)
 {
     struct embedded *e = *ep;
@@ -107,8 +190,10 @@ void embedded_stop(struct embedded **ep)
     if (!e) {
         return;
     }
-    if (e->runs) {
+    if (e->runs && !e->ended) {
         e->env->ops->post(e->env, &e->stop);
+    }
+    if (e->runs) {
         pthread_join(e->thread, NULL);
     }
     if (e->node) {

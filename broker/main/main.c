@@ -18,7 +18,6 @@
 struct program {
     const struct options *options;
     struct env *env;
-    struct embedded *embedded;
     struct kprogram run;
     char host_name[256];
     bool failed;
@@ -76,10 +75,10 @@ static enum err start(struct program *p)
         e = kprogram_open(&p->run);
     }
     if (e == ERR_OK && p->options->embedded) {
-        e = embedded_start(p->options->coordination, &p->embedded);
+        e = embedded_start(p->options->coordination, &p->run.embedded);
     }
     if (e == ERR_OK) {
-        e = kprogram_join(&p->run, p->embedded ? embedded_port(p->embedded) : 0);
+        e = kprogram_join(&p->run);
     }
     if (e == ERR_OK) {
         env_uv_catch_signals(p->env);
@@ -92,6 +91,7 @@ static enum err start(struct program *p)
 static int serve(const struct options *o, const struct buf *warnings)
 {
     process_prepare();
+    process_close_files_to_others();
     struct program p = {.options = o};
     if (env_uv_new(LOG_INFO, &p.env)) {
         return 1;
@@ -103,7 +103,7 @@ static int serve(const struct options *o, const struct buf *warnings)
     }
     p.failed |= !runs;
     p.failed |= kprogram_end(&p.run, runs ? !p.failed : p.run.was_clean) != ERR_OK;
-    embedded_stop(&p.embedded);
+    embedded_stop(&p.run.embedded);
     env_uv_free(&p.env);
     return p.failed;
 }

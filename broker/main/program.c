@@ -46,11 +46,9 @@ static long protocol_of(const char *text)
     return minor < 100 && (!*end || *end == '.' || *end == '-') ? major * 100 + minor : -1;
 }
 
-static enum err reach_cluster(struct kprogram *p, uint16_t own_port)
+static enum err reach_cluster(struct kprogram *p)
 {
     const struct ksettings *s = p->set;
-    char own[32];
-    snprintf(own, sizeof(own), "127.0.0.1:%u", own_port);
     enum { PROTOCOL_TOPIC_IDS = 208 };
     long protocol = protocol_of(s->protocol_version);
     if (protocol < 0) {
@@ -60,14 +58,14 @@ static enum err reach_cluster(struct kprogram *p, uint16_t own_port)
         return ERR_INVALID;
     }
     struct kzk_options o = {.env = p->env,
-                            .connect = own_port ? own : s->zookeeper_connect,
+                            .connect = p->embedded ? "127.0.0.1" : s->zookeeper_connect,
                             .session_ms = (int32_t)s->session_ms,
                             .connect_ms = (int32_t)s->connect_ms,
-                            .own = own_port != 0,
+                            .own = p->embedded != NULL,
                             .abstains = !s->eligible,
                             .keeps_topics = !s->delete_topics,
-                            .protects = s->zk_set_acl,
-                            .secure = own_port ? NULL : p->secure,
+                            .protects = s->zk_set_acl && !p->embedded, // nobody else reaches it
+                            .secure = p->secure,
                             .secure_ctx = p,
                             .no_topic_ids = protocol < PROTOCOL_TOPIC_IDS,
                             .unclean = s->topic.unclean_election,
@@ -86,9 +84,9 @@ static enum err find_self(struct kprogram *p)
     return id < 0 ? kzk_new_broker_id(p->kzk, &p->self.id) : ERR_OK;
 }
 
-enum err kprogram_join(struct kprogram *p, uint16_t own_port)
+enum err kprogram_join(struct kprogram *p)
 {
-    enum err e = reach_cluster(p, own_port);
+    enum err e = reach_cluster(p);
     if (e == ERR_OK) {
         e = find_self(p);
     }

@@ -13,6 +13,9 @@ struct kprogram {
     const struct ksettings *set;
     const char *host_name;
     kzk_secure_fn *secure; // is given this struct; may be NULL
+    // The coordination service inside of this process, to which `secure` connects the client.
+    // NULL: the settings name one.
+    struct embedded *embedded;
 
     struct plog_dir **dirs;
     size_t dirs_n; // that are open
@@ -24,8 +27,8 @@ struct kprogram {
 
 // Opens and locks the log directories. This comes first, so that no other broker uses them.
 must_check enum err kprogram_open(struct kprogram *p);
-// Waits for the coordination service, makes the core, and begins to register it. own_port: of an
-// embedded coordination service; 0: the settings name one. A failure has been logged.
-must_check enum err kprogram_join(struct kprogram *p, uint16_t own_port);
+// Waits for the coordination service, makes the core, and begins to register it. A failure has been
+// logged.
+must_check enum err kprogram_join(struct kprogram *p);
 // Ends whatever has started. clean: the logs are as a clean stop leaves them.
 must_check enum err kprogram_end(struct kprogram *p, bool clean);

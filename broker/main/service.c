@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "broker/main/embedded.h"
 #include "broker/main/options.h"
 #include "broker/main/program.h"
 #include "reeve/kerberos.h"
@@ -94,6 +95,10 @@ static bool use_login(const struct kprogram *p, struct reeve *zk)
 enum err service_secure(void *program, struct reeve *zk)
 {
     const struct kprogram *p = program;
+    if (p->embedded) {
+        embedded_admit(p->embedded, zk);
+        return ERR_OK;
+    }
     bool is_known = use_login(p, zk) || (p->set->zk_tls && *p->set->zk_key_store);
     if (p->set->zk_set_acl && !is_known) {
         log_error(&p->env->log, "zookeeper.set.acl=true needs a login in the section Client of the "

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // TLS and the login for the broker's connection to the coordination service, from Kafka's settings:
-// zookeeper.ssl.*, and the section Client of the JAAS file.
+// zookeeper.ssl.*, and the section Client of the JAAS file. An embedded service needs neither.
 #pragma once
 
 #include "broker/cluster/kzk.h"

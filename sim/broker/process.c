@@ -29,7 +29,7 @@ static enum err start(struct host *h)
     if (!b->run.was_clean) {
         truth_on_crash(truth, b->id, false);
     }
-    b->started = e == ERR_OK && kprogram_join(&b->run, 0) == ERR_OK;
+    b->started = e == ERR_OK && kprogram_join(&b->run) == ERR_OK;
     if (b->started && h->stopping) { // the signal came during the start
         host_post(h, (struct inbox_item){.kind = INBOX_STOP});
     }

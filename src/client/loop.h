@@ -31,6 +31,7 @@
 #include "client/alloc.h"
 #include "client/cipher.h"
 #include "client/client.h"
+#include "client/connector.h"
 
 enum { LOOP_ADDRESSES_MAX = 8 }; // of one name; further ones are not tried
 
@@ -111,7 +112,9 @@ struct loop {
     bool no_shuffle;
     bool no_ticket; // for the last lookup; only the first failure in a row is a warning
     uint64_t serial;
-    struct reeve_cipher cipher; // open NULL: plaintext
+    struct reeve_cipher cipher;     // open NULL: plaintext
+    client_connector_fn *connector; // NULL: addresses are dialed
+    void *connector_ctx;
     struct resolver *resolver;
     struct loop_link links[ENGINE_LINKS_MAX];
 

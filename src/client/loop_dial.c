@@ -12,6 +12,7 @@
 
 #include <netinet/tcp.h>
 
+#include "client/client_internal.h"
 #include "client/loop.h"
 
 enum { NEXT_ADDRESS_MS = 250 };
@@ -25,20 +26,37 @@ static size_t under_way(const struct loop_link *k)
     return n;
 }
 
+void client_use_connector(struct reeve *zk, client_connector_fn *connector, void *ctx)
+{
+    struct loop *l = zk->driver.ctx;
+    l->connector = connector;
+    l->connector_ctx = ctx;
+}
+
+// Returns a socket that has begun to connect, or -1 with errno set.
+static int connect_to(const struct loop_address *a)
+{
+    int fd = socket(a->to.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return -1;
+    }
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    if (connect(fd, (const struct sockaddr *)&a->to, a->len) && errno != EINPROGRESS) {
+        int error = errno;
+        close(fd);
+        errno = error;
+        return -1;
+    }
+    return fd;
+}
+
 // Starts to connect without waiting. epoll always reports the result, even if the socket connects
 // at once.
 static bool try_address(struct loop *l, struct loop_link *k, size_t i)
 {
-    const struct loop_address *a = &k->addresses.v[i];
-    int fd = socket(a->to.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int fd = l->connector ? l->connector(l->connector_ctx) : connect_to(&k->addresses.v[i]);
     if (fd < 0) {
         loop_link_explain(k, errno);
-        return false;
-    }
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
-    if (connect(fd, (const struct sockaddr *)&a->to, a->len) && errno != EINPROGRESS) {
-        loop_link_explain(k, errno);
-        close(fd);
         return false;
     }
     if (!loop_socket_add(l, &k->sockets[i], fd, EPOLLOUT)) {
@@ -131,7 +149,7 @@ void loop_dial_event(struct loop *l, uint32_t link, struct loop_socket *s)
     if (getsockopt(s->fd, SOL_SOCKET, SO_ERROR, &error, &n)) {
         error = errno;
     }
-    if (error == 0 && is_to_itself(s->fd)) {
+    if (error == 0 && !l->connector && is_to_itself(s->fd)) {
         error = ECONNREFUSED;
     }
     if (error) {

@@ -9,6 +9,7 @@
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -76,6 +77,11 @@ void process_prepare(void)
     // No reserve above the heap until process_settle(). calloc() would clear it, and so make memory
     // resident that an idle server never uses.
     mallopt(M_TOP_PAD, 0);
+}
+
+void process_close_files_to_others(void)
+{
+    umask(umask(S_IRWXO) | S_IRWXO);
 }
 
 void process_settle(void)

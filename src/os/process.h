@@ -8,6 +8,9 @@
 void process_hold_standard_fds(void);
 // Takes as many descriptors as the system allows, and sets the allocator up for long runs.
 void process_prepare(void);
+// Files and folders that the process creates from now on give no rights to other users than its
+// own and those of its group.
+void process_close_files_to_others(void);
 // The start is over, and the heap may grow in larger steps. env_uv_run() calls it.
 void process_settle(void);
 // Tells systemd that the service has started (Type=notify). Does nothing under other managers.

@@ -158,8 +158,9 @@ static void set_leaving(struct env_uv *e, struct conn *c, enum conn_state to)
 static void settle(struct env_uv *e, struct conn *c)
 {
     for (int i = 0; i < DRAIN_READS; i++) {
-        // MSG_TRUNC discards the bytes, so the data of the present event stays as it is.
-        ssize_t n = recv(c->stream.fd, e->buffers.plain.p, LIMIT_READ_CHUNK, MSG_TRUNC);
+        // Not into the shared buffer, which has the data of the present event.
+        uint8_t discarded[LIMIT_READ_CHUNK];
+        ssize_t n = recv(c->stream.fd, discarded, sizeof(discarded), MSG_TRUNC);
         if (n < 0 && errno == EAGAIN) {
             break;
         }
@@ -398,6 +399,11 @@ uint32_t sock_adopt(struct env_uv *e, struct stream s)
     }
     enter(e, c);
     return c->id;
+}
+
+uint32_t env_uv_adopt(struct env *env, int fd)
+{
+    return sock_adopt(env_uv_of(env), (struct stream){.fd = fd});
 }
 
 // ---- life
