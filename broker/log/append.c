@@ -318,7 +318,7 @@ static void append(struct plog *log, uint8_t *batch, size_t n, const struct kbat
 }
 
 static void append_checked(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoch,
-                           struct wall now, struct plog_appended *r)
+                           bool continues, struct wall now, struct plog_appended *r)
 {
     *r = (struct plog_appended){.base_offset = -1, .last_offset = -1, .append_time_ms = -1};
     struct kbatch b;
@@ -328,7 +328,9 @@ static void append_checked(struct plog *log, uint8_t *batch, size_t n, int32_t l
         if (has_gathered(log, b.producer_id)) {
             plog_append_end(log);
         }
-        r->error = plog_producers_check(&log->producers, &b, &sent);
+        r->error = continues && !plog_producers_find(&log->producers, b.producer_id)
+                       ? KERR_OUT_OF_ORDER_SEQUENCE_NUMBER
+                       : plog_producers_check(&log->producers, &b, &sent);
     }
     if (r->error) {
         return;
@@ -353,16 +355,16 @@ static void append_checked(struct plog *log, uint8_t *batch, size_t n, int32_t l
 }
 
 int64_t plog_append_later(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoch,
-                          struct wall now, struct plog_appended *r)
+                          bool continues, struct wall now, struct plog_appended *r)
 {
-    append_checked(log, batch, n, leader_epoch, now, r);
+    append_checked(log, batch, n, leader_epoch, continues, now, r);
     return next_offset(log);
 }
 
 void plog_append(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoch, struct wall now,
                  struct plog_appended *r)
 {
-    plog_append_later(log, batch, n, leader_epoch, now, r);
+    plog_append_later(log, batch, n, leader_epoch, false, now, r);
     plog_append_end(log);
 }
 

@@ -157,9 +157,10 @@ void plog_append(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoc
 
 // The same for several batches in a row, of which the small ones share a write. *r is complete when
 // plog_append_end() returns, which must come before any other call for this log but plog_state().
-// Returns the offset behind this batch, if all goes well. [cache]
+// continues: the batch is known not to be its producer's first, so it is out of order if the log
+// does not know that producer. Returns the offset behind this batch, if all goes well. [cache]
 int64_t plog_append_later(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoch,
-                          struct wall now, struct plog_appended *r);
+                          bool continues, struct wall now, struct plog_appended *r);
 void plog_append_end(struct plog *log);
 
 // Batches as the leader of this partition sent them, whole ones, appended byte for byte. The first

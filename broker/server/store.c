@@ -120,8 +120,8 @@ static void begin_appends(struct kstore *s, struct ktask *t)
         struct kwork *w = &t->work[i];
         struct plog *log = w->partition->log;
         if (log) {
-            w->is.end = plog_append_later(log, w->append.batch, w->append.n, w->epoch, s->now,
-                                          &w->append.out);
+            w->is.end = plog_append_later(log, w->append.batch, w->append.n, w->epoch,
+                                          w->append.continues, s->now, &w->append.out);
         } else {
             w->error = KERR_KAFKA_STORAGE_ERROR;
         }

@@ -139,6 +139,7 @@ struct kwork {
         struct {
             uint8_t *batch;
             size_t n;
+            bool continues; // see plog_append_later()
             struct plog_appended out;
         } append;
         struct {
