@@ -1,5 +1,90 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Every limit of reeve-broker that a client or an operator can reach and that is not a setting,
-// with its reason. Settings are in server/settings.def.
+// with its reason. Settings are in server/settings.def. docs/broker/limits.md has a row for each.
 #pragma once
+
+// ---- one request
+
+enum {
+    // The older encoding cannot hold a longer string, and Kafka refuses it in the newer one, too.
+    KLIMIT_STRING_BYTES = 32767,
+    // Elements of all arrays. A request that names every partition of a large cluster has fewer.
+    KLIMIT_REQUEST_ITEMS = 200000,
+    // The same for a controller of Apache Kafka, which lists the replicas of all partitions.
+    KLIMIT_CONTROLLER_ITEMS = 4000000,
+    // All strings and byte arrays except records. Handlers hash and copy them.
+    KLIMIT_REQUEST_TEXT_BYTES = 16 << 20,
+    // Names, counted once for each element below them. Handlers look up a topic for each of its
+    // partitions, and the record of each offset repeats the group id.
+    KLIMIT_REQUEST_KEY_BYTES = 32 << 20,
+    // Clients send none.
+    KLIMIT_HEADER_TAGS = 100,
+    // The default of Kafka's sasl.server.max.receive.size.
+    KLIMIT_LOGIN_REQUEST_BYTES = 512 << 10,
+    // Without the records of a Fetch response, which have the next limit.
+    KLIMIT_RESPONSE_BYTES = 64 << 20,
+    // Of records in one response, whatever the client allows. It fetches again at once.
+    KLIMIT_FETCH_BYTES = 8 << 20,
+    // Of the records of one batch after decompression.
+    KLIMIT_BATCH_PLAIN_BYTES = 64 << 20,
+    // Of ACLs, SCRAM credentials, or the settings of one resource. Each is compared with the
+    // others.
+    KLIMIT_CHANGES = 1000,
+};
+
+// ---- one connection
+
+enum {
+    // Above each of these three the connection is not read. Most clients have 5 requests in flight.
+    KLIMIT_CONN_REQUESTS = 64,
+    KLIMIT_CONN_REQUEST_BYTES = 32 << 20,
+    KLIMIT_CONN_UNSENT_BYTES = 1 << 20,
+    // After so much work for one connection, the others come first.
+    KLIMIT_CONN_TURN_US = 2000,
+};
+
+// ---- all connections
+
+enum {
+    // After so much work for requests, the broker looks for new ones.
+    KLIMIT_TURN_US = 10000,
+    // Of large requests that are being received: after the login, and before it.
+    KLIMIT_RECEIVING_BYTES = 128 << 20,
+    KLIMIT_RECEIVING_LOGIN_BYTES = 16 << 20,
+    // While others wait for that memory, a client may pause within its request for the first of
+    // these times, and may take the second for all of it.
+    KLIMIT_RECEIVE_PAUSE_MS = 1000,
+    KLIMIT_RECEIVE_MS = 5000,
+    // Of requests that wait for their responses.
+    KLIMIT_REQUESTS_BYTES = 256 << 20,
+    // Of responses that clients have not read. Consumers may fill half of it.
+    KLIMIT_RESPONSES_BYTES = 256 << 20,
+    // How long a connection may hold much of one of these two while it is short.
+    KLIMIT_HOLD_MS = 10000,
+};
+
+// ---- what outlives a request
+
+enum {
+    // The znode of a topic lists them all, and a znode holds 1 MB.
+    KLIMIT_TOPIC_PARTITIONS = 10000,
+    // Topics that are being created automatically at one time.
+    KLIMIT_AUTO_CREATIONS = 1000,
+    // Of the name of an ACL's resource, of a principal, a host, a user or a client id that is
+    // stored in the cluster. Some are parts of a znode's path.
+    KLIMIT_STORED_NAME_BYTES = 900,
+    // Of all cached fetch sessions: about half a million partitions.
+    KLIMIT_FETCH_SESSIONS_BYTES = 128 << 20,
+    // Of the accounts of quotas. Clients choose their ids, and each id may get an account.
+    KLIMIT_QUOTA_ACCOUNTS_BYTES = 16 << 20,
+    // Assignors that one member of a group offers. Clients have up to five.
+    KLIMIT_MEMBER_PROTOCOLS = 100,
+    // Of members with their subscriptions and assignments, pending members included. The leader
+    // of a group gets all subscriptions in one response.
+    KLIMIT_GROUP_MEMBERS_BYTES = 24 << 20,
+    KLIMIT_MEMBERS_BYTES = 256 << 20,
+    // Of committed offsets, each about 200 bytes. A group is described or deleted in one step.
+    KLIMIT_GROUP_OFFSETS_BYTES = 32 << 20,
+    KLIMIT_OFFSETS_BYTES = 1 << 30,
+};
