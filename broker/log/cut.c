@@ -48,6 +48,7 @@ enum err plog_remove_segments(struct plog *log, size_t from, size_t to)
 
 static void clamp(struct plog *log, int64_t end)
 {
+    plog_forget_damage(log, end);
     log->end = end;
     log->start = log->start < end ? log->start : end;
     log->high_watermark = log->high_watermark < end ? log->high_watermark : end;
@@ -103,6 +104,7 @@ enum err plog_truncate(struct plog *log, int64_t offset)
         return ERR_IO;
     }
     if (offset >= log->end) { // an epoch may have begun there, without a record
+        plog_forget_damage(log, log->end);
         plog_epochs_cut(&log->epochs, log->start, log->end);
         return ERR_OK;
     }
@@ -140,6 +142,7 @@ enum err plog_reset(struct plog *log, int64_t offset)
     if (e) {
         return plog_fail(log, e, "a truncation");
     }
+    plog_forget_damage(log, 0);
     clamp(log, offset);
     log->start = log->high_watermark = log->recovery_point = offset;
     plog_epochs_cut(&log->epochs, offset, offset);

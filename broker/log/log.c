@@ -72,6 +72,29 @@ enum err plog_fail(struct plog *log, enum err e, const char *doing)
     return e;
 }
 
+void plog_note_damage(struct plog *log, int64_t from, int64_t to)
+{
+    must(from < to);
+    if (log->damaged_from == log->damaged_to || from < log->damaged_from) {
+        log->damaged_from = from;
+    }
+    log->damaged_to = to > log->damaged_to ? to : log->damaged_to;
+}
+
+void plog_forget_damage(struct plog *log, int64_t end)
+{
+    if (end <= log->damaged_from || end <= log->start) {
+        log->damaged_from = log->damaged_to = 0;
+    }
+}
+
+// Records below the log start offset are not missed.
+static int64_t first_damaged(const struct plog *log)
+{
+    int64_t from = log->damaged_from > log->start ? log->damaged_from : log->start;
+    return from < log->damaged_to ? from : -1;
+}
+
 struct plog_state plog_state(const struct plog *log)
 {
     struct plog_state s = {
@@ -81,6 +104,7 @@ struct plog_state plog_state(const struct plog *log)
         .recovery_point = log->recovery_point,
         .open_txn = plog_producers_open_txn(&log->producers),
         .segments = (int64_t)log->segments_n,
+        .damaged = first_damaged(log),
         .leader_epoch = plog_epochs_latest(&log->epochs),
         .failed = log->failed,
     };

@@ -53,6 +53,7 @@ struct plog {
     size_t segments_n, segments_cap;
     uint64_t old_bytes; // of all segments but the active one
     int64_t start, end, high_watermark, recovery_point;
+    int64_t damaged_from, damaged_to; // all missing records are in between; equal: none are missing
     struct plog_epochs epochs;
     struct plog_producers producers;
     struct plog_gathered gathered;
@@ -85,6 +86,11 @@ void plog_check(const struct plog *log); // the invariants
 
 // Writes fail from now on. Returns e.
 enum err plog_fail(struct plog *log, enum err e, const char *doing);
+
+// Records from offset `from` on and below `to` are missing: see plog_state.damaged.
+void plog_note_damage(struct plog *log, int64_t from, int64_t to);
+// The log is about to end at `end`. What was missing from there on will be appended again.
+void plog_forget_damage(struct plog *log, int64_t end);
 
 // Finds the files of the folder and leaves the log ready for appends.
 must_check enum err plog_recover(struct plog *log, struct wall now);

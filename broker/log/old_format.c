@@ -158,6 +158,55 @@ int16_t plog_from_old(struct slice messages, struct buf *out)
     return error;
 }
 
+// ---- from a log
+
+struct stored {
+    struct kbatch header;
+    struct buf records;
+    bool disordered;
+};
+
+static void put_stored(void *ctx, const struct message *m)
+{
+    struct stored *s = ctx;
+    struct kbatch *h = &s->header;
+    if (h->count++ == 0) {
+        h->base_offset = m->offset;
+        h->base_timestamp = m->time_ms;
+        h->attributes = m->append_time ? KBATCH_APPEND_TIME : 0;
+    }
+    uint64_t delta = (uint64_t)m->offset - (uint64_t)h->base_offset;
+    s->disordered |= delta > INT32_MAX || (h->count > 1 && delta <= (uint64_t)h->last_delta);
+    h->last_delta = (int32_t)(delta & INT32_MAX);
+    h->max_timestamp = m->time_ms > h->max_timestamp ? m->time_ms : h->max_timestamp;
+    struct krecord r = {.timestamp_delta =
+                            (int64_t)((uint64_t)m->time_ms - (uint64_t)h->base_timestamp),
+                        .offset_delta = h->last_delta,
+                        .key = m->key,
+                        .value = m->value};
+    krecord_encode(&s->records, &r);
+}
+
+enum err plog_upgrade(const struct kbatch *b, struct buf *out)
+{
+    struct stored s = {.header = {.leader_epoch = -1,
+                                  .max_timestamp = -1,
+                                  .producer_id = -1,
+                                  .producer_epoch = -1,
+                                  .base_sequence = -1}};
+    enum kbatch_codec codec;
+    enum err e = each_old(b, &codec, put_stored, &s);
+    if (!e && (s.disordered || !s.header.count || s.header.base_offset < 0 ||
+               kbatch_last_offset(&s.header) != b->base_offset)) {
+        e = ERR_MALFORMED;
+    }
+    if (!e) {
+        kbatch_encode(out, &s.header, buf_slice(&s.records));
+    }
+    buf_fini(&s.records);
+    return e;
+}
+
 // ---- to a consumer
 
 struct downgrade {

@@ -118,9 +118,13 @@ struct plog_state {
     int64_t recovery_point;  // all below is synced
     int64_t open_txn;        // first offset of the oldest open transaction; -1: none
     int64_t bytes, segments; // of the .log files
-    int32_t leader_epoch;    // the latest one known; -1: none
-    bool failed;             // takes no more writes
-    uint8_t topic_id[16];    // of partition.metadata
+    // The start has found that records are missing from this offset on; -1: none are. Later records
+    // may be there, and are served. It equals `end` if the log has lost its last durable records.
+    // plog_truncate() at this offset or below clears it, and so does plog_reset().
+    int64_t damaged;
+    int32_t leader_epoch; // the latest one known; -1: none
+    bool failed;          // takes no more writes
+    uint8_t topic_id[16]; // of partition.metadata
 };
 
 struct plog_state plog_state(const struct plog *log); // [memory]
