@@ -184,7 +184,8 @@ static bool may_begin(const struct kconn *c, const struct krequest *r)
         return false;
     }
     const struct krequest *before = TAILQ_PREV(r, krequests, link);
-    return c->begun == 0 || (r->head.key == KAPI_produce && before->head.key == KAPI_produce);
+    return c->begun == 0 ||
+           (r->head.key == KAPI_produce && before->head.key == KAPI_produce && !before->holds_next);
 }
 
 static void send_out(struct kbroker *b, struct kconn *c, struct buf *out)

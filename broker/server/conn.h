@@ -4,8 +4,8 @@
 // the requests.
 //
 // As in Kafka, one request of a connection is handled at a time, so pipelined requests have the
-// same effect as requests that wait for each other. Produce requests are the exception: several may
-// be handled at a time, because their batches reach the log in order anyway.
+// same effect as requests that wait for each other. Produce requests are the exception: the next
+// one begins as soon as the batches before it are on their way to the log, which keeps their order.
 //
 // A connection is not read while it has many requests in the queue, or while its client does not
 // read the answers. While all requests together hold too much memory, it may have one small
@@ -59,7 +59,8 @@ struct kconn *kconn_at(struct kbroker *b, uint32_t id);
 void kconn_on_accept(struct kbroker *b, const struct env_event *ev, uint32_t listener);
 void kconn_on_request(struct kbroker *b, struct kconn *c, struct krequest *r); // a whole one
 void kconn_update_pause(struct kbroker *b, struct kconn *c);
-void kconn_on_waited(struct kbroker *b, struct kconn *c); // for its quota, or for Kerberos
+// A wait has ended: for its quota, for Kerberos, or for a request that holds back the next one.
+void kconn_on_waited(struct kbroker *b, struct kconn *c);
 void kconn_on_drained(struct kbroker *b, uint32_t id);
 void kconn_on_closed(struct kbroker *b, uint32_t id);
 void kconn_on_answer(struct kbroker *b, struct kconn *c, struct krequest *r);

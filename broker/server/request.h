@@ -45,6 +45,7 @@ struct krequest {
     struct arena mem;
     void *msg;                     // the request as its struct of kmsg.h
     bool too_new;                  // ApiVersions in an unknown version; msg is NULL then
+    bool holds_next;               // Produce: the next one of the connection must not begin yet
     struct kaccess_denied *denied; // what the client may not do, and the handler does not see
     struct ktimer timer;           // for the handler
     struct kfetch *fetch;          // Fetch: its state
