@@ -106,6 +106,9 @@ struct kcluster_party {
     bool first;               // ORDERS: they repeat all that the controller knows
 };
 
+// The state of the session with the coordination service.
+enum kcluster_session { KCLUSTER_CONNECTED, KCLUSTER_DISCONNECTED, KCLUSTER_EXPIRED };
+
 enum kcluster_news_type {
     KCLUSTER_BROKERS,    // brokers: all that live
     KCLUSTER_CONTROLLER, // number: the id of the controller; -1: none
@@ -116,6 +119,7 @@ enum kcluster_news_type {
     KCLUSTER_READY,      // the first time that all of the above has been told
     KCLUSTER_ANSWER,     // ask, error, text, number, items
     KCLUSTER_ORDERS,     // party, items: this controller tells a broker of Apache Kafka
+    KCLUSTER_SESSION,    // number: enum kcluster_session
     KCLUSTER_FAILED,     // text: why this broker cannot be a part of the cluster
     KCLUSTER_LEFT        // the answer to KCLUSTER_LEAVE, and the last news
 };

@@ -350,6 +350,11 @@ void kzk_on_session(void *ctx, const struct reeve_session *s)
 {
     struct kzk *k = ctx;
     k->connected = s->state == REEVE_STATE_CONNECTED;
+    struct kcluster_news *n = kcluster_news_new(KCLUSTER_SESSION);
+    n->number = k->connected                   ? KCLUSTER_CONNECTED
+                : s->state == REEVE_STATE_LOST ? KCLUSTER_EXPIRED
+                                               : KCLUSTER_DISCONNECTED;
+    kzk_tell(k, n);
     if (s->state == REEVE_STATE_SUSPENDED) {
         log_warn(&k->log,
                  "no connection to the coordination service (%s); clients are served, "

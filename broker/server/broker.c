@@ -268,6 +268,9 @@ static void on_news(struct kbroker *b, struct kcluster_news *n)
         kproducer_ids_on_answer(b, n);
         kisr_on_answer(b, n->ask, n->error);
         break;
+    case KCLUSTER_SESSION:
+        kmetrics_on_session(b, (enum kcluster_session)n->number);
+        break;
     case KCLUSTER_FAILED:
         log_error(&b->env->log, "%.*s", SLICE_ARG(n->text));
         kbroker_fail(b);

@@ -133,13 +133,21 @@ struct slice kentity_encode(struct slice name, struct arena *a)
     if (!name.p) {
         return SLICE_LIT(DEFAULTS);
     }
-    struct buf text = {0};
+    static const uint8_t hex[] = "0123456789ABCDEF";
+    uint8_t *to = arena_alloc(a, 3 * name.n + 1);
+    size_t n = 0;
     for (size_t i = 0; i < name.n; i++) {
-        buf_fmt(&text, is_plain(name.p[i]) ? "%c" : "%%%02X", name.p[i]);
+        uint8_t c = name.p[i];
+        if (is_plain(c)) {
+            to[n++] = c;
+        } else {
+            to[n++] = '%';
+            to[n++] = hex[c >> 4];
+            to[n++] = hex[c & 15];
+        }
     }
-    struct slice part = arena_copy(a, buf_slice(&text));
-    buf_fini(&text);
-    return part;
+    to[n] = 0;
+    return slice_of(to, n);
 }
 
 static int digit(uint8_t c)

@@ -1,27 +1,66 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/metrics.h"
 
-#include <stdio.h>
-
 #include "base/mem.h"
-#include "base/prometheus.h"
 #include "broker/server/server.h"
 
 enum { TICK_MS = 1000, IDLE_MS = 60000, BODY_MAX = 1024 };
 
 // ---- counting
 
+static struct krequest_metrics *metrics_of(struct kbroker *b, const struct krequest *r)
+{
+    struct krequest_metrics **m = &b->metrics.requests[r->route - kroute_at(0)];
+    if (!*m) {
+        *m = mem_zalloc(sizeof(**m));
+    }
+    return *m;
+}
+
 void kmetrics_on_answered(struct kbroker *b, const struct krequest *r)
 {
+    if (b->metrics.http) {
+        histogram_add(&metrics_of(b, r)->times, (b->env->now.ns - r->came.ns) / 1000);
+    }
+}
+
+static void count_errors(struct krequest_metrics *m, const struct kmsg_struct *type,
+                         int16_t version, const uint8_t *msg)
+{
+    for (const struct kmsg_field *f = type->fields(); f->name; f++) {
+        if (version < f->from || version > f->to) {
+            continue;
+        }
+        if (f->kind == KMSG_I16 && strstr(f->name, "error_code")) {
+            int16_t error;
+            memcpy(&error, msg + f->at, sizeof(error));
+            m->errors[error > 0 && error < KMETRICS_ERRORS ? error : 0] += error != KERR_NONE;
+        } else if (f->kind == KMSG_STRUCT && f->many) {
+            const uint8_t *items;
+            int32_t n;
+            memcpy(&items, msg + f->at, sizeof(items));
+            memcpy(&n, msg + f->at + sizeof(items), sizeof(n));
+            for (int32_t i = 0; i < n; i++) {
+                count_errors(m, f->type, version, items + (size_t)i * f->type->size);
+            }
+        }
+    }
+}
+
+void kmetrics_on_response(struct kbroker *b, const struct krequest *r, const void *response)
+{
+    if (b->metrics.http) {
+        struct kmsg_form form = kapi_response_form(r->api, r->too_new ? 0 : r->head.version);
+        count_errors(metrics_of(b, r), form.type, form.version, response);
+    }
+}
+
+void kmetrics_on_session(struct kbroker *b, enum kcluster_session state)
+{
     struct kmetrics *m = &b->metrics;
-    if (!m->http) {
-        return;
-    }
-    struct histogram **h = &m->times[r->route - kroute_at(0)];
-    if (!*h) {
-        *h = mem_zalloc(sizeof(**h));
-    }
-    histogram_add(*h, (b->env->now.ns - r->came.ns) / 1000);
+    m->disconnects += !m->disconnected && state != KCLUSTER_CONNECTED;
+    m->expirations += state == KCLUSTER_EXPIRED;
+    m->disconnected = state != KCLUSTER_CONNECTED;
 }
 
 static void count(struct kbroker *b, struct ktopic *t, int what, int64_t n)
@@ -43,142 +82,6 @@ void kmetrics_on_fetched(struct kbroker *b, struct ktopic *t, size_t bytes)
     count(b, t, KTRAFFIC_BYTES_OUT, (int64_t)bytes);
 }
 
-// ---- the text
-
-// While metrics are written.
-struct page {
-    struct prom prom;
-    struct ktopic **topics;
-    size_t topics_n;
-    struct buf labels;
-};
-
-static void put(struct page *p, const char *name, double v)
-{
-    buf_put_u8(&p->labels, 0);
-    prom_value(&p->prom, name, (const char *)p->labels.p, v);
-    buf_clear(&p->labels);
-}
-
-static void put_traffic(const struct kbroker *b, struct page *p)
-{
-    static const char *const names[KTRAFFIC_N] = {
-        "kafka_server_brokertopicmetrics_messagesin_total",
-        "kafka_server_brokertopicmetrics_bytesin_total",
-        "kafka_server_brokertopicmetrics_bytesout_total"};
-    for (int what = 0; what < KTRAFFIC_N; what++) {
-        prom_counter(&p->prom, names[what], NULL, (double)b->metrics.traffic[what]);
-        for (size_t i = 0; i < p->topics_n; i++) {
-            prom_put_label(&p->labels, "topic", p->topics[i]->is->name);
-            put(p, names[what], (double)p->topics[i]->traffic[what]);
-        }
-    }
-}
-
-static void put_logs(struct page *p)
-{
-    static const char *const names[] = {"kafka_log_log_size", "kafka_log_log_numlogsegments",
-                                        "kafka_log_log_logstartoffset",
-                                        "kafka_log_log_logendoffset"};
-    for (size_t k = 0; k < sizeof(names) / sizeof(names[0]); k++) {
-        (void)prom_family(&p->prom, names[k], "gauge", NULL);
-        for (size_t i = 0; i < p->topics_n; i++) {
-            const struct ktopic *t = p->topics[i];
-            for (int32_t n = 0; n < t->partitions_n; n++) {
-                const struct plog_state *is = &t->partitions[n]->is;
-                const int64_t values[] = {is->bytes, is->segments, is->start, is->end};
-                if (t->partitions[n]->state == KPARTITION_OPEN) {
-                    prom_put_label(&p->labels, "topic", t->is->name);
-                    buf_fmt(&p->labels, "partition=\"%d\",", n);
-                    put(p, names[k], (double)values[k]);
-                }
-            }
-        }
-    }
-}
-
-static void put_replicas(const struct kbroker *b, struct page *p)
-{
-    int64_t open = 0, leads = 0, lacking = 0, broken = 0;
-    for (size_t i = 0; i < p->topics_n; i++) {
-        const struct ktopic *t = p->topics[i];
-        for (int32_t n = 0; n < t->partitions_n; n++) {
-            const struct kpartition *of = t->partitions[n];
-            const struct kcluster_partition *is = &t->is->partitions[n];
-            bool leader = of->core.role == KPART_LEADER;
-            open += of->state == KPARTITION_OPEN;
-            broken += of->state == KPARTITION_BROKEN;
-            leads += leader;
-            lacking += leader && n < t->is->partitions_n && is->isr_n < is->replicas_n;
-        }
-    }
-    prom_gauge(&p->prom, "kafka_server_replicamanager_partitioncount", NULL, (double)open);
-    prom_gauge(&p->prom, "kafka_server_replicamanager_leadercount", NULL, (double)leads);
-    prom_gauge(&p->prom, "kafka_server_replicamanager_underreplicatedpartitions", NULL,
-               (double)lacking);
-    prom_gauge(&p->prom, "kafka_server_replicamanager_offlinereplicacount", NULL, (double)broken);
-    prom_gauge(&p->prom, "kafka_controller_kafkacontroller_activecontrollercount", NULL,
-               b->controller == b->self.id);
-}
-
-// "list_offsets" is "ListOffsets" in Kafka's metrics.
-static void put_request_label(struct buf *to, const struct kroute *route)
-{
-    bool begins = true;
-    buf_fmt(to, "request=\"");
-    for (const char *c = kapi_find(route->key)->name; *c; c++) {
-        if (*c != '_') {
-            buf_put_u8(to, (uint8_t)(begins ? *c - 'a' + 'A' : *c));
-        }
-        begins = *c == '_';
-    }
-    buf_fmt(to, "\",");
-}
-
-static void put_requests(const struct kbroker *b, struct page *p)
-{
-    static const struct {
-        const char *label;
-        int64_t per_mille;
-    } quantiles[] = {{"0.50", 500}, {"0.75", 750}, {"0.95", 950},
-                     {"0.98", 980}, {"0.99", 990}, {"0.999", 999}};
-    static const char count_name[] = "kafka_network_requestmetrics_requests_total";
-    static const char time_name[] = "kafka_network_requestmetrics_totaltimems";
-    (void)prom_family(&p->prom, count_name, "counter", NULL);
-    for (size_t i = 0; i < b->metrics.times_n; i++) {
-        if (b->metrics.times[i]) {
-            put_request_label(&p->labels, kroute_at(i));
-            put(p, count_name, (double)b->metrics.times[i]->all.n);
-        }
-    }
-    (void)prom_family(&p->prom, time_name, "gauge",
-                      "from a request to its answer, since the start");
-    for (size_t i = 0; i < b->metrics.times_n; i++) {
-        const struct histogram *h = b->metrics.times[i];
-        for (size_t k = 0; h && k < sizeof(quantiles) / sizeof(quantiles[0]); k++) {
-            put_request_label(&p->labels, kroute_at(i));
-            buf_fmt(&p->labels, "quantile=\"%s\",", quantiles[k].label);
-            put(p, time_name, (double)histogram_quantile(h, quantiles[k].per_mille) / 1000);
-        }
-    }
-}
-
-static void put_all(const struct kbroker *b, struct buf *to)
-{
-    struct arena mem = {0};
-    struct page p = {.prom = {.b = to},
-                     .topics = ktopics_sorted(&b->topics, &mem),
-                     .topics_n = b->topics.table.n};
-    put_replicas(b, &p);
-    put_traffic(b, &p);
-    put_requests(b, &p);
-    put_logs(&p);
-    prom_gauge(&p.prom, "reeve_broker_connections", "open connections of clients",
-               (double)b->conns.n);
-    buf_fini(&p.labels);
-    arena_fini(&mem);
-}
-
 // ---- HTTP
 
 static void answer(struct kbroker *b, const struct http_request *r)
@@ -195,7 +98,7 @@ static void answer(struct kbroker *b, const struct http_request *r)
         a.status = fine ? 200 : 500;
         buf_fmt(&body, "%s\n", fine ? "ok" : "the cluster has not accepted this broker yet");
     } else if (slice_eq_str(r->path, "/metrics")) {
-        put_all(b, &body);
+        kmetrics_write_page(b, &body);
     } else {
         http_refuse(b->metrics.http, r->conn, 404, "there are /metrics, /livez and /readyz");
         return;
@@ -243,10 +146,10 @@ void kmetrics_open(struct kbroker *b)
         return;
     }
     m->http = http_new(b->env, IDLE_MS, BODY_MAX);
-    while (kroute_at(m->times_n)) {
-        m->times_n++;
+    while (kroute_at(m->requests_n)) {
+        m->requests_n++;
     }
-    m->times = mem_zalloc(m->times_n * sizeof(struct histogram *));
+    m->requests = mem_zalloc(m->requests_n * sizeof(struct krequest_metrics *));
     enum err e = kbroker_resolve(b, l, &at);
     e = e ? e : http_listen(m->http, &at, ENV_PLAIN, 0, &bound);
     if (e) {
@@ -275,8 +178,8 @@ void kmetrics_fini(struct kbroker *b)
     if (m->http) {
         http_free(&m->http);
     }
-    for (size_t i = 0; i < m->times_n; i++) {
-        mem_free(m->times[i]);
+    for (size_t i = 0; i < m->requests_n; i++) {
+        mem_free(m->requests[i]);
     }
-    mem_free(m->times);
+    mem_free(m->requests);
 }

@@ -137,6 +137,7 @@ void krequest_answer(struct kbroker *b, struct krequest *r, const void *answer)
 {
     if (r->conn) {
         kaccess_end(b, r, (void *)(uintptr_t)answer);
+        kmetrics_on_response(b, r, answer);
         encode(r, answer);
         int32_t wait_ms = kthrottle_on_answer(b, r);
         if (wait_ms && !r->too_new) {

@@ -57,8 +57,55 @@ static void test_metrics(void **state)
     krig_free(&r);
 }
 
+static void tell_number(struct krig *r, enum kcluster_news_type type, int64_t number)
+{
+    struct kcluster_news *n = kcluster_news_new(type);
+    n->number = number;
+    krig_tell(r, n);
+}
+
+static void tell_partitions(struct krig *r, const struct kcluster_partition *all, int32_t n)
+{
+    struct kcluster_news *news = kcluster_news_new(KCLUSTER_TOPIC);
+    struct kcluster_topic *t = arena_zalloc(&news->mem, sizeof(*t));
+    *t = (struct kcluster_topic){.name = SLICE_LIT("t"), .partitions = all, .partitions_n = n};
+    news->topic = t;
+    krig_tell(r, news);
+}
+
+static void test_what_alarms_are_set_on(void **state)
+{
+    (void)state;
+    static const int32_t replicas[] = {7, 8};
+    static const struct kcluster_partition partitions[] = {
+        {.leader = 7, .replicas = replicas, .replicas_n = 2, .isr = replicas, .isr_n = 1},
+        {.leader = -1, .replicas = replicas + 1, .replicas_n = 1, .isr = replicas + 1, .isr_n = 1}};
+    struct krig *r = krig_new("metrics.listener=http://127.0.0.1:7071\nmin.insync.replicas=2\n");
+    uint32_t client = krig_connect(r), prometheus = krig_connect_to(r, PORT);
+    tell_number(r, KCLUSTER_CONTROLLER, 7);
+    tell_partitions(r, partitions, 2);
+    assert_int_equal(krig_produce(r, client, "none", "v")->error_code,
+                     KERR_UNKNOWN_TOPIC_OR_PARTITION);
+    tell_number(r, KCLUSTER_SESSION, KCLUSTER_DISCONNECTED);
+    tell_number(r, KCLUSTER_SESSION, KCLUSTER_EXPIRED);
+    const char *text = get(r, prometheus, "/metrics");
+    assert_has(text, "\nkafka_controller_kafkacontroller_offlinepartitionscount 1.0\n");
+    assert_has(text, "\nkafka_server_replicamanager_underminisrpartitioncount 1.0\n");
+    assert_has(text, "\nkafka_network_requestmetrics_errors_total{request=\"Produce\","
+                     "error=\"UNKNOWN_TOPIC_OR_PARTITION\",} 1.0\n");
+    assert_has(text, "\nkafka_server_brokertopicmetrics_failedproducerequests_total 1.0\n");
+    assert_has(text, "\nkafka_server_brokertopicmetrics_failedfetchrequests_total 0.0\n");
+    assert_has(text, "\nreeve_broker_coordination_connected 0.0\n");
+    assert_has(text, "\nkafka_server_sessionexpirelistener_zookeeperdisconnects_total 1.0\n");
+    assert_has(text, "\nkafka_server_sessionexpirelistener_zookeeperexpires_total 1.0\n");
+    tell_number(r, KCLUSTER_SESSION, KCLUSTER_CONNECTED);
+    assert_has(get(r, prometheus, "/metrics"), "\nreeve_broker_coordination_connected 1.0\n");
+    krig_free(&r);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_metrics)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_metrics),
+                                       cmocka_unit_test(test_what_alarms_are_set_on)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The text of /metrics. docs/broker/monitoring.md lists the names.
+#include "base/prometheus.h"
+#include "broker/server/metrics.h"
+#include "broker/server/server.h"
+
+// While metrics are written.
+struct page {
+    struct prom prom;
+    struct ktopic **topics;
+    size_t topics_n;
+    struct buf labels;
+};
+
+static void put(struct page *p, const char *name, double v)
+{
+    buf_put_u8(&p->labels, 0);
+    prom_value(&p->prom, name, (const char *)p->labels.p, v);
+    buf_clear(&p->labels);
+}
+
+static void put_traffic(const struct kbroker *b, struct page *p)
+{
+    static const char *const names[KTRAFFIC_N] = {
+        "kafka_server_brokertopicmetrics_messagesin_total",
+        "kafka_server_brokertopicmetrics_bytesin_total",
+        "kafka_server_brokertopicmetrics_bytesout_total"};
+    for (int what = 0; what < KTRAFFIC_N; what++) {
+        prom_counter(&p->prom, names[what], NULL, (double)b->metrics.traffic[what]);
+        for (size_t i = 0; i < p->topics_n; i++) {
+            prom_put_label(&p->labels, "topic", p->topics[i]->is->name);
+            put(p, names[what], (double)p->topics[i]->traffic[what]);
+        }
+    }
+}
+
+static void put_logs(struct page *p)
+{
+    static const char *const names[] = {"kafka_log_log_size", "kafka_log_log_numlogsegments",
+                                        "kafka_log_log_logstartoffset",
+                                        "kafka_log_log_logendoffset"};
+    for (size_t k = 0; k < sizeof(names) / sizeof(names[0]); k++) {
+        (void)prom_family(&p->prom, names[k], "gauge", NULL);
+        for (size_t i = 0; i < p->topics_n; i++) {
+            const struct ktopic *t = p->topics[i];
+            for (int32_t n = 0; n < t->partitions_n; n++) {
+                const struct plog_state *is = &t->partitions[n]->is;
+                const int64_t values[] = {is->bytes, is->segments, is->start, is->end};
+                if (t->partitions[n]->state == KPARTITION_OPEN) {
+                    prom_put_label(&p->labels, "topic", t->is->name);
+                    buf_fmt(&p->labels, "partition=\"%d\",", n);
+                    put(p, names[k], (double)values[k]);
+                }
+            }
+        }
+    }
+}
+
+static void put_replicas(const struct kbroker *b, struct page *p)
+{
+    int64_t open = 0, leads = 0, lacking = 0, broken = 0, too_few = 0, offline = 0;
+    for (size_t i = 0; i < p->topics_n; i++) {
+        const struct ktopic *t = p->topics[i];
+        for (int32_t n = 0; n < t->partitions_n; n++) {
+            const struct kpartition *of = t->partitions[n];
+            const struct kcluster_partition *is = &t->is->partitions[n];
+            bool leader = of->core.role == KPART_LEADER;
+            open += of->state == KPARTITION_OPEN;
+            broken += of->state == KPARTITION_BROKEN;
+            leads += leader;
+            lacking += leader && n < t->is->partitions_n && is->isr_n < is->replicas_n;
+            too_few += leader && !kpart_has_enough(&of->core);
+        }
+        for (int32_t n = 0; n < t->is->partitions_n && !t->is->deleting; n++) {
+            offline += !kbroker_find(b, t->is->partitions[n].leader);
+        }
+    }
+    prom_gauge(&p->prom, "kafka_server_replicamanager_partitioncount", NULL, (double)open);
+    prom_gauge(&p->prom, "kafka_server_replicamanager_leadercount", NULL, (double)leads);
+    prom_gauge(&p->prom, "kafka_server_replicamanager_underreplicatedpartitions", NULL,
+               (double)lacking);
+    prom_gauge(&p->prom, "kafka_server_replicamanager_underminisrpartitioncount", NULL,
+               (double)too_few);
+    prom_gauge(&p->prom, "kafka_server_replicamanager_offlinereplicacount", NULL, (double)broken);
+    prom_gauge(&p->prom, "kafka_controller_kafkacontroller_activecontrollercount", NULL,
+               b->controller == b->self.id);
+    // Dashboards add this up over all brokers, so only the controller counts.
+    prom_gauge(&p->prom, "kafka_controller_kafkacontroller_offlinepartitionscount", NULL,
+               b->controller == b->self.id ? (double)offline : 0);
+}
+
+static void put_session(const struct kmetrics *m, struct page *p)
+{
+    prom_gauge(&p->prom, "reeve_broker_coordination_connected",
+               "1 while the broker is connected to the coordination service", !m->disconnected);
+    prom_counter(&p->prom, "kafka_server_sessionexpirelistener_zookeeperdisconnects_total", NULL,
+                 (double)m->disconnects);
+    prom_counter(&p->prom, "kafka_server_sessionexpirelistener_zookeeperexpires_total", NULL,
+                 (double)m->expirations);
+}
+
+// "list_offsets" is "ListOffsets" in Kafka's metrics.
+static void put_request_label(struct buf *to, const struct kroute *route)
+{
+    bool begins = true;
+    buf_fmt(to, "request=\"");
+    for (const char *c = kapi_find(route->key)->name; *c; c++) {
+        if (*c != '_') {
+            buf_put_u8(to, (uint8_t)(begins ? *c - 'a' + 'A' : *c));
+        }
+        begins = *c == '_';
+    }
+    buf_fmt(to, "\",");
+}
+
+static void put_requests(const struct kbroker *b, struct page *p)
+{
+    static const struct {
+        const char *label;
+        int64_t per_mille;
+    } quantiles[] = {{"0.50", 500}, {"0.75", 750}, {"0.95", 950},
+                     {"0.98", 980}, {"0.99", 990}, {"0.999", 999}};
+    static const char count_name[] = "kafka_network_requestmetrics_requests_total";
+    static const char time_name[] = "kafka_network_requestmetrics_totaltimems";
+    (void)prom_family(&p->prom, count_name, "counter", NULL);
+    for (size_t i = 0; i < b->metrics.requests_n; i++) {
+        if (b->metrics.requests[i]) {
+            put_request_label(&p->labels, kroute_at(i));
+            put(p, count_name, (double)b->metrics.requests[i]->times.all.n);
+        }
+    }
+    (void)prom_family(&p->prom, time_name, "gauge",
+                      "from a request to its answer, since the start");
+    for (size_t i = 0; i < b->metrics.requests_n; i++) {
+        const struct krequest_metrics *m = b->metrics.requests[i];
+        for (size_t k = 0; m && k < sizeof(quantiles) / sizeof(quantiles[0]); k++) {
+            put_request_label(&p->labels, kroute_at(i));
+            buf_fmt(&p->labels, "quantile=\"%s\",", quantiles[k].label);
+            put(p, time_name, (double)histogram_quantile(&m->times, quantiles[k].per_mille) / 1000);
+        }
+    }
+}
+
+static void put_errors(const struct kmetrics *m, struct page *p)
+{
+    static const char name[] = "kafka_network_requestmetrics_errors_total";
+    int64_t of_produce = 0, of_fetch = 0;
+    (void)prom_family(&p->prom, name, "counter", NULL);
+    for (size_t i = 0; i < m->requests_n; i++) {
+        for (int16_t error = 0; m->requests[i] && error < KMETRICS_ERRORS; error++) {
+            int64_t n = m->requests[i]->errors[error];
+            if (n) {
+                put_request_label(&p->labels, kroute_at(i));
+                buf_fmt(&p->labels, "error=\"%s\",",
+                        kerr_name(error ? error : KERR_UNKNOWN_SERVER_ERROR));
+                put(p, name, (double)n);
+            }
+            of_produce += kroute_at(i)->key == KAPI_produce ? n : 0;
+            of_fetch += kroute_at(i)->key == KAPI_fetch ? n : 0;
+        }
+    }
+    prom_counter(&p->prom, "kafka_server_brokertopicmetrics_failedproducerequests_total", NULL,
+                 (double)of_produce);
+    prom_counter(&p->prom, "kafka_server_brokertopicmetrics_failedfetchrequests_total", NULL,
+                 (double)of_fetch);
+}
+
+void kmetrics_write_page(const struct kbroker *b, struct buf *to)
+{
+    struct arena mem = {0};
+    struct page p = {.prom = {.b = to},
+                     .topics = ktopics_sorted(&b->topics, &mem),
+                     .topics_n = b->topics.table.n};
+    put_replicas(b, &p);
+    put_traffic(b, &p);
+    put_requests(b, &p);
+    put_errors(&b->metrics, &p);
+    put_session(&b->metrics, &p);
+    put_logs(&p);
+    prom_gauge(&p.prom, "reeve_broker_connections", "open connections of clients",
+               (double)b->conns.n);
+    buf_fini(&p.labels);
+    arena_fini(&mem);
+}
