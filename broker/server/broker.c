@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/log_rate.h"
 #include "base/mem.h"
+#include "broker/server/broker_config.h"
 #include "broker/server/markers.h"
 #include "broker/server/metrics.h"
 #include "broker/server/orders.h"
@@ -78,12 +79,11 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     ktopics_init(&b->topics, env->seed);
     kentities_init(&b->entities, env->seed);
     kthrottle_init(&b->throttle, env->seed);
-    b->topic_defaults = b->set->topic;
+    kbroker_config_init(b);
     begin_timer(b, &b->idle, KTIMER_IDLE, IDLE_CHECK_MS);
     begin_timer(b, &b->sync, KTIMER_SYNC, SYNC_MS);
     begin_timer(b, &b->tend, KTIMER_TEND, set->retention_check_ms);
     begin_timer(b, &b->lag, KTIMER_LAG, set->replica_lag_ms / 2);
-    b->compact_ms = set->cleaner_backoff_ms;
     if (set->cleaner) {
         begin_timer(b, &b->compact, KTIMER_COMPACT, b->compact_ms);
     }
@@ -122,6 +122,7 @@ void kbroker_free(struct kbroker **bp)
     kthrottle_fini(&b->throttle);
     buf_fini(&b->acl_path);
     kcluster_news_free(&b->brokers);
+    kbroker_config_fini(b);
     mem_free(b);
 }
 

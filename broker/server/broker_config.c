@@ -26,6 +26,24 @@ struct slice kbroker_config_path(const struct kbroker *b, struct slice name, str
 
 // ---- in force
 
+struct kbroker_config {
+    struct ksettings in_force;
+};
+
+void kbroker_config_init(struct kbroker *b)
+{
+    b->config = mem_zalloc(sizeof(*b->config));
+    b->config->in_force = *b->set;
+    b->set = &b->config->in_force;
+    b->topic_defaults = b->set->topic;
+    b->compact_ms = b->set->cleaner_backoff_ms;
+}
+
+void kbroker_config_fini(struct kbroker *b)
+{
+    mem_free(b->config);
+}
+
 static void apply(struct kbroker *b, struct slice path)
 {
     const struct kentity *e = kentities_get(&b->entities, path);

@@ -11,6 +11,10 @@
 
 #define KCONFIG_BACKOFF "log.cleaner.backoff.ms"
 
+// From here on, b->set points to the settings in force.
+void kbroker_config_init(struct kbroker *b);
+void kbroker_config_fini(struct kbroker *b);
+
 // The limits of connections. INT32_MAX stands for no limit.
 struct kconnection_limits {
     int64_t count_max, rate_max; // max.connections and max.connection.creation.rate

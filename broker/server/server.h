@@ -85,7 +85,8 @@ enum {
 
 struct kbroker {
     struct env *env;
-    const struct ksettings *set;
+    const struct ksettings *set; // in force: server.properties and what was changed at run time
+    struct kbroker_config *config;
     struct kcluster_port cluster;
     struct kbroker_self self;
 
