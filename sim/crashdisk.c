@@ -480,13 +480,8 @@ enum err crashdisk_write(struct crashdisk *d, int fd, uint64_t off, const void *
     return e;
 }
 
-enum err crashdisk_sync(struct crashdisk *d, int fd)
+static void sync_file(struct file *f)
 {
-    enum err e = enter(d);
-    struct file *f = e == ERR_CRASHED ? NULL : at(d, fd);
-    if (e || d->lying) {
-        return e;
-    }
     for (size_t i = 0; i < f->changes_n; i++) {
         const struct change *c = &f->changes[i];
         if (c->is_truncate) {
@@ -497,6 +492,16 @@ enum err crashdisk_sync(struct crashdisk *d, int fd)
     }
     drop_changes(f, f->changes_n);
     must(f->synced.n == f->seen.n);
+}
+
+enum err crashdisk_sync(struct crashdisk *d, int fd)
+{
+    enum err e = enter(d);
+    struct file *f = e == ERR_CRASHED ? NULL : at(d, fd);
+    if (e || d->lying) {
+        return e;
+    }
+    sync_file(f);
     return ERR_OK;
 }
 
@@ -560,6 +565,23 @@ enum err crashdisk_sync_dir(struct crashdisk *d, const char *dir)
         }
     }
     d->journal_n = kept;
+    return ERR_OK;
+}
+
+enum err crashdisk_sync_all(struct crashdisk *d)
+{
+    enum err e = enter(d);
+    if (e || d->lying) {
+        return e;
+    }
+    for (size_t i = 0; i < d->seen.n; i++) {
+        sync_file(d->seen.v[i].file);
+    }
+    for (size_t i = 0; i < d->journal_n; i++) {
+        carry_out(&d->synced, &d->journal[i]);
+        drop_move(&d->journal[i]);
+    }
+    d->journal_n = 0;
     return ERR_OK;
 }
 
@@ -646,12 +668,17 @@ enum err crashdisk_lock(struct crashdisk *d, const char *path)
     return ERR_LIMIT;
 }
 
+uint64_t crashdisk_capacity(const struct crashdisk *d)
+{
+    return d->capacity == UINT64_MAX ? (uint64_t)1 << 40 : d->capacity;
+}
+
 enum err crashdisk_free_space(struct crashdisk *d, uint64_t *bytes)
 {
     enum err e = enter(d);
     if (!e) {
         uint64_t used = crashdisk_used(d);
-        uint64_t end = d->capacity == UINT64_MAX ? (uint64_t)1 << 40 : d->capacity;
+        uint64_t end = crashdisk_capacity(d);
         *bytes = end > used ? end - used : 0;
     }
     return e;

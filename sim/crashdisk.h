@@ -33,6 +33,7 @@ bool crashdisk_is_down(const struct crashdisk *d);
 // The power fails at the ops-th file call from now; 0: it does not.
 void crashdisk_crash_after(struct crashdisk *d, uint64_t ops);
 void crashdisk_set_capacity(struct crashdisk *d, uint64_t bytes); // UINT64_MAX: unlimited
+uint64_t crashdisk_capacity(const struct crashdisk *d);           // 1 TiB if it is unlimited
 uint64_t crashdisk_used(const struct crashdisk *d);
 // whether a write has found no space since the last call of this function
 bool crashdisk_refused(struct crashdisk *d);
@@ -52,6 +53,7 @@ enum err crashdisk_truncate(struct crashdisk *d, int fd, uint64_t size);
 enum err crashdisk_rename(struct crashdisk *d, const char *from, const char *to);
 enum err crashdisk_unlink(struct crashdisk *d, const char *path);
 enum err crashdisk_sync_dir(struct crashdisk *d, const char *dir);
+enum err crashdisk_sync_all(struct crashdisk *d);
 enum err crashdisk_list(struct crashdisk *d, const char *dir,
                         void (*each)(void *ctx, const char *name, uint64_t size), void *ctx);
 // Folders are there as long as they hold a file.

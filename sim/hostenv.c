@@ -280,6 +280,12 @@ static enum err env_sync_dir(struct env *e, const char *path)
     return crashdisk_sync_dir(of(e)->disk, path);
 }
 
+static enum err env_sync_disk(struct env *e, const char *dir)
+{
+    (void)dir;
+    return crashdisk_sync_all(of(e)->disk);
+}
+
 static enum err env_list(struct env *e, const char *dir,
                          void (*each)(void *ctx, const char *name, uint64_t size), void *ctx)
 {
@@ -300,6 +306,13 @@ static enum err env_remove_dir(struct env *e, const char *path)
 static enum err env_lock(struct env *e, const char *path)
 {
     return crashdisk_lock(of(e)->disk, path);
+}
+
+static enum err env_total_space(struct env *e, const char *dir, uint64_t *bytes)
+{
+    (void)dir;
+    *bytes = crashdisk_capacity(of(e)->disk);
+    return ERR_OK;
 }
 
 static enum err env_free_space(struct env *e, const char *dir, uint64_t *bytes)
@@ -351,11 +364,13 @@ const struct env_ops host_env_ops = {
     .unlink = env_unlink,
     .make_dir = env_make_dir,
     .sync_dir = env_sync_dir,
+    .sync_disk = env_sync_disk,
     .list = env_list,
     .list_dirs = env_list_dirs,
     .remove_dir = env_remove_dir,
     .lock = env_lock,
     .free_space = env_free_space,
+    .total_space = env_total_space,
     .clock = env_clock,
     .sysinfo = env_sysinfo,
 };

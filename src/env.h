@@ -269,6 +269,10 @@ struct env_ops {
     enum err (*make_dir)(struct env *e, const char *path); // with parents; it may exist
     enum err (*sync_dir)(struct env *e,
                          const char *path); // makes creates, renames and unlinks durable
+    // Makes everything durable that was written to the file system of `dir`, by any program. This
+    // is much faster than a sync of each of thousands of files. Before Linux 5.8 it does not report
+    // failed writes, so file_sync() follows for a file that cannot be rebuilt.
+    enum err (*sync_disk)(struct env *e, const char *dir);
     // Calls each(ctx, name, size) for every regular file in a directory, in no order.
     enum err (*list)(struct env *e, const char *dir,
                      void (*each)(void *ctx, const char *name, uint64_t size), void *ctx);
@@ -281,6 +285,7 @@ struct env_ops {
     // has it.
     enum err (*lock)(struct env *e, const char *path);
     enum err (*free_space)(struct env *e, const char *dir, uint64_t *bytes);
+    enum err (*total_space)(struct env *e, const char *dir, uint64_t *bytes); // of its file system
 
     // Kerberos, for the SASL mechanism GSSAPI. These calls may wait for files, name servers or a
     // KDC. gss_open() finds the key of a principal in a keytab (NULL: the system's) before the loop

@@ -260,6 +260,17 @@ enum err file_sync_dir(struct env *env, const char *path)
     return e;
 }
 
+enum err file_sync_disk(struct env *env, const char *dir)
+{
+    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        return failed(env, "open", dir);
+    }
+    enum err e = syncfs(fd) ? failed(env, "sync the file system of", dir) : ERR_OK;
+    close(fd);
+    return e;
+}
+
 static enum err list(struct env *env, const char *dir, mode_t type,
                      void (*each)(void *ctx, const char *name, uint64_t size), void *ctx)
 {
@@ -358,5 +369,15 @@ enum err file_free_space(struct env *env, const char *dir, uint64_t *bytes)
         return failed(env, "look at", dir);
     }
     *bytes = (uint64_t)st.f_bavail * st.f_frsize;
+    return ERR_OK;
+}
+
+enum err file_total_space(struct env *env, const char *dir, uint64_t *bytes)
+{
+    struct statvfs st;
+    if (statvfs(dir, &st)) {
+        return failed(env, "look at", dir);
+    }
+    *bytes = (uint64_t)st.f_blocks * st.f_frsize;
     return ERR_OK;
 }

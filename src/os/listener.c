@@ -81,8 +81,8 @@ static void on_accept_failed(struct env_uv *e, int error)
     if (mono_diff_ms(e->env.now, e->accept_warned) >= ACCEPT_WARN_MS || !e->accept_warned.ns) {
         e->accept_warned = e->env.now;
         log_warn(&e->env.log,
-                 "cannot accept a connection: %s; raise the limit of open files (ulimit -n) or set "
-                 "maxCnxns; trying every %d ms",
+                 "cannot accept a connection: %s; raise the limit of open files (ulimit -n) or "
+                 "allow fewer connections; trying every %d ms",
                  strerror(error), LIMIT_ACCEPT_PAUSE_MS);
     }
     rest_or_listen(e, true);

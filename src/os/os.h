@@ -268,6 +268,7 @@ enum err file_rename(struct env *env, const char *from, const char *to);
 enum err file_unlink(struct env *env, const char *path);
 enum err file_make_dir(struct env *env, const char *path);
 enum err file_sync_dir(struct env *env, const char *path);
+enum err file_sync_disk(struct env *env, const char *dir);
 enum err file_list_dirs(struct env *env, const char *dir,
                         void (*each)(void *ctx, const char *name, uint64_t size), void *ctx);
 enum err file_remove_dir(struct env *env, const char *path);
@@ -275,6 +276,7 @@ enum err file_list(struct env *env, const char *dir,
                    void (*each)(void *ctx, const char *name, uint64_t size), void *ctx);
 enum err file_lock(struct env *env, const char *path);
 enum err file_free_space(struct env *env, const char *dir, uint64_t *bytes);
+enum err file_total_space(struct env *env, const char *dir, uint64_t *bytes);
 void file_fini(struct env_uv *e);
 
 void sysinfo_get(struct env *env, struct env_sysinfo *info);

@@ -136,6 +136,13 @@ static enum err sync_dir(struct env *e, const char *path)
     return crashdisk_sync_dir(of(e)->disk, path);
 }
 
+static enum err sync_disk(struct env *e, const char *dir)
+{
+    (void)dir;
+    ENTER(e);
+    return crashdisk_sync_all(of(e)->disk);
+}
+
 static enum err list(struct env *e, const char *dir,
                      void (*each)(void *ctx, const char *name, uint64_t size), void *ctx)
 {
@@ -175,11 +182,24 @@ static struct mono clock_now(struct env *e)
     return e->now;
 }
 
+static enum err total_space(struct env *e, const char *dir, uint64_t *bytes)
+{
+    (void)dir;
+    *bytes = crashdisk_capacity(of(e)->disk);
+    return ERR_OK;
+}
+
 static enum err free_space(struct env *e, const char *dir, uint64_t *bytes)
 {
     (void)dir;
     ENTER(e);
     return crashdisk_free_space(of(e)->disk, bytes);
+}
+
+static void sysinfo(struct env *e, struct env_sysinfo *info)
+{
+    (void)e;
+    *info = (struct env_sysinfo){.max_fds = 1 << 20};
 }
 
 static void add_job(struct env *e, enum env_lane lane, struct env_job *job)
@@ -234,12 +254,15 @@ struct fake_env *fake_env_new(uint64_t seed)
                               .unlink = unlink_file,
                               .make_dir = make_dir,
                               .sync_dir = sync_dir,
+                              .sync_disk = sync_disk,
                               .list = list,
                               .list_dirs = list_dirs,
                               .remove_dir = remove_dir,
                               .lock = lock,
                               .free_space = free_space,
-                              .clock = clock_now};
+                              .total_space = total_space,
+                              .clock = clock_now,
+                              .sysinfo = sysinfo};
     fake_net_init(&f->net, &f->ops);
     f->env = (struct env){.ops = &f->ops,
                           .log = {.write = write_log, .ctx = f, .level = LOG_DEBUG},

@@ -85,6 +85,9 @@ static void test_files(void **state)
     assert_int_equal(o->make_dir(e, two), ERR_IO); // a file has this name
     assert_int_equal(o->free_space(e, dir, &size), ERR_OK);
     assert_true(size > 0);
+    assert_int_equal(o->total_space(e, dir, &sum), ERR_OK);
+    assert_true(sum >= size);
+    assert_int_equal(o->sync_disk(e, one), ERR_NOTFOUND);
 
     // The second owner uses its own env, like another process.
     assert_int_equal(o->lock(e, one), ERR_OK);
