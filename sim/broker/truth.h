@@ -103,6 +103,7 @@ struct truth {
     size_t sent_n, sent_cap;
     struct txn *txns;
     size_t txns_n, txns_cap;
+    int16_t producer_epochs[2]; // the highest committed one of the transactional ids "a" and "b"
 };
 
 struct kbroker;
