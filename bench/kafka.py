@@ -2,7 +2,9 @@
 """The two brokers that bench/broker compares: reeve-broker and Apache Kafka. Each one has a reeved
 of its own as its coordination service, and the same settings."""
 import contextlib
+import ctypes
 import os
+import resource
 import shutil
 import signal
 import subprocess
@@ -107,6 +109,22 @@ class ReeveBroker(Broker):
     def __init__(self, top: str, build: str):
         super().__init__(top, build)
         self.program = os.path.join(build, "reeve-broker")
+        self.ended_s = 0.0  # the CPU time of its earlier processes
+
+    def cpu(self) -> float:
+        """Returns the CPU time of all its runs, and more exactly than /proc does."""
+        if self.child is None:
+            return self.ended_s
+        clock = ctypes.c_int()
+        if servers.LIBC.clock_getcpuclockid(self.pid, ctypes.byref(clock)):
+            raise servers.Failed(f"{self.name} has ended: {self.last_words()}")
+        return self.ended_s + time.clock_gettime(clock.value)
+
+    def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
+        before = resource.getrusage(resource.RUSAGE_CHILDREN)
+        super().stop(how)
+        after = resource.getrusage(resource.RUSAGE_CHILDREN)
+        self.ended_s += after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
     def command(self, settings: dict) -> list[str]:
         args = [self.program]

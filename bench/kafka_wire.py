@@ -1,15 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """The few requests of Kafka's protocol that bench/broker sends itself. A client library would add
 its own waits to the time of a start or of a failover."""
+import functools
 import itertools
 import socket
 import struct
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple, Self
 
 PRODUCE, LIST_OFFSETS, METADATA, CREATE_TOPICS, ELECT_LEADERS = 0, 2, 3, 19, 43
 TOPIC_ALREADY_EXISTS = 36
+TRANSACTIONAL = 16  # an attribute of a batch
 TIMEOUT_MS = 300000
 
 Partition = tuple[str, int]
@@ -40,19 +42,41 @@ def by_topic(partitions: Iterable[Partition], each: bytes = b"") -> bytes:
                  for topic, group in itertools.groupby(sorted(partitions), lambda p: p[0]))
 
 
+def crc_of_byte(crc: int) -> int:
+    for _ in range(8):
+        crc = crc >> 1 ^ (0x82f63b78 if crc & 1 else 0)
+    return crc
+
+
+CRC_TABLE = [crc_of_byte(byte) for byte in range(256)]
+
+
 def crc32c(data: bytes) -> int:
     crc = 0xffffffff
     for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x82f63b78 if crc & 1 else 0)
+        crc = crc >> 8 ^ CRC_TABLE[(crc ^ byte) & 255]
     return crc ^ 0xffffffff
 
 
-def small_batch() -> bytes:
-    """Returns a batch of one record, which has no key and the value "x"."""
-    now_ms = int(time.time() * 1000)
-    checked = struct.pack(">hiqqqhii", 0, 0, now_ms, now_ms, -1, -1, -1, 1) + b"\x0e\0\0\0\1\2x\0"
+@functools.cache
+def varint(value: int) -> bytes:
+    """Encodes a number that is not negative."""
+    value, encoded = value * 2, b""
+    while value > 127:
+        value, encoded = value >> 7, encoded + bytes([value & 127 | 128])
+    return encoded + bytes([value])
+
+
+def batch(keys: Sequence[bytes], producer: tuple[int, int, int] = (-1, -1, -1),
+          attributes: int = 0, time_ms: int | None = None) -> bytes:
+    """Returns a batch that has a record with the value "x" for each key. `producer` has the id, the
+    epoch and the first sequence."""
+    time_ms = time_ms or int(time.time() * 1000)
+    records = (b"\0\0" + varint(i) + varint(len(key)) + key + b"\2x\0"
+               for i, key in enumerate(keys))
+    checked = (struct.pack(">hiqqqhii", attributes, len(keys) - 1, time_ms, time_ms, *producer,
+                           len(keys)) +
+               b"".join(varint(len(record)) + record for record in records))
     return struct.pack(">qiibI", 0, 9 + len(checked), -1, 2, crc32c(checked)) + checked
 
 
@@ -75,6 +99,10 @@ class Answer:
         size = max(0, self.take(">h")[0])
         self.at += size
         return self.data[self.at - size:self.at].decode()
+
+    def last_error(self) -> int:
+        """Returns the error code of a response that ends with one."""
+        return int.from_bytes(self.data[-2:], "big", signed=True)
 
     def refused(self) -> list[Partition]:
         """Returns the partitions with an error. Produce 3 and ListOffsets 1 have this layout."""
@@ -103,9 +131,12 @@ class Connection:
         self.input.close()
         self.socket.close()
 
-    def ask(self, api: int, version: int, body: bytes) -> Answer:
+    def send(self, api: int, version: int, body: bytes) -> None:
         head = struct.pack(">hhi", api, version, 1) + text("bench")
         self.socket.sendall(int32(len(head) + len(body)) + head + body)
+
+    def ask(self, api: int, version: int, body: bytes) -> Answer:
+        self.send(api, version, body)
         size = self.input.read(4)
         if len(size) < 4:
             raise ConnectionError("the broker closed the connection")
@@ -118,15 +149,14 @@ class Connection:
 
     def produce(self, partitions: Iterable[Partition]) -> list[Partition]:
         """Writes a record to each partition with acks=all, and returns those that refuse it."""
-        batch = small_batch()
-        records = by_topic(partitions, int32(len(batch)) + batch)
+        each = batch([b""])
+        records = by_topic(partitions, int32(len(each)) + each)
         return self.ask(PRODUCE, 3, struct.pack(">hhi", -1, -1, TIMEOUT_MS) + records).refused()
 
     def create(self, topic: str, partitions: int) -> bool:
         """Creates a topic with one replica, and returns whether it exists."""
         body = array([text(topic) + struct.pack(">ihii", partitions, 1, 0, 0)]) + int32(TIMEOUT_MS)
-        error, = struct.unpack(">h", self.ask(CREATE_TOPICS, 0, body).data[-2:])
-        return error in (0, TOPIC_ALREADY_EXISTS)
+        return self.ask(CREATE_TOPICS, 0, body).last_error() in (0, TOPIC_ALREADY_EXISTS)
 
     def elect_preferred(self, partitions: Iterable[Partition]) -> None:
         self.ask(ELECT_LEADERS, 0, by_topic(partitions) + int32(TIMEOUT_MS))
