@@ -17,6 +17,7 @@ struct file {
     struct buf seen, synced;
     struct change *changes; // since the last sync, oldest first
     size_t changes_n, changes_cap;
+    struct wall modified;
     int refs; // from names, journal entries and descriptors
 };
 
@@ -38,6 +39,7 @@ struct move {
 
 struct crashdisk {
     struct rng *rng;
+    const struct wall *clock;
     bool down, lying, refused;
     uint64_t crash_after, capacity;
     uint32_t errors_one_in;
@@ -158,10 +160,11 @@ static bool in_dir(const char *path, const char *dir)
 
 // ---- life ------------------------------------------------------------------------------------
 
-struct crashdisk *crashdisk_new(struct rng *rng)
+struct crashdisk *crashdisk_new(struct rng *rng, const struct wall *clock)
 {
     struct crashdisk *d = mem_zalloc(sizeof(*d));
     d->rng = rng;
+    d->clock = clock;
     d->open_max = FDS_USUAL;
     d->capacity = UINT64_MAX;
     return d;
@@ -391,8 +394,10 @@ enum err crashdisk_open(struct crashdisk *d, const char *path, unsigned flags, i
     struct file *f = n ? n->file : mem_zalloc(sizeof(*f));
     if (!n) {
         note(d, NULL, path, f);
+        f->modified = *d->clock;
     } else if ((flags & ENV_OPEN_TRUNC) && f->seen.n) {
         resize(f, 0);
+        f->modified = *d->clock;
     }
     for (int i = 0; i < d->open_max; i++) {
         if (!d->fds[i]) {
@@ -421,6 +426,24 @@ enum err crashdisk_size(struct crashdisk *d, int fd, uint64_t *size)
     enum err e = enter(d);
     if (!e) {
         *size = at(d, fd)->seen.n;
+    }
+    return e;
+}
+
+enum err crashdisk_time(struct crashdisk *d, int fd, struct wall *modified)
+{
+    enum err e = enter(d);
+    if (!e) {
+        *modified = at(d, fd)->modified;
+    }
+    return e;
+}
+
+enum err crashdisk_set_time(struct crashdisk *d, int fd, struct wall modified)
+{
+    enum err e = enter(d);
+    if (!e) {
+        at(d, fd)->modified = modified;
     }
     return e;
 }
@@ -476,6 +499,7 @@ enum err crashdisk_write(struct crashdisk *d, int fd, uint64_t off, const void *
         struct change c = {.off = off};
         buf_put(&c.data, p, take);
         change(f, c);
+        f->modified = *d->clock;
     }
     return e;
 }
@@ -517,6 +541,7 @@ enum err crashdisk_truncate(struct crashdisk *d, int fd, uint64_t size)
         return ERR_NOSPACE;
     }
     resize(f, size);
+    f->modified = *d->clock;
     return ERR_OK;
 }
 

@@ -21,7 +21,8 @@
 
 struct crashdisk;
 
-struct crashdisk *crashdisk_new(struct rng *rng);
+struct crashdisk *crashdisk_new(struct rng *rng,
+                                const struct wall *clock); // for the times of files
 void crashdisk_free(struct crashdisk **d);
 
 // The machine goes down: files are closed and locks released. With power,
@@ -45,6 +46,8 @@ void crashdisk_set_lying(struct crashdisk *d, bool lying);       // plant: sync 
 enum err crashdisk_open(struct crashdisk *d, const char *path, unsigned flags, int *fd);
 void crashdisk_close(struct crashdisk *d, int fd);
 enum err crashdisk_size(struct crashdisk *d, int fd, uint64_t *size);
+enum err crashdisk_time(struct crashdisk *d, int fd, struct wall *modified);
+enum err crashdisk_set_time(struct crashdisk *d, int fd, struct wall modified);
 enum err crashdisk_read(struct crashdisk *d, int fd, uint64_t off, void *p, size_t n, size_t *got);
 enum err crashdisk_warm(struct crashdisk *d);
 enum err crashdisk_write(struct crashdisk *d, int fd, uint64_t off, const void *p, size_t n);

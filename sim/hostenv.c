@@ -223,6 +223,16 @@ static enum err env_file_size(struct env *e, int fd, uint64_t *size)
     return crashdisk_size(of(e)->disk, fd, size);
 }
 
+static enum err env_file_time(struct env *e, int fd, struct wall *modified)
+{
+    return crashdisk_time(of(e)->disk, fd, modified);
+}
+
+static enum err env_file_set_time(struct env *e, int fd, struct wall modified)
+{
+    return crashdisk_set_time(of(e)->disk, fd, modified);
+}
+
 static enum err env_file_read(struct env *e, int fd, uint64_t off, void *p, size_t n, size_t *got)
 {
     return crashdisk_read(of(e)->disk, fd, off, p, n, got);
@@ -354,6 +364,8 @@ const struct env_ops host_env_ops = {
     .file_open = env_file_open,
     .file_close = env_file_close,
     .file_size = env_file_size,
+    .file_time = env_file_time,
+    .file_set_time = env_file_set_time,
     .file_read = env_file_read,
     .file_warm = env_file_warm,
     .file_is_warm = env_file_is_warm,

@@ -253,6 +253,8 @@ struct env_ops {
     enum err (*file_open)(struct env *e, const char *path, unsigned flags, int *fd);
     void (*file_close)(struct env *e, int fd);
     enum err (*file_size)(struct env *e, int fd, uint64_t *size);
+    enum err (*file_time)(struct env *e, int fd, struct wall *modified); // its last write
+    enum err (*file_set_time)(struct env *e, int fd, struct wall modified);
     // Reads up to n bytes; *got < n only at the end of the file.
     enum err (*file_read)(struct env *e, int fd, uint64_t off, void *p, size_t n, size_t *got);
     // Brings a part of a file into the page cache, for send_file(). It may have been cut meanwhile.

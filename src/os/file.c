@@ -85,6 +85,24 @@ enum err file_size(struct env *env, int fd, uint64_t *size)
     return ERR_OK;
 }
 
+enum err file_time(struct env *env, int fd, struct wall *modified)
+{
+    struct stat st;
+    if (fstat(fd, &st)) {
+        return failed_fd(env, "look at", fd);
+    }
+    modified->ms = (int64_t)st.st_mtim.tv_sec * 1000 + st.st_mtim.tv_nsec / 1000000;
+    return ERR_OK;
+}
+
+enum err file_set_time(struct env *env, int fd, struct wall modified)
+{
+    int64_t ms = modified.ms > 0 ? modified.ms : 0;
+    const struct timespec times[] = {{.tv_nsec = UTIME_OMIT},
+                                     {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000}};
+    return futimens(fd, times) ? failed_fd(env, "set the time of", fd) : ERR_OK;
+}
+
 enum err file_read(struct env *env, int fd, uint64_t off, void *p, size_t n, size_t *got)
 {
     *got = 0;

@@ -258,6 +258,8 @@ void lane_take_done(struct lane *l, struct env_job ***done, size_t *n, size_t *c
 enum err file_open(struct env *env, const char *path, unsigned flags, int *fd);
 void file_close(struct env *env, int fd);
 enum err file_size(struct env *env, int fd, uint64_t *size);
+enum err file_time(struct env *env, int fd, struct wall *modified);
+enum err file_set_time(struct env *env, int fd, struct wall modified);
 enum err file_read(struct env *env, int fd, uint64_t off, void *p, size_t n, size_t *got);
 enum err file_warm(struct env *env, int fd, uint64_t off, size_t n);
 bool file_is_warm(struct env *env, int fd, uint64_t off, size_t n);

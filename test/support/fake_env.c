@@ -49,6 +49,18 @@ static enum err file_size(struct env *e, int fd, uint64_t *size)
     return crashdisk_size(of(e)->disk, fd, size);
 }
 
+static enum err file_time(struct env *e, int fd, struct wall *modified)
+{
+    ENTER(e);
+    return crashdisk_time(of(e)->disk, fd, modified);
+}
+
+static enum err file_set_time(struct env *e, int fd, struct wall modified)
+{
+    ENTER(e);
+    return crashdisk_set_time(of(e)->disk, fd, modified);
+}
+
 static enum err file_read(struct env *e, int fd, uint64_t off, void *p, size_t n, size_t *got)
 {
     ENTER(e);
@@ -238,12 +250,14 @@ struct fake_env *fake_env_new(uint64_t seed)
 {
     struct fake_env *f = mem_zalloc(sizeof(*f));
     f->rng.state = seed;
-    f->disk = crashdisk_new(&f->rng);
+    f->disk = crashdisk_new(&f->rng, &f->env.wall);
     f->ops = (struct env_ops){.job = add_job,
                               .post = post,
                               .file_open = file_open,
                               .file_close = file_close,
                               .file_size = file_size,
+                              .file_time = file_time,
+                              .file_set_time = file_set_time,
                               .file_read = file_read,
                               .file_warm = file_warm,
                               .file_is_warm = file_is_warm,

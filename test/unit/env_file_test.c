@@ -41,6 +41,14 @@ static void count_file(void *ctx, const char *name, uint64_t size)
     *(uint64_t *)ctx += size + 1000;
 }
 
+static void check_time(struct env *e, int fd)
+{
+    struct wall modified;
+    assert_int_equal(e->ops->file_set_time(e, fd, (struct wall){1700000000123}), ERR_OK);
+    assert_int_equal(e->ops->file_time(e, fd, &modified), ERR_OK);
+    assert_int_equal(modified.ms, 1700000000123);
+}
+
 static void test_files(void **state)
 {
     struct env *e = *state;
@@ -64,6 +72,7 @@ static void test_files(void **state)
     uint64_t size = 0;
     assert_int_equal(o->file_size(e, fd, &size), ERR_OK);
     assert_int_equal(size, 10);
+    check_time(e, fd);
     char text[20];
     size_t got = 0;
     assert_int_equal(o->file_read(e, fd, 3, text, sizeof(text), &got), ERR_OK);
