@@ -86,7 +86,7 @@ def test_foreign_pages_change_nothing(console):
 def page(console, tmp_path):
     why = browser.missing()
     if why:
-        pytest.skip(why)
+        harness.lacking(why)
     b = browser.Browser(tmp_path / "profile")
     b.open(f"http://127.0.0.1:{console.port}/")
     yield b
@@ -133,3 +133,16 @@ def test_in_a_browser(console, page):
     page.wait("document.querySelector('#connections thead th')")
     assert "Reeve" in page.run("return document.title")
     assert page.log() == []
+
+
+def test_long_names_and_times_keep_to_one_line(console, page):
+    name = "long-" * 120
+    with zk.Conn(console.server.port) as c:
+        c.create(f"/{name}", b"")
+    page.run("location.hash = '#/data/' + arguments[0]", name)
+    page.wait("document.querySelector('#node time')")
+    assert page.run("return document.querySelector('#node time').getClientRects().length") == 1
+    row = "document.querySelector('[aria-selected=true] > .row')"
+    assert page.wait(f"{row}?.title") == name
+    assert page.run(f"return {row}.offsetHeight") < 30
+    assert page.run("return document.documentElement.scrollWidth <= window.innerWidth")

@@ -45,7 +45,7 @@ const items = new Map(); // path -> its <li>
 let chosen = null;
 
 function makeItem(path, name, child) {
-  const row = el("div", { className: "row" }, safe(name),
+  const row = el("div", { className: "row", title: safe(name).textContent }, safe(name),
     child.children && path !== "/" ? el("small", {}, count(child.children)) : null);
   const li = el("li", { role: "treeitem", tabIndex: -1, className: child.ephemeral ? "ephemeral" : "" }, row);
   li.path = path;
@@ -252,14 +252,15 @@ function crumbs(path) {
 }
 
 function showStat(s, watches) {
-  const when = (t) => t ? `${new Date(t).toLocaleString()}, ${age(Date.now() - t)} ago` : "–";
+  const when = (t) => t ? el("span", {}, `${new Date(t).toLocaleString()}, `,
+    el("time", {}, `${age(Date.now() - t)} ago`)) : "–";
   const rows = [["Created", when(s.ctime)], ["Changed", when(s.mtime)], ["Version of data", s.version],
     ["Version of children", s.cversion], ["Version of access", s.aversion],
     ["Children", count(s.num_children)], ["Watches here", watches < 0 ? "–" : count(watches)],
     ["Created at zxid", s.czxid], ["Changed at zxid", s.mzxid]];
   if (s.owner !== "0x0") rows.push(["Session that owns it", s.owner]);
   return el("dl", { className: "stat" },
-    ...rows.map(([k, v]) => el("div", {}, el("dt", {}, k), el("dd", {}, `${v}`))));
+    ...rows.map(([k, v]) => el("div", {}, el("dt", {}, k), el("dd", {}, v instanceof Node ? v : `${v}`))));
 }
 
 function tool(name, act, kind = "") {
