@@ -20,7 +20,8 @@ or a long run, which `all` does not include:
 A ring continues after a failure. It prints each failed test with the end of its output, and
 <build>/test-logs has the whole output. A ring without files has no tests. A program that cannot be
 built, crashes, times out or runs no test counts as one failed test. The last line is
-`N passed, N failed`, and the exit code is 0 only if nothing has failed.
+`N passed, N failed`, and the exit code is 0 only if nothing has failed. Above it each skipped test
+is named with its reason; a cmocka test prints its reason before it calls skip().
 
 If up to three end-to-end tests fail, they run once more, alone. Those that pass then are printed as
 unsteady at the end of the run and do not fail it.
@@ -91,6 +92,7 @@ class Runner:
         self.logs = os.path.join(self.build, "test-logs")
         self.jobs = os.cpu_count() or 1
         self.unsteady = {}  # cause -> ([test...], text of the failure)
+        self.skips = []  # a line for each skipped test, with the reason
         self.beside = []  # what starts the simulator
         self.running = set()
         os.makedirs(self.logs, exist_ok=True)
@@ -219,6 +221,8 @@ class Runner:
         for name, code, output in self.each(one, bins):
             passed, failed, skipped = count_cmocka(code, output)
             result.add(name, passed, failed, output, skipped)
+            self.skips += [f"SKIPPED {name}: {test}: {why}" for why, test in re.findall(
+                r"^(.*)\n\[  SKIPPED \] (\w+)\n(?=\[ RUN|\[====)", output, re.M)]
 
     # The short ring always uses seed 1, so that its result does not depend on chance.
     def fuzz(self, result, seconds, seed):
@@ -340,9 +344,7 @@ class Runner:
             result.add("pytest", passed + len(failures) - len(still), 0, "", skipped)
         else:
             result.add("pytest", passed, failed or int(code not in (0, 5)), output, skipped)
-        for line in output.splitlines():
-            if line.startswith("SKIPPED"):
-                print("    " + line)
+        self.skips += [line for line in output.splitlines() if line.startswith("SKIPPED")]
 
     def pytest(self, name, words):
         """Returns (exit code, output, {test: (cause, text)} of the failed tests)."""
@@ -497,6 +499,8 @@ def main():
     for tests, text in runner.unsteady.values():
         show_end("--- UNSTEADY: failed, and passed when run once more, alone: " + " ".join(tests),
                  text)
+    for line in runner.skips:
+        print(line)
     print(f"{passed} passed, {failed} failed")
     sys.exit(1 if failed else 0)
 

@@ -256,6 +256,7 @@ static void test_full_disk(void **state)
     struct env *e = *state;
     int fd;
     if (e->ops->file_open(e, "/dev/full", ENV_OPEN_WRITE, &fd)) {
+        print_message("this machine has no /dev/full\n");
         skip();
     }
     assert_int_equal(e->ops->file_write(e, fd, 0, "x", 1), ERR_NOSPACE);

@@ -730,6 +730,7 @@ static void test_listen(void **state)
 {
     (void)state;
     if (!have_ipv6()) {
+        print_message("this machine has no IPv6\n");
         skip();
     }
     listen_at(0, 0);
@@ -758,6 +759,7 @@ static void test_listen_local(void **state)
 {
     (void)state;
     if (!have_ipv6()) {
+        print_message("this machine has no IPv6\n");
         skip();
     }
     struct net_addr at = {.family = NET_LOCAL}, bound;
