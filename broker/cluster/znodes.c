@@ -243,6 +243,7 @@ bool kznode_get_state(struct slice text, struct arena *a, struct kcluster_partit
     p->leader = (int32_t)number_of(json_object_get(j, "leader"), -1);
     p->leader_epoch = (int32_t)number_of(json_object_get(j, "leader_epoch"), -1);
     p->written = number_of(json_object_get(j, "reeve_isr_zxid"), p->written);
+    p->forced = json_is_true(json_object_get(j, "reeve_forced"));
     bool good = ids_of(json_object_get(j, "isr"), a, &p->isr, &p->isr_n) && p->leader_epoch >= 0;
     json_decref(j);
     return good;
@@ -263,6 +264,9 @@ void kznode_put_state(struct buf *b, const struct kcluster_partition *p, int32_t
     put_ids(b, p->isr, p->isr_n);
     if (p->leader < 0 && p->written > 0) {
         buf_fmt(b, ",\"reeve_isr_zxid\":%lld", (long long)p->written);
+    }
+    if (p->forced) {
+        buf_fmt(b, ",\"reeve_forced\":true");
     }
     buf_put_u8(b, '}');
 }
@@ -416,6 +420,7 @@ bool kznode_get_broker(struct slice text, struct arena *a, struct kcluster_broke
     }
     to->rack = text_of(json_object_get(j, "rack"), a);
     to->ours = json_is_true(json_object_get(j, "reeve"));
+    to->reports = json_is_true(json_object_get(j, "reeve_reports"));
     to->crashed = json_is_true(json_object_get(j, "reeve_crashed"));
     to->born = number_of(json_object_get(j, "reeve_born"), 0);
     to->too_old = j && number_of(json_object_get(j, "version"), 0) < 5;
@@ -439,6 +444,9 @@ void kznode_put_broker(struct buf *b, const struct kcluster_broker *of, int64_t 
                 SLICE_ARG(e->host), ip6 ? "]" : "", e->port);
     }
     buf_fmt(b, "],");
+    if (of->reports) {
+        buf_fmt(b, "\"reeve_reports\":true,");
+    }
     if (of->crashed) {
         buf_fmt(b, "\"reeve_crashed\":true,\"reeve_born\":%lld,", (long long)of->born);
     }
