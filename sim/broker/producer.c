@@ -1,86 +1,93 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Two producers without transactions. The plain one sends each batch once, with acks=1 or all. The
-// idempotent one has up to five batches in flight, and repeats them until they are acknowledged.
-#include "sim/broker/user.h"
+// Two producers without transactions, each with up to five requests in flight. The plain one sends
+// each batch once, with acks=1 or all. The idempotent one leaves its batches to a struct sender.
+#include "sim/broker/sender.h"
 
 int32_t outgoing_records(size_t sent)
 {
     return 1 + (int32_t)(sent % 3);
 }
 
-void user_produce(struct user *u, int32_t broker, const struct outgoing *o)
+static struct slice encode(struct user *u, const struct outgoing *o, bool transactional)
 {
-    enum plant plant = u->w->opt.plant;
     uint8_t value[600] = {0};
     struct buf batch = {0};
     struct kbatch_maker m;
     be32_put(value, (uint32_t)o->sent);
-    kbatch_begin(&m, &batch, o->transactional_id.n ? KBATCH_TRANSACTIONAL : 0, CLOCK_EPOCH_MS);
+    kbatch_begin(&m, &batch, transactional ? KBATCH_TRANSACTIONAL : 0, CLOCK_EPOCH_MS);
     for (int32_t i = 0; i < outgoing_records(o->sent); i++) {
         kbatch_put(&m, SLICE_NULL, slice_of(value, o->sent % 16 ? 4 : sizeof(value)),
                    CLOCK_EPOCH_MS);
     }
-    if (o->transactional_id.n || (o->producer_id >= 0 && plant != PLANT_NO_SEQUENCE)) {
+    if (transactional || (o->producer_id >= 0 && u->w->opt.plant != PLANT_NO_SEQUENCE)) {
         kbatch_set_producer(&m, o->producer_id, o->producer_epoch, o->sequence);
     }
     kbatch_end(&m);
-    struct produce_request_partition p = {.index = o->partition, .records = buf_slice(&batch)};
-    struct produce_request_topic t = {slice_str(topic_names[o->topic]), &p, 1};
-    struct produce_request q = {o->transactional_id, o->acks, BROKER_TIMEOUT_MS, &t, 1};
-    if (plant == PLANT_EARLY_ACK) {
+    struct slice bytes = arena_copy(&u->mem, buf_slice(&batch));
+    buf_fini(&batch);
+    return bytes;
+}
+
+void user_produce(struct user *u, int32_t broker, const struct produce *p)
+{
+    struct produce_request_partition parts[STEADY_PARTITIONS];
+    for (size_t i = 0; i < p->batches_n; i++) {
+        parts[i] = (struct produce_request_partition){
+            .index = p->batches[i].partition,
+            .records = encode(u, &p->batches[i], p->transactional_id.n)};
+    }
+    struct produce_request_topic t = {slice_str(topic_names[p->topic]), parts,
+                                      (int32_t)p->batches_n};
+    struct produce_request q = {p->transactional_id, p->acks, BROKER_TIMEOUT_MS, &t, 1};
+    if (u->w->opt.plant == PLANT_EARLY_ACK) {
         q.acks = 1;
     }
     user_ask(u, broker, KAPI_produce, 9, &q);
-    buf_fini(&batch);
-}
-
-const struct produce_response_partition *produce_result(const void *answer)
-{
-    const struct produce_response *a = answer;
-    must(a->responses_n == 1);
-    must(a->responses[0].partition_responses_n == 1);
-    return a->responses[0].partition_responses;
-}
-
-// As in Kafka, a deposed leader that has missed a producer's last batch refuses the next one.
-int16_t produce_error(const struct user *u, const void *answer)
-{
-    const struct produce_response_partition *a = produce_result(answer);
-    const struct topic *t = truth_topic(&u->cluster->truth, topic_names[STEADY]);
-    bool deposed = a->error_code == KERR_OUT_OF_ORDER_SEQUENCE_NUMBER &&
-                   !truth_leads(&t->partitions[a->index], u->broker);
-    return deposed ? KERR_NOT_LEADER_OR_FOLLOWER : a->error_code;
 }
 
 // ---- plain -----------------------------------------------------------------------------------
 
 struct plain {
     struct user user;
-    struct outgoing last;
+    int16_t acks;
+    size_t sent[IN_FLIGHT_MAX], answered; // in this round
+    int64_t offset;                       // of the last batch that it has acknowledged
 };
 
 static void begin_plain(struct user *u)
 {
-    struct outgoing *o = &((struct plain *)u)->last;
-    *o = (struct outgoing){.producer_id = -1};
-    o->topic = u->cluster->stage == STAGE_STORM && world_chance(u->w, 2, 3) ? SCRATCH : STEADY;
-    o->partition = (int32_t)world_below(u->w, STEADY_PARTITIONS);
-    o->acks = world_chance(u->w, 1, 2) ? 1 : -1;
-    o->sent = truth_new_sent(&u->cluster->truth, 0, 0);
-    user_produce(u, user_leader(u, o->topic, o->partition), o);
+    struct plain *p = (struct plain *)u;
+    int topic = u->cluster->stage == STAGE_STORM && world_chance(u->w, 2, 3) ? SCRATCH : STEADY;
+    struct outgoing o = {.partition = (int32_t)world_below(u->w, STEADY_PARTITIONS),
+                         .producer_id = -1};
+    int32_t leader = user_leader(u, topic, o.partition);
+    size_t n = world_chance(u->w, 1, 4) ? 1 + world_below(u->w, IN_FLIGHT_MAX) : 1;
+    p->acks = world_chance(u->w, 1, 2) ? 1 : -1;
+    p->answered = 0;
+    p->offset = -1;
+    for (size_t i = 0; i < n && leader >= 0; i++) {
+        o.sent = p->sent[i] = truth_new_sent(&u->cluster->truth, 0, 0);
+        user_produce(u, leader, &(struct produce){topic, p->acks, SLICE_NULL, &o, 1});
+    }
 }
 
 static void on_plain_answer(struct user *u, int16_t key, const void *answer)
 {
-    const struct outgoing *o = &((struct plain *)u)->last;
-    const struct produce_response_partition *a = produce_result(answer);
+    struct plain *p = (struct plain *)u;
+    const struct produce_response_partition *a =
+        ((const struct produce_response *)answer)->responses->partition_responses;
+    size_t sent = p->sent[p->answered++];
     (void)key;
     if (user_failed(u, a->error_code)) {
         return;
     }
-    if (o->acks == -1 && !u->cluster->truth.lost) {
-        truth_on_acknowledged(&u->cluster->truth, o->sent, a->base_offset);
+    if (p->acks == -1 && !u->cluster->truth.lost) {
+        truth_on_acknowledged(&u->cluster->truth, sent, a->base_offset);
+        if (a->base_offset < p->offset) {
+            report_fail(&u->w->report, "batch %zu has overtaken one of its connection", sent);
+        }
+        p->offset = a->base_offset;
     }
     user_succeed(u);
 }
@@ -90,66 +97,46 @@ const struct role plain_producer_role = {"plain producer", sizeof(struct plain),
 
 // ---- idempotent ------------------------------------------------------------------------------
 
-struct window {
-    size_t sent[IN_FLIGHT_MAX]; // not acknowledged, oldest first
-    size_t n, newest;
-    int32_t sequence; // of the oldest
-};
-
 struct producer {
     struct user user;
-    bool has_id;
-    struct outgoing next;
-    struct window windows[STEADY_PARTITIONS];
-    bool failed; // a batch of this round has, so the later ones are repeated, too
+    struct sender sender;
 };
 
+// A log accepts any sequence from a producer that it does not know, so new producers matter.
 static void begin_round(struct user *u)
 {
-    struct producer *p = (struct producer *)u;
-    p->next.partition = (int32_t)world_below(u->w, STEADY_PARTITIONS);
-    int32_t leader = user_leader(u, STEADY, p->next.partition);
-    if (!p->has_id) {
+    struct sender *s = &((struct producer *)u)->sender;
+    if (!s->user || (!sender_partitions(s) && world_chance(u->w, 1, 10))) {
+        sender_init(s, u, SLICE_NULL);
+    }
+    if (s->producer_id < 0) {
         struct init_producer_id_request q = {.producer_id = -1, .producer_epoch = -1};
-        user_ask(u, leader, KAPI_init_producer_id, 4, &q);
+        int32_t partition = (int32_t)world_below(u->w, STEADY_PARTITIONS);
+        user_ask(u, user_leader(u, STEADY, partition), KAPI_init_producer_id, 4, &q);
         return;
     }
-    // A partition accepts any sequence from an unknown producer, so the first batch goes alone.
-    struct window *win = &p->windows[p->next.partition];
-    size_t want =
-        win->sequence && world_chance(u->w, 1, 3) ? 1 + world_below(u->w, IN_FLIGHT_MAX) : 1;
-    while (win->n < want) {
-        win->newest = truth_new_sent(&u->cluster->truth, 0, win->newest);
-        win->sent[win->n++] = win->newest;
+    sender_expire(s);
+    for (uint64_t n = world_below(u->w, world_chance(u->w, 1, 5) ? 12 : 2); n > 0; n--) {
+        sender_add(s, (int32_t)world_below(u->w, STEADY_PARTITIONS), 0);
     }
-    p->failed = false;
-    p->next.sequence = win->sequence;
-    for (size_t i = 0; i < win->n; i++) {
-        p->next.sent = win->sent[i];
-        user_produce(u, leader, &p->next);
-        p->next.sequence += outgoing_records(win->sent[i]);
-    }
+    sender_send(s);
 }
 
 static void on_answer(struct user *u, int16_t key, const void *answer)
 {
-    struct producer *p = (struct producer *)u;
+    struct sender *s = &((struct producer *)u)->sender;
     if (key == KAPI_init_producer_id) {
         const struct init_producer_id_response *a = answer;
-        p->has_id = !user_failed(u, a->error_code);
-        p->next = (struct outgoing){.topic = STEADY,
-                                    .acks = -1,
-                                    .producer_id = a->producer_id,
-                                    .producer_epoch = a->producer_epoch};
+        if (!user_failed(u, a->error_code)) {
+            sender_set_producer(s, a->producer_id, a->producer_epoch);
+        }
         return;
     }
-    struct window *win = &p->windows[p->next.partition];
-    const struct produce_response_partition *a = produce_result(answer);
-    p->failed = p->failed || user_failed(u, produce_error(u, answer));
-    if (!p->failed) {
-        truth_on_acknowledged(&u->cluster->truth, win->sent[0], a->base_offset);
-        win->sequence += outgoing_records(win->sent[0]);
-        memmove(win->sent, win->sent + 1, --win->n * sizeof(*win->sent));
+    unsigned before = sender_partitions(s);
+    int16_t error = sender_on_response(s, answer);
+    if (error) {
+        user_end(u, error);
+    } else if (sender_partitions(s) != before) {
         user_succeed(u);
     }
 }

@@ -97,6 +97,16 @@ static size_t take_records(struct truth *truth, const struct partition *p, const
     return i;
 }
 
+// A record of __transaction_state has the id at the end of its key, and a version and the producer
+// id before the epoch in its value.
+static void take_epoch(struct truth *truth, const struct kbatch *b)
+{
+    struct krecord r = first_record(b);
+    int16_t *highest = &truth->producer_epochs[r.key.p[r.key.n - 1] - 'a'];
+    int16_t epoch = (int16_t)be16_get(r.value.p + 2 + 8);
+    *highest = epoch > *highest ? epoch : *highest;
+}
+
 void truth_commit(struct truth *truth, struct partition *p, const struct kbatch *b)
 {
     struct entry e = {.base = b->base_offset,
@@ -106,6 +116,8 @@ void truth_commit(struct truth *truth, struct partition *p, const struct kbatch 
                       .fate = FATE_COMMITTED};
     if (b->attributes & KBATCH_CONTROL) {
         take_marker(truth, p, b);
+    } else if (strcmp(p->topic->name, "__transaction_state") == 0) {
+        take_epoch(truth, b);
     } else {
         e.sent = p->topic->internal ? 0 : take_records(truth, p, b);
         e.fate = b->attributes & KBATCH_TRANSACTIONAL ? FATE_OPEN : FATE_COMMITTED;

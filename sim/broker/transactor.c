@@ -1,27 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A transactional producer. Each transaction writes to some partitions, may store its own number as
-// a group's offset, and is committed, aborted or abandoned. During the storm a rival with the same
-// transactional id sometimes fences the first of these producers.
+// A transactional producer. Each transaction writes to some partitions, which it adds when it first
+// needs them, may store its own number as a group's offset, and is committed, aborted or abandoned.
+// During the storm a rival with the same transactional id sometimes fences the first of these
+// producers. A transaction whose batches expire is aborted, and the epoch is bumped.
+//
+// An error that the client does not retry fails the run, unless Kafka would give it, too.
 //
 // In this version of the protocol a late request can end the next transaction of the same epoch. So
 // after a request without an answer the producer takes a new epoch for its next transaction.
 #include <inttypes.h>
 
-#include "sim/broker/user.h"
+#include "broker/base/text.h"
+#include "broker/server/store.h"
+#include "sim/broker/sender.h"
 
 enum { TIMEOUT_MS = 20000, RIVAL = 2 };
-enum step { INIT, BEGIN, ADD_PARTITIONS, PRODUCE, ADD_OFFSETS, COMMIT_OFFSET, END, FETCH_OFFSET };
+enum step { START, INIT, BEGIN, WRITE, ADD_OFFSETS, COMMIT_OFFSET, END, FETCH_OFFSET };
 
 struct transactor {
     struct user user;
+    struct sender sender;
     enum step step;
-    struct outgoing batch; // sent 0: none is under way
-    int32_t sequences[STEADY_PARTITIONS];
     size_t txn;
-    int32_t partitions[STEADY_PARTITIONS], partitions_n, written;
+    unsigned added, adding; // partitions, as bits
+    int32_t bursts;         // how often the application will still write
     bool with_offset, commits;
-    int64_t offset; // of the last transaction with one that it knows to be committed
+    bool was_deposed; // see has_deposed_coordinator(): when this round began
+    int64_t offset;   // of the last transaction with one that it knows to be committed
 };
 
 static struct slice id_of(const struct user *u)
@@ -29,34 +35,77 @@ static struct slice id_of(const struct user *u)
     return u->number == 1 ? SLICE_LIT("b") : SLICE_LIT("a"); // also the name of its group
 }
 
+// Such a broker answers from an old state, to the producer and to leaders that verify its batches.
+static bool has_deposed_coordinator(const struct user *u)
+{
+    const struct topic *t = truth_topic(&u->cluster->truth, "__transaction_state");
+    const struct partition *p =
+        t && t->partitions_n ? &t->partitions[ktext_partition(id_of(u), t->partitions_n)] : NULL;
+    for (int32_t id = 0; p && id < BROKERS_MAX; id++) {
+        if (p->replicas[id].open && p->replicas[id].open->coordinates && !truth_leads(p, id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void begin_transaction(struct transactor *t)
 {
     struct world *w = t->user.w;
-    int32_t first = (int32_t)world_below(w, STEADY_PARTITIONS);
     t->txn = truth_new_txn(&t->user.cluster->truth);
-    t->partitions_n = 1 + (int32_t)world_below(w, STEADY_PARTITIONS);
-    for (int32_t i = 0; i < t->partitions_n; i++) {
-        t->partitions[i] = (first + i) % STEADY_PARTITIONS;
-    }
-    t->written = 0;
-    t->batch.sent = 0;
+    t->added = 0;
+    t->bursts = 1 + (int32_t)world_below(w, 3);
     t->with_offset = world_chance(w, 1, 2);
     t->commits = world_chance(w, 3, 4);
-    t->step = ADD_PARTITIONS;
+    t->step = WRITE;
     report_line(&w->report, "%s: transaction %zu of producer %" PRId64 "/%d, to be %s",
-                t->user.name, t->txn, t->batch.producer_id, t->batch.producer_epoch,
+                t->user.name, t->txn, t->sender.producer_id, t->sender.epoch,
                 t->commits ? "committed" : "aborted");
 }
 
 // ---- requests --------------------------------------------------------------------------------
 
-static void produce(struct transactor *t)
+static void add_partitions(struct transactor *t)
 {
-    struct outgoing *o = &t->batch;
-    o->partition = t->partitions[t->written];
-    o->sequence = t->sequences[o->partition];
-    o->sent = o->sent ? o->sent : truth_new_sent(&t->user.cluster->truth, t->txn, 0);
-    user_produce(&t->user, user_leader(&t->user, STEADY, o->partition), o);
+    struct user *u = &t->user;
+    int32_t partitions[STEADY_PARTITIONS];
+    struct add_partitions_to_txn_request_topic topic = {slice_str(topic_names[STEADY]), partitions,
+                                                        0};
+    for (int32_t i = 0; i < STEADY_PARTITIONS; i++) {
+        if (t->adding & 1U << i) {
+            partitions[topic.partitions_n++] = i;
+        }
+    }
+    struct add_partitions_to_txn_request q = {
+        NULL, 0, id_of(u), t->sender.producer_id, t->sender.epoch, &topic, 1};
+    user_ask(u, user_coordinator(u, OF_TRANSACTIONS, id_of(u)), KAPI_add_partitions_to_txn, 3, &q);
+}
+
+// Uses the round, or else goes on to the next step.
+static void write_records(struct transactor *t)
+{
+    struct world *w = t->user.w;
+    struct sender *s = &t->sender;
+    sender_expire(s);
+    if (s->must_bump) {
+        t->commits = false;
+        t->step = t->added ? END : INIT;
+        return;
+    }
+    if (t->bursts) {
+        t->bursts--;
+        for (uint64_t n = 1 + world_below(w, 4); n > 0; n--) {
+            sender_add(s, (int32_t)world_below(w, STEADY_PARTITIONS), t->txn);
+        }
+    }
+    t->adding = sender_partitions(s) & ~t->added;
+    if (t->adding) {
+        add_partitions(t);
+    } else if (sender_partitions(s)) {
+        sender_send(s);
+    } else {
+        t->step = t->with_offset ? ADD_OFFSETS : END;
+    }
 }
 
 static void commit_offset(struct transactor *t)
@@ -67,8 +116,8 @@ static void commit_offset(struct transactor *t)
     struct txn_offset_commit_request_topic topic = {slice_str(topic_names[STEADY]), &p, 1};
     struct txn_offset_commit_request q = {.transactional_id = id_of(u),
                                           .group_id = id_of(u),
-                                          .producer_id = t->batch.producer_id,
-                                          .producer_epoch = t->batch.producer_epoch,
+                                          .producer_id = t->sender.producer_id,
+                                          .producer_epoch = t->sender.epoch,
                                           .generation_id = -1,
                                           .member_id = SLICE_LIT(""),
                                           .topics = &topic,
@@ -81,16 +130,12 @@ static void ask_coordinator(struct transactor *t)
     struct user *u = &t->user;
     struct slice id = id_of(u);
     int32_t to = user_coordinator(u, OF_TRANSACTIONS, id);
-    int64_t producer = t->batch.producer_id;
-    int16_t epoch = t->batch.producer_epoch;
+    int64_t producer = t->sender.producer_id;
+    int16_t epoch = t->sender.epoch;
     if (t->step == INIT) {
         user_ask(u, to, KAPI_init_producer_id, 4,
-                 &(struct init_producer_id_request){id, TIMEOUT_MS, -1, -1});
-    } else if (t->step == ADD_PARTITIONS) {
-        struct add_partitions_to_txn_request_topic topic = {slice_str(topic_names[STEADY]),
-                                                            t->partitions, t->partitions_n};
-        struct add_partitions_to_txn_request q = {NULL, 0, id, producer, epoch, &topic, 1};
-        user_ask(u, to, KAPI_add_partitions_to_txn, 3, &q);
+                 &(struct init_producer_id_request){id, TIMEOUT_MS, producer,
+                                                    producer < 0 ? -1 : epoch});
     } else if (t->step == ADD_OFFSETS) {
         user_ask(u, to, KAPI_add_offsets_to_txn, 3,
                  &(struct add_offsets_to_txn_request){id, producer, epoch, id});
@@ -107,28 +152,33 @@ static void begin_round(struct user *u)
     bool storm = u->cluster->stage == STAGE_STORM;
     if (u->cluster->stage >= STAGE_DRAIN) { // an open transaction is left to time out
         t->step = FETCH_OFFSET;
-    } else if (u->number == RIVAL && (!storm || (t->step == INIT && !world_chance(u->w, 1, 40)))) {
+    } else if (u->number == RIVAL && (!storm || (t->step == START && !world_chance(u->w, 1, 40)))) {
         user_succeed(u);
         return;
-    } else if ((t->step == BEGIN && u->in_doubt) || (storm && world_chance(u->w, 1, 100))) {
+    } else if (t->step == START || (storm && world_chance(u->w, 1, 100))) {
+        sender_init(&t->sender, u, id_of(u));
+        t->step = INIT;
+    } else if (t->step == BEGIN && (u->in_doubt || t->sender.must_bump)) {
         t->step = INIT;
     } else if (t->step == BEGIN) {
         begin_transaction(t);
     }
-    if (t->step == PRODUCE) {
-        produce(t);
-    } else if (t->step == COMMIT_OFFSET) {
+    t->was_deposed = has_deposed_coordinator(u);
+    if (t->step == WRITE) {
+        write_records(t);
+    }
+    if (t->step == COMMIT_OFFSET) {
         commit_offset(t);
     } else if (t->step == FETCH_OFFSET) {
         user_fetch_offset(u, id_of(u), u->number);
-    } else {
+    } else if (t->step != WRITE) {
         ask_coordinator(t);
     }
 }
 
 // ---- answers ---------------------------------------------------------------------------------
 
-static int16_t error_of(const struct user *u, int16_t key, const void *answer)
+static int16_t error_of(int16_t key, const void *answer)
 {
     switch (key) {
     case KAPI_init_producer_id:
@@ -137,8 +187,6 @@ static int16_t error_of(const struct user *u, int16_t key, const void *answer)
         const struct add_partitions_to_txn_response *a = answer;
         return a->results_by_topic_v3_and_below->results_by_partition->partition_error_code;
     }
-    case KAPI_produce:
-        return produce_error(u, answer);
     case KAPI_add_offsets_to_txn:
         return ((const struct add_offsets_to_txn_response *)answer)->error_code;
     case KAPI_txn_offset_commit:
@@ -148,12 +196,24 @@ static int16_t error_of(const struct user *u, int16_t key, const void *answer)
     }
 }
 
-// A rival or a timeout fences a producer. A coordinator that was deposed and does not know it yet
-// answers from an old state.
-static bool ends_producer(int16_t error)
+// A rival, a timeout or a late request of its own fences a producer.
+static bool is_justified(const struct transactor *t, int16_t error)
 {
-    return error == KERR_PRODUCER_FENCED || error == KERR_INVALID_PRODUCER_EPOCH ||
-           error == KERR_INVALID_TXN_STATE || error == KERR_INVALID_PRODUCER_ID_MAPPING;
+    const struct user *u = &t->user;
+    bool fenced = error == KERR_PRODUCER_FENCED || error == KERR_INVALID_PRODUCER_EPOCH;
+    if (fenced && u->cluster->truth.producer_epochs[id_of(u).p[0] - 'a'] > t->sender.epoch) {
+        return true;
+    }
+    return (t->was_deposed || has_deposed_coordinator(u)) &&
+           (fenced || error == KERR_INVALID_TXN_STATE || error == KERR_INVALID_PRODUCER_ID_MAPPING);
+}
+
+static void on_error(struct transactor *t, int16_t error)
+{
+    if (!is_justified(t, error)) {
+        user_end(&t->user, error);
+    }
+    t->step = START;
 }
 
 static void on_offset(struct transactor *t, const void *answer)
@@ -179,20 +239,11 @@ static void on_done(struct transactor *t, const void *answer)
     struct user *u = &t->user;
     if (t->step == INIT) {
         const struct init_producer_id_response *a = answer;
-        t->batch = (struct outgoing){.topic = STEADY,
-                                     .acks = -1,
-                                     .producer_id = a->producer_id,
-                                     .producer_epoch = a->producer_epoch,
-                                     .transactional_id = id_of(u)};
-        memset(t->sequences, 0, sizeof(t->sequences));
+        sender_set_producer(&t->sender, a->producer_id, a->producer_epoch);
         u->in_doubt = false;
         t->step = BEGIN;
-    } else if (t->step == PRODUCE) {
-        truth_on_acknowledged(&u->cluster->truth, t->batch.sent,
-                              produce_result(answer)->base_offset);
-        t->sequences[t->batch.partition] += outgoing_records(t->batch.sent);
-        t->batch.sent = 0;
-        t->step = ++t->written < t->partitions_n ? PRODUCE : t->with_offset ? ADD_OFFSETS : END;
+    } else if (t->step == WRITE) {
+        t->added |= t->adding;
     } else if (t->step == END) {
         truth_on_fate(&u->cluster->truth, t->txn, t->commits ? FATE_COMMITTED : FATE_ABORTED,
                       "the answer");
@@ -209,11 +260,20 @@ static void on_answer(struct user *u, int16_t key, const void *answer)
     struct transactor *t = (struct transactor *)u;
     if (key == KAPI_offset_fetch) {
         on_offset(t, answer);
-    } else if (ends_producer(error_of(u, key, answer))) {
-        (void)user_retries(u, error_of(u, key, answer));
-        t->step = INIT;
-    } else if (!user_failed(u, error_of(u, key, answer))) {
+        return;
+    }
+    if (key == KAPI_produce) {
+        int16_t error = sender_on_response(&t->sender, answer);
+        if (error) {
+            on_error(t, error);
+        }
+        return;
+    }
+    int16_t error = error_of(key, answer);
+    if (!error) {
         on_done(t, answer);
+    } else if (!sender_retries(&t->sender, error)) {
+        on_error(t, error);
     }
 }
 

@@ -75,10 +75,16 @@ bool user_retries(struct user *u, int16_t error)
     }
 }
 
+void user_end(struct user *u, int16_t error)
+{
+    report_fail(&u->w->report, "%s gets a fatal error: %s at broker %d: %s", u->name,
+                kapi_find(u->key)->name, u->broker, kerr_name(error));
+}
+
 bool user_failed(struct user *u, int16_t error)
 {
     if (error && !user_retries(u, error)) {
-        report_fail(&u->w->report, "%s gets a fatal error: %s", u->name, u->trouble);
+        user_end(u, error);
     }
     return error != KERR_NONE;
 }

@@ -71,24 +71,29 @@ void user_ask(struct user *u, int32_t broker, int16_t key, int16_t version, cons
 bool user_retries(struct user *u, int16_t error);
 // The same where every other error would make an application fail, and so fails the run.
 bool user_failed(struct user *u, int16_t error);
+// Fails the run, because an application would get this error.
+void user_end(struct user *u, int16_t error);
 void user_succeed(struct user *u);
 
-// producer.c: a batch of truth.sent as a request. The same arguments give the same records.
+// producer.c: a batch of truth.sent. The same arguments give the same records.
 struct outgoing {
-    int topic;
     int32_t partition;
     size_t sent;
-    int16_t acks;
     int64_t producer_id; // -1: none
     int16_t producer_epoch;
     int32_t sequence;
+};
+
+struct produce {
+    int topic;
+    int16_t acks;
     struct slice transactional_id;
+    const struct outgoing *batches; // each for another partition
+    size_t batches_n;
 };
 
 int32_t outgoing_records(size_t sent);
-void user_produce(struct user *u, int32_t broker, const struct outgoing *o);
-const struct produce_response_partition *produce_result(const void *answer);
-int16_t produce_error(const struct user *u, const void *answer); // of a batch for STEADY
+void user_produce(struct user *u, int32_t broker, const struct produce *p);
 
 // member.c: a group's offset for a partition of STEADY. False: the request has failed.
 void user_fetch_offset(struct user *u, struct slice group, int32_t partition);
