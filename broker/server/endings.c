@@ -12,8 +12,7 @@
 
 enum {
     AGAIN_MS = 100,
-    UNKNOWN = -2, // instead of a leader: the partition is deleted, or not known here yet
-    VERSION = 1   // of WriteTxnMarkers
+    UNKNOWN = -2 // instead of a leader: the partition is deleted, or not known here yet
 };
 
 struct place {
@@ -25,7 +24,7 @@ struct place {
 };
 
 struct kending {
-    TAILQ_ENTRY(kending) link;
+    TAILQ_ENTRY(kending) link, due_link;
     struct arena mem;
     uint64_t mark;
     int32_t partition; // of __transaction_state
@@ -48,11 +47,22 @@ struct share {
 static int by_name(const void *a, const void *b)
 {
     const struct place *x = a, *y = b;
-    if (x->topic.n != y->topic.n) {
-        return x->topic.n < y->topic.n ? -1 : 1;
-    }
-    int order = memcmp(x->topic.p, y->topic.p, x->topic.n);
+    int order = kname_compare(x->topic, y->topic);
     return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+static void mark_due(struct kbroker *b, struct kending *e)
+{
+    e->due = true;
+    TAILQ_INSERT_TAIL(&b->txns.due, e, due_link);
+}
+
+static void clear_due(struct kbroker *b, struct kending *e)
+{
+    if (e->due) {
+        e->due = false;
+        TAILQ_REMOVE(&b->txns.due, e, due_link);
+    }
 }
 
 void kendings_add(struct kbroker *b, const struct kaction *a)
@@ -76,7 +86,7 @@ void kendings_add(struct kbroker *b, const struct kaction *a)
         }
     }
     qsort(e->places, (size_t)all, sizeof(*e->places), by_name);
-    e->due = true;
+    mark_due(b, e);
     e->again.kind = KTIMER_ENDING;
     e->again.owner = e;
     TAILQ_INSERT_TAIL(&b->txns.endings, e, link);
@@ -84,6 +94,7 @@ void kendings_add(struct kbroker *b, const struct kaction *a)
 
 static void drop(struct kbroker *b, struct kending *e)
 {
+    clear_due(b, e);
     ktimers_clear(&b->timers, &e->again);
     TAILQ_REMOVE(&b->txns.endings, e, link);
     arena_fini(&e->mem);
@@ -104,8 +115,7 @@ void kendings_cancel(struct kbroker *b, int32_t partition)
 
 void kending_on_timer(struct kbroker *b, struct kending *e)
 {
-    (void)b;
-    e->due = true;
+    mark_due(b, e);
 }
 
 // ---- answers
@@ -134,7 +144,7 @@ static void end_share(struct kbroker *b, struct share *s)
             return;
         }
     }
-    e->due = true; // the end of the round tells the coordinator
+    mark_due(b, e); // the end of the round tells the coordinator
 }
 
 static void on_written(struct kbroker *b, struct kmarkers *m)
@@ -151,7 +161,10 @@ static void on_answer(struct kbroker *b, struct kpeers_call *ask, const void *an
 {
     struct share *s = (struct share *)ask;
     const struct write_txn_markers_response *a = answer;
-    const struct write_txn_markers_response_marker *m = a && a->markers_n ? a->markers : NULL;
+    const struct write_txn_markers_response_marker *m = NULL;
+    for (int32_t i = 0; a && i < a->markers_n; i++) {
+        m = a->markers[i].producer_id == s->of->txn.producer_id ? &a->markers[i] : m;
+    }
     for (int32_t i = 0; m && i < m->topics_n; i++) {
         for (int32_t k = 0; k < m->topics[i].partitions_n; k++) {
             const struct write_txn_markers_response_partition *is = &m->topics[i].partitions[k];
@@ -177,21 +190,32 @@ static void write_here(struct kbroker *b, struct share *s)
     kmarkers_begin(b, m);
 }
 
+static const void *make_request(struct arena *mem, struct kpeers_call *const *calls, int32_t n)
+{
+    struct write_txn_markers_request *q = arena_zalloc(mem, sizeof(*q));
+    q->markers = arena_alloc(mem, (size_t)n * sizeof(*q->markers));
+    q->markers_n = n;
+    for (int32_t i = 0; i < n; i++) {
+        const struct share *s = (const struct share *)calls[i];
+        const struct plog_txn *txn = &s->of->txn;
+        struct write_txn_markers_request_topic *t = arena_alloc(mem, (size_t)s->n * sizeof(*t));
+        for (int32_t k = 0; k < s->n; k++) {
+            t[k] = (struct write_txn_markers_request_topic){s->places[k]->topic,
+                                                            &s->places[k]->partition, 1};
+        }
+        q->markers[i] = (struct write_txn_markers_request_marker){
+            txn->producer_id, txn->producer_epoch, txn->commit, t, s->n, txn->coordinator_epoch};
+    }
+    return q;
+}
+
 static void send_to(struct kbroker *b, int32_t leader, struct share *s)
 {
-    struct arena mem = {0};
-    const struct plog_txn *txn = &s->of->txn;
-    struct write_txn_markers_request_topic *t = arena_alloc(&mem, (size_t)s->n * sizeof(*t));
-    for (int32_t i = 0; i < s->n; i++) {
-        t[i] = (struct write_txn_markers_request_topic){s->places[i]->topic,
-                                                        &s->places[i]->partition, 1};
-    }
-    struct write_txn_markers_request_marker m = {
-        txn->producer_id, txn->producer_epoch, txn->commit, t, s->n, txn->coordinator_epoch};
-    struct write_txn_markers_request q = {.markers = &m, .markers_n = 1};
-    s->ask.done = on_answer;
-    kpeers_ask(b, leader, KAPI_write_txn_markers, VERSION, &q, &s->ask);
-    arena_fini(&mem);
+    static const struct kpeers_shared markers = {KPEERS_MARKERS, KAPI_write_txn_markers, 0, 1,
+                                                 make_request};
+    s->ask = (struct kpeers_call){
+        .subject = (uint64_t)s->of->txn.producer_id, .partitions = s->n, .done = on_answer};
+    kpeers_share(b, leader, &markers, &s->ask);
 }
 
 // -1: it has none at present.
@@ -227,7 +251,7 @@ static void run(struct kbroker *b, struct kending *e)
 {
     bool all = true;
     int16_t error;
-    e->due = false;
+    clear_due(b, e);
     // This broker may have missed an epoch in which another one has written markers.
     const struct kpartition *own =
         kpartition_find(b, SLICE_LIT(KTXNS_TOPIC), e->partition, -1, &error);
@@ -259,12 +283,7 @@ static void run(struct kbroker *b, struct kending *e)
 
 void kendings_run(struct kbroker *b)
 {
-    struct kending *e = TAILQ_FIRST(&b->txns.endings);
-    while (e) {
-        struct kending *next = TAILQ_NEXT(e, link);
-        if (e->due && !e->left) {
-            run(b, e);
-        }
-        e = next;
+    while (!TAILQ_EMPTY(&b->txns.due)) {
+        run(b, TAILQ_FIRST(&b->txns.due));
     }
 }

@@ -7,7 +7,10 @@
 
 enum {
     ANSWER_MS = 30000, // request.timeout.ms
-    AGAIN_MS = 200     // after a failure
+    AGAIN_MS = 200,    // after a failure
+    // Of a shared request, unless one call alone has more partitions.
+    SHARED_CALLS_MAX = 256,
+    SHARED_PARTITIONS_MAX = 10000
 };
 
 struct kline {
@@ -15,42 +18,65 @@ struct kline {
     LIST_ENTRY(kline) link;
     enum kpeers_use use;
     int64_t epoch; // of the broker; -1: it is not registered
-    struct kpeers_calls due;
-    struct kpeers_call *sent; // NULL: none
+    struct kpeers_calls due, sent;
+    const struct kpeers_shared *shared; // NULL: each call is a request
+    bool knows_version;                 // of shared requests on this connection
+    int16_t version;
     // Without a connection: nobody is dialed until then. With one: when an answer is too late.
     struct ktimer timer;
 };
 
-// None of what was asked so far gets an answer.
-static void fail(struct kbroker *b, struct kline *l)
+static void end_calls(struct kbroker *b, struct kpeers_calls *calls, const void *answer)
 {
     struct kpeers_calls all = TAILQ_HEAD_INITIALIZER(all);
-    TAILQ_CONCAT(&all, &l->due, link);
-    if (l->sent) {
-        TAILQ_INSERT_HEAD(&all, l->sent, link);
-        l->sent = NULL;
-    }
+    TAILQ_CONCAT(&all, calls, link);
     for (struct kpeers_call *c; (c = TAILQ_FIRST(&all));) {
         TAILQ_REMOVE(&all, c, link);
         buf_fini(&c->frame);
-        c->done(b, c, NULL); // it may ask again
+        c->done(b, c, answer); // it may ask again
     }
+}
+
+// None of what was asked so far gets an answer.
+static void fail(struct kbroker *b, struct kline *l)
+{
+    TAILQ_CONCAT(&l->sent, &l->due, link);
+    end_calls(b, &l->sent, NULL);
+}
+
+static void take_versions(struct kbroker *b, struct kline *l, const struct api_versions_response *a)
+{
+    for (int32_t i = 0; i < a->api_keys_n; i++) {
+        int16_t last = a->api_keys[i].max_version;
+        if (a->api_keys[i].api_key == l->shared->key && last >= l->shared->first_version) {
+            l->version = last < l->shared->last_version ? last : l->shared->last_version;
+            l->knows_version = true;
+            return;
+        }
+    }
+    struct kpeers_call *c;
+    TAILQ_FOREACH (c, &l->due, link) {
+        c->unsupported = !a->error_code;
+    }
+    end_calls(b, &l->due, NULL);
 }
 
 static bool on_answer(struct kbroker *b, struct kpeer *p, int16_t key, const void *msg)
 {
-    (void)key;
     struct kline *l = (struct kline *)p;
-    struct kpeers_call *c = l->sent;
-    l->sent = NULL;
     ktimers_clear(&b->timers, &l->timer);
-    c->done(b, c, msg);
+    if (l->shared && key == KAPI_api_versions) {
+        take_versions(b, l, msg);
+    } else {
+        end_calls(b, &l->sent, msg);
+    }
     return true;
 }
 
 static void on_lost(struct kbroker *b, struct kpeer *p)
 {
     struct kline *l = (struct kline *)p;
+    l->knows_version = false;
     ktimers_set(&b->timers, &l->timer, mono_add_ms(b->env->now, AGAIN_MS));
     fail(b, l);
 }
@@ -76,6 +102,7 @@ static struct kline *find(struct kbroker *b, int32_t id, enum kpeers_use use)
     l->timer.kind = KTIMER_PEERS;
     l->timer.owner = l;
     TAILQ_INIT(&l->due);
+    TAILQ_INIT(&l->sent);
     LIST_INSERT_HEAD(&b->peers.lines, l, link);
     return l;
 }
@@ -83,7 +110,8 @@ static struct kline *find(struct kbroker *b, int32_t id, enum kpeers_use use)
 void kpeers_fini(struct kbroker *b)
 {
     for (struct kline *l; (l = LIST_FIRST(&b->peers.lines));) {
-        must(!l->sent && TAILQ_EMPTY(&l->due));
+        must(TAILQ_EMPTY(&l->sent));
+        must(TAILQ_EMPTY(&l->due));
         ktimers_clear(&b->timers, &l->timer);
         LIST_REMOVE(l, link);
         kpeer_fini(&l->peer);
@@ -100,9 +128,19 @@ void kpeers_ask(struct kbroker *b, int32_t broker, int16_t key, int16_t version,
     TAILQ_INSERT_TAIL(&l->due, c, link);
 }
 
+void kpeers_share(struct kbroker *b, int32_t broker, const struct kpeers_shared *kind,
+                  struct kpeers_call *c)
+{
+    struct kline *l = find(b, broker, kind->use);
+    l->shared = kind;
+    c->frame = (struct buf){0};
+    c->unsupported = false;
+    TAILQ_INSERT_TAIL(&l->due, c, link);
+}
+
 void kpeers_on_timer(struct kbroker *b, struct kline *l)
 {
-    if (l->sent) {
+    if (l->peer.asked >= 0) {
         log_some(&b->env->log, LOG_WARN, LOG_ONE, 0, "broker %d does not answer", l->peer.id);
         kpeer_close(b, &l->peer);
     } else if (!l->peer.conn && !l->peer.dial && !TAILQ_EMPTY(&l->due)) {
@@ -124,11 +162,47 @@ bool kpeers_on_event(struct kbroker *b, const struct env_event *ev)
     return false;
 }
 
+static struct kpeers_call *take_next(struct kline *l)
+{
+    struct kpeers_call *c = TAILQ_FIRST(&l->due);
+    TAILQ_REMOVE(&l->due, c, link);
+    TAILQ_INSERT_TAIL(&l->sent, c, link);
+    return c;
+}
+
+static bool fits(struct kpeers_call *const *calls, int32_t n, const struct kpeers_call *next)
+{
+    int32_t partitions = next->partitions;
+    for (int32_t i = 0; i < n; i++) {
+        partitions += calls[i]->partitions;
+        if (calls[i]->subject == next->subject || partitions > SHARED_PARTITIONS_MAX) {
+            return false;
+        }
+    }
+    return n < SHARED_CALLS_MAX;
+}
+
+static void send_shared(struct kbroker *b, struct kline *l)
+{
+    struct kpeers_call *calls[SHARED_CALLS_MAX];
+    struct arena mem = {0};
+    int32_t n = 0;
+    while (!TAILQ_EMPTY(&l->due) && fits(calls, n, TAILQ_FIRST(&l->due))) {
+        calls[n++] = take_next(l);
+    }
+    kpeer_ask(b, &l->peer, l->shared->key, l->version, l->shared->make(&mem, calls, n));
+    arena_fini(&mem);
+}
+
 static void send_next(struct kbroker *b, struct kline *l)
 {
-    l->sent = TAILQ_FIRST(&l->due);
-    TAILQ_REMOVE(&l->due, l->sent, link);
-    kpeer_send(b, &l->peer, &l->sent->frame);
+    if (!l->shared) {
+        kpeer_send(b, &l->peer, &take_next(l)->frame);
+    } else if (!l->knows_version) { // it may be an older Apache Kafka
+        kpeer_ask(b, &l->peer, KAPI_api_versions, 0, &(struct api_versions_request){0});
+    } else {
+        send_shared(b, l);
+    }
     ktimers_set(&b->timers, &l->timer, mono_add_ms(b->env->now, ANSWER_MS));
 }
 

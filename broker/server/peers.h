@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Requests to any other broker, over one connection to each, which is made when it is first needed.
-// They wait for each other. Followers fetch over connections of their own: replicas.h.
+// Requests to any other broker, over one connection for each use, which is made when it is first
+// needed. Requests of one use wait for each other. Followers fetch over connections of their
+// own: replicas.h.
 #pragma once
 
 #include <sys/queue.h>
 
+#include "base/arena.h"
 #include "base/buf.h"
 #include "broker/base/timers.h"
 
@@ -13,14 +15,28 @@ struct env_event;
 struct kbroker;
 struct kline; // to one broker
 
-// Requests from and to the controller have connections of their own. A marker of a transaction can
-// wait for a replica that only such a request brings back.
-enum kpeers_use { KPEERS_DATA, KPEERS_ORDERS, KPEERS_CALLS };
+// A marker of a transaction can wait long for a replica, which only a request from or to the
+// controller may bring back. Producers must not wait behind it either.
+enum kpeers_use { KPEERS_MARKERS, KPEERS_VERIFICATIONS, KPEERS_ORDERS, KPEERS_CALLS };
+
+struct kpeers_call;
+
+// A kind of request that carries all the calls that have gathered behind the previous one.
+struct kpeers_shared {
+    enum kpeers_use use; // no other kind has it
+    int16_t key, first_version, last_version;
+    // Returns the request's struct.
+    const void *(*make)(struct arena *mem, struct kpeers_call *const *calls, int32_t n);
+};
 
 struct kpeers_call {
     TAILQ_ENTRY(kpeers_call) link;
     struct buf frame;
     enum kpeers_use use;
+    // Only for kpeers_share().
+    uint64_t subject;   // a response cannot tell two calls with the same one apart
+    int32_t partitions; // that it names
+    bool unsupported;   // out: there is no answer, because the broker lacks these versions
     // Called once, never from inside kpeers_ask(). answer: the response's struct, valid during the
     // call. NULL: there is none, and it is not known whether the other one has got the request.
     void (*done)(struct kbroker *b, struct kpeers_call *c, const void *answer);
@@ -36,6 +52,9 @@ void kpeers_fini(struct kbroker *b); // all connections are closed
 // c->done is set, and *c stays where it is until the call of it.
 void kpeers_ask(struct kbroker *b, int32_t broker, int16_t key, int16_t version, const void *msg,
                 struct kpeers_call *c);
+// The same for a part of a request. c->done gets the whole response.
+void kpeers_share(struct kbroker *b, int32_t broker, const struct kpeers_shared *kind,
+                  struct kpeers_call *c);
 // Ends a connection. Its calls end without an answer, at once or soon.
 void kpeers_hang_up(struct kbroker *b, int32_t broker, enum kpeers_use use);
 // The same for each broker whose registration has ended: its machine may be gone without a trace.

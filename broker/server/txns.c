@@ -229,6 +229,7 @@ void ktxns_init(struct kbroker *b)
     b->txns.coord = ktxn_new(&s);
     b->txns.tick.kind = KTIMER_TXNS;
     TAILQ_INIT(&b->txns.endings);
+    TAILQ_INIT(&b->txns.due);
 }
 
 void ktxns_fini(struct kbroker *b)

@@ -15,7 +15,7 @@ struct kending; // a transaction whose partitions get markers
 struct ktxns {
     struct ktxn_coord *coord;
     struct ktimer tick;
-    TAILQ_HEAD(kendings, kending) endings;
+    TAILQ_HEAD(kendings, kending) endings, due; // all; those that kendings_run() has to look at
 };
 
 extern const struct kstate_user ktxns_state;

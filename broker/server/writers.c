@@ -3,20 +3,42 @@
 // Java: AddPartitionsToTxnManager, ProducerStateManager.maybeCreateVerificationStateEntry.
 #include "broker/server/writers.h"
 
+#include <stdlib.h>
+
+#include "base/hash.h"
 #include "base/mem.h"
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
 
 enum { VERSION_VERIFY = 4 }; // of AddPartitionsToTxn
 
-static struct kwriter *find(const struct kwriters *w, int64_t producer_id)
+// Where the producer is, or belongs.
+static size_t position(const struct kwriters *w, int64_t producer_id)
 {
-    for (size_t i = 0; i < w->n; i++) {
-        if (w->v[i].producer_id == producer_id) {
-            return &w->v[i];
+    size_t low = 0, high = w->n;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (w->v[middle].producer_id < producer_id) {
+            low = middle + 1;
+        } else {
+            high = middle;
         }
     }
-    return NULL;
+    return low;
+}
+
+static struct kwriter *find(const struct kwriters *w, int64_t producer_id)
+{
+    size_t i = position(w, producer_id);
+    return i < w->n && w->v[i].producer_id == producer_id ? &w->v[i] : NULL;
+}
+
+static struct kwriter *insert(struct kwriters *w, int64_t producer_id)
+{
+    size_t i = position(w, producer_id);
+    mem_grow((void **)&w->v, &w->cap, w->n + 1, sizeof(*w->v));
+    memmove(w->v + i + 1, w->v + i, (w->n++ - i) * sizeof(*w->v));
+    return &w->v[i];
 }
 
 bool kwriters_may(const struct kwriters *w, int64_t producer_id, int16_t epoch)
@@ -29,7 +51,8 @@ void kwriters_forget(struct kwriters *w, int64_t producer_id)
 {
     struct kwriter *x = find(w, producer_id);
     if (x) {
-        *x = w->v[--w->n];
+        w->n--;
+        memmove(x, x + 1, (size_t)(w->v + w->n - x) * sizeof(*x));
     }
 }
 
@@ -41,28 +64,51 @@ void kwriters_clear(struct kwriters *w)
 
 // ---- questions
 
-struct asked {
-    struct kpeers_call ask; // first
-    struct kquestion *question;
-};
+static int compare_parts(const void *a, const void *b)
+{
+    const struct kquestion_part *x = a, *y = b;
+    int order = kname_compare(x->topic, y->topic);
+    return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
+}
 
-static void note_question(struct kbroker *b, struct kquestion *q, struct kquestion_part *part)
+struct kquestion_part *kquestion_find(const struct kquestion *q, struct slice topic,
+                                      int32_t partition)
+{
+    struct kquestion_part key = {.topic = topic, .partition = partition};
+    return bsearch(&key, q->parts, (size_t)q->parts_n, sizeof(key), compare_parts);
+}
+
+// False: this question has the partition already.
+static bool note_part(struct kbroker *b, const struct kquestion *q, struct kquestion_part *part)
 {
     struct kpartition *p = kpartition_find(b, part->topic, part->partition, -1, &part->error);
     if (!p) {
-        return;
+        return true;
     }
+    if (p->writers.question == b->questions) {
+        return false;
+    }
+    p->writers.question = b->questions;
     struct kwriter *x = find(&p->writers, q->producer_id);
-    if (x && x->epoch == q->epoch) {
-        part->number = x->question;
-        return;
+    if (!x || x->epoch != q->epoch) {
+        x = x ? x : insert(&p->writers, q->producer_id);
+        *x = (struct kwriter){q->producer_id, q->epoch, false, b->questions};
     }
-    if (!x) {
-        mem_grow((void **)&p->writers.v, &p->writers.cap, p->writers.n + 1, sizeof(*x));
-        x = &p->writers.v[p->writers.n++];
+    part->number = x->question;
+    return true;
+}
+
+static void note_parts(struct kbroker *b, struct kquestion *q)
+{
+    int32_t n = 0;
+    b->questions++;
+    for (int32_t i = 0; i < q->parts_n; i++) {
+        if (note_part(b, q, &q->parts[i])) {
+            q->parts[n++] = q->parts[i];
+        }
     }
-    part->number = ++b->questions;
-    *x = (struct kwriter){q->producer_id, q->epoch, false, part->number};
+    q->parts_n = n;
+    qsort(q->parts, (size_t)n, sizeof(*q->parts), compare_parts);
 }
 
 // What a producer is told. Java: ReplicaManager.maybeSendPartitionsToTransactionCoordinator
@@ -81,10 +127,9 @@ static int16_t error_of(int16_t error)
     }
 }
 
-static void take_part(struct kbroker *b, const struct kquestion *q, struct kquestion_part *part,
-                      int16_t error)
+static void take_part(struct kbroker *b, const struct kquestion *q, struct kquestion_part *part)
 {
-    int16_t gone;
+    int16_t gone, error = part->error;
     struct kpartition *p = kpartition_find(b, part->topic, part->partition, -1, &gone);
     struct kwriter *x = p ? find(&p->writers, q->producer_id) : NULL;
     bool same = x && x->question == part->number;
@@ -96,80 +141,117 @@ static void take_part(struct kbroker *b, const struct kquestion *q, struct kques
     }
 }
 
-// reeve-broker answers in the order of the request, so the search begins there. Kafka has its own.
-static int16_t result_of(const struct add_partitions_to_txn_response_transaction *a,
-                         const struct kquestion_part *part, int32_t from)
+static void take_results(struct kquestion *q,
+                         const struct add_partitions_to_txn_response_transaction *a)
 {
     for (int32_t i = 0; i < a->topic_results_n; i++) {
-        const struct add_partitions_to_txn_response_topic *t =
-            &a->topic_results[(from + i) % a->topic_results_n];
-        int32_t n = slice_eq(t->name, part->topic) ? t->results_by_partition_n : 0;
-        for (int32_t k = 0; k < n; k++) {
-            if (t->results_by_partition[k].partition_index == part->partition) {
-                return t->results_by_partition[k].partition_error_code;
+        const struct add_partitions_to_txn_response_topic *t = &a->topic_results[i];
+        for (int32_t k = 0; k < t->results_by_partition_n; k++) {
+            const struct add_partitions_to_txn_response_partition *p = &t->results_by_partition[k];
+            struct kquestion_part *part = kquestion_find(q, t->name, p->partition_index);
+            if (part) {
+                part->error = p->partition_error_code;
             }
         }
     }
-    return KERR_COORDINATOR_NOT_AVAILABLE;
 }
 
-static void take_answer(struct kbroker *b, struct kquestion *q,
-                        const struct add_partitions_to_txn_response *a)
+// otherwise: the result of the parts that the answer does not name. a: NULL if there is none.
+static void finish(struct kbroker *b, struct kquestion *q,
+                   const struct add_partitions_to_txn_response *a, int16_t otherwise)
 {
-    bool good = a && !a->error_code && a->results_by_transaction_n == 1;
     for (int32_t i = 0; i < q->parts_n; i++) {
-        take_part(b, q, &q->parts[i],
-                  good ? result_of(a->results_by_transaction, &q->parts[i], i)
-                       : KERR_COORDINATOR_NOT_AVAILABLE);
+        q->parts[i].error = otherwise;
+    }
+    for (int32_t i = 0; a && !a->error_code && i < a->results_by_transaction_n; i++) {
+        if (slice_eq(a->results_by_transaction[i].transactional_id, q->transactional_id)) {
+            take_results(q, &a->results_by_transaction[i]);
+        }
+    }
+    for (int32_t i = 0; i < q->parts_n; i++) {
+        take_part(b, q, &q->parts[i]);
     }
     q->done(b, q);
 }
 
-static void on_answer(struct kbroker *b, struct kpeers_call *ask, const void *answer)
+// ---- AddPartitionsToTxn
+
+struct asked {
+    struct kpeers_call call; // first
+    struct kquestion *question;
+};
+
+static const void *make_request(struct arena *mem, struct kpeers_call *const *calls, int32_t n)
 {
-    struct kquestion *q = ((struct asked *)ask)->question;
-    mem_free(ask);
-    take_answer(b, q, answer);
+    struct add_partitions_to_txn_request *msg = arena_zalloc(mem, sizeof(*msg));
+    msg->transactions = arena_alloc(mem, (size_t)n * sizeof(*msg->transactions));
+    msg->transactions_n = n;
+    for (int32_t i = 0; i < n; i++) {
+        const struct kquestion *q = ((struct asked *)calls[i])->question;
+        struct add_partitions_to_txn_request_topic *t =
+            arena_alloc(mem, (size_t)q->parts_n * sizeof(*t));
+        for (int32_t k = 0; k < q->parts_n; k++) {
+            t[k] = (struct add_partitions_to_txn_request_topic){q->parts[k].topic,
+                                                                &q->parts[k].partition, 1};
+        }
+        msg->transactions[i] = (struct add_partitions_to_txn_request_transaction){
+            q->transactional_id, q->producer_id, q->epoch, true, t, q->parts_n};
+    }
+    return msg;
+}
+
+static const struct kpeers_shared verifications = {KPEERS_VERIFICATIONS, KAPI_add_partitions_to_txn,
+                                                   VERSION_VERIFY, VERSION_VERIFY, make_request};
+
+// A coordinator of Kafka before 3.6 cannot verify. Like Kafka, this broker then takes the records.
+static void on_answer(struct kbroker *b, struct kpeers_call *call, const void *answer)
+{
+    const struct add_partitions_to_txn_response *a = answer;
+    if (a && a->error_code) {
+        log_some(&b->env->log, LOG_WARN, LOG_ONE, 0,
+                 "another broker refuses to verify transactions for this one: %s",
+                 kerr_name(a->error_code));
+    }
+    finish(b, ((struct asked *)call)->question, a,
+           call->unsupported ? KERR_NONE : KERR_COORDINATOR_NOT_AVAILABLE);
+    mem_free(call);
 }
 
 static void on_own_answer(struct kbroker *b, void *question, const void *answer)
 {
-    take_answer(b, question, answer);
+    finish(b, question, answer, KERR_COORDINATOR_NOT_AVAILABLE);
+}
+
+static void ask_here(struct kbroker *b, struct kquestion *q)
+{
+    struct arena mem = {0};
+    struct asked a = {.question = q};
+    struct kpeers_call *call = &a.call;
+    ktxns_ask(b, KAPI_add_partitions_to_txn, VERSION_VERIFY, make_request(&mem, &call, 1),
+              on_own_answer, q);
+    arena_fini(&mem);
 }
 
 void kquestion_ask(struct kbroker *b, struct kquestion *q)
 {
+    note_parts(b, q);
     if (!b->set->txn_verification) {
-        for (int32_t i = 0; i < q->parts_n; i++) {
-            note_question(b, q, &q->parts[i]);
-            take_part(b, q, &q->parts[i], KERR_NONE);
-        }
-        q->done(b, q);
+        finish(b, q, NULL, KERR_NONE);
         return;
     }
     int32_t partition;
-    struct arena mem = {0};
-    struct add_partitions_to_txn_request_topic *t =
-        arena_alloc(&mem, ((size_t)q->parts_n + 1) * sizeof(*t));
-    for (int32_t i = 0; i < q->parts_n; i++) {
-        note_question(b, q, &q->parts[i]);
-        t[i] = (struct add_partitions_to_txn_request_topic){q->parts[i].topic,
-                                                            &q->parts[i].partition, 1};
-    }
-    struct add_partitions_to_txn_request_transaction x = {
-        q->transactional_id, q->producer_id, q->epoch, true, t, q->parts_n};
-    struct add_partitions_to_txn_request msg = {.transactions = &x, .transactions_n = 1};
     const struct kcluster_broker *to =
         kbroker_coordinator(b, &ktxns_state, q->transactional_id, &partition);
     if (!to) {
-        take_answer(b, q, NULL);
+        finish(b, q, NULL, KERR_COORDINATOR_NOT_AVAILABLE);
     } else if (to->id == b->self.id) {
-        ktxns_ask(b, KAPI_add_partitions_to_txn, VERSION_VERIFY, &msg, on_own_answer, q);
+        ask_here(b, q);
     } else {
-        struct asked *a = mem_zalloc(sizeof(*a));
-        a->ask.done = on_answer;
-        a->question = q;
-        kpeers_ask(b, to->id, KAPI_add_partitions_to_txn, VERSION_VERIFY, &msg, &a->ask);
+        struct asked *a = mem_alloc(sizeof(*a));
+        *a = (struct asked){.call = {.subject = hash_bytes(0, q->transactional_id),
+                                     .partitions = q->parts_n,
+                                     .done = on_answer},
+                            .question = q};
+        kpeers_share(b, to->id, &verifications, &a->call);
     }
-    arena_fini(&mem);
 }

@@ -24,8 +24,9 @@ struct kwriter {
 // Of a partition: those with an open transaction, or about which the coordinator was asked. A
 // marker ends it, also while the answer is under way.
 struct kwriters {
-    struct kwriter *v;
+    struct kwriter *v; // sorted by producer id
     size_t n, cap;
+    uint64_t question; // the last one about this partition
 };
 
 bool kwriters_may(const struct kwriters *w, int64_t producer_id, int16_t epoch);
@@ -49,5 +50,9 @@ struct kquestion {
     void *owner;
 };
 
-// *q, with all that it points to, stays as it is until the call of `done`.
+// Sorts the parts and drops repeated ones. Otherwise *q, with all that it points to, stays as it is
+// until the call of `done`.
 void kquestion_ask(struct kbroker *b, struct kquestion *q);
+// NULL: it was not asked.
+struct kquestion_part *kquestion_find(const struct kquestion *q, struct slice topic,
+                                      int32_t partition);
