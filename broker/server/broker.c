@@ -70,6 +70,7 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     kby_use_init(&b->by_use, env->seed);
     kgroups_init(b);
     ktxns_init(b);
+    krefusals_init(&b->refusals, env->seed);
     kreplicas_init(b);
     kcontrol_init(b);
     kcalls_init(b);
@@ -110,6 +111,7 @@ void kbroker_free(struct kbroker **bp)
     kby_use_fini(&b->by_use);
     kgroups_fini(b);
     ktxns_fini(b);
+    krefusals_fini(&b->refusals);
     kstates_fini(b);
     kpeers_fini(b);
     kreplicas_fini(b);

@@ -21,6 +21,7 @@ struct part {
     struct kpart_producer waits; // first
     struct produce *of;
     struct produce_response_partition *to;
+    struct ksequence sequence;
 };
 
 struct produce {
@@ -29,6 +30,8 @@ struct produce {
     struct part *parts; // one for each work
     int32_t left;       // parts without a result, and whoever works on them
     bool failed;
+    bool has_first; // a batch begins a producer's sequence
+    int16_t error;  // that all parts get; 0: none
     // What the coordinator of the transaction was asked. NULL: nothing.
     const struct kquestion *question;
 };
@@ -70,11 +73,29 @@ static bool is_unknown(const struct kpartition *p, struct slice records, struct 
            !kwriters_may(&p->writers, batch->producer_id, batch->producer_epoch);
 }
 
-static void begin(struct kbroker *b, struct krequest *r, const struct kquestion *question);
+static void begin(struct kbroker *b, struct krequest *r, const struct kquestion *question,
+                  int16_t error);
 
 static void on_answer(struct kbroker *b, struct kquestion *q)
 {
-    begin(b, q->owner, q);
+    begin(b, q->owner, q, KERR_NONE);
+}
+
+// A request belongs to one transaction.
+static bool has_two_producers(const struct produce_request *q)
+{
+    struct ksequence first = {.producer_id = -1};
+    for (int32_t i = 0; q->transactional_id.p && i < q->topic_data_n; i++) {
+        const struct produce_request_topic *t = &q->topic_data[i];
+        for (int32_t k = 0; k < t->partition_data_n; k++) {
+            struct ksequence s = ksequence_of(t->name, k, t->partition_data[k].records);
+            first = first.transactional ? first : s;
+            if (s.transactional && (s.producer_id != first.producer_id || s.epoch != first.epoch)) {
+                return true;
+            }
+        }
+    }
+    return false;
 }
 
 // The parts that the coordinator has to be asked about. NULL: none.
@@ -113,16 +134,12 @@ static int16_t check_writer(const struct krequest *r, struct produce *p,
                             const struct kpartition *at, struct slice records)
 {
     struct kbatch batch;
-    if (!is_unknown(at, records, &batch)) {
-        return KERR_NONE;
+    if (p->error || !is_unknown(at, records, &batch)) {
+        return p->error;
     }
-    int16_t error = KERR_NONE;
-    const struct kquestion *q = p->question;
-    for (int32_t i = 0; q && i < q->parts_n && !error; i++) {
-        bool same =
-            q->parts[i].partition == at->index && slice_eq(q->parts[i].topic, at->topic->is->name);
-        error = same ? q->parts[i].error : KERR_NONE;
-    }
+    const struct kquestion_part *part =
+        p->question ? kquestion_find(p->question, at->topic->is->name, at->index) : NULL;
+    int16_t error = part ? part->error : KERR_NONE;
     return error == KERR_TRANSACTION_ABORTABLE && r->head.version < VERSION_ABORTABLE
                ? KERR_INVALID_TXN_STATE
            : error ? error
@@ -169,16 +186,30 @@ static void add(struct kbroker *b, struct krequest *r, struct produce *p, struct
     if (at && !to->error_code && lacks_replicas(r->msg, at)) {
         to->error_code = KERR_NOT_ENOUGH_REPLICAS;
     }
+    struct ksequence sequence = ksequence_of(topic, q->index, q->records);
+    bool continues = krefusals_on_batch(&b->refusals, &sequence, b->env->now);
     if (to->error_code) {
+        to->error_code = krefusals_on_result(&b->refusals, &sequence, to->error_code, b->env->now);
         p->failed = true;
         return;
     }
-    p->parts[p->task.work_n] = (struct part){.of = p, .to = to};
+    p->has_first |= sequence.producer_id >= 0 && sequence.first == 0;
+    p->parts[p->task.work_n] = (struct part){.of = p, .to = to, .sequence = sequence};
     p->task.work[p->task.work_n++] = (struct kwork){
         .partition = at,
         .epoch = at->core.epoch,
         // The records stand in the request's own frame, which the log may write into.
-        .append = {.batch = (uint8_t *)(uintptr_t)records.p, .n = records.n}};
+        .append = {
+            .batch = (uint8_t *)(uintptr_t)records.p, .n = records.n, .continues = continues}};
+}
+
+// The next request of the connection may begin.
+static void release_next(struct kbroker *b, struct krequest *r)
+{
+    if (r->holds_next && r->conn) {
+        kconn_on_waited(b, r->conn);
+    }
+    r->holds_next = false;
 }
 
 static void finish(struct kbroker *b, struct krequest *r, const struct produce *p)
@@ -217,7 +248,7 @@ static void let_go(struct kbroker *b, struct produce *p)
 static void end_part(struct kbroker *b, struct part *part, int16_t error)
 {
     struct produce *p = part->of;
-    part->to->error_code = error;
+    part->to->error_code = krefusals_on_result(&b->refusals, &part->sequence, error, b->env->now);
     p->failed |= error != 0;
     let_go(b, p);
 }
@@ -282,6 +313,7 @@ static void on_appended(struct kbroker *b, struct ktask *t)
     for (int32_t i = 0; i < t->work_n; i++) {
         on_part_appended(b, &p->parts[i], &t->work[i], q->acks == -1);
     }
+    release_next(b, t->request);
     if (p->left > 1) {
         t->request->timer.kind = KTIMER_PRODUCE;
         t->request->timer.owner = p;
@@ -300,12 +332,14 @@ static size_t count_parts(const struct produce_request *q)
     return all;
 }
 
-static void begin(struct kbroker *b, struct krequest *r, const struct kquestion *question)
+static void begin(struct kbroker *b, struct krequest *r, const struct kquestion *question,
+                  int16_t error)
 {
     const struct produce_request *q = r->msg;
     struct produce *p = arena_zalloc(&r->mem, sizeof(*p));
     size_t all = count_parts(q);
     p->question = question;
+    p->error = error;
     p->task = (struct ktask){.op = KTASK_APPEND, .request = r, .done = on_appended};
     p->task.work = arena_alloc(&r->mem, (all + 1) * sizeof(*p->task.work));
     p->parts = arena_alloc(&r->mem, (all + 1) * sizeof(*p->parts));
@@ -323,6 +357,12 @@ static void begin(struct kbroker *b, struct krequest *r, const struct kquestion 
             add(b, r, p, from->name, &from->partition_data[k], &to->partition_responses[k]);
         }
     }
+    // If the log failed to write a producer's first batch, it would accept the second one.
+    if (p->has_first) {
+        r->holds_next = true;
+    } else {
+        release_next(b, r);
+    }
     if (p->task.work_n) {
         kstore_put(&b->store, &p->task);
     } else {
@@ -332,10 +372,15 @@ static void begin(struct kbroker *b, struct krequest *r, const struct kquestion 
 
 void kserve_produce(struct kbroker *b, struct krequest *r)
 {
+    if (has_two_producers(r->msg)) {
+        begin(b, r, NULL, KERR_INVALID_PRODUCER_ID_MAPPING);
+        return;
+    }
     struct kquestion *question = question_of(b, r, count_parts(r->msg));
     if (question) {
+        r->holds_next = true;
         kquestion_ask(b, question);
     } else {
-        begin(b, r, NULL);
+        begin(b, r, NULL, KERR_NONE);
     }
 }

@@ -2,6 +2,10 @@
 //
 // Produce: batches go to the logs of their partitions. With acks=all the request then waits until
 // each of them is committed.
+//
+// The batches of a connection reach the log in their order. A request that has to ask the
+// coordinator of its transaction holds back the next one until it has the answer. refusals.h deals
+// with the batches behind a refused one.
 #pragma once
 
 #include "broker/server/request.h"

@@ -15,6 +15,7 @@
 //   store.c       tasks for their logs -> jobs on the log lane -> results
 //   reads.c       tasks that read; compact.c: compaction
 //   fetch.c produce.c offsets.c metadata.c ...    handlers, one family of requests each
+//   refusals.c    for produce.c: batches behind a refused one fail in the same way
 //   replicas.c    fetches what is followed here; isr.c: changes the in-sync replicas
 //   groups.c      requests of consumer groups -> broker/group -> answers and records
 //   txns.c        the same for transactions and broker/txn; endings.c: its markers -> leaders
@@ -46,6 +47,7 @@
 #include "broker/server/metrics.h"
 #include "broker/server/peer.h"
 #include "broker/server/peers.h"
+#include "broker/server/refusals.h"
 #include "broker/server/replicas.h"
 #include "broker/server/store.h"
 #include "broker/server/topics.h"
@@ -113,6 +115,7 @@ struct kbroker {
     struct kgroups groups;
     struct ktxns txns;
     uint64_t questions; // so far, about producers
+    struct krefusals refusals;
     struct kpeers peers;
     struct kreplicas replicas;
     struct kcontrol control;
