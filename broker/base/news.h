@@ -23,6 +23,28 @@ struct kcluster_partition {
     // have lost records. It counts only if a controller that knows of the new start repeats it.
     bool doubted;
     bool before_crash; // the state is older than such a crash, whoever leads
+    bool before_start; // the partition had a state before this process registered
+    // The leader has reported that it is incomplete, and the controller has found no better one.
+    bool forced;
+};
+
+// Why a replica should not be in the ISR, from the mildest reason to the worst.
+enum kflaw {
+    KFLAW_NONE,
+    KFLAW_FULL,      // its disk has no space
+    KFLAW_DAMAGED,   // some of its records cannot be read
+    KFLAW_INCOMPLETE // it may have lost records that it has acknowledged
+};
+
+// What a broker reports of a replica that has a flaw, or whose partition has no leader.
+struct kcluster_condition {
+    struct slice topic;
+    int32_t partition;
+    enum kflaw flaw;
+    int32_t leader_epoch; // the latest one that the broker knows
+    // If that epoch has no leader: the last epoch in the log, and its offsets. Otherwise -1.
+    int32_t log_epoch;
+    int64_t end, high_watermark;
 };
 
 struct kcluster_setting {
@@ -66,6 +88,7 @@ struct kcluster_broker {
     bool ours;         // a reeve-broker
     const struct kcluster_endpoint *endpoints;
     int32_t endpoints_n;
+    bool reports; // it reports the conditions of its replicas
     bool crashed; // ours: it may have lost records before its start
     int64_t born; // ours: the epoch of the first registration of its process; 0: this one
     bool too_old; // its inter.broker.protocol.version is below 2.7

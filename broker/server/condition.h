@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What is wrong with the replicas of this broker, and what they do about it. The controller gets a
+// report and takes flawed replicas out of the ISR while it has better ones. Decision 15 has the
+// rules and why they are safe.
+//
+//   flaw         as long as it is in the ISR           outside of the ISR
+//   full         leads or follows as well as it can    fetches nothing until there is space
+//   damaged      the same                              fetches the damaged part again
+//   incomplete   neither leads nor follows             follows, and is no longer incomplete
+#pragma once
+
+#include "broker/base/news.h"
+#include "broker/base/timers.h"
+
+struct kbroker;
+struct kpartition;
+
+// Of one replica.
+struct kcondition {
+    bool is_incomplete;
+    int32_t incomplete_in; // the leader epoch in which that was found
+    bool is_damaged;
+    struct mono damaged_since;
+    // The latest repair: where the damage was, and the tag of the files that it has set aside.
+    bool was_repaired;
+    int64_t repaired_from, salvage_tag;
+    bool drops_salvage;               // the leader has sent everything so far
+    struct kcluster_condition report; // as the controller is to know it; without the topic
+    bool is_reported;                 // the report says something
+};
+
+// Of the broker.
+struct kconditions {
+    bool changed;
+    int32_t reported_n;
+    struct ktimer pause; // set: the next report waits
+};
+
+// Whether the cluster may rely on records that this broker has stored in an earlier log.
+bool kcondition_is_relied_on(const struct kbroker *b, const struct kpartition *p);
+void kcondition_on_opened(struct kbroker *b, struct kpartition *p, bool is_incomplete);
+// After a task has reported on the log.
+void kcondition_on_log(struct kbroker *b, struct kpartition *p);
+// After the cluster has decided, and before the open replica acts on it.
+void kcondition_on_decision(struct kbroker *b, struct kpartition *p,
+                            const struct kcluster_partition *is);
+// The leader that the replica acts on. -1: it neither leads nor follows.
+int32_t kcondition_leader(const struct kbroker *b, const struct kpartition *p,
+                          const struct kcluster_partition *is);
+// Whether a follower that begins an epoch fetches the damaged part of its log again.
+bool kcondition_wants_repair(const struct kbroker *b, const struct kpartition *p);
+// Whether fetches are refused, because another replica is about to serve what this one lacks.
+bool kcondition_withholds(const struct kbroker *b, const struct kpartition *p);
+// Whether a controller of Apache Kafka is to take the replica as offline.
+bool kcondition_is_offline(const struct kbroker *b, const struct kpartition *p);
+// Brings the report of one replica up to date.
+void kcondition_review(struct kbroker *b, struct kpartition *p);
+void kconditions_run(struct kbroker *b); // ends a round: reports what has changed
