@@ -87,4 +87,6 @@ enum {
     // Of committed offsets, each about 200 bytes. A group is described or deleted in one step.
     KLIMIT_GROUP_OFFSETS_BYTES = 32 << 20,
     KLIMIT_OFFSETS_BYTES = 1 << 30,
+    // Of transactional ids, each about 350 bytes and 30 for each partition of its transaction.
+    KLIMIT_TRANSACTIONS_BYTES = 1 << 30,
 };
