@@ -64,10 +64,7 @@ enum err plog_roll(struct plog *log)
     struct plog_segment *old = plog_active(log);
     must(old->base < log->end);
     enum err e = sync_oldest(log);
-    // A start knows the work of a power cut by the recovery point, so the file must have one.
-    if (!e && log->entry->fact[PLOG_FACT_RECOVERY] < 0) {
-        e = plog_dir_checkpoint(log->dir);
-    }
+    e = e ? e : plog_prepare_roll(log);
     // If a power cut took only the first file, the log would look as if retention had removed it.
     if (!e && log->segments_n == 1 && log->recovery_point <= old->base) {
         e = log->env->ops->sync_dir(log->env, log->path);

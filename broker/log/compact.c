@@ -3,11 +3,11 @@
 // Compaction, in two passes. The first notes the last offset of each key in the segments that were
 // not compacted before. The second copies all segments from the start on through the filter;
 // neighbours that have become small become one. The new files are whole and synced, under the name
-// .cleaned, before plog_compact_end() lets them replace the old ones (swap.c).
+// .cleaned, before plog_compact_swap() or plog_compact_end() lets them replace the old ones
+// (swap.c).
 //
 // Kafka: LogCleanerManager.grabFilthiestCompactedLog, Cleaner.doClean.
 #include "base/mem.h"
-#include "broker/log/codec.h"
 #include "broker/log/filter.h"
 #include "broker/log/swap.h"
 
@@ -28,6 +28,7 @@ struct copy {               // a segment that is being written
     struct plog_file *file; // NULL: there is none
     struct buf out, aborted;
     uint64_t written;
+    struct wall modified; // of its latest source
 };
 
 struct plog_compaction {
@@ -38,36 +39,37 @@ struct plog_compaction {
     struct source *sources;
     size_t n, segments_n; // the first n are compacted
     int64_t dirty_from;   // offsets below were compacted before
+    bool rekeys;          // see choose_dirty_from()
     uint64_t cuts;
     struct wall began_at;
-    struct plog_keymap keys;
     struct plog_filter filter;
     bool began;
     enum phase phase;
     size_t at;             // the source that is being read
     struct plog_walk walk; // over it; without a file: it was not opened yet
+    int64_t next;          // the offset behind what was read of it
     struct copy copy;
     bool ends_copy;          // this source is the last one that goes into it
-    struct plog_swap *swaps; // what was written
+    struct plog_swap *swaps; // what was written and is not in the log yet
     size_t swaps_n, swaps_cap;
     enum err err;
 };
 
 // ---- is it worth it
 
-// Old enough for min.compaction.lag.ms, and whether it is too old for max.compaction.lag.ms.
-static bool may_take(struct plog *log, size_t i, struct wall now, bool *overdue)
+// Whether a segment is old enough for min.compaction.lag.ms.
+static bool is_old_enough(struct plog *log, struct plog_segment *s, struct wall now)
 {
-    const struct plog_conf *c = &log->conf;
-    if (c->min_compaction_lag_ms <= 0 && c->max_compaction_lag_ms == INT64_MAX) {
-        return true;
-    }
-    struct plog_segment *s = &log->segments[i];
-    if (plog_segment_latest(s, log->env, log->path)) {
-        return false;
-    }
-    *overdue |= now.ms - s->latest.ms > c->max_compaction_lag_ms;
-    return now.ms - s->latest.ms >= c->min_compaction_lag_ms;
+    int64_t lag = log->conf.min_compaction_lag_ms, ms;
+    return lag <= 0 || (!plog_segment_time(s, log->env, log->path, &ms) && ms <= now.ms - lag);
+}
+
+// Whether its first record has waited for longer than max.compaction.lag.ms.
+static bool is_overdue(struct plog *log, struct plog_segment *s, struct wall now)
+{
+    int64_t lag = log->conf.max_compaction_lag_ms, ms;
+    return lag < now.ms && !plog_segment_first_time(s, log->env, log->path, &ms) &&
+           ms < now.ms - lag;
 }
 
 // How many segments may be compacted, and what share of them is new; 0: it is not worth it.
@@ -88,12 +90,12 @@ static size_t count_sources(struct plog *log, struct wall now, double *ratio)
     bool overdue = false;
     for (; n + 1 < log->segments_n && plog_segment_end(log, n) <= limit; n++) {
         bool is_dirty = plog_segment_end(log, n) > dirty_from;
-        bool old = false;
-        if (is_dirty && !may_take(log, n, now, &old)) {
+        struct plog_segment *s = &log->segments[n];
+        if (is_dirty && !is_old_enough(log, s, now)) {
             break;
         }
-        overdue |= old;
-        *(is_dirty ? &dirty : &clean) += log->segments[n].size;
+        overdue = overdue || (is_dirty && s->size && is_overdue(log, s, now));
+        *(is_dirty ? &dirty : &clean) += s->size;
     }
     *ratio = dirty ? (double)dirty / (double)(clean + dirty) : 0;
     return dirty && (overdue || *ratio > log->conf.min_cleanable_dirty_ratio) ? n : 0;
@@ -126,6 +128,7 @@ struct plog_compaction *plog_compact_begin(struct plog *log, struct wall now)
     c->conf = log->conf;
     c->began_at = now;
     c->dirty_from = log->entry->fact[PLOG_FACT_COMPACTED];
+    c->rekeys = !log->compacted;
     c->cuts = log->cuts;
     c->n = n;
     c->segments_n = log->segments_n;
@@ -141,9 +144,9 @@ struct plog_compaction *plog_compact_begin(struct plog *log, struct wall now)
     f->producers = mem_alloc((log->producers.n + 1) * sizeof(*f->producers));
     for (size_t i = 0; i < log->producers.n; i++) {
         const struct plog_producer *p = &log->producers.v[i];
-        if (p->sent_n) {
-            f->producers[f->producers_n++] = p->sent[p->sent_n - 1].last_offset;
-        }
+        int64_t last_offset = p->sent_n ? p->sent[p->sent_n - 1].last_offset : -1;
+        f->producers[f->producers_n++] =
+            (struct plog_filter_producer){p->id, last_offset, p->epoch};
     }
     log->compaction = c;
     return c;
@@ -161,6 +164,7 @@ static enum err open_source(struct plog_compaction *c)
     enum err e = plog_file_open(c->env, path, ENV_OPEN_READ, &f);
     if (!e) {
         plog_walk_init(&c->walk, f, 0, s->size, false);
+        c->next = s->base;
     }
     return e;
 }
@@ -171,23 +175,42 @@ static void close_source(struct plog_compaction *c)
     plog_walk_fini(&c->walk);
 }
 
+// The next batch of the source, with its records. Damaged offsets must not reach an index or the
+// map of keys.
+static enum err look(struct plog_compaction *c, struct kbatch *b)
+{
+    enum err e = plog_walk_look(&c->walk, true, b);
+    if (!e && !plog_batch_follows(b, c->walk.at, c->next, c->sources[c->at].end)) {
+        e = ERR_CORRUPT;
+    }
+    return e;
+}
+
+static void skip(struct plog_compaction *c, const struct kbatch *b, size_t *bytes)
+{
+    *bytes = b->bytes.n;
+    c->next = kbatch_last_offset(b) + 1;
+    plog_walk_skip(&c->walk, b);
+}
+
 // ---- first pass: keys
 
-static void note_keys(struct plog_compaction *c, const struct kbatch *b)
+// Earlier releases did not look at the keys of formats 0 and 1, so values that a tombstone has
+// replaced may be among what counts as compacted. The first compaction after a start reads all keys
+// of such a log.
+static enum err choose_dirty_from(struct plog_compaction *c)
 {
-    struct slice plain;
-    if (b->magic < KBATCH_MAGIC || (b->attributes & KBATCH_CONTROL) ||
-        plog_filter_is_aborted(&c->filter, b) || plog_records_of(b, &c->filter.plain, &plain)) {
-        return;
+    enum err e = ERR_OK;
+    while (c->at + 1 < c->n && c->sources[c->at].size == 0) {
+        c->at++;
     }
-    struct kin in = kin_of(plain);
-    for (int32_t i = 0; i < b->count && !in.err; i++) {
-        struct krecord r;
-        krecord_next(&in, &r);
-        if (!in.err && r.key.p) {
-            plog_keymap_put(&c->keys, r.key, krecord_offset(b, &r));
-        }
+    struct kbatch b;
+    if (c->rekeys && !(e = open_source(c)) && !(e = plog_walk_look(&c->walk, false, &b))) {
+        c->dirty_from = b.magic < KBATCH_MAGIC ? -1 : c->dirty_from;
     }
+    close_source(c);
+    c->at = 0;
+    return e;
 }
 
 static void end_keys(struct plog_compaction *c)
@@ -203,7 +226,7 @@ static void end_keys(struct plog_compaction *c)
 // Notes the keys of the next batch. *bytes: what was read.
 static enum err read_keys(struct plog_compaction *c, size_t *bytes)
 {
-    if (c->at == c->n || plog_keymap_is_full(&c->keys)) {
+    if (c->at == c->n) {
         end_keys(c);
         return ERR_OK;
     }
@@ -217,7 +240,7 @@ static enum err read_keys(struct plog_compaction *c, size_t *bytes)
     if (e) {
         return e;
     }
-    e = plog_walk_look(&c->walk, true, &b);
+    e = look(c, &b);
     if (e == ERR_NOTFOUND) {
         close_source(c);
         c->filter.keys_end = s->end;
@@ -227,12 +250,15 @@ static enum err read_keys(struct plog_compaction *c, size_t *bytes)
     if (e) {
         return e;
     }
-    if (kbatch_last_offset(&b) >= c->dirty_from) {
-        note_keys(c, &b);
+    if (!plog_keymap_has_room(&c->filter.keys, kbatch_last_offset(&b))) {
+        end_keys(c);
+        return ERR_OK;
     }
-    c->filter.keys_end = kbatch_last_offset(&b) + 1;
-    *bytes = b.bytes.n;
-    plog_walk_skip(&c->walk, &b);
+    if (kbatch_last_offset(&b) >= c->dirty_from) {
+        plog_filter_note_keys(&c->filter, &b, c->next);
+    }
+    skip(c, &b, bytes);
+    c->filter.keys_end = c->next;
     return ERR_OK;
 }
 
@@ -254,7 +280,7 @@ static enum err copy_batch(struct plog_compaction *c, const struct kbatch *b, bo
 {
     struct copy *o = &c->copy;
     size_t at = o->out.n;
-    plog_filter_batch(&c->filter, b, is_last, &o->out);
+    plog_filter_batch(&c->filter, b, c->next, is_last, &o->out);
     struct slice left = slice_skip(buf_slice(&o->out), at);
     if (left.n == 0) {
         return ERR_OK;
@@ -307,6 +333,8 @@ static enum err finish_copy(struct plog_compaction *c, int64_t end)
 {
     struct copy *o = &c->copy;
     enum err e = write_out(o);
+    // Records without timestamps are as old as their file.
+    e = e ? e : c->env->ops->file_set_time(c->env, o->file->fd, o->modified);
     e = e ? e : c->env->ops->file_sync(c->env, o->file->fd);
     plog_index_put_time(&o->s.times, o->s.base, o->s.latest);
     e = e ? e : write_side(c, o->s.base, PLOG_KIND_INDEX, buf_slice(&o->s.index));
@@ -332,7 +360,8 @@ static enum err begin_source(struct plog_compaction *c)
 {
     enum err e = c->copy.file ? ERR_OK : begin_copy(c);
     c->ends_copy = ends_copy(c, c->at, c->copy.s.base, c->copy.s.size);
-    return e ? e : open_source(c);
+    e = e ? e : open_source(c);
+    return e ? e : c->env->ops->file_time(c->env, c->walk.file->fd, &c->copy.modified);
 }
 
 // Copies what is left of the next batch. *bytes: what was read.
@@ -343,7 +372,7 @@ static enum err copy(struct plog_compaction *c, size_t *bytes)
     if (e) {
         return e;
     }
-    e = plog_walk_look(&c->walk, true, &b);
+    e = look(c, &b);
     if (e == ERR_NOTFOUND) {
         close_source(c);
         e = c->ends_copy ? finish_copy(c, c->sources[c->at].end) : ERR_OK;
@@ -353,9 +382,9 @@ static enum err copy(struct plog_compaction *c, size_t *bytes)
     if (e) {
         return e;
     }
-    *bytes = b.bytes.n;
-    plog_walk_skip(&c->walk, &b);
-    return copy_batch(c, &b, c->ends_copy && c->walk.at == c->walk.end);
+    e = copy_batch(c, &b, c->ends_copy && c->walk.at + b.bytes.n == c->walk.end);
+    skip(c, &b, bytes);
+    return e;
 }
 
 // ---- the whole
@@ -368,10 +397,9 @@ static enum err begin(struct plog_compaction *c)
         e = plog_txnindex_load(c->env, c->path, c->sources[i].base, &c->filter.aborted);
     }
     plog_filter_init(&c->filter);
-    plog_keymap_init(&c->keys, PLOG_KEYS_MAX);
-    c->filter.keys = &c->keys;
+    plog_keymap_init(&c->filter.keys, PLOG_KEYS_MAX, c->env->seed);
     c->began = true;
-    return e;
+    return e ? e : choose_dirty_from(c);
 }
 
 bool plog_compact_run(struct plog_compaction *c, size_t bytes)
@@ -389,7 +417,6 @@ static void free_compaction(struct plog_compaction *c)
 {
     close_source(c);
     free_copy(&c->copy);
-    plog_keymap_fini(&c->keys);
     plog_filter_fini(&c->filter);
     mem_free(c->swaps);
     mem_free(c->sources);
@@ -397,18 +424,49 @@ static void free_compaction(struct plog_compaction *c)
     mem_free(c);
 }
 
+// The last of the swaps is not complete while its copy is open.
+static size_t count_complete(const struct plog_compaction *c)
+{
+    return c->swaps_n - (c->copy.file != NULL);
+}
+
+bool plog_compact_can_swap(const struct plog_compaction *c)
+{
+    return !c->err && count_complete(c) > 0;
+}
+
+void plog_compact_swap(struct plog_compaction *c)
+{
+    struct plog *log = c->log;
+    if (!c->err && (log->failed || c->cuts != log->cuts)) {
+        c->err = ERR_NOTFOUND;
+    }
+    size_t n = c->err ? 0 : count_complete(c);
+    for (size_t i = 0; i < n && !log->failed; i++) {
+        enum err e = plog_swap_in(log, &c->swaps[i]);
+        c->err = e ? plog_fail(log, e, "a compaction") : ERR_OK;
+    }
+    if (n) { // after a failure the next start finishes them or removes them
+        c->swaps_n -= n;
+        memmove(c->swaps, c->swaps + n, c->swaps_n * sizeof(*c->swaps));
+    }
+}
+
 enum err plog_compact_end(struct plog_compaction **cp)
 {
     struct plog_compaction *c = *cp;
     struct plog *log = c->log;
     *cp = log->compaction = NULL;
-    bool good = !c->err && c->phase == DONE && !log->failed && c->cuts == log->cuts;
+    if (c->phase == DONE) {
+        plog_compact_swap(c);
+    }
+    if (c->phase == DONE && !c->err) {
+        log->entry->fact[PLOG_FACT_COMPACTED] = c->filter.keys_end;
+        log->compacted = true;
+    }
     enum err e = ERR_OK;
     for (size_t i = 0; i < c->swaps_n && !e; i++) {
-        e = good ? plog_swap_in(log, &c->swaps[i]) : plog_swap_forget(log, &c->swaps[i]);
-    }
-    if (good && !e) {
-        log->entry->fact[PLOG_FACT_COMPACTED] = c->filter.keys_end;
+        e = plog_swap_forget(log, &c->swaps[i]);
     }
     if (e) {
         plog_fail(log, e, "a compaction");

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "broker/log/codec.h"
+#include "broker/log/old_format.h"
 
 // ---- transactions and producers
 
@@ -17,10 +18,10 @@ static int by_producer(const void *a, const void *b)
     return (x->last > y->last) - (x->last < y->last);
 }
 
-static int by_value(const void *a, const void *b)
+static int by_id(const void *a, const void *b)
 {
-    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
-    return (x > y) - (x < y);
+    const struct plog_filter_producer *x = a, *y = b;
+    return (x->id > y->id) - (x->id < y->id);
 }
 
 void plog_filter_init(struct plog_filter *f)
@@ -29,16 +30,18 @@ void plog_filter_init(struct plog_filter *f)
         qsort(f->aborted.v, f->aborted.n, sizeof(*f->aborted.v), by_producer);
     }
     if (f->producers_n) {
-        qsort(f->producers, f->producers_n, sizeof(*f->producers), by_value);
+        qsort(f->producers, f->producers_n, sizeof(*f->producers), by_id);
     }
 }
 
 void plog_filter_fini(struct plog_filter *f)
 {
+    plog_keymap_fini(&f->keys);
     mem_free(f->aborted.v);
     mem_free(f->producers);
     mem_free(f->kept);
     buf_fini(&f->keep);
+    buf_fini(&f->upgraded);
     buf_fini(&f->plain);
     buf_fini(&f->records);
     buf_fini(&f->packed);
@@ -72,7 +75,7 @@ const struct plog_aborted *plog_filter_aborted_at(const struct plog_filter *f, i
     return a && a->last == offset ? a : NULL;
 }
 
-bool plog_filter_is_aborted(const struct plog_filter *f, const struct kbatch *b)
+static bool is_aborted(const struct plog_filter *f, const struct kbatch *b)
 {
     if (!(b->attributes & KBATCH_TRANSACTIONAL)) {
         return false;
@@ -109,6 +112,67 @@ static bool take_kept(struct plog_filter *f, int64_t producer_id)
 
 // ---- records
 
+// A batch of any format, with its records unpacked.
+struct opened {
+    struct kbatch header; // of format 2; `bytes` are those in the file
+    struct slice records;
+};
+
+// Earlier releases stored what a producer had compressed without looking at it.
+static bool has_sound_records(const struct opened *o)
+{
+    struct kin in = kin_of(o->records);
+    int32_t last = 0;
+    for (int32_t i = 0; i < o->header.count; i++) {
+        struct krecord r;
+        krecord_next(&in, &r);
+        if (in.err || r.offset_delta < last || r.offset_delta > o->header.last_delta) {
+            return false;
+        }
+        last = r.offset_delta;
+    }
+    return o->header.count >= 0 && !kin_left(&in);
+}
+
+// False: the batch cannot be read, so it is not ours to judge. `from` is the end of the one before.
+static bool open_batch(struct plog_filter *f, const struct kbatch *b, int64_t from,
+                       struct opened *o)
+{
+    enum { AT_OLD_ATTRIBUTES = 17 };
+    if (!kbatch_sum_is_right(b)) {
+        return false;
+    }
+    if (b->magic == KBATCH_MAGIC) {
+        o->header = *b;
+        return plog_records_of(b, &f->plain, &o->records) == ERR_OK && has_sound_records(o);
+    }
+    buf_clear(&f->upgraded);
+    if (plog_upgrade(b, &f->upgraded) || kbatch_peek(buf_slice(&f->upgraded), &o->header) ||
+        o->header.base_offset < from) {
+        return false;
+    }
+    o->records = o->header.records;
+    o->header.attributes |= b->bytes.p[AT_OLD_ATTRIBUTES] & KBATCH_CODEC_MASK;
+    o->header.bytes = b->bytes;
+    return true;
+}
+
+void plog_filter_note_keys(struct plog_filter *f, const struct kbatch *b, int64_t from)
+{
+    struct opened o;
+    if ((b->attributes & KBATCH_CONTROL) || is_aborted(f, b) || !open_batch(f, b, from, &o)) {
+        return;
+    }
+    struct kin in = kin_of(o.records);
+    for (int32_t i = 0; i < o.header.count; i++) {
+        struct krecord r;
+        krecord_next(&in, &r);
+        if (r.key.p) {
+            plog_keymap_put(&f->keys, r.key, krecord_offset(&o.header, &r));
+        }
+    }
+}
+
 // With KBATCH_DELETE_HORIZON a batch has the time when its tombstones may go in the place of its
 // base timestamp, and the records' timestamps count from there.
 static bool horizon_has_passed(const struct plog_filter *f, const struct kbatch *b)
@@ -122,7 +186,7 @@ static bool stays(const struct plog_filter *f, const struct kbatch *b, const str
     if (offset >= f->keys_end) {
         return true;
     }
-    if (!r->key.p || plog_keymap_get(f->keys, r->key) > offset) {
+    if (!r->key.p || plog_keymap_get(&f->keys, r->key) > offset) {
         return false;
     }
     return r->value.p || !horizon_has_passed(f, b);
@@ -154,13 +218,10 @@ static void encode(struct plog_filter *f, const struct kbatch *b, struct slice p
 }
 
 // Puts what is left of a batch's records; false: nothing is.
-static bool put_records(struct plog_filter *f, const struct kbatch *b, struct buf *out)
+static bool put_records(struct plog_filter *f, const struct opened *o, struct buf *out)
 {
-    struct slice plain;
-    if (plog_records_of(b, &f->plain, &plain)) {
-        buf_put_slice(out, b->bytes); // not readable, so not ours to judge
-        return true;
-    }
+    const struct kbatch *b = &o->header;
+    struct slice plain = o->records;
     struct kbatch h = *b;
     h.count = 0;
     bool tombstones = false;
@@ -169,10 +230,6 @@ static bool put_records(struct plog_filter *f, const struct kbatch *b, struct bu
     for (int32_t i = 0; i < b->count; i++) {
         struct krecord r;
         krecord_next(&in, &r);
-        if (in.err) {
-            buf_put_slice(out, b->bytes);
-            return true;
-        }
         bool keep = stays(f, b, &r);
         buf_put_u8(&f->keep, keep);
         h.count += keep;
@@ -196,11 +253,17 @@ static bool put_records(struct plog_filter *f, const struct kbatch *b, struct bu
 
 // ---- batches
 
+// Whether the batch is needed to know its producer: a batch of records shows the sequence, and a
+// marker shows the epoch of a producer that has written nothing since.
 static bool is_last_of_producer(const struct plog_filter *f, const struct kbatch *b)
 {
-    int64_t last = kbatch_last_offset(b);
-    return b->producer_id >= 0 && f->producers_n &&
-           bsearch(&last, f->producers, f->producers_n, sizeof(last), by_value);
+    struct plog_filter_producer want = {.id = b->producer_id};
+    const struct plog_filter_producer *p =
+        f->producers_n ? bsearch(&want, f->producers, f->producers_n, sizeof(want), by_id) : NULL;
+    if (b->attributes & KBATCH_CONTROL) {
+        return p && p->last_offset < 0 && p->epoch == b->producer_epoch;
+    }
+    return p && p->last_offset == kbatch_last_offset(b);
 }
 
 static void put_empty(const struct kbatch *b, bool with_producer, struct buf *out)
@@ -221,12 +284,15 @@ static void put_empty(const struct kbatch *b, bool with_producer, struct buf *ou
 // Puts a transaction's end; false: nobody needs it.
 static bool put_marker(struct plog_filter *f, const struct kbatch *b, struct buf *out)
 {
-    bool is_marker = b->count == 1 && plog_marker_of(b).is_marker;
+    if (b->count == 0 && !is_last_of_producer(f, b)) {
+        return false; // Kafka has emptied it
+    }
+    bool is_marker = b->count == 1 && kbatch_sum_is_right(b) && plog_marker_of(b).is_marker;
     if (!is_marker || take_kept(f, b->producer_id)) {
         buf_put_slice(out, b->bytes);
         return true;
     }
-    if (horizon_has_passed(f, b)) {
+    if (horizon_has_passed(f, b) && !is_last_of_producer(f, b)) {
         return false;
     }
     if (b->attributes & KBATCH_DELETE_HORIZON) {
@@ -242,24 +308,26 @@ static bool put_marker(struct plog_filter *f, const struct kbatch *b, struct buf
     return true;
 }
 
-void plog_filter_batch(struct plog_filter *f, const struct kbatch *b, bool is_last, struct buf *out)
+void plog_filter_batch(struct plog_filter *f, const struct kbatch *b, int64_t from, bool is_last,
+                       struct buf *out)
 {
-    if (b->magic < KBATCH_MAGIC || b->count < 0) {
-        buf_put_slice(out, b->bytes);
-        return;
-    }
     if (b->attributes & KBATCH_CONTROL) {
         if (!put_marker(f, b, out) && is_last) {
             put_empty(b, false, out);
         }
         return;
     }
-    if (!plog_filter_is_aborted(f, b) && put_records(f, b, out)) {
+    struct opened o = {.header = *b};
+    bool aborted = is_aborted(f, b);
+    if (!aborted && !open_batch(f, b, from, &o)) {
+        buf_put_slice(out, b->bytes);
+        note_kept(f, b);
+    } else if (!aborted && put_records(f, &o, out)) {
         note_kept(f, b);
     } else if (is_last_of_producer(f, b)) {
         put_empty(b, true, out);
         note_kept(f, b);
     } else if (is_last) {
-        put_empty(b, false, out);
+        put_empty(&o.header, false, out);
     }
 }

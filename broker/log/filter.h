@@ -8,34 +8,47 @@
 // Records of aborted transactions go. The marker that ends a transaction stays as long as any of
 // its records, and then as long as a tombstone.
 //
+// Messages of formats 0 and 1 stay as they are, until one has to be changed: then it becomes a
+// batch of format 2. A batch that is damaged, or whose records contradict its header, stays as it
+// is, and its records replace no others.
+//
 // Kafka: Cleaner.cleanInto, MemoryRecords.filterTo.
 #pragma once
 
 #include "broker/log/keymap.h"
 #include "broker/log/txnindex.h"
 
+// A producer that the log still knows.
+struct plog_filter_producer {
+    int64_t id;
+    int64_t last_offset; // of its last batch, which shows its sequence; -1: there is none
+    int16_t epoch;
+};
+
 struct plog_filter {
-    const struct plog_keymap *keys;
+    struct plog_keymap keys;
     int64_t keys_end; // offsets from here on were not looked at
     int64_t now_ms;
     int64_t horizon_ms;               // until then stay tombstones that are seen for the first time
     struct plog_aborted_list aborted; // sorted by plog_filter_init()
-    int64_t *producers; // last offset of each known producer's last batch, which shows its sequence
+    struct plog_filter_producer *producers; // the same
     size_t producers_n;
 
     int64_t *kept; // producers of whose open transaction something was kept
     size_t kept_n, kept_cap;
-    struct buf keep, plain, records, packed; // memory that is used again
+    struct buf keep, upgraded, plain, records, packed; // memory that is used again
 };
 
-void plog_filter_init(struct plog_filter *f); // the fields above are set; takes the two arrays
+void plog_filter_init(struct plog_filter *f); // the fields above are set, and are taken over
 void plog_filter_fini(struct plog_filter *f);
 
+// Puts the keys of b, which has its records, into f->keys. `from` is the offset behind the batch
+// before it, or the base of its segment.
+void plog_filter_note_keys(struct plog_filter *f, const struct kbatch *b, int64_t from);
 // Appends to *out what is left of b, which has its records; nothing may be left. is_last: at least
 // an empty batch stays, so that the segment says where it ends.
-void plog_filter_batch(struct plog_filter *f, const struct kbatch *b, bool is_last,
+void plog_filter_batch(struct plog_filter *f, const struct kbatch *b, int64_t from, bool is_last,
                        struct buf *out);
-bool plog_filter_is_aborted(const struct plog_filter *f, const struct kbatch *b);
 // The aborted transaction that a marker at this offset ends, or NULL.
 const struct plog_aborted *plog_filter_aborted_at(const struct plog_filter *f, int64_t producer_id,
                                                   int64_t offset);

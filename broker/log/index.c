@@ -3,8 +3,10 @@
 
 void plog_index_put(struct buf *b, int64_t base, int64_t offset, uint64_t position)
 {
-    must(offset >= base && offset - base <= INT32_MAX);
-    must(position <= INT32_MAX);
+    must(offset >= base);
+    if (offset - base > INT32_MAX || position > INT32_MAX) {
+        return;
+    }
     buf_put_i32(b, (int32_t)(offset - base));
     buf_put_i32(b, (int32_t)position);
 }
@@ -14,9 +16,9 @@ void plog_index_put_time(struct buf *b, int64_t base, struct plog_time t)
     if (t.ms < 0 || (b->n && (int64_t)be64_get(b->p + b->n - PLOG_TIMEINDEX_ENTRY) >= t.ms)) {
         return;
     }
-    must(t.offset >= base && t.offset - base <= INT32_MAX);
+    must(t.offset >= base);
     buf_put_i64(b, t.ms);
-    buf_put_i32(b, (int32_t)(t.offset - base));
+    buf_put_i32(b, t.offset - base < INT32_MAX ? (int32_t)(t.offset - base) : INT32_MAX);
 }
 
 static enum err entry_at(const struct plog_index *x, uint64_t i, size_t size, uint8_t *out)
@@ -64,6 +66,43 @@ enum err plog_index_find(const struct plog_index *x, int64_t base, int64_t offse
     enum err e = find_last(x, sizeof(entry), offset - base, entry, &found);
     *position = !e && found ? be32_get(entry + 4) : 0;
     return e;
+}
+
+enum err plog_index_find_behind(const struct plog_index *x, int64_t base, uint64_t position,
+                                int64_t *offset, uint64_t *at)
+{
+    uint64_t low = 0, high = (x->env ? x->size : x->bytes.n) / PLOG_INDEX_ENTRY;
+    *offset = -1;
+    while (low < high) {
+        uint64_t middle = low + (high - low) / 2;
+        uint8_t entry[PLOG_INDEX_ENTRY];
+        enum err e = entry_at(x, middle, sizeof(entry), entry);
+        if (e) {
+            return e;
+        }
+        if (be32_get(entry + 4) <= position) {
+            low = middle + 1;
+        } else {
+            high = middle;
+            *offset = base + (be32_get(entry) & INT32_MAX);
+            *at = be32_get(entry + 4);
+        }
+    }
+    return ERR_OK;
+}
+
+enum err plog_index_last(const struct plog_index *x, uint64_t *position)
+{
+    uint64_t size = x->env ? x->size : x->bytes.n;
+    *position = 0;
+    if (size == 0) {
+        return ERR_OK;
+    }
+    uint8_t entry[PLOG_INDEX_ENTRY];
+    enum err e = size % sizeof(entry) ? ERR_CORRUPT
+                                      : entry_at(x, size / sizeof(entry) - 1, sizeof(entry), entry);
+    *position = e ? 0 : be32_get(entry + 4);
+    return e ? e : *position ? ERR_OK : ERR_CORRUPT;
 }
 
 static struct plog_time time_of(const uint8_t *entry, int64_t base)

@@ -26,6 +26,8 @@ struct plog_index {
     uint64_t size; // of the file
 };
 
+// Left out if it does not fit. Before Kafka 2.0, compaction could make segments whose offsets are
+// too far from their base; what lies there is found by walking from the last entry.
 void plog_index_put(struct buf *b, int64_t base, int64_t offset, uint64_t position);
 // Left out if the last entry has this timestamp or a later one.
 void plog_index_put_time(struct buf *b, int64_t base, struct plog_time t);
@@ -33,6 +35,11 @@ void plog_index_put_time(struct buf *b, int64_t base, struct plog_time t);
 // The position of the last entry whose offset is not above `offset`; 0: there is none.
 must_check enum err plog_index_find(const struct plog_index *x, int64_t base, int64_t offset,
                                     uint64_t *position);
+// The first entry whose position is above `position`; *offset is -1 if there is none.
+must_check enum err plog_index_find_behind(const struct plog_index *x, int64_t base,
+                                           uint64_t position, int64_t *offset, uint64_t *at);
+// The position of the last entry; 0: there is none. ERR_CORRUPT: the index is cut or ends in zeros.
+must_check enum err plog_index_last(const struct plog_index *x, uint64_t *position);
 // The last entry whose timestamp is not above `ms`; -1, -1: there is none.
 must_check enum err plog_index_find_time(const struct plog_index *x, int64_t base, int64_t ms,
                                          struct plog_time *t);

@@ -3,85 +3,93 @@
 
 #include <openssl/evp.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/must.h"
 
-enum { FIRST_SLOTS = 1024 };
+enum { FIRST_SLOTS = 16, DIGEST = sizeof(((struct plog_key *)0)->digest) };
 
-static struct plog_key *new_slots(size_t n)
+void plog_keymap_init(struct plog_keymap *m, size_t max, uint64_t seed)
 {
-    struct plog_key *v = mem_alloc(n * sizeof(*v));
-    for (size_t i = 0; i < n; i++) {
-        v[i].offset = -1;
+    *m = (struct plog_keymap){.max = max, .seed = seed};
+    for (size_t i = 0; i < PLOG_KEY_TABLES; i++) {
+        m->tables[i].slots = mem_zalloc(FIRST_SLOTS * sizeof(struct plog_key));
+        m->tables[i].slots_n = FIRST_SLOTS;
     }
-    return v;
-}
-
-void plog_keymap_init(struct plog_keymap *m, size_t max)
-{
-    *m = (struct plog_keymap){.slots = new_slots(FIRST_SLOTS), .slots_n = FIRST_SLOTS, .max = max};
+    // Named only once: libcrypto takes longer to look up the method than to digest a key.
     m->digest = EVP_MD_CTX_new();
     must(m->digest);
+    must(EVP_DigestInit_ex(m->digest, EVP_sha256(), NULL) == 1);
 }
 
 void plog_keymap_fini(struct plog_keymap *m)
 {
-    mem_free(m->slots);
+    for (size_t i = 0; i < PLOG_KEY_TABLES; i++) {
+        mem_free(m->tables[i].slots);
+    }
     EVP_MD_CTX_free(m->digest);
     *m = (struct plog_keymap){0};
 }
 
-static size_t slot_of(const struct plog_key *slots, size_t n, const uint8_t digest[16])
+// The slot that has this digest, or else the free one where it belongs.
+static struct plog_key *slot_of(const struct plog_keymap *m, const struct plog_key_table *t,
+                                const uint8_t *digest)
 {
-    uint64_t start;
-    memcpy(&start, digest, sizeof(start));
-    size_t i = (size_t)start & (n - 1);
-    while (slots[i].offset >= 0 && memcmp(slots[i].digest, digest, 16) != 0) {
-        i = (i + 1) & (n - 1);
+    size_t i = (size_t)hash_bytes(m->seed, slice_of(digest, DIGEST)) & (t->slots_n - 1);
+    while (t->slots[i].distance && memcmp(t->slots[i].digest, digest, DIGEST) != 0) {
+        i = (i + 1) & (t->slots_n - 1);
     }
-    return i;
+    return &t->slots[i];
 }
 
-static void grow(struct plog_keymap *m)
+static void grow(const struct plog_keymap *m, struct plog_key_table *t)
 {
-    struct plog_key *v = new_slots(m->slots_n * 2);
-    for (size_t i = 0; i < m->slots_n; i++) {
-        if (m->slots[i].offset >= 0) {
-            v[slot_of(v, m->slots_n * 2, m->slots[i].digest)] = m->slots[i];
+    struct plog_key_table old = *t;
+    t->slots_n *= 2;
+    t->slots = mem_zalloc(t->slots_n * sizeof(*t->slots));
+    for (size_t i = 0; i < old.slots_n; i++) {
+        if (old.slots[i].distance) {
+            *slot_of(m, t, old.slots[i].digest) = old.slots[i];
         }
     }
-    mem_free(m->slots);
-    m->slots = v;
-    m->slots_n *= 2;
+    mem_free(old.slots);
 }
 
-static struct plog_key *find(const struct plog_keymap *m, struct slice key, uint8_t digest[32])
+// Returns the number of the key's table.
+static size_t digest_of(const struct plog_keymap *m, struct slice key, uint8_t digest[32])
 {
-    must(EVP_DigestInit_ex(m->digest, EVP_sha256(), NULL) == 1);
+    must(EVP_DigestInit_ex(m->digest, NULL, NULL) == 1);
     must(EVP_DigestUpdate(m->digest, key.p, key.n) == 1);
     must(EVP_DigestFinal_ex(m->digest, digest, NULL) == 1);
-    return &m->slots[slot_of(m->slots, m->slots_n, digest)];
+    return digest[DIGEST] % PLOG_KEY_TABLES;
 }
 
-bool plog_keymap_is_full(const struct plog_keymap *m)
+bool plog_keymap_has_room(const struct plog_keymap *m, int64_t last_offset)
 {
-    return m->n >= m->max;
+    return m->n == 0 || (m->n < m->max && last_offset - m->base < UINT32_MAX);
 }
 
 void plog_keymap_put(struct plog_keymap *m, struct slice key, int64_t offset)
 {
-    if ((m->n + 1) * 4 > m->slots_n * 3) {
-        grow(m);
-    }
+    m->base = m->n ? m->base : offset;
+    must(offset >= m->base);
+    must(offset - m->base < UINT32_MAX);
     uint8_t digest[32];
-    struct plog_key *k = find(m, key, digest);
-    m->n += k->offset < 0;
-    memcpy(k->digest, digest, sizeof(k->digest));
-    k->offset = offset;
+    struct plog_key_table *t = &m->tables[digest_of(m, key, digest)];
+    if ((t->n + 1) * 4 > t->slots_n * 3) {
+        grow(m, t);
+    }
+    struct plog_key *k = slot_of(m, t, digest);
+    t->n += !k->distance;
+    m->n += !k->distance;
+    memcpy(k->digest, digest, DIGEST);
+    k->distance = (uint32_t)(offset - m->base + 1);
 }
 
 int64_t plog_keymap_get(const struct plog_keymap *m, struct slice key)
 {
     uint8_t digest[32];
-    return find(m, key, digest)->offset;
+    const struct plog_key_table *t = &m->tables[digest_of(m, key, digest)];
+    uint32_t distance = slot_of(m, t, digest)->distance;
+    return distance ? m->base + distance - 1 : -1;
 }

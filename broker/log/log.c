@@ -213,7 +213,8 @@ static enum err close_clean(struct plog *log)
     enum err e = plog_txnindex_write(log, plog_active(log)->base);
     e = e ? e : plog_write_snapshot(log);
     e = e ? e : plog_segment_write_indexes(plog_active(log), log->env, log->path);
-    return e ? e : plog_flush(log);
+    e = e ? e : plog_flush(log);
+    return e ? e : plog_forget_rolls(log);
 }
 
 enum err plog_close(struct plog **lp, bool clean)

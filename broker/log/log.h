@@ -5,6 +5,7 @@
 //   recover.c  what a start finds and mends     read.c     offsets and times to ranges and records
 //   cut.c      truncation, removal of segments  tend.c     retention
 //   sync.c     what is durable                  snapshot.c the producers' state in files
+//   verify.c   what it checks of old segments    aside.c    what it takes out of the log
 //   compact.c  the last record of each key      filter.c   what compaction leaves of a batch
 //
 // Invariants: there is at least one segment; bases ascend, and a segment's offsets are below the
@@ -66,6 +67,8 @@ struct plog {
     uint64_t cuts;                      // counts what has changed or removed old segments
     bool names_changed;                 // files came or went since the folder was synced
     bool failed;
+    bool compacted;    // at least once since it was opened
+    bool rolled;       // the folder has the file that plog_prepare_roll() makes
     bool closing;      // the active segment's indexes are written, and are to be synced, too
     int64_t clean_end; // where the log ended when it was opened after a clean stop; -1: it was not
 };
@@ -94,6 +97,9 @@ void plog_forget_damage(struct plog *log, int64_t end);
 
 // Finds the files of the folder and leaves the log ready for appends.
 must_check enum err plog_recover(struct plog *log, struct wall now);
+// Before a roll: leaves what a start needs to tell a power cut from other causes of a gap.
+must_check enum err plog_prepare_roll(struct plog *log);
+must_check enum err plog_forget_rolls(struct plog *log); // when all is synced for a clean stop
 // Walks over a segment, builds its indexes in memory, and adds its epochs. Checksums are compared
 // from offset `check_from` on. *good: how many bytes are whole batches; *next: the offset behind
 // them.

@@ -314,8 +314,12 @@ bool plog_compact_needs_sync(const struct plog *log);
 // Does a part of the work, which ends when this many bytes were read. False: all is done, or it has
 // failed. [disk]
 bool plog_compact_run(struct plog_compaction *c, size_t bytes);
-// Puts the new segments in the place of the old ones; readers of those are not disturbed. Nothing
-// changes if the work is not complete or the log was cut meanwhile. [disk]
+// Between two parts: puts the new segments that are complete in the place of the old ones, so that
+// the disk need not hold the whole log twice. Readers of the old ones are not disturbed. [disk]
+void plog_compact_swap(struct plog_compaction *c);
+bool plog_compact_can_swap(const struct plog_compaction *c); // there are such segments [memory]
+// The same for the rest. Nothing more changes if the work is not complete or the log was cut
+// meanwhile. [disk]
 must_check enum err plog_compact_end(struct plog_compaction **c);
 
 // Syncing beside the log's other calls: begin and end on the log's thread, run on any. One at a

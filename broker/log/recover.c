@@ -1,15 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What a start finds in the folder of a log. After a clean stop the log ends where the recovery
-// point says, and only the last segment is looked at, from its last index entry on. In all other
-// cases the segments behind the recovery point are walked: the batches up to it were synced, and
-// only their headers are read; of the others the checksums are compared. The first damaged batch
-// ends the log, for nothing behind it was acknowledged as durable.
+// point says, and the last segment is looked at from its last index entry on. In all other cases
+// the segments from the recovery point on are walked: the batches below it were synced, and only
+// their headers are read; of the others the checksums are compared. verify.c checks older segments.
+//
+// Damage above the recovery point after a crash is the work of a power cut. It ends the log, for
+// nothing behind it was acknowledged as durable. Any other damage leaves later segments in the log,
+// and is reported. Only the torn end of a single write is deleted; all else is kept aside.
 #include <inttypes.h>
 
+#include "broker/log/aside.h"
 #include "broker/log/listing.h"
-#include "broker/log/log.h"
 #include "broker/log/swap.h"
+#include "broker/log/txnindex.h"
+#include "broker/log/verify.h"
+
+// Kafka's compaction leaves gaps between segments, and so does a power cut. Ours does not. This
+// file says that the segments above the recovery point of a compacted log were ended by this
+// broker. It exists from the first roll until the log is closed cleanly.
+#define ROLLED_FILE ".rolled"
+
+enum { TXNINDEX_ENTRY = 34 };
 
 static void reset_segment(struct plog_segment *s)
 {
@@ -18,14 +30,8 @@ static void reset_segment(struct plog_segment *s)
     s->first_ms = -1;
     s->latest = (struct plog_time){-1, -1};
     s->latest_known = true;
+    s->times_damaged = false;
     s->unindexed = 0;
-}
-
-// True if the batch can follow what ends before `next`.
-static bool follows(const struct plog_segment *s, const struct kbatch *b, int64_t next)
-{
-    return b->base_offset >= next && b->base_offset - s->base <= INT32_MAX && b->last_delta >= 0 &&
-           kbatch_last_offset(b) - s->base <= INT32_MAX;
 }
 
 enum err plog_rebuild(struct plog *log, struct plog_segment *s, int64_t check_from, uint64_t *good,
@@ -35,10 +41,11 @@ enum err plog_rebuild(struct plog *log, struct plog_segment *s, int64_t check_fr
     plog_walk_init(&w, s->file, 0, s->size, false);
     reset_segment(s);
     *next = s->base;
+    int64_t limit = s == plog_active(log) ? PLOG_OFFSET_MAX : s[1].base;
     enum err e;
     struct kbatch b;
     while (!(e = plog_walk_look(&w, false, &b))) {
-        if (!follows(s, &b, *next)) {
+        if (!plog_batch_follows(&b, w.at, *next, limit)) {
             e = ERR_CORRUPT;
             break;
         }
@@ -63,123 +70,120 @@ enum err plog_rebuild(struct plog *log, struct plog_segment *s, int64_t check_fr
 
 // ---- after a clean stop
 
-// Walks the last segment from its last index entry on.
-static enum err walk_tail(struct plog *log, struct plog_segment *s)
-{
-    uint64_t at = 0;
-    if (s->index.n) {
-        at = be32_get(s->index.p + s->index.n - 4);
-    }
-    struct plog_index times = {.bytes = buf_slice(&s->times)};
-    enum err e = plog_index_last_time(&times, s->base, &s->latest);
-    s->latest_known = true;
-    struct plog_walk w;
-    struct kbatch b;
-    plog_walk_init(&w, s->file, 0, s->size, true);
-    if (!e && !(e = plog_walk_look(&w, false, &b))) {
-        s->first_ms = b.max_timestamp;
-    }
-    w.at = at;
-    log->end = s->base;
-    while (!e && !(e = plog_walk_look(&w, false, &b))) {
-        if (!follows(s, &b, log->end)) {
-            e = ERR_CORRUPT;
-            break;
-        }
-        if (b.max_timestamp > s->latest.ms) {
-            s->latest = (struct plog_time){b.max_timestamp, kbatch_last_offset(&b)};
-        }
-        s->unindexed = w.at == at && at ? b.bytes.n : s->unindexed + b.bytes.n;
-        log->end = kbatch_last_offset(&b) + 1;
-        plog_walk_skip(&w, &b);
-    }
-    plog_walk_fini(&w);
-    return e == ERR_NOTFOUND ? ERR_OK : e;
-}
-
-// Whether all is as a clean stop has left it; then the log is ready.
+// Whether the last segment is as a clean stop has left it; then it is ready.
 static enum err trust(struct plog *log, bool *trusted)
 {
-    int64_t recovery = log->entry->fact[PLOG_FACT_RECOVERY];
-    *trusted = false;
-    if (!log->dir->was_clean || recovery < 0) {
-        return ERR_OK;
-    }
     struct plog_segment *s = plog_active(log);
+    struct plog_tail t;
     enum err e = plog_segment_open(s, log->env, log->path, false);
-    e = e ? e : plog_segment_load_indexes(s, log->env, log->path);
-    e = e ? e : walk_tail(log, s);
-    if (plog_walk_is_damage(e)) {
-        e = ERR_OK;
+    e = e ? e : plog_segment_resume(s, log->env, log->path, &t);
+    *trusted = !e && t.next == log->entry->fact[PLOG_FACT_RECOVERY] && !s->aborts_damaged &&
+               t.leader_epoch <= plog_epochs_latest(&log->epochs);
+    if (*trusted) {
+        log->end = t.next;
     } else {
-        *trusted = !e && log->end == recovery;
-    }
-    if (!*trusted) {
         plog_segment_retire(s);
     }
-    return e;
+    return plog_walk_is_damage(e) ? ERR_OK : e;
 }
 
 // ---- after a crash
 
-// Segment i is damaged, or there is a gap behind it: the log ends there.
-static enum err drop_behind(struct plog *log, size_t i, const char *what, int64_t next)
+enum err plog_prepare_roll(struct plog *log)
 {
-    log_warn(&log->env->log,
-             "%s: %s at offset %" PRId64 ": the log ends there, %zu later segments are removed",
-             log->path, what, next, log->segments_n - 1 - i);
-    return plog_remove_segments(log, i + 1, log->segments_n);
+    enum err e = ERR_OK;
+    if (log->entry->fact[PLOG_FACT_RECOVERY] < 0) {
+        e = plog_dir_checkpoint(log->dir);
+    }
+    if (!e && log->conf.cleanup_compact && !log->rolled) {
+        e = plog_small_write(log->env, log->path, ROLLED_FILE, SLICE_LIT(""));
+        e = e ? e : log->env->ops->sync_dir(log->env, log->path);
+        log->rolled = !e;
+    }
+    return e;
+}
+
+enum err plog_forget_rolls(struct plog *log)
+{
+    // A file that a power cut brings back does no harm: it is not looked at after a clean stop.
+    return log->rolled ? plog_small_remove(log->env, log->path, ROLLED_FILE) : ERR_OK;
+}
+
+static enum err find_rolls(struct plog *log)
+{
+    struct buf content = {0};
+    enum err e = plog_small_load(log->env, log->path, ROLLED_FILE, &content);
+    buf_fini(&content);
+    log->rolled = !e;
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
+// Whether a power cut can have taken the records from this offset on. Without a recovery point the
+// folder was moved here or the checkpoint file is lost, and nothing is known.
+static bool was_unsynced(const struct plog *log, int64_t offset)
+{
+    int64_t recovery = log->entry->fact[PLOG_FACT_RECOVERY];
+    return !log->dir->was_clean && recovery >= 0 && offset >= recovery;
+}
+
+// Ends the last segment, and so the log, at position `good`.
+static enum err end_log(struct plog *log, uint64_t good)
+{
+    struct plog_segment *s = plog_active(log);
+    if (good == s->size) {
+        return ERR_OK;
+    }
+    bool torn = false, unsynced = was_unsynced(log, log->end);
+    enum err e = plog_tail_is_torn(s, good, &torn);
+    if (!e && !torn) {
+        e = plog_aside_tail(log, s, good);
+        e = e == ERR_NOSPACE && unsynced ? ERR_OK : e; // a power cut may take these bytes
+    }
+    if (!e && !torn && !unsynced) {
+        plog_note_damage(log, log->end, log->end + 1);
+    }
+    if (!e) {
+        log_warn(&log->env->log, "%s: a batch is %s at offset %" PRId64 ": the log ends there",
+                 log->path, torn ? "cut" : "damaged", log->end);
+    }
+    return e ? e : plog_cut_tail(s, good);
 }
 
 static enum err check_segment(struct plog *log, size_t i, int64_t recovery)
 {
     struct plog_segment *s = &log->segments[i];
+    uint64_t size = s->size, good;
     enum err e = plog_segment_open(s, log->env, log->path, false);
-    if (e) {
+    e = e ? e : plog_rebuild(log, s, recovery, &good, &log->end);
+    if (e && !plog_walk_is_damage(e)) {
         return e;
     }
-    uint64_t good;
-    e = plog_rebuild(log, s, recovery, &good, &log->end);
-    if (plog_walk_is_damage(e)) {
-        e = drop_behind(log, i, "a batch is damaged or cut", log->end);
-        s = &log->segments[i];
-        e = e ? e : log->env->ops->file_truncate(log->env, s->file->fd, good);
-        e = e ? e : log->env->ops->file_sync(log->env, s->file->fd);
-        s->size = good;
+    s->size = size;
+    if (s == plog_active(log)) {
+        return end_log(log, good);
     }
-    if (e || i + 1 == log->segments_n) {
-        return e;
+    if (plog_gap_is_explained(log, i, log->end) || !was_unsynced(log, log->end)) {
+        return plog_keep_rebuilt(log, i, good, log->end);
     }
-    // Kafka's compaction leaves gaps. Elsewhere the end of a segment is missing.
-    int64_t next = log->segments[i + 1].base;
-    if (next != log->end && next > log->entry->fact[PLOG_FACT_COMPACTED]) {
-        return drop_behind(log, i, "the end of a segment is missing", log->end);
+    if (good == size && log->conf.cleanup_compact && !log->rolled) {
+        plog_report_hole(log, i, log->end); // or Kafka had compacted it just before its crash
+        return plog_keep_rebuilt(log, i, good, log->end);
     }
-    e = plog_segment_write_indexes(s, log->env, log->path);
-    s->indexes = 2;
-    s->written = plog_file_ref(s->file);
-    plog_segment_retire(s);
-    return e;
-}
-
-static enum err check_all(struct plog *log, int64_t recovery, int64_t *rebuilt)
-{
-    size_t i = log->segments_n - 1;
-    // One that ends at the recovery point may have got its indexes after that was written.
-    while (i > 0 && log->segments[i].base >= recovery) {
-        i--;
-    }
-    *rebuilt = log->segments[i].base;
-    plog_epochs_cut(&log->epochs, 0, recovery); // what came later is in the batches
-    enum err e = ERR_OK;
-    for (; i < log->segments_n && !e; i++) {
-        e = check_segment(log, i, recovery);
-    }
-    // What is lost is not durable, whatever the file said.
-    return e ? e : plog_dir_lower(log->dir, log->entry, log->end);
+    log_warn(&log->env->log,
+             "%s: records that were not synced are lost from offset %" PRId64
+             " on: the log ends there",
+             log->path, log->end);
+    e = plog_aside_segments(log, i + 1);
+    return e ? e : end_log(log, good);
 }
 
 // ---- both
+
+static void note_file(struct plog_segment *s, const struct plog_listed *f)
+{
+    s->found |= 1u << f->name.kind;
+    s->aborts_damaged |= f->name.kind == PLOG_KIND_TXNINDEX && f->size % TXNINDEX_ENTRY != 0;
+}
 
 // The segments, by their files; and indexes whose segment is gone are removed.
 static enum err find_segments(struct plog *log)
@@ -189,51 +193,27 @@ static enum err find_segments(struct plog *log)
     for (size_t i = 0; i < l.n && !e; i++) {
         const struct plog_name *n = &l.v[i].name;
         if (n->kind == PLOG_KIND_LOG) {
-            struct plog_segment s = {
-                .base = n->offset, .size = l.v[i].size, .first_ms = -1, .latest = {-1, -1}};
+            struct plog_segment s = {.base = n->offset,
+                                     .size = l.v[i].size,
+                                     .first_ms = -1,
+                                     .latest = {-1, -1},
+                                     .orphan = -1};
             mem_grow((void **)&log->segments, &log->segments_cap, log->segments_n + 1, sizeof(s));
             log->segments[log->segments_n++] = s;
         } else if (n->kind == PLOG_KIND_SNAPSHOT) {
             continue;
-        } else if (log->segments_n == 0 || plog_active(log)->base != n->offset) {
-            e = plog_listed_remove(log->env, log->path, n);
+        } else if (log->segments_n && plog_active(log)->base == n->offset) {
+            note_file(plog_active(log), &l.v[i]);
         } else {
-            plog_active(log)->indexes += n->kind != PLOG_KIND_TXNINDEX;
+            e = plog_listed_remove(log->env, log->path, n);
+            if (log->segments_n) {
+                plog_active(log)->orphan = n->offset;
+            }
         }
     }
     plog_listing_fini(&l);
     for (size_t i = 0; i + 1 < log->segments_n; i++) {
         log->old_bytes += log->segments[i].size;
-    }
-    return e;
-}
-
-// Builds the indexes that are missing. The last segment's are in memory.
-static enum err mend_indexes(struct plog *log)
-{
-    enum err e = ERR_OK;
-    for (size_t i = 0; i + 1 < log->segments_n && !e; i++) {
-        struct plog_segment *s = &log->segments[i];
-        if (s->indexes == 2) {
-            continue;
-        }
-        uint64_t good;
-        int64_t next;
-        e = plog_segment_open(s, log->env, log->path, false);
-        e = e ? e : plog_rebuild(log, s, INT64_MAX, &good, &next);
-        if (plog_walk_is_damage(e)) {
-            log_error(&log->env->log,
-                      "%s: records from offset %" PRId64 " to %" PRId64
-                      " are damaged on the disk and not served",
-                      log->path, next, plog_segment_end(log, i) - 1);
-            e = ERR_OK;
-        }
-        e = e ? e : plog_segment_write_indexes(s, log->env, log->path);
-        log->cuts++; // not as a clean stop has left it
-        if (s->file) {
-            s->written = plog_file_ref(s->file); // to be synced
-        }
-        plog_segment_retire(s);
     }
     return e;
 }
@@ -252,18 +232,78 @@ static enum err load_epochs(struct plog *log)
     return e == ERR_NOTFOUND ? ERR_OK : e;
 }
 
+// The first segment that is not known to be complete and synced, or else the last one.
+static size_t first_unsure(const struct plog *log, int64_t recovery)
+{
+    // After a crash, one that ends at the recovery point may have got its indexes after that.
+    int64_t sure_below = log->dir->was_clean ? recovery + 1 : recovery;
+    size_t i = log->segments_n - 1;
+    while (i > 0 && log->segments[i].base >= sure_below) {
+        i--;
+    }
+    return i;
+}
+
+// Finds the end of the log. *rebuilt: the base of the first segment that was walked for that.
+static enum err check_all(struct plog *log, int64_t recovery, int64_t *rebuilt)
+{
+    size_t first = first_unsure(log, recovery);
+    if (!log->dir->was_clean) {
+        plog_epochs_cut(&log->epochs, 0, recovery); // what came later is in the batches
+    }
+    bool trusted = false;
+    enum err e = plog_verify(log, first);
+    if (!e && log->dir->was_clean && first + 1 == log->segments_n) {
+        e = trust(log, &trusted);
+    }
+    log->clean_end = trusted ? log->end : -1;
+    *rebuilt = trusted ? INT64_MAX : log->segments[first].base;
+    e = e || trusted ? e : find_rolls(log);
+    for (size_t i = first; i < log->segments_n && !e && !trusted; i++) {
+        e = check_segment(log, i, recovery);
+    }
+    return e;
+}
+
+// Whether the log ends below what was synced. While it is being reset, the recovery point may be as
+// high as the new log start offset.
+static bool has_lost_its_end(const struct plog *log, int64_t recovery)
+{
+    return recovery > log->end && recovery > log->entry->fact[PLOG_FACT_START];
+}
+
 // Start and high watermark as the directory's files have them, within the log.
-static enum err place_borders(struct plog *log)
+static enum err place_borders(struct plog *log, int64_t recovery)
 {
     const int64_t *fact = log->entry->fact;
+    bool lost = has_lost_its_end(log, recovery);
+    enum err e = ERR_OK;
     log->start = plog_first_base(log);
     if (fact[PLOG_FACT_START] > log->end) { // all that was deleted is gone, and more
-        return plog_reset(log, fact[PLOG_FACT_START]);
+        e = lost || log->dir->was_clean ? plog_aside_segments(log, 0) : ERR_OK;
+        e = e ? e : plog_reset(log, fact[PLOG_FACT_START]);
+    } else {
+        log->start = fact[PLOG_FACT_START] > log->start ? fact[PLOG_FACT_START] : log->start;
+        plog_epochs_cut(&log->epochs, log->start, log->end);
+        plog_set_high_watermark(log, fact[PLOG_FACT_HIGH_WATERMARK]);
     }
-    log->start = fact[PLOG_FACT_START] > log->start ? fact[PLOG_FACT_START] : log->start;
-    plog_epochs_cut(&log->epochs, log->start, log->end);
-    plog_set_high_watermark(log, fact[PLOG_FACT_HIGH_WATERMARK]);
-    return ERR_OK;
+    if (lost) {
+        log_error(&log->env->log,
+                  "%s: offsets %" PRId64 " to %" PRId64 " are missing at the end of the log",
+                  log->path, log->end, recovery - 1);
+        plog_note_damage(log, log->end, recovery);
+    }
+    return e;
+}
+
+// A gap above the recovery point would look like the work of a power cut after the next crash.
+static enum err settle_gaps(struct plog *log)
+{
+    int64_t *recovery = &log->entry->fact[PLOG_FACT_RECOVERY];
+    enum err e = plog_flush(log);
+    *recovery = log->recovery_point;
+    e = e ? e : plog_dir_checkpoint(log->dir);
+    return e == ERR_NOSPACE ? ERR_OK : e;
 }
 
 enum err plog_recover(struct plog *log, struct wall now)
@@ -276,21 +316,25 @@ enum err plog_recover(struct plog *log, struct wall now)
         return e;
     }
     const int64_t *fact = log->entry->fact;
+    int64_t recovery = fact[PLOG_FACT_RECOVERY] > 0 ? fact[PLOG_FACT_RECOVERY] : 0;
     if (log->segments_n == 0) {
         log->end = fact[PLOG_FACT_START] > 0 ? fact[PLOG_FACT_START] : 0;
         e = plog_dir_lower(log->dir, log->entry, 0);
         e = e ? e : plog_add_segment(log, log->end);
     }
-    bool trusted = false;
     int64_t rebuilt = INT64_MAX;
-    int64_t recovery = fact[PLOG_FACT_RECOVERY] > 0 ? fact[PLOG_FACT_RECOVERY] : 0;
-    e = e ? e : trust(log, &trusted);
-    log->clean_end = trusted ? log->end : -1;
-    if (!e && !trusted) {
-        e = check_all(log, recovery, &rebuilt);
-    }
+    e = e ? e : check_all(log, recovery, &rebuilt);
+    // What is lost is not durable, whatever the file said.
+    e = e ? e : plog_dir_lower(log->dir, log->entry, log->end);
     log->recovery_point = recovery < log->end ? recovery : log->end;
-    e = e ? e : mend_indexes(log);
-    e = e ? e : place_borders(log);
-    return e ? e : plog_load_producers(log, rebuilt, now);
+    if (fact[PLOG_FACT_COMPACTED] > log->end) { // that was said of other records
+        log->entry->fact[PLOG_FACT_COMPACTED] = -1;
+    }
+    e = e ? e : place_borders(log, recovery);
+    e = e ? e : plog_load_producers(log, rebuilt, now);
+    if (e) {
+        return e;
+    }
+    bool may_have_gaps = !was_unsynced(log, INT64_MAX) || log->damaged_to;
+    return may_have_gaps && rebuilt < plog_active(log)->base ? settle_gaps(log) : ERR_OK;
 }

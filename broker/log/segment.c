@@ -9,6 +9,7 @@ void plog_segment_fini(struct plog_segment *s)
 
 void plog_segment_retire(struct plog_segment *s)
 {
+    s->modified.ms = 0;
     plog_file_drop(&s->file);
     buf_fini(&s->index);
     buf_fini(&s->times);
@@ -85,7 +86,7 @@ static enum err load(struct env *env, const char *dir, int64_t base, enum plog_k
     return e == ERR_NOTFOUND || e == ERR_LIMIT ? ERR_CORRUPT : e;
 }
 
-enum err plog_segment_load_indexes(struct plog_segment *s, struct env *env, const char *dir)
+static enum err load_indexes(struct plog_segment *s, struct env *env, const char *dir)
 {
     enum err e = load(env, dir, s->base, PLOG_KIND_INDEX, &s->index);
     e = e ? e : load(env, dir, s->base, PLOG_KIND_TIMEINDEX, &s->times);
@@ -94,6 +95,87 @@ enum err plog_segment_load_indexes(struct plog_segment *s, struct env *env, cons
         e = ERR_CORRUPT;
     }
     return e;
+}
+
+// No checksum covers the base offset. A jump that no index could follow is taken for damage, unless
+// the next segment confirms it or the batch is the first one.
+bool plog_batch_follows(const struct kbatch *b, uint64_t at, int64_t next, int64_t limit)
+{
+    return b->base_offset >= next && b->base_offset < limit && b->last_delta >= 0 &&
+           kbatch_last_offset(b) < limit &&
+           (b->base_offset - next <= INT32_MAX || at == 0 || limit < PLOG_OFFSET_MAX);
+}
+
+static enum err walk_tail(const struct plog_segment *s, struct plog_file *f, uint64_t from,
+                          int64_t limit, struct plog_tail *t)
+{
+    *t = (struct plog_tail){s->base, -1, {-1, -1}, s->size - from};
+    struct plog_walk w;
+    struct kbatch b;
+    enum err e;
+    plog_walk_init(&w, f, from, s->size, true);
+    for (; !(e = plog_walk_look(&w, false, &b)); plog_walk_skip(&w, &b)) {
+        if (!plog_batch_follows(&b, w.at - from, t->next, limit)) {
+            e = ERR_CORRUPT;
+            break;
+        }
+        if (b.max_timestamp > t->latest.ms) {
+            t->latest = (struct plog_time){b.max_timestamp, kbatch_last_offset(&b)};
+        }
+        t->next = kbatch_last_offset(&b) + 1;
+        t->leader_epoch = b.leader_epoch;
+    }
+    plog_walk_fini(&w);
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
+enum err plog_segment_tail(const struct plog_segment *s, struct env *env, const char *dir,
+                           int64_t limit, struct plog_tail *t)
+{
+    enum { UNINDEXED_MAX = 4 * 1024 * 1024 }; // a larger segment without entries has lost them
+    struct plog_index x;
+    uint64_t from = 0;
+    enum err e = plog_segment_index(s, env, dir, PLOG_KIND_INDEX, &x);
+    e = e ? e : plog_index_last(&x, &from);
+    plog_index_close(&x);
+    if (!e && (from ? from >= s->size : s->size > UNINDEXED_MAX)) {
+        e = ERR_CORRUPT;
+    }
+    struct plog_file *f = NULL;
+    e = e ? e : plog_segment_file(s, env, dir, &f);
+    e = e ? e : walk_tail(s, f, from, limit, t);
+    plog_file_drop(&f);
+    return e;
+}
+
+static enum err read_first(struct plog_segment *s, struct plog_file *f)
+{
+    struct plog_walk w;
+    struct kbatch first;
+    plog_walk_init(&w, f, 0, s->size, true);
+    enum err e = plog_walk_look(&w, false, &first);
+    s->first_ms = e ? -1 : first.max_timestamp;
+    plog_walk_fini(&w);
+    return e;
+}
+
+enum err plog_segment_resume(struct plog_segment *s, struct env *env, const char *dir,
+                             struct plog_tail *t)
+{
+    enum err e = load_indexes(s, env, dir);
+    e = e ? e : plog_segment_tail(s, env, dir, PLOG_OFFSET_MAX, t);
+    struct plog_index times = {.bytes = buf_slice(&s->times)};
+    e = e ? e : plog_index_last_time(&times, s->base, &s->latest);
+    if (e || s->size == 0) {
+        s->latest_known = !e;
+        return e ? e : s->times.n ? ERR_CORRUPT : ERR_OK;
+    }
+    if (t->latest.ms > s->latest.ms || s->latest.offset >= t->next) {
+        return ERR_CORRUPT; // the time index has lost its end, or is that of other records
+    }
+    s->latest_known = true;
+    s->unindexed = t->bytes;
+    return read_first(s, s->file);
 }
 
 // ---- lookups
@@ -130,7 +212,7 @@ void plog_index_close(struct plog_index *x)
     }
 }
 
-// For a time index that is missing, empty or ends in zeros.
+// For a time index that is missing, empty or damaged.
 static enum err walk_latest(struct plog_segment *s, struct env *env, const char *dir)
 {
     struct plog_file *f;
@@ -150,7 +232,23 @@ static enum err walk_latest(struct plog_segment *s, struct env *env, const char 
     }
     plog_walk_fini(&w);
     plog_file_drop(&f);
-    return e == ERR_NOTFOUND ? ERR_OK : e;
+    return e == ERR_NOTFOUND || plog_walk_is_damage(e) ? ERR_OK : e;
+}
+
+// Whether an entry of the time index names a batch with that time. Retention relies on it.
+static enum err check_time(struct plog_segment *s, struct env *env, const char *dir,
+                           struct plog_time t)
+{
+    struct plog_file *f;
+    enum err e = plog_segment_file(s, env, dir, &f);
+    if (e) {
+        return e;
+    }
+    uint64_t at;
+    struct kbatch b;
+    e = plog_segment_find(s, f, dir, t.offset, &at, &b);
+    plog_file_drop(&f);
+    return e == ERR_NOTFOUND || (!e && b.max_timestamp != t.ms) ? ERR_CORRUPT : e;
 }
 
 enum err plog_segment_latest(struct plog_segment *s, struct env *env, const char *dir)
@@ -159,16 +257,52 @@ enum err plog_segment_latest(struct plog_segment *s, struct env *env, const char
         return ERR_OK;
     }
     struct plog_index x;
+    struct plog_time last;
     enum err e = plog_segment_index(s, env, dir, PLOG_KIND_TIMEINDEX, &x);
+    e = e ? e : plog_index_last_time(&x, s->base, &last);
+    plog_index_close(&x);
     if (!e) {
-        e = plog_index_last_time(&x, s->base, &s->latest);
-        plog_index_close(&x);
+        e = last.ms <= 0 || last.ms < s->latest.ms ? ERR_CORRUPT : check_time(s, env, dir, last);
     }
-    if (!e && s->latest.ms <= 0) {
+    if (!e) {
+        s->latest = last;
+    } else if (plog_walk_is_damage(e)) {
+        s->times_damaged = true;
         e = walk_latest(s, env, dir);
     }
     s->latest_known = !e;
     return e;
+}
+
+enum err plog_segment_time(struct plog_segment *s, struct env *env, const char *dir, int64_t *ms)
+{
+    enum err e = plog_segment_latest(s, env, dir);
+    *ms = s->latest.ms;
+    if (e || *ms >= 0) {
+        return e;
+    }
+    if (s->file || !s->modified.ms) {
+        struct plog_file *f = NULL;
+        e = plog_segment_file(s, env, dir, &f);
+        e = e ? e : env->ops->file_time(env, f->fd, &s->modified);
+        plog_file_drop(&f);
+    }
+    *ms = s->modified.ms;
+    return e;
+}
+
+enum err plog_segment_first_time(struct plog_segment *s, struct env *env, const char *dir,
+                                 int64_t *ms)
+{
+    enum err e = ERR_OK;
+    if (s->first_ms < 0 && s->size) {
+        struct plog_file *f = NULL;
+        e = plog_segment_file(s, env, dir, &f);
+        e = e ? e : read_first(s, f);
+        plog_file_drop(&f);
+    }
+    *ms = s->first_ms;
+    return e || *ms >= 0 ? e : plog_segment_time(s, env, dir, ms);
 }
 
 // The index entry before an offset; damage in it costs a longer walk and nothing else.
@@ -196,6 +330,9 @@ static enum err walk_to(struct plog_file *f, uint64_t size, uint64_t from, int64
     enum err e;
     while (!(e = plog_walk_look(&w, false, b)) && kbatch_last_offset(b) < offset) {
         plog_walk_skip(&w, b);
+    }
+    if (!e && from && w.at == from && b->magic == KBATCH_MAGIC && b->base_offset > offset) {
+        e = ERR_CORRUPT; // the index may have led past the wanted batch
     }
     *at = w.at;
     plog_walk_fini(&w);
@@ -226,6 +363,10 @@ enum err plog_segment_find(struct plog_segment *s, struct plog_file *f, const ch
 enum err plog_segment_find_time(struct plog_segment *s, struct plog_file *f, const char *dir,
                                 int64_t ms, uint64_t *at)
 {
+    *at = 0;
+    if (s->times_damaged) {
+        return ERR_OK;
+    }
     struct plog_index x;
     enum err e = plog_segment_index(s, f->env, dir, PLOG_KIND_TIMEINDEX, &x);
     if (e) {
@@ -234,7 +375,6 @@ enum err plog_segment_find_time(struct plog_segment *s, struct plog_file *f, con
     struct plog_time t;
     e = plog_index_find_time(&x, s->base, ms, &t);
     plog_index_close(&x);
-    *at = 0;
     // All batches up to t.offset, but for the one that ends there, are older than ms.
     return e || t.ms < 0 ? e : indexed(s, f->env, dir, t.offset, at);
 }

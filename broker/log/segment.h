@@ -13,12 +13,18 @@
 
 struct plog_segment {
     int64_t base;
-    uint64_t size;           // of the .log file
-    int64_t first_ms;        // of its first batch, for segment.ms; -1: none, or not known
-    struct plog_time latest; // greatest timestamp, and the last offset of its first batch
-    bool latest_known;
-    int indexes;               // of its two index files, how many a start has found
+    uint64_t size;             // of the .log file
+    int64_t first_ms;          // of its first batch, for segment.ms; -1: none, or not known
+    struct plog_time latest;   // greatest timestamp, and the last offset of its first batch
+    bool latest_known;         // if not, `latest` is that of the last batches
+    bool times_damaged;        // the time index does not agree with the batches, and is not used
+    struct wall modified;      // of the .log file; 0: not known
     struct plog_file *written; // not synced yet; NULL: this program has not written to it
+
+    // What the start has found in the folder.
+    unsigned found;      // a bit for each enum plog_kind
+    bool aborts_damaged; // the .txnindex file has a part of an entry
+    int64_t orphan; // the base of the last index without a segment before the next one; -1: none
 
     // While it is active.
     struct plog_file *file;
@@ -41,14 +47,36 @@ void plog_segment_note(struct plog_segment *s, const struct kbatch *b, uint64_t 
 // Writes both indexes, the last timestamp included, without a sync.
 must_check enum err plog_segment_write_indexes(struct plog_segment *s, struct env *env,
                                                const char *dir);
-// Takes the indexes from their files. ERR_CORRUPT: they are missing or damaged.
-must_check enum err plog_segment_load_indexes(struct plog_segment *s, struct env *env,
-                                              const char *dir);
+
+// The last batches of a segment, from its last index entry on.
+struct plog_tail {
+    int64_t next;         // the offset behind them
+    int32_t leader_epoch; // of the last one; -1: none
+    struct plog_time latest;
+    uint64_t bytes;
+};
+
+// Whether a batch at position `at` can follow the offsets below `next` in a segment that ends
+// before `limit`.
+bool plog_batch_follows(const struct kbatch *b, uint64_t at, int64_t next, int64_t limit);
+// An error of plog_walk_is_damage(): the segment or its index is damaged.
+must_check enum err plog_segment_tail(const struct plog_segment *s, struct env *env,
+                                      const char *dir, int64_t limit, struct plog_tail *t);
+// Makes an open segment active again with the indexes from its files. Errors as above.
+must_check enum err plog_segment_resume(struct plog_segment *s, struct env *env, const char *dir,
+                                        struct plog_tail *t);
 // It is not the active one any more: gives back what only that needs.
 void plog_segment_retire(struct plog_segment *s);
 
 // s->latest, read if it is not known.
 must_check enum err plog_segment_latest(struct plog_segment *s, struct env *env, const char *dir);
+// How old the segment is: its greatest timestamp, or, if it has none, when its file was last
+// written. Kafka: LogSegment.largestTimestamp
+must_check enum err plog_segment_time(struct plog_segment *s, struct env *env, const char *dir,
+                                      int64_t *ms);
+// The same by its first batch.
+must_check enum err plog_segment_first_time(struct plog_segment *s, struct env *env,
+                                            const char *dir, int64_t *ms);
 
 // An index, in memory or in its file. A missing file counts as empty: then all is found by walking.
 must_check enum err plog_segment_index(const struct plog_segment *s, struct env *env,

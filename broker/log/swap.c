@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/log/swap.h"
 
+#include "broker/log/aside.h"
 #include "broker/log/listing.h"
 
 static enum err rename_stage(struct plog *log, int64_t offset, enum plog_kind kind,
@@ -15,27 +16,24 @@ static enum err rename_stage(struct plog *log, int64_t offset, enum plog_kind ki
     return e == ERR_NOTFOUND ? ERR_OK : e; // not every segment has every kind
 }
 
-// Removes the live files in [base, end), but for the snapshots and the .log that a rename replaces.
-static enum err remove_replaced(struct plog *log, int64_t base, int64_t end)
+// Removes the files of an old segment that the new one at `base` replaces. The snapshot stays, and
+// so does the .log file whose name the new one gets.
+static enum err remove_replaced(struct plog *log, int64_t old, int64_t base)
 {
-    struct plog_listing l = {0};
-    enum err e = plog_listing_read(&l, log->env, log->path);
-    for (size_t i = 0; i < l.n && !e; i++) {
-        const struct plog_name *n = &l.v[i].name;
-        bool covered =
-            n->offset == base ? n->kind != PLOG_KIND_LOG : n->offset > base && n->offset < end;
-        if (covered && n->stage == PLOG_STAGE_LIVE && n->kind != PLOG_KIND_SNAPSHOT) {
-            e = plog_listed_remove(log->env, log->path, n);
-        }
+    enum err e = ERR_OK;
+    for (int kind = old == base ? PLOG_KIND_INDEX : PLOG_KIND_LOG; kind < PLOG_KIND_SNAPSHOT && !e;
+         kind++) {
+        e = plog_listed_remove(log->env, log->path,
+                               &(struct plog_name){old, (enum plog_kind)kind, PLOG_STAGE_LIVE});
     }
-    plog_listing_fini(&l);
-    return e ? e : log->env->ops->sync_dir(log->env, log->path);
+    return e;
 }
 
 // The .log comes last: as long as it is a .swap file, a start does all of this again.
-static enum err make_live(struct plog *log, int64_t base, int64_t end)
+static enum err make_live(struct plog *log, int64_t base)
 {
-    enum err e = remove_replaced(log, base, end);
+    enum err e = remove_replaced(log, base, base);
+    e = e ? e : log->env->ops->sync_dir(log->env, log->path);
     for (int kind = PLOG_KIND_INDEX; kind < PLOG_KIND_SNAPSHOT && !e; kind++) {
         e = rename_stage(log, base, (enum plog_kind)kind, PLOG_STAGE_SWAP, PLOG_STAGE_LIVE);
     }
@@ -51,13 +49,16 @@ enum err plog_swap_in(struct plog *log, const struct plog_swap *s)
         e = rename_stage(log, s->base, (enum plog_kind)kind, PLOG_STAGE_CLEANED, PLOG_STAGE_SWAP);
     }
     e = e ? e : log->env->ops->sync_dir(log->env, log->path);
-    e = e ? e : make_live(log, s->base, s->end);
-    if (e) {
-        return e;
-    }
     size_t from = 0, to;
     while (log->segments[from].base != s->base) {
         from++;
+    }
+    for (to = from + 1; log->segments[to].base < s->end && !e; to++) {
+        e = remove_replaced(log, log->segments[to].base, s->base);
+    }
+    e = e ? e : make_live(log, s->base);
+    if (e) {
+        return e;
     }
     for (to = from; log->segments[to].base < s->end; to++) {
         log->old_bytes -= log->segments[to].size;
@@ -102,13 +103,41 @@ static enum err end_of(struct plog *log, const struct plog_listed *f, int64_t *e
     struct kbatch b;
     plog_walk_init(&w, file, 0, f->size, false);
     *end = f->name.offset;
-    while (!(e = plog_walk_look(&w, false, &b))) {
+    while (!(e = plog_walk_look(&w, true, &b))) {
+        if (!plog_batch_follows(&b, w.at, *end, PLOG_OFFSET_MAX) || !kbatch_sum_is_right(&b)) {
+            e = ERR_CORRUPT;
+            break;
+        }
         *end = kbatch_last_offset(&b) + 1;
         plog_walk_skip(&w, &b);
     }
     plog_walk_fini(&w);
     plog_file_drop(&file);
     return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
+// A damaged file is not used while the segments that it was made from are there.
+static enum err finish_swap(struct plog *log, const struct plog_listing *l, size_t i)
+{
+    const struct plog_name *n = &l->v[i].name;
+    int64_t end;
+    enum err e = end_of(log, &l->v[i], &end);
+    bool has_old = false;
+    for (size_t j = i; j-- > 0 && l->v[j].name.offset == n->offset;) {
+        has_old |= l->v[j].name.stage == PLOG_STAGE_LIVE;
+    }
+    if (e && !plog_walk_is_damage(e)) {
+        return e;
+    }
+    if (e && has_old) {
+        return plog_aside_file(log, n);
+    }
+    e = ERR_OK;
+    for (size_t j = i + 1; j < l->n && l->v[j].name.offset < end && !e; j++) {
+        e = l->v[j].name.offset > n->offset ? remove_replaced(log, l->v[j].name.offset, n->offset)
+                                            : ERR_OK;
+    }
+    return e ? e : make_live(log, n->offset);
 }
 
 // Kafka: LogLoader.load, its first three passes.
@@ -122,19 +151,19 @@ enum err plog_finish_swaps(struct plog *log)
             cleaned = l.v[i].name.offset;
         }
     }
-    int64_t live = -1;                       // the last base whose .swap files are in place
     for (size_t i = 0; i < l.n && !e; i++) { // a .log comes before its indexes
         const struct plog_name *n = &l.v[i].name;
-        if (n->stage == PLOG_STAGE_LIVE || n->offset == live) {
-            continue;
-        }
         if (n->stage == PLOG_STAGE_SWAP && n->kind == PLOG_KIND_LOG && n->offset < cleaned) {
-            int64_t end;
-            e = end_of(log, &l.v[i], &end);
-            e = e ? e : make_live(log, n->offset, end);
-            live = n->offset;
-        } else {
-            e = plog_listed_remove(log->env, log->path, n);
+            e = finish_swap(log, &l, i);
+        } else if (n->stage == PLOG_STAGE_SWAP || n->stage == PLOG_STAGE_DELETED) {
+            e = plog_listed_remove(log->env, log->path, n); // unless it has just got its name
+        }
+    }
+    // The .cleaned files go last, because they show which .swap files are not complete.
+    e = e || cleaned == INT64_MAX ? e : log->env->ops->sync_dir(log->env, log->path);
+    for (size_t i = 0; i < l.n && !e; i++) {
+        if (l.v[i].name.stage == PLOG_STAGE_CLEANED) {
+            e = plog_listed_remove(log->env, log->path, &l.v[i].name);
         }
     }
     plog_listing_fini(&l);

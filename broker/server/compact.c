@@ -4,6 +4,7 @@
 // runs, and the rest is not done: compaction of a large log may take minutes.
 //
 //   IDLE -> SYNCING -> CHOOSING -> RUNNING -> ENDING -> CHOOSING ...
+//                         |  ^--------'  to put complete segments into the log
 //                         '--> IDLE, if no log is worth it
 //
 // Kafka: LogCleaner.CleanerThread.
@@ -15,6 +16,10 @@ enum { PART_BYTES = 16 * 1024 * 1024 }; // read at a time: syncs and closing log
 
 void kcompact_choose(struct kcompact *c, struct kpartition **logs, size_t n, struct wall now)
 {
+    if (c->work) {
+        plog_compact_swap(c->work);
+        return;
+    }
     double most = 0;
     c->partition = NULL;
     for (size_t i = 0; i < n; i++) {
@@ -64,10 +69,12 @@ static void on_task(struct kbroker *b, struct ktask *t)
 
 void kcompact_on_part(struct kstore *s)
 {
-    if (s->compact.more && !s->compact.stop) {
-        run_part(s);
-    } else {
+    if (!s->compact.more || s->compact.stop) {
         put_task(s, KCOMPACT_ENDING, KTASK_COMPACT_END);
+    } else if (plog_compact_can_swap(s->compact.work)) {
+        put_task(s, KCOMPACT_CHOOSING, KTASK_COMPACT_BEGIN);
+    } else {
+        run_part(s);
     }
 }
 
