@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/log/incomplete.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "broker/log/checkpoint.h"
+#include "broker/log/folder.h"
+#include "broker/log/log.h"
+
+#define GENERATION_FILE "reeve-generation"
+
+// ---- the mark
+
+static enum err mark(struct env *env, const char *folder)
+{
+    enum err e = plog_small_write(env, folder, PLOG_INCOMPLETE_FILE, SLICE_LIT(""));
+    return e ? e : env->ops->sync_dir(env, folder);
+}
+
+enum err plog_mark_missing(struct plog_dir *d, const struct plog_id *id)
+{
+    char folder[PLOG_PATH_MAX];
+    struct plog_entry *entry = plog_dir_entry(d, id->topic, id->partition, true);
+    plog_dir_path(d, entry, folder);
+    enum err e = plog_dir_renew(d, entry);
+    e = e ? e : d->env->ops->make_dir(d->env, folder);
+    return e ? e : mark(d->env, folder);
+}
+
+struct marking {
+    struct plog_dir *dir;
+    enum err error;
+};
+
+static void mark_one(void *ctx, struct slice topic, int32_t partition)
+{
+    struct marking *m = ctx;
+    char folder[PLOG_PATH_MAX];
+    bool exists = false;
+    plog_dir_path(m->dir, plog_dir_entry(m->dir, topic, partition, false), folder);
+    m->error = m->error ? m->error : plog_folder_look(m->dir->env, folder, &exists);
+    if (!m->error && exists) {
+        m->error = mark(m->dir->env, folder);
+    }
+}
+
+enum err plog_mark_all(struct plog_dir *d)
+{
+    struct marking m = {.dir = d};
+    plog_dir_each(d, mark_one, &m);
+    return m.error;
+}
+
+// A mark that cannot be read counts, too.
+static bool is_marked(const struct plog *log)
+{
+    struct buf content = {0};
+    enum err e = plog_small_load(log->env, log->path, PLOG_INCOMPLETE_FILE, &content);
+    buf_fini(&content);
+    return e != ERR_NOTFOUND;
+}
+
+bool plog_is_incomplete(struct plog *log, bool is_relied_on)
+{
+    bool lost_end = plog_state(log).damaged == log->end;
+    if (lost_end) {
+        plog_forget_damage(log, log->end); // there is no hole to repair
+    }
+    if (!is_relied_on) {
+        plog_unmark(log);
+        return false;
+    }
+    if (lost_end || log->entry->fact[PLOG_FACT_HIGH_WATERMARK] > log->end) {
+        (void)!mark(log->env, log->path); // if this fails, the broker still knows it while it runs
+        return true;
+    }
+    return is_marked(log);
+}
+
+// A mark that stays by mistake costs only a comparison of the replicas after the next start.
+void plog_unmark(struct plog *log)
+{
+    if (is_marked(log) && !plog_small_remove(log->env, log->path, PLOG_INCOMPLETE_FILE)) {
+        (void)!log->env->ops->sync_dir(log->env, log->path);
+    }
+}
+
+// ---- generations
+
+int64_t plog_dir_generation(const struct plog_dir *d)
+{
+    struct buf text = {0};
+    int64_t generation = 0;
+    bool is_valid = !plog_small_load(d->env, d->path, GENERATION_FILE, &text) &&
+                    plog_number(slice_trim(buf_slice(&text)), &generation);
+    buf_fini(&text);
+    return is_valid && generation < INT64_MAX / 2 ? generation : 0;
+}
+
+enum err plog_dir_set_generation(struct plog_dir *d, int64_t generation)
+{
+    char text[24];
+    snprintf(text, sizeof(text), "%" PRId64 "\n", generation);
+    return plog_small_replace(d->env, d->path, GENERATION_FILE, slice_str(text));
+}

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// How a broker knows that a log may lack records that it has acknowledged.
+//
+// An empty file in the log's folder says so. It is written before the evidence is gone, and stays
+// until the cluster no longer relies on those records, so a restart does not make the log trusted.
+//
+// A log directory has a generation, a number that the coordination service also stores. A directory
+// whose generation is lower was restored from a copy.
+//
+// All calls wait for the disk.
+#pragma once
+
+#include "broker/log/plog.h"
+
+#define PLOG_INCOMPLETE_FILE "reeve-incomplete"
+
+// Creates the folder of a log that should exist and does not, with the mark in it.
+must_check enum err plog_mark_missing(struct plog_dir *d, const struct plog_id *id);
+// Marks every log of a directory, before any of them is open.
+must_check enum err plog_mark_all(struct plog_dir *d);
+// Right after plog_open(): whether the log is marked, or ends below what its checkpoints say. In
+// that case it is marked. If the cluster does not rely on the log, the answer is false and the mark
+// is removed.
+bool plog_is_incomplete(struct plog *log, bool is_relied_on);
+void plog_unmark(struct plog *log);
+
+int64_t plog_dir_generation(const struct plog_dir *d); // 0: it has none
+must_check enum err plog_dir_set_generation(struct plog_dir *d, int64_t generation);
