@@ -26,8 +26,15 @@ enum {
     KLIMIT_RESPONSE_BYTES = 64 << 20,
     // Of records in one response, whatever the client allows. It fetches again at once.
     KLIMIT_FETCH_BYTES = 8 << 20,
-    // Of the records of one batch after decompression.
+    // Of the records of a Produce request after decompression: so many bytes, plus this multiple of
+    // their compressed size. Clients send requests of about 1 MB.
+    KLIMIT_REQUEST_PLAIN_BYTES = 128 << 20,
+    KLIMIT_PLAIN_RATIO = 20,
+    // The same for one batch that has to be in memory as a whole: to be compacted, compressed with
+    // another codec, or converted from or to an old message format.
     KLIMIT_BATCH_PLAIN_BYTES = 64 << 20,
+    // Invalid records that a Produce response names. A compressed batch may have millions.
+    KLIMIT_BLAMED_RECORDS = 1000,
     // Of ACLs, SCRAM credentials, or the settings of one resource. Each is compared with the
     // others.
     KLIMIT_CHANGES = 1000,

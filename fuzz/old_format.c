@@ -28,17 +28,20 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct buf sent = {0}, batch = {0}, back = {0};
     buf_put(&sent, data, size);
     mend_sums(&sent);
-    if (plog_from_old(buf_slice(&sent), &batch) == KERR_NONE) {
+    enum kbatch_codec codec;
+    size_t unpacked;
+    if (plog_from_old(buf_slice(&sent), &batch, &codec, &unpacked) == KERR_NONE) {
         struct slice in = buf_slice(&batch);
         struct kbatch b;
         must(kbatch_next(&in, &b) == ERR_OK);
         must(in.n == 0);
         must(kbatch_sum_is_right(&b));
-        must(plog_to_old(buf_slice(&batch), 1, 0, &back) == ERR_OK);
+        must(plog_to_old(buf_slice(&batch), 1, 0, SIZE_MAX, &back, &unpacked) == ERR_OK);
         must(back.n > 0);
     }
     buf_clear(&back);
-    (void)!plog_to_old(buf_slice(&sent), 0, 0, &back); // stored ones may be damaged
+    (void)!plog_to_old(buf_slice(&sent), 0, 0, SIZE_MAX, &back,
+                       &unpacked); // stored ones may be damaged
     buf_fini(&sent);
     buf_fini(&batch);
     buf_fini(&back);

@@ -5,6 +5,7 @@
 // whose decoder is tried alone. With the highest bit the batches get right checksums first.
 #include "base/crc32c.h"
 #include "base/must.h"
+#include "broker/limits.h"
 #include "broker/log/checkpoint.h"
 #include "broker/log/codec.h"
 #include "broker/log/epochs.h"
@@ -142,7 +143,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     case 5:
     case 6: // a codec
         if (plog_unpack((enum kbatch_codec)(data[0] % 8 - 2), s, &plain) == ERR_OK) {
-            must(plain.n <= PLOG_PLAIN_MAX);
+            must(plain.n <= KLIMIT_BATCH_PLAIN_BYTES);
         }
         buf_fini(&plain);
         break;

@@ -2,17 +2,14 @@
 //
 // Appends. A leader checks and changes what a producer has sent; a follower takes the leader's
 // bytes as they are. Both end in write_batches(), after which the batches are part of the log.
-#include <stdio.h>
-
-#include "broker/log/codec.h"
 #include "broker/log/log.h"
 #include "broker/log/txnindex.h"
+#include "broker/log/validate.h"
 
 enum {
     UNSYNCED_MAX = 8,
     GATHER_MAX = 8 * 1024, // larger batches are not copied
-    GATHERED_MAX = 256,
-    KEYLESS_MAX = 1000 // a batch may have millions of records, which are small when compressed
+    GATHERED_MAX = 256
 };
 
 // ---- the next segment
@@ -147,109 +144,7 @@ static int16_t write_batches(struct plog *log, struct slice batches, int64_t las
     return KERR_NONE;
 }
 
-// ---- a leader
-
-static int16_t check_time(const struct plog *log, const struct kbatch *b, struct wall now)
-{
-    const struct plog_conf *c = &log->conf;
-    if (c->log_append_time || b->max_timestamp < 0) {
-        return KERR_NONE;
-    }
-    bool good = b->base_timestamp >= now.ms - c->timestamp_before_max_ms &&
-                b->max_timestamp - now.ms <= c->timestamp_after_max_ms;
-    return good ? KERR_NONE : KERR_INVALID_TIMESTAMP;
-}
-
-// Compaction goes by keys.
-static bool every_record_has_a_key(const struct kbatch *b, struct plog_appended *to)
-{
-    struct buf memory = {0};
-    struct slice records;
-    bool good = plog_records_of(b, &memory, &records) == ERR_OK;
-    struct kin in = kin_of(records);
-    for (int32_t i = 0; i < b->count && good; i++) {
-        struct krecord r;
-        krecord_next(&in, &r);
-        good = !in.err;
-        if (good && !r.key.p && to->keyless_n < KEYLESS_MAX) {
-            to->keyless = to->keyless ? to->keyless : mem_alloc(KEYLESS_MAX * sizeof(int32_t));
-            to->keyless[to->keyless_n++] = i;
-        }
-    }
-    buf_fini(&memory);
-    return good && !to->keyless;
-}
-
-// As many as the header says, one behind the other, and nothing else. A consumer could not read on
-// behind a batch in which they do not fit. What is compressed is believed.
-static bool has_whole_records(const struct kbatch *b)
-{
-    struct kin in = kin_of(b->records);
-    int32_t n = 0;
-    while (kbatch_codec(b) == KBATCH_PLAIN && kin_left(&in)) {
-        kin_take(&in, (size_t)kin_varint(&in));
-        n++;
-    }
-    return !in.err && (n == b->count || kbatch_codec(b) != KBATCH_PLAIN);
-}
-
-// Kafka: UnifiedLog.analyzeAndValidateRecords, LogValidator. What the header tells is believed;
-// the fields of records are looked at only if the topic is compacted.
-static int16_t check_batch(const struct plog *log, uint8_t *bytes, size_t n, struct wall now,
-                           struct kbatch *b, struct plog_appended *to)
-{
-    struct slice in = slice_of(bytes, n);
-    if (kbatch_next(&in, b)) {
-        return KERR_CORRUPT_MESSAGE;
-    }
-    if (in.n || b->magic != KBATCH_MAGIC) {
-        return KERR_INVALID_RECORD;
-    }
-    if (!kbatch_sum_is_right(b)) {
-        return KERR_CORRUPT_MESSAGE;
-    }
-    if (n > (size_t)log->conf.max_message_bytes) {
-        return KERR_MESSAGE_TOO_LARGE;
-    }
-    if (n > (size_t)log->conf.segment_bytes) {
-        return KERR_RECORD_LIST_TOO_LARGE;
-    }
-    bool good = b->base_offset == 0 && b->count > 0 && b->count - 1 == b->last_delta &&
-                !(b->attributes & KBATCH_CONTROL) && kbatch_codec(b) <= KBATCH_ZSTD &&
-                (b->producer_id < 0 ||
-                 ((b->base_sequence >= 0 || log->conf.internal) && b->producer_epoch >= 0));
-    if (!good || !has_whole_records(b) ||
-        (log->conf.cleanup_compact && !every_record_has_a_key(b, to))) {
-        return KERR_INVALID_RECORD;
-    }
-    return check_time(log, b, now);
-}
-
-// The batch in the codec of the topic.
-static int16_t recode(const struct plog *log, const struct kbatch *b, struct buf *out)
-{
-    struct buf memory = {0}, packed = {0};
-    struct slice records;
-    int16_t error = KERR_NONE;
-    if (plog_records_of(b, &memory, &records)) {
-        error = KERR_CORRUPT_MESSAGE;
-    } else {
-        struct kbatch to = *b;
-        to.attributes = (int16_t)((b->attributes & ~KBATCH_CODEC_MASK) | log->conf.codec);
-        plog_pack((enum kbatch_codec)log->conf.codec, records, &packed);
-        kbatch_encode(out, &to, buf_slice(&packed));
-        if (out->n > (size_t)log->conf.max_message_bytes) {
-            error = KERR_MESSAGE_TOO_LARGE;
-        } else if (out->n > (size_t)log->conf.segment_bytes) {
-            error = KERR_RECORD_LIST_TOO_LARGE;
-        }
-    }
-    buf_fini(&memory);
-    buf_fini(&packed);
-    return error;
-}
-
-// ---- small batches share a write
+// ---- a leader, whose small batches share a write
 
 static int64_t next_offset(const struct plog *log)
 {
@@ -270,13 +165,12 @@ void plog_append_end(struct plog *log)
     buf_clear(&g->bytes);
 }
 
-static void gather(struct plog *log, struct slice batch, const struct kbatch *b, int64_t latest_ms,
-                   struct plog_appended *r)
+static void gather(struct plog *log, const struct kbatch *b, struct plog_appended *r)
 {
     struct plog_gathered *g = &log->gathered;
-    g->latest_ms = g->n && g->latest_ms > latest_ms ? g->latest_ms : latest_ms;
+    g->latest_ms = g->n && g->latest_ms > b->max_timestamp ? g->latest_ms : b->max_timestamp;
     g->end = r->last_offset + 1;
-    buf_put_slice(&g->bytes, batch);
+    buf_put_slice(&g->bytes, b->bytes);
     mem_grow((void **)&g->v, &g->cap, g->n + 1, sizeof(*g->v));
     g->v[g->n++] = (struct plog_gathered_batch){b->producer_id, r};
 }
@@ -293,80 +187,72 @@ static bool has_gathered(const struct plog *log, int64_t producer_id)
 }
 
 // Writes a batch that was checked, or gathers it.
-static void append(struct plog *log, uint8_t *batch, size_t n, const struct kbatch *b,
-                   int32_t leader_epoch, struct wall now, struct plog_appended *r)
+static void append(struct plog *log, const struct kbatch *b, int32_t leader_epoch,
+                   struct plog_appended *r)
 {
-    int64_t latest_ms = log->conf.log_append_time ? now.ms : b->max_timestamp;
-    bool alone = n > GATHER_MAX || log->gathered.n == GATHERED_MAX;
-    if (alone ||
-        must_roll(log, log->gathered.bytes.n + n, next_offset(log) + b->last_delta, latest_ms)) {
+    size_t n = b->bytes.n;
+    if (n > GATHER_MAX || log->gathered.n == GATHERED_MAX ||
+        must_roll(log, log->gathered.bytes.n + n, next_offset(log) + b->last_delta,
+                  b->max_timestamp)) {
         plog_append_end(log);
     }
     r->base_offset = next_offset(log);
     r->last_offset = r->base_offset + b->last_delta;
-    kbatch_place(batch, r->base_offset, leader_epoch);
-    if (log->conf.log_append_time) {
-        kbatch_stamp(batch, n, now.ms);
-        r->append_time_ms = now.ms;
-    } else if (b->attributes & KBATCH_APPEND_TIME) {
-        kbatch_unstamp(batch, n); // the timestamps are the producer's
-    }
+    r->append_time_ms = log->conf.log_append_time ? b->max_timestamp : -1;
+    kbatch_place((uint8_t *)(uintptr_t)b->bytes.p, r->base_offset, leader_epoch);
     if (n > GATHER_MAX) {
-        r->error = write_batches(log, slice_of(batch, n), r->last_offset, latest_ms);
+        r->error = write_batches(log, b->bytes, r->last_offset, b->max_timestamp);
     } else {
-        gather(log, slice_of(batch, n), b, latest_ms, r);
+        gather(log, b, r);
     }
 }
 
-static void append_checked(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoch,
-                           bool continues, struct wall now, struct plog_appended *r)
+// Returns whether the batch is its producer's next one. Otherwise *r has the outcome.
+static bool is_next(struct plog *log, const struct kbatch *b, bool continues,
+                    struct plog_appended *r)
 {
-    *r = (struct plog_appended){.base_offset = -1, .last_offset = -1, .append_time_ms = -1};
-    struct kbatch b;
-    r->error = log->failed ? KERR_KAFKA_STORAGE_ERROR : check_batch(log, batch, n, now, &b, r);
+    if (b->producer_id < 0) {
+        return true;
+    }
+    if (has_gathered(log, b->producer_id)) {
+        plog_append_end(log);
+    }
     const struct plog_sent *sent = NULL;
-    if (!r->error && b.producer_id >= 0) {
-        if (has_gathered(log, b.producer_id)) {
-            plog_append_end(log);
-        }
-        r->error = continues && !plog_producers_find(&log->producers, b.producer_id)
-                       ? KERR_OUT_OF_ORDER_SEQUENCE_NUMBER
-                       : plog_producers_check(&log->producers, &b, &sent);
-    }
-    if (r->error) {
-        return;
-    }
+    r->error = continues && !plog_producers_find(&log->producers, b->producer_id)
+                   ? KERR_OUT_OF_ORDER_SEQUENCE_NUMBER
+                   : plog_producers_check(&log->producers, b, &sent);
     if (sent) {
         r->duplicate = true;
         r->last_offset = sent->last_offset;
         r->base_offset = sent->last_offset - sent->offset_delta;
         r->append_time_ms = sent->timestamp_ms;
-        return;
     }
-    if (log->conf.codec < 0 || log->conf.codec == (int8_t)kbatch_codec(&b)) {
-        append(log, batch, n, &b, leader_epoch, now, r);
-        return;
-    }
-    struct buf recoded = {0};
-    r->error = recode(log, &b, &recoded);
-    if (!r->error) {
-        append(log, recoded.p, recoded.n, &b, leader_epoch, now, r);
-    }
-    buf_fini(&recoded);
+    return !r->error && !sent;
 }
 
-int64_t plog_append_later(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoch,
-                          bool continues, struct wall now, struct plog_appended *r)
+int64_t plog_append_later(struct plog *log, struct plog_validator *v, uint8_t *batch, size_t n,
+                          int32_t leader_epoch, bool continues, struct wall now,
+                          struct plog_appended *r)
 {
-    append_checked(log, batch, n, leader_epoch, continues, now, r);
+    *r = (struct plog_appended){.base_offset = -1, .last_offset = -1, .append_time_ms = -1};
+    struct kbatch b;
+    struct buf remade = {0};
+    r->error = log->failed ? KERR_KAFKA_STORAGE_ERROR
+                           : plog_validate(v, &log->conf, batch, n, now, &b, &remade, r);
+    if (!r->error && is_next(log, &b, continues, r)) {
+        append(log, &b, leader_epoch, r);
+    }
+    buf_fini(&remade);
     return next_offset(log);
 }
 
 void plog_append(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoch, struct wall now,
                  struct plog_appended *r)
 {
-    plog_append_later(log, batch, n, leader_epoch, false, now, r);
+    struct plog_validator *v = plog_validator_new();
+    plog_append_later(log, v, batch, n, leader_epoch, false, now, r);
     plog_append_end(log);
+    plog_validator_free(&v);
 }
 
 // Kafka: ProducerAppendInfo.checkCoordinatorEpoch, EndTransactionMarker.

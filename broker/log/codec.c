@@ -7,160 +7,31 @@
 #include <zstd.h>
 
 #include "base/must.h"
+#include "broker/limits.h"
+#include "broker/log/unpack.h"
 
 enum {
-    STEP = 64 * 1024,            // the output grows by this at least
     SNAPPY_BLOCK = 32 * 1024,    // of plain bytes, as Java's snappy writes them
-    SNAPPY_HEADER = 16,          // magic and two versions
     GZIP_WINDOW = MAX_WBITS + 16 // with gzip's header
 };
 
-static const uint8_t snappy_magic[] = {0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0};
-
-// Room for more output; false: there would be too much.
-static bool make_room(struct buf *out, size_t from)
-{
-    size_t have = out->n - from;
-    if (have >= PLOG_PLAIN_MAX) {
-        return false;
-    }
-    size_t more = have > STEP ? have : STEP;
-    buf_reserve(out, more);
-    out->n -= more;
-    return true;
-}
-
-static enum err gunzip(struct slice in, struct buf *out)
-{
-    z_stream z = {.next_in = (Bytef *)(uintptr_t)in.p, .avail_in = (uInt)in.n};
-    must(inflateInit2(&z, GZIP_WINDOW) == Z_OK);
-    size_t from = out->n;
-    int r = Z_OK;
-    while (r == Z_OK) {
-        if (!make_room(out, from)) {
-            inflateEnd(&z);
-            return ERR_LIMIT;
-        }
-        z.next_out = out->p + out->n;
-        z.avail_out = (uInt)(out->cap - out->n);
-        r = inflate(&z, Z_NO_FLUSH);
-        out->n = out->cap - z.avail_out;
-        if (r == Z_STREAM_END && z.avail_in) { // a file of several members
-            r = inflateReset(&z);
-        }
-    }
-    inflateEnd(&z);
-    return r == Z_STREAM_END ? ERR_OK : ERR_MALFORMED;
-}
-
-static enum err unsnap_block(struct slice in, struct buf *out, size_t from)
-{
-    size_t n;
-    if (snappy_uncompressed_length((const char *)in.p, in.n, &n) != SNAPPY_OK) {
-        return ERR_MALFORMED;
-    }
-    if (n > PLOG_PLAIN_MAX - (out->n - from)) {
-        return ERR_LIMIT;
-    }
-    if (n == 0) {
-        return ERR_OK;
-    }
-    char *p = (char *)buf_reserve(out, n);
-    return snappy_uncompress((const char *)in.p, in.n, p, &n) == SNAPPY_OK ? ERR_OK : ERR_MALFORMED;
-}
-
-static enum err unsnap(struct slice in, struct buf *out)
-{
-    size_t from = out->n;
-    if (in.n < SNAPPY_HEADER || memcmp(in.p, snappy_magic, sizeof(snappy_magic)) != 0) {
-        return unsnap_block(in, out, from); // some clients send one block without a frame
-    }
-    in = slice_skip(in, SNAPPY_HEADER);
-    enum err e = ERR_OK;
-    while (in.n && !e) {
-        if (in.n < 4 || be32_get(in.p) > in.n - 4) {
-            return ERR_MALFORMED;
-        }
-        size_t n = be32_get(in.p);
-        e = unsnap_block(slice_of(in.p + 4, n), out, from);
-        in = slice_skip(in, n + 4);
-    }
-    return e;
-}
-
-static enum err unlz4(struct slice in, struct buf *out)
-{
-    LZ4F_dctx *d;
-    must(!LZ4F_isError(LZ4F_createDecompressionContext(&d, LZ4F_VERSION)));
-    size_t from = out->n, more = 1; // what the frame still wants
-    enum err e = ERR_OK;
-    while (more && !e) {
-        if (!make_room(out, from)) {
-            e = ERR_LIMIT;
-            break;
-        }
-        size_t room = out->cap - out->n, used = in.n;
-        more = LZ4F_decompress(d, out->p + out->n, &room, in.p, &used, NULL);
-        if (LZ4F_isError(more) || (more && !room && !used)) {
-            e = ERR_MALFORMED;
-            break;
-        }
-        out->n += room;
-        in = slice_skip(in, used);
-    }
-    LZ4F_freeDecompressionContext(d);
-    return e;
-}
-
-static enum err unzstd(struct slice in, struct buf *out)
-{
-    ZSTD_DStream *d = ZSTD_createDStream();
-    must(d);
-    ZSTD_inBuffer source = {in.p, in.n, 0};
-    size_t from = out->n, more = 1;
-    enum err e = ERR_OK;
-    while (more && !e) {
-        if (!make_room(out, from)) {
-            e = ERR_LIMIT;
-            break;
-        }
-        ZSTD_outBuffer target = {out->p + out->n, out->cap - out->n, 0};
-        size_t before = source.pos;
-        more = ZSTD_decompressStream(d, &target, &source);
-        if (ZSTD_isError(more) || (more && !target.pos && source.pos == before)) {
-            e = ERR_MALFORMED;
-            break;
-        }
-        out->n += target.pos;
-    }
-    ZSTD_freeDStream(d);
-    return e;
-}
-
 enum err plog_unpack(enum kbatch_codec codec, struct slice packed, struct buf *out)
 {
-    size_t from = out->n;
-    enum err e = ERR_MALFORMED;
-    switch (codec) {
-    case KBATCH_PLAIN:
+    if (codec == KBATCH_PLAIN) {
         buf_put_slice(out, packed);
         return ERR_OK;
-    case KBATCH_GZIP:
-        e = gunzip(packed, out);
-        break;
-    case KBATCH_SNAPPY:
-        e = unsnap(packed, out);
-        break;
-    case KBATCH_LZ4:
-        e = unlz4(packed, out);
-        break;
-    case KBATCH_ZSTD:
-        e = unzstd(packed, out);
-        break;
     }
-    if (!e && out->n - from > PLOG_PLAIN_MAX) {
-        e = ERR_LIMIT;
+    size_t from = out->n;
+    struct plog_unpacker u = {0};
+    plog_unpacker_begin(&u, codec, packed);
+    enum err e = ERR_OK;
+    while (!u.ended && !e) {
+        e = plog_unpacker_next(&u, KLIMIT_BATCH_PLAIN_BYTES, out);
+        if (!e && out->n - from > KLIMIT_BATCH_PLAIN_BYTES) {
+            e = ERR_LIMIT;
+        }
     }
+    plog_unpacker_fini(&u);
     out->n = e ? from : out->n;
     return e;
 }
@@ -182,7 +53,7 @@ static void gzip(struct slice in, struct buf *out)
 
 static void snap(struct slice in, struct buf *out)
 {
-    buf_put(out, snappy_magic, sizeof(snappy_magic));
+    buf_put_slice(out, SLICE_LIT(PLOG_SNAPPY_MAGIC));
     buf_put_i32(out, 1); // version, and the oldest one that reads it
     buf_put_i32(out, 1);
     while (in.n) {

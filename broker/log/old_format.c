@@ -4,7 +4,9 @@
 #include "broker/log/old_format.h"
 
 #include "base/hash.h"
+#include "broker/limits.h"
 #include "broker/log/codec.h"
+#include "broker/log/unpack.h"
 #include "broker/wire/api.h"
 
 enum { AT_SUM = 12, AT_MAGIC = 16, AT_ATTRIBUTES = 17 };
@@ -15,16 +17,27 @@ struct message {
     struct slice key, value;
 };
 
-typedef void each_fn(void *ctx, const struct message *m);
+// Takes the messages of one or more batches.
+struct reader {
+    bool (*each)(void *ctx, const struct message *m); // false: it wants no more
+    void *ctx;
+    size_t unpacked; // bytes
+    bool stopped;
+};
 
 // ---- reading
 
-static enum err read_old(const struct kbatch *b, struct message *m, int8_t *attributes)
+static enum kbatch_codec old_codec(const struct kbatch *b)
+{
+    return (enum kbatch_codec)(b->bytes.p[AT_ATTRIBUTES] & KBATCH_CODEC_MASK);
+}
+
+static enum err read_old(const struct kbatch *b, struct message *m)
 {
     struct kin in = kin_of(slice_skip(b->bytes, AT_ATTRIBUTES));
-    *attributes = kin_i8(&in);
+    int8_t attributes = kin_i8(&in);
     m->time_ms = b->magic ? kin_i64(&in) : -1;
-    m->append_time = b->magic && (*attributes & KBATCH_APPEND_TIME);
+    m->append_time = b->magic && (attributes & KBATCH_APPEND_TIME);
     m->offset = b->base_offset;
     m->key = kin_bytes(&in);
     m->value = kin_bytes(&in);
@@ -32,130 +45,151 @@ static enum err read_old(const struct kbatch *b, struct message *m, int8_t *attr
 }
 
 // The messages inside of a compressed one. In format 1 their offsets count from the first, and the
-// outer offset is that of the last.
-static enum err each_inner(const struct message *outer, struct slice messages, each_fn *each,
-                           void *ctx)
+// outer offset is that of the last. ERR_INVALID: one has another format, or is compressed again.
+static enum err each_inner(int8_t magic, const struct message *outer, struct slice messages,
+                           struct reader *r)
 {
     struct kbatch b;
-    int64_t last = -1;
-    enum err e = ERR_OK;
-    for (struct slice in = messages; in.n && !e;) {
-        e = kbatch_next(&in, &b);
-        last = e ? last : b.base_offset;
+    uint64_t shift = 0;
+    struct slice rest = messages;
+    enum err e;
+    while (!(e = kbatch_next(&rest, &b))) {
+        shift = magic ? (uint64_t)outer->offset - (uint64_t)b.base_offset : 0;
     }
-    while (messages.n && !e) {
+    messages.n -= rest.n; // Kafka's readers ignore a part of a message at the end
+    e = e == ERR_CUT && messages.n ? ERR_OK : e;
+    while (!e && !r->stopped && kbatch_next(&messages, &b) == ERR_OK) {
         struct message m;
-        int8_t attributes;
-        e = kbatch_next(&messages, &b);
-        e = e ? e : b.magic >= KBATCH_MAGIC ? ERR_MALFORMED : read_old(&b, &m, &attributes);
+        if (b.magic != magic || old_codec(&b) != KBATCH_PLAIN) {
+            return ERR_INVALID;
+        }
+        e = kbatch_sum_is_right(&b) ? read_old(&b, &m) : ERR_CORRUPT;
         if (!e) {
-            m.offset = b.magic ? outer->offset - last + m.offset : m.offset;
+            m.offset = (int64_t)((uint64_t)m.offset + shift);
             m.time_ms = outer->append_time ? outer->time_ms : m.time_ms;
             m.append_time = outer->append_time;
-            each(ctx, &m);
+            r->stopped = !r->each(r->ctx, &m);
         }
     }
     return e;
 }
 
-// *codec: that of a compressed message; else it stays.
-static enum err each_old(const struct kbatch *b, enum kbatch_codec *codec, each_fn *each, void *ctx)
+static enum err unpack_old(const struct kbatch *b, struct slice value, struct buf *plain)
+{
+    if (old_codec(b) > KBATCH_LZ4 || !value.p) {
+        return ERR_MALFORMED;
+    }
+    struct buf mended = {0};
+    if (old_codec(b) == KBATCH_LZ4 && b->magic == 0) {
+        buf_put_slice(&mended, value);
+        plog_mend_lz4_header(mended.p, mended.n);
+        value = buf_slice(&mended);
+    }
+    enum err e = plog_unpack(old_codec(b), value, plain);
+    buf_fini(&mended);
+    return e;
+}
+
+// A failed attempt to decompress counts by the memory that it has taken.
+static size_t work_of(const struct buf *plain, enum err e)
+{
+    return e ? plain->cap : plain->n;
+}
+
+static enum err each_old(const struct kbatch *b, struct reader *r)
 {
     struct message m;
-    int8_t attributes;
-    enum err e = read_old(b, &m, &attributes);
-    if (e || !(attributes & KBATCH_CODEC_MASK)) {
-        if (!e) {
-            each(ctx, &m);
-        }
+    enum err e = read_old(b, &m);
+    if (e || old_codec(b) == KBATCH_PLAIN) {
+        r->stopped = e || !r->each(r->ctx, &m);
         return e;
     }
     struct buf plain = {0};
-    *codec = (enum kbatch_codec)(attributes & KBATCH_CODEC_MASK);
-    e = *codec <= KBATCH_LZ4 && m.value.p ? plog_unpack(*codec, m.value, &plain) : ERR_MALFORMED;
-    e = e ? e : each_inner(&m, buf_slice(&plain), each, ctx);
+    e = unpack_old(b, m.value, &plain);
+    r->unpacked += work_of(&plain, e);
+    e = e ? e : each_inner(b->magic, &m, buf_slice(&plain), r);
     buf_fini(&plain);
     return e;
 }
 
-static enum err each_new(const struct kbatch *b, each_fn *each, void *ctx)
+static enum err each_new(const struct kbatch *b, struct reader *r)
 {
-    struct buf memory = {0};
+    struct buf plain = {0};
     struct slice records;
-    enum err e =
-        b->attributes & KBATCH_CONTROL ? ERR_NOTFOUND : plog_records_of(b, &memory, &records);
+    enum err e = plog_records_of(b, &plain, &records);
+    r->unpacked += work_of(&plain, e);
     struct kin in = kin_of(e ? SLICE_NULL : records);
-    for (int32_t i = 0; i < b->count && !e; i++) {
-        struct krecord r;
-        krecord_next(&in, &r);
-        bool append_time = b->attributes & KBATCH_APPEND_TIME;
-        struct message m = {.offset = krecord_offset(b, &r),
-                            .time_ms = append_time ? b->max_timestamp : krecord_time(b, &r),
+    bool append_time = b->attributes & KBATCH_APPEND_TIME;
+    for (int32_t i = 0; i < b->count && !e && !r->stopped; i++) {
+        struct krecord record;
+        krecord_next(&in, &record);
+        struct message m = {.offset = krecord_offset(b, &record),
+                            .time_ms = append_time ? b->max_timestamp : krecord_time(b, &record),
                             .append_time = append_time,
-                            .key = r.key,
-                            .value = r.value};
+                            .key = record.key,
+                            .value = record.value};
         e = in.err;
-        if (!e) {
-            each(ctx, &m);
-        }
+        r->stopped = e || !r->each(r->ctx, &m);
     }
-    buf_fini(&memory);
-    return e == ERR_NOTFOUND ? ERR_OK : e;
+    buf_fini(&plain);
+    return e;
 }
 
 // ---- from a producer
 
 struct upgrade {
-    struct kbatch_maker maker;
-    struct buf plain;
-    bool begun;
+    struct kbatch_maker maker; // not begun while it has no records
+    struct buf *out;
 };
 
-static void put_new(void *ctx, const struct message *m)
+static bool put_new(void *ctx, const struct message *m)
 {
     struct upgrade *u = ctx;
-    if (!u->begun) {
-        kbatch_begin(&u->maker, &u->plain, 0, m->time_ms);
-        u->begun = true;
+    if (u->maker.count == 0) {
+        kbatch_begin(&u->maker, u->out, 0, m->time_ms);
     }
     kbatch_put(&u->maker, m->key, m->value, m->time_ms);
+    return true;
 }
 
-int16_t plog_from_old(struct slice messages, struct buf *out)
+static enum err take_sent(struct slice messages, struct reader *r, enum kbatch_codec *codec)
 {
-    struct upgrade u = {0};
-    enum kbatch_codec codec = KBATCH_PLAIN;
-    int16_t error = KERR_NONE;
-    struct kbatch b;
-    while (messages.n && !error) {
-        enum err e = kbatch_next(&messages, &b);
-        if (e == ERR_CUT && u.begun) {
-            break; // producers may fill up their buffer with a part of a message
+    struct kbatch first, b;
+    enum err e = kbatch_peek(messages, &first);
+    if (e || first.bytes.n > messages.n || first.magic >= KBATCH_MAGIC) {
+        return e == ERR_MALFORMED ? e : ERR_INVALID;
+    }
+    *codec = old_codec(&first);
+    while (!(e = kbatch_next(&messages, &b))) {
+        bool is_first = b.bytes.p == first.bytes.p;
+        if (b.magic != first.magic || (!is_first && (*codec || old_codec(&b)))) {
+            return ERR_INVALID;
         }
-        if (e || b.magic >= KBATCH_MAGIC) {
-            error = KERR_INVALID_RECORD;
-        } else if (!kbatch_sum_is_right(&b) || each_old(&b, &codec, put_new, &u)) {
-            error = KERR_CORRUPT_MESSAGE;
+        e = kbatch_sum_is_right(&b) ? each_old(&b, r) : ERR_CORRUPT;
+        if (e) {
+            return e;
         }
     }
-    if (!error && !u.begun) {
-        error = KERR_INVALID_RECORD;
-    }
-    if (!error) {
+    return e == ERR_CUT ? ERR_OK : e; // producers may fill up their buffer with a part of a message
+}
+
+int16_t plog_from_old(struct slice messages, struct buf *out, enum kbatch_codec *codec,
+                      size_t *unpacked)
+{
+    struct upgrade u = {.out = out};
+    struct reader r = {.each = put_new, .ctx = &u};
+    size_t from = out->n;
+    *codec = KBATCH_PLAIN;
+    enum err e = take_sent(messages, &r, codec);
+    *unpacked = r.unpacked;
+    if (!e) {
         kbatch_end(&u.maker);
-        struct slice all = buf_slice(&u.plain), packed;
-        struct buf memory = {0};
-        error = kbatch_next(&all, &b) ? KERR_CORRUPT_MESSAGE : KERR_NONE;
-        if (codec) {
-            plog_pack(codec, b.records, &memory);
-        }
-        packed = codec ? buf_slice(&memory) : b.records;
-        b.attributes = (int16_t)codec;
-        kbatch_encode(out, &b, packed);
-        buf_fini(&memory);
+        return KERR_NONE;
     }
-    buf_fini(&u.plain);
-    return error;
+    out->n = from;
+    return e == ERR_INVALID ? KERR_INVALID_RECORD
+           : e == ERR_LIMIT ? KERR_MESSAGE_TOO_LARGE
+                            : KERR_CORRUPT_MESSAGE;
 }
 
 // ---- from a log
@@ -166,7 +200,7 @@ struct stored {
     bool disordered;
 };
 
-static void put_stored(void *ctx, const struct message *m)
+static bool put_stored(void *ctx, const struct message *m)
 {
     struct stored *s = ctx;
     struct kbatch *h = &s->header;
@@ -185,6 +219,7 @@ static void put_stored(void *ctx, const struct message *m)
                         .key = m->key,
                         .value = m->value};
     krecord_encode(&s->records, &r);
+    return true;
 }
 
 enum err plog_upgrade(const struct kbatch *b, struct buf *out)
@@ -194,8 +229,7 @@ enum err plog_upgrade(const struct kbatch *b, struct buf *out)
                                   .producer_id = -1,
                                   .producer_epoch = -1,
                                   .base_sequence = -1}};
-    enum kbatch_codec codec;
-    enum err e = each_old(b, &codec, put_stored, &s);
+    enum err e = each_old(b, &(struct reader){.each = put_stored, .ctx = &s});
     if (!e && (s.disordered || !s.header.count || s.header.base_offset < 0 ||
                kbatch_last_offset(&s.header) != b->base_offset)) {
         e = ERR_MALFORMED;
@@ -207,19 +241,43 @@ enum err plog_upgrade(const struct kbatch *b, struct buf *out)
     return e;
 }
 
+static bool note_first(void *offset, const struct message *m)
+{
+    *(int64_t *)offset = m->offset;
+    return false;
+}
+
+int64_t plog_first_offset(const struct kbatch *b)
+{
+    int64_t first = b->base_offset;
+    if (b->magic < KBATCH_MAGIC) {
+        (void)each_old(b, &(struct reader){.each = note_first, .ctx = &first});
+    }
+    return first >= 0 && first < b->base_offset ? first : b->base_offset;
+}
+
 // ---- to a consumer
 
 struct downgrade {
     struct buf *out;
+    size_t start, max; // where its messages begin in *out; their size
     int64_t from;
     int8_t format;
 };
 
-static void put_old(void *ctx, const struct message *m)
+// Takes back the message that begins at `at` if it is one too many.
+static bool keep(const struct downgrade *d, size_t at)
+{
+    bool fits = at == d->start || d->out->n - d->start <= d->max;
+    d->out->n = fits ? d->out->n : at;
+    return fits;
+}
+
+static bool put_old(void *ctx, const struct message *m)
 {
     struct downgrade *d = ctx;
     if (m->offset < d->from) {
-        return;
+        return true;
     }
     size_t at = d->out->n;
     buf_put_i64(d->out, m->offset);
@@ -235,20 +293,27 @@ static void put_old(void *ctx, const struct message *m)
     size_t n = d->out->n - at;
     be32_put(p + KBATCH_LENGTH_AT - 4, (uint32_t)(n - KBATCH_LENGTH_AT));
     be32_put(p + AT_SUM, hash_crc32(HASH_CRC_INIT, slice_of(p + AT_MAGIC, n - AT_MAGIC)));
+    return keep(d, at);
 }
 
-enum err plog_to_old(struct slice batches, int8_t format, int64_t from, struct buf *out)
+enum err plog_to_old(struct slice batches, int8_t format, int64_t from, size_t max, struct buf *out,
+                     size_t *unpacked)
 {
-    struct downgrade d = {.out = out, .from = from, .format = format};
+    struct downgrade d = {.out = out, .start = out->n, .max = max, .from = from, .format = format};
+    struct reader r = {.each = put_old, .ctx = &d};
     enum err e = ERR_OK;
-    while (batches.n && !e) {
-        struct kbatch b;
-        enum kbatch_codec codec;
-        e = kbatch_next(&batches, &b);
-        if (!e) {
-            e = b.magic < KBATCH_MAGIC ? each_old(&b, &codec, put_old, &d)
-                                       : each_new(&b, put_old, &d);
+    struct kbatch b;
+    while (batches.n && !e && !r.stopped && !(e = kbatch_next(&batches, &b))) {
+        if (b.magic <= format) {
+            buf_put_slice(out, b.bytes);
+            r.stopped = !keep(&d, out->n - b.bytes.n);
+        } else if (!kbatch_sum_is_right(&b)) {
+            e = ERR_CORRUPT; // the new checksums would hide it
+        } else if (!(b.attributes & KBATCH_CONTROL)) {
+            e = b.magic < KBATCH_MAGIC ? each_old(&b, &r) : each_new(&b, &r);
         }
+        r.stopped |= out->n > d.start && r.unpacked > KLIMIT_FETCH_BYTES;
     }
-    return e;
+    *unpacked = r.unpacked;
+    return out->n > d.start ? ERR_OK : e; // the consumer gets the error when it has come so far
 }

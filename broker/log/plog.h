@@ -131,26 +131,38 @@ struct plog_state plog_state(const struct plog *log); // [memory]
 
 // ---- append ---------------------------------------------------------------------------------
 
+struct plog_blamed {
+    int32_t index; // of a record in its batch
+    const char *why;
+};
+
 struct plog_appended {
-    int16_t error; // enum kerr; the rest is valid without error only
+    int16_t error; // enum kerr; offsets and time are valid without error only
     int64_t base_offset, last_offset;
     int64_t append_time_ms; // -1: the timestamps are the producer's
     bool duplicate;         // stored before: offsets and time are the old ones, nothing is written
-    // With INVALID_RECORD: the numbers of records without a key, the first 1000 of them. The caller
-    // frees it. NULL: that is not the reason.
-    int32_t *keyless;
-    int32_t keyless_n;
+    const char *why;        // a static text about the error; NULL: the code says it all
+    // The records that are the reason for the error, or the first of them. The caller frees it.
+    struct plog_blamed *blamed;
+    int32_t blamed_n;
 };
 
-// One batch of a producer, as a leader takes it. The bytes are checked (length, CRC, header, size,
-// sequence of an idempotent producer), base offset and leader epoch are written into them in place,
-// and they go to the file from there: no copy, and nothing is decompressed unless the topic is
-// compacted, which demands a key in every record, or has a codec of its own. With log_append_time
-// the timestamps are replaced, too. Errors:
+// What the checks of many batches share: memory for decompression, and the limits of a request.
+struct plog_validator;
+
+struct plog_validator *plog_validator_new(void);
+void plog_validator_free(struct plog_validator **v);
+void plog_validator_begin_request(struct plog_validator *v); // its batches follow
+
+// One batch of a producer, or messages of format 0 or 1, as a leader takes them. The header and all
+// records are checked, also compressed ones. Base offset, leader epoch and greatest timestamp are
+// written into the bytes in place, and they go to the file from there. A batch is encoded anew only
+// if it has an old format or wrong offset deltas, or if the topic has a codec of its own. Errors:
 //   CORRUPT_MESSAGE      CRC or length is wrong
-//   INVALID_RECORD       more than one batch, an old format (0 or 1), a transaction's marker, a
-//                        header that contradicts itself, or a record without a key
-//   MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE   above max.message.bytes, above segment.bytes
+//   INVALID_RECORD       more than one batch, a transaction's marker, records that cannot be read
+//                        or contradict the header, or a record without a key in a compacted topic
+//   MESSAGE_TOO_LARGE    above max.message.bytes, or above a limit of limits.h when decompressed
+//   RECORD_LIST_TOO_LARGE   above segment.bytes
 //   INVALID_TIMESTAMP    outside message.timestamp.before/after.max.ms
 //   OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE
 //   KAFKA_STORAGE_ERROR
@@ -163,8 +175,9 @@ void plog_append(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoc
 // plog_append_end() returns, which must come before any other call for this log but plog_state().
 // continues: the batch is known not to be its producer's first, so it is out of order if the log
 // does not know that producer. Returns the offset behind this batch, if all goes well. [cache]
-int64_t plog_append_later(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoch,
-                          bool continues, struct wall now, struct plog_appended *r);
+int64_t plog_append_later(struct plog *log, struct plog_validator *v, uint8_t *batch, size_t n,
+                          int32_t leader_epoch, bool continues, struct wall now,
+                          struct plog_appended *r);
 void plog_append_end(struct plog *log);
 
 // Batches as the leader of this partition sent them, whole ones, appended byte for byte. The first

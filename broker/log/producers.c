@@ -100,11 +100,11 @@ int16_t plog_producers_check(const struct plog_producers *p, const struct kbatch
 {
     *sent = NULL;
     const struct plog_producer *e = plog_producers_find(p, b->producer_id);
+    if (b->producer_epoch < (e ? e->epoch : 0)) {
+        return KERR_INVALID_PRODUCER_EPOCH;
+    }
     if (!e) {
         return KERR_NONE; // a new producer, or one whose records were all deleted: any sequence
-    }
-    if (b->producer_epoch < e->epoch) {
-        return KERR_INVALID_PRODUCER_EPOCH;
     }
     if (b->base_sequence < 0) {
         return KERR_NONE; // a coordinator's

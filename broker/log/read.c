@@ -117,7 +117,7 @@ static enum err search(struct plog_seek *s, size_t max_bytes, bool first_whole,
                                  .fd = s->file->fd,
                                  .at = at,
                                  .n = (size_t)n,
-                                 .empty = b.count == 0};
+                                 .empty = kbatch_is_empty(&b)};
     }
     return ERR_OK;
 }

@@ -148,6 +148,8 @@ static void read(struct kbroker *b, struct kfetch *f, int32_t n)
     struct krequest *r = f->request;
     struct ktask *t = &f->task;
     *t = (struct ktask){.op = KTASK_READ,
+                        .converts = r->head.version < KFETCH_VERSION_FORMAT_2,
+                        .format = (int8_t)(r->head.version >= KFETCH_VERSION_FORMAT_1),
                         .work = arena_alloc(&r->mem, (size_t)n * sizeof(*t->work)),
                         .request = r,
                         .done = on_read,

@@ -3,7 +3,6 @@
 // The answer to a fetch. A full one has all partitions in the order of the request. An incremental
 // one has those with records, an error, or other offsets than the client was told.
 #include "base/mem.h"
-#include "broker/log/old_format.h"
 #include "broker/server/server.h"
 #include "broker/wire/batch.h"
 
@@ -36,21 +35,6 @@ static void put_aborted(struct krequest *r, const struct kwork *w,
     }
 }
 
-// Gives an old client the records in the format that it knows.
-static void downgrade(struct kbroker *b, struct krequest *r, int64_t offset,
-                      struct fetch_response_partition *to)
-{
-    struct buf messages = {0};
-    int8_t format = (int8_t)(r->head.version >= KFETCH_VERSION_FORMAT_1);
-    if (plog_to_old(to->records, format, offset, &messages)) {
-        log_some(&b->env->log, LOG_WARN, LOG_ONE, 0,
-                 "a consumer before Kafka 0.11 asks for records that cannot be unpacked");
-        to->error_code = KERR_CORRUPT_MESSAGE;
-    }
-    to->records = messages.n ? arena_copy(&r->mem, buf_slice(&messages)) : SLICE_LIT("");
-    buf_fini(&messages);
-}
-
 static void put_records(struct kbroker *b, struct kfetch *f, const struct kslot *x,
                         struct fetch_response_partition *to)
 {
@@ -65,9 +49,6 @@ static void put_records(struct kbroker *b, struct kfetch *f, const struct kslot 
     }
     if (w->read.aborted_n) {
         put_aborted(r, w, to);
-    }
-    if (r->head.version < KFETCH_VERSION_FORMAT_2) {
-        downgrade(b, r, x->asked.fetch_offset, to);
     }
     if (f->session->replica < 0) {
         kmetrics_on_fetched(b, x->partition->topic, w->read.n);

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/produce.h"
 
-#include "broker/log/old_format.h"
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
 #include "broker/wire/batch.h"
@@ -11,7 +10,8 @@ enum {
     VERSION_ZSTD = 7,
     VERSION_ABORTABLE = 11, // clients know TRANSACTION_ABORTABLE
     LENGTH_AT = 8,          // of what follows it in a batch
-    ATTRIBUTES_AT = 22      // the low byte of a batch's attributes
+    MAGIC_AT = 16,
+    ATTRIBUTES_AT = 22 // the low byte of a batch's attributes
 };
 
 struct produce;
@@ -42,6 +42,9 @@ static int16_t check(const struct krequest *r, const struct produce_request *q,
 {
     if (q->acks < -1 || q->acks > 1) {
         return KERR_INVALID_REQUIRED_ACKS;
+    }
+    if (records.n > MAGIC_AT && records.p[MAGIC_AT] < KBATCH_MAGIC) { // the log converts them
+        return r->head.version < VERSION_FORMAT_2 ? KERR_NONE : KERR_INVALID_RECORD;
     }
     if (records.n < KBATCH_HEADER ||
         (int64_t)records.n < (int64_t)(int32_t)be32_get(records.p + LENGTH_AT) + LENGTH_AT + 4) {
@@ -146,20 +149,6 @@ static int16_t check_writer(const struct krequest *r, struct produce *p,
                    : KERR_NOT_ENOUGH_REPLICAS; // a marker came meanwhile; the producer tries again
 }
 
-// Old clients send messages, of which a batch is made. They may also send batches.
-static int16_t upgrade(struct krequest *r, struct slice *records)
-{
-    enum { MAGIC_AT = 16 };
-    if (records->n > MAGIC_AT && records->p[MAGIC_AT] == KBATCH_MAGIC) {
-        return KERR_NONE;
-    }
-    struct buf batch = {0};
-    int16_t error = plog_from_old(*records, &batch);
-    *records = arena_copy(&r->mem, buf_slice(&batch));
-    buf_fini(&batch);
-    return error;
-}
-
 static void add(struct kbroker *b, struct krequest *r, struct produce *p, struct slice topic,
                 const struct produce_request_partition *q, struct produce_response_partition *to)
 {
@@ -171,9 +160,6 @@ static void add(struct kbroker *b, struct krequest *r, struct produce *p, struct
         at = NULL;
     }
     struct slice records = q->records;
-    if (at && r->head.version < VERSION_FORMAT_2) {
-        to->error_code = upgrade(r, &records);
-    }
     if (at && !to->error_code) {
         to->error_code = check(r, r->msg, records);
     }
@@ -227,14 +213,13 @@ static void finish(struct kbroker *b, struct krequest *r, const struct produce *
 static void blame_records(struct krequest *r, struct plog_appended *out,
                           struct produce_response_partition *to)
 {
-    to->error_message = SLICE_LIT("a compacted topic takes no record without a key");
-    to->record_errors_n = out->keyless_n;
-    to->record_errors = krequest_make(r, &kmsg_produce_response_record_error, out->keyless_n);
-    for (int32_t i = 0; i < out->keyless_n; i++) {
-        to->record_errors[i].batch_index = out->keyless[i];
-        to->record_errors[i].batch_index_error_message = SLICE_LIT("it has no key");
+    to->record_errors_n = out->blamed_n;
+    to->record_errors = krequest_make(r, &kmsg_produce_response_record_error, out->blamed_n);
+    for (int32_t i = 0; i < out->blamed_n; i++) {
+        to->record_errors[i].batch_index = out->blamed[i].index;
+        to->record_errors[i].batch_index_error_message = slice_str(out->blamed[i].why);
     }
-    mem_free(out->keyless);
+    mem_free(out->blamed);
 }
 
 // One reason less for the request to stay. It may be gone afterwards.
@@ -283,13 +268,12 @@ static void on_part_appended(struct kbroker *b, struct part *part, struct kwork 
     struct produce_response_partition *to = part->to;
     kpartition_saw(b, w->partition, w, w->error || w->append.out.duplicate ? 0 : w->append.n);
     to->log_start_offset = tells_start(w->error) ? w->is.start : -1;
-    if (w->error == KERR_INVALID_TIMESTAMP) {
-        to->error_message =
-            SLICE_LIT("a record is older or newer than message.timestamp.*.max.ms allow");
+    if (w->append.out.why) {
+        to->error_message = slice_str(w->append.out.why);
     } else if (w->error == KERR_CORRUPT_MESSAGE) {
         to->error_message = SLICE_LIT("the batch was damaged on its way");
     }
-    if (w->append.out.keyless) {
+    if (w->append.out.blamed) {
         blame_records(part->of->task.request, &w->append.out, to);
     }
     if (!w->error) {

@@ -5,6 +5,7 @@
 // lane for reads, and nothing that is appended waits for the disk. There it may turn out that a
 // search has to go on in the next segment. Then the task begins again on the log lane.
 #include "base/mem.h"
+#include "broker/log/old_format.h"
 #include "broker/server/server.h"
 #include "broker/wire/batch.h"
 
@@ -36,7 +37,7 @@ static int64_t end_of_empty(struct slice in)
     int64_t end = -1;
     struct kbatch b;
     while (in.n && kbatch_peek(in, &b) == ERR_OK && b.bytes.n <= in.n) {
-        if (b.count) {
+        if (!kbatch_is_empty(&b)) {
             return -1;
         }
         end = kbatch_last_offset(&b) + 1;
@@ -60,6 +61,28 @@ static enum err copy(struct ktask *t, struct kwork *w, const struct plog_range *
     return e;
 }
 
+// Replaces the batches that were just copied by what an old consumer can read. What is decompressed
+// takes room in the task, too, which bounds the work for one request.
+static int16_t convert(struct ktask *t, struct kwork *w, size_t max, int64_t *next)
+{
+    struct slice batches = slice_of(t->data.p + w->read.at, w->read.n);
+    struct buf messages = {0};
+    size_t unpacked;
+    enum err e = plog_to_old(batches, t->format, w->read.offset, max, &messages, &unpacked);
+    t->room -= unpacked < t->room ? unpacked : t->room;
+    *next = -1;
+    struct kbatch b;
+    while (!e && !messages.n && kbatch_next(&batches, &b) == ERR_OK) {
+        *next = kbatch_last_offset(&b) + 1; // it would fetch the same markers for ever
+    }
+    t->data.n = w->read.at;
+    w->read.n = messages.n;
+    buf_put_slice(&t->data, buf_slice(&messages));
+    buf_fini(&messages);
+    t->has_records |= e && unpacked; // no further batch is decompressed without room
+    return e ? KERR_CORRUPT_MESSAGE : KERR_NONE;
+}
+
 // Ends the search of one partition, and takes what was found. Goes on behind batches without
 // records: librdkafka takes an answer that has nothing else for one whose first record did not fit.
 static void take(struct ktask *t, struct kwork *w)
@@ -79,6 +102,8 @@ static void take(struct ktask *t, struct kwork *w)
         }
     } else if (r.n && copy(t, w, &r, &next)) {
         w->error = KERR_KAFKA_STORAGE_ERROR;
+    } else if (r.n && w->read.n && t->converts) {
+        w->error = convert(t, w, max, &next);
     }
     plog_range_free(&r);
     w->read.next = next;
@@ -137,7 +162,7 @@ void kreads_begin(struct ktask *t)
             if (t->committed && !w->error) {
                 find_aborted(w, from);
             }
-            t->cold |= !w->error && plog_seek_is_cold(&w->read.seek, w->read.max);
+            t->cold |= !w->error && (t->converts || plog_seek_is_cold(&w->read.seek, w->read.max));
         }
         if (!t->cold) {
             take_all(t);

@@ -116,11 +116,12 @@ static void do_close(struct kstore *s, struct kwork *w, bool delete)
 // Appends in a row are made in two steps, so that batches for the same log share a write.
 static void begin_appends(struct kstore *s, struct ktask *t)
 {
+    plog_validator_begin_request(s->validator);
     for (int32_t i = 0; i < t->work_n; i++) {
         struct kwork *w = &t->work[i];
         struct plog *log = w->partition->log;
         if (log) {
-            w->is.end = plog_append_later(log, w->append.batch, w->append.n, w->epoch,
+            w->is.end = plog_append_later(log, s->validator, w->append.batch, w->append.n, w->epoch,
                                           w->append.continues, s->now, &w->append.out);
         } else {
             w->error = KERR_KAFKA_STORAGE_ERROR;
@@ -356,6 +357,7 @@ void kstore_init(struct kstore *s, struct env *env, struct plog_dir **dirs, size
                          .dirs_n = dirs_n,
                          .dirs_used = mem_zalloc((dirs_n + 1) * sizeof(size_t)),
                          .dirs_failed = mem_zalloc((dirs_n + 1) * sizeof(bool)),
+                         .validator = plog_validator_new(),
                          .job = {.run = run, .owner = s},
                          .sync_job = {.run = run_syncs, .owner = s},
                          .compact = {.job = {.run = kcompact_run, .owner = &s->compact}}};
@@ -375,6 +377,7 @@ void kstore_fini(struct kstore *s)
     mem_free(s->dirs_failed);
     mem_free(s->logs);
     mem_free(s->syncing);
+    plog_validator_free(&s->validator);
 }
 
 bool kstore_is_idle(const struct kstore *s)

@@ -188,8 +188,10 @@ struct ktask {
     void (*done)(struct kbroker *b, struct ktask *task); // on the core thread
     size_t room;                                         // READ: bytes for all partitions
     struct buf data;                                     // READ: what was read
-    bool from_files;  // READ: many records may stay in their file, and be sent from there
-    bool committed;   // READ: tell what was aborted
+    bool from_files; // READ: many records may stay in their file, and be sent from there
+    bool committed;  // READ: tell what was aborted
+    bool converts;   // READ: the consumer knows only message formats up to `format`
+    int8_t format;
     bool has_records; // READ: found so far
     bool cold;        // READ: it has to wait for the disk
 };
@@ -258,6 +260,7 @@ struct kstore {
     size_t *dirs_used;        // logs in each
     struct kpartition **logs; // that are open
     size_t logs_n, logs_cap;
+    struct plog_validator *validator;
     struct plog_sync **syncing;
     size_t syncing_n, syncing_cap;
     size_t sync_left; // the round has yet to look at so many of `logs`, from the last to the first

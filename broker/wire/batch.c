@@ -106,18 +106,10 @@ void kbatch_place(uint8_t *batch, int64_t base_offset, int32_t leader_epoch)
     be32_put(batch + AT_EPOCH, (uint32_t)leader_epoch);
 }
 
-void kbatch_stamp(uint8_t *batch, size_t n, int64_t now_ms)
+void kbatch_stamp(uint8_t *batch, size_t n, int16_t attributes, int64_t max_timestamp)
 {
-    uint16_t attributes = be16_get(batch + AT_ATTRIBUTES);
-    be16_put(batch + AT_ATTRIBUTES, attributes | KBATCH_APPEND_TIME);
-    be64_put(batch + AT_MAX_TIMESTAMP, (uint64_t)now_ms);
-    be32_put(batch + AT_SUM, sum_of(batch, n));
-}
-
-void kbatch_unstamp(uint8_t *batch, size_t n)
-{
-    uint16_t attributes = be16_get(batch + AT_ATTRIBUTES);
-    be16_put(batch + AT_ATTRIBUTES, attributes & (uint16_t)~KBATCH_APPEND_TIME);
+    be16_put(batch + AT_ATTRIBUTES, (uint16_t)attributes);
+    be64_put(batch + AT_MAX_TIMESTAMP, (uint64_t)max_timestamp);
     be32_put(batch + AT_SUM, sum_of(batch, n));
 }
 
@@ -193,18 +185,25 @@ static void put_bytes(struct buf *b, struct slice s)
     buf_put_slice(b, s);
 }
 
+static size_t number_size(int64_t v)
+{
+    uint64_t zigzag = ((uint64_t)v << 1) ^ (uint64_t)(v >> 63);
+    return (size_t)(63 - __builtin_clzll(zigzag | 1)) / 7 + 1;
+}
+
 void krecord_encode(struct buf *out, const struct krecord *r)
 {
-    struct buf record = {0};
-    buf_put_u8(&record, 0);
-    kout_varlong(&record, r->timestamp_delta);
-    kout_varlong(&record, r->offset_delta);
-    put_bytes(&record, r->key);
-    put_bytes(&record, r->value);
-    kout_varlong(&record, r->headers_n);
-    buf_put_slice(&record, r->headers);
-    put_bytes(out, buf_slice(&record));
-    buf_fini(&record);
+    size_t n = 1 + number_size(r->timestamp_delta) + number_size(r->offset_delta) +
+               number_size((int64_t)r->key.n) + r->key.n + number_size((int64_t)r->value.n) +
+               r->value.n + number_size(r->headers_n) + r->headers.n;
+    kout_varlong(out, (int64_t)n);
+    buf_put_u8(out, 0);
+    kout_varlong(out, r->timestamp_delta);
+    kout_varlong(out, r->offset_delta);
+    put_bytes(out, r->key);
+    put_bytes(out, r->value);
+    kout_varlong(out, r->headers_n);
+    buf_put_slice(out, r->headers);
 }
 
 void kbatch_put(struct kbatch_maker *m, struct slice key, struct slice value, int64_t now_ms)

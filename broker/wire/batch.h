@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Record batches of format 2, which is what producers send, logs hold and consumers get. The broker
-// stores a batch as it came: it checks the header and the checksum, and writes the offset and the
-// leader's epoch, which the checksum does not cover.
+// stores a correct batch as it came. It only writes the offset and the leader's epoch, which the
+// checksum does not cover.
 //
 // Batches of the older formats 0 and 1 may lie in old logs. They are passed on as they are; of them
-// only magic, offset, length and timestamp are known here.
+// only magic, offset, length and timestamp are known here. The offset of a compressed one is that
+// of the last message inside it.
 #pragma once
 
 #include <stdbool.h>
@@ -50,6 +51,12 @@ static inline enum kbatch_codec kbatch_codec(const struct kbatch *b)
     return (enum kbatch_codec)(b->attributes & KBATCH_CODEC_MASK);
 }
 
+// Compaction leaves batches without records. A message of an older format always has one.
+static inline bool kbatch_is_empty(const struct kbatch *b)
+{
+    return b->magic == KBATCH_MAGIC && b->count == 0;
+}
+
 static inline int64_t kbatch_last_offset(const struct kbatch *b)
 {
     return (int64_t)((uint64_t)b->base_offset + (uint64_t)b->last_delta); // whatever is in a file
@@ -64,10 +71,8 @@ must_check enum err kbatch_peek(struct slice in, struct kbatch *b);
 bool kbatch_sum_is_right(const struct kbatch *b); // of any format
 // Writes what the leader decides into the bytes of a batch.
 void kbatch_place(uint8_t *batch, int64_t base_offset, int32_t leader_epoch);
-// Replaces timestamps by the time of the append, with a new checksum.
-void kbatch_stamp(uint8_t *batch, size_t n, int64_t now_ms);
-// Marks the timestamps as the producer's, with a new checksum.
-void kbatch_unstamp(uint8_t *batch, size_t n);
+// Replaces two fields of the header, and the checksum.
+void kbatch_stamp(uint8_t *batch, size_t n, int16_t attributes, int64_t max_timestamp);
 
 struct krecord {
     int64_t timestamp_delta;

@@ -39,7 +39,7 @@ static void plant_in_work(struct world *w, enum ktask_op op, struct kwork *work)
         struct slice bytes = slice_of(work->append.batch, work->append.n);
         struct kbatch batch;
         if (kbatch_next(&bytes, &batch) == ERR_OK) {
-            kbatch_stamp(work->append.batch, batch.bytes.n, CLOCK_EPOCH_MS);
+            kbatch_stamp(work->append.batch, batch.bytes.n, batch.attributes, CLOCK_EPOCH_MS);
         }
     }
 }

@@ -69,7 +69,7 @@ static void test_place_keeps_the_sum_and_stamp_renews_it(void **state)
     assert_int_equal(b.leader_epoch, 5);
     assert_true(kbatch_sum_is_right(&b));
 
-    kbatch_stamp(copy, sizeof(copy), 99);
+    kbatch_stamp(copy, sizeof(copy), KBATCH_APPEND_TIME, 99);
     in = slice_of(copy, sizeof(copy));
     assert_int_equal(kbatch_next(&in, &b), ERR_OK);
     assert_int_equal(b.max_timestamp, 99);

@@ -31,6 +31,20 @@ static void put_message(struct buf *b, int8_t format, int64_t offset, int8_t att
     buf_fini(&body);
 }
 
+static enum kbatch_codec sent_codec;
+
+static int16_t from_old(struct slice messages, struct buf *out)
+{
+    size_t unpacked;
+    return plog_from_old(messages, out, &sent_codec, &unpacked);
+}
+
+static enum err to_old(struct slice batches, int8_t format, int64_t from, struct buf *out)
+{
+    size_t unpacked;
+    return plog_to_old(batches, format, from, SIZE_MAX, out, &unpacked);
+}
+
 // Plain or compressed, a producer's messages come back as they were, with the offsets that the log
 // gives them.
 static void test_there_and_back(void **state)
@@ -51,19 +65,19 @@ static void test_there_and_back(void **state)
             } else {
                 buf_put_slice(&sent, buf_slice(&set));
             }
-            assert_int_equal(plog_from_old(buf_slice(&sent), &batch), KERR_NONE);
+            assert_int_equal(from_old(buf_slice(&sent), &batch), KERR_NONE);
             kbatch_place(batch.p, 70, 0);
             struct slice in = buf_slice(&batch);
             struct kbatch b;
             assert_int_equal(kbatch_next(&in, &b), ERR_OK);
             assert_true(kbatch_sum_is_right(&b));
-            assert_int_equal(kbatch_codec(&b), codec);
+            assert_int_equal(sent_codec, codec);
             assert_int_equal(b.max_timestamp, format ? 1000 : -1);
-            assert_int_equal(plog_to_old(buf_slice(&batch), format, 0, &got), ERR_OK);
+            assert_int_equal(to_old(buf_slice(&batch), format, 0, &got), ERR_OK);
             assert_int_equal(got.n, want.n);
             assert_memory_equal(got.p, want.p, want.n);
             buf_clear(&got);
-            assert_int_equal(plog_to_old(buf_slice(&batch), format, 71, &got), ERR_OK);
+            assert_int_equal(to_old(buf_slice(&batch), format, 71, &got), ERR_OK);
             assert_int_equal(be64_get(got.p), 71);
             buf_fini(&sent);
             buf_fini(&want);
@@ -85,7 +99,7 @@ static void test_stored_messages(void **state)
     put_message(&stored, 1, 41, KBATCH_GZIP, 6, buf_slice(&packed));
     put_message(&want, 0, 40, 0, 0, SLICE_LIT("a"));
     put_message(&want, 0, 41, 0, 0, SLICE_LIT("b"));
-    assert_int_equal(plog_to_old(buf_slice(&stored), 0, 0, &got), ERR_OK);
+    assert_int_equal(to_old(buf_slice(&stored), 0, 0, &got), ERR_OK);
     assert_int_equal(got.n, want.n);
     assert_memory_equal(got.p, want.p, want.n);
     buf_fini(&set);
@@ -99,19 +113,19 @@ static void test_damage(void **state)
 {
     (void)state;
     struct buf sent = {0}, out = {0};
-    assert_int_equal(plog_from_old(SLICE_LIT(""), &out), KERR_INVALID_RECORD);
+    assert_int_equal(from_old(SLICE_LIT(""), &out), KERR_INVALID_RECORD);
     put_message(&sent, 1, 0, 0, 5, SLICE_LIT("value"));
     for (size_t n = 1; n < sent.n; n++) {
-        assert_int_equal(plog_from_old(slice_head(buf_slice(&sent), n), &out), KERR_INVALID_RECORD);
+        assert_int_equal(from_old(slice_head(buf_slice(&sent), n), &out), KERR_INVALID_RECORD);
     }
     for (size_t i = 17; i < sent.n; i++) {
         sent.p[i] ^= 1;
-        assert_int_equal(plog_from_old(buf_slice(&sent), &out), KERR_CORRUPT_MESSAGE);
+        assert_int_equal(from_old(buf_slice(&sent), &out), KERR_CORRUPT_MESSAGE);
         sent.p[i] ^= 1;
     }
     buf_clear(&sent);
     put_message(&sent, 1, 0, KBATCH_ZSTD, 5, SLICE_LIT("no codec of that time"));
-    assert_int_equal(plog_from_old(buf_slice(&sent), &out), KERR_CORRUPT_MESSAGE);
+    assert_int_equal(from_old(buf_slice(&sent), &out), KERR_CORRUPT_MESSAGE);
     assert_int_equal(out.n, 0);
     buf_fini(&sent);
     buf_fini(&out);

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "broker/limits.h"
 #include "broker/log/codec.h"
 
 static void fill(struct buf *b, size_t n)
@@ -64,13 +65,13 @@ static void test_what_would_fill_the_memory(void **state)
 {
     (void)state;
     struct buf plain = {0}, packed = {0}, again = {0};
-    memset(buf_reserve(&plain, PLOG_PLAIN_MAX + 1), 0, PLOG_PLAIN_MAX + 1);
+    memset(buf_reserve(&plain, KLIMIT_BATCH_PLAIN_BYTES + 1), 0, KLIMIT_BATCH_PLAIN_BYTES + 1);
     for (int codec = KBATCH_GZIP; codec <= KBATCH_ZSTD; codec++) {
         buf_clear(&packed);
         plog_pack((enum kbatch_codec)codec, buf_slice(&plain), &packed);
         assert_int_equal(plog_unpack((enum kbatch_codec)codec, buf_slice(&packed), &again),
                          ERR_LIMIT);
-        assert_true(again.cap <= 4 * (size_t)PLOG_PLAIN_MAX);
+        assert_true(again.cap <= 4 * (size_t)KLIMIT_BATCH_PLAIN_BYTES);
     }
     buf_fini(&plain);
     buf_fini(&packed);

@@ -1,0 +1,277 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Kafka: UnifiedLog.analyzeAndValidateRecords, LogValidator. Three things are corrected here that
+// Kafka stores as they come, because they mislead consumers or compaction: wrong offset deltas in
+// an uncompressed batch, a delete horizon, and the greatest timestamp of a batch that claims to
+// have the broker's time.
+#include "broker/log/validate.h"
+
+#include "broker/limits.h"
+#include "broker/log/codec.h"
+#include "broker/log/old_format.h"
+#include "broker/log/scan.h"
+
+struct plog_validator {
+    struct plog_scan scan;
+    // What is left for the present request.
+    uint64_t plain_bytes;
+    int32_t blames;
+};
+
+// One batch on its way through the checks.
+struct check {
+    struct plog_validator *v;
+    const struct plog_conf *conf;
+    struct wall now;
+    struct kbatch *b;
+    struct plog_appended *result;
+    int8_t codec;      // in which it is stored
+    int64_t latest_ms; // of its records
+    bool misnumbered;  // its offset deltas are not 0, 1, 2 ...
+    size_t blamed_cap;
+};
+
+struct plog_validator *plog_validator_new(void)
+{
+    struct plog_validator *v = mem_zalloc(sizeof(*v));
+    plog_validator_begin_request(v);
+    return v;
+}
+
+void plog_validator_free(struct plog_validator **v)
+{
+    plog_scan_fini(&(*v)->scan);
+    mem_free(*v);
+    *v = NULL;
+}
+
+void plog_validator_begin_request(struct plog_validator *v)
+{
+    v->plain_bytes = KLIMIT_REQUEST_PLAIN_BYTES;
+    v->blames = KLIMIT_BLAMED_RECORDS;
+}
+
+static void spend(struct plog_validator *v, uint64_t plain_bytes)
+{
+    v->plain_bytes -= plain_bytes < v->plain_bytes ? plain_bytes : v->plain_bytes;
+}
+
+static int16_t refuse_plain_size(const struct check *c)
+{
+    c->result->why = "the records are too large when they are decompressed";
+    return KERR_MESSAGE_TOO_LARGE;
+}
+
+// ---- the header
+
+static int16_t check_header(const struct check *c)
+{
+    const struct kbatch *b = c->b;
+    if (b->base_offset != 0) {
+        return KERR_INVALID_RECORD;
+    }
+    if (b->bytes.n > (size_t)c->conf->max_message_bytes) {
+        return KERR_MESSAGE_TOO_LARGE;
+    }
+    if (!kbatch_sum_is_right(b)) {
+        return KERR_CORRUPT_MESSAGE;
+    }
+    bool good = b->count > 0 && b->count - 1 == b->last_delta &&
+                !(b->attributes & KBATCH_CONTROL) && kbatch_codec(b) <= KBATCH_ZSTD &&
+                (b->producer_id < 0 || b->base_sequence >= 0 || c->conf->internal);
+    return good ? KERR_NONE : KERR_INVALID_RECORD;
+}
+
+// ---- the records
+
+static bool is_timely(const struct check *c, int64_t ms)
+{
+    int64_t max =
+        ms < c->now.ms ? c->conf->timestamp_before_max_ms : c->conf->timestamp_after_max_ms;
+    uint64_t ahead = (uint64_t)ms - (uint64_t)c->now.ms;
+    return max == INT64_MAX || (ms < c->now.ms ? -ahead : ahead) <= (uint64_t)max;
+}
+
+// Returns why the topic does not take a record with this time, or NULL.
+static const char *judge_time(const struct check *c, int64_t ms)
+{
+    if (!c->conf->log_append_time && ms != -1) {
+        return is_timely(c, ms)
+                   ? NULL
+                   : "a record is older or newer than message.timestamp.*.max.ms allow";
+    }
+    return c->b->attributes & KBATCH_APPEND_TIME
+               ? "a producer must not set the timestamp type LogAppendTime"
+               : NULL;
+}
+
+// A wrong timestamp decides the error of the batch, if there is one.
+static void blame(struct check *c, int32_t index, int16_t error, const char *why)
+{
+    struct plog_appended *r = c->result;
+    if (r->error != KERR_INVALID_TIMESTAMP) {
+        r->error = error;
+        r->why = why;
+    }
+    if (c->v->blames > 0) {
+        c->v->blames--;
+        mem_grow((void **)&r->blamed, &c->blamed_cap, (size_t)r->blamed_n + 1, sizeof(*r->blamed));
+        r->blamed[r->blamed_n++] = (struct plog_blamed){index, why};
+    }
+}
+
+static void check_record(struct check *c, int32_t index, const struct plog_scanned *r)
+{
+    int64_t ms = (int64_t)((uint64_t)c->b->base_timestamp + (uint64_t)r->timestamp_delta);
+    c->latest_ms = ms > c->latest_ms ? ms : c->latest_ms;
+    c->misnumbered |= r->offset_delta != index;
+    const char *why = judge_time(c, ms);
+    if (c->conf->cleanup_compact && !r->has_key) {
+        blame(c, index, KERR_INVALID_RECORD, "a compacted topic takes no record without a key");
+    } else if (why) {
+        blame(c, index, KERR_INVALID_TIMESTAMP, why);
+    }
+}
+
+static int16_t check_records(struct check *c)
+{
+    struct plog_scan *s = &c->v->scan;
+    uint64_t max = c->v->plain_bytes;
+    if (c->conf->cleanup_compact && max > KLIMIT_BATCH_PLAIN_BYTES) {
+        max = KLIMIT_BATCH_PLAIN_BYTES; // compaction holds a whole batch in memory
+    }
+    plog_scan_begin(s, c->b, max);
+    struct plog_scanned r;
+    for (int32_t i = 0; i < c->b->count && plog_scan_next(s, &r); i++) {
+        check_record(c, i, &r);
+    }
+    enum err e = plog_scan_end(s);
+    spend(c->v, s->seen);
+    if (!e) {
+        return c->result->error;
+    }
+    mem_free(c->result->blamed);
+    c->result->blamed = NULL;
+    c->result->blamed_n = 0;
+    c->result->why = NULL;
+    return e == ERR_LIMIT ? refuse_plain_size(c) : KERR_INVALID_RECORD;
+}
+
+// ---- corrections
+
+// Makes *b the only batch in `bytes`.
+static void adopt(struct kbatch *b, struct slice bytes)
+{
+    must(kbatch_next(&bytes, b) == ERR_OK);
+}
+
+static void renumber(struct slice records, int32_t count, struct buf *out)
+{
+    struct kin in = kin_of(records);
+    for (int32_t i = 0; i < count; i++) {
+        struct krecord r;
+        krecord_next(&in, &r);
+        r.offset_delta = i;
+        krecord_encode(out, &r);
+    }
+}
+
+// Encodes the batch anew, with consecutive offsets and in c->codec. It may lie in *remade already.
+static int16_t remake(const struct check *c, struct buf *remade)
+{
+    struct buf plain = {0}, numbered = {0}, packed = {0};
+    struct slice records;
+    if (plog_records_of(c->b, &plain, &records)) {
+        buf_fini(&plain);
+        return refuse_plain_size(c);
+    }
+    if (c->misnumbered) {
+        renumber(records, c->b->count, &numbered);
+        records = buf_slice(&numbered);
+    }
+    plog_pack((enum kbatch_codec)c->codec, records, &packed);
+    c->b->attributes = (int16_t)((c->b->attributes & ~KBATCH_CODEC_MASK) | c->codec);
+    buf_clear(remade);
+    kbatch_encode(remade, c->b, buf_slice(&packed));
+    adopt(c->b, buf_slice(remade));
+    buf_fini(&plain);
+    buf_fini(&numbered);
+    buf_fini(&packed);
+    return KERR_NONE;
+}
+
+static void correct_times(const struct check *c)
+{
+    struct kbatch *b = c->b;
+    int16_t attributes = b->attributes & (int16_t) ~(KBATCH_APPEND_TIME | KBATCH_DELETE_HORIZON);
+    int64_t latest_ms = c->latest_ms;
+    if (c->conf->log_append_time) {
+        attributes |= KBATCH_APPEND_TIME;
+        latest_ms = c->now.ms;
+    }
+    if (attributes != b->attributes || latest_ms != b->max_timestamp) {
+        kbatch_stamp((uint8_t *)(uintptr_t)b->bytes.p, b->bytes.n, attributes, latest_ms);
+        adopt(b, b->bytes);
+    }
+}
+
+// ---- a batch
+
+// Messages of formats 0 and 1 become one plain batch in *remade.
+static int16_t take_messages(struct check *c, struct slice messages, struct buf *remade)
+{
+    if (c->b->bytes.n > (size_t)c->conf->max_message_bytes) {
+        return KERR_MESSAGE_TOO_LARGE;
+    }
+    if (c->v->plain_bytes <= messages.n * KLIMIT_PLAIN_RATIO) { // earlier batches have used up all
+        return refuse_plain_size(c);
+    }
+    enum kbatch_codec codec;
+    size_t unpacked;
+    int16_t error = plog_from_old(messages, remade, &codec, &unpacked);
+    spend(c->v, unpacked);
+    c->codec = (int8_t)codec;
+    if (!error) {
+        adopt(c->b, buf_slice(remade));
+    }
+    return error == KERR_MESSAGE_TOO_LARGE ? refuse_plain_size(c) : error;
+}
+
+static int16_t take(struct check *c, struct slice bytes, struct buf *remade)
+{
+    struct slice rest = bytes;
+    enum err e = kbatch_next(&rest, c->b);
+    if (e) {
+        return KERR_CORRUPT_MESSAGE;
+    }
+    if (c->b->magic < KBATCH_MAGIC) {
+        return take_messages(c, bytes, remade);
+    }
+    c->codec = (int8_t)kbatch_codec(c->b);
+    return rest.n ? KERR_INVALID_RECORD : check_header(c);
+}
+
+int16_t plog_validate(struct plog_validator *v, const struct plog_conf *conf, uint8_t *bytes,
+                      size_t n, struct wall now, struct kbatch *b, struct buf *remade,
+                      struct plog_appended *r)
+{
+    struct check c = {.v = v, .conf = conf, .now = now, .b = b, .result = r, .latest_ms = -1};
+    v->plain_bytes += n * KLIMIT_PLAIN_RATIO;
+    int16_t error = take(&c, slice_of(bytes, n), remade);
+    error = error ? error : check_records(&c);
+    c.codec = conf->codec < 0 ? c.codec : conf->codec;
+    if (!error && (c.misnumbered || c.codec != (int8_t)kbatch_codec(b))) {
+        error = remake(&c, remade);
+    }
+    if (error) {
+        return error;
+    }
+    if (b->bytes.n > (size_t)conf->max_message_bytes) {
+        return KERR_MESSAGE_TOO_LARGE;
+    }
+    if (b->bytes.n > (size_t)conf->segment_bytes) {
+        return KERR_RECORD_LIST_TOO_LARGE;
+    }
+    correct_times(&c);
+    return KERR_NONE;
+}

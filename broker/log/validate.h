@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a leader checks and corrects in the records of a producer before it stores them. Afterwards
+// the header of the batch agrees with its records, so the rest of the log may rely on headers.
+#pragma once
+
+#include "broker/log/plog.h"
+#include "broker/wire/batch.h"
+
+// Returns an error of plog_append(), with details in *r. Otherwise *b is the batch to store, in the
+// codec and with the timestamps of the topic. Its bytes may be written to. They are `bytes`, or lie
+// in *remade, which the caller frees in any case.
+int16_t plog_validate(struct plog_validator *v, const struct plog_conf *conf, uint8_t *bytes,
+                      size_t n, struct wall now, struct kbatch *b, struct buf *remade,
+                      struct plog_appended *r);
