@@ -4,6 +4,9 @@
 // with its reason. Settings are in server/settings.def. docs/broker/limits.md has a row for each.
 #pragma once
 
+// How a log line or an error message names a limit.
+#define KLIMIT_NAME(name) "limit " #name " in docs/broker/limits.md"
+
 // ---- one request
 
 enum {
@@ -11,8 +14,9 @@ enum {
     KLIMIT_STRING_BYTES = 32767,
     // Elements of all arrays. A request that names every partition of a large cluster has fewer.
     KLIMIT_REQUEST_ITEMS = 200000,
-    // The same for a controller of Apache Kafka, which lists the replicas of all partitions.
-    KLIMIT_CONTROLLER_ITEMS = 4000000,
+    // A controller of Apache Kafka lists the replicas of all partitions. Only the memory of its
+    // decoded arrays is limited.
+    KLIMIT_CONTROLLER_ARRAY_BYTES = 64 << 20,
     // All strings and byte arrays except records. Handlers hash and copy them.
     KLIMIT_REQUEST_TEXT_BYTES = 16 << 20,
     // Names, counted once for each element below them. Handlers look up a topic for each of its
@@ -48,7 +52,7 @@ enum {
     KLIMIT_CONN_REQUEST_BYTES = 32 << 20,
     KLIMIT_CONN_UNSENT_BYTES = 1 << 20,
     // After so much work for one connection, the others come first.
-    KLIMIT_CONN_TURN_US = 2000,
+    KLIMIT_CONN_TURN_US = 500,
 };
 
 // ---- all connections

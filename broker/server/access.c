@@ -8,6 +8,8 @@
 #include "base/log_rate.h"
 #include "broker/server/server.h"
 
+enum { VERSION_MANY_GROUPS = 8 }; // of OffsetFetch
+
 enum rule_kind { FREE, CLUSTER, GROUP, TXN, EACH, CONFIGS };
 
 struct rule {
@@ -37,119 +39,7 @@ struct kaccess_denied {
     struct kaccess_denied *next;
 };
 
-// ---- the decision
-
-bool kaccess_is_on(const struct kbroker *b)
-{
-    return *b->set->authorizer;
-}
-
-static const char *user_of(const struct krequest *r)
-{
-    return r->conn && r->conn->auth.user ? r->conn->auth.user : "ANONYMOUS";
-}
-
-static bool is_super(const struct kbroker *b, const char *user)
-{
-    struct slice rest = slice_str(b->set->super_users);
-    while (rest.n) {
-        const uint8_t *end = memchr(rest.p, ';', rest.n);
-        size_t n = end ? (size_t)(end - rest.p) : rest.n;
-        struct slice one = slice_trim(slice_head(rest, n));
-        if (slice_has_prefix(one, SLICE_LIT("User:")) && slice_eq_str(slice_skip(one, 5), user)) {
-            return true;
-        }
-        rest = slice_skip(rest, n + (end != NULL));
-    }
-    return false;
-}
-
-static void hear(struct kbroker *b, struct kacl_case *c, const char *pattern, const char *type,
-                 struct slice name)
-{
-    struct buf *path = &b->acl_path;
-    buf_clear(path);
-    buf_fmt(path, "acls/%s/%s/", pattern, type);
-    buf_put_slice(path, name);
-    const struct kentity *e = kentities_get(&b->entities, buf_slice(path));
-    if (e) {
-        kacl_hear(c, e->acls, e->acls_n);
-    }
-}
-
-bool kaccess(struct kbroker *b, const struct krequest *r, enum kacl_resource type,
-             struct slice name, enum kacl_operation operation)
-{
-    const char *user = user_of(r), *type_name = kacl_resource_name((int8_t)type);
-    if (!kaccess_is_on(b) || is_super(b, user)) {
-        return true;
-    }
-    char host[KCONN_PEER_TEXT] = "";
-    if (r->conn) {
-        kconn_fmt_ip(r->conn, host);
-    }
-    struct kacl_case c = {slice_str(user), slice_str(host), (int8_t)operation, false, false, false};
-    hear(b, &c, "literal", type_name, name);
-    hear(b, &c, "literal", type_name, SLICE_LIT("*"));
-    for (size_t n = 1; b->acl_prefixes && n <= name.n && !c.denied; n++) {
-        hear(b, &c, "prefixed", type_name, slice_head(name, n));
-    }
-    return kacl_decide(&c, b->set->everyone);
-}
-
-bool kaccess_writes_any(struct kbroker *b, const struct krequest *r)
-{
-    static const struct slice literal = SLICE_LIT("acls/literal/Topic/"),
-                              prefixed = SLICE_LIT("acls/prefixed/Topic/");
-    size_t i = 0;
-    for (struct kname *x; (x = knames_next(&b->entities.table, &i));) {
-        bool is_prefixed = slice_has_prefix(x->name, prefixed);
-        if (is_prefixed || slice_has_prefix(x->name, literal)) {
-            struct slice name = slice_skip(x->name, is_prefixed ? prefixed.n : literal.n);
-            const struct kentity *e = (const struct kentity *)x;
-            if (e->acls_n && kaccess(b, r, KACL_TOPIC, name, KACL_WRITE)) {
-                return true;
-            }
-        }
-    }
-    return kaccess(b, r, KACL_TOPIC, SLICE_LIT("*"), KACL_WRITE);
-}
-
-int32_t kaccess_bits(struct kbroker *b, const struct krequest *r, enum kacl_resource type,
-                     struct slice name, int32_t all)
-{
-    for (int32_t op = 0; kaccess_is_on(b) && op < KACL_OPERATIONS; op++) {
-        if (all & 1 << op && !kaccess(b, r, type, name, (enum kacl_operation)op)) {
-            all &= ~(1 << op);
-        }
-    }
-    return all;
-}
-
 // ---- fields of messages
-
-static const struct kmsg_field *find_field(const struct kmsg_struct *type, const char *name)
-{
-    const struct kmsg_field *f = type->fields();
-    while (f->name && strcmp(f->name, name) != 0) {
-        f++;
-    }
-    return f->name ? f : NULL;
-}
-
-static uint8_t **list_at(const void *msg, const struct kmsg_field *f, int32_t **n)
-{
-    uint8_t *at = (uint8_t *)(uintptr_t)msg + f->at;
-    *n = (int32_t *)(void *)(at + sizeof(void *));
-    return (uint8_t **)(void *)at;
-}
-
-static size_t size_of(const struct kmsg_field *list)
-{
-    return list->kind == KMSG_STRUCT ? list->type->size
-           : list->kind == KMSG_STR  ? sizeof(struct slice)
-                                     : sizeof(int32_t);
-}
 
 // The name of a topic or group: the item itself, or its first text. With an id and no name it is
 // the topic that has the id. Null: there is none.
@@ -214,7 +104,7 @@ static void tell_key(const struct kmsg_field *from, const uint8_t *item,
         }
         return;
     }
-    const struct kmsg_field *f = find_field(from->type, to->name);
+    const struct kmsg_field *f = kmsg_field(from->type, to->name);
     for (const struct kmsg_field *x = from->type->fields(); !f && x->name; x++) {
         bool fits = x->kind == to->kind && !x->many && (x->kind != KMSG_I32 || is_index(x->name));
         f = fits && x->kind != KMSG_I8 ? x : NULL;
@@ -235,11 +125,11 @@ static void tell_list(struct krequest *r, const struct kmsg_field *from, const u
     bool is_asked =
         to->kind == KMSG_STRUCT && (bears_errors(to->type) || strcmp(to->name, "entity") == 0);
     if (f && f->name && is_asked) {
-        int32_t *from_n, *to_n;
-        uint8_t **items = list_at(item, f, &from_n), **at = list_at(told, to, &to_n);
-        *at = krequest_make(r, to->type, *from_n);
-        *to_n = *from_n;
-        tell_items(r, f, *items, *from_n, to, *at, error);
+        const struct kmsg_array *items = kmsg_array(item, f);
+        struct kmsg_array *errors = kmsg_array(told, to);
+        errors->v = krequest_make(r, to->type, items->n);
+        errors->n = items->n;
+        tell_items(r, f, items->v, items->n, to, errors->v, error);
     }
 }
 
@@ -273,8 +163,8 @@ static void tell_items(struct krequest *r, const struct kmsg_field *from, const 
                        int32_t n, const struct kmsg_field *to, uint8_t *told, int16_t error)
 {
     for (int32_t i = 0; i < n; i++) {
-        tell_item(r, from, items + (size_t)i * size_of(from), to, told + (size_t)i * size_of(to),
-                  error);
+        tell_item(r, from, items + (size_t)i * kmsg_element_size(from), to,
+                  told + (size_t)i * kmsg_element_size(to), error);
     }
 }
 
@@ -282,15 +172,14 @@ static void tell_items(struct krequest *r, const struct kmsg_field *from, const 
 static void add_errors(struct krequest *r, const struct kaccess_denied *d, void *answer)
 {
     const struct kmsg_field *to =
-        find_field(kapi_response_form(r->api, r->head.version).type, d->rule->told);
-    int32_t *n;
-    uint8_t **at = list_at(answer, to, &n);
-    size_t size = to->type->size;
-    uint8_t *all = krequest_make(r, to->type, *n + d->n);
-    memcpy(all, *at ? *at : all, (size_t)*n * size);
-    tell_items(r, d->list, d->items, d->n, to, all + (size_t)*n * size, d->error);
-    *at = all;
-    *n += d->n;
+        kmsg_field(kapi_response_form(r->api, r->head.version).type, d->rule->told);
+    struct kmsg_array *list = kmsg_array(answer, to);
+    size_t bytes = (size_t)list->n * to->type->size;
+    uint8_t *all = krequest_make(r, to->type, list->n + d->n);
+    memcpy(all, list->v ? list->v : all, bytes);
+    tell_items(r, d->list, d->items, d->n, to, all + bytes, d->error);
+    list->v = all;
+    list->n += d->n;
 }
 
 // ---- requests
@@ -298,15 +187,17 @@ static void add_errors(struct krequest *r, const struct kaccess_denied *d, void 
 static void say(struct kbroker *b, const struct krequest *r, const struct rule *rule,
                 struct slice name)
 {
-    uint64_t subject = hash_bytes(hash_bytes((uint64_t)r->head.key, slice_str(user_of(r))), name);
+    uint64_t subject =
+        hash_bytes(hash_bytes((uint64_t)r->head.key, slice_str(kaccess_user(r))), name);
     if (rule) {
         log_some(&b->env->log, LOG_INFO, LOG_MANY, subject,
-                 "User:%s is denied %s, which needs %s on %s %.*s", user_of(r), r->api->name,
+                 "User:%s is denied %s, which needs %s on %s %.*s", kaccess_user(r), r->api->name,
                  kacl_operation_name(rule->operation), kacl_resource_name(rule->resource),
                  SLICE_ARG(name));
     } else {
         log_some(&b->env->log, LOG_INFO, LOG_MANY, subject,
-                 "User:%s is denied %s, which only super.users may do", user_of(r), r->api->name);
+                 "User:%s is denied %s, which only super.users may do", kaccess_user(r),
+                 r->api->name);
     }
 }
 
@@ -323,18 +214,17 @@ static void refuse_all(struct kbroker *b, struct krequest *r, const struct rule 
 {
     struct kmsg_form form = kapi_response_form(r->api, r->head.version);
     void *answer = krequest_make(r, form.type, 1);
-    const struct kmsg_field *code = find_field(form.type, "error_code");
-    bool has_code = code && code->from <= form.version && code->to >= form.version;
+    const struct kmsg_field *code = kmsg_field(form.type, "error_code");
+    bool has_code = code && kmsg_in_version(code, form.version);
     if (has_code) {
         memcpy((uint8_t *)answer + code->at, &error, sizeof(error));
     }
     for (size_t i = 0; rule && !has_code && i < RULES; i++) {
         if (rules[i].key == rule->key && rules[i].kind == rule->kind && *rules[i].told) {
             const struct kmsg_field *list =
-                find_field(kapi_request_form(r->api, r->head.version).type, rules[i].asked);
-            int32_t *n;
-            uint8_t **items = list_at(r->msg, list, &n);
-            struct kaccess_denied d = {&rules[i], list, *items, *n, error, NULL};
+                kmsg_field(kapi_request_form(r->api, r->head.version).type, rules[i].asked);
+            const struct kmsg_array *items = kmsg_array(r->msg, list);
+            struct kaccess_denied d = {&rules[i], list, items->v, items->n, error, NULL};
             add_errors(r, &d, answer);
         }
     }
@@ -344,11 +234,12 @@ static void refuse_all(struct kbroker *b, struct krequest *r, const struct rule 
 static bool may_item(struct kbroker *b, const struct krequest *r, const struct rule *rule,
                      const struct kmsg_field *list, const uint8_t *item, int16_t *error)
 {
-    enum { OF_TOPIC = 2 }; // resource_type
+    enum { OF_TOPIC = 2 };  // resource_type
+    enum { SAID_MAX = 10 }; // denied names of one request that are logged
     struct slice name = name_of(b, list, item);
     int8_t resource = rule->resource;
     if (rule->kind == CONFIGS) {
-        resource = (int8_t)item[find_field(list->type, "resource_type")->at] == OF_TOPIC
+        resource = (int8_t)item[kmsg_field(list->type, "resource_type")->at] == OF_TOPIC
                        ? KACL_TOPIC
                        : KACL_CLUSTER;
         name = resource == KACL_TOPIC ? name : KACL_CLUSTER_NAME;
@@ -358,9 +249,11 @@ static bool may_item(struct kbroker *b, const struct krequest *r, const struct r
         return true; // an unknown id names nothing that could be protected
     }
     *error = error_of(resource);
-    struct rule said = *rule;
-    said.resource = resource;
-    say(b, r, &said, name);
+    if (!r->denied || r->denied->n < SAID_MAX) {
+        struct rule said = *rule;
+        said.resource = resource;
+        say(b, r, &said, name);
+    }
     return false;
 }
 
@@ -375,7 +268,7 @@ static struct kaccess_denied *denied_of(struct krequest *r, const struct rule *r
     if (!d) {
         d = arena_zalloc(&r->mem, sizeof(*d));
         *d = (struct kaccess_denied){rule, list, NULL, 0, error, r->denied};
-        d->items = arena_alloc(&r->mem, (size_t)room * size_of(list));
+        d->items = arena_alloc(&r->mem, (size_t)room * kmsg_element_size(list));
         r->denied = d;
     }
     return d;
@@ -385,10 +278,10 @@ static struct kaccess_denied *denied_of(struct krequest *r, const struct rule *r
 static void sift(struct kbroker *b, struct krequest *r, const struct rule *rule)
 {
     const struct kmsg_field *list =
-        find_field(kapi_request_form(r->api, r->head.version).type, rule->asked);
-    int32_t *n, kept = 0;
-    uint8_t *items = *list_at(r->msg, list, &n);
-    size_t size = size_of(list);
+        kmsg_field(kapi_request_form(r->api, r->head.version).type, rule->asked);
+    int32_t *n = &kmsg_array(r->msg, list)->n, kept = 0;
+    uint8_t *items = kmsg_array(r->msg, list)->v;
+    size_t size = kmsg_element_size(list);
     for (int32_t i = 0; i < *n; i++) {
         uint8_t *item = items + (size_t)i * size;
         int16_t error = 0;
@@ -400,12 +293,6 @@ static void sift(struct kbroker *b, struct krequest *r, const struct rule *rule)
         memcpy(d->items + (size_t)d->n++ * size, item, size);
     }
     *n = kept;
-}
-
-static bool is_replica(const struct krequest *r)
-{
-    const struct fetch_request *q = r->msg;
-    return r->head.key == KAPI_fetch && (q->replica_id >= 0 || q->replica_state.replica_id >= 0);
 }
 
 static bool is_from_broker(const struct krequest *r)
@@ -432,7 +319,7 @@ static bool is_exempt(struct kbroker *b, const struct krequest *r)
         return ((const struct list_offsets_request *)r->msg)->replica_id >= 0 &&
                may_on_cluster(b, r, KACL_CLUSTER_ACTION);
     default:
-        return is_replica(r) && may_on_cluster(b, r, KACL_CLUSTER_ACTION);
+        return kfetch_is_of_follower(r) && may_on_cluster(b, r, KACL_CLUSTER_ACTION);
     }
 }
 
@@ -442,7 +329,7 @@ static bool pass(struct kbroker *b, struct krequest *r, const struct rule *rule)
     if (rule->kind == FREE || is_exempt(b, r)) {
         return true;
     }
-    if (is_replica(r)) {
+    if (kfetch_is_of_follower(r)) {
         say(b, r, rule, name);
         refuse_all(b, r, rule, KERR_CLUSTER_AUTHORIZATION_FAILED);
         return false;
@@ -467,8 +354,8 @@ static bool pass(struct kbroker *b, struct krequest *r, const struct rule *rule)
     if (rule->kind == GROUP || rule->kind == TXN) {
         const struct kmsg_struct *type = kapi_request_form(r->api, r->head.version).type;
         const struct kmsg_field *f =
-            find_field(type, rule->kind == GROUP ? "group_id" : "transactional_id");
-        f = f ? f : find_field(type, "v3_and_below_transactional_id");
+            kmsg_field(type, rule->kind == GROUP ? "group_id" : "transactional_id");
+        f = f ? f : kmsg_field(type, "v3_and_below_transactional_id");
         name = *(const struct slice *)(const void *)((const uint8_t *)r->msg + f->at);
         if (rule->kind == TXN && !name.p) {
             return true; // there is no transaction
@@ -483,10 +370,30 @@ static bool pass(struct kbroker *b, struct krequest *r, const struct rule *rule)
     return false;
 }
 
+// OffsetFetch without a list of topics asks for all offsets. A group that the client may not
+// describe gets an empty list instead, and kaccess_end() adds its error.
+static void narrow_offset_fetch(struct kbroker *b, struct krequest *r)
+{
+    struct offset_fetch_request *q = r->msg;
+    if (r->head.version < VERSION_MANY_GROUPS && !q->topics &&
+        !kaccess(b, r, KACL_GROUP, q->group_id, KACL_DESCRIBE)) {
+        q->topics = krequest_make(r, &kmsg_offset_fetch_request_topic, 0);
+    }
+    for (int32_t i = 0; i < q->groups_n; i++) {
+        struct offset_fetch_request_group *g = &q->groups[i];
+        if (!g->topics && !kaccess(b, r, KACL_GROUP, g->group_id, KACL_DESCRIBE)) {
+            g->topics = krequest_make(r, &kmsg_offset_fetch_request_group_topic, 0);
+        }
+    }
+}
+
 bool kaccess_begin(struct kbroker *b, struct krequest *r)
 {
-    if (!kaccess_is_on(b) || r->too_new || is_super(b, user_of(r))) {
+    if (r->too_new || kaccess_is_unlimited(b, r)) {
         return true;
+    }
+    if (r->head.key == KAPI_offset_fetch) {
+        narrow_offset_fetch(b, r);
     }
     bool any = false;
     for (size_t i = 0; i < RULES; i++) {
@@ -589,21 +496,79 @@ static void filter_groups_offsets(struct kbroker *b, struct krequest *r,
     }
 }
 
+static void filter_transaction_topics(struct kbroker *b, struct krequest *r,
+                                      struct describe_transactions_response *a)
+{
+    for (int32_t i = 0; i < a->transaction_states_n; i++) {
+        struct describe_transactions_response_state *s = &a->transaction_states[i];
+        int32_t kept = 0;
+        for (int32_t k = 0; k < s->topics_n; k++) {
+            if (kaccess(b, r, KACL_TOPIC, s->topics[k].topic, KACL_DESCRIBE)) {
+                s->topics[kept++] = s->topics[k];
+            }
+        }
+        s->topics_n = kept;
+    }
+}
+
+static void filter_new_topics(struct kbroker *b, struct krequest *r,
+                              struct create_topics_response *a)
+{
+    for (int32_t i = 0; i < a->topics_n; i++) {
+        struct create_topics_response_topic *t = &a->topics[i];
+        if (!t->error_code && !kaccess(b, r, KACL_TOPIC, t->name, KACL_DESCRIBE_CONFIGS)) {
+            t->topic_config_error_code = KERR_TOPIC_AUTHORIZATION_FAILED;
+            t->num_partitions = -1;
+            t->replication_factor = -1;
+            t->configs_n = 0;
+        }
+    }
+}
+
+static void filter_group_operations(struct kbroker *b, struct krequest *r,
+                                    struct describe_groups_response *a)
+{
+    for (int32_t i = 0; i < a->groups_n; i++) {
+        struct describe_groups_response_group *g = &a->groups[i];
+        if (g->authorized_operations > 0) {
+            g->authorized_operations =
+                kaccess_bits(b, r, KACL_GROUP, g->group_id, g->authorized_operations);
+        }
+    }
+}
+
 void kaccess_end(struct kbroker *b, struct krequest *r, void *answer)
 {
     for (const struct kaccess_denied *d = r->denied; d; d = d->next) {
         add_errors(r, d, answer);
     }
     r->denied = NULL;
-    if (!kaccess_is_on(b) || is_super(b, user_of(r))) {
+    if (kaccess_is_unlimited(b, r)) {
         return;
     }
-    if (r->head.key == KAPI_list_groups &&
-        !kaccess(b, r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_DESCRIBE)) {
-        filter_groups(b, r, answer);
-    } else if (r->head.key == KAPI_list_transactions) {
+    switch (r->head.key) {
+    case KAPI_list_groups:
+        if (!may_on_cluster(b, r, KACL_DESCRIBE)) {
+            filter_groups(b, r, answer);
+        }
+        break;
+    case KAPI_describe_groups:
+        filter_group_operations(b, r, answer);
+        break;
+    case KAPI_offset_fetch:
+        (r->head.version < VERSION_MANY_GROUPS ? filter_offsets : filter_groups_offsets)(b, r,
+                                                                                         answer);
+        break;
+    case KAPI_list_transactions:
         filter_transactions(b, r, answer);
-    } else if (r->head.key == KAPI_offset_fetch) {
-        (r->head.version < 8 ? filter_offsets : filter_groups_offsets)(b, r, answer);
+        break;
+    case KAPI_describe_transactions:
+        filter_transaction_topics(b, r, answer);
+        break;
+    case KAPI_create_topics:
+        filter_new_topics(b, r, answer);
+        break;
+    default:
+        break;
     }
 }

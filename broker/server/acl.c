@@ -105,3 +105,36 @@ struct slice kacl_fmt(const struct kacl *a, struct arena *mem)
     return slice_str(arena_fmt(mem, "%s %s %.*s", a->permission == KACL_ALLOW ? "Allow" : "Deny",
                                operations[a->operation], SLICE_ARG(a->host)));
 }
+
+// ---- paths
+
+static const struct slice literal = SLICE_LIT("acls/literal/"),
+                          prefixed = SLICE_LIT("acls/prefixed/");
+
+void kacl_put_path(struct buf *b, const struct kacl_target *t)
+{
+    buf_put_slice(b, t->pattern == KACL_PREFIXED ? prefixed : literal);
+    buf_put_slice(b, slice_str(kacl_resource_name(t->type)));
+    buf_put_u8(b, '/');
+    buf_put_slice(b, t->name);
+}
+
+bool kacl_read_path(struct slice path, struct kacl_target *t)
+{
+    bool is_prefixed = slice_has_prefix(path, prefixed);
+    if (!is_prefixed && !slice_has_prefix(path, literal)) {
+        return false;
+    }
+    struct slice rest = slice_skip(path, is_prefixed ? prefixed.n : literal.n);
+    const uint8_t *end = memchr(rest.p, '/', rest.n);
+    if (!end) {
+        return false;
+    }
+    struct slice type = slice_head(rest, (size_t)(end - rest.p));
+    *t = (struct kacl_target){0, is_prefixed ? KACL_PREFIXED : KACL_LITERAL,
+                              slice_skip(rest, type.n + 1)};
+    for (int8_t i = KACL_TOPIC; i < KACL_RESOURCES; i++) {
+        t->type = slice_eq_str(type, kacl_resource_name(i)) ? i : t->type;
+    }
+    return t->type != 0;
+}

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/arena.h"
+#include "base/buf.h"
 #include "base/slice.h"
 
 // The numbers are those of the protocol.
@@ -38,6 +39,12 @@ enum { KACL_DENY = 2, KACL_ALLOW = 3 };
 
 #define KACL_CLUSTER_NAME SLICE_LIT("kafka-cluster")
 
+// A resource, or all whose names have a prefix.
+struct kacl_target {
+    int8_t type, pattern;
+    struct slice name;
+};
+
 struct kacl {
     struct slice principal, host; // "User:alice", "*"
     int8_t operation, permission;
@@ -57,6 +64,10 @@ bool kacl_decide(const struct kacl_case *c, bool everyone);
 // A rule as the cluster layer tells it: the principal, and "Allow Read *".
 bool kacl_read(struct slice principal, struct slice text, struct kacl *to);
 struct slice kacl_fmt(const struct kacl *a, struct arena *mem); // the second part
+
+// The path of a target among the entities, such as acls/prefixed/Topic/T.
+void kacl_put_path(struct buf *b, const struct kacl_target *t);
+bool kacl_read_path(struct slice path, struct kacl_target *t); // false: it is another path
 
 const char *kacl_operation_name(int8_t operation); // of a valid one: "Read"
 // The name of a type of resource in paths: "Topic". NULL: there is none.

@@ -9,40 +9,15 @@
 #define NO_AUTHORIZER \
     SLICE_LIT("this broker has no access control: authorizer.class.name is not set")
 
-enum { TIMEOUT_MS = 30000, CHANGES_MAX = 1000, NAME_MAX_BYTES = 900 };
+enum { TIMEOUT_MS = 30000 };
 
-struct resource {
-    int8_t type, pattern;
-    struct slice name;
-};
-
-static struct slice path_of(const struct resource *r, struct arena *a)
+static struct slice path_of(const struct kacl_target *t, struct arena *a)
 {
-    return slice_str(arena_fmt(a, "acls/%s/%s/%.*s",
-                               r->pattern == KACL_PREFIXED ? "prefixed" : "literal",
-                               kacl_resource_name(r->type), SLICE_ARG(r->name)));
-}
-
-static bool read_path(struct slice path, struct resource *r)
-{
-    static const struct slice literal = SLICE_LIT("acls/literal/"),
-                              prefixed = SLICE_LIT("acls/prefixed/");
-    bool is_prefixed = slice_has_prefix(path, prefixed);
-    if (!is_prefixed && !slice_has_prefix(path, literal)) {
-        return false;
-    }
-    struct slice rest = slice_skip(path, is_prefixed ? prefixed.n : literal.n);
-    const uint8_t *end = memchr(rest.p, '/', rest.n);
-    if (!end) {
-        return false;
-    }
-    struct slice type = slice_head(rest, (size_t)(end - rest.p));
-    *r = (struct resource){0, is_prefixed ? KACL_PREFIXED : KACL_LITERAL,
-                           slice_skip(rest, type.n + 1)};
-    for (int8_t i = KACL_TOPIC; i < KACL_RESOURCES; i++) {
-        r->type = slice_eq_str(type, kacl_resource_name(i)) ? i : r->type;
-    }
-    return r->type != 0;
+    struct buf b = {0};
+    kacl_put_path(&b, t);
+    struct slice path = arena_copy(a, buf_slice(&b));
+    buf_fini(&b);
+    return path;
 }
 
 // ---- filters: those of DescribeAcls and DeleteAcls have the same fields
@@ -68,7 +43,7 @@ static bool is_valid(const struct filter *f)
            f->permission <= KACL_ALLOW;
 }
 
-static bool has_resource(const struct filter *f, const struct resource *r)
+static bool has_resource(const struct filter *f, const struct kacl_target *r)
 {
     if ((f->type != KACL_ANY && f->type != r->type) ||
         (f->pattern >= KACL_LITERAL && f->pattern != r->pattern)) {
@@ -93,7 +68,7 @@ static bool has_rule(const struct filter *f, const struct kacl *a)
 // ---- DescribeAcls
 
 static void put_resource(struct krequest *r, const struct filter *f, const struct kentity *e,
-                         const struct resource *is, struct describe_acls_response *a)
+                         const struct kacl_target *is, struct describe_acls_response *a)
 {
     struct describe_acls_response_resource *to = &a->resources[a->resources_n];
     to->acls = krequest_make(r, &kmsg_describe_acls_response_resource_acl, e->acls_n);
@@ -126,8 +101,8 @@ void kserve_describe_acls(struct kbroker *b, struct krequest *r)
     a->resources =
         krequest_make(r, &kmsg_describe_acls_response_resource, (int32_t)b->entities.table.n + 1);
     for (const struct kentity **e = kentities_sorted(&b->entities, &r->mem); *e; e++) {
-        struct resource is;
-        if (read_path((*e)->is->name, &is) && has_resource(&f, &is)) {
+        struct kacl_target is;
+        if (kacl_read_path((*e)->is->name, &is) && has_resource(&f, &is)) {
             a->resources[a->resources_n].acls_n = 0;
             put_resource(r, &f, *e, &is, a);
         }
@@ -184,8 +159,12 @@ static const char *check(const struct create_acls_request_creation *q)
         return "the only cluster is kafka-cluster";
     }
     if (memchr(q->resource_name.p, '/', q->resource_name.n) ||
-        memchr(q->resource_name.p, 0, q->resource_name.n) || q->resource_name.n > NAME_MAX_BYTES) {
-        return "the name of the resource must have no slash, and at most 900 bytes";
+        memchr(q->resource_name.p, 0, q->resource_name.n)) {
+        return "the name of the resource must have no slash";
+    }
+    if (q->resource_name.n > KLIMIT_STORED_NAME_BYTES ||
+        q->principal.n > KLIMIT_STORED_NAME_BYTES || q->host.n > KLIMIT_STORED_NAME_BYTES) {
+        return "a name is too long (" KLIMIT_NAME(STORED_NAME_BYTES) ")";
     }
     if (q->resource_pattern_type != KACL_LITERAL && q->resource_pattern_type != KACL_PREFIXED) {
         return "the pattern must be literal or prefixed";
@@ -242,7 +221,9 @@ void kserve_create_acls(struct kbroker *b, struct krequest *r)
     a->items_n = 0;
     for (int32_t i = 0; i < q->creations_n; i++) {
         const struct create_acls_request_creation *x = &q->creations[i];
-        const char *why = q->creations_n > CHANGES_MAX ? "too many rules in one request" : check(x);
+        const char *why = q->creations_n > KLIMIT_CHANGES
+                              ? "too many ACLs in one request (" KLIMIT_NAME(CHANGES) ")"
+                              : check(x);
         if (!kaccess_is_on(b) || why) {
             c->answer->results[i].error_code =
                 why && kaccess_is_on(b) ? KERR_INVALID_REQUEST : KERR_SECURITY_DISABLED;
@@ -250,7 +231,7 @@ void kserve_create_acls(struct kbroker *b, struct krequest *r)
                 why && kaccess_is_on(b) ? slice_str(why) : NO_AUTHORIZER;
             continue;
         }
-        struct resource is = {x->resource_type, x->resource_pattern_type, x->resource_name};
+        struct kacl_target is = {x->resource_type, x->resource_pattern_type, x->resource_name};
         c->items[i] = item_of(a, path_of(&is, &r->mem));
     }
     struct kcluster_setting *all =
@@ -267,8 +248,8 @@ static void finish_delete(struct kbroker *b, struct kadmin *a)
 {
     struct delete_acls_response *to = a->answer;
     for (int32_t i = 0; i < a->items_n; i++) {
-        struct resource is;
-        (void)read_path(a->items[i].name, &is);
+        struct kacl_target is;
+        (void)kacl_read_path(a->items[i].name, &is);
         for (int32_t k = 0; k < to->filter_results_n && a->items[i].error; k++) {
             struct delete_acls_response_filter_result *f = &to->filter_results[k];
             for (int32_t m = 0; m < f->matching_acls_n; m++) {
@@ -284,7 +265,7 @@ static void finish_delete(struct kbroker *b, struct kadmin *a)
     krequest_answer(b, a->request, to);
 }
 
-static void put_match(struct krequest *r, const struct resource *is, const struct kacl *x,
+static void put_match(struct krequest *r, const struct kacl_target *is, const struct kacl *x,
                       int32_t most, struct delete_acls_response_filter_result *to)
 {
     if (!to->matching_acls) {
@@ -304,7 +285,7 @@ static void put_match(struct krequest *r, const struct resource *is, const struc
 
 // Takes the rules that a filter of the request has out of one resource.
 static void delete_from(struct kbroker *b, struct kadmin *a, const struct kentity *e,
-                        const struct resource *is, int32_t rules_n)
+                        const struct kacl_target *is, int32_t rules_n)
 {
     struct krequest *r = a->request;
     const struct delete_acls_request *q = r->msg;
@@ -343,12 +324,13 @@ void kserve_delete_acls(struct kbroker *b, struct krequest *r)
     to->filter_results = krequest_make(r, &kmsg_delete_acls_response_filter_result, q->filters_n);
     for (int32_t i = 0; i < q->filters_n; i++) {
         struct filter f = FILTER(&q->filters[i]);
-        bool good = is_valid(&f) && q->filters_n <= CHANGES_MAX;
+        bool good = is_valid(&f) && q->filters_n <= KLIMIT_CHANGES;
         if (!kaccess_is_on(b) || !good) {
             bool off = !kaccess_is_on(b);
             to->filter_results[i].error_code = off ? KERR_SECURITY_DISABLED : KERR_INVALID_REQUEST;
             to->filter_results[i].error_message =
-                off ? NO_AUTHORIZER : SLICE_LIT("unknown numbers, or too many filters");
+                off ? NO_AUTHORIZER
+                    : SLICE_LIT("unknown numbers, or too many filters (" KLIMIT_NAME(CHANGES) ")");
         }
     }
     int32_t rules_n = 0;
@@ -357,8 +339,8 @@ void kserve_delete_acls(struct kbroker *b, struct krequest *r)
         rules_n += (*e)->acls_n;
     }
     for (const struct kentity **e = all; *e && kaccess_is_on(b); e++) {
-        struct resource is;
-        if ((*e)->acls_n && read_path((*e)->is->name, &is)) {
+        struct kacl_target is;
+        if ((*e)->acls_n && kacl_read_path((*e)->is->name, &is)) {
             delete_from(b, a, *e, &is, rules_n);
         }
     }

@@ -30,6 +30,10 @@ void kauth_on_closed(struct kbroker *b, struct kconn *c)
     if (a->waiting) {
         krequest_free(b, &a->waiting);
     }
+}
+
+void kauth_fini(struct kauth *a)
+{
     mem_free(a->user);
     scram_server_fini(&a->scram);
     arena_fini(&a->name);
@@ -45,10 +49,8 @@ bool kauth_is_in(const struct kbroker *b, const struct kconn *c)
 
 static void say(struct kbroker *b, const struct kconn *c, const char *what)
 {
-    char peer[KCONN_PEER_TEXT];
-    kconn_fmt_ip(c, peer);
     log_some(&b->env->log, LOG_WARN, LOG_MANY, hash_bytes(0, slice_of(c->peer.ip, 16)),
-             "refused %s on listener %s: %s", peer, listener_of(b, c)->name, what);
+             "refused %s on listener %s: %s", c->ip, listener_of(b, c)->name, what);
 }
 
 bool kauth_allows(struct kbroker *b, const struct kconn *c, const struct krequest *r)

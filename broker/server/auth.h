@@ -36,6 +36,7 @@ struct kauth {
 };
 
 void kauth_on_closed(struct kbroker *b, struct kconn *c); // after its requests have left the queue
+void kauth_fini(struct kauth *a);
 // A new client has shown a certificate. The connection may be closed.
 void kauth_on_certificate(struct kbroker *b, struct kconn *c, struct slice subject);
 // Whether the client may send large requests, and others than those that authenticate it.

@@ -76,11 +76,11 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     kcalls_init(b);
     kstore_init(&b->store, env, parts->dirs, parts->dirs_n);
     env->log.rate = &b->log_rate;
-    kconns_init(&b->conns);
     ktopics_init(&b->topics, env->seed);
     kentities_init(&b->entities, env->seed);
     kthrottle_init(&b->throttle, env->seed);
     kbroker_config_init(b);
+    kconns_init(b);
     begin_timer(b, &b->idle, KTIMER_IDLE, IDLE_CHECK_MS);
     begin_timer(b, &b->sync, KTIMER_SYNC, SYNC_MS);
     begin_timer(b, &b->tend, KTIMER_TEND, set->retention_check_ms);
@@ -122,7 +122,7 @@ void kbroker_free(struct kbroker **bp)
     ktopics_fini(&b->topics);
     kentities_fini(&b->entities);
     kthrottle_fini(&b->throttle);
-    buf_fini(&b->acl_path);
+    kauthorizer_fini(&b->authorizer);
     kcluster_news_free(&b->brokers);
     kbroker_config_fini(b);
     mem_free(b);
@@ -348,6 +348,9 @@ static void on_timer(struct kbroker *b)
         case KTIMER_INTAKE:
             kintake_on_timer(b);
             break;
+        case KTIMER_BUDGET:
+            kbudget_on_timer(b);
+            break;
         case KTIMER_THROTTLE:
             kconn_on_waited(b, t->owner);
             break;
@@ -390,6 +393,7 @@ static void on_timer(struct kbroker *b)
         case KTIMER_ISR:
             kisr_on_timer(b);
             break;
+        case KTIMER_TURN:
         case KTIMER_CALLS: // the end of the round goes on
             break;
         }
@@ -438,7 +442,8 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
         must(is_of_brokers(b, ev));
         break;
     case ENV_LOOKED_UP:
-        must(false); // nobody asks for that
+        kadmission_on_looked_up(b, ev);
+        break;
     }
 }
 

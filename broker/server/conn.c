@@ -1,30 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/conn.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 
+#include "base/hash.h"
 #include "base/log_rate.h"
 #include "base/mem.h"
 #include "broker/server/server.h"
+#include "broker/server/split.h"
 
-enum {
-    QUEUED_MAX = 64,              // requests of a connection; most clients have 5 in flight
-    UNSENT_MAX = 1024 * 1024,     // bytes of answers; above it the next request waits
-    GATHER_MAX = 64 * 1024,       // shorter answers are sent together
-    HELD_MAX = 256 * 1024 * 1024, // bytes of the requests of all connections
-};
+enum { GATHER_MAX = 64 * 1024 }; // shorter answers are sent together
 
-void kconns_init(struct kconns *cs)
+void kconns_init(struct kbroker *b)
 {
-    *cs = (struct kconns){0};
+    struct kconns *cs = &b->conns;
+    *cs = (struct kconns){.next_turn.kind = KTIMER_TURN, .budget.timer.kind = KTIMER_BUDGET};
     TAILQ_INIT(&cs->due);
+    TAILQ_INIT(&cs->greedy);
     kintake_init(&cs->intake);
+    kadmission_init(b);
 }
 
 void kconns_fini(struct kconns *cs)
 {
     must(cs->n == 0);
     kintake_fini(&cs->intake);
+    kadmission_fini(&cs->admission);
     mem_free(cs->at);
 }
 
@@ -34,43 +36,45 @@ struct kconn *kconn_at(struct kbroker *b, uint32_t id)
     return b->conns.at[id];
 }
 
-void kconn_fmt_ip(const struct kconn *c, char text[KCONN_PEER_TEXT])
+static void set_due(struct kconn *c, struct kconn_list *to)
 {
-    const uint8_t *ip = c->peer.ip;
-    if (c->peer.family == 4) {
-        snprintf(text, KCONN_PEER_TEXT, "%u.%u.%u.%u", ip[0], ip[1], ip[2], ip[3]);
-        return;
+    if (c->due) {
+        TAILQ_REMOVE(c->due, c, due_link);
     }
-    size_t n = 0;
-    for (size_t i = 0; i < 16; i += 2) {
-        n += (size_t)snprintf(text + n, KCONN_PEER_TEXT - n, "%s%x", i ? ":" : "",
-                              (unsigned)ip[i] << 8 | ip[i + 1]);
+    c->due = to;
+    if (to) {
+        TAILQ_INSERT_TAIL(to, c, due_link);
     }
 }
 
 static void mark_due(struct kbroker *b, struct kconn *c)
 {
     if (!c->due) {
-        c->due = true;
-        TAILQ_INSERT_TAIL(&b->conns.due, c, due_link);
+        set_due(c, c->is_greedy ? &b->conns.greedy : &b->conns.due);
     }
 }
 
 // The requests that hold the memory may wait for others, as producers do for the fetches of
-// followers. So a connection without requests is still read, and a request that has its memory.
-static bool lacks_memory(const struct kconns *cs, const struct kconn *c)
+// followers. So a connection without requests is still read.
+static bool lacks_memory(const struct kbroker *b, const struct kconn *c)
 {
-    return cs->full && c->queued && !c->in.reserved;
+    size_t max = kauth_is_in(b, c) ? KLIMIT_CONN_REQUEST_BYTES : KBUDGET_SMALL;
+    return c->queued && (b->conns.budget.requests_full || (c->held > max && c->next));
 }
 
-void kconn_update_pause(struct kbroker *b, struct kconn *c)
+static void set_paused(struct kbroker *b, struct kconn *c, bool pause)
 {
-    bool pause = !b->ready || lacks_memory(&b->conns, c) || c->queued >= QUEUED_MAX ||
-                 c->unsent > UNSENT_MAX || c->in.waits || c->throttle.timer.place;
     if (pause != c->paused && !c->closing) {
         c->paused = pause;
         b->env->ops->pause(b->env, c->id, pause);
     }
+}
+
+void kconn_update_pause(struct kbroker *b, struct kconn *c)
+{
+    set_paused(b, c,
+               !b->ready || lacks_memory(b, c) || c->queued >= KLIMIT_CONN_REQUESTS ||
+                   c->unsent > KLIMIT_CONN_UNSENT_BYTES || c->in.waits || c->throttle.timer.place);
 }
 
 // ---- life
@@ -82,16 +86,17 @@ void kconn_on_accept(struct kbroker *b, const struct env_event *ev, uint32_t lis
     mem_grow((void **)&cs->at, &cs->at_cap, ev->conn + 1, sizeof(struct kconn *));
     memset(cs->at + before, 0, (cs->at_cap - before) * sizeof(struct kconn *));
     struct kconn *c = mem_zalloc(sizeof(*c));
-    *c = (struct kconn){
-        .id = ev->conn, .listener = listener, .peer = ev->accept.peer, .heard = ev->now};
+    *c = (struct kconn){.id = ev->conn,
+                        .listener = listener,
+                        .serial = ++cs->serials,
+                        .peer = ev->accept.peer,
+                        .heard = ev->now};
+    kaddress_fmt(&c->peer, c->ip);
     TAILQ_INIT(&c->queue);
     cs->at[c->id] = c;
     cs->n++;
     b->env->ops->watch(b->env, c->id, true, 0);
-    if ((int64_t)cs->n > b->set->connections_max || b->stopping) {
-        log_some(&b->env->log, LOG_WARN, LOG_ONE, 0,
-                 "closed a new connection: there are max.connections=%lld already",
-                 (long long)b->set->connections_max);
+    if (b->stopping || !kadmission_admit(b, c)) {
         kconn_close(b, c);
         return;
     }
@@ -101,21 +106,26 @@ void kconn_on_accept(struct kbroker *b, const struct env_event *ev, uint32_t lis
     kconn_update_pause(b, c);
 }
 
-static void release(struct kbroker *b, struct kconn *c, struct krequest *r)
+static void release(struct kconn *c, struct krequest *r)
 {
     TAILQ_REMOVE(&c->queue, r, link);
     c->queued--;
-    c->held -= r->frame.n;
-    b->conns.held -= r->frame.n;
+    c->held -= r->held;
 }
 
 // A request that a handler works on stays with it, without a connection, until it is answered.
-static void drop_requests(struct kbroker *b, struct kconn *c)
+static void drop_requests(struct kbroker *b, struct kconn *c, bool keeps_produce)
 {
-    struct krequest *r;
-    while ((r = TAILQ_FIRST(&c->queue))) {
-        release(b, c, r);
+    c->next = NULL;
+    for (struct krequest *r = TAILQ_FIRST(&c->queue), *next; r; r = next) {
+        next = TAILQ_NEXT(r, link);
+        if (keeps_produce && r->head.key == KAPI_produce) {
+            c->next = !c->next && r->state == KREQUEST_QUEUED ? r : c->next;
+            continue;
+        }
+        release(c, r);
         r->conn = NULL;
+        c->begun -= r->state == KREQUEST_BEGUN;
         if (r->state != KREQUEST_BEGUN) {
             krequest_free(b, &r);
         } else if (r->fetch) {
@@ -124,7 +134,6 @@ static void drop_requests(struct kbroker *b, struct kconn *c)
             kgroups_on_gone(b, r);
         }
     }
-    c->begun = 0;
 }
 
 void kconn_close(struct kbroker *b, struct kconn *c)
@@ -140,29 +149,43 @@ void kconn_close(struct kbroker *b, struct kconn *c)
 static void set_unsent(struct kbroker *b, struct kconn *c, size_t unsent)
 {
     c->unsent = unsent;
+    if (unsent == 0) {
+        kbudget_on_sent(b, c, 0);
+    }
     while (unsent == 0 && c->files_n) {
         kreads_close(&b->store.reads, &c->files[--c->files_n]);
     }
 }
 
+static void free_conn(struct kbroker *b, struct kconn *c)
+{
+    drop_requests(b, c, false);
+    set_due(c, NULL);
+    b->conns.n--;
+    buf_fini(&c->out);
+    kauth_fini(&c->auth);
+    kthrottle_drop(b, c);
+    mem_free(c->files);
+    mem_free(c);
+}
+
 void kconn_on_closed(struct kbroker *b, uint32_t id)
 {
     struct kconn *c = kconn_at(b, id);
-    c->closing = true; // env knows it no longer
-    drop_requests(b, c);
-    if (c->due) {
-        TAILQ_REMOVE(&b->conns.due, c, due_link);
-    }
+    bool by_client = !c->closing;
+    c->closing = c->is_gone = true;
     b->conns.at[id] = NULL;
-    b->conns.n--;
+    drop_requests(b, c, by_client && kauth_is_in(b, c));
     kintake_drop(b, c);
-    buf_fini(&c->out);
     kauth_on_closed(b, c);
-    kthrottle_drop(b, c);
+    kadmission_on_closed(b, c);
     ksessions_drop(b, c);
     set_unsent(b, c, 0);
-    mem_free(c->files);
-    mem_free(c);
+    if (c->next) {
+        mark_due(b, c);
+    } else {
+        free_conn(b, c);
+    }
 }
 
 // ---- requests and answers
@@ -173,14 +196,15 @@ void kconn_on_request(struct kbroker *b, struct kconn *c, struct krequest *r)
     r->came = b->env->now;
     TAILQ_INSERT_TAIL(&c->queue, r, link);
     c->queued++;
-    c->held += r->frame.n;
-    b->conns.held += r->frame.n;
+    c->next = c->next ? c->next : r;
+    kbudget_hold(b, r, sizeof(*r) + r->frame.n);
     mark_due(b, c);
 }
 
 static bool may_begin(const struct kconn *c, const struct krequest *r)
 {
-    if (c->unsent > UNSENT_MAX || c->closing || c->throttle.timer.place || c->auth.checking) {
+    if (!c->is_gone && (c->unsent > KLIMIT_CONN_UNSENT_BYTES || c->closing ||
+                        c->throttle.timer.place || c->auth.checking)) {
         return false;
     }
     const struct krequest *before = TAILQ_PREV(r, krequests, link);
@@ -190,9 +214,16 @@ static bool may_begin(const struct kconn *c, const struct krequest *r)
 
 static void send_out(struct kbroker *b, struct kconn *c, struct buf *out)
 {
-    if (out->n) {
+    size_t n = out->n;
+    if (n && !c->closing) {
         set_unsent(b, c, b->env->ops->send(b->env, c->id, out));
+        kbudget_on_sent(b, c, n);
     }
+}
+
+bool kconn_sends_files(const struct kbroker *b, const struct kconn *c)
+{
+    return !b->set->listeners[c->listener].tls.is_on;
 }
 
 static void put_files(struct kbroker *b, struct kconn *c, struct krequest *r)
@@ -205,8 +236,10 @@ static void put_files(struct kbroker *b, struct kconn *c, struct krequest *r)
         buf_put(&c->out, r->out.p + from, f->at - from);
         from = f->at;
         c->files[c->files_n++] = range;
+        size_t in_memory = c->out.n + (kconn_sends_files(b, c) ? 0 : range.n);
         set_unsent(b, c,
                    b->env->ops->send_file(b->env, c->id, &c->out, range.fd, range.at, range.n));
+        kbudget_on_sent(b, c, in_memory);
     }
     buf_put(&c->out, r->out.p + from, r->out.n - from);
     r->files_n = 0;
@@ -222,86 +255,150 @@ static void put_out(struct kbroker *b, struct kconn *c, struct buf *out)
     send_out(b, c, out);
 }
 
+static void put_split(struct kbroker *b, struct kconn *c, struct krequest *r)
+{
+    buf_put(&c->out, r->out.p, r->split->at);
+    put_out(b, c, &r->split->elements);
+    buf_put(&c->out, r->out.p + r->split->at, r->out.n - r->split->at);
+}
+
 // Sends the answers at the head of the queue.
 static void flush(struct kbroker *b, struct kconn *c)
 {
     struct krequest *r;
     while ((r = TAILQ_FIRST(&c->queue)) && r->state == KREQUEST_ANSWERED) {
-        release(b, c, r);
+        release(c, r);
         if (!c->closing && r->files_n) {
             put_files(b, c, r);
+        } else if (!c->closing && r->split) {
+            put_split(b, c, r);
         } else if (!c->closing) {
             put_out(b, c, &r->out);
         }
         krequest_free(b, &r);
+        if (c->out.n >= GATHER_MAX) {
+            send_out(b, c, &c->out);
+        }
     }
 }
 
-void kconn_on_answer(struct kbroker *b, struct kconn *c, struct krequest *r)
+void kconn_refuse(struct kbroker *b, struct kconn *c, const char *fmt, ...)
 {
-    (void)r;
+    char why[256];
+    va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(why, sizeof(why), fmt, ap);
+    va_end(ap);
+    if (!c->closing) {
+        log_some(&b->env->log, LOG_WARN, LOG_MANY, hash_bytes(0, slice_str(c->ip)),
+                 "closed the connection of %s: %s", c->ip, why);
+        send_out(b, c, &c->out);
+        kconn_close(b, c);
+    }
+}
+
+void kconn_on_answer(struct kbroker *b, struct kconn *c)
+{
     must(c->begun > 0);
     c->begun--;
     mark_due(b, c);
 }
 
-// Only a quota wants to know how long a handler takes.
-static void serve(struct kbroker *b, struct krequest *r)
+void kconn_on_part(struct kbroker *b, struct kconn *c, struct krequest *r)
 {
-    if (!kaccess_begin(b, r)) {
-        return;
-    }
-    if (!b->throttle.quotas_n[KQUOTA_REQUESTS]) {
-        r->route->serve(b, r);
-        return;
-    }
-    struct mono begin = b->env->ops->clock(b->env);
-    r->route->serve(b, r);
-    kthrottle_on_work(b, r, (double)(b->env->ops->clock(b->env).ns - begin.ns) / 1e6);
+    r->state = KREQUEST_QUEUED;
+    c->next = r;
+    kconn_on_answer(b, c);
 }
 
-static void run(struct kbroker *b, struct kconn *c)
+// ---- turns
+
+// Serves the next request, which stays in the queue even if it is answered at once. Returns the
+// time when its handler has returned.
+static struct mono serve(struct kbroker *b, struct kconn *c, struct mono now)
 {
-    struct krequest *r;
+    struct krequest *r = c->next;
+    c->next = TAILQ_NEXT(r, link);
+    r->state = KREQUEST_BEGUN;
+    c->begun++;
+    krequest_serve(b, r);
+    struct mono end = b->env->ops->clock(b->env);
+    kthrottle_on_work(b, r, (double)(end.ns - now.ns) / 1e6);
+    return end;
+}
+
+// Gives a connection its share of the turn. Returns the time at its end.
+static struct mono run(struct kbroker *b, struct kconn *c, struct mono now)
+{
+    int64_t end_ns = now.ns + (int64_t)KLIMIT_CONN_TURN_US * 1000;
     flush(b, c);
-    TAILQ_FOREACH (r, &c->queue, link) {
-        if (r->state != KREQUEST_QUEUED) {
-            continue;
-        }
-        if (!may_begin(c, r)) {
-            break;
-        }
-        if (!kauth_allows(b, c, r)) {
+    while (c->next && may_begin(c, c->next) && now.ns < end_ns) {
+        if (kauth_allows(b, c, c->next)) {
+            now = serve(b, c, now);
+            flush(b, c);
+        } else {
             send_out(b, c, &c->out); // answers to what came before it
             kconn_close(b, c);
-            break;
+            c->next = NULL;
         }
-        r->state = KREQUEST_BEGUN;
-        c->begun++;
-        serve(b, r); // it stays in the queue, even if it is answered at once
     }
-    flush(b, c);
     send_out(b, c, &c->out);
     if (c->auth.state == KAUTH_OVER && !c->begun) {
         kconn_close(b, c); // after the answer that says so
     }
+    now = b->env->ops->clock(b->env);
+    c->is_greedy = now.ns >= end_ns;
+    set_due(c, c->next && may_begin(c, c->next) ? &b->conns.greedy : NULL);
     kconn_update_pause(b, c);
+    if (c->is_gone && !c->due) {
+        free_conn(b, c);
+    }
+    return now;
+}
+
+// One greedy connection gets in line with the others in each turn, so that none starves.
+static void begin_turn(struct kbroker *b, struct mono now)
+{
+    struct kconns *cs = &b->conns;
+    cs->turn_of = b->env->now;
+    cs->turn_end.ns = now.ns + (int64_t)KLIMIT_TURN_US * 1000;
+    if (!TAILQ_EMPTY(&cs->greedy)) {
+        set_due(TAILQ_FIRST(&cs->greedy), &cs->due);
+    }
+}
+
+// A connection is not read while its requests wait for a turn. Otherwise its queue could grow, or
+// its end could overtake requests that need no response.
+static void pause_waiting(struct kbroker *b, const struct kconn_list *list)
+{
+    struct kconn *c;
+    TAILQ_FOREACH (c, list, due_link) {
+        set_paused(b, c, c->paused || c->next);
+    }
+}
+
+static struct kconn *next_due(const struct kconns *cs)
+{
+    return TAILQ_EMPTY(&cs->due) ? TAILQ_FIRST(&cs->greedy) : TAILQ_FIRST(&cs->due);
 }
 
 void kconns_run(struct kbroker *b)
 {
     struct kconns *cs = &b->conns;
-    struct kconn *c;
-    while (b->ready && (c = TAILQ_FIRST(&cs->due))) {
-        TAILQ_REMOVE(&cs->due, c, due_link);
-        c->due = false;
-        run(b, c);
+    if (b->ready && next_due(cs)) {
+        struct mono now = b->env->ops->clock(b->env);
+        if (cs->turn_of.ns != b->env->now.ns) {
+            begin_turn(b, now);
+        }
+        while (next_due(cs) && now.ns < cs->turn_end.ns) {
+            now = run(b, next_due(cs), now);
+        }
     }
-    bool full = cs->held > HELD_MAX;
-    if (full != cs->full) {
-        cs->full = full;
-        kintake_serve_waiting(b);
-        kconns_resume(b);
+    kbudget_check(b);
+    if (b->ready && next_due(cs)) {
+        pause_waiting(b, &cs->due);
+        pause_waiting(b, &cs->greedy);
+        ktimers_set(&b->timers, &cs->next_turn, b->env->now);
     }
 }
 

@@ -7,7 +7,7 @@
 
 #define DEFAULTS "<default>" // instead of a name
 
-static const struct slice of_acls = SLICE_LIT("acls/"), of_prefixed = SLICE_LIT("acls/prefixed/");
+static const struct slice of_acls = SLICE_LIT("acls/");
 
 void kentities_init(struct kentities *es, uint64_t seed)
 {
@@ -76,7 +76,7 @@ void kentities_on_news(struct kbroker *b, struct kcluster_news *n)
     struct kentity *e = (struct kentity *)knames_get(&es->table, n->topic->name);
     if (e) {
         kthrottle_on_entity(b, e, false);
-        b->acl_prefixes -= slice_has_prefix(e->is->name, of_prefixed);
+        kauthorizer_on_entity(b, e, false);
         knames_del(&es->table, &e->name);
         free_entity(e);
     }
@@ -87,7 +87,7 @@ void kentities_on_news(struct kbroker *b, struct kcluster_news *n)
         *e = (struct kentity){.name.name = n->topic->name, .told = n, .is = n->topic};
         knames_put(&es->table, &e->name);
         kthrottle_on_entity(b, e, true);
-        b->acl_prefixes += slice_has_prefix(e->is->name, of_prefixed);
+        kauthorizer_on_entity(b, e, true);
         if (slice_has_prefix(e->is->name, of_acls)) {
             read_acls(b, e);
         }
@@ -96,6 +96,7 @@ void kentities_on_news(struct kbroker *b, struct kcluster_news *n)
     }
     if (of_broker) {
         kbroker_config_on_news(b);
+        kadmission_configure(b);
     }
 }
 

@@ -5,9 +5,6 @@
 #include "broker/server/server.h"
 
 enum {
-    // Of records in one answer, whatever the client allows: it asks again at once. Records that are
-    // not sent from their file stay in memory until the client has read them.
-    ROOM_MAX = 8 * 1024 * 1024,
     // Partitions of a session that one fetch reads. The others are the first ones of the next.
     READS_MAX = 1024,
     HOLD_MIN_MS = 2
@@ -123,13 +120,27 @@ static int64_t hold_ms(const struct kbroker *b)
 
 // ---- reading
 
+// Whether the budget has room for those of the records that would be in memory until they are sent.
+static bool has_memory(const struct kbroker *b, const struct ktask *t)
+{
+    const struct krequest *r = t->request;
+    bool copies_files = r->conn && !kconn_sends_files(b, r->conn);
+    size_t bytes = t->data.n;
+    for (int32_t i = 0; copies_files && i < t->work_n; i++) {
+        bytes += t->work[i].read.range.file ? t->work[i].read.n : 0;
+    }
+    return kfetch_is_of_follower(r) || kbudget_admits_records(b, bytes);
+}
+
 static void on_read(struct kbroker *b, struct ktask *t)
 {
     struct kfetch *f = t->request->fetch;
+    bool may_send = has_memory(b, t);
     int64_t bytes = 0;
     for (int32_t i = 0; i < t->work_n; i++) {
-        const struct kwork *w = &t->work[i];
+        struct kwork *w = &t->work[i];
         kpartition_saw(b, w->partition, w, 0);
+        w->read.n = may_send ? w->read.n : 0;
         bytes += (int64_t)w->read.n;
         f->last |= w->error != KERR_NONE;
     }
@@ -182,12 +193,24 @@ static void throttle(struct kbroker *b, struct kfetch *f, struct kslot *x)
     }
 }
 
+// A request without a cached session can name a partition many times. The slots of one request are
+// attached one after the other.
+static bool is_repeated(const struct kslot *x)
+{
+    const struct kslot *before = x->partition ? TAILQ_PREV(x, kslots, partition_link) : NULL;
+    return before && before->session == x->session;
+}
+
 static void run(struct kbroker *b, struct kfetch *f)
 {
     struct kslot *x;
     int32_t n = 0;
     TAILQ_FOREACH (x, &f->session->dirty, dirty_link) {
         kslot_examine(b, x);
+        if (is_repeated(x)) {
+            x->found.has_records = false;
+            f->last = true;
+        }
         if (x->found.has_records && kslot_is_throttled(x)) {
             throttle(b, f, x);
         }
@@ -227,6 +250,12 @@ bool kfetches_are_due(const struct kbroker *b)
 
 // ---- the request
 
+bool kfetch_is_of_follower(const struct krequest *r)
+{
+    const struct fetch_request *q = r->msg;
+    return r->head.key == KAPI_fetch && (q->replica_id >= 0 || q->replica_state.replica_id >= 0);
+}
+
 void kserve_fetch(struct kbroker *b, struct krequest *r)
 {
     const struct fetch_request *q = r->msg;
@@ -247,6 +276,6 @@ void kserve_fetch(struct kbroker *b, struct krequest *r)
                          .deadline = mono_add_ms(b->env->now, q->max_wait_ms),
                          .min_bytes = q->min_bytes,
                          .last = q->max_wait_ms <= 0 || q->min_bytes <= 0 || is_empty};
-    f->room = room > ROOM_MAX ? ROOM_MAX : room > 0 ? (size_t)room : 0;
+    f->room = room > KLIMIT_FETCH_BYTES ? KLIMIT_FETCH_BYTES : room > 0 ? (size_t)room : 0;
     TAILQ_INSERT_TAIL(&b->fetches.due, f, link);
 }

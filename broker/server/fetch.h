@@ -46,6 +46,8 @@ void kfetches_on_stop(struct kbroker *b, struct kpartition *p);
 // This broker has begun an epoch as the leader of a partition with followers.
 void kfetches_on_epoch(struct kbroker *b);
 
+// Whether a request, which may be of any kind, is a Fetch that names a replica.
+bool kfetch_is_of_follower(const struct krequest *r);
 void kfetch_on_timer(struct kbroker *b, struct krequest *r);
 // The connection of the request is closed.
 void kfetch_drop(struct kbroker *b, struct krequest *r);

@@ -8,9 +8,8 @@
 
 enum {
     VERSION_TOPIC_IDS = 13,
-    EPOCH_FIRST = 0,               // asks for a new session; a lower one asks for none
-    BYTES_MAX = 128 * 1024 * 1024, // of all cached slots: about half a million
-    STALE_MS = 120000,             // a session that is unused for so long makes room for any other
+    EPOCH_FIRST = 0,   // asks for a new session; a lower one asks for none
+    STALE_MS = 120000, // a session that is unused for so long makes room for any other
     INDEX_BYTES = 4,
     KEY_MAX = INDEX_BYTES + PLOG_TOPIC_MAX
 };
@@ -136,7 +135,7 @@ void ksessions_drop(struct kbroker *b, struct kconn *c)
 static bool fits(const struct kbroker *b, const struct ksession *s, size_t bytes)
 {
     const struct ksessions *all = &b->fetches.sessions;
-    return all->bytes + bytes <= BYTES_MAX &&
+    return all->bytes + bytes <= KLIMIT_FETCH_SESSIONS_BYTES &&
            (s->conn || (int64_t)all->n < b->set->fetch_sessions_max);
 }
 
@@ -145,7 +144,7 @@ static bool fits(const struct kbroker *b, const struct ksession *s, size_t bytes
 static bool make_room(struct kbroker *b, const struct ksession *s, size_t bytes)
 {
     struct ksessions *all = &b->fetches.sessions;
-    if (bytes > BYTES_MAX - s->bytes) {
+    if (bytes > KLIMIT_FETCH_SESSIONS_BYTES - s->bytes) {
         return false;
     }
     for (struct ksession *old = TAILQ_FIRST(&all->cached), *next; old && !fits(b, s, bytes);

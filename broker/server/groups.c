@@ -19,14 +19,12 @@ struct kgroup_asked {
 static void serve(struct kbroker *b, struct krequest *r, const int16_t *refused)
 {
     struct kgroup_asked *q = arena_zalloc(&r->mem, sizeof(*q));
-    char host[KCONN_PEER_TEXT];
-    kconn_fmt_ip(r->conn, host);
     q->request = r;
     q->is = (struct kgroup_request){
         .key = r->head.key,
         .version = r->head.version,
         .client_id = r->head.client,
-        .client_host = arena_copy(&r->mem, slice_str(host)),
+        .client_host = arena_copy(&r->mem, slice_str(r->conn->ip)),
         .msg = r->msg,
         .refused = refused,
     };

@@ -1,20 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/intake.h"
 
-#include <stdio.h>
-
-#include "base/hash.h"
-#include "base/log_rate.h"
 #include "base/mem.h"
 #include "broker/server/server.h"
 
 enum {
-    HEADER_MIN = 8,                   // key, version, correlation id
-    BEFORE_LOGIN_MAX = 512 * 1024,    // sasl.server.max.receive.size
-    EARLY_MAX = 128 * 1024,           // without the budget: enough for the usual batches
-    RESERVED_MAX = 128 * 1024 * 1024, // the budget; a larger request comes in alone
-    SLOW_MS = 5000,                   // for a request that holds a part of it, while others wait
-    CHECK_MS = 1000,
+    HEADER_MIN = 8,                // key, version, correlation id
+    EARLY_BYTES = 128 * 1024,      // enough for the usual batches
+    EARLY_LOGIN_BYTES = 16 * 1024, // enough for the usual tokens
+    STEP_MIN = 32 * 1024,          // by which a frame grows
+    CHECK_MS = 250,
     OFFER_MIN = 8 * 1024,    // fewer bytes are copied
     OFFER_MAX = 1024 * 1024, // so that a slow connection does not look idle
     SPARE_MIN = 4 * 1024,
@@ -23,13 +18,18 @@ enum {
 
 void kintake_init(struct kintake *in)
 {
-    *in = (struct kintake){0};
-    TAILQ_INIT(&in->waiting);
+    *in = (struct kintake){
+        .pool = {.early = EARLY_BYTES, .max = KLIMIT_RECEIVING_BYTES},
+        .login_pool = {.early = EARLY_LOGIN_BYTES, .max = KLIMIT_RECEIVING_LOGIN_BYTES},
+        .timer.kind = KTIMER_INTAKE};
+    TAILQ_INIT(&in->pool.waiting);
+    TAILQ_INIT(&in->login_pool.waiting);
 }
 
 void kintake_fini(struct kintake *in)
 {
-    must(in->reserved == 0);
+    must(in->pool.taken == 0);
+    must(in->login_pool.taken == 0);
     while (in->spare_n) {
         buf_fini(&in->spare[--in->spare_n]);
     }
@@ -63,95 +63,120 @@ void kintake_recycle(struct kintake *in, struct buf *frame)
     buf_fini(frame);
 }
 
-// ---- the budget
+// ---- the pools
 
-static bool reserve(struct kbroker *b, struct kconn *c)
+static void resize(struct kbroker *b, struct kconn *c, size_t cap)
 {
-    struct kintake *in = &b->conns.intake;
-    size_t n = c->in.frame_len;
-    if (b->conns.full || (in->reserved && in->reserved + n > RESERVED_MAX)) {
+    struct kincoming *in = &c->in;
+    in->since = in->taken ? in->since : b->env->now;
+    in->pool->taken += cap - in->frame.cap;
+    in->taken += cap - in->frame.cap;
+    in->frame.p = mem_realloc(in->frame.p, cap);
+    in->frame.cap = cap;
+}
+
+// Gives a frame more memory. False: there is none at present.
+static bool grow(struct kbroker *b, struct kconn *c)
+{
+    const struct kpool *pool = c->in.pool;
+    size_t cap = c->in.frame.cap, missing = c->in.frame_len - cap;
+    size_t step = cap / 4 > STEP_MIN ? cap / 4 : STEP_MIN;
+    if (missing < step || pool->taken + missing <= pool->max / 2) {
+        step = missing;
+    }
+    if (b->conns.budget.requests_full || (pool->finisher != c && pool->taken + step > pool->max)) {
         return false;
     }
-    in->reserved += n;
-    c->in.reserved = n;
-    c->in.since = b->env->now;
-    c->in.frame.p = mem_realloc(c->in.frame.p, n);
-    c->in.frame.cap = n;
+    resize(b, c, cap + step);
     return true;
 }
 
 static void set_timer(struct kbroker *b)
 {
-    struct ktimer *t = &b->conns.intake.timer;
-    if (!t->place) {
-        t->kind = KTIMER_INTAKE;
-        ktimers_set(&b->timers, t, mono_add_ms(b->env->now, CHECK_MS));
+    if (!b->conns.intake.timer.place) {
+        ktimers_set(&b->timers, &b->conns.intake.timer, mono_add_ms(b->env->now, CHECK_MS));
     }
 }
 
-static void wait(struct kbroker *b, struct kconn *c)
+static void set_waits(struct kbroker *b, struct kconn *c, bool waits)
 {
-    c->in.waits = true;
-    c->in.since = b->env->now;
-    TAILQ_INSERT_TAIL(&b->conns.intake.waiting, c, in.waits_link);
+    if (waits == c->in.waits) {
+        return;
+    }
+    c->in.waits = waits;
+    if (waits) {
+        TAILQ_INSERT_TAIL(&c->in.pool->waiting, c, in.waits_link);
+        set_timer(b);
+    } else {
+        TAILQ_REMOVE(&c->in.pool->waiting, c, in.waits_link);
+        c->in.since = b->env->now;
+    }
     kconn_update_pause(b, c);
-    set_timer(b);
-}
-
-static void stop_waiting(struct kbroker *b, struct kconn *c)
-{
-    if (c->in.waits) {
-        c->in.waits = false;
-        TAILQ_REMOVE(&b->conns.intake.waiting, c, in.waits_link);
-        kconn_update_pause(b, c);
-    }
 }
 
 static void offer(struct kbroker *b, struct kconn *c);
 
-static bool is_slow(const struct kbroker *b, const struct kconn *c)
+static void resume(struct kbroker *b, struct kconn *c)
 {
-    return mono_diff_ms(b->env->now, c->in.since) >= SLOW_MS;
+    if (grow(b, c)) {
+        set_waits(b, c, false);
+        offer(b, c);
+    }
 }
 
-// Serves those that wait, oldest first. A smaller request overtakes a larger one for which there is
-// not enough, or a few slow clients could hold up everybody.
+static size_t missing_of(const struct kconn *c)
+{
+    return c->in.frame_len - c->in.frame.n;
+}
+
+// If unfinished requests have taken all memory, the one that is nearest to its end is finished.
+static void choose_finisher(struct kbroker *b, struct kpool *pool)
+{
+    if (pool->finisher || TAILQ_EMPTY(&pool->waiting)) {
+        return;
+    }
+    struct kconn *c, *best = TAILQ_FIRST(&pool->waiting);
+    TAILQ_FOREACH (c, &pool->waiting, in.waits_link) {
+        best = missing_of(c) < missing_of(best) ? c : best;
+    }
+    pool->finisher = best;
+    resume(b, best);
+}
+
+static void serve_waiting(struct kbroker *b, struct kpool *pool)
+{
+    for (struct kconn *c = TAILQ_FIRST(&pool->waiting), *next; c; c = next) {
+        next = TAILQ_NEXT(c, in.waits_link);
+        resume(b, c);
+    }
+    choose_finisher(b, pool);
+}
+
 void kintake_serve_waiting(struct kbroker *b)
 {
-    struct kconn *c = TAILQ_FIRST(&b->conns.intake.waiting), *next;
-    for (; c; c = next) {
-        next = TAILQ_NEXT(c, in.waits_link);
-        if (reserve(b, c)) {
-            stop_waiting(b, c);
-            offer(b, c);
-        }
-    }
+    serve_waiting(b, &b->conns.intake.pool);
+    serve_waiting(b, &b->conns.intake.login_pool);
 }
 
 static void release(struct kbroker *b, struct kconn *c)
 {
-    b->conns.intake.reserved -= c->in.reserved;
-    c->in.reserved = 0;
-    kintake_serve_waiting(b);
+    struct kpool *pool = c->in.pool;
+    if (c->in.taken || (pool && pool->finisher == c)) {
+        pool->taken -= c->in.taken;
+        pool->finisher = pool->finisher == c ? NULL : pool->finisher;
+        c->in.taken = 0;
+        serve_waiting(b, pool);
+    }
 }
 
 void kintake_drop(struct kbroker *b, struct kconn *c)
 {
-    stop_waiting(b, c);
+    set_waits(b, c, false);
     buf_fini(&c->in.frame);
     release(b, c);
 }
 
 // ---- frames
-
-static void refuse(struct kbroker *b, struct kconn *c, const char *why)
-{
-    char peer[KCONN_PEER_TEXT];
-    kconn_fmt_ip(c, peer);
-    log_some(&b->env->log, LOG_WARN, LOG_MANY, hash_bytes(0, slice_of(c->peer.ip, 16)),
-             "closed the connection of %s: %s", peer, why);
-    kconn_close(b, c);
-}
 
 // Recognises other protocols by their first four bytes. NULL: unknown.
 static const char *foreign(const uint8_t *p)
@@ -172,23 +197,27 @@ static bool begin_frame(struct kbroker *b, struct kconn *c)
 {
     int64_t len = (int32_t)be32_get(c->in.head);
     bool is_in = kauth_is_in(b, c);
-    if (len < 0 || len > b->set->request_max || (!is_in && len > BEFORE_LOGIN_MAX)) {
-        const char *what = foreign(c->in.head);
-        char text[128];
-        what = !what && !is_in && len >= 0 ? "it sends a large request before it has authenticated"
-                                           : what;
-        snprintf(text, sizeof(text), "a request of %lld bytes; socket.request.max.bytes is %lld",
-                 (long long)len, (long long)b->set->request_max);
-        refuse(b, c, what ? what : text);
-        return false;
+    const char *what = foreign(c->in.head);
+    if (!is_in && len > KLIMIT_LOGIN_REQUEST_BYTES) {
+        kconn_refuse(b, c, "%s",
+                     what ? what
+                          : "it sends a large request before it has authenticated (" KLIMIT_NAME(
+                                LOGIN_REQUEST_BYTES) ")");
+    } else if (len > b->set->request_max && what) {
+        kconn_refuse(b, c, "%s", what);
+    } else if (len < 0 || len > b->set->request_max) {
+        kconn_refuse(b, c, "a request of %lld bytes; socket.request.max.bytes is %lld",
+                     (long long)len, (long long)b->set->request_max);
+    } else if (len < HEADER_MIN && !c->auth.raw) {
+        kconn_refuse(b, c, "it sends something else than Kafka's requests");
+    } else {
+        struct kintake *in = &b->conns.intake;
+        c->in.frame_len = (size_t)len;
+        c->in.pool = is_in ? &in->pool : &in->login_pool;
+        take_memory(in, &c->in.frame,
+                    c->in.frame_len < c->in.pool->early ? c->in.frame_len : c->in.pool->early);
     }
-    if (len < HEADER_MIN && !c->auth.raw) {
-        refuse(b, c, "it sends something else than Kafka's requests");
-        return false;
-    }
-    c->in.frame_len = (size_t)len;
-    take_memory(&b->conns.intake, &c->in.frame, (size_t)(len < EARLY_MAX ? len : EARLY_MAX));
-    return true;
+    return !c->closing;
 }
 
 static void end_frame(struct kbroker *b, struct kconn *c)
@@ -206,8 +235,7 @@ static void end_frame(struct kbroker *b, struct kconn *c)
         kconn_on_request(b, c, r);
         release(b, c);
     } else {
-        buf_put_u8(&why, 0);
-        refuse(b, c, (const char *)why.p);
+        kconn_refuse(b, c, "%.*s", SLICE_ARG(buf_slice(&why)));
     }
     buf_fini(&why);
 }
@@ -227,26 +255,28 @@ static void offer(struct kbroker *b, struct kconn *c)
 // A frame has come in up to here.
 static void go_on(struct kbroker *b, struct kconn *c)
 {
-    bool may_read = c->in.frame.n < EARLY_MAX || c->in.reserved;
-    if (may_read || (TAILQ_EMPTY(&b->conns.intake.waiting) && reserve(b, c))) {
+    if (c->in.frame.n < c->in.frame.cap || grow(b, c)) {
         offer(b, c);
     } else {
-        wait(b, c);
-        kintake_serve_waiting(b);
+        set_waits(b, c, true);
+        choose_finisher(b, c->in.pool);
     }
 }
 
 // Returns how many bytes it has taken.
-static size_t take(struct kconn *c, struct slice data)
+static size_t take(struct kbroker *b, struct kconn *c, struct slice data)
 {
     struct buf *f = &c->in.frame;
     size_t missing = c->in.frame_len - f->n;
     size_t n = data.n < missing ? data.n : missing;
     if (data.p == f->p + f->n) { // read into an offer
         f->n += n;
-    } else {
-        buf_put(f, data.p, n);
+        return n;
     }
+    if (f->n + n > f->cap) { // env has read more than was offered
+        resize(b, c, f->n + n);
+    }
+    buf_put(f, data.p, n);
     return n;
 }
 
@@ -263,7 +293,7 @@ void kintake_on_data(struct kbroker *b, const struct env_event *ev)
                 continue;
             }
         }
-        data = slice_skip(data, take(c, data));
+        data = slice_skip(data, take(b, c, data));
         if (c->in.frame.n == c->in.frame_len) {
             end_frame(b, c);
         } else if (data.n == 0) {
@@ -272,15 +302,34 @@ void kintake_on_data(struct kbroker *b, const struct env_event *ev)
     }
 }
 
+// The limit that a client has exceeded while others wait for its memory. NULL: none.
+static const char *exceeded_by(const struct kbroker *b, const struct kconn *c)
+{
+    const struct kincoming *in = &c->in;
+    if (!in->taken || c->paused || TAILQ_EMPTY(&in->pool->waiting)) {
+        return NULL;
+    }
+    int64_t ms = mono_diff_ms(b->env->now, in->since);
+    int64_t silent_ms = mono_diff_ms(b->env->now, c->heard);
+    if (ms >= KLIMIT_RECEIVE_PAUSE_MS && silent_ms >= KLIMIT_RECEIVE_PAUSE_MS) {
+        return KLIMIT_NAME(RECEIVE_PAUSE_MS);
+    }
+    return ms >= KLIMIT_RECEIVE_MS ? KLIMIT_NAME(RECEIVE_MS) : NULL;
+}
+
 void kintake_on_timer(struct kbroker *b)
 {
-    for (size_t i = 0; i < b->conns.at_cap && !TAILQ_EMPTY(&b->conns.intake.waiting); i++) {
+    const struct kintake *in = &b->conns.intake;
+    for (size_t i = 0; i < b->conns.at_cap && !b->conns.budget.requests_full; i++) {
         struct kconn *c = b->conns.at[i];
-        if (c && c->in.reserved && is_slow(b, c)) {
-            refuse(b, c, "a large request came in slowly, while others waited for its memory");
+        const char *limit = c ? exceeded_by(b, c) : NULL;
+        if (limit) {
+            kconn_refuse(b, c,
+                         "a large request came in slowly, while others waited for its memory (%s)",
+                         limit);
         }
     }
-    if (!TAILQ_EMPTY(&b->conns.intake.waiting)) {
+    if (!TAILQ_EMPTY(&in->pool.waiting) || !TAILQ_EMPTY(&in->login_pool.waiting)) {
         set_timer(b);
     }
 }

@@ -2,12 +2,12 @@
 //
 // struct kintake: requests that are coming in, and their memory.
 //
-// The first bytes of a request go to a buffer that every connection may have. When a large request
-// has filled it, the memory for all of it is taken from a budget before the rest is read. If there
-// is not enough, the connection is not read until there is. So many clients that announce large
-// requests cannot use up the memory, and those that send next to nothing hold none of the budget.
-// While others wait, a request that holds a part of it must come in within seconds. Smaller
-// requests may overtake a larger one that waits.
+// The first bytes of a request go to a buffer that every connection may have. The memory for the
+// rest comes from a pool. While the pool has plenty, a request gets all at once. Otherwise it gets
+// a little more than its client has sent, so announcing a large request costs nothing.
+//
+// When the pool is empty, connections wait, except for one that may finish its request. Meanwhile
+// clients that hold memory must keep sending. Clients that have not logged in have their own pool.
 #pragma once
 
 #include <sys/queue.h>
@@ -24,18 +24,25 @@ struct kincoming {
     size_t head_n;
     size_t frame_len;
     struct buf frame;
-    size_t reserved;   // of the budget
-    bool waits;        // for the budget
-    struct mono since; // it waits, or has reserved
+    struct kpool *pool;
+    size_t taken;      // from the pool
+    bool waits;        // for more
+    struct mono since; // when it first took memory, or last ended a wait
     TAILQ_ENTRY(kconn) waits_link;
 };
 
 enum { KINTAKE_SPARE = 16 };
 
-struct kintake {
-    size_t reserved;
+struct kpool {
+    size_t early; // bytes of a request that need no pool
+    size_t taken, max;
     TAILQ_HEAD(, kconn) waiting; // oldest first
-    struct ktimer timer;         // runs while one waits
+    struct kconn *finisher;      // it may take more than `max`; NULL: none
+};
+
+struct kintake {
+    struct kpool pool, login_pool;
+    struct ktimer timer; // runs while one waits
     struct buf
         spare[KINTAKE_SPARE]; // for the next frames: their pages are in the processor's cache
     size_t spare_n;

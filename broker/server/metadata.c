@@ -252,8 +252,8 @@ void kserve_metadata(struct kbroker *b, struct krequest *r)
         refuse(b, r);
         return;
     }
-    bool made = false;
-    for (int32_t i = 0; !has_ids(q) && i < q->topics_n; i++) {
+    bool made = false, may = creates(b, q) && !has_ids(q);
+    for (int32_t i = 0; may && i < q->topics_n; i++) {
         struct slice name = q->topics[i].name;
         if (!ktopics_get(&b->topics, name) && ktopic_name_is_valid(name) &&
             may_create(b, r, name) && kaccess(b, r, KACL_TOPIC, name, KACL_DESCRIBE)) {

@@ -2,12 +2,11 @@
 //
 // Decodes a frame and finds the handler of its request, and encodes the handler's answer.
 #include "base/mem.h"
-#include "broker/server/conn.h"
 #include "broker/server/server.h"
+#include "broker/server/split.h"
 
-// The arrays of a decoded message take more memory than their bytes, and this bounds it. The
-// largest real requests are fetches of some ten thousand partitions.
-enum { DECODED_MAX = 64 * 1024 * 1024 };
+// About what a handler allocates for one element of a request, the decoded element included.
+enum { ITEM_BYTES = 256 };
 
 static const struct kroute routes[] = {
 #define ROUTE(name, from, to) {KAPI_##name, from, to, kserve_##name},
@@ -47,17 +46,6 @@ static bool take_route(struct krequest *r, struct buf *why)
     return true;
 }
 
-static bool decode(struct krequest *r, struct kin *in, struct buf *why)
-{
-    struct kmsg_form form = kapi_request_form(r->api, r->head.version);
-    r->msg = arena_zalloc(&r->mem, form.type->size);
-    kmsg_decode(in, form, DECODED_MAX, &r->mem, r->msg);
-    if (in->err) {
-        buf_fmt(why, "its request %s, version %d, is malformed", r->api->name, r->head.version);
-    }
-    return !in->err;
-}
-
 struct krequest *krequest_new(struct buf *frame, struct buf *why)
 {
     struct krequest *r = mem_zalloc(sizeof(*r));
@@ -65,9 +53,12 @@ struct krequest *krequest_new(struct buf *frame, struct buf *why)
     *frame = (struct buf){0};
     struct kin in = kin_of(buf_slice(&r->frame));
     kapi_get_header(&in, &r->head);
-    if (in.err) {
+    r->body_at = r->frame.n - kin_left(&in);
+    if (in.err == ERR_LIMIT) {
+        buf_fmt(why, "its request has too many tagged fields (" KLIMIT_NAME(HEADER_TAGS) ")");
+    } else if (in.err) {
         buf_fmt(why, "it sends something else than Kafka's requests");
-    } else if (take_route(r, why) && (r->too_new || decode(r, &in, why))) {
+    } else if (take_route(r, why)) {
         return r;
     }
     krequest_free(NULL, &r);
@@ -82,6 +73,8 @@ void krequest_free(struct kbroker *b, struct krequest **r)
     }
     if (b) { // else it was no request
         kintake_recycle(&b->conns.intake, &(*r)->frame);
+        kbudget_release(b, *r);
+        ksplit_free(b, &(*r)->split);
     }
     buf_fini(&(*r)->frame);
     buf_fini(&(*r)->out);
@@ -101,50 +94,149 @@ static void end(struct kbroker *b, struct krequest *r)
     r->state = KREQUEST_ANSWERED;
     kmetrics_on_answered(b, r);
     if (r->conn) {
-        kconn_on_answer(b, r->conn, r);
+        kconn_on_answer(b, r->conn);
     } else {
         krequest_free(b, &r);
     }
 }
 
-static void encode(struct krequest *r, const void *answer)
+// ---- requests
+
+// Kafka's controller names all partitions of the cluster in one request.
+static bool is_of_controller(struct kbroker *b, const struct krequest *r)
 {
+    int16_t key = r->head.key;
+    return (key == KAPI_leader_and_isr || key == KAPI_update_metadata ||
+            key == KAPI_stop_replica) &&
+           kcalls_has_controller(b) &&
+           kaccess(b, r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CLUSTER_ACTION);
+}
+
+// False: the connection is closed.
+static bool decode(struct kbroker *b, struct krequest *r)
+{
+    static const char *const faults[] = {
+        [KMSG_NO_EXCESS] = "is malformed",
+        [KMSG_STRING_EXCESS] = "has a string that is too long (" KLIMIT_NAME(STRING_BYTES) ")",
+        [KMSG_MEMORY_EXCESS] = "has too many elements (" KLIMIT_NAME(CONTROLLER_ARRAY_BYTES) ")",
+        [KMSG_ITEMS_EXCESS] = "has too many elements (" KLIMIT_NAME(REQUEST_ITEMS) ")",
+        [KMSG_TEXT_EXCESS] = "has too much text (" KLIMIT_NAME(REQUEST_TEXT_BYTES) ")",
+        [KMSG_KEYS_EXCESS] =
+            "has too many elements below long names (" KLIMIT_NAME(REQUEST_KEY_BYTES) ")"};
+    struct kmsg_allowance left = {SIZE_MAX, KLIMIT_REQUEST_ITEMS, KLIMIT_REQUEST_TEXT_BYTES,
+                                  KLIMIT_REQUEST_KEY_BYTES};
+    if (is_of_controller(b, r)) {
+        left.memory = KLIMIT_CONTROLLER_ARRAY_BYTES;
+        left.items = left.key_bytes = SIZE_MAX;
+    }
+    size_t items = left.items;
+    struct kmsg_form form = kapi_request_form(r->api, r->head.version);
+    struct kin in = kin_of(slice_skip(buf_slice(&r->frame), r->body_at));
+    r->msg = arena_zalloc(&r->mem, form.type->size);
+    enum kmsg_excess excess = kmsg_decode_within(&in, form, &left, &r->mem, r->msg);
+    if (in.err) {
+        kconn_refuse(b, r->conn, "its request %s, version %d, %s", r->api->name, r->head.version,
+                     faults[excess]);
+        return false;
+    }
+    kbudget_hold(b, r, (items - left.items) * ITEM_BYTES);
+    r->split = ksplit_new(r);
+    return true;
+}
+
+void krequest_serve(struct kbroker *b, struct krequest *r)
+{
+    bool is_sound = r->msg || r->too_new || decode(b, r);
+    // A producer that expects a response sends its records again on another connection.
+    if (!is_sound || (r->conn->is_gone && ((const struct produce_request *)r->msg)->acks != 0)) {
+        end(b, r);
+        return;
+    }
+    if (r->split) {
+        ksplit_begin_part(r);
+    }
+    if (kaccess_begin(b, r)) {
+        r->route->serve(b, r);
+    }
+}
+
+// ---- responses
+
+static void refuse_too_large(struct kbroker *b, const struct krequest *r)
+{
+    kconn_refuse(b, r->conn, "the response to its request %s is too large (%s)", r->api->name,
+                 KLIMIT_NAME(RESPONSE_BYTES));
+}
+
+// False: it is too large.
+static bool encode(struct krequest *r, const void *answer)
+{
+    // One batch may be larger than any limit, and a consumer must get past it.
+    size_t max = r->head.key == KAPI_fetch ? INT32_MAX : KLIMIT_RESPONSE_BYTES;
     int16_t version = r->too_new ? 0 : r->head.version;
     size_t *gaps = arena_alloc(&r->mem, ((size_t)r->files_n + 1) * sizeof(*gaps));
     buf_put_i32(&r->out, 0);
     kapi_put_response_header(&r->out, r->api, version, r->head.correlation);
-    kmsg_encode_with_gaps(&r->out, kapi_response_form(r->api, version), answer, gaps);
+    if (!kmsg_encode_with_gaps(&r->out, kapi_response_form(r->api, version), answer, max, gaps)) {
+        return false;
+    }
     size_t n = r->out.n - 4;
+    if (r->split && r->split->elements.n) {
+        r->split->at = gaps[0];
+        n += r->split->elements.n;
+    }
     for (int32_t i = 0; i < r->files_n; i++) {
         r->files[i].at = gaps[i];
         n += r->files[i].range.n;
     }
     be32_put(r->out.p, (uint32_t)n);
+    return true;
 }
 
 // Nearly every answer says how long the client has to wait.
 static void put_wait(const struct krequest *r, const void *answer, int32_t ms)
 {
     const struct kmsg_struct *type = kapi_response_form(r->api, r->head.version).type;
-    for (const struct kmsg_field *f = type->fields(); f->name; f++) {
-        if (strcmp(f->name, "throttle_time_ms") == 0) {
-            memcpy((uint8_t *)(uintptr_t)answer + f->at, &ms, sizeof(ms));
-        }
+    const struct kmsg_field *f = kmsg_field(type, "throttle_time_ms");
+    if (f) {
+        memcpy((uint8_t *)(uintptr_t)answer + f->at, &ms, sizeof(ms));
     }
+}
+
+static void respond(struct kbroker *b, struct krequest *r, const void *answer)
+{
+    if (!encode(r, answer)) {
+        refuse_too_large(b, r);
+        return;
+    }
+    int32_t wait_ms = kthrottle_on_answer(b, r);
+    if (wait_ms && !r->too_new) {
+        put_wait(r, answer, wait_ms);
+        buf_clear(&r->out);
+        encode(r, answer);
+    }
+    kbudget_admit_response(b, r, r->out.n);
 }
 
 void krequest_answer(struct kbroker *b, struct krequest *r, const void *answer)
 {
-    if (r->conn) {
-        kaccess_end(b, r, (void *)(uintptr_t)answer);
-        kmetrics_on_response(b, r, answer);
-        encode(r, answer);
-        int32_t wait_ms = kthrottle_on_answer(b, r);
-        if (wait_ms && !r->too_new) {
-            put_wait(r, answer, wait_ms);
-            buf_clear(&r->out);
-            encode(r, answer);
-        }
+    void *a = (void *)(uintptr_t)answer;
+    if (!r->conn || r->conn->closing) {
+        end(b, r);
+        return;
+    }
+    kaccess_end(b, r, a);
+    kmetrics_on_response(b, r, a);
+    switch (r->split ? ksplit_end_part(b, r, a) : KSPLIT_COMPLETE) {
+    case KSPLIT_MORE:
+        kbudget_admit_response(b, r, r->split->elements.n);
+        kconn_on_part(b, r->conn, r);
+        return;
+    case KSPLIT_TOO_LARGE:
+        refuse_too_large(b, r);
+        break;
+    case KSPLIT_COMPLETE:
+        respond(b, r, a);
     }
     end(b, r);
 }

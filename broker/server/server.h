@@ -7,9 +7,11 @@
 //   auth.c        SASL: what a connection may do (logins.c: users in the settings, scram.c)
 //   subjects.c    from certificates to users (pattern.c: regular expressions)
 //   gssapi.c      Kerberos, for auth.c and peer.c
-//   access.c      access rules: what is taken out of a request (acl.c: the decision)
+//   access.c      access rules: what is taken out of a request (authorizer.c: who may do what)
 //   throttle.c    quotas
 //   conn.c        requests -> answers -> bytes, in the order of the requests
+//   admission.c   limits of connections; budget.c: memory of requests and responses
+//   split.c       requests that are served in parts
 //   route.c       request -> handler (routes.def), answer -> bytes
 //   topics.c      what the cluster says about topics; partitions.c: those that are led here
 //   store.c       tasks for their logs -> jobs on the log lane -> results
@@ -61,6 +63,8 @@ enum ktimer_kind {
     KTIMER_COMPACT,
     KTIMER_METRICS, // slow readers of metrics are looked for
     KTIMER_INTAKE,
+    KTIMER_BUDGET,   // clients that hold much memory are looked for
+    KTIMER_TURN,     // requests are left for another turn
     KTIMER_THROTTLE, // a client has waited as its quota wanted
     KTIMER_FETCH,
     KTIMER_PRODUCE,
@@ -134,8 +138,7 @@ struct kbroker {
     uint64_t metadata_answers; // so far
     struct kentities entities;
     struct kthrottle throttle;
-    size_t acl_prefixes;               // resources with a prefixed pattern that have access rules
-    struct buf acl_path;               // scratch
+    struct kauthorizer authorizer;
     struct ktopic_conf topic_defaults; // server.properties, and what was changed at run time
     struct kcluster_news *brokers;     // the latest; NULL: none yet
     int32_t controller;                // -1: none

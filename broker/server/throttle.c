@@ -12,8 +12,7 @@
 enum {
     WINDOW_S = 10,                // quota.window.num - 1 windows of quota.window.size.seconds
     WAIT_MAX_MS = 60 * 60 * 1000, // also for a quota of 0
-    WORK_WAIT_MAX_MS = 1000,      // for the time of handlers, as in Kafka
-    ACCOUNTS_MAX = 10000          // clients invent ids
+    WORK_WAIT_MAX_MS = 1000       // for the time of handlers, as in Kafka
 };
 
 static const char *const keys[KQUOTAS] = {"producer_byte_rate", "consumer_byte_rate",
@@ -21,15 +20,36 @@ static const char *const keys[KQUOTAS] = {"producer_byte_rate", "consumer_byte_r
 
 // ---- accounts
 
-static void forget_accounts(struct kthrottle *t)
+static size_t size_of(const struct kaccount *a)
 {
-    size_t i = 0;
-    for (struct kname *x; (x = knames_next(&t->accounts, &i)); i = 0) { // a deletion moves others
-        knames_del(&t->accounts, x);
-        mem_free((void *)(uintptr_t)x->name.p);
-        mem_free(x);
-    }
+    return sizeof(*a) + a->name.name.n;
+}
+
+static void pay(struct kaccount *a, struct mono now)
+{
+    a->owed -= a->rate * (double)(now.ns - a->at.ns) / 1e9;
+    a->owed = a->owed > 0 ? a->owed : 0;
+    a->at = now;
+}
+
+// Forgets all accounts, except for debtors that together take at most `keep` bytes.
+static void forget_accounts(struct kthrottle *t, struct mono now, size_t keep)
+{
+    struct knames old = t->accounts;
+    knames_init(&t->accounts, old.seed);
+    t->bytes = 0;
     t->changes++;
+    size_t i = 0;
+    for (struct kaccount *a; (a = (struct kaccount *)knames_next(&old, &i));) {
+        pay(a, now);
+        if (a->owed > 0 && t->bytes + size_of(a) <= keep) {
+            t->bytes += size_of(a);
+            knames_put(&t->accounts, &a->name);
+        } else {
+            mem_free(a);
+        }
+    }
+    knames_fini(&old);
 }
 
 void kthrottle_init(struct kthrottle *t, uint64_t seed)
@@ -40,7 +60,7 @@ void kthrottle_init(struct kthrottle *t, uint64_t seed)
 
 void kthrottle_fini(struct kthrottle *t)
 {
-    forget_accounts(t);
+    forget_accounts(t, (struct mono){0}, 0);
     knames_fini(&t->accounts);
 }
 
@@ -54,8 +74,16 @@ void kthrottle_on_entity(struct kbroker *b, const struct kentity *e, bool comes)
         }
     }
     if (any) {
-        forget_accounts(&b->throttle);
+        forget_accounts(&b->throttle, b->env->now, 0);
     }
+}
+
+void kthrottle_hold(struct kbroker *b, struct kconn *c, int32_t ms)
+{
+    struct ktimer *t = &c->throttle.timer;
+    t->kind = KTIMER_THROTTLE;
+    t->owner = c;
+    ktimers_set(&b->timers, t, mono_add_ms(b->env->now, ms));
 }
 
 void kthrottle_drop(struct kbroker *b, struct kconn *c)
@@ -96,10 +124,13 @@ static struct kaccount *open_account(struct kbroker *b, enum kquota kind, const 
     struct slice name = slice_str(arena_fmt(a, "%s %s", keys[kind], whose));
     struct kaccount *account = (struct kaccount *)knames_get(all, name);
     if (!account) {
-        account = mem_zalloc(sizeof(*account));
-        *account = (struct kaccount){
-            .name.name = slice_str(mem_text(name)), .rate = rate, .at = b->env->now};
+        account = mem_alloc(sizeof(*account) + name.n);
+        *account =
+            (struct kaccount){.name.name = slice_of(memcpy(account + 1, name.p, name.n), name.n),
+                              .rate = rate,
+                              .at = b->env->now};
         knames_put(all, &account->name);
+        b->throttle.bytes += size_of(account);
     }
     return account;
 }
@@ -130,14 +161,14 @@ static struct kaccount *account_of(struct kbroker *b, const struct krequest *r, 
     }
     struct kthrottled *is = &r->conn->throttle;
     struct slice client = r->head.client.p ? r->head.client : SLICE_LIT("");
+    client.n = client.n < KLIMIT_STORED_NAME_BYTES ? client.n : KLIMIT_STORED_NAME_BYTES;
     if (is->changes != t->changes || !is->client || !slice_eq_str(client, is->client)) {
-        const char *user = r->conn->auth.user ? r->conn->auth.user : "ANONYMOUS";
         struct arena a = {0};
-        if (t->accounts.n >= ACCOUNTS_MAX) {
-            forget_accounts(t);
+        if (t->bytes >= KLIMIT_QUOTA_ACCOUNTS_BYTES) {
+            forget_accounts(t, b->env->now, KLIMIT_QUOTA_ACCOUNTS_BYTES / 2);
         }
         for (size_t k = 0; k < KQUOTAS; k++) {
-            is->accounts[k] = find(b, (enum kquota)k, slice_str(user), client, &a);
+            is->accounts[k] = find(b, (enum kquota)k, slice_str(kaccess_user(r)), client, &a);
         }
         mem_free(is->client);
         is->client = mem_text(client);
@@ -148,13 +179,6 @@ static struct kaccount *account_of(struct kbroker *b, const struct krequest *r, 
 }
 
 // ---- owing
-
-static void pay(struct kaccount *a, struct mono now)
-{
-    a->owed -= a->rate * (double)(now.ns - a->at.ns) / 1e9;
-    a->owed = a->owed > 0 ? a->owed : 0;
-    a->at = now;
-}
 
 int32_t kaccount_wait_ms(struct kaccount *a, struct mono now, int32_t credit_ms, int32_t most)
 {
@@ -177,18 +201,12 @@ void kaccount_owe(struct kaccount *a, struct mono now, double amount)
     }
 }
 
-static bool is_consumer(const struct krequest *r)
-{
-    const struct fetch_request *q = r->msg;
-    return r->head.key == KAPI_fetch && q->replica_id < 0 && q->replica_state.replica_id < 0;
-}
-
 int32_t kthrottle_on_answer(struct kbroker *b, struct krequest *r)
 {
     struct mono now = b->env->now;
     struct kaccount *bytes = NULL;
-    if (r->head.key == KAPI_fetch && !is_consumer(r)) {
-        return 0; // another broker
+    if (kfetch_is_of_follower(r)) {
+        return 0;
     }
     if (r->head.key == KAPI_produce) {
         bytes = account_of(b, r, KQUOTA_PRODUCE);
@@ -203,10 +221,7 @@ int32_t kthrottle_on_answer(struct kbroker *b, struct krequest *r)
         kaccount_wait_ms(account_of(b, r, KQUOTA_REQUESTS), now, WINDOW_S * 1000, WORK_WAIT_MAX_MS);
     ms = ms > work_ms ? ms : work_ms;
     if (ms && r->conn) {
-        struct ktimer *t = &r->conn->throttle.timer;
-        t->kind = KTIMER_THROTTLE;
-        t->owner = r->conn;
-        ktimers_set(&b->timers, t, mono_add_ms(now, ms));
+        kthrottle_hold(b, r->conn, ms);
     }
     return ms;
 }
@@ -218,6 +233,6 @@ void kthrottle_on_work(struct kbroker *b, const struct krequest *r, double ms)
 
 int64_t kthrottle_room(struct kbroker *b, const struct krequest *r)
 {
-    const struct kaccount *a = is_consumer(r) ? account_of(b, r, KQUOTA_FETCH) : NULL;
+    const struct kaccount *a = kfetch_is_of_follower(r) ? NULL : account_of(b, r, KQUOTA_FETCH);
     return a && a->rate * WINDOW_S < INT32_MAX ? (int64_t)(a->rate * WINDOW_S) : INT32_MAX;
 }

@@ -29,6 +29,7 @@ int32_t kaccount_wait_ms(struct kaccount *a, struct mono now, int32_t credit_ms,
 
 struct kthrottle {
     struct knames accounts;
+    size_t bytes;             // of the accounts
     size_t quotas_n[KQUOTAS]; // that the cluster has
     uint64_t changes;         // of them; accounts of earlier ones are gone
 };
@@ -45,6 +46,8 @@ void kthrottle_init(struct kthrottle *t, uint64_t seed);
 void kthrottle_fini(struct kthrottle *t);
 // An entity of the cluster comes or goes.
 void kthrottle_on_entity(struct kbroker *b, const struct kentity *e, bool comes);
+// The connection is neither read nor served for this time.
+void kthrottle_hold(struct kbroker *b, struct kconn *c, int32_t ms);
 void kthrottle_drop(struct kbroker *b, struct kconn *c); // at its end
 
 // Puts the bytes of a request and its answer on the account. Returns how many milliseconds the

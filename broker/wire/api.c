@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/wire/api.h"
 
+#include "broker/limits.h"
+
 enum { NEVER = INT16_MAX };
 
 static const struct kapi apis[] = {
@@ -43,7 +45,11 @@ struct kmsg_form kapi_response_form(const struct kapi *api, int16_t version)
 
 static void skip_tags(struct kin *in)
 {
-    for (uint64_t n = kin_varuint(in, UINT32_MAX); n && !in->err; n--) {
+    uint64_t n = kin_varuint(in, UINT32_MAX);
+    if (n > KLIMIT_HEADER_TAGS) {
+        kin_fail(in, ERR_LIMIT);
+    }
+    for (; n && !in->err; n--) {
         kin_varuint(in, UINT32_MAX);
         kin_take(in, kin_varuint(in, UINT32_MAX));
     }

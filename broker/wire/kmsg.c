@@ -8,6 +8,7 @@
 #include <inttypes.h>
 
 #include "base/must.h"
+#include "broker/limits.h"
 
 // ---- the tables
 
@@ -45,12 +46,16 @@ enum { LAST = INT8_MAX };
 #include "broker/wire/messages.def"
 #pragma GCC diagnostic pop
 
-struct many { // as LIST and MANY lay it out
-    void *v;
-    int32_t n;
-};
+const struct kmsg_field *kmsg_field(const struct kmsg_struct *type, const char *name)
+{
+    const struct kmsg_field *f = type->fields();
+    while (f->name && strcmp(f->name, name) != 0) {
+        f++;
+    }
+    return f->name ? f : NULL;
+}
 
-static size_t size_of(const struct kmsg_field *f)
+size_t kmsg_element_size(const struct kmsg_field *f)
 {
     static const uint8_t sizes[] = {[KMSG_BOOL] = sizeof(bool),
                                     [KMSG_I8] = 1,
@@ -65,11 +70,6 @@ static size_t size_of(const struct kmsg_field *f)
     return f->kind == KMSG_STRUCT ? f->type->size : sizes[f->kind];
 }
 
-static bool in_version(const struct kmsg_field *f, int16_t version)
-{
-    return version >= f->from && version <= f->to;
-}
-
 static bool may_be_null(const struct kmsg_field *f, int16_t version)
 {
     return f->null_from >= 0 && version >= f->null_from;
@@ -80,7 +80,7 @@ static bool may_be_null(const struct kmsg_field *f, int16_t version)
 static void init_value(const struct kmsg_field *f, void *at)
 {
     if (f->many) {
-        *(struct many *)at = (struct many){NULL, 0};
+        *(struct kmsg_array *)at = (struct kmsg_array){NULL, 0};
         return;
     }
     switch (f->kind) {
@@ -126,8 +126,11 @@ void kmsg_init(const struct kmsg_struct *type, void *msg)
 void *kmsg_make(struct arena *a, const struct kmsg_struct *type, int32_t n)
 {
     uint8_t *v = arena_alloc(a, type->size * (size_t)n);
-    for (int32_t i = 0; i < n; i++) {
-        kmsg_init(type, v + type->size * (size_t)i);
+    if (n > 0) {
+        kmsg_init(type, v);
+    }
+    for (int32_t i = 1; i < n; i++) {
+        memcpy(v + type->size * (size_t)i, v, type->size);
     }
     return v;
 }
@@ -153,7 +156,7 @@ static int64_t number_at(const struct kmsg_field *f, const void *at)
 static bool is_default(const struct kmsg_field *f, const void *at)
 {
     if (f->many) {
-        const struct many *m = at;
+        const struct kmsg_array *m = at;
         return m->n == 0 && (f->null_from < 0 || !m->v);
     }
     switch (f->kind) {
@@ -183,9 +186,23 @@ struct reader {
     struct kin *in;
     int16_t version;
     bool flexible;
-    size_t memory; // that arrays may still take
+    struct kmsg_allowance *left;
     struct arena *a;
+    size_t key_bytes; // of the strings so far in the present struct and those around it
+    enum kmsg_excess excess;
 };
+
+// Takes n from a part of the allowance. False: there is not enough, and the message has failed.
+static bool spend(struct reader *r, size_t *left, size_t n, enum kmsg_excess excess)
+{
+    if (n <= *left) {
+        *left -= n;
+        return true;
+    }
+    r->excess = r->in->err ? r->excess : excess;
+    kin_fail(r->in, ERR_LIMIT);
+    return false;
+}
 
 static void read_struct(struct reader *r, const struct kmsg_struct *type, void *to);
 
@@ -201,10 +218,15 @@ static int64_t read_length(struct reader *r, bool is_short)
 static void read_bytes(struct reader *r, const struct kmsg_field *f, struct slice *to)
 {
     *to = kin_bytes_of(r->in, read_length(r, f->kind == KMSG_STR));
-    if (!to->p && !r->in->err) {
-        if (!may_be_null(f, r->version)) {
-            kin_fail(r->in, ERR_MALFORMED);
-        }
+    if (!to->p && !may_be_null(f, r->version)) {
+        kin_fail(r->in, ERR_MALFORMED);
+    }
+    if (f->kind == KMSG_STR) {
+        spend(r, &(size_t){KLIMIT_STRING_BYTES}, to->n, KMSG_STRING_EXCESS);
+        r->key_bytes += f->many ? 0 : to->n;
+    }
+    if (f->kind != KMSG_RECORDS) {
+        spend(r, &r->left->text_bytes, to->n, KMSG_TEXT_EXCESS);
     }
 }
 
@@ -249,10 +271,10 @@ static void read_one(struct reader *r, const struct kmsg_field *f, void *to)
     }
 }
 
-static void read_many(struct reader *r, const struct kmsg_field *f, struct many *to)
+static void read_many(struct reader *r, const struct kmsg_field *f, struct kmsg_array *to)
 {
     int64_t n = read_length(r, false);
-    size_t size = size_of(f);
+    size_t size = kmsg_element_size(f);
     if (n < 0) {
         if (!r->in->err && (n < -1 || !may_be_null(f, r->version))) {
             kin_fail(r->in, ERR_MALFORMED);
@@ -263,11 +285,11 @@ static void read_many(struct reader *r, const struct kmsg_field *f, struct many 
         kin_fail(r->in, ERR_CUT);
         return;
     }
-    if ((size_t)n > r->memory / size) {
-        kin_fail(r->in, ERR_LIMIT);
+    if (!spend(r, &r->left->items, (size_t)n, KMSG_ITEMS_EXCESS) ||
+        !spend(r, &r->left->key_bytes, (size_t)n * r->key_bytes, KMSG_KEYS_EXCESS) ||
+        !spend(r, &r->left->memory, (size_t)n * size, KMSG_MEMORY_EXCESS)) {
         return;
     }
-    r->memory -= (size_t)n * size;
     to->v = arena_zalloc(r->a, (size_t)n * size);
     for (int64_t i = 0; i < n && !r->in->err; i++) {
         read_one(r, f, (char *)to->v + (size_t)i * size);
@@ -289,7 +311,7 @@ static const struct kmsg_field *find_tag(const struct kmsg_struct *type, int16_t
                                          uint64_t tag)
 {
     for (const struct kmsg_field *f = type->fields(); f->name; f++) {
-        if (f->tag >= 0 && (uint64_t)f->tag == tag && in_version(f, version)) {
+        if (f->tag >= 0 && (uint64_t)f->tag == tag && kmsg_in_version(f, version)) {
             return f;
         }
     }
@@ -301,6 +323,8 @@ static void read_tags(struct reader *r, const struct kmsg_struct *type, void *ms
 {
     uint64_t n = kin_varuint(r->in, UINT32_MAX);
     int64_t last = -1;
+    // Each takes two bytes at least, so a larger number is a malformed message.
+    spend(r, &r->left->items, n <= kin_left(r->in) ? n : 0, KMSG_ITEMS_EXCESS);
     for (uint64_t i = 0; i < n && !r->in->err; i++) {
         uint64_t tag = kin_varuint(r->in, UINT32_MAX);
         uint64_t size = kin_varuint(r->in, UINT32_MAX);
@@ -326,22 +350,33 @@ static void read_tags(struct reader *r, const struct kmsg_struct *type, void *ms
 
 static void read_struct(struct reader *r, const struct kmsg_struct *type, void *to)
 {
+    size_t key_bytes = r->key_bytes;
     kmsg_init(type, to);
     for (const struct kmsg_field *f = type->fields(); f->name && !r->in->err; f++) {
-        if (f->tag < 0 && in_version(f, r->version)) {
+        if (f->tag < 0 && kmsg_in_version(f, r->version)) {
             read_field(r, f, to);
         }
     }
     if (r->flexible) {
         read_tags(r, type, to);
     }
+    r->key_bytes = key_bytes;
+}
+
+enum kmsg_excess kmsg_decode_within(struct kin *in, struct kmsg_form form,
+                                    struct kmsg_allowance *left, struct arena *a, void *msg)
+{
+    struct reader r = {
+        .in = in, .version = form.version, .flexible = form.flexible, .left = left, .a = a};
+    read_struct(&r, form.type, msg);
+    return r.excess;
 }
 
 void kmsg_decode(struct kin *in, struct kmsg_form form, size_t memory_max, struct arena *a,
                  void *msg)
 {
-    struct reader r = {in, form.version, form.flexible, memory_max, a};
-    read_struct(&r, form.type, msg);
+    struct kmsg_allowance left = {memory_max, SIZE_MAX, SIZE_MAX, SIZE_MAX};
+    kmsg_decode_within(in, form, &left, a, msg);
 }
 
 // ---- writing
@@ -350,6 +385,7 @@ struct writer {
     struct buf *b;
     int16_t version;
     bool flexible;
+    size_t max; // of b; arrays end early beyond it
     size_t **gaps;
 };
 
@@ -360,12 +396,24 @@ static void write_length(const struct writer *w, int64_t n, bool is_short)
     if (w->flexible) {
         kout_varuint(w->b, (uint64_t)(n + 1));
     } else if (is_short) {
-        must(n <= INT16_MAX);
         kout_i16(w->b, (int16_t)n);
     } else {
         must(n <= INT32_MAX);
         buf_put_i32(w->b, (int32_t)n);
     }
+}
+
+// A znode or an error message may hold a longer string. It is cut between two characters.
+static struct slice cut(struct slice s)
+{
+    size_t n = KLIMIT_STRING_BYTES;
+    if (s.n <= n) {
+        return s;
+    }
+    for (int i = 0; i < 3 && (s.p[n] & 0xc0) == 0x80; i++) {
+        n--;
+    }
+    return slice_head(s, n);
 }
 
 static void write_one(const struct writer *w, const struct kmsg_field *f, const void *from)
@@ -396,19 +444,29 @@ static void write_one(const struct writer *w, const struct kmsg_field *f, const 
     case KMSG_STR:
     case KMSG_BYTES:
     case KMSG_RECORDS: {
-        const struct slice *s = from;
-        bool null = !s->p && s->n == 0 && may_be_null(f, w->version);
-        write_length(w, null ? -1 : (int64_t)s->n, f->kind == KMSG_STR);
-        if (s->n && !s->p) {
+        struct slice s = *(const struct slice *)from;
+        bool null = !s.p && s.n == 0 && may_be_null(f, w->version);
+        s = f->kind == KMSG_STR ? cut(s) : s;
+        write_length(w, null ? -1 : (int64_t)s.n, f->kind == KMSG_STR);
+        if (s.n && !s.p) {
             *(*w->gaps)++ = w->b->n;
         } else {
-            buf_put_slice(w->b, *s);
+            buf_put_slice(w->b, s);
         }
         break;
     }
     case KMSG_STRUCT:
         write_struct(w, f->type, from);
         break;
+    }
+}
+
+static void write_elements(const struct writer *w, const struct kmsg_field *f,
+                           const struct kmsg_array *m)
+{
+    size_t size = kmsg_element_size(f);
+    for (int32_t i = 0; i < m->n && w->b->n <= w->max; i++) {
+        write_one(w, f, (const char *)m->v + (size_t)i * size);
     }
 }
 
@@ -419,11 +477,13 @@ static void write_field(const struct writer *w, const struct kmsg_field *f, cons
         write_one(w, f, from);
         return;
     }
-    const struct many *m = from;
-    bool null = !m->v && may_be_null(f, w->version);
+    const struct kmsg_array *m = from;
+    bool null = !m->v && m->n == 0 && may_be_null(f, w->version);
     write_length(w, null ? -1 : m->n, false);
-    for (int32_t i = 0; i < m->n; i++) {
-        write_one(w, f, (const char *)m->v + (size_t)i * size_of(f));
+    if (m->n && !m->v) {
+        *(*w->gaps)++ = w->b->n;
+    } else {
+        write_elements(w, f, m);
     }
 }
 
@@ -432,7 +492,8 @@ static void write_tags(const struct writer *w, const struct kmsg_struct *type, c
     const struct kmsg_field *set[8];
     size_t n = 0;
     for (const struct kmsg_field *f = type->fields(); f->name; f++) {
-        if (f->tag >= 0 && in_version(f, w->version) && !is_default(f, (const char *)msg + f->at)) {
+        if (f->tag >= 0 && kmsg_in_version(f, w->version) &&
+            !is_default(f, (const char *)msg + f->at)) {
             must(n < sizeof(set) / sizeof(set[0]));
             must(n == 0 || set[n - 1]->tag < f->tag); // the tables list them in order
             set[n++] = f;
@@ -442,7 +503,7 @@ static void write_tags(const struct writer *w, const struct kmsg_struct *type, c
     struct buf value = {0};
     for (size_t i = 0; i < n; i++) {
         buf_clear(&value);
-        write_field(&(struct writer){&value, w->version, true, NULL}, set[i], msg);
+        write_field(&(struct writer){&value, w->version, true, SIZE_MAX, NULL}, set[i], msg);
         kout_varuint(w->b, (uint64_t)set[i]->tag);
         kout_varuint(w->b, value.n);
         buf_put_slice(w->b, buf_slice(&value));
@@ -453,7 +514,7 @@ static void write_tags(const struct writer *w, const struct kmsg_struct *type, c
 static void write_struct(const struct writer *w, const struct kmsg_struct *type, const void *msg)
 {
     for (const struct kmsg_field *f = type->fields(); f->name; f++) {
-        if (f->tag < 0 && in_version(f, w->version)) {
+        if (f->tag < 0 && kmsg_in_version(f, w->version)) {
             write_field(w, f, msg);
         }
     }
@@ -464,12 +525,22 @@ static void write_struct(const struct writer *w, const struct kmsg_struct *type,
 
 void kmsg_encode(struct buf *b, struct kmsg_form form, const void *msg)
 {
-    kmsg_encode_with_gaps(b, form, msg, NULL);
+    kmsg_encode_with_gaps(b, form, msg, SIZE_MAX, NULL);
 }
 
-void kmsg_encode_with_gaps(struct buf *b, struct kmsg_form form, const void *msg, size_t *gaps)
+bool kmsg_encode_with_gaps(struct buf *b, struct kmsg_form form, const void *msg, size_t max,
+                           size_t *gaps)
 {
-    write_struct(&(struct writer){b, form.version, form.flexible, &gaps}, form.type, msg);
+    write_struct(&(struct writer){b, form.version, form.flexible, max, &gaps}, form.type, msg);
+    return b->n <= max;
+}
+
+bool kmsg_encode_elements(struct buf *b, struct kmsg_form form, const void *msg, size_t max,
+                          const struct kmsg_field *f)
+{
+    write_elements(&(struct writer){b, form.version, form.flexible, max, NULL}, f,
+                   kmsg_array(msg, f));
+    return b->n <= max;
 }
 
 // ---- printing
@@ -528,7 +599,7 @@ static void fmt_struct(struct buf *b, const struct kmsg_struct *type, int16_t ve
     buf_fmt(b, "{");
     for (const struct kmsg_field *f = type->fields(); f->name; f++) {
         const void *at = (const char *)msg + f->at;
-        if (!in_version(f, version) || (f->tag >= 0 && is_default(f, at))) {
+        if (!kmsg_in_version(f, version) || (f->tag >= 0 && is_default(f, at))) {
             continue;
         }
         buf_fmt(b, "%s%s=", gap, f->name);
@@ -537,11 +608,11 @@ static void fmt_struct(struct buf *b, const struct kmsg_struct *type, int16_t ve
             fmt_one(b, f, version, at);
             continue;
         }
-        const struct many *m = at;
+        const struct kmsg_array *m = at;
         buf_fmt(b, m->v || m->n ? "[" : "null");
         for (int32_t i = 0; i < m->n; i++) {
             buf_fmt(b, i ? " " : "");
-            fmt_one(b, f, version, (const char *)m->v + (size_t)i * size_of(f));
+            fmt_one(b, f, version, (const char *)m->v + (size_t)i * kmsg_element_size(f));
         }
         buf_fmt(b, m->v || m->n ? "]" : "");
     }

@@ -99,6 +99,25 @@ struct kmsg_form {
     bool flexible;
 };
 
+// An array field, as LIST and MANY lay it out. The next field may follow `n` without padding.
+struct kmsg_array {
+    void *v;
+    int32_t n;
+};
+
+const struct kmsg_field *kmsg_field(const struct kmsg_struct *type, const char *name); // or NULL
+size_t kmsg_element_size(const struct kmsg_field *f);
+
+static inline bool kmsg_in_version(const struct kmsg_field *f, int16_t version)
+{
+    return version >= f->from && version <= f->to;
+}
+
+static inline struct kmsg_array *kmsg_array(const void *msg, const struct kmsg_field *f)
+{
+    return (struct kmsg_array *)((uintptr_t)msg + f->at);
+}
+
 // Every field at its default.
 void kmsg_init(const struct kmsg_struct *type, void *msg);
 // An array of n structs in the arena, each like after kmsg_init().
@@ -108,9 +127,34 @@ void *kmsg_make(struct arena *a, const struct kmsg_struct *type, int32_t n);
 // `memory_max` bytes of the arena. The error is in in->err: ERR_CUT, ERR_MALFORMED, ERR_LIMIT.
 void kmsg_decode(struct kin *in, struct kmsg_form form, size_t memory_max, struct arena *a,
                  void *msg);
+
+// What the decoder may still take. broker/limits.h explains the last three.
+struct kmsg_allowance {
+    size_t memory, items, text_bytes, key_bytes;
+};
+
+enum kmsg_excess {
+    KMSG_NO_EXCESS,
+    KMSG_STRING_EXCESS,
+    KMSG_MEMORY_EXCESS,
+    KMSG_ITEMS_EXCESS,
+    KMSG_TEXT_EXCESS,
+    KMSG_KEYS_EXCESS
+};
+
+// The same for a message of a stranger. Reduces *left, and returns the cause of an ERR_LIMIT.
+enum kmsg_excess kmsg_decode_within(struct kin *in, struct kmsg_form form,
+                                    struct kmsg_allowance *left, struct arena *a, void *msg);
+
+// A string that is longer than the protocol allows is cut.
 void kmsg_encode(struct buf *b, struct kmsg_form form, const void *msg);
-// The same for a message with records that are not in memory: a slice with n > 0 and without bytes.
-// Each of them leaves a gap; *gaps gets its place in b, and is moved on.
-void kmsg_encode_with_gaps(struct buf *b, struct kmsg_form form, const void *msg, size_t *gaps);
+// The same for a message with parts that are not in memory: slices or arrays with n > 0 and a null
+// pointer. Each leaves a gap behind its length, and the next element of `gaps` gets its place in b.
+// False: b has grown beyond `max` bytes, and is incomplete.
+bool kmsg_encode_with_gaps(struct buf *b, struct kmsg_form form, const void *msg, size_t max,
+                           size_t *gaps);
+// Encodes the elements of an array field of msg, which fill such a gap. The result is the same.
+bool kmsg_encode_elements(struct buf *b, struct kmsg_form form, const void *msg, size_t max,
+                          const struct kmsg_field *f);
 // Text for logs and tests: name{field=value ...} with the fields that the version has.
 void kmsg_fmt(struct buf *b, struct kmsg_form form, const void *msg);

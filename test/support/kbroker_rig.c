@@ -19,7 +19,7 @@ static void on_ask(void *ctx, struct kcluster_ask *a)
     r->asks[r->asks_n++] = a;
 }
 
-static void step(struct krig *r, struct env_event ev)
+void krig_step(struct krig *r, struct env_event ev)
 {
     ev.now = r->f->env.now;
     ev.wall = r->f->env.wall;
@@ -29,7 +29,7 @@ static void step(struct krig *r, struct env_event ev)
 void krig_tell(struct krig *r, struct kcluster_news *n)
 {
     n->job.env = &r->f->env;
-    step(r, (struct env_event){.type = ENV_JOB_DONE, .job = &n->job});
+    krig_step(r, (struct env_event){.type = ENV_JOB_DONE, .job = &n->job});
 }
 
 void krig_end_round(struct krig *r)
@@ -41,7 +41,7 @@ bool krig_run_job(struct krig *r, enum env_lane lane)
 {
     struct env_job *job = fake_env_run(r->f, lane);
     if (job) {
-        step(r, (struct env_event){.type = ENV_JOB_DONE, .job = job});
+        krig_step(r, (struct env_event){.type = ENV_JOB_DONE, .job = job});
     }
     return job != NULL;
 }
@@ -106,6 +106,11 @@ struct krig *krig_new(const char *properties)
     return new_rig(BROKER, "PLAINTEXT://127.0.0.1:9092", properties);
 }
 
+struct krig *krig_new_listening(const char *listeners, const char *properties)
+{
+    return new_rig(BROKER, listeners, properties);
+}
+
 struct krig *krig_new_member(int32_t id, const char *properties)
 {
     char listeners[64];
@@ -116,8 +121,8 @@ struct krig *krig_new_member(int32_t id, const char *properties)
 static void stop(struct krig *r)
 {
     bool failed;
-    step(r, (struct env_event){.type = ENV_STOP});
-    step(r, (struct env_event){.type = ENV_STOP}); // the others need not take over
+    krig_step(r, (struct env_event){.type = ENV_STOP});
+    krig_step(r, (struct env_event){.type = ENV_STOP}); // the others need not take over
     krig_turn(r);
     for (uint32_t i = 1; i < FAKE_CONNS; i++) {
         if (r->f->net.conns[i].used) {
@@ -168,10 +173,16 @@ uint32_t krig_connect(struct krig *r)
 
 uint32_t krig_connect_to(struct krig *r, uint16_t port)
 {
+    return krig_connect_from(r, (struct net_addr){.family = 4, .ip = {10, 0, 0, 1}, .port = 1234},
+                             port);
+}
+
+uint32_t krig_connect_from(struct krig *r, struct net_addr peer, uint16_t port)
+{
     struct env_event ev = {.type = ENV_ACCEPT, .conn = fake_net_conn(&r->f->net)};
     assert_true(fake_net_listener(&r->f->net, port, &ev.accept.listener));
-    ev.accept.peer = (struct net_addr){.family = 4, .ip = {10, 0, 0, 1}, .port = 1234};
-    step(r, ev);
+    ev.accept.peer = peer;
+    krig_step(r, ev);
     return ev.conn;
 }
 
@@ -184,14 +195,14 @@ uint32_t krig_dialed(struct krig *r, uint16_t port)
     struct env_event ev = {.type = ENV_DIALED, .conn = fake_net_conn(&r->f->net)};
     ev.dialed.dial = d->dial;
     d->open = false;
-    step(r, ev);
+    krig_step(r, ev);
     return ev.conn;
 }
 
 void krig_vanish(struct krig *r, uint32_t conn)
 {
     fake_net_gone(&r->f->net, conn);
-    step(r, (struct env_event){.type = ENV_CLOSED, .conn = conn});
+    krig_step(r, (struct env_event){.type = ENV_CLOSED, .conn = conn});
 }
 
 void krig_disconnect(struct krig *r, uint32_t conn)
@@ -210,7 +221,14 @@ void krig_bytes(struct krig *r, uint32_t conn, struct slice data)
         data.p = c->room;
     }
     c->room_n = 0;
-    step(r, (struct env_event){.type = ENV_DATA, .conn = conn, .data = data});
+    krig_step(r, (struct env_event){.type = ENV_DATA, .conn = conn, .data = data});
+}
+
+void krig_drain(struct krig *r, uint32_t conn)
+{
+    assert_true(fake_net_drain(&r->f->env, conn, SIZE_MAX));
+    krig_step(r, (struct env_event){.type = ENV_DRAINED, .conn = conn});
+    krig_turn(r);
 }
 
 void krig_pass(struct krig *r, int64_t ms)
@@ -218,7 +236,7 @@ void krig_pass(struct krig *r, int64_t ms)
     fake_env_pass_ms(r->f, ms);
     if (r->f->net.timer_at.ns <= r->f->env.now.ns) {
         r->f->net.timer_at.ns = INT64_MAX;
-        step(r, (struct env_event){.type = ENV_TIMER});
+        krig_step(r, (struct env_event){.type = ENV_TIMER});
     }
 }
 
@@ -277,7 +295,7 @@ const void *krig_answer(struct krig *r, uint32_t conn, int16_t key, int16_t vers
         assert_int_equal(kin_i8(&in), 0);
     }
     void *msg = arena_zalloc(&r->mem, form.type->size);
-    kmsg_decode(&in, form, 1 << 20, &r->mem, msg);
+    kmsg_decode(&in, form, SIZE_MAX, &r->mem, msg);
     assert_int_equal(in.err, ERR_OK);
     assert_int_equal(kin_left(&in), 0);
     c->read += (size_t)n + 4;
@@ -285,6 +303,29 @@ const void *krig_answer(struct krig *r, uint32_t conn, int16_t key, int16_t vers
 }
 
 // ---- the cluster
+
+void krig_tell_entity(struct krig *r, const char *path, const struct kcluster_setting *of,
+                      int32_t n)
+{
+    struct kcluster_news *news = kcluster_news_new(KCLUSTER_ENTITY);
+    struct kcluster_topic *t = arena_zalloc(&news->mem, sizeof(*t));
+    struct kcluster_setting *s = arena_alloc(&news->mem, (size_t)n * sizeof(*s));
+    for (int32_t i = 0; i < n; i++) {
+        s[i] = (struct kcluster_setting){arena_copy(&news->mem, of[i].key),
+                                         arena_copy(&news->mem, of[i].value)};
+    }
+    *t = (struct kcluster_topic){.name = arena_copy(&news->mem, slice_str(path)),
+                                 .settings = s,
+                                 .settings_n = n,
+                                 .settings_version = n > 0};
+    news->topic = t;
+    krig_tell(r, news);
+}
+
+void krig_tell_setting(struct krig *r, const char *path, const char *key, const char *value)
+{
+    krig_tell_entity(r, path, &(struct kcluster_setting){slice_str(key), slice_str(value)}, 1);
+}
 
 void krig_tell_topic(struct krig *r, const struct kcluster_topic *like)
 {

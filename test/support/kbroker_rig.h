@@ -27,6 +27,8 @@ struct krig {
 struct krig *krig_new(const char *properties);
 // The same with another number, beside others on port 9092 + id of the same cluster.
 struct krig *krig_new_member(int32_t id, const char *properties);
+// The same with other listeners, on 127.0.0.1.
+struct krig *krig_new_listening(const char *listeners, const char *properties);
 void krig_free(struct krig **r); // stops it cleanly first
 // The process ends, or with `power` the machine, and the broker starts again: without topics, until
 // the test tells it of them, and without connections. If the disk is down already, that was the
@@ -35,10 +37,13 @@ void krig_crash(struct krig *r, bool power);
 
 uint32_t krig_connect(struct krig *r);
 uint32_t krig_connect_to(struct krig *r, uint16_t port);
+uint32_t krig_connect_from(struct krig *r, struct net_addr peer, uint16_t port);
 void krig_disconnect(struct krig *r, uint32_t conn); // by the client
 // Answers the dial of this broker to a port. 0: there is none.
 uint32_t krig_dialed(struct krig *r, uint16_t port);
 void krig_bytes(struct krig *r, uint32_t conn, struct slice data);
+// A client whose connection is `slow` (fake_net.h) reads all that was sent.
+void krig_drain(struct krig *r, uint32_t conn);
 void krig_turn(struct krig *r); // ends a round of events and runs the jobs that come of it
 void krig_pass_ms(struct krig *r, int64_t ms);
 
@@ -53,7 +58,13 @@ const void *krig_answer(struct krig *r, uint32_t conn, int16_t key, int16_t vers
 bool krig_has_answer(const struct krig *r, uint32_t conn);
 bool krig_is_closed(const struct krig *r, uint32_t conn); // by the broker
 
+void krig_step(struct krig *r, struct env_event ev); // any event, at the present time
 void krig_tell(struct krig *r, struct kcluster_news *n);
+// An entity, such as acls/literal/Topic/t, has these settings or ACLs from now on. The round does
+// not end. n = 0: it is gone.
+void krig_tell_entity(struct krig *r, const char *path, const struct kcluster_setting *of,
+                      int32_t n);
+void krig_tell_setting(struct krig *r, const char *path, const char *key, const char *value); // one
 // The cluster has a topic that is led here.
 void krig_topic(struct krig *r, const char *name, int32_t partitions);
 void krig_topic_with(struct krig *r, const struct kcluster_topic *like); // as told, led here

@@ -73,16 +73,7 @@ static void test_decision(void **state)
 // One rule for a resource, such as acls/literal/Topic/t.
 static void tell_rule(struct krig *r, const char *path, const char *rule)
 {
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_ENTITY);
-    struct kcluster_topic *t = arena_zalloc(&n->mem, sizeof(*t));
-    struct kcluster_setting *s = arena_zalloc(&n->mem, sizeof(*s));
-    *s = (struct kcluster_setting){SLICE_LIT("User:ANONYMOUS"), slice_str(rule)};
-    *t = (struct kcluster_topic){.name = arena_copy(&n->mem, slice_str(path)),
-                                 .settings = s,
-                                 .settings_n = 1,
-                                 .settings_version = 1};
-    n->topic = t;
-    krig_tell(r, n);
+    krig_tell_setting(r, path, "User:ANONYMOUS", rule);
 }
 
 // Every list gets one item, and every text a letter.
@@ -294,19 +285,19 @@ static void test_many_denials_of_two_kinds(void **state)
     enum { ITEMS = 100, OF_TOPIC = 2, OF_BROKER = 4 };
     struct krig *r = krig_new(ON);
     uint32_t c = krig_connect(r);
-    struct describe_configs_request q = {
+    struct alter_configs_request q = {
         .resources = arena_zalloc(&r->mem, ITEMS * sizeof(*q.resources)), .resources_n = ITEMS};
     for (int i = 0; i < ITEMS; i++) {
         q.resources[i].resource_type = i % 2 ? OF_TOPIC : OF_BROKER;
         q.resources[i].resource_name = SLICE_LIT("7");
     }
-    krig_ask(r, c, KAPI_describe_configs, 4, 1, &q);
-    const struct describe_configs_response *a = krig_answer(r, c, KAPI_describe_configs, 4, 1);
-    assert_int_equal(a->results_n, ITEMS);
+    krig_ask(r, c, KAPI_alter_configs, 2, 1, &q);
+    const struct alter_configs_response *a = krig_answer(r, c, KAPI_alter_configs, 2, 1);
+    assert_int_equal(a->responses_n, ITEMS);
     for (int i = 0; i < ITEMS; i++) {
-        assert_int_equal(a->results[i].error_code, i < ITEMS / 2
-                                                       ? KERR_TOPIC_AUTHORIZATION_FAILED
-                                                       : KERR_CLUSTER_AUTHORIZATION_FAILED);
+        assert_int_equal(a->responses[i].error_code, i < ITEMS / 2
+                                                         ? KERR_TOPIC_AUTHORIZATION_FAILED
+                                                         : KERR_CLUSTER_AUTHORIZATION_FAILED);
     }
     krig_free(&r);
 }
@@ -349,6 +340,128 @@ static void test_create(void **state)
     krig_free(&r);
 }
 
+static bool may_describe(struct krig *r, uint32_t conn, const char *topic)
+{
+    struct metadata_request_topic t = {.name = slice_str(topic)};
+    krig_ask(r, conn, KAPI_metadata, 8, 1, &(struct metadata_request){.topics = &t, .topics_n = 1});
+    const struct metadata_response *a = krig_answer(r, conn, KAPI_metadata, 8, 1);
+    return a->topics[0].error_code != KERR_TOPIC_AUTHORIZATION_FAILED;
+}
+
+static void test_prefixes_come_and_go(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(ON);
+    uint32_t c = krig_connect(r);
+    tell_rule(r, "acls/prefixed/Topic/ab", "Allow Read *");
+    tell_rule(r, "acls/prefixed/Group/ab", "Allow Read *");
+    tell_rule(r, "acls/prefixed/Topic/abcd", "Deny All *");
+    assert_false(may_describe(r, c, "a"));
+    assert_true(may_describe(r, c, "ab"));
+    assert_true(may_describe(r, c, "abc"));
+    assert_false(may_describe(r, c, "abcde"));
+    krig_tell_entity(r, "acls/prefixed/Topic/abcd", NULL, 0);
+    krig_tell_entity(r, "acls/prefixed/Group/ab", NULL, 0);
+    assert_true(may_describe(r, c, "abcde"));
+    krig_free(&r);
+}
+
+// The verdict of a resource with many ACLs is remembered.
+static void test_many_acls_of_one_resource(void **state)
+{
+    (void)state;
+    enum { N = 20 };
+    struct krig *r = krig_new(ON);
+    struct kcluster_setting acls[N];
+    for (int i = 0; i < N; i++) {
+        acls[i] = (struct kcluster_setting){SLICE_LIT("User:other"), SLICE_LIT("Allow All *")};
+    }
+    acls[N - 1] = (struct kcluster_setting){SLICE_LIT("User:*"), SLICE_LIT("Allow Read 10.0.0.1")};
+    krig_tell_entity(r, "acls/literal/Topic/*", acls, N);
+    uint32_t c = krig_connect(r);
+    uint32_t far = krig_connect_from(r, (struct net_addr){.family = 4, .ip = {10, 0, 0, 2}}, 9092);
+    for (int i = 0; i < 2; i++) {
+        assert_true(may_describe(r, c, "t"));
+        assert_false(may_describe(r, far, "t"));
+    }
+    krig_tell_entity(r, "acls/literal/Topic/*", acls, N - 1);
+    assert_false(may_describe(r, c, "t"));
+    krig_free(&r);
+}
+
+static void test_settings_of_a_new_topic_need_a_right(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(ON);
+    tell_rule(r, "acls/literal/Topic/*", "Allow Create *");
+    tell_rule(r, "acls/literal/Topic/open", "Allow DescribeConfigs *");
+    uint32_t c = krig_connect(r);
+    struct create_topics_request_topic t[] = {
+        {.name = SLICE_LIT("open"), .num_partitions = 1, .replication_factor = 1},
+        {.name = SLICE_LIT("closed"), .num_partitions = 1, .replication_factor = 1}};
+    krig_ask(r, c, KAPI_create_topics, 5, 1,
+             &(struct create_topics_request){.topics = t, .topics_n = 2, .validate_only = true});
+    const struct create_topics_response *a = krig_answer(r, c, KAPI_create_topics, 5, 1);
+    assert_true(a->topics[0].configs_n > 0);
+    assert_int_equal(a->topics[0].topic_config_error_code, 0);
+    assert_int_equal(a->topics[1].error_code, 0);
+    assert_int_equal(a->topics[1].configs_n, 0);
+    assert_int_equal(a->topics[1].num_partitions, -1);
+    assert_int_equal(a->topics[1].topic_config_error_code, KERR_TOPIC_AUTHORIZATION_FAILED);
+    krig_free(&r);
+}
+
+static void test_a_transaction_hides_topics(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(ON);
+    krig_answer_ask(r, 0, 0); // for producer ids
+    krig_topic(r, "__transaction_state", 1);
+    krig_topic(r, "hidden", 1);
+    krig_topic(r, "seen", 1);
+    tell_rule(r, "acls/literal/TransactionalId/x", "Allow Write *");
+    tell_rule(r, "acls/literal/Topic/*", "Allow Write *");
+    uint32_t c = krig_connect(r);
+    struct slice id = SLICE_LIT("x");
+    krig_ask(
+        r, c, KAPI_init_producer_id, 1, 1,
+        &(struct init_producer_id_request){.transactional_id = id, .transaction_timeout_ms = 9000});
+    const struct init_producer_id_response *p = krig_answer(r, c, KAPI_init_producer_id, 1, 1);
+    int32_t zero = 0;
+    struct add_partitions_to_txn_request_topic topics[] = {{SLICE_LIT("hidden"), &zero, 1},
+                                                           {SLICE_LIT("seen"), &zero, 1}};
+    krig_ask(r, c, KAPI_add_partitions_to_txn, 1, 2,
+             &(struct add_partitions_to_txn_request){.v3_and_below_transactional_id = id,
+                                                     .v3_and_below_producer_id = p->producer_id,
+                                                     .v3_and_below_topics = topics,
+                                                     .v3_and_below_topics_n = 2});
+    krig_answer(r, c, KAPI_add_partitions_to_txn, 1, 2);
+    tell_rule(r, "acls/literal/Topic/hidden", "Deny Describe *");
+    krig_ask(r, c, KAPI_describe_transactions, 0, 3,
+             &(struct describe_transactions_request){&id, 1});
+    const struct describe_transactions_response *a =
+        krig_answer(r, c, KAPI_describe_transactions, 0, 3);
+    assert_int_equal(a->transaction_states[0].topics_n, 1);
+    assert_true(slice_eq_str(a->transaction_states[0].topics[0].topic, "seen"));
+    krig_free(&r);
+}
+
+static void test_operations_on_groups(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(ON);
+    krig_topic(r, "__consumer_offsets", 1);
+    tell_rule(r, "acls/literal/Group/mine", "Allow Read *");
+    uint32_t c = krig_connect(r);
+    struct slice names[] = {SLICE_LIT("other"), SLICE_LIT("mine")};
+    krig_ask(r, c, KAPI_describe_groups, 5, 1, &(struct describe_groups_request){names, 2, true});
+    const struct describe_groups_response *a = krig_answer(r, c, KAPI_describe_groups, 5, 1);
+    assert_int_equal(a->groups_n, 2);
+    assert_int_equal(a->groups[0].error_code, KERR_GROUP_AUTHORIZATION_FAILED);
+    assert_int_equal(a->groups[1].authorized_operations, 1 << KACL_READ | 1 << KACL_DESCRIBE);
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -361,6 +474,11 @@ int main(void)
         cmocka_unit_test(test_offsets_of_a_hidden_topic),
         cmocka_unit_test(test_a_transaction_gets_all_partitions_or_none),
         cmocka_unit_test(test_many_denials_of_two_kinds),
+        cmocka_unit_test(test_prefixes_come_and_go),
+        cmocka_unit_test(test_many_acls_of_one_resource),
+        cmocka_unit_test(test_settings_of_a_new_topic_need_a_right),
+        cmocka_unit_test(test_a_transaction_hides_topics),
+        cmocka_unit_test(test_operations_on_groups),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

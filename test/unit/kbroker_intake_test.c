@@ -54,12 +54,12 @@ static void produce(struct krig *r, uint32_t conn)
 // Sends the first n bytes of a request that is announced with `length` bytes.
 static void begin_request(struct krig *r, uint32_t conn, uint32_t length, size_t n)
 {
-    uint8_t bytes[PIECE] = {0};
+    static uint8_t bytes[50 * PIECE];
     be32_put(bytes, length);
     krig_bytes(r, conn, slice_of(bytes, 4));
     memset(bytes, 0, 4);
-    for (size_t sent = 0; sent < n && !is_paused(r, conn); sent += PIECE) {
-        krig_bytes(r, conn, slice_of(bytes, PIECE));
+    for (size_t sent = 0; sent < n && !is_paused(r, conn); sent += sizeof(bytes)) {
+        krig_bytes(r, conn, slice_of(bytes, sizeof(bytes)));
     }
 }
 
@@ -112,41 +112,69 @@ static void test_many_that_only_announce(void **state)
     for (int i = 0; i < SLOW; i++) {
         begin_request(r, krig_connect(r), 90 * MB, EARLY / 2);
     }
-    assert_int_equal(r->b->conns.intake.reserved, 0);
+    assert_int_equal(r->b->conns.intake.pool.taken, 0);
     produce(r, conn);
     krig_free(&r);
 }
 
-static void test_the_budget(void **state)
+// The pool gives little more than what has come, so such clients cannot empty it.
+static void test_many_that_stop_early(void **state)
 {
     (void)state;
     struct krig *r = krig_new(properties);
     krig_topic(r, "t", 1);
-    uint32_t conn = krig_connect(r), slow[SLOW];
+    uint32_t conn = krig_connect(r);
     for (int i = 0; i < SLOW; i++) {
-        slow[i] = krig_connect(r);
-        begin_request(r, slow[i], 50 * MB, 2 * EARLY);
-        assert_int_equal(is_paused(r, slow[i]), i >= 2); // two have the memory, the others wait
+        uint32_t slow = krig_connect(r);
+        begin_request(r, slow, 50 * MB, 2 * EARLY);
+        assert_false(is_paused(r, slow));
     }
-    assert_int_equal(r->b->conns.intake.reserved, 100 * MB);
-    produce(r, conn); // a smaller request overtakes them
-    krig_disconnect(r, slow[2]);
-    krig_disconnect(r, slow[0]); // the next one gets its memory
-    assert_false(is_paused(r, slow[3]));
-    assert_true(is_paused(r, slow[4]));
-    assert_int_equal(r->b->conns.intake.reserved, 100 * MB);
-    // Those that hold the memory for too long have to go.
-    for (int i = 0; i < 5; i++) {
-        assert_false(krig_is_closed(r, slow[1]));
-        produce(r, conn); // however long they wait
-        krig_pass_ms(r, 1000);
-    }
-    assert_true(krig_is_closed(r, slow[1]));
-    assert_true(krig_is_closed(r, slow[3]));
-    assert_false(is_paused(r, slow[4]));
-    assert_false(is_paused(r, slow[5]));
-    assert_true(fake_env_logged(r->f, "came in slowly"));
+    assert_in_range(r->b->conns.intake.pool.taken, 50 * MB, 60 * MB);
     produce(r, conn);
+    krig_free(&r);
+}
+
+static void test_an_empty_pool(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(properties);
+    krig_topic(r, "t", 1);
+    struct kpool *pool = &r->b->conns.intake.pool;
+    pool->max = 2 * MB;
+    uint32_t silent = krig_connect(r), slow = krig_connect(r), waiting = krig_connect(r);
+    begin_request(r, silent, 50 * MB, MB);
+    begin_request(r, slow, 50 * MB, 3 * MB); // it may finish
+    begin_request(r, waiting, 50 * MB, MB);
+    assert_false(is_paused(r, slow));
+    assert_true(is_paused(r, waiting));
+    for (int ms = 0; ms < KLIMIT_RECEIVE_MS; ms += 500) {
+        assert_int_equal(krig_is_closed(r, silent), ms >= KLIMIT_RECEIVE_PAUSE_MS);
+        krig_bytes(r, slow, SLICE_LIT("x"));
+        krig_pass_ms(r, 500);
+    }
+    assert_true(krig_is_closed(r, slow));
+    assert_false(is_paused(r, waiting));
+    assert_true(fake_env_logged(r->f, "limit RECEIVE_PAUSE_MS"));
+    assert_true(fake_env_logged(r->f, "limit RECEIVE_MS"));
+    produce(r, krig_connect(r));
+    krig_free(&r);
+}
+
+static void test_strangers_have_their_own_pool(void **state)
+{
+    (void)state;
+    struct krig *r =
+        krig_new_listening("PLAINTEXT://127.0.0.1:9092,SASL_PLAINTEXT://127.0.0.1:9093",
+                           "sasl.enabled.mechanisms=SCRAM-SHA-256\n");
+    krig_topic(r, "t", 1);
+    uint32_t last = 0;
+    for (int i = 0; i < SLOW; i++) {
+        last = krig_connect_to(r, 9093);
+        begin_request(r, last, 500000, 440000);
+    }
+    assert_true(is_paused(r, last));
+    assert_int_equal(r->b->conns.intake.pool.taken, 0);
+    produce(r, krig_connect(r));
     krig_free(&r);
 }
 
@@ -170,7 +198,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_pieces),
         cmocka_unit_test(test_many_that_only_announce),
-        cmocka_unit_test(test_the_budget),
+        cmocka_unit_test(test_many_that_stop_early),
+        cmocka_unit_test(test_an_empty_pool),
+        cmocka_unit_test(test_strangers_have_their_own_pool),
         cmocka_unit_test(test_a_slow_one_alone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

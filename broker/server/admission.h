@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kadmission: the limits on the number of connections and on the rate of new ones, for the
+// broker, for each listener and for each client address.
+//
+// A connection above a number is closed. One above the rate of the broker or of its listener is
+// not read until its time has come, and one above the rate of its address is closed. If there are
+// several listeners, the broker's limits do not hold back the inter-broker listener: its
+// connections displace the least recently used ones of the others.
+#pragma once
+
+#include <sys/queue.h>
+
+#include "broker/server/broker_config.h"
+#include "broker/server/throttle.h"
+#include "env.h"
+
+struct kconn;
+
+enum { KADDRESS_TEXT = 40 };
+
+struct kadmission {
+    struct kconnection_limits limits;
+    struct kaccount rate;
+    struct {
+        int64_t count;
+        struct kaccount rate;
+    } listeners[KLISTENERS_MAX];
+    struct knames addresses;
+    TAILQ_HEAD(, kaddress) unused; // without connections, oldest first
+    struct buf overrides_text;     // max.connections.per.ip.overrides
+    struct koverride *overrides;
+    size_t overrides_n, overrides_cap;
+    uint64_t first_lookup; // id of the lookup for overrides[0]
+};
+
+void kadmission_init(struct kbroker *b); // before the loop runs
+void kadmission_fini(struct kadmission *a);
+// Puts the limits into force after the broker's settings have changed.
+void kadmission_configure(struct kbroker *b);
+void kadmission_on_looked_up(struct kbroker *b, const struct env_event *ev);
+
+// For a new connection. False: the reason has been logged, and the caller closes it.
+bool kadmission_admit(struct kbroker *b, struct kconn *c);
+void kadmission_on_closed(struct kbroker *b, struct kconn *c);
+
+// An IP address as Java prints it.
+void kaddress_fmt(const struct net_addr *a, char text[KADDRESS_TEXT]);

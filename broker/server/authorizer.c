@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/server/authorizer.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "broker/server/server.h"
+
+enum { FEW_ACLS = 8 }; // of a resource: to read them costs less than to remember the verdict
+
+void kauthorizer_fini(struct kauthorizer *a)
+{
+    mem_free(a->filter);
+    buf_fini(&a->path);
+}
+
+// ---- prefixes
+
+// The hash of a name grows by one byte at a time, so one pass gives those of all its prefixes.
+static uint64_t extend_hash(uint64_t hash, uint8_t byte)
+{
+    return (hash ^ byte) * 0x9e3779b97f4a7c15U + 1;
+}
+
+static uint32_t *filter_at(const struct kauthorizer *a, uint64_t hash)
+{
+    return &a->filter[(hash >> 48) % KAUTHORIZER_FILTER];
+}
+
+void kauthorizer_on_entity(struct kbroker *b, const struct kentity *e, bool comes)
+{
+    struct kauthorizer *a = &b->authorizer;
+    struct kacl_target is;
+    a->changes++;
+    if (!kacl_read_path(e->is->name, &is) || is.pattern != KACL_PREFIXED) {
+        return;
+    }
+    uint64_t hash = b->env->seed;
+    for (size_t i = 0; i < is.name.n; i++) {
+        hash = extend_hash(hash, is.name.p[i]);
+    }
+    a->filter = a->filter ? a->filter : mem_zalloc(KAUTHORIZER_FILTER * sizeof(*a->filter));
+    *filter_at(a, hash) += comes ? 1 : (uint32_t)-1;
+    a->prefix_max = is.name.n > a->prefix_max ? is.name.n : a->prefix_max;
+}
+
+// ---- the decision
+
+bool kaccess_is_on(const struct kbroker *b)
+{
+    return *b->set->authorizer;
+}
+
+const char *kaccess_user(const struct krequest *r)
+{
+    return r->conn && r->conn->auth.user ? r->conn->auth.user : "ANONYMOUS";
+}
+
+static bool is_super(const struct kbroker *b, const char *user)
+{
+    struct slice rest = slice_str(b->set->super_users);
+    while (rest.n) {
+        const uint8_t *end = memchr(rest.p, ';', rest.n);
+        size_t n = end ? (size_t)(end - rest.p) : rest.n;
+        struct slice one = slice_trim(slice_head(rest, n));
+        if (slice_has_prefix(one, SLICE_LIT("User:")) && slice_eq_str(slice_skip(one, 5), user)) {
+            return true;
+        }
+        rest = slice_skip(rest, n + (end != NULL));
+    }
+    return false;
+}
+
+bool kaccess_is_unlimited(const struct kbroker *b, const struct krequest *r)
+{
+    return !kaccess_is_on(b) || is_super(b, kaccess_user(r));
+}
+
+// The user and the address of a connection never change, so its verdicts last as long as the ACLs.
+static const struct kacl_case *verdict_of(struct kauthorizer *a, const struct kconn *conn,
+                                          const struct kentity *e, const struct kacl_case *c)
+{
+    uint64_t place = e->name.hash + conn->serial * KACL_OPERATIONS + (uint64_t)c->operation;
+    struct kverdict *v = &a->verdicts[place % KAUTHORIZER_VERDICTS];
+    if (v->resource != e || v->conn != conn->serial || v->changes != a->changes ||
+        v->says.operation != c->operation) {
+        *v = (struct kverdict){e,
+                               conn->serial,
+                               a->changes,
+                               {.user = c->user, .host = c->host, .operation = c->operation}};
+        kacl_hear(&v->says, e->acls, e->acls_n);
+    }
+    return &v->says;
+}
+
+// Adds what the ACLs of one resource say to the case.
+static void consult(struct kbroker *b, const struct krequest *r, struct kacl_target target,
+                    struct kacl_case *c)
+{
+    struct kauthorizer *a = &b->authorizer;
+    buf_clear(&a->path);
+    kacl_put_path(&a->path, &target);
+    const struct kentity *e = kentities_get(&b->entities, buf_slice(&a->path));
+    if (e && e->acls_n > FEW_ACLS && r->conn) {
+        const struct kacl_case *says = verdict_of(a, r->conn, e, c);
+        c->any = true;
+        c->allowed |= says->allowed;
+        c->denied |= says->denied;
+    } else if (e) {
+        kacl_hear(c, e->acls, e->acls_n);
+    }
+}
+
+bool kaccess(struct kbroker *b, const struct krequest *r, enum kacl_resource type,
+             struct slice name, enum kacl_operation operation)
+{
+    const struct kauthorizer *a = &b->authorizer;
+    if (kaccess_is_unlimited(b, r)) {
+        return true;
+    }
+    struct kacl_case c = {.user = slice_str(kaccess_user(r)),
+                          .host = slice_str(r->conn ? r->conn->ip : ""),
+                          .operation = (int8_t)operation};
+    consult(b, r, (struct kacl_target){(int8_t)type, KACL_LITERAL, name}, &c);
+    consult(b, r, (struct kacl_target){(int8_t)type, KACL_LITERAL, SLICE_LIT("*")}, &c);
+    uint64_t hash = b->env->seed;
+    for (size_t n = 1; n <= name.n && n <= a->prefix_max && !c.denied; n++) {
+        hash = extend_hash(hash, name.p[n - 1]);
+        if (*filter_at(a, hash)) {
+            consult(b, r, (struct kacl_target){(int8_t)type, KACL_PREFIXED, slice_head(name, n)},
+                    &c);
+        }
+    }
+    return kacl_decide(&c, b->set->everyone);
+}
+
+bool kaccess_writes_any(struct kbroker *b, const struct krequest *r)
+{
+    size_t i = 0;
+    for (struct kname *x; (x = knames_next(&b->entities.table, &i));) {
+        struct kacl_target is;
+        if (((const struct kentity *)x)->acls_n && kacl_read_path(x->name, &is) &&
+            is.type == KACL_TOPIC && kaccess(b, r, KACL_TOPIC, is.name, KACL_WRITE)) {
+            return true;
+        }
+    }
+    return kaccess(b, r, KACL_TOPIC, SLICE_LIT("*"), KACL_WRITE);
+}
+
+int32_t kaccess_bits(struct kbroker *b, const struct krequest *r, enum kacl_resource type,
+                     struct slice name, int32_t all)
+{
+    for (int32_t op = 0; kaccess_is_on(b) && op < KACL_OPERATIONS; op++) {
+        if (all & 1 << op && !kaccess(b, r, type, name, (enum kacl_operation)op)) {
+            all &= ~(1 << op);
+        }
+    }
+    return all;
+}

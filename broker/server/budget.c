@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/server/budget.h"
+
+#include "broker/server/server.h"
+
+enum { CHECK_MS = 1000 };
+
+// ---- requests
+
+void kbudget_hold(struct kbroker *b, struct krequest *r, size_t bytes)
+{
+    r->held += bytes;
+    r->conn->held += bytes;
+    b->conns.budget.requests += bytes;
+}
+
+void kbudget_release(struct kbroker *b, const struct krequest *r)
+{
+    b->conns.budget.requests -= r->held;
+}
+
+// ---- responses
+
+static bool responses_are_short(const struct kbudget *budget)
+{
+    return budget->responses > KLIMIT_RESPONSES_BYTES / 2;
+}
+
+void kbudget_admit_response(struct kbroker *b, const struct krequest *r, size_t bytes)
+{
+    if (bytes > KBUDGET_SMALL && b->conns.budget.responses > KLIMIT_RESPONSES_BYTES &&
+        !kfetch_is_of_follower(r)) {
+        kconn_refuse(b, r->conn, "there is no memory for the response to its request %s (%s)",
+                     r->api->name, KLIMIT_NAME(RESPONSES_BYTES));
+    }
+}
+
+bool kbudget_admits_records(const struct kbroker *b, size_t bytes)
+{
+    return bytes <= KBUDGET_SMALL || !responses_are_short(&b->conns.budget);
+}
+
+void kbudget_on_sent(struct kbroker *b, struct kconn *c, size_t bytes)
+{
+    struct kunsent *u = &c->on_budget;
+    size_t all = u->bytes + bytes < c->unsent ? u->bytes + bytes : c->unsent;
+    u->since = u->bytes ? u->since : b->env->now;
+    b->conns.budget.responses += all - u->bytes;
+    u->bytes = all;
+}
+
+// ---- while memory is short
+
+void kbudget_check(struct kbroker *b)
+{
+    struct kbudget *budget = &b->conns.budget;
+    bool full = budget->requests > KLIMIT_REQUESTS_BYTES;
+    if (full != budget->requests_full) {
+        budget->requests_full = full;
+        kintake_serve_waiting(b);
+        kconns_resume(b);
+    }
+    if ((full || responses_are_short(budget)) && !budget->timer.place) {
+        ktimers_set(&b->timers, &budget->timer, mono_add_ms(b->env->now, CHECK_MS));
+    }
+}
+
+// Records that wait for the disk or for followers are not the client's fault.
+static bool hoards_requests(const struct kbroker *b, const struct kconn *c)
+{
+    const struct krequest *r = TAILQ_FIRST(&c->queue);
+    return c->held > KBUDGET_SMALL && mono_diff_ms(b->env->now, r->came) >= KLIMIT_HOLD_MS &&
+           !(r->head.key == KAPI_produce && r->state == KREQUEST_BEGUN);
+}
+
+static bool hoards_responses(const struct kbroker *b, const struct kconn *c)
+{
+    return c->on_budget.bytes > KBUDGET_SMALL &&
+           mono_diff_ms(b->env->now, c->on_budget.since) >= KLIMIT_HOLD_MS;
+}
+
+void kbudget_on_timer(struct kbroker *b)
+{
+    const struct kbudget *budget = &b->conns.budget;
+    for (size_t i = 0; i < b->conns.at_cap; i++) {
+        struct kconn *c = b->conns.at[i];
+        if (c && budget->requests_full && hoards_requests(b, c)) {
+            kconn_refuse(b, c, "its large requests have waited long, and memory is short (%s)",
+                         KLIMIT_NAME(REQUESTS_BYTES));
+        } else if (c && responses_are_short(budget) && hoards_responses(b, c)) {
+            kconn_refuse(b, c, "it does not read its responses, and memory is short (%s)",
+                         KLIMIT_NAME(RESPONSES_BYTES));
+        }
+    }
+}

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kbudget: the memory of the requests and responses of all connections.
+//
+// While the requests hold too much, each connection may have only one small request. While
+// responses that nobody reads hold half of their limit, consumers get no large amounts of records
+// that would have to be in memory. At the limit, a large response ends its connection. Small
+// requests and responses always pass, and so do the responses to followers.
+//
+// Nobody can keep the memory short for long: the broker then closes the connections that have held
+// much of it for KLIMIT_HOLD_MS.
+#pragma once
+
+#include "broker/base/timers.h"
+
+struct kbroker;
+struct kconn;
+struct krequest;
+
+enum { KBUDGET_SMALL = 64 * 1024 }; // bytes
+
+// What one connection has on the budget of responses.
+struct kunsent {
+    size_t bytes;
+    struct mono since; // when everything had last been sent
+};
+
+struct kbudget {
+    size_t requests, responses; // bytes
+    bool requests_full;
+    struct ktimer timer; // runs while memory is short
+};
+
+// A request in a connection's queue holds so many more bytes, until it is released.
+void kbudget_hold(struct kbroker *b, struct krequest *r, size_t bytes);
+void kbudget_release(struct kbroker *b, const struct krequest *r);
+
+// Closes the connection of the request if there is no room for a response of this size.
+void kbudget_admit_response(struct kbroker *b, const struct krequest *r, size_t bytes);
+// Whether a consumer may get so many bytes of records that are in memory.
+bool kbudget_admits_records(const struct kbroker *b, size_t bytes);
+// The connection has given env so many more bytes in memory, and c->unsent is up to date.
+void kbudget_on_sent(struct kbroker *b, struct kconn *c, size_t bytes);
+
+void kbudget_check(struct kbroker *b); // at the end of each turn
+void kbudget_on_timer(struct kbroker *b);
