@@ -98,7 +98,9 @@ static void on_written(struct kbroker *b, struct ktask *t)
     }
     w->timer.kind = KTIMER_STATE;
     w->timer.owner = w;
-    ktimers_set(&b->timers, &w->timer, mono_add_ms(b->env->now, WRITE_TIMEOUT_MS));
+    int32_t ms = w->user->write_timeout_ms ? w->user->write_timeout_ms(b, w->id) : 0;
+    ktimers_set(&b->timers, &w->timer,
+                mono_add_ms(b->env->now, ms > WRITE_TIMEOUT_MS ? ms : WRITE_TIMEOUT_MS));
     w->waits = (struct wait){.done = end_write, .owner = w};
     wait_for(b, p, w->work.append.out.last_offset, &w->waits);
 }

@@ -21,6 +21,8 @@ struct kstate_user {
     void (*on_loaded)(struct kbroker *b, int32_t partition, int16_t error);
     void (*on_unload)(struct kbroker *b, int32_t partition);
     void (*on_written)(struct kbroker *b, uint64_t id, int16_t error);
+    // How long a write waits for the ISR, if that is longer than usual. NULL: it never is.
+    int32_t (*write_timeout_ms)(struct kbroker *b, uint64_t id);
 };
 
 struct kstate_failure {

@@ -147,13 +147,21 @@ static void on_written(struct kbroker *b, uint64_t id, int16_t error)
     step(b, (struct ktxn_event){.type = KTXN_WRITTEN, .write = id, .error = error});
 }
 
+// A write that times out stays in the log without counting, and librdkafka ends when it then cannot
+// abort. So a write outlasts a stalled follower, which leaves the ISR in the end.
+static int32_t write_timeout_ms(struct kbroker *b, uint64_t id)
+{
+    return ktxn_write_timeout_ms(b->txns.coord, id);
+}
+
 const struct kstate_user ktxns_state = {.topic = KTXNS_TOPIC,
                                         .loads_committed = true,
                                         .on_load = on_load,
                                         .on_records = on_records,
                                         .on_loaded = on_loaded,
                                         .on_unload = on_unload,
-                                        .on_written = on_written};
+                                        .on_written = on_written,
+                                        .write_timeout_ms = write_timeout_ms};
 
 void ktxns_on_marked(struct kbroker *b, uint64_t mark)
 {
@@ -181,7 +189,7 @@ static void act(struct kbroker *b, struct kaction *a)
         kendings_add(b, a);
         break;
     case KACTION_SAY:
-        log_some(&b->env->log, a->say.level, LOG_MANY, 0, "%s", a->say.text);
+        log_some(&b->env->log, a->say.level, LOG_MANY, a->say.subject, "%s", a->say.text);
         break;
     }
 }

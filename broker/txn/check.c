@@ -19,14 +19,14 @@ static void check(const struct ktxn_coord *c, const struct ktxn_part *part, cons
     }
     must((x->write != NULL) + (x->mark_id != 0) + (x->timer.place != 0) == 1);
     must(!x->write || x->write->txn == x);
-    must(!x->mark_id || x->is.state == KTXN_PREPARE_COMMIT || x->is.state == KTXN_PREPARE_ABORT);
+    must(!x->mark_id || ktxn_is_ending(x));
     must(x->is.epoch >= 0 || x->write);
     must(x->is.state != KTXN_DEAD);
 }
 
 void ktxn_check(const struct ktxn_coord *c)
 {
-    size_t n = 0;
+    size_t n = 0, bytes = 0;
     int32_t used = 0;
     for (int32_t i = 0; i < c->frame.parts_n; i++) {
         const struct ktxn_part *part = &c->parts[i];
@@ -38,8 +38,10 @@ void ktxn_check(const struct ktxn_coord *c)
             must(has_ids);
             check(c, part, x);
             n++;
+            bytes += x->bytes;
         }
     }
     must(n == c->txns.n);
+    must(bytes == c->bytes);
     must(used == c->frame.parts_used);
 }

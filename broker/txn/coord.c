@@ -4,11 +4,15 @@
 #include "base/mem.h"
 #include "base/must.h"
 #include "broker/base/text.h"
+#include "broker/limits.h"
+
+enum { TICK_TIMERS_MAX = 1000 }; // many ids may be due at once, for example after a load
 
 struct ktxn_settings ktxn_settings_default(void)
 {
     return (struct ktxn_settings){.timeout_max_ms = 15 * 60 * 1000,
-                                  .expiration_ms = (int64_t)7 * 24 * 60 * 60 * 1000};
+                                  .expiration_ms = (int64_t)7 * 24 * 60 * 60 * 1000,
+                                  .bytes_max = KLIMIT_TRANSACTIONS_BYTES};
 }
 
 struct ktxn_coord *ktxn_new(const struct ktxn_settings *s)
@@ -81,10 +85,31 @@ static int16_t error_of(int16_t error)
     }
 }
 
-static void on_written(struct ktxn_coord *c, uint64_t id, int16_t error)
+static struct ktxn_write *find_write(const struct ktxn_coord *c, uint64_t id)
 {
     struct ktxn_write *w = (struct ktxn_write *)knames_get(&c->writes, slice_of(&id, sizeof(id)));
     must(w); // one WRITTEN for each WRITE
+    return w;
+}
+
+int32_t ktxn_write_timeout_ms(const struct ktxn_coord *c, uint64_t write)
+{
+    return find_write(c, write)->next.timeout_ms;
+}
+
+// Clients retry all the time, so only a new error is logged.
+static void note_result(struct ktxn_coord *c, struct ktxn_part *part, int16_t error)
+{
+    if (error && error != part->write_error) {
+        kframe_say(&c->frame, LOG_WARN, "a write to partition %d of __transaction_state failed: %s",
+                   part->index, kerr_name(error));
+    }
+    part->write_error = error;
+}
+
+static void on_written(struct ktxn_coord *c, uint64_t id, int16_t error)
+{
+    struct ktxn_write *w = find_write(c, id);
     knames_del(&c->writes, &w->name);
     struct ktxn *x = w->txn;
     if (w->waiter) {
@@ -97,11 +122,8 @@ static void on_written(struct ktxn_coord *c, uint64_t id, int16_t error)
     }
     if (x) {
         x->write = NULL;
-        if (error) {
-            kframe_say(&c->frame, LOG_WARN,
-                       "a write to partition %d of __transaction_state failed: %s", x->part->index,
-                       kerr_name(error));
-        } else {
+        note_result(c, x->part, error);
+        if (!error) {
             struct slice old = x->is.record;
             x->is = w->next;
             w->next.record = old;
@@ -138,6 +160,14 @@ static void on_request(struct ktxn_coord *c, const struct ktxn_request *r)
     }
 }
 
+static void on_tick(struct ktxn_coord *c)
+{
+    struct ktimer *t;
+    for (int i = 0; i < TICK_TIMERS_MAX && (t = ktimers_due(&c->timers, c->frame.now)); i++) {
+        ktxn_on_timer(c, t->owner);
+    }
+}
+
 static void handle(struct ktxn_coord *c, const struct ktxn_event *ev)
 {
     switch (ev->type) {
@@ -145,9 +175,7 @@ static void handle(struct ktxn_coord *c, const struct ktxn_event *ev)
         on_request(c, ev->request);
         break;
     case KTXN_TICK:
-        for (struct ktimer *t; (t = ktimers_due(&c->timers, c->frame.now));) {
-            ktxn_on_timer(c, t->owner);
-        }
+        on_tick(c);
         break;
     case KTXN_WRITTEN:
         on_written(c, ev->write, ev->error);

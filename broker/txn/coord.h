@@ -52,20 +52,34 @@ struct ktxn_is {
     struct slice record; // the value of its record, which has the partitions; it owns the bytes
 };
 
+struct ktxn_place {
+    struct slice topic;
+    int32_t partition;
+};
+
+// Partitions, sorted, each once.
+struct ktxn_places {
+    struct ktxn_place *at;
+    int32_t n;
+};
+
 struct ktxn {
     struct kname id;        // first
     TAILQ_ENTRY(ktxn) link; // of its partition
     struct ktxn_part *part;
     struct ktxn_is is;
-    struct ktxn_write *write; // under way; NULL: none
-    struct kname mark;        // in ktxn_coord.marks, while markers are being written
-    uint64_t mark_id;         // 0: none are
+    struct ktxn_places places; // of is.record, into which their names point
+    size_t bytes;              // its share of ktxn_coord.bytes
+    struct ktxn_write *write;  // under way; NULL: none
+    struct kname mark;         // in ktxn_coord.marks, while markers are being written
+    uint64_t mark_id;          // 0: none are
     struct ktimer timer;
 };
 
 struct ktxn_part {
     int32_t index, epoch;
-    const char *failed; // while loading: why the log cannot be read
+    int16_t write_error; // of its last write
+    const char *failed;  // while loading: why the log cannot be read
     TAILQ_HEAD(, ktxn) txns;
 };
 
@@ -89,17 +103,6 @@ struct ktxn_waiter {
     int16_t errors[];
 };
 
-struct ktxn_place {
-    struct slice topic;
-    int32_t partition;
-};
-
-// Partitions, sorted, each once.
-struct ktxn_places {
-    struct ktxn_place *at;
-    int32_t n;
-};
-
 struct ktxn_coord {
     struct kframe frame;
     struct ktxn_settings set;
@@ -108,6 +111,7 @@ struct ktxn_coord {
     struct ktxn_part *parts; // of __transaction_state
     struct ktimers timers;
     uint64_t ids; // of writes and marks, so far
+    size_t bytes; // of memory, for all ids
     // Of this step.
     int64_t fresh_id;
     bool took_id;
@@ -127,6 +131,7 @@ void ktxn_waiter_end_if_done(struct ktxn_coord *c, struct ktxn_waiter *t);
 struct ktxn *ktxn_find(const struct ktxn_coord *c, struct slice id); // NULL: none
 struct ktxn *ktxn_add(struct ktxn_coord *c, struct slice id);
 void ktxn_drop(struct ktxn_coord *c, struct ktxn *x);
+bool ktxn_is_ending(const struct ktxn *x); // its end is decided, and its markers may be missing
 const char *ktxn_state_name(enum ktxn_state s);
 // Begins to write what it is to be. next->record is made here.
 struct ktxn_write *ktxn_store(struct ktxn_coord *c, struct ktxn *x, const struct ktxn_is *next,
@@ -151,8 +156,11 @@ void ktxn_on_list(struct ktxn_coord *c, const struct ktxn_request *r);
 
 // ---- places.c
 
-// Of a transaction, with room for `more`, which the caller adds before ktxn_places_sort().
-struct ktxn_places ktxn_places_of(struct ktxn_coord *c, const struct ktxn *x, int32_t more);
+// Sets x->places from its record.
+void ktxn_places_read(struct ktxn_coord *c, struct ktxn *x);
+// A copy for this step, with room for `more`, which the caller adds before ktxn_places_sort().
+struct ktxn_places ktxn_places_copy(struct ktxn_coord *c, const struct ktxn_places *s,
+                                    int32_t more);
 void ktxn_places_sort(struct ktxn_places *s);
 bool ktxn_places_have(const struct ktxn_places *s, struct slice topic, int32_t partition);
 // By topic, as the records have them.

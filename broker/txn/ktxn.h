@@ -39,6 +39,7 @@ struct ktxn_settings {
     uint64_t seed;          // random: for tables
     int32_t timeout_max_ms; // transaction.max.timeout.ms
     int64_t expiration_ms;  // transactional.id.expiration.ms
+    size_t bytes_max;       // of memory for all ids; above it new ones get POLICY_VIOLATION
 };
 
 struct ktxn_settings ktxn_settings_default(void); // Kafka's defaults, seed 0
@@ -95,4 +96,6 @@ void ktxn_free(struct ktxn_coord **c); // requests that wait for a write get no 
 void ktxn_step(struct ktxn_coord *c, const struct ktxn_event *ev, struct ktxn_out *out);
 // Whether and when the next TICK is due.
 bool ktxn_next(const struct ktxn_coord *c, struct mono *at);
+// How long a WRITE may wait for the ISR: as long as its transaction may last.
+int32_t ktxn_write_timeout_ms(const struct ktxn_coord *c, uint64_t write);
 void ktxn_check(const struct ktxn_coord *c); // invariants, after every step in tests

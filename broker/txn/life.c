@@ -23,6 +23,11 @@ const char *ktxn_state_name(enum ktxn_state s)
     return names[s];
 }
 
+bool ktxn_is_ending(const struct ktxn *x)
+{
+    return x->is.state == KTXN_PREPARE_COMMIT || x->is.state == KTXN_PREPARE_ABORT;
+}
+
 struct ktxn *ktxn_find(const struct ktxn_coord *c, struct slice id)
 {
     return (struct ktxn *)knames_get(&c->txns, id);
@@ -64,6 +69,8 @@ void ktxn_drop(struct ktxn_coord *c, struct ktxn *x)
     TAILQ_REMOVE(&x->part->txns, x, link);
     ktext_drop(&x->id.name);
     ktext_drop(&x->is.record);
+    c->bytes -= x->bytes;
+    mem_free(x->places.at);
     mem_free(x);
 }
 
@@ -126,7 +133,7 @@ struct ktxn_write *ktxn_abort(struct ktxn_coord *c, struct ktxn *x)
     }
     next.last_epoch = -1;
     next.updated_ms = c->frame.wall.ms;
-    return ktxn_store(c, x, &next, ktxn_places_of(c, x, 0));
+    return ktxn_store(c, x, &next, x->places);
 }
 
 static void complete(struct ktxn_coord *c, struct ktxn *x)
@@ -139,8 +146,7 @@ static void complete(struct ktxn_coord *c, struct ktxn *x)
 
 static void mark(struct ktxn_coord *c, struct ktxn *x)
 {
-    struct ktxn_places places = ktxn_places_of(c, x, 0);
-    if (!places.n) {
+    if (!x->places.n) {
         complete(c, x);
         return;
     }
@@ -148,7 +154,7 @@ static void mark(struct ktxn_coord *c, struct ktxn *x)
     x->mark.name = slice_of(&x->mark_id, sizeof(x->mark_id));
     knames_put(&c->marks, &x->mark);
     int32_t n;
-    const struct transaction_log_value_topic *topics = ktxn_places_topics(c, &places, &n);
+    const struct transaction_log_value_topic *topics = ktxn_places_topics(c, &x->places, &n);
     struct kaction *a = kframe_act(&c->frame, KACTION_MARK);
     a->mark.id = x->mark_id;
     a->mark.partition = x->part->index;
@@ -172,11 +178,6 @@ void ktxn_on_marked(struct ktxn_coord *c, uint64_t id)
 
 // ---- time
 
-static bool is_ending(const struct ktxn *x)
-{
-    return x->is.state == KTXN_PREPARE_COMMIT || x->is.state == KTXN_PREPARE_ABORT;
-}
-
 // Until a transaction has taken too long, or an id was not used for too long. A clock that was set
 // back does not make it longer than the whole time.
 static int64_t time_left(const struct ktxn_coord *c, const struct ktxn *x)
@@ -194,18 +195,23 @@ void ktxn_go_on(struct ktxn_coord *c, struct ktxn *x, bool failed)
         ktxn_drop(c, x);
         return;
     }
-    if (is_ending(x) && !failed) {
+    ktxn_places_read(c, x);
+    c->bytes -= x->bytes;
+    x->bytes =
+        sizeof(*x) + x->id.name.n + x->is.record.n + (size_t)x->places.n * sizeof(*x->places.at);
+    c->bytes += x->bytes;
+    if (ktxn_is_ending(x) && !failed) {
         mark(c, x);
         return;
     }
-    int64_t ms = is_ending(x) ? RETRY_MS : time_left(c, x);
+    int64_t ms = ktxn_is_ending(x) ? RETRY_MS : time_left(c, x);
     ktimers_set(&c->timers, &x->timer,
                 mono_add_ms(c->frame.now, failed && ms < RETRY_MS ? RETRY_MS : ms));
 }
 
 void ktxn_on_timer(struct ktxn_coord *c, struct ktxn *x)
 {
-    if (is_ending(x)) { // the markers are there, and the record is not
+    if (ktxn_is_ending(x)) { // the markers are there, and the record is not
         complete(c, x);
     } else if (x->is.state == KTXN_ONGOING) {
         kframe_say(&c->frame, LOG_INFO,

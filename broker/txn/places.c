@@ -1,39 +1,48 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "base/mem.h"
 #include "base/must.h"
 #include "broker/txn/coord.h"
 
 static int compare(const void *a, const void *b)
 {
     const struct ktxn_place *x = a, *y = b;
-    size_t n = x->topic.n < y->topic.n ? x->topic.n : y->topic.n;
-    int by_name = n ? memcmp(x->topic.p, y->topic.p, n) : 0;
-    return by_name ? by_name
-           : x->topic.n != y->topic.n
-               ? (x->topic.n > y->topic.n) - (x->topic.n < y->topic.n)
-               : (x->partition > y->partition) - (x->partition < y->partition);
+    int order = kname_compare(x->topic, y->topic);
+    return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
 }
 
-struct ktxn_places ktxn_places_of(struct ktxn_coord *c, const struct ktxn *x, int32_t more)
+void ktxn_places_read(struct ktxn_coord *c, struct ktxn *x)
 {
+    mem_free(x->places.at);
+    x->places = (struct ktxn_places){0};
+    if (x->is.state != KTXN_ONGOING && !ktxn_is_ending(x)) {
+        return;
+    }
     struct transaction_log_value v = {0};
-    int32_t n = 0;
-    if (x->is.record.p) {
-        must(ktxn_decode(c, x->is.record, &v)); // it was written here, or read before
-    }
+    size_t n = 0;
+    must(ktxn_decode(c, x->is.record, &v)); // it was written here, or read before
     for (int32_t i = 0; i < v.transaction_partitions_n; i++) {
-        n += v.transaction_partitions[i].partition_ids_n;
+        n += (size_t)v.transaction_partitions[i].partition_ids_n;
     }
-    struct ktxn_places s = {arena_alloc(&c->frame.mem, (size_t)(n + more + 1) * sizeof(*s.at)), 0};
+    x->places.at = mem_alloc((n + 1) * sizeof(*x->places.at));
     for (int32_t i = 0; i < v.transaction_partitions_n; i++) {
         const struct transaction_log_value_topic *t = &v.transaction_partitions[i];
         for (int32_t k = 0; k < t->partition_ids_n; k++) {
-            s.at[s.n++] = (struct ktxn_place){t->topic, t->partition_ids[k]};
+            x->places.at[x->places.n++] = (struct ktxn_place){t->topic, t->partition_ids[k]};
         }
     }
-    ktxn_places_sort(&s); // Kafka's records are in no order
-    return s;
+    ktxn_places_sort(&x->places); // Kafka's records are in no order
+}
+
+struct ktxn_places ktxn_places_copy(struct ktxn_coord *c, const struct ktxn_places *s, int32_t more)
+{
+    struct ktxn_places to = {arena_alloc(&c->frame.mem, (size_t)(s->n + more + 1) * sizeof(*s->at)),
+                             s->n};
+    for (int32_t i = 0; i < s->n; i++) {
+        to.at[i] = s->at[i];
+    }
+    return to;
 }
 
 void ktxn_places_sort(struct ktxn_places *s)
@@ -51,7 +60,7 @@ void ktxn_places_sort(struct ktxn_places *s)
 bool ktxn_places_have(const struct ktxn_places *s, struct slice topic, int32_t partition)
 {
     struct ktxn_place x = {topic, partition};
-    return bsearch(&x, s->at, (size_t)s->n, sizeof(x), compare) != NULL;
+    return s->n && bsearch(&x, s->at, (size_t)s->n, sizeof(x), compare) != NULL;
 }
 
 struct transaction_log_value_topic *ktxn_places_topics(struct ktxn_coord *c,

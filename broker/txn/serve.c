@@ -22,6 +22,15 @@ static void finish(struct ktxn_coord *c, struct ktxn_waiter *t, struct ktxn_writ
     ktxn_waiter_end_if_done(c, t);
 }
 
+static int16_t refuse_for_memory(struct ktxn_coord *c, const char *what)
+{
+    kframe_say(&c->frame, LOG_WARN,
+               "%s is refused, because the transactional ids here take %zu MB. Use fewer ids, or "
+               "lower transactional.id.expiration.ms",
+               what, c->bytes >> 20);
+    return KERR_POLICY_VIOLATION;
+}
+
 // ---- InitProducerId
 
 // No producer gets the last epoch: the coordinator needs a higher one to fence it.
@@ -85,6 +94,9 @@ static int16_t init(struct ktxn_coord *c, struct ktxn_waiter *t, struct ktxn_wri
     if (error) {
         return error;
     }
+    if (!x && c->bytes > c->set.bytes_max) {
+        return refuse_for_memory(c, "a new transactional id");
+    }
     if (!x) {
         int64_t id;
         if (!take_id(c, &id)) {
@@ -104,7 +116,7 @@ static int16_t init(struct ktxn_coord *c, struct ktxn_waiter *t, struct ktxn_wri
         (*w)->error = KERR_CONCURRENT_TRANSACTIONS;
         return KERR_NONE;
     }
-    if (x->is.state == KTXN_PREPARE_COMMIT || x->is.state == KTXN_PREPARE_ABORT) {
+    if (ktxn_is_ending(x)) {
         return KERR_CONCURRENT_TRANSACTIONS;
     }
     struct ktxn_is next;
@@ -138,26 +150,30 @@ static int16_t find(const struct ktxn_coord *c, struct slice id, int64_t produce
                                                   : KERR_NONE;
 }
 
-static bool is_ending(const struct ktxn *x)
-{
-    return x->is.state == KTXN_PREPARE_COMMIT || x->is.state == KTXN_PREPARE_ABORT;
-}
-
 // ---- AddPartitionsToTxn, AddOffsetsToTxn
 
-// The places are those of x and, behind them, the new ones. NULL: it has them all.
-static struct ktxn_write *add(struct ktxn_coord *c, struct ktxn *x, struct ktxn_places places,
-                              int32_t known)
+// places: those that x lacks. *w stays NULL if there is nothing to write.
+static int16_t add(struct ktxn_coord *c, struct ktxn *x, struct ktxn_places places,
+                   struct ktxn_write **w)
 {
-    struct ktxn_is next = x->is;
-    ktxn_places_sort(&places);
-    if (x->is.state == KTXN_ONGOING && places.n == known) {
-        return NULL;
+    if (x->is.state == KTXN_ONGOING && !places.n) {
+        return KERR_NONE;
     }
+    // Known producers go on while new ids are refused.
+    if (c->bytes > c->set.bytes_max + c->set.bytes_max / 4) {
+        return refuse_for_memory(c, "a further partition of a transaction");
+    }
+    struct ktxn_places all = ktxn_places_copy(c, &x->places, places.n);
+    for (int32_t i = 0; i < places.n; i++) {
+        all.at[all.n++] = places.at[i];
+    }
+    ktxn_places_sort(&all);
+    struct ktxn_is next = x->is;
     next.state = KTXN_ONGOING;
     next.updated_ms = c->frame.wall.ms;
     next.started_ms = x->is.state == KTXN_ONGOING ? x->is.started_ms : c->frame.wall.ms;
-    return ktxn_store(c, x, &next, places);
+    *w = ktxn_store(c, x, &next, all);
+    return KERR_NONE;
 }
 
 void ktxn_on_add_offsets(struct ktxn_coord *c, const struct ktxn_request *r)
@@ -167,13 +183,12 @@ void ktxn_on_add_offsets(struct ktxn_coord *c, const struct ktxn_request *r)
     struct ktxn_write *w = NULL;
     struct ktxn *x;
     t->errors[0] = find(c, q->transactional_id, q->producer_id, q->producer_epoch, &x);
-    if (!t->errors[0] && (x->write || is_ending(x))) {
+    if (!t->errors[0] && (x->write || ktxn_is_ending(x))) {
         t->errors[0] = KERR_CONCURRENT_TRANSACTIONS;
     } else if (!t->errors[0]) {
-        struct ktxn_places s = ktxn_places_of(c, x, 1);
-        int32_t known = s.n;
-        s.at[s.n++] = (struct ktxn_place){SLICE_LIT("__consumer_offsets"), r->offsets_partition};
-        w = add(c, x, s, known);
+        struct ktxn_place p = {SLICE_LIT("__consumer_offsets"), r->offsets_partition};
+        bool lacks = !ktxn_places_have(&x->places, p.topic, p.partition);
+        t->errors[0] = add(c, x, (struct ktxn_places){&p, lacks}, &w);
     }
     finish(c, t, w);
 }
@@ -208,15 +223,28 @@ static int32_t count_partitions(const asked *q)
 }
 
 // A leader asks whether a producer may write, before it takes the first records of a transaction.
-static void verify(struct ktxn_coord *c, const asked *q, const struct ktxn *x, int16_t *errors)
+static void verify(const asked *q, const struct ktxn *x, int16_t *errors)
 {
-    struct ktxn_places s = ktxn_places_of(c, x, 0);
     for (int32_t i = 0; i < q->topics_n; i++) {
         for (int32_t k = 0; k < q->topics[i].partitions_n; k++) {
-            bool there = ktxn_places_have(&s, q->topics[i].name, q->topics[i].partitions[k]);
+            bool there =
+                ktxn_places_have(&x->places, q->topics[i].name, q->topics[i].partitions[k]);
             *errors++ = there ? KERR_NONE : KERR_TRANSACTION_ABORTABLE;
         }
     }
+}
+
+static struct ktxn_places missing_places(struct ktxn_coord *c, const asked *q, const struct ktxn *x)
+{
+    struct ktxn_places s = ktxn_places_copy(c, &(struct ktxn_places){0}, count_partitions(q));
+    for (int32_t i = 0; i < q->topics_n; i++) {
+        for (int32_t k = 0; k < q->topics[i].partitions_n; k++) {
+            if (!ktxn_places_have(&x->places, q->topics[i].name, q->topics[i].partitions[k])) {
+                s.at[s.n++] = (struct ktxn_place){q->topics[i].name, q->topics[i].partitions[k]};
+            }
+        }
+    }
+    return s;
 }
 
 // One that cannot be added keeps the others out, too.
@@ -241,7 +269,7 @@ static void add_asked(struct ktxn_coord *c, struct ktxn_waiter *t, const asked *
         return;
     }
     int16_t error = find(c, q->transactional_id, q->producer_id, q->producer_epoch, &x);
-    if (!error && ((x->write && !q->verify_only) || is_ending(x))) {
+    if (!error && ((x->write && !q->verify_only) || ktxn_is_ending(x))) {
         error = KERR_CONCURRENT_TRANSACTIONS;
     }
     if (error) {
@@ -249,17 +277,11 @@ static void add_asked(struct ktxn_coord *c, struct ktxn_waiter *t, const asked *
         return;
     }
     if (q->verify_only) {
-        verify(c, q, x, t->errors + item);
+        verify(q, x, t->errors + item);
         return;
     }
-    struct ktxn_places s = ktxn_places_of(c, x, n);
-    int32_t known = s.n;
-    for (int32_t i = 0; i < q->topics_n; i++) {
-        for (int32_t k = 0; k < q->topics[i].partitions_n; k++) {
-            s.at[s.n++] = (struct ktxn_place){q->topics[i].name, q->topics[i].partitions[k]};
-        }
-    }
-    struct ktxn_write *w = add(c, x, s, known);
+    struct ktxn_write *w = NULL;
+    ktxn_waiter_tell(t, item, n, add(c, x, missing_places(c, q, x), &w));
     if (w) {
         w->waiter = t;
         w->item = item;
@@ -300,7 +322,7 @@ static int16_t end(struct ktxn_coord *c, const struct end_txn_request *q, struct
         struct ktxn_is next = x->is;
         next.state = q->committed ? KTXN_PREPARE_COMMIT : KTXN_PREPARE_ABORT;
         next.updated_ms = c->frame.wall.ms;
-        *w = ktxn_store(c, x, &next, ktxn_places_of(c, x, 0));
+        *w = ktxn_store(c, x, &next, x->places);
         return KERR_NONE;
     }
     if (x->is.state == (q->committed ? KTXN_PREPARE_COMMIT : KTXN_PREPARE_ABORT)) {

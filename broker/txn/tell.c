@@ -2,14 +2,15 @@
 //
 // DescribeTransactions and ListTransactions.
 // Java: TransactionCoordinator.handleDescribeTransactions, TransactionStateManager
+#include <stdlib.h>
+
 #include "broker/txn/coord.h"
 
 static void describe(struct ktxn_coord *c, const struct ktxn *x,
                      struct describe_transactions_response_state *to)
 {
-    struct ktxn_places s = ktxn_places_of(c, x, 0);
     int32_t n;
-    const struct transaction_log_value_topic *topics = ktxn_places_topics(c, &s, &n);
+    const struct transaction_log_value_topic *topics = ktxn_places_topics(c, &x->places, &n);
     to->transaction_state = slice_str(ktxn_state_name(x->is.state));
     to->transaction_timeout_ms = x->is.timeout_ms;
     to->transaction_start_time_ms = x->is.started_ms;
@@ -47,52 +48,67 @@ void ktxn_on_describe(struct ktxn_coord *c, const struct ktxn_request *r)
 
 // ---- ListTransactions
 
-static bool has_state(const struct list_transactions_request *q, const char *name)
+struct filter {
+    unsigned states;    // as bits
+    int64_t *producers; // sorted
+    size_t producers_n; // 0: all
+    int64_t duration_ms;
+};
+
+static int compare_ids(const void *a, const void *b)
 {
-    bool found = !q->state_filters_n; // no filter
-    for (int32_t i = 0; i < q->state_filters_n && !found; i++) {
-        found = slice_eq_str(q->state_filters[i], name);
-    }
-    return found;
+    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+    return (x > y) - (x < y);
 }
 
-static bool has_producer(const struct list_transactions_request *q, int64_t id)
+// 0: there is no such state.
+static unsigned state_bit(struct slice name)
 {
-    bool found = !q->producer_id_filters_n;
-    for (int32_t i = 0; i < q->producer_id_filters_n && !found; i++) {
-        found = q->producer_id_filters[i] == id;
+    for (enum ktxn_state s = KTXN_EMPTY; s <= KTXN_DEAD; s++) {
+        if (slice_eq_str(name, ktxn_state_name(s))) {
+            return 1U << s;
+        }
     }
-    return found;
+    return slice_eq_str(name, "PrepareEpochFence") ? 2U << KTXN_DEAD : 0; // only Kafka has it
 }
 
-static bool is_state(struct slice name)
+// Also lists the unknown states in the response.
+static struct filter filter_of(struct ktxn_coord *c, const struct list_transactions_request *q,
+                               struct list_transactions_response *a)
 {
-    bool found = slice_eq_str(name, "PrepareEpochFence"); // Kafka has it in memory only
-    for (enum ktxn_state s = KTXN_EMPTY; s <= KTXN_DEAD && !found; s++) {
-        found = slice_eq_str(name, ktxn_state_name(s));
+    struct filter f = {.states = q->state_filters_n ? 0 : ~0U,
+                       .producers_n = (size_t)q->producer_id_filters_n,
+                       .duration_ms = q->duration_filter};
+    a->unknown_state_filters =
+        arena_alloc(&c->frame.mem, (size_t)(q->state_filters_n + 1) * sizeof(struct slice));
+    for (int32_t i = 0; i < q->state_filters_n; i++) {
+        unsigned bit = state_bit(q->state_filters[i]);
+        f.states |= bit;
+        if (!bit) {
+            a->unknown_state_filters[a->unknown_state_filters_n++] = q->state_filters[i];
+        }
     }
-    return found;
+    f.producers = arena_alloc(&c->frame.mem, (f.producers_n + 1) * sizeof(*f.producers));
+    for (size_t i = 0; i < f.producers_n; i++) {
+        f.producers[i] = q->producer_id_filters[i];
+    }
+    qsort(f.producers, f.producers_n, sizeof(*f.producers), compare_ids);
+    return f;
 }
 
-static bool is_wanted(const struct ktxn_coord *c, const struct ktxn *x,
-                      const struct list_transactions_request *q)
+static bool is_wanted(const struct ktxn_coord *c, const struct ktxn *x, const struct filter *f)
 {
-    return has_state(q, ktxn_state_name(x->is.state)) && has_producer(q, x->is.producer) &&
-           (q->duration_filter < 0 || c->frame.wall.ms - x->is.started_ms > q->duration_filter);
+    return (f->states & 1U << x->is.state) &&
+           (!f->producers_n || bsearch(&x->is.producer, f->producers, f->producers_n,
+                                       sizeof(*f->producers), compare_ids)) &&
+           (f->duration_ms < 0 || c->frame.wall.ms - x->is.started_ms > f->duration_ms);
 }
 
 void ktxn_on_list(struct ktxn_coord *c, const struct ktxn_request *r)
 {
-    const struct list_transactions_request *q = r->msg;
     struct list_transactions_response *a =
         kframe_make(&c->frame, &kmsg_list_transactions_response, 1);
-    a->unknown_state_filters =
-        arena_alloc(&c->frame.mem, (size_t)(q->state_filters_n + 1) * sizeof(struct slice));
-    for (int32_t i = 0; i < q->state_filters_n; i++) {
-        if (!is_state(q->state_filters[i])) {
-            a->unknown_state_filters[a->unknown_state_filters_n++] = q->state_filters[i];
-        }
-    }
+    struct filter filter = filter_of(c, r->msg, a);
     a->transaction_states =
         kframe_make(&c->frame, &kmsg_list_transactions_response_state, (int32_t)c->txns.n);
     for (int32_t i = 0; i < c->frame.parts_n; i++) {
@@ -101,7 +117,7 @@ void ktxn_on_list(struct ktxn_coord *c, const struct ktxn_request *r)
         }
         const struct ktxn *x;
         TAILQ_FOREACH (x, &c->parts[i].txns, link) {
-            if (kframe_state(&c->frame, i) == KFRAME_HERE && is_wanted(c, x, q)) {
+            if (kframe_state(&c->frame, i) == KFRAME_HERE && is_wanted(c, x, &filter)) {
                 a->transaction_states[a->transaction_states_n++] =
                     (struct list_transactions_response_state){
                         x->id.name, x->is.producer, slice_str(ktxn_state_name(x->is.state))};

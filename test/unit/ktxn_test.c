@@ -400,6 +400,53 @@ static void test_damaged_log(void **state)
     ktxn_rig_close(&r);
 }
 
+static int16_t init_named(struct ktxn_rig *r, const char *id)
+{
+    struct init_producer_id_request q = {slice_str(id), 60000, -1, -1};
+    return producer_of(ktxn_rig_ask(r, id, KAPI_init_producer_id, 4, &q)).error;
+}
+
+static void test_memory_is_bounded(void **state)
+{
+    (void)state;
+    struct ktxn_rig r;
+    ktxn_rig_open(&r);
+    r.set.bytes_max = 10000;
+    ktxn_rig_crash(&r, 0, 0);
+    struct producer p = init(&r);
+    char id[16];
+    int n = 0;
+    do {
+        snprintf(id, sizeof(id), "id %d", n++);
+    } while (n < 100 && init_named(&r, id) == 0);
+    assert_in_range(n, 20, 99);
+    assert_int_equal(init_named(&r, id), KERR_POLICY_VIOLATION);
+    assert_int_equal(init_named(&r, "id 0"), 0);
+    for (n = 0; n < 1000 && add(&r, p, "t", n) == 0; n++) {
+    }
+    assert_in_range(n, 50, 999);
+    assert_int_equal(add(&r, p, "t", n), KERR_POLICY_VIOLATION);
+    assert_int_equal(end(&r, p, false), 0);
+    ktxn_rig_marked(&r);
+    ktxn_rig_pass(&r, r.set.expiration_ms);
+    assert_int_equal(init_named(&r, id), 0);
+    ktxn_rig_close(&r);
+}
+
+static void test_a_repeated_failure_is_logged_once(void **state)
+{
+    (void)state;
+    struct ktxn_rig r;
+    ktxn_rig_open(&r);
+    struct producer p = init(&r);
+    r.write_error = KERR_NOT_ENOUGH_REPLICAS;
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(add(&r, p, "t", 0), KERR_COORDINATOR_NOT_AVAILABLE);
+    }
+    assert_int_equal(r.says, 1);
+    ktxn_rig_close(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -416,6 +463,8 @@ int main(void)
         cmocka_unit_test(test_list),
         cmocka_unit_test(test_wrong_requests),
         cmocka_unit_test(test_damaged_log),
+        cmocka_unit_test(test_memory_is_bounded),
+        cmocka_unit_test(test_a_repeated_failure_is_logged_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
