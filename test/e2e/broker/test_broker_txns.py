@@ -37,6 +37,9 @@ def test_two_brokers(make_server, make_broker, tmp_path):
                 for i in (1, 2)]
     poll_until(lambda: "2 brokers" in kcat(first, "-L"), 20, first.log)
     transfer(first, tmp_path)
+    # Requests that wait for the coordinator on the other broker are followed by some that do not.
+    assert java("Transactions", first.address, "pipelined", 100,
+                folder=str(tmp_path)) == "5000 records\n"
 
 
 def test_a_broker_dies(make_server, make_broker, tmp_path):
