@@ -47,6 +47,7 @@
     PLANT(DEEP_CUT, 0, "deep-cut", "a follower truncates committed records")                    \
     PLANT(UNSYNCED_LOG, 0, "unsynced-log", "a clean stop does not sync the logs")               \
     PLANT(NO_SEQUENCE, 0, "no-sequence", "a repeated batch is not recognised")                  \
+    PLANT(OVERTAKING, 0, "overtaking", "a request passes one that waits for the coordinator")   \
     PLANT(WRONG_MARKER, 0, "wrong-marker", "one partition aborts a committed transaction")      \
     PLANT(NO_ABORTED, 0, "no-aborted", "consumers are not told of aborted transactions")        \
     PLANT(LOST_OFFSET, 0, "lost-offset", "a group's offset is acknowledged and not stored")     \

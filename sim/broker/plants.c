@@ -44,6 +44,19 @@ static void plant_in_work(struct world *w, enum ktask_op op, struct kwork *work)
     }
 }
 
+static void let_requests_overtake(struct kbroker *core)
+{
+    for (size_t i = 0; i < core->conns.at_cap; i++) {
+        struct kconn *c = core->conns.at[i];
+        for (struct krequest *r = c ? TAILQ_FIRST(&c->queue) : NULL; r; r = TAILQ_NEXT(r, link)) {
+            if (r->holds_next) {
+                r->holds_next = false;
+                kconn_on_waited(core, c);
+            }
+        }
+    }
+}
+
 void plant_in_broker(struct broker *b)
 {
     struct world *w = b->host->w;
@@ -53,6 +66,9 @@ void plant_in_broker(struct broker *b)
     }
     if (w->opt.plant == PLANT_NEEDS_SERVICE && w->cluster->stage == STAGE_AWAY) {
         host_pause(b->host, w->cluster->away_ns, false);
+    }
+    if (w->opt.plant == PLANT_OVERTAKING) {
+        let_requests_overtake(core);
     }
     size_t at = 0;
     for (struct kname *x; (x = knames_next(&core->topics.table, &at));) {

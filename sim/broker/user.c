@@ -214,7 +214,7 @@ static void give_up(struct user *u, const char *why)
         u->host->env.ops->close(&u->host->env, u->conns[u->broker]);
         u->conns[u->broker] = CONNS_MAX;
     }
-    u->in_doubt |= u->out.n == 0 && u->key != KAPI_metadata && u->key != KAPI_find_coordinator;
+    u->in_doubt |= u->has_sent && u->key != KAPI_metadata && u->key != KAPI_find_coordinator;
     u->waiting = 0;
     buf_clear(&u->in);
     buf_clear(&u->out);
@@ -255,6 +255,22 @@ static void step(struct host *h, const struct env_event *ev)
     }
 }
 
+// The requests of a round leave together or with pauses, in which the broker's state may change.
+static void send_requests(struct user *u)
+{
+    while (u->out.n && u->send_ns <= u->w->now_ns) {
+        struct buf frame = {0};
+        buf_put(&frame, u->out.p, 4 + be32_get(u->out.p));
+        buf_consume(&u->out, frame.n);
+        u->host->env.ops->send(&u->host->env, u->conns[u->broker], &frame);
+        buf_fini(&frame);
+        u->has_sent = true;
+        if (u->out.n && world_chance(u->w, 1, 2)) {
+            u->send_ns = u->w->now_ns + faults_up_to(u->w, world_chance(u->w, 1, 2) ? 2 : 300);
+        }
+    }
+}
+
 static void turn(struct host *h)
 {
     struct user *u = h->process;
@@ -262,15 +278,19 @@ static void turn(struct host *h)
         give_up(u, "no answer");
     } else if (u->until_ns <= u->w->now_ns && user_works(u)) {
         arena_reset(&u->mem);
+        u->has_sent = false;
+        u->send_ns = 0;
         rest(u);
         u->role->begin_round(u);
     } else if (u->until_ns <= u->w->now_ns) {
         u->until_ns = u->w->now_ns + SIM_S;
     }
+    int64_t next_ns = u->until_ns;
     if (u->out.n && u->conns[u->broker] != CONNS_MAX) {
-        h->env.ops->send(&h->env, u->conns[u->broker], &u->out);
+        send_requests(u);
+        next_ns = u->out.n && u->send_ns < next_ns ? u->send_ns : next_ns;
     }
-    h->env.ops->timer(&h->env, (struct mono){h->env.now.ns + u->until_ns - u->w->now_ns});
+    h->env.ops->timer(&h->env, (struct mono){h->env.now.ns + next_ns - u->w->now_ns});
 }
 
 static enum err start(struct host *h)

@@ -52,6 +52,8 @@ struct user {
     int32_t broker, waiting, correlation;
     int16_t key, version;
     int64_t until_ns; // the end of its patience or of its rest
+    int64_t send_ns;  // when the next request of `out` leaves
+    bool has_sent;
     struct buf in, out;
     uint32_t conns[BROKERS_MAX]; // CONNS_MAX: none
 };
