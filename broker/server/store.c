@@ -2,6 +2,7 @@
 #include "broker/server/store.h"
 
 #include "base/mem.h"
+#include "broker/log/incomplete.h"
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
 
@@ -27,14 +28,23 @@ static enum err open_existing(struct plog_dir *d, struct kwork *w, struct wall n
     return e ? e : plog_open(d, &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING, now, log);
 }
 
-// The directory that has the log, or else the sound one with the fewest.
+static bool is_better_dir(const struct kstore *s, size_t i, size_t than)
+{
+    if (s->dirs_failed[i] || s->dirs_failed[than]) {
+        return !s->dirs_failed[i];
+    }
+    return s->dirs_full[i] == s->dirs_full[than] ? s->dirs_used[i] < s->dirs_used[than]
+                                                 : s->dirs_full[than];
+}
+
+// The directory that has the log, or else the sound one with space and the fewest logs.
 static enum err open_log(struct kstore *s, struct kwork *w, struct wall now)
 {
     struct kpartition *p = w->partition;
     enum err e = ERR_NOTFOUND;
     size_t best = 0;
     for (size_t i = 0; i < s->dirs_n && e == ERR_NOTFOUND; i++) {
-        if (!s->dirs_failed[i] && (s->dirs_failed[best] || s->dirs_used[i] < s->dirs_used[best])) {
+        if (is_better_dir(s, i, best)) {
             best = i;
         }
         if (s->dirs_failed[i] && w->open.is_new) {
@@ -45,7 +55,10 @@ static enum err open_log(struct kstore *s, struct kwork *w, struct wall now)
     }
     if (e == ERR_NOTFOUND) {
         p->dir = best;
-        e = plog_open(s->dirs[best], &w->open.id, &w->open.conf, PLOG_OPEN_OR_CREATE, now, &p->log);
+        e = w->open.is_relied_on ? plog_mark_missing(s->dirs[best], &w->open.id) : ERR_OK;
+        e = e ? e
+              : plog_open(s->dirs[best], &w->open.id, &w->open.conf, PLOG_OPEN_OR_CREATE, now,
+                          &p->log);
     }
     return e;
 }
@@ -61,11 +74,12 @@ static void do_open(struct kstore *s, struct kwork *w)
                   p->index, err_text(e));
         return;
     }
+    w->open.is_incomplete = plog_is_incomplete(p->log, w->open.is_relied_on);
     s->dirs_used[p->dir]++;
     p->flush_messages = w->open.flush_messages;
     mem_grow((void **)&s->logs, &s->logs_cap, s->logs_n + 1, sizeof(*s->logs));
     s->logs[s->logs_n++] = p;
-    if (w->epoch >= 0) {
+    if (w->epoch >= 0 && !w->open.is_incomplete) {
         plog_begin_epoch(p->log, w->epoch);
     }
     if (p->flush_messages != INT64_MAX) {
@@ -201,6 +215,7 @@ static void run_work(struct kstore *s, struct ktask *t, struct kwork *w)
         break;
     case KTASK_APPEND:
     case KTASK_READ:
+    case KTASK_RUN:
     case KTASK_TEND:
     case KTASK_SYNC_BEGIN:
     case KTASK_SYNC_END:
@@ -311,6 +326,8 @@ static void run_task(struct kstore *s, struct ktask *t)
         kcompact_choose(&s->compact, s->logs, s->logs_n, s->now);
     } else if (t->op == KTASK_COMPACT_END) {
         (void)!plog_compact_end(&s->compact.work);
+    } else if (t->op == KTASK_RUN) {
+        t->run(s, t);
     }
     if (t->op == KTASK_READ) {
         kreads_begin(t);
@@ -358,6 +375,7 @@ void kstore_init(struct kstore *s, struct env *env, struct plog_dir **dirs, size
                          .dirs_used = mem_zalloc((dirs_n + 1) * sizeof(size_t)),
                          .dirs_failed = mem_zalloc((dirs_n + 1) * sizeof(bool)),
                          .validator = plog_validator_new(),
+                         .dirs_full = mem_zalloc((dirs_n + 1) * sizeof(bool)),
                          .job = {.run = run, .owner = s},
                          .sync_job = {.run = run_syncs, .owner = s},
                          .compact = {.job = {.run = kcompact_run, .owner = &s->compact}}};
@@ -375,6 +393,7 @@ void kstore_fini(struct kstore *s)
     kreads_fini(&s->reads);
     mem_free(s->dirs_used);
     mem_free(s->dirs_failed);
+    mem_free(s->dirs_full);
     mem_free(s->logs);
     mem_free(s->syncing);
     plog_validator_free(&s->validator);

@@ -16,6 +16,7 @@
 #include "broker/log/epochs.h"
 #include "broker/log/plog.h"
 #include "broker/partition/kpart.h"
+#include "broker/server/condition.h"
 #include "broker/server/control.h"
 #include "broker/server/writers.h"
 
@@ -79,6 +80,7 @@ struct kpartition {
     struct kstate_load *loading;    // it is being read for the coordinator
     struct kwriters writers;        // producers with a transaction here
     struct kruling ruling;          // of a controller of Apache Kafka
+    struct kcondition condition;    // what is wrong with the replica
     struct kfollow follow;
     TAILQ_HEAD(, kslot) slots; // of the fetch sessions that read it
     struct plog_epochs epochs; // a copy of the log's, so that a fetch needs no job for them
@@ -110,6 +112,7 @@ enum ktask_op {
     KTASK_END_TXN,
     KTASK_FOLLOW, // append what the leader has sent
     KTASK_TRUNCATE,
+    KTASK_RUN, // the task's own function
     KTASK_TEND,
     KTASK_SYNC_BEGIN,
     KTASK_SYNC_END,
@@ -135,6 +138,8 @@ struct kwork {
             int64_t flush_messages;
             bool is_new;   // it cannot be in a directory that has failed
             bool no_space; // out: why it failed
+            // The cluster relies on its records; out: and it may have lost some.
+            bool is_relied_on, is_incomplete;
         } open;
         struct {
             uint8_t *batch;
@@ -179,6 +184,8 @@ struct kwork {
     };
 };
 
+struct kstore;
+
 struct ktask {
     TAILQ_ENTRY(ktask) link;
     enum ktask_op op;
@@ -186,6 +193,7 @@ struct ktask {
     int32_t work_n;
     struct krequest *request;                            // for `done`
     void (*done)(struct kbroker *b, struct ktask *task); // on the core thread
+    void (*run)(struct kstore *s, struct ktask *task);   // RUN: on the lane
     size_t room;                                         // READ: bytes for all partitions
     struct buf data;                                     // READ: what was read
     bool from_files; // READ: many records may stay in their file, and be sent from there
@@ -237,6 +245,7 @@ struct kstore {
     size_t dirs_n;
     // For each: a write to it has failed. It changes only between jobs, so the lane may read it.
     bool *dirs_failed;
+    bool *dirs_full;   // the same for a lack of space: see space.h
     bool dirs_changed; // and the partitions have not been looked at since
     struct env_job job;
     struct ktasks next;    // gather for the next job
