@@ -125,11 +125,62 @@ bool kframe_belongs(struct kframe *f, int32_t partition, struct slice id)
     return false;
 }
 
+void kframe_skip(struct kframe *f, int32_t partition, int64_t offset)
+{
+    struct kframe_part *p = &f->parts[partition];
+    p->skipped_at = p->skipped++ ? p->skipped_at : offset;
+}
+
+bool kframe_refuse(struct kframe *f, int32_t partition, struct slice id)
+{
+    struct kframe_part *p = &f->parts[partition];
+    if (p->refused_n == KFRAME_REFUSED_MAX) {
+        return false;
+    }
+    p->refused[p->refused_n++] = hash_bytes(0, id);
+    kframe_say(f, LOG_ERROR,
+               "the last record of an id in partition %d of %s cannot be read, so this id is not "
+               "served: %.*s",
+               partition, f->topic, SLICE_ARG(id));
+    return true;
+}
+
+bool kframe_each_record(struct kframe *f, int32_t partition, struct slice batches,
+                        bool (*take)(void *ctx, const struct kbatch *b, const struct krecord *r),
+                        void *ctx)
+{
+    struct kbatch b;
+    while (batches.n && kbatch_next(&batches, &b) == ERR_OK) {
+        if (b.magic != KBATCH_MAGIC || kbatch_codec(&b) != KBATCH_PLAIN ||
+            !kbatch_sum_is_right(&b)) {
+            kframe_skip(f, partition, b.base_offset);
+            continue;
+        }
+        for (struct kin in = kin_of(b.records); !in.err && kin_left(&in);) {
+            struct krecord r;
+            krecord_next(&in, &r);
+            if (in.err || !take(ctx, &b, &r)) {
+                kframe_skip(f, partition, krecord_offset(&b, &r));
+            }
+        }
+    }
+    return batches.n == 0;
+}
+
 void kframe_end_load(struct kframe *f, int32_t partition, bool good)
 {
     must(kframe_state(f, partition) == KFRAME_LOADING);
     struct kframe_part *p = &f->parts[partition];
     p->state = good ? KFRAME_HERE : KFRAME_BROKEN;
+    if (p->skipped) {
+        const char *where = p->skipped_at < 0 ? ""
+                                              : arena_fmt(&f->mem, ", the first at offset %lld",
+                                                          (long long)p->skipped_at);
+        kframe_say(f, LOG_ERROR,
+                   "partition %d of %s has %zu records that cannot be read%s; they are skipped, "
+                   "and the others are served",
+                   partition, f->topic, p->skipped, where);
+    }
     if (p->strays) {
         f->other_hash = p->explained == p->strays;
         kframe_say(
@@ -158,5 +209,14 @@ int16_t kframe_status(const struct kframe *f, struct slice id)
                                      [KFRAME_LOADING] = KERR_COORDINATOR_LOAD_IN_PROGRESS,
                                      [KFRAME_HERE] = KERR_NONE,
                                      [KFRAME_BROKEN] = KERR_COORDINATOR_NOT_AVAILABLE};
-    return errors[f->parts_n ? f->parts[kframe_partition(f, id)].state : KFRAME_AWAY];
+    if (!f->parts_n) {
+        return errors[KFRAME_AWAY];
+    }
+    const struct kframe_part *p = &f->parts[kframe_partition(f, id)];
+    for (size_t i = 0; i < p->refused_n && p->state == KFRAME_HERE; i++) {
+        if (p->refused[i] == hash_bytes(0, id)) {
+            return errors[KFRAME_BROKEN];
+        }
+    }
+    return errors[p->state];
 }

@@ -9,6 +9,7 @@
 
 #include "base/mtime.h"
 #include "broker/coord/action.h"
+#include "broker/wire/batch.h"
 
 enum kframe_state {
     KFRAME_AWAY,
@@ -17,11 +18,17 @@ enum kframe_state {
     KFRAME_BROKEN // its log cannot be read
 };
 
+enum { KFRAME_REFUSED_MAX = 16 };
+
 struct kframe_part {
     enum kframe_state state;
-    size_t strays;     // records of this load whose id belongs to another partition
-    size_t explained;  // those of them that the other hash puts here
-    char stray_id[64]; // of the first one
+    size_t strays;      // records of this load whose id belongs to another partition
+    size_t explained;   // those of them that the other hash puts here
+    char stray_id[64];  // of the first one
+    size_t skipped;     // records and batches of this load that cannot be read
+    int64_t skipped_at; // the offset of the first one
+    uint64_t refused[KFRAME_REFUSED_MAX]; // hashes of the ids that are not served
+    size_t refused_n;
 };
 
 struct kframe {
@@ -65,5 +72,15 @@ enum kframe_state kframe_state(const struct kframe *f, int32_t partition); // AW
 // For the id of a record that is being loaded. One that belongs to another partition is counted,
 // and the end of the load logs a warning.
 bool kframe_belongs(struct kframe *f, int32_t partition, struct slice id);
+// Counts what a load cannot read at this offset (-1: not known). The end of the load logs an error,
+// and the rest of the partition is served.
+void kframe_skip(struct kframe *f, int32_t partition, int64_t offset);
+// Takes one id of a partition that is being loaded out of service. False: there are too many.
+bool kframe_refuse(struct kframe *f, int32_t partition, struct slice id);
+// Calls take() for each record of the batches, which were unpacked, and skips those that are
+// damaged or that it refuses. False: the bytes are no batches.
+bool kframe_each_record(struct kframe *f, int32_t partition, struct slice batches,
+                        bool (*take)(void *ctx, const struct kbatch *b, const struct krecord *r),
+                        void *ctx);
 // Why this broker cannot speak for an id; 0: it can.
 int16_t kframe_status(const struct kframe *f, struct slice id);

@@ -13,10 +13,10 @@
 enum { KEY_OFFSET_LAST = 1, KEY_GROUP = 2, VALUE_LAST = 4, VALUE_FLEXIBLE = 4, MARKER_COMMIT = 1 };
 
 struct kload {
+    struct kgroup_coord *c;
     int32_t partition;
-    int64_t end;        // of the log, as far as it was read
-    uint64_t odd;       // records that could not be read
-    const char *failed; // why the log cannot be read
+    int64_t end; // of the log, as far as it was read
+    bool failed; // the log cannot be read
 };
 
 // ---- one record
@@ -109,12 +109,10 @@ bool kload_decode_offset(struct kgroup_coord *c, struct slice key, struct slice 
 
 // ---- transactions
 
-static void end_txn(struct kgroup_coord *c, struct kload *l, const struct kbatch *b)
+static void end_txn(struct kgroup_coord *c, struct kload *l, const struct kbatch *b,
+                    const struct krecord *marker)
 {
-    struct kin records = kin_of(b->records);
-    struct krecord marker;
-    krecord_next(&records, &marker);
-    struct kin key = kin_of(marker.key);
+    struct kin key = kin_of(marker->key);
     kin_i16(&key); // version
     bool commit = kin_i16(&key) == MARKER_COMMIT && !key.err;
     struct kgroup_part *part = &c->parts[l->partition];
@@ -122,7 +120,9 @@ static void end_txn(struct kgroup_coord *c, struct kload *l, const struct kbatch
     for (o = TAILQ_FIRST(&part->open); o; o = next) {
         next = TAILQ_NEXT(o, link);
         if (o->producer == b->producer_id) {
-            l->odd += commit && !take_record(c, l, o->key, o->value, (int64_t)o->write);
+            if (commit && !take_record(c, l, o->key, o->value, (int64_t)o->write)) {
+                kframe_skip(&c->frame, l->partition, (int64_t)o->write);
+            }
             kopen_drop(part, o);
         }
     }
@@ -130,43 +130,26 @@ static void end_txn(struct kgroup_coord *c, struct kload *l, const struct kbatch
 
 // ---- batches
 
-static void take_batch(struct kgroup_coord *c, struct kload *l, const struct kbatch *b)
+static bool take(void *load, const struct kbatch *b, const struct krecord *r)
 {
-    l->end = kbatch_last_offset(b) + 1;
-    if (b->magic != KBATCH_MAGIC) {
-        l->failed = "it has records in a format from before Kafka 0.11";
-    } else if (b->attributes & KBATCH_CONTROL) {
-        end_txn(c, l, b);
-    } else if (kbatch_codec(b) != KBATCH_PLAIN) {
-        l->failed = "it has compressed records; set offsets.topic.compression.codec=0 on all "
-                    "brokers and let the topic be compacted";
+    struct kload *l = load;
+    int64_t at = krecord_offset(b, r);
+    l->end = at + 1;
+    if (b->attributes & KBATCH_CONTROL) {
+        end_txn(l->c, l, b, r);
+    } else if (b->attributes & KBATCH_TRANSACTIONAL) {
+        kopen_keep(&l->c->parts[l->partition], b->producer_id, (uint64_t)at, r->key, r->value);
     } else {
-        struct kin in = kin_of(b->records);
-        while (kin_left(&in)) {
-            struct krecord r;
-            krecord_next(&in, &r);
-            int64_t at = b->base_offset + r.offset_delta;
-            if (in.err) {
-                l->failed = "a record is damaged";
-            } else if (b->attributes & KBATCH_TRANSACTIONAL) {
-                kopen_keep(&c->parts[l->partition], b->producer_id, (uint64_t)at, r.key, r.value);
-            } else {
-                l->odd += !take_record(c, l, r.key, r.value, at);
-            }
-        }
+        return take_record(l->c, l, r->key, r->value, at);
     }
+    return true;
 }
 
 void kload_take(struct kgroup_coord *c, int32_t partition, struct slice batches)
 {
     struct kload *l = partition < c->frame.parts_n ? c->parts[partition].load : NULL;
-    while (l && batches.n && !l->failed) {
-        struct kbatch b;
-        if (kbatch_next(&batches, &b)) {
-            l->failed = "a batch is damaged";
-        } else {
-            take_batch(c, l, &b);
-        }
+    if (l && !l->failed) {
+        l->failed = !kframe_each_record(&c->frame, partition, batches, take, l);
     }
 }
 
@@ -210,10 +193,8 @@ static bool restore(struct kgroup_coord *c, struct kgroup *g)
     return true;
 }
 
-static void start(struct kgroup_coord *c, struct kload *l, struct kgroup *g)
+static void start(struct kgroup_coord *c, struct kgroup *g)
 {
-    l->odd += g->record.p && !restore(c, g);
-    ktext_drop(&g->record);
     struct kmember *m;
     TAILQ_FOREACH (m, &g->members, link) {
         kmember_is_alive(c, m);
@@ -259,7 +240,7 @@ void kload_begin(struct kgroup_coord *c, int32_t partition, int32_t partitions, 
     }
     struct kgroup_part *part = &c->parts[partition];
     part->load = mem_zalloc(sizeof(*part->load));
-    part->load->partition = partition;
+    *part->load = (struct kload){.c = c, .partition = partition};
 }
 
 void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error)
@@ -269,7 +250,14 @@ void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error)
     if (!l) {
         return; // unloaded meanwhile
     }
-    const char *why = error ? kerr_name(error) : l->failed;
+    const char *why = error ? kerr_name(error) : l->failed ? "a batch is damaged" : NULL;
+    struct kgroup *g;
+    TAILQ_FOREACH (g, &part->groups, link) {
+        if (!why && g->record.p && !restore(c, g)) {
+            kframe_skip(&c->frame, partition, -1); // it keeps its offsets, and its members rejoin
+        }
+        ktext_drop(&g->record);
+    }
     kframe_end_load(&c->frame, partition, !why);
     if (why) {
         drop_groups(c, part);
@@ -281,16 +269,9 @@ void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error)
             c->writes_so_far = (uint64_t)l->end; // later writes have higher numbers
         }
         kopen_count(c, part);
-        struct kgroup *g;
         TAILQ_FOREACH (g, &part->groups, link) {
-            start(c, l, g);
+            start(c, g);
         }
-    }
-    if (l->odd) {
-        kframe_say(&c->frame, LOG_ERROR,
-                   "partition %d of __consumer_offsets has %llu records that cannot be "
-                   "read; older ones of the same groups and offsets hold",
-                   partition, (unsigned long long)l->odd);
     }
     fini(part);
 }

@@ -2,9 +2,9 @@
 #include "broker/server/state_topic.h"
 
 #include "base/mem.h"
+#include "broker/log/plain.h"
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
-#include "broker/wire/batch.h"
 
 enum {
     LOAD_BYTES = 1024 * 1024, // read at a time, while a partition is loaded
@@ -189,13 +189,10 @@ static void on_read(struct kbroker *b, struct ktask *t)
     } else if (data.n == 0) {
         on_loaded(b, l, KERR_NONE);
     } else {
-        struct slice rest = buf_slice(&data);
-        struct kbatch batch;
-        int64_t next = l->work.read.offset;
-        while (rest.n && kbatch_next(&rest, &batch) == ERR_OK) {
-            next = kbatch_last_offset(&batch) + 1;
-        }
-        l->work.partition->user->on_records(b, l->partition, buf_slice(&data));
+        struct buf plain = {0};
+        int64_t next = plog_to_plain(buf_slice(&data), LOAD_BYTES, &plain);
+        l->work.partition->user->on_records(b, l->partition, buf_slice(&plain));
+        buf_fini(&plain);
         if (next > l->work.read.offset) {
             read_next(b, l, next);
         } else {

@@ -8,7 +8,6 @@
 #include "base/must.h"
 #include "broker/base/text.h"
 #include "broker/txn/coord.h"
-#include "broker/wire/batch.h"
 
 enum { KEY_LAST = 0, VALUE_LAST = 1, VALUE_FLEXIBLE = 1 };
 
@@ -30,21 +29,28 @@ bool ktxn_decode(struct ktxn_coord *c, struct slice record, struct transaction_l
 
 // ---- records
 
-static bool take_record(struct ktxn_coord *c, const struct ktxn_part *part, struct slice key,
-                        struct slice value)
+struct load {
+    struct ktxn_coord *c;
+    int32_t partition;
+};
+
+static bool take(void *load, const struct kbatch *b, const struct krecord *r)
 {
+    const struct load *l = load;
+    struct ktxn_coord *c = l->c;
+    struct slice key = r->key, value = r->value;
     struct transaction_log_key k;
     struct kin in = kin_of(key);
     int16_t version = kin_i16(&in);
-    if (version > KEY_LAST) {
-        return true; // of a later release, which Kafka skips, too
+    if (version > KEY_LAST || (b->attributes & KBATCH_CONTROL)) {
+        return true; // Kafka skips the records of later releases, too
     }
     kmsg_decode(&in, (struct kmsg_form){&kmsg_transaction_log_key, version, false}, key.n,
                 &c->frame.mem, &k);
     if (in.err || version < 0 || !k.transactional_id.n) {
         return false;
     }
-    if (!kframe_belongs(&c->frame, part->index, k.transactional_id)) {
+    if (!kframe_belongs(&c->frame, l->partition, k.transactional_id)) {
         return true; // the id has been in another partition since the topic got more of them
     }
     struct ktxn *x = ktxn_find(c, k.transactional_id);
@@ -57,33 +63,12 @@ static bool take_record(struct ktxn_coord *c, const struct ktxn_part *part, stru
     return true;
 }
 
-static void take_batch(struct ktxn_coord *c, struct ktxn_part *part, const struct kbatch *b)
-{
-    if (b->magic != KBATCH_MAGIC || kbatch_codec(b) != KBATCH_PLAIN) {
-        part->failed = "it has records in a format that Kafka does not write there";
-        return;
-    }
-    struct kin in = kin_of(b->records);
-    while (kin_left(&in) && !part->failed && !(b->attributes & KBATCH_CONTROL)) {
-        struct krecord r;
-        krecord_next(&in, &r);
-        if (in.err || !take_record(c, part, r.key, r.value)) {
-            part->failed = "a record is damaged";
-        }
-    }
-}
-
 void ktxn_load_take(struct ktxn_coord *c, int32_t partition, struct slice batches)
 {
     struct ktxn_part *part = partition < c->frame.parts_n ? &c->parts[partition] : NULL;
-    while (part && kframe_state(&c->frame, part->index) == KFRAME_LOADING && batches.n &&
-           !part->failed) {
-        struct kbatch b;
-        if (kbatch_next(&batches, &b)) {
-            part->failed = "a batch is damaged";
-        } else {
-            take_batch(c, part, &b);
-        }
+    if (part && kframe_state(&c->frame, partition) == KFRAME_LOADING && !part->failed &&
+        !kframe_each_record(&c->frame, partition, batches, take, &(struct load){c, partition})) {
+        part->failed = "a batch is damaged";
     }
 }
 
@@ -134,10 +119,15 @@ void ktxn_load_end(struct ktxn_coord *c, int32_t partition, int16_t error)
     if (!part || kframe_state(&c->frame, part->index) != KFRAME_LOADING) {
         return; // unloaded meanwhile
     }
-    struct ktxn *x;
-    TAILQ_FOREACH (x, &part->txns, link) {
-        if (!error && !part->failed && !restore(c, x)) {
-            part->failed = "the value of a record cannot be read";
+    // An id whose state is not known may have an open transaction, so it must not begin anew.
+    struct ktxn *x, *next;
+    for (x = TAILQ_FIRST(&part->txns); x && !error && !part->failed; x = next) {
+        next = TAILQ_NEXT(x, link);
+        if (!restore(c, x)) {
+            if (!kframe_refuse(&c->frame, partition, x->id.name)) {
+                part->failed = "the values of many records cannot be read";
+            }
+            ktxn_drop(c, x);
         }
     }
     const char *why = error ? kerr_name(error) : part->failed;

@@ -183,33 +183,46 @@ static void test_more_partitions_count_after_all_are_unloaded(void **state)
     kgroup_rig_close(&r);
 }
 
-// A log that cannot be trusted as a whole: its groups are not served, rather than from the start.
-static void test_a_log_that_cannot_be_read_is_not_served(void **state)
+static void test_a_damaged_batch_is_skipped_and_named(void **state)
 {
     (void)state;
     static const struct {
         size_t at;
         uint8_t byte;
-        const char *why;
-    } cases[] = {
-        {22, KBATCH_GZIP, "compressed"}, // the low byte of the attributes
-        {16, 1, "before Kafka 0.11"},    // the format
-        {11, 0xff, "a batch is damaged"},
-        {KBATCH_HEADER, 0x7f, "a record is damaged"},
-    };
+    } cases[] = {{22, KBATCH_GZIP}, // the low byte of the attributes
+                 {16, 1},           // the format
+                 {KBATCH_HEADER, 0x7f},
+                 {KBATCH_HEADER + 10, 'x'}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         struct kgroup_rig r;
         open_empty(&r, NULL);
         put_offset(&r, 0, "g", 5, 3);
+        size_t second = r.logs[0].n;
         put_offset(&r, 0, "g", 6, 3);
-        r.logs[0].p[cases[i].at] = cases[i].byte;
+        put_offset(&r, 0, "other", 7, 3);
+        r.logs[0].p[second + cases[i].at] = cases[i].byte;
         kgroup_rig_load(&r, 0);
-        assert_int_equal(fetch(&r, "g"), -KERR_COORDINATOR_NOT_AVAILABLE);
-        assert_non_null(strstr(r.said, cases[i].why));
-        kgroup_rig_unload(&r, 0);
-        assert_int_equal(fetch(&r, "g"), -KERR_NOT_COORDINATOR);
+        assert_int_equal(fetch(&r, "g"), 5);
+        assert_int_equal(fetch(&r, "other"), 7);
+        assert_non_null(strstr(r.said, "cannot be read, the first at offset 1"));
         kgroup_rig_close(&r);
     }
+}
+
+static void test_bytes_that_are_no_batches_are_not_served(void **state)
+{
+    (void)state;
+    struct kgroup_rig r;
+    open_empty(&r, NULL);
+    put_offset(&r, 0, "g", 5, 3);
+    put_offset(&r, 0, "g", 6, 3);
+    r.logs[0].p[11] = 0xff; // the length
+    kgroup_rig_load(&r, 0);
+    assert_int_equal(fetch(&r, "g"), -KERR_COORDINATOR_NOT_AVAILABLE);
+    assert_non_null(strstr(r.said, "a batch is damaged"));
+    kgroup_rig_unload(&r, 0);
+    assert_int_equal(fetch(&r, "g"), -KERR_NOT_COORDINATOR);
+    kgroup_rig_close(&r);
 }
 
 static void put_group(struct kgroup_rig *r, int16_t version, int32_t members)
@@ -336,7 +349,8 @@ int main(void)
         cmocka_unit_test(test_offsets_of_a_transaction_count_with_its_marker),
         cmocka_unit_test(test_what_is_not_ours_is_left_alone),
         cmocka_unit_test(test_more_partitions_count_after_all_are_unloaded),
-        cmocka_unit_test(test_a_log_that_cannot_be_read_is_not_served),
+        cmocka_unit_test(test_a_damaged_batch_is_skipped_and_named),
+        cmocka_unit_test(test_bytes_that_are_no_batches_are_not_served),
         cmocka_unit_test(test_all_versions_of_a_group_are_read),
         cmocka_unit_test(test_a_group_above_the_allowed_size_joins_again),
         cmocka_unit_test(test_a_broken_group_does_not_stop_the_others),
