@@ -299,6 +299,18 @@ bool plog_dir_was_clean(const struct plog_dir *d)
     return d->was_clean;
 }
 
+struct plog_space plog_dir_space(const struct plog_dir *d)
+{
+    uint64_t total, usable;
+    if (d->env->ops->total_space(d->env, d->path, &total) ||
+        d->env->ops->free_space(d->env, d->path, &usable)) {
+        return (struct plog_space){-1, -1};
+    }
+    // Some network file systems report more than fits.
+    return (struct plog_space){total < INT64_MAX ? (int64_t)total : INT64_MAX,
+                               usable < INT64_MAX ? (int64_t)usable : INT64_MAX};
+}
+
 // After an unclean start a log that was never opened may still end in a torn batch.
 static bool may_be_trusted(const struct plog_dir *d)
 {

@@ -50,6 +50,13 @@ must_check enum err plog_dir_claim(struct plog_dir *d, const struct plog_owner *
 // True if the last broker that used it stopped cleanly. [memory]
 bool plog_dir_was_clean(const struct plog_dir *d);
 
+// Of the directory's file system, in bytes. -1: not known.
+struct plog_space {
+    int64_t total, usable;
+};
+
+struct plog_space plog_dir_space(const struct plog_dir *d); // [cache]
+
 // Every log that has a folder here, and what else the checkpoint files name. [memory]
 void plog_dir_each(const struct plog_dir *d,
                    void (*each)(void *ctx, struct slice topic, int32_t partition), void *ctx);

@@ -242,6 +242,7 @@ static void on_news(struct kbroker *b, struct kcluster_news *n)
     case KCLUSTER_BROKERS:
         kcluster_news_free(&b->brokers);
         b->brokers = n;
+        b->topics_changed = true; // the internal topics may get more replicas
         kpeers_on_brokers(b);
         kreplicas_on_brokers(b);
         kisr_check(b);
@@ -313,6 +314,9 @@ static void on_upkeep(struct kbroker *b, struct ktimer *t)
         kpartitions_reopen(b);
         begin_timer(b, t, KTIMER_SYNC, SYNC_MS);
         break;
+    case KTIMER_FLUSH:
+        kstore_on_flush_timer(&b->store, t->owner);
+        break;
     case KTIMER_TEND:
         kstore_tend(&b->store);
         begin_timer(b, t, KTIMER_TEND, b->set->retention_check_ms);
@@ -337,6 +341,7 @@ static void on_timer(struct kbroker *b)
         switch ((enum ktimer_kind)t->kind) {
         case KTIMER_IDLE:
         case KTIMER_SYNC:
+        case KTIMER_FLUSH:
         case KTIMER_TEND:
         case KTIMER_COMPACT:
         case KTIMER_LAG:

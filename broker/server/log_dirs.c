@@ -4,6 +4,8 @@
 // a partition stays in its folder, so a request for another one is refused.
 #include "broker/server/server.h"
 
+enum { VERSION_SPACE = 4 }; // DescribeLogDirs has the total and usable bytes
+
 // Of a topic, what the folder has of all partitions, or of those that `wanted` names.
 static bool put_topic(struct krequest *r, size_t dir, const struct ktopic *t,
                       const struct describe_log_dirs_request_topic *wanted,
@@ -24,7 +26,8 @@ static bool put_topic(struct krequest *r, size_t dir, const struct ktopic *t,
     return to->partitions_n > 0;
 }
 
-void kserve_describe_log_dirs(struct kbroker *b, struct krequest *r)
+// space: of each folder; NULL: the response has no place for it.
+static void describe(struct kbroker *b, struct krequest *r, const struct plog_space *space)
 {
     const struct describe_log_dirs_request *q = r->msg;
     struct ktopic **all = q->topics ? NULL : ktopics_sorted(&b->topics, &r->mem);
@@ -39,6 +42,10 @@ void kserve_describe_log_dirs(struct kbroker *b, struct krequest *r)
             to->error_code = KERR_KAFKA_STORAGE_ERROR;
             continue;
         }
+        if (space) {
+            to->total_bytes = space[dir].total;
+            to->usable_bytes = space[dir].usable;
+        }
         to->topics = krequest_make(r, &kmsg_describe_log_dirs_response_topic, (int32_t)n);
         for (size_t i = 0; i < n; i++) {
             const struct describe_log_dirs_request_topic *wanted = all ? NULL : &q->topics[i];
@@ -47,6 +54,36 @@ void kserve_describe_log_dirs(struct kbroker *b, struct krequest *r)
         }
     }
     krequest_answer(b, r, a);
+}
+
+struct measurement {
+    struct ktask task; // first
+    struct plog_space space[];
+};
+
+static void measure(struct kstore *s, struct ktask *t) // on the log lane
+{
+    for (size_t i = 0; i < s->dirs_n; i++) {
+        if (!s->dirs_failed[i]) {
+            ((struct measurement *)t)->space[i] = plog_dir_space(s->dirs[i]);
+        }
+    }
+}
+
+static void on_measured(struct kbroker *b, struct ktask *t)
+{
+    describe(b, t->request, ((struct measurement *)t)->space);
+}
+
+void kserve_describe_log_dirs(struct kbroker *b, struct krequest *r)
+{
+    if (r->head.version < VERSION_SPACE) {
+        describe(b, r, NULL);
+        return;
+    }
+    struct measurement *m = arena_alloc(&r->mem, sizeof(*m) + b->store.dirs_n * sizeof(*m->space));
+    m->task = (struct ktask){.op = KTASK_RUN, .request = r, .run = measure, .done = on_measured};
+    kstore_put(&b->store, &m->task);
 }
 
 static int16_t check_move(const struct kbroker *b, struct slice dir, struct slice topic,

@@ -15,7 +15,7 @@
 //   route.c       request -> handler (routes.def), answer -> bytes
 //   topics.c      what the cluster says about topics; partitions.c: those that are led here
 //   store.c       tasks for their logs -> jobs on the log lane -> results
-//   reads.c       tasks that read; compact.c: compaction
+//   reads.c       tasks that read; compact.c: compaction; syncs.c: syncs
 //   fetch.c produce.c offsets.c metadata.c ...    handlers, one family of requests each
 //   refusals.c    for produce.c: batches behind a refused one fail in the same way
 //   replicas.c    fetches what is followed here; isr.c: changes the in-sync replicas
@@ -57,9 +57,10 @@
 
 // What a struct ktimer is for.
 enum ktimer_kind {
-    KTIMER_IDLE, // connections without requests are looked for
-    KTIMER_SYNC, // what was appended becomes durable
-    KTIMER_TEND, // old records are removed
+    KTIMER_IDLE,  // connections without requests are looked for
+    KTIMER_SYNC,  // what was appended becomes durable
+    KTIMER_FLUSH, // the same for one partition, by flush.ms
+    KTIMER_TEND,  // old records are removed
     KTIMER_COMPACT,
     KTIMER_METRICS, // slow readers of metrics are looked for
     KTIMER_INTAKE,

@@ -6,8 +6,7 @@
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
 
-enum { MOVES_MAX = 4 };  // in a job: each may sync some files
-enum { SYNCS_MAX = 32 }; // logs in one part of a round of syncs
+enum { MOVES_MAX = 4 }; // in a job: each may sync some files
 
 // ---- tasks, on the lane
 
@@ -78,7 +77,8 @@ static void do_open(struct kstore *s, struct kwork *w)
     s->dirs_used[p->dir]++;
     p->flush_messages = w->open.flush_messages;
     mem_grow((void **)&s->logs, &s->logs_cap, s->logs_n + 1, sizeof(*s->logs));
-    s->logs[s->logs_n++] = p;
+    p->place = s->logs_n++;
+    s->logs[p->place] = p;
     if (w->epoch >= 0 && !w->open.is_incomplete) {
         plog_begin_epoch(p->log, w->epoch);
     }
@@ -91,13 +91,9 @@ static void do_open(struct kstore *s, struct kwork *w)
 
 static void remove_log(struct kstore *s, struct kpartition *p)
 {
-    for (size_t i = 0; i < s->logs_n; i++) {
-        if (s->logs[i] == p) {
-            s->logs[i] = s->logs[--s->logs_n];
-            s->dirs_used[p->dir]--;
-            return;
-        }
-    }
+    s->logs[p->place] = s->logs[--s->logs_n];
+    s->logs[p->place]->place = p->place;
+    s->dirs_used[p->dir]--;
 }
 
 // A log that was not opened, since the topic was to be deleted already when this broker started.
@@ -271,47 +267,6 @@ static void tend(struct kstore *s)
     }
 }
 
-static void begin_syncs(struct kstore *s)
-{
-    // remove_log() fills a hole with the last log, so none is missed in this direction.
-    s->sync_left = s->sync_left < s->logs_n ? s->sync_left : s->logs_n;
-    while (s->sync_left && s->syncing_n < SYNCS_MAX) {
-        struct kpartition *p = s->logs[--s->sync_left];
-        if (s->syncs_some && !plog_compact_needs_sync(p->log)) {
-            continue;
-        }
-        if (p->flush_messages != INT64_MAX) { // synced by its appends, at any time
-            p->unsynced = 0;
-            (void)!plog_flush(p->log);
-            continue;
-        }
-        struct plog_sync *sync = plog_sync_begin(p->log);
-        if (sync) {
-            mem_grow((void **)&s->syncing, &s->syncing_cap, s->syncing_n + 1, sizeof(*s->syncing));
-            s->syncing[s->syncing_n++] = sync;
-        }
-    }
-}
-
-static void run_syncs(struct env_job *job) // on the background lane
-{
-    struct kstore *s = job->owner;
-    for (size_t i = 0; i < s->syncing_n; i++) {
-        plog_sync_run(s->syncing[i]);
-    }
-}
-
-static void end_syncs(struct kstore *s)
-{
-    for (size_t i = 0; i < s->syncing_n; i++) {
-        (void)!plog_sync_end(&s->syncing[i]);
-    }
-    s->syncing_n = 0;
-    for (size_t i = 0; !s->sync_left && i < s->dirs_n; i++) {
-        (void)!plog_dir_checkpoint(s->dirs[i]);
-    }
-}
-
 // ---- the job
 
 static void run_task(struct kstore *s, struct ktask *t)
@@ -319,9 +274,9 @@ static void run_task(struct kstore *s, struct ktask *t)
     if (t->op == KTASK_TEND) {
         tend(s);
     } else if (t->op == KTASK_SYNC_BEGIN) {
-        begin_syncs(s);
+        ksyncs_begin_part(s);
     } else if (t->op == KTASK_SYNC_END) {
-        end_syncs(s);
+        ksyncs_end_part(s);
     } else if (t->op == KTASK_COMPACT_BEGIN) {
         kcompact_choose(&s->compact, s->logs, s->logs_n, s->now);
     } else if (t->op == KTASK_COMPACT_END) {
@@ -365,8 +320,6 @@ static void run(struct env_job *job)
 
 // ---- the core's side
 
-static void on_synced(struct kbroker *b, struct ktask *t);
-
 void kstore_init(struct kstore *s, struct env *env, struct plog_dir **dirs, size_t dirs_n)
 {
     *s = (struct kstore){.env = env,
@@ -377,13 +330,13 @@ void kstore_init(struct kstore *s, struct env *env, struct plog_dir **dirs, size
                          .validator = plog_validator_new(),
                          .dirs_full = mem_zalloc((dirs_n + 1) * sizeof(bool)),
                          .job = {.run = run, .owner = s},
-                         .sync_job = {.run = run_syncs, .owner = s},
                          .compact = {.job = {.run = kcompact_run, .owner = &s->compact}}};
     TAILQ_INIT(&s->next);
     TAILQ_INIT(&s->running);
     TAILQ_INIT(&s->moves);
     TAILQ_INIT(&s->risen);
     kreads_init(&s->reads, env);
+    ksyncs_init(&s->syncs);
 }
 
 void kstore_fini(struct kstore *s)
@@ -395,14 +348,13 @@ void kstore_fini(struct kstore *s)
     mem_free(s->dirs_failed);
     mem_free(s->dirs_full);
     mem_free(s->logs);
-    mem_free(s->syncing);
     plog_validator_free(&s->validator);
 }
 
 bool kstore_is_idle(const struct kstore *s)
 {
-    return !s->runs && !s->syncs && s->compact.state == KCOMPACT_IDLE && TAILQ_EMPTY(&s->next) &&
-           TAILQ_EMPTY(&s->moves) && kreads_is_idle(&s->reads);
+    return !s->runs && !s->syncs.part && !s->syncs.in_round && s->compact.state == KCOMPACT_IDLE &&
+           TAILQ_EMPTY(&s->next) && TAILQ_EMPTY(&s->moves) && kreads_is_idle(&s->reads);
 }
 
 // New settings, with which a leader's epoch begins, need no disk and so do not wait. The exception
@@ -450,8 +402,8 @@ static void take_moves(struct kstore *s)
 {
     struct ktask *t;
     for (int i = 0; i < MOVES_MAX && (t = TAILQ_FIRST(&s->moves)); i++) {
-        if ((s->syncs == KSYNC_PART && t->op != KTASK_OPEN) ||
-            kcompact_is_in_the_way(&s->compact, t) || kreads_are_in_the_way(s, t)) {
+        if ((s->syncs.part && t->op != KTASK_OPEN) || kcompact_is_in_the_way(&s->compact, t) ||
+            kreads_are_in_the_way(s, t)) {
             return;
         }
         t->work->partition->moves--;
@@ -467,11 +419,7 @@ void kstore_turn(struct kstore *s)
         return;
     }
     take_moves(s);
-    if (s->syncs == KSYNC_BETWEEN) {
-        s->syncs = KSYNC_PART;
-        s->sync = (struct ktask){.op = KTASK_SYNC_BEGIN, .done = on_synced};
-        kstore_put(s, &s->sync);
-    }
+    ksyncs_turn(s);
     tell_risen(s);
     if (!TAILQ_EMPTY(&s->next)) {
         TAILQ_CONCAT(&s->running, &s->next, link);
@@ -537,9 +485,8 @@ bool kstore_on_job(struct kbroker *b, struct env_job *job)
         on_cold_reads(b);
         return true;
     }
-    if (job == &s->sync_job) {
-        s->sync = (struct ktask){.op = KTASK_SYNC_END, .done = on_synced};
-        kstore_put(s, &s->sync);
+    if (job == &s->syncs.job) {
+        ksyncs_on_job(s);
         return true;
     }
     if (job == &s->compact.job) {
@@ -552,7 +499,13 @@ bool kstore_on_job(struct kbroker *b, struct env_job *job)
     struct ktasks done = TAILQ_HEAD_INITIALIZER(done);
     TAILQ_CONCAT(&done, &s->running, link);
     s->runs = false;
-    for (struct ktask *t; (t = TAILQ_FIRST(&done));) {
+    struct ktask *t;
+    TAILQ_FOREACH (t, &done, link) { // before `done` can free a partition
+        for (int32_t i = 0; i < t->work_n; i++) {
+            ksyncs_watch(b, &t->work[i]);
+        }
+    }
+    while ((t = TAILQ_FIRST(&done))) {
         TAILQ_REMOVE(&done, t, link);
         tell_no_space(s, t);
         note_failures(b, t);
@@ -567,51 +520,10 @@ bool kstore_on_job(struct kbroker *b, struct env_job *job)
 
 // ---- upkeep, the core's side
 
-static void on_synced(struct kbroker *b, struct ktask *t)
-{
-    struct kstore *s = &b->store;
-    if (t->op == KTASK_SYNC_BEGIN) {
-        s->env->ops->job(s->env, ENV_LANE_BACKGROUND, &s->sync_job);
-        return;
-    }
-    if (s->sync_left) {
-        s->syncs = KSYNC_BETWEEN;
-        return;
-    }
-    s->syncs = KSYNC_IDLE;
-    kcompact_on_synced(s);
-    if (s->sync_due) {
-        kstore_sync(s);
-    }
-}
-
 static void on_tended(struct kbroker *b, struct ktask *t)
 {
     (void)t;
     b->store.tends = false;
-}
-
-static void sync_logs(struct kstore *s, bool some)
-{
-    if (!s->syncs) {
-        s->syncs = KSYNC_BETWEEN;
-        s->syncs_some = some;
-        s->sync_left = SIZE_MAX;
-    }
-}
-
-void kstore_sync(struct kstore *s)
-{
-    s->sync_due = s->syncs && s->syncs_some;
-    sync_logs(s, false);
-}
-
-void kstore_compact(struct kstore *s)
-{
-    if (s->compact.state == KCOMPACT_IDLE) {
-        s->compact.state = KCOMPACT_SYNCING;
-        sync_logs(s, true);
-    }
 }
 
 void kstore_tend(struct kstore *s)

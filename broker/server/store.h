@@ -13,6 +13,7 @@
 
 #include <sys/queue.h>
 
+#include "broker/base/timers.h"
 #include "broker/log/epochs.h"
 #include "broker/log/plog.h"
 #include "broker/partition/kpart.h"
@@ -67,6 +68,13 @@ struct kproposal {
     TAILQ_ENTRY(kpartition) link;
 };
 
+// The next sync of a partition whose topic has flush.ms.
+struct kflush {
+    struct ktimer timer;
+    bool due; // the timer has run out, and the partition is in the list of that name
+    TAILQ_ENTRY(kpartition) link;
+};
+
 struct kpartition {
     struct ktopic *topic; // NULL: the topic is forgotten
     int32_t index;
@@ -92,8 +100,10 @@ struct kpartition {
     TAILQ_ENTRY(kpartition) risen_link;
     int32_t moves; // its tasks in the store's list of that name
     bool flushes;  // its latest settings have flush.messages
+    struct kflush flush;
     // The lane's: the core does not look.
     struct plog *log;
+    size_t place; // in the store's `logs`
     int64_t flush_messages;
     int64_t unsynced; // records since the last sync, if flush.messages is set
 };
@@ -236,8 +246,25 @@ struct kreads {
     size_t to_close_n, to_close_cap, closing_n, closing_cap;
 };
 
-// A round of syncs takes the logs in parts. Between two parts, logs can be closed.
-enum ksync_state { KSYNC_IDLE, KSYNC_BETWEEN, KSYNC_PART };
+enum { KSYNCS_PART = 32 }; // logs that are synced in one job
+
+enum ksync_part { KSYNC_NONE, KSYNC_DUE_ONLY, KSYNC_OF_ROUND };
+
+// See syncs.c.
+struct ksyncs {
+    struct env_job job; // on the background lane
+    struct ktask task;
+    enum ksync_part part; // that is under way
+    bool in_round;
+    bool for_compaction;          // the round takes only logs that are to be compacted next
+    bool round_due;               // a round of all logs follows this one
+    size_t left;                  // the round has yet to look at so many of the store's `logs`
+    TAILQ_HEAD(, kpartition) due; // by flush.ms
+    struct kpartition *chosen[KSYNCS_PART]; // those of `due` that the part begins with
+    size_t chosen_n;
+    struct plog_sync *running[KSYNCS_PART];
+    size_t running_n;
+};
 
 struct kstore {
     struct env *env;
@@ -253,12 +280,9 @@ struct kstore {
     bool runs;
     struct wall now; // of the job
     // Upkeep: its tasks have no partitions and are the store's own.
-    struct env_job sync_job; // on the background lane
-    struct ktask sync, tend;
-    enum ksync_state syncs;
+    struct ktask tend;
     bool tends;
-    bool syncs_some; // only what is to be compacted next
-    bool sync_due;   // all logs, when that has ended
+    struct ksyncs syncs;
     struct kcompact compact;
     struct kreads reads;
     // What opens and closes logs, oldest first. It waits for the disk, so a few go with each job,
@@ -270,9 +294,6 @@ struct kstore {
     struct kpartition **logs; // that are open
     size_t logs_n, logs_cap;
     struct plog_validator *validator;
-    struct plog_sync **syncing;
-    size_t syncing_n, syncing_cap;
-    size_t sync_left; // the round has yet to look at so many of `logs`, from the last to the first
 };
 
 // The directories are open and ours; they stay the caller's.
@@ -289,6 +310,7 @@ bool kstore_is_idle(const struct kstore *s);
 // Makes what was appended durable, beside everything else, so that a start after a crash has little
 // to check. Now and then.
 void kstore_sync(struct kstore *s);
+void kstore_on_flush_timer(struct kstore *s, struct kpartition *p);
 // Removes old records. Now and then.
 void kstore_tend(struct kstore *s);
 // Compacts all logs that are worth it, one after the other. Now and then.
@@ -309,6 +331,16 @@ void kreads_turn(struct kreads *r);
 struct ktask *kreads_take_done(struct kreads *r, bool *again);
 // Whether a task that closes a log has to wait, because its partition is being read.
 bool kreads_are_in_the_way(const struct kstore *s, const struct ktask *t);
+
+// ---- syncs.c, for store.c
+
+void ksyncs_init(struct ksyncs *y);
+void ksyncs_turn(struct kstore *s);       // while no job of the log lane runs
+void ksyncs_begin_part(struct kstore *s); // on the log lane
+void ksyncs_end_part(struct kstore *s);   // the same
+void ksyncs_on_job(struct kstore *s);
+// Sets or clears the partition's timer for flush.ms, when the job with this work has ended.
+void ksyncs_watch(struct kbroker *b, const struct kwork *w);
 
 // ---- compact.c, for store.c
 

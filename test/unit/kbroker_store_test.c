@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// broker/server/store: what goes on while the disk is busy with a round of syncs.
+// broker/server/store: when logs are synced, and what goes on while the disk is busy with that.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -93,12 +93,70 @@ static void flush_messages_waits_for_the_part_and_is_not_overtaken(void **state)
     krig_free(&r);
 }
 
+static int64_t synced(const struct krig *r, const char *topic)
+{
+    return plog_state(partition(r, topic)->log).recovery_point;
+}
+
+static void flush_ms_counts_from_the_oldest_unsynced_record(void **state)
+{
+    (void)state;
+    static const struct kcluster_setting never = {SLICE_LIT("flush.ms"),
+                                                  SLICE_LIT("9223372036854775807")};
+    struct krig *r = krig_new("log.flush.interval.ms=200\n");
+    uint32_t conn = krig_connect(r);
+    krig_topic(r, "t", 1);
+    tell(r, "other", (struct kcluster_topic){.settings = &never, .settings_n = 1});
+    krig_produce(r, conn, "other", "x");
+    for (int64_t end = 2; end <= 4; end += 2) {
+        krig_produce(r, conn, "t", "x");
+        krig_pass_ms(r, 199);
+        krig_produce(r, conn, "t", "x");
+        assert_int_equal(synced(r, "t"), end - 2);
+        krig_pass_ms(r, 1);
+        assert_int_equal(synced(r, "t"), end);
+        krig_pass_ms(r, 1000);
+    }
+    assert_int_equal(synced(r, "other"), 0);
+    assert_null(fake_env_peek(r->f, "/kafka/recovery-point-offset-checkpoint").p);
+    // The new setting holds for records that are there already.
+    tell(r, "other", (struct kcluster_topic){.settings_version = 1});
+    krig_pass_ms(r, 200);
+    assert_int_equal(synced(r, "other"), 1);
+    krig_produce(r, conn, "t", "x");
+    krig_crash(r, true);
+    krig_topic(r, "t", 1);
+    assert_true(plog_state(partition(r, "t")->log).end >= 4);
+    krig_free(&r);
+}
+
+static void flush_ms_during_a_round_and_a_deletion(void **state)
+{
+    (void)state;
+    static const struct kcluster_setting soon = {SLICE_LIT("flush.ms"), SLICE_LIT("1")};
+    struct krig *r = begin_round();
+    static const char *const topics[] = {"t0", "t1", "t2"};
+    for (size_t i = 0; i < 3; i++) {
+        tell(r, topics[i], (struct kcluster_topic){.settings = &soon, .settings_n = 1});
+        krig_pass(r, i < 2); // the timer of t2 does not run out
+    }
+    krig_tell_gone(r, "t1");
+    krig_tell_gone(r, "t2");
+    krig_turn(r);
+    assert_int_equal(synced(r, "t0"), 1);
+    krig_pass_ms(r, 1);
+    assert_true(kstore_is_idle(&r->b->store));
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(epochs_begin_and_logs_open),
         cmocka_unit_test(a_log_is_deleted_between_parts_and_no_other_is_missed),
         cmocka_unit_test(flush_messages_waits_for_the_part_and_is_not_overtaken),
+        cmocka_unit_test(flush_ms_counts_from_the_oldest_unsynced_record),
+        cmocka_unit_test(flush_ms_during_a_round_and_a_deletion),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
