@@ -44,6 +44,12 @@ enum {
     KLIMIT_CHANGES = 1000,
 };
 
+enum {
+    // That one request creates. The response lists the settings of each topic.
+    KLIMIT_REQUEST_NEW_TOPICS = 10000,
+    KLIMIT_REQUEST_NEW_PARTITIONS = 100000,
+};
+
 // ---- one connection
 
 enum {
@@ -73,6 +79,13 @@ enum {
     KLIMIT_RESPONSES_BYTES = 256 << 20,
     // How long a connection may hold much of one of these two while it is short.
     KLIMIT_HOLD_MS = 10000,
+};
+
+enum {
+    // Of the limit of open files, partitions leave this many to the broker itself and to
+    // connections. See server/open_files.h.
+    KLIMIT_OWN_FILES = 64,
+    KLIMIT_CONNS_MIN = 32,
 };
 
 // ---- what outlives a request

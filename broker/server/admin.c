@@ -7,6 +7,8 @@
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
 
+enum { PART_ITEMS = 250 }; // begun at a time, while fewer asks than that are open
+
 struct kadmin *kadmin_new(struct krequest *r, int32_t items_n,
                           void (*finish)(struct kbroker *b, struct kadmin *a))
 {
@@ -31,6 +33,7 @@ void kadmin_find_twins(struct kbroker *b, struct kadmin *a)
         struct place *other = (struct place *)knames_get(&names, a->items[i].name);
         if (other) {
             other->item->twin = a->items[i].twin = true;
+            a->items[i].first = other->item;
             continue;
         }
         all[i] = (struct place){.name.name = a->items[i].name, .item = &a->items[i]};
@@ -41,7 +44,7 @@ void kadmin_find_twins(struct kbroker *b, struct kadmin *a)
 
 void kadmin_refuse(struct kadmin *a, struct kadmin_item *i, int16_t error, const char *fmt, ...)
 {
-    char text[300];
+    char text[400];
     va_list ap;
     va_start(ap, fmt);
     vsnprintf(text, sizeof(text), fmt, ap);
@@ -82,7 +85,7 @@ static bool is_done(const struct kbroker *b, const struct kadmin *a, const struc
         return e && e->is->settings_version >= i->settings;
     }
     if (a->request->head.key == KAPI_delete_topics) {
-        return !t;
+        return !t || t->is->created != i->created;
     }
     return kpartitions_are_open(b, t, i->partitions) && t->is->settings_version >= i->settings;
 }
@@ -94,77 +97,108 @@ static void finish(struct kbroker *b, struct kadmin *a)
     a->finish(b, a);
 }
 
-static bool check(struct kbroker *b, struct kadmin *a)
+static bool is_late(const struct kbroker *b, const struct kadmin *a)
 {
-    bool all = true;
-    for (int32_t i = 0; i < a->items_n; i++) {
-        a->items[i].done = is_done(b, a, &a->items[i]);
-        all &= a->items[i].done;
+    return b->env->now.ns >= a->deadline.ns;
+}
+
+// A timeout does not stop the change, so the rest is begun then, even without answers.
+static bool may_begin_part(const struct kbroker *b, struct kadmin *a)
+{
+    while (a->answered_n < a->begun_n && !a->items[a->answered_n].ask) {
+        a->answered_n++;
     }
-    if (all) {
+    return a->begun_n < a->items_n && (a->begun_n - a->answered_n < PART_ITEMS || is_late(b, a));
+}
+
+static void go_on(struct kbroker *b, struct kadmin *a)
+{
+    for (int left = may_begin_part(b, a) ? PART_ITEMS : 0; left && a->begun_n < a->items_n;
+         left--) {
+        a->begin(b, a, a->begun_n++);
+    }
+    while (a->done_n < a->begun_n && is_done(b, a, &a->items[a->done_n])) {
+        a->items[a->done_n++].done = true;
+    }
+    if (a->done_n == a->items_n) {
         finish(b, a);
+    } else {
+        ktimers_set(&b->timers, &a->request->timer,
+                    may_begin_part(b, a) ? mono_add_ms(b->env->now, 1) : a->deadline);
     }
-    return all;
 }
 
 void kadmins_check(struct kbroker *b)
 {
     for (struct kadmin *a = TAILQ_FIRST(&b->admins), *next; a; a = next) {
         next = TAILQ_NEXT(a, link);
-        check(b, a);
+        go_on(b, a);
     }
 }
 
 void kadmin_wait(struct kbroker *b, struct kadmin *a, int32_t timeout_ms)
 {
-    struct krequest *r = a->request;
+    a->request->timer.kind = KTIMER_ADMIN;
+    a->request->timer.owner = a;
+    a->deadline = mono_add_ms(b->env->now, timeout_ms > 0 ? timeout_ms : 0);
+    a->begun_n = a->begin ? 0 : a->items_n;
     TAILQ_INSERT_TAIL(&b->admins, a, link);
-    if (!check(b, a)) {
-        r->timer.kind = KTIMER_ADMIN;
-        r->timer.owner = a;
-        ktimers_set(&b->timers, &r->timer,
-                    mono_add_ms(b->env->now, timeout_ms > 0 ? timeout_ms : 0));
+    go_on(b, a);
+}
+
+static struct kadmin_item *find_ask(struct kadmin *a, uint64_t ask)
+{
+    for (int32_t i = a->answered_n; i < a->begun_n; i++) {
+        if (a->items[i].ask == ask) {
+            a->answered_n += i == a->answered_n; // as a rule, the answers come in order
+            return &a->items[i];
+        }
     }
+    return NULL;
 }
 
 void kadmins_on_answer(struct kbroker *b, const struct kcluster_news *n)
 {
     struct kadmin *a;
     TAILQ_FOREACH (a, &b->admins, link) {
-        for (int32_t i = 0; i < a->items_n; i++) {
-            struct kadmin_item *item = &a->items[i];
-            if (item->ask != n->ask) {
-                continue;
-            }
-            item->ask = 0;
-            item->error = n->error;
-            item->text = arena_copy(&a->request->mem, n->text);
-            item->settings = n->number;
-            item->done = n->error != 0;
-            b->topics_changed = true; // looks at it again
-            if (a->needs_only_answer) {
-                a->told = n;
-                finish(b, a);
-            }
-            return;
+        struct kadmin_item *item = find_ask(a, n->ask);
+        if (!item) {
+            continue;
         }
+        item->ask = 0;
+        item->error = n->error;
+        item->text = arena_copy(&a->request->mem, n->text);
+        item->settings = n->number;
+        item->done = n->error != 0;
+        b->topics_changed = true; // looks at it again
+        if (a->needs_only_answer) {
+            a->told = n;
+            finish(b, a);
+        }
+        return;
     }
 }
 
 static void give_up(struct kbroker *b, struct kadmin *a)
 {
-    for (int32_t i = 0; i < a->items_n; i++) {
-        if (!a->items[i].done) {
-            kadmin_refuse(a, &a->items[i], KERR_REQUEST_TIMED_OUT,
-                          "not done in time; it goes on in the background");
+    for (int32_t i = a->done_n; i < a->items_n; i++) {
+        struct kadmin_item *item = &a->items[i];
+        if (i >= a->begun_n || !is_done(b, a, item)) {
+            item->error = KERR_REQUEST_TIMED_OUT;
+            item->text = SLICE_LIT("not done in time; it goes on in the background");
         }
+        item->done = true;
     }
     finish(b, a);
 }
 
 void kadmin_on_timer(struct kbroker *b, struct kadmin *a)
 {
-    give_up(b, a);
+    if (a->begun_n < a->items_n) {
+        go_on(b, a);
+    } else {
+        give_up(b, a);
+    }
 }
 
 void kadmins_drop(struct kbroker *b)

@@ -2,7 +2,8 @@
 //
 // Requests that change the cluster, such as CreateTopics. The coordination service is asked for the
 // change. The request is answered when the news of the cluster shows the change, or at its timeout.
-// A timeout does not stop the change.
+// A timeout does not stop the change. A request with many items is begun in parts, between which
+// other clients are served.
 #pragma once
 
 #include "broker/base/news.h"
@@ -16,6 +17,8 @@ struct kadmin_item {
     uint64_t ask;       // id of the ask without an answer; 0: none
     int32_t partitions; // CreateTopics, CreatePartitions: how many must be open
     int64_t settings;   // AlterConfigs: the version that the topic's settings must have
+    int64_t created;    // DeleteTopics: tells the topic from a later one of its name
+    const struct kadmin_item *first; // the first one with this name, if that is another
     bool done;
     bool is_entity; // `name` is the path of one (entities.h), and no topic's
     bool twin;      // the request has another one with this name
@@ -26,6 +29,11 @@ struct kadmin {
     struct krequest *request;
     struct kadmin_item *items;
     int32_t items_n;
+    // So many items at the front are begun, have no open ask, and are done.
+    int32_t begun_n, answered_n, done_n;
+    struct mono deadline;
+    // Asks for one item or refuses it. NULL: the handler does so for all, before kadmin_wait().
+    void (*begin)(struct kbroker *b, struct kadmin *a, int32_t index);
     void *answer;                                        // for `finish`
     void (*finish)(struct kbroker *b, struct kadmin *a); // answers
     // For a request with one ask that is not about one topic: `finish` comes with the answer, which
@@ -45,7 +53,7 @@ void kadmin_refuse(struct kadmin *a, struct kadmin_item *i, int16_t error, const
     __attribute__((format(printf, 4, 5)));
 // Sends the ask, which it takes over. The item gets the answer.
 void kadmin_ask(struct kbroker *b, struct kadmin_item *i, struct kcluster_ask *ask);
-// To be called when every item was asked or refused: waits for the answers.
+// Begins the items if there is a `begin`, and waits for the answers.
 void kadmin_wait(struct kbroker *b, struct kadmin *a, int32_t timeout_ms);
 
 struct kcluster_ask *kadmin_make_ask(struct kbroker *b, enum kcluster_ask_type type,
@@ -55,8 +63,10 @@ struct kcluster_ask *kadmin_make_ask(struct kbroker *b, enum kcluster_ask_type t
 // As many replicas as are wanted, but not more than there are brokers.
 int32_t kadmin_replicas(const struct kbroker *b, int64_t wanted);
 // n partitions with so many replicas, spread over the brokers and racks, in the ask's memory.
-struct kcluster_partition *kadmin_assign(const struct kbroker *b, struct kcluster_ask *ask,
-                                         int32_t n, int32_t replicas);
+struct kcluster_partition *kadmin_assign(struct kbroker *b, struct kcluster_ask *ask, int32_t n,
+                                         int32_t replicas);
+// How many of the partitions have a replica on this broker.
+int32_t kadmin_count_here(const struct kbroker *b, const struct kcluster_partition *p, int32_t n);
 // Whether a partition can have these replicas: brokers that live, each once.
 bool kadmin_are_replicas(const struct kbroker *b, const int32_t *ids, int32_t n);
 

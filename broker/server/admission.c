@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/log_rate.h"
 #include "base/mem.h"
+#include "broker/server/open_files.h"
 #include "broker/server/server.h"
 
 enum {
@@ -235,6 +236,11 @@ static bool check_counts(struct kbroker *b, const struct kconn *c)
     max = a->limits.of_listener[c->listener].count_max;
     if (a->listeners[c->listener].count > max) {
         return refuse(b, c, "the listener's max.connections", (double)max);
+    }
+    max = kopen_files_conns_max(b->store.files_max, b->topics.replicas_here);
+    if ((int64_t)b->conns.n > max && !is_protected(b, c)) {
+        return refuse(b, c, "the connections' share of the limit of open files, ulimit -n",
+                      (double)b->store.files_max);
     }
     max = a->limits.count_max;
     return (int64_t)b->conns.n <= max || is_protected(b, c) ||

@@ -2,20 +2,21 @@
 #include "broker/server/by_use.h"
 
 #include "base/mem.h"
+#include "broker/server/open_files.h"
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
 
 enum {
-    COMING_MAX = 1000, // names that clients may have in the making at a time
-    WAIT_MS = 1000,    // for the answer; a new topic takes some milliseconds
-    GONE_MS = 5000     // after a deletion, for clients that look for its result
+    WAIT_MS = 1000, // for the answer; a new topic takes some milliseconds
+    GONE_MS = 5000  // after a deletion, for clients that look for its result
 };
 
 struct kcoming {
     struct kname name; // first
     uint64_t ask;      // 0: the cluster has the topic; its logs are being opened
-    int32_t partitions;
-    uint8_t text[];
+    struct slice topic;
+    int32_t partitions, replicas_here;
+    uint8_t text[]; // of `name`, and then of `topic`
 };
 
 void kby_use_init(struct kby_use *u, uint64_t seed)
@@ -26,6 +27,7 @@ void kby_use_init(struct kby_use *u, uint64_t seed)
 
 static void forget(struct kby_use *u, struct kcoming *c)
 {
+    u->replicas_coming -= c->replicas_here;
     knames_del(&u->coming, &c->name);
     mem_free(c);
 }
@@ -34,104 +36,91 @@ void kby_use_fini(struct kby_use *u)
 {
     must(TAILQ_EMPTY(&u->waiting));
     size_t i = 0;
-    for (struct kname *x; (x = knames_next(&u->coming, &i)); i = 0) { // a deletion moves others
-        forget(u, (struct kcoming *)x);
+    for (struct kname *x; (x = knames_next(&u->coming, &i));) {
+        mem_free(x);
     }
     knames_fini(&u->coming);
 }
 
 static struct kcoming *find(const struct kby_use *u, struct slice name)
 {
-    return (struct kcoming *)knames_get(&u->coming, name);
-}
-
-static void set_all(struct kcluster_ask *ask, const struct kcluster_setting *of, int32_t n)
-{
-    struct kcluster_setting *s = arena_alloc(&ask->mem, (size_t)n * sizeof(*s));
-    memcpy(s, of, (size_t)n * sizeof(*s));
-    ask->topic.settings = s;
-    ask->topic.settings_n = n;
-}
-
-static struct slice number(struct kcluster_ask *ask, int64_t n)
-{
-    return slice_str(arena_fmt(&ask->mem, "%lld", (long long)n));
-}
-
-// How many replicas a topic of coordinators gets. A single broker must work with the defaults, so
-// without the key it may get fewer, but not fewer than other topics.
-static int64_t internal_replicas(const struct kbroker *b, const char *key, int64_t wanted)
-{
-    int64_t least = b->set->replication_factor < wanted ? b->set->replication_factor : wanted;
-    int64_t possible = kadmin_replicas(b, wanted);
-    return ksettings_is_given(b->set, key) ? wanted : possible < least ? least : possible;
-}
-
-static int64_t replicas_of(const struct kbroker *b, struct slice name)
-{
-    const struct ksettings *set = b->set;
-    if (slice_eq(name, SLICE_LIT(KGROUPS_TOPIC))) {
-        return internal_replicas(b, "offsets.topic.replication.factor", set->offsets_replicas);
+    uint8_t memory[KTOPIC_NAME_MAX];
+    if (!u->coming.n || name.n > sizeof(memory)) {
+        return NULL;
     }
-    if (slice_eq(name, SLICE_LIT(KTXNS_TOPIC))) {
-        return internal_replicas(b, "transaction.state.log.replication.factor", set->txn_replicas);
-    }
-    return set->replication_factor;
+    return (struct kcoming *)knames_get(&u->coming, ktopic_name_fold(name, memory));
 }
 
-// The topics of coordinators are made as Kafka makes them, whoever names them first.
-static int32_t fill(const struct kbroker *b, struct kcluster_ask *ask)
+static struct ktopic_shape shape_of(const struct kbroker *b, struct slice name)
 {
-    const struct ksettings *set = b->set;
-    int64_t n = set->partitions;
-    if (slice_eq(ask->topic.name, SLICE_LIT(KGROUPS_TOPIC))) {
-        set_all(ask,
-                (struct kcluster_setting[]){
-                    {SLICE_LIT("cleanup.policy"), SLICE_LIT("compact")},
-                    {SLICE_LIT("compression.type"), SLICE_LIT("producer")},
-                    {SLICE_LIT("segment.bytes"), number(ask, set->offsets_segment_bytes)}},
-                3);
-        n = set->offsets_partitions;
-    } else if (slice_eq(ask->topic.name, SLICE_LIT(KTXNS_TOPIC))) {
-        set_all(ask,
-                (struct kcluster_setting[]){
-                    {SLICE_LIT("cleanup.policy"), SLICE_LIT("compact")},
-                    {SLICE_LIT("compression.type"), SLICE_LIT("uncompressed")},
-                    {SLICE_LIT("min.insync.replicas"), number(ask, set->txn_min_insync)},
-                    {SLICE_LIT("segment.bytes"), number(ask, set->txn_segment_bytes)},
-                    {SLICE_LIT("unclean.leader.election.enable"), SLICE_LIT("false")}},
-                5);
-        n = set->txn_partitions;
+    struct ktopic_shape s = {b->set->partitions, b->set->replication_factor};
+    s = ktopic_name_is_internal(name) ? kinternal_topic_shape(b, name) : s;
+    s.partitions = s.partitions < KLIMIT_TOPIC_PARTITIONS ? s.partitions : KLIMIT_TOPIC_PARTITIONS;
+    return s;
+}
+
+// Logs the reason if the topic cannot be created at present. The client asks again.
+static bool is_possible(const struct kbroker *b, struct slice name, struct ktopic_shape s)
+{
+    int64_t brokers = kadmin_replicas(b, INT32_MAX), files = b->store.files_max;
+    if (brokers < s.replicas) {
+        log_some(&b->env->log, LOG_WARN, LOG_MANY, 0,
+                 "cannot create topic %.*s: its replication factor is %lld, and fewer brokers run",
+                 SLICE_ARG(name), (long long)s.replicas);
+        return false;
     }
-    n = n < KTOPIC_PARTITIONS_MAX ? n : KTOPIC_PARTITIONS_MAX;
-    kadmin_assign(b, ask, (int32_t)n, (int32_t)replicas_of(b, ask->topic.name));
-    return (int32_t)n;
+    int64_t share = (s.partitions * s.replicas + brokers - 1) / brokers;
+    int64_t most = ktopic_name_is_internal(name) ? kopen_files_logs_max(files)
+                                                 : kopen_files_partitions_max(files, b->conns.n);
+    if (b->topics.replicas_here + b->by_use.replicas_coming + share > most) {
+        log_some(&b->env->log, LOG_WARN, LOG_MANY, 0, "cannot create topic %.*s: " KOPEN_FILES_TEXT,
+                 SLICE_ARG(name), (long long)files, (long long)most);
+        return false;
+    }
+    return true;
+}
+
+// A topic such as __consumer.offsets must not keep the coordinators from working.
+static bool collides(const struct kbroker *b, struct slice name)
+{
+    return !ktopic_name_is_internal(name) && ktopics_get_colliding(&b->topics, name);
+}
+
+int16_t kby_use_error(const struct kbroker *b, struct slice name)
+{
+    return collides(b, name) ? KERR_INVALID_TOPIC : KERR_LEADER_NOT_AVAILABLE;
 }
 
 bool kby_use_create(struct kbroker *b, struct slice name)
 {
-    if (find(&b->by_use, name) || b->by_use.coming.n == COMING_MAX) {
+    struct kby_use *u = &b->by_use;
+    if (u->coming.n == KLIMIT_AUTO_CREATIONS || find(u, name)) {
         return false; // the client asks again
     }
-    if (kadmin_replicas(b, INT32_MAX) < replicas_of(b, name)) { // the client waits for more
-        log_some(&b->env->log, LOG_WARN, LOG_MANY, 0,
-                 "cannot create topic %.*s: its replication factor is %lld, and fewer brokers run",
-                 SLICE_ARG(name), (long long)replicas_of(b, name));
+    struct ktopic_shape s = shape_of(b, name);
+    if (collides(b, name) || !is_possible(b, name, s)) {
         return false;
     }
     struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_CREATE, name);
-    struct kcoming *c = mem_alloc(sizeof(*c) + name.n);
-    c->partitions = fill(b, ask);
-    memcpy(c->text, name.p, name.n);
-    c->name.name = slice_of(c->text, name.n);
+    if (ktopic_name_is_internal(name)) {
+        kinternal_topic_configure(b, ask);
+    }
+    struct kcoming *c = mem_alloc(sizeof(*c) + 2 * name.n);
     c->ask = ask->id;
-    knames_put(&b->by_use.coming, &c->name);
+    c->partitions = (int32_t)s.partitions;
+    c->replicas_here = kadmin_count_here(
+        b, kadmin_assign(b, ask, c->partitions, (int32_t)s.replicas), c->partitions);
+    c->name.name = ktopic_name_fold(name, c->text);
+    c->topic = slice_of(memcpy(c->text + name.n, name.p, name.n), name.n);
+    u->replicas_coming += c->replicas_here;
+    knames_put(&u->coming, &c->name);
     b->cluster.ask(b->cluster.ctx, ask);
     return true;
 }
 
 void kby_use_on_answer(struct kbroker *b, const struct kcluster_news *n)
 {
+    kinternal_topics_on_answer(&b->by_use.internal, n);
     size_t i = 0;
     struct kcoming *c;
     while ((c = (struct kcoming *)knames_next(&b->by_use.coming, &i)) && c->ask != n->ask) {
@@ -143,7 +132,7 @@ void kby_use_on_answer(struct kbroker *b, const struct kcluster_news *n)
     c->ask = 0;
     if (n->error && n->error != KERR_TOPIC_ALREADY_EXISTS) {
         log_some(&b->env->log, LOG_WARN, LOG_MANY, 0, "cannot create topic %.*s: %.*s",
-                 SLICE_ARG(c->name.name), SLICE_ARG(n->text));
+                 SLICE_ARG(c->topic), SLICE_ARG(n->text));
     }
     if (n->error) {
         forget(&b->by_use, c);
@@ -191,13 +180,18 @@ static void answer(struct kbroker *b, struct krequest *r)
 void kby_use_check(struct kbroker *b)
 {
     struct kby_use *u = &b->by_use;
+    kinternal_topics_check(b);
     size_t i = 0;
     for (struct kcoming *c; (c = (struct kcoming *)knames_next(&u->coming, &i));) {
-        const struct ktopic *t = ktopics_get(&b->topics, c->name.name);
+        const struct ktopic *t = ktopics_get(&b->topics, c->topic);
+        if (t) { // the topics count them from now on
+            u->replicas_coming -= c->replicas_here;
+            c->replicas_here = 0;
+        }
         if (!c->ask && kpartitions_are_open(b, t, c->partitions)) {
             u->slow = false;
             forget(u, c);
-            i = 0; // a deletion moves others
+            i--; // a later one may have moved into its slot
         }
     }
     for (struct krequest *r = TAILQ_FIRST(&u->waiting), *next; r; r = next) {

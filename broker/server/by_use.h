@@ -11,10 +11,13 @@
 
 #include "broker/base/names.h"
 #include "broker/base/news.h"
+#include "broker/server/internal_topics.h"
 #include "broker/server/request.h"
 
 struct kby_use {
-    struct knames coming;     // topics that are being made
+    struct knames coming;    // topics that are being made, by their folded names
+    int64_t replicas_coming; // of those, on this broker
+    struct kinternal_topics internal;
     struct krequests waiting; // Metadata requests
     bool slow;                // the last one had to be answered before its topic was there
     struct mono gone_until;   // a while after topics have been deleted
@@ -22,9 +25,11 @@ struct kby_use {
 
 void kby_use_init(struct kby_use *u, uint64_t seed);
 void kby_use_fini(struct kby_use *u);
-// Makes the topic with the broker's defaults. The name is valid. False: that is under way, or there
-// are too few brokers.
+// Makes the topic with the broker's defaults. The name is valid. False: that is under way, the
+// name collides with another, or there are too few brokers or open files.
 bool kby_use_create(struct kbroker *b, struct slice name);
+// The error for a Metadata request that names a topic which may be created, and is not there.
+int16_t kby_use_error(const struct kbroker *b, struct slice name);
 // A Metadata request has named topics that are being made. True: it waits, and kmetadata_answer()
 // is called for it later. made: it is the first to name one of them.
 bool kby_use_wait(struct kbroker *b, struct krequest *r, bool made);

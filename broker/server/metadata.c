@@ -144,7 +144,7 @@ static void put_missing(struct kbroker *b, struct krequest *r,
     to->name = asked->name;
     to->is_internal = ktopic_name_is_internal(to->name);
     to->error_code = !ktopic_name_is_valid(to->name) ? KERR_INVALID_TOPIC
-                     : may_create(b, r, to->name)    ? KERR_LEADER_NOT_AVAILABLE
+                     : may_create(b, r, to->name)    ? kby_use_error(b, to->name)
                      : creates(b, q)                 ? KERR_TOPIC_AUTHORIZATION_FAILED
                                                      : KERR_UNKNOWN_TOPIC_OR_PARTITION;
     if (to->error_code != KERR_INVALID_TOPIC && q->include_topic_authorized_operations) {

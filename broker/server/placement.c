@@ -84,20 +84,45 @@ static void place(const struct ring *r, int32_t leader, int32_t distance, int32_
     }
 }
 
-struct kcluster_partition *kadmin_assign(const struct kbroker *b, struct kcluster_ask *ask,
-                                         int32_t n, int32_t replicas)
+// Where the leader of partition 0 sits. A topic that gets more partitions goes on with its round,
+// and a new one goes on where the last one has ended.
+static uint64_t first_turn(struct kbroker *b, const struct ring *r, struct slice topic, int32_t n)
+{
+    const struct ktopic *t = ktopics_get(&b->topics, topic);
+    const struct kcluster_partition *first = t && t->is->partitions_n ? t->is->partitions : NULL;
+    for (int32_t i = 0; first && first->replicas_n && i < r->n; i++) {
+        if (r->seats[i].id == first->replicas[0]) {
+            return (uint64_t)i;
+        }
+    }
+    b->topics.placed += (uint64_t)n;
+    return b->topics.placed - (uint64_t)n;
+}
+
+struct kcluster_partition *kadmin_assign(struct kbroker *b, struct kcluster_ask *ask, int32_t n,
+                                         int32_t replicas)
 {
     struct kcluster_partition *p = arena_alloc(&ask->mem, (size_t)n * sizeof(*p));
     struct ring r = make_ring(b, &ask->mem);
-    int32_t start = (int32_t)(ask->id % (uint64_t)r.n);
+    uint64_t turn = first_turn(b, &r, ask->topic.name, n), seats = (uint64_t)r.n;
     must(replicas > 0);
     must(replicas <= r.n);
-    for (int32_t i = 0; i < n; i++) {
+    for (int32_t i = 0; i < n; i++, turn++) {
         int32_t *ids = arena_alloc(&ask->mem, (size_t)replicas * sizeof(*ids));
-        place(&r, (start + i) % r.n, start + i / r.n, ids, replicas);
+        uint64_t distance = seats > 1 ? turn / seats % (seats - 1) : 0;
+        place(&r, (int32_t)(turn % seats), (int32_t)distance, ids, replicas);
         p[i] = (struct kcluster_partition){.leader = -1, .replicas = ids, .replicas_n = replicas};
     }
     ask->topic.partitions = p;
     ask->topic.partitions_n = n;
     return p;
+}
+
+int32_t kadmin_count_here(const struct kbroker *b, const struct kcluster_partition *p, int32_t n)
+{
+    int32_t here = 0;
+    for (int32_t i = 0; i < n; i++) {
+        here += kcluster_ids_have(p[i].replicas, p[i].replicas_n, b->self.id);
+    }
+    return here;
 }

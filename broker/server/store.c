@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "broker/log/incomplete.h"
+#include "broker/server/open_files.h"
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
 
@@ -65,6 +66,14 @@ static enum err open_log(struct kstore *s, struct kwork *w, struct wall now)
 static void do_open(struct kstore *s, struct kwork *w)
 {
     struct kpartition *p = w->partition;
+    int64_t most = kopen_files_logs_max(s->files_max);
+    if ((int64_t)s->logs_n >= most) {
+        log_some(&s->env->log, LOG_ERROR, LOG_MANY, 0, "%.*s-%d stays offline: " KOPEN_FILES_TEXT,
+                 SLICE_ARG(w->open.id.topic), p->index, (long long)s->files_max, (long long)most);
+        w->error = KERR_KAFKA_STORAGE_ERROR;
+        w->open.no_space = true;
+        return;
+    }
     enum err e = open_log(s, w, s->now);
     w->error = error_of(e);
     w->open.no_space = e == ERR_NOSPACE;
@@ -337,6 +346,9 @@ void kstore_init(struct kstore *s, struct env *env, struct plog_dir **dirs, size
     TAILQ_INIT(&s->risen);
     kreads_init(&s->reads, env);
     ksyncs_init(&s->syncs);
+    struct env_sysinfo info;
+    env->ops->sysinfo(env, &info);
+    s->files_max = info.max_fds > 0 ? info.max_fds : INT32_MAX;
 }
 
 void kstore_fini(struct kstore *s)

@@ -274,6 +274,7 @@ struct kstore {
     bool *dirs_failed;
     bool *dirs_full;   // the same for a lack of space: see space.h
     bool dirs_changed; // and the partitions have not been looked at since
+    int64_t files_max; // the limit of open files
     struct env_job job;
     struct ktasks next;    // gather for the next job
     struct ktasks running; // in the job

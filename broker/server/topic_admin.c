@@ -2,13 +2,92 @@
 //
 // CreateTopics, DeleteTopics, CreatePartitions.
 #include "broker/server/admin.h"
+#include "broker/server/open_files.h"
 #include "broker/server/server.h"
 #include "broker/server/topic_config.h"
 
-// CreateTopics tells the configuration, and DeleteTopics knows ids, from these versions on.
-enum { VERSION_CONFIGS = 5, VERSION_DELETE_BY_ID = 6 };
+enum {
+    VERSION_CONFIGS = 5,           // CreateTopics tells the configuration
+    VERSION_DELETION_DISABLED = 3, // DeleteTopics has that error code
+    VERSION_DELETE_BY_ID = 6
+};
+
+// ---- room for new partitions
+
+// What the items of one request have taken so far.
+struct room {
+    int64_t partitions;
+    int64_t replicas_here; // with those that this broker had before
+};
+
+static bool take_partitions(struct kadmin *a, struct kadmin_item *i, struct room *room, int32_t n)
+{
+    if (room->partitions + n > KLIMIT_REQUEST_NEW_PARTITIONS) {
+        kadmin_refuse(a, i, KERR_POLICY_VIOLATION, "one request may create at most %d partitions",
+                      KLIMIT_REQUEST_NEW_PARTITIONS);
+        return false;
+    }
+    room->partitions += n;
+    return true;
+}
+
+static bool take_files(const struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+                       struct room *room, int32_t n)
+{
+    int64_t most = kopen_files_partitions_max(b->store.files_max, b->conns.n);
+    if (n && room->replicas_here + n > most) {
+        kadmin_refuse(a, i, KERR_POLICY_VIOLATION,
+                      "broker %d would have %lld partitions; " KOPEN_FILES_TEXT, b->self.id,
+                      (long long)room->replicas_here + n, (long long)b->store.files_max,
+                      (long long)most);
+        return false;
+    }
+    room->replicas_here += n;
+    return true;
+}
+
+// Sends the ask unless the item is refused or only to be checked.
+static void ask_if(bool wanted, struct kbroker *b, struct kadmin_item *i, struct kcluster_ask *ask)
+{
+    if (wanted) {
+        kadmin_ask(b, i, ask);
+    } else {
+        i->done = true;
+        kcluster_ask_free(&ask);
+    }
+}
 
 // ---- CreateTopics
+
+struct accepted {
+    struct kname folded; // first
+    struct slice name;
+};
+
+struct creation {
+    struct create_topics_response *response;
+    struct room room;
+    struct knames accepted;
+    struct create_topics_response_config *defaults; // NULL: they were not needed yet
+};
+
+// The other topic that exists or that this request creates. Null: none.
+static struct slice find_colliding(const struct kbroker *b, const struct creation *c,
+                                   struct slice name)
+{
+    uint8_t memory[KTOPIC_NAME_MAX];
+    const struct ktopic *t = ktopics_get_colliding(&b->topics, name);
+    const struct accepted *other = (void *)knames_get(&c->accepted, ktopic_name_fold(name, memory));
+    return t ? t->is->name : other ? other->name : SLICE_NULL;
+}
+
+static void note_accepted(struct creation *c, struct arena *mem, struct slice name)
+{
+    struct accepted *x = arena_alloc(mem, sizeof(*x));
+    x->name = name;
+    x->folded.name = ktopic_name_fold(name, arena_alloc(mem, name.n));
+    knames_put(&c->accepted, &x->folded);
+}
 
 static bool check_name(struct kbroker *b, struct kadmin *a, struct kadmin_item *i)
 {
@@ -25,9 +104,17 @@ static bool check_name(struct kbroker *b, struct kadmin *a, struct kadmin_item *
                       "the name of a topic has 1 to 249 letters, digits, '.', '_' and '-'");
         return false;
     }
-    if (ktopics_get(&b->topics, i->name)) {
-        kadmin_refuse(a, i, KERR_TOPIC_ALREADY_EXISTS, "Topic '%.*s' already exists.",
-                      SLICE_ARG(i->name));
+    const struct ktopic *t = ktopics_get(&b->topics, i->name);
+    if (t) {
+        kadmin_refuse(a, i, KERR_TOPIC_ALREADY_EXISTS, "Topic '%.*s' %s.", SLICE_ARG(i->name),
+                      t->is->deleting ? "is being deleted" : "already exists");
+        return false;
+    }
+    struct slice other = find_colliding(b, a->answer, i->name);
+    if (other.p) {
+        kadmin_refuse(a, i, KERR_INVALID_TOPIC,
+                      "the name collides with that of topic %.*s: '.' counts as '_'",
+                      SLICE_ARG(other));
         return false;
     }
     return true;
@@ -64,9 +151,9 @@ static int32_t check_partitions(struct kbroker *b, struct kadmin *a, struct kadm
     int64_t n = q->assignments_n          ? q->assignments_n
                 : q->num_partitions == -1 ? b->set->partitions
                                           : q->num_partitions;
-    if (n < 1 || n > KTOPIC_PARTITIONS_MAX) {
+    if (n < 1 || n > KLIMIT_TOPIC_PARTITIONS) {
         kadmin_refuse(a, i, KERR_INVALID_PARTITIONS, "a topic has 1 to %d partitions",
-                      KTOPIC_PARTITIONS_MAX);
+                      KLIMIT_TOPIC_PARTITIONS);
         return 0;
     }
     return (int32_t)n;
@@ -74,7 +161,11 @@ static int32_t check_partitions(struct kbroker *b, struct kadmin *a, struct kadm
 
 static bool check_replicas(struct kbroker *b, struct kadmin *a, struct kadmin_item *i, int32_t n)
 {
-    if (n < 1 || kadmin_replicas(b, n) < n) {
+    if (n < 1) {
+        kadmin_refuse(a, i, KERR_INVALID_REPLICATION_FACTOR, "a partition has at least 1 replica");
+        return false;
+    }
+    if (kadmin_replicas(b, n) < n) {
         kadmin_refuse(a, i, KERR_INVALID_REPLICATION_FACTOR,
                       "Replication factor: %d larger than available brokers: %d.", n,
                       b->brokers->brokers_n);
@@ -99,6 +190,10 @@ static void put_setting(struct kcluster_setting *all, int32_t *n, struct slice k
 static bool take_settings(struct kadmin *a, struct kadmin_item *i,
                           const struct create_topics_request_topic *q, struct kcluster_ask *ask)
 {
+    if (q->configs_n > KLIMIT_CHANGES) {
+        kadmin_refuse(a, i, KERR_INVALID_CONFIG, "more than %d settings", KLIMIT_CHANGES);
+        return false;
+    }
     struct kcluster_setting *all =
         arena_alloc(&ask->mem, (size_t)(q->configs_n + 1) * sizeof(*all));
     ask->topic.settings = all;
@@ -122,26 +217,71 @@ static bool take_settings(struct kadmin *a, struct kadmin_item *i,
     return true;
 }
 
-// What a client is told of the new topic, before it is there.
-static void fill(const struct kbroker *b, struct krequest *r, const struct kcluster_topic *t,
-                 int32_t partitions, int32_t replicas, struct create_topics_response_topic *to)
+static struct create_topics_response_config *describe_defaults(const struct kbroker *b,
+                                                               struct krequest *r)
 {
-    struct kconfig own = {t->settings, t->settings_n};
-    to->num_partitions = partitions;
-    to->replication_factor = (int16_t)replicas;
-    to->configs_n = (int32_t)ktopic_settings_n;
-    to->configs = krequest_make(r, &kmsg_create_topics_response_config, to->configs_n);
-    for (int32_t i = 0; i < to->configs_n; i++) {
+    struct create_topics_response_config *all =
+        krequest_make(r, &kmsg_create_topics_response_config, (int32_t)ktopic_settings_n);
+    for (size_t i = 0; i < ktopic_settings_n; i++) {
         const struct ksetting *k = &ktopic_settings[i];
-        to->configs[i].name = slice_str(k->topic_key);
-        to->configs[i].value = kconfig_value(b, own, k, &r->mem, &to->configs[i].config_source);
+        all[i].name = slice_str(k->topic_key);
+        all[i].value = kconfig_broker_value(b, k, &r->mem, &all[i].config_source);
+    }
+    return all;
+}
+
+// What a client is told of the new topic, before it is there.
+static void describe(const struct kbroker *b, struct kadmin *a, const struct kcluster_topic *t,
+                     struct create_topics_response_topic *to)
+{
+    struct creation *c = a->answer;
+    struct arena *mem = &a->request->mem;
+    c->defaults = c->defaults ? c->defaults : describe_defaults(b, a->request);
+    to->num_partitions = t->partitions_n;
+    to->replication_factor = (int16_t)t->partitions[0].replicas_n;
+    to->configs_n = (int32_t)ktopic_settings_n;
+    to->configs = c->defaults;
+    if (t->settings_n) {
+        size_t size = ktopic_settings_n * sizeof(*to->configs);
+        to->configs = memcpy(arena_alloc(mem, size), c->defaults, size);
+    }
+    struct kconfig own = {t->settings, t->settings_n};
+    for (int32_t i = 0; i < to->configs_n; i++) {
+        struct create_topics_response_config *x = &to->configs[i];
+        if (kconfig_own(own, x->name).p) {
+            x->value = kconfig_value(b, own, &ktopic_settings[i], mem, &x->config_source);
+        }
     }
 }
 
-static void create(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
-                   const struct create_topics_request_topic *q,
-                   struct create_topics_response_topic *to, bool only_check)
+// Chooses the replicas. False: refused.
+static bool place(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+                  const struct create_topics_request_topic *q, int32_t replicas,
+                  struct kcluster_ask *ask)
 {
+    struct creation *c = a->answer;
+    if (c->accepted.n == KLIMIT_REQUEST_NEW_TOPICS) {
+        kadmin_refuse(a, i, KERR_POLICY_VIOLATION, "one request may create at most %d topics",
+                      KLIMIT_REQUEST_NEW_TOPICS);
+        return false;
+    }
+    if (!take_partitions(a, i, &c->room, i->partitions)) {
+        return false;
+    }
+    struct kcluster_partition *p = kadmin_assign(b, ask, i->partitions, replicas);
+    for (int32_t k = 0; k < q->assignments_n; k++) {
+        p[q->assignments[k].partition_index].replicas =
+            kcluster_ids_copy(&ask->mem, q->assignments[k].broker_ids, replicas);
+    }
+    return take_files(b, a, i, &c->room, kadmin_count_here(b, p, i->partitions));
+}
+
+static void create(struct kbroker *b, struct kadmin *a, int32_t index)
+{
+    const struct create_topics_request *all = a->request->msg;
+    const struct create_topics_request_topic *q = &all->topics[index];
+    struct kadmin_item *i = &a->items[index];
+    struct creation *c = a->answer;
     if (!check_name(b, a, i) || !check_assignments(b, a, i, q)) {
         return;
     }
@@ -153,27 +293,22 @@ static void create(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
         return;
     }
     struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_CREATE, q->name);
-    bool good = take_settings(a, i, q, ask);
+    bool good = take_settings(a, i, q, ask) && place(b, a, i, q, replicas, ask);
+    if (good) {
+        note_accepted(c, &a->request->mem, i->name);
+    }
     if (good && a->request->head.version >= VERSION_CONFIGS) {
-        fill(b, a->request, &ask->topic, i->partitions, replicas, to);
+        describe(b, a, &ask->topic, &c->response->topics[index]);
     }
-    if (!good || only_check) {
-        i->done = true;
-        kcluster_ask_free(&ask);
-        return;
-    }
-    struct kcluster_partition *p = kadmin_assign(b, ask, i->partitions, replicas);
-    for (int32_t k = 0; k < q->assignments_n; k++) {
-        p[q->assignments[k].partition_index].replicas =
-            kcluster_ids_copy(&ask->mem, q->assignments[k].broker_ids, replicas);
-    }
-    kadmin_ask(b, i, ask);
+    ask_if(good && !all->validate_only, b, i, ask);
 }
 
 static void finish_create(struct kbroker *b, struct kadmin *a)
 {
     struct krequest *r = a->request;
-    struct create_topics_response *to = a->answer;
+    struct creation *c = a->answer;
+    struct create_topics_response *to = c->response;
+    knames_fini(&c->accepted);
     for (int32_t i = 0; i < a->items_n; i++) {
         const struct kadmin_item *item = &a->items[i];
         const struct ktopic *t = ktopics_get(&b->topics, item->name);
@@ -198,14 +333,15 @@ void kserve_create_topics(struct kbroker *b, struct krequest *r)
     struct create_topics_response *to = krequest_make(r, &kmsg_create_topics_response, 1);
     to->topics_n = q->topics_n;
     to->topics = krequest_make(r, &kmsg_create_topics_response_topic, q->topics_n);
-    a->answer = to;
+    struct creation *c = arena_alloc(&r->mem, sizeof(*c));
+    *c = (struct creation){.response = to, .room.replicas_here = b->topics.replicas_here};
+    knames_init(&c->accepted, b->env->seed);
+    a->answer = c;
+    a->begin = create;
     for (int32_t i = 0; i < q->topics_n; i++) {
         a->items[i].name = q->topics[i].name;
     }
     kadmin_find_twins(b, a);
-    for (int32_t i = 0; i < q->topics_n; i++) {
-        create(b, a, &a->items[i], &q->topics[i], &to->topics[i], q->validate_only);
-    }
     kadmin_wait(b, a, q->timeout_ms);
 }
 
@@ -222,38 +358,54 @@ static void finish_delete(struct kbroker *b, struct kadmin *a)
         if (r->head.version >= VERSION_DELETE_BY_ID) {
             to->responses[i].topic_id = q->topics[i].topic_id;
         }
-        to->responses[i].name = a->items[i].name;
-        to->responses[i].error_code = a->items[i].error;
-        to->responses[i].error_message = a->items[i].text;
+        const struct kadmin_item *item = a->items[i].first ? a->items[i].first : &a->items[i];
+        to->responses[i].name = item->name;
+        to->responses[i].error_code = item->error;
+        to->responses[i].error_message = item->text;
     }
     kby_use_on_delete(b);
     krequest_answer(b, r, to);
 }
 
-// A topic is named by its name or by its id.
-static bool find_by_id(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
-                       const struct delete_topics_request_topic *q)
+// A topic is named by its name or by its id. NULL: there is none, or the item is refused.
+static const struct ktopic *find_topic(const struct kbroker *b, struct kadmin *a, int32_t index)
 {
-    i->name = q->name;
-    bool by_id = !ktopic_id_is_null(&q->topic_id);
-    if (by_id == (q->name.p != NULL)) {
+    const struct delete_topics_request *q = a->request->msg;
+    struct kadmin_item *i = &a->items[index];
+    bool has_ids = a->request->head.version >= VERSION_DELETE_BY_ID;
+    bool by_id = has_ids && !ktopic_id_is_null(&q->topics[index].topic_id);
+    i->name = has_ids ? q->topics[index].name : q->topic_names[index];
+    if (by_id == (i->name.p != NULL)) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "a topic needs either its name or its id here");
-        return false;
+        return NULL;
     }
-    const struct ktopic *t = by_id ? ktopics_get_id(&b->topics, &q->topic_id) : NULL;
-    if (by_id && !t) {
+    if (!by_id) {
+        return ktopics_get(&b->topics, i->name);
+    }
+    const struct ktopic *t = ktopics_get_id(&b->topics, &q->topics[index].topic_id);
+    if (t) {
+        i->name = arena_copy(&a->request->mem, t->is->name);
+    } else {
         kadmin_refuse(a, i, KERR_UNKNOWN_TOPIC_ID, "there is no topic with this id");
-        return false;
     }
-    i->name = t ? arena_copy(&a->request->mem, t->is->name) : q->name;
-    return true;
+    return t;
 }
 
-static void delete_topic(struct kbroker *b, struct kadmin *a, struct kadmin_item *i)
+// Only the topic that had the name when the request came is deleted.
+static void delete_topic(struct kbroker *b, struct kadmin *a, int32_t index)
 {
-    if (!b->set->delete_topics) {
-        kadmin_refuse(a, i, KERR_TOPIC_DELETION_DISABLED, "delete.topic.enable is false");
-    } else if (!ktopics_get(&b->topics, i->name)) {
+    struct kadmin_item *i = &a->items[index];
+    const struct ktopic *t = ktopics_get(&b->topics, i->name);
+    if (i->first && (i->done || i->first->error)) {
+        i->first = NULL;
+    }
+    if (i->done || i->first) { // a repeated name gets the result of the first
+        i->done = true;
+    } else if (!b->set->delete_topics) {
+        bool knows = a->request->head.version >= VERSION_DELETION_DISABLED;
+        kadmin_refuse(a, i, knows ? KERR_TOPIC_DELETION_DISABLED : KERR_INVALID_REQUEST,
+                      "delete.topic.enable is false");
+    } else if (!t || t->is->created != i->created) {
         kadmin_refuse(a, i, KERR_UNKNOWN_TOPIC_OR_PARTITION, "there is no such topic");
     } else {
         kadmin_ask(b, i, kadmin_make_ask(b, KCLUSTER_DELETE, i->name));
@@ -263,43 +415,43 @@ static void delete_topic(struct kbroker *b, struct kadmin *a, struct kadmin_item
 void kserve_delete_topics(struct kbroker *b, struct krequest *r)
 {
     const struct delete_topics_request *q = r->msg;
-    bool by_id = r->head.version >= VERSION_DELETE_BY_ID;
-    struct kadmin *a = kadmin_new(r, by_id ? q->topics_n : q->topic_names_n, finish_delete);
+    bool has_ids = r->head.version >= VERSION_DELETE_BY_ID;
+    struct kadmin *a = kadmin_new(r, has_ids ? q->topics_n : q->topic_names_n, finish_delete);
+    a->begin = delete_topic;
     for (int32_t i = 0; i < a->items_n; i++) {
-        if (!by_id) {
-            a->items[i].name = q->topic_names[i];
-        }
-        if (!by_id || find_by_id(b, a, &a->items[i], &q->topics[i])) {
-            delete_topic(b, a, &a->items[i]);
-        }
+        const struct ktopic *t = find_topic(b, a, i);
+        a->items[i].created = t ? t->is->created : -1;
     }
+    kadmin_find_twins(b, a);
     kadmin_wait(b, a, q->timeout_ms);
 }
 
 // ---- CreatePartitions
 
-static void grow(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
-                 const struct create_partitions_request_topic *q, bool only_check)
+// Returns the topic. NULL: refused.
+static const struct kcluster_topic *check_growth(const struct kbroker *b, struct kadmin *a,
+                                                 struct kadmin_item *i)
 {
-    i->partitions = q->count;
-    const struct ktopic *t = ktopics_get(&b->topics, q->name);
-    int32_t old = t ? t->is->partitions_n : 0;
-    int32_t replicas = old ? t->is->partitions->replicas_n - t->is->partitions->removing_n : 1;
+    const struct ktopic *t = ktopics_get(&b->topics, i->name);
     if (i->twin) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "the request names this topic twice");
-        return;
-    }
-    if (!t) {
+    } else if (!t) {
         kadmin_refuse(a, i, KERR_UNKNOWN_TOPIC_OR_PARTITION, "there is no such topic");
-        return;
-    }
-    if (q->count <= old || q->count > KTOPIC_PARTITIONS_MAX) {
+    } else if (t->is->deleting) {
+        kadmin_refuse(a, i, KERR_INVALID_TOPIC, "the topic is being deleted");
+    } else if (i->partitions <= t->is->partitions_n || i->partitions > KLIMIT_TOPIC_PARTITIONS) {
         kadmin_refuse(a, i, KERR_INVALID_PARTITIONS,
-                      "the topic has %d partitions; it can get more, up to %d", old,
-                      KTOPIC_PARTITIONS_MAX);
-        return;
+                      "the topic has %d partitions; it can get more, up to %d", t->is->partitions_n,
+                      KLIMIT_TOPIC_PARTITIONS);
     }
-    bool good = !q->assignments || q->assignments_n == q->count - old;
+    return t && !i->done ? t->is : NULL;
+}
+
+static bool check_new_assignments(const struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+                                  const struct create_partitions_request_topic *q, int32_t more,
+                                  int32_t replicas)
+{
+    bool good = !q->assignments || q->assignments_n == more;
     for (int32_t k = 0; good && k < q->assignments_n; k++) {
         good = q->assignments[k].broker_ids_n == replicas &&
                kadmin_are_replicas(b, q->assignments[k].broker_ids, replicas);
@@ -307,20 +459,35 @@ static void grow(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
     if (!good) {
         kadmin_refuse(a, i, KERR_INVALID_REPLICA_ASSIGNMENT,
                       "each of the %d new partitions needs a list of %d different brokers that run",
-                      q->count - old, replicas);
+                      more, replicas);
+    }
+    return good;
+}
+
+static void grow(struct kbroker *b, struct kadmin *a, int32_t index)
+{
+    const struct create_partitions_request *all = a->request->msg;
+    const struct create_partitions_request_topic *q = &all->topics[index];
+    struct kadmin_item *i = &a->items[index];
+    i->partitions = q->count;
+    const struct kcluster_topic *t = check_growth(b, a, i);
+    if (!t) {
         return;
     }
-    if (!check_replicas(b, a, i, replicas) || only_check) {
-        i->done = true;
+    int32_t old = t->partitions_n, more = q->count - old;
+    int32_t replicas = old ? t->partitions->replicas_n - t->partitions->removing_n : 1;
+    if (!check_new_assignments(b, a, i, q, more, replicas) || !check_replicas(b, a, i, replicas) ||
+        !take_partitions(a, i, a->answer, more)) {
         return;
     }
     struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_GROW, q->name);
-    memcpy(ask->topic.id, t->is->id, sizeof(ask->topic.id));
-    struct kcluster_partition *p = kadmin_assign(b, ask, q->count, replicas);
+    memcpy(ask->topic.id, t->id, sizeof(ask->topic.id));
+    struct kcluster_partition *p = kadmin_assign(b, ask, q->count, replicas) + old;
     for (int32_t k = 0; k < q->assignments_n; k++) {
-        p[old + k].replicas = kcluster_ids_copy(&ask->mem, q->assignments[k].broker_ids, replicas);
+        p[k].replicas = kcluster_ids_copy(&ask->mem, q->assignments[k].broker_ids, replicas);
     }
-    kadmin_ask(b, i, ask);
+    bool good = take_files(b, a, i, a->answer, kadmin_count_here(b, p, more));
+    ask_if(good && !all->validate_only, b, i, ask);
 }
 
 static void finish_grow(struct kbroker *b, struct kadmin *a)
@@ -341,12 +508,13 @@ void kserve_create_partitions(struct kbroker *b, struct krequest *r)
 {
     const struct create_partitions_request *q = r->msg;
     struct kadmin *a = kadmin_new(r, q->topics_n, finish_grow);
+    struct room *room = arena_alloc(&r->mem, sizeof(*room));
+    *room = (struct room){.replicas_here = b->topics.replicas_here};
+    a->answer = room;
+    a->begin = grow;
     for (int32_t i = 0; i < q->topics_n; i++) {
         a->items[i].name = q->topics[i].name;
     }
     kadmin_find_twins(b, a);
-    for (int32_t i = 0; i < q->topics_n; i++) {
-        grow(b, a, &a->items[i], &q->topics[i], q->validate_only);
-    }
     kadmin_wait(b, a, q->timeout_ms);
 }

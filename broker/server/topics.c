@@ -5,10 +5,54 @@
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
 
+struct folded {
+    struct kname name;          // first
+    LIST_HEAD(, ktopic) topics; // more than one only if they were created without the check
+    uint8_t text[];
+};
+
 void ktopics_init(struct ktopics *ts, uint64_t seed)
 {
+    *ts = (struct ktopics){.placed = seed >> 32};
     knames_init(&ts->table, seed);
     knames_init(&ts->ids, seed);
+    knames_init(&ts->folded, seed);
+}
+
+static struct folded *find_folded(const struct ktopics *ts, struct slice name)
+{
+    uint8_t memory[KTOPIC_NAME_MAX];
+    return name.n > sizeof(memory)
+               ? NULL
+               : (struct folded *)knames_get(&ts->folded, ktopic_name_fold(name, memory));
+}
+
+static void add_folded(struct ktopics *ts, struct ktopic *t)
+{
+    struct slice name = t->name.name;
+    if (name.n > KTOPIC_NAME_MAX) { // another program has written its znode
+        return;
+    }
+    struct folded *f = find_folded(ts, name);
+    if (!f) {
+        f = mem_zalloc(sizeof(*f) + name.n);
+        f->name.name = ktopic_name_fold(name, f->text);
+        knames_put(&ts->folded, &f->name);
+    }
+    LIST_INSERT_HEAD(&f->topics, t, folded_link);
+}
+
+static void forget_folded(struct ktopics *ts, struct ktopic *t)
+{
+    struct folded *f = find_folded(ts, t->name.name);
+    if (!f) {
+        return;
+    }
+    LIST_REMOVE(t, folded_link);
+    if (LIST_EMPTY(&f->topics)) {
+        knames_del(&ts->folded, &f->name);
+        mem_free(f);
+    }
 }
 
 static void forget_id(struct ktopics *ts, struct ktopic *t)
@@ -19,10 +63,11 @@ static void forget_id(struct ktopics *ts, struct ktopic *t)
     }
 }
 
-static void forget(struct ktopics *ts, struct ktopic *t)
+static void free_topic(struct ktopics *ts, struct ktopic *t)
 {
     forget_id(ts, t);
-    knames_del(&ts->table, &t->name);
+    forget_folded(ts, t);
+    ts->replicas_here -= t->replicas_here;
     kcluster_news_free(&t->told);
     mem_free(t);
 }
@@ -30,12 +75,19 @@ static void forget(struct ktopics *ts, struct ktopic *t)
 void ktopics_fini(struct ktopics *ts)
 {
     size_t i = 0;
-    for (struct kname *x; (x = knames_next(&ts->table, &i)); i = 0) { // a deletion moves others
+    for (struct kname *x; (x = knames_next(&ts->table, &i));) {
         kpartitions_free((struct ktopic *)x);
-        forget(ts, (struct ktopic *)x);
+        free_topic(ts, (struct ktopic *)x);
     }
     knames_fini(&ts->table);
     knames_fini(&ts->ids);
+    knames_fini(&ts->folded);
+}
+
+const struct ktopic *ktopics_get_colliding(const struct ktopics *ts, struct slice name)
+{
+    const struct folded *f = find_folded(ts, name);
+    return f ? LIST_FIRST(&f->topics) : NULL;
 }
 
 struct ktopic *ktopics_get(const struct ktopics *ts, struct slice name)
@@ -88,6 +140,7 @@ static void on_topic(struct kbroker *b, struct kcluster_news *n)
         t = mem_zalloc(sizeof(*t));
         t->name.name = n->topic->name;
         knames_put(&b->topics.table, &t->name);
+        add_folded(&b->topics, t);
     }
     forget_id(&b->topics, t);
     struct kcluster_news *old = t->told;
@@ -102,6 +155,9 @@ static void on_topic(struct kbroker *b, struct kcluster_news *n)
         knames_put(&b->topics.ids, &t->id);
     }
     t->forgotten = false;
+    b->topics.replicas_here -= t->replicas_here;
+    t->replicas_here = kadmin_count_here(b, t->is->partitions, t->is->partitions_n);
+    b->topics.replicas_here += t->replicas_here;
     configure(b, t);
     kpartitions_update(b, t);
     kcluster_news_free(&old);
@@ -117,7 +173,8 @@ void ktopics_on_news(struct kbroker *b, struct kcluster_news *n)
     if (gone) {
         kgroups_on_topic_gone(b, t->is->name);
         kpartitions_abandon(b, t);
-        forget(&b->topics, t);
+        knames_del(&b->topics.table, &t->name);
+        free_topic(&b->topics, t);
     }
     if (n->type == KCLUSTER_TOPIC) {
         on_topic(b, n);
@@ -145,7 +202,8 @@ void ktopics_update(struct kbroker *b)
 
 bool ktopic_name_is_valid(struct slice name)
 {
-    if (name.n == 0 || name.n > 249 || slice_eq_str(name, ".") || slice_eq_str(name, "..")) {
+    if (name.n == 0 || name.n > KTOPIC_NAME_MAX || slice_eq_str(name, ".") ||
+        slice_eq_str(name, "..")) {
         return false;
     }
     for (size_t i = 0; i < name.n; i++) {
@@ -157,4 +215,13 @@ bool ktopic_name_is_valid(struct slice name)
         }
     }
     return true;
+}
+
+struct slice ktopic_name_fold(struct slice name, uint8_t *memory)
+{
+    must(name.n <= KTOPIC_NAME_MAX);
+    for (size_t i = 0; i < name.n; i++) {
+        memory[i] = name.p[i] == '.' ? '_' : name.p[i];
+    }
+    return slice_of(memory, name.n);
 }

@@ -3,18 +3,19 @@
 // The topics of the cluster, as the coordination service tells them.
 #pragma once
 
+#include <sys/queue.h>
+
 #include "broker/base/names.h"
 #include "broker/base/news.h"
 #include "broker/base/text.h"
+#include "broker/limits.h"
 #include "broker/server/settings.h"
 #include "broker/wire/kmsg.h"
 
 struct kbroker;
 struct kpartition;
 
-// The replicas of a topic's partitions stand in one znode of at most 1 MB, and each partition is a
-// folder with open files.
-enum { KTOPIC_PARTITIONS_MAX = 10000 };
+enum { KTOPIC_NAME_MAX = 249 };
 
 // What producers have sent and consumers have got since the start, as far as this broker leads.
 enum { KTRAFFIC_MESSAGES_IN, KTRAFFIC_BYTES_IN, KTRAFFIC_BYTES_OUT, KTRAFFIC_N };
@@ -28,6 +29,8 @@ struct ktopic {
     struct ktopic_conf conf;
     struct kpartition **partitions;
     int32_t partitions_n;
+    int32_t replicas_here;          // partitions with a replica on this broker
+    LIST_ENTRY(ktopic) folded_link; // of the topics with the same folded name
     int64_t traffic[KTRAFFIC_N];
     uint64_t told_in; // the last answer to a Metadata request that has it
     bool forgotten;   // its logs are deleted, and the cluster knows
@@ -35,12 +38,17 @@ struct ktopic {
 
 struct ktopics {
     struct knames table, ids;
+    struct knames folded;  // see ktopic_name_fold()
+    int64_t replicas_here; // of all topics
+    uint64_t placed;       // grows with each partition that this broker has placed
 };
 
 void ktopics_init(struct ktopics *ts, uint64_t seed);
 void ktopics_fini(struct ktopics *ts);
 struct ktopic *ktopics_get(const struct ktopics *ts, struct slice name);             // NULL: none
 struct ktopic *ktopics_get_id(const struct ktopics *ts, const struct kmsg_uuid *id); // NULL: none
+// A topic whose name has the same folded form, which may be the topic of this name. NULL: none.
+const struct ktopic *ktopics_get_colliding(const struct ktopics *ts, struct slice name);
 bool ktopic_id_is_null(const struct kmsg_uuid *id);
 // All of them, sorted by name, in memory of the arena.
 struct ktopic **ktopics_sorted(const struct ktopics *ts, struct arena *a);
@@ -54,3 +62,6 @@ void ktopics_update(struct kbroker *b);
 
 // Kafka's rule for names: 1 to 249 letters, digits, '.', '_' and '-', but neither "." nor "..".
 bool ktopic_name_is_valid(struct slice name);
+// Returns a valid name with '_' for each '.', in `memory`. Kafka's metrics name topics so, and it
+// creates no topic that they could not tell from another.
+struct slice ktopic_name_fold(struct slice name, uint8_t *memory);

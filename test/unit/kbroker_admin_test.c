@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "broker/server/server.h"
 #include "test/support/kbroker_rig.h"
 
 static struct krig *start(uint32_t *c)
@@ -75,6 +76,9 @@ static void test_create_refused(void **state)
         {{.name = SLICE_LIT("there"), .num_partitions = 1, .replication_factor = 1},
          KERR_TOPIC_ALREADY_EXISTS,
          "Topic 'there' already exists."},
+        {{.name = SLICE_LIT("a.b_c"), .num_partitions = 1, .replication_factor = 1},
+         KERR_INVALID_TOPIC,
+         "the name collides with that of topic a_b.c: '.' counts as '_'"},
         {{.name = SLICE_LIT("a b"), .num_partitions = 1, .replication_factor = 1},
          KERR_INVALID_TOPIC,
          "the name of a topic has 1 to 249 letters, digits, '.', '_' and '-'"},
@@ -110,6 +114,7 @@ static void test_create_refused(void **state)
     uint32_t c;
     struct krig *r = start(&c);
     krig_topic(r, "there", 1);
+    krig_topic(r, "a_b.c", 1);
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         create(r, c, cases[i].topic);
         const struct create_topics_response_topic *a = created(r, c);
@@ -182,6 +187,242 @@ static void test_delete(void **state)
     assert_int_equal(told->topics[0].error_code, KERR_LEADER_NOT_AVAILABLE);
     krig_ask(r, c, KAPI_metadata, 4, 3, &m);
     assert_false(krig_has_answer(r, c));
+    krig_free(&r);
+}
+
+static const struct create_topics_response *check_all(struct krig *r, uint32_t c,
+                                                      struct create_topics_request_topic *topics,
+                                                      int32_t n)
+{
+    struct create_topics_request q = {.topics = topics, .topics_n = n, .validate_only = true};
+    krig_ask(r, c, KAPI_create_topics, 4, 1, &q);
+    for (int32_t i = 0; i < n && !krig_has_answer(r, c); i++) {
+        krig_pass_ms(r, 1);
+    }
+    return krig_answer(r, c, KAPI_create_topics, 4, 1);
+}
+
+static struct create_topics_request_topic *numbered(struct arena *mem, int32_t n,
+                                                    int32_t partitions)
+{
+    struct create_topics_request_topic *all = arena_alloc(mem, (size_t)n * sizeof(*all));
+    for (int32_t i = 0; i < n; i++) {
+        all[i] = (struct create_topics_request_topic){.name = slice_str(arena_fmt(mem, "t.%d", i)),
+                                                      .num_partitions = partitions,
+                                                      .replication_factor = 1};
+    }
+    return all;
+}
+
+static void test_colliding_names(void **state)
+{
+    (void)state;
+    uint32_t c;
+    struct arena mem = {0};
+    struct krig *r = start(&c);
+    struct create_topics_request_topic *both = numbered(&mem, 2, 1);
+    both[1].name = SLICE_LIT("t_0");
+    const struct create_topics_response *a = check_all(r, c, both, 2);
+    assert_int_equal(a->topics[0].error_code, KERR_NONE);
+    assert_int_equal(a->topics[1].error_code, KERR_INVALID_TOPIC);
+    // An earlier release has created both. The name is free when the last one has gone.
+    krig_topic(r, "a.b.c", 1);
+    krig_topic(r, "a_b.c", 1);
+    krig_topic_gone(r, "a_b.c");
+    assert_int_equal(use(r, c, "a_b_c"), KERR_INVALID_TOPIC);
+    assert_int_equal(r->asks_n, 0);
+    krig_topic_gone(r, "a.b.c");
+    assert_int_equal(use(r, c, "a_b_c"), KERR_LEADER_NOT_AVAILABLE);
+    assert_int_equal(use(r, c, "a.b_c"), KERR_LEADER_NOT_AVAILABLE); // the other is being created
+    assert_int_equal(r->asks_n, 1);
+    arena_fini(&mem);
+    krig_free(&r);
+}
+
+static void test_limits_of_one_request(void **state)
+{
+    (void)state;
+    enum { WIDE = KLIMIT_REQUEST_NEW_PARTITIONS / KLIMIT_TOPIC_PARTITIONS };
+    uint32_t c;
+    struct arena mem = {0};
+    struct krig *r = start(&c);
+    const struct create_topics_response *a =
+        check_all(r, c, numbered(&mem, WIDE + 1, KLIMIT_TOPIC_PARTITIONS), WIDE + 1);
+    assert_int_equal(a->topics[WIDE - 1].error_code, KERR_NONE);
+    assert_int_equal(a->topics[WIDE].error_code, KERR_POLICY_VIOLATION);
+    int32_t n = KLIMIT_REQUEST_NEW_TOPICS + 1;
+    a = check_all(r, c, numbered(&mem, n, 1), n);
+    assert_int_equal(a->topics[n - 2].error_code, KERR_NONE);
+    assert_int_equal(a->topics[n - 1].error_code, KERR_POLICY_VIOLATION);
+    arena_fini(&mem);
+    krig_free(&r);
+}
+
+static void test_many_topics_are_begun_in_parts(void **state)
+{
+    (void)state;
+    enum { N = 1000 };
+    uint32_t c;
+    struct arena mem = {0};
+    struct krig *r = start(&c);
+    struct create_topics_request q = {
+        .topics = numbered(&mem, N, 1), .topics_n = N, .timeout_ms = 1000};
+    krig_ask(r, c, KAPI_create_topics, 4, 1, &q);
+    krig_pass_ms(r, 10);
+    size_t part = r->asks_n;
+    assert_in_range(part, 1, N / 4);
+    krig_answer_ask(r, KERR_TOPIC_ALREADY_EXISTS, 0);
+    assert_int_equal(r->asks_n, 2 * part - 1);
+    // The timeout does not stop the change.
+    krig_pass_ms(r, 1000);
+    for (int i = 0; i < 10; i++) {
+        krig_pass_ms(r, 1);
+    }
+    assert_int_equal(r->asks_n, N - 1);
+    const struct create_topics_response *a = krig_answer(r, c, KAPI_create_topics, 4, 1);
+    assert_int_equal(a->topics[0].error_code, KERR_TOPIC_ALREADY_EXISTS);
+    assert_int_equal(a->topics[N - 1].error_code, KERR_REQUEST_TIMED_OUT);
+    arena_fini(&mem);
+    krig_free(&r);
+}
+
+static int16_t grow(struct krig *r, uint32_t c, const char *name, int32_t count)
+{
+    struct create_partitions_request_topic t = {.name = slice_str(name), .count = count};
+    struct create_partitions_request q = {.topics = &t, .topics_n = 1, .validate_only = true};
+    krig_ask(r, c, KAPI_create_partitions, 1, 1, &q);
+    const struct create_partitions_response *a = krig_answer(r, c, KAPI_create_partitions, 1, 1);
+    return a->results[0].error_code;
+}
+
+static void test_open_files(void **state)
+{
+    (void)state;
+    uint32_t c;
+    struct arena mem = {0};
+    struct krig *r = start(&c);
+    r->b->store.files_max = 20; // for 10 partitions
+    krig_topic(r, "t", 4);
+    const struct create_topics_response *a = check_all(r, c, numbered(&mem, 3, 3), 3);
+    assert_int_equal(a->topics[1].error_code, KERR_NONE);
+    assert_int_equal(a->topics[2].error_code, KERR_POLICY_VIOLATION);
+    assert_true(slice_eq_str(a->topics[2].error_message,
+                             "broker 7 would have 13 partitions; the broker's limit of 20 open "
+                             "files (ulimit -n) leaves room for 10 partitions"));
+    assert_int_equal(grow(r, c, "t", 10), KERR_NONE);
+    assert_int_equal(grow(r, c, "t", 11), KERR_POLICY_VIOLATION);
+    // Another broker has created a topic. What is too much is opened when there is room.
+    krig_topic(r, "wide", 7);
+    assert_int_equal(r->b->store.logs_n, 10);
+    assert_true(fake_env_logged(r->f, "wide-6 stays offline: the broker's limit of 20 open files"));
+    assert_int_equal(use(r, c, "new"), KERR_LEADER_NOT_AVAILABLE);
+    assert_true(fake_env_logged(r->f, "cannot create topic new: the broker's limit of 20 open"));
+    krig_topic_gone(r, "t");
+    krig_pass_ms(r, 30000);
+    assert_int_equal(r->b->store.logs_n, 7);
+    assert_int_equal(grow(r, c, "wide", 10), KERR_NONE);
+    arena_fini(&mem);
+    krig_free(&r);
+}
+
+static void test_topic_that_is_being_deleted(void **state)
+{
+    (void)state;
+    uint32_t c, other;
+    struct krig *r = start(&c);
+    struct slice names[] = {SLICE_LIT("t"), SLICE_LIT("t")};
+    struct delete_topics_request q = {.topic_names = names, .topic_names_n = 2, .timeout_ms = 1000};
+    struct kcluster_topic t = {.name = SLICE_LIT("t"), .partitions_n = 1, .created = 5};
+    krig_topic_with(r, &t);
+    krig_ask(r, c, KAPI_delete_topics, 3, 1, &q);
+    assert_int_equal(r->asks_n, 1);
+    krig_answer_ask(r, 0, 0);
+    t.deleting = true;
+    krig_topic_with(r, &t);
+    other = krig_connect(r);
+    assert_int_equal(grow(r, other, "t", 2), KERR_INVALID_TOPIC);
+    // A client has created it again before this broker has seen that it was gone.
+    krig_topic_with(r, &(struct kcluster_topic){.name = t.name, .partitions_n = 1, .created = 9});
+    const struct delete_topics_response *a = krig_answer(r, c, KAPI_delete_topics, 3, 1);
+    assert_int_equal(a->responses[0].error_code, KERR_NONE);
+    assert_int_equal(a->responses[1].error_code, KERR_NONE);
+    krig_free(&r);
+}
+
+// Brokers 7 and up run, and all earlier asks are forgotten.
+static void run_brokers(struct krig *r, int32_t n)
+{
+    struct kcluster_news *news = kcluster_news_new(KCLUSTER_BROKERS);
+    struct kcluster_broker *all = arena_zalloc(&news->mem, (size_t)n * sizeof(*all));
+    for (int32_t i = 0; i < n; i++) {
+        all[i] = (struct kcluster_broker){.id = 7 + i, .ours = true};
+    }
+    news->brokers = all;
+    news->brokers_n = n;
+    while (r->asks_n) {
+        krig_drop_ask(r);
+    }
+    krig_tell(r, news);
+    krig_turn(r);
+}
+
+static void test_internal_topic_gets_more_replicas(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    krig_topic(r, "__consumer_offsets", 5);
+    run_brokers(r, 2);
+    assert_int_equal(r->asks_n, 0);
+    assert_true(fake_env_logged(r->f, "it gets more replicas when so many brokers run"));
+    run_brokers(r, 5);
+    assert_int_equal(r->asks[0]->type, KCLUSTER_REASSIGN);
+    assert_int_equal(r->asks[0]->wishes_n, 5);
+    for (int32_t i = 0; i < 5; i++) {
+        const struct kcluster_wish *w = &r->asks[0]->wishes[i];
+        assert_int_equal(w->replicas_n, 3);
+        assert_true(kcluster_ids_have(w->replicas, 3, 7));
+        assert_true(kadmin_are_replicas(r->b, w->replicas, 3));
+    }
+    krig_answer_ask(r, KERR_REQUEST_TIMED_OUT, 0);
+    run_brokers(r, 5);
+    assert_int_equal(r->asks_n, 1);
+    krig_answer_ask(r, 0, 0);
+    run_brokers(r, 4); // only a broker that joins leads to another reassignment
+    assert_int_equal(r->asks_n, 0);
+    run_brokers(r, 1);
+    krig_free(&r);
+    r = krig_new("offsets.topic.replication.factor=3\n");
+    krig_topic(r, "__consumer_offsets", 5);
+    run_brokers(r, 3);
+    assert_int_equal(r->asks_n, 0);
+    assert_true(fake_env_logged(r->f, "add replicas with kafka-reassign-partitions"));
+    run_brokers(r, 1);
+    krig_free(&r);
+}
+
+static void test_small_topics_are_spread_evenly(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    int32_t leads[3] = {0}, follows[3] = {0};
+    run_brokers(r, 3);
+    for (int i = 0; i < 6; i++) {
+        struct kcluster_ask *ask = kadmin_make_ask(r->b, KCLUSTER_CREATE, SLICE_LIT("t"));
+        const struct kcluster_partition *p = kadmin_assign(r->b, ask, 1, 2);
+        leads[p->replicas[0] - 7]++;
+        follows[p->replicas[1] - 7]++;
+        kcluster_ask_free(&ask);
+    }
+    assert_memory_equal(leads, ((int32_t[]){2, 2, 2}), sizeof(leads));
+    assert_memory_equal(follows, leads, sizeof(leads));
+    // More partitions go on with the round of their topic.
+    krig_topic(r, "old", 1);
+    struct kcluster_ask *ask = kadmin_make_ask(r->b, KCLUSTER_GROW, SLICE_LIT("old"));
+    const struct kcluster_partition *p = kadmin_assign(r->b, ask, 3, 1);
+    assert_int_equal(p[1].replicas[0], 8);
+    assert_int_equal(p[2].replicas[0], 9);
+    kcluster_ask_free(&ask);
+    run_brokers(r, 1);
     krig_free(&r);
 }
 
@@ -298,10 +539,20 @@ static void test_lists(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_create),          cmocka_unit_test(test_create_refused),
-        cmocka_unit_test(test_delete),          cmocka_unit_test(test_producer_ids),
-        cmocka_unit_test(test_log_dirs),        cmocka_unit_test(test_lists),
+        cmocka_unit_test(test_create),
+        cmocka_unit_test(test_create_refused),
+        cmocka_unit_test(test_delete),
+        cmocka_unit_test(test_producer_ids),
+        cmocka_unit_test(test_log_dirs),
+        cmocka_unit_test(test_lists),
         cmocka_unit_test(test_too_few_brokers),
+        cmocka_unit_test(test_colliding_names),
+        cmocka_unit_test(test_limits_of_one_request),
+        cmocka_unit_test(test_many_topics_are_begun_in_parts),
+        cmocka_unit_test(test_open_files),
+        cmocka_unit_test(test_topic_that_is_being_deleted),
+        cmocka_unit_test(test_internal_topic_gets_more_replicas),
+        cmocka_unit_test(test_small_topics_are_spread_evenly),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
