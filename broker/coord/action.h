@@ -33,6 +33,7 @@ struct kaction {
             int64_t producer_id;
             int16_t producer_epoch;
             bool commit;
+            bool inherited; // the transaction began under another coordinator
             int32_t coordinator_epoch;
             const struct transaction_log_value_topic *topics; // that get a marker
             int32_t topics_n;
