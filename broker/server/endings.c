@@ -12,15 +12,19 @@
 
 enum {
     AGAIN_MS = 100,
-    UNKNOWN = -2 // instead of a leader: the partition is deleted, or not known here yet
+    // News of topics comes one by one, so a new coordinator may not know a young topic yet. Without
+    // its marker the transaction would stay open there for ever.
+    UNKNOWN_TOPIC_MS = 10000,
+    // Instead of a leader.
+    DELETED = -2,
+    UNKNOWN = -3
 };
 
 struct place {
     struct slice topic;
     int32_t partition;
     bool done;
-    bool asked;   // in this round
-    bool missing; // this broker did not know the partition in the last round
+    bool asked; // in this round
 };
 
 struct kending {
@@ -34,6 +38,7 @@ struct kending {
     int32_t left; // leaders without an answer
     bool due, cancelled;
     struct ktimer again;
+    struct mono deleted_from; // from then on an unknown partition counts as deleted
 };
 
 // The places of one leader.
@@ -86,6 +91,7 @@ void kendings_add(struct kbroker *b, const struct kaction *a)
         }
     }
     qsort(e->places, (size_t)all, sizeof(*e->places), by_name);
+    e->deleted_from = mono_add_ms(b->env->now, a->mark.inherited ? UNKNOWN_TOPIC_MS : 0);
     mark_due(b, e);
     e->again.kind = KTIMER_ENDING;
     e->again.owner = e;
@@ -222,8 +228,10 @@ static void send_to(struct kbroker *b, int32_t leader, struct share *s)
 static int32_t leader_of(const struct kbroker *b, const struct place *p)
 {
     const struct ktopic *t = ktopics_get(&b->topics, p->topic);
-    bool there = t && !t->is->deleting && p->partition < t->is->partitions_n;
-    return there ? t->is->partitions[p->partition].leader : UNKNOWN;
+    if (!t || p->partition >= t->is->partitions_n) {
+        return UNKNOWN;
+    }
+    return t->is->deleting ? DELETED : t->is->partitions[p->partition].leader;
 }
 
 // All places of the leader of e->places[first].
@@ -249,7 +257,7 @@ static void ask_leader(struct kbroker *b, struct kending *e, int32_t first, int3
 
 static void run(struct kbroker *b, struct kending *e)
 {
-    bool all = true;
+    bool all = true, knows_all = b->ready && b->env->now.ns >= e->deleted_from.ns;
     int16_t error;
     clear_due(b, e);
     // This broker may have missed an epoch in which another one has written markers.
@@ -263,9 +271,7 @@ static void run(struct kbroker *b, struct kending *e)
     for (int32_t i = 0; i < e->places_n; i++) {
         struct place *p = &e->places[i];
         int32_t leader = p->done || p->asked ? -1 : leader_of(b, p);
-        // News of topics comes one by one, and at a start __transaction_state may be the first.
-        p->done |= leader == UNKNOWN && p->missing;
-        p->missing = leader == UNKNOWN && b->ready;
+        p->done |= leader == DELETED || (leader == UNKNOWN && knows_all);
         if (leader >= 0) {
             ask_leader(b, e, i, leader);
         }

@@ -7,7 +7,8 @@
 
 enum {
     MARKER_BYTES = 78, // of a batch with a marker
-    TIMEOUT_MS = 30000 // request.timeout.ms
+    // Less than a coordinator waits for the response, which has other transactions' results, too.
+    TIMEOUT_MS = 25000
 };
 
 struct kmarkers *kmarkers_new(int32_t most, void (*done)(struct kbroker *b, struct kmarkers *m),

@@ -70,6 +70,7 @@ struct ktxn {
     struct ktxn_is is;
     struct ktxn_places places; // of is.record, into which their names point
     size_t bytes;              // its share of ktxn_coord.bytes
+    bool began_here;           // its transaction did, so this broker has known all its partitions
     struct ktxn_write *write;  // under way; NULL: none
     struct kname mark;         // in ktxn_coord.marks, while markers are being written
     uint64_t mark_id;          // 0: none are

@@ -161,6 +161,7 @@ static void mark(struct ktxn_coord *c, struct ktxn *x)
     a->mark.producer_id = x->is.producer;
     a->mark.producer_epoch = x->is.epoch;
     a->mark.commit = x->is.state == KTXN_PREPARE_COMMIT;
+    a->mark.inherited = !x->began_here;
     a->mark.coordinator_epoch = x->part->epoch;
     a->mark.topics = topics;
     a->mark.topics_n = n;

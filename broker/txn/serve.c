@@ -172,6 +172,7 @@ static int16_t add(struct ktxn_coord *c, struct ktxn *x, struct ktxn_places plac
     next.state = KTXN_ONGOING;
     next.updated_ms = c->frame.wall.ms;
     next.started_ms = x->is.state == KTXN_ONGOING ? x->is.started_ms : c->frame.wall.ms;
+    x->began_here |= x->is.state != KTXN_ONGOING;
     *w = ktxn_store(c, x, &next, all);
     return KERR_NONE;
 }

@@ -234,6 +234,8 @@ static void test_a_crash_before_the_markers(void **state)
     krig_crash(w.r, false);
     w.c = krig_connect(w.r);
     krig_topic(w.r, "__transaction_state", 2); // t is not known yet, and not deleted either
+    krig_pass_ms(w.r, 1000);
+    krig_pass_ms(w.r, 1000);
     krig_topic(w.r, "t", 1);
     krig_topic(w.r, "__consumer_offsets", 2);
     assert_int_equal(fetch(&w, 0)->last_stable_offset, 0);
@@ -257,6 +259,22 @@ static void test_a_deleted_topic_needs_no_marker(void **state)
     krig_free(&w.r);
 }
 
+static void test_the_next_coordinator_gives_up_an_unknown_topic(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    assert_int_equal(add(&w, "t"), 0);
+    krig_crash(w.r, false);
+    w.c = krig_connect(w.r);
+    krig_topic(w.r, "__transaction_state", 2);
+    assert_int_equal(end(&w, true), 0);
+    assert_int_equal(end(&w, true), KERR_CONCURRENT_TRANSACTIONS);
+    krig_pass_ms(w.r, 11000);
+    assert_int_equal(end(&w, true), 0);
+    krig_free(&w.r);
+}
+
 static void test_without_verification(void **state)
 {
     (void)state;
@@ -276,6 +294,7 @@ int main(void)
         cmocka_unit_test(test_offsets_appear_with_the_commit),
         cmocka_unit_test(test_a_crash_before_the_markers),
         cmocka_unit_test(test_a_deleted_topic_needs_no_marker),
+        cmocka_unit_test(test_the_next_coordinator_gives_up_an_unknown_topic),
         cmocka_unit_test(test_without_verification),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
