@@ -133,7 +133,7 @@ struct kcluster_party {
 enum kcluster_session { KCLUSTER_CONNECTED, KCLUSTER_DISCONNECTED, KCLUSTER_EXPIRED };
 
 enum kcluster_news_type {
-    KCLUSTER_BROKERS,    // brokers: all that live
+    KCLUSTER_BROKERS,    // brokers: all that live; number: changes whenever one starts
     KCLUSTER_CONTROLLER, // number: the id of the controller; -1: none
     KCLUSTER_TOPIC,      // topic: new, or changed
     KCLUSTER_GONE,       // topic: only its name; it exists no longer
@@ -167,6 +167,7 @@ struct kcluster_news *kcluster_news_new(enum kcluster_news_type type);
 struct kcluster_news *kcluster_news_of(struct env_job *job); // NULL: it is another job
 void kcluster_news_free(struct kcluster_news **n);
 
+// Those up to KCLUSTER_DELETE change znodes, and have an answer.
 enum kcluster_ask_type {
     KCLUSTER_CREATE,    // topic, with the replicas of each partition
     KCLUSTER_GROW,      // topic: more partitions, the old ones included
@@ -177,12 +178,13 @@ enum kcluster_ask_type {
     KCLUSTER_REASSIGN, // wishes: other replicas
     KCLUSTER_PREFER,   // wishes: their first replicas are to lead
     KCLUSTER_UNCLEAN,  // wishes: any replica is to lead. Only the controller takes it
-    // topic: its name and version, and one partition as its leader wants it
+    // topic: its name and version, and one partition as its leader wants it; brokers_version
     KCLUSTER_ALTER_ISR,
     KCLUSTER_DELETE,       // topic: its name
     KCLUSTER_FORGET,       // the same; its replicas are gone. There is no answer
     KCLUSTER_PRODUCER_IDS, // number of the answer: the first of KCLUSTER_PRODUCER_BLOCK new ids
     KCLUSTER_OFFLINE,      // wishes: all replicas that this broker cannot use. There is no answer
+    KCLUSTER_CONDITIONS,   // conditions: all that there are to report. There is no answer
     // The result of KCLUSTER_ORDERS. party, error; wishes: offline replicas. There is no answer
     KCLUSTER_OBEYED,
     KCLUSTER_PROPOSALS, // party, items: AlterPartition. The answer has the same items as they are
@@ -199,7 +201,11 @@ struct kcluster_ask {
     struct arena mem;
     struct kcluster_topic topic;
     int32_t partition; // ALTER_ISR: which one
+    // ALTER_ISR: it fails unless KCLUSTER_BROKERS still has this number; -1: it adds no replica.
+    int32_t brokers_version;
     bool removes_acls;
+    struct kcluster_condition *conditions;
+    int32_t conditions_n;
     struct kcluster_wish *wishes;
     int32_t wishes_n;
     struct kcluster_party party;

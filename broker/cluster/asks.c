@@ -164,6 +164,7 @@ static void configure_topic(struct kzk *k, struct kcluster_ask *a)
 
 // As Kafka's leaders do before inter.broker.protocol.version 2.7. The controller sees it in its own
 // copy of the znode. Under another version of the topic, a replica in it may have deleted its log.
+// Under another version of /brokers/ids, a replica that it adds may have returned without records.
 static void alter_isr(struct kzk *k, struct kcluster_ask *a)
 {
     struct buf json = {0};
@@ -174,12 +175,15 @@ static void alter_isr(struct kzk *k, struct kcluster_ask *a)
     (void)kzk_node(k, KZK_BROKERS, path, &a->mem, &old, NULL);
     kznode_put_state(&json, is, kznode_get_controller_epoch(old));
     const char *topic = kzk_path(k, &a->mem, "/brokers/topics/%.*s", SLICE_ARG(a->topic.name));
+    const char *brokers = kzk_path(k, &a->mem, "/brokers/ids");
     struct reeve_request parts[] = {reeve_request_of(REEVE_OP_CHECK, topic),
+                                    reeve_request_of(REEVE_OP_CHECK, brokers),
                                     reeve_request_set(path, json.p, json.n, is->version)};
     parts[0].version = a->topic.version;
+    parts[1].version = a->brokers_version < 0 ? REEVE_ANY_VERSION : a->brokers_version;
     struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
     q.parts = parts;
-    q.parts_n = 2;
+    q.parts_n = 3;
     submit(a, &q);
     buf_fini(&json);
 }
@@ -328,14 +332,13 @@ static void leave(struct kzk *k, struct kcluster_ask *a)
     k->left = true;
 }
 
-void kzk_on_ask(void *ctx)
+static bool changes_znodes(enum kcluster_ask_type type)
 {
-    struct kcluster_ask *a = ctx;
-    struct kzk *k = of(a);
-    if (k->left) {
-        kcluster_ask_free(&a);
-        return;
-    }
+    return type <= KCLUSTER_DELETE || type == KCLUSTER_PRODUCER_IDS;
+}
+
+static void serve(struct kzk *k, struct kcluster_ask *a)
+{
     switch (a->type) {
     case KCLUSTER_CREATE:
         create_topic(k, a);
@@ -377,6 +380,10 @@ void kzk_on_ask(void *ctx)
         kzk_on_offline(k, a);
         kcluster_ask_free(&a);
         break;
+    case KCLUSTER_CONDITIONS:
+        kzk_on_conditions(k, a);
+        kcluster_ask_free(&a);
+        break;
     case KCLUSTER_OBEYED:
         kzk_on_obeyed(k, a);
         kcluster_ask_free(&a);
@@ -388,5 +395,20 @@ void kzk_on_ask(void *ctx)
     case KCLUSTER_LEAVE:
         leave(k, a);
         break;
+    }
+}
+
+void kzk_on_ask(void *ctx)
+{
+    struct kcluster_ask *a = ctx;
+    struct kzk *k = of(a);
+    if (k->left) {
+        kcluster_ask_free(&a);
+    } else if (k->is_foreign && changes_znodes(a->type)) {
+        kzk_answer(k, a->id, KERR_REQUEST_TIMED_OUT,
+                   "the coordination service has lost the znodes of this cluster", 0);
+        kcluster_ask_free(&a);
+    } else {
+        serve(k, a);
     }
 }

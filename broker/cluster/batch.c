@@ -5,7 +5,7 @@
 // changes nothing. If one of them does not fit any more, the others are submitted again.
 //
 // A transaction with states also checks the version of /brokers/ids, which a broker raises when it
-// returns from a crash. Else a write that was delayed could elect it as if it had all its records.
+// starts. Else a write that was delayed could elect it as if it had all its records.
 //
 // The service answers a session in order. So only a few transactions are in flight: behind a long
 // queue the reads of the caches would wait, and the session would seem lost. A new controller also

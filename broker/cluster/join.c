@@ -2,7 +2,7 @@
 //
 // The session: each new one registers this broker and takes part in the election of the controller.
 //
-//   CONNECTED, the caches are filled -> register -> elect -> lead, or let another one lead
+//   CONNECTED, the cluster's id is right, the caches are filled -> register -> elect -> lead or not
 //
 // After kill -9 the nodes of the former run live on until its session ends. The port that they name
 // is ours now, so their owner is dead, and they are replaced instead of waited for. If the
@@ -66,12 +66,13 @@ static void do_register(struct kzk *k)
     struct reeve_request parts[] = {
         kzk_create(k, path, NULL, 0, REEVE_EPHEMERAL),
         reeve_request_set(path, json.p, json.n, 0),
-        // After a crash, what the controller has decided so far must not take effect (batch.c).
+        // It may have lost records, so no write that was decided before this start may take effect
+        // (batch.c, and alter_isr() in asks.c).
         reeve_request_set(kzk_path(k, &a, "/brokers/ids"), NULL, 0, REEVE_ANY_VERSION),
     };
     struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
     q.parts = parts;
-    q.parts_n = k->self.crashed && !k->born ? 3 : 2;
+    q.parts_n = k->born ? 2 : 3;
     reeve_submit(k->zk, &q, on_registered, k);
     buf_fini(&json);
     arena_fini(&a);
@@ -150,6 +151,9 @@ static void on_registered(void *ctx, const struct reeve_result *r)
                  "certificate there as the other brokers",
                  reeve_error_text(r->error));
     } else if (r->error) {
+        if (r->error == REEVE_NO_NODE) { // somebody has deleted the cluster's znodes
+            kzk_verify(k);
+        }
         give_up(k, &k->registering);
     } else {
         enter(k, r->parts[1].stat.czxid);
@@ -189,12 +193,27 @@ static bool would_lead_alone(const struct kzk *k)
     return would;
 }
 
-// The first in-sync replica that registers leads, and the others cut their logs to its end. So one
-// that may have lost records lets them go first, for as long as a session lasts.
+int64_t kzk_patience_ms(const struct kzk *k)
+{
+    return k->self.crashed ? k->alone_by_ms - reeve_now_ms(k->zk) : 0;
+}
+
+static bool all_compare_logs(const struct kzk *k)
+{
+    bool all = true;
+    for (int32_t i = 0; i < k->brokers_n; i++) {
+        all &= k->brokers[i].reports || k->brokers[i].id == k->self.id;
+    }
+    return all;
+}
+
+// A broker that may have lost records waits for the other in-sync replicas for as long as a session
+// lasts. A controller that compares logs sees to that. Any other one would elect the first replica
+// that registers, so the broker delays its registration.
 static bool yields(struct kzk *k)
 {
-    int64_t left_ms = k->alone_by_ms - reeve_now_ms(k->zk);
-    if (!k->self.crashed || k->born || left_ms <= 0 || !would_lead_alone(k)) {
+    int64_t left_ms = kzk_patience_ms(k);
+    if (k->born || left_ms <= 0 || !would_lead_alone(k)) {
         return false;
     }
     if (!k->waiting) {
@@ -203,6 +222,9 @@ static bool yields(struct kzk *k)
                  "which may have more records",
                  (long long)left_ms);
         k->waiting = true;
+    }
+    if (all_compare_logs(k)) {
+        return false;
     }
     kzk_later(k, look_again);
     return true;
@@ -366,6 +388,7 @@ void kzk_on_session(void *ctx, const struct reeve_session *s)
         k->session = s->id;
         k->registered = k->waiting = false;
         kzk_end_term(k);
+        kzk_verify(k);
         k->alone_by_ms = reeve_now_ms(k->zk) + k->session_ms + 2000;
     } else if (k->connected) {
         log_info(&k->log, "connected to the coordination service again");

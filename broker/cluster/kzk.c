@@ -8,7 +8,8 @@
 #include "broker/cluster/znodes.h"
 #include "broker/wire/kid.h"
 
-// What every Kafka makes at its start, and tools expect; and the folder of reports.c.
+// What every Kafka makes at its start, and tools expect; and the folders of reports.c and
+// identity.c.
 static const char *const standing[] = {
     "/consumers",
     "/brokers/ids",
@@ -22,6 +23,7 @@ static const char *const standing[] = {
     "/config/changes",
     "/admin/delete_topics",
     KZK_REPORTS,
+    KZK_GENERATIONS,
     "/kafka-acl",
     "/kafka-acl-extended/prefixed",
     "/isr_change_notification",
@@ -105,7 +107,7 @@ static void on_log(void *ctx, enum reeve_log_level level, const char *line)
             "coordination service: %s", line);
 }
 
-static enum err failed(const struct kzk *k, const struct reeve_result *r)
+enum err kzk_log_failure(const struct kzk *k, const struct reeve_result *r)
 {
     char text[256];
     log_error(&k->log, "zookeeper.connect: %s", reeve_result_text(r, text, sizeof(text)));
@@ -125,7 +127,7 @@ static enum err make_node(struct kzk *k, const char *path)
         enum reeve_error re = reeve_call(k->zk, &q, &r);
         // A parent may exist below a node that is closed to brokers.
         if (re && re != REEVE_NODE_EXISTS && !(re == REEVE_NO_AUTH && *end)) {
-            e = failed(k, &r);
+            e = kzk_log_failure(k, &r);
         }
         reeve_result_fini(&r);
     }
@@ -142,7 +144,7 @@ static enum err make_standing(struct kzk *k)
         const char *path = kzk_path(k, &a, "%s", standing[i]);
         // After the first start all are there, and one question each is enough.
         if (reeve_exists(k->zk, path, NULL, &r)) {
-            e = r.error == REEVE_NO_NODE ? make_node(k, path) : failed(k, &r);
+            e = r.error == REEVE_NO_NODE ? make_node(k, path) : kzk_log_failure(k, &r);
         }
         reeve_result_fini(&r);
     }
@@ -158,14 +160,15 @@ void kzk_draw_id(struct kzk *k, uint8_t id[16])
     id[0] &= 0x7f;
 }
 
-static enum err read_cluster_id(struct kzk *k)
+// A broker that has been in a cluster makes no new id.
+static enum err read_cluster_id(struct kzk *k, const char *expected)
 {
     struct arena a = {0};
     struct buf json = {0};
     struct reeve_result r;
     const char *path = kzk_path(k, &a, "/cluster/id");
     enum err e = ERR_OK;
-    if (reeve_get(k->zk, path, NULL, &r) == REEVE_NO_NODE) {
+    if (reeve_get(k->zk, path, NULL, &r) == REEVE_NO_NODE && !expected) {
         reeve_result_fini(&r);
         uint8_t id[16];
         char id_text[KID_TEXT + 1];
@@ -179,8 +182,11 @@ static enum err read_cluster_id(struct kzk *k)
         reeve_get(k->zk, path, NULL, &r);
     }
     struct slice id = kznode_get_cluster_id(slice_of(r.data, r.data_len), &a);
-    if (r.error) {
-        e = failed(k, &r);
+    if (expected && (!r.error || r.error == REEVE_NO_NODE) && !slice_eq_str(id, expected)) {
+        kzk_log_foreign(k, expected, id);
+        e = ERR_INVALID;
+    } else if (r.error) {
+        e = kzk_log_failure(k, &r);
     } else if (!id.n || id.n >= sizeof(k->cluster_id)) {
         log_error(&k->log, "%s holds no id of a Kafka cluster", path);
         e = ERR_INVALID;
@@ -260,7 +266,7 @@ enum err kzk_new(const struct kzk_options *o, struct kzk **to)
         e = make_standing(k);
     }
     if (e == ERR_OK) {
-        e = read_cluster_id(k);
+        e = read_cluster_id(k, o->cluster_id);
     }
     *to = k;
     if (e) {
@@ -281,7 +287,7 @@ enum err kzk_new_broker_id(struct kzk *k, int32_t *id)
     struct reeve_result r;
     enum err e = ERR_OK;
     if (reeve_set(k->zk, kzk_path(k, &a, "/brokers/seqid"), NULL, 0, REEVE_ANY_VERSION, &r)) {
-        e = failed(k, &r);
+        e = kzk_log_failure(k, &r);
     }
     *id = RESERVED_MAX + r.stat.version;
     reeve_result_fini(&r);
@@ -316,6 +322,7 @@ enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool again)
 {
     copy_self(k, self);
     k->self.crashed = again;
+    k->self.reports = true;
     bool good = !reeve_post(k->zk, start_view, k) && !reeve_listen(k->zk, kzk_on_session, k);
     return good ? ERR_OK : ERR_IO;
 }
@@ -338,6 +345,8 @@ void kzk_free(struct kzk **kp)
     kctl_out_fini(&k->out);
     buf_fini(&k->isr_changes);
     buf_fini(&k->offline);
+    buf_fini(&k->conditions);
+    buf_fini(&k->untold_entities);
     arena_fini(&k->brokers_mem);
     arena_fini(&k->mem);
     mem_free(k->root);

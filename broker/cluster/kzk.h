@@ -17,8 +17,9 @@ struct reeve;
 typedef enum err kzk_secure_fn(void *ctx, struct reeve *zk);
 
 struct kzk_options {
-    struct env *env;     // for messages and log lines
-    const char *connect; // zookeeper.connect: host:port,host:port/path
+    struct env *env;        // for messages and log lines
+    const char *connect;    // zookeeper.connect: host:port,host:port/path
+    const char *cluster_id; // that the log directories name; NULL: none
     int32_t session_ms, connect_ms;
     // The coordination service is this broker's own: whoever is registered there under its number
     // is a former run of it.
@@ -39,6 +40,12 @@ must_check enum err kzk_new(const struct kzk_options *o, struct kzk **k);
 const char *kzk_cluster_id(const struct kzk *k);
 // A number for a broker without broker.id, as Kafka gives them: 1001 and up. Waits as kzk_new().
 must_check enum err kzk_new_broker_id(struct kzk *k, int32_t *id);
+
+// The generation that the log directories of a broker must have at least; 0: none. Waits as
+// kzk_new().
+must_check enum err kzk_read_generation(struct kzk *k, int32_t broker, int64_t *generation);
+// They have this one. It does not wait.
+void kzk_store_generation(struct kzk *k, int32_t broker, int64_t generation);
 
 // Registers the broker, and begins to tell the core. again: the last stop of this broker was not a
 // clean one, so records may be lost and every partition gets a new leader epoch. `self` is copied.

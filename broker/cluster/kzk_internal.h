@@ -4,11 +4,13 @@
 //
 //   kzk.c       start, end, what the core asks
 //   join.c      the session: registration, then election
+//   identity.c  whether the znodes are this cluster's; the generation of the log directories
 //   view.c      caches of the znodes -> what is dirty -> news for the core, and for the controller
 //   lead.c      a term as the controller: broker/controller decides, what it writes is written
 //   batch.c     its writes, many in one transaction
 //   petitions.c what brokers of Apache Kafka ask this controller
 //   reports.c   what brokers of ours tell a controller of ours: deleted logs, failed disks
+//   conditions.c the part of that about flawed replicas and the ends of logs
 //   entities.c  settings of users, clients, addresses and brokers, and access rules
 //   notes.c     notes of changes, for and from brokers of Apache Kafka
 //   parsed.c    a topic as it was read from its znodes
@@ -29,7 +31,8 @@
 enum { KZK_AGAIN_MS = 500 };         // before something that failed is tried again
 enum { KZK_NODE_MAX = 1000 * 1000 }; // bytes of a znode, a little below jute.maxbuffer
 
-#define KZK_REPORTS "/admin/reeve_reports"
+#define KZK_REPORTS     "/admin/reeve_reports"
+#define KZK_GENERATIONS "/admin/reeve_generations"
 
 struct kzk_topic {
     struct kname name;     // first
@@ -90,6 +93,11 @@ struct kzk {
     bool leader_keeps;   // it deletes no topics
     bool waiting;        // that was logged
 
+    // identity.c
+    bool is_verified, is_foreign; // neither: this session has not found out yet
+    int64_t complained_ms;
+    struct buf untold_entities; // paths that have changed meanwhile, each with its NUL
+
     // lead.c
     struct kctl *controller; // NULL: this broker is not, or has not begun
     bool loaded;             // it has heard of everything
@@ -109,9 +117,10 @@ struct kzk {
     size_t flying;                   // operations without an answer, also of earlier terms
 
     // reports.c
-    struct buf offline; // the report of failed disks; empty: there are none
-    bool reports_due;   // the znodes may not say what they should
-    int32_t reporting;  // writes under way
+    struct buf offline;    // the report of failed disks; empty: there are none
+    struct buf conditions; // the lines of conditions.c
+    bool reports_due;      // the znodes may not say what they should
+    int32_t reporting;     // writes under way
 
     // view.c
     struct reeve_cache *caches[KZK_CACHES];
@@ -119,6 +128,7 @@ struct kzk {
     struct knames topics; // struct kzk_topic
     struct kzk_topics dirty;
     bool brokers_dirty, controller_dirty, wishes_dirty, offline_dirty, notes_dirty, look_due;
+    bool conditions_dirty;
     struct arena brokers_mem;
     const struct kcluster_broker *brokers; // that are registered
     int32_t brokers_n;
@@ -144,11 +154,19 @@ void kzk_fail(struct kzk *k, const char *fmt, ...) __attribute__((format(printf,
 void kzk_later(struct kzk *k, reeve_task_fn *fn); // calls fn(k) once, after KZK_AGAIN_MS
 void kzk_draw_id(struct kzk *k, uint8_t id[16]);
 
+enum err kzk_log_failure(const struct kzk *k, const struct reeve_result *r); // returns ERR_IO
+
+// identity.c
+void kzk_verify(void *kzk);
+void kzk_log_foreign(const struct kzk *k, const char *expected, struct slice found);
+
 // join.c
 void kzk_on_session(void *ctx, const struct reeve_session *s);
 void kzk_register(struct kzk *k); // if it is not registered
 void kzk_elect(struct kzk *k);    // if nobody leads
 void kzk_resign(struct kzk *k);
+// For how long a broker that has crashed still waits for others that may have more records.
+int64_t kzk_patience_ms(const struct kzk *k);
 
 // view.c
 must_check enum err kzk_view_start(struct kzk *k);
@@ -178,9 +196,17 @@ void kzk_take_notes(struct kzk *k); // as the controller
 // reports.c
 void kzk_on_removed(struct kzk *k, struct slice topic); // the core has deleted its logs
 void kzk_on_offline(struct kzk *k, const struct kcluster_ask *a);
+void kzk_report_soon(void *kzk);
 void kzk_report(struct kzk *k); // writes and deletes what is due
 bool kzk_has_removed(const struct kzk *k, int64_t broker_epoch, struct slice topic);
 void kzk_tell_offline(struct kzk *k); // to the controller
+
+// conditions.c
+void kzk_on_conditions(struct kzk *k, const struct kcluster_ask *a);
+const char *kzk_conditions_path(const struct kzk *k, struct arena *a, int64_t epoch, int32_t part);
+// The data of the next node, made of the first lines of *rest, which is not empty.
+struct slice kzk_next_conditions(struct kzk *k, struct arena *a, struct slice *rest);
+void kzk_tell_conditions(struct kzk *k); // to the controller
 
 // petitions.c
 void kzk_petition(struct kzk *k, struct kcluster_ask *a); // takes it

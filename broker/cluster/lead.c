@@ -169,7 +169,8 @@ void kzk_tell_brokers(struct kzk *k)
         const struct kcluster_broker *b = &k->brokers[i];
         // Kafka's brokers do not say how they have stopped.
         int64_t born = b->born ? b->born : b->epoch;
-        all[i] = (struct kctl_broker_is){b->id, b->epoch, b->crashed || !b->ours ? born : 0};
+        all[i] =
+            (struct kctl_broker_is){b->id, b->epoch, b->crashed || !b->ours ? born : 0, b->reports};
     }
     kzk_control(k, &(struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = n});
     mem_free(all);

@@ -5,6 +5,7 @@
 //
 //   E-removed-C-T  it has deleted its logs of the topic T, whose znode has the czxid C
 //   E-offline      the replicas that it cannot use
+//   E-conditions-N flawed replicas, and where logs without a leader end (conditions.c)
 //
 // The broker compares these nodes with what they should be, so a lost write needs no memory.
 #include "base/mem.h"
@@ -25,7 +26,7 @@ static const char *offline_path(const struct kzk *k, struct arena *a, int64_t ep
 
 // ---- the broker
 
-static void report_soon(void *ctx)
+void kzk_report_soon(void *ctx)
 {
     struct kzk *k = ctx;
     k->reports_due = true;
@@ -37,16 +38,18 @@ void kzk_on_removed(struct kzk *k, struct slice topic)
     struct kzk_topic *t = (struct kzk_topic *)knames_get(&k->topics, topic);
     if (t && t->deleting && !t->removed) {
         t->removed = true;
-        report_soon(k);
+        kzk_report_soon(k);
     }
 }
 
 void kzk_on_offline(struct kzk *k, const struct kcluster_ask *a)
 {
+    if (a->wishes_n || k->offline.n) {
+        kzk_note_offline(k);
+    }
     buf_clear(&k->offline);
     if (a->wishes_n) {
         kznode_put_wishes(&k->offline, a->wishes, a->wishes_n);
-        kzk_note_offline(k);
     }
     if (k->offline.n > KZK_NODE_MAX) {
         buf_clear(&k->offline);
@@ -55,7 +58,7 @@ void kzk_on_offline(struct kzk *k, const struct kcluster_ask *a)
                  "other brokers lead them",
                  a->wishes_n);
     }
-    report_soon(k);
+    kzk_report_soon(k);
 }
 
 // After a success the cache reports the change, which leads to the next comparison.
@@ -65,7 +68,7 @@ static void on_written(void *ctx, const struct reeve_result *r)
     k->reporting--;
     kzk_look_soon(k);
     if (r->error) {
-        kzk_later(k, report_soon);
+        kzk_later(k, kzk_report_soon);
     }
 }
 
@@ -123,6 +126,11 @@ void kzk_report(struct kzk *k)
     }
     if (k->offline.n) {
         want(k, &wanted, &a, offline_path(k, &a, k->self.epoch), buf_slice(&k->offline));
+    }
+    struct slice rest = buf_slice(&k->conditions);
+    for (int32_t part = 0; rest.n; part++) {
+        want(k, &wanted, &a, kzk_conditions_path(k, &a, k->self.epoch, part),
+             kzk_next_conditions(k, &a, &rest));
     }
     delete_others(k, &wanted, &a);
     knames_fini(&wanted);

@@ -122,6 +122,8 @@ static void take_state(const struct kzk *k, struct kzk_topic *t, int32_t i,
     struct kcluster_partition p = t->parsed.partitions[i];
     p.leader = p.leader_epoch = -1;
     p.isr_n = 0;
+    p.forced = false;
+    p.before_start = node && node->stat.czxid < k->born;
     p.version = node ? node->stat.version : -1;
     p.written = node ? node->stat.mzxid : 0;
     if (node) {
@@ -160,7 +162,11 @@ static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
     if (topic.n) {
         kzk_mark_topic(k, topic)->changed = true;
     }
-    kzk_tell_entity(k, path);
+    if (k->is_verified) {
+        kzk_tell_entity(k, path);
+    } else {
+        buf_put(&k->untold_entities, path, strlen(path) + 1);
+    }
     if (k->controller && name_behind(path, "/config/brokers/").n) {
         kzk_read_defaults(k);
     }
@@ -173,6 +179,7 @@ static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
     struct slice report = name_behind(path, KZK_REPORTS "/");
     k->reports_due |= report.n > 0;
     k->offline_dirty |= report.n > 0;
+    k->conditions_dirty |= report.n > 0 && strstr(path, "-conditions-");
     k->notes_dirty |=
         ev->type == REEVE_CACHE_CREATED && (name_behind(path, "/isr_change_notification/").n ||
                                             name_behind(path, "/log_dir_event_notification/").n);
@@ -300,6 +307,7 @@ static void tell_brokers(struct kzk *k)
     }
     struct kcluster_news *n = kcluster_news_new(KCLUSTER_BROKERS);
     n->brokers = read_brokers(k, &n->mem, &n->brokers_n);
+    n->number = k->brokers_version;
     kzk_tell(k, n);
 }
 
@@ -521,7 +529,7 @@ static void look(void *ctx)
 {
     struct kzk *k = ctx;
     k->look_due = false;
-    if (k->left || k->caches_ready < KZK_CACHES) {
+    if (k->left || !k->is_verified || k->caches_ready < KZK_CACHES) {
         return;
     }
     if (k->born) {
@@ -536,7 +544,7 @@ static void look(void *ctx)
     }
     if (k->brokers_dirty) {
         k->brokers_dirty = false;
-        k->offline_dirty = true;
+        k->offline_dirty = k->conditions_dirty = true;
         tell_brokers(k);
         kzk_tell_brokers(k);
     }
@@ -554,6 +562,10 @@ static void look(void *ctx)
     if (k->offline_dirty && k->controller) {
         k->offline_dirty = false;
         kzk_tell_offline(k);
+    }
+    if (k->conditions_dirty && k->controller) {
+        k->conditions_dirty = false;
+        kzk_tell_conditions(k);
     }
     if (k->notes_dirty && k->controller) {
         k->notes_dirty = false;

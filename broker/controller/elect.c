@@ -18,28 +18,46 @@ static bool has_fallen(const struct kctl_partition *p, const struct kctl_broker 
     return b && p->cause.fell && b->lost >= p->cause.fell;
 }
 
-// Whether a replica counts. A level is used if no replica passes the one before: without doubts; is
-// about to leave, but has all records; fell and came back; both; is no replica any more.
-enum { LEVELS = 5 };
+// What speaks against a replica. Each reason weighs more than all before it together.
+enum {
+    DOUBT_FULL = 1,
+    DOUBT_DAMAGED = 2,
+    DOUBT_LEAVING = 4,
+    DOUBT_FALLEN = 8,
+    DOUBT_OUTGOING = 16, // it is no replica any more
+    DOUBT_INCOMPLETE = 32,
+    DOUBT_DOWN = 64
+};
 
-static bool counts(const struct kctl *c, const struct kctl_partition *p, const struct klist *set,
-                   int32_t id, int level)
+static int doubts(const struct kctl *c, const struct kctl_partition *p, const struct klist *set,
+                  int32_t id)
 {
+    static const int of_flaw[] = {[KFLAW_FULL] = DOUBT_FULL,
+                                  [KFLAW_DAMAGED] = DOUBT_DAMAGED,
+                                  [KFLAW_INCOMPLETE] = DOUBT_INCOMPLETE};
     const struct kctl_broker *b = kctl_find_broker(c, id);
-    return b && !klist_has(p->offline, id) && (level > 1 || !has_fallen(p, b)) &&
-           (level == 1 || level > 2 || !b->leaving) && (level > 3 || klist_has(set, id));
+    if (!b || klist_has(p->offline, id)) {
+        return DOUBT_DOWN;
+    }
+    return of_flaw[kctl_flaw(p, id)] | (b->leaving ? DOUBT_LEAVING : 0) |
+           (has_fallen(p, b) ? DOUBT_FALLEN : 0) | (klist_has(set, id) ? 0 : DOUBT_OUTGOING);
 }
 
-static struct klist *those_that_count(const struct kctl *c, const struct kctl_partition *p,
-                                      const struct klist *set, const struct klist *of, int levels)
+// Those of a list with the least doubts, if these are below the limit.
+static struct klist *least_doubted(const struct kctl *c, const struct kctl_partition *p,
+                                   const struct klist *set, const struct klist *of, int limit)
 {
-    struct klist *l = klist_new(of ? of->id : NULL, klist_n(of));
+    struct klist *l = klist_with(of, NULL);
     int32_t n = 0;
-    for (int level = 0; l && n == 0 && level < levels; level++) {
-        for (int32_t i = 0; i < of->n; i++) {
-            if (counts(c, p, set, of->id[i], level)) {
-                l->id[n++] = of->id[i];
-            }
+    int least = limit - 1;
+    for (int32_t i = 0; i < klist_n(of); i++) {
+        int d = doubts(c, p, set, of->id[i]);
+        if (d < least) {
+            least = d;
+            n = 0;
+        }
+        if (d == least) {
+            l->id[n++] = of->id[i];
         }
     }
     if (n == 0) {
@@ -66,41 +84,82 @@ bool kctl_can_finish(const struct kctl *c, const struct kctl_partition *p)
     for (int32_t i = 0; can && i < klist_n(p->replicas); i++) {
         int32_t id = p->replicas->id[i];
         can = klist_has(p->removing, id) ||
-              (klist_has(p->is.isr, id) && counts(c, p, p->replicas, id, 0));
+              (klist_has(p->is.isr, id) && !doubts(c, p, p->replicas, id));
     }
     return can;
+}
+
+static struct klist *only(int32_t id)
+{
+    return klist_new(&id, id >= 0);
+}
+
+// Every in-sync replica that runs has crashed, and may have lost records. The others must show that
+// they have what the leader has, or the next election would take them for intact.
+static int32_t choose_after_crash(const struct kctl *c, const struct kctl_topic *t,
+                                  const struct kctl_partition *p, const struct klist *all,
+                                  const struct klist *fallen)
+{
+    bool compares = !t->unclean && kctl_can_compare(c, p, all);
+    if (compares && !kctl_awaits_reports(c, p, all)) {
+        return kctl_best_log(c, p, all);
+    }
+    if (compares && !p->unclean) {
+        return -1;
+    }
+    bool stays = !p->prefer && klist_has(fallen, p->is.leader);
+    return stays ? p->is.leader : first_of(all, fallen);
+}
+
+// Every in-sync replica is down or incomplete. If all replicas have reported, none is down, and no
+// record that still exists is lost. An unclean election loses what only the absent ones have.
+static int32_t choose_outside_isr(const struct kctl *c, const struct kctl_topic *t,
+                                  const struct kctl_partition *p, const struct klist *all)
+{
+    bool unclean = t->unclean || p->unclean;
+    if (kctl_all_have_reported(c, p, all, unclean)) {
+        return kctl_best_log(c, p, all);
+    }
+    struct klist *any = unclean ? least_doubted(c, p, all, all, DOUBT_DOWN) : NULL;
+    int32_t id = any ? any->id[0] : -1;
+    klist_free(&any);
+    return id;
+}
+
+// NULL: the partition has no leader for now.
+static struct klist *choose_isr(const struct kctl *c, const struct kctl_topic *t,
+                                const struct kctl_partition *p, const struct klist *set)
+{
+    bool is_new = p->is.epoch < 0;
+    struct klist *isr = least_doubted(c, p, set, is_new ? set : p->is.isr, DOUBT_INCOMPLETE);
+    if (is_new || (isr && !has_fallen(p, kctl_find_broker(c, isr->id[0])))) {
+        return isr;
+    }
+    struct klist *all = klist_with(set, p->is.isr);
+    int32_t id = isr ? choose_after_crash(c, t, p, all, isr) : choose_outside_isr(c, t, p, all);
+    klist_free(&all);
+    klist_free(&isr);
+    return only(id);
 }
 
 // The state as it should be. False: there is nobody who could begin a new partition.
 static bool choose(const struct kctl *c, const struct kctl_topic *t, const struct kctl_partition *p,
                    struct kctl_state *to)
 {
-    bool is_new = p->is.epoch < 0;
     bool ends = p->heirs || kctl_can_finish(c, p);
     struct klist *set = klist_without(p->replicas, ends ? p->removing : NULL);
-    struct klist *isr = those_that_count(c, p, set, is_new ? set : p->is.isr, LEVELS);
-    if (!isr && !is_new && (t->unclean || p->unclean)) { // what only the others had is lost
-        isr = those_that_count(c, p, set, set, LEVELS - 1);
-        if (isr) {
-            isr->n = 1;
-        }
-    }
+    struct klist *isr = choose_isr(c, t, p, set);
     *to = (struct kctl_state){.leader = -1, .epoch = p->is.epoch + 1, .isr = isr};
     if (!isr) { // whoever was in sync can lead later
-        to->isr = klist_new(p->is.isr ? p->is.isr->id : NULL, klist_n(p->is.isr));
+        to->isr = klist_with(p->is.isr, NULL);
     } else if (p->prefer && set && klist_has(isr, set->id[0])) {
         to->leader = set->id[0];
     } else {
         to->leader = klist_has(isr, p->is.leader) ? p->is.leader : first_of(set, isr);
     }
-    if (isr && has_fallen(p, kctl_find_broker(c, to->leader))) {
-        // All may have lost records. The others must show that they have what the leader has, or
-        // the next election would take them for intact.
-        isr->id[0] = to->leader;
-        isr->n = 1;
-    }
+    to->forced = kctl_says_incomplete(p, to->leader);
     klist_free(&set);
-    return isr || !is_new;
+    return isr || p->is.epoch >= 0;
 }
 
 static bool is_due(const struct kctl *c, const struct kctl_partition *p,
@@ -108,7 +167,8 @@ static bool is_due(const struct kctl *c, const struct kctl_partition *p,
 {
     return p->is.epoch < 0 || p->cause.replicas || p->cause.heirs || p->cause.stale_leader ||
            next->leader != p->is.leader || !klist_match(next->isr, p->is.isr) ||
-           has_fallen(p, kctl_find_broker(c, next->leader));
+           has_fallen(p, kctl_find_broker(c, next->leader)) ||
+           kctl_flaw(p, next->leader) == KFLAW_INCOMPLETE;
 }
 
 static void write_state(struct kctl *c, struct kctl_topic *t, int32_t i, struct kctl_out *out)
@@ -128,16 +188,18 @@ void kctl_look_at_partition(struct kctl *c, struct kctl_topic *t, int32_t i, str
         return;
     }
     p->cause.heirs = !p->heirs && next.leader >= 0 && kctl_can_finish(c, p);
+    // A crash counts until a leader is elected with it in mind.
+    int64_t fell = next.leader < 0 ? p->cause.fell : 0;
     if (is_due(c, p, &next)) {
         p->writing = true;
         p->next = next;
         p->written_cause = p->cause;
-        p->cause = (struct kctl_cause){0};
+        p->cause = (struct kctl_cause){.fell = fell};
         write_state(c, t, i, out);
         return;
     }
     klist_free(&next.isr);
-    p->cause.fell = 0;
+    p->cause.fell = fell;
     p->unclean = false;
     kctl_set_prefer(c, p, false); // it is done, or cannot be
     if (p->trust == KCTL_READ) {

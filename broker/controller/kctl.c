@@ -109,6 +109,7 @@ struct kcluster_partition kctl_view(const struct kctl_partition *p, const struct
         .leader_epoch = s->epoch,
         .version = p->version,
         .written = p->written,
+        .forced = s->forced,
         .replicas = p->replicas ? p->replicas->id : NULL,
         .isr = s->isr ? s->isr->id : NULL,
         .adding = p->adding ? p->adding->id : NULL,
@@ -183,6 +184,9 @@ static void on_event(struct kctl *c, const struct kctl_event *ev, struct kctl_ou
         break;
     case KCTL_OFFLINE:
         kctl_on_offline(c, ev);
+        break;
+    case KCTL_CONDITIONS:
+        kctl_on_conditions(c, ev);
         break;
     case KCTL_RETELL:
         kctl_on_retell(c, ev->told.broker);
@@ -275,6 +279,7 @@ static void check_partition(const struct kctl_partition *p)
     must(!p->next.isr || p->writing);
     must(!p->writing || p->next.leader < 0 || klist_has(p->next.isr, p->next.leader));
     must(!p->altered || p->writing);
+    must(!p->writing || !p->next.forced || p->next.leader >= 0);
 }
 
 void kctl_check(const struct kctl *c)

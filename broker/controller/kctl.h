@@ -39,6 +39,7 @@ struct kctl_broker_is {
     // The epoch of its first registration after it may have lost records; 0: never. Where
     // a partition's state is older, other in-sync replicas are preferred, in a new leader epoch.
     int64_t lost;
+    bool reports; // the conditions of its replicas
 };
 
 enum kctl_write_type {
@@ -66,22 +67,23 @@ enum kctl_outcome {
 };
 
 enum kctl_event_type {
-    KCTL_BROKERS,  // brokers: all that are registered
-    KCTL_TOPIC,    // topic: as its znodes are
-    KCTL_GONE,     // name: of a topic whose znode is gone
-    KCTL_REASSIGN, // wishes: what /admin/reassign_partitions says; none: it does not exist
-    KCTL_PREFER,   // wishes: what /admin/preferred_replica_election says
-    KCTL_ELECT,    // wishes: the same from a request
-    KCTL_UNCLEAN,  // wishes: if they have no leader, a replica that is not in sync is to lead
-    KCTL_OFFLINE,  // offline: replicas that a broker cannot use, because their disk has failed
-    KCTL_RETELL,   // told.broker: it is told everything again, to learn which replicas those are
-    KCTL_LOADED,   // everything was told once; decisions begin
-    KCTL_WRITTEN,  // written: one write, or several with the same outcome
-    KCTL_TOLD,     // told
-    KCTL_AGAIN,    // some time has passed: brokers that could not be reached are told again
-    KCTL_BALANCE,  // partitions go back to their preferred leaders, if many are elsewhere
-    KCTL_LEAVE,    // leave: a broker is about to stop. Its ANSWER comes when nothing depends on it
-    KCTL_ALTER     // alter: a leader proposes other in-sync replicas
+    KCTL_BROKERS,    // brokers: all that are registered
+    KCTL_TOPIC,      // topic: as its znodes are
+    KCTL_GONE,       // name: of a topic whose znode is gone
+    KCTL_REASSIGN,   // wishes: what /admin/reassign_partitions says; none: it does not exist
+    KCTL_PREFER,     // wishes: what /admin/preferred_replica_election says
+    KCTL_ELECT,      // wishes: the same from a request
+    KCTL_UNCLEAN,    // wishes: if they have no leader, a replica that is not in sync is to lead
+    KCTL_OFFLINE,    // offline: replicas that a broker cannot use, because their disk has failed
+    KCTL_CONDITIONS, // conditions: all that one broker reports
+    KCTL_RETELL,     // told.broker: it is told everything again, to learn which replicas those are
+    KCTL_LOADED,     // everything was told once; decisions begin
+    KCTL_WRITTEN,    // written: one write, or several with the same outcome
+    KCTL_TOLD,       // told
+    KCTL_AGAIN,      // some time has passed: brokers that could not be reached are told again
+    KCTL_BALANCE,    // partitions go back to their preferred leaders, if many are elsewhere
+    KCTL_LEAVE, // leave: a broker is about to stop. Its ANSWER comes when nothing depends on it
+    KCTL_ALTER  // alter: a leader proposes other in-sync replicas
 };
 
 struct kctl_event {
@@ -115,6 +117,13 @@ struct kctl_event {
             int32_t replicas_n;
             bool all; // it can use the others, whatever it has said before
         } offline;
+        struct {
+            int32_t broker;
+            int64_t epoch;
+            bool waits; // it has just started, and others that were down with it may follow
+            const struct kcluster_condition *replicas;
+            int32_t replicas_n;
+        } conditions;
         struct {
             uint64_t ask; // > 0
             int32_t broker;

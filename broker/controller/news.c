@@ -92,8 +92,8 @@ void kctl_on_brokers(struct kctl *c, const struct kctl_broker_is *all, int32_t n
             c->brokers[i] = *known;
             continue;
         }
-        c->brokers[i] =
-            (struct kctl_broker){.id = all[i].id, .epoch = all[i].epoch, .lost = all[i].lost};
+        c->brokers[i] = (struct kctl_broker){
+            .id = all[i].id, .epoch = all[i].epoch, .lost = all[i].lost, .reports = all[i].reports};
         bool unnoticed = known ? all[i].lost > known->epoch : all[i].lost == all[i].epoch;
         note_fall(c, &c->brokers[i], unnoticed);
     }
@@ -105,6 +105,7 @@ void kctl_on_brokers(struct kctl *c, const struct kctl_broker_is *all, int32_t n
             continue;
         }
         clear_offline(c, was);
+        kctl_drop_reports(c, was);
         if (was->leave) {
             kctl_answer(out, was->leave, KERR_BROKER_NOT_AVAILABLE, NULL, 0);
         }
@@ -151,6 +152,7 @@ static void take_state(struct kctl *c, struct kctl_topic *t, struct kctl_partiti
     }
     p->is.leader = is->leader;
     p->is.epoch = is->leader_epoch;
+    p->is.forced = is->forced;
     p->version = is->version;
     replace(&p->is.isr, klist_new(is->isr, is->isr_n));
     for (int32_t i = 0; i < is->isr_n; i++) {
@@ -177,6 +179,7 @@ static void free_partition(struct kctl_partition *p)
     klist_free(&p->heirs);
     klist_free(&p->is.isr);
     klist_free(&p->next.isr);
+    mem_free(p->reports);
 }
 
 // ---- topics

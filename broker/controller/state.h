@@ -5,6 +5,7 @@
 //   kctl.c      events; what is dirty is looked at after each one
 //   news.c      what the caller tells of brokers and topics -> the state
 //   elect.c     the state of a partition as it should be -> a write
+//   compare.c   what brokers report of their replicas; which log has the most records
 //   reassign.c  the replicas of a topic as they should be -> a write; preferred leaders
 //   remove.c    the deletion of topics
 //   tell.c      what brokers have to know
@@ -27,6 +28,12 @@ enum kctl_trust {
 struct kctl_state {
     int32_t leader, epoch;
     struct klist *isr;
+    bool forced; // as in struct kcluster_partition
+};
+
+struct kctl_report {
+    int32_t broker;
+    struct kcluster_condition is;
 };
 
 // Why a new leader epoch is due although leader and in-sync replicas may stay.
@@ -45,6 +52,8 @@ struct kctl_partition {
     struct klist *target;  // wished for by /admin/reassign_partitions
     // At the end of a reassignment: the replicas that stay, the only ones that the leader knows.
     struct klist *heirs;
+    struct kctl_report *reports; // of the brokers that have something to report
+    int32_t reports_n;
     struct kctl_state is;
     int32_t version; // of the znode that says so; -1: there is none
     int64_t written; // as in struct kcluster_partition, as it was told last
@@ -101,6 +110,7 @@ struct kctl_broker {
     bool silent;      // could not be reached
     bool retell;      // the next TELL has everything
     bool has_offline; // replicas
+    bool reports, has_reports, waits;
 };
 
 struct kctl {
@@ -147,6 +157,21 @@ void kctl_note_fall(struct kctl_partition *p, int64_t epoch); // see kctl_cause.
 void kctl_look_at_partition(struct kctl *c, struct kctl_topic *t, int32_t i, struct kctl_out *out);
 void kctl_on_state_written(struct kctl *c, const struct kctl_write *w, enum kctl_outcome outcome,
                            struct kctl_out *out);
+
+// compare.c. `of` lists the replicas that could lead.
+void kctl_on_conditions(struct kctl *c, const struct kctl_event *ev);
+void kctl_drop_reports(struct kctl *c, struct kctl_broker *b);
+enum kflaw kctl_flaw(const struct kctl_partition *p, int32_t id);
+bool kctl_says_incomplete(const struct kctl_partition *p, int32_t id); // also if that is overruled
+// Whether there is more than one log to compare, and no in-sync replica that cannot report.
+bool kctl_can_compare(const struct kctl *c, const struct kctl_partition *p, const struct klist *of);
+// Whether a comparison among in-sync replicas that have crashed waits for more reports.
+bool kctl_awaits_reports(const struct kctl *c, const struct kctl_partition *p,
+                         const struct klist *of);
+bool kctl_all_have_reported(const struct kctl *c, const struct kctl_partition *p,
+                            const struct klist *of, bool only_running);
+// Of those that have reported; -1: none has.
+int32_t kctl_best_log(const struct kctl *c, const struct kctl_partition *p, const struct klist *of);
 
 // reassign.c
 void kctl_on_reassign(struct kctl *c, const struct kctl_event *ev);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "broker/log/incomplete.h"
 
 enum err kprogram_open(struct kprogram *p)
 {
@@ -34,6 +35,55 @@ static enum err claim_dirs(struct kprogram *p)
     return e;
 }
 
+// The directories come first, so that none is ever behind the coordination service by mistake.
+static void advance_generation(struct kprogram *p)
+{
+    enum err e = ERR_OK;
+    p->generation++;
+    for (size_t i = 0; i < p->dirs_n && e == ERR_OK; i++) {
+        e = plog_dir_set_generation(p->dirs[i], p->generation);
+    }
+    if (e == ERR_OK) {
+        kzk_store_generation(p->kzk, p->self.id, p->generation);
+    }
+}
+
+static enum err find_old_dirs(struct kprogram *p)
+{
+    int64_t expected;
+    enum err e = kzk_read_generation(p->kzk, p->self.id, &expected);
+    p->generation = expected;
+    for (size_t i = 0; i < p->dirs_n && e == ERR_OK; i++) {
+        int64_t found = plog_dir_generation(p->dirs[i]);
+        p->generation = found > p->generation ? found : p->generation;
+        if (found >= expected) {
+            continue;
+        }
+        log_warn(&p->env->log,
+                 "log.dirs: %s is new, or an old copy; its replicas are fetched from other brokers",
+                 p->set->dirs[i]);
+        p->was_clean = false;
+        e = plog_mark_all(p->dirs[i]);
+        if (e) {
+            log_error(&p->env->log, "log.dirs: %s: %s", p->set->dirs[i], err_text(e));
+        }
+    }
+    if (e == ERR_OK) {
+        advance_generation(p);
+    }
+    return e;
+}
+
+static const char *cluster_of_dirs(const struct kprogram *p)
+{
+    for (size_t i = 0; i < p->dirs_n; i++) {
+        if (*plog_dir_owner(p->dirs[i])->cluster_id) {
+            return plog_dir_owner(p->dirs[i])->cluster_id;
+        }
+    }
+    return NULL;
+}
+
 // inter.broker.protocol.version as one number: 2.8-IV1 is 208. -1: it is no version.
 static long protocol_of(const char *text)
 {
@@ -59,6 +109,7 @@ static enum err reach_cluster(struct kprogram *p)
     }
     struct kzk_options o = {.env = p->env,
                             .connect = p->embedded ? "127.0.0.1" : s->zookeeper_connect,
+                            .cluster_id = cluster_of_dirs(p),
                             .session_ms = (int32_t)s->session_ms,
                             .connect_ms = (int32_t)s->connect_ms,
                             .own = p->embedded != NULL,
@@ -93,6 +144,9 @@ enum err kprogram_join(struct kprogram *p)
     if (e == ERR_OK) {
         e = claim_dirs(p);
     }
+    if (e == ERR_OK && !p->embedded) { // there no other broker has the records
+        e = find_old_dirs(p);
+    }
     if (e == ERR_OK) {
         struct kbroker_parts parts = {.set = p->set,
                                       .self = p->self,
@@ -118,6 +172,9 @@ enum err kprogram_end(struct kprogram *p, bool clean)
         // The cluster has yet to hear of an earlier crash.
         clean &= p->was_clean || kbroker_has_joined(p->broker);
         kbroker_free(&p->broker);
+        if (clean && p->generation) { // copies that were made while it ran are old from now on
+            advance_generation(p);
+        }
     }
     for (size_t i = 0; i < p->dirs_n; i++) {
         enum err e = plog_dir_close(&p->dirs[i], clean, -1);

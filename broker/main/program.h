@@ -20,6 +20,7 @@ struct kprogram {
     struct plog_dir **dirs;
     size_t dirs_n; // that are open
     bool was_clean;
+    int64_t generation; // of the directories; 0: not used
     struct kbroker_self self;
     struct kzk *kzk;
     struct kbroker *broker;

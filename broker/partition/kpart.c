@@ -130,7 +130,7 @@ int16_t kpart_compare_epoch(const struct kpart *p, int32_t epoch)
 int64_t kpart_limit(const struct kpart *p, bool committed)
 {
     bool open = p->log.open_txn >= 0 && p->log.open_txn < p->high_watermark;
-    return committed && open ? p->log.open_txn : p->high_watermark;
+    return committed && open ? within(&p->log, p->log.open_txn) : p->high_watermark;
 }
 
 // ---- invariants

@@ -139,7 +139,7 @@ struct kpart_event {
         } logged;
         struct { // kpart_check_epoch() has let it pass
             int32_t replica;
-            bool is_gone;  // it is not registered, so it cannot join the ISR
+            bool is_gone;  // not of a present registration, so it cannot join the ISR
             int64_t start; // of its log
             int64_t offset;
             int32_t last_epoch;          // of the follower's last record; -1: not known
@@ -206,7 +206,7 @@ int16_t kpart_compare_epoch(const struct kpart *p, int32_t epoch);
 // Whether enough replicas are in sync to take records with acks=all.
 bool kpart_has_enough(const struct kpart *p);
 // A consumer reads below it: the high watermark, or the last stable offset if it wants committed
-// records only.
+// records only. Neither is below the start of the log.
 int64_t kpart_limit(const struct kpart *p, bool committed);
 // A count of the bytes that were appended, or of those that are committed. Only its growth has a
 // meaning. A follower does not tell the two apart.

@@ -75,6 +75,7 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     kcontrol_init(b);
     kcalls_init(b);
     kstore_init(&b->store, env, parts->dirs, parts->dirs_n);
+    kspace_init(b);
     env->log.rate = &b->log_rate;
     ktopics_init(&b->topics, env->seed);
     kentities_init(&b->entities, env->seed);
@@ -116,6 +117,7 @@ void kbroker_free(struct kbroker **bp)
     kpeers_fini(b);
     kreplicas_fini(b);
     kcalls_fini(b);
+    kspace_fini(b);
     kstore_fini(&b->store);
     kpart_out_fini(&b->part_out);
     ktimers_fini(&b->timers);
@@ -472,6 +474,8 @@ void kbroker_turn(struct kbroker *b)
         kconns_run(b);
     } while (kfetches_are_due(b));
     kreplicas_run(b);
+    kspace_run(b);
+    kconditions_run(b);
     kcontrol_run(b);
     kcalls_run(b);
     kpeers_run(b);

@@ -84,6 +84,15 @@ static bool adds_outgoing(const struct kpartition *p, const struct kcluster_part
     return adds;
 }
 
+static bool adds_replica(const struct kpartition *p)
+{
+    bool adds = false;
+    for (int32_t i = 0; i < p->core.replicas_n; i++) {
+        adds |= p->core.replicas[i].proposed && !p->core.replicas[i].in_sync;
+    }
+    return adds;
+}
+
 // An earlier attempt may still take effect, so a proposal cannot simply be withdrawn. Writing the
 // present in-sync replicas again ends it, because either write gives the partition a new version.
 static void keep_isr(const struct kpartition *p, struct kcluster_ask *ask)
@@ -109,8 +118,14 @@ bool kcalls_alter(struct kbroker *b, struct kcluster_ask *ask)
     int32_t version = ask->topic.partitions->version;
     bool is_first = version >= p->ruling.untried;
     bool barred = adds_outgoing(p, ask->topic.partitions);
-    if (barred && !is_first) {
+    // A follower that has started again since it caught up may have lost its records.
+    int32_t brokers_version = (int32_t)b->brokers->number;
+    p->ruling.brokers_version = is_first ? brokers_version : p->ruling.brokers_version;
+    ask->brokers_version = adds_replica(p) ? p->ruling.brokers_version : -1;
+    bool is_outdated = ask->brokers_version >= 0 && ask->brokers_version != brokers_version;
+    if ((barred || is_outdated) && !is_first) {
         keep_isr(p, ask);
+        ask->brokers_version = -1;
         barred = false;
     }
     ask->topic.version = p->topic->is->version;

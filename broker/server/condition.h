@@ -21,19 +21,21 @@ struct kcondition {
     bool is_incomplete;
     int32_t incomplete_in; // the leader epoch in which that was found
     bool is_damaged;
+    int64_t damaged_at;
     struct mono damaged_since;
-    // The latest repair: where the damage was, and the tag of the files that it has set aside.
+    bool repairs;           // before it fetches, its log is cut back to the damage
+    int32_t unfetched_from; // the first leader epoch in which it cannot have fetched
     bool was_repaired;
-    int64_t repaired_from, salvage_tag;
-    bool drops_salvage;               // the leader has sent everything so far
+    int64_t repaired_at; // where the damage was
+    // What that repair has set aside goes when the replica is in sync: the leader has left no gap.
+    bool drops_salvage;
     struct kcluster_condition report; // as the controller is to know it; without the topic
-    bool is_reported;                 // the report says something
+    bool is_reported, is_offline;
 };
 
 // Of the broker.
 struct kconditions {
     bool changed;
-    int32_t reported_n;
     struct ktimer pause; // set: the next report waits
 };
 
@@ -48,8 +50,9 @@ void kcondition_on_decision(struct kbroker *b, struct kpartition *p,
 // The leader that the replica acts on. -1: it neither leads nor follows.
 int32_t kcondition_leader(const struct kbroker *b, const struct kpartition *p,
                           const struct kcluster_partition *is);
-// Whether a follower that begins an epoch fetches the damaged part of its log again.
-bool kcondition_wants_repair(const struct kbroker *b, const struct kpartition *p);
+// The replica begins to act on a decision.
+void kcondition_on_role(struct kbroker *b, struct kpartition *p,
+                        const struct kcluster_partition *is);
 // Whether fetches are refused, because another replica is about to serve what this one lacks.
 bool kcondition_withholds(const struct kbroker *b, const struct kpartition *p);
 // Whether a controller of Apache Kafka is to take the replica as offline.

@@ -152,7 +152,7 @@ static int16_t take_decision(struct kbroker *b, const struct leader_and_isr_requ
                                               .replicas_n = from->replicas_n,
                                               .isr = from->isr,
                                               .isr_n = from->isr_n});
-    return KERR_NONE;
+    return kcondition_is_offline(b, p) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
 void kserve_leader_and_isr(struct kbroker *b, struct krequest *r)
@@ -212,7 +212,7 @@ static int16_t stop(struct kbroker *b, struct slice topic, int32_t index, int32_
     if (epoch >= 0 && epoch < p->core.epoch) {
         return KERR_FENCED_LEADER_EPOCH;
     }
-    p->ruling.stopped = b->control.has_stopped = true;
+    p->ruling.stopped = true;
     p->ruling.deletes = deletes;
     p->ruling.until = epoch >= 0 ? epoch : epoch == -2 ? INT32_MAX : kruling_known(p)->leader_epoch;
     kpartition_update(b, p);
@@ -291,18 +291,17 @@ void kserve_stop_replica(struct kbroker *b, struct krequest *r)
 // by LeaderAndIsr. If one of ours takes over in between, that request never comes.
 void kcontrol_on_controller(struct kbroker *b)
 {
-    if (!b->control.has_stopped || b->controller < 0 || kcalls_has_controller(b) || b->resigning) {
-        return;
-    }
-    b->control.has_stopped = false;
+    bool restarts = b->controller >= 0 && !kcalls_has_controller(b) && !b->resigning;
     size_t at = 0;
     for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
         const struct ktopic *t = (struct ktopic *)x;
         for (int32_t i = 0; i < t->partitions_n; i++) {
             struct kpartition *p = t->partitions[i];
-            if (p->ruling.stopped && !p->ruling.deletes) {
+            if (restarts && p->ruling.stopped && !p->ruling.deletes) {
                 p->ruling.stopped = false;
                 kpartition_update(b, p);
+            } else if (p->condition.is_reported) { // the two kinds of controller are told apart
+                kcondition_review(b, p);
             }
         }
     }
@@ -322,7 +321,8 @@ void kcontrol_run(struct kbroker *b)
     for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
         const struct ktopic *t = (struct ktopic *)x;
         for (int32_t i = 0; i < t->partitions_n && !t->is->deleting; i++) {
-            if (t->partitions[i]->state == KPARTITION_BROKEN || t->partitions[i]->no_space) {
+            const struct kpartition *p = t->partitions[i];
+            if (p->state == KPARTITION_BROKEN || p->no_space || p->condition.is_offline) {
                 kcluster_ask_wish(ask, t->is->name, i);
             }
         }

@@ -23,6 +23,7 @@ struct kruling {
     // calls.c: the first version for which nothing was proposed, and the ask that was sent last.
     int32_t untried;
     uint64_t sent;
+    int32_t brokers_version; // when the open proposal was made
 };
 
 struct kstop;
@@ -30,7 +31,6 @@ struct kstop;
 struct kcontrol {
     int32_t epoch; // the greatest of a controller so far
     TAILQ_HEAD(, kstop) stops;
-    bool has_stopped;     // replicas
     bool offline_changed; // a partition has entered or left the state KPARTITION_BROKEN
     int32_t offline_n;    // replicas, as the cluster was told
 };

@@ -79,6 +79,15 @@ bool kslot_is_throttled(const struct kslot *x)
 
 // ---- followers
 
+// Whether the follower is not registered, or the fetch is one of a former registration (KIP-903).
+static bool is_gone(const struct kbroker *b, const struct kslot *x)
+{
+    const struct fetch_request *q = x->session->fetch->request->msg;
+    const struct kcluster_broker *at = kbroker_find(b, x->session->replica);
+    int64_t epoch = q->replica_state.replica_id >= 0 ? q->replica_state.replica_epoch : -1;
+    return !at || (epoch >= 0 && epoch != at->epoch);
+}
+
 // Kafka: Partition.fetchRecords
 static void examine_for_follower(struct kbroker *b, struct kslot *x)
 {
@@ -100,7 +109,7 @@ static void examine_for_follower(struct kbroker *b, struct kslot *x)
     kpartition_step(b, p,
                     (struct kpart_event){.type = KPART_FETCHED,
                                          .fetched = {.replica = replica,
-                                                     .is_gone = !kbroker_find(b, replica),
+                                                     .is_gone = is_gone(b, x),
                                                      .start = q->log_start_offset,
                                                      .offset = q->fetch_offset,
                                                      .last_epoch = q->last_fetched_epoch,
@@ -185,6 +194,9 @@ void kslot_examine(struct kbroker *b, struct kslot *x)
     x->limit = limit_of(x);
     x->bytes = kpart_bytes(core, !is_follower(x));
     found->error = check(b, x);
+    if (!found->error && kcondition_withholds(b, x->partition)) {
+        found->error = KERR_NOT_LEADER_OR_FOLLOWER;
+    }
     if (!found->error && is_follower(x)) {
         examine_for_follower(b, x);
     }

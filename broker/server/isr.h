@@ -10,6 +10,8 @@
 struct kisr {
     TAILQ_HEAD(kproposals, kpartition) asked, failed; // the former in the order of their asks
     struct ktimer again;                              // for those that have failed
+    int64_t shrinks,
+        expansions; // replicas that have left or joined the ISR of a partition led here
 };
 
 void kisr_init(struct kbroker *b);

@@ -76,6 +76,7 @@ static void begin(struct kbroker *b, struct kpartition *p, enum ktask_op op, int
         m->work.open.id.partition = p->index;
         memcpy(m->work.open.id.topic_id, p->topic->is->id, sizeof(p->topic->is->id));
         m->work.open.is_new = op == KTASK_OPEN && is_new(b, p);
+        m->work.open.is_relied_on = op == KTASK_OPEN && kcondition_is_relied_on(b, p);
         m->work.open.conf = conf_of(b, &p->topic->conf);
         m->work.open.conf.internal = p->user != NULL;
         m->work.open.flush_messages = p->topic->conf.flush_messages;
@@ -152,6 +153,19 @@ static void act(struct kbroker *b, struct kpartition *p, const struct kpart_acti
     }
 }
 
+// -1: it does not lead, or this event cannot change the ISR.
+static int32_t count_isr(const struct kpart *core, enum kpart_event_type type)
+{
+    if (core->role != KPART_LEADER || (type != KPART_ANSWERED && type != KPART_ASSIGNED)) {
+        return -1;
+    }
+    int32_t n = 0;
+    for (int32_t i = 0; i < core->replicas_n; i++) {
+        n += core->replicas[i].in_sync;
+    }
+    return n;
+}
+
 void kpartition_step(struct kbroker *b, struct kpartition *p, struct kpart_event ev)
 {
     const struct kpart *core = &p->core;
@@ -159,7 +173,13 @@ void kpartition_step(struct kbroker *b, struct kpartition *p, struct kpart_event
     int64_t high_watermark = core->high_watermark;
     int32_t epoch = core->epoch, version = core->version;
     ev.now = b->env->now;
+    int32_t isr_n = count_isr(core, ev.type);
     kpart_step(&p->core, &ev, &b->part_out);
+    if (isr_n >= 0) {
+        int32_t growth = count_isr(core, ev.type) - isr_n;
+        b->isr.shrinks += growth < 0 ? -growth : 0;
+        b->isr.expansions += growth > 0 ? growth : 0;
+    }
     if (epoch != core->epoch) {
         kisr_forget(p);
     }
@@ -197,7 +217,7 @@ static void assign(struct kbroker *b, struct kpartition *p, const struct kcluste
                                          .min_insync = p->topic->conf.min_insync_replicas});
     kpartition_step(b, p,
                     (struct kpart_event){.type = KPART_ASSIGNED,
-                                         .assigned = {.leader = is->leader,
+                                         .assigned = {.leader = kcondition_leader(b, p, is),
                                                       .epoch = is->leader_epoch,
                                                       .version = is->version,
                                                       .replicas = replicas,
@@ -224,17 +244,28 @@ static void stop_core(struct kbroker *b, struct kpartition *p)
 
 // ---- the life of a partition
 
+// The leader that the replica acts on; -1: none.
+static int32_t leader_of(struct kbroker *b, struct kpartition *p,
+                         const struct kcluster_partition *is, bool is_open)
+{
+    if (is && is_open) {
+        kcondition_on_decision(b, p, is);
+    }
+    return !is ? -1 : is_open ? kcondition_leader(b, p, is) : is->leader;
+}
+
 // The log is open. epoch: that it has begun; -1: none.
 static void enter(struct kbroker *b, struct kpartition *p, int32_t epoch)
 {
     const struct kcluster_partition *is = decided(b, p);
-    bool leads = is && is->leader == b->self.id;
+    bool leads = leader_of(b, p, is, true) == b->self.id;
     if (leads && is->leader_epoch != epoch) { // decided meanwhile
         begin(b, p, KTASK_CONFIGURE, is->leader_epoch);
         return;
     }
     p->state = KPARTITION_OPEN;
     if (is) {
+        kcondition_on_role(b, p, is);
         assign(b, p, is);
     }
     if (leads && p->user) {
@@ -257,11 +288,20 @@ static bool must_go_offline(const struct kbroker *b, const struct kpartition *p,
     return b->store.dirs_failed[p->dir] && (is->isr_n != 1 || is->isr[0] != b->self.id);
 }
 
+// Within an epoch, a flawed replica stops or resumes.
+static bool changes_role(const struct kpartition *p, const struct kcluster_partition *is,
+                         int32_t leader)
+{
+    return is->leader_epoch > p->core.epoch ||
+           (is->leader_epoch == p->core.epoch && leader != p->core.leader);
+}
+
 // The next step of one partition, if there is one.
 static void update(struct kbroker *b, struct kpartition *p, bool configure)
 {
     const struct kcluster_partition *is = decided(b, p);
-    bool leads = is && is->leader == b->self.id;
+    int32_t leader = leader_of(b, p, is, p->state == KPARTITION_OPEN);
+    bool leads = leader == b->self.id;
     int32_t epoch = leads ? is->leader_epoch : -1;
     if (p->state == KPARTITION_ELSEWHERE && must_delete(b, p)) {
         p->state = KPARTITION_CLOSING;
@@ -284,7 +324,7 @@ static void update(struct kbroker *b, struct kpartition *p, bool configure)
             assign(b, p, is);
             begin(b, p, KTASK_CONFIGURE, p->core.epoch);
         }
-    } else if (p->state == KPARTITION_OPEN && is->leader_epoch > p->core.epoch) {
+    } else if (p->state == KPARTITION_OPEN && changes_role(p, is, leader)) {
         // What is under way in the log ends before the role changes.
         p->state = KPARTITION_OPENING;
         stop_core(b, p);
@@ -292,6 +332,7 @@ static void update(struct kbroker *b, struct kpartition *p, bool configure)
     } else if (p->state == KPARTITION_OPEN && configure) {
         begin(b, p, KTASK_CONFIGURE, -1);
     }
+    kcondition_review(b, p);
 }
 
 void kpartition_update(struct kbroker *b, struct kpartition *p)
@@ -332,7 +373,11 @@ static void on_moved(struct kbroker *b, struct ktask *task)
         if (error) {
             p->state = KPARTITION_BROKEN;
         } else {
-            enter(b, p, task->work->epoch);
+            kcondition_on_opened(b, p, task->work->open.is_incomplete);
+            enter(b, p, task->work->open.is_incomplete ? -1 : task->work->epoch);
+        }
+        if (p->no_space) {
+            kspace_on_refused(b, p);
         }
         break;
     case KTASK_CONFIGURE:
@@ -404,6 +449,7 @@ void kpartitions_abandon(struct kbroker *b, struct ktopic *t)
     for (int32_t i = 0; i < t->partitions_n; i++) {
         struct kpartition *p = t->partitions[i];
         p->topic = NULL;
+        kcondition_review(b, p);
         if (p->state == KPARTITION_ELSEWHERE || p->state == KPARTITION_BROKEN) {
             free_partition(p);
         } else if (p->state == KPARTITION_OPENING) {
@@ -490,6 +536,10 @@ void kpartition_saw(struct kbroker *b, struct kpartition *p, const struct kwork 
             kmetrics_on_appended(b, p->topic, w->is.end - p->is.end, appended);
         }
         p->is = w->is;
+        kcondition_on_log(b, p);
+        if (w->error == KERR_KAFKA_STORAGE_ERROR && !w->is.failed) {
+            kspace_on_refused(b, p);
+        }
         kpartition_step(
             b, p,
             (struct kpart_event){.type = KPART_LOGGED,

@@ -4,6 +4,7 @@
 // is truncated, and what it has deleted is deleted. A partition is BUSY during each change. If its
 // role ends meanwhile, the next one begins behind the change.
 #include "base/mem.h"
+#include "broker/log/salvage.h"
 #include "broker/server/leader.h"
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
@@ -14,6 +15,7 @@ struct change {
     struct ktask task;
     struct kwork work;
     struct kpart_epoch_end diverging; // FIND_EPOCH: of the leader's log
+    bool is_futile;                   // a repair: the same one was made before
 };
 
 static void on_changed(struct kbroker *b, struct ktask *t);
@@ -72,16 +74,91 @@ static void on_changed(struct kbroker *b, struct ktask *t)
     mem_free(c);
 }
 
+static void salvage(struct kstore *s, struct ktask *t)
+{
+    struct kwork *w = t->work;
+    w->error = plog_salvage_from(w->partition->log, w->truncate, s->now) ? KERR_KAFKA_STORAGE_ERROR
+                                                                         : KERR_NONE;
+}
+
 void kreplicas_truncate(struct kbroker *b, struct kpartition *p, int64_t offset)
 {
-    if (offset < p->core.high_watermark) {
-        log_warn(&b->env->log,
-                 "%.*s-%d: committed records from offset %lld to %lld are removed, because the "
-                 "leader, broker %d, lacks them",
+    bool is_committed =
+        offset < p->core.high_watermark && p->core.log.start < p->core.high_watermark;
+    bool keeps = is_committed && !p->topic->conf.unclean_election;
+    if (is_committed) {
+        log_some(&b->env->log, keeps ? LOG_ERROR : LOG_WARN, LOG_MANY, 0,
+                 "%.*s-%d: committed records from offset %lld to %lld are %s, because the leader, "
+                 "broker %d, lacks them",
                  SLICE_ARG(p->topic->is->name), p->index, (long long)offset,
-                 (long long)p->core.high_watermark - 1, p->core.leader);
+                 (long long)p->core.high_watermark - 1,
+                 keeps ? "moved to files *.log.removed-* in its folder" : "removed",
+                 p->core.leader);
     }
-    begin_change(b, p, KTASK_TRUNCATE)->work.truncate = offset;
+    struct change *c = begin_change(b, p, keeps ? KTASK_RUN : KTASK_TRUNCATE);
+    c->task.run = salvage;
+    c->work.truncate = offset;
+}
+
+// ---- repairs
+
+static void cut_damage(struct kstore *s, struct ktask *t)
+{
+    (void)s;
+    struct change *c = (struct change *)t;
+    enum err e = plog_salvage_damaged(c->work.partition->log, c->work.truncate);
+    c->is_futile = e == ERR_EXISTS;
+    c->work.error = e && !c->is_futile ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+}
+
+static void on_damage_cut(struct kbroker *b, struct ktask *t)
+{
+    struct change *c = (struct change *)t;
+    struct kcondition *condition = &c->work.partition->condition;
+    if (!c->work.error) {
+        condition->repairs = condition->is_damaged = false;
+        condition->was_repaired = true;
+        condition->repaired_at = c->work.truncate;
+        condition->drops_salvage = !c->is_futile;
+    }
+    on_changed(b, t);
+}
+
+static void repair(struct kbroker *b, struct kpartition *p)
+{
+    int64_t at = p->condition.damaged_at;
+    if (!p->condition.is_damaged) { // retention has removed that part meanwhile
+        p->condition.repairs = false;
+        kleader_move(p, KFOLLOW_DUE);
+        return;
+    }
+    log_some(&b->env->log, LOG_WARN, LOG_MANY, 0,
+             "%.*s-%d is damaged at offset %lld and fetches its records again from broker %d; the "
+             "old files are *.log.damaged-%lld until that is done",
+             SLICE_ARG(p->topic->is->name), p->index, (long long)at, p->core.leader, (long long)at);
+    struct change *c = begin_change(b, p, KTASK_RUN);
+    c->task.run = cut_damage;
+    c->task.done = on_damage_cut;
+    c->work.truncate = at;
+}
+
+// The leader may be damaged, too. The files that a repair has set aside then have more than it.
+static void check_for_gap(struct kbroker *b, struct kpartition *p, struct slice records)
+{
+    struct kbatch batch;
+    int64_t next = p->core.log.end;
+    while (records.n && kbatch_next(&records, &batch) == ERR_OK) {
+        if (batch.base_offset > next) {
+            p->condition.drops_salvage = false;
+            log_warn(&b->env->log,
+                     "%.*s-%d: the leader has no record at offset %lld, because of compaction or "
+                     "damage; the files *.log.damaged-%lld are kept until you delete them",
+                     SLICE_ARG(p->topic->is->name), p->index, (long long)next,
+                     (long long)p->condition.repaired_at);
+            return;
+        }
+        next = kbatch_last_offset(&batch) + 1;
+    }
 }
 
 // ---- records
@@ -101,6 +178,9 @@ void kreplicas_append(struct kbroker *b, struct kpartition *p)
     mem_grow((void **)&t->work, &l->append_cap, (size_t)t->work_n + 1, sizeof(*t->work));
     t->work[t->work_n++] = (struct kwork){.partition = p, .follow = l->records};
     kleader_move(p, KFOLLOW_BUSY);
+    if (p->condition.drops_salvage) {
+        check_for_gap(b, p, l->records);
+    }
     if (p->throttles_follower) {
         kreplica_rate_add(&b->replicas.fetched, b->env->now, l->records.n);
     }
@@ -188,6 +268,8 @@ static void take_offset(struct kbroker *b, struct kpartition *p,
     bool has_changed = p->follow.lost == KLOST_START && from->offset <= p->core.log.end;
     if (from->error_code || from->offset < 0 || has_changed) {
         kleader_retry(b, p);
+    } else if (p->condition.repairs) {
+        repair(b, p);
     } else if (p->follow.lost == KLOST_END && from->offset >= p->core.log.end) {
         p->follow.lost = KLOST_START;
         kleader_move(p, KFOLLOW_LOST);

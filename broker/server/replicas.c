@@ -11,9 +11,9 @@
 #include "broker/server/server.h"
 
 enum {
-    FETCH_VERSION = 12, // the first one that says where the logs part
-    FETCH_VERSION_IDS = 13,
-    OFFSETS_VERSION = 5, // of ListOffsets; every leader has it that has this Fetch
+    FETCH_VERSION = 12,     // the first one that says where the logs part
+    FETCH_VERSION_IDS = 15, // with topic ids, and with the follower's broker epoch
+    OFFSETS_VERSION = 5,    // of ListOffsets; every leader has it that has this Fetch
     AGAIN_MIN_MS = 2,
     AGAIN_MAX_MS = 200
 };
@@ -331,6 +331,7 @@ static void ask(struct kbroker *b, struct kleader *l)
     if (has(l, KFOLLOW_LATE) && mono_diff_ms(l->again.at, b->env->now) < wait_ms) {
         wait_ms = mono_diff_ms(l->again.at, b->env->now) + 1;
     }
+    const struct kcluster_broker *self = kbroker_find(b, b->self.id);
     struct fetch_request q = {.replica_id = b->self.id,
                               .max_wait_ms = wait_ms > 0 ? (int32_t)wait_ms : 1,
                               .min_bytes = 1,
@@ -339,6 +340,10 @@ static void ask(struct kbroker *b, struct kleader *l)
                               .session_epoch = l->session_epoch,
                               .rack_id = SLICE_LIT(""),
                               .replica_state = {-1, -1}};
+    if (l->by_id) {
+        q.replica_state.replica_id = b->self.id;
+        q.replica_state.replica_epoch = self ? self->epoch : 0;
+    }
     put_due(b, l, &q);
     put_forgotten(b, l, &q);
     kpeer_ask(b, &l->peer, KAPI_fetch, l->by_id ? FETCH_VERSION_IDS : FETCH_VERSION, &q);
@@ -356,6 +361,19 @@ static void dial(struct kbroker *b, struct kleader *l)
     }
 }
 
+// A damaged replica keeps its records until the leader has shown that it leads. A fetch would show
+// that, too, but could bring the replica into the ISR.
+static void divert_repairs(struct kleader *l)
+{
+    for (struct kpartition *p = TAILQ_FIRST(&l->with[KFOLLOW_DUE]), *next; p; p = next) {
+        next = TAILQ_NEXT(p, follow.link);
+        if (p->condition.repairs) {
+            p->follow.lost = KLOST_END;
+            kleader_move(p, KFOLLOW_LOST);
+        }
+    }
+}
+
 void kreplicas_run(struct kbroker *b)
 {
     struct kleader *l;
@@ -363,6 +381,9 @@ void kreplicas_run(struct kbroker *b)
         bool wants = has(l, KFOLLOW_DUE) || has(l, KFOLLOW_ASKED) || has(l, KFOLLOW_LOST);
         if (!wants || has(l, KFOLLOW_BUSY) || l->append.work_n || b->replicas.closing) {
             continue;
+        }
+        if (kpeer_is_free(&l->peer)) {
+            divert_repairs(l);
         }
         if (!l->peer.conn && !l->peer.dial && !l->again.place) {
             dial(b, l);

@@ -19,6 +19,7 @@
 //   fetch.c produce.c offsets.c metadata.c ...    handlers, one family of requests each
 //   refusals.c    for produce.c: batches behind a refused one fail in the same way
 //   replicas.c    fetches what is followed here; isr.c: changes the in-sync replicas
+//   condition.c   replicas that are full, damaged or incomplete; space.c: full directories
 //   groups.c      requests of consumer groups -> broker/group -> answers and records
 //   txns.c        the same for transactions and broker/txn; endings.c: its markers -> leaders
 //   markers.c     markers -> partitions that are led here; writers.c: who may write to them
@@ -51,6 +52,7 @@
 #include "broker/server/peers.h"
 #include "broker/server/refusals.h"
 #include "broker/server/replicas.h"
+#include "broker/server/space.h"
 #include "broker/server/store.h"
 #include "broker/server/topics.h"
 #include "broker/server/txns.h"
@@ -112,6 +114,8 @@ struct kbroker {
     struct kpart_out part_out; // of the present kpartition_step()
     struct kfetches fetches;
     struct kisr isr;
+    struct kconditions conditions;
+    struct kspace space;
     struct kadmins admins;
     uint64_t asks;   // so far, of the cluster
     uint64_t nonces; // so far, for SCRAM

@@ -13,7 +13,14 @@
 #include "broker/log/plog.h"
 #include "test/support/kbroker_rig.h"
 
-enum { SELF = 7, KAFKA = 9, KAFKA_PORT = 9999, EPOCH = 100, CONTROLLER_EPOCH = 5 };
+enum {
+    SELF = 7,
+    KAFKA = 9,
+    KAFKA_PORT = 9999,
+    EPOCH = 100,
+    KAFKA_EPOCH = 50,
+    CONTROLLER_EPOCH = 5
+};
 
 static struct {
     struct krig *r;
@@ -33,7 +40,8 @@ static int setup(void **state)
     all[0].ours = true;
     *at = (struct kcluster_endpoint){SLICE_LIT("PLAINTEXT"), SLICE_LIT("kafka"), KAFKA_PORT,
                                      SLICE_LIT("PLAINTEXT")};
-    all[1] = (struct kcluster_broker){.id = KAFKA, .endpoints = at, .endpoints_n = 1};
+    all[1] = (struct kcluster_broker){
+        .id = KAFKA, .epoch = KAFKA_EPOCH, .endpoints = at, .endpoints_n = 1};
     n->brokers = all;
     n->brokers_n = 2;
     krig_tell(w.r, n);
@@ -345,7 +353,7 @@ static void follow(int64_t offset)
                               .topics = &t,
                               .topics_n = 1,
                               .rack_id = SLICE_LIT(""),
-                              .replica_state = {KAFKA, 50}};
+                              .replica_state = {KAFKA, KAFKA_EPOCH}};
     krig_ask(w.r, w.controller, KAPI_fetch, 17, 9, &q);
     const struct fetch_response *a = krig_answer(w.r, w.controller, KAPI_fetch, 17, 9);
     assert_int_equal(a->error_code, 0);

@@ -234,7 +234,7 @@ static void test_a_broker_that_was_down_unnoticed_loses_its_place(void **state)
 static void test_after_a_crash_of_all_only_the_leader_is_in_sync(void **state)
 {
     (void)state;
-    struct kctl_broker_is all[] = {{1, 98, 98}, {2, 99, 99}, {3, 100, 100}};
+    struct kctl_broker_is all[] = {{1, 98, 98, false}, {2, 99, 99, false}, {3, 100, 100, false}};
     step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = 3});
     expect(1, 1, "1");
     step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all + 1, .brokers_n = 2});
@@ -274,7 +274,8 @@ static void test_a_conflict_waits_for_what_is_there(void **state)
 static void test_a_new_controller_sees_who_has_crashed(void **state)
 {
     (void)state;
-    struct kctl_broker_is all[] = {{1, 60, 60}, {2, 70, 55}, {3, 80, 30}}; // 3 has a new session
+    struct kctl_broker_is all[] = {
+        {1, 60, 60, false}, {2, 70, 55, false}, {3, 80, 30, false}}; // 3 has a new session
     kctl_free(&is.c);
     is.c = kctl_new(false, 1);
     is.partitions[0].written = 50;
