@@ -3,6 +3,7 @@
 // Appends. A leader checks and changes what a producer has sent; a follower takes the leader's
 // bytes as they are. Both end in write_batches(), after which the batches are part of the log.
 #include "broker/log/log.h"
+#include "broker/log/old_format.h"
 #include "broker/log/txnindex.h"
 #include "broker/log/validate.h"
 
@@ -33,15 +34,9 @@ enum err plog_add_segment(struct plog *log, int64_t base)
 // Bounds how many ended segments wait for a sync with an open file.
 static enum err sync_oldest(struct plog *log)
 {
-    struct plog_segment *oldest = NULL;
-    size_t n = 0;
-    for (size_t i = log->segments_n; i-- > 0 && n < UNSYNCED_MAX;) {
-        if (log->segments[i].written) {
-            oldest = &log->segments[i];
-            n++;
-        }
-    }
-    if (n < UNSYNCED_MAX) {
+    struct plog_segment *oldest =
+        log->segments_n > UNSYNCED_MAX ? plog_active(log) - UNSYNCED_MAX : NULL;
+    if (!oldest || !oldest->written) {
         return ERR_OK;
     }
     enum err e = log->env->ops->file_sync(log->env, oldest->written->fd);
@@ -56,10 +51,11 @@ static enum err sync_oldest(struct plog *log)
     return e;
 }
 
-enum err plog_roll(struct plog *log)
+static enum err roll_at(struct plog *log, int64_t base)
 {
     struct plog_segment *old = plog_active(log);
-    must(old->base < log->end);
+    must(old->base < base);
+    must(log->end <= base);
     enum err e = sync_oldest(log);
     e = e ? e : plog_prepare_roll(log);
     // If a power cut took only the first file, the log would look as if retention had removed it.
@@ -67,27 +63,57 @@ enum err plog_roll(struct plog *log)
         e = log->env->ops->sync_dir(log->env, log->path);
     }
     e = e ? e : plog_txnindex_write(log, old->base);
-    e = e ? e : plog_write_snapshot(log);
+    e = e || !plog_snapshot_is_due(log) ? e : plog_write_snapshot(log, base);
     e = e ? e : plog_segment_write_indexes(old, log->env, log->path);
-    e = e ? e : plog_add_segment(log, log->end);
+    e = e ? e : plog_add_segment(log, base);
     if (!e) {
         // Kept open until it is synced, or a failed write of the kernel might go unnoticed.
         old = &log->segments[log->segments_n - 2];
         old->written = plog_file_ref(old->file);
         plog_segment_retire(old);
+        log->end = base;
     }
     return e;
 }
 
+enum err plog_roll(struct plog *log)
+{
+    return roll_at(log, log->end);
+}
+
+// Begins a segment for a batch. Its offsets must fit into the indexes, so after a wide gap, which
+// compaction may have left in the leader's log, the segment begins with the batch.
+static enum err roll_for(struct plog *log, const struct kbatch *b)
+{
+    int64_t least = kbatch_last_offset(b) - INT32_MAX;
+    if (least <= log->end) {
+        return plog_roll(log);
+    }
+    int64_t first = plog_first_offset(b);
+    return roll_at(log, first > least ? first : least);
+}
+
+// The first of these batches that the active segment takes. *b is the one that follows them.
 // Kafka: LogSegment.shouldRoll.
-static bool must_roll(const struct plog *log, size_t n, int64_t last_offset, int64_t latest_ms)
+static struct slice fitting(const struct plog *log, struct slice batches, struct wall now,
+                            struct kbatch *b)
 {
     const struct plog_segment *s = plog_active(log);
-    if (s->size == 0) {
-        return false;
+    uint64_t size = s->size;
+    int64_t first_ms = s->first_ms, since_ms = size ? log->active_since.ms : now.ms;
+    for (struct slice in = batches; kbatch_next(&in, b) == ERR_OK; size += b->bytes.n) {
+        kbatch_guess_time(b);
+        first_ms = size ? first_ms : b->max_timestamp;
+        int64_t age_ms = first_ms < 0                  ? now.ms - since_ms
+                         : b->max_timestamp > first_ms ? b->max_timestamp - first_ms
+                                                       : 0;
+        bool full = size + b->bytes.n > (uint64_t)log->conf.segment_bytes;
+        if (kbatch_last_offset(b) - s->base > INT32_MAX ||
+            (size && (full || age_ms > log->conf.segment_ms))) {
+            break;
+        }
     }
-    return s->size + n > (uint64_t)log->conf.segment_bytes || last_offset - s->base > INT32_MAX ||
-           (s->first_ms >= 0 && latest_ms - s->first_ms > log->conf.segment_ms);
+    return slice_head(batches, (size_t)(size - s->size));
 }
 
 // ---- writing
@@ -100,6 +126,7 @@ static void note(struct plog *log, const struct kbatch *b, uint64_t at)
         plog_epochs_assign(&log->epochs, b->leader_epoch, b->base_offset);
     }
     log->end = kbatch_last_offset(b) + 1;
+    log->unsaved_bytes += b->bytes.n;
     if (b->attributes & KBATCH_CONTROL) {
         plog_txn_end(log, b, false);
     } else {
@@ -107,41 +134,41 @@ static void note(struct plog *log, const struct kbatch *b, uint64_t at)
     }
 }
 
-// Writes whole batches behind the log's end. After an error the log is as before.
-static int16_t write_batches(struct plog *log, struct slice batches, int64_t last_offset,
-                             int64_t latest_ms)
+// Writes batches into the active segment. After ERR_NOSPACE the log is as before.
+static enum err write_run(struct plog *log, struct slice batches, struct wall now)
 {
-    enum err e = plog_txnindex_write(log, plog_active(log)->base);
-    if (!e && must_roll(log, batches.n, last_offset, latest_ms)) {
-        e = plog_roll(log);
-    }
     struct plog_segment *s = plog_active(log);
-    if (!e) {
-        e = log->env->ops->file_write(log->env, s->file->fd, s->size, batches.p, batches.n);
-        if (e == ERR_NOSPACE &&
-            log->env->ops->file_truncate(log->env, s->file->fd, s->size) == ERR_OK) {
-            return KERR_KAFKA_STORAGE_ERROR; // it may fit later
-        }
-    } else if (e == ERR_NOSPACE) {
-        return KERR_KAFKA_STORAGE_ERROR;
-    }
-    uint64_t at = s->size;
-    struct kbatch b;
-    while (!e && batches.n) {
-        e = kbatch_next(&batches, &b);
-        must(!e);
-        note(log, &b, at);
-        at += b.bytes.n;
-    }
-    if (!e) {
-        e = plog_txnindex_write(log, s->base);
-        e = e == ERR_NOSPACE ? ERR_OK : e;
-    }
+    const struct env_ops *ops = log->env->ops;
+    enum err e = ops->file_write(log->env, s->file->fd, s->size, batches.p, batches.n);
     if (e) {
-        plog_fail(log, e, "an append");
-        return KERR_KAFKA_STORAGE_ERROR;
+        return e == ERR_NOSPACE && ops->file_truncate(log->env, s->file->fd, s->size) ? ERR_IO : e;
     }
-    return KERR_NONE;
+    log->active_since = s->size ? log->active_since : now;
+    log->producers.now_ms = now.ms;
+    struct kbatch b;
+    while (kbatch_next(&batches, &b) == ERR_OK) {
+        kbatch_guess_time(&b);
+        note(log, &b, s->size);
+    }
+    e = plog_txnindex_write(log, s->base);
+    return e == ERR_NOSPACE ? ERR_OK : e;
+}
+
+// Writes whole batches behind the log's end, into as many segments as they need. After an error,
+// log->end tells which of them are stored.
+static int16_t write_batches(struct plog *log, struct slice batches, struct wall now)
+{
+    enum err e = log->failed ? ERR_IO : plog_txnindex_write(log, plog_active(log)->base);
+    while (!e && batches.n) {
+        struct kbatch next;
+        struct slice run = fitting(log, batches, now, &next);
+        e = run.n ? write_run(log, run, now) : roll_for(log, &next);
+        batches = slice_skip(batches, run.n);
+    }
+    if (e && e != ERR_NOSPACE) { // without space, they may fit later
+        plog_fail(log, e, "an append");
+    }
+    return e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
 // ---- a leader, whose small batches share a write
@@ -157,18 +184,20 @@ void plog_append_end(struct plog *log)
     if (g->n == 0) {
         return;
     }
-    int16_t error = write_batches(log, buf_slice(&g->bytes), g->end - 1, g->latest_ms);
+    int16_t error = write_batches(log, buf_slice(&g->bytes), g->now);
     for (size_t i = 0; i < g->n; i++) {
-        g->v[i].result->error = error;
+        bool stored = g->v[i].result->last_offset < log->end && !log->failed;
+        g->v[i].result->error = stored ? KERR_NONE : error;
     }
     g->n = 0;
     buf_clear(&g->bytes);
 }
 
-static void gather(struct plog *log, const struct kbatch *b, struct plog_appended *r)
+static void gather(struct plog *log, const struct kbatch *b, struct wall now,
+                   struct plog_appended *r)
 {
     struct plog_gathered *g = &log->gathered;
-    g->latest_ms = g->n && g->latest_ms > b->max_timestamp ? g->latest_ms : b->max_timestamp;
+    g->now = now;
     g->end = r->last_offset + 1;
     buf_put_slice(&g->bytes, b->bytes);
     mem_grow((void **)&g->v, &g->cap, g->n + 1, sizeof(*g->v));
@@ -187,13 +216,11 @@ static bool has_gathered(const struct plog *log, int64_t producer_id)
 }
 
 // Writes a batch that was checked, or gathers it.
-static void append(struct plog *log, const struct kbatch *b, int32_t leader_epoch,
+static void append(struct plog *log, const struct kbatch *b, int32_t leader_epoch, struct wall now,
                    struct plog_appended *r)
 {
     size_t n = b->bytes.n;
-    if (n > GATHER_MAX || log->gathered.n == GATHERED_MAX ||
-        must_roll(log, log->gathered.bytes.n + n, next_offset(log) + b->last_delta,
-                  b->max_timestamp)) {
+    if (n > GATHER_MAX || log->gathered.n == GATHERED_MAX) {
         plog_append_end(log);
     }
     r->base_offset = next_offset(log);
@@ -201,9 +228,9 @@ static void append(struct plog *log, const struct kbatch *b, int32_t leader_epoc
     r->append_time_ms = log->conf.log_append_time ? b->max_timestamp : -1;
     kbatch_place((uint8_t *)(uintptr_t)b->bytes.p, r->base_offset, leader_epoch);
     if (n > GATHER_MAX) {
-        r->error = write_batches(log, b->bytes, r->last_offset, b->max_timestamp);
+        r->error = write_batches(log, b->bytes, now);
     } else {
-        gather(log, b, r);
+        gather(log, b, now, r);
     }
 }
 
@@ -240,7 +267,7 @@ int64_t plog_append_later(struct plog *log, struct plog_validator *v, uint8_t *b
     r->error = log->failed ? KERR_KAFKA_STORAGE_ERROR
                            : plog_validate(v, &log->conf, batch, n, now, &b, &remade, r);
     if (!r->error && is_next(log, &b, continues, r)) {
-        append(log, &b, leader_epoch, r);
+        append(log, &b, leader_epoch, now, r);
     }
     buf_fini(&remade);
     return next_offset(log);
@@ -282,7 +309,7 @@ void plog_end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epo
     kbatch_end(&m);
     kbatch_place(b.p, log->end, leader_epoch);
     r->base_offset = r->last_offset = log->end;
-    r->error = write_batches(log, buf_slice(&b), log->end, now.ms);
+    r->error = write_batches(log, buf_slice(&b), now);
     buf_fini(&b);
 }
 
@@ -302,14 +329,13 @@ static enum err begin_with(struct plog *log, struct slice batches)
 void plog_append_as_follower(struct plog *log, struct slice batches, struct wall now,
                              struct plog_appended *r)
 {
-    (void)now;
     *r = (struct plog_appended){.base_offset = -1, .last_offset = -1, .append_time_ms = -1};
     if (log->failed || begin_with(log, batches)) {
         r->error = KERR_KAFKA_STORAGE_ERROR;
         return;
     }
     struct slice in = batches;
-    int64_t next = log->end, latest_ms = -1;
+    int64_t next = log->end;
     struct kbatch b;
     enum err e = ERR_OK;
     while (in.n && !(e = kbatch_next(&in, &b))) {
@@ -321,7 +347,6 @@ void plog_append_as_follower(struct plog *log, struct slice batches, struct wall
         r->base_offset = r->base_offset < 0 ? b.base_offset : r->base_offset;
         r->last_offset = kbatch_last_offset(&b);
         next = r->last_offset + 1;
-        latest_ms = b.max_timestamp > latest_ms ? b.max_timestamp : latest_ms;
     }
     if (e && e != ERR_CUT) {
         r->error = KERR_CORRUPT_MESSAGE;
@@ -329,6 +354,6 @@ void plog_append_as_follower(struct plog *log, struct slice batches, struct wall
     }
     batches.n -= in.n;
     if (batches.n) {
-        r->error = write_batches(log, batches, r->last_offset, latest_ms);
+        r->error = write_batches(log, batches, now);
     }
 }

@@ -2,6 +2,8 @@
 //
 // What removes records: truncation at the end, whole segments at either side.
 #include "broker/log/log.h"
+#include "broker/log/old_format.h"
+#include "broker/log/txnindex.h"
 
 static enum err remove_file(struct plog *log, int64_t offset, enum plog_kind kind)
 {
@@ -10,20 +12,17 @@ static enum err remove_file(struct plog *log, int64_t offset, enum plog_kind kin
     return plog_small_remove(log->env, log->path, name);
 }
 
-// First the .log file, durably: what is left without it is removed by the next start.
-static enum err remove_one(struct plog *log, size_t i)
+// First the .log file: what is left without it is removed by the next start. *gone: it is.
+static enum err remove_one(struct plog *log, struct plog_segment *s, bool sync, bool *gone)
 {
-    struct plog_segment s = log->segments[i];
-    enum err e = remove_file(log, s.base, PLOG_KIND_LOG);
-    e = e ? e : log->env->ops->sync_dir(log->env, log->path);
-    if (e) {
-        return e;
+    enum err e = remove_file(log, s->base, PLOG_KIND_LOG);
+    e = e || !sync ? e : log->env->ops->sync_dir(log->env, log->path);
+    *gone = !e;
+    if (*gone) {
+        plog_segment_fini(s);
     }
-    memmove(log->segments + i, log->segments + i + 1,
-            (--log->segments_n - i) * sizeof(*log->segments));
-    plog_segment_fini(&s);
     for (int kind = PLOG_KIND_INDEX; kind < PLOG_KINDS && !e; kind++) {
-        e = remove_file(log, s.base, (enum plog_kind)kind);
+        e = remove_file(log, s->base, (enum plog_kind)kind);
     }
     return e;
 }
@@ -31,11 +30,20 @@ static enum err remove_one(struct plog *log, size_t i)
 enum err plog_remove_segments(struct plog *log, size_t from, size_t to)
 {
     bool from_back = to == log->segments_n;
+    bool in_order = from == to || plog_segment_end(log, to - 1) > log->entry->fact[PLOG_FACT_START];
     // The names of newer segments first: the last one's is where the log goes on.
     enum err e = log->env->ops->sync_dir(log->env, log->path);
-    for (size_t n = to - from; n > 0 && !e; n--) {
-        e = remove_one(log, from_back ? from + n - 1 : from);
+    size_t n = 0;
+    for (bool gone; n < to - from && !e; n += gone) {
+        e = remove_one(log, &log->segments[from_back ? to - 1 - n : from + n], in_order, &gone);
     }
+    e = e || in_order ? e : log->env->ops->sync_dir(log->env, log->path);
+    if (!from_back) {
+        memmove(log->segments + from, log->segments + from + n,
+                (log->segments_n - from - n) * sizeof(*log->segments));
+    }
+    log->segments_n -= n;
+    plog_txnindex_forget_below(log, log->segments_n ? log->segments[0].base : INT64_MAX);
     log->cuts++;
     log->old_bytes = 0;
     for (size_t i = 0; i + 1 < log->segments_n; i++) {
@@ -58,6 +66,33 @@ static void clamp(struct plog *log, int64_t end)
     plog_sync_limit(log, end);
 }
 
+// Finds the first batch that reaches `offset`. An error of plog_walk_is_damage(): a damaged one
+// comes before it. *end is where the log ends without the batch that was found.
+static enum err find_cut(const struct plog_segment *s, int64_t offset, uint64_t *at, int64_t *end)
+{
+    struct plog_walk w;
+    struct kbatch b;
+    enum err e;
+    int64_t next = s->base;
+    plog_walk_init(&w, s->file, 0, s->size, false);
+    while (!(e = plog_walk_look(&w, false, &b)) && kbatch_last_offset(&b) < offset) {
+        if (!plog_batch_follows(&b, w.at, next, PLOG_OFFSET_MAX)) {
+            e = ERR_CORRUPT;
+            break;
+        }
+        next = kbatch_last_offset(&b) + 1;
+        plog_walk_skip(&w, &b);
+    }
+    if (!e && b.magic < KBATCH_MAGIC) {
+        e = plog_walk_look(&w, true, &b);
+    }
+    int64_t first = !e ? plog_first_offset(&b) : e == ERR_NOTFOUND ? offset : next;
+    *end = first > offset ? offset : first > next ? first : next;
+    *at = w.at;
+    plog_walk_fini(&w);
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
 // Cuts the last segment before the first batch that reaches `offset`, and makes it active again.
 static enum err cut_last(struct plog *log, int64_t offset)
 {
@@ -68,18 +103,13 @@ static enum err cut_last(struct plog *log, int64_t offset)
         return e;
     }
     uint64_t at;
-    struct kbatch b;
-    struct plog_walk w;
-    plog_walk_init(&w, s->file, 0, s->size, false);
-    while (!(e = plog_walk_look(&w, false, &b)) && kbatch_last_offset(&b) < offset) {
-        plog_walk_skip(&w, &b);
-    }
-    at = w.at;
-    plog_walk_fini(&w);
-    if (e && e != ERR_NOTFOUND) {
+    int64_t end;
+    e = find_cut(s, offset, &at, &end);
+    bool loses = plog_walk_is_damage(e) && end < offset;
+    e = e && !plog_walk_is_damage(e) ? e : plog_dir_lower(log->dir, log->entry, end);
+    if (e) {
         return e;
     }
-    int64_t end = !e && b.base_offset < offset ? b.base_offset : offset;
     // A log that ends below the start it had is taken for one that lost its end.
     e = log->entry->fact[PLOG_FACT_START] > end ? plog_dir_set_start(log->dir, log->entry, end)
                                                 : ERR_OK;
@@ -92,6 +122,9 @@ static enum err cut_last(struct plog *log, int64_t offset)
     s->size = at;
     log->cuts++;
     clamp(log, end);
+    if (loses) {
+        plog_note_damage(log, end, offset);
+    }
     plog_epochs_cut(&log->epochs, log->start, end);
     uint64_t good;
     int64_t next;
@@ -121,7 +154,8 @@ enum err plog_truncate(struct plog *log, int64_t offset)
     }
     e = plog_remove_segments(log, keep, log->segments_n);
     e = e ? e : cut_last(log, offset);
-    e = e ? e : plog_load_producers(log, plog_active(log)->base, (struct wall){0});
+    e = e ? e
+          : plog_load_producers(log, plog_active(log)->base, (struct wall){log->producers.now_ms});
     return e ? plog_fail(log, e, "a truncation") : ERR_OK;
 }
 
@@ -148,6 +182,7 @@ enum err plog_reset(struct plog *log, int64_t offset)
     plog_epochs_cut(&log->epochs, offset, offset);
     plog_producers_clear(&log->producers);
     log->unlisted.n = 0;
+    log->unsaved_bytes = 0;
     e = plog_trim_snapshots(log, -1);
     return e ? plog_fail(log, e, "a truncation") : ERR_OK;
 }

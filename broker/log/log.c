@@ -41,6 +41,20 @@ void plog_configure(struct plog *log, const struct plog_conf *conf)
     }
 }
 
+size_t plog_segment_of(const struct plog *log, int64_t offset)
+{
+    size_t low = 0, high = log->segments_n;
+    while (low + 1 < high) {
+        size_t middle = low + (high - low) / 2;
+        if (log->segments[middle].base <= offset) {
+            low = middle;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
 int64_t plog_first_base(const struct plog *log)
 {
     return log->segments_n ? log->segments[0].base : log->start; // none: a reset has failed
@@ -79,6 +93,15 @@ void plog_note_damage(struct plog *log, int64_t from, int64_t to)
         log->damaged_from = from;
     }
     log->damaged_to = to > log->damaged_to ? to : log->damaged_to;
+}
+
+void plog_report_damage(struct plog *log, size_t i)
+{
+    int64_t base = log->segments[i].base, end = plog_segment_end(log, i);
+    log_error(&log->env->log,
+              "%s: a batch in segment %" PRId64 " is cut or damaged; later records are served",
+              log->path, base);
+    plog_note_damage(log, base, end > base ? end : base + 1);
 }
 
 void plog_forget_damage(struct plog *log, int64_t end)
@@ -143,6 +166,7 @@ static void free_log(struct plog **lp)
     buf_fini(&log->gathered.bytes);
     mem_free(log->gathered.v);
     mem_free(log->unlisted.v);
+    mem_free(log->aborts.v);
     for (size_t i = 0; i < log->segments_n; i++) {
         plog_segment_fini(&log->segments[i]);
     }
@@ -179,6 +203,7 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
     struct plog *log = mem_zalloc(sizeof(*log));
     log->env = d->env;
     log->dir = d;
+    log->active_since = now;
     log->entry = plog_dir_entry(d, id->topic, id->partition, true);
     must(!log->entry->log);
     plog_configure(log, conf);
@@ -211,7 +236,7 @@ static enum err close_clean(struct plog *log)
     }
     log->closing = true;
     enum err e = plog_txnindex_write(log, plog_active(log)->base);
-    e = e ? e : plog_write_snapshot(log);
+    e = e ? e : plog_write_snapshot(log, log->end);
     e = e ? e : plog_segment_write_indexes(plog_active(log), log->env, log->path);
     e = e ? e : plog_flush(log);
     return e ? e : plog_forget_rolls(log);

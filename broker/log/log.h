@@ -29,7 +29,7 @@ struct plog_gathered {
     struct plog_gathered_batch *v;
     size_t n, cap;
     int64_t end; // the offset behind them
-    int64_t latest_ms;
+    struct wall now;
 };
 
 struct plog_aborted {
@@ -40,6 +40,13 @@ struct plog_aborted {
 
 struct plog_aborted_list {
     struct plog_aborted *v;
+    size_t n, cap;
+};
+
+// An offset in each segment that has an index of aborted transactions, ascending. No marker of that
+// index is behind it. Offsets stay true when compaction joins segments, which numbers would not.
+struct plog_abort_marks {
+    int64_t *v;
     size_t n, cap;
 };
 
@@ -61,7 +68,10 @@ struct plog {
     // Aborted transactions that the active segment's index lacks, because the disk is full. Readers
     // find them here, and nothing is appended or compacted until they are written.
     struct plog_aborted_list unlisted;
-    struct plog_sync *sync;             // under way
+    struct plog_abort_marks aborts;
+    uint64_t unsaved_bytes;   // of the batches behind the latest snapshot of the producers
+    struct wall active_since; // the active segment got its first batch, or the log was opened
+    struct plog_sync *sync;   // under way
     struct plog_compaction *compaction; // the same
     struct wall compact_from;           // not before, because the last one has failed
     uint64_t cuts;                      // counts what has changed or removed old segments
@@ -84,6 +94,8 @@ static inline int64_t plog_segment_end(const struct plog *log, size_t i)
     return i + 1 < log->segments_n ? log->segments[i + 1].base : log->end;
 }
 
+// The segment that an offset lies in, or in the gap behind it. 0 for an offset below all.
+size_t plog_segment_of(const struct plog *log, int64_t offset);
 int64_t plog_first_base(const struct plog *log);
 void plog_check(const struct plog *log); // the invariants
 
@@ -92,6 +104,8 @@ enum err plog_fail(struct plog *log, enum err e, const char *doing);
 
 // Records from offset `from` on and below `to` are missing: see plog_state.damaged.
 void plog_note_damage(struct plog *log, int64_t from, int64_t to);
+// Segment i has something that is no whole batch. Logs that, and notes it as damage.
+void plog_report_damage(struct plog *log, size_t i);
 // The log is about to end at `end`. What was missing from there on will be appended again.
 void plog_forget_damage(struct plog *log, int64_t end);
 
@@ -109,7 +123,9 @@ must_check enum err plog_rebuild(struct plog *log, struct plog_segment *s, int64
 // Aborted transactions are entered again into the indexes of segments from base `rebuilt` on.
 must_check enum err plog_load_producers(struct plog *log, int64_t rebuilt, struct wall now);
 
-must_check enum err plog_write_snapshot(struct plog *log); // of the producers, at log->end
+must_check enum err plog_write_snapshot(struct plog *log, int64_t offset); // of the producers
+// Whether a segment that begins now gets one. Snapshots must not outgrow the records between them.
+bool plog_snapshot_is_due(const struct plog *log);
 must_check enum err plog_trim_snapshots(struct plog *log, int64_t above); // removes those above
 
 // Adds a segment behind the others and makes it the active one.
@@ -118,7 +134,8 @@ must_check enum err plog_add_segment(struct plog *log, int64_t base);
 must_check enum err plog_roll(struct plog *log);
 
 // Removes the files of segments [from, to) durably and in such an order that a crash leaves no gap:
-// the first ones from the front, the last ones from the back.
+// the first ones from the front, the last ones from the back. Below the log start offset of the
+// checkpoint file a gap does no harm, and one sync serves for all.
 must_check enum err plog_remove_segments(struct plog *log, size_t from, size_t to);
 
 // What is being synced now does not make more durable than up to here.

@@ -125,9 +125,9 @@ struct plog_state {
     int64_t recovery_point;  // all below is synced
     int64_t open_txn;        // first offset of the oldest open transaction; -1: none
     int64_t bytes, segments; // of the .log files
-    // The start has found that records are missing from this offset on; -1: none are. Later records
-    // may be there, and are served. It equals `end` if the log has lost its last durable records.
-    // plog_truncate() at this offset or below clears it, and so does plog_reset().
+    // The start or a read has found that records are missing from this offset on; -1: none are.
+    // Later records may be there, and are served. It equals `end` if the log has lost its last
+    // durable records. plog_truncate() at this offset or below clears it, and so does plog_reset().
     int64_t damaged;
     int32_t leader_epoch; // the latest one known; -1: none
     bool failed;          // takes no more writes
@@ -188,8 +188,8 @@ int64_t plog_append_later(struct plog *log, struct plog_validator *v, uint8_t *b
 void plog_append_end(struct plog *log);
 
 // Batches as the leader of this partition sent them, whole ones, appended byte for byte. The first
-// must not begin below the end offset, unless the log is empty. A cut last batch is left out.
-// [cache]
+// must not begin below the end offset, unless the log is empty. A cut last batch is left out. After
+// KAFKA_STORAGE_ERROR the first of them may be stored. [cache]
 void plog_append_as_follower(struct plog *log, struct slice batches, struct wall now,
                              struct plog_appended *r);
 
@@ -232,15 +232,26 @@ struct plog_seek {
     bool indexed; // the index is still to be searched
     int64_t base, next_base, offset, limit;
     uint64_t size, from, limit_from; // of the .log file; where to begin to walk
+    uint64_t cuts;                   // of the log, when the search began
+    bool damaged;                    // the second step has met something that is no whole batch
 };
 
 int16_t plog_seek_begin(struct plog *log, int64_t offset, int64_t limit, struct plog_seek *s);
+// Between the steps, for a consumer that reads committed records only: plog_each_aborted() for what
+// the search can find with max_bytes. [cache]
+int16_t plog_seek_aborted(struct plog *log, struct plog_seek *s, size_t max_bytes,
+                          void (*each)(void *ctx, int64_t producer_id, int64_t first_offset),
+                          void *ctx);
 // Whether the second step, and reading max_bytes, wait for the disk. [memory]
 bool plog_seek_is_cold(const struct plog_seek *s, size_t max_bytes);
 // Ends the search and frees what *s holds. *next: if nothing is found, the offset from where a new
 // search has to go on; -1: none. Any thread. [disk, if it is cold]
 int16_t plog_seek_end(struct plog_seek *s, size_t max_bytes, bool first_whole, struct plog_range *r,
                       int64_t *next);
+// After a search that has ended with s->damaged. The first one to meet the damage gets
+// KAFKA_STORAGE_ERROR and sets plog_state.damaged, so that a whole replica can take over. Later
+// ones get the offset behind the damage in *next. [disk]
+int16_t plog_seek_pass_damage(struct plog *log, const struct plog_seek *s, int64_t *next);
 
 // Reads the range into p (r->n bytes). *got: what is read, whole batches only; less than asked if
 // the log was truncated meanwhile. Any thread. [disk, if the pages are cold]

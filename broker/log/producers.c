@@ -1,34 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/log/producers.h"
 
+#include <stdlib.h>
+
 #include "base/crc32c.h"
+#include "base/hash.h"
 #include "base/mem.h"
 
 enum {
     SNAPSHOT_VERSION = 1,
     SNAPSHOT_SUMMED_AT = 6, // behind version and checksum
     SNAPSHOT_HEADER = 10,
-    SNAPSHOT_ENTRY = 46
+    SNAPSHOT_ENTRY = 46,
+    KEPT_MIN_MS = 60 * 60 * 1000 // clients give up repeating a batch after some minutes
 };
 
 void plog_producers_fini(struct plog_producers *p)
 {
     mem_free(p->v);
     mem_free(p->slots);
+    mem_free(p->txns.v);
     *p = (struct plog_producers){0};
 }
 
 void plog_producers_clear(struct plog_producers *p)
 {
+    struct plog_producers empty = {.seed = p->seed, .now_ms = p->now_ms};
     plog_producers_fini(p);
+    *p = empty;
 }
 
 // ---- the table
 
 static size_t slot_of(const struct plog_producers *p, int64_t id)
 {
-    // Ids are given out in sequence, to all brokers; the multiplication spreads them.
-    size_t i = (size_t)(((uint64_t)id * 0x9e3779b97f4a7c15u) >> 32) & (p->slots_n - 1);
+    size_t i = (size_t)hash_bytes(p->seed, slice_of(&id, sizeof(id))) & (p->slots_n - 1);
     while (p->slots[i] && p->v[p->slots[i] - 1].id != id) {
         i = (i + 1) & (p->slots_n - 1);
     }
@@ -74,6 +80,94 @@ static struct plog_producer *get(struct plog_producers *p, int64_t id)
         p->slots[slot_of(p, id)] = (uint32_t)p->n;
     }
     return e;
+}
+
+// Since when it counts as idle.
+static int64_t idle_since(const struct plog_producer *e)
+{
+    int64_t ms = e->last_ms > 0 ? e->last_ms : 0;
+    return ms < e->noted_ms ? ms : e->noted_ms;
+}
+
+static void touch(struct plog_producers *p, struct plog_producer *e, int64_t last_ms)
+{
+    e->last_ms = last_ms;
+    e->noted_ms = p->now_ms;
+    if (p->n == 1 || idle_since(e) < p->oldest_ms) {
+        p->oldest_ms = idle_since(e);
+    }
+}
+
+// ---- open transactions
+
+// Offsets ascend, so the new one is the last, except in a damaged log.
+static void open_txn(struct plog_txn_starts *t, int64_t offset)
+{
+    mem_grow((void **)&t->v, &t->cap, t->n + 1, sizeof(*t->v));
+    size_t i = t->n++;
+    for (; i > t->first && t->v[i - 1].offset > offset; i--) {
+        t->v[i] = t->v[i - 1];
+    }
+    t->v[i] = (struct plog_txn_start){offset, false};
+    t->open_n++;
+}
+
+static void drop_ended(struct plog_txn_starts *t)
+{
+    size_t kept = 0;
+    for (size_t i = t->first; i < t->n; i++) {
+        if (!t->v[i].ended) {
+            t->v[kept++] = t->v[i];
+        }
+    }
+    t->n = kept;
+    t->first = 0;
+}
+
+static void close_txn(struct plog_txn_starts *t, int64_t offset)
+{
+    size_t low = t->first, high = t->n;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (t->v[middle].offset < offset) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    while (t->v[low].ended) { // a damaged log may have several with this offset
+        low++;
+    }
+    must(t->v[low].offset == offset);
+    t->v[low].ended = true;
+    t->open_n--;
+    while (t->first < t->n && t->v[t->first].ended) {
+        t->first++;
+    }
+    if (t->n > 2 * t->open_n) {
+        drop_ended(t);
+    }
+}
+
+static int by_offset(const void *a, const void *b)
+{
+    const struct plog_txn_start *x = a, *y = b;
+    return (x->offset > y->offset) - (x->offset < y->offset);
+}
+
+static void find_open_txns(struct plog_producers *p)
+{
+    struct plog_txn_starts *t = &p->txns;
+    for (size_t i = 0; i < p->n; i++) {
+        if (p->v[i].txn_start >= 0) {
+            mem_grow((void **)&t->v, &t->cap, t->n + 1, sizeof(*t->v));
+            t->v[t->n++] = (struct plog_txn_start){p->v[i].txn_start, false};
+        }
+    }
+    t->open_n = t->n;
+    if (t->n) {
+        qsort(t->v, t->n, sizeof(*t->v), by_offset);
+    }
 }
 
 // ---- sequences
@@ -160,10 +254,10 @@ void plog_producers_note(struct plog_producers *p, const struct kbatch *b)
     if (b->base_sequence >= 0) {
         keep_sent(e, &sent);
     }
-    e->last_ms = b->max_timestamp;
-    if ((b->attributes & KBATCH_TRANSACTIONAL) && e->txn_start < 0) {
+    touch(p, e, b->max_timestamp);
+    if ((b->attributes & KBATCH_TRANSACTIONAL) && e->txn_start < 0 && b->base_offset >= 0) {
         e->txn_start = b->base_offset;
-        p->open_n++;
+        open_txn(&p->txns, b->base_offset);
     }
 }
 
@@ -190,33 +284,44 @@ int64_t plog_producers_end_txn(struct plog_producers *p, const struct kbatch *b,
     int64_t start = e->txn_start;
     set_epoch(e, b->producer_epoch);
     e->coordinator_epoch = m->coordinator_epoch;
-    e->last_ms = b->max_timestamp;
+    touch(p, e, b->max_timestamp);
     e->txn_start = -1;
-    p->open_n -= start >= 0;
+    if (start >= 0) {
+        close_txn(&p->txns, start);
+    }
     return start;
 }
 
 int64_t plog_producers_open_txn(const struct plog_producers *p)
 {
-    int64_t first = -1;
-    for (size_t i = 0; i < p->n && p->open_n; i++) {
-        int64_t start = p->v[i].txn_start;
-        first = start >= 0 && (first < 0 || start < first) ? start : first;
-    }
-    return first;
+    return p->txns.open_n ? p->txns.v[p->txns.first].offset : -1;
 }
 
-void plog_producers_expire(struct plog_producers *p, int64_t now_ms, int64_t idle_ms)
+void plog_producers_expire(struct plog_producers *p, int64_t idle_ms)
 {
+    if (p->now_ms - p->oldest_ms < idle_ms) {
+        return;
+    }
+    int64_t least_ms = idle_ms < KEPT_MIN_MS ? idle_ms : KEPT_MIN_MS;
     size_t kept = 0;
+    p->oldest_ms = p->now_ms;
     for (size_t i = 0; i < p->n; i++) {
-        if (p->v[i].txn_start >= 0 || now_ms - p->v[i].last_ms < idle_ms) {
-            p->v[kept++] = p->v[i];
+        const struct plog_producer *e = &p->v[i];
+        int64_t since = idle_since(e);
+        if (e->txn_start >= 0 || p->now_ms - since < idle_ms ||
+            p->now_ms - e->noted_ms < least_ms) {
+            p->oldest_ms = since < p->oldest_ms ? since : p->oldest_ms;
+            p->v[kept++] = *e;
         }
     }
-    if (kept != p->n) {
-        p->n = kept;
-        fill_slots(p);
+    if (kept == p->n) {
+        return;
+    }
+    p->n = kept;
+    fill_slots(p);
+    if (p->cap / 4 > kept) {
+        p->cap = kept + 1;
+        p->v = mem_realloc(p->v, p->cap * sizeof(*p->v));
     }
 }
 
@@ -270,11 +375,10 @@ static void decode_entry(struct plog_producers *p, struct kin *in)
     struct plog_sent last = {.last_sequence = kin_i32(in)};
     last.last_offset = kin_i64(in);
     last.offset_delta = kin_i32(in);
-    e->last_ms = last.timestamp_ms = kin_i64(in);
+    last.timestamp_ms = kin_i64(in);
+    touch(p, e, last.timestamp_ms);
     e->coordinator_epoch = kin_i32(in);
-    p->open_n -= e->txn_start >= 0;
     e->txn_start = kin_i64(in);
-    p->open_n += e->txn_start >= 0;
     last.first_sequence =
         (int32_t)((uint32_t)last.last_sequence - (uint32_t)last.offset_delta) & INT32_MAX;
     if (last.last_offset >= 0) {
@@ -282,12 +386,33 @@ static void decode_entry(struct plog_producers *p, struct kin *in)
     }
 }
 
+uint64_t plog_producers_encoded_max(const struct plog_producers *p)
+{
+    return SNAPSHOT_HEADER + (uint64_t)p->n * PLOG_BATCHES_KEPT * SNAPSHOT_ENTRY;
+}
+
+bool plog_producers_may_decode(struct slice head, uint64_t size)
+{
+    return head.n >= SNAPSHOT_HEADER && be16_get(head.p) == SNAPSHOT_VERSION &&
+           size ==
+               SNAPSHOT_HEADER + (uint64_t)be32_get(head.p + SNAPSHOT_SUMMED_AT) * SNAPSHOT_ENTRY;
+}
+
+bool plog_producers_are_below(const struct plog_producers *p, int64_t offset)
+{
+    for (size_t i = 0; i < p->n; i++) {
+        const struct plog_producer *e = &p->v[i];
+        if (e->txn_start >= offset || (e->sent_n && e->sent[e->sent_n - 1].last_offset >= offset)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 enum err plog_producers_decode(struct plog_producers *p, struct slice s)
 {
-    if (s.n < SNAPSHOT_HEADER || be16_get(s.p) != SNAPSHOT_VERSION ||
-        be32_get(s.p + 2) != crc32c(0, slice_skip(s, SNAPSHOT_SUMMED_AT)) ||
-        (s.n - SNAPSHOT_HEADER) / SNAPSHOT_ENTRY != be32_get(s.p + SNAPSHOT_SUMMED_AT) ||
-        (s.n - SNAPSHOT_HEADER) % SNAPSHOT_ENTRY != 0) {
+    if (!plog_producers_may_decode(s, s.n) ||
+        be32_get(s.p + 2) != crc32c(0, slice_skip(s, SNAPSHOT_SUMMED_AT))) {
         return ERR_CORRUPT;
     }
     plog_producers_clear(p);
@@ -295,5 +420,6 @@ enum err plog_producers_decode(struct plog_producers *p, struct slice s)
     while (kin_left(&in)) {
         decode_entry(p, &in);
     }
+    find_open_txns(p);
     return ERR_OK;
 }

@@ -20,6 +20,7 @@ struct plog_sent {
 struct plog_producer {
     int64_t id;
     int64_t last_ms;   // greatest timestamp of its last batch, or its last marker's
+    int64_t noted_ms;  // the broker's time when the log learnt of that
     int64_t txn_start; // first offset of its open transaction; -1: none
     int32_t coordinator_epoch;
     int16_t epoch;
@@ -27,12 +28,29 @@ struct plog_producer {
     struct plog_sent sent[PLOG_BATCHES_KEPT]; // oldest first
 };
 
+struct plog_txn_start {
+    int64_t offset;
+    bool ended;
+};
+
+// The transactions in the order of their first offsets. Ended ones are removed in bulk.
+struct plog_txn_starts {
+    struct plog_txn_start *v;
+    size_t n, cap;
+    size_t first;  // the oldest open one, or n
+    size_t open_n; // that have not ended
+};
+
 struct plog_producers {
     struct plog_producer *v;
     size_t n, cap;
     uint32_t *slots; // hash table of indexes + 1 into v
     size_t slots_n;  // a power of two
-    size_t open_n;   // open transactions
+    struct plog_txn_starts txns;
+    int64_t oldest_ms; // no producer has been idle since before this
+    // The owner sets these two, and plog_producers_clear() keeps them.
+    uint64_t seed;  // of the hash table, because clients choose their ids; set while it is empty
+    int64_t now_ms; // the broker's time
 };
 
 void plog_producers_fini(struct plog_producers *p);
@@ -61,10 +79,15 @@ int64_t plog_producers_end_txn(struct plog_producers *p, const struct kbatch *b,
                                const struct plog_marker *m);
 
 int64_t plog_producers_open_txn(const struct plog_producers *p); // the oldest's start; -1: none
-// Forgets those that have been idle for so long.
-void plog_producers_expire(struct plog_producers *p, int64_t now_ms, int64_t idle_ms);
+// Forgets those that have been idle for so long. As in Kafka, that counts from the timestamp of the
+// last batch. But a client's clock cannot make it count from the future, or end it within an hour.
+void plog_producers_expire(struct plog_producers *p, int64_t idle_ms);
 
 // The content of a .snapshot file.
 void plog_producers_encode(const struct plog_producers *p, struct buf *b);
+uint64_t plog_producers_encoded_max(const struct plog_producers *p); // bytes
+// Whether a file of this size can begin with these bytes, of which 10 are enough.
+bool plog_producers_may_decode(struct slice head, uint64_t size);
+bool plog_producers_are_below(const struct plog_producers *p, int64_t offset); // all their records
 // ERR_CORRUPT: the file is damaged; nothing is taken from it.
 must_check enum err plog_producers_decode(struct plog_producers *p, struct slice s);

@@ -3,24 +3,11 @@
 // From offsets and timestamps to places in files. A lookup reads an index entry or a few and walks
 // the headers of a few batches; the records themselves are read by whoever has the range.
 #include "base/mem.h"
-#include "broker/log/codec.h"
+#include "broker/limits.h"
 #include "broker/log/log.h"
+#include "broker/log/old_format.h"
+#include "broker/log/scan.h"
 #include "broker/log/txnindex.h"
-
-// The segment that offset lies in, or the gap before the next one.
-static size_t segment_of(const struct plog *log, int64_t offset)
-{
-    size_t low = 0, high = log->segments_n;
-    while (low + 1 < high) {
-        size_t middle = low + (high - low) / 2;
-        if (log->segments[middle].base <= offset) {
-            low = middle;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
-}
 
 static int16_t failed(const struct plog *log, enum err e, int64_t offset)
 {
@@ -62,12 +49,47 @@ static enum err begin(struct plog *log, size_t i, struct plog_seek *s)
 int16_t plog_seek_begin(struct plog *log, int64_t offset, int64_t limit, struct plog_seek *s)
 {
     limit = limit < log->end ? limit : log->end;
-    *s = (struct plog_seek){.offset = offset, .limit = limit, .next_base = -1};
+    *s = (struct plog_seek){.offset = offset, .limit = limit, .next_base = -1, .cuts = log->cuts};
     if (offset < log->start || offset > log->end) {
         return KERR_OFFSET_OUT_OF_RANGE;
     }
-    enum err e = offset < limit ? begin(log, segment_of(log, offset), s) : ERR_OK;
+    enum err e = offset < limit ? begin(log, plog_segment_of(log, offset), s) : ERR_OK;
     return e ? failed(log, e, offset) : KERR_NONE;
+}
+
+// Lowers the limit to an index entry that lies beyond what max_bytes can reach. The aborted
+// transactions are then those of one response, not of a whole segment.
+static enum err narrow(struct plog_seek *s, size_t max_bytes)
+{
+    uint64_t at;
+    int64_t offset = -1;
+    enum err e = plog_index_find(&s->index, s->base, s->offset, &at);
+    e = e ? e : plog_index_find_behind(&s->index, s->base, at, &offset, &at);
+    if (!e && offset >= 0) {
+        e = plog_index_find_behind(&s->index, s->base, at + max_bytes, &offset, &at);
+    }
+    if (!e && offset >= s->offset && offset < s->limit - 1 && at < s->size) {
+        s->limit = offset + 1;
+        s->limit_from = at;
+    }
+    return e;
+}
+
+int16_t plog_seek_aborted(struct plog *log, struct plog_seek *s, size_t max_bytes,
+                          void (*each)(void *ctx, int64_t producer_id, int64_t first_offset),
+                          void *ctx)
+{
+    if (!s->file || !plog_aborts_reach(log, s->offset)) {
+        return KERR_NONE;
+    }
+    enum err e = narrow(s, max_bytes);
+    int64_t end = s->next_base >= 0 ? s->next_base : log->end;
+    e = e ? e : plog_each_aborted(log, s->offset, s->limit < end ? s->limit : end, each, ctx);
+    if (e) {
+        plog_index_close(&s->index);
+        plog_file_drop(&s->file);
+    }
+    return e ? failed(log, e, s->offset) : KERR_NONE;
 }
 
 // Bytes behind this distance from the end of a file were written a moment ago, and are in the page
@@ -101,12 +123,19 @@ static enum err search(struct plog_seek *s, size_t max_bytes, bool first_whole,
         *next = s->next_base;
         return ERR_OK;
     }
+    if (plog_walk_is_damage(e)) {
+        s->damaged = true;
+        *next = s->offset;
+        return ERR_OK;
+    }
     if (e || b.base_offset >= s->limit) {
         return e;
     }
     if (s->limit < INT64_MAX) {
         e = plog_segment_walk(s->file, s->size, s->limit_from, s->limit, &end, &beyond);
-        if (e && e != ERR_NOTFOUND) {
+        if (plog_walk_is_damage(e)) { // somewhere between this batch and the limit
+            end = kbatch_last_offset(&b) < s->limit ? at + b.bytes.n : at;
+        } else if (e && e != ERR_NOTFOUND) {
             return e;
         }
     }
@@ -137,6 +166,50 @@ int16_t plog_seek_end(struct plog_seek *s, size_t max_bytes, bool first_whole, s
     return e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
+// The offset of the first index entry behind `offset` that points to a whole batch; else the end of
+// the segment.
+static enum err find_whole(struct plog *log, size_t i, int64_t offset, int64_t *next)
+{
+    const struct plog_segment *g = &log->segments[i];
+    struct plog_file *f = NULL;
+    struct plog_index x = {0};
+    uint64_t at = 0;
+    enum err e = plog_segment_file(g, log->env, log->path, &f);
+    e = e ? e : plog_segment_index(g, log->env, log->path, PLOG_KIND_INDEX, &x);
+    e = e ? e : plog_index_find(&x, g->base, offset, &at);
+    struct plog_walk w;
+    plog_walk_init(&w, f, at, g->size, true);
+    *next = plog_segment_end(log, i);
+    int64_t entry;
+    while (!e && !(e = plog_index_find_behind(&x, g->base, w.at, &entry, &w.at)) && entry >= 0) {
+        struct kbatch b;
+        if (!plog_walk_look(&w, false, &b) && kbatch_last_offset(&b) == entry && entry > offset &&
+            entry < *next) {
+            *next = entry;
+            break;
+        }
+    }
+    plog_walk_fini(&w);
+    plog_index_close(&x);
+    plog_file_drop(&f);
+    return e;
+}
+
+int16_t plog_seek_pass_damage(struct plog *log, const struct plog_seek *s, int64_t *next)
+{
+    *next = s->offset;
+    if (s->cuts != log->cuts) {
+        return KERR_NONE; // the file may have been truncated during the search
+    }
+    size_t i = plog_segment_of(log, s->offset);
+    if (s->base < log->damaged_from || s->offset >= log->damaged_to) {
+        plog_report_damage(log, i);
+        return KERR_KAFKA_STORAGE_ERROR;
+    }
+    enum err e = find_whole(log, i, s->offset, next);
+    return e ? failed(log, e, s->offset) : KERR_NONE;
+}
+
 int16_t plog_find(struct plog *log, int64_t offset, int64_t limit, size_t max_bytes,
                   bool first_whole, struct plog_range *r)
 {
@@ -147,6 +220,7 @@ int16_t plog_find(struct plog *log, int64_t offset, int64_t limit, size_t max_by
         struct plog_seek s;
         error = plog_seek_begin(log, next, limit, &s);
         error = error ? error : plog_seek_end(&s, max_bytes, first_whole, r, &next);
+        error = error || !s.damaged ? error : plog_seek_pass_damage(log, &s, &next);
     } while (next >= 0 && !error);
     return error;
 }
@@ -183,65 +257,48 @@ bool plog_range_try_free(struct plog_range *r)
     return !r->file || plog_file_try_drop(&r->file);
 }
 
-// Kafka: LocalLog.collectAbortedTransactions.
-enum err plog_each_aborted(struct plog *log, int64_t from, int64_t to,
-                           void (*each)(void *ctx, int64_t producer_id, int64_t first_offset),
-                           void *ctx)
+// ---- timestamps
+
+static enum err scan_for(const struct kbatch *b, int64_t ms, int64_t from, struct plog_spot *spot)
 {
-    struct plog_aborted_list l = {0};
-    enum err e = ERR_OK;
-    bool all = false; // those behind begin at `to` or later
-    for (size_t i = segment_of(log, from); i < log->segments_n && !e && !all; i++) {
-        l.n = 0;
-        e = plog_txnindex_load(log->env, log->path, log->segments[i].base, &l);
-        for (size_t j = 0; i + 1 == log->segments_n && j < log->unlisted.n; j++) {
-            plog_aborted_add(&l, log->unlisted.v[j]);
-        }
-        for (size_t j = 0; j < l.n && !all; j++) {
-            const struct plog_aborted *a = &l.v[j];
-            if (a->last >= from && a->first < to) {
-                each(ctx, a->producer_id, a->first);
-            }
-            all = a->stable >= to;
-        }
+    struct plog_scan scan = {0};
+    struct plog_scanned r;
+    bool found = false;
+    plog_scan_begin(&scan, b, KLIMIT_REQUEST_PLAIN_BYTES);
+    for (int32_t i = 0; i < b->count && !found && plog_scan_next(&scan, &r); i++) {
+        struct krecord record = {.timestamp_delta = r.timestamp_delta,
+                                 .offset_delta = r.offset_delta};
+        spot->offset = krecord_offset(b, &record);
+        spot->timestamp_ms =
+            b->attributes & KBATCH_APPEND_TIME ? b->max_timestamp : krecord_time(b, &record);
+        found = spot->timestamp_ms >= ms && spot->offset >= from;
     }
-    mem_free(l.v);
-    if (e) {
-        (void)failed(log, e, from);
-    }
+    enum err e = found ? ERR_OK : scan.in.err ? scan.in.err : ERR_NOTFOUND;
+    plog_scan_fini(&scan);
     return e;
 }
-
-// ---- timestamps
 
 // The first record of the batch, from offset `from` on, that is not older than ms; false: there is
 // none, for the batch's greatest timestamp may belong to a record that is deleted.
 static bool find_record(const struct kbatch *b, int64_t ms, int64_t from, struct plog_spot *spot)
 {
-    *spot = (struct plog_spot){b->base_offset > from ? b->base_offset : from, b->max_timestamp,
-                               b->leader_epoch};
-    struct buf memory = {0};
-    struct slice records;
-    if (b->magic != KBATCH_MAGIC || (b->attributes & KBATCH_APPEND_TIME) ||
-        plog_records_of(b, &memory, &records)) {
-        buf_fini(&memory);
-        return true; // the batch as a whole is all that is known
+    struct buf upgraded = {0};
+    struct kbatch readable = *b;
+    enum err e = ERR_OK;
+    if (b->magic < KBATCH_MAGIC) {
+        e = plog_upgrade(b, &upgraded);
+        e = e ? e : kbatch_peek(buf_slice(&upgraded), &readable);
     }
-    struct kin in = kin_of(records);
-    bool found = false;
-    for (int32_t i = 0; i < b->count && !found && !in.err; i++) {
-        struct krecord r;
-        krecord_next(&in, &r);
-        int64_t offset = krecord_offset(b, &r);
-        found = !in.err && krecord_time(b, &r) >= ms && offset >= from;
-        if (found) {
-            spot->offset = offset;
-            spot->timestamp_ms = krecord_time(b, &r);
-        }
+    e = e ? e : scan_for(&readable, ms, from, spot);
+    buf_fini(&upgraded);
+    spot->leader_epoch = b->leader_epoch;
+    if (e == ERR_NOTFOUND) {
+        *spot = (struct plog_spot){-1, -1, -1};
+    } else if (e) { // the batch as a whole is all that is known
+        spot->offset = b->base_offset > from ? b->base_offset : from;
+        spot->timestamp_ms = b->max_timestamp;
     }
-    buf_fini(&memory);
-    *spot = found ? *spot : (struct plog_spot){-1, -1, -1};
-    return found;
+    return e != ERR_NOTFOUND;
 }
 
 static enum err find_in_segment(struct plog *log, struct plog_segment *s, int64_t ms,
@@ -252,7 +309,7 @@ static enum err find_in_segment(struct plog *log, struct plog_segment *s, int64_
     if (e) {
         return e;
     }
-    uint64_t at;
+    uint64_t at = 0;
     e = plog_segment_find_time(s, f, log->path, ms, &at);
     struct plog_walk w;
     struct kbatch b;
@@ -268,7 +325,7 @@ static enum err find_in_segment(struct plog *log, struct plog_segment *s, int64_
     }
     plog_walk_fini(&w);
     plog_file_drop(&f);
-    return e;
+    return plog_walk_is_damage(e) ? ERR_NOTFOUND : e;
 }
 
 // ms < 0: the greatest timestamp there is.

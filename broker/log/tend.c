@@ -4,6 +4,9 @@
 // Kafka: UnifiedLog.deleteOldSegments.
 #include "broker/log/log.h"
 
+// From so many segments on it is faster to write the checkpoint file than to sync for each.
+enum { MANY_SEGMENTS = 4 };
+
 // How many segments are too old, too much, or below the log's start.
 static enum err count_old(struct plog *log, struct wall now, size_t *n)
 {
@@ -17,11 +20,12 @@ static enum err count_old(struct plog *log, struct wall now, size_t *n)
         }
         bool old = *n + 1 < log->segments_n && end <= log->start;
         if (!old && c->cleanup_delete && c->retention_ms >= 0) {
-            enum err e = plog_segment_latest(s, log->env, log->path);
+            int64_t ms;
+            enum err e = plog_segment_time(s, log->env, log->path, &ms);
             if (e) {
                 return e;
             }
-            old = s->latest.ms >= 0 && now.ms - s->latest.ms > c->retention_ms;
+            old = now.ms - ms > c->retention_ms;
         }
         if (!old && c->cleanup_delete && c->retention_bytes >= 0) {
             old = spare >= (int64_t)s->size;
@@ -39,7 +43,11 @@ enum err plog_tend(struct plog *log, struct wall now)
     if (log->failed) {
         return ERR_IO;
     }
-    plog_producers_expire(&log->producers, now.ms, log->conf.producer_expiration_ms);
+    log->producers.now_ms = now.ms;
+    plog_producers_expire(&log->producers, log->conf.producer_expiration_ms);
+    if (log->compaction) {
+        return ERR_OK; // it would have to begin again
+    }
     size_t n;
     enum err e = count_old(log, now, &n);
     if (e || n == 0) {
@@ -52,10 +60,16 @@ enum err plog_tend(struct plog *log, struct wall now)
             n--;
         }
     }
-    e = e ? e : plog_remove_segments(log, 0, n);
-    if (log->start < plog_first_base(log)) {
-        log->start = plog_first_base(log);
-        plog_epochs_cut(&log->epochs, log->start, log->end);
+    if (e) {
+        return e;
     }
+    // On a full disk the checkpoint cannot be written, and the segments go one by one.
+    int64_t start = log->segments[n].base > log->start ? log->segments[n].base : log->start;
+    if (n >= MANY_SEGMENTS && plog_dir_set_start(log->dir, log->entry, start) == ERR_OK) {
+        log->start = start;
+    }
+    e = plog_remove_segments(log, 0, n);
+    log->start = log->start < plog_first_base(log) ? plog_first_base(log) : log->start;
+    plog_epochs_cut(&log->epochs, log->start, log->end);
     return e;
 }

@@ -56,10 +56,11 @@ enum err plog_walk_look(struct plog_walk *w, bool whole, struct kbatch *b)
     if (b->bytes.n > w->end - w->at) {
         return ERR_CUT;
     }
-    if (!whole) {
-        return ERR_OK;
+    if (whole) {
+        e = fill(w, b->bytes.n);
+        struct slice bytes = held(w);
+        e = e ? e : kbatch_next(&bytes, b);
     }
-    e = fill(w, b->bytes.n);
-    struct slice bytes = held(w);
-    return e ? e : kbatch_next(&bytes, b);
+    kbatch_guess_time(b);
+    return e;
 }

@@ -2,6 +2,7 @@
 //
 // Questions that the logs answer: ListOffsets, OffsetForLeaderEpoch, DescribeProducers,
 // DeleteRecords.
+#include "base/hash.h"
 #include "base/mem.h"
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
@@ -10,7 +11,9 @@
 struct question {
     struct ktask task;
     const void *answer;
-    void **to; // of each work
+    void **to;                       // of each work
+    const struct kpartition **named; // a hash table for is_repeated()
+    size_t named_n;
 };
 
 static struct question *ask(struct krequest *r, enum ktask_op op, size_t parts,
@@ -21,7 +24,24 @@ static struct question *ask(struct krequest *r, enum ktask_op op, size_t parts,
     q->task.work = arena_alloc(&r->mem, (parts + 1) * sizeof(*q->task.work));
     q->to = arena_alloc(&r->mem, (parts + 1) * sizeof(void *));
     q->answer = answer;
+    q->named_n = 2 * parts + 1;
     return q;
+}
+
+// Whether this was called for the partition before. It keeps a small request from asking for the
+// same expensive search many times.
+static bool is_repeated(struct question *q, const struct kpartition *p)
+{
+    if (!q->named) {
+        q->named = arena_zalloc(&q->task.request->mem, q->named_n * sizeof(*q->named));
+    }
+    size_t i = hash_bytes(0, slice_of(&p, sizeof(p))) % q->named_n;
+    while (q->named[i] && q->named[i] != p) {
+        i = (i + 1) % q->named_n;
+    }
+    bool repeated = q->named[i] != NULL;
+    q->named[i] = p;
+    return repeated;
 }
 
 static void add(struct question *q, struct kwork work, void *to)
@@ -124,6 +144,8 @@ void kserve_list_offsets(struct kbroker *b, struct krequest *r)
             int64_t time = wanted_time(r, p->timestamp, &to->partitions[k].error_code);
             if (at && m->replica_id < 0 && time == PLOG_LATEST) {
                 to->partitions[k].error_code = check_latest(r, &at->core);
+            } else if (at && (time >= 0 || time == PLOG_MAX_TIMESTAMP) && is_repeated(q, at)) {
+                to->partitions[k].error_code = KERR_INVALID_REQUEST;
             }
             if (at && !to->partitions[k].error_code && time != LATEST_TIERED) {
                 int64_t limit =
@@ -242,11 +264,13 @@ void kserve_describe_producers(struct kbroker *b, struct krequest *r)
         for (int32_t k = 0; k < to->partitions_n; k++) {
             struct describe_producers_response_partition *p = &to->partitions[k];
             p->partition_index = from->partition_indexes[k];
-            struct kpartition *at =
-                kpartition_find(b, from->name, p->partition_index, -1, &p->error_code);
-            if (at) {
+            const struct ktopic *t = ktopics_get(&b->topics, from->name);
+            struct kpartition *at = kpartition_find_open(t, p->partition_index, &p->error_code);
+            if (at && is_repeated(q, at)) {
+                p->error_code = KERR_INVALID_REQUEST;
+            } else if (at) {
                 add(q, (struct kwork){.partition = at}, p);
-            } else if (!ktopics_get(&b->topics, from->name)) {
+            } else if (!t) {
                 p->error_message = SLICE_LIT("there is no such topic");
             }
         }

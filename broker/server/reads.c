@@ -131,20 +131,19 @@ static void add_aborted(void *ctx, int64_t producer_id, int64_t first_offset)
     w->read.aborted[w->read.aborted_n++] = (struct kaborted){producer_id, first_offset};
 }
 
-// Of the transactions that may have records in what the search finds, which ends with the segment.
-static void find_aborted(struct kwork *w, int64_t from)
+static int16_t begin_search(const struct ktask *t, struct kwork *w)
 {
-    const struct plog_seek *s = &w->read.seek;
-    bool ends = s->next_base >= 0 && s->next_base < w->read.limit;
-    w->read.aborted_n = 0;
-    if (s->file && plog_each_aborted(w->partition->log, from, ends ? s->next_base : w->read.limit,
-                                     add_aborted, w)) {
-        struct plog_range r;
-        int64_t next;
-        (void)plog_seek_end(&w->read.seek, 0, false, &r, &next); // frees what it holds
-        plog_range_free(&r);
-        w->error = KERR_KAFKA_STORAGE_ERROR;
+    struct plog *log = w->partition->log;
+    struct plog_seek *s = &w->read.seek;
+    if (!log) {
+        return KERR_KAFKA_STORAGE_ERROR;
     }
+    int16_t error = s->damaged ? plog_seek_pass_damage(log, s, &w->read.next) : KERR_NONE;
+    int64_t from = w->read.next > w->read.offset ? w->read.next : w->read.offset;
+    error = error ? error : plog_seek_begin(log, from, w->read.limit, s);
+    w->read.aborted_n = 0;
+    size_t max = w->read.max < t->room ? w->read.max : t->room;
+    return error || !t->committed ? error : plog_seek_aborted(log, s, max, add_aborted, w);
 }
 
 void kreads_begin(struct ktask *t)
@@ -155,13 +154,7 @@ void kreads_begin(struct ktask *t)
             if (!is_pending(w)) {
                 continue;
             }
-            int64_t from = w->read.next > w->read.offset ? w->read.next : w->read.offset;
-            w->error = w->partition->log
-                           ? plog_seek_begin(w->partition->log, from, w->read.limit, &w->read.seek)
-                           : KERR_KAFKA_STORAGE_ERROR;
-            if (t->committed && !w->error) {
-                find_aborted(w, from);
-            }
+            w->error = begin_search(t, w);
             t->cold |= !w->error && (t->converts || plog_seek_is_cold(&w->read.seek, w->read.max));
         }
         if (!t->cold) {

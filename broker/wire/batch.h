@@ -57,6 +57,16 @@ static inline bool kbatch_is_empty(const struct kbatch *b)
     return b->magic == KBATCH_MAGIC && b->count == 0;
 }
 
+// For a stored batch whose header lacks the greatest timestamp, as sarama sent them and earlier
+// releases of this broker stored them: the timestamp of the first record stands in.
+static inline void kbatch_guess_time(struct kbatch *b)
+{
+    if (b->max_timestamp < 0 && b->base_timestamp >= 0 && b->count > 0 &&
+        !(b->attributes & KBATCH_DELETE_HORIZON)) {
+        b->max_timestamp = b->base_timestamp;
+    }
+}
+
 static inline int64_t kbatch_last_offset(const struct kbatch *b)
 {
     return (int64_t)((uint64_t)b->base_offset + (uint64_t)b->last_delta); // whatever is in a file
