@@ -84,6 +84,20 @@ void kmetrics_on_fetched(struct kbroker *b, struct ktopic *t, size_t bytes)
 
 // ---- HTTP
 
+// NULL: it is ready.
+static const char *why_not_ready(const struct kbroker *b)
+{
+    if (!b->ready) {
+        return "the cluster has not accepted this broker yet";
+    }
+    for (size_t i = 0; i < b->store.dirs_n; i++) {
+        if (!b->store.dirs_failed[i] && !b->store.dirs_full[i]) {
+            return NULL;
+        }
+    }
+    return b->space.full_n ? "the disk is full" : "the disk has failed";
+}
+
 static void answer(struct kbroker *b, const struct http_request *r)
 {
     struct buf body = {0};
@@ -94,9 +108,9 @@ static void answer(struct kbroker *b, const struct http_request *r)
         return;
     }
     if (health) {
-        bool fine = b->ready || slice_eq_str(r->path, "/livez");
-        a.status = fine ? 200 : 500;
-        buf_fmt(&body, "%s\n", fine ? "ok" : "the cluster has not accepted this broker yet");
+        const char *why = slice_eq_str(r->path, "/livez") ? NULL : why_not_ready(b);
+        a.status = why ? 500 : 200;
+        buf_fmt(&body, "%s\n", why ? why : "ok");
     } else if (slice_eq_str(r->path, "/metrics")) {
         kmetrics_write_page(b, &body);
     } else {

@@ -90,6 +90,31 @@ static void put_replicas(const struct kbroker *b, struct page *p)
                b->controller == b->self.id ? (double)offline : 0);
 }
 
+static void put_health(const struct kbroker *b, struct page *p)
+{
+    int64_t failed = 0, damaged = 0, incomplete = 0;
+    for (size_t i = 0; i < b->store.dirs_n; i++) {
+        failed += b->store.dirs_failed[i];
+    }
+    for (size_t i = 0; i < p->topics_n; i++) {
+        for (int32_t n = 0; n < p->topics[i]->partitions_n; n++) {
+            damaged += p->topics[i]->partitions[n]->condition.is_damaged;
+            incomplete += p->topics[i]->partitions[n]->condition.is_incomplete;
+        }
+    }
+    prom_counter(&p->prom, "kafka_server_replicamanager_isrshrinks_total", NULL,
+                 (double)b->isr.shrinks);
+    prom_counter(&p->prom, "kafka_server_replicamanager_isrexpands_total", NULL,
+                 (double)b->isr.expansions);
+    prom_gauge(&p->prom, "kafka_log_logmanager_offlinelogdirectorycount", NULL, (double)failed);
+    prom_gauge(&p->prom, "reeve_broker_full_log_directories", "directories without space",
+               (double)b->space.full_n);
+    prom_gauge(&p->prom, "reeve_broker_damaged_replicas", "logs with records that cannot be read",
+               (double)damaged);
+    prom_gauge(&p->prom, "reeve_broker_incomplete_replicas",
+               "logs that may have lost records, and wait for a leader", (double)incomplete);
+}
+
 static void put_session(const struct kmetrics *m, struct page *p)
 {
     prom_gauge(&p->prom, "reeve_broker_coordination_connected",
@@ -173,6 +198,7 @@ void kmetrics_write_page(const struct kbroker *b, struct buf *to)
                      .topics = ktopics_sorted(&b->topics, &mem),
                      .topics_n = b->topics.table.n};
     put_replicas(b, &p);
+    put_health(b, &p);
     put_traffic(b, &p);
     put_requests(b, &p);
     put_errors(&b->metrics, &p);

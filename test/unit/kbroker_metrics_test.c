@@ -103,9 +103,28 @@ static void test_what_alarms_are_set_on(void **state)
     krig_free(&r);
 }
 
+static void test_a_full_disk(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("metrics.listener=http://127.0.0.1:7071\n");
+    uint32_t client = krig_connect(r), prometheus = krig_connect_to(r, PORT);
+    krig_topic(r, "t", 1);
+    crashdisk_set_capacity(r->f->disk, crashdisk_used(r->f->disk));
+    assert_int_equal(krig_produce(r, client, "t", "v")->error_code, KERR_KAFKA_STORAGE_ERROR);
+    assert_has(get(r, prometheus, "/metrics"), "\nreeve_broker_full_log_directories 1.0\n");
+    assert_has(get(r, prometheus, "/readyz"), "HTTP/1.1 500 ");
+    assert_has(get(r, prometheus, "/readyz"), "\r\n\r\nthe disk is full\n");
+    assert_has(get(r, prometheus, "/livez"), "HTTP/1.1 200 ");
+    crashdisk_set_capacity(r->f->disk, UINT64_MAX);
+    krig_pass_ms(r, 1000);
+    assert_has(get(r, prometheus, "/readyz"), "HTTP/1.1 200 ");
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_metrics),
+                                       cmocka_unit_test(test_a_full_disk),
                                        cmocka_unit_test(test_what_alarms_are_set_on)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
