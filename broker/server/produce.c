@@ -2,6 +2,7 @@
 #include "broker/server/produce.h"
 
 #include "broker/server/partitions.h"
+#include "broker/server/redirect.h"
 #include "broker/server/server.h"
 #include "broker/wire/batch.h"
 
@@ -167,6 +168,8 @@ static void add(struct kbroker *b, struct krequest *r, struct produce *p, struct
         to->error_code = check_writer(r, p, at, records);
         if (to->error_code == KERR_INVALID_TXN_STATE) {
             to->error_message = SLICE_LIT("the partition is not in the producer's transaction");
+        } else if (to->error_code == KERR_NOT_ENOUGH_REPLICAS) {
+            to->error_message = SLICE_LIT("the coordinator cannot verify the transaction now");
         }
     }
     if (at && !to->error_code && lacks_replicas(r->msg, at)) {
@@ -204,9 +207,12 @@ static void finish(struct kbroker *b, struct krequest *r, const struct produce *
     ktimers_clear(&b->timers, &r->timer);
     if (q->acks == 0) {
         krequest_end_silently(b, r, p->failed);
-    } else {
-        krequest_answer(b, r, p->answer);
+        return;
     }
+    if (p->failed) {
+        kredirect_producer(b, r, p->answer);
+    }
+    krequest_answer(b, r, p->answer);
 }
 
 // Tells which records of a batch were wrong, so that the producer can send the others again.

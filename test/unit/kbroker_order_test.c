@@ -376,6 +376,19 @@ static void test_a_request_has_one_transactional_producer(void **state)
 
 // ---- other brokers
 
+static void test_a_producer_is_told_the_leader(void **state)
+{
+    (void)state;
+    tell_topic("t", OTHER, 1);
+    struct produce_request_partition part = make_part(0, false, PRODUCER, 0);
+    struct produce_request_topic t = {SLICE_LIT("t"), &part, 1};
+    krig_ask(r, client, KAPI_produce, 10, 1, &(struct produce_request){SLICE_NULL, -1, 0, &t, 1});
+    const struct produce_response *a = krig_answer(r, client, KAPI_produce, 10, 1);
+    assert_int_equal(a->responses->partition_responses->current_leader.leader_id, OTHER);
+    assert_int_equal(a->node_endpoints_n, 1);
+    assert_int_equal(a->node_endpoints->port, OTHER_PORT);
+}
+
 static void test_verifications_share_a_request(void **state)
 {
     (void)state;
@@ -465,6 +478,7 @@ int main(void)
         TEST(test_a_refusal_is_forgotten),
         TEST(test_a_transaction_begins_with_its_lowest_sequence),
         TEST(test_a_request_has_one_transactional_producer),
+        TEST(test_a_producer_is_told_the_leader),
         TEST(test_verifications_share_a_request),
         TEST(test_an_older_kafka_is_not_asked_to_verify),
         TEST(test_markers_share_a_request),

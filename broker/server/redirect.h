@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Tells a producer which broker leads the partitions that this one does not (KIP-951), so that it
+// can retry there at once, without a Metadata request.
+#pragma once
+
+#include "broker/server/request.h"
+
+// Completes the partitions of the response that have NOT_LEADER_OR_FOLLOWER.
+void kredirect_producer(struct kbroker *b, struct krequest *r, struct produce_response *a);
