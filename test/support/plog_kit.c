@@ -4,7 +4,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/hash.h"
 #include "broker/log/codec.h"
+#include "broker/log/old_format.h"
 #include "broker/wire/batch.h"
 
 void pkit_init(struct pkit *k, uint64_t seed)
@@ -101,6 +103,42 @@ int64_t pkit_put(struct pkit *k, const char *tag, int n)
     return r.base_offset;
 }
 
+void pkit_message(struct buf *b, int8_t format, int64_t offset, int8_t attributes, int64_t time_ms,
+                  struct slice value)
+{
+    struct buf body = {0};
+    buf_put_u8(&body, (uint8_t)format);
+    buf_put_u8(&body, (uint8_t)attributes);
+    if (format) {
+        buf_put_i64(&body, time_ms);
+    }
+    kout_bytes(&body, SLICE_LIT("key"));
+    kout_bytes(&body, value);
+    buf_put_i64(b, offset);
+    buf_put_i32(b, (int32_t)body.n + 4);
+    buf_put_i32(b, (int32_t)hash_crc32(HASH_CRC_INIT, buf_slice(&body)));
+    buf_put_slice(b, buf_slice(&body));
+    buf_fini(&body);
+}
+
+void pkit_messages(struct buf *b, int8_t format, int8_t codec, int64_t offset, int n)
+{
+    struct buf inner = {0}, packed = {0};
+    for (int i = 0; i < n; i++) {
+        pkit_message(codec ? &inner : b, format, codec && format ? i : offset + i, 0, offset + i,
+                     SLICE_LIT("m"));
+    }
+    if (codec) {
+        plog_pack((enum kbatch_codec)codec, buf_slice(&inner), &packed);
+        if (codec == KBATCH_LZ4 && format == 0) {
+            packed.p[6] ^= 0x55; // Kafka wrote a wrong checksum into the frame's header
+        }
+        pkit_message(b, format, offset + n - 1, codec, offset + n - 1, buf_slice(&packed));
+    }
+    buf_fini(&inner);
+    buf_fini(&packed);
+}
+
 static int64_t put_records(const struct kbatch *b, int64_t from, struct buf *out)
 {
     struct buf memory = {0};
@@ -137,8 +175,14 @@ void pkit_text(struct pkit *k, int64_t offset, int64_t limit, struct buf *out)
         struct kbatch b;
         while (in.n) {
             must(kbatch_next(&in, &b) == ERR_OK);
-            must(b.magic == KBATCH_MAGIC && kbatch_sum_is_right(&b));
+            must(kbatch_sum_is_right(&b));
+            struct buf upgraded = {0};
+            if (b.magic < KBATCH_MAGIC) {
+                must(plog_upgrade(&b, &upgraded) == ERR_OK);
+                must(kbatch_peek(buf_slice(&upgraded), &b) == ERR_OK);
+            }
             offset = put_records(&b, offset, out);
+            buf_fini(&upgraded);
         }
         mem_free(p);
         plog_range_free(&r);

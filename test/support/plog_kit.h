@@ -43,6 +43,13 @@ void pkit_make(struct buf *b, const struct pkit_batch *what);
 struct plog_appended pkit_append(struct pkit *k, const struct pkit_batch *what);
 int64_t pkit_put(struct pkit *k, const char *tag, int n); // returns the base offset; must succeed
 
+// Appends a message of format 0 or 1 with the key "key".
+void pkit_message(struct buf *b, int8_t format, int64_t offset, int8_t attributes, int64_t time_ms,
+                  struct slice value);
+// Appends n such messages as a log stores them, from this offset on. Their values are "m", and
+// their times equal their offsets. With a codec they are inside of one message.
+void pkit_messages(struct buf *b, int8_t format, int8_t codec, int64_t offset, int n);
+
 // Prints "offset:value " or "offset:key=value " for each record from `offset` on and below `limit`,
 // as a consumer reads them.
 void pkit_text(struct pkit *k, int64_t offset, int64_t limit, struct buf *out);
