@@ -376,5 +376,11 @@ enum err plog_segment_find_time(struct plog_segment *s, struct plog_file *f, con
     e = plog_index_find_time(&x, s->base, ms, &t);
     plog_index_close(&x);
     // All batches up to t.offset, but for the one that ends there, are older than ms.
-    return e || t.ms < 0 ? e : indexed(s, f->env, dir, t.offset, at);
+    struct kbatch b;
+    e = e || t.ms < 0 ? e : plog_segment_find(s, f, dir, t.offset, at, &b);
+    if (e == ERR_NOTFOUND || plog_walk_is_damage(e)) {
+        *at = 0;
+        return ERR_OK;
+    }
+    return e;
 }

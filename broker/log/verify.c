@@ -8,17 +8,23 @@
 
 // ---- missing records
 
+// Retention may have been interrupted while it removed such a segment.
+static bool is_below_start(const struct plog *log, size_t i)
+{
+    return plog_segment_end(log, i) <= log->entry->fact[PLOG_FACT_START];
+}
+
 bool plog_gap_is_explained(const struct plog *log, size_t i, int64_t next)
 {
     int64_t to = plog_segment_end(log, i);
-    return next == to || next < log->entry->fact[PLOG_FACT_COMPACTED] ||
+    return next == to || is_below_start(log, i) || next < log->entry->fact[PLOG_FACT_COMPACTED] ||
            to - log->segments[i].base > INT32_MAX; // a follower has met a wide gap, and has rolled
 }
 
 void plog_report_hole(struct plog *log, size_t i, int64_t next)
 {
     int64_t to = plog_segment_end(log, i);
-    if (next < to && to > log->entry->fact[PLOG_FACT_START]) {
+    if (next < to && !is_below_start(log, i)) {
         log_error(&log->env->log,
                   "%s: offsets %" PRId64 " to %" PRId64
                   " are missing at the end of segment %" PRId64 "; later records are served",
@@ -110,7 +116,7 @@ static enum err find_aborts(struct plog *log, const struct plog_segment *s,
 // durable before the offset indexes come back, whose absence would cause this again.
 static enum err mend_aborts(struct plog *log, size_t n)
 {
-    while (n && !lacks_aborts(&log->segments[n - 1])) {
+    while (n && (!lacks_aborts(&log->segments[n - 1]) || is_below_start(log, n - 1))) {
         n--;
     }
     struct plog_producers open = {0};
