@@ -17,6 +17,25 @@ static json_t *parse(struct slice text)
     return j;
 }
 
+// Before 1.1, Kafka did not escape a backslash, which the name in a certificate can have.
+static json_t *parse_unescaped(struct slice text)
+{
+    json_t *j = parse(text);
+    if (j) {
+        return j;
+    }
+    struct buf escaped = {0};
+    for (size_t i = 0; i < text.n; i++) {
+        if (text.p[i] == '\\') {
+            buf_put_u8(&escaped, '\\');
+        }
+        buf_put_u8(&escaped, text.p[i]);
+    }
+    j = parse(buf_slice(&escaped));
+    buf_fini(&escaped);
+    return j;
+}
+
 static struct slice text_of(const json_t *j, struct arena *a)
 {
     if (!json_is_string(j)) {
@@ -271,17 +290,30 @@ void kznode_put_state(struct buf *b, const struct kcluster_partition *p, int32_t
     buf_put_u8(b, '}');
 }
 
+// Kafka writes every value as a string. Other tools write numbers and booleans, too.
+static struct slice value_of(const json_t *j, struct arena *a)
+{
+    if (!json_is_number(j) && !json_is_boolean(j)) {
+        return text_of(j, a);
+    }
+    char *text = json_dumps(j, JSON_ENCODE_ANY);
+    struct slice value = arena_copy(a, slice_str(text));
+    free(text);
+    return value;
+}
+
 bool kznode_get_settings(struct slice text, struct arena *a, struct kcluster_topic *t)
 {
-    json_t *j = parse(text), *config = json_object_get(j, "config"), *value;
+    json_t *j = parse_unescaped(text), *config = json_object_get(j, "config"), *value;
     struct kcluster_setting *all = arena_alloc(a, (json_object_size(config) + 1) * sizeof(*all));
     const char *key;
     t->settings = all;
     t->settings_n = 0;
     json_object_foreach(config, key, value)
     {
-        all[t->settings_n++] =
-            (struct kcluster_setting){arena_copy(a, slice_str(key)), text_of(value, a)};
+        all[t->settings_n] =
+            (struct kcluster_setting){arena_copy(a, slice_str(key)), value_of(value, a)};
+        t->settings_n += all[t->settings_n].value.p != NULL;
     }
     bool good = json_is_object(config);
     json_decref(j);
@@ -304,7 +336,7 @@ void kznode_put_settings(struct buf *b, const struct kcluster_topic *t)
 
 bool kznode_get_acls(struct slice text, struct arena *a, struct kcluster_topic *t)
 {
-    json_t *j = parse(text), *all = json_object_get(j, "acls");
+    json_t *j = parse_unescaped(text), *all = json_object_get(j, "acls");
     struct kcluster_setting *to = arena_alloc(a, (json_array_size(all) + 1) * sizeof(*to));
     t->settings = to;
     t->settings_n = (int32_t)json_array_size(all);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// broker/cluster/znodes and parsed: the state of a partition in each form that it can have.
+// broker/cluster/znodes and parsed: znodes in each form that they can have.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -99,6 +99,62 @@ static void a_copy_outlives_the_parsed_topic(void **state)
     arena_fini(&a);
 }
 
+static void znodes_of_old_releases_are_read(void **state)
+{
+    (void)state;
+    static const uint8_t no_id[16];
+    struct arena a = {0};
+    struct kcluster_topic t;
+    assert_true(kznode_get_topic(
+        SLICE_LIT("{\"version\":1,\"partitions\":{\"1\":[2,1],\"0\":[1001]}}"), &a, &t));
+    assert_int_equal(t.partitions_n, 2);
+    assert_int_equal(t.partitions[0].replicas[0], 1001);
+    assert_int_equal(t.partitions[1].adding_n, 0);
+    assert_memory_equal(t.id, no_id, sizeof(no_id));
+    struct kcluster_partition p = {0};
+    assert_true(kznode_get_state(SLICE_LIT("{\"controller_epoch\":3,\"leader\":-1,\"version\":1,"
+                                           "\"leader_epoch\":4,\"isr\":[]}"),
+                                 &a, &p));
+    assert_int_equal(p.leader_epoch, 4);
+    assert_int_equal(p.isr_n, 0);
+    assert_int_equal(
+        kznode_get_producer_ids(
+            SLICE_LIT("{\"version\":1,\"broker\":0,\"block_start\":\"0\",\"block_end\":\"999\"}")),
+        1000);
+    arena_fini(&a);
+}
+
+static void a_backslash_in_an_acl_may_be_escaped_or_not(void **state)
+{
+    (void)state;
+    static const char *const names[] = {"a\\, b", "a\\\\, b"};
+    for (size_t i = 0; i < 2; i++) {
+        struct arena a = {0};
+        struct kcluster_topic t;
+        const char *text = arena_fmt(&a,
+                                     "{\"version\":1,\"acls\":[{\"principal\":\"User:CN=%s\","
+                                     "\"permissionType\":\"Allow\",\"operation\":\"Read\","
+                                     "\"host\":\"*\"}]}",
+                                     names[i]);
+        assert_true(kznode_get_acls(slice_str(text), &a, &t));
+        assert_true(slice_eq_str(t.settings[0].key, "User:CN=a\\, b"));
+        arena_fini(&a);
+    }
+}
+
+static void a_setting_may_be_a_number(void **state)
+{
+    (void)state;
+    struct arena a = {0};
+    struct kcluster_topic t;
+    assert_true(kznode_get_settings(
+        SLICE_LIT("{\"config\":{\"retention.ms\":-1,\"x\":null,\"preallocate\":true}}"), &a, &t));
+    assert_int_equal(t.settings_n, 2);
+    assert_true(slice_eq_str(t.settings[0].value, "-1"));
+    assert_true(slice_eq_str(t.settings[1].value, "true"));
+    arena_fini(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -106,6 +162,9 @@ int main(void)
         cmocka_unit_test(only_a_state_without_a_leader_keeps_its_age),
         cmocka_unit_test(only_the_path_of_a_state_has_an_index),
         cmocka_unit_test(a_copy_outlives_the_parsed_topic),
+        cmocka_unit_test(znodes_of_old_releases_are_read),
+        cmocka_unit_test(a_backslash_in_an_acl_may_be_escaped_or_not),
+        cmocka_unit_test(a_setting_may_be_a_number),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
