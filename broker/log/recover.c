@@ -222,7 +222,8 @@ static enum err load_epochs(struct plog *log)
 {
     struct buf text = {0};
     enum err e = plog_small_load(log->env, log->path, PLOG_EPOCHS_FILE, &text);
-    if (!e && plog_epochs_parse(&log->epochs, buf_slice(&text))) {
+    // Kafka creates the file empty.
+    if (!e && text.n && plog_epochs_parse(&log->epochs, buf_slice(&text))) {
         log_warn(&log->env->log,
                  "%s/" PLOG_EPOCHS_FILE " is damaged: what it holds is taken from "
                  "the records where they have it",
