@@ -385,6 +385,21 @@ static bool is_deleting(struct kzk *k, struct kzk_topic *t, int64_t created, str
     return deleting != 0;
 }
 
+// The broker's defaults might delete records that the topic's own settings would keep.
+static void keep_records(struct kzk *k, struct kcluster_topic *t, const char *path)
+{
+    static const struct kcluster_setting keep[] = {
+        {SLICE_LIT("cleanup.policy"), SLICE_LIT("delete")},
+        {SLICE_LIT("retention.bytes"), SLICE_LIT("-1")},
+        {SLICE_LIT("retention.ms"), SLICE_LIT("-1")}};
+    t->settings = keep;
+    t->settings_n = sizeof(keep) / sizeof(*keep);
+    log_error(&k->log,
+              "%s is not what Kafka writes there; the topic keeps all records until its settings "
+              "are set again",
+              path);
+}
+
 // What the caches have of a topic; its partitions are those of of->parsed. NULL: it does not exist.
 static struct kcluster_topic *read_topic(struct kzk *k, struct kzk_topic *of, struct arena *a)
 {
@@ -403,8 +418,8 @@ static struct kcluster_topic *read_topic(struct kzk *k, struct kzk_topic *of, st
     if (kzk_node(k, KZK_CONFIGS, path, a, &data, &stat)) {
         t->settings_version = stat.version + 1; // 0: there are none
         t->created_at_once = stat.czxid == t->created;
-        if (data.n) {
-            (void)kznode_get_settings(data, a, t);
+        if (data.n && !kznode_get_settings(data, a, t)) {
+            keep_records(k, t, path);
         }
     }
     t->deleting = is_deleting(k, of, t->created, a);
