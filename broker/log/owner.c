@@ -63,6 +63,17 @@ enum err plog_owner_load(struct env *env, const char *dir, struct plog_owner *o)
     return e;
 }
 
+// Kafka before 2.4 did not write the cluster's id, which guards against a wrong zookeeper.connect.
+static enum err add_cluster_id(struct env *env, const char *dir, const char *id)
+{
+    struct buf text = {0};
+    enum err e = plog_small_load(env, dir, OWNER_FILE, &text);
+    buf_fmt(&text, "%scluster.id=%s\n", text.n && text.p[text.n - 1] == '\n' ? "" : "\n", id);
+    e = e ? e : plog_small_replace(env, dir, OWNER_FILE, buf_slice(&text));
+    buf_fini(&text);
+    return e == ERR_NOSPACE ? ERR_OK : e;
+}
+
 enum err plog_owner_claim(struct env *env, const char *dir, const struct plog_owner *now,
                           const struct plog_owner *want)
 {
@@ -84,5 +95,5 @@ enum err plog_owner_claim(struct env *env, const char *dir, const struct plog_ow
                   want->cluster_id);
         return ERR_INVALID;
     }
-    return ERR_OK;
+    return now->cluster_id[0] ? ERR_OK : add_cluster_id(env, dir, want->cluster_id);
 }
