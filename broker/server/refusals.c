@@ -23,7 +23,7 @@ struct krefusal {
     struct mono since;
     int16_t epoch, error;
     int32_t sequence;
-    int32_t untold; // batches from this sequence on have not been given its error yet
+    int32_t untold; // batches from this sequence on have not been refused because of it yet
 };
 
 struct ksequence ksequence_of(struct slice topic, int32_t partition, struct slice records)
@@ -62,6 +62,16 @@ static bool is_retriable(int16_t error)
     default:
         return false;
     }
+}
+
+// Whether later batches must wait for one with this result.
+static bool holds_up(const struct ksequence *s, int16_t error)
+{
+    if (s->transactional) {
+        return error && error != KERR_OUT_OF_ORDER_SEQUENCE_NUMBER;
+    }
+    bool is_split = error == KERR_MESSAGE_TOO_LARGE && is_after(s->next - 1, s->first); // by Java
+    return is_retriable(error) || is_split;
 }
 
 // ---- the table
@@ -146,10 +156,9 @@ static int16_t take_later(struct krefusals *t, struct krefusal *x, const struct 
 {
     if (!error) {
         drop(t, x);
-    } else if (error == KERR_OUT_OF_ORDER_SEQUENCE_NUMBER && is_retriable(x->error) &&
-               !is_after(x->untold, s->first)) {
+    } else if (error == KERR_OUT_OF_ORDER_SEQUENCE_NUMBER && !is_after(x->untold, s->first)) {
         x->untold = s->next;
-        return x->error;
+        return is_retriable(x->error) ? x->error : error;
     }
     return error;
 }
@@ -165,8 +174,7 @@ int16_t krefusals_on_result(struct krefusals *t, const struct ksequence *s, int1
     if (x && is_after(s->first, x->sequence)) {
         return take_later(t, x, s, error);
     }
-    if (is_retriable(error) ||
-        (error && s->transactional && error != KERR_OUT_OF_ORDER_SEQUENCE_NUMBER)) {
+    if (holds_up(s, error)) {
         if (x) {
             drop(t, x);
         }

@@ -8,9 +8,10 @@
 // - If the log knows the producer, it reports OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka then takes a
 //   new epoch and resends the unacknowledged batches of all partitions, which stores some twice.
 //
-// So a batch behind one with a retriable error gets that error, too. This happens once for each
-// batch, because a producer that has given up the first one must learn of the gap. As in Kafka, a
-// transactional batch is never stored ahead of one that was refused for any reason.
+// So a batch behind one with a retriable error gets that error, too. Behind a batch that is too
+// large, which Java splits and sends again, it is out of order. Both happen once for each batch,
+// because a producer may give up the first one. As in Kafka, a transactional batch is never stored
+// ahead of one that was refused for any reason.
 #pragma once
 
 #include <sys/queue.h>

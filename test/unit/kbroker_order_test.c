@@ -332,6 +332,30 @@ static void test_a_producer_that_gives_up_a_batch_learns_of_the_gap(void **state
     assert_int_equal(produce(NULL, 2), KERR_OUT_OF_ORDER_SEQUENCE_NUMBER);
 }
 
+static void test_the_second_batch_waits_for_the_halves_of_the_first(void **state)
+{
+    (void)state;
+    static const uint8_t value[600000];
+    struct buf batch = {0};
+    struct kbatch_maker m;
+    krig_topic(r, "t", 1);
+    kbatch_begin(&m, &batch, 0, r->f->env.wall.ms);
+    kbatch_set_producer(&m, PRODUCER, 0, 0);
+    for (int i = 0; i < 2; i++) {
+        kbatch_put(&m, SLICE_NULL, slice_of(value, sizeof(value)), r->f->env.wall.ms);
+    }
+    kbatch_end(&m);
+    struct produce_request_partition part = {0, buf_slice(&batch)};
+    struct produce_request_topic t = {SLICE_LIT("t"), &part, 1};
+    krig_ask(r, client, KAPI_produce, 9, 1, &(struct produce_request){SLICE_NULL, -1, 0, &t, 1});
+    buf_fini(&batch);
+    assert_int_equal(result(client)->error_code, KERR_MESSAGE_TOO_LARGE);
+    assert_int_equal(produce(NULL, 2), KERR_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    for (int32_t sequence = 0; sequence < 3; sequence++) {
+        assert_int_equal(produce(NULL, sequence), 0);
+    }
+}
+
 static void test_a_refusal_is_forgotten(void **state)
 {
     (void)state;
@@ -475,6 +499,7 @@ int main(void)
         TEST(test_the_second_batch_is_not_stored_in_a_new_topic),
         TEST(test_a_batch_behind_a_failed_write_gets_its_error),
         TEST(test_a_producer_that_gives_up_a_batch_learns_of_the_gap),
+        TEST(test_the_second_batch_waits_for_the_halves_of_the_first),
         TEST(test_a_refusal_is_forgotten),
         TEST(test_a_transaction_begins_with_its_lowest_sequence),
         TEST(test_a_request_has_one_transactional_producer),
