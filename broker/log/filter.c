@@ -157,18 +157,37 @@ static bool open_batch(struct plog_filter *f, const struct kbatch *b, int64_t fr
     return true;
 }
 
+enum { GROUP_MAX = 16 };
+
+// Some records whose keys were digested together: see plog_keymap_digest().
+struct group {
+    struct krecord records[GROUP_MAX];
+    struct plog_key_digest keys[GROUP_MAX];
+    size_t n;
+};
+
+// False: the sound records in *in are at their end.
+static bool next_group(const struct plog_filter *f, struct kin *in, struct group *g)
+{
+    for (g->n = 0; g->n < GROUP_MAX && kin_left(in); g->n++) {
+        krecord_next(in, &g->records[g->n]);
+        plog_keymap_digest(&f->keys, g->records[g->n].key, &g->keys[g->n]);
+    }
+    return g->n > 0;
+}
+
 void plog_filter_note_keys(struct plog_filter *f, const struct kbatch *b, int64_t from)
 {
     struct opened o;
     if ((b->attributes & KBATCH_CONTROL) || is_aborted(f, b) || !open_batch(f, b, from, &o)) {
         return;
     }
-    struct kin in = kin_of(o.records);
-    for (int32_t i = 0; i < o.header.count; i++) {
-        struct krecord r;
-        krecord_next(&in, &r);
-        if (r.key.p) {
-            plog_keymap_put(&f->keys, r.key, krecord_offset(&o.header, &r));
+    struct group g;
+    for (struct kin in = kin_of(o.records); next_group(f, &in, &g);) {
+        for (size_t i = 0; i < g.n; i++) {
+            if (g.records[i].key.p) {
+                plog_keymap_put(&f->keys, &g.keys[i], krecord_offset(&o.header, &g.records[i]));
+            }
         }
     }
 }
@@ -180,13 +199,14 @@ static bool horizon_has_passed(const struct plog_filter *f, const struct kbatch 
     return (b->attributes & KBATCH_DELETE_HORIZON) && b->base_timestamp <= f->now_ms;
 }
 
-static bool stays(const struct plog_filter *f, const struct kbatch *b, const struct krecord *r)
+static bool stays(const struct plog_filter *f, const struct kbatch *b, const struct krecord *r,
+                  const struct plog_key_digest *key)
 {
     int64_t offset = krecord_offset(b, r);
     if (offset >= f->keys_end) {
         return true;
     }
-    if (!r->key.p || plog_keymap_get(&f->keys, r->key) > offset) {
+    if (!r->key.p || plog_keymap_get(&f->keys, key) > offset) {
         return false;
     }
     return r->value.p || !horizon_has_passed(f, b);
@@ -221,19 +241,19 @@ static void encode(struct plog_filter *f, const struct kbatch *b, struct slice p
 static bool put_records(struct plog_filter *f, const struct opened *o, struct buf *out)
 {
     const struct kbatch *b = &o->header;
-    struct slice plain = o->records;
     struct kbatch h = *b;
     h.count = 0;
     bool tombstones = false;
     buf_clear(&f->keep);
-    struct kin in = kin_of(plain);
-    for (int32_t i = 0; i < b->count; i++) {
-        struct krecord r;
-        krecord_next(&in, &r);
-        bool keep = stays(f, b, &r);
-        buf_put_u8(&f->keep, keep);
-        h.count += keep;
-        tombstones |= keep && !r.value.p && krecord_offset(b, &r) < f->keys_end;
+    struct group g;
+    for (struct kin in = kin_of(o->records); next_group(f, &in, &g);) {
+        for (size_t i = 0; i < g.n; i++) {
+            const struct krecord *r = &g.records[i];
+            bool keep = stays(f, b, r, &g.keys[i]);
+            buf_put_u8(&f->keep, keep);
+            h.count += keep;
+            tombstones |= keep && !r->value.p && krecord_offset(b, r) < f->keys_end;
+        }
     }
     bool dated = tombstones && !(b->attributes & KBATCH_DELETE_HORIZON);
     if (dated) {
@@ -246,7 +266,7 @@ static bool put_records(struct plog_filter *f, const struct opened *o, struct bu
     if (h.count == b->count && !dated) {
         buf_put_slice(out, b->bytes);
     } else {
-        encode(f, b, plain, &h, out);
+        encode(f, b, o->records, &h, out);
     }
     return true;
 }

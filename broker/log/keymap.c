@@ -31,11 +31,17 @@ void plog_keymap_fini(struct plog_keymap *m)
     *m = (struct plog_keymap){0};
 }
 
+static size_t first_slot(const struct plog_keymap *m, const struct plog_key_table *t,
+                         const uint8_t *digest)
+{
+    return (size_t)hash_bytes(m->seed, slice_of(digest, DIGEST)) & (t->slots_n - 1);
+}
+
 // The slot that has this digest, or else the free one where it belongs.
 static struct plog_key *slot_of(const struct plog_keymap *m, const struct plog_key_table *t,
                                 const uint8_t *digest)
 {
-    size_t i = (size_t)hash_bytes(m->seed, slice_of(digest, DIGEST)) & (t->slots_n - 1);
+    size_t i = first_slot(m, t, digest);
     while (t->slots[i].distance && memcmp(t->slots[i].digest, digest, DIGEST) != 0) {
         i = (i + 1) & (t->slots_n - 1);
     }
@@ -55,13 +61,18 @@ static void grow(const struct plog_keymap *m, struct plog_key_table *t)
     mem_free(old.slots);
 }
 
-// Returns the number of the key's table.
-static size_t digest_of(const struct plog_keymap *m, struct slice key, uint8_t digest[32])
+static size_t table_of(const struct plog_key_digest *d)
+{
+    return d->bytes[DIGEST] % PLOG_KEY_TABLES;
+}
+
+void plog_keymap_digest(const struct plog_keymap *m, struct slice key, struct plog_key_digest *d)
 {
     must(EVP_DigestInit_ex(m->digest, NULL, NULL) == 1);
     must(EVP_DigestUpdate(m->digest, key.p, key.n) == 1);
-    must(EVP_DigestFinal_ex(m->digest, digest, NULL) == 1);
-    return digest[DIGEST] % PLOG_KEY_TABLES;
+    must(EVP_DigestFinal_ex(m->digest, d->bytes, NULL) == 1);
+    const struct plog_key_table *t = &m->tables[table_of(d)];
+    __builtin_prefetch(&t->slots[first_slot(m, t, d->bytes)]);
 }
 
 bool plog_keymap_has_room(const struct plog_keymap *m, int64_t last_offset)
@@ -69,27 +80,25 @@ bool plog_keymap_has_room(const struct plog_keymap *m, int64_t last_offset)
     return m->n == 0 || (m->n < m->max && last_offset - m->base < UINT32_MAX);
 }
 
-void plog_keymap_put(struct plog_keymap *m, struct slice key, int64_t offset)
+void plog_keymap_put(struct plog_keymap *m, const struct plog_key_digest *d, int64_t offset)
 {
     m->base = m->n ? m->base : offset;
     must(offset >= m->base);
     must(offset - m->base < UINT32_MAX);
-    uint8_t digest[32];
-    struct plog_key_table *t = &m->tables[digest_of(m, key, digest)];
+    struct plog_key_table *t = &m->tables[table_of(d)];
     if ((t->n + 1) * 4 > t->slots_n * 3) {
         grow(m, t);
     }
-    struct plog_key *k = slot_of(m, t, digest);
+    struct plog_key *k = slot_of(m, t, d->bytes);
     t->n += !k->distance;
     m->n += !k->distance;
-    memcpy(k->digest, digest, DIGEST);
+    memcpy(k->digest, d->bytes, DIGEST);
     k->distance = (uint32_t)(offset - m->base + 1);
 }
 
-int64_t plog_keymap_get(const struct plog_keymap *m, struct slice key)
+int64_t plog_keymap_get(const struct plog_keymap *m, const struct plog_key_digest *d)
 {
-    uint8_t digest[32];
-    const struct plog_key_table *t = &m->tables[digest_of(m, key, digest)];
-    uint32_t distance = slot_of(m, t, digest)->distance;
+    const struct plog_key_table *t = &m->tables[table_of(d)];
+    uint32_t distance = slot_of(m, t, d->bytes)->distance;
     return distance ? m->base + distance - 1 : -1;
 }

@@ -35,5 +35,14 @@ void plog_keymap_init(struct plog_keymap *m, size_t max, uint64_t seed);
 void plog_keymap_fini(struct plog_keymap *m);
 // Whether it takes the records of another batch, which ends at this offset. An empty map does.
 bool plog_keymap_has_room(const struct plog_keymap *m, int64_t last_offset);
-void plog_keymap_put(struct plog_keymap *m, struct slice key, int64_t offset); // offsets ascend
-int64_t plog_keymap_get(const struct plog_keymap *m, struct slice key);        // -1: not there
+
+struct plog_key_digest {
+    uint8_t bytes[32];
+};
+
+// Also begins to fetch the key's slot from memory. A large map is fast only if the caller digests
+// several keys before it uses the first one.
+void plog_keymap_digest(const struct plog_keymap *m, struct slice key, struct plog_key_digest *d);
+// The offsets must ascend.
+void plog_keymap_put(struct plog_keymap *m, const struct plog_key_digest *d, int64_t offset);
+int64_t plog_keymap_get(const struct plog_keymap *m, const struct plog_key_digest *d); // or -1

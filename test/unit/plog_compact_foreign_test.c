@@ -228,15 +228,18 @@ static void test_the_map_of_keys_is_bounded(void **state)
     enum { KEYS = 5000 };
     const int64_t base = 7000000000;
     struct plog_keymap m;
+    struct plog_key_digest key;
     plog_keymap_init(&m, KEYS, 1);
     for (int32_t i = 0; i < KEYS; i++) {
         assert_true(plog_keymap_has_room(&m, base + i));
         assert_int_equal(plog_keymap_has_room(&m, base + UINT32_MAX), i == 0);
-        plog_keymap_put(&m, slice_of(&i, sizeof(i)), base + i);
+        plog_keymap_digest(&m, slice_of(&i, sizeof(i)), &key);
+        plog_keymap_put(&m, &key, base + i);
     }
     assert_false(plog_keymap_has_room(&m, base + KEYS));
     for (int32_t i = 0; i <= KEYS; i++) {
-        assert_int_equal(plog_keymap_get(&m, slice_of(&i, sizeof(i))), i < KEYS ? base + i : -1);
+        plog_keymap_digest(&m, slice_of(&i, sizeof(i)), &key);
+        assert_int_equal(plog_keymap_get(&m, &key), i < KEYS ? base + i : -1);
     }
     plog_keymap_fini(&m);
 }
