@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "broker/log/duplicates.h"
 #include "test/support/plog_plant.h"
 
 enum { BATCH = 70 }; // bytes of a batch with one record like "1:a=x"
@@ -411,6 +412,47 @@ static void test_what_an_interrupted_compaction_has_left(void **state)
     }
 }
 
+// ---- directories
+
+static void test_a_directory_gets_the_id_of_its_cluster(void **state)
+{
+    (void)state;
+    struct pkit k;
+    pkit_init(&k, 1);
+    fake_env_plant(k.f, PKIT_DIR "/meta.properties", SLICE_LIT("#\nversion=0\nbroker.id=7"));
+    pkit_must_open(&k);
+    assert_int_equal(plog_dir_claim(k.dir, &(struct plog_owner){7, "one"}), ERR_OK);
+    pkit_reopen(&k, true);
+    assert_int_equal(plog_dir_owner(k.dir)->broker_id, 7);
+    assert_int_equal(plog_dir_claim(k.dir, &(struct plog_owner){7, "other"}), ERR_INVALID);
+    pkit_fini(&k);
+}
+
+static void test_a_partition_in_two_directories_is_refused(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *path, *content;
+        enum err result;
+    } cases[] = {{"/two/t-0/00000000000000000000.log", "", ERR_INVALID},
+                 {"/two/t-0/partition.metadata", "topic_id: AQIDAAAAAAAAAAAAAAAAAA", ERR_INVALID},
+                 {"/two/t-0/partition.metadata", "topic_id: BQIDAAAAAAAAAAAAAAAAAA", ERR_OK},
+                 {"/two/recovery-point-offset-checkpoint", "0\n1\nt 0 5\n", ERR_OK}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        struct pkit k;
+        setup_stopped(&k);
+        fake_env_plant(k.f, cases[i].path, slice_str(cases[i].content));
+        struct plog_dir *dirs[2];
+        assert_int_equal(plog_dir_open(&k.f->env, PKIT_DIR, &dirs[0]), ERR_OK);
+        assert_int_equal(plog_dir_open(&k.f->env, "/two", &dirs[1]), ERR_OK);
+        assert_int_equal(plog_refuse_duplicates(dirs, 2), cases[i].result);
+        assert_int_equal(fake_env_logged(k.f, PKIT_LOG " and /two/t-0"), cases[i].result != ERR_OK);
+        plog_dir_close(&dirs[0], false, -1);
+        plog_dir_close(&dirs[1], false, -1);
+        pkit_fini(&k);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -428,6 +470,8 @@ int main(void)
         cmocka_unit_test(test_lost_indexes_of_aborted_transactions_come_back),
         cmocka_unit_test(test_lost_leader_epochs_come_back),
         cmocka_unit_test(test_what_an_interrupted_compaction_has_left),
+        cmocka_unit_test(test_a_directory_gets_the_id_of_its_cluster),
+        cmocka_unit_test(test_a_partition_in_two_directories_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
