@@ -54,6 +54,7 @@ static const char *next_word(const char **at, size_t *n)
 static bool set_versions(SSL_CTX *ctx, const struct tls_settings *s, char why[TLS_WHY])
 {
     int lowest = 0, highest = 0;
+    uint64_t gaps = SSL_OP_NO_TLSv1_1 | SSL_OP_NO_TLSv1_2; // a range would include them
     size_t n;
     const char *at = s->protocols ? s->protocols : "", *w;
     while ((w = next_word(&at, &n)) != NULL) {
@@ -65,7 +66,10 @@ static bool set_versions(SSL_CTX *ctx, const struct tls_settings *s, char why[TL
         }
         lowest = !lowest || v < lowest ? v : lowest;
         highest = v > highest ? v : highest;
+        gaps &= v == TLS1_1_VERSION ? ~SSL_OP_NO_TLSv1_1 : ~UINT64_C(0);
+        gaps &= v == TLS1_2_VERSION ? ~SSL_OP_NO_TLSv1_2 : ~UINT64_C(0);
     }
+    SSL_CTX_set_options(ctx, lowest ? gaps : 0);
     if (!lowest) { // the system's configuration may ask for more than TLS 1.2
         int least = (int)SSL_CTX_get_min_proto_version(ctx);
         lowest = least > TLS1_2_VERSION ? least : TLS1_2_VERSION;
@@ -79,16 +83,39 @@ static bool set_versions(SSL_CTX *ctx, const struct tls_settings *s, char why[TL
            SSL_CTX_set_max_proto_version(ctx, highest);
 }
 
-static bool add_cipher(BIO *old, BIO *new, const char *w, size_t n)
+static bool is_standard(const char *name)
+{
+    return strncmp(name, "TLS_", 4) == 0 || strncmp(name, "SSL_", 4) == 0;
+}
+
+bool tls_lacks_cipher(const char *name)
+{
+    return is_standard(name) && strcmp(OPENSSL_cipher_name(name), "(NONE)") == 0;
+}
+
+// OpenSSL has one list for TLS 1.3, and one for the older versions.
+struct cipher_lists {
+    char old[8192], new[512];
+    bool has_words;
+    bool has_standard_names; // the others are names or patterns of OpenSSL, for the old list
+};
+
+static void add_cipher(struct cipher_lists *l, const char *w, size_t n)
 {
     char name[128];
     snprintf(name, sizeof(name), "%.*s", (int)n, w);
-    bool is_new = strncmp(name, "TLS_", 4) == 0 && !strstr(name, "_WITH_");
-    const char *known = is_new ? name : OPENSSL_cipher_name(name);
-    BIO *to = is_new ? new : old;
-    // OpenSSL returns "(NONE)" for what it does not know. It may be a name or pattern of its own.
-    BIO_printf(to, "%s%s", BIO_pending(to) ? ":" : "", known[0] == '(' ? name : known);
-    return true;
+    l->has_words = true;
+    l->has_standard_names |= is_standard(name);
+    if (tls_lacks_cipher(name) || strstr(name, "_SCSV")) { // Java lists these signals as ciphers
+        return;
+    }
+    bool is_new = is_standard(name) && !strstr(name, "_WITH_");
+    char *to = is_new ? l->new : l->old;
+    size_t used = strlen(to), room = (is_new ? sizeof(l->new) : sizeof(l->old)) - used;
+    const char *own = is_standard(name) ? OPENSSL_cipher_name(name) : name;
+    if (strlen(own) + 1 < room) {
+        snprintf(to + used, room, "%s%s", used ? ":" : "", own);
+    }
 }
 
 // Without a setting the ciphers are those of the system's configuration that have forward secrecy.
@@ -106,33 +133,41 @@ static bool set_usual_ciphers(SSL_CTX *ctx)
     return n == 0 || SSL_CTX_set_cipher_list(ctx, names);
 }
 
+// Java enables only the ciphers that are named. A version without any must be turned off, or
+// OpenSSL would use its default list for it. False: no version is left.
+static bool drop_versions_without_ciphers(SSL_CTX *ctx, const struct cipher_lists *l)
+{
+    long lowest = SSL_CTX_get_min_proto_version(ctx), highest = SSL_CTX_get_max_proto_version(ctx);
+    if (!l->old[0]) {
+        return (!highest || highest >= TLS1_3_VERSION) &&
+               SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION);
+    }
+    if (!l->new[0] && l->has_standard_names && (!highest || highest >= TLS1_3_VERSION)) {
+        return lowest < TLS1_3_VERSION && SSL_CTX_set_max_proto_version(ctx, TLS1_2_VERSION);
+    }
+    return true;
+}
+
 static bool set_ciphers(SSL_CTX *ctx, const struct tls_settings *s, char why[TLS_WHY])
 {
+    struct cipher_lists l = {0};
     size_t n;
     const char *at = s->ciphers ? s->ciphers : "", *w;
-    BIO *old = BIO_new(BIO_s_mem()), *new = BIO_new(BIO_s_mem());
-    bool good = old && new;
-    while (good && (w = next_word(&at, &n)) != NULL) {
-        good = add_cipher(old, new, w, n);
+    while ((w = next_word(&at, &n)) != NULL) {
+        add_cipher(&l, w, n);
     }
-    char *p, *q;
-    if (good) {
-        bool any = BIO_pending(old) || BIO_pending(new);
-        BIO_write(old, "", 1);
-        BIO_write(new, "", 1);
-        BIO_get_mem_data(old, &p);
-        BIO_get_mem_data(new, &q);
-        good = any ? (!p[0] || SSL_CTX_set_cipher_list(ctx, p)) &&
-                         (!q[0] || SSL_CTX_set_ciphersuites(ctx, q))
-                   : set_usual_ciphers(ctx);
+    if (!l.has_words) {
+        return set_usual_ciphers(ctx);
     }
-    BIO_free(old);
-    BIO_free(new);
-    if (!good) {
-        snprintf(why, TLS_WHY, "%sciphersuites=%.300s: OpenSSL knows none of these ciphers",
-                 prefix(s), s->ciphers ? s->ciphers : "");
+    bool known = (l.old[0] || l.new[0]) && (!l.old[0] || SSL_CTX_set_cipher_list(ctx, l.old)) &&
+                 (!l.new[0] || SSL_CTX_set_ciphersuites(ctx, l.new));
+    if (known && drop_versions_without_ciphers(ctx, &l)) {
+        return true;
     }
-    return good;
+    snprintf(why, TLS_WHY, "%sciphersuites=%.300s: %s", prefix(s), s->ciphers,
+             known ? "none of these ciphers belongs to an enabled version of TLS"
+                   : "OpenSSL knows none of these ciphers");
+    return false;
 }
 
 // ---- files --------------------------------------------------------------------------------------
@@ -149,8 +184,9 @@ static bool read_store(const struct tls_settings *s, bool keys, struct store *st
     }
     const char *text = keys ? s->key_text : s->trust_text;
     password = read ? read : password;
-    bool good = text ? store_read_text(path, text, password, keys, store, why)
-                     : store_read(path, password, keys, store, why);
+    bool good = text   ? store_read_text(path, text, password, keys, store, why)
+                : keys ? store_read_keys(path, password, s->key_entry_password, store, why)
+                       : store_read(path, password, false, store, why);
     tls_text_free(read);
     return good;
 }

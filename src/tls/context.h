@@ -18,6 +18,7 @@ struct tls_settings {
     // "ssl." or "ssl.quorum.", for messages. NULL: the settings have no names that a user knows.
     const char *prefix;
     const char *key_store, *key_password, *key_password_file;
+    const char *key_entry_password; // of the key in a JKS file, if it is not that of the file
     const char *trust_store, *trust_password, *trust_password_file;
     // PEM text that is used instead of the file. key_store or trust_store is then its name in
     // messages.
@@ -41,3 +42,5 @@ struct tls_context {
 // Reads the files. On failure the result is NULL, and `why` has a sentence that says what to do.
 struct tls_context *tls_context_new(const struct tls_settings *s, char why[TLS_WHY]);
 void tls_context_free(struct tls_context **c);
+// Whether it is a name of the standard (TLS_...) that OpenSSL does not have. Such names are skipped.
+bool tls_lacks_cipher(const char *name);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tls/store.h"
+#include "tls/jks.h"
 #include "tls/openssl.h"
 
 #include <errno.h>
@@ -12,6 +13,7 @@ struct file {
     const char *path;
     unsigned char *p;
     size_t n;
+    const char *key_password; // see store_read_keys()
 };
 
 // ---- files --------------------------------------------------------------------------------------
@@ -203,7 +205,7 @@ static bool read_pkcs12(const struct file *f, const char *password, bool keys, s
     const unsigned char *at = f->p;
     PKCS12 *p12 = d2i_PKCS12(NULL, &at, (long)f->n);
     if (!p12) {
-        snprintf(why, TLS_WHY, "%.400s is neither PEM nor PKCS12", f->path);
+        snprintf(why, TLS_WHY, "%.400s is neither PEM nor PKCS12 nor JKS", f->path);
         return false;
     }
     bool good = parse_pkcs12(p12, password, s);
@@ -224,7 +226,7 @@ static bool read_pkcs12(const struct file *f, const char *password, bool keys, s
     return good;
 }
 
-// ---- both ---------------------------------------------------------------------------------------
+// ---- all formats--------------------------------------------------------------------------------
 
 static bool begins(const struct file *f, const char *bytes, size_t n)
 {
@@ -234,13 +236,9 @@ static bool begins(const struct file *f, const char *bytes, size_t n)
 static bool read_any(struct file *f, const char *password, bool keys, struct store *s,
                      char why[TLS_WHY])
 {
-    if (begins(f, "\xfe\xed\xfe\xed", 4) || begins(f, "\xce\xce\xce\xce", 4)) {
-        snprintf(why, TLS_WHY,
-                 "%.150s is a Java keystore (JKS), which only Java reads. Convert it with: keytool "
-                 "-importkeystore -srckeystore %.150s -destkeystore %.150s.p12 -deststoretype "
-                 "PKCS12",
-                 f->path, f->path, f->path);
-        return false;
+    if (jks_is(f->p, f->n)) {
+        struct jks_file jks = {f->path, f->p, f->n, password, f->key_password};
+        return jks_read(&jks, keys, s, why);
     }
     if (begins(f, "\xff\xfe", 2) || begins(f, "\xfe\xff", 2)) {
         snprintf(why, TLS_WHY, "%.400s is in UTF-16; save it as plain text", f->path);
@@ -276,6 +274,18 @@ bool store_read(const char *path, const char *password, bool keys, struct store 
     struct file f;
     *s = (struct store){0};
     return read_file(path, &f, why) && fill(&f, password, keys, s, why);
+}
+
+bool store_read_keys(const char *path, const char *password, const char *key_password,
+                     struct store *s, char why[TLS_WHY])
+{
+    struct file f;
+    *s = (struct store){0};
+    if (!read_file(path, &f, why)) {
+        return false;
+    }
+    f.key_password = key_password;
+    return fill(&f, password, true, s, why);
 }
 
 bool store_read_text(const char *name, const char *text, const char *password, bool keys,

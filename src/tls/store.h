@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Files with keys and certificates: PEM and PKCS12, which the content tells apart.
+// Files with keys and certificates: PEM, PKCS12, JKS and JCEKS, which the content tells apart.
 #pragma once
 
 #include <stdbool.h>
@@ -18,6 +18,9 @@ struct store {
 // sentence that names the file and what to do.
 bool store_read(const char *path, const char *password, bool keys, struct store *s,
                 char why[TLS_WHY]);
+// The same with `keys`. In a JKS or JCEKS file the key may have another password than the file.
+bool store_read_keys(const char *path, const char *password, const char *key_password,
+                     struct store *s, char why[TLS_WHY]);
 // The same for PEM text. `name` stands for the file in messages.
 bool store_read_text(const char *name, const char *text, const char *password, bool keys,
                      struct store *s, char why[TLS_WHY]);

@@ -284,12 +284,61 @@ static void test_no_tls(void **state)
     expect_refusal(&w.client, "it does not speak TLS");
 }
 
+// Whether a client that offers one version and its usual ciphers gets in.
+static bool admits(const char *protocols, const char *ciphers, const char *version)
+{
+    char why[TLS_WHY];
+    struct tls_settings server = {
+        .key_store = tls_kit_path(&w.kit, "server"), .protocols = protocols, .ciphers = ciphers};
+    struct tls_settings client = {.trust_store = tls_kit_path(&w.kit, "ca.pem"),
+                                  .protocols = version};
+    server.trust_store = client.trust_store;
+    begin(tls_context_new(&server, why), tls_context_new(&client, why), "h");
+    shake_hands();
+    bool is_in = w.server.last == TLS_OK && w.client.last == TLS_OK;
+    drop(&w.server);
+    drop(&w.client);
+    return is_in;
+}
+
+static void test_only_what_is_named(void **state)
+{
+    (void)state;
+#define OLD "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"
+#define NEW "TLS_AES_256_GCM_SHA384"
+    static const struct {
+        const char *protocols, *ciphers;
+        bool has_1_2, has_1_3;
+    } rows[] = {{NULL, NULL, true, true},
+                {NULL, NEW, false, true},
+                {NULL, OLD, true, false},
+                {NULL, OLD "," NEW, true, true},
+                {NULL, NEW ",TLS_NO_SUCH_WITH_IT", false, true},
+                {NULL, OLD ",TLS_EMPTY_RENEGOTIATION_INFO_SCSV", true, false},
+                {NULL, "HIGH:!aNULL", true, true},
+                {"TLSv1.1,TLSv1.3", NULL, false, true}};
+    struct tls_kit_pair p = tls_kit_issue(&w.kit, "server", "h", -1, 9);
+    tls_kit_write_pem(&w.kit, "server", &p, NULL);
+    tls_kit_pair_fini(&p);
+    for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+        bool has_1_2 = admits(rows[i].protocols, rows[i].ciphers, "TLSv1.2");
+        bool has_1_3 = admits(rows[i].protocols, rows[i].ciphers, "TLSv1.3");
+        if (has_1_2 != rows[i].has_1_2 || has_1_3 != rows[i].has_1_3) {
+            fail_msg("row %zu: TLS 1.2: %d, TLS 1.3: %d", i, has_1_2, has_1_3);
+        }
+    }
+    char why[TLS_WHY];
+    assert_null(
+        tls_context_new(&(struct tls_settings){.protocols = "TLSv1.2", .ciphers = NEW}, why));
+    assert_non_null(strstr(why, "none of these ciphers belongs to an enabled version"));
+}
+
 int main(void)
 {
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {
         CASE(test_any_pieces), CASE(test_refused_clients), CASE(test_optional_certificates),
-        CASE(test_hosts),      CASE(test_no_tls),
+        CASE(test_hosts),      CASE(test_no_tls),          CASE(test_only_what_is_named),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
