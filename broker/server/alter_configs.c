@@ -2,10 +2,10 @@
 //
 // AlterConfigs and IncrementalAlterConfigs, of topics and brokers. The first replaces all settings,
 // the second changes some. What is wrong is refused as a whole, one topic or broker at a time.
+#include "broker/limits.h"
 #include "broker/server/broker_config.h"
 #include "broker/server/server.h"
 
-enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4 };
 enum { TIMEOUT_MS = 30000 }; // the requests have none of their own
 
 // One topic of a request.
@@ -17,19 +17,19 @@ struct changes {
     bool keep; // the settings that are not named stay
 };
 
-// There are some forty keys.
-enum { CHANGES_MAX = 1000 };
-
-static bool names_twice(const struct kconfig_change *v, int32_t n)
+static bool names_twice(const struct kbroker *b, const struct changes *c)
 {
-    for (int32_t i = 0; i < n; i++) {
-        for (int32_t k = 0; k < i; k++) {
-            if (slice_eq(v[i].key, v[k].key)) {
-                return true;
-            }
-        }
+    struct kname *names = mem_zalloc((size_t)(c->n + 1) * sizeof(*names));
+    struct knames seen;
+    knames_init(&seen, b->env->seed);
+    int32_t i = 0;
+    for (; i < c->n && !knames_get(&seen, c->v[i].key); i++) {
+        names[i].name = c->v[i].key;
+        knames_put(&seen, &names[i]);
     }
-    return false;
+    knames_fini(&seen);
+    mem_free(names);
+    return i < c->n;
 }
 
 // The new value of a list.
@@ -45,7 +45,7 @@ static bool edit_list(struct kbroker *b, struct kadmin *a, struct kadmin_item *i
     int8_t source;
     struct kconfig own = {t->is->settings, t->is->settings_n};
     struct slice is = kconfig_value(b, own, k, &a->request->mem, &source);
-    c->value = kconfig_edit_list(is, c->value, c->operation == KCONFIG_APPEND, &a->request->mem);
+    c->value = kconfig_edit_list(b, is, c, &a->request->mem);
     return true;
 }
 
@@ -92,30 +92,6 @@ static bool check(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
     return true;
 }
 
-// Asks for the settings of the topic as they are after the changes.
-static void ask(struct kbroker *b, struct kadmin_item *i, const struct ktopic *t,
-                const struct changes *c)
-{
-    struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_CONFIGURE, i->name);
-    int32_t old = c->keep ? t->is->settings_n : 0;
-    struct kcluster_setting *all = arena_alloc(&ask->mem, (size_t)(old + c->n + 1) * sizeof(*all));
-    ask->topic.settings = all;
-    for (int32_t k = 0; k < old; k++) {
-        if (!kconfig_is_changed(c->v, c->n, t->is->settings[k].key)) {
-            all[ask->topic.settings_n++] =
-                (struct kcluster_setting){arena_copy(&ask->mem, t->is->settings[k].key),
-                                          arena_copy(&ask->mem, t->is->settings[k].value)};
-        }
-    }
-    for (int32_t k = 0; k < c->n; k++) {
-        if (c->v[k].value.p) {
-            all[ask->topic.settings_n++] = (struct kcluster_setting){
-                arena_copy(&ask->mem, c->v[k].key), arena_copy(&ask->mem, c->v[k].value)};
-        }
-    }
-    kadmin_ask(b, i, ask);
-}
-
 static void change_topic(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
                          const struct changes *c, bool only_check)
 {
@@ -123,11 +99,23 @@ static void change_topic(struct kbroker *b, struct kadmin *a, struct kadmin_item
     if (!check(b, a, i, t, c)) {
         return;
     }
-    if (only_check) {
+    struct arena mem = {0};
+    struct buf why = {0};
+    struct kconfig kept = {t->is->settings, c->keep ? t->is->settings_n : 0};
+    struct kconfig after = kconfig_after(kept, c->v, c->n, &mem);
+    if (!kconfig_check_all(b, after, &t->conf, &why)) {
+        kadmin_refuse(a, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
+    } else if (only_check) {
         i->done = true;
     } else {
-        ask(b, i, t, c);
+        struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_CONFIGURE, i->name);
+        after = kconfig_after(after, NULL, 0, &ask->mem);
+        ask->topic.settings = after.own;
+        ask->topic.settings_n = after.own_n;
+        kadmin_ask(b, i, ask);
     }
+    buf_fini(&why);
+    arena_fini(&mem);
 }
 
 static void change(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
@@ -135,11 +123,14 @@ static void change(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
 {
     if (i->twin) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "the request names it twice");
-    } else if (c->n > CHANGES_MAX || names_twice(c->v, c->n)) {
+    } else if (c->n > KLIMIT_CHANGES) {
+        kadmin_refuse(a, i, KERR_INVALID_REQUEST, "the request names more than %d keys",
+                      KLIMIT_CHANGES);
+    } else if (names_twice(b, c)) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "the request names a key twice");
-    } else if (c->type == RESOURCE_TOPIC) {
+    } else if (c->type == KCONFIG_OF_TOPIC) {
         change_topic(b, a, i, c, only_check);
-    } else if (c->type != RESOURCE_BROKER) {
+    } else if (c->type != KCONFIG_OF_BROKER) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "only topics and brokers can be configured");
     } else if (!i->name.p) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "this is another broker");
@@ -152,9 +143,8 @@ static void change_all(struct kbroker *b, struct kadmin *a, const struct changes
                        bool only_check)
 {
     for (int32_t i = 0; i < a->items_n; i++) {
-        a->items[i].name = all[i].type == RESOURCE_BROKER
-                               ? kbroker_config_path(b, all[i].name, &a->request->mem)
-                               : all[i].name;
+        a->items[i].name =
+            all[i].type == KCONFIG_OF_BROKER ? kbroker_config_path(b, all[i].name) : all[i].name;
     }
     kadmin_find_twins(b, a);
     for (int32_t i = 0; i < a->items_n; i++) {

@@ -1,92 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// DescribeConfigs: the settings of topics, and what server.properties says of this broker.
-#include <stdio.h>
-
+// DescribeConfigs: the settings of topics, of this broker, and those stored for all brokers.
 #include "broker/server/broker_config.h"
+#include "broker/server/config_entries.h"
 #include "broker/server/server.h"
 
-enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4 };
-
-static int8_t wire_type(enum ksetting_type type)
+static int8_t wire_type(const struct ksetting *k)
 {
-    switch (type) {
-    case KSETTING_BOOL:
-        return 1;
-    case KSETTING_TEXT:
-    case KSETTING_CHOICE:
-    case KSETTING_VERSION:
-        return 2;
-    case KSETTING_SECRET:
-        return 9;
-    case KSETTING_INT:
-        return 3;
-    case KSETTING_LONG:
-        return 5;
-    case KSETTING_REAL:
-        return 6;
-    case KSETTING_CLEANUP:
-    case KSETTING_REPLICAS:
-        return 7;
-    }
-    return 0;
+    static const int8_t types[] = {
+        [KSETTING_BOOL] = 1,    [KSETTING_TEXT] = 2,     [KSETTING_CHOICE] = 2,
+        [KSETTING_VERSION] = 2, [KSETTING_INT] = 3,      [KSETTING_SHORT] = 4,
+        [KSETTING_LONG] = 5,    [KSETTING_REAL] = 6,     [KSETTING_LIST] = 7,
+        [KSETTING_CLEANUP] = 7, [KSETTING_REPLICAS] = 7, [KSETTING_CLASS] = 8,
+        [KSETTING_SECRET] = 9};
+    return k ? types[k->type] : 0;
 }
 
-static bool is_asked(const struct describe_configs_request_resource *q, const char *key)
+static struct slice documentation(const struct ksetting *k, struct arena *mem)
 {
-    bool asked = !q->configuration_keys || !q->configuration_keys_n;
-    for (int32_t i = 0; i < q->configuration_keys_n; i++) {
-        asked |= slice_eq_str(q->configuration_keys[i], key);
+    if (k && k->flags & KSETTING_REFUSED) {
+        return slice_str(arena_fmt(mem, "not supported: %s", k->help));
     }
-    return asked;
+    if (k && k->flags & KSETTING_IGNORED) {
+        return slice_str(arena_fmt(mem, "no effect: %s", k->help));
+    }
+    return slice_str(k ? k->help : NULL);
 }
 
-static struct describe_configs_response_config *put_row(struct krequest *r, const char *key,
-                                                        const struct ksetting *k,
-                                                        struct slice value, int8_t source,
-                                                        struct describe_configs_response_result *to)
+static void put_entry(struct krequest *r, const struct kconfig_entry *e,
+                      struct describe_configs_response_result *to)
 {
     const struct describe_configs_request *q = r->msg;
-    struct describe_configs_response_config *row = &to->configs[to->configs_n++];
-    row->name = slice_str(key);
-    row->is_sensitive = k->type == KSETTING_SECRET;
-    row->value = row->is_sensitive ? SLICE_NULL : value;
-    row->config_source = source;
-    row->is_default = source == KCONFIG_DEFAULT;
-    row->config_type = wire_type(k->type);
-    row->documentation = q->include_documentation ? slice_str(k->help) : SLICE_NULL;
-    return row;
+    bool of_topic = to->resource_type == KCONFIG_OF_TOPIC;
+    to->configs[to->configs_n++] = (struct describe_configs_response_config){
+        .name = e->name.name,
+        .value = e->value,
+        .read_only = !of_topic && !(e->row && e->row->flags & KSETTING_LIVE),
+        .is_default = e->source == KCONFIG_DEFAULT,
+        .config_source = e->source,
+        .is_sensitive = e->is_sensitive,
+        .synonyms = q->include_synonyms ? e->synonyms : NULL,
+        .synonyms_n = q->include_synonyms ? e->synonyms_n : 0,
+        .config_type = wire_type(e->row),
+        .documentation = q->include_documentation ? documentation(e->row, &r->mem) : SLICE_NULL,
+    };
 }
 
-// Where a value of this key can stand, the one in force first.
-static void put_synonyms(const struct kbroker *b, struct krequest *r, const struct ksetting *k,
-                         struct describe_configs_response_config *row)
+// ---- topics
+
+static void put_of_topic(const struct kbroker *b, struct krequest *r, const struct ktopic *t,
+                         size_t i, struct describe_configs_response_result *to)
 {
-    const struct describe_configs_request *q = r->msg;
-    if (!q->include_synonyms) {
-        return;
+    struct kconfig own = {t->is->settings, t->is->settings_n};
+    const struct kconfig_entry *inherited = &kbroker_config_entries(b)->of_topic[i];
+    struct kconfig_entry e = *inherited;
+    e.value = kconfig_value(b, own, e.row, &r->mem, &e.source);
+    if (e.source == KCONFIG_TOPIC) {
+        e.synonyms = krequest_make(r, &kmsg_describe_configs_response_synonym, ++e.synonyms_n);
+        e.synonyms[0] = (struct describe_configs_response_synonym){e.name.name, e.value, e.source};
+        for (int32_t k = 1; k < e.synonyms_n; k++) {
+            e.synonyms[k] = inherited->synonyms[k - 1];
+        }
     }
-    enum { SYNONYMS_MAX = 3 };
-    struct describe_configs_response_synonym *to =
-        krequest_make(r, &kmsg_describe_configs_response_synonym, SYNONYMS_MAX);
-    row->synonyms = to;
-    if (row->config_source == KCONFIG_TOPIC) {
-        *to++ = (struct describe_configs_response_synonym){row->name, row->value, KCONFIG_TOPIC};
-    }
-    int8_t source;
-    struct slice value = kconfig_broker_value(b, k, &r->mem, &source);
-    if (*k->key && source != KCONFIG_DEFAULT) {
-        *to++ = (struct describe_configs_response_synonym){slice_str(k->key), value, source};
-    }
-    // A key that can be given in several units has no default: none of them is set.
-    if (*k->key && !ksetting_has_units(k)) {
-        *to++ = (struct describe_configs_response_synonym){slice_str(k->key), slice_str(k->def),
-                                                           KCONFIG_DEFAULT};
-    }
-    row->synonyms_n = (int32_t)(to - row->synonyms);
+    put_entry(r, &e, to);
 }
 
-static void describe_topic(struct kbroker *b, struct krequest *r,
+static void describe_topic(const struct kbroker *b, struct krequest *r,
                            const struct describe_configs_request_resource *q,
                            struct describe_configs_response_result *to)
 {
@@ -98,81 +77,60 @@ static void describe_topic(struct kbroker *b, struct krequest *r,
             valid ? SLICE_LIT("there is no such topic") : SLICE_LIT("this is no name of a topic");
         return;
     }
-    to->configs =
-        krequest_make(r, &kmsg_describe_configs_response_config, (int32_t)ktopic_settings_n);
-    struct kconfig own = {t->is->settings, t->is->settings_n};
-    for (size_t i = 0; i < ktopic_settings_n; i++) {
-        const struct ksetting *k = &ktopic_settings[i];
-        if (is_asked(q, k->topic_key)) {
-            int8_t source;
-            struct slice value = kconfig_value(b, own, k, &r->mem, &source);
-            put_synonyms(b, r, k, put_row(r, k->topic_key, k, value, source, to));
-        }
+    must(ktopic_settings_n <= 64);
+    uint64_t asked = q->configuration_keys_n > 0 ? 0 : UINT64_MAX;
+    for (int32_t i = 0; i < q->configuration_keys_n; i++) {
+        const struct ksetting *k = ktopic_setting_find(q->configuration_keys[i]);
+        asked |= k ? UINT64_C(1) << (k - ktopic_settings) : 0;
     }
-}
-
-// What was changed at run time for all brokers.
-static void describe_all_brokers(struct kbroker *b, struct krequest *r,
-                                 const struct describe_configs_request_resource *q,
-                                 struct describe_configs_response_result *to)
-{
-    const struct kentity *e =
-        kentities_get(&b->entities, kbroker_config_path(b, SLICE_NULL, &r->mem));
-    int32_t n = e ? e->is->settings_n : 0;
+    int32_t n = asked == UINT64_MAX ? (int32_t)ktopic_settings_n : __builtin_popcountll(asked);
     to->configs = krequest_make(r, &kmsg_describe_configs_response_config, n);
-    for (int32_t i = 0; i < n; i++) {
-        const char *key = arena_fmt(&r->mem, "%.*s", SLICE_ARG(e->is->settings[i].key));
-        const struct ksetting unknown = {.type = KSETTING_TEXT, .help = ""};
-        const struct ksetting *k = ktopic_setting_of_broker(slice_str(key));
-        if (is_asked(q, key)) {
-            struct slice value = arena_copy(&r->mem, e->is->settings[i].value);
-            put_row(r, key, k ? k : &unknown, value, KCONFIG_ALL_BROKERS, to);
+    for (size_t i = 0; i < ktopic_settings_n; i++) {
+        if (asked >> i & 1) {
+            put_of_topic(b, r, t, i, to);
         }
     }
 }
 
-static void describe_broker(struct kbroker *b, struct krequest *r,
+// ---- brokers
+
+// The entries that the request names, each once, sorted by key.
+static struct kname **find_asked(const struct kconfig_list *l,
+                                 const struct describe_configs_request_resource *q,
+                                 struct arena *mem, size_t *n)
+{
+    struct knames asked;
+    knames_init(&asked, l->by_key.seed);
+    for (int32_t i = 0; i < q->configuration_keys_n; i++) {
+        const struct kname *x = knames_get(&l->by_key, q->configuration_keys[i]);
+        if (x && !knames_get(&asked, x->name)) {
+            struct kconfig_entry *copy = arena_alloc(mem, sizeof(*copy));
+            *copy = *(const struct kconfig_entry *)x;
+            knames_put(&asked, &copy->name);
+        }
+    }
+    struct kname **sorted = knames_sorted(&asked, mem);
+    *n = asked.n;
+    knames_fini(&asked);
+    return sorted;
+}
+
+static void describe_broker(const struct kbroker *b, struct krequest *r,
                             const struct describe_configs_request_resource *q,
                             struct describe_configs_response_result *to)
 {
-    char own[16];
-    snprintf(own, sizeof(own), "%d", b->self.id);
-    if (q->resource_name.n && !slice_eq_str(q->resource_name, own)) {
+    if (!kbroker_config_path(b, q->resource_name).p) {
         to->error_code = KERR_INVALID_REQUEST;
         to->error_message = SLICE_LIT("this is another broker");
         return;
     }
-    if (!q->resource_name.n) {
-        describe_all_brokers(b, r, q, to);
-        return;
-    }
-    to->configs = krequest_make(r, &kmsg_describe_configs_response_config, (int32_t)ksettings_n);
-    struct buf value = {0};
-    for (size_t i = 0; i < ksettings_n; i++) {
-        const struct ksetting *k = &ksettings_rows[i];
-        if (!k->def || !*k->key || !is_asked(q, k->key) ||
-            ktopic_setting_of_broker(slice_str(k->key))) {
-            continue;
-        }
-        buf_clear(&value);
-        ksettings_fmt(b->set, k, &value);
-        int8_t source = ksettings_is_given(b->set, k->key) ? KCONFIG_BROKER : KCONFIG_DEFAULT;
-        bool can_change = strcmp(k->key, KCONFIG_BACKOFF) == 0;
-        if (can_change) {
-            buf_clear(&value);
-            buf_fmt(&value, "%lld", (long long)kbroker_config_backoff_ms(b, &source));
-        }
-        put_row(r, k->key, k, arena_copy(&r->mem, buf_slice(&value)), source, to)->read_only =
-            !can_change;
-    }
-    buf_fini(&value);
-    for (size_t i = 0; i < ktopic_settings_n; i++) {
-        const struct ksetting *k = &ktopic_settings[i];
-        if (*k->key && is_asked(q, k->key)) {
-            int8_t source;
-            struct slice now = kconfig_broker_value(b, k, &r->mem, &source);
-            put_synonyms(b, r, k, put_row(r, k->key, k, now, source, to));
-        }
+    const struct kconfig_entries *all = kbroker_config_entries(b);
+    const struct kconfig_list *l = q->resource_name.n ? &all->of_broker : &all->of_cluster;
+    size_t n = l->by_key.n;
+    struct kname **asked = q->configuration_keys_n > 0 ? find_asked(l, q, &r->mem, &n) : l->sorted;
+    to->configs = krequest_make(r, &kmsg_describe_configs_response_config, (int32_t)n);
+    for (size_t i = 0; i < n; i++) {
+        put_entry(r, (const struct kconfig_entry *)asked[i], to);
     }
 }
 
@@ -187,9 +145,9 @@ void kserve_describe_configs(struct kbroker *b, struct krequest *r)
         struct describe_configs_response_result *to = &a->results[i];
         to->resource_type = from->resource_type;
         to->resource_name = from->resource_name;
-        if (from->resource_type == RESOURCE_TOPIC) {
+        if (from->resource_type == KCONFIG_OF_TOPIC) {
             describe_topic(b, r, from, to);
-        } else if (from->resource_type == RESOURCE_BROKER) {
+        } else if (from->resource_type == KCONFIG_OF_BROKER) {
             describe_broker(b, r, from, to);
         } else {
             to->error_code = KERR_INVALID_REQUEST;

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/listeners.h"
 
-#include <stdio.h>
-
 static const struct {
     const char *name;
     bool tls, sasl;
@@ -12,19 +10,12 @@ static const struct {
                  {"SASL_SSL", true, true}};
 enum { PROTOCOLS = sizeof(protocols) / sizeof(*protocols) };
 
+enum { NAME_BYTES_MAX = 255 };
+
 struct endpoint {
     struct slice name, host; // host: without brackets
     uint16_t port;
 };
-
-static struct slice next_part(struct slice *rest, char separator)
-{
-    const uint8_t *end = rest->n ? memchr(rest->p, separator, rest->n) : NULL;
-    size_t n = end ? (size_t)(end - rest->p) : rest->n;
-    struct slice part = slice_trim(slice_head(*rest, n));
-    *rest = slice_skip(*rest, n + (end != NULL));
-    return part;
-}
 
 static bool read_port(struct slice text, uint16_t *port)
 {
@@ -59,7 +50,8 @@ static bool read_endpoint(struct slice text, struct endpoint *e)
     if (e->host.n >= 2 && e->host.p[0] == '[' && e->host.p[e->host.n - 1] == ']') {
         e->host = slice_head(slice_skip(e->host, 1), e->host.n - 2);
     }
-    return read_port(slice_skip(rest, last), &e->port);
+    return e->name.n <= NAME_BYTES_MAX && ksetting_is_host(e->host) &&
+           read_port(slice_skip(rest, last), &e->port);
 }
 
 static bool same_name(struct slice a, struct slice b)
@@ -67,25 +59,86 @@ static bool same_name(struct slice a, struct slice b)
     return a.n == b.n && strncasecmp((const char *)a.p, (const char *)b.p, a.n) == 0;
 }
 
+struct klistener *klisteners_find(struct ksettings *s, struct slice name)
+{
+    for (size_t i = 0; i < s->listeners_n; i++) {
+        if (same_name(slice_str(s->listeners[i].name), name)) {
+            return &s->listeners[i];
+        }
+    }
+    return NULL;
+}
+
+// Such a listener often has no login, because a KRaft controller serves no records.
+static bool is_of_controller(const struct ksettings *s, struct slice name)
+{
+    struct slice rest = slice_str(s->controller_listeners);
+    bool found = false;
+    while (rest.n && !found) {
+        found = same_name(ksetting_next_word(&rest, ','), name);
+    }
+    return found;
+}
+
+// 4 or 6 for a single address of that version of IP, and 0 for a name or for all addresses.
+static int ip_version(const char *host)
+{
+    return strchr(host, ':') ? 6 : *host && !host[strspn(host, "0123456789.")] ? 4 : 0;
+}
+
+// The host that a listener binds; "" for all addresses.
+static const char *host_of(struct ksettings *s, const struct endpoint *e)
+{
+    bool any = slice_eq_str(e->host, "0.0.0.0") || slice_eq_str(e->host, "::");
+    return any ? "" : arena_fmt(&s->mem, "%.*s", SLICE_ARG(e->host));
+}
+
+static enum err check_unique(const struct ksettings *s, const struct endpoint *e, const char *host,
+                             struct buf *why)
+{
+    for (size_t i = 0; i < s->listeners_n; i++) {
+        const struct klistener *l = &s->listeners[i];
+        bool twice = same_name(slice_str(l->name), e->name);
+        bool are_apart = ip_version(l->host) + ip_version(host) == 4 + 6;
+        if (twice || (l->port == e->port && e->port && !are_apart)) {
+            buf_fmt(why, "listeners: %s and %.*s have the same %s", l->name, SLICE_ARG(e->name),
+                    twice ? "name" : "port");
+            return ERR_INVALID;
+        }
+    }
+    if (s->listeners_n == KLISTENERS_MAX) {
+        buf_fmt(why, "listeners: more than %d", KLISTENERS_MAX);
+        return ERR_LIMIT;
+    }
+    return ERR_OK;
+}
+
 // The security protocol of a listener, from the map. Null: the map does not name it.
 static struct slice protocol_of(const struct ksettings *s, struct slice name)
 {
     struct slice rest = slice_str(s->protocols_text);
     while (rest.n) {
-        struct slice pair = next_part(&rest, ',');
-        if (same_name(next_part(&pair, ':'), name)) {
+        struct slice pair = ksetting_next_word(&rest, ',');
+        if (same_name(ksetting_next_word(&pair, ':'), name)) {
             return pair;
         }
     }
     return SLICE_NULL;
 }
 
-static enum err add_listener(struct ksettings *s, struct slice text, struct buf *why)
+static enum err add_listener(struct ksettings *s, struct slice text, struct buf *warnings,
+                             struct buf *why)
 {
     struct endpoint e;
     if (!read_endpoint(text, &e)) {
         buf_fmt(why, "listeners: %.*s: must be NAME://host:port", SLICE_ARG(text));
         return ERR_INVALID;
+    }
+    if (is_of_controller(s, e.name)) {
+        buf_fmt(warnings,
+                "listeners: %.*s is not opened, because controller.listener.names names it\n",
+                SLICE_ARG(text));
+        return ERR_OK;
     }
     struct slice protocol = protocol_of(s, e.name);
     if (!protocol.p) {
@@ -104,56 +157,56 @@ static enum err add_listener(struct ksettings *s, struct slice text, struct buf 
                 SLICE_ARG(e.name), SLICE_ARG(protocol));
         return ERR_INVALID;
     }
-    for (size_t i = 0; i < s->listeners_n; i++) {
-        const struct klistener *l = &s->listeners[i];
-        bool twice = same_name(slice_str(l->name), e.name);
-        if (twice || (l->port == e.port && e.port)) {
-            buf_fmt(why, "listeners: %s and %.*s have the same %s", l->name, SLICE_ARG(e.name),
-                    twice ? "name" : "port");
-            return ERR_INVALID;
-        }
-    }
-    if (s->listeners_n == KLISTENERS_MAX) {
-        buf_fmt(why, "listeners: more than %d", KLISTENERS_MAX);
-        return ERR_LIMIT;
+    const char *host = host_of(s, &e);
+    enum err err = check_unique(s, &e, host, why);
+    if (err) {
+        return err;
     }
     char *name = arena_fmt(&s->mem, "%.*s", SLICE_ARG(e.name));
     for (char *c = name; *c; c++) {
         *c = (char)(*c >= 'a' && *c <= 'z' ? *c - 32 : *c);
     }
-    char *host = arena_fmt(&s->mem, "%.*s", SLICE_ARG(e.host));
-    bool any = strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
     s->listeners[s->listeners_n++] = (struct klistener){.name = name,
-                                                        .host = any ? "" : host,
-                                                        .advertised_host = any ? "" : host,
+                                                        .host = host,
+                                                        .advertised_host = host,
                                                         .port = e.port,
+                                                        .connections_max = INT32_MAX,
+                                                        .connection_rate_max = INT32_MAX,
                                                         .protocol = protocols[p].name,
                                                         .tls.is_on = protocols[p].tls,
                                                         .sasl.is_on = protocols[p].sasl};
     return ERR_OK;
 }
 
-static enum err advertise(struct ksettings *s, struct slice text, struct buf *why)
+// The port 0 stands for the one that was bound.
+static enum err advertise(struct ksettings *s, struct slice text, struct buf *warnings,
+                          struct buf *why)
 {
     struct endpoint e;
-    if (!read_endpoint(text, &e) || !e.port) {
+    if (!read_endpoint(text, &e)) {
         buf_fmt(why, "advertised.listeners: %.*s: must be NAME://host:port", SLICE_ARG(text));
         return ERR_INVALID;
+    }
+    if (is_of_controller(s, e.name)) {
+        return ERR_OK;
     }
     if (slice_eq_str(e.host, "0.0.0.0") || slice_eq_str(e.host, "::")) {
         buf_fmt(why, "advertised.listeners: nobody can connect to %.*s; name this machine",
                 SLICE_ARG(e.host));
         return ERR_INVALID;
     }
-    for (size_t i = 0; i < s->listeners_n; i++) {
-        if (same_name(slice_str(s->listeners[i].name), e.name)) {
-            s->listeners[i].advertised_host = arena_fmt(&s->mem, "%.*s", SLICE_ARG(e.host));
-            s->listeners[i].advertised_port = e.port;
-            return ERR_OK;
-        }
+    struct klistener *l = klisteners_find(s, e.name);
+    if (!l) {
+        buf_fmt(why, "advertised.listeners: listeners has no %.*s", SLICE_ARG(e.name));
+        return ERR_INVALID;
     }
-    buf_fmt(why, "advertised.listeners: listeners has no %.*s", SLICE_ARG(e.name));
-    return ERR_INVALID;
+    if (l->advertised_port) {
+        buf_fmt(warnings, "advertised.listeners names %s twice; only %.*s counts\n", l->name,
+                SLICE_ARG(text));
+    }
+    l->advertised_host = arena_fmt(&s->mem, "%.*s", SLICE_ARG(e.host));
+    l->advertised_port = e.port;
+    return ERR_OK;
 }
 
 // Kafka looks for a listener that is called like the protocol. Here any one with it will do.
@@ -199,19 +252,39 @@ static enum err choose_inter(struct ksettings *s, struct buf *why)
     return ERR_OK;
 }
 
-static enum err check_authorizer(const struct ksettings *s, struct buf *why)
+// ---- limits of connections
+
+static const char count_key[] = "max.connections", rate_key[] = "max.connection.creation.rate";
+
+bool klistener_has_limit(const struct ksetting *k)
 {
-    static const char *const known[] = {"", "kafka.security.authorizer.AclAuthorizer",
-                                        "kafka.security.auth.SimpleAclAuthorizer"};
-    for (size_t i = 0; i < sizeof(known) / sizeof(*known); i++) {
-        if (strcmp(s->authorizer, known[i]) == 0) {
-            return ERR_OK;
-        }
-    }
-    buf_fmt(why, "authorizer.class.name=%s: a Java class cannot be loaded; there is %s",
-            s->authorizer, known[1]);
-    return ERR_UNSUPPORTED;
+    return strcmp(k->key, count_key) == 0 || strcmp(k->key, rate_key) == 0;
 }
+
+bool klistener_set_limit(struct klistener *l, const struct ksetting *k, struct slice value)
+{
+    struct ksetting of_listener = *k;
+    of_listener.at = strcmp(k->key, count_key) == 0
+                         ? offsetof(struct klistener, connections_max)
+                         : offsetof(struct klistener, connection_rate_max);
+    return ksetting_read(&of_listener, value, l, NULL);
+}
+
+static enum err read_limit(struct ksettings *s, struct klistener *l, const char *key,
+                           struct buf *why)
+{
+    const struct ksetting *k = ksetting_find(slice_str(key));
+    const struct kgiven *g = ksettings_own_of_listener(s, l->name, key);
+    if (g && !klistener_set_limit(l, k, slice_str(g->value))) {
+        ksettings_blame(g, why);
+        buf_fmt(why, "must be ");
+        ksetting_fmt_allowed(k, why);
+        return ERR_INVALID;
+    }
+    return ERR_OK;
+}
+
+// ---- all of them
 
 static enum err read_metrics(struct ksettings *s, struct buf *why)
 {
@@ -229,21 +302,33 @@ static enum err read_metrics(struct ksettings *s, struct buf *why)
     return ERR_OK;
 }
 
-enum err klisteners_read(struct ksettings *s, struct buf *why)
+// Calls `take` for each entry of a list, until it fails.
+static enum err read_list(struct ksettings *s, const char *list,
+                          enum err (*take)(struct ksettings *, struct slice, struct buf *,
+                                           struct buf *),
+                          struct buf *warnings, struct buf *why)
+{
+    enum err e = ERR_OK;
+    for (struct slice rest = slice_str(list); rest.n && e == ERR_OK;) {
+        struct slice entry = ksetting_next_word(&rest, ',');
+        e = entry.n ? take(s, entry, warnings, why) : ERR_OK;
+    }
+    return e;
+}
+
+enum err klisteners_read(struct ksettings *s, struct buf *warnings, struct buf *why)
 {
     enum err e = read_metrics(s, why);
-    struct slice rest = slice_str(s->listeners_text);
-    while (rest.n && e == ERR_OK) {
-        e = add_listener(s, next_part(&rest, ','), why);
-    }
-    rest = slice_str(s->advertised_text);
-    while (rest.n && e == ERR_OK) {
-        e = advertise(s, next_part(&rest, ','), why);
-    }
+    e = e ? e : read_list(s, s->listeners_text, add_listener, warnings, why);
+    e = e ? e : read_list(s, s->advertised_text, advertise, warnings, why);
     if (e == ERR_OK && !s->listeners_n) {
-        buf_fmt(why, "listeners names none");
+        buf_fmt(why, "listeners names none%s",
+                *s->controller_listeners ? " but those of controller.listener.names" : "");
         e = ERR_INVALID;
     }
-    e = e ? e : choose_inter(s, why);
-    return e ? e : check_authorizer(s, why);
+    for (size_t i = 0; i < s->listeners_n && e == ERR_OK; i++) {
+        e = read_limit(s, &s->listeners[i], count_key, why);
+        e = e ? e : read_limit(s, &s->listeners[i], rate_key, why);
+    }
+    return e ? e : choose_inter(s, why);
 }

@@ -5,5 +5,11 @@
 
 #include "broker/server/settings.h"
 
-// Fills s->listeners from the three texts about them. An error is told in `why`.
-must_check enum err klisteners_read(struct ksettings *s, struct buf *why);
+// Fills s->listeners from the keys about them. An error is told in `why`.
+must_check enum err klisteners_read(struct ksettings *s, struct buf *warnings, struct buf *why);
+struct klistener *klisteners_find(struct ksettings *s, struct slice name); // NULL: none
+
+// Whether it is a limit of connections that a single listener can have.
+bool klistener_has_limit(const struct ksetting *k);
+// Sets such a limit. False: the value is wrong.
+bool klistener_set_limit(struct klistener *l, const struct ksetting *k, struct slice value);

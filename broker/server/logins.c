@@ -3,7 +3,7 @@
 // Kafka looks for the login modules of a listener and a mechanism in this order:
 //   listener.name.NAME.MECHANISM.sasl.jaas.config
 //   the section NAME.KafkaServer of the JAAS file, then its section KafkaServer
-// Here sasl.jaas.config without a mechanism counts as well, between the two.
+// Kafka ignores sasl.jaas.config without a mechanism. Here it counts if these two have no module.
 #include "broker/server/logins.h"
 
 #include "sasl/jaas.h"
@@ -19,6 +19,8 @@ static const struct {
                              ".ScramLoginModule"},
     [KSASL_GSSAPI] = {"GSSAPI", "gssapi.sasl.jaas.config", ".Krb5LoginModule"},
 };
+
+static const char general_key[] = "sasl.jaas.config";
 
 const char *ksasl_name(enum ksasl_mechanism m)
 {
@@ -111,35 +113,45 @@ static const struct jaas_section *find_section(struct ksettings *s, const char *
     return own ? own : jaas_find(j, SLICE_LIT("KafkaServer"));
 }
 
-// The messages of jaas_read() name no value, so no password gets into them.
+// The messages of jaas_read_modules() name no value, so no password gets into them.
+static enum err take_key(struct ksettings *s, struct klistener *l, enum ksasl_mechanism m,
+                         const struct kgiven *g, bool *any, struct buf *why)
+{
+    struct jaas j;
+    const char *where = arena_fmt(&s->mem, "%s: %s", g->where, g->key);
+    enum err e = jaas_read_modules(&j, where, slice_str(g->value), why);
+    *any = e == ERR_OK && take_section(s, &l->sasl, m, &j.sections[0]);
+    jaas_fini(&j);
+    return e;
+}
+
 static enum err read_modules(struct ksettings *s, struct klistener *l, enum ksasl_mechanism m,
                              const struct jaas *file, bool *any, struct buf *why)
 {
-    const char *text = ksettings_own_of_listener(s, l->name, mechanisms[m].key);
-    text = text ? text : ksettings_of_listener(s, l->name, "sasl.jaas.config");
-    if (!*text) {
-        *any = take_section(s, &l->sasl, m, find_section(s, l->name, file));
+    struct kgiven *g = ksettings_own_of_listener(s, l->name, mechanisms[m].key);
+    if (g && *g->value) {
+        return take_key(s, l, m, g, any, why);
+    }
+    *any = take_section(s, &l->sasl, m, find_section(s, l->name, file));
+    if (*any || g) {
         return ERR_OK;
     }
-    struct jaas j;
-    struct buf section = {0};
-    buf_fmt(&section, "Own { %s };", text);
-    enum err e = jaas_read(&j, "sasl.jaas.config", buf_slice(&section), why);
-    *any = e == ERR_OK && take_section(s, &l->sasl, m, jaas_find(&j, SLICE_LIT("Own")));
-    jaas_fini(&j);
-    buf_fini(&section);
-    return e;
+    g = ksettings_own_of_listener(s, l->name, general_key);
+    g = g ? g : ksettings_given(s, slice_str(general_key));
+    if (!g || !*g->value) {
+        return ERR_OK;
+    }
+    g->is_used = true;
+    return take_key(s, l, m, g, any, why);
 }
 
 // ---- mechanisms
 
-static enum err read_mechanisms(const struct ksettings *s, struct klistener *l, struct buf *why)
+static enum err read_mechanisms(struct ksettings *s, struct klistener *l, struct buf *why)
 {
     struct slice rest = slice_str(ksettings_of_listener(s, l->name, "sasl.enabled.mechanisms"));
     while (rest.n) {
-        const uint8_t *end = memchr(rest.p, ',', rest.n);
-        size_t n = end ? (size_t)(end - rest.p) : rest.n;
-        struct slice name = slice_trim(slice_head(rest, n));
+        struct slice name = ksetting_next_word(&rest, ',');
         enum ksasl_mechanism m = ksasl_find(name);
         if (m == KSASL_MECHANISMS) {
             buf_fmt(why,
@@ -149,7 +161,6 @@ static enum err read_mechanisms(const struct ksettings *s, struct klistener *l, 
             return ERR_UNSUPPORTED;
         }
         l->sasl.mechanisms |= 1U << m;
-        rest = slice_skip(rest, n + (end != NULL));
     }
     if (!l->sasl.mechanisms) {
         buf_fmt(why, "sasl.enabled.mechanisms: %s has none", l->name);
@@ -239,10 +250,14 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, const st
     return e == ERR_OK && is_inter ? check_own(s, l, why) : e;
 }
 
-enum err klogins_read(struct ksettings *s, struct buf *why)
+enum err klogins_read(struct ksettings *s, struct buf *warnings, struct buf *why)
 {
     struct jaas file = {0};
     enum err e = ERR_OK;
+    struct kgiven *general = ksettings_given(s, slice_str(general_key));
+    if (general) {
+        general->is_used = !*general->value; // until a listener takes it
+    }
     bool any = false;
     for (size_t i = 0; i < s->listeners_n; i++) {
         any |= s->listeners[i].sasl.is_on;
@@ -254,6 +269,12 @@ enum err klogins_read(struct ksettings *s, struct buf *why)
         if (s->listeners[i].sasl.is_on) {
             e = read_listener(s, &s->listeners[i], &file, why);
         }
+    }
+    if (general && !general->is_used) {
+        buf_fmt(warnings, "%s: %s has no effect: %s\n", general->where, general_key,
+                any ? "the JAAS file and the keys of the mechanisms come first"
+                    : "no listener has SASL");
+        general->is_used = true;
     }
     jaas_fini(&file);
     return e;

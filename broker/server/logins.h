@@ -9,7 +9,7 @@
 #include "broker/server/settings.h"
 
 // Fills the SASL settings of s->listeners. An error is told in `why`.
-must_check enum err klogins_read(struct ksettings *s, struct buf *why);
+must_check enum err klogins_read(struct ksettings *s, struct buf *warnings, struct buf *why);
 
 const char *ksasl_name(enum ksasl_mechanism m);
 // KSASL_MECHANISMS: there is no such mechanism here.

@@ -1,34 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct ksettings: what server.properties says, with defaults. The keys are in settings.def, those
-// that a topic may set for itself in topic_settings.def.
+// struct ksettings: what server.properties says, with defaults. setting_table.h has the keys.
 //
 //   ksettings_init -> ksettings_parse (the file) -> ksettings_set (the command line)
 //                  -> ksettings_finish -> use
+//
+// Every key that is given has its effect, is refused, or is named in a warning.
 #pragma once
 
-#include <stdbool.h>
-
-#include "base/arena.h"
-#include "base/buf.h"
 #include "base/err.h"
-
-#define KSETTING_C_INT      int64_t
-#define KSETTING_C_LONG     int64_t
-#define KSETTING_C_REAL     double
-#define KSETTING_C_BOOL     bool
-#define KSETTING_C_TEXT     char *
-#define KSETTING_C_SECRET   char *
-#define KSETTING_C_CHOICE   int64_t // index in the list of words
-#define KSETTING_C_CLEANUP  int64_t // KCLEANUP_*
-#define KSETTING_C_REPLICAS bool    // whether there are any
-#define KSETTING_C_VERSION  bool
-
-enum { KCLEANUP_DELETE = 1, KCLEANUP_COMPACT = 2 };
+#include "broker/base/names.h"
+#include "broker/server/setting_table.h"
 
 // The settings of a topic.
 struct ktopic_conf {
-#define TOPIC(type, field, key, broker_key, def, lo, hi, help) KSETTING_C_##type field;
+#define TOPIC_WITH(flags, type, field, key, broker_key, def, lo, hi, help) KSETTING_C_##type field;
 #include "broker/server/topic_settings.def"
 };
 
@@ -87,10 +73,22 @@ struct klistener {
     enum ktls_set tls_set;
     const struct ksubject_rule *subjects; // from certificates to users; only with "SSL"
     struct ksasl sasl;
+    int64_t connections_max, connection_rate_max; // of this listener alone
+};
+
+// A key that the file or the command line sets.
+struct kgiven {
+    struct kname name;
+    const char *key, *value;
+    const char *written;        // the value before providers were asked; messages show this one
+    const char *where;          // "server.properties:12"
+    const struct kgiven *later; // which sets the key again; NULL: this one counts
+    bool is_in_file;
+    bool is_used; // some part of the broker has read it
 };
 
 struct ksettings {
-#define SETTING(type, field, key, def, lo, hi, help) KSETTING_C_##type field;
+#define SETTING_WITH(flags, type, field, key, def, lo, hi, help) KSETTING_C_##type field;
 #include "broker/server/settings.def"
     struct ktopic_conf topic; // defaults for topics without a value of their own
     // After ksettings_finish().
@@ -105,33 +103,10 @@ struct ksettings {
     char **dirs;              // of log.dirs
     size_t dirs_n;
 
-    struct arena mem;     // holds all texts
-    struct kgiven *given; // keys that were set, in order; private
+    struct arena mem;      // holds all texts
+    struct kgiven **given; // in the order in which they were set
     size_t given_n, given_cap;
-};
-
-enum ksetting_type {
-    KSETTING_INT,
-    KSETTING_LONG,
-    KSETTING_REAL,
-    KSETTING_BOOL,
-    KSETTING_TEXT,
-    KSETTING_SECRET, // a text that is never shown
-    KSETTING_CHOICE,
-    KSETTING_CLEANUP,
-    KSETTING_REPLICAS,
-    KSETTING_VERSION
-};
-
-// A row of one of the two tables.
-struct ksetting {
-    const char *key;       // of server.properties
-    const char *topic_key; // NULL: not a topic's
-    enum ksetting_type type;
-    size_t at; // offset in struct ksettings; of a topic's in struct ktopic_conf
-    int64_t lo, hi;
-    const char *def, *choices, *help;
-    int64_t factor; // of the unit
+    struct knames given_by_key; // only those that count
 };
 
 void ksettings_init(struct ksettings *s);
@@ -142,37 +117,20 @@ must_check enum err ksettings_parse(struct ksettings *s, const char *name, struc
 void ksettings_set(struct ksettings *s, struct slice key, struct slice value);
 void ksettings_set_jaas(struct ksettings *s, const char *file, struct slice text);
 must_check enum err ksettings_finish(struct ksettings *s, struct buf *warnings, struct buf *why);
-// Every key whose value is not the default, as lines of server.properties.
+// Every key that has an effect and whose value is not the default, as lines of server.properties.
 void ksettings_fmt_changed(const struct ksettings *s, struct buf *b);
-// Every key with default and help.
+// Every key that has an effect, with its default and help.
 void ksettings_fmt_help(struct buf *b);
 
-extern const struct ksetting ksettings_rows[];
-extern const size_t ksettings_n;
-// The value that a listener has of a key of type TEXT or SECRET: its own, which is set by
-// listener.name.NAME.KEY, or that for all.
-const char *ksettings_of_listener(const struct ksettings *s, const char *name, const char *key);
-const char *ksettings_own_of_listener(const struct ksettings *s, const char *name,
-                                      const char *key);              // NULL: none of its own
+struct kgiven *ksettings_given(const struct ksettings *s, struct slice key); // NULL: it is not set
 bool ksettings_is_given(const struct ksettings *s, const char *key); // also if as the default
-// The value in force of a row of ksettings_rows, as text.
-void ksettings_fmt(const struct ksettings *s, const struct ksetting *k, struct buf *b);
+// listener.name.NAME.KEY, which then counts as used. NULL: it is not set.
+struct kgiven *ksettings_own_of_listener(struct ksettings *s, const char *name, const char *key);
+// The value that a listener has of a key that is a text: its own, or the one for all listeners.
+const char *ksettings_of_listener(struct ksettings *s, const char *name, const char *key);
+// Begins a message about a value that cannot be used: "server.properties:12: KEY=VALUE: ".
+void ksettings_blame(const struct kgiven *g, struct buf *why);
 
-// ---- the settings of topics
-
-extern const struct ksetting ktopic_settings[];
-extern const size_t ktopic_settings_n;
-
-const struct ksetting *ktopic_setting_find(struct slice key);      // NULL: no such key
-const struct ksetting *ktopic_setting_of_broker(struct slice key); // by the broker's key
-bool ksetting_is_list(const struct ksetting *k);                   // words with commas
-bool ksetting_has_units(const struct ksetting *k); // SETTING_UNIT rows stand for the same thing
-// Sets one value of a topic. False: `why` says what is allowed.
+// Sets one value of a topic. False: `why` says what is allowed, and nothing has changed.
 bool ktopic_conf_set(struct ktopic_conf *c, const struct ksetting *k, struct slice value,
                      struct buf *why);
-void ktopic_conf_fmt(const struct ktopic_conf *c, const struct ksetting *k, struct buf *b);
-// Takes the first partition:broker off a list of replicas. False: it is malformed.
-bool ksetting_next_replica(struct slice *list, int64_t *partition, int64_t *broker);
-// Takes the first host:count off max.connections.per.ip.overrides. False: it is malformed.
-bool ksetting_next_override(struct slice *list, struct slice *host, int64_t *count);
-bool ksetting_read_rate(struct slice text, int64_t *rate); // false: it is no number from 0 on

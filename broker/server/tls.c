@@ -81,11 +81,12 @@ static enum err check(const struct klistener *l, struct buf *why)
     const struct ktls *t = &l->tls;
     const char *auth = t->client_auth;
     if (!*t->key_store && (!*t->key || !*t->chain)) {
-        buf_fmt(why,
-                "listeners: %s needs a certificate: set ssl.keystore.location to a PEM or PKCS12 "
-                "file with the private key and its certificate, or ssl.keystore.key and "
-                "ssl.keystore.certificate.chain",
-                l->name);
+        buf_fmt(
+            why,
+            "listeners: %s needs a certificate: set ssl.keystore.location to a PEM, PKCS12 or JKS "
+            "file with the private key and its certificate, or ssl.keystore.key and "
+            "ssl.keystore.certificate.chain",
+            l->name);
         return ERR_INVALID;
     }
     if (*t->key_store && (*t->key || *t->chain)) {
@@ -110,15 +111,22 @@ static enum err check(const struct klistener *l, struct buf *why)
     return ERR_OK;
 }
 
-static enum err read_listener(struct ksettings *s, struct klistener *l, struct buf *why)
+static enum err read_listener(struct ksettings *s, struct klistener *l, struct buf *warnings,
+                              struct buf *why)
 {
     for (size_t i = 0; i < TEXTS; i++) {
         const char **at = (const char **)(void *)((uint8_t *)&l->tls + texts[i].at);
         *at = ksettings_of_listener(s, l->name, texts[i].key);
     }
     // As in Kafka, clients with passwords need a certificate only if their own listener says so.
-    const char *auth = ksettings_own_of_listener(s, l->name, "ssl.client.auth");
-    l->tls.client_auth = l->sasl.is_on ? (auth ? auth : "none") : l->tls.client_auth;
+    const struct kgiven *auth = ksettings_own_of_listener(s, l->name, "ssl.client.auth");
+    if (l->sasl.is_on && !auth && strcmp(l->tls.client_auth, "none") != 0) {
+        buf_fmt(warnings,
+                "ssl.client.auth has no effect on %s, which has SASL; only "
+                "listener.name.%s.ssl.client.auth has\n",
+                l->name, l->name);
+        l->tls.client_auth = "none";
+    }
     l->tls.own_pem = *l->tls.key ? make_pem(s, l->tls.key, l->tls.chain) : NULL;
     l->tls.issuers_pem = *l->tls.issuers ? make_pem(s, "", l->tls.issuers) : NULL;
     const char *rules = ksettings_of_listener(s, l->name, "ssl.principal.mapping.rules");
@@ -160,13 +168,13 @@ static void share_single_set(struct ksettings *s)
     }
 }
 
-enum err ktls_read(struct ksettings *s, struct buf *why)
+enum err ktls_read(struct ksettings *s, struct buf *warnings, struct buf *why)
 {
     const struct klistener *inter = &s->listeners[s->inter];
     enum err e = ERR_OK;
     for (size_t i = 0; i < s->listeners_n && e == ERR_OK; i++) {
         if (s->listeners[i].tls.is_on) {
-            e = read_listener(s, &s->listeners[i], why);
+            e = read_listener(s, &s->listeners[i], warnings, why);
         }
     }
     s->tls_sets[KTLS_BROKERS] = inter->tls.is_on ? &inter->tls : NULL;

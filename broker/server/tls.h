@@ -7,4 +7,4 @@
 
 // Fills the TLS settings of s->listeners, and decides which set each listener uses. An
 // error is told in `why`.
-must_check enum err ktls_read(struct ksettings *s, struct buf *why);
+must_check enum err ktls_read(struct ksettings *s, struct buf *warnings, struct buf *why);

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/topic_config.h"
 
-#include <stdio.h>
-
+#include "broker/limits.h"
 #include "broker/server/broker_config.h"
+#include "broker/server/config_entries.h"
 #include "broker/server/server.h"
+
+// JSON may need six bytes for one, and a znode holds 1 MB.
+enum { KLIMIT_SETTINGS_BYTES = 128 << 10 };
 
 struct slice kconfig_own(struct kconfig c, struct slice key)
 {
@@ -19,44 +22,23 @@ struct slice kconfig_own(struct kconfig c, struct slice key)
 struct slice kconfig_broker_value(const struct kbroker *b, const struct ksetting *k,
                                   struct arena *a, int8_t *source)
 {
-    struct buf text = {0};
-    ktopic_conf_fmt(&b->topic_defaults, k, &text);
-    *source = slice_eq(buf_slice(&text), slice_str(k->def)) ? KCONFIG_DEFAULT : KCONFIG_BROKER;
-    char own[16];
-    snprintf(own, sizeof(own), "%d", b->self.id);
-    const struct kentities *es = &b->entities;
-    const struct kentity *one = kentities_get(es, kbroker_config_path(b, slice_str(own), a));
-    const struct kentity *all = kentities_get(es, kbroker_config_path(b, SLICE_NULL, a));
-    *source = kentity_value(one, k->key).p   ? KCONFIG_ONE_BROKER
-              : kentity_value(all, k->key).p ? KCONFIG_ALL_BROKERS
-                                             : *source;
-    struct slice value = arena_copy(a, buf_slice(&text));
-    buf_fini(&text);
-    return value;
+    const struct kconfig_entry *e = &kbroker_config_entries(b)->of_topic[k - ktopic_settings];
+    *source = e->source;
+    return arena_copy(a, e->value);
 }
 
 struct slice kconfig_value(const struct kbroker *b, struct kconfig c, const struct ksetting *k,
                            struct arena *a, int8_t *source)
 {
-    struct ktopic_conf conf;
-    struct buf text = {0};
     struct slice own = kconfig_own(c, slice_str(k->topic_key));
-    if (!own.p || !ktopic_conf_set(&conf, k, own, &text)) { // another program wrote what is wrong
-        buf_fini(&text);
-        return kconfig_broker_value(b, k, a, source);
+    if (own.p && ksetting_accepts(k, own)) { // another program may have stored a wrong value
+        *source = KCONFIG_TOPIC;
+        return ksetting_spell(k, own, a);
     }
-    *source = KCONFIG_TOPIC;
-    if (k->type == KSETTING_VERSION) {
-        return arena_copy(a, slice_trim(own));
-    }
-    if (ksetting_is_list(k)) { // in the order in which it was given
-        return kconfig_edit_list(own, SLICE_LIT(""), true, a);
-    }
-    ktopic_conf_fmt(&conf, k, &text);
-    struct slice value = arena_copy(a, buf_slice(&text));
-    buf_fini(&text);
-    return value;
+    return kconfig_broker_value(b, k, a, source);
 }
+
+// ---- changes
 
 bool kconfig_is_changed(const struct kconfig_change *changes, int32_t n, struct slice key)
 {
@@ -68,6 +50,66 @@ bool kconfig_is_changed(const struct kconfig_change *changes, int32_t n, struct 
     return false;
 }
 
+struct kconfig kconfig_after(struct kconfig before, const struct kconfig_change *changes, int32_t n,
+                             struct arena *a)
+{
+    struct kcluster_setting *all = arena_alloc(a, (size_t)(before.own_n + n + 1) * sizeof(*all));
+    int32_t all_n = 0;
+    for (int32_t i = 0; i < before.own_n; i++) {
+        if (!kconfig_is_changed(changes, n, before.own[i].key)) {
+            all[all_n++] = before.own[i];
+        }
+    }
+    for (int32_t i = 0; i < n; i++) {
+        if (changes[i].value.p) {
+            all[all_n++] = (struct kcluster_setting){changes[i].key, changes[i].value};
+        }
+    }
+    for (int32_t i = 0; i < all_n; i++) {
+        all[i] = (struct kcluster_setting){arena_copy(a, all[i].key), arena_copy(a, all[i].value)};
+    }
+    return (struct kconfig){all, all_n};
+}
+
+// Adds the words of a list that are not in `seen` to it, and to the list `to`.
+static void add_new_words(struct slice list, struct knames *seen, struct arena *mem, struct buf *to)
+{
+    while (list.n) {
+        struct slice word = ksetting_next_word(&list, ',');
+        if (word.n && !knames_get(seen, word)) {
+            struct kname *x = arena_zalloc(mem, sizeof(*x));
+            x->name = word;
+            knames_put(seen, x);
+            buf_put(to, ",", to->n > 0);
+            buf_put_slice(to, word);
+        }
+    }
+}
+
+struct slice kconfig_edit_list(const struct kbroker *b, struct slice list,
+                               const struct kconfig_change *c, struct arena *a)
+{
+    struct arena mem = {0};
+    struct buf to = {0};
+    struct knames seen;
+    knames_init(&seen, b->env->seed);
+    if (c->operation == KCONFIG_APPEND) {
+        add_new_words(list, &seen, &mem, &to);
+        add_new_words(c->value, &seen, &mem, &to);
+    } else {
+        add_new_words(c->value, &seen, &mem, &to);
+        buf_clear(&to);
+        add_new_words(list, &seen, &mem, &to);
+    }
+    struct slice edited = arena_copy(a, buf_slice(&to));
+    knames_fini(&seen);
+    buf_fini(&to);
+    arena_fini(&mem);
+    return edited;
+}
+
+// ---- checks
+
 bool kconfig_check(struct slice key, struct slice value, struct buf *why)
 {
     const struct ksetting *k = ktopic_setting_find(key);
@@ -78,43 +120,51 @@ bool kconfig_check(struct slice key, struct slice value, struct buf *why)
     return k && ktopic_conf_set(&scratch, k, value, why);
 }
 
-// ---- lists
-
-static struct slice next_word(struct slice *rest)
+bool kconfig_check_size(struct kconfig c, struct buf *why)
 {
-    const uint8_t *end = memchr(rest->p, ',', rest->n);
-    size_t n = end ? (size_t)(end - rest->p) : rest->n;
-    struct slice word = slice_trim(slice_head(*rest, n));
-    *rest = slice_skip(*rest, n + (end != NULL));
-    return word;
+    size_t bytes = 0;
+    for (int32_t i = 0; i < c.own_n; i++) {
+        bytes += c.own[i].key.n + c.own[i].value.n;
+    }
+    if (c.own_n > KLIMIT_CHANGES || bytes > KLIMIT_SETTINGS_BYTES) {
+        buf_fmt(why, "the settings of one resource may have at most %d keys and %d bytes",
+                KLIMIT_CHANGES, KLIMIT_SETTINGS_BYTES);
+        return false;
+    }
+    return true;
 }
 
-static bool has_word(struct slice list, struct slice word)
+bool kconfig_check_all(const struct kbroker *b, struct kconfig c, const struct ktopic_conf *before,
+                       struct buf *why)
 {
-    while (list.n) {
-        if (slice_eq(next_word(&list), word)) {
-            return true;
+    struct ktopic_conf conf = b->topic_defaults;
+    for (int32_t i = 0; i < c.own_n; i++) {
+        const struct ksetting *k = ktopic_setting_find(c.own[i].key);
+        if (k) {
+            ksetting_read(k, c.own[i].value, &conf, NULL);
         }
     }
-    return false;
+    const struct ktopic_conf *old = before ? before : &b->topic_defaults;
+    bool stays = conf.min_compaction_lag_ms == old->min_compaction_lag_ms &&
+                 conf.max_compaction_lag_ms == old->max_compaction_lag_ms;
+    if (!stays && conf.min_compaction_lag_ms > conf.max_compaction_lag_ms) {
+        buf_fmt(why, "min.compaction.lag.ms=%lld must not exceed max.compaction.lag.ms=%lld",
+                (long long)conf.min_compaction_lag_ms, (long long)conf.max_compaction_lag_ms);
+        return false;
+    }
+    return kconfig_check_size(c, why);
 }
 
-struct slice kconfig_edit_list(struct slice list, struct slice more, bool add, struct arena *a)
+void kconfig_warn(const struct kbroker *b, struct slice topic, struct kconfig c)
 {
-    struct buf to = {0};
-    while (list.n) {
-        struct slice word = next_word(&list);
-        if (word.n && (add || !has_word(more, word))) {
-            buf_fmt(&to, "%s%.*s", to.n ? "," : "", SLICE_ARG(word));
+    enum { PER_KEY_AND_MINUTE = 5 };
+    for (int32_t i = 0; i < c.own_n; i++) {
+        const struct ksetting *k = ktopic_setting_find(c.own[i].key);
+        if (!k || (k->flags & KSETTING_IGNORED && !ksetting_is_default(k, c.own[i].value))) {
+            log_some(&b->env->log, LOG_WARN, PER_KEY_AND_MINUTE,
+                     k ? (uint64_t)(k - ktopic_settings) + 1 : 0,
+                     "topic %.*s: %.*s has no effect: %s", SLICE_ARG(topic),
+                     SLICE_ARG(c.own[i].key), k ? k->help : "Kafka has no such key");
         }
     }
-    while (add && more.n) {
-        struct slice word = next_word(&more);
-        if (word.n && !has_word(buf_slice(&to), word)) {
-            buf_fmt(&to, "%s%.*s", to.n ? "," : "", SLICE_ARG(word));
-        }
-    }
-    struct slice done = to.n ? arena_copy(a, buf_slice(&to)) : SLICE_LIT("");
-    buf_fini(&to);
-    return done;
 }

@@ -9,6 +9,8 @@
 
 struct kbroker;
 
+enum { KCONFIG_OF_TOPIC = 2, KCONFIG_OF_BROKER = 4 }; // types of resources, on the wire
+
 enum kconfig_source { // on the wire
     KCONFIG_TOPIC = 1,
     KCONFIG_ONE_BROKER = 2,  // changed at run time
@@ -17,7 +19,7 @@ enum kconfig_source { // on the wire
     KCONFIG_DEFAULT = 5
 };
 
-// A topic's own values.
+// A topic's own values, or those that are stored for brokers.
 struct kconfig {
     const struct kcluster_setting *own;
     int32_t own_n;
@@ -40,8 +42,21 @@ struct kconfig_change {
 };
 
 bool kconfig_is_changed(const struct kconfig_change *changes, int32_t n, struct slice key);
+// The values after the changes, whose operations have been carried out. They are copied into `a`.
+struct kconfig kconfig_after(struct kconfig before, const struct kconfig_change *changes, int32_t n,
+                             struct arena *a);
+// A list with the words of the change appended or subtracted.
+struct slice kconfig_edit_list(const struct kbroker *b, struct slice list,
+                               const struct kconfig_change *c, struct arena *a);
 
-// Whether a topic can have this value. False: `why` explains it.
+// If one of these returns false, `why` explains it.
+// Whether a topic can have this value.
 bool kconfig_check(struct slice key, struct slice value, struct buf *why);
-// A list with the words of `more` added, or taken away.
-struct slice kconfig_edit_list(struct slice list, struct slice more, bool add, struct arena *a);
+// Whether a topic can have these values together. before: NULL for a new topic. A contradiction
+// that it already has does not prevent other changes.
+bool kconfig_check_all(const struct kbroker *b, struct kconfig c, const struct ktopic_conf *before,
+                       struct buf *why);
+bool kconfig_check_size(struct kconfig c, struct buf *why); // whether they fit into a znode
+
+// Logs a warning for each value of a topic that has no effect.
+void kconfig_warn(const struct kbroker *b, struct slice topic, struct kconfig c);

@@ -33,7 +33,7 @@ enum err properties_check(struct slice text, struct buf *why)
 
 void properties_init(struct properties *p, struct slice text)
 {
-    *p = (struct properties){.rest = text, .next_line = 1};
+    *p = (struct properties){.rest = text, .next_line = 1, .line_max = LIMIT_CONFIG_LINE};
 }
 
 void properties_fini(struct properties *p)
@@ -208,12 +208,12 @@ bool properties_next(struct properties *p, enum err *err)
             continue;
         }
         buf_clear(&whole);
-        while (continues(line) && whole.n <= LIMIT_CONFIG_LINE) {
+        while (continues(line) && whole.n <= p->line_max) {
             buf_put(&whole, line.p, line.n - 1);
             line = skip_blanks(take_line(p));
         }
         buf_put_slice(&whole, line);
-        if (whole.n > LIMIT_CONFIG_LINE) {
+        if (whole.n > p->line_max) {
             *err = ERR_LIMIT;
         } else {
             p->raw = slice_of(start, (size_t)(p->rest.p - start));

@@ -16,6 +16,7 @@ struct properties {
     struct slice rest;
     unsigned line;      // line of the last key, from 1
     unsigned next_line; // private
+    size_t line_max;    // of a logical line; LIMIT_CONFIG_LINE unless the caller changes it
     struct buf key, value;
     struct buf java_value; // the same value as Java reads it, encoded in UTF-8
     bool marked;           // there was a byte-order mark before the key, which was removed

@@ -21,6 +21,7 @@ struct reader {
     uint8_t sign; // of TOKEN_SIGN
     struct slice word;
     struct buf *why;
+    bool is_setting; // the text is a value of server.properties, and no file
 };
 
 static bool is_word(uint8_t c)
@@ -43,9 +44,19 @@ static void skip(struct reader *r, size_t n)
     r->rest = slice_skip(r->rest, n);
 }
 
+static void put_place(struct reader *r)
+{
+    if (r->is_setting) {
+        buf_fmt(r->why, "%s: ", r->j->file);
+    } else {
+        buf_fmt(r->why, "%s:%u: ", r->j->file, r->line);
+    }
+}
+
 static enum err wrong(struct reader *r, const char *what)
 {
-    buf_fmt(r->why, "%s:%u: %s", r->j->file, r->line, what);
+    put_place(r);
+    buf_fmt(r->why, "%s", what);
     return ERR_INVALID;
 }
 
@@ -114,21 +125,24 @@ static uint8_t escaped(const struct reader *r, size_t *at)
     return known ? (uint8_t)to[known - from] : c;
 }
 
-static enum err take_quoted(struct reader *r)
+static enum err take_quoted(struct reader *r, uint8_t quote)
 {
-    uint8_t *text = arena_alloc(&r->j->texts, line_length(r) + 1);
-    size_t n = 0, at = 1;
-    while (peek(r, at) != '"') {
+    struct buf text = {0};
+    size_t at = 1;
+    while (peek(r, at) != quote) {
         bool ends = at >= r->rest.n || r->rest.p[at] == '\n' || r->rest.p[at] == '\r';
         bool escape = !ends && r->rest.p[at] == '\\';
         if (ends || (escape && (at + 1 >= r->rest.n || r->rest.p[at + 1] < ' '))) {
-            return wrong(r, "a double quote has no partner in this line");
+            buf_fini(&text);
+            return wrong(r, quote == '"' ? "a double quote has no partner in this line"
+                                         : "a single quote has no partner in this line");
         }
         at += escape;
-        text[n++] = escape ? escaped(r, &at) : r->rest.p[at++];
+        buf_put_u8(&text, escape ? escaped(r, &at) : r->rest.p[at++]);
     }
     skip(r, at + 1);
-    r->word = slice_of(text, n);
+    r->word = arena_copy(&r->j->texts, buf_slice(&text));
+    buf_fini(&text);
     return ERR_OK;
 }
 
@@ -152,8 +166,8 @@ static enum err next(struct reader *r)
     }
     r->token = r->rest.n ? TOKEN_WORD : TOKEN_END;
     uint8_t c = peek(r, 0);
-    if (c == '"') {
-        return take_quoted(r);
+    if (c == '"' || (c == '\'' && r->is_setting)) {
+        return take_quoted(r, c);
     }
     if (c == '#') {
         return wrong(r, "# begins no comment in a JAAS file; write //");
@@ -183,9 +197,10 @@ static enum err next(struct reader *r)
 
 static enum err expected(struct reader *r, const char *what)
 {
-    buf_fmt(r->why, "%s:%u: expected %s, found ", r->j->file, r->line, what);
+    put_place(r);
+    buf_fmt(r->why, "expected %s, found ", what);
     if (r->token == TOKEN_END) {
-        buf_fmt(r->why, "the end of the file");
+        buf_fmt(r->why, "the end of the %s", r->is_setting ? "value" : "file");
     } else if (r->token == TOKEN_SIGN) {
         buf_fmt(r->why, "%c", r->sign);
     } else {
@@ -248,7 +263,7 @@ static enum err read_option(struct reader *r, struct jaas_module *m)
     enum err e = take_word(r, &o.key, "an option, or ; after the last one");
     e = e ? e : take_sign(r, '=', "= after the name of an option");
     e = e ? e : take_word(r, &o.value, "a value");
-    e = e ? e : check_value(r, line, o.value);
+    e = e || r->is_setting ? e : check_value(r, line, o.value);
     if (!e) {
         mem_grow((void **)&m->options, &m->cap, m->n + 1, sizeof(*m->options));
         m->options[m->n++] = o;
@@ -318,6 +333,17 @@ enum err jaas_read(struct jaas *j, const char *file, struct slice text, struct b
     e = e ? e : next(&r);
     while (!e && r.token != TOKEN_END) {
         e = read_section(&r);
+    }
+    return e;
+}
+
+enum err jaas_read_modules(struct jaas *j, const char *where, struct slice text, struct buf *why)
+{
+    *j = (struct jaas){.file = where, .sections = mem_zalloc(sizeof(*j->sections)), .n = 1};
+    struct reader r = {.j = j, .rest = text, .why = why, .is_setting = true};
+    enum err e = next(&r);
+    while (!e && r.token != TOKEN_END) {
+        e = read_module(&r, &j->sections[0]);
     }
     return e;
 }

@@ -44,6 +44,10 @@ struct jaas {
 // `file` must live as long as `j`. On an error `why` gets a sentence that begins with the file and
 // the line. ERR_INVALID: the file breaks the format. ERR_UNSUPPORTED: it is in UTF-16, or binary.
 must_check enum err jaas_read(struct jaas *j, const char *file, struct slice text, struct buf *why);
+// The same for the value of Kafka's sasl.jaas.config, which is the inside of a section. It becomes
+// sections[0]. Unlike in a file, single quotes are quotes, too, and ${ is plain text.
+must_check enum err jaas_read_modules(struct jaas *j, const char *where, struct slice text,
+                                      struct buf *why);
 const struct jaas_section *jaas_find(const struct jaas *j, struct slice name); // NULL: none
 // The value of an option. Null: it is not there.
 struct slice jaas_option(const struct jaas_module *m, const char *key);

@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/server/setting_rules.h"
+
+#include "broker/limits.h"
+
+static bool are_overrides(const char *text)
+{
+    struct slice rest = slice_str(text), host;
+    int64_t count;
+    bool good = true;
+    while (rest.n && good) {
+        good = ksetting_next_override(&rest, &host, &count);
+    }
+    return good;
+}
+
+static bool is_authorizer(const char *name)
+{
+    return !*name || strcmp(name, "kafka.security.authorizer.AclAuthorizer") == 0 ||
+           strcmp(name, "kafka.security.auth.SimpleAclAuthorizer") == 0;
+}
+
+static bool is_selector(const char *name)
+{
+    return !*name || strcmp(name, "org.apache.kafka.common.replica.RackAwareReplicaSelector") == 0;
+}
+
+struct findings {
+    struct kviolation *found;
+    size_t n;
+    bool are_fatal;
+};
+
+static void note(struct findings *f, bool is_violated, const char *key, const char *text)
+{
+    if (is_violated) {
+        must(f->n < KVIOLATIONS_MAX);
+        f->found[f->n++] = (struct kviolation){key, text, f->are_fatal};
+    }
+}
+
+static void find_fatal(const struct ksettings *s, struct findings *f)
+{
+    note(f, s->topic.retention_ms == 0, "log.retention.ms",
+         "would delete all records; must be at least 1, or -1 for no limit");
+    note(f, s->topic.segment_ms < 1, "log.roll.ms",
+         "would begin a segment for each batch; must be at least 1");
+    note(f, !are_overrides(s->connections_per_ip_overrides), "max.connections.per.ip.overrides",
+         "must be host:count for each address, separated by commas");
+    note(f, s->connections_per_ip_max == 0 && !*s->connections_per_ip_overrides,
+         "max.connections.per.ip",
+         "nobody could connect; name the exceptions in max.connections.per.ip.overrides");
+    note(f, ksetting_version(slice_str(s->protocol_version)) < 0, "inter.broker.protocol.version",
+         "must be a version of Kafka, such as 3.9");
+    note(f, !is_authorizer(s->authorizer), "authorizer.class.name",
+         "a Java class cannot be loaded; there is kafka.security.authorizer.AclAuthorizer");
+    note(f, strlen(s->rack) > KLIMIT_STRING_BYTES, "broker.rack", "is too long for the protocol");
+}
+
+static void find_contradictions(const struct ksettings *s, struct findings *f)
+{
+    note(f, s->topic.min_compaction_lag_ms > s->topic.max_compaction_lag_ms,
+         "log.cleaner.min.compaction.lag.ms",
+         "should not exceed log.cleaner.max.compaction.lag.ms");
+    note(f, s->topic.flush_ms < 0, "log.flush.interval.ms", "has no effect: it is negative");
+    note(f, s->replica_wait_ms > s->replica_lag_ms, "replica.lag.time.max.ms",
+         "should be at least replica.fetch.wait.max.ms, or idle followers leave the ISR");
+    note(f, s->replica_wait_ms > s->replica_timeout_ms, "replica.socket.timeout.ms",
+         "should be at least replica.fetch.wait.max.ms");
+    note(f, s->group_session_min_ms > s->group_session_max_ms, "group.max.session.timeout.ms",
+         "should be at least group.min.session.timeout.ms, or no consumer can join a group");
+    note(f,
+         *s->log_dirs && ksettings_is_given(s, "log.dir") && strcmp(s->log_dir, s->log_dirs) != 0,
+         "log.dir", "has no effect: it is overridden by log.dirs");
+    note(f, !is_selector(s->replica_selector), "replica.selector.class",
+         "a Java class cannot be loaded; the broker acts as RackAwareReplicaSelector does");
+}
+
+// Keys that protect nothing because the feature that they belong to is off.
+static void find_unused(const struct ksettings *s, struct findings *f)
+{
+    bool has_tls = false, has_sasl = false;
+    for (size_t i = 0; i < s->listeners_n; i++) {
+        has_tls |= s->listeners[i].tls.is_on;
+        has_sasl |= s->listeners[i].sasl.is_on;
+    }
+    note(f, !has_tls && *s->ssl_keystore, "ssl.keystore.location",
+         "has no effect: no listener has the protocol SSL or SASL_SSL");
+    note(f, !has_sasl && strcmp(s->sasl_mechanisms, "GSSAPI") != 0, "sasl.enabled.mechanisms",
+         "has no effect: no listener has the protocol SASL_PLAINTEXT or SASL_SSL");
+    note(f, !*s->authorizer && *s->super_users, "super.users",
+         "has no effect: without authorizer.class.name everybody may do everything");
+    note(f, !s->zk_tls && (*s->zk_key_store || *s->zk_trust_store), "zookeeper.ssl.client.enable",
+         "is not true, so the stores of zookeeper.ssl.* are not used");
+}
+
+size_t ksettings_violations(const struct ksettings *s, struct kviolation found[KVIOLATIONS_MAX])
+{
+    struct findings f = {.found = found, .are_fatal = true};
+    find_fatal(s, &f);
+    f.are_fatal = false;
+    find_contradictions(s, &f);
+    find_unused(s, &f);
+    return f.n;
+}
+
+// Names the line that has set the key's field, in whichever unit.
+static void blame(const struct ksettings *s, const char *key, struct buf *to)
+{
+    const struct ksetting *k = ksetting_find(slice_str(key));
+    for (size_t i = ksettings_n; i-- > 0;) {
+        const struct ksetting *row = &ksettings_rows[i];
+        const struct kgiven *g = row->at == k->at ? ksettings_given(s, slice_str(row->key)) : NULL;
+        if (g) {
+            ksettings_blame(g, to);
+            return;
+        }
+    }
+    buf_fmt(to, "%s ", key);
+}
+
+enum err ksettings_check_rules(const struct ksettings *s, struct buf *warnings, struct buf *why)
+{
+    struct kviolation found[KVIOLATIONS_MAX];
+    size_t n = ksettings_violations(s, found);
+    for (size_t i = 0; i < n; i++) {
+        if (found[i].is_fatal) {
+            blame(s, found[i].key, why);
+            buf_fmt(why, "%s", found[i].text);
+            return ERR_INVALID;
+        }
+        blame(s, found[i].key, warnings);
+        buf_fmt(warnings, "%s\n", found[i].text);
+    }
+    return ERR_OK;
+}
+
+void ksettings_bound_times(struct ksettings *s)
+{
+    const int64_t century_s = INT64_C(100) * 365 * 86400, century_ms = century_s * 1000;
+    int64_t *const intervals_ms[] = {
+        &s->retention_check_ms, &s->offsets_check_ms, &s->cleaner_backoff_ms,
+        &s->replica_lag_ms,     &s->idle_ms,          &s->reauth_ms};
+    for (size_t i = 0; i < sizeof(intervals_ms) / sizeof(*intervals_ms); i++) {
+        *intervals_ms[i] = *intervals_ms[i] < century_ms ? *intervals_ms[i] : century_ms;
+    }
+    s->balance_s = s->balance_s < century_s ? s->balance_s : century_s;
+    s->cleaner_backoff_ms = s->cleaner_backoff_ms ? s->cleaner_backoff_ms : 1;
+    s->topic.flush_ms = s->topic.flush_ms < 0 ? INT64_MAX : s->topic.flush_ms;
+}

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The tables of all keys that brokers and topics have, and how a value of each is read and written.
+// The rows come from settings.def, topic_settings.def and settings_ignored.def.
+#pragma once
+
+#include <stdbool.h>
+
+#include "base/arena.h"
+#include "base/buf.h"
+
+enum ksetting_type {
+    KSETTING_SHORT,
+    KSETTING_INT,
+    KSETTING_LONG,
+    KSETTING_REAL,
+    KSETTING_BOOL,
+    KSETTING_TEXT,
+    KSETTING_LIST,
+    KSETTING_CLASS,
+    KSETTING_SECRET, // a text that is never shown
+    KSETTING_CHOICE,
+    KSETTING_CLEANUP,
+    KSETTING_REPLICAS,
+    KSETTING_VERSION
+};
+
+// The field that holds a value of each type.
+#define KSETTING_C_SHORT    int64_t
+#define KSETTING_C_INT      int64_t
+#define KSETTING_C_LONG     int64_t
+#define KSETTING_C_REAL     double
+#define KSETTING_C_BOOL     bool
+#define KSETTING_C_TEXT     char * // never NULL
+#define KSETTING_C_LIST     char *
+#define KSETTING_C_CLASS    char *
+#define KSETTING_C_SECRET   char *
+#define KSETTING_C_CHOICE   int64_t // index in the list of words
+#define KSETTING_C_CLEANUP  int64_t // KCLEANUP_*
+#define KSETTING_C_REPLICAS bool    // whether there are any
+#define KSETTING_C_VERSION  int64_t // as ksetting_version() returns it
+
+enum { KCLEANUP_DELETE = 1, KCLEANUP_COMPACT = 2 };
+
+enum ksetting_flag {
+    KSETTING_LIVE = 1 << 0,     // it can be changed at run time
+    KSETTING_UNLISTED = 1 << 1, // DescribeConfigs lists it only if it is set
+    KSETTING_UNIT = 1 << 2,     // a later row has the same field, and overrides this one
+    // A key has no effect if it has one of these.
+    KSETTING_IDLE = 1 << 3,    // it is harmless to ignore, so one warning lists all such keys
+    KSETTING_MISSED = 1 << 4,  // a value other than the default gets a warning of its own
+    KSETTING_REFUSED = 1 << 5, // a value other than the default stops the start
+    KSETTING_IGNORED = KSETTING_IDLE | KSETTING_MISSED | KSETTING_REFUSED
+};
+
+struct ksetting {
+    const char *key;       // of server.properties; "": only topics have it
+    const char *topic_key; // NULL: topics do not have it
+    enum ksetting_type type;
+    unsigned flags;
+    size_t at; // offset in struct ksettings; in ktopic_settings, in struct ktopic_conf
+    int64_t lo, hi;
+    int64_t factor;  // of the unit
+    const char *def; // NULL: none
+    const char *choices;
+    const char *help; // of a key without effect: the reason
+};
+
+extern const struct ksetting ksettings_rows[], ktopic_settings[];
+extern const size_t ksettings_n, ktopic_settings_n;
+
+// These return NULL if there is no such key.
+const struct ksetting *ksetting_find(struct slice key);
+const struct ksetting *ktopic_setting_find(struct slice key);
+// The row of KEY in listener.name.NAME.KEY or listener.name.NAME.MECHANISM.KEY, or else of the
+// whole key. *listener becomes NAME, or null.
+const struct ksetting *ksetting_find_any(struct slice key, struct slice *listener);
+
+bool ksetting_is_list(const struct ksetting *k); // words with commas
+bool ksetting_accepts(const struct ksetting *k, struct slice text);
+// Whether the text asks for nothing: it is empty, or the default.
+bool ksetting_is_default(const struct ksetting *k, struct slice text);
+// Writes a value into `base`, the struct that has its field. A text is copied into `mem`. False:
+// the value is wrong, and nothing has changed.
+bool ksetting_read(const struct ksetting *k, struct slice text, void *base, struct arena *mem);
+void ksetting_fmt(const struct ksetting *k, const void *base, struct buf *b);
+// A value as Kafka spells it: "true" for "TRUE". A wrong value stays as it is.
+struct slice ksetting_spell(const struct ksetting *k, struct slice text, struct arena *a);
+void ksetting_fmt_allowed(const struct ksetting *k, struct buf *b); // continues "must be "
+
+// ---- parts of values
+
+// Takes the first word off a list, and returns it without blanks around it.
+struct slice ksetting_next_word(struct slice *list, char separator);
+// Takes the first partition:broker off a list of replicas. False: it is malformed.
+bool ksetting_next_replica(struct slice *list, int64_t *partition, int64_t *broker);
+// Takes the first host:count off max.connections.per.ip.overrides. False: it is malformed.
+bool ksetting_next_override(struct slice *list, struct slice *host, int64_t *count);
+bool ksetting_read_rate(struct slice text, int64_t *rate); // false: it is no number from 0 on
+bool ksetting_is_host(struct slice text);                  // it can be a host name or an IP address
+// A release of Kafka as one number: 2.8-IV1 is 208. -1: the text is none.
+int64_t ksetting_version(struct slice text);

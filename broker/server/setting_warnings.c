@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/server/setting_warnings.h"
+
+#include "broker/server/listeners.h"
+
+enum {
+    UNKNOWN_MAX = 20,      // a file with more unknown keys is probably the wrong file
+    LIST_BYTES_MAX = 1500, // so that a list fits into a line of the log
+};
+
+// Keys that are listed together instead of getting a warning each.
+enum list_kind { HARMLESS, CONFLUENT, KAFKA_4, LISTS };
+
+struct report {
+    struct buf *warnings;
+    struct buf lists[LISTS];
+    size_t unknown;
+};
+
+static void flush_list(struct report *r, enum list_kind kind)
+{
+    static const char *const titles[LISTS] = {
+        [HARMLESS] = "these keys are not needed here and have no effect",
+        [CONFLUENT] = "these keys belong to Confluent's additions to Kafka and have no effect",
+        [KAFKA_4] = "these keys are unknown to Kafka 3.9 and have no effect"};
+    if (r->lists[kind].n) {
+        buf_fmt(r->warnings, "%s: %.*s\n", titles[kind], SLICE_ARG(buf_slice(&r->lists[kind])));
+        buf_clear(&r->lists[kind]);
+    }
+}
+
+static void add_to_list(struct report *r, enum list_kind kind, const struct kgiven *g)
+{
+    buf_fmt(&r->lists[kind], "%s%s", r->lists[kind].n ? ", " : "", g->key);
+    if (r->lists[kind].n > LIST_BYTES_MAX) {
+        flush_list(r, kind);
+    }
+}
+
+static void warn(struct report *r, const struct kgiven *g, const char *reason, const char *more)
+{
+    buf_fmt(r->warnings, "%s: %s has no effect: %s%s\n", g->where, g->key, reason, more);
+}
+
+// ---- unknown keys
+
+static bool same_letters(const char *a, const char *b)
+{
+    for (; *a && *b; a++, b++) {
+        bool gap = strchr("._-", *a) && strchr("._-", *b);
+        if (!gap && strncasecmp(a, b, 1) != 0) {
+            return false;
+        }
+    }
+    return *a == *b;
+}
+
+// The key that was meant, if this one differs only in case and punctuation, or is that of a topic.
+static const char *meant_by(const char *key)
+{
+    for (const struct ksetting *k = ksettings_rows; k < ksettings_rows + ksettings_n; k++) {
+        bool is_of_topic = k->topic_key && same_letters(key, k->topic_key);
+        if (*k->key && (is_of_topic || same_letters(key, k->key))) {
+            return k->key;
+        }
+    }
+    return NULL;
+}
+
+static bool is_of_kafka_4(struct slice key)
+{
+    static const char *const families[] = {
+        "share.",      "group.share.", "group.streams.",   "group.consumer.", "group.coordinator.",
+        "controller.", "remote.",      "sasl.oauthbearer."};
+    bool found = false;
+    for (size_t i = 0; i < sizeof(families) / sizeof(*families); i++) {
+        found |= slice_has_prefix(key, slice_str(families[i]));
+    }
+    return found;
+}
+
+static void warn_unknown(struct report *r, const struct kgiven *g)
+{
+    if (slice_has_prefix(g->name.name, SLICE_LIT("confluent."))) {
+        add_to_list(r, CONFLUENT, g);
+    } else if (is_of_kafka_4(g->name.name)) {
+        add_to_list(r, KAFKA_4, g);
+    } else if (slice_has_prefix(g->name.name, SLICE_LIT("config.providers"))) {
+        warn(r, g, "no provider of this broker uses it", "");
+    } else if (r->unknown++ < UNKNOWN_MAX) {
+        const char *meant = meant_by(g->key);
+        warn(r, g, meant ? "Kafka has no such key; it is written " : "Kafka has no such key",
+             meant ? meant : "");
+    }
+}
+
+// ---- keys of Kafka
+
+static void warn_ignored(struct report *r, const struct kgiven *g, const struct ksetting *k)
+{
+    struct slice value = slice_str(g->value);
+    if (!ksetting_accepts(k, value)) {
+        buf_fmt(r->warnings, "%s: %s has no effect, and Kafka would refuse it: it must be ",
+                g->where, g->key);
+        ksetting_fmt_allowed(k, r->warnings);
+        buf_put_u8(r->warnings, '\n');
+    } else if (k->flags & KSETTING_MISSED && !ksetting_is_default(k, value)) {
+        warn(r, g, k->help, "");
+    } else {
+        add_to_list(r, HARMLESS, g);
+    }
+}
+
+// A key such as log.retention.hours, if a key with a finer unit says something else.
+static void warn_overridden(const struct ksettings *s, struct report *r, const struct kgiven *g,
+                            const struct ksetting *k)
+{
+    struct ksettings alone;
+    if (!ksetting_read(k, slice_str(g->value), &alone, NULL) ||
+        memcmp((uint8_t *)&alone + k->at, (const uint8_t *)s + k->at, sizeof(int64_t)) == 0) {
+        return;
+    }
+    for (const struct ksetting *finer = ksettings_rows; finer < ksettings_rows + ksettings_n;
+         finer++) {
+        if (finer > k && finer->at == k->at && ksettings_is_given(s, finer->key)) {
+            warn(r, g, "it is overridden by ", finer->key);
+            return;
+        }
+    }
+}
+
+static void examine(struct ksettings *s, struct report *r, const struct kgiven *g)
+{
+    struct slice listener;
+    const struct ksetting *k = ksetting_find_any(g->name.name, &listener);
+    if (g->is_used) {
+        // The interval of Kafka's flush scheduler is set beside the other one, and needs no remark.
+        if (k && k->flags & KSETTING_UNIT && k->at != offsetof(struct ksettings, topic.flush_ms)) {
+            warn_overridden(s, r, g, k);
+        }
+    } else if (!k) {
+        warn_unknown(r, g);
+    } else if (k->flags & KSETTING_IGNORED) {
+        warn_ignored(r, g, k);
+    } else if (klisteners_find(s, listener)) {
+        warn(r, g, "the listener does not use it, or it cannot be set for one listener", "");
+    } else {
+        warn(r, g, "there is no such listener", "");
+    }
+}
+
+void ksettings_warn(struct ksettings *s, struct buf *warnings)
+{
+    struct report r = {.warnings = warnings};
+    for (size_t i = 0; i < s->given_n; i++) {
+        const struct kgiven *g = s->given[i];
+        if (!g->later) {
+            examine(s, &r, g);
+        } else if (g->later->is_in_file && strcmp(g->written, g->later->written) != 0) {
+            warn(&r, g, "it is set again at ", g->later->where);
+        }
+    }
+    if (r.unknown > UNKNOWN_MAX) {
+        buf_fmt(warnings, "%zu more keys are unknown\n", r.unknown - UNKNOWN_MAX);
+    }
+    for (enum list_kind kind = 0; kind < LISTS; kind++) {
+        flush_list(&r, kind);
+        buf_fini(&r.lists[kind]);
+    }
+}

@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Finds the keys of server.properties that have no effect. The warnings show no values, because the
+// value of an unknown key may be a password.
+#pragma once
+
+#include "broker/server/settings.h"
+
+// Appends a line for each warning. All parts of the broker must have read their keys before.
+void ksettings_warn(struct ksettings *s, struct buf *warnings);
