@@ -4,9 +4,11 @@
 // (broker/server) until a signal stops it.
 //
 // Exit: 0 stopped as asked, 1 cannot start or cannot go on (one line says why), 2 wrong usage.
+#include <netdb.h>
 #include <stdio.h>
 #include <unistd.h>
 
+#include "broker/main/check.h"
 #include "broker/main/embedded.h"
 #include "broker/main/options.h"
 #include "broker/main/program.h"
@@ -61,11 +63,32 @@ static void say_hello(const struct kbroker *b)
     arena_fini(&mem);
 }
 
+// The name that `hostname -f` prints, which other machines can resolve. The resolver may be slow,
+// so it is asked only if a listener needs the name.
+static void find_host_name(const struct ksettings *s, char *name, size_t size)
+{
+    if (gethostname(name, size - 1)) {
+        snprintf(name, size, "localhost");
+    }
+    bool is_needed = false;
+    for (size_t i = 0; i < s->listeners_n; i++) {
+        is_needed |= !*s->listeners[i].advertised_host;
+    }
+    struct addrinfo *found;
+    if (is_needed &&
+        !getaddrinfo(name, NULL, &(struct addrinfo){.ai_flags = AI_CANONNAME}, &found)) {
+        // /etc/hosts may list the name as an alias of localhost.
+        const char *full = found->ai_canonname;
+        if (full && strchr(full, '.') && strncmp(full, "localhost.", strlen("localhost.")) != 0) {
+            snprintf(name, size, "%s", full);
+        }
+        freeaddrinfo(found);
+    }
+}
+
 static enum err start(struct program *p)
 {
-    if (gethostname(p->host_name, sizeof(p->host_name) - 1)) {
-        snprintf(p->host_name, sizeof(p->host_name), "localhost");
-    }
+    find_host_name(&p->options->settings, p->host_name, sizeof(p->host_name));
     p->run = (struct kprogram){.env = p->env,
                                .set = &p->options->settings,
                                .host_name = p->host_name,
@@ -108,6 +131,30 @@ static int serve(const struct options *o, const struct buf *warnings)
     return p.failed;
 }
 
+static void say_plainly(void *ctx, enum log_level level, const char *line)
+{
+    (void)ctx;
+    fprintf(stderr, "%s%s\n", level == LOG_ERROR ? "reeve-broker: " : "", line);
+}
+
+static int check(const struct options *o, const struct buf *warnings)
+{
+    struct env *env;
+    if (env_uv_new(LOG_WARN, &env)) {
+        return 1;
+    }
+    env->log.write = say_plainly;
+    struct buf changed = {0};
+    ksettings_fmt_changed(&o->settings, &changed);
+    printf("%.*s", SLICE_ARG(buf_slice(&changed)));
+    fflush(stdout);
+    buf_fini(&changed);
+    log_lines(&env->log, buf_slice(warnings));
+    enum err e = check_start(env, o);
+    env_uv_free(&env);
+    return e != ERR_OK;
+}
+
 int main(int argc, char **argv)
 {
     process_hold_standard_fds();
@@ -117,7 +164,7 @@ int main(int argc, char **argv)
     ksettings_init(&o.settings);
     int code = options_read(argc, argv, &o, &warnings);
     if (code < 0) {
-        code = serve(&o, &warnings);
+        code = o.only_check ? check(&o, &warnings) : serve(&o, &warnings);
     }
     buf_fini(&warnings);
     options_fini(&o);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/main/providers.h"
 #include "limits.h"
 #include "node/version.h"
 
@@ -20,9 +21,8 @@ static const char usage[] =
     "  --embedded          run the coordination service inside; zookeeper.connect is not used\n"
     "  --data-dir DIR      where logs and the coordination service keep their data\n"
     "  --set KEY=VALUE     any key of server.properties; may be given many times\n"
-    "  --check-config      read and check the configuration, print the values that are not "
-    "Kafka's\n"
-    "                      defaults, say what is wrong, and stop\n"
+    "  --check-config      try the configuration without starting: say what is wrong or has no\n"
+    "                      effect, and print the values that are not Kafka's defaults\n"
     "  --version\n"
     "  --help              this; --help=keys: every key of server.properties with its default\n"
     "\n"
@@ -46,20 +46,11 @@ static int print_help(const char *topic)
     return 0;
 }
 
-static void print_checked(const struct ksettings *s, const struct buf *warnings)
-{
-    struct buf b = {0};
-    ksettings_fmt_changed(s, &b);
-    fwrite(b.p, 1, b.n, stdout);
-    fwrite(warnings->p, 1, warnings->n, stderr);
-    buf_fini(&b);
-}
-
 struct pair {
     struct slice key, value;
 };
 
-static enum err read_text(const char *path, struct buf *text, struct buf *why)
+enum err options_read_file(const char *path, struct buf *text, struct buf *why)
 {
     FILE *f = fopen(path, "re");
     if (!f) {
@@ -75,6 +66,10 @@ static enum err read_text(const char *path, struct buf *text, struct buf *why)
     enum err e = ferror(f) ? ERR_IO : ERR_OK;
     if (e) {
         buf_fmt(why, "%s: %s", path, strerror(errno));
+    } else if (text->n > LIMIT_CONFIG_FILE) {
+        buf_fmt(why, "%s: longer than %d bytes; is it a configuration file?", path,
+                LIMIT_CONFIG_FILE);
+        e = ERR_LIMIT;
     }
     fclose(f);
     return e;
@@ -83,7 +78,7 @@ static enum err read_text(const char *path, struct buf *text, struct buf *why)
 static enum err read_file(struct options *o, struct buf *why)
 {
     struct buf text = {0};
-    enum err e = read_text(o->file, &text, why);
+    enum err e = options_read_file(o->file, &text, why);
     if (e == ERR_OK) {
         e = ksettings_parse(&o->settings, o->file, buf_slice(&text), why);
     }
@@ -132,7 +127,7 @@ static void read_jaas(struct options *o, struct buf *warnings)
         return;
     }
     struct buf text = {0}, why = {0};
-    if (read_text(path, &text, &why) == ERR_OK) {
+    if (options_read_file(path, &text, &why) == ERR_OK) {
         ksettings_set_jaas(&o->settings, path, buf_slice(&text));
     } else {
         buf_fmt(warnings, "KAFKA_OPTS: java.security.auth.login.config: %.*s\n",
@@ -151,8 +146,10 @@ static enum err finish(struct options *o, const struct pair *sets, size_t sets_n
         ksettings_set(&o->settings, sets[i].key, sets[i].value);
     }
     read_jaas(o, warnings);
-    if (e == ERR_OK) {
-        e = ksettings_finish(&o->settings, warnings, why);
+    e = e ? e : providers_resolve(&o->settings, warnings, why);
+    e = e ? e : ksettings_finish(&o->settings, warnings, why);
+    if (o->embedded && *o->settings.zookeeper_connect) {
+        buf_fmt(warnings, "zookeeper.connect has no effect: --embedded is given\n");
     }
     o->embedded |= !o->file && !*o->settings.zookeeper_connect;
     if (e == ERR_OK && !o->embedded && !*o->settings.zookeeper_connect) {
@@ -182,7 +179,6 @@ int options_read(int argc, char **argv, struct options *o, struct buf *warnings)
     };
     struct pair sets[SETS_MAX];
     size_t sets_n = 0;
-    bool only_check = false;
     for (int c; (c = getopt_long(argc, argv, "h", longs, NULL)) != -1;) {
         const char *equals = c == 's' ? strchr(optarg, '=') : NULL;
         switch (c) {
@@ -201,7 +197,7 @@ int options_read(int argc, char **argv, struct options *o, struct buf *warnings)
                 (struct pair){slice_of(optarg, (size_t)(equals - optarg)), slice_str(equals + 1)};
             break;
         case 'c':
-            only_check = true;
+            o->only_check = true;
             break;
         case 'v':
             printf("reeve-broker %s (Kafka 3.9)\n", REEVE_VERSION);
@@ -225,10 +221,6 @@ int options_read(int argc, char **argv, struct options *o, struct buf *warnings)
         fprintf(stderr, "reeve-broker: %.*s\n", SLICE_ARG(buf_slice(&why)));
     }
     buf_fini(&why);
-    if (!e && only_check) {
-        print_checked(&o->settings, warnings);
-        return 0;
-    }
     return e ? 1 : -1;
 }
 

@@ -18,6 +18,7 @@ static struct tls_settings settings_of(const struct ktls *t)
         .key_store = t->own_pem ? "ssl.keystore.key" : t->key_store,
         .key_text = t->own_pem,
         .key_password = or_null(password),
+        .key_entry_password = or_null(t->key_password),
         .trust_store = t->issuers_pem ? "ssl.truststore.certificates" : or_null(t->trust_store),
         .trust_text = t->issuers_pem,
         .trust_password = or_null(t->trust_password),
@@ -30,11 +31,28 @@ static struct tls_settings settings_of(const struct ktls *t)
     };
 }
 
+static void warn_of_ciphers(struct env *env, const struct klistener *l)
+{
+    struct arena mem = {0};
+    for (struct slice rest = slice_str(l->tls.ciphers); rest.n;) {
+        const char *name = (const char *)arena_copy(&mem, ksetting_next_word(&rest, ',')).p;
+        if (tls_lacks_cipher(name)) {
+            log_warn(&env->log,
+                     "ssl.cipher.suites: %s has no effect on %s: OpenSSL does not have it", name,
+                     l->name);
+        }
+    }
+    arena_fini(&mem);
+}
+
 enum err secure_listeners(struct env *env, const struct ksettings *s)
 {
     struct tls_settings sets[KTLS_SETS];
     struct env_uv_keys keys[KTLS_SETS];
     bool any = false;
+    for (size_t i = 0; i < s->listeners_n; i++) {
+        warn_of_ciphers(env, &s->listeners[i]);
+    }
     for (size_t i = 0; i < KTLS_SETS; i++) {
         keys[i] = (struct env_uv_keys){.reload = true, .answer_ms = ANSWER_MS};
         if (s->tls_sets[i]) {

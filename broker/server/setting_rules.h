@@ -4,7 +4,7 @@
 // KafkaConfig.
 //
 // Kafka refuses every violation. Here, a file is refused only if the broker would lose records or
-// be useless with it, and gets a warning otherwise. A change at run time must not add any violation.
+// be useless with it, and gets a warning otherwise. A change at run time must not add a violation.
 #pragma once
 
 #include "broker/server/settings.h"

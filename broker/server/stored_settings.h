@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "broker/server/topic_config.h"
 
-// A copy that can be changed. It shares the texts of the original, and only its `mem` is to be freed.
+// A copy that can be changed. It shares the texts of the original; only its `mem` must be freed.
 void kstored_copy(struct ksettings *to, const struct ksettings *from);
 
 // Puts in force what can be, and logs a warning for each other key. Returns the settings that

@@ -42,5 +42,5 @@ struct tls_context {
 // Reads the files. On failure the result is NULL, and `why` has a sentence that says what to do.
 struct tls_context *tls_context_new(const struct tls_settings *s, char why[TLS_WHY]);
 void tls_context_free(struct tls_context **c);
-// Whether it is a name of the standard (TLS_...) that OpenSSL does not have. Such names are skipped.
+// Whether it is a name of the standard (TLS_...) that OpenSSL does not have. Those are skipped.
 bool tls_lacks_cipher(const char *name);

@@ -217,76 +217,76 @@ static void test_login_modules(void **state)
     buf_fini(&why);
 }
 
+static const struct {
+    const char *text, *why;
+} wrong[] = {
+    {"num.partitions=0\n", "f:1: num.partitions=0: must be a whole number from 1 to 2147483647"},
+    {"\nauto.create.topics.enable=yes\n",
+     "f:2: auto.create.topics.enable=yes: must be true or false"},
+    {"log.cleanup.policy=delete,shrink\n",
+     "f:1: log.cleanup.policy=delete,shrink: must be delete, compact, or compact,delete"},
+    {"process.roles=broker,controller\n",
+     "f:1: process.roles=broker,controller asks for KRaft mode; this broker coordinates "
+     "through "
+     "zookeeper.connect; take the line out to start without it"},
+    {"listeners=A://:9093\nlistener.security.protocol.map=A:TLS\n",
+     "listener.security.protocol.map: A has TLS; there are PLAINTEXT, SSL, SASL_PLAINTEXT and "
+     "SASL_SSL"},
+    {"authorizer.class.name=org.example.Own\n",
+     "f:1: authorizer.class.name=org.example.Own: a Java class cannot be loaded; there is "
+     "kafka.security.authorizer.AclAuthorizer"},
+    {"listener.name.a.principal.builder.class=Own \n",
+     "f:1: listener.name.a.principal.builder.class=Own asks for a Java class that decides who "
+     "a client is; take the line out to start without it"},
+    {"listener.name.a.plain.sasl.server.callback.handler.class=Ldap\n",
+     "f:1: listener.name.a.plain.sasl.server.callback.handler.class=Ldap asks for a Java class "
+     "that decides who gets in; take the line out to start without it"},
+    {"listeners=SSL://:1,PLAINTEXT://:2\nssl.principal.mapping.rules=DEFAULT, RULE:(a//\n",
+     "ssl.principal.mapping.rules has a rule that cannot be read, from here on: RULE:(a//"},
+    {"listeners=SSL://:9093\n",
+     "listeners: none has the protocol PLAINTEXT, with which brokers connect to each other; "
+     "set inter.broker.listener.name=SSL"},
+    {"listeners=SSL://:9093\nsecurity.inter.broker.protocol=SSL\n",
+     "listeners: SSL needs a certificate: set ssl.keystore.location to a PEM, PKCS12 or JKS "
+     "file "
+     "with the private key and its certificate, or ssl.keystore.key and "
+     "ssl.keystore.certificate.chain"},
+    {"log.retention.hours=0\n", "f:1: log.retention.hours=0: would delete all records; must be "
+                                "at least 1, or -1 for no limit"},
+    {"log.roll.hours=-1\n",
+     "f:1: log.roll.hours=-1: would begin a segment for each batch; must be at least 1"},
+    {"max.connections.per.ip=0\n", "f:1: max.connections.per.ip=0: nobody could connect; name "
+                                   "the exceptions in max.connections.per.ip.overrides"},
+    {"max.connections.per.ip.overrides=a:1,b\n",
+     "f:1: max.connections.per.ip.overrides=a:1,b: must be host:count for each address, "
+     "separated by commas"},
+    {"listener.name.plaintext.max.connections=-1\n",
+     "f:1: listener.name.plaintext.max.connections=-1: must be a whole number from 0 to "
+     "2147483647"},
+    {"inter.broker.protocol.version=new\n",
+     "f:1: inter.broker.protocol.version=new: must be a version of Kafka, such as 3.9"},
+    {"advertised.listeners=PLAINTEXT://<host>:1\n",
+     "advertised.listeners: PLAINTEXT://<host>:1: must be NAME://host:port"},
+    {"listeners=PLAINTEXT://0.0.0.0:1,SSL://[::1]:1\n",
+     "listeners: PLAINTEXT and SSL have the same port"},
+    {"controller.listener.names=PLAINTEXT\n",
+     "listeners names none but those of controller.listener.names"},
+    {WITH_SASL OWN_JAAS PLAIN "user_ann=\"secret\"\n",
+     "f:3: listener.name.sasl_plaintext.plain.sasl.jaas.config: expected an option, or ; after "
+     "the last one, found the end of the value"},
+    {"listeners=PLAINTEXT:9092\n", "listeners: PLAINTEXT:9092: must be NAME://host:port"},
+    {"advertised.listeners=PLAINTEXT://0.0.0.0:9092\n",
+     "advertised.listeners: nobody can connect to 0.0.0.0; name this machine"},
+};
+
 static void test_wrong_settings(void **state)
 {
     (void)state;
-    static const struct {
-        const char *text, *why;
-    } cases[] = {
-        {"num.partitions=0\n",
-         "f:1: num.partitions=0: must be a whole number from 1 to 2147483647"},
-        {"\nauto.create.topics.enable=yes\n",
-         "f:2: auto.create.topics.enable=yes: must be true or false"},
-        {"log.cleanup.policy=delete,shrink\n",
-         "f:1: log.cleanup.policy=delete,shrink: must be delete, compact, or compact,delete"},
-        {"process.roles=broker,controller\n",
-         "f:1: process.roles=broker,controller asks for KRaft mode; this broker coordinates "
-         "through "
-         "zookeeper.connect; take the line out to start without it"},
-        {"listeners=A://:9093\nlistener.security.protocol.map=A:TLS\n",
-         "listener.security.protocol.map: A has TLS; there are PLAINTEXT, SSL, SASL_PLAINTEXT and "
-         "SASL_SSL"},
-        {"authorizer.class.name=org.example.Own\n",
-         "f:1: authorizer.class.name=org.example.Own: a Java class cannot be loaded; there is "
-         "kafka.security.authorizer.AclAuthorizer"},
-        {"listener.name.a.principal.builder.class=Own \n",
-         "f:1: listener.name.a.principal.builder.class=Own asks for a Java class that decides who "
-         "a client is; take the line out to start without it"},
-        {"listener.name.a.plain.sasl.server.callback.handler.class=Ldap\n",
-         "f:1: listener.name.a.plain.sasl.server.callback.handler.class=Ldap asks for a Java class "
-         "that decides who gets in; take the line out to start without it"},
-        {"listeners=SSL://:1,PLAINTEXT://:2\nssl.principal.mapping.rules=DEFAULT, RULE:(a//\n",
-         "ssl.principal.mapping.rules has a rule that cannot be read, from here on: RULE:(a//"},
-        {"listeners=SSL://:9093\n",
-         "listeners: none has the protocol PLAINTEXT, with which brokers connect to each other; "
-         "set inter.broker.listener.name=SSL"},
-        {"listeners=SSL://:9093\nsecurity.inter.broker.protocol=SSL\n",
-         "listeners: SSL needs a certificate: set ssl.keystore.location to a PEM, PKCS12 or JKS "
-         "file "
-         "with the private key and its certificate, or ssl.keystore.key and "
-         "ssl.keystore.certificate.chain"},
-        {"log.retention.hours=0\n", "f:1: log.retention.hours=0: would delete all records; must be "
-                                    "at least 1, or -1 for no limit"},
-        {"log.roll.hours=-1\n",
-         "f:1: log.roll.hours=-1: would begin a segment for each batch; must be at least 1"},
-        {"max.connections.per.ip=0\n", "f:1: max.connections.per.ip=0: nobody could connect; name "
-                                       "the exceptions in max.connections.per.ip.overrides"},
-        {"max.connections.per.ip.overrides=a:1,b\n",
-         "f:1: max.connections.per.ip.overrides=a:1,b: must be host:count for each address, "
-         "separated by commas"},
-        {"listener.name.plaintext.max.connections=-1\n",
-         "f:1: listener.name.plaintext.max.connections=-1: must be a whole number from 0 to "
-         "2147483647"},
-        {"inter.broker.protocol.version=new\n",
-         "f:1: inter.broker.protocol.version=new: must be a version of Kafka, such as 3.9"},
-        {"advertised.listeners=PLAINTEXT://<host>:1\n",
-         "advertised.listeners: PLAINTEXT://<host>:1: must be NAME://host:port"},
-        {"listeners=PLAINTEXT://0.0.0.0:1,SSL://[::1]:1\n",
-         "listeners: PLAINTEXT and SSL have the same port"},
-        {"controller.listener.names=PLAINTEXT\n",
-         "listeners names none but those of controller.listener.names"},
-        {WITH_SASL OWN_JAAS PLAIN "user_ann=\"secret\"\n",
-         "f:3: listener.name.sasl_plaintext.plain.sasl.jaas.config: expected an option, or ; after "
-         "the last one, found the end of the value"},
-        {"listeners=PLAINTEXT:9092\n", "listeners: PLAINTEXT:9092: must be NAME://host:port"},
-        {"advertised.listeners=PLAINTEXT://0.0.0.0:9092\n",
-         "advertised.listeners: nobody can connect to 0.0.0.0; name this machine"},
-    };
     struct buf warnings = {0}, why = {0};
-    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); i++) {
         struct ksettings s;
-        assert_true(read(&s, cases[i].text, &warnings, &why) != ERR_OK);
-        assert_string_equal((char *)why.p, cases[i].why);
+        assert_true(read(&s, wrong[i].text, &warnings, &why) != ERR_OK);
+        assert_string_equal((char *)why.p, wrong[i].why);
         ksettings_fini(&s);
     }
     buf_fini(&warnings);

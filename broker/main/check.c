@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/main/check.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "broker/log/owner.h"
+#include "broker/main/program.h"
+#include "broker/main/secure.h"
+#include "broker/main/service.h"
+#include "reeve/reeve.h"
+
+// ---- listeners
+
+// Binds the address without listening. Returns 0 or an errno.
+static int try_bind(const struct addrinfo *at)
+{
+    int fd = socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
+    if (fd < 0) {
+        return errno;
+    }
+    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+    int error = bind(fd, at->ai_addr, at->ai_addrlen) && errno != EADDRINUSE ? errno : 0;
+    close(fd);
+    return error;
+}
+
+static enum err check_address(struct env *env, const struct klistener *l)
+{
+    const struct addrinfo hints = {.ai_flags = AI_PASSIVE, .ai_socktype = SOCK_STREAM};
+    struct addrinfo *all;
+    char port[8];
+    snprintf(port, sizeof(port), "%u", l->port);
+    int error = EADDRNOTAVAIL;
+    if (getaddrinfo(*l->host ? l->host : NULL, port, &hints, &all) == 0) {
+        const struct addrinfo *at = all;
+        while (at && at->ai_family != AF_INET) { // the broker prefers IPv4
+            at = at->ai_next;
+        }
+        error = try_bind(at ? at : all);
+        freeaddrinfo(all);
+    }
+    if (error) {
+        log_error(
+            &env->log, "listeners: cannot listen on %s://%s:%u: %s", l->name, l->host, l->port,
+            error == EACCES ? "the port needs privileges" : "this machine has no such address");
+    }
+    return error ? ERR_INVALID : ERR_OK;
+}
+
+static enum err check_keytab(struct env *env, const struct klistener *l)
+{
+    const struct ksasl_kerberos *k = &l->sasl.kerberos;
+    struct buf realm = {0}, why = {0};
+    struct env_gss *key;
+    enum err e = env->ops->gss_open(env, k->principal, k->keytab, &key, &realm, &why);
+    if (e) {
+        log_error(&env->log, "listeners: %s cannot use Kerberos: %.*s", l->name,
+                  SLICE_ARG(buf_slice(&why)));
+    } else {
+        env->ops->gss_close(env, key);
+    }
+    buf_fini(&realm);
+    buf_fini(&why);
+    return e;
+}
+
+// ---- folders
+
+// Whether the folder can be written, or else be made.
+static enum err check_folder(struct env *env, const char *what, const char *path)
+{
+    struct arena mem = {0};
+    char *at = arena_fmt(&mem, "%s", path);
+    struct stat is;
+    int error;
+    while ((error = stat(at, &is) ? errno : 0) == ENOENT && strcmp(at, ".") != 0) {
+        at = dirname(at);
+    }
+    if (!error) {
+        error = !S_ISDIR(is.st_mode) ? ENOTDIR : access(at, W_OK | X_OK) ? errno : 0;
+    }
+    if (error) {
+        log_error(&env->log, "%s: %s: %s", what, path, strerror(error));
+    }
+    arena_fini(&mem);
+    return error ? ERR_INVALID : ERR_OK;
+}
+
+static bool is_same_folder(const char *a, const char *b)
+{
+    struct stat x, y;
+    return strcmp(a, b) == 0 ||
+           (!stat(a, &x) && !stat(b, &y) && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
+}
+
+// *wanted is the owner that the settings and the folders so far name.
+static enum err check_owner(struct env *env, const char *dir, struct plog_owner *wanted)
+{
+    struct plog_owner is;
+    enum err e = plog_owner_load(env, dir, &is);
+    if (e || is.broker_id < 0) {
+        return e;
+    }
+    wanted->broker_id = wanted->broker_id < 0 ? is.broker_id : wanted->broker_id;
+    if (!*wanted->cluster_id) {
+        memcpy(wanted->cluster_id, is.cluster_id, sizeof(is.cluster_id));
+    }
+    return plog_owner_claim(env, dir, &is, wanted); // it writes only to a folder without an owner
+}
+
+static enum err check_log_dirs(struct env *env, const struct ksettings *s)
+{
+    struct plog_owner owner = {.broker_id = (int32_t)s->broker_id};
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < s->dirs_n && e == ERR_OK; i++) {
+        for (size_t k = 0; k < i; k++) {
+            if (is_same_folder(s->dirs[i], s->dirs[k])) {
+                log_error(&env->log, "log.dirs names %s twice", s->dirs[i]);
+                return ERR_INVALID;
+            }
+        }
+        e = check_folder(env, "log.dirs", s->dirs[i]);
+        e = e ? e : check_owner(env, s->dirs[i], &owner);
+    }
+    return e;
+}
+
+// ---- the coordination service
+
+static void on_log(void *env, enum reeve_log_level level, const char *line)
+{
+    if (level <= REEVE_LOG_WARN) {
+        log_warn(&((struct env *)env)->log, "%s", line);
+    }
+}
+
+// Prepares a client, and does not start it.
+static enum err check_service(struct env *env, const struct ksettings *s)
+{
+    struct arena mem = {0};
+    const char *connect = s->zookeeper_connect;
+    struct reeve_options options = {
+        .servers = arena_fmt(&mem, "%.*s", (int)strcspn(connect, "/"), connect),
+        .log = on_log,
+        .log_ctx = env};
+    struct reeve *zk;
+    enum err e = !*options.servers || reeve_new(&zk, &options) ? ERR_INVALID : ERR_OK;
+    if (e) {
+        log_error(&env->log, "zookeeper.connect=%s: must be host:port,host:port/path", connect);
+    } else {
+        e = service_secure(&(struct kprogram){.env = env, .set = s}, zk);
+        reeve_close(&zk);
+    }
+    arena_fini(&mem);
+    return e;
+}
+
+enum err check_start(struct env *env, const struct options *o)
+{
+    const struct ksettings *s = &o->settings;
+    enum err e = secure_listeners(env, s);
+    for (size_t i = 0; i < s->listeners_n && e == ERR_OK; i++) {
+        const struct klistener *l = &s->listeners[i];
+        e = l->sasl.kerberos.principal ? check_keytab(env, l) : ERR_OK;
+        e = e ? e : check_address(env, l);
+    }
+    e = e ? e : check_log_dirs(env, s);
+    if (e) {
+        return e;
+    }
+    return o->embedded ? check_folder(env, "coordination service", o->coordination)
+                       : check_service(env, s);
+}
