@@ -234,13 +234,13 @@ static int32_t leader_of(const struct kbroker *b, const struct place *p)
     return t->is->deleting ? DELETED : t->is->partitions[p->partition].leader;
 }
 
-// All places of the leader of e->places[first].
+// The places of the leader of e->places[first], as many as fit into a request.
 static void ask_leader(struct kbroker *b, struct kending *e, int32_t first, int32_t leader)
 {
     struct share *s = mem_zalloc(sizeof(*s));
     s->of = e;
     s->places = mem_alloc((size_t)(e->places_n - first) * sizeof(struct place *));
-    for (int32_t i = first; i < e->places_n; i++) {
+    for (int32_t i = first; i < e->places_n && s->n < KPEERS_PARTITIONS_MAX; i++) {
         struct place *p = &e->places[i];
         if (!p->done && !p->asked && leader_of(b, p) == leader) {
             p->asked = true;

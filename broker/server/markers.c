@@ -28,7 +28,9 @@ void kmarkers_add(struct kbroker *b, struct kmarkers *m, struct slice topic, int
     struct kmarkers_part *part = &m->parts[m->n++];
     part->of = m;
     struct kpartition *p = kpartition_find(b, topic, partition, -1, &part->error);
-    if (p && !kpart_has_enough(&p->core)) {
+    if (txn->producer_id < 0 || txn->producer_epoch < 0) {
+        part->error = KERR_INVALID_REQUEST;
+    } else if (p && !kpart_has_enough(&p->core)) {
         part->error = KERR_NOT_ENOUGH_REPLICAS;
     } else if (p) {
         part->work = &m->task.work[m->task.work_n++];

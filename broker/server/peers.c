@@ -6,11 +6,9 @@
 #include "broker/server/server.h"
 
 enum {
-    ANSWER_MS = 30000, // request.timeout.ms
-    AGAIN_MS = 200,    // after a failure
-    // Of a shared request, unless one call alone has more partitions.
-    SHARED_CALLS_MAX = 256,
-    SHARED_PARTITIONS_MAX = 10000
+    ANSWER_MS = 30000,     // request.timeout.ms
+    AGAIN_MS = 200,        // after a failure
+    SHARED_CALLS_MAX = 256 // in one request
 };
 
 struct kline {
@@ -175,7 +173,7 @@ static bool fits(struct kpeers_call *const *calls, int32_t n, const struct kpeer
     int32_t partitions = next->partitions;
     for (int32_t i = 0; i < n; i++) {
         partitions += calls[i]->partitions;
-        if (calls[i]->subject == next->subject || partitions > SHARED_PARTITIONS_MAX) {
+        if (calls[i]->subject == next->subject || partitions > KPEERS_PARTITIONS_MAX) {
             return false;
         }
     }

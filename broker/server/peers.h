@@ -19,6 +19,8 @@ struct kline; // to one broker
 // controller may bring back. Producers must not wait behind it either.
 enum kpeers_use { KPEERS_MARKERS, KPEERS_VERIFICATIONS, KPEERS_ORDERS, KPEERS_CALLS };
 
+enum { KPEERS_PARTITIONS_MAX = 10000 }; // in a shared request, unless one call alone has more
+
 struct kpeers_call;
 
 // A kind of request that carries all the calls that have gathered behind the previous one.

@@ -116,6 +116,7 @@ static int16_t error_of(int16_t error)
 {
     switch (error) {
     case KERR_NONE:
+    case KERR_INVALID_REQUEST: // an empty transactional id
     case KERR_INVALID_PRODUCER_ID_MAPPING:
     case KERR_INVALID_TXN_STATE: // of Kafka before 3.8
     case KERR_TRANSACTION_ABORTABLE:

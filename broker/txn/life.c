@@ -8,7 +8,7 @@
 #include "broker/txn/coord.h"
 #include "broker/wire/batch.h"
 
-enum { RETRY_MS = 500 }; // after a write that failed
+enum { RETRY_MS = 500, RETRY_MAX_MS = 60000 }; // after a write that failed
 enum { KEY_VERSION = 0, VALUE_VERSION = 0 };
 
 const char *ktxn_state_name(enum ktxn_state s)
@@ -190,6 +190,14 @@ static int64_t time_left(const struct ktxn_coord *c, const struct ktxn *x)
     return used <= 0 ? all : used >= all ? 0 : all - used;
 }
 
+// Expired ids may be many and nobody waits for them, so their retries become rarer.
+static int64_t retry_ms(const struct ktxn_coord *c, const struct ktxn *x)
+{
+    bool in_use = x->is.state == KTXN_ONGOING || ktxn_is_ending(x);
+    int64_t late_ms = in_use ? 0 : c->frame.wall.ms - c->set.expiration_ms - x->is.updated_ms;
+    return late_ms < RETRY_MS ? RETRY_MS : late_ms < RETRY_MAX_MS ? late_ms : RETRY_MAX_MS;
+}
+
 void ktxn_go_on(struct ktxn_coord *c, struct ktxn *x, bool failed)
 {
     if (x->is.state == KTXN_DEAD || x->is.epoch < 0) { // expired, or never stored
@@ -205,9 +213,9 @@ void ktxn_go_on(struct ktxn_coord *c, struct ktxn *x, bool failed)
         mark(c, x);
         return;
     }
-    int64_t ms = ktxn_is_ending(x) ? RETRY_MS : time_left(c, x);
-    ktimers_set(&c->timers, &x->timer,
-                mono_add_ms(c->frame.now, failed && ms < RETRY_MS ? RETRY_MS : ms));
+    int64_t ms = ktxn_is_ending(x) ? 0 : time_left(c, x);
+    int64_t least_ms = failed ? retry_ms(c, x) : 0;
+    ktimers_set(&c->timers, &x->timer, mono_add_ms(c->frame.now, ms < least_ms ? least_ms : ms));
 }
 
 void ktxn_on_timer(struct ktxn_coord *c, struct ktxn *x)

@@ -275,6 +275,21 @@ static void test_the_next_coordinator_gives_up_an_unknown_topic(void **state)
     krig_free(&w.r);
 }
 
+static void test_a_marker_needs_a_producer(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    int32_t zero = 0;
+    struct write_txn_markers_request_topic t = {SLICE_LIT("t"), &zero, 1};
+    struct write_txn_markers_request_marker m = {-1, 0, true, &t, 1, 0};
+    struct write_txn_markers_request q = {.markers = &m, .markers_n = 1};
+    assert_int_equal(ASK(&w, write_txn_markers, 1, &q)->markers->topics->partitions->error_code,
+                     KERR_INVALID_REQUEST);
+    assert_int_equal(fetch(&w, 0)->high_watermark, 0);
+    krig_free(&w.r);
+}
+
 static void test_without_verification(void **state)
 {
     (void)state;
@@ -295,6 +310,7 @@ int main(void)
         cmocka_unit_test(test_a_crash_before_the_markers),
         cmocka_unit_test(test_a_deleted_topic_needs_no_marker),
         cmocka_unit_test(test_the_next_coordinator_gives_up_an_unknown_topic),
+        cmocka_unit_test(test_a_marker_needs_a_producer),
         cmocka_unit_test(test_without_verification),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
