@@ -8,7 +8,6 @@
 
 enum {
     LOAD_BYTES = 1024 * 1024, // read at a time, while a partition is loaded
-    WRITE_TIMEOUT_MS = 5000   // offsets.commit.timeout.ms
 };
 
 const struct kstate_user *kstate_user_of(struct slice topic)
@@ -99,8 +98,9 @@ static void on_written(struct kbroker *b, struct ktask *t)
     w->timer.kind = KTIMER_STATE;
     w->timer.owner = w;
     int32_t ms = w->user->write_timeout_ms ? w->user->write_timeout_ms(b, w->id) : 0;
-    ktimers_set(&b->timers, &w->timer,
-                mono_add_ms(b->env->now, ms > WRITE_TIMEOUT_MS ? ms : WRITE_TIMEOUT_MS));
+    ktimers_set(
+        &b->timers, &w->timer,
+        mono_add_ms(b->env->now, ms > b->set->commit_timeout_ms ? ms : b->set->commit_timeout_ms));
     w->waits = (struct wait){.done = end_write, .owner = w};
     wait_for(b, p, w->work.append.out.last_offset, &w->waits);
 }
