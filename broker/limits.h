@@ -93,6 +93,9 @@ enum {
 enum {
     // The znode of a topic lists them all, and a znode holds 1 MB.
     KLIMIT_TOPIC_PARTITIONS = 10000,
+    // Of the keys and values that are stored for one topic or broker. They share a znode, and JSON
+    // may need six bytes for one.
+    KLIMIT_SETTINGS_BYTES = 128 << 10,
     // Topics that are being created automatically at one time.
     KLIMIT_AUTO_CREATIONS = 1000,
     // Of the name of an ACL's resource, of a principal, a host, a user or a client id that is

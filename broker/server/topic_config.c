@@ -6,9 +6,6 @@
 #include "broker/server/config_entries.h"
 #include "broker/server/server.h"
 
-// JSON may need six bytes for one, and a znode holds 1 MB.
-enum { KLIMIT_SETTINGS_BYTES = 128 << 10 };
-
 struct slice kconfig_own(struct kconfig c, struct slice key)
 {
     for (int32_t i = 0; i < c.own_n; i++) {
