@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "broker/log/duplicates.h"
 #include "broker/log/incomplete.h"
 
 enum err kprogram_open(struct kprogram *p)
@@ -21,7 +22,7 @@ enum err kprogram_open(struct kprogram *p)
         p->dirs_n++;
         p->was_clean &= plog_dir_was_clean(p->dirs[i]);
     }
-    return ERR_OK;
+    return plog_refuse_duplicates(p->dirs, p->dirs_n);
 }
 
 static enum err claim_dirs(struct kprogram *p)
@@ -127,8 +128,8 @@ static enum err reach_cluster(struct kprogram *p)
 static enum err find_self(struct kprogram *p)
 {
     int32_t id = (int32_t)p->set->broker_id;
-    if (id < 0) { // it got one at an earlier start
-        id = plog_dir_owner(p->dirs[0])->broker_id;
+    for (size_t i = 0; i < p->dirs_n && id < 0; i++) { // it got one at an earlier start
+        id = plog_dir_owner(p->dirs[i])->broker_id;
     }
     p->self = (struct kbroker_self){
         .id = id, .cluster_id = kzk_cluster_id(p->kzk), .host_name = p->host_name};
