@@ -2,7 +2,6 @@
 #include "broker/main/program.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/mem.h"
 #include "broker/log/duplicates.h"
@@ -85,29 +84,11 @@ static const char *cluster_of_dirs(const struct kprogram *p)
     return NULL;
 }
 
-// inter.broker.protocol.version as one number: 2.8-IV1 is 208. -1: it is no version.
-static long protocol_of(const char *text)
-{
-    char *end;
-    long major = strtol(text, &end, 10);
-    if (major < 0 || major > 99 || end[0] != '.' || end[1] < '0' || end[1] > '9') {
-        return -1;
-    }
-    long minor = strtol(end + 1, &end, 10);
-    return minor < 100 && (!*end || *end == '.' || *end == '-') ? major * 100 + minor : -1;
-}
-
 static enum err reach_cluster(struct kprogram *p)
 {
     const struct ksettings *s = p->set;
     enum { PROTOCOL_TOPIC_IDS = 208 };
-    long protocol = protocol_of(s->protocol_version);
-    if (protocol < 0) {
-        log_error(&p->env->log,
-                  "inter.broker.protocol.version=%s: must be a version of Kafka, such as 3.9",
-                  s->protocol_version);
-        return ERR_INVALID;
-    }
+    int64_t protocol = ksetting_version(slice_str(s->protocol_version));
     struct kzk_options o = {.env = p->env,
                             .connect = p->embedded ? "127.0.0.1" : s->zookeeper_connect,
                             .cluster_id = cluster_of_dirs(p),
