@@ -261,7 +261,8 @@ enum err plog_segment_latest(struct plog_segment *s, struct env *env, const char
     enum err e = plog_segment_index(s, env, dir, PLOG_KIND_TIMEINDEX, &x);
     e = e ? e : plog_index_last_time(&x, s->base, &last);
     plog_index_close(&x);
-    if (!e) {
+    bool has_no_time = !e && last.ms < 0 && s->latest.ms < 0; // messages of format 0
+    if (!e && !has_no_time) {
         e = last.ms <= 0 || last.ms < s->latest.ms ? ERR_CORRUPT : check_time(s, env, dir, last);
     }
     if (!e) {

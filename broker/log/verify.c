@@ -59,7 +59,10 @@ enum err plog_keep_rebuilt(struct plog *log, size_t i, uint64_t good, int64_t ne
         check_gap(log, i, next);
     }
     e = e ? e : plog_segment_write_indexes(s, log->env, log->path);
-    s->written = plog_file_ref(s->file); // to be synced
+    // The next sync opens the segments above the recovery point itself; they may be very many.
+    if (plog_segment_end(log, i) <= log->entry->fact[PLOG_FACT_RECOVERY]) {
+        s->written = plog_file_ref(s->file);
+    }
     plog_segment_retire(s);
     log->cuts++;
     return e;

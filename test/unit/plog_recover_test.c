@@ -152,6 +152,21 @@ static void test_offsets_may_be_too_far_from_the_base_for_an_index(void **state)
     pkit_fini(&k);
 }
 
+static void test_a_moved_folder_may_have_more_segments_than_files_can_be_open(void **state)
+{
+    (void)state;
+    struct pkit k;
+    pkit_init(&k, 1);
+    for (int i = 0; i < 100; i++) {
+        char record[16];
+        snprintf(record, sizeof(record), "%d:a=x", i);
+        pplant_segment(&k, i, ".log", record);
+    }
+    pkit_must_open(&k);
+    assert_int_equal(plog_state(k.log).recovery_point, 100);
+    pkit_fini(&k);
+}
+
 // ---- damage
 
 static void test_a_cut_or_removed_segment_is_reported_until_it_is_repaired(void **state)
@@ -460,6 +475,7 @@ int main(void)
         cmocka_unit_test(test_gaps_of_a_formerly_compacted_topic_are_no_damage),
         cmocka_unit_test(test_segments_behind_a_power_cut_are_kept_aside),
         cmocka_unit_test(test_offsets_may_be_too_far_from_the_base_for_an_index),
+        cmocka_unit_test(test_a_moved_folder_may_have_more_segments_than_files_can_be_open),
         cmocka_unit_test(test_a_cut_or_removed_segment_is_reported_until_it_is_repaired),
         cmocka_unit_test(test_an_index_shows_that_a_compacted_log_has_lost_a_segment),
         cmocka_unit_test(test_a_lost_end_is_reported),
