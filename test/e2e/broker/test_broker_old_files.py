@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Data directories that an old Kafka or an earlier reeve-broker has left.
+
+REEVE_EARLIER_BROKER may name an earlier reeve-broker. Without it the present program stands in.
+"""
+import contextlib
+import gzip
+import os
+import pathlib
+import struct
+
+import brokers
+import kwire
+import pytest
+from brokers import kcat
+from harness import poll_until
+
+EARLIER = os.environ.get("REEVE_EARLIER_BROKER", brokers.BIN)
+GZIP = 1
+ONE_PARTITION = {"offsets_topic_num_partitions": 1, "transaction_state_log_num_partitions": 1}
+
+
+def segments(broker, folder):
+    return sorted(pathlib.Path(broker.directory).glob(f"data/logs/{folder}/*.log"))
+
+
+def ask(broker, request, version, **values):
+    """Repeats a request until its coordinator has loaded."""
+    def attempt():
+        with contextlib.closing(kwire.Conn(broker.port)) as conn:
+            answers.append(conn.ask(request, version, values))
+        return not answers[-1]["error_code"]
+    answers = []
+    poll_until(attempt, 30, lambda: f"{answers[-1:]}\n{broker.log()}")
+    return answers[-1]
+
+
+def text(value):
+    return struct.pack(">h", len(value)) + value
+
+
+def offset_record(group, offset, version):
+    """The key and the value of a committed offset of partition 0 of topic t."""
+    never = struct.pack(">q", 2**62)
+    return (struct.pack(">h", version) + text(group) + text(b"t") + struct.pack(">i", 0),
+            struct.pack(">hq", version, offset) + text(b"") + never * (1 + version))
+
+
+def compressed_batch(base, key, value):
+    return kwire.batch([value], base=base, attributes=GZIP,
+                       data=gzip.compress(kwire.record(0, value, key)))
+
+
+def test_internal_topics_in_every_format(make_broker):
+    b = make_broker(**ONE_PARTITION)
+    kcat(b, "-P", "-t", "t", stdin="x\n")
+    for kind in 0, 1:
+        ask(b, "find_coordinator", 1, key="any", key_type=kind)
+    b.stop()
+    log = b""
+    for offset, (magic, codec) in enumerate([(0, 0), (1, 0), (0, GZIP), (1, GZIP)]):
+        key, value = offset_record(b"g%d" % offset, 100 + offset, magic)
+        one = kwire.message(value, key=key, magic=magic, offset=0 if magic and codec else offset)
+        log += one if not codec else kwire.message(gzip.compress(one), magic=magic,
+                                                   attributes=codec, offset=offset)
+    log += kwire.batch([b"?"], base=4, attributes=GZIP, data=b"not gzip")
+    log += compressed_batch(5, *offset_record(b"g4", 104, 1))
+    segments(b, "__consumer_offsets-0")[0].write_bytes(log)
+    empty = struct.pack(">hqhibiqq", 0, 4711, 5, 60000, 0, -1, 2**62, -1)  # producer 4711, epoch 5
+    segments(b, "__transaction_state-0")[0].write_bytes(
+        kwire.batch([b"?"], keys=[b"\0"]) + compressed_batch(1, b"\0\0" + text(b"id"), empty))
+    b.start()
+    for i in range(5):
+        answer = ask(b, "offset_fetch", 2, group_id=f"g{i}",
+                     topics=[{"name": "t", "partition_indexes": [0]}])
+        assert answer["topics"][0]["partitions"][0]["committed_offset"] == 100 + i
+    answer = ask(b, "init_producer_id", 1, transactional_id="id", transaction_timeout_ms=60000)
+    assert (answer["producer_id"], answer["producer_epoch"]) == (4711, 6)
+    assert "__consumer_offsets has 1 records that cannot be read" in b.log(0)
+    assert "__transaction_state has 1 records that cannot be read" in b.log(0)
+
+
+def read(broker, topic, first):
+    return kcat(broker, "-C", "-q", "-e", "-t", topic, "-o", first, "-f", "%k=%s\n",
+                "-X", "fetch.wait.max.ms=10").split()
+
+
+def put(broker, topic, values):
+    kcat(broker, "-P", "-t", topic, "-K=", "-X", "batch.num.messages=5",
+         "-X", "enable.idempotence=true", stdin="".join(f"k{i % 3}={i}\n" for i in values))
+
+
+@pytest.mark.parametrize("kill", [False, True])
+def test_a_directory_with_batches_that_are_refused_now(make_broker, monkeypatch, kill):
+    """They were stored unchecked. They stay, and stop neither a start nor compaction."""
+    unchecked = [kwire.batch([b"v"], attributes=GZIP, data=b"not gzip"),
+                 kwire.batch([b"v"], base=1, attributes=GZIP, count=1000, last=999,
+                             data=gzip.compress(kwire.record(0, b"v", b"k0"))),
+                 kwire.batch([b"v"], base=1001, data=kwire.record(-7, b"v", b"k1"))]
+    with monkeypatch.context() as patch:
+        patch.setattr(brokers, "BIN", EARLIER)
+        b = make_broker(log_segment_bytes=1000, log_retention_ms=-1, log_cleaner_backoff_ms=100)
+        put(b, "t", [0])
+        b.stop()
+        segments(b, "t-0")[0].write_bytes(b"".join(unchecked))
+        put(b.start(), "t", range(300))
+        b.kill() if kill else b.stop()
+    files = {path: path.read_bytes() for path in segments(b, "t-0")}
+    said = len(b.log(0))
+    b.start()
+    assert read(b, "t", 1002) == [f"k{i % 3}={i}" for i in range(300)]
+    assert {path: path.read_bytes() for path in segments(b, "t-0")} == files
+    b.settings["log_cleanup_policy"] = "compact"
+    b.restart()
+    poll_until(lambda: len(read(b, "t", 1002)) < 100, 30, b.log)
+    assert read(b, "t", 1002)[-3:] == ["k0=297", "k1=298", "k2=299"]
+    assert segments(b, "t-0")[0].read_bytes().startswith(b"".join(unchecked))
+    assert "t-0" not in b.log(0)[said:]
