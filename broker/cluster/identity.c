@@ -95,13 +95,22 @@ enum err kzk_read_generation(struct kzk *k, int32_t broker, int64_t *generation)
 }
 
 // A write that is lost leaves a lower number, which makes no directory look old.
-void kzk_store_generation(struct kzk *k, int32_t broker, int64_t generation)
+enum err kzk_store_generation(struct kzk *k, int32_t broker, int64_t generation, bool waits)
 {
     struct arena a = {0};
     const char *path = kzk_path(k, &a, KZK_GENERATIONS "/%d", broker);
     const char *text = arena_fmt(&a, "%lld", (long long)generation);
-    struct reeve_request create = kzk_create(k, path, NULL, 0, REEVE_PERSISTENT);
-    reeve_submit(k->zk, &create, NULL, NULL); // as a rule it exists
-    reeve_set_async(k->zk, path, text, strlen(text), REEVE_ANY_VERSION, NULL, NULL);
+    struct reeve_request q = reeve_request_set(path, text, strlen(text), REEVE_ANY_VERSION);
+    struct reeve_result r = {0};
+    if (!waits) {
+        reeve_submit(k->zk, &q, NULL, NULL);
+    } else if (reeve_call(k->zk, &q, &r) == REEVE_NO_NODE) {
+        reeve_result_fini(&r);
+        q = kzk_create(k, path, text, strlen(text), REEVE_PERSISTENT);
+        reeve_call(k->zk, &q, &r);
+    }
+    enum err e = r.error ? kzk_log_failure(k, &r) : ERR_OK;
+    reeve_result_fini(&r);
     arena_fini(&a);
+    return e;
 }

@@ -44,8 +44,9 @@ must_check enum err kzk_new_broker_id(struct kzk *k, int32_t *id);
 // The generation that the log directories of a broker must have at least; 0: none. Waits as
 // kzk_new().
 must_check enum err kzk_read_generation(struct kzk *k, int32_t broker, int64_t *generation);
-// They have this one. It does not wait.
-void kzk_store_generation(struct kzk *k, int32_t broker, int64_t generation);
+// They have this one. A broker that stops does not wait, because the service may be away.
+must_check enum err kzk_store_generation(struct kzk *k, int32_t broker, int64_t generation,
+                                         bool waits);
 
 // Registers the broker, and begins to tell the core. again: the last stop of this broker was not a
 // clean one, so records may be lost and every partition gets a new leader epoch. `self` is copied.

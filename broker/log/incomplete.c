@@ -8,7 +8,8 @@
 #include "broker/log/folder.h"
 #include "broker/log/log.h"
 
-#define GENERATION_FILE "reeve-generation"
+// An empty file has the generation in its name, so that a full disk can take the next one.
+#define GENERATION_PREFIX "reeve-generation-"
 
 // ---- the mark
 
@@ -88,19 +89,40 @@ void plog_unmark(struct plog *log)
 
 // ---- generations
 
-int64_t plog_dir_generation(const struct plog_dir *d)
+static void note_generation(void *ctx, const char *name, uint64_t size)
 {
-    struct buf text = {0};
-    int64_t generation = 0;
-    bool is_valid = !plog_small_load(d->env, d->path, GENERATION_FILE, &text) &&
-                    plog_number(slice_trim(buf_slice(&text)), &generation);
-    buf_fini(&text);
-    return is_valid && generation < INT64_MAX / 2 ? generation : 0;
+    (void)size;
+    int64_t *latest = ctx, generation;
+    struct slice text = slice_str(name), prefix = SLICE_LIT(GENERATION_PREFIX);
+    if (slice_has_prefix(text, prefix) && plog_number(slice_skip(text, prefix.n), &generation) &&
+        generation > *latest && generation < INT64_MAX / 2) {
+        *latest = generation;
+    }
+}
+
+enum err plog_dir_generation(const struct plog_dir *d, int64_t *generation)
+{
+    *generation = 0;
+    return d->env->ops->list(d->env, d->path, note_generation, generation);
+}
+
+static void generation_path(const struct plog_dir *d, int64_t generation, char path[PLOG_PATH_MAX])
+{
+    char number[24];
+    snprintf(number, sizeof(number), "%" PRId64, generation);
+    plog_path(path, d->path, GENERATION_PREFIX, number);
 }
 
 enum err plog_dir_set_generation(struct plog_dir *d, int64_t generation)
 {
-    char text[24];
-    snprintf(text, sizeof(text), "%" PRId64 "\n", generation);
-    return plog_small_replace(d->env, d->path, GENERATION_FILE, slice_str(text));
+    char from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
+    int64_t old;
+    enum err e = plog_dir_generation(d, &old);
+    generation_path(d, old, from);
+    generation_path(d, generation, to);
+    if (!e && !old) {
+        e = plog_small_write(d->env, d->path, GENERATION_PREFIX "0", SLICE_LIT(""));
+    }
+    e = e ? e : d->env->ops->rename(d->env, from, to);
+    return e ? e : d->env->ops->sync_dir(d->env, d->path);
 }

@@ -25,5 +25,5 @@ must_check enum err plog_mark_all(struct plog_dir *d);
 bool plog_is_incomplete(struct plog *log, bool is_relied_on);
 void plog_unmark(struct plog *log);
 
-int64_t plog_dir_generation(const struct plog_dir *d); // 0: it has none
+must_check enum err plog_dir_generation(const struct plog_dir *d, int64_t *generation); // 0: none
 must_check enum err plog_dir_set_generation(struct plog_dir *d, int64_t generation);

@@ -3,82 +3,53 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
-#include "base/mem.h"
-#include "broker/log/log.h"
+#include "broker/log/aside.h"
 
-enum { COPY_BYTES = 1 << 20, SUFFIX_MAX = 32 };
-
-static void format_path(char path[PLOG_PATH_MAX], const struct plog *log, int64_t base,
-                        const char *suffix)
-{
-    char name[PLOG_NAME_MAX];
-    plog_name_fmt(name, base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
-    plog_path(path, log->path, name, suffix);
-}
-
-// Copies the bytes [from, to) of a file into a new one, which is removed again on failure.
-static enum err copy(const struct plog_file *source, uint64_t from, uint64_t to, const char *path)
-{
-    struct env *env = source->env;
-    struct plog_file *target;
-    enum err e =
-        plog_file_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_TRUNC, &target);
-    if (e) {
-        return e;
-    }
-    uint8_t *bytes = mem_alloc(COPY_BYTES);
-    for (uint64_t at = from; at < to && !e; at += COPY_BYTES) {
-        size_t n = to - at < COPY_BYTES ? (size_t)(to - at) : COPY_BYTES;
-        e = env->ops->file_read(env, source->fd, at, bytes, n, &n);
-        e = e || !n ? e : env->ops->file_write(env, target->fd, at - from, bytes, n);
-    }
-    mem_free(bytes);
-    e = e ? e : env->ops->file_sync(env, target->fd);
-    plog_file_drop(&target);
-    if (e) {
-        (void)!env->ops->unlink(env, path);
-    }
-    return e;
-}
+enum { SUFFIX_MAX = 32 };
 
 // Copies a segment from the batch that holds `offset` on, or from damage that comes before it.
-static enum err copy_tail(struct plog *log, const struct plog_segment *s, int64_t offset,
-                          const char *suffix)
+static enum err copy_tail(struct plog *log, struct plog_segment *s, int64_t offset)
 {
-    struct plog_file *file;
-    enum err e = plog_segment_file(s, log->env, log->path, &file);
+    enum err e = plog_segment_open(s, log->env, log->path, false);
     if (e) {
         return e;
     }
     struct plog_walk w;
     struct kbatch batch;
-    plog_walk_init(&w, file, 0, s->size, false);
+    plog_walk_init(&w, s->file, 0, s->size, false);
     while (!plog_walk_look(&w, false, &batch) && kbatch_last_offset(&batch) < offset) {
         plog_walk_skip(&w, &batch);
     }
-    if (w.at < s->size) {
-        char path[PLOG_PATH_MAX];
-        format_path(path, log, offset, suffix);
-        e = copy(file, w.at, s->size, path);
-    }
+    e = w.at < s->size ? plog_aside_tail(log, s, w.at) : ERR_OK;
     plog_walk_fini(&w);
-    plog_file_drop(&file);
+    if (s != plog_active(log)) {
+        plog_segment_retire(s);
+    }
     return e;
 }
 
-// Renames the segments from `first` on, the last one first, so that a crash leaves no gap.
+// suffix: NULL for that of aside.h.
+static enum err rename_segment(struct plog *log, const struct plog_segment *s, const char *suffix)
+{
+    if (!suffix) {
+        struct plog_name name = {s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE};
+        return s->size ? plog_aside_file(log, &name) : ERR_OK;
+    }
+    char name[PLOG_NAME_MAX], from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
+    plog_name_fmt(name, s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
+    plog_path(from, log->path, name, "");
+    plog_path(to, log->path, name, suffix);
+    return log->env->ops->rename(log->env, from, to);
+}
+
+// The last segment goes first, so that a crash leaves no gap.
 static enum err rename_segments(struct plog *log, size_t first, const char *suffix)
 {
     enum err e = log->env->ops->sync_dir(log->env, log->path);
     for (size_t i = log->segments_n; i > first && !e; i--) {
-        char from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
-        if (log->segments[i - 1].size == 0) {
-            continue;
-        }
-        format_path(from, log, log->segments[i - 1].base, "");
-        format_path(to, log, log->segments[i - 1].base, suffix);
-        e = log->env->ops->rename(log->env, from, to);
+        e = rename_segment(log, &log->segments[i - 1], suffix);
         e = e && e != ERR_NOTFOUND ? e : log->env->ops->sync_dir(log->env, log->path);
     }
     return e;
@@ -102,7 +73,7 @@ static enum err salvage(struct plog *log, size_t first, int64_t offset, const ch
     if (!e && first == 0) {
         e = plog_dir_set_start(log->dir, log->entry, offset);
     } else if (!e && plog_segment_end(log, first - 1) > offset) {
-        e = copy_tail(log, &log->segments[first - 1], offset, suffix);
+        e = copy_tail(log, &log->segments[first - 1], offset);
     }
     if (e) {
         return e;
@@ -112,11 +83,9 @@ static enum err salvage(struct plog *log, size_t first, int64_t offset, const ch
     return e ? plog_fail(log, e, "a truncation") : ERR_OK;
 }
 
-enum err plog_salvage_from(struct plog *log, int64_t offset, struct wall now)
+enum err plog_salvage_from(struct plog *log, int64_t offset)
 {
-    char suffix[SUFFIX_MAX];
-    snprintf(suffix, sizeof(suffix), ".removed-%" PRId64, now.ms);
-    return offset < log->end ? salvage(log, first_from(log, offset), offset, suffix)
+    return offset < log->end ? salvage(log, first_from(log, offset), offset, NULL)
                              : plog_truncate(log, offset);
 }
 
@@ -124,8 +93,10 @@ enum err plog_salvage_from(struct plog *log, int64_t offset, struct wall now)
 
 // The files that were set aside for one damage.
 struct salvaged {
+    int64_t damaged;
     char suffix[SUFFIX_MAX];
     struct buf names; // each with its NUL
+    bool has_damage;  // the damaged segment, which is renamed last, is among them
 };
 
 static void collect(void *ctx, const char *name, uint64_t size)
@@ -135,12 +106,13 @@ static void collect(void *ctx, const char *name, uint64_t size)
     const char *dot = strrchr(name, '.');
     if (dot && strcmp(dot, files->suffix) == 0) {
         buf_put(&files->names, name, strlen(name) + 1);
+        files->has_damage |= strtoll(name, NULL, 10) <= files->damaged;
     }
 }
 
 static enum err find_salvaged(struct plog *log, int64_t damaged, struct salvaged *files)
 {
-    *files = (struct salvaged){0};
+    *files = (struct salvaged){.damaged = damaged};
     snprintf(files->suffix, sizeof(files->suffix), ".damaged-%" PRId64, damaged);
     return log->env->ops->list(log->env, log->path, collect, files);
 }
@@ -149,7 +121,7 @@ enum err plog_salvage_damaged(struct plog *log, int64_t damaged)
 {
     struct salvaged files;
     enum err e = find_salvaged(log, damaged, &files);
-    e = e || !files.names.n ? e : ERR_EXISTS;
+    e = e || !files.has_damage ? e : ERR_EXISTS;
     buf_fini(&files.names);
     if (e) {
         return e;

@@ -35,17 +35,41 @@ static enum err claim_dirs(struct kprogram *p)
     return e;
 }
 
+static enum err log_dir_failure(const struct kprogram *p, size_t i, enum err e)
+{
+    if (e) {
+        log_error(&p->env->log, "log.dirs: %s: %s", p->set->dirs[i], err_text(e));
+    }
+    return e;
+}
+
 // The directories come first, so that none is ever behind the coordination service by mistake.
-static void advance_generation(struct kprogram *p)
+static enum err advance_generation(struct kprogram *p, bool waits)
 {
     enum err e = ERR_OK;
     p->generation++;
     for (size_t i = 0; i < p->dirs_n && e == ERR_OK; i++) {
-        e = plog_dir_set_generation(p->dirs[i], p->generation);
+        e = log_dir_failure(p, i, plog_dir_set_generation(p->dirs[i], p->generation));
     }
-    if (e == ERR_OK) {
-        kzk_store_generation(p->kzk, p->self.id, p->generation);
+    if (e) { // a full directory can still serve
+        return e == ERR_NOSPACE ? ERR_OK : e;
     }
+    return kzk_store_generation(p->kzk, p->self.id, p->generation, waits);
+}
+
+static enum err check_generation(struct kprogram *p, size_t i, int64_t expected)
+{
+    int64_t found;
+    enum err e = plog_dir_generation(p->dirs[i], &found);
+    p->generation = found > p->generation ? found : p->generation;
+    if (e || found >= expected) {
+        return e;
+    }
+    log_warn(&p->env->log,
+             "log.dirs: %s is new, or an old copy; its replicas are fetched from other brokers",
+             p->set->dirs[i]);
+    p->was_clean = false;
+    return plog_mark_all(p->dirs[i]);
 }
 
 static enum err find_old_dirs(struct kprogram *p)
@@ -54,24 +78,9 @@ static enum err find_old_dirs(struct kprogram *p)
     enum err e = kzk_read_generation(p->kzk, p->self.id, &expected);
     p->generation = expected;
     for (size_t i = 0; i < p->dirs_n && e == ERR_OK; i++) {
-        int64_t found = plog_dir_generation(p->dirs[i]);
-        p->generation = found > p->generation ? found : p->generation;
-        if (found >= expected) {
-            continue;
-        }
-        log_warn(&p->env->log,
-                 "log.dirs: %s is new, or an old copy; its replicas are fetched from other brokers",
-                 p->set->dirs[i]);
-        p->was_clean = false;
-        e = plog_mark_all(p->dirs[i]);
-        if (e) {
-            log_error(&p->env->log, "log.dirs: %s: %s", p->set->dirs[i], err_text(e));
-        }
+        e = log_dir_failure(p, i, check_generation(p, i, expected));
     }
-    if (e == ERR_OK) {
-        advance_generation(p);
-    }
-    return e;
+    return e ? e : advance_generation(p, true);
 }
 
 static const char *cluster_of_dirs(const struct kprogram *p)
@@ -155,7 +164,7 @@ enum err kprogram_end(struct kprogram *p, bool clean)
         clean &= p->was_clean || kbroker_has_joined(p->broker);
         kbroker_free(&p->broker);
         if (clean && p->generation) { // copies that were made while it ran are old from now on
-            advance_generation(p);
+            (void)advance_generation(p, false);
         }
     }
     for (size_t i = 0; i < p->dirs_n; i++) {

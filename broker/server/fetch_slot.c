@@ -88,6 +88,21 @@ static bool is_gone(const struct kbroker *b, const struct kslot *x)
     return !at || (epoch >= 0 && epoch != at->epoch);
 }
 
+// Messages of formats 0 and 1 have no epochs. If a returning follower has only those, it shares
+// nothing with this log from the start of the first epoch on. Kafka's followers see to that
+// themselves.
+static bool predates_epochs(const struct kbroker *b, const struct kslot *x)
+{
+    const struct fetch_request_partition *q = &x->asked;
+    const struct kpart_replica *r = kpart_replica(&x->partition->core, x->session->replica);
+    if (q->last_fetched_epoch >= 0 || q->log_start_offset >= q->fetch_offset || r->in_sync ||
+        r->end >= 0 || !x->partition->epochs.n) {
+        return false;
+    }
+    const struct kcluster_broker *at = kbroker_find(b, r->id);
+    return at && at->ours;
+}
+
 // Kafka: Partition.fetchRecords
 static void examine_for_follower(struct kbroker *b, struct kslot *x)
 {
@@ -105,6 +120,11 @@ static void examine_for_follower(struct kbroker *b, struct kslot *x)
     // A DeleteRecords request may wait for the follower's new start.
     b->topics_changed |= q->log_start_offset > kpart_replica(&p->core, replica)->start;
     struct plog_epoch ours = plog_epochs_end(&p->epochs, q->last_fetched_epoch, p->core.log.end);
+    int32_t last_epoch = q->last_fetched_epoch;
+    if (predates_epochs(b, x)) {
+        ours = p->epochs.v[0];
+        last_epoch = ours.epoch;
+    }
     p->diverging = (struct kpart_epoch_end){-2, -1};
     kpartition_step(b, p,
                     (struct kpart_event){.type = KPART_FETCHED,
@@ -112,7 +132,7 @@ static void examine_for_follower(struct kbroker *b, struct kslot *x)
                                                      .is_gone = is_gone(b, x),
                                                      .start = q->log_start_offset,
                                                      .offset = q->fetch_offset,
-                                                     .last_epoch = q->last_fetched_epoch,
+                                                     .last_epoch = last_epoch,
                                                      .ours = {ours.epoch, ours.start}}});
     if (p->diverging.epoch >= 0) {
         x->found.diverging = p->diverging;

@@ -76,9 +76,9 @@ static void on_changed(struct kbroker *b, struct ktask *t)
 
 static void salvage(struct kstore *s, struct ktask *t)
 {
-    struct kwork *w = t->work;
-    w->error = plog_salvage_from(w->partition->log, w->truncate, s->now) ? KERR_KAFKA_STORAGE_ERROR
-                                                                         : KERR_NONE;
+    (void)s;
+    enum err e = plog_salvage_from(t->work->partition->log, t->work->truncate);
+    t->work->error = e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
 void kreplicas_truncate(struct kbroker *b, struct kpartition *p, int64_t offset)
@@ -92,8 +92,7 @@ void kreplicas_truncate(struct kbroker *b, struct kpartition *p, int64_t offset)
                  "broker %d, lacks them",
                  SLICE_ARG(p->topic->is->name), p->index, (long long)offset,
                  (long long)p->core.high_watermark - 1,
-                 keeps ? "moved to files *.log.removed-* in its folder" : "removed",
-                 p->core.leader);
+                 keeps ? "moved to files *.aside in its folder" : "removed", p->core.leader);
     }
     struct change *c = begin_change(b, p, keeps ? KTASK_RUN : KTASK_TRUNCATE);
     c->task.run = salvage;
