@@ -733,8 +733,28 @@ static void lose_names(struct names *ns, const char *prefix)
     }
 }
 
+void crashdisk_place(struct crashdisk *d, const char *path, struct slice content)
+{
+    struct file *f = mem_zalloc(sizeof(*f));
+    f->modified = d->clock ? *d->clock : f->modified;
+    buf_put_slice(&f->seen, content);
+    buf_put_slice(&f->synced, content);
+    put(&d->seen, path, f);
+    put(&d->synced, path, f);
+}
+
 void crashdisk_lose(struct crashdisk *d, const char *prefix)
 {
     lose_names(&d->seen, prefix);
     lose_names(&d->synced, prefix);
+    size_t n = 0;
+    for (size_t i = 0; i < d->journal_n; i++) { // or a later sync would bring them back
+        struct move *m = &d->journal[i];
+        if (strncmp(m->to ? m->to : m->from, prefix, strlen(prefix)) == 0) {
+            drop_move(m);
+        } else {
+            d->journal[n++] = *m;
+        }
+    }
+    d->journal_n = n;
 }

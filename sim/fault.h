@@ -38,7 +38,10 @@
     FAULT(AWAY, "service-away")        \
     FAULT(EXPIRY, "lost-session")      \
     FAULT(OUTAGE, "long-outage")       \
-    FAULT(NEW_DISK, "new-disk")
+    FAULT(NEW_DISK, "new-disk")        \
+    FAULT(BAD_FILES, "bad-files")      \
+    FAULT(LAST_ONE, "last-replica")    \
+    FAULT(LATE_WRITE, "late-proposal")
 
 enum fault_kind {
 #define FAULT(id, name) FAULT_##id,

@@ -59,6 +59,7 @@ static void end(struct world *w)
     struct cluster *c = w->cluster;
     for (int32_t i = 0; i < c->brokers_n; i++) {
         ksettings_fini(&c->brokers[i].settings);
+        buf_fini(&c->brokers[i].copy);
     }
     for (size_t i = 0; i < c->users_n; i++) {
         user_free(&c->users[i]);
@@ -169,6 +170,8 @@ static void look(struct world *w)
 {
     struct cluster *c = w->cluster;
     struct buf why = {0};
+    cluster_look_for_faults(c);
+    cluster_check_full_disks(c);
     if (is_reached(c, &why)) {
         next_stage(c);
     } else if (why.n && w->now_ns - c->stage_ns > PATIENCE_S * SIM_S) {

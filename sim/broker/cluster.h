@@ -7,6 +7,7 @@
 //   cluster.c    who is there, and the stages of a run      faults.c   faults that only it has
 //   process.c    a broker on its host                       session.c  its libreeve client
 //   settings.c   its server.properties                      plants.c   bugs planted on purpose
+//   mishaps.c    what happens to a broker's files while it is down
 //   truth.h      what is committed, and all checks of safety
 //   health.c     whether the cluster has recovered
 //   user.h       producers, consumers, members of a group, an administrator
@@ -30,6 +31,18 @@ enum stage {
     STAGE_AGAIN  // they start, and the consumers read everything again
 };
 
+// What happens to the files of a broker before its next start.
+enum mishap {
+    MISHAP_NONE,
+    MISHAP_NEW_DISK,
+    MISHAP_EMPTY_DIR,   // one of log.dirs
+    MISHAP_LOST_FOLDER, // of one partition
+    MISHAP_OLD_COPY,    // of all files
+    MISHAP_LOST_END,    // the last segment of a log is cut
+    MISHAP_HOLE,        // an older one is cut or removed
+    MISHAPS
+};
+
 struct broker {
     struct host *host;
     int32_t id; // its index in cluster.brokers
@@ -37,7 +50,11 @@ struct broker {
     struct kprogram run;
     struct session session;
     bool lost_power; // the next start decides whether that has cost unsynced data
-    bool new_disk;   // the same for all its data
+    enum mishap mishap;
+    bool ends_when_alone;  // it goes down when no other broker is registered
+    int64_t full_since_ns; // its disk has had no free block; 0: it has one
+    bool has_run_since_copy;
+    struct buf copy; // of its files at an earlier start
     bool started;    // the start of this process has succeeded
 };
 
@@ -56,6 +73,8 @@ struct cluster {
     int16_t replicas;
     int32_t min_insync, session_ms, lag_ms;
     bool racks;
+
+    bool delays_proposal; // the next one that adds a follower
 };
 
 extern const struct scenario cluster_scenario;
@@ -72,10 +91,17 @@ void cluster_draw_faults(struct cluster *c);
 void cluster_strike(struct world *w, enum fault_kind k);
 void cluster_stop_service(struct cluster *c, int64_t for_ns);
 void cluster_heal(struct cluster *c);
+void cluster_look_for_faults(struct cluster *c); // those that wait for their moment
+void broker_delay_proposal(struct broker *b);    // before its client sends
+
+// mishaps.c
+void broker_meet_mishaps(struct broker *b); // before it starts
 
 // health.c: false if something is left to do, which `why` then says.
 bool cluster_is_healthy(const struct cluster *c, struct buf *why);
 bool cluster_is_at_rest(const struct cluster *c, struct buf *why); // of a healthy one
+
+void cluster_check_full_disks(struct cluster *c);
 
 // plants.c
 bool plant_drops_event(struct broker *b, const struct env_event *ev);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The faults that only a cluster has. All others are those of sim/fault.c.
+#include "broker/server/server.h"
 #include "sim/broker/cluster.h"
 
 void cluster_draw_faults(struct cluster *c)
@@ -10,7 +11,7 @@ void cluster_draw_faults(struct cluster *c)
     faults_init(w, w->hosts_n);
     weight[FAULT_ROT] = weight[FAULT_LOSS] = weight[FAULT_STALL] = 0;
     for (int k = FAULT_AWAY; k < FAULTS; k++) {
-        unsigned most = k == FAULT_AWAY || k == FAULT_NEW_DISK ? 2 : 7;
+        unsigned most = k == FAULT_EXPIRY || k == FAULT_OUTAGE ? 7 : 2;
         bool only = w->opt.faults == 1U << k;
         weight[k] = w->opt.faults & 1U << k ? only + (unsigned)world_below(w, most + 1) : 0;
     }
@@ -44,24 +45,111 @@ static void expire(struct cluster *c, struct host *h, int64_t for_ns)
     faults_end_later(w, FAULT_SPLIT, ++w->faults.paths_gen, for_ns);
 }
 
+static bool can_go_down(const struct host *h)
+{
+    return host_runs(h) && !h->waits;
+}
+
+static void take_down(struct host *h, bool power, int64_t for_ns)
+{
+    if (can_go_down(h)) {
+        host_down(h, power);
+        host_boot_later(h, for_ns);
+    }
+}
+
+// The broker stops or crashes, and finds its files changed when it starts again.
+static void strike_files(struct cluster *c, struct broker *b, enum mishap mishap, int64_t for_ns)
+{
+    b->mishap = mishap;
+    if (world_chance(c->w, 1, 2)) {
+        host_stop(b->host);
+    } else {
+        take_down(b->host, world_chance(c->w, 1, 2),
+                  world_chance(c->w, 1, 2) ? for_ns : faults_up_to(c->w, 1000));
+    }
+}
+
+// All others go down, and the broker follows them when it is the last in-sync replica.
+static void leave_alone(struct cluster *c, struct broker *b, int64_t for_ns)
+{
+    for (int32_t i = 0; i < c->brokers_n; i++) {
+        if (i != b->id) {
+            take_down(c->brokers[i].host, false, for_ns + faults_up_to(c->w, 2000));
+        }
+    }
+    b->ends_when_alone = true;
+}
+
+void cluster_look_for_faults(struct cluster *c)
+{
+    for (int32_t i = 0; i < c->brokers_n && c->stage == STAGE_STORM; i++) {
+        struct broker *b = &c->brokers[i];
+        if (b->ends_when_alone && c->truth.registered == 1U << i && world_chance(c->w, 1, 2)) {
+            b->ends_when_alone = false;
+            strike_files(c, b, (enum mishap)world_below(c->w, MISHAP_HOLE),
+                         faults_up_to(c->w, 3000));
+        }
+    }
+}
+
+// The follower that a leader is adding to an ISR; -1: none.
+static int32_t joining_follower(const struct kbroker *leader)
+{
+    const struct kpartition *p;
+    TAILQ_FOREACH (p, &leader->isr.asked, proposal.link) {
+        for (int32_t i = 0; i < p->core.replicas_n; i++) {
+            if (p->core.replicas[i].proposed && !p->core.replicas[i].in_sync) {
+                return p->core.replicas[i].id;
+            }
+        }
+    }
+    return -1;
+}
+
+// The write is held up for a part of a session, and the follower returns with an empty disk.
+void broker_delay_proposal(struct broker *b)
+{
+    struct world *w = b->host->w;
+    struct cluster *c = w->cluster;
+    bool is_due = c->delays_proposal && c->stage == STAGE_STORM && !b->host->dropping;
+    int32_t id = is_due ? joining_follower(b->run.broker) : -1;
+    if (id < 0) {
+        return;
+    }
+    report_line(&w->report, "broker %d adds broker %d to an ISR, with a delay", b->id, id);
+    c->delays_proposal = false;
+    for (uint32_t i = 0; i < w->conf.voters; i++) {
+        net_block(w, b->host->index, i, true);
+    }
+    faults_end_later(w, FAULT_SPLIT, ++w->faults.paths_gen, c->session_ms * SIM_MS / 4);
+    c->brokers[id].mishap = MISHAP_NEW_DISK;
+    take_down(c->brokers[id].host, false, SIM_MS);
+}
+
 void cluster_strike(struct world *w, enum fault_kind k)
 {
     struct cluster *c = w->cluster;
-    struct host *h = c->brokers[world_below(w, (uint64_t)c->brokers_n)].host;
+    struct broker *b = &c->brokers[world_below(w, (uint64_t)c->brokers_n)];
     int64_t left_ns = c->stage_ns + w->opt.storm_s * SIM_S - w->now_ns;
     int64_t for_ns = c->session_ms * SIM_MS + faults_up_to(w, 8000);
     for_ns = for_ns < left_ns ? for_ns : left_ns > 0 ? left_ns : 0;
     if (k == FAULT_AWAY) {
         cluster_stop_service(c, for_ns);
     } else if (k == FAULT_EXPIRY) {
-        expire(c, h, for_ns);
-    } else if (k == FAULT_OUTAGE && host_runs(h) && !h->waits) {
-        host_down(h, world_chance(w, 1, 2));
-        host_boot_later(h, for_ns);
-    } else if (k == FAULT_NEW_DISK && host_runs(h) && !h->waits) {
-        cluster_broker(h)->new_disk = true;
-        host_down(h, true);
-        host_boot_later(h, world_chance(w, 1, 2) ? for_ns : faults_up_to(w, 1000));
+        expire(c, b->host, for_ns);
+    } else if (k == FAULT_OUTAGE) {
+        take_down(b->host, world_chance(w, 1, 2), for_ns);
+    } else if (k == FAULT_NEW_DISK) {
+        strike_files(c, b, MISHAP_NEW_DISK, for_ns);
+    } else if (k == FAULT_BAD_FILES) {
+        uint64_t mishap = MISHAP_EMPTY_DIR + world_below(w, MISHAPS - MISHAP_EMPTY_DIR);
+        strike_files(c, b, (enum mishap)mishap, for_ns);
+    } else if (k == FAULT_LAST_ONE) {
+        leave_alone(c, b, for_ns);
+    } else {
+        c->delays_proposal = true;
+        host_stop(b->host); // it will have to join the ISR again
     }
 }
 

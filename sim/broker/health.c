@@ -44,7 +44,9 @@ static bool partition_is_at_rest(const struct partition *p, struct buf *why)
     }
     for (int32_t id = 0; id < BROKERS_MAX && !why->n; id++) {
         const struct kpartition *is = p->replicas[id].open;
-        if (is && (is->core.log.end != p->end || is->core.high_watermark != p->end)) {
+        if (is && p->replicas[id].hole) {
+            buf_fmt(why, "%s is not repaired on broker %d", p->name, id);
+        } else if (is && (is->core.log.end != p->end || is->core.high_watermark != p->end)) {
             buf_fmt(why,
                     "%s ends at %" PRId64 ", but on broker %d at %" PRId64
                     " with high watermark %" PRId64,
@@ -104,5 +106,51 @@ static bool replicas_are_equal(const struct cluster *c, struct buf *why)
 bool cluster_is_at_rest(const struct cluster *c, struct buf *why)
 {
     return (c->truth.lost || all_partitions(c, partition_is_at_rest, why)) &&
-           replicas_are_equal(c, why);
+           (c->truth.serves_holes || replicas_are_equal(c, why));
+}
+
+// ---- full disks
+
+enum { GIVE_WAY_MS = 1500, BLOCK_BYTES = 4096 };
+
+static bool has_had_space(const struct host *h)
+{
+    return !h->full_now && h->w->now_ns - h->full_end_ns > 2 * GIVE_WAY_MS * SIM_MS;
+}
+
+// The replicas of a partition whose brokers have had all or none of their space for some time.
+static unsigned steady_replicas(const struct cluster *c, const struct partition *p, bool full)
+{
+    unsigned set = 0;
+    for (int32_t id = 0; id < c->brokers_n; id++) {
+        const struct host *h = c->brokers[id].host;
+        bool is_so = full ? c->brokers[id].full_since_ns &&
+                                c->w->now_ns - c->brokers[id].full_since_ns > GIVE_WAY_MS * SIM_MS
+                          : has_had_space(h);
+        set |= is_so && p->replicas[id].open ? 1U << id : 0;
+    }
+    return set;
+}
+
+// With other faults nothing has a deadline, so this check is for runs with full disks only.
+void cluster_check_full_disks(struct cluster *c)
+{
+    bool applies = c->w->opt.faults == 1U << FAULT_FULL && c->stage == STAGE_STORM;
+    for (uint32_t i = 0; i < c->w->conf.voters; i++) {
+        applies &= has_had_space(c->w->hosts[i]);
+    }
+    for (int32_t id = 0; id < c->brokers_n; id++) {
+        struct broker *b = &c->brokers[id];
+        uint64_t bytes;
+        bool is_full =
+            applies && !crashdisk_free_space(b->host->disk, &bytes) && bytes < BLOCK_BYTES;
+        b->full_since_ns = !is_full ? 0 : b->full_since_ns ? b->full_since_ns : c->w->now_ns;
+    }
+    const struct topic *t = truth_topic(&c->truth, topic_names[STEADY]);
+    for (int32_t i = 0; t && i < t->partitions_n; i++) {
+        const struct partition *p = &t->partitions[i];
+        if (p->in_sync & steady_replicas(c, p, true) && p->in_sync & steady_replicas(c, p, false)) {
+            report_fail(&c->w->report, "a broker with a full disk stays in the ISR of %s", p->name);
+        }
+    }
 }

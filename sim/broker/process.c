@@ -3,6 +3,7 @@
 // reeve-broker as the program of a host. It starts and ends as in broker/main/main.c, and its
 // replicas are checked after every event.
 #include "broker/cluster/kzk_internal.h"
+#include "broker/server/server.h"
 #include "sim/broker/cluster.h"
 
 enum { DROP_ROUNDS_MAX = 1000 };
@@ -15,27 +16,38 @@ static enum err start(struct host *h)
     b->run = (struct kprogram){.env = &h->env, .set = &b->settings, .host_name = "unused"};
     b->started = false;
     struct truth *truth = &h->w->cluster->truth;
-    if (b->lost_power && truth_allows_loss(truth, b->id)) {
-        crashdisk_lose_unsynced(h->disk);
-        if (b->new_disk) {
-            report_line(&h->w->report, "broker %d has an empty disk", b->id);
-            crashdisk_lose(h->disk, "/");
-        }
-        truth_on_crash(truth, b->id, true);
-    }
-    b->lost_power = b->new_disk = false;
+    broker_meet_mishaps(b);
+    truth->born[b->id] = 0;
     session_init(&b->session, h);
     enum err e = kprogram_open(&b->run);
     if (!b->run.was_clean) {
         truth_on_crash(truth, b->id, false);
     }
     b->started = e == ERR_OK && kprogram_join(&b->run) == ERR_OK;
+    b->has_run_since_copy |= b->started;
     if (b->started && h->stopping) { // the signal came during the start
         host_post(h, (struct inbox_item){.kind = INBOX_STOP});
     }
     h->stopping |= !b->started;
     h->stop_since_ns = h->w->now_ns; // a start waits for the service, and only then sees a signal
     return ERR_OK;
+}
+
+static void check_cores(const struct broker *b)
+{
+    const struct kbroker *core = b->run.broker;
+    size_t at = 0;
+    for (struct kname *x; (x = knames_next(&core->topics.table, &at));) {
+        const struct ktopic *t = (struct ktopic *)x;
+        for (int32_t i = 0; i < t->partitions_n; i++) {
+            kpart_check(&t->partitions[i]->core);
+        }
+    }
+    kgroup_check(core->groups.coord);
+    ktxn_check(core->txns.coord);
+    if (b->run.kzk->controller) {
+        kctl_check(b->run.kzk->controller);
+    }
 }
 
 static void check(struct broker *b)
@@ -67,8 +79,10 @@ static void turn(struct host *h)
     struct broker *b = h->process;
     if (b->run.broker) {
         kbroker_turn(b->run.broker);
+        check_cores(b);
         plant_in_broker(b);
         check(b);
+        broker_delay_proposal(b);
     }
     session_run(&b->session);
 }

@@ -89,6 +89,10 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
         return;
     }
     r->end = log->end;
+    r->hole = log->end > r->hole ? r->hole : 0; // a repair has cut it off
+    if (r->hole) {
+        return;
+    }
     if (log->failed && r->open->core.role != KPART_LEADER) { // perhaps within a truncation
         return;
     }
@@ -123,8 +127,8 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
 void truth_check_in_sync(struct truth *truth, struct partition *p)
 {
     for (int32_t id = 0; id < BROKERS_MAX && !p->topic->deleted && !truth->lost; id++) {
-        const struct replica *r = &p->replicas[id];
-        if (!(p->in_sync & 1U << id) || r->damaged) {
+        struct replica *r = &p->replicas[id];
+        if (!(p->in_sync & 1U << id) || r->damaged || r->hole) {
             continue;
         }
         if (r->open) {
@@ -136,6 +140,7 @@ void truth_check_in_sync(struct truth *truth, struct partition *p)
                         " on broker %d, which is in sync",
                         p->name, p->end, r->end, id);
         }
+        r->intact_to = p->end;
     }
 }
 
@@ -143,6 +148,26 @@ bool truth_leads(const struct partition *p, int32_t id)
 {
     const struct kpartition *is = p->replicas[id].open;
     return p->leader == id && is && is->core.epoch == p->epoch;
+}
+
+void truth_on_short_leader(struct truth *truth, struct partition *p, int32_t id, int64_t end)
+{
+    const struct replica *r = &p->replicas[id];
+    bool is_silent = r->damaged && !r->is_incomplete; // it cannot know what it has lost
+    bool is_wrong = p->had_intact && truth_has_intact(p, p->in_sync);
+    for (int32_t other = 0; other < BROKERS_MAX; other++) {
+        const struct replica *o = &p->replicas[other];
+        is_wrong |= p->assigned & 1U << other && o->intact_to > end &&
+                    (!is_silent || (p->compared & p->was_in_sync & 1U << other));
+    }
+    if (is_wrong) {
+        report_fail(&truth->w->report,
+                    "broker %d leads %s in epoch %d without the committed records from %" PRId64
+                    " on",
+                    id, p->name, p->epoch, end);
+    } else {
+        truth_on_loss(truth, p);
+    }
 }
 
 static void check_leader(struct truth *truth, struct partition *p, int32_t id,
@@ -159,16 +184,15 @@ static void check_leader(struct truth *truth, struct partition *p, int32_t id,
     }
     *leader = id;
     p->start = core->log.start > p->start ? core->log.start : p->start;
-    if (core->epoch < p->epoch || core->log.end >= p->end || p->topic->deleted || truth->lost) {
+    if (core->epoch < p->epoch || p->topic->deleted) {
         return;
     }
-    if (!p->replicas[id].damaged || (p->had_intact && truth_has_intact(p, p->in_sync))) {
-        report_fail(&truth->w->report,
-                    "broker %d leads %s in epoch %d without the committed records from %" PRId64
-                    " on",
-                    id, p->name, core->epoch, core->log.end);
-    } else {
+    const struct replica *r = &p->replicas[id];
+    if (r->hole && !kcondition_withholds(truth->w->cluster->brokers[id].run.broker, r->open)) {
+        truth->serves_holes = true; // the intact replicas have failed, too
         truth_on_loss(truth, p);
+    } else if (core->log.end < p->end && !truth->lost) {
+        truth_on_short_leader(truth, p, id, core->log.end);
     }
 }
 
@@ -178,10 +202,11 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     struct replica *r = &p->replicas[id];
     int64_t committed = p->end, end = r->end;
     r->open = is;
+    r->end = is->log->end;
     if (is->core.role == KPART_LEADER) {
         check_leader(truth, p, id, &is->core);
     }
-    if (truth->lost || (p->topic->deleted && r->damaged)) {
+    if (truth->lost || (p->topic->deleted && r->damaged) || is->condition.is_incomplete) {
         return;
     }
     compare(truth, p, id, is->core.high_watermark);
@@ -190,6 +215,7 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     r->crashed &=
         r->checked < p->end || is->core.epoch <= r->crash_epoch || p->written < truth->born[id];
     r->damaged &= r->crashed;
+    r->is_incomplete &= r->damaged;
     if (p->end > committed || r->end < end) {
         truth_check_in_sync(truth, p);
     }
@@ -221,7 +247,9 @@ void truth_check_broker(struct truth *truth, int32_t id, const struct kbroker *b
 
 void truth_on_loss(struct truth *truth, const struct partition *p)
 {
-    report_line(&truth->w->report, "%s has lost its last intact in-sync replica", p->name);
+    if (!truth->lost) {
+        report_line(&truth->w->report, "%s has lost its last intact in-sync replica", p->name);
+    }
     truth->w->fig.losses = 1;
     truth->lost = true;
 }
@@ -235,7 +263,17 @@ void truth_on_exit(struct truth *truth, int32_t id)
     }
 }
 
-bool truth_allows_loss(struct truth *truth, int32_t id)
+static bool has_other_copy(const struct partition *p, int32_t id)
+{
+    for (int32_t other = 0; other < BROKERS_MAX; other++) {
+        if (other != id && p->assigned & 1U << other && p->replicas[other].intact_to == p->end) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool truth_allows_loss(struct truth *truth, int32_t id, bool at_once)
 {
     unsigned live = 0;
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
@@ -245,7 +283,10 @@ bool truth_allows_loss(struct truth *truth, int32_t id)
     for (const struct topic *t = truth->topics; t; t = t->older) {
         for (int32_t i = 0; i < t->partitions_n && !t->deleted; i++) {
             const struct partition *p = &t->partitions[i];
-            if (p->in_sync & 1U << id && !truth_has_intact(p, p->in_sync & live)) {
+            bool is_spare =
+                at_once ? truth_has_intact(p, p->in_sync & live) : has_other_copy(p, id);
+            bool is_needed = p->in_sync & 1U << id || !truth_has_intact(p, p->in_sync);
+            if (is_needed && !is_spare) {
                 report_line(&truth->w->report, "broker %d keeps its data for %s", id, p->name);
                 return false;
             }
@@ -254,14 +295,29 @@ bool truth_allows_loss(struct truth *truth, int32_t id)
     return true;
 }
 
+static void note_crash(struct partition *p, int32_t id)
+{
+    p->replicas[id].crashed = true;
+    p->replicas[id].crash_epoch = p->in_sync & 1U << id ? p->epoch : -1;
+}
+
+void truth_on_damage(struct partition *p, int32_t id, bool is_incomplete)
+{
+    struct replica *r = &p->replicas[id];
+    note_crash(p, id);
+    r->damaged = true;
+    r->is_incomplete |= is_incomplete;
+    r->intact_to = r->end = 0;
+}
+
 void truth_on_crash(struct truth *truth, int32_t id, bool damaged)
 {
     for (struct topic *t = truth->topics; t; t = t->older) {
         for (int32_t i = 0; i < t->partitions_n; i++) {
-            struct partition *p = &t->partitions[i];
-            p->replicas[id].crashed = true;
-            p->replicas[id].damaged |= damaged;
-            p->replicas[id].crash_epoch = p->in_sync & 1U << id ? p->epoch : -1;
+            note_crash(&t->partitions[i], id);
+            if (damaged) {
+                truth_on_damage(&t->partitions[i], id, false);
+            }
         }
     }
 }

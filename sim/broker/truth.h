@@ -8,10 +8,12 @@
 //
 // A batch enters the truth when a leader's high watermark passes it, and never changes there.
 //
-// Brokers do not sync before they acknowledge, so a power cut may take committed records from a
-// replica. It counts as damaged until it has caught up. A broker loses data only if, when it starts
-// again, each of its partitions has an intact in-sync replica that runs. That one may fail, too,
-// before the controller has acted. Records may then be lost as in Kafka, or by an unclean election.
+// A replica that has lost files, or unsynced data in a power cut, counts as damaged until it has
+// caught up. That happens only while another replica of each partition is intact, which may be
+// outside of the ISR or down. A leader may lack committed records in these cases only:
+// - unclean elections are enabled;
+// - no intact replica has those records any more;
+// - the leader has lost them in a power cut, and no replica that has them was there to be compared.
 // From then on the cluster only has to recover, and its replicas have to become equal.
 #pragma once
 
@@ -43,6 +45,9 @@ struct replica {
     size_t at;
     bool crashed; // and has not caught up since, so the controller cannot know that it is intact
     bool damaged;
+    bool is_incomplete;  // damaged in a way that its broker has to notice
+    int64_t hole;        // a segment was cut that ends behind this offset; 0: none
+    int64_t intact_to;   // it has had all committed records below, and has not been damaged since
     int32_t crash_epoch; // in which it was in sync when it started again; -1: it was not
 };
 
@@ -56,6 +61,8 @@ struct partition {
     unsigned assigned, in_sync;
     bool moving;
     bool had_intact; // an in-sync replica had not crashed when the epoch began
+    // Before that: the ISR, and the replicas that had reported where their logs end.
+    unsigned was_in_sync, compared;
 
     int32_t *leaders; // who has acted as the leader of each epoch; -1: nobody
     size_t leaders_n, leaders_cap;
@@ -91,8 +98,9 @@ struct txn {
 
 struct truth {
     struct world *w;
-    bool unclean; // such elections are enabled
-    bool lost;    // committed records are, in a way that is allowed
+    bool unclean;      // such elections are enabled
+    bool lost;         // committed records are, in a way that is allowed
+    bool serves_holes; // a damaged replica has led, and its followers may have other bytes
     int64_t zxid;
     unsigned registered;
     int64_t born[BROKERS_MAX]; // the zxid of the first registration of each broker's process
@@ -123,8 +131,12 @@ bool truth_has_intact(const struct partition *p, unsigned among);
 void truth_on_loss(struct truth *truth, const struct partition *p);
 uint32_t truth_sum_of_log(const struct truth *truth, const struct partition *p, int32_t id);
 void truth_on_exit(struct truth *truth, int32_t id);
-bool truth_allows_loss(struct truth *truth, int32_t id);
+// Whether others have all that a broker is relied on for. at_once: they run, and are in sync.
+bool truth_allows_loss(struct truth *truth, int32_t id, bool at_once);
 void truth_on_crash(struct truth *truth, int32_t id, bool damaged); // when it starts again
+void truth_on_damage(struct partition *p, int32_t id, bool is_incomplete);
+// A new leader lacks the committed records from `end` on. Fails the run unless that is allowed.
+void truth_on_short_leader(struct truth *truth, struct partition *p, int32_t id, int64_t end);
 
 // records.c
 size_t truth_new_sent(struct truth *truth, size_t txn, size_t behind);

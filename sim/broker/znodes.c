@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "broker/server/store.h"
 #include "node/node.h"
 #include "sim/broker/truth.h"
 #include "tree/tree.h"
@@ -74,6 +75,29 @@ static struct topic *add_topic(struct truth *truth, struct slice name, int64_t c
     return t;
 }
 
+static void begin_epoch(struct partition *p, unsigned in_sync)
+{
+    p->had_intact = p->in_sync & in_sync && truth_has_intact(p, in_sync);
+    p->was_in_sync = p->in_sync;
+    p->compared = 0;
+    for (int32_t id = 0; id < BROKERS_MAX; id++) {
+        const struct kpartition *is = p->replicas[id].open;
+        p->compared |= is && is->condition.is_reported && p->leader < 0 ? 1U << id : 0;
+    }
+}
+
+// The controller believes a replica that joins the ISR after its broker has registered.
+static void check_joiners(struct truth *truth, const struct partition *p, unsigned joiners)
+{
+    for (int32_t id = 0; id < BROKERS_MAX && !truth->lost; id++) {
+        if (joiners & 1U << id && truth->born[id] && p->written > truth->born[id] &&
+            p->replicas[id].end < p->end) {
+            report_fail(&truth->w->report, "broker %d joins the ISR of %s without its records", id,
+                        p->name);
+        }
+    }
+}
+
 static void take_state(struct truth *truth, struct partition *p,
                        const struct kcluster_partition *is)
 {
@@ -87,15 +111,25 @@ static void take_state(struct truth *truth, struct partition *p,
                     p->name, p->leader, p->epoch, is->leader, is->leader_epoch);
     }
     truth->w->fig.leaders += is->leader >= 0 && is->leader != p->leader;
-    if (truth->unclean && p->in_sync && !(p->in_sync & in_sync)) {
+    bool is_outsider = p->in_sync && !(p->in_sync & in_sync);
+    if (truth->unclean && (is_outsider || is->forced)) {
         truth_on_loss(truth, p);
     }
-    p->had_intact = is->leader_epoch == p->epoch ? p->had_intact : truth_has_intact(p, in_sync);
+    if (is->leader_epoch == p->epoch) {
+        check_joiners(truth, p, in_sync & ~p->in_sync);
+    } else {
+        begin_epoch(p, in_sync);
+    }
     p->leader = is->leader;
     p->epoch = is->leader_epoch;
     p->in_sync = in_sync;
     p->assigned = assigned;
     p->moving = is->adding_n || is->removing_n;
+    // A damaged one is judged when it begins to lead.
+    const struct replica *leader = is_outsider ? &p->replicas[p->leader] : NULL;
+    if (leader && !truth->lost && !leader->damaged && leader->end < p->end) {
+        truth_on_short_leader(truth, p, p->leader, leader->end);
+    }
     truth_check_in_sync(truth, p);
 }
 

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What happens to a broker's files while it is down. A mishap is left out unless other replicas
+// have all that the cluster relies on this broker for, so that most runs lose nothing.
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "broker/log/file.h"
+#include "sim/broker/user.h"
+
+enum { NAME_BYTES = 256, SEGMENTS_MAX = 64 };
+
+static void folder_of(char path[PLOG_PATH_MAX], const char *dir, const struct partition *p)
+{
+    snprintf(path, PLOG_PATH_MAX, "%s/%s", dir, p->name);
+}
+
+// ---- copies: for each file its path with a NUL, its size and its content
+
+struct copying {
+    struct broker *broker;
+    const char *folder;
+};
+
+static void copy_file(void *ctx, const char *name, uint64_t size)
+{
+    const struct copying *c = ctx;
+    char path[PLOG_PATH_MAX];
+    plog_path(path, c->folder, name, "");
+    buf_put(&c->broker->copy, path, strlen(path) + 1);
+    buf_put_i32(&c->broker->copy, (int32_t)size);
+    buf_put_slice(&c->broker->copy, crashdisk_peek(c->broker->host->disk, path));
+}
+
+static void make_copy(struct broker *b)
+{
+    const struct truth *truth = &b->host->w->cluster->truth;
+    buf_clear(&b->copy);
+    for (size_t i = 0; i < b->settings.dirs_n; i++) {
+        const char *dir = b->settings.dirs[i];
+        crashdisk_each(b->host->disk, dir, copy_file, &(struct copying){b, dir});
+        for (const struct topic *t = truth->topics; t; t = t->older) {
+            for (int32_t k = 0; t->exists && k < t->partitions_n; k++) {
+                char folder[PLOG_PATH_MAX];
+                folder_of(folder, dir, &t->partitions[k]);
+                crashdisk_each(b->host->disk, folder, copy_file, &(struct copying){b, folder});
+            }
+        }
+    }
+}
+
+static void restore_copy(struct broker *b)
+{
+    crashdisk_lose(b->host->disk, "/");
+    for (struct slice rest = buf_slice(&b->copy); rest.n;) {
+        const char *path = (const char *)rest.p;
+        rest = slice_skip(rest, strlen(path) + 1);
+        size_t size = be32_get(rest.p);
+        crashdisk_place(b->host->disk, path, slice_of(rest.p + 4, size));
+        rest = slice_skip(rest, 4 + size);
+    }
+}
+
+// ---- segments
+
+struct segments {
+    int64_t bases[SEGMENTS_MAX]; // of some that have records
+    size_t n;
+    int64_t last;
+};
+
+static void note_segment(void *ctx, const char *name, uint64_t size)
+{
+    struct segments *s = ctx;
+    char *suffix;
+    int64_t base = strtoll(name, &suffix, 10);
+    if (strcmp(suffix, ".log") != 0) {
+        return;
+    }
+    s->last = base > s->last ? base : s->last;
+    if (size && s->n < SEGMENTS_MAX) {
+        s->bases[s->n++] = base;
+    }
+}
+
+// Cuts a segment that was synced: the last one, or an older one.
+static void cut_segment(struct broker *b, struct partition *p, const char *dir, bool last)
+{
+    struct world *w = b->host->w;
+    struct segments s = {0};
+    char folder[PLOG_PATH_MAX], name[NAME_BYTES], path[PLOG_PATH_MAX];
+    folder_of(folder, dir, p);
+    crashdisk_each(b->host->disk, folder, note_segment, &s);
+    int64_t base = last || !s.n ? s.last : s.bases[world_below(w, s.n)];
+    snprintf(name, sizeof(name), "%020lld.log", (long long)base);
+    plog_path(path, folder, name, "");
+    struct slice bytes = crashdisk_peek(b->host->disk, path);
+    if (!bytes.n || last != (base == s.last)) {
+        return;
+    }
+    report_line(&w->report, "broker %d: %s is cut", b->id, path);
+    crashdisk_place(b->host->disk, path, slice_head(bytes, world_below(w, bytes.n)));
+    struct replica *r = &p->replicas[b->id];
+    if (last) {
+        truth_on_damage(p, b->id, true);
+    } else {
+        r->hole = r->hole && r->hole <= base ? r->hole : base + 1;
+        r->intact_to = 0;
+    }
+}
+
+// ---- whole logs
+
+static void note_file(void *ctx, const char *name, uint64_t size)
+{
+    (void)name;
+    (void)size;
+    *(bool *)ctx = true;
+}
+
+static bool has_folder(struct broker *b, const char *dir, const struct partition *p)
+{
+    char folder[PLOG_PATH_MAX];
+    bool has = false;
+    folder_of(folder, dir, p);
+    crashdisk_each(b->host->disk, folder, note_file, &has);
+    return has;
+}
+
+// The logs in one directory, or in all (NULL), are about to be lost.
+static void lose_logs(struct broker *b, const char *dir)
+{
+    for (struct topic *t = b->host->w->cluster->truth.topics; t; t = t->older) {
+        for (int32_t i = 0; i < t->partitions_n; i++) {
+            if (!dir || has_folder(b, dir, &t->partitions[i])) {
+                truth_on_damage(&t->partitions[i], b->id, true);
+                t->partitions[i].replicas[b->id].hole = 0;
+            }
+        }
+    }
+}
+
+static void lose_below(struct broker *b, const char *folder)
+{
+    char prefix[PLOG_PATH_MAX];
+    plog_path(prefix, folder, "", "");
+    report_line(&b->host->w->report, "broker %d has lost %s", b->id, prefix);
+    crashdisk_lose(b->host->disk, prefix);
+}
+
+static void meet(struct broker *b, enum mishap mishap, struct partition *p, const char *dir)
+{
+    char path[PLOG_PATH_MAX];
+    plog_path(path, dir, ".kafka_cleanshutdown", "");
+    bool is_synced = crashdisk_peek(b->host->disk, path).n > 0;
+    if (mishap == MISHAP_NEW_DISK || mishap == MISHAP_EMPTY_DIR) {
+        lose_logs(b, mishap == MISHAP_NEW_DISK ? NULL : dir);
+        lose_below(b, mishap == MISHAP_NEW_DISK ? "" : dir);
+    } else if (mishap == MISHAP_OLD_COPY && b->copy.n && b->has_run_since_copy) {
+        report_line(&b->host->w->report, "broker %d gets an old copy of its files", b->id);
+        lose_logs(b, NULL);
+        restore_copy(b);
+    } else if (mishap == MISHAP_LOST_FOLDER && has_folder(b, dir, p)) {
+        truth_on_damage(p, b->id, true);
+        p->replicas[b->id].hole = 0;
+        folder_of(path, dir, p);
+        lose_below(b, path);
+    } else if ((mishap == MISHAP_LOST_END || mishap == MISHAP_HOLE) && is_synced) {
+        cut_segment(b, p, dir, mishap == MISHAP_LOST_END);
+    }
+}
+
+static bool has_holes(const struct topic *t, int32_t id)
+{
+    bool has = false;
+    for (int32_t i = 0; i < t->partitions_n; i++) {
+        has |= t->partitions[i].replicas[id].hole > 0;
+    }
+    return has;
+}
+
+void broker_meet_mishaps(struct broker *b)
+{
+    struct world *w = b->host->w;
+    struct truth *truth = &w->cluster->truth;
+    if (b->lost_power && truth_allows_loss(truth, b->id, !world_chance(w, 1, 4))) {
+        crashdisk_lose_unsynced(b->host->disk);
+        truth_on_crash(truth, b->id, true);
+    }
+    struct topic *t = truth_topic(truth, topic_names[STEADY]);
+    if (t && b->mishap && truth_allows_loss(truth, b->id, b->mishap == MISHAP_HOLE)) {
+        meet(b, b->mishap, &t->partitions[world_below(w, (uint64_t)t->partitions_n)],
+             b->settings.dirs[world_below(w, b->settings.dirs_n)]);
+    } else if (t && !has_holes(t, b->id) && (!b->copy.n || world_chance(w, 1, 4))) {
+        make_copy(b);
+        b->has_run_since_copy = false;
+    }
+    b->lost_power = false;
+    b->mishap = MISHAP_NONE;
+}
