@@ -105,7 +105,6 @@ enum err plog_prepare_roll(struct plog *log)
 
 enum err plog_forget_rolls(struct plog *log)
 {
-    // A file that a power cut brings back does no harm: it is not looked at after a clean stop.
     return log->rolled ? plog_small_remove(log->env, log->path, ROLLED_FILE) : ERR_OK;
 }
 
@@ -297,13 +296,20 @@ static enum err place_borders(struct plog *log, int64_t recovery)
     return e;
 }
 
-// A gap above the recovery point would look like the work of a power cut after the next crash.
-static enum err settle_gaps(struct plog *log)
+// A gap that was kept above the recovery point would look like the work of a power cut after the
+// next crash. So the recovery point moves behind it at once.
+static enum err settle_gaps(struct plog *log, int64_t rebuilt)
 {
+    bool has_unreported_gaps = log->conf.cleanup_compact && !was_unsynced(log, INT64_MAX);
+    if (rebuilt >= plog_active(log)->base || !(log->damaged_to || has_unreported_gaps)) {
+        return ERR_OK;
+    }
     int64_t *recovery = &log->entry->fact[PLOG_FACT_RECOVERY];
     enum err e = plog_flush(log);
-    *recovery = log->recovery_point;
-    e = e ? e : plog_dir_checkpoint(log->dir);
+    if (!e && *recovery >= 0) {
+        *recovery = log->recovery_point;
+        e = plog_dir_checkpoint(log->dir);
+    }
     return e == ERR_NOSPACE ? ERR_OK : e;
 }
 
@@ -333,9 +339,5 @@ enum err plog_recover(struct plog *log, struct wall now)
     }
     e = e ? e : place_borders(log, recovery);
     e = e ? e : plog_load_producers(log, rebuilt, now);
-    if (e) {
-        return e;
-    }
-    bool may_have_gaps = !was_unsynced(log, INT64_MAX) || log->damaged_to;
-    return may_have_gaps && rebuilt < plog_active(log)->base ? settle_gaps(log) : ERR_OK;
+    return e ? e : settle_gaps(log, rebuilt);
 }

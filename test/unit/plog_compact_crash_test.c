@@ -64,6 +64,9 @@ static void compact(struct run *r)
         bool stop = rng_chance(&r->rng, 1, 10); // before it is complete, perhaps
         while (plog_compact_run(c, part) && !stop) {
             put(r);
+            if (plog_compact_can_swap(c) && rng_chance(&r->rng, 1, 2)) {
+                plog_compact_swap(c);
+            }
         }
         enum err e = plog_compact_end(&c);
         assert_true(e == ERR_OK || crashdisk_is_down(r->k.f->disk));

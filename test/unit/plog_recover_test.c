@@ -163,6 +163,7 @@ static void test_a_moved_folder_may_have_more_segments_than_files_can_be_open(vo
         pplant_segment(&k, i, ".log", record);
     }
     pkit_must_open(&k);
+    assert_int_equal(plog_flush(k.log), ERR_OK);
     assert_int_equal(plog_state(k.log).recovery_point, 100);
     pkit_fini(&k);
 }
