@@ -23,7 +23,8 @@ static struct {
     uint32_t out[MEMBERS + 1], in[MEMBERS + 1];
     size_t asked[MEMBERS + 1], answered[MEMBERS + 1]; // bytes that were delivered
     bool cut;
-    bool moved; // broker 2 is no replica any more
+    int32_t starts; // of broker 2, as the leader knows
+    bool moved;     // broker 2 is no replica any more
     uint32_t client[MEMBERS + 1];
     struct kcluster_partition is; // as the cluster has it
     int32_t isr[MEMBERS];
@@ -36,9 +37,11 @@ static void tell_brokers(int32_t id)
     for (int32_t i = 1; i <= MEMBERS; i++) {
         kbroker_endpoints(w.r[i]->b, &n->mem, &all[i - 1]);
         all[i - 1].ours = true;
+        all[i - 1].epoch = i == 2 && id == 1 ? w.starts : 0; // broker 2 hears of no later one
     }
     n->brokers = all;
     n->brokers_n = MEMBERS;
+    n->number = w.starts;
     krig_tell(w.r[id], n);
 }
 
@@ -453,6 +456,189 @@ static void test_a_crash_counts_until_the_controller_has_acted(void **state)
     assert_true(kbroker_has_joined(w.r[2]->b));
 }
 
+// ---- flawed replicas
+
+#define FOLDER   "/kafka/t-0/"
+#define SEGMENTS "log.segment.bytes=100\n" // one batch in each
+
+static void put_all(int32_t leader, const char *values)
+{
+    for (; *values; values++) {
+        send(leader, -1, (char[]){*values, '\0'});
+        run();
+        assert_int_equal(answer(leader), 0);
+    }
+    pass_ms(1000); // the follower learns the high watermark
+}
+
+// The latest ask of this type. All are dropped at the next accept_proposal().
+static const struct kcluster_ask *last_ask(int32_t id, enum kcluster_ask_type type)
+{
+    const struct kcluster_ask *last = NULL;
+    for (size_t i = 0; i < w.r[id]->asks_n; i++) {
+        last = w.r[id]->asks[i]->type == type ? w.r[id]->asks[i] : last;
+    }
+    return last;
+}
+
+static enum kflaw reported_flaw(int32_t id)
+{
+    pass_ms(200);
+    const struct kcluster_ask *a = last_ask(id, KCLUSTER_CONDITIONS);
+    return a && a->conditions_n ? a->conditions[0].flaw : KFLAW_NONE;
+}
+
+static bool has_file(int32_t id, const char *path)
+{
+    return crashdisk_peek(w.r[id]->f->disk, path).p != NULL;
+}
+
+// Both connections between the brokers end with it.
+static void restart(int32_t id)
+{
+    int32_t other = MEMBERS + 1 - id;
+    if (w.out[other]) {
+        krig_disconnect(w.r[other], w.out[other]);
+    }
+    if (w.out[id]) {
+        krig_disconnect(w.r[other], w.in[id]);
+    }
+    w.out[1] = w.out[2] = 0;
+    krig_crash(w.r[id], false);
+    w.client[id] = krig_connect(w.r[id]);
+    w.is.before_start = true;
+    tell_brokers(id);
+}
+
+static void test_a_full_follower_rests_until_there_is_space(void **state)
+{
+    (void)state;
+    struct crashdisk *disk = w.r[2]->f->disk;
+    put_all(1, "a");
+    crashdisk_set_capacity(disk, crashdisk_used(disk));
+    pass_ms(600);
+    assert_int_equal(reported_flaw(2), KFLAW_FULL);
+    assert_int_equal(w.r[2]->b->space.full_n, 1);
+    decide(1, 1, 1);
+    pass_ms(2000);
+    assert_null(last_ask(1, KCLUSTER_ALTER_ISR)); // although it has all records
+    put_all(1, "b");
+    crashdisk_set_capacity(disk, UINT64_MAX);
+    pass_ms(2000);
+    accept_proposal(1, 2);
+    assert_int_equal(reported_flaw(2), KFLAW_NONE);
+    assert_int_equal(w.r[1]->b->isr.shrinks, 1);
+    assert_int_equal(w.r[1]->b->isr.expansions, 1);
+}
+
+static void test_an_empty_replica_leads_only_when_it_is_forced(void **state)
+{
+    (void)state;
+    put_all(1, "ab");
+    decide(1, 1, 1);
+    crashdisk_lose(w.r[1]->f->disk, "/kafka/");
+    for (int i = 0; i < 2; i++) { // the second start finds a folder
+        restart(1);
+        decide(1, 1, 1);
+        pass_ms(1000);
+        assert_int_equal(reported_flaw(1), KFLAW_INCOMPLETE);
+        send(1, 1, "c");
+        assert_int_equal(answer(1), KERR_NOT_LEADER_OR_FOLLOWER);
+    }
+    decide(-1, 1, 1);
+    assert_int_equal(reported_flaw(2), KFLAW_NONE);
+    assert_int_equal(last_ask(2, KCLUSTER_CONDITIONS)->conditions[0].end, 2);
+    assert_int_equal(last_ask(1, KCLUSTER_CONDITIONS)->conditions[0].end, 0);
+
+    w.is.forced = true;
+    decide(1, 1, 1);
+    pass_ms(1000);
+    put_all(1, "c");
+    expect(1, "c");
+    assert_true(has_file(2, FOLDER "00000000000000000000.log.aside"));
+    assert_false(has_file(1, FOLDER "reeve-incomplete"));
+}
+
+static void test_the_only_replica_returns_empty(void **state)
+{
+    (void)state;
+    put_all(1, "a");
+    w.moved = true;
+    crashdisk_lose(w.r[1]->f->disk, "/kafka/");
+    restart(1);
+    decide(1, 1, 1);
+    run();
+    put_all(1, "b");
+    expect(1, "b");
+    assert_true(fake_env_logged(w.r[1]->f, "may have lost records"));
+}
+
+static void cut_second_segment(int32_t id)
+{
+    const char *path = FOLDER "00000000000000000001.log";
+    kstore_sync(&w.r[id]->b->store);
+    run();
+    struct slice bytes = crashdisk_peek(w.r[id]->f->disk, path);
+    crashdisk_place(w.r[id]->f->disk, path, slice_head(bytes, bytes.n - 1));
+    restart(id);
+}
+
+static void test_a_damaged_replica_is_repaired_from_its_leader(void **state)
+{
+    (void)state;
+    const char *old = FOLDER "00000000000000000002.log.damaged-1";
+    put_all(1, "abcd");
+    cut_second_segment(2);
+    tell_topic(2);
+    assert_int_equal(reported_flaw(2), KFLAW_DAMAGED);
+    w.cut = true;
+    decide(1, 1, 1);
+    pass_ms(1000);
+    assert_false(has_file(2, old)); // the leader has not shown that it has the records
+    w.cut = false;
+    pass_ms(1000);
+    assert_true(has_file(2, old));
+    accept_proposal(1, 2);
+    assert_false(has_file(2, old));
+    assert_int_equal(reported_flaw(2), KFLAW_NONE);
+    decide(2, 1, 2);
+    run();
+    assert_true(slice_eq(crashdisk_peek(w.r[1]->f->disk, FOLDER "00000000000000000001.log"),
+                         crashdisk_peek(w.r[2]->f->disk, FOLDER "00000000000000000001.log")));
+}
+
+static void test_a_repair_keeps_what_the_leader_lacks(void **state)
+{
+    (void)state;
+    put_all(1, "abcd");
+    cut_second_segment(1);
+    cut_second_segment(2);
+    decide(1, 1, 1);
+    pass_ms(2000);
+    accept_proposal(1, 2);
+    assert_true(has_file(2, FOLDER "00000000000000000001.log.damaged-1"));
+    assert_int_equal(reported_flaw(2), KFLAW_NONE); // or it would leave the ISR again and again
+}
+
+static void test_a_follower_that_has_restarted_is_not_added(void **state)
+{
+    (void)state;
+    decide(1, 1, 1);
+    pass_ms(1000);
+    assert_int_equal(last_ask(1, KCLUSTER_ALTER_ISR)->brokers_version, 0);
+    w.starts++;
+    tell_brokers(1);
+    while (w.r[1]->asks_n) {
+        krig_answer_ask(w.r[1], KERR_INVALID_REQUEST, 0);
+    }
+    pass_ms(1000);
+    accept_proposal(1, 1); // the proposal is withdrawn
+    pass_ms(1000);
+    assert_null(last_ask(1, KCLUSTER_ALTER_ISR)); // these fetches are of the former registration
+}
+
+#define WITH_SEGMENTS(name) \
+    cmocka_unit_test_prestate_setup_teardown(name, setup, teardown, SEGMENTS)
 #define WITH_TWO(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -469,6 +655,12 @@ int main(void)
         WITH_TWO(test_a_follower_of_a_deleted_topic_acknowledges_nothing_of_the_next),
         WITH_TWO(test_a_proposal_ends_when_its_replica_has_gone),
         WITH_TWO(test_a_crash_counts_until_the_controller_has_acted),
+        WITH_TWO(test_a_full_follower_rests_until_there_is_space),
+        WITH_TWO(test_an_empty_replica_leads_only_when_it_is_forced),
+        WITH_TWO(test_the_only_replica_returns_empty),
+        WITH_TWO(test_a_follower_that_has_restarted_is_not_added),
+        WITH_SEGMENTS(test_a_damaged_replica_is_repaired_from_its_leader),
+        WITH_SEGMENTS(test_a_repair_keeps_what_the_leader_lacks),
         WITH_TWO(test_producers_that_fill_the_memory_do_not_block_followers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -27,6 +27,7 @@ static struct {
     struct kcluster_partition partitions[PARTITIONS];
     struct ids replicas[PARTITIONS], adding[PARTITIONS], removing[PARTITIONS], isr[PARTITIONS];
     bool conflict, silent; // the next write; brokers do not answer
+    int64_t epochs[IDS];   // of reporting_brokers()
     int writes, removed, reassigned;
     enum kctl_part told[IDS]; // by broker: of partition 0, last
     uint64_t ask;             // the last answer
@@ -69,6 +70,7 @@ static void apply(const struct kctl_write *w)
         assert_int_equal(w->version, is.partitions[i].version);
         is.partitions[i].version++;
         is.partitions[i].leader = w->state.leader;
+        is.partitions[i].forced = w->state.forced;
         is.partitions[i].leader_epoch = w->state.leader_epoch;
         is.isr[i] = ids_of(w->state.isr, w->state.isr_n);
     }
@@ -240,6 +242,166 @@ static void test_after_a_crash_of_all_only_the_leader_is_in_sync(void **state)
     step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all + 1, .brokers_n = 2});
     expect(-1, 2, "1"); // the others have not shown that they have its records
 }
+
+// ---- flawed replicas
+
+enum { CRASH_EPOCH = 100 };
+
+// As brokers(), but they report, and those in `crashed` have returned from a crash.
+static void reporting_brokers(const char *dead, const char *crashed)
+{
+    struct kctl_broker_is all[IDS];
+    int32_t n = 0;
+    for (int32_t id = 1; id <= 3; id++) {
+        int64_t lost = strchr(crashed, '0' + id) ? CRASH_EPOCH + id : 0;
+        is.epochs[id] = lost ? lost : 10 * id + 1;
+        if (!strchr(dead, '0' + id)) {
+            all[n++] = (struct kctl_broker_is){id, is.epochs[id], lost, true};
+        }
+    }
+    step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = n});
+}
+
+static void report_log(int32_t id, struct kcluster_condition c, bool waits)
+{
+    c.topic = SLICE_LIT("t");
+    c.leader_epoch = is.partitions[0].leader_epoch;
+    step((struct kctl_event){.type = KCTL_CONDITIONS,
+                             .conditions = {id, is.epochs[id], waits, &c, 1}});
+}
+
+static void report_end(int32_t id, int32_t log_epoch, int64_t end)
+{
+    report_log(id, (struct kcluster_condition){.log_epoch = log_epoch, .end = end}, true);
+}
+
+static void report_flaw(int32_t id, enum kflaw flaw, int64_t end)
+{
+    report_log(id, (struct kcluster_condition){.flaw = flaw, .log_epoch = -1, .end = end}, false);
+}
+
+static void test_a_flawed_replica_gives_way_unless_it_is_the_last(void **state)
+{
+    (void)state;
+    struct kcluster_wish wish = {.topic = SLICE_LIT("t")};
+    reporting_brokers("", "");
+    report_flaw(1, KFLAW_FULL, -1);
+    expect(2, 1, "23");
+    step((struct kctl_event){.type = KCTL_ELECT, .wishes = &wish, .wishes_n = 1});
+    expect(2, 1, "23");
+    report_flaw(3, KFLAW_DAMAGED, -1);
+    expect(2, 2, "2");
+    report_flaw(2, KFLAW_FULL, -1);
+    expect(2, 2, "2");
+}
+
+static void test_a_full_replica_is_preferred_to_one_that_has_crashed(void **state)
+{
+    (void)state;
+    reporting_brokers("", "");
+    report_flaw(3, KFLAW_FULL, -1);
+    expect(1, 1, "12");
+    is.isr[0] = (struct ids){3, {1, 2, 3}};
+    is.partitions[0].version++;
+    is.silent = is.conflict = true; // the write that removes it again fails
+    tell_topic();
+    reporting_brokers("", "12");
+    tell_topic();
+    expect(3, 2, "3");
+}
+
+// Broker 3 is the last in the ISR, and returns with an empty disk.
+static void wipe_the_last(const char *dead)
+{
+    reporting_brokers("12", "");
+    reporting_brokers("123", "");
+    reporting_brokers(dead, "3");
+    report_flaw(3, KFLAW_INCOMPLETE, is.partitions[0].leader < 0 ? 0 : -1);
+    report_flaw(3, KFLAW_INCOMPLETE, 0);
+    assert_int_equal(is.partitions[0].leader, -1);
+}
+
+static void test_an_empty_last_replica_waits_for_all_others(void **state)
+{
+    (void)state;
+    wipe_the_last("12");
+    reporting_brokers("2", "3");
+    report_end(1, 0, 70);
+    expect(-1, 4, "3");
+    reporting_brokers("", "3");
+    report_end(2, 1, 50);
+    expect(2, 5, "2"); // the later epoch counts, not the longer log
+    assert_false(is.partitions[0].forced);
+}
+
+static void test_an_unclean_election_takes_the_best_log_that_is_there(void **state)
+{
+    (void)state;
+    struct kcluster_wish wish = {.topic = SLICE_LIT("t")};
+    wipe_the_last("1");
+    report_end(2, 0, 50);
+    expect(-1, 2, "3");
+    step((struct kctl_event){.type = KCTL_UNCLEAN, .wishes = &wish, .wishes_n = 1});
+    expect(2, 3, "2");
+}
+
+static void test_an_incomplete_replica_is_forced_if_it_has_the_most(void **state)
+{
+    (void)state;
+    wipe_the_last("");
+    report_log(3, (struct kcluster_condition){.flaw = KFLAW_INCOMPLETE, .end = 60}, false);
+    report_end(1, 0, 40);
+    report_end(2, 0, 50);
+    expect(3, 3, "3"); // and stays so while its report is still there
+    assert_true(is.partitions[0].forced);
+    report_flaw(3, KFLAW_INCOMPLETE, -1); // of the present epoch: it has not obeyed
+    expect(-1, 4, "3");
+}
+
+static void test_after_a_crash_of_all_the_longest_log_leads(void **state)
+{
+    (void)state;
+    reporting_brokers("123", "");
+    reporting_brokers("23", "1");
+    report_end(1, 0, 10);
+    reporting_brokers("3", "12");
+    report_end(2, 0, 20);
+    reporting_brokers("", "123");
+    expect(-1, 1, "123");
+    report_end(3, 0, 30);
+    expect(3, 2, "3");
+}
+
+static void test_a_crashed_replica_waits_for_a_while_only(void **state)
+{
+    (void)state;
+    reporting_brokers("123", "");
+    reporting_brokers("23", "1");
+    report_end(1, 0, 10);
+    expect(-1, 1, "123");
+    report_log(1, (struct kcluster_condition){.end = 10}, false);
+    expect(1, 2, "1");
+}
+
+static void test_an_outsider_must_prove_that_it_has_more(void **state)
+{
+    (void)state;
+    reporting_brokers("12", "");
+    reporting_brokers("", "3");
+    report_end(3, 0, 10);
+    report_end(1, 1, 12); // records of a deposed leader, for all that is known
+    report_end(2, 0, 10);
+    expect(3, 3, "3");
+    reporting_brokers("3", "");
+    reporting_brokers("", "3");
+    report_end(3, 0, 10);
+    report_end(2, 0, 10);
+    report_log(1, (struct kcluster_condition){.log_epoch = 1, .end = 12, .high_watermark = 11},
+               true);
+    expect(1, 5, "1");
+}
+
+// ---- preferred leaders, and others
 
 static void test_the_preferred_leader_returns(void **state)
 {
@@ -429,6 +591,14 @@ int main(void)
         RULE(test_an_unclean_election_only_if_allowed),
         RULE(test_a_broker_that_was_down_unnoticed_loses_its_place),
         RULE(test_after_a_crash_of_all_only_the_leader_is_in_sync),
+        RULE(test_a_flawed_replica_gives_way_unless_it_is_the_last),
+        RULE(test_a_full_replica_is_preferred_to_one_that_has_crashed),
+        RULE(test_an_empty_last_replica_waits_for_all_others),
+        RULE(test_an_unclean_election_takes_the_best_log_that_is_there),
+        RULE(test_an_incomplete_replica_is_forced_if_it_has_the_most),
+        RULE(test_after_a_crash_of_all_the_longest_log_leads),
+        RULE(test_a_crashed_replica_waits_for_a_while_only),
+        RULE(test_an_outsider_must_prove_that_it_has_more),
         RULE(test_the_preferred_leader_returns),
         RULE(test_a_conflict_waits_for_what_is_there),
         RULE(test_a_new_controller_sees_who_has_crashed),

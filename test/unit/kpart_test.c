@@ -228,9 +228,17 @@ static void test_a_follower_cuts_what_its_leader_lacks(void **state)
     end(&r);
 }
 
+static void test_the_stable_offset_is_not_below_the_start(void **state)
+{
+    (void)state;
+    struct kpart core = {.log = {.start = 5, .end = 9, .open_txn = 0}, .high_watermark = 9};
+    assert_int_equal(kpart_limit(&core, true), 5);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_stable_offset_is_not_below_the_start),
         cmocka_unit_test(test_all_in_sync_replicas_commit),
         cmocka_unit_test(test_below_min_insync_nothing_is_committed),
         cmocka_unit_test(test_a_slow_follower_leaves),
