@@ -168,7 +168,7 @@ enum err kprogram_end(struct kprogram *p, bool clean)
         }
     }
     for (size_t i = 0; i < p->dirs_n; i++) {
-        enum err e = plog_dir_close(&p->dirs[i], clean, -1);
+        enum err e = log_dir_failure(p, i, plog_dir_close(&p->dirs[i], clean, -1));
         first = first ? first : e;
     }
     mem_free(p->dirs);
