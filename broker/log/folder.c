@@ -186,6 +186,22 @@ static bool parse(const char *name, struct slice *topic, int32_t *partition)
     return plog_topic_is_valid(*topic);
 }
 
+static bool ends_with(const char *text, const char *end)
+{
+    size_t n = strlen(text), m = strlen(end);
+    return n >= m && strcmp(text + n - m, end) == 0;
+}
+
+static void tell_unknown(struct plog_dir *d, const char *path)
+{
+    if (!ends_with(path, "/lost+found")) {
+        log_warn(&d->env->log, "%s is left alone and not served: %s", path,
+                 ends_with(path, "-future")  ? "Kafka had not finished moving a partition there"
+                 : ends_with(path, "-stray") ? "it has records of a former topic"
+                                             : "it is not the folder of a partition");
+    }
+}
+
 static enum err take(struct plog_dir *d, const char *name)
 {
     char path[PLOG_PATH_MAX];
@@ -196,6 +212,7 @@ static enum err take(struct plog_dir *d, const char *name)
         return remove_doomed(d, path);
     }
     if (!parse(name, &topic, &partition)) {
+        tell_unknown(d, path);
         return ERR_OK;
     }
     bool exists;
