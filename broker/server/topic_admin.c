@@ -217,6 +217,18 @@ static bool take_settings(struct kadmin *a, struct kadmin_item *i,
     return true;
 }
 
+static bool check_settings(const struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+                           const struct kcluster_topic *t)
+{
+    struct buf why = {0};
+    bool good = kconfig_check_all(b, (struct kconfig){t->settings, t->settings_n}, NULL, &why);
+    if (!good) {
+        kadmin_refuse(a, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
+    }
+    buf_fini(&why);
+    return good;
+}
+
 static struct create_topics_response_config *describe_defaults(const struct kbroker *b,
                                                                struct krequest *r)
 {
@@ -293,7 +305,8 @@ static void create(struct kbroker *b, struct kadmin *a, int32_t index)
         return;
     }
     struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_CREATE, q->name);
-    bool good = take_settings(a, i, q, ask) && place(b, a, i, q, replicas, ask);
+    bool good = take_settings(a, i, q, ask) && check_settings(b, a, i, &ask->topic) &&
+                place(b, a, i, q, replicas, ask);
     if (good) {
         note_accepted(c, &a->request->mem, i->name);
     }

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
+#include "broker/server/topic_config.h"
 
 struct folded {
     struct kname name;          // first
@@ -158,6 +159,9 @@ static void on_topic(struct kbroker *b, struct kcluster_news *n)
     b->topics.replicas_here -= t->replicas_here;
     t->replicas_here = kadmin_count_here(b, t->is->partitions, t->is->partitions_n);
     b->topics.replicas_here += t->replicas_here;
+    if (!old || old->topic->settings_version != t->is->settings_version) {
+        kconfig_warn(b, t->is->name, (struct kconfig){t->is->settings, t->is->settings_n});
+    }
     configure(b, t);
     kpartitions_update(b, t);
     kcluster_news_free(&old);
