@@ -371,7 +371,8 @@ static void finish_delete(struct kbroker *b, struct kadmin *a)
         if (r->head.version >= VERSION_DELETE_BY_ID) {
             to->responses[i].topic_id = q->topics[i].topic_id;
         }
-        const struct kadmin_item *item = a->items[i].first ? a->items[i].first : &a->items[i];
+        const struct kadmin_item *item = &a->items[i];
+        item = item->first && !item->error ? item->first : item;
         to->responses[i].name = item->name;
         to->responses[i].error_code = item->error;
         to->responses[i].error_message = item->text;
@@ -409,9 +410,6 @@ static void delete_topic(struct kbroker *b, struct kadmin *a, int32_t index)
 {
     struct kadmin_item *i = &a->items[index];
     const struct ktopic *t = ktopics_get(&b->topics, i->name);
-    if (i->first && (i->done || i->first->error)) {
-        i->first = NULL;
-    }
     if (i->done || i->first) { // a repeated name gets the result of the first
         i->done = true;
     } else if (!b->set->delete_topics) {

@@ -286,6 +286,27 @@ static void test_many_topics_are_begun_in_parts(void **state)
     krig_free(&r);
 }
 
+static void test_a_repeated_name_is_deleted_once(void **state)
+{
+    (void)state;
+    enum { N = 600 };
+    uint32_t c;
+    struct krig *r = start(&c);
+    struct slice names[N];
+    for (int i = 0; i < N; i++) {
+        names[i] = SLICE_LIT("t");
+    }
+    struct delete_topics_request q = {.topic_names = names, .topic_names_n = N, .timeout_ms = 1000};
+    krig_topic(r, "t", 1);
+    krig_ask(r, c, KAPI_delete_topics, 3, 1, &q);
+    krig_answer_ask(r, KERR_UNKNOWN_SERVER_ERROR, 0);
+    krig_pass_ms(r, 1);
+    assert_int_equal(r->asks_n, 0);
+    const struct delete_topics_response *a = krig_answer(r, c, KAPI_delete_topics, 3, 1);
+    assert_int_equal(a->responses[N - 1].error_code, KERR_UNKNOWN_SERVER_ERROR);
+    krig_free(&r);
+}
+
 static int16_t grow(struct krig *r, uint32_t c, const char *name, int32_t count)
 {
     struct create_partitions_request_topic t = {.name = slice_str(name), .count = count};
@@ -550,6 +571,7 @@ int main(void)
         cmocka_unit_test(test_limits_of_one_request),
         cmocka_unit_test(test_many_topics_are_begun_in_parts),
         cmocka_unit_test(test_open_files),
+        cmocka_unit_test(test_a_repeated_name_is_deleted_once),
         cmocka_unit_test(test_topic_that_is_being_deleted),
         cmocka_unit_test(test_internal_topic_gets_more_replicas),
         cmocka_unit_test(test_small_topics_are_spread_evenly),
