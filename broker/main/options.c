@@ -217,7 +217,8 @@ int options_read(int argc, char **argv, struct options *o, struct buf *warnings)
     o->file = argv[optind];
     struct buf why = {0};
     enum err e = finish(o, sets, sets_n, warnings, &why);
-    if (e) {
+    if (e) { // a warning may name the cause, such as a JAAS file that cannot be read
+        fprintf(stderr, "%.*s", SLICE_ARG(buf_slice(warnings)));
         fprintf(stderr, "reeve-broker: %.*s\n", SLICE_ARG(buf_slice(&why)));
     }
     buf_fini(&why);

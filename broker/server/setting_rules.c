@@ -72,6 +72,8 @@ static void find_contradictions(const struct ksettings *s, struct findings *f)
     note(f,
          *s->log_dirs && ksettings_is_given(s, "log.dir") && strcmp(s->log_dir, s->log_dirs) != 0,
          "log.dir", "has no effect: it is overridden by log.dirs");
+    note(f, !*s->log_dirs && ksettings_is_given(s, "log.dirs"), "log.dirs",
+         "has no effect: it is empty, so the records go to log.dir");
     note(f, !is_selector(s->replica_selector), "replica.selector.class",
          "a Java class cannot be loaded; the broker acts as RackAwareReplicaSelector does");
 }

@@ -69,6 +69,8 @@ static void test_warnings(void **state)
         {"log.flush.interval.ms=200\nlog.flush.scheduler.interval.ms=100\nnum.partitions=2\nnum."
          "partitions=2\n",
          ""},
+        {"log.dirs=\n",
+         "f:1: log.dirs=: has no effect: it is empty, so the records go to log.dir\n"},
         {"LOG.DIRS=/x\n",
          "f:1: LOG.DIRS has no effect: Kafka has no such key; it is written log.dirs\n"},
         {"retention.ms=5\n", "f:1: retention.ms has no effect: Kafka has no such key; it is "
