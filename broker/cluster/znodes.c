@@ -311,8 +311,10 @@ bool kznode_get_settings(struct slice text, struct arena *a, struct kcluster_top
     t->settings_n = 0;
     json_object_foreach(config, key, value)
     {
-        all[t->settings_n] =
-            (struct kcluster_setting){arena_copy(a, slice_str(key)), value_of(value, a)};
+        // Old releases took any negative time for "no limit".
+        bool is_unlimited = strcmp(key, "retention.ms") == 0 && number_of(value, 0) < -1;
+        all[t->settings_n] = (struct kcluster_setting){
+            arena_copy(a, slice_str(key)), is_unlimited ? SLICE_LIT("-1") : value_of(value, a)};
         t->settings_n += all[t->settings_n].value.p != NULL;
     }
     bool good = json_is_object(config);
@@ -499,6 +501,14 @@ bool kznode_get_controller(struct slice text, int32_t *id)
     *id = (int32_t)number_of(json_object_get(j, "brokerid"), -1);
     json_decref(j);
     return *id >= 0;
+}
+
+bool kznode_is_kraft(struct slice controller)
+{
+    json_t *j = parse(controller);
+    bool is_kraft = number_of(json_object_get(j, "kraftControllerEpoch"), -1) >= 0;
+    json_decref(j);
+    return is_kraft;
 }
 
 bool kznode_keeps_topics(struct slice controller)

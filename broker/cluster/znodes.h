@@ -25,6 +25,7 @@ void kznode_put_broker(struct buf *b, const struct kcluster_broker *of, int64_t 
 
 // /controller
 bool kznode_get_controller(struct slice text, int32_t *id);
+bool kznode_is_kraft(struct slice controller);     // a migration to KRaft has taken its place
 bool kznode_keeps_topics(struct slice controller); // it has delete.topic.enable=false
 void kznode_put_controller(struct buf *b, int32_t id, bool keeps_topics, int64_t now_ms);
 

@@ -148,11 +148,22 @@ static void a_setting_may_be_a_number(void **state)
     struct arena a = {0};
     struct kcluster_topic t;
     assert_true(kznode_get_settings(
-        SLICE_LIT("{\"config\":{\"retention.ms\":-1,\"x\":null,\"preallocate\":true}}"), &a, &t));
+        SLICE_LIT("{\"config\":{\"retention.ms\":-2,\"x\":null,\"preallocate\":true}}"), &a, &t));
     assert_int_equal(t.settings_n, 2);
     assert_true(slice_eq_str(t.settings[0].value, "-1"));
     assert_true(slice_eq_str(t.settings[1].value, "true"));
     arena_fini(&a);
+}
+
+static void a_controller_of_kraft_is_recognized(void **state)
+{
+    (void)state;
+    struct buf ours = {0};
+    kznode_put_controller(&ours, 1, false, 0);
+    assert_false(kznode_is_kraft(buf_slice(&ours)));
+    assert_false(kznode_is_kraft(SLICE_LIT("{\"version\":1,\"brokerid\":1,\"timestamp\":\"0\"}")));
+    assert_true(kznode_is_kraft(SLICE_LIT("{\"brokerid\":3000,\"kraftControllerEpoch\":0}")));
+    buf_fini(&ours);
 }
 
 int main(void)
@@ -165,6 +176,7 @@ int main(void)
         cmocka_unit_test(znodes_of_old_releases_are_read),
         cmocka_unit_test(a_backslash_in_an_acl_may_be_escaped_or_not),
         cmocka_unit_test(a_setting_may_be_a_number),
+        cmocka_unit_test(a_controller_of_kraft_is_recognized),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
