@@ -215,7 +215,7 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     r->crashed &=
         r->checked < p->end || is->core.epoch <= r->crash_epoch || p->written < truth->born[id];
     r->damaged &= r->crashed;
-    r->is_incomplete &= r->damaged;
+    r->is_incomplete &= r->damaged && p->in_sync & 1U << id; // outside, its log is what it seems
     if (p->end > committed || r->end < end) {
         truth_check_in_sync(truth, p);
     }
