@@ -38,10 +38,10 @@ static enum err check_address(struct env *env, const struct klistener *l)
     int error = EADDRNOTAVAIL;
     if (getaddrinfo(*l->host ? l->host : NULL, port, &hints, &all) == 0) {
         const struct addrinfo *at = all;
-        while (at && at->ai_family != AF_INET) { // the broker prefers IPv4
+        while (at->ai_family != AF_INET && at->ai_next) { // the broker prefers IPv4
             at = at->ai_next;
         }
-        error = try_bind(at ? at : all);
+        error = try_bind(at->ai_family == AF_INET ? at : all);
         freeaddrinfo(all);
     }
     if (error) {

@@ -48,7 +48,7 @@ static size_t find_names(const struct kconfig_entry *e, struct name names[NAMES_
     return n;
 }
 
-static struct slice value_at(const struct sources *from, int8_t source, struct name name)
+static struct slice value_at(const struct sources *from, int source, struct name name)
 {
     if (source == KCONFIG_ALL_BROKERS) {
         return kconfig_own(from->of_all, name.key);
@@ -69,12 +69,12 @@ static void find_synonyms(struct kconfig_entry *e, const struct sources *from, s
     struct name names[NAMES_MAX];
     size_t n = find_names(e, names);
     e->synonyms = arena_zalloc(mem, n * SOURCES * sizeof(*e->synonyms));
-    for (int8_t source = KCONFIG_ONE_BROKER; source <= KCONFIG_DEFAULT; source++) {
+    for (int source = KCONFIG_ONE_BROKER; source <= KCONFIG_DEFAULT; source++) {
         for (size_t i = 0; i < n; i++) {
             struct slice value = value_at(from, source, names[i]);
             if (value.p && (i == 0 || e->synonyms_n)) {
                 e->synonyms[e->synonyms_n++] = (struct describe_configs_response_synonym){
-                    names[i].key, e->is_sensitive ? SLICE_NULL : value, source};
+                    names[i].key, e->is_sensitive ? SLICE_NULL : value, (int8_t)source};
             }
         }
     }
@@ -86,7 +86,7 @@ static void fill(struct kconfig_entry *e, const struct sources *from, struct are
     e->is_sensitive = !k || k->type == KSETTING_SECRET; // a plugin's key may hold a password
     find_synonyms(e, from, mem);
     e->source = e->synonyms_n ? e->synonyms[0].source : KCONFIG_DEFAULT;
-    if (e->is_sensitive) {
+    if (!k || e->is_sensitive) {
         return;
     }
     if (e->source != KCONFIG_DEFAULT) {

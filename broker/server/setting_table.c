@@ -202,7 +202,7 @@ static size_t size_of(const struct ksetting *k)
 static bool read_choice(const char *choices, struct slice text, int64_t *v)
 {
     struct slice rest = slice_str(choices);
-    for (*v = 0; rest.n; ++*v) {
+    for (*v = 0; rest.n && text.p; ++*v) {
         if (slice_eq(ksetting_next_word(&rest, '|'), text)) {
             return true;
         }
@@ -295,7 +295,7 @@ bool ksetting_is_default(const struct ksetting *k, struct slice text)
 
 bool ksetting_read(const struct ksetting *k, struct slice text, void *base, struct arena *mem)
 {
-    union value v;
+    union value v = {0};
     must(k->at != SIZE_MAX);
     if (!parse(k, text, &v)) {
         return false;

@@ -40,7 +40,7 @@ struct slice kconfig_value(const struct kbroker *b, struct kconfig c, const stru
 bool kconfig_is_changed(const struct kconfig_change *changes, int32_t n, struct slice key)
 {
     for (int32_t i = 0; i < n; i++) {
-        if (slice_eq(changes[i].key, key)) {
+        if (key.p && slice_eq(changes[i].key, key)) {
             return true;
         }
     }

@@ -89,7 +89,7 @@ def test_passwords_from_providers(make_broker, secrets):
     ("listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0\nssl.keystore.location=none.p12",
      "none.p12: No such file"),
     ("listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0\nsasl.jaas.config=com.sun."
-     'security.auth.module.Krb5LoginModule required keyTab="none" principal="kafka/h@R";',
+     + 'security.auth.module.Krb5LoginModule required keyTab="none" principal="kafka/h@R";',
      "cannot use Kerberos"),
     ("log.dirs=server.properties/data", "Not a directory"),
     ("log.dirs=owned,./owned", "names ./owned twice"),
