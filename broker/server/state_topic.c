@@ -161,6 +161,7 @@ struct kstate_load {
     struct ktask task;
     struct kwork work;
     int32_t partition;
+    bool is_retry; // of the read that is under way
     struct wait waits;
 };
 
@@ -180,8 +181,16 @@ static void on_read(struct kbroker *b, struct ktask *t)
     struct kstate_load *l = (struct kstate_load *)t;
     struct buf data = t->data;
     t->data = (struct buf){0};
+    // The first read that meets a damaged batch fails, and the next one passes it.
+    l->is_retry = !l->is_retry && l->work.error == KERR_KAFKA_STORAGE_ERROR;
+    if (l->is_retry && l->work.partition->loading == l) {
+        l->work.error = KERR_NONE;
+        kpartition_saw(b, l->work.partition, &l->work, 0); // so that a whole replica takes over
+    }
     if (l->work.partition->loading != l) { // it was closed meanwhile
         mem_free(l);
+    } else if (l->is_retry) {
+        read_next(b, l, l->work.read.offset);
     } else if (l->work.error) {
         on_loaded(b, l, l->work.error);
     } else if (data.n == 0 && l->work.read.limit < l->work.partition->core.log.end) {

@@ -35,6 +35,12 @@ def ask(broker, request, version, **values):
     return answers[-1]
 
 
+def committed(broker, group):
+    answer = ask(broker, "offset_fetch", 2, group_id=group,
+                 topics=[{"name": "t", "partition_indexes": [0]}])
+    return answer["topics"][0]["partitions"][0]["committed_offset"]
+
+
 def text(value):
     return struct.pack(">h", len(value)) + value
 
@@ -70,14 +76,31 @@ def test_internal_topics_in_every_format(make_broker):
     segments(b, "__transaction_state-0")[0].write_bytes(
         kwire.batch([b"?"], keys=[b"\0"]) + compressed_batch(1, b"\0\0" + text(b"id"), empty))
     b.start()
-    for i in range(5):
-        answer = ask(b, "offset_fetch", 2, group_id=f"g{i}",
-                     topics=[{"name": "t", "partition_indexes": [0]}])
-        assert answer["topics"][0]["partitions"][0]["committed_offset"] == 100 + i
+    assert [committed(b, f"g{i}") for i in range(5)] == [100, 101, 102, 103, 104]
     answer = ask(b, "init_producer_id", 1, transactional_id="id", transaction_timeout_ms=60000)
     assert (answer["producer_id"], answer["producer_epoch"]) == (4711, 6)
     assert "__consumer_offsets has 1 records that cannot be read" in b.log(0)
     assert "__transaction_state has 1 records that cannot be read" in b.log(0)
+
+
+def test_damage_inside_a_segment_of_offsets_leaves_the_other_groups(make_broker):
+    """A clean start does not read that far, so the coordinator is the first to meet it."""
+    b = make_broker(log_index_interval_bytes=100, **ONE_PARTITION)
+    kcat(b, "-P", "-t", "t", stdin="x\n")
+    ask(b, "find_coordinator", 1, key="any", key_type=0)
+    b.stop()
+    records = [offset_record(b"g%d" % i, i, 1) for i in range(10)]
+    batches = [kwire.batch([value], keys=[key], base=i) for i, (key, value) in enumerate(records)]
+    [path] = segments(b, "__consumer_offsets-0")
+    path.write_bytes(b"".join(batches))
+    b.start()
+    assert committed(b, "g3") == 3
+    b.stop()
+    batches[3] = bytes(len(batches[3]))
+    path.write_bytes(b"".join(batches))
+    b.start()
+    assert [committed(b, group) for group in ("g2", "g3", "g9")] == [2, -1, 9]
+    assert "is cut or damaged" in b.log(0)
 
 
 def read(broker, topic, first):
