@@ -39,9 +39,15 @@ enum {
     KLIMIT_BATCH_PLAIN_BYTES = 64 << 20,
     // Invalid records that a Produce response names. A compressed batch may have millions.
     KLIMIT_BLAMED_RECORDS = 1000,
-    // Of ACLs, SCRAM credentials, or the settings of one resource. Each is compared with the
+    // Of ACLs, SCRAM credentials, quotas, or the settings of one resource. Each is compared with the
     // others.
     KLIMIT_CHANGES = 1000,
+    // That DescribeUserScramCredentials names. Without names it describes all.
+    KLIMIT_DESCRIBED_USERS = 5000,
+    // ACLs with which the filters of DeleteAcls are compared. A match counts ten times.
+    KLIMIT_ACL_COMPARISONS = 1000000,
+    // Groups and offsets after which DeleteGroups leaves the other groups to the client's retry.
+    KLIMIT_DELETED_OFFSETS = 50000,
 };
 
 enum {
@@ -107,13 +113,17 @@ enum {
     KLIMIT_QUOTA_ACCOUNTS_BYTES = 16 << 20,
     // Assignors that one member of a group offers. Clients have up to five.
     KLIMIT_MEMBER_PROTOCOLS = 100,
+    // Names in the subscriptions of all members of a group that the coordinator reads.
+    KLIMIT_SUBSCRIBED_TOPICS = 500000,
     // Of members with their subscriptions and assignments, pending members included. The leader
     // of a group gets all subscriptions in one response.
     KLIMIT_GROUP_MEMBERS_BYTES = 24 << 20,
     KLIMIT_MEMBERS_BYTES = 256 << 20,
-    // Of committed offsets, each about 200 bytes. A group is described or deleted in one step.
+    // Of committed offsets, each about 250 bytes. A group is described or deleted in one step.
     KLIMIT_GROUP_OFFSETS_BYTES = 32 << 20,
     KLIMIT_OFFSETS_BYTES = 1 << 30,
+    // Of the offsets that open transactions have committed to one partition of __consumer_offsets.
+    KLIMIT_OPEN_OFFSETS_BYTES = 16 << 20,
     // Of transactional ids, each about 350 bytes and 30 for each partition of its transaction.
     KLIMIT_TRANSACTIONS_BYTES = 1 << 30,
 };

@@ -8,6 +8,7 @@
 //              record is being written; for a SyncGroup only before the group is Stable
 //   deadlines  whatever waits for a client has a timer; so nobody waits for ever
 //   offsets    there is none without a durable commit or one under way
+//   memory     the counts of bytes are those of what there is
 //   places     a group is in the partition that its id says, and none in one that is led elsewhere
 #include "broker/base/text.h"
 #include "broker/group/coord.h"
@@ -90,6 +91,7 @@ void kgroup_check(const struct kgroup_coord *c)
 {
     size_t groups = 0;
     int32_t used = 0;
+    size_t members_bytes = 0, offsets_bytes = 0;
     for (int32_t i = 0; i < c->frame.parts_n; i++) {
         const struct kgroup_part *part = &c->parts[i];
         used += kframe_state(&c->frame, part->index) != KFRAME_AWAY;
@@ -102,6 +104,10 @@ void kgroup_check(const struct kgroup_coord *c)
             must(kframe_partition(&c->frame, g->id.name) == i);
             must(kcoord_find(c, g->id.name) == g);
             groups++;
+            members_bytes += g->members_bytes;
+            offsets_bytes += g->bytes + g->offsets_bytes;
+            must(g->members_n || g->promises.n || g->members_bytes == 0);
+            must(g->offsets.n || g->offsets_bytes == 0);
             if (kframe_state(&c->frame, part->index) == KFRAME_HERE) {
                 check_counts(g);
                 check_state(g);
@@ -110,6 +116,8 @@ void kgroup_check(const struct kgroup_coord *c)
         }
     }
     must(groups == c->groups.n);
+    must(members_bytes == c->members_bytes);
+    must(offsets_bytes == c->offsets_bytes);
     must(used == c->frame.parts_used);
     must((c->expiry.place != 0) == (used > 0));
 }

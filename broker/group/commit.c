@@ -155,6 +155,22 @@ static void fail_long_metadata(const struct kgroup_coord *c, struct kwaiter *t)
     }
 }
 
+// A commit that only moves known offsets needs no memory, and always passes.
+static int16_t check_memory(struct kgroup_coord *c, const struct kgroup *g, const struct kwaiter *t)
+{
+    const struct offset_commit_request *q = t->request->msg;
+    const struct offset_commit_request_partition *p;
+    size_t growth = 0, all = 0;
+    for (struct place at = {-1, -1, -1}; (p = next(t, &at));) {
+        struct slice topic = q->topics[at.topic].name, metadata = p->committed_metadata;
+        const struct koffset *o = koffset_find(c, g, topic, p->partition_index);
+        size_t bytes = kmemory_offset_size(g, topic, metadata);
+        growth += !o ? bytes : metadata.n > o->metadata.n ? metadata.n - o->metadata.n : 0;
+        all += bytes;
+    }
+    return kmemory_admit_offsets(g, growth, t->request->in_txn ? all : 0);
+}
+
 void kcoord_on_offset_commit(struct kgroup_coord *c, const struct kgroup_request *r)
 {
     const struct offset_commit_request *q = r->msg;
@@ -176,6 +192,9 @@ void kcoord_on_offset_commit(struct kgroup_coord *c, const struct kgroup_request
             kwaiter_fail(t, -1, error);
         }
         fail_long_metadata(c, t);
+        if (!error) {
+            kwaiter_fail(t, -1, check_memory(c, g, t));
+        }
         if (is_anything_left(t)) {
             store(c, g, t);
         }

@@ -325,6 +325,7 @@ void kgroup_free(struct kgroup_coord **cp)
     }
     knames_fini(&c->writes);
     knames_fini(&c->groups);
+    knames_fini(&c->topics);
     ktimers_fini(&c->timers);
     kframe_fini(&c->frame);
     mem_free(c->parts);

@@ -12,6 +12,7 @@
 //   describe.c    ListGroups, DescribeGroups
 //   load.c        records of a partition -> groups; records.c: groups -> records
 //   open.c        offsets of transactions that have not ended
+//   memory.c      the limits of members and offsets
 //   check.c       invariants
 //
 // The states of a group, named as DescribeGroups names them:
@@ -67,6 +68,7 @@ struct kmember {
     bool is_new;                              // it has not had an answer to a JoinGroup yet
     bool owes_sync;                           // has had its generation, and has not sent SyncGroup
     struct ktimer timer;
+    size_t bytes; // as last counted
 };
 
 // A member id that a client was given and has not used yet.
@@ -83,8 +85,17 @@ struct ksupport {
     uint32_t mark; // kgroup.mark of the last member that was counted
 };
 
+// The offsets that all groups have in one topic.
+struct ktopic_offsets {
+    struct kname name; // first
+    LIST_HEAD(, koffset) all;
+};
+
 struct koffset {
     struct kname key; // first: the topic's name, then the partition as int32
+    struct kgroup *group;
+    struct ktopic_offsets *topic;
+    LIST_ENTRY(koffset) topic_link;
     int64_t offset;
     int32_t leader_epoch;
     int32_t pending; // writes under way, and open transactions
@@ -99,7 +110,9 @@ struct koffset {
 struct kgroup {
     struct kname id;          // first
     TAILQ_ENTRY(kgroup) link; // of its partition
+    struct kgroup_coord *coord;
     struct kgroup_part *part;
+    size_t bytes, members_bytes, offsets_bytes; // its own as last counted, and theirs
     enum kgroup_state state;
     int64_t since_ms;           // when it took its state; -1: an old record does not say
     struct slice protocol_type; // null: it has never had members
@@ -136,6 +149,7 @@ struct kgroup_part {
     int32_t index;
     TAILQ_HEAD(, kgroup) groups;
     TAILQ_HEAD(, kopen) open; // in the order of the log
+    size_t open_bytes;
     struct kload *load;
 };
 
@@ -172,6 +186,8 @@ struct kgroup_coord {
     struct kgroup_settings set;
     struct rng rng;
     struct knames groups;
+    struct knames topics; // struct ktopic_offsets
+    size_t members_bytes, offsets_bytes;
     struct kgroup_part *parts; // of __consumer_offsets
     struct ktimers timers;
     struct ktimer expiry;
@@ -309,11 +325,26 @@ void kremove_answer_offsets(struct kgroup_coord *c, const struct kwaiter *t);
 void kremove_topic(struct kgroup_coord *c, struct slice topic);
 void kremove_expired(struct kgroup_coord *c);
 
+// ---- memory.c
+
+// To be called when one is made or has changed its size, and with `exists` false before it goes.
+void kmemory_count_member(struct kmember *m, bool exists);
+void kmemory_count_group(struct kgroup *g, bool exists);
+// These two are counted once when they are made, and once with `exists` false.
+void kmemory_count_promise(const struct kpromise *p, bool exists);
+void kmemory_count_offset(const struct koffset *o, bool exists);
+size_t kmemory_offset_size(const struct kgroup *g, struct slice topic, struct slice metadata);
+// The error for a request that would exceed a limit, which has been logged; 0: it would not.
+int16_t kmemory_admit_join(const struct kgroup *g, const struct kgroup_request *r);
+// bytes: by how much the offsets would grow. open_bytes: what would wait for a transaction's end.
+int16_t kmemory_admit_offsets(const struct kgroup *g, size_t bytes, size_t open_bytes);
+
 // ---- subscription.c
 
 struct ksubscription {
     struct knames topics;
-    bool unknown; // it may be any topic
+    int32_t names; // that were read
+    bool unknown;  // it may be any topic
 };
 
 void ksubscription_init(struct ksubscription *s, struct kgroup_coord *c, const struct kgroup *g);

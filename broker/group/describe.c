@@ -24,6 +24,10 @@ void kcoord_on_list_groups(struct kgroup_coord *c, const struct kgroup_request *
     struct list_groups_response *a = kframe_make(&c->frame, &kmsg_list_groups_response, 1);
     a->groups = kframe_make(&c->frame, &kmsg_list_groups_response_group, (int32_t)c->groups.n);
     bool any = has_word(q->types_filter, q->types_filter_n, "classic");
+    bool wanted[KGROUP_STABLE + 1];
+    for (enum kgroup_state s = KGROUP_EMPTY; s <= KGROUP_STABLE; s++) {
+        wanted[s] = any && has_word(q->states_filter, q->states_filter_n, kgroup_state_name(s));
+    }
     for (int32_t i = 0; i < c->frame.parts_n; i++) {
         const struct kgroup_part *part = &c->parts[i];
         if (kframe_state(&c->frame, part->index) == KFRAME_LOADING) {
@@ -33,7 +37,7 @@ void kcoord_on_list_groups(struct kgroup_coord *c, const struct kgroup_request *
         const struct kgroup *g;
         TAILQ_FOREACH (g, &part->groups, link) {
             const char *state = kgroup_state_name(g->state);
-            if (any && has_word(q->states_filter, q->states_filter_n, state)) {
+            if (wanted[g->state]) {
                 a->groups[a->groups_n++] = (struct list_groups_response_group){
                     g->id.name, g->protocol_type, slice_str(state), SLICE_LIT("classic")};
             }

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "broker/base/text.h"
 #include "broker/group/coord.h"
+#include "broker/limits.h"
 
 enum {
     VERSION_REBALANCE_TIMEOUT = 1,
@@ -19,7 +20,7 @@ enum {
     // again long before.
     NEW_MEMBER_TIMEOUT_MS = 5 * 60 * 1000,
     UUID_TEXT = 36,
-    NAME_MAX_BYTES = INT16_MAX - UUID_TEXT - 1 // before the UUID of a member id
+    NAME_MAX_BYTES = KLIMIT_STRING_BYTES - UUID_TEXT - 1 // before the UUID of a member id
 };
 
 void kjoin_answer_error(struct kgroup_coord *c, const struct kgroup_request *r, struct slice id,
@@ -82,6 +83,7 @@ static void promise(struct kgroup_coord *c, struct kgroup *g, struct slice id, i
     p->id.name = ktext_keep(id);
     p->timer.kind = KGROUP_TIMER_PROMISE;
     kcoord_put(c, &g->promises, &p->id);
+    kmemory_count_promise(p, true);
     kcoord_set_timer(c, &p->timer, timeout_ms);
 }
 
@@ -90,6 +92,7 @@ bool kjoin_forget_promise(struct kgroup_coord *c, struct kgroup *g, struct slice
     struct kpromise *p = kcoord_get(&g->promises, id);
     if (p) {
         ktimers_clear(&c->timers, &p->timer);
+        kmemory_count_promise(p, false);
         knames_del(&g->promises, &p->id);
         ktext_drop(&p->id.name);
         mem_free(p);
@@ -104,6 +107,7 @@ void kjoin_forget_promises(struct kgroup_coord *c, struct kgroup *g)
     for (struct kpromise *p;
          g->promises.n && (p = (struct kpromise *)knames_next(&g->promises, &at));) {
         ktimers_clear(&c->timers, &p->timer);
+        kmemory_count_promise(p, false);
         ktext_drop(&p->id.name);
         mem_free(p);
     }
@@ -291,7 +295,10 @@ void kcoord_on_join_group(struct kgroup_coord *c, const struct kgroup_request *r
         return;
     }
     g = g ? g : kgroup_make(c, q->group_id);
-    if (!accepts(c, g, q->member_id)) {
+    error = kmemory_admit_join(g, r);
+    if (error) {
+        kjoin_answer_error(c, r, q->member_id, error);
+    } else if (!accepts(c, g, q->member_id)) {
         struct kmember *m = kmember_find(g, q->member_id);
         if (m) {
             kmember_remove(c, m, KERR_GROUP_MAX_SIZE_REACHED);

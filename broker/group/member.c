@@ -107,6 +107,7 @@ void kmember_set_protocols(struct kgroup_coord *c, struct kmember *m,
         }
     }
     count_protocols(c, m, 1);
+    kmemory_count_member(m, true);
     mem_free(old);
 }
 
@@ -242,6 +243,7 @@ void kmember_remove(struct kgroup_coord *c, struct kmember *m, int16_t error)
     kmember_set_owes_sync(m, false);
     ktimers_clear(&c->timers, &m->timer);
     count_protocols(c, m, -1);
+    kmemory_count_member(m, false);
     knames_del(&g->ids, &m->id);
     if (m->instance.name.p) {
         knames_del(&g->instances, &m->instance);

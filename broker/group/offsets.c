@@ -33,6 +33,17 @@ struct koffset *koffset_find(struct kgroup_coord *c, const struct kgroup *g, str
     return g->offsets.n ? kcoord_get(&g->offsets, key_of(c, topic, partition)) : NULL;
 }
 
+static struct ktopic_offsets *topic_of(struct kgroup_coord *c, struct slice name)
+{
+    struct ktopic_offsets *t = kcoord_get(&c->topics, name);
+    if (!t) {
+        t = mem_zalloc(sizeof(*t));
+        t->name.name = ktext_keep(name);
+        kcoord_put(c, &c->topics, &t->name);
+    }
+    return t;
+}
+
 struct koffset *koffset_make(struct kgroup_coord *c, struct kgroup *g, struct slice topic,
                              int32_t partition)
 {
@@ -41,12 +52,23 @@ struct koffset *koffset_make(struct kgroup_coord *c, struct kgroup *g, struct sl
         o = mem_zalloc(sizeof(*o));
         o->key.name = ktext_keep(key_of(c, topic, partition));
         kcoord_put(c, &g->offsets, &o->key);
+        o->group = g;
+        o->topic = topic_of(c, topic);
+        LIST_INSERT_HEAD(&o->topic->all, o, topic_link);
+        kmemory_count_offset(o, true);
     }
     return o;
 }
 
 static void free_one(struct koffset *o)
 {
+    kmemory_count_offset(o, false);
+    LIST_REMOVE(o, topic_link);
+    if (LIST_EMPTY(&o->topic->all)) {
+        knames_del(&o->group->coord->topics, &o->topic->name);
+        ktext_drop(&o->topic->name.name);
+        mem_free(o->topic);
+    }
     ktext_drop(&o->key.name);
     ktext_drop(&o->metadata);
     mem_free(o);
@@ -73,7 +95,9 @@ void koffset_set(struct koffset *o, const struct offset_commit_value *v, uint64_
     o->known = true;
     o->offset = v->offset;
     o->leader_epoch = v->leader_epoch;
+    kmemory_count_offset(o, false);
     ktext_set(&o->metadata, v->metadata);
+    kmemory_count_offset(o, true);
     o->commit_ms = v->commit_timestamp;
     o->expire_ms = v->expire_timestamp;
     o->write = write;

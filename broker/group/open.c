@@ -6,6 +6,11 @@
 #include "broker/base/text.h"
 #include "broker/group/coord.h"
 
+static size_t size_of(const struct kopen *o)
+{
+    return sizeof(*o) + o->key.n + o->value.n;
+}
+
 void kopen_keep(struct kgroup_part *part, int64_t producer, uint64_t write, struct slice key,
                 struct slice value)
 {
@@ -15,11 +20,13 @@ void kopen_keep(struct kgroup_part *part, int64_t producer, uint64_t write, stru
     o->key = ktext_keep(key);
     o->value = ktext_keep(value);
     TAILQ_INSERT_TAIL(&part->open, o, link);
+    part->open_bytes += size_of(o);
 }
 
 void kopen_drop(struct kgroup_part *part, struct kopen *o)
 {
     TAILQ_REMOVE(&part->open, o, link);
+    part->open_bytes -= size_of(o);
     ktext_drop(&o->key);
     ktext_drop(&o->value);
     mem_free(o);

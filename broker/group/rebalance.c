@@ -9,6 +9,8 @@ struct kgroup *kgroup_make(struct kgroup_coord *c, struct slice id)
 {
     struct kgroup *g = mem_zalloc(sizeof(*g));
     g->id.name = ktext_keep(id);
+    g->coord = c;
+    kmemory_count_group(g, true);
     g->since_ms = c->frame.wall.ms;
     g->timer.kind = KGROUP_TIMER_GROUP;
     TAILQ_INIT(&g->members);
@@ -31,6 +33,7 @@ void kgroup_drop(struct kgroup_coord *c, struct kgroup *g)
     }
     kjoin_forget_promises(c, g);
     koffset_drop_all(g);
+    kmemory_count_group(g, false);
     ktimers_clear(&c->timers, &g->timer);
     TAILQ_REMOVE(&g->part->groups, g, link);
     knames_del(&c->groups, &g->id);
@@ -97,6 +100,7 @@ static void move(struct kgroup_coord *c, struct kgroup *g, enum kgroup_state to)
 {
     must(states[to].from & 1u << g->state);
     g->state = to;
+    kmemory_count_group(g, true);
     g->since_ms = c->frame.wall.ms;
 }
 
@@ -117,6 +121,7 @@ void kgroup_give_up_assignment(struct kgroup_coord *c, struct kgroup *g, int16_t
     struct kmember *m;
     TAILQ_FOREACH (m, &g->members, link) {
         ktext_drop(&m->assignment);
+        kmemory_count_member(m, true);
         m->given = SLICE_NULL;
         if (m->sync) {
             kmember_answer_sync(c, m, error);
@@ -278,6 +283,7 @@ void kgroup_become_stable(struct kgroup_coord *c, struct kgroup *g)
     struct kmember *m;
     TAILQ_FOREACH (m, &g->members, link) {
         ktext_set(&m->assignment, m->given);
+        kmemory_count_member(m, true);
         m->given = SLICE_NULL;
         if (m->sync) {
             kmember_answer_sync(c, m, KERR_NONE);

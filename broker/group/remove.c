@@ -3,8 +3,11 @@
 // What is deleted: groups and offsets that somebody names (DeleteGroups, OffsetDelete), offsets in
 // deleted topics, and what has expired. Each leaves a record without a value, a tombstone, so that
 // compaction removes the old ones.
+#include <stdlib.h>
+
 #include "base/mem.h"
 #include "broker/group/coord.h"
+#include "broker/limits.h"
 
 // The tombstones of one group, in as many batches as they need. Who waits for them is told about
 // `item`.
@@ -75,6 +78,7 @@ void kcoord_on_delete_groups(struct kgroup_coord *c, const struct kgroup_request
 {
     const struct delete_groups_request *q = r->msg;
     struct kwaiter *t = kwaiter_new(r, q->groups_names_n);
+    size_t deleted = 0;
     for (int32_t i = 0; i < q->groups_names_n; i++) {
         int16_t error = kcoord_status(c, q->groups_names[i], true);
         struct kgroup *g = error ? NULL : kcoord_find(c, q->groups_names[i]);
@@ -82,8 +86,11 @@ void kcoord_on_delete_groups(struct kgroup_coord *c, const struct kgroup_request
             kwaiter_fail(t, i, error ? error : KERR_GROUP_ID_NOT_FOUND);
         } else if (g->state != KGROUP_EMPTY) {
             kwaiter_fail(t, i, KERR_NON_EMPTY_GROUP);
+        } else if (deleted >= KLIMIT_DELETED_OFFSETS) {
+            kwaiter_fail(t, i, KERR_COORDINATOR_LOAD_IN_PROGRESS); // clients send these again
         } else {
             struct burial b = {.c = c, .g = g, .waiter = t, .item = i};
+            deleted += 1 + g->offsets.n;
             for (struct koffset **o = koffset_sorted(c, g); *o; o++) {
                 bury_offset(&b, *o);
             }
@@ -184,44 +191,35 @@ void kremove_answer_offsets(struct kgroup_coord *c, const struct kwaiter *t)
 
 // ---- topics and time
 
-// Calls it for all groups of a partition that is led here; each may be gone afterwards.
-static void each_group(struct kgroup_coord *c, int32_t partition,
-                       void (*f)(struct burial *b, const void *arg), const void *arg)
+static int compare_groups(const void *a, const void *b)
 {
-    struct kgroup_part *part = &c->parts[partition];
-    struct kgroup *g, *next;
-    for (g = kframe_state(&c->frame, part->index) == KFRAME_HERE ? TAILQ_FIRST(&part->groups)
-                                                                 : NULL;
-         g; g = next) {
-        next = TAILQ_NEXT(g, link);
-        struct burial b = {.c = c, .g = g, .item = -1};
-        f(&b, arg);
-        end_or_bury(&b);
-    }
-}
-
-static void remove_topic(struct burial *b, const void *topic)
-{
-    size_t at = 0, n = 0;
-    struct koffset **found = NULL;
-    for (struct koffset *o; b->g->offsets.n && (o = (void *)knames_next(&b->g->offsets, &at));) {
-        if (slice_eq(koffset_topic(o), *(const struct slice *)topic)) {
-            found = found
-                        ? found
-                        : arena_alloc(&b->c->frame.mem, b->g->offsets.n * sizeof(struct koffset *));
-            found[n++] = o;
-        }
-    }
-    for (size_t i = 0; i < n; i++) {
-        bury_offset(b, found[i]);
-    }
+    const struct koffset *x = *(struct koffset *const *)a, *y = *(struct koffset *const *)b;
+    return x->group == y->group ? kname_compare(x->key.name, y->key.name)
+                                : kname_compare(x->group->id.name, y->group->id.name);
 }
 
 void kremove_topic(struct kgroup_coord *c, struct slice topic)
 {
-    for (int32_t i = 0; i < c->frame.parts_n; i++) {
-        each_group(c, i, remove_topic, &topic);
+    const struct ktopic_offsets *t = kcoord_get(&c->topics, topic);
+    struct koffset **all = NULL;
+    size_t n = 0, cap = 0;
+    for (struct koffset *o = t ? LIST_FIRST(&t->all) : NULL; o; o = LIST_NEXT(o, topic_link)) {
+        if (kframe_state(&c->frame, o->group->part->index) == KFRAME_HERE) {
+            mem_grow((void **)&all, &cap, n + 1, sizeof(struct koffset *));
+            all[n++] = o;
+        }
     }
+    if (n) {
+        qsort((void *)all, n, sizeof(struct koffset *), compare_groups);
+    }
+    for (size_t i = 0; i < n;) {
+        struct burial b = {.c = c, .g = all[i]->group, .item = -1};
+        while (i < n && all[i]->group == b.g) {
+            bury_offset(&b, all[i++]);
+        }
+        end_or_bury(&b);
+    }
+    mem_free((void *)all);
 }
 
 // Since when an offset is of no use to its group: since the group has no members, or since it was
@@ -247,9 +245,8 @@ static bool is_expired(const struct kgroup_coord *c, const struct kgroup *g,
                               : c->frame.wall.ms >= o->expire_ms;
 }
 
-static void remove_expired(struct burial *b, const void *arg)
+static void remove_expired(struct burial *b)
 {
-    (void)arg;
     struct kgroup_coord *c = b->c;
     size_t at = 0, n = 0;
     struct koffset **found = NULL;
@@ -284,7 +281,14 @@ void kremove_expired(struct kgroup_coord *c)
     if (!c->frame.parts_used) {
         return;
     }
-    each_group(c, c->expiry_next, remove_expired, NULL);
+    bool is_here = kframe_state(&c->frame, c->expiry_next) == KFRAME_HERE;
+    for (struct kgroup *g = is_here ? TAILQ_FIRST(&c->parts[c->expiry_next].groups) : NULL, *next;
+         g; g = next) {
+        next = TAILQ_NEXT(g, link);
+        struct burial b = {.c = c, .g = g, .item = -1};
+        remove_expired(&b);
+        end_or_bury(&b);
+    }
     c->expiry_next = (c->expiry_next + 1) % c->frame.parts_n;
     int64_t ms = c->set.retention_check_ms / c->frame.parts_n;
     kcoord_set_timer(c, &c->expiry, ms > 0 ? ms : 1);

@@ -5,12 +5,16 @@
 // still of use. All versions of a subscription begin with the fields of version 0. Java:
 // GroupMetadata.computeSubscribedTopics
 #include "broker/group/coord.h"
+#include "broker/limits.h"
 
 static bool take_topics(struct ksubscription *s, struct kgroup_coord *c, struct slice metadata)
 {
     struct kin in = kin_of(metadata);
     kin_i16(&in); // version
     for (int32_t n = kin_i32(&in); n > 0 && !in.err; n--) {
+        if (++s->names > KLIMIT_SUBSCRIBED_TOPICS) {
+            return false;
+        }
         struct slice topic = kin_str(&in);
         if (topic.p && !kcoord_get(&s->topics, topic)) {
             struct kname *x = arena_zalloc(&c->frame.mem, sizeof(*x));

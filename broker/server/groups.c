@@ -293,6 +293,8 @@ void kgroups_on_txn_end(struct kbroker *b, int32_t partition, int64_t producer_i
 
 // ---- the coordinator
 
+enum { WARNINGS_MAX = 20 }; // in a minute; clients repeat what has failed
+
 static void act(struct kbroker *b, struct kaction *a)
 {
     switch (a->type) {
@@ -310,7 +312,11 @@ static void act(struct kbroker *b, struct kaction *a)
         kstate_write(b, &kgroups_state, a->write.partition, a->write.id, &a->write.batch);
         break;
     case KACTION_SAY:
-        log_fmt(&b->env->log, a->say.level, "%s", a->say.text);
+        if (a->say.level == LOG_WARN) {
+            log_some(&b->env->log, LOG_WARN, WARNINGS_MAX, 0, "%s", a->say.text);
+        } else {
+            log_fmt(&b->env->log, a->say.level, "%s", a->say.text);
+        }
         break;
     case KACTION_MARK:
         must(false);

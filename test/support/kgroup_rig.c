@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "broker/wire/batch.h"
 
-enum { DECODED_MAX = 1024 * 1024 };
+enum { DECODED_MAX = 8 << 20 };
 
 // Through the codec and back, into memory of the arena.
 static void *travel(struct arena *mem, struct kmsg_form form, const void *msg)
