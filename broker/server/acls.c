@@ -2,6 +2,8 @@
 //
 // CreateAcls, DeleteAcls and DescribeAcls. The cluster keeps the rules of each resource as one
 // list, which changes as a whole: all changes that a request has for a resource are one change.
+#include <stdlib.h>
+
 #include "broker/server/access.h"
 #include "broker/server/admin.h"
 #include "broker/server/server.h"
@@ -65,6 +67,45 @@ static bool has_rule(const struct filter *f, const struct kacl *a)
            (f->permission == KACL_ANY || f->permission == a->permission);
 }
 
+// A resource that has ACLs.
+struct found {
+    const struct kentity *entity;
+    struct kacl_target is;
+};
+
+static bool names_one_resource(const struct filter *f)
+{
+    return f->type != KACL_ANY && f->pattern >= KACL_LITERAL && f->name.p;
+}
+
+static int compare_paths(const void *a, const void *b)
+{
+    return kname_compare(((const struct found *)a)->entity->is->name,
+                         ((const struct found *)b)->entity->is->name);
+}
+
+// The resources of a valid filter, sorted by path.
+static struct found *find_resources(const struct kbroker *b, const struct filter *f,
+                                    struct arena *a, int32_t *n)
+{
+    struct found *all =
+        arena_alloc(a, (names_one_resource(f) ? 1 : b->entities.table.n) * sizeof(*all));
+    *n = 0;
+    if (names_one_resource(f)) {
+        all->is = (struct kacl_target){f->type, f->pattern, f->name};
+        all->entity = kentities_get(&b->entities, path_of(&all->is, a));
+        *n = all->entity != NULL;
+        return all;
+    }
+    size_t i = 0;
+    for (const struct kname *x; (x = knames_next(&b->entities.table, &i));) {
+        all[*n].entity = (const struct kentity *)x;
+        *n += kacl_read_path(x->name, &all[*n].is) && has_resource(f, &all[*n].is);
+    }
+    qsort(all, (size_t)*n, sizeof(*all), compare_paths);
+    return all;
+}
+
 // ---- DescribeAcls
 
 static void put_resource(struct krequest *r, const struct filter *f, const struct kentity *e,
@@ -97,15 +138,11 @@ void kserve_describe_acls(struct kbroker *b, struct krequest *r)
         krequest_answer(b, r, a);
         return;
     }
-    // One more: the last one is filled in before it is known whether it counts.
-    a->resources =
-        krequest_make(r, &kmsg_describe_acls_response_resource, (int32_t)b->entities.table.n + 1);
-    for (const struct kentity **e = kentities_sorted(&b->entities, &r->mem); *e; e++) {
-        struct kacl_target is;
-        if (kacl_read_path((*e)->is->name, &is) && has_resource(&f, &is)) {
-            a->resources[a->resources_n].acls_n = 0;
-            put_resource(r, &f, *e, &is, a);
-        }
+    int32_t n;
+    const struct found *all = find_resources(b, &f, &r->mem, &n);
+    a->resources = krequest_make(r, &kmsg_describe_acls_response_resource, n);
+    for (int32_t i = 0; i < n; i++) {
+        put_resource(r, &f, all[i].entity, &all[i].is, a);
     }
     krequest_answer(b, r, a);
 }
@@ -244,105 +281,141 @@ void kserve_create_acls(struct kbroker *b, struct krequest *r)
 
 // ---- DeleteAcls
 
+// A resource that loses ACLs.
+struct loss {
+    struct kname path; // first
+    const struct kentity *entity;
+    bool *goes; // of each of its ACLs
+    struct kadmin_item *item;
+    struct loss *next;
+};
+
+struct deletions {
+    struct delete_acls_response *answer;
+    struct loss ***losses; // of each match of each filter
+    struct knames table;   // of struct loss
+    struct loss *last;
+    int64_t comparisons;
+};
+
 static void finish_delete(struct kbroker *b, struct kadmin *a)
 {
-    struct delete_acls_response *to = a->answer;
-    for (int32_t i = 0; i < a->items_n; i++) {
-        struct kacl_target is;
-        (void)kacl_read_path(a->items[i].name, &is);
-        for (int32_t k = 0; k < to->filter_results_n && a->items[i].error; k++) {
-            struct delete_acls_response_filter_result *f = &to->filter_results[k];
-            for (int32_t m = 0; m < f->matching_acls_n; m++) {
-                struct delete_acls_response_filter_result_matching_acl *x = &f->matching_acls[m];
-                if (x->resource_type == is.type && x->pattern_type == is.pattern &&
-                    slice_eq(x->resource_name, is.name)) {
-                    x->error_code = a->items[i].error;
-                    x->error_message = a->items[i].text;
-                }
-            }
+    const struct deletions *d = a->answer;
+    for (int32_t i = 0; i < d->answer->filter_results_n; i++) {
+        const struct delete_acls_response_filter_result *f = &d->answer->filter_results[i];
+        for (int32_t k = 0; k < f->matching_acls_n; k++) {
+            f->matching_acls[k].error_code = d->losses[i][k]->item->error;
+            f->matching_acls[k].error_message = d->losses[i][k]->item->text;
         }
     }
-    krequest_answer(b, a->request, to);
+    krequest_answer(b, a->request, d->answer);
+}
+
+static struct loss *loss_of(struct krequest *r, struct deletions *d, const struct kentity *e)
+{
+    struct loss *l = (struct loss *)knames_get(&d->table, e->is->name);
+    if (!l) {
+        l = arena_alloc(&r->mem, sizeof(*l));
+        *l = (struct loss){.path.name = arena_copy(&r->mem, e->is->name),
+                           .entity = e,
+                           .goes = arena_zalloc(&r->mem, (size_t)e->acls_n * sizeof(bool)),
+                           .next = d->last};
+        knames_put(&d->table, &l->path);
+        d->last = l;
+    }
+    return l;
 }
 
 static void put_match(struct krequest *r, const struct kacl_target *is, const struct kacl *x,
-                      int32_t most, struct delete_acls_response_filter_result *to)
+                      struct delete_acls_response_filter_result *to)
 {
-    if (!to->matching_acls) {
-        to->matching_acls =
-            krequest_make(r, &kmsg_delete_acls_response_filter_result_matching_acl, most);
-    }
-    struct delete_acls_response_filter_result_matching_acl *m =
-        &to->matching_acls[to->matching_acls_n++];
-    m->resource_type = is->type;
-    m->pattern_type = is->pattern;
-    m->resource_name = arena_copy(&r->mem, is->name);
-    m->principal = arena_copy(&r->mem, x->principal);
-    m->host = arena_copy(&r->mem, x->host);
-    m->operation = x->operation;
-    m->permission_type = x->permission;
+    to->matching_acls[to->matching_acls_n++] =
+        (struct delete_acls_response_filter_result_matching_acl){
+            .resource_type = is->type,
+            .pattern_type = is->pattern,
+            .resource_name = arena_copy(&r->mem, is->name),
+            .principal = arena_copy(&r->mem, x->principal),
+            .host = arena_copy(&r->mem, x->host),
+            .operation = x->operation,
+            .permission_type = x->permission};
 }
 
-// Takes the rules that a filter of the request has out of one resource.
-static void delete_from(struct kbroker *b, struct kadmin *a, const struct kentity *e,
-                        const struct kacl_target *is, int32_t rules_n)
+// Marks the ACLs that the filter with this index matches, and lists them in its result.
+static void match(struct kbroker *b, struct krequest *r, struct deletions *d,
+                  const struct filter *f, int32_t index)
 {
-    struct krequest *r = a->request;
-    const struct delete_acls_request *q = r->msg;
-    struct delete_acls_response *to = a->answer;
-    struct kcluster_setting *gone = arena_alloc(&r->mem, (size_t)(e->acls_n + 1) * sizeof(*gone));
-    int32_t n = 0;
-    for (int32_t i = 0; i < e->acls_n; i++) {
-        bool goes = false;
-        for (int32_t k = 0; k < q->filters_n; k++) {
-            struct filter f = FILTER(&q->filters[k]);
-            if (!to->filter_results[k].error_code && has_resource(&f, is) &&
-                has_rule(&f, &e->acls[i])) {
-                put_match(r, is, &e->acls[i], rules_n, &to->filter_results[k]);
-                goes = true;
+    enum { MATCH_COST = 10 };
+    struct delete_acls_response_filter_result *to = &d->answer->filter_results[index];
+    int32_t n;
+    const struct found *all = find_resources(b, f, &r->mem, &n);
+    size_t acls_n = 0;
+    for (int32_t i = 0; i < n; i++) {
+        acls_n += (size_t)all[i].entity->acls_n;
+    }
+    to->matching_acls = arena_alloc(&r->mem, acls_n * sizeof(*to->matching_acls));
+    d->losses[index] = arena_alloc(&r->mem, acls_n * sizeof(struct loss *));
+    for (int32_t i = 0; i < n; i++) {
+        const struct kentity *e = all[i].entity;
+        for (int32_t k = 0; k < e->acls_n; k++) {
+            if (has_rule(f, &e->acls[k])) {
+                struct loss *l = d->losses[index][to->matching_acls_n] = loss_of(r, d, e);
+                l->goes[k] = true;
+                put_match(r, &all[i].is, &e->acls[k], to);
             }
         }
-        if (goes) {
+    }
+    d->comparisons += (int64_t)(acls_n + (names_one_resource(f) ? 0 : b->entities.table.n)) +
+                      (int64_t)to->matching_acls_n * MATCH_COST;
+}
+
+static void delete_from(struct kbroker *b, struct kadmin *a, struct loss *l)
+{
+    const struct kentity *e = l->entity;
+    struct kcluster_setting *gone =
+        arena_alloc(&a->request->mem, (size_t)e->acls_n * sizeof(*gone));
+    int32_t n = 0;
+    for (int32_t i = 0; i < e->acls_n; i++) {
+        if (l->goes[i]) {
             gone[n++] = e->is->settings[i];
         }
     }
-    if (n) {
-        struct kadmin_item *item = &a->items[a->items_n++];
-        item->name = arena_copy(&r->mem, e->is->name);
-        ask(b, item, gone, n, true);
-    }
+    l->item->name = l->path.name;
+    ask(b, l->item, gone, n, true);
 }
 
 void kserve_delete_acls(struct kbroker *b, struct krequest *r)
 {
     const struct delete_acls_request *q = r->msg;
-    struct delete_acls_response *to = krequest_make(r, &kmsg_delete_acls_response, 1);
-    struct kadmin *a = kadmin_new(r, (int32_t)b->entities.table.n, finish_delete);
-    a->answer = to;
-    a->items_n = 0;
-    to->filter_results_n = q->filters_n;
-    to->filter_results = krequest_make(r, &kmsg_delete_acls_response_filter_result, q->filters_n);
+    struct deletions *d = arena_zalloc(&r->mem, sizeof(*d));
+    d->answer = krequest_make(r, &kmsg_delete_acls_response, 1);
+    d->answer->filter_results_n = q->filters_n;
+    d->answer->filter_results =
+        krequest_make(r, &kmsg_delete_acls_response_filter_result, q->filters_n);
+    d->losses = arena_alloc(&r->mem, (size_t)q->filters_n * sizeof(struct loss **));
+    knames_init(&d->table, b->env->seed);
     for (int32_t i = 0; i < q->filters_n; i++) {
+        struct delete_acls_response_filter_result *to = &d->answer->filter_results[i];
         struct filter f = FILTER(&q->filters[i]);
-        bool good = is_valid(&f) && q->filters_n <= KLIMIT_CHANGES;
-        if (!kaccess_is_on(b) || !good) {
-            bool off = !kaccess_is_on(b);
-            to->filter_results[i].error_code = off ? KERR_SECURITY_DISABLED : KERR_INVALID_REQUEST;
-            to->filter_results[i].error_message =
-                off ? NO_AUTHORIZER
-                    : SLICE_LIT("unknown numbers, or too many filters (" KLIMIT_NAME(CHANGES) ")");
+        const char *why = q->filters_n > KLIMIT_CHANGES
+                              ? "too many filters (" KLIMIT_NAME(CHANGES) ")"
+                          : !is_valid(&f) ? "the filter has an unknown number"
+                          : d->comparisons > KLIMIT_ACL_COMPARISONS
+                              ? "too many wide filters (" KLIMIT_NAME(ACL_COMPARISONS) ")"
+                              : NULL;
+        if (!kaccess_is_on(b) || why) {
+            to->error_code = kaccess_is_on(b) ? KERR_INVALID_REQUEST : KERR_SECURITY_DISABLED;
+            to->error_message = kaccess_is_on(b) ? slice_str(why) : NO_AUTHORIZER;
+        } else {
+            match(b, r, d, &f, i);
         }
     }
-    int32_t rules_n = 0;
-    const struct kentity **all = kentities_sorted(&b->entities, &r->mem);
-    for (const struct kentity **e = all; *e; e++) {
-        rules_n += (*e)->acls_n;
+    struct kadmin *a = kadmin_new(r, (int32_t)d->table.n, finish_delete);
+    struct kadmin_item *item = a->items;
+    a->answer = d;
+    for (struct loss *l = d->last; l; l = l->next) {
+        l->item = item++;
+        delete_from(b, a, l);
     }
-    for (const struct kentity **e = all; *e && kaccess_is_on(b); e++) {
-        struct kacl_target is;
-        if ((*e)->acls_n && kacl_read_path((*e)->is->name, &is)) {
-            delete_from(b, a, *e, &is, rules_n);
-        }
-    }
+    knames_fini(&d->table);
     kadmin_wait(b, a, TIMEOUT_MS);
 }

@@ -24,6 +24,16 @@ static struct slice path_of(struct slice user, struct arena *a)
     return slice_str(arena_fmt(a, "users/%.*s", SLICE_ARG(kentity_encode(user, a))));
 }
 
+static const struct kentity *find_user(const struct kbroker *b, struct slice user) // or NULL
+{
+    struct arena mem = {0};
+    const struct kentity *e = user.n <= KLIMIT_STORED_NAME_BYTES
+                                  ? kentities_get(&b->entities, path_of(user, &mem))
+                                  : NULL;
+    arena_fini(&mem);
+    return e;
+}
+
 // ---- DescribeUserScramCredentials
 
 // The number behind "iterations=" in a stored credential.
@@ -84,12 +94,11 @@ static void put_asked(struct kbroker *b, struct krequest *r,
         krequest_make(r, &kmsg_describe_user_scram_credentials_response_result, q->users_n);
     for (int32_t i = 0; i < q->users_n; i++) {
         struct describe_user_scram_credentials_response_result *to = &a->results[i];
-        struct slice path = path_of(q->users[i].name, &r->mem);
         if (names->items[i].twin) {
             to->user = q->users[i].name;
             to->error_code = KERR_DUPLICATE_RESOURCE;
             to->error_message = SLICE_LIT("the request names this user twice");
-        } else if (!put_user(r, kentities_get(&b->entities, path), q->users[i].name, to)) {
+        } else if (!put_user(r, find_user(b, q->users[i].name), q->users[i].name, to)) {
             to->error_code = KERR_RESOURCE_NOT_FOUND;
             to->error_message = SLICE_LIT("this user has no password");
         }
@@ -101,7 +110,10 @@ void kserve_describe_user_scram_credentials(struct kbroker *b, struct krequest *
     const struct describe_user_scram_credentials_request *q = r->msg;
     struct describe_user_scram_credentials_response *a =
         krequest_make(r, &kmsg_describe_user_scram_credentials_response, 1);
-    if (q->users_n) {
+    if (q->users_n > KLIMIT_DESCRIBED_USERS) {
+        a->error_code = KERR_INVALID_REQUEST;
+        a->error_message = SLICE_LIT("too many users (" KLIMIT_NAME(DESCRIBED_USERS) ")");
+    } else if (q->users_n) {
         put_asked(b, r, a);
     } else {
         put_all(b, r, a);
@@ -154,12 +166,16 @@ struct wish {
     const struct alter_user_scram_credentials_request_upsertion *set; // NULL: delete
 };
 
-static int16_t check(const struct kbroker *b, const struct wish *w, struct arena *a,
-                     const char **why)
+static int16_t check(const struct kbroker *b, const struct wish *w, const char **why)
 {
     const char *key = key_of(w->mechanism);
     *why = "the user has no name";
     if (!w->user.n) {
+        return KERR_UNACCEPTABLE_CREDENTIAL;
+    }
+    *why = "the name or the salt is too long (" KLIMIT_NAME(STORED_NAME_BYTES) ")";
+    if (w->set &&
+        (w->user.n > KLIMIT_STORED_NAME_BYTES || w->set->salt.n > KLIMIT_STORED_NAME_BYTES)) {
         return KERR_UNACCEPTABLE_CREDENTIAL;
     }
     *why = "there are SCRAM-SHA-256 (1) and SCRAM-SHA-512 (2)";
@@ -175,9 +191,8 @@ static int16_t check(const struct kbroker *b, const struct wish *w, struct arena
         return KERR_UNACCEPTABLE_CREDENTIAL;
     }
     *why = "this user has no such password";
-    return w->set || kentity_value(kentities_get(&b->entities, path_of(w->user, a)), key).p
-               ? KERR_NONE
-               : KERR_RESOURCE_NOT_FOUND;
+    return w->set || kentity_value(find_user(b, w->user), key).p ? KERR_NONE
+                                                                 : KERR_RESOURCE_NOT_FOUND;
 }
 
 // The changes for the user that wish `first` is the first one of.
@@ -194,7 +209,7 @@ static void change_user(struct kbroker *b, struct kadmin *a, struct kadmin_item 
         if (!slice_eq(w->user, all[first].user)) {
             continue;
         }
-        int16_t error = check(b, w, mem, &why);
+        int16_t error = check(b, w, &why);
         if (key_of(w->mechanism) && seen[w->mechanism]) {
             error = KERR_DUPLICATE_RESOURCE;
             why = "the request names this user and mechanism twice";
@@ -258,7 +273,7 @@ static bool is_first(const struct wish *all, int32_t i)
 
 void kserve_alter_user_scram_credentials(struct kbroker *b, struct krequest *r)
 {
-    enum { TIMEOUT_MS = 30000, WISHES_MAX = 1000 };
+    enum { TIMEOUT_MS = 30000 };
     int32_t n;
     const struct wish *all = gather(r, &n);
     struct kadmin *a = kadmin_new(r, n, finish_alter);
@@ -267,13 +282,14 @@ void kserve_alter_user_scram_credentials(struct kbroker *b, struct krequest *r)
     a->answer = users;
     a->items_n = 0;
     for (int32_t i = 0; i < n; i++) {
-        if (n <= WISHES_MAX && !is_first(all, i)) {
+        if (n <= KLIMIT_CHANGES && !is_first(all, i)) {
             continue;
         }
         struct kadmin_item *item = &a->items[a->items_n];
         users->names[a->items_n++] = all[i].user;
-        if (n > WISHES_MAX) {
-            kadmin_refuse(a, item, KERR_INVALID_REQUEST, "at most %d changes", WISHES_MAX);
+        if (n > KLIMIT_CHANGES) {
+            kadmin_refuse(a, item, KERR_INVALID_REQUEST, "too many changes (%s)",
+                          KLIMIT_NAME(CHANGES));
         } else {
             change_user(b, a, item, all, i, n);
         }

@@ -229,6 +229,9 @@ static const char *read_entity(const struct alter_client_quotas_request_entry *q
         if (k == KINDS || (q->entity[i].entity_name.p && !q->entity[i].entity_name.n)) {
             return "quotas are for a user, a client-id or an ip, which has a name";
         }
+        if (q->entity[i].entity_name.n > KLIMIT_STORED_NAME_BYTES) {
+            return "the name is too long (" KLIMIT_NAME(STORED_NAME_BYTES) ")";
+        }
         w->has[k] = true;
         w->name[k] = q->entity[i].entity_name;
     }
@@ -274,7 +277,8 @@ static void find(struct kadmin *a, struct kadmin_item *i,
                  const struct alter_client_quotas_request_entry *q)
 {
     struct who w;
-    const char *why = read_entity(q, &w);
+    const char *why = a->items_n > KLIMIT_CHANGES ? "too many entities (" KLIMIT_NAME(CHANGES) ")"
+                                                  : read_entity(q, &w);
     if (why) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "%s", why);
     } else {
@@ -291,7 +295,7 @@ static void alter(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
     const char *why = i->twin              ? "the request names this entity twice"
                       : q->ops_n > OPS_MAX ? "too many values"
                                            : NULL;
-    struct kentity_change *changes = arena_alloc(mem, (size_t)(q->ops_n + 1) * sizeof(*changes));
+    struct kentity_change changes[OPS_MAX];
     for (int32_t k = 0; k < q->ops_n && !why; k++) {
         why = read_op(&q->ops[k], of_address, mem, &changes[k]);
     }

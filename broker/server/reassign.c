@@ -268,52 +268,51 @@ void kserve_alter_partition_reassignments(struct kbroker *b, struct krequest *r)
     submit(b, r, ask, a, finish_reassign, q->timeout_ms);
 }
 
-static bool is_asked(const struct list_partition_reassignments_request *q, struct slice topic,
-                     int32_t partition)
-{
-    for (int32_t i = 0; q->topics && i < q->topics_n; i++) {
-        if (slice_eq(q->topics[i].name, topic) &&
-            kcluster_ids_have(q->topics[i].partition_indexes, q->topics[i].partition_indexes_n,
-                              partition)) {
-            return true;
-        }
-    }
-    return !q->topics;
-}
-
-static void list_topic(struct krequest *r, const struct kcluster_topic *t,
-                       struct list_partition_reassignments_response *a)
+// Adds those of the partitions that are being reassigned. indexes NULL: of all partitions.
+static void list_topic(struct krequest *r, const struct kcluster_topic *t, const int32_t *indexes,
+                       int32_t n, struct list_partition_reassignments_response *a)
 {
     struct list_partition_reassignments_response_topic *to = &a->topics[a->topics_n];
-    to->name = t->name;
-    to->partitions = krequest_make(r, &kmsg_list_partition_reassignments_response_topic_partition,
-                                   t->partitions_n);
-    for (int32_t i = 0; i < t->partitions_n; i++) {
-        const struct kcluster_partition *is = &t->partitions[i];
-        if (is_running(is) && is_asked(r->msg, t->name, i)) {
-            to->partitions[to->partitions_n++] =
-                (struct list_partition_reassignments_response_topic_partition){
-                    .partition_index = i,
-                    .replicas = (int32_t *)(uintptr_t)is->replicas,
-                    .replicas_n = is->replicas_n,
-                    .adding_replicas = (int32_t *)(uintptr_t)is->adding,
-                    .adding_replicas_n = is->adding_n,
-                    .removing_replicas = (int32_t *)(uintptr_t)is->removing,
-                    .removing_replicas_n = is->removing_n};
+    for (int32_t i = 0; i < n; i++) {
+        int32_t index = indexes ? indexes[i] : i;
+        const struct kcluster_partition *is =
+            index >= 0 && index < t->partitions_n ? &t->partitions[index] : NULL;
+        if (!is || !is_running(is)) {
+            continue;
         }
+        if (!to->partitions) {
+            to->name = t->name;
+            to->partitions = arena_alloc(&r->mem, (size_t)(n - i) * sizeof(*to->partitions));
+            a->topics_n++;
+        }
+        to->partitions[to->partitions_n++] =
+            (struct list_partition_reassignments_response_topic_partition){
+                .partition_index = index,
+                .replicas = (int32_t *)(uintptr_t)is->replicas,
+                .replicas_n = is->replicas_n,
+                .adding_replicas = (int32_t *)(uintptr_t)is->adding,
+                .adding_replicas_n = is->adding_n,
+                .removing_replicas = (int32_t *)(uintptr_t)is->removing,
+                .removing_replicas_n = is->removing_n};
     }
-    a->topics_n += to->partitions_n > 0;
 }
 
 void kserve_list_partition_reassignments(struct kbroker *b, struct krequest *r)
 {
+    const struct list_partition_reassignments_request *q = r->msg;
     struct list_partition_reassignments_response *a =
         krequest_make(r, &kmsg_list_partition_reassignments_response, 1);
-    struct ktopic **all = ktopics_sorted(&b->topics, &r->mem);
-    int32_t n = (int32_t)b->topics.table.n;
+    struct ktopic **all = q->topics ? NULL : ktopics_sorted(&b->topics, &r->mem);
+    int32_t n = all ? (int32_t)b->topics.table.n : q->topics_n;
     a->topics = krequest_make(r, &kmsg_list_partition_reassignments_response_topic, n + 1);
     for (int32_t i = 0; i < n; i++) {
-        list_topic(r, all[i]->is, a);
+        const struct ktopic *t = all ? all[i] : ktopics_get(&b->topics, q->topics[i].name);
+        if (all) {
+            list_topic(r, t->is, NULL, t->is->partitions_n, a);
+        } else if (t) {
+            list_topic(r, t->is, q->topics[i].partition_indexes, q->topics[i].partition_indexes_n,
+                       a);
+        }
     }
     krequest_answer(b, r, a);
 }

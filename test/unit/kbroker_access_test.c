@@ -462,23 +462,53 @@ static void test_operations_on_groups(void **state)
     krig_free(&r);
 }
 
+static void test_delete(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(ON "super.users=User:ANONYMOUS\n");
+    krig_drop_ask(r); // for producer ids
+    struct kcluster_setting acls[] = {{SLICE_LIT("User:a"), SLICE_LIT("Allow Read *")},
+                                      {SLICE_LIT("User:b"), SLICE_LIT("Allow Write *")},
+                                      {SLICE_LIT("User:c"), SLICE_LIT("Allow Write *")}};
+    krig_tell_entity(r, "acls/literal/Topic/t", acls, 3);
+    krig_tell_entity(r, "acls/literal/Group/g", acls, 3);
+    struct delete_acls_request_filter filters[] = {
+        {KACL_ANY, SLICE_NULL, KACL_ANY, SLICE_LIT("User:a"), SLICE_NULL, KACL_ANY, KACL_ANY},
+        {KACL_TOPIC, SLICE_LIT("t"), KACL_LITERAL, SLICE_NULL, SLICE_NULL, KACL_WRITE, KACL_ANY}};
+    uint32_t c = krig_connect(r);
+    krig_ask(r, c, KAPI_delete_acls, 2, 1, &(struct delete_acls_request){filters, 2});
+    assert_int_equal(r->asks_n, 2);
+    assert_true(slice_eq_str(r->asks[0]->topic.name, "acls/literal/Topic/t"));
+    assert_int_equal(r->asks[0]->topic.settings_n, 3);
+    assert_int_equal(r->asks[1]->topic.settings_n, 1);
+    krig_answer_ask(r, KERR_NOT_CONTROLLER, 0);
+    krig_answer_ask(r, 0, 0);
+    const struct delete_acls_response *a = krig_answer(r, c, KAPI_delete_acls, 2, 1);
+    assert_int_equal(a->filter_results[0].matching_acls_n, 2);
+    assert_int_equal(a->filter_results[0].matching_acls[0].error_code, 0);
+    assert_int_equal(a->filter_results[0].matching_acls[1].error_code, KERR_NOT_CONTROLLER);
+    assert_int_equal(a->filter_results[1].matching_acls_n, 2);
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_decision),
         cmocka_unit_test(test_every_request),
         cmocka_unit_test(test_a_part),
-        cmocka_unit_test(test_super_users),
-        cmocka_unit_test(test_create),
         cmocka_unit_test(test_what_rights_on_the_cluster_allow),
         cmocka_unit_test(test_offsets_of_a_hidden_topic),
         cmocka_unit_test(test_a_transaction_gets_all_partitions_or_none),
         cmocka_unit_test(test_many_denials_of_two_kinds),
+        cmocka_unit_test(test_super_users),
+        cmocka_unit_test(test_create),
         cmocka_unit_test(test_prefixes_come_and_go),
         cmocka_unit_test(test_many_acls_of_one_resource),
         cmocka_unit_test(test_settings_of_a_new_topic_need_a_right),
         cmocka_unit_test(test_a_transaction_hides_topics),
         cmocka_unit_test(test_operations_on_groups),
+        cmocka_unit_test(test_delete),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
