@@ -14,6 +14,8 @@ enum {
     KLIMIT_STRING_BYTES = 32767,
     // Elements of all arrays. A request that names every partition of a large cluster has fewer.
     KLIMIT_REQUEST_ITEMS = 200000,
+    // The same for Fetch, which names only partitions of one broker and costs most for each.
+    KLIMIT_FETCH_ITEMS = 120000,
     // A controller of Apache Kafka lists the replicas of all partitions. Only the memory of its
     // decoded arrays is limited.
     KLIMIT_CONTROLLER_ARRAY_BYTES = 64 << 20,
@@ -39,8 +41,8 @@ enum {
     KLIMIT_BATCH_PLAIN_BYTES = 64 << 20,
     // Invalid records that a Produce response names. A compressed batch may have millions.
     KLIMIT_BLAMED_RECORDS = 1000,
-    // Of ACLs, SCRAM credentials, quotas, or the settings of one resource. Each is compared with the
-    // others.
+    // Of ACLs, SCRAM credentials or quotas, or of the settings of one resource. Each is compared
+    // with the others.
     KLIMIT_CHANGES = 1000,
     // That DescribeUserScramCredentials names. Without names it describes all.
     KLIMIT_DESCRIBED_USERS = 5000,
@@ -48,9 +50,6 @@ enum {
     KLIMIT_ACL_COMPARISONS = 1000000,
     // Groups and offsets after which DeleteGroups leaves the other groups to the client's retry.
     KLIMIT_DELETED_OFFSETS = 50000,
-};
-
-enum {
     // That one request creates. The response lists the settings of each topic.
     KLIMIT_REQUEST_NEW_TOPICS = 10000,
     KLIMIT_REQUEST_NEW_PARTITIONS = 100000,
