@@ -184,6 +184,7 @@ void broker_meet_mishaps(struct broker *b)
     struct world *w = b->host->w;
     struct truth *truth = &w->cluster->truth;
     if (b->lost_power && truth_allows_loss(truth, b->id, !world_chance(w, 1, 4))) {
+        report_line(&w->report, "broker %d has lost unsynced data", b->id);
         crashdisk_lose_unsynced(b->host->disk);
         truth_on_crash(truth, b->id, true);
     }
