@@ -287,8 +287,8 @@ def read(path):
                 yield Answer(step, version, text)
 
 
-def read_differences():
-    with open(os.path.join(GOLDEN, "differences.txt"), encoding="utf-8") as file:
+def read_differences(name="differences.txt"):
+    with open(os.path.join(GOLDEN, name), encoding="utf-8") as file:
         return [line.rstrip("\n").split("\t") for line in file
                 if line.strip() and not line.startswith("#")]
 

@@ -65,13 +65,15 @@ class Kafka:
         self.conf = folder / "server.properties"
         self.conf.write_text("".join(f"{k}={v}\n" for k, v in settings.items()))
         self.process = None
+        self.log_level = "info"
 
     def log(self, last=6000):
         """Returns the end of the log. last=0: the whole."""
         return self.out.read_text(errors="replace")[-last:]
 
     def start(self):
-        argv = [*JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=info",
+        argv = [*JAVA, f"-Dorg.slf4j.simpleLogger.defaultLogLevel={self.log_level}",
+                "-Dorg.slf4j.simpleLogger.log.kafka.server.KafkaServer=info",
                 *os.environ.get("KAFKA_OPTS", "").split(), "-cp",
                 class_path(RELEASE + "-server"), "kafka.Kafka", str(self.conf)]
         with open(self.out, "wb") as out:

@@ -207,9 +207,9 @@ class Conn:
         body = Writer(version, flexible).struct(name + "_request", values)
         return head + (b"\0" if flexible else b"") + body
 
-    def send(self, frame):
+    def send(self, *frames):
         try:
-            self.socket.sendall(struct.pack(">i", len(frame)) + frame)
+            self.socket.sendall(b"".join(struct.pack(">i", len(f)) + f for f in frames))
         except OSError as why:
             raise Closed from why
 
@@ -227,11 +227,11 @@ class Conn:
         answer, self.data = self.data[4:end], self.data[end:]
         return answer
 
-    def answer(self, name, version):
-        """The next answer, to a request of this kind. An old one comes to ApiVersions of a version
-        that the broker does not have."""
+    def answer(self, name, version, later=0):
+        """The next answer, to a request of this kind after which `later` others were sent. An old
+        one comes to ApiVersions of a version that the broker does not have."""
         api, data = tables()[1][name], self.receive()
-        assert struct.unpack_from(">i", data)[0] == self.sent, "wrong correlation id"
+        assert struct.unpack_from(">i", data)[0] == self.sent - later, "wrong correlation id"
         if name == "api_versions" and data[4:6] == b"\0\x23":
             version = 0
         flexible = version >= api.flexible
