@@ -164,6 +164,9 @@ void kcondition_on_role(struct kbroker *b, struct kpartition *p,
 
 bool kcondition_withholds(const struct kbroker *b, const struct kpartition *p)
 {
+    if (p->condition.is_incomplete) { // OFFSET_OUT_OF_RANGE would reset a consumer's position
+        return true;
+    }
     const struct kcluster_partition *is = p->condition.is_damaged ? known(p) : NULL;
     return is && (is->isr_n > 1 || !is_in_isr(b, is)) &&
            mono_diff_ms(b->env->now, p->condition.damaged_since) < WITHHOLD_MS;
