@@ -172,8 +172,8 @@ static enum err verify(struct plog *log, size_t i)
     if (e && !plog_walk_is_damage(e)) {
         return e;
     }
-    uint64_t size = s->size, good;
-    int64_t next;
+    uint64_t size = s->size, good = 0;
+    int64_t next = s->base;
     e = plog_segment_open(s, log->env, log->path, false);
     e = e ? e : plog_rebuild(log, s, INT64_MAX, &good, &next);
     if (e && !plog_walk_is_damage(e)) {

@@ -56,7 +56,7 @@ static void compact_later(struct pkit *k)
 static void test_every_format_and_codec(void **state)
 {
     (void)state;
-    for (int8_t format = 0; format <= KBATCH_MAGIC; format++) {
+    for (int8_t format = 0; format <= (int8_t)KBATCH_MAGIC; format++) {
         for (enum kbatch_codec codec = KBATCH_PLAIN; codec <= KBATCH_LZ4; codec++) {
             struct pkit k;
             struct buf b = {0};
