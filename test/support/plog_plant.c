@@ -37,8 +37,10 @@ static void put_message(struct buf *out, int8_t format, uint8_t attributes, int6
     if (format) {
         buf_put_i64(&body, PPLANT_MS + r->offset);
     }
-    kout_bytes(&body, r->key.p ? r->key : SLICE_NULL);
-    kout_bytes(&body, r->value.p ? r->value : SLICE_NULL);
+    must(r->key.p || r->key.n == 0);
+    must(r->value.p || r->value.n == 0);
+    kout_bytes(&body, r->key);
+    kout_bytes(&body, r->value);
     buf_put_i64(out, stored_offset);
     buf_put_i32(out, (int32_t)body.n + 4);
     buf_put_i32(out, (int32_t)hash_crc32(HASH_CRC_INIT, buf_slice(&body)));
