@@ -14,8 +14,8 @@ enum {
     KLIMIT_STRING_BYTES = 32767,
     // Elements of all arrays. A request that names every partition of a large cluster has fewer.
     KLIMIT_REQUEST_ITEMS = 200000,
-    // The same for Fetch, which names only partitions of one broker and costs most for each.
-    KLIMIT_FETCH_ITEMS = 120000,
+    // The same for Produce and Fetch. They name only partitions of one broker, and cost the most.
+    KLIMIT_DATA_ITEMS = 120000,
     // A controller of Apache Kafka lists the replicas of all partitions. Only the memory of its
     // decoded arrays is limited.
     KLIMIT_CONTROLLER_ARRAY_BYTES = 64 << 20,

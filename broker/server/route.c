@@ -125,8 +125,9 @@ static bool decode(struct kbroker *b, struct krequest *r)
             "has too many elements below long names (" KLIMIT_NAME(REQUEST_KEY_BYTES) ")"};
     struct kmsg_allowance left = {SIZE_MAX, KLIMIT_REQUEST_ITEMS, KLIMIT_REQUEST_TEXT_BYTES,
                                   KLIMIT_REQUEST_KEY_BYTES};
-    if (r->head.key == KAPI_fetch) {
-        left.items = KLIMIT_FETCH_ITEMS;
+    bool is_data = r->head.key == KAPI_produce || r->head.key == KAPI_fetch;
+    if (is_data) {
+        left.items = KLIMIT_DATA_ITEMS;
     } else if (is_of_controller(b, r)) {
         left.memory = KLIMIT_CONTROLLER_ARRAY_BYTES;
         left.items = left.key_bytes = SIZE_MAX;
@@ -137,10 +138,10 @@ static bool decode(struct kbroker *b, struct krequest *r)
     r->msg = arena_zalloc(&r->mem, form.type->size);
     enum kmsg_excess excess = kmsg_decode_within(&in, form, &left, &r->mem, r->msg);
     if (in.err) {
-        bool is_long_fetch = excess == KMSG_ITEMS_EXCESS && r->head.key == KAPI_fetch;
         kconn_refuse(b, r->conn, "its request %s, version %d, %s", r->api->name, r->head.version,
-                     is_long_fetch ? "has too many elements (" KLIMIT_NAME(FETCH_ITEMS) ")"
-                                   : faults[excess]);
+                     is_data && excess == KMSG_ITEMS_EXCESS
+                         ? "has too many elements (" KLIMIT_NAME(DATA_ITEMS) ")"
+                         : faults[excess]);
         return false;
     }
     kbudget_hold(b, r, (items - left.items) * ITEM_BYTES);
