@@ -28,6 +28,15 @@ static bool next_record(const char **text, struct record *r)
     return true;
 }
 
+static void put_field(struct buf *out, struct slice field)
+{
+    const uint8_t *p = field.p;
+    buf_put_i32(out, p ? (int32_t)field.n : -1);
+    if (p) {
+        buf_put(out, p, field.n);
+    }
+}
+
 static void put_message(struct buf *out, int8_t format, uint8_t attributes, int64_t stored_offset,
                         const struct record *r)
 {
@@ -37,10 +46,8 @@ static void put_message(struct buf *out, int8_t format, uint8_t attributes, int6
     if (format) {
         buf_put_i64(&body, PPLANT_MS + r->offset);
     }
-    must(r->key.p || r->key.n == 0);
-    must(r->value.p || r->value.n == 0);
-    kout_bytes(&body, r->key);
-    kout_bytes(&body, r->value);
+    put_field(&body, r->key);
+    put_field(&body, r->value);
     buf_put_i64(out, stored_offset);
     buf_put_i32(out, (int32_t)body.n + 4);
     buf_put_i32(out, (int32_t)hash_crc32(HASH_CRC_INIT, buf_slice(&body)));
