@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Any bytes as what a producer before Kafka 0.11 sends, with right checksums. What becomes a batch
-// must be a good one, and must come back as messages.
+// Any bytes as what a producer sends, in any message format, with right checksums. What a leader
+// accepts must be a batch whose header agrees with its records, and must convert to old messages.
 #include "broker/log/old_format.h"
 #include "base/hash.h"
 #include "base/must.h"
-#include "broker/wire/api.h"
+#include "broker/log/codec.h"
+#include "broker/log/validate.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -16,34 +17,58 @@ static void mend_sums(struct buf *b)
     struct slice in = buf_slice(b);
     struct kbatch m;
     while (kbatch_next(&in, &m) == ERR_OK) {
+        uint8_t *p = b->p + (m.bytes.p - b->p);
         if (m.magic < KBATCH_MAGIC) {
-            uint32_t sum = hash_crc32(HASH_CRC_INIT, slice_skip(m.bytes, AT_MAGIC));
-            be32_put(b->p + (m.bytes.p - b->p) + AT_SUM, sum);
+            be32_put(p + AT_SUM, hash_crc32(HASH_CRC_INIT, slice_skip(m.bytes, AT_MAGIC)));
+        } else {
+            kbatch_stamp(p, m.bytes.n, m.attributes, m.max_timestamp);
         }
     }
 }
 
+// Reads it with another decoder than the leader's.
+static void check_accepted(const struct kbatch *b)
+{
+    must(kbatch_sum_is_right(b));
+    struct buf memory = {0}, back = {0};
+    struct slice records;
+    enum err e = plog_records_of(b, &memory, &records);
+    must(!e || e == ERR_LIMIT);
+    struct kin in = kin_of(records);
+    int64_t latest = -1;
+    for (int32_t i = 0; i < b->count && !e; i++) {
+        struct krecord r;
+        krecord_next(&in, &r);
+        must(!in.err);
+        must(r.offset_delta == i);
+        latest = krecord_time(b, &r) > latest ? krecord_time(b, &r) : latest;
+    }
+    must(kin_left(&in) == 0);
+    must(e || latest == b->max_timestamp);
+    size_t unpacked;
+    must(plog_to_old(b->bytes, 1, 0, SIZE_MAX, &back, &unpacked) == e);
+    buf_fini(&memory);
+    buf_fini(&back);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct buf sent = {0}, batch = {0}, back = {0};
+    struct buf sent = {0}, remade = {0}, back = {0};
     buf_put(&sent, data, size);
     mend_sums(&sent);
-    enum kbatch_codec codec;
-    size_t unpacked;
-    if (plog_from_old(buf_slice(&sent), &batch, &codec, &unpacked) == KERR_NONE) {
-        struct slice in = buf_slice(&batch);
-        struct kbatch b;
-        must(kbatch_next(&in, &b) == ERR_OK);
-        must(in.n == 0);
-        must(kbatch_sum_is_right(&b));
-        must(plog_to_old(buf_slice(&batch), 1, 0, SIZE_MAX, &back, &unpacked) == ERR_OK);
-        must(back.n > 0);
+    size_t unpacked; // stored ones may be damaged
+    (void)!plog_to_old(buf_slice(&sent), 0, 0, SIZE_MAX, &back, &unpacked);
+    struct plog_validator *v = plog_validator_new();
+    struct plog_conf conf = plog_conf_default();
+    struct plog_appended result = {0};
+    struct kbatch b;
+    if (!plog_validate(v, &conf, sent.p, sent.n, (struct wall){0}, &b, &remade, &result)) {
+        check_accepted(&b);
     }
-    buf_clear(&back);
-    (void)!plog_to_old(buf_slice(&sent), 0, 0, SIZE_MAX, &back,
-                       &unpacked); // stored ones may be damaged
+    mem_free(result.blamed);
+    plog_validator_free(&v);
     buf_fini(&sent);
-    buf_fini(&batch);
+    buf_fini(&remade);
     buf_fini(&back);
     return 0;
 }

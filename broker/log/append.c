@@ -10,7 +10,9 @@
 enum {
     UNSYNCED_MAX = 8,
     GATHER_MAX = 8 * 1024, // larger batches are not copied
-    GATHERED_MAX = 256
+    GATHERED_MAX = 256,
+    // The indexes of the active segment are in memory. This is Kafka's default for their size.
+    INDEX_BYTES_MAX = 10 * 1024 * 1024
 };
 
 // ---- the next segment
@@ -107,7 +109,8 @@ static struct slice fitting(const struct plog *log, struct slice batches, struct
         int64_t age_ms = first_ms < 0                  ? now.ms - since_ms
                          : b->max_timestamp > first_ms ? b->max_timestamp - first_ms
                                                        : 0;
-        bool full = size + b->bytes.n > (uint64_t)log->conf.segment_bytes;
+        bool full = size + b->bytes.n > (uint64_t)log->conf.segment_bytes ||
+                    s->index.n >= INDEX_BYTES_MAX || s->times.n >= INDEX_BYTES_MAX;
         if (kbatch_last_offset(b) - s->base > INT32_MAX ||
             (size && (full || age_ms > log->conf.segment_ms))) {
             break;

@@ -41,6 +41,20 @@ void plog_configure(struct plog *log, const struct plog_conf *conf)
     }
 }
 
+size_t plog_count_below(const int64_t *ascending, size_t n, int64_t value)
+{
+    size_t low = 0;
+    while (low < n) {
+        size_t middle = low + (n - low) / 2;
+        if (ascending[middle] < value) {
+            low = middle + 1;
+        } else {
+            n = middle;
+        }
+    }
+    return low;
+}
+
 size_t plog_segment_of(const struct plog *log, int64_t offset)
 {
     size_t low = 0, high = log->segments_n;
@@ -167,6 +181,7 @@ static void free_log(struct plog **lp)
     mem_free(log->gathered.v);
     mem_free(log->unlisted.v);
     mem_free(log->aborts.v);
+    mem_free(log->peaks.ms);
     for (size_t i = 0; i < log->segments_n; i++) {
         plog_segment_fini(&log->segments[i]);
     }

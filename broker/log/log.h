@@ -50,6 +50,14 @@ struct plog_abort_marks {
     size_t n, cap;
 };
 
+// For the first n segments, the greatest timestamp in each and in all before it. It ascends, so a
+// search by time finds its first segment quickly. It is filled as far as searches need it.
+struct plog_peaks {
+    int64_t *ms;
+    size_t n, cap;
+    uint64_t cuts; // of the log; with another number it is out of date
+};
+
 struct plog {
     struct env *env;
     struct plog_dir *dir;
@@ -69,6 +77,7 @@ struct plog {
     // find them here, and nothing is appended or compacted until they are written.
     struct plog_aborted_list unlisted;
     struct plog_abort_marks aborts;
+    struct plog_peaks peaks;
     uint64_t unsaved_bytes;   // of the batches behind the latest snapshot of the producers
     struct wall active_since; // the active segment got its first batch, or the log was opened
     struct plog_sync *sync;   // under way
@@ -94,6 +103,7 @@ static inline int64_t plog_segment_end(const struct plog *log, size_t i)
     return i + 1 < log->segments_n ? log->segments[i + 1].base : log->end;
 }
 
+size_t plog_count_below(const int64_t *ascending, size_t n, int64_t value);
 // The segment that an offset lies in, or in the gap behind it. 0 for an offset below all.
 size_t plog_segment_of(const struct plog *log, int64_t offset);
 int64_t plog_first_base(const struct plog *log);

@@ -328,31 +328,44 @@ static enum err find_in_segment(struct plog *log, struct plog_segment *s, int64_
     return plog_walk_is_damage(e) ? ERR_NOTFOUND : e;
 }
 
+// Adds ended segments to log->peaks until one has reached ms. *peak: the greatest time in them.
+static enum err extend_peaks(struct plog *log, int64_t ms, int64_t *peak)
+{
+    struct plog_peaks *p = &log->peaks;
+    p->n = p->cuts == log->cuts ? p->n : 0;
+    p->cuts = log->cuts;
+    *peak = p->n ? p->ms[p->n - 1] : -1;
+    while (*peak < ms && p->n + 1 < log->segments_n) {
+        struct plog_segment *s = &log->segments[p->n];
+        enum err e = plog_segment_latest(s, log->env, log->path);
+        if (e) {
+            return e;
+        }
+        *peak = s->latest.ms > *peak ? s->latest.ms : *peak;
+        mem_grow((void **)&p->ms, &p->cap, p->n + 1, sizeof(*p->ms));
+        p->ms[p->n++] = *peak;
+    }
+    return ERR_OK;
+}
+
 // ms < 0: the greatest timestamp there is.
 static enum err find_time(struct plog *log, int64_t ms, struct plog_spot *spot)
 {
-    enum err e = ERR_OK;
-    size_t best = log->segments_n;
-    int64_t most = -1;
-    for (size_t i = 0; i < log->segments_n && !e; i++) {
+    int64_t peak;
+    enum err e = extend_peaks(log, ms < 0 ? INT64_MAX : ms, &peak);
+    if (ms < 0) {
+        ms = plog_active(log)->latest.ms > peak ? plog_active(log)->latest.ms : peak;
+    }
+    size_t i = plog_count_below(log->peaks.ms, log->peaks.n, ms);
+    for (; i < log->segments_n && ms >= 0 && spot->offset < 0 && !e; i++) {
         struct plog_segment *s = &log->segments[i];
         e = plog_segment_latest(s, log->env, log->path);
-        if (ms >= 0 && s->latest.ms >= ms && plog_segment_end(log, i) > log->start) {
-            e = e ? e : find_in_segment(log, s, ms, spot);
-            if (e != ERR_NOTFOUND) {
-                return e;
-            }
-            e = ERR_OK;
-        } else if (s->latest.ms > most) {
-            most = s->latest.ms;
-            best = i;
+        if (!e && s->latest.ms >= ms && plog_segment_end(log, i) > log->start) {
+            e = find_in_segment(log, s, ms, spot);
+            e = e == ERR_NOTFOUND ? ERR_OK : e;
         }
     }
-    if (e || ms >= 0 || best == log->segments_n) {
-        return e;
-    }
-    e = find_in_segment(log, &log->segments[best], most, spot);
-    return e == ERR_NOTFOUND ? ERR_OK : e;
+    return e;
 }
 
 int16_t plog_find_time(struct plog *log, int64_t timestamp_ms, int64_t limit, struct plog_spot *s)
@@ -360,7 +373,8 @@ int16_t plog_find_time(struct plog *log, int64_t timestamp_ms, int64_t limit, st
     *s = (struct plog_spot){-1, -1, -1};
     if (timestamp_ms == PLOG_LATEST || timestamp_ms == PLOG_EARLIEST) {
         s->offset = timestamp_ms == PLOG_LATEST ? limit : log->start;
-        s->leader_epoch = plog_epochs_at(&log->epochs, s->offset);
+        s->leader_epoch = timestamp_ms == PLOG_LATEST ? plog_epochs_latest(&log->epochs)
+                                                      : plog_epochs_at(&log->epochs, s->offset);
         return KERR_NONE;
     }
     if (timestamp_ms < 0 && timestamp_ms != PLOG_MAX_TIMESTAMP) {

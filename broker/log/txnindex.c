@@ -37,16 +37,7 @@ static struct plog_aborted decode(const uint8_t *entry)
 // The first mark that is not below the offset.
 static size_t find_mark(const struct plog_abort_marks *m, int64_t offset)
 {
-    size_t low = 0, high = m->n;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (m->v[middle] < offset) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return plog_count_below(m->v, m->n, offset);
 }
 
 void plog_txnindex_mark(struct plog *log, int64_t offset)

@@ -11,10 +11,13 @@
 #include "broker/log/old_format.h"
 #include "broker/log/scan.h"
 
+// Compressing costs much more than decompressing, and a client can cause it by wrong offsets.
+enum { RENUMBER_WEIGHT = 16 };
+
 struct plog_validator {
     struct plog_scan scan;
     // What is left for the present request.
-    uint64_t plain_bytes;
+    int64_t plain_bytes; // negative: a message of an old format has overdrawn it
     int32_t blames;
 };
 
@@ -53,7 +56,12 @@ void plog_validator_begin_request(struct plog_validator *v)
 
 static void spend(struct plog_validator *v, uint64_t plain_bytes)
 {
-    v->plain_bytes -= plain_bytes < v->plain_bytes ? plain_bytes : v->plain_bytes;
+    v->plain_bytes -= (int64_t)plain_bytes;
+}
+
+static uint64_t allowance(const struct plog_validator *v)
+{
+    return v->plain_bytes > 0 ? (uint64_t)v->plain_bytes : 0;
 }
 
 static int16_t refuse_plain_size(const struct check *c)
@@ -113,7 +121,7 @@ static void blame(struct check *c, int32_t index, int16_t error, const char *why
         r->error = error;
         r->why = why;
     }
-    if (c->v->blames > 0) {
+    if (c->v->blames > 0 && !c->conf->internal) { // the broker's own writers do not ask which
         c->v->blames--;
         mem_grow((void **)&r->blamed, &c->blamed_cap, (size_t)r->blamed_n + 1, sizeof(*r->blamed));
         r->blamed[r->blamed_n++] = (struct plog_blamed){index, why};
@@ -136,7 +144,7 @@ static void check_record(struct check *c, int32_t index, const struct plog_scann
 static int16_t check_records(struct check *c)
 {
     struct plog_scan *s = &c->v->scan;
-    uint64_t max = c->v->plain_bytes;
+    uint64_t max = allowance(c->v);
     if (c->conf->cleanup_compact && max > KLIMIT_BATCH_PLAIN_BYTES) {
         max = KLIMIT_BATCH_PLAIN_BYTES; // compaction holds a whole batch in memory
     }
@@ -181,7 +189,10 @@ static int16_t remake(const struct check *c, struct buf *remade)
 {
     struct buf plain = {0}, numbered = {0}, packed = {0};
     struct slice records;
-    if (plog_records_of(c->b, &plain, &records)) {
+    uint64_t cost = c->misnumbered ? c->v->scan.seen * RENUMBER_WEIGHT : 0;
+    bool affordable = cost <= allowance(c->v);
+    spend(c->v, cost);
+    if (!affordable || plog_records_of(c->b, &plain, &records)) {
         buf_fini(&plain);
         return refuse_plain_size(c);
     }
@@ -223,7 +234,7 @@ static int16_t take_messages(struct check *c, struct slice messages, struct buf 
     if (c->b->bytes.n > (size_t)c->conf->max_message_bytes) {
         return KERR_MESSAGE_TOO_LARGE;
     }
-    if (c->v->plain_bytes <= messages.n * KLIMIT_PLAIN_RATIO) { // earlier batches have used up all
+    if (allowance(c->v) <= messages.n * KLIMIT_PLAIN_RATIO) { // earlier batches have used up all
         return refuse_plain_size(c);
     }
     enum kbatch_codec codec;
@@ -256,7 +267,7 @@ int16_t plog_validate(struct plog_validator *v, const struct plog_conf *conf, ui
                       struct plog_appended *r)
 {
     struct check c = {.v = v, .conf = conf, .now = now, .b = b, .result = r, .latest_ms = -1};
-    v->plain_bytes += n * KLIMIT_PLAIN_RATIO;
+    v->plain_bytes += (int64_t)n * KLIMIT_PLAIN_RATIO;
     int16_t error = take(&c, slice_of(bytes, n), remade);
     error = error ? error : check_records(&c);
     c.codec = conf->codec < 0 ? c.codec : conf->codec;

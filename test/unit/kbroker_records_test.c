@@ -9,8 +9,10 @@
 
 #include <cmocka.h>
 
+#include "broker/log/old_format.h"
 #include "broker/wire/batch.h"
 #include "test/support/kbroker_rig.h"
+#include "test/support/plog_kit.h"
 
 enum { V = 11 }; // of Fetch
 
@@ -336,6 +338,110 @@ static void test_compacted_segments(void **state)
     krig_free(&r);
 }
 
+// ---- logs that the broker finds
+
+static void plant_segment(struct krig *r, int64_t base, struct buf *batches)
+{
+    char path[100];
+    snprintf(path, sizeof(path), PKIT_LOG "/%020lld.log", (long long)base);
+    fake_env_plant(r->f, path, buf_slice(batches));
+    buf_fini(batches);
+}
+
+static void put_batch(struct buf *b, int64_t offset, int16_t attributes)
+{
+    size_t at = b->n;
+    pkit_make(b,
+              &(struct pkit_batch){.tag = "b", .n = 1, .producer = -1, .attributes = attributes});
+    kbatch_place(b->p + at, offset, 0);
+}
+
+static const struct fetch_response_partition *fetch_as(struct krig *r, uint32_t conn,
+                                                       int16_t version, int64_t offset)
+{
+    struct fetch_request_partition p = {
+        .current_leader_epoch = -1, .fetch_offset = offset, .partition_max_bytes = 1000};
+    struct fetch_request_topic t = {.topic = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
+    struct fetch_request q = {.replica_id = -1,
+                              .max_bytes = 1 << 20,
+                              .session_epoch = -1,
+                              .topics = &t,
+                              .topics_n = 1,
+                              .rack_id = SLICE_LIT("")};
+    krig_ask(r, conn, KAPI_fetch, version, 5, &q);
+    const struct fetch_response *a = krig_answer(r, conn, KAPI_fetch, version, 5);
+    return &a->responses[0].partitions[0];
+}
+
+// The markers at the end of a segment are nothing for an old consumer, which must get past them.
+static void test_every_consumer_reads_every_format(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    struct buf b = {0};
+    pkit_messages(&b, 0, KBATCH_PLAIN, 0, 100);
+    pkit_messages(&b, 1, KBATCH_LZ4, 100, 100);
+    put_batch(&b, 200, KBATCH_CONTROL);
+    plant_segment(r, 0, &b);
+    put_batch(&b, 201, 0);
+    plant_segment(r, 201, &b);
+    uint32_t c = krig_connect(r);
+    krig_topic(r, "t", 1);
+    for (int16_t version = 0; version <= V; version++) {
+        int8_t format = version < 2 ? 0 : version < 4 ? 1 : 2;
+        for (int64_t offset = 0; offset < 202;) {
+            const struct fetch_response_partition *p = fetch_as(r, c, version, offset);
+            assert_int_equal(p->error_code, KERR_NONE);
+            assert_in_range(p->records.n, 1, format ? 2000 : 1000);
+            struct kbatch batch;
+            for (struct slice in = p->records; kbatch_next(&in, &batch) == ERR_OK;) {
+                assert_in_range(batch.magic, 0, format);
+                assert_int_equal(plog_first_offset(&batch),
+                                 offset == 200 && format < 2 ? 201 : offset);
+                offset = kbatch_last_offset(&batch) + 1;
+            }
+        }
+    }
+    krig_free(&r);
+}
+
+static void test_a_consumer_gets_past_a_cut(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("log.segment.bytes=100\n");
+    uint32_t c = krig_connect(r);
+    krig_topic(r, "t", 1);
+    krig_produce(r, c, "t", "lost");
+    krig_produce(r, c, "t", "next");
+    struct buf b = {0};
+    put_batch(&b, 0, 0);
+    b.n = 30;
+    plant_segment(r, 0, &b);
+    assert_int_equal(fetch_as(r, c, V, 0)->error_code, KERR_KAFKA_STORAGE_ERROR);
+    expect_values(fetch_as(r, c, V, 0)->records, "next ");
+    krig_free(&r);
+}
+
+static void test_an_expensive_search_is_made_once(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    uint32_t c = krig_connect(r);
+    krig_topic(r, "t", 2);
+    struct list_offsets_request_partition asked[] = {{0, -1, .timestamp = 5},
+                                                     {1, -1, .timestamp = 5},
+                                                     {0, -1, .timestamp = 6},
+                                                     {0, -1, .timestamp = -1}};
+    struct list_offsets_request_topic t = {SLICE_LIT("t"), asked, 4};
+    krig_ask(r, c, KAPI_list_offsets, 5, 5,
+             &(struct list_offsets_request){.replica_id = -1, .topics = &t, .topics_n = 1});
+    const struct list_offsets_response *a = krig_answer(r, c, KAPI_list_offsets, 5, 5);
+    for (int i = 0; i < 4; i++) {
+        assert_int_equal(a->topics[0].partitions[i].error_code, i == 2 ? KERR_INVALID_REQUEST : 0);
+    }
+    krig_free(&r);
+}
+
 static void test_upkeep(void **state)
 {
     (void)state;
@@ -373,6 +479,9 @@ int main(void)
         cmocka_unit_test(test_no_topic_by_use),
         cmocka_unit_test(test_many_topics_by_use),
         cmocka_unit_test(test_upkeep),
+        cmocka_unit_test(test_every_consumer_reads_every_format),
+        cmocka_unit_test(test_a_consumer_gets_past_a_cut),
+        cmocka_unit_test(test_an_expensive_search_is_made_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

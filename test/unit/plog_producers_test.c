@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "base/crc32c.h"
 #include "broker/log/log.h"
 #include "sim/crashdisk.h"
 #include "test/support/plog_kit.h"
@@ -140,6 +141,32 @@ static void test_a_snapshot_from_before_the_log_is_not_used(void **state)
     pkit_reopen(&k, false);
     assert_int_equal(plog_state(k.log).open_txn, -1);
     buf_fini(&stale);
+    pkit_fini(&k);
+}
+
+static void test_a_large_snapshot(void **state)
+{
+    (void)state;
+    enum { HEADER = 10, ENTRY = 46, ENTRIES = PLOG_SMALL_MAX / ENTRY + 1 };
+    struct pkit k;
+    pkit_init(&k, 1);
+    pkit_must_open(&k);
+    begin_txn(&k, 7);
+    struct buf b = {0};
+    plog_producers_encode(&k.log->producers, &b);
+    assert_int_equal(pkit_close(&k, true), ERR_OK);
+    fake_env_reboot(k.f, false);
+    be64_put(b.p + HEADER, 8); // a producer that only the snapshot knows
+    buf_grow(&b, ENTRIES * ENTRY);
+    for (int i = 1; i < ENTRIES; i++) {
+        buf_put(&b, b.p + HEADER, ENTRY);
+    }
+    be32_put(b.p + 6, ENTRIES);
+    be32_put(b.p + 2, crc32c(0, slice_skip(buf_slice(&b), 6)));
+    fake_env_plant(k.f, snapshot_path(1), buf_slice(&b));
+    buf_fini(&b);
+    pkit_must_open(&k);
+    assert_non_null(plog_producers_find(&k.log->producers, 8));
     pkit_fini(&k);
 }
 
@@ -326,6 +353,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_open_transaction_outlives_its_snapshots),
         cmocka_unit_test(test_a_snapshot_from_before_the_log_is_not_used),
+        cmocka_unit_test(test_a_large_snapshot),
         cmocka_unit_test(test_snapshots_do_not_outgrow_the_records),
         cmocka_unit_test(test_a_clients_clock_does_not_decide_when_it_expires),
         cmocka_unit_test(test_many_transactions),

@@ -227,6 +227,34 @@ static void test_the_power_fails_during_a_long_retention_pass(void **state)
     }
 }
 
+static void test_searches_by_time_follow_changes(void **state)
+{
+    (void)state;
+    struct pkit k;
+    pkit_init(&k, 1);
+    k.conf.segment_bytes = 100;
+    pkit_must_open(&k);
+    const int64_t times[] = {10, 50, 20, 30, 60, 40};
+    for (int i = 0; i < 6; i++) {
+        pkit_append(&k, &(struct pkit_batch){.tag = "a", .n = 1, .ms = times[i], .producer = -1});
+        assert_int_equal(offset_at(&k, 55), i < 4 ? -1 : 4);
+    }
+    assert_int_equal(offset_at(&k, 25), 1);
+    assert_int_equal(offset_at(&k, PLOG_MAX_TIMESTAMP), 4);
+    plog_set_high_watermark(k.log, 2);
+    assert_int_equal(plog_delete_records(k.log, 2), KERR_NONE);
+    assert_int_equal(offset_at(&k, 25), 3);
+    assert_int_equal(plog_tend(k.log, k.now), ERR_OK);
+    assert_int_equal(offset_at(&k, 55), 4);
+    assert_int_equal(plog_truncate(k.log, 4), ERR_OK);
+    assert_int_equal(offset_at(&k, PLOG_MAX_TIMESTAMP), 3);
+    plog_begin_epoch(k.log, 9); // the latest offset comes with the leader's epoch, as in Kafka
+    struct plog_spot stable;
+    assert_int_equal(plog_find_time(k.log, PLOG_LATEST, 3, &stable), KERR_NONE);
+    assert_int_equal(stable.leader_epoch, 9);
+    pkit_fini(&k);
+}
+
 // ---- damage that no start has seen
 
 static int64_t first_found(struct pkit *k, int64_t offset, int16_t *error)
@@ -285,6 +313,7 @@ int main(void)
         cmocka_unit_test(test_records_without_timestamps_age),
         cmocka_unit_test(test_stored_batches_without_a_greatest_timestamp),
         cmocka_unit_test(test_the_power_fails_during_a_long_retention_pass),
+        cmocka_unit_test(test_searches_by_time_follow_changes),
         cmocka_unit_test(test_reads_go_on_behind_damage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -13,6 +13,7 @@
 #include "broker/log/codec.h"
 #include "broker/log/unpack.h"
 #include "broker/log/validate.h"
+#include "test/support/plog_kit.h"
 
 enum { NOW_MS = 1000000, CODECS = KBATCH_ZSTD + 1 };
 
@@ -256,7 +257,6 @@ static void test_a_request_has_a_budget(void **state)
     size_t n = KLIMIT_BATCH_PLAIN_BYTES + 1024 * 1024;
     uint8_t *zeros = mem_zalloc(n);
     add(&r, (struct krecord){.key = slice_of(zeros, n)});
-    mem_free(zeros);
     assert_int_equal(send_as(&r, KBATCH_ZSTD), KERR_NONE);
     assert_int_equal(send_again(&r), KERR_MESSAGE_TOO_LARGE);
     assert_non_null(r.result.why);
@@ -265,6 +265,34 @@ static void test_a_request_has_a_budget(void **state)
     plog_validator_begin_request(r.v);
     r.conf.cleanup_compact = true;
     assert_int_equal(send_again(&r), KERR_MESSAGE_TOO_LARGE);
+    plog_validator_begin_request(r.v);
+    r.conf.cleanup_compact = false;
+    buf_clear(&r.records);
+    r.header.count = 0;
+    add(&r, (struct krecord){.offset_delta = 1, .key = slice_of(zeros, n / 4)});
+    assert_int_equal(send_as(&r, KBATCH_ZSTD), KERR_MESSAGE_TOO_LARGE); // to be compressed again
+    mem_free(zeros);
+    rig_fini(&r);
+}
+
+// They are decompressed as a whole, so one can overdraw the budget. The next ones must pay for it.
+static void test_old_messages_share_the_budget(void **state)
+{
+    (void)state;
+    enum { PLAIN = 24 * 1024 * 1024 };
+    struct rig r;
+    rig_init(&r);
+    struct buf packed = {0};
+    memset(buf_reserve(&r.records, PLAIN), 0, PLAIN); // these are no messages
+    plog_pack(KBATCH_LZ4, buf_slice(&r.records), &packed);
+    pkit_message(&r.sent, 1, 0, KBATCH_LZ4, 0, buf_slice(&packed));
+    size_t unpacked = 0, sent = 0;
+    for (; sent < 30; sent++) {
+        unpacked += send_again(&r) == KERR_MESSAGE_TOO_LARGE ? 0 : PLAIN;
+    }
+    assert_in_range(unpacked, PLAIN,
+                    KLIMIT_REQUEST_PLAIN_BYTES + sent * r.sent.n * KLIMIT_PLAIN_RATIO + PLAIN);
+    buf_fini(&packed);
     rig_fini(&r);
 }
 
@@ -278,6 +306,7 @@ int main(void)
         cmocka_unit_test(test_broken_compression),
         cmocka_unit_test(test_records_across_pieces),
         cmocka_unit_test(test_a_request_has_a_budget),
+        cmocka_unit_test(test_old_messages_share_the_budget),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
