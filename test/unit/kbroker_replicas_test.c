@@ -286,6 +286,21 @@ static void test_a_follower_syncs_before_it_acknowledges(void **state)
     expect(2, "aaaaaaaaaaaaaaaaaaaa");
 }
 
+static void test_every_replica_describes_producers(void **state)
+{
+    (void)state;
+    int32_t twice[] = {0, 0};
+    struct describe_producers_request_topic t = {SLICE_LIT("t"), twice, 2};
+    for (int32_t id = 1; id <= 2; id++) {
+        krig_ask(w.r[id], w.client[id], KAPI_describe_producers, 0, 7,
+                 &(struct describe_producers_request){.topics = &t, .topics_n = 1});
+        const struct describe_producers_response *a =
+            krig_answer(w.r[id], w.client[id], KAPI_describe_producers, 0, 7);
+        assert_int_equal(a->topics[0].partitions[0].error_code, KERR_NONE);
+        assert_int_equal(a->topics[0].partitions[1].error_code, KERR_INVALID_REQUEST);
+    }
+}
+
 static void test_a_follower_takes_over(void **state)
 {
     (void)state;
@@ -648,6 +663,7 @@ int main(void)
         cmocka_unit_test_prestate_setup_teardown(test_a_follower_syncs_before_it_acknowledges,
                                                  setup, teardown,
                                                  "log.flush.interval.messages=1\n"),
+        WITH_TWO(test_every_replica_describes_producers),
         WITH_TWO(test_a_follower_takes_over),
         WITH_TWO(test_the_in_sync_replicas_shrink_and_grow),
         WITH_TWO(test_what_is_deleted_does_not_return),

@@ -57,7 +57,7 @@ static int64_t start_after_tend(struct pkit *k, int64_t now_ms)
 static void test_a_log_of_all_formats(void **state)
 {
     (void)state;
-    for (int8_t codec = KBATCH_PLAIN; codec <= KBATCH_LZ4; codec++) {
+    for (int8_t codec = KBATCH_PLAIN; codec <= (int8_t)KBATCH_LZ4; codec++) {
         struct pkit k;
         pkit_init(&k, 1);
         k.conf.segment_bytes = 200;
