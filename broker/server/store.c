@@ -441,18 +441,6 @@ void kstore_turn(struct kstore *s)
     }
 }
 
-// The log goes on when there is space again, and the producer tries until then.
-static void tell_no_space(const struct kstore *s, const struct ktask *t)
-{
-    for (int32_t i = 0; t->op == KTASK_APPEND && i < t->work_n; i++) {
-        const struct kwork *w = &t->work[i];
-        if (w->error == KERR_KAFKA_STORAGE_ERROR && w->is.segments && !w->is.failed) {
-            log_some(&s->env->log, LOG_ERROR, LOG_ONE, w->partition->dir,
-                     "no space left in log.dirs: records are refused until there is some");
-        }
-    }
-}
-
 static void note_failures(struct kbroker *b, const struct ktask *t)
 {
     struct kstore *s = &b->store;
@@ -519,7 +507,6 @@ bool kstore_on_job(struct kbroker *b, struct env_job *job)
     }
     while ((t = TAILQ_FIRST(&done))) {
         TAILQ_REMOVE(&done, t, link);
-        tell_no_space(s, t);
         note_failures(b, t);
         if (t->cold) {
             begin_cold_read(b, t);
