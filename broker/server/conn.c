@@ -175,7 +175,7 @@ void kconn_on_closed(struct kbroker *b, uint32_t id)
     bool by_client = !c->closing;
     c->closing = c->is_gone = true;
     b->conns.at[id] = NULL;
-    drop_requests(b, c, by_client && kauth_is_in(b, c));
+    drop_requests(b, c, by_client && b->ready && kauth_is_in(b, c));
     kintake_drop(b, c);
     kauth_on_closed(b, c);
     kadmission_on_closed(b, c);
