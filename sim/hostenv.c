@@ -290,9 +290,11 @@ static enum err env_sync_dir(struct env *e, const char *path)
     return crashdisk_sync_dir(of(e)->disk, path);
 }
 
-static enum err env_sync_disk(struct env *e, const char *dir)
+static enum err env_sync_disk(struct env *e, const char *dir, const int *fds, size_t n)
 {
     (void)dir;
+    (void)fds;
+    (void)n;
     return crashdisk_sync_all(of(e)->disk);
 }
 

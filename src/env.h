@@ -272,9 +272,9 @@ struct env_ops {
     enum err (*sync_dir)(struct env *e,
                          const char *path); // makes creates, renames and unlinks durable
     // Makes everything durable that was written to the file system of `dir`, by any program. This
-    // is much faster than a sync of each of thousands of files. Before Linux 5.8 it does not report
-    // failed writes, so file_sync() follows for a file that cannot be rebuilt.
-    enum err (*sync_disk)(struct env *e, const char *dir);
+    // is much faster than a sync of each of thousands of files. It reports every failed write of
+    // the n open files, like file_sync(). Those of other files it reports since Linux 5.8.
+    enum err (*sync_disk)(struct env *e, const char *dir, const int *fds, size_t n);
     // Calls each(ctx, name, size) for every regular file in a directory, in no order.
     enum err (*list)(struct env *e, const char *dir,
                      void (*each)(void *ctx, const char *name, uint64_t size), void *ctx);

@@ -30,18 +30,29 @@ static int compare(const struct plog_entry *e, struct slice topic, int32_t parti
     return c ? c : (e->partition > partition) - (e->partition < partition);
 }
 
-struct plog_entry *plog_dir_entry(struct plog_dir *d, struct slice topic, int32_t partition,
-                                  bool create)
+// The index of the first entry that is not before this one.
+static size_t place_of(const struct plog_dir *d, struct slice topic, int32_t partition)
 {
     size_t low = 0, high = d->n;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        int c = compare(d->entries[middle], topic, partition);
-        if (c == 0) {
-            return d->entries[middle];
+        if (compare(d->entries[middle], topic, partition) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
         }
-        low = c < 0 ? middle + 1 : low;
-        high = c < 0 ? high : middle;
+    }
+    return low;
+}
+
+struct plog_entry *plog_dir_entry(struct plog_dir *d, struct slice topic, int32_t partition,
+                                  bool create)
+{
+    size_t low = place_of(d, topic, partition);
+    if (low < d->n && compare(d->entries[low], topic, partition) == 0) {
+        struct plog_entry *e = d->entries[low];
+        e->gone &= !create; // its facts stay until plog_dir_renew()
+        return e->gone ? NULL : e;
     }
     if (!create) {
         return NULL;
@@ -65,24 +76,57 @@ void plog_dir_path(const struct plog_dir *d, const struct plog_entry *e, char ou
     plog_path(out, d->path, name, "");
 }
 
-void plog_dir_forget(struct plog_dir *d, struct plog_entry *e)
+static void free_entry(struct plog_entry *e)
 {
-    for (size_t i = 0; i < d->n; i++) {
-        if (d->entries[i] == e) {
-            memmove(d->entries + i, d->entries + i + 1, (--d->n - i) * sizeof(*d->entries));
-            break;
-        }
-    }
     mem_free(e->topic);
     mem_free(e);
-    d->forgot = true;
+}
+
+static bool has_facts(const struct plog_entry *e)
+{
+    for (int fact = 0; fact < PLOG_FACTS; fact++) {
+        if (e->fact[fact] >= 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// The files have a line for every log, so they are not written for this one alone. That waits for
+// the next checkpoint, or for a new log of its name.
+void plog_dir_forget(struct plog_dir *d, struct plog_entry *e)
+{
+    if (has_facts(e)) {
+        e->gone = true;
+        e->recovered = false;
+        return;
+    }
+    size_t i = place_of(d, slice_str(e->topic), e->partition);
+    must(d->entries[i] == e);
+    memmove(d->entries + i, d->entries + i + 1, (--d->n - i) * sizeof(*d->entries));
+    free_entry(e);
+}
+
+static void free_gone(struct plog_dir *d)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < d->n; i++) {
+        if (d->entries[i]->gone) {
+            free_entry(d->entries[i]);
+        } else {
+            d->entries[kept++] = d->entries[i];
+        }
+    }
+    d->n = kept;
 }
 
 void plog_dir_each(const struct plog_dir *d,
                    void (*each)(void *ctx, struct slice topic, int32_t partition), void *ctx)
 {
     for (size_t i = 0; i < d->n; i++) {
-        each(ctx, slice_str(d->entries[i]->topic), d->entries[i]->partition);
+        if (!d->entries[i]->gone) {
+            each(ctx, slice_str(d->entries[i]->topic), d->entries[i]->partition);
+        }
     }
 }
 
@@ -141,7 +185,7 @@ static enum err write_facts(struct plog_dir *d, enum plog_fact fact)
     size_t n = 0;
     for (size_t i = 0; i < d->n; i++) {
         const struct plog_entry *e = d->entries[i];
-        if (e->fact[fact] >= 0) {
+        if (e->fact[fact] >= 0 && !e->gone) {
             buf_fmt(&lines, "%s %" PRId32 " %" PRId64 "\n", e->topic, e->partition, e->fact[fact]);
             n++;
         }
@@ -164,16 +208,24 @@ static enum err write_facts(struct plog_dir *d, enum plog_fact fact)
     return e;
 }
 
+static enum err write_all_facts(struct plog_dir *d)
+{
+    enum err e = ERR_OK;
+    for (int fact = 0; fact < PLOG_FACTS && !e; fact++) {
+        e = write_facts(d, (enum plog_fact)fact);
+    }
+    if (!e) {
+        free_gone(d);
+    }
+    return e;
+}
+
 enum err plog_dir_checkpoint(struct plog_dir *d)
 {
     for (size_t i = 0; i < d->n; i++) {
         plog_dir_take(d->entries[i]);
     }
-    enum err e = ERR_OK;
-    for (int fact = 0; fact < PLOG_FACTS && !e; fact++) {
-        e = write_facts(d, (enum plog_fact)fact);
-    }
-    return e;
+    return write_all_facts(d);
 }
 
 enum err plog_dir_lower(struct plog_dir *d, struct plog_entry *e, int64_t offset)
@@ -203,16 +255,17 @@ enum err plog_dir_set_start(struct plog_dir *d, struct plog_entry *e, int64_t of
 
 enum err plog_dir_renew(struct plog_dir *d, struct plog_entry *e)
 {
-    bool known = d->forgot; // the files may name a log that is forgotten here
+    if (!has_facts(e)) {
+        return ERR_OK;
+    }
+    struct plog_entry old = *e;
     for (int fact = 0; fact < PLOG_FACTS; fact++) {
-        known |= e->fact[fact] >= 0;
         e->fact[fact] = -1;
     }
-    enum err err = ERR_OK;
-    for (int fact = 0; fact < PLOG_FACTS && known && !err; fact++) {
-        err = write_facts(d, (enum plog_fact)fact);
+    enum err err = write_all_facts(d);
+    if (err) {
+        *e = old; // the files may still say so
     }
-    d->forgot &= err != ERR_OK;
     return err;
 }
 
@@ -222,8 +275,8 @@ static void free_dir(struct plog_dir **dp)
 {
     struct plog_dir *d = *dp;
     *dp = NULL;
-    while (d->n) {
-        plog_dir_forget(d, d->entries[d->n - 1]);
+    for (size_t i = 0; i < d->n; i++) {
+        free_entry(d->entries[i]);
     }
     mem_free(d->entries);
     for (int i = 0; i < PLOG_FACTS; i++) {

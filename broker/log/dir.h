@@ -23,6 +23,7 @@ struct plog_entry {
     int32_t partition;
     int64_t fact[PLOG_FACTS]; // as in the files; -1: not there
     struct plog *log;         // NULL: not open
+    bool gone;                // its log is forgotten, and the files may still name it
     bool recovered;           // it was open since the start
 };
 
@@ -31,7 +32,6 @@ struct plog_dir {
     char *path;
     struct plog_owner owner;
     bool was_clean;
-    bool forgot;                 // a log that the files may still name
     bool unclean;                // a log was closed in such a way that the next start must check it
     struct plog_entry **entries; // sorted by topic and partition
     size_t n, cap;

@@ -44,7 +44,8 @@ static bool is_deleted(const struct buf *names)
     return false;
 }
 
-// Removes all files; the one that says so comes last.
+// Removes all files; the one that says so comes last. If a power cut brings that one back, the next
+// start removes it. A new log of this name syncs the folder before any of its records is durable.
 static enum err empty(struct env *env, const char *path, const struct buf *names)
 {
     size_t at = 0;
@@ -55,8 +56,7 @@ static enum err empty(struct env *env, const char *path, const struct buf *names
         }
     }
     e = e ? e : env->ops->sync_dir(env, path);
-    e = e ? e : plog_small_remove(env, path, DELETED_FILE);
-    return e ? e : env->ops->sync_dir(env, path);
+    return e ? e : plog_small_remove(env, path, DELETED_FILE);
 }
 
 enum err plog_folder_look(struct env *env, const char *path, bool *exists)
@@ -72,12 +72,12 @@ enum err plog_folder_look(struct env *env, const char *path, bool *exists)
     return e;
 }
 
-// Removes an empty folder. One that somebody else has put something into stays.
+// Removes an empty folder. One that somebody else has put something into stays. If a power cut
+// brings it back, the next start removes it.
 static enum err drop(struct plog_dir *d, const char *path)
 {
     enum err e = d->env->ops->remove_dir(d->env, path);
-    e = e == ERR_NOTFOUND || e == ERR_EXISTS ? ERR_OK : e;
-    return e ? e : d->env->ops->sync_dir(d->env, d->path);
+    return e == ERR_NOTFOUND || e == ERR_EXISTS ? ERR_OK : e;
 }
 
 enum err plog_folder_remove(struct plog_dir *d, const char *path)

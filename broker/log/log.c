@@ -6,8 +6,8 @@
 
 #include "base/mem.h"
 #include "broker/log/folder.h"
+#include "broker/log/settle.h"
 #include "broker/log/topicid.h"
-#include "broker/log/txnindex.h"
 
 struct plog_conf plog_conf_default(void)
 {
@@ -231,9 +231,7 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
         struct plog_entry *entry = log->entry;
         free_log(&log);
         if (!known || e == ERR_NOTFOUND) {
-            bool forgot = d->forgot || known; // no file names an entry that was made just now
             plog_dir_forget(d, entry);
-            d->forgot = forgot;
         }
         return e;
     }
@@ -244,23 +242,10 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
     return ERR_OK;
 }
 
-static enum err close_clean(struct plog *log)
-{
-    if (log->clean_end == log->end && log->cuts == 0) {
-        return ERR_OK; // the files are as the last clean stop has left them
-    }
-    log->closing = true;
-    enum err e = plog_txnindex_write(log, plog_active(log)->base);
-    e = e ? e : plog_write_snapshot(log, log->end);
-    e = e ? e : plog_segment_write_indexes(plog_active(log), log->env, log->path);
-    e = e ? e : plog_flush(log);
-    return e ? e : plog_forget_rolls(log);
-}
-
 enum err plog_close(struct plog **lp, bool clean)
 {
     struct plog *log = *lp;
-    enum err e = clean && !log->failed ? close_clean(log) : ERR_OK;
+    enum err e = clean && !log->failed ? plog_settle(log) : ERR_OK;
     if (!clean || log->failed || e) {
         log->dir->unclean = true;
     }

@@ -106,6 +106,12 @@ static inline int64_t plog_segment_end(const struct plog *log, size_t i)
 size_t plog_count_below(const int64_t *ascending, size_t n, int64_t value);
 // The segment that an offset lies in, or in the gap behind it. 0 for an offset below all.
 size_t plog_segment_of(const struct plog *log, int64_t offset);
+// A start creates what is missing of such a log, so it is closed without waiting for the disk.
+static inline bool plog_never_had_records(const struct plog *log)
+{
+    return log->end == 0 && log->cuts == 0;
+}
+
 int64_t plog_first_base(const struct plog *log);
 void plog_check(const struct plog *log); // the invariants
 

@@ -22,18 +22,11 @@ struct plog_sync {
     bool broken; // a sync has failed: nobody knows what is on the disk
 };
 
-// A start creates what is missing of a log without records. So many empty logs are closed without
-// waiting for the disk.
-static bool never_had_records(const struct plog *log)
-{
-    return log->end == 0 && log->cuts == 0;
-}
-
 struct plog_sync *plog_sync_begin(struct plog *log)
 {
     must(!log->sync);
     bool behind = log->recovery_point < log->end;
-    if (log->failed || never_had_records(log) ||
+    if (log->failed || plog_never_had_records(log) ||
         !(behind || log->epochs.dirty || log->names_changed)) {
         return NULL;
     }

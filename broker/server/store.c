@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "broker/log/incomplete.h"
+#include "broker/log/settle.h"
 #include "broker/server/open_files.h"
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
@@ -276,6 +277,29 @@ static void tend(struct kstore *s)
     }
 }
 
+static bool follows_close(const struct ktask *t)
+{
+    const struct ktask *before = TAILQ_PREV(t, ktasks, link);
+    return before && before->op == KTASK_CLOSE;
+}
+
+// The logs of this task and of the CLOSE tasks right behind it share their syncs.
+static void settle_closing(struct kstore *s, const struct ktask *t)
+{
+    struct plog **logs = mem_alloc((s->logs_n + 1) * sizeof(struct plog *));
+    size_t n = 0;
+    for (; t && t->op == KTASK_CLOSE; t = TAILQ_NEXT(t, link)) {
+        if (t->work->partition->log) {
+            must(n < s->logs_n);
+            logs[n++] = t->work->partition->log;
+        }
+    }
+    for (size_t i = 0; i < s->dirs_n; i++) {
+        plog_settle_many(s->dirs[i], logs, n);
+    }
+    mem_free((void *)logs);
+}
+
 // ---- the job
 
 static void run_task(struct kstore *s, struct ktask *t)
@@ -290,6 +314,8 @@ static void run_task(struct kstore *s, struct ktask *t)
         kcompact_choose(&s->compact, s->logs, s->logs_n, s->now);
     } else if (t->op == KTASK_COMPACT_END) {
         (void)!plog_compact_end(&s->compact.work);
+    } else if (t->op == KTASK_CLOSE && s->stops && !follows_close(t)) {
+        settle_closing(s, t);
     } else if (t->op == KTASK_RUN) {
         t->run(s, t);
     }
@@ -413,7 +439,7 @@ static void tell_risen(struct kstore *s)
 static void take_moves(struct kstore *s)
 {
     struct ktask *t;
-    for (int i = 0; i < MOVES_MAX && (t = TAILQ_FIRST(&s->moves)); i++) {
+    for (int i = 0; (i < MOVES_MAX || s->stops) && (t = TAILQ_FIRST(&s->moves)); i++) {
         if ((s->syncs.part && t->op != KTASK_OPEN) || kcompact_is_in_the_way(&s->compact, t) ||
             kreads_are_in_the_way(s, t)) {
             return;
@@ -499,6 +525,7 @@ bool kstore_on_job(struct kbroker *b, struct env_job *job)
     struct ktasks done = TAILQ_HEAD_INITIALIZER(done);
     TAILQ_CONCAT(&done, &s->running, link);
     s->runs = false;
+    s->stops = b->closing;
     struct ktask *t;
     TAILQ_FOREACH (t, &done, link) { // before `done` can free a partition
         for (int32_t i = 0; i < t->work_n; i++) {

@@ -279,6 +279,7 @@ struct kstore {
     struct ktasks next;    // gather for the next job
     struct ktasks running; // in the job
     bool runs;
+    bool stops;      // no client waits, so one job closes all logs. It changes only between jobs
     struct wall now; // of the job
     // Upkeep: its tasks have no partitions and are the store's own.
     struct ktask tend;

@@ -278,7 +278,7 @@ enum err file_sync_dir(struct env *env, const char *path)
     return e;
 }
 
-enum err file_sync_disk(struct env *env, const char *dir)
+enum err file_sync_disk(struct env *env, const char *dir, const int *fds, size_t n)
 {
     int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) {
@@ -286,6 +286,12 @@ enum err file_sync_disk(struct env *env, const char *dir)
     }
     enum err e = syncfs(fd) ? failed(env, "sync the file system of", dir) : ERR_OK;
     close(fd);
+    // Unlike fdatasync(), this asks for a file's error without another flush of the disk's cache.
+    for (size_t i = 0; i < n && !e; i++) {
+        if (sync_file_range(fds[i], 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) && errno != ENOSYS) {
+            e = failed_fd(env, "sync", fds[i]);
+        }
+    }
     return e;
 }
 

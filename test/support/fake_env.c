@@ -96,19 +96,21 @@ static enum err file_write(struct env *e, int fd, uint64_t off, const void *p, s
     return crashdisk_write(of(e)->disk, fd, off, p, n);
 }
 
-static enum err file_sync(struct env *e, int fd)
+static bool take_lost_write(struct fake_env *f, int fd)
 {
-    ENTER(e);
-    struct fake_env *f = of(e);
     for (int i = 0; f->lose_next_sync && i < 64; i++) {
         f->fds[i].lost |= f->fds[i].open && strcmp(f->fds[i].path, f->fds[fd].path) == 0;
     }
     f->lose_next_sync = false;
-    if (f->fds[fd].lost) {
-        f->fds[fd].lost = false;
-        return ERR_IO;
-    }
-    return crashdisk_sync(f->disk, fd);
+    bool lost = f->fds[fd].lost;
+    f->fds[fd].lost = false;
+    return lost;
+}
+
+static enum err file_sync(struct env *e, int fd)
+{
+    ENTER(e);
+    return take_lost_write(of(e), fd) ? ERR_IO : crashdisk_sync(of(e)->disk, fd);
 }
 
 static enum err file_truncate(struct env *e, int fd, uint64_t size)
@@ -148,10 +150,15 @@ static enum err sync_dir(struct env *e, const char *path)
     return crashdisk_sync_dir(of(e)->disk, path);
 }
 
-static enum err sync_disk(struct env *e, const char *dir)
+static enum err sync_disk(struct env *e, const char *dir, const int *fds, size_t n)
 {
     (void)dir;
     ENTER(e);
+    for (size_t i = 0; i < n; i++) {
+        if (take_lost_write(of(e), fds[i])) {
+            return ERR_IO;
+        }
+    }
     return crashdisk_sync_all(of(e)->disk);
 }
 

@@ -96,7 +96,7 @@ static void test_files(void **state)
     assert_true(size > 0);
     assert_int_equal(o->total_space(e, dir, &sum), ERR_OK);
     assert_true(sum >= size);
-    assert_int_equal(o->sync_disk(e, one), ERR_NOTFOUND);
+    assert_int_equal(o->sync_disk(e, one, NULL, 0), ERR_NOTFOUND);
 
     // The second owner uses its own env, like another process.
     assert_int_equal(o->lock(e, one), ERR_OK);

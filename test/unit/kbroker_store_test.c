@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "broker/log/dir.h"
 #include "broker/server/server.h"
 #include "test/support/kbroker_rig.h"
 
@@ -34,8 +35,8 @@ static void tell(struct krig *r, const char *name, struct kcluster_topic t)
     run_without_syncs(r);
 }
 
-// Topics t0 to t39 have a record each, and the first part of the round waits for the disk.
-static struct krig *begin_round(void)
+// Topics t0 to t39 have a record each.
+static struct krig *with_topics(void)
 {
     struct krig *r = krig_new("");
     uint32_t conn = krig_connect(r);
@@ -45,6 +46,13 @@ static struct krig *begin_round(void)
         krig_topic(r, name, 1);
         assert_int_equal(krig_produce(r, conn, name, "x")->error_code, KERR_NONE);
     }
+    return r;
+}
+
+// The first part of the round waits for the disk.
+static struct krig *begin_round(void)
+{
+    struct krig *r = with_topics();
     kstore_sync(&r->b->store);
     run_without_syncs(r);
     return r;
@@ -149,6 +157,95 @@ static void flush_ms_during_a_round_and_a_deletion(void **state)
     krig_free(&r);
 }
 
+static void stop(struct krig *r)
+{
+    kbroker_step(r->b, &(struct env_event){.type = ENV_STOP, .now = r->f->env.now});
+    krig_end_round(r);
+    krig_disconnect(r, 1);
+    krig_turn(r);
+    assert_int_equal(r->b->store.logs_n, 0);
+}
+
+static size_t syncs;
+static enum err (*real_sync)(struct env *e, int fd);
+
+static enum err count_sync(struct env *e, int fd)
+{
+    syncs++;
+    return real_sync(e, fd);
+}
+
+// Returns whether the directory was closed cleanly. If so, all files must have been durable.
+static bool check_stopped(struct krig *r)
+{
+    bool clean = !r->dir->unclean;
+    if (clean) {
+        crashdisk_lose_unsynced(r->f->disk);
+    }
+    for (int i = 0; clean && i < TOPICS; i++) {
+        static const char *const files[] = {
+            "00000000000000000000.log", "00000000000000000000.timeindex",
+            "00000000000000000001.snapshot", "leader-epoch-checkpoint"};
+        for (size_t k = 0; k < sizeof(files) / sizeof(*files); k++) {
+            char path[100];
+            snprintf(path, sizeof(path), "/kafka/t%d-0/%s", i, files[k]);
+            assert_true(fake_env_peek(r->f, path).n > 0);
+        }
+    }
+    return clean;
+}
+
+static void a_stop_syncs_many_logs_together(void **state)
+{
+    (void)state;
+    struct krig *r = with_topics();
+    real_sync = r->f->ops.file_sync;
+    r->f->ops.file_sync = count_sync;
+    stop(r);
+    assert_true(syncs < TOPICS);
+    assert_true(check_stopped(r));
+    krig_crash(r, true);
+    krig_free(&r);
+}
+
+static enum err lose_a_write(struct env *e, const char *dir, const int *fds, size_t n)
+{
+    (void)e;
+    (void)dir;
+    (void)fds;
+    (void)n;
+    return ERR_IO;
+}
+
+static void a_stop_is_not_clean_if_that_sync_fails(void **state)
+{
+    (void)state;
+    struct krig *r = with_topics();
+    r->f->ops.sync_disk = lose_a_write;
+    stop(r);
+    assert_false(check_stopped(r));
+    krig_crash(r, true);
+    krig_free(&r);
+}
+
+static void a_new_log_rewrites_the_checkpoints_only_if_they_name_it(void **state)
+{
+    (void)state;
+    static const char *const path = "/kafka/recovery-point-offset-checkpoint";
+    struct krig *r = begin_round();
+    krig_turn(r);
+    size_t size = fake_env_peek(r->f, path).n;
+    tell(r, "t0", (struct kcluster_topic){.deleting = true});
+    tell(r, "t1", (struct kcluster_topic){.deleting = true});
+    krig_topic_gone(r, "t0");
+    krig_topic(r, "new", 1);
+    assert_int_equal(fake_env_peek(r->f, path).n, size);
+    krig_topic(r, "t0", 1);
+    assert_int_equal(fake_env_peek(r->f, path).n, size - 2 * strlen("t0 0 1\n"));
+    assert_int_equal(r->dir->n, TOPICS);
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -157,6 +254,9 @@ int main(void)
         cmocka_unit_test(flush_messages_waits_for_the_part_and_is_not_overtaken),
         cmocka_unit_test(flush_ms_counts_from_the_oldest_unsynced_record),
         cmocka_unit_test(flush_ms_during_a_round_and_a_deletion),
+        cmocka_unit_test(a_stop_syncs_many_logs_together),
+        cmocka_unit_test(a_stop_is_not_clean_if_that_sync_fails),
+        cmocka_unit_test(a_new_log_rewrites_the_checkpoints_only_if_they_name_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
