@@ -138,6 +138,12 @@ static void grow_topic(struct kzk *k, struct kcluster_ask *a)
     if (kzk_node(k, KZK_BROKERS, path, &a->mem, &data, &stat)) {
         (void)kznode_get_topic(data, &a->mem, &old);
     }
+    // The core has checked the request against older news. A topic must never lose partitions.
+    if (old.partitions_n >= all.partitions_n || memcmp(old.id, all.id, sizeof(old.id)) != 0) {
+        kzk_answer(k, a->id, KERR_INVALID_PARTITIONS, "the topic has changed meanwhile", 0);
+        kcluster_ask_free(&a);
+        return;
+    }
     struct kcluster_partition *p = arena_alloc(&a->mem, (size_t)all.partitions_n * sizeof(*p));
     for (int32_t i = 0; i < all.partitions_n; i++) {
         p[i] = i < old.partitions_n ? old.partitions[i] : all.partitions[i];

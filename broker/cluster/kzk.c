@@ -258,6 +258,7 @@ enum err kzk_new(const struct kzk_options *o, struct kzk **to)
     TAILQ_INIT(&k->dirty);
     TAILQ_INIT(&k->batches);
     LIST_INIT(&k->told);
+    LIST_INIT(&k->removed);
     k->leader = -1;
     knames_init(&k->topics, o->env->seed);
     knames_init(&k->entity_changes, o->env->seed);

@@ -42,6 +42,7 @@ struct kzk_topic {
     bool changed;          // since the core was told
     struct kparsed parsed; // empty: it has to be read from the cache
     TAILQ_ENTRY(kzk_topic) link;
+    LIST_ENTRY(kzk_topic) removed_link;
 };
 TAILQ_HEAD(kzk_topics, kzk_topic);
 
@@ -117,10 +118,11 @@ struct kzk {
     size_t flying;                   // operations without an answer, also of earlier terms
 
     // reports.c
-    struct buf offline;    // the report of failed disks; empty: there are none
-    struct buf conditions; // the lines of conditions.c
-    bool reports_due;      // the znodes may not say what they should
-    int32_t reporting;     // writes under way
+    struct buf offline;             // the report of failed disks; empty: there are none
+    struct buf conditions;          // the lines of conditions.c
+    LIST_HEAD(, kzk_topic) removed; // topics with that flag
+    bool reports_due;               // the znodes may not say what they should
+    int32_t reporting;              // writes under way
 
     // view.c
     struct reeve_cache *caches[KZK_CACHES];
@@ -195,6 +197,7 @@ void kzk_take_notes(struct kzk *k); // as the controller
 
 // reports.c
 void kzk_on_removed(struct kzk *k, struct slice topic); // the core has deleted its logs
+void kzk_forget_removed(struct kzk *k, struct kzk_topic *t);
 void kzk_on_offline(struct kzk *k, const struct kcluster_ask *a);
 void kzk_report_soon(void *kzk);
 void kzk_report(struct kzk *k); // writes and deletes what is due

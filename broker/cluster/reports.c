@@ -38,7 +38,17 @@ void kzk_on_removed(struct kzk *k, struct slice topic)
     struct kzk_topic *t = (struct kzk_topic *)knames_get(&k->topics, topic);
     if (t && t->deleting && !t->removed) {
         t->removed = true;
+        LIST_INSERT_HEAD(&k->removed, t, removed_link);
         kzk_report_soon(k);
+    }
+}
+
+void kzk_forget_removed(struct kzk *k, struct kzk_topic *t)
+{
+    if (t->removed) {
+        t->removed = false;
+        LIST_REMOVE(t, removed_link);
+        k->reports_due = true;
     }
 }
 
@@ -108,6 +118,23 @@ static void delete_others(struct kzk *k, const struct knames *wanted, struct are
     reeve_result_fini(&r);
 }
 
+static void on_paused(void *ctx)
+{
+    struct kzk *k = ctx;
+    k->reporting--;
+    kzk_look_soon(k);
+}
+
+// A comparison looks at all reports. While thousands of topics are being deleted, a pause lets many
+// changes share the next one.
+static void pause_after(struct kzk *k, size_t reports)
+{
+    enum { MANY = 100, REPORTS_PER_MS = 20 };
+    if (reports >= MANY && !reeve_after(k->zk, (int32_t)(reports / REPORTS_PER_MS), on_paused, k)) {
+        k->reporting++;
+    }
+}
+
 void kzk_report(struct kzk *k)
 {
     if (!k->reports_due || k->reporting || !k->registered) {
@@ -117,12 +144,9 @@ void kzk_report(struct kzk *k)
     struct arena a = {0};
     struct knames wanted;
     knames_init(&wanted, k->env->seed);
-    size_t i = 0;
-    for (struct kname *x; (x = knames_next(&k->topics, &i));) {
-        const struct kzk_topic *t = (struct kzk_topic *)x;
-        if (t->removed) {
-            want(k, &wanted, &a, removed_path(k, &a, k->self.epoch, t), SLICE_NULL);
-        }
+    const struct kzk_topic *t;
+    LIST_FOREACH (t, &k->removed, removed_link) {
+        want(k, &wanted, &a, removed_path(k, &a, k->self.epoch, t), SLICE_NULL);
     }
     if (k->offline.n) {
         want(k, &wanted, &a, offline_path(k, &a, k->self.epoch), buf_slice(&k->offline));
@@ -133,6 +157,7 @@ void kzk_report(struct kzk *k)
              kzk_next_conditions(k, &a, &rest));
     }
     delete_others(k, &wanted, &a);
+    pause_after(k, wanted.n);
     knames_fini(&wanted);
     arena_fini(&a);
 }

@@ -377,8 +377,7 @@ static bool is_deleting(struct kzk *k, struct kzk_topic *t, int64_t created, str
     bool begun = t->deleting == created || deletes;
     int64_t deleting = begun && kzk_node(k, KZK_ADMIN, path, a, NULL, NULL) ? created : 0;
     if (deleting != t->deleting) {
-        k->reports_due |= t->removed;
-        t->removed = false;
+        kzk_forget_removed(k, t);
         t->deleting = deleting;
         t->changed = true;
     }
@@ -454,7 +453,7 @@ static void forget_topic(struct kzk *k, struct kzk_topic *t, struct kcluster_new
     } else {
         kcluster_news_free(&n);
     }
-    k->reports_due |= t->removed;
+    kzk_forget_removed(k, t);
     knames_del(&k->topics, &t->name);
     kzk_free_topic(t);
 }

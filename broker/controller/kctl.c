@@ -11,6 +11,8 @@ struct kctl *kctl_new(bool unclean, uint64_t seed)
     knames_init(&c->topics, seed);
     TAILQ_INIT(&c->all);
     TAILQ_INIT(&c->dirty);
+    TAILQ_INIT(&c->deleting);
+    TAILQ_INIT(&c->gone);
     return c;
 }
 

@@ -219,7 +219,11 @@ static void add_partitions(struct kctl_topic *t, int32_t n)
 // Nobody reassigns what goes, and every broker hears of it.
 static void set_deleting(struct kctl *c, struct kctl_topic *t, bool deleting)
 {
-    c->deleting += deleting - t->deleting;
+    if (deleting && !t->deleting) {
+        TAILQ_INSERT_TAIL(&c->deleting, t, going_link);
+    } else if (!deleting && t->deleting) {
+        TAILQ_REMOVE(&c->deleting, t, going_link);
+    }
     t->deleting = deleting;
     for (int32_t i = 0; i < t->partitions_n; i++) {
         kctl_set_prefer(c, &t->partitions[i], false);
@@ -233,7 +237,7 @@ static void retire(struct kctl *c, struct kctl_topic *t)
     set_deleting(c, t, false);
     knames_del(&c->topics, &t->name);
     t->gone = true;
-    c->gone++;
+    TAILQ_INSERT_TAIL(&c->gone, t, going_link);
 }
 
 void kctl_on_topic(struct kctl *c, const struct kcluster_topic *is)
@@ -279,8 +283,11 @@ void kctl_free_topic(struct kctl *c, struct kctl_topic *t)
     if (t->dirty) {
         TAILQ_REMOVE(&c->dirty, t, dirty_link);
     }
+    if (t->deleting) {
+        TAILQ_REMOVE(&c->deleting, t, going_link);
+    }
     if (t->gone) {
-        c->gone--;
+        TAILQ_REMOVE(&c->gone, t, going_link);
     } else {
         knames_del(&c->topics, &t->name);
     }

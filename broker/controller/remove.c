@@ -39,12 +39,10 @@ static bool is_forgotten(const struct kctl *c, const struct kctl_topic *t)
     return t->writes == 0;
 }
 
+// Brokers hear of the topics in this order, so those behind the first one can wait for it.
 void kctl_sweep(struct kctl *c)
 {
-    for (struct kctl_topic *t = TAILQ_FIRST(&c->all), *next; t && c->gone; t = next) {
-        next = TAILQ_NEXT(t, link);
-        if (t->gone && is_forgotten(c, t)) {
-            kctl_free_topic(c, t);
-        }
+    for (struct kctl_topic *t; (t = TAILQ_FIRST(&c->gone)) && is_forgotten(c, t);) {
+        kctl_free_topic(c, t);
     }
 }

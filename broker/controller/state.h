@@ -95,7 +95,8 @@ struct kctl_topic {
     int32_t writes; // under way, of all kinds
     uint64_t changed;
     TAILQ_ENTRY(kctl_topic) dirty_link;
-    TAILQ_ENTRY(kctl_topic) link; // of all, the latest change last
+    TAILQ_ENTRY(kctl_topic) going_link; // of those that are deleting, or of those that are gone
+    TAILQ_ENTRY(kctl_topic) link;       // of all, the latest change last
 };
 TAILQ_HEAD(kctl_topics, kctl_topic);
 
@@ -122,7 +123,7 @@ struct kctl {
     uint64_t changes;         // of partitions and brokers, so far
     uint64_t brokers_changed; // when
     int64_t writes;           // under way
-    int32_t deleting, gone;   // so many topics
+    struct kctl_topics deleting, gone;
     struct kctl_wishes {
         bool wished;  // the znode exists
         bool writing; // it is being deleted

@@ -120,10 +120,8 @@ void kctl_on_told(struct kctl *c, int32_t id, int64_t epoch, bool good)
     b->told = good ? b->telling : b->told;
     b->silent = !good;
     b->telling = 0;
-    struct kctl_topic *t = good && c->deleting ? TAILQ_FIRST(&c->all) : NULL;
-    for (; t; t = TAILQ_NEXT(t, link)) {
-        if (t->deleting) {
-            kctl_mark(c, t);
-        }
+    struct kctl_topic *t = good ? TAILQ_FIRST(&c->deleting) : NULL;
+    for (; t; t = TAILQ_NEXT(t, going_link)) {
+        kctl_mark(c, t);
     }
 }
