@@ -276,19 +276,23 @@ const struct kcluster_broker *kzk_broker(const struct kzk *k, int32_t id)
 }
 
 // A broker that starts does not join such a cluster. One that runs has clients, and goes on.
-static void on_too_old(struct kzk *k, int32_t id)
+static void refuse_cluster(struct kzk *k, const char *why)
 {
-    const char *why =
-        arena_fmt(&k->brokers_mem,
-                  "broker %d has an inter.broker.protocol.version below 2.7, the oldest that "
-                  "reeve-broker works with; raise it at all brokers of Apache Kafka",
-                  id);
     if (k->born) {
         log_error(&k->log, "%s", why);
     } else if (!k->resigned) {
         k->resigned = true;
         kzk_fail(k, "%s", why);
     }
+}
+
+static void on_too_old(struct kzk *k, int32_t id)
+{
+    refuse_cluster(
+        k, arena_fmt(&k->brokers_mem,
+                     "broker %d has an inter.broker.protocol.version below 2.7, the oldest that "
+                     "reeve-broker works with; raise it at all brokers of Apache Kafka",
+                     id));
 }
 
 static void tell_brokers(struct kzk *k)
@@ -321,6 +325,18 @@ static void mark_deletions(struct kzk *k)
         kzk_mark_topic(k, slice_str(r.children[i]));
     }
     reeve_result_fini(&r);
+    arena_fini(&a);
+}
+
+static void refuse_kraft(struct kzk *k)
+{
+    struct arena a = {0};
+    struct slice data;
+    if (kzk_node(k, KZK_CONTROLLER, kzk_path(k, &a, "/controller"), &a, &data, NULL) &&
+        kznode_is_kraft(data)) {
+        refuse_cluster(k, "/controller names a controller of KRaft: this cluster is being migrated "
+                          "away from ZooKeeper, and reeve-broker cannot be a part of it");
+    }
     arena_fini(&a);
 }
 
@@ -561,6 +577,9 @@ static void look(void *ctx)
         k->offline_dirty = k->conditions_dirty = true;
         tell_brokers(k);
         kzk_tell_brokers(k);
+    }
+    if (k->controller_dirty) {
+        refuse_kraft(k);
     }
     if (!k->born) { // which states are doubted depends on it
         kzk_register(k);

@@ -14,6 +14,7 @@ import kwire
 import pytest
 from brokers import kcat
 from harness import poll_until
+from kazoo.client import KazooClient
 
 EARLIER = os.environ.get("REEVE_EARLIER_BROKER", brokers.BIN)
 GZIP = 1
@@ -139,3 +140,39 @@ def test_a_directory_with_batches_that_are_refused_now(make_broker, monkeypatch,
     assert read(b, "t", 1002)[-3:] == ["k0=297", "k1=298", "k2=299"]
     assert segments(b, "t-0")[0].read_bytes().startswith(b"".join(unchecked))
     assert "t-0" not in b.log(0)[said:]
+
+
+def plant_znodes(server, znodes):
+    client = KazooClient(server.hosts)
+    client.start()
+    for path, data in znodes.items():
+        client.create(path, data, makepath=True)
+    client.stop()
+    client.close()
+
+
+def test_a_topic_whose_settings_cannot_be_read_keeps_its_records(make_server, make_broker):
+    server = make_server()
+    plant_znodes(server, {"/brokers/topics/t": b'{"version":1,"partitions":{"0":[0]}}',
+                          "/config/topics/t": b'{"version":1,"config":{"cleanup.pol'})
+    b = make_broker(zookeeper=server.hosts, broker_id=0)
+    b.wait_logged("/config/topics/t is not what Kafka writes there")
+    put(b, "t", [0])
+    with contextlib.closing(kwire.Conn(b.port)) as conn:
+        answer = conn.ask("describe_configs", 1, {"resources": [
+            {"resource_type": 2, "resource_name": "t", "configuration_keys": ["retention.ms"]}]})
+    assert answer["results"][0]["configs"][0]["value"] == "-1"
+
+
+def test_a_migration_to_kraft_stops_the_start(make_server, tmp_path):
+    server = make_server()
+    plant_znodes(server, {"/controller": b'{"version":2,"brokerid":3000,"kraftControllerEpoch":1}'})
+    b = brokers.Broker(tmp_path / "broker", server.hosts)
+    try:
+        with contextlib.suppress(AssertionError):  # it may end before it says that it serves
+            b.start()
+        assert b.process.wait(60) != 0
+    finally:
+        b.kill()
+    assert "/controller names a controller of KRaft" in b.log()
+    assert "registered" not in b.log()
