@@ -222,6 +222,17 @@ $(BUILD)/san/test/%: $(BUILD)/san/obj/test/%.o $(ALL_SAN)
 	$(Q)$(cc_san) $(LDFLAGS_san) $< -Wl,--start-group $(ALL_SAN) -Wl,--end-group \
 	    $(LIBS) -lcmocka -o $@
 
+# The search with generated requests counts the bytes that the broker allocates. It measures pauses
+# in a build without sanitizers.
+SEARCH  := test/unit/kbroker_search_test
+%/$(SEARCH): LIBS += $(foreach f,malloc calloc realloc free,-Wl,--wrap=$(f))
+$(BUILD)/rel/$(SEARCH): $(patsubst %,$(BUILD)/rel/obj/%.o,$(SEARCH) sim/crashdisk \
+                        $(addprefix $(SUPPORT)/,kgenerate kbroker_rig fake_env fake_net)) \
+                        $(call archives,rel,$(LAYERS))
+	$(call say,LINK,$@)
+	$(Q)mkdir -p $(@D)
+	$(Q)$(cc_rel) $(LDFLAGS_rel) $^ $(LIBS) -lcmocka -o $@
+
 $(BUILD)/fuzz/bin/%: $(BUILD)/fuzz/obj/fuzz/%.o $(ALL_FUZZ)
 	$(call say,LINK,$@)
 	$(Q)mkdir -p $(@D)
@@ -240,7 +251,7 @@ $(BUILD)/.deps-lib $(BUILD)/.deps-build: $(BUILD)/.deps-%: tools/setup.sh
 .PHONY: all lib examples run run-ensemble run-broker test gates unit golden fuzz-replay \
         sim-seeds e2e bench bench-broker sim sim-broker fuzz e2e-long releases tidy format install \
         uninstall deb clean help san test-bins fuzz-bins pure-archives zoocfg-verdicts \
-        kafka-suites kafka-answers run-broker-cluster lint
+        search-requests kafka-suites kafka-answers run-broker-cluster lint
 
 all: $(call programs,) lib ## build everything that is shipped (build/reeved and its company)
 
@@ -332,6 +343,9 @@ fuzz: ## run every fuzzer for TIME=60 seconds each (ONLY=word picks some)
 	@$(RINGS) fuzz-long
 sim: ## run the simulator on SEEDS=100 new seeds, or as many as fit into TIME= seconds
 	@$(RINGS) sim-long
+search-requests: $(BUILD)/rel/$(SEARCH) ## send generated requests to a broker for TIME=60 seconds
+	@REEVE_SEED=$(or $(SEED),$$(date +%s)) REEVE_SECONDS=$(or $(TIME),60) $<
+
 sim-broker: ## simulate Kafka clusters, then one broker and the controller: SEEDS=1000 of each
 	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --brokers sim-long
 	@$(MAKE) --no-print-directory $(BUILD)/san/test/unit/kbroker_crash_test \

@@ -1,0 +1,531 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Generated requests (kgenerate.h) of every kind and version against a whole broker, from clients
+// with all rights, with some, with none, and without a login. The broker must not abort, its
+// responses must be decodable, and no request may take too much memory or pause the loop too long.
+//
+// Each seed is one broker and one history. REEVE_SEED is the first seed, REEVE_SECONDS makes the
+// search go on for so long with the largest requests, and REEVE_TRACE prints each request.
+#include <malloc.h>
+#include <setjmp.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/time.h>
+#include <time.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "broker/server/server.h"
+#include "test/support/kbroker_rig.h"
+#include "test/support/kgenerate.h"
+
+// A pause is measured in CPU time. With sanitizers the limit leaves so much room that only a cost
+// of the wrong order exceeds it.
+#ifdef __SANITIZE_ADDRESS__
+enum { PAUSE_MAX_MS = 1500 };
+#else
+enum { PAUSE_MAX_MS = 100 };
+#endif
+
+enum {
+    SEEDS = 4,
+    REQUESTS = 600, // of a seed
+    SHORT_ITEMS_MAX = 20000,
+    WIDE = 2000,        // partitions of a topic that another broker leads
+    OTHER_TOPICS = 200, // and those with one partition
+    OTHER = 8,          // that broker
+    STUCK_S = 30,
+    READ_MAX = 64 * 1024,
+    MEMORY_MAX = KLIMIT_REQUESTS_BYTES // for what one client sends at a time
+};
+
+#define SECURED                                                                                 \
+    "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT\n"                                 \
+    "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256\nsasl.mechanism.inter.broker.protocol=PLAIN\n" \
+    "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required "        \
+    "username=\"admin\" password=\"p\" user_admin=\"p\" user_member=\"p\" user_guest=\"p\";\n"  \
+    "authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=User:admin\n"
+#define COMMON "group.initial.rebalance.delay.ms=0\n"
+
+enum user { ADMIN, MEMBER, GUEST, STRANGER, USERS };
+static const char *const user_names[USERS] = {"admin", "member", "guest", "a stranger"};
+
+struct world {
+    struct krig *r;
+    struct kgenerate g;
+    bool is_secured;
+    uint32_t conns[USERS]; // 0: not connected
+    struct kcluster_ask **asks;
+    size_t asks_n, asks_cap;
+    int64_t pause_ns; // the longest since the present request was sent
+};
+
+// ---- measuring. The program is linked with --wrap for the functions of the allocator.
+
+static struct {
+    bool is_on;
+    int64_t now, peak; // bytes, since the present request was sent
+} heap;
+
+static void *count(void *p, size_t freed)
+{
+    if (heap.is_on) {
+        heap.now += (int64_t)malloc_usable_size(p) - (int64_t)freed;
+        heap.peak = heap.now > heap.peak ? heap.now : heap.peak;
+        must(heap.now < 4 * (int64_t)MEMORY_MAX); // before the machine suffers
+    }
+    return p;
+}
+
+// NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
+void *__real_malloc(size_t n);
+void *__real_calloc(size_t n, size_t size);
+void *__real_realloc(void *p, size_t n);
+void __real_free(void *p);
+
+void *__wrap_malloc(size_t n)
+{
+    return count(__real_malloc(n), 0);
+}
+
+void *__wrap_calloc(size_t n, size_t size)
+{
+    return count(__real_calloc(n, size), 0);
+}
+
+void *__wrap_realloc(void *p, size_t n)
+{
+    size_t before = malloc_usable_size(p);
+    return count(__real_realloc(p, n), before);
+}
+
+void __wrap_free(void *p)
+{
+    count(NULL, malloc_usable_size(p));
+    __real_free(p);
+}
+// NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
+
+static int64_t cpu_ns(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+    return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
+}
+
+static struct env_ops fake_ops;
+static int64_t network_ns; // spent in the fake network, which copies all that is sent
+
+static size_t send_unmeasured(struct env *e, uint32_t conn, struct buf *b)
+{
+    bool was_on = heap.is_on;
+    int64_t begin = cpu_ns();
+    heap.is_on = false;
+    size_t unsent = fake_ops.send(e, conn, b);
+    heap.is_on = was_on;
+    network_ns += cpu_ns() - begin;
+    return unsent;
+}
+
+// Each look at this clock uses up the time of a turn. So the history does not depend on the
+// machine, and a pause is the work of one request.
+static struct mono hasty_clock(struct env *e)
+{
+    static int64_t looks;
+    return (struct mono){e->now.ns + ++looks * KLIMIT_TURN_US * 1000};
+}
+
+// One round of the loop: an event, unless it is NULL, and the turn that follows.
+static void run_round(struct world *w, const struct env_event *ev)
+{
+    int64_t begin = cpu_ns() - network_ns;
+    w->r->f->env.now.ns++;
+    heap.is_on = true;
+    if (ev) {
+        krig_step(w->r, *ev);
+    }
+    krig_end_round(w->r);
+    heap.is_on = false;
+    int64_t ns = cpu_ns() - network_ns - begin;
+    w->pause_ns = ns > w->pause_ns ? ns : w->pause_ns;
+}
+
+// ---- the cluster, which stores what it is asked to store
+
+static void on_ask(void *ctx, struct kcluster_ask *a)
+{
+    struct world *w = ctx;
+    mem_grow((void **)&w->asks, &w->asks_cap, w->asks_n + 1, sizeof(struct kcluster_ask *));
+    w->asks[w->asks_n++] = a;
+}
+
+static void tell(struct world *w, struct kcluster_news *n)
+{
+    n->job.env = &w->r->f->env;
+    krig_step(w->r, (struct env_event){.type = ENV_JOB_DONE, .job = &n->job});
+}
+
+static void tell_foreign_topic(struct world *w, const char *name, int32_t partitions)
+{
+    static const int32_t ids[] = {OTHER};
+    struct kcluster_news *n = kcluster_news_new(KCLUSTER_TOPIC);
+    struct kcluster_topic *t = arena_zalloc(&n->mem, sizeof(*t));
+    struct kcluster_partition *p = arena_alloc(&n->mem, (size_t)partitions * sizeof(*p));
+    for (int32_t i = 0; i < partitions; i++) {
+        p[i] = (struct kcluster_partition){
+            .leader = OTHER, .replicas = ids, .isr = ids, .replicas_n = 1, .isr_n = 1};
+    }
+    *t = (struct kcluster_topic){
+        .name = arena_copy(&n->mem, slice_str(name)), .partitions = p, .partitions_n = partitions};
+    memcpy(t->id, name, t->name.n);
+    n->topic = t;
+    tell(w, n);
+}
+
+// The settings of entities are stored, so that extreme ones come back in responses.
+static void store(struct world *w, const struct kcluster_ask *a)
+{
+    bool removes = a->removes_acls;
+    for (int32_t i = 0; i < a->topic.settings_n; i++) {
+        removes |= !a->topic.settings[i].value.p;
+    }
+    if (a->type == KCLUSTER_CONFIGURE_ENTITY && !removes) {
+        krig_tell_entity(w->r, (const char *)a->topic.name.p, a->topic.settings,
+                         a->topic.settings_n);
+    }
+}
+
+// Answers the asks in groups, as they would arrive. False: there was none.
+static bool answer_asks(struct world *w)
+{
+    enum { TOGETHER = 100 };
+    size_t i = 0;
+    for (; i < w->asks_n; i++) {
+        heap.is_on = true;
+        struct kcluster_news *n = kcluster_news_new(KCLUSTER_ANSWER);
+        n->ask = w->asks[i]->id;
+        n->job.env = &w->r->f->env;
+        bool is_stored = w->asks[i]->type == KCLUSTER_CONFIGURE_ENTITY ||
+                         w->asks[i]->type == KCLUSTER_PRODUCER_IDS;
+        n->error = is_stored ? KERR_NONE : KERR_NOT_CONTROLLER;
+        store(w, w->asks[i]);
+        kcluster_ask_free(&w->asks[i]);
+        if (i % TOGETHER) {
+            tell(w, n);
+        } else {
+            run_round(w, &(struct env_event){.type = ENV_JOB_DONE, .job = &n->job});
+        }
+    }
+    heap.is_on = false;
+    w->asks_n = 0;
+    return i > 0;
+}
+
+// ---- the loop
+
+static bool run_job(struct world *w)
+{
+    for (enum env_lane lane = 0; lane < ENV_LANES; lane++) {
+        heap.is_on = true;
+        struct env_job *job = fake_env_run(w->r->f, lane);
+        heap.is_on = false;
+        if (job) {
+            run_round(w, &(struct env_event){.type = ENV_JOB_DONE, .job = job});
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool run_timer(struct world *w)
+{
+    struct fake_env *f = w->r->f;
+    bool is_due = f->net.timer_at.ns <= f->env.now.ns;
+    if (is_due) {
+        f->net.timer_at.ns = INT64_MAX;
+        run_round(w, &(struct env_event){.type = ENV_TIMER});
+    }
+    return is_due;
+}
+
+static void settle(struct world *w, int64_t after_ms)
+{
+    fake_env_pass_ms(w->r->f, after_ms);
+    do {
+        run_round(w, NULL);
+        while (run_job(w) || run_timer(w)) {
+        }
+    } while (answer_asks(w));
+}
+
+// ---- clients
+
+static void disconnect(struct world *w, enum user u)
+{
+    fake_net_gone(&w->r->f->net, w->conns[u]);
+    run_round(w, &(struct env_event){.type = ENV_CLOSED, .conn = w->conns[u]});
+    w->conns[u] = 0;
+    settle(w, 0);
+}
+
+static void send_bytes(struct world *w, uint32_t conn, struct slice bytes)
+{
+    const struct fake_conn *c = &w->r->f->net.conns[conn];
+    while (bytes.n && !c->closing && !c->paused) {
+        struct slice read = slice_head(bytes, bytes.n < READ_MAX ? bytes.n : READ_MAX);
+        run_round(w, &(struct env_event){.type = ENV_DATA, .conn = conn, .data = read});
+        bytes = slice_skip(bytes, read.n);
+        if (c->paused) {
+            settle(w, 0);
+        }
+    }
+    settle(w, 0);
+}
+
+// Returns the last response, after it has read all. NULL: there is none.
+static const void *read_responses(struct world *w, uint32_t conn, int16_t key, int16_t version)
+{
+    struct fake_conn *c = &w->r->f->net.conns[conn];
+    const void *response = NULL;
+    while (krig_has_answer(w->r, conn)) {
+        arena_reset(&w->r->mem);
+        response = krig_answer(w->r, conn, key, version, 1);
+        kgenerate_learn(&w->g, kapi_response_form(kapi_find(key), version), response);
+    }
+    c->sent.n = c->read = 0;
+    return response;
+}
+
+static const void *ask(struct world *w, uint32_t conn, int16_t key, int16_t version,
+                       const void *msg)
+{
+    struct buf b = {0};
+    krig_put_request(&b, key, version, 1, msg);
+    send_bytes(w, conn, buf_slice(&b));
+    buf_fini(&b);
+    return read_responses(w, conn, key, version);
+}
+
+static uint32_t connect_as(struct world *w, enum user u)
+{
+    if (w->conns[u]) {
+        return w->conns[u];
+    }
+    uint32_t conn = w->conns[u] = krig_connect(w->r);
+    if (w->is_secured && u != STRANGER) {
+        char token[32];
+        int n = snprintf(token, sizeof(token), "%c%s%cp", 0, user_names[u], 0);
+        ask(w, conn, KAPI_sasl_handshake, 1, &(struct sasl_handshake_request){SLICE_LIT("PLAIN")});
+        ask(w, conn, KAPI_sasl_authenticate, 1,
+            &(struct sasl_authenticate_request){slice_of(token, (size_t)n)});
+    }
+    return conn;
+}
+
+// ---- a broker that is in use
+
+static void tell_acls(struct world *w)
+{
+    enum { USERS_OF_ALL = 300 };
+    struct kcluster_setting acls[USERS_OF_ALL];
+    for (int i = 0; i < USERS_OF_ALL; i++) {
+        acls[i] = (struct kcluster_setting){i ? slice_str(arena_fmt(&w->r->mem, "User:u%d", i))
+                                              : SLICE_LIT("User:member"),
+                                            SLICE_LIT("Allow All *")};
+        krig_tell_entity(w->r, arena_fmt(&w->r->mem, "acls/prefixed/Topic/%.*d", 1 + i % 40, i),
+                         &acls[i], 1);
+    }
+    krig_tell_entity(w->r, "acls/literal/Topic/*", acls, USERS_OF_ALL);
+    krig_tell_entity(w->r, "acls/literal/Group/*", acls, USERS_OF_ALL);
+    krig_tell_entity(w->r, "acls/prefixed/TransactionalId/x", acls, 1);
+    krig_tell_setting(w->r, "acls/prefixed/Topic/comp", "User:member", "Deny All *");
+}
+
+static void commit_offsets(struct world *w, uint32_t conn)
+{
+    struct arena mem = {0};
+    struct offset_commit_request_topic t = {
+        SLICE_LIT("wide"), kmsg_make(&mem, &kmsg_offset_commit_request_partition, WIDE), WIDE};
+    for (int32_t i = 0; i < WIDE; i++) {
+        t.partitions[i].partition_index = i;
+        t.partitions[i].committed_metadata =
+            i ? SLICE_LIT("") : slice_str(arena_fmt(&mem, "%4000d", 0));
+    }
+    const struct offset_commit_response *a = ask(
+        w, conn, KAPI_offset_commit, 0,
+        &(struct offset_commit_request){.group_id = SLICE_LIT("g"), .topics = &t, .topics_n = 1});
+    assert_int_equal(a->topics[0].partitions[0].error_code, 0);
+    arena_fini(&mem);
+}
+
+static void open_world(struct world *w, uint64_t seed)
+{
+    w->is_secured = seed % 2;
+    w->r = krig_new(w->is_secured ? SECURED COMMON : COMMON);
+    w->g.rng.state = seed;
+    w->g.now_ms = w->r->f->env.wall.ms;
+    krig_answer_ask(w->r, 0, 0); // for producer ids
+    krig_topic(w->r, "__consumer_offsets", 2);
+    krig_topic(w->r, "__transaction_state", 2);
+    krig_topic(w->r, "t", 3);
+    static const struct kcluster_setting compact = {SLICE_LIT("cleanup.policy"),
+                                                    SLICE_LIT("compact")};
+    krig_topic_with(w->r, &(struct kcluster_topic){.name = SLICE_LIT("compacted"),
+                                                   .partitions_n = 1,
+                                                   .settings = &compact,
+                                                   .settings_n = 1});
+    tell_foreign_topic(w, "wide", WIDE);
+    for (int i = 0; i < OTHER_TOPICS; i++) {
+        tell_foreign_topic(w, arena_fmt(&w->r->mem, "n%d", i), 1);
+    }
+    tell_acls(w);
+    fake_ops = w->r->f->ops;
+    w->r->f->ops.send = send_unmeasured;
+    w->r->f->ops.clock = hasty_clock;
+    w->r->b->cluster = (struct kcluster_port){on_ask, w};
+    uint32_t conn = connect_as(w, ADMIN);
+    commit_offsets(w, conn);
+    assert_non_null(ask(w, conn, KAPI_init_producer_id, 1,
+                        &(struct init_producer_id_request){.transactional_id = SLICE_LIT("x"),
+                                                           .transaction_timeout_ms = 900000}));
+}
+
+static void close_world(struct world *w)
+{
+    w->r->f->ops.clock = fake_ops.clock;
+    krig_free(&w->r);
+    while (w->asks_n) {
+        kcluster_ask_free(&w->asks[--w->asks_n]);
+    }
+    mem_free((void *)w->asks);
+    kgenerate_fini(&w->g);
+}
+
+// ---- the search
+
+static const struct kroute *pick_route(struct world *w)
+{
+    // These have most states, so they come more often.
+    static const int16_t keys[] = {KAPI_produce,    KAPI_fetch,         KAPI_join_group,
+                                   KAPI_sync_group, KAPI_offset_commit, KAPI_add_partitions_to_txn};
+    size_t n = 0;
+    while (kroute_at(n)) {
+        n++;
+    }
+    size_t i = (size_t)rng_below(&w->g.rng, n + 3 * sizeof(keys) / sizeof(*keys));
+    if (i >= n) {
+        int16_t key = keys[(i - n) / 3];
+        for (i = 0; kroute_at(i)->key != key; i++) {
+        }
+    }
+    return kroute_at(i);
+}
+
+// Sends a request. A short one may be sent many times by a client that does not read.
+static void send_request(struct world *w, enum user u, const struct kapi *api, int16_t version,
+                         struct buf *frame)
+{
+    uint32_t conn = connect_as(w, u);
+    struct fake_conn *c = &w->r->f->net.conns[conn];
+    size_t n = frame->n;
+    c->slow = n < 200 && rng_chance(&w->g.rng, 1, 30);
+    while (c->slow && frame->n + n <= (size_t)w->g.items_max) {
+        uint8_t *to = buf_reserve(frame, n);
+        memcpy(to, frame->p, n);
+    }
+    send_bytes(w, conn, buf_slice(frame));
+    assert_true(c->unsent <= KLIMIT_CONN_UNSENT_BYTES + KLIMIT_RESPONSE_BYTES);
+    if (!c->slow && !krig_has_answer(w->r, conn)) {
+        settle(w, 1000);
+    }
+    // A token without a header may follow version 0 of SaslHandshake.
+    bool is_over = c->slow || u == STRANGER
+                       ? c->slow || api->key != KAPI_sasl_handshake || version == 0
+                       : false;
+    if ((!c->slow && !read_responses(w, conn, api->key, version)) || is_over || c->closing ||
+        c->paused) {
+        disconnect(w, u);
+    }
+}
+
+static struct buf what; // the present request, in words
+
+static void on_end(int number)
+{
+    (void)!write(STDERR_FILENO, what.p, what.n);
+    (void)!write(STDERR_FILENO, ": the end\n", strlen(": the end\n"));
+    _exit(128 + number);
+}
+
+// Returns whether the broker has kept its bounds.
+static bool try_one(struct world *w, uint64_t seed, int step)
+{
+    static const enum user users[] = {ADMIN, ADMIN, ADMIN, MEMBER, MEMBER, MEMBER, GUEST, STRANGER};
+    enum user u = users[rng_below(&w->g.rng, sizeof(users) / sizeof(*users))];
+    const struct kroute *route = pick_route(w);
+    const struct kapi *api = kapi_find(route->key);
+    int16_t version =
+        (int16_t)(route->first +
+                  (int)rng_below(&w->g.rng, (uint64_t)(route->last - route->first) + 1));
+    struct buf frame = {0};
+    kgenerate_request(&w->g, api, version, &frame);
+    buf_fmt(&what, "seed %llu, request %d: %s v%d of %zu bytes from %s%.*s",
+            (unsigned long long)seed, step, api->name, version, frame.n,
+            w->is_secured ? user_names[u] : "anybody", SLICE_ARG(buf_slice(&w->g.shape)));
+    if (getenv("REEVE_TRACE")) {
+        fprintf(stderr, "%.*s\n", SLICE_ARG(buf_slice(&what)));
+    }
+    // An endless loop ends the program with SIGPROF.
+    setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = STUCK_S}, NULL);
+    w->pause_ns = heap.now = heap.peak = 0;
+    send_request(w, u, api, version, &frame);
+    buf_clear(&w->r->f->log);
+    bool is_good = w->pause_ns / 1000000 <= PAUSE_MAX_MS && heap.peak <= MEMORY_MAX;
+    if (!is_good) {
+        fprintf(stderr, "%.*s: a pause of %lld ms, %lld MB\n", SLICE_ARG(buf_slice(&what)),
+                (long long)w->pause_ns / 1000000, (long long)heap.peak >> 20);
+    }
+    buf_fini(&frame);
+    buf_fini(&what);
+    return is_good;
+}
+
+static uint64_t number_of(const char *variable, uint64_t otherwise)
+{
+    const char *text = getenv(variable);
+    return text && *text ? strtoull(text, NULL, 10) : otherwise;
+}
+
+static void test_generated_requests(void **state)
+{
+    (void)state;
+    uint64_t first = number_of("REEVE_SEED", 1), seconds = number_of("REEVE_SECONDS", 0);
+    time_t end = time(NULL) + (time_t)seconds;
+    int faults = 0;
+    signal(SIGABRT, on_end);
+    signal(SIGPROF, on_end);
+    for (uint64_t seed = first; seconds ? time(NULL) < end : seed < first + SEEDS; seed++) {
+        struct world w = {.g = {.items_max = seconds ? KLIMIT_REQUEST_ITEMS : SHORT_ITEMS_MAX,
+                                .bomb_bytes = seconds ? 16 << 20 : 100000}};
+        fprintf(stderr, "seed %llu\n", (unsigned long long)seed);
+        open_world(&w, seed);
+        for (int step = 0; step < REQUESTS; step++) {
+            faults += !try_one(&w, seed, step);
+        }
+        close_world(&w);
+    }
+    assert_int_equal(faults, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_generated_requests),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
