@@ -251,7 +251,8 @@ $(BUILD)/.deps-lib $(BUILD)/.deps-build: $(BUILD)/.deps-%: tools/setup.sh
 .PHONY: all lib examples run run-ensemble run-broker test gates unit golden fuzz-replay \
         sim-seeds e2e bench bench-broker sim sim-broker fuzz e2e-long releases tidy format install \
         uninstall deb clean help san test-bins fuzz-bins pure-archives zoocfg-verdicts \
-        search-requests kafka-suites kafka-answers run-broker-cluster lint
+        search-requests search-histories kafka-histories kafka-suites kafka-answers \
+        run-broker-cluster lint
 
 all: $(call programs,) lib ## build everything that is shipped (build/reeved and its company)
 
@@ -337,6 +338,16 @@ kafka-answers: all ## record anew what Apache Kafka answers to the requests of t
 	@$(SETUP_TEST)
 	@REEVE_BIN=$(abspath $(BUILD))/reeved REEVE_CACHE=$(abspath $(BUILD))/cache \
 	    test/golden/kafka/record
+
+search-histories: all ## compare new histories with Apache Kafka for TIME=60 s, or SEEDS=N or N..M
+	@$(SETUP_TEST)
+	@REEVE_BIN=$(abspath $(BUILD))/reeved REEVE_CACHE=$(abspath $(BUILD))/cache \
+	    test/golden/kafka/search --time $(or $(TIME),60) $(if $(SEEDS),--seeds $(SEEDS))
+
+kafka-histories: all ## record anew Apache Kafka's side of the histories that `make test` replays
+	@$(SETUP_TEST)
+	@REEVE_BIN=$(abspath $(BUILD))/reeved REEVE_CACHE=$(abspath $(BUILD))/cache \
+	    test/golden/kafka/search --seeds 1..12 --record test/golden/kafka/histories.txt.gz
 
 fuzz: ## run every fuzzer for TIME=60 seconds each (ONLY=word picks some)
 	@$(SETUP_TEST)
