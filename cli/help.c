@@ -27,7 +27,7 @@ static const struct {
     {"--principal NAME", "Kerberos: who to be, if the keytab or cache has several principals"},
     {"--server-principal NAME",
      "Kerberos: the principal of all servers, or its part before /HOST: zookeeper"},
-    {"--ca FILE", "connect with TLS, and trust the issuers in this file (PEM or PKCS12); or the "
+    {"--ca FILE", "connect with TLS, and trust the issuers in this file (PEM, PKCS12, JKS); or the "
                   "variable REEVE_CA"},
     {"--cert FILE", "connect with TLS, and show the certificate in this file, which has its key, "
                     "too; or the variable REEVE_CERT"},

@@ -14,7 +14,7 @@
 extern "C" {
 #endif
 
-// NULL or false selects the default. The files are PEM or PKCS12.
+// NULL or false selects the default. The files are PEM, PKCS12 or JKS.
 struct reeve_tls_options {
     const char *trust_file;     // certificates of trusted issuers; default: those of the system
     const char *trust_password; // default: none
