@@ -73,6 +73,7 @@ enum err plog_swap_in(struct plog *log, const struct plog_swap *s)
     memmove(log->segments + from + 1, log->segments + to,
             (log->segments_n - to) * sizeof(*log->segments));
     log->segments_n -= to - from - 1;
+    log->peaks.n = log->peaks.n < from ? log->peaks.n : from;
     return ERR_OK;
 }
 

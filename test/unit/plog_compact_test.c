@@ -252,6 +252,27 @@ static void test_a_log_that_is_cut_meanwhile(void **state)
     pkit_fini(&k);
 }
 
+static void test_search_by_time_after_segments_were_joined(void **state)
+{
+    (void)state;
+    struct pkit k;
+    setup(&k);
+    for (int i = 0; i < 8; i++) {
+        roll(&k);
+    }
+    int64_t ms = k.now.ms, offset = plog_state(k.log).end;
+    put(&k, "a", "wanted");
+    roll(&k);
+    for (int i = 0; i < 3; i++) {
+        struct plog_spot spot;
+        assert_int_equal(plog_find_time(k.log, ms, INT64_MAX, &spot), KERR_NONE);
+        assert_int_equal(spot.offset, offset);
+        roll(&k);
+        assert_true(compact(&k));
+    }
+    pkit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -262,6 +283,7 @@ int main(void)
         cmocka_unit_test(test_an_abort_behind_what_is_compacted),
         cmocka_unit_test(test_every_codec),
         cmocka_unit_test(test_a_log_that_is_cut_meanwhile),
+        cmocka_unit_test(test_search_by_time_after_segments_were_joined),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
