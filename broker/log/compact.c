@@ -348,18 +348,35 @@ static enum err finish_copy(struct plog_compaction *c, int64_t end)
     return e;
 }
 
-// Whether source i ends a copy that has this size: the next one might not fit.
-static bool ends_copy(const struct plog_compaction *c, size_t i, int64_t base, uint64_t size)
+// Whether there is a source behind this one whose offsets fit into the indexes of the copy.
+static bool can_join_next(const struct plog_compaction *c)
 {
-    return i + 1 == c->n || c->sources[i + 1].end - base > INT32_MAX ||
-           size + c->sources[i].size + c->sources[i + 1].size > (uint64_t)c->conf.segment_bytes;
+    return c->at + 1 < c->n && c->sources[c->at + 1].end - c->copy.s.base <= INT32_MAX;
+}
+
+// Whether the source that begins now ends the copy: the next one might not fit.
+static bool ends_copy(const struct plog_compaction *c)
+{
+    const struct source *s = &c->sources[c->at];
+    return !can_join_next(c) ||
+           c->copy.s.size + s[0].size + s[1].size > (uint64_t)c->conf.segment_bytes;
+}
+
+// A copy that has kept nothing goes on with the next source. Otherwise it would hold only an empty
+// batch, and librdkafka reports an error when Kafka serves it several such segments.
+static enum err copy_last_batch(struct plog_compaction *c, const struct kbatch *b)
+{
+    bool may_go_on = c->copy.s.size == 0 && can_join_next(c);
+    enum err e = copy_batch(c, b, !may_go_on);
+    c->ends_copy = c->copy.s.size > 0;
+    return e;
 }
 
 // The next source is read; it begins a copy, or goes on with one.
 static enum err begin_source(struct plog_compaction *c)
 {
     enum err e = c->copy.file ? ERR_OK : begin_copy(c);
-    c->ends_copy = ends_copy(c, c->at, c->copy.s.base, c->copy.s.size);
+    c->ends_copy = ends_copy(c);
     e = e ? e : open_source(c);
     return e ? e : c->env->ops->file_time(c->env, c->walk.file->fd, &c->copy.modified);
 }
@@ -382,7 +399,8 @@ static enum err copy(struct plog_compaction *c, size_t *bytes)
     if (e) {
         return e;
     }
-    e = copy_batch(c, &b, c->ends_copy && c->walk.at + b.bytes.n == c->walk.end);
+    bool is_last = c->ends_copy && c->walk.at + b.bytes.n == c->walk.end;
+    e = is_last ? copy_last_batch(c, &b) : copy_batch(c, &b, false);
     skip(c, &b, bytes);
     return e;
 }

@@ -273,6 +273,30 @@ static void test_search_by_time_after_segments_were_joined(void **state)
     pkit_fini(&k);
 }
 
+// Kafka answers a Fetch request from one segment, and librdkafka reports an error after some
+// responses that have only a batch without records.
+static void test_no_segment_is_left_with_only_an_empty_batch(void **state)
+{
+    (void)state;
+    struct pkit k;
+    setup(&k);
+    for (int i = 0; i < 12; i++) {
+        roll(&k);
+    }
+    int64_t end = plog_state(k.log).end;
+    assert_true(compact(&k));
+    char want[100];
+    snprintf(want, sizeof(want), "%d:filler=x 0 ", (int)end - 2);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(plog_state(k.log).segments, 2);
+        assert_int_equal(plog_state(k.log).end, end);
+        assert_int_equal(plog_state(k.log).damaged, -1);
+        assert_text(&k, end - 1, want);
+        pkit_reopen(&k, false);
+    }
+    pkit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -284,6 +308,7 @@ int main(void)
         cmocka_unit_test(test_every_codec),
         cmocka_unit_test(test_a_log_that_is_cut_meanwhile),
         cmocka_unit_test(test_search_by_time_after_segments_were_joined),
+        cmocka_unit_test(test_no_segment_is_left_with_only_an_empty_batch),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
