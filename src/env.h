@@ -271,9 +271,9 @@ struct env_ops {
     enum err (*make_dir)(struct env *e, const char *path); // with parents; it may exist
     enum err (*sync_dir)(struct env *e,
                          const char *path); // makes creates, renames and unlinks durable
-    // Makes everything durable that was written to the file system of `dir`, by any program. This
-    // is much faster than a sync of each of thousands of files. It reports every failed write of
-    // the n open files, like file_sync(). Those of other files it reports since Linux 5.8.
+    // Makes everything durable that any program has written to the file systems of `dir` and of the
+    // n open files. This is much faster than a sync of each of thousands of files. It reports every
+    // failed write of the open files, like file_sync(), and since Linux 5.8 those of other files.
     enum err (*sync_disk)(struct env *e, const char *dir, const int *fds, size_t n);
     // Calls each(ctx, name, size) for every regular file in a directory, in no order.
     enum err (*list)(struct env *e, const char *dir,

@@ -278,19 +278,32 @@ enum err file_sync_dir(struct env *env, const char *path)
     return e;
 }
 
+// Follows a sync of the file system `synced`. A link or a mount can put the file on another one.
+static enum err sync_beside(struct env *env, int fd, dev_t synced)
+{
+    struct stat st;
+    if (fstat(fd, &st) || (st.st_dev != synced && syncfs(fd))) {
+        return failed_fd(env, "sync the file system of", fd);
+    }
+    // Unlike fdatasync(), this asks for a file's error without another flush of the disk's cache.
+    if (sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) && errno != ENOSYS) {
+        return failed_fd(env, "sync", fd);
+    }
+    return ERR_OK;
+}
+
 enum err file_sync_disk(struct env *env, const char *dir, const int *fds, size_t n)
 {
     int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) {
         return failed(env, "open", dir);
     }
-    enum err e = syncfs(fd) ? failed(env, "sync the file system of", dir) : ERR_OK;
+    struct stat of_dir;
+    bool synced = !fstat(fd, &of_dir) && !syncfs(fd);
+    enum err e = synced ? ERR_OK : failed(env, "sync the file system of", dir);
     close(fd);
-    // Unlike fdatasync(), this asks for a file's error without another flush of the disk's cache.
     for (size_t i = 0; i < n && !e; i++) {
-        if (sync_file_range(fds[i], 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) && errno != ENOSYS) {
-            e = failed_fd(env, "sync", fds[i]);
-        }
+        e = sync_beside(env, fds[i], of_dir.st_dev);
     }
     return e;
 }
