@@ -95,22 +95,14 @@ enum err kzk_read_generation(struct kzk *k, int32_t broker, int64_t *generation)
 }
 
 // A write that is lost leaves a lower number, which makes no directory look old.
-enum err kzk_store_generation(struct kzk *k, int32_t broker, int64_t generation, bool waits)
+void kzk_store_generation(struct kzk *k, int64_t generation)
 {
     struct arena a = {0};
-    const char *path = kzk_path(k, &a, KZK_GENERATIONS "/%d", broker);
+    const char *path = kzk_path(k, &a, KZK_GENERATIONS "/%d", k->self.id);
     const char *text = arena_fmt(&a, "%lld", (long long)generation);
     struct reeve_request q = reeve_request_set(path, text, strlen(text), REEVE_ANY_VERSION);
-    struct reeve_result r = {0};
-    if (!waits) {
-        reeve_submit(k->zk, &q, NULL, NULL);
-    } else if (reeve_call(k->zk, &q, &r) == REEVE_NO_NODE) {
-        reeve_result_fini(&r);
-        q = kzk_create(k, path, text, strlen(text), REEVE_PERSISTENT);
-        reeve_call(k->zk, &q, &r);
-    }
-    enum err e = r.error ? kzk_log_failure(k, &r) : ERR_OK;
-    reeve_result_fini(&r);
+    reeve_submit(k->zk, &q, NULL, NULL);
+    q = kzk_create(k, path, text, strlen(text), REEVE_PERSISTENT); // for the first start
+    reeve_submit(k->zk, &q, NULL, NULL);
     arena_fini(&a);
-    return e;
 }

@@ -52,6 +52,9 @@ static void enter(struct kzk *k, int64_t epoch)
     k->registered = k->reports_due = true;
     k->self.epoch = epoch;
     k->born = k->born ? k->born : epoch;
+    if (k->generation) {
+        kzk_store_generation(k, k->generation);
+    }
     look_again(k);
 }
 

@@ -319,9 +319,10 @@ static void start_view(void *ctx)
     }
 }
 
-enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool again)
+enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool again, int64_t generation)
 {
     copy_self(k, self);
+    k->generation = generation;
     k->self.crashed = again;
     k->self.reports = true;
     bool good = !reeve_post(k->zk, start_view, k) && !reeve_listen(k->zk, kzk_on_session, k);

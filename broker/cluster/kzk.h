@@ -44,13 +44,14 @@ must_check enum err kzk_new_broker_id(struct kzk *k, int32_t *id);
 // The generation that the log directories of a broker must have at least; 0: none. Waits as
 // kzk_new().
 must_check enum err kzk_read_generation(struct kzk *k, int32_t broker, int64_t *generation);
-// They have this one. A broker that stops does not wait, because the service may be away.
-must_check enum err kzk_store_generation(struct kzk *k, int32_t broker, int64_t generation,
-                                         bool waits);
+// Those of this broker, which has registered, have this one. It does not wait.
+void kzk_store_generation(struct kzk *k, int64_t generation);
 
 // Registers the broker, and begins to tell the core. again: the last stop of this broker was not a
 // clean one, so records may be lost and every partition gets a new leader epoch. `self` is copied.
-must_check enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool again);
+// `generation`, unless 0, is stored after the registration, because the id may be another broker's.
+must_check enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool again,
+                             int64_t generation);
 struct kcluster_port kzk_port(struct kzk *k);
 
 // Ends the session, and with it the registration. After KCLUSTER_LEFT, or if kzk_join() was never

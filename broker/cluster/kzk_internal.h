@@ -89,6 +89,7 @@ struct kzk {
     int32_t epoch, epoch_version; // of the controller, while leading
     int64_t session;
     int64_t born;        // czxid of the first registration of this process; 0: none yet
+    int64_t generation;  // of the log directories; 0: it is not stored
     int64_t alone_by_ms; // until then another broker with this id may go
     int32_t leader;      // the controller's id; -1: none
     bool leader_keeps;   // it deletes no topics

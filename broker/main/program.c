@@ -44,7 +44,8 @@ static enum err log_dir_failure(const struct kprogram *p, size_t i, enum err e)
 }
 
 // The directories come first, so that none is ever behind the coordination service by mistake.
-static enum err advance_generation(struct kprogram *p, bool waits)
+// `reached` is set only if all of them have the new generation.
+static enum err advance_generation(struct kprogram *p, int64_t *reached)
 {
     enum err e = ERR_OK;
     p->generation++;
@@ -54,7 +55,8 @@ static enum err advance_generation(struct kprogram *p, bool waits)
     if (e) { // a full directory can still serve
         return e == ERR_NOSPACE ? ERR_OK : e;
     }
-    return kzk_store_generation(p->kzk, p->self.id, p->generation, waits);
+    *reached = p->generation;
+    return ERR_OK;
 }
 
 static enum err check_generation(struct kprogram *p, size_t i, int64_t expected)
@@ -72,7 +74,7 @@ static enum err check_generation(struct kprogram *p, size_t i, int64_t expected)
     return plog_mark_all(p->dirs[i]);
 }
 
-static enum err find_old_dirs(struct kprogram *p)
+static enum err find_old_dirs(struct kprogram *p, int64_t *generation)
 {
     int64_t expected;
     enum err e = kzk_read_generation(p->kzk, p->self.id, &expected);
@@ -80,7 +82,7 @@ static enum err find_old_dirs(struct kprogram *p)
     for (size_t i = 0; i < p->dirs_n && e == ERR_OK; i++) {
         e = log_dir_failure(p, i, check_generation(p, i, expected));
     }
-    return e ? e : advance_generation(p, true);
+    return e ? e : advance_generation(p, generation);
 }
 
 static const char *cluster_of_dirs(const struct kprogram *p)
@@ -128,6 +130,7 @@ static enum err find_self(struct kprogram *p)
 
 enum err kprogram_join(struct kprogram *p)
 {
+    int64_t generation = 0;
     enum err e = reach_cluster(p);
     if (e == ERR_OK) {
         e = find_self(p);
@@ -136,7 +139,7 @@ enum err kprogram_join(struct kprogram *p)
         e = claim_dirs(p);
     }
     if (e == ERR_OK && !p->embedded) { // there no other broker has the records
-        e = find_old_dirs(p);
+        e = find_old_dirs(p, &generation);
     }
     if (e == ERR_OK) {
         struct kbroker_parts parts = {.set = p->set,
@@ -150,7 +153,7 @@ enum err kprogram_join(struct kprogram *p)
         struct arena mem = {0};
         struct kcluster_broker endpoints;
         kbroker_endpoints(p->broker, &mem, &endpoints);
-        e = kzk_join(p->kzk, &endpoints, !p->was_clean);
+        e = kzk_join(p->kzk, &endpoints, !p->was_clean, generation);
         arena_fini(&mem);
     }
     return e;
@@ -160,11 +163,14 @@ enum err kprogram_end(struct kprogram *p, bool clean)
 {
     enum err first = ERR_OK;
     if (p->broker) {
-        // The cluster has yet to hear of an earlier crash.
-        clean &= p->was_clean || kbroker_has_joined(p->broker);
+        bool has_joined = kbroker_has_joined(p->broker);
+        clean &= p->was_clean || has_joined; // else the cluster has yet to hear of an earlier crash
         kbroker_free(&p->broker);
-        if (clean && p->generation) { // copies that were made while it ran are old from now on
-            (void)advance_generation(p, false);
+        // Copies that were made while it ran are old from now on.
+        int64_t generation = 0;
+        if (clean && has_joined && p->generation && !advance_generation(p, &generation) &&
+            generation) {
+            kzk_store_generation(p->kzk, generation);
         }
     }
     for (size_t i = 0; i < p->dirs_n; i++) {

@@ -175,3 +175,22 @@ def test_the_coordination_service_loses_its_data(trio):
     trio.server.start()
     first.start()
     trio.wait_whole(lines)
+
+
+def test_a_broker_with_a_taken_id_does_not_outdate_the_directories_of_its_owner(trio):
+    trio.start()
+    first, second, last = trio.brokers
+    lines = put(second, "t", "before", 300)
+    twin = Broker(trio.folder / "twin", trio.server.hosts, broker_id=3)
+    try:
+        twin.launcher = ["sh", "-c", 'echo; exec "$@" >/dev/null', "sh"]  # it never serves
+        twin.start().wait_logged("broker 3 is still registered")
+    finally:
+        twin.kill()
+    first.stop()
+    second.stop()
+    last.restart(kill=True)
+    assert "old copy" not in last.log()
+    second.start()
+    wait_for(second, "t", [2, 3], [2, 3])
+    assert everything(second, "t") == sorted(lines)
