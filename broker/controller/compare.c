@@ -92,11 +92,14 @@ static const struct kcluster_condition *log_of(const struct kctl *c, const struc
                                                                                         : NULL;
 }
 
-// A log without records has no epoch, but it ends behind all records that were deleted from it.
+// A log has no epoch if all its records were deleted, or are in formats 0 and 1. Its end may then
+// be that of a deposed leader, so against a log with an epoch only what is committed counts.
 static bool is_better(const struct kcluster_condition *a, const struct kcluster_condition *b)
 {
-    if (a->log_epoch != b->log_epoch && a->log_epoch >= 0 && b->log_epoch >= 0) {
-        return a->log_epoch > b->log_epoch;
+    if (a->log_epoch != b->log_epoch) {
+        return a->log_epoch < 0   ? a->high_watermark > b->end
+               : b->log_epoch < 0 ? b->high_watermark <= a->end
+                                  : a->log_epoch > b->log_epoch;
     }
     return a->end == b->end ? a->flaw < b->flaw : a->end > b->end;
 }

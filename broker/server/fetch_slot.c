@@ -90,15 +90,15 @@ static bool is_gone(const struct kbroker *b, const struct kslot *x)
 
 // Messages of formats 0 and 1 have no epochs. If a returning follower has only those, it shares
 // nothing with this log from the start of the first epoch on. Kafka's followers see to that
-// themselves. One in the ISR is cut only where the present epoch is the first: after an earlier
-// one, a leader of Kafka may have written old formats again.
+// themselves. One in the ISR is not cut below the high watermark: after the first epoch, a leader
+// of Kafka may have written old formats again.
 static bool predates_epochs(const struct kbroker *b, const struct kslot *x)
 {
     const struct fetch_request_partition *q = &x->asked;
     const struct kpart_replica *r = kpart_replica(&x->partition->core, x->session->replica);
     const struct plog_epochs *epochs = &x->partition->epochs;
     if (q->last_fetched_epoch >= 0 || q->log_start_offset >= q->fetch_offset || r->end >= 0 ||
-        !epochs->n || (r->in_sync && epochs->v[0].epoch != x->partition->core.epoch)) {
+        !epochs->n || (r->in_sync && epochs->v[0].start < x->partition->core.high_watermark)) {
         return false;
     }
     const struct kcluster_broker *at = kbroker_find(b, r->id);

@@ -326,9 +326,8 @@ static void test_a_follower_takes_over(void **state)
 }
 
 // Its messages have no epochs, and are of a former leader that had not committed them.
-static void test_an_in_sync_follower_with_a_tail_in_an_old_format_diverges(void **state)
+static void expect_an_old_format_to_diverge(bool in_a_later_epoch)
 {
-    (void)state;
     w.cut = true;
     send(1, 1, "a");
     assert_int_equal(answer(1), 0);
@@ -336,6 +335,11 @@ static void test_an_in_sync_follower_with_a_tail_in_an_old_format_diverges(void 
     krig_turn(w.r[2]);
     send(2, 1, "b");
     assert_int_equal(answer(2), 0);
+    int32_t first_epoch = w.is.leader_epoch;
+    if (in_a_later_epoch) {
+        decide(2, 2, 2);
+        krig_turn(w.r[2]);
+    }
     struct fetch_request_partition p = {.current_leader_epoch = w.is.leader_epoch,
                                         .fetch_offset = 1,
                                         .last_fetched_epoch = -1,
@@ -350,9 +354,21 @@ static void test_an_in_sync_follower_with_a_tail_in_an_old_format_diverges(void 
                               .replica_state = {-1, -1}};
     krig_ask(w.r[2], w.client[2], KAPI_fetch, 12, 6, &q);
     const struct fetch_response *a = krig_answer(w.r[2], w.client[2], KAPI_fetch, 12, 6);
-    assert_int_equal(a->responses[0].partitions[0].diverging_epoch.epoch, w.is.leader_epoch);
+    assert_int_equal(a->responses[0].partitions[0].diverging_epoch.epoch, first_epoch);
     assert_int_equal(a->responses[0].partitions[0].diverging_epoch.end_offset, 0);
     expect(2, ""); // not committed
+}
+
+static void test_an_in_sync_follower_with_a_tail_in_an_old_format_diverges(void **state)
+{
+    (void)state;
+    expect_an_old_format_to_diverge(false);
+}
+
+static void test_an_old_format_diverges_after_a_second_epoch_too(void **state)
+{
+    (void)state;
+    expect_an_old_format_to_diverge(true);
 }
 
 static void test_the_in_sync_replicas_shrink_and_grow(void **state)
@@ -696,6 +712,7 @@ int main(void)
         WITH_TWO(test_every_replica_describes_producers),
         WITH_TWO(test_a_follower_takes_over),
         WITH_TWO(test_an_in_sync_follower_with_a_tail_in_an_old_format_diverges),
+        WITH_TWO(test_an_old_format_diverges_after_a_second_epoch_too),
         WITH_TWO(test_the_in_sync_replicas_shrink_and_grow),
         WITH_TWO(test_what_is_deleted_does_not_return),
         WITH_TWO(test_a_follower_that_has_truncated_learns_the_high_watermark),

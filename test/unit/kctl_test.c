@@ -334,6 +334,25 @@ static void test_an_empty_last_replica_waits_for_all_others(void **state)
     assert_false(is.partitions[0].forced);
 }
 
+static void test_a_longer_log_in_an_old_format_loses(void **state)
+{
+    (void)state;
+    wipe_the_last("");
+    report_end(1, -1, 70);
+    report_end(2, 1, 50);
+    expect(2, 3, "2");
+}
+
+static void test_a_log_without_epochs_wins_by_committed_records(void **state)
+{
+    (void)state;
+    wipe_the_last("");
+    report_log(1, (struct kcluster_condition){.log_epoch = -1, .end = 70, .high_watermark = 70},
+               true);
+    report_end(2, 1, 50);
+    expect(1, 3, "1");
+}
+
 static void test_an_unclean_election_takes_the_best_log_that_is_there(void **state)
 {
     (void)state;
@@ -594,6 +613,8 @@ int main(void)
         RULE(test_a_flawed_replica_gives_way_unless_it_is_the_last),
         RULE(test_a_full_replica_is_preferred_to_one_that_has_crashed),
         RULE(test_an_empty_last_replica_waits_for_all_others),
+        RULE(test_a_longer_log_in_an_old_format_loses),
+        RULE(test_a_log_without_epochs_wins_by_committed_records),
         RULE(test_an_unclean_election_takes_the_best_log_that_is_there),
         RULE(test_an_incomplete_replica_is_forced_if_it_has_the_most),
         RULE(test_after_a_crash_of_all_the_longest_log_leads),
