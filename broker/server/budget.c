@@ -17,6 +17,7 @@ void kbudget_hold(struct kbroker *b, struct krequest *r, size_t bytes)
 void kbudget_release(struct kbroker *b, const struct krequest *r)
 {
     b->conns.budget.requests -= r->held;
+    b->conns.budget.responses -= r->response_held;
 }
 
 // ---- responses
@@ -33,6 +34,15 @@ void kbudget_admit_response(struct kbroker *b, const struct krequest *r, size_t 
         kconn_refuse(b, r->conn, "there is no memory for the response to its request %s (%s)",
                      r->api->name, KLIMIT_NAME(RESPONSES_BYTES));
     }
+}
+
+void kbudget_hold_response(struct kbroker *b, struct krequest *r)
+{
+    r->response_held = r->out.n;
+    for (int32_t i = 0; i < r->files_n && !kconn_sends_files(b, r->conn); i++) {
+        r->response_held += r->files[i].range.n;
+    }
+    b->conns.budget.responses += r->response_held;
 }
 
 bool kbudget_admits_records(const struct kbroker *b, size_t bytes)

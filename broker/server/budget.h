@@ -37,6 +37,8 @@ void kbudget_release(struct kbroker *b, const struct krequest *r);
 
 // Closes the connection of the request if there is no room for a response of this size.
 void kbudget_admit_response(struct kbroker *b, const struct krequest *r, size_t bytes);
+// Counts a response from its encoding on, because many can be encoded before the first one is sent.
+void kbudget_hold_response(struct kbroker *b, struct krequest *r);
 // Whether a consumer may get so many bytes of records that are in memory.
 bool kbudget_admits_records(const struct kbroker *b, size_t bytes);
 // The connection has given env so many more bytes in memory, and c->unsent is up to date.

@@ -44,6 +44,7 @@ struct krequest {
     struct buf frame, out;
     size_t body_at;              // where the message begins in the frame
     size_t held;                 // bytes that are on the budget for it
+    size_t response_held;        // the same for its response, until env has it
     struct ksplit *split;        // NULL: it is served in one piece
     struct krequest_file *files; // in `mem`
     int32_t files_n;

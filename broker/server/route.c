@@ -221,6 +221,7 @@ static void respond(struct kbroker *b, struct krequest *r, const void *answer)
         encode(r, answer);
     }
     kbudget_admit_response(b, r, r->out.n);
+    kbudget_hold_response(b, r);
 }
 
 void krequest_answer(struct kbroker *b, struct krequest *r, const void *answer)

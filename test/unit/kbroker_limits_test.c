@@ -293,6 +293,46 @@ static void test_responses_of_all_connections(void **state)
     krig_free(&r);
 }
 
+// So many consumers of an old version fetch in the same turn. Returns the bytes of all records.
+static size_t fetch_together(struct krig *r, int n)
+{
+    struct fetch_request_topic t = {
+        .topic = SLICE_LIT("t"),
+        .partitions = &(struct fetch_request_partition){.partition_max_bytes = MB},
+        .partitions_n = 1};
+    struct buf b = {0};
+    krig_put_request(&b, KAPI_fetch, 2, 1,
+                     &(struct fetch_request){.replica_id = -1, .topics = &t, .topics_n = 1});
+    uint32_t *conns = arena_alloc(&r->mem, (size_t)n * sizeof(*conns));
+    for (int i = 0; i < n; i++) {
+        conns[i] = krig_connect(r);
+    }
+    for (int i = 0; i < n; i++) {
+        krig_bytes(r, conns[i], buf_slice(&b));
+    }
+    krig_turn(r);
+    size_t bytes = 0;
+    for (int i = 0; i < n; i++) {
+        const struct fetch_response *a = krig_answer(r, conns[i], KAPI_fetch, 2, 1);
+        bytes += a->responses[0].partitions[0].records.n;
+    }
+    buf_fini(&b);
+    return bytes;
+}
+
+static void test_responses_of_one_turn(void **state)
+{
+    (void)state;
+    enum { OTHERS = KLIMIT_RESPONSES_BYTES / 2 - 150000 };
+    struct krig *r = krig_new("");
+    krig_topic(r, "t", 1);
+    krig_produce(r, krig_connect(r), "t", arena_fmt(&r->mem, "%100000d", 1));
+    r->b->conns.budget.responses += OTHERS;
+    assert_int_equal(fetch_together(r, 5) / 100000, 2);
+    assert_int_equal(r->b->conns.budget.responses, OTHERS);
+    krig_free(&r);
+}
+
 // ---- turns
 
 static int64_t worked_ns;
@@ -384,6 +424,7 @@ int main(void)
         cmocka_unit_test(test_a_response_that_is_too_large),
         cmocka_unit_test(test_a_client_that_does_not_read),
         cmocka_unit_test(test_responses_of_all_connections),
+        cmocka_unit_test(test_responses_of_one_turn),
         cmocka_unit_test(test_greedy_connections_take_turns),
         cmocka_unit_test(test_records_of_a_client_that_has_gone),
     };
