@@ -3,7 +3,7 @@
 
 #include "broker/server/server.h"
 
-enum { CHECK_MS = 1000 };
+enum { CHECK_MS = 1000, SHORT_READ_BYTES = 256 * 1024 };
 
 // ---- requests
 
@@ -48,6 +48,21 @@ void kbudget_hold_response(struct kbroker *b, struct krequest *r)
 bool kbudget_admits_records(const struct kbroker *b, size_t bytes)
 {
     return bytes <= KBUDGET_SMALL || !responses_are_short(&b->conns.budget);
+}
+
+size_t kbudget_begin_read(struct kbroker *b, size_t bytes)
+{
+    struct kbudget *budget = &b->conns.budget;
+    if (bytes > SHORT_READ_BYTES && budget->reads > KLIMIT_RESPONSES_BYTES / 2) {
+        bytes = SHORT_READ_BYTES;
+    }
+    budget->reads += bytes;
+    return bytes;
+}
+
+void kbudget_end_read(struct kbroker *b, size_t bytes)
+{
+    b->conns.budget.reads -= bytes;
 }
 
 void kbudget_on_sent(struct kbroker *b, struct kconn *c, size_t bytes)

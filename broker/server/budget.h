@@ -27,6 +27,7 @@ struct kunsent {
 
 struct kbudget {
     size_t requests, responses; // bytes
+    size_t reads;               // bytes that the consumers' reads under way may copy into memory
     bool requests_full;
     struct ktimer timer; // runs while memory is short
 };
@@ -41,6 +42,10 @@ void kbudget_admit_response(struct kbroker *b, const struct krequest *r, size_t 
 void kbudget_hold_response(struct kbroker *b, struct krequest *r);
 // Whether a consumer may get so many bytes of records that are in memory.
 bool kbudget_admits_records(const struct kbroker *b, size_t bytes);
+// Reserves memory for a consumer's read of so many bytes. Returns how many it may read, which are
+// fewer while many others read. They are given back when the read is done.
+size_t kbudget_begin_read(struct kbroker *b, size_t bytes);
+void kbudget_end_read(struct kbroker *b, size_t bytes);
 // The connection has given env so many more bytes in memory, and c->unsent is up to date.
 void kbudget_on_sent(struct kbroker *b, struct kconn *c, size_t bytes);
 

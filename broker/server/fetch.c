@@ -137,6 +137,7 @@ static void on_read(struct kbroker *b, struct ktask *t)
     struct kfetch *f = t->request->fetch;
     bool may_send = has_memory(b, t);
     int64_t bytes = 0;
+    kbudget_end_read(b, f->reserved);
     for (int32_t i = 0; i < t->work_n; i++) {
         struct kwork *w = &t->work[i];
         kpartition_saw(b, w->partition, w, 0);
@@ -151,6 +152,19 @@ static void on_read(struct kbroker *b, struct ktask *t)
     kfetch_forget_records(b, f);
     f->found += bytes;
     wait(b, f);
+}
+
+// Only the read shows whether records stay in their files, so each one of a consumer counts.
+static void reserve(struct kbroker *b, struct kfetch *f)
+{
+    struct ktask *t = &f->task;
+    size_t bytes = 0;
+    for (int32_t i = 0; i < t->work_n && bytes < t->room; i++) {
+        bytes += t->work[i].read.max;
+    }
+    bytes = bytes < t->room ? bytes : t->room;
+    f->reserved = kbudget_begin_read(b, bytes);
+    t->room = f->reserved < bytes ? f->reserved : t->room;
 }
 
 // Reads the first n slots that have records.
@@ -177,6 +191,9 @@ static void read(struct kbroker *b, struct kfetch *f, int32_t n)
                                                      .limit = x->limit,
                                                      .max = max > 0 ? (size_t)max : 0}};
         }
+    }
+    if (f->session->replica < 0) {
+        reserve(b, f);
     }
     kstore_put(&b->store, t);
 }

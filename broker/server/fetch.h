@@ -24,6 +24,7 @@ struct kfetch {
     struct mono deadline;
     int64_t min_bytes, found; // found: by the last read, and new since it began
     size_t room;              // for records
+    size_t reserved;          // on the budget, for the read that is under way
     bool has_waited;
     bool last; // it does not wait any more
     TAILQ_ENTRY(kfetch) link;

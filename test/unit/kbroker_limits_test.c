@@ -333,6 +333,22 @@ static void test_responses_of_one_turn(void **state)
     krig_free(&r);
 }
 
+static void test_reads_of_one_turn(void **state)
+{
+    (void)state;
+    enum { OTHERS = KLIMIT_RESPONSES_BYTES / 2 };
+    struct krig *r = krig_new("");
+    krig_topic(r, "t", 1);
+    uint32_t c = krig_connect(r);
+    for (int i = 0; i < 5; i++) {
+        krig_produce(r, c, "t", arena_fmt(&r->mem, "%100000d", 1));
+    }
+    r->b->conns.budget.reads += OTHERS;
+    assert_int_equal(fetch_together(r, 3) / 100000, 5 + 2 + 2);
+    assert_int_equal(r->b->conns.budget.reads, OTHERS);
+    krig_free(&r);
+}
+
 // ---- turns
 
 static int64_t worked_ns;
@@ -425,6 +441,7 @@ int main(void)
         cmocka_unit_test(test_a_client_that_does_not_read),
         cmocka_unit_test(test_responses_of_all_connections),
         cmocka_unit_test(test_responses_of_one_turn),
+        cmocka_unit_test(test_reads_of_one_turn),
         cmocka_unit_test(test_greedy_connections_take_turns),
         cmocka_unit_test(test_records_of_a_client_that_has_gone),
     };
