@@ -60,8 +60,9 @@ size_t kbudget_begin_read(struct kbroker *b, size_t bytes)
     return bytes;
 }
 
-void kbudget_end_read(struct kbroker *b, size_t bytes)
+void kbudget_end_read(struct kbroker *b, size_t bytes, size_t excess)
 {
+    b->conns.budget.excess -= excess;
     b->conns.budget.reads -= bytes;
 }
 

@@ -28,6 +28,7 @@ struct kunsent {
 struct kbudget {
     size_t requests, responses; // bytes
     size_t reads;               // bytes that the consumers' reads under way may copy into memory
+    _Atomic size_t excess;      // bytes that they have copied beyond that; the lanes add to it
     bool requests_full;
     struct ktimer timer; // runs while memory is short
 };
@@ -45,7 +46,7 @@ bool kbudget_admits_records(const struct kbroker *b, size_t bytes);
 // Reserves memory for a consumer's read of so many bytes. Returns how many it may read, which are
 // fewer while many others read. They are given back when the read is done.
 size_t kbudget_begin_read(struct kbroker *b, size_t bytes);
-void kbudget_end_read(struct kbroker *b, size_t bytes);
+void kbudget_end_read(struct kbroker *b, size_t bytes, size_t excess);
 // The connection has given env so many more bytes in memory, and c->unsent is up to date.
 void kbudget_on_sent(struct kbroker *b, struct kconn *c, size_t bytes);
 

@@ -137,7 +137,7 @@ static void on_read(struct kbroker *b, struct ktask *t)
     struct kfetch *f = t->request->fetch;
     bool may_send = has_memory(b, t);
     int64_t bytes = 0;
-    kbudget_end_read(b, f->reserved);
+    kbudget_end_read(b, f->reserved, t->excess);
     for (int32_t i = 0; i < t->work_n; i++) {
         struct kwork *w = &t->work[i];
         kpartition_saw(b, w->partition, w, 0);
@@ -164,6 +164,7 @@ static void reserve(struct kbroker *b, struct kfetch *f)
     }
     bytes = bytes < t->room ? bytes : t->room;
     f->reserved = kbudget_begin_read(b, bytes);
+    t->all_excess = &b->conns.budget.excess;
     t->room = f->reserved < bytes ? f->reserved : t->room;
 }
 

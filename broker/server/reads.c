@@ -83,6 +83,22 @@ static int16_t convert(struct ktask *t, struct kwork *w, size_t max, int64_t *ne
     return e ? KERR_CORRUPT_MESSAGE : KERR_NONE;
 }
 
+// Whether a copy must wait for a later fetch, because it may exceed its room and others have done
+// so.
+static bool lacks_memory(const struct ktask *t, const struct plog_range *r, size_t max)
+{
+    return t->all_excess && (r->n > max || t->converts) &&
+           *t->all_excess >= KLIMIT_RESPONSES_BYTES / 4;
+}
+
+static void count_excess(struct ktask *t, size_t copied, size_t max)
+{
+    if (t->all_excess && copied > max) {
+        t->excess += copied - max;
+        *t->all_excess += copied - max;
+    }
+}
+
 // Ends the search of one partition, and takes what was found. Goes on behind batches without
 // records: librdkafka takes an answer that has nothing else for one whose first record did not fit.
 static void take(struct ktask *t, struct kwork *w)
@@ -90,6 +106,7 @@ static void take(struct ktask *t, struct kwork *w)
     struct plog_range r;
     int64_t next;
     size_t max = w->read.max < t->room ? w->read.max : t->room;
+    size_t before = t->data.n;
     w->error = plog_seek_end(&w->read.seek, max, !t->has_records, &r, &next);
     // With what was aborted goes where the records end, which only the batches tell.
     if (t->from_files && !r.empty && r.n >= FILE_MIN && !w->read.aborted_n) {
@@ -100,11 +117,14 @@ static void take(struct ktask *t, struct kwork *w)
             w->read.range = r;
             r = (struct plog_range){.fd = -1};
         }
+    } else if (r.n && lacks_memory(t, &r, max)) {
+        w->read.n = 0;
     } else if (r.n && copy(t, w, &r, &next)) {
         w->error = KERR_KAFKA_STORAGE_ERROR;
     } else if (r.n && w->read.n && t->converts) {
         w->error = convert(t, w, max, &next);
     }
+    count_excess(t, t->data.n - before, max);
     plog_range_free(&r);
     w->read.next = next;
     w->read.found = next < 0;

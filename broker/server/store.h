@@ -206,6 +206,10 @@ struct ktask {
     void (*run)(struct kstore *s, struct ktask *task);   // RUN: on the lane
     size_t room;                                         // READ: bytes for all partitions
     struct buf data;                                     // READ: what was read
+    // READ of a consumer: the first batch is read whole, whatever room it has. These count the
+    // bytes that were copied beyond the room, by all such tasks and by this one. NULL: a follower.
+    _Atomic size_t *all_excess;
+    size_t excess;
     bool from_files; // READ: many records may stay in their file, and be sent from there
     bool committed;  // READ: tell what was aborted
     bool converts;   // READ: the consumer knows only message formats up to `format`

@@ -333,6 +333,20 @@ static void test_responses_of_one_turn(void **state)
     krig_free(&r);
 }
 
+static void test_large_first_batches_of_one_turn(void **state)
+{
+    (void)state;
+    enum { OTHERS = KLIMIT_RESPONSES_BYTES / 4 - 600000 };
+    struct krig *r = krig_new("message.max.bytes=2000000\n");
+    krig_topic(r, "t", 1);
+    krig_produce(r, krig_connect(r), "t", arena_fmt(&r->mem, "%1500000d", 1));
+    r->b->conns.budget.excess += OTHERS;
+    assert_int_equal(fetch_together(r, 5) / 1500000, 2);
+    assert_int_equal(r->b->conns.budget.excess, OTHERS);
+    assert_int_equal(fetch_together(r, 1) / 1500000, 1);
+    krig_free(&r);
+}
+
 static void test_reads_of_one_turn(void **state)
 {
     (void)state;
@@ -442,6 +456,7 @@ int main(void)
         cmocka_unit_test(test_responses_of_all_connections),
         cmocka_unit_test(test_responses_of_one_turn),
         cmocka_unit_test(test_reads_of_one_turn),
+        cmocka_unit_test(test_large_first_batches_of_one_turn),
         cmocka_unit_test(test_greedy_connections_take_turns),
         cmocka_unit_test(test_records_of_a_client_that_has_gone),
     };
