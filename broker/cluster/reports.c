@@ -96,7 +96,7 @@ static void want(struct kzk *k, struct knames *wanted, struct arena *a, const ch
     knames_put(wanted, name);
     if (!kzk_node(k, KZK_ADMIN, path, a, &old, NULL)) {
         submit(k, kzk_create(k, path, data.p, data.n, REEVE_EPHEMERAL));
-    } else if (data.n && !slice_eq(old, data)) {
+    } else if (data.p && data.n && !slice_eq(old, data)) {
         submit(k, reeve_request_set(path, data.p, data.n, REEVE_ANY_VERSION));
     }
 }
