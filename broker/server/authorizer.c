@@ -31,7 +31,13 @@ void kauthorizer_on_entity(struct kbroker *b, const struct kentity *e, bool come
     struct kauthorizer *a = &b->authorizer;
     struct kacl_target is;
     a->changes++;
-    if (!kacl_read_path(e->is->name, &is) || is.pattern != KACL_PREFIXED) {
+    if (!kacl_read_path(e->is->name, &is)) {
+        return;
+    }
+    if (is.pattern != KACL_PREFIXED) {
+        if (slice_eq_str(is.name, "*")) {
+            a->wildcards[is.type] = comes ? e : NULL;
+        }
         return;
     }
     uint64_t hash = b->env->seed;
@@ -92,16 +98,20 @@ static const struct kacl_case *verdict_of(struct kauthorizer *a, const struct kc
     return &v->says;
 }
 
-// Adds what the ACLs of one resource say to the case.
-static void consult(struct kbroker *b, const struct krequest *r, struct kacl_target target,
+static const struct kentity *find(struct kbroker *b, struct kacl_target target)
+{
+    struct buf *path = &b->authorizer.path;
+    buf_clear(path);
+    kacl_put_path(path, &target);
+    return kentities_get(&b->entities, buf_slice(path));
+}
+
+// Adds what the ACLs of one resource say to the case. e NULL: it has none.
+static void consult(struct kbroker *b, const struct krequest *r, const struct kentity *e,
                     struct kacl_case *c)
 {
-    struct kauthorizer *a = &b->authorizer;
-    buf_clear(&a->path);
-    kacl_put_path(&a->path, &target);
-    const struct kentity *e = kentities_get(&b->entities, buf_slice(&a->path));
     if (e && e->acls_n > FEW_ACLS && r->conn) {
-        const struct kacl_case *says = verdict_of(a, r->conn, e, c);
+        const struct kacl_case *says = verdict_of(&b->authorizer, r->conn, e, c);
         c->any = true;
         c->allowed |= says->allowed;
         c->denied |= says->denied;
@@ -120,14 +130,14 @@ bool kaccess(struct kbroker *b, const struct krequest *r, enum kacl_resource typ
     struct kacl_case c = {.user = slice_str(kaccess_user(r)),
                           .host = slice_str(r->conn ? r->conn->ip : ""),
                           .operation = (int8_t)operation};
-    consult(b, r, (struct kacl_target){(int8_t)type, KACL_LITERAL, name}, &c);
-    consult(b, r, (struct kacl_target){(int8_t)type, KACL_LITERAL, SLICE_LIT("*")}, &c);
+    consult(b, r, find(b, (struct kacl_target){(int8_t)type, KACL_LITERAL, name}), &c);
+    consult(b, r, a->wildcards[type], &c);
     uint64_t hash = b->env->seed;
     for (size_t n = 1; n <= name.n && n <= a->prefix_max && !c.denied; n++) {
         hash = extend_hash(hash, name.p[n - 1]);
         if (*filter_at(a, hash)) {
-            consult(b, r, (struct kacl_target){(int8_t)type, KACL_PREFIXED, slice_head(name, n)},
-                    &c);
+            struct kacl_target prefix = {(int8_t)type, KACL_PREFIXED, slice_head(name, n)};
+            consult(b, r, find(b, prefix), &c);
         }
     }
     return kacl_decide(&c, b->set->everyone);

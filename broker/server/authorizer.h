@@ -23,6 +23,7 @@ struct kverdict {
 
 // A zeroed struct is valid.
 struct kauthorizer {
+    const struct kentity *wildcards[KACL_RESOURCES]; // the literal resource * of each type
     // How many prefixed resources have each hash of their names. NULL: there never was one.
     uint32_t *filter;
     size_t prefix_max; // no prefixed resource has a longer name

@@ -116,10 +116,15 @@ static bool creates(const struct kbroker *b, const struct metadata_request *q)
     return b->set->auto_create && q->allow_auto_topic_creation;
 }
 
-static bool may_create(struct kbroker *b, const struct krequest *r, struct slice name)
+static bool may_create_all(struct kbroker *b, const struct krequest *r)
 {
-    return creates(b, r->msg) && (kaccess(b, r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CREATE) ||
-                                  kaccess(b, r, KACL_TOPIC, name, KACL_CREATE));
+    return creates(b, r->msg) && kaccess(b, r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CREATE);
+}
+
+// all: the result of may_create_all(), which is the same for every name of a request.
+static bool may_create(struct kbroker *b, const struct krequest *r, bool all, struct slice name)
+{
+    return all || (creates(b, r->msg) && kaccess(b, r, KACL_TOPIC, name, KACL_CREATE));
 }
 
 // The client may not even know whether the topic exists.
@@ -131,7 +136,7 @@ static void put_hidden(const struct metadata_request_topic *asked, struct metada
     to->error_code = KERR_TOPIC_AUTHORIZATION_FAILED;
 }
 
-static void put_missing(struct kbroker *b, struct krequest *r,
+static void put_missing(struct kbroker *b, struct krequest *r, bool creates_all,
                         const struct metadata_request_topic *asked, struct metadata_response *a)
 {
     const struct metadata_request *q = r->msg;
@@ -143,10 +148,10 @@ static void put_missing(struct kbroker *b, struct krequest *r,
     }
     to->name = asked->name;
     to->is_internal = ktopic_name_is_internal(to->name);
-    to->error_code = !ktopic_name_is_valid(to->name) ? KERR_INVALID_TOPIC
-                     : may_create(b, r, to->name)    ? kby_use_error(b, to->name)
-                     : creates(b, q)                 ? KERR_TOPIC_AUTHORIZATION_FAILED
-                                                     : KERR_UNKNOWN_TOPIC_OR_PARTITION;
+    to->error_code = !ktopic_name_is_valid(to->name)           ? KERR_INVALID_TOPIC
+                     : may_create(b, r, creates_all, to->name) ? kby_use_error(b, to->name)
+                     : creates(b, q)                           ? KERR_TOPIC_AUTHORIZATION_FAILED
+                                                               : KERR_UNKNOWN_TOPIC_OR_PARTITION;
     if (to->error_code != KERR_INVALID_TOPIC && q->include_topic_authorized_operations) {
         to->topic_authorized_operations = kaccess_bits(b, r, KACL_TOPIC, to->name, KACCESS_TOPIC);
     }
@@ -194,7 +199,7 @@ static bool has_ids(const struct metadata_request *q)
 static void put_asked(struct kbroker *b, struct krequest *r, struct metadata_response *a)
 {
     const struct metadata_request *q = r->msg;
-    bool ids = has_ids(q);
+    bool ids = has_ids(q), creates_all = may_create_all(b, r);
     a->topics = krequest_make(r, &kmsg_metadata_response_topic, q->topics_n);
     for (int32_t i = 0; i < q->topics_n; i++) {
         const struct metadata_request_topic *asked = &q->topics[i];
@@ -209,7 +214,7 @@ static void put_asked(struct kbroker *b, struct krequest *r, struct metadata_res
         } else if (t) {
             put_topic(b, r, t, a);
         } else {
-            put_missing(b, r, asked, a);
+            put_missing(b, r, creates_all, asked, a);
         }
     }
 }
@@ -252,11 +257,11 @@ void kserve_metadata(struct kbroker *b, struct krequest *r)
         refuse(b, r);
         return;
     }
-    bool made = false, may = creates(b, q) && !has_ids(q);
+    bool made = false, may = creates(b, q) && !has_ids(q), all = may_create_all(b, r);
     for (int32_t i = 0; may && i < q->topics_n; i++) {
         struct slice name = q->topics[i].name;
         if (!ktopics_get(&b->topics, name) && ktopic_name_is_valid(name) &&
-            may_create(b, r, name) && kaccess(b, r, KACL_TOPIC, name, KACL_DESCRIBE)) {
+            may_create(b, r, all, name) && kaccess(b, r, KACL_TOPIC, name, KACL_DESCRIBE)) {
             made = kby_use_create(b, name) || made;
         }
     }
