@@ -50,6 +50,7 @@ void user_produce(struct user *u, int32_t broker, const struct produce *p)
 
 struct plain {
     struct user user;
+    int topic;
     int16_t acks;
     size_t sent[IN_FLIGHT_MAX], answered; // in this round
     int64_t offset;                       // of the last batch that it has acknowledged
@@ -64,6 +65,7 @@ static void begin_plain(struct user *u)
     int32_t leader = user_leader(u, topic, o.partition);
     size_t n = world_chance(u->w, 1, 4) ? 1 + world_below(u->w, IN_FLIGHT_MAX) : 1;
     p->acks = world_chance(u->w, 1, 2) ? 1 : -1;
+    p->topic = topic;
     p->answered = 0;
     p->offset = -1;
     for (size_t i = 0; i < n && leader >= 0; i++) {
@@ -84,7 +86,8 @@ static void on_plain_answer(struct user *u, int16_t key, const void *answer)
     }
     if (p->acks == -1 && !u->cluster->truth.lost) {
         truth_on_acknowledged(&u->cluster->truth, sent, a->base_offset);
-        if (a->base_offset < p->offset) {
+        // The other topic may have been deleted and created again in between.
+        if (p->topic == STEADY && a->base_offset < p->offset) {
             report_fail(&u->w->report, "batch %zu has overtaken one of its connection", sent);
         }
         p->offset = a->base_offset;
