@@ -29,6 +29,7 @@ struct copy {               // a segment that is being written
     struct buf out, aborted;
     uint64_t written;
     struct wall modified; // of its latest source
+    bool has_records;
 };
 
 struct plog_compaction {
@@ -288,6 +289,7 @@ static enum err copy_batch(struct plog_compaction *c, const struct kbatch *b, bo
     struct kbatch now;
     enum err e = kbatch_next(&left, &now);
     must(!e);
+    o->has_records |= !kbatch_is_empty(&now);
     plog_segment_note(&o->s, &now, o->s.size, c->conf.index_interval_bytes);
     if (now.attributes & KBATCH_CONTROL) {
         const struct plog_aborted *a =
@@ -362,13 +364,14 @@ static bool ends_copy(const struct plog_compaction *c)
            c->copy.s.size + s[0].size + s[1].size > (uint64_t)c->conf.segment_bytes;
 }
 
-// A copy that has kept nothing goes on with the next source. Otherwise it would hold only an empty
-// batch, and librdkafka reports an error when Kafka serves it several such segments.
+// A copy that has kept no record goes on with the next source. Otherwise it would hold only empty
+// batches, and librdkafka reports an error when Kafka serves it several such segments.
 static enum err copy_last_batch(struct plog_compaction *c, const struct kbatch *b)
 {
-    bool may_go_on = c->copy.s.size == 0 && can_join_next(c);
+    bool may_go_on = !c->copy.has_records && can_join_next(c) &&
+                     c->copy.s.size <= (uint64_t)c->conf.segment_bytes / 2;
     enum err e = copy_batch(c, b, !may_go_on);
-    c->ends_copy = c->copy.s.size > 0;
+    c->ends_copy = !may_go_on || c->copy.has_records;
     return e;
 }
 

@@ -331,8 +331,10 @@ static bool put_marker(struct plog_filter *f, const struct kbatch *b, struct buf
 void plog_filter_batch(struct plog_filter *f, const struct kbatch *b, int64_t from, bool is_last,
                        struct buf *out)
 {
+    bool leaves_trace = is_last || b->leader_epoch > f->epoch;
+    f->epoch = b->leader_epoch > f->epoch ? b->leader_epoch : f->epoch;
     if (b->attributes & KBATCH_CONTROL) {
-        if (!put_marker(f, b, out) && is_last) {
+        if (!put_marker(f, b, out) && leaves_trace) {
             put_empty(b, false, out);
         }
         return;
@@ -347,7 +349,7 @@ void plog_filter_batch(struct plog_filter *f, const struct kbatch *b, int64_t fr
     } else if (is_last_of_producer(f, b)) {
         put_empty(b, true, out);
         note_kept(f, b);
-    } else if (is_last) {
+    } else if (leaves_trace) {
         put_empty(&o.header, false, out);
     }
 }

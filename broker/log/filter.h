@@ -8,6 +8,9 @@
 // Records of aborted transactions go. The marker that ends a transaction stays as long as any of
 // its records, and then as long as a tombstone.
 //
+// Of the first batch of each leader epoch at least an empty batch stays. A new replica learns from
+// it where the epoch began, and needs that as a leader to find where a follower's log diverges.
+//
 // Messages of formats 0 and 1 stay as they are, until one has to be changed: then it becomes a
 // batch of format 2. A batch that is damaged, or whose records contradict its header, stays as it
 // is, and its records replace no others.
@@ -34,6 +37,7 @@ struct plog_filter {
     struct plog_filter_producer *producers; // the same
     size_t producers_n;
 
+    int32_t epoch; // the highest leader epoch so far
     int64_t *kept; // producers of whose open transaction something was kept
     size_t kept_n, kept_cap;
     struct buf keep, upgraded, plain, records, packed; // memory that is used again

@@ -88,7 +88,7 @@ struct plog_appended pkit_append(struct pkit *k, const struct pkit_batch *what)
     struct buf b = {0};
     pkit_make(&b, what);
     struct plog_appended r;
-    plog_append(k->log, b.p, b.n, 0, k->now, &r);
+    plog_append(k->log, b.p, b.n, k->leader_epoch, k->now, &r);
     mem_free(r.blamed);
     r.blamed = NULL;
     buf_fini(&b);

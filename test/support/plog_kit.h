@@ -16,6 +16,7 @@ struct pkit {
     struct plog_dir *dir;
     struct plog *log; // topic t, partition 0
     struct wall now;
+    int32_t leader_epoch; // of pkit_append()
 };
 
 void pkit_init(struct pkit *k, uint64_t seed); // small segments and index intervals; not yet open

@@ -90,6 +90,34 @@ static void test_last_values_stay(void **state)
     pkit_fini(&k);
 }
 
+// A new replica has only the batches to tell it where an epoch began.
+static void test_the_start_of_an_epoch_stays(void **state)
+{
+    (void)state;
+    struct pkit k;
+    setup(&k);
+    put(&k, "a", "old");
+    k.leader_epoch = 3;
+    for (int round = 0; round < 2; round++) {
+        put(&k, "a", "replaced");
+        put(&k, "a", "new");
+        roll(&k);
+        assert_true(compact(&k));
+        struct plog_range r;
+        struct kbatch b;
+        uint8_t header[KBATCH_HEADER];
+        size_t n;
+        assert_int_equal(plog_find(k.log, 0, INT64_MAX, sizeof(header), false, &r), KERR_NONE);
+        assert_int_equal(plog_range_read(&r, header, &n), ERR_OK);
+        plog_range_free(&r);
+        assert_int_equal(kbatch_peek(slice_of(header, n), &b), ERR_OK);
+        assert_int_equal(b.base_offset, 1);
+        assert_int_equal(b.leader_epoch, 3);
+        assert_int_equal(b.count, 0);
+    }
+    pkit_fini(&k);
+}
+
 static void test_tombstones_stay_for_a_while(void **state)
 {
     (void)state;
@@ -301,6 +329,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_last_values_stay),
+        cmocka_unit_test(test_the_start_of_an_epoch_stays),
         cmocka_unit_test(test_tombstones_stay_for_a_while),
         cmocka_unit_test(test_tombstones_that_stay_for_ever),
         cmocka_unit_test(test_transactions),
