@@ -38,6 +38,12 @@ def operation(title: str, bulk: bool = False) -> Callable[[Method], Method]:
     return register
 
 
+def empty_caches() -> None:
+    """Fills the processor's caches with other data. An operation of a microsecond is mostly reads
+    of memory, and only the smaller broker would find all of it there."""
+    bytes(bytearray(b"x") * (64 << 20))
+
+
 class Case:
     name: ClassVar[str]
     usual: ClassVar[int]
@@ -255,6 +261,7 @@ class Partitions(Case):
     @operation("DeleteRecords in all, for each", bulk=True)
     def delete_records(self) -> None:
         self.client.append(self.partitions, self.record)
+        empty_caches()
         with self.cost(self.size):
             self.client.delete_records(self.partitions, self.end)
         self.end += 1
