@@ -19,16 +19,75 @@ static void put_stat(const struct model *m, struct slice path, int64_t zxid, str
     jute_put_record(b, &record_node_stat, &st);
 }
 
-static void put_children(const struct model *m, struct slice path, int64_t zxid, struct buf *b)
+// The child of `path` at an index of the model, if it passes the request's filter.
+static const struct model_version *listed(const struct model *m, const struct ask *q, size_t i,
+                                          int64_t zxid)
+{
+    struct slice p = m->nodes[i]->path;
+    if (p.n == 1 || !slice_eq(model_parent(p), root_of(q->path))) {
+        return NULL;
+    }
+    const struct model_version *v = model_at(m, p, zxid);
+    return v && (q->filter == 0 || q->filter == (v->kind == MODEL_EPHEMERAL ? 2 : 1)) ? v : NULL;
+}
+
+enum column { NOTHING, NAMES, STATS, DATA };
+
+static void put_children(const struct model *m, const struct ask *q, int64_t zxid,
+                         enum column column, struct buf *b)
 {
     size_t count_at = b->n;
     int32_t n = 0;
     buf_put_i32(b, 0);
+    for (size_t i = 0; i < m->nodes_n && column != NOTHING; i++) {
+        const struct model_version *v = listed(m, q, i, zxid);
+        struct slice p = m->nodes[i]->path;
+        if (v && column == STATS) {
+            put_stat(m, p, zxid, b);
+        } else if (v) {
+            size_t skip = q->path.n <= 1 ? 1 : q->path.n + 1;
+            jute_put_bytes(b, column == DATA ? v->data : slice_skip(p, skip));
+        }
+        n += v != NULL;
+    }
+    be32_put(b->p + count_at, (uint32_t)n);
+}
+
+// The responses that begin like that of getChildren2.
+static int32_t put_list(const struct model *m, const struct ask *q, int64_t zxid, struct buf *b)
+{
+    for (size_t i = 0; i < m->nodes_n && (q->filter || q->with_stat || q->with_data); i++) {
+        const struct model_version *v = listed(m, q, i, zxid);
+        if (v && !acls_allow(v->acl, PERM_READ, q->who)) {
+            return ZK_NOAUTH;
+        }
+    }
+    put_children(m, q, zxid, NAMES, b);
+    put_stat(m, root_of(q->path), zxid, b);
+    if (q->type == OP_LIST_DETAILS) {
+        put_children(m, q, zxid, q->with_stat ? STATS : NOTHING, b);
+        put_children(m, q, zxid, q->with_data ? DATA : NOTHING, b);
+    } else if (q->type == OP_FIRST_PAGE) {
+        buf_put_i64(b, 0); // the lists of this tree fit into one page
+    }
+    return ZK_OK;
+}
+
+// All nodes below the path that the client can reach through readable ones, whatever the limit.
+static void put_subtree(const struct model *m, const struct ask *q, int64_t zxid, struct buf *b)
+{
+    size_t count_at = b->n;
+    int32_t n = 0;
+    struct slice top = root_of(q->path);
+    buf_put_i32(b, 0);
     for (size_t i = 0; i < m->nodes_n; i++) {
         struct slice p = m->nodes[i]->path;
-        if (p.n > 1 && slice_eq(model_parent(p), path) && model_at(m, p, zxid)) {
-            size_t skip = path.n == 1 ? 1 : path.n + 1;
-            jute_put_bytes(b, slice_skip(p, skip));
+        bool visible = model_is_below(p, top) && model_at(m, p, zxid);
+        for (struct slice up = p; visible && up.n > top.n; up = model_parent(up)) {
+            visible = acls_allow(model_at(m, up, zxid)->acl, PERM_READ, q->who);
+        }
+        if (visible) {
+            jute_put_bytes(b, p);
             n++;
         }
     }
@@ -57,9 +116,7 @@ static void put_descendants(const struct model *m, struct slice path, int64_t zx
     int32_t n = 0;
     for (size_t i = 0; i < m->nodes_n; i++) {
         struct slice p = m->nodes[i]->path;
-        bool below =
-            path.n == 1 ? p.n > 1 : p.n > path.n && slice_has_prefix(p, path) && p.p[path.n] == '/';
-        n += below && model_at(m, p, zxid);
+        n += model_is_below(p, path) && model_at(m, p, zxid);
     }
     buf_put_i32(b, n);
 }
@@ -99,11 +156,15 @@ static int32_t answer_node(const struct model *m, const struct ask *q, int64_t z
         put_stat(m, path, zxid, b);
         break;
     case OP_GET_CHILDREN:
-        put_children(m, path, zxid, b);
+        put_children(m, q, zxid, NAMES, b);
         break;
     case OP_GET_CHILDREN2:
-        put_children(m, path, zxid, b);
-        put_stat(m, path, zxid, b);
+    case OP_FILTERED_LIST:
+    case OP_LIST_DETAILS:
+    case OP_FIRST_PAGE:
+        return put_list(m, q, zxid, b);
+    case OP_LIST_RECURSIVE:
+        put_subtree(m, q, zxid, b);
         break;
     case OP_GET_ACL:
         put_acl(m, q, zxid, a, b);
@@ -182,7 +243,11 @@ int32_t answer(const struct model *m, const struct ask *q, int64_t zxid, struct 
     case OP_GET_CHILDREN2:
     case OP_GET_ACL:
     case OP_GET_ALL_CHILDREN_NUMBER:
-        return answer_node(m, q, zxid, a, body);
+    case OP_FILTERED_LIST:
+    case OP_LIST_DETAILS:
+    case OP_LIST_RECURSIVE:
+    case OP_FIRST_PAGE:
+        return q->filter > 2 ? ZK_BADARGUMENTS : answer_node(m, q, zxid, a, body);
     default:
         return ZK_OK; // pings, auth, setWatches: only the header
     }

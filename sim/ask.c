@@ -44,6 +44,7 @@ static void encode_write(const struct ask *q, struct buf *b)
     struct check_version_request check = {q->path, q->version};
     switch (q->type) {
     case OP_DELETE:
+    case OP_TRY_REMOVE:
         jute_put_record(b, &record_delete_request, &del);
         break;
     case OP_SET_DATA:
@@ -53,11 +54,27 @@ static void encode_write(const struct ask *q, struct buf *b)
         jute_put_record(b, &record_set_acl_request, &acl);
         break;
     case OP_CHECK:
+    case OP_CHECK_NOT_EXISTS:
         jute_put_record(b, &record_check_version_request, &check);
+        break;
+    case OP_CHECK_STAT:
+        jute_put_record(b, &record_check_version_request, &check);
+        jute_put_record(b, &record_node_stat, q->stat);
         break;
     default:
         encode_create(q, b);
         break;
+    }
+}
+
+static void encode_list(const struct ask *q, struct buf *b)
+{
+    jute_put_bytes(b, q->path);
+    jute_put_bool(b, q->watch);
+    buf_put_u8(b, q->filter);
+    if (q->type == OP_LIST_DETAILS) {
+        jute_put_bool(b, q->with_stat);
+        jute_put_bool(b, q->with_data);
     }
 }
 
@@ -76,8 +93,18 @@ static void encode_body(const struct ask *q, struct buf *b)
     case OP_GET_DATA:
     case OP_GET_CHILDREN:
     case OP_GET_CHILDREN2:
+    case OP_FIRST_PAGE:
         jute_put_bytes(b, q->path);
         jute_put_bool(b, q->watch);
+        break;
+    case OP_FILTERED_LIST:
+    case OP_LIST_DETAILS:
+        encode_list(q, b);
+        break;
+    case OP_LIST_RECURSIVE:
+    case OP_REMOVE_RECURSIVE:
+        jute_put_bytes(b, q->path);
+        buf_put_i32(b, q->limit);
         break;
     case OP_SYNC:
     case OP_GET_ACL:

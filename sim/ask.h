@@ -28,7 +28,11 @@ struct ask {
     int32_t acl;                  // row of acls.c
     int64_t ttl_ms;
     bool watch;
-    struct ask *parts; // of multi
+    int32_t limit;                // of removeRecursive and listRecursive
+    uint8_t filter;               // of filteredList and listDetails
+    bool with_stat, with_data;    // of listDetails
+    const struct node_stat *stat; // of checkStat
+    struct ask *parts;            // of multi
     int32_t parts_n;
     struct set_watches2 set; // of setWatches2; setWatches has all but the last two lists
     struct who who;

@@ -52,7 +52,12 @@ static void noisy_read(struct world *w, struct buf *b)
                                     77,
                                     OP_CHECK,
                                     OP_DELETE_CONTAINER,
-                                    OP_SASL};
+                                    OP_SASL,
+                                    OP_FILTERED_LIST,
+                                    OP_LIST_DETAILS,
+                                    OP_LIST_RECURSIVE,
+                                    OP_FIRST_PAGE,
+                                    OP_NEXT_PAGE};
     struct buf body = {0};
     put_noise(w, &body, (size_t)world_below(w, NOISE_MAX));
     if (world_chance(w, 1, 2) && body.n > 4) {

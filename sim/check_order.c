@@ -6,7 +6,6 @@
 // an answer to when the sync was sent. The content of a reply is what the model has at its zxid.
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/mem.h"
 #include "sim/check_tree.h"
@@ -17,47 +16,6 @@
 #include "zab/zab_role.h"
 
 enum { RECENT_S = 10 };
-
-static int compare_slices(const void *pa, const void *pb)
-{
-    const struct slice *a = pa, *b = pb;
-    size_t n = a->n < b->n ? a->n : b->n;
-    int c = n ? memcmp(a->p, b->p, n) : 0;
-    return c ? c : a->n < b->n ? -1 : a->n > b->n;
-}
-
-// Sorts the names in a reply that begins with a list of names, because the server may
-// send them in any order.
-static struct slice sorted(struct slice body, struct arena *a)
-{
-    struct jute_in in = jute_in(body, SIZE_MAX);
-    int32_t n = jute_get_count(&in, 4);
-    if (in.err || n < 0) {
-        return body;
-    }
-    struct slice *v = arena_alloc(a, (size_t)n * sizeof(*v) + 1);
-    for (int32_t i = 0; i < n; i++) {
-        v[i] = jute_get_bytes(&in);
-    }
-    if (in.err) {
-        return body;
-    }
-    qsort(v, (size_t)n, sizeof(*v), compare_slices);
-    struct buf b = {0};
-    buf_put_i32(&b, n);
-    for (int32_t i = 0; i < n; i++) {
-        jute_put_bytes(&b, v[i]);
-    }
-    buf_put(&b, in.p, jute_left(&in));
-    struct slice out = arena_copy(a, buf_slice(&b));
-    buf_fini(&b);
-    return out;
-}
-
-static bool names_come_first(int32_t type)
-{
-    return type == OP_GET_CHILDREN || type == OP_GET_CHILDREN2 || type == OP_GET_EPHEMERALS;
-}
 
 static void fail_reply(struct client *c, const struct ask *q, const char *what, int64_t have,
                        int64_t want)
@@ -130,9 +88,10 @@ static void check_read(struct client *c, struct ask *q, const struct reply_heade
         fail_reply(c, q, "the error", h->err, err);
     } else if (err) {
         compare_body(c, q, body, SLICE_LIT(""));
-    } else {
-        compare_body(c, q, names_come_first(q->type) ? sorted(body, &a) : body,
-                     names_come_first(q->type) ? sorted(buf_slice(&want), &a) : buf_slice(&want));
+    } else if (q->type != OP_LIST_RECURSIVE) {
+        compare_body(c, q, lists_sorted(q, body, &a), buf_slice(&want));
+    } else if (!lists_is_subtree(q, body, buf_slice(&want), &a)) {
+        fail_reply(c, q, "the paths are wrong: the length", (int64_t)body.n, (int64_t)want.n);
     }
     buf_fini(&want);
     arena_fini(&a);

@@ -242,6 +242,9 @@ int32_t watcher_on_reply(struct watcher *w, const struct model *m, const struct 
     case OP_GET_DATA:
     case OP_GET_CHILDREN:
     case OP_GET_CHILDREN2:
+    case OP_FILTERED_LIST:
+    case OP_LIST_DETAILS:
+    case OP_FIRST_PAGE:
         if (q->watch && err == ZK_OK) {
             add(w, q->path, q->type != OP_GET_DATA, WATCHER_STANDARD);
         }

@@ -13,8 +13,8 @@
 struct doing {
     struct model *m;
     int64_t zxid, time_ms;
-    bool closing; // a session closes: its nodes are deleted in any order
-    bool dead;    // the session of the request is closed
+    bool any_order; // the nodes of a session or of a subtree are being deleted
+    bool dead;      // the session of the request is closed
 };
 
 static bool has_slash(struct slice path)
@@ -37,8 +37,8 @@ static const struct model_version *parent_of(struct doing *d, struct slice path)
 static void fire(struct doing *d, bool child_list, int32_t type, struct slice path,
                  struct acl_vec acl, bool unless_data)
 {
-    model_fire(d->m,
-               (struct model_fired){d->zxid, child_list, unless_data, d->closing, type, path, acl});
+    model_fire(d->m, (struct model_fired){d->zxid, child_list, unless_data, d->any_order, type,
+                                          path, acl});
 }
 
 static void remove_node(struct doing *d, struct slice path)
@@ -228,6 +228,76 @@ static int32_t set_acl(struct doing *d, const struct ask *q)
     return ZK_OK;
 }
 
+// ---- ClickHouse Keeper's operations: docs/protocol/client.md -------------------------------
+
+static int32_t check_not_exists(struct doing *d, const struct ask *q)
+{
+    int32_t err = find_for(d, q, PERM_READ, false);
+    return err == ZK_OK ? ZK_NODEEXISTS : err == ZK_NONODE || err == ZK_BADVERSION ? ZK_OK : err;
+}
+
+static int32_t check_stat(struct doing *d, const struct ask *q)
+{
+    int32_t err = find_for(d, q, PERM_READ, false);
+    if (err) {
+        return err;
+    }
+    struct node_stat have;
+    model_stat(d->m, q->path, d->zxid, &have);
+#define FITS(field) (q->stat->field == -1 || q->stat->field == have.field)
+    bool fits = FITS(czxid) && FITS(mzxid) && FITS(ctime) && FITS(mtime) && FITS(version) &&
+                FITS(cversion) && FITS(aversion) && FITS(ephemeral_owner) && FITS(data_length) &&
+                FITS(num_children) && FITS(pzxid);
+#undef FITS
+    return fits ? ZK_OK : ZK_BADVERSION;
+}
+
+static int32_t try_remove(struct doing *d, const struct ask *q)
+{
+    int32_t err = del(d, q);
+    return err == ZK_NONODE || err == ZK_BADVERSION || err == ZK_NOTEMPTY ? ZK_OK : err;
+}
+
+static bool is_in_subtree(struct doing *d, struct slice path, struct slice top)
+{
+    return (slice_eq(path, top) || model_is_below(path, top)) && model_at(d->m, path, d->zxid);
+}
+
+static int32_t remove_recursive(struct doing *d, const struct ask *q)
+{
+    if (!has_slash(q->path) || is_built_in(q->path)) {
+        return ZK_BADARGUMENTS;
+    }
+    uint32_t n = 0;
+    bool allowed = true;
+    for (size_t i = 0; i < d->m->nodes_n; i++) {
+        struct slice path = d->m->nodes[i]->path;
+        if (is_in_subtree(d, path, q->path)) {
+            n++;
+            allowed &= acls_allow(parent_of(d, path)->acl, PERM_DELETE, q->who);
+        }
+    }
+    if (n == 0 || n > (uint32_t)q->limit || !allowed) {
+        return n == 0 ? ZK_NONODE : n > (uint32_t)q->limit ? ZK_NOTEMPTY : ZK_NOAUTH;
+    }
+    d->any_order = true;
+    for (size_t i = d->m->nodes_n; i-- > 0;) { // a child is sorted after its parent
+        if (is_in_subtree(d, d->m->nodes[i]->path, q->path)) {
+            remove_node(d, d->m->nodes[i]->path);
+        }
+    }
+    d->any_order = false;
+    return ZK_OK;
+}
+
+// ---- any operation ---------------------------------------------------------------------------
+
+static bool creates(const struct ask *q)
+{
+    return q->type == OP_CREATE || q->type == OP_CREATE2 || q->type == OP_CREATE_CONTAINER ||
+           q->type == OP_CREATE_TTL || q->type == OP_CREATE_IF_NOT_EXISTS;
+}
+
 static void put_stat(struct doing *d, struct slice path, struct buf *b)
 {
     struct node_stat st;
@@ -240,9 +310,7 @@ static int32_t execute(struct doing *d, const struct ask *q, bool in_multi, stru
 {
     int32_t err;
     struct slice path = q->path;
-    bool creates = q->type != OP_DELETE && q->type != OP_CHECK && q->type != OP_SET_DATA &&
-                   q->type != OP_SET_ACL;
-    if (d->dead && !creates) {
+    if (d->dead && !creates(q)) {
         return ZK_SESSIONEXPIRED;
     }
     switch (q->type) {
@@ -250,6 +318,18 @@ static int32_t execute(struct doing *d, const struct ask *q, bool in_multi, stru
         return del(d, q);
     case OP_CHECK:
         return find_for(d, q, PERM_READ, false);
+    case OP_CHECK_NOT_EXISTS:
+        return check_not_exists(d, q);
+    case OP_CHECK_STAT:
+        return check_stat(d, q);
+    case OP_TRY_REMOVE:
+        return try_remove(d, q);
+    case OP_REMOVE_RECURSIVE:
+        return remove_recursive(d, q);
+    case OP_CREATE_IF_NOT_EXISTS:
+        err = create(d, q, true, &path);
+        jute_put_bytes(b, path);
+        return err == ZK_NODEEXISTS ? ZK_OK : err;
     case OP_SET_DATA:
         err = set_data(d, q);
         break;
@@ -300,21 +380,23 @@ static void multi(struct doing *d, const struct ask *q, struct buf *b)
     jute_put_record(b, &record_multi_header, &end);
 }
 
-// Whether a multi is malformed because of its flags: unknown ones, or TTL flags on an
+// Whether an operation is malformed as a part of a multi: setACL, unknown flags, or TTL flags on an
 // opcode without a ttl.
+static bool is_malformed_part(const struct ask *q)
+{
+    bool ttl = q->flags == 5 || q->flags == 6;
+    return q->type == OP_SET_ACL ||
+           (creates(q) && (q->flags < 0 || q->flags > 6 || (ttl && q->type != OP_CREATE_TTL)));
+}
+
 static bool cannot_decode(const struct ask *q)
 {
     for (int32_t i = 0; i < q->parts_n; i++) {
-        const struct ask *p = &q->parts[i];
-        bool creates = p->type == OP_CREATE || p->type == OP_CREATE2 ||
-                       p->type == OP_CREATE_CONTAINER || p->type == OP_CREATE_TTL;
-        bool ttl = p->flags == 5 || p->flags == 6;
-        if (p->type == OP_SET_ACL || (creates && (p->flags < 0 || p->flags > 6)) ||
-            (creates && ttl && p->type != OP_CREATE_TTL)) {
+        if (is_malformed_part(&q->parts[i])) {
             return true;
         }
     }
-    return false;
+    return q->type == OP_CREATE_IF_NOT_EXISTS && is_malformed_part(q);
 }
 
 // ---- interface -------------------------------------------------------------------------------
@@ -328,11 +410,10 @@ void decide(struct model *m, struct ask *q, int64_t zxid, int64_t time_ms)
     q->decided = true;
     q->zxid = zxid;
     q->err = ZK_OK;
-    if (q->type == OP_MULTI) {
-        q->err = cannot_decode(q) ? ZK_MARSHALLINGERROR : ZK_OK;
-        if (!q->err) {
-            multi(&d, q, &body);
-        }
+    if (cannot_decode(q)) {
+        q->err = ZK_MARSHALLINGERROR;
+    } else if (q->type == OP_MULTI) {
+        multi(&d, q, &body);
     } else if (q->type == OP_CLOSE_SESSION) { // succeeds even if the session is gone
         decide_close(m, q->session, zxid);
     } else {

@@ -61,6 +61,7 @@ void hostconf_draw(struct world *w, uint32_t voters, uint32_t observers)
     w->conf.observer_masters = observers && world_chance(w, 1, 2);
     draw_auth(w);
     draw_tls(w);
+    w->conf.keeper = rng_chance(&(struct rng){w->opt.seed ^ 0x6b6565706572u}, 1, 2); // as above
     w->conf.expect_data = voters > 2 && (w->opt.plant == PLANT_NO_LOSS || world_chance(w, 1, 2));
 }
 
@@ -121,6 +122,7 @@ static void set_members(struct host *h)
     }
     set_number(h, "initLimit", c->init_limit);
     set_number(h, "syncLimit", c->sync_limit);
+    set(h, "keeperOperations", c->keeper ? "true" : "false");
     if (c->observer_masters) {
         set_number(h, "observerMasterPort", PORT_OBSERVERS);
     }

@@ -18,6 +18,7 @@ struct ensemble_conf {
     uint32_t init_limit, sync_limit;
     bool ports_in_lines; // the server.N lines have the client ports
     bool expect_data;    // db.autocreate=false: disks may be lost
+    bool keeper;         // clients also use ClickHouse Keeper's operations
     // SASL between servers. Each server is at one of two neighbouring steps of turning it on, as
     // while an operator restarts them one by one. 0, 0: none of them is.
     uint32_t auth_step, auth_step_next;

@@ -114,8 +114,59 @@ static void make_create(struct client *c, struct ask *q)
     }
 }
 
+// The node's stat, in which most fields accept any value. Sometimes one field is wrong.
+static const struct node_stat *some_stat(struct client *c, struct slice path)
+{
+    struct node_stat *st = arena_zalloc(&c->arena, sizeof(*st));
+    if (model_at(model(c), path, model(c)->zxid)) {
+        model_stat(model(c), path, model(c)->zxid, st);
+    }
+    int64_t *longs[] = {&st->czxid, &st->mzxid, &st->ctime,
+                        &st->mtime, &st->pzxid, &st->ephemeral_owner};
+    int32_t *ints[] = {&st->version, &st->cversion, &st->aversion, &st->data_length,
+                       &st->num_children};
+    for (size_t i = 0; i < sizeof(longs) / sizeof(longs[0]); i++) {
+        *longs[i] = below(c, 2) ? -1 : *longs[i] + (below(c, 20) == 0);
+    }
+    for (size_t i = 0; i < sizeof(ints) / sizeof(ints[0]); i++) {
+        *ints[i] = below(c, 2) ? -1 : *ints[i] + (below(c, 20) == 0);
+    }
+    return st;
+}
+
+static int32_t some_limit(struct client *c)
+{
+    return below(c, 2) ? -1 : (int32_t)below(c, 8);
+}
+
+static bool uses_keeper(struct client *c)
+{
+    return c->w->conf.keeper && below(c, 4) == 0;
+}
+
+static void make_keeper_write(struct client *c, struct ask *q)
+{
+    static const int32_t types[] = {OP_CHECK_NOT_EXISTS,     OP_CHECK_STAT, OP_CREATE_IF_NOT_EXISTS,
+                                    OP_CREATE_IF_NOT_EXISTS, OP_TRY_REMOVE, OP_REMOVE_RECURSIVE};
+    q->type = types[below(c, sizeof(types) / sizeof(types[0]))];
+    q->path = any_path(c);
+    q->version = some_version(c, q->path, false);
+    q->limit = some_limit(c);
+    if (q->type == OP_CHECK_STAT) {
+        q->stat = some_stat(c, q->path);
+    } else if (q->type == OP_CREATE_IF_NOT_EXISTS) {
+        q->flags = below(c, 4) ? 0 : (int32_t)below(c, 6);
+        q->data = some_data(c);
+        q->acl = some_acl(c);
+    }
+}
+
 static void make_write(struct client *c, struct ask *q, bool in_multi)
 {
+    if (uses_keeper(c)) {
+        make_keeper_write(c, q);
+        return;
+    }
     uint64_t x = below(c, 20);
     bool full = model(c)->nodes_n > 0 &&
                 model_children(model(c), SLICE_LIT("/"), model(c)->zxid) > 3 && c->asks_n % 3 == 0;
@@ -153,8 +204,27 @@ static void make_multi(struct client *c, struct ask *q)
     }
 }
 
+static void make_keeper_read(struct client *c, struct ask *q)
+{
+    static const int32_t types[] = {OP_FILTERED_LIST, OP_LIST_DETAILS, OP_LIST_RECURSIVE,
+                                    OP_FIRST_PAGE};
+    q->type = types[below(c, sizeof(types) / sizeof(types[0]))];
+    q->path = any_path(c);
+    q->watch = q->type != OP_LIST_RECURSIVE && below(c, 3) == 0;
+    q->limit = some_limit(c);
+    if (q->type == OP_FILTERED_LIST || q->type == OP_LIST_DETAILS) {
+        q->filter = (uint8_t)(below(c, 30) ? below(c, 3) : 3);
+        q->with_stat = q->type == OP_LIST_DETAILS && below(c, 2);
+        q->with_data = q->type == OP_LIST_DETAILS && below(c, 2);
+    }
+}
+
 static void make_read(struct client *c, struct ask *q)
 {
+    if (uses_keeper(c)) {
+        make_keeper_read(c, q);
+        return;
+    }
     static const int32_t types[] = {OP_GET_DATA,      OP_GET_DATA,       OP_GET_DATA,
                                     OP_EXISTS,        OP_EXISTS,         OP_GET_CHILDREN,
                                     OP_GET_CHILDREN2, OP_GET_CHILDREN2,  OP_GET_ACL,

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "base/must.h"
 
-static int compare(struct slice a, struct slice b)
+int model_compare(struct slice a, struct slice b)
 {
     size_t n = a.n < b.n ? a.n : b.n;
     int c = n ? memcmp(a.p, b.p, n) : 0;
@@ -17,7 +17,7 @@ static size_t place(const struct model *m, struct slice path, bool *found)
     size_t lo = 0, hi = m->nodes_n;
     while (lo < hi) {
         size_t mid = (lo + hi) / 2;
-        int c = compare(m->nodes[mid]->path, path);
+        int c = model_compare(m->nodes[mid]->path, path);
         if (c == 0) {
             *found = true;
             return mid;
@@ -62,6 +62,12 @@ struct slice model_parent(struct slice path)
         i--;
     }
     return i <= 1 ? SLICE_LIT("/") : slice_head(path, i - 1);
+}
+
+bool model_is_below(struct slice path, struct slice top)
+{
+    return path.n > top.n && slice_has_prefix(path, top) &&
+           (slice_eq_str(top, "/") || (top.n > 1 && path.p[top.n] == '/'));
 }
 
 int32_t model_children(const struct model *m, struct slice path, int64_t zxid)

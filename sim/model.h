@@ -32,7 +32,7 @@ struct model_fired { // a change that may trigger watches, in order
     int64_t zxid;
     bool child_list;  // the list of watches
     bool unless_data; // skip watchers that the data list has just notified
-    bool any_order;   // of a closed session: its deletions may be in any order
+    bool any_order;   // the deletions of a closed session or a subtree may be in any order
     int32_t type;
     struct slice path;
     struct acl_vec acl;
@@ -61,6 +61,8 @@ struct model {
 struct model *model_new(void);
 void model_free(struct model **m);
 
+int model_compare(struct slice a, struct slice b); // the order of paths and names
+
 // The state of a node at a zxid; NULL: it did not exist.
 const struct model_version *model_at(const struct model *m, struct slice path, int64_t zxid);
 // All versions of a node; NULL: it has never existed.
@@ -75,7 +77,8 @@ void model_fire(struct model *m, struct model_fired f);
 // Removes all effects of `zxid`, because the multi has failed.
 void model_undo(struct model *m, int64_t zxid);
 
-struct slice model_parent(struct slice path); // "/" of a top-level node
+struct slice model_parent(struct slice path);             // "/" of a top-level node
+bool model_is_below(struct slice path, struct slice top); // at any depth
 bool model_path_is_valid(struct slice path);
 
 // decide.c: executes a request that the log has at zxid, and stores the expected reply.
@@ -87,3 +90,10 @@ bool decide_reap(struct model *m, struct slice path, int64_t zxid);
 // answer.c: the expected answer to a read at zxid. Appends the body, with lists of names sorted.
 int32_t answer(const struct model *m, const struct ask *q, int64_t zxid, struct arena *a,
                struct buf *body);
+
+// lists.c: the server may list names in any order. Returns the body of a response in the order of
+// the model, or unchanged if it is malformed.
+struct slice lists_sorted(const struct ask *q, struct slice body, struct arena *a);
+// Whether a response to listRecursive is right: as many of `all` paths as the limit allows, each
+// once and after its parent.
+bool lists_is_subtree(const struct ask *q, struct slice body, struct slice all, struct arena *a);
