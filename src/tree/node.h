@@ -142,7 +142,16 @@ struct tree {
 
     struct walk walk;
     struct listings *listings;
+    uint64_t *work; // see tree_work()
 };
+
+// The work of one step from a node to the next, which often misses the cache.
+enum { WORK_VISIT = 4 };
+
+static inline void tree_charge(const struct tree *t, uint64_t work)
+{
+    *t->work += work;
+}
 
 static inline struct node *node_at(const struct tree *t, uint32_t h)
 {

@@ -159,6 +159,7 @@ static void put_column(const struct tree *t, const struct node *parent, uint8_t 
 {
     size_t count_at = out->n;
     uint32_t count = 0;
+    tree_charge(t, (uint64_t)parent->children * WORK_VISIT);
     buf_put_i32(out, 0);
     for (uint32_t c = parent->first_child; c; c = node_at(t, c)->next) {
         const struct node *n = node_at(t, c);

@@ -87,6 +87,7 @@ struct tree *tree_new(const struct tree_config *cfg, const struct logger *log)
     struct tree *t = mem_zalloc(sizeof(*t));
     t->cfg = *cfg;
     t->log = *log;
+    t->work = mem_zalloc(sizeof(*t->work));
     init(t);
     plant(t);
     return t;
@@ -97,6 +98,7 @@ void tree_free(struct tree **t)
     if (*t) {
         fini(*t);
         mem_free((*t)->acl_dropped);
+        mem_free((*t)->work);
         mem_free(*t);
         *t = NULL;
     }
@@ -118,6 +120,8 @@ void tree_swap(struct tree *a, struct tree *b)
     struct tree was = *a;
     *a = *b;
     *b = was;
+    b->work = a->work;
+    a->work = was.work;
     point_home(a);
     point_home(b);
 }
@@ -136,6 +140,11 @@ const struct tree_config *tree_config(const struct tree *t)
 struct listings *tree_listings(const struct tree *t)
 {
     return t->listings;
+}
+
+uint64_t tree_work(const struct tree *t)
+{
+    return *t->work;
 }
 
 int64_t tree_zxid(const struct tree *t)
@@ -278,6 +287,7 @@ size_t tree_descendants(const struct tree *t, uint32_t node)
     for (uint32_t h = node; (h = node_next_below(t, node, h)) != 0;) {
         n++;
     }
+    tree_charge(t, n * WORK_VISIT);
     return n;
 }
 

@@ -69,6 +69,12 @@ void tree_path(const struct tree *t, uint32_t node, struct buf *b);
 // visits all of them, except for the root
 size_t tree_descendants(const struct tree *t, uint32_t node);
 
+// The work that reads, prep and apply have done beyond the size of their input: nodes visited, ACL
+// entries compared, paths built. It only grows, and one unit takes about 10 ns. It is no part of
+// the replicated state, so it also grows for readers of a const tree.
+enum { TREE_WORK_PER_MS = 100000 };
+uint64_t tree_work(const struct tree *t);
+
 // Figures for srvr, mntr and the digest log.
 size_t tree_node_count(const struct tree *t); // the real number + 1, as Apache counts
 size_t tree_ephemeral_count(const struct tree *t);
