@@ -83,7 +83,8 @@ struct slice lists_sorted(const struct ask *q, struct slice body, struct arena *
     struct buf b = {0};
     buf_put_i32(&b, n);
     for (int32_t i = 0; i < n; i++) {
-        jute_put_bytes(&b, rows[i].name);
+        buf_put_i32(&b, (int32_t)rows[i].name.n);
+        buf_put_slice(&b, rows[i].name);
     }
     if (details) {
         buf_put_slice(&b, parent);
@@ -98,7 +99,7 @@ struct slice lists_sorted(const struct ask *q, struct slice body, struct arena *
 static bool has(const struct row *rows, int32_t n, struct slice name)
 {
     for (int32_t i = 0; i < n; i++) {
-        if (slice_eq(rows[i].name, name)) {
+        if (model_compare(rows[i].name, name) == 0) {
             return true;
         }
     }
