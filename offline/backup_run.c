@@ -223,9 +223,10 @@ static enum err remove_old(struct run *r)
 static enum err begin_set(struct run *r)
 {
     struct env *env = r->p.o.env;
-    bool begun;
+    bool begun, is_server = false;
     enum err e = disk_file_exists(env, r->q->to, BEGUN, &begun);
-    if (!e && !begun && (r->set.has_data || server_files_inside(r->q->to))) {
+    e = e ? e : server_files_inside(&r->p.o, r->q->to, &is_server);
+    if (!e && !begun && (r->set.has_data || is_server)) {
         snprintf(r->why, sizeof(r->why),
                  "%s has snapshots or logs, and no list of a complete backup: they may belong to a "
                  "server. Name another folder or empty it",

@@ -4,7 +4,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
 #include "os/env_uv.h"
 
@@ -32,7 +31,7 @@ enum err offline_open(struct offline *o)
 
 void offline_close(struct offline *o)
 {
-    if (o->env) {
+    if (o->env && !o->borrowed) {
         env_uv_free(&o->env);
     }
 }
@@ -49,6 +48,48 @@ void offline_failure(struct offline *o, const char *path, enum err e, struct buf
 }
 
 // ---- files --------------------------------------------------------------------------------------
+
+static void ignore(void *ctx, const char *name, uint64_t size)
+{
+    (void)ctx;
+    (void)name;
+    (void)size;
+}
+
+enum err offline_is_dir(struct offline *o, const char *path, bool *is_dir)
+{
+    enum err e = o->env->ops->list(o->env, path, ignore, NULL);
+    *is_dir = e == ERR_OK;
+    if (e == ERR_IO) { // a file cannot be listed
+        o->said[0] = '\0';
+        return ERR_OK;
+    }
+    return e;
+}
+
+enum err offline_read(struct offline *o, const char *path, size_t max, struct buf *text)
+{
+    const struct env_ops *ops = o->env->ops;
+    int fd;
+    enum err e = ops->file_open(o->env, path, ENV_OPEN_READ, &fd);
+    if (e) {
+        return e;
+    }
+    size_t got = 0;
+    buf_grow(text, max + 1);
+    e = ops->file_read(o->env, fd, 0, text->p + text->n, max + 1, &got);
+    text->n += e ? 0 : got;
+    ops->file_close(o->env, fd);
+    return e ? e : got > max ? ERR_LIMIT : ERR_OK;
+}
+
+enum err offline_remove(struct offline *o, const char *dir, const char *name)
+{
+    char *path = disk_path(dir, name);
+    enum err e = o->env->ops->unlink(o->env, path);
+    mem_free(path);
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
 
 void offline_files_put(struct offline_files *files, const char *path, const char *dir,
                        const struct disk_file *name)
@@ -70,8 +111,8 @@ static void add_file(struct offline_files *files, const char *word)
     mem_free(dir);
 }
 
-static enum err add_dir(struct offline *o, struct offline_files *files, const char *dir,
-                        enum disk_name_kind kind, size_t *found)
+enum err offline_add_dir(struct offline *o, struct offline_files *files, const char *dir,
+                         enum disk_name_kind kind, size_t *found)
 {
     struct disk_files all;
     enum err e = disk_files_list(o->env, dir, &all);
@@ -91,19 +132,21 @@ static enum err add_dir(struct offline *o, struct offline_files *files, const ch
 enum err offline_add(struct offline *o, struct offline_files *files, const char *word,
                      enum disk_name_kind kind)
 {
-    struct stat st;
-    if (stat(word, &st)) {
-        return ERR_NOTFOUND;
+    bool is_dir;
+    enum err e = offline_is_dir(o, word, &is_dir);
+    if (e) {
+        return e;
     }
-    if (!S_ISDIR(st.st_mode)) {
+    if (!is_dir) {
         add_file(files, word);
         return ERR_OK;
     }
     size_t found;
-    enum err e = add_dir(o, files, word, kind, &found);
+    e = offline_add_dir(o, files, word, kind, &found);
     if (!e && !found) {
         char *below = disk_path(word, "version-2");
-        e = stat(below, &st) ? ERR_OK : add_dir(o, files, below, kind, &found);
+        e = offline_add_dir(o, files, below, kind, &found);
+        e = e == ERR_NOTFOUND ? ERR_OK : e;
         mem_free(below);
     }
     return e ? e : found ? ERR_OK : ERR_INVALID;

@@ -8,6 +8,7 @@
 
 struct offline {
     struct env *env;
+    bool borrowed;  // env is the caller's, so its files may not be those of the system
     char said[512]; // the last log line of env, or "": the system's reason for a failure
 };
 
@@ -16,6 +17,13 @@ must_check enum err offline_open(struct offline *o);
 void offline_close(struct offline *o); // a zeroed struct is allowed
 // Appends "cannot read PATH: REASON" for a failed call.
 void offline_failure(struct offline *o, const char *path, enum err e, struct buf *text);
+
+// ERR_NOTFOUND: there is no such file or directory.
+must_check enum err offline_is_dir(struct offline *o, const char *path, bool *is_dir);
+// Appends the content of a small file. ERR_LIMIT: it is longer than `max`.
+must_check enum err offline_read(struct offline *o, const char *path, size_t max, struct buf *text);
+// Removes a file. It may be missing.
+must_check enum err offline_remove(struct offline *o, const char *dir, const char *name);
 
 // A file that was named, or a file of a directory that was named.
 struct offline_file {
@@ -33,6 +41,9 @@ struct offline_files {
 // ERR_NOTFOUND: there is no such file or directory. ERR_INVALID: the directory has no such files.
 must_check enum err offline_add(struct offline *o, struct offline_files *files, const char *word,
                                 enum disk_name_kind kind);
+// Adds the files of one kind from exactly this directory. *found is their number.
+must_check enum err offline_add_dir(struct offline *o, struct offline_files *files, const char *dir,
+                                    enum disk_name_kind kind, size_t *found);
 // Adds one file. All strings are copied.
 void offline_files_put(struct offline_files *files, const char *path, const char *dir,
                        const struct disk_file *name);

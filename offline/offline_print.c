@@ -7,8 +7,8 @@ enum { OUT_BYTES = 64 * 1024 };
 
 bool offline_print_open(struct offline_print *p, const struct offline_shell *sh)
 {
-    *p = (struct offline_print){.sh = sh};
-    if (offline_open(&p->o)) {
+    *p = (struct offline_print){.sh = sh, .o = {.env = sh->env, .borrowed = sh->env != NULL}};
+    if (!sh->env && offline_open(&p->o)) {
         offline_print_say(p, "the system gives no event loop");
         return false;
     }
@@ -38,6 +38,17 @@ void offline_print_fail(struct offline_print *p, const char *path, enum err e)
     offline_print_say(p, "%.*s", SLICE_ARG(buf_slice(&text)));
     buf_fini(&text);
     p->failed = true;
+}
+
+bool offline_print_is_dir(struct offline_print *p, const char *path, bool *is_dir)
+{
+    enum err e = offline_is_dir(&p->o, path, is_dir);
+    if (e == ERR_NOTFOUND) {
+        offline_print_say(p, "%s: No such file or directory", path);
+    } else if (e) {
+        offline_print_fail(p, path, e);
+    }
+    return !e;
 }
 
 void offline_print_flush(struct offline_print *p)

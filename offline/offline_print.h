@@ -23,5 +23,7 @@ void offline_print_say(struct offline_print *p, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 // prints the reason of a failed call
 void offline_print_fail(struct offline_print *p, const char *path, enum err e);
+// False: the path does not exist or cannot be examined, and the reason was printed.
+must_check bool offline_print_is_dir(struct offline_print *p, const char *path, bool *is_dir);
 void offline_print_flush(struct offline_print *p);
 void offline_print_flush_much(struct offline_print *p); // only if the buffer is large

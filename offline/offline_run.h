@@ -9,7 +9,10 @@
 #include <stdint.h>
 #include <stdio.h>
 
+struct env;
+
 struct offline_shell {
+    struct env *env; // for the file calls of backup and restore; NULL: those of the system
     FILE *out;
     bool json;
     void (*say)(void *ctx, const char *sentence); // gets errors and warnings
@@ -48,6 +51,7 @@ struct backup_request {
     const char *server; // its zoo.cfg or dataDir; NULL: only check the folder `to`
     const char *to;     // a folder, or "-" for a snapshot on standard output
     bool full;          // write a snapshot in any case
+    bool new_history;   // go on even if the server does not continue the backups
     int64_t keep_ms;    // remove what is not needed for moments after now - keep_ms; 0: nothing
     int64_t now_ms;
     struct offline_shell sh;
@@ -59,6 +63,7 @@ struct restore_request {
     const char *from;   // a folder of backups, a snapshot file, or "-" for one on standard input
     const char *server; // its zoo.cfg or dataDir
     int64_t zxid, ms;   // the last transaction to restore, and its latest time; INT64_MAX: all
+    uint32_t backup;    // use only the runs up to this number; 0: all
     bool replace, look_only; // move existing data aside; write nothing
     struct offline_shell sh;
 };

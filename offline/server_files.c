@@ -3,22 +3,41 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <sys/stat.h>
 
 #include "base/properties.h"
 #include "limits.h"
 
 #define VERSION_DIR "version-2"
 
-// Whether the path ends with the folder that has the files themselves.
-static bool is_version_dir(const char *path)
+static void trim(char *path)
 {
-    size_t n = strlen(path), k = strlen(VERSION_DIR);
-    return n >= k && strcmp(path + n - k, VERSION_DIR) == 0 && (n == k || path[n - k - 1] == '/');
+    for (size_t n = strlen(path); n > 1 && path[n - 1] == '/'; n--) {
+        path[n - 1] = '\0';
+    }
 }
 
+// The operator may name version-2 itself. It may be a link, so ".." would lead elsewhere.
+static char *data_dir_of(const char *word)
+{
+    char *path = mem_strdup(word);
+    trim(path);
+    char *slash = strrchr(path, '/');
+    if (strcmp(slash ? slash + 1 : path, VERSION_DIR) == 0) {
+        snprintf(slash ? slash + 1 : path, sizeof(VERSION_DIR), "%s", slash ? "" : ".");
+    }
+    return path;
+}
+
+// The system's files are read as streams, because the configuration may come from a pipe.
 static bool read_text(struct offline_print *p, const char *path, struct buf *text)
 {
+    if (p->o.borrowed) {
+        enum err e = offline_read(&p->o, path, LIMIT_CONFIG_FILE, text);
+        if (e) {
+            offline_print_fail(p, path, e);
+        }
+        return !e;
+    }
     FILE *f = fopen(path, "re");
     size_t n = 1;
     while (f && n && text->n <= LIMIT_CONFIG_FILE) {
@@ -75,18 +94,17 @@ static bool read_config(struct offline_print *p, const char *path, char **data, 
 
 bool server_files_find(struct server_files *f, struct offline_print *p, const char *word)
 {
-    struct stat st;
     char *data = NULL, *log = NULL;
     *f = (struct server_files){0};
-    bool found = stat(word, &st) == 0;
-    if (!found) {
-        offline_print_say(p, "%s: %s", word, strerror(errno));
-    } else if (!S_ISDIR(st.st_mode)) {
+    bool is_dir, found = offline_print_is_dir(p, word, &is_dir);
+    if (found && !is_dir) {
         found = read_config(p, word, &data, &log);
-    } else {
-        data = is_version_dir(word) ? disk_path(word, "..") : mem_strdup(word);
+    } else if (found) {
+        data = data_dir_of(word);
     }
     if (found) {
+        trim(data);
+        trim(log ? log : data);
         f->snap_dir = disk_path(data, VERSION_DIR);
         f->log_dir = disk_path(log ? log : data, VERSION_DIR);
         f->one_dir = strcmp(f->snap_dir, f->log_dir) == 0;
@@ -107,21 +125,25 @@ void server_files_fini(struct server_files *f)
     *f = (struct server_files){0};
 }
 
-bool server_files_inside(const char *dir)
+static void on_folder(void *ctx, const char *name, uint64_t size)
 {
-    struct stat st;
-    char *path = disk_path(dir, VERSION_DIR);
-    bool found = stat(path, &st) == 0;
-    mem_free(path);
-    return found;
+    (void)size;
+    *(bool *)ctx |= strcmp(name, VERSION_DIR) == 0;
+}
+
+enum err server_files_inside(struct offline *o, const char *dir, bool *found)
+{
+    *found = false;
+    return o->env->ops->list_dirs(o->env, dir, on_folder, found);
 }
 
 static enum err list(struct offline *o, struct offline_files *files, const char *dir,
                      enum disk_name_kind kind)
 {
-    enum err e = offline_add(o, files, dir, kind);
+    size_t found;
+    enum err e = offline_add_dir(o, files, dir, kind, &found);
     offline_files_settle(files);
-    return e == ERR_NOTFOUND || e == ERR_INVALID ? ERR_OK : e;
+    return e == ERR_NOTFOUND ? ERR_OK : e;
 }
 
 enum err server_files_list(const struct server_files *f, struct offline *o,

@@ -19,7 +19,7 @@ must_check bool server_files_find(struct server_files *f, struct offline_print *
 void server_files_fini(struct server_files *f); // a zeroed struct is allowed
 
 // Whether a folder looks like a dataDir.
-bool server_files_inside(const char *dir);
+must_check enum err server_files_inside(struct offline *o, const char *dir, bool *found);
 // Lists snapshots and logs in ascending zxid. Either list may stay empty.
 must_check enum err server_files_list(const struct server_files *f, struct offline *o,
                                       struct offline_files *snaps, struct offline_files *logs);
