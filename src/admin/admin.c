@@ -176,6 +176,10 @@ static void run_command(struct admin *a, const struct admin_view *v, const struc
         ask_for_snapshot(a, v, r, name, reply);
     } else if (c->action == COMMAND_RESTORE) {
         ask_for_restore(a, v, name, reply);
+    } else if (c->action == COMMAND_PATHS && !v->cfg->admin_paths) {
+        say_end(reply, 503, name, "This command is turned off by admin.listPaths.enabled=false");
+    } else if (c->action == COMMAND_MAINTAIN && !v->cfg->admin_maintenance) {
+        say_end(reply, 503, name, "This command is turned off by admin.maintenance.enabled=false");
     } else if (c->action == COMMAND_MAINTAIN) {
         reply->then = ADMIN_MAINTAIN;
         reply->command = c->names[0];

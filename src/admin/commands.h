@@ -8,6 +8,7 @@
 
 enum command_action {
     COMMAND_ASK,
+    COMMAND_PATHS,
     COMMAND_CHANGE,
     COMMAND_SNAPSHOT,
     COMMAND_RESTORE,
@@ -23,7 +24,7 @@ struct command {
 const struct command *command_find(struct slice name); // NULL: there is none
 // The page with a link to every command.
 void commands_fmt_links(const char *url, struct buf *b);
-// Answers a command whose action is ASK or CHANGE.
+// Answers a command whose action is ASK, PATHS or CHANGE.
 void command_run(const struct command *c, const struct admin_view *v, struct slice query,
                  struct buf *b);
 // An answer without data. error NULL: there was none.

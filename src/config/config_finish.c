@@ -115,23 +115,6 @@ static void warn_about_frames(const struct config *c, struct buf *warnings)
     }
 }
 
-static void warn_about_metrics(const struct config *c, struct buf *warnings)
-{
-    static const char *const known[] = {
-        "org.apache.zookeeper.metrics.impl.DefaultMetricsProvider",
-        "org.apache.zookeeper.metrics.impl.NullMetricsProvider",
-        "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider"};
-    for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
-        if (strcmp(c->metrics_class, known[i]) == 0) {
-            return;
-        }
-    }
-    buf_fmt(warnings,
-            "metricsProvider.className=%s: not known here; metrics are at /metrics of the admin "
-            "server, and %s opens a port for them\n",
-            c->metrics_class, known[2]);
-}
-
 static void finish_limits(struct config *c)
 {
     if (c->frame_extra < 0) {
@@ -165,17 +148,6 @@ static void finish_tls(struct config *c, struct buf *warnings)
     }
 }
 
-static void finish_https(struct config *c, struct buf *warnings)
-{
-    if ((c->admin_https || c->admin_unified) && c->admin_enable && !c->quorum_ssl_key_store) {
-        buf_fmt(warnings, "%s, because ssl.quorum.keyStore.location is not set\n",
-                c->admin_https ? "admin.forceHttps: the admin server does not run"
-                               : "admin.portUnification: the admin server has no HTTPS");
-        c->admin_enable = !c->admin_https;
-        c->admin_unified = false;
-    }
-}
-
 enum err config_finish(struct config *c, struct buf *warnings, struct buf *why)
 {
     if (c->refuse.n) {
@@ -183,7 +155,6 @@ enum err config_finish(struct config *c, struct buf *warnings, struct buf *why)
         return ERR_UNSUPPORTED;
     }
     finish_tls(c, warnings);
-    finish_https(c, warnings);
     enum err e = config_finish_servers(c, warnings, why);
     if (e == ERR_OK) {
         e = finish_sessions(c, why);
@@ -205,7 +176,7 @@ enum err config_finish(struct config *c, struct buf *warnings, struct buf *why)
     finish_limits(c);
     warn_about_frames(c, warnings);
     config_finish_providers(c, warnings);
-    warn_about_metrics(c, warnings);
+    config_finish_http(c, warnings);
     finish_purge(c, warnings);
     if (c->later.n) {
         buf_fmt(warnings, "not supported yet, ignored: %.*s\n", SLICE_ARG(buf_slice(&c->later)));

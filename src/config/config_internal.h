@@ -18,6 +18,9 @@ void config_list(struct config *c, struct slice key, struct slice value, enum co
 void config_fini_listed(struct config *c);
 void config_finish_providers(const struct config *c, struct buf *warnings);
 
+// The part of config_finish() for the admin server and the metrics.
+void config_finish_http(struct config *c, struct buf *warnings);
+
 // Adds one line. Returns the same errors as members_put().
 must_check enum err config_put_member(struct members *m, struct slice key, struct slice value,
                                       struct buf *why);

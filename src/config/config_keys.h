@@ -95,11 +95,16 @@ static inline bool config_key_is_secret(const struct config_key *k)
     case CONFIG_AT_ssl_trust_password:
     case CONFIG_AT_quorum_ssl_key_password:
     case CONFIG_AT_quorum_ssl_trust_password:
+    case CONFIG_AT_metrics_ssl_key_password:
+    case CONFIG_AT_metrics_ssl_trust_password:
         return true;
     default:
         return false;
     }
 }
+
+// The same for any name, also of a Java property or of an option in a JAAS file.
+bool config_is_secret_name(struct slice name);
 
 static inline bool config_type_is_text(enum config_type t)
 {

@@ -2,10 +2,8 @@
 //
 // Settings as text: the answer to `conf`, single values, the settings that differ from their
 // defaults, and the list of all keys.
-#define _GNU_SOURCE // memmem
 #include <inttypes.h>
 
-#include "base/properties.h"
 #include "config/config_keys.h"
 #include "wire/members.h"
 
@@ -122,37 +120,6 @@ void config_fmt_properties(const struct config *c, struct buf *b)
             config_value_fmt_of(c, k, b);
         }
         buf_put_u8(b, '\n');
-    }
-}
-
-// Also of keys that are not known here.
-static bool is_secret_name(struct slice key)
-{
-    static const char *const parts[] = {"assw", "ecret", "uperDigest"};
-    const struct config_key *k = config_key_find(key);
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
-        if (key.n && memmem(key.p, key.n, parts[i], strlen(parts[i]))) {
-            return true;
-        }
-    }
-    return k && config_key_is_secret(k);
-}
-
-void config_fmt_file(struct slice text, struct buf *b)
-{
-    while (text.n) {
-        const uint8_t *end = memchr(text.p, '\n', text.n);
-        struct slice line = slice_head(text, end ? (size_t)(end - text.p) + 1 : text.n);
-        size_t key = 0;
-        while (key < line.n && !memchr("=: \t\n", line.p[key], 5)) {
-            key++;
-        }
-        if (is_secret_name(slice_head(line, key))) {
-            buf_fmt(b, "%.*s=(not shown)\n", (int)key, (const char *)line.p);
-        } else {
-            buf_put_slice(b, line);
-        }
-        text = slice_skip(text, line.n);
     }
 }
 

@@ -113,6 +113,7 @@ static enum err check_flag(const struct jvmenv_var *v, struct slice flag, struct
         return ERR_UNSUPPORTED;
     }
     if (name.p && unknown.p) {
+        unknown = config_is_secret_name(name) ? SLICE_LIT("a variable") : unknown;
         buf_fmt(why,
                 "%s:%u: -D%.*s depends on %.*s, which the file does not set; give it by "
                 "--jvm-flags",

@@ -16,8 +16,6 @@ enum {
     HISTORY_MS = 1000
 };
 
-#define METRICS_CLASS "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider"
-
 // ---- what is shown ------------------------------------------------------------------------------
 
 static void view(struct node *n, struct admin_view *v)
@@ -389,7 +387,7 @@ static void listen_at(struct node *n, const char *address, int64_t port, int ser
 void node_admin_open(struct node *n)
 {
     const struct config *c = n->cfg;
-    bool metrics = strcmp(c->metrics_class, METRICS_CLASS) == 0;
+    bool metrics = config_has_metrics_port(c);
     if (!c->admin_enable && !metrics) {
         return;
     }
@@ -400,7 +398,7 @@ void node_admin_open(struct node *n)
         listen_at(n, c->admin_address, c->admin_port, ADMIN_SERVICE, "the admin server",
                   "admin.serverPort or admin.serverAddress");
     }
-    if (metrics) {
+    if (metrics && c->metrics_port >= 0) {
         listen_at(n, c->metrics_address, c->metrics_port, ADMIN_METRICS, "the port for metrics",
                   "metricsProvider.httpPort or metricsProvider.httpHost");
     }
