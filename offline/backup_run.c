@@ -318,7 +318,7 @@ static void say_failure(struct run *r, enum err e)
 int backup_run(const struct backup_request *q)
 {
     struct run r = {.q = q};
-    if (!offline_print_open(&r.p, &q->sh)) {
+    if (!offline_print_open(&r.p, &q->sh, q->env)) {
         return OFFLINE_NO;
     }
     enum err e = ERR_IO;

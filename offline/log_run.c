@@ -212,7 +212,7 @@ static void sum_up(struct run *r)
 int log_run(const struct log_request *q)
 {
     struct run r = {.q = q};
-    if (!offline_print_open(&r.p, &q->sh)) {
+    if (!offline_print_open(&r.p, &q->sh, NULL)) {
         return OFFLINE_NO;
     }
     log_check_init(&r.check, r.p.o.env);

@@ -5,10 +5,10 @@
 
 enum { OUT_BYTES = 64 * 1024 };
 
-bool offline_print_open(struct offline_print *p, const struct offline_shell *sh)
+bool offline_print_open(struct offline_print *p, const struct offline_shell *sh, struct env *env)
 {
-    *p = (struct offline_print){.sh = sh, .o = {.env = sh->env, .borrowed = sh->env != NULL}};
-    if (!sh->env && offline_open(&p->o)) {
+    *p = (struct offline_print){.sh = sh, .o = {.env = env, .borrowed = env != NULL}};
+    if (!env && offline_open(&p->o)) {
         offline_print_say(p, "the system gives no event loop");
         return false;
     }

@@ -15,8 +15,9 @@ struct offline_print {
     bool failed; // something could not be read or written
 };
 
-// False: it has printed the reason.
-must_check bool offline_print_open(struct offline_print *p, const struct offline_shell *sh);
+// `env` is NULL for the files of the system. False: it has printed the reason.
+must_check bool offline_print_open(struct offline_print *p, const struct offline_shell *sh,
+                                   struct env *env);
 void offline_print_close(struct offline_print *p);
 
 void offline_print_say(struct offline_print *p, const char *fmt, ...)

@@ -9,10 +9,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-struct env;
-
 struct offline_shell {
-    struct env *env; // for the file calls of backup and restore; NULL: those of the system
     FILE *out;
     bool json;
     void (*say)(void *ctx, const char *sentence); // gets errors and warnings
@@ -47,6 +44,8 @@ struct snap_request {
 // differ, 2 after an error.
 int snap_run(const struct snap_request *q);
 
+struct env;
+
 struct backup_request {
     const char *server; // its zoo.cfg or dataDir; NULL: only check the folder `to`
     const char *to;     // a folder, or "-" for a snapshot on standard output
@@ -55,6 +54,7 @@ struct backup_request {
     int64_t keep_ms;    // remove what is not needed for moments after now - keep_ms; 0: nothing
     int64_t now_ms;
     struct offline_shell sh;
+    struct env *env; // for all file calls; NULL: those of the system
 };
 // Returns 1 if nothing was written because of an error, or if the check has found damage.
 int backup_run(const struct backup_request *q);
@@ -66,6 +66,7 @@ struct restore_request {
     uint32_t backup;    // use only the runs up to this number; 0: all
     bool replace, look_only; // move existing data aside; write nothing
     struct offline_shell sh;
+    struct env *env; // for all file calls; NULL: those of the system
 };
 // Returns 1 if nothing was restored.
 int restore_run(const struct restore_request *q);

@@ -332,7 +332,7 @@ static void tell(struct run *r, uint64_t nodes, int64_t last_ms)
 int restore_run(const struct restore_request *q)
 {
     struct run r = {.q = q};
-    if (!offline_print_open(&r.p, &q->sh)) {
+    if (!offline_print_open(&r.p, &q->sh, q->env)) {
         return OFFLINE_NO;
     }
     bool done = server_files_find(&r.server, &r.p, q->server) && look_at_server(&r) && load(&r);

@@ -270,7 +270,7 @@ static int run_one(struct run *r)
 int snap_run(const struct snap_request *q)
 {
     struct run r = {.q = q};
-    if (!offline_print_open(&r.p, &q->sh)) {
+    if (!offline_print_open(&r.p, &q->sh, NULL)) {
         return OFFLINE_NO;
     }
     int code = q->compare ? run_compare(&r) : run_one(&r);
