@@ -173,12 +173,12 @@ struct place {
     bool kept;
 };
 
-// The mode of the file that is replaced, or the default of the umask.
+// The mode of the file that is replaced, or what the umask allows without rights for other users.
 static mode_t mode_of(bool there, const struct stat *st)
 {
     mode_t mask = umask(0);
     umask(mask);
-    return there ? st->st_mode & 07777 : 0666 & ~mask;
+    return there ? st->st_mode & 07777 : 0660 & ~mask;
 }
 
 // Returns NULL and sets errno if it cannot be written.

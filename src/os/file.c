@@ -22,6 +22,10 @@
 #include "base/mem.h"
 #include "os/os.h"
 
+// Other users get no rights, whatever the umask is. The files hold data that ACLs protect, and
+// whoever can open a lock file can keep the server from starting.
+enum { FILE_MODE = 0640, FOLDER_MODE = 0750 };
+
 static enum err failed(struct env *env, const char *what, const char *path)
 {
     int e = errno;
@@ -62,7 +66,7 @@ enum err file_open(struct env *env, const char *path, unsigned flags, int *fd)
     f |= flags & ENV_OPEN_EXCL ? O_EXCL : 0;
     f |= flags & ENV_OPEN_TRUNC ? O_TRUNC : 0;
     do {
-        *fd = open(path, f, 0644);
+        *fd = open(path, f, FILE_MODE);
     } while (*fd < 0 && errno == EINTR);
     return *fd < 0 ? failed(env, "open", path) : ERR_OK;
 }
@@ -228,7 +232,7 @@ static enum err sync_parent(struct env *env, const char *path)
 
 static enum err make_one(struct env *env, const char *path)
 {
-    if (mkdir(path, 0755) == 0) {
+    if (mkdir(path, FOLDER_MODE) == 0) {
         return sync_parent(env, path);
     }
     int e = errno;
@@ -373,7 +377,7 @@ static bool lock_record(int fd)
 enum err file_lock(struct env *env, const char *path)
 {
     struct env_uv *e = env_uv_of(env);
-    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, FILE_MODE);
     if (fd < 0) {
         return failed(env, "open", path);
     }
