@@ -53,8 +53,11 @@ static int print_answer(struct cli *c, const char *answer)
     body += 4;
     json_t *json = json_loads(body, 0, NULL);
     const char *error = json_string_value(json_object_get(json, "error"));
+    const char *command = json_string_value(json_object_get(json, "command"));
     int code = CLI_OK;
-    if (error || status != 200) {
+    if (!error && status == 503 && command) {
+        code = cli_refuse(c, "it is turned off: admin.%s.enabled (HTTP status 503)", command);
+    } else if (error || status != 200) {
         code = cli_refuse(c, "%s (HTTP status %d)", error ? error : "refused", status);
     } else {
         size_t n = strlen(body);

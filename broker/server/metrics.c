@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "broker/server/server.h"
 
-enum { TICK_MS = 1000, IDLE_MS = 60000, BODY_MAX = 1024 };
+enum { TICK_MS = 100, IDLE_MS = 60000, BODY_MAX = 1024 };
 
 // ---- counting
 
@@ -122,6 +122,13 @@ static void answer(struct kbroker *b, const struct http_request *r)
     buf_fini(&body);
 }
 
+static void answer_requests(struct kbroker *b)
+{
+    for (struct http_request r; http_next(b->metrics.http, &r);) {
+        answer(b, &r);
+    }
+}
+
 bool kmetrics_on_event(struct kbroker *b, const struct env_event *ev)
 {
     struct http *h = b->metrics.http;
@@ -131,9 +138,7 @@ bool kmetrics_on_event(struct kbroker *b, const struct env_event *ev)
         return false;
     }
     http_on_env(h, ev);
-    for (struct http_request r; http_next(h, &r);) {
-        answer(b, &r);
-    }
+    answer_requests(b);
     return true;
 }
 
@@ -148,6 +153,7 @@ static void begin_timer(struct kbroker *b)
 void kmetrics_on_timer(struct kbroker *b)
 {
     http_on_tick(b->metrics.http);
+    answer_requests(b);
     begin_timer(b);
 }
 

@@ -2,6 +2,7 @@
 #include "admin/admin.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "admin/commands.h"
 #include "admin/console.h"
@@ -10,6 +11,7 @@
 #include "admin/health.h"
 #include "admin/json.h"
 #include "base/prometheus.h"
+#include "limits.h"
 
 static const char json_type[] = "application/json";
 
@@ -29,8 +31,23 @@ static void say_end(struct admin_reply *reply, int status, struct slice name, co
     command_fmt_end(name, error, &reply->body);
 }
 
-// Java: Commands.handleAuthentication. "digest user:password", or "ip" for the address. *who has
-// only the identities that come from this.
+// Java: X509AuthenticationProvider.handleAuthentication.
+static bool identify_by_certificate(const struct config *c, const struct http_request *r,
+                                    struct auth **all)
+{
+    if (!r->subject.p || !config_has_provider(c, "X509AuthenticationProvider")) {
+        return false;
+    }
+    const struct zk_id ids[] = {{SLICE_LIT("x509"), r->subject}, {SLICE_LIT("super"), r->subject}};
+    bool is_super = c->x509_super && slice_eq_str(r->subject, c->x509_super), full;
+    struct auth *address = auth_new(&r->peer);
+    *all = auth_add(address, ids, is_super ? 2 : 1, LIMIT_AUTH_BYTES, &full);
+    mem_free(address);
+    return *all != NULL;
+}
+
+// Java: Commands.handleAuthentication. "digest user:password", "ip" for the address, or "x509" for
+// the certificate. *who has only the identities that come from this.
 static bool identify(const struct admin_view *v, const struct http_request *r, struct auth **all,
                      struct auth *who)
 {
@@ -39,8 +56,12 @@ static bool identify(const struct admin_view *v, const struct http_request *r, s
     struct slice scheme = blank ? slice_head(given, (size_t)(blank - given.p)) : given;
     struct slice data = blank ? slice_skip(given, scheme.n + 1) : SLICE_NULL;
     bool is_ip = slice_eq_str(scheme, "ip");
-    if ((data.n && memchr(data.p, ' ', data.n)) ||
-        serve_identify(v->serve, &r->peer, scheme, data, all)) {
+    if (data.n && memchr(data.p, ' ', data.n)) {
+        return false;
+    }
+    if (slice_eq_str(scheme, "x509")
+            ? !identify_by_certificate(v->cfg, r, all)
+            : serve_identify(v->serve, &r->peer, scheme, data, all) != ERR_OK) {
         return false;
     }
     *who = (struct auth){(*all)->ids + !is_ip, is_ip ? 1 : (*all)->n - 1};
@@ -152,6 +173,20 @@ void admin_fmt_maintain(const char *why_not, struct admin_reply *reply)
     say_end(reply, why_not ? 409 : 200, slice_str(reply->command), why_not);
 }
 
+static void answer_command(const struct command *c, const struct admin_view *v, struct slice query,
+                           struct admin_reply *reply)
+{
+    char why[100];
+    reply->status = 200;
+    reply->type = json_type;
+    if (!command_run(c, v, query, &reply->body)) {
+        snprintf(why, sizeof(why), "The response would have more than %d entries or %d MB",
+                 COMMAND_ENTRIES_MAX, JSON_BYTES_MAX >> 20);
+        buf_clear(&reply->body);
+        say_end(reply, 503, slice_str(c->names[0]), why);
+    }
+}
+
 static void run_command(struct admin *a, const struct admin_view *v, const struct http_request *r,
                         struct slice name, struct admin_reply *reply)
 {
@@ -186,9 +221,7 @@ static void run_command(struct admin *a, const struct admin_view *v, const struc
     } else if (c->action == COMMAND_CHANGE && !guard_is_own_page(r)) {
         say(reply, 403, "another web page may not change anything here");
     } else {
-        reply->status = 200;
-        reply->type = json_type;
-        command_run(c, v, r->query, &reply->body);
+        answer_command(c, v, r->query, reply);
     }
 }
 

@@ -13,7 +13,8 @@ struct answer {
     const struct admin_view *v;
     struct slice query;
     struct json j;
-    bool failed; // the answer has an "error" already
+    bool failed;   // the answer has an "error" already
+    bool too_long; // it would list more than COMMAND_ENTRIES_MAX entries
 };
 
 // ---- the server ---------------------------------------------------------------------------------
@@ -298,7 +299,7 @@ static void put_clients(struct answer *a, bool brief)
     struct serve_client c;
     size_t cursor = 0;
     json_begin_array(&a->j, "connections");
-    while (serve_client_next(a->v->serve, &cursor, &c)) {
+    while (!json_is_full(&a->j) && serve_client_next(a->v->serve, &cursor, &c)) {
         put_client(&a->j, &c, brief);
     }
     json_array_end(&a->j);
@@ -329,6 +330,12 @@ static void number_key(struct json *j, int64_t n)
     json_key(j, slice_of(text, (size_t)len));
 }
 
+static bool may_list(struct answer *a, size_t entries)
+{
+    a->too_long = entries > COMMAND_ENTRIES_MAX;
+    return !a->too_long;
+}
+
 static void put_expiry(struct answer *a)
 {
     const struct expiry *e = a->v->facts->expiry;
@@ -355,13 +362,17 @@ static void put_dump(struct answer *a)
     struct buf path = {0};
     size_t cursor = 0;
     int64_t session;
+    const struct expiry *e = a->v->facts->expiry;
+    if (!may_list(a, tree_ephemeral_count(t) + (e ? expiry_count(e) : 0))) {
+        return;
+    }
     put_expiry(a);
     json_begin_object(&a->j, "session_id_to_ephemeral_paths");
     while (tree_ephemeral_owner_next(t, &cursor, &session)) {
         uint32_t at = 0, node;
         number_key(&a->j, session);
         json_begin_array(&a->j, NULL);
-        while (tree_ephemeral_next(t, session, &at, &node)) {
+        while (!json_is_full(&a->j) && tree_ephemeral_next(t, session, &at, &node)) {
             buf_clear(&path);
             tree_path(t, node, &path);
             json_text(&a->j, NULL, buf_slice(&path));
@@ -383,7 +394,7 @@ static void put_watch_summary(struct answer *a)
 }
 
 struct pair {
-    struct slice path;
+    struct slice path; // the watches of one path share its bytes
     int64_t session;
 };
 
@@ -409,12 +420,14 @@ static int by_session(const void *a, const void *b)
 static void put_watches(struct answer *a)
 {
     struct pairs p = {.s = a->v->serve};
-    watch_each_data(serve_watches(p.s), collect, &p);
+    if (may_list(a, watch_data_count(serve_watches(p.s)))) {
+        watch_each_data(serve_watches(p.s), collect, &p);
+    }
     if (p.n) {
         qsort(p.v, p.n, sizeof(*p.v), by_session);
     }
     json_begin_object(&a->j, "session_id_to_watched_paths");
-    for (size_t i = 0; i < p.n; i++) {
+    for (size_t i = 0; i < p.n && !json_is_full(&a->j); i++) {
         if (i == 0 || p.v[i].session != p.v[i - 1].session) {
             number_key(&a->j, p.v[i].session);
             json_begin_array(&a->j, NULL);
@@ -431,15 +444,17 @@ static void put_watches(struct answer *a)
 static void put_watches_by_path(struct answer *a)
 {
     struct pairs p = {.s = a->v->serve};
-    watch_each_data(serve_watches(p.s), collect, &p);
+    if (may_list(a, watch_data_count(serve_watches(p.s)))) {
+        watch_each_data(serve_watches(p.s), collect, &p);
+    }
     json_begin_object(&a->j, "path_to_session_ids");
-    for (size_t i = 0; i < p.n; i++) {
-        if (i == 0 || !slice_eq(p.v[i].path, p.v[i - 1].path)) {
+    for (size_t i = 0; i < p.n && !json_is_full(&a->j); i++) {
+        if (i == 0 || p.v[i].path.p != p.v[i - 1].path.p) {
             json_key(&a->j, p.v[i].path);
             json_begin_array(&a->j, NULL);
         }
         json_int(&a->j, NULL, p.v[i].session);
-        if (i + 1 == p.n || !slice_eq(p.v[i].path, p.v[i + 1].path)) {
+        if (i + 1 == p.n || p.v[i].path.p != p.v[i + 1].path.p) {
             json_array_end(&a->j);
         }
     }
@@ -551,13 +566,14 @@ static void put_end(struct json *j, struct slice name, const char *error, bool h
     json_object_end(j);
 }
 
-void command_run(const struct command *c, const struct admin_view *v, struct slice query,
+bool command_run(const struct command *c, const struct admin_view *v, struct slice query,
                  struct buf *b)
 {
     struct answer a = {.v = v, .query = query, .j = {.b = b}};
     json_begin_object(&a.j, NULL);
     ((const struct row *)c)->put(&a); // a command is the first member of its row
     put_end(&a.j, slice_str(c->names[0]), NULL, a.failed);
+    return !a.too_long && !json_is_full(&a.j);
 }
 
 void command_fmt_end(struct slice name, const char *error, struct buf *b)

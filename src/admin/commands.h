@@ -6,6 +6,9 @@
 
 #include "admin/view.h"
 
+// The most watches, or sessions and ephemeral nodes, that a command lists. Clients wait meanwhile.
+enum { COMMAND_ENTRIES_MAX = 200000 };
+
 enum command_action {
     COMMAND_ASK,
     COMMAND_PATHS,
@@ -24,8 +27,8 @@ struct command {
 const struct command *command_find(struct slice name); // NULL: there is none
 // The page with a link to every command.
 void commands_fmt_links(const char *url, struct buf *b);
-// Answers a command whose action is ASK, PATHS or CHANGE.
-void command_run(const struct command *c, const struct admin_view *v, struct slice query,
+// Answers a command whose action is ASK, PATHS or CHANGE. False: the response is too long.
+bool command_run(const struct command *c, const struct admin_view *v, struct slice query,
                  struct buf *b);
 // An answer without data. error NULL: there was none.
 void command_fmt_end(struct slice name, const char *error, struct buf *b);

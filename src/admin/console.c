@@ -25,6 +25,53 @@ static void put_peer(struct json *j, const char *key, const struct net_addr *at)
     buf_fini(&text);
 }
 
+// ---- who asks -----------------------------------------------------------------------------------
+
+// Who asks. False: the authentication has failed.
+static bool identify(const struct admin_view *v, const struct http_request *r, struct auth **who)
+{
+    struct slice given = r->fields->authorization;
+    const uint8_t *blank = given.n ? memchr(given.p, ' ', given.n) : NULL;
+    size_t n = blank ? (size_t)(blank - given.p) : 0;
+    return serve_identify(v->serve, &r->peer, blank ? slice_head(given, n) : SLICE_NULL,
+                          blank ? slice_skip(given, n + 1) : SLICE_NULL, who) == ERR_OK;
+}
+
+// Whether a client on the browser's machine could connect only with a certificate.
+static bool clients_need_certificates(const struct admin_view *v, const struct http_request *r)
+{
+    bool plaintext = v->client_port && (!v->client_port_is_local || address_is_local(&r->peer));
+    return !plaintext && v->cfg->secure_port && strcmp(v->cfg->ssl_client_auth, "need") == 0;
+}
+
+// The server may refuse clients before any ACL counts. Returns why it would refuse this one.
+static const char *refusal(const struct admin_view *v, const struct http_request *r,
+                           const struct auth *who)
+{
+    const struct config *c = v->cfg;
+    if (c->sasl_required) {
+        return "Clients must authenticate by SASL (sessionRequireClientSASLAuth), which the "
+               "console cannot do. Use the shell.";
+    }
+    if (c->enforce_auth && !auth_has_scheme(who, c->enforce_auth_schemes)) {
+        return "Clients must authenticate with one of enforce.auth.schemes. Log in if digest is "
+               "among them, or use the shell.";
+    }
+    if (clients_need_certificates(v, r) && !(c->admin_https && c->admin_client_auth)) {
+        return "Clients need a certificate, and so does the console: set admin.forceHttps and "
+               "admin.needClientAuth, or use the shell.";
+    }
+    return NULL;
+}
+
+const char *console_refusal(const struct admin_view *v, const struct http_request *r)
+{
+    struct auth *who;
+    const char *why = identify(v, r, &who) ? refusal(v, r, who) : "The login was refused.";
+    mem_free(who);
+    return why;
+}
+
 // ---- status -------------------------------------------------------------------------------------
 
 // A leader knows how its learners do; the others only who the leader is.
@@ -67,12 +114,32 @@ static void put_ensemble(struct json *j, const struct admin_view *v)
     json_array_end(j);
 }
 
-static void put_hot(struct json *j, const char *key, const struct hot *hot)
+// Whether `who` could learn this path as a client: by listing the nearest ancestor that exists.
+static bool may_see(const struct tree *t, const struct auth *who, struct slice path)
+{
+    struct buf ignored = {0};
+    enum zkerr e = ZK_NONODE;
+    while (e == ZK_NONODE && path.n) {
+        do {
+            path.n--;
+        } while (path.n && path.p[path.n] != '/');
+        e = read_exists(t, who, path.n ? path : SLICE_LIT("/"), &ignored);
+    }
+    buf_fini(&ignored);
+    return e == ZK_OK;
+}
+
+// With a tree the names are paths, and only those are shown that `who` may see. NULL may see none.
+static void put_hot(struct json *j, const char *key, const struct hot *hot, const struct tree *t,
+                    const struct auth *who)
 {
     struct slice name;
     double per_s;
     json_begin_array(j, key);
     for (size_t i = 0; i < HOT_SHOWN && hot_top(hot, i, &name, &per_s); i++) {
+        if (t && !(who && may_see(t, who, name))) {
+            continue;
+        }
         json_begin_object(j, NULL);
         json_text(j, "name", name);
         json_int(j, "per_s", (int64_t)(per_s + 0.5));
@@ -125,8 +192,11 @@ static void put_status(const struct admin_view *v, const struct admin_history *h
     json_int(j, "sid", v->sid);
     put_figures(j, v);
     put_ensemble(j, v);
-    put_hot(j, "paths", serve_hot_paths(v->serve));
-    put_hot(j, "clients", serve_hot_clients(v->serve));
+    struct auth *who;
+    bool admitted = identify(v, r, &who) && !refusal(v, r, who);
+    put_hot(j, "paths", serve_hot_paths(v->serve), v->tree, admitted ? who : NULL);
+    put_hot(j, "clients", serve_hot_clients(v->serve), NULL, NULL);
+    mem_free(who);
     admin_history_put(h, (uint64_t)from, j);
     json_object_end(j);
 }
@@ -162,51 +232,6 @@ static void put_connections(const struct admin_view *v, struct json *j)
 }
 
 // ---- nodes --------------------------------------------------------------------------------------
-
-// Who asks. False: the authentication has failed.
-static bool identify(const struct admin_view *v, const struct http_request *r, struct auth **who)
-{
-    struct slice given = r->fields->authorization;
-    const uint8_t *blank = given.n ? memchr(given.p, ' ', given.n) : NULL;
-    size_t n = blank ? (size_t)(blank - given.p) : 0;
-    return serve_identify(v->serve, &r->peer, blank ? slice_head(given, n) : SLICE_NULL,
-                          blank ? slice_skip(given, n + 1) : SLICE_NULL, who) == ERR_OK;
-}
-
-// Whether a client on the browser's machine could connect only with a certificate.
-static bool clients_need_certificates(const struct admin_view *v, const struct http_request *r)
-{
-    bool plaintext = v->client_port && (!v->client_port_is_local || address_is_local(&r->peer));
-    return !plaintext && v->cfg->secure_port && strcmp(v->cfg->ssl_client_auth, "need") == 0;
-}
-
-// The server may refuse clients before any ACL counts. Returns why it would refuse this one.
-static const char *refusal(const struct admin_view *v, const struct http_request *r,
-                           const struct auth *who)
-{
-    const struct config *c = v->cfg;
-    if (c->sasl_required) {
-        return "Clients must authenticate by SASL (sessionRequireClientSASLAuth), which the "
-               "console cannot do. Use the shell.";
-    }
-    if (c->enforce_auth && !auth_has_scheme(who, c->enforce_auth_schemes)) {
-        return "Clients must authenticate with one of enforce.auth.schemes. Log in if digest is "
-               "among them, or use the shell.";
-    }
-    if (clients_need_certificates(v, r) && !(c->admin_https && c->admin_client_auth)) {
-        return "Clients need a certificate, and so does the console: set admin.forceHttps and "
-               "admin.needClientAuth, or use the shell.";
-    }
-    return NULL;
-}
-
-const char *console_refusal(const struct admin_view *v, const struct http_request *r)
-{
-    struct auth *who;
-    const char *why = identify(v, r, &who) ? refusal(v, r, who) : "The login was refused.";
-    mem_free(who);
-    return why;
-}
 
 static void put_whoami(const struct auth *who, struct json *j)
 {
@@ -272,7 +297,7 @@ static void put_children(struct json *j, const struct tree *t, uint32_t node, in
     for (int64_t i = 0; child && i < skip; i++) {
         child = tree_next_sibling(t, child);
     }
-    for (int i = 0; child && i < CHILDREN_MAX; i++) {
+    for (int i = 0; child && i < CHILDREN_MAX && !json_is_full(j); i++) {
         struct node_stat s;
         tree_node_stat(t, child, &s);
         json_begin_object(j, NULL);

@@ -41,10 +41,26 @@ static void put_ascii(struct buf *b, uint8_t c)
     }
 }
 
+// The number of bytes at the start of s that are ASCII and need no escape.
+static size_t plain_len(struct slice s)
+{
+    size_t n = 0;
+    while (n < s.n && s.p[n] >= ' ' && s.p[n] < 0x80 && s.p[n] != '"' && s.p[n] != '\\') {
+        n++;
+    }
+    return n;
+}
+
 static void put_string(struct buf *b, struct slice s)
 {
     buf_put_u8(b, '"');
     while (s.n) {
+        size_t plain = plain_len(s);
+        if (plain) {
+            buf_put(b, s.p, plain);
+            s = slice_skip(s, plain);
+            continue;
+        }
         size_t n = utf8_len(s);
         if (n == 1) {
             put_ascii(b, s.p[0]);

@@ -9,12 +9,21 @@
 
 #include "base/buf.h"
 
+// The longest response. Clients wait while it is written, which must take less than 100 ms.
+enum { JSON_BYTES_MAX = 16 * 1024 * 1024 };
+
 struct json {
     struct buf *b;
     int depth;       // of objects: arrays do not indent
     bool follows;    // something precedes in the present object or array
     uint64_t arrays; // a bit for each open object or array, the innermost lowest; 1: an array
 };
+
+// Whether the text is too long. Whoever writes a list stops then, and the text is not sent.
+static inline bool json_is_full(const struct json *j)
+{
+    return j->b->n > JSON_BYTES_MAX;
+}
 
 void json_begin_object(struct json *j, const char *key);
 void json_object_end(struct json *j);

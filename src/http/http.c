@@ -6,10 +6,19 @@
 #include "base/mem.h"
 #include "limits.h"
 
+enum { PAUSE_MAX_MS = 500 };
+
+struct http_port {
+    uint32_t id; // of its listener
+    int service;
+    struct mono paid_at; // when its work so far will be within its share of time
+};
+
 struct http_conn {
     uint32_t conn;
-    int service;
+    struct http_port *port;
     struct net_addr peer;
+    struct buf subject;
     enum { HTTP_READING, HTTP_ASKED, HTTP_ANSWERING, HTTP_CLOSING } state;
     struct buf in;         // received and not used yet
     size_t seen;           // how much of it has no line end that is new
@@ -24,6 +33,7 @@ struct http_conn {
     bool paused;
     uint64_t left;        // bytes of the answer that the owner has not given yet
     size_t unsent;        // bytes that env has not sent yet
+    size_t held;          // memory of the response that env keeps until all of it is sent
     struct mono since;    // when it became idle
     struct mono deadline; // for the next step of the peer
 };
@@ -32,13 +42,12 @@ struct http {
     struct env *env;
     int64_t idle_ms;
     size_t body_max;
-    struct {
-        uint32_t id;
-        int service;
-    } listeners[HTTP_LISTENERS_MAX];
+    struct http_port listeners[HTTP_LISTENERS_MAX];
     size_t listeners_n;
     struct http_conn *conns[HTTP_CONNS_MAX];
     size_t n;
+    struct http_port *working; // of the request that http_next() has handed out last, or NULL
+    struct mono work_began;
 };
 
 static struct http_conn *find(const struct http *h, uint32_t conn)
@@ -97,7 +106,9 @@ static const char *reason(int status)
 
 static void send(struct http *h, struct http_conn *c, struct buf *out)
 {
+    size_t n = out->n;
     c->unsent = h->env->ops->send(h->env, c->conn, out);
+    c->held = c->unsent ? c->held + n : 0;
     int64_t ms = h->idle_ms + (int64_t)(c->unsent / HTTP_READER_BYTES_PER_MS);
     c->deadline = mono_add_ms(h->env->now, ms);
 }
@@ -120,7 +131,6 @@ static void finish_if_sent(struct http *h, struct http_conn *c)
     c->head = (struct http_head){0};
     c->seen = 0;
     c->chunks = (struct http_chunks){0};
-    buf_fini(&c->body);
     c->taken = 0;
     buf_clear(&c->path);
     buf_clear(&c->head_bytes);
@@ -130,11 +140,38 @@ static void finish_if_sent(struct http *h, struct http_conn *c)
     read_on(h, c);
 }
 
+// Whether there is memory for a response. If not, the connections that hold the memory are closed,
+// so that a retry succeeds. env gives their peers a few more seconds to read.
+static bool admit_response(struct http *h, size_t n)
+{
+    size_t held = 0;
+    for (size_t i = 0; n > HTTP_LARGE_BYTES && i < h->n; i++) {
+        held += h->conns[i]->held > HTTP_LARGE_BYTES ? h->conns[i]->held : 0;
+    }
+    if (held == 0 || held + n <= HTTP_BYTES_MAX) {
+        return true;
+    }
+    for (size_t i = 0; i < h->n; i++) {
+        if (h->conns[i]->held > HTTP_LARGE_BYTES && !h->conns[i]->left) {
+            end(h, h->conns[i]);
+        }
+    }
+    return false;
+}
+
 void http_answer(struct http *h, uint32_t conn, const struct http_answer *a)
 {
+    const struct http_answer no_memory = {
+        .status = 503,
+        .type = "text/plain; charset=utf-8",
+        .extra = SLICE_LIT("Retry-After: 5\r\n"),
+        .body = SLICE_LIT("too many large responses are unread; try again in a few seconds\n")};
     struct http_conn *c = find(h, conn);
     if (!c || c->state != HTTP_ASKED) {
         return; // the peer has disconnected
+    }
+    if (c->head.method != HTTP_HEAD && !admit_response(h, a->body.n)) {
+        a = &no_memory;
     }
     struct buf out = {0};
     bool no_body = a->status == 304;
@@ -158,6 +195,7 @@ void http_answer(struct http *h, uint32_t conn, const struct http_answer *a)
     } else {
         buf_put_slice(&out, a->body);
     }
+    buf_fini(&c->body);
     send(h, c, &out);
     buf_fini(&out);
     finish_if_sent(h, c);
@@ -316,6 +354,15 @@ static bool read_body(struct http_conn *c)
     return n == missing;
 }
 
+static bool has_room_for_body(const struct http *h, const struct http_conn *c)
+{
+    size_t all = 0;
+    for (size_t i = 0; c->body.n > HTTP_LARGE_BYTES && i < h->n; i++) {
+        all += h->conns[i]->body.n > HTTP_LARGE_BYTES ? h->conns[i]->body.n : 0;
+    }
+    return all <= HTTP_BYTES_MAX || all == c->body.n;
+}
+
 static void read_on(struct http *h, struct http_conn *c)
 {
     if (c->state != HTTP_READING || c->in.n == 0) {
@@ -327,6 +374,10 @@ static void read_on(struct http *h, struct http_conn *c)
     bool complete = !c->more && read_body(c);
     if (c->chunks.state == CHUNK_BAD) {
         refuse(h, c, 400, "the body of the request is not chunked as it says");
+        return;
+    }
+    if (!has_room_for_body(h, c)) {
+        refuse(h, c, 503, "too many large requests are arriving; try again later");
         return;
     }
     c->more |= c->body.n > h->body_max;
@@ -365,32 +416,56 @@ enum http_body http_take_body(struct http *h, uint32_t conn, struct buf *part)
     return complete ? HTTP_BODY_END : part->n ? HTTP_BODY_PART : HTTP_BODY_WAITS;
 }
 
+// Work is charged twice, which leaves as much time to the rest of the thread. The charge is
+// limited, because the process may have been stopped in between.
+static void charge_work(struct http *h, struct mono now)
+{
+    struct http_port *p = h->working;
+    if (p) {
+        int64_t from_ns = p->paid_at.ns > h->work_began.ns ? p->paid_at.ns : h->work_began.ns;
+        struct mono latest = mono_add_ms(now, PAUSE_MAX_MS);
+        p->paid_at.ns = from_ns + 2 * (now.ns - h->work_began.ns);
+        p->paid_at = p->paid_at.ns < latest.ns ? p->paid_at : latest;
+    }
+    h->working = NULL;
+}
+
 bool http_next(struct http *h, struct http_request *r)
 {
+    struct mono now = h->env->ops->clock(h->env);
+    struct http_conn *c = NULL;
+    charge_work(h, now);
     for (size_t i = 0; i < h->n; i++) {
-        struct http_conn *c = h->conns[i];
-        if (c->state == HTTP_ASKED && !c->handed_out) {
-            c->handed_out = true;
-            *r = (struct http_request){.conn = c->conn,
-                                       .service = c->service,
-                                       .peer = c->peer,
-                                       .method =
-                                           c->head.method == HTTP_HEAD ? HTTP_GET : c->head.method,
-                                       .path = buf_slice(&c->path),
-                                       .query = c->head.query,
-                                       .fields = &c->head.fields,
-                                       .body = buf_slice(&c->body),
-                                       .more = c->more};
-            return true;
+        struct http_conn *x = h->conns[i];
+        if (x->state == HTTP_ASKED && !x->handed_out && (!c || x->since.ns < c->since.ns) &&
+            x->port->paid_at.ns <= mono_add_ms(now, HTTP_BURST_MS).ns) {
+            c = x;
         }
     }
-    return false;
+    if (!c) {
+        return false;
+    }
+    c->handed_out = true;
+    h->working = c->port;
+    h->work_began = now;
+    *r = (struct http_request){.conn = c->conn,
+                               .service = c->port->service,
+                               .peer = c->peer,
+                               .subject = c->subject.n ? buf_slice(&c->subject) : SLICE_NULL,
+                               .method = c->head.method == HTTP_HEAD ? HTTP_GET : c->head.method,
+                               .path = buf_slice(&c->path),
+                               .query = c->head.query,
+                               .fields = &c->head.fields,
+                               .body = buf_slice(&c->body),
+                               .more = c->more};
+    return true;
 }
 
 // ---- connections --------------------------------------------------------------------------------
 
 static void drop(struct http *h, struct http_conn *c)
 {
+    buf_fini(&c->subject);
     buf_fini(&c->in);
     buf_fini(&c->head_bytes);
     buf_fini(&c->body);
@@ -410,7 +485,7 @@ static bool make_room(struct http *h)
     struct http_conn *idlest = NULL;
     for (size_t i = h->n; i-- > 0;) {
         struct http_conn *c = h->conns[i];
-        if (c->state == HTTP_CLOSING) {
+        if (c->state == HTTP_CLOSING && c->held <= HTTP_LARGE_BYTES) {
             drop(h, c); // env finishes it
         } else if (c->state == HTTP_READING && (!idlest || c->since.ns < idlest->since.ns)) {
             idlest = c;
@@ -432,9 +507,11 @@ static void on_accept(struct http *h, const struct env_event *ev)
     struct http_conn *c = mem_zalloc(sizeof(*c));
     c->conn = ev->conn;
     c->peer = ev->accept.peer;
+    buf_put_slice(&c->subject, ev->accept.name);
+    c->port = &h->listeners[0];
     for (size_t i = 0; i < h->listeners_n; i++) {
         if (h->listeners[i].id == ev->accept.listener) {
-            c->service = h->listeners[i].service;
+            c->port = &h->listeners[i];
         }
     }
     c->since = h->env->now;
@@ -478,7 +555,7 @@ void http_on_env(struct http *h, const struct env_event *ev)
     if (ev->type == ENV_DATA) {
         on_data(h, c, ev->data);
     } else if (ev->type == ENV_DRAINED) {
-        c->unsent = 0;
+        c->unsent = c->held = 0;
         finish_if_sent(h, c);
     } else if (ev->type == ENV_CLOSED) {
         drop(h, c);

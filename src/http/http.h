@@ -11,9 +11,9 @@
 //      '----- too slow, malformed, too large: a refusal -------^    '--> the connection ends
 //
 // It shares the core thread with the clients of the service, so everything about it is bounded: the
-// number of connections, the bytes of a request, and the time that a peer may take. If there are
-// too many connections, the one that has been idle longest is closed, so that idle ones keep nobody
-// out.
+// number of connections, the bytes of all requests and of all unsent responses, the time that a
+// peer may take, and the share of the thread's time. If there are too many connections, the one
+// that has been idle longest is closed, so that idle ones keep nobody out.
 #pragma once
 
 #include "env.h"
@@ -27,6 +27,12 @@ enum {
     // The slowest reader that is waited for, in bytes per ms.
     HTTP_READER_BYTES_PER_MS = 16,
     HTTP_LISTENERS_MAX = 4,
+    // The memory for the bodies of all requests, and again for all unsent responses. Above it a
+    // large body or response is refused with 503, unless no other one is large.
+    HTTP_BYTES_MAX = 32 * 1024 * 1024,
+    HTTP_LARGE_BYTES = 128 * 1024,
+    // The requests of a listener get half of the thread's time, and at most this much in a row.
+    HTTP_BURST_MS = 20,
 };
 
 // A complete request. What it points to is valid until the answer.
@@ -34,6 +40,7 @@ struct http_request {
     uint32_t conn;
     int service; // of the listener: see http_listen()
     struct net_addr peer;
+    struct slice subject;    // of the peer's certificate; null: it has proved none
     enum http_method method; // GET also stands for HEAD
     struct slice path;       // decoded
     struct slice query;      // for http_param()
@@ -67,7 +74,9 @@ void http_on_env(struct http *h, const struct env_event *ev); // ACCEPT, DATA, D
 bool http_has(const struct http *h, uint32_t conn);
 void http_on_tick(struct http *h);
 
-// The next request that has not been handed out. False: there is none.
+// The next request that has not been handed out, of the connection that has waited longest. False:
+// there is none, or the others must wait for their share of time. The owner calls it until it
+// returns false, after each event and each tick. The time between two calls counts as work.
 bool http_next(struct http *h, struct http_request *r);
 // For a request with `more`: moves what has arrived of the body into *part, which must be empty.
 // Only with these calls does the peer send on. An answer before HTTP_BODY_END ends the connection.

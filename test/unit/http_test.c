@@ -272,6 +272,85 @@ static void idle_connections_keep_nobody_out(void **state)
     http_check(h);
 }
 
+static void send_large(uint32_t conn, struct slice body)
+{
+    put(conn, GET("/"));
+    expect_request("/", "");
+    http_answer(h, conn, &(struct http_answer){.status = 200, .body = body});
+}
+
+static void unread_responses_share_a_budget(void **state)
+{
+    (void)state;
+    struct slice large = slice_of(calloc(1, HTTP_BYTES_MAX / 2), HTTP_BYTES_MAX / 2);
+    uint32_t idle = accept_one(), other = accept_one();
+    f->net.conns[idle].slow = true;
+    send_large(idle, large);
+    send_large(other, slice_head(large, HTTP_LARGE_BYTES + 1));
+    expect_sent(other, "200", "");
+    assert_false(f->net.conns[idle].closing);
+    for (int i = 0; i < 2; i++) { // the memory is in use until the connection is gone
+        send_large(other, large);
+        expect_sent(other, "503", "try again in a few seconds\n");
+        assert_true(f->net.conns[idle].closing);
+    }
+    send_large(other, SLICE_LIT("small"));
+    expect_sent(other, "200", "small");
+    http_on_env(h, &(struct env_event){.type = ENV_CLOSED, .conn = idle});
+    send_large(other, large);
+    expect_sent(other, "200", "");
+    free((void *)large.p);
+}
+
+static void request_bodies_share_a_budget(void **state)
+{
+    (void)state;
+    struct net_addr at = {.family = NET_LOCAL, .port = PORT}, bound;
+    struct slice large = slice_of(calloc(1, HTTP_BYTES_MAX + 1), HTTP_BYTES_MAX + 1);
+    http_close(h);
+    http_free(&h);
+    h = http_new(&f->env, IDLE_MS, 100000000);
+    assert_int_equal(http_listen(h, &at, ENV_PLAIN, 7, &bound), ERR_OK);
+    uint32_t conns[] = {accept_one(), accept_one()};
+    for (size_t i = 0; i < 2; i++) {
+        put(conns[i], "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 100000000\r\n\r\n");
+        http_on_env(h, &(struct env_event){.type = ENV_DATA,
+                                           .conn = conns[i],
+                                           .data = i ? slice_head(large, 1 << 20) : large});
+    }
+    assert_int_equal(f->net.conns[conns[0]].sent.n, 0);
+    expect_sent(conns[1], "503", "try again later\n");
+    free((void *)large.p);
+}
+
+static void requests_get_a_share_of_time(void **state)
+{
+    (void)state;
+    struct net_addr at = {.family = NET_LOCAL, .port = PORT + 1}, bound;
+    struct http_request r;
+    uint32_t busy = accept_one(), second = accept_one(), listener;
+    put(busy, GET("/1") GET("/2"));
+    put(second, GET("/second"));
+    assert_true(http_next(h, &r));
+    f->env.now = mono_add_ms(f->env.now, 2 * HTTP_BURST_MS);
+    answer(r.conn, "", 0);
+    assert_false(http_next(h, &r));
+
+    // Another port has its own share.
+    assert_int_equal(http_listen(h, &at, ENV_PLAIN, 7, &bound), ERR_OK);
+    assert_true(fake_net_listener(&f->net, PORT + 1, &listener));
+    uint32_t probe = fake_net_conn(&f->net);
+    http_on_env(
+        h, &(struct env_event){.type = ENV_ACCEPT, .conn = probe, .accept.listener = listener});
+    put(probe, GET("/livez"));
+    expect_request("/livez", "");
+
+    f->env.now = mono_add_ms(f->env.now, HTTP_BURST_MS);
+    assert_true(http_next(h, &r));
+    assert_int_equal(r.conn, second);
+    expect_request("/2", "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -283,6 +362,9 @@ int main(void)
         T(long_answers_wait_for_their_reader),
         T(slow_peers_are_closed),
         T(idle_connections_keep_nobody_out),
+        T(unread_responses_share_a_budget),
+        T(request_bodies_share_a_budget),
+        T(requests_get_a_share_of_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
