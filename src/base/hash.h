@@ -47,19 +47,23 @@ static inline void hash_load_tail(const uint8_t *p, size_t n, uint64_t *a, uint6
     }
 }
 
+// Both factors of each product depend on the seed. Otherwise a client could choose bytes that make
+// one of them zero, and all its keys would collide under every seed.
+//
 // It is inline because many keys have a constant size, and then only two multiplications remain.
 static inline uint64_t hash_bytes(uint64_t seed, struct slice s)
 {
     uint64_t h = seed ^ (s.n * 0x9e3779b97f4a7c15u);
+    uint64_t key = (seed << 29 | seed >> 35) ^ 0xa0761d6478bd642fu;
     const uint8_t *p = s.p;
     size_t n = s.n;
     for (; n > 16; n -= 16, p += 16) {
-        h = hash_fold(hash_load8(p) ^ 0xa0761d6478bd642fu, hash_load8(p + 8) ^ h);
+        h = hash_fold(hash_load8(p) ^ key, hash_load8(p + 8) ^ h);
     }
     uint64_t a;
     uint64_t b;
     hash_load_tail(p, n, &a, &b);
-    h = hash_fold(a ^ 0xe7037ed1a0b428dbu, b ^ h);
+    h = hash_fold(a ^ key, b ^ h);
     return hash_fold(h ^ 0x8ebc6af09c88c6e3u, 0x589965cc75374cc3u ^ s.n);
 }
 

@@ -189,6 +189,19 @@ static void failures_have_texts(void **state)
     }
 }
 
+// A factor of zero would erase the seed and the other bytes.
+static void no_constant_of_the_hash_makes_keys_collide(void **state)
+{
+    (void)state;
+    const uint64_t constants[] = {0, 0xa0761d6478bd642fu, 0xe7037ed1a0b428dbu};
+    for (size_t i = 0; i < 3; i++) {
+        for (size_t n = 16; n <= 32; n += 16) {
+            uint64_t a[4] = {constants[i], 1}, b[4] = {constants[i], 2};
+            assert_int_not_equal(hash_bytes(7, slice_of(a, n)), hash_bytes(7, slice_of(b, n)));
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -203,6 +216,7 @@ int main(void)
         cmocka_unit_test(rng_repeats_with_its_seed),
         cmocka_unit_test(log_lines_stay_one_line),
         cmocka_unit_test(failures_have_texts),
+        cmocka_unit_test(no_constant_of_the_hash_makes_keys_collide),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
