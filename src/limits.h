@@ -51,7 +51,7 @@ enum {
     // The longest log record, however large jute.maxbuffer is. A start accepts strings, lists and
     // records of twice this size, and treats longer ones as damage.
     LIMIT_ENTRY = 64 * 1024 * 1024,
-    // Entries of one ACL list. Every access to its node loops over them. Real lists have a handful.
+    // Entries of one ACL list. It is sorted when it is stored. Real lists have a handful.
     LIMIT_ACL_ENTRIES = 4096,
     // The longest configuration line and file. A real file has a hundred lines.
     LIMIT_CONFIG_LINE = 4096,
@@ -70,9 +70,12 @@ enum {
     // The results of one multiRead. A request has room for thousands of operations, and each could
     // return a megabyte. Operations above the limit are answered with an error.
     LIMIT_MULTI_READ_BYTES = 64 * 1024 * 1024,
-    // The stats and data in a list of children, and the paths in a recursive list. A client that
-    // gets an error asks for less at a time.
+    // The stats and data in a list of children, and the paths in a recursive list or a list of
+    // ephemerals. A client that gets an error asks for less at a time.
     LIMIT_LIST_BYTES = 48 * 1024 * 1024,
+    // The work of one request beyond its size, in the units of tree_work(): about 50 ms, for which
+    // all other clients and the leader's pings wait.
+    LIMIT_REQUEST_WORK = 5 * 1000 * 1000,
     // Bytes of a snapshot that wait for the background writer: two pieces, so that their buffers
     // are reused and never grow, which would cause page faults. The walk stops at this limit. Nodes
     // that are written because they change may exceed it.

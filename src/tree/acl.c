@@ -5,18 +5,22 @@
 // pointer to a list is valid as long as it has a reference.
 #include "tree/acl.h"
 
+#include <stdlib.h>
+
 #include "base/index.h"
 #include "base/mem.h"
+#include "tree/acl_index.h"
 
 struct entry {
     struct index_link by_id, by_list;
     int32_t id; // 0 in a freed item
     uint32_t refs;
-    struct acl_vec list;
+    struct stored_acl acl;
 };
 
 struct acl_table {
     uint64_t seed;
+    uint64_t serial_last;
     int32_t id_last; // the highest id assigned so far
     int32_t id_open; // of a list that equals open_list, which most nodes have; or ACL_ID_OPEN
     struct slab slab;
@@ -27,7 +31,7 @@ static const struct acl open_acl = {
     PERM_ALL,
     {{(const uint8_t *)"world", 5}, {(const uint8_t *)"anyone", 6}},
 };
-static const struct acl_vec open_list = {(struct acl *)&open_acl, 1};
+static const struct stored_acl open_list = {{(struct acl *)&open_acl, 1}, PERM_ALL, 0, NULL};
 
 static struct entry *at(const struct acl_table *t, uint32_t h)
 {
@@ -91,6 +95,12 @@ static struct acl_vec copy_list(const struct acl_vec *v)
     return (struct acl_vec){list, v->n};
 }
 
+static void free_list(struct entry *e)
+{
+    mem_free(e->acl.index);
+    mem_free(e->acl.list.v);
+}
+
 struct acl_table *acl_table_new(uint64_t seed)
 {
     struct acl_table *t = mem_zalloc(sizeof(*t));
@@ -109,7 +119,7 @@ void acl_table_free(struct acl_table **t)
     }
     for (uint32_t h = 1; h < (*t)->slab.next; h++) {
         if (at(*t, h)->id) {
-            mem_free(at(*t, h)->list.v);
+            free_list(at(*t, h));
         }
     }
     index_fini(&(*t)->by_id);
@@ -131,7 +141,7 @@ static uint32_t find_id(const struct acl_table *t, int32_t id)
 static uint32_t find_list(const struct acl_table *t, const struct acl_vec *v, uint32_t hash)
 {
     uint32_t h = index_first(&t->by_list, hash);
-    while (h && !list_eq(&at(t, h)->list, v)) {
+    while (h && !list_eq(&at(t, h)->acl.list, v)) {
         h = index_next(&t->by_list, h);
     }
     return h;
@@ -142,13 +152,16 @@ static uint32_t add(struct acl_table *t, int32_t id, const struct acl_vec *v, ui
     uint32_t h = slab_alloc(&t->slab);
     struct entry *e = at(t, h);
     e->id = id;
-    e->list = copy_list(v);
+    e->acl.list = copy_list(v);
+    e->acl.anyone = acl_perms_of_anyone(v);
+    e->acl.serial = ++t->serial_last;
+    e->acl.index = acl_index_new(&e->acl.list);
     index_put(&t->by_id, h, hash_id(id));
     index_put(&t->by_list, h, hash);
     if (id > t->id_last) {
         t->id_last = id;
     }
-    if (list_eq(v, &open_list)) {
+    if (list_eq(v, &open_list.list)) {
         t->id_open = id;
     }
     return h;
@@ -161,7 +174,7 @@ static void forget(struct acl_table *t, uint32_t h)
     }
     index_del(&t->by_id, h);
     index_del(&t->by_list, h);
-    mem_free(at(t, h)->list.v);
+    free_list(at(t, h));
     at(t, h)->id = 0;
     slab_free(&t->slab, h);
 }
@@ -211,13 +224,19 @@ void acl_table_unref(struct acl_table *t, int32_t id)
     }
 }
 
-const struct acl_vec *acl_table_list(const struct acl_table *t, int32_t id)
+const struct stored_acl *acl_table_stored(const struct acl_table *t, int32_t id)
 {
     if (id == t->id_open || id == ACL_ID_OPEN) {
         return &open_list;
     }
     uint32_t h = find_id(t, id);
-    return h ? &at(t, h)->list : NULL;
+    return h ? &at(t, h)->acl : NULL;
+}
+
+const struct acl_vec *acl_table_list(const struct acl_table *t, int32_t id)
+{
+    const struct stored_acl *acl = acl_table_stored(t, id);
+    return acl ? &acl->list : NULL;
 }
 
 void acl_table_define(struct acl_table *t, int32_t id, const struct acl_vec *v)
@@ -244,21 +263,21 @@ int32_t acl_table_count(const struct acl_table *t)
     return (int32_t)t->slab.live;
 }
 
-// Ids are usually dense, so the next few are tried before all lists are searched.
-int32_t acl_table_next(const struct acl_table *t, int32_t after)
+static int compare_ids(const void *a, const void *b)
 {
-    enum { TRIES = 64 };
-    for (int32_t id = after, n = 0; id < t->id_last && n < TRIES; n++) {
-        if (find_id(t, ++id)) {
-            return id;
-        }
-    }
-    int32_t best = 0;
+    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
+    return (x > y) - (x < y);
+}
+
+int32_t *acl_table_ids(const struct acl_table *t)
+{
+    int32_t *ids = mem_alloc(t->slab.live * sizeof(*ids));
+    size_t n = 0;
     for (uint32_t h = 1; h < t->slab.next; h++) {
-        int32_t id = at(t, h)->id;
-        if (id > after && (!best || id < best)) {
-            best = id;
+        if (at(t, h)->id) {
+            ids[n++] = at(t, h)->id;
         }
     }
-    return best;
+    qsort(ids, n, sizeof(*ids), compare_ids);
+    return ids;
 }

@@ -28,6 +28,14 @@ struct acl_rules {
 // never in the ACL map of a snapshot.
 enum { ACL_ID_OPEN = -1 };
 
+// A list of the table, prepared for access.h.
+struct stored_acl {
+    struct acl_vec list;
+    int32_t anyone;          // the permissions that everybody has
+    uint64_t serial;         // unlike an id, it is never used again in its table
+    struct acl_index *index; // NULL for a short list
+};
+
 struct acl_table; // id -> list, list -> id, reference counts
 
 struct acl_table *acl_table_new(uint64_t seed);
@@ -39,16 +47,19 @@ void acl_table_ref(struct acl_table *t, int32_t id);
 void acl_table_unref(struct acl_table *t, int32_t id); // the last one removes the list
 // The list of an id. NULL if it is unknown (a fuzzy snapshot before its log is replayed).
 const struct acl_vec *acl_table_list(const struct acl_table *t, int32_t id);
+const struct stored_acl *acl_table_stored(const struct acl_table *t, int32_t id); // likewise
 // For loading: defines an id as the snapshot names it, without references.
 void acl_table_define(struct acl_table *t, int32_t id, const struct acl_vec *v);
 void acl_table_purge(struct acl_table *t); // removes lists without references
 int32_t acl_table_count(const struct acl_table *t);
-// Iterates in id order: the next id above `after`, 0 at the end.
-int32_t acl_table_next(const struct acl_table *t, int32_t after);
+// The ids of all lists in ascending order. The caller frees them with mem_free().
+int32_t *acl_table_ids(const struct acl_table *t);
 
-// Whether the list grants any of the permissions in perms.
+// Whether the list grants any of the permissions in perms. It compares every entry with every
+// identity, so requests use access.h.
 bool acl_allows(const struct acl_vec *list, int32_t perms, const struct auth *who,
                 const struct acl_rules *rules);
+int32_t acl_perms_of_anyone(const struct acl_vec *list);
 bool auth_is_super(const struct auth *who);
 
 // Converts a client's list to the one to store, in the arena. ZK_OK, ZK_INVALIDACL or

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The permission check, and which lists may be stored. acl.c has the table of lists.
+#include <stdlib.h>
+
 #include "limits.h"
-#include "tree/acl.h"
+#include "tree/acl_index.h"
 #include "tree/ip.h"
 
 static bool ip_matches(struct slice entry, struct slice peer)
@@ -37,6 +39,15 @@ static bool id_matches(const struct zk_id *entry, const struct zk_id *who,
 static bool is_anyone(const struct zk_id *id)
 {
     return slice_eq_str(id->scheme, "world") && slice_eq_str(id->id, "anyone");
+}
+
+int32_t acl_perms_of_anyone(const struct acl_vec *list)
+{
+    int32_t perms = list->n > 0 ? 0 : PERM_ALL;
+    for (int32_t i = 0; i < list->n; i++) {
+        perms |= is_anyone(&list->v[i].id) ? list->v[i].perms : 0;
+    }
+    return perms;
 }
 
 bool auth_is_super(const struct auth *who)
@@ -132,23 +143,33 @@ static bool is_authenticating(struct slice scheme, const struct acl_rules *rules
            (rules->x509_enabled && slice_eq_str(scheme, "x509"));
 }
 
-static uint64_t hash_entry(const struct acl *x)
+static int compare_entries(const struct acl *x, const struct acl *y)
 {
-    return hash_bytes(hash_bytes((uint32_t)x->perms, x->id.scheme), x->id.id);
+    return x->perms != y->perms ? (x->perms < y->perms ? -1 : 1) : acl_id_compare(&x->id, &y->id);
 }
 
-// `hashes` are those of the entries before i. They are compared first, because a list can be long.
-static bool is_repeated(const struct acl_vec *v, int32_t i, const uint64_t *hashes, uint64_t hash)
+// For pointers into one list. Equal entries keep their order.
+static int compare_places(const void *a, const void *b)
 {
-    const struct acl *x = &v->v[i];
-    for (int32_t k = 0; k < i; k++) {
-        const struct acl *y = &v->v[k];
-        if (hashes[k] == hash && x->perms == y->perms && slice_eq(x->id.scheme, y->id.scheme) &&
-            slice_eq(x->id.id, y->id.id)) {
-            return true;
-        }
+    const struct acl *x = *(const struct acl *const *)a, *y = *(const struct acl *const *)b;
+    int order = compare_entries(x, y);
+    return order ? order : (x > y) - (x < y);
+}
+
+// Tells for each entry whether it equals an earlier one.
+static bool *find_repeated(const struct acl_vec *list, struct arena *a)
+{
+    size_t n = (size_t)list->n;
+    bool *repeated = arena_zalloc(a, n * sizeof(*repeated));
+    const struct acl **sorted = arena_alloc(a, n * sizeof(const struct acl *));
+    for (size_t i = 0; i < n; i++) {
+        sorted[i] = &list->v[i];
     }
-    return false;
+    qsort(sorted, n, sizeof(const struct acl *), compare_places);
+    for (size_t i = 1; i < n; i++) {
+        repeated[sorted[i] - list->v] = compare_entries(sorted[i - 1], sorted[i]) == 0;
+    }
+    return repeated;
 }
 
 // Replaces "auth" by one entry per authenticated identity. False if there is none.
@@ -202,10 +223,9 @@ enum zkerr acl_fixup(const struct acl_vec *in, const struct auth *who,
         return ZK_INVALIDACL;
     }
     out->v = arena_alloc(a, most * sizeof(*out->v));
-    uint64_t *hashes = arena_alloc(a, (size_t)in->n * sizeof(*hashes));
+    const bool *repeated = in->n > 1 ? find_repeated(in, a) : NULL;
     for (int32_t i = 0; i < in->n; i++) {
-        hashes[i] = hash_entry(&in->v[i]);
-        if (is_repeated(in, i, hashes, hashes[i])) {
+        if (repeated && repeated[i]) {
             continue;
         }
         enum zkerr e = fixup_entry(&in->v[i], who, rules, out);

@@ -37,6 +37,7 @@ static void fire(struct ctx *c, enum watch_list list, int32_t type, struct slice
         .type = type,
         .path = path,
         .acl = acl_table_list(c->t->acls, acl),
+        .acl_id = acl,
         .unless_data = unless_data,
     };
 }

@@ -26,8 +26,9 @@ struct fired {
     int32_t type; // 1 created, 2 deleted, 3 data changed, 4 children changed
     struct slice path;
     const struct acl_vec *acl; // who may read it; valid until the next apply_txn
-    bool unless_data;          // child list of a deleted node: skip watchers that the
-                               // data list has notified
+    int32_t acl_id;
+    bool unless_data; // child list of a deleted node: skip watchers that the
+                      // data list has notified
 };
 
 struct apply_out {

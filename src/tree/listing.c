@@ -3,7 +3,11 @@
 
 #include "base/mem.h"
 #include "limits.h"
+#include "tree/cost.h"
 #include "wire/jute.h"
+
+// A transaction that deletes many nodes ends listings rather than look at them this often.
+enum { LOOKS_MAX = LIMIT_REQUEST_WORK };
 
 struct listing {
     int64_t cursor;
@@ -19,8 +23,10 @@ struct listing {
 struct listings {
     struct listing *v;
     size_t n, cap;
-    size_t kept_bytes; // of all
-    int64_t cursors;   // so far
+    size_t kept_bytes;   // of all
+    int64_t cursors;     // so far
+    int64_t looked_zxid; // of the tree before the last transaction that deleted a node
+    size_t looks;        // at listings in that transaction
 };
 
 struct listings *listings_new(void)
@@ -77,9 +83,7 @@ static bool is_owed(const struct tree *t, const struct listing *l, uint32_t chil
     if (child / 8 < l->sent.n && l->sent.p[child / 8] & 1U << child % 8) {
         return false;
     }
-    struct node_stat stat;
-    tree_node_stat(t, child, &stat);
-    return stat.czxid <= l->zxid;
+    return node_at(t, child)->czxid <= l->zxid;
 }
 
 static void put_name(struct buf *b, const struct tree *t, uint32_t node)
@@ -89,20 +93,31 @@ static void put_name(struct buf *b, const struct tree *t, uint32_t node)
     jute_put_bytes(b, name);
 }
 
+static void limit_looks(const struct tree *t, struct listings *ls)
+{
+    ls->looks = (ls->looked_zxid == t->zxid ? ls->looks : 0) + ls->n;
+    ls->looked_zxid = t->zxid;
+    while (ls->looks > LOOKS_MAX && ls->n > LISTINGS_OF_READER_MAX) {
+        end(ls, &ls->v[ls->n - 1]);
+    }
+}
+
 void listings_on_remove(const struct tree *t, uint32_t node)
 {
     struct listings *ls = tree_listings(t);
+    uint32_t parent = node_at(t, node)->parent;
+    limit_looks(t, ls);
     for (size_t i = ls->n; i-- > 0;) {
         struct listing *l = &ls->v[i];
         if (l->next == node) {
             l->next = tree_next_sibling(t, node);
-        } else if (l->parent != tree_parent(t, node) || !is_owed(t, l, node)) {
+        } else if (l->parent != parent || !is_owed(t, l, node)) {
             continue;
         }
         size_t before = l->kept.n;
         put_name(&l->kept, t, node);
         ls->kept_bytes += l->kept.n - before;
-        if (ls->kept_bytes > LIMIT_LIST_BYTES) {
+        if (ls->kept_bytes > cost_bytes_max(t, LIMIT_LIST_BYTES)) {
             end(ls, l);
         }
     }
@@ -150,13 +165,15 @@ static void put_kept(struct listing *l, struct page *p)
     }
 }
 
-static bool has_room(const struct listings *ls, uint32_t reader)
+// `sent` can grow to one bit for each handle of the tree.
+static bool has_room(const struct tree *t, const struct listings *ls, uint32_t reader)
 {
     size_t own = 0;
     for (size_t i = 0; i < ls->n; i++) {
         own += ls->v[i].reader == reader;
     }
-    return own < LISTINGS_OF_READER_MAX && ls->n < LISTINGS_MAX;
+    return own < LISTINGS_OF_READER_MAX && ls->n < LISTINGS_MAX &&
+           ls->n * (t->nodes.next / 8) <= cost_bytes_max(t, LIMIT_LIST_BYTES);
 }
 
 void listing_first(const struct tree *t, uint32_t reader, uint32_t node, struct buf *out)
@@ -167,7 +184,7 @@ void listing_first(const struct tree *t, uint32_t reader, uint32_t node, struct 
     tree_node_stat(t, node, &l.stat);
     struct page p = begin_page(out);
     uint32_t rest = put_siblings(t, l.next, &p);
-    if (rest && has_room(ls, reader)) {
+    if (rest && has_room(t, ls, reader)) {
         l.cursor = ++ls->cursors;
         advance(t, &l, rest);
         mem_grow((void **)&ls->v, &ls->cap, ls->n + 1, sizeof(l));

@@ -32,7 +32,8 @@ struct listings *tree_listings(const struct tree *t);
 // Appends the first page. If too many listings are open, it has the whole list.
 void listing_first(const struct tree *t, uint32_t reader, uint32_t node, struct buf *out);
 // Appends the next page; with `stop` an empty last one. False: this reader has no such listing, or
-// it was ended because all listings together kept more than LIMIT_LIST_BYTES of deleted names.
+// it was ended because all listings together kept more than LIMIT_LIST_BYTES of deleted names,
+// or because one transaction deleted very many nodes while very many listings were open.
 bool listing_next(const struct tree *t, uint32_t reader, int64_t cursor, bool stop,
                   struct buf *out);
 void listings_drop(const struct tree *t, uint32_t reader);

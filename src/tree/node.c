@@ -69,11 +69,22 @@ static struct block *block_new(struct slice name, struct slice data)
     struct block *b = mem_alloc(sizeof(*b) + name.n + data.n);
     b->name_len = (uint32_t)name.n;
     b->data_len = data.p ? (uint32_t)data.n : NODE_DATA_NULL;
+    b->descendants = 0;
     memcpy(b->bytes, name.p, name.n);
     if (data.n) {
         memcpy(b->bytes + name.n, data.p, data.n);
     }
     return b;
+}
+
+// Adds to the number of descendants of h and its ancestors, which the search for h has just read.
+static void count_descendants(struct tree *t, uint32_t h, int32_t change)
+{
+    while (h) {
+        const struct node *n = node_at(t, h);
+        n->block->descendants += (uint32_t)change;
+        h = n->parent;
+    }
 }
 
 static void link_child(struct tree *t, uint32_t parent, uint32_t h)
@@ -82,6 +93,7 @@ static void link_child(struct tree *t, uint32_t parent, uint32_t h)
     struct node *n = node_at(t, h);
     must(p->children < CHILDREN_MAX);
     p->children++;
+    count_descendants(t, parent, 1);
     n->next = p->first_child;
     if (p->first_child) {
         node_at(t, p->first_child)->prev = h;
@@ -95,6 +107,7 @@ static void unlink_child(struct tree *t, uint32_t h)
     struct node *p = node_at(t, n->parent);
     must(p->children > 0);
     p->children--;
+    count_descendants(t, n->parent, -1);
     if (n->prev) {
         node_at(t, n->prev)->next = n->next;
     } else {

@@ -28,7 +28,8 @@ enum { NODE_DATA_NULL = UINT32_MAX };
 struct block {
     uint32_t name_len;
     uint32_t data_len; // NODE_DATA_NULL: null, which differs from empty
-    uint8_t bytes[];   // name, then data
+    uint32_t descendants;
+    uint8_t bytes[]; // name, then data
 };
 
 struct node {
@@ -145,14 +146,6 @@ struct tree {
     uint64_t *work; // see tree_work()
 };
 
-// The work of one step from a node to the next, which often misses the cache.
-enum { WORK_VISIT = 4 };
-
-static inline void tree_charge(const struct tree *t, uint64_t work)
-{
-    *t->work += work;
-}
-
 static inline struct node *node_at(const struct tree *t, uint32_t h)
 {
     return slab_at(&t->nodes, h);
@@ -261,6 +254,9 @@ void quota_on_delete(struct tree *t, struct slice path, uint32_t data_len);
 void quota_on_set_data(struct tree *t, struct slice path, int64_t bytes);
 void quota_load_end(struct tree *t); // registers all quotas and recounts their usage
 void quota_recount(struct tree *t);
+// The work of applying the creation of `path`, which counts a subtree if it is a stats node.
+// `pending`: the number of nodes that the tree may gain before that.
+uint64_t quota_create_work(const struct tree *t, struct slice path, size_t pending);
 // Whether the difference stays within the hard limits. Logs a warning when a limit is exceeded.
 bool quota_allows(const struct tree *t, struct slice path, int64_t bytes, int64_t count);
 void quota_check(const struct tree *t);

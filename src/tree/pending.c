@@ -62,8 +62,9 @@ static uint32_t find_hashed(const struct pending *p, struct slice stored, uint32
     return h;
 }
 
-static uint32_t find(const struct pending *p, struct slice stored)
+uint32_t pending_find(const struct pending *p, struct slice path)
 {
+    struct slice stored = path_stored(path);
     return p->recs.live ? find_hashed(p, stored, hash_path(p, stored)) : 0;
 }
 
@@ -90,7 +91,7 @@ static void from_tree(const struct tree *t, uint32_t h, struct pnode *x)
 
 bool pending_get(const struct pending *p, struct slice path, struct pnode *n)
 {
-    uint32_t h = find(p, path_stored(path));
+    uint32_t h = pending_find(p, path);
     if (h) {
         *n = rec_at(p, h)->n;
         return !n->deleted;
@@ -102,9 +103,9 @@ bool pending_get(const struct pending *p, struct slice path, struct pnode *n)
     return h != 0;
 }
 
-const struct acl_vec *pending_acl(const struct pending *p, const struct pnode *n)
+const struct stored_acl *pending_acl(const struct pending *p, const struct pnode *n)
 {
-    return acl_table_list(n->acl_is_ours ? p->acls : p->t->acls, n->acl);
+    return acl_table_stored(n->acl_is_ours ? p->acls : p->t->acls, n->acl);
 }
 
 static uint64_t digest_of(const struct pending *p, const struct rec *r)
@@ -178,7 +179,40 @@ static void drop_own_acl(struct pending *p, struct rec *r)
     r->acl_changed = true;
 }
 
-uint32_t pending_make(struct pending *p, struct slice path, struct slice data)
+static void link_parent(struct pending *p, uint32_t h, uint32_t parent)
+{
+    struct rec *r = rec_at(p, h), *up = rec_at(p, parent);
+    if (r->parent) {
+        return; // the node was deleted and is created again
+    }
+    r->parent = parent;
+    r->sibling_prev = 0;
+    r->sibling_next = up->first_created;
+    if (r->sibling_next) {
+        rec_at(p, r->sibling_next)->sibling_prev = h;
+    }
+    up->first_created = h;
+}
+
+static void unlink_family(struct pending *p, struct rec *r)
+{
+    for (uint32_t c = r->first_created; c; c = rec_at(p, c)->sibling_next) {
+        rec_at(p, c)->parent = 0;
+    }
+    if (!r->parent) {
+        return;
+    }
+    if (r->sibling_prev) {
+        rec_at(p, r->sibling_prev)->sibling_next = r->sibling_next;
+    } else {
+        rec_at(p, r->parent)->first_created = r->sibling_next;
+    }
+    if (r->sibling_next) {
+        rec_at(p, r->sibling_next)->sibling_prev = r->sibling_prev;
+    }
+}
+
+uint32_t pending_make(struct pending *p, uint32_t parent, struct slice path, struct slice data)
 {
     struct slice stored = path_stored(path);
     uint32_t hash = hash_path(p, stored);
@@ -191,6 +225,7 @@ uint32_t pending_make(struct pending *p, struct slice path, struct slice data)
     } else {
         h = make_rec(p, stored, hash);
     }
+    link_parent(p, h, parent);
     pending_set_data(p, h, data);
     return h;
 }
@@ -368,7 +403,7 @@ struct slice_vec pending_ephemerals(struct pending *p, int64_t session)
     while (tree_ephemeral_next(p->t, session, &cursor, &node)) {
         buf_clear(&p->scratch);
         tree_path(p->t, node, &p->scratch);
-        if (!find(p, buf_slice(&p->scratch))) {
+        if (!pending_find(p, buf_slice(&p->scratch))) {
             mem_grow((void **)&v, &cap, n + 1, sizeof(*v));
             v[n++] = arena_copy(&p->arena, buf_slice(&p->scratch));
         }
@@ -403,6 +438,7 @@ static void drop_rec(struct pending *p, uint32_t h)
 {
     struct rec *r = rec_at(p, h);
     unlink_session(p, h);
+    unlink_family(p, r);
     if (r->n.acl_is_ours) {
         acl_table_unref(p->acls, r->n.acl);
     }

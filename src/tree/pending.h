@@ -36,6 +36,9 @@ struct rec {
     uint32_t undo;    // 1 + index in pending.undo while a request is prepared, else 0
     uint32_t session; // of a live ephemeral: the psession whose list it is in
     uint32_t session_next, session_prev;
+    // The record of a created node is in a list of its parent's record, while both exist. So the
+    // children that the tree does not have yet can be found.
+    uint32_t parent, first_created, sibling_next, sibling_prev;
     bool hidden;      // below /zookeeper: not in the digest
     bool acl_changed; // since the copy in `undo` was made
     int64_t zxid;     // the last one that touched it
@@ -90,13 +93,15 @@ void pending_rollback(struct pending *p);
 
 // Gets the future state of a node, from the overlay or the tree. False: it will not exist.
 bool pending_get(const struct pending *p, struct slice path, struct pnode *n);
-const struct acl_vec *pending_acl(const struct pending *p, const struct pnode *n);
+uint32_t pending_find(const struct pending *p, struct slice path); // its record; 0: none
+const struct stored_acl *pending_acl(const struct pending *p, const struct pnode *n);
 // Returns the record of an existing node, to change it. pending_done() must follow the change.
 // `known` is NULL, or what pending_get() has just returned, which saves a search in the tree.
 uint32_t pending_touch(struct pending *p, struct slice path, const struct pnode *known);
 void pending_done(struct pending *p, uint32_t h);
 // Creates a record for a node that does not exist or is deleted. All its fields are zero.
-uint32_t pending_make(struct pending *p, struct slice path, struct slice data);
+// `parent` is the record of its parent.
+uint32_t pending_make(struct pending *p, uint32_t parent, struct slice path, struct slice data);
 void pending_set_data(struct pending *p, uint32_t h, struct slice data);
 void pending_set_acl(struct pending *p, uint32_t h, const struct acl_vec *v);
 // Marks the node as deleted and updates its parent.

@@ -142,6 +142,7 @@ enum zkerr prep_txn(struct pending *p, const struct prep_request *req, int64_t z
     bool many = req->op == OP_MULTI ||
                 (req->op >= OP_CHECK_NOT_EXISTS && req->op <= OP_TRY_REMOVE); // ClickHouse Keeper's
     enum zkerr e = many ? prep_multi(&x, &t, &failed) : prepare(&x, &t.body);
+    verdicts_fini(&x.verdicts);
     if (failed) {
         pending_rollback(p); // the parts in `t` have the reason
     }

@@ -6,6 +6,8 @@
 #pragma once
 
 #include "limits.h"
+#include "tree/access.h"
+#include "tree/cost.h"
 #include "tree/pending.h"
 
 struct prep {
@@ -14,6 +16,8 @@ struct prep {
     int64_t zxid;
     struct wall now;
     size_t acl_bytes; // size of the ACL lists in the entry so far
+    struct verdicts verdicts;
+    uint64_t work_limit; // of a multi; see cost_limit()
 };
 
 // The size of a closeSession's entry without its paths: header, count, digest.
@@ -53,7 +57,7 @@ static inline bool create_is_ttl(int32_t flags)
 // ZK_OK: the session is open, and the caller of prep refuses nothing.
 enum zkerr prep_check_session(const struct prep *x);
 // Gets an existing node on which the client has a permission. The checks are in Apache's order.
-enum zkerr prep_reach(const struct prep *x, struct slice path, int32_t perm, struct pnode *node);
+enum zkerr prep_reach(struct prep *x, struct slice path, int32_t perm, struct pnode *node);
 // getParentPathAndValidate: the parent's path, or the reason why the node cannot be deleted.
 enum zkerr prep_deletable(struct slice path, struct slice *up);
 

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 
 #include "tree/prep_internal.h"
+#include "wire/multi.h"
+#include "wire/path.h"
 
 struct txn_body *prep_add_part(struct prep *x, struct prep_parts *parts)
 {
@@ -85,74 +87,102 @@ enum zkerr prep_try_remove(struct prep *x, const struct delete_request *r, struc
 
 // ---- a whole subtree ----------------------------------------------------------------------------
 
+struct doomed_node {
+    struct slice path;
+    uint32_t applied; // its handle in the tree; 0: the tree does not have the path yet
+    uint32_t children;
+};
+
 struct doomed {
     struct slice top;
-    struct buf paths; // of struct slice
+    struct buf nodes; // of struct doomed_node, parents first
     size_t n, n_max, bytes, bytes_max;
 };
 
-enum { PART_BYTES = 12 }; // of a delete in an entry, without its path
+enum {
+    PART_BYTES = 12, // of a delete in an entry, without its path
+    WORK_DOOM = 40,  // of finding and deleting a node, without its path
+};
 
-// False: the limit is exceeded.
-static bool doom(struct doomed *d, struct slice path)
+static struct doomed_node *doomed_nodes(const struct doomed *d)
 {
-    buf_put(&d->paths, &path, sizeof(path));
-    d->n++;
-    d->bytes += PART_BYTES + path.n;
-    return d->n <= d->n_max && d->bytes <= d->bytes_max;
+    return (struct doomed_node *)(void *)d->nodes.p;
 }
 
-// A node that the applied tree does not have.
-static bool doom_new(const struct prep *x, struct doomed *d, uint32_t rec)
+// Adds the node, unless it is deleted by then. ZK_NOTEMPTY: the subtree is too large.
+static enum zkerr doom(struct prep *x, struct doomed *d, struct slice path, uint32_t applied)
 {
-    const struct rec *r = rec_at(x->p, rec);
-    struct slice path = slice_of(r->path, r->path_len);
-    bool below = slice_has_prefix(path, d->top) && (path.n == d->top.n || path.p[d->top.n] == '/');
-    return !below || r->n.deleted || tree_find(x->p->t, path) || doom(d, path);
+    const struct tree *t = x->p->t;
+    tree_charge(t, WORK_DOOM + path.n / WORK_BYTES_PER_UNIT);
+    if (cost_exceeds(t, x->work_limit, 0)) {
+        return cost_refuse(t, "removeRecursive");
+    }
+    uint32_t h = pending_find(x->p, path);
+    if (h ? rec_at(x->p, h)->n.deleted : !applied) {
+        return ZK_OK;
+    }
+    struct doomed_node node = {arena_copy(&x->p->arena, path), applied,
+                               h ? rec_at(x->p, h)->n.children : node_at(t, applied)->children};
+    buf_put(&d->nodes, &node, sizeof(node));
+    // The children are counted in advance, so that a large subtree is refused without a visit.
+    d->n += node.children;
+    d->bytes += path_base(path).n + (size_t)node.children * (PART_BYTES + path.n + 1);
+    return d->n <= d->n_max && d->bytes <= d->bytes_max ? ZK_OK : ZK_NOTEMPTY;
+}
+
+static enum zkerr doom_children(struct prep *x, struct doomed *d, struct doomed_node parent)
+{
+    struct pending *p = x->p;
+    enum zkerr e = ZK_OK;
+    struct buf *path = &p->scratch;
+    buf_clear(path);
+    buf_put_slice(path, parent.path);
+    buf_put_u8(path, '/');
+    uint32_t c = parent.applied ? tree_first_child(p->t, parent.applied) : 0;
+    for (; c && !e; c = tree_next_sibling(p->t, c)) {
+        path->n = parent.path.n + 1;
+        buf_put_slice(path, tree_node_name(p->t, c));
+        e = doom(x, d, buf_slice(path), c);
+    }
+    uint32_t h = pending_find(p, parent.path);
+    for (h = h ? rec_at(p, h)->first_created : 0; h && !e; h = rec_at(p, h)->sibling_next) {
+        struct slice child = slice_of(rec_at(p, h)->path, rec_at(p, h)->path_len);
+        if (!parent.applied || !node_child(p->t, parent.applied, path_base(child))) {
+            e = doom(x, d, child, 0);
+        }
+    }
+    return e;
 }
 
 // Finds the node and everything below it.
-static bool find_doomed(struct prep *x, struct doomed *d)
+static enum zkerr find_doomed(struct prep *x, struct doomed *d)
 {
-    const struct pending *p = x->p;
-    uint32_t top = tree_find(p->t, d->top);
-    struct buf path = {0};
-    struct pnode n;
-    bool fit = true;
-    for (uint32_t h = top; h && fit; h = node_next_below(p->t, top, h)) {
-        buf_clear(&path);
-        tree_path(p->t, h, &path);
-        fit = !pending_get(p, buf_slice(&path), &n) ||
-              doom(d, arena_copy(&x->p->arena, buf_slice(&path)));
+    enum zkerr e = doom(x, d, d->top, tree_find(x->p->t, d->top));
+    for (size_t i = 0; i < d->nodes.n / sizeof(struct doomed_node) && !e; i++) {
+        if (doomed_nodes(d)[i].children) {
+            e = doom_children(x, d, doomed_nodes(d)[i]);
+        }
     }
-    buf_fini(&path);
-    for (size_t i = 0; i < p->queue_n && fit; i++) {
-        const struct queued *q = &p->queue[(p->queue_at + i) & (p->queue_cap - 1)];
-        const struct rec *r = q->is_session ? NULL : rec_at(p, q->item);
-        bool last = r && !r->undo && r->zxid == q->zxid; // the last entry of the record
-        fit = !last || doom_new(x, d, q->item);
-    }
-    for (size_t i = 0; i < p->undo_n && fit; i++) {
-        fit = doom_new(x, d, p->undo[i].rec);
-    }
-    return fit;
+    return e;
 }
 
 // A node's path is longer than that of its parent.
 static int longest_first(const void *a, const void *b)
 {
-    const struct slice *x = a, *y = b;
+    const struct slice *x = &((const struct doomed_node *)a)->path;
+    const struct slice *y = &((const struct doomed_node *)b)->path;
     return x->n != y->n ? (x->n < y->n) - (x->n > y->n) : memcmp(x->p, y->p, x->n);
 }
 
 static enum zkerr delete_doomed(struct prep *x, struct doomed *d, struct prep_parts *out)
 {
-    struct slice *v = (struct slice *)(void *)d->paths.p;
+    struct doomed_node *v = doomed_nodes(d);
+    size_t n = d->nodes.n / sizeof(*v);
     int32_t begin = out->n;
-    qsort(v, d->n, sizeof(*v), longest_first);
+    qsort(v, n, sizeof(*v), longest_first);
     no_effect(prep_add_part(x, out), d->top);
-    for (size_t i = 0; i < d->n; i++) {
-        struct delete_request r = {v[i], -1};
+    for (size_t i = 0; i < n; i++) {
+        struct delete_request r = {v[i].path, -1};
         enum zkerr e = prep_delete(x, &r, prep_add_part(x, out));
         if (e) {
             return e;
@@ -176,10 +206,59 @@ enum zkerr prep_remove_recursive(struct prep *x, const struct remove_recursive_r
         return ZK_NONODE;
     }
     struct doomed d = {.top = r->path,
+                       .n = 1,
                        .n_max = (uint32_t)r->limit,
-                       .bytes = PREP_ENTRY_FIXED + PART_BYTES + 4 + r->path.n, // with the check
+                       // The entry, the check, and the first delete without the node's name.
+                       .bytes =
+                           PREP_ENTRY_FIXED + PART_BYTES + 4 + r->path.n + PART_BYTES + up.n + 1,
                        .bytes_max = prep_entry_max(x->p)};
-    e = find_doomed(x, &d) ? delete_doomed(x, &d, out) : ZK_NOTEMPTY;
-    buf_fini(&d.paths);
+    e = find_doomed(x, &d);
+    e = e ? e : delete_doomed(x, &d, out);
+    buf_fini(&d.nodes);
     return e;
+}
+
+// ---- the cost in advance ------------------------------------------------------------------------
+
+enum { COSTLY_NODES = 1000 };
+
+// The number of nodes below the path of the removeRecursive that is next in `in`.
+static size_t nodes_below(const struct tree *t, struct jute_in in)
+{
+    struct slice path = jute_get_bytes(&in);
+    uint32_t h = in.err ? 0 : tree_find(t, path);
+    return h ? tree_descendants(t, h) : 0;
+}
+
+// Whether the opcode's last two bytes occur anywhere. That spares most multis the decoding.
+static bool may_remove_recursively(struct slice body)
+{
+    const uint8_t *at;
+    while (body.n > 1 && (at = memchr(body.p + 1, OP_REMOVE_RECURSIVE & 0xff, body.n - 1))) {
+        if (at[-1] == OP_REMOVE_RECURSIVE >> 8) {
+            return true;
+        }
+        body = slice_skip(body, (size_t)(at - body.p));
+    }
+    return false;
+}
+
+bool prep_is_costly(const struct tree *t, int32_t op, struct slice body)
+{
+    struct jute_in in = jute_in(body, t->cfg.bytes_max);
+    if (op != OP_MULTI || !may_remove_recursively(body)) {
+        return op == OP_REMOVE_RECURSIVE && nodes_below(t, in) > COSTLY_NODES;
+    }
+    struct arena skipped = {0};
+    size_t nodes = 0;
+    for (struct jute_in part = in; nodes <= COSTLY_NODES && multi_next(&in, &skipped, &op);
+         part = in) {
+        if (op == OP_REMOVE_RECURSIVE) {
+            struct multi_header header;
+            jute_get_record(&part, &record_multi_header, &header, NULL);
+            nodes += nodes_below(t, part);
+        }
+    }
+    arena_fini(&skipped);
+    return nodes > COSTLY_NODES;
 }

@@ -89,6 +89,9 @@ static void decode(struct prep *x, struct jute_in *in, struct order *o)
 
 static enum zkerr prepare(struct prep *x, const struct order *o, struct prep_parts *parts)
 {
+    if (cost_exceeds(x->p->t, x->work_limit, 0)) {
+        return cost_refuse(x->p->t, "multi");
+    }
     if (o->type == OP_REMOVE_RECURSIVE) {
         return prep_remove_recursive(x, &o->tree, parts);
     }
@@ -168,6 +171,7 @@ enum zkerr prep_multi(struct prep *x, struct txn *t, bool *failed)
         return ZK_MARSHALLINGERROR;
     }
     t->body.type = OP_MULTI;
+    x->work_limit = cost_limit(x->p->t, x->req->body.n);
     struct prep_parts parts = {0};
     int32_t *first = arena_alloc(&x->p->arena, (size_t)n * sizeof(*first));
     for (int32_t i = 0; i < n; i++) {

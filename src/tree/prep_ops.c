@@ -15,9 +15,10 @@ enum zkerr prep_check_session(const struct prep *x)
     return open ? x->req->refuse : ZK_SESSIONEXPIRED;
 }
 
-static bool may(const struct prep *x, const struct pnode *n, int32_t perm)
+static bool may(struct prep *x, const struct pnode *n, int32_t perm)
 {
-    return acl_allows(pending_acl(x->p, n), perm, x->req->auth, &x->p->t->cfg.acl);
+    struct access q = {pending_acl(x->p, n), perm, x->req->auth, n->acl_is_ours};
+    return access_allows(x->p->t, &x->verdicts, q);
 }
 
 static bool version_fits(int32_t current, int32_t expected)
@@ -98,8 +99,8 @@ static void fill_create(struct txn_body *out, const struct create_order *o, stru
 }
 
 // Updates the parent. The counter for sequential names wraps around; the cversion that
-// apply stores only grows.
-static int32_t count_creation(struct prep *x, struct slice parent_path, const struct pnode *parent)
+// apply stores only grows. Returns the parent's record.
+static uint32_t count_creation(struct prep *x, struct slice parent_path, const struct pnode *parent)
 {
     uint32_t h = pending_touch(x->p, parent_path, parent);
     struct pnode *n = &rec_at(x->p, h)->n;
@@ -110,21 +111,23 @@ static int32_t count_creation(struct prep *x, struct slice parent_path, const st
         n->pzxid = x->zxid;
     }
     n->children++;
-    int32_t counter = n->cversion_seq;
     pending_done(x->p, h);
-    return counter;
+    return h;
 }
 
-static void put_node(struct prep *x, struct slice path, const struct create_order *o,
-                     const struct acl_vec *acl, int64_t owner)
+static void put_node(struct prep *x, uint32_t parent, struct slice path,
+                     const struct create_order *o, const struct acl_vec *acl, int64_t owner)
 {
-    uint32_t h = pending_make(x->p, path, o->data);
+    uint32_t h = pending_make(x->p, parent, path, o->data);
     struct pnode *n = &rec_at(x->p, h)->n;
     n->owner = owner;
     n->czxid = n->mzxid = n->pzxid = x->zxid;
     n->ctime = n->mtime = x->now.ms;
     pending_set_acl(x->p, h, acl);
     pending_done(x->p, h);
+    if (rec_at(x->p, h)->hidden) {
+        tree_charge(x->p->t, quota_create_work(x->p->t, path, x->p->recs.live));
+    }
 }
 
 enum zkerr prep_create(struct prep *x, const struct create_order *o, struct txn_body *out)
@@ -171,9 +174,9 @@ enum zkerr prep_create(struct prep *x, const struct create_order *o, struct txn_
         return ZK_QUOTAEXCEEDED;
     }
     int64_t owner = owner_of(x, o);
-    int32_t cversion = count_creation(x, up, &parent);
-    put_node(x, path, o, &acl, owner);
-    fill_create(out, o, path, &acl, cversion, owner);
+    uint32_t parent_rec = count_creation(x, up, &parent);
+    put_node(x, parent_rec, path, o, &acl, owner);
+    fill_create(out, o, path, &acl, rec_at(x->p, parent_rec)->n.cversion_seq, owner);
     return ZK_OK;
 }
 
@@ -263,7 +266,7 @@ enum zkerr prep_delete_container(struct prep *x, struct slice path, struct txn_b
     return ZK_OK;
 }
 
-enum zkerr prep_reach(const struct prep *x, struct slice path, int32_t perm, struct pnode *node)
+enum zkerr prep_reach(struct prep *x, struct slice path, int32_t perm, struct pnode *node)
 {
     enum zkerr e = prep_check_session(x);
     if (e) {

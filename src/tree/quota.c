@@ -8,7 +8,8 @@
 #include <stdlib.h>
 
 #include "base/log_rate.h"
-#include "tree/node.h"
+#include "tree/cost.h"
+#include "tree/prefix.h"
 #include "wire/path.h"
 
 #define QUOTA_TOP "/zookeeper/quota"
@@ -42,7 +43,7 @@ void quotas_fini(struct quotas *q)
 
 static uint32_t hash_path(const struct tree *t, struct slice path)
 {
-    return (uint32_t)hash_bytes(t->cfg.seed, path);
+    return prefix_hash(t->cfg.seed, path);
 }
 
 static uint32_t find(const struct tree *t, struct slice path)
@@ -95,19 +96,31 @@ static struct slice subject(struct slice path, const char *leaf)
     return p.n ? p : SLICE_NULL;
 }
 
+// The longest prefix of the path (or the path itself) that has the hash of a quota's path.
+static struct slice deepest_candidate(const struct tree *t, struct slice path)
+{
+    struct prefix_hasher hasher = {t->cfg.seed, 0};
+    struct slice found = SLICE_NULL;
+    for (size_t n = 1; n < path.n;) {
+        n = prefix_end(path, n);
+        if (index_first(&t->quotas.by_path, prefix_hash_next(&hasher, slice_head(path, n)))) {
+            found = slice_head(path, n);
+        }
+    }
+    return found;
+}
+
 // The longest prefix of the path (or the path itself) with a quota; null if there is none.
 static struct slice deepest(const struct tree *t, struct slice path)
 {
     if (t->quotas.slab.live == 0) {
         return SLICE_NULL;
     }
-    while (path.n > 1) {
-        if (find(t, path)) {
-            return path;
-        }
-        path = path_parent(path);
+    struct slice prefix = deepest_candidate(t, path);
+    while (prefix.p && !find(t, prefix)) {
+        prefix = deepest_candidate(t, path_parent(prefix));
     }
-    return SLICE_NULL;
+    return prefix;
 }
 
 static uint32_t find_leaf(const struct tree *t, struct slice prefix, const char *leaf)
@@ -159,12 +172,14 @@ static bool parse_piece(const char *s, const char *end, struct quota_text *q)
 }
 
 // Parses the text of Apache's StatsTrack: key=number, separated by any number of ',' and ';'.
-static bool parse(struct slice data, struct quota_text *q)
+static bool parse(const struct tree *t, uint32_t node, struct quota_text *q)
 {
+    struct slice data = tree_node_data(t, node);
     *q = (struct quota_text){-1, -1, -1, -1};
     if (!data.n || data.n >= QUOTA_TEXT_MAX || memchr(data.p, 0, data.n)) {
         return false;
     }
+    tree_charge(t, data.n / 2);
     char text[QUOTA_TEXT_MAX]; // terminated, for strtoll
     memcpy(text, data.p, data.n);
     text[data.n] = 0;
@@ -217,7 +232,7 @@ static void usage_add(struct tree *t, struct slice path, int64_t bytes, int64_t 
         return;
     }
     struct quota_text q;
-    if (!parse(tree_node_data(t, h), &q)) {
+    if (!parse(t, h, &q)) {
         q.count = q.bytes = 0;
     }
     q.count = plus(q.count, count);
@@ -243,8 +258,19 @@ static void recount(struct tree *t, struct slice prefix)
     struct quota_text q = {0, 0, -1, -1};
     if (top) {
         sum(t, top, &q);
+        tree_charge(t, (uint64_t)q.count * WORK_VISIT);
     }
     write_stats(t, stats, q);
+}
+
+uint64_t quota_create_work(const struct tree *t, struct slice path, size_t pending)
+{
+    struct slice p = subject(path, STATS);
+    if (!p.p) {
+        return 0;
+    }
+    uint32_t top = tree_find(t, p);
+    return (1 + pending + (top ? tree_descendants(t, top) : 0)) * WORK_VISIT;
 }
 
 void quota_on_create(struct tree *t, struct slice path, uint32_t data_len)
@@ -329,10 +355,10 @@ bool quota_allows(const struct tree *t, struct slice path, int64_t bytes, int64_
     uint32_t limits = prefix.p ? find_leaf(t, prefix, LIMITS) : 0;
     uint32_t stats = limits ? find_leaf(t, prefix, STATS) : 0;
     struct quota_text lim, use;
-    if (!stats || !parse(tree_node_data(t, limits), &lim)) {
+    if (!stats || !parse(t, limits, &lim)) {
         return true;
     }
-    if (!parse(tree_node_data(t, stats), &use)) {
+    if (!parse(t, stats, &use)) {
         use.count = use.bytes = 0;
     }
     return (count == 0 ||

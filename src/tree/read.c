@@ -4,7 +4,8 @@
 #include "tree/read.h"
 
 #include "limits.h"
-#include "tree/node.h"
+#include "tree/access.h"
+#include "tree/cost.h"
 #include "wire/jute.h"
 #include "wire/ops.h"
 #include "wire/path.h"
@@ -16,14 +17,17 @@ static void put_stat(const struct tree *t, uint32_t h, struct buf *out)
     jute_put_stat(out, &st);
 }
 
-static bool may(const struct tree *t, const struct auth *who, uint32_t h, int32_t perms)
+// `cache` is NULL in a request that checks only one node.
+static bool may(const struct tree *t, const struct auth *who, struct verdicts *cache, uint32_t h,
+                int32_t perms)
 {
-    return acl_allows(acl_table_list(t->acls, node_at(t, h)->acl), perms, who, &t->cfg.acl);
+    struct access q = {acl_table_stored(t->acls, node_at(t, h)->acl), perms, who, 0};
+    return access_allows(t, cache, q);
 }
 
 // Gets the node if it exists and `who` has any of the permissions.
-static enum zkerr find(const struct tree *t, const struct auth *who, struct slice path,
-                       int32_t perms, uint32_t *h)
+static enum zkerr find(const struct tree *t, const struct auth *who, struct verdicts *cache,
+                       struct slice path, int32_t perms, uint32_t *h)
 {
     if (!path.p) {
         return ZK_MARSHALLINGERROR;
@@ -32,7 +36,60 @@ static enum zkerr find(const struct tree *t, const struct auth *who, struct slic
     if (!*h) {
         return ZK_NONODE;
     }
-    return may(t, who, *h, perms) ? ZK_OK : ZK_NOAUTH;
+    return may(t, who, cache, *h, perms) ? ZK_OK : ZK_NOAUTH;
+}
+
+static void put_data(const struct tree *t, uint32_t h, struct buf *out)
+{
+    jute_put_bytes(out, node_data(node_at(t, h)));
+    put_stat(t, h, out);
+}
+
+static void put_children(const struct tree *t, uint32_t h, struct buf *out)
+{
+    const struct node *n = node_at(t, h);
+    tree_charge(t, (uint64_t)n->children * WORK_VISIT);
+    buf_put_i32(out, (int32_t)n->children);
+    for (uint32_t c = n->first_child; c; c = node_at(t, c)->next) {
+        jute_put_bytes(out, node_name(node_at(t, c)));
+    }
+}
+
+// A request that reads many nodes.
+struct survey {
+    const struct tree *t;
+    const struct auth *who;
+    struct verdicts verdicts;
+    uint64_t work_limit;
+    struct buf *out;
+    size_t begin; // of the response's body in `out`
+};
+
+static struct survey survey_begin(const struct tree *t, const struct auth *who,
+                                  size_t request_bytes, struct buf *out)
+{
+    return (struct survey){t, who, {0}, cost_limit(t, request_bytes), out, out->n};
+}
+
+// Discards the response after an error.
+static enum zkerr survey_end(struct survey *s, enum zkerr e)
+{
+    verdicts_fini(&s->verdicts);
+    s->out->n = e ? s->begin : s->out->n;
+    return e;
+}
+
+static bool may_read(struct survey *s, uint32_t h)
+{
+    return may(s->t, s->who, &s->verdicts, h, PERM_READ);
+}
+
+// Whether the response so far and `more` work are above a limit.
+static bool is_exhausted(const struct survey *s, size_t bytes_max, uint64_t more)
+{
+    size_t bytes = s->out->n - s->begin;
+    return bytes > cost_bytes_max(s->t, bytes_max) ||
+           cost_exceeds(s->t, s->work_limit, more + bytes / WORK_BYTES_PER_UNIT);
 }
 
 enum zkerr read_exists(const struct tree *t, const struct auth *who, struct slice path,
@@ -42,7 +99,7 @@ enum zkerr read_exists(const struct tree *t, const struct auth *who, struct slic
     if (path_has_nul(path)) {
         return ZK_BADARGUMENTS;
     }
-    enum zkerr e = find(t, who, path, PERM_READ, &h);
+    enum zkerr e = find(t, who, NULL, path, PERM_READ, &h);
     if (!e) {
         put_stat(t, h, out);
     }
@@ -53,10 +110,9 @@ enum zkerr read_data(const struct tree *t, const struct auth *who, struct slice 
                      struct buf *out)
 {
     uint32_t h;
-    enum zkerr e = find(t, who, path, PERM_READ, &h);
+    enum zkerr e = find(t, who, NULL, path, PERM_READ, &h);
     if (!e) {
-        jute_put_bytes(out, node_data(node_at(t, h)));
-        put_stat(t, h, out);
+        put_data(t, h, out);
     }
     return e;
 }
@@ -82,12 +138,12 @@ enum zkerr read_acl(const struct tree *t, const struct auth *who, struct slice p
                     struct buf *out)
 {
     uint32_t h;
-    enum zkerr e = find(t, who, path, PERM_READ | PERM_ADMIN, &h);
+    enum zkerr e = find(t, who, NULL, path, PERM_READ | PERM_ADMIN, &h);
     if (e) {
         return e;
     }
     const struct acl_vec *v = acl_table_list(t->acls, node_at(t, h)->acl);
-    bool whole = may(t, who, h, PERM_ADMIN);
+    bool whole = may(t, who, NULL, h, PERM_ADMIN);
     buf_put_i32(out, v ? v->n : 0);
     for (int32_t i = 0; v && i < v->n; i++) {
         put_acl(out, &v->v[i], whole);
@@ -100,15 +156,11 @@ enum zkerr read_children(const struct tree *t, const struct auth *who, struct sl
                          bool with_stat, struct buf *out)
 {
     uint32_t h;
-    enum zkerr e = find(t, who, path, PERM_READ, &h);
+    enum zkerr e = find(t, who, NULL, path, PERM_READ, &h);
     if (e) {
         return e;
     }
-    const struct node *n = node_at(t, h);
-    buf_put_i32(out, (int32_t)n->children);
-    for (uint32_t c = n->first_child; c; c = node_at(t, c)->next) {
-        jute_put_bytes(out, node_name(node_at(t, c)));
-    }
+    put_children(t, h, out);
     if (with_stat) {
         put_stat(t, h, out);
     }
@@ -119,7 +171,7 @@ enum zkerr read_first_page(const struct tree *t, const struct auth *who, struct 
                            uint32_t reader, struct buf *out)
 {
     uint32_t h;
-    enum zkerr e = find(t, who, path, PERM_READ, &h);
+    enum zkerr e = find(t, who, NULL, path, PERM_READ, &h);
     if (!e) {
         listing_first(t, reader, h, out);
     }
@@ -133,47 +185,60 @@ static bool is_listed(const struct node *n, uint8_t filter)
     return filter == LIST_ALL || (n->kind == NODE_EPHEMERAL) == (filter == LIST_EPHEMERAL);
 }
 
-// Whether the client may see what it asks for about the children, and how large it is.
-static enum zkerr check_details(const struct tree *t, const struct auth *who,
-                                const struct node *parent, const struct list_details_request *q)
+// A buffer of handles.
+static uint32_t handle_at(const struct buf *handles, size_t i)
 {
+    uint32_t h;
+    memcpy(&h, handles->p + i * sizeof(h), sizeof(h));
+    return h;
+}
+
+// Finds the children of the list, if the client may read them and the limits allow it.
+static enum zkerr select_children(struct survey *s, const struct node *parent,
+                                  const struct list_details_request *q, struct buf *listed)
+{
+    const struct tree *t = s->t;
+    uint64_t work = (uint64_t)parent->children * WORK_VISIT / 2; // the names are not read
+    if (is_exhausted(s, LIMIT_LIST_BYTES, work)) {
+        return cost_refuse(t, "filteredList");
+    }
+    tree_charge(t, work);
     size_t bytes = 0;
     for (uint32_t c = parent->first_child; c; c = node_at(t, c)->next) {
         const struct node *n = node_at(t, c);
         if (!is_listed(n, q->filter)) {
             continue;
         }
-        if (!may(t, who, c, PERM_READ)) {
+        if (!may_read(s, c)) {
             return ZK_NOAUTH;
         }
+        if (is_exhausted(s, LIMIT_LIST_BYTES, 0)) {
+            return cost_refuse(t, "filteredList");
+        }
         bytes += (q->with_stat ? JUTE_STAT_LEN : 0) + (q->with_data ? 4 + node_data_len(n) : 0);
+        buf_put(listed, &c, sizeof(c));
     }
-    return bytes > LIMIT_LIST_BYTES ? ZK_SYSTEMERROR : ZK_OK;
+    return bytes > cost_bytes_max(t, LIMIT_LIST_BYTES) ? cost_refuse(t, "filteredList") : ZK_OK;
 }
 
 enum list_column { COLUMN_NAME, COLUMN_STAT, COLUMN_DATA };
 
-// Writes one fact about each child of the list.
-static void put_column(const struct tree *t, const struct node *parent, uint8_t filter,
-                       enum list_column column, struct buf *out)
+// Writes one fact about each child of the list, or an empty vector if it is not `wanted`.
+static void put_column(const struct tree *t, const struct buf *listed, enum list_column column,
+                       bool wanted, struct buf *out)
 {
-    size_t count_at = out->n;
-    uint32_t count = 0;
-    tree_charge(t, (uint64_t)parent->children * WORK_VISIT);
-    buf_put_i32(out, 0);
-    for (uint32_t c = parent->first_child; c; c = node_at(t, c)->next) {
+    size_t count = wanted ? listed->n / sizeof(uint32_t) : 0;
+    tree_charge(t, count * WORK_VISIT / 2);
+    buf_put_i32(out, (int32_t)count);
+    for (size_t i = 0; i < count; i++) {
+        uint32_t c = handle_at(listed, i);
         const struct node *n = node_at(t, c);
-        if (!is_listed(n, filter)) {
-            continue;
-        }
-        count++;
         if (column == COLUMN_STAT) {
             put_stat(t, c, out);
         } else {
             jute_put_bytes(out, column == COLUMN_NAME ? node_name(n) : node_data(n));
         }
     }
-    be32_put(out->p + count_at, count);
 }
 
 enum zkerr read_list(const struct tree *t, const struct auth *who,
@@ -183,70 +248,78 @@ enum zkerr read_list(const struct tree *t, const struct auth *who,
     if (q->filter > LIST_EPHEMERAL) {
         return ZK_BADARGUMENTS;
     }
-    enum zkerr e = find(t, who, q->path, PERM_READ, &h);
-    if (!e && (q->filter != LIST_ALL || q->with_stat || q->with_data)) {
-        e = check_details(t, who, node_at(t, h), q);
-    }
+    enum zkerr e = find(t, who, NULL, q->path, PERM_READ, &h);
     if (e) {
         return e;
     }
-    const struct node *n = node_at(t, h);
-    put_column(t, n, q->filter, COLUMN_NAME, out);
+    struct survey s = survey_begin(t, who, 0, out);
+    struct buf listed = {0};
+    if (q->filter == LIST_ALL && !q->with_stat && !q->with_data) {
+        put_children(t, h, out);
+    } else {
+        e = select_children(&s, node_at(t, h), q, &listed);
+        put_column(t, &listed, COLUMN_NAME, !e, out);
+    }
     put_stat(t, h, out);
-    if (details && q->with_stat) {
-        put_column(t, n, q->filter, COLUMN_STAT, out);
-    } else if (details) {
-        buf_put_i32(out, 0);
+    if (details && !e) {
+        put_column(t, &listed, COLUMN_STAT, q->with_stat, out);
+        put_column(t, &listed, COLUMN_DATA, q->with_data, out);
     }
-    if (details && q->with_data) {
-        put_column(t, n, q->filter, COLUMN_DATA, out);
-    } else if (details) {
-        buf_put_i32(out, 0);
-    }
-    return ZK_OK;
+    buf_fini(&listed);
+    return survey_end(&s, e);
 }
 
-static void put_path(const struct tree *t, uint32_t h, struct buf *out)
+// The path of a node's parent ("" for the root). It is kept, because siblings follow each other.
+struct parent_path {
+    uint32_t node;
+    struct buf bytes;
+};
+
+static void put_path(const struct tree *t, struct parent_path *up, uint32_t h, struct buf *out)
 {
-    size_t at = out->n;
-    buf_put_i32(out, 0);
-    tree_path(t, h, out);
-    be32_put(out->p + at, (uint32_t)(out->n - at - 4));
+    const struct node *n = node_at(t, h);
+    if (up->node != n->parent) {
+        up->node = n->parent;
+        buf_clear(&up->bytes);
+        if (n->parent && n->parent != t->root) {
+            tree_path(t, n->parent, &up->bytes);
+        }
+    }
+    buf_put_i32(out, (int32_t)(up->bytes.n + 1 + node_name(n).n));
+    buf_put_slice(out, buf_slice(&up->bytes));
+    buf_put_u8(out, '/');
+    buf_put_slice(out, node_name(n));
 }
 
 enum zkerr read_descendants(const struct tree *t, const struct auth *who, struct slice path,
                             uint32_t limit, struct buf *out)
 {
     uint32_t h, count = 0;
-    enum zkerr e = find(t, who, path, PERM_READ, &h);
+    enum zkerr e = find(t, who, NULL, path, PERM_READ, &h);
     if (e) {
         return e;
     }
-    size_t begin = out->n;
+    struct survey s = survey_begin(t, who, 0, out);
+    struct parent_path up = {0};
     struct buf parents = {0}; // handles of the nodes whose children are still to be listed
     buf_put(&parents, &h, sizeof(h));
     buf_put_i32(out, 0);
-    for (size_t at = 0; at < parents.n && !e; at += sizeof(h)) {
-        memcpy(&h, parents.p + at, sizeof(h));
-        for (uint32_t c = node_at(t, h)->first_child; c && count < limit; c = node_at(t, c)->next) {
-            if (!may(t, who, c, PERM_READ)) {
-                continue;
+    for (size_t i = 0; i < parents.n / sizeof(h) && !e; i++) {
+        uint32_t c = node_at(t, handle_at(&parents, i))->first_child;
+        for (; c && count < limit && !e; c = node_at(t, c)->next) {
+            if (may_read(&s, c)) {
+                put_path(t, &up, c, out);
+                count++;
+                buf_put(&parents, &c, node_at(t, c)->children ? sizeof(c) : 0);
             }
-            put_path(t, c, out);
-            count++;
-            if (node_at(t, c)->children) {
-                buf_put(&parents, &c, sizeof(c));
-            }
-            if (out->n - begin > LIMIT_LIST_BYTES) {
-                e = ZK_SYSTEMERROR;
-                break;
-            }
+            tree_charge(t, WORK_VISIT);
+            e = is_exhausted(&s, LIMIT_LIST_BYTES, 0) ? cost_refuse(t, "listRecursive") : ZK_OK;
         }
     }
     buf_fini(&parents);
-    be32_put(out->p + begin, count);
-    out->n = e ? begin : out->n;
-    return e;
+    buf_fini(&up.bytes);
+    be32_put(out->p + s.begin, count);
+    return survey_end(&s, e);
 }
 
 // ---- other reads --------------------------------------------------------------------------------
@@ -255,7 +328,7 @@ enum zkerr read_all_children_number(const struct tree *t, const struct auth *who
                                     struct buf *out)
 {
     uint32_t h;
-    enum zkerr e = find(t, who, path, PERM_READ, &h);
+    enum zkerr e = find(t, who, NULL, path, PERM_READ, &h);
     if (!e) {
         // Apache's table has the root twice. For the path "" it counts "/" as a descendant.
         buf_put_i32(out, (int32_t)tree_descendants(t, h) + (path.n == 0));
@@ -277,23 +350,26 @@ enum zkerr read_ephemerals(const struct tree *t, int64_t session, struct slice p
                            struct buf *out)
 {
     bool all = is_blank(prefix) || slice_eq_str(prefix, "/");
-    size_t count_at = out->n;
-    int32_t count = 0;
-    uint32_t cursor = 0, h;
+    struct survey s = survey_begin(t, NULL, 0, out);
+    struct parent_path up = {0};
+    enum zkerr e = ZK_OK;
+    uint32_t cursor = 0, count = 0, h;
     buf_put_i32(out, 0);
-    while (tree_ephemeral_next(t, session, &cursor, &h)) {
+    while (!e && tree_ephemeral_next(t, session, &cursor, &h)) {
         size_t at = out->n;
-        buf_put_i32(out, 0);
-        tree_path(t, h, out);
+        put_path(t, &up, h, out);
+        tree_charge(t, WORK_VISIT);
         if (all || slice_has_prefix(slice_of(out->p + at + 4, out->n - at - 4), prefix)) {
-            be32_put(out->p + at, (uint32_t)(out->n - at - 4));
             count++;
         } else {
+            tree_charge(t, (out->n - at) / WORK_BYTES_PER_UNIT);
             out->n = at;
         }
+        e = is_exhausted(&s, LIMIT_LIST_BYTES, 0) ? cost_refuse(t, "getEphemerals") : ZK_OK;
     }
-    be32_put(out->p + count_at, (uint32_t)count);
-    return ZK_OK;
+    buf_fini(&up.bytes);
+    be32_put(out->p + s.begin, count);
+    return survey_end(&s, e);
 }
 
 static void put_header(struct buf *out, int32_t type, bool done, int32_t err)
@@ -309,18 +385,29 @@ static void put_error(struct buf *out, enum zkerr e)
     buf_put_i32(out, e);
 }
 
-// Writes the result of one operation: its body, or an error instead.
-static void put_result(const struct tree *t, const struct auth *who, int32_t op, struct slice path,
-                       struct buf *out)
+// Writes the result of one operation, unless it fails. The first list is never too long, because
+// the client could not ask for less.
+static enum zkerr put_result(struct survey *s, int32_t op, struct slice path)
 {
-    size_t at = out->n;
-    put_header(out, op, false, 0);
-    enum zkerr e =
-        op == OP_GET_DATA ? read_data(t, who, path, out) : read_children(t, who, path, false, out);
-    if (e) {
-        out->n = at;
-        put_error(out, e);
+    uint32_t h;
+    if (is_exhausted(s, LIMIT_MULTI_READ_BYTES, 0)) {
+        return ZK_SYSTEMERROR;
     }
+    enum zkerr e = find(s->t, s->who, &s->verdicts, path, PERM_READ, &h);
+    if (e) {
+        return e;
+    }
+    uint64_t work = op == OP_GET_DATA ? 0 : (uint64_t)node_at(s->t, h)->children * WORK_VISIT;
+    if (s->out->n > s->begin && is_exhausted(s, LIMIT_MULTI_READ_BYTES, work)) {
+        return ZK_SYSTEMERROR;
+    }
+    put_header(s->out, op, false, 0);
+    if (op == OP_GET_DATA) {
+        put_data(s->t, h, s->out);
+    } else {
+        put_children(s->t, h, s->out);
+    }
+    return ZK_OK;
 }
 
 static bool is_write(int32_t op)
@@ -332,15 +419,16 @@ static bool is_write(int32_t op)
 enum zkerr read_multi(const struct tree *t, const struct auth *who, struct slice body,
                       struct buf *out)
 {
-    size_t at = out->n;
+    struct survey s = survey_begin(t, who, body.n, out);
     struct jute_in in = jute_in(body, t->cfg.bytes_max);
+    bool refused = false;
     for (int i = 0;; i++) {
         struct multi_header h;
         struct path_watch_request r;
         jute_get_record(&in, &record_multi_header, &h, NULL);
         if (!in.err && h.done) {
             put_header(out, OP_ERROR, true, -1);
-            return ZK_OK;
+            return survey_end(&s, ZK_OK);
         }
         if (h.type == OP_GET_DATA || h.type == OP_GET_CHILDREN) {
             jute_get_record(&in, &record_path_watch_request, &r, NULL);
@@ -348,16 +436,19 @@ enum zkerr read_multi(const struct tree *t, const struct auth *who, struct slice
             jute_fail(&in, ERR_UNSUPPORTED);
         }
         if (in.err) {
-            out->n = at;
+            survey_end(&s, ZK_MARSHALLINGERROR);
             if (i == 0 && is_write(h.type)) {
                 put_header(out, OP_ERROR, true, -1);
             }
             return ZK_MARSHALLINGERROR;
         }
-        if (out->n - at < LIMIT_MULTI_READ_BYTES) {
-            put_result(t, who, h.type, r.path, out);
-        } else {
-            put_error(out, ZK_SYSTEMERROR);
+        enum zkerr e = refused ? ZK_SYSTEMERROR : put_result(&s, h.type, r.path);
+        if (e == ZK_SYSTEMERROR && !refused) {
+            refused = true;
+            cost_refuse(t, "part of a multiRead");
+        }
+        if (e) {
+            put_error(out, e);
         }
     }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Creates and frees trees, finds nodes, and gives other files read access to them.
-#include "tree/node.h"
+#include "tree/cost.h"
 
 // zookeeper.DataTree: the nodes of a new server, which no transaction has created.
 static void plant(struct tree *t)
@@ -265,11 +265,13 @@ void tree_path(const struct tree *t, uint32_t node, struct buf *b)
         return;
     }
     uint8_t *end = buf_reserve(b, len) + len;
+    tree_charge(t, len / WORK_BYTES_PER_UNIT);
     for (uint32_t h = node; h != t->root; h = node_at(t, h)->parent) {
         struct slice name = node_name(node_at(t, h));
         end -= name.n;
         memcpy(end, name.p, name.n);
         *--end = '/';
+        tree_charge(t, 1);
     }
 }
 
@@ -280,15 +282,7 @@ size_t tree_node_count(const struct tree *t)
 
 size_t tree_descendants(const struct tree *t, uint32_t node)
 {
-    if (node == t->root) {
-        return t->nodes.live - 1;
-    }
-    size_t n = 0;
-    for (uint32_t h = node; (h = node_next_below(t, node, h)) != 0;) {
-        n++;
-    }
-    tree_charge(t, n * WORK_VISIT);
-    return n;
+    return node_at(t, node)->block->descendants;
 }
 
 int64_t tree_data_size(const struct tree *t)

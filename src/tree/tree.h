@@ -26,8 +26,9 @@ struct tree_config {
     bool digest_enabled;    // digest.enabled
     bool close_session_txn; // closeSessionTxn.enabled: a CloseSessionTxn lists the paths
     bool reconfig_enabled;
-    uint64_t seed;    // of the hash tables
-    size_t bytes_max; // the longest string or buffer in a record
+    uint64_t seed;           // of the hash tables
+    size_t bytes_max;        // the longest string or buffer in a record
+    size_t result_bytes_max; // lowers LIMIT_MULTI_READ_BYTES and LIMIT_LIST_BYTES; 0: it does not
 };
 
 struct tree;
@@ -66,7 +67,6 @@ struct slice tree_node_name(const struct tree *t, uint32_t node);
 // Appends the path ("/" for the root).
 void tree_path(const struct tree *t, uint32_t node, struct buf *b);
 
-// visits all of them, except for the root
 size_t tree_descendants(const struct tree *t, uint32_t node);
 
 // The work that reads, prep and apply have done beyond the size of their input: nodes visited, ACL

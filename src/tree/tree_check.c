@@ -12,13 +12,16 @@ struct sums {
 static void check_children(const struct tree *t, uint32_t h)
 {
     uint32_t n = 0, prev = 0;
+    size_t descendants = 0;
     for (uint32_t c = node_at(t, h)->first_child; c; c = node_at(t, c)->next) {
         must(node_at(t, c)->parent == h);
         must(node_at(t, c)->prev == prev);
         must(node_at(t, c)->block != NULL);
         prev = c;
         n++;
+        descendants += 1 + tree_descendants(t, c);
     }
+    must(descendants == tree_descendants(t, h));
     must(n == node_at(t, h)->children);
 }
 

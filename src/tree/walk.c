@@ -6,6 +6,7 @@
 #include "tree/walk.h"
 
 #include "base/endian.h"
+#include "limits.h"
 #include "tree/node.h"
 #include "wire/jute.h"
 
@@ -30,10 +31,12 @@ static void put_sessions(const struct tree *t, struct buf *b)
 
 static void put_acls(const struct tree *t, struct buf *b)
 {
-    buf_put_i32(b, acl_table_count(t->acls));
-    for (int32_t id = acl_table_next(t->acls, 0); id; id = acl_table_next(t->acls, id)) {
-        const struct acl_vec *v = acl_table_list(t->acls, id);
-        buf_put_i64(b, id);
+    int32_t count = acl_table_count(t->acls);
+    int32_t *ids = acl_table_ids(t->acls);
+    buf_put_i32(b, count);
+    for (int32_t k = 0; k < count; k++) {
+        const struct acl_vec *v = acl_table_list(t->acls, ids[k]);
+        buf_put_i64(b, ids[k]);
         buf_put_i32(b, v->n);
         for (int32_t i = 0; i < v->n; i++) {
             buf_put_i32(b, v->v[i].perms);
@@ -41,6 +44,7 @@ static void put_acls(const struct tree *t, struct buf *b)
             jute_put_bytes(b, v->v[i].id.id);
         }
     }
+    mem_free(ids);
 }
 
 // The path of a parent, cached because siblings often follow each other. A reused handle does no
@@ -120,7 +124,8 @@ bool tree_walk_slice(struct tree *t, size_t nodes_max)
         return true;
     }
     // Slots without a node to write count as well, because they take time, too.
-    for (; nodes_max > 0 && w->cursor < w->end; nodes_max--, w->cursor++) {
+    size_t full = w->out.n + LIMIT_SNAP_BACKLOG;
+    for (; nodes_max > 0 && w->cursor < w->end && w->out.n < full; nodes_max--, w->cursor++) {
         const struct node *n = node_at(t, w->cursor);
         if (n->block && n->walked != w->mark) {
             walk_write(t, w->cursor);

@@ -3,16 +3,22 @@
 // Each pair of path and watcher has one entry, with the modes as bits. An entry is in three
 // structures: the list of its path, the list of its watcher, and a hash table by both. Recursive
 // entries are first in the list of their path, so a change far below looks at no others.
+//
+// Inside this file a watcher is the handle of a struct watcher. It outlives its connection until
+// all its entries are removed.
 #include "tree/watch.h"
 
 #include "base/hash.h"
 #include "base/index.h"
 #include "base/mem.h"
+#include "tree/prefix.h"
 
 enum {
     MODES_DATA = WATCH_DATA | WATCH_PERSISTENT | WATCH_PERSISTENT_RECURSIVE,
     MODES_CHILD = WATCH_CHILD | WATCH_PERSISTENT,
-    MODES_ALL = MODES_DATA | MODES_CHILD
+    MODES_ALL = MODES_DATA | MODES_CHILD,
+    ENTRY_BYTES = 48, // with its part of the index
+    PATH_BYTES = 64   // likewise, without the text
 };
 
 struct entry {
@@ -35,14 +41,20 @@ struct watcher {
     uint32_t first;
     uint32_t data_n;
     uint32_t stamp; // the last trigger that found it
+    uint32_t connection;
+    uint32_t next_closed;
+    bool closed;
+    size_t bytes; // see watch_bytes_of()
 };
 
 struct watches {
     uint64_t seed;
-    struct slab entries, paths;
+    struct slab entries, paths, watchers;
     struct index by_key, by_path;
-    struct watcher *watchers; // by connection number
-    size_t watchers_n, watchers_cap;
+    uint32_t *by_connection; // the handles of watchers; 0: none
+    size_t connections_n;
+    uint32_t first_closed;
+    size_t bytes, closed_bytes; // of all entries and paths; the sum for the closed watchers
     uint32_t stamp;
     size_t recursive_n;               // entries with the recursive mode
     size_t data_n, child_n;           // entries in each of the two lists
@@ -59,6 +71,11 @@ static struct path *path_at(const struct watches *w, uint32_t h)
     return slab_at(&w->paths, h);
 }
 
+static struct watcher *watcher_at(const struct watches *w, uint32_t h)
+{
+    return slab_at(&w->watchers, h);
+}
+
 static struct slice path_slice(const struct path *p)
 {
     return slice_of(p->bytes, p->len);
@@ -70,6 +87,7 @@ struct watches *watches_new(uint64_t seed)
     w->seed = seed;
     slab_init(&w->entries, sizeof(struct entry));
     slab_init(&w->paths, sizeof(struct path));
+    slab_init(&w->watchers, sizeof(struct watcher));
     index_init(&w->by_key, &w->entries, offsetof(struct entry, link));
     index_init(&w->by_path, &w->paths, offsetof(struct path, link));
     return w;
@@ -88,14 +106,15 @@ void watches_free(struct watches **wp)
     index_fini(&w->by_path);
     slab_fini(&w->entries);
     slab_fini(&w->paths);
-    mem_free(w->watchers);
+    slab_fini(&w->watchers);
+    mem_free(w->by_connection);
     mem_free(w);
     *wp = NULL;
 }
 
 static uint32_t hash_path(const struct watches *w, struct slice path)
 {
-    return (uint32_t)hash_bytes(w->seed, path);
+    return prefix_hash(w->seed, path);
 }
 
 static uint32_t hash_key(const struct watches *w, uint32_t path, uint32_t watcher)
@@ -140,16 +159,20 @@ static void unlink_path(struct watches *w, uint32_t h)
     *(e->path_prev ? &entry_at(w, e->path_prev)->path_next : &p->first) = e->path_next;
 }
 
-static struct watcher *watcher_at(struct watches *w, uint32_t watcher)
+static uint32_t find_watcher(const struct watches *w, uint32_t connection)
 {
-    if (watcher >= w->watchers_n) {
-        size_t n = (size_t)watcher + 1;
-        mem_grow((void **)&w->watchers, &w->watchers_cap, n, sizeof(*w->watchers));
-        memset(w->watchers + w->watchers_n, 0,
-               (w->watchers_cap - w->watchers_n) * sizeof(*w->watchers));
-        w->watchers_n = w->watchers_cap;
-    }
-    return &w->watchers[watcher];
+    return connection < w->connections_n ? w->by_connection[connection] : 0;
+}
+
+static uint32_t make_watcher(struct watches *w, uint32_t connection)
+{
+    size_t had = w->connections_n, size = sizeof(*w->by_connection);
+    mem_grow((void **)&w->by_connection, &w->connections_n, (size_t)connection + 1, size);
+    memset(w->by_connection + had, 0, (w->connections_n - had) * size);
+    uint32_t h = slab_alloc(&w->watchers);
+    watcher_at(w, h)->connection = connection;
+    w->by_connection[connection] = h;
+    return h;
 }
 
 static uint32_t make_path(struct watches *w, struct slice path)
@@ -159,6 +182,7 @@ static uint32_t make_path(struct watches *w, struct slice path)
     p->bytes = mem_alloc(path.n);
     memcpy(p->bytes, path.p, path.n);
     p->len = (uint32_t)path.n;
+    w->bytes += PATH_BYTES + path.n;
     index_put(&w->by_path, h, hash_path(w, path));
     return h;
 }
@@ -175,6 +199,8 @@ static uint32_t make_entry(struct watches *w, uint32_t path, uint32_t watcher)
         entry_at(w, c->first)->watcher_prev = h;
     }
     c->first = h;
+    c->bytes += ENTRY_BYTES + PATH_BYTES + path_at(w, path)->len;
+    w->bytes += ENTRY_BYTES;
     link_path(w, h, false);
     index_put(&w->by_key, h, hash_key(w, path, watcher));
     return h;
@@ -183,7 +209,12 @@ static uint32_t make_entry(struct watches *w, uint32_t path, uint32_t watcher)
 static void drop_entry(struct watches *w, uint32_t h)
 {
     struct entry *e = entry_at(w, h);
+    struct watcher *c = watcher_at(w, e->watcher);
     uint32_t path = e->path;
+    size_t bytes = ENTRY_BYTES + PATH_BYTES + path_at(w, path)->len;
+    c->bytes -= bytes;
+    w->closed_bytes -= c->closed ? bytes : 0;
+    w->bytes -= ENTRY_BYTES;
     unlink_path(w, h);
     if (e->watcher_next) {
         entry_at(w, e->watcher_next)->watcher_prev = e->watcher_prev;
@@ -191,12 +222,13 @@ static void drop_entry(struct watches *w, uint32_t h)
     if (e->watcher_prev) {
         entry_at(w, e->watcher_prev)->watcher_next = e->watcher_next;
     } else {
-        w->watchers[e->watcher].first = e->watcher_next;
+        c->first = e->watcher_next;
     }
     index_del(&w->by_key, h);
     slab_free(&w->entries, h);
     struct path *p = path_at(w, path);
     if (!p->first) {
+        w->bytes -= PATH_BYTES + p->len;
         index_del(&w->by_path, path);
         mem_free(p->bytes);
         p->bytes = NULL;
@@ -222,7 +254,7 @@ static void set_modes(struct watches *w, uint32_t h, uint32_t modes)
     struct path *p = path_at(w, e->path);
     uint32_t old = e->modes;
     if (!(old & MODES_DATA) != !(modes & MODES_DATA)) {
-        count_data(w, p, &w->watchers[e->watcher], (modes & MODES_DATA) != 0);
+        count_data(w, p, watcher_at(w, e->watcher), (modes & MODES_DATA) != 0);
     }
     if (!(old & MODES_CHILD) != !(modes & MODES_CHILD)) {
         bool up = (modes & MODES_CHILD) != 0;
@@ -241,37 +273,77 @@ static void set_modes(struct watches *w, uint32_t h, uint32_t modes)
     }
 }
 
+static void sweep(struct watches *w, size_t entries)
+{
+    while (w->first_closed) {
+        uint32_t h = w->first_closed;
+        struct watcher *c = watcher_at(w, h);
+        for (; c->first && entries; entries--) {
+            set_modes(w, c->first, 0);
+        }
+        if (c->first) {
+            return;
+        }
+        w->first_closed = c->next_closed;
+        slab_free(&w->watchers, h);
+    }
+}
+
+void watch_sweep(struct watches *w)
+{
+    sweep(w, WATCH_SWEEP);
+}
+
 void watch_add(struct watches *w, uint32_t watcher, struct slice path, unsigned modes)
 {
     must((modes & ~(unsigned)MODES_ALL) == 0);
     if (!modes || !path.p) {
         return;
     }
+    if (w->first_closed) {
+        sweep(w, 2); // so that watches are not added faster than those of closed connections go
+    }
+    uint32_t c = find_watcher(w, watcher);
+    c = c ? c : make_watcher(w, watcher);
     uint32_t p = find_path(w, path);
     p = p ? p : make_path(w, path);
-    uint32_t h = find_entry(w, p, watcher);
-    h = h ? h : make_entry(w, p, watcher);
+    uint32_t h = find_entry(w, p, c);
+    h = h ? h : make_entry(w, p, c);
     set_modes(w, h, entry_at(w, h)->modes | modes);
 }
 
 void watch_drop(struct watches *w, uint32_t watcher)
 {
-    while (watcher < w->watchers_n && w->watchers[watcher].first) {
-        set_modes(w, w->watchers[watcher].first, 0);
+    uint32_t h = find_watcher(w, watcher);
+    if (!h) {
+        return;
     }
+    struct watcher *c = watcher_at(w, h);
+    w->by_connection[watcher] = 0;
+    c->closed = true;
+    c->next_closed = w->first_closed;
+    w->first_closed = h;
+    w->closed_bytes += c->bytes;
+    size_t entries = c->bytes / (ENTRY_BYTES + PATH_BYTES); // at least as many as it has
+    sweep(w, entries < WATCH_SWEEP ? entries : WATCH_SWEEP);
+}
+
+static uint32_t find_watch(const struct watches *w, uint32_t connection, struct slice path)
+{
+    uint32_t c = find_watcher(w, connection);
+    uint32_t p = c && path.p ? find_path(w, path) : 0;
+    return p ? find_entry(w, p, c) : 0;
 }
 
 unsigned watch_modes(const struct watches *w, uint32_t watcher, struct slice path)
 {
-    uint32_t p = path.p ? find_path(w, path) : 0;
-    uint32_t h = p ? find_entry(w, p, watcher) : 0;
+    uint32_t h = find_watch(w, watcher, path);
     return h ? entry_at(w, h)->modes : 0;
 }
 
 void watch_remove(struct watches *w, uint32_t watcher, struct slice path, unsigned modes)
 {
-    uint32_t p = path.p ? find_path(w, path) : 0;
-    uint32_t h = p ? find_entry(w, p, watcher) : 0;
+    uint32_t h = find_watch(w, watcher, path);
     if (h) {
         set_modes(w, h, entry_at(w, h)->modes & ~modes);
     }
@@ -283,14 +355,20 @@ struct hits {
     size_t n;
 };
 
+// Whether the current trigger has yet to report the watcher.
+static bool is_unreported(const struct watches *w, const struct watcher *c)
+{
+    return c->stamp != w->stamp && !c->closed;
+}
+
 static void hit(struct watches *w, struct hits *hits, uint32_t watcher)
 {
-    if (w->watchers[watcher].stamp == w->stamp) {
-        return;
+    struct watcher *c = watcher_at(w, watcher);
+    if (is_unreported(w, c)) {
+        c->stamp = w->stamp;
+        mem_grow((void **)hits->v, hits->cap, hits->n + 1, sizeof(**hits->v));
+        (*hits->v)[hits->n++] = c->connection;
     }
-    w->watchers[watcher].stamp = w->stamp;
-    mem_grow((void **)hits->v, hits->cap, hits->n + 1, sizeof(**hits->v));
-    (*hits->v)[hits->n++] = watcher;
 }
 
 static void trigger_exact(struct watches *w, enum watch_list list, struct slice path,
@@ -316,19 +394,35 @@ static void trigger_exact(struct watches *w, enum watch_list list, struct slice 
     }
 }
 
+// Triggers the recursive watches of p if it is the path `up`. Long paths are expensive to compare,
+// so that is done only when there is a watcher that has not been found yet.
+static void trigger_recursive(struct watches *w, uint32_t p, struct slice up, struct hits *hits)
+{
+    bool equal = false;
+    for (uint32_t h = path_at(w, p)->first; h; h = entry_at(w, h)->path_next) {
+        const struct entry *e = entry_at(w, h);
+        if (!(e->modes & WATCH_PERSISTENT_RECURSIVE)) {
+            return;
+        }
+        if (!is_unreported(w, watcher_at(w, e->watcher))) {
+            continue;
+        }
+        equal = equal || slice_eq(path_slice(path_at(w, p)), up);
+        if (!equal) {
+            return;
+        }
+        hit(w, hits, e->watcher);
+    }
+}
+
 static void trigger_above(struct watches *w, struct slice path, struct hits *hits)
 {
-    while (path.n > 1) {
-        do {
-            path.n--;
-        } while (path.n > 0 && path.p[path.n] != '/');
-        struct slice up = path.n ? path : slice_head(path, 1); // "/" for the root
-        uint32_t p = find_path(w, up);
-        for (uint32_t h = p ? path_at(w, p)->first : 0; h; h = entry_at(w, h)->path_next) {
-            if (!(entry_at(w, h)->modes & WATCH_PERSISTENT_RECURSIVE)) {
-                break;
-            }
-            hit(w, hits, entry_at(w, h)->watcher);
+    struct prefix_hasher hasher = {w->seed, 0};
+    for (size_t n = 1; n < path.n; n = prefix_end(path, n)) { // the first byte is the root's path
+        struct slice up = slice_head(path, n);
+        uint32_t p = index_first(&w->by_path, prefix_hash_next(&hasher, up));
+        for (; p; p = index_next(&w->by_path, p)) {
+            trigger_recursive(w, p, up, hits);
         }
     }
 }
@@ -341,8 +435,8 @@ size_t watch_trigger(struct watches *w, enum watch_list list, struct slice path,
         return 0;
     }
     if (++w->stamp == 0) { // after 2^32 triggers an old stamp could match again
-        for (size_t i = 0; i < w->watchers_n; i++) {
-            w->watchers[i].stamp = 0;
+        for (uint32_t h = 1; h < w->watchers.next; h++) {
+            watcher_at(w, h)->stamp = 0;
         }
         w->stamp = 1;
     }
@@ -351,6 +445,17 @@ size_t watch_trigger(struct watches *w, enum watch_list list, struct slice path,
         trigger_above(w, path, &out);
     }
     return out.n;
+}
+
+size_t watch_bytes(const struct watches *w)
+{
+    return w->bytes > w->closed_bytes ? w->bytes - w->closed_bytes : 0;
+}
+
+size_t watch_bytes_of(const struct watches *w, uint32_t watcher)
+{
+    uint32_t h = find_watcher(w, watcher);
+    return h ? watcher_at(w, h)->bytes : 0;
 }
 
 size_t watch_count(const struct watches *w)
@@ -379,15 +484,16 @@ void watch_each_data(const struct watches *w,
     for (uint32_t p = 1; p < w->paths.next; p++) {
         const struct path *x = path_at(w, p);
         for (uint32_t h = x->bytes ? x->first : 0; h; h = entry_at(w, h)->path_next) {
-            if (entry_at(w, h)->modes & MODES_DATA) {
-                each(ctx, path_slice(x), entry_at(w, h)->watcher);
+            const struct watcher *c = watcher_at(w, entry_at(w, h)->watcher);
+            if (entry_at(w, h)->modes & MODES_DATA && !c->closed) {
+                each(ctx, path_slice(x), c->connection);
             }
         }
     }
 }
 
 struct counts {
-    size_t entries, data, child, recursive, data_paths;
+    size_t entries, data, child, recursive, data_paths, bytes;
 };
 
 static void check_path(const struct watches *w, uint32_t p, struct counts *n)
@@ -414,9 +520,29 @@ static void check_path(const struct watches *w, uint32_t p, struct counts *n)
     must(x->data_n == data);
     must(x->child_n == child);
     must(find_path(w, path_slice(x)) == p);
+    n->bytes += PATH_BYTES + x->len;
     n->data += data;
     n->child += child;
     n->data_paths += data > 0;
+}
+
+// Adds its entries to *entries. Returns whether it has one in the data list.
+static bool check_watcher(const struct watches *w, uint32_t watcher, size_t *entries)
+{
+    const struct watcher *c = watcher_at(w, watcher);
+    uint32_t data = 0, prev = 0;
+    size_t bytes = 0;
+    for (uint32_t h = c->first; h; prev = h, h = entry_at(w, h)->watcher_next) {
+        const struct entry *e = entry_at(w, h);
+        must(e->watcher == watcher);
+        must(e->watcher_prev == prev);
+        data += (e->modes & MODES_DATA) != 0;
+        bytes += ENTRY_BYTES + PATH_BYTES + path_at(w, e->path)->len;
+        ++*entries;
+    }
+    must(c->data_n == data);
+    must(c->bytes == bytes);
+    return data > 0;
 }
 
 void watches_check(const struct watches *w)
@@ -432,18 +558,16 @@ void watches_check(const struct watches *w)
     must(n.child == w->child_n);
     must(n.recursive == w->recursive_n);
     must(n.data_paths == w->data_paths);
-    size_t entries = 0, data_watchers = 0;
-    for (size_t i = 0; i < w->watchers_n; i++) {
-        uint32_t data = 0, prev = 0;
-        for (uint32_t h = w->watchers[i].first; h; prev = h, h = entry_at(w, h)->watcher_next) {
-            must(entry_at(w, h)->watcher == i);
-            must(entry_at(w, h)->watcher_prev == prev);
-            data += (entry_at(w, h)->modes & MODES_DATA) != 0;
-            entries++;
-        }
-        must(w->watchers[i].data_n == data);
-        data_watchers += data > 0;
+    must(n.bytes + n.entries * ENTRY_BYTES == w->bytes);
+    size_t entries = 0, data_watchers = 0, closed_bytes = 0;
+    for (size_t i = 0; i < w->connections_n; i++) {
+        data_watchers += w->by_connection[i] && check_watcher(w, w->by_connection[i], &entries);
     }
+    for (uint32_t h = w->first_closed; h; h = watcher_at(w, h)->next_closed) {
+        data_watchers += check_watcher(w, h, &entries);
+        closed_bytes += watcher_at(w, h)->bytes;
+    }
+    must(closed_bytes == w->closed_bytes);
     must(entries == n.entries);
     must(data_watchers == w->data_watchers);
     index_check(&w->by_key);

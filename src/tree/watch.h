@@ -20,12 +20,19 @@ enum watch_mode {
     WATCH_PERSISTENT_RECURSIVE = 8 // data list
 };
 
+enum { WATCH_SWEEP = 32 * 1024 }; // removing so many takes about 10 ms
+
 struct watches;
 
 struct watches *watches_new(uint64_t seed);
 void watches_free(struct watches **w);
 void watch_add(struct watches *w, uint32_t watcher, struct slice path, unsigned modes);
-void watch_drop(struct watches *w, uint32_t watcher); // after the connection has closed
+// After the connection has closed. Its watches no longer trigger, and its number can be used again.
+// If they are more than WATCH_SWEEP, the rest is removed by later calls of watch_sweep() and
+// watch_add(). Until then watch_count() and the other counts include it.
+void watch_drop(struct watches *w, uint32_t watcher);
+// Removes up to WATCH_SWEEP watches of closed connections.
+void watch_sweep(struct watches *w);
 unsigned watch_modes(const struct watches *w, uint32_t watcher, struct slice path);
 void watch_remove(struct watches *w, uint32_t watcher, struct slice path, unsigned modes);
 
@@ -34,6 +41,11 @@ void watch_remove(struct watches *w, uint32_t watcher, struct slice path, unsign
 // path are removed. Fills *hits (grown as needed, each watcher once) and returns their number.
 size_t watch_trigger(struct watches *w, enum watch_list list, struct slice path, uint32_t **hits,
                      size_t *hits_cap);
+
+// Estimates of the memory for the watches of all open connections, and for those of one. A path
+// that several connections watch counts once in the first, and for each of them in the second.
+size_t watch_bytes(const struct watches *w);
+size_t watch_bytes_of(const struct watches *w, uint32_t watcher);
 
 size_t watch_count(const struct watches *w); // the entries (list, path, watcher) of both lists
 // wchs, wchc and wchp report the data list: its paths, and the watchers of each path.

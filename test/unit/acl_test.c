@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "base/mem.h"
 #include "limits.h"
 #include "tree/acl.h"
 
@@ -184,10 +185,10 @@ static void equal_lists_share_an_id(void **state)
     assert_null(acl_table_list(t, ia));
     assert_int_equal(acl_table_get(t, &va), 3); // ids are not reused
     acl_table_define(t, 900, &va);
-    assert_int_equal(acl_table_next(t, 0), 2);
-    assert_int_equal(acl_table_next(t, 2), 3);
-    assert_int_equal(acl_table_next(t, 3), 900); // after a gap
-    assert_int_equal(acl_table_next(t, 900), 0);
+    int32_t *ids = acl_table_ids(t), ascending[] = {2, 3, 900};
+    assert_int_equal(acl_table_count(t), 3);
+    assert_memory_equal(ids, ascending, sizeof(ascending));
+    mem_free(ids);
     acl_table_purge(t);
     assert_null(acl_table_list(t, 900));
     assert_int_equal(acl_table_list(t, ACL_ID_OPEN)->v[0].perms, PERM_ALL);

@@ -226,6 +226,54 @@ static void the_data_list_can_be_shown(void **state)
     watches_free(&w);
 }
 
+static void many_watches_of_a_closed_connection_go_in_steps(void **state)
+{
+    (void)state;
+    struct watches *w = watches_new(1);
+    uint32_t *hits = NULL;
+    size_t cap = 0;
+    char path[32];
+    for (int i = 0; i < 2 * WATCH_SWEEP; i++) {
+        snprintf(path, sizeof(path), "/%d", i);
+        add(w, 4, path, WATCH_PERSISTENT_RECURSIVE);
+    }
+    assert_int_equal(watch_bytes_of(w, 4), watch_bytes(w));
+    watch_drop(w, 4);
+    assert_int_equal(watch_count(w), WATCH_SWEEP);
+    assert_int_equal(watch_bytes(w), 0);
+    add(w, 4, "/1", WATCH_DATA); // another connection with that number
+    watches_check(w);
+    assert_int_equal(watch_modes(w, 4, SLICE_LIT("/1")), WATCH_DATA);
+    assert_int_equal(watch_trigger(w, WATCH_LIST_DATA, SLICE_LIT("/0"), &hits, &cap), 0);
+    assert_int_equal(watch_trigger(w, WATCH_LIST_DATA, SLICE_LIT("/1/a"), &hits, &cap), 0);
+    watch_sweep(w);
+    assert_int_equal(watch_count(w), 1);
+    assert_int_equal(watch_trigger(w, WATCH_LIST_DATA, SLICE_LIT("/1"), &hits, &cap), 1);
+    assert_int_equal(hits[0], 4);
+    watches_check(w);
+    mem_free(hits);
+    watches_free(&w);
+}
+
+static void every_ancestor_of_a_long_path_is_found(void **state)
+{
+    (void)state;
+    enum { DEPTH = 200 };
+    struct watches *w = watches_new(1);
+    uint32_t *hits = NULL;
+    size_t cap = 0;
+    char path[3 * DEPTH];
+    for (size_t i = 0; i < DEPTH; i++) {
+        memcpy(path + 3 * i, "/ab", 3);
+        watch_add(w, (uint32_t)i, slice_of(path, 3 * i + 3), WATCH_PERSISTENT_RECURSIVE);
+        watch_add(w, DEPTH, slice_of(path, 3 * i + 2), WATCH_PERSISTENT_RECURSIVE); // no ancestor
+    }
+    struct slice whole = slice_of(path, sizeof(path));
+    assert_int_equal(watch_trigger(w, WATCH_LIST_DATA, whole, &hits, &cap), DEPTH);
+    mem_free(hits);
+    watches_free(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -234,6 +282,8 @@ int main(void)
         cmocka_unit_test(modes_are_added_and_taken_away_one_by_one),
         cmocka_unit_test(random_use_agrees_with_the_model),
         cmocka_unit_test(the_data_list_can_be_shown),
+        cmocka_unit_test(many_watches_of_a_closed_connection_go_in_steps),
+        cmocka_unit_test(every_ancestor_of_a_long_path_is_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The cache is direct-mapped: a question that meets another one in its slot is decided again.
+#include "tree/access.h"
+
+#include "tree/acl_index.h"
+#include "tree/cost.h"
+
+enum { SLOTS = 1024, UNCACHED_CHECKS = 8, WORK_ENTRY = 4 };
+
+struct verdict {
+    uint64_t serial; // of the ACL
+    uint32_t asker;
+    uint8_t perms; // 0: the slot is empty
+    bool allowed;
+};
+
+void verdicts_fini(struct verdicts *v)
+{
+    if (v->slots) {
+        mem_free(v->slots);
+    }
+}
+
+static bool evaluate(const struct tree *t, const struct access *q)
+{
+    const struct acl_vec *list = &q->acl->list;
+    uint64_t identities = q->who ? (uint64_t)q->who->n : 0;
+    if (!q->acl->index) {
+        tree_charge(t, (uint64_t)list->n * (identities + WORK_ENTRY));
+        return acl_allows(list, q->perms, q->who, &t->cfg.acl);
+    }
+    int32_t granted = acl_index_perms(q->acl->index, q->who, &t->cfg.acl, t->work);
+    return (granted & q->perms) || auth_is_super(q->who);
+}
+
+bool access_decide(const struct tree *t, struct verdicts *cache, struct access q)
+{
+    must(q.perms > 0);
+    must(q.perms <= PERM_ALL);
+    if (!q.acl || t->cfg.acl.skip_acl) {
+        return acl_allows(NULL, q.perms, q.who, &t->cfg.acl);
+    }
+    if (!cache || (!cache->slots && ++cache->checks <= UNCACHED_CHECKS)) {
+        return evaluate(t, &q);
+    }
+    if (!cache->slots) {
+        cache->slots = mem_zalloc(SLOTS * sizeof(*cache->slots));
+    }
+    uint64_t at = q.acl->serial + (uint64_t)q.asker * 37 + (uint64_t)q.perms * 101;
+    struct verdict *v = &cache->slots[at % SLOTS];
+    if (v->serial != q.acl->serial || v->asker != q.asker || v->perms != q.perms) {
+        *v = (struct verdict){q.acl->serial, q.asker, (uint8_t)q.perms, evaluate(t, &q)};
+    }
+    return v->allowed;
+}

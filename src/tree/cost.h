@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The cost of a request, for the files of this folder only. Work is counted and not timed, so the
+// same request on the same tree always has the same outcome. See tree_work().
+#pragma once
+
+#include "tree/node.h"
+
+enum {
+    WORK_VISIT = 4,          // a step to the next node and its name, which often miss the cache
+    WORK_BYTES_PER_UNIT = 16 // of memory that is written for the first time
+};
+
+static inline void tree_charge(const struct tree *t, uint64_t work)
+{
+    *t->work += work;
+}
+
+// The value of tree_work() at which a request that begins now has used up LIMIT_REQUEST_WORK. A
+// request of more than 1 MiB, which the operator has allowed, gets more in proportion.
+uint64_t cost_limit(const struct tree *t, size_t request_bytes);
+// Logs that a request is refused because of its cost, and returns the error for it.
+enum zkerr cost_refuse(const struct tree *t, const char *request);
+
+// A limit on the size of a result, as the configuration has lowered it.
+static inline size_t cost_bytes_max(const struct tree *t, size_t limit)
+{
+    size_t lower = t->cfg.result_bytes_max;
+    return lower && lower < limit ? lower : limit;
+}
+
+// Whether the work so far and `more` are above the limit.
+static inline bool cost_exceeds(const struct tree *t, uint64_t limit, uint64_t more)
+{
+    return *t->work + more > limit;
+}
