@@ -12,10 +12,18 @@ else()
     cmake_host_system_information(RESULT reeve_jobs QUERY NUMBER_OF_LOGICAL_CORES)
     set(reeve_make make "-j${reeve_jobs}")
 endif()
+
+# make cannot handle blanks in file names. So it runs in a folder of links to the sources, inside
+# the build folder, where it needs only relative paths.
+set(reeve_links "${CMAKE_CURRENT_BINARY_DIR}/sources")
+file(MAKE_DIRECTORY "${reeve_links}")
+foreach(name Makefile include recipes src tools)
+    file(CREATE_LINK "${CMAKE_CURRENT_SOURCE_DIR}/${name}" "${reeve_links}/${name}" SYMBOLIC)
+endforeach()
 set(reeve_library "${CMAKE_CURRENT_BINARY_DIR}/libreeve.a")
 add_custom_target(reeve_library
-    COMMAND ${reeve_make} --no-print-directory -C "${CMAKE_CURRENT_SOURCE_DIR}" WERROR=
-            "CC=${CMAKE_C_COMPILER}" "BUILD=${CMAKE_CURRENT_BINARY_DIR}" "${reeve_library}"
+    COMMAND ${reeve_make} --no-print-directory -C "${reeve_links}" WERROR=
+            "CC='${CMAKE_C_COMPILER}'" BUILD=.. ../libreeve.a
     BYPRODUCTS "${reeve_library}" VERBATIM)
 
 add_library(reeve::reeve STATIC IMPORTED GLOBAL)

@@ -25,6 +25,11 @@ data:
     server.2=reeve-1.reeve-peers:2888:3888
     server.3=reeve-2.reeve-peers:2888:3888
     4lw.commands.whitelist=srvr,mntr,conf,isro
+    # Whoever may forward a port or add a container to the pod reaches the admin server.
+    admin.snapshot.enabled=false
+    admin.restore.enabled=false
+    admin.listPaths.enabled=false
+    admin.maintenance.enabled=false
     metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider
     metricsProvider.httpPort=7000
 ---
@@ -133,7 +138,7 @@ spec:
             - {name: config, mountPath: /etc/reeve}
       volumes:
         - name: config
-          configMap: {name: reeve}
+          configMap: {name: reeve, defaultMode: 0440}
   volumeClaimTemplates:
     - metadata:
         name: data
