@@ -263,7 +263,8 @@ examples: $(EXAMPLES) ## the small programs of examples/, in build/examples
 run: ## install what is missing, build, and serve on 127.0.0.1:2181 (PORT=, DATA=./data)
 	@tools/setup.sh build
 	@$(MAKE) --no-print-directory -j$$(nproc) all
-	@exec $(BUILD)/reeved --client-port $(PORT) --data-dir $(DATA)
+	@exec $(BUILD)/reeved --client-port $(PORT) --data-dir $(DATA) \
+	    --set admin.snapshot.enabled=false --set admin.restore.enabled=false
 
 run-ensemble: ## the same, but three servers that are one service (PORT= of the first, DATA=./data)
 	@tools/setup.sh build
@@ -392,6 +393,10 @@ MANUALS = rm -rf $(BUILD)/man && tools/manpages $(BUILD)/man && \
           tools/manprograms $(BUILD) $(BUILD)/man && mkdir -p $(BUILD)/man/man1 && \
           $(BUILD)/reeve --manual >$(BUILD)/man/man1/reeve.1
 
+ifneq ($(and $(filter install uninstall,$(MAKECMDGOALS)),$(word 2,$(DESTDIR)$(PREFIX))),)
+$(error DESTDIR and PREFIX must not have blanks; install elsewhere and move the folder)
+endif
+
 install: all ## install into $(DESTDIR)$(PREFIX)
 	install -d $(DESTDIR)$(PREFIX)/bin $(DESTDIR)$(PREFIX)/share/doc/reeve
 	for p in $(filter-out reeve-sim,$(PROGRAMS)); do \
@@ -403,7 +408,8 @@ install: all ## install into $(DESTDIR)$(PREFIX)
 	install -m 644 $(BUILD)/libreeve.a $(DESTDIR)$(LIBDIR)/
 	install -m 755 $(BUILD)/$(SONAME) $(DESTDIR)$(LIBDIR)/
 	ln -sf $(SONAME) $(DESTDIR)$(LIBDIR)/libreeve.so
-	printf '%s\n' 'prefix=$(PREFIX)' 'libdir=$(LIBDIR)' 'includedir=$${prefix}/include' '' \
+	printf '%s\n' 'prefix=$(PREFIX)' 'libdir=$(patsubst $(PREFIX)/%,$${prefix}/%,$(LIBDIR))' \
+	    'includedir=$${prefix}/include' '' \
 	    'Name: reeve' 'Description: client of Reeve and Apache ZooKeeper, and recipes' \
 	    'Version: $(VERSION)' 'Libs: -L$${libdir} -lreeve' 'Libs.private: -lpthread -lssl -lcrypto' \
 	    'Cflags: -I$${includedir}' >$(DESTDIR)$(LIBDIR)/pkgconfig/reeve.pc
