@@ -159,8 +159,9 @@ static void test_across(void **state)
                 "minSessionTimeout=70000 is larger than maxSessionTimeout=60000 (20 ticks of "
                 "tickTime=3000 if not set); change one of them",
                 "");
-    finish_says("dataDir=/d\nenforce.auth.enabled=true\nenforce.auth.schemes=ip, digest\n", ERR_OK,
-                "", "");
+    finish_says("dataDir=/d\nenforce.auth.enabled=true\nenforce.auth.schemes=ip, digest\n"
+                "admin.enableServer=false\n",
+                ERR_OK, "", "");
     finish_says("dataDir=/d\nenforce.auth.enabled=true\nenforce.auth.schemes=digest,sasl\n",
                 ERR_INVALID,
                 "enforce.auth.enabled=true with enforce.auth.schemes=digest,sasl: for sasl, "
@@ -177,7 +178,8 @@ static void test_across(void **state)
                 "");
     finish_says("dataDir=/d\nauthProvider.1=org.apache.zookeeper.server.auth."
                 "SASLAuthenticationProvider\nenforce.auth.enabled=true\n"
-                "enforce.auth.schemes=digest,sasl\nsessionRequireClientSASLAuth=true\n",
+                "enforce.auth.schemes=digest,sasl\nsessionRequireClientSASLAuth=true\n"
+                "admin.enableServer=false\n",
                 ERR_OK, "", "");
 }
 
@@ -298,12 +300,13 @@ static void test_later(void **state)
                 "DefaultMetricsProvider\nlocalSessionsEnabled=false\n",
                 ERR_OK, "", "");
     finish_says("dataDir=/d\naudit.impl.class=x\nsecureClientPort=2281\n"
-                "ssl.context.supplier.class=k\nssl.context.supplier.class=l\naudit.enable=true\n"
-                "authProvider.1=x\n",
+                "connection_throttle_freeze_time=1\nconnection_throttle_freeze_time=2\n"
+                "audit.enable=true\nauthProvider.1=x\nadmin.enableServer=false\n",
                 ERR_OK, "",
                 "authProvider.1=x: ignored, for this Java class cannot be loaded; its scheme is "
                 "refused in ACLs\n"
-                "not supported yet, ignored: ssl.context.supplier.class (Java classes for TLS)\n");
+                "not supported yet, ignored: connection_throttle_freeze_time (random drops of "
+                "connections)\n");
 }
 
 static void expect_text(const char *got, const char *want)
