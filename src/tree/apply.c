@@ -7,7 +7,7 @@
 #include "tree/node.h"
 #include "wire/path.h"
 
-enum { PARTS_AHEAD = 3 };
+enum { PARTS_AHEAD = 3, FIRED_PER_DELETE = 3 };
 
 struct ctx {
     struct tree *t;
@@ -19,18 +19,23 @@ struct ctx {
     struct slice parent_path;
 };
 
+static void reserve_fired(struct ctx *c, int32_t cap)
+{
+    struct apply_out *o = c->out;
+    struct fired *v = arena_alloc(c->a, (size_t)cap * sizeof(*v));
+    if (o->fired_n) {
+        memcpy(v, o->fired, (size_t)o->fired_n * sizeof(*v));
+    }
+    o->fired = v;
+    o->fired_cap = cap;
+}
+
 static void fire(struct ctx *c, enum watch_list list, int32_t type, struct slice path, int32_t acl,
                  bool unless_data)
 {
     struct apply_out *o = c->out;
     if (o->fired_n == o->fired_cap) {
-        int32_t cap = o->fired_cap ? o->fired_cap * 2 : 4;
-        struct fired *v = arena_alloc(c->a, (size_t)cap * sizeof(*v));
-        if (o->fired_n) {
-            memcpy(v, o->fired, (size_t)o->fired_n * sizeof(*v));
-        }
-        o->fired = v;
-        o->fired_cap = cap;
+        reserve_fired(c, o->fired_cap ? o->fired_cap * 2 : 4);
     }
     o->fired[o->fired_n++] = (struct fired){
         .list = list,
@@ -139,26 +144,21 @@ static void apply_create(struct ctx *c, const struct creation *x, struct apply_r
          node_at(t, parent)->acl, false);
 }
 
-static void apply_delete(struct ctx *c, struct slice path, struct apply_result *r)
+static void count_deletion(struct ctx *c, uint32_t parent)
+{
+    if (c->hdr->zxid > node_at(c->t, parent)->pzxid) {
+        node_change_begin(c->t, parent)->pzxid = c->hdr->zxid;
+        node_change_end(c->t, parent);
+    } else {
+        walk_touch(c->t, parent);
+    }
+}
+
+static void delete_node(struct ctx *c, uint32_t h, struct slice path)
 {
     struct tree *t = c->t;
-    struct slice up = path_parent(path);
-    uint32_t parent = up.p ? tree_find(t, up) : 0;
-    struct slice name = path_base(path);
-    uint32_t h = parent ? node_child(t, parent, name) : 0;
-    if (!parent || !name.n) {
-        r->err = ZK_NONODE;
-        return;
-    }
-    struct node *p = node_change_begin(t, parent);
-    if (c->hdr->zxid > p->pzxid) {
-        p->pzxid = c->hdr->zxid;
-    }
-    node_change_end(t, parent);
-    if (!h) {
-        r->err = ZK_NONODE;
-        return;
-    }
+    uint32_t parent = node_at(t, h)->parent;
+    count_deletion(c, parent);
     int32_t acl = node_at(t, h)->acl;
     uint32_t data_len = node_data_len(node_at(t, h));
     node_remove(t, h);
@@ -168,6 +168,21 @@ static void apply_delete(struct ctx *c, struct slice path, struct apply_result *
     fire(c, WATCH_LIST_CHILD, EVENT_DELETED, path, acl, true);
     fire(c, WATCH_LIST_CHILD, EVENT_CHILDREN_CHANGED, parent_for_clients(path),
          node_at(t, parent)->acl, false);
+}
+
+static void apply_delete(struct ctx *c, struct slice path, struct apply_result *r)
+{
+    struct slice up = path_parent(path), name = path_base(path);
+    uint32_t parent = up.p && name.n ? tree_find(c->t, up) : 0;
+    uint32_t h = parent ? node_child(c->t, parent, name) : 0;
+    if (h) {
+        delete_node(c, h, path);
+        return;
+    }
+    if (parent) {
+        count_deletion(c, parent);
+    }
+    r->err = ZK_NONODE;
 }
 
 static void apply_set_data(struct ctx *c, const struct set_data_txn *x, struct apply_result *r)
@@ -209,17 +224,21 @@ static void apply_close_session(struct ctx *c, const struct close_session_txn *x
     struct tree *t = c->t;
     struct apply_result ignored = {0};
     session_del(t->sessions, c->hdr->client_id);
+    uint32_t owned = owners_ephemerals(&t->owners, c->hdr->client_id);
+    if (owned) {
+        reserve_fired(c, (int32_t)(owned * FIRED_PER_DELETE));
+    }
     for (int32_t i = 0; i < x->paths.n; i++) {
         apply_delete(c, x->paths.v[i], &ignored);
     }
-    uint32_t cursor = 0, h;
-    while (tree_ephemeral_next(t, c->hdr->client_id, &cursor, &h)) {
-        struct buf path = {0};
+    struct buf path = {0};
+    for (uint32_t cursor = 0, h; tree_ephemeral_next(t, c->hdr->client_id, &cursor, &h);
+         cursor = 0) {
+        buf_clear(&path);
         tree_path(t, h, &path);
-        apply_delete(c, arena_copy(c->a, buf_slice(&path)), &ignored);
-        buf_fini(&path);
-        cursor = 0;
+        delete_node(c, h, arena_copy(c->a, buf_slice(&path)));
     }
+    buf_fini(&path);
 }
 
 static void apply_body(struct ctx *c, const struct txn_body *b, struct apply_result *r)

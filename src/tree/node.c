@@ -53,15 +53,20 @@ uint32_t node_next_below(const struct tree *t, uint32_t top, uint32_t h)
     return h == top ? 0 : node_at(t, h)->next;
 }
 
-static uint64_t node_digest(const struct tree *t, uint32_t h)
+uint64_t node_digest_with(const struct tree *t, uint32_t h, int64_t owner)
 {
     const struct node *n = node_at(t, h);
     if (n->hidden || !t->cfg.digest_enabled) {
         return 0;
     }
-    struct digest_stat s = {n->czxid,   n->mzxid,    n->pzxid,    n->ctime,        n->mtime,
-                            n->version, n->cversion, n->aversion, node_owner(t, h)};
+    struct digest_stat s = {n->czxid,   n->mzxid,    n->pzxid,    n->ctime, n->mtime,
+                            n->version, n->cversion, n->aversion, owner};
     return digest_node(n->crc, &s);
+}
+
+static uint64_t node_digest(const struct tree *t, uint32_t h)
+{
+    return node_digest_with(t, h, node_owner(t, h));
 }
 
 static struct block *block_new(struct slice name, struct slice data)

@@ -207,7 +207,9 @@ void node_change_end(struct tree *t, uint32_t h);
 // Replaces the data. It must be between them, too.
 void node_put_data(struct tree *t, uint32_t h, struct slice path, struct slice data);
 void node_put_acl(struct tree *t, uint32_t h, const struct acl_vec *v);
-int64_t node_owner(const struct tree *t, uint32_t h);   // as stored
+int64_t node_owner(const struct tree *t, uint32_t h); // as stored
+// Its part of the digest of the tree, for a caller that knows the stored owner.
+uint64_t node_digest_with(const struct tree *t, uint32_t h, int64_t owner);
 size_t node_path_len(const struct tree *t, uint32_t h); // length of the stored path; 0 for the root
 // Iterates over the nodes below top, parents first: the node after h, 0 at the end.
 uint32_t node_next_below(const struct tree *t, uint32_t top, uint32_t h);
@@ -242,6 +244,7 @@ void owners_fini(struct owners *o);
 void owners_put(struct owners *o, uint32_t node, enum node_kind kind, int64_t value);
 void owners_del(struct owners *o, uint32_t node);
 int64_t owners_value(const struct owners *o, uint32_t node);
+uint32_t owners_ephemerals(const struct owners *o, int64_t session); // their number
 void owners_check(const struct tree *t);
 
 // ---- quota.c ----

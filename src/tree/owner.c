@@ -152,6 +152,12 @@ int64_t owners_value(const struct owners *o, uint32_t node)
     return item_at(o, h)->value;
 }
 
+uint32_t owners_ephemerals(const struct owners *o, int64_t session)
+{
+    uint32_t list = find_list(o, NODE_EPHEMERAL, session);
+    return list ? list_at(o, list)->count : 0;
+}
+
 size_t tree_ephemeral_count(const struct tree *t)
 {
     return t->owners.ephemerals;

@@ -97,10 +97,11 @@ bool pending_get(const struct pending *p, struct slice path, struct pnode *n)
         return !n->deleted;
     }
     h = tree_find(p->t, path);
-    if (h) {
-        from_tree(p->t, h, n);
+    if (!h || pending_closes(p, h)) {
+        return false;
     }
-    return h != 0;
+    from_tree(p->t, h, n);
+    return true;
 }
 
 const struct stored_acl *pending_acl(const struct pending *p, const struct pnode *n)
@@ -248,7 +249,7 @@ void pending_set_acl(struct pending *p, uint32_t h, const struct acl_vec *v)
     r->n.acl_is_ours = true;
 }
 
-void pending_delete(struct pending *p, struct slice path, int64_t zxid)
+static void leave_parent(struct pending *p, struct slice path, int64_t zxid)
 {
     uint32_t up = pending_touch(p, path_parent(path), NULL);
     struct pnode *parent = &rec_at(p, up)->n;
@@ -258,6 +259,11 @@ void pending_delete(struct pending *p, struct slice path, int64_t zxid)
         parent->pzxid = zxid;
     }
     pending_done(p, up);
+}
+
+void pending_delete(struct pending *p, struct slice path, int64_t zxid)
+{
+    leave_parent(p, path, zxid);
     uint32_t h = pending_touch(p, path, NULL);
     rec_at(p, h)->n.deleted = true;
     pending_done(p, h);
@@ -382,6 +388,7 @@ static void set_session(struct pending *p, int64_t session, int64_t zxid, bool o
     s->open = open;
     s->closing = !open;
     s->zxid = zxid;
+    s->closed_zxid = open ? s->closed_zxid : zxid;
     push(p, (struct queued){zxid, h, true});
 }
 
@@ -390,36 +397,85 @@ void pending_open_session(struct pending *p, int64_t session, int64_t zxid)
     set_session(p, session, zxid, true);
 }
 
-void pending_close_session(struct pending *p, int64_t session, int64_t zxid)
+static bool has_pending_close(const struct pending *p, int64_t session)
 {
-    set_session(p, session, zxid, false);
+    uint32_t h = find_session(p, session);
+    return h && session_at(p, h)->closed_zxid > p->t->zxid;
 }
 
-struct slice_vec pending_ephemerals(struct pending *p, int64_t session)
+bool pending_closes(const struct pending *p, uint32_t node)
 {
-    size_t n = 0, cap = 0;
-    struct slice *v = NULL;
-    uint32_t cursor = 0, node;
-    while (tree_ephemeral_next(p->t, session, &cursor, &node)) {
+    return node_at(p->t, node)->kind == NODE_EPHEMERAL && p->sessions.live &&
+           has_pending_close(p, node_owner(p->t, node));
+}
+
+struct closing {
+    struct buf listed;   // of struct slice: the paths for the entry
+    struct buf recorded; // of struct slice: the nodes that are deleted in a record
+    size_t bytes, room;
+};
+
+static void note_ephemeral(struct pending *p, struct closing *c, struct slice path, bool recorded)
+{
+    c->bytes += 4 + path.n;
+    bool listed = c->bytes <= c->room;
+    if (listed || recorded) {
+        path = arena_copy(&p->arena, path);
+        buf_put(&c->listed, &path, listed ? sizeof(path) : 0);
+        buf_put(&c->recorded, &path, recorded ? sizeof(path) : 0);
+    }
+}
+
+// A session can own very many nodes, so they get no records: pending_closes() hides them. The
+// exception is an ephemeral with children, which only a tree from Apache can have.
+static void close_applied(struct pending *p, struct closing *c, int64_t session, int64_t zxid)
+{
+    uint32_t cursor = 0, h;
+    while (tree_ephemeral_next(p->t, session, &cursor, &h)) {
+        const struct node *n = node_at(p->t, h);
         buf_clear(&p->scratch);
-        tree_path(p->t, node, &p->scratch);
-        if (!pending_find(p, buf_slice(&p->scratch))) {
-            mem_grow((void **)&v, &cap, n + 1, sizeof(*v));
-            v[n++] = arena_copy(&p->arena, buf_slice(&p->scratch));
+        tree_path(p->t, h, &p->scratch);
+        struct slice path = buf_slice(&p->scratch);
+        if (pending_find(p, path)) {
+            continue;
         }
+        bool nested = n->children || !n->parent || node_at(p->t, n->parent)->kind == NODE_EPHEMERAL;
+        note_ephemeral(p, c, path, nested);
+        if (!nested) {
+            leave_parent(p, path, zxid);
+            p->digest -= node_digest_with(p->t, h, session);
+        }
+    }
+}
+
+struct slice_vec pending_close_session(struct pending *p, int64_t session, int64_t zxid,
+                                       size_t room)
+{
+    struct closing c = {.room = room};
+    if (!has_pending_close(p, session)) {
+        close_applied(p, &c, session, zxid);
     }
     uint32_t s = find_session(p, session);
     for (uint32_t h = s ? session_at(p, s)->first : 0; h; h = rec_at(p, h)->session_next) {
-        mem_grow((void **)&v, &cap, n + 1, sizeof(*v));
-        v[n++] = arena_copy(&p->arena, slice_of(rec_at(p, h)->path, rec_at(p, h)->path_len));
+        note_ephemeral(p, &c, slice_of(rec_at(p, h)->path, rec_at(p, h)->path_len), true);
     }
-    must(n <= INT32_MAX);
-    struct slice_vec out = {arena_alloc(&p->arena, n * sizeof(*v)), (int32_t)n};
-    if (n) {
-        memcpy(out.v, v, n * sizeof(*v));
+    for (size_t at = 0; at < c.recorded.n; at += sizeof(struct slice)) {
+        struct slice path;
+        struct pnode n;
+        memcpy(&path, c.recorded.p + at, sizeof(path));
+        if (pending_get(p, path, &n) && pending_get(p, path_parent(path), &n)) {
+            pending_delete(p, path, zxid);
+        }
     }
-    mem_free(v);
-    return out;
+    set_session(p, session, zxid, false);
+    struct slice_vec paths = {arena_alloc(&p->arena, c.listed.n),
+                              (int32_t)(c.listed.n / sizeof(struct slice))};
+    if (paths.n) {
+        memcpy(paths.v, c.listed.p, c.listed.n);
+    }
+    buf_fini(&c.listed);
+    buf_fini(&c.recorded);
+    return paths;
 }
 
 // ---- one request, and its end ----

@@ -2,7 +2,7 @@
 //
 // The internals of struct pending, for prep*.c and pending.c: the overlay of changes that are
 // proposed and not yet applied. A record has the future state of a node. A path without a
-// record is as in the tree.
+// record is as in the tree, except that the ephemerals of a closing session are gone.
 //
 // While a request is prepared, the old state of each touched record is kept, so that a failed multi
 // can be undone. pending_commit() gives the touched records their zxid and queues them. A record is
@@ -49,7 +49,8 @@ struct rec {
 struct psession {
     struct index_link link; // by id
     int64_t id;
-    int64_t zxid; // of the creation or closing; 0: neither is pending
+    int64_t zxid;        // of the creation or closing; 0: neither is pending
+    int64_t closed_zxid; // of its last closing
     bool open, closing;
     uint32_t first; // the first of its ephemerals among the records
 };
@@ -109,6 +110,9 @@ void pending_delete(struct pending *p, struct slice path, int64_t zxid);
 
 bool pending_session_is_open(const struct pending *p, int64_t session);
 void pending_open_session(struct pending *p, int64_t session, int64_t zxid);
-void pending_close_session(struct pending *p, int64_t session, int64_t zxid);
-// The ephemerals that a closing session will leave, in the arena.
-struct slice_vec pending_ephemerals(struct pending *p, int64_t session);
+// Closes the session and deletes its ephemerals. Returns their paths in the arena, as many as take
+// `room` bytes in an entry.
+struct slice_vec pending_close_session(struct pending *p, int64_t session, int64_t zxid,
+                                       size_t room);
+// Whether a node of the tree is an ephemeral that a pending closing of its session deletes.
+bool pending_closes(const struct pending *p, uint32_t node);

@@ -118,7 +118,7 @@ static enum zkerr doom(struct prep *x, struct doomed *d, struct slice path, uint
         return cost_refuse(t, "removeRecursive");
     }
     uint32_t h = pending_find(x->p, path);
-    if (h ? rec_at(x->p, h)->n.deleted : !applied) {
+    if (h ? rec_at(x->p, h)->n.deleted : !applied || pending_closes(x->p, applied)) {
         return ZK_OK;
     }
     struct doomed_node node = {arena_copy(&x->p->arena, path), applied,

@@ -378,31 +378,14 @@ enum zkerr prep_check(struct prep *x, const struct check_version_request *r, str
     return ZK_OK;
 }
 
-// As many paths as an entry can hold. apply removes everything that the session
-// owns, listed or not.
-static struct slice_vec that_fit(const struct prep *x, struct slice_vec paths)
-{
-    size_t room = prep_entry_max(x->p), used = PREP_ENTRY_FIXED;
-    int32_t n = 0;
-    while (n < paths.n && used + 4 + paths.v[n].n <= room) {
-        used += 4 + paths.v[n++].n;
-    }
-    return (struct slice_vec){paths.v, n};
-}
-
+// The entry lists as many paths as it can hold. apply removes everything that the session owns,
+// listed or not.
 void prep_close_session(struct prep *x, struct txn_body *out)
 {
-    struct slice_vec paths = pending_ephemerals(x->p, x->req->session);
-    for (int32_t i = 0; i < paths.n; i++) {
-        struct pnode n;
-        // Only a tree from Apache can have an ephemeral below another one that is deleted first.
-        if (pending_get(x->p, paths.v[i], &n) && pending_get(x->p, path_parent(paths.v[i]), &n)) {
-            pending_delete(x->p, paths.v[i], x->zxid);
-        }
-    }
-    pending_close_session(x->p, x->req->session, x->zxid);
+    size_t most = prep_entry_max(x->p);
+    size_t room = most > PREP_ENTRY_FIXED ? most - PREP_ENTRY_FIXED : 0;
     out->type = OP_CLOSE_SESSION;
-    out->close_session.paths = that_fit(x, paths);
+    out->close_session.paths = pending_close_session(x->p, x->req->session, x->zxid, room);
     if (!x->p->t->cfg.close_session_txn) {
         out->close_session.paths = (struct slice_vec){NULL, -1};
     }

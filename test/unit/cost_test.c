@@ -322,6 +322,28 @@ static void a_list_of_ephemerals_has_a_limit(void **state)
     assert_int_equal(read_ephemerals(k->t, 1, SLICE_LIT("/t"), &out), ZK_OK);
 }
 
+static void the_ephemerals_of_a_closing_session_need_no_records(void **state)
+{
+    (void)state;
+    kit_open_session(k, 2);
+    for (int i = 0; i < 100; i++) {
+        kit_create_body(k, arena_fmt(&texts, "/t/%d", i), NULL, 1);
+        assert_int_equal(kit_do(k, 2, OP_CREATE), ZK_OK);
+    }
+    kit_set_data_body(k, "/t/1", "x", -1);
+    assert_int_equal(kit_prep(k, 1, OP_SET_DATA), ZK_OK);
+    assert_int_equal(kit_prep(k, 2, OP_CLOSE_SESSION), ZK_OK);
+    assert_int_equal(kit_prep(k, 2, OP_CLOSE_SESSION), ZK_OK);
+    assert_int_equal(pending_count(k->p), 3); // the session, /t and /t/1
+    kit_delete_body(k, "/t/2", -1);
+    assert_int_equal(kit_prep(k, 1, OP_DELETE), ZK_NONODE);
+    kit_create_body(k, "/t/3", NULL, 0);
+    assert_int_equal(kit_prep(k, 1, OP_CREATE), ZK_OK);
+    remove_body("/t");
+    assert_int_equal(kit_do(k, 1, OP_REMOVE_RECURSIVE), ZK_OK);
+    assert_int_equal(k->out.result.parts_n, 3); // a check, /t/3 and /t
+}
+
 static void a_slice_of_a_snapshot_ends_after_few_large_nodes(void **state)
 {
     (void)state;
@@ -352,6 +374,7 @@ int main(void)
         TEST(repeated_counts_for_a_quota_are_refused),
         TEST(the_deepest_quota_of_a_long_path_counts),
         TEST(a_list_of_ephemerals_has_a_limit),
+        TEST(the_ephemerals_of_a_closing_session_need_no_records),
         TEST(a_slice_of_a_snapshot_ends_after_few_large_nodes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
