@@ -165,6 +165,14 @@ uint32_t pending_touch(struct pending *p, struct slice path, const struct pnode 
     return h;
 }
 
+void pending_adopt(struct pending *p, struct slice path, uint32_t node)
+{
+    uint32_t hash = hash_path(p, path);
+    if (!find_hashed(p, path, hash)) {
+        from_tree(p->t, node, &rec_at(p, make_rec(p, path, hash))->n);
+    }
+}
+
 void pending_done(struct pending *p, uint32_t h)
 {
     p->digest += digest_of(p, rec_at(p, h));

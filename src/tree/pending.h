@@ -100,6 +100,8 @@ const struct stored_acl *pending_acl(const struct pending *p, const struct pnode
 // `known` is NULL, or what pending_get() has just returned, which saves a search in the tree.
 uint32_t pending_touch(struct pending *p, struct slice path, const struct pnode *known);
 void pending_done(struct pending *p, uint32_t h);
+// Gives a node of the tree its record, unless it has one. That saves later searches in the tree.
+void pending_adopt(struct pending *p, struct slice path, uint32_t node);
 // Creates a record for a node that does not exist or is deleted. All its fields are zero.
 // `parent` is the record of its parent.
 uint32_t pending_make(struct pending *p, uint32_t parent, struct slice path, struct slice data);

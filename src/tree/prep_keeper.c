@@ -183,6 +183,7 @@ static enum zkerr delete_doomed(struct prep *x, struct doomed *d, struct prep_pa
     no_effect(prep_add_part(x, out), d->top);
     for (size_t i = 0; i < n; i++) {
         struct delete_request r = {v[i].path, -1};
+        pending_adopt(x->p, v[i].path, v[i].applied);
         enum zkerr e = prep_delete(x, &r, prep_add_part(x, out));
         if (e) {
             return e;
