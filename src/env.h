@@ -56,7 +56,9 @@ enum env_security {
     ENV_SERVERS_TLS,
     ENV_SERVERS_EITHER, // listeners only
     ENV_WEB_TLS,        // listeners only: for the admin server
-    ENV_WEB_EITHER      // listeners only
+    ENV_WEB_EITHER,     // listeners only
+    ENV_METRICS_TLS,    // listeners only: for the port of metrics
+    ENV_METRICS_EITHER  // listeners only
 };
 
 // The destination of a dial: a host name, or a literal address without brackets. With TLS the
@@ -165,11 +167,13 @@ enum env_open {
     ENV_OPEN_WRITE = 1,  // read and write
     ENV_OPEN_CREATE = 2, // create if missing
     ENV_OPEN_EXCL = 4,   // must not exist
-    ENV_OPEN_TRUNC = 8
+    ENV_OPEN_TRUNC = 8,
+    ENV_OPEN_PRIVATE = 16 // a new file gives no rights to the group either
 };
 
 struct env_sysinfo {
     int64_t pid, open_fds, max_fds, mem_total, mem_free, mem_rss, mem_virtual, cpu_ms;
+    int64_t mem_limit;      // the least of mem_total and the limits of the process; 0: unknown
     int64_t tls_handshakes; // in progress
     // When this side's certificates expire, in Unix time. 0: there is none.
     int64_t client_cert_ends_s, server_cert_ends_s;
@@ -226,6 +230,12 @@ struct env_ops {
     // Closes in order: first the data is sent, within a time limit of env, then ENV_CLOSED follows.
     // No ENV_DATA comes after this call.
     void (*close)(struct env *e, uint32_t conn);
+    // Closes at once and frees what is not sent yet, also after close(). ENV_CLOSED follows. NULL
+    // in an env that only has close().
+    void (*cut)(struct env *e, uint32_t conn);
+    // While a connection has unsent bytes, this number grows by what its peer receives. Only
+    // differences have a meaning. NULL in an env that cannot tell.
+    int64_t (*delivered)(struct env *e, uint32_t conn);
     // Sets how the system treats a silent peer. probes: it sends keepalive probes to an idle peer,
     // as configured in the system, so that no firewall forgets the connection and a dead peer is
     // noticed. unacked_ms > 0: the connection ends if the peer does not acknowledge sent data for
@@ -305,7 +315,8 @@ struct env_ops {
                                    const char *to, struct slice token, struct buf *out);
     void (*gss_end)(struct env *e, struct env_gss *gss, struct env_gss_talk *talk);
 
-    // The present time, only for measurements: everything else uses env.now. From any thread.
+    // The present time, only for measurements and for the length of turns: everything else uses
+    // env.now. From any thread.
     struct mono (*clock)(struct env *e);
     void (*sysinfo)(struct env *e, struct env_sysinfo *info); // core thread
 };

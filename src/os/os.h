@@ -158,6 +158,8 @@ size_t sock_send(struct env *env, uint32_t conn, struct buf *b);
 size_t sock_send_file(struct env *env, uint32_t conn, struct buf *b, int fd, uint64_t at, size_t n);
 void sock_offer(struct env *env, uint32_t conn, uint8_t *p, size_t n);
 void sock_close(struct env *env, uint32_t conn);
+void sock_cut(struct env *env, uint32_t conn);
+int64_t sock_delivered(struct env *env, uint32_t conn);
 void sock_watch(struct env *env, uint32_t conn, bool probes, int32_t unacked_ms);
 void sock_pause(struct env *env, uint32_t conn, bool paused);
 bool sock_is_host(struct env *env, uint32_t conn, const struct slice *hosts, size_t n);

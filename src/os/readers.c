@@ -16,7 +16,12 @@
 enum {
     // Waking a thread costs about as much as serving two connections.
     READS_PER_THREAD = 8,
-    BUFFER_KEPT = 512 * 1024
+    BUFFER_KEPT = 512 * 1024,
+    // A thread stops answering when the phase has lasted so long, or when sockets have left it so
+    // many bytes. The server does not learn of either before the phase ends. Its steps get the
+    // remaining requests, and apply its budgets to them.
+    PHASE_NS = 20 * 1000 * 1000,
+    PHASE_UNSENT = 2 * 1024 * 1024
 };
 
 struct reader {
@@ -24,6 +29,7 @@ struct reader {
     pthread_t thread;
     struct stream_buffers buffers; // `plain` has all that was read in this phase
     struct buf out;
+    size_t unsent;     // what sockets did not accept in this phase
     uint8_t apart[64]; // so that no two threads write to one cache line
 };
 
@@ -38,12 +44,14 @@ struct reading {
 };
 
 struct readers {
+    struct env *env;
     struct env_reader user;
     struct reader *v; // the first is the core thread
     size_t n;
     struct reading *todo;
     size_t todo_n, todo_cap;
     atomic_size_t next; // of todo
+    struct mono began;  // of the phase, if it has several connections
 
     pthread_mutex_t mutex; // guards the fields below
     pthread_cond_t wake, done;
@@ -52,6 +60,13 @@ struct readers {
 };
 
 // ---- any thread
+
+static bool may_answer(const struct reader *r)
+{
+    const struct readers *all = r->all;
+    return all->todo_n == 1 || (r->unsent < PHASE_UNSENT &&
+                                all->env->ops->clock(all->env).ns - all->began.ns < PHASE_NS);
+}
 
 static void serve(struct reader *r, struct reading *x)
 {
@@ -62,9 +77,10 @@ static void serve(struct reader *r, struct reading *x)
     x->at = in->n;
     x->received = stream_receive(x->stream, &r->buffers, in->p + in->n, STREAM_READ_MAX);
     in->n += x->received.n;
-    if (x->received.n && !x->received.failed) {
+    if (x->received.n && !x->received.failed && may_answer(r)) {
         user->answer(user->ctx, x->conn, slice_skip(buf_slice(in), x->at), &r->out, &x->answered);
         stream_send(x->stream, &r->buffers, &r->out, (struct file_part){0});
+        r->unsent += x->answered.taken ? stream_unsent(x->stream) : 0;
     }
 }
 
@@ -146,6 +162,9 @@ void readers_run(struct env_uv *e)
     for (size_t i = 0; i < all->todo_n; i++) {
         all->todo[i].stream = sock_to_read(e, all->todo[i].conn);
     }
+    if (all->todo_n > 1) {
+        all->began = e->env.ops->clock(&e->env);
+    }
     atomic_store_explicit(&all->next, 0, memory_order_relaxed);
     size_t threads = all->todo_n / READS_PER_THREAD;
     if (threads > 1) {
@@ -162,6 +181,7 @@ void readers_run(struct env_uv *e)
     for (size_t i = 0; i < all->n; i++) {
         empty(&all->v[i].buffers.plain);
         empty(&all->v[i].out);
+        all->v[i].unsent = 0;
     }
 }
 
@@ -185,6 +205,7 @@ void env_uv_read_with(struct env *env, struct env_reader reader, size_t threads)
     must(!e->readers);
     must(threads > 0);
     struct readers *all = e->readers = mem_zalloc(sizeof(*all));
+    all->env = env;
     all->user = reader;
     all->v = mem_zalloc(threads * sizeof(*all->v));
     pthread_mutex_init(&all->mutex, NULL);

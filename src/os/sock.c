@@ -347,6 +347,30 @@ void sock_close(struct env *env, uint32_t id)
     }
 }
 
+void sock_cut(struct env *env, uint32_t id)
+{
+    struct conn *c = find(env_uv_of(env), id);
+    if (c->state != CONN_GONE) {
+        // A reset also frees what the kernel keeps for the peer.
+        struct linger reset = {.l_onoff = 1};
+        setsockopt(c->stream.fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+        c->room = (struct buf){0};
+        drop(env_uv_of(env), c, ERR_CLOSED);
+    }
+}
+
+// The kernel asks for more only when a large part of its buffer is free. What it has not got
+// acknowledged shows the progress of a slow peer much sooner.
+int64_t sock_delivered(struct env *env, uint32_t id)
+{
+    const struct conn *c = find(env_uv_of(env), id);
+    int unacked = 0;
+    if (c->state == CONN_GONE || ioctl(c->stream.fd, SIOCOUTQ, &unacked)) {
+        unacked = 0;
+    }
+    return c->stream.flushed - unacked;
+}
+
 void sock_watch(struct env *env, uint32_t id, bool probes, int32_t unacked_ms)
 {
     const struct conn *c = find(env_uv_of(env), id);

@@ -9,6 +9,7 @@
 
 enum {
     FILE_CHUNK = 256 * 1024, // of a file that is encrypted
+    COPIED_MAX = 16 * 1024,
     SEALED_KEPT = 1024 * 1024
 };
 
@@ -97,6 +98,21 @@ static void fail(struct stream *s, enum err why)
     unsent_free(s);
 }
 
+// Takes the bytes of *b from `sent` on. A piece may wait for long, and callers count only its
+// unsent bytes. So it gets their buffer only if these bytes fill most of it.
+static struct piece piece_of(struct buf *b, size_t sent)
+{
+    struct piece p = {0};
+    size_t rest = b->n - sent;
+    if (rest > sent && rest > COPIED_MAX) {
+        p = (struct piece){.bytes = {mem_realloc(b->p, b->n), b->n, b->n}, .sent = sent};
+        *b = (struct buf){0};
+    } else if (rest) {
+        p.bytes = (struct buf){memcpy(mem_alloc(rest), b->p + sent, rest), rest, rest};
+    }
+    return p;
+}
+
 // Keeps the bytes of *b from `sent` on, and the part of the file behind them.
 static void keep_unsent(struct stream *s, struct buf *b, size_t sent, const struct file_part *f)
 {
@@ -115,8 +131,8 @@ static void keep_unsent(struct stream *s, struct buf *b, size_t sent, const stru
         return;
     }
     struct piece *p = mem_alloc(sizeof(*p));
-    *p = (struct piece){.bytes = *b, .sent = sent, .file = *f};
-    *b = (struct buf){0};
+    *p = piece_of(b, sent);
+    p->file = *f;
     TAILQ_INSERT_TAIL(&u->pieces, p, link);
 }
 
@@ -132,6 +148,7 @@ void stream_flush(struct stream *s)
         }
         size_t left = p->bytes.n - p->sent + p->file.n;
         u->n -= before - left;
+        s->flushed += (int64_t)(before - left);
         if (left) {
             return;
         }

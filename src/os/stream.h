@@ -4,8 +4,8 @@
 // has TLS. A call touches only its arguments, delivers no event and logs nothing. So any thread can
 // work on a stream while no other one does.
 //
-// A write goes to the socket at once. Only what a full socket does not accept is kept, in the
-// caller's own buffer. A part of a file goes from the page cache to the socket without a copy.
+// A write goes to the socket at once. Only what a full socket does not accept is kept, without
+// a copy if it is much. A part of a file goes from the page cache to the socket without a copy.
 #pragma once
 
 #include "base/buf.h"
@@ -27,6 +27,7 @@ struct stream {
     enum err send_failed;  // why nothing can be sent any more; the unsent bytes are dropped
     struct tls *tls;       // NULL: plaintext
     struct unsent *unsent; // what a full socket did not accept, encrypted; NULL: nothing
+    int64_t flushed;       // bytes that it has accepted later, in stream_flush()
     bool record_per_frame; // see struct env_uv_keys
 };
 

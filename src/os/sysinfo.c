@@ -39,6 +39,21 @@ static int64_t virtual_memory(void)
     return pages < 0 ? -1 : pages * sysconf(_SC_PAGESIZE);
 }
 
+// The machine's memory, or less if the control group or a resource limit says so.
+static int64_t memory_limit(void)
+{
+    static const int resources[] = {RLIMIT_AS, RLIMIT_DATA};
+    uint64_t least = uv_get_total_memory(), group = uv_get_constrained_memory();
+    least = group && group < least ? group : least;
+    for (size_t i = 0; i < sizeof(resources) / sizeof(*resources); i++) {
+        struct rlimit limit;
+        if (getrlimit(resources[i], &limit) == 0 && limit.rlim_cur < least) {
+            least = limit.rlim_cur;
+        }
+    }
+    return (int64_t)least;
+}
+
 static int64_t cpu_ms(void)
 {
     struct rusage u;
@@ -85,6 +100,7 @@ void sysinfo_get(struct env *env, struct env_sysinfo *info)
         info->max_fds = limit.rlim_cur == RLIM_INFINITY ? INT64_MAX : (int64_t)limit.rlim_cur;
     }
     info->mem_total = (int64_t)uv_get_total_memory();
+    info->mem_limit = memory_limit();
     info->mem_free = (int64_t)uv_get_free_memory();
     info->mem_virtual = virtual_memory();
     info->cpu_ms = cpu_ms();
