@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "base/mem.h"
 #include "daemon/java.h"
@@ -64,6 +65,8 @@ enum err load_config(const struct options *o, struct config *c, struct buf *warn
         char *path = realpath(o->file, NULL);
         c->config_path = mem_strdup(path ? path : o->file);
         free(path);
+        struct stat st;
+        c->config_is_private = stat(c->config_path, &st) == 0 && !(st.st_mode & S_IRGRP);
     }
     for (size_t i = 0; i < o->sets_n && e == ERR_OK; i++) {
         e = apply_set(o->sets[i], c, warnings, why);

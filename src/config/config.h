@@ -67,6 +67,7 @@ struct config {
     struct members *servers;
     struct members *single; // of a standalone server with one server.N line: its client port counts
     char *config_path;      // the file all this came from, absolute; NULL: command line only
+    bool config_is_private; // only its owner may read that file, and so the files that replace it
     bool client_port_set;   // clientPort was given, not left to its default
     // clientPortAddress was given without a value: Apache's server then serves only 127.0.0.1.
     bool client_address_empty;

@@ -36,6 +36,7 @@ struct writing {
     struct writing *next; // the one that was queued after it
     struct env *env;
     const char *path;
+    bool is_private;
     struct order order;
     enum err failed; // the result
     struct buf what; // "<file>: <why>" if it failed
@@ -44,6 +45,7 @@ struct writing {
 struct dynconfig {
     struct env *env;
     char *path;                           // path of zoo.cfg; NULL: nothing is written
+    bool is_private;                      // see config_is_private
     int64_t next_version, active_version; // the last versions passed to this file
     struct writing *first;                // in flight, oldest first
 };
@@ -61,6 +63,7 @@ struct dynconfig *dynconfig_new(struct env *env, const struct config *c,
     struct dynconfig *d = mem_zalloc(sizeof(*d));
     d->env = env;
     d->path = c->config_path && c->reconfig_enabled ? mem_strdup(c->config_path) : NULL;
+    d->is_private = c->config_is_private;
     d->active_version = s->committed ? s->committed->version : 0;
     d->next_version = s->last_seen ? s->last_seen->version : d->active_version;
     return d;
@@ -100,11 +103,12 @@ static enum err sync_folder(struct env *env, const char *path)
     return e;
 }
 
-static enum err write_beside(struct env *env, const char *tmp, struct slice text)
+static enum err write_beside(const struct writing *w, const char *tmp, struct slice text)
 {
+    struct env *env = w->env;
+    unsigned flags = ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_TRUNC;
     int fd;
-    enum err e =
-        env->ops->file_open(env, tmp, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_TRUNC, &fd);
+    enum err e = env->ops->file_open(env, tmp, flags | (w->is_private ? ENV_OPEN_PRIVATE : 0), &fd);
     if (e) {
         return e;
     }
@@ -119,7 +123,7 @@ static enum err write_beside(struct env *env, const char *tmp, struct slice text
 static enum err replace(struct writing *w, const char *path, struct slice text)
 {
     char *tmp = path_of(path, ".tmp");
-    enum err e = write_beside(w->env, tmp, text);
+    enum err e = write_beside(w, tmp, text);
     if (e == ERR_OK) {
         e = w->env->ops->rename(w->env, tmp, path);
     }
@@ -270,6 +274,7 @@ static struct order *begin(struct dynconfig *d)
     *at = w;
     w->env = d->env;
     w->path = d->path;
+    w->is_private = d->is_private;
     w->job = (struct env_job){.run = run, .owner = d};
     return &w->order;
 }

@@ -24,7 +24,7 @@
 
 // Other users get no rights, whatever the umask is. The files hold data that ACLs protect, and
 // whoever can open a lock file can keep the server from starting.
-enum { FILE_MODE = 0640, FOLDER_MODE = 0750 };
+enum { FILE_MODE = 0640, PRIVATE_MODE = 0600, FOLDER_MODE = 0750 };
 
 static enum err failed(struct env *env, const char *what, const char *path)
 {
@@ -66,7 +66,7 @@ enum err file_open(struct env *env, const char *path, unsigned flags, int *fd)
     f |= flags & ENV_OPEN_EXCL ? O_EXCL : 0;
     f |= flags & ENV_OPEN_TRUNC ? O_TRUNC : 0;
     do {
-        *fd = open(path, f, FILE_MODE);
+        *fd = open(path, f, flags & ENV_OPEN_PRIVATE ? PRIVATE_MODE : FILE_MODE);
     } while (*fd < 0 && errno == EINTR);
     return *fd < 0 ? failed(env, "open", path) : ERR_OK;
 }
