@@ -7,7 +7,7 @@
 #include "admin/view.h"
 
 // The most watches, or sessions and ephemeral nodes, that a command lists. Clients wait meanwhile.
-enum { COMMAND_ENTRIES_MAX = 200000 };
+enum { COMMAND_ENTRIES_MAX = 300000 };
 
 enum command_action {
     COMMAND_ASK,

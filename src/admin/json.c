@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "admin/json.h"
 
-#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -99,7 +98,7 @@ static void begin(struct json *j, const char *key)
     if (key) {
         json_key(j, slice_str(key));
     } else if (j->arrays & 1) {
-        buf_fmt(j->b, j->follows ? ", " : " ");
+        buf_put_slice(j->b, j->follows ? SLICE_LIT(", ") : SLICE_LIT(" "));
     }
     j->follows = true;
 }
@@ -145,8 +144,18 @@ void json_array_end(struct json *j)
 
 void json_int(struct json *j, const char *key, int64_t v)
 {
+    char text[20]; // printf would take most of the time of a long list
+    size_t at = sizeof(text);
+    uint64_t rest = v < 0 ? -(uint64_t)v : (uint64_t)v;
+    do {
+        text[--at] = (char)('0' + rest % 10);
+        rest /= 10;
+    } while (rest);
+    if (v < 0) {
+        text[--at] = '-';
+    }
     begin(j, key);
-    buf_fmt(j->b, "%" PRId64, v);
+    buf_put(j->b, text + at, sizeof(text) - at);
 }
 
 void json_bool(struct json *j, const char *key, bool v)

@@ -10,7 +10,7 @@
 #include "base/buf.h"
 
 // The longest response. Clients wait while it is written, which must take less than 100 ms.
-enum { JSON_BYTES_MAX = 16 * 1024 * 1024 };
+enum { JSON_BYTES_MAX = 32 * 1024 * 1024 };
 
 struct json {
     struct buf *b;
