@@ -222,13 +222,16 @@ $(BUILD)/san/test/%: $(BUILD)/san/obj/test/%.o $(ALL_SAN)
 	$(Q)$(cc_san) $(LDFLAGS_san) $< -Wl,--start-group $(ALL_SAN) -Wl,--end-group \
 	    $(LIBS) -lcmocka -o $@
 
-# The search with generated requests counts the bytes that the broker allocates. It measures pauses
+# The searches with generated requests count the bytes that a server allocates. They measure pauses
 # in a build without sanitizers.
-SEARCH  := test/unit/kbroker_search_test
-%/$(SEARCH): LIBS += $(foreach f,malloc calloc realloc free,-Wl,--wrap=$(f))
-$(BUILD)/rel/$(SEARCH): $(patsubst %,$(BUILD)/rel/obj/%.o,$(SEARCH) sim/crashdisk \
-                        $(addprefix $(SUPPORT)/,kgenerate kbroker_rig fake_env fake_net)) \
-                        $(call archives,rel,$(LAYERS))
+SEARCH_BROKER := $(BUILD)/rel/test/unit/kbroker_search_test
+SEARCH_SERVER := $(BUILD)/rel/test/unit/server_search_test
+%/kbroker_search_test %/server_search_test: \
+    LIBS += $(foreach f,malloc calloc realloc aligned_alloc free,-Wl,--wrap=$(f))
+$(SEARCH_BROKER) $(SEARCH_SERVER): $(BUILD)/rel/%: $(BUILD)/rel/obj/%.o \
+        $(patsubst %,$(BUILD)/rel/obj/%.o,sim/crashdisk $(addprefix $(SUPPORT)/,search fake_env \
+        fake_net kgenerate kbroker_rig zgenerate crowd node_rig serve_rig tree_kit)) \
+        $(call archives,rel,$(LAYERS))
 	$(call say,LINK,$@)
 	$(Q)mkdir -p $(@D)
 	$(Q)$(cc_rel) $(LDFLAGS_rel) $^ $(LIBS) -lcmocka -o $@
@@ -252,7 +255,7 @@ $(BUILD)/.deps-lib $(BUILD)/.deps-build: $(BUILD)/.deps-%: tools/setup.sh
         sim-seeds e2e bench bench-broker sim sim-broker fuzz e2e-long releases tidy format install \
         uninstall deb clean help san test-bins fuzz-bins pure-archives zoocfg-verdicts \
         search-requests search-histories kafka-histories kafka-suites kafka-answers \
-        run-broker-cluster lint
+        run-broker-cluster lint search-server
 
 all: $(call programs,) lib ## build everything that is shipped (build/reeved and its company)
 
@@ -355,8 +358,11 @@ fuzz: ## run every fuzzer for TIME=60 seconds each (ONLY=word picks some)
 	@$(RINGS) fuzz-long
 sim: ## run the simulator on SEEDS=100 new seeds, or as many as fit into TIME= seconds
 	@$(RINGS) sim-long
-search-requests: $(BUILD)/rel/$(SEARCH) ## send generated requests to a broker for TIME=60 seconds
-	@REEVE_SEED=$(or $(SEED),$$(date +%s)) REEVE_SECONDS=$(or $(TIME),60) $<
+SEARCH = @REEVE_SEED=$(or $(SEED),$$(date +%s)) REEVE_SECONDS=$(or $(TIME),60) $<
+search-requests: $(SEARCH_BROKER) ## send generated requests to a broker for TIME=60 seconds
+	$(SEARCH)
+search-server: $(SEARCH_SERVER) ## send extreme requests to reeved for TIME=60 seconds, from SEED=
+	$(SEARCH)
 
 sim-broker: ## simulate Kafka clusters, then one broker and the controller: SEEDS=1000 of each
 	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --brokers sim-long

@@ -6,31 +6,19 @@
 //
 // Each seed is one broker and one history. REEVE_SEED is the first seed, REEVE_SECONDS makes the
 // search go on for so long with the largest requests, and REEVE_TRACE prints each request.
-#include <malloc.h>
 #include <setjmp.h>
-#include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <sys/time.h>
 #include <time.h>
-#include <unistd.h>
 
 #include <cmocka.h>
 
 #include "broker/server/server.h"
 #include "test/support/kbroker_rig.h"
 #include "test/support/kgenerate.h"
-
-// A pause is measured in CPU time. With sanitizers the limit leaves so much room that only a cost
-// of the wrong order exceeds it.
-#ifdef __SANITIZE_ADDRESS__
-enum { PAUSE_MAX_MS = 1500 };
-#else
-enum { PAUSE_MAX_MS = 100 };
-#endif
+#include "test/support/search.h"
 
 enum {
     SEEDS = 4,
@@ -39,7 +27,6 @@ enum {
     WIDE = 2000,        // partitions of a topic that another broker leads
     OTHER_TOPICS = 200, // and those with one partition
     OTHER = 8,          // that broker
-    STUCK_S = 30,
     READ_MAX = 64 * 1024,
     MEMORY_MAX = KLIMIT_REQUESTS_BYTES // for what one client sends at a time
 };
@@ -65,70 +52,21 @@ struct world {
     int64_t pause_ns; // the longest since the present request was sent
 };
 
-// ---- measuring. The program is linked with --wrap for the functions of the allocator.
+// ---- measuring
 
-static struct {
-    bool is_on;
-    int64_t now, peak; // bytes, since the present request was sent
-} heap;
-
-static void *count(void *p, size_t freed)
-{
-    if (heap.is_on) {
-        heap.now += (int64_t)malloc_usable_size(p) - (int64_t)freed;
-        heap.peak = heap.now > heap.peak ? heap.now : heap.peak;
-        must(heap.now < 4 * (int64_t)MEMORY_MAX); // before the machine suffers
-    }
-    return p;
-}
-
-// NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
-void *__real_malloc(size_t n);
-void *__real_calloc(size_t n, size_t size);
-void *__real_realloc(void *p, size_t n);
-void __real_free(void *p);
-
-void *__wrap_malloc(size_t n)
-{
-    return count(__real_malloc(n), 0);
-}
-
-void *__wrap_calloc(size_t n, size_t size)
-{
-    return count(__real_calloc(n, size), 0);
-}
-
-void *__wrap_realloc(void *p, size_t n)
-{
-    size_t before = malloc_usable_size(p);
-    return count(__real_realloc(p, n), before);
-}
-
-void __wrap_free(void *p)
-{
-    count(NULL, malloc_usable_size(p));
-    __real_free(p);
-}
-// NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
-
-static int64_t cpu_ns(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
-    return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
-}
-
+// Since the present request was sent.
+static struct search_heap heap = {.fatal = 4 * (int64_t)MEMORY_MAX};
 static struct env_ops fake_ops;
 static int64_t network_ns; // spent in the fake network, which copies all that is sent
 
 static size_t send_unmeasured(struct env *e, uint32_t conn, struct buf *b)
 {
-    bool was_on = heap.is_on;
-    int64_t begin = cpu_ns();
-    heap.is_on = false;
+    struct search_heap *counter = search_heap;
+    int64_t begin = search_cpu_ns();
+    search_heap = NULL;
     size_t unsent = fake_ops.send(e, conn, b);
-    heap.is_on = was_on;
-    network_ns += cpu_ns() - begin;
+    search_heap = counter;
+    network_ns += search_cpu_ns() - begin;
     return unsent;
 }
 
@@ -143,15 +81,15 @@ static struct mono hasty_clock(struct env *e)
 // One round of the loop: an event, unless it is NULL, and the turn that follows.
 static void run_round(struct world *w, const struct env_event *ev)
 {
-    int64_t begin = cpu_ns() - network_ns;
+    int64_t begin = search_cpu_ns() - network_ns;
     w->r->f->env.now.ns++;
-    heap.is_on = true;
+    search_heap = &heap;
     if (ev) {
         krig_step(w->r, *ev);
     }
     krig_end_round(w->r);
-    heap.is_on = false;
-    int64_t ns = cpu_ns() - network_ns - begin;
+    search_heap = NULL;
+    int64_t ns = search_cpu_ns() - network_ns - begin;
     w->pause_ns = ns > w->pause_ns ? ns : w->pause_ns;
 }
 
@@ -206,7 +144,7 @@ static bool answer_asks(struct world *w)
     enum { TOGETHER = 100 };
     size_t i = 0;
     for (; i < w->asks_n; i++) {
-        heap.is_on = true;
+        search_heap = &heap;
         struct kcluster_news *n = kcluster_news_new(KCLUSTER_ANSWER);
         n->ask = w->asks[i]->id;
         n->job.env = &w->r->f->env;
@@ -221,7 +159,7 @@ static bool answer_asks(struct world *w)
             run_round(w, &(struct env_event){.type = ENV_JOB_DONE, .job = &n->job});
         }
     }
-    heap.is_on = false;
+    search_heap = NULL;
     w->asks_n = 0;
     return i > 0;
 }
@@ -231,9 +169,9 @@ static bool answer_asks(struct world *w)
 static bool run_job(struct world *w)
 {
     for (enum env_lane lane = 0; lane < ENV_LANES; lane++) {
-        heap.is_on = true;
+        search_heap = &heap;
         struct env_job *job = fake_env_run(w->r->f, lane);
-        heap.is_on = false;
+        search_heap = NULL;
         if (job) {
             run_round(w, &(struct env_event){.type = ENV_JOB_DONE, .job = job});
             return true;
@@ -453,15 +391,6 @@ static void send_request(struct world *w, enum user u, const struct kapi *api, i
     }
 }
 
-static struct buf what; // the present request, in words
-
-static void on_end(int number)
-{
-    (void)!write(STDERR_FILENO, what.p, what.n);
-    (void)!write(STDERR_FILENO, ": the end\n", strlen(": the end\n"));
-    _exit(128 + number);
-}
-
 // Returns whether the broker has kept its bounds.
 static bool try_one(struct world *w, uint64_t seed, int step)
 {
@@ -474,41 +403,29 @@ static bool try_one(struct world *w, uint64_t seed, int step)
                   (int)rng_below(&w->g.rng, (uint64_t)(route->last - route->first) + 1));
     struct buf frame = {0};
     kgenerate_request(&w->g, api, version, &frame);
-    buf_fmt(&what, "seed %llu, request %d: %s v%d of %zu bytes from %s%.*s",
+    buf_fmt(&search_what, "seed %llu, request %d: %s v%d of %zu bytes from %s%.*s",
             (unsigned long long)seed, step, api->name, version, frame.n,
             w->is_secured ? user_names[u] : "anybody", SLICE_ARG(buf_slice(&w->g.shape)));
-    if (getenv("REEVE_TRACE")) {
-        fprintf(stderr, "%.*s\n", SLICE_ARG(buf_slice(&what)));
-    }
-    // An endless loop ends the program with SIGPROF.
-    setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = STUCK_S}, NULL);
+    search_begin();
     w->pause_ns = heap.now = heap.peak = 0;
     send_request(w, u, api, version, &frame);
     buf_clear(&w->r->f->log);
-    bool is_good = w->pause_ns / 1000000 <= PAUSE_MAX_MS && heap.peak <= MEMORY_MAX;
+    bool is_good = w->pause_ns / 1000000 <= SEARCH_PAUSE_MAX_MS && heap.peak <= MEMORY_MAX;
     if (!is_good) {
-        fprintf(stderr, "%.*s: a pause of %lld ms, %lld MB\n", SLICE_ARG(buf_slice(&what)),
+        fprintf(stderr, "%.*s: a pause of %lld ms, %lld MB\n", SLICE_ARG(buf_slice(&search_what)),
                 (long long)w->pause_ns / 1000000, (long long)heap.peak >> 20);
     }
     buf_fini(&frame);
-    buf_fini(&what);
+    buf_fini(&search_what);
     return is_good;
-}
-
-static uint64_t number_of(const char *variable, uint64_t otherwise)
-{
-    const char *text = getenv(variable);
-    return text && *text ? strtoull(text, NULL, 10) : otherwise;
 }
 
 static void test_generated_requests(void **state)
 {
     (void)state;
-    uint64_t first = number_of("REEVE_SEED", 1), seconds = number_of("REEVE_SECONDS", 0);
+    uint64_t first = search_number("REEVE_SEED", 1), seconds = search_number("REEVE_SECONDS", 0);
     time_t end = time(NULL) + (time_t)seconds;
     int faults = 0;
-    signal(SIGABRT, on_end);
-    signal(SIGPROF, on_end);
     for (uint64_t seed = first; seconds ? time(NULL) < end : seed < first + SEEDS; seed++) {
         struct world w = {.g = {.items_max = seconds ? KLIMIT_REQUEST_ITEMS : SHORT_ITEMS_MAX,
                                 .bomb_bytes = seconds ? 16 << 20 : 100000}};

@@ -1,0 +1,298 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Extreme requests (zgenerate.h) of every kind against whole servers (crowd.h) with an extreme
+// tree, pipelined from many connections that read fast, slowly or not at all. A server must not
+// abort, take too much memory or pause its loop too long, and it must go on serving a well-behaved
+// client.
+//
+// Each seed is one history: on a standalone server if it is even, otherwise on a leader and a
+// follower. REEVE_SEED is the first seed. REEVE_SECONDS makes the search go on for so long at the
+// full size. REEVE_TRACE prints each step, and REEVE_SERIES sends only the series of that number.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <time.h>
+
+#include <cmocka.h>
+
+#include "limits.h"
+#include "test/support/crowd.h"
+#include "test/support/serve_rig.h"
+#include "test/support/zgenerate.h"
+#include "wire/ops.h"
+
+#define COUNT(v) (sizeof(v) / sizeof(*(v)))
+
+enum {
+    MB = 1024 * 1024,
+    SEEDS = 2,
+    SHORT_SHRINK = 200,
+    SERIES_BYTES = 16 * MB, // from all clients together
+    SERIES_REQUESTS = 20000,
+    SERIES_MS = 300, // then the clients give up
+    RESIDENTS = 3,   // the first clients keep their sessions, with all that these own
+    RESIDENT_TIMEOUT_MS = 3600000,
+    VISITOR_TIMEOUT_MS = 4000,
+    // A well-behaved write waits for several turns: its own, the log's, and the other server's.
+    WAIT_MAX_MS = 10 * SEARCH_PAUSE_MAX_MS,
+    // Unsent responses and requests in process, in buffers that grow by doubling.
+    MEMORY_MAX = 2 * (256 * MB + LIMIT_IN_PROCESS_BYTES),
+    STORED_PER_BYTE = 16, // what a server may store for one byte of a request
+    STEPS_MAX = 512,
+    ATTEMPTS = 3
+};
+
+#define SETTINGS                                                                   \
+    "keeperOperations=true\nextendedTypesEnabled=true\nreconfigEnabled=true\n"     \
+    "maxSessionTimeout=3600000\nznode.container.checkIntervalMs=1000\n"            \
+    "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n" \
+    "authProvider.2=org.apache.zookeeper.server.auth.X509AuthenticationProvider\n"
+
+// The subjects of a seed's series. Those that hold other operations come several times.
+static const struct subject {
+    int32_t op;
+    const char *word;
+} subjects[] = {
+#define OP(name, code, kind, record, lop) {code, NULL},
+#include "wire/ops.def"
+#undef OP
+#define WORD(name, code, bytes, when) {0, #name},
+#include "serve/commands.def"
+#undef WORD
+    {OP_MULTI, NULL},      {OP_MULTI, NULL},      {OP_MULTI, NULL},      {OP_MULTI, NULL},
+    {OP_MULTI, NULL},      {OP_MULTI, NULL},      {OP_MULTI, NULL},      {OP_MULTI, NULL},
+    {OP_MULTI_READ, NULL}, {OP_MULTI_READ, NULL}, {OP_MULTI_READ, NULL}, {OP_MULTI_READ, NULL},
+};
+
+// CPU time is noisy. So a seed with a slow step is run again, and the step counts as slow only if
+// it is so in every attempt.
+struct verdicts {
+    int attempt;
+    int slow[STEPS_MAX]; // in so many attempts
+    int last_suspect;    // the last step that was slow in all attempts so far; -1: none
+    int faults;
+};
+
+struct world {
+    struct crowd *c;
+    struct zgenerate g;
+    struct verdicts *v;
+    uint64_t seed;
+    int step;
+};
+
+// ---- steps
+
+// Begins the words of a step. The caller adds to them.
+static struct buf *describe(struct world *w)
+{
+    buf_clear(&search_what);
+    buf_fmt(&search_what, "seed %llu, step %d: ", (unsigned long long)w->seed, w->step);
+    return &search_what;
+}
+
+static void judge(struct world *w, int64_t grown, int64_t memory_max)
+{
+    const struct crowd *c = w->c;
+    struct verdicts *v = w->v;
+    int64_t pause_ms = c->pause_ns / 1000000, wait_ms = c->wait_ns / 1000000;
+    must(w->step < STEPS_MAX);
+    v->slow[w->step] += pause_ms > SEARCH_PAUSE_MAX_MS || wait_ms > WAIT_MAX_MS;
+    if (v->slow[w->step] > v->attempt) {
+        v->last_suspect = w->step;
+    }
+    bool is_fault =
+        v->slow[w->step] == ATTEMPTS || (!v->attempt && (grown > memory_max || c->wrong));
+    if (is_fault || search_number("REEVE_TRACE", 0)) {
+        fprintf(stderr,
+                "%.*s: a pause of %lld ms, %lld MB; a well-behaved client waited %lld ms%s%s\n",
+                SLICE_ARG(is_fault ? buf_slice(&search_what) : SLICE_LIT("    result")),
+                (long long)pause_ms, (long long)grown / MB, (long long)wait_ms,
+                c->wrong ? " and " : "", c->wrong ? c->wrong : "");
+    }
+    v->faults += is_fault;
+}
+
+// The clients send their scripts for up to `ms`, after idle_ms without requests.
+static void run_step(struct world *w, int64_t idle_ms, int64_t ms)
+{
+    struct crowd *c = w->c;
+    int64_t before[2], grown = 0, memory_max = MEMORY_MAX;
+    for (int i = 0; i < CROWD_CLIENTS; i++) {
+        memory_max += STORED_PER_BYTE * (int64_t)c->clients[i].script.n;
+    }
+    for (int i = 0; i < c->servers_n; i++) {
+        struct search_heap *h = &c->servers[i].heap;
+        before[i] = h->peak = h->now;
+        h->fatal = h->now + memory_max + 512 * MB;
+    }
+    search_begin();
+    c->pause_ns = c->wait_ns = 0;
+    c->wrong = NULL;
+    crowd_pass(c, idle_ms);
+    crowd_play(c, ms);
+    for (int i = 0; i < c->servers_n; i++) {
+        int64_t n = c->servers[i].heap.peak - before[i];
+        grown = n > grown ? n : grown;
+        node_check(c->servers[i].rig->n);
+    }
+    judge(w, grown, memory_max);
+    w->step++;
+}
+
+// ---- clients
+
+static struct crowd_end *connect_client(struct world *w, size_t i, bool wants_session)
+{
+    struct crowd_end *e = &w->c->clients[i];
+    if (!e->server) {
+        crowd_connect(w->c, e, (int)((i + w->g.series) % (size_t)w->c->servers_n));
+        if (wants_session) {
+            rig_put_connect(&e->script, i < RESIDENTS ? RESIDENT_TIMEOUT_MS : VISITOR_TIMEOUT_MS, 0,
+                            SLICE_NULL, true);
+        }
+    }
+    return e;
+}
+
+static void build_tree(struct world *w)
+{
+    const struct tree *t = w->c->servers[0].rig->n->storage.tree;
+    struct crowd_end *e = connect_client(w, 0, true);
+    for (size_t part = 0, n; (n = zgenerate_tree(&w->g, part, &e->script, describe(w))); part++) {
+        size_t before = tree_node_count(t);
+        run_step(w, 0, INT64_MAX);
+        assert_int_equal(tree_node_count(t) - before, n);
+    }
+}
+
+// Connects the clients from `first` to `end`. One of them, or all, get an extreme session.
+static void prepare(struct world *w, size_t first, size_t end, size_t series)
+{
+    struct zgenerate *g = &w->g;
+    struct buf script = {0};
+    size_t owners = rng_chance(&g->rng, 1, 3) ? end - first : 1;
+    buf_fmt(describe(w), "series %zu: clients %zu to %zu get", series, first, first + owners - 1);
+    struct rng same = g->rng;
+    for (size_t i = first; i < end; i++) {
+        struct crowd_end *e = connect_client(w, i, true);
+        if (i < first + owners) {
+            g->rng = same;
+            zgenerate_session(g, SERIES_BYTES / 4 / g->shrink / owners, &e->script,
+                              i == first ? &search_what : &script);
+        }
+    }
+    buf_fini(&script);
+    run_step(w, 0, 4 * SERIES_MS);
+}
+
+static void send_series(struct world *w, const struct subject *s, size_t first, size_t end)
+{
+    static const size_t speeds[] = {0, LIMIT_READ_CHUNK, CROWD_READS_FAST};
+    struct zgenerate *g = &w->g;
+    struct buf *words = describe(w);
+    size_t reads = speeds[rng_below(&g->rng, COUNT(speeds))];
+    size_t n = s->word ? 1 : zgenerate_count(g, SERIES_REQUESTS / g->shrink);
+    buf_fmt(words, "clients %zu to %zu read %zu bytes a round, and send up to %zu %s", first,
+            end - 1, reads, n, s->word ? s->word : "");
+    if (!s->word) {
+        zgenerate_series(g, s->op, words);
+        for (size_t i = first; i < end; i++) {
+            zgenerate_prelude(g, &connect_client(w, i, true)->script);
+        }
+        run_step(w, 0, SERIES_MS);
+    }
+    for (size_t i = first; i < end; i++) {
+        struct crowd_end *e = connect_client(w, i, !s->word);
+        e->reads = reads;
+        if (s->word) {
+            buf_fmt(&e->script, "%s%8s", s->word, ""); // the longest command has an argument
+        } else {
+            g->cursor = (int64_t)be64_get(e->tail);
+            zgenerate_requests(g, n, SERIES_BYTES / g->shrink / (end - first), &e->script);
+        }
+    }
+    run_step(w, 0, SERIES_MS);
+}
+
+// The sessions of visitors expire. A resident that is not done gives up its connection.
+static void leave(struct world *w)
+{
+    for (size_t i = 0; i < CROWD_CLIENTS; i++) {
+        struct crowd_end *e = &w->c->clients[i];
+        bool is_paused = e->server && e->server->rig->f->net.conns[e->conn].paused;
+        if (i >= RESIDENTS || e->script.n || e->unsent || is_paused) {
+            crowd_hang_up(e);
+        }
+        e->reads = CROWD_READS_FAST;
+    }
+    buf_fmt(describe(w), "the clients leave");
+    run_step(w, VISITOR_TIMEOUT_MS + 2 * NRIG_TICK_MS, INT64_MAX);
+}
+
+static void run_series(struct world *w, const struct subject *s, size_t series)
+{
+    struct zgenerate *g = &w->g;
+    g->rng.state = w->seed * STEPS_MAX + series; // whatever came before
+    size_t first = s->word || rng_chance(&g->rng, 3, 4) ? RESIDENTS : rng_below(&g->rng, RESIDENTS);
+    size_t n = rng_chance(&g->rng, 1, 2) ? 1 : zgenerate_count(g, CROWD_CLIENTS - RESIDENTS - 1);
+    prepare(w, first, s->word ? first + 1 : first + n, series);
+    first += s->word != NULL;
+    send_series(w, s, first, first + n);
+    leave(w);
+}
+
+// ---- the search
+
+// Runs the steps of a seed up to last_step.
+static void run_seed(uint64_t seed, bool is_full, struct verdicts *v, int last_step)
+{
+    struct world w = {
+        .g = {.rng = {seed}, .shrink = is_full ? 1 : SHORT_SHRINK}, .v = v, .seed = seed};
+    size_t order[COUNT(subjects)] = {0};
+    for (size_t i = 0; i < COUNT(order); i++) {
+        size_t k = rng_below(&w.g.rng, i + 1);
+        order[i] = order[k];
+        order[k] = i;
+    }
+    w.c = crowd_new(1 + (int)(seed % 2), seed & 2 ? SETTINGS "enforceQuota=true\n" : SETTINGS,
+                    is_full);
+    build_tree(&w);
+    for (size_t i = 0; i < COUNT(order) && w.step <= last_step; i++) {
+        if (search_number("REEVE_SERIES", i) == i) {
+            run_series(&w, &subjects[order[i]], i);
+        }
+    }
+    crowd_free(&w.c);
+    zgenerate_fini(&w.g);
+    buf_fini(&search_what);
+}
+
+static void test_extreme_requests(void **state)
+{
+    (void)state;
+    uint64_t first = search_number("REEVE_SEED", 1), seconds = search_number("REEVE_SECONDS", 0);
+    time_t end = time(NULL) + (time_t)seconds;
+    int faults = 0;
+    for (uint64_t seed = first; seconds ? time(NULL) < end : seed < first + SEEDS; seed++) {
+        struct verdicts v = {.last_suspect = STEPS_MAX};
+        fprintf(stderr, "seed %llu\n", (unsigned long long)seed);
+        for (; v.attempt < ATTEMPTS && v.last_suspect >= 0; v.attempt++) {
+            int last_step = v.last_suspect;
+            v.last_suspect = -1;
+            run_seed(seed, seconds > 0, &v, last_step);
+        }
+        faults += v.faults;
+    }
+    assert_int_equal(faults, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_extreme_requests),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
