@@ -79,6 +79,14 @@ static bool is_of_kafka_4(struct slice key)
     return found;
 }
 
+// A private key that was pasted without backslashes becomes a row of keys without values.
+static bool is_line_of_pem(const struct kgiven *g)
+{
+    enum { SHORTEST = 16 };
+    return strlen(g->key) >= SHORTEST && !strpbrk(g->key, "._-") &&
+           !g->value[strspn(g->value, "=")];
+}
+
 static void warn_unknown(struct report *r, const struct kgiven *g)
 {
     if (slice_has_prefix(g->name.name, SLICE_LIT("confluent."))) {
@@ -87,6 +95,13 @@ static void warn_unknown(struct report *r, const struct kgiven *g)
         add_to_list(r, KAFKA_4, g);
     } else if (slice_has_prefix(g->name.name, SLICE_LIT("config.providers"))) {
         warn(r, g, "no provider of this broker uses it", "");
+    } else if (is_line_of_pem(g)) {
+        if (r->unknown++ < UNKNOWN_MAX) {
+            buf_fmt(r->warnings,
+                    "%s: this line has no effect: if it continues a value, end the line before it "
+                    "with a backslash\n",
+                    g->where);
+        }
     } else if (r->unknown++ < UNKNOWN_MAX) {
         const char *meant = meant_by(g->key);
         warn(r, g, meant ? "Kafka has no such key; it is written " : "Kafka has no such key",

@@ -71,6 +71,8 @@ static void test_warnings(void **state)
          ""},
         {"log.dirs=\n",
          "f:1: log.dirs=: has no effect: it is empty, so the records go to log.dir\n"},
+        {"bm90IGEga2V5LCBidXQgaGlkZGVuCg==\n", "f:1: this line has no effect: if it continues a "
+                                               "value, end the line before it with a backslash\n"},
         {"LOG.DIRS=/x\n",
          "f:1: LOG.DIRS has no effect: Kafka has no such key; it is written log.dirs\n"},
         {"retention.ms=5\n", "f:1: retention.ms has no effect: Kafka has no such key; it is "
