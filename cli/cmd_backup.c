@@ -19,6 +19,7 @@ int cmd_backup(struct cli *c, const struct args *a)
     struct backup_request q = {.server = check ? NULL : a->arg[0],
                                .to = a->arg[a->n - 1],
                                .full = args_has(a, "full"),
+                               .new_history = args_has(a, "new-history"),
                                .now_ms = (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000,
                                .sh = offline_shell_of(c, a)};
     const char *keep = args_value(a, "keep");
@@ -77,6 +78,12 @@ int cmd_restore(struct cli *c, const struct args *a)
         return cli_usage(c, "--time wants a time like \"2026-11-21 10:11:12\", with a Z behind it "
                             "if it is in UTC");
     }
+    const char *backup = args_value(a, "backup");
+    int64_t number = 0;
+    if (backup && !parse_i64(backup, 1, INT32_MAX, &number)) {
+        return cli_usage(c, "--backup wants the number of a backup, as backup --check lists it");
+    }
+    q.backup = (uint32_t)number;
     q.zxid = zxid ? (int64_t)last : INT64_MAX;
     return restore_run(&q);
 }

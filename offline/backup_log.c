@@ -30,23 +30,37 @@ static enum err gap(struct backup_log *c, int64_t last, int64_t next)
     return ERR_INVALID;
 }
 
-// Decides whether the log continues the backup. The first record is the last one of the backup if
-// the server still has it.
-static enum err check_first(struct backup_log *c, const struct backup_run *before,
-                            const struct log_item *item, bool *known)
+// Reads up to the first record after the backup, and notes what the log says about its end.
+static enum err seek(struct backup_log *c, const struct offline_files *snaps, struct history *h,
+                     struct log_item *item)
 {
+    int64_t earlier = -1;
+    enum err e;
+    h->last = -1; // the records before it in the same file are of interest, too
+    while (!(e = history_next(h, item)) && item->kind == LOG_ITEM_RECORD &&
+           item->txn.hdr.zxid < c->last) {
+        earlier = item->txn.hdr.zxid;
+    }
+    if (e || item->kind != LOG_ITEM_RECORD) {
+        return e;
+    }
     int64_t zxid = item->txn.hdr.zxid;
-    *known = item->kind == LOG_ITEM_RECORD && zxid == before->last;
-    if (*known && before->last_sum &&
-        before->last_sum != hash_adler32(HASH_ADLER_INIT, item->entry)) {
+    if (zxid != c->last) {
+        if (earlier >= 0 && !history_is_restored(c->last) && history_follows(earlier, zxid) &&
+            !snapshot_between(snaps, earlier, zxid)) {
+            c->leaves_at = earlier;
+        }
+        return zxid == c->last + 1 ? ERR_OK : gap(c, c->last, zxid);
+    }
+    c->proven = c->last_sum == hash_adler32(HASH_ADLER_INIT, item->entry);
+    c->differs = c->last_sum && !c->proven;
+    if (c->differs) {
         snprintf(c->why, sizeof(c->why),
                  "the service has another transaction 0x%" PRIx64 " than the backup",
                  (uint64_t)zxid);
         return ERR_INVALID;
     }
-    return *known || item->kind != LOG_ITEM_RECORD || zxid == before->last + 1
-               ? ERR_OK
-               : gap(c, before->last, zxid);
+    return history_next(h, item);
 }
 
 static enum err begin_file(struct backup_log *c, struct offline *o, const struct backup_set *set,
@@ -54,21 +68,25 @@ static enum err begin_file(struct backup_log *c, struct offline *o, const struct
 {
     disk_name_log(c->name, zxid);
     char *tmp = disk_path(set->dir, DISK_TMP_LOG);
-    enum err e = o->env->ops->unlink(o->env, tmp); // of a run that was cut off
-    e = e == ERR_NOTFOUND ? ERR_OK : e;
-    e = e ? e : log_recover_begin(to, o->env, tmp);
+    enum err e = log_recover_begin(to, o->env, tmp);
     mem_free(tmp);
     return e;
 }
 
-static enum err end_file(struct backup_log *c, struct offline *o, const struct backup_set *set,
-                         struct log_recover *to)
+static enum err read_back(struct backup_log *c, struct offline *o, const char *path)
 {
-    char *tmp = disk_path(set->dir, DISK_TMP_LOG), *path = disk_path(set->dir, c->name);
-    enum err e = log_recover_end(to);
-    e = e ? e : o->env->ops->rename(o->env, tmp, path);
-    mem_free(tmp);
-    mem_free(path);
+    struct log_scan scan;
+    struct log_item item = {0};
+    uint64_t count = 0;
+    enum err e = log_scan_open(&scan, o->env, path);
+    while (!e && !(e = log_scan_next(&scan, &item)) && item.kind == LOG_ITEM_RECORD) {
+        count++;
+    }
+    log_scan_close(&scan);
+    if (!e && (item.kind != LOG_ITEM_END || count != c->count)) {
+        snprintf(c->why, sizeof(c->why), "%s cannot be read back", path);
+        e = ERR_IO;
+    }
     return e;
 }
 
@@ -98,24 +116,19 @@ enum err backup_log_copy(struct backup_log *c, struct offline *o, const struct b
                          const struct backup_run *before, const struct offline_files *snaps,
                          const struct offline_files *logs)
 {
-    *c = (struct backup_log){.last = before->last, .last_sum = before->last_sum};
+    *c = (struct backup_log){.last = before->last, .last_sum = before->last_sum, .leaves_at = -1};
     struct history h;
     struct log_recover to = {.fd = -1};
     struct log_item item;
-    bool known = false;
     history_begin(&h, o, logs, before->last - 1);
-    enum err e = history_next(&h, &item);
-    e = e ? e : check_first(c, before, &item, &known);
-    c->behind = !e && item.kind != LOG_ITEM_RECORD && snaps->v[snaps->n - 1].name.zxid < c->last;
-    if (!e && known) {
-        e = history_next(&h, &item);
-    }
+    enum err e = seek(c, snaps, &h, &item);
     if (!e && item.kind != LOG_ITEM_RECORD && snapshot_between(snaps, before->last, INT64_MAX)) {
         e = gap(c, before->last, snaps->v[snaps->n - 1].name.zxid + 1);
     }
     e = e ? e : copy(c, o, set, snaps, &h, &item, &to);
     if (!e && c->count) {
-        e = end_file(c, o, set, &to);
+        e = log_recover_end(&to);
+        e = e ? e : read_back(c, o, to.path);
     }
     if (e == ERR_CORRUPT) {
         snprintf(c->why, sizeof(c->why), "%s", h.why);

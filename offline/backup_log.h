@@ -1,18 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Copies the transactions that a backup does not have yet from the logs of a server into one new
-// log file.
+// log file, DISK_TMP_LOG, and reads that back.
 #pragma once
 
 #include "offline/backup_set.h"
 
 struct backup_log {
-    char name[DISK_NAME_MAX]; // of the new file in the backup's folder; "": nothing is new
+    char name[DISK_NAME_MAX]; // for the new file; "": nothing is new
     int64_t last;             // the last zxid that was copied, or the one before
     uint32_t last_sum;        // checksum of that entry
     uint64_t count;
-    bool behind;   // the server has nothing as late as the end of the backup
-    char why[512]; // after ERR_INVALID and ERR_CORRUPT
+    // What the server's log says about the last transaction of the backup.
+    bool proven, differs; // it has the same one; it has another one with that zxid
+    int64_t leaves_at;    // it goes from this earlier zxid to a later epoch instead; -1: no
+    char why[512];        // after ERR_INVALID and ERR_CORRUPT
 };
 
 // ERR_INVALID: the log does not continue the backup. The server has purged transactions that the

@@ -6,16 +6,19 @@
 //
 //   the server's snapshot and log --> tree --> snapshot.<zxid>.gz --+
 //   the server's log above the last run -----> log.<zxid> ----------+--> read back --> its list
+//
+// If the server's log does not continue the backup, backup_history.h decides whether the run may
+// begin anew with a snapshot.
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "disk/snapshot.h"
 #include "offline/backup_check.h"
-#include "offline/backup_log.h"
-#include "offline/offline_text.h"
-#include "offline/rebuild.h"
+#include "offline/backup_history.h"
+#include "offline/backup_keep.h"
+#include "offline/backup_state.h"
 #include "offline/server_files.h"
+#include "offline/snap_save.h"
 #include "offline/snap_stream.h"
 
 enum {
@@ -27,129 +30,159 @@ struct run {
     const struct backup_request *q;
     struct offline_print p;
     struct server_files server;
+    struct offline_files snaps, logs; // of the server
     struct backup_set set;
     struct backup_run new;
     struct backup_log log;
     uint64_t nodes; // of the new snapshot
-    char why[512];
+    char why[1024];
 };
-
-static const struct rebuild_until everything = {INT64_MAX, INT64_MAX};
 
 // ---- a snapshot ---------------------------------------------------------------------------------
 
-// Loads the file that was written. Its checksums and its number of nodes must be right.
-static enum err read_back(struct run *r, const char *name)
+// `last`: the zxid of the state, or INT64_MAX for the newest. ERR_INVALID: the server's files do
+// not lead there.
+static enum err load_server(struct run *r, int64_t last, struct rebuild *state)
 {
-    char *path = disk_path(r->set.dir, name);
-    struct offline_file file = {.path = path, .dir = r->set.dir};
-    disk_name_parse(name, &file.name);
-    struct snap_file f;
-    enum err e = snap_file_load(&f, &r->p.o, &file);
-    if (!e && (!f.whole || f.nodes != r->nodes)) {
-        snprintf(r->why, sizeof(r->why), "%s cannot be read back: %s", path, f.why);
-        e = ERR_CORRUPT;
+    enum err e =
+        rebuild_run(state, &r->p.o, &r->snaps, &r->logs, (struct rebuild_until){last, INT64_MAX});
+    snprintf(r->why, sizeof(r->why), "%s", state->why);
+    int64_t least = last == INT64_MAX ? r->snaps.v[r->snaps.n - 1].name.zxid : last;
+    if (!e && state->snap.zxid < least) {
+        snprintf(r->why, sizeof(r->why),
+                 "%s has a damaged snapshot, and its logs do not lead to zxid 0x%" PRIx64,
+                 r->server.snap_dir, (uint64_t)least);
+        e = ERR_INVALID;
     }
-    snap_file_fini(&f);
-    mem_free(path);
     return e;
 }
 
-static enum err write_snapshot(struct run *r, const struct rebuild *state)
+static enum err save_snapshot(struct run *r, struct rebuild *state)
 {
-    static const struct disk_config format = {.compression = DISK_GZIP};
-    struct offline *o = &r->p.o;
-    uint64_t bytes;
+    if (state->differs) {
+        offline_print_say(&r->p,
+                          "the tree at zxid 0x%" PRIx64 " is not the one that the "
+                          "server logged; compare the servers of the ensemble",
+                          (uint64_t)state->snap.zxid);
+    }
+    char name[DISK_NAME_MAX];
     r->nodes = state->snap.nodes;
-    return snapshot_write_now(o->env, &format, r->set.dir, state->snap.tree, &bytes);
+    enum err e = snap_save(&r->p.o, &state->snap, r->set.dir, DISK_GZIP, name);
+    return e ? e : backup_set_stage(&r->set, &r->new.snap, name);
 }
 
-// `last`: the state to write, or INT64_MAX for the newest.
-static enum err add_snapshot(struct run *r, const struct offline_files *snaps,
-                             const struct offline_files *logs, int64_t last)
+// ---- a run that begins anew ---------------------------------------------------------------------
+
+// An empty or wrong server must not become the newest state.
+static enum err check_history(struct run *r, const struct backup_run *before,
+                              const struct snap_file *state)
+{
+    static const char *const findings[] = {
+        [BACKUP_DROPPED] = "has dropped the last transactions of the backup",
+        [BACKUP_RESTORED] = "was restored to a state before the end of the backup",
+        [BACKUP_BEHIND] = "is behind the backup",
+        [BACKUP_FORKED] = "lacks transactions of the backup",
+        [BACKUP_FOREIGN] = "has another history than the backup"};
+    enum backup_history verdict;
+    enum err e = backup_history_judge(&r->set, state, &r->snaps, &r->log, &verdict);
+    if (e) {
+        return e;
+    }
+    if (verdict >= BACKUP_BEHIND && !r->q->new_history) {
+        snprintf(r->why, sizeof(r->why),
+                 "%s %s, which ends with zxid 0x%" PRIx64 ": it has lost data, or belongs to "
+                 "another service. Restore it, or name another folder for its backups. If its "
+                 "data is right, run the backup once with --new-history",
+                 r->server.data_dir, findings[verdict], (uint64_t)before->last);
+        return ERR_INVALID;
+    }
+    if (verdict != BACKUP_GAP) {
+        offline_print_say(&r->p,
+                          "%s %s: this backup begins anew with a snapshot, and restore --backup "
+                          "%" PRIu32 " gives the state before",
+                          r->server.data_dir, findings[verdict], before->number);
+    } else if (r->log.why[0]) {
+        offline_print_say(&r->p, "%s: this backup begins anew with a snapshot", r->log.why);
+    }
+    return ERR_OK;
+}
+
+// Writes a snapshot of the newest state. `before` is the run to compare it with, or NULL.
+static enum err begin_anew(struct run *r, const struct backup_run *before)
 {
     struct rebuild state;
-    enum err e = rebuild_run(&state, &r->p.o, snaps, logs, (struct rebuild_until){last, INT64_MAX});
-    snprintf(r->why, sizeof(r->why), "%s", state.why);
-    char name[DISK_NAME_MAX] = "";
-    if (!e) {
-        disk_name_snapshot(name, state.snap.zxid, DISK_GZIP);
-        if (last == INT64_MAX) {
-            r->new.last = state.snap.zxid;
-            r->new.last_sum = state.last_sum;
-        }
-        if (state.differs) {
-            offline_print_say(&r->p,
-                              "the tree at zxid 0x%" PRIx64 " is not the one that the "
-                              "server logged; compare the servers of the ensemble",
-                              (uint64_t)state.snap.zxid);
-        }
-        e = write_snapshot(r, &state);
-    }
+    enum err e = load_server(r, INT64_MAX, &state);
+    e = e || !before ? e : check_history(r, before, &state.snap);
+    r->new.last = state.snap.zxid;
+    r->new.last_sum = state.last_sum;
+    e = e ? e : save_snapshot(r, &state);
     rebuild_fini(&state);
-    e = e ? e : read_back(r, name);
-    return e ? e : backup_set_add_file(&r->set, &r->p.o, &r->new, name);
+    return e;
+}
+
+// ---- a run that continues -----------------------------------------------------------------------
+
+static bool snapshot_is_due(const struct run *r)
+{
+    uint64_t log = r->new.log.size, snap = 0;
+    for (size_t i = r->set.n; i > 0 && snap == 0; i--) {
+        snap = r->set.runs[i - 1].snap.size;
+        log += snap ? 0 : r->set.runs[i - 1].log.size;
+    }
+    return r->log.count && log > (snap > LOG_BYTES_MIN ? snap : LOG_BYTES_MIN);
+}
+
+// Adds the copied log, and a snapshot of its end if one is needed or due.
+static enum err add_log(struct run *r, const struct backup_run *before, bool needs_snapshot)
+{
+    r->new.last = r->log.last;
+    r->new.last_sum = r->log.last_sum;
+    enum err e = ERR_OK;
+    if (r->log.count && before->number + 1 == r->new.number) {
+        e = backup_set_stage(&r->set, &r->new.log, r->log.name);
+    }
+    if (e || !(needs_snapshot || snapshot_is_due(r))) {
+        return e;
+    }
+    struct rebuild state;
+    e = load_server(r, r->new.last, &state);
+    e = e ? e : save_snapshot(r, &state);
+    rebuild_fini(&state);
+    if (e == ERR_INVALID && needs_snapshot) { // the server has only later snapshots
+        r->new.log = (struct backup_file){0};
+        return begin_anew(r, before);
+    }
+    return e == ERR_INVALID ? ERR_OK : e;
 }
 
 // ---- one run ------------------------------------------------------------------------------------
 
-static bool snapshot_is_due(const struct run *r)
+static enum err add_files(struct run *r, bool needs_snapshot, bool last_attempt)
 {
-    uint64_t log = r->new.log_bytes, snap = 0;
-    for (size_t i = r->set.n; i > 0 && snap == 0; i--) {
-        log += r->set.runs[i - 1].log_bytes;
-        snap = r->set.runs[i - 1].snap_bytes;
-    }
-    return r->q->full || log > (snap > LOG_BYTES_MIN ? snap : LOG_BYTES_MIN);
-}
-
-static enum err add_log(struct run *r, const struct backup_run *before,
-                        const struct offline_files *snaps, const struct offline_files *logs)
-{
-    enum err e = backup_log_copy(&r->log, &r->p.o, &r->set, before, snaps, logs);
-    snprintf(r->why, sizeof(r->why), "%s", r->log.why);
-    if (!e) {
-        r->new.last = r->log.last;
-        r->new.last_sum = r->log.last_sum;
-    }
-    return e || !r->log.count ? e : backup_set_add_file(&r->set, &r->p.o, &r->new, r->log.name);
-}
-
-static enum err add_files(struct run *r, const struct offline_files *snaps,
-                          const struct offline_files *logs)
-{
-    const struct backup_run *before = r->set.n ? &r->set.runs[r->set.n - 1] : NULL;
-    r->new =
-        (struct backup_run){.number = before ? before->number + 1 : 1, .read_ms = r->q->now_ms};
-    r->log = (struct backup_log){0};
+    const struct backup_run *before = backup_set_last(&r->set, r->set.n);
+    r->new = (struct backup_run){.number = r->set.n ? r->set.runs[r->set.n - 1].number + 1 : 1,
+                                 .read_ms = r->q->now_ms};
     if (!before) {
-        return add_snapshot(r, snaps, logs, INT64_MAX);
+        return begin_anew(r, NULL);
     }
-    enum err e = add_log(r, before, snaps, logs);
-    if (!e && r->log.behind) { // an empty or wrong server must not become the newest state
-        snprintf(r->why, sizeof(r->why),
-                 "%s is behind the backup, which ends with zxid 0x%" PRIx64
-                 ": it has lost data, or "
-                 "belongs to another service. Restore it, or name another folder for its backups",
-                 r->server.data_dir, (uint64_t)before->last);
-        return ERR_INVALID;
+    enum err e = backup_log_copy(&r->log, &r->p.o, &r->set, before, &r->snaps, &r->logs);
+    if (e == ERR_INVALID || (e == ERR_CORRUPT && last_attempt)) {
+        return begin_anew(r, before); // a later snapshot may not need the damaged log
     }
-    if (e == ERR_INVALID) {
-        offline_print_say(&r->p, "%s: this backup begins anew with a snapshot", r->why);
-        r->new.files_n = 0;
-        return add_snapshot(r, snaps, logs, INT64_MAX);
+    snprintf(r->why, sizeof(r->why), "%s", r->log.why);
+    bool continues = r->log.proven;
+    if (!e && !continues) {
+        e = backup_history_passes(&r->set, &r->snaps, &r->logs, &continues);
     }
-    if (!e && r->log.count && snapshot_is_due(r)) {
-        e = add_snapshot(r, snaps, logs, r->new.last);
-        e = e == ERR_INVALID ? ERR_OK : e; // the server has purged what is older; the next run
-    }
-    return e;
+    return e ? e : continues ? add_log(r, before, needs_snapshot) : begin_anew(r, before);
 }
 
-static enum err list_server(struct run *r, struct offline_files *snaps, struct offline_files *logs)
+static enum err list_server(struct run *r)
 {
-    enum err e = server_files_list(&r->server, &r->p.o, snaps, logs);
-    if (!e && !snaps->n) {
+    offline_files_fini(&r->snaps);
+    offline_files_fini(&r->logs);
+    enum err e = server_files_list(&r->server, &r->p.o, &r->snaps, &r->logs);
+    if (!e && !r->snaps.n) {
         snprintf(r->why, sizeof(r->why), "%s has no snapshot", r->server.snap_dir);
         e = ERR_INVALID;
     }
@@ -158,15 +191,26 @@ static enum err list_server(struct run *r, struct offline_files *snaps, struct o
 
 static enum err read_server(struct run *r)
 {
+    bool damaged = r->set.n && !backup_state_is_whole(&r->set);
+    if (damaged) {
+        offline_print_say(&r->p, "%s, so this backup needs a new snapshot", r->set.damage);
+    }
     enum err e = ERR_NOTFOUND;
-    for (int i = 0; i < ATTEMPTS && (e == ERR_NOTFOUND || e == ERR_CORRUPT); i++) {
-        struct offline_files snaps = {0}, logs = {0};
-        e = list_server(r, &snaps, &logs);
-        e = e ? e : add_files(r, &snaps, &logs);
-        offline_files_fini(&snaps);
-        offline_files_fini(&logs);
+    for (int i = 1; i <= ATTEMPTS && (e == ERR_NOTFOUND || e == ERR_CORRUPT); i++) {
+        r->why[0] = '\0';
+        e = backup_set_clean(&r->set);
+        e = e ? e : list_server(r);
+        e = e ? e : add_files(r, damaged || r->q->full, i == ATTEMPTS);
+    }
+    if (!e) {
+        r->why[0] = '\0';
     }
     return e;
+}
+
+static bool has_news(const struct run *r)
+{
+    return r->new.log.name[0] || r->new.snap.name[0];
 }
 
 static void tell(struct run *r)
@@ -177,41 +221,21 @@ static void tell(struct run *r)
         buf_fmt(b,
                 "{\"backup\":%" PRIu32 ",\"zxid\":\"0x%" PRIx64 "\",\"transactions\":%" PRIu64
                 ",\"snapshot\":%s,\"bytes\":%" PRIu64 "}\n",
-                n->number, (uint64_t)n->last, r->log.count, n->has_snap ? "true" : "false",
-                n->log_bytes + n->snap_bytes);
-    } else if (n->files_n == 0) {
+                n->number, (uint64_t)n->last, n->log.name[0] ? r->log.count : 0,
+                n->snap.name[0] ? "true" : "false", n->log.size + n->snap.size);
+    } else if (!has_news(r)) {
         buf_fmt(b, "nothing new since zxid 0x%" PRIx64 "\n", (uint64_t)n->last);
     } else {
         buf_fmt(b, "backup %" PRIu32 " of %s, up to zxid 0x%" PRIx64 ":", n->number,
                 r->server.data_dir, (uint64_t)n->last);
-        if (n->has_log) {
+        if (n->log.name[0]) {
             buf_fmt(b, " %" PRIu64 " transactions,", r->log.count);
         }
-        if (n->has_snap) {
+        if (n->snap.name[0]) {
             buf_fmt(b, " a snapshot with %" PRIu64 " nodes,", r->nodes);
         }
-        buf_fmt(b, " %" PRIu64 " bytes\n", n->log_bytes + n->snap_bytes);
+        buf_fmt(b, " %" PRIu64 " bytes\n", n->log.size + n->snap.size);
     }
-}
-
-// ---- old runs -----------------------------------------------------------------------------------
-
-// The newest snapshot before the time to keep is the first one that is still needed.
-static enum err remove_old(struct run *r)
-{
-    size_t first = 0, removed = 0;
-    for (size_t i = 0; r->q->keep_ms > 0 && i < r->set.n; i++) {
-        bool old = r->set.runs[i].read_ms < r->q->now_ms - r->q->keep_ms;
-        first = old && r->set.runs[i].has_snap ? i : first;
-    }
-    enum err e = ERR_OK;
-    for (; !e && removed < first; removed++) {
-        e = backup_set_remove(&r->set, &r->p.o, &r->set.runs[removed]);
-    }
-    if (removed && !r->q->sh.json) {
-        buf_fmt(&r->p.out, "removed %zu older ones\n", removed);
-    }
-    return e;
 }
 
 // ---- the command --------------------------------------------------------------------------------
@@ -259,17 +283,22 @@ static enum err open_set(struct run *r)
         return e;
     }
     e = backup_set_read(&r->set, o, r->q->to);
-    snprintf(r->why, sizeof(r->why), "%s", r->set.why);
-    return e || r->set.n ? e : begin_set(r);
+    e = e || r->set.n ? e : begin_set(r);
+    // A run that was killed may have left a list that is not durable yet.
+    return e ? e : o->env->ops->sync_dir(o->env, r->q->to);
 }
 
-static enum err commit(struct run *r)
+static enum err add_run(struct run *r)
 {
-    struct env *env = r->p.o.env;
-    char *begun = disk_path(r->q->to, BEGUN);
-    enum err e = backup_set_commit(&r->set, &r->p.o, &r->new);
-    e = e || r->new.number > 1 ? e : env->ops->unlink(env, begun);
-    mem_free(begun);
+    enum err e = read_server(r);
+    if (!e && has_news(r)) {
+        e = backup_set_commit(&r->set, &r->new);
+        e = e ? e : offline_remove(&r->p.o, r->q->to, BEGUN);
+    }
+    if (!e) {
+        tell(r);
+    }
+    (void)!backup_set_clean(&r->set); // or else the next run does it
     return e;
 }
 
@@ -278,13 +307,11 @@ static enum err to_folder(struct run *r)
 {
     mode_t before = umask(077);
     enum err e = open_set(r);
-    e = e ? e : read_server(r);
-    if (!e && r->new.files_n) {
-        e = commit(r);
-    }
-    if (!e) {
-        tell(r);
-        e = remove_old(r);
+    e = e ? e : add_run(r);
+    // On a full disk, only the removal of expired runs lets the next one succeed.
+    if (r->q->keep_ms > 0 && (!e || e == ERR_NOSPACE)) {
+        enum err removal = backup_keep(&r->p, &r->set, r->q->now_ms, r->q->keep_ms);
+        e = e ? e : removal;
     }
     umask(before);
     return e;
@@ -293,19 +320,11 @@ static enum err to_folder(struct run *r)
 // Writes the newest state to standard output, as a snapshot file that ends with its zxid.
 static enum err to_pipe(struct run *r)
 {
-    struct offline_files snaps = {0}, logs = {0};
     struct rebuild state = {0};
-    enum err e = list_server(r, &snaps, &logs);
-    if (!e) {
-        e = rebuild_run(&state, &r->p.o, &snaps, &logs, everything);
-        snprintf(r->why, sizeof(r->why), "%s", state.why);
-    }
-    if (!e) {
-        e = snap_stream_write(state.snap.tree, r->q->sh.out);
-    }
+    enum err e = list_server(r);
+    e = e ? e : load_server(r, INT64_MAX, &state);
+    e = e ? e : snap_stream_write(state.snap.tree, r->q->sh.out);
     rebuild_fini(&state);
-    offline_files_fini(&snaps);
-    offline_files_fini(&logs);
     return e;
 }
 
@@ -332,6 +351,8 @@ int backup_run(const struct backup_request *q)
     }
     offline_print_flush(&r.p);
     bool failed = e || r.p.failed;
+    offline_files_fini(&r.snaps);
+    offline_files_fini(&r.logs);
     server_files_fini(&r.server);
     backup_set_fini(&r.set);
     offline_print_close(&r.p);

@@ -9,17 +9,30 @@
 #include "disk/file_window.h"
 
 #define LIST_FORMAT "backup-%06" PRIu32 ".sha256"
+#define TMP_LIST    DISK_TMP "list"
+
+enum { LIST_BYTES_MAX = 1024 };
 
 static const char head_format[] =
     "# reeve backup 1: zxid 0x%" PRIx64 ", entry %08" PRIx32 ", read %" PRId64 "\n";
 
-// ---- checksums ----------------------------------------------------------------------------------
+static struct disk_file parse_name(const char *path)
+{
+    struct disk_file name;
+    const char *slash = strrchr(path, '/');
+    disk_name_parse(slash ? slash + 1 : path, &name);
+    return name;
+}
 
-static enum err sum_of(struct offline *o, const char *path, char sum[BACKUP_SUM_LEN + 1],
+// ---- checks -------------------------------------------------------------------------------------
+
+static enum err sum_of(struct backup_set *s, const char *name, char sum[BACKUP_SUM_LEN + 1],
                        uint64_t *size)
 {
     struct file_window w;
-    enum err e = file_window_open(&w, o->env, path);
+    char *path = disk_path(s->dir, name);
+    enum err e = file_window_open(&w, s->o->env, path);
+    mem_free(path);
     if (e) {
         return e;
     }
@@ -28,10 +41,10 @@ static enum err sum_of(struct offline *o, const char *path, char sum[BACKUP_SUM_
     *size = 0;
     for (bool end = false; !e && !end;) {
         e = file_window_more(&w, &end);
-        struct slice s = file_window_slice(&w);
-        must(EVP_DigestUpdate(ctx, s.p, s.n));
-        *size += s.n;
-        file_window_skip(&w, s.n);
+        struct slice bytes = file_window_slice(&w);
+        must(EVP_DigestUpdate(ctx, bytes.p, bytes.n));
+        *size += bytes.n;
+        file_window_skip(&w, bytes.n);
     }
     uint8_t md[EVP_MAX_MD_SIZE];
     must(EVP_DigestFinal_ex(ctx, md, NULL));
@@ -43,124 +56,121 @@ static enum err sum_of(struct offline *o, const char *path, char sum[BACKUP_SUM_
     return e;
 }
 
-static void note_file(struct backup_run *run, const char *name, uint64_t size)
+bool backup_set_check_file(struct backup_set *s, struct backup_file *f)
 {
-    struct disk_file f;
-    disk_name_parse(name, &f);
-    bool is_log = f.kind == DISK_NAME_LOG;
-    *(is_log ? &run->has_log : &run->has_snap) = true;
-    *(is_log ? &run->log_bytes : &run->snap_bytes) = size;
-}
-
-enum err backup_set_add_file(struct backup_set *s, struct offline *o, struct backup_run *run,
-                             const char *name)
-{
-    must(run->files_n < BACKUP_FILES_MAX);
-    struct backup_file *f = &run->files[run->files_n++];
-    snprintf(f->name, sizeof(f->name), "%s", name);
-    char *path = disk_path(s->dir, name);
-    uint64_t size;
-    enum err e = sum_of(o, path, f->sum, &size);
-    mem_free(path);
-    note_file(run, name, size);
-    return e;
-}
-
-static enum err check_file(struct backup_set *s, struct offline *o, const struct backup_file *f)
-{
-    char *path = disk_path(s->dir, f->name);
+    if (f->good || !f->name[0]) {
+        return true;
+    }
     char sum[BACKUP_SUM_LEN + 1];
-    uint64_t size;
-    enum err e = sum_of(o, path, sum, &size);
-    if (e || strcmp(sum, f->sum) != 0) {
-        snprintf(s->why, sizeof(s->why), "%s %s", path,
+    enum err e = sum_of(s, f->name, sum, &f->size);
+    f->good = !e && strcmp(sum, f->sum) == 0;
+    if (!f->good) {
+        snprintf(s->damage, sizeof(s->damage), "%s/%s %s", s->dir, f->name,
                  e == ERR_NOTFOUND ? "is missing"
                  : e               ? "cannot be read"
                                    : "does not have the content that was written");
-        e = ERR_CORRUPT;
+        s->o->said[0] = '\0';
     }
-    mem_free(path);
-    return e;
+    return f->good;
 }
 
-enum err backup_set_check(struct backup_set *s, struct offline *o, const struct backup_run *run)
+bool backup_set_check_list(struct backup_set *s, const struct backup_run *run)
 {
-    enum err e = ERR_OK;
-    for (size_t i = 0; !e && i < run->files_n; i++) {
-        e = check_file(s, o, &run->files[i]);
+    if (run->damaged) {
+        snprintf(s->damage, sizeof(s->damage), "%s/" LIST_FORMAT " is damaged or cannot be read",
+                 s->dir, run->number);
     }
-    return e;
+    return !run->damaged;
+}
+
+bool backup_set_check_number(struct backup_set *s, const struct backup_run *run)
+{
+    bool follows = run == s->runs || run[-1].number + 1 == run->number;
+    if (!follows) {
+        snprintf(s->damage, sizeof(s->damage), "%s/" LIST_FORMAT " is missing", s->dir,
+                 run->number - 1);
+    }
+    return follows;
 }
 
 // ---- lists --------------------------------------------------------------------------------------
 
-static bool parse_file(struct backup_run *run, const char *line, const char *dir)
+static bool parse_file(struct backup_run *run, const char *line)
 {
-    char sum[BACKUP_SUM_LEN + 1], name[DISK_NAME_MAX];
-    int used = 0;
-    if (run->files_n == BACKUP_FILES_MAX ||
-        sscanf(line, "%64[0-9a-f]  %47[a-z0-9.]%n", sum, name, &used) != 2 || line[used] != '\0' ||
-        strlen(sum) != BACKUP_SUM_LEN) {
+    struct backup_file f = {0};
+    int at = 0, folder = 0;
+    if (sscanf(line, "%64[0-9a-f]  %n", f.sum, &at) != 1 || strlen(f.sum) != BACKUP_SUM_LEN) {
         return false;
     }
-    struct disk_file parsed;
-    disk_name_parse(name, &parsed);
-    if (parsed.kind != DISK_NAME_LOG && parsed.kind != DISK_NAME_SNAPSHOT) {
+    sscanf(line + at, "more-%*10[0-9]/%n", &folder);
+    struct disk_file name;
+    disk_name_parse(line + at + folder, &name);
+    struct backup_file *to = name.kind == DISK_NAME_LOG        ? &run->log
+                             : name.kind == DISK_NAME_SNAPSHOT ? &run->snap
+                                                               : NULL;
+    if (!to || to->name[0] || name.zxid > run->last) {
         return false;
     }
-    struct backup_file *f = &run->files[run->files_n++];
-    memcpy(f->sum, sum, sizeof(sum));
-    memcpy(f->name, name, sizeof(name));
-    char path[4096];
-    snprintf(path, sizeof(path), "%s/%s", dir, name);
-    FILE *file = fopen(path, "re"); // a missing one is found when it is checked
-    bool sized = file && fseek(file, 0, SEEK_END) == 0;
-    note_file(run, name, sized ? (uint64_t)ftell(file) : 0);
-    if (file) {
-        fclose(file);
-    }
+    snprintf(f.name, sizeof(f.name), "%s", line + at);
+    *to = f;
     return true;
 }
 
-static bool parse_list(struct backup_run *run, FILE *f, const char *dir)
+static bool parse_list(struct backup_run *run, char *text)
 {
-    char line[256];
-    bool good = fgets(line, sizeof(line), f) && sscanf(line, head_format, (uint64_t *)&run->last,
-                                                       &run->last_sum, &run->read_ms) == 3;
-    while (good && fgets(line, sizeof(line), f)) {
-        size_t n = strcspn(line, "\r\n");
-        good = line[n] != '\0'; // a line without an end was cut off
-        line[n] = '\0';
-        good = good && parse_file(run, line, dir);
+    bool good =
+        sscanf(text, head_format, (uint64_t *)&run->last, &run->last_sum, &run->read_ms) == 3 &&
+        run->last >> 32 < INT32_MAX;
+    char *end = strchr(text, '\n');
+    while (good && end && end[1]) {
+        char *line = end + 1;
+        end = strchr(line, '\n'); // a line without an end was cut off
+        line[strcspn(line, "\r\n")] = '\0';
+        good = end && parse_file(run, line);
     }
-    return good && run->files_n > 0;
+    return good && (run->log.name[0] || run->snap.name[0]);
+}
+
+static void read_list(struct backup_set *s, struct backup_run *run)
+{
+    char name[BACKUP_PATH_MAX];
+    snprintf(name, sizeof(name), LIST_FORMAT, run->number);
+    char *path = disk_path(s->dir, name);
+    struct buf text = {0};
+    enum err e = offline_read(s->o, path, LIST_BYTES_MAX, &text);
+    buf_put_u8(&text, 0);
+    if (e || strlen((char *)text.p) + 1 != text.n || !parse_list(run, (char *)text.p)) {
+        *run = (struct backup_run){.number = run->number, .damaged = true};
+        s->o->said[0] = '\0';
+    }
+    s->zxid_max = run->last > s->zxid_max ? run->last : s->zxid_max;
+    buf_fini(&text);
+    mem_free(path);
+}
+
+static void add_run(struct backup_set *s, const struct backup_run *run)
+{
+    mem_grow((void **)&s->runs, &s->cap, s->n + 1, sizeof(*s->runs));
+    s->runs[s->n++] = *run;
 }
 
 static void on_file(void *ctx, const char *name, uint64_t size)
 {
     struct backup_set *s = ctx;
     (void)size;
+    struct disk_file f = parse_name(name);
+    if (f.kind == DISK_NAME_LOG || f.kind == DISK_NAME_SNAPSHOT) {
+        s->has_data = true;
+        s->zxid_max = f.zxid > s->zxid_max ? f.zxid : s->zxid_max;
+    }
     struct backup_run run = {0};
-    struct disk_file f;
-    int used = 0;
-    disk_name_parse(name, &f);
-    s->has_data |= f.kind == DISK_NAME_LOG || f.kind == DISK_NAME_SNAPSHOT;
-    if (sscanf(name, "backup-%" SCNu32 ".sha256%n", &run.number, &used) != 1 || used == 0 ||
-        name[used] != '\0') {
-        return;
+    char expected[BACKUP_PATH_MAX];
+    if (sscanf(name, "backup-%9" SCNu32, &run.number) == 1 && run.number <= INT32_MAX) {
+        snprintf(expected, sizeof(expected), LIST_FORMAT, run.number);
+        if (strcmp(name, expected) == 0) {
+            add_run(s, &run);
+        }
     }
-    char *path = disk_path(s->dir, name);
-    FILE *file = fopen(path, "re");
-    if (file && parse_list(&run, file, s->dir)) {
-        mem_grow((void **)&s->runs, &s->cap, s->n + 1, sizeof(*s->runs));
-        s->runs[s->n++] = run;
-    } else {
-        snprintf(s->why, sizeof(s->why), "%s is damaged", path);
-    }
-    if (file) {
-        fclose(file);
-    }
-    mem_free(path);
 }
 
 static int by_number(const void *a, const void *b)
@@ -171,12 +181,15 @@ static int by_number(const void *a, const void *b)
 
 enum err backup_set_read(struct backup_set *s, struct offline *o, const char *dir)
 {
-    *s = (struct backup_set){.dir = mem_strdup(dir)};
+    *s = (struct backup_set){.o = o, .dir = mem_strdup(dir)};
     enum err e = o->env->ops->list(o->env, dir, on_file, s);
     if (s->n) {
         qsort(s->runs, s->n, sizeof(*s->runs), by_number);
     }
-    return e ? e : s->why[0] ? ERR_CORRUPT : ERR_OK;
+    for (size_t i = 0; !e && i < s->n; i++) {
+        read_list(s, &s->runs[i]);
+    }
+    return e;
 }
 
 void backup_set_fini(struct backup_set *s)
@@ -186,123 +199,192 @@ void backup_set_fini(struct backup_set *s)
     *s = (struct backup_set){0};
 }
 
-// ---- changes ------------------------------------------------------------------------------------
-
-enum err backup_set_commit(struct backup_set *s, struct offline *o, const struct backup_run *run)
+struct backup_run *backup_set_last(const struct backup_set *s, size_t n)
 {
-    const struct env_ops *ops = o->env->ops;
-    char name[BACKUP_PATH_MAX];
-    snprintf(name, sizeof(name), LIST_FORMAT, run->number);
-    char *path = disk_path(s->dir, name), *tmp = disk_path(s->dir, DISK_TMP "list");
-    struct buf b = {0};
-    buf_fmt(&b, head_format, (uint64_t)run->last, run->last_sum, run->read_ms);
-    for (size_t i = 0; i < run->files_n; i++) {
-        buf_fmt(&b, "%s  %s\n", run->files[i].sum, run->files[i].name);
+    while (n > 0 && s->runs[n - 1].damaged) {
+        n--;
     }
-    int fd;
-    enum err e =
-        ops->file_open(o->env, tmp, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_TRUNC, &fd);
-    if (!e) {
-        e = ops->file_write(o->env, fd, 0, b.p, b.n);
-        e = e ? e : ops->file_sync(o->env, fd);
-        ops->file_close(o->env, fd);
-    }
-    e = e ? e : ops->sync_dir(o->env, s->dir); // the run's own files
-    e = e ? e : ops->rename(o->env, tmp, path);
-    e = e ? e : ops->sync_dir(o->env, s->dir);
-    buf_fini(&b);
-    mem_free(tmp);
+    return n ? &s->runs[n - 1] : NULL;
+}
+
+void backup_set_put(const struct backup_set *s, const struct backup_file *f,
+                    struct offline_files *to)
+{
+    struct disk_file name = parse_name(f->name);
+    char *path = disk_path(s->dir, f->name);
+    offline_files_put(to, path, s->dir, &name);
     mem_free(path);
-    return e;
 }
 
-static enum err unlink_in(struct backup_set *s, struct offline *o, const char *name)
+// Whether one of the runs from this index on has a file with this name.
+static bool is_listed(const struct backup_set *s, size_t from, const char *name)
 {
-    char *path = disk_path(s->dir, name);
-    enum err e = o->env->ops->unlink(o->env, path);
-    mem_free(path);
-    return e == ERR_NOTFOUND ? ERR_OK : e;
-}
-
-enum err backup_set_remove(struct backup_set *s, struct offline *o, const struct backup_run *run)
-{
-    char name[BACKUP_PATH_MAX];
-    snprintf(name, sizeof(name), LIST_FORMAT, run->number);
-    enum err e = unlink_in(s, o, name); // first, so that no list names a missing file
-    for (size_t i = 0; !e && i < run->files_n; i++) {
-        e = unlink_in(s, o, run->files[i].name);
-    }
-    return e;
-}
-
-// ---- what a restore needs -----------------------------------------------------------------------
-
-// Adds the run's file of this kind to the list, if it has the right checksum.
-static bool take_file(struct backup_set *s, struct offline *o, const struct backup_run *run,
-                      enum disk_name_kind kind, struct offline_files *to)
-{
-    for (size_t i = 0; i < run->files_n; i++) {
-        struct disk_file name;
-        disk_name_parse(run->files[i].name, &name);
-        if (name.kind == kind && check_file(s, o, &run->files[i]) == ERR_OK) {
-            char *path = disk_path(s->dir, run->files[i].name);
-            offline_files_put(to, path, s->dir, &name);
-            mem_free(path);
+    for (size_t i = from; i < s->n; i++) {
+        if (strcmp(s->runs[i].log.name, name) == 0 || strcmp(s->runs[i].snap.name, name) == 0) {
             return true;
         }
     }
     return false;
 }
 
-// Returns the run with the newest good snapshot that is not after the moment, or NULL.
-static const struct backup_run *take_snapshot(struct backup_set *s, struct offline *o,
-                                              struct rebuild_until until, struct offline_files *to)
+// ---- a new run ----------------------------------------------------------------------------------
+
+static void staged_name(char tmp[BACKUP_PATH_MAX], const char *name)
 {
-    for (size_t i = s->n; i > 0; i--) {
-        const struct backup_run *run = &s->runs[i - 1];
-        if (run->has_snap && run->read_ms <= until.ms && run->last <= until.zxid &&
-            take_file(s, o, run, DISK_NAME_SNAPSHOT, to)) {
-            return run;
-        }
-    }
-    if (!s->why[0]) {
-        snprintf(s->why, sizeof(s->why), "there is no snapshot from before that moment");
-    }
-    return NULL;
+    struct disk_file f = parse_name(name);
+    snprintf(tmp, BACKUP_PATH_MAX, DISK_TMP "%s", f.kind == DISK_NAME_LOG ? "log" : f.name);
 }
 
-// Says why the history cannot be followed beyond a run.
-static enum err ends_at(struct backup_set *s, const struct backup_run *run)
+enum err backup_set_stage(struct backup_set *s, struct backup_file *f, const char *name)
 {
-    if (!run[1].has_log && !s->why[0]) {
-        snprintf(s->why, sizeof(s->why),
-                 "the transactions between the backups %" PRIu32 " and %" PRIu32 " were not copied",
-                 run->number, run[1].number);
-    }
-    size_t n = strlen(s->why);
-    snprintf(s->why + n, sizeof(s->why) - n, "; --zxid 0x%" PRIx64 " restores the state before",
-             (uint64_t)run->last);
-    return ERR_CORRUPT;
+    char tmp[BACKUP_PATH_MAX];
+    staged_name(tmp, name);
+    *f = (struct backup_file){.good = true};
+    snprintf(f->name, sizeof(f->name), "%s", name);
+    return sum_of(s, tmp, f->sum, &f->size);
 }
 
-enum err backup_set_choose(struct backup_set *s, struct offline *o, struct rebuild_until until,
-                           struct offline_files *snaps, struct offline_files *logs)
+static enum err rename_in(struct backup_set *s, const char *from, const char *to)
 {
-    s->why[0] = '\0';
-    const struct backup_run *run = take_snapshot(s, o, until, snaps);
-    if (!run) {
-        return ERR_CORRUPT;
+    char *old = disk_path(s->dir, from), *new = disk_path(s->dir, to);
+    enum err e = s->o->env->ops->rename(s->o->env, old, new);
+    mem_free(old);
+    mem_free(new);
+    return e;
+}
+
+// Moves a file to KIND-N/NAME, with the first N from `number` on for which that name is free. The
+// new name is returned in `to`.
+static enum err move_below(struct backup_set *s, const char *from, const char *kind,
+                           uint32_t number, const char *name, char to[BACKUP_PATH_MAX])
+{
+    struct env *env = s->o->env;
+    enum err e = ERR_OK;
+    for (bool taken = true; !e && taken; number++) {
+        snprintf(to, BACKUP_PATH_MAX, "%s-%" PRIu32 "/%s", kind, number, name);
+        e = disk_file_exists(env, s->dir, to, &taken);
+        taken = taken || is_listed(s, 0, to);
     }
-    // A later run may still have transactions from before the time, if the server was behind.
-    for (; run + 1 < s->runs + s->n && run->last < until.zxid; run++) {
-        if (!take_file(s, o, run + 1, DISK_NAME_LOG, logs)) {
-            if (run->read_ms < until.ms) {
-                return ends_at(s, run);
-            }
-            break;
+    char *folder = disk_path(s->dir, to);
+    *strrchr(folder, '/') = '\0';
+    e = e ? e : env->ops->make_dir(env, folder);
+    e = e ? e : rename_in(s, from, to);
+    e = e ? e : env->ops->sync_dir(env, folder);
+    mem_free(folder);
+    return e;
+}
+
+static bool knows_all_lists(const struct backup_set *s)
+{
+    for (size_t i = 0; i < s->n; i++) {
+        if (s->runs[i].damaged || s->runs[i].number != s->runs[0].number + i) {
+            return false;
         }
     }
-    offline_files_settle(snaps);
-    offline_files_settle(logs);
-    return ERR_OK;
+    return true;
+}
+
+// A name stays with the file that has it, unless it is certain that no list names that file. Such
+// a file is left from a run that was cut off, or its list was lost, so it is kept, too.
+static enum err place(struct backup_set *s, uint32_t number, struct backup_file *f)
+{
+    if (!f->name[0]) {
+        return ERR_OK;
+    }
+    struct disk_file plain = parse_name(f->name);
+    char tmp[BACKUP_PATH_MAX], aside[BACKUP_PATH_MAX];
+    staged_name(tmp, plain.name);
+    bool exists;
+    enum err e = disk_file_exists(s->o->env, s->dir, plain.name, &exists);
+    if (!e && (is_listed(s, 0, plain.name) || (exists && !knows_all_lists(s)))) {
+        return move_below(s, tmp, "more", number, plain.name, f->name);
+    }
+    if (!e && exists) {
+        e = move_below(s, plain.name, "unlisted", number, plain.name, aside);
+    }
+    return e ? e : rename_in(s, tmp, plain.name);
+}
+
+static enum err stage_list(struct backup_set *s, const struct backup_run *run)
+{
+    struct env *env = s->o->env;
+    const struct backup_file *files[] = {&run->log, &run->snap};
+    struct buf text = {0}, stored = {0};
+    buf_fmt(&text, head_format, (uint64_t)run->last, run->last_sum, run->read_ms);
+    for (size_t i = 0; i < 2; i++) {
+        if (files[i]->name[0]) {
+            buf_fmt(&text, "%s  %s\n", files[i]->sum, files[i]->name);
+        }
+    }
+    char *path = disk_path(s->dir, TMP_LIST);
+    int fd;
+    enum err e =
+        env->ops->file_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_EXCL, &fd);
+    if (!e) {
+        e = env->ops->file_write(env, fd, 0, text.p, text.n);
+        e = e ? e : env->ops->file_sync(env, fd);
+        env->ops->file_close(env, fd);
+    }
+    e = e ? e : offline_read(s->o, path, LIST_BYTES_MAX, &stored);
+    e = e || slice_eq(buf_slice(&text), buf_slice(&stored)) ? e : ERR_CORRUPT;
+    mem_free(path);
+    buf_fini(&text);
+    buf_fini(&stored);
+    return e;
+}
+
+enum err backup_set_commit(struct backup_set *s, struct backup_run *run)
+{
+    struct env *env = s->o->env;
+    char name[BACKUP_PATH_MAX];
+    snprintf(name, sizeof(name), LIST_FORMAT, run->number);
+    enum err e = place(s, run->number, &run->log);
+    e = e ? e : place(s, run->number, &run->snap);
+    e = e ? e : stage_list(s, run);
+    e = e ? e : env->ops->sync_dir(env, s->dir); // the run's own files
+    e = e ? e : rename_in(s, TMP_LIST, name);
+    e = e ? e : env->ops->sync_dir(env, s->dir);
+    if (!e) {
+        add_run(s, run);
+    }
+    return e;
+}
+
+// ---- removal ------------------------------------------------------------------------------------
+
+enum err backup_set_clean(struct backup_set *s)
+{
+    enum err e = offline_remove_leftovers(s->o, s->dir);
+    return e ? e : offline_remove(s->o, s->dir, TMP_LIST);
+}
+
+// In a folder that an earlier version wrote, two lists may name the same file.
+static enum err remove_file(struct backup_set *s, size_t staying, const char *name)
+{
+    if (!name[0] || is_listed(s, staying, name)) {
+        return ERR_OK;
+    }
+    enum err e = offline_remove(s->o, s->dir, name);
+    if (!e && strchr(name, '/')) {
+        char *folder = disk_path(s->dir, name);
+        *strrchr(folder, '/') = '\0';
+        e = s->o->env->ops->remove_dir(s->o->env, folder);
+        e = e == ERR_EXISTS || e == ERR_NOTFOUND ? ERR_OK : e;
+        mem_free(folder);
+    }
+    return e;
+}
+
+enum err backup_set_remove(struct backup_set *s, size_t n)
+{
+    enum err e = ERR_OK;
+    for (size_t i = 0; !e && i < n; i++) {
+        char name[BACKUP_PATH_MAX];
+        snprintf(name, sizeof(name), LIST_FORMAT, s->runs[i].number);
+        e = offline_remove(s->o, s->dir, name); // first, so that no list names a missing file
+        e = e ? e : s->o->env->ops->sync_dir(s->o->env, s->dir);
+        e = e ? e : remove_file(s, i + 1, s->runs[i].log.name);
+        e = e ? e : remove_file(s, i + 1, s->runs[i].snap.name);
+    }
+    return e;
 }

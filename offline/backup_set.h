@@ -4,60 +4,67 @@
 // and none ever changes, so they can be copied with any tool.
 //
 //   backup-000001.sha256    snapshot.100000005.gz
-//   backup-000002.sha256    log.100000006            everything since then
+//   backup-000002.sha256    log.100000006                  everything since then
 //   backup-000003.sha256    log.100000123, snapshot.100000200.gz
+//   backup-000004.sha256    more-4/snapshot.100000200.gz   the name was taken
 //
 // Each run ends with the file backup-N.sha256. It lists the run's files with their checksums, as
-// sha256sum does. Without this list the files do not count: the run was cut off.
+// sha256sum does. Without this list the files do not count: the run was cut off. The log of a run
+// always continues the run with the preceding number.
 #pragma once
 
-#include "offline/rebuild.h"
+#include "offline/offline.h"
 
-enum { BACKUP_FILES_MAX = 2, BACKUP_SUM_LEN = 64, BACKUP_PATH_MAX = 64 };
+enum { BACKUP_SUM_LEN = 64, BACKUP_PATH_MAX = 80 };
 
 struct backup_file {
-    char name[DISK_NAME_MAX];
+    char name[BACKUP_PATH_MAX];   // relative to the folder; "": the run has no such file
     char sum[BACKUP_SUM_LEN + 1]; // SHA-256 in hexadecimal
+    uint64_t size;                // known if it is good
+    bool good;                    // it was compared with its checksum
 };
 
 struct backup_run {
-    uint32_t number;    // from 1
-    int64_t last;       // the last zxid that it contains
-    uint32_t last_sum;  // Adler-32 of that log entry; 0: unknown
-    int64_t read_ms;    // when the server's files were read
-    uint64_t log_bytes; // size of its log file
-    uint64_t snap_bytes;
-    bool has_log, has_snap;
-    struct backup_file files[BACKUP_FILES_MAX];
-    size_t files_n;
+    uint32_t number;   // from 1
+    bool damaged;      // its list cannot be used, so only the number is known
+    int64_t last;      // the last zxid that it contains
+    uint32_t last_sum; // Adler-32 of that log entry; 0: unknown
+    int64_t read_ms;   // when the server's files were read
+    struct backup_file log, snap;
 };
 
 struct backup_set {
+    struct offline *o;
     char *dir;
     struct backup_run *runs; // in the order of their numbers
     size_t n, cap;
-    bool has_data; // there are snapshots or logs, listed or not
-    char why[512]; // after an error
+    bool has_data;    // there are snapshots or logs, listed or not
+    int64_t zxid_max; // the highest one in a list or in the name of a file
+    char damage[512]; // describes the damage that was found last, or ""
 };
 
-// Reads all lists. ERR_CORRUPT: one is damaged.
+// Reads all lists. A damaged one is no error.
 must_check enum err backup_set_read(struct backup_set *s, struct offline *o, const char *dir);
 void backup_set_fini(struct backup_set *s); // a zeroed struct is allowed
+// Returns the newest of the first n runs whose list is intact, or NULL.
+struct backup_run *backup_set_last(const struct backup_set *s, size_t n);
 
-// Computes the checksum of a file of the folder and adds it to the run.
-must_check enum err backup_set_add_file(struct backup_set *s, struct offline *o,
-                                        struct backup_run *run, const char *name);
-// Compares the files of a run with their checksums. ERR_CORRUPT: why.
-must_check enum err backup_set_check(struct backup_set *s, struct offline *o,
-                                     const struct backup_run *run);
-// Writes the list of a run, which completes it.
-must_check enum err backup_set_commit(struct backup_set *s, struct offline *o,
-                                      const struct backup_run *run);
-// Removes a run and its files.
-must_check enum err backup_set_remove(struct backup_set *s, struct offline *o,
-                                      const struct backup_run *run);
-// Adds the files that lead to a moment to lists for rebuild_run(), and checks them. ERR_CORRUPT:
-// why. After ERR_OK, `why` may name a damaged file that is not needed.
-must_check enum err backup_set_choose(struct backup_set *s, struct offline *o,
-                                      struct rebuild_until until, struct offline_files *snaps,
-                                      struct offline_files *logs);
+// The next three return false after they have set `damage`.
+bool backup_set_check_list(struct backup_set *s, const struct backup_run *run);
+bool backup_set_check_number(struct backup_set *s, const struct backup_run *run); // none is skipped
+bool backup_set_check_file(struct backup_set *s, struct backup_file *f); // true if it has no name
+
+// Adds a file of a run to a list for rebuild_run().
+void backup_set_put(const struct backup_set *s, const struct backup_file *f,
+                    struct offline_files *to);
+
+// Describes a new file, which has its name with the prefix DISK_TMP or is DISK_TMP_LOG until the
+// run is committed.
+must_check enum err backup_set_stage(struct backup_set *s, struct backup_file *f, const char *name);
+// Gives the staged files their names and writes the list, which completes the run. It is added to
+// `runs`. No file is replaced.
+must_check enum err backup_set_commit(struct backup_set *s, struct backup_run *run);
+// Removes the staged files of runs that have failed. The folder must be locked.
+must_check enum err backup_set_clean(struct backup_set *s);
+// Removes the first n runs and their files. They stay in `runs`.
+must_check enum err backup_set_remove(struct backup_set *s, size_t n);

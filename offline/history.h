@@ -31,3 +31,10 @@ static inline bool history_follows(int64_t last, int64_t next)
 {
     return next == last + 1 || (next >> 32 > last >> 32 && (next & UINT32_MAX) == 1);
 }
+
+// A restored state has a zxid that no transaction has: `reeve restore` gives it the first of an
+// epoch, and the admin server one of the last (node/node_restore.c).
+static inline bool history_is_restored(int64_t zxid)
+{
+    return (uint32_t)zxid == 0 || (uint32_t)zxid >= 0xfffffff0;
+}

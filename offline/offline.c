@@ -91,6 +91,19 @@ enum err offline_remove(struct offline *o, const char *dir, const char *name)
     return e == ERR_NOTFOUND ? ERR_OK : e;
 }
 
+enum err offline_remove_leftovers(struct offline *o, const char *dir)
+{
+    struct disk_files files;
+    enum err e = disk_files_list(o->env, dir, &files);
+    for (size_t i = 0; !e && i < files.n; i++) {
+        if (files.v[i].kind == DISK_NAME_LEFTOVER) {
+            e = offline_remove(o, dir, files.v[i].name);
+        }
+    }
+    disk_files_fini(&files);
+    return e;
+}
+
 void offline_files_put(struct offline_files *files, const char *path, const char *dir,
                        const struct disk_file *name)
 {

@@ -24,6 +24,8 @@ must_check enum err offline_is_dir(struct offline *o, const char *path, bool *is
 must_check enum err offline_read(struct offline *o, const char *path, size_t max, struct buf *text);
 // Removes a file. It may be missing.
 must_check enum err offline_remove(struct offline *o, const char *dir, const char *name);
+// Removes the unfinished snapshots and logs of a directory that is locked.
+must_check enum err offline_remove_leftovers(struct offline *o, const char *dir);
 
 // A file that was named, or a file of a directory that was named.
 struct offline_file {

@@ -11,6 +11,8 @@ struct rebuild_until {
     int64_t zxid, ms; // the last transaction to apply, and its latest time; INT64_MAX: no limit
 };
 
+#define REBUILD_ALL ((struct rebuild_until){INT64_MAX, INT64_MAX})
+
 struct rebuild {
     struct snap_file snap; // the tree
     int64_t last_ms;       // time of the last transaction; 0: none was applied

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/hash.h"
@@ -18,11 +19,21 @@ static void put(FILE *to, struct buf *b, uint32_t *adler)
     buf_clear(b);
 }
 
+// The shell has created the file with its own umask, and the snapshot has what ACLs protect.
+static void hide_from_others(FILE *to)
+{
+    struct stat st;
+    if (fstat(fileno(to), &st) == 0 && S_ISREG(st.st_mode)) {
+        (void)!fchmod(fileno(to), st.st_mode & 0770); // not every file system has permissions
+    }
+}
+
 enum err snap_stream_write(struct tree *tree, FILE *to)
 {
     struct walk_info info;
     struct buf b = {0};
     uint32_t adler = HASH_ADLER_INIT;
+    hide_from_others(to);
     tree_walk_begin(tree, &info);
     snapfile_put_header(&b);
     put(to, &b, &adler);

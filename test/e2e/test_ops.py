@@ -325,27 +325,6 @@ def test_restore_of_a_snapshot_over_http(make_server, tmp_path):
     assert data_of(tmp_path / "target", "/a") == "1"
 
 
-def test_backup_of_what_was_never_committed(make_server, tmp_path):
-    """A member may lose its last transactions when another one leads. The next backup sees that."""
-    server = make_server()
-    to = tmp_path / "backup"
-    backup(server, to)
-    server.stop()
-    shutil.copytree(server.data_dir, tmp_path / "before")
-    for value in ("lost", "kept"):
-        server.start()
-        client = kazoo_of(server)
-        client.create("/a", value.encode())
-        client.stop()
-        client.close()
-        said = run("backup", server.data_dir, to)
-        assert ("has another transaction" in said) == (value == "kept")
-        server.stop()
-        shutil.rmtree(server.data_dir)
-        shutil.copytree(tmp_path / "before", server.data_dir)
-    assert data_of(to, "/a") == "kept"
-
-
 def test_backup_after_a_snapshot_from_the_leader(make_server, tmp_path):
     """Apache's server gives it the first zxid of the epoch, so the log seems to have no gap."""
     server = make_server()

@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "offline/restore_place.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "offline/snap_save.h"
+
+// One version-2 of the server.
+struct folder {
+    struct offline *o;
+    const char *data_dir, *path;
+    char **files; // the former ones
+    size_t n, cap;
+    char *aside; // where they go
+};
+
+// The files belong to the owner of dataDir, also if root restores them.
+static enum err give(const struct folder *f, const char *path)
+{
+    struct stat st;
+    if (f->o->borrowed || geteuid() != 0) {
+        return ERR_OK;
+    }
+    return stat(f->data_dir, &st) || lchown(path, st.st_uid, st.st_gid) ? ERR_DENIED : ERR_OK;
+}
+
+static void on_file(void *ctx, const char *name, uint64_t size)
+{
+    struct folder *f = ctx;
+    (void)size;
+    if (strcmp(name, DISK_LOCK) != 0) {
+        mem_grow((void **)&f->files, &f->cap, f->n + 1, sizeof(*f->files));
+        f->files[f->n++] = mem_strdup(name);
+    }
+}
+
+// Locks the folder and lists its files. The lock file stays, because a server takes a folder
+// without it for one that Apache's server has left.
+static enum err folder_open(struct folder *f)
+{
+    struct env *env = f->o->env;
+    char *lock = disk_path(f->path, DISK_LOCK);
+    enum err e = env->ops->lock(env, lock);
+    e = e ? e : give(f, lock);
+    mem_free(lock);
+    e = e ? e : offline_remove_leftovers(f->o, f->path);
+    return e ? e : env->ops->list(env, f->path, on_file, f);
+}
+
+static void folder_fini(struct folder *f)
+{
+    for (size_t i = 0; i < f->n; i++) {
+        mem_free(f->files[i]);
+    }
+    mem_free(f->files);
+}
+
+// ---- the former files ---------------------------------------------------------------------------
+
+struct numbering {
+    const char *prefix;
+    long highest;
+};
+
+static void on_folder(void *ctx, const char *name, uint64_t size)
+{
+    struct numbering *found = ctx;
+    (void)size;
+    size_t n = strlen(found->prefix);
+    long number = strncmp(name, found->prefix, n) == 0 ? strtol(name + n, NULL, 10) : 0;
+    found->highest = number > found->highest && number < INT32_MAX ? number : found->highest;
+}
+
+// Makes the folder for the former files in `parent`. Its name is the prefix and a new number.
+static enum err make_aside(struct folder *f, const char *parent, const char *prefix)
+{
+    struct env *env = f->o->env;
+    struct numbering found = {prefix, 0};
+    enum err e = env->ops->list_dirs(env, parent, on_folder, &found);
+    if (e) {
+        return e;
+    }
+    char name[DISK_NAME_MAX];
+    snprintf(name, sizeof(name), "%s%ld", prefix, found.highest + 1);
+    f->aside = disk_path(parent, name);
+    e = env->ops->make_dir(env, f->aside);
+    return e ? e : give(f, f->aside);
+}
+
+static enum err move_file(struct folder *f, const char *name)
+{
+    char *from = disk_path(f->path, name), *to = disk_path(f->aside, name);
+    enum err e = f->o->env->ops->rename(f->o->env, from, to);
+    mem_free(from);
+    mem_free(to);
+    return e;
+}
+
+// The former files go to version-2.old-N. If version-2 is on another disk than its parent, no file
+// can be renamed to there, and they go to version-2/old-N.
+static enum err move_first(struct folder *f, const char *name)
+{
+    char *parent = mem_strdup(f->path);
+    *strrchr(parent, '/') = '\0';
+    enum err e = make_aside(f, parent, "version-2.old-");
+    e = e ? e : move_file(f, name);
+    mem_free(parent);
+    if (!e || !f->aside) {
+        return e;
+    }
+    (void)!f->o->env->ops->remove_dir(f->o->env, f->aside); // only if it is empty
+    mem_free(f->aside);
+    f->aside = NULL;
+    f->o->said[0] = '\0';
+    e = make_aside(f, f->path, "old-");
+    return e ? e : move_file(f, name);
+}
+
+// Moves either the files with which a server has announced a change of its data, or all others.
+static enum err move_files(struct folder *f, bool decisions)
+{
+    struct env *env = f->o->env;
+    enum err e = ERR_OK;
+    for (size_t i = 0; !e && i < f->n; i++) {
+        struct disk_file file;
+        disk_name_parse(f->files[i], &file);
+        if (decisions == (file.kind == DISK_NAME_TRUNCATE || file.kind == DISK_NAME_RECEIVED)) {
+            e = f->aside ? move_file(f, f->files[i]) : move_first(f, f->files[i]);
+        }
+    }
+    if (!e && f->aside) {
+        e = env->ops->sync_dir(env, f->aside);
+        e = e ? e : env->ops->sync_dir(env, f->path);
+    }
+    return e;
+}
+
+// ---- the steps ----------------------------------------------------------------------------------
+
+static bool report(struct offline_print *p, const char *dir, enum err e, const char *advice)
+{
+    if (e) {
+        offline_print_say(p, "%s: %s; %s", dir, p->o.said[0] ? p->o.said : err_text(e),
+                          e == ERR_BUSY ? "stop the server first" : advice);
+    }
+    return !e;
+}
+
+static bool open_both(struct offline_print *p, struct folder *data, struct folder *logs)
+{
+    static const char advice[] = "nothing was restored";
+    enum err e = p->o.env->ops->make_dir(p->o.env, data->path);
+    e = e ? e : folder_open(data);
+    e = e ? e : give(data, data->path);
+    if (!report(p, data->path, e, advice)) {
+        return false;
+    }
+    e = logs->path ? folder_open(logs) : ERR_OK;
+    return e == ERR_NOTFOUND || report(p, logs->path, e, advice);
+}
+
+static bool put_snapshot(struct offline_print *p, struct folder *data, struct snap_file *state)
+{
+    char name[DISK_NAME_MAX], tmp[2 * DISK_NAME_MAX];
+    enum err e = snap_save(&p->o, state, data->path, DISK_PLAIN, name);
+    snprintf(tmp, sizeof(tmp), DISK_TMP "%s", name);
+    char *from = disk_path(data->path, tmp), *to = disk_path(data->path, name);
+    e = e ? e : give(data, from);
+    e = e ? e : p->o.env->ops->rename(p->o.env, from, to);
+    if (!report(p, data->path, e, "nothing was restored")) {
+        (void)!offline_remove(&p->o, data->path, tmp); // or else the next start removes it
+    }
+    mem_free(from);
+    mem_free(to);
+    return !e;
+}
+
+// An announced change goes first: a start would apply it, and so undo the restore.
+static bool move_both(struct offline_print *p, struct folder *data, struct folder *logs)
+{
+    enum err e = p->o.env->ops->sync_dir(p->o.env, data->path);
+    e = e ? e : move_files(data, true);
+    e = e ? e : move_files(logs, true);
+    e = e ? e : move_files(logs, false);
+    e = e ? e : move_files(data, false);
+    return report(p, data->path, e,
+                  "it has the restored snapshot, but also former files. Repeat the restore before "
+                  "the server starts");
+}
+
+bool restore_place(struct offline_print *p, const struct server_files *server,
+                   struct snap_file *state, struct restore_moved *moved)
+{
+    struct folder data = {.o = &p->o, .data_dir = server->data_dir, .path = server->snap_dir};
+    struct folder logs = data;
+    logs.path = server->one_dir ? NULL : server->log_dir;
+    mode_t before = umask(027); // the snapshot has what ACLs protect
+    bool done =
+        open_both(p, &data, &logs) && put_snapshot(p, &data, state) && move_both(p, &data, &logs);
+    umask(before);
+    *moved = (struct restore_moved){data.aside, logs.aside};
+    folder_fini(&data);
+    folder_fini(&logs);
+    return done;
+}
