@@ -71,9 +71,35 @@ static enum err lacks_only_tail(struct backup_set *set, const struct backup_run 
     return e;
 }
 
-enum err backup_history_judge(struct backup_set *set, const struct snap_file *server,
-                              const struct offline_files *snaps, const struct backup_log *log,
-                              enum backup_history *verdict)
+// Without its list, the state of the last run is the one that all files of the folder lead to.
+static enum err judge_by_files(struct backup_set *set, const struct snap_file *server,
+                               enum backup_history *verdict)
+{
+    struct offline_files snaps = {0}, logs = {0};
+    struct rebuild state = {0};
+    size_t found;
+    enum err e = offline_add_dir(set->o, &snaps, set->dir, DISK_NAME_SNAPSHOT, &found);
+    e = e ? e : offline_add_dir(set->o, &logs, set->dir, DISK_NAME_LOG, &found);
+    e = e ? e : rebuild_run(&state, set->o, &snaps, &logs, REBUILD_ALL);
+    e = e == ERR_INVALID || e == ERR_CORRUPT ? ERR_OK : e; // the tree before the damage will do
+    *verdict = BACKUP_GAP;
+    if (server->zxid < set->zxid_max || server->zxid < state.snap.zxid) {
+        *verdict = BACKUP_BEHIND;
+    } else if (!e && state.snap.tree) {
+        struct lineage l = lineage_compare(&state.snap, server);
+        *verdict = !l.shares && !l.was_empty ? BACKUP_FOREIGN
+                   : l.contradicts           ? BACKUP_FORKED
+                                             : BACKUP_GAP;
+    }
+    rebuild_fini(&state);
+    offline_files_fini(&snaps);
+    offline_files_fini(&logs);
+    return e;
+}
+
+static enum err judge_by_lists(struct backup_set *set, const struct snap_file *server,
+                               const struct offline_files *snaps, const struct backup_log *log,
+                               enum backup_history *verdict)
 {
     const struct backup_run *last = backup_set_last(set, set->n);
     if (server->zxid < last->last) {
@@ -85,7 +111,8 @@ enum err backup_history_judge(struct backup_set *set, const struct snap_file *se
     enum err e = compare(set, (size_t)(last - set->runs) + 1, server, &l, &exact);
     bool forked = l.contradicts || log->differs || log->leaves_at >= 0;
     int64_t restored = restored_after(snaps, last->last);
-    bool related = l.shares || (!forked && (exact ? l.was_empty : last->last == 0));
+    bool related = l.shares || (log->proven && !log->why[0]) ||
+                   (!forked && (exact ? l.was_empty : last->last == 0));
     // The age of the nodes has to do if the backup is damaged, or if the very leader that it ends
     // with has restored a state, which may be older than all backups.
     if (!related && (!exact || (restored && restored >> 32 == last->last >> 32))) {
@@ -100,4 +127,16 @@ enum err backup_history_judge(struct backup_set *set, const struct snap_file *se
                : dropped  ? BACKUP_DROPPED
                           : BACKUP_FORKED;
     return e;
+}
+
+enum err backup_history_judge(struct backup_set *set, const struct snap_file *server,
+                              const struct offline_files *snaps, const struct backup_log *log,
+                              enum backup_history *verdict)
+{
+    *verdict = BACKUP_GAP;
+    enum err e = set->runs[set->n - 1].damaged ? judge_by_files(set, server, verdict) : ERR_OK;
+    if (e || *verdict != BACKUP_GAP || !backup_set_last(set, set->n)) {
+        return e;
+    }
+    return judge_by_lists(set, server, snaps, log, verdict);
 }

@@ -10,10 +10,16 @@ static size_t count_expired(struct offline_print *p, const struct backup_set *se
                             int64_t keep_ms)
 {
     size_t n = 0;
-    while (n < set->n && (set->runs[n].damaged || set->runs[n].read_ms < now_ms - keep_ms)) {
+    while (n < set->n && (set->runs[n].damaged ? !set->runs[n].unreadable
+                                               : set->runs[n].read_ms < now_ms - keep_ms)) {
         n++;
     }
-    if (n < set->n && set->runs[n].read_ms > now_ms) {
+    if (n < set->n && set->runs[n].unreadable) {
+        offline_print_say(p,
+                          "the list of backup %" PRIu32
+                          " cannot be read, so --keep removes neither it nor a later one",
+                          set->runs[n].number);
+    } else if (n < set->n && set->runs[n].read_ms > now_ms) {
         offline_print_say(p,
                           "backup %" PRIu32 " has a time in the future, so --keep removes neither "
                           "it nor a later one; check the clock",

@@ -122,10 +122,10 @@ enum err backup_log_copy(struct backup_log *c, struct offline *o, const struct b
     struct log_item item;
     history_begin(&h, o, logs, before->last - 1);
     enum err e = seek(c, snaps, &h, &item);
-    if (!e && item.kind != LOG_ITEM_RECORD && snapshot_between(snaps, before->last, INT64_MAX)) {
-        e = gap(c, before->last, snaps->v[snaps->n - 1].name.zxid + 1);
-    }
     e = e ? e : copy(c, o, set, snaps, &h, &item, &to);
+    if (!e && snapshot_between(snaps, c->last, INT64_MAX)) {
+        e = gap(c, c->last, snaps->v[snaps->n - 1].name.zxid + 1);
+    }
     if (!e && c->count) {
         e = log_recover_end(&to);
         e = e ? e : read_back(c, o, to.path);

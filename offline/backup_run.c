@@ -74,8 +74,7 @@ static enum err save_snapshot(struct run *r, struct rebuild *state)
 // ---- a run that begins anew ---------------------------------------------------------------------
 
 // An empty or wrong server must not become the newest state.
-static enum err check_history(struct run *r, const struct backup_run *before,
-                              const struct snap_file *state)
+static enum err check_history(struct run *r, const struct snap_file *state)
 {
     static const char *const findings[] = {
         [BACKUP_DROPPED] = "has dropped the last transactions of the backup",
@@ -83,6 +82,7 @@ static enum err check_history(struct run *r, const struct backup_run *before,
         [BACKUP_BEHIND] = "is behind the backup",
         [BACKUP_FORKED] = "lacks transactions of the backup",
         [BACKUP_FOREIGN] = "has another history than the backup"};
+    const struct backup_run *before = &r->set.runs[r->set.n - 1];
     enum backup_history verdict;
     enum err e = backup_history_judge(&r->set, state, &r->snaps, &r->log, &verdict);
     if (e) {
@@ -93,7 +93,8 @@ static enum err check_history(struct run *r, const struct backup_run *before,
                  "%s %s, which ends with zxid 0x%" PRIx64 ": it has lost data, or belongs to "
                  "another service. Restore it, or name another folder for its backups. If its "
                  "data is right, run the backup once with --new-history",
-                 r->server.data_dir, findings[verdict], (uint64_t)before->last);
+                 r->server.data_dir, findings[verdict],
+                 (uint64_t)(before->damaged ? r->set.zxid_max : before->last));
         return ERR_INVALID;
     }
     if (verdict != BACKUP_GAP) {
@@ -107,12 +108,12 @@ static enum err check_history(struct run *r, const struct backup_run *before,
     return ERR_OK;
 }
 
-// Writes a snapshot of the newest state. `before` is the run to compare it with, or NULL.
-static enum err begin_anew(struct run *r, const struct backup_run *before)
+// Writes a snapshot of the newest state.
+static enum err begin_anew(struct run *r)
 {
     struct rebuild state;
     enum err e = load_server(r, INT64_MAX, &state);
-    e = e || !before ? e : check_history(r, before, &state.snap);
+    e = e || !r->set.n ? e : check_history(r, &state.snap);
     r->new.last = state.snap.zxid;
     r->new.last_sum = state.last_sum;
     e = e ? e : save_snapshot(r, &state);
@@ -133,14 +134,11 @@ static bool snapshot_is_due(const struct run *r)
 }
 
 // Adds the copied log, and a snapshot of its end if one is needed or due.
-static enum err add_log(struct run *r, const struct backup_run *before, bool needs_snapshot)
+static enum err add_log(struct run *r, bool needs_snapshot)
 {
     r->new.last = r->log.last;
     r->new.last_sum = r->log.last_sum;
-    enum err e = ERR_OK;
-    if (r->log.count && before->number + 1 == r->new.number) {
-        e = backup_set_stage(&r->set, &r->new.log, r->log.name);
-    }
+    enum err e = r->log.count ? backup_set_stage(&r->set, &r->new.log, r->log.name) : ERR_OK;
     if (e || !(needs_snapshot || snapshot_is_due(r))) {
         return e;
     }
@@ -150,7 +148,7 @@ static enum err add_log(struct run *r, const struct backup_run *before, bool nee
     rebuild_fini(&state);
     if (e == ERR_INVALID && needs_snapshot) { // the server has only later snapshots
         r->new.log = (struct backup_file){0};
-        return begin_anew(r, before);
+        return begin_anew(r);
     }
     return e == ERR_INVALID ? ERR_OK : e;
 }
@@ -163,18 +161,20 @@ static enum err add_files(struct run *r, bool needs_snapshot, bool last_attempt)
     r->new = (struct backup_run){.number = r->set.n ? r->set.runs[r->set.n - 1].number + 1 : 1,
                                  .read_ms = r->q->now_ms};
     if (!before) {
-        return begin_anew(r, NULL);
+        return begin_anew(r);
     }
     enum err e = backup_log_copy(&r->log, &r->p.o, &r->set, before, &r->snaps, &r->logs);
-    if (e == ERR_INVALID || (e == ERR_CORRUPT && last_attempt)) {
-        return begin_anew(r, before); // a later snapshot may not need the damaged log
+    // No log can continue a run without a list. A later snapshot may not need a damaged log.
+    if ((!e && before->number + 1 != r->new.number) || e == ERR_INVALID ||
+        (e == ERR_CORRUPT && last_attempt)) {
+        return begin_anew(r);
     }
     snprintf(r->why, sizeof(r->why), "%s", r->log.why);
     bool continues = r->log.proven;
     if (!e && !continues) {
         e = backup_history_passes(&r->set, &r->snaps, &r->logs, &continues);
     }
-    return e ? e : continues ? add_log(r, before, needs_snapshot) : begin_anew(r, before);
+    return e ? e : continues ? add_log(r, needs_snapshot) : begin_anew(r);
 }
 
 static enum err list_server(struct run *r)

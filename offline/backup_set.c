@@ -77,8 +77,8 @@ bool backup_set_check_file(struct backup_set *s, struct backup_file *f)
 bool backup_set_check_list(struct backup_set *s, const struct backup_run *run)
 {
     if (run->damaged) {
-        snprintf(s->damage, sizeof(s->damage), "%s/" LIST_FORMAT " is damaged or cannot be read",
-                 s->dir, run->number);
+        snprintf(s->damage, sizeof(s->damage), "%s/" LIST_FORMAT " %s", s->dir, run->number,
+                 run->unreadable ? "cannot be read" : "is damaged");
     }
     return !run->damaged;
 }
@@ -108,7 +108,8 @@ static bool parse_file(struct backup_run *run, const char *line)
     struct backup_file *to = name.kind == DISK_NAME_LOG        ? &run->log
                              : name.kind == DISK_NAME_SNAPSHOT ? &run->snap
                                                                : NULL;
-    if (!to || to->name[0] || name.zxid > run->last) {
+    if (!to || to->name[0] || name.zxid > run->last ||
+        (to == &run->snap && name.zxid != run->last)) {
         return false;
     }
     snprintf(f.name, sizeof(f.name), "%s", line + at);
@@ -140,7 +141,8 @@ static void read_list(struct backup_set *s, struct backup_run *run)
     enum err e = offline_read(s->o, path, LIST_BYTES_MAX, &text);
     buf_put_u8(&text, 0);
     if (e || strlen((char *)text.p) + 1 != text.n || !parse_list(run, (char *)text.p)) {
-        *run = (struct backup_run){.number = run->number, .damaged = true};
+        *run = (struct backup_run){
+            .number = run->number, .damaged = true, .unreadable = e && e != ERR_LIMIT};
         s->o->said[0] = '\0';
     }
     s->zxid_max = run->last > s->zxid_max ? run->last : s->zxid_max;

@@ -27,6 +27,7 @@ struct backup_file {
 struct backup_run {
     uint32_t number;   // from 1
     bool damaged;      // its list cannot be used, so only the number is known
+    bool unreadable;   // the reason is an error of the disk, which may pass
     int64_t last;      // the last zxid that it contains
     uint32_t last_sum; // Adler-32 of that log entry; 0: unknown
     int64_t read_ms;   // when the server's files were read

@@ -185,7 +185,8 @@ def test_a_damaged_list_leaves_the_other_runs_usable(tmp_path, old, number, code
     assert f"{list_of(to, number)} is damaged" in run("backup", "--check", to, code=1)
     said = run("restore", "--replace", "--dry-run", to, data, code=code)
     assert ("falls back to backup 4" in said) == (number == 5)
-    assert restored(to, target, *(re.search(r"--backup \d", said)[0].split() if code else [])) == nodes
+    advice = re.search(r"--backup \d", said)[0].split() if code else []
+    assert restored(to, target, *advice) == nodes
     run("backup", data, to)
     assert before.items() <= contents(to).items()
     assert restored(to, target) == ALL
@@ -200,6 +201,35 @@ def test_the_next_run_repairs_the_newest_state(tmp_path, old, number, kind):
     assert "a snapshot with" in run("backup", data, to)
     assert restored(to, tmp_path / "target") == ALL
     assert "nothing new" in run("backup", data, to)
+
+
+@pytest.mark.parametrize("runs_before", [0, 1])
+def test_an_emptied_server_is_noticed_without_the_last_list(make_server, tmp_path, runs_before):
+    server, to = make_server(), tmp_path / "backup"
+    for _ in range(runs_before):
+        run("backup", server.data_dir, to)
+    create(server, "/1")
+    run("backup", server.data_dir, to)
+    list_of(to, runs_before + 1).write_text("")
+    empty = make_server()
+    for _ in range(3):
+        zk.Conn(empty.port).close()
+    assert "--new-history" in run("backup", empty.data_dir, to, code=1)
+    run("backup", server.data_dir, to)
+    assert restored(to, tmp_path / "target") == [1]
+
+
+def test_a_snapshot_after_the_end_of_the_log_is_the_newest_state(make_server, tmp_path, old):
+    """A restore that was cut off leaves this, and so does a follower that runs Apache's server."""
+    data, to = old
+    server = make_server({"dataDir": data})
+    create(server, "/6")
+    server.stop()
+    run("restore", "--replace", "--backup", 2, to, data)
+    for log in data.glob("version-2.old-1/log.*"):
+        log.rename(data / "version-2" / log.name)
+    assert "was restored" in run("backup", data, to)
+    assert restored(to, tmp_path / "target") == [1, 2]
 
 
 def test_full_writes_a_snapshot_of_an_idle_server(tmp_path, old):
