@@ -479,21 +479,37 @@ static void drop(struct http *h, struct http_conn *c)
     mem_free(c);
 }
 
-// Makes room for a new connection. False: every connection has a request in process.
+// Whether the owner is working on a request of the connection.
+static bool is_in_process(const struct http_conn *c)
+{
+    return (c->state == HTTP_ASKED && c->handed_out) || (c->state == HTTP_ANSWERING && c->left);
+}
+
+// Ends a connection and forgets it, so env must not keep a response that no budget counts.
+static void evict(struct http *h, struct http_conn *c)
+{
+    end(h, c);
+    if (c->held && h->env->ops->cut) {
+        h->env->ops->cut(h->env, c->conn);
+    }
+    drop(h, c);
+}
+
+// Makes room for a new connection. Peers that do not read give way, too, or they could keep a
+// health check out. False: every connection has a request in process.
 static bool make_room(struct http *h)
 {
     struct http_conn *idlest = NULL;
     for (size_t i = h->n; i-- > 0;) {
         struct http_conn *c = h->conns[i];
-        if (c->state == HTTP_CLOSING && c->held <= HTTP_LARGE_BYTES) {
-            drop(h, c); // env finishes it
-        } else if (c->state == HTTP_READING && (!idlest || c->since.ns < idlest->since.ns)) {
+        if (c->state == HTTP_CLOSING) {
+            evict(h, c);
+        } else if (!is_in_process(c) && (!idlest || c->since.ns < idlest->since.ns)) {
             idlest = c;
         }
     }
     if (h->n == HTTP_CONNS_MAX && idlest) {
-        end(h, idlest);
-        drop(h, idlest);
+        evict(h, idlest);
     }
     return h->n < HTTP_CONNS_MAX;
 }

@@ -272,6 +272,32 @@ static void idle_connections_keep_nobody_out(void **state)
     http_check(h);
 }
 
+static size_t send_nothing(struct env *e, uint32_t conn, struct buf *b)
+{
+    size_t n = b->n;
+    (void)e, (void)conn;
+    buf_clear(b);
+    return n;
+}
+
+static void peers_that_do_not_read_keep_nobody_out(void **state)
+{
+    (void)state;
+    closed_n = 0;
+    f->ops.close = f->ops.cut = note_close;
+    f->ops.send = send_nothing;
+    for (uint32_t i = 1; i <= HTTP_CONNS_MAX + 1; i++) {
+        accept_as(i);
+        put(i, GET("/"));
+        expect_request("/", "");
+        answer(i, "unread", 0);
+        fake_env_pass_ms(f, 1);
+    }
+    assert_int_equal(closed_n, 2); // it was closed, and its response was dropped
+    assert_int_equal(closed[0], 1);
+    assert_int_equal(closed[1], 1);
+}
+
 static void send_large(uint32_t conn, struct slice body)
 {
     put(conn, GET("/"));
@@ -362,6 +388,7 @@ int main(void)
         T(long_answers_wait_for_their_reader),
         T(slow_peers_are_closed),
         T(idle_connections_keep_nobody_out),
+        T(peers_that_do_not_read_keep_nobody_out),
         T(unread_responses_share_a_budget),
         T(request_bodies_share_a_budget),
         T(requests_get_a_share_of_time),
