@@ -166,7 +166,7 @@ static void add_auths(struct cli *c)
 
 enum reeve_error cli_start(const struct cli_options *o, struct reeve *zk)
 {
-    enum reeve_error e = o->tls.on ? reeve_use_tls(zk, &o->tls.options) : REEVE_OK;
+    enum reeve_error e = o->tls.on ? cipher_tls_use(zk, &o->tls.options, o->tls.limits) : REEVE_OK;
     e = e ? e : sasl_use(&o->sasl, zk);
     return e ? e : reeve_start(zk);
 }

@@ -46,6 +46,10 @@ enum key {
     TRUST_PASSWORD_FILE,
     SECURE,
     VERIFY,
+    PROTOCOLS,
+    CIPHERS,
+    CRL,
+    OCSP,
     KEYS
 };
 static const char *const keys[KEYS] = {[KEY_FILE] = "ssl.keyStore.location",
@@ -55,7 +59,11 @@ static const char *const keys[KEYS] = {[KEY_FILE] = "ssl.keyStore.location",
                                        [TRUST_PASSWORD] = "ssl.trustStore.password",
                                        [TRUST_PASSWORD_FILE] = "ssl.trustStore.passwordPath",
                                        [SECURE] = "client.secure",
-                                       [VERIFY] = "ssl.hostnameVerification"};
+                                       [VERIFY] = "ssl.hostnameVerification",
+                                       [PROTOCOLS] = "ssl.enabledProtocols",
+                                       [CIPHERS] = "ssl.ciphersuites",
+                                       [CRL] = "ssl.crl",
+                                       [OCSP] = "ssl.ocsp"};
 static char *values[KEYS]; // the options point to them
 
 static void keep(struct slice key, struct slice value)
@@ -98,7 +106,13 @@ static const char *set_store(const char **file, const char **password, enum key 
 static const char *set(struct cli_tls *t, const char *path)
 {
     struct reeve_tls_options *o = &t->options;
+    bool wants_ocsp = false;
+    t->limits.protocols = values[PROTOCOLS];
+    t->limits.ciphers = values[CIPHERS];
     const char *wrong = set_switch(path, SECURE, "true", &t->on);
+    wrong = wrong ? wrong : set_switch(path, CRL, "true", &t->limits.crl);
+    wrong = wrong ? wrong : set_switch(path, OCSP, "true", &wants_ocsp);
+    wrong = wrong || !wants_ocsp ? wrong : refuse(path, "ssl.ocsp=true is not supported");
     wrong = wrong ? wrong : set_switch(path, VERIFY, "false", &o->any_host);
     wrong = wrong ? wrong : set_store(&o->key_file, &o->key_password, KEY_FILE);
     return wrong ? wrong : set_store(&o->trust_file, &o->trust_password, TRUST_FILE);

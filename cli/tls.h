@@ -6,11 +6,12 @@
 
 #include <stdbool.h>
 
-#include "reeve/tls.h"
+#include "client_tls/cipher_tls.h"
 
 struct cli_tls {
     bool on;
     struct reeve_tls_options options; // its texts live as long as the program
+    struct cipher_tls_limits limits;
 };
 
 // Reads a file of properties such as zookeeper.client.secure=true. Returns what is wrong, or NULL.

@@ -250,7 +250,7 @@ static struct round *begin(const struct cli_tls *tls, const struct words4 *v, si
 {
     struct round *r = cli_alloc(sizeof(*r));
     char why[CIPHER_TLS_WHY];
-    if (tls->on && !cipher_tls_init(&r->cipher, &tls->options, why)) {
+    if (tls->on && !cipher_tls_init(&r->cipher, &tls->options, tls->limits, why)) {
         r->cipher = (struct reeve_cipher){0}; // the session says what is wrong with the files
     }
     pthread_mutex_init(&r->mutex, NULL);

@@ -23,53 +23,101 @@ static enum tls_client_auth auth_of(const char *word)
         .client_auth = auth_of((c)->kind##_client_auth), .crl = (c)->kind##_crl,                  \
     }
 
-static enum err check(const struct env *env, const struct tls_settings *s, const char *why)
+// The settings of one kind of connections.
+struct use {
+    const char *by; // the key that turns TLS on; NULL: it is off
+    struct tls_settings settings;
+};
+
+static struct use use_of_clients(const struct config *c)
 {
-    if (!s->key_store) {
+    struct use u = {.settings = SETTINGS(c, ssl, "ssl.")};
+    u.by = c->secure_port > 0  ? "secureClientPort"
+           : c->client_unified ? "client.portUnification"
+                               : NULL;
+    u.settings.defaults = TLS_AS_NETTY;
+    u.settings.check_addresses = c->ssl_check_hosts && c->ssl_check_clients;
+    return u;
+}
+
+static struct use use_of_servers(const struct config *c)
+{
+    struct use u = {.settings = SETTINGS(c, quorum_ssl, "ssl.quorum.")};
+    if (c->servers || c->dynamic_file) {
+        u.by = c->quorum_tls ? "sslQuorum" : c->quorum_unified ? "portUnification" : NULL;
+    }
+    u.settings.is_quorum = true;
+    u.settings.check_hosts = c->quorum_ssl_check_hosts;
+    u.settings.check_addresses =
+        c->quorum_ssl_check_hosts && c->quorum_ssl_check_dialers && !c->quorum_ssl_reverse_dns;
+    return u;
+}
+
+static struct use use_of_admin(const struct config *c)
+{
+    struct use u = {.settings = SETTINGS(c, quorum_ssl, "ssl.quorum.")};
+    if (c->admin_enable) {
+        u.by = c->admin_https     ? "admin.forceHttps"
+               : c->admin_unified ? "admin.portUnification"
+                                  : NULL;
+    }
+    u.settings.client_auth = c->admin_client_auth ? TLS_AUTH_NEED : TLS_AUTH_NONE;
+    u.settings.defaults = TLS_AS_JETTY;
+    u.settings.trust_key_entries = true;
+    u.settings.names_are_of_clients = c->admin_client_auth;
+    return u;
+}
+
+static bool is_complete(const struct env *env, const struct use *u)
+{
+    const struct tls_settings *s = &u->settings;
+    if (u->by && !s->key_store) {
         log_error(&env->log,
                   "%s needs a certificate: set %skeyStore.location to a PEM file with the private "
                   "key and its certificate, or to a PKCS12 file",
-                  why, s->prefix);
-        return ERR_INVALID;
+                  u->by, s->prefix);
+        return false;
     }
-    if (!s->trust_store && s->client_auth != TLS_AUTH_NONE) {
+    if (u->by && !s->trust_store && s->client_auth != TLS_AUTH_NONE) {
         log_warn(&env->log,
-                 "%strustStore.location is not set: certificates of the issuers that this system "
-                 "trusts are accepted",
-                 s->prefix);
+                 "%s: every certificate is refused, because %strustStore.location is not set; it "
+                 "names the file with the trusted issuers",
+                 u->by, s->prefix);
     }
-    return ERR_OK;
+    return true;
+}
+
+static const struct tls_settings *settings_of(const struct use *u)
+{
+    return u->by ? &u->settings : NULL;
 }
 
 enum err secure_connections(struct env *env, const struct config *c)
 {
-    struct tls_settings clients = SETTINGS(c, ssl, "ssl.");
-    struct tls_settings servers = SETTINGS(c, quorum_ssl, "ssl.quorum.");
-    bool for_clients = c->secure_port > 0 || c->client_unified;
-    bool for_servers =
-        (c->quorum_tls || c->quorum_unified) && (c->servers != NULL || c->dynamic_file != NULL);
-    servers.check_hosts = c->quorum_ssl_check_hosts;
-    struct tls_settings web = servers;
-    bool for_web = c->admin_enable && (c->admin_https || c->admin_unified);
-    web.client_auth = c->admin_client_auth ? TLS_AUTH_NEED : TLS_AUTH_NONE;
-    if (!for_clients && !for_servers && !for_web) {
+    struct use clients = use_of_clients(c), servers = use_of_servers(c), admin = use_of_admin(c);
+    if (!clients.by && !servers.by && !admin.by) {
         return ERR_OK;
     }
-    if ((for_clients &&
-         check(env, &clients,
-               c->secure_port > 0 ? "secureClientPort" : "client.portUnification")) ||
-        (for_servers && check(env, &servers, c->quorum_tls ? "sslQuorum" : "portUnification"))) {
+    if (!is_complete(env, &clients) || !is_complete(env, &servers) || !is_complete(env, &admin)) {
         return ERR_INVALID;
     }
+    if (servers.by && c->quorum_tls && !servers.settings.trust_store) {
+        log_error(&env->log, "sslQuorum needs a trust store: set ssl.quorum.trustStore.location");
+        return ERR_INVALID;
+    }
+    if (!clients.by && admin.by && c->admin_client_auth && c->ssl_trust_store) {
+        clients.by = admin.by; // only to tell whether a certificate is that of a client
+        clients.settings.key_store = NULL;
+    }
     return env_uv_secure(env,
-                         &(struct env_uv_keys){.settings = for_clients ? &clients : NULL,
+                         &(struct env_uv_keys){.settings = settings_of(&clients),
                                                .record_per_frame = true,
                                                .reload = c->client_reload,
                                                .answer_ms = (int32_t)c->ssl_answer_ms},
-                         &(struct env_uv_keys){.settings = for_servers ? &servers : NULL,
+                         &(struct env_uv_keys){.settings = settings_of(&servers),
                                                .reload = c->quorum_reload,
                                                .answer_ms = (int32_t)c->quorum_ssl_answer_ms},
-                         &(struct env_uv_keys){.settings = for_web ? &web : NULL,
+                         &(struct env_uv_keys){.settings = settings_of(&admin),
                                                .reload = c->quorum_reload,
                                                .answer_ms = (int32_t)c->quorum_ssl_answer_ms});
 }

@@ -137,9 +137,34 @@ static void read_jaas(struct options *o, struct buf *warnings)
     buf_fini(&why);
 }
 
+// Kafka takes the properties of ZooKeeper's client as the defaults of its own keys.
+static void read_client_properties(struct options *o)
+{
+    static const struct {
+        const char *property, *key;
+    } all[] = {
+        {"zookeeper.client.secure", "zookeeper.ssl.client.enable"},
+        {"zookeeper.ssl.keyStore.location", "zookeeper.ssl.keystore.location"},
+        {"zookeeper.ssl.keyStore.password", "zookeeper.ssl.keystore.password"},
+        {"zookeeper.ssl.trustStore.location", "zookeeper.ssl.truststore.location"},
+        {"zookeeper.ssl.trustStore.password", "zookeeper.ssl.truststore.password"},
+        {"zookeeper.ssl.enabledProtocols", "zookeeper.ssl.enabled.protocols"},
+        {"zookeeper.ssl.ciphersuites", "zookeeper.ssl.cipher.suites"},
+        {"zookeeper.ssl.crl", "zookeeper.ssl.crl.enable"},
+        {"zookeeper.ssl.ocsp", "zookeeper.ssl.ocsp.enable"},
+    };
+    char value[4096];
+    for (size_t i = 0; i < sizeof(all) / sizeof(*all); i++) {
+        if (options_java_property(all[i].property, value, sizeof(value))) {
+            ksettings_set(&o->settings, slice_str(all[i].key), slice_str(value));
+        }
+    }
+}
+
 static enum err finish(struct options *o, const struct pair *sets, size_t sets_n,
                        struct buf *warnings, struct buf *why)
 {
+    read_client_properties(o);
     enum err e = o->file ? read_file(o, why) : ERR_OK;
     set_own(o);
     for (size_t i = 0; i < sets_n; i++) {

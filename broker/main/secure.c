@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/main/secure.h"
 
+#include "broker/main/options.h"
 #include "os/env_uv.h"
 
 enum { ANSWER_MS = 10000 }; // for each step of a handshake
@@ -8,6 +9,21 @@ enum { ANSWER_MS = 10000 }; // for each step of a handshake
 static const char *or_null(const char *text)
 {
     return *text ? text : NULL;
+}
+
+void secure_default_trust(const char **file, const char **password)
+{
+    static char path[4096], secret[1024];
+    static bool is_read; // the first call comes before any thread uses the texts
+    if (!is_read) {
+        is_read = true;
+        options_java_property("javax.net.ssl.trustStore", path, sizeof(path));
+        options_java_property("javax.net.ssl.trustStorePassword", secret, sizeof(secret));
+    }
+    if (!*file && path[0]) {
+        *file = path;
+        *password = or_null(secret);
+    }
 }
 
 static struct tls_settings settings_of(const struct ktls *t)
@@ -28,6 +44,8 @@ static struct tls_settings settings_of(const struct ktls *t)
                        : strcmp(t->client_auth, "requested") == 0 ? TLS_AUTH_WANT
                                                                   : TLS_AUTH_NONE,
         .check_hosts = *t->check_hosts != 0,
+        .system_issuers = true,
+        .trust_key_entries = true,
     };
 }
 
@@ -57,6 +75,7 @@ enum err secure_listeners(struct env *env, const struct ksettings *s)
         keys[i] = (struct env_uv_keys){.reload = true, .answer_ms = ANSWER_MS};
         if (s->tls_sets[i]) {
             sets[i] = settings_of(s->tls_sets[i]);
+            secure_default_trust(&sets[i].trust_store, &sets[i].trust_password);
             keys[i].settings = &sets[i];
             any = true;
         }

@@ -9,3 +9,5 @@
 // Reads the certificates, if a listener needs any. The settings must outlive env. On failure a line
 // has been logged.
 must_check enum err secure_listeners(struct env *env, const struct ksettings *s);
+// If *file is NULL, it gets the trust store with which KAFKA_OPTS replaces the system's, if any.
+void secure_default_trust(const char **file, const char **password);

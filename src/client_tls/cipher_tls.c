@@ -162,13 +162,17 @@ static void free_context(void *ctx)
 }
 
 bool cipher_tls_init(struct reeve_cipher *c, const struct reeve_tls_options *o,
-                     char why_not[CIPHER_TLS_WHY])
+                     struct cipher_tls_limits limits, char why_not[CIPHER_TLS_WHY])
 {
     _Static_assert((int)CIPHER_TLS_WHY == (int)TLS_WHY, "both have room for a reason");
     struct tls_settings s = {.key_store = o->key_file,
                              .key_password = o->key_password,
                              .trust_store = o->trust_file,
                              .trust_password = o->trust_password,
+                             .protocols = limits.protocols,
+                             .ciphers = limits.ciphers,
+                             .crl = limits.crl,
+                             .system_issuers = true,
                              .check_hosts = !o->any_host};
     *c = (struct reeve_cipher){open_conn,  shake, receive,    send_some,    has_input,
                                has_output, why,   close_conn, free_context, NULL};

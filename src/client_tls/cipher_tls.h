@@ -8,6 +8,15 @@
 
 enum { CIPHER_TLS_WHY = 600 };
 
+// Settings of Apache's client that the shell and the broker obey, as in struct tls_settings.
+struct cipher_tls_limits {
+    const char *protocols, *ciphers;
+    bool crl;
+};
+
 // False: `why` has the reason. c->free() frees it.
 bool cipher_tls_init(struct reeve_cipher *c, const struct reeve_tls_options *o,
-                     char why[CIPHER_TLS_WHY]);
+                     struct cipher_tls_limits limits, char why[CIPHER_TLS_WHY]);
+// reeve_use_tls() with limits.
+enum reeve_error cipher_tls_use(struct reeve *zk, const struct reeve_tls_options *o,
+                                struct cipher_tls_limits limits);

@@ -72,6 +72,9 @@ static void take(struct keys *k, struct tls_context *c)
     k->context = c;
     k->warned_s = 0;
     atomic_store(&k->ends_s, c->has_certificate ? c->not_after_s : 0);
+    for (const char *at = c->warnings, *end; (end = strchr(at, '\n')); at = end + 1) {
+        log_warn(k->log, "%.*s", (int)(end - at), at);
+    }
     warn_in_time(k);
 }
 

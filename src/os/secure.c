@@ -13,6 +13,7 @@
 // is left in the socket for sock.c. A peer that does not answer for keys.answer_ms is refused. So
 // half handshakes cost a descriptor and a few kilobytes for that time and nothing else.
 #include <errno.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -168,6 +169,26 @@ static bool may_be_plain(const struct peer *p)
            p->security == ENV_WEB_EITHER;
 }
 
+static void fmt_address(const struct net_addr *a, char text[INET6_ADDRSTRLEN])
+{
+    inet_ntop(a->family == 6 ? AF_INET6 : AF_INET, a->ip, text, INET6_ADDRSTRLEN);
+}
+
+static bool new_tls(const struct keys *keys, struct peer *p)
+{
+    struct sockaddr_storage peer;
+    socklen_t n = sizeof(peer);
+    char address[NI_MAXHOST] = "";
+    if (!p->dial) {
+        fmt_address(&p->addr, address);
+    } else if (keys->settings.is_quorum && getpeername(p->fd, (struct sockaddr *)&peer, &n) == 0) {
+        getnameinfo((struct sockaddr *)&peer, n, address, sizeof(address), NULL, 0, NI_NUMERICHOST);
+    }
+    p->record_per_frame = keys->record_per_frame;
+    p->tls = tls_new(keys->context, p->dial ? p->host : NULL);
+    return p->tls && (!address[0] || tls_set_address(p->tls, address));
+}
+
 // Looks at the first byte without taking it. Returns false while there is none.
 static bool begin(struct handshake *k)
 {
@@ -181,9 +202,7 @@ static bool begin(struct handshake *k)
     if (n <= 0) {
         refuse(k, "it has disconnected without a word");
     } else if (first == TLS_FIRST_BYTE) {
-        p->tls = tls_new(keys_of(s, p)->context, p->dial ? p->host : NULL);
-        p->record_per_frame = keys_of(s, p)->record_per_frame;
-        if (!p->tls) {
+        if (!new_tls(keys_of(s, p), p)) {
             refuse(k, "there is no memory for TLS");
         }
     } else if (may_be_plain(p)) {
@@ -192,6 +211,13 @@ static bool begin(struct handshake *k)
         refuse(k, "it speaks plaintext, and this port is for TLS");
     }
     return true;
+}
+
+static bool has_name(struct secure *s, const struct peer *p)
+{
+    const struct tls_context *clients = s->keys[CLIENTS].context;
+    return !keys_of(s, p)->settings.names_are_of_clients ||
+           (clients && tls_peer_is_trusted_by(p->tls, clients));
 }
 
 // Passes received bytes to the handshake, and collects the answer.
@@ -206,7 +232,7 @@ static void advance(struct handshake *k, const uint8_t *in, size_t n)
         buf_put(&k->out, io.out, io.out_n);
     } while (r == TLS_NEEDS_ROOM);
     if (r == TLS_OK) {
-        k->peer->name = tls_peer_name(k->peer->tls);
+        k->peer->name = has_name(s, k->peer) ? tls_peer_name(k->peer->tls) : NULL;
         k->over = true;
     } else if (r != TLS_NEEDS_INPUT) {
         refuse(k, r == TLS_ENDED ? "it has ended the handshake" : tls_why(k->peer->tls));
@@ -387,8 +413,8 @@ void secure_say_failed(struct env_uv *e, const struct peer *p)
         buf_fmt(&who, "server %s:%u", p->host, p->port);
         subject = hash_bytes(hash_bytes(p->port, slice_str(p->why)), slice_str(p->host));
     } else {
-        char text[INET6_ADDRSTRLEN] = "?";
-        inet_ntop(p->addr.family == 6 ? AF_INET6 : AF_INET, p->addr.ip, text, sizeof(text));
+        char text[INET6_ADDRSTRLEN];
+        fmt_address(&p->addr, text);
         bool server = p->security == ENV_SERVERS_TLS || p->security == ENV_SERVERS_EITHER;
         buf_fmt(&who, "%s %s", server ? "server" : "client", text);
     }

@@ -11,7 +11,12 @@
 
 #include "tls/engine.h"
 
+enum { TLS_WARNINGS = 4096 };
+
 enum tls_client_auth { TLS_AUTH_NONE, TLS_AUTH_WANT, TLS_AUTH_NEED };
+
+// Whose default ciphers apply. Apache's server uses Netty for clients and Jetty for HTTPS.
+enum tls_defaults { TLS_AS_JAVA, TLS_AS_NETTY, TLS_AS_JETTY };
 
 // NULL: not set. Only config.def knows the defaults of Apache's settings.
 struct tls_settings {
@@ -26,21 +31,41 @@ struct tls_settings {
     const char *protocol;  // the newest version: TLSv1.2
     const char *protocols; // the accepted ones, separated by commas
     const char *ciphers;   // names of the standard (TLS_...) or of OpenSSL, separated by commas
+    enum tls_defaults defaults;       // without `ciphers`
     enum tls_client_auth client_auth; // of incoming connections
     bool check_hosts;                 // of outgoing ones
-    bool crl;                         // the trust store has revocation lists, which count
+    bool check_addresses; // the certificate of an incoming one must name the peer's IP address
+    bool crl;             // the trust store has revocation lists, which count
+    bool system_issuers;  // without a trust store they are trusted; otherwise nobody is
+    // The certificates of key entries in the trust store are trusted, though never their chains.
+    // That is Java's default, which Kafka and Jetty use and ZooKeeper does not.
+    bool trust_key_entries;
+    bool is_quorum; // hosts are checked by ZooKeeper's rules, which need the peer's address
+    // The peer has a name only if the context of the clients trusts it, too. That needs its whole
+    // chain, so sessions are not resumed.
+    bool names_are_of_clients;
 };
+
+static inline const char *tls_prefix(const struct tls_settings *s)
+{
+    return s->prefix ? s->prefix : "";
+}
 
 struct tls_context {
     struct ssl_ctx_st *ssl;
     enum tls_client_auth client_auth;
-    bool check_hosts;
+    bool check_hosts, check_addresses;
     bool has_certificate;
     int64_t not_before_s, not_after_s; // validity of the certificate, in Unix time
+    int64_t crls_end_s;                // when the first revocation list expires; INT64_MAX: never
+    char warnings[TLS_WARNINGS];       // about the settings and the files, a line for each
 };
 
 // Reads the files. On failure the result is NULL, and `why` has a sentence that says what to do.
 struct tls_context *tls_context_new(const struct tls_settings *s, char why[TLS_WHY]);
 void tls_context_free(struct tls_context **c);
+// In engine.c: decides about a peer's certificate, in place of X509_verify_cert().
+struct x509_store_ctx_st;
+int tls_on_verify(struct x509_store_ctx_st *s, void *unused);
 // Whether it is a name of the standard (TLS_...) that OpenSSL does not have. Those are skipped.
 bool tls_lacks_cipher(const char *name);

@@ -4,19 +4,23 @@
 // tls_io of the call that is running.
 #include "tls/engine.h"
 
-#include <arpa/inet.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "tls/context.h"
+#include "tls/hosts.h"
 #include "tls/names.h"
 #include "tls/openssl.h"
+#include "tls/verify.h"
 
 struct tls {
     SSL *ssl;
     BIO *bio;
-    char *host; // expected
-    char *why;  // NULL until something goes wrong
+    char *host;         // to which the certificate must belong; NULL: any
+    char *address;      // of the peer; NULL: unknown
+    bool needs_address; // the certificate must belong to that address
+    int64_t crls_end_s; // as in the context
+    char *why;          // NULL until something goes wrong
 };
 
 // ---- bytes --------------------------------------------------------------------------------------
@@ -135,26 +139,37 @@ static void explain_error(struct tls *t)
     say(t, text);
 }
 
-static void explain_certificate(struct tls *t, X509_STORE_CTX *s)
+// Returns an X509_V_ERR_..., which selects the alert for the peer.
+static int check_chain(const struct tls *t, X509_STORE_CTX *s, char why[TLS_WHY])
 {
-    char text[TLS_WHY];
-    const X509 *cert = X509_STORE_CTX_get_current_cert(s);
-    int error = X509_STORE_CTX_get_error(s);
-    if (error == X509_V_ERR_HOSTNAME_MISMATCH || error == X509_V_ERR_IP_ADDRESS_MISMATCH) {
-        names_explain_host(cert, t->host, text);
-    } else {
-        names_explain_refusal(cert, error, text);
+    X509 *cert = X509_STORE_CTX_get0_cert(s);
+    int error = verify_chain(t->ssl, s, why);
+    if (error) {
+        return error;
     }
-    say(t, text);
+    if (t->host && !hosts_match(cert, t->host, t->address)) {
+        names_explain_host(cert, t->host, why);
+        return X509_V_ERR_HOSTNAME_MISMATCH;
+    }
+    if (t->needs_address && !hosts_match_address(cert, t->address)) {
+        names_explain_host(cert, t->address ? t->address : "its address", why);
+        return X509_V_ERR_IP_ADDRESS_MISMATCH;
+    }
+    return verify_limit_session(t->ssl, s, t->crls_end_s) ? X509_V_OK : X509_V_ERR_OUT_OF_MEM;
 }
 
-static int on_verify(int good, X509_STORE_CTX *s)
+int tls_on_verify(X509_STORE_CTX *s, void *unused)
 {
+    (void)unused;
     const SSL *ssl = X509_STORE_CTX_get_ex_data(s, SSL_get_ex_data_X509_STORE_CTX_idx());
-    if (!good) {
-        explain_certificate(SSL_get_app_data(ssl), s);
+    struct tls *t = SSL_get_app_data(ssl);
+    char why[TLS_WHY] = "there is no memory for TLS";
+    int error = check_chain(t, s, why);
+    if (error) {
+        X509_STORE_CTX_set_error(s, error);
+        say(t, why);
     }
-    return good;
+    return !error;
 }
 
 const char *tls_why(const struct tls *t)
@@ -164,31 +179,16 @@ const char *tls_why(const struct tls *t)
 
 // ---- life ---------------------------------------------------------------------------------------
 
-// Whether the text is an IP address.
-static bool is_address(const char *host)
-{
-    uint8_t ip[16];
-    return inet_pton(AF_INET, host, ip) == 1 || inet_pton(AF_INET6, host, ip) == 1;
-}
-
-// A name may end with a dot. In a certificate it does not.
-static size_t length_of(const char *host)
-{
-    size_t n = strlen(host);
-    return n > 1 && host[n - 1] == '.' ? n - 1 : n;
-}
-
 static bool expect(struct tls *t, const char *host, bool check)
 {
-    t->host = OPENSSL_strndup(host, length_of(host));
-    if (!t->host) {
-        return false;
+    char *name = OPENSSL_strndup(host, hosts_length(host));
+    bool good = name && (hosts_is_address(name) || SSL_set_tlsext_host_name(t->ssl, name));
+    if (check) {
+        t->host = name;
+    } else {
+        OPENSSL_free(name);
     }
-    if (is_address(t->host)) {
-        return !check || X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(t->ssl), t->host);
-    }
-    SSL_set_hostflags(t->ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-    return SSL_set_tlsext_host_name(t->ssl, t->host) && (!check || SSL_set1_host(t->ssl, t->host));
+    return good;
 }
 
 static bool begin(struct tls *t, const struct tls_context *c, const char *host)
@@ -200,8 +200,9 @@ static bool begin(struct tls *t, const struct tls_context *c, const char *host)
     }
     SSL_set_bio(t->ssl, t->bio, t->bio);
     SSL_set_app_data(t->ssl, t);
+    t->crls_end_s = c->crls_end_s;
     if (host) {
-        SSL_set_verify(t->ssl, SSL_VERIFY_PEER, on_verify);
+        SSL_set_verify(t->ssl, SSL_VERIFY_PEER, NULL);
         SSL_set_connect_state(t->ssl);
         return expect(t, host, c->check_hosts);
     }
@@ -209,7 +210,8 @@ static bool begin(struct tls *t, const struct tls_context *c, const char *host)
                : c->client_auth == TLS_AUTH_WANT
                    ? SSL_VERIFY_PEER
                    : SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
-    SSL_set_verify(t->ssl, mode, on_verify);
+    SSL_set_verify(t->ssl, mode, NULL);
+    t->needs_address = c->check_addresses;
     SSL_set_accept_state(t->ssl);
     return true;
 }
@@ -224,11 +226,22 @@ struct tls *tls_new(const struct tls_context *c, const char *host)
     return t;
 }
 
+bool tls_set_address(struct tls *t, const char *address)
+{
+    t->address = OPENSSL_strdup(address);
+    // A ticket counts only for the address for which the certificate was checked.
+    unsigned char hash[SSL_MAX_SID_CTX_LENGTH];
+    return t->address && (!t->needs_address ||
+                          (EVP_Digest(address, strlen(address), hash, NULL, EVP_sha256(), NULL) &&
+                           SSL_set_session_id_context(t->ssl, hash, sizeof(hash))));
+}
+
 void tls_free(struct tls **t)
 {
     if (*t) {
         SSL_free((*t)->ssl); // and the BIO
         OPENSSL_free((*t)->host);
+        OPENSSL_free((*t)->address);
         OPENSSL_free((*t)->why);
         OPENSSL_free(*t);
         *t = NULL;
@@ -323,12 +336,30 @@ bool tls_peer_is(const struct tls *t, const char *host, char why[TLS_WHY])
     if (!cert) {
         return true;
     }
-    bool good = is_address(host) ? X509_check_ip_asc(cert, host, 0) == 1
-                                 : X509_check_host(cert, host, length_of(host),
-                                                   X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1;
+    bool good = hosts_match(cert, host, t->address);
     if (!good) {
         names_explain_host(cert, host, why);
     }
+    return good;
+}
+
+bool tls_peer_is_trusted_by(const struct tls *t, const struct tls_context *c)
+{
+    X509 *cert = SSL_get0_peer_certificate(t->ssl);
+    X509_STORE_CTX *s = cert ? X509_STORE_CTX_new() : NULL;
+    char why[TLS_WHY];
+    bool good = s &&
+                X509_STORE_CTX_init(s, SSL_CTX_get_cert_store(c->ssl), cert,
+                                    SSL_get_peer_cert_chain(t->ssl)) &&
+                X509_STORE_CTX_set_default(s, "ssl_client") &&
+                X509_VERIFY_PARAM_set1(X509_STORE_CTX_get0_param(s), SSL_CTX_get0_param(c->ssl));
+    if (good) {
+        X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(s),
+                                         SSL_CTX_get_security_level(c->ssl));
+        good = verify_chain(t->ssl, s, why) == X509_V_OK;
+    }
+    X509_STORE_CTX_free(s);
+    ERR_clear_error();
     return good;
 }
 

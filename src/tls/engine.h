@@ -49,6 +49,8 @@ static inline size_t tls_room_for(size_t n)
 // host: for an outgoing connection, the name or address to which the peer's certificate must
 // belong. NULL for an incoming one. Returns NULL if there is no memory.
 struct tls *tls_new(const struct tls_context *c, const char *host);
+// Sets the peer's IP address for the checks of tls/hosts.h. False: there is no memory.
+bool tls_set_address(struct tls *t, const char *address);
 void tls_free(struct tls **t);
 
 enum tls_result tls_handshake(struct tls *t, struct tls_io *io); // TLS_OK: it is complete
@@ -67,4 +69,6 @@ char *tls_peer_name(const struct tls *t);
 // Whether that certificate belongs to a host. True if the peer has shown none. Otherwise `why`
 // names what was expected and what came.
 bool tls_peer_is(const struct tls *t, const char *host, char why[TLS_WHY]);
+// Whether another context would have admitted the certificate of this incoming connection.
+bool tls_peer_is_trusted_by(const struct tls *t, const struct tls_context *c);
 void tls_text_free(char *text);

@@ -23,6 +23,8 @@ struct bytes {
 struct reader {
     struct bytes rest;
     size_t version;
+    const char *key_password; // NULL: the keys are not wanted
+    bool has_keys;
     bool failed; // sticky
 };
 
@@ -57,7 +59,7 @@ static bool keyed_sha1(const char *password, struct bytes a, struct bytes b, uns
     return good;
 }
 
-static bool is_intact(const struct jks_file *f)
+static bool is_intact(const struct store_file *f)
 {
     static const unsigned char salt[] = "Mighty Aphrodite"; // a constant of the format
     unsigned char sum[SHA1_BYTES];
@@ -171,74 +173,80 @@ static size_t take_number(struct reader *r, size_t width)
 }
 
 // to: NULL: the certificate is skipped.
-static void take_certificate(struct reader *r, struct store *to)
+static void take_certificate(struct reader *r, STACK_OF(X509) * to)
 {
     take(r, r->version == 2 ? take_number(r, 2) : 0);
     struct bytes der = take(r, take_number(r, 4));
     if (to && !r->failed) {
         X509 *cert = d2i_X509(NULL, &der.p, (long)der.n);
-        if (!cert || sk_X509_push(to->certs, cert) <= 0) {
+        if (!cert || sk_X509_push(to, cert) <= 0) {
             X509_free(cert);
             r->failed = true;
         }
     }
 }
 
-// *key gets the first encrypted key.
-static void take_entry(struct reader *r, bool keys, struct store *s, struct bytes *key)
+static void take_key(struct reader *r, struct store *s)
+{
+    struct bytes encrypted = take(r, take_number(r, 4));
+    EVP_PKEY *key = r->key_password ? decrypt_key(encrypted, r->key_password) : NULL;
+    const struct store *entry = key ? store_add_key(s, key) : NULL;
+    r->has_keys = true;
+    for (size_t i = 0, n = take_number(r, 4); i < n && !r->failed; i++) {
+        take_certificate(r, entry ? entry->certs : !r->key_password && i == 0 ? s->owned : NULL);
+    }
+}
+
+static void take_entry(struct reader *r, struct store *s)
 {
     size_t tag = take_number(r, 4);
     take(r, take_number(r, 2) + 8); // the alias and the date
     if (tag == TAG_CERTIFICATE) {
-        take_certificate(r, keys ? NULL : s);
+        take_certificate(r, r->key_password ? NULL : s->certs);
     } else if (tag == TAG_KEY) {
-        struct bytes encrypted = take(r, take_number(r, 4));
-        bool is_first = !key->p;
-        *key = is_first ? encrypted : *key;
-        for (size_t i = 0, n = take_number(r, 4); i < n && !r->failed; i++) {
-            take_certificate(r, (keys ? is_first : i == 0) ? s : NULL);
-        }
+        take_key(r, s);
     } else {
         r->failed = true; // such as a symmetric key, which is a serialized Java object
     }
 }
 
 // Returns what is wrong, or NULL.
-static const char *read_store(const struct jks_file *f, bool keys, struct store *s)
+static const char *read_store(const struct store_file *f, bool keys, struct store *s)
 {
     bool has_password = f->password && *f->password;
     bool has_key_password = f->key_password && *f->key_password;
     struct reader r = {.rest = {f->p, f->n > SHA1_BYTES ? f->n - SHA1_BYTES : 0}};
-    struct bytes key = {NULL, 0};
+    if (keys) {
+        r.key_password = has_key_password ? f->key_password : has_password ? f->password : "";
+    }
     take(&r, 4);
     r.version = take_number(&r, 4);
     r.failed |= r.version != 1 && r.version != 2;
     for (size_t i = 0, n = take_number(&r, 4); i < n && !r.failed; i++) {
-        take_entry(&r, keys, s, &key);
+        take_entry(&r, s);
     }
     if (r.failed) {
         return " is a Java keystore that is damaged or has a symmetric key; try to convert it with "
                "keytool -importkeystore -srckeystore OLD -destkeystore NEW -deststoretype PKCS12";
     }
-    struct jks_file signed_part = *f; // Java ignores what follows the digest
+    struct store_file signed_part = *f; // Java ignores what follows the digest
     signed_part.n -= r.rest.n;
     if (has_password && !is_intact(&signed_part)) {
         return ": the password is wrong, or the file is damaged";
     }
-    if (!keys) {
+    if (!keys || s->key) {
         return NULL;
     }
-    if (!key.p) {
+    if (!r.has_keys) {
         return " has no private key";
     }
     if (!has_password && !has_key_password) {
         return ": the private key is encrypted, and no password is set";
     }
-    s->key = decrypt_key(key, has_key_password ? f->key_password : f->password);
-    return s->key ? NULL : ": the password of the private key is wrong";
+    return ": the password of the private key is wrong";
 }
 
-bool jks_read(const struct jks_file *f, bool keys, struct store *s, char why[TLS_WHY])
+bool jks_read(const struct store_file *f, bool keys, struct store *s, char why[TLS_WHY])
 {
     const char *wrong = read_store(f, keys, s);
     if (wrong) {

@@ -224,6 +224,13 @@ void names_explain_host(const X509 *cert, const char *host, char why[TLS_WHY])
     BIO_free(b);
 }
 
+void names_refuse(const X509 *cert, const char *reason, char why[TLS_WHY])
+{
+    char *subject = cert ? names_java(X509_get_subject_name(cert)) : NULL;
+    snprintf(why, TLS_WHY, "the certificate %.200s is refused: %s", subject ? subject : "", reason);
+    OPENSSL_free(subject);
+}
+
 void names_explain_refusal(const X509 *cert, int error, char why[TLS_WHY])
 {
     char *subject = cert ? names_java(X509_get_subject_name(cert)) : NULL;
@@ -266,9 +273,11 @@ void names_explain_refusal(const X509 *cert, int error, char why[TLS_WHY])
                  "trust store; add the present certificate of the issuer there",
                  who, by);
         break;
+    case X509_V_ERR_CA_MD_TOO_WEAK:
+        names_refuse(cert, "its signature is too weak, such as SHA-1 or MD5", why);
+        break;
     default:
-        snprintf(why, TLS_WHY, "the certificate %.200s is refused: %s", who,
-                 X509_verify_cert_error_string(error));
+        names_refuse(cert, X509_verify_cert_error_string(error), why);
     }
     OPENSSL_free(subject);
     OPENSSL_free(issuer);

@@ -13,5 +13,7 @@ char *names_java(const X509_NAME *name);
 void names_explain_host(const X509 *cert, const char *host, char why[TLS_WHY]);
 // Explains one of OpenSSL's X509_V_ERR_... . cert may be NULL.
 void names_explain_refusal(const X509 *cert, int error, char why[TLS_WHY]);
+// "the certificate CN=app is refused: <reason>"
+void names_refuse(const X509 *cert, const char *reason, char why[TLS_WHY]);
 // "2027-01-31"
 void names_date(const ASN1_TIME *t, char date[16]);

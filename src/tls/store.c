@@ -2,6 +2,7 @@
 #include "tls/store.h"
 #include "tls/jks.h"
 #include "tls/openssl.h"
+#include "tls/pkcs12.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -9,19 +10,12 @@
 
 enum { FILE_MAX = 16 * 1024 * 1024 }; // the largest lists of issuers have a few hundred KB
 
-struct file {
-    const char *path;
-    unsigned char *p;
-    size_t n;
-    const char *key_password; // see store_read_keys()
-};
-
 // ---- files --------------------------------------------------------------------------------------
 
-static bool read_file(const char *path, struct file *f, char why[TLS_WHY])
+static bool read_file(const char *path, struct store_file *f, char why[TLS_WHY])
 {
     FILE *in = fopen(path, "re");
-    *f = (struct file){.path = path};
+    *f = (struct store_file){.path = path};
     if (!in) {
         snprintf(why, TLS_WHY, "%.400s: %s", path, strerror(errno));
         return false;
@@ -53,7 +47,7 @@ static bool read_file(const char *path, struct file *f, char why[TLS_WHY])
 
 char *store_read_password(const char *path, char why[TLS_WHY])
 {
-    struct file f;
+    struct store_file f;
     if (!read_file(path, &f, why)) {
         return NULL;
     }
@@ -125,7 +119,7 @@ static bool add_block(struct store *s, const char *name, const unsigned char *de
     return cert && sk_X509_push(s->certs, cert) > 0;
 }
 
-static bool read_pem_key(const struct file *f, const char *password, struct store *s,
+static bool read_pem_key(const struct store_file *f, const char *password, struct store *s,
                          char why[TLS_WHY])
 {
     BIO *b = BIO_new_mem_buf(f->p, (int)f->n);
@@ -146,7 +140,7 @@ static bool read_pem_key(const struct file *f, const char *password, struct stor
     return false;
 }
 
-static bool read_pem(struct file *f, const char *password, bool keys, struct store *s,
+static bool read_pem(struct store_file *f, const char *password, bool keys, struct store *s,
                      char why[TLS_WHY])
 {
     char *name, *header;
@@ -173,90 +167,43 @@ static bool read_pem(struct file *f, const char *password, bool keys, struct sto
     return !keys || read_pem_key(f, password, s, why);
 }
 
-// ---- PKCS12 -------------------------------------------------------------------------------------
+// ---- all formats --------------------------------------------------------------------------------
 
-// Older versions of Java encrypt with algorithms that OpenSSL keeps in a module of its own.
-static bool load_old_algorithms(void)
-{
-    return OSSL_PROVIDER_load(NULL, "legacy") && OSSL_PROVIDER_load(NULL, "default");
-}
-
-static bool parse_pkcs12(PKCS12 *p12, const char *password, struct store *s)
-{
-    X509 *cert = NULL;
-    STACK_OF(X509) *others = NULL;
-    ERR_clear_error();
-    if (!PKCS12_parse(p12, password ? password : "", &s->key, &cert, &others)) {
-        return false;
-    }
-    if (cert) {
-        sk_X509_push(s->certs, cert);
-    }
-    while (sk_X509_num(others) > 0) {
-        sk_X509_push(s->certs, sk_X509_shift(others));
-    }
-    sk_X509_free(others);
-    return true;
-}
-
-static bool read_pkcs12(const struct file *f, const char *password, bool keys, struct store *s,
-                        char why[TLS_WHY])
-{
-    const unsigned char *at = f->p;
-    PKCS12 *p12 = d2i_PKCS12(NULL, &at, (long)f->n);
-    if (!p12) {
-        snprintf(why, TLS_WHY, "%.400s is neither PEM nor PKCS12 nor JKS", f->path);
-        return false;
-    }
-    bool good = parse_pkcs12(p12, password, s);
-    bool wrong = ERR_GET_REASON(ERR_peek_last_error()) == PKCS12_R_MAC_VERIFY_FAILURE;
-    if (!good && !wrong && load_old_algorithms()) {
-        good = parse_pkcs12(p12, password, s);
-    }
-    PKCS12_free(p12);
-    if (!good && wrong) {
-        snprintf(why, TLS_WHY, "%.400s: the password is wrong%s", f->path, password_hint(password));
-    } else if (!good) {
-        snprintf(why, TLS_WHY, "%.400s: cannot be decrypted; write it anew with a current keytool",
-                 f->path);
-    } else if (keys && !s->key) {
-        snprintf(why, TLS_WHY, "%.400s has no private key", f->path);
-        good = false;
-    }
-    return good;
-}
-
-// ---- all formats--------------------------------------------------------------------------------
-
-static bool begins(const struct file *f, const char *bytes, size_t n)
+static bool begins(const struct store_file *f, const char *bytes, size_t n)
 {
     return f->n >= n && memcmp(f->p, bytes, n) == 0;
 }
 
-static bool read_any(struct file *f, const char *password, bool keys, struct store *s,
-                     char why[TLS_WHY])
+static bool read_any(struct store_file *f, bool keys, struct store *s, char why[TLS_WHY])
 {
     if (jks_is(f->p, f->n)) {
-        struct jks_file jks = {f->path, f->p, f->n, password, f->key_password};
-        return jks_read(&jks, keys, s, why);
+        return jks_read(f, keys, s, why);
     }
     if (begins(f, "\xff\xfe", 2) || begins(f, "\xfe\xff", 2)) {
         snprintf(why, TLS_WHY, "%.400s is in UTF-16; save it as plain text", f->path);
         return false;
     }
-    return begins(f, "\x30", 1) ? read_pkcs12(f, password, keys, s, why)
-                                : read_pem(f, password, keys, s, why);
+    if (!begins(f, "\x30", 1)) {
+        return read_pem(f, f->password, keys, s, why);
+    }
+    const char *wrong = pkcs12_read(f, keys, s);
+    if (wrong) {
+        snprintf(why, TLS_WHY, "%.400s%s%s", f->path, wrong, password_hint(f->password));
+    }
+    return !wrong;
 }
 
 // Takes over the bytes of `f`.
-static bool fill(struct file *f, const char *password, bool keys, struct store *s,
+static bool fill(struct store_file *f, const char *password, bool keys, struct store *s,
                  char why[TLS_WHY])
 {
     size_t n = f->n; // reading may shorten it
-    *s = (struct store){.certs = sk_X509_new_null(), .crls = sk_X509_CRL_new_null()};
+    f->password = password;
+    *s = (struct store){
+        .certs = sk_X509_new_null(), .owned = sk_X509_new_null(), .crls = sk_X509_CRL_new_null()};
     ERR_clear_error();
-    bool good = s->certs && s->crls && read_any(f, password, keys, s, why);
-    if (good && sk_X509_num(s->certs) == 0) {
+    bool good = s->certs && s->owned && s->crls && read_any(f, keys, s, why);
+    if (good && sk_X509_num(s->certs) + sk_X509_num(s->owned) == 0) {
         snprintf(why, TLS_WHY, "%.400s has no certificate", f->path);
         good = false;
     }
@@ -271,7 +218,7 @@ static bool fill(struct file *f, const char *password, bool keys, struct store *
 bool store_read(const char *path, const char *password, bool keys, struct store *s,
                 char why[TLS_WHY])
 {
-    struct file f;
+    struct store_file f;
     *s = (struct store){0};
     return read_file(path, &f, why) && fill(&f, password, keys, s, why);
 }
@@ -279,7 +226,7 @@ bool store_read(const char *path, const char *password, bool keys, struct store 
 bool store_read_keys(const char *path, const char *password, const char *key_password,
                      struct store *s, char why[TLS_WHY])
 {
-    struct file f;
+    struct store_file f;
     *s = (struct store){0};
     if (!read_file(path, &f, why)) {
         return false;
@@ -291,15 +238,43 @@ bool store_read_keys(const char *path, const char *password, const char *key_pas
 bool store_read_text(const char *name, const char *text, const char *password, bool keys,
                      struct store *s, char why[TLS_WHY])
 {
-    struct file f = {.path = name, .p = (unsigned char *)OPENSSL_strdup(text), .n = strlen(text)};
+    struct store_file f = {
+        .path = name, .p = (unsigned char *)OPENSSL_strdup(text), .n = strlen(text)};
     *s = (struct store){0};
     return f.p && fill(&f, password, keys, s, why);
 }
 
-void store_fini(struct store *s)
+struct store *store_add_key(struct store *s, EVP_PKEY *key)
+{
+    while (s->next) {
+        s = s->next;
+    }
+    if (s->key) {
+        s = s->next = OPENSSL_zalloc(sizeof(*s));
+    }
+    if (!s || (!s->certs && !(s->certs = sk_X509_new_null()))) {
+        EVP_PKEY_free(key);
+        return NULL;
+    }
+    s->key = key;
+    return s;
+}
+
+static void free_parts(struct store *s)
 {
     EVP_PKEY_free(s->key);
     sk_X509_pop_free(s->certs, X509_free);
+    sk_X509_pop_free(s->owned, X509_free);
     sk_X509_CRL_pop_free(s->crls, X509_CRL_free);
+}
+
+void store_fini(struct store *s)
+{
+    for (struct store *more = s->next, *next; more; more = next) {
+        next = more->next;
+        free_parts(more);
+        OPENSSL_free(more);
+    }
+    free_parts(s);
     *s = (struct store){0};
 }

@@ -315,6 +315,7 @@ static void test_only_what_is_named(void **state)
                 {NULL, OLD "," NEW, true, true},
                 {NULL, NEW ",TLS_NO_SUCH_WITH_IT", false, true},
                 {NULL, OLD ",TLS_EMPTY_RENEGOTIATION_INFO_SCSV", true, false},
+                {NULL, "ECDHE-ECDSA-AES128-GCM-SHA256", true, false},
                 {NULL, "HIGH:!aNULL", true, true},
                 {"TLSv1.1,TLSv1.3", NULL, false, true}};
     struct tls_kit_pair p = tls_kit_issue(&w.kit, "server", "h", -1, 9);
