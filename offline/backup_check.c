@@ -47,6 +47,10 @@ static bool check_runs(struct offline_print *p, struct backup_set *set)
     if (!p->sh->json) {
         buf_fmt(&p->out, "BACKUP  READ                      UP TO ZXID          FILES\n");
     }
+    if (!set->runs->damaged && !set->runs->snap.name[0]) {
+        offline_print_say(p, "the first backup has no snapshot, so only the states from the next "
+                             "snapshot on can be restored");
+    }
     for (struct backup_run *run = set->runs; run < set->runs + set->n; run++) {
         all &= report(p, set, backup_set_check_number(set, run));
         bool good = report(p, set, backup_set_check_list(set, run));

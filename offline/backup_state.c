@@ -125,7 +125,11 @@ enum err backup_state_load(struct backup_state *st, struct backup_set *set, size
         if (e != ERR_NOTFOUND || until.zxid == INT64_MAX) {
             return e == ERR_NOTFOUND ? ERR_CORRUPT : e;
         }
-        n = i - 1; // an earlier history may have this zxid
+        // An earlier history may have this zxid, if one of its runs reaches it.
+        while (i > 1 && set->runs[i - 2].last < until.zxid) {
+            i--;
+        }
+        n = i - 1;
     }
     if (!st->runs_n && set->damage[0]) {
         snprintf(st->why, sizeof(st->why),

@@ -159,6 +159,7 @@ def test_a_zxid_of_an_earlier_history_is_found(make_server, tmp_path, old):
     last = json.loads(run("--json", "backup", "--check", to).split()[-1])["zxid"]
     run("backup", "--new-history", make_server().data_dir, to)
     assert restored(to, tmp_path / "target", "--zxid", last) == ALL
+    assert "no transaction 0x99" in run("restore", "--replace", "--zxid", 99, to, old[0], code=1)
     assert "has no backup 9" in run("restore", "--replace", "--backup", 9, to, old[0], code=1)
 
 
@@ -230,6 +231,11 @@ def test_a_snapshot_after_the_end_of_the_log_is_the_newest_state(make_server, tm
         log.rename(data / "version-2" / log.name)
     assert "was restored" in run("backup", data, to)
     assert restored(to, tmp_path / "target") == [1, 2]
+
+
+def test_check_names_runs_without_a_snapshot(old):
+    list_of(old[1], 1).unlink()
+    assert "the first backup has no snapshot" in run("backup", "--check", old[1])
 
 
 def test_full_writes_a_snapshot_of_an_idle_server(tmp_path, old):
