@@ -37,16 +37,15 @@ struct slice_vec reaper_step(struct reaper *r, const struct tree *t, struct mono
 {
     struct slice_vec none = {NULL, 0};
     refill(r, now);
-    if (now.ns < r->next.ns && !r->behind) {
+    if (now.ns < r->next.ns && !r->cursor) {
         return none;
     }
     if (r->allowed <= 0) {
         return none;
     }
     int32_t max = r->allowed < AT_ONCE_MAX ? (int32_t)r->allowed : AT_ONCE_MAX;
-    struct slice_vec due = tree_reapable(t, wall.ms, r->never_used_ms, max, a);
+    struct slice_vec due = tree_reapable(t, &r->cursor, wall.ms, r->never_used_ms, max, a);
     must(due.n <= max);
-    r->behind = due.n == max;
     r->allowed -= due.n;
     if (now.ns >= r->next.ns) {
         r->next = mono_add_ms(now, r->interval_ms);

@@ -16,7 +16,7 @@ struct reaper {
     struct mono next;      // next look at the tree
     struct mono refilled;  // when `allowed` was last topped up
     int64_t allowed;       // deletions that may go out now
-    bool behind;           // the last look found more than was allowed: look again at once
+    uint32_t cursor; // of tree_reapable(); not 0: the last look is unfinished and goes on at once
 };
 
 void reaper_init(struct reaper *r, int64_t interval_ms, int64_t per_minute, int64_t never_used_ms,

@@ -34,23 +34,31 @@ static bool evaluate(const struct tree *t, const struct access *q)
     return (granted & q->perms) || auth_is_super(q->who);
 }
 
-bool access_decide(const struct tree *t, struct verdicts *cache, struct access q)
+static bool recall(const struct tree *t, struct verdicts *cache, const struct access *q)
 {
-    must(q.perms > 0);
-    must(q.perms <= PERM_ALL);
-    if (!q.acl || t->cfg.acl.skip_acl) {
-        return acl_allows(NULL, q.perms, q.who, &t->cfg.acl);
-    }
-    if (!cache || (!cache->slots && ++cache->checks <= UNCACHED_CHECKS)) {
-        return evaluate(t, &q);
+    must(q->perms > 0);
+    must(q->perms <= PERM_ALL);
+    if (!cache->slots && ++cache->checks <= UNCACHED_CHECKS) {
+        return evaluate(t, q);
     }
     if (!cache->slots) {
         cache->slots = mem_zalloc(SLOTS * sizeof(*cache->slots));
     }
-    uint64_t at = q.acl->serial + (uint64_t)q.asker * 37 + (uint64_t)q.perms * 101;
+    uint64_t at = q->acl->serial + (uint64_t)q->asker * 37 + (uint64_t)q->perms * 101;
     struct verdict *v = &cache->slots[at % SLOTS];
-    if (v->serial != q.acl->serial || v->asker != q.asker || v->perms != q.perms) {
-        *v = (struct verdict){q.acl->serial, q.asker, (uint8_t)q.perms, evaluate(t, &q)};
+    if (v->serial != q->acl->serial || v->asker != q->asker || v->perms != q->perms) {
+        *v = (struct verdict){q->acl->serial, q->asker, (uint8_t)q->perms, evaluate(t, q)};
     }
     return v->allowed;
+}
+
+bool access_decide(const struct tree *t, struct verdicts *cache, const struct access *q)
+{
+    if (!q->acl || t->cfg.acl.skip_acl) {
+        return acl_allows(NULL, q->perms, q->who, &t->cfg.acl);
+    }
+    if (!cache && !q->acl->index) {
+        return acl_allows(&q->acl->list, q->perms, q->who, &t->cfg.acl); // not worth counting
+    }
+    return cache ? recall(t, cache, q) : evaluate(t, q);
 }

@@ -23,10 +23,10 @@ struct access {
 };
 
 // The part of access_allows() for ACLs that do not grant the permission to everybody.
-bool access_decide(const struct tree *t, struct verdicts *cache, struct access q);
+bool access_decide(const struct tree *t, struct verdicts *cache, const struct access *q);
 
 // The same verdict as acl_allows(). The effort is added to tree_work(). `cache` may be NULL.
 static inline bool access_allows(const struct tree *t, struct verdicts *cache, struct access q)
 {
-    return (q.acl && (q.acl->anyone & q.perms)) || access_decide(t, cache, q);
+    return (q.acl && (q.acl->anyone & q.perms)) || access_decide(t, cache, &q);
 }

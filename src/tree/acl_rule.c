@@ -24,16 +24,13 @@ static bool sasl_matches(struct slice entry, struct slice user, const struct acl
 static bool id_matches(const struct zk_id *entry, const struct zk_id *who,
                        const struct acl_rules *rules)
 {
-    if (!slice_eq(entry->scheme, who->scheme)) {
-        return false;
-    }
     if (slice_eq_str(entry->scheme, "sasl")) {
-        return sasl_matches(entry->id, who->id, rules);
+        return slice_eq_str(who->scheme, "sasl") && sasl_matches(entry->id, who->id, rules);
     }
     if (slice_eq_str(entry->scheme, "ip")) {
-        return ip_matches(entry->id, who->id);
+        return slice_eq_str(who->scheme, "ip") && ip_matches(entry->id, who->id);
     }
-    return slice_eq(entry->id, who->id);
+    return slice_eq(entry->id, who->id) && slice_eq(entry->scheme, who->scheme);
 }
 
 static bool is_anyone(const struct zk_id *id)

@@ -17,6 +17,7 @@ struct ctx {
     // The parent of the last created node, because a multi often creates siblings. 0: none.
     uint32_t parent;
     struct slice parent_path;
+    struct quota_deletions deletions;
 };
 
 static void reserve_fired(struct ctx *c, int32_t cap)
@@ -163,7 +164,7 @@ static void delete_node(struct ctx *c, uint32_t h, struct slice path)
     uint32_t data_len = node_data_len(node_at(t, h));
     node_remove(t, h);
     c->parent = 0;
-    quota_on_delete(t, path, data_len);
+    quota_on_delete(t, &c->deletions, path, data_len);
     fire(c, WATCH_LIST_DATA, EVENT_DELETED, path, acl, false);
     fire(c, WATCH_LIST_CHILD, EVENT_DELETED, path, acl, true);
     fire(c, WATCH_LIST_CHILD, EVENT_CHILDREN_CHANGED, parent_for_clients(path),
@@ -245,6 +246,9 @@ static void apply_body(struct ctx *c, const struct txn_body *b, struct apply_res
 {
     struct creation x;
     r->type = b->type;
+    if (c->deletions.count && b->type != OP_DELETE) {
+        quota_flush(c->t, &c->deletions);
+    }
     switch (b->type) {
     case OP_CREATE:
     case OP_CREATE2:
@@ -329,6 +333,9 @@ void apply_txn(struct tree *t, const struct txn *txn, struct arena *a, struct ap
         apply_multi(&c, txn, &out->result);
     } else {
         apply_body(&c, &txn->body, &out->result);
+    }
+    if (c.deletions.count) {
+        quota_flush(t, &c.deletions);
     }
     if (txn->hdr.zxid > t->zxid) {
         t->zxid = txn->hdr.zxid;

@@ -51,8 +51,8 @@ _Static_assert(sizeof(struct node) == 96, "the memory budget of a node");
 // For ephemeral, container and TTL nodes: the stored owner, and the list of their session or kind.
 struct owner {
     struct index_link link; // by node
-    uint32_t node;
-    uint32_t list; // handle of struct owner_list
+    uint32_t node;          // 0 in a freed item
+    uint32_t list;          // handle of struct owner_list
     uint32_t next, prev;
     int64_t value; // ephemeralOwner as stored
 };
@@ -251,10 +251,18 @@ void owners_check(const struct tree *t);
 
 void quotas_init(struct quotas *q);
 void quotas_fini(struct quotas *q);
-// Update the usage after a create, delete or setData of `path`. `bytes` is the difference in size.
+// Update the usage after a create or setData of `path`. `bytes` is the difference in size.
 void quota_on_create(struct tree *t, struct slice path, uint32_t data_len);
-void quota_on_delete(struct tree *t, struct slice path, uint32_t data_len);
 void quota_on_set_data(struct tree *t, struct slice path, int64_t bytes);
+// Consecutive deletions below one quota update its usage once. It begins zeroed, and must be
+// flushed before any other kind of change, while the paths are valid.
+struct quota_deletions {
+    struct slice prefix;
+    int64_t bytes, count;
+};
+void quota_on_delete(struct tree *t, struct quota_deletions *d, struct slice path,
+                     uint32_t data_len);
+void quota_flush(struct tree *t, struct quota_deletions *d);
 void quota_load_end(struct tree *t); // registers all quotas and recounts their usage
 void quota_recount(struct tree *t);
 // The work of applying the creation of `path`, which counts a subtree if it is a stats node.

@@ -3,7 +3,8 @@
 // The owners of nodes that are not plain: ephemerals by session, containers, TTL nodes. Each has an
 // item that is found by its node and linked into the list of its session or kind. Apache's
 // EphemeralType defines the meaning of a stored ephemeralOwner.
-#include "tree/node.h"
+#include "limits.h"
+#include "tree/cost.h"
 
 enum { KEY_CONTAINER = 0, KEY_TTL = -1 };
 
@@ -137,6 +138,7 @@ void owners_del(struct owners *o, uint32_t node)
     }
     o->ephemerals -= l->kind == NODE_EPHEMERAL;
     index_del(&o->by_node, h);
+    it->node = 0;
     slab_free(&o->items, h);
     if (--l->count == 0) {
         must(l->first == 0);
@@ -207,32 +209,29 @@ static bool is_due(const struct node *n, const struct owner *it, enum node_kind 
     return n->cversion > 0 || (never_used_ms != 0 && n->cversion == 0 && age > never_used_ms);
 }
 
-static void reap_list(const struct tree *t, enum node_kind kind, int64_t wall_ms,
-                      int64_t never_used_ms, int32_t max, struct arena *a, struct slice_vec *out)
+struct slice_vec tree_reapable(const struct tree *t, uint32_t *cursor, int64_t wall_ms,
+                               int64_t never_used_ms, int32_t max, struct arena *a)
 {
     const struct owners *o = &t->owners;
-    uint32_t list = find_list(o, kind, key_of(kind, 0));
-    uint32_t h = list ? list_at(o, list)->first : 0;
+    size_t candidates = o->items.live - o->ephemerals;
+    size_t most = max <= 0 ? 0 : (size_t)max < candidates ? (size_t)max : candidates;
+    struct slice_vec out = {arena_alloc(a, most * sizeof(*out.v)), 0};
     struct buf path = {0};
-    for (; h && out->n < max; h = item_at(o, h)->next) {
+    uint64_t limit = tree_work(t) + LIMIT_REQUEST_WORK / 4;
+    uint32_t h = *cursor + 1, end = candidates ? o->items.next : 0;
+    for (; h < end && (size_t)out.n < most && !cost_exceeds(t, limit, 0); h++) {
         const struct owner *it = item_at(o, h);
-        if (is_due(node_at(t, it->node), it, kind, wall_ms, never_used_ms)) {
+        enum node_kind kind = it->node ? owner_kind(&t->cfg, it->value) : NODE_PLAIN;
+        tree_charge(t, WORK_VISIT);
+        if ((kind == NODE_CONTAINER || kind == NODE_TTL) &&
+            is_due(node_at(t, it->node), it, kind, wall_ms, never_used_ms)) {
             buf_clear(&path);
             tree_path(t, it->node, &path);
-            out->v[out->n++] = arena_copy(a, buf_slice(&path));
+            out.v[out.n++] = arena_copy(a, buf_slice(&path));
         }
     }
     buf_fini(&path);
-}
-
-struct slice_vec tree_reapable(const struct tree *t, int64_t wall_ms, int64_t never_used_ms,
-                               int32_t max, struct arena *a)
-{
-    size_t most = t->owners.items.live;
-    most = most < (size_t)(max > 0 ? max : 0) ? most : (size_t)(max > 0 ? max : 0);
-    struct slice_vec out = {arena_alloc(a, most * sizeof(*out.v)), 0};
-    reap_list(t, NODE_CONTAINER, wall_ms, never_used_ms, (int32_t)most, a, &out);
-    reap_list(t, NODE_TTL, wall_ms, never_used_ms, (int32_t)most, a, &out);
+    *cursor = h < end && (size_t)out.n < candidates ? h - 1 : 0;
     return out;
 }
 

@@ -49,6 +49,6 @@ struct prep_request {
 enum zkerr prep_txn(struct pending *p, const struct prep_request *req, int64_t zxid,
                     struct wall now, struct buf *out);
 
-// Whether a write would remove many nodes of the tree that it does not name. It takes no longer
-// than decoding the request, and any server can ask.
+// Whether a write would visit many nodes of the tree that it does not name, to remove them or
+// to count them for a quota. It takes no longer than decoding the request, and any server can ask.
 bool prep_is_costly(const struct tree *t, int32_t op, struct slice body);

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "tree/prep_internal.h"
-#include "wire/multi.h"
 #include "wire/path.h"
 
 struct txn_body *prep_add_part(struct prep *x, struct prep_parts *parts)
@@ -217,49 +216,4 @@ enum zkerr prep_remove_recursive(struct prep *x, const struct remove_recursive_r
     e = e ? e : delete_doomed(x, &d, out);
     buf_fini(&d.nodes);
     return e;
-}
-
-// ---- the cost in advance ------------------------------------------------------------------------
-
-enum { COSTLY_NODES = 1000 };
-
-// The number of nodes below the path of the removeRecursive that is next in `in`.
-static size_t nodes_below(const struct tree *t, struct jute_in in)
-{
-    struct slice path = jute_get_bytes(&in);
-    uint32_t h = in.err ? 0 : tree_find(t, path);
-    return h ? tree_descendants(t, h) : 0;
-}
-
-// Whether the opcode's last two bytes occur anywhere. That spares most multis the decoding.
-static bool may_remove_recursively(struct slice body)
-{
-    const uint8_t *at;
-    while (body.n > 1 && (at = memchr(body.p + 1, OP_REMOVE_RECURSIVE & 0xff, body.n - 1))) {
-        if (at[-1] == OP_REMOVE_RECURSIVE >> 8) {
-            return true;
-        }
-        body = slice_skip(body, (size_t)(at - body.p));
-    }
-    return false;
-}
-
-bool prep_is_costly(const struct tree *t, int32_t op, struct slice body)
-{
-    struct jute_in in = jute_in(body, t->cfg.bytes_max);
-    if (op != OP_MULTI || !may_remove_recursively(body)) {
-        return op == OP_REMOVE_RECURSIVE && nodes_below(t, in) > COSTLY_NODES;
-    }
-    struct arena skipped = {0};
-    size_t nodes = 0;
-    for (struct jute_in part = in; nodes <= COSTLY_NODES && multi_next(&in, &skipped, &op);
-         part = in) {
-        if (op == OP_REMOVE_RECURSIVE) {
-            struct multi_header header;
-            jute_get_record(&part, &record_multi_header, &header, NULL);
-            nodes += nodes_below(t, part);
-        }
-    }
-    arena_fini(&skipped);
-    return nodes > COSTLY_NODES;
 }

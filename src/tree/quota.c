@@ -224,9 +224,9 @@ static int64_t plus(int64_t a, int64_t b)
     return __builtin_add_overflow(a, b, &sum) ? (b > 0 ? INT64_MAX : INT64_MIN) : sum;
 }
 
-static void usage_add(struct tree *t, struct slice path, int64_t bytes, int64_t count)
+// `prefix` is the path of a quota, or null.
+static void usage_add(struct tree *t, struct slice prefix, int64_t bytes, int64_t count)
 {
-    struct slice prefix = deepest(t, path);
     uint32_t h = prefix.p ? find_leaf(t, prefix, STATS) : 0;
     if (!h) {
         return;
@@ -283,22 +283,38 @@ void quota_on_create(struct tree *t, struct slice path, uint32_t data_len)
     if (p.p) {
         recount(t, p);
     }
-    usage_add(t, path, data_len, 1);
+    usage_add(t, deepest(t, path), data_len, 1);
 }
 
-void quota_on_delete(struct tree *t, struct slice path, uint32_t data_len)
+void quota_flush(struct tree *t, struct quota_deletions *d)
+{
+    usage_add(t, d->prefix, -d->bytes, -d->count);
+    *d = (struct quota_deletions){0};
+}
+
+void quota_on_delete(struct tree *t, struct quota_deletions *d, struct slice path,
+                     uint32_t data_len)
 {
     struct slice p = subject(path, LIMITS);
     if (p.p) {
         del(t, p);
     }
-    usage_add(t, path, -(int64_t)data_len, -1);
+    struct slice prefix = deepest(t, path);
+    if (!prefix.p) {
+        return;
+    }
+    if (!slice_eq(prefix, d->prefix)) {
+        quota_flush(t, d);
+        d->prefix = prefix;
+    }
+    d->bytes += data_len;
+    d->count++;
 }
 
 void quota_on_set_data(struct tree *t, struct slice path, int64_t bytes)
 {
     if (t->quotas.slab.live) {
-        usage_add(t, path, bytes, 0);
+        usage_add(t, deepest(t, path), bytes, 0);
     }
 }
 

@@ -18,8 +18,8 @@ static void put_stat(const struct tree *t, uint32_t h, struct buf *out)
 }
 
 // `cache` is NULL in a request that checks only one node.
-static bool may(const struct tree *t, const struct auth *who, struct verdicts *cache, uint32_t h,
-                int32_t perms)
+static inline bool may(const struct tree *t, const struct auth *who, struct verdicts *cache,
+                       uint32_t h, int32_t perms)
 {
     struct access q = {acl_table_stored(t->acls, node_at(t, h)->acl), perms, who, 0};
     return access_allows(t, cache, q);
@@ -39,7 +39,7 @@ static enum zkerr find(const struct tree *t, const struct auth *who, struct verd
     return may(t, who, cache, *h, perms) ? ZK_OK : ZK_NOAUTH;
 }
 
-static void put_data(const struct tree *t, uint32_t h, struct buf *out)
+static inline void put_data(const struct tree *t, uint32_t h, struct buf *out)
 {
     jute_put_bytes(out, node_data(node_at(t, h)));
     put_stat(t, h, out);

@@ -3,6 +3,10 @@
 // Creates and frees trees, finds nodes, and gives other files read access to them.
 #include "tree/cost.h"
 
+// The first levels of a path are shared with other paths, and usually in the cache. Each further
+// one can miss it three times: in the index, the node and its name.
+enum { SHALLOW_LEVELS = 32, WORK_DEEP_LEVEL = 3 * WORK_VISIT };
+
 // zookeeper.DataTree: the nodes of a new server, which no transaction has created.
 static void plant(struct tree *t)
 {
@@ -177,7 +181,10 @@ uint32_t tree_find(const struct tree *t, struct slice path)
         return h;
     }
     size_t at = 1;
-    while (h) {
+    for (size_t level = 0; h; level++) {
+        if (level >= SHALLOW_LEVELS) {
+            tree_charge(t, WORK_DEEP_LEVEL);
+        }
         const uint8_t *slash = memchr(path.p + at, '/', path.n - at);
         size_t end = slash ? (size_t)(slash - path.p) : path.n;
         h = end > at ? node_child(t, h, slice_of(path.p + at, end - at)) : 0;

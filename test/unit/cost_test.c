@@ -283,8 +283,11 @@ static void repeated_counts_for_a_quota_are_refused(void **state)
         kit_multi_part(k, OP_DELETE);
         kit_delete_body(k, stats, -1);
     }
+    assert_true(prep_is_costly(k->t, OP_MULTI, buf_slice(&k->body)));
     assert_int_equal(run_multi(), ZK_SYSTEMERROR);
-    assert_int_equal(kit_create(k, stats, NULL, 0), ZK_OK);
+    kit_create_body(k, stats, NULL, 0);
+    assert_true(prep_is_costly(k->t, OP_CREATE, buf_slice(&k->body)));
+    assert_int_equal(kit_do(k, 1, OP_CREATE), ZK_OK);
     assert_string_equal(kit_data(k, stats), "count=10001,bytes=0");
 }
 
@@ -306,6 +309,50 @@ static void the_deepest_quota_of_a_long_path_counts(void **state)
         assert_string_equal(kit_data(k, quoted),
                             arena_fmt(&texts, "count=%d,bytes=0", depth % 10 + 2));
     }
+}
+
+static void deletions_in_a_row_count_for_their_own_quotas(void **state)
+{
+    (void)state;
+    const char *paths[] = {"/t/a",
+                           "/t/b",
+                           "/u",
+                           "/u/a",
+                           "/u/b",
+                           "/zookeeper/quota/t",
+                           "/zookeeper/quota/t/zookeeper_limits",
+                           "/zookeeper/quota/t/zookeeper_stats",
+                           "/zookeeper/quota/u",
+                           "/zookeeper/quota/u/zookeeper_limits",
+                           "/zookeeper/quota/u/zookeeper_stats"};
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+        assert_int_equal(kit_create(k, paths[i], "12345", 0), ZK_OK);
+    }
+    const size_t deleted[] = {0, 1, 3, 4};
+    for (size_t i = 0; i < 4; i++) {
+        kit_multi_part(k, OP_DELETE);
+        kit_delete_body(k, paths[deleted[i]], -1);
+    }
+    kit_multi_part(k, OP_SET_DATA);
+    kit_set_data_body(k, paths[10], "count=7,bytes=7", -1);
+    assert_int_equal(run_multi(), ZK_OK);
+    assert_string_equal(kit_data(k, paths[7]), "count=1,bytes=0");
+    assert_string_equal(kit_data(k, paths[10]), "count=7,bytes=7");
+}
+
+static void many_operations_on_a_very_deep_node_are_refused(void **state)
+{
+    (void)state;
+    const char *path = "/t";
+    for (int depth = 0; depth < 1000; depth++) {
+        path = arena_fmt(&texts, "%s/a", path);
+        assert_int_equal(kit_create(k, path, NULL, 0), ZK_OK);
+    }
+    for (int i = 0; i < 500; i++) {
+        kit_multi_part(k, OP_CHECK);
+        kit_check_body(k, path, -1);
+    }
+    assert_int_equal(run_multi(), ZK_SYSTEMERROR);
 }
 
 static void a_list_of_ephemerals_has_a_limit(void **state)
@@ -373,6 +420,8 @@ int main(void)
         TEST(removals_find_every_node_that_is_not_applied_yet),
         TEST(repeated_counts_for_a_quota_are_refused),
         TEST(the_deepest_quota_of_a_long_path_counts),
+        TEST(deletions_in_a_row_count_for_their_own_quotas),
+        TEST(many_operations_on_a_very_deep_node_are_refused),
         TEST(a_list_of_ephemerals_has_a_limit),
         TEST(the_ephemerals_of_a_closing_session_need_no_records),
         TEST(a_slice_of_a_snapshot_ends_after_few_large_nodes),

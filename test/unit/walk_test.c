@@ -281,11 +281,17 @@ static void a_load_brings_back_what_follows_from_the_nodes(void **state)
     assert_true(kit_has(&k, "/q/ours"));
     assert_int_equal(kit_stat(&k, "/q").pzxid, 10);
     assert_string_equal(kit_data(&k, "/zookeeper/quota/q/zookeeper_stats"), "count=3,bytes=3");
-    assert_int_equal(tree_reapable(k.t, 2000, 0, 10, &a).n, 1); // only the container
-    struct slice_vec due = tree_reapable(k.t, 2001, 0, 10, &a);
+    uint32_t cursor = 0;
+    assert_int_equal(tree_reapable(k.t, &cursor, 2000, 0, 10, &a).n, 1); // only the container
+    struct slice_vec due = tree_reapable(k.t, &cursor, 2001, 0, 10, &a);
     assert_int_equal(due.n, 2);
-    assert_true(slice_eq_str(due.v[1], "/ttl"));
-    assert_int_equal(tree_reapable(k.t, 2001, 0, 1, &a).n, 1);
+    assert_true(slice_eq_str(due.v[0], "/ttl"));
+    assert_int_equal(cursor, 0);
+    assert_int_equal(tree_reapable(k.t, &cursor, 2001, 0, 1, &a).n, 1);
+    due = tree_reapable(k.t, &cursor, 2001, 0, 10, &a); // goes on behind the TTL node
+    assert_int_equal(due.n, 1);
+    assert_false(slice_eq_str(due.v[0], "/ttl"));
+    assert_int_equal(cursor, 0);
     tree_check(k.t);
     arena_fini(&a);
     kit_fini(&k);
