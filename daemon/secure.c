@@ -68,6 +68,23 @@ static struct use use_of_admin(const struct config *c)
     return u;
 }
 
+static struct use use_of_metrics(const struct config *c)
+{
+    return (struct use){.by = c->metrics_https_port >= 0 ? "metricsProvider.httpsPort" : NULL,
+                        .settings = {.prefix = "metricsProvider.ssl.",
+                                     .key_store = c->metrics_ssl_key_store,
+                                     .key_password = c->metrics_ssl_key_password,
+                                     .trust_store = c->metrics_ssl_trust_store,
+                                     .trust_password = c->metrics_ssl_trust_password,
+                                     .protocols = c->metrics_ssl_protocols,
+                                     .ciphers = c->metrics_ssl_ciphers,
+                                     .defaults = TLS_AS_JETTY,
+                                     .client_auth = c->metrics_ssl_need_auth   ? TLS_AUTH_NEED
+                                                    : c->metrics_ssl_want_auth ? TLS_AUTH_WANT
+                                                                               : TLS_AUTH_NONE,
+                                     .trust_key_entries = true}};
+}
+
 static bool is_complete(const struct env *env, const struct use *u)
 {
     const struct tls_settings *s = &u->settings;
@@ -95,7 +112,8 @@ static const struct tls_settings *settings_of(const struct use *u)
 enum err secure_connections(struct env *env, const struct config *c)
 {
     struct use clients = use_of_clients(c), servers = use_of_servers(c), admin = use_of_admin(c);
-    if (!clients.by && !servers.by && !admin.by) {
+    struct use metrics = use_of_metrics(c);
+    if (!clients.by && !servers.by && !admin.by && !metrics.by) {
         return ERR_OK;
     }
     if (!is_complete(env, &clients) || !is_complete(env, &servers) || !is_complete(env, &admin)) {
@@ -119,5 +137,8 @@ enum err secure_connections(struct env *env, const struct config *c)
                                                .answer_ms = (int32_t)c->quorum_ssl_answer_ms},
                          &(struct env_uv_keys){.settings = settings_of(&admin),
                                                .reload = c->quorum_reload,
-                                               .answer_ms = (int32_t)c->quorum_ssl_answer_ms});
+                                               .answer_ms = (int32_t)c->quorum_ssl_answer_ms},
+                         &(struct env_uv_keys){.settings = settings_of(&metrics),
+                                               .reload = true,
+                                               .answer_ms = (int32_t)c->ssl_answer_ms});
 }

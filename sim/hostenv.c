@@ -159,7 +159,7 @@ static bool env_is_host(struct env *e, uint32_t conn, const struct slice *hosts,
     const struct end *peer = &h->w->net.links[c->link].end[!c->side];
     uint32_t index;
     for (size_t i = 0; i < n && peer->is_host; i++) {
-        if (host_resolve(h->w, hosts[i], &index) && index == peer->who) {
+        if (!hosts[i].n || (host_resolve(h->w, hosts[i], &index) && index == peer->who)) {
             return true;
         }
     }

@@ -242,7 +242,8 @@ struct env_ops {
     // so long. Otherwise that takes many minutes.
     void (*watch)(struct env *e, uint32_t conn, bool probes, int32_t unacked_ms);
     // Whether the certificate that the peer has shown belongs to one of these hosts. True if it has
-    // shown none. If the result is false, the reason has been logged.
+    // shown none. If the result is false, the reason has been logged. An empty host stands for the
+    // one from which the peer connects; a name of it counts once the resolver has answered.
     bool (*is_host)(struct env *e, uint32_t conn, const struct slice *hosts, size_t n);
     // Offers memory for the next bytes of a connection. If env writes them there, the slice of the
     // next ENV_DATA is at p, and nothing has to be copied. It may also ignore the offer. The offer

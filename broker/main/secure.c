@@ -80,6 +80,7 @@ enum err secure_listeners(struct env *env, const struct ksettings *s)
             any = true;
         }
     }
-    return any ? env_uv_secure(env, &keys[KTLS_CLIENTS], &keys[KTLS_BROKERS], &keys[KTLS_OTHERS])
+    return any ? env_uv_secure(env, &keys[KTLS_CLIENTS], &keys[KTLS_BROKERS], &keys[KTLS_OTHERS],
+                               &(struct env_uv_keys){0})
                : ERR_OK;
 }

@@ -36,7 +36,8 @@ struct env_uv_keys {
 // Needed before the first listen() or dial() with TLS, at most once. If changed files are wrong,
 // the former certificates stay. ERR_INVALID: the reason has been logged.
 must_check enum err env_uv_secure(struct env *env, const struct env_uv_keys *clients,
-                                  const struct env_uv_keys *servers, const struct env_uv_keys *web);
+                                  const struct env_uv_keys *servers, const struct env_uv_keys *web,
+                                  const struct env_uv_keys *metrics);
 
 // Lets `reader` answer requests on so many threads, of which the core thread is one. At most once,
 // before the loop runs. If the system refuses a thread, that is logged and fewer are used.

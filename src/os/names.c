@@ -355,6 +355,25 @@ bool names_want(struct env_uv *e, const char *host, const struct addrinfo **know
     return true;
 }
 
+bool names_has_address(void *env_uv, const char *host, const char *address)
+{
+    struct env_uv *e = env_uv;
+    const struct addrinfo *known;
+    char name[NAME_HOST_MAX], text[NI_MAXHOST];
+    if (!names_copy_host(slice_str(host), name)) {
+        return false;
+    }
+    names_want(e, name, &known);
+    for (const struct addrinfo *ai = name_of(e->resolver, name)->known; ai; ai = ai->ai_next) {
+        if (!getnameinfo(ai->ai_addr, ai->ai_addrlen, text, sizeof(text), NULL, 0,
+                         NI_NUMERICHOST) &&
+            strcmp(text, address) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void names_look_up(struct env *env, uint64_t id, struct slice host)
 {
     struct env_uv *e = env_uv_of(env);

@@ -244,6 +244,8 @@ struct addrinfo *names_literal(const char *host);
 // Resolves a name; dial_on_name() gets the result. False: too many lookups are running. If the
 // lookup is slow, *known has addresses to try at once, else it is NULL.
 bool names_want(struct env_uv *e, const char *host, const struct addrinfo **known);
+// Whether a name had this address at its last lookup. Starts the next one. env_uv: struct env_uv.
+bool names_has_address(void *env_uv, const char *host, const char *address);
 void names_look_up(struct env *env, uint64_t id, struct slice host);
 enum err names_resolve(struct env *env, struct slice host, struct net_addr *addr);
 

@@ -29,7 +29,7 @@ enum {
     LINGER_MS = 1000 // for a refused peer to read the reason
 };
 
-enum { CLIENTS, SERVERS, WEB, KINDS }; // in the order of enum env_security
+enum { CLIENTS, SERVERS, WEB, METRICS, KINDS }; // in the order of enum env_security
 
 struct secure {
     struct env_uv *e;
@@ -166,7 +166,7 @@ static struct keys *keys_of(struct secure *s, const struct peer *p)
 static bool may_be_plain(const struct peer *p)
 {
     return p->security == ENV_CLIENTS_EITHER || p->security == ENV_SERVERS_EITHER ||
-           p->security == ENV_WEB_EITHER;
+           p->security == ENV_WEB_EITHER || p->security == ENV_METRICS_EITHER;
 }
 
 static void fmt_address(const struct net_addr *a, char text[INET6_ADDRSTRLEN])
@@ -508,13 +508,14 @@ static enum err read_keys(struct secure *s, struct keys *k, const struct env_uv_
 }
 
 enum err env_uv_secure(struct env *env, const struct env_uv_keys *clients,
-                       const struct env_uv_keys *servers, const struct env_uv_keys *web)
+                       const struct env_uv_keys *servers, const struct env_uv_keys *web,
+                       const struct env_uv_keys *metrics)
 {
     struct env_uv *e = env_uv_of(env);
     must(!e->secure);
     struct secure *s = e->secure = secure_new(e);
     if (read_keys(s, &s->keys[CLIENTS], clients) || read_keys(s, &s->keys[SERVERS], servers) ||
-        read_keys(s, &s->keys[WEB], web)) {
+        read_keys(s, &s->keys[WEB], web) || read_keys(s, &s->keys[METRICS], metrics)) {
         return ERR_INVALID;
     }
     s->running = pthread_create(&s->thread, NULL, run, s) == 0;

@@ -401,7 +401,9 @@ bool sock_is_host(struct env *env, uint32_t id, const struct slice *hosts, size_
     }
     char name[NAME_HOST_MAX], why[TLS_WHY] = "its host is unknown";
     for (size_t i = 0; c->stream.tls && i < n; i++) {
-        if (names_copy_host(hosts[i], name) && tls_peer_is(c->stream.tls, name, why)) {
+        if (hosts[i].n
+                ? names_copy_host(hosts[i], name) && tls_peer_is(c->stream.tls, name, why)
+                : tls_peer_is_at_home(c->stream.tls, names_has_address, env_uv_of(env), why)) {
             return true;
         }
     }

@@ -343,6 +343,24 @@ bool tls_peer_is(const struct tls *t, const char *host, char why[TLS_WHY])
     return good;
 }
 
+bool tls_peer_is_at_home(const struct tls *t, tls_has_address *has_address, void *ctx,
+                         char why[TLS_WHY])
+{
+    enum { NAMES_MAX = 16 }; // each costs a lookup
+    X509 *cert = SSL_get0_peer_certificate(t->ssl);
+    bool good = !cert || hosts_match_address(cert, t->address);
+    char *name;
+    for (int i = 0; !good && t->address && i < NAMES_MAX && (name = hosts_name(cert, i)); i++) {
+        good = !strpbrk(name, "* ") && hosts_match(cert, name, t->address) &&
+               has_address(ctx, name, t->address);
+        OPENSSL_free(name);
+    }
+    if (!good) {
+        names_explain_host(cert, t->address ? t->address : "its address", why);
+    }
+    return good;
+}
+
 bool tls_peer_is_trusted_by(const struct tls *t, const struct tls_context *c)
 {
     X509 *cert = SSL_get0_peer_certificate(t->ssl);

@@ -69,6 +69,11 @@ char *tls_peer_name(const struct tls *t);
 // Whether that certificate belongs to a host. True if the peer has shown none. Otherwise `why`
 // names what was expected and what came.
 bool tls_peer_is(const struct tls *t, const char *host, char why[TLS_WHY]);
+// The same for the host from which the peer connects: the certificate names its address, or a host
+// for which has_address() is true.
+typedef bool tls_has_address(void *ctx, const char *host, const char *address);
+bool tls_peer_is_at_home(const struct tls *t, tls_has_address *has_address, void *ctx,
+                         char why[TLS_WHY]);
 // Whether another context would have admitted the certificate of this incoming connection.
 bool tls_peer_is_trusted_by(const struct tls *t, const struct tls_context *c);
 void tls_text_free(char *text);

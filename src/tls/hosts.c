@@ -48,6 +48,21 @@ char *hosts_common_name(const X509 *cert, int type)
     return NULL;
 }
 
+char *hosts_name(const X509 *cert, int i)
+{
+    GENERAL_NAMES *all = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
+    char *name = i == 0 ? hosts_common_name(cert, GEN_DNS) : NULL;
+    for (int at = 0; !name && at < sk_GENERAL_NAME_num(all); at++) {
+        const GENERAL_NAME *g = sk_GENERAL_NAME_value(all, at);
+        if (g->type == GEN_DNS && i-- == 0) {
+            name = OPENSSL_strndup((const char *)ASN1_STRING_get0_data(g->d.dNSName),
+                                   (size_t)ASN1_STRING_length(g->d.dNSName));
+        }
+    }
+    GENERAL_NAMES_free(all);
+    return name;
+}
+
 // A pattern may begin with "*.", which stands for one label before at least two others.
 static bool matches_pattern(const char *pattern, const char *host)
 {

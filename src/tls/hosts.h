@@ -24,3 +24,5 @@ bool hosts_match_address(X509 *cert, const char *address);
 // The last common name, unless the certificate has an alternative name of `type` (GEN_DNS or
 // GEN_IPADD). NULL: there is none. To free: OPENSSL_free().
 char *hosts_common_name(const X509 *cert, int type);
+// The i-th DNS name of a certificate, or its common name if it has none. Returns as above.
+char *hosts_name(const X509 *cert, int i);
