@@ -8,6 +8,10 @@
 
 enum { KEY_CONTAINER = 0, KEY_TTL = -1 };
 
+// The limit for the paths of a session's ephemerals, of which only the bytes beyond USUAL_PATH_MAX
+// count. So ordinary sessions may have any number.
+enum { USUAL_PATH_MAX = 256, LONG_BYTES_MAX = LIMIT_LIST_BYTES };
+
 #define TTL_TOP     0xff00000000000000ull
 #define TTL_FEATURE 0x00ffff0000000000ull
 
@@ -98,7 +102,20 @@ static int64_t key_of(enum node_kind kind, int64_t value)
     return kind == NODE_EPHEMERAL ? value : kind == NODE_TTL ? KEY_TTL : KEY_CONTAINER;
 }
 
-void owners_put(struct owners *o, uint32_t node, enum node_kind kind, int64_t value)
+static size_t long_bytes(size_t path_len)
+{
+    return path_len > USUAL_PATH_MAX ? path_len - USUAL_PATH_MAX : 0;
+}
+
+bool owners_have_room(const struct tree *t, int64_t session, size_t path_len)
+{
+    const struct owners *o = &t->owners;
+    uint32_t list = long_bytes(path_len) ? find_list(o, NODE_EPHEMERAL, session) : 0;
+    return !list || list_at(o, list)->long_bytes + long_bytes(path_len) <= LONG_BYTES_MAX;
+}
+
+void owners_put(struct owners *o, uint32_t node, enum node_kind kind, int64_t value,
+                size_t path_len)
 {
     int64_t key = key_of(kind, value);
     uint32_t list = find_list(o, kind, key);
@@ -117,11 +134,12 @@ void owners_put(struct owners *o, uint32_t node, enum node_kind kind, int64_t va
     }
     l->first = h;
     l->count++;
+    l->long_bytes += long_bytes(path_len);
     o->ephemerals += kind == NODE_EPHEMERAL;
     index_put(&o->by_node, h, hash_node(o, node));
 }
 
-void owners_del(struct owners *o, uint32_t node)
+void owners_del(struct owners *o, uint32_t node, size_t path_len)
 {
     uint32_t h = find_item(o, node);
     must(h != 0);
@@ -137,6 +155,7 @@ void owners_del(struct owners *o, uint32_t node)
         item_at(o, it->next)->prev = it->prev;
     }
     o->ephemerals -= l->kind == NODE_EPHEMERAL;
+    l->long_bytes -= long_bytes(path_len);
     index_del(&o->by_node, h);
     it->node = 0;
     slab_free(&o->items, h);
@@ -244,6 +263,7 @@ void owners_check(const struct tree *t)
     for (uint32_t list = 1; list < o->lists.next; list++) {
         const struct owner_list *l = list_at(o, list);
         uint32_t n = 0;
+        size_t bytes = 0;
         for (uint32_t h = l->first, prev = 0; h; prev = h, h = item_at(o, h)->next) {
             const struct owner *it = item_at(o, h);
             must(it->prev == prev);
@@ -254,8 +274,10 @@ void owners_check(const struct tree *t)
             must(key_of(l->kind, it->value) == l->key);
             must(find_item(o, it->node) == h);
             n++;
+            bytes += long_bytes(node_path_len(t, it->node));
         }
         must(l->first == 0 || n == l->count);
+        must(l->first == 0 || bytes == l->long_bytes);
         items += n;
         ephemerals += l->kind == NODE_EPHEMERAL ? n : 0;
     }

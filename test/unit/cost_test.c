@@ -355,15 +355,20 @@ static void many_operations_on_a_very_deep_node_are_refused(void **state)
     assert_int_equal(run_multi(), ZK_SYSTEMERROR);
 }
 
-static void a_list_of_ephemerals_has_a_limit(void **state)
+static void the_paths_of_ephemerals_have_limits(void **state)
 {
     (void)state;
     enum { NAME = 512 * 1024 };
     const char *parent = arena_fmt(&texts, "/%0*d", NAME, 0);
     assert_int_equal(kit_create(k, parent, NULL, 0), ZK_OK);
-    for (int i = 0; i < RESULT_MAX / NAME; i++) {
+    for (int i = 0; i < LIMIT_LIST_BYTES / NAME; i++) {
         assert_int_equal(kit_create(k, arena_fmt(&texts, "%s/%d", parent, i), NULL, 1), ZK_OK);
     }
+    const char *another = arena_fmt(&texts, "%s/another", parent);
+    assert_int_equal(kit_create(k, another, NULL, 1), ZK_SYSTEMERROR);
+    assert_int_equal(kit_create(k, "/t/short", NULL, 1), ZK_OK);
+    assert_int_equal(kit_remove(k, arena_fmt(&texts, "%s/0", parent), -1), ZK_OK);
+    assert_int_equal(kit_create(k, another, NULL, 1), ZK_OK);
     assert_int_equal(read_ephemerals(k->t, 1, SLICE_LIT("/"), &out), ZK_SYSTEMERROR);
     assert_int_equal(out.n, 0);
     assert_int_equal(read_ephemerals(k->t, 1, SLICE_LIT("/t"), &out), ZK_OK);
@@ -422,7 +427,7 @@ int main(void)
         TEST(the_deepest_quota_of_a_long_path_counts),
         TEST(deletions_in_a_row_count_for_their_own_quotas),
         TEST(many_operations_on_a_very_deep_node_are_refused),
-        TEST(a_list_of_ephemerals_has_a_limit),
+        TEST(the_paths_of_ephemerals_have_limits),
         TEST(the_ephemerals_of_a_closing_session_need_no_records),
         TEST(a_slice_of_a_snapshot_ends_after_few_large_nodes),
     };
