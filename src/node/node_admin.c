@@ -359,21 +359,18 @@ static enum err find_address(struct node *n, const char *text, struct net_addr *
     return address_parse(host, at) ? ERR_OK : n->env->ops->resolve(n->env, host, at);
 }
 
-static enum env_security security_of(const struct config *c, int service)
+static enum env_security admin_security(const struct config *c)
 {
-    return service != ADMIN_SERVICE ? ENV_PLAIN
-           : c->admin_https         ? ENV_WEB_TLS
-           : c->admin_unified       ? ENV_WEB_EITHER
-                                    : ENV_PLAIN;
+    return c->admin_https ? ENV_WEB_TLS : c->admin_unified ? ENV_WEB_EITHER : ENV_PLAIN;
 }
 
 static void listen_at(struct node *n, const char *address, int64_t port, int service,
-                      const char *what, const char *settings)
+                      enum env_security security, const char *what, const char *settings)
 {
     struct net_addr at = {.family = NET_LOCAL, .port = (uint16_t)port}, bound;
     struct buf text = {0};
     enum err e = address ? find_address(n, address, &at) : ERR_OK;
-    e = e ? e : http_listen(n->admin.http, &at, security_of(n->cfg, service), service, &bound);
+    e = e ? e : http_listen(n->admin.http, &at, security, service, &bound);
     address_fmt(e ? &at : &bound, &text);
     if (e) {
         log_warn(&n->env->log, "%s does not run: %.*s: %s; to use it, change %s", what,
@@ -382,6 +379,23 @@ static void listen_at(struct node *n, const char *address, int64_t port, int ser
         log_info(&n->env->log, "%s: %.*s", what, SLICE_ARG(buf_slice(&text)));
     }
     buf_fini(&text);
+}
+
+static void open_metrics(struct node *n)
+{
+    const struct config *c = n->cfg;
+    bool unified = c->metrics_port > 0 && c->metrics_port == c->metrics_https_port;
+    if (c->metrics_port >= 0 && !unified) {
+        listen_at(n, c->metrics_address, c->metrics_port, ADMIN_METRICS, ENV_PLAIN,
+                  "the port for metrics", "metricsProvider.httpPort or metricsProvider.httpHost");
+    }
+    if (c->metrics_https_port >= 0) {
+        listen_at(n, c->metrics_address, c->metrics_https_port, ADMIN_METRICS,
+                  unified ? ENV_METRICS_EITHER : ENV_METRICS_TLS,
+                  unified ? "the port for metrics with and without TLS"
+                          : "the port for metrics with TLS",
+                  "metricsProvider.httpsPort or metricsProvider.httpHost");
+    }
 }
 
 void node_admin_open(struct node *n)
@@ -395,12 +409,16 @@ void node_admin_open(struct node *n)
     if (c->admin_enable) {
         n->admin.core.history = mem_zalloc(sizeof(*n->admin.core.history));
         read_config_file(n);
-        listen_at(n, c->admin_address, c->admin_port, ADMIN_SERVICE, "the admin server",
-                  "admin.serverPort or admin.serverAddress");
+        listen_at(n, c->admin_address, c->admin_port, ADMIN_SERVICE, admin_security(c),
+                  "the admin server", "admin.serverPort or admin.serverAddress");
+        if (c->admin_snapshot || c->admin_restore) {
+            log_info(&n->env->log,
+                     "whoever reaches the admin server and has all permissions on / can fetch or "
+                     "replace all data; see admin.snapshot.enabled and admin.restore.enabled");
+        }
     }
-    if (metrics && c->metrics_port >= 0) {
-        listen_at(n, c->metrics_address, c->metrics_port, ADMIN_METRICS, "the port for metrics",
-                  "metricsProvider.httpPort or metricsProvider.httpHost");
+    if (metrics) {
+        open_metrics(n);
     }
 }
 
