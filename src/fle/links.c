@@ -477,6 +477,22 @@ static void on_data(struct links *l, const struct links_event *ev)
     }
 }
 
+bool links_claim(struct links *l, uint32_t conn, struct slice data, int64_t *sid)
+{
+    const struct conn *c = find_conn(l, conn);
+    if (!c || !c->hello) {
+        return false;
+    }
+    struct buf all = {0};
+    struct note_hello h;
+    buf_put_slice(&all, buf_slice(&c->in));
+    buf_put_slice(&all, data);
+    bool is_complete = note_hello_decode(buf_slice(&all), &h) == ERR_OK;
+    *sid = is_complete ? h.sid : MEMBERS_NOBODY;
+    buf_fini(&all);
+    return is_complete;
+}
+
 static void on_drained(struct links *l, uint32_t id)
 {
     struct conn *c = find_conn(l, id);
@@ -644,6 +660,9 @@ void links_step(struct links *l, const struct links_event *ev, struct links_out 
         break;
     case LINKS_CLOSED:
         on_closed(l, ev->conn, ev->now);
+        break;
+    case LINKS_REFUSED:
+        close_conn(l, ev->conn);
         break;
     case LINKS_TIMER:
         on_timer(l, ev->now);

@@ -53,6 +53,7 @@ enum links_event_type {
     LINKS_DATA,        // bytes arrived
     LINKS_DRAINED,     // everything written on a connection has been sent; may come at once
     LINKS_CLOSED,      // a connection is closed, by either side
+    LINKS_REFUSED,     // the peer is not the server of links_claim(): close the connection
     LINKS_TIMER
 };
 
@@ -60,7 +61,7 @@ struct links_event {
     enum links_event_type type;
     struct mono now;
     uint64_t dial; // DIALED, DIAL_FAILED
-    uint32_t conn; // ACCEPTED, DIALED, DATA, DRAINED, CLOSED
+    uint32_t conn; // ACCEPTED, DIALED, DATA, DRAINED, CLOSED, REFUSED
     union {
         struct {
             const struct members *committed; // copied
@@ -109,4 +110,6 @@ bool links_is_up(const struct links *l, int64_t sid);
 size_t links_conns(const struct links *l);
 // To which server a dial in flight goes. MEMBERS_NOBODY: there is no such dial.
 int64_t links_dials(const struct links *l, uint64_t dial);
+// Whether this data completes the initial message of a connection, and whom that claims to be.
+bool links_claim(struct links *l, uint32_t conn, struct slice data, int64_t *sid);
 void links_check(const struct links *l); // invariants, after every step in tests

@@ -106,12 +106,18 @@ static void step_fle(struct election_port *e, struct fle_event ev)
     }
 }
 
+static const struct member *find(const struct election_port *e, int64_t sid)
+{
+    return e->members ? members_find(e->members, sid) : NULL;
+}
+
 // The vote of a server that cannot prove its host does not count. Otherwise it could be elected,
 // and no other server would follow it.
 static void deliver(struct election_port *e, uint32_t conn, int64_t sid, struct slice bytes)
 {
     struct note note;
-    if (!own_host_is_peer(e->own, conn, e->members ? members_find(e->members, sid) : NULL)) {
+    const struct member *m = find(e, sid);
+    if (m && !own_host_is_peer(e->own, conn, m, e->members)) {
         return;
     }
     enum err err = note_decode(bytes, &note);
@@ -298,13 +304,22 @@ static void watch(struct election_port *e, uint32_t conn)
     e->env->ops->watch(e->env, conn, e->s.probes, e->s.links.dial_ms);
 }
 
+// Such a peer must not replace the connection of the real server, nor be sent any vote.
+static bool is_impostor(struct election_port *e, uint32_t conn, struct slice bytes)
+{
+    int64_t sid;
+    return links_claim(e->links, conn, bytes, &sid) &&
+           !own_host_is_peer(e->own, conn, find(e, sid), e->members);
+}
+
 static void on_passed(struct election_port *e, uint32_t conn, struct slice bytes, bool drained)
 {
     if (drained) {
         work_put(e->work, (struct work){.type = WORK_VOTE_SENT, .conn = conn});
     }
     if (bytes.n) {
-        step_links(e, (struct links_event){.type = LINKS_DATA, .conn = conn, .data = bytes});
+        enum links_event_type type = is_impostor(e, conn, bytes) ? LINKS_REFUSED : LINKS_DATA;
+        step_links(e, (struct links_event){.type = type, .conn = conn, .data = bytes});
     }
 }
 
@@ -337,7 +352,7 @@ bool election_port_is_idle(const struct election_port *e)
 // The server that a dial has reached.
 static const struct member *dialed(const struct election_port *e, uint64_t dial)
 {
-    return e->members ? members_find(e->members, links_dials(e->links, dial)) : NULL;
+    return find(e, links_dials(e->links, dial));
 }
 
 static void on_closed(struct election_port *e, uint32_t conn)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/own_host.h"
 
+#include "base/mem.h"
 #include "config/address.h"
 
 enum { AGAIN_MS = 1000, SAY_AGAIN_MS = 60000 };
@@ -102,14 +103,24 @@ bool own_host_next(const struct own_host *o, struct mono *at)
     return o->again.ns != 0;
 }
 
-bool own_host_is_peer(const struct own_host *o, uint32_t conn, const struct member *m)
+bool own_host_is_peer(const struct own_host *o, uint32_t conn, const struct member *m,
+                      const struct members *all)
 {
-    struct slice hosts[MEMBERS_ADDRS_MAX];
-    if (!o->checks || !m) {
+    if (!o->checks) {
         return true;
     }
-    for (size_t i = 0; i < m->addrs_n; i++) {
-        hosts[i] = m->addrs[i].host;
+    size_t servers = m ? 1 : all ? all->n : 0, n = 0;
+    struct slice *hosts = mem_alloc((servers * MEMBERS_ADDRS_MAX + 1) * sizeof(*hosts));
+    for (size_t i = 0; i < servers; i++) {
+        const struct member *server = m ? m : &all->servers[i];
+        for (size_t k = 0; k < server->addrs_n; k++) {
+            hosts[n++] = server->addrs[k].host;
+        }
     }
-    return o->env->ops->is_host(o->env, conn, hosts, m->addrs_n);
+    if (!m) {
+        hosts[n++] = SLICE_NULL;
+    }
+    bool is_peer = o->env->ops->is_host(o->env, conn, hosts, n);
+    mem_free(hosts);
+    return is_peer;
 }

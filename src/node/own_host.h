@@ -50,5 +50,7 @@ void own_host_on_time(struct own_host *o);
 bool own_host_next(const struct own_host *o, struct mono *at); // when on_time is wanted
 
 // Whether the peer of a connection can be this member: its certificate must belong to the host of
-// the member's server.N line. NULL: no line names it.
-bool own_host_is_peer(const struct own_host *o, uint32_t conn, const struct member *m);
+// the member's server.N line. m == NULL: no line names it. Then the certificate must belong to the
+// host from which it connects, or to one of `all`, which may be NULL.
+bool own_host_is_peer(const struct own_host *o, uint32_t conn, const struct member *m,
+                      const struct members *all);

@@ -168,7 +168,7 @@ static bool introduce(struct quorum_port *p, struct peer_conn *c, const struct q
     if ((k->type != QPACKET_FOLLOWERINFO && k->type != QPACKET_OBSERVERINFO) ||
         qpacket_get_learner_info(k->data, &info) || info.sid == p->sid ||
         info.sid == PEER_UNKNOWN || !has_room(p, info.sid) ||
-        !own_host_is_peer(p->own, c->conn, find(p, info.sid))) {
+        !own_host_is_peer(p->own, c->conn, find(p, info.sid), p->committed)) {
         return false;
     }
     int64_t sid = info.sid;

@@ -4,10 +4,12 @@ import os
 import re
 import socket
 import ssl
+import struct
 import subprocess
 import time
 
 import harness
+import peer
 import pytest
 import zk
 from certificates import Authority, name_of
@@ -456,6 +458,9 @@ def test_shell_with_a_file_of_apaches_client(secure, keys, tmp_path):
     assert "CN=locked" in whoami("True", "password")
     assert "client.secure must be true or false" in whoami("true # TLS", "password")
     assert "missing: No such file" in whoami("true", "missing")
+    for line, says in (("ocsp=true", "is not supported"), ("crl=true", "has no revocation list"),
+                       ("ciphersuites=TLS_NO_SUCH", "OpenSSL knows none")):
+        assert says in whoami(f"true\nzookeeper.ssl.{line}", "password")
 
 
 def test_shell_asks_the_other_members_in_plaintext(make_ensemble, keys):
@@ -518,3 +523,37 @@ def test_wrong_host(make_ensemble, keys):
         "its certificate is for elsewhere.example and not for 127.0.0.1" in m.stderr_text()
         for m in (e[1], e[2])), 20)
     assert e[3].mode() not in ("leader", "follower")
+
+
+def test_a_server_must_prove_its_host(make_ensemble, keys):
+    """A client's certificate opens no port of the servers, whichever number it claims."""
+    e = make_ensemble("RRR", config=quorum(keys, sslQuorum="true")).start(leader=3)
+
+    def is_answered(port, cert, message, source="127.0.0.2"):
+        with socket.create_connection(("127.0.0.1", port), 10, (source, 0)) as s, \
+                context(keys, cert).wrap_socket(s, server_hostname="localhost") as t:
+            t.sendall(message)
+            try:
+                return t.recv(1) != b""
+            except (ConnectionError, ssl.SSLError):
+                return False
+
+    def vote(sid):
+        return peer.hello(sid, "127.0.0.2:1") + peer.frame(peer.note(peer.LOOKING, sid, 0, 1, 0))
+
+    observe = peer.packet(peer.OBSERVERINFO, 0, struct.pack(">qiq", 99, 0x10000, 0))
+    at_home = keys.authority.issue("new", ["127.0.0.2"])
+    for port, message in ((e[3].quorum_port, observe), (e[3].election_port, vote(99))):
+        assert not is_answered(port, keys.client, message)
+        assert not is_answered(port, at_home, message, "127.0.0.3")
+        assert is_answered(port, at_home, message)
+    assert not is_answered(e[1].election_port, at_home, vote(2))
+    wait_for_log(e[1], "its certificate is for 127.0.0.2 and not for 127.0.0.1")
+
+
+def test_addresses_of_clients(secure, keys):
+    server = secure({"ssl.clientHostnameVerification": "true"})
+    assert ask(server.secure_port, context(keys, keys.server)) == "imok"
+    with pytest.raises(OSError):
+        ask(server.secure_port, context(keys))
+    wait_for_log(server, "and not for 127.0.0.1")
