@@ -67,6 +67,16 @@ static bool has_unknown_critical_extension(const X509 *cert)
     return false;
 }
 
+static bool has_an_extension_twice(const X509 *cert)
+{
+    for (int i = 0; i < X509_get_ext_count(cert); i++) {
+        if (X509_get_ext_by_OBJ(cert, X509_EXTENSION_get_object(X509_get_ext(cert, i)), i) >= 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool has_critical_qualifiers(const X509 *cert)
 {
     int critical = 0;
@@ -160,6 +170,9 @@ static const char *check_link(const SSL *ssl, const STACK_OF(X509) * chain, int 
     }
     if (i > 0 && !(X509_get_extension_flags(cert) & (EXFLAG_CA | EXFLAG_V1))) {
         return "it has issued a certificate, and its basic constraints do not say CA:TRUE";
+    }
+    if (has_an_extension_twice(cert)) {
+        return "it has the same extension twice";
     }
     if (is_nameless(cert)) {
         return "it has neither a subject nor a critical subject alternative name";

@@ -330,6 +330,7 @@ static void test_what_only_java_checks(void **state)
         {CA, CA, NULL, "keyUsage=critical,digitalSignature", NULL},
         {CA, CA, NULL, "keyUsage=keyAgreement", "it needs digitalSignature"},
         {CA, CA, NULL, "crlDistributionPoints=critical,URI:http://example.org/", "critical"},
+        {CA, CA, NULL, "1.2.3=ASN1:NULL\n1.2.03=ASN1:NULL", "twice"},
         {CA, CA, NULL, "certificatePolicies=critical,1.2.3", NULL},
         {CA, CA, NULL, "certificatePolicies=critical,@p\n[p]\npolicyIdentifier=1.2.3\nCPS=x",
          "critical"},
