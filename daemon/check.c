@@ -42,6 +42,7 @@ int check_config(const struct options *o, const struct config *c, const struct b
         fprintf(stderr, "reeved: %.*s\n",
                 SLICE_ARG(why.n ? buf_slice(&why) : SLICE_LIT("see above")));
     } else if (start.committed) {
+        secure_check_own_host(env, c, members_find(start.committed, start.sid));
         printf("%s: can be served, by server %lld of an ensemble of %zu\n", name,
                (long long)start.sid, start.committed->n);
     } else {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "daemon/secure.h"
 
+#include "base/mem.h"
 #include "os/env_uv.h"
 
 static enum tls_client_auth auth_of(const char *word)
@@ -141,4 +142,20 @@ enum err secure_connections(struct env *env, const struct config *c)
                          &(struct env_uv_keys){.settings = settings_of(&metrics),
                                                .reload = true,
                                                .answer_ms = (int32_t)c->ssl_answer_ms});
+}
+
+void secure_check_own_host(const struct env *env, const struct config *c, const struct member *self)
+{
+    struct use servers = use_of_servers(c);
+    char why[TLS_WHY];
+    bool is_checked = self && servers.by && servers.settings.check_hosts;
+    struct tls_context *context = is_checked ? tls_context_new(&servers.settings, why) : NULL;
+    for (size_t i = 0; context && i < self->addrs_n; i++) {
+        char *host = mem_text(self->addrs[i].host);
+        if (!tls_context_is_for(context, host, why)) {
+            log_warn(&env->log, "other servers will refuse this one: %s", why);
+        }
+        mem_free(host);
+    }
+    tls_context_free(&context);
 }

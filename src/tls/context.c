@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "tls/hosts.h"
+#include "tls/names.h"
 #include "tls/openssl.h"
 #include "tls/store.h"
 #include "tls/suites.h"
@@ -61,6 +63,7 @@ static bool use_key(struct tls_context *c, const char *path, const struct store 
         warnings_explain_key(path, entry->certs, why);
         return false;
     }
+    warnings_check_own(c, path, entry->certs);
     int64_t end_s = verify_seconds(X509_get0_notAfter(cert));
     if (!c->has_certificate || end_s < c->not_after_s) {
         c->not_before_s = verify_seconds(X509_get0_notBefore(cert));
@@ -194,6 +197,16 @@ struct tls_context *tls_context_new(const struct tls_settings *s, char why[TLS_W
     }
     ERR_clear_error();
     return c;
+}
+
+bool tls_context_is_for(const struct tls_context *c, const char *host, char why[TLS_WHY])
+{
+    X509 *cert = SSL_CTX_get0_certificate(c->ssl);
+    bool good = cert && hosts_match(cert, host, NULL);
+    if (!good) {
+        names_explain_host(cert, host, why);
+    }
+    return good;
 }
 
 void tls_context_free(struct tls_context **c)

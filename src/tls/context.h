@@ -64,6 +64,8 @@ struct tls_context {
 // Reads the files. On failure the result is NULL, and `why` has a sentence that says what to do.
 struct tls_context *tls_context_new(const struct tls_settings *s, char why[TLS_WHY]);
 void tls_context_free(struct tls_context **c);
+// Whether this side's own certificate belongs to a host.
+bool tls_context_is_for(const struct tls_context *c, const char *host, char why[TLS_WHY]);
 // In engine.c: decides about a peer's certificate, in place of X509_verify_cert().
 struct x509_store_ctx_st;
 int tls_on_verify(struct x509_store_ctx_st *s, void *unused);

@@ -51,6 +51,19 @@ static bool is_for_other_uses(X509 *cert)
     return X509_check_ca(cert) && (X509_get_extended_key_usage(cert) & both) != both;
 }
 
+// Java ignores the extensions of a trusted certificate.
+static bool has_constraints(X509 *cert)
+{
+    return (X509_get_extension_flags(cert) & EXFLAG_CRITICAL) ||
+           X509_get_ext_by_NID(cert, NID_name_constraints, -1) >= 0;
+}
+
+static bool is_only_for_any_use(X509 *cert)
+{
+    uint32_t uses = X509_get_extended_key_usage(cert);
+    return (uses & XKU_ANYEKU) && !(uses & (XKU_SSL_CLIENT | XKU_SSL_SERVER));
+}
+
 static const struct {
     bool (*applies)(X509 *cert);
     const char *text;
@@ -64,6 +77,8 @@ static const struct {
     {is_for_other_uses,
      "has an extended key usage without clientAuth or serverAuth, so the clients "
      "or servers that it has issued are refused"},
+    {has_constraints, "has name constraints or an unknown critical extension, which can refuse "
+                      "peers that Java admits"},
 };
 
 void warnings_check_issuers(struct tls_context *c, const char *path, const STACK_OF(X509) * certs)
@@ -85,6 +100,21 @@ void warnings_check_issuers(struct tls_context *c, const char *path, const STACK
                          problems[kind].text);
         }
         OPENSSL_free(first);
+    }
+}
+
+void warnings_check_own(struct tls_context *c, const char *path, const STACK_OF(X509) * certs)
+{
+    for (int i = 0; i < sk_X509_num(certs); i++) {
+        X509 *cert = sk_X509_value(certs, i);
+        if (is_only_for_any_use(cert) || is_for_other_uses(cert)) {
+            char *name = names_java(X509_get_subject_name(cert));
+            warnings_add(c,
+                         "%.300s: the extended key usage of %.200s lacks clientAuth or serverAuth, "
+                         "so Reeve refuses this key in that role",
+                         path, name ? name : "");
+            OPENSSL_free(name);
+        }
     }
 }
 

@@ -12,5 +12,7 @@ __attribute__((format(printf, 2, 3))) void warnings_add(struct tls_context *c, c
                                                         ...);
 // Adds one line for each kind of problem among the certificates of a trust store.
 void warnings_check_issuers(struct tls_context *c, const char *path, const STACK_OF(X509) * certs);
+// The same for the certificates of a key, which other servers will check.
+void warnings_check_own(struct tls_context *c, const char *path, const STACK_OF(X509) * certs);
 // Says why OpenSSL has just refused a key with these certificates.
 void warnings_explain_key(const char *path, const STACK_OF(X509) * certs, char why[TLS_WHY]);

@@ -523,6 +523,9 @@ def test_wrong_host(make_ensemble, keys):
         "its certificate is for elsewhere.example and not for 127.0.0.1" in m.stderr_text()
         for m in (e[1], e[2])), 20)
     assert e[3].mode() not in ("leader", "follower")
+    for m in e:
+        said = run(harness.REEVE_BIN, "--check-config", m.cfg_path)[1]
+        assert ("other servers will refuse this one" in said) == (m.sid == 3), said
 
 
 def test_a_server_must_prove_its_host(make_ensemble, keys):

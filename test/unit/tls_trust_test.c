@@ -290,6 +290,10 @@ static void test_warnings(void **state)
     }
     trust(w.root, (struct tls_settings){0});
     assert_string_equal(w.context->warnings, "");
+    const struct cert *any =
+        issue((struct order){.extensions = "extendedKeyUsage=anyExtendedKeyUsage"});
+    trust(w.root, (struct tls_settings){.key_store = write_pem("any", any, true)});
+    expect_text(w.context->warnings, "CN=app lacks clientAuth or serverAuth");
     const struct cert *weak = issue((struct order){.issuer = w.root, .digest = EVP_sha1()});
     assert_false(start((struct tls_settings){.key_store = write_pem("weak", weak, true)}));
     expect_text(w.why, "CN=app is refused: it is signed with SHA-1");
