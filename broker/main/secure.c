@@ -26,6 +26,21 @@ void secure_default_trust(const char **file, const char **password)
     }
 }
 
+void secure_inspect_stores(struct env *env, const struct reeve_tls_options *o)
+{
+    char why[TLS_WHY];
+    struct tls_settings s = {.key_store = o->key_file,
+                             .key_password = o->key_password,
+                             .trust_store = o->trust_file,
+                             .trust_password = o->trust_password};
+    struct tls_context *c = tls_context_new(&s, why);
+    for (struct slice rest = slice_str(c ? c->warnings : ""); rest.n;) {
+        struct slice line = ksetting_next_word(&rest, '\n');
+        log_warn(&env->log, "%.*s", SLICE_ARG(line));
+    }
+    tls_context_free(&c);
+}
+
 static struct tls_settings settings_of(const struct ktls *t)
 {
     // Kafka has a password for the file and one for the key in it, which are the same in PKCS12.

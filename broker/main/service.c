@@ -6,8 +6,9 @@
 #include "broker/main/embedded.h"
 #include "broker/main/options.h"
 #include "broker/main/program.h"
+#include "broker/main/secure.h"
+#include "client_tls/cipher_tls.h"
 #include "reeve/kerberos.h"
-#include "reeve/tls.h"
 #include "sasl/login.h"
 
 static enum err use_tls(const struct kprogram *p, struct reeve *zk)
@@ -20,7 +21,10 @@ static enum err use_tls(const struct kprogram *p, struct reeve *zk)
         .key_password = *s->zk_key_password ? s->zk_key_password : NULL,
         .any_host = !*s->zk_check_hosts,
     };
-    if (reeve_use_tls(zk, &o)) { // it has logged which file is wrong
+    struct cipher_tls_limits limits = {.protocols = s->zk_protocols, .ciphers = s->zk_ciphers};
+    secure_default_trust(&o.trust_file, &o.trust_password);
+    secure_inspect_stores(p->env, &o);
+    if (cipher_tls_use(zk, &o, limits)) { // it has logged which file is wrong
         log_error(&p->env->log, "zookeeper.ssl.*: cannot use TLS for the coordination service");
         return ERR_INVALID;
     }

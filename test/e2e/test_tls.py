@@ -550,6 +550,9 @@ def test_a_server_must_prove_its_host(make_ensemble, keys):
         assert not is_answered(port, keys.client, message)
         assert not is_answered(port, at_home, message, "127.0.0.3")
         assert is_answered(port, at_home, message)
+    named = keys.authority.issue("named", ["127.2"])  # a name that needs no name server
+    harness.poll_until(lambda: is_answered(e[3].quorum_port, named, observe), 20)
+    assert not is_answered(e[3].quorum_port, named, observe, "127.0.0.3")
     assert not is_answered(e[1].election_port, at_home, vote(2))
     wait_for_log(e[1], "its certificate is for 127.0.0.2 and not for 127.0.0.1")
 

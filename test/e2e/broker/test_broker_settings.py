@@ -20,12 +20,12 @@ PROVIDERS += "".join(
     for name, kind in (("env", "EnvVar"), ("file", "File"), ("dir", "Directory")))
 
 
-def check(folder, text):
+def check(folder, text, **env):
     """Returns the exit code of --check-config and all that it prints."""
     (folder / "server.properties").write_text(
         "listeners=PLAINTEXT://127.0.0.1:0\nlog.dirs=data\nzookeeper.connect=127.0.0.1:1\n" + text)
     done = subprocess.run([BIN, "--check-config", "server.properties"], cwd=folder, text=True,
-                          env={**os.environ, "RACK": "east", "PASSWORD": "env-secret"},
+                          env={**os.environ, "RACK": "east", "PASSWORD": "env-secret", **env},
                           capture_output=True, timeout=20, check=False)
     return done.returncode, done.stdout + done.stderr
 
@@ -98,6 +98,8 @@ def test_passwords_from_providers(make_broker, secrets):
     ("zookeeper.set.acl=true", "needs a login"),
     ("zookeeper.ssl.client.enable=true\nzookeeper.ssl.truststore.location=none.pem",
      "none.pem: No such file"),
+    ("zookeeper.ssl.client.enable=true\nzookeeper.ssl.cipher.suites=TLS_NO_SUCH", "knows none"),
+    ("ssl.engine.factory.class=org.example.Engines", "decides who gets in"),
 ], ids=lambda _: None)
 def test_the_check_refuses_what_a_start_refuses(tmp_path, text, says):
     (tmp_path / "owned").mkdir()
@@ -105,6 +107,19 @@ def test_the_check_refuses_what_a_start_refuses(tmp_path, text, says):
     code, said = check(tmp_path, text)
     assert code == 1 and says in said, said
     assert not (tmp_path / "data").exists()
+
+
+@pytest.mark.parametrize("name", ["zookeeper.ssl.trustStore.location", "javax.net.ssl.trustStore"])
+def test_trust_stores_in_java_flags(tmp_path, name):
+    code, said = check(tmp_path, "", KAFKA_OPTS=f"-Dzookeeper.client.secure=true -D{name}=none.jks")
+    assert code == 1 and "none.jks: No such file" in said, said
+
+
+def test_the_check_looks_into_the_stores(tmp_path):
+    expired = Authority(tmp_path).issue("old", days=(-9, -2))
+    code, said = check(tmp_path, "zookeeper.ssl.client.enable=true\n"
+                                 f"zookeeper.ssl.truststore.location={expired}\n")
+    assert code == 0 and "CN=old,O=Reeve tests has expired" in said, said
 
 
 def test_the_check_beside_a_running_broker(make_broker, tmp_path):
