@@ -11,6 +11,10 @@ enum {
     WORK_BYTES_PER_UNIT = 16 // of memory that is written for the first time
 };
 
+// The first levels of a path are shared with other paths, and usually in the cache. Each further
+// one can miss it three times: in the index, the node and its name.
+enum { SHALLOW_LEVELS = 32, WORK_DEEP_LEVEL = 3 * WORK_VISIT };
+
 static inline void tree_charge(const struct tree *t, uint64_t work)
 {
     *t->work += work;

@@ -158,7 +158,7 @@ uint32_t node_create(struct tree *t, uint32_t parent, struct slice path, const s
     enum node_kind kind = owner_kind(&t->cfg, in->owner);
     n->kind = kind & 3u;
     if (kind != NODE_PLAIN) {
-        owners_put(&t->owners, h, kind, in->owner, stored.n);
+        owners_put(&t->owners, h, kind, in->owner, stored);
     }
     if (parent) {
         link_child(t, parent, h);
@@ -207,13 +207,12 @@ static void remove_leaf(struct tree *t, uint32_t h)
     must(n->first_child == 0 && n->children == 0);
     walk_touch(t, h);
     t->digest -= node_digest(t, h);
-    size_t path_len = node_path_len(t, h);
-    t->data_size -= (int64_t)(path_len + node_data_len(n));
+    t->data_size -= (int64_t)(node_path_len(t, h) + node_data_len(n));
     listings_on_remove(t, h);
     unlink_child(t, h);
     index_del(&t->names, h);
     if (n->kind != NODE_PLAIN) {
-        owners_del(&t->owners, h, path_len);
+        owners_del(&t->owners, h);
     }
     drop_acl(t, n->acl);
     mem_free(n->block);

@@ -54,7 +54,8 @@ struct owner {
     uint32_t node;          // 0 in a freed item
     uint32_t list;          // handle of struct owner_list
     uint32_t next, prev;
-    int64_t value; // ephemeralOwner as stored
+    uint64_t weight; // what its path costs beyond a usual one when the session is closed
+    int64_t value;   // ephemeralOwner as stored
 };
 
 struct owner_list {
@@ -63,7 +64,7 @@ struct owner_list {
     uint32_t first;         // 0 in a freed item only
     uint32_t count;
     int64_t key;
-    size_t long_bytes; // of the paths of its nodes, beyond a usual length for each
+    uint64_t weight; // the sum for its items
     enum node_kind kind;
 };
 
@@ -243,13 +244,13 @@ int64_t owner_ttl_ms(int64_t owner);
 void owners_init(struct owners *o, uint64_t seed);
 void owners_fini(struct owners *o);
 void owners_put(struct owners *o, uint32_t node, enum node_kind kind, int64_t value,
-                size_t path_len);
-void owners_del(struct owners *o, uint32_t node, size_t path_len);
+                struct slice path);
+void owners_del(struct owners *o, uint32_t node);
 int64_t owners_value(const struct owners *o, uint32_t node);
 uint32_t owners_ephemerals(const struct owners *o, int64_t session); // their number
 // Whether the session may have another ephemeral with such a path. Nodes share the names of their
-// ancestors, but closing a session needs memory for all its whole paths at once.
-bool owners_have_room(const struct tree *t, int64_t session, size_t path_len);
+// ancestors, but closing a session builds all its whole paths at once.
+bool owners_have_room(const struct tree *t, int64_t session, struct slice path);
 void owners_check(const struct tree *t);
 
 // ---- quota.c ----

@@ -8,9 +8,9 @@
 
 enum { KEY_CONTAINER = 0, KEY_TTL = -1 };
 
-// The limit for the paths of a session's ephemerals, of which only the bytes beyond USUAL_PATH_MAX
-// count. So ordinary sessions may have any number.
-enum { USUAL_PATH_MAX = 256, LONG_BYTES_MAX = LIMIT_LIST_BYTES };
+// The weight of a path is its bytes beyond USUAL_PATH_MAX, and LEVEL_WEIGHT for each deep level. So
+// a session may have any number of ordinary ephemerals.
+enum { USUAL_PATH_MAX = 256, LEVEL_WEIGHT = 64, SESSION_WEIGHT_MAX = LIMIT_LIST_BYTES };
 
 #define TTL_TOP     0xff00000000000000ull
 #define TTL_FEATURE 0x00ffff0000000000ull
@@ -102,20 +102,26 @@ static int64_t key_of(enum node_kind kind, int64_t value)
     return kind == NODE_EPHEMERAL ? value : kind == NODE_TTL ? KEY_TTL : KEY_CONTAINER;
 }
 
-static size_t long_bytes(size_t path_len)
+static uint64_t weight_of(struct slice path)
 {
-    return path_len > USUAL_PATH_MAX ? path_len - USUAL_PATH_MAX : 0;
+    uint64_t levels = 0;
+    for (size_t i = 0; path.n > 2 * (size_t)SHALLOW_LEVELS && i < path.n; i++) {
+        levels += path.p[i] == '/';
+    }
+    return (path.n > USUAL_PATH_MAX ? path.n - USUAL_PATH_MAX : 0) +
+           (levels > SHALLOW_LEVELS ? (levels - SHALLOW_LEVELS) * LEVEL_WEIGHT : 0);
 }
 
-bool owners_have_room(const struct tree *t, int64_t session, size_t path_len)
+bool owners_have_room(const struct tree *t, int64_t session, struct slice path)
 {
     const struct owners *o = &t->owners;
-    uint32_t list = long_bytes(path_len) ? find_list(o, NODE_EPHEMERAL, session) : 0;
-    return !list || list_at(o, list)->long_bytes + long_bytes(path_len) <= LONG_BYTES_MAX;
+    uint64_t weight = weight_of(path);
+    uint32_t list = weight ? find_list(o, NODE_EPHEMERAL, session) : 0;
+    return !list || list_at(o, list)->weight + weight <= SESSION_WEIGHT_MAX;
 }
 
 void owners_put(struct owners *o, uint32_t node, enum node_kind kind, int64_t value,
-                size_t path_len)
+                struct slice path)
 {
     int64_t key = key_of(kind, value);
     uint32_t list = find_list(o, kind, key);
@@ -134,12 +140,13 @@ void owners_put(struct owners *o, uint32_t node, enum node_kind kind, int64_t va
     }
     l->first = h;
     l->count++;
-    l->long_bytes += long_bytes(path_len);
+    it->weight = weight_of(path);
+    l->weight += it->weight;
     o->ephemerals += kind == NODE_EPHEMERAL;
     index_put(&o->by_node, h, hash_node(o, node));
 }
 
-void owners_del(struct owners *o, uint32_t node, size_t path_len)
+void owners_del(struct owners *o, uint32_t node)
 {
     uint32_t h = find_item(o, node);
     must(h != 0);
@@ -155,7 +162,7 @@ void owners_del(struct owners *o, uint32_t node, size_t path_len)
         item_at(o, it->next)->prev = it->prev;
     }
     o->ephemerals -= l->kind == NODE_EPHEMERAL;
-    l->long_bytes -= long_bytes(path_len);
+    l->weight -= it->weight;
     index_del(&o->by_node, h);
     it->node = 0;
     slab_free(&o->items, h);
@@ -263,7 +270,7 @@ void owners_check(const struct tree *t)
     for (uint32_t list = 1; list < o->lists.next; list++) {
         const struct owner_list *l = list_at(o, list);
         uint32_t n = 0;
-        size_t bytes = 0;
+        uint64_t weight = 0;
         for (uint32_t h = l->first, prev = 0; h; prev = h, h = item_at(o, h)->next) {
             const struct owner *it = item_at(o, h);
             must(it->prev == prev);
@@ -274,10 +281,10 @@ void owners_check(const struct tree *t)
             must(key_of(l->kind, it->value) == l->key);
             must(find_item(o, it->node) == h);
             n++;
-            bytes += long_bytes(node_path_len(t, it->node));
+            weight += it->weight;
         }
         must(l->first == 0 || n == l->count);
-        must(l->first == 0 || bytes == l->long_bytes);
+        must(l->first == 0 || weight == l->weight);
         items += n;
         ephemerals += l->kind == NODE_EPHEMERAL ? n : 0;
     }

@@ -174,7 +174,7 @@ enum zkerr prep_create(struct prep *x, const struct create_order *o, struct txn_
         return ZK_QUOTAEXCEEDED;
     }
     int64_t owner = owner_of(x, o);
-    if (owner == x->req->session && !owners_have_room(x->p->t, owner, path.n)) {
+    if (owner == x->req->session && !owners_have_room(x->p->t, owner, path)) {
         return cost_refuse(x->p->t, "further ephemeral node with a long path");
     }
     uint32_t parent_rec = count_creation(x, up, &parent);

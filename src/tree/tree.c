@@ -3,10 +3,6 @@
 // Creates and frees trees, finds nodes, and gives other files read access to them.
 #include "tree/cost.h"
 
-// The first levels of a path are shared with other paths, and usually in the cache. Each further
-// one can miss it three times: in the index, the node and its name.
-enum { SHALLOW_LEVELS = 32, WORK_DEEP_LEVEL = 3 * WORK_VISIT };
-
 // zookeeper.DataTree: the nodes of a new server, which no transaction has created.
 static void plant(struct tree *t)
 {

@@ -353,6 +353,12 @@ static void many_operations_on_a_very_deep_node_are_refused(void **state)
         kit_check_body(k, path, -1);
     }
     assert_int_equal(run_multi(), ZK_SYSTEMERROR);
+    int ephemerals = 0;
+    while (ephemerals < 1000 &&
+           !kit_create(k, arena_fmt(&texts, "%s/%d", path, ephemerals), NULL, 1)) {
+        ephemerals++;
+    }
+    assert_in_range(ephemerals, 700, 800);
 }
 
 static void the_paths_of_ephemerals_have_limits(void **state)
