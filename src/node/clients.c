@@ -4,7 +4,29 @@
 #include "base/mem.h"
 #include "wire/ops.h"
 
-enum { TALK_MS = 15000 };
+enum {
+    TALK_MS = 15000,
+    // Notifications of a batch of commits are sent as soon as there are so many bytes. Otherwise
+    // clients that read them could exhaust the budget before the round ends.
+    NOTICES_MAX = 2 * 1024 * 1024
+};
+
+static struct mono read_clock(void *ctx)
+{
+    const struct clients *c = ctx;
+    return c->env->ops->clock(c->env);
+}
+
+static int64_t read_delivered(void *ctx, uint32_t conn)
+{
+    const struct clients *c = ctx;
+    return c->env->ops->delivered ? c->env->ops->delivered(c->env, conn) : 0;
+}
+
+struct serve_probes clients_probes(struct clients *c)
+{
+    return (struct serve_probes){c, read_clock, read_delivered};
+}
 
 // Java: X509AuthenticationProvider.handleAuthentication.
 static void add_proved(struct clients *c, uint32_t conn, struct slice name)
@@ -132,7 +154,7 @@ static void carry_out_talk(struct clients *c, struct talk *t, enum conn_order_ki
         buf_put_slice(&t->heard, buf_slice(out));
         buf_clear(out);
         serve_conn_unsent(c->serve, t->conn, 0);
-    } else if (kind == CONN_CLOSE) {
+    } else if (kind == CONN_CLOSE || kind == CONN_CUT) {
         t->ended = true;
     }
 }
@@ -152,6 +174,9 @@ static void carry_out(struct clients *c, const struct conn_order *o)
         break;
     case CONN_CLOSE:
         ops->close(c->env, o->conn);
+        break;
+    case CONN_CUT:
+        (ops->cut ? ops->cut : ops->close)(c->env, o->conn);
         break;
     case CONN_PAUSE:
     case CONN_RESUME:
@@ -261,6 +286,9 @@ void clients_set_mode(struct clients *c, enum serve_mode mode)
 void clients_committed(struct clients *c, const struct txn *txn, const struct apply_out *out)
 {
     serve_on_commit(c->serve, txn, out, c->env->now, c->env->wall);
+    if (c->out->notices > NOTICES_MAX) {
+        (void)clients_send(c);
+    }
 }
 
 void clients_refuse(struct clients *c, int64_t session, int32_t cxid, int32_t op, enum zkerr err)

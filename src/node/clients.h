@@ -47,7 +47,8 @@ void clients_talk(struct clients *c, uint32_t conn, const struct net_addr *peer,
 void clients_end_talk(struct clients *c, uint32_t conn);
 // Takes the answers of a talk that has ended, or that takes too long. False: there is none.
 bool clients_take_talk(struct clients *c, uint32_t *conn, struct buf *heard);
-void clients_fini(struct clients *c); // after serve was freed
+struct serve_probes clients_probes(struct clients *c); // for serve_new()
+void clients_fini(struct clients *c);                  // after serve was freed
 
 // What serve is told, at the present time; see serve.h.
 void clients_set_mode(struct clients *c, enum serve_mode mode);

@@ -84,6 +84,7 @@ static void on_request(struct node *n, const struct work *w)
         node_step_role(n, &(struct role_event){.type = ROLE_IN_SYNC, .sid = w->sid, .tag = w->tag});
     } else if (may_propose(n)) {
         propose(n, w);
+        backlog_on_proposed(&n->backlog, n->proposer.prep_us);
     } else {
         clients_refuse(&n->clients, w->session, w->cxid, w->op, ZK_SYSTEMERROR);
     }
@@ -112,6 +113,32 @@ static void on_renew(struct node *n, const struct work *w)
     buf_fini(&body);
 }
 
+static void run_request(struct node *n, const struct work *w)
+{
+    if (w->type == WORK_RENEW) {
+        on_renew(n, w);
+    } else {
+        on_request(n, w);
+    }
+}
+
+// Gives the requests that were put off their turn. It is skipped once after a round that has used
+// its time, so that what has arrived meanwhile comes first.
+static void run_backlog(struct node *n)
+{
+    if (n->backlog.spent_us >= BACKLOG_ROUND_US && !n->backlog.skipped) {
+        n->backlog.skipped = true;
+        return;
+    }
+    n->backlog.spent_us = 0;
+    n->backlog.skipped = false;
+    for (struct work *w; n->state != NODE_STOPPED && (w = backlog_take(&n->backlog)) != NULL;) {
+        run_request(n, w);
+        node_run(n);
+        mem_free(w);
+    }
+}
+
 // ---- work ---------------------------------------------------------------------------------------
 
 static void on_role_event(struct node *n, const struct work *w)
@@ -119,6 +146,7 @@ static void on_role_event(struct node *n, const struct work *w)
     if (w->event->type == ROLE_IN_PEER_UP || w->event->type == ROLE_IN_PEER_DOWN) {
         learner_feed_forget(&n->learner_feed, w->event->sid);
         forwarder_forget(&n->forwarder, w->event->sid);
+        backlog_forget(&n->backlog, w->event->sid);
     }
     if (w->observer) {
         node_step_observer_master(n, w->event);
@@ -160,10 +188,10 @@ static void run(struct node *n, const struct work *w)
 {
     switch (w->type) {
     case WORK_REQUEST:
-        on_request(n, w);
-        break;
     case WORK_RENEW:
-        on_renew(n, w);
+        if (!backlog_put(&n->backlog, w)) {
+            run_request(n, w);
+        }
         break;
     case WORK_TOUCH:
         proposer_touch(&n->proposer, w->session, w->heard);
@@ -216,6 +244,7 @@ static void run(struct node *n, const struct work *w)
         node_on_elected(n, w);
         break;
     case WORK_SERVE:
+        backlog_fini(&n->backlog); // of a former role
         node_serve(n);
         break;
     case WORK_ROLE_OVER:
@@ -535,6 +564,7 @@ static void set_timer(struct node *n, int64_t wants_ms)
     if (wants_ms >= 0) {
         sooner(&at, mono_add_ms(n->env->now, wants_ms));
     }
+    sooner(&at, serve_next(n->clients.serve, &t) ? t : at);
     if (n->member && n->role.run != RUN_GONE) {
         sooner(&at, election_port_next(n->election_port, &t) ? t : at);
         sooner(&at, own_host_next(&n->own_host, &t) ? t : at);
@@ -550,6 +580,23 @@ static void set_timer(struct node *n, int64_t wants_ms)
     }
 }
 
+static bool wants_turn(const struct node *n)
+{
+    return backlog_wants_turn(&n->backlog) || serve_wants_turn(n->clients.serve);
+}
+
+static void flush(struct node *n)
+{
+    node_run(n);
+    while (clients_send(&n->clients)) { // a connection may go on when its output has left
+        node_run(n);
+    }
+    node_admin_on_turn(n);
+    quorum_port_flush(&n->quorum_port); // before the log: the peers' disks work while this one does
+    feed_learners(n);
+    disk_flush(n->storage.disk);
+}
+
 void node_turn(struct node *n)
 {
     if (n->state == NODE_STOPPED) {
@@ -561,20 +608,20 @@ void node_turn(struct node *n)
     }
     node_continue_handover(n);
     node_look_after_role(n);
-    serve_on_turn(n->clients.serve, n->env->now, n->env->wall);
-    node_run(n);
-    while (clients_send(&n->clients)) { // a connection may go on when its output has left
-        node_run(n);
+    backlog_on_in_flight(&n->backlog,
+                         role_leads(&n->role) ? (int64_t)leader_in_flight(n->role.leader) : 0);
+    if (wants_turn(n)) {
+        flush(n); // what is ready does not wait for the long work
+        run_backlog(n);
     }
-    node_admin_on_turn(n);
-    quorum_port_flush(&n->quorum_port); // before the log: the peers' disks work while this one does
-    feed_learners(n);
-    disk_flush(n->storage.disk);
+    n->backlog.spent_us = 0;
+    serve_on_turn(n->clients.serve, n->env->now, n->env->wall);
+    flush(n);
     if (n->state == NODE_STOPPING) {
         node_continue_stop(n); // begins nothing new on the disk: a running snapshot is given up
         set_timer(n, -1);
         return;
     }
     int64_t wants_ms = disk_turn(n->storage.disk, n->storage.tree, n->env->now);
-    set_timer(n, serve_wants_turn(n->clients.serve) ? 0 : wants_ms);
+    set_timer(n, wants_turn(n) ? 0 : wants_ms);
 }

@@ -52,7 +52,8 @@ void node_continue_handover(struct node *n)
 {
     struct handover *h = &n->handover;
     bool leads = role_leads(&n->role);
-    if (!h->begun || (leads && leader_in_flight(n->role.leader) > 0 && n->env->now.ns < h->by.ns)) {
+    if (!h->begun || (leads && (leader_in_flight(n->role.leader) > 0 || n->backlog.first) &&
+                      n->env->now.ns < h->by.ns)) {
         return;
     }
     if (leads) {

@@ -245,6 +245,10 @@ static struct serve *new_serve(struct node *n, int64_t sid)
     settings_serve(n->cfg, &n->logins, n->env->seed, REEVE_VERSION_LINE, &sc);
     sc.audit = n->env->audit.write ? &n->env->audit : NULL;
     sc.audit_user = n->audit_user;
+    struct env_sysinfo sys;
+    n->env->ops->sysinfo(n->env, &sys);
+    sc.memory_limit = (size_t)sys.mem_limit;
+    sc.probes = clients_probes(&n->clients);
     if (n->member) {
         sc.server_id = (int32_t)sid;
         sc.local_sessions = n->cfg->local_sessions;
@@ -260,6 +264,7 @@ static void make_parts(struct node *n, const struct dynconfig_start *start)
     int64_t sid = n->member ? start->sid : 1; // a server alone is number 1 to its leader
     role_init(&n->role, env, n->cfg, &n->work);
     proposer_init(&n->proposer, env, n->cfg, &n->work, n->storage.tree, sid, !n->member);
+    n->backlog = (struct backlog){.sid = sid};
     forwarder_init(&n->forwarder, env, n->cfg, &n->work, sid);
     n->clients = (struct clients){.env = env, .cfg = n->cfg, .work = &n->work, .sid = sid};
     n->clients.serve = new_serve(n, sid);
@@ -333,6 +338,7 @@ void node_free(struct node **node)
     clients_fini(&n->clients);
     client_port_fini(&n->client_port);
     client_port_fini(&n->secure_port);
+    backlog_fini(&n->backlog);
     forwarder_fini(&n->forwarder);
     proposer_fini(&n->proposer);
     observer_master_end(&n->observer_master);

@@ -14,6 +14,7 @@
 
 #include "base/log_rate.h"
 #include "config/logins.h"
+#include "node/backlog.h"
 #include "node/client_port.h"
 #include "node/clients.h"
 #include "node/election_port.h"
@@ -61,7 +62,8 @@ struct node {
     struct clients clients;
     struct client_port client_port, secure_port;
     struct kerberos kerberos;
-    struct proposer proposer;   // requests on a leader
+    struct proposer proposer; // requests on a leader
+    struct backlog backlog;
     struct forwarder forwarder; // requests on a learner
     struct reaper reaper;
     struct role role;

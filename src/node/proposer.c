@@ -169,9 +169,13 @@ enum zkerr proposer_prepare(struct proposer *p, const struct work *w, int64_t zx
                                .local = maybe_local(p, w),
                                .refuse = refuse};
     buf_clear(&p->entry);
+    uint64_t work = tree_work(p->tree);
     struct mono begun = p->env->ops->clock(p->env);
     enum zkerr err = prep_txn(p->pending, &req, zxid, p->env->wall, &p->entry);
-    summary_add(&p->prep_ns, p->env->ops->clock(p->env).ns - begun.ns);
+    int64_t ns = p->env->ops->clock(p->env).ns - begun.ns;
+    int64_t counted_us = (int64_t)(tree_work(p->tree) - work) / (TREE_WORK_PER_MS / 1000);
+    summary_add(&p->prep_ns, ns);
+    p->prep_us = ns / 1000 > counted_us ? ns / 1000 : counted_us;
     p->proposal_last = (int64_t)p->entry.n;
     summary_add(&p->proposal_bytes, p->proposal_last);
     *txn = blob_new(buf_slice(&p->entry));

@@ -30,6 +30,7 @@ struct proposer {
     struct buf entry;        // the transaction under construction
     struct summary prep_ns, proposal_bytes;
     int64_t proposal_last; // bytes
+    int64_t prep_us; // the time of the last request, by the clock or by the work that was counted
 };
 
 void proposer_init(struct proposer *p, struct env *env, const struct config *cfg,

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "node/settings.h"
+#include "serve/budget.h"
 
 enum { EPOCH_AGAIN_MS = 1000 };
 
@@ -14,6 +15,9 @@ enum err storage_open(struct storage *s, struct env *env, const struct config *c
     struct disk_config dc;
     *s = (struct storage){.env = env, .cfg = cfg, .member = member};
     settings_tree(cfg, env->seed, &tc);
+    struct env_sysinfo sys;
+    env->ops->sysinfo(env, &sys);
+    tc.result_bytes_max = budget_max((size_t)sys.mem_limit) / 2; // the share of responses
     settings_disk(cfg, &dc);
     dc.member = member;
     s->tree = tree_new(&tc, &env->log);

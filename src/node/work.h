@@ -7,7 +7,7 @@
 //
 //   | item             | put by                                | given to                        |
 //   | ---------------- | ------------------------------------- | ------------------------------- |
-//   | REQUEST          | clients; node_zab.c, for other        | leader: proposer, then role;    |
+//   | REQUEST          | clients; node_zab.c, for other        | leader: backlog, proposer, role;|
 //   |                  | servers; proposer, to end a session   | learner: forwarder              |
 //   |                  | that expired; node.c, for the reaper  |                                 |
 //   | RENEW            | clients; node_zab.c, for other servers| leader: proposer;               |

@@ -23,7 +23,7 @@ void auth_addr_fmt(const struct net_addr *addr, struct buf *b)
     }
 }
 
-static size_t block_size(const struct auth *a)
+size_t auth_size(const struct auth *a)
 {
     size_t n = sizeof(*a) + (size_t)a->n * sizeof(*a->ids);
     for (int32_t i = 0; i < a->n; i++) {
@@ -46,7 +46,7 @@ static struct slice put_text(uint8_t **at, struct slice s)
 static struct auth *join(const struct auth *old, const struct zk_id *more, int32_t n)
 {
     struct auth whole = {NULL, old->n + n};
-    size_t size = block_size(old) + (size_t)n * sizeof(*more);
+    size_t size = auth_size(old) + (size_t)n * sizeof(*more);
     for (int32_t i = 0; i < n; i++) {
         size += more[i].scheme.n + more[i].id.n;
     }
@@ -89,7 +89,7 @@ struct auth *auth_add(const struct auth *old, const struct zk_id *more, int32_t 
     enum { MORE_MAX = 8 };
     struct zk_id new[MORE_MAX];
     int32_t new_n = 0;
-    size_t size = block_size(old);
+    size_t size = auth_size(old);
     must(n <= MORE_MAX);
     for (int32_t i = 0; i < n; i++) {
         if (!has(old, &more[i])) {

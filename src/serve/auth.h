@@ -27,6 +27,7 @@ enum auth_result {
 void auth_addr_fmt(const struct net_addr *addr, struct buf *b);
 
 struct auth *auth_new(const struct net_addr *peer); // a list with ip:<address>; free with mem_free
+size_t auth_size(const struct auth *a);             // bytes of its block
 // Returns a longer list, with those of the n identities that `old` lacks. NULL: it has them all, or
 // there is no room for more (bytes_max), which *full tells. The caller still owns the old list.
 struct auth *auth_add(const struct auth *old, const struct zk_id *more, int32_t n, size_t bytes_max,

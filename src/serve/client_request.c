@@ -7,6 +7,7 @@
 
 #include "serve/features.h"
 #include "serve/reply.h"
+#include "tree/prep.h"
 #include "tree/read.h"
 #include "wire/jute.h"
 #include "wire/multi.h"
@@ -20,11 +21,11 @@ struct request {
 
 // ---- reads --------------------------------------------------------------------------------------
 
-static void watch(struct serve *s, struct conn *c, struct slice path, unsigned mode)
-{
-    watch_add(s->watches, c->id, path, mode);
-    c->has_watches = true;
-}
+// What a read is about. Its watch is set only if its response is kept.
+struct target {
+    struct slice path;
+    unsigned watch; // enum watch_mode; 0: none
+};
 
 enum zkerr client_request_read(const struct serve *s, const struct conn *c, int32_t op,
                                struct slice path, struct buf *out)
@@ -44,18 +45,18 @@ enum zkerr client_request_read(const struct serve *s, const struct conn *c, int3
 
 // exists, getData, getChildren, getChildren2, firstPage: a path, and whether to set a watch.
 static enum zkerr read_watching(struct serve *s, struct conn *c, const struct request *r,
-                                struct slice *path, struct buf *out)
+                                struct target *t, struct buf *out)
 {
     struct jute_in in = jute_in(r->body, s->cfg.bytes_max);
-    *path = jute_get_bytes(&in);
+    t->path = jute_get_bytes(&in);
     bool wanted = jute_get_bool(&in);
-    if (in.err || slice_is_null(*path)) {
+    if (in.err || slice_is_null(t->path)) {
         return ZK_MARSHALLINGERROR;
     }
-    enum zkerr e = client_request_read(s, c, r->op, *path, out);
+    enum zkerr e = client_request_read(s, c, r->op, t->path, out);
     // The watch of exists may wait for the node's creation.
     if (wanted && (!e || (r->op == OP_EXISTS && e == ZK_NONODE))) {
-        watch(s, c, *path, r->op == OP_GET_DATA || r->op == OP_EXISTS ? WATCH_DATA : WATCH_CHILD);
+        t->watch = r->op == OP_GET_DATA || r->op == OP_EXISTS ? WATCH_DATA : WATCH_CHILD;
     }
     return e;
 }
@@ -65,32 +66,32 @@ _Static_assert(offsetof(struct list_request, filter) ==
                "a list_details_request begins as a list_request");
 
 static enum zkerr read_listing(struct serve *s, struct conn *c, const struct request *r,
-                               struct slice *path, struct buf *out)
+                               struct target *t, struct buf *out)
 {
     bool details = r->op == OP_LIST_DETAILS;
     struct list_details_request q = {0};
     struct jute_in in = jute_in(r->body, s->cfg.bytes_max);
     jute_get_record(&in, details ? &record_list_details_request : &record_list_request, &q, NULL);
-    *path = q.path;
+    t->path = q.path;
     if (in.err) {
         return ZK_MARSHALLINGERROR;
     }
     enum zkerr e = read_list(s->tree, c->auth, &q, details, out);
     if (q.watch && !e) {
-        watch(s, c, *path, WATCH_CHILD);
+        t->watch = WATCH_CHILD;
     }
     return e;
 }
 
 static enum zkerr read_recursive(struct serve *s, struct conn *c, const struct request *r,
-                                 struct slice *path, struct buf *out)
+                                 struct target *t, struct buf *out)
 {
     struct list_recursive_request q = {0};
     struct jute_in in = jute_in(r->body, s->cfg.bytes_max);
     jute_get_record(&in, &record_list_recursive_request, &q, NULL);
-    *path = q.path;
+    t->path = q.path;
     return in.err ? ZK_MARSHALLINGERROR
-                  : read_descendants(s->tree, c->auth, *path, (uint32_t)q.limit, out);
+                  : read_descendants(s->tree, c->auth, t->path, (uint32_t)q.limit, out);
 }
 
 static enum zkerr read_next_page(struct serve *s, struct conn *c, const struct request *r,
@@ -107,20 +108,20 @@ static enum zkerr read_next_page(struct serve *s, struct conn *c, const struct r
 
 // getACL, getAllChildrenNumber, getEphemerals: only a path.
 static enum zkerr read_plain(struct serve *s, struct conn *c, const struct request *r,
-                             struct slice *path, struct buf *out)
+                             struct target *t, struct buf *out)
 {
     struct jute_in in = jute_in(r->body, s->cfg.bytes_max);
-    *path = jute_get_bytes(&in);
-    if (in.err || (slice_is_null(*path) && r->op != OP_GET_EPHEMERALS)) {
+    t->path = jute_get_bytes(&in);
+    if (in.err || (slice_is_null(t->path) && r->op != OP_GET_EPHEMERALS)) {
         return ZK_MARSHALLINGERROR;
     }
     switch (r->op) {
     case OP_GET_ACL:
-        return read_acl(s->tree, c->auth, *path, out);
+        return read_acl(s->tree, c->auth, t->path, out);
     case OP_GET_ALL_CHILDREN_NUMBER:
-        return read_all_children_number(s->tree, c->auth, *path, out);
+        return read_all_children_number(s->tree, c->auth, t->path, out);
     default:
-        return read_ephemerals(s->tree, c->session, *path, out);
+        return read_ephemerals(s->tree, c->session, t->path, out);
     }
 }
 
@@ -134,7 +135,7 @@ static void put_who(const struct auth *who, struct buf *out)
 }
 
 static enum zkerr read_any(struct serve *s, struct conn *c, const struct request *r,
-                           struct slice *path, struct buf *out)
+                           struct target *t, struct buf *out)
 {
     if (!features_serves(&s->cfg, r->op)) {
         return ZK_UNIMPLEMENTED;
@@ -145,18 +146,18 @@ static enum zkerr read_any(struct serve *s, struct conn *c, const struct request
     case OP_GET_CHILDREN:
     case OP_GET_CHILDREN2:
     case OP_FIRST_PAGE:
-        return read_watching(s, c, r, path, out);
+        return read_watching(s, c, r, t, out);
     case OP_NEXT_PAGE:
         return read_next_page(s, c, r, out);
     case OP_GET_ACL:
     case OP_GET_ALL_CHILDREN_NUMBER:
     case OP_GET_EPHEMERALS:
-        return read_plain(s, c, r, path, out);
+        return read_plain(s, c, r, t, out);
     case OP_FILTERED_LIST:
     case OP_LIST_DETAILS:
-        return read_listing(s, c, r, path, out);
+        return read_listing(s, c, r, t, out);
     case OP_LIST_RECURSIVE:
-        return read_recursive(s, c, r, path, out);
+        return read_recursive(s, c, r, t, out);
     case OP_MULTI_READ:
         return read_multi(s->tree, c->auth, r->body, out);
     case OP_ADD_WATCH:
@@ -176,39 +177,99 @@ static enum zkerr read_any(struct serve *s, struct conn *c, const struct request
     }
 }
 
-static uint32_t work_of(int32_t op, enum zkerr e, const uint8_t *reply, size_t n)
+// Takes back the response that begins at `at`, with the memory that it took.
+static void take_back(struct conn *c, size_t at)
 {
-    size_t work = 1 + n / CORE_WORK_BYTES;
-    if (op == OP_GET_ALL_CHILDREN_NUMBER && !e) {
-        work += be32_get(reply + REPLY_HEAD) / CORE_WORK_NODES; // the answer is the number of nodes
-                                                                // that were counted
-    }
-    return work < CORE_TURN_WORK_MAX ? (uint32_t)work : CORE_TURN_WORK_MAX;
+    struct buf before = {0};
+    buf_put(&before, c->out.p, at);
+    buf_fini(&c->out);
+    c->out = before;
 }
 
-// Answers a request from the state of this server.
-static void answer_read(struct serve *s, struct conn *c, const struct request *r)
+// Whether the large response at the end of the output is kept. If not, the connection waits for
+// memory. A page of a listing is always kept, because the listing has moved on.
+static bool keep_large(struct serve *s, struct conn *c, int32_t op, size_t at)
+{
+    if (c->use.granted || budget_claim_output(s, c) || op == OP_FIRST_PAGE || op == OP_NEXT_PAGE ||
+        order_oldest_write(&c->order, &s->items)) {
+        return true;
+    }
+    c->use.need = c->out.n - at;
+    c->use.need_at = s->now;
+    take_back(c, at);
+    budget_wait(s, c, WAIT_RESPONSE);
+    return false;
+}
+
+// For a read that has waited for memory and has got none. False: it goes on waiting.
+static bool refuse_if_overdue(struct serve *s, struct conn *c, const struct reply_to *to)
+{
+    if (!budget_is_overdue(s, c)) {
+        budget_wait(s, c, WAIT_RESPONSE);
+        return false;
+    }
+    core_blame(s, c, LOG_WARN,
+               "a read is refused, because the %zu bytes of its response found no memory in %d ms",
+               c->use.need, c->timeout_ms / 2);
+    s->budget.refusals++;
+    c->use.need = 0;
+    if (c->waits == WAIT_RESPONSE) {
+        conn_input_unlink(s, c);
+    }
+    reply_head(s, c, to, tree_zxid(s->tree), ZK_THROTTLEDOP);
+    return true;
+}
+
+// The cost of a plain read shows in the size of its response.
+static bool is_plain(int32_t op)
+{
+    return op == OP_GET_DATA || op == OP_EXISTS || op == OP_GET_CHILDREN ||
+           op == OP_GET_CHILDREN2 || op == OP_PING;
+}
+
+// Answers a request from the state of this server. False: it waits for the memory of its response.
+static bool answer_read(struct serve *s, struct conn *c, const struct request *r)
 {
     struct reply_to to = {.xid = r->xid, .op = r->op, .arrived = r->arrived};
     int64_t zxid = tree_zxid(s->tree);
+    if (c->use.need && !c->use.granted) {
+        return refuse_if_overdue(s, c, &to);
+    }
     if (r->op == OP_SET_WATCHES || r->op == OP_SET_WATCHES2) {
         enum zkerr e = watchop_set(s, c, r->op, r->body); // notifications are sent before the reply
         if (c->state != CONN_CLOSING) {
             reply_head(s, c, &to, zxid, e);
         }
-        return;
+        pace_measure(s, c);
+        return true;
     }
+    struct target t = {0};
     size_t at = reply_begin(s, c);
-    enum zkerr e = read_any(s, c, r, &to.path, &c->out);
-    if (r->op == OP_PING) {
-        to.xid = REPLY_XID_PING;
+    enum zkerr e = read_any(s, c, r, &t, &c->out);
+    size_t n = c->out.n - at;
+    pace_charge(s, c, 1, n);
+    if (!is_plain(r->op)) {
+        pace_measure(s, c);
+        if (e && n == REPLY_HEAD && c->out.cap > 4 * (size_t)LIMIT_CONN_UNSENT_PAUSE) {
+            take_back(c, c->out.n); // a result that has grown beyond its limit
+        }
     }
-    c->work += work_of(r->op, e, c->out.p + at, c->out.n - at);
+    if (n > BUDGET_SMALL && !keep_large(s, c, r->op, at)) {
+        return false;
+    }
+    c->use.need = 0;
+    c->use.granted = false;
+    if (t.watch) {
+        watchop_put(s, c, t.path, t.watch);
+    }
+    to.path = t.path;
+    to.xid = r->op == OP_PING ? REPLY_XID_PING : to.xid;
     reply_end(s, c, at, &to, e == ZK_UNIMPLEMENTED ? -1 : zxid, e);
     if (e == ZK_UNIMPLEMENTED) {
         core_blame(s, c, LOG_INFO, "closed, for it sent opcode %d, which no client may", r->op);
         core_close(s, c);
     }
+    return true;
 }
 
 // ---- order --------------------------------------------------------------------------------------
@@ -218,6 +279,8 @@ static struct order_item *queue(struct serve *s, struct conn *c, const struct re
 {
     struct order_item item = {
         .xid = r->xid, .op = r->op, .kind = (uint8_t)kind, .arrived_ns = r->arrived.ns};
+    item.heavy = kind == ORDER_READ && !pace_is_light(s, r->op, r->body);
+    pace_charge(s, c, 1, r->body.n);
     item.large = throttle_large_of(&s->throttle, r->body.n + 8);
     item.cost = (uint32_t)(r->body.n + sizeof(item));
     s->throttle.large_bytes += item.large;
@@ -226,13 +289,14 @@ static struct order_item *queue(struct serve *s, struct conn *c, const struct re
     return order_push(&c->order, &s->items, &item, bytes);
 }
 
-static void take_read(struct serve *s, struct conn *c, const struct request *r)
+// False: see client_request_serve().
+static bool take_read(struct serve *s, struct conn *c, const struct request *r)
 {
     if (c->order.n == 0) {
-        answer_read(s, c, r);
-    } else {
-        queue(s, c, r, ORDER_READ, r->body);
+        return answer_read(s, c, r);
     }
+    queue(s, c, r, ORDER_READ, r->body);
+    return true;
 }
 
 // Tells how to answer the operations of a multi: one byte for each (enum reply_form), or null if
@@ -288,6 +352,8 @@ static void take_write(struct serve *s, struct conn *c, const struct request *r)
     struct order_item *x =
         queue(s, c, r, ORDER_WRITE, r->op == OP_MULTI ? forms_of(s, r->body) : SLICE_NULL);
     x->needs_global = needs_global; // then the leader refuses the write
+    x->heavy = prep_is_costly(s->tree, r->op, r->body);
+    s->pace.costly += x->heavy;
     x->note = s->cfg.audit ? audit_note_new(s, c, r->op, r->body) : NULL;
     struct submit *m = core_submit(s, SUBMIT_WRITE, c);
     m->cxid = r->xid;
@@ -303,7 +369,7 @@ static void take_sync(struct serve *s, struct conn *c, const struct request *r)
     struct jute_in in = jute_in(r->body, s->cfg.bytes_max);
     jute_get_bytes(&in);
     if (in.err) {
-        take_read(s, c, r);
+        (void)take_read(s, c, r); // an error is small
         return;
     }
     // the path with its length, as it was encoded
@@ -334,16 +400,30 @@ static void take_refused(struct serve *s, struct conn *c, const struct request *
     buf_fini(&frame);
 }
 
+// Whether a read that is next has to wait for the client or for its turn. It never waits if a write
+// follows, because it would then see that write.
+static bool delays(struct serve *s, struct conn *c, const struct request *r)
+{
+    bool full = core_output_is_full(s, c);
+    if ((!full && !pace_holds(s, c, r->op, r->body)) || order_oldest_write(&c->order, &s->items)) {
+        return false;
+    }
+    if (full) {
+        conn_input_wait(s, c, WAIT_NONE);
+    } else {
+        conn_input_wait_turn(s, c, r->op, r->body);
+    }
+    return true;
+}
+
 void client_request_run_ready(struct serve *s, struct conn *c)
 {
-    bool first = true;
+    if (c->delayed && c->waits > WAIT_MODE) {
+        return;
+    }
+    bool first = !c->delayed;
+    c->delayed = false;
     while (order_is_ready(&c->order, &s->items)) {
-        // A full output buffer delays reads only if no write is waiting. A read that is delayed
-        // until a later write has been applied would see that write.
-        if (c->out.n + c->unsent > LIMIT_CONN_UNSENT_PAUSE &&
-            !order_oldest_write(&c->order, &s->items)) {
-            return;
-        }
         struct order_item *x = order_head(&c->order, &s->items);
         const void *bytes = x->bytes_n ? x->bytes : (const void *)"";
         struct request r = {x->xid, x->op, {x->arrived_ns}, slice_of(bytes, x->bytes_n)};
@@ -360,7 +440,10 @@ void client_request_run_ready(struct serve *s, struct conn *c)
                 summary_add(&s->stats.reads_behind_write, c->order.reads);
             }
             first = false;
-            answer_read(s, c, &r);
+            c->delayed = delays(s, c, &r) || !answer_read(s, c, &r);
+            if (c->delayed) {
+                break;
+            }
         }
         if (c->state == CONN_CLOSING) {
             return; // core_close has emptied the queue
@@ -371,6 +454,7 @@ void client_request_run_ready(struct serve *s, struct conn *c)
             return;
         }
     }
+    budget_note(s, c);
 }
 
 // ---- dispatch -----------------------------------------------------------------------------------
@@ -382,59 +466,64 @@ static bool is_change(const struct op_info *info)
            info->code == OP_SYNC || info->code == OP_CHECK || info->code == OP_DELETE_CONTAINER;
 }
 
-static void dispatch(struct serve *s, struct conn *c, const struct request *r)
+static bool dispatch(struct serve *s, struct conn *c, const struct request *r)
 {
     const struct op_info *info = features_serves(&s->cfg, r->op) ? op_find(r->op) : NULL;
     if (s->mode == SERVE_READ_ONLY && info && is_change(info)) {
         take_refused(s, c, r, ZK_NOTREADONLY);
-        return;
+        return true;
     }
     switch (info ? info->kind : OP_KIND_NONE) {
     case OP_KIND_READ:
-        take_read(s, c, r);
-        break;
+        return take_read(s, c, r);
     case OP_KIND_WRITE:
         take_write(s, c, r);
-        break;
+        return true;
     case OP_KIND_SESSION:
         take_sync(s, c, r);
-        break;
+        return true;
     case OP_KIND_NONE:
     case OP_KIND_INTERNAL:
     default:
         conn_set_state(c, CONN_LEAVING); // the answer ends the connection
-        take_read(s, c, r);
-        break;
+        return take_read(s, c, r);
     }
 }
 
-void client_request_serve(struct serve *s, struct conn *c, struct slice frame, struct mono arrived,
+bool client_request_serve(struct serve *s, struct conn *c, struct slice frame, struct mono arrived,
                           bool late)
 {
     s->stats.received++;
     c->stats.received++;
     if (c->state == CONN_NEW) {
         handshake_request(s, c, frame);
-        return;
+        return true;
     }
     if (frame.n < 8) {
         core_blame(s, c, LOG_INFO, "closed, for it sent a request without a header");
         core_close(s, c);
-        return;
+        return true;
     }
     struct request r = {(int32_t)be32_get(frame.p), (int32_t)be32_get(frame.p + 4), arrived,
                         slice_skip(frame, 8)};
     if (r.op == OP_AUTH) {
         identity_auth(s, c, r.xid, r.body);
+        pace_measure(s, c);
     } else if (r.op == OP_SASL) {
         identity_sasl(s, c, r.xid, r.body);
+        pace_measure(s, c);
     } else if (!c->auth_enough) {
         identity_refuse(s, c, r.xid);
-    } else if (late && r.op != OP_PING && r.op != OP_CLOSE_SESSION) {
+    } else if (late && !c->use.need && r.op != OP_PING && r.op != OP_CLOSE_SESSION) {
         s->stats.throttled_ops++;
         take_refused(s, c, &r, ZK_THROTTLEDOP);
     } else {
         core_sample(s, c, frame);
-        dispatch(s, c, &r);
+        if (!dispatch(s, c, &r)) {
+            s->stats.received--;
+            c->stats.received--;
+            return false;
+        }
     }
+    return true;
 }

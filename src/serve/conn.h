@@ -26,6 +26,7 @@
 #include "base/mtime.h"
 #include "env.h"
 #include "sasl/digest_md5.h"
+#include "serve/budget.h"
 #include "serve/order.h"
 #include "serve/stats.h"
 #include "tree/acl.h"
@@ -33,14 +34,29 @@
 enum conn_state { CONN_NEW, CONN_HANDSHAKE, CONN_LIVE, CONN_LEAVING, CONN_CLOSING };
 
 // The list in which a stalled connection waits. WAIT_NONE: it waits for something of its own.
-enum conn_wait { WAIT_NONE, WAIT_ROOM, WAIT_TURN, WAIT_MODE, WAIT_LISTS };
+enum conn_wait {
+    WAIT_NONE,
+    WAIT_ROOM,     // in the throttle or the log
+    WAIT_MODE,     // for a role
+    WAIT_TURN,     // for its turn
+    WAIT_LIGHT,    // for its turn, with a light request
+    WAIT_COSTLY,   // for the end of another costly write
+    WAIT_RESPONSE, // for the memory of a large response
+    WAIT_REQUEST,  // for the memory of a large request
+    WAIT_LISTS
+};
+
+struct conn_line {
+    uint32_t first, last, n;
+};
 
 struct conn {
     uint32_t id;         // the number that env gave it
     uint32_t slot;       // handle of this struct
     uint8_t state;       // enum conn_state
     bool read_only_byte; // the ConnectRequest and so the answer have this byte
-    bool stalled;        // complete frames wait in `in`
+    bool stalled;        // requests wait in `in`, or reads in `order` although they are next
+    bool delayed;        // such reads wait
     uint8_t waits;       // enum conn_wait: the list it is in
     bool throttled;      // stalled because of request_throttle_max_requests
     bool paused;         // env was told to stop reading
@@ -62,8 +78,9 @@ struct conn {
     uint32_t token_tag;         // serve_on_token must return it; 0: no token is being looked at
     int32_t token_xid;
     struct buf in, out;
-    size_t unsent;          // output that env has not sent yet
-    size_t notices;         // bytes of notifications since all output was sent
+    size_t unsent;  // output that env has not sent yet
+    size_t notices; // bytes of notifications since all output was sent
+    struct budget_use use;
     struct mono heard;      // when its last bytes arrived
     struct mono stalled_at; // HANDSHAKE: when it began
     struct wall since;

@@ -4,13 +4,14 @@
 // bytes of the event; only an incomplete one at the end is copied.
 //
 // A connection may have to wait: while its session is created, while its output buffer or the
-// server's limits are full, or after it has used its share of a round. The remaining bytes then
-// stay in conn.in and env stops reading from the socket. Whatever frees room calls
+// server's limits are full, for memory (budget.h), or for its turn (pace.h). The remaining bytes
+// then stay in conn.in and env stops reading from the socket. Whatever frees room calls
 // conn_input_resume or one of its variants.
 #include "serve/serve_internal.h"
 
 #include <inttypes.h>
 
+#include "tree/prep.h"
 #include "wire/ops.h"
 
 enum { TLS_BEGINS = 0x1603 }; // the first two bytes of a connection with TLS
@@ -46,7 +47,24 @@ void conn_input_unlink(struct serve *s, struct conn *c)
     s->waiting[list].n--;
 }
 
-enum block { BLOCK_NOT, BLOCK_OWN, BLOCK_TURN, BLOCK_MODE, BLOCK_LIMIT, BLOCK_THROTTLE };
+void conn_input_wait(struct serve *s, struct conn *c, enum conn_wait list)
+{
+    if (!c->stalled && c->state != CONN_HANDSHAKE) {
+        c->stalled_at = s->now;
+    }
+    c->stalled = true;
+    if (list != WAIT_NONE) {
+        link_to(s, c, list);
+    }
+}
+
+void conn_input_wait_turn(struct serve *s, struct conn *c, int32_t op, struct slice body)
+{
+    s->pace.waits++;
+    conn_input_wait(s, c, pace_is_light(s, op, body) ? WAIT_LIGHT : WAIT_TURN);
+}
+
+enum block { BLOCK_NOT, BLOCK_OWN, BLOCK_MODE, BLOCK_LIMIT, BLOCK_THROTTLE, BLOCK_COSTLY };
 
 // Whether this frame would become a write. A ConnectRequest without a session creates one.
 static bool is_write(const struct conn *c, struct slice frame)
@@ -66,12 +84,9 @@ static enum block blocked(const struct serve *s, const struct conn *c)
     if (mode_holds(s, c)) {
         return BLOCK_MODE;
     }
-    if (c->state == CONN_HANDSHAKE || c->token_tag ||
-        c->out.n + c->unsent > LIMIT_CONN_UNSENT_PAUSE || c->order.reads >= CORE_QUEUED_READS_MAX) {
+    if (c->state == CONN_HANDSHAKE || c->token_tag || c->delayed || core_output_is_full(s, c) ||
+        c->order.reads >= CORE_QUEUED_READS_MAX) {
         return BLOCK_OWN;
-    }
-    if (c->work >= CORE_TURN_WORK_MAX) {
-        return BLOCK_TURN;
     }
     bool has_some = throttle_is_crammed(&s->throttle) ? c->order.n > 0 : c->order.counted > 0;
     if (throttle_is_full(&s->throttle) && has_some) {
@@ -80,17 +95,70 @@ static enum block blocked(const struct serve *s, const struct conn *c)
     return throttle_queues(&s->throttle) ? BLOCK_THROTTLE : BLOCK_NOT;
 }
 
+// Why a write must wait although a read would not. Reads before a write have to be answered before
+// it is applied, whatever the budgets say. So it is not submitted behind heavy ones.
+static enum block write_blocked(const struct serve *s, const struct conn *c, struct slice frame)
+{
+    if ((!s->hold_writes && !c->order.heavy_reads && !s->pace.costly) || !is_write(c, frame)) {
+        return BLOCK_NOT;
+    }
+    if (s->hold_writes) {
+        return BLOCK_LIMIT;
+    }
+    if (c->order.heavy_reads) {
+        return BLOCK_OWN;
+    }
+    bool costly = c->state != CONN_NEW &&
+                  prep_is_costly(s->tree, (int32_t)be32_get(frame.p + 4), slice_skip(frame, 8));
+    return costly ? BLOCK_COSTLY : BLOCK_NOT;
+}
+
 static void stall(struct serve *s, struct conn *c, enum block why)
 {
-    if (!c->stalled && c->state != CONN_HANDSHAKE) {
-        c->stalled_at = s->now;
-    }
-    c->stalled = true;
+    static const enum conn_wait lists[] = {[BLOCK_OWN] = WAIT_NONE,
+                                           [BLOCK_MODE] = WAIT_MODE,
+                                           [BLOCK_LIMIT] = WAIT_ROOM,
+                                           [BLOCK_THROTTLE] = WAIT_ROOM,
+                                           [BLOCK_COSTLY] = WAIT_COSTLY};
     c->throttled = why == BLOCK_THROTTLE;
     s->stats.throttle_waits += c->throttled;
-    if (why != BLOCK_OWN) {
-        link_to(s, c, why == BLOCK_TURN ? WAIT_TURN : why == BLOCK_MODE ? WAIT_MODE : WAIT_ROOM);
+    conn_input_wait(s, c, lists[why]);
+}
+
+// False: the frame has to wait, and the connection is stalled.
+static bool may_serve(struct serve *s, struct conn *c, struct slice frame)
+{
+    enum block why = blocked(s, c);
+    why = why == BLOCK_NOT ? write_blocked(s, c, frame) : why;
+    if (why != BLOCK_NOT) {
+        stall(s, c, why);
+        return false;
     }
+    if (c->state == CONN_NEW || frame.n < 8) {
+        return true;
+    }
+    int32_t op = (int32_t)be32_get(frame.p + 4);
+    if (pace_holds(s, c, op, slice_skip(frame, 8))) {
+        c->throttled = false;
+        conn_input_wait_turn(s, c, op, slice_skip(frame, 8));
+        return false;
+    }
+    return true;
+}
+
+// Returns whether the word at the start of `in` was answered.
+static bool serve_word(struct serve *s, struct conn *c, int word, struct slice in)
+{
+    if (in.n < word_length(s, word)) {
+        return false;
+    }
+    if (pace_is_late(&s->pace) && !word_is_light(word)) {
+        conn_input_wait(s, c, WAIT_TURN);
+        return false;
+    }
+    word_serve(s, c, word, in);
+    pace_measure(s, c);
+    return true;
 }
 
 // Checks a frame's length before its body has arrived. False: the connection was closed.
@@ -134,11 +202,7 @@ static size_t serve_frames(struct serve *s, struct conn *c, struct slice in, str
         if (c->state == CONN_NEW) {
             int word = word_find(n);
             if (word != WORD_NONE) {
-                if (in.n - at < word_length(s, word)) {
-                    return at;
-                }
-                word_serve(s, c, word, slice_skip(in, at));
-                return in.n;
+                return serve_word(s, c, word, slice_skip(in, at)) ? in.n : at;
             }
         }
         if (!length_ok(s, c, n)) {
@@ -148,15 +212,9 @@ static size_t serve_frames(struct serve *s, struct conn *c, struct slice in, str
             return at;
         }
         struct slice frame = slice_of(in.p + at + 4, n);
-        enum block why = blocked(s, c);
-        if (why == BLOCK_NOT && s->hold_writes && is_write(c, frame)) {
-            why = BLOCK_LIMIT;
-        }
-        if (why != BLOCK_NOT) {
-            stall(s, c, why);
+        if (!may_serve(s, c, frame) || !client_request_serve(s, c, frame, arrived, late)) {
             return at;
         }
-        client_request_serve(s, c, frame, arrived, late);
         at += 4 + (size_t)n;
         if (!conn_reads(c)) {
             return in.n;
@@ -180,6 +238,9 @@ static void serve_own(struct serve *s, struct conn *c, struct mono arrived, bool
         buf_put(&c->in, old.p + used, old.n - used);
     }
     core_hold_buf(s, &old);
+    if (c->use.request.bytes) {
+        budget_end_request(s, c);
+    }
 }
 
 // How many bytes conn.in needs before it is worth parsing again. Its frame is within frame_max.
@@ -201,13 +262,22 @@ static void keep(struct serve *s, struct conn *c, struct slice rest)
     buf_put_slice(&c->in, rest);
 }
 
-// A handshake is short, so a client that waits for its answer is not paused.
-static void pause_if_stalled(struct serve *s, struct conn *c)
+// Ends the work on a connection's input: records its memory, and stops or continues to read. A
+// handshake is short, so a client that waits for its answer is not paused.
+static void settle(struct serve *s, struct conn *c)
 {
+    if (c->in.n > BUDGET_SMALL && !c->stalled && !budget_claim_request(s, c)) {
+        budget_wait(s, c, WAIT_REQUEST);
+    }
+    c->use.waited = c->use.waited && (c->stalled || c->in.n);
+    budget_note(s, c);
     bool soon = c->state == CONN_HANDSHAKE && c->in.n < LIMIT_READ_CHUNK;
     if (c->stalled && !c->paused && !soon) {
         c->paused = true;
         core_order(s, CONN_PAUSE, c);
+    } else if (!c->stalled && c->paused && conn_reads(c)) {
+        c->paused = false;
+        core_order(s, CONN_RESUME, c);
     }
 }
 
@@ -223,21 +293,22 @@ void conn_input_bytes(struct serve *s, struct conn *c, struct slice in)
         in = slice_skip(in, take);
         serve_own(s, c, s->now, false);
     }
-    if (c->in.n == 0 && conn_reads(c)) {
+    if (c->in.n == 0 && !c->stalled && conn_reads(c)) {
         in = slice_skip(in, serve_frames(s, c, in, s->now, false));
     }
     if (in.n && conn_reads(c)) {
         keep(s, c, in);
     }
-    pause_if_stalled(s, c);
+    settle(s, c);
 }
 
 void conn_input_resume(struct serve *s, struct conn *c)
 {
-    if (!c->stalled) {
-        return;
+    if (!c->stalled || c->waits > WAIT_MODE) {
+        return; // in the other lists it waits until it is the first
     }
-    enum block why = blocked(s, c);
+    bool word = c->state == CONN_NEW && c->in.n >= 4 && word_find(be32_get(c->in.p)) != WORD_NONE;
+    enum block why = word ? BLOCK_NOT : blocked(s, c);
     if (why != BLOCK_NOT) {
         stall(s, c, why);
         return;
@@ -249,11 +320,7 @@ void conn_input_resume(struct serve *s, struct conn *c)
     conn_input_unlink(s, c);
     c->stalled = false;
     serve_own(s, c, arrived, late);
-    if (!c->stalled && c->paused && conn_reads(c)) {
-        c->paused = false;
-        core_order(s, CONN_RESUME, c);
-    }
-    pause_if_stalled(s, c);
+    settle(s, c);
 }
 
 void conn_input_resume_throttled(struct serve *s)
@@ -269,19 +336,16 @@ void conn_input_resume_throttled(struct serve *s)
 void conn_input_resume_held(struct serve *s)
 {
     while (s->waiting[WAIT_MODE].n) {
-        struct conn *c = conn_at(&s->conns, s->waiting[WAIT_MODE].first);
-        conn_input_unlink(s, c);
-        conn_input_resume(s, c);
+        conn_input_resume_first(s, WAIT_MODE);
     }
     conn_input_resume_throttled(s);
 }
 
-void conn_input_resume_paused(struct serve *s)
+void conn_input_resume_first(struct serve *s, enum conn_wait list)
 {
-    for (uint32_t n = s->waiting[WAIT_TURN].n; n > 0 && s->waiting[WAIT_TURN].n; n--) {
-        struct conn *c = conn_at(&s->conns, s->waiting[WAIT_TURN].first);
-        conn_input_unlink(s, c);
-        c->work = 0;
-        conn_input_resume(s, c);
-    }
+    struct conn *c = conn_at(&s->conns, s->waiting[list].first);
+    conn_input_unlink(s, c);
+    c->work = 0;
+    client_request_run_ready(s, c);
+    conn_input_resume(s, c);
 }

@@ -101,6 +101,7 @@ void serve_submits_clear(struct serve *s)
 void serve_orders_clear(struct serve *s)
 {
     s->out.orders_n = 0;
+    s->out.notices = 0;
 }
 
 void core_order(struct serve *s, enum conn_order_kind kind, struct conn *c)
@@ -167,7 +168,7 @@ void serve_conn_unsent(struct serve *s, uint32_t conn, size_t unsent)
     if (!c) {
         return;
     }
-    c->unsent = unsent;
+    budget_on_unsent(s, c, unsent);
     if (c->out.n == 0) {
         bufpool_give(&s->pool, &c->out);
     }
@@ -176,8 +177,10 @@ void serve_conn_unsent(struct serve *s, uint32_t conn, size_t unsent)
     }
     // Requests that waited for a full output buffer continue as soon as it is below the limit. They
     // do not wait until it is empty.
-    if (c->out.n + unsent <= LIMIT_CONN_UNSENT_PAUSE) {
-        client_request_run_ready(s, c);
+    if (!core_output_is_full(s, c)) {
+        if (c->delayed) {
+            client_request_run_ready(s, c);
+        }
         conn_input_resume(s, c);
         conn_input_resume_throttled(s);
     }
@@ -191,6 +194,7 @@ void core_pop(struct serve *s, struct conn *c)
     s->throttle.in_process--;
     s->throttle.in_process_bytes -= x->cost;
     s->throttle.large_bytes -= x->large;
+    s->pace.costly -= x->kind == ORDER_WRITE && x->heavy;
     order_pop(&c->order, &s->items);
 }
 
@@ -216,10 +220,12 @@ void core_let_go(struct serve *s, struct conn *c)
         c->has_watches = false;
     }
     conn_input_unlink(s, c);
-    c->stalled = false;
+    c->stalled = c->delayed = false;
     c->touched = false; // its entry in s->touched stays, so serve_touched() reports it
     c->local = false;
     core_hold_buf(s, &c->in);
+    c->use.need = 0;
+    budget_end_request(s, c);
     expiry_remove(s->idle, c->id);
     conn_set_state(c, CONN_CLOSING);
 }
@@ -234,6 +240,16 @@ void core_close(struct serve *s, struct conn *c)
         core_order_send(s, c);
     }
     core_order(s, CONN_CLOSE, c);
+}
+
+void core_cut(struct serve *s, struct conn *c)
+{
+    if (c->state != CONN_CLOSING) {
+        core_let_go(s, c);
+    }
+    buf_fini(&c->out);
+    budget_forget(s, c);
+    core_order(s, CONN_CUT, c);
 }
 
 // Removes the orders for a closed connection, because its number may be reused before they are

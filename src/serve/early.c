@@ -48,14 +48,23 @@ static bool is_idle(const struct serve *s, const struct conn *c)
            c->order.n == 0 && c->out.n == 0 && c->unsent == 0 && !throttle_queues(&s->throttle);
 }
 
+// Whether the turn is over. *began is 0 at the first call, so a few requests need no clock.
+static bool takes_long(const struct serve *s, struct mono *began)
+{
+    struct mono now = pace_clock(s);
+    *began = began->ns ? *began : now;
+    return now.ns - began->ns >= (int64_t)PACE_TURN * 1000;
+}
+
 void serve_answer_early(const struct serve *s, uint32_t conn, struct slice in, struct buf *out,
                         struct env_answered *a)
 {
     const struct conn *c = conn_get(&s->conns, conn);
-    if (!c || !is_idle(s, c)) {
+    if (!c || !is_idle(s, c) || s->budget.is_short || pace_is_late(&s->pace)) {
         return;
     }
     a->version = tree_zxid(s->tree);
+    struct mono began = {0};
     // A reply that is large enough for a warning is the last one, because the step logs that one.
     while (out->n < OUTPUT_MAX && (size_t)a->last_reply <= s->cfg.frame_max) {
         struct slice frame = frame_at(in, a->taken);
@@ -79,6 +88,9 @@ void serve_answer_early(const struct serve *s, uint32_t conn, struct slice in, s
         summary_add(&a->replies, a->last_reply);
         a->last_at = a->taken;
         a->taken += 4 + frame.n;
+        if (a->replies.n % PACE_UNMEASURED == 0 && takes_long(s, &began)) {
+            return;
+        }
     }
 }
 
@@ -87,7 +99,6 @@ void serve_on_answered(struct serve *s, uint32_t conn, struct slice in,
 {
     struct conn *c = conn_get(&s->conns, conn);
     must(c != NULL);
-    c->unsent = a->unsent;
     c->stats.received += a->replies.n;
     s->stats.received += a->replies.n;
     s->stats.bytes_received += (int64_t)a->taken;
@@ -100,4 +111,12 @@ void serve_on_answered(struct serve *s, uint32_t conn, struct slice in,
     must(decode(s, frame_at(in, a->last_at), &last));
     s->now = now;
     reply_count(s, c, &last, a->version, &a->replies, a->last_reply);
+    pace_charge(s, c, (size_t)a->replies.n, (size_t)a->replies.sum);
+    if (a->unsent) {
+        c->use.kept = a->unsent;
+        if (a->unsent > BUDGET_SMALL) {
+            (void)budget_claim_output(s, c); // without room it counts as memory without a claim
+        }
+        budget_on_unsent(s, c, a->unsent);
+    }
 }

@@ -19,6 +19,12 @@ struct word_ctx {
     struct buf *b;
 };
 
+// The lists of paths can be far larger than the state that they show, so they end at a limit.
+static bool is_too_long(const struct word_ctx *x)
+{
+    return x->b->n > x->s->budget.max / 4;
+}
+
 // ---- statistics ---------------------------------------------------------------------------------
 
 static void word_ruok(struct word_ctx *x)
@@ -237,7 +243,7 @@ static void put_ephemerals(struct word_ctx *x)
         buf_fmt(x->b, "0x%" PRIx64 ":\n", (uint64_t)session);
         uint32_t at = 0;
         uint32_t node;
-        while (tree_ephemeral_next(t, session, &at, &node)) {
+        while (!is_too_long(x) && tree_ephemeral_next(t, session, &at, &node)) {
             buf_fmt(x->b, "\t");
             tree_path(t, node, x->b);
             buf_fmt(x->b, "\n");
@@ -337,7 +343,7 @@ static void word_wchc(struct word_ctx *x)
     if (p.n) {
         qsort(p.v, p.n, sizeof(*p.v), by_session);
     }
-    for (size_t i = 0; i < p.n; i++) {
+    for (size_t i = 0; i < p.n && !is_too_long(x); i++) {
         if (i == 0 || p.v[i].session != p.v[i - 1].session) {
             buf_fmt(x->b, "0x%" PRIx64 "\n", (uint64_t)p.v[i].session);
         }
@@ -353,7 +359,7 @@ static void word_wchp(struct word_ctx *x)
 {
     struct pairs p = {.s = x->s};
     watch_each_data(x->s->watches, collect, &p);
-    for (size_t i = 0; i < p.n; i++) {
+    for (size_t i = 0; i < p.n && !is_too_long(x); i++) {
         if (i == 0 || !slice_eq(p.v[i].path, p.v[i - 1].path)) {
             buf_put_slice(x->b, p.v[i].path);
             buf_put_u8(x->b, '\n');
@@ -407,6 +413,12 @@ size_t word_length(const struct serve *s, int word)
     return word < ROWS && (s->words_enabled >> word & 1) ? words[word].bytes : 4;
 }
 
+bool word_is_light(int word)
+{
+    return word != ROW_cons && word != ROW_stat && word != ROW_crst && word != ROW_dump &&
+           word != ROW_wchc && word != ROW_wchp && word != ROW_wchs && word != ROW_hash;
+}
+
 // Java: FourLetterCommands.isEnabled. srvr is always enabled, because scripts and tools rely on it.
 uint64_t word_whitelist(const char *list, bool read_only_enabled)
 {
@@ -445,6 +457,13 @@ void word_serve(struct serve *s, struct conn *c, int word, struct slice bytes)
     } else {
         struct word_ctx x = {s, s->facts(s->facts_ctx), c, bytes, out};
         print(&x, word);
+        if (!word_is_light(word) && out->n > BUDGET_SMALL &&
+            (is_too_long(&x) || !budget_claim_output(s, c))) {
+            s->budget.refusals++;
+            buf_fini(out);
+            buf_fmt(out, "%s is not executed because there is no memory for its response.\n",
+                    words[word].name);
+        }
     }
     s->stats.sent += c->out.n > 0;
     core_close(s, c);

@@ -103,6 +103,24 @@ static void put_learners(struct prom *p, const struct serve_ensemble *e)
     buf_fini(&labels);
 }
 
+static void put_budgets(struct prom *p, const struct serve *s)
+{
+    const struct budget *b = &s->budget;
+    prom_gauge(p, "reeve_client_memory_bytes", "Unsent output and unserved input of all clients.",
+               (double)b->used);
+    prom_gauge(p, "reeve_client_memory_limit_bytes", "The budget for them.", (double)b->max);
+    prom_gauge(p, "reeve_watch_memory_bytes", "An estimate for the watches of all clients.",
+               (double)watch_bytes(s->watches));
+    prom_counter(p, "reeve_client_memory_waits_total",
+                 "Large requests and responses that had to wait for memory.", (double)b->waits);
+    prom_counter(p, "reeve_client_memory_refusals_total", "Requests refused for lack of memory.",
+                 (double)b->refusals);
+    prom_counter(p, "reeve_client_memory_evictions_total",
+                 "Connections closed to free their memory.", (double)b->evictions);
+    prom_counter(p, "reeve_client_turn_waits_total",
+                 "Times that a connection had to wait for its next turn.", (double)s->pace.waits);
+}
+
 static void put_own(struct prom *p, const struct serve *s, const struct serve_facts *f)
 {
     struct buf labels = {0};
@@ -118,6 +136,7 @@ static void put_own(struct prom *p, const struct serve *s, const struct serve_fa
                    &s->stats.reads, 0.001, true);
     prom_histogram(p, "reeve_write_duration_seconds", "Time from a write to its answer.",
                    &s->stats.updates, 0.001, true);
+    put_budgets(p, s);
     if (f->fsync) {
         prom_histogram(p, "reeve_fsync_duration_seconds",
                        "Time to write a batch of transactions to the disk.", f->fsync, 1e-9, false);

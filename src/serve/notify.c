@@ -5,10 +5,12 @@
 // WatchManager.triggerWatch, NIOServerCnxn.process.
 //
 // Reading less from a client does not stop its notifications. So a client that does not read them
-// is disconnected when more than LIMIT_CONN_UNSENT_CLOSE bytes wait.
+// is disconnected when more than LIMIT_CONN_UNSENT_CLOSE bytes wait, or when the budget of all
+// connections is exhausted (budget.h).
 #include <inttypes.h>
 
 #include "serve/serve_internal.h"
+#include "tree/access.h"
 #include "wire/jute.h"
 
 enum { STATE_SYNC_CONNECTED = 3 };
@@ -30,6 +32,7 @@ static void send(struct serve *s, struct conn *c)
     size_t n = s->notice.n;
     buf_put(core_conn_out(s, c), s->notice.p, n);
     c->notices += n;
+    s->out.notices += n;
     c->stats.sent++;
     s->stats.sent++;
     s->stats.watch_bytes += (int64_t)n;
@@ -39,8 +42,9 @@ static void send(struct serve *s, struct conn *c)
                    "closed, for it does not read its notifications, %zu bytes wait; it may come "
                    "back with its session",
                    c->out.n + c->unsent);
-        core_close(s, c);
+        core_cut(s, c);
     }
+    budget_note(s, c);
 }
 
 void notify_one(struct serve *s, struct conn *c, int32_t type, struct slice path)
@@ -65,7 +69,7 @@ static struct summary *counter(struct serve *s, int32_t type)
     }
 }
 
-static void fire(struct serve *s, int64_t zxid, const struct fired *f)
+static void fire(struct serve *s, int64_t zxid, const struct fired *f, struct verdicts *verdicts)
 {
     size_t n = watch_trigger(s->watches, f->list, f->path, &s->hits, &s->hits_cap);
     uint64_t before = s->trigger++;
@@ -73,9 +77,7 @@ static void fire(struct serve *s, int64_t zxid, const struct fired *f)
         return;
     }
     encode(&s->notice, zxid, f->type, f->path);
-    const struct acl_rules *rules = &tree_config(s->tree)->acl;
-    struct auth nobody = {NULL, 0};
-    bool open = acl_allows(f->acl, PERM_READ, &nobody, rules);
+    const struct stored_acl *acl = acl_table_stored(tree_acls(s->tree), f->acl_id);
     for (size_t i = 0; i < n; i++) {
         if (i + 4 < n) {
             __builtin_prefetch(conn_get(&s->conns, s->hits[i + 4]));
@@ -87,7 +89,7 @@ static void fire(struct serve *s, int64_t zxid, const struct fired *f)
             continue;
         }
         c->served = s->trigger;
-        if (open || acl_allows(f->acl, PERM_READ, c->auth, rules)) {
+        if (access_allows(s->tree, verdicts, (struct access){acl, PERM_READ, c->auth, c->id})) {
             send(s, c);
         }
     }
@@ -96,7 +98,9 @@ static void fire(struct serve *s, int64_t zxid, const struct fired *f)
 
 void notify_fire(struct serve *s, int64_t zxid, const struct apply_out *out)
 {
+    struct verdicts verdicts = {0};
     for (int32_t i = 0; i < out->fired_n; i++) {
-        fire(s, zxid, &out->fired[i]);
+        fire(s, zxid, &out->fired[i], &verdicts);
     }
+    verdicts_fini(&verdicts);
 }

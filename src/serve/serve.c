@@ -92,6 +92,7 @@ void serve_on_closed(struct serve *s, uint32_t conn)
     core_forget_orders(s, c);
     throttle_leave(&s->throttle, &c->peer);
     bufpool_give(&s->pool, &c->out);
+    budget_forget(s, c);
     core_hold(s, c->auth);
     c->auth = NULL;
     mem_free(c->sasl);
@@ -103,6 +104,7 @@ void serve_on_closed(struct serve *s, uint32_t conn)
 void serve_on_tick(struct serve *s, struct mono now, struct wall wall)
 {
     begin(s, now, wall);
+    budget_on_tick(s);
     int64_t id;
     while (expiry_due(s->idle, now, &id)) {
         struct conn *c = conn_get(&s->conns, (uint32_t)id);
@@ -122,18 +124,28 @@ void serve_on_tick(struct serve *s, struct mono now, struct wall wall)
     }
     mode_tick(s);
     local_tick(s);
+    watch_sweep(s->watches);
     conn_input_resume_throttled(s);
 }
 
 void serve_on_turn(struct serve *s, struct mono now, struct wall wall)
 {
     begin(s, now, wall);
-    conn_input_resume_paused(s);
+    budget_on_turn(s);
+    pace_on_turn(s);
+    conn_input_resume_throttled(s);
 }
 
 bool serve_wants_turn(const struct serve *s)
 {
-    return s->waiting[WAIT_TURN].n > 0;
+    return s->waiting[WAIT_TURN].n || s->waiting[WAIT_LIGHT].n ||
+           (s->waiting[WAIT_COSTLY].n && !s->pace.costly) || budget_may_grant(s);
+}
+
+bool serve_next(const struct serve *s, struct mono *at)
+{
+    *at = s->budget.next_probe;
+    return budget_wants_probe(s);
 }
 
 int64_t serve_commits(const struct serve *s)
@@ -431,6 +443,7 @@ struct serve *serve_new(const struct serve_config *cfg, const struct tree *tree,
                                             .token_fill_count = cfg->connection_token_fill_count},
                   cfg->seed ^ 4);
     stats_init(&s->stats);
+    budget_init(&s->budget, cfg->memory_limit);
     return s;
 }
 
@@ -508,11 +521,15 @@ void serve_check(const struct serve *s)
         must(!c->local || c->state == CONN_LEAVING || local_has(s, c->session));
         must(s->mode != SERVE_READ_ONLY || !c->session || c->local);
         must(s->mode != SERVE_OFF || c->state == CONN_NEW || c->state == CONN_CLOSING);
-        // Every request that can be answered has been answered, unless the output buffer is full.
-        must(!order_is_ready(&c->order, &s->items) ||
-             c->out.n + c->unsent > LIMIT_CONN_UNSENT_PAUSE);
+        // Every request that can be answered has been answered, unless something will wake it.
+        must(order_is_ready(&c->order, &s->items) == c->delayed);
+        must(!c->delayed || c->waits != WAIT_NONE || c->out.n + c->unsent > BUDGET_SMALL);
     }
-    must(waiting == s->waiting[WAIT_ROOM].n + s->waiting[WAIT_TURN].n + s->waiting[WAIT_MODE].n);
+    for (int list = 0; list < WAIT_LISTS; list++) {
+        waiting -= s->waiting[list].n;
+    }
+    must(waiting == 0);
+    budget_check(s);
     mode_check(s);
     must(in_process == s->throttle.in_process);
     must(in_process_bytes == s->throttle.in_process_bytes);

@@ -10,9 +10,9 @@
 //   refused, synced, renewed, tick --+       |            +-> replies to reads, from the tree
 //                                    watches, auth, throttle
 //
-// It owns the connections with their queued requests, watches and identities. It has no socket and
-// no clock: each event brings the time. It never calls back: outputs stay in struct serve_out until
-// the caller takes them. It reads the tree and never changes it.
+// It owns the connections with their queued requests, watches and identities. It has no socket, and
+// each event brings the time. It calls back only to ask for facts: outputs stay in struct serve_out
+// until the caller takes them. It reads the tree and never changes it.
 //
 // The replies of a connection are sent in the order of its requests, as Apache's CommitProcessor
 // does. A read waits for the unanswered writes, syncs and renewals before it on its own connection.
@@ -42,6 +42,13 @@ struct serve_sasl {
     bool keep_failed;               // allowSaslFailedClients
 };
 
+// What serve asks env in the middle of an event. Each function may be NULL.
+struct serve_probes {
+    void *ctx;
+    struct mono (*clock)(void *ctx);                // env_ops.clock; from any thread
+    int64_t (*delivered)(void *ctx, uint32_t conn); // env_ops.delivered
+};
+
 struct serve_config {
     int32_t server_id; // its low byte is the top byte of session ids; 1 on a standalone server
     int32_t tick_ms, session_min_ms, session_max_ms;
@@ -68,6 +75,8 @@ struct serve_config {
     bool local_sessions;        // localSessionsEnabled; always false on a standalone server
     bool local_upgrade;         // localSessionsUpgradingEnabled
     bool keeper_operations;     // keeperOperations; always true on a standalone server
+    size_t memory_limit;        // of the process; 0: unknown
+    struct serve_probes probes;
     uint64_t seed;
     // For the four letter words. The caller owns the text, which must outlive serve.
     const char *version; // "3.9.5-<commit>, built on <date>"
@@ -166,6 +175,7 @@ struct submit {
 enum conn_order_kind {
     CONN_SEND,  // there are bytes in serve_conn_out()
     CONN_CLOSE, // after all output has been sent
+    CONN_CUT,   // close it and drop its unsent output; may follow CONN_CLOSE
     CONN_PAUSE,
     CONN_RESUME
 };
@@ -179,6 +189,7 @@ struct serve_out {
     size_t submits_n, submits_cap;
     struct conn_order *orders;
     size_t orders_n, orders_cap;
+    size_t notices; // bytes of the notifications that the orders send
 };
 
 struct serve;
@@ -219,6 +230,8 @@ void serve_on_closed(struct serve *s, uint32_t conn);
 // continue. If serve_wants_turn() is true, the next round should start at once.
 void serve_on_turn(struct serve *s, struct mono now, struct wall wall);
 bool serve_wants_turn(const struct serve *s);
+// While memory is short, serve_on_turn() is due at *at even without events. False: it is not.
+bool serve_next(const struct serve *s, struct mono *at);
 void serve_on_tick(struct serve *s, struct mono now,
                    struct wall wall); // closes idle connections, expires local sessions
 

@@ -5,6 +5,8 @@
 //   serve.c           events: connections, results of submits, time
 //   core.c            memory of an event, lists of outputs, closing a connection
 //   conn_input.c      splits bytes into frames; pauses and resumes connections
+//   budget.c          the memory of all connections
+//   pace.c            the time of all connections
 //   client_request.c  answers, submits or queues a request
 //   early.c           answers plain reads on any thread
 //   identity.c        requests that authenticate the client
@@ -34,6 +36,7 @@
 #include "serve/expiry.h"
 #include "serve/hot.h"
 #include "serve/orphan.h"
+#include "serve/pace.h"
 #include "serve/serve.h"
 #include "serve/session_id.h"
 #include "serve/throttle.h"
@@ -41,15 +44,9 @@
 #include "tree/watch.h"
 
 enum {
-    // Reads of one connection that may wait for a write. When the write commits, all of them are
-    // answered at once, so this limits the output of one commit for each connection.
-    CORE_QUEUED_READS_MAX = 64,
-    // Work that one connection may cause in a round before it is the turn of the others, in units
-    // of about a microsecond. Ordinary requests do not reach it with one full read from the socket,
-    // but long lists and counts do.
-    CORE_TURN_WORK_MAX = 4096,
-    CORE_WORK_BYTES = 256, // bytes of a reply per unit of work
-    CORE_WORK_NODES = 64,  // nodes visited per unit of work
+    // Reads of one connection that may wait for a write. If another write follows them, all of them
+    // are answered at once, so this limits the output of one commit for each connection.
+    CORE_QUEUED_READS_MAX = 64
 };
 
 // A session that was active since the last call of serve_touched().
@@ -87,9 +84,8 @@ struct serve {
 
     struct conn_table conns;
     struct slab items; // struct order_item
-    struct {
-        uint32_t first, last, n;
-    } waiting[WAIT_LISTS]; // stalled connections by what they wait for, in order of arrival
+    struct conn_line
+        waiting[WAIT_LISTS]; // stalled connections by what they wait for, in order of arrival
     struct orphans orphans;
     uint32_t next_tag;
     struct expiry *idle; // connections by number: when to check for silence
@@ -107,16 +103,25 @@ struct serve {
     struct bufpool pool;
     struct buf notice; // the notification that is being encoded
     struct throttle throttle;
+    struct budget budget;
+    struct pace pace;
     struct stats stats;
     uint32_t hot_n; // requests since one was looked at
     struct hot hot_paths, hot_clients;
     int64_t trace_mask;
 };
 
+// Whether so much output waits that the connection's next read is not served.
+static inline bool core_output_is_full(const struct serve *s, const struct conn *c)
+{
+    size_t n = c->out.n + c->unsent;
+    return n > BUDGET_SMALL && (n > LIMIT_CONN_UNSENT_PAUSE || s->budget.is_short);
+}
+
 // Whether this server itself keeps the client from sending, so that its silence does not count.
 static inline bool core_held_back(const struct conn *c)
 {
-    return c->stalled && c->out.n + c->unsent <= LIMIT_CONN_UNSENT_PAUSE;
+    return c->stalled && c->unsent <= BUDGET_SMALL;
 }
 
 // When the client was last heard. While this server holds back the client's requests, the answer is
@@ -135,6 +140,7 @@ struct buf *core_conn_out(struct serve *s, struct conn *c); // its output buffer
 // Closes a connection: releases its session, watches and requests, and sends the remaining output
 // first.
 void core_close(struct serve *s, struct conn *c);
+void core_cut(struct serve *s, struct conn *c);           // the same, but the output is dropped
 void core_let_go(struct serve *s, struct conn *c);        // the same if env has closed it already
 void core_forget_orders(struct serve *s, struct conn *c); // because its number may be reused
 void core_release(struct serve *s);                       // frees what is held
@@ -155,11 +161,69 @@ static inline void core_sample(struct serve *s, const struct conn *c, struct sli
     }
 }
 
+// budget.c
+// Records the memory of a connection. If the budget is exhausted, it closes connections, and c may
+// be one of them. So may budget_note() and budget_on_unsent().
+void budget_update(struct serve *s, struct conn *c);
+void budget_on_unsent(struct serve *s, struct conn *c, size_t unsent);
+void budget_forget(struct serve *s, struct conn *c); // its memory is freed
+// Claims the memory of all its output, or of the incomplete request in conn.in. False: there is no
+// room.
+bool budget_claim_output(struct serve *s, struct conn *c);
+bool budget_claim_request(struct serve *s, struct conn *c);
+void budget_end_request(struct serve *s, struct conn *c);
+void budget_wait(struct serve *s, struct conn *c, enum conn_wait line);
+bool budget_is_overdue(const struct serve *s, const struct conn *c); // its read has waited too long
+bool budget_wants_probe(const struct serve *s);
+bool budget_may_grant(const struct serve *s); // memory was freed for somebody who waits
+void budget_on_turn(struct serve *s);
+void budget_on_tick(struct serve *s);
+void budget_check(const struct serve *s);
+
+static inline void budget_note(struct serve *s, struct conn *c)
+{
+    size_t n = c->out.n + c->use.kept + c->in.n + c->use.identities;
+    if (n < c->use.charged || n >= c->use.charged + BUDGET_STEP) {
+        budget_update(s, c);
+    }
+}
+
+// pace.c
+struct mono pace_clock(const struct serve *s);
+void pace_measure(struct serve *s, struct conn *c); // charges c with what the count has missed
+// Whether a request is known to need little time and memory.
+bool pace_is_light(const struct serve *s, int32_t op, struct slice body);
+void pace_on_turn(struct serve *s);
+
+// Charges a connection with requests and the bytes that they have caused.
+static inline void pace_charge(struct serve *s, struct conn *c, size_t requests, size_t bytes)
+{
+    uint32_t work = (uint32_t)(requests + bytes / PACE_BYTES);
+    c->work += work;
+    s->pace.unmeasured += work;
+    if (s->pace.unmeasured >= PACE_UNMEASURED || pace_is_late(&s->pace)) {
+        pace_measure(s, c);
+    }
+}
+
+// Whether the connection has to wait for its turn before this request.
+static inline bool pace_holds(const struct serve *s, const struct conn *c, int32_t op,
+                              struct slice body)
+{
+    return c->work >= PACE_TURN ||
+           (pace_is_late(&s->pace) && (c->work >= PACE_LATE_TURN || !pace_is_light(s, op, body)));
+}
+
 // conn_input.c
 void conn_input_bytes(struct serve *s, struct conn *c, struct slice in);
 void conn_input_resume(struct serve *s, struct conn *c); // continues if nothing blocks it
 void conn_input_resume_throttled(struct serve *s);       // those that wait for the throttle
-void conn_input_resume_paused(struct serve *s);          // those that wait for their turn
+// Gives a turn to the first connection in a list.
+void conn_input_resume_first(struct serve *s, enum conn_wait list);
+// Stalls a connection and moves it to that list. WAIT_NONE: it stays where it is.
+void conn_input_wait(struct serve *s, struct conn *c, enum conn_wait list);
+// The same with the list for the turns of such a request.
+void conn_input_wait_turn(struct serve *s, struct conn *c, int32_t op, struct slice body);
 void conn_input_unlink(struct serve *s, struct conn *c); // removes it from its waiting list
 void conn_input_resume_held(struct serve *s);            // those that wait for a role
 
@@ -185,8 +249,9 @@ bool local_needs_global(struct serve *s, int32_t op, struct slice body);
 void local_upgrade(struct serve *s, struct conn *c); // submits the creation of the global session
 
 // client_request.c
-// `late`: the request has waited longer than throttled_op_wait_time and is refused.
-void client_request_serve(struct serve *s, struct conn *c, struct slice frame, struct mono arrived,
+// `late`: the request has waited longer than throttled_op_wait_time and is refused. False: it
+// is a read that waits for memory, and has to be passed again.
+bool client_request_serve(struct serve *s, struct conn *c, struct slice frame, struct mono arrived,
                           bool late);
 // Appends the result of exists, getData, getChildren, getChildren2 or firstPage; nothing after an
 // error. firstPage may open a listing, so it is only for the core thread.
@@ -209,6 +274,7 @@ void identity_set(struct serve *s, struct conn *c, struct auth *longer);
 enum zkerr watchop_set(struct serve *s, struct conn *c, int32_t op, struct slice body);
 enum zkerr watchop_add(struct serve *s, struct conn *c, struct slice body, struct buf *out);
 enum zkerr watchop_check(struct serve *s, struct conn *c, struct slice body, bool remove);
+void watchop_put(struct serve *s, struct conn *c, struct slice path, unsigned mode); // one watch
 
 // notify.c
 void notify_fire(struct serve *s, int64_t zxid, const struct apply_out *out);
@@ -220,6 +286,7 @@ enum { WORD_NONE = -1 };
 uint64_t word_whitelist(const char *list, bool read_only_enabled);
 int word_find(uint32_t first4);                      // returns a row of commands.def, or WORD_NONE
 size_t word_length(const struct serve *s, int word); // length of the complete command
+bool word_is_light(int word); // its cost does not grow with the server's state
 void word_serve(struct serve *s, struct conn *c, int word, struct slice bytes);
 
 // mntr.c

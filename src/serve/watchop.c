@@ -9,10 +9,12 @@
 
 enum event_type { EVENT_CREATED = 1, EVENT_DELETED, EVENT_DATA, EVENT_CHILDREN };
 
-static void add(struct serve *s, struct conn *c, struct slice path, unsigned mode)
+void watchop_put(struct serve *s, struct conn *c, struct slice path, unsigned mode)
 {
-    watch_add(s->watches, c->id, path, mode);
-    c->has_watches = true;
+    if (c->state != CONN_CLOSING) { // a notification of the same request may have closed it
+        watch_add(s->watches, c->id, path, mode);
+        c->has_watches = true;
+    }
 }
 
 static bool paths_ok(const struct slice_vec *v)
@@ -41,7 +43,7 @@ static void set_one(struct serve *s, struct conn *c, int64_t relative_zxid, stru
     } else if (mode == WATCH_CHILD && st.pzxid > relative_zxid) {
         notify_one(s, c, EVENT_CHILDREN, path);
     } else {
-        add(s, c, path, mode);
+        watchop_put(s, c, path, mode);
     }
 }
 
@@ -54,17 +56,17 @@ static void set_all(struct serve *s, struct conn *c, const struct set_watches2 *
         if (tree_find(s->tree, w->exist.v[i])) {
             notify_one(s, c, EVENT_CREATED, w->exist.v[i]);
         } else {
-            add(s, c, w->exist.v[i], WATCH_DATA);
+            watchop_put(s, c, w->exist.v[i], WATCH_DATA);
         }
     }
     for (int32_t i = 0; i < w->child.n; i++) {
         set_one(s, c, w->relative_zxid, w->child.v[i], WATCH_CHILD);
     }
     for (int32_t i = 0; i < w->persistent.n; i++) {
-        add(s, c, w->persistent.v[i], WATCH_PERSISTENT);
+        watchop_put(s, c, w->persistent.v[i], WATCH_PERSISTENT);
     }
     for (int32_t i = 0; i < w->persistent_recursive.n; i++) {
-        add(s, c, w->persistent_recursive.v[i], WATCH_PERSISTENT_RECURSIVE);
+        watchop_put(s, c, w->persistent_recursive.v[i], WATCH_PERSISTENT_RECURSIVE);
     }
 }
 
@@ -98,7 +100,7 @@ enum zkerr watchop_add(struct serve *s, struct conn *c, struct slice body, struc
     if (in.err || slice_is_null(path) || mode < 0 || mode > 1) {
         return ZK_MARSHALLINGERROR;
     }
-    add(s, c, path, mode == 0 ? WATCH_PERSISTENT : WATCH_PERSISTENT_RECURSIVE);
+    watchop_put(s, c, path, mode == 0 ? WATCH_PERSISTENT : WATCH_PERSISTENT_RECURSIVE);
     buf_put_i32(out, 0);
     return ZK_OK;
 }

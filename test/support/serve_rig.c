@@ -183,6 +183,10 @@ static void carry_out(struct rig *r, struct conn_order o)
         must(!c->closed);
         c->closed = true;
         break;
+    case CONN_CUT:
+        c->closed = true;
+        buf_fini(&c->unsent);
+        break;
     case CONN_PAUSE:
         must(!c->paused);
         c->paused = true;

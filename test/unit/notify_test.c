@@ -338,7 +338,7 @@ static void a_peer_that_never_reads_is_cut_off(void **state)
         rig_send(x->r, x->b, buf_slice(&x->w));
         buf_clear(&x->r->clients[x->b].got);
         x->r->clients[x->b].read = 0;
-        most = x->r->clients[x->a].unsent.n;
+        most = rig_eof(x->r, x->a) ? most : x->r->clients[x->a].unsent.n;
     }
     assert_true(rig_eof(x->r, x->a));
     assert_true(most < LIMIT_CONN_UNSENT_CLOSE + 10000);

@@ -334,7 +334,7 @@ static void expiry_closes_the_connection(void **state)
 // between.
 static void long_work_is_done_in_turns(void **state)
 {
-    enum { REQUESTS = 100, CHILDREN = 6000 };
+    enum { REQUESTS = 50, CHILDREN = 6000 };
     struct rig *r = *state;
     uint32_t busy = rig_client(r);
     uint32_t other = rig_client(r);
@@ -349,7 +349,7 @@ static void long_work_is_done_in_turns(void **state)
     }
     r->one_round = true;
     for (int32_t i = 1; i <= REQUESTS; i++) {
-        rig_put_path(&w, i, OP_GET_ALL_CHILDREN_NUMBER, "/n");
+        rig_put_read(&w, i, OP_GET_CHILDREN, "/n", false);
     }
     send(r, busy, &w);
     assert_true(serve_wants_turn(r->serve));

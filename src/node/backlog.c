@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/backlog.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+
+// One block of memory, with the bytes of the body and of the identities at its end.
+struct request {
+    struct work work; // must be first
+    size_t size;
+    struct auth auth;
+    struct zk_id ids[];
+};
+
+struct backlog_line {
+    struct backlog_line *next;
+    int64_t sid, session;
+    struct work *first, *last;
+};
+
+static struct slice copy_to(uint8_t **at, struct slice from)
+{
+    if (slice_is_null(from)) {
+        return from;
+    }
+    struct slice to = slice_of(memcpy(*at, from.p, from.n), from.n);
+    *at += from.n;
+    return to;
+}
+
+static struct request *request_new(const struct work *w)
+{
+    int32_t n = w->auth && w->auth->n > 0 ? w->auth->n : 0;
+    size_t size = sizeof(struct request) + w->body.n;
+    for (int32_t i = 0; i < n; i++) {
+        size += sizeof(struct zk_id) + w->auth->ids[i].scheme.n + w->auth->ids[i].id.n;
+    }
+    struct request *r = mem_alloc(size);
+    *r = (struct request){.work = *w, .size = size, .auth = {.ids = r->ids, .n = n}};
+    uint8_t *at = (uint8_t *)(r->ids + n);
+    r->work.next = NULL;
+    r->work.body = copy_to(&at, w->body);
+    r->work.auth = w->auth ? &r->auth : NULL;
+    for (int32_t i = 0; i < n; i++) {
+        r->ids[i].scheme = copy_to(&at, w->auth->ids[i].scheme);
+        r->ids[i].id = copy_to(&at, w->auth->ids[i].id);
+    }
+    return r;
+}
+
+static void append(struct backlog *b, struct backlog_line *line)
+{
+    line->next = NULL;
+    *(b->first ? &b->last->next : &b->first) = line;
+    b->last = line;
+}
+
+static struct work *pop(struct backlog *b, struct backlog_line *line)
+{
+    struct work *w = line->first;
+    line->first = w->next;
+    b->bytes -= ((struct request *)w)->size;
+    return w;
+}
+
+bool backlog_put_busy(struct backlog *b, const struct work *w)
+{
+    int64_t session = w->sid == b->sid ? w->session : 0;
+    struct backlog_line *line = b->first;
+    while (line && (line->sid != w->sid || line->session != session)) {
+        line = line->next;
+    }
+    if (!line && !backlog_is_busy(b)) {
+        return false;
+    }
+    if (!line) {
+        line = mem_alloc(sizeof(*line));
+        *line = (struct backlog_line){.sid = w->sid, .session = session};
+        append(b, line);
+    }
+    struct request *r = request_new(w);
+    *(line->first ? &line->last->next : &line->first) = &r->work;
+    line->last = &r->work;
+    b->bytes += r->size;
+    return true;
+}
+
+struct work *backlog_take(struct backlog *b)
+{
+    struct backlog_line *line = b->first;
+    if (!line || (backlog_is_busy(b) && b->bytes <= BACKLOG_BYTES)) {
+        return NULL;
+    }
+    b->first = line->next;
+    struct work *w = pop(b, line);
+    if (line->first) {
+        append(b, line);
+    } else {
+        mem_free(line);
+    }
+    return w;
+}
+
+void backlog_forget(struct backlog *b, int64_t sid)
+{
+    struct backlog_line *line = b->first;
+    b->first = NULL;
+    for (struct backlog_line *next; line; line = next) {
+        next = line->next;
+        if (line->sid != sid) {
+            append(b, line);
+            continue;
+        }
+        while (line->first) {
+            mem_free(pop(b, line));
+        }
+        mem_free(line);
+    }
+}
+
+void backlog_fini(struct backlog *b)
+{
+    while (b->first) {
+        backlog_forget(b, b->first->sid);
+    }
+    *b = (struct backlog){.sid = b->sid};
+}

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "serve/pace.h"
+
+#include "serve/serve_internal.h"
+#include "wire/jute.h"
+#include "wire/ops.h"
+
+// The count overestimates plain requests. That is harmless for one connection, but the round of a
+// busy server must not end early because of it.
+enum { OVERESTIMATE = 8 };
+
+struct mono pace_clock(const struct serve *s)
+{
+    const struct serve_probes *p = &s->cfg.probes;
+    return p->clock ? p->clock(p->ctx) : s->now;
+}
+
+// The work since the last call, by the clock or by the tree's count. The server may have slept
+// before the present event.
+static uint32_t measure(struct serve *s)
+{
+    struct pace *p = &s->pace;
+    struct mono now = pace_clock(s);
+    int64_t timed = (now.ns - (p->measured_at.ns > s->now.ns ? p->measured_at : s->now).ns) / 1000;
+    int64_t counted = (int64_t)(tree_work(s->tree) - p->tree_work) / (TREE_WORK_PER_MS / 1000);
+    int64_t work = timed > counted ? timed : counted;
+    p->measured_at = now;
+    p->tree_work = tree_work(s->tree);
+    p->unmeasured = 0;
+    return work < 0 ? 0 : work < PACE_ROUND ? (uint32_t)work : PACE_ROUND;
+}
+
+void pace_measure(struct serve *s, struct conn *c)
+{
+    uint32_t counted = s->pace.unmeasured, measured = measure(s);
+    c->work += measured > counted ? measured - counted : 0;
+    s->pace.round += measured > counted / OVERESTIMATE ? measured : counted / OVERESTIMATE;
+}
+
+bool pace_is_light(const struct serve *s, int32_t op, struct slice body)
+{
+    if (body.n > BUDGET_SMALL) {
+        return false;
+    }
+    bool list = op == OP_GET_CHILDREN || op == OP_GET_CHILDREN2;
+    if (list || op == OP_GET_DATA) {
+        struct jute_in in = jute_in(body, s->cfg.bytes_max);
+        struct slice path = jute_get_bytes(&in);
+        uint32_t node = in.err || slice_is_null(path) ? 0 : tree_find(s->tree, path);
+        struct node_stat st = {0};
+        if (node) {
+            tree_node_stat(s->tree, node, &st);
+        }
+        return list ? st.num_children <= PACE_LIGHT_CHILDREN : st.data_length <= BUDGET_SMALL;
+    }
+    const struct op_info *info = op_find(op);
+    return !info || info->kind != OP_KIND_READ || op == OP_EXISTS || op == OP_PING ||
+           op == OP_ADD_WATCH || op == OP_CHECK_WATCHES || op == OP_REMOVE_WATCHES;
+}
+
+// Gives a turn to the first ones in a line. Those that need another one join it again at its end.
+static void serve_line(struct serve *s, enum conn_wait line)
+{
+    s->pace.round = PACE_ROUND - PACE_LINE;
+    for (uint32_t n = s->waiting[line].n; n && s->waiting[line].n && !pace_is_late(&s->pace); n--) {
+        conn_input_resume_first(s, line);
+    }
+}
+
+void pace_on_turn(struct serve *s)
+{
+    struct pace *p = &s->pace;
+    p->tree_work = tree_work(s->tree);
+    if (s->waiting[WAIT_COSTLY].n && !p->costly) {
+        conn_input_wait(s, conn_at(&s->conns, s->waiting[WAIT_COSTLY].first), WAIT_LIGHT);
+    }
+    if (s->waiting[WAIT_LIGHT].n || s->waiting[WAIT_TURN].n) {
+        // After a long round, what has arrived in the meantime comes before more heavy work.
+        p->skipped = pace_is_late(p) && !p->skipped;
+        (void)measure(s);
+        serve_line(s, WAIT_LIGHT);
+        if (!p->skipped) {
+            serve_line(s, WAIT_TURN);
+        }
+    }
+    p->round = 0;
+}

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The turns of connections. The clock of these tests moves only when it is read.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "serve/serve_internal.h"
+#include "test/support/serve_rig.h"
+#include "wire/ops.h"
+
+enum { CHILDREN = 2000, REQUESTS = 20, SLOW_MS = 10 };
+
+static int64_t step_ms;
+static struct mono clock_now;
+
+static struct mono read_clock(void *ctx)
+{
+    (void)ctx;
+    return clock_now = mono_add_ms(clock_now, step_ms);
+}
+
+static void send(struct rig *r, uint32_t conn, struct buf *b)
+{
+    rig_send(r, conn, buf_slice(b));
+    buf_fini(b);
+    serve_check(r->serve);
+}
+
+static int responses(struct rig *r, uint32_t conn)
+{
+    int n = 0;
+    for (struct rig_reply reply; rig_next(r, conn, &reply);) {
+        n++;
+    }
+    return n;
+}
+
+static void next_round(struct rig *r)
+{
+    serve_on_turn(r->serve, r->now, r->wall);
+    rig_advance(r, 0);
+    serve_check(r->serve);
+}
+
+// Connection 0 has created /t with its children.
+static int setup(void **state)
+{
+    struct serve_config cfg;
+    rig_defaults(&cfg);
+    cfg.keeper_operations = true;
+    cfg.probes.clock = read_clock;
+    step_ms = 0;
+    struct rig *r = *state = rig_new(&cfg);
+    clock_now = r->now;
+    struct buf b = {0};
+    rig_put_create(&b, 1, OP_CREATE, "/t", SLICE_LIT(""), 0);
+    for (int i = 0; i < CHILDREN; i++) {
+        rig_put_create(&b, 1, OP_CREATE, "/t/c", SLICE_LIT(""), 2);
+    }
+    send(r, rig_client(r), &b);
+    assert_int_equal(responses(r, 0), 1 + CHILDREN);
+    next_round(r);
+    r->one_round = true;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    rig_free((struct rig **)state);
+    return 0;
+}
+
+// A list of the ephemeral children: much work for a short response.
+static void put_lists(struct buf *b, int n)
+{
+    for (int i = 0; i < n; i++) {
+        size_t at = b->n;
+        rig_put_read(b, 1, OP_FILTERED_LIST, "/t", false);
+        buf_put_u8(b, 2);
+        be32_put(b->p + at, (uint32_t)(b->n - at - 4));
+    }
+}
+
+static void expect_one_in_each_round(struct rig *r, int n)
+{
+    for (int i = 0; i < n; i++) {
+        assert_true(serve_wants_turn(r->serve));
+        next_round(r);
+        assert_int_equal(responses(r, 0), 1);
+    }
+}
+
+static void slow_reads_with_short_responses_take_turns(void **state)
+{
+    struct rig *r = *state;
+    struct buf b = {0};
+    step_ms = SLOW_MS;
+    put_lists(&b, REQUESTS);
+    send(r, 0, &b);
+    assert_int_equal(responses(r, 0), 1);
+    expect_one_in_each_round(r, REQUESTS - 1);
+    assert_false(serve_wants_turn(r->serve));
+    assert_false(r->clients[0].paused);
+}
+
+static void without_a_clock_the_work_is_counted(void **state)
+{
+    struct rig *r = *state;
+    struct buf b = {0};
+    put_lists(&b, 1000);
+    send(r, 0, &b);
+    assert_in_range(responses(r, 0), 1, 500);
+    assert_true(serve_wants_turn(r->serve));
+}
+
+static void reads_between_two_writes_take_turns(void **state)
+{
+    struct rig *r = *state;
+    struct buf b = {0};
+    r->auto_commit = false;
+    rig_put_set(&b, 1, "/t", SLICE_LIT("first"));
+    put_lists(&b, REQUESTS);
+    rig_put_set(&b, 1, "/t", SLICE_LIT("second"));
+    send(r, 0, &b);
+    step_ms = SLOW_MS;
+    assert_true(rig_commit(r));
+    assert_int_equal(responses(r, 0), 2);
+    expect_one_in_each_round(r, REQUESTS - 2);
+    assert_false(rig_commit(r));
+    expect_one_in_each_round(r, 1);
+    next_round(r);
+    assert_true(rig_commit(r));
+    assert_int_equal(responses(r, 0), 1);
+}
+
+static void a_light_request_passes_many_slow_connections(void **state)
+{
+    struct rig *r = *state;
+    struct buf b = {0};
+    for (int i = 0; i < REQUESTS; i++) {
+        rig_client(r);
+    }
+    step_ms = SLOW_MS;
+    int answered = 0;
+    for (uint32_t i = 1; i <= REQUESTS; i++) {
+        put_lists(&b, 1);
+        send(r, i, &b);
+        answered += responses(r, i);
+    }
+    assert_in_range(answered, 1, PACE_ROUND / 1000 / SLOW_MS + 1);
+    rig_put_read(&b, 1, OP_GET_DATA, "/t", false);
+    send(r, 0, &b);
+    assert_int_equal(responses(r, 0), 1);
+    next_round(r); // what has arrived during the long round comes first
+    for (uint32_t i = (uint32_t)answered + 1; i <= REQUESTS; i++) {
+        assert_int_equal(responses(r, i), 0);
+        next_round(r);
+        assert_int_equal(responses(r, i), 1);
+    }
+}
+
+static void one_costly_write_is_in_process_at_a_time(void **state)
+{
+    struct rig *r = *state;
+    struct buf b = {0};
+    uint32_t other = rig_client(r);
+    r->auto_commit = false;
+    for (int i = 0; i < REQUESTS; i++) {
+        rig_put_int(&b, 1, OP_REMOVE_RECURSIVE, "/t", CHILDREN); // one too few
+    }
+    send(r, 0, &b);
+    rig_put_set(&b, 1, "/t", SLICE_LIT(""));
+    send(r, other, &b);
+    assert_int_equal(r->log_n - r->log_at, 2);
+    for (int i = 0; i < REQUESTS; i++) {
+        rig_settle(r);
+        assert_int_equal(responses(r, 0), 1);
+        next_round(r);
+    }
+    assert_int_equal(responses(r, other), 1);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(slow_reads_with_short_responses_take_turns),
+        TEST(without_a_clock_the_work_is_counted),
+        TEST(reads_between_two_writes_take_turns),
+        TEST(a_light_request_passes_many_slow_connections),
+        TEST(one_costly_write_is_in_process_at_a_time),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
