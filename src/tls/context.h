@@ -23,7 +23,7 @@ struct tls_settings {
     // "ssl." or "ssl.quorum.", for messages. NULL: the settings have no names that a user knows.
     const char *prefix;
     const char *key_store, *key_password, *key_password_file;
-    const char *key_entry_password; // of the key in a JKS file, if it is not that of the file
+    const char *key_entry_password; // of the keys in the file, if it is not that of the file
     const char *trust_store, *trust_password, *trust_password_file;
     // PEM text that is used instead of the file. key_store or trust_store is then its name in
     // messages.

@@ -196,8 +196,8 @@ static bool admits(const struct cert *c)
 
 static void expect_text(const char *text, const char *part)
 {
-    if (!strstr(text, part)) {
-        fail_msg("\"%s\" is not in \"%s\"", part, text);
+    if (!text || !strstr(text, part)) {
+        fail_msg("\"%s\" is not in \"%s\"", part, text ? text : "");
     }
 }
 
