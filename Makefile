@@ -60,7 +60,7 @@ prog_bench  := reeve-bench
 prog_sim    := reeve-sim
 prog_broker/main := reeve-broker
 # More files of a program. These replace a part of libreeve, so no test may link them.
-more_sim := $(wildcard sim/broker/*.c) broker/main/program.c
+more_sim := $(wildcard sim/broker/*.c sim/backup/*.c) broker/main/program.c
 PROGRAMS := $(foreach d,$(PROGDIRS),$(if $(wildcard $(d)/main.c),$(prog_$(d))))
 
 sources   = $(filter-out %/main.c,$(wildcard $(1)/*.c))
@@ -255,7 +255,7 @@ $(BUILD)/.deps-lib $(BUILD)/.deps-build: $(BUILD)/.deps-%: tools/setup.sh
         sim-seeds e2e bench bench-broker sim sim-broker fuzz e2e-long releases tidy format install \
         uninstall deb clean help san test-bins fuzz-bins pure-archives zoocfg-verdicts \
         search-requests search-histories kafka-histories kafka-suites kafka-answers \
-        run-broker-cluster lint search-server
+        run-broker-cluster sim-backup lint search-server
 
 all: $(call programs,) lib ## build everything that is shipped (build/reeved and its company)
 
@@ -363,6 +363,9 @@ search-requests: $(SEARCH_BROKER) ## send generated requests to a broker for TIM
 	$(SEARCH)
 search-server: $(SEARCH_SERVER) ## send extreme requests to reeved for TIME=60 seconds, from SEED=
 	$(SEARCH)
+
+sim-backup: ## simulate backup, --keep and restore: SEEDS=1000 new seeds, or for TIME= seconds
+	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --backups sim-long
 
 sim-broker: ## simulate Kafka clusters, then one broker and the controller: SEEDS=1000 of each
 	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --brokers sim-long

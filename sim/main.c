@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "sim/backup/seeds.h"
 #include "sim/broker/cluster.h"
 #include "sim/guest.h"
 #include "sim/world.h"
@@ -20,6 +21,7 @@ static const char usage[] =
     "reeve-sim --seed N [options]      one world; --trace prints its whole history\n"
     "reeve-sim --seeds A..B [options]  many, one after the other\n"
     "reeve-sim --plants [--seed N]      show that each planted bug is found, from seed N on\n"
+    "  --backups      backup, --keep and restore on one machine; takes only --trace\n"
     "  --plant NAME   plant one bug            --storm S     seconds of faults (30)\n"
     "  --servers N    voters (1..5; 0: by chance)   --observers N (0..2)\n"
     "  --brokers N    a Kafka cluster instead of clients (1..5; 0: by chance)\n"
@@ -177,7 +179,7 @@ static bool parse_number(const char *text, const char *end, uint64_t *v)
 struct command {
     struct options o;
     uint64_t from, to;
-    bool seeds, plants;
+    bool seeds, plants, backups;
 };
 
 static bool parse_value(struct command *c, const char *key, const char *value)
@@ -244,6 +246,8 @@ static bool parse(struct command *c, int argc, char **argv)
             c->o.trace = true;
         } else if (strcmp(argv[i], "--plants") == 0) {
             c->plants = true;
+        } else if (strcmp(argv[i], "--backups") == 0) {
+            c->backups = true;
         } else if (strcmp(argv[i], "--no-faults") == 0) {
             c->o.faults = 0;
         } else if (strcmp(argv[i], "--quiet-node") == 0) {
@@ -254,7 +258,7 @@ static bool parse(struct command *c, int argc, char **argv)
             return false;
         }
     }
-    return c->seeds || c->plants;
+    return c->backups ? c->seeds && !c->plants : c->seeds || c->plants;
 }
 
 int main(int argc, char **argv)
@@ -265,6 +269,9 @@ int main(int argc, char **argv)
     if (!parse(&c, argc, argv)) {
         fputs(usage, stderr);
         return 2;
+    }
+    if (c.backups) {
+        return site_run_seeds(c.from, c.to, c.o.trace) ? 0 : 1;
     }
     return c.plants ? run_plants(&c.o, c.from ? c.from : 1) : run_range(&c.o, c.from, c.to);
 }

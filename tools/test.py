@@ -309,7 +309,7 @@ class Runner:
     # process runs the rest.
     def sim_block(self, result, program, at, last, total, over):
         while at <= last and not over():
-            world = ["--brokers", "0"] if self.args.brokers else []
+            world = self.args.world
             code, output = self.run(f"sim-{at}", [program, *world, "--seeds", f"{at}..{last}"],
                                     SEED_TIMEOUT)
             begun = [int(n) for n in re.findall(r"^seed (\d+)$", output, re.M)]
@@ -485,7 +485,10 @@ def main():
     parser.add_argument("--only", help="only tests whose name contains this word")
     parser.add_argument("--time", type=int, help="seconds for each fuzzer, or for sim-long")
     parser.add_argument("--seeds", type=int, help="how many seeds sim-long tries")
-    parser.add_argument("--brokers", action="store_true", help="sim-long runs Kafka clusters")
+    parser.add_argument("--brokers", action="store_const", dest="world", const=["--brokers", "0"],
+                        default=[], help="sim-long runs Kafka clusters")
+    parser.add_argument("--backups", action="store_const", dest="world", const=["--backups"],
+                        help="sim-long runs backups and restores")
     parser.add_argument("rings", nargs="+", choices=RINGS + LONG_RINGS + ["all"], metavar="RING")
     args = parser.parse_args()
     os.chdir(TOP)
