@@ -6,17 +6,17 @@
 
 enum {
     MS = 1000000,
-    LOOK_NS = 20000,     // by which the counting clock advances, with each look and each round
+    SHORT_ROUND_MS = 5,
+    LOOK_NS = 100000,    // see has_cpu_clock
     QUIET_ROUNDS = 40,   // after so many without traffic nothing more will come
     CHATTER_MAX = 4096,  // bytes in a round that the well-behaved clients may cause
-    PATIENCE_MS = 3000,  // of a well-behaved client, in the servers' time: a round takes 1 ms
-    MODEST_REQUESTS = 4, // on one connection
-    EVENTS_MAX = 3 * FAKE_CONNS
+    PATIENCE_MS = 10000, // of a well-behaved client, in the servers' time
+    MODEST_REQUESTS = 4  // on one connection
 };
 
 static struct crowd *the_crowd; // for the functions of the env
-static bool uses_cpu_clock;
-static int64_t network_ns; // spent in copying to another server
+static int64_t used_before_ns;  // used_ns() when the round began
+static int64_t network_ns;      // spent in copying to another server
 
 static struct fake_conn *conn_of(const struct crowd_end *e)
 {
@@ -30,11 +30,22 @@ static bool is_modest(const struct crowd_end *e)
 
 // ---- the env
 
-static struct mono read_clock(struct env *env)
+// What the servers have used of the time that their clock shows.
+static int64_t used_ns(void)
 {
     static int64_t looks;
-    (void)env;
-    return (struct mono){uses_cpu_clock ? search_cpu_ns() : ++looks * LOOK_NS};
+    return the_crowd->cfg.has_cpu_clock ? search_cpu_ns() - network_ns : ++looks * LOOK_NS;
+}
+
+static struct mono read_clock(struct env *env)
+{
+    return (struct mono){env->now.ns + used_ns() - used_before_ns};
+}
+
+static enum err ignore_size(struct env *env, int fd, uint64_t size)
+{
+    (void)env, (void)fd, (void)size;
+    return ERR_OK;
 }
 
 static enum err discard(struct env *env, int fd, uint64_t off, const void *p, size_t n)
@@ -60,9 +71,14 @@ static void count_responses(struct crowd_end *e, struct slice bytes)
     e->frame_left -= bytes.n < e->frame_left ? bytes.n : e->frame_left;
 }
 
+static struct crowd_server *server_of(const struct env *env)
+{
+    return &the_crowd->servers[env != &the_crowd->servers[0].rig->f->env];
+}
+
 static size_t send_bytes(struct env *env, uint32_t conn, struct buf *b)
 {
-    struct crowd_server *s = &the_crowd->servers[env != &the_crowd->servers[0].rig->f->env];
+    struct crowd_server *s = server_of(env);
     struct crowd_end *e = s->ends[conn];
     must(!s->rig->f->net.conns[conn].closing);
     if (!e) { // the peer has hung up
@@ -93,16 +109,53 @@ static size_t send_bytes(struct env *env, uint32_t conn, struct buf *b)
     return e->unsent;
 }
 
-// ---- connections
-
 static void drop_unsent(struct crowd_end *e)
 {
+    struct search_heap *counter = search_heap;
     search_heap = &e->server->heap;
     buf_fini(&e->kept[0]);
     buf_fini(&e->kept[1]);
-    search_heap = NULL;
+    search_heap = counter;
     e->unsent = 0;
 }
+
+static void cut(struct env *env, uint32_t conn)
+{
+    struct crowd_end *e = server_of(env)->ends[conn];
+    env->ops->close(env, conn);
+    if (e) {
+        drop_unsent(e);
+    }
+}
+
+static int64_t delivered(struct env *env, uint32_t conn)
+{
+    const struct crowd_end *e = server_of(env)->ends[conn];
+    return e ? e->drained : 0;
+}
+
+static void sysinfo(struct env *env, struct env_sysinfo *info)
+{
+    (void)env;
+    *info = (struct env_sysinfo){.mem_limit = the_crowd->cfg.memory};
+}
+
+static struct fake_env *new_env(void)
+{
+    struct fake_env *f = fake_env_new(1);
+    f->ops.send = send_bytes;
+    f->ops.cut = cut;
+    f->ops.delivered = delivered;
+    f->ops.clock = read_clock;
+    f->ops.sysinfo = sysinfo;
+    f->env.log.level = LOG_INFO;
+    fake_env_plant(f, CROWD_JAAS_PATH,
+                   SLICE_LIT("Server { org.apache.zookeeper.server.auth.DigestLoginModule required "
+                             "user_u=\"p\"; };"));
+    return f;
+}
+
+// ---- connections
 
 static void deliver(struct crowd_server *s, struct env_event ev)
 {
@@ -177,6 +230,7 @@ static bool drain(struct crowd *c, struct crowd_end *e)
     size_t taken = e->unsent < e->reads ? e->unsent : e->reads;
     e->room = e->reads - taken;
     e->unsent -= taken;
+    e->drained += (int64_t)taken;
     c->is_busy |= taken > CHATTER_MAX;
     if (!e->unsent) {
         drop_unsent(e);
@@ -191,6 +245,20 @@ static bool has_ended(struct crowd_end *e)
         e->closed_ns = now_ns;
     }
     return e->closed_ns && (!e->unsent || now_ns - e->closed_ns > (int64_t)LIMIT_CLOSE_MS * MS);
+}
+
+static void answer_early(struct crowd_server *s, uint32_t conn, struct slice read,
+                         struct env_answered *a)
+{
+    struct env_reader reader = node_reader(s->rig->n);
+    struct buf out = {0};
+    search_heap = &s->heap;
+    if (reader.serves(reader.ctx, conn)) {
+        reader.answer(reader.ctx, conn, read, &out, a);
+        a->unsent = send_bytes(&s->rig->f->env, conn, &out);
+    }
+    buf_fini(&out);
+    search_heap = NULL;
 }
 
 static void serve_conn(struct crowd *c, struct crowd_server *s, uint32_t conn)
@@ -213,7 +281,12 @@ static void serve_conn(struct crowd *c, struct crowd_server *s, uint32_t conn)
     }
     struct slice read =
         slice_of(e->script.p + e->script_at, n < LIMIT_READ_CHUNK ? n : LIMIT_READ_CHUNK);
-    deliver(s, (struct env_event){.type = ENV_DATA, .conn = conn, .data = read});
+    struct env_answered a = {0};
+    if (c->cfg.answers_early && !e->unsent) {
+        answer_early(s, conn, read, &a);
+    }
+    deliver(s, (struct env_event){
+                   .type = ENV_DATA, .conn = conn, .data = read, .answered = a.taken ? &a : NULL});
     c->is_busy |= e->peer ? n > CHATTER_MAX : !is_modest(e);
     e->script_at += read.n;
     if (e->script_at == e->script.n) {
@@ -263,19 +336,29 @@ static void run_round(struct crowd *c, struct crowd_server *s)
     s->waited_ns += ns;
 }
 
-static void run_rounds(struct crowd *c, int64_t after_ms)
+// Lets `ms` pass. The servers work at the same time, and each has its own clock. One whose last
+// round has not ended by now gets no new one.
+static void run_rounds(struct crowd *c, int64_t ms)
 {
-    for (int i = 0; i < c->servers_n; i++) {
-        fake_env_pass_ms(c->servers[i].rig->f, after_ms);
-        run_round(c, &c->servers[i]);
+    c->is_busy = false;
+    c->now = mono_add_ms(c->now, ms);
+    for (int i = 0; i < c->cfg.servers; i++) {
+        struct fake_env *f = c->servers[i].rig->f;
+        int64_t behind_ms = mono_diff_ms(c->now, f->env.now);
+        c->is_busy |= behind_ms < -SHORT_ROUND_MS;
+        if (behind_ms > 0) {
+            fake_env_pass_ms(f, behind_ms);
+            used_before_ns = used_ns();
+            run_round(c, &c->servers[i]);
+            fake_env_pass_ms(f, (used_ns() - used_before_ns) / MS);
+        }
     }
 }
 
 void crowd_pass(struct crowd *c, int64_t ms)
 {
-    enum { STEP_MS = NRIG_TICK_MS / 4 };
-    for (; ms > 0; ms -= STEP_MS) {
-        run_rounds(c, STEP_MS);
+    for (struct mono end = mono_add_ms(c->now, ms); c->now.ns < end.ns;) {
+        run_rounds(c, c->is_busy ? 1 : NRIG_TICK_MS / 4);
     }
 }
 
@@ -312,25 +395,29 @@ static bool behave(struct crowd *c, int server, bool may_ask)
     return true;
 }
 
-bool crowd_play(struct crowd *c, int64_t ms)
+static int64_t played_ms(const struct crowd *c)
 {
-    int64_t begin_ns = read_clock(NULL).ns;
+    return (c->cfg.has_cpu_clock ? search_cpu_ns() : c->now.ns) / MS;
+}
+
+void crowd_play(struct crowd *c, int64_t ms)
+{
+    int64_t begin_ms = played_ms(c);
     int quiet = 0;
     for (int late = 0;;) {
-        bool goes_on = !late && quiet < QUIET_ROUNDS && (read_clock(NULL).ns - begin_ns) / MS < ms;
+        bool goes_on = !late && quiet < QUIET_ROUNDS && played_ms(c) - begin_ms < ms;
         bool waits = false;
-        for (int i = 0; i < c->servers_n; i++) {
+        for (int i = 0; i < c->cfg.servers; i++) {
             waits |= behave(c, i, goes_on);
         }
         if (!goes_on && !waits) {
-            return quiet >= QUIET_ROUNDS;
+            return;
         }
         if (!goes_on && late++ == PATIENCE_MS) {
             c->wrong = "got no response";
             crowd_hang_up(&c->servers[0].modest);
             crowd_hang_up(&c->servers[1].modest);
         }
-        c->is_busy = false;
         run_rounds(c, 1);
         quiet = c->is_busy ? 0 : quiet + 1;
     }
@@ -340,34 +427,34 @@ bool crowd_play(struct crowd *c, int64_t ms)
 
 static bool all_serve(const struct crowd *c)
 {
-    return c->servers[0].rig->n->role.serving && c->servers[c->servers_n - 1].rig->n->role.serving;
+    return c->servers[0].rig->n->role.serving &&
+           c->servers[c->cfg.servers - 1].rig->n->role.serving;
 }
 
-struct crowd *crowd_new(int servers, const char *lines, bool has_cpu_clock)
+struct crowd *crowd_new(const struct crowd_config *cfg)
 {
     struct crowd *c = the_crowd = mem_zalloc(sizeof(*c));
-    uses_cpu_clock = has_cpu_clock;
-    c->servers_n = servers;
-    for (int i = 0; i < servers; i++) {
+    c->cfg = *cfg;
+    used_before_ns = used_ns();
+    for (int i = 0; i < cfg->servers; i++) {
         struct crowd_server *s = &c->servers[i];
         s->heap.fatal = INT64_MAX;
-        s->rig = nrig_new(i + 1, servers > 1 ? servers : 0, 0, lines);
-        s->rig->f->ops.send = send_bytes;
-        s->rig->f->ops.clock = read_clock;
-        s->rig->f->env.log.level = LOG_INFO;
+        s->rig = nrig_new_on(new_env(), i + 1, cfg->servers > 1 ? cfg->servers : 0, 0, cfg->lines);
     }
+    c->now = c->servers[0].rig->f->env.now;
     for (int i = 0; !all_serve(c); i++) {
         must(i < PATIENCE_MS);
         run_rounds(c, 1);
     }
-    for (int i = 0; i < servers; i++) {
+    for (int i = 0; i < cfg->servers; i++) {
         c->servers[i].rig->f->ops.file_write = discard;
+        c->servers[i].rig->f->ops.file_truncate = ignore_size;
     }
     struct crowd_end *e = c->clients;
     crowd_connect(c, e, 0);
     rig_put_connect(&e->script, PATIENCE_MS, 0, SLICE_NULL, true);
     rig_put_create(&e->script, 1, OP_CREATE, CROWD_OWN_PATH, SLICE_LIT("x"), 0);
-    crowd_pass(c, PATIENCE_MS / 2);
+    crowd_pass(c, 1000);
     must(e->responses == 2);
     crowd_hang_up(e);
     return c;
@@ -377,14 +464,14 @@ void crowd_free(struct crowd **cp)
 {
     struct crowd *c = *cp;
     *cp = NULL;
-    for (int i = 0; i < c->servers_n; i++) {
+    for (int i = 0; i < c->cfg.servers; i++) {
         for (uint32_t conn = 0; conn < FAKE_CONNS; conn++) {
             if (c->servers[i].ends[conn]) {
                 crowd_hang_up(c->servers[i].ends[conn]);
             }
         }
     }
-    for (int i = 0; i < c->servers_n; i++) {
+    for (int i = 0; i < c->cfg.servers; i++) {
         run_round(c, &c->servers[i]);
         nrig_free(&c->servers[i].rig);
     }

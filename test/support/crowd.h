@@ -12,7 +12,8 @@
 #include "test/support/node_rig.h"
 #include "test/support/search.h"
 
-#define CROWD_OWN_PATH "/own"
+#define CROWD_OWN_PATH  "/own"
+#define CROWD_JAAS_PATH "/conf/jaas.conf" // has a user for DIGEST-MD5
 
 enum {
     CROWD_CLIENTS = 52,
@@ -32,6 +33,7 @@ struct crowd_end {
 
     // The server's side.
     size_t room, unsent;
+    int64_t drained;    // bytes that were unsent for a while
     struct buf kept[2]; // the memory of the unsent bytes
     size_t frame_left;  // of the response that is being sent
     int64_t closed_ns;  // when the server closed the connection; 0: it has not
@@ -47,10 +49,21 @@ struct crowd_server {
     int64_t waited_ns;       // for the last of them
 };
 
+struct crowd_config {
+    int servers;       // 1 or 2
+    const char *lines; // for zoo.cfg
+    int64_t memory;    // bytes that each server is told it may use
+    // The clock by which the servers time their turns shows CPU time. Otherwise each look at it
+    // takes the same time, so that the history does not depend on the machine.
+    bool has_cpu_clock;
+    bool answers_early; // as with socketThreads: see struct env_reader
+};
+
 struct crowd {
+    struct crowd_config cfg;
     struct crowd_server servers[2];
-    int servers_n;
     struct crowd_end clients[CROWD_CLIENTS];
+    struct mono now;
     bool is_busy; // a client other than the well-behaved ones has sent or read in this round
 
     // The worst since the test has cleared them.
@@ -59,13 +72,11 @@ struct crowd {
     const char *wrong; // what else has happened to such a client, or NULL
 };
 
-// lines: for zoo.cfg. If has_cpu_clock is false, the servers' clock for measurements counts the
-// looks at it, so that the history does not depend on the machine.
-struct crowd *crowd_new(int servers, const char *lines, bool has_cpu_clock);
+struct crowd *crowd_new(const struct crowd_config *cfg); // one at a time
 void crowd_free(struct crowd **c);
 void crowd_connect(struct crowd *c, struct crowd_end *e, int server);
 void crowd_hang_up(struct crowd_end *e); // the server notices it in its next round
-// Runs the servers until nothing moves, or until their clock has advanced by `ms`. Returns whether
-// nothing moves.
-bool crowd_play(struct crowd *c, int64_t ms);
+// Runs the servers until nothing moves, but only for `ms` of CPU time, or without has_cpu_clock of
+// the servers' time. Then it waits for the responses to the well-behaved clients.
+void crowd_play(struct crowd *c, int64_t ms);
 void crowd_pass(struct crowd *c, int64_t ms); // idle time

@@ -111,10 +111,16 @@ static void configure(struct nrig *r, const char *text)
 
 struct nrig *nrig_new(int64_t sid, int voters, int observers, const char *lines)
 {
+    return nrig_new_on(fake_env_new(7), sid, voters, observers, lines);
+}
+
+struct nrig *nrig_new_on(struct fake_env *f, int64_t sid, int voters, int observers,
+                         const char *lines)
+{
     struct nrig *r = mem_zalloc(sizeof(*r));
     struct buf text = {0};
     char myid[32];
-    r->f = fake_env_new(7);
+    r->f = f;
     r->round = 1;
     buf_fmt(&text,
             "dataDir=/data\ntickTime=%d\ninitLimit=10\nsyncLimit=5\npreAllocSize=4\n"

@@ -30,6 +30,9 @@ struct nrig {
 // lines: additional lines of zoo.cfg, or NULL. Servers 1 to `voters` vote, and the
 // observers follow them.
 struct nrig *nrig_new(int64_t sid, int voters, int observers, const char *lines);
+// The same on an env that the test has prepared. The rig takes it over.
+struct nrig *nrig_new_on(struct fake_env *f, int64_t sid, int voters, int observers,
+                         const char *lines);
 void nrig_free(struct nrig **r); // stops it and runs the jobs in flight
 void nrig_go(struct nrig *r);    // runs everything that can be done now
 void nrig_pass(struct nrig *r, int64_t ms);

@@ -5,6 +5,7 @@
 
 #include "base/must.h"
 #include "limits.h"
+#include "tree/prep_internal.h"
 #include "wire/ops.h"
 
 #define COUNT(v)   (sizeof(v) / sizeof(*(v)))
@@ -13,7 +14,9 @@
 enum {
     DATA_MAX = 1000000, // what jute.maxbuffer has room for
     ITEMS_MAX = 100000,
-    IDENTITIES = 700, // fit into LIMIT_AUTH_BYTES
+    IDENTITIES = 400, // fit into LIMIT_AUTH_BYTES
+    // Of one call. The end of a session cannot be split, and docs/ops/limits.md says what it costs.
+    EPHEMERALS = 30000,
     // The tree.
     WIDE = 500000,
     BIG = 16,
@@ -35,14 +38,14 @@ static const char *const acl_names[ACL_KINDS] = {"open", "ip",   "ip6", "digest"
 static const struct target {
     const char *pattern;
     size_t nodes;
-    enum { TO_READ = 1, TO_CHANGE = 2, TO_CREATE = 4 } uses;
+    enum { TO_READ = 1, TO_CHANGE = 2, TO_CREATE = 4, OFTEN = 8 } uses;
 } targets[] = {
     {"/", 1, TO_READ},
-    {"/wide", 1, TO_READ | TO_CHANGE},
-    {"/wide/*", WIDE, TO_READ | TO_CHANGE},
-    {"/wide/#", 1, TO_CREATE},
+    {"/wide", 1, TO_READ | TO_CHANGE | OFTEN},
+    {"/wide/*", WIDE, TO_READ | TO_CHANGE | OFTEN},
+    {"/wide/#", 1, TO_CREATE | OFTEN},
     {"/big", 1, TO_READ},
-    {"/big/*", BIG, TO_READ | TO_CHANGE},
+    {"/big/*", BIG, TO_READ | TO_CHANGE | OFTEN},
     {"/deep", 1, TO_READ | TO_CHANGE},
     {"/deep^", DEEP, TO_READ | TO_CHANGE},
     {"/deep$", DEEP, TO_READ | TO_CHANGE},
@@ -53,10 +56,10 @@ static const struct target {
     {"/long/~/*", LONG_CHILDREN, TO_READ | TO_CHANGE},
     {"/long/#~", 1, TO_CREATE},
     {"/acl", 1, TO_READ | TO_CHANGE},
-    {"/acl/ip", 1, TO_READ | TO_CHANGE},
+    {"/acl/ip", 1, TO_READ | TO_CHANGE | OFTEN},
     {"/acl/ip/*", GUARDED, TO_READ | TO_CHANGE},
     {"/acl/ip/#", 1, TO_CREATE},
-    {"/acl/digest", 1, TO_READ | TO_CHANGE},
+    {"/acl/digest", 1, TO_READ | TO_CHANGE | OFTEN},
     {"/acl/digest/#", 1, TO_CREATE},
     {"/acl/many", 1, TO_READ | TO_CHANGE},
     {"/acl/many/*", DISTINCT_ACLS, TO_READ | TO_CHANGE},
@@ -236,14 +239,15 @@ static void put_string(struct zgenerate *g, const struct record_field *f, struct
     }
 }
 
-static int64_t number_for(const struct zgenerate *g, const struct record_field *f)
+static int64_t number_for(struct zgenerate *g, const struct record_field *f)
 {
     const struct zshape *s = &g->shape;
     if (is(f, "flags")) {
-        return s->flags;
+        bool is_ephemeral = s->flags == CREATE_EPHEMERAL || s->flags == CREATE_EPHEMERAL_SEQUENTIAL;
+        return is_ephemeral && g->ephemerals++ >= EPHEMERALS ? s->flags - 1 : s->flags;
     }
     if (is(f, "mode") || is(f, "type") || is(f, "filter")) {
-        return s->number % (is(f, "mode") ? 2 : 4);
+        return s->number % (is(f, "mode") ? 2 : 3) + is(f, "type");
     }
     if (is(f, "limit") || is(f, "ttl_ms")) {
         return s->bits & 24 ? INT32_MAX : s->number;
@@ -353,6 +357,7 @@ static void put_request(struct zgenerate *g, struct buf *b)
 
 void zgenerate_requests(struct zgenerate *g, size_t n, size_t bytes_max, struct buf *out)
 {
+    g->ephemerals = 0;
     for (size_t begin = out->n; n && out->n - begin < bytes_max; n--) {
         put_request(g, out);
     }
@@ -407,9 +412,13 @@ static int pick_target(struct zgenerate *g, int32_t op)
     bool creates =
         info->request == &record_create_request || info->request == &record_create_ttl_request;
     unsigned use = creates ? TO_CREATE : info->kind == OP_KIND_READ ? TO_READ : TO_CHANGE;
+    if (!creates && rng_chance(&g->rng, 1, 5)) {
+        return find_target("/wide");
+    }
     for (;;) {
         int i = (int)rng_below(&g->rng, COUNT(targets));
-        if (targets[i].uses & use || (i > 0 && rng_chance(&g->rng, 1, 16))) {
+        bool suits = targets[i].uses & use || (i > 0 && rng_chance(&g->rng, 1, 16));
+        if (suits && (targets[i].uses & OFTEN || rng_chance(&g->rng, 1, 4))) {
             return i;
         }
     }
@@ -427,7 +436,7 @@ static int32_t pick_inner(struct zgenerate *g, int32_t outer)
         const struct op_info *op = op_find(PICK(g, all));
         bool fits = outer == OP_MULTI_READ ? op->code == OP_GET_DATA || op->code == OP_GET_CHILDREN
                                            : op->kind == OP_KIND_WRITE || op->code == OP_CHECK;
-        if (op->request->fields_n && (fits || rng_chance(&g->rng, 1, 200))) {
+        if (op->request->fields_n && (fits || rng_chance(&g->rng, 1, 1000))) {
             return op->code;
         }
     }
@@ -442,16 +451,18 @@ void zgenerate_series(struct zgenerate *g, int32_t op, struct buf *words)
     s->inner[1] = rng_chance(&g->rng, 1, 3) ? pick_inner(g, op) : s->inner[0];
     s->target = pick_target(g, is_multi ? s->inner[0] : op);
     s->items = zgenerate_count(g, scaled(g, ITEMS_MAX));
-    s->data_bytes = rng_chance(&g->rng, 1, 3) ? zgenerate_count(g, scaled(g, DATA_MAX)) : 1;
+    s->data_bytes = rng_chance(&g->rng, 1, 3)
+                        ? zgenerate_count(g, scaled(g, is_multi ? DATA_MAX / 2 : DATA_MAX))
+                        : 1;
     s->acl = rng_chance(&g->rng, 1, 2) ? (int)rng_below(&g->rng, ACL_KINDS) : ACL_OPEN;
     s->acl_entries = zgenerate_count(g, scaled(g, LIMIT_ACL_ENTRIES));
     s->flags = (int32_t)rng_below(&g->rng, 4);
-    s->flags = op == OP_CREATE_TTL ? 5 + s->flags % 2 : op == OP_CREATE_CONTAINER ? 4 : s->flags;
+    s->flags = op == OP_CREATE_TTL         ? CREATE_TTL + s->flags % 2
+               : op == OP_CREATE_CONTAINER ? CREATE_CONTAINER
+                                           : s->flags;
     s->number = (int32_t)rng_below(&g->rng, zgenerate_count(g, WIDE));
     s->is_repeated = rng_chance(&g->rng, 1, 4);
     s->is_damaged = rng_chance(&g->rng, 1, 16);
-    g->named = 0;
-    g->series++;
     buf_fmt(words, "%s", op_find(op)->name);
     if (is_multi) {
         buf_fmt(words, " of %s, %s", op_find(s->inner[0])->name, op_find(s->inner[1])->name);
@@ -462,24 +473,11 @@ void zgenerate_series(struct zgenerate *g, int32_t op, struct buf *words)
             s->is_damaged ? ", damaged" : "");
 }
 
-void zgenerate_prelude(struct zgenerate *g, struct buf *out)
+// Gives a session many identities, watches or ephemeral nodes.
+static void put_session(struct zgenerate *g, size_t bytes_max, struct buf *out, struct buf *words)
 {
-    struct zshape series = g->shape;
-    size_t named = g->named;
-    if (series.op == OP_NEXT_PAGE) {
-        g->shape = (struct zshape){.op = OP_FIRST_PAGE, .target = find_target("/wide")};
-        zgenerate_requests(g, series.items % 20 + 1, SIZE_MAX, out);
-    } else if (series.op == OP_CHECK_WATCHES || series.op == OP_REMOVE_WATCHES) {
-        g->shape.op = OP_SET_WATCHES2;
-        zgenerate_requests(g, 1, SIZE_MAX, out);
-    }
-    g->shape = series;
-    g->named = named;
-}
-
-void zgenerate_session(struct zgenerate *g, size_t bytes_max, struct buf *out, struct buf *words)
-{
-    enum { DIGESTS = 6, NOT_FIRED = 24, EPHEMERAL = 1 };
+    int target = rng_chance(&g->rng, 1, 2) ? g->shape.target : pick_target(g, OP_SET_WATCHES2);
+    enum { DIGESTS = 6, NOT_FIRED = 24 };
     size_t items = scaled(g, ITEMS_MAX);
     if (rng_chance(&g->rng, 1, 2)) {
         g->shape = (struct zshape){.op = OP_AUTH, .bits = DIGESTS, .data_bytes = 1};
@@ -489,7 +487,7 @@ void zgenerate_session(struct zgenerate *g, size_t bytes_max, struct buf *out, s
     }
     if (rng_chance(&g->rng, 1, 2)) {
         g->shape = (struct zshape){.op = OP_SET_WATCHES2,
-                                   .target = pick_target(g, OP_SET_WATCHES2),
+                                   .target = target,
                                    .items = items,
                                    .number = (int32_t)rng_below(&g->rng, 5),
                                    .bits = NOT_FIRED};
@@ -508,10 +506,31 @@ void zgenerate_session(struct zgenerate *g, size_t bytes_max, struct buf *out, s
                                    .inner = {OP_CREATE, OP_CREATE},
                                    .target = pick_target(g, OP_CREATE),
                                    .items = items / 10,
-                                   .flags = EPHEMERAL};
+                                   .flags = CREATE_EPHEMERAL};
         g->named = 0;
         g->series++;
-        zgenerate_requests(g, zgenerate_count(g, 20), bytes_max, out);
+        zgenerate_requests(g, zgenerate_count(g, 3), bytes_max, out);
         buf_fmt(words, ", %zu ephemerals at %s", g->named, targets[g->shape.target].pattern);
     }
+}
+
+void zgenerate_prelude(struct zgenerate *g, size_t session_bytes, struct buf *out,
+                       struct buf *words)
+{
+    struct zshape series = g->shape;
+    if (session_bytes) {
+        put_session(g, session_bytes, out, words);
+    }
+    g->shape = series;
+    g->named = 0;
+    if (series.op == OP_NEXT_PAGE) {
+        g->shape = (struct zshape){.op = OP_FIRST_PAGE, .target = find_target("/wide")};
+        zgenerate_requests(g, series.items % 20 + 1, SIZE_MAX, out);
+    } else if (series.op == OP_CHECK_WATCHES || series.op == OP_REMOVE_WATCHES) {
+        g->shape.op = OP_SET_WATCHES2;
+        put_request(g, out);
+    }
+    g->shape = series;
+    g->named = 0;
+    g->series++;
 }

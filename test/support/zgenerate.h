@@ -27,9 +27,10 @@ struct zgenerate {
     struct rng rng;
     size_t shrink; // 1: the full size; otherwise counts are divided by it
     struct zshape shape;
-    int64_t cursor;  // for a request of the next page
-    size_t named;    // nodes that the series has named
-    uint32_t series; // so far
+    int64_t cursor;    // for a request of the next page
+    size_t named;      // nodes that the series has named
+    size_t ephemerals; // of the present call
+    uint32_t series;   // so far
     int32_t xid;
     struct arena mem;
 };
@@ -41,11 +42,11 @@ size_t zgenerate_count(struct zgenerate *g, size_t max);
 // Appends the requests that create one part of the tree, and names it. The parts must be sent in
 // order. Returns the number of nodes; 0: there is no such part.
 size_t zgenerate_tree(struct zgenerate *g, size_t part, struct buf *out, struct buf *words);
-// Appends requests that give a session many identities, watches or ephemeral nodes, and says which.
-void zgenerate_session(struct zgenerate *g, size_t bytes_max, struct buf *out, struct buf *words);
 // Draws the shape of a new series, and describes it.
 void zgenerate_series(struct zgenerate *g, int32_t op, struct buf *words);
-// Appends what the series needs to have been answered before.
-void zgenerate_prelude(struct zgenerate *g, struct buf *out);
+// Appends what a client sends before the series. With about session_bytes its session gets many
+// identities, watches or ephemeral nodes, and `words` says which.
+void zgenerate_prelude(struct zgenerate *g, size_t session_bytes, struct buf *out,
+                       struct buf *words);
 // Appends up to n requests of the series. It stops after the one that reaches bytes_max.
 void zgenerate_requests(struct zgenerate *g, size_t n, size_t bytes_max, struct buf *out);

@@ -35,22 +35,26 @@ enum {
     RESIDENTS = 3,   // the first clients keep their sessions, with all that these own
     RESIDENT_TIMEOUT_MS = 3600000,
     VISITOR_TIMEOUT_MS = 4000,
-    // A well-behaved write waits for several turns: its own, the log's, and the other server's.
-    WAIT_MAX_MS = 10 * SEARCH_PAUSE_MAX_MS,
-    // Unsent responses and requests in process, in buffers that grow by doubling.
-    MEMORY_MAX = 2 * (256 * MB + LIMIT_IN_PROCESS_BYTES),
+    // A well-behaved write waits for one turn of each other client, and for a few more: its own,
+    // the log's, and those of the other server.
+    WAIT_TURNS = 10,
+    // What a server may use. A quarter is the budget of its connections, whose buffers grow by
+    // doubling. So a step may take half, and what its requests store.
+    MEMORY = 1024 * MB,
+    SHORT_MEMORY = 64 * MB,
     STORED_PER_BYTE = 16, // what a server may store for one byte of a request
     STEPS_MAX = 512,
     ATTEMPTS = 3
 };
 
-#define SETTINGS                                                                   \
-    "keeperOperations=true\nextendedTypesEnabled=true\nreconfigEnabled=true\n"     \
-    "maxSessionTimeout=3600000\nznode.container.checkIntervalMs=1000\n"            \
-    "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n" \
+#define SETTINGS                                                                      \
+    "java.security.auth.login.config=" CROWD_JAAS_PATH "\n"                           \
+    "keeperOperations=true\nextendedTypesEnabled=true\nreconfigEnabled=true\n"        \
+    "syncLimit=50\nmaxSessionTimeout=3600000\nznode.container.checkIntervalMs=1000\n" \
+    "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n"    \
     "authProvider.2=org.apache.zookeeper.server.auth.X509AuthenticationProvider\n"
 
-// The subjects of a seed's series. Those that hold other operations come several times.
+// A seed has one series of each, and more of those that hold other operations.
 static const struct subject {
     int32_t op;
     const char *word;
@@ -61,13 +65,12 @@ static const struct subject {
 #define WORD(name, code, bytes, when) {0, #name},
 #include "serve/commands.def"
 #undef WORD
-    {OP_MULTI, NULL},      {OP_MULTI, NULL},      {OP_MULTI, NULL},      {OP_MULTI, NULL},
-    {OP_MULTI, NULL},      {OP_MULTI, NULL},      {OP_MULTI, NULL},      {OP_MULTI, NULL},
-    {OP_MULTI_READ, NULL}, {OP_MULTI_READ, NULL}, {OP_MULTI_READ, NULL}, {OP_MULTI_READ, NULL},
 };
+static const struct subject multis[] = {{OP_MULTI, NULL}, {OP_MULTI, NULL}, {OP_MULTI_READ, NULL}};
+enum { SERIES = COUNT(subjects) + 8 * COUNT(multis) };
 
-// CPU time is noisy. So a seed with a slow step is run again, and the step counts as slow only if
-// it is so in every attempt.
+// CPU time is noisy. So a seed with a slow step is run again, and the step is a fault only if
+// it is slow in every attempt.
 struct verdicts {
     int attempt;
     int slow[STEPS_MAX]; // in so many attempts
@@ -81,6 +84,7 @@ struct world {
     struct verdicts *v;
     uint64_t seed;
     int step;
+    struct buf series; // the present one, in words
 };
 
 // ---- steps
@@ -89,29 +93,31 @@ struct world {
 static struct buf *describe(struct world *w)
 {
     buf_clear(&search_what);
-    buf_fmt(&search_what, "seed %llu, step %d: ", (unsigned long long)w->seed, w->step);
+    buf_fmt(&search_what, "seed %llu, %.*s: ", (unsigned long long)w->seed,
+            SLICE_ARG(buf_slice(&w->series)));
     return &search_what;
 }
 
-static void judge(struct world *w, int64_t grown, int64_t memory_max)
+static void judge(struct world *w, int64_t grown, int64_t memory_max, int senders)
 {
     const struct crowd *c = w->c;
     struct verdicts *v = w->v;
     int64_t pause_ms = c->pause_ns / 1000000, wait_ms = c->wait_ns / 1000000;
     must(w->step < STEPS_MAX);
-    v->slow[w->step] += pause_ms > SEARCH_PAUSE_MAX_MS || wait_ms > WAIT_MAX_MS;
-    if (v->slow[w->step] > v->attempt) {
-        v->last_suspect = w->step;
-    }
-    bool is_fault =
-        v->slow[w->step] == ATTEMPTS || (!v->attempt && (grown > memory_max || c->wrong));
-    if (is_fault || search_number("REEVE_TRACE", 0)) {
+    v->slow[w->step] += pause_ms > SEARCH_PAUSE_MAX_MS ||
+                        wait_ms > (WAIT_TURNS + senders) * SEARCH_PAUSE_MAX_MS || c->wrong;
+    bool is_suspect = v->slow[w->step] > v->attempt;
+    bool is_fault = v->slow[w->step] == ATTEMPTS || (v->attempt == 0 && grown > memory_max);
+    if (is_suspect || is_fault || search_number("REEVE_TRACE", 0)) {
         fprintf(stderr,
-                "%.*s: a pause of %lld ms, %lld MB; a well-behaved client waited %lld ms%s%s\n",
-                SLICE_ARG(is_fault ? buf_slice(&search_what) : SLICE_LIT("    result")),
-                (long long)pause_ms, (long long)grown / MB, (long long)wait_ms,
-                c->wrong ? " and " : "", c->wrong ? c->wrong : "");
+                "%s: %.*s: a pause of %lld ms, %lld MB; a well-behaved client waited %lld ms%s%s\n",
+                is_fault     ? "FAULT"
+                : is_suspect ? "to be confirmed"
+                             : "good",
+                SLICE_ARG(buf_slice(&search_what)), (long long)pause_ms, (long long)grown / MB,
+                (long long)wait_ms, c->wrong ? " and " : "", c->wrong ? c->wrong : "");
     }
+    v->last_suspect = is_suspect ? w->step : v->last_suspect;
     v->faults += is_fault;
 }
 
@@ -119,11 +125,13 @@ static void judge(struct world *w, int64_t grown, int64_t memory_max)
 static void run_step(struct world *w, int64_t idle_ms, int64_t ms)
 {
     struct crowd *c = w->c;
-    int64_t before[2], grown = 0, memory_max = MEMORY_MAX;
+    int64_t before[2], grown = 0, memory_max = c->cfg.memory / 2;
+    int senders = 0;
     for (int i = 0; i < CROWD_CLIENTS; i++) {
+        senders += c->clients[i].script.n > 0;
         memory_max += STORED_PER_BYTE * (int64_t)c->clients[i].script.n;
     }
-    for (int i = 0; i < c->servers_n; i++) {
+    for (int i = 0; i < c->cfg.servers; i++) {
         struct search_heap *h = &c->servers[i].heap;
         before[i] = h->peak = h->now;
         h->fatal = h->now + memory_max + 512 * MB;
@@ -133,12 +141,14 @@ static void run_step(struct world *w, int64_t idle_ms, int64_t ms)
     c->wrong = NULL;
     crowd_pass(c, idle_ms);
     crowd_play(c, ms);
-    for (int i = 0; i < c->servers_n; i++) {
+    for (int i = 0; i < c->cfg.servers; i++) {
         int64_t n = c->servers[i].heap.peak - before[i];
         grown = n > grown ? n : grown;
-        node_check(c->servers[i].rig->n);
+        if (w->g.shrink > 1) { // it visits every watch
+            node_check(c->servers[i].rig->n);
+        }
     }
-    judge(w, grown, memory_max);
+    judge(w, grown, memory_max, senders);
     w->step++;
 }
 
@@ -148,7 +158,7 @@ static struct crowd_end *connect_client(struct world *w, size_t i, bool wants_se
 {
     struct crowd_end *e = &w->c->clients[i];
     if (!e->server) {
-        crowd_connect(w->c, e, (int)((i + w->g.series) % (size_t)w->c->servers_n));
+        crowd_connect(w->c, e, (int)((i + w->g.series) % (size_t)w->c->cfg.servers));
         if (wants_session) {
             rig_put_connect(&e->script, i < RESIDENTS ? RESIDENT_TIMEOUT_MS : VISITOR_TIMEOUT_MS, 0,
                             SLICE_NULL, true);
@@ -161,6 +171,7 @@ static void build_tree(struct world *w)
 {
     const struct tree *t = w->c->servers[0].rig->n->storage.tree;
     struct crowd_end *e = connect_client(w, 0, true);
+    buf_fmt(&w->series, "the tree");
     for (size_t part = 0, n; (n = zgenerate_tree(&w->g, part, &e->script, describe(w))); part++) {
         size_t before = tree_node_count(t);
         run_step(w, 0, INT64_MAX);
@@ -168,42 +179,30 @@ static void build_tree(struct world *w)
     }
 }
 
-// Connects the clients from `first` to `end`. One of them, or all, get an extreme session.
-static void prepare(struct world *w, size_t first, size_t end, size_t series)
+// Connects the clients from `first` to `end`. None, one or all of them get an extreme session.
+static void prepare(struct world *w, size_t first, size_t end, size_t owners)
 {
     struct zgenerate *g = &w->g;
-    struct buf script = {0};
-    size_t owners = rng_chance(&g->rng, 1, 3) ? end - first : 1;
-    buf_fmt(describe(w), "series %zu: clients %zu to %zu get", series, first, first + owners - 1);
+    struct buf *words = describe(w), unused = {0};
     struct rng same = g->rng;
+    buf_fmt(words, "the clients connect, and %zu of them get extreme sessions", owners);
     for (size_t i = first; i < end; i++) {
-        struct crowd_end *e = connect_client(w, i, true);
-        if (i < first + owners) {
-            g->rng = same;
-            zgenerate_session(g, SERIES_BYTES / 4 / g->shrink / owners, &e->script,
-                              i == first ? &search_what : &script);
-        }
+        g->rng = same;
+        zgenerate_prelude(g, i < first + owners ? SERIES_BYTES / 4 / g->shrink / owners : 0,
+                          &connect_client(w, i, true)->script, i == first ? words : &unused);
     }
-    buf_fini(&script);
-    run_step(w, 0, 4 * SERIES_MS);
+    buf_fini(&unused);
+    run_step(w, 0, 2 * SERIES_MS);
 }
 
 static void send_series(struct world *w, const struct subject *s, size_t first, size_t end)
 {
     static const size_t speeds[] = {0, LIMIT_READ_CHUNK, CROWD_READS_FAST};
     struct zgenerate *g = &w->g;
-    struct buf *words = describe(w);
     size_t reads = speeds[rng_below(&g->rng, COUNT(speeds))];
     size_t n = s->word ? 1 : zgenerate_count(g, SERIES_REQUESTS / g->shrink);
-    buf_fmt(words, "clients %zu to %zu read %zu bytes a round, and send up to %zu %s", first,
-            end - 1, reads, n, s->word ? s->word : "");
-    if (!s->word) {
-        zgenerate_series(g, s->op, words);
-        for (size_t i = first; i < end; i++) {
-            zgenerate_prelude(g, &connect_client(w, i, true)->script);
-        }
-        run_step(w, 0, SERIES_MS);
-    }
+    buf_fmt(describe(w), "clients %zu to %zu send up to %zu each and read %zu bytes a round", first,
+            end - 1, n, reads);
     for (size_t i = first; i < end; i++) {
         struct crowd_end *e = connect_client(w, i, !s->word);
         e->reads = reads;
@@ -235,11 +234,21 @@ static void leave(struct world *w)
 static void run_series(struct world *w, const struct subject *s, size_t series)
 {
     struct zgenerate *g = &w->g;
-    g->rng.state = w->seed * STEPS_MAX + series; // whatever came before
+    g->rng.state = w->seed * STEPS_MAX + series; // so that it does not depend on those before it
     size_t first = s->word || rng_chance(&g->rng, 3, 4) ? RESIDENTS : rng_below(&g->rng, RESIDENTS);
+    first = s->op == OP_CLOSE_SESSION ? RESIDENTS : first; // a resident's ephemerals add up
     size_t n = rng_chance(&g->rng, 1, 2) ? 1 : zgenerate_count(g, CROWD_CLIENTS - RESIDENTS - 1);
-    prepare(w, first, s->word ? first + 1 : first + n, series);
-    first += s->word != NULL;
+    size_t owners = rng_chance(&g->rng, 1, 2) ? 0 : rng_chance(&g->rng, 1, 2) ? 1 : n;
+    buf_clear(&w->series);
+    buf_fmt(&w->series, "series %zu, %s", series, s->word ? s->word : "");
+    if (s->word) { // it needs new connections, and reports on another one
+        g->shape = (struct zshape){0};
+        prepare(w, first, first + 1, 1);
+        first++;
+    } else {
+        zgenerate_series(g, s->op, &w->series);
+        prepare(w, first, first + n, owners);
+    }
     send_series(w, s, first, first + n);
     leave(w);
 }
@@ -251,22 +260,28 @@ static void run_seed(uint64_t seed, bool is_full, struct verdicts *v, int last_s
 {
     struct world w = {
         .g = {.rng = {seed}, .shrink = is_full ? 1 : SHORT_SHRINK}, .v = v, .seed = seed};
-    size_t order[COUNT(subjects)] = {0};
+    size_t order[SERIES] = {0};
     for (size_t i = 0; i < COUNT(order); i++) {
         size_t k = rng_below(&w.g.rng, i + 1);
         order[i] = order[k];
         order[k] = i;
     }
-    w.c = crowd_new(1 + (int)(seed % 2), seed & 2 ? SETTINGS "enforceQuota=true\n" : SETTINGS,
-                    is_full);
+    w.c = crowd_new(
+        &(struct crowd_config){.servers = 1 + (int)(seed % 2),
+                               .lines = seed & 2 ? SETTINGS "enforceQuota=true\n" : SETTINGS,
+                               .memory = is_full ? MEMORY : SHORT_MEMORY,
+                               .has_cpu_clock = is_full,
+                               .answers_early = seed & 4});
     build_tree(&w);
     for (size_t i = 0; i < COUNT(order) && w.step <= last_step; i++) {
         if (search_number("REEVE_SERIES", i) == i) {
-            run_series(&w, &subjects[order[i]], i);
+            size_t k = order[i];
+            run_series(&w, k < COUNT(subjects) ? &subjects[k] : &multis[k % COUNT(multis)], i);
         }
     }
     crowd_free(&w.c);
     zgenerate_fini(&w.g);
+    buf_fini(&w.series);
     buf_fini(&search_what);
 }
 
