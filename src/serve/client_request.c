@@ -279,7 +279,7 @@ static struct order_item *queue(struct serve *s, struct conn *c, const struct re
 {
     struct order_item item = {
         .xid = r->xid, .op = r->op, .kind = (uint8_t)kind, .arrived_ns = r->arrived.ns};
-    item.heavy = kind == ORDER_READ && !pace_is_light(s, r->op, r->body);
+    item.weight = kind == ORDER_READ ? weight_of(s->tree, &s->large_nodes, r->op, r->body) : 0;
     pace_charge(s, c, 1, r->body.n);
     item.large = throttle_large_of(&s->throttle, r->body.n + 8);
     item.cost = (uint32_t)(r->body.n + sizeof(item));
@@ -352,8 +352,8 @@ static void take_write(struct serve *s, struct conn *c, const struct request *r)
     struct order_item *x =
         queue(s, c, r, ORDER_WRITE, r->op == OP_MULTI ? forms_of(s, r->body) : SLICE_NULL);
     x->needs_global = needs_global; // then the leader refuses the write
-    x->heavy = prep_is_costly(s->tree, r->op, r->body);
-    s->pace.costly += x->heavy;
+    x->costly = r->op != OP_SET_DATA && prep_is_costly(s->tree, r->op, r->body);
+    s->pace.costly += x->costly;
     x->note = s->cfg.audit ? audit_note_new(s, c, r->op, r->body) : NULL;
     struct submit *m = core_submit(s, SUBMIT_WRITE, c);
     m->cxid = r->xid;

@@ -99,13 +99,14 @@ static enum block blocked(const struct serve *s, const struct conn *c)
 // it is applied, whatever the budgets say. So it is not submitted behind heavy ones.
 static enum block write_blocked(const struct serve *s, const struct conn *c, struct slice frame)
 {
-    if ((!s->hold_writes && !c->order.heavy_reads && !s->pace.costly) || !is_write(c, frame)) {
+    bool heavy = c->order.weight > WEIGHT_QUEUED_MAX;
+    if ((!s->hold_writes && !heavy && !s->pace.costly) || !is_write(c, frame)) {
         return BLOCK_NOT;
     }
     if (s->hold_writes) {
         return BLOCK_LIMIT;
     }
-    if (c->order.heavy_reads) {
+    if (heavy) {
         return BLOCK_OWN;
     }
     bool costly = c->state != CONN_NEW &&
@@ -139,7 +140,6 @@ static bool may_serve(struct serve *s, struct conn *c, struct slice frame)
     }
     int32_t op = (int32_t)be32_get(frame.p + 4);
     if (pace_holds(s, c, op, slice_skip(frame, 8))) {
-        c->throttled = false;
         conn_input_wait_turn(s, c, op, slice_skip(frame, 8));
         return false;
     }
@@ -264,7 +264,7 @@ static void keep(struct serve *s, struct conn *c, struct slice rest)
 
 // Ends the work on a connection's input: records its memory, and stops or continues to read. A
 // handshake is short, so a client that waits for its answer is not paused.
-static void settle(struct serve *s, struct conn *c)
+static inline void settle(struct serve *s, struct conn *c)
 {
     if (c->in.n > BUDGET_SMALL && !c->stalled && !budget_claim_request(s, c)) {
         budget_wait(s, c, WAIT_REQUEST);
@@ -318,7 +318,7 @@ void conn_input_resume(struct serve *s, struct conn *c)
     bool late = c->throttled && s->cfg.throttled_op_wait_ms > 0 &&
                 mono_diff_ms(s->now, arrived) > s->cfg.throttled_op_wait_ms;
     conn_input_unlink(s, c);
-    c->stalled = false;
+    c->stalled = c->throttled = false;
     serve_own(s, c, arrived, late);
     settle(s, c);
 }

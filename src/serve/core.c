@@ -194,7 +194,7 @@ void core_pop(struct serve *s, struct conn *c)
     s->throttle.in_process--;
     s->throttle.in_process_bytes -= x->cost;
     s->throttle.large_bytes -= x->large;
-    s->pace.costly -= x->kind == ORDER_WRITE && x->heavy;
+    s->pace.costly -= x->costly;
     order_pop(&c->order, &s->items);
 }
 

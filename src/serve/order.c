@@ -43,7 +43,7 @@ struct order_item *order_push(struct order *o, struct slab *items, const struct 
     o->tail = h;
     o->n++;
     o->reads += x->kind == ORDER_READ;
-    o->heavy_reads += x->kind == ORDER_READ && x->heavy;
+    o->weight += x->weight;
     o->counted += x->xid > 0;
     o->cost += x->cost;
     return x;
@@ -70,7 +70,7 @@ void order_pop(struct order *o, struct slab *items)
     }
     o->n--;
     o->reads -= x->kind == ORDER_READ;
-    o->heavy_reads -= x->kind == ORDER_READ && x->heavy;
+    o->weight -= x->weight;
     o->counted -= x->xid > 0;
     o->cost -= x->cost;
     mem_free(x->bytes);

@@ -31,7 +31,8 @@ struct order_item {
     bool needs_global;  // WRITE: would create an ephemeral node for a local session that may not
                         // become global
     bool as_applied;    // answered: the reply has the last zxid that is applied when it is sent
-    bool heavy;         // READ: it may take much time or memory; WRITE: it is costly to prepare
+    bool costly;        // WRITE: it takes long to prepare
+    uint32_t weight;    // READ: see weight.h
     uint32_t tag;       // SYNC
     uint32_t large;     // bytes that count as a large request in process
     uint32_t cost;      // bytes that count as in process
@@ -43,9 +44,9 @@ struct order_item {
 
 struct order {
     uint32_t head, tail;
-    uint32_t n;     // number of requests
-    uint32_t reads; // number of requests of kind READ
-    uint32_t heavy_reads;
+    uint32_t n;       // number of requests
+    uint32_t reads;   // number of requests of kind READ
+    uint32_t weight;  // of those
     uint32_t counted; // number of requests with xid > 0, which the throttle counts
     size_t cost;      // sum over all requests
 };

@@ -2,8 +2,6 @@
 #include "serve/pace.h"
 
 #include "serve/serve_internal.h"
-#include "wire/jute.h"
-#include "wire/ops.h"
 
 // The count overestimates plain requests. That is harmless for one connection, but the round of a
 // busy server must not end early because of it.
@@ -35,27 +33,6 @@ void pace_measure(struct serve *s, struct conn *c)
     uint32_t counted = s->pace.unmeasured, measured = measure(s);
     c->work += measured > counted ? measured - counted : 0;
     s->pace.round += measured > counted / OVERESTIMATE ? measured : counted / OVERESTIMATE;
-}
-
-bool pace_is_light(const struct serve *s, int32_t op, struct slice body)
-{
-    if (body.n > BUDGET_SMALL) {
-        return false;
-    }
-    bool list = op == OP_GET_CHILDREN || op == OP_GET_CHILDREN2;
-    if (list || op == OP_GET_DATA) {
-        struct jute_in in = jute_in(body, s->cfg.bytes_max);
-        struct slice path = jute_get_bytes(&in);
-        uint32_t node = in.err || slice_is_null(path) ? 0 : tree_find(s->tree, path);
-        struct node_stat st = {0};
-        if (node) {
-            tree_node_stat(s->tree, node, &st);
-        }
-        return list ? st.num_children <= PACE_LIGHT_CHILDREN : st.data_length <= BUDGET_SMALL;
-    }
-    const struct op_info *info = op_find(op);
-    return !info || info->kind != OP_KIND_READ || op == OP_EXISTS || op == OP_PING ||
-           op == OP_ADD_WATCH || op == OP_CHECK_WATCHES || op == OP_REMOVE_WATCHES;
 }
 
 // Gives a turn to the first ones in a line. Those that need another one join it again at its end.

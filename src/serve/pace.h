@@ -5,7 +5,7 @@
 // larger figure applies, so a simulated server takes turns, too.
 //
 // A connection that has had its turn waits in line. When a round of events has used its time, only
-// light requests are served, a few for each connection. Light requests also have a line of their
+// light requests (weight.h) are served, a few for each connection. They also have a line of their
 // own, so they never queue behind heavy ones.
 #pragma once
 
@@ -25,9 +25,7 @@ enum {
     PACE_LINE = 5000,
     PACE_BYTES = 256, // of a response, for each unit of work
     // The clock is read after so much counted work, because it costs a tenth of a plain read.
-    PACE_UNMEASURED = 32,
-    // A list of so many children is light.
-    PACE_LIGHT_CHILDREN = 256
+    PACE_UNMEASURED = 32
 };
 
 struct pace {

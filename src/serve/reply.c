@@ -38,6 +38,9 @@ void reply_count(struct serve *s, struct conn *c, const struct reply_to *last, i
     stats_latencies(&s->stats, op && op->kind == OP_KIND_WRITE, mono_diff_ms(s->now, last->arrived),
                     sizes->n);
     conn_stats_replies(&c->stats, last->xid, last->op, zxid, last->arrived, s->now, sizes->n);
+    if (last_size > WEIGHT_LIGHT && last->op == OP_GET_DATA) {
+        large_nodes_put(&s->large_nodes, last->path);
+    }
     if ((size_t)last_size > s->cfg.frame_max) {
         log_large(s, c, last->path, (size_t)last_size);
     }

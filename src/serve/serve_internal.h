@@ -40,6 +40,7 @@
 #include "serve/serve.h"
 #include "serve/session_id.h"
 #include "serve/throttle.h"
+#include "serve/weight.h"
 #include "tree/listing.h"
 #include "tree/watch.h"
 
@@ -105,6 +106,7 @@ struct serve {
     struct throttle throttle;
     struct budget budget;
     struct pace pace;
+    struct large_nodes large_nodes;
     struct stats stats;
     uint32_t hot_n; // requests since one was looked at
     struct hot hot_paths, hot_clients;
@@ -191,8 +193,6 @@ static inline void budget_note(struct serve *s, struct conn *c)
 // pace.c
 struct mono pace_clock(const struct serve *s);
 void pace_measure(struct serve *s, struct conn *c); // charges c with what the count has missed
-// Whether a request is known to need little time and memory.
-bool pace_is_light(const struct serve *s, int32_t op, struct slice body);
 void pace_on_turn(struct serve *s);
 
 // Charges a connection with requests and the bytes that they have caused.
@@ -204,6 +204,11 @@ static inline void pace_charge(struct serve *s, struct conn *c, size_t requests,
     if (s->pace.unmeasured >= PACE_UNMEASURED || pace_is_late(&s->pace)) {
         pace_measure(s, c);
     }
+}
+
+static inline bool pace_is_light(const struct serve *s, int32_t op, struct slice body)
+{
+    return weight_of(s->tree, NULL, op, body) <= WEIGHT_LIGHT;
 }
 
 // Whether the connection has to wait for its turn before this request.

@@ -187,12 +187,14 @@ static void a_read_that_waits_sets_no_watch_and_sees_no_later_write(void **state
     struct buf b = {0};
     rig_put_path(&b, 2, OP_SYNC, "/");
     rig_put_read(&b, 3, OP_GET_DATA, "/a", true);
+    rig_put_read(&b, 3, OP_GET_DATA, "/a", true);
     rig_put_set(&b, 4, "/a", SLICE_LIT("short"));
     send(r, 0, &b);
     expect(r, 0, 2, ZK_OK);
     assert_int_equal(rig_rest(r, 0).n, 0);
     assert_int_equal(watch_count(r->serve->watches), 0);
     pass(r, BUDGET_STALL_MS + 2 * BUDGET_PROBE_MS);
+    assert_true(expect(r, 0, 3, ZK_OK).body.n > NODE);
     assert_true(expect(r, 0, 3, ZK_OK).body.n > NODE);
     expect(r, 0, -1, ZK_OK);
     expect(r, 0, 4, ZK_OK);

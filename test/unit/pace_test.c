@@ -137,6 +137,26 @@ static void reads_between_two_writes_take_turns(void **state)
     assert_int_equal(responses(r, 0), 1);
 }
 
+static void a_write_waits_only_behind_heavy_reads(void **state)
+{
+    static const uint8_t data[WEIGHT_QUEUED_MAX];
+    struct rig *r = *state;
+    struct buf b = {0};
+    rig_put_create(&b, 1, OP_CREATE, "/large", slice_of(data, sizeof(data)), 0);
+    send(r, 0, &b);
+    r->auto_commit = false;
+    rig_put_set(&b, 1, "/t", SLICE_LIT(""));
+    rig_put_read(&b, 1, OP_GET_DATA, "/t", false);
+    put_lists(&b, 1);
+    rig_put_set(&b, 1, "/t", SLICE_LIT(""));
+    rig_put_read(&b, 1, OP_GET_DATA, "/large", false);
+    rig_put_set(&b, 1, "/t", SLICE_LIT(""));
+    send(r, 0, &b);
+    assert_int_equal(r->log_n - r->log_at, 2);
+    rig_settle(r);
+    assert_int_equal(responses(r, 0), 7);
+}
+
 static void a_light_request_passes_many_slow_connections(void **state)
 {
     struct rig *r = *state;
@@ -192,6 +212,7 @@ int main(void)
         TEST(slow_reads_with_short_responses_take_turns),
         TEST(without_a_clock_the_work_is_counted),
         TEST(reads_between_two_writes_take_turns),
+        TEST(a_write_waits_only_behind_heavy_reads),
         TEST(a_light_request_passes_many_slow_connections),
         TEST(one_costly_write_is_in_process_at_a_time),
     };
