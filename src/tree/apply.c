@@ -20,7 +20,7 @@ struct ctx {
     struct quota_deletions deletions;
 };
 
-static void reserve_fired(struct ctx *c, int32_t cap)
+static inline void reserve_fired(struct ctx *c, int32_t cap)
 {
     struct apply_out *o = c->out;
     struct fired *v = arena_alloc(c->a, (size_t)cap * sizeof(*v));
@@ -42,7 +42,6 @@ static void fire(struct ctx *c, enum watch_list list, int32_t type, struct slice
         .list = list,
         .type = type,
         .path = path,
-        .acl = acl_table_list(c->t->acls, acl),
         .acl_id = acl,
         .unless_data = unless_data,
     };

@@ -25,8 +25,7 @@ struct fired {
     enum watch_list list;
     int32_t type; // 1 created, 2 deleted, 3 data changed, 4 children changed
     struct slice path;
-    const struct acl_vec *acl; // who may read it; valid until the next apply_txn
-    int32_t acl_id;
+    int32_t acl_id;   // who may read it; the tree has that ACL until the next apply_txn
     bool unless_data; // child list of a deleted node: skip watchers that the
                       // data list has notified
 };

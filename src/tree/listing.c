@@ -105,6 +105,9 @@ static void limit_looks(const struct tree *t, struct listings *ls)
 void listings_on_remove(const struct tree *t, uint32_t node)
 {
     struct listings *ls = tree_listings(t);
+    if (!ls->n) {
+        return;
+    }
     uint32_t parent = node_at(t, node)->parent;
     limit_looks(t, ls);
     for (size_t i = ls->n; i-- > 0;) {

@@ -97,7 +97,7 @@ bool pending_get(const struct pending *p, struct slice path, struct pnode *n)
         return !n->deleted;
     }
     h = tree_find(p->t, path);
-    if (!h || pending_closes(p, h)) {
+    if (!h || (p->sessions.live && pending_closes(p, h))) {
         return false;
     }
     from_tree(p->t, h, n);
@@ -413,7 +413,7 @@ static bool has_pending_close(const struct pending *p, int64_t session)
 
 bool pending_closes(const struct pending *p, uint32_t node)
 {
-    return node_at(p->t, node)->kind == NODE_EPHEMERAL && p->sessions.live &&
+    return node_at(p->t, node)->kind == NODE_EPHEMERAL &&
            has_pending_close(p, node_owner(p->t, node));
 }
 

@@ -72,12 +72,15 @@ static void a_fired_watch_names_the_acl_to_check(void **state)
     struct acl_vec list = {&secret, 1};
     kit_create_acl_body(k, "/s", &list, 0);
     kit_do(k, 1, OP_CREATE);
-    assert_int_equal(k->out.fired[0].acl->v[0].perms, PERM_ALL);
-    assert_true(slice_eq_str(k->out.fired[0].acl->v[0].id.scheme, "digest"));
-    assert_true(slice_eq_str(k->out.fired[1].acl->v[0].id.scheme, "world"));
+    assert_int_equal(acl_table_list(tree_acls(k->t), k->out.fired[0].acl_id)->v[0].perms, PERM_ALL);
+    assert_true(slice_eq_str(
+        acl_table_list(tree_acls(k->t), k->out.fired[0].acl_id)->v[0].id.scheme, "digest"));
+    assert_true(slice_eq_str(
+        acl_table_list(tree_acls(k->t), k->out.fired[1].acl_id)->v[0].id.scheme, "world"));
     // The last node with this ACL list is deleted. The list stays valid until the next transaction.
     kit_remove(k, "/s", -1);
-    assert_true(slice_eq_str(k->out.fired[0].acl->v[0].id.id, "u:h"));
+    assert_true(
+        slice_eq_str(acl_table_list(tree_acls(k->t), k->out.fired[0].acl_id)->v[0].id.id, "u:h"));
     assert_int_equal(acl_table_count(tree_acls(k->t)), 2);
     kit_create(k, "/t", "", 0);
     // That of /zookeeper/config and the open one.
