@@ -545,9 +545,10 @@ def test_a_server_must_prove_its_host(make_ensemble, keys):
         return peer.hello(sid, "127.0.0.2:1") + peer.frame(peer.note(peer.LOOKING, sid, 0, 1, 0))
 
     observe = peer.packet(peer.OBSERVERINFO, 0, struct.pack(">qiq", 99, 0x10000, 0))
+    client = keys.authority.issue("some client")  # no host name, so no name server is asked
     at_home = keys.authority.issue("new", ["127.0.0.2"])
     for port, message in ((e[3].quorum_port, observe), (e[3].election_port, vote(99))):
-        assert not is_answered(port, keys.client, message)
+        assert not is_answered(port, client, message)
         assert not is_answered(port, at_home, message, "127.0.0.3")
         assert is_answered(port, at_home, message)
     named = keys.authority.issue("named", ["127.2"])  # a name that needs no name server
