@@ -9,12 +9,10 @@
 #include "disk/file_window.h"
 
 #define LIST_FORMAT "backup-%06" PRIu32 ".sha256"
+#define HEAD_FORMAT "# reeve backup 1: zxid 0x%" PRIx64 ", entry %08" PRIx32 ", read %" PRId64
 #define TMP_LIST    DISK_TMP "list"
 
 enum { LIST_BYTES_MAX = 1024 };
-
-static const char head_format[] =
-    "# reeve backup 1: zxid 0x%" PRIx64 ", entry %08" PRIx32 ", read %" PRId64 "\n";
 
 static struct disk_file parse_name(const char *path)
 {
@@ -119,9 +117,9 @@ static bool parse_file(struct backup_run *run, const char *line)
 
 static bool parse_list(struct backup_run *run, char *text)
 {
-    bool good =
-        sscanf(text, head_format, (uint64_t *)&run->last, &run->last_sum, &run->read_ms) == 3 &&
-        run->last >> 32 < INT32_MAX;
+    int used = 0;
+    sscanf(text, HEAD_FORMAT "%n", (uint64_t *)&run->last, &run->last_sum, &run->read_ms, &used);
+    bool good = used > 0 && (size_t)used == strcspn(text, "\r\n") && run->last >> 32 < INT32_MAX;
     char *end = strchr(text, '\n');
     while (good && end && end[1]) {
         char *line = end + 1;
@@ -312,7 +310,7 @@ static enum err stage_list(struct backup_set *s, const struct backup_run *run)
     struct env *env = s->o->env;
     const struct backup_file *files[] = {&run->log, &run->snap};
     struct buf text = {0}, stored = {0};
-    buf_fmt(&text, head_format, (uint64_t)run->last, run->last_sum, run->read_ms);
+    buf_fmt(&text, HEAD_FORMAT "\n", (uint64_t)run->last, run->last_sum, run->read_ms);
     for (size_t i = 0; i < 2; i++) {
         if (files[i]->name[0]) {
             buf_fmt(&text, "%s  %s\n", files[i]->sum, files[i]->name);

@@ -276,6 +276,14 @@ def test_keep_removes_only_what_a_good_snapshot_replaces(tmp_path, old, ages, da
     assert restored(to, tmp_path / "target", "--backup", 4) == [1, 2, 3, 4]
 
 
+def test_keep_does_not_take_a_damaged_time_for_an_early_one(old):
+    data, to = old
+    set_ages(to, {1: 40, 2: 40, 3: 1, 4: 1, 5: 1})
+    list_of(to, 3).write_text(re.sub(r"(read \d{5})\d", r"\1?", list_of(to, 3).read_text()))
+    run("backup", "--keep", 30, data, to)
+    assert numbers(to) == [*ALL, 6]
+
+
 def test_keep_leaves_a_file_that_two_lists_name(old):
     """Earlier versions wrote such lists."""
     data, to = old
