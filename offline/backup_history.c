@@ -98,8 +98,8 @@ static enum err judge_by_files(struct backup_set *set, const struct snap_file *s
 }
 
 static enum err judge_by_lists(struct backup_set *set, const struct snap_file *server,
-                               const struct offline_files *snaps, const struct backup_log *log,
-                               enum backup_history *verdict)
+                               const struct offline_files *snaps, const char *log_dir,
+                               const struct backup_log *log, enum backup_history *verdict)
 {
     const struct backup_run *last = backup_set_last(set, set->n);
     if (server->zxid < last->last) {
@@ -113,9 +113,10 @@ static enum err judge_by_lists(struct backup_set *set, const struct snap_file *s
     int64_t restored = restored_after(snaps, last->last);
     bool related = l.shares || (log->proven && !log->why[0]) ||
                    (!forked && (exact ? l.was_empty : last->last == 0));
-    // The age of the nodes has to do if the backup is damaged, or if the very leader that it ends
-    // with has restored a state, which may be older than all backups.
-    if (!related && (!exact || (restored && restored >> 32 == last->last >> 32))) {
+    // The age of the nodes has to do if the backup is damaged, or if a leader has given the very
+    // server that was backed up a restored state, which may be older than all backups.
+    if (!related &&
+        (!exact || (restored && (log->proven || backup_log_was_replaced(set->o, last, log_dir))))) {
         related = lineage_reaches_back(server, last->last, last->read_ms);
     }
     if (!e && related && forked && !restored) {
@@ -130,13 +131,13 @@ static enum err judge_by_lists(struct backup_set *set, const struct snap_file *s
 }
 
 enum err backup_history_judge(struct backup_set *set, const struct snap_file *server,
-                              const struct offline_files *snaps, const struct backup_log *log,
-                              enum backup_history *verdict)
+                              const struct offline_files *snaps, const char *log_dir,
+                              const struct backup_log *log, enum backup_history *verdict)
 {
     *verdict = BACKUP_GAP;
     enum err e = set->runs[set->n - 1].damaged ? judge_by_files(set, server, verdict) : ERR_OK;
     if (e || *verdict != BACKUP_GAP || !backup_set_last(set, set->n)) {
         return e;
     }
-    return judge_by_lists(set, server, snaps, log, verdict);
+    return judge_by_lists(set, server, snaps, log_dir, log, verdict);
 }

@@ -137,3 +137,22 @@ enum err backup_log_copy(struct backup_log *c, struct offline *o, const struct b
     history_end(&h);
     return e;
 }
+
+bool backup_log_was_replaced(struct offline *o, const struct backup_run *run, const char *log_dir)
+{
+    struct backup_log c = {.last = run->last, .last_sum = run->last_sum};
+    struct offline_files none = {0}, logs = {0};
+    char *dir = disk_path(log_dir, "replaced");
+    size_t found;
+    if (offline_add_dir(o, &logs, dir, DISK_NAME_LOG, &found) == ERR_OK) {
+        struct history h;
+        struct log_item item;
+        history_begin(&h, o, &logs, run->last - 1);
+        (void)!seek(&c, &none, &h, &item); // an error proves nothing
+        history_end(&h);
+    }
+    o->said[0] = '\0';
+    offline_files_fini(&logs);
+    mem_free(dir);
+    return c.proven;
+}

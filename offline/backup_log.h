@@ -23,3 +23,6 @@ must_check enum err backup_log_copy(struct backup_log *c, struct offline *o,
                                     const struct backup_set *set, const struct backup_run *before,
                                     const struct offline_files *snaps,
                                     const struct offline_files *logs);
+// Whether the last transaction of a run is in the logs that a snapshot from the leader has replaced
+// (disk/snap_receive.h).
+bool backup_log_was_replaced(struct offline *o, const struct backup_run *run, const char *log_dir);

@@ -84,7 +84,8 @@ static enum err check_history(struct run *r, const struct snap_file *state)
         [BACKUP_FOREIGN] = "has another history than the backup"};
     const struct backup_run *before = &r->set.runs[r->set.n - 1];
     enum backup_history verdict;
-    enum err e = backup_history_judge(&r->set, state, &r->snaps, &r->log, &verdict);
+    enum err e =
+        backup_history_judge(&r->set, state, &r->snaps, r->server.log_dir, &r->log, &verdict);
     if (e) {
         return e;
     }

@@ -154,6 +154,23 @@ def test_purged_transactions_need_no_confirmation(make_server, tmp_path):
     assert restored(to, tmp_path / "target") == [1, 3]
 
 
+@pytest.mark.parametrize("logs_in, code", [(".", 0), ("replaced", 0), ("old-1", 1)])
+def test_a_leader_has_restored_a_state_before_all_backups(make_server, tmp_path, logs_in, code):
+    """No node is shared, so only the member's former logs show that it is the same service."""
+    server, to, folder = make_server(), tmp_path / "backup", tmp_path / "member" / "version-2"
+    create(server, "/1")
+    run("backup", server.data_dir, tmp_path / "early")
+    with zk.Conn(server.port) as conn:
+        conn.delete("/1")
+        conn.create("/2")
+    run("backup", server.data_dir, to)
+    (folder / logs_in).mkdir(parents=True)
+    shutil.copy(Path(server.data_dir) / "version-2" / "log.1", folder / logs_in)
+    shutil.copy(file_of(tmp_path / "early", 1, "snapshot"), folder / "snapshot.100000000.gz")
+    run("backup", folder, to, code=code)
+    assert restored(to, tmp_path / "target") == ([2] if code else [1])
+
+
 def test_a_zxid_of_an_earlier_history_is_found(make_server, tmp_path, old):
     to = old[1]
     last = json.loads(run("--json", "backup", "--check", to).split()[-1])["zxid"]
