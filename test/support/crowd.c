@@ -269,8 +269,9 @@ static void serve_conn(struct crowd *c, struct crowd_server *s, uint32_t conn)
     }
     if (e && has_ended(e)) {
         crowd_hang_up(e);
+        e = NULL;
     }
-    if (!s->ends[conn]) {
+    if (!e) {
         fake_net_gone(&s->rig->f->net, conn);
         deliver(s, (struct env_event){.type = ENV_CLOSED, .conn = conn});
         return;

@@ -150,6 +150,7 @@ static void end_length(size_t at, struct buf *b)
 static void put_path(struct zgenerate *g, const struct target *t, size_t i, struct buf *b)
 {
     size_t at = b->n, nodes = scaled(g, t->nodes);
+    must(nodes > 0);
     buf_put_i32(b, 0);
     for (const char *p = t->pattern; *p; p++) {
         if (*p == '*') {

@@ -43,7 +43,7 @@ enum {
     MEMORY = 1024 * MB,
     SHORT_MEMORY = 64 * MB,
     STORED_PER_BYTE = 16, // what a server may store for one byte of a request
-    STEPS_MAX = 512,
+    STAGES_MAX = 512,
     ATTEMPTS = 3
 };
 
@@ -69,12 +69,12 @@ static const struct subject {
 static const struct subject multis[] = {{OP_MULTI, NULL}, {OP_MULTI, NULL}, {OP_MULTI_READ, NULL}};
 enum { SERIES = COUNT(subjects) + 8 * COUNT(multis) };
 
-// CPU time is noisy. So a seed with a slow step is run again, and the step is a fault only if
-// it is slow in every attempt.
+// CPU time is noisy. So a seed with a slow step is run again, and the step is a fault only if its
+// stage (a part of the tree, or a series) has a slow step in every attempt.
 struct verdicts {
     int attempt;
-    int slow[STEPS_MAX]; // in so many attempts
-    int last_suspect;    // the last step that was slow in all attempts so far; -1: none
+    int slow[STAGES_MAX]; // in so many attempts in a row, from the first on
+    int last_suspect;     // the last stage that was slow in all attempts so far; -1: none
     int faults;
 };
 
@@ -83,7 +83,7 @@ struct world {
     struct zgenerate g;
     struct verdicts *v;
     uint64_t seed;
-    int step;
+    int stage;
     struct buf series; // the present one, in words
 };
 
@@ -103,11 +103,11 @@ static void judge(struct world *w, int64_t grown, int64_t memory_max, int sender
     const struct crowd *c = w->c;
     struct verdicts *v = w->v;
     int64_t pause_ms = c->pause_ns / 1000000, wait_ms = c->wait_ns / 1000000;
-    must(w->step < STEPS_MAX);
-    v->slow[w->step] += pause_ms > SEARCH_PAUSE_MAX_MS ||
-                        wait_ms > (WAIT_TURNS + senders) * SEARCH_PAUSE_MAX_MS || c->wrong;
-    bool is_suspect = v->slow[w->step] > v->attempt;
-    bool is_fault = v->slow[w->step] == ATTEMPTS || (v->attempt == 0 && grown > memory_max);
+    bool is_slow = pause_ms > SEARCH_PAUSE_MAX_MS ||
+                   wait_ms > (int64_t)(WAIT_TURNS + senders) * SEARCH_PAUSE_MAX_MS || c->wrong;
+    must(w->stage < STAGES_MAX);
+    bool is_suspect = is_slow && v->slow[w->stage] >= v->attempt;
+    bool is_fault = (is_suspect && v->attempt == ATTEMPTS - 1) || grown > memory_max;
     if (is_suspect || is_fault || search_number("REEVE_TRACE", 0)) {
         fprintf(stderr,
                 "%s: %.*s: a pause of %lld ms, %lld MB; a well-behaved client waited %lld ms%s%s\n",
@@ -117,7 +117,10 @@ static void judge(struct world *w, int64_t grown, int64_t memory_max, int sender
                 SLICE_ARG(buf_slice(&search_what)), (long long)pause_ms, (long long)grown / MB,
                 (long long)wait_ms, c->wrong ? " and " : "", c->wrong ? c->wrong : "");
     }
-    v->last_suspect = is_suspect ? w->step : v->last_suspect;
+    if (is_suspect) {
+        v->slow[w->stage] = v->attempt + 1;
+        v->last_suspect = w->stage;
+    }
     v->faults += is_fault;
 }
 
@@ -134,7 +137,7 @@ static void run_step(struct world *w, int64_t idle_ms, int64_t ms)
     for (int i = 0; i < c->cfg.servers; i++) {
         struct search_heap *h = &c->servers[i].heap;
         before[i] = h->peak = h->now;
-        h->fatal = h->now + memory_max + 512 * MB;
+        h->fatal = h->now + memory_max + MEMORY / 2;
     }
     search_begin();
     c->pause_ns = c->wait_ns = 0;
@@ -149,7 +152,6 @@ static void run_step(struct world *w, int64_t idle_ms, int64_t ms)
         }
     }
     judge(w, grown, memory_max, senders);
-    w->step++;
 }
 
 // ---- clients
@@ -176,6 +178,7 @@ static void build_tree(struct world *w)
         size_t before = tree_node_count(t);
         run_step(w, 0, INT64_MAX);
         assert_int_equal(tree_node_count(t) - before, n);
+        w->stage++;
     }
 }
 
@@ -234,7 +237,7 @@ static void leave(struct world *w)
 static void run_series(struct world *w, const struct subject *s, size_t series)
 {
     struct zgenerate *g = &w->g;
-    g->rng.state = w->seed * STEPS_MAX + series; // so that it does not depend on those before it
+    g->rng.state = w->seed * STAGES_MAX + series; // so that it does not depend on those before it
     size_t first = s->word || rng_chance(&g->rng, 3, 4) ? RESIDENTS : rng_below(&g->rng, RESIDENTS);
     first = s->op == OP_CLOSE_SESSION ? RESIDENTS : first; // a resident's ephemerals add up
     size_t n = rng_chance(&g->rng, 1, 2) ? 1 : zgenerate_count(g, CROWD_CLIENTS - RESIDENTS - 1);
@@ -251,12 +254,13 @@ static void run_series(struct world *w, const struct subject *s, size_t series)
     }
     send_series(w, s, first, first + n);
     leave(w);
+    w->stage++;
 }
 
 // ---- the search
 
-// Runs the steps of a seed up to last_step.
-static void run_seed(uint64_t seed, bool is_full, struct verdicts *v, int last_step)
+// Runs the stages of a seed up to last_stage.
+static void run_seed(uint64_t seed, bool is_full, struct verdicts *v, int last_stage)
 {
     struct world w = {
         .g = {.rng = {seed}, .shrink = is_full ? 1 : SHORT_SHRINK}, .v = v, .seed = seed};
@@ -273,7 +277,7 @@ static void run_seed(uint64_t seed, bool is_full, struct verdicts *v, int last_s
                                .has_cpu_clock = is_full,
                                .answers_early = seed & 4});
     build_tree(&w);
-    for (size_t i = 0; i < COUNT(order) && w.step <= last_step; i++) {
+    for (size_t i = 0; i < COUNT(order) && w.stage <= last_stage; i++) {
         if (search_number("REEVE_SERIES", i) == i) {
             size_t k = order[i];
             run_series(&w, k < COUNT(subjects) ? &subjects[k] : &multis[k % COUNT(multis)], i);
@@ -292,12 +296,12 @@ static void test_extreme_requests(void **state)
     time_t end = time(NULL) + (time_t)seconds;
     int faults = 0;
     for (uint64_t seed = first; seconds ? time(NULL) < end : seed < first + SEEDS; seed++) {
-        struct verdicts v = {.last_suspect = STEPS_MAX};
+        struct verdicts v = {.last_suspect = STAGES_MAX};
         fprintf(stderr, "seed %llu\n", (unsigned long long)seed);
         for (; v.attempt < ATTEMPTS && v.last_suspect >= 0; v.attempt++) {
-            int last_step = v.last_suspect;
+            int last_stage = v.last_suspect;
             v.last_suspect = -1;
-            run_seed(seed, seconds > 0, &v, last_step);
+            run_seed(seed, seconds > 0, &v, last_stage);
         }
         faults += v.faults;
     }
