@@ -124,13 +124,15 @@ void serve_on_tick(struct serve *s, struct mono now, struct wall wall)
     }
     mode_tick(s);
     local_tick(s);
-    watch_sweep(s->watches);
     conn_input_resume_throttled(s);
 }
 
 void serve_on_turn(struct serve *s, struct mono now, struct wall wall)
 {
     begin(s, now, wall);
+    if (watch_wants_sweep(s->watches)) {
+        watch_sweep(s->watches);
+    }
     budget_on_turn(s);
     pace_on_turn(s);
     conn_input_resume_throttled(s);
@@ -139,7 +141,8 @@ void serve_on_turn(struct serve *s, struct mono now, struct wall wall)
 bool serve_wants_turn(const struct serve *s)
 {
     return s->waiting[WAIT_TURN].n || s->waiting[WAIT_LIGHT].n ||
-           (s->waiting[WAIT_COSTLY].n && !s->pace.costly) || budget_may_grant(s);
+           (s->waiting[WAIT_COSTLY].n && !s->pace.costly) || budget_may_grant(s) ||
+           watch_wants_sweep(s->watches);
 }
 
 bool serve_next(const struct serve *s, struct mono *at)

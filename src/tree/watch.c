@@ -294,6 +294,11 @@ void watch_sweep(struct watches *w)
     sweep(w, WATCH_SWEEP);
 }
 
+bool watch_wants_sweep(const struct watches *w)
+{
+    return w->first_closed != 0;
+}
+
 void watch_add(struct watches *w, uint32_t watcher, struct slice path, unsigned modes)
 {
     must((modes & ~(unsigned)MODES_ALL) == 0);
@@ -325,7 +330,7 @@ void watch_drop(struct watches *w, uint32_t watcher)
     w->first_closed = h;
     w->closed_bytes += c->bytes;
     size_t entries = c->bytes / (ENTRY_BYTES + PATH_BYTES); // at least as many as it has
-    sweep(w, entries < WATCH_SWEEP ? entries : WATCH_SWEEP);
+    sweep(w, entries < WATCH_DROP ? entries : WATCH_DROP);
 }
 
 static uint32_t find_watch(const struct watches *w, uint32_t connection, struct slice path)

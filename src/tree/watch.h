@@ -20,7 +20,10 @@ enum watch_mode {
     WATCH_PERSISTENT_RECURSIVE = 8 // data list
 };
 
-enum { WATCH_SWEEP = 32 * 1024 }; // removing so many takes about 10 ms
+enum {
+    WATCH_SWEEP = 16 * 1024, // removing so many takes about 5 ms
+    WATCH_DROP = 128         // hundreds of connections can close in one round
+};
 
 struct watches;
 
@@ -28,11 +31,12 @@ struct watches *watches_new(uint64_t seed);
 void watches_free(struct watches **w);
 void watch_add(struct watches *w, uint32_t watcher, struct slice path, unsigned modes);
 // After the connection has closed. Its watches no longer trigger, and its number can be used again.
-// If they are more than WATCH_SWEEP, the rest is removed by later calls of watch_sweep() and
+// If they are more than WATCH_DROP, the rest is removed by later calls of watch_sweep() and
 // watch_add(). Until then watch_count() and the other counts include it.
 void watch_drop(struct watches *w, uint32_t watcher);
 // Removes up to WATCH_SWEEP watches of closed connections.
 void watch_sweep(struct watches *w);
+bool watch_wants_sweep(const struct watches *w); // some are left
 unsigned watch_modes(const struct watches *w, uint32_t watcher, struct slice path);
 void watch_remove(struct watches *w, uint32_t watcher, struct slice path, unsigned modes);
 

@@ -233,7 +233,7 @@ static void many_watches_of_a_closed_connection_go_in_steps(void **state)
     uint32_t *hits = NULL;
     size_t cap = 0;
     char path[32];
-    for (int i = 0; i < 2 * WATCH_SWEEP; i++) {
+    for (int i = 0; i < WATCH_DROP + WATCH_SWEEP; i++) {
         snprintf(path, sizeof(path), "/%d", i);
         add(w, 4, path, WATCH_PERSISTENT_RECURSIVE);
     }
@@ -246,7 +246,9 @@ static void many_watches_of_a_closed_connection_go_in_steps(void **state)
     assert_int_equal(watch_modes(w, 4, SLICE_LIT("/1")), WATCH_DATA);
     assert_int_equal(watch_trigger(w, WATCH_LIST_DATA, SLICE_LIT("/0"), &hits, &cap), 0);
     assert_int_equal(watch_trigger(w, WATCH_LIST_DATA, SLICE_LIT("/1/a"), &hits, &cap), 0);
+    assert_true(watch_wants_sweep(w));
     watch_sweep(w);
+    assert_false(watch_wants_sweep(w));
     assert_int_equal(watch_count(w), 1);
     assert_int_equal(watch_trigger(w, WATCH_LIST_DATA, SLICE_LIT("/1"), &hits, &cap), 1);
     assert_int_equal(hits[0], 4);
