@@ -25,11 +25,8 @@ static enum link link_to(struct backup_set *set, const struct backup_run *run,
     if (!next->log.name[0]) {
         return repeats(run, next) ? LINK_WHOLE : adjacent ? LINK_NONE : LINK_DAMAGED;
     }
-    // The first zxid of an epoch does not prove that the lost runs had no transactions.
-    char following[DISK_NAME_MAX];
-    disk_name_log(following, run->last + 1);
-    if ((!adjacent && strcmp(next->log.name, following) != 0) ||
-        !backup_set_check_file(set, &next->log)) {
+    // Even consecutive zxids prove nothing: a lost run may have begun another history at this zxid.
+    if (!adjacent || !backup_set_check_file(set, &next->log)) {
         return LINK_DAMAGED;
     }
     backup_set_put(set, &next->log, logs);
