@@ -15,7 +15,7 @@ struct request {
 
 struct backlog_line {
     struct backlog_line *next;
-    int64_t sid, session;
+    int64_t sid, group;
     struct work *first, *last;
 };
 
@@ -66,9 +66,9 @@ static struct work *pop(struct backlog *b, struct backlog_line *line)
 
 bool backlog_put_busy(struct backlog *b, const struct work *w)
 {
-    int64_t session = w->sid == b->sid ? w->session : 0;
+    int64_t group = w->sid == b->sid ? w->session % BACKLOG_OWN_LINES : 0;
     struct backlog_line *line = b->first;
-    while (line && (line->sid != w->sid || line->session != session)) {
+    while (line && (line->sid != w->sid || line->group != group)) {
         line = line->next;
     }
     if (!line && !backlog_is_busy(b)) {
@@ -76,7 +76,7 @@ bool backlog_put_busy(struct backlog *b, const struct work *w)
     }
     if (!line) {
         line = mem_alloc(sizeof(*line));
-        *line = (struct backlog_line){.sid = w->sid, .session = session};
+        *line = (struct backlog_line){.sid = w->sid, .group = group};
         append(b, line);
     }
     struct request *r = request_new(w);

@@ -5,8 +5,8 @@
 // Requests are also put off while the proposals in flight took long to prepare. Applying them takes
 // about as long, and a server may have to apply all of them in one step.
 //
-// Each own session has a line, and each learner has one for all its sessions, because Apache's
-// learners expect results in the order of their requests. The lines take turns.
+// The own sessions are spread over many lines. Each learner has one for all its sessions, because
+// Apache's learners expect results in the order of their requests. The lines take turns.
 #pragma once
 
 #include "node/work.h"
@@ -15,6 +15,8 @@ enum {
     // The time for preparing requests: as they arrive in a round, and then from the lines.
     BACKLOG_ROUND_US = 10000,
     BACKLOG_IN_FLIGHT_US = 20000,
+    // Few sessions share a line, and finding one stays cheap when thousands expire together.
+    BACKLOG_OWN_LINES = 128,
     // Above this the lines are served regardless of time. The servers' own limits for requests in
     // process keep them shorter, unless clients disconnect without waiting for their results.
     BACKLOG_BYTES = 64 * 1024 * 1024
