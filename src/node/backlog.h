@@ -26,7 +26,7 @@ struct backlog {
     int64_t sid; // this server's
     struct backlog_line *first, *last;
     size_t bytes;
-    int64_t spent_us;                // on preparing requests in this round
+    int64_t spent_us;                // on preparing and applying in this round
     int64_t in_flight_us, in_flight; // on the proposals that are not applied yet; their number
     bool skipped;                    // the lines were not served in the last round
 };
@@ -42,11 +42,14 @@ static inline void backlog_on_proposed(struct backlog *b, int64_t us)
     b->in_flight++;
 }
 
-// `left` proposals are still in flight. Each of the others is taken for an average one.
+// `left` proposals are still in flight. Each of the others is taken for an average one, and
+// applying it counts towards this round.
 static inline void backlog_on_in_flight(struct backlog *b, int64_t left)
 {
     if (left < b->in_flight) {
-        b->in_flight_us = b->in_flight_us * left / b->in_flight;
+        int64_t applied_us = b->in_flight_us - b->in_flight_us * left / b->in_flight;
+        b->in_flight_us -= applied_us;
+        b->spent_us += applied_us;
         b->in_flight = left;
     }
 }

@@ -614,9 +614,9 @@ void node_turn(struct node *n)
         flush(n); // what is ready does not wait for the long work
         run_backlog(n);
     }
-    n->backlog.spent_us = 0;
     serve_on_turn(n->clients.serve, n->env->now, n->env->wall);
     flush(n);
+    n->backlog.spent_us = 0;
     if (n->state == NODE_STOPPING) {
         node_continue_stop(n); // begins nothing new on the disk: a running snapshot is given up
         set_timer(n, -1);

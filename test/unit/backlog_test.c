@@ -80,6 +80,7 @@ static void a_leader_proposes_slow_requests_of_a_follower_one_by_one(void **stat
         assert_int_equal(nrig_sent(r, follower).n, 0);
         nrig_send(r, follower, QPACKET_ACK, k.zxid, SLICE_NULL);
         nrig_expect(r, follower, QPACKET_COMMIT, &k);
+        nrig_pass(r, 1);
     }
     buf_fini(&b);
     nrig_free(&r);
