@@ -51,9 +51,9 @@ static bool contains(struct slice s, const char *part)
 bool config_is_secret_name(struct slice name)
 {
     static const char *const parts[] = {
-        "passw", "pasw",        "passphrase",  "storepass",       "keypass",
-        ".pass", "_pass",       "pwd",         "secret",          "credential",
-        "user_", "superDigest", "jaas.config", "ensembleAuthName"};
+        "passw", "pasw",        "passphrase",  "storepass",        "keypass",
+        ".pass", "_pass",       "pwd",         "secret",           "credential",
+        "user_", "superDigest", "jaas.config", "ensembleAuthName", "addauth"};
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
         if (contains(name, parts[i])) {
             return true;

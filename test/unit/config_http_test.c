@@ -109,6 +109,7 @@ static void secrets_are_not_shown(void **state)
                  "# a.password=(not shown)\ntickTime=1\n");
     expect_shown("# a comment \\\nsecret=sesame\n", "# (not shown)\n");
     expect_shown("# The old password was sesame.\n", "# (not shown)\n");
+    expect_shown("# Log in with addauth digest super:sesame\n", "# (not shown)\n");
     expect_shown("zookeeper.ensembleAuthName=sesame\n", "zookeeper.ensembleAuthName=(not shown)\n");
     expect_shown("FLAGS=-Xmx1g -Djavax.net.ssl.keyStorePassword=sesame\n", "FLAGS=(not shown)\n");
     expect_shown("Server { Module required user_bob=\"sesame\"; };\n", "Server=(not shown)\n");
