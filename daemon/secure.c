@@ -124,7 +124,8 @@ enum err secure_connections(struct env *env, const struct config *c)
         log_error(&env->log, "sslQuorum needs a trust store: set ssl.quorum.trustStore.location");
         return ERR_INVALID;
     }
-    if (!clients.by && admin.by && c->admin_client_auth && c->ssl_trust_store) {
+    if (!clients.by && admin.by && c->admin_client_auth && c->ssl_trust_store &&
+        config_has_provider(c, "X509AuthenticationProvider")) {
         clients.by = admin.by; // only to tell whether a certificate is that of a client
         clients.settings.key_store = NULL;
     }

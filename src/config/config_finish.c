@@ -163,6 +163,7 @@ enum err config_finish(struct config *c, struct buf *warnings, struct buf *why)
         e = check_schemes(c, why);
     }
     e = e ? e : check_quorum_auth(c, why);
+    e = e ? e : config_check_tls_classes(c, warnings, why);
     if (e) {
         return e;
     }

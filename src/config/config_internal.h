@@ -17,6 +17,12 @@ bool config_line_is_ignored(struct slice key);
 void config_list(struct config *c, struct slice key, struct slice value, enum config_from from);
 void config_fini_listed(struct config *c);
 void config_finish_providers(const struct config *c, struct buf *warnings);
+// The value of authProvider.NAME, or NULL.
+const char *config_provider_class(const struct config *c, const char *name);
+
+// The part of config_finish() for TLS. It needs the result of config_finish_servers().
+must_check enum err config_check_tls_classes(const struct config *c, struct buf *warnings,
+                                             struct buf *why);
 
 // The part of config_finish() for the admin server and the metrics.
 void config_finish_http(struct config *c, struct buf *warnings);

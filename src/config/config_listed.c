@@ -63,6 +63,17 @@ bool config_has_provider(const struct config *c, const char *class)
     return false;
 }
 
+const char *config_provider_class(const struct config *c, const char *name)
+{
+    for (size_t i = 0; i < c->listed_n; i++) {
+        const struct config_listed *x = &c->listed[i];
+        if (is_provider(x) && strcmp(x->key + sizeof(provider) - 1, name) == 0 && x->value[0]) {
+            return x->value;
+        }
+    }
+    return NULL;
+}
+
 // Apache's server loads any class. Those of its own package are built in here.
 void config_finish_providers(const struct config *c, struct buf *warnings)
 {
