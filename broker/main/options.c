@@ -108,7 +108,10 @@ bool options_java_property(const char *name, char *value, size_t size)
 {
     char flag[128];
     snprintf(flag, sizeof(flag), "-D%s=", name);
-    const char *flags = getenv("KAFKA_OPTS"), *at = flags ? strstr(flags, flag) : NULL;
+    const char *at = NULL;
+    for (const char *p = getenv("KAFKA_OPTS"); p && (p = strstr(p, flag)); p++) {
+        at = p; // the last one counts, as in Java
+    }
     if (at) {
         at += strlen(flag);
         at += *at == '='; // Java: instead of the files that it knows, and not beside them

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/main/secure.h"
 
+#include <strings.h>
+
 #include "broker/main/options.h"
 #include "os/env_uv.h"
 
@@ -78,6 +80,29 @@ static void warn_of_ciphers(struct env *env, const struct klistener *l)
     arena_fini(&mem);
 }
 
+// Kafka has no key for revocation checks. A Java property turns them on.
+static bool asks_for_revocation_checks(void)
+{
+    char value[8];
+    return options_java_property("com.sun.net.ssl.checkRevocation", value, sizeof(value)) &&
+           strcasecmp(value, "true") == 0;
+}
+
+static enum err check_trust(struct env *env, const struct tls_settings *s, bool dials)
+{
+    bool checks_clients = s->client_auth != TLS_AUTH_NONE;
+    if ((checks_clients || dials) && asks_for_revocation_checks()) {
+        log_error(&env->log, "KAFKA_OPTS: com.sun.net.ssl.checkRevocation is not supported, so "
+                             "revoked certificates would be accepted; remove it to start anyway");
+        return ERR_UNSUPPORTED;
+    }
+    if (checks_clients && !s->trust_store) {
+        log_warn(&env->log, "ssl.client.auth: every issuer that this system trusts can admit "
+                            "clients, because ssl.truststore.location is not set");
+    }
+    return ERR_OK;
+}
+
 enum err secure_listeners(struct env *env, const struct ksettings *s)
 {
     struct tls_settings sets[KTLS_SETS];
@@ -91,6 +116,9 @@ enum err secure_listeners(struct env *env, const struct ksettings *s)
         if (s->tls_sets[i]) {
             sets[i] = settings_of(s->tls_sets[i]);
             secure_default_trust(&sets[i].trust_store, &sets[i].trust_password);
+            if (check_trust(env, &sets[i], i == KTLS_BROKERS)) {
+                return ERR_UNSUPPORTED;
+            }
             keys[i].settings = &sets[i];
             any = true;
         }

@@ -135,7 +135,9 @@ static enum err refuse_unsafe(const struct ksettings *s, struct buf *why)
         const struct kgiven *g = s->given[i];
         struct slice listener;
         const struct ksetting *k = g->later ? NULL : ksetting_find_any(g->name.name, &listener);
-        if (k && k->flags & KSETTING_REFUSED && !ksetting_is_default(k, slice_str(g->value))) {
+        bool is_idle = !s->zk_tls && slice_has_prefix(g->name.name, SLICE_LIT("zookeeper.ssl."));
+        if (k && k->flags & KSETTING_REFUSED && !is_idle &&
+            !ksetting_is_default(k, slice_str(g->value))) {
             buf_fmt(why, "%s: %s=%s asks for %s; take the line out to start without it", g->where,
                     g->key, g->written, k->help);
             return ERR_UNSUPPORTED;

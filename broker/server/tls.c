@@ -111,6 +111,22 @@ static enum err check(const struct klistener *l, struct buf *why)
     return ERR_OK;
 }
 
+// Without its class the listener could admit peers that the class refuses.
+static enum err check_engine(struct ksettings *s, const struct klistener *l, struct buf *why)
+{
+    static const char key[] = "ssl.engine.factory.class";
+    const struct kgiven *g = ksettings_own_of_listener(s, l->name, key);
+    g = g ? g : ksettings_given(s, slice_str(key));
+    if (!g || !*g->value ||
+        strcmp(g->value, "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory") == 0) {
+        return ERR_OK;
+    }
+    ksettings_blame(g, why);
+    buf_fmt(why, "a Java class that decides who gets in cannot be loaded; take the line out to "
+                 "start without it");
+    return ERR_UNSUPPORTED;
+}
+
 static enum err read_listener(struct ksettings *s, struct klistener *l, struct buf *warnings,
                               struct buf *why)
 {
@@ -131,6 +147,7 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, struct b
     l->tls.issuers_pem = *l->tls.issuers ? make_pem(s, "", l->tls.issuers) : NULL;
     const char *rules = ksettings_of_listener(s, l->name, "ssl.principal.mapping.rules");
     enum err e = l->sasl.is_on ? ERR_OK : ksubject_rules_read(rules, &s->mem, &l->subjects, why);
+    e = e ? e : check_engine(s, l, why);
     return e ? e : check(l, why);
 }
 

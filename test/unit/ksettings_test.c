@@ -130,7 +130,8 @@ static void test_no_key_is_ignored_silently(void **state)
         for (size_t i = 0; i < 2 && k->flags & KSETTING_IGNORED; i++) {
             struct ksettings s;
             char text[512];
-            snprintf(text, sizeof(text), "%s=%s\n", k->key, values[i]);
+            snprintf(text, sizeof(text), "%s=%s\nzookeeper.ssl.client.enable=true\n", k->key,
+                     values[i]);
             enum err e = read(&s, text, &warnings, &why);
             assert_int_equal(e != ERR_OK, i == 1 && k->flags & KSETTING_REFUSED);
             assert_non_null(strstr((char *)(e ? why.p : warnings.p), k->key));

@@ -99,7 +99,12 @@ def test_passwords_from_providers(make_broker, secrets):
     ("zookeeper.ssl.client.enable=true\nzookeeper.ssl.truststore.location=none.pem",
      "none.pem: No such file"),
     ("zookeeper.ssl.client.enable=true\nzookeeper.ssl.cipher.suites=TLS_NO_SUCH", "knows none"),
-    ("ssl.engine.factory.class=org.example.Engines", "decides who gets in"),
+    ("listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0\nssl.engine.factory.class=a.B",
+     "decides who gets in"),
+    ("listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0\nssl.keystore.location=none.p12\n"
+     + "ssl.engine.factory.class=a.B\nlistener.name.ssl.ssl.engine.factory.class="
+     + "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory", "none.p12: No such file"),
+    ("zookeeper.ssl.client.enable=true\nzookeeper.ssl.crl.enable=true", "revocation checks"),
 ], ids=lambda _: None)
 def test_the_check_refuses_what_a_start_refuses(tmp_path, text, says):
     (tmp_path / "owned").mkdir()
@@ -113,6 +118,29 @@ def test_the_check_refuses_what_a_start_refuses(tmp_path, text, says):
 def test_trust_stores_in_java_flags(tmp_path, name):
     code, said = check(tmp_path, "", KAFKA_OPTS=f"-Dzookeeper.client.secure=true -D{name}=none.jks")
     assert code == 1 and "none.jks: No such file" in said, said
+
+
+def test_the_last_java_flag_counts(tmp_path):
+    flags = " ".join(f"-Djavax.net.ssl.trustStore={name}.jks" for name in ("wide", "narrow"))
+    code, said = check(tmp_path, "zookeeper.ssl.client.enable=true", KAFKA_OPTS=flags)
+    assert code == 1 and "narrow.jks: No such file" in said, said
+
+
+def test_listeners_that_would_admit_too_many_clients(tmp_path):
+    key = Authority(tmp_path).issue("broker")
+    text = f"listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0\nssl.keystore.location={key}\n"
+    revocation = {"KAFKA_OPTS": "-Dcom.sun.net.ssl.checkRevocation=true"}
+    assert check(tmp_path, text, **revocation)[0] == 0
+    code, said = check(tmp_path, text + "ssl.client.auth=required", **revocation)
+    assert code == 1 and "revoked certificates" in said, said
+    code, said = check(tmp_path, text + "ssl.client.auth=required")
+    assert code == 0 and "every issuer that this system trusts" in said, said
+
+
+def test_settings_for_tls_do_not_stop_a_broker_without_tls(tmp_path):
+    code, said = check(tmp_path, "ssl.engine.factory.class=a.B",
+                       KAFKA_OPTS="-Dzookeeper.ssl.crl=true")
+    assert code == 0, said
 
 
 def test_the_check_looks_into_the_stores(tmp_path):
