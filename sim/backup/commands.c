@@ -235,6 +235,21 @@ void command_replace(struct site *s)
 
 // ---- backup -------------------------------------------------------------------------------------
 
+static void find_kept(void *ctx, const char *name, struct slice content)
+{
+    (void)content;
+    *(bool *)ctx |= strncmp(name, "apache.", 7) == 0;
+}
+
+// A server that takes some of its files for Apache's purges only later ones. The hole that this
+// leaves in its log may look like a fork.
+static bool keeps_old_logs(struct site *s)
+{
+    bool found = false;
+    machine_each(&s->machine, SITE_DATA "/version-2", find_kept, &found);
+    return found;
+}
+
 // Whether the server goes on from all that the folder has, and any reader of both can see that.
 static bool plainly_continues(struct site *s)
 {
@@ -252,7 +267,7 @@ static bool plainly_continues(struct site *s)
             return false;
         }
     }
-    return true;
+    return !keeps_old_logs(s);
 }
 
 // Whether the server has another history than `saved`, and any reader of both can see that. Only a
