@@ -84,6 +84,7 @@ struct world {
     struct verdicts *v;
     uint64_t seed;
     int stage;
+    size_t clients;    // of the present series
     struct buf series; // the present one, in words
 };
 
@@ -98,13 +99,13 @@ static struct buf *describe(struct world *w)
     return &search_what;
 }
 
-static void judge(struct world *w, int64_t grown, int64_t memory_max, int senders)
+static void judge(struct world *w, int64_t grown, int64_t memory_max)
 {
     const struct crowd *c = w->c;
     struct verdicts *v = w->v;
     int64_t pause_ms = c->pause_ns / 1000000, wait_ms = c->wait_ns / 1000000;
     bool is_slow = pause_ms > SEARCH_PAUSE_MAX_MS ||
-                   wait_ms > (int64_t)(WAIT_TURNS + senders) * SEARCH_PAUSE_MAX_MS || c->wrong;
+                   wait_ms > (int64_t)(WAIT_TURNS + w->clients) * SEARCH_PAUSE_MAX_MS || c->wrong;
     must(w->stage < STAGES_MAX);
     bool is_suspect = is_slow && v->slow[w->stage] >= v->attempt;
     bool is_fault = (is_suspect && v->attempt == ATTEMPTS - 1) || grown > memory_max;
@@ -129,9 +130,7 @@ static void run_step(struct world *w, int64_t idle_ms, int64_t ms)
 {
     struct crowd *c = w->c;
     int64_t before[2], grown = 0, memory_max = c->cfg.memory / 2;
-    int senders = 0;
     for (int i = 0; i < CROWD_CLIENTS; i++) {
-        senders += c->clients[i].script.n > 0;
         memory_max += STORED_PER_BYTE * (int64_t)c->clients[i].script.n;
     }
     for (int i = 0; i < c->cfg.servers; i++) {
@@ -151,7 +150,7 @@ static void run_step(struct world *w, int64_t idle_ms, int64_t ms)
             node_check(c->servers[i].rig->n);
         }
     }
-    judge(w, grown, memory_max, senders);
+    judge(w, grown, memory_max);
 }
 
 // ---- clients
@@ -242,6 +241,7 @@ static void run_series(struct world *w, const struct subject *s, size_t series)
     first = s->op == OP_CLOSE_SESSION ? RESIDENTS : first; // a resident's ephemerals add up
     size_t n = rng_chance(&g->rng, 1, 2) ? 1 : zgenerate_count(g, CROWD_CLIENTS - RESIDENTS - 1);
     size_t owners = rng_chance(&g->rng, 1, 2) ? 0 : rng_chance(&g->rng, 1, 2) ? 1 : n;
+    w->clients = n;
     buf_clear(&w->series);
     buf_fmt(&w->series, "series %zu, %s", series, s->word ? s->word : "");
     if (s->word) { // it needs new connections, and reports on another one
