@@ -255,6 +255,9 @@ static bool plainly_continues(struct site *s)
 {
     const struct state *now = s->service.state;
     bool intact = ledger_is_intact(s);
+    if (!intact && !state_has_no_rival(&s->states, now)) {
+        return false; // without a list, even the files of a failed run count
+    }
     const struct run *first = intact ? ledger_newest(s) : s->runs;
     for (const struct run *run = first; run && run < s->runs + s->runs_n; run++) {
         const struct state *then = run->moments[0].state;
@@ -262,7 +265,7 @@ static bool plainly_continues(struct site *s)
             continue;
         }
         // Without the tree of a run, only the times of the server's nodes can show it.
-        bool comparable = intact || (!s->clock_went_back && then->time_ms <= run->read_ms);
+        bool comparable = intact || (!s->times_mislead && then->time_ms <= run->read_ms);
         if (!comparable || !state_follows(now, then) || !state_keeps_node(now, then)) {
             return false;
         }
@@ -287,7 +290,7 @@ static bool plainly_differs(const struct service *v, const struct state *saved)
 static bool is_plainly_foreign(struct site *s)
 {
     const struct run *last = ledger_newest(s);
-    return last && (last->moments[0].by_zxid || !s->clock_went_back) &&
+    return last && (last->moments[0].by_zxid || !s->times_mislead) &&
            plainly_differs(&s->service, last->moments[0].state) &&
            plainly_differs(&s->service, ledger_newest_state(s));
 }

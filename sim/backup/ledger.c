@@ -190,7 +190,7 @@ static void probe_run(struct site *s, const struct run *run, struct moment now[R
         }
         q = (struct restore_request){.zxid = INT64_MAX, .ms = now[k].ms};
         // What the server wrote during a run may count as lying in the gap after it.
-        now[k].by_time = now[k].by_zxid && !s->clock_went_back && state->time_ms <= run->read_ms &&
+        now[k].by_time = now[k].by_zxid && !s->times_mislead && state->time_ms <= run->read_ms &&
                          command_probe(s, q, state) == state;
     }
 }
@@ -216,7 +216,7 @@ static void check_moments(struct site *s, int64_t expiry_ms, bool may_be_lost)
         probe_run(s, run, now);
         for (size_t k = 0; k < RUN_MOMENTS_MAX; k++) {
             const struct moment *m = &run->moments[k];
-            bool by_time = m->by_time && !now[k].by_time && !s->clock_went_back;
+            bool by_time = m->by_time && !now[k].by_time && !s->times_mislead;
             bool lost = (m->by_zxid && !now[k].by_zxid) || by_time;
             if (lost && !may_be_lost && run->durable && !is_due(s, run, k, expiry_ms)) {
                 report_fail(&s->report,

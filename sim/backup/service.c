@@ -270,6 +270,7 @@ static void use_copy(struct site *s)
                 v->copied ? "replaced by the copy" : "copied");
     if (v->copied) {
         erase(s, v->copied);
+        s->times_mislead = true;
     } else {
         machine_erase(&s->machine, VOLUME_COPY);
     }

@@ -48,7 +48,7 @@ static void pass_time(struct site *s)
         int64_t ms = (int64_t)site_below(s, 20 * DAY_MS) - 10 * DAY_MS;
         report_line(&s->report, "the clock steps by %" PRId64 " ms", ms);
         s->machine.wall.ms += ms;
-        s->clock_went_back |= ms < 0;
+        s->times_mislead |= ms < 0;
     }
 }
 

@@ -97,8 +97,8 @@ struct site {
     struct service service;
     struct run runs[2 * SITE_STEPS]; // oldest first
     size_t runs_n, runs_checked;     // the invariant was last checked with so many
-    bool clock_went_back;
-    bool refused; // the last backup has failed without a fault, so the operator may insist
+    bool times_mislead; // the clock was set back, or an old copy has brought old transactions back
+    bool refused;       // the last backup has failed without a fault, so the operator may insist
 };
 
 // ---- site.c -------------------------------------------------------------------------------------

@@ -103,6 +103,16 @@ bool state_follows(const struct state *s, const struct state *earlier)
     return state_at(s, earlier->zxid) == earlier;
 }
 
+bool state_has_no_rival(const struct states *all, const struct state *s)
+{
+    const struct state *at = all->newest;
+    while (at && at == s) {
+        at = at->older;
+        s = s->before;
+    }
+    return !at;
+}
+
 bool state_keeps_node(const struct state *s, const struct state *earlier)
 {
     for (size_t i = 0; i < STATE_NODES; i++) {

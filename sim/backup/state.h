@@ -47,6 +47,8 @@ const struct state *state_next(struct states *all, const struct state *s, struct
 const struct state *state_at(const struct state *s, int64_t zxid);
 // Whether `s` is `earlier` or comes after it in the same history.
 bool state_follows(const struct state *s, const struct state *earlier);
+// Whether all states that were ever made lead to `s`.
+bool state_has_no_rival(const struct states *all, const struct state *s);
 // Whether a node of `earlier` still exists in `s`.
 bool state_keeps_node(const struct state *s, const struct state *earlier);
 // Whether the tree has exactly the nodes and sessions of the state. The zxids may differ.
