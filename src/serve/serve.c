@@ -130,7 +130,7 @@ void serve_on_tick(struct serve *s, struct mono now, struct wall wall)
 void serve_on_turn(struct serve *s, struct mono now, struct wall wall)
 {
     begin(s, now, wall);
-    if (watch_wants_sweep(s->watches)) {
+    if (watch_wants_sweep(s->watches) && !pace_is_late(&s->pace)) {
         watch_sweep(s->watches);
     }
     budget_on_turn(s);
