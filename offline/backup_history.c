@@ -7,19 +7,37 @@
 // No more transactions are uncommitted at a time with the default of globalOutstandingLimit.
 enum { DROPPED_MAX = 1000 };
 
-enum err backup_history_passes(struct backup_set *set, const struct offline_files *snaps,
-                               const struct offline_files *logs, bool *passes)
+struct meeting {
+    bool same_tree; // the server's files lead to the tree with which the last run ends
+    int64_t backup_zxid, server_zxid; // the server's is lower if it has no such transaction
+};
+
+static enum err meet(struct backup_set *set, const struct offline_files *snaps,
+                     const struct offline_files *logs, struct meeting *m)
 {
-    struct rebuild_until last = {backup_set_last(set, set->n)->last, INT64_MAX};
     struct backup_state backup;
     struct rebuild server = {0};
     enum err e = backup_state_load(&backup, set, set->n, REBUILD_ALL);
     uint64_t digest = e ? 0 : tree_digest(backup.rebuilt.snap.tree);
+    struct rebuild_until until = {backup.rebuilt.snap.zxid, INT64_MAX};
     rebuild_fini(&backup.rebuilt);
-    e = e ? e : rebuild_run(&server, set->o, snaps, logs, last);
-    *passes = !e && server.snap.zxid == last.zxid && tree_digest(server.snap.tree) == digest;
+    e = e ? e : rebuild_run(&server, set->o, snaps, logs, until);
+    *m = (struct meeting){.same_tree = !e && backup.runs_n == set->n &&
+                                       tree_digest(server.snap.tree) == digest,
+                          .backup_zxid = until.zxid,
+                          .server_zxid = server.snap.zxid};
     rebuild_fini(&server);
     return e == ERR_CORRUPT || e == ERR_INVALID ? ERR_OK : e;
+}
+
+enum err backup_history_passes(struct backup_set *set, const struct offline_files *snaps,
+                               const struct offline_files *logs, bool *passes)
+{
+    struct meeting m;
+    enum err e = meet(set, snaps, logs, &m);
+    *passes = m.same_tree && m.server_zxid == m.backup_zxid &&
+              m.backup_zxid == backup_set_last(set, set->n)->last;
+    return e;
 }
 
 // Compares the server with the newest whole state of the first n runs. *exact: that is the state of
@@ -48,6 +66,24 @@ static int64_t restored_after(const struct offline_files *snaps, int64_t last)
         }
     }
     return 0;
+}
+
+// Whether the state with this zxid, or else the first snapshot after it, has a node of the server.
+static enum err shares_at(struct backup_set *set, int64_t zxid, const struct snap_file *server,
+                          bool *shares)
+{
+    struct backup_state st;
+    enum err e = backup_state_load(&st, set, set->n, (struct rebuild_until){zxid, INT64_MAX});
+    if (e == ERR_CORRUPT) {
+        size_t n = 1;
+        while (n < set->n && set->runs[n - 1].last < zxid) {
+            n++;
+        }
+        e = backup_state_load(&st, set, n, REBUILD_ALL);
+    }
+    *shares = !e && lineage_compare(&st.rebuilt.snap, server).shares;
+    rebuild_fini(&st.rebuilt);
+    return e == ERR_CORRUPT ? ERR_OK : e;
 }
 
 // Whether the server lacks no more than what may have been uncommitted during the last run.
@@ -113,11 +149,15 @@ static enum err judge_by_lists(struct backup_set *set, const struct snap_file *s
     int64_t restored = restored_after(snaps, last->last);
     bool related = l.shares || (log->proven && !log->why[0]) ||
                    (!forked && (exact ? l.was_empty : last->last == 0));
+    int64_t old_node = related ? 0 : lineage_find_old_node(server, last->last, last->read_ms);
     // The age of the nodes has to do if the backup is damaged, or if a leader has given the very
     // server that was backed up a restored state, which may be older than all backups.
-    if (!related &&
+    if (old_node &&
         (!exact || (restored && (log->proven || backup_log_was_replaced(set->o, last, log_dir))))) {
-        related = lineage_reaches_back(server, last->last, last->read_ms);
+        related = true;
+    } else if (!e && old_node &&
+               restored) { // the restore may have undone the deletion of all nodes
+        e = shares_at(set, old_node, server, &related);
     }
     if (!e && related && forked && !restored) {
         e = lacks_only_tail(set, last, server, log, &dropped);
@@ -131,13 +171,25 @@ static enum err judge_by_lists(struct backup_set *set, const struct snap_file *s
 }
 
 enum err backup_history_judge(struct backup_set *set, const struct snap_file *server,
-                              const struct offline_files *snaps, const char *log_dir,
-                              const struct backup_log *log, enum backup_history *verdict)
+                              const struct offline_files *snaps, const struct offline_files *logs,
+                              const char *log_dir, const struct backup_log *log,
+                              enum backup_history *verdict)
 {
     *verdict = BACKUP_GAP;
     enum err e = set->runs[set->n - 1].damaged ? judge_by_files(set, server, verdict) : ERR_OK;
     if (e || *verdict != BACKUP_GAP || !backup_set_last(set, set->n)) {
         return e;
     }
-    return judge_by_lists(set, server, snaps, log_dir, log, verdict);
+    e = judge_by_lists(set, server, snaps, log_dir, log, verdict);
+    if (e || *verdict < BACKUP_BEHIND) {
+        return e;
+    }
+    // The zxids can mislead. The first line of a list has no checksum. And a snapshot from the
+    // leader may have the first zxid of an epoch, while the other members stay in the one before.
+    struct meeting m;
+    e = meet(set, snaps, logs, &m);
+    if (m.same_tree && (m.server_zxid == m.backup_zxid || (uint32_t)m.backup_zxid == 0)) {
+        *verdict = BACKUP_GAP;
+    }
+    return e;
 }

@@ -21,9 +21,10 @@ enum backup_history {
 // Whether the server's files lead to exactly the tree with which the folder ends.
 must_check enum err backup_history_passes(struct backup_set *set, const struct offline_files *snaps,
                                           const struct offline_files *logs, bool *passes);
-// `server` is the newest state of the server, `snaps` are its snapshots, and `log` has what
+// `server` is the newest state of the server, `snaps` and `logs` are its files, and `log` has what
 // backup_log_copy() found. The folder must have a list. Errors are those of the disk.
 must_check enum err backup_history_judge(struct backup_set *set, const struct snap_file *server,
-                                         const struct offline_files *snaps, const char *log_dir,
+                                         const struct offline_files *snaps,
+                                         const struct offline_files *logs, const char *log_dir,
                                          const struct backup_log *log,
                                          enum backup_history *verdict);

@@ -84,8 +84,8 @@ static enum err check_history(struct run *r, const struct snap_file *state)
         [BACKUP_FOREIGN] = "has another history than the backup"};
     const struct backup_run *before = &r->set.runs[r->set.n - 1];
     enum backup_history verdict;
-    enum err e =
-        backup_history_judge(&r->set, state, &r->snaps, r->server.log_dir, &r->log, &verdict);
+    enum err e = backup_history_judge(&r->set, state, &r->snaps, &r->logs, r->server.log_dir,
+                                      &r->log, &verdict);
     if (e) {
         return e;
     }
@@ -93,9 +93,11 @@ static enum err check_history(struct run *r, const struct snap_file *state)
         snprintf(r->why, sizeof(r->why),
                  "%s %s, which ends with zxid 0x%" PRIx64 ": it has lost data, or belongs to "
                  "another service. Restore it, or name another folder for its backups. If its "
-                 "data is right, run the backup once with --new-history",
+                 "data is right, run the backup once with --new-history%s",
                  r->server.data_dir, findings[verdict],
-                 (uint64_t)(before->damaged ? r->set.zxid_max : before->last));
+                 (uint64_t)(before->damaged ? r->set.zxid_max : before->last),
+                 verdict == BACKUP_BEHIND ? ". A member that is only catching up needs none of this"
+                                          : "");
         return ERR_INVALID;
     }
     if (verdict != BACKUP_GAP) {

@@ -59,7 +59,7 @@ struct lineage lineage_compare(const struct snap_file *earlier, const struct sna
     return l;
 }
 
-bool lineage_reaches_back(const struct snap_file *f, int64_t zxid, int64_t ms)
+int64_t lineage_find_old_node(const struct snap_file *f, int64_t zxid, int64_t ms)
 {
     struct snap_walk w;
     struct data_node node;
@@ -69,5 +69,5 @@ bool lineage_reaches_back(const struct snap_file *f, int64_t zxid, int64_t ms)
         found = w.depth > 0 && node.czxid <= zxid && node.ctime <= ms;
     }
     snap_walk_fini(&w);
-    return found;
+    return found ? node.czxid : 0;
 }

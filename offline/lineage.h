@@ -16,5 +16,5 @@ struct lineage {
 };
 
 struct lineage lineage_compare(const struct snap_file *earlier, const struct snap_file *later);
-// Whether a node was created no later than this zxid and this time.
-bool lineage_reaches_back(const struct snap_file *f, int64_t zxid, int64_t ms);
+// Returns the czxid of a node that was created no later than this zxid and this time, or 0.
+int64_t lineage_find_old_node(const struct snap_file *f, int64_t zxid, int64_t ms);

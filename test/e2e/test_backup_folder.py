@@ -171,6 +171,34 @@ def test_a_leader_has_restored_a_state_before_all_backups(make_server, tmp_path,
     assert restored(to, tmp_path / "target") == ([2] if code else [1])
 
 
+@pytest.mark.parametrize("source, number, code", [("own", 1, 0), ("own", 2, 0), ("other", 1, 1)])
+def test_a_restore_undoes_the_deletion_of_all_nodes(make_server, tmp_path, old, source, number,
+                                                    code):
+    """The newest state shares no node with the server, but an earlier one does."""
+    server, to = make_server(), tmp_path / "backup"
+    for path in ("/1", "/2"):
+        with zk.Conn(server.port) as conn:
+            conn.create(path)
+            run("backup", server.data_dir, to)
+            conn.delete(path)
+    run("backup", server.data_dir, to)
+    server.stop()
+    run("restore", "--replace", "--backup", number, to if source == "own" else old[1],
+        server.data_dir)
+    assert ("another history" if code else "was restored") in run("backup", server.data_dir, to,
+                                                                  code=code)
+
+
+@pytest.mark.parametrize("number, code", [(5, 0), (4, 1)])
+def test_members_name_one_state_by_different_zxids(tmp_path, old, number, code):
+    """A member that gets a snapshot in an idle epoch has its first zxid, and the others do not."""
+    (data, to), member = old, tmp_path / "member"
+    restored(to, member, "--backup", number)
+    run("backup", member, to)
+    run("backup", data, to, code=code)
+    assert restored(to, tmp_path / "target") == ALL[:number]
+
+
 def test_a_zxid_of_an_earlier_history_is_found(make_server, tmp_path, old):
     to = old[1]
     last = json.loads(run("--json", "backup", "--check", to).split()[-1])["zxid"]
@@ -219,6 +247,15 @@ def test_the_next_run_repairs_the_newest_state(tmp_path, old, number, kind):
     assert "a snapshot with" in run("backup", data, to)
     assert restored(to, tmp_path / "target") == ALL
     assert "nothing new" in run("backup", data, to)
+
+
+@pytest.mark.parametrize("field, wrong", [("zxid", "0xe"), ("zxid", "0x1f"), ("entry", "00000001")])
+def test_a_wrong_digit_in_the_last_list_needs_no_confirmation(tmp_path, old, field, wrong):
+    data, to = old
+    list_of(to, 5).write_text(re.sub(rf"{field} \w+", f"{field} {wrong}",
+                                     list_of(to, 5).read_text()))
+    assert "a snapshot with" in run("backup", data, to)
+    assert restored(to, tmp_path / "target") == ALL
 
 
 @pytest.mark.parametrize("runs_before", [0, 1])
