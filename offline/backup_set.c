@@ -216,10 +216,9 @@ void backup_set_put(const struct backup_set *s, const struct backup_file *f,
     mem_free(path);
 }
 
-// Whether one of the runs from this index on has a file with this name.
-static bool is_listed(const struct backup_set *s, size_t from, const char *name)
+static bool is_listed(const struct backup_set *s, const char *name)
 {
-    for (size_t i = from; i < s->n; i++) {
+    for (size_t i = 0; i < s->n; i++) {
         if (strcmp(s->runs[i].log.name, name) == 0 || strcmp(s->runs[i].snap.name, name) == 0) {
             return true;
         }
@@ -263,7 +262,7 @@ static enum err move_below(struct backup_set *s, const char *from, const char *k
     for (bool taken = true; !e && taken; number++) {
         snprintf(to, BACKUP_PATH_MAX, "%s-%" PRIu32 "/%s", kind, number, name);
         e = disk_file_exists(env, s->dir, to, &taken);
-        taken = taken || is_listed(s, 0, to);
+        taken = taken || is_listed(s, to);
     }
     char *folder = disk_path(s->dir, to);
     *strrchr(folder, '/') = '\0';
@@ -296,7 +295,7 @@ static enum err place(struct backup_set *s, uint32_t number, struct backup_file 
     staged_name(tmp, plain.name);
     bool exists;
     enum err e = disk_file_exists(s->o->env, s->dir, plain.name, &exists);
-    if (!e && (is_listed(s, 0, plain.name) || (exists && !knows_all_lists(s)))) {
+    if (!e && (is_listed(s, plain.name) || (exists && !knows_all_lists(s)))) {
         return move_below(s, tmp, "more", number, plain.name, f->name);
     }
     if (!e && exists) {
@@ -358,10 +357,16 @@ enum err backup_set_clean(struct backup_set *s)
     return e ? e : offline_remove(s->o, s->dir, TMP_LIST);
 }
 
-// In a folder that an earlier version wrote, two lists may name the same file.
-static enum err remove_file(struct backup_set *s, size_t staying, const char *name)
+static int by_name(const void *a, const void *b)
 {
-    if (!name[0] || is_listed(s, staying, name)) {
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+// `staying` has n sorted names. In a folder that an earlier version wrote, two lists may name the
+// same file.
+static enum err remove_file(struct backup_set *s, const char **staying, size_t n, const char *name)
+{
+    if (!name[0] || bsearch(&name, staying, n, sizeof(*staying), by_name)) {
         return ERR_OK;
     }
     enum err e = offline_remove(s->o, s->dir, name);
@@ -377,14 +382,22 @@ static enum err remove_file(struct backup_set *s, size_t staying, const char *na
 
 enum err backup_set_remove(struct backup_set *s, size_t n)
 {
+    const char **staying = mem_alloc(2 * s->n * sizeof(*staying));
+    size_t staying_n = 0;
+    for (size_t i = n; i < s->n; i++) {
+        staying[staying_n++] = s->runs[i].log.name;
+        staying[staying_n++] = s->runs[i].snap.name;
+    }
+    qsort(staying, staying_n, sizeof(*staying), by_name);
     enum err e = ERR_OK;
     for (size_t i = 0; !e && i < n; i++) {
         char name[BACKUP_PATH_MAX];
         snprintf(name, sizeof(name), LIST_FORMAT, s->runs[i].number);
         e = offline_remove(s->o, s->dir, name); // first, so that no list names a missing file
         e = e ? e : s->o->env->ops->sync_dir(s->o->env, s->dir);
-        e = e ? e : remove_file(s, i + 1, s->runs[i].log.name);
-        e = e ? e : remove_file(s, i + 1, s->runs[i].snap.name);
+        e = e ? e : remove_file(s, staying, staying_n, s->runs[i].log.name);
+        e = e ? e : remove_file(s, staying, staying_n, s->runs[i].snap.name);
     }
+    mem_free(staying);
     return e;
 }
