@@ -59,6 +59,7 @@ static bool check_runs(struct offline_print *p, struct backup_set *set)
         print_run(p, run, good);
         all &= good;
     }
+    report(p, set, backup_set_check_end(set)); // a run that was cut off is no damage
     return all;
 }
 

@@ -81,6 +81,21 @@ bool backup_set_check_list(struct backup_set *s, const struct backup_run *run)
     return !run->damaged;
 }
 
+bool backup_set_check_end(struct backup_set *s)
+{
+    bool listed = s->runs[s->n - 1].damaged;
+    for (size_t i = 0; !listed && i < s->n; i++) {
+        listed = s->runs[i].last == s->zxid_max;
+    }
+    if (!listed) {
+        snprintf(s->damage, sizeof(s->damage),
+                 "%s has a file of zxid 0x%" PRIx64
+                 " that no list names: a run was cut off, or its list is lost",
+                 s->dir, (uint64_t)s->zxid_max);
+    }
+    return listed;
+}
+
 bool backup_set_check_number(struct backup_set *s, const struct backup_run *run)
 {
     bool follows = run == s->runs || run[-1].number + 1 == run->number;

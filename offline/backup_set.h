@@ -50,7 +50,8 @@ void backup_set_fini(struct backup_set *s); // a zeroed struct is allowed
 // Returns the newest of the first n runs whose list is intact, or NULL.
 struct backup_run *backup_set_last(const struct backup_set *s, size_t n);
 
-// The next three return false after they have set `damage`.
+// The next four return false after they have set `damage`.
+bool backup_set_check_end(struct backup_set *s); // no file is newer than all lists; needs a run
 bool backup_set_check_list(struct backup_set *s, const struct backup_run *run);
 bool backup_set_check_number(struct backup_set *s, const struct backup_run *run); // none is skipped
 bool backup_set_check_file(struct backup_set *s, struct backup_file *f); // true if it has no name

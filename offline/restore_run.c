@@ -84,6 +84,9 @@ static bool load_runs(struct run *r, struct backup_set *set, size_t n)
     } else if (set->damage[0]) {
         offline_print_say(&r->p, "%s; the restore does without it", set->damage);
     }
+    if (!r->q->backup && r->q->zxid == INT64_MAX && !backup_set_check_end(set)) {
+        offline_print_say(&r->p, "%s; the restore does without it", set->damage);
+    }
     return !r->state.differs ||
            say(r, "the tree is not the one that the server had at this moment");
 }

@@ -258,6 +258,15 @@ def test_a_wrong_digit_in_the_last_list_needs_no_confirmation(tmp_path, old, fie
     assert restored(to, tmp_path / "target") == ALL
 
 
+def test_the_loss_of_the_last_list_is_reported(old):
+    data, to = old
+    list_of(to, 5).unlink()
+    assert "0xd that no list names" in run("backup", "--check", to)
+    assert "0xd that no list names" in run("restore", "--replace", "--dry-run", to, data)
+    run("backup", data, to)
+    assert "no list names" not in run("backup", "--check", to)
+
+
 @pytest.mark.parametrize("runs_before", [0, 1])
 def test_an_emptied_server_is_noticed_without_the_last_list(make_server, tmp_path, runs_before):
     server, to = make_server(), tmp_path / "backup"
