@@ -220,6 +220,21 @@ static bool refuse_if_overdue(struct serve *s, struct conn *c, const struct repl
     return true;
 }
 
+// A read cannot wait if a write follows it. That write was submitted because the read was light,
+// but its nodes may have grown since then. Such a read is refused if its connection has got much
+// output already, or if the server has neither memory nor time left.
+static bool has_outgrown(const struct serve *s, const struct conn *c, const struct request *r)
+{
+    size_t output = c->out.n + c->unsent;
+    bool too_much = output > s->budget.max / 2 || output > LIMIT_CONN_UNSENT_CLOSE;
+    if (!too_much && !(s->budget.is_short && pace_is_late(&s->pace))) {
+        return false;
+    }
+    size_t weight = weight_of(s->tree, NULL, r->op, r->body);
+    return weight > WEIGHT_LIGHT && (too_much || output + weight > WEIGHT_QUEUED_MAX) &&
+           order_oldest_write(&c->order, &s->items);
+}
+
 // The cost of a plain read shows in the size of its response.
 static bool is_plain(int32_t op)
 {
@@ -241,6 +256,14 @@ static bool answer_read(struct serve *s, struct conn *c, const struct request *r
             reply_head(s, c, &to, zxid, e);
         }
         pace_measure(s, c);
+        return true;
+    }
+    if (c->order.n > 1 && has_outgrown(s, c, r)) {
+        core_blame(s, c, LOG_WARN,
+                   "a read is refused, because there is no memory for its response, and it cannot "
+                   "wait, since the client has sent a write after it");
+        s->budget.refusals++;
+        reply_head(s, c, &to, zxid, ZK_THROTTLEDOP);
         return true;
     }
     struct target t = {0};

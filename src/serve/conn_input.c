@@ -96,10 +96,12 @@ static enum block blocked(const struct serve *s, const struct conn *c)
 }
 
 // Why a write must wait although a read would not. Reads before a write have to be answered before
-// it is applied, whatever the budgets say. So it is not submitted behind heavy ones.
+// it is applied, whatever the budgets say. So it is not submitted behind heavy ones, nor behind
+// reads that may return the data of large writes before them.
 static enum block write_blocked(const struct serve *s, const struct conn *c, struct slice frame)
 {
-    bool heavy = c->order.weight > WEIGHT_QUEUED_MAX;
+    bool heavy = c->order.weight > WEIGHT_QUEUED_MAX ||
+                 (c->order.cost > WEIGHT_WRITTEN_MAX && c->order.reads);
     if ((!s->hold_writes && !heavy && !s->pace.costly) || !is_write(c, frame)) {
         return BLOCK_NOT;
     }

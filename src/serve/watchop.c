@@ -47,25 +47,26 @@ static void set_one(struct serve *s, struct conn *c, int64_t relative_zxid, stru
     }
 }
 
+// A notification may close the connection. That frees a queued request, and so the paths in `w`.
 static void set_all(struct serve *s, struct conn *c, const struct set_watches2 *w)
 {
-    for (int32_t i = 0; i < w->data.n; i++) {
+    for (int32_t i = 0; i < w->data.n && c->state != CONN_CLOSING; i++) {
         set_one(s, c, w->relative_zxid, w->data.v[i], WATCH_DATA);
     }
-    for (int32_t i = 0; i < w->exist.n; i++) {
+    for (int32_t i = 0; i < w->exist.n && c->state != CONN_CLOSING; i++) {
         if (tree_find(s->tree, w->exist.v[i])) {
             notify_one(s, c, EVENT_CREATED, w->exist.v[i]);
         } else {
             watchop_put(s, c, w->exist.v[i], WATCH_DATA);
         }
     }
-    for (int32_t i = 0; i < w->child.n; i++) {
+    for (int32_t i = 0; i < w->child.n && c->state != CONN_CLOSING; i++) {
         set_one(s, c, w->relative_zxid, w->child.v[i], WATCH_CHILD);
     }
-    for (int32_t i = 0; i < w->persistent.n; i++) {
+    for (int32_t i = 0; i < w->persistent.n && c->state != CONN_CLOSING; i++) {
         watchop_put(s, c, w->persistent.v[i], WATCH_PERSISTENT);
     }
-    for (int32_t i = 0; i < w->persistent_recursive.n; i++) {
+    for (int32_t i = 0; i < w->persistent_recursive.n && c->state != CONN_CLOSING; i++) {
         watchop_put(s, c, w->persistent_recursive.v[i], WATCH_PERSISTENT_RECURSIVE);
     }
 }

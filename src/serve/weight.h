@@ -12,6 +12,8 @@ enum {
     // Of the reads that may wait between two writes of a connection.
     WEIGHT_QUEUED_MAX = 256 * 1024,
     WEIGHT_UNKNOWN = WEIGHT_QUEUED_MAX + 1, // also the largest weight
+    // The bytes of a connection's requests in process above which its reads count as heavy.
+    WEIGHT_WRITTEN_MAX = 2 * 1024 * 1024,
     WEIGHT_FILTER_BITS = 4096
 };
 

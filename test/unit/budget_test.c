@@ -226,6 +226,82 @@ static void reads_between_writes_stay_within_the_budget(void **state)
     expect(r, 0, 2, ZK_OK);
 }
 
+static void reads_of_a_node_that_has_grown_are_refused_before_a_write(void **state)
+{
+    struct rig *r = *state;
+    struct buf b = {0};
+    rig_put_set(&b, 2, "/a", SLICE_LIT("short"));
+    send(r, 0, &b);
+    expect(r, 0, 2, ZK_OK);
+    r->auto_commit = false;
+    rig_put_set(&b, 3, "/a", slice_of(zeros, NODE));
+    for (int i = 0; i < 30; i++) {
+        put_multi_read(&b, 4, 15);
+    }
+    rig_put_read(&b, 5, OP_EXISTS, "/a", false);
+    rig_put_delete(&b, 6, "/a");
+    send(r, 0, &b);
+    while (rig_commit(r)) {
+    }
+    expect(r, 0, 3, ZK_OK);
+    for (int i = 0; i < 30; i++) {
+        expect(r, 0, 4, i < 2 ? ZK_OK : ZK_THROTTLEDOP);
+    }
+    expect(r, 0, 5, ZK_OK);
+    expect(r, 0, 6, ZK_OK);
+}
+
+static void a_client_reads_back_more_than_the_budget_between_its_writes(void **state)
+{
+    struct rig *r = *state;
+    struct buf b = {0};
+    rig_put_set(&b, 2, "/a", SLICE_LIT("short"));
+    send(r, 0, &b);
+    expect(r, 0, 2, ZK_OK);
+    r->auto_commit = false;
+    rig_slow(r, 0, true);
+    for (int i = 0; i < 30; i++) {
+        rig_put_set(&b, 3, "/a", slice_of(zeros, NODE));
+        rig_put_read(&b, 4, OP_GET_DATA, "/a", false);
+    }
+    send(r, 0, &b);
+    while (rig_commit(r)) {
+    }
+    rig_slow(r, 0, false);
+    while (rig_commit(r)) {
+    }
+    for (int i = 0; i < 30; i++) {
+        expect(r, 0, 3, ZK_OK);
+        expect(r, 0, 4, ZK_OK);
+    }
+}
+
+// The sanitizer reports it if the server goes on reading the request, which it has freed.
+static void a_queued_set_watches_ends_when_its_notifications_close_the_client(void **state)
+{
+    struct rig *r = *state;
+    enum { PATHS = 170000 };
+    ask(r, false, 15);
+    uint32_t conn = client(r, false);
+    struct buf b = {0};
+    r->auto_commit = false;
+    rig_put_delete(&b, 1, "/none");
+    size_t at = b.n;
+    rig_put_head(&b, -8, OP_SET_WATCHES);
+    buf_put_i64(&b, 0);
+    buf_put_i32(&b, PATHS);
+    for (int i = 0; i < PATHS; i++) {
+        jute_put_bytes(&b, SLICE_LIT("/b"));
+    }
+    buf_put_i32(&b, 0);
+    buf_put_i32(&b, 0);
+    be32_put(b.p + at, (uint32_t)(b.n - at - 4));
+    send(r, conn, &b);
+    assert_true(rig_commit(r));
+    assert_true(rig_eof(r, conn));
+    assert_int_equal(r->serve->budget.evictions, 1);
+}
+
 static void unread_notifications_close_only_those_that_do_not_read(void **state)
 {
     struct rig *r = *state;
@@ -318,6 +394,9 @@ int main(void)
         TEST(a_slow_reader_stays_and_the_waiting_read_is_refused),
         TEST(a_read_that_waits_sets_no_watch_and_sees_no_later_write),
         TEST(reads_between_writes_stay_within_the_budget),
+        TEST(reads_of_a_node_that_has_grown_are_refused_before_a_write),
+        TEST(a_client_reads_back_more_than_the_budget_between_its_writes),
+        TEST(a_queued_set_watches_ends_when_its_notifications_close_the_client),
         TEST(unread_notifications_close_only_those_that_do_not_read),
         TEST(incomplete_requests_do_not_keep_a_writer_out),
         TEST(the_client_with_most_watches_is_closed),
