@@ -261,7 +261,7 @@ static bool plainly_continues(struct site *s)
     const struct run *first = intact ? ledger_newest(s) : s->runs;
     for (const struct run *run = first; run && run < s->runs + s->runs_n; run++) {
         const struct state *then = run->moments[0].state;
-        if (!then || then == now) {
+        if (!then || (intact && then == now)) {
             continue;
         }
         // Without the tree of a run, only the times of the server's nodes can show it.
@@ -286,13 +286,22 @@ static bool plainly_differs(const struct service *v, const struct state *saved)
             !state_follows(v->state, saved));
 }
 
-// If the last run is damaged, only the times of the server's nodes can show another history.
-static bool is_plainly_foreign(struct site *s)
+// Damage or an I/O error hides a part of the evidence. Then only a new service is certain to be
+// noticed, in a folder that has nothing but nodes of one history, and by their true times.
+static bool is_plainly_foreign(struct site *s, bool has_io_error)
 {
     const struct run *last = ledger_newest(s);
-    return last && (last->moments[0].by_zxid || !s->times_mislead) &&
-           plainly_differs(&s->service, last->moments[0].state) &&
-           plainly_differs(&s->service, ledger_newest_state(s));
+    if (!last || (ledger_is_intact(s) && !has_io_error)) {
+        return last && plainly_differs(&s->service, last->moments[0].state);
+    }
+    for (const struct run *run = s->runs; run < s->runs + s->runs_n; run++) {
+        const struct state *saved = run->moments[0].state;
+        if (!saved || saved->origin == s->service.state->origin ||
+            !plainly_differs(&s->service, saved)) {
+            return false;
+        }
+    }
+    return !s->insisted && !s->times_mislead && ledger_newest_state(s);
 }
 
 static void let_server_work(void *ctx)
@@ -351,11 +360,12 @@ void command_backup(struct site *s)
     const struct state *first = v->state;
     bool has_lost_lists = s->runs_n > 0 && !ledger_newest(s);
     bool must_succeed = !v->crashed && !has_lost_lists && (q.new_history || plainly_continues(s));
-    bool must_refuse = !q.new_history && is_plainly_foreign(s);
     size_t runs_before = s->runs_n;
     struct command c;
     begin(&c, s);
     plan_faults(&c, VOLUME_VAULT);
+    bool must_refuse = !q.new_history && is_plainly_foreign(s, c.process.fails_at != 0);
+    s->insisted |= q.new_history;
     if (v->disk && site_mishap(s, MISHAP_BUSY_SERVER, 3)) {
         c.process.waits_at = some_call(s);
         c.process.wait = let_server_work;

@@ -98,6 +98,7 @@ struct site {
     struct run runs[2 * SITE_STEPS]; // oldest first
     size_t runs_n, runs_checked;     // the invariant was last checked with so many
     bool times_mislead; // the clock was set back, or an old copy has brought old transactions back
+    bool insisted;      // the operator has ever used --new-history
     bool refused;       // the last backup has failed without a fault, so the operator may insist
 };
 
