@@ -231,7 +231,7 @@ static void check_moments(struct site *s, int64_t expiry_ms, bool may_be_lost)
 }
 
 // A list may disappear, and a power cut may bring a removed one back. While it is there, its files
-// stay as they are, except that a missing one may be written again with the same content.
+// stay as they are, except that the name of a missing one may be used again.
 static bool check_files(struct site *s, struct run *run, int64_t expiry_ms, bool power_was_cut)
 {
     struct run_file *list = &run->files[RUN_LIST];
@@ -240,8 +240,7 @@ static bool check_files(struct site *s, struct run *run, int64_t expiry_ms, bool
     for (struct run_file *f = list; f < list + RUN_FILES_MAX && (listed || was_listed); f++) {
         uint64_t hash = f->path[0] ? hash_of(s, f->path) : 0;
         changed |= hash != f->now;
-        if (listed && hash != f->now && (f->now || hash != f->written) &&
-            (was_listed || f > list)) {
+        if (listed && f->now && hash != f->now) {
             report_fail(&s->report, "%s should not have %s: run %" PRIu32 " lists it", f->path,
                         hash ? "changed" : "been removed", run->number);
         }
