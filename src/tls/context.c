@@ -147,7 +147,9 @@ static bool use_trust(struct tls_context *c, const struct tls_settings *s, char 
     bool good = X509_STORE_set_flags(to, X509_V_FLAG_PARTIAL_CHAIN) && trust_all(to, store.certs) &&
                 (!s->trust_key_entries || trust_all(to, store.owned)) &&
                 (!s->crl || use_crls(c, s, &store, why));
-    if (good && !s->trust_key_entries && sk_X509_num(store.certs) == 0) {
+    bool may_dial = s->is_quorum || s->system_issuers;
+    bool checks_peers = may_dial || s->client_auth != TLS_AUTH_NONE;
+    if (good && checks_peers && !s->trust_key_entries && sk_X509_num(store.certs) == 0) {
         snprintf(why, TLS_WHY,
                  "%.300s has no trusted certificate, and the chain of a key is not trusted; add "
                  "the issuer with keytool -importcert, or name a PEM file with it",

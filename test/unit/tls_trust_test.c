@@ -242,6 +242,10 @@ static void test_the_chain_of_a_key_is_not_trusted(void **state)
     }
     assert_false(start((struct tls_settings){.trust_store = write_pkcs12(keys, NULL, NULL)}));
     expect_text(w.why, "has no trusted certificate");
+    const char *only_key = write_pkcs12(keys, NULL, NULL);
+    w.context = tls_context_new(
+        &(struct tls_settings){.trust_store = only_key, .trust_password = "secret"}, w.why);
+    assert_non_null(w.context); // a port that checks no certificate needs no issuer
 
     assert_true(start((struct tls_settings){.trust_store = write_pkcs12(NULL, named, w.root)}));
     assert_false(admits(issued_by(w.root)));
