@@ -227,7 +227,6 @@ void command_replace(struct site *s)
         report_fail(&s->report, "the restored state should have a zxid above the server's");
     }
     v->state = done ? v->restored : v->state;
-    v->vouched |= done;
     if (!done || site_below(s, 2)) {
         service_start(s);
     }
@@ -273,11 +272,21 @@ static bool plainly_continues(struct site *s)
     return !keeps_old_logs(s);
 }
 
+// The epoch that a restore begins counts as the operator's confirmation.
+static bool was_restored_after(const struct state *s, int64_t zxid)
+{
+    while (s->zxid > zxid && (s->zxid & UINT32_MAX) != 0) {
+        s = s->before;
+    }
+    return s->zxid > zxid;
+}
+
 // Whether the server has another history than `saved`, and any reader of both can see that. Only a
 // member may drop transactions, and only the log shows a fork for certain.
 static bool plainly_differs(const struct service *v, const struct state *saved)
 {
-    if (!saved || v->vouched || v->crashed || !state_keeps_node(saved, saved)) {
+    if (!saved || was_restored_after(v->state, saved->zxid) || v->crashed ||
+        !state_keeps_node(saved, saved)) {
         return false;
     }
     bool has_all_logs = v->config.snap_retain == 0 && !v->config.member;

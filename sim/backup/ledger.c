@@ -159,7 +159,6 @@ void ledger_add_run(struct site *s, int64_t read_ms)
         }
     }
     s->runs[s->runs_n++] = run;
-    s->service.vouched = false;
 }
 
 void ledger_confirm(struct site *s)

@@ -114,7 +114,6 @@ void service_start(struct site *s)
     }
     if (v->restored && v->restored->zxid == tree_zxid(v->tree)) {
         v->state = v->restored;
-        v->vouched = true;
     }
     v->restored = NULL;
     const struct state *found = state_at(v->state, tree_zxid(v->tree));
@@ -245,7 +244,7 @@ static void erase(struct site *s, const struct state *state)
     machine_erase(&s->machine, VOLUME_SERVER);
     service_configure(s);
     s->service.state = state;
-    s->service.crashed = s->service.vouched = false;
+    s->service.crashed = false;
 }
 
 struct copy {
