@@ -15,6 +15,9 @@ enum {
     // The time for preparing requests: as they arrive in a round, and then from the lines.
     BACKLOG_ROUND_US = 10000,
     BACKLOG_IN_FLIGHT_US = 20000,
+    // The end of a session takes so many times longer to apply than to prepare, if its ephemeral
+    // nodes are below quotas.
+    BACKLOG_CLOSE_WEIGHT = 5,
     // Few sessions share a line, and finding one stays cheap when thousands expire together.
     BACKLOG_OWN_LINES = 128,
     // Above this the lines are served regardless of time. The servers' own limits for requests in

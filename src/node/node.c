@@ -84,7 +84,8 @@ static void on_request(struct node *n, const struct work *w)
         node_step_role(n, &(struct role_event){.type = ROLE_IN_SYNC, .sid = w->sid, .tag = w->tag});
     } else if (may_propose(n)) {
         propose(n, w);
-        backlog_on_proposed(&n->backlog, n->proposer.prep_us);
+        int64_t weight = w->op == OP_CLOSE_SESSION ? BACKLOG_CLOSE_WEIGHT : 1;
+        backlog_on_proposed(&n->backlog, weight * n->proposer.prep_us);
     } else {
         clients_refuse(&n->clients, w->session, w->cxid, w->op, ZK_SYSTEMERROR);
     }

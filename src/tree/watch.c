@@ -306,7 +306,7 @@ void watch_add(struct watches *w, uint32_t watcher, struct slice path, unsigned 
         return;
     }
     if (w->first_closed) {
-        sweep(w, 2); // so that watches are not added faster than those of closed connections go
+        sweep(w, 1); // so that watches are not added faster than those of closed connections go
     }
     uint32_t c = find_watcher(w, watcher);
     c = c ? c : make_watcher(w, watcher);
