@@ -201,19 +201,12 @@ void command_replace(struct site *s)
                                 .backup = run->number,
                                 .zxid = moment->state->zxid,
                                 .ms = INT64_MAX,
-                                .replace = true,
-                                .look_only = true};
+                                .replace = true};
     struct command c;
-    begin(&c, s);
-    q.sh = c.shell;
-    q.env = &c.process.env;
-    end(&c, restore_run(&q));
-    v->restored = state_renumber(&s->states, moment->state, output_zxid(&c, "zxid"));
     begin(&c, s);
     plan_faults(&c, VOLUME_SERVER);
     q.sh = c.shell;
     q.env = &c.process.env;
-    q.look_only = false;
     bool done = end(&c, restore_run(&q));
     if (c.power) {
         site_cut_power(s);
@@ -223,10 +216,12 @@ void command_replace(struct site *s)
     if (!done && !c.disturbed) {
         report_fail(&s->report, "the restore should have succeeded");
     }
-    if (done && v->restored->zxid <= v->state->zxid) {
+    int64_t zxid = output_zxid(&c, "zxid");
+    if (done && !c.disturbed && zxid <= v->state->zxid) {
         report_fail(&s->report, "the restored state should have a zxid above the server's");
     }
-    v->state = done ? v->restored : v->state;
+    v->state = done ? state_renumber(&s->states, moment->state, zxid) : v->state;
+    v->restored = done ? NULL : moment->state;
     if (!done || site_below(s, 2)) {
         service_start(s);
     }

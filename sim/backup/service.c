@@ -112,8 +112,8 @@ void service_start(struct site *s)
         tree_free(&v->tree);
         return;
     }
-    if (v->restored && v->restored->zxid == tree_zxid(v->tree)) {
-        v->state = v->restored;
+    if (v->restored && tree_zxid(v->tree) > v->state->zxid) {
+        v->state = state_renumber(&s->states, v->restored, tree_zxid(v->tree));
     }
     v->restored = NULL;
     const struct state *found = state_at(v->state, tree_zxid(v->tree));
