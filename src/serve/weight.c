@@ -62,6 +62,9 @@ static size_t weigh_node(const struct tree *t, const struct large_nodes *large, 
 
 static size_t weigh_multi_read(const struct tree *t, struct jute_in *in)
 {
+    if (jute_left(in) > WEIGHT_LIGHT) { // finding all its nodes would be as slow as serving it
+        return WEIGHT_UNKNOWN;
+    }
     size_t weight = 0;
     while (weight < WEIGHT_UNKNOWN) {
         struct multi_header h;
