@@ -104,7 +104,8 @@ def connect(port):
 def visit(port, ask, path, offer, session=None):
     """Connects with the certificate in a file. Returns the verdict and the TLS session."""
     tls = None if offer in ("plaintext", *NEW_SUITES) else context(path, offer)
-    with connect(port) as sock, contextlib.suppress(ssl.SSLError, ConnectionError):
+    # A closed port refuses, too: Apache's server runs without an admin server that cannot start.
+    with contextlib.suppress(ssl.SSLError, ConnectionError), connect(port) as sock:
         if offer == "plaintext":
             return ask(sock), None
         if offer in NEW_SUITES:
