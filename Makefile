@@ -255,7 +255,7 @@ $(BUILD)/.deps-lib $(BUILD)/.deps-build: $(BUILD)/.deps-%: tools/setup.sh
         sim-seeds e2e bench bench-broker sim sim-broker fuzz e2e-long releases tidy format install \
         uninstall deb clean help san test-bins fuzz-bins pure-archives zoocfg-verdicts \
         search-requests search-histories kafka-histories kafka-suites kafka-answers \
-        run-broker-cluster sim-backup lint search-server
+        run-broker-cluster sim-backup lint search-server tls-verdicts
 
 all: $(call programs,) lib ## build everything that is shipped (build/reeved and its company)
 
@@ -337,6 +337,11 @@ kafka-suites: all ## test suites of Kafka clients, from checkouts: FRANZ_GO= LIB
 zoocfg-verdicts: ## record anew what Apache's server does with each setting (long)
 	@$(SETUP_TEST)
 	@test/golden/zoocfg/record
+
+tls-verdicts: all ## record anew which TLS peers Apache ZooKeeper and Kafka admit (long)
+	@$(SETUP_TEST)
+	@REEVE_BIN=$(abspath $(BUILD))/reeved REEVE_CACHE=$(abspath $(BUILD))/cache \
+	    test/golden/tls/record
 
 kafka-answers: all ## record anew what Apache Kafka answers to the requests of test/e2e/broker
 	@$(SETUP_TEST)
