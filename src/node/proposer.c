@@ -7,6 +7,9 @@
 #include "limits.h"
 #include "wire/txn.h"
 
+// One of SMALL_SAMPLING small writes is timed.
+enum { SMALL_BYTES = 2048, SMALL_IDENTITIES = 4, SMALL_SAMPLING = 16 };
+
 static const struct auth nobody = {NULL, 0};
 
 void proposer_init(struct proposer *p, struct env *env, const struct config *cfg,
@@ -158,6 +161,30 @@ static bool maybe_local(const struct proposer *p, const struct work *w)
                : p->cfg->local_sessions && (uint64_t)w->session >> 56 != ((uint64_t)p->sid & 0xff);
 }
 
+static bool is_small_write(const struct prep_request *r)
+{
+    return (r->op == OP_SET_DATA || r->op == OP_CREATE || r->op == OP_CREATE2 ||
+            r->op == OP_DELETE) &&
+           r->body.n <= SMALL_BYTES && r->auth->n <= SMALL_IDENTITIES;
+}
+
+// Returns the time that it took. Two reads of the clock are a noticeable part of a small write, so
+// most of those get the time of an earlier one.
+static int64_t prepare_timed(struct proposer *p, const struct prep_request *r, int64_t zxid,
+                             enum zkerr *err)
+{
+    bool is_small = is_small_write(r);
+    if (is_small && p->small_writes++ % SMALL_SAMPLING) {
+        *err = prep_txn(p->pending, r, zxid, p->env->wall, &p->entry);
+        return p->small_ns;
+    }
+    struct mono begun = p->env->ops->clock(p->env);
+    *err = prep_txn(p->pending, r, zxid, p->env->wall, &p->entry);
+    int64_t ns = p->env->ops->clock(p->env).ns - begun.ns;
+    p->small_ns = is_small ? ns : p->small_ns;
+    return ns;
+}
+
 enum zkerr proposer_prepare(struct proposer *p, const struct work *w, int64_t zxid,
                             enum zkerr refuse, struct blob **txn)
 {
@@ -170,9 +197,8 @@ enum zkerr proposer_prepare(struct proposer *p, const struct work *w, int64_t zx
                                .refuse = refuse};
     buf_clear(&p->entry);
     uint64_t work = tree_work(p->tree);
-    struct mono begun = p->env->ops->clock(p->env);
-    enum zkerr err = prep_txn(p->pending, &req, zxid, p->env->wall, &p->entry);
-    int64_t ns = p->env->ops->clock(p->env).ns - begun.ns;
+    enum zkerr err;
+    int64_t ns = prepare_timed(p, &req, zxid, &err);
     int64_t counted_us = (int64_t)(tree_work(p->tree) - work) / (TREE_WORK_PER_MS / 1000);
     summary_add(&p->prep_ns, ns);
     p->prep_us = ns / 1000 > counted_us ? ns / 1000 : counted_us;

@@ -30,6 +30,8 @@ struct proposer {
     struct buf entry;        // the transaction under construction
     struct summary prep_ns, proposal_bytes;
     int64_t proposal_last; // bytes
+    uint64_t small_writes; // so far
+    int64_t small_ns;      // the last one that was timed
     int64_t prep_us; // the time of the last request, by the clock or by the work that was counted
 };
 
