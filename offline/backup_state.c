@@ -33,13 +33,32 @@ static enum link link_to(struct backup_set *set, const struct backup_run *run,
     return LINK_WHOLE;
 }
 
+// Returns the position, from 1, of the newest of the first n runs that covers the zxid, or 0.
+static size_t find_zxid(const struct backup_set *set, size_t n, int64_t zxid)
+{
+    for (; n > 0; n--) {
+        const struct backup_run *run = &set->runs[n - 1];
+        const char *slash = strrchr(run->log.name, '/');
+        struct disk_file log;
+        disk_name_parse(slash ? slash + 1 : run->log.name, &log);
+        int64_t first = log.kind == DISK_NAME_LOG ? log.zxid : run->last;
+        if (!run->damaged && first <= zxid && zxid <= run->last) {
+            break;
+        }
+    }
+    return n;
+}
+
 // Collects the logs after the run st->runs_n, and advances that up to n. ERR_CORRUPT: a log is
 // missing. ERR_NOTFOUND: the history ends before the moment.
 static enum err follow(struct backup_state *st, struct backup_set *set, size_t n,
                        struct rebuild_until until, struct offline_files *logs)
 {
+    // An earlier history with the same zxid must not stand in for a damaged one.
+    size_t goal = until.ms == INT64_MAX ? find_zxid(set, n, until.zxid) : 0;
     // A later run may still have transactions from before the time, if the server was behind.
-    for (size_t i = st->runs_n; i < n && set->runs[st->runs_n - 1].last < until.zxid; i++) {
+    for (size_t i = st->runs_n; i < n && (i < goal || set->runs[st->runs_n - 1].last < until.zxid);
+         i++) {
         struct backup_run *run = &set->runs[st->runs_n - 1], *next = &set->runs[i];
         if (!backup_set_check_list(set, next)) {
             continue;
@@ -52,6 +71,12 @@ static enum err follow(struct backup_state *st, struct backup_set *set, size_t n
         if (run->read_ms >= until.ms) {
             break;
         }
+        if (run->last >= until.zxid) {
+            snprintf(st->why, sizeof(st->why),
+                     "%s; with --backup %" PRIu32 ", the zxid may mean another history",
+                     set->damage[0] ? set->damage : "a snapshot is missing", run->number);
+            return ERR_CORRUPT;
+        }
         char gap[128];
         snprintf(gap, sizeof(gap),
                  "the transactions between the backups %" PRIu32 " and %" PRIu32 " were not copied",
@@ -60,7 +85,7 @@ static enum err follow(struct backup_state *st, struct backup_set *set, size_t n
                  "%s; --zxid 0x%" PRIx64 " restores the state before, as does --backup %" PRIu32,
                  link == LINK_DAMAGED || set->damage[0] ? set->damage : gap, (uint64_t)run->last,
                  run->number);
-        return link == LINK_DAMAGED ? ERR_CORRUPT : ERR_NOTFOUND;
+        return link == LINK_DAMAGED || i < goal ? ERR_CORRUPT : ERR_NOTFOUND;
     }
     return ERR_OK;
 }
