@@ -6,10 +6,14 @@
 
 // No more transactions are uncommitted at a time with the default of globalOutstandingLimit.
 enum { DROPPED_MAX = 1000 };
+// The leader's clock gives a transaction its time, and may be so far behind that of this machine.
+enum { CLOCK_SKEW_MS = 10000 };
 
 struct meeting {
-    bool same_tree; // the server's files lead to the tree with which the last run ends
+    bool same_tree;  // the server's files lead to the tree with which the last run ends
+    bool other_tree; // both are whole and lead to the same zxid, but to different trees
     int64_t backup_zxid, server_zxid; // the server's is lower if it has no such transaction
+    uint32_t backup_sum; // of the last entry in the backup's log; 0: it ends with a snapshot
 };
 
 static enum err meet(struct backup_set *set, const struct offline_files *snaps,
@@ -20,10 +24,14 @@ static enum err meet(struct backup_set *set, const struct offline_files *snaps,
     enum err e = backup_state_load(&backup, set, set->n, REBUILD_ALL);
     uint64_t digest = e ? 0 : tree_digest(backup.rebuilt.snap.tree);
     struct rebuild_until until = {backup.rebuilt.snap.zxid, INT64_MAX};
+    uint32_t sum = backup.rebuilt.last_sum;
     rebuild_fini(&backup.rebuilt);
     e = e ? e : rebuild_run(&server, set->o, snaps, logs, until);
-    *m = (struct meeting){.same_tree = !e && backup.runs_n == set->n &&
-                                       tree_digest(server.snap.tree) == digest,
+    bool whole = !e && backup.runs_n == set->n;
+    bool same = whole && tree_digest(server.snap.tree) == digest;
+    *m = (struct meeting){.same_tree = same,
+                          .other_tree = whole && !same && server.snap.zxid == until.zxid,
+                          .backup_sum = sum,
                           .backup_zxid = until.zxid,
                           .server_zxid = server.snap.zxid};
     rebuild_fini(&server);
@@ -56,16 +64,29 @@ static enum err compare(struct backup_set *set, size_t n, const struct snap_file
     return e == ERR_CORRUPT ? ERR_OK : e;
 }
 
-// Returns the zxid of the server's first restored snapshot after `last`, or 0.
+// Returns the zxid of the server's newest restored snapshot after `last`, or 0.
 static int64_t restored_after(const struct offline_files *snaps, int64_t last)
 {
-    for (size_t i = 0; i < snaps->n; i++) {
-        int64_t zxid = snaps->v[i].name.zxid;
+    for (size_t i = snaps->n; i > 0; i--) {
+        int64_t zxid = snaps->v[i - 1].name.zxid;
         if (zxid > last && history_is_restored(zxid)) {
             return zxid;
         }
     }
     return 0;
+}
+
+// Whether the server wrote a transaction after this zxid before the run was made.
+static enum err wrote_before(struct backup_set *set, const struct offline_files *logs, int64_t zxid,
+                             const struct backup_run *run, bool *wrote)
+{
+    struct history h;
+    struct log_item item;
+    history_begin(&h, set->o, logs, zxid);
+    enum err e = history_next(&h, &item);
+    *wrote = !e && item.kind == LOG_ITEM_RECORD && item.txn.hdr.time < run->read_ms - CLOCK_SKEW_MS;
+    history_end(&h);
+    return e == ERR_CORRUPT ? ERR_OK : e;
 }
 
 // Whether the state with this zxid, or else the first snapshot after it, has a node of the server.
@@ -116,6 +137,16 @@ static enum err judge_by_files(struct backup_set *set, const struct snap_file *s
     size_t found;
     enum err e = offline_add_dir(set->o, &snaps, set->dir, DISK_NAME_SNAPSHOT, &found);
     e = e ? e : offline_add_dir(set->o, &logs, set->dir, DISK_NAME_LOG, &found);
+    for (const struct backup_run *run = set->runs; run < set->runs + set->n; run++) {
+        if (strchr(run->snap.name, '/')) {
+            backup_set_put(set, &run->snap, &snaps);
+        }
+        if (strchr(run->log.name, '/')) {
+            backup_set_put(set, &run->log, &logs);
+        }
+    }
+    offline_files_settle(&snaps);
+    offline_files_settle(&logs);
     e = e ? e : rebuild_run(&state, set->o, &snaps, &logs, REBUILD_ALL);
     e = e == ERR_INVALID || e == ERR_CORRUPT ? ERR_OK : e; // the tree before the damage will do
     *verdict = BACKUP_GAP;
@@ -134,8 +165,9 @@ static enum err judge_by_files(struct backup_set *set, const struct snap_file *s
 }
 
 static enum err judge_by_lists(struct backup_set *set, const struct snap_file *server,
-                               const struct offline_files *snaps, const char *log_dir,
-                               const struct backup_log *log, enum backup_history *verdict)
+                               const struct offline_files *snaps, const struct offline_files *logs,
+                               const char *log_dir, const struct backup_log *log,
+                               enum backup_history *verdict)
 {
     const struct backup_run *last = backup_set_last(set, set->n);
     if (server->zxid < last->last) {
@@ -143,10 +175,15 @@ static enum err judge_by_lists(struct backup_set *set, const struct snap_file *s
         return ERR_OK;
     }
     struct lineage l;
-    bool exact, dropped = false;
+    bool exact, dropped = false, old_restore = false;
     enum err e = compare(set, (size_t)(last - set->runs) + 1, server, &l, &exact);
     bool forked = l.contradicts || log->differs || log->leaves_at >= 0;
     int64_t restored = restored_after(snaps, last->last);
+    // A restore from before the last run confirms nothing: an old copy has brought it back.
+    if (!e && restored) {
+        e = wrote_before(set, logs, restored, last, &old_restore);
+        restored = old_restore ? 0 : restored;
+    }
     bool related = l.shares || (log->proven && !log->why[0]) ||
                    (!forked && (exact ? l.was_empty : last->last == 0));
     int64_t old_node = related ? 0 : lineage_find_old_node(server, last->last, last->read_ms);
@@ -159,7 +196,7 @@ static enum err judge_by_lists(struct backup_set *set, const struct snap_file *s
                restored) { // the restore may have undone the deletion of all nodes
         e = shares_at(set, old_node, server, &related);
     }
-    if (!e && related && forked && !restored) {
+    if (!e && related && forked && !restored && !old_restore) {
         e = lacks_only_tail(set, last, server, log, &dropped);
     }
     *verdict = !related   ? BACKUP_FOREIGN
@@ -180,15 +217,23 @@ enum err backup_history_judge(struct backup_set *set, const struct snap_file *se
     if (e || *verdict != BACKUP_GAP || !backup_set_last(set, set->n)) {
         return e;
     }
-    e = judge_by_lists(set, server, snaps, log_dir, log, verdict);
-    if (e || *verdict < BACKUP_BEHIND) {
+    e = judge_by_lists(set, server, snaps, logs, log_dir, log, verdict);
+    // Two restores may have given one zxid to different states, and no log shows that.
+    const struct backup_run *last = backup_set_last(set, set->n);
+    bool may_be_rival = *verdict == BACKUP_GAP && history_is_restored(last->last) && !log->why[0];
+    if (e || (*verdict < BACKUP_BEHIND && !may_be_rival)) {
         return e;
     }
     // The zxids can mislead. The first line of a list has no checksum. And a snapshot from the
     // leader may have the first zxid of an epoch, while the other members stay in the one before.
     struct meeting m;
     e = meet(set, snaps, logs, &m);
-    if (m.same_tree && (m.server_zxid == m.backup_zxid || (uint32_t)m.backup_zxid == 0)) {
+    bool log_differs = log->differs && m.backup_zxid == last->last &&
+                       (!m.backup_sum || m.backup_sum == last->last_sum);
+    if (may_be_rival && m.other_tree) {
+        *verdict = BACKUP_FORKED;
+    } else if (m.same_tree && !log_differs &&
+               (m.server_zxid == m.backup_zxid || (uint32_t)m.backup_zxid == 0)) {
         *verdict = BACKUP_GAP;
     }
     return e;

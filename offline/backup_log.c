@@ -138,6 +138,19 @@ enum err backup_log_copy(struct backup_log *c, struct offline *o, const struct b
     return e;
 }
 
+enum err backup_log_sum(struct offline *o, const struct offline_files *logs, int64_t zxid,
+                        uint32_t *sum)
+{
+    struct history h;
+    struct log_item item;
+    history_begin(&h, o, logs, zxid - 1);
+    enum err e = history_next(&h, &item);
+    bool found = !e && item.kind == LOG_ITEM_RECORD && item.txn.hdr.zxid == zxid;
+    *sum = found ? hash_adler32(HASH_ADLER_INIT, item.entry) : 0;
+    history_end(&h);
+    return e == ERR_CORRUPT ? ERR_OK : e;
+}
+
 bool backup_log_was_replaced(struct offline *o, const struct backup_run *run, const char *log_dir)
 {
     struct backup_log c = {.last = run->last, .last_sum = run->last_sum};

@@ -23,6 +23,9 @@ must_check enum err backup_log_copy(struct backup_log *c, struct offline *o,
                                     const struct backup_set *set, const struct backup_run *before,
                                     const struct offline_files *snaps,
                                     const struct offline_files *logs);
+// Finds the checksum of the entry with this zxid. It is 0 if the logs have no intact one.
+must_check enum err backup_log_sum(struct offline *o, const struct offline_files *logs,
+                                   int64_t zxid, uint32_t *sum);
 // Whether the last transaction of a run is in the logs that a snapshot from the leader has replaced
 // (disk/snap_receive.h).
 bool backup_log_was_replaced(struct offline *o, const struct backup_run *run, const char *log_dir);

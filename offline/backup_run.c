@@ -119,6 +119,9 @@ static enum err begin_anew(struct run *r)
     e = e || !r->set.n ? e : check_history(r, &state.snap);
     r->new.last = state.snap.zxid;
     r->new.last_sum = state.last_sum;
+    if (!e && !state.last_sum) { // the server's snapshot has the last transaction already
+        e = backup_log_sum(&r->p.o, &r->logs, r->new.last, &r->new.last_sum);
+    }
     e = e ? e : save_snapshot(r, &state);
     rebuild_fini(&state);
     return e;

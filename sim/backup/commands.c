@@ -11,7 +11,7 @@
 
 #define SPARE_DATA "/spare/data"
 
-enum { DAY_MS = 86400000, OLD_FILES_MAX = 512 };
+enum { DAY_MS = 86400000, CLOCK_SKEW_MS = 10000, OLD_FILES_MAX = 512 };
 
 struct command {
     struct site *site;
@@ -267,21 +267,26 @@ static bool plainly_continues(struct site *s)
     return !keeps_old_logs(s);
 }
 
-// The epoch that a restore begins counts as the operator's confirmation.
-static bool was_restored_after(const struct state *s, int64_t zxid)
+// The epoch that a restore begins counts as the operator's confirmation, unless the first
+// transaction after it is older than the run. A member's log may lack that transaction.
+static bool was_restored_after(const struct service *v, const struct run *run)
 {
+    const struct state *s = v->state, *next = NULL;
+    int64_t zxid = run->moments[0].state->zxid;
     while (s->zxid > zxid && (s->zxid & UINT32_MAX) != 0) {
+        next = s;
         s = s->before;
     }
-    return s->zxid > zxid;
+    return s->zxid > zxid &&
+           (v->config.member || !next || next->time_ms >= run->read_ms - CLOCK_SKEW_MS);
 }
 
-// Whether the server has another history than `saved`, and any reader of both can see that. Only a
+// Whether the server has another history than the run, and any reader of both can see that. Only a
 // member may drop transactions, and only the log shows a fork for certain.
-static bool plainly_differs(const struct service *v, const struct state *saved)
+static bool plainly_differs(const struct service *v, const struct run *run)
 {
-    if (!saved || was_restored_after(v->state, saved->zxid) || v->crashed ||
-        !state_keeps_node(saved, saved)) {
+    const struct state *saved = run->moments[0].state;
+    if (!saved || was_restored_after(v, run) || v->crashed || !state_keeps_node(saved, saved)) {
         return false;
     }
     bool has_all_logs = v->config.snap_retain == 0 && !v->config.member;
@@ -296,12 +301,12 @@ static bool is_plainly_foreign(struct site *s, bool has_io_error)
 {
     const struct run *last = ledger_newest(s);
     if (!last || (ledger_is_intact(s) && !has_io_error)) {
-        return last && plainly_differs(&s->service, last->moments[0].state);
+        return last && plainly_differs(&s->service, last);
     }
     for (const struct run *run = s->runs; run < s->runs + s->runs_n; run++) {
         const struct state *saved = run->moments[0].state;
         if (!saved || saved->origin == s->service.state->origin ||
-            !plainly_differs(&s->service, saved)) {
+            !plainly_differs(&s->service, run)) {
             return false;
         }
     }

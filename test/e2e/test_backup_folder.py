@@ -141,6 +141,20 @@ def test_a_server_that_goes_on_from_an_earlier_state(make_server, tmp_path, lost
     assert restored(to, target, "--backup", 2) == [1, 2]
 
 
+@pytest.mark.parametrize("age, code", [(0, 0), (-1, 1)])
+def test_only_a_restore_after_the_last_run_is_a_confirmation(make_server, tmp_path, old, age, code):
+    """If the server wrote in the restored state before that run, it comes from an old copy."""
+    server, to = make_server(), old[1]
+    server.stop()
+    run("restore", "--replace", "--backup", 2, to, server.data_dir)
+    server.start()
+    create(server, "/4")
+    set_ages(to, {5: age})
+    assert ("--new-history" if code else "was restored") in run("backup", server.data_dir, to,
+                                                                code=code)
+    assert restored(to, tmp_path / "target") == (ALL if code else [1, 2, 4])
+
+
 def test_purged_transactions_need_no_confirmation(make_server, tmp_path):
     server, to = make_server(), tmp_path / "backup"
     create(server, "/1", "/2")
