@@ -375,7 +375,7 @@ static void take_write(struct serve *s, struct conn *c, const struct request *r)
     struct order_item *x =
         queue(s, c, r, ORDER_WRITE, r->op == OP_MULTI ? forms_of(s, r->body) : SLICE_NULL);
     x->needs_global = needs_global; // then the leader refuses the write
-    x->costly = r->op != OP_SET_DATA && prep_is_costly(s->tree, r->op, r->body);
+    x->costly = r->op != OP_SET_DATA && pace_is_costly(s, r->op, r->body);
     s->pace.costly += x->costly;
     x->note = s->cfg.audit ? audit_note_new(s, c, r->op, r->body) : NULL;
     struct submit *m = core_submit(s, SUBMIT_WRITE, c);

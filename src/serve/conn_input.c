@@ -11,7 +11,6 @@
 
 #include <inttypes.h>
 
-#include "tree/prep.h"
 #include "wire/ops.h"
 
 enum { TLS_BEGINS = 0x1603 }; // the first two bytes of a connection with TLS
@@ -112,7 +111,7 @@ static enum block write_blocked(const struct serve *s, const struct conn *c, str
         return BLOCK_OWN;
     }
     bool costly = c->state != CONN_NEW &&
-                  prep_is_costly(s->tree, (int32_t)be32_get(frame.p + 4), slice_skip(frame, 8));
+                  pace_is_costly(s, (int32_t)be32_get(frame.p + 4), slice_skip(frame, 8));
     return costly ? BLOCK_COSTLY : BLOCK_NOT;
 }
 

@@ -12,8 +12,15 @@
 #include "serve/serve_internal.h"
 #include "tree/access.h"
 #include "wire/jute.h"
+#include "wire/multi.h"
+#include "wire/ops.h"
 
-enum { STATE_SYNC_CONNECTED = 3 };
+enum {
+    STATE_SYNC_CONNECTED = 3,
+    NOTICE_BYTES = 32,          // without the path
+    COSTLY_BYTES = 1024 * 1024, // of notifications; they take about a millisecond
+    SMALL_MULTI_BYTES = 4096    // up to this size a multi is not examined
+};
 
 static void encode(struct buf *b, int64_t zxid, int32_t type, struct slice path)
 {
@@ -103,4 +110,26 @@ void notify_fire(struct serve *s, int64_t zxid, const struct apply_out *out)
         fire(s, zxid, &out->fired[i], &verdicts);
     }
     verdicts_fini(&verdicts);
+}
+
+bool notify_is_costly(const struct serve *s, struct slice multi)
+{
+    // The notifications for one watcher are at most about twice as large as the multi.
+    if (multi.n <= SMALL_MULTI_BYTES ||
+        2 * multi.n * watch_data_watchers(s->watches) <= COSTLY_BYTES) {
+        return false;
+    }
+    struct arena skipped = {0};
+    struct jute_in in = jute_in(multi, s->cfg.bytes_max), part = in;
+    size_t bytes = 0;
+    for (int32_t op; bytes <= COSTLY_BYTES && multi_next(&in, &skipped, &op); part = in) {
+        struct multi_header header;
+        jute_get_record(&part, &record_multi_header, &header, NULL);
+        struct slice path = jute_get_bytes(&part); // every operation begins with it
+        if (op != OP_CHECK && !part.err && path.n) {
+            bytes += watch_audience(s->watches, path) * (NOTICE_BYTES + path.n);
+        }
+    }
+    arena_fini(&skipped);
+    return bytes > COSTLY_BYTES;
 }

@@ -31,7 +31,7 @@ struct order_item {
     bool needs_global;  // WRITE: would create an ephemeral node for a local session that may not
                         // become global
     bool as_applied;    // answered: the reply has the last zxid that is applied when it is sent
-    bool costly;        // WRITE: it takes long to prepare
+    bool costly;        // WRITE: it takes long to prepare or to apply
     uint32_t weight;    // READ: see weight.h
     uint32_t tag;       // SYNC
     uint32_t large;     // bytes that count as a large request in process

@@ -2,6 +2,8 @@
 #include "serve/pace.h"
 
 #include "serve/serve_internal.h"
+#include "tree/prep.h"
+#include "wire/ops.h"
 
 // The count overestimates plain requests. That is harmless for one connection, but the round of a
 // busy server must not end early because of it.
@@ -33,6 +35,11 @@ void pace_measure(struct serve *s, struct conn *c)
     uint32_t counted = s->pace.unmeasured, measured = measure(s);
     c->work += measured > counted ? measured - counted : 0;
     s->pace.round += measured > counted / OVERESTIMATE ? measured : counted / OVERESTIMATE;
+}
+
+bool pace_is_costly(const struct serve *s, int32_t op, struct slice body)
+{
+    return prep_is_costly(s->tree, op, body) || (op == OP_MULTI && notify_is_costly(s, body));
 }
 
 // Gives a turn to the first ones in a line. Those that need another one join it again at its end.

@@ -34,7 +34,7 @@ struct pace {
     struct mono measured_at;
     uint64_t tree_work; // at that time
     bool skipped;       // the lines were not served in the last round
-    uint32_t costly;    // writes in process that take long to prepare
+    uint32_t costly;    // writes in process that take long to prepare or to apply
     int64_t waits;      // since the start
 };
 

@@ -194,6 +194,8 @@ static inline void budget_note(struct serve *s, struct conn *c)
 struct mono pace_clock(const struct serve *s);
 void pace_measure(struct serve *s, struct conn *c); // charges c with what the count has missed
 void pace_on_turn(struct serve *s);
+// Whether a write takes so long to prepare or to apply that only one may be in process.
+bool pace_is_costly(const struct serve *s, int32_t op, struct slice body);
 
 // Charges a connection with requests and the bytes that they have caused.
 static inline void pace_charge(struct serve *s, struct conn *c, size_t requests, size_t bytes)
@@ -283,6 +285,8 @@ void watchop_put(struct serve *s, struct conn *c, struct slice path, unsigned mo
 
 // notify.c
 void notify_fire(struct serve *s, int64_t zxid, const struct apply_out *out);
+// Whether a multi would cause many notifications on this server.
+bool notify_is_costly(const struct serve *s, struct slice multi);
 // Sends one event to one connection, without checking permissions, with zxid -1.
 void notify_one(struct serve *s, struct conn *c, int32_t type, struct slice path);
 

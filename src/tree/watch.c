@@ -452,6 +452,31 @@ size_t watch_trigger(struct watches *w, enum watch_list list, struct slice path,
     return out.n;
 }
 
+static size_t count_recursive(const struct watches *w, uint32_t p)
+{
+    size_t n = 0;
+    for (uint32_t h = path_at(w, p)->first; h && entry_at(w, h)->modes & WATCH_PERSISTENT_RECURSIVE;
+         h = entry_at(w, h)->path_next) {
+        n++;
+    }
+    return n;
+}
+
+size_t watch_audience(const struct watches *w, struct slice path)
+{
+    uint32_t p = find_path(w, path);
+    size_t audience = p ? path_at(w, p)->data_n : 0;
+    struct prefix_hasher hasher = {w->seed, 0};
+    for (size_t n = 1, next; n < path.n; n = next) {
+        next = prefix_end(path, n);
+        p = index_first(&w->by_path, prefix_hash_next(&hasher, slice_head(path, n)));
+        for (; p; p = index_next(&w->by_path, p)) { // an equal hash is enough for an estimate
+            audience += count_recursive(w, p) + (next == path.n ? path_at(w, p)->child_n : 0);
+        }
+    }
+    return audience;
+}
+
 size_t watch_bytes(const struct watches *w)
 {
     return w->bytes > w->closed_bytes ? w->bytes - w->closed_bytes : 0;

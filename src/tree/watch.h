@@ -45,6 +45,9 @@ void watch_remove(struct watches *w, uint32_t watcher, struct slice path, unsign
 // path are removed. Fills *hits (grown as needed, each watcher once) and returns their number.
 size_t watch_trigger(struct watches *w, enum watch_list list, struct slice path, uint32_t **hits,
                      size_t *hits_cap);
+// Estimates how many notifications a change of the node causes, and triggers nothing. The watches
+// of the node and the recursive ones of its ancestors count, and the child watches of its parent.
+size_t watch_audience(const struct watches *w, struct slice path);
 
 // Estimates of the memory for the watches of all open connections, and for those of one. A path
 // that several connections watch counts once in the first, and for each of them in the second.

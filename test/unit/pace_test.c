@@ -10,6 +10,7 @@
 
 #include "serve/serve_internal.h"
 #include "test/support/serve_rig.h"
+#include "wire/jute.h"
 #include "wire/ops.h"
 
 enum { CHILDREN = 2000, REQUESTS = 20, SLOW_MS = 10 };
@@ -204,6 +205,46 @@ static void one_costly_write_is_in_process_at_a_time(void **state)
     assert_int_equal(responses(r, other), 1);
 }
 
+static void put_sets_in_multi(struct buf *b, const char *path)
+{
+    size_t at = b->n;
+    rig_put_head(b, 1, OP_MULTI);
+    for (int i = 0; i < CHILDREN; i++) {
+        jute_put_record(b, &record_multi_header, &(struct multi_header){OP_SET_DATA, false, -1});
+        jute_put_record(b, &record_set_data_request,
+                        &(struct set_data_request){slice_str(path), SLICE_LIT("some data"), -1});
+    }
+    jute_put_record(b, &record_multi_header, &(struct multi_header){-1, true, -1});
+    be32_put(b->p + at, (uint32_t)(b->n - at - 4));
+}
+
+static void a_multi_with_many_notifications_is_costly(void **state)
+{
+    struct rig *r = *state;
+    struct buf b = {0};
+    uint32_t watcher = 0;
+    rig_put_create(&b, 1, OP_CREATE, "/t/watched", SLICE_LIT(""), 0);
+    rig_put_create(&b, 2, OP_CREATE, "/other", SLICE_LIT(""), 0);
+    send(r, 0, &b);
+    for (int i = 0; i < REQUESTS; i++) {
+        watcher = rig_client(r);
+        rig_put_int(&b, 1, OP_ADD_WATCH, i % 2 ? "/t" : "/t/watched", i % 2); // 1: recursive
+        send(r, watcher, &b);
+        assert_int_equal(responses(r, watcher), 1);
+    }
+    r->auto_commit = false;
+    for (int i = 0; i < 4; i++) {
+        put_sets_in_multi(&b, i % 2 ? "/other" : "/t/watched");
+    }
+    send(r, 0, &b);
+    assert_int_equal(r->log_n - r->log_at, 2); // the one without watchers has not waited
+    for (int i = 0; i < 2; i++) {
+        rig_settle(r);
+        assert_int_equal(responses(r, watcher), CHILDREN);
+        next_round(r);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -215,6 +256,7 @@ int main(void)
         TEST(a_write_waits_only_behind_heavy_reads),
         TEST(a_light_request_passes_many_slow_connections),
         TEST(one_costly_write_is_in_process_at_a_time),
+        TEST(a_multi_with_many_notifications_is_costly),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
