@@ -40,6 +40,7 @@ static void propose_members(struct node *n, const struct work *w, int64_t zxid, 
     struct work text = *w;
     struct buf b = {0};
     struct blob *txn;
+    struct mono begun = n->env->ops->clock(n->env);
     if (err == ZK_OK && !n->member) {
         err = ZK_UNIMPLEMENTED;
     } else if (err == ZK_OK) {
@@ -49,7 +50,10 @@ static void propose_members(struct node *n, const struct work *w, int64_t zxid, 
         members_fmt(&b, next, MEMBERS_WIRE);
         text.body = buf_slice(&b);
     }
-    if (proposer_prepare(&n->proposer, &text, zxid, err, &txn) == ZK_OK && next) {
+    int64_t plan_us = (n->env->ops->clock(n->env).ns - begun.ns) / 1000;
+    err = proposer_prepare(&n->proposer, &text, zxid, err, &txn);
+    n->proposer.prep_us += plan_us; // parsing a long list of servers takes most of the time
+    if (err == ZK_OK && next) {
         membership_seen(m, next);
         propose_txn(n, txn, zxid, m->last_seen);
     } else {
