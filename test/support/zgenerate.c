@@ -232,10 +232,11 @@ static void put_string(struct zgenerate *g, const struct record_field *f, struct
     } else {
         must(is(f, "joining") || is(f, "leaving") || is(f, "new_members"));
         struct buf list = {0};
-        for (size_t i = 0; i < s->items && list.n < DATA_MAX / 3; i++) {
+        bool is_given = s->bits >> f->name[0] % 8 & 1;
+        for (size_t i = 0; is_given && i < s->items && list.n < DATA_MAX / 3; i++) {
             buf_fmt(&list, is(f, "leaving") ? "%zu," : "server.%zu=h3:1:2:observer,", i + 3);
         }
-        jute_put_bytes(b, s->bits >> f->name[0] % 8 & 1 ? buf_slice(&list) : SLICE_NULL);
+        jute_put_bytes(b, is_given ? buf_slice(&list) : SLICE_NULL);
         buf_fini(&list);
     }
 }
@@ -448,6 +449,7 @@ void zgenerate_series(struct zgenerate *g, int32_t op, struct buf *words)
     struct zshape *s = &g->shape;
     bool is_multi = op == OP_MULTI || op == OP_MULTI_READ;
     *s = (struct zshape){.op = op, .bits = rng_next(&g->rng)};
+    g->sessions = 0;
     s->inner[0] = pick_inner(g, op);
     s->inner[1] = rng_chance(&g->rng, 1, 3) ? pick_inner(g, op) : s->inner[0];
     s->target = pick_target(g, is_multi ? s->inner[0] : op);
@@ -474,11 +476,21 @@ void zgenerate_series(struct zgenerate *g, int32_t op, struct buf *words)
             s->is_damaged ? ", damaged" : "");
 }
 
+// Whether one transaction of the series may change tens of thousands of nodes. Its notifications
+// are not divided (docs/ops/limits.md), so only a few sessions get watches that fire repeatedly.
+static bool changes_many_nodes(const struct zshape *s)
+{
+    bool removes = s->inner[0] == OP_REMOVE_RECURSIVE || s->inner[1] == OP_REMOVE_RECURSIVE;
+    return s->op == OP_REMOVE_RECURSIVE || s->op == OP_CLOSE_SESSION ||
+           (s->op == OP_MULTI && (removes || s->items > ITEMS_MAX / 10));
+}
+
 // Gives a session many identities, watches or ephemeral nodes.
 static void put_session(struct zgenerate *g, size_t bytes_max, struct buf *out, struct buf *words)
 {
     int target = rng_chance(&g->rng, 1, 2) ? g->shape.target : pick_target(g, OP_SET_WATCHES2);
-    enum { DIGESTS = 6, NOT_FIRED = 24 };
+    enum { DIGESTS = 6, NOT_FIRED = 24, FEW_SESSIONS = 6, ONE_SHOT_KINDS = 3 };
+    bool may_persist = g->sessions++ < FEW_SESSIONS || !changes_many_nodes(&g->shape);
     size_t items = scaled(g, ITEMS_MAX);
     if (rng_chance(&g->rng, 1, 2)) {
         g->shape = (struct zshape){.op = OP_AUTH, .bits = DIGESTS, .data_bytes = 1};
@@ -492,12 +504,13 @@ static void put_session(struct zgenerate *g, size_t bytes_max, struct buf *out, 
                                    .items = items,
                                    .number = (int32_t)rng_below(&g->rng, 5),
                                    .bits = NOT_FIRED};
+        g->shape.number = may_persist ? g->shape.number : g->shape.number % ONE_SHOT_KINDS;
         g->named = 0;
         zgenerate_requests(g, zgenerate_count(g, 8), bytes_max, out);
         buf_fmt(words, ", %zu watches of kind %d at %s", g->named, g->shape.number,
                 targets[g->shape.target].pattern);
     }
-    if (rng_chance(&g->rng, 1, 4)) {
+    if (rng_chance(&g->rng, 1, 4) && may_persist) {
         g->shape = (struct zshape){.op = OP_ADD_WATCH, .number = 1};
         put_request(g, out);
         buf_fmt(words, ", a recursive watch at /");

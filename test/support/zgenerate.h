@@ -31,6 +31,7 @@ struct zgenerate {
     size_t named;      // nodes that the series has named
     size_t ephemerals; // of the present call
     uint32_t series;   // so far
+    size_t sessions;   // extreme ones in the present series
     int32_t xid;
     struct arena mem;
 };
