@@ -97,7 +97,10 @@ static enum err copy(struct backup_log *c, struct offline *o, const struct backu
     enum err e = ERR_OK;
     while (!e && item->kind == LOG_ITEM_RECORD) {
         int64_t zxid = item->txn.hdr.zxid;
-        if (!history_follows(c->last, zxid) || snapshot_between(snaps, c->last, zxid)) {
+        // A hole that ends with the first transaction of an epoch looks like an election.
+        bool skips_hole = c->last <= c->hole && zxid > c->hole && zxid != c->last + 1;
+        if (!history_follows(c->last, zxid) || snapshot_between(snaps, c->last, zxid) ||
+            skips_hole) {
             return gap(c, c->last, zxid);
         }
         e = c->count ? ERR_OK : begin_file(c, o, set, to, zxid);
@@ -114,9 +117,10 @@ static enum err copy(struct backup_log *c, struct offline *o, const struct backu
 
 enum err backup_log_copy(struct backup_log *c, struct offline *o, const struct backup_set *set,
                          const struct backup_run *before, const struct offline_files *snaps,
-                         const struct offline_files *logs)
+                         const struct offline_files *logs, int64_t hole)
 {
-    *c = (struct backup_log){.last = before->last, .last_sum = before->last_sum, .leaves_at = -1};
+    *c = (struct backup_log){
+        .hole = hole, .last = before->last, .last_sum = before->last_sum, .leaves_at = -1};
     struct history h;
     struct log_recover to = {.fd = -1};
     struct log_item item;

@@ -11,6 +11,7 @@ struct backup_log {
     int64_t last;             // the last zxid that was copied, or the one before
     uint32_t last_sum;        // checksum of that entry
     uint64_t count;
+    int64_t hole; // of server_files_hole()
     // What the server's log says about the last transaction of the backup.
     bool proven, differs; // it has the same one; it has another one with that zxid
     int64_t leaves_at;    // it goes from this earlier zxid to a later epoch instead; -1: no
@@ -22,7 +23,7 @@ struct backup_log {
 must_check enum err backup_log_copy(struct backup_log *c, struct offline *o,
                                     const struct backup_set *set, const struct backup_run *before,
                                     const struct offline_files *snaps,
-                                    const struct offline_files *logs);
+                                    const struct offline_files *logs, int64_t hole);
 // Finds the checksum of the entry with this zxid. It is 0 if the logs have no intact one.
 must_check enum err backup_log_sum(struct offline *o, const struct offline_files *logs,
                                    int64_t zxid, uint32_t *sum);

@@ -31,6 +31,7 @@ struct run {
     struct offline_print p;
     struct server_files server;
     struct offline_files snaps, logs; // of the server
+    int64_t hole;                     // in its log, see server_files_hole()
     struct backup_set set;
     struct backup_run new;
     struct backup_log log;
@@ -169,7 +170,7 @@ static enum err add_files(struct run *r, bool needs_snapshot, bool last_attempt)
     if (!before) {
         return begin_anew(r);
     }
-    enum err e = backup_log_copy(&r->log, &r->p.o, &r->set, before, &r->snaps, &r->logs);
+    enum err e = backup_log_copy(&r->log, &r->p.o, &r->set, before, &r->snaps, &r->logs, r->hole);
     // No log can continue a run without a list. A later snapshot may not need a damaged log.
     if ((!e && before->number + 1 != r->new.number) || e == ERR_INVALID ||
         (e == ERR_CORRUPT && last_attempt)) {
@@ -192,7 +193,7 @@ static enum err list_server(struct run *r)
         snprintf(r->why, sizeof(r->why), "%s has no snapshot", r->server.snap_dir);
         e = ERR_INVALID;
     }
-    return e;
+    return e ? e : server_files_hole(&r->server, &r->p.o, &r->hole);
 }
 
 static enum err read_server(struct run *r)

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/properties.h"
+#include "disk/apache_files.h"
 #include "limits.h"
 
 #define VERSION_DIR "version-2"
@@ -144,6 +145,22 @@ static enum err list(struct offline *o, struct offline_files *files, const char 
     enum err e = offline_add_dir(o, files, dir, kind, &found);
     offline_files_settle(files);
     return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
+enum err server_files_hole(const struct server_files *f, struct offline *o, int64_t *zxid)
+{
+    enum { RETAINED_MIN = 3 }; // no purge leaves fewer snapshots
+    struct disk_files all;
+    struct apache_files kept;
+    enum err e = disk_files_list(o->env, f->snap_dir, &all);
+    apache_files_find(&all, &kept);
+    size_t later = 0;
+    for (size_t i = 0; kept.any && i < all.n; i++) {
+        later += all.v[i].kind == DISK_NAME_SNAPSHOT && all.v[i].zxid > kept.zxid;
+    }
+    *zxid = later >= RETAINED_MIN ? kept.zxid : -1;
+    disk_files_fini(&all);
+    return e;
 }
 
 enum err server_files_list(const struct server_files *f, struct offline *o,

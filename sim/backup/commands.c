@@ -244,6 +244,24 @@ static bool keeps_old_logs(struct site *s)
     return found;
 }
 
+// Without the last list, the files of the folder decide. If one of them is damaged too, the rest
+// may seem to join at the beginning of an epoch, and lead to a tree that the server never had.
+static bool files_may_mislead(struct site *s)
+{
+    const struct run *last = ledger_newest(s);
+    if (!last || last->files[RUN_LIST].now == last->files[RUN_LIST].written) {
+        return false;
+    }
+    for (const struct run *run = s->runs; run <= last; run++) {
+        for (size_t k = RUN_SNAPSHOT; k <= RUN_LOG; k++) {
+            if (run->files[k].now != run->files[k].written) {
+                return s->service.state->zxid >> 32 != 0;
+            }
+        }
+    }
+    return false;
+}
+
 // Whether the server goes on from all that the folder has, and any reader of both can see that.
 static bool plainly_continues(struct site *s)
 {
@@ -264,7 +282,7 @@ static bool plainly_continues(struct site *s)
             return false;
         }
     }
-    return !keeps_old_logs(s);
+    return !keeps_old_logs(s) && !files_may_mislead(s);
 }
 
 // The epoch that a restore begins counts as the operator's confirmation, unless the first

@@ -155,6 +155,29 @@ def test_only_a_restore_after_the_last_run_is_a_confirmation(make_server, tmp_pa
     assert restored(to, tmp_path / "target") == (ALL if code else [1, 2, 4])
 
 
+def test_a_hole_behind_the_files_of_apache_is_no_election(make_server, tmp_path):
+    """A purge spares Apache's logs, so the first log after them may begin a much later epoch."""
+    server, to = make_server(), tmp_path / "backup"
+    folder = Path(server.data_dir) / "version-2"
+    create(server, "/1")
+    server.stop()
+    last = json.loads(run("--json", "backup", server.data_dir, to))["zxid"][2:]
+    server.start()
+    for epoch in (1, 2):
+        jump_to_epoch(server, epoch)
+        create(server, f"/{1 + epoch}")
+    server.stop()
+    run("backup", server.data_dir, tmp_path / "now")
+    shutil.copy(file_of(tmp_path / "now", 1, "snapshot"), folder)
+    for purged in folder.glob("log.1????????"):
+        purged.unlink()
+    for name in ("snapshot.200000001", "snapshot.200000002",
+                 f"apache.{last}.keep-until-2999-01-01"):
+        (folder / name).touch()
+    assert "begins anew" in run("backup", server.data_dir, to)
+    assert restored(to, tmp_path / "target") == [1, 2, 3]
+
+
 def test_purged_transactions_need_no_confirmation(make_server, tmp_path):
     server, to = make_server(), tmp_path / "backup"
     create(server, "/1", "/2")
