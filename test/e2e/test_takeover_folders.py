@@ -126,13 +126,19 @@ def test_what_apache_wrote_is_not_purged(make_server):
     for n in range(6):
         fill(s, f"/reeve-{n}")
         s.restart()
+
+    def own_snapshots():
+        return [n for n in os.listdir(s.version_dir) if re.fullmatch(r"snapshot\.[0-9a-f]+", n)
+                and n not in before]
+
+    # A server that stops does not purge. The next snapshot of a running one makes up for that.
+    fill(s, "/reeve-last")
+    harness.poll_until(lambda: 3 <= len(own_snapshots()) <= 5)
     s.stop()
     after = content(s)
     for name, data in before.items():
         # The zeros after the last record may be removed.
         assert after[name].rstrip(b"\0") == data.rstrip(b"\0"), name
-    own = [n for n in after if n.startswith("snapshot.") and n not in before]
-    assert 3 <= len(own) <= 5, own
     marks = [n for n in os.listdir(s.version_dir) if n.startswith("apache")]
     assert len(marks) == 1
     assert re.fullmatch(r"apache\.[0-9a-f]+\.keep-until-\d{4}-\d\d-\d\d", marks[0])
