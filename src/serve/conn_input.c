@@ -131,17 +131,19 @@ static void stall(struct serve *s, struct conn *c, enum block why)
 static bool may_serve(struct serve *s, struct conn *c, struct slice frame)
 {
     enum block why = blocked(s, c);
+    if (why == BLOCK_NOT && c->state != CONN_NEW && frame.n >= 8) {
+        int32_t op = (int32_t)be32_get(frame.p + 4);
+        if (pace_holds(s, c, op, slice_skip(frame, 8))) {
+            conn_input_wait_turn(s, c, op, slice_skip(frame, 8));
+            return false;
+        }
+    }
     why = why == BLOCK_NOT ? write_blocked(s, c, frame) : why;
+    if (why == BLOCK_COSTLY) {
+        pace_measure(s, c); // finding that out may have taken milliseconds
+    }
     if (why != BLOCK_NOT) {
         stall(s, c, why);
-        return false;
-    }
-    if (c->state == CONN_NEW || frame.n < 8) {
-        return true;
-    }
-    int32_t op = (int32_t)be32_get(frame.p + 4);
-    if (pace_holds(s, c, op, slice_skip(frame, 8))) {
-        conn_input_wait_turn(s, c, op, slice_skip(frame, 8));
         return false;
     }
     return true;

@@ -126,7 +126,7 @@ bool notify_is_costly(const struct serve *s, struct slice multi)
         struct multi_header header;
         jute_get_record(&part, &record_multi_header, &header, NULL);
         struct slice path = jute_get_bytes(&part); // every operation begins with it
-        if (op != OP_CHECK && !part.err && path.n) {
+        if (op != OP_CHECK && op != OP_CHECK_NOT_EXISTS && !part.err && path.n) {
             bytes += watch_audience(s->watches, path) * (NOTICE_BYTES + path.n);
         }
     }
