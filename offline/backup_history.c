@@ -137,11 +137,11 @@ static enum err judge_by_files(struct backup_set *set, const struct snap_file *s
     size_t found;
     enum err e = offline_add_dir(set->o, &snaps, set->dir, DISK_NAME_SNAPSHOT, &found);
     e = e ? e : offline_add_dir(set->o, &logs, set->dir, DISK_NAME_LOG, &found);
-    for (const struct backup_run *run = set->runs; run < set->runs + set->n; run++) {
-        if (strchr(run->snap.name, '/')) {
+    for (struct backup_run *run = set->runs; run < set->runs + set->n; run++) {
+        if (strchr(run->snap.name, '/') && backup_set_check_file(set, &run->snap)) {
             backup_set_put(set, &run->snap, &snaps);
         }
-        if (strchr(run->log.name, '/')) {
+        if (strchr(run->log.name, '/') && backup_set_check_file(set, &run->log)) {
             backup_set_put(set, &run->log, &logs);
         }
     }
