@@ -107,9 +107,20 @@ static void put(struct names *ns, const char *path, struct file *f)
     ns->v[ns->n++] = (struct name){mem_strdup(path), f};
 }
 
+// A move to another folder waits for a sync of that folder. Meanwhile, a sync of the former one may
+// have given its old name to another file for good.
+static bool name_was_reused(struct names *ns, const struct move *m)
+{
+    const char *slash = strrchr(m->from, '/');
+    size_t n = slash ? (size_t)(slash - m->from) + 1 : 0;
+    bool leaves = m->to && (strncmp(m->from, m->to, n) != 0 || strchr(m->to + n, '/'));
+    const struct name *now = leaves ? find(ns, m->from) : NULL;
+    return now && now->file != m->file;
+}
+
 static void carry_out(struct names *ns, const struct move *m)
 {
-    if (m->from) {
+    if (m->from && !name_was_reused(ns, m)) {
         forget(ns, m->from);
     }
     if (m->to) {
