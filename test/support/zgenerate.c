@@ -299,7 +299,7 @@ static void put_record(struct zgenerate *g, const struct record_type *t, struct 
             put_acl(b, (enum acl_kind)s->acl, s->acl_entries, s->bits & 1 ? g->named : 0);
             break;
         case FIELD_iv:
-            must(!"no request has a vector of identities");
+            must(false); // no request has a vector of identities
         }
     }
 }
