@@ -16,16 +16,16 @@ struct mono pace_clock(const struct serve *s)
 }
 
 // The work since the last call, by the clock or by the tree's count. The server may have slept
-// before the present event.
+// before the present event. Parts of a microsecond are left for the next call, because they add up.
 static uint32_t measure(struct serve *s)
 {
     struct pace *p = &s->pace;
-    struct mono now = pace_clock(s);
-    int64_t timed = (now.ns - (p->measured_at.ns > s->now.ns ? p->measured_at : s->now).ns) / 1000;
+    int64_t from_ns = p->measured_at.ns > s->now.ns ? p->measured_at.ns : s->now.ns;
+    int64_t timed = (pace_clock(s).ns - from_ns) / 1000;
     int64_t counted = (int64_t)(tree_work(s->tree) - p->tree_work) / (TREE_WORK_PER_MS / 1000);
     int64_t work = timed > counted ? timed : counted;
-    p->measured_at = now;
-    p->tree_work = tree_work(s->tree);
+    p->measured_at.ns = from_ns + timed * 1000;
+    p->tree_work += (uint64_t)counted * (TREE_WORK_PER_MS / 1000);
     p->unmeasured = 0;
     return work < 0 ? 0 : work < PACE_ROUND ? (uint32_t)work : PACE_ROUND;
 }

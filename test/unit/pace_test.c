@@ -15,13 +15,14 @@
 
 enum { CHILDREN = 2000, REQUESTS = 20, SLOW_MS = 10 };
 
-static int64_t step_ms;
+static int64_t step_ns;
 static struct mono clock_now;
 
 static struct mono read_clock(void *ctx)
 {
     (void)ctx;
-    return clock_now = mono_add_ms(clock_now, step_ms);
+    clock_now.ns += step_ns;
+    return clock_now;
 }
 
 static void send(struct rig *r, uint32_t conn, struct buf *b)
@@ -54,7 +55,7 @@ static int setup(void **state)
     rig_defaults(&cfg);
     cfg.keeper_operations = true;
     cfg.probes.clock = read_clock;
-    step_ms = 0;
+    step_ns = 0;
     struct rig *r = *state = rig_new(&cfg);
     clock_now = r->now;
     struct buf b = {0};
@@ -99,7 +100,7 @@ static void slow_reads_with_short_responses_take_turns(void **state)
 {
     struct rig *r = *state;
     struct buf b = {0};
-    step_ms = SLOW_MS;
+    step_ns = SLOW_MS * 1000000L;
     put_lists(&b, REQUESTS);
     send(r, 0, &b);
     assert_int_equal(responses(r, 0), 1);
@@ -118,6 +119,23 @@ static void without_a_clock_the_work_is_counted(void **state)
     assert_true(serve_wants_turn(r->serve));
 }
 
+static void parts_of_a_microsecond_add_up(void **state)
+{
+    struct rig *r = *state;
+    struct buf b = {0};
+    for (int i = 0; i < 1000; i++) {
+        buf_put_i32(&b, 8);
+        buf_put_i32(&b, 1);
+        buf_put_i32(&b, OP_WHO_AM_I);
+    }
+    step_ns = 900;
+    clock_now = r->now;
+    rig_send(r, 0, buf_slice(&b));
+    buf_fini(&b);
+    assert_int_equal(responses(r, 0), 1000);
+    assert_in_range(r->serve->pace.round, 890, 1100);
+}
+
 static void reads_between_two_writes_take_turns(void **state)
 {
     struct rig *r = *state;
@@ -127,7 +145,7 @@ static void reads_between_two_writes_take_turns(void **state)
     put_lists(&b, REQUESTS);
     rig_put_set(&b, 1, "/t", SLICE_LIT("second"));
     send(r, 0, &b);
-    step_ms = SLOW_MS;
+    step_ns = SLOW_MS * 1000000L;
     assert_true(rig_commit(r));
     assert_int_equal(responses(r, 0), 2);
     expect_one_in_each_round(r, REQUESTS - 2);
@@ -165,7 +183,7 @@ static void a_light_request_passes_many_slow_connections(void **state)
     for (int i = 0; i < REQUESTS; i++) {
         rig_client(r);
     }
-    step_ms = SLOW_MS;
+    step_ns = SLOW_MS * 1000000L;
     int answered = 0;
     for (uint32_t i = 1; i <= REQUESTS; i++) {
         put_lists(&b, 1);
@@ -252,6 +270,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(slow_reads_with_short_responses_take_turns),
         TEST(without_a_clock_the_work_is_counted),
+        TEST(parts_of_a_microsecond_add_up),
         TEST(reads_between_two_writes_take_turns),
         TEST(a_write_waits_only_behind_heavy_reads),
         TEST(a_light_request_passes_many_slow_connections),
