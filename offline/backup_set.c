@@ -288,10 +288,19 @@ static enum err move_below(struct backup_set *s, const char *from, const char *k
     return e;
 }
 
+static bool is_missing(const struct backup_set *s, const struct backup_file *f)
+{
+    bool exists = true;
+    return f->name[0] && (disk_file_exists(s->o->env, s->dir, f->name, &exists) || !exists);
+}
+
+// A list that names a missing file may have a damaged name in it.
 static bool knows_all_lists(const struct backup_set *s)
 {
     for (size_t i = 0; i < s->n; i++) {
-        if (s->runs[i].damaged || s->runs[i].number != s->runs[0].number + i) {
+        const struct backup_run *run = &s->runs[i];
+        if (run->damaged || run->number != s->runs[0].number + i || is_missing(s, &run->log) ||
+            is_missing(s, &run->snap)) {
             return false;
         }
     }
