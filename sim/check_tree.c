@@ -159,7 +159,10 @@ static void on_request(struct check_tree *c, struct world *w, const struct txn *
                     q->xid, s->id, t->hdr.zxid, q->after_zxid);
         return;
     }
-    bool late_nothing = q->type == OP_MULTI && q->parts_n == 0 && may_have_moved(w, q);
+    // The server looks at no session for an empty multi or a malformed request.
+    bool is_malformed = t->hdr.type == OP_ERROR && t->body.error.err == ZK_MARSHALLINGERROR;
+    bool late_nothing =
+        ((q->type == OP_MULTI && q->parts_n == 0) || is_malformed) && may_have_moved(w, q);
     if (q->decided || q->refused || (q->xid <= s->last_xid && !late_nothing)) {
         report_fail(&w->report, "request %d of session 0x%" PRIx64 " is executed %s", q->xid, s->id,
                     q->decided   ? "twice"
