@@ -15,6 +15,15 @@ enum {
 // one can miss it three times: in the index, the node and its name.
 enum { SHALLOW_LEVELS = 32, WORK_DEEP_LEVEL = 3 * WORK_VISIT };
 
+static inline uint64_t cost_deep_levels(struct slice path)
+{
+    uint64_t levels = 0;
+    for (size_t i = 0; path.n > 2 * (size_t)SHALLOW_LEVELS && i < path.n; i++) {
+        levels += path.p[i] == '/';
+    }
+    return levels > SHALLOW_LEVELS ? levels - SHALLOW_LEVELS : 0;
+}
+
 static inline void tree_charge(const struct tree *t, uint64_t work)
 {
     *t->work += work;

@@ -104,12 +104,8 @@ static int64_t key_of(enum node_kind kind, int64_t value)
 
 static uint64_t weight_of(struct slice path)
 {
-    uint64_t levels = 0;
-    for (size_t i = 0; path.n > 2 * (size_t)SHALLOW_LEVELS && i < path.n; i++) {
-        levels += path.p[i] == '/';
-    }
     return (path.n > USUAL_PATH_MAX ? path.n - USUAL_PATH_MAX : 0) +
-           (levels > SHALLOW_LEVELS ? (levels - SHALLOW_LEVELS) * LEVEL_WEIGHT : 0);
+           cost_deep_levels(path) * LEVEL_WEIGHT;
 }
 
 bool owners_have_room(const struct tree *t, int64_t session, struct slice path)

@@ -12,6 +12,7 @@
 #include "base/rng.h"
 #include "limits.h"
 #include "test/support/tree_kit.h"
+#include "tree/cost.h"
 #include "tree/walk.h"
 #include "wire/jute.h"
 
@@ -361,6 +362,27 @@ static void many_operations_on_a_very_deep_node_are_refused(void **state)
     assert_in_range(ephemerals, 700, 800);
 }
 
+static void the_work_of_applying_deep_paths_is_counted_in_advance(void **state)
+{
+    (void)state;
+    const char *path = "/t";
+    for (int depth = 0; depth < 1000; depth++) {
+        path = arena_fmt(&texts, "%s/a", path);
+        assert_int_equal(kit_create(k, path, NULL, 0), ZK_OK);
+    }
+    for (int i = 0; i < 100; i++) {
+        kit_multi_part(k, OP_SET_DATA);
+        jute_put_bytes(&k->body, slice_str(path));
+        jute_put_bytes(&k->body, SLICE_LIT("x"));
+        buf_put_i32(&k->body, -1);
+    }
+    uint64_t before = tree_work(k->t);
+    assert_int_equal(run_multi(), ZK_OK);
+    // Once in advance, and once when it is applied.
+    assert_true(tree_work(k->t) - before >=
+                2 * 100 * cost_deep_levels(slice_str(path)) * WORK_DEEP_LEVEL);
+}
+
 static void the_paths_of_ephemerals_have_limits(void **state)
 {
     (void)state;
@@ -433,6 +455,7 @@ int main(void)
         TEST(the_deepest_quota_of_a_long_path_counts),
         TEST(deletions_in_a_row_count_for_their_own_quotas),
         TEST(many_operations_on_a_very_deep_node_are_refused),
+        TEST(the_work_of_applying_deep_paths_is_counted_in_advance),
         TEST(the_paths_of_ephemerals_have_limits),
         TEST(the_ephemerals_of_a_closing_session_need_no_records),
         TEST(a_slice_of_a_snapshot_ends_after_few_large_nodes),
