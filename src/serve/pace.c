@@ -58,14 +58,15 @@ void pace_on_turn(struct serve *s)
     if (s->waiting[WAIT_COSTLY].n && !p->costly) {
         conn_input_wait(s, conn_at(&s->conns, s->waiting[WAIT_COSTLY].first), WAIT_LIGHT);
     }
+    // After a long round, what has arrived in the meantime comes before more heavy work.
+    p->skipped = s->waiting[WAIT_TURN].n && pace_is_late(p) && !p->skipped;
     if (s->waiting[WAIT_LIGHT].n || s->waiting[WAIT_TURN].n) {
-        // After a long round, what has arrived in the meantime comes before more heavy work.
-        p->skipped = pace_is_late(p) && !p->skipped;
         (void)measure(s);
         serve_line(s, WAIT_LIGHT);
         if (!p->skipped) {
             serve_line(s, WAIT_TURN);
         }
     }
-    p->round = 0;
+    // The line will not be skipped again, so no other heavy request may run in that round.
+    p->round = p->skipped ? PACE_ROUND : 0;
 }
