@@ -16,6 +16,9 @@
 #include "node/node_parts.h"
 #include "wire/jute.h"
 
+// A round is late after ROUND_MS. After so many late ones in a row, long work goes on regardless.
+enum { ROUND_MS = 25, LATE_ROUNDS_MAX = 2 };
+
 enum { SAY_HELD_MS = 60000 }; // between log lines about a slow disk
 
 // ---- requests -----------------------------------------------------------------------------------
@@ -462,6 +465,7 @@ static void hold_writes(struct node *n)
 
 void node_step(struct node *n, const struct env_event *ev)
 {
+    n->round.began = n->round.began.ns ? n->round.began : n->env->now;
     node_notice_time(n);
     switch (ev->type) {
     case ENV_TIMER:
@@ -590,6 +594,33 @@ static bool wants_turn(const struct node *n)
     return backlog_wants_turn(&n->backlog) || serve_wants_turn(n->clients.serve);
 }
 
+static bool round_is_late(const struct node *n)
+{
+    struct mono began = n->round.began.ns ? n->round.began : n->env->now;
+    return mono_diff_ms(n->env->ops->clock(n->env), began) >= ROUND_MS;
+}
+
+// A commit, a request of the backlog and a waiting client's request can each take 50 ms. So the
+// latter two begin only in a round that has time left, and they take turns.
+static void share_round(struct node *n)
+{
+    if (round_is_late(n) && n->round.late < LATE_ROUNDS_MAX) {
+        n->round.late++;
+        serve_postpone_turns(n->clients.serve);
+        return;
+    }
+    n->round.late = 0;
+    if (n->round.clients_next || !backlog_wants_turn(&n->backlog)) {
+        n->round.clients_next = false;
+        return;
+    }
+    run_backlog(n);
+    n->round.clients_next = round_is_late(n);
+    if (n->round.clients_next) {
+        serve_postpone_turns(n->clients.serve);
+    }
+}
+
 static void flush(struct node *n)
 {
     node_run(n);
@@ -617,11 +648,12 @@ void node_turn(struct node *n)
                          role_leads(&n->role) ? (int64_t)leader_in_flight(n->role.leader) : 0);
     if (wants_turn(n)) {
         flush(n); // what is ready does not wait for the long work
-        run_backlog(n);
+        share_round(n);
     }
     serve_on_turn(n->clients.serve, n->env->now, n->env->wall);
     flush(n);
     n->backlog.spent_us = 0;
+    n->round.began.ns = 0;
     if (n->state == NODE_STOPPING) {
         node_continue_stop(n); // begins nothing new on the disk: a running snapshot is given up
         set_timer(n, -1);

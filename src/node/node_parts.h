@@ -64,6 +64,11 @@ struct node {
     struct kerberos kerberos;
     struct proposer proposer; // requests on a leader
     struct backlog backlog;
+    struct {
+        struct mono began; // ns 0: the round has had no event yet
+        int late;          // rounds in a row that had no time for long work
+        bool clients_next; // the backlog has taken the time of the last round
+    } round;
     struct forwarder forwarder; // requests on a learner
     struct reaper reaper;
     struct role role;

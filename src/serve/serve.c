@@ -145,6 +145,12 @@ bool serve_wants_turn(const struct serve *s)
            watch_wants_sweep(s->watches);
 }
 
+void serve_postpone_turns(struct serve *s)
+{
+    s->pace.round = PACE_ROUND;
+    s->pace.skipped = false;
+}
+
 bool serve_next(const struct serve *s, struct mono *at)
 {
     *at = s->budget.next_probe;

@@ -230,6 +230,8 @@ void serve_on_closed(struct serve *s, uint32_t conn);
 // continue. If serve_wants_turn() is true, the next round should start at once.
 void serve_on_turn(struct serve *s, struct mono now, struct wall wall);
 bool serve_wants_turn(const struct serve *s);
+// Other work has used the time of this round, so serve_on_turn() serves only light requests.
+void serve_postpone_turns(struct serve *s);
 // While memory is short, serve_on_turn() is due at *at even without events. False: it is not.
 bool serve_next(const struct serve *s, struct mono *at);
 void serve_on_tick(struct serve *s, struct mono now,
