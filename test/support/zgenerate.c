@@ -319,6 +319,7 @@ static void put_multi(struct zgenerate *g, struct buf *b)
         put_multi_header(op, b);
         put_record(g, op_find(op)->request, b);
         if (i && b->n - begin > DATA_MAX) {
+            g->dropped += b->n - at;
             b->n = at;
             g->named = named;
             break;
@@ -359,8 +360,8 @@ static void put_request(struct zgenerate *g, struct buf *b)
 
 void zgenerate_requests(struct zgenerate *g, size_t n, size_t bytes_max, struct buf *out)
 {
-    g->ephemerals = 0;
-    for (size_t begin = out->n; n && out->n - begin < bytes_max; n--) {
+    g->ephemerals = g->dropped = 0;
+    for (size_t begin = out->n; n && out->n - begin < bytes_max && g->dropped < bytes_max; n--) {
         put_request(g, out);
     }
 }

@@ -30,6 +30,7 @@ struct zgenerate {
     int64_t cursor;    // for a request of the next page
     size_t named;      // nodes that the series has named
     size_t ephemerals; // of the present call
+    size_t dropped;    // bytes that it has generated and that did not fit into their multis
     uint32_t series;   // so far
     size_t sessions;   // extreme ones in the present series
     int32_t xid;
