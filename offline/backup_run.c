@@ -189,6 +189,15 @@ static enum err list_server(struct run *r)
     offline_files_fini(&r->snaps);
     offline_files_fini(&r->logs);
     enum err e = server_files_list(&r->server, &r->p.o, &r->snaps, &r->logs);
+    bool changing = false;
+    e = e ? e : server_files_are_changing(&r->server, &r->p.o, &changing);
+    if (changing) {
+        snprintf(r->why, sizeof(r->why),
+                 "%s is being synchronised with its leader. Try again; if the server is stopped, "
+                 "start it first",
+                 r->server.data_dir);
+        e = ERR_INVALID;
+    }
     if (!e && !r->snaps.n) {
         snprintf(r->why, sizeof(r->why), "%s has no snapshot", r->server.snap_dir);
         e = ERR_INVALID;

@@ -147,6 +147,22 @@ static enum err list(struct offline *o, struct offline_files *files, const char 
     return e == ERR_NOTFOUND ? ERR_OK : e;
 }
 
+static void on_decision(void *ctx, const char *name, uint64_t size)
+{
+    (void)size;
+    struct disk_file f;
+    disk_name_parse(name, &f);
+    *(bool *)ctx |= f.kind == DISK_NAME_RECEIVED || f.kind == DISK_NAME_TRUNCATE;
+}
+
+enum err server_files_are_changing(const struct server_files *f, struct offline *o, bool *changing)
+{
+    *changing = false;
+    enum err e = o->env->ops->list(o->env, f->snap_dir, on_decision, changing);
+    e = e ? e : o->env->ops->list(o->env, f->log_dir, on_decision, changing);
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
 enum err server_files_hole(const struct server_files *f, struct offline *o, int64_t *zxid)
 {
     enum { RETAINED_MIN = 3 }; // no purge leaves fewer snapshots

@@ -23,6 +23,10 @@ must_check enum err server_files_inside(struct offline *o, const char *dir, bool
 // Lists snapshots and logs in ascending zxid. Either list may stay empty.
 must_check enum err server_files_list(const struct server_files *f, struct offline *o,
                                       struct offline_files *snaps, struct offline_files *logs);
+// Whether the server has begun to install a snapshot or to truncate its log, and has not finished.
+// Its files may then be no state that it ever had. Call it after they were listed.
+must_check enum err server_files_are_changing(const struct server_files *f, struct offline *o,
+                                              bool *changing);
 // A server that keeps Apache's files purges only later ones. Finds the zxid after which its log may
 // therefore have a hole, or -1. Call it after the logs were listed.
 must_check enum err server_files_hole(const struct server_files *f, struct offline *o,
