@@ -170,6 +170,13 @@ void ledger_confirm(struct site *s)
 
 // ---- the invariant ------------------------------------------------------------------------------
 
+// A later run may bring transactions from before the moment that its own run could not see yet.
+static bool is_right_for(const struct state *found, const struct moment *m)
+{
+    return found == m->state ||
+           (found && state_follows(found, m->state) && found->time_ms <= m->ms);
+}
+
 // Restores each moment of a run in two ways. *now gets the results.
 static void probe_run(struct site *s, const struct run *run, struct moment now[RUN_MOMENTS_MAX])
 {
@@ -190,7 +197,7 @@ static void probe_run(struct site *s, const struct run *run, struct moment now[R
         q = (struct restore_request){.zxid = INT64_MAX, .ms = now[k].ms};
         // What the server wrote during a run may count as lying in the gap after it.
         now[k].by_time = now[k].by_zxid && !s->times_mislead && state->time_ms <= run->read_ms &&
-                         command_probe(s, q, state) == state;
+                         is_right_for(command_probe(s, q, state), &now[k]);
     }
 }
 
