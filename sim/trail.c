@@ -228,6 +228,7 @@ void trail_follow(struct host *h)
     struct trail *t = &h->trail;
     int64_t to = tree_zxid(node_tree(h->node));
     if (!v.serving) {
+        t->left_at = t->serving ? to : t->left_at;
         t->serving = t->leading = false;
         return;
     }
