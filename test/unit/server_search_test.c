@@ -13,6 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <time.h>
 
 #include <cmocka.h>
@@ -125,6 +126,16 @@ static void judge(struct world *w, int64_t grown, int64_t memory_max)
     v->faults += is_fault;
 }
 
+// In a virtual machine, a page that the host has to provide first costs several times as much as
+// an ordinary page fault. Pages that were used and freed a moment ago need no host.
+static void warm_up_memory(size_t bytes)
+{
+    void *p = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE,
+                   -1, 0);
+    must(p != MAP_FAILED);
+    munmap(p, bytes);
+}
+
 // The clients send their scripts for up to `ms`, after idle_ms without requests.
 static void run_step(struct world *w, int64_t idle_ms, int64_t ms)
 {
@@ -137,6 +148,9 @@ static void run_step(struct world *w, int64_t idle_ms, int64_t ms)
         struct search_heap *h = &c->servers[i].heap;
         before[i] = h->peak = h->now;
         h->fatal = h->now + memory_max + MEMORY / 2;
+    }
+    if (w->v->attempt && w->v->slow[w->stage] >= w->v->attempt) {
+        warm_up_memory((size_t)c->cfg.memory);
     }
     search_begin();
     c->pause_ns = c->wait_ns = 0;
