@@ -108,15 +108,22 @@ static void on_renew(struct node *n, const struct work *w)
         return;
     }
     bool alive = proposer_renew(&n->proposer, w);
-    if (w->sid == n->clients.sid) {
-        clients_renewed(&n->clients, w->tag, alive);
+    if (!alive || !proposer_hold_renewal(&n->proposer, w)) {
+        node_answer_renewal(n, &(struct held_renewal){w->sid, w->session, 0, w->tag}, alive);
+    }
+}
+
+void node_answer_renewal(struct node *n, const struct held_renewal *r, bool alive)
+{
+    if (r->sid == n->clients.sid) {
+        clients_renewed(&n->clients, r->tag, alive);
         return;
     }
-    struct revalidate_answer answer = {.session_id = w->session, .valid = alive};
+    struct revalidate_answer answer = {.session_id = r->session, .valid = alive};
     struct buf body = {0};
     jute_put_record(&body, &record_revalidate_answer, &answer);
     work_put_packet(
-        &n->work, w->sid,
+        &n->work, r->sid,
         (struct zab_packet){.type = QPACKET_REVALIDATE, .zxid = -1, .data = buf_slice(&body)});
     buf_fini(&body);
 }
@@ -155,6 +162,7 @@ static void on_role_event(struct node *n, const struct work *w)
         learner_feed_forget(&n->learner_feed, w->event->sid);
         forwarder_forget(&n->forwarder, w->event->sid);
         backlog_forget(&n->backlog, w->event->sid);
+        proposer_forget_renewals(&n->proposer, w->event->sid);
     }
     if (w->observer) {
         node_step_observer_master(n, w->event);

@@ -103,6 +103,7 @@ struct node {
 
 // node.c
 void node_run(struct node *n); // until the queue is empty
+void node_answer_renewal(struct node *n, const struct held_renewal *r, bool alive);
 
 // node_zab.c: gives an event to a core of zab and carries out the actions that it returns. Without
 // such a core nothing happens.

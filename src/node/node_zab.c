@@ -91,6 +91,10 @@ static void commit(struct node *n, const struct role_action *a)
         proposer_applied(&n->proposer, &txn);
     }
     clients_committed(&n->clients, &txn, &out);
+    struct held_renewal renewal;
+    for (bool alive; proposer_next_renewal(&n->proposer, &renewal, &alive);) {
+        node_answer_renewal(n, &renewal, alive);
+    }
 }
 
 static void abort_proposal(struct node *n, const struct role_action *a)

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/log_rate.h"
+#include "base/mem.h"
 #include "limits.h"
 #include "wire/txn.h"
 
@@ -25,6 +26,7 @@ void proposer_fini(struct proposer *p)
 {
     expiry_free(&p->expiry);
     pending_free(&p->pending);
+    mem_free(p->held);
     buf_fini(&p->entry);
 }
 
@@ -68,7 +70,7 @@ static void close_lost_sessions(struct proposer *p)
 
 void proposer_begin(struct proposer *p)
 {
-    pending_reset(p->pending);
+    proposer_reset(p);
     track_all(p);
     close_lost_sessions(p);
 }
@@ -76,6 +78,8 @@ void proposer_begin(struct proposer *p)
 void proposer_reset(struct proposer *p)
 {
     pending_reset(p->pending);
+    p->prepared_zxid = 0;
+    p->held_at = p->held_n = 0;
 }
 
 void proposer_reset_stats(struct proposer *p)
@@ -83,15 +87,60 @@ void proposer_reset_stats(struct proposer *p)
     p->prep_ns = p->proposal_bytes = (struct summary){0};
 }
 
+static bool is_alive(const struct proposer *p, int64_t session)
+{
+    return expiry_has(p->expiry, session, NULL) && !pending_session_is_closing(p->pending, session);
+}
+
 bool proposer_renew(struct proposer *p, const struct work *w)
 {
-    bool alive = expiry_has(p->expiry, w->session, NULL) &&
-                 !pending_session_is_closing(p->pending, w->session);
+    bool alive = is_alive(p, w->session);
     if (alive) {
         expiry_add(p->expiry, w->session, w->timeout_ms, p->env->now);
         expiry_set_owner(p->expiry, w->session, w->sid);
     }
     return alive;
+}
+
+bool proposer_hold_renewal(struct proposer *p, const struct work *w)
+{
+    if (p->alone || p->prepared_zxid <= tree_zxid(p->tree)) {
+        return false;
+    }
+    mem_grow((void **)&p->held, &p->held_cap, p->held_n + 1, sizeof(*p->held));
+    p->held[p->held_n++] = (struct held_renewal){w->sid, w->session, p->prepared_zxid, w->tag};
+    return true;
+}
+
+// Removes those that were taken, and those of a learner unless sid is -1.
+static void compact_renewals(struct proposer *p, int64_t sid)
+{
+    size_t kept = 0;
+    for (size_t i = p->held_at; i < p->held_n; i++) {
+        if (p->held[i].sid != sid) {
+            p->held[kept++] = p->held[i];
+        }
+    }
+    p->held_at = 0;
+    p->held_n = kept;
+}
+
+bool proposer_next_renewal(struct proposer *p, struct held_renewal *r, bool *alive)
+{
+    if (p->held_at == p->held_n || p->held[p->held_at].zxid > tree_zxid(p->tree)) {
+        return false;
+    }
+    *r = p->held[p->held_at++];
+    *alive = is_alive(p, r->session);
+    if (2 * p->held_at >= p->held_n) {
+        compact_renewals(p, -1);
+    }
+    return true;
+}
+
+void proposer_forget_renewals(struct proposer *p, int64_t sid)
+{
+    compact_renewals(p, sid);
 }
 
 void proposer_touch(struct proposer *p, int64_t session, struct mono heard)
@@ -202,6 +251,7 @@ enum zkerr proposer_prepare(struct proposer *p, const struct work *w, int64_t zx
     int64_t counted_us = (int64_t)(tree_work(p->tree) - work) / (TREE_WORK_PER_MS / 1000);
     summary_add(&p->prep_ns, ns);
     p->prep_us = ns / 1000 > counted_us ? ns / 1000 : counted_us;
+    p->prepared_zxid = zxid;
     p->proposal_last = (int64_t)p->entry.n;
     summary_add(&p->proposal_bytes, p->proposal_last);
     *txn = blob_new(buf_slice(&p->entry));

@@ -18,6 +18,12 @@
 #include "serve/serve.h"
 #include "tree/prep.h"
 
+// A renewal whose response waits until the transaction `zxid` is applied.
+struct held_renewal {
+    int64_t sid, session, zxid;
+    uint64_t tag;
+};
+
 struct proposer {
     struct env *env;
     const struct config *cfg;
@@ -29,6 +35,9 @@ struct proposer {
     struct expiry *expiry;   // empty on a learner
     struct buf entry;        // the transaction under construction
     struct summary prep_ns, proposal_bytes;
+    int64_t prepared_zxid;     // the last one; 0: none in this role
+    struct held_renewal *held; // oldest first, from held_at on
+    size_t held_at, held_n, held_cap;
     int64_t proposal_last; // bytes
     uint64_t small_writes; // so far
     int64_t small_ns;      // the last one that was timed
@@ -53,6 +62,13 @@ enum zkerr proposer_prepare(struct proposer *p, const struct work *request, int6
 void proposer_applied(struct proposer *p, const struct txn *txn);
 
 bool proposer_renew(struct proposer *p, const struct work *renew); // false: the session is gone
+// A client may begin its xids anew on each connection. Its new server would then take the commit of
+// an earlier write for the result of a new one. So the response to a renewal waits for the
+// proposals in flight. False: there are none.
+bool proposer_hold_renewal(struct proposer *p, const struct work *renew);
+// Takes the next renewal that waits no longer. False: there is none.
+bool proposer_next_renewal(struct proposer *p, struct held_renewal *r, bool *alive);
+void proposer_forget_renewals(struct proposer *p, int64_t sid); // that learner's connection ended
 void proposer_touch(struct proposer *p, int64_t session, struct mono heard);
 void proposer_touch_all(struct proposer *p, struct slice touches); // from a learner's PING
 // Closes sessions that were silent for too long. If may_propose is false, they get one more tick.

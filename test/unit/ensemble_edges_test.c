@@ -290,6 +290,49 @@ static void without_reconfigurations_the_log_decides_nothing(void **state)
     nrig_free(&r);
 }
 
+static void acknowledge(struct nrig *r, uint32_t follower, int64_t zxid)
+{
+    nrig_send(r, follower, QPACKET_ACK, zxid, SLICE_NULL);
+    for (struct qpacket k; nrig_next(r, follower, &k);) {
+    }
+}
+
+// Some clients begin their xids at 1 on each connection.
+static void a_moved_session_does_not_get_the_result_of_its_earlier_write(void **state)
+{
+    enum { SESSION_AT = 12, PASSWORD_AT = 24, REQUEST_HEAD = 12 };
+    (void)state;
+    struct nrig *r = nrig_new(1, 3, 0, NULL);
+    uint32_t follower = nrig_lead(r, 2), first = nrig_client(r, 4000);
+    acknowledge(r, follower, zxid_of_epoch(1) + 1);
+    struct slice hello = arena_copy(&r->arena, nrig_sent(r, first));
+    int64_t session = (int64_t)be64_get(hello.p + SESSION_AT);
+    nrig_hang_up(r, first);
+
+    struct buf b = {0}, request = {0};
+    qpacket_put_touch(&b, session, 4000);
+    nrig_send(r, follower, QPACKET_REVALIDATE, -1, buf_slice(&b));
+    buf_clear(&b);
+    rig_put_create(&request, 1, OP_CREATE, "/old", SLICE_LIT(""), 0);
+    qpacket_put_request(&b, &(struct learner_request){session, 1, OP_CREATE},
+                        slice_skip(buf_slice(&request), REQUEST_HEAD), &(struct id_vec){NULL, -1});
+    nrig_put(r, follower, buf_slice(&b));
+
+    buf_clear(&b);
+    uint32_t second = nrig_accept(r, NRIG_CLIENTS);
+    rig_put_connect(&b, 4000, session, slice_of(hello.p + PASSWORD_AT, 16), true);
+    rig_put_create(&b, 1, OP_CREATE, "/new", SLICE_LIT(""), 0);
+    nrig_put(r, second, buf_slice(&b));
+    acknowledge(r, follower, zxid_of_epoch(1) + 2);
+    acknowledge(r, follower, zxid_of_epoch(1) + 3);
+    struct slice sent = nrig_sent(r, second);
+    assert_true(sent.n > hello.n);
+    assert_memory_equal(sent.p + sent.n - 4, "/new", 4);
+    buf_fini(&request);
+    buf_fini(&b);
+    nrig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -303,6 +346,7 @@ int main(void)
         cmocka_unit_test(clients_may_have_seen_the_begin_of_the_epoch),
         cmocka_unit_test(a_membership_in_the_log_counts_as_seen),
         cmocka_unit_test(without_reconfigurations_the_log_decides_nothing),
+        cmocka_unit_test(a_moved_session_does_not_get_the_result_of_its_earlier_write),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
