@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "offline/backup_history.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "offline/backup_state.h"
 #include "offline/lineage.h"
 
@@ -128,6 +131,20 @@ static enum err lacks_only_tail(struct backup_set *set, const struct backup_run 
     return e;
 }
 
+// Adds the files that a run with a damaged list has put into a folder of its own, if any.
+static enum err add_more(struct backup_set *set, const struct backup_run *run,
+                         struct offline_files *snaps, struct offline_files *logs)
+{
+    char name[BACKUP_PATH_MAX];
+    size_t found;
+    snprintf(name, sizeof(name), "more-%" PRIu32, run->number);
+    char *dir = disk_path(set->dir, name);
+    enum err e = offline_add_dir(set->o, snaps, dir, DISK_NAME_SNAPSHOT, &found);
+    e = e ? e : offline_add_dir(set->o, logs, dir, DISK_NAME_LOG, &found);
+    mem_free(dir);
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
 // Without its list, the state of the last run is the one that all files of the folder lead to.
 static enum err judge_by_files(struct backup_set *set, const struct snap_file *server,
                                enum backup_history *verdict)
@@ -138,6 +155,7 @@ static enum err judge_by_files(struct backup_set *set, const struct snap_file *s
     enum err e = offline_add_dir(set->o, &snaps, set->dir, DISK_NAME_SNAPSHOT, &found);
     e = e ? e : offline_add_dir(set->o, &logs, set->dir, DISK_NAME_LOG, &found);
     for (struct backup_run *run = set->runs; run < set->runs + set->n; run++) {
+        e = e || !run->damaged ? e : add_more(set, run, &snaps, &logs);
         if (strchr(run->snap.name, '/') && backup_set_check_file(set, &run->snap)) {
             backup_set_put(set, &run->snap, &snaps);
         }
