@@ -50,6 +50,7 @@ static bool check_runs(struct offline_print *p, struct backup_set *set)
     if (!set->runs->damaged && !set->runs->snap.name[0]) {
         offline_print_say(p, "the first backup has no snapshot, so only the states from the next "
                              "snapshot on can be restored");
+        all = report(p, set, backup_set_check_cut(set, set->runs));
     }
     for (struct backup_run *run = set->runs; run < set->runs + set->n; run++) {
         all &= report(p, set, backup_set_check_number(set, run));

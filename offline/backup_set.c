@@ -241,6 +241,20 @@ static bool is_listed(const struct backup_set *s, const char *name)
     return false;
 }
 
+bool backup_set_check_cut(struct backup_set *s, const struct backup_run *run)
+{
+    char name[DISK_NAME_MAX];
+    bool exists = false;
+    disk_name_snapshot(name, run->last, DISK_GZIP);
+    if (is_listed(s, name) || disk_file_exists(s->o->env, s->dir, name, &exists) || !exists) {
+        return true;
+    }
+    snprintf(s->damage, sizeof(s->damage),
+             "%s/" LIST_FORMAT " may have lost its last line, because no list names %s", s->dir,
+             run->number, name);
+    return false;
+}
+
 // ---- a new run ----------------------------------------------------------------------------------
 
 static void staged_name(char tmp[BACKUP_PATH_MAX], const char *name)

@@ -54,6 +54,8 @@ struct backup_run *backup_set_last(const struct backup_set *s, size_t n);
 bool backup_set_check_end(struct backup_set *s); // no file is newer than all lists; needs a run
 bool backup_set_check_list(struct backup_set *s, const struct backup_run *run);
 bool backup_set_check_number(struct backup_set *s, const struct backup_run *run); // none is skipped
+// For a run without a snapshot. False: the folder has one of its zxid that no list names.
+bool backup_set_check_cut(struct backup_set *s, const struct backup_run *run);
 bool backup_set_check_file(struct backup_set *s, struct backup_file *f); // true if it has no name
 
 // Adds a file of a run to a list for rebuild_run().
