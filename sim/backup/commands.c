@@ -245,7 +245,7 @@ static bool keeps_old_logs(struct site *s)
 }
 
 // Without the last list, the files of the folder decide. If one of them is damaged too, the rest
-// may seem to join at the beginning of an epoch, and lead to a tree that the server never had.
+// may not show that the server continues them, and a run rightly asks the operator.
 static bool files_may_mislead(struct site *s)
 {
     const struct run *last = ledger_newest(s);
@@ -255,7 +255,7 @@ static bool files_may_mislead(struct site *s)
     for (const struct run *run = s->runs; run <= last; run++) {
         for (size_t k = RUN_SNAPSHOT; k <= RUN_LOG; k++) {
             if (run->files[k].now != run->files[k].written) {
-                return s->service.state->zxid >> 32 != 0;
+                return true;
             }
         }
     }
