@@ -181,6 +181,9 @@ static enum zkerr delete_doomed(struct prep *x, struct doomed *d, struct prep_pa
     qsort(v, n, sizeof(*v), longest_first);
     no_effect(prep_add_part(x, out), d->top);
     for (size_t i = 0; i < n; i++) {
+        if (cost_exceeds(x->p->t, x->work_limit, 0)) { // each deletion passes its whole path
+            return cost_refuse(x->p->t, "removeRecursive");
+        }
         struct delete_request r = {v[i].path, -1};
         pending_adopt(x->p, v[i].path, v[i].applied);
         enum zkerr e = prep_delete(x, &r, prep_add_part(x, out));
