@@ -64,6 +64,12 @@ static struct work *pop(struct backlog *b, struct backlog_line *line)
     return w;
 }
 
+static void line_free(struct backlog *b, struct backlog_line *line)
+{
+    b->learners -= line->sid != b->sid;
+    mem_free(line);
+}
+
 bool backlog_put_busy(struct backlog *b, const struct work *w)
 {
     int64_t group = w->sid == b->sid ? w->session % BACKLOG_OWN_LINES : 0;
@@ -77,6 +83,7 @@ bool backlog_put_busy(struct backlog *b, const struct work *w)
     if (!line) {
         line = mem_alloc(sizeof(*line));
         *line = (struct backlog_line){.sid = w->sid, .group = group};
+        b->learners += line->sid != b->sid;
         append(b, line);
     }
     struct request *r = request_new(w);
@@ -89,7 +96,7 @@ bool backlog_put_busy(struct backlog *b, const struct work *w)
 struct work *backlog_take(struct backlog *b)
 {
     struct backlog_line *line = b->first;
-    if (!line || (backlog_is_busy(b) && b->bytes <= BACKLOG_BYTES)) {
+    if (!line || (backlog_is_busy(b) && !backlog_overflows(b))) {
         return NULL;
     }
     b->first = line->next;
@@ -97,7 +104,7 @@ struct work *backlog_take(struct backlog *b)
     if (line->first) {
         append(b, line);
     } else {
-        mem_free(line);
+        line_free(b, line);
     }
     return w;
 }
@@ -115,7 +122,7 @@ void backlog_forget(struct backlog *b, int64_t sid)
         while (line->first) {
             mem_free(pop(b, line));
         }
-        mem_free(line);
+        line_free(b, line);
     }
 }
 
@@ -124,5 +131,5 @@ void backlog_fini(struct backlog *b)
     while (b->first) {
         backlog_forget(b, b->first->sid);
     }
-    *b = (struct backlog){.sid = b->sid};
+    *b = (struct backlog){.sid = b->sid, .server_bytes_max = b->server_bytes_max};
 }

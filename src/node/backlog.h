@@ -19,16 +19,15 @@ enum {
     // nodes are below quotas.
     BACKLOG_CLOSE_WEIGHT = 5,
     // Few sessions share a line, and finding one stays cheap when thousands expire together.
-    BACKLOG_OWN_LINES = 128,
-    // Above this the lines are served regardless of time. The servers' own limits for requests in
-    // process keep them shorter, unless clients disconnect without waiting for their results.
-    BACKLOG_BYTES = 64 * 1024 * 1024
+    BACKLOG_OWN_LINES = 128
 };
 
 struct backlog {
     int64_t sid; // this server's
     struct backlog_line *first, *last;
     size_t bytes;
+    size_t server_bytes_max;         // the most that one server has in process
+    size_t learners;                 // with a line
     int64_t spent_us;                // on preparing and applying in this round
     int64_t in_flight_us, in_flight; // on the proposals that are not applied yet; their number
     bool skipped;                    // the lines were not served in the last round
@@ -62,9 +61,16 @@ static inline bool backlog_is_busy(const struct backlog *b)
     return b->spent_us >= BACKLOG_ROUND_US || b->in_flight_us >= BACKLOG_IN_FLIGHT_US;
 }
 
+// Then the lines are served regardless of time. Only clients that disconnect without waiting for
+// their results can make them longer than what their servers have in process.
+static inline bool backlog_overflows(const struct backlog *b)
+{
+    return b->bytes > (1 + b->learners) * b->server_bytes_max;
+}
+
 static inline bool backlog_wants_turn(const struct backlog *b)
 {
-    return b->first && (b->in_flight_us < BACKLOG_IN_FLIGHT_US || b->bytes > BACKLOG_BYTES);
+    return b->first && (b->in_flight_us < BACKLOG_IN_FLIGHT_US || backlog_overflows(b));
 }
 
 // The part of backlog_put() for a leader that is busy.

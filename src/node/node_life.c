@@ -264,11 +264,12 @@ static void make_parts(struct node *n, const struct dynconfig_start *start)
     int64_t sid = n->member ? start->sid : 1; // a server alone is number 1 to its leader
     role_init(&n->role, env, n->cfg, &n->work);
     proposer_init(&n->proposer, env, n->cfg, &n->work, n->storage.tree, sid, !n->member);
-    n->backlog = (struct backlog){.sid = sid};
     forwarder_init(&n->forwarder, env, n->cfg, &n->work, sid);
     n->clients = (struct clients){.env = env, .cfg = n->cfg, .work = &n->work, .sid = sid};
     n->clients.serve = new_serve(n, sid);
     n->clients.out = serve_out(n->clients.serve);
+    n->backlog =
+        (struct backlog){.sid = sid, .server_bytes_max = serve_in_process_max(n->clients.serve)};
     n->client_port = (struct client_port){
         .env = env,
         .cfg = n->cfg,

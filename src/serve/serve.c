@@ -138,6 +138,12 @@ void serve_on_turn(struct serve *s, struct mono now, struct wall wall)
     conn_input_resume_throttled(s);
 }
 
+// Large requests that were begun before the limit was reached are still received.
+size_t serve_in_process_max(const struct serve *s)
+{
+    return LIMIT_IN_PROCESS_BYTES + s->budget.max / 2;
+}
+
 bool serve_wants_turn(const struct serve *s)
 {
     return s->waiting[WAIT_TURN].n || s->waiting[WAIT_LIGHT].n ||

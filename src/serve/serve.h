@@ -275,6 +275,8 @@ bool serve_drains(const struct serve *s);
 size_t serve_drain_some(struct serve *s, size_t n, bool busy);
 // While `hold` is true, no write is accepted and its connection waits. Reads continue.
 void serve_hold_writes(struct serve *s, bool hold);
+// The most bytes of requests that are submitted and not answered, while their clients stay.
+size_t serve_in_process_max(const struct serve *s);
 
 // Changes which clients are served, when the role changes. Leaving FULL or READ_ONLY closes every
 // connection that has a session or has asked for one, after its output is sent. Everything

@@ -37,7 +37,7 @@ static void expect(struct backlog *b, int32_t cxid)
 static void lines_take_turns_and_keep_their_order(void **state)
 {
     (void)state;
-    struct backlog b = {.sid = 1};
+    struct backlog b = {.sid = 1, .server_bytes_max = 1000};
     assert_false(put(&b, 1, 10, 0));
     backlog_on_proposed(&b, BACKLOG_ROUND_US);
     assert_true(put(&b, 1, 10, 1) && put(&b, 1, 10, 4) && put(&b, 1, 11, 2));
@@ -52,6 +52,24 @@ static void lines_take_turns_and_keep_their_order(void **state)
     }
     assert_null(backlog_take(&b));
     assert_int_equal(b.bytes, 0);
+}
+
+static void time_is_ignored_only_above_what_the_servers_may_have_in_process(void **state)
+{
+    (void)state;
+    struct backlog b = {.sid = 1};
+    backlog_on_proposed(&b, BACKLOG_IN_FLIGHT_US);
+    assert_true(put(&b, 1, 10, 1));
+    b.server_bytes_max = b.bytes;
+    assert_true(put(&b, 2, 20, 2) && put(&b, 3, 30, 3));
+    assert_false(backlog_wants_turn(&b));
+    assert_null(backlog_take(&b));
+    assert_true(put(&b, 3, 30, 4));
+    assert_true(backlog_wants_turn(&b));
+    expect(&b, 1);
+    assert_null(backlog_take(&b));
+    backlog_fini(&b);
+    assert_int_equal(b.learners, 0);
 }
 
 static struct mono racing_clock(struct env *e)
@@ -90,6 +108,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lines_take_turns_and_keep_their_order),
+        cmocka_unit_test(time_is_ignored_only_above_what_the_servers_may_have_in_process),
         cmocka_unit_test(a_leader_proposes_slow_requests_of_a_follower_one_by_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
