@@ -282,7 +282,7 @@ static bool plainly_continues(struct site *s)
             return false;
         }
     }
-    return !keeps_old_logs(s) && !files_may_mislead(s);
+    return !keeps_old_logs(s) && !s->service.is_half_restored && !files_may_mislead(s);
 }
 
 // The epoch that a restore begins counts as the operator's confirmation, unless the first

@@ -113,6 +113,7 @@ void service_start(struct site *s)
         return;
     }
     if (v->restored && tree_zxid(v->tree) > v->state->zxid) {
+        v->is_half_restored = true;
         v->state = state_renumber(&s->states, v->restored, tree_zxid(v->tree));
     }
     v->restored = NULL;

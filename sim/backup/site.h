@@ -55,6 +55,7 @@ struct service {
     const struct state *state;    // the newest one that its files may have
     const struct state *restored; // a restore that was cut off may have given it this one instead
     const struct state *copied;   // that of the copy of its disk; NULL: there is no copy
+    bool is_half_restored;        // it was started after such a restore, so it may have former logs
     bool crashed;                 // its files may end with any state before that
     int64_t epoch;                // of its next transaction
     bool digests;                 // its transactions have digests of the tree
