@@ -10,7 +10,6 @@
 #include <inttypes.h>
 
 #include "serve/serve_internal.h"
-#include "tree/access.h"
 #include "wire/jute.h"
 #include "wire/multi.h"
 #include "wire/ops.h"
@@ -76,7 +75,7 @@ static struct summary *counter(struct serve *s, int32_t type)
     }
 }
 
-static void fire(struct serve *s, int64_t zxid, const struct fired *f, struct verdicts *verdicts)
+static void fire(struct serve *s, int64_t zxid, const struct fired *f)
 {
     size_t n = watch_trigger(s->watches, f->list, f->path, &s->hits, &s->hits_cap);
     uint64_t before = s->trigger++;
@@ -96,7 +95,7 @@ static void fire(struct serve *s, int64_t zxid, const struct fired *f, struct ve
             continue;
         }
         c->served = s->trigger;
-        if (access_allows(s->tree, verdicts, (struct access){acl, PERM_READ, c->auth, c->id})) {
+        if (access_allows(s->tree, &s->verdicts, (struct access){acl, PERM_READ, c->auth, c->id})) {
             send(s, c);
         }
     }
@@ -105,11 +104,15 @@ static void fire(struct serve *s, int64_t zxid, const struct fired *f, struct ve
 
 void notify_fire(struct serve *s, int64_t zxid, const struct apply_out *out)
 {
-    struct verdicts verdicts = {0};
     for (int32_t i = 0; i < out->fired_n; i++) {
-        fire(s, zxid, &out->fired[i], &verdicts);
+        fire(s, zxid, &out->fired[i]);
     }
-    verdicts_fini(&verdicts);
+}
+
+void notify_forget_verdicts(struct serve *s)
+{
+    verdicts_fini(&s->verdicts);
+    s->verdicts = (struct verdicts){0};
 }
 
 bool notify_is_costly(const struct serve *s, struct slice multi)

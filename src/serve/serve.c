@@ -23,6 +23,7 @@ void serve_on_accept(struct serve *s, uint32_t conn, const struct net_addr *peer
     begin(s, now, wall);
     struct conn *c = conn_add(&s->conns, conn, peer);
     c->auth = auth_new(peer);
+    notify_forget_verdicts(s);
     c->auth_enough = !s->cfg.enforce_auth || auth_has_scheme(c->auth, s->cfg.enforce_auth_schemes);
     c->heard = now;
     c->since = wall;
@@ -50,6 +51,7 @@ void serve_add_identity(struct serve *s, uint32_t conn, struct slice scheme, str
     if (longer) {
         mem_free(c->auth);
         c->auth = longer;
+        notify_forget_verdicts(s);
         c->auth_enough = c->auth_enough || auth_has_scheme(longer, s->cfg.enforce_auth_schemes);
     }
 }
@@ -135,6 +137,7 @@ void serve_on_turn(struct serve *s, struct mono now, struct wall wall)
     }
     budget_on_turn(s);
     pace_on_turn(s);
+    notify_forget_verdicts(s);
     conn_input_resume_throttled(s);
 }
 
@@ -484,6 +487,7 @@ void serve_free(struct serve **sp)
     throttle_fini(&s->throttle);
     bufpool_fini(&s->pool);
     buf_fini(&s->notice);
+    notify_forget_verdicts(s);
     arena_fini(&s->arena);
     mem_free(s->hits);
     mem_free(s->touched);

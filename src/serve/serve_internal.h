@@ -41,6 +41,7 @@
 #include "serve/session_id.h"
 #include "serve/throttle.h"
 #include "serve/weight.h"
+#include "tree/access.h"
 #include "tree/listing.h"
 #include "tree/watch.h"
 
@@ -102,7 +103,8 @@ struct serve {
     uint64_t trigger;
 
     struct bufpool pool;
-    struct buf notice; // the notification that is being encoded
+    struct buf notice;        // the notification that is being encoded
+    struct verdicts verdicts; // of the notifications of this round
     struct throttle throttle;
     struct budget budget;
     struct pace pace;
@@ -285,6 +287,9 @@ void watchop_put(struct serve *s, struct conn *c, struct slice path, unsigned mo
 
 // notify.c
 void notify_fire(struct serve *s, int64_t zxid, const struct apply_out *out);
+// After each round, because the tree may be replaced, and when a connection gets an identity.
+void notify_forget_verdicts(struct serve *s);
+
 // Whether a multi would cause many notifications on this server.
 bool notify_is_costly(const struct serve *s, struct slice multi);
 // Sends one event to one connection, without checking permissions, with zxid -1.

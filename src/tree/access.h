@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Permission checks against stored ACLs. A multi, a list or the notifications of a transaction ask
+// Permission checks against stored ACLs. A multi, a list or the notifications of a round ask
 // the same question many times, so the verdicts are cached.
 #pragma once
 
 #include "tree/tree.h"
 
-// The cache for one request, or for the notifications of one transaction. It begins zeroed.
+// The cache for one request, or for the notifications of one round. It begins zeroed.
 struct verdicts {
     struct verdict *slots; // allocated when a few checks have been made
     uint32_t checks;

@@ -155,7 +155,7 @@ static uint32_t add(struct acl_table *t, int32_t id, const struct acl_vec *v, ui
     e->acl.list = copy_list(v);
     e->acl.anyone = acl_perms_of_anyone(v);
     e->acl.serial = ++t->serial_last;
-    e->acl.index = acl_index_new(&e->acl.list);
+    e->acl.index = acl_index_new(&e->acl.list, t->seed);
     index_put(&t->by_id, h, hash_id(id));
     index_put(&t->by_list, h, hash);
     if (id > t->id_last) {

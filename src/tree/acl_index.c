@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The index is one block with two sorted arrays: networks for the scheme "ip", and names for all
-// other schemes. Entries with the same key are merged. An address is searched once for each prefix
-// length that the list uses. The verdicts must equal those of acl_allows().
+// The index is one block with a sorted array of networks for the scheme "ip", and a hash table of
+// names for all other schemes. Entries with the same key are merged. An address is searched once
+// for each prefix length that the list uses. The verdicts must equal those of acl_allows().
 #include "tree/acl_index.h"
 
 #include <stdlib.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "tree/ip.h"
 
@@ -18,7 +19,8 @@ enum {
 };
 
 struct name {
-    const struct zk_id *id;
+    const struct zk_id *id; // NULL: the slot is free
+    uint32_t hash;
     int32_t perms;
 };
 
@@ -30,7 +32,8 @@ struct net {
 struct acl_index {
     struct name *names;
     struct net *nets;
-    size_t names_n, nets_n;
+    size_t names_n, nets_n; // the former is a power of two, and at least half of the slots are free
+    uint64_t seed;
     int32_t sasl_perms; // of all sasl entries together
     size_t lengths_n;
     uint8_t *lengths; // the distinct prefix lengths
@@ -50,9 +53,16 @@ int acl_id_compare(const struct zk_id *a, const struct zk_id *b)
     return order ? order : compare_slices(a->scheme, b->scheme);
 }
 
-static int compare_names(const void *a, const void *b)
+// Returns the slot that has the identity, or the free one where it belongs.
+static struct name *slot_of(const struct acl_index *x, const struct zk_id *id, uint32_t *hash)
 {
-    return acl_id_compare(((const struct name *)a)->id, ((const struct name *)b)->id);
+    *hash = (uint32_t)hash_bytes(hash_bytes(x->seed, id->scheme), id->id);
+    for (size_t i = *hash;; i++) {
+        struct name *slot = &x->names[i & (x->names_n - 1)];
+        if (!slot->id || (slot->hash == *hash && acl_id_compare(slot->id, id) == 0)) {
+            return slot;
+        }
+    }
 }
 
 static int compare_nets(const void *a, const void *b)
@@ -87,7 +97,9 @@ static void add(struct acl_index *x, const struct acl *entry)
 {
     struct ip_net net;
     if (!slice_eq_str(entry->id.scheme, "ip")) {
-        x->names[x->names_n++] = (struct name){&entry->id, entry->perms};
+        uint32_t hash;
+        struct name *slot = slot_of(x, &entry->id, &hash);
+        *slot = (struct name){&entry->id, hash, slot->perms | entry->perms};
         x->sasl_perms |= slice_eq_str(entry->id.scheme, "sasl") ? entry->perms : 0;
     } else if (ip_parse_net(entry->id.id, &net)) {
         x->nets[x->nets_n++] = net_of(&net, net.bits, entry->perms);
@@ -95,20 +107,6 @@ static void add(struct acl_index *x, const struct acl *entry)
             x->lengths[x->lengths_n++] = (uint8_t)net.bits;
         }
     }
-}
-
-static void sort_names(struct acl_index *x)
-{
-    size_t kept = 0;
-    qsort(x->names, x->names_n, sizeof(*x->names), compare_names);
-    for (size_t i = 0; i < x->names_n; i++) {
-        if (kept && compare_names(&x->names[kept - 1], &x->names[i]) == 0) {
-            x->names[kept - 1].perms |= x->names[i].perms;
-        } else {
-            x->names[kept++] = x->names[i];
-        }
-    }
-    x->names_n = kept;
 }
 
 static void sort_nets(struct acl_index *x)
@@ -125,7 +123,7 @@ static void sort_nets(struct acl_index *x)
     x->nets_n = kept;
 }
 
-struct acl_index *acl_index_new(const struct acl_vec *list)
+struct acl_index *acl_index_new(const struct acl_vec *list, uint64_t seed)
 {
     if (is_short(list)) {
         return NULL;
@@ -134,16 +132,20 @@ struct acl_index *acl_index_new(const struct acl_vec *list)
     for (int32_t i = 0; i < list->n; i++) {
         nets += slice_eq_str(list->v[i].id.scheme, "ip");
     }
-    size_t names = (size_t)list->n - nets;
+    size_t names = 1;
+    while (names < 2 * ((size_t)list->n - nets)) {
+        names *= 2;
+    }
     struct acl_index *x =
         mem_zalloc(sizeof(*x) + names * sizeof(*x->names) + nets * (sizeof(*x->nets) + 1));
+    x->seed = seed;
+    x->names_n = names;
     x->names = (struct name *)(x + 1);
     x->nets = (struct net *)(x->names + names);
     x->lengths = (uint8_t *)(x->nets + nets);
     for (int32_t i = 0; i < list->n; i++) {
         add(x, &list->v[i]);
     }
-    sort_names(x);
     sort_nets(x);
     return x;
 }
@@ -152,9 +154,8 @@ struct acl_index *acl_index_new(const struct acl_vec *list)
 
 static int32_t name_perms(const struct acl_index *x, const struct zk_id *id)
 {
-    struct name key = {id, 0};
-    const struct name *found = bsearch(&key, x->names, x->names_n, sizeof(key), compare_names);
-    return found ? found->perms : 0;
+    uint32_t hash;
+    return slot_of(x, id, &hash)->perms;
 }
 
 static int32_t address_perms(const struct acl_index *x, struct slice text)

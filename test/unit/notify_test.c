@@ -306,6 +306,29 @@ static void events_respect_acls(void **state)
     assert_int_equal(watch_count(x->r->serve->watches), 0);
 }
 
+static void a_new_identity_counts_for_the_next_event(void **state)
+{
+    struct ctx *x = *state;
+    rig_put_auth(&x->w, -4, "digest", SLICE_LIT("user:pass"));
+    flush(x, x->b);
+    rig_put_int(&x->w, 1, OP_ADD_WATCH, "/", 1);
+    flush(x, x->a);
+    expect_reply(x, x->a, 1, 0);
+    for (char path[] = "/a"; path[1] < 'z'; path[1]++) { // so many that the verdict is cached
+        create_for_digest(x, path);
+    }
+    flush(x, x->b);
+    rig_put_auth(&x->w, -4, "digest", SLICE_LIT("user:pass"));
+    flush(x, x->a);
+    expect_reply(x, x->a, -4, 0);
+    create_for_digest(x, "/z");
+    flush(x, x->b);
+    struct rig_reply event;
+    assert_true(rig_next(x->r, x->a, &event));
+    assert_int_equal(event.xid, -1);
+    expect_nothing(x, x->a);
+}
+
 static void watches_end_with_their_connection(void **state)
 {
     struct ctx *x = *state;
@@ -358,6 +381,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(set_watches_tells_what_was_missed, setup, teardown),
         cmocka_unit_test_setup_teardown(set_watches_wants_its_vectors, setup, teardown),
         cmocka_unit_test_setup_teardown(events_respect_acls, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_new_identity_counts_for_the_next_event, setup, teardown),
         cmocka_unit_test_setup_teardown(watches_end_with_their_connection, setup, teardown),
         cmocka_unit_test_setup_teardown(a_peer_that_never_reads_is_cut_off, setup, teardown),
     };
