@@ -131,16 +131,21 @@ static enum err lacks_only_tail(struct backup_set *set, const struct backup_run 
     return e;
 }
 
-// Adds the files that a run with a damaged list has put into a folder of its own, if any.
+// Adds the files that a run with a damaged list has put into a folder of its own, if any. They are
+// sorted as if they were in the main folder.
 static enum err add_more(struct backup_set *set, const struct backup_run *run,
-                         struct offline_files *snaps, struct offline_files *logs)
+                         enum disk_name_kind kind, struct offline_files *files)
 {
     char name[BACKUP_PATH_MAX];
+    struct offline_files more = {0};
     size_t found;
     snprintf(name, sizeof(name), "more-%" PRIu32, run->number);
     char *dir = disk_path(set->dir, name);
-    enum err e = offline_add_dir(set->o, snaps, dir, DISK_NAME_SNAPSHOT, &found);
-    e = e ? e : offline_add_dir(set->o, logs, dir, DISK_NAME_LOG, &found);
+    enum err e = offline_add_dir(set->o, &more, dir, kind, &found);
+    for (size_t i = 0; i < more.n; i++) {
+        offline_files_put(files, more.v[i].path, set->dir, &more.v[i].name);
+    }
+    offline_files_fini(&more);
     mem_free(dir);
     return e == ERR_NOTFOUND ? ERR_OK : e;
 }
@@ -155,7 +160,8 @@ static enum err judge_by_files(struct backup_set *set, const struct snap_file *s
     enum err e = offline_add_dir(set->o, &snaps, set->dir, DISK_NAME_SNAPSHOT, &found);
     e = e ? e : offline_add_dir(set->o, &logs, set->dir, DISK_NAME_LOG, &found);
     for (struct backup_run *run = set->runs; run < set->runs + set->n; run++) {
-        e = e || !run->damaged ? e : add_more(set, run, &snaps, &logs);
+        e = e || !run->damaged ? e : add_more(set, run, DISK_NAME_SNAPSHOT, &snaps);
+        e = e || !run->damaged ? e : add_more(set, run, DISK_NAME_LOG, &logs);
         if (strchr(run->snap.name, '/') && backup_set_check_file(set, &run->snap)) {
             backup_set_put(set, &run->snap, &snaps);
         }
