@@ -129,19 +129,17 @@ static void put_entry(const struct pending *p, struct txn *t, struct buf *out)
     txn_encode(out, t);
 }
 
-// Apache's readers refuse an entry above jute.maxbuffer and its extra size, and the server would
-// not start. A request that leads to such an entry fails before it changes anything.
-// Preparing finds a pending node by its whole path, but applying passes every level. A leader must
-// know that work in advance (node/backlog.h).
-static void charge_apply(const struct tree *t, const struct txn_body *b)
+void prep_charge_apply(const struct tree *t, const struct txn_body *b)
 {
     bool has_path = b->type != OP_MULTI && b->type != OP_CHECK && b->type != OP_CREATE_SESSION &&
                     b->type != OP_CLOSE_SESSION;
     if (has_path) { // all of these records begin with it
-        tree_charge(t, cost_deep_levels(b->del.path) * WORK_DEEP_LEVEL);
+        tree_charge(t, 2 * cost_deep_levels(b->del.path) * WORK_DEEP_LEVEL);
     }
 }
 
+// Apache's readers refuse an entry above jute.maxbuffer and its extra size, and the server would
+// not start. A request that leads to such an entry fails before it changes anything.
 enum zkerr prep_txn(struct pending *p, const struct prep_request *req, int64_t zxid,
                     struct wall now, struct buf *out)
 {
@@ -166,10 +164,7 @@ enum zkerr prep_txn(struct pending *p, const struct prep_request *req, int64_t z
     }
     if (!e && !failed) {
         pending_commit(p, zxid);
-        charge_apply(p->t, &t.body);
-        for (int32_t i = 0; i < t.parts_n; i++) {
-            charge_apply(p->t, &t.parts[i]);
-        }
+        prep_charge_apply(p->t, &t.body);
     } else if (e) {
         pending_rollback(p);
         t.body.type = OP_ERROR;

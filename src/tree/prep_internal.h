@@ -78,6 +78,10 @@ struct prep_parts {
     int32_t n, cap;
 };
 
+// Preparing finds a pending node by its whole path, but applying passes every level, and so do the
+// watches. That work counts towards the request's limit, and a leader must know it in advance.
+void prep_charge_apply(const struct tree *t, const struct txn_body *b);
+
 struct txn_body *prep_add_part(struct prep *x, struct prep_parts *parts);
 
 enum zkerr prep_check_not_exists(struct prep *x, const struct check_version_request *r,

@@ -189,6 +189,9 @@ enum zkerr prep_multi(struct prep *x, struct txn *t, bool *failed)
             part->type = OP_ERROR;
             part->error.err = e;
         }
+        for (int32_t k = first[i]; !e && k < parts.n; k++) {
+            prep_charge_apply(x->p->t, &parts.v[k]);
+        }
     }
     t->parts = parts.v;
     t->parts_n = parts.n;

@@ -381,6 +381,13 @@ static void the_work_of_applying_deep_paths_is_counted_in_advance(void **state)
     // Once in advance, and once when it is applied.
     assert_true(tree_work(k->t) - before >=
                 2 * 100 * cost_deep_levels(slice_str(path)) * WORK_DEEP_LEVEL);
+    for (int i = 0; i < 300; i++) { // only the first of them walks the tree while it is prepared
+        kit_multi_part(k, OP_SET_DATA);
+        jute_put_bytes(&k->body, slice_str(path));
+        jute_put_bytes(&k->body, SLICE_LIT("x"));
+        buf_put_i32(&k->body, -1);
+    }
+    assert_int_equal(run_multi(), ZK_SYSTEMERROR);
 }
 
 static void the_paths_of_ephemerals_have_limits(void **state)
