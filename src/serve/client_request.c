@@ -305,7 +305,8 @@ static struct order_item *queue(struct serve *s, struct conn *c, const struct re
     item.weight = kind == ORDER_READ ? weight_of(s->tree, &s->large_nodes, r->op, r->body) : 0;
     pace_charge(s, c, 1, r->body.n);
     item.large = throttle_large_of(&s->throttle, r->body.n + 8);
-    item.cost = (uint32_t)(r->body.n + sizeof(item));
+    size_t notices = r->op == OP_MULTI ? notify_estimate(s, r->body) : 0;
+    item.cost = (uint32_t)(r->body.n + sizeof(item) + NOTIFY_WEIGHT * notices);
     s->throttle.large_bytes += item.large;
     s->throttle.in_process_bytes += item.cost;
     s->throttle.in_process++;

@@ -16,9 +16,8 @@
 
 enum {
     STATE_SYNC_CONNECTED = 3,
-    NOTICE_BYTES = 32,          // without the path
-    COSTLY_BYTES = 1024 * 1024, // of notifications; they take about a millisecond
-    SMALL_MULTI_BYTES = 4096    // up to this size a multi is not examined
+    NOTICE_BYTES = 32,    // without the path
+    FEW_BYTES = 16 * 1024 // a multi that cannot cause more notifications is not examined
 };
 
 static void encode(struct buf *b, int64_t zxid, int32_t type, struct slice path)
@@ -115,17 +114,16 @@ void notify_forget_verdicts(struct serve *s)
     s->verdicts = (struct verdicts){0};
 }
 
-bool notify_is_costly(const struct serve *s, struct slice multi)
+size_t notify_estimate(const struct serve *s, struct slice multi)
 {
     // The notifications for one watcher are at most about twice as large as the multi.
-    if (multi.n <= SMALL_MULTI_BYTES ||
-        2 * multi.n * watch_data_watchers(s->watches) <= COSTLY_BYTES) {
-        return false;
+    if (2 * multi.n * watch_data_watchers(s->watches) <= FEW_BYTES) {
+        return 0;
     }
     struct arena skipped = {0};
     struct jute_in in = jute_in(multi, s->cfg.bytes_max), part = in;
     size_t bytes = 0;
-    for (int32_t op; bytes <= COSTLY_BYTES && multi_next(&in, &skipped, &op); part = in) {
+    for (int32_t op; bytes < NOTIFY_COSTLY_BYTES && multi_next(&in, &skipped, &op); part = in) {
         struct multi_header header;
         jute_get_record(&part, &record_multi_header, &header, NULL);
         struct slice path = jute_get_bytes(&part); // every operation begins with it
@@ -134,5 +132,5 @@ bool notify_is_costly(const struct serve *s, struct slice multi)
         }
     }
     arena_fini(&skipped);
-    return bytes > COSTLY_BYTES;
+    return bytes < NOTIFY_COSTLY_BYTES ? bytes : NOTIFY_COSTLY_BYTES;
 }

@@ -39,7 +39,9 @@ void pace_measure(struct serve *s, struct conn *c)
 
 bool pace_is_costly(const struct serve *s, int32_t op, struct slice body)
 {
-    return prep_is_costly(s->tree, op, body) || (op == OP_MULTI && notify_is_costly(s, body));
+    enum { SMALL_MULTI_BYTES = 4096 };
+    return prep_is_costly(s->tree, op, body) || (op == OP_MULTI && body.n > SMALL_MULTI_BYTES &&
+                                                 notify_estimate(s, body) == NOTIFY_COSTLY_BYTES);
 }
 
 // Gives a turn to the first ones in a line. Those that need another one join it again at its end.

@@ -290,8 +290,15 @@ void notify_fire(struct serve *s, int64_t zxid, const struct apply_out *out);
 // After each round, because the tree may be replaced, and when a connection gets an identity.
 void notify_forget_verdicts(struct serve *s);
 
-// Whether a multi would cause many notifications on this server.
-bool notify_is_costly(const struct serve *s, struct slice multi);
+enum {
+    NOTIFY_COSTLY_BYTES = 1024 * 1024, // they take about a millisecond
+    // Expected notifications count so many times as bytes in process. That bounds those of the
+    // transactions that commit together.
+    NOTIFY_WEIGHT = 4
+};
+
+// The bytes of notifications that a multi would cause on this server, up to NOTIFY_COSTLY_BYTES.
+size_t notify_estimate(const struct serve *s, struct slice multi);
 // Sends one event to one connection, without checking permissions, with zxid -1.
 void notify_one(struct serve *s, struct conn *c, int32_t type, struct slice path);
 

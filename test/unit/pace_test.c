@@ -256,6 +256,7 @@ static void a_multi_with_many_notifications_is_costly(void **state)
     }
     send(r, 0, &b);
     assert_int_equal(r->log_n - r->log_at, 2); // the one without watchers has not waited
+    assert_true(r->serve->throttle.in_process_bytes > NOTIFY_WEIGHT * NOTIFY_COSTLY_BYTES);
     for (int i = 0; i < 2; i++) {
         rig_settle(r);
         assert_int_equal(responses(r, watcher), CHILDREN);
