@@ -39,8 +39,8 @@ say      = $(if $(filter 1,$(V)),@:,@printf '  %-5s %s\n' $(1) $(2))
 # ---- sources ------------------------------------------------------------------------------------
 
 # Highest layer first, because the linker resolves archives in this order.
-BROKER := broker/server broker/group broker/txn broker/partition broker/cluster broker/controller \
-          broker/coord broker/log broker/base broker/wire
+BROKER := broker/server broker/config broker/group broker/txn broker/partition broker/cluster \
+          broker/controller broker/coord broker/log broker/base broker/wire
 LAYERS := $(BROKER) offline recipes src/node src/admin src/http src/config src/serve src/disk \
           src/zab src/fle src/tree src/client_tls src/client_kerberos src/client src/os src/tls \
           src/gss src/wire src/sasl src/base

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Every limit of reeve-broker that a client or an operator can reach and that is not a setting,
-// with its reason. Settings are in server/settings.def. docs/broker/limits.md has a row for each.
+// with its reason. Settings are in config/settings.def. docs/broker/limits.md has a row for each.
 #pragma once
 
 // How a log line or an error message names a limit.

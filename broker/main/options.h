@@ -3,7 +3,7 @@
 // The command line of reeve-broker, and the settings that it and server.properties give.
 #pragma once
 
-#include "broker/server/settings.h"
+#include "broker/config/settings.h"
 
 struct options {
     struct ksettings settings;

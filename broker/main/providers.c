@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "base/properties.h"
+#include "broker/config/pattern.h"
 #include "broker/main/options.h"
-#include "broker/server/pattern.h"
 #include "limits.h"
 
 #define PROVIDERS "config.providers"

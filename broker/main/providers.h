@@ -12,7 +12,7 @@
 // because a client could then read the broker's files.
 #pragma once
 
-#include "broker/server/settings.h"
+#include "broker/config/settings.h"
 
 // Replaces the references in the keys that are given, before ksettings_finish().
 must_check enum err providers_resolve(struct ksettings *s, struct buf *warnings, struct buf *why);

@@ -3,7 +3,7 @@
 // TLS of the listeners: from settings to certificates.
 #pragma once
 
-#include "broker/server/settings.h"
+#include "broker/config/settings.h"
 #include "env.h"
 #include "reeve/tls.h"
 

@@ -9,9 +9,9 @@
 #include "base/hash.h"
 #include "base/log_rate.h"
 #include "base/mem.h"
-#include "broker/server/logins.h"
+#include "broker/config/jaas.h"
+#include "broker/config/principal_rules.h"
 #include "broker/server/server.h"
-#include "broker/server/subjects.h"
 #include "sasl/digest_md5.h"
 
 enum result { MORE, PROVED, REFUSED };

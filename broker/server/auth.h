@@ -11,8 +11,8 @@
 #pragma once
 
 #include "base/mtime.h"
+#include "broker/config/settings.h"
 #include "broker/server/scram.h"
-#include "broker/server/settings.h"
 
 struct kbroker;
 struct kconn;

@@ -9,8 +9,8 @@
 #pragma once
 
 #include "broker/base/news.h"
+#include "broker/config/settings.h"
 #include "broker/log/plog.h"
-#include "broker/server/settings.h"
 #include "env.h"
 
 struct kbroker;

@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 
+#include "broker/config/setting_rules.h"
 #include "broker/server/config_entries.h"
 #include "broker/server/server.h"
-#include "broker/server/setting_rules.h"
 #include "broker/server/stored_settings.h"
 
 #define FOLDER "brokers/"

@@ -5,7 +5,7 @@
 // for a client and to peer.c for another broker.
 #pragma once
 
-#include "broker/server/settings.h"
+#include "broker/config/settings.h"
 #include "sasl/kerberos.h"
 #include "sasl/principal.h"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/own_login.h"
 
-#include "broker/server/logins.h"
+#include "broker/config/jaas.h"
 #include "broker/wire/api.h"
 
 enum { VERSION = 1 }; // of both requests

@@ -4,8 +4,8 @@
 // out.
 #pragma once
 
+#include "broker/config/settings.h"
 #include "broker/server/scram.h"
-#include "broker/server/settings.h"
 
 enum kown_login_state {
     KOWN_LOGIN_HANDSHAKE,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/stored_settings.h"
 
-#include "broker/server/listeners.h"
-#include "broker/server/setting_rules.h"
+#include "broker/config/listeners.h"
+#include "broker/config/setting_rules.h"
 
 enum { WARNINGS_PER_MINUTE = 50 };
 

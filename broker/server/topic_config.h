@@ -5,7 +5,7 @@
 #pragma once
 
 #include "broker/base/news.h"
-#include "broker/server/settings.h"
+#include "broker/config/settings.h"
 
 struct kbroker;
 

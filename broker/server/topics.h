@@ -8,8 +8,8 @@
 #include "broker/base/names.h"
 #include "broker/base/news.h"
 #include "broker/base/text.h"
+#include "broker/config/settings.h"
 #include "broker/limits.h"
-#include "broker/server/settings.h"
 #include "broker/wire/kmsg.h"
 
 struct kbroker;

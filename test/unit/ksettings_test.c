@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "broker/server/logins.h"
-#include "broker/server/settings.h"
+#include "broker/config/jaas.h"
+#include "broker/config/settings.h"
 
 static enum err read(struct ksettings *s, const char *text, struct buf *warnings, struct buf *why)
 {

@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "broker/server/pattern.h"
-#include "broker/server/subjects.h"
+#include "broker/config/pattern.h"
+#include "broker/config/principal_rules.h"
 
 static void test_users(void **state)
 {

@@ -4,7 +4,7 @@
 // value of an unknown key may be a password.
 #pragma once
 
-#include "broker/server/settings.h"
+#include "broker/config/settings.h"
 
 // Appends a line for each warning. All parts of the broker must have read their keys before.
 void ksettings_warn(struct ksettings *s, struct buf *warnings);

@@ -7,7 +7,7 @@
 // be useless with it, and gets a warning otherwise. A change at run time must not add a violation.
 #pragma once
 
-#include "broker/server/settings.h"
+#include "broker/config/settings.h"
 
 struct kviolation {
     const char *key;  // that is blamed

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/server/setting_warnings.h"
+#include "broker/config/setting_warnings.h"
 
-#include "broker/server/listeners.h"
+#include "broker/config/listeners.h"
 
 enum {
     UNKNOWN_MAX = 20,      // a file with more unknown keys is probably the wrong file

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/server/listeners.h"
+#include "broker/config/listeners.h"
 
 static const struct {
     const char *name;

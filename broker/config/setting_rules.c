@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/server/setting_rules.h"
+#include "broker/config/setting_rules.h"
 
 #include "broker/limits.h"
 

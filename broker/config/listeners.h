@@ -3,7 +3,7 @@
 // The lists of listeners in server.properties: NAME://host:port,NAME://host:port.
 #pragma once
 
-#include "broker/server/settings.h"
+#include "broker/config/settings.h"
 
 // Fills s->listeners from the keys about them. An error is told in `why`.
 must_check enum err klisteners_read(struct ksettings *s, struct buf *warnings, struct buf *why);

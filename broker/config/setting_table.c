@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/server/setting_table.h"
+#include "broker/config/setting_table.h"
 
 #include <errno.h>
 #include <float.h>
 #include <stdlib.h>
 
-#include "broker/server/settings.h"
+#include "broker/config/settings.h"
 
 // The column max of a CHOICE has its words.
 #define WORDS(max) _Generic((max), char * : (max), default : NULL)
@@ -19,20 +19,20 @@ const struct ksetting ksettings_rows[] = {
     ROW(key, NULL, type, flags, AT(field), lo, hi, 1, def, help)
 #define SETTING_UNIT(type, field, key, def, factor, help) \
     ROW(key, NULL, type, KSETTING_UNIT, AT(field), -1, INT64_MAX / (factor), factor, def, help)
-#include "broker/server/settings.def"
+#include "broker/config/settings.def"
 #define TOPIC_WITH(flags, type, field, key, broker_key, def, lo, hi, help) \
     ROW(broker_key, key, type, (flags) | KSETTING_LIVE, AT(topic.field), lo, hi, 1, def, help)
-#include "broker/server/topic_settings.def"
+#include "broker/config/topic_settings.def"
 #define IGNORED(flags, type, key, def, lo, hi) \
     ROW(key, NULL, type, (flags) | EFFECT, SIZE_MAX, lo, hi, 1, def, WHY)
-#include "broker/server/settings_ignored.def"
+#include "broker/config/settings_ignored.def"
 };
 const size_t ksettings_n = sizeof(ksettings_rows) / sizeof(*ksettings_rows);
 
 const struct ksetting ktopic_settings[] = {
 #define TOPIC_WITH(flags, type, field, key, broker_key, def, lo, hi, help) \
     ROW(broker_key, key, type, flags, offsetof(struct ktopic_conf, field), lo, hi, 1, def, help)
-#include "broker/server/topic_settings.def"
+#include "broker/config/topic_settings.def"
 };
 const size_t ktopic_settings_n = sizeof(ktopic_settings) / sizeof(*ktopic_settings);
 

@@ -3,16 +3,16 @@
 // Kafka takes a key's last value in the file, and of several keys for the same thing the one with
 // the finest unit (log.retention.ms before .minutes before .hours). So all keys are gathered first,
 // and then taken in the order of the tables, in which the finest unit comes last.
-#include "broker/server/settings.h"
+#include "broker/config/settings.h"
 
 #include "base/mem.h"
 #include "base/properties.h"
 #include "base/utf8.h"
-#include "broker/server/listeners.h"
-#include "broker/server/logins.h"
-#include "broker/server/setting_rules.h"
-#include "broker/server/setting_warnings.h"
-#include "broker/server/tls.h"
+#include "broker/config/jaas.h"
+#include "broker/config/listeners.h"
+#include "broker/config/setting_rules.h"
+#include "broker/config/setting_warnings.h"
+#include "broker/config/tls.h"
 #include "limits.h"
 
 static bool has_field(const struct ksetting *k)

@@ -6,7 +6,7 @@
 // JAAS. Those of SCRAM are in the cluster (credentials.c).
 #pragma once
 
-#include "broker/server/settings.h"
+#include "broker/config/settings.h"
 
 // Fills the SASL settings of s->listeners. An error is told in `why`.
 must_check enum err klogins_read(struct ksettings *s, struct buf *warnings, struct buf *why);

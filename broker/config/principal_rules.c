@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/server/subjects.h"
+#include "broker/config/principal_rules.h"
 
-#include "broker/server/pattern.h"
+#include "broker/config/pattern.h"
 
 struct ksubject_rule {
     const struct ksubject_rule *next;

@@ -10,12 +10,12 @@
 
 #include "base/err.h"
 #include "broker/base/names.h"
-#include "broker/server/setting_table.h"
+#include "broker/config/setting_table.h"
 
 // The settings of a topic.
 struct ktopic_conf {
 #define TOPIC_WITH(flags, type, field, key, broker_key, def, lo, hi, help) KSETTING_C_##type field;
-#include "broker/server/topic_settings.def"
+#include "broker/config/topic_settings.def"
 };
 
 enum { KLISTENERS_MAX = 16 };
@@ -89,7 +89,7 @@ struct kgiven {
 
 struct ksettings {
 #define SETTING_WITH(flags, type, field, key, def, lo, hi, help) KSETTING_C_##type field;
-#include "broker/server/settings.def"
+#include "broker/config/settings.def"
     struct ktopic_conf topic; // defaults for topics without a value of their own
     // After ksettings_finish().
     struct klistener listeners[KLISTENERS_MAX];

@@ -3,7 +3,7 @@
 // The TLS settings of the listeners.
 #pragma once
 
-#include "broker/server/settings.h"
+#include "broker/config/settings.h"
 
 // Fills the TLS settings of s->listeners, and decides which set each listener uses. An
 // error is told in `why`.

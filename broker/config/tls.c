@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/server/tls.h"
+#include "broker/config/tls.h"
 
 #include <string.h>
 
-#include "broker/server/subjects.h"
+#include "broker/config/principal_rules.h"
 
 static const struct {
     const char *key;

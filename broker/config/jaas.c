@@ -4,7 +4,7 @@
 //   listener.name.NAME.MECHANISM.sasl.jaas.config
 //   the section NAME.KafkaServer of the JAAS file, then its section KafkaServer
 // Kafka ignores sasl.jaas.config without a mechanism. Here it counts if these two have no module.
-#include "broker/server/logins.h"
+#include "broker/config/jaas.h"
 
 #include "sasl/jaas.h"
 #include "sasl/principal.h"
