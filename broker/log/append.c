@@ -42,7 +42,7 @@ static enum err sync_oldest(struct plog *log)
         return ERR_OK;
     }
     enum err e = log->env->ops->file_sync(log->env, oldest->written->fd);
-    // No later sync comes to a segment below the recovery point, whose indexes were built anew.
+    // Later syncs skip segments below the recovery point, so their rebuilt indexes are synced here.
     bool below = plog_segment_end(log, (size_t)(oldest - log->segments)) <= log->recovery_point;
     for (int kind = PLOG_KIND_INDEX; below && kind < PLOG_KINDS && !e; kind++) {
         char name[PLOG_NAME_MAX];
@@ -95,7 +95,7 @@ static enum err roll_for(struct plog *log, const struct kbatch *b)
     return roll_at(log, first > least ? first : least);
 }
 
-// The first of these batches that the active segment takes. *b is the one that follows them.
+// Returns the leading batches that fit into the active segment. *b is the first that does not.
 // Kafka: LogSegment.shouldRoll.
 static struct slice fitting(const struct plog *log, struct slice batches, struct wall now,
                             struct kbatch *b)
@@ -121,7 +121,7 @@ static struct slice fitting(const struct plog *log, struct slice batches, struct
 
 // ---- writing
 
-// One batch that is in the file: everything that follows from the log learns of it.
+// Updates the indexes, epochs, end offset and producer state for a batch that was written.
 static void note(struct plog *log, const struct kbatch *b, uint64_t at)
 {
     plog_segment_note(plog_active(log), b, at, log->conf.index_interval_bytes);
@@ -207,7 +207,7 @@ static void gather(struct plog *log, const struct kbatch *b, struct wall now,
     g->v[g->n++] = (struct plog_gathered_batch){b->producer_id, r};
 }
 
-// A producer's next batch is checked against those before.
+// A producer's gathered batch must be written before its next sequence number can be checked.
 static bool has_gathered(const struct plog *log, int64_t producer_id)
 {
     for (size_t i = 0; i < log->gathered.n && producer_id >= 0; i++) {
@@ -247,7 +247,7 @@ static bool is_next(struct plog *log, const struct kbatch *b, bool continues,
     if (has_gathered(log, b->producer_id)) {
         plog_append_end(log);
     }
-    const struct plog_sent *sent = NULL;
+    const struct plog_batch_meta *sent = NULL;
     r->error = continues && !plog_producers_find(&log->producers, b->producer_id)
                    ? KERR_OUT_OF_ORDER_SEQUENCE_NUMBER
                    : plog_producers_check(&log->producers, b, &sent);

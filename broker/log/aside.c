@@ -48,7 +48,6 @@ enum err plog_aside_segments(struct plog *log, size_t from)
 
 // ---- the end of a segment
 
-// Reads the next part of the segment into *b.
 static enum err read_chunk(const struct plog_segment *s, uint64_t at, struct buf *b)
 {
     struct env *env = s->file->env;
@@ -135,11 +134,11 @@ enum err plog_aside_tail(struct plog *log, const struct plog_segment *s, uint64_
 enum err plog_cut_tail(struct plog_segment *s, uint64_t at)
 {
     struct env *env = s->file->env;
-    struct wall modified; // which is the age of records without timestamps
+    struct wall modified; // kept, because it is the age of records without timestamps
     enum err e = env->ops->file_time(env, s->file->fd, &modified);
     e = e ? e : env->ops->file_truncate(env, s->file->fd, at);
     if (!e) {
-        (void)env->ops->file_set_time(env, s->file->fd, modified); // only its owner may
+        (void)env->ops->file_set_time(env, s->file->fd, modified); // fails unless we own the file
     }
     s->size = at;
     return e ? e : env->ops->file_sync(env, s->file->fd);

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a start takes out of a log stays in the log's folder, in files whose names end in .aside.
-// Neither this broker nor Kafka reads or removes them, and a log line names each one.
+// Data that recovery takes out of a log stays in the log's folder, in files whose names end in
+// .aside. Neither this broker nor Kafka reads or removes them, and a log line names each one.
 #pragma once
 
 #include "broker/log/log.h"
 
-// Renames a file of the log's folder.
 must_check enum err plog_aside_file(struct plog *log, const struct plog_name *name);
 // Takes segment `from` and all later ones out of the log.
 must_check enum err plog_aside_segments(struct plog *log, size_t from);

@@ -23,7 +23,6 @@ static struct slice next_line(struct plog_lines *in)
     return slice_trim(line);
 }
 
-// The first word, which is taken off.
 static struct slice next_word(struct slice *line)
 {
     *line = slice_trim(*line);

@@ -18,5 +18,5 @@ must_check enum err plog_lines_begin(struct plog_lines *in, struct slice text);
 must_check enum err plog_lines_next(struct plog_lines *in, struct slice *topic, int64_t *first,
                                     int64_t *offset);
 
-// A whole decimal number; false: something else, or above 2^63 - 1.
+// A whole decimal number; false if the text is something else, or above 2^63 - 1.
 bool plog_number(struct slice s, int64_t *n);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The compression of a batch's records, for those who need all of them in memory at once. To look
-// at one record after the other, see scan.h.
+// The compression of a batch's records, for callers that need all of them in memory at once. To
+// look at one record after the other, see scan.h.
 #pragma once
 
 #include "broker/wire/batch.h"

@@ -13,7 +13,7 @@
 
 enum {
     WRITE_AT = 1024 * 1024,   // output is gathered up to here
-    RETRY_MS = 10 * 60 * 1000 // after a failure, so that other logs have their turn
+    RETRY_MS = 10 * 60 * 1000 // after a failure, so that other logs are compacted
 };
 
 struct source { // a segment as it was when the compaction began
@@ -46,17 +46,17 @@ struct plog_compaction {
     struct plog_filter filter;
     bool began;
     enum phase phase;
-    size_t at;             // the source that is being read
-    struct plog_walk walk; // over it; without a file: it was not opened yet
-    int64_t next;          // the offset behind what was read of it
+    size_t at;             // index of the current source
+    struct plog_walk walk; // over that source; file is NULL until it is open
+    int64_t next;          // the offset after the last batch read
     struct copy copy;
-    bool ends_copy;          // this source is the last one that goes into it
+    bool ends_copy;          // the current source is the last for this copy
     struct plog_swap *swaps; // what was written and is not in the log yet
     size_t swaps_n, swaps_cap;
     enum err err;
 };
 
-// ---- is it worth it
+// ---- whether a compaction is due
 
 // Whether a segment is old enough for min.compaction.lag.ms.
 static bool is_old_enough(struct plog *log, struct plog_segment *s, struct wall now)
@@ -73,15 +73,15 @@ static bool is_overdue(struct plog *log, struct plog_segment *s, struct wall now
            ms < now.ms - lag;
 }
 
-// How many segments may be compacted, and what share of them is new; 0: it is not worth it.
+// How many segments may be compacted, or 0 if no compaction is due. *ratio is their dirty ratio.
 static size_t count_sources(struct plog *log, struct wall now, double *ratio)
 {
     *ratio = 0;
-    if (log->failed || log->unlisted.n || !log->conf.cleanup_compact ||
+    if (log->failed || log->unindexed_aborts.n || !log->conf.cleanup_compact ||
         now.ms < log->compact_from.ms) {
         return 0;
     }
-    int64_t dirty_from = log->entry->fact[PLOG_FACT_COMPACTED];
+    int64_t dirty_from = log->entry->offsets[PLOG_FIRST_DIRTY];
     int64_t limit = log->high_watermark;
     int64_t open = plog_producers_open_txn(&log->producers);
     limit = open >= 0 && open < limit ? open : limit;
@@ -128,7 +128,7 @@ struct plog_compaction *plog_compact_begin(struct plog *log, struct wall now)
     c->path = mem_strdup(log->path);
     c->conf = log->conf;
     c->began_at = now;
-    c->dirty_from = log->entry->fact[PLOG_FACT_COMPACTED];
+    c->dirty_from = log->entry->offsets[PLOG_FIRST_DIRTY];
     c->rekeys = !log->compacted;
     c->cuts = log->cuts;
     c->n = n;
@@ -180,7 +180,7 @@ static void close_source(struct plog_compaction *c)
 // map of keys.
 static enum err look(struct plog_compaction *c, struct kbatch *b)
 {
-    enum err e = plog_walk_look(&c->walk, true, b);
+    enum err e = plog_walk_peek(&c->walk, true, b);
     if (!e && !plog_batch_follows(b, c->walk.at, c->next, c->sources[c->at].end)) {
         e = ERR_CORRUPT;
     }
@@ -206,7 +206,7 @@ static enum err choose_dirty_from(struct plog_compaction *c)
         c->at++;
     }
     struct kbatch b;
-    if (c->rekeys && !(e = open_source(c)) && !(e = plog_walk_look(&c->walk, false, &b))) {
+    if (c->rekeys && !(e = open_source(c)) && !(e = plog_walk_peek(&c->walk, false, &b))) {
         c->dirty_from = b.magic < KBATCH_MAGIC ? -1 : c->dirty_from;
     }
     close_source(c);
@@ -218,7 +218,7 @@ static void end_keys(struct plog_compaction *c)
 {
     close_source(c);
     while (c->n && c->sources[c->n - 1].base >= c->filter.keys_end) {
-        c->n--; // the next round's
+        c->n--; // left for the next round
     }
     c->at = 0;
     c->phase = c->n ? COPYING : DONE;
@@ -356,7 +356,7 @@ static bool can_join_next(const struct plog_compaction *c)
     return c->at + 1 < c->n && c->sources[c->at + 1].end - c->copy.s.base <= INT32_MAX;
 }
 
-// Whether the source that begins now ends the copy: the next one might not fit.
+// Whether the current source must be the last of the copy, because the next one might not fit.
 static bool ends_copy(const struct plog_compaction *c)
 {
     const struct source *s = &c->sources[c->at];
@@ -375,7 +375,6 @@ static enum err copy_last_batch(struct plog_compaction *c, const struct kbatch *
     return e;
 }
 
-// The next source is read; it begins a copy, or goes on with one.
 static enum err begin_source(struct plog_compaction *c)
 {
     enum err e = c->copy.file ? ERR_OK : begin_copy(c);
@@ -408,7 +407,7 @@ static enum err copy(struct plog_compaction *c, size_t *bytes)
     return e;
 }
 
-// ---- the whole
+// ---- running a compaction
 
 static enum err begin(struct plog_compaction *c)
 {
@@ -482,7 +481,7 @@ enum err plog_compact_end(struct plog_compaction **cp)
         plog_compact_swap(c);
     }
     if (c->phase == DONE && !c->err) {
-        log->entry->fact[PLOG_FACT_COMPACTED] = c->filter.keys_end;
+        log->entry->offsets[PLOG_FIRST_DIRTY] = c->filter.keys_end;
         log->compacted = true;
     }
     enum err e = ERR_OK;
@@ -491,7 +490,7 @@ enum err plog_compact_end(struct plog_compaction **cp)
     }
     if (e) {
         plog_fail(log, e, "a compaction");
-    } else if (c->err && c->err != ERR_NOTFOUND) { // that: segments that were deleted meanwhile
+    } else if (c->err && c->err != ERR_NOTFOUND) { // ERR_NOTFOUND: a source was deleted
         e = c->err;
         log->compact_from.ms = c->began_at.ms + RETRY_MS;
         log_warn(&log->env->log, "%s: cannot compact the log (%s); the next try is in %d minutes",

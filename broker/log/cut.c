@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What removes records: truncation at the end, whole segments at either side.
+// Truncation, and the removal of whole segments at either end of a log.
 #include "broker/log/log.h"
 #include "broker/log/old_format.h"
 #include "broker/log/txnindex.h"
@@ -12,7 +12,7 @@ static enum err remove_file(struct plog *log, int64_t offset, enum plog_kind kin
     return plog_small_remove(log->env, log->path, name);
 }
 
-// First the .log file: what is left without it is removed by the next start. *gone: it is.
+// The .log file is removed first, because recovery deletes orphaned indexes. *gone: it was removed.
 static enum err remove_one(struct plog *log, struct plog_segment *s, bool sync, bool *gone)
 {
     enum err e = remove_file(log, s->base, PLOG_KIND_LOG);
@@ -30,8 +30,9 @@ static enum err remove_one(struct plog *log, struct plog_segment *s, bool sync, 
 enum err plog_remove_segments(struct plog *log, size_t from, size_t to)
 {
     bool from_back = to == log->segments_n;
-    bool in_order = from == to || plog_segment_end(log, to - 1) > log->entry->fact[PLOG_FACT_START];
-    // The names of newer segments first: the last one's is where the log goes on.
+    bool in_order =
+        from == to || plog_segment_end(log, to - 1) > log->entry->offsets[PLOG_LOG_START];
+    // Newer segments must be durable first, because the last one's name holds the next offset.
     enum err e = log->env->ops->sync_dir(log->env, log->path);
     size_t n = 0;
     for (bool gone; n < to - from && !e; n += gone) {
@@ -61,7 +62,7 @@ static void clamp(struct plog *log, int64_t end)
     log->start = log->start < end ? log->start : end;
     log->high_watermark = log->high_watermark < end ? log->high_watermark : end;
     log->recovery_point = log->recovery_point < end ? log->recovery_point : end;
-    int64_t *compacted = &log->entry->fact[PLOG_FACT_COMPACTED];
+    int64_t *compacted = &log->entry->offsets[PLOG_FIRST_DIRTY];
     *compacted = *compacted < end ? *compacted : end;
     plog_sync_limit(log, end);
 }
@@ -75,7 +76,7 @@ static enum err find_cut(const struct plog_segment *s, int64_t offset, uint64_t 
     enum err e;
     int64_t next = s->base;
     plog_walk_init(&w, s->file, 0, s->size, false);
-    while (!(e = plog_walk_look(&w, false, &b)) && kbatch_last_offset(&b) < offset) {
+    while (!(e = plog_walk_peek(&w, false, &b)) && kbatch_last_offset(&b) < offset) {
         if (!plog_batch_follows(&b, w.at, next, PLOG_OFFSET_MAX)) {
             e = ERR_CORRUPT;
             break;
@@ -84,7 +85,7 @@ static enum err find_cut(const struct plog_segment *s, int64_t offset, uint64_t 
         plog_walk_skip(&w, &b);
     }
     if (!e && b.magic < KBATCH_MAGIC) {
-        e = plog_walk_look(&w, true, &b);
+        e = plog_walk_peek(&w, true, &b);
     }
     int64_t first = !e ? plog_first_offset(&b) : e == ERR_NOTFOUND ? offset : next;
     *end = first > offset ? offset : first > next ? first : next;
@@ -106,13 +107,13 @@ static enum err cut_last(struct plog *log, int64_t offset)
     int64_t end;
     e = find_cut(s, offset, &at, &end);
     bool loses = plog_walk_is_damage(e) && end < offset;
-    e = e && !plog_walk_is_damage(e) ? e : plog_dir_lower(log->dir, log->entry, end);
+    e = e && !plog_walk_is_damage(e) ? e : plog_lower_recovery(log->dir, log->entry, end);
     if (e) {
         return e;
     }
     // A log that ends below the start it had is taken for one that lost its end.
-    e = log->entry->fact[PLOG_FACT_START] > end ? plog_dir_set_start(log->dir, log->entry, end)
-                                                : ERR_OK;
+    e = log->entry->offsets[PLOG_LOG_START] > end ? plog_dir_set_start(log->dir, log->entry, end)
+                                                  : ERR_OK;
     // Durable before anything is appended: what was cut off could look like a part of the log.
     e = e ? e : env->ops->file_truncate(env, s->file->fd, at);
     e = e ? e : env->ops->file_sync(env, s->file->fd);
@@ -144,7 +145,7 @@ enum err plog_truncate(struct plog *log, int64_t offset)
     if (offset < plog_first_base(log)) {
         return plog_reset(log, offset);
     }
-    enum err e = plog_dir_lower(log->dir, log->entry, offset);
+    enum err e = plog_lower_recovery(log->dir, log->entry, offset);
     if (e) {
         return e;
     }
@@ -164,11 +165,11 @@ enum err plog_reset(struct plog *log, int64_t offset)
     if (log->failed) {
         return ERR_IO;
     }
-    enum err e = plog_dir_lower(log->dir, log->entry, offset < log->end ? offset : log->end);
-    // While there is no segment, the log start says where the log goes on.
+    enum err e = plog_lower_recovery(log->dir, log->entry, offset < log->end ? offset : log->end);
+    // While there is no segment, the checkpointed log start holds the next offset.
     e = e ? e : plog_dir_set_start(log->dir, log->entry, offset);
     if (e == ERR_NOSPACE) {
-        return e; // nothing has changed, and it may fit later
+        return e; // nothing has changed, so the caller may retry
     }
     e = e ? e : plog_remove_segments(log, 0, log->segments_n);
     e = e ? e : plog_add_segment(log, offset);
@@ -181,7 +182,7 @@ enum err plog_reset(struct plog *log, int64_t offset)
     log->start = log->high_watermark = log->recovery_point = offset;
     plog_epochs_cut(&log->epochs, offset, offset);
     plog_producers_clear(&log->producers);
-    log->unlisted.n = 0;
+    log->unindexed_aborts.n = 0;
     log->unsaved_bytes = 0;
     e = plog_trim_snapshots(log, -1);
     return e ? plog_fail(log, e, "a truncation") : ERR_OK;

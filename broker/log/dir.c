@@ -14,7 +14,7 @@
 #define LOCK_FILE  ".lock"
 #define CLEAN_FILE ".kafka_cleanshutdown"
 
-static const char *const files[PLOG_FACTS] = {
+static const char *const files[PLOG_CHECKPOINTS] = {
     "recovery-point-offset-checkpoint", "log-start-offset-checkpoint",
     "replication-offset-checkpoint", "cleaner-offset-checkpoint"};
 
@@ -51,7 +51,7 @@ struct plog_entry *plog_dir_entry(struct plog_dir *d, struct slice topic, int32_
     size_t low = place_of(d, topic, partition);
     if (low < d->n && compare(d->entries[low], topic, partition) == 0) {
         struct plog_entry *e = d->entries[low];
-        e->gone &= !create; // its facts stay until plog_dir_renew()
+        e->gone &= !create; // its offsets stay until plog_dir_renew()
         return e->gone ? NULL : e;
     }
     if (!create) {
@@ -60,7 +60,7 @@ struct plog_entry *plog_dir_entry(struct plog_dir *d, struct slice topic, int32_
     mem_grow((void **)&d->entries, &d->cap, d->n + 1, sizeof(*d->entries));
     memmove(d->entries + low + 1, d->entries + low, (d->n - low) * sizeof(*d->entries));
     struct plog_entry *e = mem_alloc(sizeof(*e));
-    *e = (struct plog_entry){.partition = partition, .fact = {-1, -1, -1, -1}};
+    *e = (struct plog_entry){.partition = partition, .offsets = {-1, -1, -1, -1}};
     e->topic = mem_alloc(topic.n + 1);
     memcpy(e->topic, topic.p, topic.n);
     e->topic[topic.n] = '\0';
@@ -82,21 +82,21 @@ static void free_entry(struct plog_entry *e)
     mem_free(e);
 }
 
-static bool has_facts(const struct plog_entry *e)
+static bool has_offsets(const struct plog_entry *e)
 {
-    for (int fact = 0; fact < PLOG_FACTS; fact++) {
-        if (e->fact[fact] >= 0) {
+    for (int kind = 0; kind < PLOG_CHECKPOINTS; kind++) {
+        if (e->offsets[kind] >= 0) {
             return true;
         }
     }
     return false;
 }
 
-// The files have a line for every log, so they are not written for this one alone. That waits for
-// the next checkpoint, or for a new log of its name.
+// The checkpoint files list every log, so they are not rewritten for one deletion. The entry stays
+// until the next checkpoint, or until a new log gets this name.
 void plog_dir_forget(struct plog_dir *d, struct plog_entry *e)
 {
-    if (has_facts(e)) {
+    if (has_offsets(e)) {
         e->gone = true;
         e->recovered = false;
         return;
@@ -132,7 +132,7 @@ void plog_dir_each(const struct plog_dir *d,
 
 // ---- checkpoint files
 
-static enum err parse(struct plog_dir *d, enum plog_fact fact, struct slice text)
+static enum err parse(struct plog_dir *d, enum plog_checkpoint kind, struct slice text)
 {
     struct plog_lines in;
     enum err e = plog_lines_begin(&in, text);
@@ -145,74 +145,75 @@ static enum err parse(struct plog_dir *d, enum plog_fact fact, struct slice text
             e = ERR_CORRUPT;
         }
         if (!e) {
-            plog_dir_entry(d, topic, (int32_t)partition, true)->fact[fact] = offset;
+            plog_dir_entry(d, topic, (int32_t)partition, true)->offsets[kind] = offset;
         }
     }
     return e;
 }
 
-// A file that is missing or damaged is worth nothing, and a start does without.
-static enum err load_facts(struct plog_dir *d, enum plog_fact fact)
+// A missing or damaged checkpoint file is ignored, because recovery can do without it.
+static enum err load_checkpoint(struct plog_dir *d, enum plog_checkpoint kind)
 {
-    struct buf *text = &d->written[fact];
-    enum err e = plog_small_load(d->env, d->path, files[fact], text);
+    struct buf *text = &d->written[kind];
+    enum err e = plog_small_load(d->env, d->path, files[kind], text);
     if (e && e != ERR_NOTFOUND) {
         return e;
     }
-    if (text->n && parse(d, fact, buf_slice(text))) {
-        log_warn(&d->env->log, "%s/%s is damaged and ignored", d->path, files[fact]);
+    if (text->n && parse(d, kind, buf_slice(text))) {
+        log_warn(&d->env->log, "%s/%s is damaged and ignored", d->path, files[kind]);
         for (size_t i = 0; i < d->n; i++) {
-            d->entries[i]->fact[fact] = -1;
+            d->entries[i]->offsets[kind] = -1;
         }
     }
     return ERR_OK;
 }
 
-void plog_dir_take(struct plog_entry *e)
+void plog_entry_update(struct plog_entry *e)
 {
     if (!e->log) {
         return;
     }
     struct plog_state s = plog_state(e->log);
-    e->fact[PLOG_FACT_RECOVERY] = s.recovery_point;
-    e->fact[PLOG_FACT_START] = s.start > plog_first_base(e->log) ? s.start : -1;
-    e->fact[PLOG_FACT_HIGH_WATERMARK] = s.high_watermark;
+    e->offsets[PLOG_RECOVERY_POINT] = s.recovery_point;
+    e->offsets[PLOG_LOG_START] = s.start > plog_first_base(e->log) ? s.start : -1;
+    e->offsets[PLOG_HIGH_WATERMARK] = s.high_watermark;
 }
 
-static enum err write_facts(struct plog_dir *d, enum plog_fact fact)
+static enum err write_checkpoint(struct plog_dir *d, enum plog_checkpoint kind)
 {
     struct buf text = {0}, lines = {0};
     size_t n = 0;
     for (size_t i = 0; i < d->n; i++) {
         const struct plog_entry *e = d->entries[i];
-        if (e->fact[fact] >= 0 && !e->gone) {
-            buf_fmt(&lines, "%s %" PRId32 " %" PRId64 "\n", e->topic, e->partition, e->fact[fact]);
+        if (e->offsets[kind] >= 0 && !e->gone) {
+            buf_fmt(&lines, "%s %" PRId32 " %" PRId64 "\n", e->topic, e->partition,
+                    e->offsets[kind]);
             n++;
         }
     }
     buf_fmt(&text, "0\n%zu\n", n);
     buf_put_slice(&text, buf_slice(&lines));
     buf_fini(&lines);
-    bool none = n == 0 && d->written[fact].n == 0; // nor is there a file
-    if (none || slice_eq(buf_slice(&text), buf_slice(&d->written[fact]))) {
+    bool none = n == 0 && d->written[kind].n == 0; // no entries and no file
+    if (none || slice_eq(buf_slice(&text), buf_slice(&d->written[kind]))) {
         buf_fini(&text);
         return ERR_OK;
     }
-    enum err e = plog_small_replace(d->env, d->path, files[fact], buf_slice(&text));
-    buf_fini(&d->written[fact]);
+    enum err e = plog_small_replace(d->env, d->path, files[kind], buf_slice(&text));
+    buf_fini(&d->written[kind]);
     if (e) {
-        buf_fini(&text); // what the file says is not known: the next call writes it
+        buf_fini(&text); // the file's content is unknown, so the next call rewrites it
     } else {
-        d->written[fact] = text;
+        d->written[kind] = text;
     }
     return e;
 }
 
-static enum err write_all_facts(struct plog_dir *d)
+static enum err write_checkpoints(struct plog_dir *d)
 {
     enum err e = ERR_OK;
-    for (int fact = 0; fact < PLOG_FACTS && !e; fact++) {
-        e = write_facts(d, (enum plog_fact)fact);
+    for (int kind = 0; kind < PLOG_CHECKPOINTS && !e; kind++) {
+        e = write_checkpoint(d, (enum plog_checkpoint)kind);
     }
     if (!e) {
         free_gone(d);
@@ -223,48 +224,48 @@ static enum err write_all_facts(struct plog_dir *d)
 enum err plog_dir_checkpoint(struct plog_dir *d)
 {
     for (size_t i = 0; i < d->n; i++) {
-        plog_dir_take(d->entries[i]);
+        plog_entry_update(d->entries[i]);
     }
-    return write_all_facts(d);
+    return write_checkpoints(d);
 }
 
-enum err plog_dir_lower(struct plog_dir *d, struct plog_entry *e, int64_t offset)
+enum err plog_lower_recovery(struct plog_dir *d, struct plog_entry *e, int64_t offset)
 {
-    if (e->fact[PLOG_FACT_RECOVERY] <= offset) {
+    if (e->offsets[PLOG_RECOVERY_POINT] <= offset) {
         return ERR_OK;
     }
-    int64_t old = e->fact[PLOG_FACT_RECOVERY];
-    e->fact[PLOG_FACT_RECOVERY] = offset;
-    enum err err = write_facts(d, PLOG_FACT_RECOVERY);
+    int64_t old = e->offsets[PLOG_RECOVERY_POINT];
+    e->offsets[PLOG_RECOVERY_POINT] = offset;
+    enum err err = write_checkpoint(d, PLOG_RECOVERY_POINT);
     if (err) {
-        e->fact[PLOG_FACT_RECOVERY] = old; // the file may still say so
+        e->offsets[PLOG_RECOVERY_POINT] = old; // the file may still have the old value
     }
     return err;
 }
 
 enum err plog_dir_set_start(struct plog_dir *d, struct plog_entry *e, int64_t offset)
 {
-    int64_t old = e->fact[PLOG_FACT_START];
-    e->fact[PLOG_FACT_START] = offset;
-    enum err err = write_facts(d, PLOG_FACT_START);
+    int64_t old = e->offsets[PLOG_LOG_START];
+    e->offsets[PLOG_LOG_START] = offset;
+    enum err err = write_checkpoint(d, PLOG_LOG_START);
     if (err) {
-        e->fact[PLOG_FACT_START] = old;
+        e->offsets[PLOG_LOG_START] = old;
     }
     return err;
 }
 
 enum err plog_dir_renew(struct plog_dir *d, struct plog_entry *e)
 {
-    if (!has_facts(e)) {
+    if (!has_offsets(e)) {
         return ERR_OK;
     }
     struct plog_entry old = *e;
-    for (int fact = 0; fact < PLOG_FACTS; fact++) {
-        e->fact[fact] = -1;
+    for (int kind = 0; kind < PLOG_CHECKPOINTS; kind++) {
+        e->offsets[kind] = -1;
     }
-    enum err err = write_all_facts(d);
+    enum err err = write_checkpoints(d);
     if (err) {
-        *e = old; // the files may still say so
+        *e = old; // the files may still have the old values
     }
     return err;
 }
@@ -279,14 +280,14 @@ static void free_dir(struct plog_dir **dp)
         free_entry(d->entries[i]);
     }
     mem_free(d->entries);
-    for (int i = 0; i < PLOG_FACTS; i++) {
+    for (int i = 0; i < PLOG_CHECKPOINTS; i++) {
         buf_fini(&d->written[i]);
     }
     mem_free(d->path);
     mem_free(d);
 }
 
-// Whether the mark is there; it goes before any log is opened, for a crash from now on is one.
+// Reads and removes the clean shutdown file before any log is opened, so that a crash is detected.
 static enum err take_clean_mark(struct plog_dir *d)
 {
     struct buf b = {0};
@@ -321,8 +322,8 @@ enum err plog_dir_open(struct env *env, const char *path, struct plog_dir **out)
     d->path = mem_strdup(path);
     e = plog_owner_load(env, path, &d->owner);
     e = e ? e : take_clean_mark(d);
-    for (int fact = 0; fact < PLOG_FACTS && !e; fact++) {
-        e = load_facts(d, (enum plog_fact)fact);
+    for (int kind = 0; kind < PLOG_CHECKPOINTS && !e; kind++) {
+        e = load_checkpoint(d, (enum plog_checkpoint)kind);
     }
     e = e ? e : plog_folders_find(d);
     if (e) {
@@ -372,7 +373,7 @@ static bool may_be_trusted(const struct plog_dir *d)
         char path[PLOG_PATH_MAX];
         bool exists = false;
         plog_dir_path(d, e, path);
-        if (!e->recovered && (plog_folder_look(d->env, path, &exists) || exists)) {
+        if (!e->recovered && (plog_folder_probe(d->env, path, &exists) || exists)) {
             return false;
         }
     }

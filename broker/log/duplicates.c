@@ -16,7 +16,7 @@ struct folder {
 static enum err look(const struct plog_dir *d, const struct plog_entry *entry, struct folder *f)
 {
     plog_dir_path(d, entry, f->path);
-    enum err e = plog_folder_look(d->env, f->path, &f->exists);
+    enum err e = plog_folder_probe(d->env, f->path, &f->exists);
     return e || !f->exists ? e : plog_topic_id_check(d->env, f->path, no_id, f->topic_id);
 }
 

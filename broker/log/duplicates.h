@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A partition with a folder in two log directories: somebody has copied it, or Kafka has crashed at
-// the end of a move. Nothing says which one has the latest records.
+// the end of a move. Nothing shows which folder has the latest records.
 #pragma once
 
 #include "broker/log/plog.h"

@@ -17,19 +17,19 @@ struct plog_epoch {
 struct plog_epochs {
     struct plog_epoch *v;
     size_t n, cap;
-    bool dirty; // not as in the file
+    bool dirty; // differs from the file
 };
 
 void plog_epochs_fini(struct plog_epochs *x);
 int32_t plog_epochs_latest(const struct plog_epochs *x);             // -1: none
 int32_t plog_epochs_at(const struct plog_epochs *x, int64_t offset); // of a record; -1: not known
-// A leader's first offset. Entries that contradict it are of a history that was cut off, and go.
+// Records the first offset of an epoch. Removes conflicting entries, of truncated records.
 void plog_epochs_assign(struct plog_epochs *x, int32_t epoch, int64_t start);
 // The greatest known epoch <= `epoch`, and where it ends. Kafka: LeaderEpochFileCache.endOffsetFor.
 struct plog_epoch plog_epochs_end(const struct plog_epochs *x, int32_t epoch, int64_t log_end);
-// Forgets what lies outside of the log. The epoch that the log begins with begins there.
+// Removes the epochs outside the log, and raises the start of the first epoch to log_start.
 void plog_epochs_cut(struct plog_epochs *x, int64_t log_start, int64_t log_end);
 
-// ERR_CORRUPT: the file is damaged; x has what stands before the damage.
+// ERR_CORRUPT: the file is damaged; x has the entries before the damage.
 must_check enum err plog_epochs_parse(struct plog_epochs *x, struct slice text);
 void plog_epochs_fmt(const struct plog_epochs *x, struct buf *b);

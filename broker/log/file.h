@@ -19,21 +19,21 @@ must_check enum err plog_file_open(struct env *env, const char *path, unsigned f
                                    struct plog_file **f);
 struct plog_file *plog_file_ref(struct plog_file *f);
 void plog_file_drop(struct plog_file **f);     // closes with the last reference; NULL is fine
-bool plog_file_try_drop(struct plog_file **f); // false: it is the last reference, and stays
+bool plog_file_try_drop(struct plog_file **f); // false: the last reference, which is kept
 
 // dir/name with an optional suffix. The folder's path was checked to leave room for every name.
 void plog_path(char out[PLOG_PATH_MAX], const char *dir, const char *name, const char *suffix);
 
-// Appends the content of dir/name to *b. ERR_NOTFOUND; ERR_LIMIT: no small file.
+// Appends the content of dir/name to *b. ERR_NOTFOUND; ERR_LIMIT: the file is too large.
 must_check enum err plog_small_load(struct env *env, const char *dir, const char *name,
                                     struct buf *b);
 // The file has the old or the new content after a crash, never a part.
 must_check enum err plog_small_replace(struct env *env, const char *dir, const char *name,
                                        struct slice content);
-// Writes it in place, without a sync: for files that a start can do without.
+// Writes in place, without a sync: for files that recovery can do without.
 must_check enum err plog_small_write(struct env *env, const char *dir, const char *name,
                                      struct slice content);
 // Makes the content of a file durable; a missing file is fine.
 must_check enum err plog_small_sync(struct env *env, const char *dir, const char *name);
-// A missing file is fine.
+// A missing file is no error.
 must_check enum err plog_small_remove(struct env *env, const char *dir, const char *name);

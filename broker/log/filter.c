@@ -98,7 +98,7 @@ static void note_kept(struct plog_filter *f, const struct kbatch *b)
     f->kept[f->kept_n++] = b->producer_id;
 }
 
-// Whether anything of the transaction that ends here was kept; it is forgotten.
+// Returns whether a batch of the producer's transaction was retained, and clears that state.
 static bool take_kept(struct plog_filter *f, int64_t producer_id)
 {
     for (size_t i = 0; i < f->kept_n; i++) {
@@ -134,7 +134,7 @@ static bool has_sound_records(const struct opened *o)
     return o->header.count >= 0 && !kin_left(&in);
 }
 
-// False: the batch cannot be read, so it is not ours to judge. `from` is the end of the one before.
+// Returns false for an unreadable batch, which is kept. `from` is the end of the previous batch.
 static bool open_batch(struct plog_filter *f, const struct kbatch *b, int64_t from,
                        struct opened *o)
 {
@@ -166,7 +166,7 @@ struct group {
     size_t n;
 };
 
-// False: the sound records in *in are at their end.
+// Returns false at the end of the records, which must have been validated.
 static bool next_group(const struct plog_filter *f, struct kin *in, struct group *g)
 {
     for (g->n = 0; g->n < GROUP_MAX && kin_left(in); g->n++) {
@@ -192,8 +192,8 @@ void plog_filter_note_keys(struct plog_filter *f, const struct kbatch *b, int64_
     }
 }
 
-// With KBATCH_DELETE_HORIZON a batch has the time when its tombstones may go in the place of its
-// base timestamp, and the records' timestamps count from there.
+// With KBATCH_DELETE_HORIZON, the base timestamp is the time at which the batch's tombstones may be
+// removed, and the records' timestamps count from there.
 static bool horizon_has_passed(const struct plog_filter *f, const struct kbatch *b)
 {
     return (b->attributes & KBATCH_DELETE_HORIZON) && b->base_timestamp <= f->now_ms;
@@ -237,7 +237,7 @@ static void encode(struct plog_filter *f, const struct kbatch *b, struct slice p
     kbatch_encode(out, h, buf_slice(&f->packed));
 }
 
-// Puts what is left of a batch's records; false: nothing is.
+// Appends the retained records of a batch. Returns false if there are none.
 static bool put_records(struct plog_filter *f, const struct opened *o, struct buf *out)
 {
     const struct kbatch *b = &o->header;
@@ -301,7 +301,7 @@ static void put_empty(const struct kbatch *b, bool with_producer, struct buf *ou
     kbatch_encode(out, &h, SLICE_LIT(""));
 }
 
-// Puts a transaction's end; false: nobody needs it.
+// Appends a transaction marker. Returns false if the marker is no longer needed.
 static bool put_marker(struct plog_filter *f, const struct kbatch *b, struct buf *out)
 {
     if (b->count == 0 && !is_last_of_producer(f, b)) {

@@ -44,8 +44,8 @@ static bool is_deleted(const struct buf *names)
     return false;
 }
 
-// Removes all files; the one that says so comes last. If a power cut brings that one back, the next
-// start removes it. A new log of this name syncs the folder before any of its records is durable.
+// Removes all files, DELETED_FILE last. If a power cut brings that file back, the next start
+// removes it. A new log of this name syncs the folder before any of its records is durable.
 static enum err empty(struct env *env, const char *path, const struct buf *names)
 {
     size_t at = 0;
@@ -59,7 +59,7 @@ static enum err empty(struct env *env, const char *path, const struct buf *names
     return e ? e : plog_small_remove(env, path, DELETED_FILE);
 }
 
-enum err plog_folder_look(struct env *env, const char *path, bool *exists)
+enum err plog_folder_probe(struct env *env, const char *path, bool *exists)
 {
     struct buf names = {0};
     enum err e = list(env, path, &names);
@@ -72,8 +72,8 @@ enum err plog_folder_look(struct env *env, const char *path, bool *exists)
     return e;
 }
 
-// Removes an empty folder. One that somebody else has put something into stays. If a power cut
-// brings it back, the next start removes it.
+// Removes an empty folder. A folder with foreign files stays. If a power cut brings the folder
+// back, the next start removes it.
 static enum err drop(struct plog_dir *d, const char *path)
 {
     enum err e = d->env->ops->remove_dir(d->env, path);
@@ -107,7 +107,7 @@ static enum err sync_both(struct env *env, const char *from, const char *to)
     return e ? e : env->ops->sync_dir(env, from);
 }
 
-// The topic id goes last, so that what a crash leaves behind is never taken for the new topic's.
+// The topic id is moved last, so that the new topic never adopts files that a crash has left.
 static enum err move_all(struct env *env, const char *from, const char *to)
 {
     struct buf names = {0};
@@ -143,11 +143,11 @@ enum err plog_set_aside(struct plog_dir *d, const struct plog_id *id)
     return e ? e : drop(d, from);
 }
 
-// ---- at a start
+// ---- at startup
 
 // Kafka: LocalLog.DeleteDirPattern, "<partition's folder>.<32 digits>-delete". Its server removes
 // such a folder a minute after the deletion, if it still runs.
-static bool is_doomed(struct slice name)
+static bool is_marked_deleted(struct slice name)
 {
     static const struct slice end = SLICE_LIT("-delete");
     enum { DIGITS = 32 };
@@ -172,7 +172,7 @@ static enum err remove_doomed(struct plog_dir *d, const char *path)
     return e ? e : drop(d, path);
 }
 
-// The partition whose folder has this name. False: it is no such name.
+// Parses <topic>-<partition>. Returns false for any other name.
 static bool parse(const char *name, struct slice *topic, int32_t *partition)
 {
     const char *dash = strrchr(name, '-');
@@ -192,7 +192,7 @@ static bool ends_with(const char *text, const char *end)
     return n >= m && strcmp(text + n - m, end) == 0;
 }
 
-static void tell_unknown(struct plog_dir *d, const char *path)
+static void warn_unknown(struct plog_dir *d, const char *path)
 {
     if (!ends_with(path, "/lost+found")) {
         log_warn(&d->env->log, "%s is left alone and not served: %s", path,
@@ -208,15 +208,15 @@ static enum err take(struct plog_dir *d, const char *name)
     struct slice topic;
     int32_t partition;
     plog_path(path, d->path, name, "");
-    if (is_doomed(slice_str(name))) {
+    if (is_marked_deleted(slice_str(name))) {
         return remove_doomed(d, path);
     }
     if (!parse(name, &topic, &partition)) {
-        tell_unknown(d, path);
+        warn_unknown(d, path);
         return ERR_OK;
     }
     bool exists;
-    enum err e = plog_folder_look(d->env, path, &exists);
+    enum err e = plog_folder_probe(d->env, path, &exists);
     if (!e && exists) {
         plog_dir_entry(d, topic, partition, true);
     }

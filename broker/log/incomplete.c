@@ -40,7 +40,7 @@ static void mark_one(void *ctx, struct slice topic, int32_t partition)
     char folder[PLOG_PATH_MAX];
     bool exists = false;
     plog_dir_path(m->dir, plog_dir_entry(m->dir, topic, partition, false), folder);
-    m->error = m->error ? m->error : plog_folder_look(m->dir->env, folder, &exists);
+    m->error = m->error ? m->error : plog_folder_probe(m->dir->env, folder, &exists);
     if (!m->error && exists) {
         m->error = mark(m->dir->env, folder);
     }
@@ -72,8 +72,8 @@ bool plog_is_incomplete(struct plog *log, bool is_relied_on)
         plog_unmark(log);
         return false;
     }
-    if (lost_end || log->entry->fact[PLOG_FACT_HIGH_WATERMARK] > log->end) {
-        (void)!mark(log->env, log->path); // if this fails, the broker still knows it while it runs
+    if (lost_end || log->entry->offsets[PLOG_HIGH_WATERMARK] > log->end) {
+        (void)!mark(log->env, log->path); // on failure, only this run of the broker knows
         return true;
     }
     return is_marked(log);

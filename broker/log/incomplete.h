@@ -2,8 +2,9 @@
 //
 // How a broker knows that a log may lack records that it has acknowledged.
 //
-// An empty file in the log's folder says so. It is written before the evidence is gone, and stays
-// until the cluster no longer relies on those records, so a restart does not make the log trusted.
+// An empty file in the log's folder marks such a log. It is written before the evidence is gone,
+// and stays until the cluster no longer relies on those records, so a restart does not make the log
+// trusted.
 //
 // A log directory has a generation, a number that the coordination service also stores. A directory
 // whose generation is lower was restored from a copy.
@@ -19,8 +20,8 @@
 must_check enum err plog_mark_missing(struct plog_dir *d, const struct plog_id *id);
 // Marks every log of a directory, before any of them is open.
 must_check enum err plog_mark_all(struct plog_dir *d);
-// Right after plog_open(): whether the log is marked, or ends below what its checkpoints say. In
-// that case it is marked. If the cluster does not rely on the log, the answer is false and the mark
+// Right after plog_open(): whether the log is marked, or ends below its checkpointed offsets. In
+// that case it is marked. If the cluster does not rely on the log, the result is false and the mark
 // is removed.
 bool plog_is_incomplete(struct plog *log, bool is_relied_on);
 void plog_unmark(struct plog *log);

@@ -41,7 +41,7 @@ static int64_t key_of(const uint8_t *entry, size_t size)
 static enum err find_last(const struct plog_index *x, size_t size, int64_t key, uint8_t *entry,
                           bool *found)
 {
-    uint64_t low = 0, high = (x->env ? x->size : x->bytes.n) / size; // the answer is below high
+    uint64_t low = 0, high = (x->env ? x->size : x->bytes.n) / size; // the result is below high
     while (low < high) {
         uint64_t middle = low + (high - low) / 2;
         enum err e = entry_at(x, middle, size, entry);

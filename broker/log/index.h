@@ -26,10 +26,11 @@ struct plog_index {
     uint64_t size; // of the file
 };
 
-// Left out if it does not fit. Before Kafka 2.0, compaction could make segments whose offsets are
-// too far from their base; what lies there is found by walking from the last entry.
+// An entry that does not fit in 32 bits is skipped. Before Kafka 2.0, compaction could make
+// segments whose offsets are too far from their base; what lies there is found by walking from the
+// last entry.
 void plog_index_put(struct buf *b, int64_t base, int64_t offset, uint64_t position);
-// Left out if the last entry has this timestamp or a later one.
+// The entry is skipped if the last entry has this timestamp or a later one.
 void plog_index_put_time(struct buf *b, int64_t base, struct plog_time t);
 
 // The position of the last entry whose offset is not above `offset`; 0: there is none.

@@ -16,7 +16,7 @@ void plog_keymap_init(struct plog_keymap *m, size_t max, uint64_t seed)
         m->tables[i].slots = mem_zalloc(FIRST_SLOTS * sizeof(struct plog_key));
         m->tables[i].slots_n = FIRST_SLOTS;
     }
-    // Named only once: libcrypto takes longer to look up the method than to digest a key.
+    // The method is set only once: libcrypto takes longer to look it up than to digest a key.
     m->digest = EVP_MD_CTX_new();
     must(m->digest);
     must(EVP_DigestInit_ex(m->digest, EVP_sha256(), NULL) == 1);

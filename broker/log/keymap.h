@@ -33,7 +33,7 @@ struct plog_keymap {
 
 void plog_keymap_init(struct plog_keymap *m, size_t max, uint64_t seed);
 void plog_keymap_fini(struct plog_keymap *m);
-// Whether it takes the records of another batch, which ends at this offset. An empty map does.
+// Whether the keys of a batch that ends at this offset fit. They always fit into an empty map.
 bool plog_keymap_has_room(const struct plog_keymap *m, int64_t last_offset);
 
 struct plog_key_digest {

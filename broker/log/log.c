@@ -80,7 +80,7 @@ void plog_check(const struct plog *log)
     must(log->start <= log->high_watermark);
     must(log->high_watermark <= log->end);
     must(log->recovery_point <= log->end);
-    must(log->entry->fact[PLOG_FACT_RECOVERY] <= log->recovery_point);
+    must(log->entry->offsets[PLOG_RECOVERY_POINT] <= log->recovery_point);
     must(plog_active(log)->file);
     must(plog_active(log)->base <= log->end);
     for (size_t i = 1; i < log->segments_n; i++) {
@@ -179,7 +179,7 @@ static void free_log(struct plog **lp)
     must(log->gathered.n == 0);
     buf_fini(&log->gathered.bytes);
     mem_free(log->gathered.v);
-    mem_free(log->unlisted.v);
+    mem_free(log->unindexed_aborts.v);
     mem_free(log->aborts.v);
     mem_free(log->peaks.ms);
     for (size_t i = 0; i < log->segments_n; i++) {
@@ -193,11 +193,11 @@ static void free_log(struct plog **lp)
     mem_free(log);
 }
 
-// The folder, if it is there. A new one gets its topic id before anything else.
+// Finds or creates the log's folder. A new folder gets its topic id before anything else.
 static enum err enter(struct plog *log, const struct plog_id *id, enum plog_open_mode mode)
 {
     bool exists;
-    enum err e = plog_folder_look(log->env, log->path, &exists);
+    enum err e = plog_folder_probe(log->env, log->path, &exists);
     if (!e && !exists) {
         if (mode == PLOG_OPEN_EXISTING) {
             return ERR_NOTFOUND;
@@ -251,7 +251,7 @@ enum err plog_close(struct plog **lp, bool clean)
     }
     struct plog_entry *entry = log->entry;
     entry->log = log;
-    plog_dir_take(entry);
+    plog_entry_update(entry);
     free_log(lp);
     return e;
 }

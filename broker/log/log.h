@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the files of this layer share of a log:
-//   log.c      opening, closing, state          append.c   appends and rolls to the next segment
-//   recover.c  what a start finds and mends     read.c     offsets and times to ranges and records
-//   cut.c      truncation, removal of segments  tend.c     retention
-//   sync.c     what is durable                  snapshot.c the producers' state in files
-//   verify.c   what it checks of old segments    aside.c    what it takes out of the log
-//   compact.c  the last record of each key      filter.c   what compaction leaves of a batch
+// The state of a log that these files share:
+//   log.c      opening, closing, state          append.c     appends and segment rolls
+//   recover.c  recovery at startup              read.c       lookups by offset and timestamp
+//   cut.c      truncation, removal of segments  retention.c  deletion by time and size
+//   sync.c     syncs and the recovery point     snapshot.c   producer state snapshots
+//   verify.c   checks of synced segments        aside.c      data that recovery sets aside
+//   compact.c  the last record of each key      filter.c     what compaction leaves of a batch
 //
 // Invariants: there is at least one segment; bases ascend, and a segment's offsets are below the
 // next one's base; start <= high_watermark <= end; recovery_point <= end, and all below it is
@@ -28,7 +28,7 @@ struct plog_gathered {
     struct buf bytes;
     struct plog_gathered_batch *v;
     size_t n, cap;
-    int64_t end; // the offset behind them
+    int64_t end; // the offset after the last batch
     struct wall now;
 };
 
@@ -43,8 +43,8 @@ struct plog_aborted_list {
     size_t n, cap;
 };
 
-// An offset in each segment that has an index of aborted transactions, ascending. No marker of that
-// index is behind it. Offsets stay true when compaction joins segments, which numbers would not.
+// One offset for each segment with a transaction index, ascending: an upper bound of the markers in
+// that index. Offsets stay valid when compaction merges segments, unlike segment numbers.
 struct plog_abort_marks {
     int64_t *v;
     size_t n, cap;
@@ -55,7 +55,7 @@ struct plog_abort_marks {
 struct plog_peaks {
     int64_t *ms;
     size_t n, cap;
-    uint64_t cuts; // of the log; with another number it is out of date
+    uint64_t cuts; // the array is stale if this differs from plog.cuts
 };
 
 struct plog {
@@ -75,21 +75,21 @@ struct plog {
     struct plog_gathered gathered;
     // Aborted transactions that the active segment's index lacks, because the disk is full. Readers
     // find them here, and nothing is appended or compacted until they are written.
-    struct plog_aborted_list unlisted;
+    struct plog_aborted_list unindexed_aborts;
     struct plog_abort_marks aborts;
     struct plog_peaks peaks;
     uint64_t unsaved_bytes;   // of the batches behind the latest snapshot of the producers
     struct wall active_since; // the active segment got its first batch, or the log was opened
-    struct plog_sync *sync;   // under way
-    struct plog_compaction *compaction; // the same
-    struct wall compact_from;           // not before, because the last one has failed
-    uint64_t cuts;                      // counts what has changed or removed old segments
-    bool names_changed;                 // files came or went since the folder was synced
+    struct plog_sync *sync;   // in progress, or NULL
+    struct plog_compaction *compaction; // in progress, or NULL
+    struct wall compact_from;           // earliest retry after a failed compaction
+    uint64_t cuts;                      // counts changes and removals of old segments
+    bool names_changed;                 // the folder has unsynced entries
     bool failed;
     bool compacted;    // at least once since it was opened
     bool rolled;       // the folder has the file that plog_prepare_roll() makes
-    bool closing;      // the active segment's indexes are written, and are to be synced, too
-    int64_t clean_end; // where the log ended when it was opened after a clean stop; -1: it was not
+    bool closing;      // the next sync includes the active segment's indexes
+    int64_t clean_end; // end offset at opening after a clean stop; else -1
 };
 
 static inline struct plog_segment *plog_active(const struct plog *log)
@@ -106,7 +106,7 @@ static inline int64_t plog_segment_end(const struct plog *log, size_t i)
 size_t plog_count_below(const int64_t *ascending, size_t n, int64_t value);
 // The segment that an offset lies in, or in the gap behind it. 0 for an offset below all.
 size_t plog_segment_of(const struct plog *log, int64_t offset);
-// A start creates what is missing of such a log, so it is closed without waiting for the disk.
+// Recovery creates what is missing of such a log, so it is closed without waiting for the disk.
 static inline bool plog_never_had_records(const struct plog *log)
 {
     return log->end == 0 && log->cuts == 0;
@@ -120,14 +120,14 @@ enum err plog_fail(struct plog *log, enum err e, const char *doing);
 
 // Records from offset `from` on and below `to` are missing: see plog_state.damaged.
 void plog_note_damage(struct plog *log, int64_t from, int64_t to);
-// Segment i has something that is no whole batch. Logs that, and notes it as damage.
+// Logs and records that segment i has an incomplete or corrupt batch.
 void plog_report_damage(struct plog *log, size_t i);
 // The log is about to end at `end`. What was missing from there on will be appended again.
 void plog_forget_damage(struct plog *log, int64_t end);
 
 // Finds the files of the folder and leaves the log ready for appends.
 must_check enum err plog_recover(struct plog *log, struct wall now);
-// Before a roll: leaves what a start needs to tell a power cut from other causes of a gap.
+// Before a roll: writes what recovery needs to tell a power cut from other causes of a gap.
 must_check enum err plog_prepare_roll(struct plog *log);
 must_check enum err plog_forget_rolls(struct plog *log); // when all is synced for a clean stop
 // Walks over a segment, builds its indexes in memory, and adds its epochs. Checksums are compared
@@ -140,7 +140,7 @@ must_check enum err plog_rebuild(struct plog *log, struct plog_segment *s, int64
 must_check enum err plog_load_producers(struct plog *log, int64_t rebuilt, struct wall now);
 
 must_check enum err plog_write_snapshot(struct plog *log, int64_t offset); // of the producers
-// Whether a segment that begins now gets one. Snapshots must not outgrow the records between them.
+// Whether a new segment gets a snapshot. Snapshots must not outgrow the records between them.
 bool plog_snapshot_is_due(const struct plog *log);
 must_check enum err plog_trim_snapshots(struct plog *log, int64_t above); // removes those above
 
@@ -154,5 +154,5 @@ must_check enum err plog_roll(struct plog *log);
 // checkpoint file a gap does no harm, and one sync serves for all.
 must_check enum err plog_remove_segments(struct plog *log, size_t from, size_t to);
 
-// What is being synced now does not make more durable than up to here.
+// After a truncation: keeps a sync in progress from raising the recovery point above `end`.
 void plog_sync_limit(struct plog *log, int64_t end);

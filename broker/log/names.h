@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Names below a log directory: the folder <topic>-<partition> of a log, and in it files named by
-// 20 digits, an offset, and what they are.
+// Names below a log directory: the folder <topic>-<partition> of a log, and in it files named by 20
+// digits, an offset, and a suffix for their kind.
 #pragma once
 
 #include <stdbool.h>
@@ -20,12 +20,12 @@ enum plog_kind {
     PLOG_KINDS
 };
 
-// What stands behind the kind.
+// The second suffix of a file name.
 enum plog_stage {
     PLOG_STAGE_LIVE,
     PLOG_STAGE_DELETED, // to be removed
     PLOG_STAGE_CLEANED, // written by compaction, perhaps not whole
-    PLOG_STAGE_SWAP,    // the same, whole: takes the place of the segments that it covers
+    PLOG_STAGE_SWAP,    // complete output of compaction: replaces the segments that it covers
     PLOG_STAGES
 };
 

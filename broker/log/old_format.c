@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Java: AbstractLegacyRecordBatch, LegacyRecord, RecordsUtil.downConvert.
+// Kafka: AbstractLegacyRecordBatch, LegacyRecord, RecordsUtil.downConvert.
 #include "broker/log/old_format.h"
 
 #include "base/hash.h"
@@ -19,7 +19,7 @@ struct message {
 
 // Takes the messages of one or more batches.
 struct reader {
-    bool (*each)(void *ctx, const struct message *m); // false: it wants no more
+    bool (*each)(void *ctx, const struct message *m); // returns false to stop
     void *ctx;
     size_t unpacked; // bytes
     bool stopped;
@@ -79,14 +79,14 @@ static enum err unpack_old(const struct kbatch *b, struct slice value, struct bu
     if (old_codec(b) > KBATCH_LZ4 || !value.p) {
         return ERR_MALFORMED;
     }
-    struct buf mended = {0};
+    struct buf fixed = {0};
     if (old_codec(b) == KBATCH_LZ4 && b->magic == 0) {
-        buf_put_slice(&mended, value);
-        plog_mend_lz4_header(mended.p, mended.n);
-        value = buf_slice(&mended);
+        buf_put_slice(&fixed, value);
+        plog_fix_lz4_header(fixed.p, fixed.n);
+        value = buf_slice(&fixed);
     }
     enum err e = plog_unpack(old_codec(b), value, plain);
-    buf_fini(&mended);
+    buf_fini(&fixed);
     return e;
 }
 
@@ -265,7 +265,7 @@ struct downgrade {
     int8_t format;
 };
 
-// Takes back the message that begins at `at` if it is one too many.
+// Removes the message at position `at` again if it exceeds the size limit and is not the first.
 static bool keep(const struct downgrade *d, size_t at)
 {
     bool fits = at == d->start || d->out->n - d->start <= d->max;
@@ -315,5 +315,5 @@ enum err plog_to_old(struct slice batches, int8_t format, int64_t from, size_t m
         r.stopped |= out->n > d.start && r.unpacked > KLIMIT_FETCH_BYTES;
     }
     *unpacked = r.unpacked;
-    return out->n > d.start ? ERR_OK : e; // the consumer gets the error when it has come so far
+    return out->n > d.start ? ERR_OK : e; // the consumer gets the error when it fetches that batch
 }

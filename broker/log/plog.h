@@ -6,18 +6,18 @@
 //
 // Each call says what it may wait for:
 //   [memory]  nothing.
-//   [cache]   a few short file calls, which the page cache answers as a rule. Nothing is synced.
+//   [cache]   a few short file calls, which the page cache usually serves. Nothing is synced.
 //   [disk]    the disk: it syncs, or reads and writes a lot.
 // All but [memory] follow the rule of env.h for file calls: before the loop runs, or in a job.
 //
 // A log has no lock. It belongs to one thread at a time, and so does a plog_dir with all its logs:
 // the simplest way is to make all their calls in jobs of one lane and to hand results to the core
-// thread by value (plog_state). Three things may go on beside that, on any thread: reading a range
+// thread by value (plog_state). Three things may run concurrently, on any thread: reading a range
 // that plog_find() has found, plog_sync_run() and plog_compact_run().
 //
 // Errors that go to clients are codes of broker/wire/kerr.def, as int16_t. KAFKA_STORAGE_ERROR
 // means that a file call has failed (the log line says which) and the log takes no more writes:
-// close it. A full disk is no such failure; plog_append() tells it by the same code, and later
+// close it. A full disk is no such failure; plog_append() reports it with the same code, and later
 // appends may succeed (plog_state.failed tells the two apart).
 #pragma once
 
@@ -37,15 +37,15 @@ struct plog_dir;
 // stop. ERR_BUSY: another broker has it, reeve-broker or Kafka's server. [disk]
 must_check enum err plog_dir_open(struct env *env, const char *path, struct plog_dir **d);
 
-// Whose it is, by its meta.properties. broker_id -1 and an empty cluster_id: nobody's yet.
+// The owner in meta.properties. broker_id -1 and an empty cluster_id: no owner yet.
 struct plog_owner {
     int32_t broker_id;
     char cluster_id[PLOG_CLUSTER_ID_MAX];
 };
 
 const struct plog_owner *plog_dir_owner(const struct plog_dir *d); // [memory]
-// Makes it ours, if it is nobody's. ERR_INVALID: it belongs to another broker or cluster, which the
-// log line names; do not start. [disk]
+// Records the owner if there is none. ERR_INVALID: the directory belongs to another broker or
+// cluster, which the log line names; do not start. [disk]
 must_check enum err plog_dir_claim(struct plog_dir *d, const struct plog_owner *owner);
 // True if the last broker that used it stopped cleanly. [memory]
 bool plog_dir_was_clean(const struct plog_dir *d);
@@ -87,7 +87,7 @@ struct plog_conf {
     bool log_append_time;                 // message.timestamp.type
     int8_t codec;                         // enum kbatch_codec of what is stored; -1: the producer's
     // Only this broker writes here. Its batches in a transaction are not numbered: their sequence
-    // is -1, and none is taken for a repetition.
+    // is -1, and none is treated as a duplicate.
     bool internal;
 };
 
@@ -104,8 +104,8 @@ enum plog_open_mode { PLOG_OPEN_EXISTING, PLOG_OPEN_OR_CREATE };
 // Opens a log and recovers it: after a clean stop in a moment, otherwise by checking all batches
 // behind the recovery point and cutting a torn end off. ERR_NOTFOUND: there is no such log;
 // ERR_EXISTS: the folder is that of another topic of this name (partition.metadata has another
-// topic id; see plog_set_aside()); ERR_INVALID: no name of a topic.
-// The directory must outlive the log. [disk]
+// topic id; see plog_set_aside()); ERR_INVALID: the topic name is invalid. The directory must
+// outlive the log. [disk]
 must_check enum err plog_open(struct plog_dir *d, const struct plog_id *id,
                               const struct plog_conf *conf, enum plog_open_mode mode,
                               struct wall now, struct plog **log);
@@ -125,7 +125,7 @@ struct plog_state {
     int64_t recovery_point;  // all below is synced
     int64_t open_txn;        // first offset of the oldest open transaction; -1: none
     int64_t bytes, segments; // of the .log files
-    // The start or a read has found that records are missing from this offset on; -1: none are.
+    // Recovery or a read has found that records are missing from this offset on; -1: none are.
     // Later records may be there, and are served. It equals `end` if the log has lost its last
     // durable records. plog_truncate() at this offset or below clears it, and so does plog_reset().
     int64_t damaged;
@@ -148,8 +148,8 @@ struct plog_appended {
     int64_t base_offset, last_offset;
     int64_t append_time_ms; // -1: the timestamps are the producer's
     bool duplicate;         // stored before: offsets and time are the old ones, nothing is written
-    const char *why;        // a static text about the error; NULL: the code says it all
-    // The records that are the reason for the error, or the first of them. The caller frees it.
+    const char *why;        // a static text about the error; NULL: there are no details
+    // The records that caused the error, up to a limit. The caller frees the array.
     struct plog_blamed *blamed;
     int32_t blamed_n;
 };
@@ -225,7 +225,7 @@ struct plog_range {
 int16_t plog_find(struct plog *log, int64_t offset, int64_t limit, size_t max_bytes,
                   bool first_whole, struct plog_range *r);
 // The same in two steps, so that a search in old files waits for the disk beside the log's other
-// calls. The first one takes what the second one needs, and fails like plog_find(). [cache]
+// calls. The first step collects what the second needs, and fails like plog_find(). [cache]
 struct plog_seek {
     struct plog_file *file; // NULL: there is nothing
     struct plog_index index;
@@ -248,18 +248,18 @@ bool plog_seek_is_cold(const struct plog_seek *s, size_t max_bytes);
 // search has to go on; -1: none. Any thread. [disk, if it is cold]
 int16_t plog_seek_end(struct plog_seek *s, size_t max_bytes, bool first_whole, struct plog_range *r,
                       int64_t *next);
-// After a search that has ended with s->damaged. The first one to meet the damage gets
+// After a search that has ended with s->damaged. The first search to meet the damage gets
 // KAFKA_STORAGE_ERROR and sets plog_state.damaged, so that a whole replica can take over. Later
 // ones get the offset behind the damage in *next. [disk]
 int16_t plog_seek_pass_damage(struct plog *log, const struct plog_seek *s, int64_t *next);
 
-// Reads the range into p (r->n bytes). *got: what is read, whole batches only; less than asked if
+// Reads the range into p (r->n bytes). *got: what is read, whole batches only; less than r->n if
 // the log was truncated meanwhile. Any thread. [disk, if the pages are cold]
 must_check enum err plog_range_read(const struct plog_range *r, uint8_t *p, size_t *got);
 // Brings the range into the page cache, to be sent from there. Any thread. [disk]
 must_check enum err plog_range_warm(const struct plog_range *r);
 void plog_range_free(struct plog_range *r); // any thread [cache]
-// Frees it if that does not close the file, which may take long for a file that was removed.
+// Frees the range if that does not close the file, which may take long for a file that was removed.
 // Returns whether it is free. [memory]
 bool plog_range_try_free(struct plog_range *r);
 
@@ -279,8 +279,8 @@ struct plog_spot {
     int32_t leader_epoch;         // -1: not known
 };
 
-// Answers ListOffsets: the first record whose timestamp is not below the wanted one, and below
-// offset `limit`; or one of the values above, LATEST being `limit` itself. [cache]
+// For ListOffsets: the first record whose timestamp is not below the wanted one, and below offset
+// `limit`; or one of the values above, LATEST being `limit` itself. [cache]
 int16_t plog_find_time(struct plog *log, int64_t timestamp_ms, int64_t limit, struct plog_spot *s);
 
 struct plog_epoch_end {
@@ -288,7 +288,7 @@ struct plog_epoch_end {
     int64_t end_offset; // -1, -1: not known
 };
 
-// Answers OffsetForLeaderEpoch: the greatest known epoch <= `epoch`, and where it ends. [memory]
+// For OffsetForLeaderEpoch: the greatest known epoch <= `epoch`, and where it ends. [memory]
 struct plog_epoch_end plog_epoch_end(const struct plog *log, int32_t epoch);
 // Makes *to a copy of all epochs. [memory]
 struct plog_epochs;
@@ -307,15 +307,15 @@ struct plog_sender {
     int16_t epoch;
 };
 
-// Returns how many there are. *v is an array of them for the caller to free. [memory]
+// Returns the number of producers. *v is an array for the caller to free. [memory]
 size_t plog_senders(const struct plog *log, struct plog_sender **v);
 
-// ---- what moves the borders -----------------------------------------------------------------
+// ---- changing the offsets -------------------------------------------------------------------
 
-// Retention and compaction stay below it; it goes into a checkpoint. [memory]
+// Retention and compaction stay below the high watermark, which is checkpointed. [memory]
 void plog_set_high_watermark(struct plog *log, int64_t offset);
-// DeleteRecords: records below `offset` are gone for readers at once, their segments with the next
-// plog_tend(). OFFSET_OUT_OF_RANGE: above the high watermark. An offset below the start is fine.
+// DeleteRecords: records below `offset` are gone for readers at once, their segments by the next
+// retention run. OFFSET_OUT_OF_RANGE: above the high watermark. An offset below the start is fine.
 // plog_dir_checkpoint() makes it durable. [memory]
 int16_t plog_delete_records(struct plog *log, int64_t offset);
 // Removes the records from `offset` on. [disk]
@@ -323,9 +323,9 @@ must_check enum err plog_truncate(struct plog *log, int64_t offset);
 // Removes everything; the next record gets `offset`. [disk]
 must_check enum err plog_reset(struct plog *log, int64_t offset);
 
-// ---- upkeep ---------------------------------------------------------------------------------
+// ---- retention, compaction and sync ---------------------------------------------------------
 
-// Retention by time, size and log start; forgets idle producers. Segments go at once
+// Retention by time, size and log start; forgets idle producers. Segments are deleted at once
 // (file.delete.delay.ms has no use here): ranges keep their files open. Call it every few minutes.
 // [disk, if there is anything to remove]
 must_check enum err plog_tend(struct plog *log, struct wall now);
@@ -335,11 +335,11 @@ must_check enum err plog_tend(struct plog *log, struct wall now);
 // watermark and not the active one, so flush a log now and then.
 struct plog_compaction;
 
-// The share of what could be compacted that is new. 0: it is not worth it yet, by
+// The share of the compactable bytes that is not compacted yet. 0: no compaction is due, by
 // min.cleanable.dirty.ratio and the two lags, or the last compaction failed a short time ago.
 // [cache]
 double plog_dirty_ratio(struct plog *log, struct wall now);
-struct plog_compaction *plog_compact_begin(struct plog *log, struct wall now); // NULL: the same
+struct plog_compaction *plog_compact_begin(struct plog *log, struct wall now); // NULL: none is due
 // Whether segments could be compacted if they were synced. [memory]
 bool plog_compact_needs_sync(const struct plog *log);
 // Does a part of the work, which ends when this many bytes were read. False: all is done, or it has
@@ -348,15 +348,16 @@ bool plog_compact_run(struct plog_compaction *c, size_t bytes);
 // Between two parts: puts the new segments that are complete in the place of the old ones, so that
 // the disk need not hold the whole log twice. Readers of the old ones are not disturbed. [disk]
 void plog_compact_swap(struct plog_compaction *c);
-bool plog_compact_can_swap(const struct plog_compaction *c); // there are such segments [memory]
-// The same for the rest. Nothing more changes if the work is not complete or the log was cut
-// meanwhile. [disk]
+bool plog_compact_can_swap(const struct plog_compaction *c); // a segment is complete [memory]
+// Swaps in the remaining segments and frees *c. Nothing more changes if the work is not complete or
+// the log was cut meanwhile. [disk]
 must_check enum err plog_compact_end(struct plog_compaction **c);
 
 // Syncing beside the log's other calls: begin and end on the log's thread, run on any. One at a
-// time per log; a log is not closed before it has ended. Worth it when plog_state.recovery_point is
-// behind the end by flush.messages records or for flush.ms; and once in a while for every log that
-// has grown, because the next start after a crash checks all batches behind the recovery point.
+// time per log; a log is not closed before it has ended. A sync is due when
+// plog_state.recovery_point is behind the end by flush.messages records or for flush.ms; and once
+// in a while for every log that has grown, because the next start after a crash checks all batches
+// behind the recovery point.
 struct plog_sync;
 
 struct plog_sync *plog_sync_begin(struct plog *log);     // NULL: nothing to do [memory]

@@ -12,7 +12,7 @@ enum {
     SNAPSHOT_SUMMED_AT = 6, // behind version and checksum
     SNAPSHOT_HEADER = 10,
     SNAPSHOT_ENTRY = 46,
-    KEPT_MIN_MS = 60 * 60 * 1000 // clients give up repeating a batch after some minutes
+    KEPT_MIN_MS = 60 * 60 * 1000 // clients stop retrying a batch after some minutes
 };
 
 void plog_producers_fini(struct plog_producers *p)
@@ -82,7 +82,6 @@ static struct plog_producer *get(struct plog_producers *p, int64_t id)
     return e;
 }
 
-// Since when it counts as idle.
 static int64_t idle_since(const struct plog_producer *e)
 {
     int64_t ms = e->last_ms > 0 ? e->last_ms : 0;
@@ -178,7 +177,8 @@ static int32_t sequence_after(int32_t sequence, int32_t by)
     return (int32_t)(((int64_t)sequence + by) & INT32_MAX);
 }
 
-static const struct plog_sent *find_sent(const struct plog_producer *e, const struct kbatch *b)
+static const struct plog_batch_meta *find_sent(const struct plog_producer *e,
+                                               const struct kbatch *b)
 {
     int32_t last = sequence_after(b->base_sequence, b->last_delta);
     for (size_t i = 0; i < e->sent_n; i++) {
@@ -190,7 +190,7 @@ static const struct plog_sent *find_sent(const struct plog_producer *e, const st
 }
 
 int16_t plog_producers_check(const struct plog_producers *p, const struct kbatch *b,
-                             const struct plog_sent **sent)
+                             const struct plog_batch_meta **sent)
 {
     *sent = NULL;
     const struct plog_producer *e = plog_producers_find(p, b->producer_id);
@@ -201,7 +201,7 @@ int16_t plog_producers_check(const struct plog_producers *p, const struct kbatch
         return KERR_NONE; // a new producer, or one whose records were all deleted: any sequence
     }
     if (b->base_sequence < 0) {
-        return KERR_NONE; // a coordinator's
+        return KERR_NONE; // a coordinator's batch has no sequence
     }
     int32_t next = 0;
     if (b->producer_epoch == e->epoch && e->sent_n) {
@@ -228,7 +228,7 @@ static void set_epoch(struct plog_producer *e, int16_t epoch)
     }
 }
 
-static void keep_sent(struct plog_producer *e, const struct plog_sent *s)
+static void keep_sent(struct plog_producer *e, const struct plog_batch_meta *s)
 {
     if (e->sent_n == PLOG_BATCHES_KEPT) {
         memmove(e->sent, e->sent + 1, (PLOG_BATCHES_KEPT - 1) * sizeof(*e->sent));
@@ -244,7 +244,7 @@ void plog_producers_note(struct plog_producers *p, const struct kbatch *b)
     }
     struct plog_producer *e = get(p, b->producer_id);
     set_epoch(e, b->producer_epoch);
-    struct plog_sent sent = {
+    struct plog_batch_meta sent = {
         .last_offset = kbatch_last_offset(b),
         .timestamp_ms = b->max_timestamp,
         .first_sequence = b->base_sequence,
@@ -328,12 +328,12 @@ void plog_producers_expire(struct plog_producers *p, int64_t idle_ms)
 // ---- .snapshot
 //
 // Kafka has one entry for each producer, with its last batch. Here entries with the batches before
-// come ahead of it, so that a producer can repeat all that it had in flight when the broker
-// stopped. Kafka takes the last entry of a producer, unless that has expired. So an older batch
-// with a later timestamp is left out.
+// come ahead of it, so that a producer can retry all that it had in flight when the broker stopped.
+// Kafka takes the last entry of a producer, unless that has expired. So an older batch with a later
+// timestamp is left out.
 
-static void encode_entry(struct buf *b, const struct plog_producer *e, const struct plog_sent *s,
-                         int64_t ms)
+static void encode_entry(struct buf *b, const struct plog_producer *e,
+                         const struct plog_batch_meta *s, int64_t ms)
 {
     buf_put_i64(b, e->id);
     kout_i16(b, e->epoch);
@@ -347,7 +347,7 @@ static void encode_entry(struct buf *b, const struct plog_producer *e, const str
 
 void plog_producers_encode(const struct plog_producers *p, struct buf *b)
 {
-    static const struct plog_sent none = {.last_offset = -1, .last_sequence = -1};
+    static const struct plog_batch_meta none = {.last_offset = -1, .last_sequence = -1};
     size_t at = b->n, n = 0;
     kout_i16(b, SNAPSHOT_VERSION);
     buf_put_i32(b, 0);
@@ -372,7 +372,7 @@ static void decode_entry(struct plog_producers *p, struct kin *in)
 {
     struct plog_producer *e = get(p, kin_i64(in));
     set_epoch(e, kin_i16(in));
-    struct plog_sent last = {.last_sequence = kin_i32(in)};
+    struct plog_batch_meta last = {.last_sequence = kin_i32(in)};
     last.last_offset = kin_i64(in);
     last.offset_delta = kin_i32(in);
     last.timestamp_ms = kin_i64(in);

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct plog_producers: what a log knows of the producers that write with a producer id: their
-// epoch, their last batches, by which a repeated one is found, and their open transaction. It
-// follows from the log, so it is kept in files (.snapshot) only to save reading all of it at a
-// start.
+// epoch, their last batches, by which duplicates are detected, and their open transaction. The
+// state follows from the log, so it is kept in files (.snapshot) only to save reading all of it at
+// a start.
 #pragma once
 
 #include "broker/wire/api.h"
@@ -11,7 +11,7 @@
 
 enum { PLOG_BATCHES_KEPT = 5 }; // a producer has at most so many requests in flight
 
-struct plog_sent {
+struct plog_batch_meta {
     int64_t last_offset, timestamp_ms;
     int32_t first_sequence, last_sequence;
     int32_t offset_delta; // last - first
@@ -20,12 +20,12 @@ struct plog_sent {
 struct plog_producer {
     int64_t id;
     int64_t last_ms;   // greatest timestamp of its last batch, or its last marker's
-    int64_t noted_ms;  // the broker's time when the log learnt of that
+    int64_t noted_ms;  // the broker's time when last_ms was set
     int64_t txn_start; // first offset of its open transaction; -1: none
     int32_t coordinator_epoch;
     int16_t epoch;
     uint8_t sent_n;
-    struct plog_sent sent[PLOG_BATCHES_KEPT]; // oldest first
+    struct plog_batch_meta sent[PLOG_BATCHES_KEPT]; // oldest first
 };
 
 struct plog_txn_start {
@@ -57,15 +57,15 @@ void plog_producers_fini(struct plog_producers *p);
 void plog_producers_clear(struct plog_producers *p);
 struct plog_producer *plog_producers_find(const struct plog_producers *p, int64_t id); // or NULL
 
-// Whether a producer's batch may be appended now. *sent: it was appended before, as that (then the
-// result is KERR_NONE, too). Else OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_PRODUCER_EPOCH or
+// Whether a producer's batch may be appended now. For a duplicate, *sent is the stored batch and
+// the result is KERR_NONE. The errors are OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_PRODUCER_EPOCH or
 // INVALID_TXN_STATE. Kafka: ProducerStateEntry.findDuplicateBatch, ProducerAppendInfo.
 int16_t plog_producers_check(const struct plog_producers *p, const struct kbatch *b,
-                             const struct plog_sent **sent);
-// A batch that is in the log, of whatever producer, or none.
+                             const struct plog_batch_meta **sent);
+// Updates the state with an appended batch. Ignores control batches and those without a producer.
 void plog_producers_note(struct plog_producers *p, const struct kbatch *b);
 
-// A transaction's end, as its marker says.
+// The content of a transaction marker.
 struct plog_marker {
     bool is_marker;
     bool aborted;
@@ -79,8 +79,9 @@ int64_t plog_producers_end_txn(struct plog_producers *p, const struct kbatch *b,
                                const struct plog_marker *m);
 
 int64_t plog_producers_open_txn(const struct plog_producers *p); // the oldest's start; -1: none
-// Forgets those that have been idle for so long. As in Kafka, that counts from the timestamp of the
-// last batch. But a client's clock cannot make it count from the future, or end it within an hour.
+// Removes the producers that have been idle for idle_ms. As in Kafka, that counts from the
+// timestamp of the last batch. But a client's clock cannot make it count from the future, or end it
+// within an hour.
 void plog_producers_expire(struct plog_producers *p, int64_t idle_ms);
 
 // The content of a .snapshot file.

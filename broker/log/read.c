@@ -18,8 +18,8 @@ static int16_t failed(const struct plog *log, enum err e, int64_t offset)
 
 // ---- ranges
 
-// The index of the active segment is in memory and changes. That of others is left to the second
-// step.
+// The index of the active segment is in memory and changes. The index files of other segments are
+// searched by plog_seek_end().
 static enum err begin(struct plog *log, size_t i, struct plog_seek *s)
 {
     const struct plog_segment *g = &log->segments[i];
@@ -92,7 +92,7 @@ int16_t plog_seek_aborted(struct plog *log, struct plog_seek *s, size_t max_byte
     return e ? failed(log, e, s->offset) : KERR_NONE;
 }
 
-// Bytes behind this distance from the end of a file were written a moment ago, and are in the page
+// Bytes within this distance of the end of a file were written a moment ago, and are in the page
 // cache.
 enum { NEW_BYTES = 4 * 1024 * 1024 };
 
@@ -183,7 +183,7 @@ static enum err find_whole(struct plog *log, size_t i, int64_t offset, int64_t *
     int64_t entry;
     while (!e && !(e = plog_index_find_behind(&x, g->base, w.at, &entry, &w.at)) && entry >= 0) {
         struct kbatch b;
-        if (!plog_walk_look(&w, false, &b) && kbatch_last_offset(&b) == entry && entry > offset &&
+        if (!plog_walk_peek(&w, false, &b) && kbatch_last_offset(&b) == entry && entry > offset &&
             entry < *next) {
             *next = entry;
             break;
@@ -314,9 +314,9 @@ static enum err find_in_segment(struct plog *log, struct plog_segment *s, int64_
     struct plog_walk w;
     struct kbatch b;
     plog_walk_init(&w, f, at, s->size, true);
-    while (!e && !(e = plog_walk_look(&w, false, &b))) {
+    while (!e && !(e = plog_walk_peek(&w, false, &b))) {
         if (b.max_timestamp >= ms && kbatch_last_offset(&b) >= log->start) {
-            e = plog_walk_look(&w, true, &b);
+            e = plog_walk_peek(&w, true, &b);
             if (e || find_record(&b, ms, log->start, spot)) {
                 break;
             }
@@ -348,7 +348,7 @@ static enum err extend_peaks(struct plog *log, int64_t ms, int64_t *peak)
     return ERR_OK;
 }
 
-// ms < 0: the greatest timestamp there is.
+// A negative ms finds the record with the greatest timestamp.
 static enum err find_time(struct plog *log, int64_t ms, struct plog_spot *spot)
 {
     int64_t peak;

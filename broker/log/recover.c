@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a start finds in the folder of a log. After a clean stop the log ends where the recovery
-// point says, and the last segment is looked at from its last index entry on. In all other cases
-// the segments from the recovery point on are walked: the batches below it were synced, and only
-// their headers are read; of the others the checksums are compared. verify.c checks older segments.
+// Log recovery. After a clean stop the log ends at the recovery point, and the last segment is
+// looked at from its last index entry on. In all other cases the segments from the recovery point
+// on are walked: the batches below it were synced, and only their headers are read; of the others
+// the checksums are compared. verify.c checks older segments.
 //
 // Damage above the recovery point after a crash is the work of a power cut. It ends the log, for
 // nothing behind it was acknowledged as durable. Any other damage leaves later segments in the log,
@@ -16,9 +16,9 @@
 #include "broker/log/txnindex.h"
 #include "broker/log/verify.h"
 
-// Kafka's compaction leaves gaps between segments, and so does a power cut. Ours does not. This
-// file says that the segments above the recovery point of a compacted log were ended by this
-// broker. It exists from the first roll until the log is closed cleanly.
+// Kafka's compaction leaves gaps between segments, and so does a power cut. This broker's
+// compaction does not. This file records that the segments above the recovery point of a compacted
+// log were ended by this broker. It exists from the first roll until the log is closed cleanly.
 #define ROLLED_FILE ".rolled"
 
 enum { TXNINDEX_ENTRY = 34 };
@@ -44,13 +44,13 @@ enum err plog_rebuild(struct plog *log, struct plog_segment *s, int64_t check_fr
     int64_t limit = s == plog_active(log) ? PLOG_OFFSET_MAX : s[1].base;
     enum err e;
     struct kbatch b;
-    while (!(e = plog_walk_look(&w, false, &b))) {
+    while (!(e = plog_walk_peek(&w, false, &b))) {
         if (!plog_batch_follows(&b, w.at, *next, limit)) {
             e = ERR_CORRUPT;
             break;
         }
         if (kbatch_last_offset(&b) >= check_from) {
-            e = plog_walk_look(&w, true, &b);
+            e = plog_walk_peek(&w, true, &b);
             e = e || kbatch_sum_is_right(&b) ? e : ERR_CORRUPT;
             if (e) {
                 break;
@@ -70,14 +70,14 @@ enum err plog_rebuild(struct plog *log, struct plog_segment *s, int64_t check_fr
 
 // ---- after a clean stop
 
-// Whether the last segment is as a clean stop has left it; then it is ready.
+// Resumes the last segment without a full check if it is as a clean stop has left it.
 static enum err trust(struct plog *log, bool *trusted)
 {
     struct plog_segment *s = plog_active(log);
     struct plog_tail t;
     enum err e = plog_segment_open(s, log->env, log->path, false);
     e = e ? e : plog_segment_resume(s, log->env, log->path, &t);
-    *trusted = !e && t.next == log->entry->fact[PLOG_FACT_RECOVERY] && !s->aborts_damaged &&
+    *trusted = !e && t.next == log->entry->offsets[PLOG_RECOVERY_POINT] && !s->aborts_damaged &&
                t.leader_epoch <= plog_epochs_latest(&log->epochs);
     if (*trusted) {
         log->end = t.next;
@@ -92,7 +92,7 @@ static enum err trust(struct plog *log, bool *trusted)
 enum err plog_prepare_roll(struct plog *log)
 {
     enum err e = ERR_OK;
-    if (log->entry->fact[PLOG_FACT_RECOVERY] < 0) {
+    if (log->entry->offsets[PLOG_RECOVERY_POINT] < 0) {
         e = plog_dir_checkpoint(log->dir);
     }
     if (!e && log->conf.cleanup_compact && !log->rolled) {
@@ -121,7 +121,7 @@ static enum err find_rolls(struct plog *log)
 // folder was moved here or the checkpoint file is lost, and nothing is known.
 static bool was_unsynced(const struct plog *log, int64_t offset)
 {
-    int64_t recovery = log->entry->fact[PLOG_FACT_RECOVERY];
+    int64_t recovery = log->entry->offsets[PLOG_RECOVERY_POINT];
     return !log->dir->was_clean && recovery >= 0 && offset >= recovery;
 }
 
@@ -176,7 +176,7 @@ static enum err check_segment(struct plog *log, size_t i, int64_t recovery)
     return e ? e : end_log(log, good);
 }
 
-// ---- both
+// ---- after any stop
 
 static void note_file(struct plog_segment *s, const struct plog_listed *f)
 {
@@ -184,7 +184,7 @@ static void note_file(struct plog_segment *s, const struct plog_listed *f)
     s->aborts_damaged |= f->name.kind == PLOG_KIND_TXNINDEX && f->size % TXNINDEX_ENTRY != 0;
 }
 
-// The segments, by their files; and indexes whose segment is gone are removed.
+// Builds the list of segments from the folder, and removes indexes whose segment is gone.
 static enum err find_segments(struct plog *log)
 {
     struct plog_listing l = {0};
@@ -233,7 +233,7 @@ static enum err load_epochs(struct plog *log)
 }
 
 // The first segment that is not known to be complete and synced, or else the last one.
-static size_t first_unsure(const struct plog *log, int64_t recovery)
+static size_t first_unsynced(const struct plog *log, int64_t recovery)
 {
     // After a crash, one that ends at the recovery point may have got its indexes after that.
     int64_t sure_below = log->dir->was_clean ? recovery + 1 : recovery;
@@ -247,7 +247,7 @@ static size_t first_unsure(const struct plog *log, int64_t recovery)
 // Finds the end of the log. *rebuilt: the base of the first segment that was walked for that.
 static enum err check_all(struct plog *log, int64_t recovery, int64_t *rebuilt)
 {
-    size_t first = first_unsure(log, recovery);
+    size_t first = first_unsynced(log, recovery);
     if (!log->dir->was_clean) {
         plog_epochs_cut(&log->epochs, 0, recovery); // what came later is in the batches
     }
@@ -269,23 +269,23 @@ static enum err check_all(struct plog *log, int64_t recovery, int64_t *rebuilt)
 // high as the new log start offset.
 static bool has_lost_its_end(const struct plog *log, int64_t recovery)
 {
-    return recovery > log->end && recovery > log->entry->fact[PLOG_FACT_START];
+    return recovery > log->end && recovery > log->entry->offsets[PLOG_LOG_START];
 }
 
-// Start and high watermark as the directory's files have them, within the log.
-static enum err place_borders(struct plog *log, int64_t recovery)
+// Restores the log start offset and the high watermark from the checkpoints, within the log.
+static enum err restore_offsets(struct plog *log, int64_t recovery)
 {
-    const int64_t *fact = log->entry->fact;
+    const int64_t *offsets = log->entry->offsets;
     bool lost = has_lost_its_end(log, recovery);
     enum err e = ERR_OK;
     log->start = plog_first_base(log);
-    if (fact[PLOG_FACT_START] > log->end) { // all that was deleted is gone, and more
+    if (offsets[PLOG_LOG_START] > log->end) { // the log ends below its start offset
         e = lost || log->dir->was_clean ? plog_aside_segments(log, 0) : ERR_OK;
-        e = e ? e : plog_reset(log, fact[PLOG_FACT_START]);
+        e = e ? e : plog_reset(log, offsets[PLOG_LOG_START]);
     } else {
-        log->start = fact[PLOG_FACT_START] > log->start ? fact[PLOG_FACT_START] : log->start;
+        log->start = offsets[PLOG_LOG_START] > log->start ? offsets[PLOG_LOG_START] : log->start;
         plog_epochs_cut(&log->epochs, log->start, log->end);
-        plog_set_high_watermark(log, fact[PLOG_FACT_HIGH_WATERMARK]);
+        plog_set_high_watermark(log, offsets[PLOG_HIGH_WATERMARK]);
     }
     if (lost) {
         log_error(&log->env->log,
@@ -304,7 +304,7 @@ static enum err settle_gaps(struct plog *log, int64_t rebuilt)
     if (rebuilt >= plog_active(log)->base || !(log->damaged_to || has_unreported_gaps)) {
         return ERR_OK;
     }
-    int64_t *recovery = &log->entry->fact[PLOG_FACT_RECOVERY];
+    int64_t *recovery = &log->entry->offsets[PLOG_RECOVERY_POINT];
     enum err e = plog_flush(log);
     if (!e && *recovery >= 0) {
         *recovery = log->recovery_point;
@@ -322,22 +322,22 @@ enum err plog_recover(struct plog *log, struct wall now)
     if (e) {
         return e;
     }
-    const int64_t *fact = log->entry->fact;
-    int64_t recovery = fact[PLOG_FACT_RECOVERY] > 0 ? fact[PLOG_FACT_RECOVERY] : 0;
+    const int64_t *offsets = log->entry->offsets;
+    int64_t recovery = offsets[PLOG_RECOVERY_POINT] > 0 ? offsets[PLOG_RECOVERY_POINT] : 0;
     if (log->segments_n == 0) {
-        log->end = fact[PLOG_FACT_START] > 0 ? fact[PLOG_FACT_START] : 0;
-        e = plog_dir_lower(log->dir, log->entry, 0);
+        log->end = offsets[PLOG_LOG_START] > 0 ? offsets[PLOG_LOG_START] : 0;
+        e = plog_lower_recovery(log->dir, log->entry, 0);
         e = e ? e : plog_add_segment(log, log->end);
     }
     int64_t rebuilt = INT64_MAX;
     e = e ? e : check_all(log, recovery, &rebuilt);
-    // What is lost is not durable, whatever the file said.
-    e = e ? e : plog_dir_lower(log->dir, log->entry, log->end);
+    // The checkpointed recovery point must not cover records that were lost.
+    e = e ? e : plog_lower_recovery(log->dir, log->entry, log->end);
     log->recovery_point = recovery < log->end ? recovery : log->end;
-    if (fact[PLOG_FACT_COMPACTED] > log->end) { // that was said of other records
-        log->entry->fact[PLOG_FACT_COMPACTED] = -1;
+    if (offsets[PLOG_FIRST_DIRTY] > log->end) { // the checkpoint refers to lost records
+        log->entry->offsets[PLOG_FIRST_DIRTY] = -1;
     }
-    e = e ? e : place_borders(log, recovery);
+    e = e ? e : restore_offsets(log, recovery);
     e = e ? e : plog_load_producers(log, rebuilt, now);
     return e ? e : settle_gaps(log, rebuilt);
 }

@@ -19,7 +19,7 @@ static enum err copy_tail(struct plog *log, struct plog_segment *s, int64_t offs
     struct plog_walk w;
     struct kbatch batch;
     plog_walk_init(&w, s->file, 0, s->size, false);
-    while (!plog_walk_look(&w, false, &batch) && kbatch_last_offset(&batch) < offset) {
+    while (!plog_walk_peek(&w, false, &batch) && kbatch_last_offset(&batch) < offset) {
         plog_walk_skip(&w, &batch);
     }
     e = w.at < s->size ? plog_aside_tail(log, s, w.at) : ERR_OK;
@@ -30,7 +30,7 @@ static enum err copy_tail(struct plog *log, struct plog_segment *s, int64_t offs
     return e;
 }
 
-// suffix: NULL for that of aside.h.
+// A NULL suffix selects the names of aside.h.
 static enum err rename_segment(struct plog *log, const struct plog_segment *s, const char *suffix)
 {
     if (!suffix) {
@@ -44,7 +44,7 @@ static enum err rename_segment(struct plog *log, const struct plog_segment *s, c
     return log->env->ops->rename(log->env, from, to);
 }
 
-// The last segment goes first, so that a crash leaves no gap.
+// The last segment is renamed first, so that a crash leaves no gap.
 static enum err rename_segments(struct plog *log, size_t first, const char *suffix)
 {
     enum err e = log->env->ops->sync_dir(log->env, log->path);
@@ -69,7 +69,7 @@ static size_t first_from(const struct plog *log, int64_t offset)
 static enum err salvage(struct plog *log, size_t first, int64_t offset, const char *suffix)
 {
     // Whatever needs space comes before the first change.
-    enum err e = log->failed ? ERR_IO : plog_dir_lower(log->dir, log->entry, offset);
+    enum err e = log->failed ? ERR_IO : plog_lower_recovery(log->dir, log->entry, offset);
     if (!e && first == 0) {
         e = plog_dir_set_start(log->dir, log->entry, offset);
     } else if (!e && plog_segment_end(log, first - 1) > offset) {

@@ -114,7 +114,7 @@ static enum err walk_tail(const struct plog_segment *s, struct plog_file *f, uin
     struct kbatch b;
     enum err e;
     plog_walk_init(&w, f, from, s->size, true);
-    for (; !(e = plog_walk_look(&w, false, &b)); plog_walk_skip(&w, &b)) {
+    for (; !(e = plog_walk_peek(&w, false, &b)); plog_walk_skip(&w, &b)) {
         if (!plog_batch_follows(&b, w.at - from, t->next, limit)) {
             e = ERR_CORRUPT;
             break;
@@ -153,7 +153,7 @@ static enum err read_first(struct plog_segment *s, struct plog_file *f)
     struct plog_walk w;
     struct kbatch first;
     plog_walk_init(&w, f, 0, s->size, true);
-    enum err e = plog_walk_look(&w, false, &first);
+    enum err e = plog_walk_peek(&w, false, &first);
     s->first_ms = e ? -1 : first.max_timestamp;
     plog_walk_fini(&w);
     return e;
@@ -224,7 +224,7 @@ static enum err walk_latest(struct plog_segment *s, struct env *env, const char 
     struct kbatch b;
     plog_walk_init(&w, f, 0, s->size, false);
     s->latest = (struct plog_time){-1, -1};
-    while (!(e = plog_walk_look(&w, false, &b))) {
+    while (!(e = plog_walk_peek(&w, false, &b))) {
         if (b.max_timestamp > s->latest.ms) {
             s->latest = (struct plog_time){b.max_timestamp, kbatch_last_offset(&b)};
         }
@@ -329,7 +329,7 @@ static enum err walk_to(struct plog_file *f, uint64_t size, uint64_t from, int64
     struct plog_walk w;
     plog_walk_init(&w, f, from, size, true);
     enum err e;
-    while (!(e = plog_walk_look(&w, false, b)) && kbatch_last_offset(b) < offset) {
+    while (!(e = plog_walk_peek(&w, false, b)) && kbatch_last_offset(b) < offset) {
         plog_walk_skip(&w, b);
     }
     if (!e && from && w.at == from && b->magic == KBATCH_MAGIC && b->base_offset > offset) {
@@ -348,7 +348,7 @@ enum err plog_segment_walk(struct plog_file *f, uint64_t size, uint64_t from, in
         e = walk_to(f, size, 0, offset, at, b); // the index is wrong
     }
     if (!e) {
-        b->bytes.p = b->records.p = NULL; // they went with the walk
+        b->bytes.p = b->records.p = NULL; // they pointed into the walk's buffer
     }
     return e;
 }

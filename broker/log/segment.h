@@ -2,8 +2,8 @@
 //
 // struct plog_segment: a .log file and its two indexes. Only the last segment of a log, the active
 // one, grows. Its indexes are built in memory and written when it stops growing, or at a clean
-// stop; after a crash they are built again from the batches. Of the others nothing is held but
-// numbers: their files are opened for each read.
+// stop; after a crash they are built again from the batches. The other segments keep only metadata
+// in memory: their files are opened for each read.
 #pragma once
 
 #include "broker/log/file.h"
@@ -21,12 +21,12 @@ struct plog_segment {
     struct wall modified;      // of the .log file; 0: not known
     struct plog_file *written; // not synced yet; NULL: this program has not written to it
 
-    // What the start has found in the folder.
+    // What recovery has found in the folder.
     unsigned found;      // a bit for each enum plog_kind
     bool aborts_damaged; // the .txnindex file has a part of an entry
     int64_t orphan; // the base of the last index without a segment before the next one; -1: none
 
-    // While it is active.
+    // Only for the active segment.
     struct plog_file *file;
     struct buf index, times;
     uint64_t unindexed; // bytes since the last index entry
@@ -34,14 +34,14 @@ struct plog_segment {
 
 void plog_segment_fini(struct plog_segment *s);
 
-// Opens the .log file of the active segment, or makes it. Fine if it is open.
+// Opens the .log file of the active segment, or creates it. Does nothing if the file is open.
 must_check enum err plog_segment_open(struct plog_segment *s, struct env *env, const char *dir,
                                       bool create);
-// The file for reading, whichever segment it is; drop it.
+// Returns a reference to the .log file of any segment, for reading. The caller drops it.
 must_check enum err plog_segment_file(const struct plog_segment *s, struct env *env,
                                       const char *dir, struct plog_file **f);
 
-// A batch that now lies at position `at`, the end of the segment so far.
+// Updates the size and the indexes for a batch that was appended at position `at`.
 void plog_segment_note(struct plog_segment *s, const struct kbatch *b, uint64_t at,
                        int64_t interval_bytes);
 // Writes both indexes, the last timestamp included, without a sync.
@@ -65,10 +65,10 @@ must_check enum err plog_segment_tail(const struct plog_segment *s, struct env *
 // Makes an open segment active again with the indexes from its files. Errors as above.
 must_check enum err plog_segment_resume(struct plog_segment *s, struct env *env, const char *dir,
                                         struct plog_tail *t);
-// It is not the active one any more: gives back what only that needs.
+// Releases the file and the indexes that only an active segment needs.
 void plog_segment_retire(struct plog_segment *s);
 
-// s->latest, read if it is not known.
+// Loads s->latest if it is not known.
 must_check enum err plog_segment_latest(struct plog_segment *s, struct env *env, const char *dir);
 // How old the segment is: its greatest timestamp, or, if it has none, when its file was last
 // written. Kafka: LogSegment.largestTimestamp
@@ -81,7 +81,7 @@ must_check enum err plog_segment_first_time(struct plog_segment *s, struct env *
 // An index, in memory or in its file. A missing file counts as empty: then all is found by walking.
 must_check enum err plog_segment_index(const struct plog_segment *s, struct env *env,
                                        const char *dir, enum plog_kind kind, struct plog_index *x);
-void plog_index_close(struct plog_index *x); // nothing to close is fine
+void plog_index_close(struct plog_index *x); // also accepts an index in memory
 // Walks from `from`, a place given by an index, to the first batch whose last offset is not below
 // `offset`. ERR_NOTFOUND: all are below.
 must_check enum err plog_segment_walk(struct plog_file *f, uint64_t size, uint64_t from,

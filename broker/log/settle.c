@@ -41,7 +41,7 @@ struct group {
     size_t n;
 };
 
-// Goes on with the logs for which the step succeeds.
+// Runs the step for each log, and drops the logs for which it fails from the group.
 static void do_step(struct group *g, enum err (*step)(struct plog *log))
 {
     size_t kept = 0;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The files <offset>.snapshot hold the producers' state before that offset. One is written when a
-// segment begins and one at a clean stop. A start takes the latest that it can trust and reads on
+// segment begins and one at a clean stop. Recovery takes the latest that it can trust and reads on
 // from there, headers only. If there is none, it reads the whole log, because any batch may belong
 // to an open transaction. Kafka: UnifiedLog.rebuildProducerState.
 #include <inttypes.h>
@@ -71,7 +71,7 @@ static enum err read_whole(struct plog *log, const struct plog_listed *l, struct
     return e;
 }
 
-// ERR_CORRUPT: it cannot be used.
+// ERR_CORRUPT: the snapshot cannot be used.
 static enum err load_one(struct plog *log, const struct plog_listed *l)
 {
     struct plog_producers *p = &log->producers;
@@ -88,7 +88,7 @@ static enum err load_one(struct plog *log, const struct plog_listed *l)
     }
     // Compaction may have removed the marker of a transaction that is open in it.
     if (!e && plog_producers_open_txn(p) >= 0 &&
-        l->name.offset < log->entry->fact[PLOG_FACT_COMPACTED]) {
+        l->name.offset < log->entry->offsets[PLOG_FIRST_DIRTY]) {
         e = ERR_CORRUPT;
     }
     if (e) {
@@ -126,7 +126,7 @@ static enum err load_latest(struct plog *log, const struct plog_listing *l, int6
     return e;
 }
 
-// ---- reading on from there
+// ---- replaying the batches after the snapshot
 
 static enum err begins_with_old_format(struct plog *log, const struct plog_segment *s, bool *old)
 {
@@ -161,9 +161,9 @@ static enum err find_first_producers(struct plog *log, int64_t limit, int64_t *f
 static enum err replay_batch(struct plog *log, struct plog_walk *w, bool listed)
 {
     struct kbatch b;
-    enum err e = plog_walk_look(w, false, &b);
+    enum err e = plog_walk_peek(w, false, &b);
     if (!e && (b.attributes & KBATCH_CONTROL)) {
-        e = plog_walk_look(w, true, &b);
+        e = plog_walk_peek(w, true, &b);
     }
     if (e) {
         return e;
@@ -211,17 +211,17 @@ static enum err replay(struct plog *log, size_t i, int64_t from, int64_t rebuilt
     enum err e = s->base >= rebuilt ? plog_listed_remove(log->env, log->path, &index) : ERR_OK;
     if (!e && s->base > from && (s->base >= rebuilt || is_active) && plog_snapshot_is_due(log)) {
         e = plog_write_snapshot(log, s->base);
-        e = e == ERR_NOSPACE ? ERR_OK : e; // it only saves time
+        e = e == ERR_NOSPACE ? ERR_OK : e; // a snapshot only speeds up recovery
     }
     e = e ? e : replay_batches(log, i, from, s->base < rebuilt && plog_txnindex_exists(log, i));
-    bool restored = s->base < rebuilt && log->unlisted.n;
+    bool restored = s->base < rebuilt && log->unindexed_aborts.n;
     e = e ? e : plog_txnindex_write(log, s->base);
-    if (!e && restored) { // no later sync comes to this segment
+    if (!e && restored) { // later syncs skip this segment
         char name[PLOG_NAME_MAX];
         plog_name_fmt(name, s->base, index.kind, index.stage);
         e = plog_small_sync(log->env, log->path, name);
     }
-    return e == ERR_NOSPACE && log->unlisted.n && is_active ? ERR_OK : e;
+    return e == ERR_NOSPACE && log->unindexed_aborts.n && is_active ? ERR_OK : e;
 }
 
 static void find_txnindexes(struct plog *log, const struct plog_listing *l, int64_t rebuilt)
@@ -242,7 +242,7 @@ enum err plog_load_producers(struct plog *log, int64_t rebuilt, struct wall now)
     plog_producers_clear(&log->producers);
     log->producers.seed = log->env->seed;
     log->producers.now_ms = now.ms;
-    log->unlisted.n = 0;
+    log->unindexed_aborts.n = 0;
     log->unsaved_bytes = 0;
     int64_t from = -1, limit = rebuilt < log->end ? rebuilt : log->end;
     struct plog_listing l = {0};

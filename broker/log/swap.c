@@ -29,7 +29,7 @@ static enum err remove_replaced(struct plog *log, int64_t old, int64_t base)
     return e;
 }
 
-// The .log comes last: as long as it is a .swap file, a start does all of this again.
+// The .log comes last: as long as it is a .swap file, recovery repeats all these steps.
 static enum err make_live(struct plog *log, int64_t base)
 {
     enum err e = remove_replaced(log, base, base);
@@ -87,7 +87,7 @@ enum err plog_swap_forget(struct plog *log, const struct plog_swap *s)
     return e;
 }
 
-// ---- at a start
+// ---- at startup
 
 // The offset behind the last record of a .swap file.
 static enum err end_of(struct plog *log, const struct plog_listed *f, int64_t *end)
@@ -104,7 +104,7 @@ static enum err end_of(struct plog *log, const struct plog_listed *f, int64_t *e
     struct kbatch b;
     plog_walk_init(&w, file, 0, f->size, false);
     *end = f->name.offset;
-    while (!(e = plog_walk_look(&w, true, &b))) {
+    while (!(e = plog_walk_peek(&w, true, &b))) {
         if (!plog_batch_follows(&b, w.at, *end, PLOG_OFFSET_MAX) || !kbatch_sum_is_right(&b)) {
             e = ERR_CORRUPT;
             break;
@@ -157,10 +157,10 @@ enum err plog_finish_swaps(struct plog *log)
         if (n->stage == PLOG_STAGE_SWAP && n->kind == PLOG_KIND_LOG && n->offset < cleaned) {
             e = finish_swap(log, &l, i);
         } else if (n->stage == PLOG_STAGE_SWAP || n->stage == PLOG_STAGE_DELETED) {
-            e = plog_listed_remove(log->env, log->path, n); // unless it has just got its name
+            e = plog_listed_remove(log->env, log->path, n); // no-op if finish_swap() has renamed it
         }
     }
-    // The .cleaned files go last, because they show which .swap files are not complete.
+    // The .cleaned files are removed last, because they show which .swap files are not complete.
     e = e || cleaned == INT64_MAX ? e : log->env->ops->sync_dir(log->env, log->path);
     for (size_t i = 0; i < l.n && !e; i++) {
         if (l.v[i].name.stage == PLOG_STAGE_CLEANED) {

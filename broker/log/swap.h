@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// How compacted segments take the place of the old ones, so that a crash at any point leaves either
-// or the other. They are written as .cleaned, and become .swap together when they are whole. From
-// then on they count: the old segments that they cover are removed, and they get their names.
+// How compacted segments take the place of the old ones, so that a crash at any point leaves the
+// old or the new ones. They are written as .cleaned, and become .swap together when they are whole.
+// That is the commit point: the old segments that they cover are then removed, and the suffix is
+// dropped.
 #pragma once
 
 #include "broker/log/log.h"
@@ -15,5 +16,5 @@ struct plog_swap {     // a segment written as .cleaned
 
 must_check enum err plog_swap_in(struct plog *log, const struct plog_swap *s);
 must_check enum err plog_swap_forget(struct plog *log, const struct plog_swap *s);
-// At a start: finishes or forgets what a crash has cut short.
+// At startup: finishes or discards the swaps that a crash has interrupted.
 must_check enum err plog_finish_swaps(struct plog *log);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Making records durable, beside the log's other calls. What is to be synced is written down when
-// it begins: files that are removed meanwhile are missing then, which is fine.
+// Syncs a log concurrently with its other calls. plog_sync_begin() lists the files to sync; a file
+// that is removed before its turn is skipped.
 #include "base/mem.h"
 #include "broker/log/log.h"
 
@@ -19,7 +19,7 @@ struct plog_sync {
     struct buf epochs;
     bool write_epochs, sync_dir, closing;
     enum err err;
-    bool broken; // a sync has failed: nobody knows what is on the disk
+    bool broken; // an fsync has failed, so the content of the disk is unknown
 };
 
 struct plog_sync *plog_sync_begin(struct plog *log)

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Retention. Whole segments go, from the old end on, and only what is below the high watermark.
+// Retention. Deletes whole segments, oldest first, and only below the high watermark.
 // Kafka: UnifiedLog.deleteOldSegments.
 #include "broker/log/log.h"
 
 // From so many segments on it is faster to write the checkpoint file than to sync for each.
 enum { MANY_SEGMENTS = 4 };
 
-// How many segments are too old, too much, or below the log's start.
+// Counts the segments beyond retention.ms or retention.bytes, or below the log start offset.
 static enum err count_old(struct plog *log, struct wall now, size_t *n)
 {
     const struct plog_conf *c = &log->conf;
@@ -46,7 +46,7 @@ enum err plog_tend(struct plog *log, struct wall now)
     log->producers.now_ms = now.ms;
     plog_producers_expire(&log->producers, log->conf.producer_expiration_ms);
     if (log->compaction) {
-        return ERR_OK; // it would have to begin again
+        return ERR_OK; // a deletion would abort the compaction
     }
     size_t n;
     enum err e = count_old(log, now, &n);
@@ -55,7 +55,7 @@ enum err plog_tend(struct plog *log, struct wall now)
     }
     if (n == log->segments_n) {
         e = plog_roll(log);
-        if (e == ERR_NOSPACE) { // which the other segments may make
+        if (e == ERR_NOSPACE) { // deleting the other segments may free space
             e = ERR_OK;
             n--;
         }
@@ -63,7 +63,7 @@ enum err plog_tend(struct plog *log, struct wall now)
     if (e) {
         return e;
     }
-    // On a full disk the checkpoint cannot be written, and the segments go one by one.
+    // On a full disk the checkpoint cannot be written, and the segments are deleted one by one.
     int64_t start = log->segments[n].base > log->start ? log->segments[n].base : log->start;
     if (n >= MANY_SEGMENTS && plog_dir_set_start(log->dir, log->entry, start) == ERR_OK) {
         log->start = start;

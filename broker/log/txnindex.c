@@ -32,7 +32,7 @@ static struct plog_aborted decode(const uint8_t *entry)
     return a;
 }
 
-// ---- which segments have one
+// ---- which segments have a transaction index
 
 // The first mark that is not below the offset.
 static size_t find_mark(const struct plog_abort_marks *m, int64_t offset)
@@ -64,7 +64,7 @@ bool plog_txnindex_exists(const struct plog *log, size_t segment)
 
 bool plog_aborts_reach(const struct plog *log, int64_t offset)
 {
-    return log->unlisted.n || (log->aborts.n && log->aborts.v[log->aborts.n - 1] >= offset);
+    return log->unindexed_aborts.n || (log->aborts.n && log->aborts.v[log->aborts.n - 1] >= offset);
 }
 
 void plog_txnindex_forget_below(struct plog *log, int64_t offset)
@@ -158,7 +158,7 @@ struct search {
     bool ended; // all later transactions begin at `to` or behind it
 };
 
-static bool tell_if_within(void *ctx, const struct plog_aborted *a)
+static bool report_if_within(void *ctx, const struct plog_aborted *a)
 {
     struct search *s = ctx;
     if (a->last >= s->from && a->first < s->to) {
@@ -178,11 +178,11 @@ enum err plog_each_aborted(struct plog *log, int64_t from, int64_t to,
     enum err e = ERR_OK;
     for (size_t i = find_mark(m, from); i < m->n && !e && !s.ended;) {
         size_t k = plog_segment_of(log, m->v[i]);
-        e = read_index(log->env, log->path, log->segments[k].base, from, tell_if_within, &s);
+        e = read_index(log->env, log->path, log->segments[k].base, from, report_if_within, &s);
         i = k + 1 < log->segments_n ? find_mark(m, log->segments[k + 1].base) : m->n;
     }
-    for (size_t i = 0; i < log->unlisted.n && !s.ended; i++) {
-        tell_if_within(&s, &log->unlisted.v[i]);
+    for (size_t i = 0; i < log->unindexed_aborts.n && !s.ended; i++) {
+        report_if_within(&s, &log->unindexed_aborts.v[i]);
     }
     return e;
 }
@@ -197,7 +197,7 @@ static enum err append(struct plog *log, int64_t segment_base, struct slice entr
     enum err e = open_index(env, log->path, segment_base, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &f, &n);
     e = e ? e : env->ops->file_write(env, f->fd, n * ENTRY, entries.p, entries.n);
     if (e == ERR_NOSPACE && f && env->ops->file_truncate(env, f->fd, n * ENTRY)) {
-        e = ERR_IO; // some of them would be there twice
+        e = ERR_IO; // a retry would duplicate some entries
     }
     plog_file_drop(&f);
     log->names_changed = true;
@@ -206,7 +206,7 @@ static enum err append(struct plog *log, int64_t segment_base, struct slice entr
 
 enum err plog_txnindex_write(struct plog *log, int64_t segment_base)
 {
-    struct plog_aborted_list *l = &log->unlisted;
+    struct plog_aborted_list *l = &log->unindexed_aborts;
     if (l->n == 0) {
         return ERR_OK;
     }
@@ -232,6 +232,7 @@ void plog_txn_end(struct plog *log, const struct kbatch *b, bool listed)
         return;
     }
     int64_t open = plog_producers_open_txn(&log->producers);
-    plog_aborted_add(&log->unlisted, (struct plog_aborted){b->producer_id, first, b->base_offset,
-                                                           open >= 0 ? open : b->base_offset + 1});
+    plog_aborted_add(&log->unindexed_aborts,
+                     (struct plog_aborted){b->producer_id, first, b->base_offset,
+                                           open >= 0 ? open : b->base_offset + 1});
 }

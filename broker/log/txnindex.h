@@ -8,7 +8,7 @@
 #include "broker/log/log.h"
 
 void plog_aborted_add(struct plog_aborted_list *l, struct plog_aborted a);
-// Adds the entries of a segment. No file is no error.
+// Adds the entries of a segment. A missing file is no error.
 must_check enum err plog_txnindex_load(struct env *env, const char *dir, int64_t segment_base,
                                        struct plog_aborted_list *l);
 void plog_txnindex_encode(struct buf *b, const struct plog_aborted *a);
@@ -20,8 +20,8 @@ bool plog_txnindex_exists(const struct plog *log, size_t segment);
 bool plog_aborts_reach(const struct plog *log, int64_t offset);
 void plog_txnindex_forget_below(struct plog *log, int64_t offset); // their segments are gone
 
-// A control batch that is in the log: ends the producer's transaction. An aborted one is added to
-// log->unlisted, unless it is in its index already.
+// Applies a stored control batch, which ends its producer's transaction. An aborted transaction is
+// added to log->unindexed_aborts, unless the index has it already (`listed`).
 void plog_txn_end(struct plog *log, const struct kbatch *b, bool listed);
-// Moves log->unlisted into the index of the segment with this base.
+// Moves log->unindexed_aborts into the index of the segment with this base.
 must_check enum err plog_txnindex_write(struct plog *log, int64_t segment_base);

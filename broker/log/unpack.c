@@ -179,7 +179,7 @@ static uint32_t short_xxhash(const uint8_t *p, size_t n)
     return h ^ h >> 16;
 }
 
-void plog_mend_lz4_header(uint8_t *frame, size_t n)
+void plog_fix_lz4_header(uint8_t *frame, size_t n)
 {
     size_t summed = n > LZ4_FLAGS_AT && (frame[LZ4_FLAGS_AT] & LZ4_HAS_SIZE) ? 10 : 2;
     if (n > LZ4_FLAGS_AT + summed) {

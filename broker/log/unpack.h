@@ -29,4 +29,4 @@ must_check enum err plog_unpacker_next(struct plog_unpacker *u, size_t max, stru
 #define PLOG_SNAPPY_MAGIC "\x82SNAPPY\0"
 
 // Writes the right checksum into the header of an LZ4 frame. Message format 0 has a wrong one.
-void plog_mend_lz4_header(uint8_t *frame, size_t n);
+void plog_fix_lz4_header(uint8_t *frame, size_t n);

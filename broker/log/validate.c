@@ -16,9 +16,9 @@ enum { RENUMBER_WEIGHT = 16 };
 
 struct plog_validator {
     struct plog_scan scan;
-    // What is left for the present request.
+    // The remaining budget of the current request.
     int64_t plain_bytes; // negative: a message of an old format has overdrawn it
-    int32_t blames;
+    int32_t record_errors;
 };
 
 // One batch on its way through the checks.
@@ -51,7 +51,7 @@ void plog_validator_free(struct plog_validator **v)
 void plog_validator_begin_request(struct plog_validator *v)
 {
     v->plain_bytes = KLIMIT_REQUEST_PLAIN_BYTES;
-    v->blames = KLIMIT_BLAMED_RECORDS;
+    v->record_errors = KLIMIT_BLAMED_RECORDS;
 }
 
 static void spend(struct plog_validator *v, uint64_t plain_bytes)
@@ -92,7 +92,7 @@ static int16_t check_header(const struct check *c)
 
 // ---- the records
 
-static bool is_timely(const struct check *c, int64_t ms)
+static bool is_in_time_range(const struct check *c, int64_t ms)
 {
     int64_t max =
         ms < c->now.ms ? c->conf->timestamp_before_max_ms : c->conf->timestamp_after_max_ms;
@@ -100,11 +100,11 @@ static bool is_timely(const struct check *c, int64_t ms)
     return max == INT64_MAX || (ms < c->now.ms ? -ahead : ahead) <= (uint64_t)max;
 }
 
-// Returns why the topic does not take a record with this time, or NULL.
-static const char *judge_time(const struct check *c, int64_t ms)
+// Returns why the topic rejects a record with this time, or NULL.
+static const char *check_timestamp(const struct check *c, int64_t ms)
 {
     if (!c->conf->log_append_time && ms != -1) {
-        return is_timely(c, ms)
+        return is_in_time_range(c, ms)
                    ? NULL
                    : "a record is older or newer than message.timestamp.*.max.ms allow";
     }
@@ -114,15 +114,15 @@ static const char *judge_time(const struct check *c, int64_t ms)
 }
 
 // A wrong timestamp decides the error of the batch, if there is one.
-static void blame(struct check *c, int32_t index, int16_t error, const char *why)
+static void add_record_error(struct check *c, int32_t index, int16_t error, const char *why)
 {
     struct plog_appended *r = c->result;
     if (r->error != KERR_INVALID_TIMESTAMP) {
         r->error = error;
         r->why = why;
     }
-    if (c->v->blames > 0 && !c->conf->internal) { // the broker's own writers do not ask which
-        c->v->blames--;
+    if (c->v->record_errors > 0 && !c->conf->internal) { // internal writers need no details
+        c->v->record_errors--;
         mem_grow((void **)&r->blamed, &c->blamed_cap, (size_t)r->blamed_n + 1, sizeof(*r->blamed));
         r->blamed[r->blamed_n++] = (struct plog_blamed){index, why};
     }
@@ -133,11 +133,12 @@ static void check_record(struct check *c, int32_t index, const struct plog_scann
     int64_t ms = (int64_t)((uint64_t)c->b->base_timestamp + (uint64_t)r->timestamp_delta);
     c->latest_ms = ms > c->latest_ms ? ms : c->latest_ms;
     c->misnumbered |= r->offset_delta != index;
-    const char *why = judge_time(c, ms);
+    const char *why = check_timestamp(c, ms);
     if (c->conf->cleanup_compact && !r->has_key) {
-        blame(c, index, KERR_INVALID_RECORD, "a compacted topic takes no record without a key");
+        add_record_error(c, index, KERR_INVALID_RECORD,
+                         "a compacted topic takes no record without a key");
     } else if (why) {
-        blame(c, index, KERR_INVALID_TIMESTAMP, why);
+        add_record_error(c, index, KERR_INVALID_TIMESTAMP, why);
     }
 }
 

@@ -11,13 +11,13 @@
 // Retention may have been interrupted while it removed such a segment.
 static bool is_below_start(const struct plog *log, size_t i)
 {
-    return plog_segment_end(log, i) <= log->entry->fact[PLOG_FACT_START];
+    return plog_segment_end(log, i) <= log->entry->offsets[PLOG_LOG_START];
 }
 
 bool plog_gap_is_explained(const struct plog *log, size_t i, int64_t next)
 {
     int64_t to = plog_segment_end(log, i);
-    return next == to || is_below_start(log, i) || next < log->entry->fact[PLOG_FACT_COMPACTED] ||
+    return next == to || is_below_start(log, i) || next < log->entry->offsets[PLOG_FIRST_DIRTY] ||
            to - log->segments[i].base > INT32_MAX; // a follower has met a wide gap, and has rolled
 }
 
@@ -60,7 +60,7 @@ enum err plog_keep_rebuilt(struct plog *log, size_t i, uint64_t good, int64_t ne
     }
     e = e ? e : plog_segment_write_indexes(s, log->env, log->path);
     // The next sync opens the segments above the recovery point itself; they may be very many.
-    if (plog_segment_end(log, i) <= log->entry->fact[PLOG_FACT_RECOVERY]) {
+    if (plog_segment_end(log, i) <= log->entry->offsets[PLOG_RECOVERY_POINT]) {
         s->written = plog_file_ref(s->file);
     }
     plog_segment_retire(s);
@@ -70,8 +70,8 @@ enum err plog_keep_rebuilt(struct plog *log, size_t i, uint64_t good, int64_t ne
 
 // ---- indexes of aborted transactions
 
-// A segment has no such index if no transaction was aborted in it. So it is taken for lost only
-// together with the offset index.
+// A segment has no transaction index if no transaction was aborted in it. So it is taken for lost
+// only together with the offset index.
 static bool lacks_aborts(const struct plog_segment *s)
 {
     return s->aborts_damaged || !(s->found & (1u << PLOG_KIND_INDEX | 1u << PLOG_KIND_TXNINDEX));
@@ -100,9 +100,9 @@ static enum err find_aborts(struct plog *log, const struct plog_segment *s,
     struct plog_walk w;
     struct kbatch b;
     plog_walk_init(&w, f, 0, s->size, false);
-    for (; !(e = plog_walk_look(&w, false, &b)); plog_walk_skip(&w, &b)) {
+    for (; !(e = plog_walk_peek(&w, false, &b)); plog_walk_skip(&w, &b)) {
         if (b.attributes & KBATCH_CONTROL) {
-            if ((e = plog_walk_look(&w, true, &b))) {
+            if ((e = plog_walk_peek(&w, true, &b))) {
                 break;
             }
             note_marker(open, &b, entries);
@@ -117,7 +117,7 @@ static enum err find_aborts(struct plog *log, const struct plog_segment *s,
 
 // A transaction may begin in any earlier segment, so the log is read from its start. The files are
 // durable before the offset indexes come back, whose absence would cause this again.
-static enum err mend_aborts(struct plog *log, size_t n)
+static enum err rebuild_txnindexes(struct plog *log, size_t n)
 {
     while (n && (!lacks_aborts(&log->segments[n - 1]) || is_below_start(log, n - 1))) {
         n--;
@@ -187,7 +187,7 @@ static enum err verify(struct plog *log, size_t i)
 enum err plog_verify(struct plog *log, size_t n)
 {
     must(n < log->segments_n);
-    enum err e = mend_aborts(log, n);
+    enum err e = rebuild_txnindexes(log, n);
     for (size_t i = 0; i < n && !e; i++) {
         e = verify(log, i);
     }

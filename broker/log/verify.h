@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a start checks of the segments that were synced: that each one ends with a whole batch, that
-// the next one begins there, and that the files beside it exist. That takes two short reads for
-// each segment. Only a segment that fails is read as a whole, and its indexes are built again.
+// What recovery checks in the segments that were synced: that each one ends with a whole batch,
+// that the next one begins there, and that the files beside it exist. That takes two short reads
+// for each segment. Only a segment that fails is read as a whole, and its indexes are built again.
 //
 // Missing records are reported (plog_state.damaged), and the log goes on with the next segment.
 #pragma once

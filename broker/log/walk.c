@@ -43,7 +43,7 @@ static enum err fill(struct plog_walk *w, size_t n)
     return e;
 }
 
-enum err plog_walk_look(struct plog_walk *w, bool whole, struct kbatch *b)
+enum err plog_walk_peek(struct plog_walk *w, bool whole, struct kbatch *b)
 {
     if (w->at >= w->end) {
         return ERR_NOTFOUND;

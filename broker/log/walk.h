@@ -15,22 +15,22 @@ struct plog_walk {
     size_t chunk;       // read at once
 };
 
-// A short walk expects a few batches only.
+// is_short: the caller expects only a few batches, so the file is read in small chunks.
 void plog_walk_init(struct plog_walk *w, struct plog_file *file, uint64_t at, uint64_t end,
                     bool is_short);
 void plog_walk_fini(struct plog_walk *w);
 
-// The batch at w->at, without moving on. whole: with its records, else b->records must not be
-// looked at. ERR_NOTFOUND: the end; ERR_CUT, ERR_MALFORMED: no whole batch is here; others: the
-// file cannot be read. The bytes are good until the next call.
-must_check enum err plog_walk_look(struct plog_walk *w, bool whole, struct kbatch *b);
+// Reads the batch at w->at without advancing. b->records is valid only if `whole` is set.
+// ERR_NOTFOUND: the end; ERR_CUT, ERR_MALFORMED: no whole batch is here; others: the file cannot be
+// read. The bytes are valid until the next call.
+must_check enum err plog_walk_peek(struct plog_walk *w, bool whole, struct kbatch *b);
 
 static inline void plog_walk_skip(struct plog_walk *w, const struct kbatch *b)
 {
     w->at += b->bytes.n;
 }
 
-// True if the error says something about the file's content, not about reading it.
+// Whether the error means corrupt content rather than a failed read.
 static inline bool plog_walk_is_damage(enum err e)
 {
     return e == ERR_CUT || e == ERR_MALFORMED || e == ERR_CORRUPT;

@@ -62,7 +62,7 @@ void kapi_get_header(struct kin *in, struct kapi_header *h)
     h->version = kin_i16(in);
     h->correlation = kin_i32(in);
     if (h->key == KAPI_controlled_shutdown && h->version == 0) {
-        return; // the only request without the sender's name
+        return; // the only request without a client id
     }
     h->client = kin_str(in);
     const struct kapi *api = kapi_find(h->key);

@@ -2,9 +2,9 @@
 //
 // Kafka's requests by key: their messages, versions and headers.
 //
-// A request begins with key, version, correlation id and the client's name; in flexible versions
-// tagged fields follow. A response begins with the correlation id, in flexible versions again with
-// tagged fields, except that of ApiVersions, which every client must be able to read.
+// A request begins with key, version, correlation id and client id; in flexible versions tagged
+// fields follow. A response begins with the correlation id, in flexible versions again with tagged
+// fields, except that of ApiVersions, which every client must be able to read.
 #pragma once
 
 #include "broker/wire/kmsg.h"
@@ -29,7 +29,7 @@ struct kmsg_form kapi_response_form(const struct kapi *api, int16_t version);
 struct kapi_header {
     int16_t key, version;
     int32_t correlation;
-    struct slice client; // null: it has no name
+    struct slice client; // the client id; may be null
 };
 
 // Key, version and correlation id can be trusted even when the rest is malformed, if in->err is not

@@ -24,7 +24,7 @@ enum kbatch_codec { KBATCH_PLAIN, KBATCH_GZIP, KBATCH_SNAPPY, KBATCH_LZ4, KBATCH
 
 enum kbatch_attribute {
     KBATCH_CODEC_MASK = 7,
-    KBATCH_APPEND_TIME = 1 << 3, // timestamps are the broker's
+    KBATCH_APPEND_TIME = 1 << 3, // LogAppendTime
     KBATCH_TRANSACTIONAL = 1 << 4,
     KBATCH_CONTROL = 1 << 5, // a transaction's marker, not for applications
     KBATCH_DELETE_HORIZON = 1 << 6
@@ -43,7 +43,7 @@ struct kbatch {
     int32_t base_sequence; // -1: none
     int32_t count;
     struct slice bytes;   // the whole batch
-    struct slice records; // compressed as the codec says
+    struct slice records; // compressed with the batch's codec
 };
 
 static inline enum kbatch_codec kbatch_codec(const struct kbatch *b)
@@ -69,7 +69,7 @@ static inline void kbatch_guess_time(struct kbatch *b)
 
 static inline int64_t kbatch_last_offset(const struct kbatch *b)
 {
-    return (int64_t)((uint64_t)b->base_offset + (uint64_t)b->last_delta); // whatever is in a file
+    return (int64_t)((uint64_t)b->base_offset + (uint64_t)b->last_delta); // must not overflow
 }
 
 // The first batch of *in, which is moved behind it. ERR_CUT: the batch does not end in *in, or
@@ -79,7 +79,7 @@ must_check enum err kbatch_next(struct slice *in, struct kbatch *b);
 // b->records are as long as the header says, not as long as `in`. Errors as above.
 must_check enum err kbatch_peek(struct slice in, struct kbatch *b);
 bool kbatch_sum_is_right(const struct kbatch *b); // of any format
-// Writes what the leader decides into the bytes of a batch.
+// Patches the two fields that the checksum does not cover.
 void kbatch_place(uint8_t *batch, int64_t base_offset, int32_t leader_epoch);
 // Replaces two fields of the header, and the checksum.
 void kbatch_stamp(uint8_t *batch, size_t n, int16_t attributes, int64_t max_timestamp);

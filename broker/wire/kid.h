@@ -8,4 +8,4 @@
 enum { KID_TEXT = 22 };
 
 void kid_fmt(const uint8_t id[16], char text[KID_TEXT + 1]); // with a NUL
-bool kid_parse(struct slice text, uint8_t id[16]);           // false: it is none; id is unchanged
+bool kid_parse(struct slice text, uint8_t id[16]);           // false: invalid text; id is unchanged

@@ -128,7 +128,7 @@ static inline struct slice kin_bytes(struct kin *in)
     return kin_bytes_of(in, kin_i32(in));
 }
 
-// ---- the same ways, out
+// ---- writing
 
 static inline void kout_i16(struct buf *b, int16_t v)
 {

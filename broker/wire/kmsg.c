@@ -206,7 +206,7 @@ static bool spend(struct reader *r, size_t *left, size_t n, enum kmsg_excess exc
 
 static void read_struct(struct reader *r, const struct kmsg_struct *type, void *to);
 
-// The length of what may be null: -1 for null.
+// Returns -1 for null.
 static int64_t read_length(struct reader *r, bool is_short)
 {
     if (r->flexible) {
@@ -323,7 +323,7 @@ static void read_tags(struct reader *r, const struct kmsg_struct *type, void *ms
 {
     uint64_t n = kin_varuint(r->in, UINT32_MAX);
     int64_t last = -1;
-    // Each takes two bytes at least, so a larger number is a malformed message.
+    // Each tag takes two bytes at least, so a larger number is a malformed message.
     spend(r, &r->left->items, n <= kin_left(r->in) ? n : 0, KMSG_ITEMS_EXCESS);
     for (uint64_t i = 0; i < n && !r->in->err; i++) {
         uint64_t tag = kin_varuint(r->in, UINT32_MAX);

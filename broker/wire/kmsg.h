@@ -118,7 +118,7 @@ static inline struct kmsg_array *kmsg_array(const void *msg, const struct kmsg_f
     return (struct kmsg_array *)((uintptr_t)msg + f->at);
 }
 
-// Every field at its default.
+// Sets every field to its default.
 void kmsg_init(const struct kmsg_struct *type, void *msg);
 // An array of n structs in the arena, each like after kmsg_init().
 void *kmsg_make(struct arena *a, const struct kmsg_struct *type, int32_t n);
@@ -142,7 +142,7 @@ enum kmsg_excess {
     KMSG_KEYS_EXCESS
 };
 
-// The same for a message of a stranger. Reduces *left, and returns the cause of an ERR_LIMIT.
+// The same for an untrusted message. Reduces *left, and returns the cause of an ERR_LIMIT.
 enum kmsg_excess kmsg_decode_within(struct kin *in, struct kmsg_form form,
                                     struct kmsg_allowance *left, struct arena *a, void *msg);
 
@@ -153,7 +153,8 @@ void kmsg_encode(struct buf *b, struct kmsg_form form, const void *msg);
 // False: b has grown beyond `max` bytes, and is incomplete.
 bool kmsg_encode_with_gaps(struct buf *b, struct kmsg_form form, const void *msg, size_t max,
                            size_t *gaps);
-// Encodes the elements of an array field of msg, which fill such a gap. The result is the same.
+// Encodes the elements of an array field of msg, which fill such a gap. Returns false beyond `max`
+// bytes.
 bool kmsg_encode_elements(struct buf *b, struct kmsg_form form, const void *msg, size_t max,
                           const struct kmsg_field *f);
 // Text for logs and tests: name{field=value ...} with the fields that the version has.

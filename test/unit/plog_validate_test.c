@@ -224,7 +224,7 @@ static void test_broken_compression(void **state)
     buf_clear(&packed);
     plog_pack(KBATCH_LZ4, buf_slice(&r.records), &packed);
     packed.p[4] &= (uint8_t)~0x20;
-    plog_mend_lz4_header(packed.p, packed.n);
+    plog_fix_lz4_header(packed.p, packed.n);
     assert_int_equal(send_packed(&r, KBATCH_LZ4, buf_slice(&packed)), KERR_INVALID_RECORD);
     buf_fini(&packed);
     rig_fini(&r);
