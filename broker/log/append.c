@@ -45,9 +45,7 @@ static enum err sync_oldest(struct plog *log)
     // Later syncs skip segments below the recovery point, so their rebuilt indexes are synced here.
     bool below = plog_segment_end(log, (size_t)(oldest - log->segments)) <= log->recovery_point;
     for (int kind = PLOG_KIND_INDEX; below && kind < PLOG_KINDS && !e; kind++) {
-        char name[PLOG_NAME_MAX];
-        plog_name_fmt(name, oldest->base, (enum plog_kind)kind, PLOG_STAGE_LIVE);
-        e = plog_small_sync(log->env, log->path, name);
+        e = plog_name_sync(log->env, log->path, oldest->base, (enum plog_kind)kind);
     }
     plog_file_drop(&oldest->written);
     return e;

@@ -25,9 +25,8 @@ static enum err choose_path(struct plog *log, const struct plog_name *n, char pa
 
 enum err plog_aside_file(struct plog *log, const struct plog_name *n)
 {
-    char name[PLOG_NAME_MAX], from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
-    plog_name_fmt(name, n->offset, n->kind, n->stage);
-    plog_path(from, log->path, name, "");
+    char from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
+    plog_name_path(from, log->path, n->offset, n->kind, n->stage);
     enum err e = choose_path(log, n, to);
     e = e ? e : log->env->ops->rename(log->env, from, to);
     if (!e) {

@@ -158,9 +158,8 @@ struct plog_compaction *plog_compact_begin(struct plog *log, struct wall now)
 static enum err open_source(struct plog_compaction *c)
 {
     const struct source *s = &c->sources[c->at];
-    char name[PLOG_NAME_MAX], path[PLOG_PATH_MAX];
-    plog_name_fmt(name, s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
-    plog_path(path, c->path, name, "");
+    char path[PLOG_PATH_MAX];
+    plog_name_path(path, c->path, s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
     struct plog_file *f;
     enum err e = plog_file_open(c->env, path, ENV_OPEN_READ, &f);
     if (!e) {
@@ -314,9 +313,8 @@ static enum err begin_copy(struct plog_compaction *c)
 {
     int64_t base = c->sources[c->at].base;
     c->copy = (struct copy){.s = {.base = base, .first_ms = -1, .latest = {-1, -1}}};
-    char name[PLOG_NAME_MAX], path[PLOG_PATH_MAX];
-    plog_name_fmt(name, base, PLOG_KIND_LOG, PLOG_STAGE_CLEANED);
-    plog_path(path, c->path, name, "");
+    char path[PLOG_PATH_MAX];
+    plog_name_path(path, c->path, base, PLOG_KIND_LOG, PLOG_STAGE_CLEANED);
     mem_grow((void **)&c->swaps, &c->swaps_cap, c->swaps_n + 1, sizeof(*c->swaps));
     c->swaps[c->swaps_n++] = (struct plog_swap){.base = base};
     return plog_file_open(c->env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_TRUNC,

@@ -1,28 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Truncation, and the removal of whole segments at either end of a log.
+#include "broker/log/listing.h"
 #include "broker/log/log.h"
 #include "broker/log/old_format.h"
 #include "broker/log/txnindex.h"
 
-static enum err remove_file(struct plog *log, int64_t offset, enum plog_kind kind)
-{
-    char name[PLOG_NAME_MAX];
-    plog_name_fmt(name, offset, kind, PLOG_STAGE_LIVE);
-    return plog_small_remove(log->env, log->path, name);
-}
-
 // The .log file is removed first, because recovery deletes orphaned indexes. *gone: it was removed.
 static enum err remove_one(struct plog *log, struct plog_segment *s, bool sync, bool *gone)
 {
-    enum err e = remove_file(log, s->base, PLOG_KIND_LOG);
+    struct plog_name name = {s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE};
+    enum err e = plog_listed_remove(log->env, log->path, &name);
     e = e || !sync ? e : log->env->ops->sync_dir(log->env, log->path);
     *gone = !e;
     if (*gone) {
         plog_segment_fini(s);
     }
-    for (int kind = PLOG_KIND_INDEX; kind < PLOG_KINDS && !e; kind++) {
-        e = remove_file(log, s->base, (enum plog_kind)kind);
+    for (name.kind = PLOG_KIND_INDEX; name.kind < PLOG_KINDS && !e; name.kind++) {
+        e = plog_listed_remove(log->env, log->path, &name);
     }
     return e;
 }

@@ -80,15 +80,20 @@ static enum err drop(struct plog_dir *d, const char *path)
     return e == ERR_NOTFOUND || e == ERR_EXISTS ? ERR_OK : e;
 }
 
+static enum err remove_folder(struct plog_dir *d, const char *path)
+{
+    struct buf names = {0};
+    enum err e = list(d->env, path, &names);
+    e = e ? e : empty(d->env, path, &names);
+    buf_fini(&names);
+    return e ? e : drop(d, path);
+}
+
 enum err plog_folder_remove(struct plog_dir *d, const char *path)
 {
     enum err e = plog_small_write(d->env, path, DELETED_FILE, SLICE_LIT(""));
     e = e ? e : d->env->ops->sync_dir(d->env, path);
-    struct buf names = {0};
-    e = e ? e : list(d->env, path, &names);
-    e = e ? e : empty(d->env, path, &names);
-    buf_fini(&names);
-    return e ? e : drop(d, path);
+    return e ? e : remove_folder(d, path);
 }
 
 // ---- the folder of a former topic
@@ -163,15 +168,6 @@ static bool is_marked_deleted(struct slice name)
     return digits[-1] == '.';
 }
 
-static enum err remove_doomed(struct plog_dir *d, const char *path)
-{
-    struct buf names = {0};
-    enum err e = list(d->env, path, &names);
-    e = e ? e : empty(d->env, path, &names);
-    buf_fini(&names);
-    return e ? e : drop(d, path);
-}
-
 // Parses <topic>-<partition>. Returns false for any other name.
 static bool parse(const char *name, struct slice *topic, int32_t *partition)
 {
@@ -209,7 +205,7 @@ static enum err take(struct plog_dir *d, const char *name)
     int32_t partition;
     plog_path(path, d->path, name, "");
     if (is_marked_deleted(slice_str(name))) {
-        return remove_doomed(d, path);
+        return remove_folder(d, path);
     }
     if (!parse(name, &topic, &partition)) {
         warn_unknown(d, path);

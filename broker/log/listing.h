@@ -3,7 +3,6 @@
 // The files of a log's folder that belong to segments, by offset.
 #pragma once
 
-#include "broker/log/file.h"
 #include "broker/log/names.h"
 
 struct plog_listed {

@@ -18,6 +18,21 @@ void plog_name_fmt(char out[PLOG_NAME_MAX], int64_t offset, enum plog_kind kind,
     snprintf(out, PLOG_NAME_MAX, "%0*" PRId64 "%s%s", DIGITS, offset, kinds[kind], stages[stage]);
 }
 
+void plog_name_path(char out[PLOG_PATH_MAX], const char *dir, int64_t offset, enum plog_kind kind,
+                    enum plog_stage stage)
+{
+    char name[PLOG_NAME_MAX];
+    plog_name_fmt(name, offset, kind, stage);
+    plog_path(out, dir, name, "");
+}
+
+enum err plog_name_sync(struct env *env, const char *dir, int64_t offset, enum plog_kind kind)
+{
+    char name[PLOG_NAME_MAX];
+    plog_name_fmt(name, offset, kind, PLOG_STAGE_LIVE);
+    return plog_small_sync(env, dir, name);
+}
+
 bool plog_name_parse(const char *name, struct plog_name *n)
 {
     uint64_t offset = 0;

@@ -4,9 +4,7 @@
 // digits, an offset, and a suffix for their kind.
 #pragma once
 
-#include <stdbool.h>
-
-#include "base/slice.h"
+#include "broker/log/file.h"
 
 enum { PLOG_NAME_MAX = 256 };
 #define PLOG_OFFSET_MAX (INT64_MAX / 2) // so that sums of offsets fit
@@ -37,6 +35,11 @@ struct plog_name {
 
 void plog_name_fmt(char out[PLOG_NAME_MAX], int64_t offset, enum plog_kind kind,
                    enum plog_stage stage);
+void plog_name_path(char out[PLOG_PATH_MAX], const char *dir, int64_t offset, enum plog_kind kind,
+                    enum plog_stage stage);
+// Syncs a live file. A missing file is no error.
+must_check enum err plog_name_sync(struct env *env, const char *dir, int64_t offset,
+                                   enum plog_kind kind);
 bool plog_name_parse(const char *name, struct plog_name *n); // false: no file of a segment
 
 // 1 to 249 of letters, digits, '.', '_' and '-', but not "." or "..".

@@ -18,6 +18,15 @@ static int16_t failed(const struct plog *log, enum err e, int64_t offset)
 
 // ---- ranges
 
+static enum err search_index(struct plog_seek *s)
+{
+    enum err e = plog_index_find(&s->index, s->base, s->offset, &s->from);
+    if (!e && s->limit < INT64_MAX) {
+        e = plog_index_find(&s->index, s->base, s->limit, &s->limit_from);
+    }
+    return e;
+}
+
 // The index of the active segment is in memory and changes. The index files of other segments are
 // searched by plog_seek_end().
 static enum err begin(struct plog *log, size_t i, struct plog_seek *s)
@@ -37,10 +46,7 @@ static enum err begin(struct plog *log, size_t i, struct plog_seek *s)
     }
     s->limit = s->limit < plog_segment_end(log, i) ? s->limit : INT64_MAX;
     if (!s->indexed) {
-        e = plog_index_find(&s->index, s->base, s->offset, &s->from);
-        if (!e && s->limit < INT64_MAX) {
-            e = plog_index_find(&s->index, s->base, s->limit, &s->limit_from);
-        }
+        e = search_index(s);
         must(e == ERR_OK); // it is in memory, or empty
     }
     return ERR_OK;
@@ -109,13 +115,7 @@ bool plog_seek_is_cold(const struct plog_seek *s, size_t max_bytes)
 static enum err search(struct plog_seek *s, size_t max_bytes, bool first_whole,
                        struct plog_range *r, int64_t *next)
 {
-    enum err e = ERR_OK;
-    if (s->indexed) {
-        e = plog_index_find(&s->index, s->base, s->offset, &s->from);
-        if (!e && s->limit < INT64_MAX) {
-            e = plog_index_find(&s->index, s->base, s->limit, &s->limit_from);
-        }
-    }
+    enum err e = s->indexed ? search_index(s) : ERR_OK;
     uint64_t at, end = s->size;
     struct kbatch b, beyond;
     e = e ? e : plog_segment_walk(s->file, s->size, s->from, s->offset, &at, &b);

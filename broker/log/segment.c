@@ -24,9 +24,8 @@ enum err plog_segment_open(struct plog_segment *s, struct env *env, const char *
     if (s->file) {
         return ERR_OK;
     }
-    char name[PLOG_NAME_MAX], path[PLOG_PATH_MAX];
-    plog_name_fmt(name, s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
-    plog_path(path, dir, name, "");
+    char path[PLOG_PATH_MAX];
+    plog_name_path(path, dir, s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
     return plog_file_open(env, path, ENV_OPEN_WRITE | (create ? ENV_OPEN_CREATE : 0), &s->file);
 }
 
@@ -37,9 +36,8 @@ enum err plog_segment_file(const struct plog_segment *s, struct env *env, const 
         *f = plog_file_ref(s->file);
         return ERR_OK;
     }
-    char name[PLOG_NAME_MAX], path[PLOG_PATH_MAX];
-    plog_name_fmt(name, s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
-    plog_path(path, dir, name, "");
+    char path[PLOG_PATH_MAX];
+    plog_name_path(path, dir, s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
     return plog_file_open(env, path, ENV_OPEN_READ, f);
 }
 
@@ -188,9 +186,8 @@ enum err plog_segment_index(const struct plog_segment *s, struct env *env, const
         x->bytes = buf_slice(kind == PLOG_KIND_INDEX ? &s->index : &s->times);
         return ERR_OK;
     }
-    char name[PLOG_NAME_MAX], path[PLOG_PATH_MAX];
-    plog_name_fmt(name, s->base, kind, PLOG_STAGE_LIVE);
-    plog_path(path, dir, name, "");
+    char path[PLOG_PATH_MAX];
+    plog_name_path(path, dir, s->base, kind, PLOG_STAGE_LIVE);
     enum err e = env->ops->file_open(env, path, ENV_OPEN_READ, &x->fd);
     if (e) {
         return e == ERR_NOTFOUND ? ERR_OK : e;

@@ -6,7 +6,6 @@
 // in memory: their files are opened for each read.
 #pragma once
 
-#include "broker/log/file.h"
 #include "broker/log/index.h"
 #include "broker/log/names.h"
 #include "broker/log/walk.h"

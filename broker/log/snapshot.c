@@ -49,9 +49,8 @@ enum err plog_trim_snapshots(struct plog *log, int64_t above)
 // A snapshot may have any size, so its header is checked before the rest is read.
 static enum err read_whole(struct plog *log, const struct plog_listed *l, struct buf *b)
 {
-    char name[PLOG_NAME_MAX], path[PLOG_PATH_MAX];
-    plog_name_fmt(name, l->name.offset, l->name.kind, l->name.stage);
-    plog_path(path, log->path, name, "");
+    char path[PLOG_PATH_MAX];
+    plog_name_path(path, log->path, l->name.offset, l->name.kind, l->name.stage);
     struct plog_file *f;
     enum err e = plog_file_open(log->env, path, ENV_OPEN_READ, &f);
     if (e) {
@@ -217,9 +216,7 @@ static enum err replay(struct plog *log, size_t i, int64_t from, int64_t rebuilt
     bool restored = s->base < rebuilt && log->unindexed_aborts.n;
     e = e ? e : plog_txnindex_write(log, s->base);
     if (!e && restored) { // later syncs skip this segment
-        char name[PLOG_NAME_MAX];
-        plog_name_fmt(name, s->base, index.kind, index.stage);
-        e = plog_small_sync(log->env, log->path, name);
+        e = plog_name_sync(log->env, log->path, s->base, index.kind);
     }
     return e == ERR_NOSPACE && log->unindexed_aborts.n && is_active ? ERR_OK : e;
 }

@@ -7,11 +7,9 @@
 static enum err rename_stage(struct plog *log, int64_t offset, enum plog_kind kind,
                              enum plog_stage from, enum plog_stage to)
 {
-    char name[PLOG_NAME_MAX], old[PLOG_PATH_MAX], new[PLOG_PATH_MAX];
-    plog_name_fmt(name, offset, kind, from);
-    plog_path(old, log->path, name, "");
-    plog_name_fmt(name, offset, kind, to);
-    plog_path(new, log->path, name, "");
+    char old[PLOG_PATH_MAX], new[PLOG_PATH_MAX];
+    plog_name_path(old, log->path, offset, kind, from);
+    plog_name_path(new, log->path, offset, kind, to);
     enum err e = log->env->ops->rename(log->env, old, new);
     return e == ERR_NOTFOUND ? ERR_OK : e; // not every segment has every kind
 }
@@ -92,9 +90,8 @@ enum err plog_swap_forget(struct plog *log, const struct plog_swap *s)
 // The offset behind the last record of a .swap file.
 static enum err end_of(struct plog *log, const struct plog_listed *f, int64_t *end)
 {
-    char name[PLOG_NAME_MAX], path[PLOG_PATH_MAX];
-    plog_name_fmt(name, f->name.offset, f->name.kind, f->name.stage);
-    plog_path(path, log->path, name, "");
+    char path[PLOG_PATH_MAX];
+    plog_name_path(path, log->path, f->name.offset, f->name.kind, f->name.stage);
     struct plog_file *file;
     enum err e = plog_file_open(log->env, path, ENV_OPEN_READ, &file);
     if (e) {

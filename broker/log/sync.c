@@ -57,9 +57,7 @@ struct plog_sync *plog_sync_begin(struct plog *log)
 
 static enum err sync_kind(const struct plog_sync *s, int64_t offset, enum plog_kind kind)
 {
-    char name[PLOG_NAME_MAX];
-    plog_name_fmt(name, offset, kind, PLOG_STAGE_LIVE);
-    return plog_small_sync(s->log->env, s->path, name);
+    return plog_name_sync(s->log->env, s->path, offset, kind);
 }
 
 static enum err sync_file(const struct plog_sync *s, struct plog_file *f)

@@ -82,9 +82,8 @@ void plog_txnindex_forget_below(struct plog *log, int64_t offset)
 static enum err open_index(struct env *env, const char *dir, int64_t base, unsigned flags,
                            struct plog_file **f, uint64_t *entries)
 {
-    char name[PLOG_NAME_MAX], path[PLOG_PATH_MAX];
-    plog_name_fmt(name, base, PLOG_KIND_TXNINDEX, PLOG_STAGE_LIVE);
-    plog_path(path, dir, name, "");
+    char path[PLOG_PATH_MAX];
+    plog_name_path(path, dir, base, PLOG_KIND_TXNINDEX, PLOG_STAGE_LIVE);
     *f = NULL;
     uint64_t size = 0;
     enum err e = plog_file_open(env, path, flags, f);

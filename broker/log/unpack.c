@@ -31,15 +31,10 @@ void plog_unpacker_fini(struct plog_unpacker *u)
     *u = (struct plog_unpacker){0};
 }
 
-static bool begins_with(struct slice s, struct slice magic)
-{
-    return s.n >= magic.n && memcmp(s.p, magic.p, magic.n) == 0;
-}
-
 // Java's reader takes one ordinary frame whose blocks do not depend on each other.
 static bool is_kafkas_lz4(struct slice in)
 {
-    return in.n > LZ4_FLAGS_AT && begins_with(in, SLICE_LIT(LZ4_MAGIC)) &&
+    return in.n > LZ4_FLAGS_AT && slice_has_prefix(in, SLICE_LIT(LZ4_MAGIC)) &&
            (in.p[LZ4_FLAGS_AT] & (LZ4_INDEPENDENT | LZ4_HAS_DICTIONARY)) == LZ4_INDEPENDENT;
 }
 
@@ -58,7 +53,8 @@ void plog_unpacker_begin(struct plog_unpacker *u, enum kbatch_codec codec, struc
         u->gzip = mem_zalloc(sizeof(*u->gzip));
         must(inflateInit2(u->gzip, GZIP_WINDOW) == Z_OK);
     } else if (codec == KBATCH_SNAPPY) { // some clients send one block without a frame
-        u->framed = packed.n >= SNAPPY_HEADER && begins_with(packed, SLICE_LIT(PLOG_SNAPPY_MAGIC));
+        u->framed =
+            packed.n >= SNAPPY_HEADER && slice_has_prefix(packed, SLICE_LIT(PLOG_SNAPPY_MAGIC));
         u->in = slice_skip(packed, u->framed ? SNAPPY_HEADER : 0);
     } else if (codec == KBATCH_LZ4) {
         if (!u->lz4) {

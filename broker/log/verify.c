@@ -148,9 +148,7 @@ static enum err sync_rebuilt(struct plog *log, struct plog_segment *s)
     plog_file_drop(&s->written);
     enum err e = ERR_OK;
     for (int kind = PLOG_KIND_INDEX; kind <= PLOG_KIND_TIMEINDEX && !e; kind++) {
-        char name[PLOG_NAME_MAX];
-        plog_name_fmt(name, s->base, (enum plog_kind)kind, PLOG_STAGE_LIVE);
-        e = plog_small_sync(log->env, log->path, name);
+        e = plog_name_sync(log->env, log->path, s->base, (enum plog_kind)kind);
     }
     return e;
 }
