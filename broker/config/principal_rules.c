@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/config/principal_rules.h"
 
-#include "broker/config/pattern.h"
+#include "base/regex.h"
 
 struct ksubject_rule {
     const struct ksubject_rule *next;

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/properties.h"
-#include "broker/config/pattern.h"
+#include "base/regex.h"
 #include "broker/main/options.h"
 #include "limits.h"
 

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "broker/config/pattern.h"
+#include "base/regex.h"
 #include "broker/config/principal_rules.h"
 
 static void test_users(void **state)

@@ -2,7 +2,7 @@
 //
 // A pattern becomes a small program, which runs with backtracking. The search remembers each pair
 // of an instruction and an offset that has failed, and does not try it again.
-#include "broker/config/pattern.h"
+#include "base/regex.h"
 
 #include "base/mem.h"
 #include "base/utf8.h"
