@@ -6,7 +6,7 @@
 struct ksubject_rule {
     const struct ksubject_rule *next;
     bool is_default, lower, upper;
-    struct kpattern pattern;
+    struct regex pattern;
     struct slice replacement;
 };
 
@@ -51,7 +51,7 @@ static bool read_rule(struct slice *rest, struct arena *a, struct ksubject_rule 
     rule->is_default = take(rest, "DEFAULT");
     if (!rule->is_default) {
         if (!take(rest, "RULE:") || !take_part(rest, &pattern) ||
-            !take_part(rest, &rule->replacement) || !kpattern_read(pattern, a, &rule->pattern) ||
+            !take_part(rest, &rule->replacement) || !regex_read(pattern, a, &rule->pattern) ||
             !is_usable(rule)) {
             return false;
         }
@@ -87,7 +87,7 @@ enum err ksubject_rules_read(const char *text, struct arena *a, const struct ksu
 // ---- applying
 
 static void put_replacement(const struct ksubject_rule *rule, struct slice subject,
-                            const struct kpattern_match *m, struct buf *user)
+                            const struct regex_match *m, struct buf *user)
 {
     struct slice text = rule->replacement;
     for (size_t i = 0; i < text.n; i++) {
@@ -105,9 +105,9 @@ static void put_replacement(const struct ksubject_rule *rule, struct slice subje
 // Kafka replaces every match that a search finds, and the first one need not be the whole subject.
 static void replace_all(const struct ksubject_rule *rule, struct slice subject, struct buf *user)
 {
-    struct kpattern_match m;
+    struct regex_match m;
     size_t done = 0, from = 0;
-    while (kpattern_find(&rule->pattern, subject, from, &m)) {
+    while (regex_find(&rule->pattern, subject, from, &m)) {
         buf_put(user, subject.p + done, m.at[0] - done);
         put_replacement(rule, subject, &m, user);
         done = m.at[1];
@@ -119,7 +119,7 @@ static void replace_all(const struct ksubject_rule *rule, struct slice subject, 
 bool ksubject_user(const struct ksubject_rule *first, struct slice subject, struct buf *user)
 {
     const struct ksubject_rule *rule = first;
-    while (rule && !rule->is_default && !kpattern_matches(&rule->pattern, subject)) {
+    while (rule && !rule->is_default && !regex_matches(&rule->pattern, subject)) {
         rule = rule->next;
     }
     if (!rule) {

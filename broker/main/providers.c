@@ -44,14 +44,14 @@ static bool fail(struct lookup *l, const char *reason)
 static bool from_env(struct lookup *l)
 {
     const char *allowed = option(l, "param.allowlist.pattern"), *value = getenv(l->ref.key);
-    struct kpattern pattern;
+    struct regex pattern;
     if (*l->ref.path) {
         return fail(l, "this provider takes only the name of a variable");
     }
-    if (allowed && !kpattern_read(slice_str(allowed), &l->mem, &pattern)) {
+    if (allowed && !regex_read(slice_str(allowed), &l->mem, &pattern)) {
         return fail(l, "the provider's allowlist.pattern cannot be read");
     }
-    if (allowed && !kpattern_matches(&pattern, slice_str(l->ref.key))) {
+    if (allowed && !regex_matches(&pattern, slice_str(l->ref.key))) {
         return fail(l, "the provider's allowlist.pattern does not allow this variable");
     }
     buf_put_slice(l->value, slice_str(value));

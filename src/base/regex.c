@@ -17,7 +17,7 @@ struct set {
 };
 
 // Jumps are relative, so a part of a program can be moved and copied.
-struct kpattern_op {
+struct regex_op {
     enum op_type type;
     int32_t x, y; // CHAR: the character. FORK: the first and second way. JUMP: the way. SAVE: index
     struct set set;
@@ -78,7 +78,7 @@ static bool add_named(struct set *to, unsigned letter)
 
 struct reader {
     struct slice rest;
-    struct kpattern_op *ops;
+    struct regex_op *ops;
     int32_t n;
     int32_t groups_n;
     bool any_case, failed;
@@ -96,7 +96,7 @@ static bool is_next(const struct reader *r, const char *one_of)
     return r->rest.n && r->rest.p[0] && strchr(one_of, r->rest.p[0]);
 }
 
-static void insert(struct reader *r, int32_t at, struct kpattern_op op)
+static void insert(struct reader *r, int32_t at, struct regex_op op)
 {
     r->failed |= r->n == OPS_MAX;
     if (!r->failed) {
@@ -107,7 +107,7 @@ static void insert(struct reader *r, int32_t at, struct kpattern_op op)
 
 static void emit(struct reader *r, enum op_type type, int32_t x, int32_t y)
 {
-    insert(r, r->n, (struct kpattern_op){.type = type, .x = x, .y = y});
+    insert(r, r->n, (struct regex_op){.type = type, .x = x, .y = y});
 }
 
 // Reads one character, perhaps with a backslash. False: it was a class, and is added to the set.
@@ -162,7 +162,7 @@ static bool read_group(struct reader *r)
         can_be_empty = read_choices(r);
     } else {
         int32_t group = r->groups_n++;
-        r->failed |= group >= KPATTERN_GROUPS;
+        r->failed |= group >= REGEX_GROUPS;
         emit(r, OP_SAVE, 2 * group, 0);
         can_be_empty = read_choices(r);
         emit(r, OP_SAVE, 2 * group + 1, 0);
@@ -173,7 +173,7 @@ static bool read_group(struct reader *r)
 
 static bool read_atom(struct reader *r)
 {
-    struct kpattern_op op = {.type = OP_SET};
+    struct regex_op op = {.type = OP_SET};
     unsigned c;
     r->failed |= is_next(r, "*+?{");
     if (take(r, "(")) {
@@ -190,7 +190,7 @@ static bool read_atom(struct reader *r)
         add_range(&op.set, '\r', '\r');
         op.set = opposite(op.set);
     } else if (read_char(r, &op.set, &c)) {
-        op = (struct kpattern_op){.type = OP_CHAR, .x = (int32_t)c};
+        op = (struct regex_op){.type = OP_CHAR, .x = (int32_t)c};
     }
     insert(r, r->n, op);
     return op.type == OP_BEGIN || op.type == OP_END;
@@ -226,7 +226,7 @@ static bool read_quantifier(struct reader *r, int32_t *least, int32_t *most)
 static void repeat(struct reader *r, int32_t begin, int32_t least, int32_t most, bool is_reluctant)
 {
     int32_t n = r->n - begin, copies = most == UNBOUNDED ? least + 1 : most;
-    struct kpattern_op *part = mem_alloc((size_t)(n + 1) * sizeof(*part));
+    struct regex_op *part = mem_alloc((size_t)(n + 1) * sizeof(*part));
     memcpy(part, &r->ops[begin], (size_t)n * sizeof(*part));
     r->n = begin;
     for (int32_t i = 0; i < copies && !r->failed; i++) {
@@ -261,13 +261,13 @@ static bool read_choices(struct reader *r)
     if (!r->failed && take(r, "|")) {
         int32_t second = r->n;
         can_be_empty |= read_choices(r);
-        insert(r, second, (struct kpattern_op){.type = OP_JUMP, .x = r->n - second + 1});
-        insert(r, begin, (struct kpattern_op){.type = OP_FORK, .x = 1, .y = second - begin + 2});
+        insert(r, second, (struct regex_op){.type = OP_JUMP, .x = r->n - second + 1});
+        insert(r, begin, (struct regex_op){.type = OP_FORK, .x = 1, .y = second - begin + 2});
     }
     return can_be_empty;
 }
 
-bool kpattern_read(struct slice text, struct arena *a, struct kpattern *p)
+bool regex_read(struct slice text, struct arena *a, struct regex *p)
 {
     struct reader r = {.rest = text,
                        .ops = mem_alloc(OPS_MAX * sizeof(*r.ops)),
@@ -279,8 +279,8 @@ bool kpattern_read(struct slice text, struct arena *a, struct kpattern *p)
     emit(&r, OP_SAVE, 1, 0);
     emit(&r, OP_MATCH, 0, 0);
     size_t size = (size_t)r.n * sizeof(*r.ops);
-    *p = (struct kpattern){memcpy(arena_alloc(a, size + 1), r.ops, size), (size_t)r.n,
-                           (size_t)r.groups_n, r.any_case};
+    *p = (struct regex){memcpy(arena_alloc(a, size + 1), r.ops, size), (size_t)r.n,
+                        (size_t)r.groups_n, r.any_case};
     mem_free(r.ops);
     return !r.failed && !r.rest.n;
 }
@@ -295,10 +295,10 @@ struct way {
 };
 
 struct search {
-    const struct kpattern *p;
+    const struct regex *p;
     struct slice text;
     bool is_whole;
-    struct kpattern_match *m;
+    struct regex_match *m;
     uint8_t *tried; // a bit for each instruction and offset
     struct way *ways;
     size_t ways_n, ways_cap;
@@ -310,7 +310,7 @@ static void push(struct search *s, struct way w)
     s->ways[s->ways_n++] = w;
 }
 
-static bool consume(const struct search *s, const struct kpattern_op *op, size_t *at)
+static bool consume(const struct search *s, const struct regex_op *op, size_t *at)
 {
     struct slice rest = slice_skip(s->text, *at);
     if (!rest.n) {
@@ -328,7 +328,7 @@ static bool consume(const struct search *s, const struct kpattern_op *op, size_t
 static bool follow(struct search *s, int32_t i, size_t at)
 {
     for (bool goes_on = true; goes_on;) {
-        const struct kpattern_op *op = &s->p->ops[i];
+        const struct regex_op *op = &s->p->ops[i];
         size_t bit = at * s->p->ops_n + (size_t)i;
         if (s->tried[bit / 8] >> bit % 8 & 1) {
             return false;
@@ -363,7 +363,7 @@ static bool follow(struct search *s, int32_t i, size_t at)
 static bool search(struct search s, size_t from)
 {
     bool found = false;
-    *s.m = (struct kpattern_match){0};
+    *s.m = (struct regex_match){0};
     s.tried = mem_zalloc((s.text.n + 1) * s.p->ops_n / 8 + 1);
     for (size_t at = from; !found && at <= (s.is_whole ? 0 : s.text.n); at++) {
         bool is_inside_char = at > 0 && at < s.text.n && (s.text.p[at] & 0xc0) == 0x80;
@@ -382,14 +382,13 @@ static bool search(struct search s, size_t from)
     return found;
 }
 
-bool kpattern_matches(const struct kpattern *p, struct slice text)
+bool regex_matches(const struct regex *p, struct slice text)
 {
-    struct kpattern_match m;
+    struct regex_match m;
     return search((struct search){.p = p, .text = text, .is_whole = true, .m = &m}, 0);
 }
 
-bool kpattern_find(const struct kpattern *p, struct slice text, size_t from,
-                   struct kpattern_match *m)
+bool regex_find(const struct regex *p, struct slice text, size_t from, struct regex_match *m)
 {
     return search((struct search){.p = p, .text = text, .m = m}, from);
 }

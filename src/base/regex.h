@@ -15,23 +15,22 @@
 
 #include "base/arena.h"
 
-enum { KPATTERN_GROUPS = 10 }; // the first one is the whole match
+enum { REGEX_GROUPS = 10 }; // the first one is the whole match
 
-struct kpattern {
-    const struct kpattern_op *ops;
+struct regex {
+    const struct regex_op *ops;
     size_t ops_n;
     size_t groups_n;
     bool any_case;
 };
 
 // Offsets in the text. A group that took no part is empty.
-struct kpattern_match {
-    size_t at[2 * KPATTERN_GROUPS]; // begin and end of each group
+struct regex_match {
+    size_t at[2 * REGEX_GROUPS]; // begin and end of each group
 };
 
 // The pattern lives in the arena. False: it is malformed, or has something that is not offered.
-bool kpattern_read(struct slice text, struct arena *a, struct kpattern *p);
-bool kpattern_matches(const struct kpattern *p, struct slice text); // all of the text
+bool regex_read(struct slice text, struct arena *a, struct regex *p);
+bool regex_matches(const struct regex *p, struct slice text); // all of the text
 // The first match that begins at the offset `from` or later.
-bool kpattern_find(const struct kpattern *p, struct slice text, size_t from,
-                   struct kpattern_match *m);
+bool regex_find(const struct regex *p, struct slice text, size_t from, struct regex_match *m);

@@ -91,13 +91,13 @@ static void test_a_search_is_bounded(void **state)
 {
     (void)state;
     struct arena a = {0};
-    struct kpattern p;
-    struct kpattern_match m;
+    struct regex p;
+    struct regex_match m;
     char text[5000];
     memset(text, 'a', sizeof(text));
-    assert_true(kpattern_read(SLICE_LIT("(a+|a)+b"), &a, &p));
-    assert_false(kpattern_matches(&p, slice_of(text, sizeof(text))));
-    assert_false(kpattern_find(&p, slice_of(text, sizeof(text)), 0, &m));
+    assert_true(regex_read(SLICE_LIT("(a+|a)+b"), &a, &p));
+    assert_false(regex_matches(&p, slice_of(text, sizeof(text))));
+    assert_false(regex_find(&p, slice_of(text, sizeof(text)), 0, &m));
     arena_fini(&a);
 }
 
