@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# The build of Reeve, in one file. `make help` lists what it can do.
+# The build of Reeve. `make help` lists what it can do. The compiler's flags are in tools/flags.mk.
 #
-# The build finds the sources. Every src/<layer>/*.c becomes part of that layer's archive. A folder
-# with a main.c (daemon/ cli/ broker/main/ ...) becomes a program, linked with the archives of all
-# layers. A missing or empty folder is no error. There are four flavours, each in its own folder:
+# The build finds the sources. The C files of each folder in the table of docs/folders.md become an
+# archive. A folder with a main.c (daemon/ cli/ broker/main/ ...) becomes a program, together with
+# its subfolders, and is linked with all layers. There are four flavours, each in its own folder:
 #
 #   $(BUILD)/rel   what is shipped           -O2
 #   $(BUILD)/pic   the client library        -O2, only the public functions are visible
@@ -38,14 +38,15 @@ say      = $(if $(filter 1,$(V)),@:,@printf '  %-5s %s\n' $(1) $(2))
 
 # ---- sources ------------------------------------------------------------------------------------
 
-# Highest layer first, because the linker resolves archives in this order.
-BROKER := broker/server broker/config broker/group broker/txn broker/partition broker/cluster \
-          broker/controller broker/coord broker/log broker/base broker/wire
-LAYERS := $(BROKER) offline recipes src/node src/admin src/http src/config src/serve src/disk \
-          src/zab src/fle src/tree src/client_tls src/client_kerberos src/client src/os src/tls \
-          src/gss src/wire src/sasl src/base
+# The folders that have C files, highest first, because the linker resolves archives in this order.
+FOLDERS  := $(foreach d,$(shell sed -n 's/^| `\([^`]*\)`.*/\1/p' docs/folders.md | tac),\
+            $(if $(wildcard $(d)/*.c),$(d)))
+# These get no archive: see more_sim, the rule for examples, and bench/.
+FOLDERS  := $(filter-out sim/broker sim/backup examples bench/clients,$(FOLDERS))
 # Folders of programs. Their files except main.c also go into archives, so that tests can link them.
 PROGDIRS := daemon cli bench sim broker/main
+parts     = $(filter $(1) $(addsuffix /%,$(1)),$(FOLDERS))
+LAYERS   := $(filter-out $(call parts,$(PROGDIRS)),$(FOLDERS))
 # The client library consists of these layers. The linker takes only the parts that are used.
 LIB_ALL  := recipes src/client
 LIB_TLS  := src/client_tls src/tls
@@ -77,50 +78,13 @@ VERSION := $(shell sed -n '/REEVE_VERSION/s/.*"\(.*\)"/\1/p' include/reeve/reeve
 SONAME  := libreeve.so.0
 LIBS_OF_REEVE := $(BUILD)/libreeve.a $(BUILD)/libreeve.so
 
-# ---- flags --------------------------------------------------------------------------------------
-
-COMMA    := ,
-WARN     := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes $(WERROR)
-CPPFLAGS += -Isrc -Iinclude -I. -MMD -MP
-STD      := -std=gnu11 -pthread
-LIBS     := -Wl,--as-needed -luv -lssl -lcrypto -ldeflate -lz -lsnappy -llz4 -lzstd \
-            -luring -ledit -ljansson -lpthread
-# snappy is written in C++. As a shared library it would load the whole C++ runtime into every
-# process. The static archives are linked instead where they are installed, which adds a small part
-# of it.
-STDCXX   := $(shell $(CC) -print-file-name=libstdc++.a)
-LIBS_rel := $(if $(filter /%,$(STDCXX)),$(subst -lsnappy,-static-libgcc -Wl$(COMMA)-Bstatic \
-            -lsnappy -lstdc++ -Wl$(COMMA)-Bdynamic,$(LIBS)),$(LIBS))
-LIBS_san := $(LIBS)
-LIBS_pic := -lpthread
-HARDEN   := -fstack-protector-strong -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
-
-CFLAGS_rel   = -O2 -g -fno-omit-frame-pointer $(HARDEN) $(CFLAGS)
-LDFLAGS_rel  = -Wl,-z,relro,-z,now $(LDFLAGS)
-CFLAGS_pic   = $(CFLAGS_rel) -fPIC -fvisibility=hidden -ffunction-sections -fdata-sections
-LDFLAGS_pic  = $(LDFLAGS_rel) -Wl,-z,defs
-# -g1 is enough for the lines in a report, and these programs are built and linked much faster with
-# it. Code instrumented by the sanitizers causes false positives of the two gcc warnings.
-CFLAGS_san   = -O1 -g1 -fno-omit-frame-pointer -fsanitize=address,undefined \
-               -fno-sanitize-recover=all -Wno-error=maybe-uninitialized \
-               -Wno-error=stringop-overflow $(CFLAGS)
-# There are many test programs. lld, where it is installed, links them in half the time.
-FAST_LD     := $(if $(shell command -v ld.lld),-fuse-ld=lld)
-LDFLAGS_san  = -fsanitize=address,undefined $(FAST_LD) $(LDFLAGS)
-CFLAGS_fuzz  = -O1 -g1 -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined \
-               -fno-sanitize-recover=all $(CFLAGS)
-LDFLAGS_fuzz = -fsanitize=fuzzer,address,undefined $(FAST_LD) $(LDFLAGS)
-
-cc_rel  = $(CC)
-cc_pic  = $(CC)
-cc_san  = $(CC)
-cc_fuzz = $(CLANG)
+include tools/flags.mk
 
 # ---- rules --------------------------------------------------------------------------------------
 
-# $(1): flavour. Objects depend on this file, so a change of flags rebuilds everything.
+# $(1): flavour.
 define flavour_rules
-$(BUILD)/$(1)/obj/%.o: %.c Makefile | $(BUILD)/.deps-$(if $(filter pic,$(1)),lib,build)
+$(BUILD)/$(1)/obj/%.o: %.c tools/flags.mk | $(BUILD)/.deps-$(if $(filter pic,$(1)),lib,build)
 	$$(call say,CC,'$$< ($(1))')
 	$(Q)mkdir -p $$(@D)
 	$(Q)$$(cc_$(1)) $(STD) $(WARN) $$(CPPFLAGS) $$(CFLAGS_$(1)) -c $$< -o $$@
@@ -141,14 +105,14 @@ $(call archive,$(1),$(2)): $(patsubst %.c,$(BUILD)/$(1)/obj/%.o,$(call sources,$
 	$(Q)rm -f $$@
 	$(Q)$(AR) rcs $$@ $$(filter %.o,$$^)
 endef
-$(foreach f,rel san fuzz,$(foreach d,$(LAYERS) $(PROGDIRS) $(SUPPORT),\
+$(foreach f,rel san fuzz,$(foreach d,$(FOLDERS) $(SUPPORT),\
     $(eval $(call archive_rules,$(f),$(d)))))
 $(foreach d,$(LIB_ALL) $(LIB_TLS) $(LIB_USED),$(eval $(call archive_rules,pic,$(d))))
 
 # $(1): flavour, $(2): folder, $(3): the program's path.
 define program_rules
-$(3): $(patsubst %.c,$(BUILD)/$(1)/obj/%.o,$(wildcard $(2)/*.c) $(more_$(2))) \
-      $(call archives,$(1),$(LAYERS))
+$(3): $(patsubst %.c,$(BUILD)/$(1)/obj/%.o,$(wildcard $(addsuffix /*.c,$(call parts,$(2)))) \
+      $(more_$(2))) $(call archives,$(1),$(LAYERS))
 	$$(call say,LINK,$$@)
 	$(Q)mkdir -p $$(@D)
 	$(Q)$$(cc_$(1)) $$(LDFLAGS_$(1)) $$^ $$(LIBS_$(1)) -o $$@
@@ -207,7 +171,7 @@ $(BUILD)/examples/%: examples/%.c $(BUILD)/libreeve.a
 	$(Q)$(CC) $(STD) $(WARN) -Iinclude -MMD -MP $(CFLAGS_rel) $(LDFLAGS_rel) $< \
 	    $(BUILD)/libreeve.a $(LIBS_pic) -o $@
 
-ALL_SAN  := $(call archives,san,$(SUPPORT) $(PROGDIRS) $(LAYERS))
+ALL_SAN  := $(call archives,san,$(SUPPORT) $(FOLDERS))
 
 # Clang takes half a second for each object, so layers that no fuzzer uses are left out.
 FUZZED   := $(SUPPORT) $(filter-out offline recipes src/node src/fle src/os src/tls src/client_tls \

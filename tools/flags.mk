@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# The compilers and their flags for each flavour of the Makefile. Every object depends on this file
+# and not on the Makefile, so a change of flags rebuilds everything, and a new target nothing.
+
+COMMA    := ,
+WARN     := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes $(WERROR)
+CPPFLAGS += -Isrc -Iinclude -I. -MMD -MP
+STD      := -std=gnu11 -pthread
+LIBS     := -Wl,--as-needed -luv -lssl -lcrypto -ldeflate -lz -lsnappy -llz4 -lzstd \
+            -luring -ledit -ljansson -lpthread
+# snappy is written in C++. As a shared library it would load the whole C++ runtime into every
+# process. The static archives are linked instead where they are installed, which adds a small part
+# of it.
+STDCXX   := $(shell $(CC) -print-file-name=libstdc++.a)
+LIBS_rel := $(if $(filter /%,$(STDCXX)),$(subst -lsnappy,-static-libgcc -Wl$(COMMA)-Bstatic \
+            -lsnappy -lstdc++ -Wl$(COMMA)-Bdynamic,$(LIBS)),$(LIBS))
+LIBS_san := $(LIBS)
+LIBS_pic := -lpthread
+HARDEN   := -fstack-protector-strong -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
+
+CFLAGS_rel   = -O2 -g -fno-omit-frame-pointer $(HARDEN) $(CFLAGS)
+LDFLAGS_rel  = -Wl,-z,relro,-z,now $(LDFLAGS)
+CFLAGS_pic   = $(CFLAGS_rel) -fPIC -fvisibility=hidden -ffunction-sections -fdata-sections
+LDFLAGS_pic  = $(LDFLAGS_rel) -Wl,-z,defs
+# -g1 is enough for the lines in a report, and these programs are built and linked much faster with
+# it. Code instrumented by the sanitizers causes false positives of the two gcc warnings.
+CFLAGS_san   = -O1 -g1 -fno-omit-frame-pointer -fsanitize=address,undefined \
+               -fno-sanitize-recover=all -Wno-error=maybe-uninitialized \
+               -Wno-error=stringop-overflow $(CFLAGS)
+# There are many test programs. lld, where it is installed, links them in half the time.
+FAST_LD     := $(if $(shell command -v ld.lld),-fuse-ld=lld)
+LDFLAGS_san  = -fsanitize=address,undefined $(FAST_LD) $(LDFLAGS)
+CFLAGS_fuzz  = -O1 -g1 -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined \
+               -fno-sanitize-recover=all $(CFLAGS)
+LDFLAGS_fuzz = -fsanitize=fuzzer,address,undefined $(FAST_LD) $(LDFLAGS)
+
+cc_rel  = $(CC)
+cc_pic  = $(CC)
+cc_san  = $(CC)
+cc_fuzz = $(CLANG)
