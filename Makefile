@@ -68,10 +68,11 @@ sources   = $(filter-out %/main.c,$(wildcard $(1)/*.c))
 archive   = $(BUILD)/$(1)/lib/$(subst /,-,$(2:src/%=%)).a
 archives  = $(foreach d,$(2),$(call archive,$(1),$(d)))
 programs  = $(foreach p,$(PROGRAMS),$(BUILD)/$(1)$(p))
-test_bins = $(patsubst %.c,$(BUILD)/san/%,$(wildcard test/$(1)/*_test.c))
+test_bin  = $(addprefix $(BUILD)/$(1)/,$(filter %/$(2),$(TESTS)))
 
 FUZZ_BINS := $(patsubst fuzz/%.c,$(BUILD)/fuzz/bin/%,$(wildcard fuzz/*.c))
-TEST_BINS := $(foreach r,unit golden,$(call test_bins,$(r)))
+TESTS     := $(basename $(shell find test/unit test/golden -name '*_test.c' 2>/dev/null))
+TEST_BINS := $(addprefix $(BUILD)/san/,$(TESTS))
 EXAMPLES  := $(patsubst examples/%.c,$(BUILD)/examples/%,$(wildcard examples/*.c))
 
 VERSION := $(shell sed -n '/REEVE_VERSION/s/.*"\(.*\)"/\1/p' include/reeve/reeve.h)
@@ -188,8 +189,8 @@ $(BUILD)/san/test/%: $(BUILD)/san/obj/test/%.o $(ALL_SAN)
 
 # The searches with generated requests count the bytes that a server allocates. They measure pauses
 # in a build without sanitizers.
-SEARCH_BROKER := $(BUILD)/rel/test/unit/kbroker_search_test
-SEARCH_SERVER := $(BUILD)/rel/test/unit/server_search_test
+SEARCH_BROKER := $(call test_bin,rel,kbroker_search_test)
+SEARCH_SERVER := $(call test_bin,rel,server_search_test)
 %/kbroker_search_test %/server_search_test: \
     LIBS += $(foreach f,malloc calloc realloc aligned_alloc free,-Wl,--wrap=$(f))
 $(SEARCH_BROKER) $(SEARCH_SERVER): $(BUILD)/rel/%: $(BUILD)/rel/obj/%.o \
@@ -268,7 +269,7 @@ gates: ## only the tidy and purity gates, as `make test` runs them
 lint: ## only clang-tidy, ruff, mypy and shellcheck
 	@$(SETUP_TEST)
 	@$(RINGS) lint
-unit: ## only the unit tests (ONLY=word picks some)
+unit: ## only the unit tests (ONLY=word or ONLY=broker/log picks some)
 	@$(SETUP_TEST)
 	@$(RINGS) unit
 golden: ## only the golden tests
@@ -336,12 +337,11 @@ search-server: $(SEARCH_SERVER) ## send extreme requests to reeved for TIME=60 s
 sim-backup: ## simulate backup, --keep and restore: SEEDS=1000 new seeds, or for TIME= seconds
 	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --backups sim-long
 
+SEEDED := $(call test_bin,san,kbroker_crash_test) $(call test_bin,san,kctl_net_test)
 sim-broker: ## simulate Kafka clusters, then one broker and the controller: SEEDS=1000 of each
 	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --brokers sim-long
-	@$(MAKE) --no-print-directory $(BUILD)/san/test/unit/kbroker_crash_test \
-	    $(BUILD)/san/test/unit/kctl_net_test
-	@REEVE_SEEDS=$(or $(SEEDS),1000) $(BUILD)/san/test/unit/kbroker_crash_test
-	@REEVE_SEEDS=$(or $(SEEDS),1000) $(BUILD)/san/test/unit/kctl_net_test
+	@$(MAKE) --no-print-directory $(SEEDED)
+	@for t in $(SEEDED); do REEVE_SEEDS=$(or $(SEEDS),1000) $$t || exit 1; done
 bench: all ## measure Reeve beside Apache's server and a bare one; see bench/
 	@tools/setup.sh test
 	@if [ -x bench/run ]; then exec bench/run --build $(BUILD) $(ARGS); \

@@ -7,7 +7,7 @@
 A ring is one of
     gates      tools/tidy, tools/purity and tools/manpages --check, each after its self-test
     unit golden
-               test/<ring>/*_test.c, each a cmocka program built with the sanitizers
+               test/<ring>/**/*_test.c, each a cmocka program built with the sanitizers
     fuzz       fuzz/*.c with fuzz/corpus/<name>/, then new inputs for --time seconds (3) each
     sim        reeve-sim with sanitizers, once per line of test/seeds.txt: a seed and options
     lint       tools/lint, after its self-test
@@ -210,11 +210,11 @@ class Runner:
             result.add(" ".join(words), int(code == 0), int(code != 0), output)
 
     def ring_cmocka(self, result):
-        sources = self.wanted(glob.glob(f"test/{result.ring}/*_test.c", root_dir=TOP))
+        sources = self.wanted(glob.glob(f"test/{result.ring}/**/*_test.c", recursive=True))
         bins = self.built(result, [f"{self.args.build}/san/{s[:-2]}" for s in sources])
 
         def one(binary):
-            name = os.path.basename(binary)
+            name = os.path.relpath(binary, f"{self.args.build}/san/test/{result.ring}")
             return name, *self.run(f"{result.ring}-{name}", [os.path.abspath(binary)],
                                    PROGRAM_TIMEOUT)
 
@@ -482,7 +482,7 @@ def main():
     parser.add_argument("--build", default="build")
     parser.add_argument("--cc", default="cc")
     parser.add_argument("--clang", default="clang")
-    parser.add_argument("--only", help="only tests whose name contains this word")
+    parser.add_argument("--only", help="only tests whose path contains this word")
     parser.add_argument("--time", type=int, help="seconds for each fuzzer, or for sim-long")
     parser.add_argument("--seeds", type=int, help="how many seeds sim-long tries")
     parser.add_argument("--brokers", action="store_const", dest="world", const=["--brokers", "0"],
