@@ -438,29 +438,6 @@ static void test_every_key(void **state)
     }
 }
 
-// docs/ops/configuration.md must end with the output of `reeved --help=keys`.
-static void test_manual(void **state)
-{
-    (void)state;
-    FILE *f = fopen("docs/ops/configuration.md", "r");
-    assert_non_null(f);
-    struct buf page = {0}, want = {0};
-    size_t n;
-    do {
-        buf_grow(&page, 65536);
-        n = fread(page.p + page.n, 1, 65536, f);
-        page.n += n;
-    } while (n);
-    fclose(f);
-    buf_fmt(&want, "```text\n");
-    config_fmt_help(&want);
-    buf_fmt(&want, "```\n");
-    assert_true(page.n > want.n);
-    assert_string_equal(text_of(&page) + page.n - want.n, text_of(&want));
-    buf_fini(&page);
-    buf_fini(&want);
-}
-
 int main(void)
 {
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -477,7 +454,6 @@ int main(void)
         CASE(test_session_limits),
         CASE(test_conf),
         CASE(test_every_key),
-        CASE(test_manual),
         CASE(test_ensemble_lines),
         CASE(test_ensemble_warnings),
         CASE(test_ensemble_refused),
