@@ -8,7 +8,7 @@
 #include <stdarg.h>
 
 #include "base/mtime.h"
-#include "broker/coord/action.h"
+#include "broker/coord/step.h"
 #include "broker/wire/batch.h"
 
 enum kframe_state {

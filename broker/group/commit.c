@@ -10,7 +10,7 @@ enum { VERSION_MEMBERS = 1 };
 
 // Who may commit. Without members anybody may: consumers that choose their partitions themselves,
 // and administrators. Java: validateOffsetCommit, doCommitOffsets
-static int16_t check(struct kgroup_coord *c, const struct kgroup *g, const struct kgroup_request *r)
+static int16_t check(struct kgroup_coord *c, const struct kgroup *g, const struct kcoord_request *r)
 {
     const struct offset_commit_request *q = r->msg;
     int32_t generation = q->generation_id_or_member_epoch;
@@ -76,7 +76,7 @@ static struct offset_commit_value value_of(const struct kwaiter *t, struct wall 
 static void store(struct kgroup_coord *c, struct kgroup *g, struct kwaiter *t)
 {
     const struct offset_commit_request *q = t->request->msg;
-    const struct kgroup_request *r = t->request;
+    const struct kcoord_request *r = t->request;
     struct krecords s;
     if (r->in_txn) {
         krecords_begin_txn(&s, c, g, r->producer_id, r->producer_epoch);
@@ -171,7 +171,7 @@ static int16_t check_memory(struct kgroup_coord *c, const struct kgroup *g, cons
     return kmemory_admit_offsets(g, growth, t->request->in_txn ? all : 0);
 }
 
-void kcoord_on_offset_commit(struct kgroup_coord *c, const struct kgroup_request *r)
+void kcoord_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct offset_commit_request *q = r->msg;
     struct kwaiter *t = kwaiter_new(r, count_partitions(q));

@@ -93,7 +93,7 @@ struct kwrite *kcoord_write(struct kgroup_coord *c, enum kwrite_kind kind, struc
     return w;
 }
 
-struct kwaiter *kwaiter_new(const struct kgroup_request *r, int32_t items_n)
+struct kwaiter *kwaiter_new(const struct kcoord_request *r, int32_t items_n)
 {
     struct kwaiter *t = mem_zalloc(sizeof(*t) + (size_t)items_n * sizeof(*t->errors));
     t->request = r;
@@ -200,7 +200,7 @@ static void on_written(struct kgroup_coord *c, uint64_t id, int16_t error)
 
 static const struct {
     int16_t key;
-    void (*serve)(struct kgroup_coord *c, const struct kgroup_request *r);
+    void (*serve)(struct kgroup_coord *c, const struct kcoord_request *r);
 } routes[] = {
     {KAPI_join_group, kcoord_on_join_group},
     {KAPI_sync_group, kcoord_on_sync_group},
@@ -214,7 +214,7 @@ static const struct {
     {KAPI_delete_groups, kcoord_on_delete_groups},
 };
 
-static void on_request(struct kgroup_coord *c, const struct kgroup_request *r)
+static void on_request(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     size_t i = 0;
     while (routes[i].key != r->key) {
@@ -261,48 +261,50 @@ static void on_tick(struct kgroup_coord *c)
     }
 }
 
-static void handle(struct kgroup_coord *c, const struct kgroup_event *ev)
+static void handle(struct kgroup_coord *c, const struct kcoord_event *ev)
 {
     switch (ev->type) {
-    case KGROUP_REQUEST:
+    case KCOORD_REQUEST:
         on_request(c, ev->request);
         break;
-    case KGROUP_GONE:
+    case KCOORD_GONE:
         ksync_on_gone(c, ev->request);
         break;
-    case KGROUP_TICK:
+    case KCOORD_TICK:
         on_tick(c);
         break;
-    case KGROUP_WRITTEN:
+    case KCOORD_WRITTEN:
         on_written(c, ev->write, ev->error);
         break;
-    case KGROUP_LOAD:
+    case KCOORD_LOAD:
         kload_begin(c, ev->partition, ev->partitions, ev->former_hash);
         break;
-    case KGROUP_RECORDS:
+    case KCOORD_RECORDS:
         kload_take(c, ev->partition, ev->batches);
         break;
-    case KGROUP_LOADED:
+    case KCOORD_LOADED:
         kload_end(c, ev->partition, ev->error);
         break;
-    case KGROUP_UNLOAD:
+    case KCOORD_UNLOAD:
         kload_undo(c, ev->partition);
         break;
-    case KGROUP_TXN_ENDED:
+    case KCOORD_TXN_ENDED:
         kopen_end(c, ev->partition, ev->producer_id, ev->commit);
         break;
-    case KGROUP_TOPIC_GONE:
+    case KCOORD_TOPIC_GONE:
         kremove_topic(c, ev->topic);
+        break;
+    default:
         break;
     }
 }
 
-void kgroup_step(struct kgroup_coord *c, const struct kgroup_event *ev, struct kgroup_out *out)
+void kgroup_step(struct kgroup_coord *c, const struct kcoord_event *ev, struct kcoord_out *out)
 {
     kframe_begin_step(&c->frame, ev->now, ev->wall);
     handle(c, ev);
     kgroup_drop_unused(c);
-    *out = (struct kgroup_out){c->frame.actions, c->frame.actions_n, c->frame.other_hash};
+    *out = (struct kcoord_out){c->frame.actions, c->frame.actions_n, c->frame.other_hash, false};
 }
 
 bool kgroup_next(const struct kgroup_coord *c, struct mono *at)

@@ -63,7 +63,7 @@ struct kmember {
     struct slice assignment;
     struct slice given; // the next assignment, in the leader's request, until it is durable
     bool joined;        // for the next generation, even if its client does not wait for the answer
-    const struct kgroup_request *join, *sync; // that wait
+    const struct kcoord_request *join, *sync; // that wait
     struct kwrite *storing;                   // `join` waits for it
     bool is_new;                              // it has not had an answer to a JoinGroup yet
     bool owes_sync;                           // has had its generation, and has not sent SyncGroup
@@ -176,7 +176,7 @@ struct kwrite {
 
 // A request whose answer is one error for each item (group, partition), after some writes.
 struct kwaiter {
-    const struct kgroup_request *request;
+    const struct kcoord_request *request;
     int32_t writes, items_n;
     int16_t errors[];
 };
@@ -218,7 +218,7 @@ static inline void *kcoord_get(const struct knames *t, struct slice name)
 // Takes the batch. The caller adds to the result who waits for it.
 struct kwrite *kcoord_write(struct kgroup_coord *c, enum kwrite_kind kind, struct kgroup *g,
                             struct buf *batch);
-struct kwaiter *kwaiter_new(const struct kgroup_request *r, int32_t items_n);
+struct kwaiter *kwaiter_new(const struct kcoord_request *r, int32_t items_n);
 // Keeps an earlier error. item -1: all.
 void kwaiter_fail(struct kwaiter *t, int32_t item, int16_t error);
 // Answers and frees it, unless something is still being written.
@@ -262,8 +262,8 @@ bool kgroup_supports(const struct kgroup *g, struct slice type,
 struct slice kgroup_select_protocol(struct kgroup *g);
 
 // Requests that wait. One that is replaced is answered with REBALANCE_IN_PROGRESS.
-void kmember_wait_join(struct kgroup_coord *c, struct kmember *m, const struct kgroup_request *r);
-const struct kgroup_request *kmember_take_join(struct kmember *m); // NULL: none waits
+void kmember_wait_join(struct kgroup_coord *c, struct kmember *m, const struct kcoord_request *r);
+const struct kcoord_request *kmember_take_join(struct kmember *m); // NULL: none waits
 void kmember_set_joined(struct kmember *m, bool joined);
 void kmember_fail_join(struct kgroup_coord *c, struct kmember *m, struct slice id, int16_t error);
 void kmember_answer_sync(struct kgroup_coord *c, struct kmember *m, int16_t error);
@@ -271,26 +271,26 @@ void kmember_set_owes_sync(struct kmember *m, bool owes);
 
 // ---- join.c
 
-void kcoord_on_join_group(struct kgroup_coord *c, const struct kgroup_request *r);
+void kcoord_on_join_group(struct kgroup_coord *c, const struct kcoord_request *r);
 void kjoin_on_written(struct kgroup_coord *c, const struct kwrite *w, int16_t error);
 void kjoin_on_broken_promise(struct kgroup_coord *c, struct kpromise *p);
 bool kjoin_forget_promise(struct kgroup_coord *c, struct kgroup *g, struct slice id);
 void kjoin_forget_promises(struct kgroup_coord *c, struct kgroup *g); // with their table
-void kjoin_answer_error(struct kgroup_coord *c, const struct kgroup_request *r, struct slice id,
+void kjoin_answer_error(struct kgroup_coord *c, const struct kcoord_request *r, struct slice id,
                         int16_t error);
 // To a member, which learns of the others if it is the leader.
-void kjoin_answer_generation(struct kgroup_coord *c, const struct kgroup_request *r,
+void kjoin_answer_generation(struct kgroup_coord *c, const struct kcoord_request *r,
                              const struct kmember *m, struct slice leader, bool skip_assignment);
 
 // ---- sync.c
 
-void kcoord_on_sync_group(struct kgroup_coord *c, const struct kgroup_request *r);
-void kcoord_on_heartbeat(struct kgroup_coord *c, const struct kgroup_request *r);
-void kcoord_on_leave_group(struct kgroup_coord *c, const struct kgroup_request *r);
+void kcoord_on_sync_group(struct kgroup_coord *c, const struct kcoord_request *r);
+void kcoord_on_heartbeat(struct kgroup_coord *c, const struct kcoord_request *r);
+void kcoord_on_leave_group(struct kgroup_coord *c, const struct kcoord_request *r);
 void ksync_on_written(struct kgroup_coord *c, struct kgroup *g, int16_t error);
 void ksync_on_silence(struct kgroup_coord *c, struct kmember *m);
-void ksync_on_gone(struct kgroup_coord *c, const struct kgroup_request *r);
-void ksync_answer(struct kgroup_coord *c, const struct kgroup_request *r, const struct kmember *m,
+void ksync_on_gone(struct kgroup_coord *c, const struct kcoord_request *r);
+void ksync_answer(struct kgroup_coord *c, const struct kcoord_request *r, const struct kmember *m,
                   int16_t error);
 
 // ---- offsets.c
@@ -309,17 +309,17 @@ struct koffset **koffset_sorted(struct kgroup_coord *c, const struct kgroup *g);
 
 // ---- commit.c, fetch.c, describe.c
 
-void kcoord_on_offset_commit(struct kgroup_coord *c, const struct kgroup_request *r);
+void kcoord_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request *r);
 void kcommit_on_written(struct kgroup_coord *c, const struct kwrite *w, bool ok);
 void kcommit_answer(struct kgroup_coord *c, const struct kwaiter *t);
-void kcoord_on_offset_fetch(struct kgroup_coord *c, const struct kgroup_request *r);
-void kcoord_on_list_groups(struct kgroup_coord *c, const struct kgroup_request *r);
-void kcoord_on_describe_groups(struct kgroup_coord *c, const struct kgroup_request *r);
+void kcoord_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request *r);
+void kcoord_on_list_groups(struct kgroup_coord *c, const struct kcoord_request *r);
+void kcoord_on_describe_groups(struct kgroup_coord *c, const struct kcoord_request *r);
 
 // ---- remove.c
 
-void kcoord_on_delete_groups(struct kgroup_coord *c, const struct kgroup_request *r);
-void kcoord_on_offset_delete(struct kgroup_coord *c, const struct kgroup_request *r);
+void kcoord_on_delete_groups(struct kgroup_coord *c, const struct kcoord_request *r);
+void kcoord_on_offset_delete(struct kgroup_coord *c, const struct kcoord_request *r);
 void kremove_answer_groups(struct kgroup_coord *c, const struct kwaiter *t);
 void kremove_answer_offsets(struct kgroup_coord *c, const struct kwaiter *t);
 void kremove_topic(struct kgroup_coord *c, struct slice topic);
@@ -335,7 +335,7 @@ void kmemory_count_promise(const struct kpromise *p, bool exists);
 void kmemory_count_offset(const struct koffset *o, bool exists);
 size_t kmemory_offset_size(const struct kgroup *g, struct slice topic, struct slice metadata);
 // The error for a request that would exceed a limit, which has been logged; 0: it would not.
-int16_t kmemory_admit_join(const struct kgroup *g, const struct kgroup_request *r);
+int16_t kmemory_admit_join(const struct kgroup *g, const struct kcoord_request *r);
 // bytes: by how much the offsets would grow. open_bytes: what would wait for a transaction's end.
 int16_t kmemory_admit_offsets(const struct kgroup *g, size_t bytes, size_t open_bytes);
 

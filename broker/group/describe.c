@@ -18,7 +18,7 @@ static bool has_word(const struct slice *of, int32_t n, const char *word)
     return found;
 }
 
-void kcoord_on_list_groups(struct kgroup_coord *c, const struct kgroup_request *r)
+void kcoord_on_list_groups(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct list_groups_request *q = r->msg;
     struct list_groups_response *a = kframe_make(&c->frame, &kmsg_list_groups_response, 1);
@@ -66,7 +66,7 @@ static void describe(struct kgroup_coord *c, const struct kgroup *g,
     }
 }
 
-void kcoord_on_describe_groups(struct kgroup_coord *c, const struct kgroup_request *r)
+void kcoord_on_describe_groups(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct describe_groups_request *q = r->msg;
     struct describe_groups_response *a = kframe_make(&c->frame, &kmsg_describe_groups_response, 1);

@@ -73,7 +73,7 @@ static const int16_t *tell_some(struct kgroup_coord *c, const struct kgroup *g, 
 
 // Before version 8 a request is about one group, and before version 2 its error stands at each
 // partition.
-static void answer_one(struct kgroup_coord *c, const struct kgroup_request *r,
+static void answer_one(struct kgroup_coord *c, const struct kcoord_request *r,
                        const struct offset_fetch_response_group *g)
 {
     struct offset_fetch_response *a = kframe_make(&c->frame, &kmsg_offset_fetch_response, 1);
@@ -98,7 +98,7 @@ static void answer_one(struct kgroup_coord *c, const struct kgroup_request *r,
 }
 
 static const struct offset_fetch_request_group *groups_of(struct kgroup_coord *c,
-                                                          const struct kgroup_request *r,
+                                                          const struct kcoord_request *r,
                                                           int32_t *n)
 {
     const struct offset_fetch_request *q = r->msg;
@@ -122,7 +122,7 @@ static const struct offset_fetch_request_group *groups_of(struct kgroup_coord *c
     return g;
 }
 
-void kcoord_on_offset_fetch(struct kgroup_coord *c, const struct kgroup_request *r)
+void kcoord_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct offset_fetch_request *q = r->msg;
     int32_t n;

@@ -23,7 +23,7 @@ enum {
     NAME_MAX_BYTES = KLIMIT_STRING_BYTES - UUID_TEXT - 1 // before the UUID of a member id
 };
 
-void kjoin_answer_error(struct kgroup_coord *c, const struct kgroup_request *r, struct slice id,
+void kjoin_answer_error(struct kgroup_coord *c, const struct kcoord_request *r, struct slice id,
                         int16_t error)
 {
     struct join_group_response *a = kframe_make(&c->frame, &kmsg_join_group_response, 1);
@@ -32,7 +32,7 @@ void kjoin_answer_error(struct kgroup_coord *c, const struct kgroup_request *r, 
     kframe_answer(&c->frame, r, a);
 }
 
-void kjoin_answer_generation(struct kgroup_coord *c, const struct kgroup_request *r,
+void kjoin_answer_generation(struct kgroup_coord *c, const struct kcoord_request *r,
                              const struct kmember *m, struct slice leader, bool skip_assignment)
 {
     struct kgroup *g = m->group;
@@ -58,7 +58,7 @@ void kjoin_answer_generation(struct kgroup_coord *c, const struct kgroup_request
 
 // ---- member ids
 
-static struct slice make_id(struct kgroup_coord *c, const struct kgroup_request *r)
+static struct slice make_id(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct join_group_request *q = r->msg;
     struct slice name = q->group_instance_id.p ? q->group_instance_id : r->client_id;
@@ -123,13 +123,13 @@ void kjoin_on_broken_promise(struct kgroup_coord *c, struct kpromise *p)
 
 // ---- joining
 
-static int32_t rebalance_timeout_of(const struct kgroup_request *r)
+static int32_t rebalance_timeout_of(const struct kcoord_request *r)
 {
     const struct join_group_request *q = r->msg;
     return r->version < VERSION_REBALANCE_TIMEOUT ? q->session_timeout_ms : q->rebalance_timeout_ms;
 }
 
-static void update(struct kgroup_coord *c, struct kmember *m, const struct kgroup_request *r)
+static void update(struct kgroup_coord *c, struct kmember *m, const struct kcoord_request *r)
 {
     const struct join_group_request *q = r->msg;
     m->session_timeout_ms = q->session_timeout_ms;
@@ -140,7 +140,7 @@ static void update(struct kgroup_coord *c, struct kmember *m, const struct kgrou
 
 // Java: addMemberAndRebalance
 static void add(struct kgroup_coord *c, struct kgroup *g, struct slice id,
-                const struct kgroup_request *r)
+                const struct kcoord_request *r)
 {
     const struct join_group_request *q = r->msg;
     if (!g->members_n) {
@@ -160,7 +160,7 @@ static void add(struct kgroup_coord *c, struct kgroup *g, struct slice id,
 // Java: updateStaticMemberAndRebalance. If the record cannot be written, the client is told and
 // joins again; the old member stays fenced, because a newer one exists.
 static void replace(struct kgroup_coord *c, struct kmember *m, struct slice id,
-                    const struct kgroup_request *r)
+                    const struct kcoord_request *r)
 {
     struct kgroup *g = m->group;
     kmember_fail_join(c, m, m->id.name, KERR_FENCED_INSTANCE_ID);
@@ -194,7 +194,7 @@ void kjoin_on_written(struct kgroup_coord *c, const struct kwrite *w, int16_t er
     if (g->state != KGROUP_STABLE) {
         return; // the rebalance that has begun answers it
     }
-    const struct kgroup_request *r = kmember_take_join(m);
+    const struct kcoord_request *r = kmember_take_join(m);
     if (error) {
         kjoin_answer_error(c, r, SLICE_LIT(""), error);
     } else if (r->version >= VERSION_SKIP_ASSIGNMENT) {
@@ -207,7 +207,7 @@ void kjoin_on_written(struct kgroup_coord *c, const struct kwrite *w, int16_t er
 }
 
 static void join_without_id(struct kgroup_coord *c, struct kgroup *g,
-                            const struct kgroup_request *r)
+                            const struct kcoord_request *r)
 {
     const struct join_group_request *q = r->msg;
     if (!kgroup_supports(g, q->protocol_type, q->protocols, q->protocols_n)) {
@@ -235,7 +235,7 @@ static bool needs_rebalance(const struct kgroup *g, const struct kmember *m,
            !kmember_has_protocols(m, q->protocols, q->protocols_n);
 }
 
-static void join_with_id(struct kgroup_coord *c, struct kgroup *g, const struct kgroup_request *r)
+static void join_with_id(struct kgroup_coord *c, struct kgroup *g, const struct kcoord_request *r)
 {
     const struct join_group_request *q = r->msg;
     int16_t error = KERR_NONE;
@@ -278,7 +278,7 @@ static bool accepts(const struct kgroup_coord *c, const struct kgroup *g, struct
     return true;
 }
 
-void kcoord_on_join_group(struct kgroup_coord *c, const struct kgroup_request *r)
+void kcoord_on_join_group(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct join_group_request *q = r->msg;
     int16_t error = kcoord_status(c, q->group_id, false);

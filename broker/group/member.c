@@ -193,9 +193,9 @@ void kmember_set_joined(struct kmember *m, bool joined)
     m->joined = joined;
 }
 
-const struct kgroup_request *kmember_take_join(struct kmember *m)
+const struct kcoord_request *kmember_take_join(struct kmember *m)
 {
-    const struct kgroup_request *r = m->join;
+    const struct kcoord_request *r = m->join;
     m->join = NULL;
     kmember_set_joined(m, false);
     if (m->storing) {
@@ -207,13 +207,13 @@ const struct kgroup_request *kmember_take_join(struct kmember *m)
 
 void kmember_fail_join(struct kgroup_coord *c, struct kmember *m, struct slice id, int16_t error)
 {
-    const struct kgroup_request *r = kmember_take_join(m);
+    const struct kcoord_request *r = kmember_take_join(m);
     if (r) {
         kjoin_answer_error(c, r, id, error);
     }
 }
 
-void kmember_wait_join(struct kgroup_coord *c, struct kmember *m, const struct kgroup_request *r)
+void kmember_wait_join(struct kgroup_coord *c, struct kmember *m, const struct kcoord_request *r)
 {
     // The client asks again, so it no longer waits for the first answer.
     kmember_fail_join(c, m, m->id.name, KERR_REBALANCE_IN_PROGRESS);

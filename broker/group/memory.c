@@ -39,7 +39,7 @@ void kmemory_count_promise(const struct kpromise *p, bool exists)
 }
 
 // By how many bytes a JoinGroup request would make the members larger.
-static size_t growth_by(const struct kgroup *g, const struct kgroup_request *r)
+static size_t growth_by(const struct kgroup *g, const struct kcoord_request *r)
 {
     const struct join_group_request *q = r->msg;
     const struct kmember *m = kmember_find(g, q->member_id);
@@ -58,7 +58,7 @@ static int16_t refuse(const struct kgroup *g, const char *what, const char *limi
     return error;
 }
 
-int16_t kmemory_admit_join(const struct kgroup *g, const struct kgroup_request *r)
+int16_t kmemory_admit_join(const struct kgroup *g, const struct kcoord_request *r)
 {
     const struct join_group_request *q = r->msg;
     if (q->protocols_n > KLIMIT_MEMBER_PROTOCOLS) {

@@ -199,7 +199,7 @@ static void begin_generation(struct kgroup_coord *c, struct kgroup *g)
     TAILQ_FOREACH (m, &g->members, link) {
         kmember_set_owes_sync(m, true);
         m->is_new = false;
-        const struct kgroup_request *r = kmember_take_join(m);
+        const struct kcoord_request *r = kmember_take_join(m);
         if (r) {
             kjoin_answer_generation(c, r, m, g->leader->id.name, false);
         }

@@ -74,7 +74,7 @@ static void end_or_bury(struct burial *b)
 // ---- DeleteGroups
 
 // Java: GroupCoordinator.handleDeleteGroups
-void kcoord_on_delete_groups(struct kgroup_coord *c, const struct kgroup_request *r)
+void kcoord_on_delete_groups(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct delete_groups_request *q = r->msg;
     struct kwaiter *t = kwaiter_new(r, q->groups_names_n);
@@ -128,7 +128,7 @@ static int16_t check_delete(const struct kgroup_coord *c, const struct offset_de
 }
 
 // Java: GroupCoordinator.handleDeleteOffsets
-void kcoord_on_offset_delete(struct kgroup_coord *c, const struct kgroup_request *r)
+void kcoord_on_offset_delete(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct offset_delete_request *q = r->msg;
     struct kgroup *g;

@@ -6,7 +6,7 @@
 
 enum { VERSION_PROTOCOL_NAMED = 5, VERSION_LEAVE_MANY = 3 };
 
-void ksync_answer(struct kgroup_coord *c, const struct kgroup_request *r, const struct kmember *m,
+void ksync_answer(struct kgroup_coord *c, const struct kcoord_request *r, const struct kmember *m,
                   int16_t error)
 {
     struct sync_group_response *a = kframe_make(&c->frame, &kmsg_sync_group_response, 1);
@@ -46,7 +46,7 @@ void ksync_on_written(struct kgroup_coord *c, struct kgroup *g, int16_t error)
     }
 }
 
-static int16_t check_sync(const struct kgroup *g, const struct kgroup_request *r,
+static int16_t check_sync(const struct kgroup *g, const struct kcoord_request *r,
                           struct kmember **m)
 {
     const struct sync_group_request *q = r->msg;
@@ -66,7 +66,7 @@ static int16_t check_sync(const struct kgroup *g, const struct kgroup_request *r
 }
 
 // Java: GroupCoordinator.handleSyncGroup
-void kcoord_on_sync_group(struct kgroup_coord *c, const struct kgroup_request *r)
+void kcoord_on_sync_group(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct sync_group_request *q = r->msg;
     struct kgroup *g = NULL;
@@ -102,7 +102,7 @@ void kcoord_on_sync_group(struct kgroup_coord *c, const struct kgroup_request *r
 }
 
 // Java: GroupCoordinator.handleHeartbeat
-void kcoord_on_heartbeat(struct kgroup_coord *c, const struct kgroup_request *r)
+void kcoord_on_heartbeat(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct heartbeat_request *q = r->msg;
     struct heartbeat_response *a = kframe_make(&c->frame, &kmsg_heartbeat_response, 1);
@@ -153,7 +153,7 @@ static int16_t leave(struct kgroup_coord *c, struct kgroup *g, struct slice id,
 }
 
 // Java: GroupCoordinator.handleLeaveGroup
-void kcoord_on_leave_group(struct kgroup_coord *c, const struct kgroup_request *r)
+void kcoord_on_leave_group(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct leave_group_request *q = r->msg;
     struct leave_group_response *a = kframe_make(&c->frame, &kmsg_leave_group_response, 1);
@@ -189,7 +189,7 @@ void ksync_on_silence(struct kgroup_coord *c, struct kmember *m)
     kgroup_on_fewer(c, g, "a member has failed");
 }
 
-static struct kmember *find_waiting(const struct kgroup *g, const struct kgroup_request *r)
+static struct kmember *find_waiting(const struct kgroup *g, const struct kcoord_request *r)
 {
     struct kmember *m;
     TAILQ_FOREACH (m, &g->members, link) {
@@ -202,7 +202,7 @@ static struct kmember *find_waiting(const struct kgroup *g, const struct kgroup_
 
 // Whoever knows its member id may come back with it within its session timeout, and counts as
 // joined until then, so that nobody has to wait for it. A client that was never told its id cannot.
-void ksync_on_gone(struct kgroup_coord *c, const struct kgroup_request *r)
+void ksync_on_gone(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct join_group_request *join = r->key == KAPI_join_group ? r->msg : NULL;
     const struct sync_group_request *sync = r->key == KAPI_sync_group ? r->msg : NULL;

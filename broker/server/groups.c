@@ -7,12 +7,12 @@
 #include "broker/server/server.h"
 #include "broker/wire/batch.h"
 
-static void step(struct kbroker *b, struct kgroup_event ev);
+static void step(struct kbroker *b, struct kcoord_event ev);
 
 // ---- requests
 
 struct kgroup_asked {
-    struct kgroup_request is; // first: what the coordinator gives back
+    struct kcoord_request is; // first: what the coordinator gives back
     struct krequest *request;
 };
 
@@ -20,7 +20,7 @@ static void serve(struct kbroker *b, struct krequest *r, const int16_t *refused)
 {
     struct kgroup_asked *q = arena_zalloc(&r->mem, sizeof(*q));
     q->request = r;
-    q->is = (struct kgroup_request){
+    q->is = (struct kcoord_request){
         .key = r->head.key,
         .version = r->head.version,
         .client_id = r->head.client,
@@ -29,12 +29,12 @@ static void serve(struct kbroker *b, struct krequest *r, const int16_t *refused)
         .refused = refused,
     };
     r->group = q;
-    step(b, (struct kgroup_event){.type = KGROUP_REQUEST, .request = &q->is});
+    step(b, (struct kcoord_event){.type = KCOORD_REQUEST, .request = &q->is});
 }
 
 void kgroups_on_gone(struct kbroker *b, struct krequest *r)
 {
-    step(b, (struct kgroup_event){.type = KGROUP_GONE, .request = &r->group->is});
+    step(b, (struct kcoord_event){.type = KCOORD_GONE, .request = &r->group->is});
 }
 
 // Marks the partitions that do not exist. NULL: all do.
@@ -159,7 +159,7 @@ static void commit_in_txn(struct kbroker *b, struct txn_commit *t)
     const struct txn_offset_commit_request *q = r->msg;
     struct kgroup_asked *a = arena_zalloc(&r->mem, sizeof(*a));
     a->request = r;
-    a->is = (struct kgroup_request){.key = KAPI_offset_commit,
+    a->is = (struct kcoord_request){.key = KAPI_offset_commit,
                                     .version = VERSION_OFFSET_COMMIT,
                                     .client_id = r->head.client,
                                     .msg = t->commit,
@@ -167,7 +167,7 @@ static void commit_in_txn(struct kbroker *b, struct txn_commit *t)
                                     .in_txn = true,
                                     .producer_id = q->producer_id,
                                     .producer_epoch = q->producer_epoch};
-    step(b, (struct kgroup_event){.type = KGROUP_REQUEST, .request = &a->is});
+    step(b, (struct kcoord_event){.type = KCOORD_REQUEST, .request = &a->is});
 }
 
 static int16_t error_of_question(const struct krequest *r, int16_t error)
@@ -244,7 +244,7 @@ SERVE(delete_groups)
 
 static void on_load(struct kbroker *b, const struct kpartition *p)
 {
-    step(b, (struct kgroup_event){.type = KGROUP_LOAD,
+    step(b, (struct kcoord_event){.type = KCOORD_LOAD,
                                   .partition = p->index,
                                   .partitions = p->topic->is->partitions_n,
                                   .former_hash = kstate_has_former_hash(b, p->topic)});
@@ -253,22 +253,22 @@ static void on_load(struct kbroker *b, const struct kpartition *p)
 static void on_records(struct kbroker *b, int32_t partition, struct slice batches)
 {
     step(b,
-         (struct kgroup_event){.type = KGROUP_RECORDS, .partition = partition, .batches = batches});
+         (struct kcoord_event){.type = KCOORD_RECORDS, .partition = partition, .batches = batches});
 }
 
 static void on_loaded(struct kbroker *b, int32_t partition, int16_t error)
 {
-    step(b, (struct kgroup_event){.type = KGROUP_LOADED, .partition = partition, .error = error});
+    step(b, (struct kcoord_event){.type = KCOORD_LOADED, .partition = partition, .error = error});
 }
 
 static void on_unload(struct kbroker *b, int32_t partition)
 {
-    step(b, (struct kgroup_event){.type = KGROUP_UNLOAD, .partition = partition});
+    step(b, (struct kcoord_event){.type = KCOORD_UNLOAD, .partition = partition});
 }
 
 static void on_written(struct kbroker *b, uint64_t id, int16_t error)
 {
-    step(b, (struct kgroup_event){.type = KGROUP_WRITTEN, .write = id, .error = error});
+    step(b, (struct kcoord_event){.type = KCOORD_WRITTEN, .write = id, .error = error});
 }
 
 const struct kstate_user kgroups_state = {.topic = KGROUPS_TOPIC,
@@ -280,12 +280,12 @@ const struct kstate_user kgroups_state = {.topic = KGROUPS_TOPIC,
 
 void kgroups_on_topic_gone(struct kbroker *b, struct slice topic)
 {
-    step(b, (struct kgroup_event){.type = KGROUP_TOPIC_GONE, .topic = topic});
+    step(b, (struct kcoord_event){.type = KCOORD_TOPIC_GONE, .topic = topic});
 }
 
 void kgroups_on_txn_end(struct kbroker *b, int32_t partition, int64_t producer_id, bool commit)
 {
-    step(b, (struct kgroup_event){.type = KGROUP_TXN_ENDED,
+    step(b, (struct kcoord_event){.type = KCOORD_TXN_ENDED,
                                   .partition = partition,
                                   .producer_id = producer_id,
                                   .commit = commit});
@@ -323,10 +323,10 @@ static void act(struct kbroker *b, struct kaction *a)
     }
 }
 
-static void step(struct kbroker *b, struct kgroup_event ev)
+static void step(struct kbroker *b, struct kcoord_event ev)
 {
     struct kgroups *g = &b->groups;
-    struct kgroup_out out;
+    struct kcoord_out out;
     ev.now = b->env->now;
     ev.wall = b->env->wall;
     kgroup_step(g->coord, &ev, &out);
@@ -351,7 +351,7 @@ void kgroups_run(struct kbroker *b)
 
 void kgroups_on_timer(struct kbroker *b)
 {
-    step(b, (struct kgroup_event){.type = KGROUP_TICK});
+    step(b, (struct kcoord_event){.type = KCOORD_TICK});
 }
 
 void kgroups_init(struct kbroker *b)

@@ -5,12 +5,12 @@
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
 
-static void step(struct kbroker *b, struct ktxn_event ev);
+static void step(struct kbroker *b, struct kcoord_event ev);
 
 // ---- requests
 
 struct asked {
-    struct ktxn_request is;   // first: what the coordinator gives back
+    struct kcoord_request is; // first: what the coordinator gives back
     struct krequest *request; // NULL: it is this broker's own
     void (*done)(struct kbroker *b, void *owner, const void *answer);
     void *owner;
@@ -20,13 +20,13 @@ static struct asked *asked_by(struct krequest *r)
 {
     struct asked *q = arena_zalloc(&r->mem, sizeof(*q));
     q->request = r;
-    q->is = (struct ktxn_request){.key = r->head.key, .version = r->head.version, .msg = r->msg};
+    q->is = (struct kcoord_request){.key = r->head.key, .version = r->head.version, .msg = r->msg};
     return q;
 }
 
 static void serve(struct kbroker *b, const struct asked *q)
 {
-    step(b, (struct ktxn_event){.type = KTXN_REQUEST, .request = &q->is});
+    step(b, (struct kcoord_event){.type = KCOORD_REQUEST, .request = &q->is});
 }
 
 void ktxns_ask(struct kbroker *b, int16_t key, int16_t version, const void *msg,
@@ -119,32 +119,33 @@ SERVE(list_transactions)
 
 static void on_load(struct kbroker *b, const struct kpartition *p)
 {
-    step(b, (struct ktxn_event){.type = KTXN_LOAD,
-                                .partition = p->index,
-                                .partitions = p->topic->is->partitions_n,
-                                .former_hash = kstate_has_former_hash(b, p->topic),
-                                .epoch = p->core.epoch});
+    step(b, (struct kcoord_event){.type = KCOORD_LOAD,
+                                  .partition = p->index,
+                                  .partitions = p->topic->is->partitions_n,
+                                  .former_hash = kstate_has_former_hash(b, p->topic),
+                                  .epoch = p->core.epoch});
 }
 
 static void on_records(struct kbroker *b, int32_t partition, struct slice batches)
 {
-    step(b, (struct ktxn_event){.type = KTXN_RECORDS, .partition = partition, .batches = batches});
+    step(b,
+         (struct kcoord_event){.type = KCOORD_RECORDS, .partition = partition, .batches = batches});
 }
 
 static void on_loaded(struct kbroker *b, int32_t partition, int16_t error)
 {
-    step(b, (struct ktxn_event){.type = KTXN_LOADED, .partition = partition, .error = error});
+    step(b, (struct kcoord_event){.type = KCOORD_LOADED, .partition = partition, .error = error});
 }
 
 static void on_unload(struct kbroker *b, int32_t partition)
 {
     kendings_cancel(b, partition);
-    step(b, (struct ktxn_event){.type = KTXN_UNLOAD, .partition = partition});
+    step(b, (struct kcoord_event){.type = KCOORD_UNLOAD, .partition = partition});
 }
 
 static void on_written(struct kbroker *b, uint64_t id, int16_t error)
 {
-    step(b, (struct ktxn_event){.type = KTXN_WRITTEN, .write = id, .error = error});
+    step(b, (struct kcoord_event){.type = KCOORD_WRITTEN, .write = id, .error = error});
 }
 
 // A write that times out stays in the log without counting, and librdkafka ends when it then cannot
@@ -165,7 +166,7 @@ const struct kstate_user ktxns_state = {.topic = KTXNS_TOPIC,
 
 void ktxns_on_marked(struct kbroker *b, uint64_t mark)
 {
-    step(b, (struct ktxn_event){.type = KTXN_MARKED, .mark = mark});
+    step(b, (struct kcoord_event){.type = KCOORD_MARKED, .mark = mark});
 }
 
 // ---- the coordinator
@@ -194,12 +195,12 @@ static void act(struct kbroker *b, struct kaction *a)
     }
 }
 
-static void step(struct kbroker *b, struct ktxn_event ev)
+static void step(struct kbroker *b, struct kcoord_event ev)
 {
-    struct ktxn_out out;
+    struct kcoord_out out;
     ev.now = b->env->now;
     ev.wall = b->env->wall;
-    ev.fresh_id = ev.type == KTXN_REQUEST ? kproducer_ids_next(b) : -1;
+    ev.fresh_id = ev.type == KCOORD_REQUEST ? kproducer_ids_next(b) : -1;
     ktxn_step(b->txns.coord, &ev, &out);
     if (out.took_id) {
         kproducer_ids_take(b);
@@ -225,7 +226,7 @@ void ktxns_run(struct kbroker *b)
 
 void ktxns_on_timer(struct kbroker *b)
 {
-    step(b, (struct ktxn_event){.type = KTXN_TICK});
+    step(b, (struct kcoord_event){.type = KCOORD_TICK});
 }
 
 void ktxns_init(struct kbroker *b)

@@ -37,7 +37,7 @@ int16_t ktxn_status(const struct ktxn_coord *c, struct slice id)
     return kframe_status(&c->frame, id);
 }
 
-struct ktxn_waiter *ktxn_waiter_new(const struct ktxn_request *r, int32_t items_n)
+struct ktxn_waiter *ktxn_waiter_new(const struct kcoord_request *r, int32_t items_n)
 {
     struct ktxn_waiter *t = mem_zalloc(sizeof(*t) + (size_t)items_n * sizeof(*t->errors));
     t->request = r;
@@ -136,7 +136,7 @@ static void on_written(struct ktxn_coord *c, uint64_t id, int16_t error)
 
 // ---- steps
 
-static void on_request(struct ktxn_coord *c, const struct ktxn_request *r)
+static void on_request(struct ktxn_coord *c, const struct kcoord_request *r)
 {
     switch (r->key) {
     case KAPI_init_producer_id:
@@ -168,43 +168,46 @@ static void on_tick(struct ktxn_coord *c)
     }
 }
 
-static void handle(struct ktxn_coord *c, const struct ktxn_event *ev)
+static void handle(struct ktxn_coord *c, const struct kcoord_event *ev)
 {
     switch (ev->type) {
-    case KTXN_REQUEST:
+    case KCOORD_REQUEST:
         on_request(c, ev->request);
         break;
-    case KTXN_TICK:
+    case KCOORD_TICK:
         on_tick(c);
         break;
-    case KTXN_WRITTEN:
+    case KCOORD_WRITTEN:
         on_written(c, ev->write, ev->error);
         break;
-    case KTXN_MARKED:
+    case KCOORD_MARKED:
         ktxn_on_marked(c, ev->mark);
         break;
-    case KTXN_LOAD:
+    case KCOORD_LOAD:
         ktxn_load_begin(c, ev);
         break;
-    case KTXN_RECORDS:
+    case KCOORD_RECORDS:
         ktxn_load_take(c, ev->partition, ev->batches);
         break;
-    case KTXN_LOADED:
+    case KCOORD_LOADED:
         ktxn_load_end(c, ev->partition, ev->error);
         break;
-    case KTXN_UNLOAD:
+    case KCOORD_UNLOAD:
         ktxn_load_undo(c, ev->partition);
+        break;
+    default:
         break;
     }
 }
 
-void ktxn_step(struct ktxn_coord *c, const struct ktxn_event *ev, struct ktxn_out *out)
+void ktxn_step(struct ktxn_coord *c, const struct kcoord_event *ev, struct kcoord_out *out)
 {
     kframe_begin_step(&c->frame, ev->now, ev->wall);
-    c->fresh_id = ev->type == KTXN_REQUEST ? ev->fresh_id : -1;
+    c->fresh_id = ev->type == KCOORD_REQUEST ? ev->fresh_id : -1;
     c->took_id = false;
     handle(c, ev);
-    *out = (struct ktxn_out){c->frame.actions, c->frame.actions_n, c->took_id, c->frame.other_hash};
+    *out =
+        (struct kcoord_out){c->frame.actions, c->frame.actions_n, c->frame.other_hash, c->took_id};
 }
 
 bool ktxn_next(const struct ktxn_coord *c, struct mono *at)

@@ -97,7 +97,7 @@ struct ktxn_write {
 // A request whose answer is an error for each item (AddPartitionsToTxn: partition), after some
 // writes.
 struct ktxn_waiter {
-    const struct ktxn_request *request;
+    const struct kcoord_request *request;
     int32_t writes, items_n;
     int64_t producer; // InitProducerId: the answer
     int16_t epoch;
@@ -122,7 +122,7 @@ struct ktxn_coord {
 
 // Why this broker cannot speak for an id; 0: it can.
 int16_t ktxn_status(const struct ktxn_coord *c, struct slice id);
-struct ktxn_waiter *ktxn_waiter_new(const struct ktxn_request *r, int32_t items_n);
+struct ktxn_waiter *ktxn_waiter_new(const struct kcoord_request *r, int32_t items_n);
 void ktxn_waiter_tell(struct ktxn_waiter *t, int32_t item, int32_t items_n, int16_t error);
 // Answers and frees it, unless something is still being written.
 void ktxn_waiter_end_if_done(struct ktxn_coord *c, struct ktxn_waiter *t);
@@ -147,13 +147,13 @@ struct ktxn_write *ktxn_abort(struct ktxn_coord *c, struct ktxn *x);
 
 // ---- serve.c, tell.c
 
-void ktxn_on_init(struct ktxn_coord *c, const struct ktxn_request *r);
-void ktxn_on_add_partitions(struct ktxn_coord *c, const struct ktxn_request *r);
-void ktxn_on_add_offsets(struct ktxn_coord *c, const struct ktxn_request *r);
-void ktxn_on_end(struct ktxn_coord *c, const struct ktxn_request *r);
+void ktxn_on_init(struct ktxn_coord *c, const struct kcoord_request *r);
+void ktxn_on_add_partitions(struct ktxn_coord *c, const struct kcoord_request *r);
+void ktxn_on_add_offsets(struct ktxn_coord *c, const struct kcoord_request *r);
+void ktxn_on_end(struct ktxn_coord *c, const struct kcoord_request *r);
 void ktxn_serve_answer(struct ktxn_coord *c, const struct ktxn_waiter *t); // to any of these
-void ktxn_on_describe(struct ktxn_coord *c, const struct ktxn_request *r);
-void ktxn_on_list(struct ktxn_coord *c, const struct ktxn_request *r);
+void ktxn_on_describe(struct ktxn_coord *c, const struct kcoord_request *r);
+void ktxn_on_list(struct ktxn_coord *c, const struct kcoord_request *r);
 
 // ---- places.c
 
@@ -172,7 +172,7 @@ struct transaction_log_value_topic *ktxn_places_topics(struct ktxn_coord *c,
 
 // The value of a record. False: it cannot be read.
 bool ktxn_decode(struct ktxn_coord *c, struct slice record, struct transaction_log_value *v);
-void ktxn_load_begin(struct ktxn_coord *c, const struct ktxn_event *ev);
+void ktxn_load_begin(struct ktxn_coord *c, const struct kcoord_event *ev);
 void ktxn_load_take(struct ktxn_coord *c, int32_t partition, struct slice batches);
 void ktxn_load_end(struct ktxn_coord *c, int32_t partition, int16_t error);
 void ktxn_load_undo(struct ktxn_coord *c, int32_t partition);

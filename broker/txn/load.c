@@ -89,7 +89,7 @@ static bool restore(struct ktxn_coord *c, struct ktxn *x)
     return true;
 }
 
-void ktxn_load_begin(struct ktxn_coord *c, const struct ktxn_event *ev)
+void ktxn_load_begin(struct ktxn_coord *c, const struct kcoord_event *ev)
 {
     if (kframe_resize(&c->frame, ev->partitions, ev->former_hash)) {
         c->parts = mem_realloc(c->parts, (size_t)ev->partitions * sizeof(*c->parts));

@@ -129,7 +129,7 @@ static int16_t init(struct ktxn_coord *c, struct ktxn_waiter *t, struct ktxn_wri
     return error;
 }
 
-void ktxn_on_init(struct ktxn_coord *c, const struct ktxn_request *r)
+void ktxn_on_init(struct ktxn_coord *c, const struct kcoord_request *r)
 {
     struct ktxn_waiter *t = ktxn_waiter_new(r, 1);
     struct ktxn_write *w = NULL;
@@ -177,7 +177,7 @@ static int16_t add(struct ktxn_coord *c, struct ktxn *x, struct ktxn_places plac
     return KERR_NONE;
 }
 
-void ktxn_on_add_offsets(struct ktxn_coord *c, const struct ktxn_request *r)
+void ktxn_on_add_offsets(struct ktxn_coord *c, const struct kcoord_request *r)
 {
     const struct add_offsets_to_txn_request *q = r->msg;
     struct ktxn_waiter *t = ktxn_waiter_new(r, 1);
@@ -197,7 +197,8 @@ void ktxn_on_add_offsets(struct ktxn_coord *c, const struct ktxn_request *r)
 typedef struct add_partitions_to_txn_request_transaction asked;
 
 // Before version 4 a request is about one transaction.
-static const asked *transactions_of(struct ktxn_coord *c, const struct ktxn_request *r, int32_t *n)
+static const asked *transactions_of(struct ktxn_coord *c, const struct kcoord_request *r,
+                                    int32_t *n)
 {
     const struct add_partitions_to_txn_request *q = r->msg;
     if (r->version >= VERSION_MANY) {
@@ -249,7 +250,7 @@ static struct ktxn_places missing_places(struct ktxn_coord *c, const asked *q, c
 }
 
 // One that cannot be added keeps the others out, too.
-static bool refuse(const struct ktxn_request *r, int16_t *errors, int32_t item, int32_t n)
+static bool refuse(const struct kcoord_request *r, int16_t *errors, int32_t item, int32_t n)
 {
     bool any = false;
     for (int32_t i = item; r->refused && i < item + n; i++) {
@@ -291,7 +292,7 @@ static void add_asked(struct ktxn_coord *c, struct ktxn_waiter *t, const asked *
     }
 }
 
-void ktxn_on_add_partitions(struct ktxn_coord *c, const struct ktxn_request *r)
+void ktxn_on_add_partitions(struct ktxn_coord *c, const struct kcoord_request *r)
 {
     int32_t n, items = 0, item = 0;
     const asked *q = transactions_of(c, r, &n);
@@ -334,7 +335,7 @@ static int16_t end(struct ktxn_coord *c, const struct end_txn_request *q, struct
                : KERR_INVALID_TXN_STATE;
 }
 
-void ktxn_on_end(struct ktxn_coord *c, const struct ktxn_request *r)
+void ktxn_on_end(struct ktxn_coord *c, const struct kcoord_request *r)
 {
     struct ktxn_waiter *t = ktxn_waiter_new(r, 1);
     struct ktxn_write *w = NULL;
@@ -344,7 +345,7 @@ void ktxn_on_end(struct ktxn_coord *c, const struct ktxn_request *r)
 
 // ---- answers
 
-static int16_t error_for(const struct ktxn_request *r, int16_t error)
+static int16_t error_for(const struct kcoord_request *r, int16_t error)
 {
     int16_t from = r->key == KAPI_init_producer_id ? VERSION_FENCED_INIT : VERSION_FENCED;
     return error == KERR_PRODUCER_FENCED && r->version < from ? KERR_INVALID_PRODUCER_EPOCH : error;

@@ -24,7 +24,7 @@ static void describe(struct ktxn_coord *c, const struct ktxn *x,
     }
 }
 
-void ktxn_on_describe(struct ktxn_coord *c, const struct ktxn_request *r)
+void ktxn_on_describe(struct ktxn_coord *c, const struct kcoord_request *r)
 {
     const struct describe_transactions_request *q = r->msg;
     int32_t n = q->transactional_ids_n;
@@ -104,7 +104,7 @@ static bool is_wanted(const struct ktxn_coord *c, const struct ktxn *x, const st
            (f->duration_ms < 0 || c->frame.wall.ms - x->is.started_ms > f->duration_ms);
 }
 
-void ktxn_on_list(struct ktxn_coord *c, const struct ktxn_request *r)
+void ktxn_on_list(struct ktxn_coord *c, const struct kcoord_request *r)
 {
     struct list_transactions_response *a =
         kframe_make(&c->frame, &kmsg_list_transactions_response, 1);

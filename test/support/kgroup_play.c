@@ -394,7 +394,7 @@ static bool direct(struct play *p)
         kgroup_rig_pass(&p->rig, strtol(arg, NULL, 10));
     } else if (!strcmp(what, "sleep")) {
         p->rig.now = mono_add_ms(p->rig.now, strtol(arg, NULL, 10));
-        kgroup_rig_step(&p->rig, (struct kgroup_event){.type = KGROUP_TICK});
+        kgroup_rig_step(&p->rig, (struct kcoord_event){.type = KCOORD_TICK});
     } else if (!strcmp(what, "hold") || !strcmp(what, "release")) {
         p->rig.hold_writes = what[0] == 'h';
         while (!p->rig.hold_writes && p->rig.writes_n) {
@@ -404,7 +404,7 @@ static bool direct(struct play *p)
         kgroup_rig_written(&p->rig, error_named(arg));
     } else if (!strcmp(what, "topic_gone")) {
         kgroup_rig_step(&p->rig,
-                        (struct kgroup_event){.type = KGROUP_TOPIC_GONE, .topic = text(arg)});
+                        (struct kcoord_event){.type = KCOORD_TOPIC_GONE, .topic = text(arg)});
     } else if (!strcmp(what, "reload")) {
         kgroup_rig_reload(&p->rig);
     } else if (!strcmp(what, "forget")) {

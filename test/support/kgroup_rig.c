@@ -22,7 +22,7 @@ static void *travel(struct arena *mem, struct kmsg_form form, const void *msg)
     return out;
 }
 
-static void on_answer(struct kgroup_rig *r, const struct kgroup_request *q, const void *msg)
+static void on_answer(struct kgroup_rig *r, const struct kcoord_request *q, const void *msg)
 {
     struct kask *a = r->asks;
     while (a && a->request != q) {
@@ -60,7 +60,7 @@ void kgroup_rig_written(struct kgroup_rig *r, int16_t error)
         append(r, &w);
     }
     buf_fini(&w.batch);
-    kgroup_rig_step(r, (struct kgroup_event){KGROUP_WRITTEN, .write = w.id, .error = error});
+    kgroup_rig_step(r, (struct kcoord_event){KCOORD_WRITTEN, .write = w.id, .error = error});
 }
 
 static void on_action(struct kgroup_rig *r, struct kaction *a)
@@ -84,11 +84,11 @@ static void on_action(struct kgroup_rig *r, struct kaction *a)
     }
 }
 
-void kgroup_rig_step(struct kgroup_rig *r, struct kgroup_event ev)
+void kgroup_rig_step(struct kgroup_rig *r, struct kcoord_event ev)
 {
     ev.now = r->now;
     ev.wall = r->wall;
-    struct kgroup_out out;
+    struct kcoord_out out;
     kgroup_step(r->c, &ev, &out);
     for (size_t i = 0; i < out.n; i++) {
         on_action(r, &out.actions[i]);
@@ -107,22 +107,22 @@ void kgroup_rig_load(struct kgroup_rig *r, int32_t partition)
         }
     }
     kgroup_rig_step(
-        r, (struct kgroup_event){KGROUP_LOAD, .partition = partition, .partitions = r->parts});
+        r, (struct kcoord_event){KCOORD_LOAD, .partition = partition, .partitions = r->parts});
     // In two parts, if there are two batches.
     struct slice all = buf_slice(&r->logs[partition]), rest = all;
     struct kbatch b;
     size_t first = !kbatch_next(&rest, &b) ? b.bytes.n : 0;
-    kgroup_rig_step(r, (struct kgroup_event){KGROUP_RECORDS, .partition = partition,
+    kgroup_rig_step(r, (struct kcoord_event){KCOORD_RECORDS, .partition = partition,
                                              .batches = slice_head(all, first)});
-    kgroup_rig_step(r, (struct kgroup_event){KGROUP_RECORDS, .partition = partition,
+    kgroup_rig_step(r, (struct kcoord_event){KCOORD_RECORDS, .partition = partition,
                                              .batches = slice_skip(all, first)});
-    kgroup_rig_step(r, (struct kgroup_event){KGROUP_LOADED, .partition = partition});
+    kgroup_rig_step(r, (struct kcoord_event){KCOORD_LOADED, .partition = partition});
     r->loaded[partition] = true;
 }
 
 void kgroup_rig_unload(struct kgroup_rig *r, int32_t partition)
 {
-    kgroup_rig_step(r, (struct kgroup_event){KGROUP_UNLOAD, .partition = partition});
+    kgroup_rig_step(r, (struct kcoord_event){KCOORD_UNLOAD, .partition = partition});
     r->loaded[partition] = false;
 }
 
@@ -190,7 +190,7 @@ void kgroup_rig_pass(struct kgroup_rig *r, int64_t ms)
             r->wall.ms += mono_diff_ms(at, r->now);
             r->now = at;
         }
-        kgroup_rig_step(r, (struct kgroup_event){.type = KGROUP_TICK});
+        kgroup_rig_step(r, (struct kcoord_event){.type = KCOORD_TICK});
     }
     r->wall.ms += mono_diff_ms(end, r->now);
     r->now = end;
@@ -204,7 +204,7 @@ struct kask *kgroup_rig_ask(struct kgroup_rig *r, int16_t key, int16_t version, 
     r->asks = a;
     r->asks_open++;
     a->request = arena_alloc(&a->asked, sizeof(*a->request));
-    *a->request = (struct kgroup_request){
+    *a->request = (struct kcoord_request){
         .key = key,
         .version = version,
         .client_id = arena_copy(&a->asked, SLICE_LIT("app")),
@@ -213,11 +213,11 @@ struct kask *kgroup_rig_ask(struct kgroup_rig *r, int16_t key, int16_t version, 
         .refused = refused,
         .in_txn = r->in_txn,
         .producer_id = r->producer_id};
-    kgroup_rig_step(r, (struct kgroup_event){KGROUP_REQUEST, .request = a->request});
+    kgroup_rig_step(r, (struct kcoord_event){KCOORD_REQUEST, .request = a->request});
     return a;
 }
 
 void kgroup_rig_gone(struct kgroup_rig *r, struct kask *a)
 {
-    kgroup_rig_step(r, (struct kgroup_event){KGROUP_GONE, .request = a->request});
+    kgroup_rig_step(r, (struct kcoord_event){KCOORD_GONE, .request = a->request});
 }

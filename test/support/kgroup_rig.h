@@ -11,7 +11,7 @@ enum { KGROUP_RIG_PARTS = 3 };
 
 struct kask {
     struct kask *next;
-    struct kgroup_request *request; // NULL: it is answered
+    struct kcoord_request *request; // NULL: it is answered
     struct arena asked, mem;
     int16_t key, version;
     struct mono at;
@@ -56,7 +56,7 @@ void kgroup_rig_reload(struct kgroup_rig *r); // all partitions, as after a rest
 // be, if the partition was loaded meanwhile.
 void kgroup_rig_written(struct kgroup_rig *r, int16_t error);
 void kgroup_rig_pass(struct kgroup_rig *r, int64_t ms); // with every TICK that is due on the way
-void kgroup_rig_step(struct kgroup_rig *r, struct kgroup_event ev);
+void kgroup_rig_step(struct kgroup_rig *r, struct kcoord_event ev);
 
 // msg: the request's struct. The result lives until the rig is closed, or until it is dropped.
 struct kask *kgroup_rig_ask(struct kgroup_rig *r, int16_t key, int16_t version, const void *msg,

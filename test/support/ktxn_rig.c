@@ -24,7 +24,7 @@ static void *travel(struct arena *mem, struct kmsg_form form, const void *msg)
 
 // ---- actions
 
-static void on_answer(struct ktxn_rig *r, const struct ktxn_request *q, const void *msg)
+static void on_answer(struct ktxn_rig *r, const struct kcoord_request *q, const void *msg)
 {
     struct ktxn_ask *a = r->asks;
     while (a && a->request != q) {
@@ -79,12 +79,12 @@ static void on_action(struct ktxn_rig *r, int broker, struct kaction *a)
     }
 }
 
-void ktxn_rig_step(struct ktxn_rig *r, int broker, struct ktxn_event ev)
+void ktxn_rig_step(struct ktxn_rig *r, int broker, struct kcoord_event ev)
 {
     ev.now = r->now;
     ev.wall = r->wall;
     ev.fresh_id = r->no_ids ? -1 : r->next_id;
-    struct ktxn_out out;
+    struct kcoord_out out;
     ktxn_step(r->coords[broker], &ev, &out);
     r->next_id += out.took_id;
     for (size_t i = 0; i < out.n; i++) {
@@ -115,7 +115,7 @@ void ktxn_rig_pass(struct ktxn_rig *r, int64_t ms)
         if (who < 0) {
             return;
         }
-        ktxn_rig_step(r, who, (struct ktxn_event){.type = KTXN_TICK});
+        ktxn_rig_step(r, who, (struct kcoord_event){.type = KCOORD_TICK});
     }
 }
 
@@ -154,7 +154,7 @@ void ktxn_rig_written(struct ktxn_rig *r, size_t i, int16_t error)
     }
     error = w->lost ? KERR_NOT_LEADER_OR_FOLLOWER : error;
     remove_write(r, i);
-    ktxn_rig_step(r, broker, (struct ktxn_event){KTXN_WRITTEN, .write = id, .error = error});
+    ktxn_rig_step(r, broker, (struct kcoord_event){KCOORD_WRITTEN, .write = id, .error = error});
 }
 
 // ---- markers
@@ -171,7 +171,7 @@ void ktxn_rig_marked(struct ktxn_rig *r)
     int broker = r->marks[0].broker;
     uint64_t id = r->marks[0].id;
     ktxn_rig_drop_mark(r, 0);
-    ktxn_rig_step(r, broker, (struct ktxn_event){KTXN_MARKED, .mark = id});
+    ktxn_rig_step(r, broker, (struct kcoord_event){KCOORD_MARKED, .mark = id});
 }
 
 // ---- who leads
@@ -185,17 +185,17 @@ static void load(struct ktxn_rig *r, int32_t partition)
     struct buf copy = {0}; // that goes at once
     buf_put_slice(&copy, all);
     ktxn_rig_step(r, broker,
-                  (struct ktxn_event){KTXN_LOAD, .partition = partition,
-                                      .partitions = KTXN_RIG_PARTS,
-                                      .epoch = ++r->epochs[partition]});
+                  (struct kcoord_event){KCOORD_LOAD, .partition = partition,
+                                        .partitions = KTXN_RIG_PARTS,
+                                        .epoch = ++r->epochs[partition]});
     ktxn_rig_step(r, broker,
-                  (struct ktxn_event){KTXN_RECORDS, .partition = partition,
-                                      .batches = slice_head(buf_slice(&copy), first)});
+                  (struct kcoord_event){KCOORD_RECORDS, .partition = partition,
+                                        .batches = slice_head(buf_slice(&copy), first)});
     ktxn_rig_step(r, broker,
-                  (struct ktxn_event){KTXN_RECORDS, .partition = partition,
-                                      .batches = slice_skip(buf_slice(&copy), first)});
+                  (struct kcoord_event){KCOORD_RECORDS, .partition = partition,
+                                        .batches = slice_skip(buf_slice(&copy), first)});
     buf_fini(&copy);
-    ktxn_rig_step(r, broker, (struct ktxn_event){KTXN_LOADED, .partition = partition});
+    ktxn_rig_step(r, broker, (struct kcoord_event){KCOORD_LOADED, .partition = partition});
 }
 
 static void settle_writes(struct ktxn_rig *r, int32_t partition, size_t kept)
@@ -217,7 +217,7 @@ void ktxn_rig_lead(struct ktxn_rig *r, int32_t partition, int broker, size_t kep
 {
     settle_writes(r, partition, kept);
     ktxn_rig_step(r, r->leaders[partition],
-                  (struct ktxn_event){KTXN_UNLOAD, .partition = partition});
+                  (struct kcoord_event){KCOORD_UNLOAD, .partition = partition});
     r->leaders[partition] = broker;
     load(r, partition);
 }
@@ -313,11 +313,11 @@ struct ktxn_ask *ktxn_rig_ask(struct ktxn_rig *r, const char *id, int16_t key, i
     a->broker = part < 0 ? 0 : r->leaders[part];
     r->asks = a;
     a->request = arena_alloc(&a->asked, sizeof(*a->request));
-    *a->request = (struct ktxn_request){
+    *a->request = (struct kcoord_request){
         .key = key,
         .version = version,
         .msg = travel(&a->asked, kapi_request_form(kapi_find(key), version), msg),
         .offsets_partition = 7};
-    ktxn_rig_step(r, a->broker, (struct ktxn_event){KTXN_REQUEST, .request = a->request});
+    ktxn_rig_step(r, a->broker, (struct kcoord_event){KCOORD_REQUEST, .request = a->request});
     return a;
 }

@@ -11,7 +11,7 @@ enum { KTXN_RIG_PARTS = 2, KTXN_RIG_BROKERS = 3 };
 
 struct ktxn_ask {
     struct ktxn_ask *next;
-    struct ktxn_request *request; // NULL: it is answered, or its broker has crashed
+    struct kcoord_request *request; // NULL: it is answered, or its broker has crashed
     struct arena asked, mem;
     int16_t key, version;
     int broker;
@@ -64,7 +64,7 @@ struct ktxn_rig {
 
 void ktxn_rig_open(struct ktxn_rig *r); // broker 0 leads everything
 void ktxn_rig_close(struct ktxn_rig *r);
-void ktxn_rig_step(struct ktxn_rig *r, int broker, struct ktxn_event ev);
+void ktxn_rig_step(struct ktxn_rig *r, int broker, struct kcoord_event ev);
 void ktxn_rig_pass(struct ktxn_rig *r, int64_t ms); // with every TICK that is due on the way
 
 // Write i ends. Its batch is in the log if there is no error, and also after a timeout.

@@ -141,10 +141,10 @@ static void test_offsets_of_a_transaction_count_with_its_marker(void **state)
     assert_int_equal(fetch(&r, "a"), 2);
     assert_int_equal(fetch(&r, "b"), 3);
     kgroup_rig_step(
-        &r, (struct kgroup_event){KGROUP_TXN_ENDED, .producer_id = PRODUCER + 1, .commit = true});
+        &r, (struct kcoord_event){KCOORD_TXN_ENDED, .producer_id = PRODUCER + 1, .commit = true});
     assert_int_equal(fetch(&r, "a"), 2); // it was another one
     kgroup_rig_step(
-        &r, (struct kgroup_event){KGROUP_TXN_ENDED, .producer_id = PRODUCER, .commit = true});
+        &r, (struct kcoord_event){KCOORD_TXN_ENDED, .producer_id = PRODUCER, .commit = true});
     assert_int_equal(fetch(&r, "a"), 5);
     kgroup_rig_close(&r);
 }

@@ -84,7 +84,7 @@ static void test_pending_members_of_all_groups(void **state)
     assert_true(of_one > 0);
     struct kgroup *g = kcoord_find(r.c, SLICE_LIT("g"));
     r.c->members_bytes = KLIMIT_MEMBERS_BYTES;
-    struct kgroup_request q = {.msg = &(struct join_group_request){.protocols_n = 0}};
+    struct kcoord_request q = {.msg = &(struct join_group_request){.protocols_n = 0}};
     assert_int_equal(kmemory_admit_join(g, &q), KERR_COORDINATOR_NOT_AVAILABLE);
     r.c->members_bytes = of_one;
     kgroup_rig_pass(&r, 6000);

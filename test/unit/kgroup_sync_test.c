@@ -266,7 +266,7 @@ static void the_state_of_the_partition_comes_first(void **state)
         a = kgroup_rig_ask(&r, KAPI_list_groups, 4, &list, NULL);
         assert_int_equal(((const struct list_groups_response *)a->answer)->error_code,
                          want[i].list);
-        kgroup_rig_step(&r, (struct kgroup_event){.type = i ? KGROUP_LOADED : KGROUP_LOAD,
+        kgroup_rig_step(&r, (struct kcoord_event){.type = i ? KCOORD_LOADED : KCOORD_LOAD,
                                                   .partition = at,
                                                   .partitions = KGROUP_RIG_PARTS,
                                                   .error = KERR_KAFKA_STORAGE_ERROR});

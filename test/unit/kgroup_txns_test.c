@@ -39,7 +39,7 @@ static int16_t commit(struct kgroup_rig *r, int64_t producer, int64_t offset)
 
 static void end(struct kgroup_rig *r, int64_t producer, bool commit)
 {
-    kgroup_rig_step(r, (struct kgroup_event){KGROUP_TXN_ENDED,
+    kgroup_rig_step(r, (struct kcoord_event){KCOORD_TXN_ENDED,
                                              .partition = ktext_partition(SLICE_LIT("g"), r->parts),
                                              .producer_id = producer, .commit = commit});
 }
@@ -119,11 +119,11 @@ static void test_a_deleted_offset_does_not_return(void **state)
     struct kgroup_rig r;
     kgroup_rig_open(&r, NULL);
     assert_int_equal(commit(&r, PRODUCER, 5), 0);
-    kgroup_rig_step(&r, (struct kgroup_event){KGROUP_TOPIC_GONE, .topic = SLICE_LIT("t")});
+    kgroup_rig_step(&r, (struct kcoord_event){KCOORD_TOPIC_GONE, .topic = SLICE_LIT("t")});
     end(&r, PRODUCER, true);
     assert_int_equal(fetch(&r, true), -1);
     assert_int_equal(commit(&r, PRODUCER, 5), 0);
-    kgroup_rig_step(&r, (struct kgroup_event){KGROUP_TOPIC_GONE, .topic = SLICE_LIT("t")});
+    kgroup_rig_step(&r, (struct kcoord_event){KCOORD_TOPIC_GONE, .topic = SLICE_LIT("t")});
     assert_int_equal(commit(&r, -1, 1), 0); // into a new topic of that name
     end(&r, PRODUCER, true);
     assert_int_equal(fetch(&r, true), 1);

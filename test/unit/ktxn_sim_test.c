@@ -428,7 +428,7 @@ static void deliver_marker(struct world *w)
         uint64_t id = m->id;
         ktxn_rig_drop_mark(&w->r, i);
         if (!stale) { // else the server has forgotten it
-            ktxn_rig_step(&w->r, broker, (struct ktxn_event){KTXN_MARKED, .mark = id});
+            ktxn_rig_step(&w->r, broker, (struct kcoord_event){KCOORD_MARKED, .mark = id});
         }
     }
 }

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The events and actions of a coordinator's step, which are the same for groups and transactions. A
+// coordinator keeps its state in the partitions of an internal topic.
+//
+// The caller guarantees:
+// - Each WRITE is followed by one WRITTEN, also after an UNLOAD, and the batches of a partition are
+//   appended in the order of their actions.
+// - RECORDS begin at the start of the log and include every batch that was written before the LOAD.
+//   After an UNLOAD no more events of the former load come.
+// - A request, with all that it points to, stays unchanged until its ANSWER. It gets exactly one.
+#pragma once
+
+#include "base/buf.h"
+#include "base/log.h"
+#include "base/mtime.h"
+#include "broker/wire/api.h"
+
+struct kcoord_request {
+    int16_t key, version;
+    struct slice client_id;   // of the request's header
+    struct slice client_host; // the client's IP address as text
+    const void *msg;          // the request's struct of kmsg.h
+    // An error for each partition that msg names, in its order, or NULL. The response repeats the
+    // error. Groups skip such a partition, and AddPartitionsToTxn adds none of that transaction.
+    const int16_t *refused;
+    // TxnOffsetCommit comes as an OffsetCommit that counts when this transaction is committed.
+    bool in_txn;
+    int64_t producer_id;
+    int16_t producer_epoch;
+    int32_t offsets_partition; // AddOffsetsToTxn: the group's partition of __consumer_offsets
+};
+
+// A coordinator ignores the events that are meant for the other one.
+enum kcoord_event_type {
+    KCOORD_REQUEST, // request, fresh_id
+    KCOORD_TICK,    // `now` may have reached the coordinator's next deadline
+    KCOORD_WRITTEN, // write, error: the batch is committed (as with acks=all), or has failed
+    KCOORD_LOAD,    // partition, partitions, epoch: this broker leads it. RECORDS and LOADED follow
+    KCOORD_RECORDS, // partition, batches: the next whole batches of the log
+    KCOORD_LOADED,  // partition, error: the log has been read to its end, or cannot be read
+    KCOORD_UNLOAD,  // partition: it is led elsewhere, or this broker stops. Also during a load
+    // For groups.
+    KCOORD_GONE,       // request: the client has disconnected, so the request waits for no member
+    KCOORD_TXN_ENDED,  // partition, producer_id, commit: the marker is committed there
+    KCOORD_TOPIC_GONE, // topic: it was deleted, so its committed offsets are void
+    // For transactions.
+    KCOORD_MARKED // mark: every partition has its marker, or was deleted
+};
+
+struct kcoord_event {
+    enum kcoord_event_type type;
+    struct mono now;
+    struct wall wall;
+    const struct kcoord_request *request;
+    int64_t fresh_id; // a producer id that nobody has had; -1: there is none at present
+    uint64_t write, mark;
+    int16_t error; // enum kerr; 0: none
+    int32_t partition;
+    int32_t partitions; // of the topic. The number of the first LOAD holds until no partition is
+                        // loaded, because another number would move all ids
+    bool former_hash;   // see ktext_partition_by(). It holds for as long as that number
+    int32_t epoch;      // of this broker as the partition's leader
+    struct slice batches;
+    struct slice topic;
+    int64_t producer_id;
+    bool commit;
+};
+
+enum kaction_type {
+    KACTION_ANSWER, // answer: msg is the response's struct, for the request's key and version
+    KACTION_WRITE,  // write: append the batch to that partition, with acks=all
+    KACTION_MARK,   // mark: write markers until all have theirs, or `partition` is unloaded
+    KACTION_SAY     // say: a line for the log
+};
+
+struct kaction {
+    enum kaction_type type;
+    union {
+        struct {
+            const void *request; // of the event
+            const void *msg;
+        } answer;
+        struct {
+            uint64_t id; // for WRITTEN
+            int32_t partition;
+            struct buf batch; // may be taken over by leaving an empty buf here
+        } write;
+        struct {
+            uint64_t id; // for MARKED
+            int32_t partition;
+            int64_t producer_id;
+            int16_t producer_epoch;
+            bool commit;
+            bool inherited; // the transaction began under another coordinator
+            int32_t coordinator_epoch;
+            const struct transaction_log_value_topic *topics; // that get a marker
+            int32_t topics_n;
+        } mark;
+        struct {
+            enum log_level level;
+            uint64_t subject; // for log_some(): clients cause lines as often as they like
+            const char *text;
+        } say;
+    };
+};
+
+// The actions of one step, in order. What they point to is valid until the next step.
+struct kcoord_out {
+    struct kaction *actions;
+    size_t n;
+    bool other_hash; // LOADED: the partition has records that were stored with the other hash
+    bool took_id;    // fresh_id belongs to a producer now
+};
