@@ -12,8 +12,9 @@
 
 struct ktimer {
     struct mono at;
-    size_t place; // in the heap, from 1; 0: not set
-    int kind;     // this and `owner`: for whoever is told that it is due
+    size_t place;              // in the heap, from 1; 0: not set
+    void (*fire)(void *owner); // on the loop
+    int kind;                  // instead of `fire` in the pure cores, which never call back
     void *owner;
 };
 

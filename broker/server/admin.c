@@ -93,7 +93,7 @@ static bool is_done(const struct kbroker *b, const struct kadmin *a, const struc
 static void finish(struct kbroker *b, struct kadmin *a)
 {
     TAILQ_REMOVE(&b->admins, a, link);
-    ktimers_clear(&b->timers, &a->request->timer);
+    kloop_cancel(&b->loop, &a->request->timer);
     a->finish(b, a);
 }
 
@@ -123,8 +123,8 @@ static void go_on(struct kbroker *b, struct kadmin *a)
     if (a->done_n == a->items_n) {
         finish(b, a);
     } else {
-        ktimers_set(&b->timers, &a->request->timer,
-                    may_begin_part(b, a) ? mono_add_ms(b->env->now, 1) : a->deadline);
+        kloop_at(&b->loop, &a->request->timer,
+                 may_begin_part(b, a) ? mono_add_ms(b->env->now, 1) : a->deadline);
     }
 }
 

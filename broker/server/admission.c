@@ -9,7 +9,7 @@
 #include "base/hash.h"
 #include "base/log_rate.h"
 #include "base/mem.h"
-#include "broker/server/open_files.h"
+#include "broker/base/open_files.h"
 #include "broker/server/server.h"
 
 enum {
@@ -168,11 +168,11 @@ static int compare_heard(const void *x, const void *y)
 static void close_excess(struct kbroker *b)
 {
     const struct kconns *cs = &b->conns;
-    int64_t excess = (int64_t)cs->n - cs->admission.limits.count_max;
+    int64_t excess = (int64_t)b->loop.files.connections - cs->admission.limits.count_max;
     if (excess <= 0) {
         return;
     }
-    struct kconn **all = mem_alloc(cs->n * sizeof(struct kconn *));
+    struct kconn **all = mem_alloc(b->loop.files.connections * sizeof(struct kconn *));
     size_t n = 0;
     for (size_t i = 0; i < cs->at_cap; i++) {
         struct kconn *c = cs->at[i];
@@ -237,13 +237,13 @@ static bool check_counts(struct kbroker *b, const struct kconn *c)
     if (a->listeners[c->listener].count > max) {
         return refuse(b, c, "the listener's max.connections", (double)max);
     }
-    max = kopen_files_conns_max(b->store.files_max, b->topics.replicas_here);
-    if ((int64_t)b->conns.n > max && !is_protected(b, c)) {
+    max = kopen_files_conns_max(b->loop.files.max, b->topics.replicas_here);
+    if ((int64_t)b->loop.files.connections > max && !is_protected(b, c)) {
         return refuse(b, c, "the connections' share of the limit of open files, ulimit -n",
-                      (double)b->store.files_max);
+                      (double)b->loop.files.max);
     }
     max = a->limits.count_max;
-    return (int64_t)b->conns.n <= max || is_protected(b, c) ||
+    return (int64_t)b->loop.files.connections <= max || is_protected(b, c) ||
            refuse(b, c, "max.connections", (double)max);
 }
 

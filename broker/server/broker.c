@@ -10,9 +10,8 @@
 #include "broker/server/server.h"
 
 enum {
-    RESIGN_MS = 5000, // for the others to take over
-    IDLE_CHECK_MS = 10000,
-    SYNC_MS = 30000 // so much a start after a crash has to check at most
+    RESIGN_MS = 5000,   // for the others to take over
+    LOG_TICK_MS = 10000 // between two summaries of suppressed log lines
 };
 
 // ---- life
@@ -52,10 +51,11 @@ static enum err listen_at(struct kbroker *b, const struct klistener *l)
     return ERR_OK;
 }
 
-static void begin_timer(struct kbroker *b, struct ktimer *t, int kind, int64_t ms)
+static void on_log_timer(void *owner)
 {
-    t->kind = kind;
-    ktimers_set(&b->timers, t, mono_add_ms(b->env->now, ms));
+    struct kbroker *b = owner;
+    log_rate_tick(&b->env->log);
+    kloop_after(&b->loop, &b->log_timer, LOG_TICK_MS);
 }
 
 enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct kbroker **to)
@@ -64,6 +64,9 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     struct kbroker *b = mem_zalloc(sizeof(*b));
     *b = (struct kbroker){
         .env = env, .set = set, .self = parts->self, .cluster = parts->cluster, .controller = -1};
+    struct env_sysinfo info;
+    env->ops->sysinfo(env, &info);
+    b->loop = (struct kloop){.env = env, .files.max = info.max_fds > 0 ? info.max_fds : INT32_MAX};
     kfetches_init(b);
     kisr_init(b);
     TAILQ_INIT(&b->admins);
@@ -74,21 +77,16 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     kreplicas_init(b);
     kcontrol_init(b);
     kcalls_init(b);
-    kstore_init(&b->store, env, parts->dirs, parts->dirs_n);
-    kspace_init(b);
     env->log.rate = &b->log_rate;
     ktopics_init(&b->topics, env->seed);
     kentities_init(&b->entities, env->seed);
     kthrottle_init(&b->throttle, env->seed);
     kbroker_config_init(b);
+    kstore_init(&b->store, &b->loop, b->set, parts->dirs, parts->dirs_n);
+    kspace_init(b);
     kconns_init(b);
-    begin_timer(b, &b->idle, KTIMER_IDLE, IDLE_CHECK_MS);
-    begin_timer(b, &b->sync, KTIMER_SYNC, SYNC_MS);
-    begin_timer(b, &b->tend, KTIMER_TEND, set->retention_check_ms);
-    begin_timer(b, &b->lag, KTIMER_LAG, set->replica_lag_ms / 2);
-    if (set->cleaner) {
-        begin_timer(b, &b->compact, KTIMER_COMPACT, b->compact_ms);
-    }
+    ktimer_init(&b->log_timer, on_log_timer, b);
+    kloop_after(&b->loop, &b->log_timer, LOG_TICK_MS);
     enum err e = kgssapi_open(b);
     for (size_t i = 0; i < set->listeners_n && e == ERR_OK; i++) {
         e = listen_at(b, &set->listeners[i]);
@@ -120,7 +118,7 @@ void kbroker_free(struct kbroker **bp)
     kspace_fini(b);
     kstore_fini(&b->store);
     kpart_out_fini(&b->part_out);
-    ktimers_fini(&b->timers);
+    ktimers_fini(&b->loop.timers);
     ktopics_fini(&b->topics);
     kentities_fini(&b->entities);
     kthrottle_fini(&b->throttle);
@@ -165,10 +163,11 @@ bool kbroker_has_joined(const struct kbroker *b)
 
 // ---- stop
 
-static void stop(struct kbroker *b)
+static void stop(void *owner)
 {
-    if (!b->stopping) {
-        b->stopping = true;
+    struct kbroker *b = owner;
+    if (!kloop_is_stopping(&b->loop)) {
+        b->loop.phase = KPHASE_DISCONNECTING;
         for (size_t i = 0; i < b->bound_n; i++) {
             b->env->ops->unlisten(b->env, b->bound[i].listener);
         }
@@ -179,51 +178,47 @@ static void stop(struct kbroker *b)
     }
 }
 
-void kbroker_fail(struct kbroker *b)
-{
-    b->failed = true;
-    stop(b);
-}
-
 // In a cluster others first take over what is led here, so that clients have to wait for nothing. A
 // second signal stops at once.
 static void resign(struct kbroker *b)
 {
     bool others = b->ready && b->brokers->brokers_n > 1;
-    if (b->resigning || !others) {
+    if (b->loop.phase != KPHASE_RUNNING || !others) {
         stop(b);
         return;
     }
-    b->resigning = true;
+    b->loop.phase = KPHASE_RESIGNING;
     kcalls_leave(b);
-    begin_timer(b, &b->resign, KTIMER_RESIGN, RESIGN_MS);
+    ktimer_init(&b->resign, stop, b);
+    kloop_after(&b->loop, &b->resign, RESIGN_MS);
 }
 
 // The next step of a stop, when the one before is done.
 static void go_on_stopping(struct kbroker *b)
 {
-    if (b->resigning && !b->stopping && kcalls_has_left(b)) {
+    if (b->loop.phase == KPHASE_RESIGNING && kcalls_has_left(b)) {
         stop(b);
     }
-    if (b->stopping && !b->closing && b->conns.n == 0 && kreplicas_are_closed(b) &&
-        kpeers_are_closed(b) && kmetrics_are_closed(b)) {
-        b->closing = true;
+    if (b->loop.phase == KPHASE_DISCONNECTING && b->loop.files.connections == 0 &&
+        kreplicas_are_closed(b) && kpeers_are_closed(b) && kmetrics_are_closed(b)) {
+        b->loop.phase = KPHASE_CLOSING;
         kadmins_drop(b);
         kcontrol_drop(b);
         kby_use_drop(b);
         ktopics_update(b);
     }
-    if (b->closing && !b->leaving && kstore_is_idle(&b->store)) {
-        b->leaving = true;
+    if (b->loop.phase == KPHASE_CLOSING && kstore_is_idle(&b->store)) {
+        b->loop.phase = KPHASE_LEAVING;
         b->cluster.ask(b->cluster.ctx, kcluster_ask_new(KCLUSTER_LEAVE, 0));
     }
 }
 
 bool kbroker_stopped(const struct kbroker *b, bool *failed)
 {
-    *failed = b->failed;
+    *failed = b->loop.has_failed;
     // A timer may have begun another job.
-    return b->left && kstore_is_idle(&b->store) && kerberos_is_idle(&b->gssapi.talks);
+    return b->loop.phase == KPHASE_LEFT && kstore_is_idle(&b->store) &&
+           kerberos_is_idle(&b->gssapi.talks);
 }
 
 // ---- news of the cluster
@@ -279,10 +274,10 @@ static void on_news(struct kbroker *b, struct kcluster_news *n)
         break;
     case KCLUSTER_FAILED:
         log_error(&b->env->log, "%.*s", SLICE_ARG(n->text));
-        kbroker_fail(b);
+        b->loop.has_failed = true;
         break;
     case KCLUSTER_LEFT:
-        b->left = true;
+        b->loop.phase = KPHASE_LEFT;
         break;
     }
     kcluster_news_free(&n);
@@ -300,66 +295,16 @@ static void on_accept(struct kbroker *b, const struct env_event *ev)
     kconn_on_accept(b, ev, i);
 }
 
-// Work that comes again and again.
-static void on_upkeep(struct kbroker *b, struct ktimer *t)
-{
-    switch ((enum ktimer_kind)t->kind) {
-    case KTIMER_IDLE:
-        log_rate_tick(&b->env->log);
-        if (b->set->idle_ms >= 0) {
-            kconns_close_idle(b);
-        }
-        begin_timer(b, t, KTIMER_IDLE, IDLE_CHECK_MS);
-        break;
-    case KTIMER_SYNC:
-        kstore_sync(&b->store);
-        kpartitions_reopen(b);
-        begin_timer(b, t, KTIMER_SYNC, SYNC_MS);
-        break;
-    case KTIMER_FLUSH:
-        kstore_on_flush_timer(&b->store, t->owner);
-        break;
-    case KTIMER_TEND:
-        kstore_tend(&b->store);
-        begin_timer(b, t, KTIMER_TEND, b->set->retention_check_ms);
-        break;
-    case KTIMER_COMPACT:
-        kstore_compact(&b->store);
-        begin_timer(b, t, KTIMER_COMPACT, b->compact_ms);
-        break;
-    case KTIMER_LAG:
-        kisr_check(b);
-        begin_timer(b, t, KTIMER_LAG, b->set->replica_lag_ms / 2);
-        break;
-    default:
-        must(false);
-    }
-}
-
 static void on_timer(struct kbroker *b)
 {
     struct ktimer *t;
-    while ((t = ktimers_due(&b->timers, b->env->now))) {
-        switch ((enum ktimer_kind)t->kind) {
-        case KTIMER_IDLE:
-        case KTIMER_SYNC:
+    while ((t = ktimers_due(&b->loop.timers, b->env->now))) {
+        if (t->fire) {
+            t->fire(t->owner);
+        }
+        switch (t->kind) {
         case KTIMER_FLUSH:
-        case KTIMER_TEND:
-        case KTIMER_COMPACT:
-        case KTIMER_LAG:
-            on_upkeep(b, t);
-            break;
-        case KTIMER_METRICS:
-            kmetrics_on_timer(b);
-            break;
-        case KTIMER_INTAKE:
-            kintake_on_timer(b);
-            break;
-        case KTIMER_BUDGET:
-            kbudget_on_timer(b);
-            break;
-        case KTIMER_THROTTLE:
-            kconn_on_waited(b, t->owner);
+            kstore_on_flush_timer(&b->store, t->owner);
             break;
         case KTIMER_FETCH:
             kfetch_on_timer(b, t->owner);
@@ -388,20 +333,7 @@ static void on_timer(struct kbroker *b)
         case KTIMER_ENDING:
             kending_on_timer(b, t->owner);
             break;
-        case KTIMER_PEERS:
-            kpeers_on_timer(b, t->owner);
-            break;
-        case KTIMER_RESIGN:
-            stop(b);
-            break;
-        case KTIMER_REPLICAS:
-            kreplicas_on_timer(b, t->owner);
-            break;
-        case KTIMER_ISR:
-            kisr_on_timer(b);
-            break;
-        case KTIMER_TURN:
-        case KTIMER_CALLS: // the end of the round goes on
+        default:
             break;
         }
     }
@@ -452,10 +384,17 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
         kadmission_on_looked_up(b, ev);
         break;
     }
+    if (b->loop.has_failed) {
+        stop(b);
+    }
 }
 
 void kbroker_turn(struct kbroker *b)
 {
+    if (b->store.may_open_more) {
+        b->store.may_open_more = false;
+        kpartitions_reopen(b);
+    }
     if (b->store.dirs_changed) {
         b->store.dirs_changed = false;
         ktopics_update(b);
@@ -482,7 +421,7 @@ void kbroker_turn(struct kbroker *b)
     go_on_stopping(b);
     kstore_turn(&b->store);
     struct mono at;
-    if (ktimers_next(&b->timers, &at)) {
+    if (ktimers_next(&b->loop.timers, &at)) {
         b->env->ops->timer(b->env, at);
     }
 }

@@ -56,10 +56,6 @@ static void put_in_force(struct kbroker *b)
     kconfig_entries_init(&c->entries, b->set, own, of_all, b->env->seed);
 
     b->topic_defaults = b->set->topic;
-    if (b->set->cleaner_backoff_ms != b->compact_ms && b->compact.place) {
-        ktimers_set(&b->timers, &b->compact, mono_add_ms(b->env->now, b->set->cleaner_backoff_ms));
-    }
-    b->compact_ms = b->set->cleaner_backoff_ms;
     kreplica_rate_set(&b->replicas.sent, b->env->now, b->set->leader_rate);
     kreplica_rate_set(&b->replicas.fetched, b->env->now, b->set->follower_rate);
 }
@@ -89,6 +85,7 @@ void kbroker_config_on_news(struct kbroker *b)
 {
     forget(b->config);
     put_in_force(b);
+    kstore_configure(&b->store);
     ktopics_configure(b);
 }
 

@@ -3,7 +3,7 @@
 
 #include "broker/server/server.h"
 
-enum { CHECK_MS = 1000, SHORT_READ_BYTES = 256 * 1024 };
+enum { CHECK_MS = 1000 };
 
 // ---- requests
 
@@ -11,25 +11,20 @@ void kbudget_hold(struct kbroker *b, struct krequest *r, size_t bytes)
 {
     r->held += bytes;
     r->conn->held += bytes;
-    b->conns.budget.requests += bytes;
+    b->loop.budget.requests += bytes;
 }
 
 void kbudget_release(struct kbroker *b, const struct krequest *r)
 {
-    b->conns.budget.requests -= r->held;
-    b->conns.budget.responses -= r->response_held;
+    b->loop.budget.requests -= r->held;
+    b->loop.budget.responses -= r->response_held;
 }
 
 // ---- responses
 
-static bool responses_are_short(const struct kbudget *budget)
-{
-    return budget->responses > KLIMIT_RESPONSES_BYTES / 2;
-}
-
 void kbudget_admit_response(struct kbroker *b, const struct krequest *r, size_t bytes)
 {
-    if (bytes > KBUDGET_SMALL && b->conns.budget.responses > KLIMIT_RESPONSES_BYTES &&
+    if (bytes > KBUDGET_SMALL && b->loop.budget.responses > KLIMIT_RESPONSES_BYTES &&
         !kfetch_is_of_follower(r)) {
         kconn_refuse(b, r->conn, "there is no memory for the response to its request %s (%s)",
                      r->api->name, KLIMIT_NAME(RESPONSES_BYTES));
@@ -42,28 +37,7 @@ void kbudget_hold_response(struct kbroker *b, struct krequest *r)
     for (int32_t i = 0; i < r->files_n && !kconn_sends_files(b, r->conn); i++) {
         r->response_held += r->files[i].range.n;
     }
-    b->conns.budget.responses += r->response_held;
-}
-
-bool kbudget_admits_records(const struct kbroker *b, size_t bytes)
-{
-    return bytes <= KBUDGET_SMALL || !responses_are_short(&b->conns.budget);
-}
-
-size_t kbudget_begin_read(struct kbroker *b, size_t bytes)
-{
-    struct kbudget *budget = &b->conns.budget;
-    if (bytes > SHORT_READ_BYTES && budget->reads > KLIMIT_RESPONSES_BYTES / 2) {
-        bytes = SHORT_READ_BYTES;
-    }
-    budget->reads += bytes;
-    return bytes;
-}
-
-void kbudget_end_read(struct kbroker *b, size_t bytes, size_t excess)
-{
-    b->conns.budget.excess -= excess;
-    b->conns.budget.reads -= bytes;
+    b->loop.budget.responses += r->response_held;
 }
 
 void kbudget_on_sent(struct kbroker *b, struct kconn *c, size_t bytes)
@@ -71,25 +45,11 @@ void kbudget_on_sent(struct kbroker *b, struct kconn *c, size_t bytes)
     struct kunsent *u = &c->on_budget;
     size_t all = u->bytes + bytes < c->unsent ? u->bytes + bytes : c->unsent;
     u->since = u->bytes ? u->since : b->env->now;
-    b->conns.budget.responses += all - u->bytes;
+    b->loop.budget.responses += all - u->bytes;
     u->bytes = all;
 }
 
 // ---- while memory is short
-
-void kbudget_check(struct kbroker *b)
-{
-    struct kbudget *budget = &b->conns.budget;
-    bool full = budget->requests > KLIMIT_REQUESTS_BYTES;
-    if (full != budget->requests_full) {
-        budget->requests_full = full;
-        kintake_serve_waiting(b);
-        kconns_resume(b);
-    }
-    if ((full || responses_are_short(budget)) && !budget->timer.place) {
-        ktimers_set(&b->timers, &budget->timer, mono_add_ms(b->env->now, CHECK_MS));
-    }
-}
 
 // Records that wait for the disk or for followers are not the client's fault.
 static bool hoards_requests(const struct kbroker *b, const struct kconn *c)
@@ -105,17 +65,33 @@ static bool hoards_responses(const struct kbroker *b, const struct kconn *c)
            mono_diff_ms(b->env->now, c->on_budget.since) >= KLIMIT_HOLD_MS;
 }
 
-void kbudget_on_timer(struct kbroker *b)
+static void on_timer(void *owner)
 {
-    const struct kbudget *budget = &b->conns.budget;
+    struct kbroker *b = owner;
+    const struct kbudget *budget = &b->loop.budget;
     for (size_t i = 0; i < b->conns.at_cap; i++) {
         struct kconn *c = b->conns.at[i];
         if (c && budget->requests_full && hoards_requests(b, c)) {
             kconn_refuse(b, c, "its large requests have waited long, and memory is short (%s)",
                          KLIMIT_NAME(REQUESTS_BYTES));
-        } else if (c && responses_are_short(budget) && hoards_responses(b, c)) {
+        } else if (c && kbudget_responses_are_short(budget) && hoards_responses(b, c)) {
             kconn_refuse(b, c, "it does not read its responses, and memory is short (%s)",
                          KLIMIT_NAME(RESPONSES_BYTES));
         }
+    }
+}
+
+void kbudget_check(struct kbroker *b)
+{
+    struct kbudget *budget = &b->loop.budget;
+    bool full = budget->requests > KLIMIT_REQUESTS_BYTES;
+    if (full != budget->requests_full) {
+        budget->requests_full = full;
+        kintake_serve_waiting(b);
+        kconns_resume(b);
+    }
+    if ((full || kbudget_responses_are_short(budget)) && !b->conns.memory_timer.place) {
+        ktimer_init(&b->conns.memory_timer, on_timer, b);
+        kloop_after(&b->loop, &b->conns.memory_timer, CHECK_MS);
     }
 }

@@ -17,20 +17,10 @@ struct kbroker;
 struct kconn;
 struct krequest;
 
-enum { KBUDGET_SMALL = 64 * 1024 }; // bytes
-
 // What one connection has on the budget of responses.
 struct kunsent {
     size_t bytes;
     struct mono since; // when everything had last been sent
-};
-
-struct kbudget {
-    size_t requests, responses; // bytes
-    size_t reads;               // bytes that the consumers' reads under way may copy into memory
-    _Atomic size_t excess;      // bytes that they have copied beyond that; the lanes add to it
-    bool requests_full;
-    struct ktimer timer; // runs while memory is short
 };
 
 // A request in a connection's queue holds so many more bytes, until it is released.
@@ -41,14 +31,7 @@ void kbudget_release(struct kbroker *b, const struct krequest *r);
 void kbudget_admit_response(struct kbroker *b, const struct krequest *r, size_t bytes);
 // Counts a response from its encoding on, because many can be encoded before the first one is sent.
 void kbudget_hold_response(struct kbroker *b, struct krequest *r);
-// Whether a consumer may get so many bytes of records that are in memory.
-bool kbudget_admits_records(const struct kbroker *b, size_t bytes);
-// Reserves memory for a consumer's read of so many bytes. Returns how many it may read, which are
-// fewer while many others read. They are given back when the read is done.
-size_t kbudget_begin_read(struct kbroker *b, size_t bytes);
-void kbudget_end_read(struct kbroker *b, size_t bytes, size_t excess);
 // The connection has given env so many more bytes in memory, and c->unsent is up to date.
 void kbudget_on_sent(struct kbroker *b, struct kconn *c, size_t bytes);
 
 void kbudget_check(struct kbroker *b); // at the end of each turn
-void kbudget_on_timer(struct kbroker *b);

@@ -2,7 +2,7 @@
 #include "broker/server/by_use.h"
 
 #include "base/mem.h"
-#include "broker/server/open_files.h"
+#include "broker/base/open_files.h"
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
 
@@ -62,7 +62,7 @@ static struct ktopic_shape shape_of(const struct kbroker *b, struct slice name)
 // Logs the reason if the topic cannot be created at present. The client asks again.
 static bool is_possible(const struct kbroker *b, struct slice name, struct ktopic_shape s)
 {
-    int64_t brokers = kadmin_replicas(b, INT32_MAX), files = b->store.files_max;
+    int64_t brokers = kadmin_replicas(b, INT32_MAX), files = b->loop.files.max;
     if (brokers < s.replicas) {
         log_some(&b->env->log, LOG_WARN, LOG_MANY, 0,
                  "cannot create topic %.*s: its replication factor is %lld, and fewer brokers run",
@@ -70,8 +70,9 @@ static bool is_possible(const struct kbroker *b, struct slice name, struct ktopi
         return false;
     }
     int64_t share = (s.partitions * s.replicas + brokers - 1) / brokers;
-    int64_t most = ktopic_name_is_internal(name) ? kopen_files_logs_max(files)
-                                                 : kopen_files_partitions_max(files, b->conns.n);
+    int64_t most = ktopic_name_is_internal(name)
+                       ? kopen_files_logs_max(files)
+                       : kopen_files_partitions_max(files, b->loop.files.connections);
     if (b->topics.replicas_here + b->by_use.replicas_coming + share > most) {
         log_some(&b->env->log, LOG_WARN, LOG_MANY, 0, "cannot create topic %.*s: " KOPEN_FILES_TEXT,
                  SLICE_ARG(name), (long long)files, (long long)most);
@@ -166,14 +167,14 @@ bool kby_use_wait(struct kbroker *b, struct krequest *r, bool made)
     TAILQ_INSERT_TAIL(&b->by_use.waiting, r, waits);
     r->timer.kind = KTIMER_BY_USE;
     r->timer.owner = r;
-    ktimers_set(&b->timers, &r->timer, mono_add_ms(b->env->now, WAIT_MS));
+    kloop_after(&b->loop, &r->timer, WAIT_MS);
     return true;
 }
 
 static void answer(struct kbroker *b, struct krequest *r)
 {
     TAILQ_REMOVE(&b->by_use.waiting, r, waits);
-    ktimers_clear(&b->timers, &r->timer);
+    kloop_cancel(&b->loop, &r->timer);
     kmetadata_answer(b, r);
 }
 

@@ -20,7 +20,6 @@ void kcalls_init(struct kbroker *b)
 {
     b->calls.call.use = KPEERS_CALLS;
     b->calls.asked = -1;
-    b->calls.again.kind = KTIMER_CALLS;
     TAILQ_INIT(&b->calls.due);
     TAILQ_INIT(&b->calls.sent);
     TAILQ_INIT(&b->calls.barred);
@@ -48,7 +47,7 @@ void kcalls_fini(struct kbroker *b)
     drop(&b->calls.due);
     drop(&b->calls.sent);
     drop(&b->calls.barred);
-    ktimers_clear(&b->timers, &b->calls.again);
+    kloop_cancel(&b->loop, &b->calls.again);
 }
 
 // ---- the controller
@@ -231,7 +230,7 @@ static void on_left(struct kbroker *b, struct kpeers_call *c, const void *answer
         b->calls.leaves = false;
         b->calls.may_leave = true;
     } else {
-        ktimers_set(&b->timers, &b->calls.again, mono_add_ms(b->env->now, AGAIN_MS));
+        kloop_after(&b->loop, &b->calls.again, AGAIN_MS);
     }
 }
 
@@ -280,7 +279,7 @@ void kcalls_run(struct kbroker *b)
     if (c->asked >= 0 && c->asked != b->controller) {
         kpeers_hang_up(b, c->asked, KPEERS_CALLS);
     }
-    if (c->asked >= 0 || b->stopping || (TAILQ_EMPTY(&c->due) && !c->leaves)) {
+    if (c->asked >= 0 || kloop_is_stopping(&b->loop) || (TAILQ_EMPTY(&c->due) && !c->leaves)) {
         return;
     }
     if (!kcalls_has_controller(b)) {

@@ -243,7 +243,7 @@ static int32_t collect(const struct kbroker *b, struct kcluster_condition *to, s
 void kconditions_run(struct kbroker *b)
 {
     struct kconditions *all = &b->conditions;
-    if (!all->changed || all->pause.place || b->stopping) {
+    if (!all->changed || all->pause.place || kloop_is_stopping(&b->loop)) {
         return;
     }
     struct kcluster_ask *ask = kcluster_ask_new(KCLUSTER_CONDITIONS, 0);
@@ -252,7 +252,5 @@ void kconditions_run(struct kbroker *b)
     ask->conditions_n = collect(b, ask->conditions, &ask->mem);
     b->cluster.ask(b->cluster.ctx, ask);
     all->changed = false;
-    all->pause.kind = KTIMER_TURN;
-    ktimers_set(&b->timers, &all->pause,
-                mono_add_ms(b->env->now, REPORT_PAUSE_MS + (int64_t)n / 20));
+    kloop_after(&b->loop, &all->pause, REPORT_PAUSE_MS + (int64_t)n / 20);
 }

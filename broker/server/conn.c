@@ -12,10 +12,26 @@
 
 enum { GATHER_MAX = 64 * 1024 }; // shorter answers are sent together
 
+enum { IDLE_CHECK_MS = 10000 };
+
+static void close_idle(void *owner)
+{
+    struct kbroker *b = owner;
+    for (size_t i = 0; i < b->conns.at_cap && b->set->idle_ms >= 0; i++) {
+        struct kconn *c = b->conns.at[i];
+        if (c && !c->queued && !c->unsent &&
+            mono_diff_ms(b->env->now, c->heard) >= b->set->idle_ms) {
+            kconn_close(b, c);
+        }
+    }
+    kloop_after(&b->loop, &b->conns.idle_timer, IDLE_CHECK_MS);
+}
+
 void kconns_init(struct kbroker *b)
 {
     struct kconns *cs = &b->conns;
-    *cs = (struct kconns){.next_turn.kind = KTIMER_TURN, .budget.timer.kind = KTIMER_BUDGET};
+    ktimer_init(&cs->idle_timer, close_idle, b);
+    kloop_after(&b->loop, &cs->idle_timer, IDLE_CHECK_MS);
     TAILQ_INIT(&cs->due);
     TAILQ_INIT(&cs->greedy);
     kintake_init(&cs->intake);
@@ -24,7 +40,6 @@ void kconns_init(struct kbroker *b)
 
 void kconns_fini(struct kconns *cs)
 {
-    must(cs->n == 0);
     kintake_fini(&cs->intake);
     kadmission_fini(&cs->admission);
     mem_free(cs->at);
@@ -59,7 +74,7 @@ static void mark_due(struct kbroker *b, struct kconn *c)
 static bool lacks_memory(const struct kbroker *b, const struct kconn *c)
 {
     size_t max = kauth_is_in(b, c) ? KLIMIT_CONN_REQUEST_BYTES : KBUDGET_SMALL;
-    return c->queued && (b->conns.budget.requests_full || (c->held > max && c->next));
+    return c->queued && (b->loop.budget.requests_full || (c->held > max && c->next));
 }
 
 static void set_paused(struct kbroker *b, struct kconn *c, bool pause)
@@ -86,7 +101,8 @@ void kconn_on_accept(struct kbroker *b, const struct env_event *ev, uint32_t lis
     mem_grow((void **)&cs->at, &cs->at_cap, ev->conn + 1, sizeof(struct kconn *));
     memset(cs->at + before, 0, (cs->at_cap - before) * sizeof(struct kconn *));
     struct kconn *c = mem_zalloc(sizeof(*c));
-    *c = (struct kconn){.id = ev->conn,
+    *c = (struct kconn){.b = b,
+                        .id = ev->conn,
                         .listener = listener,
                         .serial = ++cs->serials,
                         .peer = ev->accept.peer,
@@ -94,9 +110,9 @@ void kconn_on_accept(struct kbroker *b, const struct env_event *ev, uint32_t lis
     kaddress_fmt(&c->peer, c->ip);
     TAILQ_INIT(&c->queue);
     cs->at[c->id] = c;
-    cs->n++;
+    b->loop.files.connections++;
     b->env->ops->watch(b->env, c->id, true, 0);
-    if (b->stopping || !kadmission_admit(b, c)) {
+    if (kloop_is_stopping(&b->loop) || !kadmission_admit(b, c)) {
         kconn_close(b, c);
         return;
     }
@@ -161,7 +177,7 @@ static void free_conn(struct kbroker *b, struct kconn *c)
 {
     drop_requests(b, c, false);
     set_due(c, NULL);
-    b->conns.n--;
+    b->loop.files.connections--;
     buf_fini(&c->out);
     kauth_fini(&c->auth);
     kthrottle_drop(b, c);
@@ -398,7 +414,7 @@ void kconns_run(struct kbroker *b)
     if (b->ready && next_due(cs)) {
         pause_waiting(b, &cs->due);
         pause_waiting(b, &cs->greedy);
-        ktimers_set(&b->timers, &cs->next_turn, b->env->now);
+        kloop_at(&b->loop, &cs->next_turn, b->env->now);
     }
 }
 
@@ -422,17 +438,6 @@ void kconns_resume(struct kbroker *b)
     for (size_t i = 0; i < b->conns.at_cap; i++) {
         if (b->conns.at[i]) {
             kconn_update_pause(b, b->conns.at[i]);
-        }
-    }
-}
-
-void kconns_close_idle(struct kbroker *b)
-{
-    for (size_t i = 0; i < b->conns.at_cap; i++) {
-        struct kconn *c = b->conns.at[i];
-        if (c && !c->queued && !c->unsent &&
-            mono_diff_ms(b->env->now, c->heard) >= b->set->idle_ms) {
-            kconn_close(b, c);
         }
     }
 }

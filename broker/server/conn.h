@@ -30,6 +30,7 @@
 TAILQ_HEAD(kconn_list, kconn);
 
 struct kconn {
+    struct kbroker *b;
     struct ksession *session; // its cached fetch session; NULL: none
     uint32_t id;              // env's
     uint32_t listener;        // index in the settings
@@ -59,14 +60,15 @@ struct kconn {
 
 struct kconns {
     struct kintake intake;
-    struct kbudget budget;
+    struct ktimer memory_timer; // runs while memory is short
     struct kadmission admission;
     struct kconn **at; // by env's number; NULL: free
-    size_t at_cap, n;
+    size_t at_cap;
     uint64_t serials;              // so far
     struct kconn_list due, greedy; // connections that kconns_run() has to look at
     struct mono turn_of, turn_end; // env's time in the present turn; when its time is up
     struct ktimer next_turn;       // set if the time was up before all were served
+    struct ktimer idle_timer;
 };
 
 void kconns_init(struct kbroker *b);
@@ -95,5 +97,4 @@ void kconn_refuse(struct kbroker *b, struct kconn *c, const char *fmt, ...)
 void kconns_run(struct kbroker *b);
 // The broker serves from now on.
 void kconns_resume(struct kbroker *b);
-void kconns_close_idle(struct kbroker *b);
 void kconns_close_all(struct kbroker *b);

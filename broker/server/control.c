@@ -291,7 +291,8 @@ void kserve_stop_replica(struct kbroker *b, struct krequest *r)
 // by LeaderAndIsr. If one of ours takes over in between, that request never comes.
 void kcontrol_on_controller(struct kbroker *b)
 {
-    bool restarts = b->controller >= 0 && !kcalls_has_controller(b) && !b->resigning;
+    bool restarts =
+        b->controller >= 0 && !kcalls_has_controller(b) && b->loop.phase == KPHASE_RUNNING;
     size_t at = 0;
     for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
         const struct ktopic *t = (struct ktopic *)x;
@@ -312,7 +313,7 @@ void kcontrol_on_controller(struct kbroker *b)
 // Those of a topic that is being deleted are left out, so that they do not delay it.
 void kcontrol_run(struct kbroker *b)
 {
-    if (!b->control.offline_changed || b->stopping) {
+    if (!b->control.offline_changed || kloop_is_stopping(&b->loop)) {
         return;
     }
     b->control.offline_changed = false;

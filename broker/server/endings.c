@@ -101,7 +101,7 @@ void kendings_add(struct kbroker *b, const struct kaction *a)
 static void drop(struct kbroker *b, struct kending *e)
 {
     clear_due(b, e);
-    ktimers_clear(&b->timers, &e->again);
+    kloop_cancel(&b->loop, &e->again);
     TAILQ_REMOVE(&b->txns.endings, e, link);
     arena_fini(&e->mem);
     mem_free(e);
@@ -146,7 +146,7 @@ static void end_share(struct kbroker *b, struct share *s)
     }
     for (int32_t i = 0; i < e->places_n; i++) {
         if (!e->places[i].done) {
-            ktimers_set(&b->timers, &e->again, mono_add_ms(b->env->now, AGAIN_MS));
+            kloop_after(&b->loop, &e->again, AGAIN_MS);
             return;
         }
     }
@@ -283,7 +283,7 @@ static void run(struct kbroker *b, struct kending *e)
         drop(b, e);
         ktxns_on_marked(b, mark);
     } else if (!e->left) {
-        ktimers_set(&b->timers, &e->again, mono_add_ms(b->env->now, AGAIN_MS));
+        kloop_after(&b->loop, &e->again, AGAIN_MS);
     }
 }
 

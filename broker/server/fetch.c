@@ -7,6 +7,7 @@
 enum {
     // Partitions of a session that one fetch reads. The others are the first ones of the next.
     READS_MAX = 1024,
+    SHORT_READ_BYTES = 256 * 1024, // of a read while many others hold memory
     HOLD_MIN_MS = 2
 };
 
@@ -39,7 +40,7 @@ static void end_wait(struct kbroker *b, struct kfetch *f)
 {
     f->last = true;
     if (f->state == KFETCH_WAITING) {
-        ktimers_clear(&b->timers, &f->request->timer);
+        kloop_cancel(&b->loop, &f->request->timer);
         set_state(b, f, KFETCH_DUE);
     }
 }
@@ -49,7 +50,7 @@ static void wait(struct kbroker *b, struct kfetch *f)
     struct ktimer *t = &f->request->timer;
     t->kind = KTIMER_FETCH;
     t->owner = f->request;
-    ktimers_set(&b->timers, t, f->deadline);
+    kloop_at(&b->loop, t, f->deadline);
     f->has_waited = true;
     set_state(b, f, KFETCH_WAITING);
     if (f->found >= f->min_bytes) {
@@ -129,7 +130,8 @@ static bool has_memory(const struct kbroker *b, const struct ktask *t)
     for (int32_t i = 0; copies_files && i < t->work_n; i++) {
         bytes += t->work[i].read.range.file ? t->work[i].read.n : 0;
     }
-    return kfetch_is_of_follower(r) || kbudget_admits_records(b, bytes);
+    return kfetch_is_of_follower(r) || bytes <= KBUDGET_SMALL ||
+           !kbudget_responses_are_short(&b->loop.budget);
 }
 
 static void on_read(struct kbroker *b, struct ktask *t)
@@ -137,7 +139,8 @@ static void on_read(struct kbroker *b, struct ktask *t)
     struct kfetch *f = t->request->fetch;
     bool may_send = has_memory(b, t);
     int64_t bytes = 0;
-    kbudget_end_read(b, f->reserved, t->excess);
+    b->loop.budget.excess -= t->excess;
+    b->loop.budget.reads -= f->reserved;
     for (int32_t i = 0; i < t->work_n; i++) {
         struct kwork *w = &t->work[i];
         kpartition_saw(b, w->partition, w, 0);
@@ -163,8 +166,10 @@ static void reserve(struct kbroker *b, struct kfetch *f)
         bytes += t->work[i].read.max;
     }
     bytes = bytes < t->room ? bytes : t->room;
-    f->reserved = kbudget_begin_read(b, bytes);
-    t->all_excess = &b->conns.budget.excess;
+    bool is_short = b->loop.budget.reads > KLIMIT_RESPONSES_BYTES / 2;
+    f->reserved = is_short && bytes > SHORT_READ_BYTES ? SHORT_READ_BYTES : bytes;
+    b->loop.budget.reads += f->reserved;
+    t->all_excess = &b->loop.budget.excess;
     t->room = f->reserved < bytes ? f->reserved : t->room;
 }
 

@@ -343,9 +343,9 @@ void kgroups_run(struct kbroker *b)
     struct kgroups *g = &b->groups;
     struct mono at;
     if (kgroup_next(g->coord, &at)) {
-        ktimers_set(&b->timers, &g->tick, at);
+        kloop_at(&b->loop, &g->tick, at);
     } else {
-        ktimers_clear(&b->timers, &g->tick);
+        kloop_cancel(&b->loop, &g->tick);
     }
 }
 

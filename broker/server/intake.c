@@ -20,8 +20,7 @@ void kintake_init(struct kintake *in)
 {
     *in = (struct kintake){
         .pool = {.early = EARLY_BYTES, .max = KLIMIT_RECEIVING_BYTES},
-        .login_pool = {.early = EARLY_LOGIN_BYTES, .max = KLIMIT_RECEIVING_LOGIN_BYTES},
-        .timer.kind = KTIMER_INTAKE};
+        .login_pool = {.early = EARLY_LOGIN_BYTES, .max = KLIMIT_RECEIVING_LOGIN_BYTES}};
     TAILQ_INIT(&in->pool.waiting);
     TAILQ_INIT(&in->login_pool.waiting);
 }
@@ -84,17 +83,20 @@ static bool grow(struct kbroker *b, struct kconn *c)
     if (missing < step || pool->taken + missing <= pool->max / 2) {
         step = missing;
     }
-    if (b->conns.budget.requests_full || (pool->finisher != c && pool->taken + step > pool->max)) {
+    if (b->loop.budget.requests_full || (pool->finisher != c && pool->taken + step > pool->max)) {
         return false;
     }
     resize(b, c, cap + step);
     return true;
 }
 
+static void on_timer(void *owner);
+
 static void set_timer(struct kbroker *b)
 {
     if (!b->conns.intake.timer.place) {
-        ktimers_set(&b->timers, &b->conns.intake.timer, mono_add_ms(b->env->now, CHECK_MS));
+        ktimer_init(&b->conns.intake.timer, on_timer, b);
+        kloop_after(&b->loop, &b->conns.intake.timer, CHECK_MS);
     }
 }
 
@@ -317,10 +319,11 @@ static const char *exceeded_by(const struct kbroker *b, const struct kconn *c)
     return ms >= KLIMIT_RECEIVE_MS ? KLIMIT_NAME(RECEIVE_MS) : NULL;
 }
 
-void kintake_on_timer(struct kbroker *b)
+static void on_timer(void *owner)
 {
+    struct kbroker *b = owner;
     const struct kintake *in = &b->conns.intake;
-    for (size_t i = 0; i < b->conns.at_cap && !b->conns.budget.requests_full; i++) {
+    for (size_t i = 0; i < b->conns.at_cap && !b->loop.budget.requests_full; i++) {
         struct kconn *c = b->conns.at[i];
         const char *limit = c ? exceeded_by(b, c) : NULL;
         if (limit) {

@@ -51,7 +51,6 @@ struct kintake {
 void kintake_init(struct kintake *in);
 void kintake_fini(struct kintake *in);
 void kintake_on_data(struct kbroker *b, const struct env_event *ev);
-void kintake_on_timer(struct kbroker *b);
 // Reads the requests that have waited for memory, as far as there is some.
 void kintake_serve_waiting(struct kbroker *b);
 // Gives up what has come in of the present frame.

@@ -155,7 +155,8 @@ static void check_replicas(struct kbroker *b, int which, const struct kcluster_t
 // broker that is to leave.
 void kinternal_topics_check(struct kbroker *b)
 {
-    for (int which = 0; which < KINTERNAL_TOPICS && b->ready && !b->stopping; which++) {
+    for (int which = 0; which < KINTERNAL_TOPICS && b->ready && !kloop_is_stopping(&b->loop);
+         which++) {
         struct kinternal_check *c = &b->by_use.internal.checks[which];
         const struct ktopic *t = ktopics_get(&b->topics, slice_str(topics[which].name));
         if (!t || !t->is->partitions_n || t->is->deleting) {

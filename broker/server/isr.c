@@ -6,13 +6,6 @@
 
 enum { AGAIN_MS = 500 };
 
-void kisr_init(struct kbroker *b)
-{
-    TAILQ_INIT(&b->isr.asked);
-    TAILQ_INIT(&b->isr.failed);
-    b->isr.again.kind = KTIMER_ISR;
-}
-
 static void move(struct kpartition *p, struct kproposals *to)
 {
     if (p->proposal.list) {
@@ -81,13 +74,14 @@ void kisr_on_answer(struct kbroker *b, uint64_t ask, int16_t error)
     if (error) {
         move(p, &b->isr.failed);
         if (!b->isr.again.place) {
-            ktimers_set(&b->timers, &b->isr.again, mono_add_ms(b->env->now, AGAIN_MS));
+            kloop_after(&b->loop, &b->isr.again, AGAIN_MS);
         }
     }
 }
 
-void kisr_on_timer(struct kbroker *b)
+static void on_timer(void *owner)
 {
+    struct kbroker *b = owner;
     for (struct kpartition *p; (p = TAILQ_FIRST(&b->isr.failed));) {
         kisr_propose(b, p);
     }
@@ -116,4 +110,20 @@ void kisr_check(struct kbroker *b)
             }
         }
     }
+}
+
+static void on_lag_timer(void *owner)
+{
+    struct kbroker *b = owner;
+    kisr_check(b);
+    kloop_after(&b->loop, &b->isr.lag, b->set->replica_lag_ms / 2);
+}
+
+void kisr_init(struct kbroker *b)
+{
+    TAILQ_INIT(&b->isr.asked);
+    TAILQ_INIT(&b->isr.failed);
+    ktimer_init(&b->isr.again, on_timer, b);
+    ktimer_init(&b->isr.lag, on_lag_timer, b);
+    kloop_after(&b->loop, &b->isr.lag, b->set->replica_lag_ms / 2);
 }

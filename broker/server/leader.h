@@ -14,6 +14,7 @@
 
 struct kleader {
     struct kpeer peer; // first
+    struct kbroker *b;
     LIST_ENTRY(kleader) link;
     int64_t registration;                                   // its broker epoch, when it was dialed
     TAILQ_HEAD(kfollowed, kpartition) with[KFOLLOW_STATES]; // the partitions, by state

@@ -43,7 +43,7 @@ void kmarkers_add(struct kbroker *b, struct kmarkers *m, struct slice topic, int
 static void let_go(struct kbroker *b, struct kmarkers *m)
 {
     if (--m->left == 0) {
-        ktimers_clear(&b->timers, &m->timer);
+        kloop_cancel(&b->loop, &m->timer);
         m->done(b, m);
         arena_fini(&m->mem);
         mem_free(m);
@@ -102,7 +102,7 @@ static void on_written(struct kbroker *b, struct ktask *t)
     if (m->left > 1) {
         m->timer.kind = KTIMER_MARKERS;
         m->timer.owner = m;
-        ktimers_set(&b->timers, &m->timer, mono_add_ms(b->env->now, TIMEOUT_MS));
+        kloop_after(&b->loop, &m->timer, TIMEOUT_MS);
     }
     let_go(b, m);
 }

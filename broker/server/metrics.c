@@ -144,17 +144,12 @@ bool kmetrics_on_event(struct kbroker *b, const struct env_event *ev)
 
 // ---- life
 
-static void begin_timer(struct kbroker *b)
+static void on_timer(void *owner)
 {
-    b->metrics.timer.kind = KTIMER_METRICS;
-    ktimers_set(&b->timers, &b->metrics.timer, mono_add_ms(b->env->now, TICK_MS));
-}
-
-void kmetrics_on_timer(struct kbroker *b)
-{
+    struct kbroker *b = owner;
     http_on_tick(b->metrics.http);
     answer_requests(b);
-    begin_timer(b);
+    kloop_after(&b->loop, &b->metrics.timer, TICK_MS);
 }
 
 void kmetrics_open(struct kbroker *b)
@@ -177,7 +172,8 @@ void kmetrics_open(struct kbroker *b)
                  l->host, l->port, err_text(e));
         return;
     }
-    begin_timer(b);
+    ktimer_init(&m->timer, on_timer, b);
+    kloop_after(&b->loop, &m->timer, TICK_MS);
 }
 
 void kmetrics_close(struct kbroker *b)

@@ -40,7 +40,6 @@ bool kmetrics_are_closed(const struct kbroker *b);
 void kmetrics_fini(struct kbroker *b);
 
 bool kmetrics_on_event(struct kbroker *b, const struct env_event *ev); // false: it is not for this
-void kmetrics_on_timer(struct kbroker *b);
 
 void kmetrics_on_answered(struct kbroker *b, const struct krequest *r);
 // Counts the error codes in a response, or in a part of one.

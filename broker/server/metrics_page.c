@@ -205,7 +205,7 @@ void kmetrics_write_page(const struct kbroker *b, struct buf *to)
     put_session(&b->metrics, &p);
     put_logs(&p);
     prom_gauge(&p.prom, "reeve_broker_connections", "open connections of clients",
-               (double)b->conns.n);
+               (double)b->loop.files.connections);
     buf_fini(&p.labels);
     arena_fini(&mem);
 }

@@ -344,7 +344,7 @@ static void on_deleted(struct kbroker *b, struct ktask *t)
     struct kadmin *a = kadmin_new(t->request, 1, finish_deletion);
     a->answer = (void *)(uintptr_t)q->answer;
     a->is_shown = followers_have_deleted;
-    if (b->closing) { // those that wait have been dropped already
+    if (kloop_is_closing(&b->loop)) { // those that wait have been dropped already
         finish_deletion(b, a);
     } else {
         kadmin_wait(b, a, m->timeout_ms);

@@ -364,7 +364,7 @@ static void on_answer(struct kbroker *b, struct kpeers_call *c, const void *answ
 
 void korders_on_news(struct kbroker *b, struct kcluster_news *n)
 {
-    if (b->stopping) {
+    if (kloop_is_stopping(&b->loop)) {
         kcluster_news_free(&n);
         return;
     }

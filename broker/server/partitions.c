@@ -103,7 +103,7 @@ static bool has(const int32_t *ids, int32_t n, int32_t id)
 static const struct kcluster_partition *decided(const struct kbroker *b, const struct kpartition *p)
 {
     const struct kcluster_topic *t = p->topic ? p->topic->is : NULL;
-    if (!t || t->deleting || b->closing || p->index >= t->partitions_n) {
+    if (!t || t->deleting || kloop_is_closing(&b->loop) || p->index >= t->partitions_n) {
         return NULL;
     }
     const struct kcluster_partition *is = kruling_latest(p);
@@ -277,7 +277,8 @@ static void enter(struct kbroker *b, struct kpartition *p, int32_t epoch)
 // Whether the log of a partition that is not open has to go.
 static bool must_delete(const struct kbroker *b, const struct kpartition *p)
 {
-    return p->topic && !p->removed && !b->closing && (p->topic->is->deleting || kruling_deletes(p));
+    return p->topic && !p->removed && !kloop_is_closing(&b->loop) &&
+           (p->topic->is->deleting || kruling_deletes(p));
 }
 
 // The last in-sync replica serves as well as it can, also its followers, until one of them has
@@ -312,7 +313,7 @@ static void update(struct kbroker *b, struct kpartition *p, bool configure)
     } else if (p->state == KPARTITION_OPEN && !is) {
         p->state = KPARTITION_CLOSING;
         stop_core(b, p);
-        bool delete = p->topic && !b->closing && !kruling_keeps(p);
+        bool delete = p->topic && !kloop_is_closing(&b->loop) && !kruling_keeps(p);
         begin(b, p, delete ? KTASK_DELETE : KTASK_CLOSE, -1);
     } else if (p->state == KPARTITION_OPEN && must_go_offline(b, p, is)) {
         p->state = KPARTITION_CLOSING;

@@ -13,6 +13,7 @@ enum {
 
 struct kline {
     struct kpeer peer; // first
+    struct kbroker *b;
     LIST_ENTRY(kline) link;
     enum kpeers_use use;
     int64_t epoch; // of the broker; -1: it is not registered
@@ -62,7 +63,7 @@ static void take_versions(struct kbroker *b, struct kline *l, const struct api_v
 static bool on_answer(struct kbroker *b, struct kpeer *p, int16_t key, const void *msg)
 {
     struct kline *l = (struct kline *)p;
-    ktimers_clear(&b->timers, &l->timer);
+    kloop_cancel(&b->loop, &l->timer);
     if (l->shared && key == KAPI_api_versions) {
         take_versions(b, l, msg);
     } else {
@@ -75,8 +76,23 @@ static void on_lost(struct kbroker *b, struct kpeer *p)
 {
     struct kline *l = (struct kline *)p;
     l->knows_version = false;
-    ktimers_set(&b->timers, &l->timer, mono_add_ms(b->env->now, AGAIN_MS));
+    kloop_after(&b->loop, &l->timer, AGAIN_MS);
     fail(b, l);
+}
+
+static void on_timer(void *owner)
+{
+    struct kline *l = owner;
+    struct kbroker *b = l->b;
+    if (l->peer.asked >= 0) {
+        log_some(&b->env->log, LOG_WARN, LOG_ONE, 0, "broker %d does not answer", l->peer.id);
+        kpeer_close(b, &l->peer);
+    } else if (!l->peer.conn && !l->peer.dial && !TAILQ_EMPTY(&l->due)) {
+        kpeer_dial(b, &l->peer);
+        if (!l->peer.dial) {
+            fail(b, l); // it has left the cluster
+        }
+    }
 }
 
 static int64_t epoch_of(const struct kbroker *b, int32_t id)
@@ -97,8 +113,8 @@ static struct kline *find(struct kbroker *b, int32_t id, enum kpeers_use use)
     l->peer = (struct kpeer){.id = id, .asked = -1, .answered = on_answer, .lost = on_lost};
     l->use = use;
     l->epoch = epoch_of(b, id);
-    l->timer.kind = KTIMER_PEERS;
-    l->timer.owner = l;
+    l->b = b;
+    ktimer_init(&l->timer, on_timer, l);
     TAILQ_INIT(&l->due);
     TAILQ_INIT(&l->sent);
     LIST_INSERT_HEAD(&b->peers.lines, l, link);
@@ -110,7 +126,7 @@ void kpeers_fini(struct kbroker *b)
     for (struct kline *l; (l = LIST_FIRST(&b->peers.lines));) {
         must(TAILQ_EMPTY(&l->sent));
         must(TAILQ_EMPTY(&l->due));
-        ktimers_clear(&b->timers, &l->timer);
+        kloop_cancel(&b->loop, &l->timer);
         LIST_REMOVE(l, link);
         kpeer_fini(&l->peer);
         mem_free(l);
@@ -134,19 +150,6 @@ void kpeers_share(struct kbroker *b, int32_t broker, const struct kpeers_shared 
     c->frame = (struct buf){0};
     c->unsupported = false;
     TAILQ_INSERT_TAIL(&l->due, c, link);
-}
-
-void kpeers_on_timer(struct kbroker *b, struct kline *l)
-{
-    if (l->peer.asked >= 0) {
-        log_some(&b->env->log, LOG_WARN, LOG_ONE, 0, "broker %d does not answer", l->peer.id);
-        kpeer_close(b, &l->peer);
-    } else if (!l->peer.conn && !l->peer.dial && !TAILQ_EMPTY(&l->due)) {
-        kpeer_dial(b, &l->peer);
-        if (!l->peer.dial) {
-            fail(b, l); // it has left the cluster
-        }
-    }
 }
 
 bool kpeers_on_event(struct kbroker *b, const struct env_event *ev)
@@ -201,7 +204,7 @@ static void send_next(struct kbroker *b, struct kline *l)
     } else {
         send_shared(b, l);
     }
-    ktimers_set(&b->timers, &l->timer, mono_add_ms(b->env->now, ANSWER_MS));
+    kloop_after(&b->loop, &l->timer, ANSWER_MS);
 }
 
 void kpeers_run(struct kbroker *b)
@@ -218,7 +221,7 @@ void kpeers_run(struct kbroker *b)
         } else if (!l->peer.conn && !l->peer.dial && !l->timer.place) {
             kpeer_dial(b, &l->peer);
             if (!l->peer.dial) {
-                ktimers_set(&b->timers, &l->timer, mono_add_ms(b->env->now, AGAIN_MS));
+                kloop_after(&b->loop, &l->timer, AGAIN_MS);
             }
         }
     }

@@ -61,8 +61,7 @@ void kpeers_share(struct kbroker *b, int32_t broker, const struct kpeers_shared 
 void kpeers_hang_up(struct kbroker *b, int32_t broker, enum kpeers_use use);
 // The same for each broker whose registration has ended: its machine may be gone without a trace.
 void kpeers_on_brokers(struct kbroker *b);
-void kpeers_run(struct kbroker *b); // ends a round
-void kpeers_on_timer(struct kbroker *b, struct kline *l);
+void kpeers_run(struct kbroker *b);                                  // ends a round
 bool kpeers_on_event(struct kbroker *b, const struct env_event *ev); // false: somebody else's
 void kpeers_close(struct kbroker *b);
 bool kpeers_are_closed(const struct kbroker *b);

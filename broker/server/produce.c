@@ -204,7 +204,7 @@ static void release_next(struct kbroker *b, struct krequest *r)
 static void finish(struct kbroker *b, struct krequest *r, const struct produce *p)
 {
     const struct produce_request *q = r->msg;
-    ktimers_clear(&b->timers, &r->timer);
+    kloop_cancel(&b->loop, &r->timer);
     if (q->acks == 0) {
         krequest_end_silently(b, r, p->failed);
         return;
@@ -307,8 +307,7 @@ static void on_appended(struct kbroker *b, struct ktask *t)
     if (p->left > 1) {
         t->request->timer.kind = KTIMER_PRODUCE;
         t->request->timer.owner = p;
-        ktimers_set(&b->timers, &t->request->timer,
-                    mono_add_ms(b->env->now, q->timeout_ms > 0 ? q->timeout_ms : 0));
+        kloop_after(&b->loop, &t->request->timer, q->timeout_ms > 0 ? q->timeout_ms : 0);
     }
     let_go(b, p);
 }

@@ -21,6 +21,8 @@ enum {
 static bool answered(struct kbroker *b, struct kpeer *p, int16_t key, const void *msg);
 static void lost(struct kbroker *b, struct kpeer *p);
 
+static void on_timer(void *owner);
+
 static struct kleader *find(struct kbroker *b, int32_t id)
 {
     struct kleader *l;
@@ -31,7 +33,8 @@ static struct kleader *find(struct kbroker *b, int32_t id)
     }
     l = mem_zalloc(sizeof(*l));
     l->peer = (struct kpeer){.id = id, .asked = -1, .answered = answered, .lost = lost};
-    l->again = l->silence = (struct ktimer){.kind = KTIMER_REPLICAS, .owner = l};
+    l->b = b;
+    l->again = l->silence = (struct ktimer){.fire = on_timer, .owner = l};
     for (int i = 0; i < KFOLLOW_STATES; i++) {
         TAILQ_INIT(&l->with[i]);
     }
@@ -51,8 +54,8 @@ void kreplicas_fini(struct kbroker *b)
         for (int i = 0; i < KFOLLOW_STATES; i++) {
             must(TAILQ_EMPTY(&l->with[i]));
         }
-        ktimers_clear(&b->timers, &l->again);
-        ktimers_clear(&b->timers, &l->silence);
+        kloop_cancel(&b->loop, &l->again);
+        kloop_cancel(&b->loop, &l->silence);
         kpeer_fini(&l->peer);
         arena_fini(&l->mem);
         buf_fini(&l->answer);
@@ -157,7 +160,7 @@ static void wake_within(struct kbroker *b, struct kleader *l, int64_t ms)
 {
     struct mono at = mono_add_ms(b->env->now, ms);
     if (!l->again.place || at.ns < l->again.at.ns) {
-        ktimers_set(&b->timers, &l->again, at);
+        kloop_at(&b->loop, &l->again, at);
     }
 }
 
@@ -180,14 +183,16 @@ static void expect_answer(struct kbroker *b, struct kleader *l, bool owes)
     int64_t ms = b->set->replica_timeout_ms + b->set->replica_wait_ms;
     l->owes = owes;
     if (owes) {
-        ktimers_set(&b->timers, &l->silence, mono_add_ms(b->env->now, ms));
+        kloop_after(&b->loop, &l->silence, ms);
     } else {
-        ktimers_clear(&b->timers, &l->silence);
+        kloop_cancel(&b->loop, &l->silence);
     }
 }
 
-void kreplicas_on_timer(struct kbroker *b, struct kleader *l)
+static void on_timer(void *owner)
 {
+    struct kleader *l = owner;
+    struct kbroker *b = l->b;
     if (!l->again.place) {
         make_due(l, KFOLLOW_LATE);
     }

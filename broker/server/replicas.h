@@ -33,5 +33,4 @@ void kreplicas_forget(struct kpartition *p);
 // False: the event belongs to somebody else.
 bool kreplicas_on_event(struct kbroker *b, const struct env_event *ev);
 void kreplicas_on_brokers(struct kbroker *b); // their registrations have changed
-void kreplicas_on_timer(struct kbroker *b, struct kleader *l);
-void kreplicas_run(struct kbroker *b); // ends a round: sends what is due
+void kreplicas_run(struct kbroker *b);        // ends a round: sends what is due

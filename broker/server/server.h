@@ -35,6 +35,7 @@
 #pragma once
 
 #include "base/log_rate.h"
+#include "broker/base/loop.h"
 #include "broker/server/access.h"
 #include "broker/server/admin.h"
 #include "broker/server/broker.h"
@@ -59,31 +60,16 @@
 
 // What a struct ktimer is for.
 enum ktimer_kind {
-    KTIMER_IDLE,  // connections without requests are looked for
-    KTIMER_SYNC,  // what was appended becomes durable
-    KTIMER_FLUSH, // the same for one partition, by flush.ms
-    KTIMER_TEND,  // old records are removed
-    KTIMER_COMPACT,
-    KTIMER_METRICS, // slow readers of metrics are looked for
-    KTIMER_INTAKE,
-    KTIMER_BUDGET,   // clients that hold much memory are looked for
-    KTIMER_TURN,     // requests are left for another turn
-    KTIMER_THROTTLE, // a client has waited as its quota wanted
+    KTIMER_FLUSH = 1,
     KTIMER_FETCH,
     KTIMER_PRODUCE,
     KTIMER_ADMIN,
     KTIMER_BY_USE,
     KTIMER_GROUPS,
     KTIMER_TXNS,
-    KTIMER_STATE,    // a write of a coordinator takes too long
-    KTIMER_MARKERS,  // the same for markers
-    KTIMER_ENDING,   // markers that failed are tried again
-    KTIMER_PEERS,    // a broker does not answer, or may be dialed again
-    KTIMER_RESIGN,   // the others have not taken over
-    KTIMER_LAG,      // followers that have fallen behind are looked for
-    KTIMER_REPLICAS, // a leader is asked again
-    KTIMER_ISR,      // a change of the in-sync replicas is asked for again
-    KTIMER_CALLS     // a controller is asked again
+    KTIMER_STATE,   // a write of a coordinator takes too long
+    KTIMER_MARKERS, // the same for markers
+    KTIMER_ENDING,  // markers that failed are tried again
 };
 
 // A bit for each of Kafka's operations that exist for a topic or the cluster.
@@ -107,9 +93,8 @@ struct kbroker {
 
     struct kconns conns;
     struct kgssapi gssapi;
-    struct ktimers timers;
-    struct ktimer idle, sync, tend, compact, lag, resign;
-    int64_t compact_ms; // from one round of compaction to the next
+    struct kloop loop;
+    struct ktimer log_timer, resign;
     struct kstore store;
     struct kpart_out part_out; // of the present kpartition_step()
     struct kfetches fetches;
@@ -150,12 +135,8 @@ struct kbroker {
     bool ready;                        // requests are served from now on
     bool topics_changed;               // somebody may wait for that
     struct log_rate log_rate;
-    // A stop: no new connections, the old ones closed, the logs closed, the cluster left.
-    bool resigning, stopping, closing, leaving, left, failed;
 };
 
-// Stops the broker because it cannot go on. The caller has logged why.
-void kbroker_fail(struct kbroker *b);
 // The registration of a broker. NULL: it has none.
 const struct kcluster_broker *kbroker_find(const struct kbroker *b, int32_t id);
 // Where a listener of the settings listens.

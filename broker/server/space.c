@@ -19,7 +19,6 @@ enum {
 void kspace_init(struct kbroker *b)
 {
     b->space.dirs = mem_zalloc((b->store.dirs_n + 1) * sizeof(*b->space.dirs));
-    b->space.pause.kind = KTIMER_TURN;
 }
 
 void kspace_fini(struct kbroker *b)
@@ -67,7 +66,6 @@ static void probe(struct kstore *store, struct ktask *task)
 static void on_probed(struct kbroker *b, struct ktask *task)
 {
     struct kspace *s = (struct kspace *)task;
-    bool has_gained = false;
     s->probes = false;
     for (size_t i = 0; i < b->store.dirs_n; i++) {
         struct kspace_dir *d = &s->dirs[i];
@@ -81,7 +79,7 @@ static void on_probed(struct kbroker *b, struct ktask *task)
         b->store.dirs_changed = true;
         if (d->has_space) {
             s->full_n--;
-            has_gained = true;
+            b->store.may_open_more = true;
             log_some(&b->env->log, LOG_INFO, LOG_MANY, i, "log.dirs: %s has space again", d->path);
         } else {
             s->full_n++;
@@ -92,9 +90,6 @@ static void on_probed(struct kbroker *b, struct ktask *task)
                      "return when %llu bytes are free",
                      d->path, (unsigned long long)d->needed);
         }
-    }
-    if (has_gained) {
-        kpartitions_reopen(b);
     }
 }
 
@@ -112,7 +107,7 @@ void kspace_run(struct kbroker *b)
 {
     struct kspace *s = &b->space;
     bool watches = s->full_n || (b->brokers && b->brokers->brokers_n > 1);
-    if (s->probes || b->stopping || !(s->is_due || (watches && !s->pause.place))) {
+    if (s->probes || kloop_is_stopping(&b->loop) || !(s->is_due || (watches && !s->pause.place))) {
         return;
     }
     for (size_t i = 0; i < b->store.dirs_n; i++) {
@@ -123,5 +118,5 @@ void kspace_run(struct kbroker *b)
     s->probes = true;
     s->probe = (struct ktask){.op = KTASK_RUN, .run = probe, .done = on_probed};
     kstore_put(&b->store, &s->probe);
-    ktimers_set(&b->timers, &s->pause, mono_add_ms(b->env->now, PAUSE_MS));
+    kloop_after(&b->loop, &s->pause, PAUSE_MS);
 }

@@ -41,7 +41,7 @@ struct ksplit *ksplit_new(struct krequest *r)
 void ksplit_free(struct kbroker *b, struct ksplit **s)
 {
     if (*s) {
-        b->conns.budget.responses -= (*s)->on_budget;
+        b->loop.budget.responses -= (*s)->on_budget;
         buf_fini(&(*s)->elements);
         arena_fini(&(*s)->mem);
         mem_free(*s);
@@ -69,7 +69,7 @@ enum ksplit_result ksplit_end_part(struct kbroker *b, struct krequest *r, void *
         return KSPLIT_TOO_LARGE;
     }
     s->elements_n += list->n;
-    b->conns.budget.responses += s->elements.n - s->on_budget;
+    b->loop.budget.responses += s->elements.n - s->on_budget;
     s->on_budget = s->elements.n;
     if (s->rest_n) {
         return KSPLIT_MORE;

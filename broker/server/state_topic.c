@@ -31,14 +31,14 @@ bool kstate_has_former_hash(const struct kbroker *b, const struct ktopic *t)
 
 void kstate_on_other_hash(struct kbroker *b, const struct kstate_user *user)
 {
-    if (b->set->coordinator_hash == HASH_AUTO && !b->failed) {
+    if (b->set->coordinator_hash == HASH_AUTO && !b->loop.has_failed) {
         log_error(&b->env->log,
                   "%s was used by Apache Kafka and by an earlier reeve-broker, which store some "
                   "records in different partitions. Set coordinator.hash=former at all brokers if "
                   "that reeve-broker ran last, and else coordinator.hash=kafka; see "
                   "docs/broker/upgrade.md",
                   user->topic);
-        kbroker_fail(b);
+        b->loop.has_failed = true;
     }
 }
 
@@ -72,7 +72,7 @@ static void end_write(struct kbroker *b, void *write, int16_t error)
     struct write *w = write;
     const struct kstate_user *user = w->user;
     uint64_t id = w->id;
-    ktimers_clear(&b->timers, &w->timer);
+    kloop_cancel(&b->loop, &w->timer);
     buf_fini(&w->batch);
     mem_free(w);
     user->on_written(b, id, error);
@@ -98,9 +98,8 @@ static void on_written(struct kbroker *b, struct ktask *t)
     w->timer.kind = KTIMER_STATE;
     w->timer.owner = w;
     int32_t ms = w->user->write_timeout_ms ? w->user->write_timeout_ms(b, w->id) : 0;
-    ktimers_set(
-        &b->timers, &w->timer,
-        mono_add_ms(b->env->now, ms > b->set->commit_timeout_ms ? ms : b->set->commit_timeout_ms));
+    kloop_after(&b->loop, &w->timer,
+                ms > b->set->commit_timeout_ms ? ms : b->set->commit_timeout_ms);
     w->waits = (struct wait){.done = end_write, .owner = w};
     wait_for(b, p, w->work.append.out.last_offset, &w->waits);
 }
@@ -126,7 +125,7 @@ void kstate_write(struct kbroker *b, const struct kstate_user *user, int32_t par
         mem_grow((void **)&s->failed, &s->failed_cap, s->failed_n + 1, sizeof(*s->failed));
         s->failed[s->failed_n++] = (struct kstate_failure){user, id, error};
         s->round.kind = KTIMER_STATE;
-        ktimers_set(&b->timers, &s->round, b->env->now);
+        kloop_at(&b->loop, &s->round, b->env->now);
         return;
     }
     struct write *w = mem_zalloc(sizeof(*w));

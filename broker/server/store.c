@@ -2,13 +2,16 @@
 #include "broker/server/store.h"
 
 #include "base/mem.h"
+#include "broker/base/open_files.h"
 #include "broker/log/incomplete.h"
 #include "broker/log/settle.h"
-#include "broker/server/open_files.h"
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
 
-enum { MOVES_MAX = 4 }; // in a job: each may sync some files
+enum {
+    MOVES_MAX = 4,  // in a job: each may sync some files
+    SYNC_MS = 30000 // a start after a crash checks at most the records of so much time
+};
 
 // ---- tasks, on the lane
 
@@ -67,10 +70,11 @@ static enum err open_log(struct kstore *s, struct kwork *w, struct wall now)
 static void do_open(struct kstore *s, struct kwork *w)
 {
     struct kpartition *p = w->partition;
-    int64_t most = kopen_files_logs_max(s->files_max);
+    int64_t most = kopen_files_logs_max(s->loop->files.max);
     if ((int64_t)s->logs_n >= most) {
         log_some(&s->env->log, LOG_ERROR, LOG_MANY, 0, "%.*s-%d stays offline: " KOPEN_FILES_TEXT,
-                 SLICE_ARG(w->open.id.topic), p->index, (long long)s->files_max, (long long)most);
+                 SLICE_ARG(w->open.id.topic), p->index, (long long)s->loop->files.max,
+                 (long long)most);
         w->error = KERR_KAFKA_STORAGE_ERROR;
         w->open.no_space = true;
         return;
@@ -355,28 +359,6 @@ static void run(struct env_job *job)
 
 // ---- the core's side
 
-void kstore_init(struct kstore *s, struct env *env, struct plog_dir **dirs, size_t dirs_n)
-{
-    *s = (struct kstore){.env = env,
-                         .dirs = dirs,
-                         .dirs_n = dirs_n,
-                         .dirs_used = mem_zalloc((dirs_n + 1) * sizeof(size_t)),
-                         .dirs_failed = mem_zalloc((dirs_n + 1) * sizeof(bool)),
-                         .validator = plog_validator_new(),
-                         .dirs_full = mem_zalloc((dirs_n + 1) * sizeof(bool)),
-                         .job = {.run = run, .owner = s},
-                         .compact = {.job = {.run = kcompact_run, .owner = &s->compact}}};
-    TAILQ_INIT(&s->next);
-    TAILQ_INIT(&s->running);
-    TAILQ_INIT(&s->moves);
-    TAILQ_INIT(&s->risen);
-    kreads_init(&s->reads, env);
-    ksyncs_init(&s->syncs);
-    struct env_sysinfo info;
-    env->ops->sysinfo(env, &info);
-    s->files_max = info.max_fds > 0 ? info.max_fds : INT32_MAX;
-}
-
 void kstore_fini(struct kstore *s)
 {
     must(kstore_is_idle(s));
@@ -525,7 +507,7 @@ bool kstore_on_job(struct kbroker *b, struct env_job *job)
     struct ktasks done = TAILQ_HEAD_INITIALIZER(done);
     TAILQ_CONCAT(&done, &s->running, link);
     s->runs = false;
-    s->stops = b->closing;
+    s->stops = kloop_is_closing(&b->loop);
     struct ktask *t;
     TAILQ_FOREACH (t, &done, link) { // before `done` can free a partition
         for (int32_t i = 0; i < t->work_n; i++) {
@@ -552,11 +534,65 @@ static void on_tended(struct kbroker *b, struct ktask *t)
     b->store.tends = false;
 }
 
-void kstore_tend(struct kstore *s)
+static void on_retention_timer(void *owner)
 {
+    struct kstore *s = owner;
     if (!s->tends) {
         s->tends = true;
         s->tend = (struct ktask){.op = KTASK_TEND, .done = on_tended};
         kstore_put(s, &s->tend);
     }
+    kloop_after(s->loop, &s->retention_timer, s->set->retention_check_ms);
+}
+
+static void on_sync_timer(void *owner)
+{
+    struct kstore *s = owner;
+    kstore_sync(s);
+    s->may_open_more = true;
+    kloop_after(s->loop, &s->sync_timer, SYNC_MS);
+}
+
+static void on_compact_timer(void *owner)
+{
+    struct kstore *s = owner;
+    kstore_compact(s);
+    kloop_after(s->loop, &s->compact_timer, s->compact_ms);
+}
+
+void kstore_configure(struct kstore *s)
+{
+    if (s->set->cleaner && s->set->cleaner_backoff_ms != s->compact_ms) {
+        s->compact_ms = s->set->cleaner_backoff_ms;
+        kloop_after(s->loop, &s->compact_timer, s->compact_ms);
+    }
+}
+
+void kstore_init(struct kstore *s, struct kloop *loop, const struct ksettings *set,
+                 struct plog_dir **dirs, size_t dirs_n)
+{
+    *s = (struct kstore){.env = loop->env,
+                         .loop = loop,
+                         .compact_ms = -1,
+                         .set = set,
+                         .dirs = dirs,
+                         .dirs_n = dirs_n,
+                         .dirs_used = mem_zalloc((dirs_n + 1) * sizeof(size_t)),
+                         .dirs_failed = mem_zalloc((dirs_n + 1) * sizeof(bool)),
+                         .validator = plog_validator_new(),
+                         .dirs_full = mem_zalloc((dirs_n + 1) * sizeof(bool)),
+                         .job = {.run = run, .owner = s},
+                         .compact = {.job = {.run = kcompact_run, .owner = &s->compact}}};
+    TAILQ_INIT(&s->next);
+    TAILQ_INIT(&s->running);
+    TAILQ_INIT(&s->moves);
+    TAILQ_INIT(&s->risen);
+    kreads_init(&s->reads, s->env);
+    ksyncs_init(&s->syncs);
+    ktimer_init(&s->sync_timer, on_sync_timer, s);
+    ktimer_init(&s->retention_timer, on_retention_timer, s);
+    ktimer_init(&s->compact_timer, on_compact_timer, s);
+    kloop_after(loop, &s->sync_timer, SYNC_MS);
+    kloop_after(loop, &s->retention_timer, set->retention_check_ms);
+    kstore_configure(s);
 }

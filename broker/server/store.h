@@ -13,7 +13,9 @@
 
 #include <sys/queue.h>
 
+#include "broker/base/loop.h"
 #include "broker/base/timers.h"
+#include "broker/config/settings.h"
 #include "broker/log/epochs.h"
 #include "broker/log/plog.h"
 #include "broker/partition/kpart.h"
@@ -272,13 +274,14 @@ struct ksyncs {
 
 struct kstore {
     struct env *env;
+    struct kloop *loop;
+    const struct ksettings *set;
     struct plog_dir **dirs; // of log.dirs
     size_t dirs_n;
     // For each: a write to it has failed. It changes only between jobs, so the lane may read it.
     bool *dirs_failed;
     bool *dirs_full;   // the same for a lack of space: see space.h
     bool dirs_changed; // and the partitions have not been looked at since
-    int64_t files_max; // the limit of open files
     struct env_job job;
     struct ktasks next;    // gather for the next job
     struct ktasks running; // in the job
@@ -286,6 +289,9 @@ struct kstore {
     bool stops;      // no client waits, so one job closes all logs. It changes only between jobs
     struct wall now; // of the job
     // Upkeep: its tasks have no partitions and are the store's own.
+    struct ktimer sync_timer, retention_timer, compact_timer;
+    int64_t compact_ms; // from one round of compaction to the next
+    bool may_open_more; // logs for which there was no space should be tried again
     struct ktask tend;
     bool tends;
     struct ksyncs syncs;
@@ -303,8 +309,11 @@ struct kstore {
 };
 
 // The directories are open and ours; they stay the caller's.
-void kstore_init(struct kstore *s, struct env *env, struct plog_dir **dirs, size_t dirs_n);
-void kstore_fini(struct kstore *s); // when it is idle
+void kstore_init(struct kstore *s, struct kloop *loop, const struct ksettings *set,
+                 struct plog_dir **dirs, size_t dirs_n);
+void kstore_fini(struct kstore *s);      // when it is idle
+void kstore_configure(struct kstore *s); // after the settings have changed
+
 void kstore_put(struct kstore *s, struct ktask *task);
 // The high watermark of a partition has moved: its log hears of it before the next job.
 void kstore_raise(struct kstore *s, struct kpartition *p);
@@ -317,8 +326,6 @@ bool kstore_is_idle(const struct kstore *s);
 // to check. Now and then.
 void kstore_sync(struct kstore *s);
 void kstore_on_flush_timer(struct kstore *s, struct kpartition *p);
-// Removes old records. Now and then.
-void kstore_tend(struct kstore *s);
 // Compacts all logs that are worth it, one after the other. Now and then.
 void kstore_compact(struct kstore *s);
 

@@ -163,7 +163,7 @@ void ksyncs_watch(struct kbroker *b, const struct kwork *w)
 {
     struct kpartition *p = w->partition;
     if (!p->log) {
-        ktimers_clear(&b->timers, &p->flush.timer);
+        kloop_cancel(&b->loop, &p->flush.timer);
         if (p->flush.due) {
             take_due(&b->store.syncs, p);
         }
@@ -177,7 +177,7 @@ void ksyncs_watch(struct kbroker *b, const struct kwork *w)
     if (!p->flush.timer.place || at.ns < p->flush.timer.at.ns) {
         p->flush.timer.kind = KTIMER_FLUSH;
         p->flush.timer.owner = p;
-        ktimers_set(&b->timers, &p->flush.timer, at);
+        kloop_at(&b->loop, &p->flush.timer, at);
     }
 }
 

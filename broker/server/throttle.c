@@ -78,17 +78,21 @@ void kthrottle_on_entity(struct kbroker *b, const struct kentity *e, bool comes)
     }
 }
 
+static void on_timer(void *owner)
+{
+    struct kconn *c = owner;
+    kconn_on_waited(c->b, c);
+}
+
 void kthrottle_hold(struct kbroker *b, struct kconn *c, int32_t ms)
 {
-    struct ktimer *t = &c->throttle.timer;
-    t->kind = KTIMER_THROTTLE;
-    t->owner = c;
-    ktimers_set(&b->timers, t, mono_add_ms(b->env->now, ms));
+    ktimer_init(&c->throttle.timer, on_timer, c);
+    kloop_after(&b->loop, &c->throttle.timer, ms);
 }
 
 void kthrottle_drop(struct kbroker *b, struct kconn *c)
 {
-    ktimers_clear(&b->timers, &c->throttle.timer);
+    kloop_cancel(&b->loop, &c->throttle.timer);
     mem_free(c->throttle.client);
 }
 

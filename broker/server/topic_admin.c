@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // CreateTopics, DeleteTopics, CreatePartitions.
+#include "broker/base/open_files.h"
 #include "broker/server/admin.h"
-#include "broker/server/open_files.h"
 #include "broker/server/server.h"
 #include "broker/server/topic_config.h"
 
@@ -34,11 +34,11 @@ static bool take_partitions(struct kadmin *a, struct kadmin_item *i, struct room
 static bool take_files(const struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
                        struct room *room, int32_t n)
 {
-    int64_t most = kopen_files_partitions_max(b->store.files_max, b->conns.n);
+    int64_t most = kopen_files_partitions_max(b->loop.files.max, b->loop.files.connections);
     if (n && room->replicas_here + n > most) {
         kadmin_refuse(a, i, KERR_POLICY_VIOLATION,
                       "broker %d would have %lld partitions; " KOPEN_FILES_TEXT, b->self.id,
-                      (long long)room->replicas_here + n, (long long)b->store.files_max,
+                      (long long)room->replicas_here + n, (long long)b->loop.files.max,
                       (long long)most);
         return false;
     }

@@ -218,9 +218,9 @@ void ktxns_run(struct kbroker *b)
     kendings_run(b);
     struct mono at;
     if (ktxn_next(b->txns.coord, &at)) {
-        ktimers_set(&b->timers, &b->txns.tick, at);
+        kloop_at(&b->loop, &b->txns.tick, at);
     } else {
-        ktimers_clear(&b->timers, &b->txns.tick);
+        kloop_cancel(&b->loop, &b->txns.tick);
     }
 }
 

@@ -322,7 +322,7 @@ static void test_open_files(void **state)
     uint32_t c;
     struct arena mem = {0};
     struct krig *r = start(&c);
-    r->b->store.files_max = 20; // for 10 partitions
+    r->b->loop.files.max = 20; // for 10 partitions
     krig_topic(r, "t", 4);
     const struct create_topics_response *a = check_all(r, c, numbered(&mem, 3, 3), 3);
     assert_int_equal(a->topics[1].error_code, KERR_NONE);

@@ -140,13 +140,13 @@ static void test_requests_that_hoard_memory(void **state)
     krig_bytes(r, hoarder, buf_slice(&b));
     krig_pass_ms(r, 2 * KLIMIT_HOLD_MS);
     assert_false(krig_is_closed(r, hoarder));
-    r->b->conns.budget.requests += KLIMIT_REQUESTS_BYTES - MB; // as if there were more of them
+    r->b->loop.budget.requests += KLIMIT_REQUESTS_BYTES - MB; // as if there were more of them
     krig_turn(r);
     krig_pass_ms(r, 1000);
     assert_refused(r, hoarder, "limit REQUESTS_BYTES");
     assert_false(krig_is_closed(r, modest));
     krig_disconnect(r, hoarder);
-    assert_false(r->b->conns.budget.requests_full);
+    assert_false(r->b->loop.budget.requests_full);
     buf_fini(&b);
     krig_free(&r);
 }
@@ -180,7 +180,7 @@ static void test_a_response_in_parts(void **state)
     for (int32_t i = 0; i < a->results_n; i++) {
         assert_int_equal(a->results[i].configs_n, i % 2 ? 0 : configs_n);
     }
-    assert_int_equal(r->b->conns.budget.responses, 0);
+    assert_int_equal(r->b->loop.budget.responses, 0);
     krig_free(&r);
 }
 
@@ -206,7 +206,7 @@ static void test_a_response_that_is_too_large(void **state)
     }
     krig_ask(r, c, KAPI_offset_fetch, 8, 1, &q);
     assert_refused(r, c, "limit RESPONSE_BYTES");
-    assert_int_equal(r->b->conns.budget.responses, 0);
+    assert_int_equal(r->b->loop.budget.responses, 0);
     krig_free(&r);
 }
 
@@ -234,7 +234,7 @@ static void test_a_client_that_does_not_read(void **state)
     krig_turn(r);
     assert_in_range(net->unsent, KLIMIT_CONN_UNSENT_BYTES,
                     KLIMIT_CONN_UNSENT_BYTES + KBUDGET_SMALL * 2);
-    assert_int_equal(r->b->conns.budget.responses, net->unsent);
+    assert_int_equal(r->b->loop.budget.responses, net->unsent);
     assert_true(net->paused);
     while (net->unsent) {
         krig_drain(r, c);
@@ -242,7 +242,7 @@ static void test_a_client_that_does_not_read(void **state)
     for (int32_t i = 0; i < N; i++) {
         krig_answer(r, c, KAPI_metadata, 1, i);
     }
-    assert_int_equal(r->b->conns.budget.responses, 0);
+    assert_int_equal(r->b->loop.budget.responses, 0);
     assert_false(net->paused);
     krig_free(&r);
 }
@@ -278,11 +278,11 @@ static void test_responses_of_all_connections(void **state)
     assert_in_range(fetch(r, c, 5), 100000, 101000);
     r->f->net.conns[hoarder].slow = true;
     describe_topic(r, hoarder, 300);
-    r->b->conns.budget.responses += KLIMIT_RESPONSES_BYTES / 2; // as if there were more of them
+    r->b->loop.budget.responses += KLIMIT_RESPONSES_BYTES / 2; // as if there were more of them
     assert_int_equal(fetch(r, c, 1), 0);
     describe_topic(r, c, 300);
     krig_answer(r, c, KAPI_describe_configs, 4, 1);
-    r->b->conns.budget.responses += KLIMIT_RESPONSES_BYTES / 2;
+    r->b->loop.budget.responses += KLIMIT_RESPONSES_BYTES / 2;
     describe_topic(r, c, 1);
     krig_answer(r, c, KAPI_describe_configs, 4, 1);
     describe_topic(r, c, 300);
@@ -327,9 +327,9 @@ static void test_responses_of_one_turn(void **state)
     struct krig *r = krig_new("");
     krig_topic(r, "t", 1);
     krig_produce(r, krig_connect(r), "t", arena_fmt(&r->mem, "%100000d", 1));
-    r->b->conns.budget.responses += OTHERS;
+    r->b->loop.budget.responses += OTHERS;
     assert_int_equal(fetch_together(r, 5) / 100000, 2);
-    assert_int_equal(r->b->conns.budget.responses, OTHERS);
+    assert_int_equal(r->b->loop.budget.responses, OTHERS);
     krig_free(&r);
 }
 
@@ -340,9 +340,9 @@ static void test_large_first_batches_of_one_turn(void **state)
     struct krig *r = krig_new("message.max.bytes=2000000\n");
     krig_topic(r, "t", 1);
     krig_produce(r, krig_connect(r), "t", arena_fmt(&r->mem, "%1500000d", 1));
-    r->b->conns.budget.excess += OTHERS;
+    r->b->loop.budget.excess += OTHERS;
     assert_int_equal(fetch_together(r, 5) / 1500000, 2);
-    assert_int_equal(r->b->conns.budget.excess, OTHERS);
+    assert_int_equal(r->b->loop.budget.excess, OTHERS);
     assert_int_equal(fetch_together(r, 1) / 1500000, 1);
     krig_free(&r);
 }
@@ -357,9 +357,9 @@ static void test_reads_of_one_turn(void **state)
     for (int i = 0; i < 5; i++) {
         krig_produce(r, c, "t", arena_fmt(&r->mem, "%100000d", 1));
     }
-    r->b->conns.budget.reads += OTHERS;
+    r->b->loop.budget.reads += OTHERS;
     assert_int_equal(fetch_together(r, 3) / 100000, 5 + 2 + 2);
-    assert_int_equal(r->b->conns.budget.reads, OTHERS);
+    assert_int_equal(r->b->loop.budget.reads, OTHERS);
     krig_free(&r);
 }
 
@@ -433,7 +433,7 @@ static void test_records_of_a_client_that_has_gone(void **state)
     krig_bytes(r, c, buf_slice(&b));
     krig_end_round(r);
     krig_vanish(r, c);
-    while (r->b->conns.n) {
+    while (r->b->loop.files.connections) {
         krig_pass_ms(r, 1);
     }
     krig_pass_ms(r, 1);

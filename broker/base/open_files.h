@@ -15,6 +15,11 @@
 #define KOPEN_FILES_TEXT \
     "the broker's limit of %lld open files (ulimit -n) leaves room for %lld partitions"
 
+struct kopen_files {
+    int64_t max; // ulimit -n
+    size_t connections;
+};
+
 // How many logs a broker opens if it may have files_max open files.
 int64_t kopen_files_logs_max(int64_t files_max);
 // Up to how many partitions it creates for clients while it has so many connections. These are

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/server/open_files.h"
+#include "broker/base/open_files.h"
 
 #include "broker/limits.h"
 

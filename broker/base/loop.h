@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kloop: what all parts of a broker share on its event loop: env, timers, the memory budget,
+// the open files, and how far a stop has come.
+#pragma once
+
+#include "broker/base/budget.h"
+#include "broker/base/open_files.h"
+#include "broker/base/timers.h"
+#include "env.h"
+
+// A stop passes these in order. Only broker/server changes the phase.
+enum kphase {
+    KPHASE_RUNNING,
+    KPHASE_RESIGNING,     // other brokers take over the partitions that are led here
+    KPHASE_DISCONNECTING, // all connections are being closed
+    KPHASE_CLOSING,       // all logs are being closed
+    KPHASE_LEAVING,       // the registration in the cluster is being removed
+    KPHASE_LEFT
+};
+
+struct kloop {
+    struct env *env;
+    struct ktimers timers;
+    struct kbudget budget;
+    struct kopen_files files;
+    enum kphase phase;
+    bool has_failed; // a part has logged why the broker cannot go on; it stops after this event
+};
+
+// A timer without a function only causes another round of the loop.
+static inline void ktimer_init(struct ktimer *t, void (*fire)(void *owner), void *owner)
+{
+    t->fire = fire;
+    t->owner = owner;
+}
+
+static inline void kloop_at(struct kloop *loop, struct ktimer *t, struct mono at)
+{
+    ktimers_set(&loop->timers, t, at);
+}
+
+static inline void kloop_after(struct kloop *loop, struct ktimer *t, int64_t ms)
+{
+    kloop_at(loop, t, mono_add_ms(loop->env->now, ms));
+}
+
+static inline void kloop_cancel(struct kloop *loop, struct ktimer *t)
+{
+    ktimers_clear(&loop->timers, t);
+}
+
+static inline bool kloop_is_stopping(const struct kloop *loop)
+{
+    return loop->phase >= KPHASE_DISCONNECTING;
+}
+
+static inline bool kloop_is_closing(const struct kloop *loop)
+{
+    return loop->phase >= KPHASE_CLOSING;
+}
