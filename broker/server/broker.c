@@ -83,7 +83,6 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     kthrottle_init(&b->throttle, env->seed);
     kbroker_config_init(b);
     kstore_init(&b->store, &b->loop, b->set, parts->dirs, parts->dirs_n);
-    kspace_init(b);
     kconns_init(b);
     ktimer_init(&b->log_timer, on_log_timer, b);
     kloop_after(&b->loop, &b->log_timer, LOG_TICK_MS);
@@ -115,7 +114,6 @@ void kbroker_free(struct kbroker **bp)
     kpeers_fini(b);
     kreplicas_fini(b);
     kcalls_fini(b);
-    kspace_fini(b);
     kstore_fini(&b->store);
     kpart_out_fini(&b->part_out);
     ktimers_fini(&b->loop.timers);
@@ -303,9 +301,6 @@ static void on_timer(struct kbroker *b)
             t->fire(t->owner);
         }
         switch (t->kind) {
-        case KTIMER_FLUSH:
-            kstore_on_flush_timer(&b->store, t->owner);
-            break;
         case KTIMER_FETCH:
             kfetch_on_timer(b, t->owner);
             break;
@@ -369,7 +364,7 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
         on_timer(b);
         break;
     case ENV_JOB_DONE:
-        if (!kstore_on_job(b, ev->job) && !kgssapi_on_job(b, ev->job)) {
+        if (!kstore_on_job(&b->store, ev->job) && !kgssapi_on_job(b, ev->job)) {
             on_news(b, kcluster_news_of(ev->job));
         }
         break;
@@ -413,7 +408,7 @@ void kbroker_turn(struct kbroker *b)
         kconns_run(b);
     } while (kfetches_are_due(b));
     kreplicas_run(b);
-    kspace_run(b);
+    kspace_run(&b->store, b->brokers && b->brokers->brokers_n > 1);
     kconditions_run(b);
     kcontrol_run(b);
     kcalls_run(b);

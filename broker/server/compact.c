@@ -8,28 +8,29 @@
 //                         '--> IDLE, if no log is worth it
 //
 // Kafka: LogCleaner.CleanerThread.
-#include "broker/server/server.h"
+#include "base/mem.h"
+#include "broker/server/store.h"
 
 enum { PART_BYTES = 16 * 1024 * 1024 }; // read at a time: syncs and closing logs wait for so much
 
 // ---- on the lanes
 
-void kcompact_choose(struct kcompact *c, struct kpartition **logs, size_t n, struct wall now)
+void kcompact_choose(struct kcompact *c, struct kstore_log **logs, size_t n, struct wall now)
 {
     if (c->work) {
         plog_compact_swap(c->work);
         return;
     }
     double most = 0;
-    c->partition = NULL;
+    c->log = NULL;
     for (size_t i = 0; i < n; i++) {
-        double ratio = plog_dirty_ratio(logs[i]->log, now);
+        double ratio = plog_dirty_ratio(logs[i]->plog, now);
         if (ratio > most) {
             most = ratio;
-            c->partition = logs[i];
+            c->log = logs[i];
         }
     }
-    c->work = c->partition ? plog_compact_begin(c->partition->log, now) : NULL;
+    c->work = c->log ? plog_compact_begin(c->log->plog, now) : NULL;
 }
 
 void kcompact_run(struct env_job *job)
@@ -40,12 +41,12 @@ void kcompact_run(struct env_job *job)
 
 // ---- on the core thread
 
-static void on_task(struct kbroker *b, struct ktask *t);
+static void on_task(struct ktask *t);
 
 static void put_task(struct kstore *s, enum kcompact_state state, enum ktask_op op)
 {
     s->compact.state = state;
-    s->compact.task = (struct ktask){.op = op, .done = on_task};
+    s->compact.task = (struct ktask){.op = op, .owner = s, .done = on_task};
     kstore_put(s, &s->compact.task);
 }
 
@@ -55,9 +56,9 @@ static void run_part(struct kstore *s)
     s->env->ops->job(s->env, ENV_LANE_BACKGROUND, &s->compact.job);
 }
 
-static void on_task(struct kbroker *b, struct ktask *t)
+static void on_task(struct ktask *t)
 {
-    struct kstore *s = &b->store;
+    struct kstore *s = t->owner;
     if (t->op == KTASK_COMPACT_BEGIN && s->compact.work) {
         run_part(s);
     } else if (t->op == KTASK_COMPACT_END && !s->compact.stop) {
@@ -81,7 +82,7 @@ void kcompact_on_part(struct kstore *s)
 bool kcompact_is_in_the_way(struct kcompact *c, const struct ktask *t)
 {
     bool closes = t->op == KTASK_CLOSE || t->op == KTASK_DELETE;
-    if (closes && c->state == KCOMPACT_RUNNING && t->work->partition == c->partition) {
+    if (closes && c->state == KCOMPACT_RUNNING && t->work->log == c->log) {
         c->stop = true;
         return true;
     }

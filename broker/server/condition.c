@@ -32,9 +32,8 @@ struct chore {
     int64_t damaged;
 };
 
-static void on_chore(struct kbroker *b, struct ktask *task)
+static void on_chore(struct ktask *task)
 {
-    (void)b;
     mem_free(task);
 }
 
@@ -44,7 +43,7 @@ static void begin_chore(struct kbroker *b, struct kpartition *p,
     struct chore *c = mem_zalloc(sizeof(*c));
     c->task = (struct ktask){
         .op = KTASK_RUN, .work = &c->work, .work_n = 1, .run = run, .done = on_chore};
-    c->work.partition = p;
+    c->work.log = &p->log;
     c->damaged = p->condition.repaired_at;
     kstore_put(&b->store, &c->task);
 }
@@ -52,13 +51,13 @@ static void begin_chore(struct kbroker *b, struct kpartition *p,
 static void unmark(struct kstore *s, struct ktask *task)
 {
     (void)s;
-    plog_unmark(task->work->partition->log);
+    plog_unmark(task->work->log->plog);
 }
 
 static void drop_salvage(struct kstore *s, struct ktask *task)
 {
     (void)s;
-    (void)!plog_salvage_drop(task->work->partition->log, ((struct chore *)task)->damaged);
+    (void)!plog_salvage_drop(task->work->log->plog, ((struct chore *)task)->damaged);
 }
 
 // ---- incomplete replicas
@@ -66,7 +65,7 @@ static void drop_salvage(struct kstore *s, struct ktask *task)
 bool kcondition_is_relied_on(const struct kbroker *b, const struct kpartition *p)
 {
     bool had_log =
-        (p->is.segments && !p->removed) || p->topic->is->partitions[p->index].before_start;
+        (p->log.state.segments && !p->removed) || p->topic->is->partitions[p->index].before_start;
     return had_log && is_in_isr(b, known(p));
 }
 
@@ -110,7 +109,7 @@ void kcondition_on_decision(struct kbroker *b, struct kpartition *p,
             log_some(&b->env->log, LOG_WARN, LOG_MANY, 0,
                      "%.*s-%d: this replica may have lost records, and leads because no other "
                      "has more; its log ends at offset %lld",
-                     SLICE_ARG(p->topic->is->name), p->index, (long long)p->is.end);
+                     SLICE_ARG(p->topic->is->name), p->index, (long long)p->log.state.end);
         }
         c->is_incomplete = false;
         begin_chore(b, p, unmark);
@@ -125,7 +124,7 @@ void kcondition_on_decision(struct kbroker *b, struct kpartition *p,
 int32_t kcondition_leader(const struct kbroker *b, const struct kpartition *p,
                           const struct kcluster_partition *is)
 {
-    bool rests = b->store.dirs_full[p->dir] && !is_in_isr(b, is);
+    bool rests = b->store.dirs_full[p->log.dir] && !is_in_isr(b, is);
     return p->condition.is_incomplete || rests ? -1 : is->leader;
 }
 
@@ -137,10 +136,10 @@ void kcondition_on_log(struct kbroker *b, struct kpartition *p)
 {
     struct kcondition *c = &p->condition;
     bool was_damaged = c->is_damaged;
-    if (p->is.damaged >= 0) {
-        c->damaged_at = p->is.damaged;
+    if (p->log.state.damaged >= 0) {
+        c->damaged_at = p->log.state.damaged;
         c->is_damaged = !c->was_repaired || c->repaired_at != c->damaged_at;
-    } else if (c->damaged_at < p->is.start || c->damaged_at >= p->is.end) {
+    } else if (c->damaged_at < p->log.state.start || c->damaged_at >= p->log.state.end) {
         c->is_damaged = false;
     }
     if (c->is_damaged != was_damaged) {
@@ -182,7 +181,7 @@ static enum kflaw flaw_of(const struct kbroker *b, const struct kpartition *p)
     if (p->condition.is_damaged) {
         return KFLAW_DAMAGED;
     }
-    return p->is.segments && b->store.dirs_full[p->dir] ? KFLAW_FULL : KFLAW_NONE;
+    return p->log.state.segments && b->store.dirs_full[p->log.dir] ? KFLAW_FULL : KFLAW_NONE;
 }
 
 bool kcondition_is_offline(const struct kbroker *b, const struct kpartition *p)
@@ -205,8 +204,8 @@ void kcondition_review(struct kbroker *b, struct kpartition *p)
                                      .flaw =
                                          tells_end || is_in_isr(b, is) ? flaw_of(b, p) : KFLAW_NONE,
                                      .leader_epoch = is ? is->leader_epoch : -1,
-                                     .log_epoch = tells_end ? p->is.leader_epoch : -1,
-                                     .end = tells_end ? p->is.end : -1,
+                                     .log_epoch = tells_end ? p->log.state.leader_epoch : -1,
+                                     .end = tells_end ? p->log.state.end : -1,
                                      .high_watermark = tells_end ? p->core.high_watermark : -1};
     bool is_reported = tells_end || now.flaw != KFLAW_NONE;
     bool differs = now.flaw != c->report.flaw || now.leader_epoch != c->report.leader_epoch ||

@@ -208,6 +208,7 @@ void kconn_on_closed(struct kbroker *b, uint32_t id)
 
 void kconn_on_request(struct kbroker *b, struct kconn *c, struct krequest *r)
 {
+    r->b = b;
     r->conn = c;
     r->came = b->env->now;
     TAILQ_INSERT_TAIL(&c->queue, r, link);

@@ -124,7 +124,7 @@ static int64_t hold_ms(const struct kbroker *b)
 // Whether the budget has room for those of the records that would be in memory until they are sent.
 static bool has_memory(const struct kbroker *b, const struct ktask *t)
 {
-    const struct krequest *r = t->request;
+    const struct krequest *r = t->owner;
     bool copies_files = r->conn && !kconn_sends_files(b, r->conn);
     size_t bytes = t->data.n;
     for (int32_t i = 0; copies_files && i < t->work_n; i++) {
@@ -134,16 +134,17 @@ static bool has_memory(const struct kbroker *b, const struct ktask *t)
            !kbudget_responses_are_short(&b->loop.budget);
 }
 
-static void on_read(struct kbroker *b, struct ktask *t)
+static void on_read(struct ktask *t)
 {
-    struct kfetch *f = t->request->fetch;
+    struct kbroker *b = krequest_of(t->owner)->b;
+    struct kfetch *f = krequest_of(t->owner)->fetch;
     bool may_send = has_memory(b, t);
     int64_t bytes = 0;
     b->loop.budget.excess -= t->excess;
     b->loop.budget.reads -= f->reserved;
     for (int32_t i = 0; i < t->work_n; i++) {
         struct kwork *w = &t->work[i];
-        kpartition_saw(b, w->partition, w, 0);
+        kpartition_saw(w, 0);
         w->read.n = may_send ? w->read.n : 0;
         bytes += (int64_t)w->read.n;
         f->last |= w->error != KERR_NONE;
@@ -182,8 +183,9 @@ static void read(struct kbroker *b, struct kfetch *f, int32_t n)
                         .converts = r->head.version < KFETCH_VERSION_FORMAT_2,
                         .format = (int8_t)(r->head.version >= KFETCH_VERSION_FORMAT_1),
                         .work = arena_alloc(&r->mem, (size_t)n * sizeof(*t->work)),
-                        .request = r,
+                        .owner = r,
                         .done = on_read,
+                        .on_cold = kpartitions_saw,
                         .room = f->room,
                         .committed = f->session->committed,
                         .from_files = r->head.version >= KFETCH_VERSION_FORMAT_2};
@@ -192,7 +194,7 @@ static void read(struct kbroker *b, struct kfetch *f, int32_t n)
         int32_t max = x->asked.partition_max_bytes;
         if (x->found.has_records) {
             x->found.read = &t->work[t->work_n++];
-            *x->found.read = (struct kwork){.partition = x->partition,
+            *x->found.read = (struct kwork){.log = &x->partition->log,
                                             .read = {.offset = x->asked.fetch_offset,
                                                      .limit = x->limit,
                                                      .max = max > 0 ? (size_t)max : 0}};

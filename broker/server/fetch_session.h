@@ -12,8 +12,8 @@
 #pragma once
 
 #include "broker/base/names.h"
+#include "broker/server/replica.h"
 #include "broker/server/request.h"
-#include "broker/server/store.h"
 
 // The offsets of a partition that an answer has beside the records.
 struct kborders {

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "broker/base/news.h"
-#include "broker/server/store.h"
+#include "broker/server/replica.h"
 
 struct kisr {
     TAILQ_HEAD(kproposals, kpartition) asked, failed; // the former in the order of their asks

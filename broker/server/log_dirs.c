@@ -18,9 +18,9 @@ static bool put_topic(struct krequest *r, size_t dir, const struct ktopic *t,
     for (int32_t i = 0; i < n; i++) {
         int32_t at = wanted ? wanted->partitions[i] : i;
         const struct kpartition *p = at >= 0 && at < t->partitions_n ? t->partitions[at] : NULL;
-        if (p && p->state == KPARTITION_OPEN && p->dir == dir) {
+        if (p && p->state == KPARTITION_OPEN && p->log.dir == dir) {
             to->partitions[to->partitions_n++] = (struct describe_log_dirs_response_partition){
-                .partition_index = at, .partition_size = p->is.bytes};
+                .partition_index = at, .partition_size = p->log.state.bytes};
         }
     }
     return to->partitions_n > 0;
@@ -70,9 +70,10 @@ static void measure(struct kstore *s, struct ktask *t) // on the log lane
     }
 }
 
-static void on_measured(struct kbroker *b, struct ktask *t)
+static void on_measured(struct ktask *t)
 {
-    describe(b, t->request, ((struct measurement *)t)->space);
+    struct kbroker *b = krequest_of(t->owner)->b;
+    describe(b, t->owner, ((struct measurement *)t)->space);
 }
 
 void kserve_describe_log_dirs(struct kbroker *b, struct krequest *r)
@@ -82,7 +83,7 @@ void kserve_describe_log_dirs(struct kbroker *b, struct krequest *r)
         return;
     }
     struct measurement *m = arena_alloc(&r->mem, sizeof(*m) + b->store.dirs_n * sizeof(*m->space));
-    m->task = (struct ktask){.op = KTASK_RUN, .request = r, .run = measure, .done = on_measured};
+    m->task = (struct ktask){.op = KTASK_RUN, .owner = r, .run = measure, .done = on_measured};
     kstore_put(&b->store, &m->task);
 }
 
@@ -102,7 +103,7 @@ static int16_t check_move(const struct kbroker *b, struct slice dir, struct slic
     }
     const struct kpartition *p = t->partitions[partition];
     return p->state != KPARTITION_OPEN ? KERR_REPLICA_NOT_AVAILABLE
-           : p->dir == i               ? KERR_NONE
+           : p->log.dir == i           ? KERR_NONE
                                        : KERR_INVALID_REQUEST;
 }
 

@@ -35,7 +35,7 @@ void kmarkers_add(struct kbroker *b, struct kmarkers *m, struct slice topic, int
     } else if (p) {
         part->work = &m->task.work[m->task.work_n++];
         *part->work =
-            (struct kwork){.partition = p, .epoch = p->core.epoch, .end_txn = {.txn = *txn}};
+            (struct kwork){.log = &p->log, .epoch = p->core.epoch, .end_txn = {.txn = *txn}};
         kwriters_forget(&p->writers, txn->producer_id);
     }
 }
@@ -52,7 +52,7 @@ static void let_go(struct kbroker *b, struct kmarkers *m)
 
 static void end_part(struct kbroker *b, struct kmarkers_part *part, int16_t error)
 {
-    const struct kpartition *p = part->work->partition;
+    const struct kpartition *p = kpartition_of(part->work);
     const struct plog_txn *txn = &part->work->end_txn.txn;
     part->error = error;
     if (!error && p->user == &kgroups_state) {
@@ -72,15 +72,16 @@ void kmarkers_on_timer(struct kbroker *b, struct kmarkers *m)
     m->left++;
     for (int32_t i = 0; i < m->n; i++) {
         if (m->parts[i].waits.waits) {
-            kpart_forget_producer(&m->parts[i].work->partition->core, &m->parts[i].waits);
+            kpart_forget_producer(&kpartition_of(m->parts[i].work)->core, &m->parts[i].waits);
             end_part(b, &m->parts[i], KERR_REQUEST_TIMED_OUT);
         }
     }
     let_go(b, m);
 }
 
-static void on_written(struct kbroker *b, struct ktask *t)
+static void on_written(struct ktask *t)
 {
+    struct kbroker *b = kpartition_of(t->work)->b;
     struct kmarkers *m = (struct kmarkers *)t;
     m->left = t->work_n + 1;
     for (int32_t i = 0; i < m->n; i++) {
@@ -89,14 +90,14 @@ static void on_written(struct kbroker *b, struct ktask *t)
         if (!w) {
             continue;
         }
-        kpartition_saw(b, w->partition, w, w->error ? 0 : MARKER_BYTES);
+        kpartition_saw(w, w->error ? 0 : MARKER_BYTES);
         if (w->error) {
             end_part(b, part, w->error);
             continue;
         }
         part->waits.kind = KWAIT_MARKER;
         part->waits.last_offset = w->end_txn.out.last_offset;
-        kpartition_step(b, w->partition,
+        kpartition_step(b, kpartition_of(w),
                         (struct kpart_event){.type = KPART_PRODUCED, .producer = &part->waits});
     }
     if (m->left > 1) {

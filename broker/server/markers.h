@@ -4,7 +4,7 @@
 #pragma once
 
 #include "broker/base/timers.h"
-#include "broker/server/store.h"
+#include "broker/server/replica.h"
 
 struct kmarkers;
 

@@ -95,7 +95,7 @@ static const char *why_not_ready(const struct kbroker *b)
             return NULL;
         }
     }
-    return b->space.full_n ? "the disk is full" : "the disk has failed";
+    return b->store.space.full_n ? "the disk is full" : "the disk has failed";
 }
 
 static void answer(struct kbroker *b, const struct http_request *r)

@@ -45,7 +45,7 @@ static void put_logs(struct page *p)
         for (size_t i = 0; i < p->topics_n; i++) {
             const struct ktopic *t = p->topics[i];
             for (int32_t n = 0; n < t->partitions_n; n++) {
-                const struct plog_state *is = &t->partitions[n]->is;
+                const struct plog_state *is = &t->partitions[n]->log.state;
                 const int64_t values[] = {is->bytes, is->segments, is->start, is->end};
                 if (t->partitions[n]->state == KPARTITION_OPEN) {
                     prom_put_label(&p->labels, "topic", t->is->name);
@@ -108,7 +108,7 @@ static void put_health(const struct kbroker *b, struct page *p)
                  (double)b->isr.expansions);
     prom_gauge(&p->prom, "kafka_log_logmanager_offlinelogdirectorycount", NULL, (double)failed);
     prom_gauge(&p->prom, "reeve_broker_full_log_directories", "directories without space",
-               (double)b->space.full_n);
+               (double)b->store.space.full_n);
     prom_gauge(&p->prom, "reeve_broker_damaged_replicas", "logs with records that cannot be read",
                (double)damaged);
     prom_gauge(&p->prom, "reeve_broker_incomplete_replicas",

@@ -17,10 +17,10 @@ struct question {
 };
 
 static struct question *ask(struct krequest *r, enum ktask_op op, size_t parts,
-                            void (*done)(struct kbroker *, struct ktask *), const void *answer)
+                            void (*done)(struct ktask *), const void *answer)
 {
     struct question *q = arena_zalloc(&r->mem, sizeof(*q));
-    q->task = (struct ktask){.op = op, .request = r, .done = done};
+    q->task = (struct ktask){.op = op, .owner = r, .done = done};
     q->task.work = arena_alloc(&r->mem, (parts + 1) * sizeof(*q->task.work));
     q->to = arena_alloc(&r->mem, (parts + 1) * sizeof(void *));
     q->answer = answer;
@@ -33,7 +33,7 @@ static struct question *ask(struct krequest *r, enum ktask_op op, size_t parts,
 static bool is_repeated(struct question *q, const struct kpartition *p)
 {
     if (!q->named) {
-        q->named = arena_zalloc(&q->task.request->mem, q->named_n * sizeof(*q->named));
+        q->named = arena_zalloc(&krequest_of(q->task.owner)->mem, q->named_n * sizeof(*q->named));
     }
     size_t i = hash_bytes(0, slice_of(&p, sizeof(p))) % q->named_n;
     while (q->named[i] && q->named[i] != p) {
@@ -55,7 +55,7 @@ static void begin(struct kbroker *b, struct question *q)
     if (q->task.work_n) {
         kstore_put(&b->store, &q->task);
     } else {
-        krequest_answer(b, q->task.request, q->answer);
+        krequest_answer(b, q->task.owner, q->answer);
     }
 }
 
@@ -107,14 +107,15 @@ static void put_offset(struct krequest *r, const struct kwork *w,
     }
 }
 
-static void on_offsets(struct kbroker *b, struct ktask *t)
+static void on_offsets(struct ktask *t)
 {
+    struct kbroker *b = krequest_of(t->owner)->b;
     struct question *q = (struct question *)t;
     for (int32_t i = 0; i < t->work_n; i++) {
-        kpartition_saw(b, t->work[i].partition, &t->work[i], 0);
-        put_offset(t->request, &t->work[i], q->to[i]);
+        kpartition_saw(&t->work[i], 0);
+        put_offset(t->owner, &t->work[i], q->to[i]);
     }
-    krequest_answer(b, t->request, q->answer);
+    krequest_answer(b, t->owner, q->answer);
 }
 
 void kserve_list_offsets(struct kbroker *b, struct krequest *r)
@@ -152,7 +153,7 @@ void kserve_list_offsets(struct kbroker *b, struct krequest *r)
                     m->replica_id >= 0
                         ? at->core.log.end
                         : kpart_limit(&at->core, m->isolation_level == KISOLATION_COMMITTED);
-                add(q, (struct kwork){.partition = at, .time = {.wanted = time, .limit = limit}},
+                add(q, (struct kwork){.log = &at->log, .time = {.wanted = time, .limit = limit}},
                     &to->partitions[k]);
             }
         }
@@ -162,8 +163,9 @@ void kserve_list_offsets(struct kbroker *b, struct krequest *r)
 
 // ---- OffsetForLeaderEpoch
 
-static void on_epochs(struct kbroker *b, struct ktask *t)
+static void on_epochs(struct ktask *t)
 {
+    struct kbroker *b = krequest_of(t->owner)->b;
     struct question *q = (struct question *)t;
     for (int32_t i = 0; i < t->work_n; i++) {
         struct offset_for_leader_epoch_response_partition *to = q->to[i];
@@ -171,7 +173,7 @@ static void on_epochs(struct kbroker *b, struct ktask *t)
         to->leader_epoch = t->work[i].epoch_end.out.epoch;
         to->end_offset = t->work[i].epoch_end.out.end_offset;
     }
-    krequest_answer(b, t->request, q->answer);
+    krequest_answer(b, t->owner, q->answer);
 }
 
 void kserve_offset_for_leader_epoch(struct kbroker *b, struct krequest *r)
@@ -200,7 +202,7 @@ void kserve_offset_for_leader_epoch(struct kbroker *b, struct krequest *r)
                 kpartition_find(b, from->topic, p->partition, p->current_leader_epoch,
                                 &to->partitions[k].error_code);
             if (at) {
-                add(q, (struct kwork){.partition = at, .epoch_end.wanted = p->leader_epoch},
+                add(q, (struct kwork){.log = &at->log, .epoch_end.wanted = p->leader_epoch},
                     &to->partitions[k]);
             }
         }
@@ -234,13 +236,14 @@ static void put_producers(struct krequest *r, struct kwork *w,
     mem_free(w->senders.v);
 }
 
-static void on_producers(struct kbroker *b, struct ktask *t)
+static void on_producers(struct ktask *t)
 {
+    struct kbroker *b = krequest_of(t->owner)->b;
     struct question *q = (struct question *)t;
     for (int32_t i = 0; i < t->work_n; i++) {
-        put_producers(t->request, &t->work[i], q->to[i]);
+        put_producers(t->owner, &t->work[i], q->to[i]);
     }
-    krequest_answer(b, t->request, q->answer);
+    krequest_answer(b, t->owner, q->answer);
 }
 
 void kserve_describe_producers(struct kbroker *b, struct krequest *r)
@@ -269,7 +272,7 @@ void kserve_describe_producers(struct kbroker *b, struct krequest *r)
             if (at && is_repeated(q, at)) {
                 p->error_code = KERR_INVALID_REQUEST;
             } else if (at) {
-                add(q, (struct kwork){.partition = at}, p);
+                add(q, (struct kwork){.log = &at->log}, p);
             } else if (!t) {
                 p->error_message = SLICE_LIT("there is no such topic");
             }
@@ -331,17 +334,18 @@ static void finish_deletion(struct kbroker *b, struct kadmin *a)
     krequest_answer(b, a->request, all);
 }
 
-static void on_deleted(struct kbroker *b, struct ktask *t)
+static void on_deleted(struct ktask *t)
 {
+    struct kbroker *b = krequest_of(t->owner)->b;
     struct question *q = (struct question *)t;
     for (int32_t i = 0; i < t->work_n; i++) {
         struct delete_records_response_partition *to = q->to[i];
-        kpartition_saw(b, t->work[i].partition, &t->work[i], 0);
+        kpartition_saw(&t->work[i], 0);
         to->error_code = t->work[i].error;
-        to->low_watermark = t->work[i].error ? -1 : t->work[i].is.start;
+        to->low_watermark = t->work[i].error ? -1 : t->work[i].state.start;
     }
-    const struct delete_records_request *m = t->request->msg;
-    struct kadmin *a = kadmin_new(t->request, 1, finish_deletion);
+    const struct delete_records_request *m = krequest_of(t->owner)->msg;
+    struct kadmin *a = kadmin_new(t->owner, 1, finish_deletion);
     a->answer = (void *)(uintptr_t)q->answer;
     a->is_shown = followers_have_deleted;
     if (kloop_is_closing(&b->loop)) { // those that wait have been dropped already
@@ -381,7 +385,7 @@ void kserve_delete_records(struct kbroker *b, struct krequest *r)
                 *error = KERR_OFFSET_OUT_OF_RANGE;
             } else if (at) {
                 int64_t before = p->offset < 0 ? at->core.high_watermark : p->offset;
-                add(q, (struct kwork){.partition = at, .delete_before = before},
+                add(q, (struct kwork){.log = &at->log, .delete_before = before},
                     &to->partitions[k]);
             }
         }

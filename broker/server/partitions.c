@@ -24,7 +24,7 @@ struct move {
     uint8_t name[PLOG_TOPIC_MAX];
 };
 
-static void on_moved(struct kbroker *b, struct ktask *t);
+static void on_moved(struct ktask *t);
 
 static struct plog_conf conf_of(const struct kbroker *b, const struct ktopic_conf *c)
 {
@@ -59,7 +59,7 @@ static bool is_new(const struct kbroker *b, const struct kpartition *p)
     const struct kcluster_partition *is = kruling_known(p);
     const struct kcluster_broker *self = kbroker_find(b, b->self.id);
     bool is_young = is->version == 0 && self && is->written > self->epoch;
-    bool was_open = p->is.segments && !p->removed;
+    bool was_open = p->log.state.segments && !p->removed;
     return !was_open && (is_young || !kcluster_ids_have(is->isr, is->isr_n, b->self.id));
 }
 
@@ -67,7 +67,7 @@ static void begin(struct kbroker *b, struct kpartition *p, enum ktask_op op, int
 {
     struct move *m = mem_zalloc(sizeof(*m));
     m->task = (struct ktask){.op = op, .work = &m->work, .work_n = 1, .done = on_moved};
-    m->work.partition = p;
+    m->work.log = &p->log;
     m->work.epoch = epoch;
     if (p->topic && op != KTASK_CLOSE) {
         struct slice name = p->topic->is->name;
@@ -124,7 +124,7 @@ static void act(struct kbroker *b, struct kpartition *p, const struct kpart_acti
 {
     switch (a->type) {
     case KPART_HIGH_WATERMARK:
-        kstore_raise(&b->store, p);
+        kstore_raise(&b->store, &p->log);
         break;
     case KPART_ACKNOWLEDGED:
         if (a->producer->kind == KWAIT_STATE) {
@@ -175,6 +175,7 @@ void kpartition_step(struct kbroker *b, struct kpartition *p, struct kpart_event
     ev.now = b->env->now;
     int32_t isr_n = count_isr(core, ev.type);
     kpart_step(&p->core, &ev, &b->part_out);
+    p->log.high_watermark = core->high_watermark;
     if (isr_n >= 0) {
         int32_t growth = count_isr(core, ev.type) - isr_n;
         b->isr.shrinks += growth < 0 ? -growth : 0;
@@ -215,17 +216,18 @@ static void assign(struct kbroker *b, struct kpartition *p, const struct kcluste
     kpartition_step(b, p,
                     (struct kpart_event){.type = KPART_CONFIGURED,
                                          .min_insync = p->topic->conf.min_insync_replicas});
-    kpartition_step(b, p,
-                    (struct kpart_event){.type = KPART_ASSIGNED,
-                                         .assigned = {.leader = kcondition_leader(b, p, is),
-                                                      .epoch = is->leader_epoch,
-                                                      .version = is->version,
-                                                      .replicas = replicas,
-                                                      .replicas_n = n,
-                                                      .isr = is->isr,
-                                                      .isr_n = is->isr_n,
-                                                      .log = log_of(&p->is),
-                                                      .high_watermark = p->is.high_watermark}});
+    kpartition_step(
+        b, p,
+        (struct kpart_event){.type = KPART_ASSIGNED,
+                             .assigned = {.leader = kcondition_leader(b, p, is),
+                                          .epoch = is->leader_epoch,
+                                          .version = is->version,
+                                          .replicas = replicas,
+                                          .replicas_n = n,
+                                          .isr = is->isr,
+                                          .isr_n = is->isr_n,
+                                          .log = log_of(&p->log.state),
+                                          .high_watermark = p->log.state.high_watermark}});
     mem_free(replicas);
 }
 
@@ -286,7 +288,7 @@ static bool must_delete(const struct kbroker *b, const struct kpartition *p)
 static bool must_go_offline(const struct kbroker *b, const struct kpartition *p,
                             const struct kcluster_partition *is)
 {
-    return b->store.dirs_failed[p->dir] && (is->isr_n != 1 || is->isr[0] != b->self.id);
+    return b->store.dirs_failed[p->log.dir] && (is->isr_n != 1 || is->isr[0] != b->self.id);
 }
 
 // Within an epoch, a flawed replica stops or resumes.
@@ -358,11 +360,17 @@ static void check_deleted(struct kbroker *b, struct ktopic *t)
     }
 }
 
-static void on_moved(struct kbroker *b, struct ktask *task)
+static void note_no_space(struct kbroker *b, const struct kpartition *p)
 {
-    struct kpartition *p = task->work->partition;
+    kspace_on_refused(&b->store, p->log.dir, p->topic ? p->topic->conf.max_message_bytes : 0);
+}
+
+static void on_moved(struct ktask *task)
+{
+    struct kbroker *b = kpartition_of(task->work)->b;
+    struct kpartition *p = kpartition_of(task->work);
     int16_t error = task->work->error;
-    kpartition_saw(b, p, task->work, 0);
+    kpartition_saw(task->work, 0);
     switch (task->op) {
     case KTASK_OPEN:
         if (p->state == KPARTITION_CLOSING) { // abandoned meanwhile
@@ -378,7 +386,7 @@ static void on_moved(struct kbroker *b, struct ktask *task)
             enter(b, p, task->work->open.is_incomplete ? -1 : task->work->epoch);
         }
         if (p->no_space) {
-            kspace_on_refused(b, p);
+            note_no_space(b, p);
         }
         break;
     case KTASK_CONFIGURE:
@@ -390,7 +398,7 @@ static void on_moved(struct kbroker *b, struct ktask *task)
     case KTASK_DELETE:
         p->removed = task->op == KTASK_DELETE;
         p->state = KPARTITION_ELSEWHERE;
-        if (!p->removed && b->store.dirs_failed[p->dir]) {
+        if (!p->removed && b->store.dirs_failed[p->log.dir]) {
             p->state = KPARTITION_BROKEN;
             b->control.offline_changed = true;
         }
@@ -416,7 +424,7 @@ void kpartitions_update(struct kbroker *b, struct ktopic *t)
         t->partitions = mem_realloc(t->partitions, (size_t)n * sizeof(*t->partitions));
         for (int32_t i = t->partitions_n; i < n; i++) {
             struct kpartition *p = mem_zalloc(sizeof(*p));
-            *p = (struct kpartition){.topic = t, .index = i, .user = user};
+            *p = (struct kpartition){.b = b, .topic = t, .index = i, .user = user};
             kpart_init(&p->core, b->self.id, b->set->replica_lag_ms);
             TAILQ_INIT(&p->slots);
             t->partitions[i] = p;
@@ -425,6 +433,7 @@ void kpartitions_update(struct kbroker *b, struct ktopic *t)
     }
     kreplica_rates_mark(b, t);
     for (int32_t i = 0; i < t->partitions_n; i++) {
+        t->partitions[i]->log.flush_ms = t->conf.flush_ms;
         update(b, t->partitions[i], true);
     }
     check_deleted(b, t);
@@ -450,6 +459,7 @@ void kpartitions_abandon(struct kbroker *b, struct ktopic *t)
     for (int32_t i = 0; i < t->partitions_n; i++) {
         struct kpartition *p = t->partitions[i];
         p->topic = NULL;
+        p->log.flush_ms = INT64_MAX;
         kcondition_review(b, p);
         if (p->state == KPARTITION_ELSEWHERE || p->state == KPARTITION_BROKEN) {
             free_partition(p);
@@ -497,7 +507,7 @@ bool kpartitions_are_led(const struct kbroker *b)
 void kpartitions_free(struct ktopic *t)
 {
     for (int32_t i = 0; i < t->partitions_n; i++) {
-        must(!t->partitions[i]->log);
+        must(!t->partitions[i]->log.plog);
         free_partition(t->partitions[i]);
     }
     mem_free(t->partitions);
@@ -530,23 +540,33 @@ struct kpartition *kpartition_find(struct kbroker *b, struct slice topic, int32_
     return *error ? NULL : p;
 }
 
-void kpartition_saw(struct kbroker *b, struct kpartition *p, const struct kwork *w, size_t appended)
+void kpartition_saw(const struct kwork *w, size_t appended)
 {
-    if (w->is.segments) { // else the log was not open
+    struct kpartition *p = kpartition_of(w);
+    struct kbroker *b = p->b;
+    if (w->state.segments) { // else the log was not open
         if (appended && p->topic && p->core.role == KPART_LEADER) {
-            kmetrics_on_appended(b, p->topic, w->is.end - p->is.end, appended);
+            kmetrics_on_appended(b, p->topic, w->state.end - p->log.state.end, appended);
         }
-        p->is = w->is;
+        p->log.state = w->state;
         kcondition_on_log(b, p);
-        if (w->error == KERR_KAFKA_STORAGE_ERROR && !w->is.failed) {
-            kspace_on_refused(b, p);
+        if (w->error == KERR_KAFKA_STORAGE_ERROR && !w->state.failed) {
+            note_no_space(b, p);
         }
         kpartition_step(
             b, p,
             (struct kpart_event){.type = KPART_LOGGED,
-                                 .logged = {.log = log_of(&w->is), .bytes = (int64_t)appended}});
-        if (p->is.leader_epoch != plog_epochs_latest(&p->epochs) && !b->store.runs && p->log) {
-            plog_copy_epochs(p->log, &p->epochs);
+                                 .logged = {.log = log_of(&w->state), .bytes = (int64_t)appended}});
+        if (p->log.state.leader_epoch != plog_epochs_latest(&p->epochs) && !b->store.runs &&
+            p->log.plog) {
+            plog_copy_epochs(p->log.plog, &p->epochs);
         }
+    }
+}
+
+void kpartitions_saw(struct ktask *t)
+{
+    for (int32_t i = 0; i < t->work_n; i++) {
+        kpartition_saw(&t->work[i], 0);
     }
 }

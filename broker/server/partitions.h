@@ -4,7 +4,7 @@
 // deleted when the news of the cluster says so.
 #pragma once
 
-#include "broker/server/store.h"
+#include "broker/server/replica.h"
 #include "broker/server/topics.h"
 
 // After news of a topic: begins what its partitions need to follow it.
@@ -30,8 +30,8 @@ struct kpartition *kpartition_find(struct kbroker *b, struct slice topic, int32_
                                    int32_t epoch, int16_t *error);
 // The same for a replica in any role. t may be NULL.
 struct kpartition *kpartition_find_open(const struct ktopic *t, int32_t index, int16_t *error);
-// What a task has seen of a partition; `appended`: so many bytes are new in it.
-void kpartition_saw(struct kbroker *b, struct kpartition *p, const struct kwork *w,
-                    size_t appended);
+// What a task has seen of a log; `appended`: so many bytes are new in it.
+void kpartition_saw(const struct kwork *w, size_t appended);
+void kpartitions_saw(struct ktask *t); // the same for all logs of a task that appends nothing
 // An event for the core of a partition. Its actions are carried out.
 void kpartition_step(struct kbroker *b, struct kpartition *p, struct kpart_event ev);

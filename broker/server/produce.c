@@ -185,7 +185,7 @@ static void add(struct kbroker *b, struct krequest *r, struct produce *p, struct
     p->has_first |= sequence.producer_id >= 0 && sequence.first == 0;
     p->parts[p->task.work_n] = (struct part){.of = p, .to = to, .sequence = sequence};
     p->task.work[p->task.work_n++] = (struct kwork){
-        .partition = at,
+        .log = &at->log,
         .epoch = at->core.epoch,
         // The records stand in the request's own frame, which the log may write into.
         .append = {
@@ -232,7 +232,7 @@ static void blame_records(struct krequest *r, struct plog_appended *out,
 static void let_go(struct kbroker *b, struct produce *p)
 {
     if (--p->left == 0) {
-        finish(b, p->task.request, p);
+        finish(b, p->task.owner, p);
     }
 }
 
@@ -250,7 +250,7 @@ void kproduce_on_timer(struct kbroker *b, struct produce *p)
     p->left++;
     for (int32_t i = 0; i < p->task.work_n; i++) {
         if (p->parts[i].waits.waits) {
-            kpart_forget_producer(&p->task.work[i].partition->core, &p->parts[i].waits);
+            kpart_forget_producer(&kpartition_of(&p->task.work[i])->core, &p->parts[i].waits);
             end_part(b, &p->parts[i], KERR_REQUEST_TIMED_OUT);
         }
     }
@@ -272,15 +272,15 @@ static bool tells_start(int16_t error)
 static void on_part_appended(struct kbroker *b, struct part *part, struct kwork *w, bool all)
 {
     struct produce_response_partition *to = part->to;
-    kpartition_saw(b, w->partition, w, w->error || w->append.out.duplicate ? 0 : w->append.n);
-    to->log_start_offset = tells_start(w->error) ? w->is.start : -1;
+    kpartition_saw(w, w->error || w->append.out.duplicate ? 0 : w->append.n);
+    to->log_start_offset = tells_start(w->error) ? w->state.start : -1;
     if (w->append.out.why) {
         to->error_message = slice_str(w->append.out.why);
     } else if (w->error == KERR_CORRUPT_MESSAGE) {
         to->error_message = SLICE_LIT("the batch was damaged on its way");
     }
     if (w->append.out.blamed) {
-        blame_records(part->of->task.request, &w->append.out, to);
+        blame_records(part->of->task.owner, &w->append.out, to);
     }
     if (!w->error) {
         to->base_offset = w->append.out.base_offset;
@@ -291,23 +291,24 @@ static void on_part_appended(struct kbroker *b, struct part *part, struct kwork 
         return;
     }
     part->waits.last_offset = w->append.out.last_offset;
-    kpartition_step(b, w->partition,
+    kpartition_step(b, kpartition_of(w),
                     (struct kpart_event){.type = KPART_PRODUCED, .producer = &part->waits});
 }
 
-static void on_appended(struct kbroker *b, struct ktask *t)
+static void on_appended(struct ktask *t)
 {
+    struct kbroker *b = krequest_of(t->owner)->b;
     struct produce *p = (struct produce *)t;
-    const struct produce_request *q = t->request->msg;
+    const struct produce_request *q = krequest_of(t->owner)->msg;
     p->left = t->work_n + 1;
     for (int32_t i = 0; i < t->work_n; i++) {
         on_part_appended(b, &p->parts[i], &t->work[i], q->acks == -1);
     }
-    release_next(b, t->request);
+    release_next(b, t->owner);
     if (p->left > 1) {
-        t->request->timer.kind = KTIMER_PRODUCE;
-        t->request->timer.owner = p;
-        kloop_after(&b->loop, &t->request->timer, q->timeout_ms > 0 ? q->timeout_ms : 0);
+        krequest_of(t->owner)->timer.kind = KTIMER_PRODUCE;
+        krequest_of(t->owner)->timer.owner = p;
+        kloop_after(&b->loop, &krequest_of(t->owner)->timer, q->timeout_ms > 0 ? q->timeout_ms : 0);
     }
     let_go(b, p);
 }
@@ -329,7 +330,7 @@ static void begin(struct kbroker *b, struct krequest *r, const struct kquestion 
     size_t all = count_parts(q);
     p->question = question;
     p->error = error;
-    p->task = (struct ktask){.op = KTASK_APPEND, .request = r, .done = on_appended};
+    p->task = (struct ktask){.op = KTASK_APPEND, .owner = r, .done = on_appended};
     p->task.work = arena_alloc(&r->mem, (all + 1) * sizeof(*p->task.work));
     p->parts = arena_alloc(&r->mem, (all + 1) * sizeof(*p->parts));
     p->answer = krequest_make(r, &kmsg_produce_response, 1);

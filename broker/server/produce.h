@@ -8,8 +8,8 @@
 // with the batches behind a refused one.
 #pragma once
 
+#include "broker/server/replica.h"
 #include "broker/server/request.h"
-#include "broker/server/store.h"
 
 // One batch with acks=all is committed, or never will be.
 void kproduce_on_acknowledged(struct kbroker *b, struct kpart_producer *w, int16_t error);

@@ -6,7 +6,7 @@
 // search has to go on in the next segment. Then the task begins again on the log lane.
 #include "base/mem.h"
 #include "broker/log/old_format.h"
-#include "broker/server/server.h"
+#include "broker/server/store.h"
 #include "broker/wire/batch.h"
 
 enum {
@@ -153,7 +153,7 @@ static void add_aborted(void *ctx, int64_t producer_id, int64_t first_offset)
 
 static int16_t begin_search(const struct ktask *t, struct kwork *w)
 {
-    struct plog *log = w->partition->log;
+    struct plog *log = w->log->plog;
     struct plog_seek *s = &w->read.seek;
     if (!log) {
         return KERR_KAFKA_STORAGE_ERROR;
@@ -261,12 +261,12 @@ struct ktask *kreads_take_done(struct kreads *r, bool *again)
     return t;
 }
 
-static bool reads(const struct ktasks *tasks, const struct kpartition *p)
+static bool reads(const struct ktasks *tasks, const struct kstore_log *l)
 {
     const struct ktask *t;
     TAILQ_FOREACH (t, tasks, link) {
         for (int32_t i = 0; t->op == KTASK_READ && i < t->work_n; i++) {
-            if (t->work[i].partition == p) {
+            if (t->work[i].log == l) {
                 return true;
             }
         }
@@ -276,7 +276,7 @@ static bool reads(const struct ktasks *tasks, const struct kpartition *p)
 
 bool kreads_are_in_the_way(const struct kstore *s, const struct ktask *t)
 {
-    const struct kpartition *p = t->work->partition;
+    const struct kstore_log *l = t->work->log;
     return (t->op == KTASK_CLOSE || t->op == KTASK_DELETE) &&
-           (reads(&s->next, p) || reads(&s->reads.next, p) || reads(&s->reads.running, p));
+           (reads(&s->next, l) || reads(&s->reads.next, l) || reads(&s->reads.running, l));
 }

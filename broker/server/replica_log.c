@@ -18,13 +18,13 @@ struct change {
     bool is_futile;                   // a repair: the same one was made before
 };
 
-static void on_changed(struct kbroker *b, struct ktask *t);
+static void on_changed(struct ktask *t);
 
 static struct change *begin_change(struct kbroker *b, struct kpartition *p, enum ktask_op op)
 {
     struct change *c = mem_zalloc(sizeof(*c));
     kleader_move(p, KFOLLOW_BUSY);
-    c->work.partition = p;
+    c->work.log = &p->log;
     c->task = (struct ktask){.op = op, .work = &c->work, .work_n = 1, .done = on_changed};
     kstore_put(&b->store, &c->task);
     return c;
@@ -41,8 +41,8 @@ static void follow_start(struct kbroker *b, struct kpartition *p)
 
 static void end_change(struct kbroker *b, const struct kwork *w, size_t appended)
 {
-    struct kpartition *p = w->partition;
-    kpartition_saw(b, p, w, w->error ? 0 : appended);
+    struct kpartition *p = kpartition_of(w);
+    kpartition_saw(w, w->error ? 0 : appended);
     if (p->follow.state != KFOLLOW_BUSY) {
         return;
     }
@@ -57,10 +57,11 @@ static void end_change(struct kbroker *b, const struct kwork *w, size_t appended
     follow_start(b, p);
 }
 
-static void on_changed(struct kbroker *b, struct ktask *t)
+static void on_changed(struct ktask *t)
 {
+    struct kbroker *b = kpartition_of(t->work)->b;
     struct change *c = (struct change *)t;
-    struct kpartition *p = c->work.partition;
+    struct kpartition *p = kpartition_of(&c->work);
     if (t->op == KTASK_FIND_EPOCH && p->follow.state == KFOLLOW_BUSY && !c->work.error) {
         struct plog_epoch_end ours = c->work.epoch_end.out;
         kpartition_step(b, p,
@@ -77,7 +78,7 @@ static void on_changed(struct kbroker *b, struct ktask *t)
 static void salvage(struct kstore *s, struct ktask *t)
 {
     (void)s;
-    enum err e = plog_salvage_from(t->work->partition->log, t->work->truncate);
+    enum err e = plog_salvage_from(t->work->log->plog, t->work->truncate);
     t->work->error = e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
@@ -105,22 +106,22 @@ static void cut_damage(struct kstore *s, struct ktask *t)
 {
     (void)s;
     struct change *c = (struct change *)t;
-    enum err e = plog_salvage_damaged(c->work.partition->log, c->work.truncate);
+    enum err e = plog_salvage_damaged(c->work.log->plog, c->work.truncate);
     c->is_futile = e == ERR_EXISTS;
     c->work.error = e && !c->is_futile ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
-static void on_damage_cut(struct kbroker *b, struct ktask *t)
+static void on_damage_cut(struct ktask *t)
 {
     struct change *c = (struct change *)t;
-    struct kcondition *condition = &c->work.partition->condition;
+    struct kcondition *condition = &kpartition_of(&c->work)->condition;
     if (!c->work.error) {
         condition->repairs = condition->is_damaged = false;
         condition->was_repaired = true;
         condition->repaired_at = c->work.truncate;
         condition->drops_salvage = !c->is_futile;
     }
-    on_changed(b, t);
+    on_changed(t);
 }
 
 static void repair(struct kbroker *b, struct kpartition *p)
@@ -162,8 +163,9 @@ static void check_for_gap(struct kbroker *b, struct kpartition *p, struct slice 
 
 // ---- records
 
-static void on_appended(struct kbroker *b, struct ktask *t)
+static void on_appended(struct ktask *t)
 {
+    struct kbroker *b = kpartition_of(t->work)->b;
     for (int32_t i = 0; i < t->work_n; i++) {
         end_change(b, &t->work[i], t->work[i].follow.n);
     }
@@ -175,7 +177,7 @@ void kreplicas_append(struct kbroker *b, struct kpartition *p)
     struct kleader *l = p->follow.leader;
     struct ktask *t = &l->append;
     mem_grow((void **)&t->work, &l->append_cap, (size_t)t->work_n + 1, sizeof(*t->work));
-    t->work[t->work_n++] = (struct kwork){.partition = p, .follow = l->records};
+    t->work[t->work_n++] = (struct kwork){.log = &p->log, .follow = l->records};
     kleader_move(p, KFOLLOW_BUSY);
     if (p->condition.drops_salvage) {
         check_for_gap(b, p, l->records);

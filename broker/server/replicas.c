@@ -269,7 +269,7 @@ static void put_due(const struct kbroker *b, struct kleader *l, struct fetch_req
         *to = (struct fetch_request_partition){.partition = p->index,
                                                .current_leader_epoch = p->core.epoch,
                                                .fetch_offset = p->core.log.end,
-                                               .last_fetched_epoch = p->is.leader_epoch,
+                                               .last_fetched_epoch = p->log.state.leader_epoch,
                                                .log_start_offset = p->core.log.start,
                                                .partition_max_bytes =
                                                    (int32_t)b->set->replica_partition_max};

@@ -5,8 +5,8 @@
 #pragma once
 
 #include "broker/base/timers.h"
+#include "broker/server/replica.h"
 #include "broker/server/replica_rate.h"
-#include "broker/server/store.h"
 
 struct env_event;
 struct kleader; // a broker that leads what is followed here

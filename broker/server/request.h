@@ -35,7 +35,8 @@ struct krequest_file {
 
 struct krequest {
     TAILQ_ENTRY(krequest) link; // of the connection
-    struct kconn *conn;         // NULL: it is closed, and the answer is dropped
+    struct kbroker *b;
+    struct kconn *conn; // NULL: it is closed, and the answer is dropped
     const struct kroute *route;
     const struct kapi *api;
     enum krequest_state state;
@@ -85,3 +86,9 @@ void krequest_answer(struct kbroker *b, struct krequest *r, const void *answer);
 // such a producer can be told.
 void krequest_end_silently(struct kbroker *b, struct krequest *r, bool fail);
 void krequest_free(struct kbroker *b, struct krequest **r);
+
+// The request that owns an operation.
+static inline struct krequest *krequest_of(void *owner)
+{
+    return owner;
+}

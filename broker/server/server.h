@@ -52,16 +52,15 @@
 #include "broker/server/peer.h"
 #include "broker/server/peers.h"
 #include "broker/server/refusals.h"
+#include "broker/server/replica.h"
 #include "broker/server/replicas.h"
-#include "broker/server/space.h"
 #include "broker/server/store.h"
 #include "broker/server/topics.h"
 #include "broker/server/txns.h"
 
 // What a struct ktimer is for.
 enum ktimer_kind {
-    KTIMER_FLUSH = 1,
-    KTIMER_FETCH,
+    KTIMER_FETCH = 1,
     KTIMER_PRODUCE,
     KTIMER_ADMIN,
     KTIMER_BY_USE,
@@ -100,7 +99,6 @@ struct kbroker {
     struct kfetches fetches;
     struct kisr isr;
     struct kconditions conditions;
-    struct kspace space;
     struct kadmins admins;
     uint64_t asks;   // so far, of the cluster
     uint64_t nonces; // so far, for SCRAM

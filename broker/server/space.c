@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/server/space.h"
+//
+// Which directories of log.dirs are full. A probe decides: it asks the file system for its free
+// space and writes a file, so that quotas and a lack of inodes count, too. It runs after a write
+// has failed, and twice a second in a cluster or while a directory is full.
 
 #include "base/mem.h"
 #include "broker/log/file.h"
 #include "broker/server/partitions.h"
-#include "broker/server/server.h"
+#include "broker/server/store.h"
 
 #define PROBE_FILE "reeve-probe"
 
@@ -15,16 +18,6 @@ enum {
     NEEDED_MIN = 1 << 20,
     NEEDED_MAX = 128 << 20
 };
-
-void kspace_init(struct kbroker *b)
-{
-    b->space.dirs = mem_zalloc((b->store.dirs_n + 1) * sizeof(*b->space.dirs));
-}
-
-void kspace_fini(struct kbroker *b)
-{
-    mem_free(b->space.dirs);
-}
 
 // ---- on the lane
 
@@ -63,28 +56,30 @@ static void probe(struct kstore *store, struct ktask *task)
 
 // ---- on the core thread
 
-static void on_probed(struct kbroker *b, struct ktask *task)
+static void on_probed(struct ktask *task)
 {
+    struct kstore *store = task->owner;
     struct kspace *s = (struct kspace *)task;
     s->probes = false;
-    for (size_t i = 0; i < b->store.dirs_n; i++) {
+    for (size_t i = 0; i < store->dirs_n; i++) {
         struct kspace_dir *d = &s->dirs[i];
         if (d->has_space && d->wanted && !s->is_due) {
             d->needed = 0;
         }
-        if (d->has_space != b->store.dirs_full[i]) {
+        if (d->has_space != store->dirs_full[i]) {
             continue;
         }
-        b->store.dirs_full[i] = !d->has_space;
-        b->store.dirs_changed = true;
+        store->dirs_full[i] = !d->has_space;
+        store->dirs_changed = true;
         if (d->has_space) {
             s->full_n--;
-            b->store.may_open_more = true;
-            log_some(&b->env->log, LOG_INFO, LOG_MANY, i, "log.dirs: %s has space again", d->path);
+            store->may_open_more = true;
+            log_some(&store->env->log, LOG_INFO, LOG_MANY, i, "log.dirs: %s has space again",
+                     d->path);
         } else {
             s->full_n++;
             d->needed = d->needed ? d->needed : NEEDED_MIN;
-            log_some(&b->env->log, LOG_ERROR, LOG_MANY, i,
+            log_some(&store->env->log, LOG_ERROR, LOG_MANY, i,
                      "no space left in log.dirs: %s; its replicas give way where others are in "
                      "sync, and "
                      "return when %llu bytes are free",
@@ -93,30 +88,30 @@ static void on_probed(struct kbroker *b, struct ktask *task)
     }
 }
 
-void kspace_on_refused(struct kbroker *b, const struct kpartition *p)
+void kspace_on_refused(struct kstore *store, size_t dir, int64_t bytes)
 {
-    struct kspace_dir *d = &b->space.dirs[p->dir];
-    int64_t bytes = p->topic ? p->topic->conf.max_message_bytes : 0;
-    bytes = bytes > b->set->replica_partition_max ? bytes : b->set->replica_partition_max;
+    struct kspace_dir *d = &store->space.dirs[dir];
+    bytes = bytes > store->set->replica_partition_max ? bytes : store->set->replica_partition_max;
     bytes = bytes < NEEDED_MIN ? NEEDED_MIN : bytes > NEEDED_MAX ? NEEDED_MAX : bytes;
     d->needed = d->needed > (uint64_t)bytes ? d->needed : (uint64_t)bytes;
-    b->space.is_due |= !b->store.dirs_full[p->dir];
+    store->space.is_due |= !store->dirs_full[dir];
 }
 
-void kspace_run(struct kbroker *b)
+void kspace_run(struct kstore *store, bool is_in_cluster)
 {
-    struct kspace *s = &b->space;
-    bool watches = s->full_n || (b->brokers && b->brokers->brokers_n > 1);
-    if (s->probes || kloop_is_stopping(&b->loop) || !(s->is_due || (watches && !s->pause.place))) {
+    struct kspace *s = &store->space;
+    bool watches = s->full_n || is_in_cluster;
+    if (s->probes || kloop_is_stopping(store->loop) ||
+        !(s->is_due || (watches && !s->pause.place))) {
         return;
     }
-    for (size_t i = 0; i < b->store.dirs_n; i++) {
-        s->dirs[i].path = b->set->dirs[i];
+    for (size_t i = 0; i < store->dirs_n; i++) {
+        s->dirs[i].path = store->set->dirs[i];
         s->dirs[i].wanted = s->dirs[i].needed;
     }
     s->is_due = false;
     s->probes = true;
-    s->probe = (struct ktask){.op = KTASK_RUN, .run = probe, .done = on_probed};
-    kstore_put(&b->store, &s->probe);
-    kloop_after(&b->loop, &s->pause, PAUSE_MS);
+    s->probe = (struct ktask){.op = KTASK_RUN, .owner = store, .run = probe, .done = on_probed};
+    kstore_put(store, &s->probe);
+    kloop_after(store->loop, &s->pause, PAUSE_MS);
 }

@@ -86,11 +86,12 @@ void kstate_on_acknowledged(struct kbroker *b, struct kpart_producer *p, int16_t
 
 // What a client was told of must not be lost with this broker, so its answer waits until the
 // in-sync replicas have it.
-static void on_written(struct kbroker *b, struct ktask *t)
+static void on_written(struct ktask *t)
 {
+    struct kbroker *b = kpartition_of(t->work)->b;
     struct write *w = (struct write *)t;
-    struct kpartition *p = w->work.partition;
-    kpartition_saw(b, p, &w->work, w->work.error ? 0 : w->batch.n);
+    struct kpartition *p = kpartition_of(&w->work);
+    kpartition_saw(&w->work, w->work.error ? 0 : w->batch.n);
     if (w->work.error) {
         end_write(b, w, w->work.error);
         return;
@@ -110,7 +111,7 @@ void kstate_on_timer(struct kbroker *b, void *write)
     if (!w) {
         return; // kstates.round
     }
-    kpart_forget_producer(&w->work.partition->core, &w->waits.is);
+    kpart_forget_producer(&kpartition_of(&w->work)->core, &w->waits.is);
     end_write(b, w, KERR_REQUEST_TIMED_OUT);
 }
 
@@ -134,7 +135,7 @@ void kstate_write(struct kbroker *b, const struct kstate_user *user, int32_t par
     w->batch = *batch;
     *batch = (struct buf){0};
     w->work = (struct kwork){
-        .partition = p, .epoch = p->core.epoch, .append = {.batch = w->batch.p, .n = w->batch.n}};
+        .log = &p->log, .epoch = p->core.epoch, .append = {.batch = w->batch.p, .n = w->batch.n}};
     w->task = (struct ktask){.op = KTASK_APPEND, .work = &w->work, .work_n = 1, .done = on_written};
     kstore_put(&b->store, &w->task);
 }
@@ -168,38 +169,39 @@ static void read_next(struct kbroker *b, struct kstate_load *l, int64_t offset);
 
 static void on_loaded(struct kbroker *b, struct kstate_load *l, int16_t error)
 {
-    struct kpartition *p = l->work.partition;
+    struct kpartition *p = kpartition_of(&l->work);
     int32_t index = l->partition;
     p->loading = NULL;
     mem_free(l);
     p->user->on_loaded(b, index, error);
 }
 
-static void on_read(struct kbroker *b, struct ktask *t)
+static void on_read(struct ktask *t)
 {
+    struct kbroker *b = kpartition_of(t->work)->b;
     struct kstate_load *l = (struct kstate_load *)t;
     struct buf data = t->data;
     t->data = (struct buf){0};
     // The first read that meets a damaged batch fails, and the next one passes it.
     l->is_retry = !l->is_retry && l->work.error == KERR_KAFKA_STORAGE_ERROR;
-    if (l->is_retry && l->work.partition->loading == l) {
+    if (l->is_retry && kpartition_of(&l->work)->loading == l) {
         l->work.error = KERR_NONE;
-        kpartition_saw(b, l->work.partition, &l->work, 0); // so that a whole replica takes over
+        kpartition_saw(&l->work, 0); // so that a whole replica takes over
     }
-    if (l->work.partition->loading != l) { // it was closed meanwhile
+    if (kpartition_of(&l->work)->loading != l) { // it was closed meanwhile
         mem_free(l);
     } else if (l->is_retry) {
         read_next(b, l, l->work.read.offset);
     } else if (l->work.error) {
         on_loaded(b, l, l->work.error);
-    } else if (data.n == 0 && l->work.read.limit < l->work.partition->core.log.end) {
+    } else if (data.n == 0 && l->work.read.limit < kpartition_of(&l->work)->core.log.end) {
         read_next(b, l, l->work.read.offset); // a marker was written meanwhile
     } else if (data.n == 0) {
         on_loaded(b, l, KERR_NONE);
     } else {
         struct buf plain = {0};
         int64_t next = plog_to_plain(buf_slice(&data), LOAD_BYTES, &plain);
-        l->work.partition->user->on_records(b, l->partition, buf_slice(&plain));
+        kpartition_of(&l->work)->user->on_records(b, l->partition, buf_slice(&plain));
         buf_fini(&plain);
         if (next > l->work.read.offset) {
             read_next(b, l, next);
@@ -212,11 +214,15 @@ static void on_read(struct kbroker *b, struct ktask *t)
 
 static void read_next(struct kbroker *b, struct kstate_load *l, int64_t offset)
 {
-    struct kpartition *p = l->work.partition;
+    struct kpartition *p = kpartition_of(&l->work);
     l->work = (struct kwork){
-        .partition = p, .read = {.offset = offset, .limit = p->core.log.end, .max = LOAD_BYTES}};
-    l->task = (struct ktask){
-        .op = KTASK_READ, .work = &l->work, .work_n = 1, .done = on_read, .room = LOAD_BYTES};
+        .log = &p->log, .read = {.offset = offset, .limit = p->core.log.end, .max = LOAD_BYTES}};
+    l->task = (struct ktask){.op = KTASK_READ,
+                             .work = &l->work,
+                             .work_n = 1,
+                             .done = on_read,
+                             .on_cold = kpartitions_saw,
+                             .room = LOAD_BYTES};
     kstore_put(&b->store, &l->task);
 }
 
@@ -224,10 +230,10 @@ static void begin_reading(struct kbroker *b, void *load, int16_t error)
 {
     struct kstate_load *l = load;
     if (error == KERR_NOT_LEADER_OR_FOLLOWER) {
-        l->work.partition->loading = NULL;
+        kpartition_of(&l->work)->loading = NULL;
         mem_free(l);
     } else {
-        read_next(b, l, l->work.partition->is.start);
+        read_next(b, l, kpartition_of(&l->work)->log.state.start);
     }
 }
 
@@ -235,7 +241,7 @@ void kstate_on_open(struct kbroker *b, struct kpartition *p)
 {
     struct kstate_load *l = mem_zalloc(sizeof(*l));
     l->partition = p->index;
-    l->work.partition = p;
+    l->work.log = &p->log;
     p->loading = l;
     p->user->on_load(b, p);
     l->waits = (struct wait){.done = begin_reading, .owner = l};

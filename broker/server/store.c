@@ -6,7 +6,7 @@
 #include "broker/log/incomplete.h"
 #include "broker/log/settle.h"
 #include "broker/server/partitions.h"
-#include "broker/server/server.h"
+#include "broker/server/store.h"
 
 enum {
     MOVES_MAX = 4,  // in a job: each may sync some files
@@ -23,7 +23,7 @@ static int16_t error_of(enum err e)
 // A broker that was away, or whose disk had failed, may have missed the deletion of a topic.
 static enum err open_existing(struct plog_dir *d, struct kwork *w, struct wall now)
 {
-    struct plog **log = &w->partition->log;
+    struct plog **log = &w->log->plog;
     enum err e = plog_open(d, &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING, now, log);
     if (e != ERR_EXISTS) {
         return e;
@@ -44,7 +44,7 @@ static bool is_better_dir(const struct kstore *s, size_t i, size_t than)
 // The directory that has the log, or else the sound one with space and the fewest logs.
 static enum err open_log(struct kstore *s, struct kwork *w, struct wall now)
 {
-    struct kpartition *p = w->partition;
+    struct kstore_log *l = w->log;
     enum err e = ERR_NOTFOUND;
     size_t best = 0;
     for (size_t i = 0; i < s->dirs_n && e == ERR_NOTFOUND; i++) {
@@ -55,25 +55,25 @@ static enum err open_log(struct kstore *s, struct kwork *w, struct wall now)
             continue;
         }
         e = open_existing(s->dirs[i], w, now);
-        p->dir = i;
+        l->dir = i;
     }
     if (e == ERR_NOTFOUND) {
-        p->dir = best;
+        l->dir = best;
         e = w->open.is_relied_on ? plog_mark_missing(s->dirs[best], &w->open.id) : ERR_OK;
         e = e ? e
               : plog_open(s->dirs[best], &w->open.id, &w->open.conf, PLOG_OPEN_OR_CREATE, now,
-                          &p->log);
+                          &l->plog);
     }
     return e;
 }
 
 static void do_open(struct kstore *s, struct kwork *w)
 {
-    struct kpartition *p = w->partition;
+    struct kstore_log *l = w->log;
     int64_t most = kopen_files_logs_max(s->loop->files.max);
     if ((int64_t)s->logs_n >= most) {
         log_some(&s->env->log, LOG_ERROR, LOG_MANY, 0, "%.*s-%d stays offline: " KOPEN_FILES_TEXT,
-                 SLICE_ARG(w->open.id.topic), p->index, (long long)s->loop->files.max,
+                 SLICE_ARG(w->open.id.topic), w->open.id.partition, (long long)s->loop->files.max,
                  (long long)most);
         w->error = KERR_KAFKA_STORAGE_ERROR;
         w->open.no_space = true;
@@ -84,30 +84,30 @@ static void do_open(struct kstore *s, struct kwork *w)
     w->open.no_space = e == ERR_NOSPACE;
     if (e) {
         log_error(&s->env->log, "%.*s-%d: cannot open the log: %s", SLICE_ARG(w->open.id.topic),
-                  p->index, err_text(e));
+                  w->open.id.partition, err_text(e));
         return;
     }
-    w->open.is_incomplete = plog_is_incomplete(p->log, w->open.is_relied_on);
-    s->dirs_used[p->dir]++;
-    p->flush_messages = w->open.flush_messages;
+    w->open.is_incomplete = plog_is_incomplete(l->plog, w->open.is_relied_on);
+    s->dirs_used[l->dir]++;
+    l->flush_messages = w->open.flush_messages;
     mem_grow((void **)&s->logs, &s->logs_cap, s->logs_n + 1, sizeof(*s->logs));
-    p->place = s->logs_n++;
-    s->logs[p->place] = p;
+    l->place = s->logs_n++;
+    s->logs[l->place] = l;
     if (w->epoch >= 0 && !w->open.is_incomplete) {
-        plog_begin_epoch(p->log, w->epoch);
+        plog_begin_epoch(l->plog, w->epoch);
     }
-    if (p->flush_messages != INT64_MAX) {
+    if (l->flush_messages != INT64_MAX) {
         // After a crash of the process the last records may be in the page cache only. Nobody reads
         // them, and no producer hears that they are there, before they are durable.
-        (void)!plog_flush(p->log); // told by plog_state()
+        (void)!plog_flush(l->plog); // told by plog_state()
     }
 }
 
-static void remove_log(struct kstore *s, struct kpartition *p)
+static void remove_log(struct kstore *s, struct kstore_log *l)
 {
-    s->logs[p->place] = s->logs[--s->logs_n];
-    s->logs[p->place]->place = p->place;
-    s->dirs_used[p->dir]--;
+    s->logs[l->place] = s->logs[--s->logs_n];
+    s->logs[l->place]->place = l->place;
+    s->dirs_used[l->dir]--;
 }
 
 // A log that was not opened, since the topic was to be deleted already when this broker started.
@@ -127,13 +127,13 @@ static void delete_unopened(struct kstore *s, struct kwork *w)
 
 static void do_close(struct kstore *s, struct kwork *w, bool delete)
 {
-    struct kpartition *p = w->partition;
-    if (!p->log && delete) {
+    struct kstore_log *l = w->log;
+    if (!l->plog && delete) {
         delete_unopened(s, w);
     }
-    if (p->log) {
-        remove_log(s, p);
-        w->error = error_of(delete ? plog_delete(&p->log) : plog_close(&p->log, true));
+    if (l->plog) {
+        remove_log(s, l);
+        w->error = error_of(delete ? plog_delete(&l->plog) : plog_close(&l->plog, true));
     }
 }
 
@@ -143,10 +143,10 @@ static void begin_appends(struct kstore *s, struct ktask *t)
     plog_validator_begin_request(s->validator);
     for (int32_t i = 0; i < t->work_n; i++) {
         struct kwork *w = &t->work[i];
-        struct plog *log = w->partition->log;
+        struct plog *log = w->log->plog;
         if (log) {
-            w->is.end = plog_append_later(log, s->validator, w->append.batch, w->append.n, w->epoch,
-                                          w->append.continues, s->now, &w->append.out);
+            w->state.end = plog_append_later(log, s->validator, w->append.batch, w->append.n,
+                                             w->epoch, w->append.continues, s->now, &w->append.out);
         } else {
             w->error = KERR_KAFKA_STORAGE_ERROR;
         }
@@ -157,25 +157,26 @@ static void end_appends(struct ktask *t)
 {
     for (int32_t i = 0; i < t->work_n; i++) {
         struct kwork *w = &t->work[i];
-        struct kpartition *p = w->partition;
-        int64_t end = w->is.end;
-        if (!p->log) {
+        struct kstore_log *l = w->log;
+        int64_t end = w->state.end;
+        if (!l->plog) {
             continue;
         }
-        plog_append_end(p->log);
+        plog_append_end(l->plog);
         w->error = w->append.out.error;
-        w->is = plog_state(p->log);
-        w->is.end = w->is.end < end ? w->is.end : end; // without the batches behind this one
+        w->state = plog_state(l->plog);
+        w->state.end =
+            w->state.end < end ? w->state.end : end; // without the batches behind this one
         if (!w->error && !w->append.out.duplicate) {
-            p->unsynced += w->append.out.last_offset - w->append.out.base_offset + 1;
+            l->unsynced += w->append.out.last_offset - w->append.out.base_offset + 1;
         }
     }
 }
 
 static void run_work(struct kstore *s, struct ktask *t, struct kwork *w)
 {
-    struct kpartition *p = w->partition;
-    if (!p->log && t->op != KTASK_OPEN && t->op != KTASK_DELETE) {
+    struct kstore_log *l = w->log;
+    if (!l->plog && t->op != KTASK_OPEN && t->op != KTASK_DELETE) {
         w->error = KERR_KAFKA_STORAGE_ERROR;
         return;
     }
@@ -184,10 +185,10 @@ static void run_work(struct kstore *s, struct ktask *t, struct kwork *w)
         do_open(s, w);
         break;
     case KTASK_CONFIGURE:
-        plog_configure(p->log, &w->open.conf);
-        p->flush_messages = w->open.flush_messages;
-        if (w->epoch > plog_state(p->log).leader_epoch) {
-            plog_begin_epoch(p->log, w->epoch);
+        plog_configure(l->plog, &w->open.conf);
+        l->flush_messages = w->open.flush_messages;
+        if (w->epoch > plog_state(l->plog).leader_epoch) {
+            plog_begin_epoch(l->plog, w->epoch);
         }
         break;
     case KTASK_CLOSE:
@@ -195,33 +196,33 @@ static void run_work(struct kstore *s, struct ktask *t, struct kwork *w)
         do_close(s, w, t->op == KTASK_DELETE);
         break;
     case KTASK_FIND_TIME:
-        w->error = plog_find_time(p->log, w->time.wanted, w->time.limit, &w->time.out);
+        w->error = plog_find_time(l->plog, w->time.wanted, w->time.limit, &w->time.out);
         break;
     case KTASK_FIND_EPOCH:
-        w->epoch_end.out = plog_epoch_end(p->log, w->epoch_end.wanted);
+        w->epoch_end.out = plog_epoch_end(l->plog, w->epoch_end.wanted);
         break;
     case KTASK_LIST_SENDERS:
-        w->senders.n = plog_senders(p->log, &w->senders.v);
+        w->senders.n = plog_senders(l->plog, &w->senders.v);
         break;
     case KTASK_DELETE_RECORDS:
-        w->error = plog_delete_records(p->log, w->delete_before);
+        w->error = plog_delete_records(l->plog, w->delete_before);
         break;
     case KTASK_END_TXN:
-        plog_end_txn(p->log, &w->end_txn.txn, w->epoch, s->now, &w->end_txn.out);
+        plog_end_txn(l->plog, &w->end_txn.txn, w->epoch, s->now, &w->end_txn.out);
         w->error = w->end_txn.out.error;
         break;
     case KTASK_FOLLOW: {
         struct plog_appended out;
-        int64_t before = plog_state(p->log).end;
-        plog_append_as_follower(p->log, w->follow, s->now, &out);
-        p->unsynced += plog_state(p->log).end - before;
+        int64_t before = plog_state(l->plog).end;
+        plog_append_as_follower(l->plog, w->follow, s->now, &out);
+        l->unsynced += plog_state(l->plog).end - before;
         w->error = out.error;
         break;
     }
     case KTASK_TRUNCATE:
         w->error =
-            error_of(w->truncate > plog_state(p->log).end ? plog_reset(p->log, w->truncate)
-                                                          : plog_truncate(p->log, w->truncate));
+            error_of(w->truncate > plog_state(l->plog).end ? plog_reset(l->plog, w->truncate)
+                                                           : plog_truncate(l->plog, w->truncate));
         break;
     case KTASK_APPEND:
     case KTASK_READ:
@@ -233,8 +234,8 @@ static void run_work(struct kstore *s, struct ktask *t, struct kwork *w)
     case KTASK_COMPACT_END:
         break;
     }
-    if (p->log) {
-        w->is = plog_state(p->log);
+    if (l->plog) {
+        w->state = plog_state(l->plog);
     }
 }
 
@@ -248,10 +249,10 @@ static bool appends(const struct ktask *t)
 static void flush_appended(struct ktask *t)
 {
     for (int32_t i = 0; appends(t) && i < t->work_n; i++) {
-        struct kpartition *p = t->work[i].partition;
-        if (p->log && p->unsynced >= p->flush_messages) {
-            p->unsynced = 0;
-            (void)!plog_flush(p->log); // told by plog_state()
+        struct kstore_log *l = t->work[i].log;
+        if (l->plog && l->unsynced >= l->flush_messages) {
+            l->unsynced = 0;
+            (void)!plog_flush(l->plog); // told by plog_state()
         }
     }
 }
@@ -260,13 +261,13 @@ static void check_flushed(struct ktask *t)
 {
     for (int32_t i = 0; appends(t) && i < t->work_n; i++) {
         struct kwork *w = &t->work[i];
-        const struct kpartition *p = w->partition;
-        if (w->error || p->flush_messages == INT64_MAX) {
+        const struct kstore_log *l = w->log;
+        if (w->error || l->flush_messages == INT64_MAX) {
             continue;
         }
-        if (!p->log) { // closed or deleted by this job, too
+        if (!l->plog) { // closed or deleted by this job, too
             w->error = KERR_NOT_LEADER_OR_FOLLOWER;
-        } else if (plog_state(p->log).failed) {
+        } else if (plog_state(l->plog).failed) {
             w->error = KERR_KAFKA_STORAGE_ERROR;
         }
     }
@@ -277,7 +278,7 @@ static void check_flushed(struct ktask *t)
 static void tend(struct kstore *s)
 {
     for (size_t i = 0; i < s->logs_n; i++) {
-        (void)!plog_tend(s->logs[i]->log, s->now);
+        (void)!plog_tend(s->logs[i]->plog, s->now);
     }
 }
 
@@ -293,9 +294,9 @@ static void settle_closing(struct kstore *s, const struct ktask *t)
     struct plog **logs = mem_alloc((s->logs_n + 1) * sizeof(struct plog *));
     size_t n = 0;
     for (; t && t->op == KTASK_CLOSE; t = TAILQ_NEXT(t, link)) {
-        if (t->work->partition->log) {
+        if (t->work->log->plog) {
             must(n < s->logs_n);
-            logs[n++] = t->work->partition->log;
+            logs[n++] = t->work->log->plog;
         }
     }
     for (size_t i = 0; i < s->dirs_n; i++) {
@@ -364,6 +365,7 @@ void kstore_fini(struct kstore *s)
     must(kstore_is_idle(s));
     must(s->logs_n == 0);
     kreads_fini(&s->reads);
+    mem_free(s->space.dirs);
     mem_free(s->dirs_used);
     mem_free(s->dirs_failed);
     mem_free(s->dirs_full);
@@ -382,8 +384,8 @@ bool kstore_is_idle(const struct kstore *s)
 static bool is_move(const struct ktask *t)
 {
     if (t->op == KTASK_CONFIGURE) {
-        const struct kpartition *p = t->work->partition;
-        return p->moves || (!p->flushes && t->work->open.flush_messages != INT64_MAX);
+        const struct kstore_log *l = t->work->log;
+        return l->moves || (!l->flushes && t->work->open.flush_messages != INT64_MAX);
     }
     return t->op == KTASK_OPEN || t->op == KTASK_CLOSE || t->op == KTASK_DELETE;
 }
@@ -391,30 +393,30 @@ static bool is_move(const struct ktask *t)
 void kstore_put(struct kstore *s, struct ktask *t)
 {
     if (is_move(t)) {
-        t->work->partition->moves++;
+        t->work->log->moves++;
         TAILQ_INSERT_TAIL(&s->moves, t, link);
     } else {
         TAILQ_INSERT_TAIL(&s->next, t, link);
     }
     if (t->op == KTASK_OPEN || t->op == KTASK_CONFIGURE) {
-        t->work->partition->flushes = t->work->open.flush_messages != INT64_MAX;
+        t->work->log->flushes = t->work->open.flush_messages != INT64_MAX;
     }
 }
 
-void kstore_raise(struct kstore *s, struct kpartition *p)
+void kstore_raise(struct kstore *s, struct kstore_log *l)
 {
-    if (!p->risen) {
-        p->risen = true;
-        TAILQ_INSERT_TAIL(&s->risen, p, risen_link);
+    if (!l->risen) {
+        l->risen = true;
+        TAILQ_INSERT_TAIL(&s->risen, l, risen_link);
     }
 }
 
 static void tell_risen(struct kstore *s)
 {
-    for (struct kpartition *p; (p = TAILQ_FIRST(&s->risen));) {
-        TAILQ_REMOVE(&s->risen, p, risen_link);
-        p->risen = false;
-        plog_set_high_watermark(p->log, p->core.high_watermark);
+    for (struct kstore_log *l; (l = TAILQ_FIRST(&s->risen));) {
+        TAILQ_REMOVE(&s->risen, l, risen_link);
+        l->risen = false;
+        plog_set_high_watermark(l->plog, l->high_watermark);
     }
 }
 
@@ -426,7 +428,7 @@ static void take_moves(struct kstore *s)
             kreads_are_in_the_way(s, t)) {
             return;
         }
-        t->work->partition->moves--;
+        t->work->log->moves--;
         TAILQ_REMOVE(&s->moves, t, link);
         TAILQ_INSERT_TAIL(&s->next, t, link);
     }
@@ -449,48 +451,46 @@ void kstore_turn(struct kstore *s)
     }
 }
 
-static void note_failures(struct kbroker *b, const struct ktask *t)
+static void note_failures(struct kstore *s, const struct ktask *t)
 {
-    struct kstore *s = &b->store;
     for (int32_t i = 0; i < t->work_n; i++) {
         const struct kwork *w = &t->work[i];
-        if (w->is.failed && !s->dirs_failed[w->partition->dir]) {
-            s->dirs_failed[w->partition->dir] = s->dirs_changed = true;
+        if (w->state.failed && !s->dirs_failed[w->log->dir]) {
+            s->dirs_failed[w->log->dir] = s->dirs_changed = true;
             log_error(&s->env->log,
                       "log.dirs: %s has failed; its replicas go offline where others are in sync. "
                       "Repair or replace it, and restart this broker",
-                      b->set->dirs[w->partition->dir]);
+                      s->set->dirs[w->log->dir]);
         }
     }
 }
 
 // What the log lane has seen is told now. It may be outdated when the task ends.
-static void begin_cold_read(struct kbroker *b, struct ktask *t)
+static void begin_cold_read(struct kstore *s, struct ktask *t)
 {
+    t->on_cold(t);
     for (int32_t i = 0; i < t->work_n; i++) {
-        kpartition_saw(b, t->work[i].partition, &t->work[i], 0);
-        t->work[i].is.segments = 0;
+        t->work[i].state.segments = 0;
     }
-    kreads_put(&b->store.reads, t);
+    kreads_put(&s->reads, t);
 }
 
-static void on_cold_reads(struct kbroker *b)
+static void on_cold_reads(struct kstore *s)
 {
     bool again;
-    for (struct ktask *t; (t = kreads_take_done(&b->store.reads, &again));) {
+    for (struct ktask *t; (t = kreads_take_done(&s->reads, &again));) {
         if (again) {
-            kstore_put(&b->store, t);
+            kstore_put(s, t);
         } else {
-            t->done(b, t);
+            t->done(t);
         }
     }
 }
 
-bool kstore_on_job(struct kbroker *b, struct env_job *job)
+bool kstore_on_job(struct kstore *s, struct env_job *job)
 {
-    struct kstore *s = &b->store;
     if (job == &s->reads.job) {
-        on_cold_reads(b);
+        on_cold_reads(s);
         return true;
     }
     if (job == &s->syncs.job) {
@@ -507,20 +507,20 @@ bool kstore_on_job(struct kbroker *b, struct env_job *job)
     struct ktasks done = TAILQ_HEAD_INITIALIZER(done);
     TAILQ_CONCAT(&done, &s->running, link);
     s->runs = false;
-    s->stops = kloop_is_closing(&b->loop);
+    s->stops = kloop_is_closing(s->loop);
     struct ktask *t;
     TAILQ_FOREACH (t, &done, link) { // before `done` can free a partition
         for (int32_t i = 0; i < t->work_n; i++) {
-            ksyncs_watch(b, &t->work[i]);
+            ksyncs_watch(s, &t->work[i]);
         }
     }
     while ((t = TAILQ_FIRST(&done))) {
         TAILQ_REMOVE(&done, t, link);
-        note_failures(b, t);
+        note_failures(s, t);
         if (t->cold) {
-            begin_cold_read(b, t);
+            begin_cold_read(s, t);
         } else {
-            t->done(b, t); // the task may be gone afterwards
+            t->done(t); // the task may be gone afterwards
         }
     }
     return true;
@@ -528,10 +528,9 @@ bool kstore_on_job(struct kbroker *b, struct env_job *job)
 
 // ---- upkeep, the core's side
 
-static void on_tended(struct kbroker *b, struct ktask *t)
+static void on_tended(struct ktask *t)
 {
-    (void)t;
-    b->store.tends = false;
+    ((struct kstore *)t->owner)->tends = false;
 }
 
 static void on_retention_timer(void *owner)
@@ -539,7 +538,7 @@ static void on_retention_timer(void *owner)
     struct kstore *s = owner;
     if (!s->tends) {
         s->tends = true;
-        s->tend = (struct ktask){.op = KTASK_TEND, .done = on_tended};
+        s->tend = (struct ktask){.op = KTASK_TEND, .owner = s, .done = on_tended};
         kstore_put(s, &s->tend);
     }
     kloop_after(s->loop, &s->retention_timer, s->set->retention_check_ms);
@@ -573,6 +572,7 @@ void kstore_init(struct kstore *s, struct kloop *loop, const struct ksettings *s
 {
     *s = (struct kstore){.env = loop->env,
                          .loop = loop,
+                         .space.dirs = mem_zalloc((dirs_n + 1) * sizeof(struct kspace_dir)),
                          .compact_ms = -1,
                          .set = set,
                          .dirs = dirs,

@@ -8,103 +8,36 @@
 //   handler -> ktask: what to do with which partitions -> job -> task->done on the core thread
 //
 // The core never touches a log while a job may run. It knows what the last task has seen
-// (kpartition.is). The high watermark goes the other way, before the next job begins.
+// (kstore_log.state). The high watermark goes the other way, before the next job begins.
 #pragma once
 
 #include <sys/queue.h>
 
+#include "base/log_rate.h"
 #include "broker/base/loop.h"
 #include "broker/base/timers.h"
 #include "broker/config/settings.h"
 #include "broker/log/epochs.h"
 #include "broker/log/plog.h"
-#include "broker/partition/kpart.h"
-#include "broker/server/condition.h"
-#include "broker/server/control.h"
-#include "broker/server/writers.h"
 
-struct kbroker;
-struct krequest;
-struct ktopic;
-
-// What a struct kpart_producer is.
-enum kwait_kind { KWAIT_PRODUCE, KWAIT_STATE, KWAIT_MARKER };
-
-enum kpartition_state {
-    KPARTITION_ELSEWHERE, // not led here
-    KPARTITION_OPENING,
-    KPARTITION_OPEN,
-    KPARTITION_CLOSING, // it goes when its log has gone
-    KPARTITION_BROKEN   // the log could not be opened, or its directory has failed
-};
-
-// What a partition that is followed here waits for: see leader.h.
-enum kfollow_state {
-    KFOLLOW_NOT,
-    KFOLLOW_DUE,
-    KFOLLOW_ASKED,
-    KFOLLOW_BUSY,
-    KFOLLOW_LATE,
-    KFOLLOW_LOST,    // its offset is outside of the leader's log
-    KFOLLOW_SEEKING, // the leader is being asked where that is
-    KFOLLOW_STATES
-};
-
-// Kafka's leaders do not say where their log is if a fetch is outside of it. The follower asks for
-// its end, and then for its start.
-enum kfollow_lost { KLOST_END, KLOST_START };
-
-struct kfollow {
-    enum kfollow_state state;
-    enum kfollow_lost lost;
-    struct kleader *leader; // unless NOT
-    bool in_session;        // the leader's fetch session has it
-    int64_t leader_start;   // of the leader's log
-    TAILQ_ENTRY(kpartition) link;
-};
-
-// The ask for other in-sync replicas: see isr.h.
-struct kproposal {
-    uint64_t ask;
-    struct kproposals *list; // NULL: none is open
-    TAILQ_ENTRY(kpartition) link;
-};
-
-// The next sync of a partition whose topic has flush.ms.
-struct kflush {
-    struct ktimer timer;
-    bool due; // the timer has run out, and the partition is in the list of that name
-    TAILQ_ENTRY(kpartition) link;
-};
-
-struct kpartition {
-    struct ktopic *topic; // NULL: the topic is forgotten
-    int32_t index;
-    enum kpartition_state state;
-    struct kpart core;              // who leads, what is committed, who waits for it
-    struct plog_state is;           // as the last task has seen it
-    bool no_space;                  // why it is broken: it is tried again
-    bool removed;                   // its log was deleted
-    const struct kstate_user *user; // the coordinator that has its state here; NULL: none
-    bool coordinates;               // the coordinator has it
-    struct kstate_load *loading;    // it is being read for the coordinator
-    struct kwriters writers;        // producers with a transaction here
-    struct kruling ruling;          // of a controller of Apache Kafka
-    struct kcondition condition;    // what is wrong with the replica
-    struct kfollow follow;
-    TAILQ_HEAD(, kslot) slots; // of the fetch sessions that read it
-    struct plog_epochs epochs; // a copy of the log's, so that a fetch needs no job for them
-    bool throttles_leader, throttles_follower; // its topic lists it as throttled
-    struct kpart_epoch_end diverging;          // the answer to the last FETCHED; -2: none
-    struct kproposal proposal;
-    size_t dir; // of log.dirs, once it is open
+// The store's handle of one log. Its owner zeroes it, and keeps it until the log is closed.
+struct kstore_log {
+    struct plog_state state; // as the last task has seen it; the owner copies it from the work
+    int64_t high_watermark;  // set by the owner, see kstore_raise()
+    int64_t flush_ms;        // flush.ms; set by the owner
+    size_t dir;              // index in log.dirs, once the log is open
+    struct kstore *store;
     bool risen; // it is in the store's list of that name
-    TAILQ_ENTRY(kpartition) risen_link;
+    TAILQ_ENTRY(kstore_log) risen_link;
     int32_t moves; // its tasks in the store's list of that name
     bool flushes;  // its latest settings have flush.messages
-    struct kflush flush;
-    // The lane's: the core does not look.
-    struct plog *log;
+    struct {
+        struct ktimer timer;
+        bool due; // the timer has run out, and the log is in the list of that name
+        TAILQ_ENTRY(kstore_log) link;
+    } flush;
+    // Only for the lane.
+    struct plog *plog;
     size_t place; // in the store's `logs`
     int64_t flush_messages;
     int64_t unsynced; // records since the last sync, if flush.messages is set
@@ -139,10 +72,10 @@ struct kaborted {
 
 // One partition's part of a task. What comes back stands in `error` and behind "out".
 struct kwork {
-    struct kpartition *partition;
+    struct kstore_log *log;
     int32_t epoch; // of the leader: OPEN, CONFIGURE, APPEND
     int16_t error;
-    struct plog_state is; // out: after it
+    struct plog_state state; // out: after it
     union {
         struct { // OPEN, CONFIGURE
             struct plog_id id;
@@ -203,11 +136,12 @@ struct ktask {
     enum ktask_op op;
     struct kwork *work;
     int32_t work_n;
-    struct krequest *request;                            // for `done`
-    void (*done)(struct kbroker *b, struct ktask *task); // on the core thread
-    void (*run)(struct kstore *s, struct ktask *task);   // RUN: on the lane
-    size_t room;                                         // READ: bytes for all partitions
-    struct buf data;                                     // READ: what was read
+    void *owner;
+    void (*done)(struct ktask *task);                  // on the core thread
+    void (*on_cold)(struct ktask *task);               // READ: it continues on the read lane
+    void (*run)(struct kstore *s, struct ktask *task); // RUN: on the lane
+    size_t room;                                       // READ: bytes for all partitions
+    struct buf data;                                   // READ: what was read
     // READ of a consumer: the first batch is read whole, whatever room it has. These count the
     // bytes that were copied beyond the room, by all such tasks and by this one. NULL: a follower.
     _Atomic size_t *all_excess;
@@ -235,7 +169,7 @@ struct kcompact {
     enum kcompact_state state;
     struct ktask task;
     struct env_job job;
-    struct kpartition *partition; // that was chosen; NULL: no log is worth it
+    struct kstore_log *log; // that was chosen; NULL: no log is worth it
     struct plog_compaction *work;
     bool more; // work is left
     bool stop; // the partition is to be closed
@@ -265,11 +199,27 @@ struct ksyncs {
     bool for_compaction;          // the round takes only logs that are to be compacted next
     bool round_due;               // a round of all logs follows this one
     size_t left;                  // the round has yet to look at so many of the store's `logs`
-    TAILQ_HEAD(, kpartition) due; // by flush.ms
-    struct kpartition *chosen[KSYNCS_PART]; // those of `due` that the part begins with
+    TAILQ_HEAD(, kstore_log) due; // by flush.ms
+    struct kstore_log *chosen[KSYNCS_PART]; // those of `due` that the part begins with
     size_t chosen_n;
     struct plog_sync *running[KSYNCS_PART];
     size_t running_n;
+};
+
+struct kspace_dir {
+    uint64_t needed; // bytes that a refused write may have needed; 0: none was refused
+    // Of the probe that runs.
+    const char *path;
+    uint64_t wanted;
+    bool has_space;
+};
+
+struct kspace {
+    struct ktask probe; // first
+    struct kspace_dir *dirs;
+    size_t full_n; // directories that are full
+    bool probes, is_due;
+    struct ktimer pause; // set: only a refused write begins the next probe
 };
 
 struct kstore {
@@ -280,7 +230,7 @@ struct kstore {
     size_t dirs_n;
     // For each: a write to it has failed. It changes only between jobs, so the lane may read it.
     bool *dirs_failed;
-    bool *dirs_full;   // the same for a lack of space: see space.h
+    bool *dirs_full;   // the same for a lack of space: see space.c
     bool dirs_changed; // and the partitions have not been looked at since
     struct env_job job;
     struct ktasks next;    // gather for the next job
@@ -297,13 +247,14 @@ struct kstore {
     struct ksyncs syncs;
     struct kcompact compact;
     struct kreads reads;
+    struct kspace space;
     // What opens and closes logs, oldest first. It waits for the disk, so a few go with each job,
     // and other partitions are served in between. No log is closed while some are being synced.
     struct ktasks moves;
-    TAILQ_HEAD(, kpartition) risen; // the high watermark has moved, and the log has not heard of it
+    TAILQ_HEAD(, kstore_log) risen; // the high watermark has moved, and the log has not heard of it
     // The lane's.
     size_t *dirs_used;        // logs in each
-    struct kpartition **logs; // that are open
+    struct kstore_log **logs; // that are open
     size_t logs_n, logs_cap;
     struct plog_validator *validator;
 };
@@ -316,18 +267,21 @@ void kstore_configure(struct kstore *s); // after the settings have changed
 
 void kstore_put(struct kstore *s, struct ktask *task);
 // The high watermark of a partition has moved: its log hears of it before the next job.
-void kstore_raise(struct kstore *s, struct kpartition *p);
+void kstore_raise(struct kstore *s, struct kstore_log *l);
 // Ends a round: what has gathered begins, unless a job runs.
 void kstore_turn(struct kstore *s);
 // False: it is no job of the store. Calls `done` of its tasks.
-bool kstore_on_job(struct kbroker *b, struct env_job *job);
+bool kstore_on_job(struct kstore *s, struct env_job *job);
 bool kstore_is_idle(const struct kstore *s);
 // Makes what was appended durable, beside everything else, so that a start after a crash has little
 // to check. Now and then.
 void kstore_sync(struct kstore *s);
-void kstore_on_flush_timer(struct kstore *s, struct kpartition *p);
 // Compacts all logs that are worth it, one after the other. Now and then.
 void kstore_compact(struct kstore *s);
+
+// A write of at most so many bytes has got KAFKA_STORAGE_ERROR in a directory that has not failed.
+void kspace_on_refused(struct kstore *store, size_t dir, int64_t bytes);
+void kspace_run(struct kstore *store, bool is_in_cluster); // ends a round: begins a due probe
 
 // Frees a range that a task has read.
 void kreads_close(struct kreads *r, struct plog_range *range);
@@ -353,11 +307,11 @@ void ksyncs_begin_part(struct kstore *s); // on the log lane
 void ksyncs_end_part(struct kstore *s);   // the same
 void ksyncs_on_job(struct kstore *s);
 // Sets or clears the partition's timer for flush.ms, when the job with this work has ended.
-void ksyncs_watch(struct kbroker *b, const struct kwork *w);
+void ksyncs_watch(struct kstore *s, const struct kwork *w);
 
 // ---- compact.c, for store.c
 
-void kcompact_choose(struct kcompact *c, struct kpartition **logs, size_t n, struct wall now);
+void kcompact_choose(struct kcompact *c, struct kstore_log **logs, size_t n, struct wall now);
 void kcompact_run(struct env_job *job);
 void kcompact_on_part(struct kstore *s); // one has ended
 void kcompact_on_synced(struct kstore *s);

@@ -7,27 +7,28 @@
 //   log lane: choose the logs -> background lane: sync them -> log lane: move the recovery points
 //
 // Logs with flush.messages are synced by their appends (store.c), and so on the log lane here, too.
-#include "broker/server/server.h"
+#include "base/mem.h"
+#include "broker/server/store.h"
 
 // ---- on the lanes. broker/log logs what fails, and the next round tries again.
 
-static void add_log(struct ksyncs *y, struct kpartition *p)
+static void add_log(struct ksyncs *y, struct kstore_log *l)
 {
-    if (p->flush_messages != INT64_MAX) {
-        p->unsynced = 0;
-        (void)!plog_flush(p->log);
+    if (l->flush_messages != INT64_MAX) {
+        l->unsynced = 0;
+        (void)!plog_flush(l->plog);
         return;
     }
-    struct plog_sync *sync = plog_sync_begin(p->log);
+    struct plog_sync *sync = plog_sync_begin(l->plog);
     if (sync) {
         y->running[y->running_n++] = sync;
     }
 }
 
-static bool is_chosen(const struct ksyncs *y, const struct kpartition *p)
+static bool is_chosen(const struct ksyncs *y, const struct kstore_log *l)
 {
     for (size_t i = 0; i < y->chosen_n; i++) {
-        if (y->chosen[i] == p) {
+        if (y->chosen[i] == l) {
             return true;
         }
     }
@@ -38,7 +39,7 @@ void ksyncs_begin_part(struct kstore *s)
 {
     struct ksyncs *y = &s->syncs;
     for (size_t i = 0; i < y->chosen_n; i++) {
-        if (y->chosen[i]->log) { // this job may have closed it
+        if (y->chosen[i]->plog) { // this job may have closed it
             add_log(y, y->chosen[i]);
         }
     }
@@ -48,9 +49,9 @@ void ksyncs_begin_part(struct kstore *s)
     // The last log takes the place of one that is closed, so none is missed in this direction.
     y->left = y->left < s->logs_n ? y->left : s->logs_n;
     while (y->left && y->running_n < KSYNCS_PART) {
-        struct kpartition *p = s->logs[--y->left];
-        if (!is_chosen(y, p) && (!y->for_compaction || plog_compact_needs_sync(p->log))) {
-            add_log(y, p);
+        struct kstore_log *l = s->logs[--y->left];
+        if (!is_chosen(y, l) && (!y->for_compaction || plog_compact_needs_sync(l->plog))) {
+            add_log(y, l);
         }
     }
 }
@@ -83,37 +84,37 @@ void ksyncs_init(struct ksyncs *y)
     TAILQ_INIT(&y->due);
 }
 
-static void on_ended(struct kbroker *b, struct ktask *t)
+static void on_ended(struct ktask *t)
 {
-    (void)t;
-    struct ksyncs *y = &b->store.syncs;
+    struct kstore *s = t->owner;
+    struct ksyncs *y = &s->syncs;
     bool ends_round = y->part == KSYNC_OF_ROUND && !y->left;
     y->part = KSYNC_NONE;
     if (ends_round) {
         y->in_round = false;
-        kcompact_on_synced(&b->store);
+        kcompact_on_synced(s);
         if (y->round_due) {
-            kstore_sync(&b->store);
+            kstore_sync(s);
         }
     }
 }
 
 void ksyncs_on_job(struct kstore *s)
 {
-    s->syncs.task = (struct ktask){.op = KTASK_SYNC_END, .done = on_ended};
+    s->syncs.task = (struct ktask){.op = KTASK_SYNC_END, .owner = s, .done = on_ended};
     kstore_put(s, &s->syncs.task);
 }
 
-static void on_begun(struct kbroker *b, struct ktask *t)
+static void on_begun(struct ktask *t)
 {
-    (void)t;
-    b->env->ops->job(b->env, ENV_LANE_BACKGROUND, &b->store.syncs.job);
+    struct kstore *s = t->owner;
+    s->env->ops->job(s->env, ENV_LANE_BACKGROUND, &s->syncs.job);
 }
 
-static void take_due(struct ksyncs *y, struct kpartition *p)
+static void take_due(struct ksyncs *y, struct kstore_log *l)
 {
-    TAILQ_REMOVE(&y->due, p, flush.link);
-    p->flush.due = false;
+    TAILQ_REMOVE(&y->due, l, flush.link);
+    l->flush.due = false;
 }
 
 void ksyncs_turn(struct kstore *s)
@@ -128,7 +129,7 @@ void ksyncs_turn(struct kstore *s)
         y->chosen[y->chosen_n] = TAILQ_FIRST(&y->due);
         take_due(y, y->chosen[y->chosen_n]);
     }
-    y->task = (struct ktask){.op = KTASK_SYNC_BEGIN, .done = on_begun};
+    y->task = (struct ktask){.op = KTASK_SYNC_BEGIN, .owner = s, .done = on_begun};
     kstore_put(s, &y->task);
 }
 
@@ -159,30 +160,31 @@ void kstore_compact(struct kstore *s)
 
 // ---- flush.ms
 
-void ksyncs_watch(struct kbroker *b, const struct kwork *w)
+static void on_flush_timer(void *owner)
 {
-    struct kpartition *p = w->partition;
-    if (!p->log) {
-        kloop_cancel(&b->loop, &p->flush.timer);
-        if (p->flush.due) {
-            take_due(&b->store.syncs, p);
+    struct kstore_log *l = owner;
+    l->flush.due = true;
+    TAILQ_INSERT_TAIL(&l->store->syncs.due, l, flush.link);
+}
+
+void ksyncs_watch(struct kstore *s, const struct kwork *w)
+{
+    struct kstore_log *l = w->log;
+    if (!l->plog) {
+        kloop_cancel(s->loop, &l->flush.timer);
+        if (l->flush.due) {
+            take_due(&s->syncs, l);
         }
         return;
     }
-    int64_t ms = p->topic ? p->topic->conf.flush_ms : INT64_MAX;
-    if (ms > INT32_MAX || p->flush.due || w->is.recovery_point >= w->is.end) {
+    int64_t ms = l->flush_ms;
+    if (ms > INT32_MAX || l->flush.due || w->state.recovery_point >= w->state.end) {
         return; // a round comes long before so much time has passed
     }
-    struct mono at = mono_add_ms(b->env->now, ms);
-    if (!p->flush.timer.place || at.ns < p->flush.timer.at.ns) {
-        p->flush.timer.kind = KTIMER_FLUSH;
-        p->flush.timer.owner = p;
-        kloop_at(&b->loop, &p->flush.timer, at);
+    struct mono at = mono_add_ms(s->env->now, ms);
+    if (!l->flush.timer.place || at.ns < l->flush.timer.at.ns) {
+        l->store = s;
+        ktimer_init(&l->flush.timer, on_flush_timer, l);
+        kloop_at(s->loop, &l->flush.timer, at);
     }
-}
-
-void kstore_on_flush_timer(struct kstore *s, struct kpartition *p)
-{
-    p->flush.due = true;
-    TAILQ_INSERT_TAIL(&s->syncs.due, p, flush.link);
 }

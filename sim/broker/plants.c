@@ -31,10 +31,11 @@ static void plant_in_partition(struct broker *b, struct kpartition *p)
 
 static void plant_in_work(struct world *w, enum ktask_op op, struct kwork *work)
 {
-    if (w->opt.plant == PLANT_WRONG_MARKER && op == KTASK_END_TXN && work->partition->index == 1) {
+    if (w->opt.plant == PLANT_WRONG_MARKER && op == KTASK_END_TXN &&
+        kpartition_of(work)->index == 1) {
         work->end_txn.txn.commit = false;
     } else if (w->opt.plant == PLANT_DEEP_CUT && op == KTASK_TRUNCATE) {
-        work->truncate = work->partition->is.start;
+        work->truncate = kpartition_of(work)->log.state.start;
     } else if (w->opt.plant == PLANT_OTHER_BATCH && op == KTASK_FOLLOW) {
         struct slice bytes = slice_of(work->append.batch, work->append.n);
         struct kbatch batch;

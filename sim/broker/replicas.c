@@ -36,7 +36,7 @@ static struct slice file_of(const struct truth *truth, int32_t id, const struct 
 
 uint32_t truth_sum_of_log(const struct truth *truth, const struct partition *p, int32_t id)
 {
-    const struct plog *log = p->replicas[id].open->log;
+    const struct plog *log = p->replicas[id].open->log.plog;
     uint32_t sum = 0;
     for (size_t i = 0; i < log->segments_n; i++) {
         sum = log->segments[i].size ? crc32c(sum, file_of(truth, id, log, i)) : sum;
@@ -84,7 +84,7 @@ static void compare_file(struct truth *truth, struct partition *p, int32_t id, s
 static void compare(struct truth *truth, struct partition *p, int32_t id, int64_t to)
 {
     struct replica *r = &p->replicas[id];
-    const struct plog *log = r->open->log;
+    const struct plog *log = r->open->log.plog;
     if (!log) {
         return;
     }
@@ -202,7 +202,7 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     struct replica *r = &p->replicas[id];
     int64_t committed = p->end, end = r->end;
     r->open = is;
-    r->end = is->log->end;
+    r->end = is->log.plog->end;
     if (is->core.role == KPART_LEADER) {
         check_leader(truth, p, id, &is->core);
     }
@@ -234,7 +234,7 @@ void truth_check_broker(struct truth *truth, int32_t id, const struct kbroker *b
         int32_t n = has && has->is->created == t->created ? has->partitions_n : 0;
         for (int32_t i = 0; i < t->partitions_n; i++) {
             const struct kpartition *is = i < n ? has->partitions[i] : NULL;
-            if (is && is->state == KPARTITION_OPEN && is->log) {
+            if (is && is->state == KPARTITION_OPEN && is->log.plog) {
                 check_replica(truth, &t->partitions[i], id, is);
             } else {
                 on_closed(&t->partitions[i].replicas[id]);

@@ -12,7 +12,7 @@
 #include <inttypes.h>
 
 #include "broker/base/text.h"
-#include "broker/server/store.h"
+#include "broker/server/replica.h"
 #include "sim/broker/sender.h"
 
 enum { TIMEOUT_MS = 20000, RIVAL = 2 };

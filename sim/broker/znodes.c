@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "broker/server/store.h"
+#include "broker/server/replica.h"
 #include "node/node.h"
 #include "sim/broker/truth.h"
 #include "tree/tree.h"

@@ -579,7 +579,7 @@ static void test_a_full_follower_rests_until_there_is_space(void **state)
     crashdisk_set_capacity(disk, crashdisk_used(disk));
     pass_ms(600);
     assert_int_equal(reported_flaw(2), KFLAW_FULL);
-    assert_int_equal(w.r[2]->b->space.full_n, 1);
+    assert_int_equal(w.r[2]->b->store.space.full_n, 1);
     decide(1, 1, 1);
     pass_ms(2000);
     assert_null(last_ask(1, KCLUSTER_ALTER_ISR)); // although it has all records

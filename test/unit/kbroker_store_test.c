@@ -64,7 +64,7 @@ static void epochs_begin_and_logs_open(void **state)
     struct krig *r = begin_round();
     r->leader_epoch++;
     tell(r, "t39", (struct kcluster_topic){0});
-    assert_int_equal(plog_state(partition(r, "t39")->log).leader_epoch, r->leader_epoch);
+    assert_int_equal(plog_state(partition(r, "t39")->log.plog).leader_epoch, r->leader_epoch);
     tell(r, "new", (struct kcluster_topic){0});
     assert_int_equal(partition(r, "new")->state, KPARTITION_OPEN);
     krig_free(&r);
@@ -77,12 +77,12 @@ static void a_log_is_deleted_between_parts_and_no_other_is_missed(void **state)
     tell(r, "t0", (struct kcluster_topic){.deleting = true});
     assert_true(krig_run_job(r, ENV_LANE_BACKGROUND));
     run_without_syncs(r);
-    assert_null(partition(r, "t0")->log);
-    assert_int_equal(plog_state(partition(r, "t1")->log).recovery_point, 0);
+    assert_null(partition(r, "t0")->log.plog);
+    assert_int_equal(plog_state(partition(r, "t1")->log.plog).recovery_point, 0);
     krig_turn(r);
     assert_int_equal(r->b->store.logs_n, TOPICS - 1);
     for (size_t i = 0; i < r->b->store.logs_n; i++) {
-        assert_int_equal(plog_state(r->b->store.logs[i]->log).recovery_point, 1);
+        assert_int_equal(plog_state(r->b->store.logs[i]->plog).recovery_point, 1);
     }
     krig_free(&r);
 }
@@ -94,16 +94,16 @@ static void flush_messages_waits_for_the_part_and_is_not_overtaken(void **state)
     struct krig *r = begin_round();
     tell(r, "t39",
          (struct kcluster_topic){.settings = &flush, .settings_n = 1, .settings_version = 1});
-    assert_int_equal(partition(r, "t39")->flush_messages, INT64_MAX);
+    assert_int_equal(partition(r, "t39")->log.flush_messages, INT64_MAX);
     tell(r, "t39", (struct kcluster_topic){.settings_version = 2});
     krig_turn(r);
-    assert_int_equal(partition(r, "t39")->flush_messages, INT64_MAX);
+    assert_int_equal(partition(r, "t39")->log.flush_messages, INT64_MAX);
     krig_free(&r);
 }
 
 static int64_t synced(const struct krig *r, const char *topic)
 {
-    return plog_state(partition(r, topic)->log).recovery_point;
+    return plog_state(partition(r, topic)->log.plog).recovery_point;
 }
 
 static void flush_ms_counts_from_the_oldest_unsynced_record(void **state)
@@ -134,7 +134,7 @@ static void flush_ms_counts_from_the_oldest_unsynced_record(void **state)
     krig_produce(r, conn, "t", "x");
     krig_crash(r, true);
     krig_topic(r, "t", 1);
-    assert_true(plog_state(partition(r, "t")->log).end >= 4);
+    assert_true(plog_state(partition(r, "t")->log.plog).end >= 4);
     krig_free(&r);
 }
 

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kpartition: the replica of a partition on this broker.
+#pragma once
+
+#include "broker/partition/kpart.h"
+#include "broker/server/condition.h"
+#include "broker/server/control.h"
+#include "broker/server/store.h"
+#include "broker/server/writers.h"
+
+// What a struct kpart_producer is.
+enum kwait_kind { KWAIT_PRODUCE, KWAIT_STATE, KWAIT_MARKER };
+
+enum kpartition_state {
+    KPARTITION_ELSEWHERE, // not led here
+    KPARTITION_OPENING,
+    KPARTITION_OPEN,
+    KPARTITION_CLOSING, // it goes when its log has gone
+    KPARTITION_BROKEN   // the log could not be opened, or its directory has failed
+};
+
+// What a partition that is followed here waits for: see leader.h.
+enum kfollow_state {
+    KFOLLOW_NOT,
+    KFOLLOW_DUE,
+    KFOLLOW_ASKED,
+    KFOLLOW_BUSY,
+    KFOLLOW_LATE,
+    KFOLLOW_LOST,    // its offset is outside of the leader's log
+    KFOLLOW_SEEKING, // the leader is being asked where that is
+    KFOLLOW_STATES
+};
+
+// Kafka's leaders do not say where their log is if a fetch is outside of it. The follower asks for
+// its end, and then for its start.
+enum kfollow_lost { KLOST_END, KLOST_START };
+
+struct kfollow {
+    enum kfollow_state state;
+    enum kfollow_lost lost;
+    struct kleader *leader; // unless NOT
+    bool in_session;        // the leader's fetch session has it
+    int64_t leader_start;   // of the leader's log
+    TAILQ_ENTRY(kpartition) link;
+};
+
+// The ask for other in-sync replicas: see isr.h.
+struct kproposal {
+    uint64_t ask;
+    struct kproposals *list; // NULL: none is open
+    TAILQ_ENTRY(kpartition) link;
+};
+
+struct kpartition {
+    struct kstore_log log; // first
+    struct kbroker *b;
+    struct ktopic *topic; // NULL: the topic is forgotten
+    int32_t index;
+    enum kpartition_state state;
+    struct kpart core;              // who leads, what is committed, who waits for it
+    bool no_space;                  // why it is broken: it is tried again
+    bool removed;                   // its log was deleted
+    const struct kstate_user *user; // the coordinator that has its state here; NULL: none
+    bool coordinates;               // the coordinator has it
+    struct kstate_load *loading;    // it is being read for the coordinator
+    struct kwriters writers;        // producers with a transaction here
+    struct kruling ruling;          // of a controller of Apache Kafka
+    struct kcondition condition;    // what is wrong with the replica
+    struct kfollow follow;
+    TAILQ_HEAD(, kslot) slots; // of the fetch sessions that read it
+    struct plog_epochs epochs; // a copy of the log's, so that a fetch needs no job for them
+    bool throttles_leader, throttles_follower; // its topic lists it as throttled
+    struct kpart_epoch_end diverging;          // the answer to the last FETCHED; -2: none
+    struct kproposal proposal;
+};
+
+static inline struct kpartition *kpartition_of(const struct kwork *w)
+{
+    return (struct kpartition *)w->log;
+}
