@@ -87,7 +87,7 @@ static bool is_done(const struct kbroker *b, const struct kadmin *a, const struc
     if (a->request->head.key == KAPI_delete_topics) {
         return !t || t->is->created != i->created;
     }
-    return kpartitions_are_open(b, t, i->partitions) && t->is->settings_version >= i->settings;
+    return kleaders_are_ready(b, t, i->partitions) && t->is->settings_version >= i->settings;
 }
 
 static void finish(struct kbroker *b, struct kadmin *a)

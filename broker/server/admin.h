@@ -65,8 +65,6 @@ int32_t kadmin_replicas(const struct kbroker *b, int64_t wanted);
 // n partitions with so many replicas, spread over the brokers and racks, in the ask's memory.
 struct kcluster_partition *kadmin_assign(struct kbroker *b, struct kcluster_ask *ask, int32_t n,
                                          int32_t replicas);
-// How many of the partitions have a replica on this broker.
-int32_t kadmin_count_here(const struct kbroker *b, const struct kcluster_partition *p, int32_t n);
 // Whether a partition can have these replicas: brokers that live, each once.
 bool kadmin_are_replicas(const struct kbroker *b, const int32_t *ids, int32_t n);
 

@@ -107,16 +107,16 @@ static void set_ip(struct kbroker *b, struct koverride *o, enum err e, const str
 static bool read_limits(struct kbroker *b)
 {
     struct kadmission *a = &b->conns.admission;
-    a->limits = kbroker_config_connection_limits(b);
-    a->rate.rate = (double)a->limits.rate_max;
-    for (size_t i = 0; i < KLISTENERS_MAX; i++) {
-        a->listeners[i].rate.rate = (double)a->limits.of_listener[i].rate_max;
+    struct slice overrides = slice_str(b->set->connections_per_ip_overrides);
+    a->rate.rate = (double)b->set->connection_rate_max;
+    for (size_t i = 0; i < b->set->listeners_n; i++) {
+        a->listeners[i].rate.rate = (double)b->set->listeners[i].connection_rate_max;
     }
-    if (slice_eq(a->limits.per_ip_overrides, buf_slice(&a->overrides_text))) {
+    if (slice_eq(overrides, buf_slice(&a->overrides_text))) {
         return false;
     }
     buf_clear(&a->overrides_text);
-    buf_put_slice(&a->overrides_text, a->limits.per_ip_overrides);
+    buf_put_slice(&a->overrides_text, overrides);
     a->first_lookup += a->overrides_n;
     a->overrides_n = 0;
     struct koverride o = {0};
@@ -168,7 +168,7 @@ static int compare_heard(const void *x, const void *y)
 static void close_excess(struct kbroker *b)
 {
     const struct kconns *cs = &b->conns;
-    int64_t excess = (int64_t)b->loop.files.connections - cs->admission.limits.count_max;
+    int64_t excess = (int64_t)b->loop.files.connections - b->set->connections_max;
     if (excess <= 0) {
         return;
     }
@@ -185,7 +185,7 @@ static void close_excess(struct kbroker *b)
     qsort((void *)all, n, sizeof(struct kconn *), compare_heard);
     for (size_t i = 0; i < n && (int64_t)i < excess; i++) {
         kconn_refuse(b, all[i], "it is the least recently used one above max.connections=%lld",
-                     (long long)cs->admission.limits.count_max);
+                     (long long)b->set->connections_max);
     }
     mem_free((void *)all);
 }
@@ -223,7 +223,7 @@ static bool check_counts(struct kbroker *b, const struct kconn *c)
 {
     const struct kadmission *a = &b->conns.admission;
     const char *key = "max.connections.per.ip";
-    int64_t max = a->limits.per_ip_max;
+    int64_t max = b->set->connections_per_ip_max;
     for (size_t i = 0; i < a->overrides_n; i++) {
         if (strcmp(a->overrides[i].ip, c->ip) == 0) {
             key = "its entry of max.connections.per.ip.overrides";
@@ -233,7 +233,7 @@ static bool check_counts(struct kbroker *b, const struct kconn *c)
     if (c->address->count > max) {
         return refuse(b, c, key, (double)max);
     }
-    max = a->limits.of_listener[c->listener].count_max;
+    max = b->set->listeners[c->listener].connections_max;
     if (a->listeners[c->listener].count > max) {
         return refuse(b, c, "the listener's max.connections", (double)max);
     }
@@ -242,7 +242,7 @@ static bool check_counts(struct kbroker *b, const struct kconn *c)
         return refuse(b, c, "the connections' share of the limit of open files, ulimit -n",
                       (double)b->loop.files.max);
     }
-    max = a->limits.count_max;
+    max = b->set->connections_max;
     return (int64_t)b->loop.files.connections <= max || is_protected(b, c) ||
            refuse(b, c, "max.connections", (double)max);
 }

@@ -20,7 +20,6 @@ struct kconn;
 enum { KADDRESS_TEXT = 40 };
 
 struct kadmission {
-    struct kconnection_limits limits;
     struct kaccount rate;
     struct {
         int64_t count;

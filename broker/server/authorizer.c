@@ -26,12 +26,12 @@ static uint32_t *filter_at(const struct kauthorizer *a, uint64_t hash)
     return &a->filter[(hash >> 48) % KAUTHORIZER_FILTER];
 }
 
-void kauthorizer_on_entity(struct kbroker *b, const struct kentity *e, bool comes)
+static void on_entity(struct kbroker *b, const struct kentity *e, bool comes)
 {
     struct kauthorizer *a = &b->authorizer;
     struct kacl_target is;
-    a->changes++;
-    if (!kacl_read_path(e->is->name, &is)) {
+    a->changes += e != NULL;
+    if (!e || !kacl_read_path(e->is->name, &is)) {
         return;
     }
     if (is.pattern != KACL_PREFIXED) {
@@ -47,6 +47,12 @@ void kauthorizer_on_entity(struct kbroker *b, const struct kentity *e, bool come
     a->filter = a->filter ? a->filter : mem_zalloc(KAUTHORIZER_FILTER * sizeof(*a->filter));
     *filter_at(a, hash) += comes ? 1 : (uint32_t)-1;
     a->prefix_max = is.name.n > a->prefix_max ? is.name.n : a->prefix_max;
+}
+
+void kauthorizer_on_metadata(struct kbroker *b, const struct kmetadata_delta *d)
+{
+    on_entity(b, d->removed_entity, false);
+    on_entity(b, d->entity, true);
 }
 
 // ---- the decision

@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "broker/server/acl.h"
+#include "broker/server/image.h"
 
 struct kbroker;
 struct kentity;
@@ -33,8 +34,7 @@ struct kauthorizer {
 };
 
 void kauthorizer_fini(struct kauthorizer *a);
-// An entity of the cluster comes or goes.
-void kauthorizer_on_entity(struct kbroker *b, const struct kentity *e, bool comes);
+void kauthorizer_on_metadata(struct kbroker *b, const struct kmetadata_delta *d);
 
 bool kaccess_is_on(const struct kbroker *b);
 // Whether the client may do everything: it is a super user, or there is no access control.

@@ -74,7 +74,7 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     kgroups_init(b);
     ktxns_init(b);
     krefusals_init(&b->refusals, env->seed);
-    kreplicas_init(b);
+    kreplicas_configure(b);
     kcontrol_init(b);
     kcalls_init(b);
     env->log.rate = &b->log_rate;
@@ -117,6 +117,7 @@ void kbroker_free(struct kbroker **bp)
     kstore_fini(&b->store);
     kpart_out_fini(&b->part_out);
     ktimers_fini(&b->loop.timers);
+    kpartitions_free(b);
     ktopics_fini(&b->topics);
     kentities_fini(&b->entities);
     kthrottle_fini(&b->throttle);
@@ -203,7 +204,7 @@ static void go_on_stopping(struct kbroker *b)
         kadmins_drop(b);
         kcontrol_drop(b);
         kby_use_drop(b);
-        ktopics_update(b);
+        kpartitions_update(b);
     }
     if (b->loop.phase == KPHASE_CLOSING && kstore_is_idle(&b->store)) {
         b->loop.phase = KPHASE_LEAVING;
@@ -221,46 +222,43 @@ bool kbroker_stopped(const struct kbroker *b, bool *failed)
 
 // ---- news of the cluster
 
-const struct kcluster_broker *kbroker_find(const struct kbroker *b, int32_t id)
+// Lower parts come first, except that coordinators must see a topic go while they can still write.
+static void on_metadata(struct kbroker *b, struct kcluster_news *n)
 {
-    for (int32_t i = 0; b->brokers && i < b->brokers->brokers_n; i++) {
-        if (b->brokers->brokers[i].id == id) {
-            return &b->brokers->brokers[i];
-        }
+    struct kmetadata_delta d = kmetadata_apply(b, n);
+    b->topics_changed = true;
+    kauthorizer_on_metadata(b, &d);
+    if (d.settings) {
+        kstore_configure(&b->store);
     }
-    return NULL;
+    if (d.brokers) {
+        kpeers_on_brokers(b);
+    }
+    kconns_on_metadata(b, &d);
+    if (d.became_ready) {
+        kproducer_ids_begin(b);
+    }
+    if (d.removed_topic) {
+        kgroups_on_topic_gone(b, d.removed_topic->is->name);
+    }
+    kpartitions_on_metadata(b, &d);
+    kmetadata_delta_fini(&d);
 }
 
 static void on_news(struct kbroker *b, struct kcluster_news *n)
 {
     switch (n->type) {
     case KCLUSTER_BROKERS:
-        kcluster_news_free(&b->brokers);
-        b->brokers = n;
-        b->topics_changed = true; // the internal topics may get more replicas
-        kpeers_on_brokers(b);
-        kreplicas_on_brokers(b);
-        kisr_check(b);
-        return;
+    case KCLUSTER_CONTROLLER:
     case KCLUSTER_TOPIC:
     case KCLUSTER_GONE:
-        ktopics_on_news(b, n);
-        return;
     case KCLUSTER_ENTITY:
-        kentities_on_news(b, n);
+    case KCLUSTER_READY:
+        on_metadata(b, n);
         return;
     case KCLUSTER_ORDERS:
         korders_on_news(b, n);
         return;
-    case KCLUSTER_CONTROLLER:
-        b->controller = (int32_t)n->number;
-        kcontrol_on_controller(b);
-        break;
-    case KCLUSTER_READY:
-        b->ready = true;
-        kproducer_ids_begin(b);
-        kconns_resume(b);
-        break;
     case KCLUSTER_ANSWER:
         kadmins_on_answer(b, n);
         kby_use_on_answer(b, n);
@@ -392,7 +390,7 @@ void kbroker_turn(struct kbroker *b)
     }
     if (b->store.dirs_changed) {
         b->store.dirs_changed = false;
-        ktopics_update(b);
+        kpartitions_update(b);
     }
     do { // a follower's fetch can commit what a coordinator or another connection waits for
         kfetches_run(b);

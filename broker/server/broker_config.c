@@ -54,10 +54,6 @@ static void put_in_force(struct kbroker *b)
     struct kconfig own = apply(b, c->own_path);
     ksettings_bound_times(&c->in_force);
     kconfig_entries_init(&c->entries, b->set, own, of_all, b->env->seed);
-
-    b->topic_defaults = b->set->topic;
-    kreplica_rate_set(&b->replicas.sent, b->env->now, b->set->leader_rate);
-    kreplica_rate_set(&b->replicas.fetched, b->env->now, b->set->follower_rate);
 }
 
 static void forget(struct kbroker_config *c)
@@ -85,22 +81,6 @@ void kbroker_config_on_news(struct kbroker *b)
 {
     forget(b->config);
     put_in_force(b);
-    kstore_configure(&b->store);
-    ktopics_configure(b);
-}
-
-struct kconnection_limits kbroker_config_connection_limits(const struct kbroker *b)
-{
-    const struct ksettings *s = b->set;
-    struct kconnection_limits l = {.count_max = s->connections_max,
-                                   .rate_max = s->connection_rate_max,
-                                   .per_ip_max = s->connections_per_ip_max,
-                                   .per_ip_overrides = slice_str(s->connections_per_ip_overrides)};
-    for (size_t i = 0; i < s->listeners_n; i++) {
-        l.of_listener[i].count_max = s->listeners[i].connections_max;
-        l.of_listener[i].rate_max = s->listeners[i].connection_rate_max;
-    }
-    return l;
 }
 
 const struct kconfig_entries *kbroker_config_entries(const struct kbroker *b)

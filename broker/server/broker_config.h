@@ -14,23 +14,11 @@
 // From here on, b->set points to the settings in force.
 void kbroker_config_init(struct kbroker *b);
 void kbroker_config_fini(struct kbroker *b);
-// Puts what is stored in force, also for all topics. After news of a broker's settings.
+// Puts what is stored in force. After news of a broker's settings.
 void kbroker_config_on_news(struct kbroker *b);
 // Whether it is a broker's path among the entities.
 bool kbroker_config_is(struct slice path);
 
-// The limits of connections. INT32_MAX stands for no limit.
-struct kconnection_limits {
-    int64_t count_max, rate_max; // max.connections and max.connection.creation.rate
-    struct {
-        int64_t count_max, rate_max;
-    } of_listener[KLISTENERS_MAX]; // the same keys behind listener.name.NAME.
-    int64_t per_ip_max;            // max.connections.per.ip
-    struct slice per_ip_overrides; // for ksetting_next_override(); valid until the next news
-};
-
-// The limits in force. They can only change in kbroker_config_on_news().
-struct kconnection_limits kbroker_config_connection_limits(const struct kbroker *b);
 // Valid until the next news.
 const struct kconfig_entries *kbroker_config_entries(const struct kbroker *b);
 

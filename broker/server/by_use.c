@@ -109,7 +109,7 @@ bool kby_use_create(struct kbroker *b, struct slice name)
     struct kcoming *c = mem_alloc(sizeof(*c) + 2 * name.n);
     c->ask = ask->id;
     c->partitions = (int32_t)s.partitions;
-    c->replicas_here = kadmin_count_here(
+    c->replicas_here = kbrokers_count_own(
         b, kadmin_assign(b, ask, c->partitions, (int32_t)s.replicas), c->partitions);
     c->name.name = ktopic_name_fold(name, c->text);
     c->topic = slice_of(memcpy(c->text + name.n, name.p, name.n), name.n);
@@ -189,7 +189,7 @@ void kby_use_check(struct kbroker *b)
             u->replicas_coming -= c->replicas_here;
             c->replicas_here = 0;
         }
-        if (!c->ask && kpartitions_are_open(b, t, c->partitions)) {
+        if (!c->ask && kleaders_are_ready(b, t, c->partitions)) {
             u->slow = false;
             forget(u, c);
             i--; // a later one may have moved into its slot

@@ -52,23 +52,11 @@ void kcalls_fini(struct kbroker *b)
 
 // ---- the controller
 
-bool kcalls_has_controller(const struct kbroker *b)
-{
-    const struct kcluster_broker *c = kbroker_find(b, b->controller);
-    return c && !c->ours && c->id != b->self.id;
-}
-
-static int64_t own_epoch(const struct kbroker *b)
-{
-    const struct kcluster_broker *self = kbroker_find(b, b->self.id);
-    return self ? self->epoch : -1;
-}
-
 // Whether a proposal adds a replica that deletes its log, or is about to. A reassignment ends in
 // two writes, and between them the replicas that go still fetch.
 static bool adds_outgoing(const struct kpartition *p, const struct kcluster_partition *wanted)
 {
-    const struct kcluster_partition *is = kruling_known(p),
+    const struct kcluster_partition *is = kleaders_latest(p->topic, p->index),
                                     *of = &p->topic->is->partitions[p->index];
     bool ends = true, adds = false;
     for (int32_t i = 0; i < of->replicas_n; i++) {
@@ -115,12 +103,12 @@ bool kcalls_alter(struct kbroker *b, struct kcluster_ask *ask)
 {
     struct kpartition *p = kcontrol_find(b, ask->topic.name, ask->partition);
     int32_t version = ask->topic.partitions->version;
-    bool is_first = version >= p->ruling.untried;
+    bool is_first = version >= p->proposal.untried;
     bool barred = adds_outgoing(p, ask->topic.partitions);
     // A follower that has started again since it caught up may have lost its records.
     int32_t brokers_version = (int32_t)b->brokers->number;
-    p->ruling.brokers_version = is_first ? brokers_version : p->ruling.brokers_version;
-    ask->brokers_version = adds_replica(p) ? p->ruling.brokers_version : -1;
+    p->proposal.brokers_version = is_first ? brokers_version : p->proposal.brokers_version;
+    ask->brokers_version = adds_replica(p) ? p->proposal.brokers_version : -1;
     bool is_outdated = ask->brokers_version >= 0 && ask->brokers_version != brokers_version;
     if ((barred || is_outdated) && !is_first) {
         keep_isr(p, ask);
@@ -128,8 +116,8 @@ bool kcalls_alter(struct kbroker *b, struct kcluster_ask *ask)
         barred = false;
     }
     ask->topic.version = p->topic->is->version;
-    p->ruling.untried = version + !barred;
-    if (!barred && (!is_first || !kcalls_has_controller(b))) {
+    p->proposal.untried = version + !barred;
+    if (!barred && (!is_first || !kbrokers_have_kafka_controller(b))) {
         return false;
     }
     struct kcall_list *list = barred ? &b->calls.barred : &b->calls.due;
@@ -146,7 +134,7 @@ void kcalls_leave(struct kbroker *b)
 
 bool kcalls_has_left(const struct kbroker *b)
 {
-    return b->calls.may_leave || (!b->calls.leaves && !kpartitions_are_led(b));
+    return b->calls.may_leave || (!b->calls.leaves && !kleaders_include_self(b));
 }
 
 // ---- answers
@@ -176,8 +164,9 @@ static void take_partition(struct kbroker *b, struct slice topic,
                                                   .version = from->partition_epoch,
                                                   .isr = from->isr,
                                                   .isr_n = from->isr_n});
-    } else if (p && from->error_code == KERR_OPERATION_NOT_ATTEMPTED && waits(p, p->ruling.sent)) {
-        p->ruling.untried = p->core.version;
+    } else if (p && from->error_code == KERR_OPERATION_NOT_ATTEMPTED &&
+               waits(p, p->proposal.sent)) {
+        p->proposal.untried = p->core.version;
         refuse(b, p); // a replica in it does not run
     }
 }
@@ -247,14 +236,14 @@ static void ask_alter(struct kbroker *b)
     struct alter_partition_request_topic *t = arena_zalloc(&mem, n * sizeof(*t));
     struct alter_partition_request_partition *p = arena_zalloc(&mem, n * sizeof(*p));
     struct alter_partition_request q = {
-        .broker_id = b->self.id, .broker_epoch = own_epoch(b), .topics = t};
+        .broker_id = b->self.id, .broker_epoch = kbrokers_epoch_of(b, b->self.id), .topics = t};
     TAILQ_FOREACH (c, &b->calls.due, link) {
         const struct kcluster_partition *is = c->ask->topic.partitions;
         struct kpartition *of = kcontrol_find(b, c->ask->topic.name, c->ask->partition);
         if (!waits(of, c->ask->id)) {
             continue;
         }
-        of->ruling.sent = c->ask->id;
+        of->proposal.sent = c->ask->id;
         struct alter_partition_request_partition *to = &p[q.topics_n];
         *to = (struct alter_partition_request_partition){
             .partition_index = c->ask->partition,
@@ -282,7 +271,7 @@ void kcalls_run(struct kbroker *b)
     if (c->asked >= 0 || kloop_is_stopping(&b->loop) || (TAILQ_EMPTY(&c->due) && !c->leaves)) {
         return;
     }
-    if (!kcalls_has_controller(b)) {
+    if (!kbrokers_have_kafka_controller(b)) {
         give_back(b, &c->due);
         if (c->leaves) {
             c->leaves = false;
@@ -291,7 +280,7 @@ void kcalls_run(struct kbroker *b)
     } else if (!TAILQ_EMPTY(&c->due)) {
         ask_alter(b);
     } else if (!c->again.place) {
-        struct controlled_shutdown_request q = {b->self.id, own_epoch(b)};
+        struct controlled_shutdown_request q = {b->self.id, kbrokers_epoch_of(b, b->self.id)};
         c->asked = b->controller;
         c->call.done = on_left;
         kpeers_ask(b, c->asked, KAPI_controlled_shutdown, LEAVE_VERSION, &q, &c->call);

@@ -23,7 +23,6 @@ struct kcalls {
 
 void kcalls_init(struct kbroker *b);
 void kcalls_fini(struct kbroker *b);
-bool kcalls_has_controller(const struct kbroker *b); // whether that is a broker of Apache Kafka
 // Takes over an ask KCLUSTER_ALTER_ISR. False: it is the cluster's, as no broker of Apache Kafka
 // controls.
 bool kcalls_alter(struct kbroker *b, struct kcluster_ask *ask);

@@ -16,7 +16,8 @@ enum {
 static const struct kcluster_partition *known(const struct kpartition *p)
 {
     const struct kcluster_topic *t = p->topic ? p->topic->is : NULL;
-    return t && !t->deleting && p->index < t->partitions_n ? kruling_known(p) : NULL;
+    return t && !t->deleting && p->index < t->partitions_n ? kleaders_latest(p->topic, p->index)
+                                                           : NULL;
 }
 
 static bool is_in_isr(const struct kbroker *b, const struct kcluster_partition *is)
@@ -96,7 +97,8 @@ static bool has_to_lead(const struct kbroker *b, const struct kpartition *p,
                         const struct kcluster_partition *is)
 {
     bool is_forced = is->forced && is->leader_epoch > p->condition.incomplete_in;
-    bool is_unclean = is->isr_n == 1 && p->topic->conf.unclean_election && kcalls_has_controller(b);
+    bool is_unclean =
+        is->isr_n == 1 && p->topic->conf.unclean_election && kbrokers_have_kafka_controller(b);
     return is->leader == b->self.id && (is_forced || is_unclean || is_only_replica(b, is));
 }
 
@@ -187,7 +189,8 @@ static enum kflaw flaw_of(const struct kbroker *b, const struct kpartition *p)
 bool kcondition_is_offline(const struct kbroker *b, const struct kpartition *p)
 {
     const struct kcluster_partition *is = known(p);
-    enum kflaw flaw = is_in_isr(b, is) && kcalls_has_controller(b) ? flaw_of(b, p) : KFLAW_NONE;
+    enum kflaw flaw =
+        is_in_isr(b, is) && kbrokers_have_kafka_controller(b) ? flaw_of(b, p) : KFLAW_NONE;
     if (flaw == KFLAW_INCOMPLETE) {
         return !has_to_lead(b, p, is);
     }
@@ -223,11 +226,10 @@ static int32_t collect(const struct kbroker *b, struct kcluster_condition *to, s
 {
     int32_t n = 0;
     size_t at = 0;
-    for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
-        const struct ktopic *t = (struct ktopic *)x;
+    for (const struct ktopic *t; (t = ktopics_next(&b->topics, &at));) {
         struct slice name = SLICE_NULL;
-        for (int32_t i = 0; i < t->partitions_n; i++) {
-            const struct kcondition *c = &t->partitions[i]->condition;
+        for (int32_t i = 0; i < t->replicas_n; i++) {
+            const struct kcondition *c = &t->replicas[i]->condition;
             if (c->is_reported && to) {
                 name = name.p ? name : arena_copy(mem, t->is->name);
                 to[n] = c->report;

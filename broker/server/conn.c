@@ -451,3 +451,15 @@ void kconns_close_all(struct kbroker *b)
         }
     }
 }
+
+void kconns_on_metadata(struct kbroker *b, const struct kmetadata_delta *d)
+{
+    kthrottle_on_entity(b, d->removed_entity, false);
+    kthrottle_on_entity(b, d->entity, true);
+    if (d->settings) {
+        kadmission_configure(b);
+    }
+    if (d->became_ready) {
+        kconns_resume(b);
+    }
+}

@@ -22,6 +22,7 @@
 #include "broker/server/admission.h"
 #include "broker/server/auth.h"
 #include "broker/server/budget.h"
+#include "broker/server/image.h"
 #include "broker/server/intake.h"
 #include "broker/server/request.h"
 #include "broker/server/throttle.h"
@@ -98,3 +99,4 @@ void kconns_run(struct kbroker *b);
 // The broker serves from now on.
 void kconns_resume(struct kbroker *b);
 void kconns_close_all(struct kbroker *b);
+void kconns_on_metadata(struct kbroker *b, const struct kmetadata_delta *d);

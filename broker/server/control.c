@@ -5,84 +5,9 @@
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
 
-// ---- rulings
-
-void kruling_fini(struct kruling *r)
-{
-    mem_free(r->is);
-    *r = (struct kruling){0};
-}
-
-static bool replaces(const struct kcluster_partition *is, const struct kcluster_partition *old)
-{
-    return is->version > old->version || (is->version == old->version && old->doubted);
-}
-
-const struct kcluster_partition *kruling_known(const struct kpartition *p)
-{
-    const struct kcluster_partition *told = &p->topic->is->partitions[p->index];
-    const struct kruling *r = &p->ruling;
-    return r->is && replaces(r->is, told) ? r->is : told;
-}
-
-static bool is_stopped(const struct kpartition *p)
-{
-    const struct kruling *r = &p->ruling;
-    return r->stopped && kruling_known(p)->leader_epoch <= r->until;
-}
-
-const struct kcluster_partition *kruling_latest(const struct kpartition *p)
-{
-    return is_stopped(p) || kruling_known(p)->doubted ? NULL : kruling_known(p);
-}
-
-bool kruling_deletes(const struct kpartition *p)
-{
-    return p->ruling.deletes && is_stopped(p);
-}
-
-bool kruling_keeps(const struct kpartition *p)
-{
-    return !kruling_latest(p) && !kruling_deletes(p);
-}
-
-static struct kcluster_partition *copy(const struct kcluster_partition *from)
-{
-    size_t n = (size_t)from->replicas_n + (size_t)from->isr_n;
-    struct kcluster_partition *to = mem_zalloc(sizeof(*to) + n * sizeof(int32_t));
-    int32_t *ids = (int32_t *)(to + 1);
-    for (int32_t i = 0; i < from->replicas_n; i++) {
-        ids[i] = from->replicas[i];
-    }
-    for (int32_t i = 0; i < from->isr_n; i++) {
-        ids[from->replicas_n + i] = from->isr[i];
-    }
-    *to = (struct kcluster_partition){.leader = from->leader,
-                                      .leader_epoch = from->leader_epoch,
-                                      .version = from->version,
-                                      .replicas = ids,
-                                      .replicas_n = from->replicas_n,
-                                      .isr = ids + from->replicas_n,
-                                      .isr_n = from->isr_n};
-    return to;
-}
-
 void kcontrol_rule(struct kbroker *b, struct kpartition *p, struct kcluster_partition is)
 {
-    const struct kcluster_partition *old = kruling_known(p);
-    if (!replaces(&is, old)) {
-        kpartition_update(b, p);
-        return;
-    }
-    // At the end of a reassignment a replica that will go hears of the others only. Its log stays
-    // until a StopReplica or the znode of the topic says that it goes.
-    if (!kcluster_ids_have(is.replicas, is.replicas_n, b->self.id)) {
-        is.replicas = old->replicas;
-        is.replicas_n = old->replicas_n;
-    }
-    struct kcluster_partition *now = copy(&is);
-    mem_free(p->ruling.is);
-    p->ruling.is = now;
+    kleaders_update(p->topic, p->index, b->self.id, is);
     kpartition_update(b, p);
 }
 
@@ -93,8 +18,8 @@ void kcontrol_rule(struct kbroker *b, struct kpartition *p, struct kcluster_part
 static int16_t check_sender(struct kbroker *b, int32_t controller, int32_t epoch,
                             int64_t broker_epoch)
 {
-    const struct kcluster_broker *self = kbroker_find(b, b->self.id);
-    const struct kcluster_broker *from = kbroker_find(b, controller);
+    const struct kcluster_broker *self = kbrokers_find(b, b->self.id);
+    const struct kcluster_broker *from = kbrokers_find(b, controller);
     if (!from || from->ours || from == self) {
         return KERR_CLUSTER_AUTHORIZATION_FAILED;
     }
@@ -111,8 +36,8 @@ static int16_t check_sender(struct kbroker *b, int32_t controller, int32_t epoch
 struct kpartition *kcontrol_find(const struct kbroker *b, struct slice topic, int32_t index)
 {
     const struct ktopic *t = ktopics_get(&b->topics, topic);
-    bool there = t && index >= 0 && index < t->partitions_n && index < t->is->partitions_n;
-    return there ? t->partitions[index] : NULL;
+    bool there = t && index >= 0 && index < t->replicas_n && index < t->is->partitions_n;
+    return there ? t->replicas[index] : NULL;
 }
 
 // ---- UpdateMetadata
@@ -139,10 +64,11 @@ static int16_t take_decision(struct kbroker *b, const struct leader_and_isr_requ
     if (p->state == KPARTITION_BROKEN) {
         return KERR_KAFKA_STORAGE_ERROR; // the controller chooses another leader
     }
+    struct ktopic_partition *state = &p->topic->partitions[p->index];
     // Requests come in order, so this one ends an earlier stop even in the same epoch.
-    if (p->ruling.stopped && from->leader_epoch >= p->ruling.until &&
+    if (state->stopped && from->leader_epoch >= state->until &&
         kcluster_ids_have(from->replicas, from->replicas_n, b->self.id)) {
-        p->ruling.stopped = false;
+        state->stopped = false;
     }
     kcontrol_rule(b, p,
                   (struct kcluster_partition){.leader = from->leader,
@@ -212,9 +138,12 @@ static int16_t stop(struct kbroker *b, struct slice topic, int32_t index, int32_
     if (epoch >= 0 && epoch < p->core.epoch) {
         return KERR_FENCED_LEADER_EPOCH;
     }
-    p->ruling.stopped = true;
-    p->ruling.deletes = deletes;
-    p->ruling.until = epoch >= 0 ? epoch : epoch == -2 ? INT32_MAX : kruling_known(p)->leader_epoch;
+    struct ktopic_partition *state = &p->topic->partitions[index];
+    state->stopped = true;
+    state->deletes = deletes;
+    state->until = epoch >= 0    ? epoch
+                   : epoch == -2 ? INT32_MAX
+                                 : kleaders_latest(p->topic, p->index)->leader_epoch;
     kpartition_update(b, p);
     return KERR_NONE;
 }
@@ -233,7 +162,7 @@ static bool is_done(const struct kbroker *b, const struct stop_replica_response_
     const struct kpartition *p =
         e->error_code ? NULL : kcontrol_find(b, e->topic_name, e->partition_index);
     return !p || p->state == KPARTITION_ELSEWHERE || p->state == KPARTITION_BROKEN ||
-           kruling_latest(p);
+           kleaders_in_force(p->topic, p->index);
 }
 
 static void finish(struct kbroker *b, struct kstop *s)
@@ -292,14 +221,13 @@ void kserve_stop_replica(struct kbroker *b, struct krequest *r)
 void kcontrol_on_controller(struct kbroker *b)
 {
     bool restarts =
-        b->controller >= 0 && !kcalls_has_controller(b) && b->loop.phase == KPHASE_RUNNING;
+        b->controller >= 0 && !kbrokers_have_kafka_controller(b) && b->loop.phase == KPHASE_RUNNING;
     size_t at = 0;
-    for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
-        const struct ktopic *t = (struct ktopic *)x;
-        for (int32_t i = 0; i < t->partitions_n; i++) {
-            struct kpartition *p = t->partitions[i];
-            if (restarts && p->ruling.stopped && !p->ruling.deletes) {
-                p->ruling.stopped = false;
+    for (const struct ktopic *t; (t = ktopics_next(&b->topics, &at));) {
+        for (int32_t i = 0; i < t->replicas_n; i++) {
+            struct kpartition *p = t->replicas[i];
+            if (restarts && t->partitions[i].stopped && !t->partitions[i].deletes) {
+                t->partitions[i].stopped = false;
                 kpartition_update(b, p);
             } else if (p->condition.is_reported) { // the two kinds of controller are told apart
                 kcondition_review(b, p);
@@ -319,10 +247,9 @@ void kcontrol_run(struct kbroker *b)
     b->control.offline_changed = false;
     struct kcluster_ask *ask = kcluster_ask_new(KCLUSTER_OFFLINE, 0);
     size_t at = 0;
-    for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
-        const struct ktopic *t = (struct ktopic *)x;
-        for (int32_t i = 0; i < t->partitions_n && !t->is->deleting; i++) {
-            const struct kpartition *p = t->partitions[i];
+    for (const struct ktopic *t; (t = ktopics_next(&b->topics, &at));) {
+        for (int32_t i = 0; i < t->replicas_n && !t->is->deleting; i++) {
+            const struct kpartition *p = t->replicas[i];
             if (p->state == KPARTITION_BROKEN || p->no_space || p->condition.is_offline) {
                 kcluster_ask_wish(ask, t->is->name, i);
             }

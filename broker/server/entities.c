@@ -14,17 +14,20 @@ void kentities_init(struct kentities *es, uint64_t seed)
     knames_init(&es->table, seed);
 }
 
-static void free_entity(struct kentity *e)
+void kentity_free(struct kentity **e)
 {
-    kcluster_news_free(&e->told);
-    mem_free(e);
+    if (*e) {
+        kcluster_news_free(&(*e)->told);
+        mem_free(*e);
+        *e = NULL;
+    }
 }
 
 void kentities_fini(struct kentities *es)
 {
     size_t i = 0;
     for (struct kname *x; (x = knames_next(&es->table, &i));) {
-        free_entity((struct kentity *)x);
+        kentity_free(&(struct kentity *){(struct kentity *)x});
     }
     knames_fini(&es->table);
 }
@@ -70,34 +73,24 @@ static void read_acls(struct kbroker *b, struct kentity *e)
     e->acls_n = e->is->settings_n;
 }
 
-void kentities_on_news(struct kbroker *b, struct kcluster_news *n)
+struct kentity *kentities_remove(struct kentities *es, struct slice path)
 {
-    struct kentities *es = &b->entities;
-    struct kentity *e = (struct kentity *)knames_get(&es->table, n->topic->name);
-    if (e) {
-        kthrottle_on_entity(b, e, false);
-        kauthorizer_on_entity(b, e, false);
-        knames_del(&es->table, &e->name);
-        free_entity(e);
+    struct kname *x = knames_get(&es->table, path);
+    if (x) {
+        knames_del(&es->table, x);
     }
-    b->topics_changed = true; // somebody may wait for it
-    bool of_broker = kbroker_config_is(n->topic->name);
-    if (n->topic->settings_version) {
-        e = mem_zalloc(sizeof(*e));
-        *e = (struct kentity){.name.name = n->topic->name, .told = n, .is = n->topic};
-        knames_put(&es->table, &e->name);
-        kthrottle_on_entity(b, e, true);
-        kauthorizer_on_entity(b, e, true);
-        if (slice_has_prefix(e->is->name, of_acls)) {
-            read_acls(b, e);
-        }
-    } else {
-        kcluster_news_free(&n);
+    return (struct kentity *)x;
+}
+
+struct kentity *kentities_put(struct kbroker *b, struct kcluster_news *n)
+{
+    struct kentity *e = mem_alloc(sizeof(*e));
+    *e = (struct kentity){.name.name = n->topic->name, .told = n, .is = n->topic};
+    knames_put(&b->entities.table, &e->name);
+    if (slice_has_prefix(e->is->name, of_acls)) {
+        read_acls(b, e);
     }
-    if (of_broker) {
-        kbroker_config_on_news(b);
-        kadmission_configure(b);
-    }
+    return e;
 }
 
 const struct kentity **kentities_sorted(const struct kentities *es, struct arena *a)

@@ -25,7 +25,9 @@ struct kentities {
 
 void kentities_init(struct kentities *es, uint64_t seed);
 void kentities_fini(struct kentities *es);
-void kentities_on_news(struct kbroker *b, struct kcluster_news *n);                 // takes it
+struct kentity *kentities_put(struct kbroker *b, struct kcluster_news *n); // takes n
+struct kentity *kentities_remove(struct kentities *es, struct slice path); // NULL: none
+void kentity_free(struct kentity **e);                                     // a removed one, or NULL
 const struct kentity *kentities_get(const struct kentities *es, struct slice path); // NULL: none
 // All of them, sorted by path, in memory of the arena. The last one is NULL.
 const struct kentity **kentities_sorted(const struct kentities *es, struct arena *a);

@@ -83,7 +83,7 @@ bool kslot_is_throttled(const struct kslot *x)
 static bool is_gone(const struct kbroker *b, const struct kslot *x)
 {
     const struct fetch_request *q = x->session->fetch->request->msg;
-    const struct kcluster_broker *at = kbroker_find(b, x->session->replica);
+    const struct kcluster_broker *at = kbrokers_find(b, x->session->replica);
     int64_t epoch = q->replica_state.replica_id >= 0 ? q->replica_state.replica_epoch : -1;
     return !at || (epoch >= 0 && epoch != at->epoch);
 }
@@ -101,7 +101,7 @@ static bool predates_epochs(const struct kbroker *b, const struct kslot *x)
         !epochs->n || (r->in_sync && epochs->v[0].start < x->partition->core.high_watermark)) {
         return false;
     }
-    const struct kcluster_broker *at = kbroker_find(b, r->id);
+    const struct kcluster_broker *at = kbrokers_find(b, r->id);
     return at && at->ours;
 }
 
@@ -157,7 +157,7 @@ static int32_t choose_replica(const struct kbroker *b, const struct kslot *x, st
     }
     for (int32_t i = 0; i < core->replicas_n; i++) {
         const struct kpart_replica *r = &core->replicas[i];
-        const struct kcluster_broker *at = kbroker_find(b, r->id);
+        const struct kcluster_broker *at = kbrokers_find(b, r->id);
         if (at && r->id != b->self.id && r->in_sync && r->start <= offset && offset <= r->end &&
             at->rack.p && slice_eq(at->rack, rack) && (!best || r->end > best->end)) {
             best = r;

@@ -35,15 +35,10 @@ const struct kcluster_broker *kbroker_coordinator(struct kbroker *b, const struc
     }
     *partition = ktext_partition_by(former_hash, id, t->is->partitions_n);
     int32_t leader = t->is->partitions[*partition].leader;
-    if (leader == b->self.id && t->partitions[*partition]->state != KPARTITION_OPEN) {
+    if (leader == b->self.id && t->partitions[*partition].state != KPARTITION_OPEN) {
         return NULL;
     }
-    for (int32_t i = 0; i < b->brokers->brokers_n; i++) {
-        if (b->brokers->brokers[i].id == leader) {
-            return &b->brokers->brokers[i];
-        }
-    }
-    return NULL;
+    return kbrokers_find(b, leader);
 }
 
 static void find(struct kbroker *b, struct krequest *r, struct slice key,

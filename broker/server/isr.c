@@ -91,7 +91,7 @@ static void check(struct kbroker *b, struct kpartition *p)
 {
     for (int32_t i = 0; i < p->core.replicas_n; i++) {
         const struct kpart_replica *r = &p->core.replicas[i];
-        if (!r->in_sync && !kbroker_find(b, r->id)) {
+        if (!r->in_sync && !kbrokers_find(b, r->id)) {
             kpartition_step(b, p, (struct kpart_event){.type = KPART_GONE, .broker = r->id});
         }
     }
@@ -101,10 +101,9 @@ static void check(struct kbroker *b, struct kpartition *p)
 void kisr_check(struct kbroker *b)
 {
     size_t at = 0;
-    for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
-        const struct ktopic *t = (struct ktopic *)x;
-        for (int32_t i = 0; i < t->partitions_n; i++) {
-            struct kpartition *p = t->partitions[i];
+    for (const struct ktopic *t; (t = ktopics_next(&b->topics, &at));) {
+        for (int32_t i = 0; i < t->replicas_n; i++) {
+            struct kpartition *p = t->replicas[i];
             if (p->core.role == KPART_LEADER && p->core.replicas_n > 1) {
                 check(b, p);
             }

@@ -11,13 +11,13 @@ static bool put_topic(struct krequest *r, size_t dir, const struct ktopic *t,
                       const struct describe_log_dirs_request_topic *wanted,
                       struct describe_log_dirs_response_topic *to)
 {
-    int32_t n = wanted ? wanted->partitions_n : t->partitions_n;
+    int32_t n = wanted ? wanted->partitions_n : t->replicas_n;
     to->name = t->is->name;
     to->partitions_n = 0;
     to->partitions = krequest_make(r, &kmsg_describe_log_dirs_response_partition, n);
     for (int32_t i = 0; i < n; i++) {
         int32_t at = wanted ? wanted->partitions[i] : i;
-        const struct kpartition *p = at >= 0 && at < t->partitions_n ? t->partitions[at] : NULL;
+        const struct kpartition *p = at >= 0 && at < t->replicas_n ? t->replicas[at] : NULL;
         if (p && p->state == KPARTITION_OPEN && p->log.dir == dir) {
             to->partitions[to->partitions_n++] = (struct describe_log_dirs_response_partition){
                 .partition_index = at, .partition_size = p->log.state.bytes};
@@ -98,10 +98,10 @@ static int16_t check_move(const struct kbroker *b, struct slice dir, struct slic
         return KERR_LOG_DIR_NOT_FOUND;
     }
     const struct ktopic *t = ktopics_get(&b->topics, topic);
-    if (!t || partition < 0 || partition >= t->partitions_n) {
+    if (!t || partition < 0 || partition >= t->replicas_n) {
         return KERR_UNKNOWN_TOPIC_OR_PARTITION;
     }
-    const struct kpartition *p = t->partitions[partition];
+    const struct kpartition *p = t->replicas[partition];
     return p->state != KPARTITION_OPEN ? KERR_REPLICA_NOT_AVAILABLE
            : p->log.dir == i           ? KERR_NONE
                                        : KERR_INVALID_REQUEST;

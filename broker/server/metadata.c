@@ -9,13 +9,7 @@ enum { ENDPOINTS_BROKERS = 1, ENDPOINTS_CONTROLLERS = 2 }; // endpoint_type of D
 const struct kcluster_endpoint *kbroker_endpoint(const struct kbroker *b, const struct krequest *r,
                                                  const struct kcluster_broker *of)
 {
-    size_t listener = r->conn ? r->conn->listener : 0;
-    for (int32_t i = 0; i < of->endpoints_n; i++) {
-        if (slice_eq_str(of->endpoints[i].listener, b->set->listeners[listener].name)) {
-            return &of->endpoints[i];
-        }
-    }
-    return NULL;
+    return kbrokers_endpoint(b, of, r->conn ? r->conn->listener : 0);
 }
 
 static void put_brokers(struct kbroker *b, struct krequest *r, struct metadata_response *a)
@@ -33,8 +27,8 @@ static void put_brokers(struct kbroker *b, struct krequest *r, struct metadata_r
 }
 
 // Replicas whose brokers do not run, and the own one if its disk has failed.
-static void put_offline(const struct kbroker *b, struct krequest *r, const struct kpartition *of,
-                        struct metadata_response_partition *p)
+static void put_offline(const struct kbroker *b, struct krequest *r,
+                        const struct ktopic_partition *of, struct metadata_response_partition *p)
 {
     if (p->isr_nodes_n == p->replica_nodes_n && !p->error_code) {
         return;
@@ -42,7 +36,7 @@ static void put_offline(const struct kbroker *b, struct krequest *r, const struc
     p->offline_replicas = kcluster_ids_copy(&r->mem, p->replica_nodes, p->replica_nodes_n);
     for (int32_t i = 0; i < p->replica_nodes_n; i++) {
         int32_t id = p->replica_nodes[i];
-        if (id == b->self.id ? of->state == KPARTITION_BROKEN : !kbroker_find(b, id)) {
+        if (id == b->self.id ? of->state == KPARTITION_BROKEN : !kbrokers_find(b, id)) {
             p->offline_replicas[p->offline_replicas_n++] = id;
         }
     }
@@ -54,7 +48,7 @@ static void keep_reachable(const struct kbroker *b, struct krequest *r, int32_t 
 {
     int32_t *kept = kcluster_ids_copy(&r->mem, *ids, *n), kept_n = 0;
     for (int32_t i = 0; i < *n; i++) {
-        const struct kcluster_broker *of = kbroker_find(b, kept[i]);
+        const struct kcluster_broker *of = kbrokers_find(b, kept[i]);
         if (of && kbroker_endpoint(b, r, of)) {
             kept[kept_n++] = of->id;
         }
@@ -69,11 +63,11 @@ static void put_partitions(const struct kbroker *b, struct krequest *r, const st
     to->partitions = krequest_make(r, &kmsg_metadata_response_partition, t->is->partitions_n);
     to->partitions_n = t->is->partitions_n;
     for (int32_t i = 0; i < to->partitions_n; i++) {
-        const struct kcluster_partition *is = kruling_known(t->partitions[i]);
+        const struct kcluster_partition *is = kleaders_latest(t, i);
         struct metadata_response_partition *p = &to->partitions[i];
         // A log that is still being opened is a leader that is not there yet.
         bool there = is->leader >= 0 &&
-                     (is->leader != b->self.id || t->partitions[i]->state == KPARTITION_OPEN);
+                     (is->leader != b->self.id || t->partitions[i].state == KPARTITION_OPEN);
         p->error_code = there ? KERR_NONE : KERR_LEADER_NOT_AVAILABLE;
         p->partition_index = i;
         p->leader_id = there ? is->leader : -1;
@@ -82,7 +76,7 @@ static void put_partitions(const struct kbroker *b, struct krequest *r, const st
         p->replica_nodes_n = is->replicas_n;
         p->isr_nodes = (int32_t *)(uintptr_t)is->isr;
         p->isr_nodes_n = is->isr_n;
-        put_offline(b, r, t->partitions[i], p);
+        put_offline(b, r, &t->partitions[i], p);
         if (r->head.version == 0) {
             keep_reachable(b, r, &p->replica_nodes, &p->replica_nodes_n);
             keep_reachable(b, r, &p->isr_nodes, &p->isr_nodes_n);

@@ -44,10 +44,10 @@ static void put_logs(struct page *p)
         (void)prom_family(&p->prom, names[k], "gauge", NULL);
         for (size_t i = 0; i < p->topics_n; i++) {
             const struct ktopic *t = p->topics[i];
-            for (int32_t n = 0; n < t->partitions_n; n++) {
-                const struct plog_state *is = &t->partitions[n]->log.state;
+            for (int32_t n = 0; n < t->replicas_n; n++) {
+                const struct plog_state *is = &t->replicas[n]->log.state;
                 const int64_t values[] = {is->bytes, is->segments, is->start, is->end};
-                if (t->partitions[n]->state == KPARTITION_OPEN) {
+                if (t->replicas[n]->state == KPARTITION_OPEN) {
                     prom_put_label(&p->labels, "topic", t->is->name);
                     buf_fmt(&p->labels, "partition=\"%d\",", n);
                     put(p, names[k], (double)values[k]);
@@ -62,8 +62,8 @@ static void put_replicas(const struct kbroker *b, struct page *p)
     int64_t open = 0, leads = 0, lacking = 0, broken = 0, too_few = 0, offline = 0;
     for (size_t i = 0; i < p->topics_n; i++) {
         const struct ktopic *t = p->topics[i];
-        for (int32_t n = 0; n < t->partitions_n; n++) {
-            const struct kpartition *of = t->partitions[n];
+        for (int32_t n = 0; n < t->replicas_n; n++) {
+            const struct kpartition *of = t->replicas[n];
             const struct kcluster_partition *is = &t->is->partitions[n];
             bool leader = of->core.role == KPART_LEADER;
             open += of->state == KPARTITION_OPEN;
@@ -73,7 +73,7 @@ static void put_replicas(const struct kbroker *b, struct page *p)
             too_few += leader && !kpart_has_enough(&of->core);
         }
         for (int32_t n = 0; n < t->is->partitions_n && !t->is->deleting; n++) {
-            offline += !kbroker_find(b, t->is->partitions[n].leader);
+            offline += !kbrokers_find(b, t->is->partitions[n].leader);
         }
     }
     prom_gauge(&p->prom, "kafka_server_replicamanager_partitioncount", NULL, (double)open);
@@ -97,9 +97,9 @@ static void put_health(const struct kbroker *b, struct page *p)
         failed += b->store.dirs_failed[i];
     }
     for (size_t i = 0; i < p->topics_n; i++) {
-        for (int32_t n = 0; n < p->topics[i]->partitions_n; n++) {
-            damaged += p->topics[i]->partitions[n]->condition.is_damaged;
-            incomplete += p->topics[i]->partitions[n]->condition.is_incomplete;
+        for (int32_t n = 0; n < p->topics[i]->replicas_n; n++) {
+            damaged += p->topics[i]->replicas[n]->condition.is_damaged;
+            incomplete += p->topics[i]->replicas[n]->condition.is_incomplete;
         }
     }
     prom_counter(&p->prom, "kafka_server_replicamanager_isrshrinks_total", NULL,

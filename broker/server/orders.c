@@ -117,7 +117,7 @@ static struct update_metadata_request_partition metadata_of(const struct kbroker
         .offline_replicas = kcluster_ids_copy(mem, is->replicas, is->replicas_n)};
     for (int32_t i = 0; i < is->replicas_n; i++) {
         int32_t id = is->replicas[i];
-        if (!kbroker_find(b, id) || kcluster_ids_have(item->offline, item->offline_n, id)) {
+        if (!kbrokers_find(b, id) || kcluster_ids_have(item->offline, item->offline_n, id)) {
             p.offline_replicas[p.offline_replicas_n++] = id;
         }
     }

@@ -13,7 +13,6 @@ static void free_partition(struct kpartition *p)
     kwriters_clear(&p->writers);
     kpart_fini(&p->core);
     plog_epochs_fini(&p->epochs);
-    kruling_fini(&p->ruling);
     mem_free(p);
 }
 
@@ -25,6 +24,14 @@ struct move {
 };
 
 static void on_moved(struct ktask *t);
+
+static void set_state(struct kpartition *p, enum kpartition_state state)
+{
+    p->state = state;
+    if (p->topic) {
+        ktopic_set_state(p->b, p->topic, p->index, state);
+    }
+}
 
 static struct plog_conf conf_of(const struct kbroker *b, const struct ktopic_conf *c)
 {
@@ -56,8 +63,8 @@ static struct plog_conf conf_of(const struct kbroker *b, const struct ktopic_con
 // Whether this broker cannot have records of the partition that anybody relies on.
 static bool is_new(const struct kbroker *b, const struct kpartition *p)
 {
-    const struct kcluster_partition *is = kruling_known(p);
-    const struct kcluster_broker *self = kbroker_find(b, b->self.id);
+    const struct kcluster_partition *is = kleaders_latest(p->topic, p->index);
+    const struct kcluster_broker *self = kbrokers_find(b, b->self.id);
     bool is_young = is->version == 0 && self && is->written > self->epoch;
     bool was_open = p->log.state.segments && !p->removed;
     return !was_open && (is_young || !kcluster_ids_have(is->isr, is->isr_n, b->self.id));
@@ -89,16 +96,6 @@ static struct kpart_log log_of(const struct plog_state *is)
     return (struct kpart_log){.start = is->start, .end = is->end, .open_txn = is->open_txn};
 }
 
-static bool has(const int32_t *ids, int32_t n, int32_t id)
-{
-    for (int32_t i = 0; i < n; i++) {
-        if (ids[i] == id) {
-            return true;
-        }
-    }
-    return false;
-}
-
 // What the cluster says of a replica that belongs here. NULL: none does.
 static const struct kcluster_partition *decided(const struct kbroker *b, const struct kpartition *p)
 {
@@ -106,9 +103,10 @@ static const struct kcluster_partition *decided(const struct kbroker *b, const s
     if (!t || t->deleting || kloop_is_closing(&b->loop) || p->index >= t->partitions_n) {
         return NULL;
     }
-    const struct kcluster_partition *is = kruling_latest(p);
-    bool here = is && (is->leader == b->self.id || has(is->replicas, is->replicas_n, b->self.id) ||
-                       has(is->isr, is->isr_n, b->self.id));
+    const struct kcluster_partition *is = kleaders_in_force(p->topic, p->index);
+    bool here = is && (is->leader == b->self.id ||
+                       kcluster_ids_have(is->replicas, is->replicas_n, b->self.id) ||
+                       kcluster_ids_have(is->isr, is->isr_n, b->self.id));
     return here ? is : NULL;
 }
 
@@ -206,11 +204,11 @@ static void assign(struct kbroker *b, struct kpartition *p, const struct kcluste
         replicas[n++] = is->replicas[i];
     }
     for (int32_t i = 0; i < is->isr_n; i++) { // a reassignment may have been cancelled at its end
-        if (!has(replicas, n, is->isr[i])) {
+        if (!kcluster_ids_have(replicas, n, is->isr[i])) {
             replicas[n++] = is->isr[i];
         }
     }
-    if (!has(replicas, n, b->self.id)) { // it leads until the others are in sync
+    if (!kcluster_ids_have(replicas, n, b->self.id)) { // it leads until the others are in sync
         replicas[n++] = b->self.id;
     }
     kpartition_step(b, p,
@@ -265,7 +263,7 @@ static void enter(struct kbroker *b, struct kpartition *p, int32_t epoch)
         begin(b, p, KTASK_CONFIGURE, is->leader_epoch);
         return;
     }
-    p->state = KPARTITION_OPEN;
+    set_state(p, KPARTITION_OPEN);
     if (is) {
         kcondition_on_role(b, p, is);
         assign(b, p, is);
@@ -280,7 +278,7 @@ static void enter(struct kbroker *b, struct kpartition *p, int32_t epoch)
 static bool must_delete(const struct kbroker *b, const struct kpartition *p)
 {
     return p->topic && !p->removed && !kloop_is_closing(&b->loop) &&
-           (p->topic->is->deleting || kruling_deletes(p));
+           (p->topic->is->deleting || kleaders_deletes(p->topic, p->index));
 }
 
 // The last in-sync replica serves as well as it can, also its followers, until one of them has
@@ -307,18 +305,20 @@ static void update(struct kbroker *b, struct kpartition *p, bool configure)
     bool leads = leader == b->self.id;
     int32_t epoch = leads ? is->leader_epoch : -1;
     if (p->state == KPARTITION_ELSEWHERE && must_delete(b, p)) {
-        p->state = KPARTITION_CLOSING;
+        set_state(p, KPARTITION_CLOSING);
         begin(b, p, KTASK_DELETE, -1);
     } else if (p->state == KPARTITION_ELSEWHERE && is) {
-        p->state = KPARTITION_OPENING;
+        set_state(p, KPARTITION_OPENING);
         begin(b, p, KTASK_OPEN, epoch);
     } else if (p->state == KPARTITION_OPEN && !is) {
-        p->state = KPARTITION_CLOSING;
+        set_state(p, KPARTITION_CLOSING);
         stop_core(b, p);
-        bool delete = p->topic && !kloop_is_closing(&b->loop) && !kruling_keeps(p);
+        bool delete =
+            p->topic && !kloop_is_closing(&b->loop) &&
+            (kleaders_in_force(p->topic, p->index) || kleaders_deletes(p->topic, p->index));
         begin(b, p, delete ? KTASK_DELETE : KTASK_CLOSE, -1);
     } else if (p->state == KPARTITION_OPEN && must_go_offline(b, p, is)) {
-        p->state = KPARTITION_CLOSING;
+        set_state(p, KPARTITION_CLOSING);
         stop_core(b, p);
         begin(b, p, KTASK_CLOSE, -1);
     } else if (p->state == KPARTITION_OPEN && leads && p->core.role == KPART_LEADER) {
@@ -329,7 +329,7 @@ static void update(struct kbroker *b, struct kpartition *p, bool configure)
         }
     } else if (p->state == KPARTITION_OPEN && changes_role(p, is, leader)) {
         // What is under way in the log ends before the role changes.
-        p->state = KPARTITION_OPENING;
+        set_state(p, KPARTITION_OPENING);
         stop_core(b, p);
         begin(b, p, KTASK_CONFIGURE, epoch);
     } else if (p->state == KPARTITION_OPEN && configure) {
@@ -346,8 +346,8 @@ void kpartition_update(struct kbroker *b, struct kpartition *p)
 // A topic that is being deleted can be forgotten when none of its logs is left.
 static void check_deleted(struct kbroker *b, struct ktopic *t)
 {
-    for (int32_t i = 0; i < t->partitions_n; i++) {
-        enum kpartition_state state = t->partitions[i]->state;
+    for (int32_t i = 0; i < t->replicas_n; i++) {
+        enum kpartition_state state = t->replicas[i]->state;
         if (state != KPARTITION_ELSEWHERE && state != KPARTITION_BROKEN) {
             return;
         }
@@ -380,7 +380,7 @@ static void on_moved(struct ktask *task)
         p->no_space = task->work->open.no_space;
         p->removed = false;
         if (error) {
-            p->state = KPARTITION_BROKEN;
+            set_state(p, KPARTITION_BROKEN);
         } else {
             kcondition_on_opened(b, p, task->work->open.is_incomplete);
             enter(b, p, task->work->open.is_incomplete ? -1 : task->work->epoch);
@@ -397,9 +397,9 @@ static void on_moved(struct ktask *task)
     case KTASK_CLOSE:
     case KTASK_DELETE:
         p->removed = task->op == KTASK_DELETE;
-        p->state = KPARTITION_ELSEWHERE;
+        set_state(p, KPARTITION_ELSEWHERE);
         if (!p->removed && b->store.dirs_failed[p->log.dir]) {
-            p->state = KPARTITION_BROKEN;
+            set_state(p, KPARTITION_BROKEN);
             b->control.offline_changed = true;
         }
         break;
@@ -416,25 +416,25 @@ static void on_moved(struct ktask *task)
     }
 }
 
-void kpartitions_update(struct kbroker *b, struct ktopic *t)
+static void update_topic(struct kbroker *b, struct ktopic *t)
 {
     int32_t n = t->is->partitions_n;
     const struct kstate_user *user = kstate_user_of(t->is->name);
-    if (n > t->partitions_n) {
-        t->partitions = mem_realloc(t->partitions, (size_t)n * sizeof(*t->partitions));
-        for (int32_t i = t->partitions_n; i < n; i++) {
+    if (n > t->replicas_n) {
+        t->replicas = mem_realloc(t->replicas, (size_t)n * sizeof(*t->replicas));
+        for (int32_t i = t->replicas_n; i < n; i++) {
             struct kpartition *p = mem_zalloc(sizeof(*p));
             *p = (struct kpartition){.b = b, .topic = t, .index = i, .user = user};
             kpart_init(&p->core, b->self.id, b->set->replica_lag_ms);
             TAILQ_INIT(&p->slots);
-            t->partitions[i] = p;
+            t->replicas[i] = p;
         }
-        t->partitions_n = n;
+        t->replicas_n = n;
     }
     kreplica_rates_mark(b, t);
-    for (int32_t i = 0; i < t->partitions_n; i++) {
-        t->partitions[i]->log.flush_ms = t->conf.flush_ms;
-        update(b, t->partitions[i], true);
+    for (int32_t i = 0; i < t->replicas_n; i++) {
+        t->replicas[i]->log.flush_ms = t->conf.flush_ms;
+        update(b, t->replicas[i], true);
     }
     check_deleted(b, t);
 }
@@ -442,22 +442,21 @@ void kpartitions_update(struct kbroker *b, struct ktopic *t)
 void kpartitions_reopen(struct kbroker *b)
 {
     size_t at = 0;
-    for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
-        const struct ktopic *t = (struct ktopic *)x;
-        for (int32_t i = 0; i < t->partitions_n; i++) {
-            struct kpartition *p = t->partitions[i];
+    for (const struct ktopic *t; (t = ktopics_next(&b->topics, &at));) {
+        for (int32_t i = 0; i < t->replicas_n; i++) {
+            struct kpartition *p = t->replicas[i];
             if (p->state == KPARTITION_BROKEN && p->no_space) {
-                p->state = KPARTITION_ELSEWHERE;
+                set_state(p, KPARTITION_ELSEWHERE);
                 update(b, p, false);
             }
         }
     }
 }
 
-void kpartitions_abandon(struct kbroker *b, struct ktopic *t)
+static void abandon_topic(struct kbroker *b, struct ktopic *t)
 {
-    for (int32_t i = 0; i < t->partitions_n; i++) {
-        struct kpartition *p = t->partitions[i];
+    for (int32_t i = 0; i < t->replicas_n; i++) {
+        struct kpartition *p = t->replicas[i];
         p->topic = NULL;
         p->log.flush_ms = INT64_MAX;
         kcondition_review(b, p);
@@ -465,52 +464,60 @@ void kpartitions_abandon(struct kbroker *b, struct ktopic *t)
             free_partition(p);
         } else if (p->state == KPARTITION_OPENING) {
             // Its log must be closed before the next topic of this name opens the same folder.
-            p->state = KPARTITION_CLOSING;
+            set_state(p, KPARTITION_CLOSING);
             begin(b, p, KTASK_CLOSE, -1);
         } else {
             update(b, p, false);
         }
     }
-    mem_free(t->partitions);
-    t->partitions = NULL;
-    t->partitions_n = 0;
+    mem_free(t->replicas);
+    t->replicas = NULL;
+    t->replicas_n = 0;
 }
 
-bool kpartitions_are_open(const struct kbroker *b, const struct ktopic *t, int32_t n)
-{
-    if (!t || t->is->partitions_n < n) {
-        return false;
-    }
-    for (int32_t i = 0; i < n; i++) {
-        int32_t leader = t->is->partitions[i].leader;
-        if (leader < 0 || (leader == b->self.id && t->partitions[i]->state != KPARTITION_OPEN)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-bool kpartitions_are_led(const struct kbroker *b)
+void kpartitions_update(struct kbroker *b)
 {
     size_t at = 0;
-    for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
-        const struct kcluster_topic *t = ((struct ktopic *)x)->is;
-        for (int32_t i = 0; i < t->partitions_n; i++) {
-            if (t->partitions[i].leader == b->self.id) {
-                return true;
-            }
-        }
+    for (struct ktopic *t; (t = ktopics_next(&b->topics, &at));) {
+        update_topic(b, t);
     }
-    return false;
 }
 
-void kpartitions_free(struct ktopic *t)
+void kpartitions_on_metadata(struct kbroker *b, const struct kmetadata_delta *d)
 {
-    for (int32_t i = 0; i < t->partitions_n; i++) {
-        must(!t->partitions[i]->log.plog);
-        free_partition(t->partitions[i]);
+    if (d->removed_topic || (d->topic && d->topic->is->deleting)) {
+        b->control.offline_changed |= b->control.offline_n > 0;
     }
-    mem_free(t->partitions);
+    if (d->removed_topic) {
+        abandon_topic(b, d->removed_topic);
+    }
+    if (d->topic) {
+        update_topic(b, d->topic);
+    }
+    if (d->settings) {
+        kreplicas_configure(b);
+        kpartitions_update(b);
+    }
+    if (d->brokers) {
+        kreplicas_on_brokers(b);
+        kisr_check(b);
+    }
+    if (d->controller) {
+        kcontrol_on_controller(b);
+    }
+}
+
+void kpartitions_free(struct kbroker *b)
+{
+    size_t at = 0;
+    for (struct ktopic *t; (t = ktopics_next(&b->topics, &at));) {
+        for (int32_t i = 0; i < t->replicas_n; i++) {
+            must(!t->replicas[i]->log.plog);
+            free_partition(t->replicas[i]);
+        }
+        mem_free(t->replicas);
+        t->replicas = NULL;
+    }
 }
 
 struct kpartition *kpartition_find_open(const struct ktopic *t, int32_t index, int16_t *error)
@@ -519,14 +526,11 @@ struct kpartition *kpartition_find_open(const struct ktopic *t, int32_t index, i
         *error = KERR_UNKNOWN_TOPIC_OR_PARTITION;
         return NULL;
     }
-    struct kpartition *p = t->partitions[index];
-    if (p->state != KPARTITION_OPEN) {
-        *error =
-            p->state == KPARTITION_BROKEN ? KERR_KAFKA_STORAGE_ERROR : KERR_NOT_LEADER_OR_FOLLOWER;
-        return NULL;
-    }
-    *error = KERR_NONE;
-    return p;
+    enum kpartition_state state = t->partitions[index].state;
+    *error = state == KPARTITION_OPEN     ? KERR_NONE
+             : state == KPARTITION_BROKEN ? KERR_KAFKA_STORAGE_ERROR
+                                          : KERR_NOT_LEADER_OR_FOLLOWER;
+    return *error ? NULL : t->replicas[index];
 }
 
 struct kpartition *kpartition_find(struct kbroker *b, struct slice topic, int32_t index,

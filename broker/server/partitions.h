@@ -4,25 +4,20 @@
 // deleted when the news of the cluster says so.
 #pragma once
 
+#include "broker/server/image.h"
 #include "broker/server/replica.h"
 #include "broker/server/topics.h"
 
-// After news of a topic: begins what its partitions need to follow it.
-void kpartitions_update(struct kbroker *b, struct ktopic *t);
 // Tries again to open the logs for which there was no space. Now and then.
 void kpartitions_reopen(struct kbroker *b);
-// Called before a topic is freed. Its partitions close their logs and are then freed by themselves.
-void kpartitions_abandon(struct kbroker *b, struct ktopic *t);
-// Whether the topic has at least n partitions and the first n serve. t may be NULL.
-bool kpartitions_are_open(const struct kbroker *b, const struct ktopic *t, int32_t n);
 // Whether the cluster has this broker among the in-sync replicas.
 bool kpartition_is_in_sync(const struct kbroker *b, const struct kpartition *p);
-// Whether the cluster has any partition led here.
-bool kpartitions_are_led(const struct kbroker *b);
 // Begins what a partition needs to follow the latest decision.
 void kpartition_update(struct kbroker *b, struct kpartition *p);
-// When the broker is freed and all logs are closed.
-void kpartitions_free(struct ktopic *t);
+void kpartitions_on_metadata(struct kbroker *b, const struct kmetadata_delta *d);
+// Looks at all replicas again, because the broker stops or a directory has changed.
+void kpartitions_update(struct kbroker *b);
+void kpartitions_free(struct kbroker *b); // when all logs are closed
 
 // Finds a partition that can serve. NULL: there is none, and *error is for the client. epoch: the
 // leader epoch that the client has sent, or -1.

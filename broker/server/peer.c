@@ -20,29 +20,21 @@ void kpeer_fini(struct kpeer *p)
 static const struct kcluster_endpoint *endpoint_of(const struct kbroker *b,
                                                    const struct kcluster_broker *to)
 {
-    const char *name = b->set->listeners[b->set->inter].name;
-    for (int32_t i = 0; i < to->endpoints_n; i++) {
-        if (slice_eq_str(to->endpoints[i].listener, name)) {
-            return &to->endpoints[i];
-        }
-    }
-    return &to->endpoints[0];
+    const struct kcluster_endpoint *e = kbrokers_endpoint(b, to, b->set->inter);
+    return e ? e : &to->endpoints[0];
 }
 
 void kpeer_dial(struct kbroker *b, struct kpeer *p)
 {
     bool tls = b->set->listeners[b->set->inter].tls.is_on;
-    for (int32_t i = 0; b->brokers && i < b->brokers->brokers_n; i++) {
-        const struct kcluster_broker *to = &b->brokers->brokers[i];
-        if (to->id == p->id && to->endpoints_n) {
-            const struct kcluster_endpoint *e = endpoint_of(b, to);
-            struct env_target at = {.host = e->host,
-                                    .port = (uint16_t)e->port,
-                                    .security = tls ? ENV_SERVERS_TLS : ENV_PLAIN};
-            p->dial = ++b->dials;
-            b->env->ops->dial(b->env, p->dial, &at, 1, DIAL_MS);
-            return;
-        }
+    const struct kcluster_broker *to = kbrokers_find(b, p->id);
+    if (to && to->endpoints_n) {
+        const struct kcluster_endpoint *e = endpoint_of(b, to);
+        struct env_target at = {.host = e->host,
+                                .port = (uint16_t)e->port,
+                                .security = tls ? ENV_SERVERS_TLS : ENV_PLAIN};
+        p->dial = ++b->dials;
+        b->env->ops->dial(b->env, p->dial, &at, 1, DIAL_MS);
     }
 }
 
@@ -110,7 +102,7 @@ static void begin_login(struct kbroker *b, struct kpeer *p, const struct ksasl *
 // False: the broker has left the cluster.
 static bool ask_kerberos(struct kbroker *b, struct kpeer *p)
 {
-    const struct kcluster_broker *to = kbroker_find(b, p->id);
+    const struct kcluster_broker *to = kbrokers_find(b, p->id);
     if (!to || !to->endpoints_n) {
         return false;
     }

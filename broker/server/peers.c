@@ -95,12 +95,6 @@ static void on_timer(void *owner)
     }
 }
 
-static int64_t epoch_of(const struct kbroker *b, int32_t id)
-{
-    const struct kcluster_broker *is = kbroker_find(b, id);
-    return is ? is->epoch : -1;
-}
-
 static struct kline *find(struct kbroker *b, int32_t id, enum kpeers_use use)
 {
     struct kline *l;
@@ -112,7 +106,7 @@ static struct kline *find(struct kbroker *b, int32_t id, enum kpeers_use use)
     l = mem_zalloc(sizeof(*l));
     l->peer = (struct kpeer){.id = id, .asked = -1, .answered = on_answer, .lost = on_lost};
     l->use = use;
-    l->epoch = epoch_of(b, id);
+    l->epoch = kbrokers_epoch_of(b, id);
     l->b = b;
     ktimer_init(&l->timer, on_timer, l);
     TAILQ_INIT(&l->due);
@@ -245,7 +239,7 @@ void kpeers_on_brokers(struct kbroker *b)
     struct kline *l;
     LIST_FOREACH (l, &b->peers.lines, link) {
         int64_t was = l->epoch;
-        l->epoch = epoch_of(b, l->peer.id);
+        l->epoch = kbrokers_epoch_of(b, l->peer.id);
         if (was >= 0 && was != l->epoch) {
             hang_up(b, l);
         }

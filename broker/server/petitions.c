@@ -126,7 +126,7 @@ static void finish_allocate(struct kbroker *b, struct kadmin *a)
 void kserve_allocate_producer_ids(struct kbroker *b, struct krequest *r)
 {
     const struct allocate_producer_ids_request *q = r->msg;
-    const struct kcluster_broker *from = kbroker_find(b, q->broker_id);
+    const struct kcluster_broker *from = kbrokers_find(b, q->broker_id);
     struct allocate_producer_ids_response refusal = {0};
     if (b->controller != b->self.id) {
         refusal.error_code = KERR_NOT_CONTROLLER;

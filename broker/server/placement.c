@@ -30,7 +30,7 @@ bool kadmin_are_replicas(const struct kbroker *b, const int32_t *ids, int32_t n)
 {
     bool good = n > 0;
     for (int32_t i = 0; good && i < n; i++) {
-        good = kbroker_find(b, ids[i]) && !kcluster_ids_have(ids, i, ids[i]);
+        good = kbrokers_find(b, ids[i]) && !kcluster_ids_have(ids, i, ids[i]);
     }
     return good;
 }
@@ -116,13 +116,4 @@ struct kcluster_partition *kadmin_assign(struct kbroker *b, struct kcluster_ask 
     ask->topic.partitions = p;
     ask->topic.partitions_n = n;
     return p;
-}
-
-int32_t kadmin_count_here(const struct kbroker *b, const struct kcluster_partition *p, int32_t n)
-{
-    int32_t here = 0;
-    for (int32_t i = 0; i < n; i++) {
-        here += kcluster_ids_have(p[i].replicas, p[i].replicas_n, b->self.id);
-    }
-    return here;
 }

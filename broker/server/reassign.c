@@ -74,7 +74,7 @@ static void submit(struct kbroker *b, struct krequest *r, struct kcluster_ask *a
     struct kadmin *a = kadmin_new(r, 1, finish);
     a->answer = x;
     a->is_shown = is_shown;
-    if (kcalls_has_controller(b)) {
+    if (kbrokers_have_kafka_controller(b)) {
         kcluster_ask_free(&ask);
         kadmin_refuse(a, &a->items[0], KERR_NOT_CONTROLLER, "the controller is broker %d",
                       b->controller);
@@ -91,7 +91,7 @@ enum { ELECT_PREFERRED, ELECT_UNCLEAN };
 static bool has_live_replica(const struct kbroker *b, const struct kcluster_partition *is)
 {
     for (int32_t i = 0; i < is->replicas_n; i++) {
-        if (kbroker_find(b, is->replicas[i])) {
+        if (kbrokers_find(b, is->replicas[i])) {
             return true;
         }
     }

@@ -11,7 +11,7 @@ static void add_endpoint(struct kbroker *b, struct krequest *r, struct produce_r
             return;
         }
     }
-    const struct kcluster_broker *leader = kbroker_find(b, id);
+    const struct kcluster_broker *leader = kbrokers_find(b, id);
     const struct kcluster_endpoint *e = leader ? kbroker_endpoint(b, r, leader) : NULL;
     if (!e) {
         return;

@@ -5,20 +5,13 @@
 
 #include "broker/partition/kpart.h"
 #include "broker/server/condition.h"
-#include "broker/server/control.h"
+#include "broker/server/leaders.h"
 #include "broker/server/store.h"
+#include "broker/server/topics.h"
 #include "broker/server/writers.h"
 
 // What a struct kpart_producer is.
 enum kwait_kind { KWAIT_PRODUCE, KWAIT_STATE, KWAIT_MARKER };
-
-enum kpartition_state {
-    KPARTITION_ELSEWHERE, // not led here
-    KPARTITION_OPENING,
-    KPARTITION_OPEN,
-    KPARTITION_CLOSING, // it goes when its log has gone
-    KPARTITION_BROKEN   // the log could not be opened, or its directory has failed
-};
 
 // What a partition that is followed here waits for: see leader.h.
 enum kfollow_state {
@@ -47,6 +40,11 @@ struct kfollow {
 
 // The ask for other in-sync replicas: see isr.h.
 struct kproposal {
+    // For calls.c.
+    int32_t untried;         // the first version of the partition for which nothing was proposed
+    uint64_t sent;           // the change that was last sent to the controller
+    int32_t brokers_version; // when the open proposal was made
+
     uint64_t ask;
     struct kproposals *list; // NULL: none is open
     TAILQ_ENTRY(kpartition) link;
@@ -65,7 +63,6 @@ struct kpartition {
     bool coordinates;               // the coordinator has it
     struct kstate_load *loading;    // it is being read for the coordinator
     struct kwriters writers;        // producers with a transaction here
-    struct kruling ruling;          // of a controller of Apache Kafka
     struct kcondition condition;    // what is wrong with the replica
     struct kfollow follow;
     TAILQ_HEAD(, kslot) slots; // of the fetch sessions that read it

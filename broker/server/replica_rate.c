@@ -45,13 +45,13 @@ static void mark(const struct kbroker *b, const struct ktopic *t, struct slice k
 {
     struct slice list = kconfig_own((struct kconfig){t->is->settings, t->is->settings_n}, key);
     bool all = list.n && slice_eq_str(slice_trim(list), "*");
-    for (int32_t i = 0; i < t->partitions_n; i++) {
-        struct kpartition *p = t->partitions[i];
+    for (int32_t i = 0; i < t->replicas_n; i++) {
+        struct kpartition *p = t->replicas[i];
         *(as_leader ? &p->throttles_leader : &p->throttles_follower) = all;
     }
     for (int64_t index, broker; list.n && ksetting_next_replica(&list, &index, &broker);) {
-        if (broker == b->self.id && index >= 0 && index < t->partitions_n) {
-            struct kpartition *p = t->partitions[index];
+        if (broker == b->self.id && index >= 0 && index < t->replicas_n) {
+            struct kpartition *p = t->replicas[index];
             *(as_leader ? &p->throttles_leader : &p->throttles_follower) = true;
         }
     }

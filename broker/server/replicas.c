@@ -42,9 +42,10 @@ static struct kleader *find(struct kbroker *b, int32_t id)
     return l;
 }
 
-void kreplicas_init(struct kbroker *b)
+void kreplicas_configure(struct kbroker *b)
 {
-    LIST_INIT(&b->replicas.leaders);
+    kreplica_rate_set(&b->replicas.sent, b->env->now, b->set->leader_rate);
+    kreplica_rate_set(&b->replicas.fetched, b->env->now, b->set->follower_rate);
 }
 
 void kreplicas_fini(struct kbroker *b)
@@ -135,7 +136,7 @@ static void make_due(struct kleader *l, enum kfollow_state from)
 struct kpartition *kleader_find(const struct kleader *l, const struct ktopic *t, int32_t index,
                                 enum kfollow_state state)
 {
-    struct kpartition *p = t && index >= 0 && index < t->partitions_n ? t->partitions[index] : NULL;
+    struct kpartition *p = t && index >= 0 && index < t->replicas_n ? t->replicas[index] : NULL;
     return p && p->follow.state == state && p->follow.leader == l ? p : NULL;
 }
 
@@ -320,7 +321,7 @@ static void choose_naming(const struct kbroker *b, struct kleader *l)
         end_session(l);
     }
     if (!l->session_epoch) {
-        const struct kcluster_broker *to = kbroker_find(b, l->peer.id);
+        const struct kcluster_broker *to = kbrokers_find(b, l->peer.id);
         l->by_id = (to ? to->ours : l->by_id) && due_have_ids(l);
     }
 }
@@ -336,7 +337,7 @@ static void ask(struct kbroker *b, struct kleader *l)
     if (has(l, KFOLLOW_LATE) && mono_diff_ms(l->again.at, b->env->now) < wait_ms) {
         wait_ms = mono_diff_ms(l->again.at, b->env->now) + 1;
     }
-    const struct kcluster_broker *self = kbroker_find(b, b->self.id);
+    const struct kcluster_broker *self = kbrokers_find(b, b->self.id);
     struct fetch_request q = {.replica_id = b->self.id,
                               .max_wait_ms = wait_ms > 0 ? (int32_t)wait_ms : 1,
                               .min_bytes = 1,
@@ -358,7 +359,7 @@ static void ask(struct kbroker *b, struct kleader *l)
 
 static void dial(struct kbroker *b, struct kleader *l)
 {
-    const struct kcluster_broker *to = kbroker_find(b, l->peer.id);
+    const struct kcluster_broker *to = kbrokers_find(b, l->peer.id);
     if (to) {
         l->registration = to->epoch;
         kpeer_dial(b, &l->peer);
@@ -441,7 +442,7 @@ void kreplicas_on_brokers(struct kbroker *b)
 {
     struct kleader *l;
     LIST_FOREACH (l, &b->replicas.leaders, link) {
-        const struct kcluster_broker *is = kbroker_find(b, l->peer.id);
+        const struct kcluster_broker *is = kbrokers_find(b, l->peer.id);
         if (is && is->epoch != l->registration) {
             kpeer_close(b, &l->peer);
         }

@@ -17,7 +17,7 @@ struct kreplicas {
     bool closing;
 };
 
-void kreplicas_init(struct kbroker *b);
+void kreplicas_configure(struct kbroker *b); // at the start, and after the settings have changed
 // All connections are closed and no partition is followed.
 void kreplicas_fini(struct kbroker *b);
 void kreplicas_close(struct kbroker *b);

@@ -108,7 +108,7 @@ static bool is_of_controller(struct kbroker *b, const struct krequest *r)
     int16_t key = r->head.key;
     return (key == KAPI_leader_and_isr || key == KAPI_update_metadata ||
             key == KAPI_stop_replica) &&
-           kcalls_has_controller(b) &&
+           kbrokers_have_kafka_controller(b) &&
            kaccess(b, r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CLUSTER_ACTION);
 }
 

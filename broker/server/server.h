@@ -39,6 +39,7 @@
 #include "broker/server/access.h"
 #include "broker/server/admin.h"
 #include "broker/server/broker.h"
+#include "broker/server/brokers.h"
 #include "broker/server/by_use.h"
 #include "broker/server/calls.h"
 #include "broker/server/conn.h"
@@ -47,6 +48,7 @@
 #include "broker/server/fetch.h"
 #include "broker/server/groups.h"
 #include "broker/server/gssapi.h"
+#include "broker/server/image.h"
 #include "broker/server/isr.h"
 #include "broker/server/metrics.h"
 #include "broker/server/peer.h"
@@ -127,16 +129,14 @@ struct kbroker {
     struct kentities entities;
     struct kthrottle throttle;
     struct kauthorizer authorizer;
-    struct ktopic_conf topic_defaults; // server.properties, and what was changed at run time
-    struct kcluster_news *brokers;     // the latest; NULL: none yet
-    int32_t controller;                // -1: none
-    bool ready;                        // requests are served from now on
-    bool topics_changed;               // somebody may wait for that
+    struct kcluster_news *brokers; // the latest; NULL: none yet
+    int32_t controller;            // -1: none
+    uint64_t version;              // grows with each change
+    bool ready;                    // requests are served from now on
+    bool topics_changed;           // somebody may wait for that
     struct log_rate log_rate;
 };
 
-// The registration of a broker. NULL: it has none.
-const struct kcluster_broker *kbroker_find(const struct kbroker *b, int32_t id);
 // Where a listener of the settings listens.
 must_check enum err kbroker_resolve(struct kbroker *b, const struct klistener *l,
                                     struct net_addr *at);

@@ -44,7 +44,7 @@ struct kthrottled {
 
 void kthrottle_init(struct kthrottle *t, uint64_t seed);
 void kthrottle_fini(struct kthrottle *t);
-// An entity of the cluster comes or goes.
+// An entity of the cluster comes or goes. e may be NULL.
 void kthrottle_on_entity(struct kbroker *b, const struct kentity *e, bool comes);
 // The connection is neither read nor served for this time.
 void kthrottle_hold(struct kbroker *b, struct kconn *c, int32_t ms);

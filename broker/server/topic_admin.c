@@ -285,7 +285,7 @@ static bool place(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
         p[q->assignments[k].partition_index].replicas =
             kcluster_ids_copy(&ask->mem, q->assignments[k].broker_ids, replicas);
     }
-    return take_files(b, a, i, &c->room, kadmin_count_here(b, p, i->partitions));
+    return take_files(b, a, i, &c->room, kbrokers_count_own(b, p, i->partitions));
 }
 
 static void create(struct kbroker *b, struct kadmin *a, int32_t index)
@@ -497,7 +497,7 @@ static void grow(struct kbroker *b, struct kadmin *a, int32_t index)
     for (int32_t k = 0; k < q->assignments_n; k++) {
         p[k].replicas = kcluster_ids_copy(&ask->mem, q->assignments[k].broker_ids, replicas);
     }
-    bool good = take_files(b, a, i, a->answer, kadmin_count_here(b, p, more));
+    bool good = take_files(b, a, i, a->answer, kbrokers_count_own(b, p, more));
     ask_if(good && !all->validate_only, b, i, ask);
 }
 

@@ -134,14 +134,14 @@ bool kconfig_check_size(struct kconfig c, struct buf *why)
 bool kconfig_check_all(const struct kbroker *b, struct kconfig c, const struct ktopic_conf *before,
                        struct buf *why)
 {
-    struct ktopic_conf conf = b->topic_defaults;
+    struct ktopic_conf conf = b->set->topic;
     for (int32_t i = 0; i < c.own_n; i++) {
         const struct ksetting *k = ktopic_setting_find(c.own[i].key);
         if (k) {
             ksetting_read(k, c.own[i].value, &conf, NULL);
         }
     }
-    const struct ktopic_conf *old = before ? before : &b->topic_defaults;
+    const struct ktopic_conf *old = before ? before : &b->set->topic;
     bool stays = conf.min_compaction_lag_ms == old->min_compaction_lag_ms &&
                  conf.max_compaction_lag_ms == old->max_compaction_lag_ms;
     if (!stays && conf.min_compaction_lag_ms > conf.max_compaction_lag_ms) {

@@ -64,21 +64,36 @@ static void forget_id(struct ktopics *ts, struct ktopic *t)
     }
 }
 
-static void free_topic(struct ktopics *ts, struct ktopic *t)
+void ktopics_remove(struct ktopics *ts, struct ktopic *t)
 {
+    knames_del(&ts->table, &t->name);
     forget_id(ts, t);
     forget_folded(ts, t);
     ts->replicas_here -= t->replicas_here;
+}
+
+void ktopic_free(struct ktopic **tp)
+{
+    struct ktopic *t = *tp;
+    if (!t) {
+        return;
+    }
+    must(!t->replicas);
+    for (int32_t i = 0; i < t->partitions_n; i++) {
+        mem_free(t->partitions[i].requested);
+    }
+    mem_free(t->partitions);
     kcluster_news_free(&t->told);
     mem_free(t);
+    *tp = NULL;
 }
 
 void ktopics_fini(struct ktopics *ts)
 {
     size_t i = 0;
-    for (struct kname *x; (x = knames_next(&ts->table, &i));) {
-        kpartitions_free((struct ktopic *)x);
-        free_topic(ts, (struct ktopic *)x);
+    for (struct ktopic *t; (t = ktopics_next(ts, &i));) {
+        forget_folded(ts, t);
+        ktopic_free(&t);
     }
     knames_fini(&ts->table);
     knames_fini(&ts->ids);
@@ -121,7 +136,7 @@ struct ktopic **ktopics_sorted(const struct ktopics *ts, struct arena *a)
 // A value that does not parse was written by another program; Kafka ignores it as well.
 static void configure(struct kbroker *b, struct ktopic *t)
 {
-    t->conf = b->topic_defaults;
+    t->conf = b->set->topic;
     for (int32_t i = 0; i < t->is->settings_n; i++) {
         const struct kcluster_setting *s = &t->is->settings[i];
         const struct ksetting *k = ktopic_setting_find(s->key);
@@ -134,7 +149,8 @@ static void configure(struct kbroker *b, struct ktopic *t)
     }
 }
 
-static void on_topic(struct kbroker *b, struct kcluster_news *n)
+struct ktopic *ktopics_put(struct kbroker *b, struct kcluster_news *n,
+                           struct kcluster_news **former)
 {
     struct ktopic *t = ktopics_get(&b->topics, n->topic->name);
     if (!t) {
@@ -157,34 +173,28 @@ static void on_topic(struct kbroker *b, struct kcluster_news *n)
     }
     t->forgotten = false;
     b->topics.replicas_here -= t->replicas_here;
-    t->replicas_here = kadmin_count_here(b, t->is->partitions, t->is->partitions_n);
+    t->replicas_here = kbrokers_count_own(b, t->is->partitions, t->is->partitions_n);
     b->topics.replicas_here += t->replicas_here;
     if (!old || old->topic->settings_version != t->is->settings_version) {
         kconfig_warn(b, t->is->name, (struct kconfig){t->is->settings, t->is->settings_n});
     }
     configure(b, t);
-    kpartitions_update(b, t);
-    kcluster_news_free(&old);
+    if (t->is->partitions_n > t->partitions_n) {
+        t->partitions =
+            mem_realloc(t->partitions, (size_t)t->is->partitions_n * sizeof(*t->partitions));
+    }
+    while (t->partitions_n < t->is->partitions_n) {
+        t->partitions[t->partitions_n++] = (struct ktopic_partition){0};
+    }
+    *former = old;
+    return t;
 }
 
-void ktopics_on_news(struct kbroker *b, struct kcluster_news *n)
+void ktopic_set_state(struct kbroker *b, struct ktopic *t, int32_t index,
+                      enum kpartition_state state)
 {
-    b->topics_changed = true;
-    struct ktopic *t = ktopics_get(&b->topics, n->topic->name);
-    // While the coordination service was away, another topic may have taken the name.
-    bool gone = t && (n->type == KCLUSTER_GONE || n->topic->created != t->is->created);
-    b->control.offline_changed |= b->control.offline_n && (gone || n->topic->deleting);
-    if (gone) {
-        kgroups_on_topic_gone(b, t->is->name);
-        kpartitions_abandon(b, t);
-        knames_del(&b->topics.table, &t->name);
-        free_topic(&b->topics, t);
-    }
-    if (n->type == KCLUSTER_TOPIC) {
-        on_topic(b, n);
-    } else {
-        kcluster_news_free(&n);
-    }
+    t->partitions[index].state = state;
+    b->version++;
 }
 
 void ktopics_configure(struct kbroker *b)
@@ -192,15 +202,6 @@ void ktopics_configure(struct kbroker *b)
     size_t i = 0;
     for (struct kname *x; (x = knames_next(&b->topics.table, &i));) {
         configure(b, (struct ktopic *)x);
-        kpartitions_update(b, (struct ktopic *)x);
-    }
-}
-
-void ktopics_update(struct kbroker *b)
-{
-    size_t i = 0;
-    for (struct kname *x; (x = knames_next(&b->topics.table, &i));) {
-        kpartitions_update(b, (struct ktopic *)x);
     }
 }
 

@@ -72,10 +72,9 @@ void plant_in_broker(struct broker *b)
         let_requests_overtake(core);
     }
     size_t at = 0;
-    for (struct kname *x; (x = knames_next(&core->topics.table, &at));) {
-        const struct ktopic *t = (struct ktopic *)x;
-        for (int32_t i = 0; i < t->partitions_n; i++) {
-            plant_in_partition(b, t->partitions[i]);
+    for (const struct ktopic *t; (t = ktopics_next(&core->topics, &at));) {
+        for (int32_t i = 0; i < t->replicas_n; i++) {
+            plant_in_partition(b, t->replicas[i]);
         }
     }
     for (struct ktask *t = TAILQ_FIRST(&core->store.running); t; t = TAILQ_NEXT(t, link)) {

@@ -37,10 +37,9 @@ static void check_cores(const struct broker *b)
 {
     const struct kbroker *core = b->run.broker;
     size_t at = 0;
-    for (struct kname *x; (x = knames_next(&core->topics.table, &at));) {
-        const struct ktopic *t = (struct ktopic *)x;
-        for (int32_t i = 0; i < t->partitions_n; i++) {
-            kpart_check(&t->partitions[i]->core);
+    for (const struct ktopic *t; (t = ktopics_next(&core->topics, &at));) {
+        for (int32_t i = 0; i < t->replicas_n; i++) {
+            kpart_check(&t->replicas[i]->core);
         }
     }
     kgroup_check(core->groups.coord);

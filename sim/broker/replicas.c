@@ -231,9 +231,9 @@ void truth_check_broker(struct truth *truth, int32_t id, const struct kbroker *b
 {
     for (struct topic *t = truth->topics; t; t = t->older) {
         const struct ktopic *has = ktopics_get(&b->topics, slice_str(t->name));
-        int32_t n = has && has->is->created == t->created ? has->partitions_n : 0;
+        int32_t n = has && has->is->created == t->created ? has->replicas_n : 0;
         for (int32_t i = 0; i < t->partitions_n; i++) {
-            const struct kpartition *is = i < n ? has->partitions[i] : NULL;
+            const struct kpartition *is = i < n ? has->replicas[i] : NULL;
             if (is && is->state == KPARTITION_OPEN && is->log.plog) {
                 check_replica(truth, &t->partitions[i], id, is);
             } else {

@@ -169,16 +169,16 @@ static void test_stored_values_take_effect(void **state)
           "max.connections=40 producer.id.expiration.ms=5 "
           "transaction.partition.verification.enable=false");
     store(&w, "7", "max.connections=30 listener.name.plaintext.max.connections=20");
-    struct kconnection_limits l = kbroker_config_connection_limits(w.r->b);
-    assert_int_equal(l.count_max, 30);
-    assert_int_equal(l.of_listener[0].count_max, 20);
-    assert_int_equal(l.per_ip_max, 0);
+    const struct ksettings *l = w.r->b->set;
+    assert_int_equal(l->connections_max, 30);
+    assert_int_equal(l->listeners[0].connections_max, 20);
+    assert_int_equal(l->connections_per_ip_max, 0);
     assert_int_equal(w.r->b->set->producer_expiration_ms, 5);
     assert_false(w.r->b->set->txn_verification);
     assert_false(has_logged(&w, "no effect"));
     store(&w, "7", "");
     store(&w, "<default>", "");
-    assert_int_equal(kbroker_config_connection_limits(w.r->b).count_max, 50);
+    assert_int_equal(w.r->b->set->connections_max, 50);
     end(&w);
 }
 
@@ -191,9 +191,9 @@ static void test_wrong_stored_values(void **state)
     store(&w, "7",
           "log.retention.ms=0 message.max.bytes=5 log.cleanup.policy=shrink num.partitions=9 "
           "log.cleaner.io.max.bytes.per.second=fast");
-    assert_int_equal(w.r->b->topic_defaults.retention_ms, 604800000);
-    assert_int_equal(w.r->b->topic_defaults.cleanup, KCLEANUP_DELETE);
-    assert_int_equal(w.r->b->topic_defaults.max_message_bytes, 5);
+    assert_int_equal(w.r->b->set->topic.retention_ms, 604800000);
+    assert_int_equal(w.r->b->set->topic.cleanup, KCLEANUP_DELETE);
+    assert_int_equal(w.r->b->set->topic.max_message_bytes, 5);
     assert_string_equal(described(&w, BROKER, "7", "num.partitions"), "1 5 3 num.partitions=1/5");
     assert_true(has_logged(&w, "log.retention.ms has no effect: would delete all records"));
     // They prevent no other change, and can be written back and deleted.

@@ -421,7 +421,7 @@ static void test_what_is_deleted_does_not_return(void **state)
 
 static int64_t high_watermark(int32_t id)
 {
-    return ktopics_get(&w.r[id]->b->topics, SLICE_LIT("t"))->partitions[0]->core.high_watermark;
+    return ktopics_get(&w.r[id]->b->topics, SLICE_LIT("t"))->replicas[0]->core.high_watermark;
 }
 
 // The follower's truncation leaves nothing to fetch, so no records bring the high watermark.

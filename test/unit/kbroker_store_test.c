@@ -24,7 +24,7 @@ static void run_without_syncs(struct krig *r)
 
 static const struct kpartition *partition(const struct krig *r, const char *topic)
 {
-    return ktopics_get(&r->b->topics, slice_str(topic))->partitions[0];
+    return ktopics_get(&r->b->topics, slice_str(topic))->replicas[0];
 }
 
 static void tell(struct krig *r, const char *name, struct kcluster_topic t)
