@@ -64,7 +64,6 @@ struct kpart_replica {
 // A request with acks=all that waits until its records are committed.
 struct kpart_producer {
     int64_t last_offset; // of its batch; set by the caller
-    int kind;            // for whoever is told that it is acknowledged
     bool waits;
     TAILQ_ENTRY(kpart_producer) link;
 };

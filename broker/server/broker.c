@@ -2,11 +2,9 @@
 #include "base/log_rate.h"
 #include "base/mem.h"
 #include "broker/server/broker_config.h"
-#include "broker/server/markers.h"
 #include "broker/server/metrics.h"
 #include "broker/server/orders.h"
 #include "broker/server/partitions.h"
-#include "broker/server/produce.h"
 #include "broker/server/server.h"
 
 enum {
@@ -302,9 +300,6 @@ static void on_timer(struct kbroker *b)
         case KTIMER_FETCH:
             kfetch_on_timer(b, t->owner);
             break;
-        case KTIMER_PRODUCE:
-            kproduce_on_timer(b, t->owner);
-            break;
         case KTIMER_ADMIN:
             kadmin_on_timer(b, t->owner);
             break;
@@ -316,15 +311,6 @@ static void on_timer(struct kbroker *b)
             break;
         case KTIMER_TXNS:
             ktxns_on_timer(b);
-            break;
-        case KTIMER_STATE:
-            kstate_on_timer(b, t->owner);
-            break;
-        case KTIMER_MARKERS:
-            kmarkers_on_timer(b, t->owner);
-            break;
-        case KTIMER_ENDING:
-            kending_on_timer(b, t->owner);
             break;
         default:
             break;

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "broker/server/markers.h"
 #include "broker/server/partitions.h"
 #include "broker/server/server.h"
 
@@ -29,6 +28,7 @@ struct place {
 
 struct kending {
     TAILQ_ENTRY(kending) link, due_link;
+    struct kbroker *b;
     struct arena mem;
     uint64_t mark;
     int32_t partition; // of __transaction_state
@@ -44,6 +44,8 @@ struct kending {
 // The places of one leader.
 struct share {
     struct kpeers_call ask; // first
+    struct kappend append;  // if this broker is the leader
+    struct arena mem;
     struct kending *of;
     struct place **places;
     int32_t n;
@@ -70,6 +72,12 @@ static void clear_due(struct kbroker *b, struct kending *e)
     }
 }
 
+static void on_timer(void *owner)
+{
+    struct kending *e = owner;
+    mark_due(e->b, e);
+}
+
 void kendings_add(struct kbroker *b, const struct kaction *a)
 {
     struct kending *e = mem_zalloc(sizeof(*e));
@@ -93,8 +101,8 @@ void kendings_add(struct kbroker *b, const struct kaction *a)
     qsort(e->places, (size_t)all, sizeof(*e->places), by_name);
     e->deleted_from = mono_add_ms(b->env->now, a->mark.inherited ? UNKNOWN_TOPIC_MS : 0);
     mark_due(b, e);
-    e->again.kind = KTIMER_ENDING;
-    e->again.owner = e;
+    e->b = b;
+    ktimer_init(&e->again, on_timer, e);
     TAILQ_INSERT_TAIL(&b->txns.endings, e, link);
 }
 
@@ -119,11 +127,6 @@ void kendings_cancel(struct kbroker *b, int32_t partition)
     }
 }
 
-void kending_on_timer(struct kbroker *b, struct kending *e)
-{
-    mark_due(b, e);
-}
-
 // ---- answers
 
 // Whoever has written with a higher epoch has ended this transaction before.
@@ -135,7 +138,7 @@ static void take(struct place *p, int16_t error)
 static void end_share(struct kbroker *b, struct share *s)
 {
     struct kending *e = s->of;
-    mem_free(s->places);
+    arena_fini(&s->mem);
     mem_free(s);
     if (--e->left) {
         return;
@@ -153,9 +156,10 @@ static void end_share(struct kbroker *b, struct share *s)
     mark_due(b, e); // the end of the round tells the coordinator
 }
 
-static void on_written(struct kbroker *b, struct kmarkers *m)
+static void on_written(struct kappend *m)
 {
     struct share *s = m->owner;
+    struct kbroker *b = s->of->b;
     for (int32_t i = 0; i < s->n; i++) {
         take(s->places[i], m->parts[i].error);
     }
@@ -189,11 +193,17 @@ static void on_answer(struct kbroker *b, struct kpeers_call *ask, const void *an
 
 static void write_here(struct kbroker *b, struct share *s)
 {
-    struct kmarkers *m = kmarkers_new(s->n, on_written, s);
+    struct kappend *m = &s->append;
+    kappend_init(b, m, &s->mem, (size_t)s->n);
+    m->timeout_ms = KAPPEND_MARKERS_TIMEOUT_MS;
+    m->done = on_written;
+    m->owner = s;
     for (int32_t i = 0; i < s->n; i++) {
-        kmarkers_add(b, m, s->places[i]->topic, s->places[i]->partition, &s->of->txn);
+        kappend_add_marker(m, s->places[i]->topic, s->places[i]->partition, &s->of->txn);
     }
-    kmarkers_begin(b, m);
+    if (!kappend_begin(m)) {
+        on_written(m);
+    }
 }
 
 static const void *make_request(struct arena *mem, struct kpeers_call *const *calls, int32_t n)
@@ -239,7 +249,7 @@ static void ask_leader(struct kbroker *b, struct kending *e, int32_t first, int3
 {
     struct share *s = mem_zalloc(sizeof(*s));
     s->of = e;
-    s->places = mem_alloc((size_t)(e->places_n - first) * sizeof(struct place *));
+    s->places = arena_alloc(&s->mem, (size_t)(e->places_n - first) * sizeof(struct place *));
     for (int32_t i = first; i < e->places_n && s->n < KPEERS_PARTITIONS_MAX; i++) {
         struct place *p = &e->places[i];
         if (!p->done && !p->asked && leader_of(b, p) == leader) {

@@ -3,9 +3,7 @@
 
 #include "base/mem.h"
 #include "broker/server/fetch.h"
-#include "broker/server/markers.h"
 #include "broker/server/metrics.h"
-#include "broker/server/produce.h"
 #include "broker/server/server.h"
 
 static void free_partition(struct kpartition *p)
@@ -125,13 +123,7 @@ static void act(struct kbroker *b, struct kpartition *p, const struct kpart_acti
         kstore_raise(&b->store, &p->log);
         break;
     case KPART_ACKNOWLEDGED:
-        if (a->producer->kind == KWAIT_STATE) {
-            kstate_on_acknowledged(b, a->producer, a->error);
-        } else if (a->producer->kind == KWAIT_MARKER) {
-            kmarkers_on_acknowledged(b, a->producer, a->error);
-        } else {
-            kproduce_on_acknowledged(b, a->producer, a->error);
-        }
+        ((struct kcommit_wait *)a->producer)->done((struct kcommit_wait *)a->producer, a->error);
         break;
     case KPART_PROPOSE:
         kisr_propose(b, p);
@@ -192,6 +184,13 @@ void kpartition_step(struct kbroker *b, struct kpartition *p, struct kpart_event
     for (size_t i = 0; i < b->part_out.n; i++) {
         act(b, p, &b->part_out.actions[i]);
     }
+}
+
+void kpartition_await_commit(struct kpartition *p, int64_t offset, struct kcommit_wait *w)
+{
+    w->producer = (struct kpart_producer){.last_offset = offset};
+    kpartition_step(p->b, p,
+                    (struct kpart_event){.type = KPART_PRODUCED, .producer = &w->producer});
 }
 
 // This broker leads or follows from now on. The log is open; a leader has begun the epoch in it.

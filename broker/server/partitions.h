@@ -30,3 +30,5 @@ void kpartition_saw(const struct kwork *w, size_t appended);
 void kpartitions_saw(struct ktask *t); // the same for all logs of a task that appends nothing
 // An event for the core of a partition. Its actions are carried out.
 void kpartition_step(struct kbroker *b, struct kpartition *p, struct kpart_event ev);
+// A step of the core, and no operation: w->done comes from this step or from a later one.
+void kpartition_await_commit(struct kpartition *p, int64_t offset, struct kcommit_wait *w);

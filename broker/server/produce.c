@@ -1,5 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/server/produce.h"
+//
+// Produce: checks the batches and gives them to an append operation (replica/append.h), which waits
+// for the ISR if the producer has asked for acks=all.
+//
+// The batches of a connection reach the log in their order. A request whose transaction must be
+// verified holds back the next one until that is done. refusals.h deals with the batches behind a
+// refused one.
 
 #include "broker/server/partitions.h"
 #include "broker/server/redirect.h"
@@ -15,21 +21,16 @@ enum {
     ATTRIBUTES_AT = 22 // the low byte of a batch's attributes
 };
 
-struct produce;
-
 // One batch of a request.
 struct part {
-    struct kpart_producer waits; // first
-    struct produce *of;
     struct produce_response_partition *to;
     struct ksequence sequence;
 };
 
 struct produce {
-    struct ktask task;
+    struct kappend append; // first
     struct produce_response *answer;
-    struct part *parts; // one for each work
-    int32_t left;       // parts without a result, and whoever works on them
+    struct part *parts; // one for each part of `append`
     bool failed;
     bool has_first; // a batch begins a producer's sequence
     int16_t error;  // that all parts get; 0: none
@@ -183,28 +184,26 @@ static void add(struct kbroker *b, struct krequest *r, struct produce *p, struct
         return;
     }
     p->has_first |= sequence.producer_id >= 0 && sequence.first == 0;
-    p->parts[p->task.work_n] = (struct part){.of = p, .to = to, .sequence = sequence};
-    p->task.work[p->task.work_n++] = (struct kwork){
-        .log = &at->log,
-        .epoch = at->core.epoch,
-        // The records stand in the request's own frame, which the log may write into.
-        .append = {
-            .batch = (uint8_t *)(uintptr_t)records.p, .n = records.n, .continues = continues}};
+    p->parts[p->append.parts_n] = (struct part){.to = to, .sequence = sequence};
+    kappend_add_batch(&p->append, at, records, continues);
 }
 
 // The next request of the connection may begin.
-static void release_next(struct kbroker *b, struct krequest *r)
+static void release_next(struct kappend *a)
 {
+    struct krequest *r = a->owner;
     if (r->holds_next && r->conn) {
-        kconn_on_waited(b, r->conn);
+        kconn_on_waited(r->b, r->conn);
     }
     r->holds_next = false;
 }
 
-static void finish(struct kbroker *b, struct krequest *r, const struct produce *p)
+static void finish(struct kappend *a)
 {
+    const struct produce *p = (struct produce *)a;
+    struct krequest *r = a->owner;
+    struct kbroker *b = r->b;
     const struct produce_request *q = r->msg;
-    kloop_cancel(&b->loop, &r->timer);
     if (q->acks == 0) {
         krequest_end_silently(b, r, p->failed);
         return;
@@ -228,40 +227,6 @@ static void blame_records(struct krequest *r, struct plog_appended *out,
     mem_free(out->blamed);
 }
 
-// One reason less for the request to stay. It may be gone afterwards.
-static void let_go(struct kbroker *b, struct produce *p)
-{
-    if (--p->left == 0) {
-        finish(b, p->task.owner, p);
-    }
-}
-
-static void end_part(struct kbroker *b, struct part *part, int16_t error)
-{
-    struct produce *p = part->of;
-    part->to->error_code = krefusals_on_result(&b->refusals, &part->sequence, error, b->env->now);
-    p->failed |= error != 0;
-    let_go(b, p);
-}
-
-// The records stay, and may still be committed. A producer sends them again.
-void kproduce_on_timer(struct kbroker *b, struct produce *p)
-{
-    p->left++;
-    for (int32_t i = 0; i < p->task.work_n; i++) {
-        if (p->parts[i].waits.waits) {
-            kpart_forget_producer(&kpartition_of(&p->task.work[i])->core, &p->parts[i].waits);
-            end_part(b, &p->parts[i], KERR_REQUEST_TIMED_OUT);
-        }
-    }
-    let_go(b, p);
-}
-
-void kproduce_on_acknowledged(struct kbroker *b, struct kpart_producer *w, int16_t error)
-{
-    end_part(b, (struct part *)w, error);
-}
-
 // The other errors say nothing of the log.
 static bool tells_start(int16_t error)
 {
@@ -269,10 +234,16 @@ static bool tells_start(int16_t error)
            error != KERR_RECORD_LIST_TOO_LARGE && error != KERR_KAFKA_STORAGE_ERROR;
 }
 
-static void on_part_appended(struct kbroker *b, struct part *part, struct kwork *w, bool all)
+static void on_part(struct kappend *a, int32_t index)
 {
-    struct produce_response_partition *to = part->to;
-    kpartition_saw(w, w->error || w->append.out.duplicate ? 0 : w->append.n);
+    struct produce *p = (struct produce *)a;
+    struct krequest *r = a->owner;
+    struct kbroker *b = r->b;
+    struct kwork *w = a->parts[index].work;
+    struct produce_response_partition *to = p->parts[index].to;
+    p->failed |= a->parts[index].error != KERR_NONE;
+    to->error_code = krefusals_on_result(&b->refusals, &p->parts[index].sequence,
+                                         a->parts[index].error, b->env->now);
     to->log_start_offset = tells_start(w->error) ? w->state.start : -1;
     if (w->append.out.why) {
         to->error_message = slice_str(w->append.out.why);
@@ -280,37 +251,12 @@ static void on_part_appended(struct kbroker *b, struct part *part, struct kwork 
         to->error_message = SLICE_LIT("the batch was damaged on its way");
     }
     if (w->append.out.blamed) {
-        blame_records(part->of->task.owner, &w->append.out, to);
+        blame_records(r, &w->append.out, to);
     }
     if (!w->error) {
         to->base_offset = w->append.out.base_offset;
         to->log_append_time_ms = w->append.out.append_time_ms;
     }
-    if (w->error || !all) {
-        end_part(b, part, w->error);
-        return;
-    }
-    part->waits.last_offset = w->append.out.last_offset;
-    kpartition_step(b, kpartition_of(w),
-                    (struct kpart_event){.type = KPART_PRODUCED, .producer = &part->waits});
-}
-
-static void on_appended(struct ktask *t)
-{
-    struct kbroker *b = krequest_of(t->owner)->b;
-    struct produce *p = (struct produce *)t;
-    const struct produce_request *q = krequest_of(t->owner)->msg;
-    p->left = t->work_n + 1;
-    for (int32_t i = 0; i < t->work_n; i++) {
-        on_part_appended(b, &p->parts[i], &t->work[i], q->acks == -1);
-    }
-    release_next(b, t->owner);
-    if (p->left > 1) {
-        krequest_of(t->owner)->timer.kind = KTIMER_PRODUCE;
-        krequest_of(t->owner)->timer.owner = p;
-        kloop_after(&b->loop, &krequest_of(t->owner)->timer, q->timeout_ms > 0 ? q->timeout_ms : 0);
-    }
-    let_go(b, p);
 }
 
 static size_t count_parts(const struct produce_request *q)
@@ -330,8 +276,13 @@ static void begin(struct kbroker *b, struct krequest *r, const struct kquestion 
     size_t all = count_parts(q);
     p->question = question;
     p->error = error;
-    p->task = (struct ktask){.op = KTASK_APPEND, .owner = r, .done = on_appended};
-    p->task.work = arena_alloc(&r->mem, (all + 1) * sizeof(*p->task.work));
+    kappend_init(b, &p->append, &r->mem, all);
+    p->append.skips_isr = q->acks != -1;
+    p->append.timeout_ms = q->timeout_ms > 0 ? q->timeout_ms : 0;
+    p->append.on_written = release_next;
+    p->append.on_part = on_part;
+    p->append.done = finish;
+    p->append.owner = r;
     p->parts = arena_alloc(&r->mem, (all + 1) * sizeof(*p->parts));
     p->answer = krequest_make(r, &kmsg_produce_response, 1);
     p->answer->responses_n = q->topic_data_n;
@@ -351,12 +302,10 @@ static void begin(struct kbroker *b, struct krequest *r, const struct kquestion 
     if (p->has_first) {
         r->holds_next = true;
     } else {
-        release_next(b, r);
+        release_next(&p->append);
     }
-    if (p->task.work_n) {
-        kstore_put(&b->store, &p->task);
-    } else {
-        finish(b, r, p);
+    if (!kappend_begin(&p->append)) {
+        finish(&p->append);
     }
 }
 

@@ -10,8 +10,11 @@
 #include "broker/server/topics.h"
 #include "broker/server/writers.h"
 
-// What a struct kpart_producer is.
-enum kwait_kind { KWAIT_PRODUCE, KWAIT_STATE, KWAIT_MARKER };
+// Waits until a record is committed: see kpartition_await_commit().
+struct kcommit_wait {
+    struct kpart_producer producer; // first
+    void (*done)(struct kcommit_wait *w, int16_t error);
+};
 
 // What a partition that is followed here waits for: see leader.h.
 enum kfollow_state {

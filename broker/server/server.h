@@ -38,6 +38,7 @@
 #include "broker/base/loop.h"
 #include "broker/server/access.h"
 #include "broker/server/admin.h"
+#include "broker/server/append.h"
 #include "broker/server/broker.h"
 #include "broker/server/brokers.h"
 #include "broker/server/by_use.h"
@@ -51,6 +52,7 @@
 #include "broker/server/image.h"
 #include "broker/server/isr.h"
 #include "broker/server/metrics.h"
+#include "broker/server/partitions.h"
 #include "broker/server/peer.h"
 #include "broker/server/peers.h"
 #include "broker/server/refusals.h"
@@ -63,14 +65,10 @@
 // What a struct ktimer is for.
 enum ktimer_kind {
     KTIMER_FETCH = 1,
-    KTIMER_PRODUCE,
     KTIMER_ADMIN,
     KTIMER_BY_USE,
     KTIMER_GROUPS,
     KTIMER_TXNS,
-    KTIMER_STATE,   // a write of a coordinator takes too long
-    KTIMER_MARKERS, // the same for markers
-    KTIMER_ENDING,  // markers that failed are tried again
 };
 
 // A bit for each of Kafka's operations that exist for a topic or the cluster.

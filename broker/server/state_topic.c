@@ -44,75 +44,21 @@ void kstate_on_other_hash(struct kbroker *b, const struct kstate_user *user)
 
 // ---- writes
 
-struct wait {
-    struct kpart_producer is; // first
-    void (*done)(struct kbroker *b, void *owner, int16_t error);
-    void *owner;
-};
-
-// Until the in-sync replicas have the record at this offset.
-static void wait_for(struct kbroker *b, struct kpartition *p, int64_t offset, struct wait *w)
-{
-    w->is = (struct kpart_producer){.kind = KWAIT_STATE, .last_offset = offset};
-    kpartition_step(b, p, (struct kpart_event){.type = KPART_PRODUCED, .producer = &w->is});
-}
-
 struct write {
-    struct ktask task;
-    struct kwork work;
+    struct kappend append; // first
+    struct arena mem;
     struct buf batch;
     const struct kstate_user *user;
     uint64_t id;
-    struct wait waits;
-    struct ktimer timer;
 };
 
-static void end_write(struct kbroker *b, void *write, int16_t error)
+static void on_written(struct kappend *a)
 {
-    struct write *w = write;
-    const struct kstate_user *user = w->user;
-    uint64_t id = w->id;
-    kloop_cancel(&b->loop, &w->timer);
+    struct write *w = (struct write *)a;
+    w->user->on_written(a->owner, w->id, a->parts[0].error);
     buf_fini(&w->batch);
+    arena_fini(&w->mem);
     mem_free(w);
-    user->on_written(b, id, error);
-}
-
-void kstate_on_acknowledged(struct kbroker *b, struct kpart_producer *p, int16_t error)
-{
-    struct wait *w = (struct wait *)p;
-    w->done(b, w->owner, error);
-}
-
-// What a client was told of must not be lost with this broker, so its answer waits until the
-// in-sync replicas have it.
-static void on_written(struct ktask *t)
-{
-    struct kbroker *b = kpartition_of(t->work)->b;
-    struct write *w = (struct write *)t;
-    struct kpartition *p = kpartition_of(&w->work);
-    kpartition_saw(&w->work, w->work.error ? 0 : w->batch.n);
-    if (w->work.error) {
-        end_write(b, w, w->work.error);
-        return;
-    }
-    w->timer.kind = KTIMER_STATE;
-    w->timer.owner = w;
-    int32_t ms = w->user->write_timeout_ms ? w->user->write_timeout_ms(b, w->id) : 0;
-    kloop_after(&b->loop, &w->timer,
-                ms > b->set->commit_timeout_ms ? ms : b->set->commit_timeout_ms);
-    w->waits = (struct wait){.done = end_write, .owner = w};
-    wait_for(b, p, w->work.append.out.last_offset, &w->waits);
-}
-
-void kstate_on_timer(struct kbroker *b, void *write)
-{
-    struct write *w = write; // it may still be committed; the client tries again
-    if (!w) {
-        return; // kstates.round
-    }
-    kpart_forget_producer(&kpartition_of(&w->work)->core, &w->waits.is);
-    end_write(b, w, KERR_REQUEST_TIMED_OUT);
 }
 
 void kstate_write(struct kbroker *b, const struct kstate_user *user, int32_t partition, uint64_t id,
@@ -125,7 +71,6 @@ void kstate_write(struct kbroker *b, const struct kstate_user *user, int32_t par
         error = p ? KERR_NOT_ENOUGH_REPLICAS : KERR_NOT_LEADER_OR_FOLLOWER;
         mem_grow((void **)&s->failed, &s->failed_cap, s->failed_n + 1, sizeof(*s->failed));
         s->failed[s->failed_n++] = (struct kstate_failure){user, id, error};
-        s->round.kind = KTIMER_STATE;
         kloop_at(&b->loop, &s->round, b->env->now);
         return;
     }
@@ -134,10 +79,14 @@ void kstate_write(struct kbroker *b, const struct kstate_user *user, int32_t par
     w->id = id;
     w->batch = *batch;
     *batch = (struct buf){0};
-    w->work = (struct kwork){
-        .log = &p->log, .epoch = p->core.epoch, .append = {.batch = w->batch.p, .n = w->batch.n}};
-    w->task = (struct ktask){.op = KTASK_APPEND, .work = &w->work, .work_n = 1, .done = on_written};
-    kstore_put(&b->store, &w->task);
+    int32_t ms = user->write_timeout_ms ? user->write_timeout_ms(b, id) : 0;
+    kappend_init(b, &w->append, &w->mem, 1);
+    kappend_add_batch(&w->append, p, buf_slice(&w->batch), false);
+    w->append.timeout_ms = ms > b->set->commit_timeout_ms ? ms : b->set->commit_timeout_ms;
+    w->append.done = on_written;
+    w->append.owner = b;
+    bool waits = kappend_begin(&w->append);
+    must(waits);
 }
 
 void kstates_run(struct kbroker *b)
@@ -162,7 +111,7 @@ struct kstate_load {
     struct kwork work;
     int32_t partition;
     bool is_retry; // of the read that is under way
-    struct wait waits;
+    struct kcommit_wait wait;
 };
 
 static void read_next(struct kbroker *b, struct kstate_load *l, int64_t offset);
@@ -226,9 +175,10 @@ static void read_next(struct kbroker *b, struct kstate_load *l, int64_t offset)
     kstore_put(&b->store, &l->task);
 }
 
-static void begin_reading(struct kbroker *b, void *load, int16_t error)
+static void begin_reading(struct kcommit_wait *w, int16_t error)
 {
-    struct kstate_load *l = load;
+    struct kstate_load *l = (void *)((char *)w - offsetof(struct kstate_load, wait));
+    struct kbroker *b = kpartition_of(&l->work)->b;
     if (error == KERR_NOT_LEADER_OR_FOLLOWER) {
         kpartition_of(&l->work)->loading = NULL;
         mem_free(l);
@@ -244,8 +194,8 @@ void kstate_on_open(struct kbroker *b, struct kpartition *p)
     l->work.log = &p->log;
     p->loading = l;
     p->user->on_load(b, p);
-    l->waits = (struct wait){.done = begin_reading, .owner = l};
-    wait_for(b, p, p->user->loads_committed ? p->core.log.end - 1 : -1, &l->waits);
+    l->wait.done = begin_reading;
+    kpartition_await_commit(p, p->user->loads_committed ? p->core.log.end - 1 : -1, &l->wait);
 }
 
 void kstate_on_close(struct kbroker *b, struct kpartition *p)

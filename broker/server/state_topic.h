@@ -48,8 +48,6 @@ void kstate_on_other_hash(struct kbroker *b, const struct kstate_user *user);
 // Takes the batch.
 void kstate_write(struct kbroker *b, const struct kstate_user *user, int32_t partition, uint64_t id,
                   struct buf *batch);
-void kstate_on_acknowledged(struct kbroker *b, struct kpart_producer *p, int16_t error);
-void kstate_on_timer(struct kbroker *b, void *write);
 void kstates_run(struct kbroker *b); // ends a round
 void kstates_fini(struct kbroker *b);
 

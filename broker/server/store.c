@@ -208,8 +208,8 @@ static void run_work(struct kstore *s, struct ktask *t, struct kwork *w)
         w->error = plog_delete_records(l->plog, w->delete_before);
         break;
     case KTASK_END_TXN:
-        plog_end_txn(l->plog, &w->end_txn.txn, w->epoch, s->now, &w->end_txn.out);
-        w->error = w->end_txn.out.error;
+        plog_end_txn(l->plog, &w->append.txn, w->epoch, s->now, &w->append.out);
+        w->error = w->append.out.error;
         break;
     case KTASK_FOLLOW: {
         struct plog_appended out;

@@ -86,7 +86,8 @@ struct kwork {
             // The cluster relies on its records; out: and it may have lost some.
             bool is_relied_on, is_incomplete;
         } open;
-        struct {
+        struct {                 // APPEND, END_TXN
+            struct plog_txn txn; // END_TXN
             uint8_t *batch;
             size_t n;
             bool continues; // see plog_append_later()
@@ -119,10 +120,6 @@ struct kwork {
             struct plog_sender *v; // out: for the receiver to free
             size_t n;
         } senders;
-        struct {
-            struct plog_txn txn;
-            struct plog_appended out;
-        } end_txn;
         struct slice follow;   // FOLLOW: the records
         int64_t delete_before; // DELETE_RECORDS
         int64_t truncate;      // TRUNCATE: to this end; above the present one: it begins anew there

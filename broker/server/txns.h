@@ -34,4 +34,3 @@ void ktxns_on_marked(struct kbroker *b, uint64_t mark); // all partitions have t
 void kendings_add(struct kbroker *b, const struct kaction *mark);
 void kendings_cancel(struct kbroker *b, int32_t partition); // of __transaction_state
 void kendings_run(struct kbroker *b);
-void kending_on_timer(struct kbroker *b, struct kending *e);

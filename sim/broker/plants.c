@@ -33,14 +33,15 @@ static void plant_in_work(struct world *w, enum ktask_op op, struct kwork *work)
 {
     if (w->opt.plant == PLANT_WRONG_MARKER && op == KTASK_END_TXN &&
         kpartition_of(work)->index == 1) {
-        work->end_txn.txn.commit = false;
+        work->append.txn.commit = false;
     } else if (w->opt.plant == PLANT_DEEP_CUT && op == KTASK_TRUNCATE) {
         work->truncate = kpartition_of(work)->log.state.start;
     } else if (w->opt.plant == PLANT_OTHER_BATCH && op == KTASK_FOLLOW) {
-        struct slice bytes = slice_of(work->append.batch, work->append.n);
+        struct slice bytes = work->follow;
         struct kbatch batch;
         if (kbatch_next(&bytes, &batch) == ERR_OK) {
-            kbatch_stamp(work->append.batch, batch.bytes.n, batch.attributes, CLOCK_EPOCH_MS);
+            kbatch_stamp((uint8_t *)(uintptr_t)work->follow.p, batch.bytes.n, batch.attributes,
+                         CLOCK_EPOCH_MS);
         }
     }
 }
