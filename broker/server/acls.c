@@ -217,8 +217,9 @@ static const char *check(const struct create_acls_request_creation *q)
                         : NULL;
 }
 
-static void finish_create(struct kbroker *b, struct kadmin *a)
+static void finish_create(struct kadmin *a)
 {
+    struct kbroker *b = krequest_of(a->owner)->b;
     const struct creations *c = a->answer;
     for (int32_t i = 0; i < c->answer->results_n; i++) {
         if (c->items[i]) {
@@ -226,7 +227,7 @@ static void finish_create(struct kbroker *b, struct kadmin *a)
             c->answer->results[i].error_message = c->items[i]->text;
         }
     }
-    krequest_answer(b, a->request, c->answer);
+    krequest_answer(b, a->owner, c->answer);
 }
 
 // All ACLs that the request has for one resource. `all` has room for those of the whole request.
@@ -276,7 +277,7 @@ void kserve_create_acls(struct kbroker *b, struct krequest *r)
     for (int32_t i = 0; i < a->items_n; i++) {
         create_for(b, r, c, &a->items[i], all);
     }
-    kadmin_wait(b, a, TIMEOUT_MS);
+    kadmin_wait(a, TIMEOUT_MS);
 }
 
 // ---- DeleteAcls
@@ -298,8 +299,9 @@ struct deletions {
     int64_t comparisons;
 };
 
-static void finish_delete(struct kbroker *b, struct kadmin *a)
+static void finish_delete(struct kadmin *a)
 {
+    struct kbroker *b = krequest_of(a->owner)->b;
     const struct deletions *d = a->answer;
     for (int32_t i = 0; i < d->answer->filter_results_n; i++) {
         const struct delete_acls_response_filter_result *f = &d->answer->filter_results[i];
@@ -308,7 +310,7 @@ static void finish_delete(struct kbroker *b, struct kadmin *a)
             f->matching_acls[k].error_message = d->losses[i][k]->item->text;
         }
     }
-    krequest_answer(b, a->request, d->answer);
+    krequest_answer(b, a->owner, d->answer);
 }
 
 static struct loss *loss_of(struct krequest *r, struct deletions *d, const struct kentity *e)
@@ -371,8 +373,7 @@ static void match(struct kbroker *b, struct krequest *r, struct deletions *d,
 static void delete_from(struct kbroker *b, struct kadmin *a, struct loss *l)
 {
     const struct kentity *e = l->entity;
-    struct kcluster_setting *gone =
-        arena_alloc(&a->request->mem, (size_t)e->acls_n * sizeof(*gone));
+    struct kcluster_setting *gone = arena_alloc(a->mem, (size_t)e->acls_n * sizeof(*gone));
     int32_t n = 0;
     for (int32_t i = 0; i < e->acls_n; i++) {
         if (l->goes[i]) {
@@ -417,5 +418,5 @@ void kserve_delete_acls(struct kbroker *b, struct krequest *r)
         delete_from(b, a, l);
     }
     knames_fini(&d->table);
-    kadmin_wait(b, a, TIMEOUT_MS);
+    kadmin_wait(a, TIMEOUT_MS);
 }

@@ -9,14 +9,14 @@
 
 enum { PART_ITEMS = 250 }; // begun at a time, while fewer asks than that are open
 
-struct kadmin *kadmin_new(struct krequest *r, int32_t items_n,
-                          void (*finish)(struct kbroker *b, struct kadmin *a))
+struct kadmin *kpending_new(struct kbroker *b, struct arena *mem, int32_t items_n)
 {
-    struct kadmin *a = arena_zalloc(&r->mem, sizeof(*a));
-    a->request = r;
-    a->items = arena_zalloc(&r->mem, (size_t)(items_n + 1) * sizeof(*a->items));
-    a->items_n = items_n;
-    a->finish = finish;
+    struct kadmin *a = arena_alloc(mem, sizeof(*a));
+    *a = (struct kadmin){.b = b, .mem = mem, .items_n = items_n};
+    a->items = arena_alloc(mem, (size_t)(items_n + 1) * sizeof(*a->items));
+    for (int32_t i = 0; i <= items_n; i++) {
+        a->items[i] = (struct kadmin_item){.of = a};
+    }
     return a;
 }
 
@@ -26,7 +26,7 @@ void kadmin_find_twins(struct kbroker *b, struct kadmin *a)
         struct kname name; // first
         struct kadmin_item *item;
     };
-    struct place *all = arena_alloc(&a->request->mem, (size_t)(a->items_n + 1) * sizeof(*all));
+    struct place *all = arena_alloc(a->mem, (size_t)(a->items_n + 1) * sizeof(*all));
     struct knames names;
     knames_init(&names, b->env->seed);
     for (int32_t i = 0; i < a->items_n; i++) {
@@ -50,22 +50,31 @@ void kadmin_refuse(struct kadmin *a, struct kadmin_item *i, int16_t error, const
     vsnprintf(text, sizeof(text), fmt, ap);
     va_end(ap);
     i->error = error;
-    i->text = arena_copy(&a->request->mem, slice_str(text));
+    i->text = arena_copy(a->mem, slice_str(text));
     i->done = true;
 }
 
-struct kcluster_ask *kadmin_make_ask(struct kbroker *b, enum kcluster_ask_type type,
-                                     struct slice topic)
+static void on_result(void *owner, const struct kcluster_news *n)
 {
-    struct kcluster_ask *ask = kcluster_ask_new(type, ++b->asks);
-    ask->topic.name = arena_copy(&ask->mem, topic);
-    return ask;
+    struct kadmin_item *item = owner;
+    struct kadmin *a = item->of;
+    item->change = NULL;
+    item->error = n->error;
+    item->text = arena_copy(a->mem, n->text);
+    item->settings = n->number;
+    item->done = n->error || a->needs_only_answer;
+    a->b->checked_version = 0;
+    if (a->needs_only_answer) {
+        a->told = n;
+        kdelayed_complete(&a->delayed);
+    }
 }
 
 void kadmin_ask(struct kbroker *b, struct kadmin_item *i, struct kcluster_ask *ask)
 {
-    i->ask = ask->id;
-    b->cluster.ask(b->cluster.ctx, ask);
+    i->change = arena_zalloc(i->of->mem, sizeof(*i->change));
+    kchange_await(b, i->change, ask, on_result, i);
+    kadmin_send(b, ask);
 }
 
 // ---- waiting
@@ -73,28 +82,21 @@ void kadmin_ask(struct kbroker *b, struct kadmin_item *i, struct kcluster_ask *a
 // What was answered may still have to arrive here.
 static bool is_done(const struct kbroker *b, const struct kadmin *a, const struct kadmin_item *i)
 {
-    if (i->done || i->ask) {
+    if (i->done || i->change) {
         return i->done;
     }
     if (a->is_shown) {
-        return a->is_shown(b, a);
+        return a->is_shown(a);
     }
     const struct ktopic *t = ktopics_get(&b->topics, i->name);
     if (i->is_entity) {
         const struct kentity *e = kentities_get(&b->entities, i->name);
         return e && e->is->settings_version >= i->settings;
     }
-    if (a->request->head.key == KAPI_delete_topics) {
+    if (a->deletes) {
         return !t || t->is->created != i->created;
     }
     return kleaders_are_ready(b, t, i->partitions) && t->is->settings_version >= i->settings;
-}
-
-static void finish(struct kbroker *b, struct kadmin *a)
-{
-    TAILQ_REMOVE(&b->admins, a, link);
-    kloop_cancel(&b->loop, &a->request->timer);
-    a->finish(b, a);
 }
 
 static bool is_late(const struct kbroker *b, const struct kadmin *a)
@@ -105,105 +107,82 @@ static bool is_late(const struct kbroker *b, const struct kadmin *a)
 // A timeout does not stop the change, so the rest is begun then, even without answers.
 static bool may_begin_part(const struct kbroker *b, struct kadmin *a)
 {
-    while (a->answered_n < a->begun_n && !a->items[a->answered_n].ask) {
+    while (a->answered_n < a->begun_n && !a->items[a->answered_n].change) {
         a->answered_n++;
     }
     return a->begun_n < a->items_n && (a->begun_n - a->answered_n < PART_ITEMS || is_late(b, a));
 }
 
-static void go_on(struct kbroker *b, struct kadmin *a)
+static bool go_on(void *owner)
 {
+    struct kadmin *a = owner;
+    struct kbroker *b = a->b;
     for (int left = may_begin_part(b, a) ? PART_ITEMS : 0; left && a->begun_n < a->items_n;
          left--) {
-        a->begin(b, a, a->begun_n++);
+        a->begin(a, a->begun_n++);
     }
     while (a->done_n < a->begun_n && is_done(b, a, &a->items[a->done_n])) {
         a->items[a->done_n++].done = true;
     }
-    if (a->done_n == a->items_n) {
-        finish(b, a);
-    } else {
-        kloop_at(&b->loop, &a->request->timer,
+    if (a->done_n < a->items_n) {
+        kloop_at(&b->loop, &a->timer,
                  may_begin_part(b, a) ? mono_add_ms(b->env->now, 1) : a->deadline);
     }
+    return a->done_n == a->items_n;
 }
 
-void kadmins_check(struct kbroker *b)
+static void on_timer(void *owner)
 {
-    for (struct kadmin *a = TAILQ_FIRST(&b->admins), *next; a; a = next) {
-        next = TAILQ_NEXT(a, link);
-        go_on(b, a);
+    struct kadmin *a = owner;
+    if (a->begun_n == a->items_n || go_on(a)) {
+        kdelayed_complete(&a->delayed);
     }
 }
 
-void kadmin_wait(struct kbroker *b, struct kadmin *a, int32_t timeout_ms)
+static void finish(void *owner)
 {
-    a->request->timer.kind = KTIMER_ADMIN;
-    a->request->timer.owner = a;
-    a->deadline = mono_add_ms(b->env->now, timeout_ms > 0 ? timeout_ms : 0);
-    a->begun_n = a->begin ? 0 : a->items_n;
-    TAILQ_INSERT_TAIL(&b->admins, a, link);
-    go_on(b, a);
-}
-
-static struct kadmin_item *find_ask(struct kadmin *a, uint64_t ask)
-{
-    for (int32_t i = a->answered_n; i < a->begun_n; i++) {
-        if (a->items[i].ask == ask) {
-            a->answered_n += i == a->answered_n; // as a rule, the answers come in order
-            return &a->items[i];
-        }
-    }
-    return NULL;
-}
-
-void kadmins_on_answer(struct kbroker *b, const struct kcluster_news *n)
-{
-    struct kadmin *a;
-    TAILQ_FOREACH (a, &b->admins, link) {
-        struct kadmin_item *item = find_ask(a, n->ask);
-        if (!item) {
-            continue;
-        }
-        item->ask = 0;
-        item->error = n->error;
-        item->text = arena_copy(&a->request->mem, n->text);
-        item->settings = n->number;
-        item->done = n->error != 0;
-        b->topics_changed = true; // looks at it again
-        if (a->needs_only_answer) {
-            a->told = n;
-            finish(b, a);
-        }
-        return;
-    }
-}
-
-static void give_up(struct kbroker *b, struct kadmin *a)
-{
+    struct kadmin *a = owner;
+    kloop_cancel(&a->b->loop, &a->timer);
     for (int32_t i = a->done_n; i < a->items_n; i++) {
         struct kadmin_item *item = &a->items[i];
-        if (i >= a->begun_n || !is_done(b, a, item)) {
+        if (i >= a->begun_n || !is_done(a->b, a, item)) {
             item->error = KERR_REQUEST_TIMED_OUT;
             item->text = SLICE_LIT("not done in time; it goes on in the background");
         }
-        item->done = true;
+        if (item->change) {
+            kchange_cancel(a->b, item->change);
+        }
     }
-    finish(b, a);
+    a->finish(a);
 }
 
-void kadmin_on_timer(struct kbroker *b, struct kadmin *a)
+bool kpending_begin(struct kadmin *a, int32_t timeout_ms)
 {
-    if (a->begun_n < a->items_n) {
-        go_on(b, a);
-    } else {
-        give_up(b, a);
-    }
+    must(!kloop_is_closing(&a->b->loop)); // no request begins then
+    ktimer_init(&a->timer, on_timer, a);
+    a->delayed = (struct kdelayed){.is_complete = go_on, .done = finish, .owner = a};
+    a->deadline = mono_add_ms(a->b->env->now, timeout_ms > 0 ? timeout_ms : 0);
+    a->begun_n = a->begin ? 0 : a->items_n;
+    return kdelayed_begin(&a->b->admin_waits, &a->delayed, -1);
 }
 
-void kadmins_drop(struct kbroker *b)
+// ---- settings of entities ----
+
+void kentity_ask(struct kbroker *b, struct kadmin_item *i, struct slice path,
+                 const struct kentity_change *changes, int32_t n)
 {
-    for (struct kadmin *a; (a = TAILQ_FIRST(&b->admins));) {
-        give_up(b, a);
+    const struct kentity *e = kentities_get(&b->entities, path);
+    struct kcluster_ask *ask =
+        kadmin_make_ask(b, KCLUSTER_CONFIGURE_ENTITY, e ? e->is->name : path);
+    struct kcluster_setting *all = arena_alloc(&ask->mem, (size_t)(n + 1) * sizeof(*all));
+    for (int32_t k = 0; k < n; k++) {
+        struct slice value = changes[k].value;
+        all[k] = (struct kcluster_setting){arena_copy(&ask->mem, changes[k].key),
+                                           value.p ? arena_copy(&ask->mem, value) : SLICE_NULL};
     }
+    ask->topic.settings = all;
+    ask->topic.settings_n = n;
+    i->name = path;
+    i->is_entity = true;
+    kadmin_ask(b, i, ask);
 }

@@ -7,17 +7,20 @@
 #pragma once
 
 #include "broker/base/news.h"
-#include "broker/server/request.h"
+#include "broker/base/purgatory.h"
+#include "broker/server/change.h"
+#include "broker/wire/api.h"
 
 // One topic of such a request.
 struct kadmin_item {
+    struct kadmin *of;
     struct slice name;
     int16_t error;
-    struct slice text;  // more about the error; null: nothing
-    uint64_t ask;       // id of the ask without an answer; 0: none
-    int32_t partitions; // CreateTopics, CreatePartitions: how many must be open
-    int64_t settings;   // AlterConfigs: the version that the topic's settings must have
-    int64_t created;    // DeleteTopics: tells the topic from a later one of its name
+    struct slice text;      // more about the error; null: nothing
+    struct kchange *change; // that waits for its result; NULL: none
+    int32_t partitions;     // CreateTopics, CreatePartitions: how many must be open
+    int64_t settings;       // AlterConfigs: the version that the topic's settings must have
+    int64_t created;        // DeleteTopics: tells the topic from a later one of its name
     const struct kadmin_item *first; // the first one with this name, if that is another
     bool done;
     bool is_entity; // `name` is the path of one (entities.h), and no topic's
@@ -25,27 +28,30 @@ struct kadmin_item {
 };
 
 struct kadmin {
-    TAILQ_ENTRY(kadmin) link;
-    struct krequest *request;
+    struct kdelayed delayed;
+    struct ktimer timer;
+    struct kbroker *b;
+    struct arena *mem;
+    void *owner;
+    bool deletes; // the items are done when their topics are gone
     struct kadmin_item *items;
     int32_t items_n;
     // So many items at the front are begun, have no open ask, and are done.
     int32_t begun_n, answered_n, done_n;
     struct mono deadline;
     // Asks for one item or refuses it. NULL: the handler does so for all, before kadmin_wait().
-    void (*begin)(struct kbroker *b, struct kadmin *a, int32_t index);
-    void *answer;                                        // for `finish`
-    void (*finish)(struct kbroker *b, struct kadmin *a); // answers
+    void (*begin)(struct kadmin *a, int32_t index);
+    void *answer;                     // for `finish`
+    void (*finish)(struct kadmin *a); // answers
     // For a request with one ask that is not about one topic: `finish` comes with the answer, which
     // is `told` unless the item has an error; or when `is_shown` finds the change in the news.
     bool needs_only_answer;
     const struct kcluster_news *told;
-    bool (*is_shown)(const struct kbroker *b, const struct kadmin *a);
+    bool (*is_shown)(const struct kadmin *a);
 };
-TAILQ_HEAD(kadmins, kadmin);
 
-struct kadmin *kadmin_new(struct krequest *r, int32_t items_n,
-                          void (*finish)(struct kbroker *b, struct kadmin *a));
+// All that it allocates is in `mem`.
+struct kadmin *kpending_new(struct kbroker *b, struct arena *mem, int32_t items_n);
 // Finds the twins, once all items have their names.
 void kadmin_find_twins(struct kbroker *b, struct kadmin *a);
 // The item has failed; text as in printf.
@@ -53,11 +59,16 @@ void kadmin_refuse(struct kadmin *a, struct kadmin_item *i, int16_t error, const
     __attribute__((format(printf, 4, 5)));
 // Sends the ask, which it takes over. The item gets the answer.
 void kadmin_ask(struct kbroker *b, struct kadmin_item *i, struct kcluster_ask *ask);
-// Begins the items if there is a `begin`, and waits for the answers.
-void kadmin_wait(struct kbroker *b, struct kadmin *a, int32_t timeout_ms);
+struct kentity_change {
+    struct slice key, value; // value null: it is removed
+};
 
-struct kcluster_ask *kadmin_make_ask(struct kbroker *b, enum kcluster_ask_type type,
-                                     struct slice topic);
+// Asks the cluster for the change. The item is done when it is in force here.
+void kentity_ask(struct kbroker *b, struct kadmin_item *i, struct slice path,
+                 const struct kentity_change *changes, int32_t n);
+
+// Begins the items if there is a `begin`. False: all are done, and `finish` is not called.
+must_check bool kpending_begin(struct kadmin *a, int32_t timeout_ms);
 
 // placement.c
 // As many replicas as are wanted, but not more than there are brokers.
@@ -67,8 +78,3 @@ struct kcluster_partition *kadmin_assign(struct kbroker *b, struct kcluster_ask 
                                          int32_t replicas);
 // Whether a partition can have these replicas: brokers that live, each once.
 bool kadmin_are_replicas(const struct kbroker *b, const int32_t *ids, int32_t n);
-
-void kadmins_on_answer(struct kbroker *b, const struct kcluster_news *n);
-void kadmins_check(struct kbroker *b); // after topics have changed
-void kadmin_on_timer(struct kbroker *b, struct kadmin *a);
-void kadmins_drop(struct kbroker *b); // the broker stops

@@ -44,8 +44,8 @@ static bool edit_list(struct kbroker *b, struct kadmin *a, struct kadmin_item *i
     }
     int8_t source;
     struct kconfig own = {t->is->settings, t->is->settings_n};
-    struct slice is = kconfig_value(b, own, k, &a->request->mem, &source);
-    c->value = kconfig_edit_list(b, is, c, &a->request->mem);
+    struct slice is = kconfig_value(b, own, k, a->mem, &source);
+    c->value = kconfig_edit_list(b, is, c, a->mem);
     return true;
 }
 
@@ -150,14 +150,15 @@ static void change_all(struct kbroker *b, struct kadmin *a, const struct changes
     for (int32_t i = 0; i < a->items_n; i++) {
         change(b, a, &a->items[i], &all[i], only_check);
     }
-    kadmin_wait(b, a, TIMEOUT_MS);
+    kadmin_wait(a, TIMEOUT_MS);
 }
 
 // ---- AlterConfigs
 
-static void finish_alter(struct kbroker *b, struct kadmin *a)
+static void finish_alter(struct kadmin *a)
 {
-    struct krequest *r = a->request;
+    struct kbroker *b = krequest_of(a->owner)->b;
+    struct krequest *r = a->owner;
     const struct alter_configs_request *q = r->msg;
     struct alter_configs_response *to = krequest_make(r, &kmsg_alter_configs_response, 1);
     to->responses_n = a->items_n;
@@ -191,9 +192,10 @@ void kserve_alter_configs(struct kbroker *b, struct krequest *r)
 
 // ---- IncrementalAlterConfigs
 
-static void finish_incremental(struct kbroker *b, struct kadmin *a)
+static void finish_incremental(struct kadmin *a)
 {
-    struct krequest *r = a->request;
+    struct kbroker *b = krequest_of(a->owner)->b;
+    struct krequest *r = a->owner;
     const struct incremental_alter_configs_request *q = r->msg;
     struct incremental_alter_configs_response *to =
         krequest_make(r, &kmsg_incremental_alter_configs_response, 1);

@@ -60,20 +60,25 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
 {
     const struct ksettings *set = parts->set;
     struct kbroker *b = mem_zalloc(sizeof(*b));
-    *b = (struct kbroker){
-        .env = env, .set = set, .self = parts->self, .cluster = parts->cluster, .controller = -1};
+    *b = (struct kbroker){.env = env,
+                          .set = set,
+                          .self = parts->self,
+                          .cluster = parts->cluster,
+                          .controller = -1,
+                          .version = 1};
     struct env_sysinfo info;
     env->ops->sysinfo(env, &info);
     b->loop = (struct kloop){.env = env, .files.max = info.max_fds > 0 ? info.max_fds : INT32_MAX};
     kfetches_init(b);
     kisr_init(b);
-    TAILQ_INIT(&b->admins);
+    knames_init(&b->changes, env->seed);
+    kpurgatory_init(&b->admin_waits, &b->loop);
+    kpurgatory_init(&b->replica_waits, &b->loop);
     kby_use_init(&b->by_use, env->seed);
     kgroups_init(b);
     ktxns_init(b);
     krefusals_init(&b->refusals, env->seed);
     kreplicas_configure(b);
-    kcontrol_init(b);
     kcalls_init(b);
     env->log.rate = &b->log_rate;
     ktopics_init(&b->topics, env->seed);
@@ -104,6 +109,7 @@ void kbroker_free(struct kbroker **bp)
     kmetrics_fini(b);
     kconns_fini(&b->conns);
     kgssapi_fini(b);
+    knames_fini(&b->changes);
     kby_use_fini(&b->by_use);
     kgroups_fini(b);
     ktxns_fini(b);
@@ -199,14 +205,13 @@ static void go_on_stopping(struct kbroker *b)
     if (b->loop.phase == KPHASE_DISCONNECTING && b->loop.files.connections == 0 &&
         kreplicas_are_closed(b) && kpeers_are_closed(b) && kmetrics_are_closed(b)) {
         b->loop.phase = KPHASE_CLOSING;
-        kadmins_drop(b);
-        kcontrol_drop(b);
-        kby_use_drop(b);
+        kpurgatory_check(&b->admin_waits);
+        kpurgatory_check(&b->replica_waits);
         kpartitions_update(b);
     }
     if (b->loop.phase == KPHASE_CLOSING && kstore_is_idle(&b->store)) {
         b->loop.phase = KPHASE_LEAVING;
-        b->cluster.ask(b->cluster.ctx, kcluster_ask_new(KCLUSTER_LEAVE, 0));
+        kadmin_send(b, kcluster_ask_new(KCLUSTER_LEAVE, 0));
     }
 }
 
@@ -224,7 +229,6 @@ bool kbroker_stopped(const struct kbroker *b, bool *failed)
 static void on_metadata(struct kbroker *b, struct kcluster_news *n)
 {
     struct kmetadata_delta d = kmetadata_apply(b, n);
-    b->topics_changed = true;
     kauthorizer_on_metadata(b, &d);
     if (d.settings) {
         kstore_configure(&b->store);
@@ -258,10 +262,7 @@ static void on_news(struct kbroker *b, struct kcluster_news *n)
         korders_on_news(b, n);
         return;
     case KCLUSTER_ANSWER:
-        kadmins_on_answer(b, n);
-        kby_use_on_answer(b, n);
-        kproducer_ids_on_answer(b, n);
-        kisr_on_answer(b, n->ask, n->error);
+        kchanges_on_result(b, n);
         break;
     case KCLUSTER_SESSION:
         kmetrics_on_session(b, (enum kcluster_session)n->number);
@@ -299,12 +300,6 @@ static void on_timer(struct kbroker *b)
         switch (t->kind) {
         case KTIMER_FETCH:
             kfetch_on_timer(b, t->owner);
-            break;
-        case KTIMER_ADMIN:
-            kadmin_on_timer(b, t->owner);
-            break;
-        case KTIMER_BY_USE:
-            kby_use_on_timer(b, t->owner);
             break;
         case KTIMER_GROUPS:
             kgroups_on_timer(b);
@@ -380,11 +375,14 @@ void kbroker_turn(struct kbroker *b)
     }
     do { // a follower's fetch can commit what a coordinator or another connection waits for
         kfetches_run(b);
-        if (b->topics_changed) {
-            b->topics_changed = false;
+        if (b->checked_version != b->version) {
+            b->checked_version = b->version;
             kby_use_check(b);
-            kadmins_check(b);
-            kcontrol_check(b);
+            kpurgatory_check(&b->admin_waits);
+        }
+        if (b->waits_are_due) {
+            b->waits_are_due = false;
+            kpurgatory_check(&b->replica_waits);
         }
         kstates_run(b);
         kgroups_run(b);

@@ -148,7 +148,7 @@ static void ask(struct kbroker *b, struct kadmin *a, struct kadmin_item *i, stru
 {
     int32_t all_n = 0;
     struct kentity_change *all =
-        arena_alloc(&a->request->mem, (size_t)(dropped.own_n + n + 1) * sizeof(*all));
+        arena_alloc(a->mem, (size_t)(dropped.own_n + n + 1) * sizeof(*all));
     for (int32_t k = 0; k < n; k++) {
         all[all_n++] = (struct kentity_change){changes[k].key, changes[k].value};
     }
@@ -163,7 +163,7 @@ static void ask(struct kbroker *b, struct kadmin *a, struct kadmin_item *i, stru
 void kbroker_config_alter(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
                           struct kconfig_change *changes, int32_t n, bool keep, bool only_check)
 {
-    struct arena *mem = &a->request->mem;
+    struct arena *mem = a->mem;
     struct kconfig stored = stored_at(b, i->name), none = {0};
     struct buf why = {0};
     if (!check_keys(b, stored, changes, n, mem, &why) ||

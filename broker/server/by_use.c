@@ -13,7 +13,8 @@ enum {
 
 struct kcoming {
     struct kname name; // first
-    uint64_t ask;      // 0: the cluster has the topic; its logs are being opened
+    struct kbroker *b;
+    struct kchange change; // not open: the cluster has the topic; its logs are being opened
     struct slice topic;
     int32_t partitions, replicas_here;
     uint8_t text[]; // of `name`, and then of `topic`
@@ -22,7 +23,6 @@ struct kcoming {
 void kby_use_init(struct kby_use *u, uint64_t seed)
 {
     knames_init(&u->coming, seed);
-    TAILQ_INIT(&u->waiting);
 }
 
 static void forget(struct kby_use *u, struct kcoming *c)
@@ -34,7 +34,6 @@ static void forget(struct kby_use *u, struct kcoming *c)
 
 void kby_use_fini(struct kby_use *u)
 {
-    must(TAILQ_EMPTY(&u->waiting));
     size_t i = 0;
     for (struct kname *x; (x = knames_next(&u->coming, &i));) {
         mem_free(x);
@@ -92,6 +91,20 @@ int16_t kby_use_error(const struct kbroker *b, struct slice name)
     return collides(b, name) ? KERR_INVALID_TOPIC : KERR_LEADER_NOT_AVAILABLE;
 }
 
+static void on_result(void *owner, const struct kcluster_news *n)
+{
+    struct kcoming *c = owner;
+    struct kbroker *b = c->b;
+    b->checked_version = 0;
+    if (n->error && n->error != KERR_TOPIC_ALREADY_EXISTS) {
+        log_some(&b->env->log, LOG_WARN, LOG_MANY, 0, "cannot create topic %.*s: %.*s",
+                 SLICE_ARG(c->topic), SLICE_ARG(n->text));
+    }
+    if (n->error) {
+        forget(&b->by_use, c);
+    }
+}
+
 bool kby_use_create(struct kbroker *b, struct slice name)
 {
     struct kby_use *u = &b->by_use;
@@ -106,8 +119,9 @@ bool kby_use_create(struct kbroker *b, struct slice name)
     if (ktopic_name_is_internal(name)) {
         kinternal_topic_configure(b, ask);
     }
-    struct kcoming *c = mem_alloc(sizeof(*c) + 2 * name.n);
-    c->ask = ask->id;
+    struct kcoming *c = mem_zalloc(sizeof(*c) + 2 * name.n);
+    c->b = b;
+    kchange_await(b, &c->change, ask, on_result, c);
     c->partitions = (int32_t)s.partitions;
     c->replicas_here = kbrokers_count_own(
         b, kadmin_assign(b, ask, c->partitions, (int32_t)s.replicas), c->partitions);
@@ -115,36 +129,14 @@ bool kby_use_create(struct kbroker *b, struct slice name)
     c->topic = slice_of(memcpy(c->text + name.n, name.p, name.n), name.n);
     u->replicas_coming += c->replicas_here;
     knames_put(&u->coming, &c->name);
-    b->cluster.ask(b->cluster.ctx, ask);
+    kadmin_send(b, ask);
     return true;
-}
-
-void kby_use_on_answer(struct kbroker *b, const struct kcluster_news *n)
-{
-    kinternal_topics_on_answer(&b->by_use.internal, n);
-    size_t i = 0;
-    struct kcoming *c;
-    while ((c = (struct kcoming *)knames_next(&b->by_use.coming, &i)) && c->ask != n->ask) {
-    }
-    if (!c) {
-        return;
-    }
-    b->topics_changed = true;
-    c->ask = 0;
-    if (n->error && n->error != KERR_TOPIC_ALREADY_EXISTS) {
-        log_some(&b->env->log, LOG_WARN, LOG_MANY, 0, "cannot create topic %.*s: %.*s",
-                 SLICE_ARG(c->topic), SLICE_ARG(n->text));
-    }
-    if (n->error) {
-        forget(&b->by_use, c);
-    }
 }
 
 // ---- requests that wait
 
-static bool names_coming(const struct kbroker *b, const struct krequest *r)
+static bool names_coming(const struct kbroker *b, const struct metadata_request *q)
 {
-    const struct metadata_request *q = r->msg;
     for (int32_t i = 0; i < q->topics_n; i++) {
         if (find(&b->by_use, q->topics[i].name)) {
             return true;
@@ -158,24 +150,45 @@ void kby_use_on_delete(struct kbroker *b)
     b->by_use.gone_until = mono_add_ms(b->env->now, GONE_MS);
 }
 
-bool kby_use_wait(struct kbroker *b, struct krequest *r, bool made)
+struct wait {
+    struct kdelayed delayed;
+    struct kbroker *b;
+    const struct metadata_request *request;
+    void (*done)(void *owner);
+    void *owner;
+};
+
+static bool are_created(void *owner)
 {
-    bool looks = made && b->env->now.ns < b->by_use.gone_until.ns;
-    if (b->by_use.slow || looks || !names_coming(b, r)) {
-        return false;
-    }
-    TAILQ_INSERT_TAIL(&b->by_use.waiting, r, waits);
-    r->timer.kind = KTIMER_BY_USE;
-    r->timer.owner = r;
-    kloop_after(&b->loop, &r->timer, WAIT_MS);
-    return true;
+    const struct wait *w = owner;
+    return !names_coming(w->b, w->request);
 }
 
-static void answer(struct kbroker *b, struct krequest *r)
+static void end_wait(void *owner)
 {
-    TAILQ_REMOVE(&b->by_use.waiting, r, waits);
-    kloop_cancel(&b->loop, &r->timer);
-    kmetadata_answer(b, r);
+    const struct wait *w = owner;
+    struct kby_use *u = &w->b->by_use;
+    for (int32_t i = 0; i < w->request->topics_n; i++) {
+        struct kcoming *c = find(u, w->request->topics[i].name);
+        u->slow |= c != NULL;
+        if (c && !c->change.is_open) { // it was created, and somebody has deleted it at once
+            forget(u, c);
+        }
+    }
+    w->done(w->owner);
+}
+
+bool kby_use_wait(struct kbroker *b, const struct metadata_request *q, bool made, struct arena *mem,
+                  void (*done)(void *owner), void *owner)
+{
+    bool looks = made && b->env->now.ns < b->by_use.gone_until.ns;
+    if (b->by_use.slow || looks) {
+        return false;
+    }
+    struct wait *w = arena_alloc(mem, sizeof(*w));
+    *w = (struct wait){
+        {.is_complete = are_created, .done = end_wait, .owner = w}, b, q, done, owner};
+    return kdelayed_begin(&b->admin_waits, &w->delayed, WAIT_MS);
 }
 
 void kby_use_check(struct kbroker *b)
@@ -189,36 +202,10 @@ void kby_use_check(struct kbroker *b)
             u->replicas_coming -= c->replicas_here;
             c->replicas_here = 0;
         }
-        if (!c->ask && kleaders_are_ready(b, t, c->partitions)) {
+        if (!c->change.is_open && kleaders_are_ready(b, t, c->partitions)) {
             u->slow = false;
             forget(u, c);
             i--; // a later one may have moved into its slot
         }
-    }
-    for (struct krequest *r = TAILQ_FIRST(&u->waiting), *next; r; r = next) {
-        next = TAILQ_NEXT(r, waits);
-        if (!names_coming(b, r)) {
-            answer(b, r);
-        }
-    }
-}
-
-void kby_use_on_timer(struct kbroker *b, struct krequest *r)
-{
-    const struct metadata_request *q = r->msg;
-    b->by_use.slow = true;
-    for (int32_t i = 0; i < q->topics_n; i++) {
-        struct kcoming *c = find(&b->by_use, q->topics[i].name);
-        if (c && !c->ask) { // the cluster has made it, and somebody has deleted it at once
-            forget(&b->by_use, c);
-        }
-    }
-    answer(b, r);
-}
-
-void kby_use_drop(struct kbroker *b)
-{
-    while (!TAILQ_EMPTY(&b->by_use.waiting)) {
-        answer(b, TAILQ_FIRST(&b->by_use.waiting));
     }
 }

@@ -11,16 +11,16 @@
 
 #include "broker/base/names.h"
 #include "broker/base/news.h"
+#include "broker/base/purgatory.h"
 #include "broker/server/internal_topics.h"
-#include "broker/server/request.h"
+#include "broker/wire/api.h"
 
 struct kby_use {
     struct knames coming;    // topics that are being made, by their folded names
     int64_t replicas_coming; // of those, on this broker
     struct kinternal_topics internal;
-    struct krequests waiting; // Metadata requests
-    bool slow;                // the last one had to be answered before its topic was there
-    struct mono gone_until;   // a while after topics have been deleted
+    bool slow;              // the last one had to be answered before its topic was there
+    struct mono gone_until; // a while after topics have been deleted
 };
 
 void kby_use_init(struct kby_use *u, uint64_t seed);
@@ -30,11 +30,9 @@ void kby_use_fini(struct kby_use *u);
 bool kby_use_create(struct kbroker *b, struct slice name);
 // The error for a Metadata request that names a topic which may be created, and is not there.
 int16_t kby_use_error(const struct kbroker *b, struct slice name);
-// A Metadata request has named topics that are being made. True: it waits, and kmetadata_answer()
-// is called for it later. made: it is the first to name one of them.
-bool kby_use_wait(struct kbroker *b, struct krequest *r, bool made);
+// Waits until the topics that a Metadata request names are created. made: the request is the first to
+// name one of them. False: it does not wait, and `done` is not called.
+must_check bool kby_use_wait(struct kbroker *b, const struct metadata_request *q, bool made,
+                             struct arena *mem, void (*done)(void *owner), void *owner);
 void kby_use_on_delete(struct kbroker *b); // topics have been deleted for a client
-void kby_use_on_answer(struct kbroker *b, const struct kcluster_news *n);
-void kby_use_check(struct kbroker *b); // after topics have changed
-void kby_use_on_timer(struct kbroker *b, struct krequest *r);
-void kby_use_drop(struct kbroker *b); // the broker stops
+void kby_use_check(struct kbroker *b);     // after topics have changed

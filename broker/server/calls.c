@@ -149,7 +149,7 @@ static void refuse(struct kbroker *b, struct kpartition *p)
 // Whether the partition still waits for the answer to the ask with this id.
 static bool waits(const struct kpartition *p, uint64_t ask)
 {
-    return p && p->proposal.list && p->proposal.ask == ask && p->core.role == KPART_LEADER &&
+    return p && p->proposal.list && p->proposal.change.id == ask && p->core.role == KPART_LEADER &&
            p->core.proposes;
 }
 
@@ -178,7 +178,7 @@ static void give_back(struct kbroker *b, struct kcall_list *all)
         next = TAILQ_NEXT(c, link);
         struct kcluster_ask *ask = take(all, c);
         if (waits(kcontrol_find(b, ask->topic.name, ask->partition), ask->id)) {
-            b->cluster.ask(b->cluster.ctx, ask);
+            kadmin_send(b, ask);
         } else {
             kcluster_ask_free(&ask);
         }
@@ -275,7 +275,7 @@ void kcalls_run(struct kbroker *b)
         give_back(b, &c->due);
         if (c->leaves) {
             c->leaves = false;
-            b->cluster.ask(b->cluster.ctx, kcluster_ask_new(KCLUSTER_RESIGN, 0));
+            kadmin_send(b, kcluster_ask_new(KCLUSTER_RESIGN, 0));
         }
     } else if (!TAILQ_EMPTY(&c->due)) {
         ask_alter(b);

@@ -251,7 +251,7 @@ void kconditions_run(struct kbroker *b)
     size_t n = (size_t)collect(b, NULL, NULL);
     ask->conditions = arena_alloc(&ask->mem, (n + 1) * sizeof(*ask->conditions));
     ask->conditions_n = collect(b, ask->conditions, &ask->mem);
-    b->cluster.ask(b->cluster.ctx, ask);
+    kadmin_send(b, ask);
     all->changed = false;
     kloop_after(&b->loop, &all->pause, REPORT_PAUSE_MS + (int64_t)n / 20);
 }

@@ -119,7 +119,7 @@ void kserve_leader_and_isr(struct kbroker *b, struct krequest *r)
 
 // One that is answered when its replicas have stopped, and the logs that are to go have gone.
 struct kstop {
-    TAILQ_ENTRY(kstop) link;
+    struct kdelayed delayed;
     struct krequest *request;
     struct stop_replica_response *answer;
 };
@@ -165,21 +165,22 @@ static bool is_done(const struct kbroker *b, const struct stop_replica_response_
            kleaders_in_force(p->topic, p->index);
 }
 
-static void finish(struct kbroker *b, struct kstop *s)
+static bool have_stopped(void *owner)
 {
-    TAILQ_REMOVE(&b->control.stops, s, link);
-    krequest_answer(b, s->request, s->answer);
-}
-
-static void check(struct kbroker *b, struct kstop *s)
-{
+    const struct kstop *s = owner;
+    const struct kbroker *b = krequest_of(s->request)->b;
     bool all = true;
     for (int32_t i = 0; all && i < s->answer->partition_errors_n; i++) {
         all = is_done(b, &s->answer->partition_errors[i]);
     }
-    if (all) {
-        finish(b, s);
-    }
+    return all;
+}
+
+static void finish(void *owner)
+{
+    const struct kstop *s = owner;
+    struct kbroker *b = krequest_of(s->request)->b;
+    krequest_answer(b, s->request, s->answer);
 }
 
 void kserve_stop_replica(struct kbroker *b, struct krequest *r)
@@ -212,8 +213,10 @@ void kserve_stop_replica(struct kbroker *b, struct krequest *r)
                      p->delete_partition);
         }
     }
-    TAILQ_INSERT_TAIL(&b->control.stops, s, link);
-    check(b, s);
+    s->delayed = (struct kdelayed){.is_complete = have_stopped, .done = finish, .owner = s};
+    if (!kdelayed_begin(&b->replica_waits, &s->delayed, -1)) {
+        finish(s);
+    }
 }
 
 // Kafka's controller stops the replicas of a broker that has lost its session, and then starts them
@@ -256,27 +259,5 @@ void kcontrol_run(struct kbroker *b)
         }
     }
     b->control.offline_n = ask->wishes_n;
-    b->cluster.ask(b->cluster.ctx, ask);
-}
-
-// ---- waiting
-
-void kcontrol_init(struct kbroker *b)
-{
-    TAILQ_INIT(&b->control.stops);
-}
-
-void kcontrol_check(struct kbroker *b)
-{
-    for (struct kstop *s = TAILQ_FIRST(&b->control.stops), *next; s; s = next) {
-        next = TAILQ_NEXT(s, link);
-        check(b, s);
-    }
-}
-
-void kcontrol_drop(struct kbroker *b)
-{
-    for (struct kstop *s; (s = TAILQ_FIRST(&b->control.stops));) {
-        finish(b, s); // its connection is closed
-    }
+    kadmin_send(b, ask);
 }

@@ -10,21 +10,15 @@
 
 struct kpartition;
 
-struct kstop;
-
 struct kcontrol {
-    int32_t epoch; // the greatest of a controller so far
-    TAILQ_HEAD(, kstop) stops;
+    int32_t epoch;        // the greatest of a controller so far
     bool offline_changed; // a partition has entered or left the state KPARTITION_BROKEN
     int32_t offline_n;    // replicas, as the cluster was told
 };
 
-void kcontrol_init(struct kbroker *b);
 // A decision on a partition. replicas_n 0: not told.
 void kcontrol_rule(struct kbroker *b, struct kpartition *p, struct kcluster_partition is);
 // NULL: the cluster's news have not brought it yet, or no longer have it.
 struct kpartition *kcontrol_find(const struct kbroker *b, struct slice topic, int32_t index);
 void kcontrol_run(struct kbroker *b); // ends a round: the controller hears of offline replicas
 void kcontrol_on_controller(struct kbroker *b); // after it has changed
-void kcontrol_check(struct kbroker *b);         // after partitions have changed
-void kcontrol_drop(struct kbroker *b);          // the broker stops

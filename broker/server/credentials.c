@@ -199,7 +199,7 @@ static int16_t check(const struct kbroker *b, const struct wish *w, const char *
 static void change_user(struct kbroker *b, struct kadmin *a, struct kadmin_item *item,
                         const struct wish *all, int32_t first, int32_t n)
 {
-    struct arena *mem = &a->request->mem;
+    struct arena *mem = a->mem;
     struct kentity_change changes[MECHANISMS];
     int32_t changes_n = 0;
     bool seen[MECHANISMS + 1] = {false};
@@ -229,9 +229,10 @@ struct users {
     struct slice *names; // of the items
 };
 
-static void finish_alter(struct kbroker *b, struct kadmin *a)
+static void finish_alter(struct kadmin *a)
 {
-    struct krequest *r = a->request;
+    struct kbroker *b = krequest_of(a->owner)->b;
+    struct krequest *r = a->owner;
     const struct users *users = a->answer;
     struct alter_user_scram_credentials_response *to =
         krequest_make(r, &kmsg_alter_user_scram_credentials_response, 1);
@@ -294,5 +295,5 @@ void kserve_alter_user_scram_credentials(struct kbroker *b, struct krequest *r)
             change_user(b, a, item, all, i, n);
         }
     }
-    kadmin_wait(b, a, TIMEOUT_MS);
+    kadmin_wait(a, TIMEOUT_MS);
 }

@@ -165,24 +165,3 @@ struct slice kentity_decode(struct slice part, struct arena *a)
     }
     return slice_of(to, n);
 }
-
-// ---- changes
-
-void kentity_ask(struct kbroker *b, struct kadmin_item *i, struct slice path,
-                 const struct kentity_change *changes, int32_t n)
-{
-    const struct kentity *e = kentities_get(&b->entities, path);
-    struct kcluster_ask *ask =
-        kadmin_make_ask(b, KCLUSTER_CONFIGURE_ENTITY, e ? e->is->name : path);
-    struct kcluster_setting *all = arena_alloc(&ask->mem, (size_t)(n + 1) * sizeof(*all));
-    for (int32_t k = 0; k < n; k++) {
-        struct slice value = changes[k].value;
-        all[k] = (struct kcluster_setting){arena_copy(&ask->mem, changes[k].key),
-                                           value.p ? arena_copy(&ask->mem, value) : SLICE_NULL};
-    }
-    ask->topic.settings = all;
-    ask->topic.settings_n = n;
-    i->name = path;
-    i->is_entity = true;
-    kadmin_ask(b, i, ask);
-}

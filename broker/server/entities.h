@@ -9,7 +9,6 @@
 #include "broker/server/acl.h"
 
 struct kbroker;
-struct kadmin_item;
 
 struct kentity {
     struct kname name; // first: its path below /config, such as users/U/clients/C
@@ -36,11 +35,3 @@ struct slice kentity_value(const struct kentity *e, const char *key); // null: n
 // A name as a part of a path, and back. A null name is that of the defaults.
 struct slice kentity_encode(struct slice name, struct arena *a);
 struct slice kentity_decode(struct slice part, struct arena *a);
-
-struct kentity_change {
-    struct slice key, value; // value null: it is removed
-};
-
-// Asks the cluster for the change. The item is done when it is in force here.
-void kentity_ask(struct kbroker *b, struct kadmin_item *i, struct slice path,
-                 const struct kentity_change *changes, int32_t n);

@@ -120,7 +120,7 @@ static void examine_for_follower(struct kbroker *b, struct kslot *x)
         return; // an offset says what the follower had when it asked
     }
     // A DeleteRecords request may wait for the follower's new start.
-    b->topics_changed |= q->log_start_offset > kpart_replica(&p->core, replica)->start;
+    b->waits_are_due |= q->log_start_offset > kpart_replica(&p->core, replica)->start;
     struct plog_epoch ours = plog_epochs_end(&p->epochs, q->last_fetched_epoch, p->core.log.end);
     int32_t last_epoch = q->last_fetched_epoch;
     if (predates_epochs(b, x)) {

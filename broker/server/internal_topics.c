@@ -99,8 +99,14 @@ static int32_t *with_present(struct arena *mem, const struct kcluster_partition 
     return ids;
 }
 
-// Returns the id of the ask.
-static uint64_t ask_for_replicas(struct kbroker *b, const struct kcluster_topic *t, int32_t wanted)
+static void on_result(void *owner, const struct kcluster_news *n)
+{
+    struct kinternal_check *c = owner;
+    c->brokers = n->error ? 0 : c->brokers; // the next update leads to another try
+}
+
+static void ask_for_replicas(struct kbroker *b, struct kinternal_check *c,
+                             const struct kcluster_topic *t, int32_t wanted)
 {
     struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_REASSIGN, t->name);
     const struct kcluster_partition *fresh = kadmin_assign(b, ask, t->partitions_n, wanted);
@@ -111,9 +117,8 @@ static uint64_t ask_for_replicas(struct kbroker *b, const struct kcluster_topic 
             w->replicas_n = wanted;
         }
     }
-    uint64_t id = ask->id;
-    b->cluster.ask(b->cluster.ctx, ask);
-    return id;
+    kchange_await(b, &c->reassignment, ask, on_result, c);
+    kadmin_send(b, ask);
 }
 
 // The settings of Kafka's brokers are not known, and they may ask for few replicas.
@@ -142,7 +147,7 @@ static void check_replicas(struct kbroker *b, int which, const struct kcluster_t
     if (adds && brokers >= wanted) {
         log_info(&b->env->log, "%s has a replication factor of %d; raising it to %d",
                  topics[which].name, fewest, wanted);
-        b->by_use.internal.checks[which].ask = ask_for_replicas(b, t, wanted);
+        ask_for_replicas(b, &b->by_use.internal.checks[which], t, wanted);
     } else {
         log_warn(&b->env->log, "%s has a replication factor of %d, and %s is %d; %s",
                  topics[which].name, fewest, topics[which].key, wanted,
@@ -161,22 +166,11 @@ void kinternal_topics_check(struct kbroker *b)
         const struct ktopic *t = ktopics_get(&b->topics, slice_str(topics[which].name));
         if (!t || !t->is->partitions_n || t->is->deleting) {
             c->brokers = 0;
-        } else if (t->is->partitions[0].leader == b->self.id && !c->ask) {
+        } else if (t->is->partitions[0].leader == b->self.id && !c->reassignment.is_open) {
             if (b->brokers->brokers_n > c->brokers) {
                 check_replicas(b, which, t->is);
             }
             c->brokers = b->brokers->brokers_n;
-        }
-    }
-}
-
-void kinternal_topics_on_answer(struct kinternal_topics *ts, const struct kcluster_news *n)
-{
-    for (int which = 0; which < KINTERNAL_TOPICS; which++) {
-        struct kinternal_check *c = &ts->checks[which];
-        if (c->ask && c->ask == n->ask) {
-            c->ask = 0;
-            c->brokers = n->error ? 0 : c->brokers; // the next change leads to another try
         }
     }
 }

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "broker/base/news.h"
+#include "broker/server/change.h"
 
 struct kbroker;
 
@@ -16,7 +17,7 @@ enum { KINTERNAL_TOPICS = 2 };
 struct kinternal_topics {
     struct kinternal_check {
         int32_t brokers; // how many ran at the last check of the topic; 0: there was none
-        uint64_t ask;    // for the reassignment; 0: none is open
+        struct kchange reassignment;
     } checks[KINTERNAL_TOPICS];
 };
 
@@ -31,4 +32,3 @@ struct ktopic_shape kinternal_topic_shape(const struct kbroker *b, struct slice 
 void kinternal_topic_configure(const struct kbroker *b, struct kcluster_ask *ask);
 
 void kinternal_topics_check(struct kbroker *b); // after topics or brokers have changed
-void kinternal_topics_on_answer(struct kinternal_topics *ts, const struct kcluster_news *n);

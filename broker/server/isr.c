@@ -19,7 +19,19 @@ static void move(struct kpartition *p, struct kproposals *to)
 
 void kisr_forget(struct kpartition *p)
 {
+    kchange_cancel(p->b, &p->proposal.change);
     move(p, NULL);
+}
+
+// Without an error, the new state of the partition follows or has come.
+static void on_result(void *owner, const struct kcluster_news *result)
+{
+    struct kpartition *p = owner;
+    struct kbroker *b = p->b;
+    move(p, result->error ? &b->isr.failed : NULL);
+    if (result->error && !b->isr.again.place) {
+        kloop_after(&b->loop, &b->isr.again, AGAIN_MS);
+    }
 }
 
 void kisr_propose(struct kbroker *b, struct kpartition *p)
@@ -39,10 +51,10 @@ void kisr_propose(struct kbroker *b, struct kpartition *p)
     a->topic.partitions = is;
     a->topic.partitions_n = 1;
     a->partition = p->index;
-    p->proposal.ask = a->id;
+    kchange_await(b, &p->proposal.change, a, on_result, p);
     move(p, &b->isr.asked);
     if (!kcalls_alter(b, a)) {
-        b->cluster.ask(b->cluster.ctx, a);
+        kadmin_send(b, a);
     }
 }
 
@@ -58,24 +70,6 @@ void kisr_on_decision(struct kbroker *b, struct kpartition *p, const struct kclu
                                                           .version = is->version,
                                                           .isr = is->isr,
                                                           .isr_n = is->isr_n}});
-    }
-}
-
-void kisr_on_answer(struct kbroker *b, uint64_t ask, int16_t error)
-{
-    struct kpartition *p = TAILQ_FIRST(&b->isr.asked);
-    while (p && p->proposal.ask < ask) {
-        p = TAILQ_NEXT(p, proposal.link);
-    }
-    if (!p || p->proposal.ask != ask) {
-        return;
-    }
-    kisr_forget(p);
-    if (error) {
-        move(p, &b->isr.failed);
-        if (!b->isr.again.place) {
-            kloop_after(&b->loop, &b->isr.again, AGAIN_MS);
-        }
     }
 }
 

@@ -8,9 +8,9 @@
 #include "broker/server/replica.h"
 
 struct kisr {
-    TAILQ_HEAD(kproposals, kpartition) asked, failed; // the former in the order of their asks
-    struct ktimer again;                              // for those that have failed
-    struct ktimer lag;                                // looks for followers that have fallen behind
+    TAILQ_HEAD(kproposals, kpartition) asked, failed;
+    struct ktimer again; // for those that have failed
+    struct ktimer lag;   // looks for followers that have fallen behind
     int64_t shrinks,
         expansions; // replicas that have left or joined the ISR of a partition led here
 };
@@ -20,7 +20,5 @@ void kisr_propose(struct kbroker *b, struct kpartition *p); // what its core wan
 void kisr_forget(struct kpartition *p);                     // the epoch has ended
 // The latest decision on a partition that is led here.
 void kisr_on_decision(struct kbroker *b, struct kpartition *p, const struct kcluster_partition *is);
-// The answer to an ask, if it is one of these. Without an error the decision follows, or has come.
-void kisr_on_answer(struct kbroker *b, uint64_t ask, int16_t error);
 // Looks for followers that have fallen behind or have left the cluster.
 void kisr_check(struct kbroker *b);

@@ -6,12 +6,6 @@
 enum { VERSION_BY_ID = 12 };
 enum { ENDPOINTS_BROKERS = 1, ENDPOINTS_CONTROLLERS = 2 }; // endpoint_type of DescribeCluster
 
-const struct kcluster_endpoint *kbroker_endpoint(const struct kbroker *b, const struct krequest *r,
-                                                 const struct kcluster_broker *of)
-{
-    return kbrokers_endpoint(b, of, r->conn ? r->conn->listener : 0);
-}
-
 static void put_brokers(struct kbroker *b, struct krequest *r, struct metadata_response *a)
 {
     int32_t n = b->brokers->brokers_n;
@@ -224,8 +218,10 @@ static void put_all_topics(struct kbroker *b, struct krequest *r, struct metadat
     }
 }
 
-void kmetadata_answer(struct kbroker *b, struct krequest *r)
+static void respond(void *owner)
 {
+    struct krequest *r = owner;
+    struct kbroker *b = r->b;
     const struct metadata_request *q = r->msg;
     struct metadata_response *a = krequest_make(r, &kmsg_metadata_response, 1);
     put_brokers(b, r, a);
@@ -259,8 +255,8 @@ void kserve_metadata(struct kbroker *b, struct krequest *r)
             made = kby_use_create(b, name) || made;
         }
     }
-    if (!kby_use_wait(b, r, made)) {
-        kmetadata_answer(b, r);
+    if (!kby_use_wait(b, q, made, &r->mem, respond, r)) {
+        respond(r);
     }
 }
 

@@ -14,6 +14,7 @@ struct question {
     void **to;                       // of each work
     const struct kpartition **named; // a hash table for is_repeated()
     size_t named_n;
+    struct kdelayed delayed; // DeleteRecords
 };
 
 static struct question *ask(struct krequest *r, enum ktask_op op, size_t parts,
@@ -308,9 +309,11 @@ static int16_t deletion_result(const struct kbroker *b, struct slice topic,
     return kpart_check_epoch(&p->core, -1);
 }
 
-static bool followers_have_deleted(const struct kbroker *b, const struct kadmin *a)
+static bool followers_have_deleted(void *owner)
 {
-    const struct delete_records_response *all = a->answer;
+    const struct question *q = owner;
+    const struct kbroker *b = krequest_of(q->task.owner)->b;
+    const struct delete_records_response *all = q->answer;
     for (int32_t i = 0; i < all->topics_n; i++) {
         const struct delete_records_response_topic *t = &all->topics[i];
         for (int32_t k = 0; k < t->partitions_n; k++) {
@@ -322,16 +325,18 @@ static bool followers_have_deleted(const struct kbroker *b, const struct kadmin 
     return true;
 }
 
-static void finish_deletion(struct kbroker *b, struct kadmin *a)
+static void finish_deletion(void *owner)
 {
-    const struct delete_records_response *all = a->answer;
+    const struct question *q = owner;
+    struct kbroker *b = krequest_of(q->task.owner)->b;
+    const struct delete_records_response *all = q->answer;
     for (int32_t i = 0; i < all->topics_n; i++) {
         const struct delete_records_response_topic *t = &all->topics[i];
         for (int32_t k = 0; k < t->partitions_n; k++) {
             t->partitions[k].error_code = deletion_result(b, t->name, &t->partitions[k]);
         }
     }
-    krequest_answer(b, a->request, all);
+    krequest_answer(b, q->task.owner, all);
 }
 
 static void on_deleted(struct ktask *t)
@@ -345,13 +350,10 @@ static void on_deleted(struct ktask *t)
         to->low_watermark = t->work[i].error ? -1 : t->work[i].state.start;
     }
     const struct delete_records_request *m = krequest_of(t->owner)->msg;
-    struct kadmin *a = kadmin_new(t->owner, 1, finish_deletion);
-    a->answer = (void *)(uintptr_t)q->answer;
-    a->is_shown = followers_have_deleted;
-    if (kloop_is_closing(&b->loop)) { // those that wait have been dropped already
-        finish_deletion(b, a);
-    } else {
-        kadmin_wait(b, a, m->timeout_ms);
+    q->delayed = (struct kdelayed){
+        .is_complete = followers_have_deleted, .done = finish_deletion, .owner = q};
+    if (!kdelayed_begin(&b->replica_waits, &q->delayed, m->timeout_ms > 0 ? m->timeout_ms : 0)) {
+        finish_deletion(q);
     }
 }
 

@@ -301,7 +301,7 @@ static void finish(struct kbroker *b, struct korder *o, int16_t error)
 {
     o->result->party = o->news->party;
     o->result->error = error;
-    b->cluster.ask(b->cluster.ctx, o->result);
+    kadmin_send(b, o->result);
     kcluster_news_free(&o->news);
     mem_free(o);
 }

@@ -355,7 +355,7 @@ static void check_deleted(struct kbroker *b, struct ktopic *t)
         t->forgotten = true;
         struct kcluster_ask *a = kcluster_ask_new(KCLUSTER_FORGET, 0);
         a->topic.name = arena_copy(&a->mem, t->is->name);
-        b->cluster.ask(b->cluster.ctx, a);
+        kadmin_send(b, a);
     }
 }
 
@@ -406,7 +406,7 @@ static void on_moved(struct ktask *task)
         break;
     }
     mem_free(task);
-    b->topics_changed = true;
+    b->waits_are_due = true;
     update(b, p, false);
     if (p->topic) {
         check_deleted(b, p->topic);
@@ -484,6 +484,7 @@ void kpartitions_update(struct kbroker *b)
 
 void kpartitions_on_metadata(struct kbroker *b, const struct kmetadata_delta *d)
 {
+    b->waits_are_due = true;
     if (d->removed_topic || (d->topic && d->topic->is->deleting)) {
         b->control.offline_changed |= b->control.offline_n > 0;
     }

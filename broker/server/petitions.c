@@ -7,18 +7,18 @@
 enum { WAIT_MS = 20000 }; // less than Kafka's request.timeout.ms
 
 static void submit(struct kbroker *b, struct krequest *r, struct kcluster_ask *ask,
-                   void (*finish)(struct kbroker *b, struct kadmin *a))
+                   void (*finish)(struct kadmin *a))
 {
     struct kadmin *a = kadmin_new(r, 1, finish);
     a->needs_only_answer = true;
     kadmin_ask(b, &a->items[0], ask);
-    kadmin_wait(b, a, WAIT_MS);
+    kadmin_wait(a, WAIT_MS);
 }
 
 static struct kcluster_ask *ask_for(struct kbroker *b, enum kcluster_ask_type type, int32_t broker,
                                     int64_t epoch)
 {
-    struct kcluster_ask *ask = kcluster_ask_new(type, ++b->asks);
+    struct kcluster_ask *ask = kadmin_make_ask(b, type, SLICE_LIT(""));
     ask->party = (struct kcluster_party){.id = broker, .epoch = epoch};
     return ask;
 }
@@ -41,9 +41,10 @@ static struct alter_partition_response_partition altered(const struct kctl_item 
     return p;
 }
 
-static void finish_alter(struct kbroker *b, struct kadmin *a)
+static void finish_alter(struct kadmin *a)
 {
-    struct krequest *r = a->request;
+    struct kbroker *b = krequest_of(a->owner)->b;
+    struct krequest *r = a->owner;
     const struct alter_partition_request *q = r->msg;
     struct alter_partition_response *to = krequest_make(r, &kmsg_alter_partition_response, 1);
     to->error_code = a->items[0].error;
@@ -89,9 +90,10 @@ void kserve_alter_partition(struct kbroker *b, struct krequest *r)
 
 // ---- ControlledShutdown
 
-static void finish_shutdown(struct kbroker *b, struct kadmin *a)
+static void finish_shutdown(struct kadmin *a)
 {
-    struct krequest *r = a->request;
+    struct kbroker *b = krequest_of(a->owner)->b;
+    struct krequest *r = a->owner;
     struct controlled_shutdown_response *to =
         krequest_make(r, &kmsg_controlled_shutdown_response, 1);
     to->error_code = a->items[0].error;
@@ -113,14 +115,15 @@ void kserve_controlled_shutdown(struct kbroker *b, struct krequest *r)
 
 // ---- AllocateProducerIds
 
-static void finish_allocate(struct kbroker *b, struct kadmin *a)
+static void finish_allocate(struct kadmin *a)
 {
+    struct kbroker *b = krequest_of(a->owner)->b;
     struct allocate_producer_ids_response to = {.error_code = a->items[0].error};
     if (!to.error_code) {
         to.producer_id_start = a->told->number;
         to.producer_id_len = KCLUSTER_PRODUCER_BLOCK;
     }
-    krequest_answer(b, a->request, &to);
+    krequest_answer(b, a->owner, &to);
 }
 
 void kserve_allocate_producer_ids(struct kbroker *b, struct krequest *r)
@@ -135,7 +138,7 @@ void kserve_allocate_producer_ids(struct kbroker *b, struct krequest *r)
     } else if (from->epoch != q->broker_epoch) {
         refusal.error_code = KERR_STALE_BROKER_EPOCH;
     } else {
-        submit(b, r, kcluster_ask_new(KCLUSTER_PRODUCER_IDS, ++b->asks), finish_allocate);
+        submit(b, r, kadmin_make_ask(b, KCLUSTER_PRODUCER_IDS, SLICE_LIT("")), finish_allocate);
         return;
     }
     krequest_answer(b, r, &refusal);

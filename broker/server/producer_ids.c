@@ -4,26 +4,9 @@
 // present one is half used, so that producers never wait for it.
 #include "broker/server/server.h"
 
-static void ask_for_block(struct kbroker *b)
+static void on_result(void *owner, const struct kcluster_news *n)
 {
-    if (!b->ids.ask) {
-        struct kcluster_ask *a = kcluster_ask_new(KCLUSTER_PRODUCER_IDS, ++b->asks);
-        b->ids.ask = a->id;
-        b->cluster.ask(b->cluster.ctx, a);
-    }
-}
-
-void kproducer_ids_begin(struct kbroker *b)
-{
-    ask_for_block(b);
-}
-
-void kproducer_ids_on_answer(struct kbroker *b, const struct kcluster_news *n)
-{
-    if (n->ask != b->ids.ask) {
-        return;
-    }
-    b->ids.ask = 0;
+    struct kbroker *b = owner;
     if (n->error) {
         log_some(&b->env->log, LOG_WARN, LOG_ONE, 0, "no ids for idempotent producers: %.*s",
                  SLICE_ARG(n->text));
@@ -34,6 +17,15 @@ void kproducer_ids_on_answer(struct kbroker *b, const struct kcluster_news *n)
     b->ids.has_next = true;
 }
 
+void kproducer_ids_begin(struct kbroker *b)
+{
+    if (!b->ids.change.is_open) {
+        struct kcluster_ask *a = kadmin_make_ask(b, KCLUSTER_PRODUCER_IDS, SLICE_LIT(""));
+        kchange_await(b, &b->ids.change, a, on_result, b);
+        kadmin_send(b, a);
+    }
+}
+
 int64_t kproducer_ids_next(struct kbroker *b)
 {
     if (b->ids.left == 0 && b->ids.has_next) {
@@ -42,7 +34,7 @@ int64_t kproducer_ids_next(struct kbroker *b)
         b->ids.has_next = false;
     }
     if (b->ids.left < KCLUSTER_PRODUCER_BLOCK / 2 && !b->ids.has_next) {
-        ask_for_block(b);
+        kproducer_ids_begin(b);
     }
     return b->ids.left ? b->ids.first : -1;
 }

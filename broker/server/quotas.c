@@ -282,7 +282,7 @@ static void find(struct kadmin *a, struct kadmin_item *i,
     if (why) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "%s", why);
     } else {
-        i->name = path_of(&w, &a->request->mem);
+        i->name = path_of(&w, a->mem);
     }
 }
 
@@ -290,7 +290,7 @@ static void alter(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
                   const struct alter_client_quotas_request_entry *q, bool only_check)
 {
     enum { OPS_MAX = 100 }; // there are some five keys
-    struct arena *mem = &a->request->mem;
+    struct arena *mem = a->mem;
     bool of_address = memcmp(i->name.p, "ips/", strlen("ips/")) == 0;
     const char *why = i->twin              ? "the request names this entity twice"
                       : q->ops_n > OPS_MAX ? "too many values"
@@ -308,9 +308,10 @@ static void alter(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
     }
 }
 
-static void finish_alter(struct kbroker *b, struct kadmin *a)
+static void finish_alter(struct kadmin *a)
 {
-    struct krequest *r = a->request;
+    struct kbroker *b = krequest_of(a->owner)->b;
+    struct krequest *r = a->owner;
     const struct alter_client_quotas_request *q = r->msg;
     struct alter_client_quotas_response *to =
         krequest_make(r, &kmsg_alter_client_quotas_response, 1);
@@ -346,5 +347,5 @@ void kserve_alter_client_quotas(struct kbroker *b, struct krequest *r)
             alter(b, a, &a->items[i], &q->entries[i], q->validate_only);
         }
     }
-    kadmin_wait(b, a, TIMEOUT_MS);
+    kadmin_wait(a, TIMEOUT_MS);
 }

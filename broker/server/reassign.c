@@ -44,8 +44,9 @@ static bool is_granted(const struct kbroker *b, enum kcluster_ask_type type,
                                     : is->replicas_n && is->leader == is->replicas[0];
 }
 
-static bool is_shown(const struct kbroker *b, const struct kadmin *a)
+static bool is_shown(const struct kadmin *a)
 {
+    struct kbroker *b = krequest_of(a->owner)->b;
     struct wished *x = a->answer;
     while (x->open_n && is_granted(b, x->type, &x->open[x->open_n - 1])) {
         x->open_n--;
@@ -55,7 +56,7 @@ static bool is_shown(const struct kbroker *b, const struct kadmin *a)
 
 // Answers when the controller has acted on the wishes; at once if there are none.
 static void submit(struct kbroker *b, struct krequest *r, struct kcluster_ask *ask, void *answer,
-                   void (*finish)(struct kbroker *b, struct kadmin *a), int32_t timeout_ms)
+                   void (*finish)(struct kadmin *a), int32_t timeout_ms)
 {
     if (!ask->wishes_n) {
         kcluster_ask_free(&ask);
@@ -81,7 +82,7 @@ static void submit(struct kbroker *b, struct krequest *r, struct kcluster_ask *a
     } else {
         kadmin_ask(b, &a->items[0], ask);
     }
-    kadmin_wait(b, a, timeout_ms);
+    kadmin_wait(a, timeout_ms);
 }
 
 // ---- ElectLeaders
@@ -154,11 +155,12 @@ static void elect_all(const struct kbroker *b, struct krequest *r, struct kclust
     }
 }
 
-static void finish_elect(struct kbroker *b, struct kadmin *a)
+static void finish_elect(struct kadmin *a)
 {
+    struct kbroker *b = krequest_of(a->owner)->b;
     struct elect_leaders_response *to = ((struct wished *)a->answer)->answer;
     to->error_code = a->items[0].error;
-    krequest_answer(b, a->request, to);
+    krequest_answer(b, a->owner, to);
 }
 
 void kserve_elect_leaders(struct kbroker *b, struct krequest *r)
@@ -237,12 +239,13 @@ static void reassign(const struct kbroker *b, struct kcluster_ask *ask, struct s
     }
 }
 
-static void finish_reassign(struct kbroker *b, struct kadmin *a)
+static void finish_reassign(struct kadmin *a)
 {
+    struct kbroker *b = krequest_of(a->owner)->b;
     struct alter_partition_reassignments_response *to = ((struct wished *)a->answer)->answer;
     to->error_code = a->items[0].error;
     to->error_message = a->items[0].text;
-    krequest_answer(b, a->request, to);
+    krequest_answer(b, a->owner, to);
 }
 
 void kserve_alter_partition_reassignments(struct kbroker *b, struct krequest *r)

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "broker/partition/kpart.h"
+#include "broker/server/change.h"
 #include "broker/server/condition.h"
 #include "broker/server/leaders.h"
 #include "broker/server/store.h"
@@ -48,7 +49,7 @@ struct kproposal {
     uint64_t sent;           // the change that was last sent to the controller
     int32_t brokers_version; // when the open proposal was made
 
-    uint64_t ask;
+    struct kchange change;
     struct kproposals *list; // NULL: none is open
     TAILQ_ENTRY(kpartition) link;
 };

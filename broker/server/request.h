@@ -57,7 +57,6 @@ struct krequest {
     struct ktimer timer;           // for the handler
     struct kfetch *fetch;          // Fetch: its state
     struct kgroup_asked *group;    // not NULL: the coordinator of groups will answer it
-    TAILQ_ENTRY(krequest) waits;   // link in a list of the handler
 };
 TAILQ_HEAD(krequests, krequest);
 

@@ -36,6 +36,7 @@
 
 #include "base/log_rate.h"
 #include "broker/base/loop.h"
+#include "broker/base/purgatory.h"
 #include "broker/server/access.h"
 #include "broker/server/admin.h"
 #include "broker/server/append.h"
@@ -43,6 +44,7 @@
 #include "broker/server/brokers.h"
 #include "broker/server/by_use.h"
 #include "broker/server/calls.h"
+#include "broker/server/change.h"
 #include "broker/server/conn.h"
 #include "broker/server/control.h"
 #include "broker/server/entities.h"
@@ -65,8 +67,6 @@
 // What a struct ktimer is for.
 enum ktimer_kind {
     KTIMER_FETCH = 1,
-    KTIMER_ADMIN,
-    KTIMER_BY_USE,
     KTIMER_GROUPS,
     KTIMER_TXNS,
 };
@@ -99,7 +99,11 @@ struct kbroker {
     struct kfetches fetches;
     struct kisr isr;
     struct kconditions conditions;
-    struct kadmins admins;
+    struct knames changes; // that wait for their results, by id
+    struct kpurgatory admin_waits, replica_waits;
+    uint64_t
+        checked_version; // of the metadata, when `admin_waits` were last checked; 0: they are due
+    bool waits_are_due;
     uint64_t asks;   // so far, of the cluster
     uint64_t nonces; // so far, for SCRAM
     struct kby_use by_use;
@@ -118,8 +122,8 @@ struct kbroker {
         int64_t first, left; // of the block in use
         int64_t next_block;
         bool has_next;
-        uint64_t ask; // for the next block; 0: none
-    } ids;            // of producers
+        struct kchange change; // for the next block
+    } ids;                     // of producers
 
     // What the cluster says.
     struct ktopics topics;
@@ -131,7 +135,6 @@ struct kbroker {
     int32_t controller;            // -1: none
     uint64_t version;              // grows with each change
     bool ready;                    // requests are served from now on
-    bool topics_changed;           // somebody may wait for that
     struct log_rate log_rate;
 };
 
@@ -141,8 +144,10 @@ must_check enum err kbroker_resolve(struct kbroker *b, const struct klistener *l
 // The address of a broker under the listener that the client came in on. NULL: it has none.
 const struct kcluster_endpoint *kbroker_endpoint(const struct kbroker *b, const struct krequest *r,
                                                  const struct kcluster_broker *of);
-// Answers a Metadata request with what is known.
-void kmetadata_answer(struct kbroker *b, struct krequest *r);
+// A request that changes the cluster (admin/pending.h). `finish` responds, perhaps at once.
+struct kadmin *kadmin_new(struct krequest *r, int32_t items_n, void (*finish)(struct kadmin *a));
+void kadmin_wait(struct kadmin *a, int32_t timeout_ms);
+
 // The broker that leads the partition of a group or transactional id. NULL: there is none yet.
 const struct kcluster_broker *kbroker_coordinator(struct kbroker *b, const struct kstate_user *user,
                                                   struct slice id, int32_t *partition);
@@ -151,7 +156,6 @@ void kproducer_ids_begin(struct kbroker *b);
 int64_t kproducer_ids_next(struct kbroker *b);
 void kproducer_ids_take(struct kbroker *b);
 void kproducer_ids_serve(struct kbroker *b, struct krequest *r); // InitProducerId without a name
-void kproducer_ids_on_answer(struct kbroker *b, const struct kcluster_news *n);
 
 #define ROUTE(name, first, last) void kserve_##name(struct kbroker *b, struct krequest *r);
 #include "broker/server/routes.def"

@@ -128,7 +128,7 @@ static bool check_assignments(struct kbroker *b, struct kadmin *a, struct kadmin
                       "a topic with an assignment has no numbers of partitions and replicas");
         return false;
     }
-    bool *seen = arena_zalloc(&a->request->mem, ((size_t)q->assignments_n + 1) * sizeof(*seen));
+    bool *seen = arena_zalloc(a->mem, ((size_t)q->assignments_n + 1) * sizeof(*seen));
     for (int32_t k = 0; k < q->assignments_n; k++) { // they may come in any order
         const struct create_topics_request_assignment *x = &q->assignments[k];
         if (x->partition_index < 0 || x->partition_index >= q->assignments_n ||
@@ -247,8 +247,8 @@ static void describe(const struct kbroker *b, struct kadmin *a, const struct kcl
                      struct create_topics_response_topic *to)
 {
     struct creation *c = a->answer;
-    struct arena *mem = &a->request->mem;
-    c->defaults = c->defaults ? c->defaults : describe_defaults(b, a->request);
+    struct arena *mem = a->mem;
+    c->defaults = c->defaults ? c->defaults : describe_defaults(b, a->owner);
     to->num_partitions = t->partitions_n;
     to->replication_factor = (int16_t)t->partitions[0].replicas_n;
     to->configs_n = (int32_t)ktopic_settings_n;
@@ -288,9 +288,10 @@ static bool place(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
     return take_files(b, a, i, &c->room, kbrokers_count_own(b, p, i->partitions));
 }
 
-static void create(struct kbroker *b, struct kadmin *a, int32_t index)
+static void create(struct kadmin *a, int32_t index)
 {
-    const struct create_topics_request *all = a->request->msg;
+    struct kbroker *b = krequest_of(a->owner)->b;
+    const struct create_topics_request *all = krequest_of(a->owner)->msg;
     const struct create_topics_request_topic *q = &all->topics[index];
     struct kadmin_item *i = &a->items[index];
     struct creation *c = a->answer;
@@ -308,17 +309,18 @@ static void create(struct kbroker *b, struct kadmin *a, int32_t index)
     bool good = take_settings(a, i, q, ask) && check_settings(b, a, i, &ask->topic) &&
                 place(b, a, i, q, replicas, ask);
     if (good) {
-        note_accepted(c, &a->request->mem, i->name);
+        note_accepted(c, a->mem, i->name);
     }
-    if (good && a->request->head.version >= VERSION_CONFIGS) {
+    if (good && krequest_of(a->owner)->head.version >= VERSION_CONFIGS) {
         describe(b, a, &ask->topic, &c->response->topics[index]);
     }
     ask_if(good && !all->validate_only, b, i, ask);
 }
 
-static void finish_create(struct kbroker *b, struct kadmin *a)
+static void finish_create(struct kadmin *a)
 {
-    struct krequest *r = a->request;
+    struct kbroker *b = krequest_of(a->owner)->b;
+    struct krequest *r = a->owner;
     struct creation *c = a->answer;
     struct create_topics_response *to = c->response;
     knames_fini(&c->accepted);
@@ -355,14 +357,15 @@ void kserve_create_topics(struct kbroker *b, struct krequest *r)
         a->items[i].name = q->topics[i].name;
     }
     kadmin_find_twins(b, a);
-    kadmin_wait(b, a, q->timeout_ms);
+    kadmin_wait(a, q->timeout_ms);
 }
 
 // ---- DeleteTopics
 
-static void finish_delete(struct kbroker *b, struct kadmin *a)
+static void finish_delete(struct kadmin *a)
 {
-    struct krequest *r = a->request;
+    struct kbroker *b = krequest_of(a->owner)->b;
+    struct krequest *r = a->owner;
     const struct delete_topics_request *q = r->msg;
     struct delete_topics_response *to = krequest_make(r, &kmsg_delete_topics_response, 1);
     to->responses_n = a->items_n;
@@ -384,9 +387,9 @@ static void finish_delete(struct kbroker *b, struct kadmin *a)
 // A topic is named by its name or by its id. NULL: there is none, or the item is refused.
 static const struct ktopic *find_topic(const struct kbroker *b, struct kadmin *a, int32_t index)
 {
-    const struct delete_topics_request *q = a->request->msg;
+    const struct delete_topics_request *q = krequest_of(a->owner)->msg;
     struct kadmin_item *i = &a->items[index];
-    bool has_ids = a->request->head.version >= VERSION_DELETE_BY_ID;
+    bool has_ids = krequest_of(a->owner)->head.version >= VERSION_DELETE_BY_ID;
     bool by_id = has_ids && !ktopic_id_is_null(&q->topics[index].topic_id);
     i->name = has_ids ? q->topics[index].name : q->topic_names[index];
     if (by_id == (i->name.p != NULL)) {
@@ -398,7 +401,7 @@ static const struct ktopic *find_topic(const struct kbroker *b, struct kadmin *a
     }
     const struct ktopic *t = ktopics_get_id(&b->topics, &q->topics[index].topic_id);
     if (t) {
-        i->name = arena_copy(&a->request->mem, t->is->name);
+        i->name = arena_copy(a->mem, t->is->name);
     } else {
         kadmin_refuse(a, i, KERR_UNKNOWN_TOPIC_ID, "there is no topic with this id");
     }
@@ -406,14 +409,15 @@ static const struct ktopic *find_topic(const struct kbroker *b, struct kadmin *a
 }
 
 // Only the topic that had the name when the request came is deleted.
-static void delete_topic(struct kbroker *b, struct kadmin *a, int32_t index)
+static void delete_topic(struct kadmin *a, int32_t index)
 {
+    struct kbroker *b = krequest_of(a->owner)->b;
     struct kadmin_item *i = &a->items[index];
     const struct ktopic *t = ktopics_get(&b->topics, i->name);
     if (i->done || i->first) { // a repeated name gets the result of the first
         i->done = true;
     } else if (!b->set->delete_topics) {
-        bool knows = a->request->head.version >= VERSION_DELETION_DISABLED;
+        bool knows = krequest_of(a->owner)->head.version >= VERSION_DELETION_DISABLED;
         kadmin_refuse(a, i, knows ? KERR_TOPIC_DELETION_DISABLED : KERR_INVALID_REQUEST,
                       "delete.topic.enable is false");
     } else if (!t || t->is->created != i->created) {
@@ -429,12 +433,13 @@ void kserve_delete_topics(struct kbroker *b, struct krequest *r)
     bool has_ids = r->head.version >= VERSION_DELETE_BY_ID;
     struct kadmin *a = kadmin_new(r, has_ids ? q->topics_n : q->topic_names_n, finish_delete);
     a->begin = delete_topic;
+    a->deletes = true;
     for (int32_t i = 0; i < a->items_n; i++) {
         const struct ktopic *t = find_topic(b, a, i);
         a->items[i].created = t ? t->is->created : -1;
     }
     kadmin_find_twins(b, a);
-    kadmin_wait(b, a, q->timeout_ms);
+    kadmin_wait(a, q->timeout_ms);
 }
 
 // ---- CreatePartitions
@@ -475,9 +480,10 @@ static bool check_new_assignments(const struct kbroker *b, struct kadmin *a, str
     return good;
 }
 
-static void grow(struct kbroker *b, struct kadmin *a, int32_t index)
+static void grow(struct kadmin *a, int32_t index)
 {
-    const struct create_partitions_request *all = a->request->msg;
+    struct kbroker *b = krequest_of(a->owner)->b;
+    const struct create_partitions_request *all = krequest_of(a->owner)->msg;
     const struct create_partitions_request_topic *q = &all->topics[index];
     struct kadmin_item *i = &a->items[index];
     i->partitions = q->count;
@@ -501,9 +507,10 @@ static void grow(struct kbroker *b, struct kadmin *a, int32_t index)
     ask_if(good && !all->validate_only, b, i, ask);
 }
 
-static void finish_grow(struct kbroker *b, struct kadmin *a)
+static void finish_grow(struct kadmin *a)
 {
-    struct krequest *r = a->request;
+    struct kbroker *b = krequest_of(a->owner)->b;
+    struct krequest *r = a->owner;
     struct create_partitions_response *to = krequest_make(r, &kmsg_create_partitions_response, 1);
     to->results_n = a->items_n;
     to->results = krequest_make(r, &kmsg_create_partitions_response_result, a->items_n);
@@ -527,5 +534,5 @@ void kserve_create_partitions(struct kbroker *b, struct krequest *r)
         a->items[i].name = q->topics[i].name;
     }
     kadmin_find_twins(b, a);
-    kadmin_wait(b, a, q->timeout_ms);
+    kadmin_wait(a, q->timeout_ms);
 }
