@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// One table (access.def) holds for all requests, and the messages are walked by the tables of their
-// fields. So no handler can forget a check, and a new request is closed until it has a row.
+// The rules of a request are in its route, and the messages are walked by the tables of their fields.
+// So no handler can forget a check.
 #include "broker/server/access.h"
 
 #include "base/hash.h"
@@ -10,28 +10,8 @@
 
 enum { VERSION_MANY_GROUPS = 8 }; // of OffsetFetch
 
-enum rule_kind { FREE, CLUSTER, GROUP, TXN, EACH, CONFIGS };
-
-struct rule {
-    int16_t key;
-    enum rule_kind kind;
-    int8_t resource, operation;
-    const char *asked, *told;
-};
-
-static const struct rule rules[] = {
-#define FREE(api)               {KAPI_##api, FREE, 0, 0, "", ""},
-#define CLUSTER(api, op, q, a)  {KAPI_##api, CLUSTER, KACL_CLUSTER, KACL_##op, #q, #a},
-#define GROUP(api, op, q, a)    {KAPI_##api, GROUP, KACL_GROUP, KACL_##op, #q, #a},
-#define TXN(api, op, q, a)      {KAPI_##api, TXN, KACL_TRANSACTIONAL_ID, KACL_##op, #q, #a},
-#define EACH(api, on, op, q, a) {KAPI_##api, EACH, KACL_##on, KACL_##op, #q, #a},
-#define CONFIGS(api, op, q, a)  {KAPI_##api, CONFIGS, 0, KACL_##op, #q, #a},
-#include "broker/server/access.def"
-};
-enum { RULES = sizeof(rules) / sizeof(*rules) };
-
 struct kaccess_denied {
-    const struct rule *rule;
+    const struct kaccess_rule *rule;
     const struct kmsg_field *list; // of the request
     uint8_t *items;
     int32_t n;
@@ -184,21 +164,15 @@ static void add_errors(struct krequest *r, const struct kaccess_denied *d, void 
 
 // ---- requests
 
-static void say(struct kbroker *b, const struct krequest *r, const struct rule *rule,
+static void say(struct kbroker *b, const struct krequest *r, const struct kaccess_rule *rule,
                 struct slice name)
 {
     uint64_t subject =
         hash_bytes(hash_bytes((uint64_t)r->head.key, slice_str(kaccess_user(r))), name);
-    if (rule) {
-        log_some(&b->env->log, LOG_INFO, LOG_MANY, subject,
-                 "User:%s is denied %s, which needs %s on %s %.*s", kaccess_user(r), r->api->name,
-                 kacl_operation_name(rule->operation), kacl_resource_name(rule->resource),
-                 SLICE_ARG(name));
-    } else {
-        log_some(&b->env->log, LOG_INFO, LOG_MANY, subject,
-                 "User:%s is denied %s, which only super.users may do", kaccess_user(r),
-                 r->api->name);
-    }
+    log_some(&b->env->log, LOG_INFO, LOG_MANY, subject,
+             "User:%s is denied %s, which needs %s on %s %.*s", kaccess_user(r), r->api->name,
+             kacl_operation_name(rule->operation), kacl_resource_name(rule->resource),
+             SLICE_ARG(name));
 }
 
 static int16_t error_of(int8_t resource)
@@ -209,7 +183,7 @@ static int16_t error_of(int8_t resource)
                                                : KERR_CLUSTER_AUTHORIZATION_FAILED;
 }
 
-static void refuse_all(struct kbroker *b, struct krequest *r, const struct rule *rule,
+static void refuse_all(struct kbroker *b, struct krequest *r, const struct kaccess_rule *rule,
                        int16_t error)
 {
     struct kmsg_form form = kapi_response_form(r->api, r->head.version);
@@ -219,26 +193,26 @@ static void refuse_all(struct kbroker *b, struct krequest *r, const struct rule 
     if (has_code) {
         memcpy((uint8_t *)answer + code->at, &error, sizeof(error));
     }
-    for (size_t i = 0; rule && !has_code && i < RULES; i++) {
-        if (rules[i].key == rule->key && rules[i].kind == rule->kind && *rules[i].told) {
+    for (const struct kaccess_rule *x = r->route->rules; !has_code && x->kind; x++) {
+        if (x->kind == rule->kind && *x->told) {
             const struct kmsg_field *list =
-                kmsg_field(kapi_request_form(r->api, r->head.version).type, rules[i].asked);
+                kmsg_field(kapi_request_form(r->api, r->head.version).type, x->asked);
             const struct kmsg_array *items = kmsg_array(r->msg, list);
-            struct kaccess_denied d = {&rules[i], list, items->v, items->n, error, NULL};
+            struct kaccess_denied d = {x, list, items->v, items->n, error, NULL};
             add_errors(r, &d, answer);
         }
     }
     krequest_answer(b, r, answer);
 }
 
-static bool may_item(struct kbroker *b, const struct krequest *r, const struct rule *rule,
+static bool may_item(struct kbroker *b, const struct krequest *r, const struct kaccess_rule *rule,
                      const struct kmsg_field *list, const uint8_t *item, int16_t *error)
 {
     enum { OF_TOPIC = 2 };  // resource_type
     enum { SAID_MAX = 10 }; // denied names of one request that are logged
     struct slice name = name_of(b, list, item);
     int8_t resource = rule->resource;
-    if (rule->kind == CONFIGS) {
+    if (rule->kind == KRULE_CONFIGS) {
         resource = (int8_t)item[kmsg_field(list->type, "resource_type")->at] == OF_TOPIC
                        ? KACL_TOPIC
                        : KACL_CLUSTER;
@@ -250,7 +224,7 @@ static bool may_item(struct kbroker *b, const struct krequest *r, const struct r
     }
     *error = error_of(resource);
     if (!r->denied || r->denied->n < SAID_MAX) {
-        struct rule said = *rule;
+        struct kaccess_rule said = *rule;
         said.resource = resource;
         say(b, r, &said, name);
     }
@@ -258,7 +232,7 @@ static bool may_item(struct kbroker *b, const struct krequest *r, const struct r
 }
 
 // room: for so many items, if it is new.
-static struct kaccess_denied *denied_of(struct krequest *r, const struct rule *rule,
+static struct kaccess_denied *denied_of(struct krequest *r, const struct kaccess_rule *rule,
                                         const struct kmsg_field *list, int16_t error, int32_t room)
 {
     struct kaccess_denied *d = r->denied;
@@ -275,7 +249,7 @@ static struct kaccess_denied *denied_of(struct krequest *r, const struct rule *r
 }
 
 // Moves the items that are denied from the request to r->denied.
-static void sift(struct kbroker *b, struct krequest *r, const struct rule *rule)
+static void sift(struct kbroker *b, struct krequest *r, const struct kaccess_rule *rule)
 {
     const struct kmsg_field *list =
         kmsg_field(kapi_request_form(r->api, r->head.version).type, rule->asked);
@@ -319,17 +293,17 @@ static bool is_exempt(struct kbroker *b, const struct krequest *r)
         return ((const struct list_offsets_request *)r->msg)->replica_id >= 0 &&
                may_on_cluster(b, r, KACL_CLUSTER_ACTION);
     default:
-        return kfetch_is_of_follower(r) && may_on_cluster(b, r, KACL_CLUSTER_ACTION);
+        return krequest_is_follower_fetch(r) && may_on_cluster(b, r, KACL_CLUSTER_ACTION);
     }
 }
 
-static bool pass(struct kbroker *b, struct krequest *r, const struct rule *rule)
+static bool pass(struct kbroker *b, struct krequest *r, const struct kaccess_rule *rule)
 {
     struct slice name = KACL_CLUSTER_NAME;
-    if (rule->kind == FREE || is_exempt(b, r)) {
+    if (rule->kind == KRULE_OPEN || is_exempt(b, r)) {
         return true;
     }
-    if (kfetch_is_of_follower(r)) {
+    if (krequest_is_follower_fetch(r)) {
         say(b, r, rule, name);
         refuse_all(b, r, rule, KERR_CLUSTER_AUTHORIZATION_FAILED);
         return false;
@@ -343,21 +317,21 @@ static bool pass(struct kbroker *b, struct krequest *r, const struct rule *rule)
         }
         return true;
     }
-    if (rule->kind == EACH || rule->kind == CONFIGS) {
+    if (rule->kind == KRULE_EACH || rule->kind == KRULE_CONFIGS) {
         sift(b, r, rule);
-        if (r->denied && rule->key == KAPI_add_partitions_to_txn) { // adds all or none
+        if (r->denied && r->head.key == KAPI_add_partitions_to_txn) { // adds all or none
             refuse_all(b, r, rule, KERR_OPERATION_NOT_ATTEMPTED);
             return false;
         }
         return true;
     }
-    if (rule->kind == GROUP || rule->kind == TXN) {
+    if (rule->kind == KRULE_GROUP || rule->kind == KRULE_TXN) {
         const struct kmsg_struct *type = kapi_request_form(r->api, r->head.version).type;
         const struct kmsg_field *f =
-            kmsg_field(type, rule->kind == GROUP ? "group_id" : "transactional_id");
+            kmsg_field(type, rule->kind == KRULE_GROUP ? "group_id" : "transactional_id");
         f = f ? f : kmsg_field(type, "v3_and_below_transactional_id");
         name = *(const struct slice *)(const void *)((const uint8_t *)r->msg + f->at);
-        if (rule->kind == TXN && !name.p) {
+        if (rule->kind == KRULE_TXN && !name.p) {
             return true; // there is no transaction
         }
     }
@@ -395,20 +369,12 @@ bool kaccess_begin(struct kbroker *b, struct krequest *r)
     if (r->head.key == KAPI_offset_fetch) {
         narrow_offset_fetch(b, r);
     }
-    bool any = false;
-    for (size_t i = 0; i < RULES; i++) {
-        if (rules[i].key == r->head.key) {
-            any = true;
-            if (!pass(b, r, &rules[i])) {
-                return false;
-            }
+    for (const struct kaccess_rule *rule = r->route->rules; rule->kind; rule++) {
+        if (!pass(b, r, rule)) {
+            return false;
         }
     }
-    if (!any) {
-        say(b, r, NULL, KACL_CLUSTER_NAME);
-        refuse_all(b, r, NULL, KERR_CLUSTER_AUTHORIZATION_FAILED);
-    }
-    return any;
+    return true;
 }
 
 // ---- answers that hold more than was asked for by name

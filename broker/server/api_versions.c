@@ -26,13 +26,9 @@ void kserve_api_versions(struct kbroker *b, struct krequest *r)
         krequest_answer(b, r, a);
         return;
     }
-    size_t n = 0;
-    while (kroute_at(n)) {
-        n++;
-    }
-    a->api_keys = krequest_make(r, &kmsg_api_versions_response_api_key, (int32_t)n);
-    for (size_t i = 0; i < n; i++) {
-        const struct kroute *route = kroute_at(i);
+    a->api_keys = krequest_make(r, &kmsg_api_versions_response_api_key, (int32_t)kroutes_n);
+    for (size_t i = 0; i < kroutes_n; i++) {
+        const struct kroute *route = &kroutes[i];
         // Who asked in a version that we do not have is told which ones we have, and nothing else.
         if (!r->too_new || route->key == KAPI_api_versions) {
             a->api_keys[a->api_keys_n++] = (struct api_versions_response_api_key){

@@ -86,7 +86,7 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     kthrottle_init(&b->throttle, env->seed);
     kbroker_config_init(b);
     kstore_init(&b->store, &b->loop, b->set, parts->dirs, parts->dirs_n);
-    kconns_init(b);
+    kconns_init(b, kroutes, kroutes_n);
     ktimer_init(&b->log_timer, on_log_timer, b);
     kloop_after(&b->loop, &b->log_timer, LOG_TICK_MS);
     enum err e = kgssapi_open(b);
@@ -298,9 +298,6 @@ static void on_timer(struct kbroker *b)
             t->fire(t->owner);
         }
         switch (t->kind) {
-        case KTIMER_FETCH:
-            kfetch_on_timer(b, t->owner);
-            break;
         case KTIMER_GROUPS:
             kgroups_on_timer(b);
             break;

@@ -25,7 +25,7 @@ void kbudget_release(struct kbroker *b, const struct krequest *r)
 void kbudget_admit_response(struct kbroker *b, const struct krequest *r, size_t bytes)
 {
     if (bytes > KBUDGET_SMALL && b->loop.budget.responses > KLIMIT_RESPONSES_BYTES &&
-        !kfetch_is_of_follower(r)) {
+        !krequest_is_follower_fetch(r)) {
         kconn_refuse(b, r->conn, "there is no memory for the response to its request %s (%s)",
                      r->api->name, KLIMIT_NAME(RESPONSES_BYTES));
     }
@@ -35,7 +35,7 @@ void kbudget_hold_response(struct kbroker *b, struct krequest *r)
 {
     r->response_held = r->out.n;
     for (int32_t i = 0; i < r->files_n && !kconn_sends_files(b, r->conn); i++) {
-        r->response_held += r->files[i].range.n;
+        r->response_held += r->files[i].n;
     }
     b->loop.budget.responses += r->response_held;
 }

@@ -27,11 +27,15 @@ static void close_idle(void *owner)
     kloop_after(&b->loop, &b->conns.idle_timer, IDLE_CHECK_MS);
 }
 
-void kconns_init(struct kbroker *b)
+void kconns_init(struct kbroker *b, const struct kroute *routes, size_t routes_n)
 {
     struct kconns *cs = &b->conns;
     ktimer_init(&cs->idle_timer, close_idle, b);
     kloop_after(&b->loop, &cs->idle_timer, IDLE_CHECK_MS);
+    cs->routes = routes;
+    cs->routes_n = routes_n;
+    cs->metrics =
+        b->set->metrics.name ? mem_zalloc(routes_n * sizeof(struct krequest_metrics *)) : NULL;
     TAILQ_INIT(&cs->due);
     TAILQ_INIT(&cs->greedy);
     kintake_init(&cs->intake);
@@ -42,6 +46,10 @@ void kconns_fini(struct kconns *cs)
 {
     kintake_fini(&cs->intake);
     kadmission_fini(&cs->admission);
+    for (size_t i = 0; cs->metrics && i < cs->routes_n; i++) {
+        mem_free(cs->metrics[i]);
+    }
+    mem_free(cs->metrics);
     mem_free(cs->at);
 }
 
@@ -144,10 +152,8 @@ static void drop_requests(struct kbroker *b, struct kconn *c, bool keeps_produce
         c->begun -= r->state == KREQUEST_BEGUN;
         if (r->state != KREQUEST_BEGUN) {
             krequest_free(b, &r);
-        } else if (r->fetch) {
-            kfetch_drop(b, r);
-        } else if (r->group) {
-            kgroups_on_gone(b, r);
+        } else if (r->cancel) {
+            r->cancel(r);
         }
     }
 }
@@ -195,7 +201,9 @@ void kconn_on_closed(struct kbroker *b, uint32_t id)
     kintake_drop(b, c);
     kauth_on_closed(b, c);
     kadmission_on_closed(b, c);
-    ksessions_drop(b, c);
+    if (c->on_close) {
+        c->on_close(b, c);
+    }
     set_unsent(b, c, 0);
     if (c->next) {
         mark_due(b, c);
@@ -208,7 +216,6 @@ void kconn_on_closed(struct kbroker *b, uint32_t id)
 
 void kconn_on_request(struct kbroker *b, struct kconn *c, struct krequest *r)
 {
-    r->b = b;
     r->conn = c;
     r->came = b->env->now;
     TAILQ_INSERT_TAIL(&c->queue, r, link);
@@ -248,10 +255,9 @@ static void put_files(struct kbroker *b, struct kconn *c, struct krequest *r)
     size_t from = 0;
     mem_grow((void **)&c->files, &c->files_cap, c->files_n + (size_t)r->files_n, sizeof(*c->files));
     for (int32_t i = 0; i < r->files_n; i++) {
-        const struct krequest_file *f = &r->files[i];
-        const struct plog_range range = f->range;
-        buf_put(&c->out, r->out.p + from, f->at - from);
-        from = f->at;
+        const struct plog_range range = r->files[i];
+        buf_put(&c->out, r->out.p + from, r->gaps[i] - from);
+        from = r->gaps[i];
         c->files[c->files_n++] = range;
         size_t in_memory = c->out.n + (kconn_sends_files(b, c) ? 0 : range.n);
         set_unsent(b, c,

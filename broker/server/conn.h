@@ -18,6 +18,7 @@
 // of that time is served after the others, until it is done within its share again.
 #pragma once
 
+#include "base/histogram.h"
 #include "broker/limits.h"
 #include "broker/server/admission.h"
 #include "broker/server/auth.h"
@@ -32,10 +33,11 @@ TAILQ_HEAD(kconn_list, kconn);
 
 struct kconn {
     struct kbroker *b;
-    struct ksession *session; // its cached fetch session; NULL: none
-    uint32_t id;              // env's
-    uint32_t listener;        // index in the settings
-    uint64_t serial;          // unlike `id`, it is never used again
+    struct ksession *session; // kept for the handler of Fetch; NULL: none
+    void (*on_close)(struct kbroker *b, struct kconn *c); // set by that handler
+    uint32_t id;                                          // env's
+    uint32_t listener;                                    // index in the settings
+    uint64_t serial;                                      // unlike `id`, it is never used again
     struct net_addr peer;
     char ip[KADDRESS_TEXT];   // the same as text
     struct kaddress *address; // NULL: it was not admitted
@@ -59,7 +61,19 @@ struct kconn {
     TAILQ_ENTRY(kconn) due_link;
 };
 
+enum { KMETRICS_ERRORS = 128 }; // above every error code
+
+// Of one kind of request.
+struct krequest_metrics {
+    struct histogram times;          // in microseconds
+    int64_t errors[KMETRICS_ERRORS]; // in responses, by code; at 0: UNKNOWN_SERVER_ERROR
+};
+
 struct kconns {
+    const struct kroute *routes;
+    size_t routes_n;
+    // For each route, or NULL if it has had no request. NULL: nobody reads metrics.
+    struct krequest_metrics **metrics;
     struct kintake intake;
     struct ktimer memory_timer; // runs while memory is short
     struct kadmission admission;
@@ -72,7 +86,7 @@ struct kconns {
     struct ktimer idle_timer;
 };
 
-void kconns_init(struct kbroker *b);
+void kconns_init(struct kbroker *b, const struct kroute *routes, size_t routes_n);
 void kconns_fini(struct kconns *cs);
 
 struct kconn *kconn_at(struct kbroker *b, uint32_t id);

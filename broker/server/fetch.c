@@ -40,17 +40,21 @@ static void end_wait(struct kbroker *b, struct kfetch *f)
 {
     f->last = true;
     if (f->state == KFETCH_WAITING) {
-        kloop_cancel(&b->loop, &f->request->timer);
+        kloop_cancel(&b->loop, &f->timer);
         set_state(b, f, KFETCH_DUE);
     }
 }
 
+static void on_timer(void *owner)
+{
+    struct kfetch *f = owner;
+    end_wait(f->b, f);
+}
+
 static void wait(struct kbroker *b, struct kfetch *f)
 {
-    struct ktimer *t = &f->request->timer;
-    t->kind = KTIMER_FETCH;
-    t->owner = f->request;
-    kloop_at(&b->loop, t, f->deadline);
+    ktimer_init(&f->timer, on_timer, f);
+    kloop_at(&b->loop, &f->timer, f->deadline);
     f->has_waited = true;
     set_state(b, f, KFETCH_WAITING);
     if (f->found >= f->min_bytes) {
@@ -64,14 +68,10 @@ static void wait_at_most(const struct kbroker *b, struct kfetch *f, int64_t ms)
     f->deadline = at.ns < f->deadline.ns ? at : f->deadline;
 }
 
-void kfetch_on_timer(struct kbroker *b, struct krequest *r)
+void kfetch_cancel(struct kfetch *f)
 {
-    end_wait(b, r->fetch);
-}
-
-void kfetch_drop(struct kbroker *b, struct krequest *r)
-{
-    end_wait(b, r->fetch);
+    f->is_cancelled = true;
+    end_wait(f->b, f);
 }
 
 void kfetches_on_change(struct kbroker *b, struct kpartition *p)
@@ -124,20 +124,20 @@ static int64_t hold_ms(const struct kbroker *b)
 // Whether the budget has room for those of the records that would be in memory until they are sent.
 static bool has_memory(const struct kbroker *b, const struct ktask *t)
 {
-    const struct krequest *r = t->owner;
-    bool copies_files = r->conn && !kconn_sends_files(b, r->conn);
+    const struct kfetch *f = t->owner;
+    bool copies_files = f->copies_files && !f->is_cancelled;
     size_t bytes = t->data.n;
     for (int32_t i = 0; copies_files && i < t->work_n; i++) {
         bytes += t->work[i].read.range.file ? t->work[i].read.n : 0;
     }
-    return kfetch_is_of_follower(r) || bytes <= KBUDGET_SMALL ||
+    return f->session->replica >= 0 || bytes <= KBUDGET_SMALL ||
            !kbudget_responses_are_short(&b->loop.budget);
 }
 
 static void on_read(struct ktask *t)
 {
-    struct kbroker *b = krequest_of(t->owner)->b;
-    struct kfetch *f = krequest_of(t->owner)->fetch;
+    struct kfetch *f = t->owner;
+    struct kbroker *b = f->b;
     bool may_send = has_memory(b, t);
     int64_t bytes = 0;
     b->loop.budget.excess -= t->excess;
@@ -177,18 +177,17 @@ static void reserve(struct kbroker *b, struct kfetch *f)
 // Reads the first n slots that have records.
 static void read(struct kbroker *b, struct kfetch *f, int32_t n)
 {
-    struct krequest *r = f->request;
     struct ktask *t = &f->task;
     *t = (struct ktask){.op = KTASK_READ,
-                        .converts = r->head.version < KFETCH_VERSION_FORMAT_2,
-                        .format = (int8_t)(r->head.version >= KFETCH_VERSION_FORMAT_1),
-                        .work = arena_alloc(&r->mem, (size_t)n * sizeof(*t->work)),
-                        .owner = r,
+                        .converts = f->version < KFETCH_VERSION_FORMAT_2,
+                        .format = (int8_t)(f->version >= KFETCH_VERSION_FORMAT_1),
+                        .work = arena_alloc(f->mem, (size_t)n * sizeof(*t->work)),
+                        .owner = f,
                         .done = on_read,
                         .on_cold = kpartitions_saw,
                         .room = f->room,
                         .committed = f->session->committed,
-                        .from_files = r->head.version >= KFETCH_VERSION_FORMAT_2};
+                        .from_files = f->version >= KFETCH_VERSION_FORMAT_2};
     for (struct kslot *x = TAILQ_FIRST(&f->session->dirty); x && t->work_n < n;
          x = TAILQ_NEXT(x, dirty_link)) {
         int32_t max = x->asked.partition_max_bytes;
@@ -243,7 +242,7 @@ static void run(struct kbroker *b, struct kfetch *f)
         f->last |= x->found.error || x->found.preferred >= 0 || x->found.diverging.epoch >= 0 ||
                    kslot_is_urgent(b, x);
     }
-    if (n > READS_MAX && f->session->conn) {
+    if (n > READS_MAX && f->session->cache) {
         n = READS_MAX;
         f->last = true;
     }
@@ -252,7 +251,7 @@ static void run(struct kbroker *b, struct kfetch *f)
     }
     f->found = 0;
     set_state(b, f, KFETCH_READING);
-    if (n && f->request->conn) {
+    if (n && !f->is_cancelled) {
         read(b, f, n);
     } else if (f->last) {
         kfetch_answer(b, f);
@@ -275,32 +274,23 @@ bool kfetches_are_due(const struct kbroker *b)
 
 // ---- the request
 
-bool kfetch_is_of_follower(const struct krequest *r)
+int16_t kfetch_begin(struct kbroker *b, struct kfetch *f)
 {
-    const struct fetch_request *q = r->msg;
-    return r->head.key == KAPI_fetch && (q->replica_id >= 0 || q->replica_state.replica_id >= 0);
-}
-
-void kserve_fetch(struct kbroker *b, struct krequest *r)
-{
-    const struct fetch_request *q = r->msg;
-    struct kfetch *f = r->fetch = arena_alloc(&r->mem, sizeof(*f));
+    const struct fetch_request *q = f->request;
     int16_t error;
-    struct ksession *s = ksession_begin(b, r, &error);
+    struct ksession *s = f->session = ksession_begin(b, f, &error);
     if (!s) {
-        r->fetch = NULL;
-        krequest_answer(b, r, &(struct fetch_response){.error_code = error});
-        return;
+        return error;
     }
     int64_t room = q->max_bytes < b->set->fetch_max ? q->max_bytes : b->set->fetch_max;
-    room = room < kthrottle_room(b, r) ? room : kthrottle_room(b, r);
+    room = room < f->quota_bytes ? room : f->quota_bytes;
     bool is_empty = TAILQ_EMPTY(&s->dirty) && TAILQ_EMPTY(&s->clean);
-    *f = (struct kfetch){.request = r,
-                         .session = s,
-                         .state = KFETCH_DUE,
-                         .deadline = mono_add_ms(b->env->now, q->max_wait_ms),
-                         .min_bytes = q->min_bytes,
-                         .last = q->max_wait_ms <= 0 || q->min_bytes <= 0 || is_empty};
+    f->b = b;
+    f->state = KFETCH_DUE;
+    f->deadline = mono_add_ms(b->env->now, q->max_wait_ms);
+    f->min_bytes = q->min_bytes;
+    f->last = q->max_wait_ms <= 0 || q->min_bytes <= 0 || is_empty;
     f->room = room > KLIMIT_FETCH_BYTES ? KLIMIT_FETCH_BYTES : room > 0 ? (size_t)room : 0;
     TAILQ_INSERT_TAIL(&b->fetches.due, f, link);
+    return KERR_NONE;
 }

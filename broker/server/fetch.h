@@ -16,8 +16,26 @@ enum { KFETCH_VERSION_FORMAT_1 = 2, KFETCH_VERSION_FORMAT_2 = 4 };
 
 enum kfetch_state { KFETCH_DUE, KFETCH_READING, KFETCH_WAITING };
 
+// An operation that serves one Fetch request.
 struct kfetch {
-    struct krequest *request;
+    // Set by the caller, who zeroes the rest.
+    const struct fetch_request *request;
+    int16_t version;
+    struct arena *mem;       // it lasts until `done` returns
+    struct ksession **cache; // where the connection keeps its session; see ksessions_drop()
+    int64_t quota_bytes;     // the most records that the client's quota allows
+    bool is_partial;         // authorization has removed topics from the request
+    bool copies_files;       // the connection cannot send from files, because of TLS
+    bool (*may_read)(void *owner, struct slice topic);
+    // The response is valid during the call. It has a gap for each of `files`, which `done` takes.
+    void (*done)(struct kfetch *f, const struct fetch_response *response);
+    void *owner;
+
+    struct plog_range *files; // in `mem`
+    int32_t files_n;
+    struct kbroker *b;
+    struct ktimer timer;
+    bool is_cancelled;
     struct ksession *session;
     enum kfetch_state state;
     struct ktask task;
@@ -37,6 +55,10 @@ struct kfetches {
 };
 
 void kfetches_init(struct kbroker *b);
+// Returns the error of the whole request, or NONE if the operation has begun.
+int16_t kfetch_begin(struct kbroker *b, struct kfetch *f);
+void kfetch_cancel(struct kfetch *f); // `done` comes soon, and nothing more is read
+
 // Continues the fetches that are due.
 void kfetches_run(struct kbroker *b);
 bool kfetches_are_due(const struct kbroker *b);
@@ -46,12 +68,6 @@ void kfetches_on_change(struct kbroker *b, struct kpartition *p);
 void kfetches_on_stop(struct kbroker *b, struct kpartition *p);
 // This broker has begun an epoch as the leader of a partition with followers.
 void kfetches_on_epoch(struct kbroker *b);
-
-// Whether a request, which may be of any kind, is a Fetch that names a replica.
-bool kfetch_is_of_follower(const struct krequest *r);
-void kfetch_on_timer(struct kbroker *b, struct krequest *r);
-// The connection of the request is closed.
-void kfetch_drop(struct kbroker *b, struct krequest *r);
 
 // ---- fetch_slot.c, for the files of Fetch. All but the first need a slot that is attached.
 

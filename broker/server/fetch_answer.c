@@ -20,12 +20,12 @@ static int64_t end_of(struct slice records)
 }
 
 // The aborted transactions that may have records in what was read.
-static void put_aborted(struct krequest *r, const struct kwork *w,
+static void put_aborted(const struct kfetch *f, const struct kwork *w,
                         struct fetch_response_partition *to)
 {
     int64_t end = end_of(to->records);
     to->aborted_transactions =
-        krequest_make(r, &kmsg_fetch_response_aborted, (int32_t)w->read.aborted_n);
+        kmsg_make(f->mem, &kmsg_fetch_response_aborted, (int32_t)w->read.aborted_n);
     for (size_t i = 0; i < w->read.aborted_n; i++) {
         if (w->read.aborted[i].first_offset < end) {
             to->aborted_transactions[to->aborted_transactions_n++] =
@@ -38,20 +38,19 @@ static void put_aborted(struct krequest *r, const struct kwork *w,
 static void put_records(struct kbroker *b, struct kfetch *f, const struct kslot *x,
                         struct fetch_response_partition *to)
 {
-    struct krequest *r = f->request;
     struct kwork *w = x->found.read;
     if (w->read.range.file) {
-        r->files[r->files_n++].range = w->read.range;
+        f->files[f->files_n++] = w->read.range;
         w->read.range.file = NULL;
         to->records = (struct slice){NULL, w->read.n};
     } else {
         to->records = slice_of(f->task.data.p + w->read.at, w->read.n);
     }
     if (w->read.aborted_n) {
-        put_aborted(r, w, to);
+        put_aborted(f, w, to);
     }
     if (f->session->replica < 0) {
-        kmetrics_on_fetched(b, x->partition->topic, w->read.n);
+        kpartition_count(x->partition, KTRAFFIC_BYTES_OUT, (int64_t)w->read.n);
     } else if (x->partition->throttles_leader) {
         kreplica_rate_add(&b->replicas.sent, b->env->now, w->read.n);
     }
@@ -93,7 +92,7 @@ static bool put_partition(struct kbroker *b, struct kfetch *f, struct kslot *x,
         .snapshot_id = {-1, -1}};
     if (f->session->committed || error == KERR_UNKNOWN_TOPIC_OR_PARTITION ||
         error == KERR_UNKNOWN_TOPIC_ID) {
-        to->aborted_transactions = krequest_make(f->request, &kmsg_fetch_response_aborted, 0);
+        to->aborted_transactions = kmsg_make(f->mem, &kmsg_fetch_response_aborted, 0);
     }
     if (error == KERR_OFFSET_OUT_OF_RANGE && f->session->replica >= 0) {
         to->log_start_offset = x->partition->core.log.start; // a follower goes on from there
@@ -126,15 +125,14 @@ static struct fetch_response_topic topic_of(const struct kslot *x,
 // next fetch.
 static void put_topics(struct kbroker *b, struct kfetch *f, struct fetch_response *a)
 {
-    struct krequest *r = f->request;
-    bool is_full = ((const struct fetch_request *)r->msg)->session_epoch <= 0;
+    bool is_full = f->request->session_epoch <= 0;
     struct kslot *x, *next;
     size_t n = 0;
     TAILQ_FOREACH (x, &f->session->dirty, dirty_link) {
         n += x->found.is_valid;
     }
-    struct fetch_response_partition *to = arena_alloc(&r->mem, n * sizeof(*to));
-    a->responses = arena_alloc(&r->mem, n * sizeof(*a->responses));
+    struct fetch_response_partition *to = arena_alloc(f->mem, n * sizeof(*to));
+    a->responses = arena_alloc(f->mem, n * sizeof(*a->responses));
     for (x = TAILQ_FIRST(&f->session->dirty); x && x->found.is_valid; x = next) {
         next = TAILQ_NEXT(x, dirty_link);
         x->found.is_valid = false;
@@ -151,16 +149,14 @@ static void put_topics(struct kbroker *b, struct kfetch *f, struct fetch_respons
 
 void kfetch_answer(struct kbroker *b, struct kfetch *f)
 {
-    struct krequest *r = f->request;
     struct ksession *s = f->session;
-    struct fetch_response a = {.session_id = s->conn ? s->id : 0};
-    r->files = arena_alloc(&r->mem, (size_t)f->task.work_n * sizeof(*r->files));
+    struct fetch_response a = {.session_id = s->cache ? s->id : 0};
+    f->files = arena_alloc(f->mem, (size_t)f->task.work_n * sizeof(*f->files));
     put_topics(b, f, &a);
     struct buf data = f->task.data; // the answer points into it, and into the session
     f->task.data = (struct buf){0};
     kfetch_forget_records(b, f);
-    r->fetch = NULL;
-    krequest_answer(b, r, &a);
+    f->done(f, &a);
     buf_fini(&data);
     ksession_end(b, s);
 }

@@ -56,7 +56,7 @@ static struct slice put_key(uint8_t *to, struct slice topic, int32_t index)
 static struct kslot *find_slot(const struct ksession *s, struct slice topic, int32_t index)
 {
     uint8_t key[KEY_MAX];
-    return s->conn && topic.n <= PLOG_TOPIC_MAX
+    return s->cache && topic.n <= PLOG_TOPIC_MAX
                ? (struct kslot *)knames_get(&s->table, put_key(key, topic, index))
                : NULL;
 }
@@ -65,10 +65,10 @@ static struct kslot *find_slot(const struct ksession *s, struct slice topic, int
 static struct kslot *add_slot(struct ksessions *all, struct ksession *s, struct slice topic,
                               int32_t index)
 {
-    struct kslot *x = mem_alloc(s->conn ? slot_size(topic) : sizeof(*x));
+    struct kslot *x = mem_alloc(s->cache ? slot_size(topic) : sizeof(*x));
     *x = (struct kslot){.session = s, .topic = topic, .told = {-1, -1, -1}, .is_dirty = true};
     TAILQ_INSERT_TAIL(&s->dirty, x, dirty_link);
-    if (s->conn) {
+    if (s->cache) {
         x->key.name = put_key((uint8_t *)(x + 1), topic, index);
         x->topic = slice_skip(x->key.name, INDEX_BYTES);
         knames_put(&s->table, &x->key);
@@ -82,7 +82,7 @@ static struct kslot *add_slot(struct ksessions *all, struct ksession *s, struct 
 static void free_slot(struct ksessions *all, struct kslot *x)
 {
     struct ksession *s = x->session;
-    if (s->conn) {
+    if (s->cache) {
         knames_del(&s->table, &x->key);
         s->bytes -= slot_size(x->topic);
         all->bytes -= slot_size(x->topic);
@@ -106,17 +106,17 @@ static void free_slots(struct ksessions *all, struct kslots *list)
 void ksession_end(struct kbroker *b, struct ksession *s)
 {
     s->fetch = NULL;
-    if (!s->conn) {
+    if (!s->cache) {
         free_slots(&b->fetches.sessions, &s->dirty);
         free_slots(&b->fetches.sessions, &s->clean);
         mem_free(s);
     }
 }
 
-void ksessions_drop(struct kbroker *b, struct kconn *c)
+void ksessions_drop(struct kbroker *b, struct ksession **cache)
 {
     struct ksessions *all = &b->fetches.sessions;
-    struct ksession *s = c->session;
+    struct ksession *s = *cache;
     if (!s) {
         return;
     }
@@ -125,8 +125,8 @@ void ksessions_drop(struct kbroker *b, struct kconn *c)
     all->slots_n -= s->table.n;
     all->bytes -= s->bytes;
     knames_fini(&s->table);
-    c->session = NULL;
-    s->conn = NULL;
+    *cache = NULL;
+    s->cache = NULL;
     if (!s->fetch) {
         ksession_end(b, s);
     }
@@ -136,7 +136,7 @@ static bool fits(const struct kbroker *b, const struct ksession *s, size_t bytes
 {
     const struct ksessions *all = &b->fetches.sessions;
     return all->bytes + bytes <= KLIMIT_FETCH_SESSIONS_BYTES &&
-           (s->conn || (int64_t)all->n < b->set->fetch_sessions_max);
+           (s->cache || (int64_t)all->n < b->set->fetch_sessions_max);
 }
 
 // Makes room for a session and more of its slots. Active consumers do not evict each other, because
@@ -156,18 +156,18 @@ static bool make_room(struct kbroker *b, const struct ksession *s, size_t bytes)
         }
         if (old != s && (is_stale || old->replica < 0)) {
             all->evictions++;
-            ksessions_drop(b, old->conn);
+            ksessions_drop(b, old->cache);
         }
     }
     return fits(b, s, bytes);
 }
 
-static void cache(struct kbroker *b, struct ksession *s, struct kconn *c)
+static void put_in_cache(struct kbroker *b, struct ksession *s, struct ksession **cache)
 {
     struct ksessions *all = &b->fetches.sessions;
     s->id = all->last_id = all->last_id % INT32_MAX + 1;
-    s->conn = c;
-    c->session = s;
+    s->cache = cache;
+    *cache = s;
     knames_init(&s->table, b->env->seed);
     TAILQ_INSERT_TAIL(&all->cached, s, link);
     all->n++;
@@ -183,9 +183,9 @@ static struct slice topic_of(const struct ksession *s, struct slice name,
 
 // Whether the session can have all that the request names. A topic that access control has taken
 // out of the request would be missing for ever, because the client does not name it again.
-static bool can_hold(struct kbroker *b, const struct ksession *s, const struct krequest *r)
+static bool can_hold(struct kbroker *b, const struct ksession *s, struct kfetch *f)
 {
-    const struct fetch_request *q = r->msg;
+    const struct fetch_request *q = f->request;
     size_t bytes = 0;
     for (int32_t i = 0; i < q->topics_n; i++) {
         const struct fetch_request_topic *t = &q->topics[i];
@@ -197,7 +197,7 @@ static bool can_hold(struct kbroker *b, const struct ksession *s, const struct k
             bytes += find_slot(s, topic, t->partitions[k].partition) ? 0 : slot_size(topic);
         }
     }
-    return !r->denied && make_room(b, s, bytes);
+    return !f->is_partial && make_room(b, s, bytes);
 }
 
 static void update(struct ksessions *all, struct ksession *s, const struct fetch_request *q)
@@ -232,71 +232,71 @@ static int32_t replica_of(const struct fetch_request *q)
                                                                    : q->replica_id;
 }
 
-static struct ksession *begin_full(struct kbroker *b, const struct krequest *r)
+static struct ksession *begin_full(struct kbroker *b, struct kfetch *f)
 {
-    const struct fetch_request *q = r->msg;
-    const struct ksession *old = r->conn->session;
+    const struct fetch_request *q = f->request;
+    const struct ksession *old = *f->cache;
     if (old && (q->session_epoch == EPOCH_FIRST || q->session_id == old->id)) {
-        ksessions_drop(b, r->conn);
+        ksessions_drop(b, f->cache);
     }
     struct ksession *s = mem_alloc(sizeof(*s));
     *s = (struct ksession){.replica = replica_of(q),
-                           .by_id = r->head.version >= VERSION_TOPIC_IDS,
+                           .by_id = f->version >= VERSION_TOPIC_IDS,
                            .committed = q->isolation_level == KISOLATION_COMMITTED};
     TAILQ_INIT(&s->dirty);
     TAILQ_INIT(&s->clean);
-    if (q->session_epoch == EPOCH_FIRST && can_hold(b, s, r)) {
-        cache(b, s, r->conn);
+    if (q->session_epoch == EPOCH_FIRST && can_hold(b, s, f)) {
+        put_in_cache(b, s, f->cache);
     }
     return s;
 }
 
 // After each of these errors the client sends a full request.
-static int16_t check_incremental(struct kbroker *b, const struct krequest *r)
+static int16_t check_incremental(struct kbroker *b, struct kfetch *f)
 {
-    const struct fetch_request *q = r->msg;
-    const struct ksession *s = r->conn->session;
+    const struct fetch_request *q = f->request;
+    const struct ksession *s = *f->cache;
     if (!s || s->id != q->session_id) {
         return KERR_FETCH_SESSION_ID_NOT_FOUND;
     }
     if (s->epoch != q->session_epoch) {
         return KERR_INVALID_FETCH_SESSION_EPOCH;
     }
-    if (s->by_id != (r->head.version >= VERSION_TOPIC_IDS)) {
+    if (s->by_id != (f->version >= VERSION_TOPIC_IDS)) {
         return KERR_FETCH_SESSION_TOPIC_ID_ERROR;
     }
     if (s->replica != replica_of(q) ||
-        s->committed != (q->isolation_level == KISOLATION_COMMITTED) || !can_hold(b, s, r)) {
-        ksessions_drop(b, r->conn);
+        s->committed != (q->isolation_level == KISOLATION_COMMITTED) || !can_hold(b, s, f)) {
+        ksessions_drop(b, f->cache);
         return KERR_FETCH_SESSION_ID_NOT_FOUND;
     }
     return KERR_NONE;
 }
 
-struct ksession *ksession_begin(struct kbroker *b, const struct krequest *r, int16_t *error)
+struct ksession *ksession_begin(struct kbroker *b, struct kfetch *f, int16_t *error)
 {
-    const struct fetch_request *q = r->msg;
+    const struct fetch_request *q = f->request;
     struct ksessions *all = &b->fetches.sessions;
     bool is_full = q->session_epoch <= EPOCH_FIRST;
     *error = KERR_NONE;
     if (!is_full) {
-        *error = check_incremental(b, r);
+        *error = check_incremental(b, f);
     }
     if (*error) {
         return NULL;
     }
-    struct ksession *s = is_full ? begin_full(b, r) : r->conn->session;
+    struct ksession *s = is_full ? begin_full(b, f) : *f->cache;
     must(!s->fetch);
-    s->fetch = r->fetch;
+    s->fetch = f;
     update(all, s, q);
-    if (s->conn) {
+    if (s->cache) {
         s->epoch = ksession_next_epoch(s->epoch);
         s->used = b->env->now;
         TAILQ_REMOVE(&all->cached, s, link);
         TAILQ_INSERT_TAIL(&all->cached, s, link);
     }
-    if (s->conn && !is_full && s->table.n == 0) { // its last partition is forgotten
-        ksessions_drop(b, r->conn);
+    if (s->cache && !is_full && s->table.n == 0) { // its last partition is forgotten
+        ksessions_drop(b, f->cache);
     }
     return s;
 }

@@ -15,6 +15,8 @@
 #include "broker/server/replica.h"
 #include "broker/server/request.h"
 
+enum { KISOLATION_COMMITTED = 1 }; // isolation_level of a consumer
+
 // The offsets of a partition that an answer has beside the records.
 struct kborders {
     int64_t start, stable, high_watermark;
@@ -47,12 +49,12 @@ struct kslot {
 TAILQ_HEAD(kslots, kslot);
 
 struct ksession {
-    struct kconn *conn;   // NULL: it is not cached
-    struct kfetch *fetch; // NULL: none is under way
-    int32_t id, epoch;    // that the next request must have
-    int32_t replica;      // that fetches; negative: a consumer
-    bool by_id;           // topics are named by their ids
-    bool committed;       // it reads no open transactions
+    struct ksession **cache; // the connection's pointer to it; NULL: it is not cached
+    struct kfetch *fetch;    // NULL: none is under way
+    int32_t id, epoch;       // that the next request must have
+    int32_t replica;         // that fetches; negative: a consumer
+    bool by_id;              // topics are named by their ids
+    bool committed;          // it reads no open transactions
     struct kslots dirty, clean;
     struct knames table; // of the slots, while it is cached
     size_t bytes;        // of the slots
@@ -68,11 +70,11 @@ struct ksessions {
 };
 
 // The session of a Fetch request, with the changes that it names. NULL: *error is the answer.
-struct ksession *ksession_begin(struct kbroker *b, const struct krequest *r, int16_t *error);
+struct ksession *ksession_begin(struct kbroker *b, struct kfetch *f, int16_t *error);
 // The fetch is answered. A session that is not cached is freed.
 void ksession_end(struct kbroker *b, struct ksession *s);
 // Takes the session of a connection out of the cache, if there is one.
-void ksessions_drop(struct kbroker *b, struct kconn *c);
+void ksessions_drop(struct kbroker *b, struct ksession **cache);
 
 // The epoch of the request that follows one with this epoch.
 static inline int32_t ksession_next_epoch(int32_t epoch)

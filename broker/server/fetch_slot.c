@@ -52,7 +52,7 @@ bool kslot_is_urgent(const struct kbroker *b, const struct kslot *x)
     if (x->epoch != core->epoch) {
         return true;
     }
-    return is_follower(x) && x->session->conn &&
+    return is_follower(x) && x->session->cache &&
            (x->told.start != core->log.start ||
             (reads_by_rack(b) && x->told.high_watermark != core->high_watermark));
 }
@@ -82,7 +82,7 @@ bool kslot_is_throttled(const struct kslot *x)
 // Whether the follower is not registered, or the fetch is one of a former registration (KIP-903).
 static bool is_gone(const struct kbroker *b, const struct kslot *x)
 {
-    const struct fetch_request *q = x->session->fetch->request->msg;
+    const struct fetch_request *q = x->session->fetch->request;
     const struct kcluster_broker *at = kbrokers_find(b, x->session->replica);
     int64_t epoch = q->replica_state.replica_id >= 0 ? q->replica_state.replica_epoch : -1;
     return !at || (epoch >= 0 && epoch != at->epoch);
@@ -181,16 +181,16 @@ static int16_t attach(struct kbroker *b, struct kslot *x)
 }
 
 // Why the client may not read this replica.
-static int16_t check(struct kbroker *b, const struct kslot *x)
+static int16_t check(const struct kslot *x)
 {
-    const struct krequest *r = x->session->fetch->request;
-    const struct fetch_request *q = r->msg;
+    const struct kfetch *f = x->session->fetch;
+    const struct fetch_request *q = f->request;
     const struct kpartition *p = x->partition;
     if (is_follower(x)) {
         return kpart_check_epoch(&p->core, x->asked.current_leader_epoch);
     }
     // The rules may have changed since the client named the topic.
-    if (q->session_epoch > 0 && !kaccess(b, r, KACL_TOPIC, p->topic->is->name, KACL_READ)) {
+    if (q->session_epoch > 0 && !f->may_read(f->owner, p->topic->is->name)) {
         return KERR_TOPIC_AUTHORIZATION_FAILED;
     }
     // A consumer without a rack is at a follower only because its metadata are old.
@@ -201,7 +201,7 @@ static int16_t check(struct kbroker *b, const struct kslot *x)
 
 void kslot_examine(struct kbroker *b, struct kslot *x)
 {
-    const struct fetch_request *q = x->session->fetch->request->msg;
+    const struct fetch_request *q = x->session->fetch->request;
     struct kfinding *found = &x->found;
     *found = (struct kfinding){.is_valid = true, .preferred = -1, .diverging = {-1, -1}};
     if (!x->partition) {
@@ -215,7 +215,7 @@ void kslot_examine(struct kbroker *b, struct kslot *x)
     x->epoch = core->epoch;
     x->limit = limit_of(x);
     x->bytes = kpart_bytes(core, !is_follower(x));
-    found->error = check(b, x);
+    found->error = check(x);
     if (!found->error && kcondition_withholds(b, x->partition)) {
         found->error = KERR_NOT_LEADER_OR_FOLLOWER;
     }

@@ -16,6 +16,11 @@ struct kgroup_asked {
     struct krequest *request;
 };
 
+static void cancel(struct krequest *r)
+{
+    step(r->b, (struct kcoord_event){.type = KCOORD_GONE, .request = r->operation});
+}
+
 static void serve(struct kbroker *b, struct krequest *r, const int16_t *refused)
 {
     struct kgroup_asked *q = arena_zalloc(&r->mem, sizeof(*q));
@@ -28,13 +33,9 @@ static void serve(struct kbroker *b, struct krequest *r, const int16_t *refused)
         .msg = r->msg,
         .refused = refused,
     };
-    r->group = q;
+    r->operation = q;
+    r->cancel = cancel;
     step(b, (struct kcoord_event){.type = KCOORD_REQUEST, .request = &q->is});
-}
-
-void kgroups_on_gone(struct kbroker *b, struct krequest *r)
-{
-    step(b, (struct kcoord_event){.type = KCOORD_GONE, .request = &r->group->is});
 }
 
 // Marks the partitions that do not exist. NULL: all do.
@@ -300,7 +301,6 @@ static void act(struct kbroker *b, struct kaction *a)
     switch (a->type) {
     case KACTION_ANSWER: {
         struct krequest *r = ((const struct kgroup_asked *)a->answer.request)->request;
-        r->group = NULL;
         if (r->head.key == KAPI_txn_offset_commit) {
             answer_txn_commit(b, r, a->answer.msg, NULL, KERR_NONE);
         } else {

@@ -25,5 +25,3 @@ void kgroups_on_timer(struct kbroker *b);
 // The marker of a transaction is committed in a partition of __consumer_offsets.
 void kgroups_on_txn_end(struct kbroker *b, int32_t partition, int64_t producer_id, bool commit);
 void kgroups_on_topic_gone(struct kbroker *b, struct slice topic);
-// The connection of a request that the coordinator has to answer is closed.
-void kgroups_on_gone(struct kbroker *b, struct krequest *r);

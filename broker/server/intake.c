@@ -232,7 +232,7 @@ static void end_frame(struct kbroker *b, struct kconn *c)
         release(b, c);
         return;
     }
-    struct krequest *r = krequest_new(&c->in.frame, &why);
+    struct krequest *r = krequest_new(b, &c->in.frame, &why);
     if (r) {
         kconn_on_request(b, c, r);
         release(b, c);

@@ -8,78 +8,12 @@ enum { TICK_MS = 100, IDLE_MS = 60000, BODY_MAX = 1024 };
 
 // ---- counting
 
-static struct krequest_metrics *metrics_of(struct kbroker *b, const struct krequest *r)
-{
-    struct krequest_metrics **m = &b->metrics.requests[r->route - kroute_at(0)];
-    if (!*m) {
-        *m = mem_zalloc(sizeof(**m));
-    }
-    return *m;
-}
-
-void kmetrics_on_answered(struct kbroker *b, const struct krequest *r)
-{
-    if (b->metrics.http) {
-        histogram_add(&metrics_of(b, r)->times, (b->env->now.ns - r->came.ns) / 1000);
-    }
-}
-
-static void count_errors(struct krequest_metrics *m, const struct kmsg_struct *type,
-                         int16_t version, const uint8_t *msg)
-{
-    for (const struct kmsg_field *f = type->fields(); f->name; f++) {
-        if (version < f->from || version > f->to) {
-            continue;
-        }
-        if (f->kind == KMSG_I16 && strstr(f->name, "error_code")) {
-            int16_t error;
-            memcpy(&error, msg + f->at, sizeof(error));
-            m->errors[error > 0 && error < KMETRICS_ERRORS ? error : 0] += error != KERR_NONE;
-        } else if (f->kind == KMSG_STRUCT && f->many) {
-            const uint8_t *items;
-            int32_t n;
-            memcpy(&items, msg + f->at, sizeof(items));
-            memcpy(&n, msg + f->at + sizeof(items), sizeof(n));
-            for (int32_t i = 0; i < n; i++) {
-                count_errors(m, f->type, version, items + (size_t)i * f->type->size);
-            }
-        }
-    }
-}
-
-void kmetrics_on_response(struct kbroker *b, const struct krequest *r, const void *response)
-{
-    if (b->metrics.http) {
-        struct kmsg_form form = kapi_response_form(r->api, r->too_new ? 0 : r->head.version);
-        count_errors(metrics_of(b, r), form.type, form.version, response);
-    }
-}
-
 void kmetrics_on_session(struct kbroker *b, enum kcluster_session state)
 {
     struct kmetrics *m = &b->metrics;
     m->disconnects += !m->disconnected && state != KCLUSTER_CONNECTED;
     m->expirations += state == KCLUSTER_EXPIRED;
     m->disconnected = state != KCLUSTER_CONNECTED;
-}
-
-static void count(struct kbroker *b, struct ktopic *t, int what, int64_t n)
-{
-    b->metrics.traffic[what] += n;
-    if (t) {
-        t->traffic[what] += n;
-    }
-}
-
-void kmetrics_on_appended(struct kbroker *b, struct ktopic *t, int64_t messages, size_t bytes)
-{
-    count(b, t, KTRAFFIC_MESSAGES_IN, messages);
-    count(b, t, KTRAFFIC_BYTES_IN, (int64_t)bytes);
-}
-
-void kmetrics_on_fetched(struct kbroker *b, struct ktopic *t, size_t bytes)
-{
-    count(b, t, KTRAFFIC_BYTES_OUT, (int64_t)bytes);
 }
 
 // ---- HTTP
@@ -161,10 +95,6 @@ void kmetrics_open(struct kbroker *b)
         return;
     }
     m->http = http_new(b->env, IDLE_MS, BODY_MAX);
-    while (kroute_at(m->requests_n)) {
-        m->requests_n++;
-    }
-    m->requests = mem_zalloc(m->requests_n * sizeof(struct krequest_metrics *));
     enum err e = kbroker_resolve(b, l, &at);
     e = e ? e : http_listen(m->http, &at, ENV_PLAIN, 0, &bound);
     if (e) {
@@ -194,8 +124,4 @@ void kmetrics_fini(struct kbroker *b)
     if (m->http) {
         http_free(&m->http);
     }
-    for (size_t i = 0; i < m->requests_n; i++) {
-        mem_free(m->requests[i]);
-    }
-    mem_free(m->requests);
 }

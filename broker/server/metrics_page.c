@@ -27,7 +27,7 @@ static void put_traffic(const struct kbroker *b, struct page *p)
         "kafka_server_brokertopicmetrics_bytesin_total",
         "kafka_server_brokertopicmetrics_bytesout_total"};
     for (int what = 0; what < KTRAFFIC_N; what++) {
-        prom_counter(&p->prom, names[what], NULL, (double)b->metrics.traffic[what]);
+        prom_counter(&p->prom, names[what], NULL, (double)b->traffic[what]);
         for (size_t i = 0; i < p->topics_n; i++) {
             prom_put_label(&p->labels, "topic", p->topics[i]->is->name);
             put(p, names[what], (double)p->topics[i]->traffic[what]);
@@ -149,40 +149,40 @@ static void put_requests(const struct kbroker *b, struct page *p)
     static const char count_name[] = "kafka_network_requestmetrics_requests_total";
     static const char time_name[] = "kafka_network_requestmetrics_totaltimems";
     (void)prom_family(&p->prom, count_name, "counter", NULL);
-    for (size_t i = 0; i < b->metrics.requests_n; i++) {
-        if (b->metrics.requests[i]) {
-            put_request_label(&p->labels, kroute_at(i));
-            put(p, count_name, (double)b->metrics.requests[i]->times.all.n);
+    for (size_t i = 0; i < kroutes_n; i++) {
+        if (b->conns.metrics[i]) {
+            put_request_label(&p->labels, &kroutes[i]);
+            put(p, count_name, (double)b->conns.metrics[i]->times.all.n);
         }
     }
     (void)prom_family(&p->prom, time_name, "gauge",
                       "from a request to its answer, since the start");
-    for (size_t i = 0; i < b->metrics.requests_n; i++) {
-        const struct krequest_metrics *m = b->metrics.requests[i];
+    for (size_t i = 0; i < kroutes_n; i++) {
+        const struct krequest_metrics *m = b->conns.metrics[i];
         for (size_t k = 0; m && k < sizeof(quantiles) / sizeof(quantiles[0]); k++) {
-            put_request_label(&p->labels, kroute_at(i));
+            put_request_label(&p->labels, &kroutes[i]);
             buf_fmt(&p->labels, "quantile=\"%s\",", quantiles[k].label);
             put(p, time_name, (double)histogram_quantile(&m->times, quantiles[k].per_mille) / 1000);
         }
     }
 }
 
-static void put_errors(const struct kmetrics *m, struct page *p)
+static void put_errors(const struct kbroker *b, struct page *p)
 {
     static const char name[] = "kafka_network_requestmetrics_errors_total";
     int64_t of_produce = 0, of_fetch = 0;
     (void)prom_family(&p->prom, name, "counter", NULL);
-    for (size_t i = 0; i < m->requests_n; i++) {
-        for (int16_t error = 0; m->requests[i] && error < KMETRICS_ERRORS; error++) {
-            int64_t n = m->requests[i]->errors[error];
+    for (size_t i = 0; i < kroutes_n; i++) {
+        for (int16_t error = 0; b->conns.metrics[i] && error < KMETRICS_ERRORS; error++) {
+            int64_t n = b->conns.metrics[i]->errors[error];
             if (n) {
-                put_request_label(&p->labels, kroute_at(i));
+                put_request_label(&p->labels, &kroutes[i]);
                 buf_fmt(&p->labels, "error=\"%s\",",
                         kerr_name(error ? error : KERR_UNKNOWN_SERVER_ERROR));
                 put(p, name, (double)n);
             }
-            of_produce += kroute_at(i)->key == KAPI_produce ? n : 0;
-            of_fetch += kroute_at(i)->key == KAPI_fetch ? n : 0;
+            of_produce += kroutes[i].key == KAPI_produce ? n : 0;
+            of_fetch += kroutes[i].key == KAPI_fetch ? n : 0;
         }
     }
     prom_counter(&p->prom, "kafka_server_brokertopicmetrics_failedproducerequests_total", NULL,
@@ -201,7 +201,7 @@ void kmetrics_write_page(const struct kbroker *b, struct buf *to)
     put_health(b, &p);
     put_traffic(b, &p);
     put_requests(b, &p);
-    put_errors(&b->metrics, &p);
+    put_errors(b, &p);
     put_session(&b->metrics, &p);
     put_logs(&p);
     prom_gauge(&p.prom, "reeve_broker_connections", "open connections of clients",

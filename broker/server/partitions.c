@@ -544,13 +544,23 @@ struct kpartition *kpartition_find(struct kbroker *b, struct slice topic, int32_
     return *error ? NULL : p;
 }
 
+void kpartition_count(struct kpartition *p, int what, int64_t n)
+{
+    struct kbroker *b = p->b;
+    b->traffic[what] += n;
+    if (p->topic) {
+        p->topic->traffic[what] += n;
+    }
+}
+
 void kpartition_saw(const struct kwork *w, size_t appended)
 {
     struct kpartition *p = kpartition_of(w);
     struct kbroker *b = p->b;
     if (w->state.segments) { // else the log was not open
         if (appended && p->topic && p->core.role == KPART_LEADER) {
-            kmetrics_on_appended(b, p->topic, w->state.end - p->log.state.end, appended);
+            kpartition_count(p, KTRAFFIC_MESSAGES_IN, w->state.end - p->log.state.end);
+            kpartition_count(p, KTRAFFIC_BYTES_IN, (int64_t)appended);
         }
         p->log.state = w->state;
         kcondition_on_log(b, p);

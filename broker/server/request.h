@@ -14,23 +14,13 @@
 
 struct kbroker;
 struct kconn;
-struct kfetch;
-struct kgroup_asked;
 struct kaccess_denied;
 struct ksplit;
-
-enum { KISOLATION_COMMITTED = 1 }; // isolation_level of a consumer
 
 enum krequest_state {
     KREQUEST_QUEUED,  // waits until the requests before it are answered, or for its next part
     KREQUEST_BEGUN,   // its handler works on it
     KREQUEST_ANSWERED // the answer waits until those before it are sent
-};
-
-// Records of an answer that are sent from their file.
-struct krequest_file {
-    size_t at; // how many bytes of `out` come before them
-    struct plog_range range;
 };
 
 struct krequest {
@@ -43,22 +33,40 @@ struct krequest {
     struct kapi_header head;
     struct mono came;
     struct buf frame, out;
-    size_t body_at;              // where the message begins in the frame
-    size_t held;                 // bytes that are on the budget for it
-    size_t response_held;        // the same for its response, until env has it
-    struct ksplit *split;        // NULL: it is served in one piece
-    struct krequest_file *files; // in `mem`
+    size_t body_at;           // where the message begins in the frame
+    size_t held;              // bytes that are on the budget for it
+    size_t response_held;     // the same for its response, until env has it
+    struct ksplit *split;     // NULL: it is served in one piece
+    struct plog_range *files; // records of the response that are sent from their files
+    size_t *gaps;             // for each of them, how many bytes of `out` come before it
     int32_t files_n;
     struct arena mem;
     void *msg;                     // the request as its struct of kmsg.h; NULL while queued
     bool too_new;                  // ApiVersions in an unknown version; msg is NULL then
     bool holds_next;               // Produce: the next one of the connection must not begin yet
     struct kaccess_denied *denied; // what the client may not do, and the handler does not see
-    struct ktimer timer;           // for the handler
-    struct kfetch *fetch;          // Fetch: its state
-    struct kgroup_asked *group;    // not NULL: the coordinator of groups will answer it
+    // Set by a handler that waits. `cancel` is called if the connection closes first.
+    void (*cancel)(struct krequest *r);
+    void *operation;
 };
 TAILQ_HEAD(krequests, krequest);
+
+enum krule_kind {
+    KRULE_END,
+    KRULE_OPEN,
+    KRULE_CLUSTER,
+    KRULE_GROUP,
+    KRULE_TXN,
+    KRULE_EACH,
+    KRULE_CONFIGS
+};
+
+// What a client needs for a request: see routes.def.
+struct kaccess_rule {
+    enum krule_kind kind;
+    int8_t resource, operation;
+    const char *asked, *told;
+};
 
 // A kind of request that is served, and its versions: a row of routes.def.
 struct kroute {
@@ -66,13 +74,12 @@ struct kroute {
     // The handler. It calls krequest_answer() or krequest_end_silently() exactly once, at once or
     // later.
     void (*serve)(struct kbroker *b, struct krequest *r);
+    const struct kaccess_rule *rules; // up to KRULE_END
 };
-
-const struct kroute *kroute_at(size_t i); // NULL: no more
 
 // Takes a whole frame without its length, reads its header and finds its route. NULL: the
 // connection must end, `why` says why.
-struct krequest *krequest_new(struct buf *frame, struct buf *why);
+struct krequest *krequest_new(struct kbroker *b, struct buf *frame, struct buf *why);
 // Decodes the message, checks the client's rights and calls the handler.
 void krequest_serve(struct kbroker *b, struct krequest *r);
 // Allocates n structs of a message in the memory of the request, with each field at its default.
@@ -91,3 +98,8 @@ static inline struct krequest *krequest_of(void *owner)
 {
     return owner;
 }
+// Whether a request, which may be of any kind, is a Fetch that names a replica.
+bool krequest_is_follower_fetch(const struct krequest *r);
+void kmetrics_on_answered(struct kbroker *b, const struct krequest *r);
+// Counts the error codes in a response, or in a part of one.
+void kmetrics_on_response(struct kbroker *b, const struct krequest *r, const void *response);

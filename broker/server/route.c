@@ -8,30 +8,21 @@
 // About what a handler allocates for one element of a request, the decoded element included.
 enum { ITEM_BYTES = 256 };
 
-static const struct kroute routes[] = {
-#define ROUTE(name, from, to) {KAPI_##name, from, to, kserve_##name},
-#include "broker/server/routes.def"
-#undef ROUTE
-};
-
-const struct kroute *kroute_at(size_t i)
+static const struct kroute *find(const struct kbroker *b, int16_t key)
 {
-    return i < sizeof(routes) / sizeof(*routes) ? &routes[i] : NULL;
-}
-
-static const struct kroute *find(int16_t key)
-{
-    const struct kroute *route;
-    for (size_t i = 0; (route = kroute_at(i)) && route->key != key; i++) {
+    for (size_t i = 0; i < b->conns.routes_n; i++) {
+        if (b->conns.routes[i].key == key) {
+            return &b->conns.routes[i];
+        }
     }
-    return route;
+    return NULL;
 }
 
 // ApiVersions is the one request that may come in any version: its answer tells the right one.
 static bool take_route(struct krequest *r, struct buf *why)
 {
     const struct kapi_header *h = &r->head;
-    r->route = find(h->key);
+    r->route = find(r->b, h->key);
     r->api = kapi_find(h->key);
     if (!r->route) {
         buf_fmt(why, "it asks for the API with key %d, which is not offered", h->key);
@@ -46,9 +37,10 @@ static bool take_route(struct krequest *r, struct buf *why)
     return true;
 }
 
-struct krequest *krequest_new(struct buf *frame, struct buf *why)
+struct krequest *krequest_new(struct kbroker *b, struct buf *frame, struct buf *why)
 {
     struct krequest *r = mem_zalloc(sizeof(*r));
+    r->b = b;
     r->frame = *frame;
     *frame = (struct buf){0};
     struct kin in = kin_of(buf_slice(&r->frame));
@@ -61,22 +53,18 @@ struct krequest *krequest_new(struct buf *frame, struct buf *why)
     } else if (take_route(r, why)) {
         return r;
     }
-    krequest_free(NULL, &r);
+    krequest_free(b, &r);
     return NULL;
 }
 
 void krequest_free(struct kbroker *b, struct krequest **r)
 {
-    must(!(*r)->timer.place);
     for (int32_t i = 0; i < (*r)->files_n; i++) {
-        kreads_close(&b->store.reads, &(*r)->files[i].range);
+        kreads_close(&b->store.reads, &(*r)->files[i]);
     }
-    if (b) { // else it was no request
-        kintake_recycle(&b->conns.intake, &(*r)->frame);
-        kbudget_release(b, *r);
-        ksplit_free(b, &(*r)->split);
-    }
-    buf_fini(&(*r)->frame);
+    kintake_recycle(&b->conns.intake, &(*r)->frame);
+    kbudget_release(b, *r);
+    ksplit_free(b, &(*r)->split);
     buf_fini(&(*r)->out);
     arena_fini(&(*r)->mem);
     mem_free(*r);
@@ -101,6 +89,12 @@ static void end(struct kbroker *b, struct krequest *r)
 }
 
 // ---- requests
+
+bool krequest_is_follower_fetch(const struct krequest *r)
+{
+    const struct fetch_request *q = r->msg;
+    return r->head.key == KAPI_fetch && (q->replica_id >= 0 || q->replica_state.replica_id >= 0);
+}
 
 // Kafka's controller names all partitions of the cluster in one request.
 static bool is_of_controller(struct kbroker *b, const struct krequest *r)
@@ -179,7 +173,7 @@ static bool encode(struct krequest *r, const void *answer)
     // One batch may be larger than any limit, and a consumer must get past it.
     size_t max = r->head.key == KAPI_fetch ? INT32_MAX : KLIMIT_RESPONSE_BYTES;
     int16_t version = r->too_new ? 0 : r->head.version;
-    size_t *gaps = arena_alloc(&r->mem, ((size_t)r->files_n + 1) * sizeof(*gaps));
+    size_t *gaps = r->gaps = arena_alloc(&r->mem, ((size_t)r->files_n + 1) * sizeof(*gaps));
     buf_put_i32(&r->out, 0);
     kapi_put_response_header(&r->out, r->api, version, r->head.correlation);
     if (!kmsg_encode_with_gaps(&r->out, kapi_response_form(r->api, version), answer, max, gaps)) {
@@ -191,8 +185,7 @@ static bool encode(struct krequest *r, const void *answer)
         n += r->split->elements.n;
     }
     for (int32_t i = 0; i < r->files_n; i++) {
-        r->files[i].at = gaps[i];
-        n += r->files[i].range.n;
+        n += r->files[i].n;
     }
     be32_put(r->out.p, (uint32_t)n);
     return true;
@@ -227,6 +220,7 @@ static void respond(struct kbroker *b, struct krequest *r, const void *answer)
 void krequest_answer(struct kbroker *b, struct krequest *r, const void *answer)
 {
     void *a = (void *)(uintptr_t)answer;
+    r->cancel = NULL;
     if (!r->conn || r->conn->closing) {
         end(b, r);
         return;

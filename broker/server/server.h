@@ -66,8 +66,7 @@
 
 // What a struct ktimer is for.
 enum ktimer_kind {
-    KTIMER_FETCH = 1,
-    KTIMER_GROUPS,
+    KTIMER_GROUPS = 1,
     KTIMER_TXNS,
 };
 
@@ -97,6 +96,7 @@ struct kbroker {
     struct kstore store;
     struct kpart_out part_out; // of the present kpartition_step()
     struct kfetches fetches;
+    int64_t traffic[KTRAFFIC_N]; // also of topics that are deleted
     struct kisr isr;
     struct kconditions conditions;
     struct knames changes; // that wait for their results, by id
@@ -157,6 +157,9 @@ int64_t kproducer_ids_next(struct kbroker *b);
 void kproducer_ids_take(struct kbroker *b);
 void kproducer_ids_serve(struct kbroker *b, struct krequest *r); // InitProducerId without a name
 
-#define ROUTE(name, first, last) void kserve_##name(struct kbroker *b, struct krequest *r);
+extern const struct kroute kroutes[];
+extern const size_t kroutes_n;
+
+#define ROUTE(name, ...) void kserve_##name(struct kbroker *b, struct krequest *r);
 #include "broker/server/routes.def"
 #undef ROUTE

@@ -209,7 +209,7 @@ int32_t kthrottle_on_answer(struct kbroker *b, struct krequest *r)
 {
     struct mono now = b->env->now;
     struct kaccount *bytes = NULL;
-    if (kfetch_is_of_follower(r)) {
+    if (krequest_is_follower_fetch(r)) {
         return 0;
     }
     if (r->head.key == KAPI_produce) {
@@ -237,6 +237,7 @@ void kthrottle_on_work(struct kbroker *b, const struct krequest *r, double ms)
 
 int64_t kthrottle_room(struct kbroker *b, const struct krequest *r)
 {
-    const struct kaccount *a = kfetch_is_of_follower(r) ? NULL : account_of(b, r, KQUOTA_FETCH);
+    const struct kaccount *a =
+        krequest_is_follower_fetch(r) ? NULL : account_of(b, r, KQUOTA_FETCH);
     return a && a->rate * WINDOW_S < INT32_MAX ? (int64_t)(a->rate * WINDOW_S) : INT32_MAX;
 }

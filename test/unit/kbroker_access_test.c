@@ -12,6 +12,7 @@
 
 #include "broker/server/acl.h"
 #include "broker/server/request.h"
+#include "broker/server/server.h"
 #include "test/support/kbroker_rig.h"
 
 #define ON "authorizer.class.name=kafka.security.authorizer.AclAuthorizer\n"
@@ -142,8 +143,7 @@ static void test_every_request(void **state)
     struct krig *r = krig_new(ON);
     krig_topic(r, "x", 1);
     krig_topic(r, "__consumer_offsets", 1);
-    const struct kroute *route;
-    for (size_t i = 0; (route = kroute_at(i)); i++) {
+    for (const struct kroute *route = kroutes; route < kroutes + kroutes_n; route++) {
         for (int16_t v = route->first; v <= route->last; v++) {
             if (is_open(route->key, v)) {
                 continue;

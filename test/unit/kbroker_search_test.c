@@ -351,17 +351,14 @@ static const struct kroute *pick_route(struct world *w)
     // These have most states, so they come more often.
     static const int16_t keys[] = {KAPI_produce,    KAPI_fetch,         KAPI_join_group,
                                    KAPI_sync_group, KAPI_offset_commit, KAPI_add_partitions_to_txn};
-    size_t n = 0;
-    while (kroute_at(n)) {
-        n++;
-    }
+    size_t n = kroutes_n;
     size_t i = (size_t)rng_below(&w->g.rng, n + 3 * sizeof(keys) / sizeof(*keys));
     if (i >= n) {
         int16_t key = keys[(i - n) / 3];
-        for (i = 0; kroute_at(i)->key != key; i++) {
+        for (i = 0; kroutes[i].key != key; i++) {
         }
     }
-    return kroute_at(i);
+    return &kroutes[i];
 }
 
 // Sends a request. A short one may be sent many times by a client that does not read.
