@@ -19,6 +19,34 @@ struct kaccess_denied {
     struct kaccess_denied *next;
 };
 
+const char *kaccess_user(const struct krequest *r)
+{
+    return r->conn && r->conn->auth.user ? r->conn->auth.user : "ANONYMOUS";
+}
+
+struct kprincipal krequest_principal(const struct krequest *r)
+{
+    return (struct kprincipal){kaccess_user(r), r->conn ? r->conn->ip : "",
+                               r->conn ? r->conn->serial : 0};
+}
+
+bool kaccess(struct kbroker *b, const struct krequest *r, enum kacl_resource type,
+             struct slice name, enum kacl_operation operation)
+{
+    return kauthorize(b, krequest_principal(r), type, name, operation);
+}
+
+int32_t kaccess_bits(struct kbroker *b, const struct krequest *r, enum kacl_resource type,
+                     struct slice name, int32_t all)
+{
+    for (int32_t op = 0; kauthorizer_is_on(b) && op < KACL_OPERATIONS; op++) {
+        if (all & 1 << op && !kaccess(b, r, type, name, (enum kacl_operation)op)) {
+            all &= ~(1 << op);
+        }
+    }
+    return all;
+}
+
 // ---- fields of messages
 
 // The name of a topic or group: the item itself, or its first text. With an id and no name it is
@@ -363,7 +391,7 @@ static void narrow_offset_fetch(struct kbroker *b, struct krequest *r)
 
 bool kaccess_begin(struct kbroker *b, struct krequest *r)
 {
-    if (r->too_new || kaccess_is_unlimited(b, r)) {
+    if (r->too_new || kauthorizer_allows_all(b, krequest_principal(r))) {
         return true;
     }
     if (r->head.key == KAPI_offset_fetch) {
@@ -509,7 +537,7 @@ void kaccess_end(struct kbroker *b, struct krequest *r, void *answer)
         add_errors(r, d, answer);
     }
     r->denied = NULL;
-    if (kaccess_is_unlimited(b, r)) {
+    if (kauthorizer_allows_all(b, krequest_principal(r))) {
         return;
     }
     switch (r->head.key) {

@@ -7,8 +7,24 @@
 
 #include "broker/server/authorizer.h"
 
+struct krequest;
 struct kaccess_denied; // what was taken out of a request
 
 // False: nothing is left to serve, and the request has been answered.
 bool kaccess_begin(struct kbroker *b, struct krequest *r);
 void kaccess_end(struct kbroker *b, struct krequest *r, void *answer);
+
+// A bit for each of Kafka's operations that exist for a topic or the cluster.
+enum {
+    KACCESS_TOPIC = 1 << 3 | 1 << 4 | 1 << 5 | 1 << 6 | 1 << 7 | 1 << 8 | 1 << 10 | 1 << 11,
+    KACCESS_CLUSTER = 1 << 5 | 1 << 7 | 1 << 8 | 1 << 9 | 1 << 10 | 1 << 11 | 1 << 12
+};
+
+const char *kaccess_user(const struct krequest *r);
+struct kprincipal krequest_principal(const struct krequest *r);
+// Whether the client of a request may do something.
+bool kaccess(struct kbroker *b, const struct krequest *r, enum kacl_resource type,
+             struct slice name, enum kacl_operation operation);
+// Those of the operations in a bit set that it may do.
+int32_t kaccess_bits(struct kbroker *b, const struct krequest *r, enum kacl_resource type,
+                     struct slice name, int32_t all);

@@ -131,8 +131,8 @@ void kserve_describe_acls(struct kbroker *b, struct krequest *r)
     const struct describe_acls_request *q = r->msg;
     struct describe_acls_response *a = krequest_make(r, &kmsg_describe_acls_response, 1);
     struct filter f = FILTER(q);
-    if (!kaccess_is_on(b) || !is_valid(&f)) {
-        bool off = !kaccess_is_on(b);
+    if (!kauthorizer_is_on(b) || !is_valid(&f)) {
+        bool off = !kauthorizer_is_on(b);
         a->error_code = off ? KERR_SECURITY_DISABLED : KERR_INVALID_REQUEST;
         a->error_message = off ? NO_AUTHORIZER : SLICE_LIT("the filter has an unknown number");
         krequest_answer(b, r, a);
@@ -262,11 +262,11 @@ void kserve_create_acls(struct kbroker *b, struct krequest *r)
         const char *why = q->creations_n > KLIMIT_CHANGES
                               ? "too many ACLs in one request (" KLIMIT_NAME(CHANGES) ")"
                               : check(x);
-        if (!kaccess_is_on(b) || why) {
+        if (!kauthorizer_is_on(b) || why) {
             c->answer->results[i].error_code =
-                why && kaccess_is_on(b) ? KERR_INVALID_REQUEST : KERR_SECURITY_DISABLED;
+                why && kauthorizer_is_on(b) ? KERR_INVALID_REQUEST : KERR_SECURITY_DISABLED;
             c->answer->results[i].error_message =
-                why && kaccess_is_on(b) ? slice_str(why) : NO_AUTHORIZER;
+                why && kauthorizer_is_on(b) ? slice_str(why) : NO_AUTHORIZER;
             continue;
         }
         struct kacl_target is = {x->resource_type, x->resource_pattern_type, x->resource_name};
@@ -403,9 +403,9 @@ void kserve_delete_acls(struct kbroker *b, struct krequest *r)
                           : d->comparisons > KLIMIT_ACL_COMPARISONS
                               ? "too many wide filters (" KLIMIT_NAME(ACL_COMPARISONS) ")"
                               : NULL;
-        if (!kaccess_is_on(b) || why) {
-            to->error_code = kaccess_is_on(b) ? KERR_INVALID_REQUEST : KERR_SECURITY_DISABLED;
-            to->error_message = kaccess_is_on(b) ? slice_str(why) : NO_AUTHORIZER;
+        if (!kauthorizer_is_on(b) || why) {
+            to->error_code = kauthorizer_is_on(b) ? KERR_INVALID_REQUEST : KERR_SECURITY_DISABLED;
+            to->error_message = kauthorizer_is_on(b) ? slice_str(why) : NO_AUTHORIZER;
         } else {
             match(b, r, d, &f, i);
         }

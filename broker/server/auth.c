@@ -248,23 +248,10 @@ static void conclude(struct kbroker *b, struct kconn *c, enum result result, con
     }
 }
 
-static void step(struct kbroker *b, struct kconn *c, struct slice token)
+static void on_kerberos(void *owner, const struct kerberos_answer *answer)
 {
-    if (c->auth.mechanism == KSASL_GSSAPI) {
-        c->auth.checking = true;
-        kgssapi_accept(b, c, token);
-        return;
-    }
-    struct buf out = {0};
-    const char *why = NULL;
-    enum result result = c->auth.mechanism == KSASL_PLAIN ? step_plain(b, c, token, &why)
-                                                          : step_scram(b, c, token, &out, &why);
-    conclude(b, c, result, why, buf_slice(&out));
-    buf_fini(&out);
-}
-
-void kauth_on_kerberos(struct kbroker *b, struct kconn *c, const struct kerberos_answer *answer)
-{
+    struct kconn *c = owner;
+    struct kbroker *b = c->b;
     struct kauth *a = &c->auth;
     struct buf user = {0};
     a->checking = false;
@@ -276,7 +263,7 @@ void kauth_on_kerberos(struct kbroker *b, struct kconn *c, const struct kerberos
     } else if (answer->result == ENV_GSS_FAILED) {
         conclude(b, c, REFUSED, arena_fmt(&a->name, "Kerberos: %.*s", SLICE_ARG(answer->text)),
                  SLICE_NULL);
-    } else if (kgssapi_user(b, c, answer->text, &user)) {
+    } else if (kgssapi_user(b, c->listener, answer->text, &user)) {
         a->asks = buf_slice(&user);
         conclude(b, c, PROVED, NULL, SLICE_LIT(""));
     } else {
@@ -286,6 +273,22 @@ void kauth_on_kerberos(struct kbroker *b, struct kconn *c, const struct kerberos
     }
     buf_fini(&user);
     kconn_on_waited(b, c);
+}
+
+static void step(struct kbroker *b, struct kconn *c, struct slice token)
+{
+    if (c->auth.mechanism == KSASL_GSSAPI) {
+        c->auth.checking = true;
+        c->auth.kerberos = (struct kgssapi_step){c->id, on_kerberos, c};
+        kgssapi_accept(b, &c->auth.kerberos, c->listener, token);
+        return;
+    }
+    struct buf out = {0};
+    const char *why = NULL;
+    enum result result = c->auth.mechanism == KSASL_PLAIN ? step_plain(b, c, token, &why)
+                                                          : step_scram(b, c, token, &out, &why);
+    conclude(b, c, result, why, buf_slice(&out));
+    buf_fini(&out);
 }
 
 // Clients that follow Kafka 0.9 begin with a token of GSSAPI, whose first byte begins no request.

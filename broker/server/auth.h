@@ -12,11 +12,11 @@
 
 #include "base/mtime.h"
 #include "broker/config/settings.h"
+#include "broker/server/gssapi.h"
 #include "broker/server/scram.h"
 
 struct kbroker;
 struct kconn;
-struct kerberos_answer;
 struct krequest;
 
 enum kauth_state { KAUTH_OUT, KAUTH_TALKS, KAUTH_IN, KAUTH_OVER };
@@ -31,7 +31,8 @@ struct kauth {
     struct slice asks; // as whom; in `name`
     struct arena name;
     struct scram_server scram;
-    bool checking;            // GSSAPI: a job has the last token
+    bool checking; // GSSAPI: a job has the last token
+    struct kgssapi_step kerberos;
     struct krequest *waiting; // which this request has brought, unless `raw`
 };
 
@@ -47,4 +48,3 @@ bool kauth_allows(struct kbroker *b, const struct kconn *c, const struct kreques
 bool kauth_is_raw(const struct kbroker *b, const struct kconn *c, struct slice frame);
 // A token without the header of a request. The connection may be closed.
 void kauth_on_raw(struct kbroker *b, struct kconn *c, struct slice token);
-void kauth_on_kerberos(struct kbroker *b, struct kconn *c, const struct kerberos_answer *answer);

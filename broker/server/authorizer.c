@@ -57,14 +57,9 @@ void kauthorizer_on_metadata(struct kbroker *b, const struct kmetadata_delta *d)
 
 // ---- the decision
 
-bool kaccess_is_on(const struct kbroker *b)
+bool kauthorizer_is_on(const struct kbroker *b)
 {
     return *b->set->authorizer;
-}
-
-const char *kaccess_user(const struct krequest *r)
-{
-    return r->conn && r->conn->auth.user ? r->conn->auth.user : "ANONYMOUS";
 }
 
 static bool is_super(const struct kbroker *b, const char *user)
@@ -82,23 +77,21 @@ static bool is_super(const struct kbroker *b, const char *user)
     return false;
 }
 
-bool kaccess_is_unlimited(const struct kbroker *b, const struct krequest *r)
+bool kauthorizer_allows_all(const struct kbroker *b, struct kprincipal who)
 {
-    return !kaccess_is_on(b) || is_super(b, kaccess_user(r));
+    return !kauthorizer_is_on(b) || is_super(b, who.user);
 }
 
 // The user and the address of a connection never change, so its verdicts last as long as the ACLs.
-static const struct kacl_case *verdict_of(struct kauthorizer *a, const struct kconn *conn,
+static const struct kacl_case *verdict_of(struct kauthorizer *a, uint64_t conn,
                                           const struct kentity *e, const struct kacl_case *c)
 {
-    uint64_t place = e->name.hash + conn->serial * KACL_OPERATIONS + (uint64_t)c->operation;
+    uint64_t place = e->name.hash + conn * KACL_OPERATIONS + (uint64_t)c->operation;
     struct kverdict *v = &a->verdicts[place % KAUTHORIZER_VERDICTS];
-    if (v->resource != e || v->conn != conn->serial || v->changes != a->changes ||
+    if (v->resource != e || v->conn != conn || v->changes != a->changes ||
         v->says.operation != c->operation) {
-        *v = (struct kverdict){e,
-                               conn->serial,
-                               a->changes,
-                               {.user = c->user, .host = c->host, .operation = c->operation}};
+        *v = (struct kverdict){
+            e, conn, a->changes, {.user = c->user, .host = c->host, .operation = c->operation}};
         kacl_hear(&v->says, e->acls, e->acls_n);
     }
     return &v->says;
@@ -113,11 +106,11 @@ static const struct kentity *find(struct kbroker *b, struct kacl_target target)
 }
 
 // Adds what the ACLs of one resource say to the case. e NULL: it has none.
-static void consult(struct kbroker *b, const struct krequest *r, const struct kentity *e,
+static void consult(struct kbroker *b, struct kprincipal who, const struct kentity *e,
                     struct kacl_case *c)
 {
-    if (e && e->acls_n > FEW_ACLS && r->conn) {
-        const struct kacl_case *says = verdict_of(&b->authorizer, r->conn, e, c);
+    if (e && e->acls_n > FEW_ACLS && who.conn) {
+        const struct kacl_case *says = verdict_of(&b->authorizer, who.conn, e, c);
         c->any = true;
         c->allowed |= says->allowed;
         c->denied |= says->denied;
@@ -126,49 +119,37 @@ static void consult(struct kbroker *b, const struct krequest *r, const struct ke
     }
 }
 
-bool kaccess(struct kbroker *b, const struct krequest *r, enum kacl_resource type,
-             struct slice name, enum kacl_operation operation)
+bool kauthorize(struct kbroker *b, struct kprincipal who, enum kacl_resource type,
+                struct slice name, enum kacl_operation operation)
 {
     const struct kauthorizer *a = &b->authorizer;
-    if (kaccess_is_unlimited(b, r)) {
+    if (kauthorizer_allows_all(b, who)) {
         return true;
     }
-    struct kacl_case c = {.user = slice_str(kaccess_user(r)),
-                          .host = slice_str(r->conn ? r->conn->ip : ""),
-                          .operation = (int8_t)operation};
-    consult(b, r, find(b, (struct kacl_target){(int8_t)type, KACL_LITERAL, name}), &c);
-    consult(b, r, a->wildcards[type], &c);
+    struct kacl_case c = {
+        .user = slice_str(who.user), .host = slice_str(who.host), .operation = (int8_t)operation};
+    consult(b, who, find(b, (struct kacl_target){(int8_t)type, KACL_LITERAL, name}), &c);
+    consult(b, who, a->wildcards[type], &c);
     uint64_t hash = b->env->seed;
     for (size_t n = 1; n <= name.n && n <= a->prefix_max && !c.denied; n++) {
         hash = extend_hash(hash, name.p[n - 1]);
         if (*filter_at(a, hash)) {
             struct kacl_target prefix = {(int8_t)type, KACL_PREFIXED, slice_head(name, n)};
-            consult(b, r, find(b, prefix), &c);
+            consult(b, who, find(b, prefix), &c);
         }
     }
     return kacl_decide(&c, b->set->everyone);
 }
 
-bool kaccess_writes_any(struct kbroker *b, const struct krequest *r)
+bool kauthorize_any_write(struct kbroker *b, struct kprincipal who)
 {
     size_t i = 0;
     for (struct kname *x; (x = knames_next(&b->entities.table, &i));) {
         struct kacl_target is;
         if (((const struct kentity *)x)->acls_n && kacl_read_path(x->name, &is) &&
-            is.type == KACL_TOPIC && kaccess(b, r, KACL_TOPIC, is.name, KACL_WRITE)) {
+            is.type == KACL_TOPIC && kauthorize(b, who, KACL_TOPIC, is.name, KACL_WRITE)) {
             return true;
         }
     }
-    return kaccess(b, r, KACL_TOPIC, SLICE_LIT("*"), KACL_WRITE);
-}
-
-int32_t kaccess_bits(struct kbroker *b, const struct krequest *r, enum kacl_resource type,
-                     struct slice name, int32_t all)
-{
-    for (int32_t op = 0; kaccess_is_on(b) && op < KACL_OPERATIONS; op++) {
-        if (all & 1 << op && !kaccess(b, r, type, name, (enum kacl_operation)op)) {
-            all &= ~(1 << op);
-        }
-    }
-    return all;
+    return kauthorize(b, who, KACL_TOPIC, SLICE_LIT("*"), KACL_WRITE);
 }

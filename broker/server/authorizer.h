@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kauthorizer: decides whether the client of a request may do something to a resource. The
+// struct kauthorizer: decides whether a principal may do something to a resource. The
 // ACLs are among the entities. A request may need a decision for each of many names, so a decision
 // takes time in proportion to the length of the name, however many ACLs there are.
 #pragma once
@@ -11,9 +11,13 @@
 
 struct kbroker;
 struct kentity;
-struct krequest;
 
 enum { KAUTHORIZER_FILTER = 1 << 16, KAUTHORIZER_VERDICTS = 256 };
+
+struct kprincipal {
+    const char *user, *host;
+    uint64_t conn; // a number that no other user or host ever has; 0: none
+};
 
 // What the many ACLs of one resource say about one operation of one connection.
 struct kverdict {
@@ -36,15 +40,11 @@ struct kauthorizer {
 void kauthorizer_fini(struct kauthorizer *a);
 void kauthorizer_on_metadata(struct kbroker *b, const struct kmetadata_delta *d);
 
-bool kaccess_is_on(const struct kbroker *b);
+bool kauthorizer_is_on(const struct kbroker *b);
 // Whether the client may do everything: it is a super user, or there is no access control.
-bool kaccess_is_unlimited(const struct kbroker *b, const struct krequest *r);
-const char *kaccess_user(const struct krequest *r);
+bool kauthorizer_allows_all(const struct kbroker *b, struct kprincipal who);
 // Whether the client may do something.
-bool kaccess(struct kbroker *b, const struct krequest *r, enum kacl_resource type,
-             struct slice name, enum kacl_operation operation);
+bool kauthorize(struct kbroker *b, struct kprincipal who, enum kacl_resource type,
+                struct slice name, enum kacl_operation operation);
 // Whether there is a topic that it may write to, as far as the ACLs say.
-bool kaccess_writes_any(struct kbroker *b, const struct krequest *r);
-// Those of the operations in a bit set that it may do.
-int32_t kaccess_bits(struct kbroker *b, const struct krequest *r, enum kacl_resource type,
-                     struct slice name, int32_t all);
+bool kauthorize_any_write(struct kbroker *b, struct kprincipal who);

@@ -19,6 +19,7 @@ struct kcall {
 void kcalls_init(struct kbroker *b)
 {
     b->calls.call.use = KPEERS_CALLS;
+    b->calls.call.owner = b;
     b->calls.asked = -1;
     TAILQ_INIT(&b->calls.due);
     TAILQ_INIT(&b->calls.sent);
@@ -197,9 +198,9 @@ static void refuse_barred(struct kbroker *b)
     drop(&b->calls.barred);
 }
 
-static void on_altered(struct kbroker *b, struct kpeers_call *c, const void *answer)
+static void on_altered(struct kpeers_call *c, const void *answer)
 {
-    (void)c;
+    struct kbroker *b = c->owner;
     const struct alter_partition_response *a = answer;
     b->calls.asked = -1;
     for (int32_t i = 0; a && i < a->topics_n; i++) {
@@ -210,9 +211,9 @@ static void on_altered(struct kbroker *b, struct kpeers_call *c, const void *ans
     give_back(b, &b->calls.sent);
 }
 
-static void on_left(struct kbroker *b, struct kpeers_call *c, const void *answer)
+static void on_left(struct kpeers_call *c, const void *answer)
 {
-    (void)c;
+    struct kbroker *b = c->owner;
     const struct controlled_shutdown_response *a = answer;
     b->calls.asked = -1;
     if (a && !a->error_code && !a->remaining_partitions_n) {

@@ -167,8 +167,9 @@ static void on_written(struct kappend *m)
 }
 
 // Kafka answers in an order of its own.
-static void on_answer(struct kbroker *b, struct kpeers_call *ask, const void *answer)
+static void on_answer(struct kpeers_call *ask, const void *answer)
 {
+    struct kbroker *b = ask->owner;
     struct share *s = (struct share *)ask;
     const struct write_txn_markers_response *a = answer;
     const struct write_txn_markers_response_marker *m = NULL;
@@ -229,8 +230,10 @@ static void send_to(struct kbroker *b, int32_t leader, struct share *s)
 {
     static const struct kpeers_shared markers = {KPEERS_MARKERS, KAPI_write_txn_markers, 0, 1,
                                                  make_request};
-    s->ask = (struct kpeers_call){
-        .subject = (uint64_t)s->of->txn.producer_id, .partitions = s->n, .done = on_answer};
+    s->ask = (struct kpeers_call){.subject = (uint64_t)s->of->txn.producer_id,
+                                  .partitions = s->n,
+                                  .done = on_answer,
+                                  .owner = b};
     kpeers_share(b, leader, &markers, &s->ask);
 }
 

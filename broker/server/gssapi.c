@@ -44,15 +44,18 @@ void kgssapi_fini(struct kbroker *b)
     buf_fini(&g->realm);
 }
 
-void kgssapi_accept(struct kbroker *b, const struct kconn *c, struct slice token)
+void kgssapi_accept(struct kbroker *b, struct kgssapi_step *step, size_t listener,
+                    struct slice token)
 {
     struct kgssapi *g = &b->gssapi;
-    struct kerberos_ask a = {.conn = c->id, .gss = g->listeners[c->listener].key, .token = token};
+    struct kerberos_ask a = {
+        .conn = step->conn, .owner = step, .gss = g->listeners[listener].key, .token = token};
     kerberos_step(&g->talks, &a);
 }
 
 // The other broker is SERVICE/host, in the realm of this one.
-void kgssapi_ask(struct kbroker *b, struct kpeer *p, struct slice host, struct slice token)
+void kgssapi_ask(struct kbroker *b, struct kgssapi_step *step, struct slice host,
+                 struct slice token)
 {
     const struct ksasl_kerberos *k = &b->set->listeners[b->set->inter].sasl.kerberos;
     const char *realm = strchr(k->principal, '@');
@@ -64,8 +67,8 @@ void kgssapi_ask(struct kbroker *b, struct kpeer *p, struct slice host, struct s
     }
     buf_fmt(&to, "%s", realm ? realm : "");
     buf_put_u8(&to, 0);
-    struct kerberos_ask a = {.conn = p->conn,
-                             .owner = p,
+    struct kerberos_ask a = {.conn = step->conn,
+                             .owner = step,
                              .gss = b->gssapi.listeners[b->set->inter].key,
                              .to = (const char *)to.p,
                              .token = token};
@@ -83,21 +86,18 @@ bool kgssapi_on_job(struct kbroker *b, struct env_job *job)
     if (!kerberos_on_job(talks, job, &a)) {
         return true;
     }
-    if (a.owner) {
-        kpeer_on_kerberos(b, a.owner, &a);
-    } else {
-        kauth_on_kerberos(b, kconn_at(b, a.conn), &a);
-    }
+    const struct kgssapi_step *step = a.owner;
+    step->done(step->owner, &a);
     if (a.result != ENV_GSS_MORE) {
         kerberos_closed(talks, a.conn);
     }
     return true;
 }
 
-bool kgssapi_user(const struct kbroker *b, const struct kconn *c, struct slice principal,
+bool kgssapi_user(const struct kbroker *b, size_t listener, struct slice principal,
                   struct buf *user)
 {
-    struct principal_naming n = {.rules = b->gssapi.listeners[c->listener].rules,
+    struct principal_naming n = {.rules = b->gssapi.listeners[listener].rules,
                                  .default_realm = (const char *)b->gssapi.realm.p};
     struct principal p;
     return principal_read(principal, &p) && principal_shorten(&n, &p, user) && user->n;

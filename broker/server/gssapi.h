@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct kgssapi: Kerberos for the listeners that have the mechanism GSSAPI, and for this broker's
-// login at others. Each token is handled in a job (sasl/kerberos.h), whose result goes to auth.c
-// for a client and to peer.c for another broker.
+// login at others. Each token is handled in a job (sasl/kerberos.h).
 #pragma once
 
 #include "broker/config/settings.h"
@@ -10,8 +9,13 @@
 #include "sasl/principal.h"
 
 struct kbroker;
-struct kconn;
-struct kpeer;
+
+// The operation for one token. `done` is not called after kerberos_closed() for the connection.
+struct kgssapi_step {
+    uint32_t conn;
+    void (*done)(void *owner, const struct kerberos_answer *result);
+    void *owner;
+};
 
 struct kgssapi {
     struct kerberos talks;
@@ -26,12 +30,14 @@ struct kgssapi {
 must_check enum err kgssapi_open(struct kbroker *b);
 void kgssapi_fini(struct kbroker *b);
 
-// Takes a token of a client. kauth_on_kerberos() follows, unless the connection ends first.
-void kgssapi_accept(struct kbroker *b, const struct kconn *c, struct slice token);
-// Takes a token of the broker at `host`; the first one is empty. kpeer_on_kerberos() follows.
-void kgssapi_ask(struct kbroker *b, struct kpeer *p, struct slice host, struct slice token);
+// Takes a token of a client.
+void kgssapi_accept(struct kbroker *b, struct kgssapi_step *step, size_t listener,
+                    struct slice token);
+// Takes a token of the broker at `host`; the first one is empty.
+void kgssapi_ask(struct kbroker *b, struct kgssapi_step *step, struct slice host,
+                 struct slice token);
 // False: the job belongs to somebody else.
 bool kgssapi_on_job(struct kbroker *b, struct env_job *job);
 // Gives the user name of a client's principal to the empty `user`. False: no rule applies.
-bool kgssapi_user(const struct kbroker *b, const struct kconn *c, struct slice principal,
+bool kgssapi_user(const struct kbroker *b, size_t listener, struct slice principal,
                   struct buf *user);

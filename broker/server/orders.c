@@ -344,8 +344,9 @@ static int16_t take_answer(struct kbroker *b, struct korder *o, const void *answ
     return take_leaders(b, o, answer);
 }
 
-static void on_answer(struct kbroker *b, struct kpeers_call *c, const void *answer)
+static void on_answer(struct kpeers_call *c, const void *answer)
 {
+    struct kbroker *b = c->owner;
     struct korder *o = (struct korder *)c;
     int16_t error = KERR_BROKER_NOT_AVAILABLE;
     if (answer) {
@@ -369,7 +370,7 @@ void korders_on_news(struct kbroker *b, struct kcluster_news *n)
         return;
     }
     struct korder *o = mem_zalloc(sizeof(*o));
-    o->call = (struct kpeers_call){.use = KPEERS_ORDERS, .done = on_answer};
+    o->call = (struct kpeers_call){.use = KPEERS_ORDERS, .done = on_answer, .owner = b};
     o->news = n;
     o->result = kcluster_ask_new(KCLUSTER_OBEYED, 0);
     go_on(b, o);

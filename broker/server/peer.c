@@ -70,7 +70,7 @@ void kpeer_ask(struct kbroker *b, struct kpeer *p, int16_t key, int16_t version,
     kpeer_send(b, p, &frame);
 }
 
-static bool take_answer(struct kbroker *b, struct kpeer *p, struct slice frame)
+static bool take_answer(struct kpeer *p, struct slice frame)
 {
     int16_t key = p->asked;
     struct kmsg_form form = kapi_response_form(kapi_find(key), p->version);
@@ -82,7 +82,7 @@ static bool take_answer(struct kbroker *b, struct kpeer *p, struct slice frame)
         kmsg_decode(&in, form, ANSWER_MAX, &mem, msg);
     }
     p->asked = -1;
-    good = good && !in.err && p->answered(b, p, key, msg);
+    good = good && !in.err && p->answered(p, key, msg);
     arena_fini(&mem);
     return good;
 }
@@ -99,19 +99,10 @@ static void begin_login(struct kbroker *b, struct kpeer *p, const struct ksasl *
     buf_fini(&out);
 }
 
-// False: the broker has left the cluster.
-static bool ask_kerberos(struct kbroker *b, struct kpeer *p)
+static void on_kerberos(void *owner, const struct kerberos_answer *a)
 {
-    const struct kcluster_broker *to = kbrokers_find(b, p->id);
-    if (!to || !to->endpoints_n) {
-        return false;
-    }
-    kgssapi_ask(b, p, endpoint_of(b, to)->host, buf_slice(&p->login.token));
-    return true;
-}
-
-void kpeer_on_kerberos(struct kbroker *b, struct kpeer *p, const struct kerberos_answer *a)
-{
+    struct kpeer *p = owner;
+    struct kbroker *b = p->b;
     if (a->result == ENV_GSS_FAILED) {
         log_some(&b->env->log, LOG_WARN, LOG_ONE, (uint64_t)p->id,
                  "cannot log in at broker %d with Kerberos: %.*s", p->id, SLICE_ARG(a->text));
@@ -122,6 +113,19 @@ void kpeer_on_kerberos(struct kbroker *b, struct kpeer *p, const struct kerberos
         b->env->ops->send(b->env, p->conn, &out);
         buf_fini(&out);
     }
+}
+
+// False: the broker has left the cluster.
+static bool ask_kerberos(struct kbroker *b, struct kpeer *p)
+{
+    const struct kcluster_broker *to = kbrokers_find(b, p->id);
+    if (!to || !to->endpoints_n) {
+        return false;
+    }
+    p->b = b;
+    p->kerberos = (struct kgssapi_step){p->conn, on_kerberos, p};
+    kgssapi_ask(b, &p->kerberos, endpoint_of(b, to)->host, buf_slice(&p->login.token));
+    return true;
 }
 
 static bool take_login(struct kbroker *b, struct kpeer *p, struct slice frame)
@@ -150,7 +154,7 @@ static bool take_frame(struct kbroker *b, struct kpeer *p, struct slice frame)
     if (!p->is_in) {
         return take_login(b, p, frame);
     }
-    bool good = p->asked >= 0 && take_answer(b, p, frame);
+    bool good = p->asked >= 0 && take_answer(p, frame);
     if (!good) {
         log_some(&b->env->log, LOG_WARN, LOG_ONE, 0,
                  "broker %d answers a request with something else", p->id);
@@ -212,7 +216,7 @@ bool kpeer_on_event(struct kbroker *b, struct kpeer *p, const struct env_event *
         p->asked = -1;
         p->closing = p->is_in = false;
         p->in.n = 0;
-        p->lost(b, p);
+        p->lost(p);
     }
     return true;
 }

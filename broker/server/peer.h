@@ -4,12 +4,12 @@
 // who needs more has several connections.
 #pragma once
 
+#include "broker/server/gssapi.h"
 #include "broker/server/own_login.h"
 #include "broker/wire/api.h"
 #include "env.h"
 
 struct kbroker;
-struct kerberos_answer;
 
 struct kpeer {
     int32_t id;
@@ -18,15 +18,17 @@ struct kpeer {
     bool closing;  // the connection
     bool is_in;    // it is there, and this broker has authenticated if it has to
     struct kown_login login;
+    struct kgssapi_step kerberos;
+    struct kbroker *b;
     int16_t asked; // key of the request without an answer; -1: none
     int16_t version;
     int32_t correlation;
     struct buf in;
     // The answer, a struct of kmsg.h that lives as long as the call. False: it makes no sense, and
     // the connection ends.
-    bool (*answered)(struct kbroker *b, struct kpeer *p, int16_t key, const void *msg);
+    bool (*answered)(struct kpeer *p, int16_t key, const void *msg);
     // The connection has ended, or could not be made. There will be no answer.
-    void (*lost)(struct kbroker *b, struct kpeer *p);
+    void (*lost)(struct kpeer *p);
 };
 
 void kpeer_fini(struct kpeer *p);
@@ -42,6 +44,5 @@ void kpeer_send(struct kbroker *b, struct kpeer *p, struct buf *frame); // frees
 void kpeer_keep_answer(struct kpeer *p, struct buf *to);
 // False: the event belongs to somebody else.
 bool kpeer_on_event(struct kbroker *b, struct kpeer *p, const struct env_event *ev);
-void kpeer_on_kerberos(struct kbroker *b, struct kpeer *p, const struct kerberos_answer *a);
 // The connection is closed when `conn` is 0.
 void kpeer_close(struct kbroker *b, struct kpeer *p);

@@ -25,25 +25,25 @@ struct kline {
     struct ktimer timer;
 };
 
-static void end_calls(struct kbroker *b, struct kpeers_calls *calls, const void *answer)
+static void end_calls(struct kpeers_calls *calls, const void *answer)
 {
     struct kpeers_calls all = TAILQ_HEAD_INITIALIZER(all);
     TAILQ_CONCAT(&all, calls, link);
     for (struct kpeers_call *c; (c = TAILQ_FIRST(&all));) {
         TAILQ_REMOVE(&all, c, link);
         buf_fini(&c->frame);
-        c->done(b, c, answer); // it may ask again
+        c->done(c, answer); // it may ask again
     }
 }
 
 // None of what was asked so far gets an answer.
-static void fail(struct kbroker *b, struct kline *l)
+static void fail(struct kline *l)
 {
     TAILQ_CONCAT(&l->sent, &l->due, link);
-    end_calls(b, &l->sent, NULL);
+    end_calls(&l->sent, NULL);
 }
 
-static void take_versions(struct kbroker *b, struct kline *l, const struct api_versions_response *a)
+static void take_versions(struct kline *l, const struct api_versions_response *a)
 {
     for (int32_t i = 0; i < a->api_keys_n; i++) {
         int16_t last = a->api_keys[i].max_version;
@@ -57,27 +57,29 @@ static void take_versions(struct kbroker *b, struct kline *l, const struct api_v
     TAILQ_FOREACH (c, &l->due, link) {
         c->unsupported = !a->error_code;
     }
-    end_calls(b, &l->due, NULL);
+    end_calls(&l->due, NULL);
 }
 
-static bool on_answer(struct kbroker *b, struct kpeer *p, int16_t key, const void *msg)
+static bool on_answer(struct kpeer *p, int16_t key, const void *msg)
 {
     struct kline *l = (struct kline *)p;
+    struct kbroker *b = l->b;
     kloop_cancel(&b->loop, &l->timer);
     if (l->shared && key == KAPI_api_versions) {
-        take_versions(b, l, msg);
+        take_versions(l, msg);
     } else {
-        end_calls(b, &l->sent, msg);
+        end_calls(&l->sent, msg);
     }
     return true;
 }
 
-static void on_lost(struct kbroker *b, struct kpeer *p)
+static void on_lost(struct kpeer *p)
 {
     struct kline *l = (struct kline *)p;
+    struct kbroker *b = l->b;
     l->knows_version = false;
     kloop_after(&b->loop, &l->timer, AGAIN_MS);
-    fail(b, l);
+    fail(l);
 }
 
 static void on_timer(void *owner)
@@ -90,7 +92,7 @@ static void on_timer(void *owner)
     } else if (!l->peer.conn && !l->peer.dial && !TAILQ_EMPTY(&l->due)) {
         kpeer_dial(b, &l->peer);
         if (!l->peer.dial) {
-            fail(b, l); // it has left the cluster
+            fail(l); // it has left the cluster
         }
     }
 }
@@ -209,7 +211,7 @@ void kpeers_run(struct kbroker *b)
             continue;
         }
         if (b->peers.closing) {
-            fail(b, l);
+            fail(l);
         } else if (kpeer_is_free(&l->peer)) {
             send_next(b, l);
         } else if (!l->peer.conn && !l->peer.dial && !l->timer.place) {
@@ -225,7 +227,7 @@ static void hang_up(struct kbroker *b, struct kline *l)
 {
     kpeer_close(b, &l->peer);
     if (!l->peer.conn) {
-        fail(b, l);
+        fail(l);
     }
 }
 

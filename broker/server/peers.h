@@ -41,7 +41,8 @@ struct kpeers_call {
     bool unsupported;   // out: there is no answer, because the broker lacks these versions
     // Called once, never from inside kpeers_ask(). answer: the response's struct, valid during the
     // call. NULL: there is none, and it is not known whether the other one has got the request.
-    void (*done)(struct kbroker *b, struct kpeers_call *c, const void *answer);
+    void (*done)(struct kpeers_call *c, const void *answer);
+    void *owner;
 };
 TAILQ_HEAD(kpeers_calls, kpeers_call);
 

@@ -55,7 +55,7 @@ void kproducer_ids_serve(struct kbroker *b, struct krequest *r)
         a->error_code = KERR_INVALID_REQUEST;
         a->producer_epoch = -1;
     } else if (!kaccess(b, r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_IDEMPOTENT_WRITE) &&
-               !kaccess_writes_any(b, r)) {
+               !kauthorize_any_write(b, krequest_principal(r))) {
         a->error_code = KERR_CLUSTER_AUTHORIZATION_FAILED;
     } else if (id < 0) {
         a->error_code = KERR_COORDINATOR_LOAD_IN_PROGRESS; // the client asks again

@@ -7,8 +7,9 @@
 
 #include <stddef.h>
 
-#include "broker/server/throttle.h"
+#include "broker/base/rate.h"
 
+struct kbroker;
 struct ktopic;
 
 struct kreplica_rate {

@@ -18,8 +18,8 @@ enum {
     AGAIN_MAX_MS = 200
 };
 
-static bool answered(struct kbroker *b, struct kpeer *p, int16_t key, const void *msg);
-static void lost(struct kbroker *b, struct kpeer *p);
+static bool answered(struct kpeer *p, int16_t key, const void *msg);
+static void lost(struct kpeer *p);
 
 static void on_timer(void *owner);
 
@@ -403,9 +403,10 @@ void kreplicas_run(struct kbroker *b)
 
 // ---- answers
 
-static bool answered(struct kbroker *b, struct kpeer *p, int16_t key, const void *msg)
+static bool answered(struct kpeer *p, int16_t key, const void *msg)
 {
     struct kleader *l = (struct kleader *)p;
+    struct kbroker *b = l->b;
     expect_answer(b, l, false);
     if (key == KAPI_list_offsets) {
         kleader_take_offsets(b, l, msg);
@@ -428,9 +429,10 @@ static bool answered(struct kbroker *b, struct kpeer *p, int16_t key, const void
 
 // ---- connections
 
-static void lost(struct kbroker *b, struct kpeer *p)
+static void lost(struct kpeer *p)
 {
     struct kleader *l = (struct kleader *)p;
+    struct kbroker *b = l->b;
     expect_answer(b, l, false);
     end_session(l);
     make_due(l, KFOLLOW_SEEKING);

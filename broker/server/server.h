@@ -70,12 +70,6 @@ enum ktimer_kind {
     KTIMER_TXNS,
 };
 
-// A bit for each of Kafka's operations that exist for a topic or the cluster.
-enum {
-    KACCESS_TOPIC = 1 << 3 | 1 << 4 | 1 << 5 | 1 << 6 | 1 << 7 | 1 << 8 | 1 << 10 | 1 << 11,
-    KACCESS_CLUSTER = 1 << 5 | 1 << 7 | 1 << 8 | 1 << 9 | 1 << 10 | 1 << 11 | 1 << 12
-};
-
 struct kbroker {
     struct env *env;
     const struct ksettings *set; // in force: server.properties and what was changed at run time

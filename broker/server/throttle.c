@@ -25,13 +25,6 @@ static size_t size_of(const struct kaccount *a)
     return sizeof(*a) + a->name.name.n;
 }
 
-static void pay(struct kaccount *a, struct mono now)
-{
-    a->owed -= a->rate * (double)(now.ns - a->at.ns) / 1e9;
-    a->owed = a->owed > 0 ? a->owed : 0;
-    a->at = now;
-}
-
 // Forgets all accounts, except for debtors that together take at most `keep` bytes.
 static void forget_accounts(struct kthrottle *t, struct mono now, size_t keep)
 {
@@ -41,7 +34,7 @@ static void forget_accounts(struct kthrottle *t, struct mono now, size_t keep)
     t->changes++;
     size_t i = 0;
     for (struct kaccount *a; (a = (struct kaccount *)knames_next(&old, &i));) {
-        pay(a, now);
+        kaccount_owe(a, now, 0);
         if (a->owed > 0 && t->bytes + size_of(a) <= keep) {
             t->bytes += size_of(a);
             knames_put(&t->accounts, &a->name);
@@ -183,27 +176,6 @@ static struct kaccount *account_of(struct kbroker *b, const struct krequest *r, 
 }
 
 // ---- owing
-
-int32_t kaccount_wait_ms(struct kaccount *a, struct mono now, int32_t credit_ms, int32_t most)
-{
-    if (!a) {
-        return 0;
-    }
-    pay(a, now);
-    double above = a->owed - a->rate * credit_ms / 1000;
-    if (above <= 0) {
-        return 0;
-    }
-    return above * 1000 >= a->rate * most ? most : (int32_t)(above * 1000 / a->rate) + 1;
-}
-
-void kaccount_owe(struct kaccount *a, struct mono now, double amount)
-{
-    if (a) {
-        pay(a, now);
-        a->owed += amount;
-    }
-}
 
 int32_t kthrottle_on_answer(struct kbroker *b, struct krequest *r)
 {

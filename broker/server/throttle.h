@@ -6,6 +6,7 @@
 #pragma once
 
 #include "broker/base/names.h"
+#include "broker/base/rate.h"
 #include "broker/base/timers.h"
 
 struct kbroker;
@@ -14,18 +15,6 @@ struct krequest;
 struct kentity;
 
 enum kquota { KQUOTA_PRODUCE, KQUOTA_FETCH, KQUOTA_REQUESTS, KQUOTAS };
-
-struct kaccount {
-    struct kname name; // first: whom it is for
-    double rate;       // bytes in a second; of KQUOTA_REQUESTS milliseconds of this thread
-    double owed;
-    struct mono at; // when that was so
-};
-
-// Both take NULL for a client without a quota.
-void kaccount_owe(struct kaccount *a, struct mono now, double amount);
-// How long it takes until the account owes no more than credit_ms of its rate, up to `most`.
-int32_t kaccount_wait_ms(struct kaccount *a, struct mono now, int32_t credit_ms, int32_t most);
 
 struct kthrottle {
     struct knames accounts;

@@ -205,8 +205,9 @@ static const struct kpeers_shared verifications = {KPEERS_VERIFICATIONS, KAPI_ad
                                                    VERSION_VERIFY, VERSION_VERIFY, make_request};
 
 // A coordinator of Kafka before 3.6 cannot verify. Like Kafka, this broker then takes the records.
-static void on_answer(struct kbroker *b, struct kpeers_call *call, const void *answer)
+static void on_answer(struct kpeers_call *call, const void *answer)
 {
+    struct kbroker *b = call->owner;
     const struct add_partitions_to_txn_response *a = answer;
     if (a && a->error_code) {
         log_some(&b->env->log, LOG_WARN, LOG_ONE, 0,
@@ -251,7 +252,8 @@ void kquestion_ask(struct kbroker *b, struct kquestion *q)
         struct asked *a = mem_alloc(sizeof(*a));
         *a = (struct asked){.call = {.subject = hash_bytes(0, q->transactional_id),
                                      .partitions = q->parts_n,
-                                     .done = on_answer},
+                                     .done = on_answer,
+                                     .owner = b},
                             .question = q};
         kpeers_share(b, to->id, &verifications, &a->call);
     }
