@@ -23,9 +23,8 @@ static void end_part(struct kcommit_wait *wait, int16_t error)
     struct kappend *a = part->of;
     struct kpartition *p = kpartition_of(part->work);
     part->error = error;
-    if (!error && a->task.op == KTASK_END_TXN && p->user == &kgroups_state) {
-        kgroups_on_txn_end(a->b, p->index, part->work->append.txn.producer_id,
-                           part->work->append.txn.commit);
+    if (!error && a->task.op == KTASK_END_TXN && p->listener) {
+        p->listener->on_marker(p->listener, p->index, &part->work->append.txn);
     }
     if (a->on_part) {
         a->on_part(a, (int32_t)(part - a->parts));

@@ -75,8 +75,7 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     kpurgatory_init(&b->admin_waits, &b->loop);
     kpurgatory_init(&b->replica_waits, &b->loop);
     kby_use_init(&b->by_use, env->seed);
-    kgroups_init(b);
-    ktxns_init(b);
+    kcoordinators_init(b);
     krefusals_init(&b->refusals, env->seed);
     kreplicas_configure(b);
     kcalls_init(b);
@@ -111,10 +110,8 @@ void kbroker_free(struct kbroker **bp)
     kgssapi_fini(b);
     knames_fini(&b->changes);
     kby_use_fini(&b->by_use);
-    kgroups_fini(b);
-    ktxns_fini(b);
+    kcoordinators_fini(b);
     krefusals_fini(&b->refusals);
-    kstates_fini(b);
     kpeers_fini(b);
     kreplicas_fini(b);
     kcalls_fini(b);
@@ -225,7 +222,7 @@ bool kbroker_stopped(const struct kbroker *b, bool *failed)
 
 // ---- news of the cluster
 
-// Lower parts come first, except that coordinators must see a topic go while they can still write.
+// Passes what has changed to each part.
 static void on_metadata(struct kbroker *b, struct kcluster_news *n)
 {
     struct kmetadata_delta d = kmetadata_apply(b, n);
@@ -240,9 +237,7 @@ static void on_metadata(struct kbroker *b, struct kcluster_news *n)
     if (d.became_ready) {
         kproducer_ids_begin(b);
     }
-    if (d.removed_topic) {
-        kgroups_on_topic_gone(b, d.removed_topic->is->name);
-    }
+    kcoordinators_on_metadata(b, &d);
     kpartitions_on_metadata(b, &d);
     kmetadata_delta_fini(&d);
 }
@@ -296,16 +291,6 @@ static void on_timer(struct kbroker *b)
     while ((t = ktimers_due(&b->loop.timers, b->env->now))) {
         if (t->fire) {
             t->fire(t->owner);
-        }
-        switch (t->kind) {
-        case KTIMER_GROUPS:
-            kgroups_on_timer(b);
-            break;
-        case KTIMER_TXNS:
-            ktxns_on_timer(b);
-            break;
-        default:
-            break;
         }
     }
 }
@@ -381,9 +366,7 @@ void kbroker_turn(struct kbroker *b)
             b->waits_are_due = false;
             kpurgatory_check(&b->replica_waits);
         }
-        kstates_run(b);
-        kgroups_run(b);
-        ktxns_run(b);
+        kcoordinators_run(b);
         kconns_run(b);
     } while (kfetches_are_due(b));
     kreplicas_run(b);

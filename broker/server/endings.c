@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//
-// A transaction has ended: the leaders of its partitions write markers. Those that are led here are
-// written at once, and the other leaders get a request. What fails is tried again with the leaders
-// of that moment, until all have theirs or another broker coordinates the transaction.
+#include "broker/server/endings.h"
+
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -61,14 +59,14 @@ static int by_name(const void *a, const void *b)
 static void mark_due(struct kbroker *b, struct kending *e)
 {
     e->due = true;
-    TAILQ_INSERT_TAIL(&b->txns.due, e, due_link);
+    TAILQ_INSERT_TAIL(&b->endings.due, e, due_link);
 }
 
 static void clear_due(struct kbroker *b, struct kending *e)
 {
     if (e->due) {
         e->due = false;
-        TAILQ_REMOVE(&b->txns.due, e, due_link);
+        TAILQ_REMOVE(&b->endings.due, e, due_link);
     }
 }
 
@@ -103,14 +101,14 @@ void kendings_add(struct kbroker *b, const struct kaction *a)
     mark_due(b, e);
     e->b = b;
     ktimer_init(&e->again, on_timer, e);
-    TAILQ_INSERT_TAIL(&b->txns.endings, e, link);
+    TAILQ_INSERT_TAIL(&b->endings.all, e, link);
 }
 
 static void drop(struct kbroker *b, struct kending *e)
 {
     clear_due(b, e);
     kloop_cancel(&b->loop, &e->again);
-    TAILQ_REMOVE(&b->txns.endings, e, link);
+    TAILQ_REMOVE(&b->endings.all, e, link);
     arena_fini(&e->mem);
     mem_free(e);
 }
@@ -118,7 +116,7 @@ static void drop(struct kbroker *b, struct kending *e)
 void kendings_cancel(struct kbroker *b, int32_t partition)
 {
     struct kending *e, *next;
-    for (e = TAILQ_FIRST(&b->txns.endings); e; e = next) {
+    for (e = TAILQ_FIRST(&b->endings.all); e; e = next) {
         next = TAILQ_NEXT(e, link);
         e->cancelled |= e->partition == partition;
         if (e->cancelled && !e->left) {
@@ -294,7 +292,7 @@ static void run(struct kbroker *b, struct kending *e)
     if (all) {
         uint64_t mark = e->mark;
         drop(b, e);
-        ktxns_on_marked(b, mark);
+        kcoordinator_step(&b->txns, (struct kcoord_event){.type = KCOORD_MARKED, .mark = mark});
     } else if (!e->left) {
         kloop_after(&b->loop, &e->again, AGAIN_MS);
     }
@@ -302,7 +300,7 @@ static void run(struct kbroker *b, struct kending *e)
 
 void kendings_run(struct kbroker *b)
 {
-    while (!TAILQ_EMPTY(&b->txns.due)) {
-        run(b, TAILQ_FIRST(&b->txns.due));
+    while (!TAILQ_EMPTY(&b->endings.due)) {
+        run(b, TAILQ_FIRST(&b->endings.due));
     }
 }

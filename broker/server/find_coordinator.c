@@ -8,39 +8,6 @@
 enum { KEY_GROUP, KEY_TRANSACTION }; // key_type
 enum { VERSION_MANY_KEYS = 4 };
 
-static void warn_of_kafka(const struct kbroker *b, const char *topic)
-{
-    for (int32_t i = 0; i < b->brokers->brokers_n; i++) {
-        if (!b->brokers->brokers[i].ours) {
-            log_some(
-                &b->env->log, LOG_ERROR, LOG_ONE, 0,
-                "broker %d is Apache Kafka, which does not know the former hash of %s: half of "
-                "all ids find no coordinator; see docs/broker/upgrade.md",
-                b->brokers->brokers[i].id, topic);
-        }
-    }
-}
-
-const struct kcluster_broker *kbroker_coordinator(struct kbroker *b, const struct kstate_user *user,
-                                                  struct slice id, int32_t *partition)
-{
-    const struct ktopic *t = ktopics_get(&b->topics, slice_str(user->topic));
-    if (!t) {
-        kby_use_create(b, slice_str(user->topic));
-        return NULL;
-    }
-    bool former_hash = kstate_has_former_hash(b, t);
-    if (former_hash) {
-        warn_of_kafka(b, user->topic);
-    }
-    *partition = ktext_partition_by(former_hash, id, t->is->partitions_n);
-    int32_t leader = t->is->partitions[*partition].leader;
-    if (leader == b->self.id && t->partitions[*partition].state != KPARTITION_OPEN) {
-        return NULL;
-    }
-    return kbrokers_find(b, leader);
-}
-
 static void find(struct kbroker *b, struct krequest *r, struct slice key,
                  struct find_coordinator_response_coordinator *to)
 {
@@ -62,7 +29,7 @@ static void find(struct kbroker *b, struct krequest *r, struct slice key,
     }
     int32_t partition;
     const struct kcluster_broker *leader =
-        kbroker_coordinator(b, of_group ? &kgroups_state : &ktxns_state, key, &partition);
+        kcoordinator_find(of_group ? &b->groups : &b->txns, key, &partition);
     const struct kcluster_endpoint *e = leader ? kbroker_endpoint(b, r, leader) : NULL;
     if (!e) {
         to->error_code = KERR_COORDINATOR_NOT_AVAILABLE; // the client asks again

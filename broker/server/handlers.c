@@ -22,3 +22,32 @@ const struct kcluster_endpoint *kbroker_endpoint(const struct kbroker *b, const 
 {
     return kbrokers_endpoint(b, of, r->conn ? r->conn->listener : 0);
 }
+
+static void respond(struct kcoordinator_call *call, const void *response)
+{
+    struct krequest *r = call->owner;
+    struct kbroker *b = r->b;
+    krequest_answer(b, r, response);
+}
+
+struct kcoordinator_call *kcoordinator_call_of(struct krequest *r)
+{
+    struct kcoordinator_call *call = arena_alloc(&r->mem, sizeof(*call));
+    *call = (struct kcoordinator_call){
+        .request = {.key = r->head.key,
+                    .version = r->head.version,
+                    .client_id = r->head.client,
+                    .client_host = arena_copy(&r->mem, slice_str(r->conn->ip)),
+                    .msg = r->msg},
+        .done = respond,
+        .owner = r};
+    return call;
+}
+
+void kcoordinator_serve(struct kcoordinator *c, struct kcoordinator_call *call)
+{
+    const void *response = kcoordinator_begin(c, call);
+    if (response) {
+        call->done(call, response);
+    }
+}

@@ -83,7 +83,7 @@ static void begin(struct kbroker *b, struct kpartition *p, enum ktask_op op, int
         m->work.open.is_new = op == KTASK_OPEN && is_new(b, p);
         m->work.open.is_relied_on = op == KTASK_OPEN && kcondition_is_relied_on(b, p);
         m->work.open.conf = conf_of(b, &p->topic->conf);
-        m->work.open.conf.internal = p->user != NULL;
+        m->work.open.conf.internal = p->listener != NULL;
         m->work.open.flush_messages = p->topic->conf.flush_messages;
     }
     kstore_put(&b->store, &m->task);
@@ -237,7 +237,7 @@ static void stop_core(struct kbroker *b, struct kpartition *p)
     plog_epochs_fini(&p->epochs);
     if (p->coordinates) {
         p->coordinates = false;
-        kstate_on_close(b, p);
+        p->listener->on_resign(p->listener, p);
     }
 }
 
@@ -267,9 +267,9 @@ static void enter(struct kbroker *b, struct kpartition *p, int32_t epoch)
         kcondition_on_role(b, p, is);
         assign(b, p, is);
     }
-    if (leads && p->user) {
+    if (leads && p->listener) {
         p->coordinates = true;
-        kstate_on_open(b, p);
+        p->listener->on_lead(p->listener, p);
     }
 }
 
@@ -418,12 +418,15 @@ static void on_moved(struct ktask *task)
 static void update_topic(struct kbroker *b, struct ktopic *t)
 {
     int32_t n = t->is->partitions_n;
-    const struct kstate_user *user = kstate_user_of(t->is->name);
+    struct kreplica_listener *listener = b->listeners;
+    while (listener && !slice_eq_str(t->is->name, listener->topic)) {
+        listener = listener->next;
+    }
     if (n > t->replicas_n) {
         t->replicas = mem_realloc(t->replicas, (size_t)n * sizeof(*t->replicas));
         for (int32_t i = t->replicas_n; i < n; i++) {
             struct kpartition *p = mem_zalloc(sizeof(*p));
-            *p = (struct kpartition){.b = b, .topic = t, .index = i, .user = user};
+            *p = (struct kpartition){.b = b, .topic = t, .index = i, .listener = listener};
             kpart_init(&p->core, b->self.id, b->set->replica_lag_ms);
             TAILQ_INIT(&p->slots);
             t->replicas[i] = p;
@@ -583,4 +586,10 @@ void kpartitions_saw(struct ktask *t)
     for (int32_t i = 0; i < t->work_n; i++) {
         kpartition_saw(&t->work[i], 0);
     }
+}
+
+void kpartitions_listen(struct kbroker *b, struct kreplica_listener *l)
+{
+    l->next = b->listeners;
+    b->listeners = l;
 }

@@ -32,4 +32,5 @@ void kpartitions_saw(struct ktask *t); // the same for all logs of a task that a
 void kpartition_step(struct kbroker *b, struct kpartition *p, struct kpart_event ev);
 // A step of the core, and no operation: w->done comes from this step or from a later one.
 void kpartition_await_commit(struct kpartition *p, int64_t offset, struct kcommit_wait *w);
-void kpartition_count(struct kpartition *p, int what, int64_t n); // what: KTRAFFIC_*
+void kpartition_count(struct kpartition *p, int what, int64_t n);        // what: KTRAFFIC_*
+void kpartitions_listen(struct kbroker *b, struct kreplica_listener *l); // before the first update

@@ -81,8 +81,9 @@ static bool is_unknown(const struct kpartition *p, struct slice records, struct 
 static void begin(struct kbroker *b, struct krequest *r, const struct kquestion *question,
                   int16_t error);
 
-static void on_answer(struct kbroker *b, struct kquestion *q)
+static void on_answer(struct kquestion *q)
 {
+    struct kbroker *b = krequest_of(q->owner)->b;
     begin(b, q->owner, q, KERR_NONE);
 }
 
@@ -115,7 +116,7 @@ static struct kquestion *question_of(struct kbroker *b, struct krequest *r, size
             struct kbatch batch;
             const struct kpartition *p =
                 kpartition_find(b, t->name, t->partition_data[k].index, -1, &error);
-            if (!p || p->user || !is_unknown(p, t->partition_data[k].records, &batch)) {
+            if (!p || p->listener || !is_unknown(p, t->partition_data[k].records, &batch)) {
                 continue;
             }
             if (!x) {
@@ -316,10 +317,9 @@ void kserve_produce(struct kbroker *b, struct krequest *r)
         return;
     }
     struct kquestion *question = question_of(b, r, count_parts(r->msg));
-    if (question) {
+    if (question && kquestion_ask(b, question)) {
         r->holds_next = true;
-        kquestion_ask(b, question);
     } else {
-        begin(b, r, NULL, KERR_NONE);
+        begin(b, r, question, KERR_NONE);
     }
 }

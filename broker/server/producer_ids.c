@@ -45,23 +45,3 @@ void kproducer_ids_take(struct kbroker *b)
     b->ids.first++;
     b->ids.left--;
 }
-
-void kproducer_ids_serve(struct kbroker *b, struct krequest *r)
-{
-    const struct init_producer_id_request *q = r->msg;
-    struct init_producer_id_response *a = krequest_make(r, &kmsg_init_producer_id_response, 1);
-    int64_t id = kproducer_ids_next(b);
-    if ((q->producer_id == -1) != (q->producer_epoch == -1)) {
-        a->error_code = KERR_INVALID_REQUEST;
-        a->producer_epoch = -1;
-    } else if (!kaccess(b, r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_IDEMPOTENT_WRITE) &&
-               !kauthorize_any_write(b, krequest_principal(r))) {
-        a->error_code = KERR_CLUSTER_AUTHORIZATION_FAILED;
-    } else if (id < 0) {
-        a->error_code = KERR_COORDINATOR_LOAD_IN_PROGRESS; // the client asks again
-    } else {
-        a->producer_id = id;
-        kproducer_ids_take(b);
-    }
-    krequest_answer(b, r, a);
-}

@@ -54,20 +54,29 @@ struct kproposal {
     TAILQ_ENTRY(kpartition) link;
 };
 
+// Follows the replicas of one internal topic.
+struct kreplica_listener {
+    const char *topic;
+    void (*on_lead)(struct kreplica_listener *l, struct kpartition *p);
+    void (*on_resign)(struct kreplica_listener *l, struct kpartition *p);
+    void (*on_marker)(struct kreplica_listener *l, int32_t partition,
+                      const struct plog_txn *txn); // it is committed
+    struct kreplica_listener *next;
+};
+
 struct kpartition {
     struct kstore_log log; // first
     struct kbroker *b;
     struct ktopic *topic; // NULL: the topic is forgotten
     int32_t index;
     enum kpartition_state state;
-    struct kpart core;              // who leads, what is committed, who waits for it
-    bool no_space;                  // why it is broken: it is tried again
-    bool removed;                   // its log was deleted
-    const struct kstate_user *user; // the coordinator that has its state here; NULL: none
-    bool coordinates;               // the coordinator has it
-    struct kstate_load *loading;    // it is being read for the coordinator
-    struct kwriters writers;        // producers with a transaction here
-    struct kcondition condition;    // what is wrong with the replica
+    struct kpart core;                  // who leads, what is committed, who waits for it
+    bool no_space;                      // why it is broken: it is tried again
+    bool removed;                       // its log was deleted
+    struct kreplica_listener *listener; // NULL: it is of an ordinary topic
+    bool coordinates;                   // the listener has had on_lead, and no on_resign since
+    struct kwriters writers;            // producers with a transaction here
+    struct kcondition condition;        // what is wrong with the replica
     struct kfollow follow;
     TAILQ_HEAD(, kslot) slots; // of the fetch sessions that read it
     struct plog_epochs epochs; // a copy of the log's, so that a fetch needs no job for them

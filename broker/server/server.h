@@ -47,9 +47,9 @@
 #include "broker/server/change.h"
 #include "broker/server/conn.h"
 #include "broker/server/control.h"
+#include "broker/server/endings.h"
 #include "broker/server/entities.h"
 #include "broker/server/fetch.h"
-#include "broker/server/groups.h"
 #include "broker/server/gssapi.h"
 #include "broker/server/image.h"
 #include "broker/server/isr.h"
@@ -60,15 +60,10 @@
 #include "broker/server/refusals.h"
 #include "broker/server/replica.h"
 #include "broker/server/replicas.h"
+#include "broker/server/state_topic.h"
 #include "broker/server/store.h"
 #include "broker/server/topics.h"
-#include "broker/server/txns.h"
-
-// What a struct ktimer is for.
-enum ktimer_kind {
-    KTIMER_GROUPS = 1,
-    KTIMER_TXNS,
-};
+#include "broker/server/verify.h"
 
 struct kbroker {
     struct env *env;
@@ -101,9 +96,10 @@ struct kbroker {
     uint64_t asks;   // so far, of the cluster
     uint64_t nonces; // so far, for SCRAM
     struct kby_use by_use;
-    struct kstates states;
-    struct kgroups groups;
-    struct ktxns txns;
+    struct kreplica_listener *listeners;
+    struct kcoordinator groups, txns;
+    struct kendings endings;
+    struct ktimer next_round;
     uint64_t questions; // so far, about producers
     struct krefusals refusals;
     struct kpeers peers;
@@ -138,18 +134,23 @@ must_check enum err kbroker_resolve(struct kbroker *b, const struct klistener *l
 // The address of a broker under the listener that the client came in on. NULL: it has none.
 const struct kcluster_endpoint *kbroker_endpoint(const struct kbroker *b, const struct krequest *r,
                                                  const struct kcluster_broker *of);
+// A request for a coordinator, whose response becomes the client's.
+struct kcoordinator_call *kcoordinator_call_of(struct krequest *r);
+void kcoordinator_serve(struct kcoordinator *c, struct kcoordinator_call *call);
+
 // A request that changes the cluster (admin/pending.h). `finish` responds, perhaps at once.
 struct kadmin *kadmin_new(struct krequest *r, int32_t items_n, void (*finish)(struct kadmin *a));
 void kadmin_wait(struct kadmin *a, int32_t timeout_ms);
 
-// The broker that leads the partition of a group or transactional id. NULL: there is none yet.
-const struct kcluster_broker *kbroker_coordinator(struct kbroker *b, const struct kstate_user *user,
-                                                  struct slice id, int32_t *partition);
+void kcoordinators_init(struct kbroker *b);
+void kcoordinators_fini(struct kbroker *b);
+void kcoordinators_on_metadata(struct kbroker *b, const struct kmetadata_delta *d);
+void kcoordinators_run(struct kbroker *b); // ends a round
+
 void kproducer_ids_begin(struct kbroker *b);
 // The next id that no producer has had; -1: there is none at present. It is next until it is taken.
 int64_t kproducer_ids_next(struct kbroker *b);
 void kproducer_ids_take(struct kbroker *b);
-void kproducer_ids_serve(struct kbroker *b, struct krequest *r); // InitProducerId without a name
 
 extern const struct kroute kroutes[];
 extern const size_t kroutes_n;

@@ -1,35 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/state_topic.h"
 
-#include "base/mem.h"
-#include "broker/log/plain.h"
-#include "broker/server/partitions.h"
 #include "broker/server/server.h"
 
-enum {
-    LOAD_BYTES = 1024 * 1024, // read at a time, while a partition is loaded
-};
-
-const struct kstate_user *kstate_user_of(struct slice topic)
-{
-    return slice_eq_str(topic, kgroups_state.topic) ? &kgroups_state
-           : slice_eq_str(topic, ktxns_state.topic) ? &ktxns_state
-                                                    : NULL;
-}
-
-// ---- the hash
+// ---- which partition has an id ----
 
 enum { HASH_AUTO, HASH_KAFKA, HASH_FORMER }; // coordinator.hash
 
 // A topic keeps the hash of the program that has created it. So no record has to move, and the
 // brokers of a cluster agree while they are upgraded one by one.
-bool kstate_has_former_hash(const struct kbroker *b, const struct ktopic *t)
+bool kcoordinator_has_former_hash(const struct kcoordinator *c, const struct ktopic *t)
 {
+    const struct kbroker *b = c->b;
     return b->set->coordinator_hash == HASH_AUTO ? t->is->created_at_once
                                                  : b->set->coordinator_hash == HASH_FORMER;
 }
 
-void kstate_on_other_hash(struct kbroker *b, const struct kstate_user *user)
+// The coordinator has loaded records of the other hash. The broker stops, unless coordinator.hash
+// says which records count.
+static void on_other_hash(struct kbroker *b, const char *topic)
 {
     if (b->set->coordinator_hash == HASH_AUTO && !b->loop.has_failed) {
         log_error(&b->env->log,
@@ -37,169 +26,176 @@ void kstate_on_other_hash(struct kbroker *b, const struct kstate_user *user)
                   "records in different partitions. Set coordinator.hash=former at all brokers if "
                   "that reeve-broker ran last, and else coordinator.hash=kafka; see "
                   "docs/broker/upgrade.md",
-                  user->topic);
+                  topic);
         b->loop.has_failed = true;
     }
 }
 
-// ---- writes
+static void warn_of_kafka(const struct kbroker *b, const char *topic)
+{
+    for (int32_t i = 0; i < b->brokers->brokers_n; i++) {
+        if (!b->brokers->brokers[i].ours) {
+            log_some(
+                &b->env->log, LOG_ERROR, LOG_ONE, 0,
+                "broker %d is Apache Kafka, which does not know the former hash of %s: half of "
+                "all ids find no coordinator; see docs/broker/upgrade.md",
+                b->brokers->brokers[i].id, topic);
+        }
+    }
+}
 
-struct write {
-    struct kappend append; // first
+const struct kcluster_broker *kcoordinator_find(struct kcoordinator *c, struct slice id,
+                                                int32_t *partition)
+{
+    struct kbroker *b = c->b;
+    const struct ktopic *t = ktopics_get(&b->topics, slice_str(c->ops->topic));
+    if (!t) {
+        kby_use_create(b, slice_str(c->ops->topic));
+        return NULL;
+    }
+    bool former_hash = kcoordinator_has_former_hash(c, t);
+    if (former_hash) {
+        warn_of_kafka(b, c->ops->topic);
+    }
+    *partition = ktext_partition_by(former_hash, id, t->is->partitions_n);
+    int32_t leader = t->is->partitions[*partition].leader;
+    if (leader == b->self.id && t->partitions[*partition].state != KPARTITION_OPEN) {
+        return NULL;
+    }
+    return kbrokers_find(b, leader);
+}
+
+// ---- writes ----
+
+struct kcoordinator_write {
+    struct kappend append;
+    TAILQ_ENTRY(kcoordinator_write) link;
+    struct kcoordinator *of;
     struct arena mem;
     struct buf batch;
-    const struct kstate_user *user;
     uint64_t id;
+    int16_t error; // why it could not begin
 };
 
-static void on_written(struct kappend *a)
+static void end_write(struct kcoordinator_write *w, int16_t error)
 {
-    struct write *w = (struct write *)a;
-    w->user->on_written(a->owner, w->id, a->parts[0].error);
+    kcoordinator_step(
+        w->of, (struct kcoord_event){.type = KCOORD_WRITTEN, .write = w->id, .error = error});
     buf_fini(&w->batch);
     arena_fini(&w->mem);
     mem_free(w);
 }
 
-void kstate_write(struct kbroker *b, const struct kstate_user *user, int32_t partition, uint64_t id,
-                  struct buf *batch)
+static void on_appended(struct kappend *a)
 {
-    struct kstates *s = &b->states;
-    int16_t error;
-    struct kpartition *p = kpartition_find(b, slice_str(user->topic), partition, -1, &error);
+    end_write(a->owner, a->parts[0].error);
+}
+
+static void begin_write(struct kcoordinator *c, struct kaction *action)
+{
+    struct kbroker *b = c->b;
+    struct kcoordinator_write *w = mem_alloc(sizeof(*w));
+    *w = (struct kcoordinator_write){.of = c, .batch = action->write.batch, .id = action->write.id};
+    action->write.batch = (struct buf){0};
+    struct kpartition *p =
+        kpartition_find(b, slice_str(c->ops->topic), action->write.partition, -1, &w->error);
     if (!p || !kpart_has_enough(&p->core)) {
-        error = p ? KERR_NOT_ENOUGH_REPLICAS : KERR_NOT_LEADER_OR_FOLLOWER;
-        mem_grow((void **)&s->failed, &s->failed_cap, s->failed_n + 1, sizeof(*s->failed));
-        s->failed[s->failed_n++] = (struct kstate_failure){user, id, error};
-        kloop_at(&b->loop, &s->round, b->env->now);
+        w->error = p ? KERR_NOT_ENOUGH_REPLICAS : KERR_NOT_LEADER_OR_FOLLOWER;
+        TAILQ_INSERT_TAIL(&c->refused, w, link);
+        kloop_after(&b->loop, &b->next_round, 0);
         return;
     }
-    struct write *w = mem_zalloc(sizeof(*w));
-    w->user = user;
-    w->id = id;
-    w->batch = *batch;
-    *batch = (struct buf){0};
-    int32_t ms = user->write_timeout_ms ? user->write_timeout_ms(b, id) : 0;
+    int32_t ms = c->ops->write_timeout_ms ? c->ops->write_timeout_ms(c, w->id) : 0;
     kappend_init(b, &w->append, &w->mem, 1);
     kappend_add_batch(&w->append, p, buf_slice(&w->batch), false);
     w->append.timeout_ms = ms > b->set->commit_timeout_ms ? ms : b->set->commit_timeout_ms;
-    w->append.done = on_written;
-    w->append.owner = b;
+    w->append.done = on_appended;
+    w->append.owner = w;
     bool waits = kappend_begin(&w->append);
     must(waits);
 }
 
-void kstates_run(struct kbroker *b)
+// ---- steps ----
+
+// Carries out the actions. If one is the response to the event's own REQUEST, it is returned.
+static const void *step(struct kcoordinator *c, struct kcoord_event *ev)
 {
-    struct kstates *s = &b->states;
-    for (size_t i = 0; i < s->failed_n; i++) { // more may fail meanwhile
-        struct kstate_failure f = s->failed[i];
-        f.user->on_written(b, f.id, f.error);
-    }
-    s->failed_n = 0;
-}
-
-void kstates_fini(struct kbroker *b)
-{
-    mem_free(b->states.failed);
-}
-
-// ---- loading
-
-struct kstate_load {
-    struct ktask task;
-    struct kwork work;
-    int32_t partition;
-    bool is_retry; // of the read that is under way
-    struct kcommit_wait wait;
-};
-
-static void read_next(struct kbroker *b, struct kstate_load *l, int64_t offset);
-
-static void on_loaded(struct kbroker *b, struct kstate_load *l, int16_t error)
-{
-    struct kpartition *p = kpartition_of(&l->work);
-    int32_t index = l->partition;
-    p->loading = NULL;
-    mem_free(l);
-    p->user->on_loaded(b, index, error);
-}
-
-static void on_read(struct ktask *t)
-{
-    struct kbroker *b = kpartition_of(t->work)->b;
-    struct kstate_load *l = (struct kstate_load *)t;
-    struct buf data = t->data;
-    t->data = (struct buf){0};
-    // The first read that meets a damaged batch fails, and the next one passes it.
-    l->is_retry = !l->is_retry && l->work.error == KERR_KAFKA_STORAGE_ERROR;
-    if (l->is_retry && kpartition_of(&l->work)->loading == l) {
-        l->work.error = KERR_NONE;
-        kpartition_saw(&l->work, 0); // so that a whole replica takes over
-    }
-    if (kpartition_of(&l->work)->loading != l) { // it was closed meanwhile
-        mem_free(l);
-    } else if (l->is_retry) {
-        read_next(b, l, l->work.read.offset);
-    } else if (l->work.error) {
-        on_loaded(b, l, l->work.error);
-    } else if (data.n == 0 && l->work.read.limit < kpartition_of(&l->work)->core.log.end) {
-        read_next(b, l, l->work.read.offset); // a marker was written meanwhile
-    } else if (data.n == 0) {
-        on_loaded(b, l, KERR_NONE);
-    } else {
-        struct buf plain = {0};
-        int64_t next = plog_to_plain(buf_slice(&data), LOAD_BYTES, &plain);
-        kpartition_of(&l->work)->user->on_records(b, l->partition, buf_slice(&plain));
-        buf_fini(&plain);
-        if (next > l->work.read.offset) {
-            read_next(b, l, next);
+    struct kbroker *b = c->b;
+    const void *response = NULL;
+    struct kcoord_out out;
+    ev->now = b->env->now;
+    ev->wall = b->env->wall;
+    c->ops->step(c, ev, &out);
+    for (size_t i = 0; i < out.n; i++) {
+        struct kaction *a = &out.actions[i];
+        if (a->type == KACTION_WRITE) {
+            begin_write(c, a);
+        } else if (a->type == KACTION_MARK) {
+            kendings_add(b, a);
+        } else if (a->type == KACTION_SAY) {
+            c->ops->log(&b->env->log, a);
+        } else if (ev->type == KCOORD_REQUEST && a->answer.request == ev->request) {
+            response = a->answer.msg;
         } else {
-            on_loaded(b, l, KERR_CORRUPT_MESSAGE);
+            struct kcoordinator_call *call = (void *)(uintptr_t)a->answer.request;
+            call->done(call, a->answer.msg);
         }
     }
-    buf_fini(&data);
+    if (out.other_hash) {
+        on_other_hash(b, c->ops->topic);
+    }
+    return response;
 }
 
-static void read_next(struct kbroker *b, struct kstate_load *l, int64_t offset)
+void kcoordinator_step(struct kcoordinator *c, struct kcoord_event ev)
 {
-    struct kpartition *p = kpartition_of(&l->work);
-    l->work = (struct kwork){
-        .log = &p->log, .read = {.offset = offset, .limit = p->core.log.end, .max = LOAD_BYTES}};
-    l->task = (struct ktask){.op = KTASK_READ,
-                             .work = &l->work,
-                             .work_n = 1,
-                             .done = on_read,
-                             .on_cold = kpartitions_saw,
-                             .room = LOAD_BYTES};
-    kstore_put(&b->store, &l->task);
+    must(ev.type != KCOORD_REQUEST);
+    step(c, &ev);
 }
 
-static void begin_reading(struct kcommit_wait *w, int16_t error)
+const void *kcoordinator_begin(struct kcoordinator *c, struct kcoordinator_call *call)
 {
-    struct kstate_load *l = (void *)((char *)w - offsetof(struct kstate_load, wait));
-    struct kbroker *b = kpartition_of(&l->work)->b;
-    if (error == KERR_NOT_LEADER_OR_FOLLOWER) {
-        kpartition_of(&l->work)->loading = NULL;
-        mem_free(l);
+    return step(c, &(struct kcoord_event){.type = KCOORD_REQUEST, .request = &call->request});
+}
+
+static void on_marker(struct kreplica_listener *l, int32_t partition, const struct plog_txn *txn)
+{
+    kcoordinator_step((struct kcoordinator *)l,
+                      (struct kcoord_event){.type = KCOORD_TXN_ENDED,
+                                            .partition = partition,
+                                            .producer_id = txn->producer_id,
+                                            .commit = txn->commit});
+}
+
+static void on_tick(void *owner)
+{
+    kcoordinator_step(owner, (struct kcoord_event){.type = KCOORD_TICK});
+}
+
+void kcoordinator_run(struct kcoordinator *c)
+{
+    struct kbroker *b = c->b;
+    for (struct kcoordinator_write *w; (w = TAILQ_FIRST(&c->refused));) {
+        TAILQ_REMOVE(&c->refused, w, link);
+        end_write(w, w->error);
+    }
+    struct mono at;
+    if (c->ops->next_tick(c, &at)) {
+        kloop_at(&b->loop, &c->tick, at);
     } else {
-        read_next(b, l, kpartition_of(&l->work)->log.state.start);
+        kloop_cancel(&b->loop, &c->tick);
     }
 }
 
-void kstate_on_open(struct kbroker *b, struct kpartition *p)
+void kcoordinator_init(struct kbroker *b, struct kcoordinator *c,
+                       const struct kcoordinator_ops *ops, void *core)
 {
-    struct kstate_load *l = mem_zalloc(sizeof(*l));
-    l->partition = p->index;
-    l->work.log = &p->log;
-    p->loading = l;
-    p->user->on_load(b, p);
-    l->wait.done = begin_reading;
-    kpartition_await_commit(p, p->user->loads_committed ? p->core.log.end - 1 : -1, &l->wait);
-}
-
-void kstate_on_close(struct kbroker *b, struct kpartition *p)
-{
-    p->loading = NULL;
-    p->user->on_unload(b, p->index);
+    *c = (struct kcoordinator){
+        .listener = {ops->topic, kcoordinator_load, kcoordinator_unload, on_marker, NULL},
+        .b = b,
+        .ops = ops,
+        .core = core};
+    TAILQ_INIT(&c->refused);
+    ktimer_init(&c->tick, on_tick, c);
+    kpartitions_listen(b, &c->listener);
 }

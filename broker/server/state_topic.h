@@ -1,56 +1,61 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Coordinators keep their state in the partitions of an internal topic. When this broker begins to
-// lead one, its coordinator gets all records of it; and what the coordinator writes there is
-// acknowledged when the in-sync replicas have it, since clients are told of it.
+// struct kcoordinator: runs a pure coordinator (broker/group or broker/txn) on the partitions of its
+// internal topic. When this broker begins to lead a partition, the coordinator gets all its records.
+// A write of the coordinator is done when the ISR has it, because clients then learn of it.
+// Kafka: CoordinatorRuntime.
 #pragma once
 
-#include "broker/base/timers.h"
+#include "broker/coord/step.h"
 #include "broker/server/replica.h"
 
-struct ktopic;
+struct kcoordinator;
 
-// A coordinator. Each write gets one on_written, also after on_unload.
-struct kstate_user {
+// What differs between the coordinators.
+struct kcoordinator_ops {
     const char *topic;
-    // It acts on what it loads. So it waits until the whole log is committed, or the next leader
-    // might lack a decision that has been carried out.
+    // The coordinator acts on what it loads. So the load waits until the whole log is committed, or
+    // the next leader might lack a decision that has been carried out.
     bool loads_committed;
-    void (*on_load)(struct kbroker *b, const struct kpartition *p);
-    void (*on_records)(struct kbroker *b, int32_t partition, struct slice batches); // next ones
-    void (*on_loaded)(struct kbroker *b, int32_t partition, int16_t error);
-    void (*on_unload)(struct kbroker *b, int32_t partition);
-    void (*on_written)(struct kbroker *b, uint64_t id, int16_t error);
+    void (*step)(struct kcoordinator *c, struct kcoord_event *ev, struct kcoord_out *out);
+    bool (*next_tick)(const struct kcoordinator *c, struct mono *at);
+    void (*log)(struct logger *log, const struct kaction *line);
     // How long a write waits for the ISR, if that is longer than usual. NULL: it never is.
-    int32_t (*write_timeout_ms)(struct kbroker *b, uint64_t id);
+    int32_t (*write_timeout_ms)(const struct kcoordinator *c, uint64_t write);
 };
 
-struct kstate_failure {
-    const struct kstate_user *user;
-    uint64_t id;
-    int16_t error;
+struct kcoordinator {
+    struct kreplica_listener listener; // first
+    struct kbroker *b;
+    const struct kcoordinator_ops *ops;
+    void *core;
+    struct ktimer tick;
+    LIST_HEAD(, kcoordinator_load) loads;
+    // Writes that could not begin. They end with the round, and not inside a step of the core.
+    TAILQ_HEAD(, kcoordinator_write) refused;
 };
 
-struct kstates {
-    // Writes that failed. The coordinator is told at the end of the round, and not from inside a
-    // call to it.
-    struct kstate_failure *failed;
-    size_t failed_n, failed_cap;
-    struct ktimer round; // brings about another one
+// A request to a coordinator. The response is valid until the coordinator's next step.
+struct kcoordinator_call {
+    struct kcoord_request request; // first
+    void (*done)(struct kcoordinator_call *call, const void *response);
+    void *owner;
 };
 
-const struct kstate_user *kstate_user_of(struct slice topic); // NULL: an ordinary topic
-// Whether the ids of a coordinator's topic are spread by the former hash (ktext_partition_by).
-bool kstate_has_former_hash(const struct kbroker *b, const struct ktopic *t);
-// The coordinator has loaded records of the other hash. Stops the broker, unless coordinator.hash
-// says which records count.
-void kstate_on_other_hash(struct kbroker *b, const struct kstate_user *user);
-// Takes the batch.
-void kstate_write(struct kbroker *b, const struct kstate_user *user, int32_t partition, uint64_t id,
-                  struct buf *batch);
-void kstates_run(struct kbroker *b); // ends a round
-void kstates_fini(struct kbroker *b);
+void kcoordinator_init(struct kbroker *b, struct kcoordinator *c,
+                       const struct kcoordinator_ops *ops, void *core);
+void kcoordinator_run(struct kcoordinator *c); // ends a round
+void kcoordinator_step(struct kcoordinator *c, struct kcoord_event ev);
+// Returns the response if the coordinator has it at once. NULL: `done` follows.
+must_check const void *kcoordinator_begin(struct kcoordinator *c, struct kcoordinator_call *call);
 
-// This broker begins and ends to lead a partition that has a user.
-void kstate_on_open(struct kbroker *b, struct kpartition *p);
-void kstate_on_close(struct kbroker *b, struct kpartition *p);
+// The broker that coordinates a group or a transactional id. NULL: there is none yet. This creates
+// the topic if it is missing.
+const struct kcluster_broker *kcoordinator_find(struct kcoordinator *c, struct slice id,
+                                                int32_t *partition);
+
+// ---- load.c, for this folder ----
+
+void kcoordinator_load(struct kreplica_listener *listener, struct kpartition *p);
+void kcoordinator_unload(struct kreplica_listener *listener, struct kpartition *p);
+bool kcoordinator_has_former_hash(const struct kcoordinator *c, const struct ktopic *t);

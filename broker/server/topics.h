@@ -15,6 +15,9 @@
 struct kbroker;
 struct kpartition;
 
+#define KGROUPS_TOPIC "__consumer_offsets"
+#define KTXNS_TOPIC   "__transaction_state"
+
 enum { KTOPIC_NAME_MAX = 249 };
 
 // What producers have sent and consumers have got since the start, as far as this broker leads.

@@ -12,8 +12,6 @@
 
 #include "base/slice.h"
 
-struct kbroker;
-
 struct kwriter {
     int64_t producer_id;
     int16_t epoch;
@@ -32,27 +30,5 @@ struct kwriters {
 bool kwriters_may(const struct kwriters *w, int64_t producer_id, int16_t epoch);
 void kwriters_forget(struct kwriters *w, int64_t producer_id);
 void kwriters_clear(struct kwriters *w);
-
-struct kquestion_part {
-    struct slice topic;
-    int32_t partition;
-    int16_t error;   // the answer; NONE: it may write there
-    uint64_t number; // private
-};
-
-struct kquestion {
-    struct slice transactional_id;
-    int64_t producer_id;
-    int16_t epoch;
-    struct kquestion_part *parts;
-    int32_t parts_n;
-    void (*done)(struct kbroker *b, struct kquestion *q); // may be called at once
-    void *owner;
-};
-
-// Sorts the parts and drops repeated ones. Otherwise *q, with all that it points to, stays as it is
-// until the call of `done`.
-void kquestion_ask(struct kbroker *b, struct kquestion *q);
-// NULL: it was not asked.
-struct kquestion_part *kquestion_find(const struct kquestion *q, struct slice topic,
-                                      int32_t partition);
+struct kwriter *kwriters_find(const struct kwriters *w, int64_t producer_id); // NULL: none
+struct kwriter *kwriters_insert(struct kwriters *w, int64_t producer_id);     // the caller fills it

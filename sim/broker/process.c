@@ -3,7 +3,9 @@
 // reeve-broker as the program of a host. It starts and ends as in broker/main/main.c, and its
 // replicas are checked after every event.
 #include "broker/cluster/kzk_internal.h"
+#include "broker/group/kgroup.h"
 #include "broker/server/server.h"
+#include "broker/txn/ktxn.h"
 #include "sim/broker/cluster.h"
 
 enum { DROP_ROUNDS_MAX = 1000 };
@@ -42,8 +44,8 @@ static void check_cores(const struct broker *b)
             kpart_check(&t->replicas[i]->core);
         }
     }
-    kgroup_check(core->groups.coord);
-    ktxn_check(core->txns.coord);
+    kgroup_check(core->groups.core);
+    ktxn_check(core->txns.core);
     if (b->run.kzk->controller) {
         kctl_check(b->run.kzk->controller);
     }

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A transaction has ended: the leaders of its partitions write markers. Those that are led here are
+// written at once, and the other leaders get a request. What fails is tried again with the leaders
+// of that moment, until all have theirs or another broker coordinates the transaction.
+#pragma once
+
+#include <sys/queue.h>
+
+#include "broker/coord/step.h"
+
+struct kbroker;
+
+struct kendings {
+    TAILQ_HEAD(, kending) all, due; // the latter: those that kendings_run() has to look at
+};
+
+void kendings_add(struct kbroker *b, const struct kaction *mark);
+void kendings_cancel(struct kbroker *b, int32_t partition); // of __transaction_state
+void kendings_run(struct kbroker *b);
