@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The rules of a request are in its route, and the messages are walked by the tables of their fields.
-// So no handler can forget a check.
+// The rules of a request are in its route, and the messages are walked by the tables of their
+// fields. So no handler can forget a check.
 #include "broker/server/access.h"
 
 #include "base/hash.h"

@@ -166,7 +166,7 @@ bool kpending_begin(struct kadmin *a, int32_t timeout_ms)
     return kdelayed_begin(&a->b->admin_waits, &a->delayed, -1);
 }
 
-// ---- settings of entities ----
+// ---- settings of entities -----------------------------------------------------------------------
 
 void kentity_ask(struct kbroker *b, struct kadmin_item *i, struct slice path,
                  const struct kentity_change *changes, int32_t n)

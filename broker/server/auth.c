@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// SaslHandshake and SaslAuthenticate. Log lines name a user only if there is such a user, because
+// Log lines name a user only if there is such a user, because
 // people type passwords into the wrong field.
 #include "broker/server/auth.h"
 
@@ -165,7 +165,7 @@ static enum result step_scram(struct kbroker *b, struct kconn *c, struct slice t
 
 // ---- the conversation
 
-static void refuse(struct kbroker *b, struct kconn *c, const char *why)
+void kauth_refuse(struct kbroker *b, struct kconn *c, const char *why)
 {
     struct buf text = {0};
     struct slice user = c->auth.asks;
@@ -235,7 +235,7 @@ static void conclude(struct kbroker *b, struct kconn *c, enum result result, con
     if (result == PROVED) {
         enter(b, c);
     } else if (result == REFUSED) {
-        refuse(b, c, why);
+        kauth_refuse(b, c, why);
     }
     if (result != MORE) {
         a->asks = SLICE_NULL;
@@ -275,7 +275,7 @@ static void on_kerberos(void *owner, const struct kerberos_answer *answer)
     kconn_on_waited(b, c);
 }
 
-static void step(struct kbroker *b, struct kconn *c, struct slice token)
+void kauth_step(struct kbroker *b, struct kconn *c, struct slice token)
 {
     if (c->auth.mechanism == KSASL_GSSAPI) {
         c->auth.checking = true;
@@ -310,54 +310,5 @@ void kauth_on_raw(struct kbroker *b, struct kconn *c, struct slice token)
         c->auth.mechanism = KSASL_GSSAPI;
         c->auth.raw = true;
     }
-    step(b, c, token);
-}
-
-// ---- requests
-
-void kserve_sasl_handshake(struct kbroker *b, struct krequest *r)
-{
-    const struct sasl_handshake_request *q = r->msg;
-    struct sasl_handshake_response *a = krequest_make(r, &kmsg_sasl_handshake_response, 1);
-    struct kconn *c = r->conn;
-    const struct ksasl *sasl = &listener_of(b, c)->sasl;
-    if (!sasl->is_on || (c->auth.state == KAUTH_IN && !b->set->reauth_ms) ||
-        c->auth.state == KAUTH_TALKS || c->auth.state == KAUTH_OVER) {
-        a->error_code = KERR_ILLEGAL_SASL_STATE;
-        krequest_answer(b, r, a);
-        return;
-    }
-    a->mechanisms = arena_alloc(&r->mem, KSASL_MECHANISMS * sizeof(*a->mechanisms));
-    for (enum ksasl_mechanism m = 0; m < KSASL_MECHANISMS; m++) {
-        if (sasl->mechanisms & 1U << m) {
-            a->mechanisms[a->mechanisms_n++] = slice_str(ksasl_name(m));
-        }
-    }
-    enum ksasl_mechanism m = ksasl_find(q->mechanism);
-    if (m == KSASL_MECHANISMS || !(sasl->mechanisms & 1U << m)) {
-        a->error_code = KERR_UNSUPPORTED_SASL_MECHANISM;
-        refuse(b, c, "it wants a mechanism that sasl.enabled.mechanisms does not have");
-    } else {
-        c->auth.state = KAUTH_TALKS;
-        c->auth.mechanism = m;
-        c->auth.raw = r->head.version == 0;
-    }
-    krequest_answer(b, r, a);
-}
-
-void kserve_sasl_authenticate(struct kbroker *b, struct krequest *r)
-{
-    const struct sasl_authenticate_request *q = r->msg;
-    struct kconn *c = r->conn;
-    if (c->auth.state == KAUTH_TALKS && !c->auth.raw) {
-        c->auth.waiting = r;
-        step(b, c, q->auth_bytes);
-        return;
-    }
-    struct sasl_authenticate_response *a = krequest_make(r, &kmsg_sasl_authenticate_response, 1);
-    a->error_code = KERR_ILLEGAL_SASL_STATE;
-    a->error_message = listener_of(b, c)->sasl.is_on
-                           ? SLICE_LIT("SaslHandshake has to come first")
-                           : SLICE_LIT("this listener asks nobody for a password");
-    krequest_answer(b, r, a);
+    kauth_step(b, c, token);
 }

@@ -48,3 +48,6 @@ bool kauth_allows(struct kbroker *b, const struct kconn *c, const struct kreques
 bool kauth_is_raw(const struct kbroker *b, const struct kconn *c, struct slice frame);
 // A token without the header of a request. The connection may be closed.
 void kauth_on_raw(struct kbroker *b, struct kconn *c, struct slice token);
+// Takes the token of a SaslAuthenticate request, which must be in `waiting`, and responds to it.
+void kauth_step(struct kbroker *b, struct kconn *c, struct slice token);
+void kauth_refuse(struct kbroker *b, struct kconn *c, const char *why); // logs why

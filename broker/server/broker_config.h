@@ -3,13 +3,20 @@
 // The configuration of brokers at run time. The cluster stores changes for one broker or for all of
 // them. The broker lays them over server.properties, its own last, and b->set has the result.
 //
-// A change is refused if the key cannot be changed here or if Kafka would refuse the value. A key
-// that is harmless to ignore is stored, because brokers of Kafka in the cluster may use it. Each
-// stored key without effect gets a warning in the log.
+// Each stored key without effect gets a warning in the log.
 #pragma once
 
-#include "broker/server/admin.h"
+#include "broker/server/config_entries.h"
 #include "broker/server/topic_config.h"
+
+#define KBROKER_CONFIG_OF_ALL "brokers/<default>"
+
+struct kbroker_config {
+    const struct ksettings *file;
+    struct ksettings in_force;
+    struct kconfig_entries entries;
+    char own_path[32];
+};
 
 // From here on, b->set points to the settings in force.
 void kbroker_config_init(struct kbroker *b);
@@ -24,6 +31,4 @@ const struct kconfig_entries *kbroker_config_entries(const struct kbroker *b);
 
 // A path for the name of a resource: a number, or nothing for all brokers. Null: it is another one.
 struct slice kbroker_config_path(const struct kbroker *b, struct slice name);
-// keep: the settings that are not named stay.
-void kbroker_config_alter(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
-                          struct kconfig_change *changes, int32_t n, bool keep, bool only_check);
+struct kconfig kbroker_config_stored(const struct kbroker *b, struct slice path);

@@ -30,8 +30,8 @@ void kby_use_fini(struct kby_use *u);
 bool kby_use_create(struct kbroker *b, struct slice name);
 // The error for a Metadata request that names a topic which may be created, and is not there.
 int16_t kby_use_error(const struct kbroker *b, struct slice name);
-// Waits until the topics that a Metadata request names are created. made: the request is the first to
-// name one of them. False: it does not wait, and `done` is not called.
+// Waits until the topics that a Metadata request names are created. made: the request is the first
+// to name one of them. False: it does not wait, and `done` is not called.
 must_check bool kby_use_wait(struct kbroker *b, const struct metadata_request *q, bool made,
                              struct arena *mem, void (*done)(void *owner), void *owner);
 void kby_use_on_delete(struct kbroker *b); // topics have been deleted for a client

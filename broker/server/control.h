@@ -7,6 +7,7 @@
 
 #include "broker/base/news.h"
 #include "broker/server/request.h"
+#include "broker/wire/api.h"
 
 struct kpartition;
 
@@ -15,6 +16,17 @@ struct kcontrol {
     bool offline_changed; // a partition has entered or left the state KPARTITION_BROKEN
     int32_t offline_n;    // replicas, as the cluster was told
 };
+
+// These return the error for the response.
+int16_t kcontrol_check_sender(struct kbroker *b, int32_t controller, int32_t epoch,
+                              int64_t broker_epoch);
+int16_t kcontrol_take_state(struct kbroker *b, const struct leader_and_isr_request_topic *t,
+                            const struct leader_and_isr_request_partition *from);
+int16_t kcontrol_stop(struct kbroker *b, struct slice topic, int32_t index, int32_t epoch,
+                      bool deletes);
+// Whether the replica has stopped, and its log is deleted if that was requested.
+bool kcontrol_has_stopped(const struct kbroker *b,
+                          const struct stop_replica_response_partition_error *e);
 
 // A decision on a partition. replicas_n 0: not told.
 void kcontrol_rule(struct kbroker *b, struct kpartition *p, struct kcluster_partition is);

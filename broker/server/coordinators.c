@@ -5,7 +5,7 @@
 #include "broker/server/server.h"
 #include "broker/txn/ktxn.h"
 
-// ---- groups ----
+// ---- groups -------------------------------------------------------------------------------------
 
 static void *new_group_core(const struct kbroker *b)
 {
@@ -47,7 +47,7 @@ static const struct kcoordinator_ops group_ops = {.topic = KGROUPS_TOPIC,
                                                   .next_tick = next_group_tick,
                                                   .log = log_for_groups};
 
-// ---- transactions ----
+// ---- transactions -------------------------------------------------------------------------------
 
 static void *new_txn_core(const struct kbroker *b)
 {
@@ -95,7 +95,7 @@ static const struct kcoordinator_ops txn_ops = {.topic = KTXNS_TOPIC,
                                                 .log = log_for_txns,
                                                 .write_timeout_ms = txn_write_timeout_ms};
 
-// ---- both ----
+// ---- both ---------------------------------------------------------------------------------------
 
 void kcoordinators_init(struct kbroker *b)
 {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kmetadata: what this broker knows of the cluster. Updates come from broker/zk. Applying one
-// returns what has changed, and broker/server passes that to the other parts.
+// struct kmetadata: what this broker knows of the cluster. Updates come from broker/zk. Applying
+// one returns what has changed, and broker/server passes that to the other parts.
 #pragma once
 
 #include "broker/server/broker_config.h"

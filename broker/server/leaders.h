@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The leader and the ISR of a partition. A controller of Apache Kafka sends them in LeaderAndIsr and
-// also writes them into the znodes, which arrive as updates. The newer of the two counts. The
+// The leader and the ISR of a partition. A controller of Apache Kafka sends them in LeaderAndIsr
+// and also writes them into the znodes, which arrive as updates. The newer of the two counts. The
 // requests are faster, and reach a broker that is cut off from the coordination service.
 //
 // These functions need the index of a partition that the topic has.

@@ -138,6 +138,10 @@ const struct kcluster_endpoint *kbroker_endpoint(const struct kbroker *b, const 
 struct kcoordinator_call *kcoordinator_call_of(struct krequest *r);
 void kcoordinator_serve(struct kcoordinator *c, struct kcoordinator_call *call);
 
+// keep: the settings that are not named stay.
+void kbroker_config_alter(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+                          struct kconfig_change *changes, int32_t n, bool keep, bool only_check);
+
 // A request that changes the cluster (admin/pending.h). `finish` responds, perhaps at once.
 struct kadmin *kadmin_new(struct krequest *r, int32_t items_n, void (*finish)(struct kadmin *a));
 void kadmin_wait(struct kadmin *a, int32_t timeout_ms);

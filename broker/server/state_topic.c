@@ -3,7 +3,7 @@
 
 #include "broker/server/server.h"
 
-// ---- which partition has an id ----
+// ---- which partition has an id ------------------------------------------------------------------
 
 enum { HASH_AUTO, HASH_KAFKA, HASH_FORMER }; // coordinator.hash
 
@@ -65,7 +65,7 @@ const struct kcluster_broker *kcoordinator_find(struct kcoordinator *c, struct s
     return kbrokers_find(b, leader);
 }
 
-// ---- writes ----
+// ---- writes -------------------------------------------------------------------------------------
 
 struct kcoordinator_write {
     struct kappend append;
@@ -115,7 +115,7 @@ static void begin_write(struct kcoordinator *c, struct kaction *action)
     must(waits);
 }
 
-// ---- steps ----
+// ---- steps --------------------------------------------------------------------------------------
 
 // Carries out the actions. If one is the response to the event's own REQUEST, it is returned.
 static const void *step(struct kcoordinator *c, struct kcoord_event *ev)

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kcoordinator: runs a pure coordinator (broker/group or broker/txn) on the partitions of its
-// internal topic. When this broker begins to lead a partition, the coordinator gets all its records.
-// A write of the coordinator is done when the ISR has it, because clients then learn of it.
+// struct kcoordinator: runs a pure coordinator (broker/group or broker/txn) on the partitions of
+// its internal topic. When this broker begins to lead a partition, the coordinator gets all its
+// records. A write of the coordinator is done when the ISR has it, because clients then learn of
+// it.
 // Kafka: CoordinatorRuntime.
 #pragma once
 
@@ -54,7 +55,7 @@ must_check const void *kcoordinator_begin(struct kcoordinator *c, struct kcoordi
 const struct kcluster_broker *kcoordinator_find(struct kcoordinator *c, struct slice id,
                                                 int32_t *partition);
 
-// ---- load.c, for this folder ----
+// ---- load.c, for this folder --------------------------------------------------------------------
 
 void kcoordinator_load(struct kreplica_listener *listener, struct kpartition *p);
 void kcoordinator_unload(struct kreplica_listener *listener, struct kpartition *p);
