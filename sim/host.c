@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sim/host.h"
 
-#include "node/node_handover.h"
+#include "node/node.h"
 #include "sim/tamper.h"
 #include "sim/world.h"
 

@@ -419,6 +419,16 @@ void admin_serve(struct admin *a, const struct admin_view *v, const struct http_
     }
 }
 
+void admin_reply_send(const struct admin_reply *reply, struct http *h, uint32_t conn, uint64_t more)
+{
+    http_answer(h, conn,
+                &(struct http_answer){.status = reply->status,
+                                      .type = reply->type,
+                                      .extra = buf_slice(&reply->extra),
+                                      .body = buf_slice(&reply->body),
+                                      .more = more});
+}
+
 void admin_reply_fini(struct admin_reply *reply)
 {
     buf_fini(&reply->extra);

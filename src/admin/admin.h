@@ -42,6 +42,9 @@ struct admin {
 // *reply must be zeroed. The caller frees its buffers with admin_reply_fini().
 void admin_serve(struct admin *a, const struct admin_view *v, const struct http_request *r,
                  struct admin_reply *reply);
+// more: the bytes of the body that follow with http_put().
+void admin_reply_send(const struct admin_reply *reply, struct http *h, uint32_t conn,
+                      uint64_t more);
 void admin_reply_fini(struct admin_reply *reply);
 
 // The reply to ADMIN_TALK, from the bytes that serve has answered.

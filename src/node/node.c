@@ -263,6 +263,9 @@ static void run(struct node *n, const struct work *w)
         backlog_fini(&n->backlog); // of a former role
         node_serve(n);
         break;
+    case WORK_SUSPEND:
+        node_suspend(n);
+        break;
     case WORK_ROLE_OVER:
         node_end_role(n, w->why);
         break;
@@ -294,12 +297,97 @@ void node_run(struct node *n)
     }
 }
 
+// ---- the admin server ---------------------------------------------------------------------------
+
+static void run_admin_reply(struct node *n, const struct http_request *r, struct admin_reply *reply)
+{
+    struct restorer_view restore = node_restorer_view(n);
+    switch (reply->then) {
+    case ADMIN_DONE:
+        admin_reply_send(reply, n->admin.http, r->conn, 0);
+        break;
+    case ADMIN_SNAPSHOT:
+        admin_port_download(&n->admin, r->conn, reply->stream, n->storage.no_log);
+        break;
+    case ADMIN_RESTORE:
+        restorer_begin(&n->restorer, &restore, r->conn);
+        break;
+    case ADMIN_MAINTAIN:
+        admin_fmt_maintain(node_maintain(n, reply->command), reply);
+        admin_reply_send(reply, n->admin.http, r->conn, 0);
+        break;
+    case ADMIN_TALK:
+        clients_talk(&n->clients, r->conn, &r->peer, buf_slice(&reply->body));
+        node_run(n);
+        break;
+    }
+}
+
+// Each request gets a new view, because the previous request may have changed the server.
+static void run_admin_requests(struct node *n)
+{
+    struct http_request r;
+    while (http_next(n->admin.http, &r)) {
+        struct admin_view view = status_admin_view(n);
+        struct admin_reply reply = {0};
+        admin_port_serve(&n->admin, &view, &r, &reply);
+        run_admin_reply(n, &r, &reply);
+        admin_reply_fini(&reply);
+    }
+}
+
+static void on_admin_conn(struct node *n, const struct env_event *ev)
+{
+    if (ev->type == ENV_CLOSED) {
+        clients_end_talk(&n->clients, ev->conn);
+        restorer_on_closed(&n->restorer, ev->conn);
+    }
+    http_on_env(n->admin.http, ev);
+    run_admin_requests(n);
+    admin_port_feed(&n->admin, n->role.serving);
+}
+
+static void tick_admin(struct node *n)
+{
+    const struct storage *s = &n->storage;
+    if (n->admin.http) {
+        admin_port_on_tick(&n->admin, s->open_first < s->open_n ? s->open[s->open_n - 1].zxid : 0);
+        run_admin_requests(n); // the end of one response may let the next request begin
+        admin_port_feed(&n->admin, n->role.serving);
+    }
+}
+
+static void continue_restore(struct node *n)
+{
+    if (n->restorer.state != RESTORE_NONE) {
+        struct restorer_view view = node_restorer_view(n);
+        restorer_on_turn(&n->restorer, &view);
+        node_run(n);
+    }
+}
+
+// The console writes as an ordinary client. The replies of serve become the HTTP response.
+static void reply_to_console(struct node *n)
+{
+    uint32_t conn;
+    struct buf heard;
+    while (clients_take_talk(&n->clients, &conn, &heard)) {
+        struct admin_reply reply = {0};
+        admin_fmt_talk(buf_slice(&heard), &reply);
+        admin_reply_send(&reply, n->admin.http, conn, 0);
+        admin_reply_fini(&reply);
+        buf_fini(&heard);
+        run_admin_requests(n);
+        node_run(n);
+    }
+}
+
 // ---- events -------------------------------------------------------------------------------------
 
 static void on_disk(struct node *n, const struct disk_event *ev)
 {
     struct role_event role;
-    if (node_restore_on_disk(n, ev)) {
+    if (!node_restore_on_disk(n, ev)) {
         return;
     }
     switch (ev->type) {
@@ -309,7 +397,7 @@ static void on_disk(struct node *n, const struct disk_event *ev)
         learner_feed_on_disk(&n->learner_feed, ev);
         return;
     case DISK_SNAPPED:
-        node_admin_on_snapshot(n, ev->zxid);
+        admin_port_on_snapshot(&n->admin, ev->zxid);
         if (role_exists(&n->role)) {
             learner_feed_on_snapped(&n->learner_feed, role_committed(&n->role));
         }
@@ -358,7 +446,9 @@ static void on_job_done(struct node *n, struct env_job *job)
         node_tell_oracle(n, oracle_on_job(&n->oracle));
         return;
     }
-    if (node_admin_on_job(n, job)) {
+    if (admin_port_on_job(&n->admin, job)) {
+        admin_port_feed(&n->admin, n->role.serving);
+        run_admin_requests(n);
         return;
     }
     must(disk_owns(n->storage.disk, job));
@@ -383,9 +473,9 @@ static void set_conn(struct node *n, uint32_t conn, enum conn_part part)
 static void on_accept(struct node *n, const struct env_event *ev)
 {
     uint32_t listener = ev->accept.listener;
-    if (node_admin_listens(n, listener)) {
+    if (admin_port_listens(&n->admin, listener)) {
         set_conn(n, ev->conn, CONN_ADMIN);
-        node_admin_on_env(n, ev);
+        on_admin_conn(n, ev);
     } else if (listener == n->client_port.listener || listener == n->secure_port.listener ||
                !n->member) {
         set_conn(n, ev->conn, CONN_CLIENTS);
@@ -437,7 +527,7 @@ static void on_conn(struct node *n, const struct env_event *ev)
     } else if (part == CONN_ELECTION_PORT) {
         election_port_on_env(n->election_port, ev);
     } else if (part == CONN_ADMIN) {
-        node_admin_on_env(n, ev);
+        on_admin_conn(n, ev);
     }
 }
 
@@ -553,8 +643,8 @@ static void tick(struct node *n)
     }
     serve_on_tick(n->clients.serve, n->env->now, n->env->wall);
     node_ask_oracle(n);
-    node_drain_on_tick(n);
-    node_admin_on_tick(n);
+    handover_on_tick(&n->handover, n->clients.n);
+    tick_admin(n);
     log_rate_tick(&n->env->log);
     node_run(n);
 }
@@ -635,7 +725,8 @@ static void flush(struct node *n)
     while (clients_send(&n->clients)) { // a connection may go on when its output has left
         node_run(n);
     }
-    node_admin_on_turn(n);
+    continue_restore(n);
+    reply_to_console(n);
     quorum_port_flush(&n->quorum_port); // before the log: the peers' disks work while this one does
     feed_learners(n);
     disk_flush(n->storage.disk);

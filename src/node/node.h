@@ -25,6 +25,8 @@ struct env_reader node_reader(const struct node *n);
 // True when a stop (ENV_STOP) is finished: connections are closed, and the log is synced. failed:
 // the server could not go on, because its disk failed, and the process should exit with an error.
 bool node_stopped(const struct node *n, bool *failed);
+// Begins to hand the leadership over. Returns NULL, or the reason for a refusal.
+const char *node_hand_over(struct node *n);
 
 // Where it serves clients in plaintext and with TLS, after node_new. Port 0: it does not.
 const struct net_addr *node_client_addr(const struct node *n);

@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct node_admin: the admin server's ports. src/admin answers a request from a view of the
-// server. What needs the disk is done here: a snapshot that a client has asked for is taken, opened
-// and read in jobs of the background lane, and each part is sent when the one before has left.
+// struct admin_port: the ports of the admin server and for metrics. src/admin makes the reply to a
+// request from a view of the server, and node.c gives the commands that change the server to their
+// parts. This part does what needs the disk: it has a requested snapshot taken, and reads the file
+// in jobs of the background lane, each piece after the previous one was sent.
 #pragma once
 
 #include "admin/admin.h"
+#include "disk/disk.h"
 #include "http/http.h"
-
-struct node;
-struct disk_event;
 
 // A snapshot that a client waits for, or is being sent.
 struct download {
@@ -17,12 +16,12 @@ struct download {
     struct download *next;
     uint32_t conn;
     bool stream;    // the client wants the file, not only its name
-    int64_t zxid;   // what the snapshot must contain, then its own zxid
-    int64_t errors; // failed snapshots before it
-    bool taken;     // the snapshot is there
-    bool answered;  // its head was sent
+    int64_t zxid;   // the zxid that the snapshot must include; once taken, the snapshot's zxid
+    int64_t errors; // the number of failed snapshots before the request
+    bool taken;     // the snapshot file is complete
+    bool answered;  // the head of the response was sent
     bool busy;      // the job is in flight
-    bool gone;      // the client is gone or has everything: the file is only to be closed
+    bool gone;      // the client has disconnected or has all bytes; the file must be closed
     char *path;
     int fd; // -1: not open
     uint64_t size, off;
@@ -30,7 +29,13 @@ struct download {
     enum err err;
 };
 
-struct node_admin {
+struct admin_port {
+    struct env *env;
+    const struct config *cfg;
+    struct serve *serve;
+    struct disk *disk;
+    const struct tree *tree;
+
     struct http *http; // NULL: there is no admin server
     struct admin core;
     struct buf config_text;
@@ -40,15 +45,22 @@ struct node_admin {
     struct mono history_at;
 };
 
-void node_admin_open(struct node *n); // before the loop runs; a failure is only logged
-void node_admin_close(struct node *n);
-bool node_admin_idle(const struct node *n); // no job is in flight
-void node_admin_fini(struct node *n);
+void admin_port_open(struct admin_port *a, bool member); // a failure is only logged
+void admin_port_close(struct admin_port *a, bool serving);
+bool admin_port_is_idle(const struct admin_port *a); // no job is in flight
+void admin_port_fini(struct admin_port *a);
 
-bool node_admin_listens(const struct node *n, uint32_t listener);
-void node_admin_on_env(struct node *n, const struct env_event *ev);
-void node_admin_on_tick(struct node *n);
-void node_admin_answer(struct node *n, uint32_t conn, const struct admin_reply *reply);
-void node_admin_on_turn(struct node *n); // after the output of serve was carried out
-void node_admin_on_snapshot(struct node *n, int64_t zxid);   // one is complete
-bool node_admin_on_job(struct node *n, struct env_job *job); // false: the job is not of this part
+bool admin_port_listens(const struct admin_port *a, uint32_t listener);
+bool admin_port_on_job(struct admin_port *a, struct env_job *job); // false: another part's job
+// Only with `http`. uncommitted: the zxid of the newest log entry that is not committed, or 0.
+void admin_port_on_tick(struct admin_port *a, int64_t uncommitted);
+void admin_port_on_snapshot(struct admin_port *a, int64_t zxid); // a snapshot is complete
+
+// Adds the fields that this part knows to *v, and calls admin_serve().
+void admin_port_serve(struct admin_port *a, struct admin_view *v, const struct http_request *r,
+                      struct admin_reply *reply);
+// For ADMIN_SNAPSHOT. no_log: this server writes no snapshots in its role.
+void admin_port_download(struct admin_port *a, uint32_t conn, bool stream, bool no_log);
+// Continues the downloads, after each event of this part. A snapshot that is not taken yet fails
+// unless the server is `serving`.
+void admin_port_feed(struct admin_port *a, bool serving);

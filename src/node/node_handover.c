@@ -1,115 +1,98 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/node_handover.h"
 
-#include "node/node_parts.h"
+#include <string.h>
 
 enum {
-    COMMIT_MS = 100,     // what was proposed may take so long; learners go on to send requests
-    PATIENCE_MS = 10000, // all others leave in this time, see DRAIN_PART
-    DRAIN_PART = 20,     // this part of the clients, and one, leave in a tick
-    ASIDE_MS = 500       // far more than an election among connected servers takes
+    COMMIT_MS = 100,     // for the last proposals; limited, because learners keep sending requests
+    PATIENCE_MS = 10000, // connections without a request in process are closed within this time
+    DRAIN_PART = 20      // each tick closes this fraction of the connections, and one more
 };
-
-size_t node_live_followers(const struct node *n)
-{
-    const struct leader *l = n->role.leader;
-    size_t live = 0;
-    for (size_t i = 0; i < leader_peers(l); i++) {
-        struct leader_peer p = leader_peer_at(l, i);
-        live += p.is == LEARNER_IS_LIVE && !p.observer;
-    }
-    return live;
-}
 
 // Whether more than half of the voters are synchronised followers. With weights or groups this is
 // not exactly a quorum; then this server may be elected again.
-static bool others_can_elect(const struct node *n)
+static bool others_can_elect(const struct members *members, const struct leader *leader)
 {
-    return 2 * node_live_followers(n) > n->membership.committed->voters_n;
+    return 2 * leader_figures(leader).synced_followers > members->voters_n;
 }
 
-const char *node_hand_over(struct node *n)
+const char *handover_begin(struct handover *h, const struct members *members,
+                           const struct leader *leader)
 {
-    if (!n->member) {
+    if (!members) {
         return "this server stands alone";
     }
-    if (n->state != NODE_RUNNING || !role_leads(&n->role)) {
+    if (!leader) {
         return "this server does not lead";
     }
-    if (!others_can_elect(n)) {
+    if (!others_can_elect(members, leader)) {
         return "the other servers cannot elect a leader: too few of them are synchronised";
     }
-    if (!n->handover.begun) {
-        log_info(&n->env->log, "handing the leadership over, as asked");
-        n->handover.begun = true;
-        n->handover.by = mono_add_ms(n->env->now, COMMIT_MS);
-        serve_hold_writes(n->clients.serve, true);
+    if (!h->begun) {
+        log_info(&h->env->log, "handing the leadership over, as asked");
+        h->begun = true;
+        h->by = mono_add_ms(h->env->now, COMMIT_MS);
+        serve_hold_writes(h->serve, true);
     }
     return NULL;
 }
 
-void node_continue_handover(struct node *n)
+bool handover_is_due(const struct handover *h, bool busy)
 {
-    struct handover *h = &n->handover;
-    bool leads = role_leads(&n->role);
-    if (!h->begun || (leads && (leader_in_flight(n->role.leader) > 0 || n->backlog.first) &&
-                      n->env->now.ns < h->by.ns)) {
-        return;
-    }
-    if (leads) {
-        election_port_close(n->election_port); // the others need not wait for this server's vote
-        role_resign(&n->role, "the leadership is handed over");
-        node_run(n);
-        role_stand_aside(&n->role, ASIDE_MS);
-    }
+    return h->begun && (!busy || h->env->now.ns >= h->by.ns);
+}
+
+void handover_end(struct handover *h, bool hold_writes)
+{
     h->begun = false;
-    serve_hold_writes(n->clients.serve, n->writes_held);
+    serve_hold_writes(h->serve, hold_writes);
 }
 
 // ---- clients ------------------------------------------------------------------------------------
 
-static const char *drain(struct node *n)
+static const char *drain(struct handover *h, const struct members *members,
+                         const struct leader *leader)
 {
-    if (!n->member) {
+    if (!members) {
         return "this server stands alone: its clients have no other one";
     }
-    if (!serve_drains(n->clients.serve)) {
-        log_info(&n->env->log, "moving the clients to other servers, as asked");
-        n->handover.patient_until = mono_add_ms(n->env->now, PATIENCE_MS);
-        n->handover.drained = false;
-        serve_drain(n->clients.serve, true);
-        (void)node_hand_over(n); // a leader that nobody can follow stays one
+    if (!serve_drains(h->serve)) {
+        log_info(&h->env->log, "moving the clients to other servers, as asked");
+        h->patient_until = mono_add_ms(h->env->now, PATIENCE_MS);
+        h->drained = false;
+        serve_drain(h->serve, true);
+        (void)handover_begin(h, members, leader); // a leader without a successor keeps its role
     }
     return NULL;
 }
 
-static const char *resume(struct node *n)
+static const char *resume(struct handover *h)
 {
-    if (!serve_drains(n->clients.serve)) {
+    if (!serve_drains(h->serve)) {
         return "this server is not being drained";
     }
-    log_info(&n->env->log, "taking clients again, as asked");
-    serve_drain(n->clients.serve, false);
+    log_info(&h->env->log, "taking clients again, as asked");
+    serve_drain(h->serve, false);
     return NULL;
 }
 
-void node_drain_on_tick(struct node *n)
+void handover_on_tick(struct handover *h, size_t connections)
 {
-    struct handover *h = &n->handover;
-    if (!serve_drains(n->clients.serve) || h->drained) {
+    if (!serve_drains(h->serve) || h->drained) {
         return;
     }
-    bool impatient = n->env->now.ns >= h->patient_until.ns;
-    size_t some = 1 + n->clients.n / DRAIN_PART;
-    h->drained = serve_drain_some(n->clients.serve, some, impatient) == 0;
+    bool impatient = h->env->now.ns >= h->patient_until.ns;
+    size_t some = 1 + connections / DRAIN_PART;
+    h->drained = serve_drain_some(h->serve, some, impatient) == 0;
     if (h->drained) {
-        log_info(&n->env->log, "no client is left");
+        log_info(&h->env->log, "no client is left");
     }
 }
 
-const char *node_maintain(struct node *n, const char *command)
+const char *handover_command(struct handover *h, const char *command, const struct members *members,
+                             const struct leader *leader)
 {
-    return strcmp(command, "drain") == 0    ? drain(n)
-           : strcmp(command, "resume") == 0 ? resume(n)
-                                            : node_hand_over(n);
+    return strcmp(command, "drain") == 0    ? drain(h, members, leader)
+           : strcmp(command, "resume") == 0 ? resume(h)
+                                            : handover_begin(h, members, leader);
 }

@@ -106,7 +106,7 @@ void node_begin_stop(struct node *n)
     n->stop_at = mono_add_ms(n->env->now, STOP_DEADLINE_MS);
     client_port_close(&n->client_port);
     client_port_close(&n->secure_port);
-    node_admin_close(n);
+    admin_port_close(&n->admin, n->role.serving);
     serve_stop(n->clients.serve);
 }
 
@@ -145,7 +145,7 @@ void node_continue_stop(struct node *n)
     bool late = n->env->now.ns >= n->stop_at.ns;
     leave_when_done(n);
     bool written = disk_idle(n->storage.disk) && !n->oracle.busy &&
-                   kerberos_is_idle(&n->kerberos) && node_admin_idle(n) &&
+                   kerberos_is_idle(&n->kerberos) && admin_port_is_idle(&n->admin) &&
                    (!n->member || (dynconfig_is_idle(n->membership.dyn) &&
                                    election_port_is_idle(n->election_port) &&
                                    peer_auths_are_idle(&n->quorum_port.peers.auths)));
@@ -270,6 +270,7 @@ static void make_parts(struct node *n, const struct dynconfig_start *start)
     n->clients.out = serve_out(n->clients.serve);
     n->backlog =
         (struct backlog){.sid = sid, .server_bytes_max = serve_in_process_max(n->clients.serve)};
+    n->handover = (struct handover){.env = env, .serve = n->clients.serve};
     n->client_port = (struct client_port){
         .env = env,
         .cfg = n->cfg,
@@ -298,6 +299,23 @@ static enum err open_client_ports(struct node *n, const struct dynconfig_start *
     return e;
 }
 
+static void open_admin_port(struct node *n)
+{
+    n->admin = (struct admin_port){.env = n->env,
+                                   .cfg = n->cfg,
+                                   .serve = n->clients.serve,
+                                   .disk = n->storage.disk,
+                                   .tree = n->storage.tree};
+    admin_port_open(&n->admin, n->member);
+    n->restorer = (struct restorer){.env = n->env,
+                                    .work = &n->work,
+                                    .http = n->admin.http,
+                                    .serve = n->clients.serve,
+                                    .disk = n->storage.disk,
+                                    .tree = n->storage.tree,
+                                    .member = n->member};
+}
+
 enum err node_new(struct env *env, const struct config *cfg, struct node **node)
 {
     struct node *n = mem_zalloc(sizeof(*n));
@@ -322,7 +340,7 @@ enum err node_new(struct env *env, const struct config *cfg, struct node **node)
         node_free(&n);
         return e;
     }
-    node_admin_open(n);
+    open_admin_port(n);
     *node = n;
     return ERR_OK;
 }
@@ -351,8 +369,8 @@ void node_free(struct node **node)
     more_ports_fini(&n->more_ports);
     membership_fini(&n->membership);
     status_fini(&n->status);
-    node_admin_fini(n);
-    node_restore_fini(&n->restore);
+    admin_port_fini(&n->admin);
+    restorer_fini(&n->restorer);
     storage_fini(&n->storage);
     kerberos_fini(&n->kerberos);
     logins_fini(&n->logins);

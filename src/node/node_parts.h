@@ -4,10 +4,10 @@
 //
 //   node.c       gives each event and each item of work to its part, and sends the output
 //   node_zab.c   gives each action of zab to its part
-//   node_role.c  what all parts do when a role begins, serves and ends
+//   node_role.c  what all parts do when a role begins, serves and ends, also for a hand-over or a
+//                restore
 //   node_life.c  start and stop
-//   status.c     the figures for the four letter words
-//   node_admin.c the admin server
+//   status.c     the figures for the four letter words and the admin server
 //
 // A part includes no other part's header, so it cannot call one; tools/tidy checks that.
 #pragma once
@@ -47,7 +47,7 @@ enum conn_part {
     CONN_ELECTION_PORT,
     CONN_QUORUM_PORT,
     CONN_ADMIN,
-    CONN_REFUSED // it came in on a port that was just closed, and is closed, too
+    CONN_REFUSED // the connection was accepted on a port that has just been closed
 };
 
 struct node {
@@ -74,8 +74,9 @@ struct node {
     struct role role;
     struct storage storage;
     struct status status;
-    struct node_admin admin;
-    struct restore restore;
+    struct admin_port admin;
+    struct restorer restorer;
+    struct handover handover;
 
     bool member; // of an ensemble; a server that stands alone has none of these
     struct membership membership;
@@ -89,7 +90,6 @@ struct node {
 
     uint8_t *conns; // by connection, enum conn_part
     size_t conns_cap;
-    struct handover handover;
     bool writes_held;     // too much waits for the disk
     struct mono say_held; // when this may be logged again
 
@@ -110,11 +110,19 @@ void node_answer_renewal(struct node *n, const struct held_renewal *r, bool aliv
 void node_step_role(struct node *n, struct role_event *ev);
 void node_step_observer_master(struct node *n, struct role_event *ev);
 
-// node_role.c: all but node_serve() are for members of an ensemble only
+// node_role.c, for every server
+void node_serve(struct node *n);
+void node_suspend(struct node *n); // stops serving and keeps the role, for a restore
+struct restorer_view node_restorer_view(const struct node *n);
+// False: the other parts must not get this event.
+bool node_restore_on_disk(struct node *n, const struct disk_event *ev);
+const char *node_maintain(struct node *n, const char *command); // see handover_command()
+void node_continue_handover(struct node *n);                    // once per turn
+
+// node_role.c, for members of an ensemble
 void node_look_after_role(struct node *n); // once per turn
 void node_on_elected(struct node *n, const struct work *elected);
 void node_on_members(struct node *n, const struct work *w);
-void node_serve(struct node *n);
 void node_end_role(struct node *n, const char *why);
 void node_show_members(struct node *n); // in /zookeeper/config
 void node_ask_oracle(struct node *n);   // once per tick
@@ -125,4 +133,4 @@ void node_notice_time(struct node *n);              // before each event and tur
 void node_give_up(struct node *n, const char *why); // stops cleanly, and has failed
 void node_begin_stop(struct node *n);
 void node_continue_stop(struct node *n);
-void node_fail(struct node *n); // what is on the disk is unknown: the next start reads it
+void node_fail(struct node *n); // stops at once, because the content of the disk is unknown

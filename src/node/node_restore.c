@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/node_restore.h"
 
-#include <inttypes.h>
+#include <string.h>
 
+#include "admin/admin.h"
 #include "base/hash.h"
 #include "disk/snapfile.h"
 #include "limits.h"
-#include "node/node_parts.h"
 #include "wire/ops.h"
 #include "zab/epoch.h"
 
@@ -15,18 +15,8 @@
 
 // ---- the end ------------------------------------------------------------------------------------
 
-static void serve_again(struct node *n)
+static void finish(struct restorer *r, int64_t zxid, const char *error)
 {
-    n->role.serving = true;
-    serve_hold_writes(n->clients.serve, n->writes_held);
-    if (n->clients.mode == SERVE_OFF) {
-        clients_set_mode(&n->clients, SERVE_FULL);
-    }
-}
-
-static void finish(struct node *n, int64_t zxid, const char *error)
-{
-    struct restore *r = &n->restore;
     struct admin_reply reply = {0};
     r->state = RESTORE_NONE;
     buf_clear(&r->head);
@@ -34,89 +24,83 @@ static void finish(struct node *n, int64_t zxid, const char *error)
     r->ended = false;
     admin_fmt_restore(zxid, error, &reply);
     if (!r->gone) {
-        node_admin_answer(n, r->conn, &reply);
+        admin_reply_send(&reply, r->http, r->conn, 0);
     }
     admin_reply_fini(&reply);
 }
 
-static void fail(struct node *n, const char *why)
+static void fail(struct restorer *r, const char *why)
 {
-    log_warn(&n->env->log,
+    log_warn(&r->env->log,
              "the snapshot that a client of the admin server sends is not restored: %s", why);
-    disk_snap_receive_abandon(n->storage.disk);
-    finish(n, -1, n->member ? why : NULL);
+    disk_snap_receive_abandon(r->disk);
+    finish(r, -1, r->member ? why : NULL);
 }
 
-static void succeed(struct node *n)
+static void succeed(struct restorer *r)
 {
-    log_info(&n->env->log,
+    log_info(&r->env->log,
              "restored the state that a client of the admin server has sent: %zu nodes",
-             tree_node_count(n->storage.tree));
-    finish(n, n->restore.zxid, NULL);
+             tree_node_count(r->tree));
+    finish(r, r->zxid, NULL);
 }
 
-void node_restore_on_closed(struct node *n, uint32_t conn)
+void restorer_on_closed(struct restorer *r, uint32_t conn)
 {
-    n->restore.gone |= n->restore.conn == conn;
+    r->gone |= r->conn == conn;
 }
 
 // ---- receiving ----------------------------------------------------------------------------------
 
 // Apache's server keeps its old log beside a snapshot that it receives. As a later leader it could
 // send that log to a voter that was away, which would then miss the restore (ZOOKEEPER-2846).
-const char *node_restore_obstacle(const struct node *n)
+const char *restorer_obstacle(const struct restorer_view *v)
 {
-    if (!n->member) {
+    if (!v->members) {
         return NULL;
     }
-    if (!role_leads(&n->role)) {
+    if (!v->leader || !v->serving) {
         return "this server does not lead: send the snapshot to the leader, which restores all "
                "members";
     }
-    if (node_live_followers(n) + 1 < n->membership.committed->voters_n) {
+    if (leader_figures(v->leader).synced_followers + 1 < v->members->voters_n) {
         return "a voter is not synchronised: start it, or stop all members and use reeve restore";
     }
     return NULL;
 }
 
-bool node_restore_begin(struct node *n, uint32_t conn)
+void restorer_begin(struct restorer *r, const struct restorer_view *v, uint32_t conn)
 {
-    struct restore *r = &n->restore;
     if (r->state != RESTORE_NONE) {
-        return false;
+        http_refuse(r->http, conn, 409, "another snapshot is being restored");
+        return;
     }
     r->state = RESTORE_RECEIVING;
     r->conn = conn;
     r->gone = false;
     r->adler = HASH_ADLER_INIT;
-    r->zxid = n->member ? zxid_of_epoch(role_epoch(&n->role)) + RESTORED_COUNTER
-                        : zxid_of_epoch(zxid_epoch(tree_zxid(n->storage.tree)) + 1);
-    disk_snap_receive_begin(n->storage.disk, r->zxid);
-    return true;
+    r->zxid = r->member ? zxid_of_epoch(leader_epoch(v->leader)) + RESTORED_COUNTER
+                        : zxid_of_epoch(zxid_epoch(tree_zxid(r->tree)) + 1);
+    disk_snap_receive_begin(r->disk, r->zxid);
 }
 
-// Only the leader of its epoch may use a zxid, and only once.
-static bool owns_zxid(const struct node *n)
+// Only the leader of an epoch may use a zxid of that epoch, and only once.
+static bool owns_zxid(const struct restorer *r, const struct leader *leader)
 {
-    const struct role *role = &n->role;
-    return role->leader && !role->over && role_epoch(role) == zxid_epoch(n->restore.zxid) &&
-           leader_next_zxid(role->leader) <= n->restore.zxid;
+    return leader && leader_epoch(leader) == zxid_epoch(r->zxid) &&
+           leader_next_zxid(leader) <= r->zxid;
 }
 
-static void stop_serving(struct node *n)
+// A member must also ignore the requests that learners forward, so it stops serving at once. A
+// standalone server serves reads until the snapshot is installed.
+static void drain(struct restorer *r)
 {
-    n->role.serving = false;
-    clients_set_mode(&n->clients, SERVE_OFF);
-}
-
-static void drain(struct node *n)
-{
-    n->restore.state = RESTORE_DRAINING;
-    if (n->member) {
-        stop_serving(n); // this also ignores the requests that learners forward
-        disk_allow_snapshots(n->storage.disk, false);
+    r->state = RESTORE_DRAINING;
+    if (r->member) {
+        work_put(r->work, (struct work){.type = WORK_SUSPEND});
+        disk_allow_snapshots(r->disk, false);
     } else {
-        serve_hold_writes(n->clients.serve, true);
+        serve_hold_writes(r->serve, true);
     }
 }
 
@@ -130,9 +114,8 @@ static bool collect(struct buf *b, size_t want, struct slice *bytes)
 }
 
 // Returns what is wrong with the file, or NULL.
-static const char *put(struct node *n, struct slice bytes)
+static const char *put(struct restorer *r, struct slice bytes)
 {
-    struct restore *r = &n->restore;
     size_t used = 0;
     if (r->head.n < SNAPFILE_HEADER_LEN) {
         if (!collect(&r->head, SNAPFILE_HEADER_LEN, &bytes)) {
@@ -144,7 +127,7 @@ static const char *put(struct node *n, struct slice bytes)
         r->adler = hash_adler32(r->adler, buf_slice(&r->head));
     }
     if (!r->ended) {
-        enum disk_snap_receive e = disk_snap_receive_put(n->storage.disk, bytes, &used);
+        enum disk_snap_receive e = disk_snap_receive_put(r->disk, bytes, &used);
         if (e == DISK_SNAP_RECEIVE_BAD) {
             return "its content is malformed, or the disk has no space for it";
         }
@@ -156,7 +139,7 @@ static const char *put(struct node *n, struct slice bytes)
     return NULL;
 }
 
-static bool is_sealed(const struct restore *r)
+static bool is_sealed(const struct restorer *r)
 {
     struct buf want = {0};
     snapfile_put_seal(&want, r->adler);
@@ -165,27 +148,26 @@ static bool is_sealed(const struct restore *r)
     return same;
 }
 
-static void receive(struct node *n)
+static void receive(struct restorer *r, const struct restorer_view *v)
 {
-    struct restore *r = &n->restore;
     struct buf part = {0};
     enum http_body got = HTTP_BODY_PART;
     const char *why = NULL;
     while (got == HTTP_BODY_PART && !why &&
-           disk_snap_receive_backlog(n->storage.disk) < LIMIT_SNAP_RECEIVE_BACKLOG) {
-        got = r->gone ? HTTP_BODY_BAD : http_take_body(n->admin.http, r->conn, &part);
-        why = got == HTTP_BODY_BAD ? "the client has disconnected" : put(n, buf_slice(&part));
+           disk_snap_receive_backlog(r->disk) < LIMIT_SNAP_RECEIVE_BACKLOG) {
+        got = r->gone ? HTTP_BODY_BAD : http_take_body(r->http, r->conn, &part);
+        why = got == HTTP_BODY_BAD ? "the client has disconnected" : put(r, buf_slice(&part));
         buf_clear(&part);
     }
     buf_fini(&part);
     if (!why && got == HTTP_BODY_END) {
-        why = r->ended && is_sealed(r) ? node_restore_obstacle(n)
+        why = r->ended && is_sealed(r) ? restorer_obstacle(v)
                                        : "it is incomplete, or its checksum is wrong";
     }
     if (why) {
-        fail(n, why);
+        fail(r, why);
     } else if (got == HTTP_BODY_END) {
-        drain(n);
+        drain(r);
     }
 }
 
@@ -211,106 +193,96 @@ static int64_t latest_epoch(const struct tree *t)
     return latest;
 }
 
-static void install(struct node *n)
+static void install(struct restorer *r, const struct leader *leader)
 {
-    if (leader_in_flight(n->role.leader) > 0 || !disk_settled(n->storage.disk)) {
+    if (leader_in_flight(leader) > 0 || !disk_settled(r->disk)) {
         return;
     }
-    n->restore.state = RESTORE_INSTALLING;
-    if (!n->member) {
-        stop_serving(n);
+    r->state = RESTORE_INSTALLING;
+    if (!r->member) {
+        work_put(r->work, (struct work){.type = WORK_SUSPEND});
     }
-    storage_install(&n->storage);
+    work_put(r->work, (struct work){.type = WORK_INSTALL});
 }
 
-void node_restore_continue(struct node *n)
+void restorer_on_turn(struct restorer *r, const struct restorer_view *v)
 {
-    struct restore *r = &n->restore;
     bool undecided = r->state == RESTORE_RECEIVING || r->state == RESTORE_DRAINING;
-    if (undecided && n->member && !owns_zxid(n)) {
-        fail(n, "the epoch of this leader has ended");
+    if (undecided && r->member && !owns_zxid(r, v->leader)) {
+        fail(r, "the epoch of this leader has ended");
     }
     if (r->state == RESTORE_RECEIVING) {
-        receive(n);
+        receive(r, v);
     }
     if (r->state == RESTORE_DRAINING) {
-        install(n);
+        install(r, v->leader);
     }
-    if (r->state == RESTORE_ELECTING && n->role.serving) {
-        succeed(n);
+    if (r->state == RESTORE_ELECTING && v->serving) {
+        succeed(r);
     }
-    if (r->state == RESTORE_LOGGING &&
-        (tree_zxid(n->storage.tree) > r->zxid || n->storage.log_full)) {
-        r->zxid = tree_zxid(n->storage.tree);
-        succeed(n);
+    if (r->state == RESTORE_LOGGING && (tree_zxid(r->tree) > r->zxid || v->log_full)) {
+        r->zxid = tree_zxid(r->tree);
+        succeed(r);
     }
+}
+
+int64_t restorer_start_zxid(const struct restorer *r)
+{
+    int64_t ahead = zxid_of_epoch(r->epoch + 1);
+    return ahead > r->zxid ? ahead : r->zxid;
 }
 
 // A standalone server has no file for its epoch. So if it skips epochs, it logs a failed write,
 // which changes nothing but the zxid.
-static void restart_alone(struct node *n)
+void restorer_on_restarted(struct restorer *r, int64_t sid)
 {
-    struct restore *r = &n->restore;
-    int64_t ahead = zxid_of_epoch(r->epoch + 1);
-    role_restart_alone(&n->role, ahead > r->zxid ? ahead : r->zxid);
-    serve_hold_writes(n->clients.serve, n->writes_held);
-    node_step_role(n, &(struct role_event){.type = ROLE_IN_START});
-    if (ahead > r->zxid) {
+    if (restorer_start_zxid(r) > r->zxid) {
         r->state = RESTORE_LOGGING;
-        work_put(&n->work,
-                 (struct work){.type = WORK_REQUEST, .sid = n->clients.sid, .op = OP_ERROR});
+        work_put(r->work, (struct work){.type = WORK_REQUEST, .sid = sid, .op = OP_ERROR});
     } else {
-        succeed(n);
+        succeed(r);
     }
 }
 
-// An installed snapshot goes on to the storage and the history, like one from a leader.
-static bool on_disk_of_member(struct node *n, bool installed)
+// The storage and the history get an installed snapshot as if it had come from a leader.
+static enum restorer_next on_disk_of_member(struct restorer *r, bool installed)
 {
-    struct restore *r = &n->restore;
+    bool suspended = r->state != RESTORE_RECEIVING;
     if (r->state == RESTORE_ELECTING) {
         const char *why = "the ensemble has elected another leader during the restore, and may "
                           "have its former data: send the snapshot again";
-        log_warn(&n->env->log, "%s", why);
-        finish(n, -1, why);
-        return false;
-    }
-    if (r->state != RESTORE_RECEIVING) {
-        n->role.failures = 0; // the pause after failed roles would let the others elect first
-        role_resign(&n->role, installed ? "a snapshot is restored" : "a restore has failed");
+        log_warn(&r->env->log, "%s", why);
+        finish(r, -1, why);
+        return RESTORER_PASS;
     }
     if (installed) {
         r->state = RESTORE_ELECTING;
-    } else {
-        finish(n, -1, "the snapshot cannot be installed: the server's log has the reason");
+        return suspended ? RESTORER_ELECT : RESTORER_PASS;
     }
-    return !installed;
+    finish(r, -1, "the snapshot cannot be installed: the server's log has the reason");
+    return suspended ? RESTORER_RESIGN : RESTORER_DROP;
 }
 
-bool node_restore_on_disk(struct node *n, const struct disk_event *ev)
+enum restorer_next restorer_on_disk(struct restorer *r, const struct disk_event *ev)
 {
-    struct role_event ignored;
-    if (n->restore.state == RESTORE_NONE ||
-        (ev->type != DISK_INSTALLED && ev->type != DISK_CHANGE_FAILED)) {
-        return false;
+    bool installed = ev->type == DISK_INSTALLED;
+    if (r->state == RESTORE_NONE || (!installed && ev->type != DISK_CHANGE_FAILED)) {
+        return RESTORER_PASS;
     }
-    if (n->restore.state == RESTORE_INSTALLING && ev->type == DISK_INSTALLED) {
-        n->restore.epoch = latest_epoch(ev->answer->tree);
+    if (r->state == RESTORE_INSTALLING && installed) {
+        r->epoch = latest_epoch(ev->answer->tree);
     }
-    if (n->member) {
-        return on_disk_of_member(n, ev->type == DISK_INSTALLED);
+    if (r->member) {
+        return on_disk_of_member(r, installed);
     }
-    if (ev->type == DISK_CHANGE_FAILED) {
-        finish(n, -1, NULL); // the disk has logged the reason
-        serve_again(n);
-        return true;
+    if (installed) {
+        return RESTORER_RESTART;
     }
-    (void)storage_on_disk(&n->storage, ev, &ignored); // exchanges the tree
-    restart_alone(n);
-    return true;
+    finish(r, -1, NULL); // the disk has logged the reason
+    return RESTORER_RESUME;
 }
 
-void node_restore_fini(struct restore *r)
+void restorer_fini(struct restorer *r)
 {
     buf_fini(&r->head);
     buf_fini(&r->seal);

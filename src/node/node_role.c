@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the parts do when this server looks for a leader, gets a role, serves and ends it. The order
-// matters where a comment says so.
+// What the parts do when this server looks for a leader, gets a role, serves and ends it, and
+// how a hand-over and a restore change the role. The order matters where a comment says so.
 #include <inttypes.h>
 
 #include "node/node_parts.h"
 
-enum { READ_ONLY_AFTER_MS = 2000 };
+enum {
+    READ_ONLY_AFTER_MS = 2000,
+    ASIDE_MS = 500 // after a hand-over; far more than an election among connected servers takes
+};
 
 void node_show_members(struct node *n)
 {
@@ -49,10 +52,10 @@ static void begin_role(struct node *n, enum run run, int64_t leader)
     bool no_log = run == RUN_OBSERVING && !n->cfg->observer_log;
     storage_begin_role(&n->storage, no_log);
     disk_get_epochs(n->storage.disk, &epochs);
-    if (run == RUN_LEADING && epochs.accepted < n->restore.epoch) {
-        epochs.accepted = n->restore.epoch; // the new epoch is the next one
+    if (run == RUN_LEADING && epochs.accepted < n->restorer.epoch) {
+        epochs.accepted = n->restorer.epoch; // the new epoch is the next one
     }
-    clients_set_mode(&n->clients, SERVE_OFF); // those that only read while there was no leader
+    clients_set_mode(&n->clients, SERVE_OFF); // disconnects the read-only clients
     membership_begin_role(m, leader, run == RUN_OBSERVING);
     quorum_port_set_members(&n->quorum_port, m->committed, m->last_seen);
     role_begin(&n->role, run,
@@ -136,7 +139,7 @@ static void settle(struct node *n)
     }
 }
 
-// ---- it serves ----------------------------------------------------------------------------------
+// ---- a role serves ------------------------------------------------------------------------------
 
 static void serve_as_leader(struct node *n)
 {
@@ -175,7 +178,7 @@ static bool establish(struct node *n)
     return true;
 }
 
-// Clients come last: whoever answers them must be ready.
+// Clients are admitted last, because the parts that handle their requests must be ready.
 void node_serve(struct node *n)
 {
     struct role *r = &n->role;
@@ -198,7 +201,7 @@ void node_serve(struct node *n)
     }
 }
 
-// ---- it ends ------------------------------------------------------------------------------------
+// ---- a role ends --------------------------------------------------------------------------------
 
 void node_end_role(struct node *n, const char *why)
 {
@@ -218,6 +221,103 @@ void node_end_role(struct node *n, const char *why)
     clients_set_mode(&n->clients, SERVE_OFF);
     forwarder_end(&n->forwarder);
     proposer_reset(&n->proposer);
+}
+
+// ---- hand-over ----------------------------------------------------------------------------------
+
+static const struct leader *serving_leader(const struct node *n)
+{
+    return n->state == NODE_RUNNING && role_leads(&n->role) ? n->role.leader : NULL;
+}
+
+const char *node_hand_over(struct node *n)
+{
+    return handover_begin(&n->handover, n->membership.committed, serving_leader(n));
+}
+
+const char *node_maintain(struct node *n, const char *command)
+{
+    return handover_command(&n->handover, command, n->membership.committed, serving_leader(n));
+}
+
+void node_continue_handover(struct node *n)
+{
+    bool leads = role_leads(&n->role);
+    bool busy = leads && (leader_in_flight(n->role.leader) > 0 || n->backlog.first);
+    if (!handover_is_due(&n->handover, busy)) {
+        return;
+    }
+    if (leads) {
+        election_port_close(n->election_port); // the others need not wait for this server's vote
+        role_resign(&n->role, "the leadership is handed over");
+        node_run(n);
+        role_stand_aside(&n->role, ASIDE_MS);
+    }
+    handover_end(&n->handover, n->writes_held);
+}
+
+// ---- restore ------------------------------------------------------------------------------------
+
+struct restorer_view node_restorer_view(const struct node *n)
+{
+    return (struct restorer_view){.members = n->membership.committed,
+                                  .leader = n->role.over ? NULL : n->role.leader,
+                                  .serving = n->role.serving,
+                                  .log_full = n->storage.log_full};
+}
+
+void node_suspend(struct node *n)
+{
+    n->role.serving = false;
+    clients_set_mode(&n->clients, SERVE_OFF);
+}
+
+static void resume_alone(struct node *n)
+{
+    role_serve(&n->role);
+    serve_hold_writes(n->clients.serve, n->writes_held);
+    if (n->clients.mode == SERVE_OFF) {
+        clients_set_mode(&n->clients, SERVE_FULL);
+    }
+}
+
+static void restart_alone(struct node *n, const struct disk_event *installed)
+{
+    struct role_event ignored;
+    (void)storage_on_disk(&n->storage, installed, &ignored); // exchanges the tree
+    role_restart_alone(&n->role, restorer_start_zxid(&n->restorer));
+    serve_hold_writes(n->clients.serve, n->writes_held);
+    node_step_role(n, &(struct role_event){.type = ROLE_IN_START});
+    restorer_on_restarted(&n->restorer, n->clients.sid);
+}
+
+static void resign_at_once(struct node *n, const char *why)
+{
+    n->role.failures = 0; // the pause after failed roles would let the others elect first
+    role_resign(&n->role, why);
+}
+
+bool node_restore_on_disk(struct node *n, const struct disk_event *ev)
+{
+    switch (restorer_on_disk(&n->restorer, ev)) {
+    case RESTORER_PASS:
+        return true;
+    case RESTORER_ELECT:
+        resign_at_once(n, "a snapshot is restored");
+        return true;
+    case RESTORER_RESTART:
+        restart_alone(n, ev);
+        break;
+    case RESTORER_RESIGN:
+        resign_at_once(n, "a restore has failed");
+        break;
+    case RESTORER_RESUME:
+        resume_alone(n);
+        break;
+    case RESTORER_DROP:
+        break;
+    }
+    return false;
 }
 
 // ---- two voters with an oracle ------------------------------------------------------------------

@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "config/address.h"
 #include "node/node_parts.h"
+#include "node/version.h"
 #include "serve/auth.h"
 
 static void disk_facts(const struct disk_stats *s, struct serve_facts *f)
@@ -260,4 +262,26 @@ struct serve_facts *status_facts(struct node *n)
     n->status.facts.expiry = n->role.leader ? n->proposer.expiry : NULL;
     n->env->ops->sysinfo(n->env, &n->status.facts.sys);
     return &n->status.facts;
+}
+
+struct admin_view status_admin_view(struct node *n)
+{
+    struct restorer_view restore = node_restorer_view(n);
+    return (struct admin_view){.now = n->env->now,
+                               .wall = n->env->wall,
+                               .version = REEVE_VERSION_LINE,
+                               .cfg = n->cfg,
+                               .serve = n->clients.serve,
+                               .tree = n->storage.tree,
+                               .facts = status_facts(n),
+                               .client_port = n->client_port.addr.port,
+                               .client_port_is_local = address_is_local(&n->client_port.addr),
+                               .members = n->membership.committed,
+                               .sid = n->member ? n->membership.sid : 0,
+                               .leader = n->member && n->role.serving ? n->role.leader_sid
+                                                                      : MEMBERS_NOBODY,
+                               .serving = n->clients.mode != SERVE_OFF && n->state == NODE_RUNNING,
+                               .no_restore = restorer_obstacle(&restore),
+                               .log_full = n->storage.log_full,
+                               .log_slow = n->writes_held};
 }

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct status: the figures of the four letter words that serve does not know itself. It reads the
-// state of all parts.
+// struct status: the figures of the four letter words and of the admin server that serve does not
+// know itself. It reads the state of all parts.
 #pragma once
 
+#include "admin/view.h"
 #include "serve/serve.h"
 
 struct node;
@@ -24,5 +25,6 @@ struct status {
 
 void status_fini(struct status *st);
 struct serve_facts *status_facts(struct node *n);       // valid until the next call
+struct admin_view status_admin_view(struct node *n);    // admin_port_serve() completes it
 void status_on_turn(struct node *n);                    // notices that a role began or ended
 void status_on_packet(struct status *st, int32_t type); // counts a packet to a learner

@@ -9,7 +9,8 @@
 //   | ---------------- | ------------------------------------- | ------------------------------- |
 //   | REQUEST          | clients; node_zab.c, for other        | leader: backlog, proposer, role;|
 //   |                  | servers; proposer, to end a session   | learner: forwarder              |
-//   |                  | that expired; node.c, for the reaper  |                                 |
+//   |                  | that expired; node.c, for the reaper; |                                 |
+//   |                  | restorer, to log a new epoch          |                                 |
 //   | RENEW            | clients; node_zab.c, for other servers| leader: proposer;               |
 //   |                  |                                       | learner: forwarder              |
 //   | TOUCH            | clients                               | proposer                        |
@@ -20,7 +21,7 @@
 //   | CUT              | forwarder, learner_feed               | quorum_port                     |
 //   | EVENT            | quorum_port, learner_feed, node_zab.c | role, or observer_master        |
 //   | SNAPSHOT         | learner_feed                          | quorum_port, to a learner       |
-//   | INSTALL          | quorum_port                           | storage                         |
+//   | INSTALL          | quorum_port, restorer                 | storage                         |
 //   | MEMBERS_PROPOSED | quorum_port                           | membership                      |
 //   | MEMBERS_HEARD    | election_port                         | membership                      |
 //   | MEMBERS          | membership                            | all that need to know them      |
@@ -28,6 +29,7 @@
 //   | VOTER_LOOKS      | election_port                         | role                            |
 //   | ELECTED          | election_port                         | role                            |
 //   | SERVE            | node_zab.c                            | all that a role needs to serve  |
+//   | SUSPEND          | restorer                              | role, clients                   |
 //   | ROLE_OVER        | role, quorum_port                     | all that a role has begun       |
 //
 // "role" is the part that has the core of zab, a struct leader or struct learner. node_zab.c
@@ -56,7 +58,7 @@ enum work_type {
     WORK_CUT,              // disconnect a peer
     WORK_EVENT,            // give an event to a core of zab
     WORK_SNAPSHOT,         // bytes of a snapshot for a learner
-    WORK_INSTALL,          // the leader's snapshot has been received
+    WORK_INSTALL,          // a snapshot has been received, from the leader or for a restore
     WORK_MEMBERS_PROPOSED, // the leader has proposed another membership
     WORK_MEMBERS_HEARD,    // another server knows a newer membership
     WORK_MEMBERS,          // a membership has changed
@@ -65,6 +67,7 @@ enum work_type {
     WORK_VOTER_LOOKS,      // a server that voted for this leader looks for one
     WORK_ELECTED,          // the election is over
     WORK_SERVE,            // the epoch of the role is established
+    WORK_SUSPEND,          // stop serving and keep the role
     WORK_ROLE_OVER         // the role cannot go on
 };
 

@@ -131,7 +131,7 @@ static void snapshots(void **state)
     nrig_hang_up(r, c);
     r->hold_jobs = false;
     nrig_pass(r, 50);
-    assert_true(node_admin_idle(r->n));
+    assert_true(admin_port_is_idle(&r->n->admin));
     assert_int_equal(fake_env_open_fds(r->f), 0);
     nrig_free(&r);
 }
