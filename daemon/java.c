@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "config/jvmflags.h"
-#include "daemon/load.h"
+#include "os/config_file.h"
 
 // Shell scripts in the order in which they are read. `env` points into their texts.
 struct fragments {
@@ -23,7 +23,7 @@ static enum err read_fragment(struct fragments *f, const char *path, struct buf 
     mem_grow((void **)&f->texts, &f->cap, f->n + 1, sizeof(*f->texts));
     struct buf *text = &f->texts[f->n++];
     *text = (struct buf){0};
-    enum err e = load_file(path, text, why);
+    enum err e = os_read_config_file(path, text, why);
     return e ? e : jvmenv_read(&f->env, path, buf_slice(text), warnings, why);
 }
 

@@ -4,35 +4,13 @@
 // applied second, so it replaces settings of the file.
 #include "daemon/load.h"
 
-#include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include "base/mem.h"
 #include "daemon/java.h"
-#include "limits.h"
-
-enum err load_file(const char *path, struct buf *text, struct buf *why)
-{
-    FILE *f = fopen(path, "re");
-    if (!f) {
-        buf_fmt(why, "%s: %s", path, strerror(errno));
-        return ERR_NOTFOUND;
-    }
-    size_t n;
-    do {
-        buf_grow(text, 4096);
-        n = fread(text->p + text->n, 1, 4096, f);
-        text->n += n;
-    } while (n && text->n <= LIMIT_CONFIG_FILE);
-    enum err e = ferror(f) ? ERR_IO : ERR_OK;
-    if (e) {
-        buf_fmt(why, "%s: %s", path, strerror(errno));
-    }
-    fclose(f);
-    return e;
-}
+#include "os/config_file.h"
 
 static enum err apply_set(const char *set, struct config *c, struct buf *warnings, struct buf *why)
 {
@@ -55,7 +33,7 @@ enum err load_config(const struct options *o, struct config *c, struct buf *warn
     enum err e = ERR_OK;
     if (o->file) {
         struct buf text = {0};
-        e = load_file(o->file, &text, why);
+        e = os_read_config_file(o->file, &text, why);
         if (e == ERR_OK) {
             e = config_parse(c, o->file, buf_slice(&text), warnings, why);
         }

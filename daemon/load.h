@@ -6,9 +6,6 @@
 #include "config/config.h"
 #include "daemon/options.h"
 
-// Appends a whole file to *text. Stops soon after the size limit of configuration files, so that
-// the caller can refuse the file.
-must_check enum err load_file(const char *path, struct buf *text, struct buf *why);
 // Reads the file, applies the command line and completes the settings. Appends lines to `warnings`
 // and one sentence to `why`.
 must_check enum err load_config(const struct options *o, struct config *c, struct buf *warnings,

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "offline/server_files.h"
 
-#include <errno.h>
 #include <stdio.h>
 
 #include "base/properties.h"
 #include "disk/apache_files.h"
 #include "limits.h"
+#include "os/config_file.h"
 
 #define VERSION_DIR "version-2"
 
@@ -39,21 +39,15 @@ static bool read_text(struct offline_print *p, const char *path, struct buf *tex
         }
         return !e;
     }
-    FILE *f = fopen(path, "re");
-    size_t n = 1;
-    while (f && n && text->n <= LIMIT_CONFIG_FILE) {
-        buf_grow(text, 4096);
-        n = fread(text->p + text->n, 1, 4096, f);
-        text->n += n;
+    struct buf why = {0};
+    if (os_read_config_file(path, text, &why) == ERR_OK && text->n > LIMIT_CONFIG_FILE) {
+        buf_fmt(&why, "%s: it is too long", path);
     }
-    bool done = f && !ferror(f) && text->n <= LIMIT_CONFIG_FILE;
+    bool done = why.n == 0;
     if (!done) {
-        offline_print_say(p, "cannot read %s: %s", path,
-                          text->n > LIMIT_CONFIG_FILE ? "it is too long" : strerror(errno));
+        offline_print_say(p, "cannot read %.*s", SLICE_ARG(buf_slice(&why)));
     }
-    if (f) {
-        fclose(f);
-    }
+    buf_fini(&why);
     return done;
 }
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/main/options.h"
 
-#include <errno.h>
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +9,7 @@
 #include "broker/main/providers.h"
 #include "limits.h"
 #include "node/version.h"
+#include "os/config_file.h"
 
 static const char usage[] =
     "usage: reeve-broker [options] [server.properties]\n"
@@ -52,26 +52,12 @@ struct pair {
 
 enum err options_read_file(const char *path, struct buf *text, struct buf *why)
 {
-    FILE *f = fopen(path, "re");
-    if (!f) {
-        buf_fmt(why, "%s: %s", path, strerror(errno));
-        return ERR_NOTFOUND;
-    }
-    size_t n;
-    do {
-        buf_grow(text, 4096);
-        n = fread(text->p + text->n, 1, 4096, f);
-        text->n += n;
-    } while (n && text->n <= LIMIT_CONFIG_FILE);
-    enum err e = ferror(f) ? ERR_IO : ERR_OK;
-    if (e) {
-        buf_fmt(why, "%s: %s", path, strerror(errno));
-    } else if (text->n > LIMIT_CONFIG_FILE) {
+    enum err e = os_read_config_file(path, text, why);
+    if (e == ERR_OK && text->n > LIMIT_CONFIG_FILE) {
         buf_fmt(why, "%s: longer than %d bytes; is it a configuration file?", path,
                 LIMIT_CONFIG_FILE);
-        e = ERR_LIMIT;
+        return ERR_LIMIT;
     }
-    fclose(f);
     return e;
 }
 
@@ -86,14 +72,14 @@ static enum err read_file(struct options *o, struct buf *why)
     return e;
 }
 
-// What a broker without a file is, and what --data-dir and --embedded mean in terms of settings.
+// Sets the defaults of a broker without a file, and turns --data-dir into log.dirs.
 static void set_own(struct options *o)
 {
     struct ksettings *s = &o->settings;
     if (!o->file) {
         ksettings_set(s, SLICE_LIT("listeners"), SLICE_LIT("PLAINTEXT://127.0.0.1:9092"));
         ksettings_set(s, SLICE_LIT("broker.id"), SLICE_LIT("0"));
-        // As in the server.properties that Kafka comes with: whoever tries it need not wait.
+        // As in Kafka's sample server.properties, so that a first consumer does not wait.
         ksettings_set(s, SLICE_LIT("group.initial.rebalance.delay.ms"), SLICE_LIT("0"));
         o->data_dir = o->data_dir ? o->data_dir : "./data/kafka";
     }
@@ -114,7 +100,7 @@ bool options_java_property(const char *name, char *value, size_t size)
     }
     if (at) {
         at += strlen(flag);
-        at += *at == '='; // Java: instead of the files that it knows, and not beside them
+        at += *at == '='; // in Java, "==" makes the file replace the default files
         snprintf(value, size, "%.*s", (int)strcspn(at, " \t\n"), at);
     }
     return at != NULL;
@@ -184,7 +170,7 @@ static enum err finish(struct options *o, const struct pair *sets, size_t sets_n
         buf_fmt(why, "zookeeper.connect is not set; --embedded runs the coordination service here");
         e = ERR_INVALID;
     }
-    // Never inside of log.dirs: Kafka would not start on them then.
+    // The folder is outside log.dirs, because Kafka does not start with a foreign folder in them.
     if (e == ERR_OK) {
         snprintf(o->coordination, sizeof(o->coordination), "%s%s",
                  o->data_dir ? o->data_dir : o->settings.dirs[0],
