@@ -4,24 +4,6 @@
 #include <stdio.h>
 
 #include "disk/snapshot.h"
-#include "limits.h"
-
-static enum err write_tree(struct snap_writer *w, struct tree *tree)
-{
-    struct buf b = {0};
-    enum err e = snap_writer_begin(w);
-    for (bool done = false; !e && !done;) {
-        done = tree_walk_slice(tree, LIMIT_SNAP_SLICE_NODES);
-        buf_clear(&b);
-        tree_walk_take(tree, &b);
-        e = snap_writer_put(w, buf_slice(&b));
-    }
-    buf_fini(&b);
-    if (e) {
-        tree_walk_cancel(tree);
-    }
-    return e ? e : snap_writer_seal(w);
-}
 
 static enum err read_back(struct offline *o, const struct offline_file *file, uint64_t nodes)
 {
@@ -46,7 +28,8 @@ enum err snap_save(struct offline *o, struct snap_file *state, const char *dir,
     disk_name_snapshot(name, info.zxid, packed);
     disk_name_parse(name, &file.name);
     snap_writer_init(&w, o->env, &format, dir, &info);
-    enum err e = write_tree(&w, state->tree);
+    enum err e = snap_writer_put_tree(&w, state->tree);
+    e = e ? e : snap_writer_seal(&w);
     snap_file_fini(state);
     file.path = w.tmp;
     e = e ? e : read_back(o, &file, state->nodes);

@@ -178,7 +178,7 @@ void snap_writer_abort(struct snap_writer *w)
     }
 }
 
-static enum err write_all(struct snap_writer *w, struct tree *tree)
+enum err snap_writer_put_tree(struct snap_writer *w, struct tree *tree)
 {
     enum err e = snap_writer_begin(w);
     struct buf b = {0};
@@ -189,7 +189,10 @@ static enum err write_all(struct snap_writer *w, struct tree *tree)
         e = snap_writer_put(w, buf_slice(&b));
     }
     buf_fini(&b);
-    return e ? e : snap_writer_finish(w);
+    if (e) {
+        tree_walk_cancel(tree);
+    }
+    return e;
 }
 
 enum err snapshot_write_now(struct env *env, const struct disk_config *cfg, const char *dir,
@@ -199,11 +202,11 @@ enum err snapshot_write_now(struct env *env, const struct disk_config *cfg, cons
     tree_walk_begin(tree, &info);
     struct snap_writer w;
     snap_writer_init(&w, env, cfg, dir, &info);
-    enum err e = write_all(&w, tree);
+    enum err e = snap_writer_put_tree(&w, tree);
+    e = e ? e : snap_writer_finish(&w);
     *bytes = w.off;
     if (e) {
         snap_writer_abort(&w);
-        tree_walk_cancel(tree);
     }
     return e;
 }

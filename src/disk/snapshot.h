@@ -48,6 +48,8 @@ void snap_writer_init(struct snap_writer *w, struct env *env, const struct disk_
                       const char *dir, const struct walk_info *info);
 must_check enum err snap_writer_begin(struct snap_writer *w);
 must_check enum err snap_writer_put(struct snap_writer *w, struct slice bytes);
+// Begins the file and puts the whole walk that the caller has begun. A failure cancels the walk.
+must_check enum err snap_writer_put_tree(struct snap_writer *w, struct tree *tree);
 must_check enum err snap_writer_seal(struct snap_writer *w);   // durable, not renamed yet
 must_check enum err snap_writer_finish(struct snap_writer *w); // durable, with its final name
 // Renames a sealed file to that path and closes it. It does not sync the directory.
