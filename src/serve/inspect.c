@@ -72,11 +72,6 @@ const struct watches *serve_watches(const struct serve *s)
     return s->watches;
 }
 
-const struct expiry *serve_locals(const struct serve *s)
-{
-    return s->locals;
-}
-
 enum serve_mode serve_mode(const struct serve *s)
 {
     return s->mode;

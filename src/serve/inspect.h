@@ -36,7 +36,6 @@ const struct hot *serve_hot_paths(const struct serve *s);
 const struct hot *serve_hot_clients(const struct serve *s);
 void serve_fade_hot(struct serve *s); // once a second
 const struct watches *serve_watches(const struct serve *s);
-const struct expiry *serve_locals(const struct serve *s); // local sessions
 enum serve_mode serve_mode(const struct serve *s);
 
 void serve_reset_stats(struct serve *s); // as srst does, with the figures of other parts
