@@ -70,8 +70,8 @@ struct held {
 struct queue_call {
     struct queue_call *next;
     struct queue *k;
-    uint32_t number, n; // of a put: the first item and how many; of finish and give
-                        // back: the item and 0
+    uint32_t number; // the first item of a put, or the item that is finished or given back
+    uint32_t n;      // how many items a put adds; 0 for other calls
     bool takes, finishes;
     int64_t since_ns, session, zxid; // of a take: the last zxid that its client had seen
 };

@@ -3,8 +3,8 @@
 // The life of a server: recovery, the clocks, and a clean stop.
 //
 // States: RUNNING -> STOPPING (no new connections or proposals; log and output drain) -> STOPPED.
-// If it is unknown what is on the disk, the server goes to STOPPED at once and has failed. The next
-// start reads what is there.
+// If the content of the disk is unknown, the server goes to STOPPED at once and has failed. The
+// next start recovers from the files.
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -15,9 +15,9 @@
 #include "serve/audit.h"
 
 enum {
-    TICK_MS = 100,          // at most: expiry, idle connections, reaping, roles
-    TICK_MIN_MS = 5,        // at least, however short tickTime is
-    LEAVE_AFTER_MS = 500,   // the ensemble is not kept waiting longer than this
+    TICK_MS = 100,          // the longest tick; it drives expiry, idle timeouts, the reaper, zab
+    TICK_MIN_MS = 5,        // the shortest tick, however short tickTime is
+    LEAVE_AFTER_MS = 500,   // a leader that stops waits this long for its last commits
     STOP_DEADLINE_MS = 8000 // a clean stop waits this long for slow readers and the disk
 };
 
@@ -129,8 +129,8 @@ static void leave(struct node *n)
     role_leave(&n->role);
 }
 
-// What was proposed is committed first. Then the others are left at once, so that they elect
-// another leader while this server still closes its files.
+// A leader first commits its proposals. Then the server leaves the ensemble at once, so that the
+// other servers elect a leader while this server still closes its files.
 static void leave_when_done(struct node *n)
 {
     bool busy = n->role.leader && leader_in_flight(n->role.leader) > 0;
@@ -261,7 +261,7 @@ static struct serve *new_serve(struct node *n, int64_t sid)
 static void make_parts(struct node *n, const struct dynconfig_start *start)
 {
     struct env *env = n->env;
-    int64_t sid = n->member ? start->sid : 1; // a server alone is number 1 to its leader
+    int64_t sid = n->member ? start->sid : 1; // role_begin_alone() uses sid 1, too
     role_init(&n->role, env, n->cfg, &n->work);
     proposer_init(&n->proposer, env, n->cfg, &n->work, n->storage.tree, sid, !n->member);
     forwarder_init(&n->forwarder, env, n->cfg, &n->work, sid);

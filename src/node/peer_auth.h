@@ -19,20 +19,20 @@ struct peer_auth;
 struct peer_auths {
     struct env *env;
     const struct quorum_auth_config *cfg; // NULL: nobody authenticates
-    int32_t timeout_ms;                   // of a connection that was dialed
+    int32_t timeout_ms;                   // for the authentication of a dialed connection
     struct peer_auth *all;
     size_t n, cap;
-    struct buf passed; // bytes that the port gets
-    uint64_t count;    // nonces so far
+    struct buf passed; // the bytes that were held back, as returned to the port
+    uint64_t count;    // authentications begun; makes each nonce unique
     struct kerberos kerberos;
-    struct buf hosts; // of the servers of the ensemble, each with a NUL at its end
-    struct buf why;   // of the last failure with Kerberos
+    struct buf hosts; // the members' host names, each terminated by a NUL
+    struct buf why;   // the reason for the last failure of Kerberos
 };
 
 void peer_auths_init(struct peer_auths *a, struct env *env, const struct quorum_auth_config *cfg,
                      int32_t timeout_ms);
 void peer_auths_fini(struct peer_auths *a);
-// With Kerberos only the principals of their hosts may connect. last_seen may be NULL.
+// With Kerberos only principals of the members' hosts may connect. last_seen may be NULL.
 void peer_auths_set_members(struct peer_auths *a, const struct members *committed,
                             const struct members *last_seen);
 // For ENV_ACCEPT and ENV_DIALED, before the port uses the connection. to: the server that was
@@ -51,7 +51,7 @@ struct slice peer_auths_on_job(struct peer_auths *a, struct env_job *job, uint32
                                bool *drained);
 bool peer_auths_own(const struct peer_auths *a, const struct env_job *job);
 bool peer_auths_are_idle(const struct peer_auths *a); // no job is in flight
-// For ENV_DRAINED. False: it is nothing to the port.
+// For ENV_DRAINED. False: the port must not get this event.
 bool peer_auths_drained(const struct peer_auths *a, uint32_t conn);
 // For ENV_CLOSED: returns bytes that the port still gets, before it is told of the end. Call
 // peer_auths_forget() afterwards.
