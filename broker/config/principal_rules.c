@@ -51,8 +51,8 @@ static bool read_rule(struct slice *rest, struct arena *a, struct ksubject_rule 
     rule->is_default = take(rest, "DEFAULT");
     if (!rule->is_default) {
         if (!take(rest, "RULE:") || !take_part(rest, &pattern) ||
-            !take_part(rest, &rule->replacement) || !regex_read(pattern, a, &rule->pattern) ||
-            !is_usable(rule)) {
+            !take_part(rest, &rule->replacement) ||
+            !regex_read(pattern, REGEX_JAVA, a, &rule->pattern) || !is_usable(rule)) {
             return false;
         }
         rule->lower = take(rest, "L");
@@ -93,7 +93,7 @@ static void put_replacement(const struct ksubject_rule *rule, struct slice subje
     for (size_t i = 0; i < text.n; i++) {
         size_t group = i + 1 < text.n ? (size_t)(text.p[i + 1] - '0') : SIZE_MAX;
         if (text.p[i] == '$' && group < rule->pattern.groups_n) {
-            buf_put(user, subject.p + m->at[2 * group], m->at[2 * group + 1] - m->at[2 * group]);
+            buf_put_slice(user, regex_group(m, subject, group));
             i++;
         } else {
             i += text.p[i] == '\\';

@@ -48,7 +48,7 @@ static bool from_env(struct lookup *l)
     if (*l->ref.path) {
         return fail(l, "this provider takes only the name of a variable");
     }
-    if (allowed && !regex_read(slice_str(allowed), &l->mem, &pattern)) {
+    if (allowed && !regex_read(slice_str(allowed), REGEX_JAVA, &l->mem, &pattern)) {
         return fail(l, "the provider's allowlist.pattern cannot be read");
     }
     if (allowed && !regex_matches(&pattern, slice_str(l->ref.key))) {

@@ -1,17 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sasl/principal.h"
 
-#include <regex.h>
-#include <stdio.h>
+#include "base/regex.h"
 
-enum { GROUPS = 10, PARTS = 3 };
+enum { PARTS = 3 };
 
 struct rule {
     bool is_default;
     size_t parts; // of the principals that it is for, without the realm
     char *format; // "$1@$0"
     bool has_match, has_from, repeat;
-    regex_t match, from;
+    struct regex match, from;
     char *to;
     bool lower, upper;
 };
@@ -19,6 +18,7 @@ struct rule {
 struct principal_rules {
     struct rule *all;
     size_t n, cap;
+    struct arena mem; // holds the patterns and texts of the rules
 };
 
 bool principal_read(struct slice name, struct principal *p)
@@ -55,36 +55,27 @@ static struct slice take_until(struct slice *rest, char end)
     return s;
 }
 
-// Whether POSIX and Java understand the pattern in the same way: no letter after a backslash, no
-// (?...) and no *? or +?.
-static bool is_common(struct slice pattern)
+// Whether the pattern has a letter or digit after a backslash, (?...) or a reluctant quantifier.
+static bool needs_java(struct slice pattern)
 {
     for (size_t i = 0; i + 1 < pattern.n; i++) {
         uint8_t c = pattern.p[i], d = pattern.p[i + 1];
         bool letter = (d >= 'a' && d <= 'z') || (d >= 'A' && d <= 'Z') || (d >= '0' && d <= '9');
         if ((c == '\\' && letter) || (d == '?' && (c == '(' || c == '*' || c == '+' || c == '?'))) {
-            return false;
+            return true;
         }
         i += c == '\\';
     }
-    return true;
+    return false;
 }
 
-static bool compile(regex_t *re, struct slice pattern, bool whole)
+static bool compile(struct regex *re, struct slice pattern, struct arena *a)
 {
-    struct buf b = {0};
-    if (!is_common(pattern)) {
-        return false;
-    }
-    buf_fmt(&b, whole ? "^(%.*s)$" : "%.*s", SLICE_ARG(pattern));
-    buf_put_u8(&b, 0);
-    bool ok = regcomp(re, (const char *)b.p, REG_EXTENDED) == 0;
-    buf_fini(&b);
-    return ok;
+    return regex_read(pattern, needs_java(pattern) ? REGEX_JAVA : REGEX_POSIX, a, re);
 }
 
 // [<parts>:<format>](<match>)s/<from>/<to>/g; all but the brackets may be missing.
-static bool read_rule(struct rule *rule, struct slice *rest)
+static bool read_rule(struct rule *rule, struct slice *rest, struct arena *a)
 {
     struct slice parts = take_until(rest, ':');
     struct slice format = take_until(rest, ']');
@@ -92,11 +83,11 @@ static bool read_rule(struct rule *rule, struct slice *rest)
         return false;
     }
     rule->parts = parts.p[0] - '0';
-    rule->format = mem_text(format);
+    rule->format = arena_fmt(a, "%.*s", SLICE_ARG(format));
     if (rest->n && rest->p[0] == '(') {
         *rest = slice_skip(*rest, 1);
         struct slice match = take_until(rest, ')');
-        rule->has_match = match.p && compile(&rule->match, match, true);
+        rule->has_match = match.p && compile(&rule->match, match, a);
         if (!rule->has_match) {
             return false;
         }
@@ -104,11 +95,11 @@ static bool read_rule(struct rule *rule, struct slice *rest)
     if (slice_has_prefix(*rest, SLICE_LIT("s/"))) {
         *rest = slice_skip(*rest, 2);
         struct slice from = take_until(rest, '/'), to = take_until(rest, '/');
-        rule->has_from = to.p && compile(&rule->from, from, false);
+        rule->has_from = to.p && compile(&rule->from, from, a);
         if (!rule->has_from) {
             return false;
         }
-        rule->to = mem_text(to);
+        rule->to = arena_fmt(a, "%.*s", SLICE_ARG(to));
         rule->repeat = rest->n && rest->p[0] == 'g';
         *rest = slice_skip(*rest, rule->repeat);
     }
@@ -150,7 +141,7 @@ static enum err read_rules(const char *text, bool of_kafka, struct principal_rul
             rest = slice_skip(rest, usual.n);
         } else if (slice_has_prefix(rest, begin)) {
             rest = slice_skip(rest, begin.n);
-            ok = read_rule(rule, &rest);
+            ok = read_rule(rule, &rest, &rules->mem);
         }
         if (!ok || (of_kafka && !read_kafka_ending(rule, &rest))) {
             buf_fmt(why, "has a rule that cannot be read, from here on: %.*s", SLICE_ARG(at));
@@ -175,18 +166,8 @@ enum err principal_rules_of_kafka(const char *text, struct principal_rules **r, 
 void principal_rules_free(struct principal_rules **r)
 {
     struct principal_rules *rules = *r;
-    for (size_t i = 0; rules && i < rules->n; i++) {
-        struct rule *rule = &rules->all[i];
-        if (rule->has_match) {
-            regfree(&rule->match);
-        }
-        if (rule->has_from) {
-            regfree(&rule->from);
-        }
-        mem_free(rule->format);
-        mem_free(rule->to);
-    }
     if (rules) {
+        arena_fini(&rules->mem);
         mem_free(rules->all);
     }
     mem_free(rules);
@@ -213,31 +194,27 @@ static bool fill(const char *format, const struct slice *parts, size_t n, struct
     return true;
 }
 
-// Replaces the first match of rule->from in `base`, or all of them. `base` ends with a NUL.
-static bool substitute(const struct rule *rule, const char *base, struct buf *b)
+// Replaces the first match of rule->from in `base`, or all of them.
+static bool substitute(const struct rule *rule, struct slice base, struct buf *b)
 {
-    const char *at = base;
-    regmatch_t m[GROUPS];
+    struct regex_match m;
+    size_t done = 0, from = 0;
     bool again = true;
-    while (again && regexec(&rule->from, at, GROUPS, m, at == base ? 0 : REG_NOTBOL) == 0) {
-        struct slice groups[GROUPS];
-        for (size_t i = 0; i < GROUPS; i++) {
-            groups[i] = m[i].rm_so < 0
-                            ? SLICE_LIT("")
-                            : slice_of(at + m[i].rm_so, (size_t)(m[i].rm_eo - m[i].rm_so));
+    while (again && regex_find(&rule->from, base, from, &m)) {
+        struct slice groups[REGEX_GROUPS];
+        for (size_t i = 0; i < REGEX_GROUPS; i++) {
+            groups[i] = regex_group(&m, base, i);
         }
-        buf_put(b, at, (size_t)m[0].rm_so);
-        if (!fill(rule->to, groups, GROUPS, b)) {
+        buf_put(b, base.p + done, m.at[0] - done);
+        if (!fill(rule->to, groups, REGEX_GROUPS, b)) {
             return false;
         }
-        bool empty = m[0].rm_eo == m[0].rm_so;
-        at += m[0].rm_eo;
-        again = rule->repeat && *at;
-        if (again && empty) {
-            buf_put_u8(b, (uint8_t)*at++);
-        }
+        done = m.at[1];
+        from = done + (m.at[0] == done);
+        // Only Java looks for an empty match after a match that reaches the end.
+        again = rule->repeat && (done < base.n || !rule->from.is_posix);
     }
-    buf_put(b, at, strlen(at));
+    buf_put_slice(b, slice_skip(base, done));
     return true;
 }
 
@@ -266,12 +243,12 @@ static bool apply(const struct rule *rule, const char *default_realm, const stru
     struct buf base = {0};
     bool ok = fill(rule->format, parts, n, &base);
     buf_put_u8(&base, 0);
-    const char *text = (const char *)base.p;
-    ok = ok && (!rule->has_match || regexec(&rule->match, text, 0, NULL, 0) == 0);
+    struct slice text = slice_str((const char *)base.p);
+    ok = ok && (!rule->has_match || regex_matches(&rule->match, text));
     if (ok && rule->has_from) {
         ok = substitute(rule, text, name);
     } else if (ok) {
-        buf_put(name, text, strlen(text));
+        buf_put_slice(name, text);
     }
     change_case(rule, name);
     buf_fini(&base);
@@ -286,7 +263,7 @@ static bool is_simple(struct slice s)
 bool principal_shorten(const struct principal_naming *n, const struct principal *p, struct buf *b)
 {
     static struct rule first = {.is_default = true};
-    static const struct principal_rules usual = {&first, 1, 1};
+    static const struct principal_rules usual = {.all = &first, .n = 1};
     const struct principal_rules *rules = n->rules ? n->rules : &usual;
     struct slice parts[PARTS] = {p->realm, p->service, p->host};
     if (slice_is_null(p->realm)) {

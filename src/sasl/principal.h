@@ -9,8 +9,9 @@
 //   DEFAULT                                  for principals of the default realm
 //   RULE:[2:$1@$0](.*@OPS)s/@.*/-ops/       for principals with two parts before the realm
 //
-// The patterns are POSIX extended regular expressions, which are those of Java for what such rules
-// use. A rule with anything else is refused when the rules are read.
+// A pattern with \d, (?i), *? or the like has Java's syntax. Any other pattern is a POSIX extended
+// regular expression, because the names in existing ACLs depend on that meaning. The two agree for
+// usual rules; base/regex.h lists the differences.
 #pragma once
 
 #include "base/buf.h"

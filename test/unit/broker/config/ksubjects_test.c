@@ -95,7 +95,7 @@ static void test_a_search_is_bounded(void **state)
     struct regex_match m;
     char text[5000];
     memset(text, 'a', sizeof(text));
-    assert_true(regex_read(SLICE_LIT("(a+|a)+b"), &a, &p));
+    assert_true(regex_read(SLICE_LIT("(a+|a)+b"), REGEX_JAVA, &a, &p));
     assert_false(regex_matches(&p, slice_of(text, sizeof(text))));
     assert_false(regex_find(&p, slice_of(text, sizeof(text)), 0, &m));
     arena_fini(&a);
