@@ -216,11 +216,11 @@ $(BUILD)/.deps-lib $(BUILD)/.deps-build: $(BUILD)/.deps-%: tools/setup.sh
 
 # ---- targets ------------------------------------------------------------------------------------
 
-.PHONY: all lib examples run run-ensemble run-broker test gates unit golden fuzz-replay \
+.PHONY: all lib examples run run-ensemble run-broker test check gates unit golden \
         sim-seeds e2e bench bench-broker sim sim-broker fuzz e2e-long releases tidy format install \
         uninstall deb clean help san test-bins fuzz-bins pure-archives zoocfg-verdicts \
         search-requests search-histories kafka-histories kafka-suites kafka-answers \
-        run-broker-cluster sim-backup lint search-server tls-verdicts
+        run-broker-cluster sim-backup lint search-server tls-verdicts fuzz-replay
 
 all: $(call programs,) lib ## build everything that is shipped (build/reeved and its company)
 
@@ -263,6 +263,10 @@ SETUP_TEST = tools/setup.sh test || { echo '0 passed, 1 failed'; exit 1; }
 test: ## install what the tests need and run every ring of them
 	@$(SETUP_TEST)
 	@$(RINGS) all
+
+check: ## before a commit: the gates, the quick unit and golden tests, a few simulator seeds
+	@$(SETUP_TEST)
+	@$(RINGS) --quick gates unit golden sim
 
 gates: ## only the tidy and purity gates, as `make test` runs them
 	@$(RINGS) gates

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Builds and runs the tests in rings, the cheapest first, and counts the results.
 
-    tools/test.py [--build DIR] [--only WORD] RING...
+    tools/test.py [--build DIR] [--only WORD] [--quick] RING...
 
 A ring is one of
     gates      tools/tidy, tools/purity and tools/manpages --check, each after its self-test
@@ -16,6 +16,9 @@ A ring is one of
 or a long run, which `all` does not include:
     fuzz-long  every fuzzer for --time seconds (60)
     sim-long   reeve-sim with --seeds new seeds (100), or for --time seconds
+
+--quick leaves out the unit tests that run many random histories, and gives the simulator only a few
+seeds, without sanitizers.
 
 A ring continues after a failure. It prints each failed test with the end of its output, and
 <build>/test-logs has the whole output. A ring without files has no tests. A program that cannot be
@@ -66,6 +69,10 @@ CHANCE_MOST = 3
 # The number of seeds for each process of the simulator, and a phrase of its summary.
 SIM_BLOCK = 20
 SIM_TOTAL = "simulated hours"
+# What --quick leaves out of the unit tests, and the seeds that it simulates.
+LONG_TESTS = re.compile(r"_(chaos|crash|net|search|sim|walk)_test\.c$")
+QUICK_SEEDS = ["8", "3001 --servers 5", "2022 --guests 2 --servers 1", "1 --brokers 0",
+               "2 --brokers 0", "1 --backups"]
 
 
 class Result:
@@ -211,6 +218,8 @@ class Runner:
 
     def ring_cmocka(self, result):
         sources = self.wanted(glob.glob(f"test/{result.ring}/**/*_test.c", recursive=True))
+        if self.args.quick:
+            sources = [s for s in sources if not LONG_TESTS.search(s)]
         bins = self.built(result, [f"{self.args.build}/san/{s[:-2]}" for s in sources])
 
         def one(binary):
@@ -260,19 +269,19 @@ class Runner:
         self.fuzz(result, self.args.time or 60, 0)
 
     def ring_sim(self, result):
-        if not (os.path.isfile(TOP + "/sim/main.c") and os.path.isfile(TOP + "/test/seeds.txt")):
+        shipped = f"{self.args.build}/reeve-sim"
+        usual = shipped if self.args.quick else f"{self.args.build}/san/reeve-sim"
+        programs = sorted({shipped, usual})
+        if self.built(result, programs) != programs:
             return
-        programs = [f"{self.args.build}/san/reeve-sim", f"{self.args.build}/reeve-sim"]
-        if len(self.built(result, programs)) < len(programs):
-            return
-        sanitized, shipped = (os.path.join(TOP, program) for program in programs)
         with open(TOP + "/test/seeds.txt", encoding="utf-8") as file:
-            lines = [line.split("#")[0].split() for line in file]
+            seeds = QUICK_SEEDS if self.args.quick else file
+            lines = [line.split("#")[0].split() for line in seeds]
 
         def one(words):
             name = "-".join(words)
             # Planted bugs test the checkers. That takes many seeds, and no sanitizer.
-            program = shipped if "--plants" in words else sanitized
+            program = os.path.abspath(shipped if "--plants" in words else usual)
             return name, *self.run("sim-" + name, [*self.beside, program, "--seed", *words],
                                    SEED_TIMEOUT)
 
@@ -483,6 +492,7 @@ def main():
     parser.add_argument("--cc", default="cc")
     parser.add_argument("--clang", default="clang")
     parser.add_argument("--only", help="only tests whose path contains this word")
+    parser.add_argument("--quick", action="store_true", help="leave out the long tests")
     parser.add_argument("--time", type=int, help="seconds for each fuzzer, or for sim-long")
     parser.add_argument("--seeds", type=int, help="how many seeds sim-long tries")
     parser.add_argument("--brokers", action="store_const", dest="world", const=["--brokers", "0"],
