@@ -175,8 +175,8 @@ $(BUILD)/examples/%: examples/%.c $(BUILD)/libreeve.a
 ALL_SAN  := $(call archives,san,$(SUPPORT) $(FOLDERS))
 
 # Clang takes half a second for each object, so layers that no fuzzer uses are left out.
-FUZZED   := $(SUPPORT) $(filter-out offline recipes src/node src/fle src/os src/tls src/client_tls \
-            $(LIB_GSS) broker/server broker/partition broker/cluster broker/controller,$(LAYERS))
+FUZZED   := $(SUPPORT) $(addprefix broker/,group coord log wire base) $(filter-out broker/% \
+            offline recipes src/node src/fle src/os $(LIB_TLS) $(LIB_GSS),$(LAYERS))
 ALL_FUZZ := $(patsubst %,$(BUILD)/fuzz/obj/%.o,recipes/jview sim/crashdisk) \
             $(call archives,fuzz,$(FUZZED))
 
