@@ -3,14 +3,14 @@
 // Kafka looks for the login modules of a listener and a mechanism in this order:
 //   listener.name.NAME.MECHANISM.sasl.jaas.config
 //   the section NAME.KafkaServer of the JAAS file, then its section KafkaServer
-// Kafka ignores sasl.jaas.config without a mechanism. Here it counts if these two have no module.
+// Kafka ignores sasl.jaas.config without a mechanism. This broker uses it as the last resort.
 #include "broker/config/jaas.h"
 
 #include "sasl/jaas.h"
 #include "sasl/principal.h"
 
 static const struct {
-    const char *name, *key, *module; // the end of the module's class
+    const char *name, *key, *module; // module: the suffix of the login module's class
 } mechanisms[KSASL_MECHANISMS] = {
     [KSASL_PLAIN] = {"PLAIN", "plain.sasl.jaas.config", ".PlainLoginModule"},
     [KSASL_SCRAM_SHA_256] = {"SCRAM-SHA-256", "scram-sha-256.sasl.jaas.config",
@@ -38,7 +38,7 @@ enum ksasl_mechanism ksasl_find(struct slice name)
 
 struct slice ksasl_password(const struct ksasl *s, struct slice user)
 {
-    for (size_t i = s->users_n; i-- > 0;) { // the last one counts
+    for (size_t i = s->users_n; i-- > 0;) { // the last entry wins
         if (slice_eq(s->users[i].name, user)) {
             return s->users[i].password;
         }
@@ -54,7 +54,7 @@ static bool ends_with(struct slice s, const char *end)
     return s.n >= n && memcmp(s.p + s.n - n, end, n) == 0;
 }
 
-static void take_users(struct ksettings *s, struct ksasl *to, const struct jaas_module *m)
+static void read_plain_users(struct ksettings *s, struct ksasl *to, const struct jaas_module *m)
 {
     static const struct slice prefix = SLICE_LIT("user_");
     struct ksasl_user *all = arena_alloc(&s->mem, (to->users_n + m->n + 1) * sizeof(*all));
@@ -76,8 +76,8 @@ static const char *option(struct ksettings *s, const struct jaas_module *m, cons
     return value.n ? arena_fmt(&s->mem, "%.*s", SLICE_ARG(value)) : NULL;
 }
 
-// Takes what a section says about one mechanism. False: nothing.
-static bool take_section(struct ksettings *s, struct ksasl *to, enum ksasl_mechanism m,
+// Reads the login modules of one mechanism. False: the section has no such module.
+static bool read_section(struct ksettings *s, struct ksasl *to, enum ksasl_mechanism m,
                          const struct jaas_section *section)
 {
     bool any = false;
@@ -88,7 +88,7 @@ static bool take_section(struct ksettings *s, struct ksasl *to, enum ksasl_mecha
         }
         any = true;
         if (m == KSASL_PLAIN) {
-            take_users(s, to, module);
+            read_plain_users(s, to, module);
         } else if (m == KSASL_GSSAPI) {
             to->kerberos = (struct ksasl_kerberos){.principal = option(s, module, "principal"),
                                                    .keytab = option(s, module, "keyTab"),
@@ -113,14 +113,14 @@ static const struct jaas_section *find_section(struct ksettings *s, const char *
     return own ? own : jaas_find(j, SLICE_LIT("KafkaServer"));
 }
 
-// The messages of jaas_read_modules() name no value, so no password gets into them.
-static enum err take_key(struct ksettings *s, struct klistener *l, enum ksasl_mechanism m,
-                         const struct kgiven *g, bool *any, struct buf *why)
+// The messages of jaas_read_modules() show no values, so they cannot leak a password.
+static enum err read_jaas_config(struct ksettings *s, struct klistener *l, enum ksasl_mechanism m,
+                                 const struct kgiven *g, bool *any, struct buf *why)
 {
     struct jaas j;
     const char *where = arena_fmt(&s->mem, "%s: %s", g->where, g->key);
     enum err e = jaas_read_modules(&j, where, slice_str(g->value), why);
-    *any = e == ERR_OK && take_section(s, &l->sasl, m, &j.sections[0]);
+    *any = e == ERR_OK && read_section(s, &l->sasl, m, &j.sections[0]);
     jaas_fini(&j);
     return e;
 }
@@ -130,9 +130,9 @@ static enum err read_modules(struct ksettings *s, struct klistener *l, enum ksas
 {
     struct kgiven *g = ksettings_own_of_listener(s, l->name, mechanisms[m].key);
     if (g && *g->value) {
-        return take_key(s, l, m, g, any, why);
+        return read_jaas_config(s, l, m, g, any, why);
     }
-    *any = take_section(s, &l->sasl, m, find_section(s, l->name, file));
+    *any = read_section(s, &l->sasl, m, find_section(s, l->name, file));
     if (*any || g) {
         return ERR_OK;
     }
@@ -142,7 +142,7 @@ static enum err read_modules(struct ksettings *s, struct klistener *l, enum ksas
         return ERR_OK;
     }
     g->is_used = true;
-    return take_key(s, l, m, g, any, why);
+    return read_jaas_config(s, l, m, g, any, why);
 }
 
 // ---- mechanisms
@@ -204,22 +204,24 @@ static enum err read_kerberos(struct ksettings *s, struct klistener *l, struct b
     return e;
 }
 
-// How this broker logs in at the others.
-static enum err check_own(const struct ksettings *s, const struct klistener *l, struct buf *why)
+// Checks that this broker can authenticate to the other brokers.
+static enum err check_inter_broker(const struct ksettings *s, const struct klistener *l,
+                                   struct buf *why)
 {
-    const struct ksasl *is = &l->sasl;
-    if (is->own_mechanism == KSASL_MECHANISMS || !(is->mechanisms & 1U << is->own_mechanism)) {
+    const struct ksasl *sasl = &l->sasl;
+    if (sasl->own_mechanism == KSASL_MECHANISMS ||
+        !(sasl->mechanisms & 1U << sasl->own_mechanism)) {
         buf_fmt(why,
                 "sasl.mechanism.inter.broker.protocol=%s: brokers connect to each other on %s, "
                 "which does not have this mechanism",
                 s->sasl_inter, l->name);
         return ERR_INVALID;
     }
-    if (is->own_mechanism != KSASL_GSSAPI && (!is->own.name.n || !is->own.password.n)) {
+    if (sasl->own_mechanism != KSASL_GSSAPI && (!sasl->own.name.n || !sasl->own.password.n)) {
         buf_fmt(why,
                 "listeners: brokers connect to each other on %s, so its login module for %s needs "
                 "a username and a password",
-                l->name, ksasl_name(is->own_mechanism));
+                l->name, ksasl_name(sasl->own_mechanism));
         return ERR_INVALID;
     }
     return ERR_OK;
@@ -247,7 +249,7 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, const st
     if (e == ERR_OK && l->sasl.mechanisms & 1U << KSASL_GSSAPI) {
         e = read_kerberos(s, l, why);
     }
-    return e == ERR_OK && is_inter ? check_own(s, l, why) : e;
+    return e == ERR_OK && is_inter ? check_inter_broker(s, l, why) : e;
 }
 
 enum err klogins_read(struct ksettings *s, struct buf *warnings, struct buf *why)
@@ -256,7 +258,7 @@ enum err klogins_read(struct ksettings *s, struct buf *warnings, struct buf *why
     enum err e = ERR_OK;
     struct kgiven *general = ksettings_given(s, slice_str(general_key));
     if (general) {
-        general->is_used = !*general->value; // until a listener takes it
+        general->is_used = !*general->value; // until a listener uses the key
     }
     bool any = false;
     for (size_t i = 0; i < s->listeners_n; i++) {

@@ -54,28 +54,23 @@ static bool read_endpoint(struct slice text, struct endpoint *e)
            read_port(slice_skip(rest, last), &e->port);
 }
 
-static bool same_name(struct slice a, struct slice b)
-{
-    return a.n == b.n && strncasecmp((const char *)a.p, (const char *)b.p, a.n) == 0;
-}
-
 struct klistener *klisteners_find(struct ksettings *s, struct slice name)
 {
     for (size_t i = 0; i < s->listeners_n; i++) {
-        if (same_name(slice_str(s->listeners[i].name), name)) {
+        if (ksetting_same_word(slice_str(s->listeners[i].name), name)) {
             return &s->listeners[i];
         }
     }
     return NULL;
 }
 
-// Such a listener often has no login, because a KRaft controller serves no records.
-static bool is_of_controller(const struct ksettings *s, struct slice name)
+// A listener of a KRaft controller often has no authentication, so the broker must not open it.
+static bool is_controller_listener(const struct ksettings *s, struct slice name)
 {
     struct slice rest = slice_str(s->controller_listeners);
     bool found = false;
     while (rest.n && !found) {
-        found = same_name(ksetting_next_word(&rest, ','), name);
+        found = ksetting_same_word(ksetting_next_word(&rest, ','), name);
     }
     return found;
 }
@@ -86,11 +81,9 @@ static int ip_version(const char *host)
     return strchr(host, ':') ? 6 : *host && !host[strspn(host, "0123456789.")] ? 4 : 0;
 }
 
-// The host that a listener binds; "" for all addresses.
-static const char *host_of(struct ksettings *s, const struct endpoint *e)
+static bool is_wildcard(struct slice host)
 {
-    bool any = slice_eq_str(e->host, "0.0.0.0") || slice_eq_str(e->host, "::");
-    return any ? "" : arena_fmt(&s->mem, "%.*s", SLICE_ARG(e->host));
+    return slice_eq_str(host, "0.0.0.0") || slice_eq_str(host, "::");
 }
 
 static enum err check_unique(const struct ksettings *s, const struct endpoint *e, const char *host,
@@ -98,9 +91,9 @@ static enum err check_unique(const struct ksettings *s, const struct endpoint *e
 {
     for (size_t i = 0; i < s->listeners_n; i++) {
         const struct klistener *l = &s->listeners[i];
-        bool twice = same_name(slice_str(l->name), e->name);
-        bool are_apart = ip_version(l->host) + ip_version(host) == 4 + 6;
-        if (twice || (l->port == e->port && e->port && !are_apart)) {
+        bool twice = ksetting_same_word(slice_str(l->name), e->name);
+        bool is_dual_stack = ip_version(l->host) + ip_version(host) == 4 + 6;
+        if (twice || (l->port == e->port && e->port && !is_dual_stack)) {
             buf_fmt(why, "listeners: %s and %.*s have the same %s", l->name, SLICE_ARG(e->name),
                     twice ? "name" : "port");
             return ERR_INVALID;
@@ -119,7 +112,7 @@ static struct slice protocol_of(const struct ksettings *s, struct slice name)
     struct slice rest = slice_str(s->protocols_text);
     while (rest.n) {
         struct slice pair = ksetting_next_word(&rest, ',');
-        if (same_name(ksetting_next_word(&pair, ':'), name)) {
+        if (ksetting_same_word(ksetting_next_word(&pair, ':'), name)) {
             return pair;
         }
     }
@@ -134,7 +127,7 @@ static enum err add_listener(struct ksettings *s, struct slice text, struct buf 
         buf_fmt(why, "listeners: %.*s: must be NAME://host:port", SLICE_ARG(text));
         return ERR_INVALID;
     }
-    if (is_of_controller(s, e.name)) {
+    if (is_controller_listener(s, e.name)) {
         buf_fmt(warnings,
                 "listeners: %.*s is not opened, because controller.listener.names names it\n",
                 SLICE_ARG(text));
@@ -147,7 +140,7 @@ static enum err add_listener(struct ksettings *s, struct slice text, struct buf 
         return ERR_INVALID;
     }
     size_t p = 0;
-    while (p < PROTOCOLS && !same_name(protocol, slice_str(protocols[p].name))) {
+    while (p < PROTOCOLS && !ksetting_same_word(protocol, slice_str(protocols[p].name))) {
         p++;
     }
     if (p == PROTOCOLS) {
@@ -157,7 +150,7 @@ static enum err add_listener(struct ksettings *s, struct slice text, struct buf 
                 SLICE_ARG(e.name), SLICE_ARG(protocol));
         return ERR_INVALID;
     }
-    const char *host = host_of(s, &e);
+    const char *host = is_wildcard(e.host) ? "" : arena_fmt(&s->mem, "%.*s", SLICE_ARG(e.host));
     enum err err = check_unique(s, &e, host, why);
     if (err) {
         return err;
@@ -178,19 +171,19 @@ static enum err add_listener(struct ksettings *s, struct slice text, struct buf 
     return ERR_OK;
 }
 
-// The port 0 stands for the one that was bound.
-static enum err advertise(struct ksettings *s, struct slice text, struct buf *warnings,
-                          struct buf *why)
+// An advertised port of 0 stands for the port that the listener has bound.
+static enum err add_advertised(struct ksettings *s, struct slice text, struct buf *warnings,
+                               struct buf *why)
 {
     struct endpoint e;
     if (!read_endpoint(text, &e)) {
         buf_fmt(why, "advertised.listeners: %.*s: must be NAME://host:port", SLICE_ARG(text));
         return ERR_INVALID;
     }
-    if (is_of_controller(s, e.name)) {
+    if (is_controller_listener(s, e.name)) {
         return ERR_OK;
     }
-    if (slice_eq_str(e.host, "0.0.0.0") || slice_eq_str(e.host, "::")) {
+    if (is_wildcard(e.host)) {
         buf_fmt(why, "advertised.listeners: nobody can connect to %.*s; name this machine",
                 SLICE_ARG(e.host));
         return ERR_INVALID;
@@ -209,18 +202,19 @@ static enum err advertise(struct ksettings *s, struct slice text, struct buf *wa
     return ERR_OK;
 }
 
-// Kafka looks for a listener that is called like the protocol. Here any one with it will do.
-static bool find_inter(struct ksettings *s)
+// Without inter.broker.listener.name Kafka needs a listener that is named after the protocol. This
+// broker also accepts any other listener with that protocol.
+static bool find_inter_broker(struct ksettings *s)
 {
     struct slice name = slice_str(s->inter_name), protocol = slice_str(s->inter_protocol);
     for (size_t i = 0; i < s->listeners_n; i++) {
-        if (same_name(slice_str(s->listeners[i].name), name.n ? name : protocol)) {
+        if (ksetting_same_word(slice_str(s->listeners[i].name), name.n ? name : protocol)) {
             s->inter = i;
             return true;
         }
     }
     for (size_t i = 0; i < s->listeners_n && !name.n; i++) {
-        if (same_name(slice_str(s->listeners[i].protocol), protocol)) {
+        if (ksetting_same_word(slice_str(s->listeners[i].protocol), protocol)) {
             s->inter = i;
             return true;
         }
@@ -228,9 +222,9 @@ static bool find_inter(struct ksettings *s)
     return false;
 }
 
-static enum err choose_inter(struct ksettings *s, struct buf *why)
+static enum err choose_inter_broker(struct ksettings *s, struct buf *why)
 {
-    if (!find_inter(s)) {
+    if (!find_inter_broker(s)) {
         if (*s->inter_name) {
             buf_fmt(why, "inter.broker.listener.name: listeners has no %s", s->inter_name);
         } else {
@@ -243,7 +237,7 @@ static enum err choose_inter(struct ksettings *s, struct buf *why)
     }
     const struct klistener *l = &s->listeners[s->inter];
     if (ksettings_is_given(s, "security.inter.broker.protocol") &&
-        !same_name(slice_str(l->protocol), slice_str(s->inter_protocol))) {
+        !ksetting_same_word(slice_str(l->protocol), slice_str(s->inter_protocol))) {
         buf_fmt(why,
                 "security.inter.broker.protocol=%s, but the listener %s between brokers has %s",
                 s->inter_protocol, l->name, l->protocol);
@@ -252,7 +246,7 @@ static enum err choose_inter(struct ksettings *s, struct buf *why)
     return ERR_OK;
 }
 
-// ---- limits of connections
+// ---- connection limits
 
 static const char count_key[] = "max.connections", rate_key[] = "max.connection.creation.rate";
 
@@ -276,15 +270,12 @@ static enum err read_limit(struct ksettings *s, struct klistener *l, const char 
     const struct ksetting *k = ksetting_find(slice_str(key));
     const struct kgiven *g = ksettings_own_of_listener(s, l->name, key);
     if (g && !klistener_set_limit(l, k, slice_str(g->value))) {
-        ksettings_blame(g, why);
-        buf_fmt(why, "must be ");
-        ksetting_fmt_allowed(k, why);
-        return ERR_INVALID;
+        return ksettings_refuse_value(g, k, why);
     }
     return ERR_OK;
 }
 
-// ---- all of them
+// ---- all listeners
 
 static enum err read_metrics(struct ksettings *s, struct buf *why)
 {
@@ -293,7 +284,7 @@ static enum err read_metrics(struct ksettings *s, struct buf *why)
     if (!text.n) {
         return ERR_OK;
     }
-    if (!read_endpoint(text, &e) || !same_name(e.name, SLICE_LIT("http"))) {
+    if (!read_endpoint(text, &e) || !ksetting_same_word(e.name, SLICE_LIT("http"))) {
         buf_fmt(why, "metrics.listener: %.*s: must be http://host:port", SLICE_ARG(text));
         return ERR_INVALID;
     }
@@ -302,16 +293,16 @@ static enum err read_metrics(struct ksettings *s, struct buf *why)
     return ERR_OK;
 }
 
-// Calls `take` for each entry of a list, until it fails.
+// Calls `add` for each entry of a list, and stops at the first error.
 static enum err read_list(struct ksettings *s, const char *list,
-                          enum err (*take)(struct ksettings *, struct slice, struct buf *,
-                                           struct buf *),
+                          enum err (*add)(struct ksettings *, struct slice, struct buf *,
+                                          struct buf *),
                           struct buf *warnings, struct buf *why)
 {
     enum err e = ERR_OK;
     for (struct slice rest = slice_str(list); rest.n && e == ERR_OK;) {
         struct slice entry = ksetting_next_word(&rest, ',');
-        e = entry.n ? take(s, entry, warnings, why) : ERR_OK;
+        e = entry.n ? add(s, entry, warnings, why) : ERR_OK;
     }
     return e;
 }
@@ -320,7 +311,7 @@ enum err klisteners_read(struct ksettings *s, struct buf *warnings, struct buf *
 {
     enum err e = read_metrics(s, why);
     e = e ? e : read_list(s, s->listeners_text, add_listener, warnings, why);
-    e = e ? e : read_list(s, s->advertised_text, advertise, warnings, why);
+    e = e ? e : read_list(s, s->advertised_text, add_advertised, warnings, why);
     if (e == ERR_OK && !s->listeners_n) {
         buf_fmt(why, "listeners names none%s",
                 *s->controller_listeners ? " but those of controller.listener.names" : "");
@@ -330,5 +321,5 @@ enum err klisteners_read(struct ksettings *s, struct buf *warnings, struct buf *
         e = read_limit(s, &s->listeners[i], count_key, why);
         e = e ? e : read_limit(s, &s->listeners[i], rate_key, why);
     }
-    return e ? e : choose_inter(s, why);
+    return e ? e : choose_inter_broker(s, why);
 }

@@ -5,11 +5,11 @@
 
 #include "broker/config/settings.h"
 
-// Fills s->listeners from the keys about them. An error is told in `why`.
+// Fills s->listeners from `listeners` and the related keys. `why` explains an error.
 must_check enum err klisteners_read(struct ksettings *s, struct buf *warnings, struct buf *why);
 struct klistener *klisteners_find(struct ksettings *s, struct slice name); // NULL: none
 
-// Whether it is a limit of connections that a single listener can have.
+// Whether the key is a connection limit that can be set for a single listener.
 bool klistener_has_limit(const struct ksetting *k);
-// Sets such a limit. False: the value is wrong.
+// Sets a connection limit of the listener. False: the value is invalid.
 bool klistener_set_limit(struct klistener *l, const struct ksetting *k, struct slice value);

@@ -19,7 +19,7 @@ static bool take(struct slice *rest, const char *text)
     return is_next;
 }
 
-// Takes the text before the next slash without a backslash, and the slash. False: there is none.
+// Takes the text up to and including the next unescaped slash. False: there is no such slash.
 static bool take_part(struct slice *rest, struct slice *part)
 {
     for (size_t n = 0; n < rest->n; n += rest->p[n] == '\\' ? 2 : 1) {
@@ -32,8 +32,8 @@ static bool take_part(struct slice *rest, struct slice *part)
     return false;
 }
 
-// Java fails on each subject if a $ has no number, or names a group of a pattern that has none.
-static bool is_usable(const struct ksubject_rule *rule)
+// Kafka fails on every subject if a $ has no number, or names a group of a pattern without groups.
+static bool has_valid_replacement(const struct ksubject_rule *rule)
 {
     struct slice text = rule->replacement;
     uint8_t last = rule->pattern.groups_n > 1 ? '9' : '0';
@@ -52,7 +52,7 @@ static bool read_rule(struct slice *rest, struct arena *a, struct ksubject_rule 
     if (!rule->is_default) {
         if (!take(rest, "RULE:") || !take_part(rest, &pattern) ||
             !take_part(rest, &rule->replacement) ||
-            !regex_read(pattern, REGEX_JAVA, a, &rule->pattern) || !is_usable(rule)) {
+            !regex_read(pattern, REGEX_JAVA, a, &rule->pattern) || !has_valid_replacement(rule)) {
             return false;
         }
         rule->lower = take(rest, "L");
@@ -102,7 +102,7 @@ static void put_replacement(const struct ksubject_rule *rule, struct slice subje
     }
 }
 
-// Kafka replaces every match that a search finds, and the first one need not be the whole subject.
+// Kafka replaces every match that a search finds. The first match need not be the whole subject.
 static void replace_all(const struct ksubject_rule *rule, struct slice subject, struct buf *user)
 {
     struct regex_match m;

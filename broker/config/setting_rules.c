@@ -3,7 +3,7 @@
 
 #include "broker/limits.h"
 
-static bool are_overrides(const char *text)
+static bool are_valid_overrides(const char *text)
 {
     struct slice rest = slice_str(text), host;
     int64_t count;
@@ -14,13 +14,13 @@ static bool are_overrides(const char *text)
     return good;
 }
 
-static bool is_authorizer(const char *name)
+static bool is_known_authorizer(const char *name)
 {
     return !*name || strcmp(name, "kafka.security.authorizer.AclAuthorizer") == 0 ||
            strcmp(name, "kafka.security.auth.SimpleAclAuthorizer") == 0;
 }
 
-static bool is_selector(const char *name)
+static bool is_known_selector(const char *name)
 {
     return !*name || strcmp(name, "org.apache.kafka.common.replica.RackAwareReplicaSelector") == 0;
 }
@@ -45,14 +45,15 @@ static void find_fatal(const struct ksettings *s, struct findings *f)
          "would delete all records; must be at least 1, or -1 for no limit");
     note(f, s->topic.segment_ms < 1, "log.roll.ms",
          "would begin a segment for each batch; must be at least 1");
-    note(f, !are_overrides(s->connections_per_ip_overrides), "max.connections.per.ip.overrides",
+    note(f, !are_valid_overrides(s->connections_per_ip_overrides),
+         "max.connections.per.ip.overrides",
          "must be host:count for each address, separated by commas");
     note(f, s->connections_per_ip_max == 0 && !*s->connections_per_ip_overrides,
          "max.connections.per.ip",
          "nobody could connect; name the exceptions in max.connections.per.ip.overrides");
     note(f, ksetting_version(slice_str(s->protocol_version)) < 0, "inter.broker.protocol.version",
          "must be a version of Kafka, such as 3.9");
-    note(f, !is_authorizer(s->authorizer), "authorizer.class.name",
+    note(f, !is_known_authorizer(s->authorizer), "authorizer.class.name",
          "a Java class cannot be loaded; there is kafka.security.authorizer.AclAuthorizer");
     note(f, strlen(s->rack) > KLIMIT_STRING_BYTES, "broker.rack", "is too long for the protocol");
 }
@@ -74,7 +75,7 @@ static void find_contradictions(const struct ksettings *s, struct findings *f)
          "log.dir", "has no effect: it is overridden by log.dirs");
     note(f, !*s->log_dirs && ksettings_is_given(s, "log.dirs"), "log.dirs",
          "has no effect: it is empty, so the records go to log.dir");
-    note(f, !is_selector(s->replica_selector), "replica.selector.class",
+    note(f, !is_known_selector(s->replica_selector), "replica.selector.class",
          "a Java class cannot be loaded; the broker acts as RackAwareReplicaSelector does");
 }
 
@@ -106,7 +107,7 @@ size_t ksettings_violations(const struct ksettings *s, struct kviolation found[K
     return f.n;
 }
 
-// Names the line that has set the key's field, in whichever unit.
+// Begins a message with the line that set the value, which may be a key with another unit.
 static void blame(const struct ksettings *s, const char *key, struct buf *to)
 {
     const struct ksetting *k = ksetting_find(slice_str(key));

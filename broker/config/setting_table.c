@@ -7,7 +7,7 @@
 
 #include "broker/config/settings.h"
 
-// The column max of a CHOICE has its words.
+// For a CHOICE, the column max holds the list of words instead of a number.
 #define WORDS(max) _Generic((max), char * : (max), default : NULL)
 #define MOST(max)  _Generic((max), char * : 0, default : (max))
 #define ROW(key, topic_key, type, flags, at, lo, hi, factor, def, help) \
@@ -126,6 +126,11 @@ struct slice ksetting_next_word(struct slice *list, char separator)
     return word;
 }
 
+bool ksetting_same_word(struct slice a, struct slice b)
+{
+    return a.n == b.n && strncasecmp((const char *)a.p, (const char *)b.p, a.n) == 0;
+}
+
 bool ksetting_next_replica(struct slice *list, int64_t *partition, int64_t *broker)
 {
     struct slice second = ksetting_next_word(list, ','), first = ksetting_next_word(&second, ':');
@@ -141,7 +146,7 @@ bool ksetting_next_override(struct slice *list, struct slice *host, int64_t *cou
 {
     struct slice entry = ksetting_next_word(list, ',');
     size_t n = entry.n;
-    while (n && entry.p[n - 1] != ':') { // the last one, since an IPv6 address has several
+    while (n && entry.p[n - 1] != ':') { // the last colon, because IPv6 addresses have colons
         n--;
     }
     *host = slice_trim(slice_head(entry, n ? n - 1 : 0));
@@ -223,10 +228,10 @@ static bool read_cleanup(struct slice text, int64_t *v)
         }
         *v |= bit;
     }
-    return true; // an empty list: records stay for ever
+    return true; // with an empty list, records are kept forever
 }
 
-// "*", or partition:broker with commas.
+// The value is "*", or a comma-separated list of partition:broker.
 static bool read_replicas(struct slice text, bool *any)
 {
     *any = text.n > 0;
@@ -240,13 +245,8 @@ static bool read_replicas(struct slice text, bool *any)
     return true;
 }
 
-static bool is_word(struct slice text, const char *word)
-{
-    return text.n == strlen(word) && strncasecmp((const char *)text.p, word, text.n) == 0;
-}
-
-// A broker of Kafka cannot open a topic that names a release which it does not know.
-static bool read_release(struct slice text, int64_t *v)
+// Only versions that exist are accepted, because a Kafka broker cannot open a topic with another.
+static bool read_version(struct slice text, int64_t *v)
 {
     static const int64_t minor_min[] = {8, 0, 0, 0}, minor_max[] = {11, 1, 8, 9};
     *v = ksetting_version(text);
@@ -266,8 +266,8 @@ static bool parse(const struct ksetting *k, struct slice text, union value *v)
         return read_real(text, &v->real) && v->real >= (double)k->lo &&
                v->real <= (k->hi == INT64_MAX ? DBL_MAX : (double)k->hi);
     case KSETTING_BOOL:
-        v->flag = is_word(text, "true");
-        return v->flag ? k->lo == 0 : is_word(text, "false");
+        v->flag = ksetting_same_word(text, SLICE_LIT("true"));
+        return v->flag ? k->lo == 0 : ksetting_same_word(text, SLICE_LIT("false"));
     case KSETTING_CHOICE:
         return read_choice(k->choices, text, &v->number);
     case KSETTING_CLEANUP:
@@ -275,7 +275,7 @@ static bool parse(const struct ksetting *k, struct slice text, union value *v)
     case KSETTING_REPLICAS:
         return read_replicas(text, &v->flag);
     case KSETTING_VERSION:
-        return read_release(text, &v->number);
+        return read_version(text, &v->number);
     default:
         return true;
     }
@@ -290,7 +290,7 @@ bool ksetting_accepts(const struct ksetting *k, struct slice text)
 bool ksetting_is_default(const struct ksetting *k, struct slice text)
 {
     text = slice_trim(text);
-    return !text.n || (k->def && is_word(text, k->def));
+    return !text.n || (k->def && ksetting_same_word(text, slice_str(k->def)));
 }
 
 bool ksetting_read(const struct ksetting *k, struct slice text, void *base, struct arena *mem)
@@ -345,7 +345,7 @@ static void fmt_value(const struct ksetting *k, union value v, struct buf *b)
     case KSETTING_VERSION:
         buf_fmt(b, "%s", k->def);
         break;
-    case KSETTING_REPLICAS: // only the topic has the words
+    case KSETTING_REPLICAS: // the list itself is stored only in the topic's config
         break;
     case KSETTING_SECRET:
         buf_fmt(b, "%s", *v.text ? "[hidden]" : "");

@@ -37,33 +37,33 @@ enum ksetting_type {
 #define KSETTING_C_SECRET   char *
 #define KSETTING_C_CHOICE   int64_t // index in the list of words
 #define KSETTING_C_CLEANUP  int64_t // KCLEANUP_*
-#define KSETTING_C_REPLICAS bool    // whether there are any
+#define KSETTING_C_REPLICAS bool    // whether the list has entries
 #define KSETTING_C_VERSION  int64_t // as ksetting_version() returns it
 
 enum { KCLEANUP_DELETE = 1, KCLEANUP_COMPACT = 2 };
 
 enum ksetting_flag {
-    KSETTING_LIVE = 1 << 0,     // it can be changed at run time
+    KSETTING_LIVE = 1 << 0,     // a dynamic config: it can be changed at run time
     KSETTING_UNLISTED = 1 << 1, // DescribeConfigs lists it only if it is set
     KSETTING_UNIT = 1 << 2,     // a later row has the same field, and overrides this one
-    // A key has no effect if it has one of these.
-    KSETTING_IDLE = 1 << 3,    // it is harmless to ignore, so one warning lists all such keys
+    // A key with one of the following flags has no effect.
+    KSETTING_IDLE = 1 << 3,    // harmless to ignore, so one warning lists all such keys
     KSETTING_MISSED = 1 << 4,  // a value other than the default gets a warning of its own
     KSETTING_REFUSED = 1 << 5, // a value other than the default stops the start
     KSETTING_IGNORED = KSETTING_IDLE | KSETTING_MISSED | KSETTING_REFUSED
 };
 
 struct ksetting {
-    const char *key;       // of server.properties; "": only topics have it
-    const char *topic_key; // NULL: topics do not have it
+    const char *key;       // of server.properties; "": only a topic config
+    const char *topic_key; // NULL: not a topic config
     enum ksetting_type type;
     unsigned flags;
     size_t at; // offset in struct ksettings; in ktopic_settings, in struct ktopic_conf
     int64_t lo, hi;
-    int64_t factor;  // of the unit
-    const char *def; // NULL: none
+    int64_t factor;  // converts the key's unit to the field's unit
+    const char *def; // NULL: no default
     const char *choices;
-    const char *help; // of a key without effect: the reason
+    const char *help; // for an ignored key: why it has no effect
 };
 
 extern const struct ksetting ksettings_rows[], ktopic_settings[];
@@ -76,15 +76,15 @@ const struct ksetting *ktopic_setting_find(struct slice key);
 // whole key. *listener becomes NAME, or null.
 const struct ksetting *ksetting_find_any(struct slice key, struct slice *listener);
 
-bool ksetting_is_list(const struct ksetting *k); // words with commas
+bool ksetting_is_list(const struct ksetting *k); // the value is comma-separated
 bool ksetting_accepts(const struct ksetting *k, struct slice text);
-// Whether the text asks for nothing: it is empty, or the default.
+// Whether the text is empty or equal to the default.
 bool ksetting_is_default(const struct ksetting *k, struct slice text);
 // Writes a value into `base`, the struct that has its field. A text is copied into `mem`. False:
-// the value is wrong, and nothing has changed.
+// the value is invalid, and nothing has changed.
 bool ksetting_read(const struct ksetting *k, struct slice text, void *base, struct arena *mem);
 void ksetting_fmt(const struct ksetting *k, const void *base, struct buf *b);
-// A value as Kafka spells it: "true" for "TRUE". A wrong value stays as it is.
+// A value as Kafka spells it: "true" for "TRUE". An invalid value is only trimmed.
 struct slice ksetting_spell(const struct ksetting *k, struct slice text, struct arena *a);
 void ksetting_fmt_allowed(const struct ksetting *k, struct buf *b); // continues "must be "
 
@@ -92,11 +92,12 @@ void ksetting_fmt_allowed(const struct ksetting *k, struct buf *b); // continues
 
 // Takes the first word off a list, and returns it without blanks around it.
 struct slice ksetting_next_word(struct slice *list, char separator);
+bool ksetting_same_word(struct slice a, struct slice b); // ignores case
 // Takes the first partition:broker off a list of replicas. False: it is malformed.
 bool ksetting_next_replica(struct slice *list, int64_t *partition, int64_t *broker);
 // Takes the first host:count off max.connections.per.ip.overrides. False: it is malformed.
 bool ksetting_next_override(struct slice *list, struct slice *host, int64_t *count);
-bool ksetting_read_rate(struct slice text, int64_t *rate); // false: it is no number from 0 on
-bool ksetting_is_host(struct slice text);                  // it can be a host name or an IP address
-// A release of Kafka as one number: 2.8-IV1 is 208. -1: the text is none.
+bool ksetting_read_rate(struct slice text, int64_t *rate); // false: not a number, or negative
+bool ksetting_is_host(struct slice text);                  // a host name or an IP address
+// A Kafka version as one number: 2.8-IV1 is 208. -1: the text is not a version.
 int64_t ksetting_version(struct slice text);

@@ -55,19 +55,19 @@ static bool same_letters(const char *a, const char *b)
     return *a == *b;
 }
 
-// The key that was meant, if this one differs only in case and punctuation, or is that of a topic.
-static const char *meant_by(const char *key)
+// Suggests the broker key for a topic config's name, or for a key with wrong case or punctuation.
+static const char *suggest_key(const char *key)
 {
     for (const struct ksetting *k = ksettings_rows; k < ksettings_rows + ksettings_n; k++) {
-        bool is_of_topic = k->topic_key && same_letters(key, k->topic_key);
-        if (*k->key && (is_of_topic || same_letters(key, k->key))) {
+        bool is_topic_key = k->topic_key && same_letters(key, k->topic_key);
+        if (*k->key && (is_topic_key || same_letters(key, k->key))) {
             return k->key;
         }
     }
     return NULL;
 }
 
-static bool is_of_kafka_4(struct slice key)
+static bool is_kafka_4_key(struct slice key)
 {
     static const char *const families[] = {
         "share.",      "group.share.", "group.streams.",   "group.consumer.", "group.coordinator.",
@@ -79,8 +79,8 @@ static bool is_of_kafka_4(struct slice key)
     return found;
 }
 
-// A private key that was pasted without backslashes becomes a row of keys without values.
-static bool is_line_of_pem(const struct kgiven *g)
+// A private key that was pasted without backslashes becomes a series of keys without values.
+static bool is_pem_line(const struct kgiven *g)
 {
     enum { SHORTEST = 16 };
     return strlen(g->key) >= SHORTEST && !strpbrk(g->key, "._-") &&
@@ -91,11 +91,11 @@ static void warn_unknown(struct report *r, const struct kgiven *g)
 {
     if (slice_has_prefix(g->name.name, SLICE_LIT("confluent."))) {
         add_to_list(r, CONFLUENT, g);
-    } else if (is_of_kafka_4(g->name.name)) {
+    } else if (is_kafka_4_key(g->name.name)) {
         add_to_list(r, KAFKA_4, g);
     } else if (slice_has_prefix(g->name.name, SLICE_LIT("config.providers"))) {
         warn(r, g, "no provider of this broker uses it", "");
-    } else if (is_line_of_pem(g)) {
+    } else if (is_pem_line(g)) {
         if (r->unknown++ < UNKNOWN_MAX) {
             buf_fmt(r->warnings,
                     "%s: this line has no effect: if it continues a value, end the line before it "
@@ -103,7 +103,7 @@ static void warn_unknown(struct report *r, const struct kgiven *g)
                     g->where);
         }
     } else if (r->unknown++ < UNKNOWN_MAX) {
-        const char *meant = meant_by(g->key);
+        const char *meant = suggest_key(g->key);
         warn(r, g, meant ? "Kafka has no such key; it is written " : "Kafka has no such key",
              meant ? meant : "");
     }
@@ -126,7 +126,7 @@ static void warn_ignored(struct report *r, const struct kgiven *g, const struct 
     }
 }
 
-// A key such as log.retention.hours, if a key with a finer unit says something else.
+// Warns about a key such as log.retention.hours if a key with a finer unit has another value.
 static void warn_overridden(const struct ksettings *s, struct report *r, const struct kgiven *g,
                             const struct ksetting *k)
 {
@@ -149,7 +149,7 @@ static void examine(struct ksettings *s, struct report *r, const struct kgiven *
     struct slice listener;
     const struct ksetting *k = ksetting_find_any(g->name.name, &listener);
     if (g->is_used) {
-        // The interval of Kafka's flush scheduler is set beside the other one, and needs no remark.
+        // log.flush.scheduler.interval.ms is normally set together with log.flush.interval.ms.
         if (k && k->flags & KSETTING_UNIT && k->at != offsetof(struct ksettings, topic.flush_ms)) {
             warn_overridden(s, r, g, k);
         }

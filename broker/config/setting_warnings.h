@@ -6,5 +6,5 @@
 
 #include "broker/config/settings.h"
 
-// Appends a line for each warning. All parts of the broker must have read their keys before.
+// Appends a line for each warning. Call it after all keys in use have been read.
 void ksettings_warn(struct ksettings *s, struct buf *warnings);

@@ -2,7 +2,7 @@
 //
 // Kafka takes a key's last value in the file, and of several keys for the same thing the one with
 // the finest unit (log.retention.ms before .minutes before .hours). So all keys are gathered first,
-// and then taken in the order of the tables, in which the finest unit comes last.
+// and then applied in the order of the tables, in which the finest unit comes last.
 #include "broker/config/settings.h"
 
 #include "base/mem.h"
@@ -121,12 +121,20 @@ void ksettings_set_jaas(struct ksettings *s, const char *file, struct slice text
     s->jaas_text = arena_copy(&s->mem, text);
 }
 
-// ---- taking their values
+// ---- applying the values
 
 void ksettings_blame(const struct kgiven *g, struct buf *why)
 {
     enum { SHOWN_MAX = 200 };
     buf_fmt(why, "%s: %s=%.*s: ", g->where, g->key, SHOWN_MAX, g->written);
+}
+
+enum err ksettings_refuse_value(const struct kgiven *g, const struct ksetting *k, struct buf *why)
+{
+    ksettings_blame(g, why);
+    buf_fmt(why, "must be ");
+    ksetting_fmt_allowed(k, why);
+    return ERR_INVALID;
 }
 
 static enum err refuse_unsafe(const struct ksettings *s, struct buf *why)
@@ -156,10 +164,7 @@ static enum err apply(struct ksettings *s, struct buf *why)
         }
         g->is_used = !(k->flags & KSETTING_IGNORED);
         if (!ksetting_read(k, slice_str(g->value), s, &s->mem) && g->is_used) {
-            ksettings_blame(g, why);
-            buf_fmt(why, "must be ");
-            ksetting_fmt_allowed(k, why);
-            return ERR_INVALID;
+            return ksettings_refuse_value(g, k, why);
         }
     }
     return ERR_OK;
@@ -183,8 +188,8 @@ static enum err split_dirs(struct ksettings *s, struct buf *why)
     return ERR_OK;
 }
 
-// As in Kafka, each of the two keys sets the other one.
-static void join_ids(struct ksettings *s, struct buf *warnings)
+// As in Kafka, broker.id and node.id are synonyms: setting either key sets both.
+static void sync_id_keys(struct ksettings *s, struct buf *warnings)
 {
     static const struct slice broker_key = SLICE_LIT("broker.id"), node_key = SLICE_LIT("node.id");
     const struct kgiven *broker = ksettings_given(s, broker_key);
@@ -210,7 +215,7 @@ enum err ksettings_finish(struct ksettings *s, struct buf *warnings, struct buf 
     e = e ? e : ksettings_check_rules(s, warnings, why);
     if (e == ERR_OK) {
         ksettings_warn(s, warnings);
-        join_ids(s, warnings);
+        sync_id_keys(s, warnings);
         ksettings_bound_times(s);
     }
     return e;
@@ -224,10 +229,10 @@ struct kgiven *ksettings_own_of_listener(struct ksettings *s, const char *name, 
     size_t n = strlen(name);
     for (size_t i = s->given_n; i-- > 0;) {
         const char *at = s->given[i]->key;
-        bool is_of = strncmp(at, prefix, strlen(prefix)) == 0 &&
-                     strncasecmp(at + strlen(prefix), name, n) == 0;
-        at += is_of ? strlen(prefix) + n : 0;
-        if (is_of && *at == '.' && strcmp(at + 1, key) == 0) {
+        bool has_prefix = strncmp(at, prefix, strlen(prefix)) == 0 &&
+                          strncasecmp(at + strlen(prefix), name, n) == 0;
+        at += has_prefix ? strlen(prefix) + n : 0;
+        if (has_prefix && *at == '.' && strcmp(at + 1, key) == 0) {
             s->given[i]->is_used = true;
             return s->given[i];
         }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct ksettings: what server.properties says, with defaults. setting_table.h has the keys.
+// struct ksettings: the values of server.properties, with defaults. setting_table.h has the keys.
 //
 //   ksettings_init -> ksettings_parse (the file) -> ksettings_set (the command line)
 //                  -> ksettings_finish -> use
@@ -26,7 +26,7 @@ struct ktls {
     const char *trust_store, *trust_password;
     const char *key, *chain, *issuers; // PEM in the settings themselves, instead of files
     const char *client_auth, *protocols, *ciphers, *check_hosts;
-    const char *own_pem, *issuers_pem; // the same as OpenSSL reads it; NULL: there are files
+    const char *own_pem, *issuers_pem; // that PEM in OpenSSL's layout; NULL: files are used
     bool is_on;
 };
 
@@ -47,18 +47,18 @@ struct ksasl_user {
 
 struct ksasl_kerberos {
     const char *principal; // NULL: the listener has no GSSAPI
-    const char *keytab;    // NULL: the system's
+    const char *keytab;    // NULL: the system's default keytab
     const char *service;   // the first part of the principals of all brokers
     const char *rules;     // from principals to user names
 };
 
 struct ksasl {
     bool is_on;
-    unsigned mechanisms;            // a bit for each
+    unsigned mechanisms;            // a bit for each ksasl_mechanism
     const struct ksasl_user *users; // of PLAIN
     size_t users_n;
     struct ksasl_kerberos kerberos;
-    // How this broker logs in at others; only of the listener between brokers.
+    // How this broker authenticates to other brokers. Only the inter-broker listener has these.
     enum ksasl_mechanism own_mechanism;
     struct ksasl_user own;
 };
@@ -66,23 +66,23 @@ struct ksasl {
 struct klistener {
     const char *name;            // "PLAINTEXT"
     const char *host;            // "": every address
-    const char *advertised_host; // "": this machine's name, which the program finds out
+    const char *advertised_host; // "": this machine's host name
     uint16_t port, advertised_port;
     const char *protocol; // "PLAINTEXT", "SSL", "SASL_PLAINTEXT" or "SASL_SSL"
     struct ktls tls;
     enum ktls_set tls_set;
     const struct ksubject_rule *subjects; // from certificates to users; only with "SSL"
     struct ksasl sasl;
-    int64_t connections_max, connection_rate_max; // of this listener alone
+    int64_t connections_max, connection_rate_max; // for this listener alone
 };
 
 // A key that the file or the command line sets.
 struct kgiven {
     struct kname name;
     const char *key, *value;
-    const char *written;        // the value before providers were asked; messages show this one
+    const char *written;        // the value before config providers ran, for messages
     const char *where;          // "server.properties:12"
-    const struct kgiven *later; // which sets the key again; NULL: this one counts
+    const struct kgiven *later; // the entry that overrides this one, or NULL
     bool is_in_file;
     bool is_used; // some part of the broker has read it
 };
@@ -94,8 +94,8 @@ struct ksettings {
     // After ksettings_finish().
     struct klistener listeners[KLISTENERS_MAX];
     size_t listeners_n;
-    size_t inter; // index of the listener on which brokers connect to each other
-    // NULL: not needed. KTLS_BROKERS is for connections to other brokers, too.
+    size_t inter; // index of the inter-broker listener
+    // NULL: not needed. KTLS_BROKERS also serves outgoing connections to other brokers.
     const struct ktls *tls_sets[KTLS_SETS];
     const char *jaas_file; // the JAAS file and its text, if ksettings_set_jaas() was called
     struct slice jaas_text;
@@ -106,7 +106,7 @@ struct ksettings {
     struct arena mem;      // holds all texts
     struct kgiven **given; // in the order in which they were set
     size_t given_n, given_cap;
-    struct knames given_by_key; // only those that count
+    struct knames given_by_key; // the last entry for each key
 };
 
 void ksettings_init(struct ksettings *s);
@@ -123,14 +123,16 @@ void ksettings_fmt_changed(const struct ksettings *s, struct buf *b);
 void ksettings_fmt_help(struct buf *b);
 
 struct kgiven *ksettings_given(const struct ksettings *s, struct slice key); // NULL: it is not set
-bool ksettings_is_given(const struct ksettings *s, const char *key); // also if as the default
-// listener.name.NAME.KEY, which then counts as used. NULL: it is not set.
+bool ksettings_is_given(const struct ksettings *s, const char *key); // even with the default value
+// Finds listener.name.NAME.KEY and marks it as used. NULL: the key is not set.
 struct kgiven *ksettings_own_of_listener(struct ksettings *s, const char *name, const char *key);
-// The value that a listener has of a key that is a text: its own, or the one for all listeners.
+// The value of a text setting for a listener: its own value, or else the broker-wide value.
 const char *ksettings_of_listener(struct ksettings *s, const char *name, const char *key);
 // Begins a message about a value that cannot be used: "server.properties:12: KEY=VALUE: ".
 void ksettings_blame(const struct kgiven *g, struct buf *why);
+// Writes such a message with the allowed values of the key, and returns ERR_INVALID.
+enum err ksettings_refuse_value(const struct kgiven *g, const struct ksetting *k, struct buf *why);
 
-// Sets one value of a topic. False: `why` says what is allowed, and nothing has changed.
+// Sets one value of a topic. False: `why` lists the allowed values, and nothing has changed.
 bool ktopic_conf_set(struct ktopic_conf *c, const struct ksetting *k, struct slice value,
                      struct buf *why);

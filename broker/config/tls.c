@@ -29,7 +29,7 @@ static const char *text_of(const struct ktls *t, size_t i)
     return *(const char *const *)(const void *)((const uint8_t *)t + texts[i].at);
 }
 
-static bool same(const struct ktls *a, const struct ktls *b)
+static bool have_same_settings(const struct ktls *a, const struct ktls *b)
 {
     bool all = true;
     for (size_t i = 0; i < TEXTS; i++) {
@@ -40,7 +40,7 @@ static bool same(const struct ktls *a, const struct ktls *b)
 
 // ---- PEM
 
-// In a line of server.properties blanks stand for the ends of lines. OpenSSL needs real ones.
+// PEM in server.properties has blanks in place of line breaks. OpenSSL needs the line breaks.
 static void put_pem(const char *text, struct buf *to)
 {
     enum { LINE = 64 };
@@ -111,7 +111,7 @@ static enum err check(const struct klistener *l, struct buf *why)
     return ERR_OK;
 }
 
-// Without its class the listener could admit peers that the class refuses.
+// A custom SSL engine cannot be ignored: the listener could admit peers that the class refuses.
 static enum err check_engine(struct ksettings *s, const struct klistener *l, struct buf *why)
 {
     static const char key[] = "ssl.engine.factory.class";
@@ -134,7 +134,7 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, struct b
         const char **at = (const char **)(void *)((uint8_t *)&l->tls + texts[i].at);
         *at = ksettings_of_listener(s, l->name, texts[i].key);
     }
-    // As in Kafka, clients with passwords need a certificate only if their own listener says so.
+    // As in Kafka, the broker-wide ssl.client.auth does not apply to listeners with SASL.
     const struct kgiven *auth = ksettings_own_of_listener(s, l->name, "ssl.client.auth");
     if (l->sasl.is_on && !auth && strcmp(l->tls.client_auth, "none") != 0) {
         buf_fmt(warnings,
@@ -151,14 +151,14 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, struct b
     return e ? e : check(l, why);
 }
 
-// ---- all of them
+// ---- all listeners
 
-// Gives a listener the set that is equal to its settings, or a free one.
+// Assigns the listener a set with equal settings, or else a free set. False: no set is free.
 static bool choose_set(struct ksettings *s, struct klistener *l)
 {
     static const enum ktls_set free_first[] = {KTLS_CLIENTS, KTLS_OTHERS, KTLS_BROKERS};
     for (enum ktls_set i = 0; i < KTLS_SETS; i++) {
-        if (s->tls_sets[i] && same(&l->tls, s->tls_sets[i])) {
+        if (s->tls_sets[i] && have_same_settings(&l->tls, s->tls_sets[i])) {
             l->tls_set = i;
             return true;
         }
@@ -173,8 +173,8 @@ static bool choose_set(struct ksettings *s, struct klistener *l)
     return false;
 }
 
-// Log lines about connections of the set KTLS_BROKERS call the peers servers. If there is only that
-// one, most of them are clients.
+// Log lines describe the peers of the set KTLS_BROKERS as servers. If all listeners share that set,
+// most peers are clients, so the listeners use it under the name KTLS_CLIENTS.
 static void share_single_set(struct ksettings *s)
 {
     if (s->tls_sets[KTLS_BROKERS] && !s->tls_sets[KTLS_CLIENTS]) {

@@ -5,6 +5,6 @@
 
 #include "broker/config/settings.h"
 
-// Fills the TLS settings of s->listeners, and decides which set each listener uses. An
-// error is told in `why`.
+// Fills the TLS settings of s->listeners, and decides which set each listener uses. `why`
+// explains an error.
 must_check enum err ktls_read(struct ksettings *s, struct buf *warnings, struct buf *why);

@@ -69,20 +69,20 @@ static enum err check_keytab(struct env *env, const struct klistener *l)
     return e;
 }
 
-// ---- folders
+// ---- directories
 
-// Whether the folder can be written, or else be made.
-static enum err check_folder(struct env *env, const char *what, const char *path)
+// Checks that the directory is writable, or can be created.
+static enum err check_dir(struct env *env, const char *what, const char *path)
 {
     struct arena mem = {0};
     char *at = arena_fmt(&mem, "%s", path);
-    struct stat is;
+    struct stat st;
     int error;
-    while ((error = stat(at, &is) ? errno : 0) == ENOENT && strcmp(at, ".") != 0) {
+    while ((error = stat(at, &st) ? errno : 0) == ENOENT && strcmp(at, ".") != 0) {
         at = dirname(at);
     }
     if (!error) {
-        error = !S_ISDIR(is.st_mode) ? ENOTDIR : access(at, W_OK | X_OK) ? errno : 0;
+        error = !S_ISDIR(st.st_mode) ? ENOTDIR : access(at, W_OK | X_OK) ? errno : 0;
     }
     if (error) {
         log_error(&env->log, "%s: %s: %s", what, path, strerror(error));
@@ -91,26 +91,27 @@ static enum err check_folder(struct env *env, const char *what, const char *path
     return error ? ERR_INVALID : ERR_OK;
 }
 
-static bool is_same_folder(const char *a, const char *b)
+static bool is_same_dir(const char *a, const char *b)
 {
     struct stat x, y;
     return strcmp(a, b) == 0 ||
            (!stat(a, &x) && !stat(b, &y) && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
 }
 
-// *wanted is the owner that the settings and the folders so far name.
+// *wanted holds the broker ID and cluster ID from the settings and the directories checked so far.
 static enum err check_owner(struct env *env, const char *dir, struct plog_owner *wanted)
 {
-    struct plog_owner is;
-    enum err e = plog_owner_load(env, dir, &is);
-    if (e || is.broker_id < 0) {
+    struct plog_owner stored;
+    enum err e = plog_owner_load(env, dir, &stored);
+    if (e || stored.broker_id < 0) {
         return e;
     }
-    wanted->broker_id = wanted->broker_id < 0 ? is.broker_id : wanted->broker_id;
+    wanted->broker_id = wanted->broker_id < 0 ? stored.broker_id : wanted->broker_id;
     if (!*wanted->cluster_id) {
-        memcpy(wanted->cluster_id, is.cluster_id, sizeof(is.cluster_id));
+        memcpy(wanted->cluster_id, stored.cluster_id, sizeof(stored.cluster_id));
     }
-    return plog_owner_claim(env, dir, &is, wanted); // it writes only to a folder without an owner
+    return plog_owner_claim(env, dir, &stored,
+                            wanted); // only compares the two owners
 }
 
 static enum err check_log_dirs(struct env *env, const struct ksettings *s)
@@ -119,12 +120,12 @@ static enum err check_log_dirs(struct env *env, const struct ksettings *s)
     enum err e = ERR_OK;
     for (size_t i = 0; i < s->dirs_n && e == ERR_OK; i++) {
         for (size_t k = 0; k < i; k++) {
-            if (is_same_folder(s->dirs[i], s->dirs[k])) {
+            if (is_same_dir(s->dirs[i], s->dirs[k])) {
                 log_error(&env->log, "log.dirs names %s twice", s->dirs[i]);
                 return ERR_INVALID;
             }
         }
-        e = check_folder(env, "log.dirs", s->dirs[i]);
+        e = check_dir(env, "log.dirs", s->dirs[i]);
         e = e ? e : check_owner(env, s->dirs[i], &owner);
     }
     return e;
@@ -139,7 +140,7 @@ static void on_log(void *env, enum reeve_log_level level, const char *line)
     }
 }
 
-// Prepares a client, and does not start it.
+// Configures a client without connecting it.
 static enum err check_service(struct env *env, const struct ksettings *s)
 {
     struct arena mem = {0};
@@ -173,6 +174,6 @@ enum err check_start(struct env *env, const struct options *o)
     if (e) {
         return e;
     }
-    return o->embedded ? check_folder(env, "coordination service", o->coordination)
+    return o->embedded ? check_dir(env, "coordination service", o->coordination)
                        : check_service(env, s);
 }

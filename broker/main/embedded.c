@@ -18,13 +18,13 @@ struct embedded {
     struct node *node;
     struct config config;
     pthread_t thread;
-    bool runs;
-    _Atomic bool ended;  // its loop takes no more messages
-    struct env_job stop; // the message that ends it
-    struct env_ops ops;  // those of Linux, but for listeners
+    bool has_thread;
+    _Atomic bool ended;  // the server's loop accepts no more messages
+    struct env_job stop; // the message that stops the server
+    struct env_ops ops;  // the usual operations, except that listen opens no port
 };
 
-// The message that brings the server's end of a new connection.
+// The message that passes the server its end of a new connection.
 struct arrival {
     struct env_job message; // first; its owner is the struct embedded
     int fd;
@@ -83,8 +83,8 @@ static void on_arrival(struct embedded *e, const struct env_event *ev)
     }
 }
 
-// Signals are for the whole process, and the broker, which needs this service to leave the cluster,
-// stops first. So only embedded_stop() ends it.
+// The server ignores stop signals, because the broker needs it during its own shutdown. Only
+// embedded_stop() stops the server.
 static void step(void *ctx, const struct env_event *ev)
 {
     struct embedded *e = ctx;
@@ -135,14 +135,14 @@ static enum err configure(struct config *c, const char *dir, struct buf *why)
     return e;
 }
 
-// Also a folder that an earlier release has made, whose files everybody may read.
-static enum err close_folder(struct env *env, const char *dir, struct buf *why)
+// Creates the directory and makes it private. An existing directory may have world-readable files.
+static enum err make_private_dir(struct env *env, const char *dir, struct buf *why)
 {
     enum err e = env->ops->make_dir(env, dir);
-    struct stat is;
+    struct stat st;
     if (e) {
         buf_fmt(why, "cannot create %s: %s", dir, err_text(e));
-    } else if (chmod(dir, S_IRWXU) && (stat(dir, &is) || (is.st_mode & S_IRWXO))) {
+    } else if (chmod(dir, S_IRWXU) && (stat(dir, &st) || (st.st_mode & S_IRWXO))) {
         buf_fmt(why, "%s is open to all users, and only its owner can change that: chmod o= %s",
                 dir, dir);
         e = ERR_DENIED;
@@ -164,7 +164,7 @@ enum err embedded_start(const char *dir, struct embedded **to)
         err = configure(&e->config, dir, &why);
     }
     if (err == ERR_OK) {
-        err = close_folder(e->env, dir, &why);
+        err = make_private_dir(e->env, dir, &why);
     }
     if (why.n) {
         log_error(&e->env->log, "coordination service: %.*s", SLICE_ARG(buf_slice(&why)));
@@ -174,8 +174,8 @@ enum err embedded_start(const char *dir, struct embedded **to)
         err = node_new(e->env, &e->config, &e->node);
     }
     if (err == ERR_OK) {
-        e->runs = pthread_create(&e->thread, NULL, run, e) == 0;
-        err = e->runs ? ERR_OK : ERR_IO;
+        e->has_thread = pthread_create(&e->thread, NULL, run, e) == 0;
+        err = e->has_thread ? ERR_OK : ERR_IO;
     }
     if (err) {
         embedded_stop(to);
@@ -190,10 +190,10 @@ void embedded_stop(struct embedded **ep)
     if (!e) {
         return;
     }
-    if (e->runs && !e->ended) {
+    if (e->has_thread && !e->ended) {
         e->env->ops->post(e->env, &e->stop);
     }
-    if (e->runs) {
+    if (e->has_thread) {
         pthread_join(e->thread, NULL);
     }
     if (e->node) {

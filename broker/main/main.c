@@ -3,7 +3,7 @@
 // reeve-broker: the program. Reads server.properties, joins the cluster, and runs the core
 // (broker/server) until a signal stops it.
 //
-// Exit: 0 stopped as asked, 1 cannot start or cannot go on (one line says why), 2 wrong usage.
+// Exit: 0 after a requested stop, 1 after a failure (the log has the reason), 2 for wrong usage.
 #include <netdb.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -44,14 +44,12 @@ static bool stopped(void *ctx)
 static void log_lines(const struct logger *log, struct slice rest)
 {
     while (rest.n) {
-        const uint8_t *end = memchr(rest.p, '\n', rest.n);
-        size_t n = end ? (size_t)(end - rest.p) : rest.n;
-        log_warn(log, "%.*s", (int)n, (const char *)rest.p);
-        rest = slice_skip(rest, n + (end != NULL));
+        struct slice line = ksetting_next_word(&rest, '\n');
+        log_warn(log, "%.*s", SLICE_ARG(line));
     }
 }
 
-static void say_hello(const struct kbroker *b)
+static void print_banner(const struct kbroker *b)
 {
     struct arena mem = {0};
     struct kcluster_broker self;
@@ -64,7 +62,7 @@ static void say_hello(const struct kbroker *b)
 }
 
 // The name that `hostname -f` prints, which other machines can resolve. The resolver may be slow,
-// so it is asked only if a listener needs the name.
+// so it is called only if a listener needs the name.
 static void find_host_name(const struct ksettings *s, char *name, size_t size)
 {
     if (gethostname(name, size - 1)) {
@@ -105,7 +103,7 @@ static enum err start(struct program *p)
     }
     if (e == ERR_OK) {
         env_uv_catch_signals(p->env);
-        say_hello(p->run.broker);
+        print_banner(p->run.broker);
         process_notify_ready();
     }
     return e;
@@ -131,7 +129,7 @@ static int serve(const struct options *o, const struct buf *warnings)
     return p.failed;
 }
 
-static void say_plainly(void *ctx, enum log_level level, const char *line)
+static void log_to_stderr(void *ctx, enum log_level level, const char *line)
 {
     (void)ctx;
     fprintf(stderr, "%s%s\n", level == LOG_ERROR ? "reeve-broker: " : "", line);
@@ -143,7 +141,7 @@ static int check(const struct options *o, const struct buf *warnings)
     if (env_uv_new(LOG_WARN, &env)) {
         return 1;
     }
-    env->log.write = say_plainly;
+    env->log.write = log_to_stderr;
     struct buf changed = {0};
     ksettings_fmt_changed(&o->settings, &changed);
     printf("%.*s", SLICE_ARG(buf_slice(&changed)));

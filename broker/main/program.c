@@ -7,6 +7,14 @@
 #include "broker/log/duplicates.h"
 #include "broker/log/incomplete.h"
 
+static enum err log_dir_failure(const struct kprogram *p, size_t i, enum err e)
+{
+    if (e) {
+        log_error(&p->env->log, "log.dirs: %s: %s", p->set->dirs[i], err_text(e));
+    }
+    return e;
+}
+
 enum err kprogram_open(struct kprogram *p)
 {
     const struct ksettings *s = p->set;
@@ -15,8 +23,7 @@ enum err kprogram_open(struct kprogram *p)
     for (size_t i = 0; i < s->dirs_n; i++) {
         enum err e = plog_dir_open(p->env, s->dirs[i], &p->dirs[i]);
         if (e) {
-            log_error(&p->env->log, "log.dirs: %s: %s", s->dirs[i], err_text(e));
-            return e;
+            return log_dir_failure(p, i, e);
         }
         p->dirs_n++;
         p->was_clean &= plog_dir_was_clean(p->dirs[i]);
@@ -35,16 +42,8 @@ static enum err claim_dirs(struct kprogram *p)
     return e;
 }
 
-static enum err log_dir_failure(const struct kprogram *p, size_t i, enum err e)
-{
-    if (e) {
-        log_error(&p->env->log, "log.dirs: %s: %s", p->set->dirs[i], err_text(e));
-    }
-    return e;
-}
-
-// The directories come first, so that none is ever behind the coordination service by mistake.
-// `reached` is set only if all of them have the new generation.
+// The directories get the new generation before the coordination service does, or a crash would
+// make them look like old copies. `reached` is set only if every directory has stored it.
 static enum err advance_generation(struct kprogram *p, int64_t *reached)
 {
     enum err e = ERR_OK;
@@ -95,7 +94,7 @@ static const char *cluster_of_dirs(const struct kprogram *p)
     return NULL;
 }
 
-static enum err reach_cluster(struct kprogram *p)
+static enum err connect_cluster(struct kprogram *p)
 {
     const struct ksettings *s = p->set;
     enum { PROTOCOL_TOPIC_IDS = 208 };
@@ -108,7 +107,7 @@ static enum err reach_cluster(struct kprogram *p)
                             .own = p->embedded != NULL,
                             .abstains = !s->eligible,
                             .keeps_topics = !s->delete_topics,
-                            .protects = s->zk_set_acl && !p->embedded, // nobody else reaches it
+                            .protects = s->zk_set_acl && !p->embedded, // embedded: no other clients
                             .secure = p->secure,
                             .secure_ctx = p,
                             .no_topic_ids = protocol < PROTOCOL_TOPIC_IDS,
@@ -120,7 +119,7 @@ static enum err reach_cluster(struct kprogram *p)
 static enum err find_self(struct kprogram *p)
 {
     int32_t id = (int32_t)p->set->broker_id;
-    for (size_t i = 0; i < p->dirs_n && id < 0; i++) { // it got one at an earlier start
+    for (size_t i = 0; i < p->dirs_n && id < 0; i++) { // an ID from an earlier start
         id = plog_dir_owner(p->dirs[i])->broker_id;
     }
     p->self = (struct kbroker_self){
@@ -131,14 +130,14 @@ static enum err find_self(struct kprogram *p)
 enum err kprogram_join(struct kprogram *p)
 {
     int64_t generation = 0;
-    enum err e = reach_cluster(p);
+    enum err e = connect_cluster(p);
     if (e == ERR_OK) {
         e = find_self(p);
     }
     if (e == ERR_OK) {
         e = claim_dirs(p);
     }
-    if (e == ERR_OK && !p->embedded) { // there no other broker has the records
+    if (e == ERR_OK && !p->embedded) { // a single broker has no replicas to fetch from
         e = find_old_dirs(p, &generation);
     }
     if (e == ERR_OK) {
@@ -164,9 +163,9 @@ enum err kprogram_end(struct kprogram *p, bool clean)
     enum err first = ERR_OK;
     if (p->broker) {
         bool has_joined = kbroker_has_joined(p->broker);
-        clean &= p->was_clean || has_joined; // else the cluster has yet to hear of an earlier crash
+        clean &= p->was_clean || has_joined; // the controller must learn of an earlier crash
         kbroker_free(&p->broker);
-        // Copies that were made while it ran are old from now on.
+        // A new generation marks the copies that were made while the broker ran as old.
         int64_t generation = 0;
         if (clean && has_joined && p->generation && !advance_generation(p, &generation) &&
             generation) {

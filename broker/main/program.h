@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kprogram: the parts of a running broker, and the order in which they start and end. It
+// struct kprogram: the parts of a running broker, and the order in which they start and stop. It
 // uses only its env and libreeve, so the simulator starts a broker with the same code as main.c.
 #pragma once
 
@@ -12,15 +12,15 @@ struct kprogram {
     struct env *env;
     const struct ksettings *set;
     const char *host_name;
-    kzk_secure_fn *secure; // is given this struct; may be NULL
-    // The coordination service inside of this process, to which `secure` connects the client.
-    // NULL: the settings name one.
+    kzk_secure_fn *secure; // gets this struct as its context; may be NULL
+    // The coordination service inside this process, to which `secure` connects the client.
+    // NULL: the broker uses zookeeper.connect.
     struct embedded *embedded;
 
     struct plog_dir **dirs;
-    size_t dirs_n; // that are open
+    size_t dirs_n; // the number of open directories
     bool was_clean;
-    int64_t generation; // of the directories; 0: not used
+    int64_t generation; // a counter that reveals old copies of the directories; 0: not used
     struct kbroker_self self;
     struct kzk *kzk;
     struct kbroker *broker;
@@ -28,8 +28,8 @@ struct kprogram {
 
 // Opens and locks the log directories. This comes first, so that no other broker uses them.
 must_check enum err kprogram_open(struct kprogram *p);
-// Waits for the coordination service, makes the core, and begins to register it. A failure has been
-// logged.
+// Waits for the coordination service, creates the broker, and begins its registration. Logs the
+// reason of a failure.
 must_check enum err kprogram_join(struct kprogram *p);
-// Ends whatever has started. clean: the logs are as a clean stop leaves them.
+// Stops the parts that have started. clean: the logs need no recovery at the next start.
 must_check enum err kprogram_end(struct kprogram *p, bool clean);

@@ -64,7 +64,7 @@ static bool is_within(const char *path, const char *folder)
     return strncmp(path, folder, n) == 0 && (path[n] == '/' || !path[n]);
 }
 
-// The path without symbolic links, so that none leads out of the allowed folders. NULL: see errno.
+// The path without symbolic links, because a link could leave allowed.paths. NULL: see errno.
 static const char *real_path(struct lookup *l, struct slice path)
 {
     char *found = realpath((const char *)arena_copy(&l->mem, path).p, NULL);
@@ -123,7 +123,7 @@ static bool from_file(struct lookup *l)
     p.line_max = LIMIT_CONFIG_FILE;
     while (is_read && properties_next(&p, &e)) {
         if (slice_eq_str(buf_slice(&p.key), l->ref.key)) {
-            l->value->n = start; // the last one counts
+            l->value->n = start; // the last entry wins
             buf_put_slice(l->value, buf_slice(&p.value));
             found = true;
         }
@@ -269,7 +269,7 @@ static void mark_used(struct ksettings *s, const char *key)
     }
 }
 
-static void mark_options(struct lookup *l)
+static void mark_options_used(struct lookup *l)
 {
     mark_used(l->set, PROVIDERS);
     for (struct slice rest = declared(l->set); rest.n;) {
@@ -284,7 +284,7 @@ static void mark_options(struct lookup *l)
     }
 }
 
-static bool is_needed(const struct kgiven *g)
+static bool has_effect(const struct kgiven *g)
 {
     struct slice listener;
     const struct ksetting *k = ksetting_find_any(g->name.name, &listener);
@@ -296,11 +296,11 @@ enum err providers_resolve(struct ksettings *s, struct buf *warnings, struct buf
     struct buf value = {0}, reason = {0};
     struct lookup l = {.set = s, .value = &value, .why = &reason};
     enum err e = ERR_OK;
-    mark_options(&l);
+    mark_options_used(&l);
     for (size_t i = 0; i < s->given_n && e == ERR_OK; i++) {
         struct kgiven *g = s->given[i];
         buf_clear(&reason);
-        if (!g->later && !resolve(&l, g, warnings) && is_needed(g)) {
+        if (!g->later && !resolve(&l, g, warnings) && has_effect(g)) {
             buf_fmt(why, "%s: %s: %.*s: %.*s", g->where, g->key, SLICE_ARG(l.ref.whole),
                     SLICE_ARG(buf_slice(&reason)));
             e = ERR_INVALID;

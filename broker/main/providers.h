@@ -8,11 +8,11 @@
 //   ${directory:PATH:NAME}    the content of a file in a folder   DirectoryConfigProvider
 //
 // Kafka leaves a reference that it cannot resolve in the value, where it may become a password that
-// everybody knows. Here that is an error. Values that are stored at run time are never resolved,
+// everybody knows. This broker reports an error instead. Dynamic configs are never resolved,
 // because a client could then read the broker's files.
 #pragma once
 
 #include "broker/config/settings.h"
 
-// Replaces the references in the keys that are given, before ksettings_finish().
+// Replaces the references in the values. Call it before ksettings_finish().
 must_check enum err providers_resolve(struct ksettings *s, struct buf *warnings, struct buf *why);

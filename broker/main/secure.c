@@ -4,16 +4,18 @@
 #include <strings.h>
 
 #include "broker/main/options.h"
+#include "client_tls/cipher_tls.h"
 #include "os/env_uv.h"
 
-enum { ANSWER_MS = 10000 }; // for each step of a handshake
+enum { HANDSHAKE_STEP_MS = 10000 };
 
 static const char *or_null(const char *text)
 {
     return *text ? text : NULL;
 }
 
-void secure_default_trust(const char **file, const char **password)
+// Without a configured trust store, the one that KAFKA_OPTS names replaces the system's.
+static void use_default_trust(const char **file, const char **password)
 {
     static char path[4096], secret[1024];
     static bool is_read; // the first call comes before any thread uses the texts
@@ -28,7 +30,8 @@ void secure_default_trust(const char **file, const char **password)
     }
 }
 
-void secure_inspect_stores(struct env *env, const struct reeve_tls_options *o)
+// libreeve does not log warnings about its stores, so this function loads them once more.
+static void warn_of_stores(struct env *env, const struct reeve_tls_options *o)
 {
     char why[TLS_WHY];
     struct tls_settings s = {.key_store = o->key_file,
@@ -41,6 +44,25 @@ void secure_inspect_stores(struct env *env, const struct reeve_tls_options *o)
         log_warn(&env->log, "%.*s", SLICE_ARG(line));
     }
     tls_context_free(&c);
+}
+
+enum err secure_zk_client(struct env *env, const struct ksettings *s, struct reeve *zk)
+{
+    struct reeve_tls_options o = {
+        .trust_file = or_null(s->zk_trust_store),
+        .trust_password = or_null(s->zk_trust_password),
+        .key_file = or_null(s->zk_key_store),
+        .key_password = or_null(s->zk_key_password),
+        .any_host = !*s->zk_check_hosts,
+    };
+    struct cipher_tls_limits limits = {.protocols = s->zk_protocols, .ciphers = s->zk_ciphers};
+    use_default_trust(&o.trust_file, &o.trust_password);
+    warn_of_stores(env, &o);
+    if (cipher_tls_use(zk, &o, limits)) { // libreeve has logged which file is wrong
+        log_error(&env->log, "zookeeper.ssl.*: cannot use TLS for the coordination service");
+        return ERR_INVALID;
+    }
+    return ERR_OK;
 }
 
 static struct tls_settings settings_of(const struct ktls *t)
@@ -81,17 +103,17 @@ static void warn_of_ciphers(struct env *env, const struct klistener *l)
 }
 
 // Kafka has no key for revocation checks. A Java property turns them on.
-static bool asks_for_revocation_checks(void)
+static bool is_revocation_check_on(void)
 {
     char value[8];
     return options_java_property("com.sun.net.ssl.checkRevocation", value, sizeof(value)) &&
            strcasecmp(value, "true") == 0;
 }
 
-static enum err check_trust(struct env *env, const struct tls_settings *s, bool dials)
+static enum err check_trust(struct env *env, const struct tls_settings *s, bool is_inter_broker)
 {
     bool checks_clients = s->client_auth != TLS_AUTH_NONE;
-    if ((checks_clients || dials) && asks_for_revocation_checks()) {
+    if ((checks_clients || is_inter_broker) && is_revocation_check_on()) {
         log_error(&env->log, "KAFKA_OPTS: com.sun.net.ssl.checkRevocation is not supported, so "
                              "revoked certificates would be accepted; remove it to start anyway");
         return ERR_UNSUPPORTED;
@@ -112,10 +134,10 @@ enum err secure_listeners(struct env *env, const struct ksettings *s)
         warn_of_ciphers(env, &s->listeners[i]);
     }
     for (size_t i = 0; i < KTLS_SETS; i++) {
-        keys[i] = (struct env_uv_keys){.reload = true, .answer_ms = ANSWER_MS};
+        keys[i] = (struct env_uv_keys){.reload = true, .answer_ms = HANDSHAKE_STEP_MS};
         if (s->tls_sets[i]) {
             sets[i] = settings_of(s->tls_sets[i]);
-            secure_default_trust(&sets[i].trust_store, &sets[i].trust_password);
+            use_default_trust(&sets[i].trust_store, &sets[i].trust_password);
             if (check_trust(env, &sets[i], i == KTLS_BROKERS)) {
                 return ERR_UNSUPPORTED;
             }

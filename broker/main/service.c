@@ -7,29 +7,8 @@
 #include "broker/main/options.h"
 #include "broker/main/program.h"
 #include "broker/main/secure.h"
-#include "client_tls/cipher_tls.h"
 #include "reeve/kerberos.h"
 #include "sasl/login.h"
-
-static enum err use_tls(const struct kprogram *p, struct reeve *zk)
-{
-    const struct ksettings *s = p->set;
-    struct reeve_tls_options o = {
-        .trust_file = *s->zk_trust_store ? s->zk_trust_store : NULL,
-        .trust_password = *s->zk_trust_password ? s->zk_trust_password : NULL,
-        .key_file = *s->zk_key_store ? s->zk_key_store : NULL,
-        .key_password = *s->zk_key_password ? s->zk_key_password : NULL,
-        .any_host = !*s->zk_check_hosts,
-    };
-    struct cipher_tls_limits limits = {.protocols = s->zk_protocols, .ciphers = s->zk_ciphers};
-    secure_default_trust(&o.trust_file, &o.trust_password);
-    secure_inspect_stores(p->env, &o);
-    if (cipher_tls_use(zk, &o, limits)) { // it has logged which file is wrong
-        log_error(&p->env->log, "zookeeper.ssl.*: cannot use TLS for the coordination service");
-        return ERR_INVALID;
-    }
-    return ERR_OK;
-}
 
 static enum err use_module(const struct jaas_module *m, struct reeve *zk, struct buf *why)
 {
@@ -56,7 +35,7 @@ static enum err use_kerberos(const struct login *l, struct reeve *zk, struct buf
     if (options_java_property("zookeeper.server.principal", server, sizeof(server))) {
         o.server_principal = server;
     }
-    if (reeve_use_kerberos(zk, &o)) { // it has logged what is missing
+    if (reeve_use_kerberos(zk, &o)) { // libreeve has logged what is missing
         buf_fmt(why, "the section Client of the JAAS file has no usable keytab or ticket");
         return ERR_INVALID;
     }
@@ -75,7 +54,7 @@ static enum err use_section(const struct jaas *file, const struct jaas_section *
     return e;
 }
 
-// Whether the client has got a login. If the file has one that cannot be used, a warning says why.
+// Returns whether the client has a login. An unusable login in the JAAS file causes a warning.
 static bool use_login(const struct kprogram *p, struct reeve *zk)
 {
     const char *flags = getenv("KAFKA_OPTS");
@@ -103,11 +82,11 @@ enum err service_secure(void *program, struct reeve *zk)
         embedded_admit(p->embedded, zk);
         return ERR_OK;
     }
-    bool is_known = use_login(p, zk) || (p->set->zk_tls && *p->set->zk_key_store);
-    if (p->set->zk_set_acl && !is_known) {
+    bool is_authenticated = use_login(p, zk) || (p->set->zk_tls && *p->set->zk_key_store);
+    if (p->set->zk_set_acl && !is_authenticated) {
         log_error(&p->env->log, "zookeeper.set.acl=true needs a login in the section Client of the "
                                 "JAAS file, or TLS with zookeeper.ssl.keystore.location");
         return ERR_INVALID;
     }
-    return p->set->zk_tls ? use_tls(p, zk) : ERR_OK;
+    return p->set->zk_tls ? secure_zk_client(p->env, p->set, zk) : ERR_OK;
 }
