@@ -6,7 +6,8 @@
 
 #include "base/hash.h"
 #include "base/log_rate.h"
-#include "broker/server/server.h"
+#include "broker/server/image.h"
+#include "broker/server/net.h"
 
 enum { VERSION_MANY_GROUPS = 8 }; // of OffsetFetch
 
@@ -30,17 +31,19 @@ struct kprincipal krequest_principal(const struct krequest *r)
                                r->conn ? r->conn->serial : 0};
 }
 
-bool kaccess(struct kbroker *b, const struct krequest *r, enum kacl_resource type,
-             struct slice name, enum kacl_operation operation)
+bool kaccess(const struct krequest *r, enum kacl_resource type, struct slice name,
+             enum kacl_operation operation)
 {
-    return kauthorize(b, krequest_principal(r), type, name, operation);
+    struct knet *net = r->net;
+    return kauthorize(net->auth, krequest_principal(r), type, name, operation);
 }
 
-int32_t kaccess_bits(struct kbroker *b, const struct krequest *r, enum kacl_resource type,
-                     struct slice name, int32_t all)
+int32_t kaccess_bits(const struct krequest *r, enum kacl_resource type, struct slice name,
+                     int32_t all)
 {
-    for (int32_t op = 0; kauthorizer_is_on(b) && op < KACL_OPERATIONS; op++) {
-        if (all & 1 << op && !kaccess(b, r, type, name, (enum kacl_operation)op)) {
+    struct knet *net = r->net;
+    for (int32_t op = 0; kauthorizer_is_on(net->auth) && op < KACL_OPERATIONS; op++) {
+        if (all & 1 << op && !kaccess(r, type, name, (enum kacl_operation)op)) {
             all &= ~(1 << op);
         }
     }
@@ -51,7 +54,7 @@ int32_t kaccess_bits(struct kbroker *b, const struct krequest *r, enum kacl_reso
 
 // The name of a topic or group: the item itself, or its first text. With an id and no name it is
 // the topic that has the id. Null: there is none.
-static struct slice name_of(struct kbroker *b, const struct kmsg_field *list, const uint8_t *item)
+static struct slice name_of(struct knet *net, const struct kmsg_field *list, const uint8_t *item)
 {
     const struct slice *text = (const void *)item;
     if (list->kind == KMSG_STR) {
@@ -67,7 +70,7 @@ static struct slice name_of(struct kbroker *b, const struct kmsg_field *list, co
     if (text && text->n) {
         return *text;
     }
-    const struct ktopic *t = id ? ktopics_get_id(&b->topics, id) : NULL;
+    const struct ktopic *t = id ? ktopics_get_id(&net->meta->topics, id) : NULL;
     return t ? t->is->name : SLICE_NULL;
 }
 
@@ -192,12 +195,12 @@ static void add_errors(struct krequest *r, const struct kaccess_denied *d, void 
 
 // ---- requests
 
-static void say(struct kbroker *b, const struct krequest *r, const struct kaccess_rule *rule,
+static void say(struct knet *net, const struct krequest *r, const struct kaccess_rule *rule,
                 struct slice name)
 {
     uint64_t subject =
         hash_bytes(hash_bytes((uint64_t)r->head.key, slice_str(kaccess_user(r))), name);
-    log_some(&b->env->log, LOG_INFO, LOG_MANY, subject,
+    log_some(&net->env->log, LOG_INFO, LOG_MANY, subject,
              "User:%s is denied %s, which needs %s on %s %.*s", kaccess_user(r), r->api->name,
              kacl_operation_name(rule->operation), kacl_resource_name(rule->resource),
              SLICE_ARG(name));
@@ -211,8 +214,7 @@ static int16_t error_of(int8_t resource)
                                                : KERR_CLUSTER_AUTHORIZATION_FAILED;
 }
 
-static void refuse_all(struct kbroker *b, struct krequest *r, const struct kaccess_rule *rule,
-                       int16_t error)
+static void refuse_all(struct krequest *r, const struct kaccess_rule *rule, int16_t error)
 {
     struct kmsg_form form = kapi_response_form(r->api, r->head.version);
     void *answer = krequest_make(r, form.type, 1);
@@ -230,15 +232,15 @@ static void refuse_all(struct kbroker *b, struct krequest *r, const struct kacce
             add_errors(r, &d, answer);
         }
     }
-    krequest_answer(b, r, answer);
+    krequest_answer(r, answer);
 }
 
-static bool may_item(struct kbroker *b, const struct krequest *r, const struct kaccess_rule *rule,
+static bool may_item(struct knet *net, const struct krequest *r, const struct kaccess_rule *rule,
                      const struct kmsg_field *list, const uint8_t *item, int16_t *error)
 {
     enum { OF_TOPIC = 2 };  // resource_type
     enum { SAID_MAX = 10 }; // denied names of one request that are logged
-    struct slice name = name_of(b, list, item);
+    struct slice name = name_of(net, list, item);
     int8_t resource = rule->resource;
     if (rule->kind == KRULE_CONFIGS) {
         resource = (int8_t)item[kmsg_field(list->type, "resource_type")->at] == OF_TOPIC
@@ -247,14 +249,14 @@ static bool may_item(struct kbroker *b, const struct krequest *r, const struct k
         name = resource == KACL_TOPIC ? name : KACL_CLUSTER_NAME;
     }
     if (!name.p ||
-        kaccess(b, r, (enum kacl_resource)resource, name, (enum kacl_operation)rule->operation)) {
+        kaccess(r, (enum kacl_resource)resource, name, (enum kacl_operation)rule->operation)) {
         return true; // an unknown id names nothing that could be protected
     }
     *error = error_of(resource);
     if (!r->denied || r->denied->n < SAID_MAX) {
         struct kaccess_rule said = *rule;
         said.resource = resource;
-        say(b, r, &said, name);
+        say(net, r, &said, name);
     }
     return false;
 }
@@ -277,7 +279,7 @@ static struct kaccess_denied *denied_of(struct krequest *r, const struct kaccess
 }
 
 // Moves the items that are denied from the request to r->denied.
-static void sift(struct kbroker *b, struct krequest *r, const struct kaccess_rule *rule)
+static void sift(struct knet *net, struct krequest *r, const struct kaccess_rule *rule)
 {
     const struct kmsg_field *list =
         kmsg_field(kapi_request_form(r->api, r->head.version).type, rule->asked);
@@ -287,7 +289,7 @@ static void sift(struct kbroker *b, struct krequest *r, const struct kaccess_rul
     for (int32_t i = 0; i < *n; i++) {
         uint8_t *item = items + (size_t)i * size;
         int16_t error = 0;
-        if (may_item(b, r, rule, list, item, &error)) {
+        if (may_item(net, r, rule, list, item, &error)) {
             memmove(items + (size_t)kept++ * size, item, size);
             continue;
         }
@@ -302,53 +304,53 @@ static bool is_from_broker(const struct krequest *r)
     return r->head.key == KAPI_add_partitions_to_txn && r->head.version >= 4;
 }
 
-static bool may_on_cluster(struct kbroker *b, const struct krequest *r, enum kacl_operation op)
+static bool may_on_cluster(const struct krequest *r, enum kacl_operation op)
 {
-    return kaccess(b, r, KACL_CLUSTER, KACL_CLUSTER_NAME, op);
+    return kaccess(r, KACL_CLUSTER, KACL_CLUSTER_NAME, op);
 }
 
 // An operation on the cluster may stand for the one in the table.
-static bool is_exempt(struct kbroker *b, const struct krequest *r)
+static bool is_exempt(const struct krequest *r)
 {
     switch (r->head.key) {
     case KAPI_create_topics:
-        return may_on_cluster(b, r, KACL_CREATE);
+        return may_on_cluster(r, KACL_CREATE);
     case KAPI_write_txn_markers: // an administrator aborts a transaction that hangs
-        return may_on_cluster(b, r, KACL_ALTER);
+        return may_on_cluster(r, KACL_ALTER);
     case KAPI_offset_for_leader_epoch:
-        return may_on_cluster(b, r, KACL_CLUSTER_ACTION);
+        return may_on_cluster(r, KACL_CLUSTER_ACTION);
     case KAPI_list_offsets: // a follower whose offset is outside of the log
         return ((const struct list_offsets_request *)r->msg)->replica_id >= 0 &&
-               may_on_cluster(b, r, KACL_CLUSTER_ACTION);
+               may_on_cluster(r, KACL_CLUSTER_ACTION);
     default:
-        return krequest_is_follower_fetch(r) && may_on_cluster(b, r, KACL_CLUSTER_ACTION);
+        return krequest_is_follower_fetch(r) && may_on_cluster(r, KACL_CLUSTER_ACTION);
     }
 }
 
-static bool pass(struct kbroker *b, struct krequest *r, const struct kaccess_rule *rule)
+static bool pass(struct knet *net, struct krequest *r, const struct kaccess_rule *rule)
 {
     struct slice name = KACL_CLUSTER_NAME;
-    if (rule->kind == KRULE_OPEN || is_exempt(b, r)) {
+    if (rule->kind == KRULE_OPEN || is_exempt(r)) {
         return true;
     }
     if (krequest_is_follower_fetch(r)) {
-        say(b, r, rule, name);
-        refuse_all(b, r, rule, KERR_CLUSTER_AUTHORIZATION_FAILED);
+        say(net, r, rule, name);
+        refuse_all(r, rule, KERR_CLUSTER_AUTHORIZATION_FAILED);
         return false;
     }
     if (is_from_broker(r)) {
         // Clients use the versions before.
-        if (!kaccess(b, r, KACL_CLUSTER, name, KACL_CLUSTER_ACTION)) {
-            say(b, r, rule, name);
-            refuse_all(b, r, rule, KERR_CLUSTER_AUTHORIZATION_FAILED);
+        if (!kaccess(r, KACL_CLUSTER, name, KACL_CLUSTER_ACTION)) {
+            say(net, r, rule, name);
+            refuse_all(r, rule, KERR_CLUSTER_AUTHORIZATION_FAILED);
             return false;
         }
         return true;
     }
     if (rule->kind == KRULE_EACH || rule->kind == KRULE_CONFIGS) {
-        sift(b, r, rule);
+        sift(net, r, rule);
         if (r->denied && r->head.key == KAPI_add_partitions_to_txn) { // adds all or none
-            refuse_all(b, r, rule, KERR_OPERATION_NOT_ATTEMPTED);
+            refuse_all(r, rule, KERR_OPERATION_NOT_ATTEMPTED);
             return false;
         }
         return true;
@@ -363,42 +365,42 @@ static bool pass(struct kbroker *b, struct krequest *r, const struct kaccess_rul
             return true; // there is no transaction
         }
     }
-    if (kaccess(b, r, (enum kacl_resource)rule->resource, name,
+    if (kaccess(r, (enum kacl_resource)rule->resource, name,
                 (enum kacl_operation)rule->operation)) {
         return true;
     }
-    say(b, r, rule, name);
-    refuse_all(b, r, rule, error_of(rule->resource));
+    say(net, r, rule, name);
+    refuse_all(r, rule, error_of(rule->resource));
     return false;
 }
 
 // OffsetFetch without a list of topics asks for all offsets. A group that the client may not
 // describe gets an empty list instead, and kaccess_end() adds its error.
-static void narrow_offset_fetch(struct kbroker *b, struct krequest *r)
+static void narrow_offset_fetch(struct krequest *r)
 {
     struct offset_fetch_request *q = r->msg;
     if (r->head.version < VERSION_MANY_GROUPS && !q->topics &&
-        !kaccess(b, r, KACL_GROUP, q->group_id, KACL_DESCRIBE)) {
+        !kaccess(r, KACL_GROUP, q->group_id, KACL_DESCRIBE)) {
         q->topics = krequest_make(r, &kmsg_offset_fetch_request_topic, 0);
     }
     for (int32_t i = 0; i < q->groups_n; i++) {
         struct offset_fetch_request_group *g = &q->groups[i];
-        if (!g->topics && !kaccess(b, r, KACL_GROUP, g->group_id, KACL_DESCRIBE)) {
+        if (!g->topics && !kaccess(r, KACL_GROUP, g->group_id, KACL_DESCRIBE)) {
             g->topics = krequest_make(r, &kmsg_offset_fetch_request_group_topic, 0);
         }
     }
 }
 
-bool kaccess_begin(struct kbroker *b, struct krequest *r)
+bool kaccess_begin(struct knet *net, struct krequest *r)
 {
-    if (r->too_new || kauthorizer_allows_all(b, krequest_principal(r))) {
+    if (r->too_new || kauthorizer_allows_all(net->auth, krequest_principal(r))) {
         return true;
     }
     if (r->head.key == KAPI_offset_fetch) {
-        narrow_offset_fetch(b, r);
+        narrow_offset_fetch(r);
     }
     for (const struct kaccess_rule *rule = r->route->rules; rule->kind; rule++) {
-        if (!pass(b, r, rule)) {
+        if (!pass(net, r, rule)) {
             return false;
         }
     }
@@ -407,23 +409,22 @@ bool kaccess_begin(struct kbroker *b, struct krequest *r)
 
 // ---- answers that hold more than was asked for by name
 
-static void filter_groups(struct kbroker *b, struct krequest *r, struct list_groups_response *a)
+static void filter_groups(struct krequest *r, struct list_groups_response *a)
 {
     int32_t kept = 0;
     for (int32_t i = 0; i < a->groups_n; i++) {
-        if (kaccess(b, r, KACL_GROUP, a->groups[i].group_id, KACL_DESCRIBE)) {
+        if (kaccess(r, KACL_GROUP, a->groups[i].group_id, KACL_DESCRIBE)) {
             a->groups[kept++] = a->groups[i];
         }
     }
     a->groups_n = kept;
 }
 
-static void filter_transactions(struct kbroker *b, struct krequest *r,
-                                struct list_transactions_response *a)
+static void filter_transactions(struct krequest *r, struct list_transactions_response *a)
 {
     int32_t kept = 0;
     for (int32_t i = 0; i < a->transaction_states_n; i++) {
-        if (kaccess(b, r, KACL_TRANSACTIONAL_ID, a->transaction_states[i].transactional_id,
+        if (kaccess(r, KACL_TRANSACTIONAL_ID, a->transaction_states[i].transactional_id,
                     KACL_DESCRIBE)) {
             a->transaction_states[kept++] = a->transaction_states[i];
         }
@@ -433,10 +434,10 @@ static void filter_transactions(struct kbroker *b, struct krequest *r,
 
 // Offsets of topics that the client may not see are left out if it has asked for all. Those that it
 // has named get an error. Before version 2 that is also the only place for the error of the group.
-static void filter_offsets(struct kbroker *b, struct krequest *r, struct offset_fetch_response *a)
+static void filter_offsets(struct krequest *r, struct offset_fetch_response *a)
 {
     const struct offset_fetch_request *q = r->msg;
-    bool may = kaccess(b, r, KACL_GROUP, q->group_id, KACL_DESCRIBE);
+    bool may = kaccess(r, KACL_GROUP, q->group_id, KACL_DESCRIBE);
     int16_t error = error_of(may ? KACL_TOPIC : KACL_GROUP);
     int32_t kept = 0;
     if (!may && r->head.version >= 2) {
@@ -444,7 +445,7 @@ static void filter_offsets(struct kbroker *b, struct krequest *r, struct offset_
     }
     for (int32_t i = 0; i < a->topics_n; i++) {
         struct offset_fetch_response_topic t = a->topics[i];
-        bool sees = may && kaccess(b, r, KACL_TOPIC, t.name, KACL_DESCRIBE);
+        bool sees = may && kaccess(r, KACL_TOPIC, t.name, KACL_DESCRIBE);
         for (int32_t k = 0; !sees && k < t.partitions_n; k++) {
             t.partitions[k] = (struct offset_fetch_response_partition){
                 t.partitions[k].partition_index, -1, -1, SLICE_LIT(""), error};
@@ -457,17 +458,17 @@ static void filter_offsets(struct kbroker *b, struct krequest *r, struct offset_
 }
 
 // The same from version 8 on, for one of the groups.
-static void filter_group(struct kbroker *b, struct krequest *r, bool names_topics,
+static void filter_group(struct krequest *r, bool names_topics,
                          struct offset_fetch_response_group *g)
 {
     int32_t kept = 0;
-    if (!kaccess(b, r, KACL_GROUP, g->group_id, KACL_DESCRIBE)) {
+    if (!kaccess(r, KACL_GROUP, g->group_id, KACL_DESCRIBE)) {
         g->error_code = KERR_GROUP_AUTHORIZATION_FAILED;
         g->topics_n = 0;
     }
     for (int32_t i = 0; i < g->topics_n; i++) {
         struct offset_fetch_response_group_topic t = g->topics[i];
-        bool sees = kaccess(b, r, KACL_TOPIC, t.name, KACL_DESCRIBE);
+        bool sees = kaccess(r, KACL_TOPIC, t.name, KACL_DESCRIBE);
         for (int32_t k = 0; !sees && k < t.partitions_n; k++) {
             t.partitions[k] = (struct offset_fetch_response_group_topic_partition){
                 t.partitions[k].partition_index, -1, -1, SLICE_LIT(""),
@@ -480,24 +481,22 @@ static void filter_group(struct kbroker *b, struct krequest *r, bool names_topic
     g->topics_n = kept;
 }
 
-static void filter_groups_offsets(struct kbroker *b, struct krequest *r,
-                                  struct offset_fetch_response *a)
+static void filter_groups_offsets(struct krequest *r, struct offset_fetch_response *a)
 {
     const struct offset_fetch_request *q = r->msg;
     for (int32_t i = 0; i < a->groups_n; i++) {
         bool is_same = i < q->groups_n && slice_eq(q->groups[i].group_id, a->groups[i].group_id);
-        filter_group(b, r, is_same && q->groups[i].topics, &a->groups[i]);
+        filter_group(r, is_same && q->groups[i].topics, &a->groups[i]);
     }
 }
 
-static void filter_transaction_topics(struct kbroker *b, struct krequest *r,
-                                      struct describe_transactions_response *a)
+static void filter_transaction_topics(struct krequest *r, struct describe_transactions_response *a)
 {
     for (int32_t i = 0; i < a->transaction_states_n; i++) {
         struct describe_transactions_response_state *s = &a->transaction_states[i];
         int32_t kept = 0;
         for (int32_t k = 0; k < s->topics_n; k++) {
-            if (kaccess(b, r, KACL_TOPIC, s->topics[k].topic, KACL_DESCRIBE)) {
+            if (kaccess(r, KACL_TOPIC, s->topics[k].topic, KACL_DESCRIBE)) {
                 s->topics[kept++] = s->topics[k];
             }
         }
@@ -505,12 +504,11 @@ static void filter_transaction_topics(struct kbroker *b, struct krequest *r,
     }
 }
 
-static void filter_new_topics(struct kbroker *b, struct krequest *r,
-                              struct create_topics_response *a)
+static void filter_new_topics(struct krequest *r, struct create_topics_response *a)
 {
     for (int32_t i = 0; i < a->topics_n; i++) {
         struct create_topics_response_topic *t = &a->topics[i];
-        if (!t->error_code && !kaccess(b, r, KACL_TOPIC, t->name, KACL_DESCRIBE_CONFIGS)) {
+        if (!t->error_code && !kaccess(r, KACL_TOPIC, t->name, KACL_DESCRIBE_CONFIGS)) {
             t->topic_config_error_code = KERR_TOPIC_AUTHORIZATION_FAILED;
             t->num_partitions = -1;
             t->replication_factor = -1;
@@ -519,48 +517,46 @@ static void filter_new_topics(struct kbroker *b, struct krequest *r,
     }
 }
 
-static void filter_group_operations(struct kbroker *b, struct krequest *r,
-                                    struct describe_groups_response *a)
+static void filter_group_operations(struct krequest *r, struct describe_groups_response *a)
 {
     for (int32_t i = 0; i < a->groups_n; i++) {
         struct describe_groups_response_group *g = &a->groups[i];
         if (g->authorized_operations > 0) {
             g->authorized_operations =
-                kaccess_bits(b, r, KACL_GROUP, g->group_id, g->authorized_operations);
+                kaccess_bits(r, KACL_GROUP, g->group_id, g->authorized_operations);
         }
     }
 }
 
-void kaccess_end(struct kbroker *b, struct krequest *r, void *answer)
+void kaccess_end(struct knet *net, struct krequest *r, void *answer)
 {
     for (const struct kaccess_denied *d = r->denied; d; d = d->next) {
         add_errors(r, d, answer);
     }
     r->denied = NULL;
-    if (kauthorizer_allows_all(b, krequest_principal(r))) {
+    if (kauthorizer_allows_all(net->auth, krequest_principal(r))) {
         return;
     }
     switch (r->head.key) {
     case KAPI_list_groups:
-        if (!may_on_cluster(b, r, KACL_DESCRIBE)) {
-            filter_groups(b, r, answer);
+        if (!may_on_cluster(r, KACL_DESCRIBE)) {
+            filter_groups(r, answer);
         }
         break;
     case KAPI_describe_groups:
-        filter_group_operations(b, r, answer);
+        filter_group_operations(r, answer);
         break;
     case KAPI_offset_fetch:
-        (r->head.version < VERSION_MANY_GROUPS ? filter_offsets : filter_groups_offsets)(b, r,
-                                                                                         answer);
+        (r->head.version < VERSION_MANY_GROUPS ? filter_offsets : filter_groups_offsets)(r, answer);
         break;
     case KAPI_list_transactions:
-        filter_transactions(b, r, answer);
+        filter_transactions(r, answer);
         break;
     case KAPI_describe_transactions:
-        filter_transaction_topics(b, r, answer);
+        filter_transaction_topics(r, answer);
         break;
     case KAPI_create_topics:
-        filter_new_topics(b, r, answer);
+        filter_new_topics(r, answer);
         break;
     default:
         break;

@@ -4,15 +4,16 @@
 // do is taken out of the request, and kaccess_end() adds the errors for it to the answer. It also
 // removes from the answer what the client may not see.
 #pragma once
-
+#include "broker/server/acl.h"
 #include "broker/server/authorizer.h"
 
 struct krequest;
 struct kaccess_denied; // what was taken out of a request
+struct knet;
 
 // False: nothing is left to serve, and the request has been answered.
-bool kaccess_begin(struct kbroker *b, struct krequest *r);
-void kaccess_end(struct kbroker *b, struct krequest *r, void *answer);
+bool kaccess_begin(struct knet *net, struct krequest *r);
+void kaccess_end(struct knet *net, struct krequest *r, void *answer);
 
 // A bit for each of Kafka's operations that exist for a topic or the cluster.
 enum {
@@ -23,8 +24,8 @@ enum {
 const char *kaccess_user(const struct krequest *r);
 struct kprincipal krequest_principal(const struct krequest *r);
 // Whether the client of a request may do something.
-bool kaccess(struct kbroker *b, const struct krequest *r, enum kacl_resource type,
-             struct slice name, enum kacl_operation operation);
+bool kaccess(const struct krequest *r, enum kacl_resource type, struct slice name,
+             enum kacl_operation operation);
 // Those of the operations in a bit set that it may do.
-int32_t kaccess_bits(struct kbroker *b, const struct krequest *r, enum kacl_resource type,
-                     struct slice name, int32_t all);
+int32_t kaccess_bits(const struct krequest *r, enum kacl_resource type, struct slice name,
+                     int32_t all);

@@ -2,11 +2,12 @@
 //
 // CreateAcls, DeleteAcls and DescribeAcls. The cluster keeps the rules of each resource as one
 // list, which changes as a whole: all changes that a request has for a resource are one change.
-#include <stdlib.h>
-
-#include "broker/server/access.h"
 #include "broker/server/admin.h"
-#include "broker/server/server.h"
+#include "broker/server/authorizer.h"
+#include "broker/server/change.h"
+#include "broker/server/handlers.h"
+#include "broker/server/image.h"
+#include <stdlib.h>
 
 #define NO_AUTHORIZER \
     SLICE_LIT("this broker has no access control: authorizer.class.name is not set")
@@ -85,20 +86,20 @@ static int compare_paths(const void *a, const void *b)
 }
 
 // The resources of a valid filter, sorted by path.
-static struct found *find_resources(const struct kbroker *b, const struct filter *f,
+static struct found *find_resources(const struct khandlers *h, const struct filter *f,
                                     struct arena *a, int32_t *n)
 {
     struct found *all =
-        arena_alloc(a, (names_one_resource(f) ? 1 : b->entities.table.n) * sizeof(*all));
+        arena_alloc(a, (names_one_resource(f) ? 1 : h->meta->entities.table.n) * sizeof(*all));
     *n = 0;
     if (names_one_resource(f)) {
         all->is = (struct kacl_target){f->type, f->pattern, f->name};
-        all->entity = kentities_get(&b->entities, path_of(&all->is, a));
+        all->entity = kentities_get(&h->meta->entities, path_of(&all->is, a));
         *n = all->entity != NULL;
         return all;
     }
     size_t i = 0;
-    for (const struct kname *x; (x = knames_next(&b->entities.table, &i));) {
+    for (const struct kname *x; (x = knames_next(&h->meta->entities.table, &i));) {
         all[*n].entity = (const struct kentity *)x;
         *n += kacl_read_path(x->name, &all[*n].is) && has_resource(f, &all[*n].is);
     }
@@ -126,34 +127,34 @@ static void put_resource(struct krequest *r, const struct filter *f, const struc
     a->resources_n += to->acls_n > 0;
 }
 
-void kserve_describe_acls(struct kbroker *b, struct krequest *r)
+void kserve_describe_acls(struct khandlers *h, struct krequest *r)
 {
     const struct describe_acls_request *q = r->msg;
     struct describe_acls_response *a = krequest_make(r, &kmsg_describe_acls_response, 1);
     struct filter f = FILTER(q);
-    if (!kauthorizer_is_on(b) || !is_valid(&f)) {
-        bool off = !kauthorizer_is_on(b);
+    if (!kauthorizer_is_on(h->auth) || !is_valid(&f)) {
+        bool off = !kauthorizer_is_on(h->auth);
         a->error_code = off ? KERR_SECURITY_DISABLED : KERR_INVALID_REQUEST;
         a->error_message = off ? NO_AUTHORIZER : SLICE_LIT("the filter has an unknown number");
-        krequest_answer(b, r, a);
+        krequest_answer(r, a);
         return;
     }
     int32_t n;
-    const struct found *all = find_resources(b, &f, &r->mem, &n);
+    const struct found *all = find_resources(h, &f, &r->mem, &n);
     a->resources = krequest_make(r, &kmsg_describe_acls_response_resource, n);
     for (int32_t i = 0; i < n; i++) {
         put_resource(r, &f, all[i].entity, &all[i].is, a);
     }
-    krequest_answer(b, r, a);
+    krequest_answer(r, a);
 }
 
 // ---- changes
 
 // Adds or removes ACLs of the item's resource.
-static void ask(struct kbroker *b, struct kadmin_item *item, const struct kcluster_setting *acls,
+static void ask(struct khandlers *h, struct kadmin_item *item, const struct kcluster_setting *acls,
                 int32_t n, bool removes)
 {
-    struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_CONFIGURE_ENTITY, item->name);
+    struct kcluster_ask *ask = kadmin_make_ask(h->admin, KCLUSTER_CONFIGURE_ENTITY, item->name);
     struct kcluster_setting *all = arena_alloc(&ask->mem, (size_t)(n + 1) * sizeof(*all));
     for (int32_t i = 0; i < n; i++) {
         all[i] = (struct kcluster_setting){arena_copy(&ask->mem, acls[i].key),
@@ -163,7 +164,7 @@ static void ask(struct kbroker *b, struct kadmin_item *item, const struct kclust
     ask->topic.settings_n = n;
     ask->removes_acls = removes;
     item->is_entity = true;
-    kadmin_ask(b, item, ask);
+    kadmin_ask(item, ask);
 }
 
 // The item of the resource, which may be a new one.
@@ -219,7 +220,6 @@ static const char *check(const struct create_acls_request_creation *q)
 
 static void finish_create(struct kadmin *a)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
     const struct creations *c = a->answer;
     for (int32_t i = 0; i < c->answer->results_n; i++) {
         if (c->items[i]) {
@@ -227,11 +227,11 @@ static void finish_create(struct kadmin *a)
             c->answer->results[i].error_message = c->items[i]->text;
         }
     }
-    krequest_answer(b, a->owner, c->answer);
+    krequest_answer(a->owner, c->answer);
 }
 
 // All ACLs that the request has for one resource. `all` has room for those of the whole request.
-static void create_for(struct kbroker *b, struct krequest *r, const struct creations *c,
+static void create_for(struct khandlers *h, struct krequest *r, const struct creations *c,
                        struct kadmin_item *item, struct kcluster_setting *all)
 {
     const struct create_acls_request *q = r->msg;
@@ -243,10 +243,10 @@ static void create_for(struct kbroker *b, struct krequest *r, const struct creat
             all[n++] = (struct kcluster_setting){x->principal, kacl_fmt(&one, &r->mem)};
         }
     }
-    ask(b, item, all, n, false);
+    ask(h, item, all, n, false);
 }
 
-void kserve_create_acls(struct kbroker *b, struct krequest *r)
+void kserve_create_acls(struct khandlers *h, struct krequest *r)
 {
     const struct create_acls_request *q = r->msg;
     struct kadmin *a = kadmin_new(r, q->creations_n, finish_create);
@@ -262,11 +262,11 @@ void kserve_create_acls(struct kbroker *b, struct krequest *r)
         const char *why = q->creations_n > KLIMIT_CHANGES
                               ? "too many ACLs in one request (" KLIMIT_NAME(CHANGES) ")"
                               : check(x);
-        if (!kauthorizer_is_on(b) || why) {
+        if (!kauthorizer_is_on(h->auth) || why) {
             c->answer->results[i].error_code =
-                why && kauthorizer_is_on(b) ? KERR_INVALID_REQUEST : KERR_SECURITY_DISABLED;
+                why && kauthorizer_is_on(h->auth) ? KERR_INVALID_REQUEST : KERR_SECURITY_DISABLED;
             c->answer->results[i].error_message =
-                why && kauthorizer_is_on(b) ? slice_str(why) : NO_AUTHORIZER;
+                why && kauthorizer_is_on(h->auth) ? slice_str(why) : NO_AUTHORIZER;
             continue;
         }
         struct kacl_target is = {x->resource_type, x->resource_pattern_type, x->resource_name};
@@ -275,7 +275,7 @@ void kserve_create_acls(struct kbroker *b, struct krequest *r)
     struct kcluster_setting *all =
         arena_alloc(&r->mem, (size_t)(q->creations_n + 1) * sizeof(*all));
     for (int32_t i = 0; i < a->items_n; i++) {
-        create_for(b, r, c, &a->items[i], all);
+        create_for(h, r, c, &a->items[i], all);
     }
     kadmin_wait(a, TIMEOUT_MS);
 }
@@ -301,7 +301,6 @@ struct deletions {
 
 static void finish_delete(struct kadmin *a)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
     const struct deletions *d = a->answer;
     for (int32_t i = 0; i < d->answer->filter_results_n; i++) {
         const struct delete_acls_response_filter_result *f = &d->answer->filter_results[i];
@@ -310,7 +309,7 @@ static void finish_delete(struct kadmin *a)
             f->matching_acls[k].error_message = d->losses[i][k]->item->text;
         }
     }
-    krequest_answer(b, a->owner, d->answer);
+    krequest_answer(a->owner, d->answer);
 }
 
 static struct loss *loss_of(struct krequest *r, struct deletions *d, const struct kentity *e)
@@ -343,13 +342,13 @@ static void put_match(struct krequest *r, const struct kacl_target *is, const st
 }
 
 // Marks the ACLs that the filter with this index matches, and lists them in its result.
-static void match(struct kbroker *b, struct krequest *r, struct deletions *d,
+static void match(struct khandlers *h, struct krequest *r, struct deletions *d,
                   const struct filter *f, int32_t index)
 {
     enum { MATCH_COST = 10 };
     struct delete_acls_response_filter_result *to = &d->answer->filter_results[index];
     int32_t n;
-    const struct found *all = find_resources(b, f, &r->mem, &n);
+    const struct found *all = find_resources(h, f, &r->mem, &n);
     size_t acls_n = 0;
     for (int32_t i = 0; i < n; i++) {
         acls_n += (size_t)all[i].entity->acls_n;
@@ -366,11 +365,11 @@ static void match(struct kbroker *b, struct krequest *r, struct deletions *d,
             }
         }
     }
-    d->comparisons += (int64_t)(acls_n + (names_one_resource(f) ? 0 : b->entities.table.n)) +
+    d->comparisons += (int64_t)(acls_n + (names_one_resource(f) ? 0 : h->meta->entities.table.n)) +
                       (int64_t)to->matching_acls_n * MATCH_COST;
 }
 
-static void delete_from(struct kbroker *b, struct kadmin *a, struct loss *l)
+static void delete_from(struct khandlers *h, struct kadmin *a, struct loss *l)
 {
     const struct kentity *e = l->entity;
     struct kcluster_setting *gone = arena_alloc(a->mem, (size_t)e->acls_n * sizeof(*gone));
@@ -381,10 +380,10 @@ static void delete_from(struct kbroker *b, struct kadmin *a, struct loss *l)
         }
     }
     l->item->name = l->path.name;
-    ask(b, l->item, gone, n, true);
+    ask(h, l->item, gone, n, true);
 }
 
-void kserve_delete_acls(struct kbroker *b, struct krequest *r)
+void kserve_delete_acls(struct khandlers *h, struct krequest *r)
 {
     const struct delete_acls_request *q = r->msg;
     struct deletions *d = arena_zalloc(&r->mem, sizeof(*d));
@@ -393,7 +392,7 @@ void kserve_delete_acls(struct kbroker *b, struct krequest *r)
     d->answer->filter_results =
         krequest_make(r, &kmsg_delete_acls_response_filter_result, q->filters_n);
     d->losses = arena_alloc(&r->mem, (size_t)q->filters_n * sizeof(struct loss **));
-    knames_init(&d->table, b->env->seed);
+    knames_init(&d->table, h->env->seed);
     for (int32_t i = 0; i < q->filters_n; i++) {
         struct delete_acls_response_filter_result *to = &d->answer->filter_results[i];
         struct filter f = FILTER(&q->filters[i]);
@@ -403,11 +402,12 @@ void kserve_delete_acls(struct kbroker *b, struct krequest *r)
                           : d->comparisons > KLIMIT_ACL_COMPARISONS
                               ? "too many wide filters (" KLIMIT_NAME(ACL_COMPARISONS) ")"
                               : NULL;
-        if (!kauthorizer_is_on(b) || why) {
-            to->error_code = kauthorizer_is_on(b) ? KERR_INVALID_REQUEST : KERR_SECURITY_DISABLED;
-            to->error_message = kauthorizer_is_on(b) ? slice_str(why) : NO_AUTHORIZER;
+        if (!kauthorizer_is_on(h->auth) || why) {
+            to->error_code =
+                kauthorizer_is_on(h->auth) ? KERR_INVALID_REQUEST : KERR_SECURITY_DISABLED;
+            to->error_message = kauthorizer_is_on(h->auth) ? slice_str(why) : NO_AUTHORIZER;
         } else {
-            match(b, r, d, &f, i);
+            match(h, r, d, &f, i);
         }
     }
     struct kadmin *a = kadmin_new(r, (int32_t)d->table.n, finish_delete);
@@ -415,7 +415,7 @@ void kserve_delete_acls(struct kbroker *b, struct krequest *r)
     a->answer = d;
     for (struct loss *l = d->last; l; l = l->next) {
         l->item = item++;
-        delete_from(b, a, l);
+        delete_from(h, a, l);
     }
     knames_fini(&d->table);
     kadmin_wait(a, TIMEOUT_MS);

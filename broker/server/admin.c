@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/admin.h"
 
+#include "broker/server/administration.h"
+#include "broker/server/image.h"
+#include "broker/server/leaders.h"
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "broker/server/partitions.h"
-#include "broker/server/server.h"
-
 enum { PART_ITEMS = 250 }; // begun at a time, while fewer asks than that are open
 
-struct kadmin *kpending_new(struct kbroker *b, struct arena *mem, int32_t items_n)
+struct kadmin *kpending_new(struct kadministration *admin, struct arena *mem, int32_t items_n)
 {
     struct kadmin *a = arena_alloc(mem, sizeof(*a));
-    *a = (struct kadmin){.b = b, .mem = mem, .items_n = items_n};
+    *a = (struct kadmin){.admin = admin, .mem = mem, .items_n = items_n};
     a->items = arena_alloc(mem, (size_t)(items_n + 1) * sizeof(*a->items));
     for (int32_t i = 0; i <= items_n; i++) {
         a->items[i] = (struct kadmin_item){.of = a};
@@ -20,15 +20,16 @@ struct kadmin *kpending_new(struct kbroker *b, struct arena *mem, int32_t items_
     return a;
 }
 
-void kadmin_find_twins(struct kbroker *b, struct kadmin *a)
+void kadmin_find_twins(struct kadmin *a)
 {
+    struct kadministration *admin = a->admin;
     struct place {
         struct kname name; // first
         struct kadmin_item *item;
     };
     struct place *all = arena_alloc(a->mem, (size_t)(a->items_n + 1) * sizeof(*all));
     struct knames names;
-    knames_init(&names, b->env->seed);
+    knames_init(&names, admin->env->seed);
     for (int32_t i = 0; i < a->items_n; i++) {
         struct place *other = (struct place *)knames_get(&names, a->items[i].name);
         if (other) {
@@ -63,24 +64,26 @@ static void on_result(void *owner, const struct kcluster_news *n)
     item->text = arena_copy(a->mem, n->text);
     item->settings = n->number;
     item->done = n->error || a->needs_only_answer;
-    a->b->checked_version = 0;
+    a->admin->checked_version = 0;
     if (a->needs_only_answer) {
         a->told = n;
         kdelayed_complete(&a->delayed);
     }
 }
 
-void kadmin_ask(struct kbroker *b, struct kadmin_item *i, struct kcluster_ask *ask)
+void kadmin_ask(struct kadmin_item *i, struct kcluster_ask *ask)
 {
+    struct kadministration *admin = i->of->admin;
     i->change = arena_zalloc(i->of->mem, sizeof(*i->change));
-    kchange_await(b, i->change, ask, on_result, i);
-    kadmin_send(b, ask);
+    kchange_await(admin, i->change, ask, on_result, i);
+    kadmin_send(admin, ask);
 }
 
 // ---- waiting
 
 // What was answered may still have to arrive here.
-static bool is_done(const struct kbroker *b, const struct kadmin *a, const struct kadmin_item *i)
+static bool is_done(const struct kadministration *admin, const struct kadmin *a,
+                    const struct kadmin_item *i)
 {
     if (i->done || i->change) {
         return i->done;
@@ -88,45 +91,47 @@ static bool is_done(const struct kbroker *b, const struct kadmin *a, const struc
     if (a->is_shown) {
         return a->is_shown(a);
     }
-    const struct ktopic *t = ktopics_get(&b->topics, i->name);
+    const struct ktopic *t = ktopics_get(&admin->meta->topics, i->name);
     if (i->is_entity) {
-        const struct kentity *e = kentities_get(&b->entities, i->name);
+        const struct kentity *e = kentities_get(&admin->meta->entities, i->name);
         return e && e->is->settings_version >= i->settings;
     }
     if (a->deletes) {
         return !t || t->is->created != i->created;
     }
-    return kleaders_are_ready(b, t, i->partitions) && t->is->settings_version >= i->settings;
+    return kleaders_are_ready(admin->meta, t, i->partitions) &&
+           t->is->settings_version >= i->settings;
 }
 
-static bool is_late(const struct kbroker *b, const struct kadmin *a)
+static bool is_late(const struct kadministration *admin, const struct kadmin *a)
 {
-    return b->env->now.ns >= a->deadline.ns;
+    return admin->env->now.ns >= a->deadline.ns;
 }
 
 // A timeout does not stop the change, so the rest is begun then, even without answers.
-static bool may_begin_part(const struct kbroker *b, struct kadmin *a)
+static bool may_begin_part(const struct kadministration *admin, struct kadmin *a)
 {
     while (a->answered_n < a->begun_n && !a->items[a->answered_n].change) {
         a->answered_n++;
     }
-    return a->begun_n < a->items_n && (a->begun_n - a->answered_n < PART_ITEMS || is_late(b, a));
+    return a->begun_n < a->items_n &&
+           (a->begun_n - a->answered_n < PART_ITEMS || is_late(admin, a));
 }
 
 static bool go_on(void *owner)
 {
     struct kadmin *a = owner;
-    struct kbroker *b = a->b;
-    for (int left = may_begin_part(b, a) ? PART_ITEMS : 0; left && a->begun_n < a->items_n;
+    struct kadministration *admin = a->admin;
+    for (int left = may_begin_part(admin, a) ? PART_ITEMS : 0; left && a->begun_n < a->items_n;
          left--) {
         a->begin(a, a->begun_n++);
     }
-    while (a->done_n < a->begun_n && is_done(b, a, &a->items[a->done_n])) {
+    while (a->done_n < a->begun_n && is_done(admin, a, &a->items[a->done_n])) {
         a->items[a->done_n++].done = true;
     }
     if (a->done_n < a->items_n) {
-        kloop_at(&b->loop, &a->timer,
-                 may_begin_part(b, a) ? mono_add_ms(b->env->now, 1) : a->deadline);
+        kloop_at(admin->loop, &a->timer,
+                 may_begin_part(admin, a) ? mono_add_ms(admin->env->now, 1) : a->deadline);
     }
     return a->done_n == a->items_n;
 }
@@ -142,15 +147,15 @@ static void on_timer(void *owner)
 static void finish(void *owner)
 {
     struct kadmin *a = owner;
-    kloop_cancel(&a->b->loop, &a->timer);
+    kloop_cancel(a->admin->loop, &a->timer);
     for (int32_t i = a->done_n; i < a->items_n; i++) {
         struct kadmin_item *item = &a->items[i];
-        if (i >= a->begun_n || !is_done(a->b, a, item)) {
+        if (i >= a->begun_n || !is_done(a->admin, a, item)) {
             item->error = KERR_REQUEST_TIMED_OUT;
             item->text = SLICE_LIT("not done in time; it goes on in the background");
         }
         if (item->change) {
-            kchange_cancel(a->b, item->change);
+            kchange_cancel(a->admin, item->change);
         }
     }
     a->finish(a);
@@ -158,22 +163,23 @@ static void finish(void *owner)
 
 bool kpending_begin(struct kadmin *a, int32_t timeout_ms)
 {
-    must(!kloop_is_closing(&a->b->loop)); // no request begins then
+    must(!kloop_is_closing(a->admin->loop)); // no request begins then
     ktimer_init(&a->timer, on_timer, a);
     a->delayed = (struct kdelayed){.is_complete = go_on, .done = finish, .owner = a};
-    a->deadline = mono_add_ms(a->b->env->now, timeout_ms > 0 ? timeout_ms : 0);
+    a->deadline = mono_add_ms(a->admin->env->now, timeout_ms > 0 ? timeout_ms : 0);
     a->begun_n = a->begin ? 0 : a->items_n;
-    return kdelayed_begin(&a->b->admin_waits, &a->delayed, -1);
+    return kdelayed_begin(&a->admin->waits, &a->delayed, -1);
 }
 
 // ---- settings of entities -----------------------------------------------------------------------
 
-void kentity_ask(struct kbroker *b, struct kadmin_item *i, struct slice path,
-                 const struct kentity_change *changes, int32_t n)
+void kentity_ask(struct kadmin_item *i, struct slice path, const struct kentity_change *changes,
+                 int32_t n)
 {
-    const struct kentity *e = kentities_get(&b->entities, path);
+    struct kadministration *admin = i->of->admin;
+    const struct kentity *e = kentities_get(&admin->meta->entities, path);
     struct kcluster_ask *ask =
-        kadmin_make_ask(b, KCLUSTER_CONFIGURE_ENTITY, e ? e->is->name : path);
+        kadmin_make_ask(admin, KCLUSTER_CONFIGURE_ENTITY, e ? e->is->name : path);
     struct kcluster_setting *all = arena_alloc(&ask->mem, (size_t)(n + 1) * sizeof(*all));
     for (int32_t k = 0; k < n; k++) {
         struct slice value = changes[k].value;
@@ -184,5 +190,5 @@ void kentity_ask(struct kbroker *b, struct kadmin_item *i, struct slice path,
     ask->topic.settings_n = n;
     i->name = path;
     i->is_entity = true;
-    kadmin_ask(b, i, ask);
+    kadmin_ask(i, ask);
 }

@@ -8,8 +8,9 @@
 
 #include "broker/base/news.h"
 #include "broker/base/purgatory.h"
-#include "broker/server/change.h"
 #include "broker/wire/api.h"
+
+struct kadministration;
 
 // One topic of such a request.
 struct kadmin_item {
@@ -30,7 +31,7 @@ struct kadmin_item {
 struct kadmin {
     struct kdelayed delayed;
     struct ktimer timer;
-    struct kbroker *b;
+    struct kadministration *admin;
     struct arena *mem;
     void *owner;
     bool deletes; // the items are done when their topics are gone
@@ -51,30 +52,30 @@ struct kadmin {
 };
 
 // All that it allocates is in `mem`.
-struct kadmin *kpending_new(struct kbroker *b, struct arena *mem, int32_t items_n);
+struct kadmin *kpending_new(struct kadministration *admin, struct arena *mem, int32_t items_n);
 // Finds the twins, once all items have their names.
-void kadmin_find_twins(struct kbroker *b, struct kadmin *a);
+void kadmin_find_twins(struct kadmin *a);
 // The item has failed; text as in printf.
 void kadmin_refuse(struct kadmin *a, struct kadmin_item *i, int16_t error, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 // Sends the ask, which it takes over. The item gets the answer.
-void kadmin_ask(struct kbroker *b, struct kadmin_item *i, struct kcluster_ask *ask);
+void kadmin_ask(struct kadmin_item *i, struct kcluster_ask *ask);
 struct kentity_change {
     struct slice key, value; // value null: it is removed
 };
 
 // Asks the cluster for the change. The item is done when it is in force here.
-void kentity_ask(struct kbroker *b, struct kadmin_item *i, struct slice path,
-                 const struct kentity_change *changes, int32_t n);
+void kentity_ask(struct kadmin_item *i, struct slice path, const struct kentity_change *changes,
+                 int32_t n);
 
 // Begins the items if there is a `begin`. False: all are done, and `finish` is not called.
 must_check bool kpending_begin(struct kadmin *a, int32_t timeout_ms);
 
 // placement.c
 // As many replicas as are wanted, but not more than there are brokers.
-int32_t kadmin_replicas(const struct kbroker *b, int64_t wanted);
+int32_t kadmin_replicas(const struct kadministration *admin, int64_t wanted);
 // n partitions with so many replicas, spread over the brokers and racks, in the ask's memory.
-struct kcluster_partition *kadmin_assign(struct kbroker *b, struct kcluster_ask *ask, int32_t n,
-                                         int32_t replicas);
+struct kcluster_partition *kadmin_assign(struct kadministration *admin, struct kcluster_ask *ask,
+                                         int32_t n, int32_t replicas);
 // Whether a partition can have these replicas: brokers that live, each once.
-bool kadmin_are_replicas(const struct kbroker *b, const int32_t *ids, int32_t n);
+bool kadmin_are_replicas(const struct kadministration *admin, const int32_t *ids, int32_t n);

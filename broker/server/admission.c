@@ -9,8 +9,10 @@
 #include "base/hash.h"
 #include "base/log_rate.h"
 #include "base/mem.h"
+#include "broker/base/loop.h"
 #include "broker/base/open_files.h"
-#include "broker/server/server.h"
+#include "broker/server/image.h"
+#include "broker/server/net.h"
 
 enum {
     WINDOW_MS = 10000,  // a rate is an average over this time, as in Kafka
@@ -76,14 +78,14 @@ static struct kaddress *use_address(struct kadmission *a, const char ip[KADDRESS
 }
 
 // The quota connection_creation_rate of an address. INT32_MAX: there is none.
-static double rate_of(const struct kbroker *b, const char *ip)
+static double rate_of(const struct knet *net, const char *ip)
 {
     struct arena mem = {0};
     struct slice names[] = {slice_str(ip), SLICE_NULL}, value = SLICE_NULL;
-    for (size_t i = 0; i < 2 && !value.p && b->entities.table.n; i++) {
+    for (size_t i = 0; i < 2 && !value.p && net->meta->entities.table.n; i++) {
         const char *path = arena_fmt(&mem, "ips/%.*s", SLICE_ARG(kentity_encode(names[i], &mem)));
-        value =
-            kentity_value(kentities_get(&b->entities, slice_str(path)), "connection_creation_rate");
+        value = kentity_value(kentities_get(&net->meta->entities, slice_str(path)),
+                              "connection_creation_rate");
     }
     int64_t rate;
     bool is_set = value.p && ksetting_read_rate(value, &rate);
@@ -93,10 +95,10 @@ static double rate_of(const struct kbroker *b, const char *ip)
 
 // ---- the limits in force
 
-static void set_ip(struct kbroker *b, struct koverride *o, enum err e, const struct net_addr *at)
+static void set_ip(struct knet *net, struct koverride *o, enum err e, const struct net_addr *at)
 {
     if (e) {
-        log_warn(&b->env->log, "max.connections.per.ip.overrides: cannot find the host %.*s",
+        log_warn(&net->env->log, "max.connections.per.ip.overrides: cannot find the host %.*s",
                  SLICE_ARG(o->host));
     } else {
         kaddress_fmt(at, o->ip);
@@ -104,13 +106,13 @@ static void set_ip(struct kbroker *b, struct koverride *o, enum err e, const str
 }
 
 // Reads the limits. Returns whether the overrides have changed, whose hosts must then be found.
-static bool read_limits(struct kbroker *b)
+static bool read_limits(struct knet *net)
 {
-    struct kadmission *a = &b->conns.admission;
-    struct slice overrides = slice_str(b->set->connections_per_ip_overrides);
-    a->rate.rate = (double)b->set->connection_rate_max;
-    for (size_t i = 0; i < b->set->listeners_n; i++) {
-        a->listeners[i].rate.rate = (double)b->set->listeners[i].connection_rate_max;
+    struct kadmission *a = &net->admission;
+    struct slice overrides = slice_str(net->set->connections_per_ip_overrides);
+    a->rate.rate = (double)net->set->connection_rate_max;
+    for (size_t i = 0; i < net->set->listeners_n; i++) {
+        a->listeners[i].rate.rate = (double)net->set->listeners[i].connection_rate_max;
     }
     if (slice_eq(overrides, buf_slice(&a->overrides_text))) {
         return false;
@@ -129,15 +131,16 @@ static bool read_limits(struct kbroker *b)
     return true;
 }
 
-void kadmission_init(struct kbroker *b)
+void kadmission_init(struct knet *net)
 {
-    struct kadmission *a = &b->conns.admission;
-    knames_init(&a->addresses, b->env->seed);
+    struct kadmission *a = &net->admission;
+    knames_init(&a->addresses, net->env->seed);
     TAILQ_INIT(&a->unused);
-    read_limits(b);
+    read_limits(net);
     for (size_t i = 0; i < a->overrides_n; i++) {
         struct net_addr at = {0};
-        set_ip(b, &a->overrides[i], b->env->ops->resolve(b->env, a->overrides[i].host, &at), &at);
+        set_ip(net, &a->overrides[i], net->env->ops->resolve(net->env, a->overrides[i].host, &at),
+               &at);
     }
 }
 
@@ -152,9 +155,9 @@ void kadmission_fini(struct kadmission *a)
     mem_free(a->overrides);
 }
 
-static bool is_protected(const struct kbroker *b, const struct kconn *c)
+static bool is_protected(const struct knet *net, const struct kconn *c)
 {
-    return b->set->listeners_n > 1 && c->listener == b->set->inter;
+    return net->set->listeners_n > 1 && c->listener == net->set->inter;
 }
 
 static int compare_heard(const void *x, const void *y)
@@ -165,65 +168,64 @@ static int compare_heard(const void *x, const void *y)
 }
 
 // Closes the least recently used connections until max.connections holds again.
-static void close_excess(struct kbroker *b)
+static void close_excess(struct knet *net)
 {
-    const struct kconns *cs = &b->conns;
-    int64_t excess = (int64_t)b->loop.files.connections - b->set->connections_max;
+    int64_t excess = (int64_t)net->loop->files.connections - net->set->connections_max;
     if (excess <= 0) {
         return;
     }
-    struct kconn **all = mem_alloc(b->loop.files.connections * sizeof(struct kconn *));
+    struct kconn **all = mem_alloc(net->loop->files.connections * sizeof(struct kconn *));
     size_t n = 0;
-    for (size_t i = 0; i < cs->at_cap; i++) {
-        struct kconn *c = cs->at[i];
+    for (size_t i = 0; i < net->at_cap; i++) {
+        struct kconn *c = net->at[i];
         if (c && c->closing) {
             excess--;
-        } else if (c && !is_protected(b, c)) {
+        } else if (c && !is_protected(net, c)) {
             all[n++] = c;
         }
     }
     qsort((void *)all, n, sizeof(struct kconn *), compare_heard);
     for (size_t i = 0; i < n && (int64_t)i < excess; i++) {
-        kconn_refuse(b, all[i], "it is the least recently used one above max.connections=%lld",
-                     (long long)b->set->connections_max);
+        kconn_refuse(net, all[i], "it is the least recently used one above max.connections=%lld",
+                     (long long)net->set->connections_max);
     }
     mem_free((void *)all);
 }
 
-void kadmission_configure(struct kbroker *b)
+void kadmission_configure(struct knet *net)
 {
-    struct kadmission *a = &b->conns.admission;
-    bool has_new_hosts = read_limits(b);
+    struct kadmission *a = &net->admission;
+    bool has_new_hosts = read_limits(net);
     for (size_t i = 0; has_new_hosts && i < a->overrides_n; i++) {
-        b->env->ops->look_up(b->env, a->first_lookup + i, a->overrides[i].host);
+        net->env->ops->look_up(net->env, a->first_lookup + i, a->overrides[i].host);
     }
-    close_excess(b);
+    close_excess(net);
 }
 
-void kadmission_on_looked_up(struct kbroker *b, const struct env_event *ev)
+void kadmission_on_looked_up(struct knet *net, const struct env_event *ev)
 {
-    struct kadmission *a = &b->conns.admission;
+    struct kadmission *a = &net->admission;
     if (ev->looked_up.id >= a->first_lookup) { // else the setting has changed again
-        set_ip(b, &a->overrides[ev->looked_up.id - a->first_lookup], ev->looked_up.why,
+        set_ip(net, &a->overrides[ev->looked_up.id - a->first_lookup], ev->looked_up.why,
                &ev->looked_up.addr);
     }
 }
 
 // ---- connections
 
-static bool refuse(struct kbroker *b, const struct kconn *c, const char *key, double value)
+static bool refuse(struct knet *net, const struct kconn *c, const char *key, double value)
 {
-    log_some(&b->env->log, LOG_WARN, LOG_ONE, hash_bytes(0, slice_str(key)),
+    log_some(&net->env->log, LOG_WARN, LOG_ONE, hash_bytes(0, slice_str(key)),
              "closed a new connection of %s on listener %s: it would exceed %s=%.0f", c->ip,
-             b->set->listeners[c->listener].name, key, value);
+             net->set->listeners[c->listener].name, key, value);
     return false;
 }
 
-static bool check_counts(struct kbroker *b, const struct kconn *c)
+static bool check_counts(struct knet *net, const struct kconn *c)
 {
-    const struct kadmission *a = &b->conns.admission;
+    const struct kadmission *a = &net->admission;
     const char *key = "max.connections.per.ip";
-    int64_t max = b->set->connections_per_ip_max;
+    int64_t max = net->set->connections_per_ip_max;
     for (size_t i = 0; i < a->overrides_n; i++) {
         if (strcmp(a->overrides[i].ip, c->ip) == 0) {
             key = "its entry of max.connections.per.ip.overrides";
@@ -231,20 +233,20 @@ static bool check_counts(struct kbroker *b, const struct kconn *c)
         }
     }
     if (c->address->count > max) {
-        return refuse(b, c, key, (double)max);
+        return refuse(net, c, key, (double)max);
     }
-    max = b->set->listeners[c->listener].connections_max;
+    max = net->set->listeners[c->listener].connections_max;
     if (a->listeners[c->listener].count > max) {
-        return refuse(b, c, "the listener's max.connections", (double)max);
+        return refuse(net, c, "the listener's max.connections", (double)max);
     }
-    max = kopen_files_conns_max(b->loop.files.max, b->topics.replicas_here);
-    if ((int64_t)b->loop.files.connections > max && !is_protected(b, c)) {
-        return refuse(b, c, "the connections' share of the limit of open files, ulimit -n",
-                      (double)b->loop.files.max);
+    max = kopen_files_conns_max(net->loop->files.max, net->meta->topics.replicas_here);
+    if ((int64_t)net->loop->files.connections > max && !is_protected(net, c)) {
+        return refuse(net, c, "the connections' share of the limit of open files, ulimit -n",
+                      (double)net->loop->files.max);
     }
-    max = b->set->connections_max;
-    return (int64_t)b->loop.files.connections <= max || is_protected(b, c) ||
-           refuse(b, c, "max.connections", (double)max);
+    max = net->set->connections_max;
+    return (int64_t)net->loop->files.connections <= max || is_protected(net, c) ||
+           refuse(net, c, "max.connections", (double)max);
 }
 
 // How long one more connection would have to wait for a rate, which may be NULL.
@@ -258,55 +260,55 @@ static int32_t wait_for(const struct kaccount *rate, struct mono now)
     return kaccount_wait_ms(&then, now, WINDOW_MS, WAIT_MAX_MS);
 }
 
-static bool check_rates(struct kbroker *b, struct kconn *c)
+static bool check_rates(struct knet *net, struct kconn *c)
 {
-    struct kadmission *a = &b->conns.admission;
-    struct mono now = b->env->now;
+    struct kadmission *a = &net->admission;
+    struct mono now = net->env->now;
     struct kaccount *own = &c->address->rate, *listener = &a->listeners[c->listener].rate;
-    struct kaccount *broker = is_protected(b, c) ? NULL : &a->rate;
-    own->rate = rate_of(b, c->ip);
+    struct kaccount *broker = is_protected(net, c) ? NULL : &a->rate;
+    own->rate = rate_of(net, c->ip);
     if (wait_for(own, now)) {
-        return refuse(b, c, "the quota connection_creation_rate", own->rate);
+        return refuse(net, c, "the quota connection_creation_rate", own->rate);
     }
     const struct kaccount *slower =
         wait_for(broker, now) > wait_for(listener, now) ? broker : listener;
     int32_t ms = wait_for(slower, now);
     if (ms == WAIT_MAX_MS) {
-        return refuse(b, c, "max.connection.creation.rate", slower->rate);
+        return refuse(net, c, "max.connection.creation.rate", slower->rate);
     }
     kaccount_owe(own, now, 1);
     kaccount_owe(listener, now, 1);
     kaccount_owe(broker, now, 1);
     if (ms) {
-        log_some(&b->env->log, LOG_INFO, LOG_ONE, 0,
+        log_some(&net->env->log, LOG_INFO, LOG_ONE, 0,
                  "new connections wait because of max.connection.creation.rate=%.0f", slower->rate);
-        kthrottle_hold(b, c, ms);
+        kthrottle_hold(net, c, ms);
     }
     return true;
 }
 
-bool kadmission_admit(struct kbroker *b, struct kconn *c)
+bool kadmission_admit(struct knet *net, struct kconn *c)
 {
-    struct kadmission *a = &b->conns.admission;
-    forget_unused(a, b->env->now);
+    struct kadmission *a = &net->admission;
+    forget_unused(a, net->env->now);
     c->address = use_address(a, c->ip);
     a->listeners[c->listener].count++;
-    if (!check_counts(b, c) || !check_rates(b, c)) {
+    if (!check_counts(net, c) || !check_rates(net, c)) {
         return false;
     }
-    close_excess(b);
+    close_excess(net);
     return true;
 }
 
-void kadmission_on_closed(struct kbroker *b, struct kconn *c)
+void kadmission_on_closed(struct knet *net, struct kconn *c)
 {
-    struct kadmission *a = &b->conns.admission;
+    struct kadmission *a = &net->admission;
     if (!c->address) {
         return;
     }
     a->listeners[c->listener].count--;
     if (--c->address->count == 0) {
-        c->address->unused_since = b->env->now;
+        c->address->unused_since = net->env->now;
         TAILQ_INSERT_TAIL(&a->unused, c->address, unused_link);
     }
 }

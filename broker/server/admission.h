@@ -11,11 +11,12 @@
 
 #include <sys/queue.h>
 
-#include "broker/server/broker_config.h"
-#include "broker/server/throttle.h"
+#include "broker/base/rate.h"
+#include "broker/config/settings.h"
 #include "env.h"
 
 struct kconn;
+struct knet;
 
 enum { KADDRESS_TEXT = 40 };
 
@@ -33,15 +34,15 @@ struct kadmission {
     uint64_t first_lookup; // id of the lookup for overrides[0]
 };
 
-void kadmission_init(struct kbroker *b); // before the loop runs
+void kadmission_init(struct knet *net); // before the loop runs
 void kadmission_fini(struct kadmission *a);
 // Puts the limits into force after the broker's settings have changed.
-void kadmission_configure(struct kbroker *b);
-void kadmission_on_looked_up(struct kbroker *b, const struct env_event *ev);
+void kadmission_configure(struct knet *net);
+void kadmission_on_looked_up(struct knet *net, const struct env_event *ev);
 
 // For a new connection. False: the reason has been logged, and the caller closes it.
-bool kadmission_admit(struct kbroker *b, struct kconn *c);
-void kadmission_on_closed(struct kbroker *b, struct kconn *c);
+bool kadmission_admit(struct knet *net, struct kconn *c);
+void kadmission_on_closed(struct knet *net, struct kconn *c);
 
 // An IP address as Java prints it.
 void kaddress_fmt(const struct net_addr *a, char text[KADDRESS_TEXT]);

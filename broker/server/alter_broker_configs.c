@@ -4,11 +4,13 @@
 //
 // A change is refused if the key cannot be changed here or if Kafka would refuse the value. A key
 // that is harmless to ignore is stored, because brokers of Kafka in the cluster may use it.
-#include "broker/server/server.h"
+#include "broker/server/admin.h"
+#include "broker/server/handlers.h"
+#include "broker/server/image.h"
 #include "broker/server/stored_settings.h"
 
 // Gives a change the value that the key has after it.
-static bool resolve(const struct kbroker *b, struct kconfig stored, struct kconfig_change *c,
+static bool resolve(const struct khandlers *h, struct kconfig stored, struct kconfig_change *c,
                     struct arena *mem, struct buf *why)
 {
     const struct ksetting *k = ksetting_find(c->key);
@@ -23,25 +25,26 @@ static bool resolve(const struct kbroker *b, struct kconfig stored, struct kconf
     }
     if (edits) {
         const struct kconfig_entry *e =
-            (struct kconfig_entry *)knames_get(&b->config->entries.of_broker.by_key, c->key);
+            (struct kconfig_entry *)knames_get(&h->meta->config.entries.of_broker.by_key, c->key);
         struct slice is = kconfig_own(stored, c->key);
-        c->value = kconfig_edit_list(b, is.p || !e ? is : e->value, c, mem);
+        c->value = kconfig_edit_list(h->meta, is.p || !e ? is : e->value, c, mem);
     }
     return true;
 }
 
 // Tools write back all that is stored, so a value that stays is not checked.
-static bool check_keys(const struct kbroker *b, struct kconfig stored,
+static bool check_keys(const struct khandlers *h, struct kconfig stored,
                        struct kconfig_change *changes, int32_t n, struct arena *mem,
                        struct buf *why)
 {
     for (struct kconfig_change *c = changes; c < changes + n; c++) {
         buf_clear(why);
-        if (!resolve(b, stored, c, mem, why)) {
+        if (!resolve(h, stored, c, mem, why)) {
             return false;
         }
         if (c->value.p && !slice_eq(c->value, kconfig_own(stored, c->key)) &&
-            !kstored_check(b->config->file, (struct kcluster_setting){c->key, c->value}, why)) {
+            !kstored_check(h->meta->config.file, (struct kcluster_setting){c->key, c->value},
+                           why)) {
             return false;
         }
     }
@@ -49,18 +52,18 @@ static bool check_keys(const struct kbroker *b, struct kconfig stored,
     return true;
 }
 
-static bool check_whole(const struct kbroker *b, struct slice path, struct kconfig result,
+static bool check_whole(const struct khandlers *h, struct slice path, struct kconfig result,
                         struct buf *why)
 {
-    struct kconfig before[] = {kbroker_config_stored(b, SLICE_LIT(KBROKER_CONFIG_OF_ALL)),
-                               kbroker_config_stored(b, slice_str(b->config->own_path))};
+    struct kconfig before[] = {kbroker_config_stored(h->meta, SLICE_LIT(KBROKER_CONFIG_OF_ALL)),
+                               kbroker_config_stored(h->meta, slice_str(h->meta->config.own_path))};
     struct kconfig after[] = {before[0], before[1]};
     after[!slice_eq_str(path, KBROKER_CONFIG_OF_ALL)] = result;
     return kconfig_check_size(result, why) &&
-           kstored_check_rules(b->config->file, before, after, why);
+           kstored_check_rules(h->meta->config.file, before, after, why);
 }
 
-static void ask(struct kbroker *b, struct kadmin *a, struct kadmin_item *i, struct kconfig dropped,
+static void ask(struct kadmin *a, struct kadmin_item *i, struct kconfig dropped,
                 const struct kconfig_change *changes, int32_t n)
 {
     int32_t all_n = 0;
@@ -74,22 +77,22 @@ static void ask(struct kbroker *b, struct kadmin *a, struct kadmin_item *i, stru
             all[all_n++] = (struct kentity_change){dropped.own[k].key, SLICE_NULL};
         }
     }
-    kentity_ask(b, i, i->name, all, all_n);
+    kentity_ask(i, i->name, all, all_n);
 }
 
-void kbroker_config_alter(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+void kbroker_config_alter(struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
                           struct kconfig_change *changes, int32_t n, bool keep, bool only_check)
 {
     struct arena *mem = a->mem;
-    struct kconfig stored = kbroker_config_stored(b, i->name), none = {0};
+    struct kconfig stored = kbroker_config_stored(h->meta, i->name), none = {0};
     struct buf why = {0};
-    if (!check_keys(b, stored, changes, n, mem, &why) ||
-        !check_whole(b, i->name, kconfig_after(keep ? stored : none, changes, n, mem), &why)) {
+    if (!check_keys(h, stored, changes, n, mem, &why) ||
+        !check_whole(h, i->name, kconfig_after(keep ? stored : none, changes, n, mem), &why)) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "%.*s", SLICE_ARG(buf_slice(&why)));
     } else if (only_check) {
         i->done = true;
     } else {
-        ask(b, a, i, keep ? none : stored, changes, n);
+        ask(a, i, keep ? none : stored, changes, n);
     }
     buf_fini(&why);
 }

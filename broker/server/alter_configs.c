@@ -3,8 +3,10 @@
 // AlterConfigs and IncrementalAlterConfigs, of topics and brokers. The first replaces all settings,
 // the second changes some. What is wrong is refused as a whole, one topic or broker at a time.
 #include "broker/limits.h"
-#include "broker/server/broker_config.h"
-#include "broker/server/server.h"
+#include "broker/server/admin.h"
+#include "broker/server/change.h"
+#include "broker/server/handlers.h"
+#include "broker/server/image.h"
 
 enum { TIMEOUT_MS = 30000 }; // the requests have none of their own
 
@@ -17,11 +19,11 @@ struct changes {
     bool keep; // the settings that are not named stay
 };
 
-static bool names_twice(const struct kbroker *b, const struct changes *c)
+static bool names_twice(const struct khandlers *h, const struct changes *c)
 {
     struct kname *names = mem_zalloc((size_t)(c->n + 1) * sizeof(*names));
     struct knames seen;
-    knames_init(&seen, b->env->seed);
+    knames_init(&seen, h->env->seed);
     int32_t i = 0;
     for (; i < c->n && !knames_get(&seen, c->v[i].key); i++) {
         names[i].name = c->v[i].key;
@@ -33,7 +35,7 @@ static bool names_twice(const struct kbroker *b, const struct changes *c)
 }
 
 // The new value of a list.
-static bool edit_list(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+static bool edit_list(struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
                       const struct ktopic *t, struct kconfig_change *c)
 {
     const struct ksetting *k = ktopic_setting_find(c->key);
@@ -44,12 +46,12 @@ static bool edit_list(struct kbroker *b, struct kadmin *a, struct kadmin_item *i
     }
     int8_t source;
     struct kconfig own = {t->is->settings, t->is->settings_n};
-    struct slice is = kconfig_value(b, own, k, a->mem, &source);
-    c->value = kconfig_edit_list(b, is, c, a->mem);
+    struct slice is = kconfig_value(h->meta, own, k, a->mem, &source);
+    c->value = kconfig_edit_list(h->meta, is, c, a->mem);
     return true;
 }
 
-static bool check_change(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+static bool check_change(struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
                          const struct ktopic *t, struct kconfig_change *c)
 {
     if (c->operation < KCONFIG_SET || c->operation > KCONFIG_SUBTRACT) {
@@ -65,7 +67,7 @@ static bool check_change(struct kbroker *b, struct kadmin *a, struct kadmin_item
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "%.*s has no value", SLICE_ARG(c->key));
         return false;
     }
-    if (c->operation != KCONFIG_SET && !edit_list(b, a, i, t, c)) {
+    if (c->operation != KCONFIG_SET && !edit_list(h, a, i, t, c)) {
         return false;
     }
     struct buf why = {0};
@@ -77,7 +79,7 @@ static bool check_change(struct kbroker *b, struct kadmin *a, struct kadmin_item
     return good;
 }
 
-static bool check(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+static bool check(struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
                   const struct ktopic *t, const struct changes *c)
 {
     if (!t) {
@@ -85,40 +87,40 @@ static bool check(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
         return false;
     }
     for (int32_t k = 0; k < c->n; k++) {
-        if (!check_change(b, a, i, t, &c->v[k])) {
+        if (!check_change(h, a, i, t, &c->v[k])) {
             return false;
         }
     }
     return true;
 }
 
-static void change_topic(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+static void change_topic(struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
                          const struct changes *c, bool only_check)
 {
-    const struct ktopic *t = ktopics_get(&b->topics, c->name);
-    if (!check(b, a, i, t, c)) {
+    const struct ktopic *t = ktopics_get(&h->meta->topics, c->name);
+    if (!check(h, a, i, t, c)) {
         return;
     }
     struct arena mem = {0};
     struct buf why = {0};
     struct kconfig kept = {t->is->settings, c->keep ? t->is->settings_n : 0};
     struct kconfig after = kconfig_after(kept, c->v, c->n, &mem);
-    if (!kconfig_check_all(b, after, &t->conf, &why)) {
+    if (!kconfig_check_all(h->meta, after, &t->conf, &why)) {
         kadmin_refuse(a, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
     } else if (only_check) {
         i->done = true;
     } else {
-        struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_CONFIGURE, i->name);
+        struct kcluster_ask *ask = kadmin_make_ask(h->admin, KCLUSTER_CONFIGURE, i->name);
         after = kconfig_after(after, NULL, 0, &ask->mem);
         ask->topic.settings = after.own;
         ask->topic.settings_n = after.own_n;
-        kadmin_ask(b, i, ask);
+        kadmin_ask(i, ask);
     }
     buf_fini(&why);
     arena_fini(&mem);
 }
 
-static void change(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+static void change(struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
                    const struct changes *c, bool only_check)
 {
     if (i->twin) {
@@ -126,29 +128,30 @@ static void change(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
     } else if (c->n > KLIMIT_CHANGES) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "the request names more than %d keys",
                       KLIMIT_CHANGES);
-    } else if (names_twice(b, c)) {
+    } else if (names_twice(h, c)) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "the request names a key twice");
     } else if (c->type == KCONFIG_OF_TOPIC) {
-        change_topic(b, a, i, c, only_check);
+        change_topic(h, a, i, c, only_check);
     } else if (c->type != KCONFIG_OF_BROKER) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "only topics and brokers can be configured");
     } else if (!i->name.p) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "this is another broker");
     } else {
-        kbroker_config_alter(b, a, i, c->v, c->n, c->keep, only_check);
+        kbroker_config_alter(h, a, i, c->v, c->n, c->keep, only_check);
     }
 }
 
-static void change_all(struct kbroker *b, struct kadmin *a, const struct changes *all,
+static void change_all(struct khandlers *h, struct kadmin *a, const struct changes *all,
                        bool only_check)
 {
     for (int32_t i = 0; i < a->items_n; i++) {
-        a->items[i].name =
-            all[i].type == KCONFIG_OF_BROKER ? kbroker_config_path(b, all[i].name) : all[i].name;
+        a->items[i].name = all[i].type == KCONFIG_OF_BROKER
+                               ? kbroker_config_path(h->meta, all[i].name)
+                               : all[i].name;
     }
-    kadmin_find_twins(b, a);
+    kadmin_find_twins(a);
     for (int32_t i = 0; i < a->items_n; i++) {
-        change(b, a, &a->items[i], &all[i], only_check);
+        change(h, a, &a->items[i], &all[i], only_check);
     }
     kadmin_wait(a, TIMEOUT_MS);
 }
@@ -157,7 +160,6 @@ static void change_all(struct kbroker *b, struct kadmin *a, const struct changes
 
 static void finish_alter(struct kadmin *a)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
     struct krequest *r = a->owner;
     const struct alter_configs_request *q = r->msg;
     struct alter_configs_response *to = krequest_make(r, &kmsg_alter_configs_response, 1);
@@ -169,10 +171,10 @@ static void finish_alter(struct kadmin *a)
         to->responses[i].resource_type = q->resources[i].resource_type;
         to->responses[i].resource_name = q->resources[i].resource_name;
     }
-    krequest_answer(b, r, to);
+    krequest_answer(r, to);
 }
 
-void kserve_alter_configs(struct kbroker *b, struct krequest *r)
+void kserve_alter_configs(struct khandlers *h, struct krequest *r)
 {
     const struct alter_configs_request *q = r->msg;
     struct kadmin *a = kadmin_new(r, q->resources_n, finish_alter);
@@ -187,14 +189,13 @@ void kserve_alter_configs(struct kbroker *b, struct krequest *r)
         all[i] = (struct changes){from->resource_name, from->resource_type, v, from->configs_n,
                                   .keep = false};
     }
-    change_all(b, a, all, q->validate_only);
+    change_all(h, a, all, q->validate_only);
 }
 
 // ---- IncrementalAlterConfigs
 
 static void finish_incremental(struct kadmin *a)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
     struct krequest *r = a->owner;
     const struct incremental_alter_configs_request *q = r->msg;
     struct incremental_alter_configs_response *to =
@@ -207,10 +208,10 @@ static void finish_incremental(struct kadmin *a)
         to->responses[i].resource_type = q->resources[i].resource_type;
         to->responses[i].resource_name = q->resources[i].resource_name;
     }
-    krequest_answer(b, r, to);
+    krequest_answer(r, to);
 }
 
-void kserve_incremental_alter_configs(struct kbroker *b, struct krequest *r)
+void kserve_incremental_alter_configs(struct khandlers *h, struct krequest *r)
 {
     const struct incremental_alter_configs_request *q = r->msg;
     struct kadmin *a = kadmin_new(r, q->resources_n, finish_incremental);
@@ -225,5 +226,5 @@ void kserve_incremental_alter_configs(struct kbroker *b, struct krequest *r)
         all[i] = (struct changes){from->resource_name, from->resource_type, v, from->configs_n,
                                   .keep = true};
     }
-    change_all(b, a, all, q->validate_only);
+    change_all(h, a, all, q->validate_only);
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // ApiVersions: the first request of almost every client.
-#include "broker/server/server.h"
+#include "broker/server/handlers.h"
 
 // Kafka asks for letters, digits, '-' and '.', with a letter or digit at both ends.
 static bool is_name(struct slice s)
@@ -16,14 +16,15 @@ static bool is_name(struct slice s)
     return s.n > 0;
 }
 
-void kserve_api_versions(struct kbroker *b, struct krequest *r)
+void kserve_api_versions(struct khandlers *h, struct krequest *r)
 {
+    (void)h;
     struct api_versions_response *a = krequest_make(r, &kmsg_api_versions_response, 1);
     const struct api_versions_request *q = r->msg;
     if (q && r->head.version >= 3 &&
         (!is_name(q->client_software_name) || !is_name(q->client_software_version))) {
         a->error_code = KERR_INVALID_REQUEST;
-        krequest_answer(b, r, a);
+        krequest_answer(r, a);
         return;
     }
     a->api_keys = krequest_make(r, &kmsg_api_versions_response_api_key, (int32_t)kroutes_n);
@@ -36,5 +37,5 @@ void kserve_api_versions(struct kbroker *b, struct krequest *r)
         }
     }
     a->error_code = r->too_new ? KERR_UNSUPPORTED_VERSION : KERR_NONE;
-    krequest_answer(b, r, a);
+    krequest_answer(r, a);
 }

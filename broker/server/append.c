@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/append.h"
-
-#include "broker/server/server.h"
+#include "broker/server/partitions.h"
 
 enum { MARKER_BYTES = 78 }; // of a batch with a marker
 
@@ -10,7 +9,7 @@ enum { MARKER_BYTES = 78 }; // of a batch with a marker
 static void release(struct kappend *a)
 {
     if (--a->left == 0) {
-        kloop_cancel(&a->b->loop, &a->timer);
+        kloop_cancel(a->rm->loop, &a->timer);
         a->done(a);
     }
 }
@@ -65,16 +64,16 @@ static void on_written(struct ktask *task)
         a->on_written(a);
     }
     if (a->left > 1) {
-        kloop_after(&a->b->loop, &a->timer, a->timeout_ms);
+        kloop_after(a->rm->loop, &a->timer, a->timeout_ms);
     }
     release(a);
 }
 
 // ---- beginning ----------------------------------------------------------------------------------
 
-void kappend_init(struct kbroker *b, struct kappend *a, struct arena *mem, size_t parts_max)
+void kappend_init(struct kmanager *rm, struct kappend *a, struct arena *mem, size_t parts_max)
 {
-    *a = (struct kappend){.task = {.op = KTASK_APPEND, .done = on_written}, .b = b};
+    *a = (struct kappend){.task = {.op = KTASK_APPEND, .done = on_written}, .rm = rm};
     a->task.work = arena_alloc(mem, (parts_max + 1) * sizeof(*a->task.work));
     a->parts = arena_alloc(mem, (parts_max + 1) * sizeof(*a->parts));
     ktimer_init(&a->timer, on_timeout, a);
@@ -94,7 +93,7 @@ void kappend_add_marker(struct kappend *a, struct slice topic, int32_t partition
                         const struct plog_txn *txn)
 {
     int16_t error;
-    struct kpartition *p = kpartition_find(a->b, topic, partition, -1, &error);
+    struct kpartition *p = kpartition_find(a->rm, topic, partition, -1, &error);
     if (txn->producer_id < 0 || txn->producer_epoch < 0) {
         error = KERR_INVALID_REQUEST;
     } else if (p && !kpart_has_enough(&p->core)) {
@@ -113,7 +112,7 @@ void kappend_add_marker(struct kappend *a, struct slice topic, int32_t partition
 bool kappend_begin(struct kappend *a)
 {
     if (a->task.work_n) {
-        kstore_put(&a->b->store, &a->task);
+        kstore_put(a->rm->store, &a->task);
     }
     return a->task.work_n > 0;
 }

@@ -9,8 +9,10 @@
 // After a timeout the records stay in the log, and may still be committed.
 // Kafka: ReplicaManager.appendRecords, DelayedProduce.
 #pragma once
-
 #include "broker/server/replica.h"
+#include "broker/server/store.h"
+
+struct kmanager;
 
 // Less than a coordinator waits for the response, which has other transactions' results, too.
 enum { KAPPEND_MARKERS_TIMEOUT_MS = 25000 };
@@ -34,13 +36,13 @@ struct kappend {
     void (*done)(struct kappend *a);
     void *owner;
 
-    struct kbroker *b;
+    struct kmanager *rm;
     int32_t left; // parts without a result, plus one while a loop over the parts runs
     struct ktimer timer;
 };
 
 // `mem` and the batches must stay until `done`.
-void kappend_init(struct kbroker *b, struct kappend *a, struct arena *mem, size_t parts_max);
+void kappend_init(struct kmanager *rm, struct kappend *a, struct arena *mem, size_t parts_max);
 // The log may write into the batch. continues: see plog_append_later().
 void kappend_add_batch(struct kappend *a, struct kpartition *p, struct slice batch, bool continues);
 // An operation has either batches or markers.

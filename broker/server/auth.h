@@ -15,9 +15,9 @@
 #include "broker/server/gssapi.h"
 #include "broker/server/scram.h"
 
-struct kbroker;
 struct kconn;
 struct krequest;
+struct knet;
 
 enum kauth_state { KAUTH_OUT, KAUTH_TALKS, KAUTH_IN, KAUTH_OVER };
 
@@ -36,18 +36,18 @@ struct kauth {
     struct krequest *waiting; // which this request has brought, unless `raw`
 };
 
-void kauth_on_closed(struct kbroker *b, struct kconn *c); // after its requests have left the queue
+void kauth_on_closed(struct knet *net, struct kconn *c); // after its requests have left the queue
 void kauth_fini(struct kauth *a);
 // A new client has shown a certificate. The connection may be closed.
-void kauth_on_certificate(struct kbroker *b, struct kconn *c, struct slice subject);
+void kauth_on_certificate(struct knet *net, struct kconn *c, struct slice subject);
 // Whether the client may send large requests, and others than those that authenticate it.
-bool kauth_is_in(const struct kbroker *b, const struct kconn *c);
+bool kauth_is_in(const struct knet *net, const struct kconn *c);
 // The same for one request. False: the reason has been logged, and the connection must end.
-bool kauth_allows(struct kbroker *b, const struct kconn *c, const struct krequest *r);
+bool kauth_allows(struct knet *net, const struct kconn *c, const struct krequest *r);
 // Whether this frame is a token rather than a request.
-bool kauth_is_raw(const struct kbroker *b, const struct kconn *c, struct slice frame);
+bool kauth_is_raw(const struct knet *net, const struct kconn *c, struct slice frame);
 // A token without the header of a request. The connection may be closed.
-void kauth_on_raw(struct kbroker *b, struct kconn *c, struct slice token);
+void kauth_on_raw(struct knet *net, struct kconn *c, struct slice token);
 // Takes the token of a SaslAuthenticate request, which must be in `waiting`, and responds to it.
-void kauth_step(struct kbroker *b, struct kconn *c, struct slice token);
-void kauth_refuse(struct kbroker *b, struct kconn *c, const char *why); // logs why
+void kauth_step(struct knet *net, struct kconn *c, struct slice token);
+void kauth_refuse(struct knet *net, struct kconn *c, const char *why); // logs why

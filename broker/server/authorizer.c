@@ -3,7 +3,8 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "broker/server/server.h"
+#include "broker/server/image.h"
+#include "broker/server/security.h"
 
 enum { FEW_ACLS = 8 }; // of a resource: to read them costs less than to remember the verdict
 
@@ -26,9 +27,9 @@ static uint32_t *filter_at(const struct kauthorizer *a, uint64_t hash)
     return &a->filter[(hash >> 48) % KAUTHORIZER_FILTER];
 }
 
-static void on_entity(struct kbroker *b, const struct kentity *e, bool comes)
+static void on_entity(struct ksecurity *auth, const struct kentity *e, bool comes)
 {
-    struct kauthorizer *a = &b->authorizer;
+    struct kauthorizer *a = &auth->authorizer;
     struct kacl_target is;
     a->changes += e != NULL;
     if (!e || !kacl_read_path(e->is->name, &is)) {
@@ -40,7 +41,7 @@ static void on_entity(struct kbroker *b, const struct kentity *e, bool comes)
         }
         return;
     }
-    uint64_t hash = b->env->seed;
+    uint64_t hash = auth->env->seed;
     for (size_t i = 0; i < is.name.n; i++) {
         hash = extend_hash(hash, is.name.p[i]);
     }
@@ -49,22 +50,22 @@ static void on_entity(struct kbroker *b, const struct kentity *e, bool comes)
     a->prefix_max = is.name.n > a->prefix_max ? is.name.n : a->prefix_max;
 }
 
-void kauthorizer_on_metadata(struct kbroker *b, const struct kmetadata_delta *d)
+void kauthorizer_on_metadata(struct ksecurity *auth, const struct kmetadata_delta *d)
 {
-    on_entity(b, d->removed_entity, false);
-    on_entity(b, d->entity, true);
+    on_entity(auth, d->removed_entity, false);
+    on_entity(auth, d->entity, true);
 }
 
 // ---- the decision
 
-bool kauthorizer_is_on(const struct kbroker *b)
+bool kauthorizer_is_on(const struct ksecurity *auth)
 {
-    return *b->set->authorizer;
+    return *auth->set->authorizer;
 }
 
-static bool is_super(const struct kbroker *b, const char *user)
+static bool is_super(const struct ksecurity *auth, const char *user)
 {
-    struct slice rest = slice_str(b->set->super_users);
+    struct slice rest = slice_str(auth->set->super_users);
     while (rest.n) {
         const uint8_t *end = memchr(rest.p, ';', rest.n);
         size_t n = end ? (size_t)(end - rest.p) : rest.n;
@@ -77,9 +78,9 @@ static bool is_super(const struct kbroker *b, const char *user)
     return false;
 }
 
-bool kauthorizer_allows_all(const struct kbroker *b, struct kprincipal who)
+bool kauthorizer_allows_all(const struct ksecurity *auth, struct kprincipal who)
 {
-    return !kauthorizer_is_on(b) || is_super(b, who.user);
+    return !kauthorizer_is_on(auth) || is_super(auth, who.user);
 }
 
 // The user and the address of a connection never change, so its verdicts last as long as the ACLs.
@@ -97,20 +98,20 @@ static const struct kacl_case *verdict_of(struct kauthorizer *a, uint64_t conn,
     return &v->says;
 }
 
-static const struct kentity *find(struct kbroker *b, struct kacl_target target)
+static const struct kentity *find(struct ksecurity *auth, struct kacl_target target)
 {
-    struct buf *path = &b->authorizer.path;
+    struct buf *path = &auth->authorizer.path;
     buf_clear(path);
     kacl_put_path(path, &target);
-    return kentities_get(&b->entities, buf_slice(path));
+    return kentities_get(&auth->meta->entities, buf_slice(path));
 }
 
 // Adds what the ACLs of one resource say to the case. e NULL: it has none.
-static void consult(struct kbroker *b, struct kprincipal who, const struct kentity *e,
+static void consult(struct ksecurity *auth, struct kprincipal who, const struct kentity *e,
                     struct kacl_case *c)
 {
     if (e && e->acls_n > FEW_ACLS && who.conn) {
-        const struct kacl_case *says = verdict_of(&b->authorizer, who.conn, e, c);
+        const struct kacl_case *says = verdict_of(&auth->authorizer, who.conn, e, c);
         c->any = true;
         c->allowed |= says->allowed;
         c->denied |= says->denied;
@@ -119,37 +120,37 @@ static void consult(struct kbroker *b, struct kprincipal who, const struct kenti
     }
 }
 
-bool kauthorize(struct kbroker *b, struct kprincipal who, enum kacl_resource type,
+bool kauthorize(struct ksecurity *auth, struct kprincipal who, enum kacl_resource type,
                 struct slice name, enum kacl_operation operation)
 {
-    const struct kauthorizer *a = &b->authorizer;
-    if (kauthorizer_allows_all(b, who)) {
+    const struct kauthorizer *a = &auth->authorizer;
+    if (kauthorizer_allows_all(auth, who)) {
         return true;
     }
     struct kacl_case c = {
         .user = slice_str(who.user), .host = slice_str(who.host), .operation = (int8_t)operation};
-    consult(b, who, find(b, (struct kacl_target){(int8_t)type, KACL_LITERAL, name}), &c);
-    consult(b, who, a->wildcards[type], &c);
-    uint64_t hash = b->env->seed;
+    consult(auth, who, find(auth, (struct kacl_target){(int8_t)type, KACL_LITERAL, name}), &c);
+    consult(auth, who, a->wildcards[type], &c);
+    uint64_t hash = auth->env->seed;
     for (size_t n = 1; n <= name.n && n <= a->prefix_max && !c.denied; n++) {
         hash = extend_hash(hash, name.p[n - 1]);
         if (*filter_at(a, hash)) {
             struct kacl_target prefix = {(int8_t)type, KACL_PREFIXED, slice_head(name, n)};
-            consult(b, who, find(b, prefix), &c);
+            consult(auth, who, find(auth, prefix), &c);
         }
     }
-    return kacl_decide(&c, b->set->everyone);
+    return kacl_decide(&c, auth->set->everyone);
 }
 
-bool kauthorize_any_write(struct kbroker *b, struct kprincipal who)
+bool kauthorize_any_write(struct ksecurity *auth, struct kprincipal who)
 {
     size_t i = 0;
-    for (struct kname *x; (x = knames_next(&b->entities.table, &i));) {
+    for (struct kname *x; (x = knames_next(&auth->meta->entities.table, &i));) {
         struct kacl_target is;
         if (((const struct kentity *)x)->acls_n && kacl_read_path(x->name, &is) &&
-            is.type == KACL_TOPIC && kauthorize(b, who, KACL_TOPIC, is.name, KACL_WRITE)) {
+            is.type == KACL_TOPIC && kauthorize(auth, who, KACL_TOPIC, is.name, KACL_WRITE)) {
             return true;
         }
     }
-    return kauthorize(b, who, KACL_TOPIC, SLICE_LIT("*"), KACL_WRITE);
+    return kauthorize(auth, who, KACL_TOPIC, SLICE_LIT("*"), KACL_WRITE);
 }

@@ -7,10 +7,10 @@
 
 #include "base/buf.h"
 #include "broker/server/acl.h"
-#include "broker/server/image.h"
 
-struct kbroker;
 struct kentity;
+struct kmetadata_delta;
+struct ksecurity;
 
 enum { KAUTHORIZER_FILTER = 1 << 16, KAUTHORIZER_VERDICTS = 256 };
 
@@ -38,13 +38,13 @@ struct kauthorizer {
 };
 
 void kauthorizer_fini(struct kauthorizer *a);
-void kauthorizer_on_metadata(struct kbroker *b, const struct kmetadata_delta *d);
+void kauthorizer_on_metadata(struct ksecurity *auth, const struct kmetadata_delta *d);
 
-bool kauthorizer_is_on(const struct kbroker *b);
+bool kauthorizer_is_on(const struct ksecurity *auth);
 // Whether the client may do everything: it is a super user, or there is no access control.
-bool kauthorizer_allows_all(const struct kbroker *b, struct kprincipal who);
+bool kauthorizer_allows_all(const struct ksecurity *auth, struct kprincipal who);
 // Whether the client may do something.
-bool kauthorize(struct kbroker *b, struct kprincipal who, enum kacl_resource type,
+bool kauthorize(struct ksecurity *auth, struct kprincipal who, enum kacl_resource type,
                 struct slice name, enum kacl_operation operation);
 // Whether there is a topic that it may write to, as far as the ACLs say.
-bool kauthorize_any_write(struct kbroker *b, struct kprincipal who);
+bool kauthorize_any_write(struct ksecurity *auth, struct kprincipal who);

@@ -1,11 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/log_rate.h"
 #include "base/mem.h"
-#include "broker/server/broker_config.h"
-#include "broker/server/metrics.h"
 #include "broker/server/orders.h"
-#include "broker/server/partitions.h"
-#include "broker/server/server.h"
+#include "broker/server/parts.h"
 
 enum {
     RESIGN_MS = 5000,   // for the others to take over
@@ -56,39 +53,48 @@ static void on_log_timer(void *owner)
     kloop_after(&b->loop, &b->log_timer, LOG_TICK_MS);
 }
 
+// Each part gets pointers to the lower parts that it uses.
+#define COMMON .env = b->env, .loop = &b->loop, .set = b->set, .meta = &b->meta
+
+static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
+{
+    kstore_init(&b->store, &b->loop, b->set, parts->dirs, parts->dirs_n);
+    b->peers = (struct kpeers){COMMON, .auth = &b->auth};
+    b->net = (struct knet){COMMON, .auth = &b->auth, .store = &b->store, .handlers = &b->handlers};
+    kconns_init(&b->net, kroutes, kroutes_n);
+    b->admin = (struct kadministration){COMMON, .peers = &b->peers, .cluster = parts->cluster};
+    kadministration_init(&b->admin);
+    b->replicas =
+        (struct kmanager){COMMON, .store = &b->store, .peers = &b->peers, .admin = &b->admin};
+    kpartitions_init(&b->replicas);
+    b->coordinators = (struct kcoordinators){COMMON, .store = &b->store, .peers = &b->peers,
+                                             .admin = &b->admin, .replicas = &b->replicas};
+    kcoordinators_init(&b->coordinators);
+    b->handlers = (struct khandlers){COMMON,
+                                     .auth = &b->auth,
+                                     .store = &b->store,
+                                     .net = &b->net,
+                                     .admin = &b->admin,
+                                     .replicas = &b->replicas,
+                                     .coordinators = &b->coordinators};
+    krefusals_init(&b->handlers.refusals, b->env->seed);
+}
+
 enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct kbroker **to)
 {
     const struct ksettings *set = parts->set;
     struct kbroker *b = mem_zalloc(sizeof(*b));
-    *b = (struct kbroker){.env = env,
-                          .set = set,
-                          .self = parts->self,
-                          .cluster = parts->cluster,
-                          .controller = -1,
-                          .version = 1};
     struct env_sysinfo info;
     env->ops->sysinfo(env, &info);
-    b->loop = (struct kloop){.env = env, .files.max = info.max_fds > 0 ? info.max_fds : INT32_MAX};
-    kfetches_init(b);
-    kisr_init(b);
-    knames_init(&b->changes, env->seed);
-    kpurgatory_init(&b->admin_waits, &b->loop);
-    kpurgatory_init(&b->replica_waits, &b->loop);
-    kby_use_init(&b->by_use, env->seed);
-    kcoordinators_init(b);
-    krefusals_init(&b->refusals, env->seed);
-    kreplicas_configure(b);
-    kcalls_init(b);
     env->log.rate = &b->log_rate;
-    ktopics_init(&b->topics, env->seed);
-    kentities_init(&b->entities, env->seed);
-    kthrottle_init(&b->throttle, env->seed);
-    kbroker_config_init(b);
-    kstore_init(&b->store, &b->loop, b->set, parts->dirs, parts->dirs_n);
-    kconns_init(b, kroutes, kroutes_n);
+    b->env = env;
+    b->loop = (struct kloop){.env = env, .files.max = info.max_fds > 0 ? info.max_fds : INT32_MAX};
     ktimer_init(&b->log_timer, on_log_timer, b);
     kloop_after(&b->loop, &b->log_timer, LOG_TICK_MS);
-    enum err e = kgssapi_open(b);
+    kmetadata_init(&b->meta, &b->loop, set, parts->self);
+    b->set = b->meta.set;
+    make_parts(b, parts);
+    enum err e = ksecurity_init(&b->auth, &b->meta);
     for (size_t i = 0; i < set->listeners_n && e == ERR_OK; i++) {
         e = listen_at(b, &set->listeners[i]);
     }
@@ -106,25 +112,16 @@ void kbroker_free(struct kbroker **bp)
     *bp = NULL;
     b->env->log.rate = NULL;
     kmetrics_fini(b);
-    kconns_fini(&b->conns);
-    kgssapi_fini(b);
-    knames_fini(&b->changes);
-    kby_use_fini(&b->by_use);
-    kcoordinators_fini(b);
-    krefusals_fini(&b->refusals);
-    kpeers_fini(b);
-    kreplicas_fini(b);
-    kcalls_fini(b);
+    krefusals_fini(&b->handlers.refusals);
+    kcoordinators_fini(&b->coordinators);
+    kpartitions_free(&b->replicas);
+    kadministration_fini(&b->admin);
+    kconns_fini(&b->net);
+    kpeers_fini(&b->peers);
     kstore_fini(&b->store);
-    kpart_out_fini(&b->part_out);
+    ksecurity_fini(&b->auth);
+    kmetadata_fini(&b->meta);
     ktimers_fini(&b->loop.timers);
-    kpartitions_free(b);
-    ktopics_fini(&b->topics);
-    kentities_fini(&b->entities);
-    kthrottle_fini(&b->throttle);
-    kauthorizer_fini(&b->authorizer);
-    kcluster_news_free(&b->brokers);
-    kbroker_config_fini(b);
     mem_free(b);
 }
 
@@ -135,12 +132,12 @@ void kbroker_endpoints(const struct kbroker *b, struct arena *mem, struct kclust
         const struct klistener *l = &b->set->listeners[i];
         e[i] = (struct kcluster_endpoint){
             .listener = slice_str(l->name),
-            .host = slice_str(*l->advertised_host ? l->advertised_host : b->self.host_name),
+            .host = slice_str(*l->advertised_host ? l->advertised_host : b->meta.self.host_name),
             .protocol = slice_str(l->protocol),
             .port = l->advertised_port ? l->advertised_port : b->bound[i].port,
         };
     }
-    *to = (struct kcluster_broker){.id = b->self.id,
+    *to = (struct kcluster_broker){.id = b->meta.self.id,
                                    .rack = *b->set->rack ? slice_str(b->set->rack) : SLICE_NULL,
                                    .endpoints = e,
                                    .endpoints_n = (int32_t)b->bound_n};
@@ -149,16 +146,16 @@ void kbroker_endpoints(const struct kbroker *b, struct arena *mem, struct kclust
 bool kbroker_has_joined(const struct kbroker *b)
 {
     size_t at = 0;
-    for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
+    for (struct kname *x; (x = knames_next(&b->meta.topics.table, &at));) {
         const struct kcluster_topic *t = ((struct ktopic *)x)->is;
         for (int32_t i = 0; i < t->partitions_n && !t->deleting; i++) {
             const struct kcluster_partition *p = &t->partitions[i];
-            if (p->before_crash && kcluster_ids_have(p->isr, p->isr_n, b->self.id)) {
+            if (p->before_crash && kcluster_ids_have(p->isr, p->isr_n, b->meta.self.id)) {
                 return false;
             }
         }
     }
-    return b->ready;
+    return b->meta.ready;
 }
 
 // ---- stop
@@ -171,10 +168,10 @@ static void stop(void *owner)
         for (size_t i = 0; i < b->bound_n; i++) {
             b->env->ops->unlisten(b->env, b->bound[i].listener);
         }
-        kconns_close_all(b);
+        kconns_close_all(&b->net);
         kmetrics_close(b);
-        kreplicas_close(b);
-        kpeers_close(b);
+        kreplicas_close(&b->replicas);
+        kpeers_close(&b->peers);
     }
 }
 
@@ -182,13 +179,13 @@ static void stop(void *owner)
 // second signal stops at once.
 static void resign(struct kbroker *b)
 {
-    bool others = b->ready && b->brokers->brokers_n > 1;
+    bool others = b->meta.ready && b->meta.brokers->brokers_n > 1;
     if (b->loop.phase != KPHASE_RUNNING || !others) {
         stop(b);
         return;
     }
     b->loop.phase = KPHASE_RESIGNING;
-    kcalls_leave(b);
+    kcalls_leave(&b->replicas);
     ktimer_init(&b->resign, stop, b);
     kloop_after(&b->loop, &b->resign, RESIGN_MS);
 }
@@ -196,19 +193,20 @@ static void resign(struct kbroker *b)
 // The next step of a stop, when the one before is done.
 static void go_on_stopping(struct kbroker *b)
 {
-    if (b->loop.phase == KPHASE_RESIGNING && kcalls_has_left(b)) {
+    if (b->loop.phase == KPHASE_RESIGNING && kcalls_has_left(&b->replicas)) {
         stop(b);
     }
     if (b->loop.phase == KPHASE_DISCONNECTING && b->loop.files.connections == 0 &&
-        kreplicas_are_closed(b) && kpeers_are_closed(b) && kmetrics_are_closed(b)) {
+        kreplicas_are_closed(&b->replicas) && kpeers_are_closed(&b->peers) &&
+        kmetrics_are_closed(b)) {
         b->loop.phase = KPHASE_CLOSING;
-        kpurgatory_check(&b->admin_waits);
-        kpurgatory_check(&b->replica_waits);
-        kpartitions_update(b);
+        kpurgatory_check(&b->admin.waits);
+        kpurgatory_check(&b->replicas.waits);
+        kpartitions_update(&b->replicas);
     }
     if (b->loop.phase == KPHASE_CLOSING && kstore_is_idle(&b->store)) {
         b->loop.phase = KPHASE_LEAVING;
-        kadmin_send(b, kcluster_ask_new(KCLUSTER_LEAVE, 0));
+        kadmin_send(&b->admin, kcluster_ask_new(KCLUSTER_LEAVE, 0));
     }
 }
 
@@ -217,7 +215,7 @@ bool kbroker_stopped(const struct kbroker *b, bool *failed)
     *failed = b->loop.has_failed;
     // A timer may have begun another job.
     return b->loop.phase == KPHASE_LEFT && kstore_is_idle(&b->store) &&
-           kerberos_is_idle(&b->gssapi.talks);
+           kerberos_is_idle(&b->auth.gssapi.talks);
 }
 
 // ---- news of the cluster
@@ -225,20 +223,20 @@ bool kbroker_stopped(const struct kbroker *b, bool *failed)
 // Passes what has changed to each part.
 static void on_metadata(struct kbroker *b, struct kcluster_news *n)
 {
-    struct kmetadata_delta d = kmetadata_apply(b, n);
-    kauthorizer_on_metadata(b, &d);
+    struct kmetadata_delta d = kmetadata_apply(&b->meta, n);
+    kauthorizer_on_metadata(&b->auth, &d);
     if (d.settings) {
         kstore_configure(&b->store);
     }
     if (d.brokers) {
-        kpeers_on_brokers(b);
+        kpeers_on_brokers(&b->peers);
     }
-    kconns_on_metadata(b, &d);
+    kconns_on_metadata(&b->net, &d);
     if (d.became_ready) {
-        kproducer_ids_begin(b);
+        kproducer_ids_begin(&b->admin);
     }
-    kcoordinators_on_metadata(b, &d);
-    kpartitions_on_metadata(b, &d);
+    kcoordinators_on_metadata(&b->coordinators, &d);
+    kpartitions_on_metadata(&b->replicas, &d);
     kmetadata_delta_fini(&d);
 }
 
@@ -254,10 +252,10 @@ static void on_news(struct kbroker *b, struct kcluster_news *n)
         on_metadata(b, n);
         return;
     case KCLUSTER_ORDERS:
-        korders_on_news(b, n);
+        korders_on_news(&b->admin, n);
         return;
     case KCLUSTER_ANSWER:
-        kchanges_on_result(b, n);
+        kchanges_on_result(&b->admin, n);
         break;
     case KCLUSTER_SESSION:
         kmetrics_on_session(b, (enum kcluster_session)n->number);
@@ -282,7 +280,7 @@ static void on_accept(struct kbroker *b, const struct env_event *ev)
         i++;
         must(i < b->bound_n);
     }
-    kconn_on_accept(b, ev, i);
+    kconn_on_accept(&b->net, ev, i);
 }
 
 static void on_timer(struct kbroker *b)
@@ -298,7 +296,7 @@ static void on_timer(struct kbroker *b)
 // Whether it is about a connection that this broker has made.
 static bool is_of_brokers(struct kbroker *b, const struct env_event *ev)
 {
-    return kreplicas_on_event(b, ev) || kpeers_on_event(b, ev);
+    return kreplicas_on_event(&b->replicas, ev) || kpeers_on_event(&b->peers, ev);
 }
 
 void kbroker_step(struct kbroker *b, const struct env_event *ev)
@@ -313,19 +311,19 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
         on_accept(b, ev);
         break;
     case ENV_DATA:
-        kintake_on_data(b, ev);
+        kintake_on_data(&b->net, ev);
         break;
     case ENV_DRAINED:
-        kconn_on_drained(b, ev->conn);
+        kconn_on_drained(&b->net, ev->conn);
         break;
     case ENV_CLOSED:
-        kconn_on_closed(b, ev->conn);
+        kconn_on_closed(&b->net, ev->conn);
         break;
     case ENV_TIMER:
         on_timer(b);
         break;
     case ENV_JOB_DONE:
-        if (!kstore_on_job(&b->store, ev->job) && !kgssapi_on_job(b, ev->job)) {
+        if (!kstore_on_job(&b->store, ev->job) && !kgssapi_on_job(&b->auth, ev->job)) {
             on_news(b, kcluster_news_of(ev->job));
         }
         break;
@@ -337,7 +335,7 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
         must(is_of_brokers(b, ev));
         break;
     case ENV_LOOKED_UP:
-        kadmission_on_looked_up(b, ev);
+        kadmission_on_looked_up(&b->net, ev);
         break;
     }
     if (b->loop.has_failed) {
@@ -347,34 +345,14 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
 
 void kbroker_turn(struct kbroker *b)
 {
-    if (b->store.may_open_more) {
-        b->store.may_open_more = false;
-        kpartitions_reopen(b);
-    }
-    if (b->store.dirs_changed) {
-        b->store.dirs_changed = false;
-        kpartitions_update(b);
-    }
     do { // a follower's fetch can commit what a coordinator or another connection waits for
-        kfetches_run(b);
-        if (b->checked_version != b->version) {
-            b->checked_version = b->version;
-            kby_use_check(b);
-            kpurgatory_check(&b->admin_waits);
-        }
-        if (b->waits_are_due) {
-            b->waits_are_due = false;
-            kpurgatory_check(&b->replica_waits);
-        }
-        kcoordinators_run(b);
-        kconns_run(b);
-    } while (kfetches_are_due(b));
-    kreplicas_run(b);
-    kspace_run(&b->store, b->brokers && b->brokers->brokers_n > 1);
-    kconditions_run(b);
-    kcontrol_run(b);
-    kcalls_run(b);
-    kpeers_run(b);
+        kpartitions_run(&b->replicas);
+        kadministration_run(&b->admin);
+        kcoordinators_run(&b->coordinators);
+        kconns_run(&b->net);
+    } while (kfetches_are_due(&b->replicas));
+    kpartitions_end_round(&b->replicas);
+    kpeers_run(&b->peers);
     go_on_stopping(b);
     kstore_turn(&b->store);
     struct mono at;

@@ -11,15 +11,10 @@
 #include "broker/base/news.h"
 #include "broker/config/settings.h"
 #include "broker/log/plog.h"
+#include "broker/server/image.h"
 #include "env.h"
 
 struct kbroker;
-
-struct kbroker_self {
-    int32_t id;
-    const char *cluster_id;
-    const char *host_name; // what clients are told for a listener without a host
-};
 
 struct kbroker_parts {
     const struct ksettings *set;

@@ -5,9 +5,10 @@
 //
 // Each stored key without effect gets a warning in the log.
 #pragma once
-
 #include "broker/server/config_entries.h"
 #include "broker/server/topic_config.h"
+
+struct kmetadata;
 
 #define KBROKER_CONFIG_OF_ALL "brokers/<default>"
 
@@ -19,16 +20,16 @@ struct kbroker_config {
 };
 
 // From here on, b->set points to the settings in force.
-void kbroker_config_init(struct kbroker *b);
-void kbroker_config_fini(struct kbroker *b);
+void kbroker_config_init(struct kmetadata *meta);
+void kbroker_config_fini(struct kmetadata *meta);
 // Puts what is stored in force. After news of a broker's settings.
-void kbroker_config_on_news(struct kbroker *b);
+void kbroker_config_on_news(struct kmetadata *meta);
 // Whether it is a broker's path among the entities.
 bool kbroker_config_is(struct slice path);
 
 // Valid until the next news.
-const struct kconfig_entries *kbroker_config_entries(const struct kbroker *b);
+const struct kconfig_entries *kbroker_config_entries(const struct kmetadata *meta);
 
 // A path for the name of a resource: a number, or nothing for all brokers. Null: it is another one.
-struct slice kbroker_config_path(const struct kbroker *b, struct slice name);
-struct kconfig kbroker_config_stored(const struct kbroker *b, struct slice path);
+struct slice kbroker_config_path(const struct kmetadata *meta, struct slice name);
+struct kconfig kbroker_config_stored(const struct kmetadata *meta, struct slice path);

@@ -5,15 +5,17 @@
 
 #include "broker/base/news.h"
 
-struct kbroker;
+struct kmetadata;
 
 // The registration of a broker. NULL: it has none.
-const struct kcluster_broker *kbrokers_find(const struct kbroker *b, int32_t id);
-int64_t kbrokers_epoch_of(const struct kbroker *b, int32_t id); // -1: it is not registered
-bool kbrokers_have_kafka_controller(const struct kbroker *b);   // a broker of Apache Kafka controls
+const struct kcluster_broker *kbrokers_find(const struct kmetadata *meta, int32_t id);
+int64_t kbrokers_epoch_of(const struct kmetadata *meta, int32_t id); // -1: it is not registered
+bool kbrokers_have_kafka_controller(
+    const struct kmetadata *meta); // a broker of Apache Kafka controls
 // The endpoint of a broker for the listener with this index in the settings. NULL: it has none.
-const struct kcluster_endpoint *kbrokers_endpoint(const struct kbroker *b,
+const struct kcluster_endpoint *kbrokers_endpoint(const struct kmetadata *meta,
                                                   const struct kcluster_broker *of,
                                                   size_t listener);
 // How many of the partitions have a replica on this broker.
-int32_t kbrokers_count_own(const struct kbroker *b, const struct kcluster_partition *p, int32_t n);
+int32_t kbrokers_count_own(const struct kmetadata *meta, const struct kcluster_partition *p,
+                           int32_t n);

@@ -13,9 +13,9 @@
 
 #include "broker/base/timers.h"
 
-struct kbroker;
 struct kconn;
 struct krequest;
+struct knet;
 
 // What one connection has on the budget of responses.
 struct kunsent {
@@ -24,14 +24,14 @@ struct kunsent {
 };
 
 // A request in a connection's queue holds so many more bytes, until it is released.
-void kbudget_hold(struct kbroker *b, struct krequest *r, size_t bytes);
-void kbudget_release(struct kbroker *b, const struct krequest *r);
+void kbudget_hold(struct knet *net, struct krequest *r, size_t bytes);
+void kbudget_release(struct knet *net, const struct krequest *r);
 
 // Closes the connection of the request if there is no room for a response of this size.
-void kbudget_admit_response(struct kbroker *b, const struct krequest *r, size_t bytes);
+void kbudget_admit_response(struct knet *net, const struct krequest *r, size_t bytes);
 // Counts a response from its encoding on, because many can be encoded before the first one is sent.
-void kbudget_hold_response(struct kbroker *b, struct krequest *r);
+void kbudget_hold_response(struct knet *net, struct krequest *r);
 // The connection has given env so many more bytes in memory, and c->unsent is up to date.
-void kbudget_on_sent(struct kbroker *b, struct kconn *c, size_t bytes);
+void kbudget_on_sent(struct knet *net, struct kconn *c, size_t bytes);
 
-void kbudget_check(struct kbroker *b); // at the end of each turn
+void kbudget_check(struct knet *net); // at the end of each turn

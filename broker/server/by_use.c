@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/by_use.h"
 
+#include "base/log_rate.h"
 #include "base/mem.h"
 #include "broker/base/open_files.h"
-#include "broker/server/partitions.h"
-#include "broker/server/server.h"
+#include "broker/server/admin.h"
+#include "broker/server/administration.h"
+#include "broker/server/brokers.h"
+#include "broker/server/image.h"
+#include "broker/server/leaders.h"
 
 enum {
     WAIT_MS = 1000, // for the answer; a new topic takes some milliseconds
@@ -13,7 +17,7 @@ enum {
 
 struct kcoming {
     struct kname name; // first
-    struct kbroker *b;
+    struct kadministration *admin;
     struct kchange change; // not open: the cluster has the topic; its logs are being opened
     struct slice topic;
     int32_t partitions, replicas_here;
@@ -50,20 +54,21 @@ static struct kcoming *find(const struct kby_use *u, struct slice name)
     return (struct kcoming *)knames_get(&u->coming, ktopic_name_fold(name, memory));
 }
 
-static struct ktopic_shape shape_of(const struct kbroker *b, struct slice name)
+static struct ktopic_shape shape_of(const struct kadministration *admin, struct slice name)
 {
-    struct ktopic_shape s = {b->set->partitions, b->set->replication_factor};
-    s = ktopic_name_is_internal(name) ? kinternal_topic_shape(b, name) : s;
+    struct ktopic_shape s = {admin->set->partitions, admin->set->replication_factor};
+    s = ktopic_name_is_internal(name) ? kinternal_topic_shape(admin, name) : s;
     s.partitions = s.partitions < KLIMIT_TOPIC_PARTITIONS ? s.partitions : KLIMIT_TOPIC_PARTITIONS;
     return s;
 }
 
 // Logs the reason if the topic cannot be created at present. The client asks again.
-static bool is_possible(const struct kbroker *b, struct slice name, struct ktopic_shape s)
+static bool is_possible(const struct kadministration *admin, struct slice name,
+                        struct ktopic_shape s)
 {
-    int64_t brokers = kadmin_replicas(b, INT32_MAX), files = b->loop.files.max;
+    int64_t brokers = kadmin_replicas(admin, INT32_MAX), files = admin->loop->files.max;
     if (brokers < s.replicas) {
-        log_some(&b->env->log, LOG_WARN, LOG_MANY, 0,
+        log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0,
                  "cannot create topic %.*s: its replication factor is %lld, and fewer brokers run",
                  SLICE_ARG(name), (long long)s.replicas);
         return false;
@@ -71,88 +76,89 @@ static bool is_possible(const struct kbroker *b, struct slice name, struct ktopi
     int64_t share = (s.partitions * s.replicas + brokers - 1) / brokers;
     int64_t most = ktopic_name_is_internal(name)
                        ? kopen_files_logs_max(files)
-                       : kopen_files_partitions_max(files, b->loop.files.connections);
-    if (b->topics.replicas_here + b->by_use.replicas_coming + share > most) {
-        log_some(&b->env->log, LOG_WARN, LOG_MANY, 0, "cannot create topic %.*s: " KOPEN_FILES_TEXT,
-                 SLICE_ARG(name), (long long)files, (long long)most);
+                       : kopen_files_partitions_max(files, admin->loop->files.connections);
+    if (admin->meta->topics.replicas_here + admin->by_use.replicas_coming + share > most) {
+        log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0,
+                 "cannot create topic %.*s: " KOPEN_FILES_TEXT, SLICE_ARG(name), (long long)files,
+                 (long long)most);
         return false;
     }
     return true;
 }
 
 // A topic such as __consumer.offsets must not keep the coordinators from working.
-static bool collides(const struct kbroker *b, struct slice name)
+static bool collides(const struct kadministration *admin, struct slice name)
 {
-    return !ktopic_name_is_internal(name) && ktopics_get_colliding(&b->topics, name);
+    return !ktopic_name_is_internal(name) && ktopics_get_colliding(&admin->meta->topics, name);
 }
 
-int16_t kby_use_error(const struct kbroker *b, struct slice name)
+int16_t kby_use_error(const struct kadministration *admin, struct slice name)
 {
-    return collides(b, name) ? KERR_INVALID_TOPIC : KERR_LEADER_NOT_AVAILABLE;
+    return collides(admin, name) ? KERR_INVALID_TOPIC : KERR_LEADER_NOT_AVAILABLE;
 }
 
 static void on_result(void *owner, const struct kcluster_news *n)
 {
     struct kcoming *c = owner;
-    struct kbroker *b = c->b;
-    b->checked_version = 0;
+    struct kadministration *admin = c->admin;
+    admin->checked_version = 0;
     if (n->error && n->error != KERR_TOPIC_ALREADY_EXISTS) {
-        log_some(&b->env->log, LOG_WARN, LOG_MANY, 0, "cannot create topic %.*s: %.*s",
+        log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0, "cannot create topic %.*s: %.*s",
                  SLICE_ARG(c->topic), SLICE_ARG(n->text));
     }
     if (n->error) {
-        forget(&b->by_use, c);
+        forget(&admin->by_use, c);
     }
 }
 
-bool kby_use_create(struct kbroker *b, struct slice name)
+bool kby_use_create(struct kadministration *admin, struct slice name)
 {
-    struct kby_use *u = &b->by_use;
+    struct kby_use *u = &admin->by_use;
     if (u->coming.n == KLIMIT_AUTO_CREATIONS || find(u, name)) {
         return false; // the client asks again
     }
-    struct ktopic_shape s = shape_of(b, name);
-    if (collides(b, name) || !is_possible(b, name, s)) {
+    struct ktopic_shape s = shape_of(admin, name);
+    if (collides(admin, name) || !is_possible(admin, name, s)) {
         return false;
     }
-    struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_CREATE, name);
+    struct kcluster_ask *ask = kadmin_make_ask(admin, KCLUSTER_CREATE, name);
     if (ktopic_name_is_internal(name)) {
-        kinternal_topic_configure(b, ask);
+        kinternal_topic_configure(admin, ask);
     }
     struct kcoming *c = mem_zalloc(sizeof(*c) + 2 * name.n);
-    c->b = b;
-    kchange_await(b, &c->change, ask, on_result, c);
+    c->admin = admin;
+    kchange_await(admin, &c->change, ask, on_result, c);
     c->partitions = (int32_t)s.partitions;
     c->replicas_here = kbrokers_count_own(
-        b, kadmin_assign(b, ask, c->partitions, (int32_t)s.replicas), c->partitions);
+        admin->meta, kadmin_assign(admin, ask, c->partitions, (int32_t)s.replicas), c->partitions);
     c->name.name = ktopic_name_fold(name, c->text);
     c->topic = slice_of(memcpy(c->text + name.n, name.p, name.n), name.n);
     u->replicas_coming += c->replicas_here;
     knames_put(&u->coming, &c->name);
-    kadmin_send(b, ask);
+    kadmin_send(admin, ask);
     return true;
 }
 
 // ---- requests that wait
 
-static bool names_coming(const struct kbroker *b, const struct metadata_request *q)
+static bool names_coming(const struct kadministration *admin, const struct metadata_request *q)
 {
     for (int32_t i = 0; i < q->topics_n; i++) {
-        if (find(&b->by_use, q->topics[i].name)) {
+        if (find(&admin->by_use, q->topics[i].name)) {
             return true;
         }
     }
     return false;
 }
 
-void kby_use_on_delete(struct kbroker *b)
+void kby_use_on_delete(struct kadministration *admin)
 {
-    b->by_use.gone_until = mono_add_ms(b->env->now, GONE_MS);
+    admin->by_use.gone_until = mono_add_ms(admin->env->now, GONE_MS);
 }
 
 struct wait {
     struct kdelayed delayed;
-    struct kbroker *b;
+    struct kadministration *admin;
     const struct metadata_request *request;
     void (*done)(void *owner);
     void *owner;
@@ -161,13 +167,13 @@ struct wait {
 static bool are_created(void *owner)
 {
     const struct wait *w = owner;
-    return !names_coming(w->b, w->request);
+    return !names_coming(w->admin, w->request);
 }
 
 static void end_wait(void *owner)
 {
     const struct wait *w = owner;
-    struct kby_use *u = &w->b->by_use;
+    struct kby_use *u = &w->admin->by_use;
     for (int32_t i = 0; i < w->request->topics_n; i++) {
         struct kcoming *c = find(u, w->request->topics[i].name);
         u->slow |= c != NULL;
@@ -178,31 +184,31 @@ static void end_wait(void *owner)
     w->done(w->owner);
 }
 
-bool kby_use_wait(struct kbroker *b, const struct metadata_request *q, bool made, struct arena *mem,
-                  void (*done)(void *owner), void *owner)
+bool kby_use_wait(struct kadministration *admin, const struct metadata_request *q, bool made,
+                  struct arena *mem, void (*done)(void *owner), void *owner)
 {
-    bool looks = made && b->env->now.ns < b->by_use.gone_until.ns;
-    if (b->by_use.slow || looks) {
+    bool looks = made && admin->env->now.ns < admin->by_use.gone_until.ns;
+    if (admin->by_use.slow || looks) {
         return false;
     }
     struct wait *w = arena_alloc(mem, sizeof(*w));
     *w = (struct wait){
-        {.is_complete = are_created, .done = end_wait, .owner = w}, b, q, done, owner};
-    return kdelayed_begin(&b->admin_waits, &w->delayed, WAIT_MS);
+        {.is_complete = are_created, .done = end_wait, .owner = w}, admin, q, done, owner};
+    return kdelayed_begin(&admin->waits, &w->delayed, WAIT_MS);
 }
 
-void kby_use_check(struct kbroker *b)
+void kby_use_check(struct kadministration *admin)
 {
-    struct kby_use *u = &b->by_use;
-    kinternal_topics_check(b);
+    struct kby_use *u = &admin->by_use;
+    kinternal_topics_check(admin);
     size_t i = 0;
     for (struct kcoming *c; (c = (struct kcoming *)knames_next(&u->coming, &i));) {
-        const struct ktopic *t = ktopics_get(&b->topics, c->topic);
+        const struct ktopic *t = ktopics_get(&admin->meta->topics, c->topic);
         if (t) { // the topics count them from now on
             u->replicas_coming -= c->replicas_here;
             c->replicas_here = 0;
         }
-        if (!c->change.is_open && kleaders_are_ready(b, t, c->partitions)) {
+        if (!c->change.is_open && kleaders_are_ready(admin->meta, t, c->partitions)) {
             u->slow = false;
             forget(u, c);
             i--; // a later one may have moved into its slot

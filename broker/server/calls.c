@@ -2,8 +2,11 @@
 #include "broker/server/calls.h"
 
 #include "base/mem.h"
+#include "broker/server/brokers.h"
+#include "broker/server/image.h"
+#include "broker/server/leaders.h"
 #include "broker/server/partitions.h"
-#include "broker/server/server.h"
+#include "broker/server/replica.h"
 
 enum {
     ALTER_VERSION = 0, // names topics, as later ones do not, and every controller has it
@@ -16,14 +19,14 @@ struct kcall {
     struct kcluster_ask *ask;
 };
 
-void kcalls_init(struct kbroker *b)
+void kcalls_init(struct kmanager *rm)
 {
-    b->calls.call.use = KPEERS_CALLS;
-    b->calls.call.owner = b;
-    b->calls.asked = -1;
-    TAILQ_INIT(&b->calls.due);
-    TAILQ_INIT(&b->calls.sent);
-    TAILQ_INIT(&b->calls.barred);
+    rm->calls.call.use = KPEERS_CALLS;
+    rm->calls.call.owner = rm;
+    rm->calls.asked = -1;
+    TAILQ_INIT(&rm->calls.due);
+    TAILQ_INIT(&rm->calls.sent);
+    TAILQ_INIT(&rm->calls.barred);
 }
 
 // Takes the ask out of its list.
@@ -43,12 +46,12 @@ static void drop(struct kcall_list *all)
     }
 }
 
-void kcalls_fini(struct kbroker *b)
+void kcalls_fini(struct kmanager *rm)
 {
-    drop(&b->calls.due);
-    drop(&b->calls.sent);
-    drop(&b->calls.barred);
-    kloop_cancel(&b->loop, &b->calls.again);
+    drop(&rm->calls.due);
+    drop(&rm->calls.sent);
+    drop(&rm->calls.barred);
+    kloop_cancel(rm->loop, &rm->calls.again);
 }
 
 // ---- the controller
@@ -100,14 +103,14 @@ static void keep_isr(const struct kpartition *p, struct kcluster_ask *ask)
 
 // A proposal is sent only once for each version of a partition, and is written into the znode after
 // that. So a refusal by the controller means that no attempt has taken effect.
-bool kcalls_alter(struct kbroker *b, struct kcluster_ask *ask)
+bool kcalls_alter(struct kmanager *rm, struct kcluster_ask *ask)
 {
-    struct kpartition *p = kcontrol_find(b, ask->topic.name, ask->partition);
+    struct kpartition *p = kcontrol_find(rm, ask->topic.name, ask->partition);
     int32_t version = ask->topic.partitions->version;
     bool is_first = version >= p->proposal.untried;
     bool barred = adds_outgoing(p, ask->topic.partitions);
     // A follower that has started again since it caught up may have lost its records.
-    int32_t brokers_version = (int32_t)b->brokers->number;
+    int32_t brokers_version = (int32_t)rm->meta->brokers->number;
     p->proposal.brokers_version = is_first ? brokers_version : p->proposal.brokers_version;
     ask->brokers_version = adds_replica(p) ? p->proposal.brokers_version : -1;
     bool is_outdated = ask->brokers_version >= 0 && ask->brokers_version != brokers_version;
@@ -118,32 +121,32 @@ bool kcalls_alter(struct kbroker *b, struct kcluster_ask *ask)
     }
     ask->topic.version = p->topic->is->version;
     p->proposal.untried = version + !barred;
-    if (!barred && (!is_first || !kbrokers_have_kafka_controller(b))) {
+    if (!barred && (!is_first || !kbrokers_have_kafka_controller(rm->meta))) {
         return false;
     }
-    struct kcall_list *list = barred ? &b->calls.barred : &b->calls.due;
+    struct kcall_list *list = barred ? &rm->calls.barred : &rm->calls.due;
     struct kcall *c = mem_zalloc(sizeof(*c));
     c->ask = ask;
     TAILQ_INSERT_TAIL(list, c, link);
     return true;
 }
 
-void kcalls_leave(struct kbroker *b)
+void kcalls_leave(struct kmanager *rm)
 {
-    b->calls.leaves = true;
+    rm->calls.leaves = true;
 }
 
-bool kcalls_has_left(const struct kbroker *b)
+bool kcalls_has_left(const struct kmanager *rm)
 {
-    return b->calls.may_leave || (!b->calls.leaves && !kleaders_include_self(b));
+    return rm->calls.may_leave || (!rm->calls.leaves && !kleaders_include_self(rm->meta));
 }
 
 // ---- answers
 
-static void refuse(struct kbroker *b, struct kpartition *p)
+static void refuse(struct kmanager *rm, struct kpartition *p)
 {
     kisr_forget(p);
-    kpartition_step(b, p,
+    kpartition_step(rm, p,
                     (struct kpart_event){.type = KPART_ANSWERED, .answered.epoch = p->core.epoch});
 }
 
@@ -154,12 +157,12 @@ static bool waits(const struct kpartition *p, uint64_t ask)
            p->core.proposes;
 }
 
-static void take_partition(struct kbroker *b, struct slice topic,
+static void take_partition(struct kmanager *rm, struct slice topic,
                            const struct alter_partition_response_partition *from)
 {
-    struct kpartition *p = kcontrol_find(b, topic, from->partition_index);
+    struct kpartition *p = kcontrol_find(rm, topic, from->partition_index);
     if (p && !from->error_code) {
-        kcontrol_rule(b, p,
+        kcontrol_rule(rm, p,
                       (struct kcluster_partition){.leader = from->leader_id,
                                                   .leader_epoch = from->leader_epoch,
                                                   .version = from->partition_epoch,
@@ -168,79 +171,79 @@ static void take_partition(struct kbroker *b, struct slice topic,
     } else if (p && from->error_code == KERR_OPERATION_NOT_ATTEMPTED &&
                waits(p, p->proposal.sent)) {
         p->proposal.untried = p->core.version;
-        refuse(b, p); // a replica in it does not run
+        refuse(rm, p); // a replica in it does not run
     }
 }
 
 // Proposals that are still open go the other way: into the znodes.
-static void give_back(struct kbroker *b, struct kcall_list *all)
+static void give_back(struct kmanager *rm, struct kcall_list *all)
 {
     for (struct kcall *c = TAILQ_FIRST(all), *next; c; c = next) {
         next = TAILQ_NEXT(c, link);
         struct kcluster_ask *ask = take(all, c);
-        if (waits(kcontrol_find(b, ask->topic.name, ask->partition), ask->id)) {
-            kadmin_send(b, ask);
+        if (waits(kcontrol_find(rm, ask->topic.name, ask->partition), ask->id)) {
+            kadmin_send(rm->admin, ask);
         } else {
             kcluster_ask_free(&ask);
         }
     }
 }
 
-static void refuse_barred(struct kbroker *b)
+static void refuse_barred(struct kmanager *rm)
 {
     const struct kcall *c;
-    TAILQ_FOREACH (c, &b->calls.barred, link) {
-        struct kpartition *p = kcontrol_find(b, c->ask->topic.name, c->ask->partition);
+    TAILQ_FOREACH (c, &rm->calls.barred, link) {
+        struct kpartition *p = kcontrol_find(rm, c->ask->topic.name, c->ask->partition);
         if (waits(p, c->ask->id)) {
-            refuse(b, p);
+            refuse(rm, p);
         }
     }
-    drop(&b->calls.barred);
+    drop(&rm->calls.barred);
 }
 
 static void on_altered(struct kpeers_call *c, const void *answer)
 {
-    struct kbroker *b = c->owner;
+    struct kmanager *rm = c->owner;
     const struct alter_partition_response *a = answer;
-    b->calls.asked = -1;
+    rm->calls.asked = -1;
     for (int32_t i = 0; a && i < a->topics_n; i++) {
         for (int32_t k = 0; k < a->topics[i].partitions_n; k++) {
-            take_partition(b, a->topics[i].topic_name, &a->topics[i].partitions[k]);
+            take_partition(rm, a->topics[i].topic_name, &a->topics[i].partitions[k]);
         }
     }
-    give_back(b, &b->calls.sent);
+    give_back(rm, &rm->calls.sent);
 }
 
 static void on_left(struct kpeers_call *c, const void *answer)
 {
-    struct kbroker *b = c->owner;
+    struct kmanager *rm = c->owner;
     const struct controlled_shutdown_response *a = answer;
-    b->calls.asked = -1;
+    rm->calls.asked = -1;
     if (a && !a->error_code && !a->remaining_partitions_n) {
-        b->calls.leaves = false;
-        b->calls.may_leave = true;
+        rm->calls.leaves = false;
+        rm->calls.may_leave = true;
     } else {
-        kloop_after(&b->loop, &b->calls.again, AGAIN_MS);
+        kloop_after(rm->loop, &rm->calls.again, AGAIN_MS);
     }
 }
 
 // ---- requests
 
-static void ask_alter(struct kbroker *b)
+static void ask_alter(struct kmanager *rm)
 {
     struct arena mem = {0};
     struct kcall *c;
     size_t n = 0;
-    TAILQ_FOREACH (c, &b->calls.due, link) {
+    TAILQ_FOREACH (c, &rm->calls.due, link) {
         n++;
     }
     struct alter_partition_request_topic *t = arena_zalloc(&mem, n * sizeof(*t));
     struct alter_partition_request_partition *p = arena_zalloc(&mem, n * sizeof(*p));
     struct alter_partition_request q = {
-        .broker_id = b->self.id, .broker_epoch = kbrokers_epoch_of(b, b->self.id), .topics = t};
-    TAILQ_FOREACH (c, &b->calls.due, link) {
+        .broker_id = rm->self, .broker_epoch = kbrokers_epoch_of(rm->meta, rm->self), .topics = t};
+    TAILQ_FOREACH (c, &rm->calls.due, link) {
         const struct kcluster_partition *is = c->ask->topic.partitions;
-        struct kpartition *of = kcontrol_find(b, c->ask->topic.name, c->ask->partition);
+        struct kpartition *of = kcontrol_find(rm, c->ask->topic.name, c->ask->partition);
         if (!waits(of, c->ask->id)) {
             continue;
         }
@@ -255,35 +258,36 @@ static void ask_alter(struct kbroker *b)
         t[q.topics_n++] = (struct alter_partition_request_topic){
             .topic_name = c->ask->topic.name, .partitions = to, .partitions_n = 1};
     }
-    TAILQ_CONCAT(&b->calls.sent, &b->calls.due, link);
-    b->calls.asked = b->controller;
-    b->calls.call.done = on_altered;
-    kpeers_ask(b, b->controller, KAPI_alter_partition, ALTER_VERSION, &q, &b->calls.call);
+    TAILQ_CONCAT(&rm->calls.sent, &rm->calls.due, link);
+    rm->calls.asked = rm->meta->controller;
+    rm->calls.call.done = on_altered;
+    kpeers_ask(rm->peers, rm->meta->controller, KAPI_alter_partition, ALTER_VERSION, &q,
+               &rm->calls.call);
     arena_fini(&mem);
 }
 
-void kcalls_run(struct kbroker *b)
+void kcalls_run(struct kmanager *rm)
 {
-    struct kcalls *c = &b->calls;
-    refuse_barred(b);
-    if (c->asked >= 0 && c->asked != b->controller) {
-        kpeers_hang_up(b, c->asked, KPEERS_CALLS);
+    struct kcalls *c = &rm->calls;
+    refuse_barred(rm);
+    if (c->asked >= 0 && c->asked != rm->meta->controller) {
+        kpeers_hang_up(rm->peers, c->asked, KPEERS_CALLS);
     }
-    if (c->asked >= 0 || kloop_is_stopping(&b->loop) || (TAILQ_EMPTY(&c->due) && !c->leaves)) {
+    if (c->asked >= 0 || kloop_is_stopping(rm->loop) || (TAILQ_EMPTY(&c->due) && !c->leaves)) {
         return;
     }
-    if (!kbrokers_have_kafka_controller(b)) {
-        give_back(b, &c->due);
+    if (!kbrokers_have_kafka_controller(rm->meta)) {
+        give_back(rm, &c->due);
         if (c->leaves) {
             c->leaves = false;
-            kadmin_send(b, kcluster_ask_new(KCLUSTER_RESIGN, 0));
+            kadmin_send(rm->admin, kcluster_ask_new(KCLUSTER_RESIGN, 0));
         }
     } else if (!TAILQ_EMPTY(&c->due)) {
-        ask_alter(b);
+        ask_alter(rm);
     } else if (!c->again.place) {
-        struct controlled_shutdown_request q = {b->self.id, kbrokers_epoch_of(b, b->self.id)};
-        c->asked = b->controller;
+        struct controlled_shutdown_request q = {rm->self, kbrokers_epoch_of(rm->meta, rm->self)};
+        c->asked = rm->meta->controller;
         c->call.done = on_left;
-        kpeers_ask(b, c->asked, KAPI_controlled_shutdown, LEAVE_VERSION, &q, &c->call);
+        kpeers_ask(rm->peers, c->asked, KAPI_controlled_shutdown, LEAVE_VERSION, &q, &c->call);
     }
 }

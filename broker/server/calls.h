@@ -12,6 +12,7 @@
 #include "broker/server/peers.h"
 
 struct kcall;
+struct kmanager;
 
 struct kcalls {
     struct kpeers_call call;
@@ -21,12 +22,12 @@ struct kcalls {
     bool leaves, may_leave; // ControlledShutdown is due; it has succeeded
 };
 
-void kcalls_init(struct kbroker *b);
-void kcalls_fini(struct kbroker *b);
+void kcalls_init(struct kmanager *rm);
+void kcalls_fini(struct kmanager *rm);
 // Takes over an ask KCLUSTER_ALTER_ISR. False: it is the cluster's, as no broker of Apache Kafka
 // controls.
-bool kcalls_alter(struct kbroker *b, struct kcluster_ask *ask);
+bool kcalls_alter(struct kmanager *rm, struct kcluster_ask *ask);
 // Asks the controller, of either kind, to let others lead. The second says whether they do.
-void kcalls_leave(struct kbroker *b);
-bool kcalls_has_left(const struct kbroker *b);
-void kcalls_run(struct kbroker *b); // ends a round: sends what is due
+void kcalls_leave(struct kmanager *rm);
+bool kcalls_has_left(const struct kmanager *rm);
+void kcalls_run(struct kmanager *rm); // ends a round: sends what is due

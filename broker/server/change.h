@@ -7,7 +7,7 @@
 #include "broker/base/names.h"
 #include "broker/base/news.h"
 
-struct kbroker;
+struct kadministration;
 
 struct kchange {
     struct kname key; // first
@@ -19,12 +19,12 @@ struct kchange {
 };
 
 // The message for a change, with a new id.
-struct kcluster_ask *kadmin_make_ask(struct kbroker *b, enum kcluster_ask_type type,
+struct kcluster_ask *kadmin_make_ask(struct kadministration *admin, enum kcluster_ask_type type,
                                      struct slice topic);
-void kadmin_send(struct kbroker *b, struct kcluster_ask *ask); // takes the message
+void kadmin_send(struct kadministration *admin, struct kcluster_ask *ask); // takes the message
 
 // Waits for the result of a message that the caller sends. An earlier wait of *c is cancelled.
-void kchange_await(struct kbroker *b, struct kchange *c, const struct kcluster_ask *ask,
+void kchange_await(struct kadministration *admin, struct kchange *c, const struct kcluster_ask *ask,
                    void (*done)(void *owner, const struct kcluster_news *result), void *owner);
-void kchange_cancel(struct kbroker *b, struct kchange *c); // the change itself goes on
-void kchanges_on_result(struct kbroker *b, const struct kcluster_news *result);
+void kchange_cancel(struct kadministration *admin, struct kchange *c); // the change itself goes on
+void kchanges_on_result(struct kadministration *admin, const struct kcluster_news *result);

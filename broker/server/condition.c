@@ -4,8 +4,11 @@
 #include "base/mem.h"
 #include "broker/log/incomplete.h"
 #include "broker/log/salvage.h"
+#include "broker/server/brokers.h"
+#include "broker/server/image.h"
+#include "broker/server/leaders.h"
 #include "broker/server/partitions.h"
-#include "broker/server/server.h"
+#include "broker/server/replica.h"
 
 enum {
     REPORT_PAUSE_MS = 20, // changes of that time share a report, which lists all replicas
@@ -20,9 +23,9 @@ static const struct kcluster_partition *known(const struct kpartition *p)
                                                            : NULL;
 }
 
-static bool is_in_isr(const struct kbroker *b, const struct kcluster_partition *is)
+static bool is_in_isr(const struct kmanager *rm, const struct kcluster_partition *is)
 {
-    return is && kcluster_ids_have(is->isr, is->isr_n, b->self.id);
+    return is && kcluster_ids_have(is->isr, is->isr_n, rm->self);
 }
 
 // ---- small tasks for the lane
@@ -38,7 +41,7 @@ static void on_chore(struct ktask *task)
     mem_free(task);
 }
 
-static void begin_chore(struct kbroker *b, struct kpartition *p,
+static void begin_chore(struct kmanager *rm, struct kpartition *p,
                         void (*run)(struct kstore *s, struct ktask *task))
 {
     struct chore *c = mem_zalloc(sizeof(*c));
@@ -46,7 +49,7 @@ static void begin_chore(struct kbroker *b, struct kpartition *p,
         .op = KTASK_RUN, .work = &c->work, .work_n = 1, .run = run, .done = on_chore};
     c->work.log = &p->log;
     c->damaged = p->condition.repaired_at;
-    kstore_put(&b->store, &c->task);
+    kstore_put(rm->store, &c->task);
 }
 
 static void unmark(struct kstore *s, struct ktask *task)
@@ -63,28 +66,28 @@ static void drop_salvage(struct kstore *s, struct ktask *task)
 
 // ---- incomplete replicas
 
-bool kcondition_is_relied_on(const struct kbroker *b, const struct kpartition *p)
+bool kcondition_is_relied_on(const struct kmanager *rm, const struct kpartition *p)
 {
     bool had_log =
         (p->log.state.segments && !p->removed) || p->topic->is->partitions[p->index].before_start;
-    return had_log && is_in_isr(b, known(p));
+    return had_log && is_in_isr(rm, known(p));
 }
 
-static bool is_only_replica(const struct kbroker *b, const struct kcluster_partition *is)
+static bool is_only_replica(const struct kmanager *rm, const struct kcluster_partition *is)
 {
-    return is->isr_n == 1 && is->replicas_n == 1 && is->replicas[0] == b->self.id;
+    return is->isr_n == 1 && is->replicas_n == 1 && is->replicas[0] == rm->self;
 }
 
-void kcondition_on_opened(struct kbroker *b, struct kpartition *p, bool is_incomplete)
+void kcondition_on_opened(struct kmanager *rm, struct kpartition *p, bool is_incomplete)
 {
     const struct kcluster_partition *is = known(p);
     p->condition.is_incomplete = is && is_incomplete;
     p->condition.incomplete_in = is ? is->leader_epoch : -1;
-    if (!is_incomplete || !is_in_isr(b, is) || is_only_replica(b, is)) {
+    if (!is_incomplete || !is_in_isr(rm, is) || is_only_replica(rm, is)) {
         return;
     }
     struct slice topic = p->topic->is->name;
-    log_some(&b->env->log, LOG_WARN, LOG_MANY, 0,
+    log_some(&rm->env->log, LOG_WARN, LOG_MANY, 0,
              "%.*s-%d: the log is missing, cut short or an old copy, so this replica does not "
              "lead. If the partition has no leader, start all of its replicas. If one is lost for "
              "good, run kafka-leader-election.sh --election-type unclean --topic %.*s "
@@ -93,40 +96,40 @@ void kcondition_on_opened(struct kbroker *b, struct kpartition *p, bool is_incom
 }
 
 // Whether an incomplete replica is to lead all the same. Kafka's controller forces nobody.
-static bool has_to_lead(const struct kbroker *b, const struct kpartition *p,
+static bool has_to_lead(const struct kmanager *rm, const struct kpartition *p,
                         const struct kcluster_partition *is)
 {
     bool is_forced = is->forced && is->leader_epoch > p->condition.incomplete_in;
-    bool is_unclean =
-        is->isr_n == 1 && p->topic->conf.unclean_election && kbrokers_have_kafka_controller(b);
-    return is->leader == b->self.id && (is_forced || is_unclean || is_only_replica(b, is));
+    bool is_unclean = is->isr_n == 1 && p->topic->conf.unclean_election &&
+                      kbrokers_have_kafka_controller(rm->meta);
+    return is->leader == rm->self && (is_forced || is_unclean || is_only_replica(rm, is));
 }
 
-void kcondition_on_decision(struct kbroker *b, struct kpartition *p,
+void kcondition_on_decision(struct kmanager *rm, struct kpartition *p,
                             const struct kcluster_partition *is)
 {
     struct kcondition *c = &p->condition;
-    if (c->is_incomplete && (!is_in_isr(b, is) || has_to_lead(b, p, is))) {
-        if (is->leader == b->self.id) {
-            log_some(&b->env->log, LOG_WARN, LOG_MANY, 0,
+    if (c->is_incomplete && (!is_in_isr(rm, is) || has_to_lead(rm, p, is))) {
+        if (is->leader == rm->self) {
+            log_some(&rm->env->log, LOG_WARN, LOG_MANY, 0,
                      "%.*s-%d: this replica may have lost records, and leads because no other "
                      "has more; its log ends at offset %lld",
                      SLICE_ARG(p->topic->is->name), p->index, (long long)p->log.state.end);
         }
         c->is_incomplete = false;
-        begin_chore(b, p, unmark);
+        begin_chore(rm, p, unmark);
     }
-    if (c->drops_salvage && is_in_isr(b, is)) {
-        log_info(&b->env->log, "%.*s-%d is repaired", SLICE_ARG(p->topic->is->name), p->index);
+    if (c->drops_salvage && is_in_isr(rm, is)) {
+        log_info(&rm->env->log, "%.*s-%d is repaired", SLICE_ARG(p->topic->is->name), p->index);
         c->drops_salvage = c->was_repaired = false;
-        begin_chore(b, p, drop_salvage);
+        begin_chore(rm, p, drop_salvage);
     }
 }
 
-int32_t kcondition_leader(const struct kbroker *b, const struct kpartition *p,
+int32_t kcondition_leader(const struct kmanager *rm, const struct kpartition *p,
                           const struct kcluster_partition *is)
 {
-    bool rests = b->store.dirs_full[p->log.dir] && !is_in_isr(b, is);
+    bool rests = rm->store->dirs_full[p->log.dir] && !is_in_isr(rm, is);
     return p->condition.is_incomplete || rests ? -1 : is->leader;
 }
 
@@ -134,7 +137,7 @@ int32_t kcondition_leader(const struct kbroker *b, const struct kpartition *p,
 
 // The damage is remembered here because a log that is opened again may not find it by itself. If a
 // repair has brought the same gap again, the other replicas have it, too.
-void kcondition_on_log(struct kbroker *b, struct kpartition *p)
+void kcondition_on_log(struct kmanager *rm, struct kpartition *p)
 {
     struct kcondition *c = &p->condition;
     bool was_damaged = c->is_damaged;
@@ -145,37 +148,37 @@ void kcondition_on_log(struct kbroker *b, struct kpartition *p)
         c->is_damaged = false;
     }
     if (c->is_damaged != was_damaged) {
-        c->damaged_since = b->env->now;
-        kcondition_review(b, p);
+        c->damaged_since = rm->env->now;
+        kcondition_review(rm, p);
     }
 }
 
 // A leader that has got a fetch of this replica may be adding it to the ISR. So a repair, which
 // shortens the log, begins only before the first fetch of an epoch.
-void kcondition_on_role(struct kbroker *b, struct kpartition *p,
+void kcondition_on_role(struct kmanager *rm, struct kpartition *p,
                         const struct kcluster_partition *is)
 {
     struct kcondition *c = &p->condition;
     bool has_fetched = !c->repairs && is->leader_epoch < c->unfetched_from;
-    c->repairs = c->is_damaged && !has_fetched && !is_in_isr(b, is);
-    if (kcondition_leader(b, p, is) >= 0) {
+    c->repairs = c->is_damaged && !has_fetched && !is_in_isr(rm, is);
+    if (kcondition_leader(rm, p, is) >= 0) {
         c->unfetched_from = is->leader_epoch + 1;
     }
 }
 
-bool kcondition_withholds(const struct kbroker *b, const struct kpartition *p)
+bool kcondition_withholds(const struct kmanager *rm, const struct kpartition *p)
 {
     if (p->condition.is_incomplete) { // OFFSET_OUT_OF_RANGE would reset a consumer's position
         return true;
     }
     const struct kcluster_partition *is = p->condition.is_damaged ? known(p) : NULL;
-    return is && (is->isr_n > 1 || !is_in_isr(b, is)) &&
-           mono_diff_ms(b->env->now, p->condition.damaged_since) < WITHHOLD_MS;
+    return is && (is->isr_n > 1 || !is_in_isr(rm, is)) &&
+           mono_diff_ms(rm->env->now, p->condition.damaged_since) < WITHHOLD_MS;
 }
 
 // ---- reports
 
-static enum kflaw flaw_of(const struct kbroker *b, const struct kpartition *p)
+static enum kflaw flaw_of(const struct kmanager *rm, const struct kpartition *p)
 {
     if (p->condition.is_incomplete) {
         return KFLAW_INCOMPLETE;
@@ -183,29 +186,29 @@ static enum kflaw flaw_of(const struct kbroker *b, const struct kpartition *p)
     if (p->condition.is_damaged) {
         return KFLAW_DAMAGED;
     }
-    return p->log.state.segments && b->store.dirs_full[p->log.dir] ? KFLAW_FULL : KFLAW_NONE;
+    return p->log.state.segments && rm->store->dirs_full[p->log.dir] ? KFLAW_FULL : KFLAW_NONE;
 }
 
-bool kcondition_is_offline(const struct kbroker *b, const struct kpartition *p)
+bool kcondition_is_offline(const struct kmanager *rm, const struct kpartition *p)
 {
     const struct kcluster_partition *is = known(p);
     enum kflaw flaw =
-        is_in_isr(b, is) && kbrokers_have_kafka_controller(b) ? flaw_of(b, p) : KFLAW_NONE;
+        is_in_isr(rm, is) && kbrokers_have_kafka_controller(rm->meta) ? flaw_of(rm, p) : KFLAW_NONE;
     if (flaw == KFLAW_INCOMPLETE) {
-        return !has_to_lead(b, p, is);
+        return !has_to_lead(rm, p, is);
     }
     return flaw != KFLAW_NONE && is->isr_n > 1;
 }
 
-void kcondition_review(struct kbroker *b, struct kpartition *p)
+void kcondition_review(struct kmanager *rm, struct kpartition *p)
 {
     struct kcondition *c = &p->condition;
     const struct kcluster_partition *is = known(p);
     bool tells_end = is && is->leader < 0 && is->version >= 0 && p->state == KPARTITION_OPEN &&
                      p->core.epoch == is->leader_epoch;
     struct kcluster_condition now = {.partition = p->index,
-                                     .flaw =
-                                         tells_end || is_in_isr(b, is) ? flaw_of(b, p) : KFLAW_NONE,
+                                     .flaw = tells_end || is_in_isr(rm, is) ? flaw_of(rm, p)
+                                                                            : KFLAW_NONE,
                                      .leader_epoch = is ? is->leader_epoch : -1,
                                      .log_epoch = tells_end ? p->log.state.leader_epoch : -1,
                                      .end = tells_end ? p->log.state.end : -1,
@@ -213,20 +216,20 @@ void kcondition_review(struct kbroker *b, struct kpartition *p)
     bool is_reported = tells_end || now.flaw != KFLAW_NONE;
     bool differs = now.flaw != c->report.flaw || now.leader_epoch != c->report.leader_epoch ||
                    now.end != c->report.end;
-    b->conditions.changed |= is_reported != c->is_reported || (is_reported && differs);
+    rm->conditions.changed |= is_reported != c->is_reported || (is_reported && differs);
     c->is_reported = is_reported;
     c->report = now;
-    bool is_offline = kcondition_is_offline(b, p);
-    b->control.offline_changed |= is_offline != c->is_offline;
+    bool is_offline = kcondition_is_offline(rm, p);
+    rm->control.offline_changed |= is_offline != c->is_offline;
     c->is_offline = is_offline;
 }
 
 // Returns how many replicas are reported. `to` may be NULL.
-static int32_t collect(const struct kbroker *b, struct kcluster_condition *to, struct arena *mem)
+static int32_t collect(const struct kmanager *rm, struct kcluster_condition *to, struct arena *mem)
 {
     int32_t n = 0;
     size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&b->topics, &at));) {
+    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
         struct slice name = SLICE_NULL;
         for (int32_t i = 0; i < t->replicas_n; i++) {
             const struct kcondition *c = &t->replicas[i]->condition;
@@ -241,17 +244,17 @@ static int32_t collect(const struct kbroker *b, struct kcluster_condition *to, s
     return n;
 }
 
-void kconditions_run(struct kbroker *b)
+void kconditions_run(struct kmanager *rm)
 {
-    struct kconditions *all = &b->conditions;
-    if (!all->changed || all->pause.place || kloop_is_stopping(&b->loop)) {
+    struct kconditions *all = &rm->conditions;
+    if (!all->changed || all->pause.place || kloop_is_stopping(rm->loop)) {
         return;
     }
     struct kcluster_ask *ask = kcluster_ask_new(KCLUSTER_CONDITIONS, 0);
-    size_t n = (size_t)collect(b, NULL, NULL);
+    size_t n = (size_t)collect(rm, NULL, NULL);
     ask->conditions = arena_alloc(&ask->mem, (n + 1) * sizeof(*ask->conditions));
-    ask->conditions_n = collect(b, ask->conditions, &ask->mem);
-    kadmin_send(b, ask);
+    ask->conditions_n = collect(rm, ask->conditions, &ask->mem);
+    kadmin_send(rm->admin, ask);
     all->changed = false;
-    kloop_after(&b->loop, &all->pause, REPORT_PAUSE_MS + (int64_t)n / 20);
+    kloop_after(rm->loop, &all->pause, REPORT_PAUSE_MS + (int64_t)n / 20);
 }

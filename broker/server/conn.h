@@ -18,26 +18,26 @@
 // of that time is served after the others, until it is done within its share again.
 #pragma once
 
-#include "base/histogram.h"
 #include "broker/limits.h"
 #include "broker/server/admission.h"
 #include "broker/server/auth.h"
 #include "broker/server/budget.h"
-#include "broker/server/image.h"
 #include "broker/server/intake.h"
 #include "broker/server/request.h"
 #include "broker/server/throttle.h"
 #include "env.h"
 
+struct khandlers;
+
 TAILQ_HEAD(kconn_list, kconn);
 
 struct kconn {
-    struct kbroker *b;
+    struct knet *net;
     struct ksession *session; // kept for the handler of Fetch; NULL: none
-    void (*on_close)(struct kbroker *b, struct kconn *c); // set by that handler
-    uint32_t id;                                          // env's
-    uint32_t listener;                                    // index in the settings
-    uint64_t serial;                                      // unlike `id`, it is never used again
+    void (*on_close)(struct khandlers *h, struct kconn *c); // set by that handler
+    uint32_t id;                                            // env's
+    uint32_t listener;                                      // index in the settings
+    uint64_t serial;                                        // unlike `id`, it is never used again
     struct net_addr peer;
     char ip[KADDRESS_TEXT];   // the same as text
     struct kaddress *address; // NULL: it was not admitted
@@ -61,56 +61,20 @@ struct kconn {
     TAILQ_ENTRY(kconn) due_link;
 };
 
-enum { KMETRICS_ERRORS = 128 }; // above every error code
-
-// Of one kind of request.
-struct krequest_metrics {
-    struct histogram times;          // in microseconds
-    int64_t errors[KMETRICS_ERRORS]; // in responses, by code; at 0: UNKNOWN_SERVER_ERROR
-};
-
-struct kconns {
-    const struct kroute *routes;
-    size_t routes_n;
-    // For each route, or NULL if it has had no request. NULL: nobody reads metrics.
-    struct krequest_metrics **metrics;
-    struct kintake intake;
-    struct ktimer memory_timer; // runs while memory is short
-    struct kadmission admission;
-    struct kconn **at; // by env's number; NULL: free
-    size_t at_cap;
-    uint64_t serials;              // so far
-    struct kconn_list due, greedy; // connections that kconns_run() has to look at
-    struct mono turn_of, turn_end; // env's time in the present turn; when its time is up
-    struct ktimer next_turn;       // set if the time was up before all were served
-    struct ktimer idle_timer;
-};
-
-void kconns_init(struct kbroker *b, const struct kroute *routes, size_t routes_n);
-void kconns_fini(struct kconns *cs);
-
-struct kconn *kconn_at(struct kbroker *b, uint32_t id);
-void kconn_on_accept(struct kbroker *b, const struct env_event *ev, uint32_t listener);
-void kconn_on_request(struct kbroker *b, struct kconn *c, struct krequest *r); // a whole one
+struct kconn *kconn_at(struct knet *net, uint32_t id);
+void kconn_on_accept(struct knet *net, const struct env_event *ev, uint32_t listener);
+void kconn_on_request(struct knet *net, struct kconn *c, struct krequest *r); // a whole one
 // Whether records go from their files to the network. With TLS they are copied into memory.
-bool kconn_sends_files(const struct kbroker *b, const struct kconn *c);
-void kconn_update_pause(struct kbroker *b, struct kconn *c);
+bool kconn_sends_files(const struct knet *net, const struct kconn *c);
+void kconn_update_pause(struct knet *net, struct kconn *c);
 // A wait has ended: for its quota, for Kerberos, or for a request that holds back the next one.
-void kconn_on_waited(struct kbroker *b, struct kconn *c);
-void kconn_on_drained(struct kbroker *b, uint32_t id);
-void kconn_on_closed(struct kbroker *b, uint32_t id);
-void kconn_on_answer(struct kbroker *b, struct kconn *c);
+void kconn_on_waited(struct knet *net, struct kconn *c);
+void kconn_on_drained(struct knet *net, uint32_t id);
+void kconn_on_closed(struct knet *net, uint32_t id);
+void kconn_on_answer(struct knet *net, struct kconn *c);
 // A part of a split request is done, and the request waits for its next turn.
-void kconn_on_part(struct kbroker *b, struct kconn *c, struct krequest *r);
-void kconn_close(struct kbroker *b, struct kconn *c);
+void kconn_on_part(struct knet *net, struct kconn *c, struct krequest *r);
+void kconn_close(struct knet *net, struct kconn *c);
 // Logs the reason, sends the responses that are complete, and closes the connection.
-void kconn_refuse(struct kbroker *b, struct kconn *c, const char *fmt, ...)
+void kconn_refuse(struct knet *net, struct kconn *c, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-
-// Gives queued requests to their handlers and sends answers, until no connection is due or the
-// time of this turn is up.
-void kconns_run(struct kbroker *b);
-// The broker serves from now on.
-void kconns_resume(struct kbroker *b);
-void kconns_close_all(struct kbroker *b);
-void kconns_on_metadata(struct kbroker *b, const struct kmetadata_delta *d);

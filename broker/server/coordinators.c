@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The two coordinators: their settings, and how each is run.
+#include "broker/server/coordinators.h"
+
 #include "broker/group/kgroup.h"
-#include "broker/server/server.h"
+#include "broker/server/administration.h"
+#include "broker/server/image.h"
 #include "broker/txn/ktxn.h"
 
 // ---- groups -------------------------------------------------------------------------------------
 
-static void *new_group_core(const struct kbroker *b)
+static void *new_group_core(const struct kcoordinators *rt)
 {
-    const struct ksettings *set = b->set;
+    const struct ksettings *set = rt->set;
     struct kgroup_settings s = kgroup_settings_default();
-    s.seed = b->env->seed;
+    s.seed = rt->env->seed;
     s.session_min_ms = (int32_t)set->group_session_min_ms;
     s.session_max_ms = (int32_t)set->group_session_max_ms;
     s.initial_delay_ms = (int32_t)set->group_initial_delay_ms;
@@ -49,25 +52,25 @@ static const struct kcoordinator_ops group_ops = {.topic = KGROUPS_TOPIC,
 
 // ---- transactions -------------------------------------------------------------------------------
 
-static void *new_txn_core(const struct kbroker *b)
+static void *new_txn_core(const struct kcoordinators *rt)
 {
     struct ktxn_settings s = ktxn_settings_default();
-    s.seed = b->env->seed;
-    s.timeout_max_ms = (int32_t)b->set->txn_timeout_max_ms;
-    s.expiration_ms = b->set->txn_id_expiration_ms;
+    s.seed = rt->env->seed;
+    s.timeout_max_ms = (int32_t)rt->set->txn_timeout_max_ms;
+    s.expiration_ms = rt->set->txn_id_expiration_ms;
     return ktxn_new(&s);
 }
 
 static void step_txns(struct kcoordinator *c, struct kcoord_event *ev, struct kcoord_out *out)
 {
-    struct kbroker *b = c->b;
+    struct kcoordinators *rt = c->rt;
     if (ev->type == KCOORD_UNLOAD) {
-        kendings_cancel(b, ev->partition);
+        kendings_cancel(rt, ev->partition);
     }
-    ev->fresh_id = ev->type == KCOORD_REQUEST ? kproducer_ids_next(b) : -1;
+    ev->fresh_id = ev->type == KCOORD_REQUEST ? kproducer_ids_next(rt->admin) : -1;
     ktxn_step(c->core, ev, out);
     if (out->took_id) {
-        kproducer_ids_take(b);
+        kproducer_ids_take(rt->admin);
     }
 }
 
@@ -97,33 +100,33 @@ static const struct kcoordinator_ops txn_ops = {.topic = KTXNS_TOPIC,
 
 // ---- both ---------------------------------------------------------------------------------------
 
-void kcoordinators_init(struct kbroker *b)
+void kcoordinators_init(struct kcoordinators *rt)
 {
-    kcoordinator_init(b, &b->groups, &group_ops, new_group_core(b));
-    kcoordinator_init(b, &b->txns, &txn_ops, new_txn_core(b));
-    TAILQ_INIT(&b->endings.all);
-    TAILQ_INIT(&b->endings.due);
+    kcoordinator_init(rt, &rt->groups, &group_ops, new_group_core(rt));
+    kcoordinator_init(rt, &rt->txns, &txn_ops, new_txn_core(rt));
+    TAILQ_INIT(&rt->endings.all);
+    TAILQ_INIT(&rt->endings.due);
 }
 
-void kcoordinators_fini(struct kbroker *b)
+void kcoordinators_fini(struct kcoordinators *rt)
 {
-    must(TAILQ_EMPTY(&b->endings.all));
-    kgroup_free(&(struct kgroup_coord *){b->groups.core});
-    ktxn_free(&(struct ktxn_coord *){b->txns.core});
+    must(TAILQ_EMPTY(&rt->endings.all));
+    kgroup_free(&(struct kgroup_coord *){rt->groups.core});
+    ktxn_free(&(struct ktxn_coord *){rt->txns.core});
 }
 
-void kcoordinators_on_metadata(struct kbroker *b, const struct kmetadata_delta *d)
+void kcoordinators_on_metadata(struct kcoordinators *rt, const struct kmetadata_delta *d)
 {
     if (d->removed_topic) {
-        kcoordinator_step(&b->groups, (struct kcoord_event){.type = KCOORD_TOPIC_GONE,
-                                                            .topic = d->removed_topic->is->name});
+        kcoordinator_step(&rt->groups, (struct kcoord_event){.type = KCOORD_TOPIC_GONE,
+                                                             .topic = d->removed_topic->is->name});
     }
 }
 
-void kcoordinators_run(struct kbroker *b)
+void kcoordinators_run(struct kcoordinators *rt)
 {
-    kcoordinator_run(&b->groups);
-    kcoordinator_run(&b->txns); // a write that has failed can lead to markers
-    kendings_run(b);
-    kcoordinator_run(&b->txns); // and markers to a write
+    kcoordinator_run(&rt->groups);
+    kcoordinator_run(&rt->txns); // a write that has failed can lead to markers
+    kendings_run(rt);
+    kcoordinator_run(&rt->txns); // and markers to a write
 }

@@ -7,7 +7,8 @@
 
 #include "base/base64.h"
 #include "broker/server/admin.h"
-#include "broker/server/server.h"
+#include "broker/server/handlers.h"
+#include "broker/server/image.h"
 
 enum { ITERATIONS_MIN = 4096, ITERATIONS_MAX = 16384 };
 enum { MECHANISMS = 2 }; // their numbers on the wire begin at 1
@@ -24,11 +25,11 @@ static struct slice path_of(struct slice user, struct arena *a)
     return slice_str(arena_fmt(a, "users/%.*s", SLICE_ARG(kentity_encode(user, a))));
 }
 
-static const struct kentity *find_user(const struct kbroker *b, struct slice user) // or NULL
+static const struct kentity *find_user(const struct khandlers *h, struct slice user) // or NULL
 {
     struct arena mem = {0};
     const struct kentity *e = user.n <= KLIMIT_STORED_NAME_BYTES
-                                  ? kentities_get(&b->entities, path_of(user, &mem))
+                                  ? kentities_get(&h->meta->entities, path_of(user, &mem))
                                   : NULL;
     arena_fini(&mem);
     return e;
@@ -61,12 +62,12 @@ static bool put_user(struct krequest *r, const struct kentity *e, struct slice u
     return to->credential_infos_n > 0;
 }
 
-static void put_all(struct kbroker *b, struct krequest *r,
+static void put_all(struct khandlers *h, struct krequest *r,
                     struct describe_user_scram_credentials_response *a)
 {
     a->results = krequest_make(r, &kmsg_describe_user_scram_credentials_response_result,
-                               (int32_t)b->entities.table.n);
-    for (const struct kentity **e = kentities_sorted(&b->entities, &r->mem); *e; e++) {
+                               (int32_t)h->meta->entities.table.n);
+    for (const struct kentity **e = kentities_sorted(&h->meta->entities, &r->mem); *e; e++) {
         struct slice path = (*e)->is->name, name = slice_skip(path, strlen("users/"));
         bool is_user = path.n > strlen("users/") && memcmp(path.p, "users/", 6) == 0 &&
                        !memchr(name.p, '/', name.n);
@@ -80,7 +81,7 @@ static void put_all(struct kbroker *b, struct krequest *r,
     }
 }
 
-static void put_asked(struct kbroker *b, struct krequest *r,
+static void put_asked(struct khandlers *h, struct krequest *r,
                       struct describe_user_scram_credentials_response *a)
 {
     const struct describe_user_scram_credentials_request *q = r->msg;
@@ -88,7 +89,7 @@ static void put_asked(struct kbroker *b, struct krequest *r,
     for (int32_t i = 0; i < q->users_n; i++) {
         names->items[i].name = q->users[i].name;
     }
-    kadmin_find_twins(b, names);
+    kadmin_find_twins(names);
     a->results_n = q->users_n;
     a->results =
         krequest_make(r, &kmsg_describe_user_scram_credentials_response_result, q->users_n);
@@ -98,14 +99,14 @@ static void put_asked(struct kbroker *b, struct krequest *r,
             to->user = q->users[i].name;
             to->error_code = KERR_DUPLICATE_RESOURCE;
             to->error_message = SLICE_LIT("the request names this user twice");
-        } else if (!put_user(r, find_user(b, q->users[i].name), q->users[i].name, to)) {
+        } else if (!put_user(r, find_user(h, q->users[i].name), q->users[i].name, to)) {
             to->error_code = KERR_RESOURCE_NOT_FOUND;
             to->error_message = SLICE_LIT("this user has no password");
         }
     }
 }
 
-void kserve_describe_user_scram_credentials(struct kbroker *b, struct krequest *r)
+void kserve_describe_user_scram_credentials(struct khandlers *h, struct krequest *r)
 {
     const struct describe_user_scram_credentials_request *q = r->msg;
     struct describe_user_scram_credentials_response *a =
@@ -114,11 +115,11 @@ void kserve_describe_user_scram_credentials(struct kbroker *b, struct krequest *
         a->error_code = KERR_INVALID_REQUEST;
         a->error_message = SLICE_LIT("too many users (" KLIMIT_NAME(DESCRIBED_USERS) ")");
     } else if (q->users_n) {
-        put_asked(b, r, a);
+        put_asked(h, r, a);
     } else {
-        put_all(b, r, a);
+        put_all(h, r, a);
     }
-    krequest_answer(b, r, a);
+    krequest_answer(r, a);
 }
 
 // ---- AlterUserScramCredentials
@@ -166,7 +167,7 @@ struct wish {
     const struct alter_user_scram_credentials_request_upsertion *set; // NULL: delete
 };
 
-static int16_t check(const struct kbroker *b, const struct wish *w, const char **why)
+static int16_t check(const struct khandlers *h, const struct wish *w, const char **why)
 {
     const char *key = key_of(w->mechanism);
     *why = "the user has no name";
@@ -191,12 +192,12 @@ static int16_t check(const struct kbroker *b, const struct wish *w, const char *
         return KERR_UNACCEPTABLE_CREDENTIAL;
     }
     *why = "this user has no such password";
-    return w->set || kentity_value(find_user(b, w->user), key).p ? KERR_NONE
+    return w->set || kentity_value(find_user(h, w->user), key).p ? KERR_NONE
                                                                  : KERR_RESOURCE_NOT_FOUND;
 }
 
 // The changes for the user that wish `first` is the first one of.
-static void change_user(struct kbroker *b, struct kadmin *a, struct kadmin_item *item,
+static void change_user(struct khandlers *h, struct kadmin *a, struct kadmin_item *item,
                         const struct wish *all, int32_t first, int32_t n)
 {
     struct arena *mem = a->mem;
@@ -209,7 +210,7 @@ static void change_user(struct kbroker *b, struct kadmin *a, struct kadmin_item 
         if (!slice_eq(w->user, all[first].user)) {
             continue;
         }
-        int16_t error = check(b, w, &why);
+        int16_t error = check(h, w, &why);
         if (key_of(w->mechanism) && seen[w->mechanism]) {
             error = KERR_DUPLICATE_RESOURCE;
             why = "the request names this user and mechanism twice";
@@ -222,7 +223,7 @@ static void change_user(struct kbroker *b, struct kadmin *a, struct kadmin_item 
         changes[changes_n++] = (struct kentity_change){
             slice_str(key_of(w->mechanism)), w->set ? make_credential(w->set, mem) : SLICE_NULL};
     }
-    kentity_ask(b, item, path_of(all[first].user, mem), changes, changes_n);
+    kentity_ask(item, path_of(all[first].user, mem), changes, changes_n);
 }
 
 struct users {
@@ -231,7 +232,6 @@ struct users {
 
 static void finish_alter(struct kadmin *a)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
     struct krequest *r = a->owner;
     const struct users *users = a->answer;
     struct alter_user_scram_credentials_response *to =
@@ -243,7 +243,7 @@ static void finish_alter(struct kadmin *a)
         to->results[i].error_code = a->items[i].error;
         to->results[i].error_message = a->items[i].text;
     }
-    krequest_answer(b, r, to);
+    krequest_answer(r, to);
 }
 
 static struct wish *gather(struct krequest *r, int32_t *n)
@@ -272,7 +272,7 @@ static bool is_first(const struct wish *all, int32_t i)
     return true;
 }
 
-void kserve_alter_user_scram_credentials(struct kbroker *b, struct krequest *r)
+void kserve_alter_user_scram_credentials(struct khandlers *h, struct krequest *r)
 {
     enum { TIMEOUT_MS = 30000 };
     int32_t n;
@@ -292,7 +292,7 @@ void kserve_alter_user_scram_credentials(struct kbroker *b, struct krequest *r)
             kadmin_refuse(a, item, KERR_INVALID_REQUEST, "too many changes (%s)",
                           KLIMIT_NAME(CHANGES));
         } else {
-            change_user(b, a, item, all, i, n);
+            change_user(h, a, item, all, i, n);
         }
     }
     kadmin_wait(a, TIMEOUT_MS);

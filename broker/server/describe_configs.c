@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // DescribeConfigs: the settings of topics, of this broker, and those stored for all brokers.
-#include "broker/server/broker_config.h"
-#include "broker/server/config_entries.h"
-#include "broker/server/server.h"
+#include "broker/server/handlers.h"
+#include "broker/server/image.h"
 
 static int8_t wire_type(const struct ksetting *k)
 {
@@ -48,13 +47,13 @@ static void put_entry(struct krequest *r, const struct kconfig_entry *e,
 
 // ---- topics
 
-static void put_of_topic(const struct kbroker *b, struct krequest *r, const struct ktopic *t,
+static void put_of_topic(const struct khandlers *h, struct krequest *r, const struct ktopic *t,
                          size_t i, struct describe_configs_response_result *to)
 {
     struct kconfig own = {t->is->settings, t->is->settings_n};
-    const struct kconfig_entry *inherited = &kbroker_config_entries(b)->of_topic[i];
+    const struct kconfig_entry *inherited = &kbroker_config_entries(h->meta)->of_topic[i];
     struct kconfig_entry e = *inherited;
-    e.value = kconfig_value(b, own, e.row, &r->mem, &e.source);
+    e.value = kconfig_value(h->meta, own, e.row, &r->mem, &e.source);
     if (e.source == KCONFIG_TOPIC) {
         e.synonyms = krequest_make(r, &kmsg_describe_configs_response_synonym, ++e.synonyms_n);
         e.synonyms[0] = (struct describe_configs_response_synonym){e.name.name, e.value, e.source};
@@ -65,11 +64,11 @@ static void put_of_topic(const struct kbroker *b, struct krequest *r, const stru
     put_entry(r, &e, to);
 }
 
-static void describe_topic(const struct kbroker *b, struct krequest *r,
+static void describe_topic(const struct khandlers *h, struct krequest *r,
                            const struct describe_configs_request_resource *q,
                            struct describe_configs_response_result *to)
 {
-    const struct ktopic *t = ktopics_get(&b->topics, q->resource_name);
+    const struct ktopic *t = ktopics_get(&h->meta->topics, q->resource_name);
     if (!t) {
         bool valid = ktopic_name_is_valid(q->resource_name);
         to->error_code = valid ? KERR_UNKNOWN_TOPIC_OR_PARTITION : KERR_INVALID_TOPIC;
@@ -87,7 +86,7 @@ static void describe_topic(const struct kbroker *b, struct krequest *r,
     to->configs = krequest_make(r, &kmsg_describe_configs_response_config, n);
     for (size_t i = 0; i < ktopic_settings_n; i++) {
         if (asked >> i & 1) {
-            put_of_topic(b, r, t, i, to);
+            put_of_topic(h, r, t, i, to);
         }
     }
 }
@@ -115,16 +114,16 @@ static struct kname **find_asked(const struct kconfig_list *l,
     return sorted;
 }
 
-static void describe_broker(const struct kbroker *b, struct krequest *r,
+static void describe_broker(const struct khandlers *h, struct krequest *r,
                             const struct describe_configs_request_resource *q,
                             struct describe_configs_response_result *to)
 {
-    if (!kbroker_config_path(b, q->resource_name).p) {
+    if (!kbroker_config_path(h->meta, q->resource_name).p) {
         to->error_code = KERR_INVALID_REQUEST;
         to->error_message = SLICE_LIT("this is another broker");
         return;
     }
-    const struct kconfig_entries *all = kbroker_config_entries(b);
+    const struct kconfig_entries *all = kbroker_config_entries(h->meta);
     const struct kconfig_list *l = q->resource_name.n ? &all->of_broker : &all->of_cluster;
     size_t n = l->by_key.n;
     struct kname **asked = q->configuration_keys_n > 0 ? find_asked(l, q, &r->mem, &n) : l->sorted;
@@ -134,7 +133,7 @@ static void describe_broker(const struct kbroker *b, struct krequest *r,
     }
 }
 
-void kserve_describe_configs(struct kbroker *b, struct krequest *r)
+void kserve_describe_configs(struct khandlers *h, struct krequest *r)
 {
     const struct describe_configs_request *q = r->msg;
     struct describe_configs_response *a = krequest_make(r, &kmsg_describe_configs_response, 1);
@@ -146,13 +145,13 @@ void kserve_describe_configs(struct kbroker *b, struct krequest *r)
         to->resource_type = from->resource_type;
         to->resource_name = from->resource_name;
         if (from->resource_type == KCONFIG_OF_TOPIC) {
-            describe_topic(b, r, from, to);
+            describe_topic(h, r, from, to);
         } else if (from->resource_type == KCONFIG_OF_BROKER) {
-            describe_broker(b, r, from, to);
+            describe_broker(h, r, from, to);
         } else {
             to->error_code = KERR_INVALID_REQUEST;
             to->error_message = slice_str("only topics and brokers can be described");
         }
     }
-    krequest_answer(b, r, a);
+    krequest_answer(r, a);
 }

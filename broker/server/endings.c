@@ -4,8 +4,10 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "broker/server/append.h"
+#include "broker/server/coordinators.h"
+#include "broker/server/image.h"
 #include "broker/server/partitions.h"
-#include "broker/server/server.h"
 
 enum {
     AGAIN_MS = 100,
@@ -26,7 +28,7 @@ struct place {
 
 struct kending {
     TAILQ_ENTRY(kending) link, due_link;
-    struct kbroker *b;
+    struct kcoordinators *rt;
     struct arena mem;
     uint64_t mark;
     int32_t partition; // of __transaction_state
@@ -56,27 +58,27 @@ static int by_name(const void *a, const void *b)
     return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
 }
 
-static void mark_due(struct kbroker *b, struct kending *e)
+static void mark_due(struct kcoordinators *rt, struct kending *e)
 {
     e->due = true;
-    TAILQ_INSERT_TAIL(&b->endings.due, e, due_link);
+    TAILQ_INSERT_TAIL(&rt->endings.due, e, due_link);
 }
 
-static void clear_due(struct kbroker *b, struct kending *e)
+static void clear_due(struct kcoordinators *rt, struct kending *e)
 {
     if (e->due) {
         e->due = false;
-        TAILQ_REMOVE(&b->endings.due, e, due_link);
+        TAILQ_REMOVE(&rt->endings.due, e, due_link);
     }
 }
 
 static void on_timer(void *owner)
 {
     struct kending *e = owner;
-    mark_due(e->b, e);
+    mark_due(e->rt, e);
 }
 
-void kendings_add(struct kbroker *b, const struct kaction *a)
+void kendings_add(struct kcoordinators *rt, const struct kaction *a)
 {
     struct kending *e = mem_zalloc(sizeof(*e));
     e->mark = a->mark.id;
@@ -97,30 +99,30 @@ void kendings_add(struct kbroker *b, const struct kaction *a)
         }
     }
     qsort(e->places, (size_t)all, sizeof(*e->places), by_name);
-    e->deleted_from = mono_add_ms(b->env->now, a->mark.inherited ? UNKNOWN_TOPIC_MS : 0);
-    mark_due(b, e);
-    e->b = b;
+    e->deleted_from = mono_add_ms(rt->env->now, a->mark.inherited ? UNKNOWN_TOPIC_MS : 0);
+    mark_due(rt, e);
+    e->rt = rt;
     ktimer_init(&e->again, on_timer, e);
-    TAILQ_INSERT_TAIL(&b->endings.all, e, link);
+    TAILQ_INSERT_TAIL(&rt->endings.all, e, link);
 }
 
-static void drop(struct kbroker *b, struct kending *e)
+static void drop(struct kcoordinators *rt, struct kending *e)
 {
-    clear_due(b, e);
-    kloop_cancel(&b->loop, &e->again);
-    TAILQ_REMOVE(&b->endings.all, e, link);
+    clear_due(rt, e);
+    kloop_cancel(rt->loop, &e->again);
+    TAILQ_REMOVE(&rt->endings.all, e, link);
     arena_fini(&e->mem);
     mem_free(e);
 }
 
-void kendings_cancel(struct kbroker *b, int32_t partition)
+void kendings_cancel(struct kcoordinators *rt, int32_t partition)
 {
     struct kending *e, *next;
-    for (e = TAILQ_FIRST(&b->endings.all); e; e = next) {
+    for (e = TAILQ_FIRST(&rt->endings.all); e; e = next) {
         next = TAILQ_NEXT(e, link);
         e->cancelled |= e->partition == partition;
         if (e->cancelled && !e->left) {
-            drop(b, e);
+            drop(rt, e);
         }
     }
 }
@@ -133,7 +135,7 @@ static void take(struct place *p, int16_t error)
     p->done = !error || error == KERR_INVALID_PRODUCER_EPOCH;
 }
 
-static void end_share(struct kbroker *b, struct share *s)
+static void end_share(struct kcoordinators *rt, struct share *s)
 {
     struct kending *e = s->of;
     arena_fini(&s->mem);
@@ -142,32 +144,32 @@ static void end_share(struct kbroker *b, struct share *s)
         return;
     }
     if (e->cancelled) {
-        drop(b, e);
+        drop(rt, e);
         return;
     }
     for (int32_t i = 0; i < e->places_n; i++) {
         if (!e->places[i].done) {
-            kloop_after(&b->loop, &e->again, AGAIN_MS);
+            kloop_after(rt->loop, &e->again, AGAIN_MS);
             return;
         }
     }
-    mark_due(b, e); // the end of the round tells the coordinator
+    mark_due(rt, e); // the end of the round tells the coordinator
 }
 
 static void on_written(struct kappend *m)
 {
     struct share *s = m->owner;
-    struct kbroker *b = s->of->b;
+    struct kcoordinators *rt = s->of->rt;
     for (int32_t i = 0; i < s->n; i++) {
         take(s->places[i], m->parts[i].error);
     }
-    end_share(b, s);
+    end_share(rt, s);
 }
 
 // Kafka answers in an order of its own.
 static void on_answer(struct kpeers_call *ask, const void *answer)
 {
-    struct kbroker *b = ask->owner;
+    struct kcoordinators *rt = ask->owner;
     struct share *s = (struct share *)ask;
     const struct write_txn_markers_response *a = answer;
     const struct write_txn_markers_response_marker *m = NULL;
@@ -185,15 +187,15 @@ static void on_answer(struct kpeers_call *ask, const void *answer)
             }
         }
     }
-    end_share(b, s);
+    end_share(rt, s);
 }
 
 // ---- requests
 
-static void write_here(struct kbroker *b, struct share *s)
+static void write_here(struct kcoordinators *rt, struct share *s)
 {
     struct kappend *m = &s->append;
-    kappend_init(b, m, &s->mem, (size_t)s->n);
+    kappend_init(rt->replicas, m, &s->mem, (size_t)s->n);
     m->timeout_ms = KAPPEND_MARKERS_TIMEOUT_MS;
     m->done = on_written;
     m->owner = s;
@@ -224,21 +226,21 @@ static const void *make_request(struct arena *mem, struct kpeers_call *const *ca
     return q;
 }
 
-static void send_to(struct kbroker *b, int32_t leader, struct share *s)
+static void send_to(struct kcoordinators *rt, int32_t leader, struct share *s)
 {
     static const struct kpeers_shared markers = {KPEERS_MARKERS, KAPI_write_txn_markers, 0, 1,
                                                  make_request};
     s->ask = (struct kpeers_call){.subject = (uint64_t)s->of->txn.producer_id,
                                   .partitions = s->n,
                                   .done = on_answer,
-                                  .owner = b};
-    kpeers_share(b, leader, &markers, &s->ask);
+                                  .owner = rt};
+    kpeers_share(rt->peers, leader, &markers, &s->ask);
 }
 
 // -1: it has none at present.
-static int32_t leader_of(const struct kbroker *b, const struct place *p)
+static int32_t leader_of(const struct kcoordinators *rt, const struct place *p)
 {
-    const struct ktopic *t = ktopics_get(&b->topics, p->topic);
+    const struct ktopic *t = ktopics_get(&rt->meta->topics, p->topic);
     if (!t || p->partition >= t->is->partitions_n) {
         return UNKNOWN;
     }
@@ -246,34 +248,34 @@ static int32_t leader_of(const struct kbroker *b, const struct place *p)
 }
 
 // The places of the leader of e->places[first], as many as fit into a request.
-static void ask_leader(struct kbroker *b, struct kending *e, int32_t first, int32_t leader)
+static void ask_leader(struct kcoordinators *rt, struct kending *e, int32_t first, int32_t leader)
 {
     struct share *s = mem_zalloc(sizeof(*s));
     s->of = e;
     s->places = arena_alloc(&s->mem, (size_t)(e->places_n - first) * sizeof(struct place *));
     for (int32_t i = first; i < e->places_n && s->n < KPEERS_PARTITIONS_MAX; i++) {
         struct place *p = &e->places[i];
-        if (!p->done && !p->asked && leader_of(b, p) == leader) {
+        if (!p->done && !p->asked && leader_of(rt, p) == leader) {
             p->asked = true;
             s->places[s->n++] = p;
         }
     }
     e->left++;
-    if (leader == b->self.id) {
-        write_here(b, s);
+    if (leader == rt->meta->self.id) {
+        write_here(rt, s);
     } else {
-        send_to(b, leader, s);
+        send_to(rt, leader, s);
     }
 }
 
-static void run(struct kbroker *b, struct kending *e)
+static void run(struct kcoordinators *rt, struct kending *e)
 {
-    bool all = true, knows_all = b->ready && b->env->now.ns >= e->deleted_from.ns;
+    bool all = true, knows_all = rt->meta->ready && rt->env->now.ns >= e->deleted_from.ns;
     int16_t error;
-    clear_due(b, e);
+    clear_due(rt, e);
     // This broker may have missed an epoch in which another one has written markers.
     const struct kpartition *own =
-        kpartition_find(b, SLICE_LIT(KTXNS_TOPIC), e->partition, -1, &error);
+        kpartition_find(rt->replicas, SLICE_LIT(KTXNS_TOPIC), e->partition, -1, &error);
     e->txn.coordinator_epoch = own ? own->core.epoch : e->txn.coordinator_epoch;
     for (int32_t i = 0; i < e->places_n; i++) {
         e->places[i].asked = false;
@@ -281,26 +283,26 @@ static void run(struct kbroker *b, struct kending *e)
     e->left++; // it stays until all leaders are asked
     for (int32_t i = 0; i < e->places_n; i++) {
         struct place *p = &e->places[i];
-        int32_t leader = p->done || p->asked ? -1 : leader_of(b, p);
+        int32_t leader = p->done || p->asked ? -1 : leader_of(rt, p);
         p->done |= leader == DELETED || (leader == UNKNOWN && knows_all);
         if (leader >= 0) {
-            ask_leader(b, e, i, leader);
+            ask_leader(rt, e, i, leader);
         }
         all &= p->done;
     }
     e->left--;
     if (all) {
         uint64_t mark = e->mark;
-        drop(b, e);
-        kcoordinator_step(&b->txns, (struct kcoord_event){.type = KCOORD_MARKED, .mark = mark});
+        drop(rt, e);
+        kcoordinator_step(&rt->txns, (struct kcoord_event){.type = KCOORD_MARKED, .mark = mark});
     } else if (!e->left) {
-        kloop_after(&b->loop, &e->again, AGAIN_MS);
+        kloop_after(rt->loop, &e->again, AGAIN_MS);
     }
 }
 
-void kendings_run(struct kbroker *b)
+void kendings_run(struct kcoordinators *rt)
 {
-    while (!TAILQ_EMPTY(&b->endings.due)) {
-        run(b, TAILQ_FIRST(&b->endings.due));
+    while (!TAILQ_EMPTY(&rt->endings.due)) {
+        run(rt, TAILQ_FIRST(&rt->endings.due));
     }
 }

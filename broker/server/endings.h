@@ -9,12 +9,12 @@
 
 #include "broker/coord/step.h"
 
-struct kbroker;
+struct kcoordinators;
 
 struct kendings {
     TAILQ_HEAD(, kending) all, due; // the latter: those that kendings_run() has to look at
 };
 
-void kendings_add(struct kbroker *b, const struct kaction *mark);
-void kendings_cancel(struct kbroker *b, int32_t partition); // of __transaction_state
-void kendings_run(struct kbroker *b);
+void kendings_add(struct kcoordinators *rt, const struct kaction *mark);
+void kendings_cancel(struct kcoordinators *rt, int32_t partition); // of __transaction_state
+void kendings_run(struct kcoordinators *rt);

@@ -2,8 +2,8 @@
 #include "broker/server/entities.h"
 
 #include "base/mem.h"
-#include "broker/server/broker_config.h"
-#include "broker/server/server.h"
+#include "broker/server/acl.h"
+#include "broker/server/image.h"
 
 #define DEFAULTS "<default>" // instead of a name
 
@@ -58,13 +58,14 @@ const struct kentity *kentities_get(const struct kentities *es, struct slice pat
 }
 
 // A rule that cannot be read must not open anything, so it denies its principal everything.
-static void read_acls(struct kbroker *b, struct kentity *e)
+static void read_acls(struct kmetadata *meta, struct kentity *e)
 {
     struct kacl *all = arena_alloc(&e->told->mem, (size_t)(e->is->settings_n + 1) * sizeof(*all));
     for (int32_t i = 0; i < e->is->settings_n; i++) {
         const struct kcluster_setting *s = &e->is->settings[i];
         if (!kacl_read(s->key, s->value, &all[i])) {
-            log_warn(&b->env->log, "%.*s has a malformed rule, which denies everything: %.*s %.*s",
+            log_warn(&meta->env->log,
+                     "%.*s has a malformed rule, which denies everything: %.*s %.*s",
                      SLICE_ARG(e->is->name), SLICE_ARG(s->key), SLICE_ARG(s->value));
             all[i] = (struct kacl){s->key, SLICE_LIT("*"), KACL_ALL, KACL_DENY};
         }
@@ -82,13 +83,13 @@ struct kentity *kentities_remove(struct kentities *es, struct slice path)
     return (struct kentity *)x;
 }
 
-struct kentity *kentities_put(struct kbroker *b, struct kcluster_news *n)
+struct kentity *kentities_put(struct kmetadata *meta, struct kcluster_news *n)
 {
     struct kentity *e = mem_alloc(sizeof(*e));
     *e = (struct kentity){.name.name = n->topic->name, .told = n, .is = n->topic};
-    knames_put(&b->entities.table, &e->name);
+    knames_put(&meta->entities.table, &e->name);
     if (slice_has_prefix(e->is->name, of_acls)) {
-        read_acls(b, e);
+        read_acls(meta, e);
     }
     return e;
 }

@@ -6,9 +6,8 @@
 
 #include "broker/base/names.h"
 #include "broker/base/news.h"
-#include "broker/server/acl.h"
 
-struct kbroker;
+struct kmetadata;
 
 struct kentity {
     struct kname name; // first: its path below /config, such as users/U/clients/C
@@ -24,9 +23,9 @@ struct kentities {
 
 void kentities_init(struct kentities *es, uint64_t seed);
 void kentities_fini(struct kentities *es);
-struct kentity *kentities_put(struct kbroker *b, struct kcluster_news *n); // takes n
-struct kentity *kentities_remove(struct kentities *es, struct slice path); // NULL: none
-void kentity_free(struct kentity **e);                                     // a removed one, or NULL
+struct kentity *kentities_put(struct kmetadata *meta, struct kcluster_news *n); // takes n
+struct kentity *kentities_remove(struct kentities *es, struct slice path);      // NULL: none
+void kentity_free(struct kentity **e); // a removed one, or NULL
 const struct kentity *kentities_get(const struct kentities *es, struct slice path); // NULL: none
 // All of them, sorted by path, in memory of the arena. The last one is NULL.
 const struct kentity **kentities_sorted(const struct kentities *es, struct arena *a);

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/fetch.h"
-
 #include "broker/server/partitions.h"
-#include "broker/server/server.h"
+#include "broker/server/replica.h"
 
 enum {
     // Partitions of a session that one fetch reads. The others are the first ones of the next.
@@ -11,70 +10,70 @@ enum {
     HOLD_MIN_MS = 2
 };
 
-void kfetches_init(struct kbroker *b)
+void kfetches_init(struct kmanager *rm)
 {
-    TAILQ_INIT(&b->fetches.sessions.cached);
-    TAILQ_INIT(&b->fetches.due);
-    TAILQ_INIT(&b->fetches.followers);
+    TAILQ_INIT(&rm->fetches.sessions.cached);
+    TAILQ_INIT(&rm->fetches.due);
+    TAILQ_INIT(&rm->fetches.followers);
 }
 
 // ---- waiting
 
-static void set_state(struct kbroker *b, struct kfetch *f, enum kfetch_state to)
+static void set_state(struct kmanager *rm, struct kfetch *f, enum kfetch_state to)
 {
     bool follows = f->session->replica >= 0;
     if (f->state == KFETCH_DUE) {
-        TAILQ_REMOVE(&b->fetches.due, f, link);
+        TAILQ_REMOVE(&rm->fetches.due, f, link);
     } else if (f->state == KFETCH_WAITING && follows) {
-        TAILQ_REMOVE(&b->fetches.followers, f, link);
+        TAILQ_REMOVE(&rm->fetches.followers, f, link);
     }
     f->state = to;
     if (to == KFETCH_DUE) {
-        TAILQ_INSERT_TAIL(&b->fetches.due, f, link);
+        TAILQ_INSERT_TAIL(&rm->fetches.due, f, link);
     } else if (to == KFETCH_WAITING && follows) {
-        TAILQ_INSERT_TAIL(&b->fetches.followers, f, link);
+        TAILQ_INSERT_TAIL(&rm->fetches.followers, f, link);
     }
 }
 
-static void end_wait(struct kbroker *b, struct kfetch *f)
+static void end_wait(struct kmanager *rm, struct kfetch *f)
 {
     f->last = true;
     if (f->state == KFETCH_WAITING) {
-        kloop_cancel(&b->loop, &f->timer);
-        set_state(b, f, KFETCH_DUE);
+        kloop_cancel(rm->loop, &f->timer);
+        set_state(rm, f, KFETCH_DUE);
     }
 }
 
 static void on_timer(void *owner)
 {
     struct kfetch *f = owner;
-    end_wait(f->b, f);
+    end_wait(f->rm, f);
 }
 
-static void wait(struct kbroker *b, struct kfetch *f)
+static void wait(struct kmanager *rm, struct kfetch *f)
 {
     ktimer_init(&f->timer, on_timer, f);
-    kloop_at(&b->loop, &f->timer, f->deadline);
+    kloop_at(rm->loop, &f->timer, f->deadline);
     f->has_waited = true;
-    set_state(b, f, KFETCH_WAITING);
+    set_state(rm, f, KFETCH_WAITING);
     if (f->found >= f->min_bytes) {
-        end_wait(b, f);
+        end_wait(rm, f);
     }
 }
 
-static void wait_at_most(const struct kbroker *b, struct kfetch *f, int64_t ms)
+static void wait_at_most(const struct kmanager *rm, struct kfetch *f, int64_t ms)
 {
-    struct mono at = mono_add_ms(b->env->now, ms);
+    struct mono at = mono_add_ms(rm->env->now, ms);
     f->deadline = at.ns < f->deadline.ns ? at : f->deadline;
 }
 
 void kfetch_cancel(struct kfetch *f)
 {
     f->is_cancelled = true;
-    end_wait(f->b, f);
+    end_wait(f->rm, f);
 }
 
-void kfetches_on_change(struct kbroker *b, struct kpartition *p)
+void kfetches_on_change(struct kmanager *rm, struct kpartition *p)
 {
     struct kslot *x;
     TAILQ_FOREACH (x, &p->slots, partition_link) {
@@ -85,20 +84,20 @@ void kfetches_on_change(struct kbroker *b, struct kpartition *p)
             continue;
         }
         f->found += gain;
-        if ((f->state == KFETCH_WAITING && f->found >= f->min_bytes) || kslot_is_urgent(b, x)) {
-            end_wait(b, f);
+        if ((f->state == KFETCH_WAITING && f->found >= f->min_bytes) || kslot_is_urgent(rm, x)) {
+            end_wait(rm, f);
         }
     }
 }
 
-void kfetches_on_stop(struct kbroker *b, struct kpartition *p)
+void kfetches_on_stop(struct kmanager *rm, struct kpartition *p)
 {
     for (struct kslot *x; (x = TAILQ_FIRST(&p->slots));) {
         kslot_attach(x, NULL);
         kslot_set_dirty(x, true);
         x->found.error = KERR_NOT_LEADER_OR_FOLLOWER; // for a read that is under way
         if (x->session->fetch) {
-            end_wait(b, x->session->fetch);
+            end_wait(rm, x->session->fetch);
         }
     }
 }
@@ -106,23 +105,23 @@ void kfetches_on_stop(struct kbroker *b, struct kpartition *p)
 // A follower cannot ask for a new partition while its fetch waits here, and producers wait for that
 // follower. It hears of the epoch at about the same time as this broker. So its fetches return at
 // once now, and wait the longer the older the epoch is.
-void kfetches_on_epoch(struct kbroker *b)
+void kfetches_on_epoch(struct kmanager *rm)
 {
-    b->fetches.led_since = b->env->now;
-    for (struct kfetch *f; (f = TAILQ_FIRST(&b->fetches.followers));) {
-        end_wait(b, f);
+    rm->fetches.led_since = rm->env->now;
+    for (struct kfetch *f; (f = TAILQ_FIRST(&rm->fetches.followers));) {
+        end_wait(rm, f);
     }
 }
 
-static int64_t hold_ms(const struct kbroker *b)
+static int64_t hold_ms(const struct kmanager *rm)
 {
-    return HOLD_MIN_MS + mono_diff_ms(b->env->now, b->fetches.led_since) / 4;
+    return HOLD_MIN_MS + mono_diff_ms(rm->env->now, rm->fetches.led_since) / 4;
 }
 
 // ---- reading
 
 // Whether the budget has room for those of the records that would be in memory until they are sent.
-static bool has_memory(const struct kbroker *b, const struct ktask *t)
+static bool has_memory(const struct kmanager *rm, const struct ktask *t)
 {
     const struct kfetch *f = t->owner;
     bool copies_files = f->copies_files && !f->is_cancelled;
@@ -131,17 +130,17 @@ static bool has_memory(const struct kbroker *b, const struct ktask *t)
         bytes += t->work[i].read.range.file ? t->work[i].read.n : 0;
     }
     return f->session->replica >= 0 || bytes <= KBUDGET_SMALL ||
-           !kbudget_responses_are_short(&b->loop.budget);
+           !kbudget_responses_are_short(&rm->loop->budget);
 }
 
 static void on_read(struct ktask *t)
 {
     struct kfetch *f = t->owner;
-    struct kbroker *b = f->b;
-    bool may_send = has_memory(b, t);
+    struct kmanager *rm = f->rm;
+    bool may_send = has_memory(rm, t);
     int64_t bytes = 0;
-    b->loop.budget.excess -= t->excess;
-    b->loop.budget.reads -= f->reserved;
+    rm->loop->budget.excess -= t->excess;
+    rm->loop->budget.reads -= f->reserved;
     for (int32_t i = 0; i < t->work_n; i++) {
         struct kwork *w = &t->work[i];
         kpartition_saw(w, 0);
@@ -150,16 +149,16 @@ static void on_read(struct ktask *t)
         f->last |= w->error != KERR_NONE;
     }
     if (f->last || bytes >= f->min_bytes) {
-        kfetch_answer(b, f);
+        kfetch_answer(rm, f);
         return;
     }
-    kfetch_forget_records(b, f);
+    kfetch_forget_records(rm, f);
     f->found += bytes;
-    wait(b, f);
+    wait(rm, f);
 }
 
 // Only the read shows whether records stay in their files, so each one of a consumer counts.
-static void reserve(struct kbroker *b, struct kfetch *f)
+static void reserve(struct kmanager *rm, struct kfetch *f)
 {
     struct ktask *t = &f->task;
     size_t bytes = 0;
@@ -167,15 +166,15 @@ static void reserve(struct kbroker *b, struct kfetch *f)
         bytes += t->work[i].read.max;
     }
     bytes = bytes < t->room ? bytes : t->room;
-    bool is_short = b->loop.budget.reads > KLIMIT_RESPONSES_BYTES / 2;
+    bool is_short = rm->loop->budget.reads > KLIMIT_RESPONSES_BYTES / 2;
     f->reserved = is_short && bytes > SHORT_READ_BYTES ? SHORT_READ_BYTES : bytes;
-    b->loop.budget.reads += f->reserved;
-    t->all_excess = &b->loop.budget.excess;
+    rm->loop->budget.reads += f->reserved;
+    t->all_excess = &rm->loop->budget.excess;
     t->room = f->reserved < bytes ? f->reserved : t->room;
 }
 
 // Reads the first n slots that have records.
-static void read(struct kbroker *b, struct kfetch *f, int32_t n)
+static void read(struct kmanager *rm, struct kfetch *f, int32_t n)
 {
     struct ktask *t = &f->task;
     *t = (struct ktask){.op = KTASK_READ,
@@ -200,18 +199,18 @@ static void read(struct kbroker *b, struct kfetch *f, int32_t n)
         }
     }
     if (f->session->replica < 0) {
-        reserve(b, f);
+        reserve(rm, f);
     }
-    kstore_put(&b->store, t);
+    kstore_put(rm->store, t);
 }
 
-static void throttle(struct kbroker *b, struct kfetch *f, struct kslot *x)
+static void throttle(struct kmanager *rm, struct kfetch *f, struct kslot *x)
 {
-    struct kreplica_rate *rate = &b->replicas.sent;
-    int64_t ms = kreplica_rate_wait_ms(rate, b->env->now);
+    struct kreplica_rate *rate = &rm->fetchers.sent;
+    int64_t ms = kreplica_rate_wait_ms(rate, rm->env->now);
     if (ms) {
         x->found.has_records = false;
-        wait_at_most(b, f, ms);
+        wait_at_most(rm, f, ms);
     } else {
         f->room = kreplica_rate_room(rate, f->room);
     }
@@ -225,72 +224,72 @@ static bool is_repeated(const struct kslot *x)
     return before && before->session == x->session;
 }
 
-static void run(struct kbroker *b, struct kfetch *f)
+static void run(struct kmanager *rm, struct kfetch *f)
 {
     struct kslot *x;
     int32_t n = 0;
     TAILQ_FOREACH (x, &f->session->dirty, dirty_link) {
-        kslot_examine(b, x);
+        kslot_examine(rm, x);
         if (is_repeated(x)) {
             x->found.has_records = false;
             f->last = true;
         }
         if (x->found.has_records && kslot_is_throttled(x)) {
-            throttle(b, f, x);
+            throttle(rm, f, x);
         }
         n += x->found.has_records;
         f->last |= x->found.error || x->found.preferred >= 0 || x->found.diverging.epoch >= 0 ||
-                   kslot_is_urgent(b, x);
+                   kslot_is_urgent(rm, x);
     }
     if (n > READS_MAX && f->session->cache) {
         n = READS_MAX;
         f->last = true;
     }
     if (f->session->replica >= 0) {
-        wait_at_most(b, f, hold_ms(b));
+        wait_at_most(rm, f, hold_ms(rm));
     }
     f->found = 0;
-    set_state(b, f, KFETCH_READING);
+    set_state(rm, f, KFETCH_READING);
     if (n && !f->is_cancelled) {
-        read(b, f, n);
+        read(rm, f, n);
     } else if (f->last) {
-        kfetch_answer(b, f);
+        kfetch_answer(rm, f);
     } else {
-        wait(b, f);
+        wait(rm, f);
     }
 }
 
-void kfetches_run(struct kbroker *b)
+void kfetches_run(struct kmanager *rm)
 {
-    for (struct kfetch *f; (f = TAILQ_FIRST(&b->fetches.due));) {
-        run(b, f);
+    for (struct kfetch *f; (f = TAILQ_FIRST(&rm->fetches.due));) {
+        run(rm, f);
     }
 }
 
-bool kfetches_are_due(const struct kbroker *b)
+bool kfetches_are_due(const struct kmanager *rm)
 {
-    return !TAILQ_EMPTY(&b->fetches.due);
+    return !TAILQ_EMPTY(&rm->fetches.due);
 }
 
 // ---- the request
 
-int16_t kfetch_begin(struct kbroker *b, struct kfetch *f)
+int16_t kfetch_begin(struct kmanager *rm, struct kfetch *f)
 {
     const struct fetch_request *q = f->request;
     int16_t error;
-    struct ksession *s = f->session = ksession_begin(b, f, &error);
+    struct ksession *s = f->session = ksession_begin(rm, f, &error);
     if (!s) {
         return error;
     }
-    int64_t room = q->max_bytes < b->set->fetch_max ? q->max_bytes : b->set->fetch_max;
+    int64_t room = q->max_bytes < rm->set->fetch_max ? q->max_bytes : rm->set->fetch_max;
     room = room < f->quota_bytes ? room : f->quota_bytes;
     bool is_empty = TAILQ_EMPTY(&s->dirty) && TAILQ_EMPTY(&s->clean);
-    f->b = b;
+    f->rm = rm;
     f->state = KFETCH_DUE;
-    f->deadline = mono_add_ms(b->env->now, q->max_wait_ms);
+    f->deadline = mono_add_ms(rm->env->now, q->max_wait_ms);
     f->min_bytes = q->min_bytes;
     f->last = q->max_wait_ms <= 0 || q->min_bytes <= 0 || is_empty;
     f->room = room > KLIMIT_FETCH_BYTES ? KLIMIT_FETCH_BYTES : room > 0 ? (size_t)room : 0;
-    TAILQ_INSERT_TAIL(&b->fetches.due, f, link);
+    TAILQ_INSERT_TAIL(&rm->fetches.due, f, link);
     return KERR_NONE;
 }

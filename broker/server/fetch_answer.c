@@ -3,7 +3,8 @@
 // The answer to a fetch. A full one has all partitions in the order of the request. An incremental
 // one has those with records, an error, or other offsets than the client was told.
 #include "base/mem.h"
-#include "broker/server/server.h"
+#include "broker/server/partitions.h"
+#include "broker/server/replica.h"
 #include "broker/wire/batch.h"
 
 // ---- records
@@ -35,7 +36,7 @@ static void put_aborted(const struct kfetch *f, const struct kwork *w,
     }
 }
 
-static void put_records(struct kbroker *b, struct kfetch *f, const struct kslot *x,
+static void put_records(struct kmanager *rm, struct kfetch *f, const struct kslot *x,
                         struct fetch_response_partition *to)
 {
     struct kwork *w = x->found.read;
@@ -52,14 +53,14 @@ static void put_records(struct kbroker *b, struct kfetch *f, const struct kslot 
     if (f->session->replica < 0) {
         kpartition_count(x->partition, KTRAFFIC_BYTES_OUT, (int64_t)w->read.n);
     } else if (x->partition->throttles_leader) {
-        kreplica_rate_add(&b->replicas.sent, b->env->now, w->read.n);
+        kreplica_rate_add(&rm->fetchers.sent, rm->env->now, w->read.n);
     }
 }
 
-void kfetch_forget_records(struct kbroker *b, struct kfetch *f)
+void kfetch_forget_records(struct kmanager *rm, struct kfetch *f)
 {
     for (int32_t i = 0; i < f->task.work_n; i++) {
-        kreads_close(&b->store.reads, &f->task.work[i].read.range);
+        kreads_close(&rm->store->reads, &f->task.work[i].read.range);
         mem_free(f->task.work[i].read.aborted);
     }
     f->task.work_n = 0;
@@ -69,7 +70,7 @@ void kfetch_forget_records(struct kbroker *b, struct kfetch *f)
 // ---- partitions
 
 // Returns whether it has anything that the client does not know.
-static bool put_partition(struct kbroker *b, struct kfetch *f, struct kslot *x,
+static bool put_partition(struct kmanager *rm, struct kfetch *f, struct kslot *x,
                           struct fetch_response_partition *to)
 {
     const struct kfinding *found = &x->found;
@@ -98,7 +99,7 @@ static bool put_partition(struct kbroker *b, struct kfetch *f, struct kslot *x,
         to->log_start_offset = x->partition->core.log.start; // a follower goes on from there
     }
     if (!error && found->read && found->read->read.n) {
-        put_records(b, f, x, to);
+        put_records(rm, f, x, to);
     }
     bool repeats = error || found->preferred >= 0 || found->diverging.epoch >= 0;
     if (to->records.n) { // the others are read first next time
@@ -123,7 +124,7 @@ static struct fetch_response_topic topic_of(const struct kslot *x,
 
 // Slots that have become dirty during a read are behind those with a finding. They are left to the
 // next fetch.
-static void put_topics(struct kbroker *b, struct kfetch *f, struct fetch_response *a)
+static void put_topics(struct kmanager *rm, struct kfetch *f, struct fetch_response *a)
 {
     bool is_full = f->request->session_epoch <= 0;
     struct kslot *x, *next;
@@ -136,7 +137,7 @@ static void put_topics(struct kbroker *b, struct kfetch *f, struct fetch_respons
     for (x = TAILQ_FIRST(&f->session->dirty); x && x->found.is_valid; x = next) {
         next = TAILQ_NEXT(x, dirty_link);
         x->found.is_valid = false;
-        if (!put_partition(b, f, x, to) && !is_full) {
+        if (!put_partition(rm, f, x, to) && !is_full) {
             continue;
         }
         if (!a->responses_n || !slice_eq(a->responses[a->responses_n - 1].topic, x->topic)) {
@@ -147,16 +148,16 @@ static void put_topics(struct kbroker *b, struct kfetch *f, struct fetch_respons
     }
 }
 
-void kfetch_answer(struct kbroker *b, struct kfetch *f)
+void kfetch_answer(struct kmanager *rm, struct kfetch *f)
 {
     struct ksession *s = f->session;
     struct fetch_response a = {.session_id = s->cache ? s->id : 0};
     f->files = arena_alloc(f->mem, (size_t)f->task.work_n * sizeof(*f->files));
-    put_topics(b, f, &a);
+    put_topics(rm, f, &a);
     struct buf data = f->task.data; // the answer points into it, and into the session
     f->task.data = (struct buf){0};
-    kfetch_forget_records(b, f);
+    kfetch_forget_records(rm, f);
     f->done(f, &a);
     buf_fini(&data);
-    ksession_end(b, s);
+    ksession_end(rm, s);
 }

@@ -4,7 +4,8 @@
 #include "broker/server/fetch_session.h"
 
 #include "base/mem.h"
-#include "broker/server/server.h"
+#include "broker/server/partitions.h"
+#include "broker/server/replica.h"
 
 enum {
     VERSION_TOPIC_IDS = 13,
@@ -103,19 +104,19 @@ static void free_slots(struct ksessions *all, struct kslots *list)
 
 // ---- the cache
 
-void ksession_end(struct kbroker *b, struct ksession *s)
+void ksession_end(struct kmanager *rm, struct ksession *s)
 {
     s->fetch = NULL;
     if (!s->cache) {
-        free_slots(&b->fetches.sessions, &s->dirty);
-        free_slots(&b->fetches.sessions, &s->clean);
+        free_slots(&rm->fetches.sessions, &s->dirty);
+        free_slots(&rm->fetches.sessions, &s->clean);
         mem_free(s);
     }
 }
 
-void ksessions_drop(struct kbroker *b, struct ksession **cache)
+void ksessions_drop(struct kmanager *rm, struct ksession **cache)
 {
-    struct ksessions *all = &b->fetches.sessions;
+    struct ksessions *all = &rm->fetches.sessions;
     struct ksession *s = *cache;
     if (!s) {
         return;
@@ -128,47 +129,47 @@ void ksessions_drop(struct kbroker *b, struct ksession **cache)
     *cache = NULL;
     s->cache = NULL;
     if (!s->fetch) {
-        ksession_end(b, s);
+        ksession_end(rm, s);
     }
 }
 
-static bool fits(const struct kbroker *b, const struct ksession *s, size_t bytes)
+static bool fits(const struct kmanager *rm, const struct ksession *s, size_t bytes)
 {
-    const struct ksessions *all = &b->fetches.sessions;
+    const struct ksessions *all = &rm->fetches.sessions;
     return all->bytes + bytes <= KLIMIT_FETCH_SESSIONS_BYTES &&
-           (s->cache || (int64_t)all->n < b->set->fetch_sessions_max);
+           (s->cache || (int64_t)all->n < rm->set->fetch_sessions_max);
 }
 
 // Makes room for a session and more of its slots. Active consumers do not evict each other, because
 // all of them would then send full requests. A follower evicts any consumer.
-static bool make_room(struct kbroker *b, const struct ksession *s, size_t bytes)
+static bool make_room(struct kmanager *rm, const struct ksession *s, size_t bytes)
 {
-    struct ksessions *all = &b->fetches.sessions;
+    struct ksessions *all = &rm->fetches.sessions;
     if (bytes > KLIMIT_FETCH_SESSIONS_BYTES - s->bytes) {
         return false;
     }
-    for (struct ksession *old = TAILQ_FIRST(&all->cached), *next; old && !fits(b, s, bytes);
+    for (struct ksession *old = TAILQ_FIRST(&all->cached), *next; old && !fits(rm, s, bytes);
          old = next) {
         next = TAILQ_NEXT(old, link);
-        bool is_stale = mono_diff_ms(b->env->now, old->used) >= STALE_MS;
+        bool is_stale = mono_diff_ms(rm->env->now, old->used) >= STALE_MS;
         if (!is_stale && s->replica < 0) {
             break;
         }
         if (old != s && (is_stale || old->replica < 0)) {
             all->evictions++;
-            ksessions_drop(b, old->cache);
+            ksessions_drop(rm, old->cache);
         }
     }
-    return fits(b, s, bytes);
+    return fits(rm, s, bytes);
 }
 
-static void put_in_cache(struct kbroker *b, struct ksession *s, struct ksession **cache)
+static void put_in_cache(struct kmanager *rm, struct ksession *s, struct ksession **cache)
 {
-    struct ksessions *all = &b->fetches.sessions;
+    struct ksessions *all = &rm->fetches.sessions;
     s->id = all->last_id = all->last_id % INT32_MAX + 1;
     s->cache = cache;
     *cache = s;
-    knames_init(&s->table, b->env->seed);
+    knames_init(&s->table, rm->env->seed);
     TAILQ_INSERT_TAIL(&all->cached, s, link);
     all->n++;
 }
@@ -183,7 +184,7 @@ static struct slice topic_of(const struct ksession *s, struct slice name,
 
 // Whether the session can have all that the request names. A topic that access control has taken
 // out of the request would be missing for ever, because the client does not name it again.
-static bool can_hold(struct kbroker *b, const struct ksession *s, struct kfetch *f)
+static bool can_hold(struct kmanager *rm, const struct ksession *s, struct kfetch *f)
 {
     const struct fetch_request *q = f->request;
     size_t bytes = 0;
@@ -197,7 +198,7 @@ static bool can_hold(struct kbroker *b, const struct ksession *s, struct kfetch 
             bytes += find_slot(s, topic, t->partitions[k].partition) ? 0 : slot_size(topic);
         }
     }
-    return !f->is_partial && make_room(b, s, bytes);
+    return !f->is_partial && make_room(rm, s, bytes);
 }
 
 static void update(struct ksessions *all, struct ksession *s, const struct fetch_request *q)
@@ -232,12 +233,12 @@ static int32_t replica_of(const struct fetch_request *q)
                                                                    : q->replica_id;
 }
 
-static struct ksession *begin_full(struct kbroker *b, struct kfetch *f)
+static struct ksession *begin_full(struct kmanager *rm, struct kfetch *f)
 {
     const struct fetch_request *q = f->request;
     const struct ksession *old = *f->cache;
     if (old && (q->session_epoch == EPOCH_FIRST || q->session_id == old->id)) {
-        ksessions_drop(b, f->cache);
+        ksessions_drop(rm, f->cache);
     }
     struct ksession *s = mem_alloc(sizeof(*s));
     *s = (struct ksession){.replica = replica_of(q),
@@ -245,14 +246,14 @@ static struct ksession *begin_full(struct kbroker *b, struct kfetch *f)
                            .committed = q->isolation_level == KISOLATION_COMMITTED};
     TAILQ_INIT(&s->dirty);
     TAILQ_INIT(&s->clean);
-    if (q->session_epoch == EPOCH_FIRST && can_hold(b, s, f)) {
-        put_in_cache(b, s, f->cache);
+    if (q->session_epoch == EPOCH_FIRST && can_hold(rm, s, f)) {
+        put_in_cache(rm, s, f->cache);
     }
     return s;
 }
 
 // After each of these errors the client sends a full request.
-static int16_t check_incremental(struct kbroker *b, struct kfetch *f)
+static int16_t check_incremental(struct kmanager *rm, struct kfetch *f)
 {
     const struct fetch_request *q = f->request;
     const struct ksession *s = *f->cache;
@@ -266,37 +267,37 @@ static int16_t check_incremental(struct kbroker *b, struct kfetch *f)
         return KERR_FETCH_SESSION_TOPIC_ID_ERROR;
     }
     if (s->replica != replica_of(q) ||
-        s->committed != (q->isolation_level == KISOLATION_COMMITTED) || !can_hold(b, s, f)) {
-        ksessions_drop(b, f->cache);
+        s->committed != (q->isolation_level == KISOLATION_COMMITTED) || !can_hold(rm, s, f)) {
+        ksessions_drop(rm, f->cache);
         return KERR_FETCH_SESSION_ID_NOT_FOUND;
     }
     return KERR_NONE;
 }
 
-struct ksession *ksession_begin(struct kbroker *b, struct kfetch *f, int16_t *error)
+struct ksession *ksession_begin(struct kmanager *rm, struct kfetch *f, int16_t *error)
 {
     const struct fetch_request *q = f->request;
-    struct ksessions *all = &b->fetches.sessions;
+    struct ksessions *all = &rm->fetches.sessions;
     bool is_full = q->session_epoch <= EPOCH_FIRST;
     *error = KERR_NONE;
     if (!is_full) {
-        *error = check_incremental(b, f);
+        *error = check_incremental(rm, f);
     }
     if (*error) {
         return NULL;
     }
-    struct ksession *s = is_full ? begin_full(b, f) : *f->cache;
+    struct ksession *s = is_full ? begin_full(rm, f) : *f->cache;
     must(!s->fetch);
     s->fetch = f;
     update(all, s, q);
     if (s->cache) {
         s->epoch = ksession_next_epoch(s->epoch);
-        s->used = b->env->now;
+        s->used = rm->env->now;
         TAILQ_REMOVE(&all->cached, s, link);
         TAILQ_INSERT_TAIL(&all->cached, s, link);
     }
     if (s->cache && !is_full && s->table.n == 0) { // its last partition is forgotten
-        ksessions_drop(b, f->cache);
+        ksessions_drop(rm, f->cache);
     }
     return s;
 }

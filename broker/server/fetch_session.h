@@ -12,8 +12,11 @@
 #pragma once
 
 #include "broker/base/names.h"
-#include "broker/server/replica.h"
-#include "broker/server/request.h"
+#include "broker/partition/kpart.h"
+
+struct kfetch;
+struct kmanager;
+struct kpartition;
 
 enum { KISOLATION_COMMITTED = 1 }; // isolation_level of a consumer
 
@@ -70,11 +73,11 @@ struct ksessions {
 };
 
 // The session of a Fetch request, with the changes that it names. NULL: *error is the answer.
-struct ksession *ksession_begin(struct kbroker *b, struct kfetch *f, int16_t *error);
+struct ksession *ksession_begin(struct kmanager *rm, struct kfetch *f, int16_t *error);
 // The fetch is answered. A session that is not cached is freed.
-void ksession_end(struct kbroker *b, struct ksession *s);
+void ksession_end(struct kmanager *rm, struct ksession *s);
 // Takes the session of a connection out of the cache, if there is one.
-void ksessions_drop(struct kbroker *b, struct ksession **cache);
+void ksessions_drop(struct kmanager *rm, struct ksession **cache);
 
 // The epoch of the request that follows one with this epoch.
 static inline int32_t ksession_next_epoch(int32_t epoch)

@@ -3,8 +3,10 @@
 // What one partition has for a fetch. A consumer reads what is committed, at the leader or at a
 // follower in its rack (KIP-392). A follower reads up to the end of the leader's log, and its
 // offset acknowledges all records below.
+#include "broker/server/brokers.h"
+#include "broker/server/image.h"
 #include "broker/server/partitions.h"
-#include "broker/server/server.h"
+#include "broker/server/replica.h"
 
 enum { KREPLICA_DEBUGGING = -2 }; // the replica id of tools that read from any replica
 
@@ -13,9 +15,9 @@ static bool is_follower(const struct kslot *x)
     return x->session->replica >= 0;
 }
 
-static bool reads_by_rack(const struct kbroker *b)
+static bool reads_by_rack(const struct kmanager *rm)
 {
-    return *b->set->replica_selector != '\0';
+    return *rm->set->replica_selector != '\0';
 }
 
 static int64_t limit_of(const struct kslot *x)
@@ -46,7 +48,7 @@ int64_t kslot_take_gain(struct kslot *x)
 
 // Consumers at a follower see records only when the follower knows the high watermark. Without
 // them it goes along with the next records, which saves a round trip for each batch.
-bool kslot_is_urgent(const struct kbroker *b, const struct kslot *x)
+bool kslot_is_urgent(const struct kmanager *rm, const struct kslot *x)
 {
     const struct kpart *core = &x->partition->core;
     if (x->epoch != core->epoch) {
@@ -54,7 +56,7 @@ bool kslot_is_urgent(const struct kbroker *b, const struct kslot *x)
     }
     return is_follower(x) && x->session->cache &&
            (x->told.start != core->log.start ||
-            (reads_by_rack(b) && x->told.high_watermark != core->high_watermark));
+            (reads_by_rack(rm) && x->told.high_watermark != core->high_watermark));
 }
 
 // A follower that is not in sync gets there by a fetch, so each of its fetches counts.
@@ -80,10 +82,10 @@ bool kslot_is_throttled(const struct kslot *x)
 // ---- followers
 
 // Whether the follower is not registered, or the fetch is one of a former registration (KIP-903).
-static bool is_gone(const struct kbroker *b, const struct kslot *x)
+static bool is_gone(const struct kmanager *rm, const struct kslot *x)
 {
     const struct fetch_request *q = x->session->fetch->request;
-    const struct kcluster_broker *at = kbrokers_find(b, x->session->replica);
+    const struct kcluster_broker *at = kbrokers_find(rm->meta, x->session->replica);
     int64_t epoch = q->replica_state.replica_id >= 0 ? q->replica_state.replica_epoch : -1;
     return !at || (epoch >= 0 && epoch != at->epoch);
 }
@@ -92,7 +94,7 @@ static bool is_gone(const struct kbroker *b, const struct kslot *x)
 // nothing with this log from the start of the first epoch on. Kafka's followers see to that
 // themselves. One in the ISR is not cut below the high watermark: after the first epoch, a leader
 // of Kafka may have written old formats again.
-static bool predates_epochs(const struct kbroker *b, const struct kslot *x)
+static bool predates_epochs(const struct kmanager *rm, const struct kslot *x)
 {
     const struct fetch_request_partition *q = &x->asked;
     const struct kpart_replica *r = kpart_replica(&x->partition->core, x->session->replica);
@@ -101,17 +103,17 @@ static bool predates_epochs(const struct kbroker *b, const struct kslot *x)
         !epochs->n || (r->in_sync && epochs->v[0].start < x->partition->core.high_watermark)) {
         return false;
     }
-    const struct kcluster_broker *at = kbrokers_find(b, r->id);
+    const struct kcluster_broker *at = kbrokers_find(rm->meta, r->id);
     return at && at->ours;
 }
 
 // Kafka: Partition.fetchRecords
-static void examine_for_follower(struct kbroker *b, struct kslot *x)
+static void examine_for_follower(struct kmanager *rm, struct kslot *x)
 {
     struct kpartition *p = x->partition;
     const struct fetch_request_partition *q = &x->asked;
     int32_t replica = x->session->replica;
-    if (replica == b->self.id || !kpart_replica(&p->core, replica)) {
+    if (replica == rm->self || !kpart_replica(&p->core, replica)) {
         x->found.error =
             q->current_leader_epoch >= 0 ? KERR_UNKNOWN_LEADER_EPOCH : KERR_NOT_LEADER_OR_FOLLOWER;
         return;
@@ -120,18 +122,18 @@ static void examine_for_follower(struct kbroker *b, struct kslot *x)
         return; // an offset says what the follower had when it asked
     }
     // A DeleteRecords request may wait for the follower's new start.
-    b->waits_are_due |= q->log_start_offset > kpart_replica(&p->core, replica)->start;
+    rm->waits_are_due |= q->log_start_offset > kpart_replica(&p->core, replica)->start;
     struct plog_epoch ours = plog_epochs_end(&p->epochs, q->last_fetched_epoch, p->core.log.end);
     int32_t last_epoch = q->last_fetched_epoch;
-    if (predates_epochs(b, x)) {
+    if (predates_epochs(rm, x)) {
         ours = p->epochs.v[0];
         last_epoch = ours.epoch;
     }
     p->diverging = (struct kpart_epoch_end){-2, -1};
-    kpartition_step(b, p,
+    kpartition_step(rm, p,
                     (struct kpart_event){.type = KPART_FETCHED,
                                          .fetched = {.replica = replica,
-                                                     .is_gone = is_gone(b, x),
+                                                     .is_gone = is_gone(rm, x),
                                                      .start = q->log_start_offset,
                                                      .offset = q->fetch_offset,
                                                      .last_epoch = last_epoch,
@@ -147,18 +149,18 @@ static void examine_for_follower(struct kbroker *b, struct kslot *x)
 
 // Kafka: RackAwareReplicaSelector. Of the in-sync followers in the rack that have the offset, the
 // one with the most records. -1: there is none, or the leader is in the rack.
-static int32_t choose_replica(const struct kbroker *b, const struct kslot *x, struct slice rack)
+static int32_t choose_replica(const struct kmanager *rm, const struct kslot *x, struct slice rack)
 {
     const struct kpart *core = &x->partition->core;
     const struct kpart_replica *best = NULL;
     int64_t offset = x->asked.fetch_offset;
-    if (core->role != KPART_LEADER || slice_eq_str(rack, b->set->rack)) {
+    if (core->role != KPART_LEADER || slice_eq_str(rack, rm->set->rack)) {
         return -1;
     }
     for (int32_t i = 0; i < core->replicas_n; i++) {
         const struct kpart_replica *r = &core->replicas[i];
-        const struct kcluster_broker *at = kbrokers_find(b, r->id);
-        if (at && r->id != b->self.id && r->in_sync && r->start <= offset && offset <= r->end &&
+        const struct kcluster_broker *at = kbrokers_find(rm->meta, r->id);
+        if (at && r->id != rm->self && r->in_sync && r->start <= offset && offset <= r->end &&
             at->rack.p && slice_eq(at->rack, rack) && (!best || r->end > best->end)) {
             best = r;
         }
@@ -168,11 +170,11 @@ static int32_t choose_replica(const struct kbroker *b, const struct kslot *x, st
 
 // ---- both
 
-static int16_t attach(struct kbroker *b, struct kslot *x)
+static int16_t attach(struct kmanager *rm, struct kslot *x)
 {
-    const struct ktopic *t = x->session->by_id
-                                 ? ktopics_get_id(&b->topics, (const struct kmsg_uuid *)x->topic.p)
-                                 : ktopics_get(&b->topics, x->topic);
+    const struct ktopic *t =
+        x->session->by_id ? ktopics_get_id(&rm->meta->topics, (const struct kmsg_uuid *)x->topic.p)
+                          : ktopics_get(&rm->meta->topics, x->topic);
     int16_t error = KERR_UNKNOWN_TOPIC_ID;
     if (t || !x->session->by_id) {
         kslot_attach(x, kpartition_find_open(t, x->asked.partition, &error));
@@ -199,13 +201,13 @@ static int16_t check(const struct kslot *x)
                : kpart_check_epoch(&p->core, x->asked.current_leader_epoch);
 }
 
-void kslot_examine(struct kbroker *b, struct kslot *x)
+void kslot_examine(struct kmanager *rm, struct kslot *x)
 {
     const struct fetch_request *q = x->session->fetch->request;
     struct kfinding *found = &x->found;
     *found = (struct kfinding){.is_valid = true, .preferred = -1, .diverging = {-1, -1}};
     if (!x->partition) {
-        found->error = attach(b, x);
+        found->error = attach(rm, x);
     }
     if (!x->partition) {
         return;
@@ -216,11 +218,11 @@ void kslot_examine(struct kbroker *b, struct kslot *x)
     x->limit = limit_of(x);
     x->bytes = kpart_bytes(core, !is_follower(x));
     found->error = check(x);
-    if (!found->error && kcondition_withholds(b, x->partition)) {
+    if (!found->error && kcondition_withholds(rm, x->partition)) {
         found->error = KERR_NOT_LEADER_OR_FOLLOWER;
     }
     if (!found->error && is_follower(x)) {
-        examine_for_follower(b, x);
+        examine_for_follower(rm, x);
     }
     if (found->error || found->diverging.epoch >= 0) {
         return;
@@ -229,8 +231,8 @@ void kslot_examine(struct kbroker *b, struct kslot *x)
         found->error = KERR_OFFSET_OUT_OF_RANGE;
         return;
     }
-    if (reads_by_rack(b) && q->rack_id.n && !is_follower(x)) {
-        found->preferred = choose_replica(b, x, q->rack_id);
+    if (reads_by_rack(rm) && q->rack_id.n && !is_follower(x)) {
+        found->preferred = choose_replica(rm, x, q->rack_id);
     }
     found->has_records = found->preferred < 0 && offset < x->limit;
 }

@@ -3,12 +3,14 @@
 // FindCoordinator: the coordinator of a group or transactional id is the leader of its partition of
 // an internal topic, which is made by the first question.
 #include "broker/base/text.h"
-#include "broker/server/server.h"
+#include "broker/server/access.h"
+#include "broker/server/coordinators.h"
+#include "broker/server/handlers.h"
 
 enum { KEY_GROUP, KEY_TRANSACTION }; // key_type
 enum { VERSION_MANY_KEYS = 4 };
 
-static void find(struct kbroker *b, struct krequest *r, struct slice key,
+static void find(struct khandlers *h, struct krequest *r, struct slice key,
                  struct find_coordinator_response_coordinator *to)
 {
     const struct find_coordinator_request *q = r->msg;
@@ -22,15 +24,15 @@ static void find(struct kbroker *b, struct krequest *r, struct slice key,
         return;
     }
     bool of_group = q->key_type == KEY_GROUP;
-    if (!kaccess(b, r, of_group ? KACL_GROUP : KACL_TRANSACTIONAL_ID, key, KACL_DESCRIBE)) {
+    if (!kaccess(r, of_group ? KACL_GROUP : KACL_TRANSACTIONAL_ID, key, KACL_DESCRIBE)) {
         to->error_code =
             of_group ? KERR_GROUP_AUTHORIZATION_FAILED : KERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
         return;
     }
     int32_t partition;
-    const struct kcluster_broker *leader =
-        kcoordinator_find(of_group ? &b->groups : &b->txns, key, &partition);
-    const struct kcluster_endpoint *e = leader ? kbroker_endpoint(b, r, leader) : NULL;
+    const struct kcluster_broker *leader = kcoordinator_find(
+        of_group ? &h->coordinators->groups : &h->coordinators->txns, key, &partition);
+    const struct kcluster_endpoint *e = leader ? kbroker_endpoint(h, r, leader) : NULL;
     if (!e) {
         to->error_code = KERR_COORDINATOR_NOT_AVAILABLE; // the client asks again
     } else {
@@ -40,7 +42,7 @@ static void find(struct kbroker *b, struct krequest *r, struct slice key,
     }
 }
 
-void kserve_find_coordinator(struct kbroker *b, struct krequest *r)
+void kserve_find_coordinator(struct khandlers *h, struct krequest *r)
 {
     const struct find_coordinator_request *q = r->msg;
     struct find_coordinator_response *a = krequest_make(r, &kmsg_find_coordinator_response, 1);
@@ -48,7 +50,7 @@ void kserve_find_coordinator(struct kbroker *b, struct krequest *r)
     a->coordinators = krequest_make(r, &kmsg_find_coordinator_response_coordinator, n);
     a->coordinators_n = n;
     for (int32_t i = 0; i < n; i++) {
-        find(b, r, r->head.version < VERSION_MANY_KEYS ? q->key : q->coordinator_keys[i],
+        find(h, r, r->head.version < VERSION_MANY_KEYS ? q->key : q->coordinator_keys[i],
              &a->coordinators[i]);
     }
     if (r->head.version < VERSION_MANY_KEYS) {
@@ -59,5 +61,5 @@ void kserve_find_coordinator(struct kbroker *b, struct krequest *r)
         a->host = one->host;
         a->port = one->port;
     }
-    krequest_answer(b, r, a);
+    krequest_answer(r, a);
 }

@@ -1,22 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Consumer groups and their offsets: the requests go to the group coordinator (broker/group).
-#include "broker/server/server.h"
+#include "broker/server/coordinators.h"
+#include "broker/server/handlers.h"
+#include "broker/server/image.h"
+#include "broker/server/partitions.h"
+#include "broker/server/verify.h"
 
 static void cancel(struct krequest *r)
 {
-    struct kbroker *b = r->b;
-    kcoordinator_step(&b->groups,
+    struct khandlers *h = r->handlers;
+    kcoordinator_step(&h->coordinators->groups,
                       (struct kcoord_event){.type = KCOORD_GONE, .request = r->operation});
 }
 
-static void serve(struct kbroker *b, struct krequest *r, const int16_t *refused)
+static void serve(struct khandlers *h, struct krequest *r, const int16_t *refused)
 {
     struct kcoordinator_call *call = kcoordinator_call_of(r);
     call->request.refused = refused;
     r->operation = &call->request;
     r->cancel = cancel;
-    kcoordinator_serve(&b->groups, call);
+    kcoordinator_serve(&h->coordinators->groups, call);
 }
 
 // The errors for the partitions of a request, in its order.
@@ -25,10 +29,10 @@ struct refusals {
     bool any;
 };
 
-static void check_partition(struct kbroker *b, struct refusals *f, struct slice topic,
+static void check_partition(struct khandlers *h, struct refusals *f, struct slice topic,
                             int32_t index)
 {
-    const struct ktopic *t = ktopics_get(&b->topics, topic);
+    const struct ktopic *t = ktopics_get(&h->meta->topics, topic);
     bool exists = t && index >= 0 && index < t->is->partitions_n;
     buf_put(&f->errors, &(int16_t){exists ? KERR_NONE : KERR_UNKNOWN_TOPIC_OR_PARTITION},
             sizeof(int16_t));
@@ -43,33 +47,33 @@ static const int16_t *keep_errors(struct krequest *r, struct refusals *f)
     return all;
 }
 
-static const int16_t *refusals_of(struct kbroker *b, struct krequest *r,
+static const int16_t *refusals_of(struct khandlers *h, struct krequest *r,
                                   const struct offset_commit_request *q)
 {
     struct refusals f = {0};
     for (int32_t i = 0; i < q->topics_n; i++) {
         for (int32_t k = 0; k < q->topics[i].partitions_n; k++) {
-            check_partition(b, &f, q->topics[i].name, q->topics[i].partitions[k].partition_index);
+            check_partition(h, &f, q->topics[i].name, q->topics[i].partitions[k].partition_index);
         }
     }
     return keep_errors(r, &f);
 }
 
-void kserve_offset_delete(struct kbroker *b, struct krequest *r)
+void kserve_offset_delete(struct khandlers *h, struct krequest *r)
 {
     const struct offset_delete_request *q = r->msg;
     struct refusals f = {0};
     for (int32_t i = 0; i < q->topics_n; i++) {
         for (int32_t k = 0; k < q->topics[i].partitions_n; k++) {
-            check_partition(b, &f, q->topics[i].name, q->topics[i].partitions[k].partition_index);
+            check_partition(h, &f, q->topics[i].name, q->topics[i].partitions[k].partition_index);
         }
     }
-    serve(b, r, keep_errors(r, &f));
+    serve(h, r, keep_errors(r, &f));
 }
 
-void kserve_offset_commit(struct kbroker *b, struct krequest *r)
+void kserve_offset_commit(struct khandlers *h, struct krequest *r)
 {
-    serve(b, r, refusals_of(b, r, r->msg));
+    serve(h, r, refusals_of(h, r, r->msg));
 }
 
 // ---- TxnOffsetCommit: an OffsetCommit in a transaction
@@ -110,9 +114,8 @@ static const struct offset_commit_request *as_offset_commit(struct krequest *r)
 }
 
 // error: of all partitions that are not refused, unless there is an answer from the coordinator.
-static void answer_txn_commit(struct kbroker *b, struct krequest *r,
-                              const struct offset_commit_response *from, const int16_t *refused,
-                              int16_t error)
+static void answer_txn_commit(struct krequest *r, const struct offset_commit_response *from,
+                              const int16_t *refused, int16_t error)
 {
     const struct txn_offset_commit_request *q = r->msg;
     struct txn_offset_commit_response *a = krequest_make(r, &kmsg_txn_offset_commit_response, 1);
@@ -132,14 +135,13 @@ static void answer_txn_commit(struct kbroker *b, struct krequest *r,
                 e == KERR_COORDINATOR_LOAD_IN_PROGRESS && old ? KERR_COORDINATOR_NOT_AVAILABLE : e;
         }
     }
-    krequest_answer(b, r, a);
+    krequest_answer(r, a);
 }
 
 static void on_committed(struct kcoordinator_call *call, const void *response)
 {
     struct krequest *r = call->owner;
-    struct kbroker *b = r->b;
-    answer_txn_commit(b, r, response, NULL, KERR_NONE);
+    answer_txn_commit(r, response, NULL, KERR_NONE);
 }
 
 static int16_t error_of_question(const struct krequest *r, int16_t error)
@@ -159,16 +161,16 @@ static int16_t error_of_question(const struct krequest *r, int16_t error)
 static void on_question(struct kquestion *q)
 {
     struct txn_commit *t = (struct txn_commit *)q;
-    struct kbroker *b = t->request->b;
+    struct khandlers *h = t->request->handlers;
     if (t->part.error) {
-        answer_txn_commit(b, t->request, NULL, t->call->request.refused,
+        answer_txn_commit(t->request, NULL, t->call->request.refused,
                           error_of_question(t->request, t->part.error));
     } else {
-        kcoordinator_serve(&b->groups, t->call);
+        kcoordinator_serve(&h->coordinators->groups, t->call);
     }
 }
 
-void kserve_txn_offset_commit(struct kbroker *b, struct krequest *r)
+void kserve_txn_offset_commit(struct khandlers *h, struct krequest *r)
 {
     const struct txn_offset_commit_request *q = r->msg;
     struct txn_commit *t = arena_zalloc(&r->mem, sizeof(*t));
@@ -178,22 +180,24 @@ void kserve_txn_offset_commit(struct kbroker *b, struct krequest *r)
                                                .version = VERSION_OFFSET_COMMIT,
                                                .client_id = r->head.client,
                                                .msg = commit,
-                                               .refused = refusals_of(b, r, commit),
+                                               .refused = refusals_of(h, r, commit),
                                                .in_txn = true,
                                                .producer_id = q->producer_id,
                                                .producer_epoch = q->producer_epoch};
     t->call->done = on_committed;
     t->request = r;
     int32_t partition = 0;
-    const struct kcluster_broker *leader = kcoordinator_find(&b->groups, q->group_id, &partition);
+    const struct kcluster_broker *leader =
+        kcoordinator_find(&h->coordinators->groups, q->group_id, &partition);
     int16_t error;
     const struct kpartition *p =
-        leader ? kpartition_find(b, SLICE_LIT(KGROUPS_TOPIC), partition, -1, &error) : NULL;
+        leader ? kpartition_find(h->replicas, SLICE_LIT(KGROUPS_TOPIC), partition, -1, &error)
+               : NULL;
     if (!p) {
-        answer_txn_commit(b, r, NULL, t->call->request.refused,
+        answer_txn_commit(r, NULL, t->call->request.refused,
                           leader ? KERR_NOT_COORDINATOR : KERR_COORDINATOR_NOT_AVAILABLE);
     } else if (kwriters_may(&p->writers, q->producer_id, q->producer_epoch)) {
-        kcoordinator_serve(&b->groups, t->call);
+        kcoordinator_serve(&h->coordinators->groups, t->call);
     } else {
         t->part =
             (struct kquestion_part){.topic = SLICE_LIT(KGROUPS_TOPIC), .partition = partition};
@@ -203,16 +207,16 @@ void kserve_txn_offset_commit(struct kbroker *b, struct krequest *r)
                                          .parts = &t->part,
                                          .parts_n = 1,
                                          .done = on_question};
-        if (!kquestion_ask(b, &t->question)) {
+        if (!kquestion_ask(h->coordinators, &t->question)) {
             on_question(&t->question);
         }
     }
 }
 
-#define SERVE(name)                                           \
-    void kserve_##name(struct kbroker *b, struct krequest *r) \
-    {                                                         \
-        serve(b, r, NULL);                                    \
+#define SERVE(name)                                             \
+    void kserve_##name(struct khandlers *h, struct krequest *r) \
+    {                                                           \
+        serve(h, r, NULL);                                      \
     }
 SERVE(offset_fetch)
 SERVE(join_group)

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/server/server.h"
+#include "broker/server/handlers.h"
+#include "broker/server/admin.h"
+#include "broker/server/brokers.h"
+#include "broker/server/conn.h"
+#include "broker/server/state_topic.h"
 
 struct kadmin *kadmin_new(struct krequest *r, int32_t items_n, void (*finish)(struct kadmin *a))
 {
-    struct kbroker *b = r->b;
-    struct kadmin *a = kpending_new(b, &r->mem, items_n);
+    struct khandlers *h = r->handlers;
+    struct kadmin *a = kpending_new(h->admin, &r->mem, items_n);
     a->finish = finish;
     a->owner = r;
     return a;
@@ -17,17 +21,17 @@ void kadmin_wait(struct kadmin *a, int32_t timeout_ms)
     }
 }
 
-const struct kcluster_endpoint *kbroker_endpoint(const struct kbroker *b, const struct krequest *r,
+const struct kcluster_endpoint *kbroker_endpoint(const struct khandlers *h,
+                                                 const struct krequest *r,
                                                  const struct kcluster_broker *of)
 {
-    return kbrokers_endpoint(b, of, r->conn ? r->conn->listener : 0);
+    return kbrokers_endpoint(h->meta, of, r->conn ? r->conn->listener : 0);
 }
 
 static void respond(struct kcoordinator_call *call, const void *response)
 {
     struct krequest *r = call->owner;
-    struct kbroker *b = r->b;
-    krequest_answer(b, r, response);
+    krequest_answer(r, response);
 }
 
 struct kcoordinator_call *kcoordinator_call_of(struct krequest *r)

@@ -1,52 +1,69 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/image.h"
+#include "broker/base/loop.h"
 
-#include "broker/server/server.h"
-
-static void apply_topic(struct kbroker *b, struct kcluster_news *n, struct kmetadata_delta *d)
+void kmetadata_init(struct kmetadata *meta, struct kloop *loop, const struct ksettings *file,
+                    struct kbroker_self self)
 {
-    struct ktopic *t = ktopics_get(&b->topics, n->topic->name);
+    *meta = (struct kmetadata){
+        .env = loop->env, .loop = loop, .set = file, .self = self, .controller = -1, .version = 1};
+    ktopics_init(&meta->topics, meta->env->seed);
+    kentities_init(&meta->entities, meta->env->seed);
+    kbroker_config_init(meta);
+}
+
+void kmetadata_fini(struct kmetadata *meta)
+{
+    ktopics_fini(&meta->topics);
+    kentities_fini(&meta->entities);
+    kcluster_news_free(&meta->brokers);
+    kbroker_config_fini(meta);
+}
+
+static void apply_topic(struct kmetadata *meta, struct kcluster_news *n, struct kmetadata_delta *d)
+{
+    struct ktopic *t = ktopics_get(&meta->topics, n->topic->name);
     // While the coordination service was away, another topic may have taken the name.
     if (t && (n->type == KCLUSTER_GONE || n->topic->created != t->is->created)) {
-        ktopics_remove(&b->topics, t);
+        ktopics_remove(&meta->topics, t);
         d->removed_topic = t;
     }
     if (n->type == KCLUSTER_TOPIC) {
-        d->topic = ktopics_put(b, n, &d->spent);
+        d->topic = ktopics_put(meta, n, &d->spent);
     }
 }
 
-static void apply_entity(struct kbroker *b, struct kcluster_news *n, struct kmetadata_delta *d)
+static void apply_entity(struct kmetadata *meta, struct kcluster_news *n, struct kmetadata_delta *d)
 {
-    d->removed_entity = kentities_remove(&b->entities, n->topic->name);
+    d->removed_entity = kentities_remove(&meta->entities, n->topic->name);
     if (n->topic->settings_version) {
-        d->entity = kentities_put(b, n);
+        d->entity = kentities_put(meta, n);
         d->spent = NULL;
     }
     d->settings = kbroker_config_is(n->topic->name);
     if (d->settings) {
-        kbroker_config_on_news(b);
-        ktopics_configure(b);
+        kbroker_config_on_news(meta);
+        ktopics_configure(meta);
     }
 }
 
-struct kmetadata_delta kmetadata_apply(struct kbroker *b, struct kcluster_news *n)
+struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_news *n)
 {
     struct kmetadata_delta d = {.spent = n};
-    b->version++;
+    meta->version++;
     if (n->type == KCLUSTER_BROKERS) {
-        d.spent = b->brokers;
+        d.spent = meta->brokers;
         d.brokers = true;
-        b->brokers = n;
+        meta->brokers = n;
     } else if (n->type == KCLUSTER_CONTROLLER) {
         d.controller = true;
-        b->controller = (int32_t)n->number;
+        meta->controller = (int32_t)n->number;
     } else if (n->type == KCLUSTER_READY) {
-        d.became_ready = b->ready = true;
+        d.became_ready = meta->ready = true;
     } else if (n->type == KCLUSTER_ENTITY) {
-        apply_entity(b, n, &d);
+        apply_entity(meta, n, &d);
     } else {
-        apply_topic(b, n, &d);
+        apply_topic(meta, n, &d);
     }
     return d;
 }

@@ -2,7 +2,8 @@
 #include "broker/server/intake.h"
 
 #include "base/mem.h"
-#include "broker/server/server.h"
+#include "broker/base/loop.h"
+#include "broker/server/net.h"
 
 enum {
     HEADER_MIN = 8,                // key, version, correlation id
@@ -64,10 +65,10 @@ void kintake_recycle(struct kintake *in, struct buf *frame)
 
 // ---- the pools
 
-static void resize(struct kbroker *b, struct kconn *c, size_t cap)
+static void resize(struct knet *net, struct kconn *c, size_t cap)
 {
     struct kincoming *in = &c->in;
-    in->since = in->taken ? in->since : b->env->now;
+    in->since = in->taken ? in->since : net->env->now;
     in->pool->taken += cap - in->frame.cap;
     in->taken += cap - in->frame.cap;
     in->frame.p = mem_realloc(in->frame.p, cap);
@@ -75,7 +76,7 @@ static void resize(struct kbroker *b, struct kconn *c, size_t cap)
 }
 
 // Gives a frame more memory. False: there is none at present.
-static bool grow(struct kbroker *b, struct kconn *c)
+static bool grow(struct knet *net, struct kconn *c)
 {
     const struct kpool *pool = c->in.pool;
     size_t cap = c->in.frame.cap, missing = c->in.frame_len - cap;
@@ -83,24 +84,25 @@ static bool grow(struct kbroker *b, struct kconn *c)
     if (missing < step || pool->taken + missing <= pool->max / 2) {
         step = missing;
     }
-    if (b->loop.budget.requests_full || (pool->finisher != c && pool->taken + step > pool->max)) {
+    if (net->loop->budget.requests_full ||
+        (pool->finisher != c && pool->taken + step > pool->max)) {
         return false;
     }
-    resize(b, c, cap + step);
+    resize(net, c, cap + step);
     return true;
 }
 
 static void on_timer(void *owner);
 
-static void set_timer(struct kbroker *b)
+static void set_timer(struct knet *net)
 {
-    if (!b->conns.intake.timer.place) {
-        ktimer_init(&b->conns.intake.timer, on_timer, b);
-        kloop_after(&b->loop, &b->conns.intake.timer, CHECK_MS);
+    if (!net->intake.timer.place) {
+        ktimer_init(&net->intake.timer, on_timer, net);
+        kloop_after(net->loop, &net->intake.timer, CHECK_MS);
     }
 }
 
-static void set_waits(struct kbroker *b, struct kconn *c, bool waits)
+static void set_waits(struct knet *net, struct kconn *c, bool waits)
 {
     if (waits == c->in.waits) {
         return;
@@ -108,21 +110,21 @@ static void set_waits(struct kbroker *b, struct kconn *c, bool waits)
     c->in.waits = waits;
     if (waits) {
         TAILQ_INSERT_TAIL(&c->in.pool->waiting, c, in.waits_link);
-        set_timer(b);
+        set_timer(net);
     } else {
         TAILQ_REMOVE(&c->in.pool->waiting, c, in.waits_link);
-        c->in.since = b->env->now;
+        c->in.since = net->env->now;
     }
-    kconn_update_pause(b, c);
+    kconn_update_pause(net, c);
 }
 
-static void offer(struct kbroker *b, struct kconn *c);
+static void offer(struct knet *net, struct kconn *c);
 
-static void resume(struct kbroker *b, struct kconn *c)
+static void resume(struct knet *net, struct kconn *c)
 {
-    if (grow(b, c)) {
-        set_waits(b, c, false);
-        offer(b, c);
+    if (grow(net, c)) {
+        set_waits(net, c, false);
+        offer(net, c);
     }
 }
 
@@ -132,7 +134,7 @@ static size_t missing_of(const struct kconn *c)
 }
 
 // If unfinished requests have taken all memory, the one that is nearest to its end is finished.
-static void choose_finisher(struct kbroker *b, struct kpool *pool)
+static void choose_finisher(struct knet *net, struct kpool *pool)
 {
     if (pool->finisher || TAILQ_EMPTY(&pool->waiting)) {
         return;
@@ -142,40 +144,40 @@ static void choose_finisher(struct kbroker *b, struct kpool *pool)
         best = missing_of(c) < missing_of(best) ? c : best;
     }
     pool->finisher = best;
-    resume(b, best);
+    resume(net, best);
 }
 
-static void serve_waiting(struct kbroker *b, struct kpool *pool)
+static void serve_waiting(struct knet *net, struct kpool *pool)
 {
     for (struct kconn *c = TAILQ_FIRST(&pool->waiting), *next; c; c = next) {
         next = TAILQ_NEXT(c, in.waits_link);
-        resume(b, c);
+        resume(net, c);
     }
-    choose_finisher(b, pool);
+    choose_finisher(net, pool);
 }
 
-void kintake_serve_waiting(struct kbroker *b)
+void kintake_serve_waiting(struct knet *net)
 {
-    serve_waiting(b, &b->conns.intake.pool);
-    serve_waiting(b, &b->conns.intake.login_pool);
+    serve_waiting(net, &net->intake.pool);
+    serve_waiting(net, &net->intake.login_pool);
 }
 
-static void release(struct kbroker *b, struct kconn *c)
+static void release(struct knet *net, struct kconn *c)
 {
     struct kpool *pool = c->in.pool;
     if (c->in.taken || (pool && pool->finisher == c)) {
         pool->taken -= c->in.taken;
         pool->finisher = pool->finisher == c ? NULL : pool->finisher;
         c->in.taken = 0;
-        serve_waiting(b, pool);
+        serve_waiting(net, pool);
     }
 }
 
-void kintake_drop(struct kbroker *b, struct kconn *c)
+void kintake_drop(struct knet *net, struct kconn *c)
 {
-    set_waits(b, c, false);
+    set_waits(net, c, false);
     buf_fini(&c->in.frame);
-    release(b, c);
+    release(net, c);
 }
 
 // ---- frames
@@ -195,25 +197,25 @@ static const char *foreign(const uint8_t *p)
     return NULL;
 }
 
-static bool begin_frame(struct kbroker *b, struct kconn *c)
+static bool begin_frame(struct knet *net, struct kconn *c)
 {
     int64_t len = (int32_t)be32_get(c->in.head);
-    bool is_in = kauth_is_in(b, c);
+    bool is_in = kauth_is_in(net, c);
     const char *what = foreign(c->in.head);
     if (!is_in && len > KLIMIT_LOGIN_REQUEST_BYTES) {
-        kconn_refuse(b, c, "%s",
+        kconn_refuse(net, c, "%s",
                      what ? what
                           : "it sends a large request before it has authenticated (" KLIMIT_NAME(
                                 LOGIN_REQUEST_BYTES) ")");
-    } else if (len > b->set->request_max && what) {
-        kconn_refuse(b, c, "%s", what);
-    } else if (len < 0 || len > b->set->request_max) {
-        kconn_refuse(b, c, "a request of %lld bytes; socket.request.max.bytes is %lld",
-                     (long long)len, (long long)b->set->request_max);
+    } else if (len > net->set->request_max && what) {
+        kconn_refuse(net, c, "%s", what);
+    } else if (len < 0 || len > net->set->request_max) {
+        kconn_refuse(net, c, "a request of %lld bytes; socket.request.max.bytes is %lld",
+                     (long long)len, (long long)net->set->request_max);
     } else if (len < HEADER_MIN && !c->auth.raw) {
-        kconn_refuse(b, c, "it sends something else than Kafka's requests");
+        kconn_refuse(net, c, "it sends something else than Kafka's requests");
     } else {
-        struct kintake *in = &b->conns.intake;
+        struct kintake *in = &net->intake;
         c->in.frame_len = (size_t)len;
         c->in.pool = is_in ? &in->pool : &in->login_pool;
         take_memory(in, &c->in.frame,
@@ -222,51 +224,51 @@ static bool begin_frame(struct kbroker *b, struct kconn *c)
     return !c->closing;
 }
 
-static void end_frame(struct kbroker *b, struct kconn *c)
+static void end_frame(struct knet *net, struct kconn *c)
 {
     struct buf why = {0};
     c->in.head_n = 0;
-    if (kauth_is_raw(b, c, buf_slice(&c->in.frame))) {
-        kauth_on_raw(b, c, buf_slice(&c->in.frame));
-        kintake_recycle(&b->conns.intake, &c->in.frame);
-        release(b, c);
+    if (kauth_is_raw(net, c, buf_slice(&c->in.frame))) {
+        kauth_on_raw(net, c, buf_slice(&c->in.frame));
+        kintake_recycle(&net->intake, &c->in.frame);
+        release(net, c);
         return;
     }
-    struct krequest *r = krequest_new(b, &c->in.frame, &why);
+    struct krequest *r = krequest_new(net, &c->in.frame, &why);
     if (r) {
-        kconn_on_request(b, c, r);
-        release(b, c);
+        kconn_on_request(net, c, r);
+        release(net, c);
     } else {
-        kconn_refuse(b, c, "%.*s", SLICE_ARG(buf_slice(&why)));
+        kconn_refuse(net, c, "%.*s", SLICE_ARG(buf_slice(&why)));
     }
     buf_fini(&why);
 }
 
 // The rest of a large frame can be read into its own memory.
-static void offer(struct kbroker *b, struct kconn *c)
+static void offer(struct knet *net, struct kconn *c)
 {
     const struct kincoming *in = &c->in;
     size_t room = in->frame.cap - in->frame.n, missing = in->frame_len - in->frame.n;
     room = room < missing ? room : missing;
     if (missing >= OFFER_MIN && room) {
-        b->env->ops->offer(b->env, c->id, in->frame.p + in->frame.n,
-                           room < OFFER_MAX ? room : OFFER_MAX);
+        net->env->ops->offer(net->env, c->id, in->frame.p + in->frame.n,
+                             room < OFFER_MAX ? room : OFFER_MAX);
     }
 }
 
 // A frame has come in up to here.
-static void go_on(struct kbroker *b, struct kconn *c)
+static void go_on(struct knet *net, struct kconn *c)
 {
-    if (c->in.frame.n < c->in.frame.cap || grow(b, c)) {
-        offer(b, c);
+    if (c->in.frame.n < c->in.frame.cap || grow(net, c)) {
+        offer(net, c);
     } else {
-        set_waits(b, c, true);
-        choose_finisher(b, c->in.pool);
+        set_waits(net, c, true);
+        choose_finisher(net, c->in.pool);
     }
 }
 
 // Returns how many bytes it has taken.
-static size_t take(struct kbroker *b, struct kconn *c, struct slice data)
+static size_t take(struct knet *net, struct kconn *c, struct slice data)
 {
     struct buf *f = &c->in.frame;
     size_t missing = c->in.frame_len - f->n;
@@ -276,43 +278,43 @@ static size_t take(struct kbroker *b, struct kconn *c, struct slice data)
         return n;
     }
     if (f->n + n > f->cap) { // env has read more than was offered
-        resize(b, c, f->n + n);
+        resize(net, c, f->n + n);
     }
     buf_put(f, data.p, n);
     return n;
 }
 
-void kintake_on_data(struct kbroker *b, const struct env_event *ev)
+void kintake_on_data(struct knet *net, const struct env_event *ev)
 {
-    struct kconn *c = kconn_at(b, ev->conn);
+    struct kconn *c = kconn_at(net, ev->conn);
     struct slice data = ev->data;
     c->heard = ev->now;
     while (data.n && !c->closing) {
         if (c->in.head_n < sizeof(c->in.head)) {
             c->in.head[c->in.head_n++] = data.p[0];
             data = slice_skip(data, 1);
-            if (c->in.head_n < sizeof(c->in.head) || !begin_frame(b, c)) {
+            if (c->in.head_n < sizeof(c->in.head) || !begin_frame(net, c)) {
                 continue;
             }
         }
-        data = slice_skip(data, take(b, c, data));
+        data = slice_skip(data, take(net, c, data));
         if (c->in.frame.n == c->in.frame_len) {
-            end_frame(b, c);
+            end_frame(net, c);
         } else if (data.n == 0) {
-            go_on(b, c);
+            go_on(net, c);
         }
     }
 }
 
 // The limit that a client has exceeded while others wait for its memory. NULL: none.
-static const char *exceeded_by(const struct kbroker *b, const struct kconn *c)
+static const char *exceeded_by(const struct knet *net, const struct kconn *c)
 {
     const struct kincoming *in = &c->in;
     if (!in->taken || c->paused || TAILQ_EMPTY(&in->pool->waiting)) {
         return NULL;
     }
-    int64_t ms = mono_diff_ms(b->env->now, in->since);
-    int64_t silent_ms = mono_diff_ms(b->env->now, c->heard);
+    int64_t ms = mono_diff_ms(net->env->now, in->since);
+    int64_t silent_ms = mono_diff_ms(net->env->now, c->heard);
     if (ms >= KLIMIT_RECEIVE_PAUSE_MS && silent_ms >= KLIMIT_RECEIVE_PAUSE_MS) {
         return KLIMIT_NAME(RECEIVE_PAUSE_MS);
     }
@@ -321,18 +323,18 @@ static const char *exceeded_by(const struct kbroker *b, const struct kconn *c)
 
 static void on_timer(void *owner)
 {
-    struct kbroker *b = owner;
-    const struct kintake *in = &b->conns.intake;
-    for (size_t i = 0; i < b->conns.at_cap && !b->loop.budget.requests_full; i++) {
-        struct kconn *c = b->conns.at[i];
-        const char *limit = c ? exceeded_by(b, c) : NULL;
+    struct knet *net = owner;
+    const struct kintake *in = &net->intake;
+    for (size_t i = 0; i < net->at_cap && !net->loop->budget.requests_full; i++) {
+        struct kconn *c = net->at[i];
+        const char *limit = c ? exceeded_by(net, c) : NULL;
         if (limit) {
-            kconn_refuse(b, c,
+            kconn_refuse(net, c,
                          "a large request came in slowly, while others waited for its memory (%s)",
                          limit);
         }
     }
     if (!TAILQ_EMPTY(&in->pool.waiting) || !TAILQ_EMPTY(&in->login_pool.waiting)) {
-        set_timer(b);
+        set_timer(net);
     }
 }

@@ -15,8 +15,8 @@
 #include "broker/base/timers.h"
 #include "env.h"
 
-struct kbroker;
 struct kconn;
+struct knet;
 
 // Of one connection.
 struct kincoming {
@@ -50,10 +50,10 @@ struct kintake {
 
 void kintake_init(struct kintake *in);
 void kintake_fini(struct kintake *in);
-void kintake_on_data(struct kbroker *b, const struct env_event *ev);
+void kintake_on_data(struct knet *net, const struct env_event *ev);
 // Reads the requests that have waited for memory, as far as there is some.
-void kintake_serve_waiting(struct kbroker *b);
+void kintake_serve_waiting(struct knet *net);
 // Gives up what has come in of the present frame.
-void kintake_drop(struct kbroker *b, struct kconn *c);
+void kintake_drop(struct knet *net, struct kconn *c);
 // The frame of a request that is answered.
 void kintake_recycle(struct kintake *in, struct buf *frame);

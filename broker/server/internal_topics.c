@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/internal_topics.h"
-
-#include "broker/server/server.h"
+#include "broker/server/admin.h"
+#include "broker/server/administration.h"
+#include "broker/server/image.h"
 
 enum { OFFSETS, TRANSACTIONS };
 
@@ -18,24 +19,25 @@ static int which_is(struct slice name)
     return slice_eq_str(name, topics[OFFSETS].name) ? OFFSETS : TRANSACTIONS;
 }
 
-static int32_t wanted_replicas(const struct kbroker *b, int which)
+static int32_t wanted_replicas(const struct kadministration *admin, int which)
 {
-    return (int32_t)(which == OFFSETS ? b->set->offsets_replicas : b->set->txn_replicas);
+    return (int32_t)(which == OFFSETS ? admin->set->offsets_replicas : admin->set->txn_replicas);
 }
 
 // ---- creation
 
-struct ktopic_shape kinternal_topic_shape(const struct kbroker *b, struct slice name)
+struct ktopic_shape kinternal_topic_shape(const struct kadministration *admin, struct slice name)
 {
     int which = which_is(name);
-    int64_t replicas = wanted_replicas(b, which);
-    if (!ksettings_is_given(b->set, topics[which].key)) { // but not fewer than other topics get
-        int64_t running = kadmin_replicas(b, INT32_MAX);
-        int64_t most = running > b->set->replication_factor ? running : b->set->replication_factor;
+    int64_t replicas = wanted_replicas(admin, which);
+    if (!ksettings_is_given(admin->set, topics[which].key)) { // but not fewer than other topics get
+        int64_t running = kadmin_replicas(admin, INT32_MAX);
+        int64_t most =
+            running > admin->set->replication_factor ? running : admin->set->replication_factor;
         replicas = replicas < most ? replicas : most;
     }
     return (struct ktopic_shape){
-        which == OFFSETS ? b->set->offsets_partitions : b->set->txn_partitions, replicas};
+        which == OFFSETS ? admin->set->offsets_partitions : admin->set->txn_partitions, replicas};
 }
 
 static struct slice number(struct kcluster_ask *ask, int64_t n)
@@ -51,9 +53,9 @@ static void set_all(struct kcluster_ask *ask, const struct kcluster_setting *of,
     ask->topic.settings_n = n;
 }
 
-void kinternal_topic_configure(const struct kbroker *b, struct kcluster_ask *ask)
+void kinternal_topic_configure(const struct kadministration *admin, struct kcluster_ask *ask)
 {
-    const struct ksettings *set = b->set;
+    const struct ksettings *set = admin->set;
     if (which_is(ask->topic.name) == OFFSETS) {
         set_all(ask,
                 (struct kcluster_setting[]){
@@ -105,11 +107,11 @@ static void on_result(void *owner, const struct kcluster_news *n)
     c->brokers = n->error ? 0 : c->brokers; // the next update leads to another try
 }
 
-static void ask_for_replicas(struct kbroker *b, struct kinternal_check *c,
+static void ask_for_replicas(struct kadministration *admin, struct kinternal_check *c,
                              const struct kcluster_topic *t, int32_t wanted)
 {
-    struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_REASSIGN, t->name);
-    const struct kcluster_partition *fresh = kadmin_assign(b, ask, t->partitions_n, wanted);
+    struct kcluster_ask *ask = kadmin_make_ask(admin, KCLUSTER_REASSIGN, t->name);
+    const struct kcluster_partition *fresh = kadmin_assign(admin, ask, t->partitions_n, wanted);
     for (int32_t i = 0; i < t->partitions_n; i++) {
         if (lacks_replicas(&t->partitions[i], wanted)) {
             struct kcluster_wish *w = kcluster_ask_wish(ask, t->name, i);
@@ -117,24 +119,25 @@ static void ask_for_replicas(struct kbroker *b, struct kinternal_check *c,
             w->replicas_n = wanted;
         }
     }
-    kchange_await(b, &c->reassignment, ask, on_result, c);
-    kadmin_send(b, ask);
+    kchange_await(admin, &c->reassignment, ask, on_result, c);
+    kadmin_send(admin, ask);
 }
 
 // The settings of Kafka's brokers are not known, and they may ask for few replicas.
-static bool are_all_ours(const struct kbroker *b)
+static bool are_all_ours(const struct kadministration *admin)
 {
-    for (int32_t i = 0; i < b->brokers->brokers_n; i++) {
-        if (!b->brokers->brokers[i].ours) {
+    for (int32_t i = 0; i < admin->meta->brokers->brokers_n; i++) {
+        if (!admin->meta->brokers->brokers[i].ours) {
             return false;
         }
     }
     return true;
 }
 
-static void check_replicas(struct kbroker *b, int which, const struct kcluster_topic *t)
+static void check_replicas(struct kadministration *admin, int which, const struct kcluster_topic *t)
 {
-    int32_t wanted = wanted_replicas(b, which), brokers = b->brokers->brokers_n, fewest = wanted;
+    int32_t wanted = wanted_replicas(admin, which), brokers = admin->meta->brokers->brokers_n,
+            fewest = wanted;
     for (int32_t i = 0; i < t->partitions_n; i++) {
         if (lacks_replicas(&t->partitions[i], fewest)) {
             fewest = t->partitions[i].replicas_n;
@@ -143,13 +146,13 @@ static void check_replicas(struct kbroker *b, int which, const struct kcluster_t
     if (fewest == wanted || fewest >= brokers) {
         return;
     }
-    bool adds = !ksettings_is_given(b->set, topics[which].key) && are_all_ours(b);
+    bool adds = !ksettings_is_given(admin->set, topics[which].key) && are_all_ours(admin);
     if (adds && brokers >= wanted) {
-        log_info(&b->env->log, "%s has a replication factor of %d; raising it to %d",
+        log_info(&admin->env->log, "%s has a replication factor of %d; raising it to %d",
                  topics[which].name, fewest, wanted);
-        ask_for_replicas(b, &b->by_use.internal.checks[which], t, wanted);
+        ask_for_replicas(admin, &admin->by_use.internal.checks[which], t, wanted);
     } else {
-        log_warn(&b->env->log, "%s has a replication factor of %d, and %s is %d; %s",
+        log_warn(&admin->env->log, "%s has a replication factor of %d, and %s is %d; %s",
                  topics[which].name, fewest, topics[which].key, wanted,
                  adds ? "it gets more replicas when so many brokers run"
                       : "add replicas with kafka-reassign-partitions");
@@ -158,19 +161,21 @@ static void check_replicas(struct kbroker *b, int which, const struct kcluster_t
 
 // Only a broker that joins leads to a check. So an operator can move the replicas away from a
 // broker that is to leave.
-void kinternal_topics_check(struct kbroker *b)
+void kinternal_topics_check(struct kadministration *admin)
 {
-    for (int which = 0; which < KINTERNAL_TOPICS && b->ready && !kloop_is_stopping(&b->loop);
+    for (int which = 0;
+         which < KINTERNAL_TOPICS && admin->meta->ready && !kloop_is_stopping(admin->loop);
          which++) {
-        struct kinternal_check *c = &b->by_use.internal.checks[which];
-        const struct ktopic *t = ktopics_get(&b->topics, slice_str(topics[which].name));
+        struct kinternal_check *c = &admin->by_use.internal.checks[which];
+        const struct ktopic *t = ktopics_get(&admin->meta->topics, slice_str(topics[which].name));
         if (!t || !t->is->partitions_n || t->is->deleting) {
             c->brokers = 0;
-        } else if (t->is->partitions[0].leader == b->self.id && !c->reassignment.is_open) {
-            if (b->brokers->brokers_n > c->brokers) {
-                check_replicas(b, which, t->is);
+        } else if (t->is->partitions[0].leader == admin->meta->self.id &&
+                   !c->reassignment.is_open) {
+            if (admin->meta->brokers->brokers_n > c->brokers) {
+                check_replicas(admin, which, t->is);
             }
-            c->brokers = b->brokers->brokers_n;
+            c->brokers = admin->meta->brokers->brokers_n;
         }
     }
 }

@@ -10,8 +10,6 @@
 #include "broker/base/news.h"
 #include "broker/server/change.h"
 
-struct kbroker;
-
 enum { KINTERNAL_TOPICS = 2 };
 
 struct kinternal_topics {
@@ -27,8 +25,8 @@ struct ktopic_shape {
 };
 
 // The name must be that of an internal topic.
-struct ktopic_shape kinternal_topic_shape(const struct kbroker *b, struct slice name);
+struct ktopic_shape kinternal_topic_shape(const struct kadministration *admin, struct slice name);
 // Adds the settings with which Kafka creates the ask's topic, which must be an internal one.
-void kinternal_topic_configure(const struct kbroker *b, struct kcluster_ask *ask);
+void kinternal_topic_configure(const struct kadministration *admin, struct kcluster_ask *ask);
 
-void kinternal_topics_check(struct kbroker *b); // after topics or brokers have changed
+void kinternal_topics_check(struct kadministration *admin); // after topics or brokers have changed

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/isr.h"
-
+#include "broker/server/brokers.h"
+#include "broker/server/image.h"
 #include "broker/server/partitions.h"
-#include "broker/server/server.h"
+#include "broker/server/replica.h"
 
 enum { AGAIN_MS = 500 };
 
@@ -19,7 +20,7 @@ static void move(struct kpartition *p, struct kproposals *to)
 
 void kisr_forget(struct kpartition *p)
 {
-    kchange_cancel(p->b, &p->proposal.change);
+    kchange_cancel(p->rm->admin, &p->proposal.change);
     move(p, NULL);
 }
 
@@ -27,16 +28,16 @@ void kisr_forget(struct kpartition *p)
 static void on_result(void *owner, const struct kcluster_news *result)
 {
     struct kpartition *p = owner;
-    struct kbroker *b = p->b;
-    move(p, result->error ? &b->isr.failed : NULL);
-    if (result->error && !b->isr.again.place) {
-        kloop_after(&b->loop, &b->isr.again, AGAIN_MS);
+    struct kmanager *rm = p->rm;
+    move(p, result->error ? &rm->isr.failed : NULL);
+    if (result->error && !rm->isr.again.place) {
+        kloop_after(rm->loop, &rm->isr.again, AGAIN_MS);
     }
 }
 
-void kisr_propose(struct kbroker *b, struct kpartition *p)
+void kisr_propose(struct kmanager *rm, struct kpartition *p)
 {
-    struct kcluster_ask *a = kadmin_make_ask(b, KCLUSTER_ALTER_ISR, p->topic->is->name);
+    struct kcluster_ask *a = kadmin_make_ask(rm->admin, KCLUSTER_ALTER_ISR, p->topic->is->name);
     struct kcluster_partition *is = arena_zalloc(&a->mem, sizeof(*is));
     int32_t *isr = arena_alloc(&a->mem, (size_t)p->core.replicas_n * sizeof(*isr));
     for (int32_t i = 0; i < p->core.replicas_n; i++) {
@@ -44,26 +45,27 @@ void kisr_propose(struct kbroker *b, struct kpartition *p)
             isr[is->isr_n++] = p->core.replicas[i].id;
         }
     }
-    is->leader = b->self.id;
+    is->leader = rm->self;
     is->leader_epoch = p->core.epoch;
     is->version = p->core.version;
     is->isr = isr;
     a->topic.partitions = is;
     a->topic.partitions_n = 1;
     a->partition = p->index;
-    kchange_await(b, &p->proposal.change, a, on_result, p);
-    move(p, &b->isr.asked);
-    if (!kcalls_alter(b, a)) {
-        kadmin_send(b, a);
+    kchange_await(rm->admin, &p->proposal.change, a, on_result, p);
+    move(p, &rm->isr.asked);
+    if (!kcalls_alter(rm, a)) {
+        kadmin_send(rm->admin, a);
     }
 }
 
 // A newer version ends a proposal, whatever it says: a change of the old one cannot succeed.
-void kisr_on_decision(struct kbroker *b, struct kpartition *p, const struct kcluster_partition *is)
+void kisr_on_decision(struct kmanager *rm, struct kpartition *p,
+                      const struct kcluster_partition *is)
 {
     if (is->leader_epoch == p->core.epoch && is->version > p->core.version) {
         kisr_forget(p);
-        kpartition_step(b, p,
+        kpartition_step(rm, p,
                         (struct kpart_event){.type = KPART_ANSWERED,
                                              .answered = {.epoch = is->leader_epoch,
                                                           .accepted = true,
@@ -75,31 +77,31 @@ void kisr_on_decision(struct kbroker *b, struct kpartition *p, const struct kclu
 
 static void on_timer(void *owner)
 {
-    struct kbroker *b = owner;
-    for (struct kpartition *p; (p = TAILQ_FIRST(&b->isr.failed));) {
-        kisr_propose(b, p);
+    struct kmanager *rm = owner;
+    for (struct kpartition *p; (p = TAILQ_FIRST(&rm->isr.failed));) {
+        kisr_propose(rm, p);
     }
 }
 
-static void check(struct kbroker *b, struct kpartition *p)
+static void check(struct kmanager *rm, struct kpartition *p)
 {
     for (int32_t i = 0; i < p->core.replicas_n; i++) {
         const struct kpart_replica *r = &p->core.replicas[i];
-        if (!r->in_sync && !kbrokers_find(b, r->id)) {
-            kpartition_step(b, p, (struct kpart_event){.type = KPART_GONE, .broker = r->id});
+        if (!r->in_sync && !kbrokers_find(rm->meta, r->id)) {
+            kpartition_step(rm, p, (struct kpart_event){.type = KPART_GONE, .broker = r->id});
         }
     }
-    kpartition_step(b, p, (struct kpart_event){.type = KPART_TICK});
+    kpartition_step(rm, p, (struct kpart_event){.type = KPART_TICK});
 }
 
-void kisr_check(struct kbroker *b)
+void kisr_check(struct kmanager *rm)
 {
     size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&b->topics, &at));) {
+    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
         for (int32_t i = 0; i < t->replicas_n; i++) {
             struct kpartition *p = t->replicas[i];
             if (p->core.role == KPART_LEADER && p->core.replicas_n > 1) {
-                check(b, p);
+                check(rm, p);
             }
         }
     }
@@ -107,16 +109,16 @@ void kisr_check(struct kbroker *b)
 
 static void on_lag_timer(void *owner)
 {
-    struct kbroker *b = owner;
-    kisr_check(b);
-    kloop_after(&b->loop, &b->isr.lag, b->set->replica_lag_ms / 2);
+    struct kmanager *rm = owner;
+    kisr_check(rm);
+    kloop_after(rm->loop, &rm->isr.lag, rm->set->replica_lag_ms / 2);
 }
 
-void kisr_init(struct kbroker *b)
+void kisr_init(struct kmanager *rm)
 {
-    TAILQ_INIT(&b->isr.asked);
-    TAILQ_INIT(&b->isr.failed);
-    ktimer_init(&b->isr.again, on_timer, b);
-    ktimer_init(&b->isr.lag, on_lag_timer, b);
-    kloop_after(&b->loop, &b->isr.lag, b->set->replica_lag_ms / 2);
+    TAILQ_INIT(&rm->isr.asked);
+    TAILQ_INIT(&rm->isr.failed);
+    ktimer_init(&rm->isr.again, on_timer, rm);
+    ktimer_init(&rm->isr.lag, on_lag_timer, rm);
+    kloop_after(rm->loop, &rm->isr.lag, rm->set->replica_lag_ms / 2);
 }

@@ -5,7 +5,11 @@
 #pragma once
 
 #include "broker/base/news.h"
-#include "broker/server/replica.h"
+#include "broker/base/timers.h"
+#include <sys/queue.h>
+
+struct kmanager;
+struct kpartition;
 
 struct kisr {
     TAILQ_HEAD(kproposals, kpartition) asked, failed;
@@ -15,10 +19,11 @@ struct kisr {
         expansions; // replicas that have left or joined the ISR of a partition led here
 };
 
-void kisr_init(struct kbroker *b);
-void kisr_propose(struct kbroker *b, struct kpartition *p); // what its core wants
-void kisr_forget(struct kpartition *p);                     // the epoch has ended
+void kisr_init(struct kmanager *rm);
+void kisr_propose(struct kmanager *rm, struct kpartition *p); // what its core wants
+void kisr_forget(struct kpartition *p);                       // the epoch has ended
 // The latest decision on a partition that is led here.
-void kisr_on_decision(struct kbroker *b, struct kpartition *p, const struct kcluster_partition *is);
+void kisr_on_decision(struct kmanager *rm, struct kpartition *p,
+                      const struct kcluster_partition *is);
 // Looks for followers that have fallen behind or have left the cluster.
-void kisr_check(struct kbroker *b);
+void kisr_check(struct kmanager *rm);

@@ -8,13 +8,16 @@
 //
 // A partition stays ASKED as long as the leader's fetch session has its position.
 #pragma once
-
 #include "broker/server/peer.h"
-#include "broker/server/replicas.h"
+#include "broker/server/replica.h"
+#include "broker/server/store.h"
+
+struct kmanager;
+struct ktopic;
 
 struct kleader {
     struct kpeer peer; // first
-    struct kbroker *b;
+    struct kmanager *rm;
     LIST_ENTRY(kleader) link;
     int64_t registration;                                   // its broker epoch, when it was dialed
     TAILQ_HEAD(kfollowed, kpartition) with[KFOLLOW_STATES]; // the partitions, by state
@@ -41,12 +44,12 @@ struct kleader {
 
 // ---- replicas.c
 void kleader_move(struct kpartition *p, enum kfollow_state to);
-void kleader_retry(struct kbroker *b, struct kpartition *p); // after an error
+void kleader_retry(struct kmanager *rm, struct kpartition *p); // after an error
 // The partition, if it is followed at this leader and in this state.
 struct kpartition *kleader_find(const struct kleader *l, const struct ktopic *t, int32_t index,
                                 enum kfollow_state state);
 
 // ---- replica_log.c
-void kleader_take_records(struct kbroker *b, struct kleader *l, const struct fetch_response *a);
-void kleader_take_offsets(struct kbroker *b, struct kleader *l,
+void kleader_take_records(struct kmanager *rm, struct kleader *l, const struct fetch_response *a);
+void kleader_take_offsets(struct kmanager *rm, struct kleader *l,
                           const struct list_offsets_response *a);

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/leaders.h"
-
-#include "broker/server/server.h"
+#include "broker/server/image.h"
 
 static bool replaces(const struct kcluster_partition *is, const struct kcluster_partition *old)
 {
@@ -70,27 +69,27 @@ void kleaders_update(struct ktopic *t, int32_t index, int32_t self, struct kclus
     t->partitions[index].requested = now;
 }
 
-bool kleaders_are_ready(const struct kbroker *b, const struct ktopic *t, int32_t n)
+bool kleaders_are_ready(const struct kmetadata *meta, const struct ktopic *t, int32_t n)
 {
     if (!t || t->is->partitions_n < n) {
         return false;
     }
     for (int32_t i = 0; i < n; i++) {
         int32_t leader = t->is->partitions[i].leader;
-        if (leader < 0 || (leader == b->self.id && t->partitions[i].state != KPARTITION_OPEN)) {
+        if (leader < 0 || (leader == meta->self.id && t->partitions[i].state != KPARTITION_OPEN)) {
             return false;
         }
     }
     return true;
 }
 
-bool kleaders_include_self(const struct kbroker *b)
+bool kleaders_include_self(const struct kmetadata *meta)
 {
     size_t at = 0;
-    for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
+    for (struct kname *x; (x = knames_next(&meta->topics.table, &at));) {
         const struct kcluster_topic *t = ((struct ktopic *)x)->is;
         for (int32_t i = 0; i < t->partitions_n; i++) {
-            if (t->partitions[i].leader == b->self.id) {
+            if (t->partitions[i].leader == meta->self.id) {
                 return true;
             }
         }

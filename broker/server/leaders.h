@@ -6,8 +6,10 @@
 //
 // These functions need the index of a partition that the topic has.
 #pragma once
+#include "broker/base/news.h"
 
-#include "broker/server/topics.h"
+struct kmetadata;
+struct ktopic;
 
 const struct kcluster_partition *kleaders_latest(const struct ktopic *t, int32_t index);
 // The same, or NULL if this broker must not act on it: the replica is stopped or doubted.
@@ -17,6 +19,6 @@ bool kleaders_deletes(const struct ktopic *t, int32_t index); // StopReplica del
 void kleaders_update(struct ktopic *t, int32_t index, int32_t self, struct kcluster_partition is);
 
 // Whether the first n partitions exist, and their leaders serve as far as this broker knows.
-bool kleaders_are_ready(const struct kbroker *b, const struct ktopic *t,
-                        int32_t n);                  // t may be NULL
-bool kleaders_include_self(const struct kbroker *b); // whether this broker leads any partition
+bool kleaders_are_ready(const struct kmetadata *meta, const struct ktopic *t,
+                        int32_t n);                       // t may be NULL
+bool kleaders_include_self(const struct kmetadata *meta); // whether this broker leads any partition

@@ -2,7 +2,8 @@
 //
 // Reads a partition of a coordinator's topic when this broker begins to lead it.
 #include "broker/log/plain.h"
-#include "broker/server/server.h"
+#include "broker/server/coordinators.h"
+#include "broker/server/partitions.h"
 
 enum { LOAD_BYTES = 1024 * 1024 }; // read at a time
 
@@ -20,7 +21,7 @@ static void on_read(struct ktask *t);
 
 static void read_from(struct kcoordinator_load *l, int64_t offset)
 {
-    struct kbroker *b = l->of->b;
+    struct kcoordinators *rt = l->of->rt;
     struct kpartition *p = l->replica;
     l->work = (struct kwork){
         .log = &p->log, .read = {.offset = offset, .limit = p->core.log.end, .max = LOAD_BYTES}};
@@ -31,7 +32,7 @@ static void read_from(struct kcoordinator_load *l, int64_t offset)
                              .done = on_read,
                              .on_cold = kpartitions_saw,
                              .room = LOAD_BYTES};
-    kstore_put(&b->store, &l->task);
+    kstore_put(rt->store, &l->task);
 }
 
 static void drop(struct kcoordinator_load *l)

@@ -2,7 +2,10 @@
 //
 // DescribeLogDirs: how much of which partition is in which folder of log.dirs. AlterReplicaLogDirs:
 // a partition stays in its folder, so a request for another one is refused.
-#include "broker/server/server.h"
+#include "broker/server/access.h"
+#include "broker/server/handlers.h"
+#include "broker/server/image.h"
+#include "broker/server/replica.h"
 
 enum { VERSION_SPACE = 4 }; // DescribeLogDirs has the total and usable bytes
 
@@ -27,18 +30,18 @@ static bool put_topic(struct krequest *r, size_t dir, const struct ktopic *t,
 }
 
 // space: of each folder; NULL: the response has no place for it.
-static void describe(struct kbroker *b, struct krequest *r, const struct plog_space *space)
+static void describe(struct khandlers *h, struct krequest *r, const struct plog_space *space)
 {
     const struct describe_log_dirs_request *q = r->msg;
-    struct ktopic **all = q->topics ? NULL : ktopics_sorted(&b->topics, &r->mem);
-    size_t n = q->topics ? (size_t)q->topics_n : b->topics.table.n;
+    struct ktopic **all = q->topics ? NULL : ktopics_sorted(&h->meta->topics, &r->mem);
+    size_t n = q->topics ? (size_t)q->topics_n : h->meta->topics.table.n;
     struct describe_log_dirs_response *a = krequest_make(r, &kmsg_describe_log_dirs_response, 1);
-    a->results_n = (int32_t)b->set->dirs_n;
+    a->results_n = (int32_t)h->set->dirs_n;
     a->results = krequest_make(r, &kmsg_describe_log_dirs_response_result, a->results_n);
-    for (size_t dir = 0; dir < b->set->dirs_n; dir++) {
+    for (size_t dir = 0; dir < h->set->dirs_n; dir++) {
         struct describe_log_dirs_response_result *to = &a->results[dir];
-        to->log_dir = slice_str(b->set->dirs[dir]);
-        if (b->store.dirs_failed[dir]) {
+        to->log_dir = slice_str(h->set->dirs[dir]);
+        if (h->store->dirs_failed[dir]) {
             to->error_code = KERR_KAFKA_STORAGE_ERROR;
             continue;
         }
@@ -49,11 +52,11 @@ static void describe(struct kbroker *b, struct krequest *r, const struct plog_sp
         to->topics = krequest_make(r, &kmsg_describe_log_dirs_response_topic, (int32_t)n);
         for (size_t i = 0; i < n; i++) {
             const struct describe_log_dirs_request_topic *wanted = all ? NULL : &q->topics[i];
-            const struct ktopic *t = all ? all[i] : ktopics_get(&b->topics, wanted->topic);
+            const struct ktopic *t = all ? all[i] : ktopics_get(&h->meta->topics, wanted->topic);
             to->topics_n += t && put_topic(r, dir, t, wanted, &to->topics[to->topics_n]);
         }
     }
-    krequest_answer(b, r, a);
+    krequest_answer(r, a);
 }
 
 struct measurement {
@@ -72,32 +75,32 @@ static void measure(struct kstore *s, struct ktask *t) // on the log lane
 
 static void on_measured(struct ktask *t)
 {
-    struct kbroker *b = krequest_of(t->owner)->b;
-    describe(b, t->owner, ((struct measurement *)t)->space);
+    struct khandlers *h = krequest_of(t->owner)->handlers;
+    describe(h, t->owner, ((struct measurement *)t)->space);
 }
 
-void kserve_describe_log_dirs(struct kbroker *b, struct krequest *r)
+void kserve_describe_log_dirs(struct khandlers *h, struct krequest *r)
 {
     if (r->head.version < VERSION_SPACE) {
-        describe(b, r, NULL);
+        describe(h, r, NULL);
         return;
     }
-    struct measurement *m = arena_alloc(&r->mem, sizeof(*m) + b->store.dirs_n * sizeof(*m->space));
+    struct measurement *m = arena_alloc(&r->mem, sizeof(*m) + h->store->dirs_n * sizeof(*m->space));
     m->task = (struct ktask){.op = KTASK_RUN, .owner = r, .run = measure, .done = on_measured};
-    kstore_put(&b->store, &m->task);
+    kstore_put(h->store, &m->task);
 }
 
-static int16_t check_move(const struct kbroker *b, struct slice dir, struct slice topic,
+static int16_t check_move(const struct khandlers *h, struct slice dir, struct slice topic,
                           int32_t partition)
 {
     size_t i = 0;
-    while (i < b->set->dirs_n && !slice_eq_str(dir, b->set->dirs[i])) {
+    while (i < h->set->dirs_n && !slice_eq_str(dir, h->set->dirs[i])) {
         i++;
     }
-    if (i == b->set->dirs_n) {
+    if (i == h->set->dirs_n) {
         return KERR_LOG_DIR_NOT_FOUND;
     }
-    const struct ktopic *t = ktopics_get(&b->topics, topic);
+    const struct ktopic *t = ktopics_get(&h->meta->topics, topic);
     if (!t || partition < 0 || partition >= t->replicas_n) {
         return KERR_UNKNOWN_TOPIC_OR_PARTITION;
     }
@@ -107,12 +110,12 @@ static int16_t check_move(const struct kbroker *b, struct slice dir, struct slic
                                        : KERR_INVALID_REQUEST;
 }
 
-void kserve_alter_replica_log_dirs(struct kbroker *b, struct krequest *r)
+void kserve_alter_replica_log_dirs(struct khandlers *h, struct krequest *r)
 {
     const struct alter_replica_log_dirs_request *q = r->msg;
     struct alter_replica_log_dirs_response *a =
         krequest_make(r, &kmsg_alter_replica_log_dirs_response, 1);
-    bool may = kaccess(b, r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_ALTER);
+    bool may = kaccess(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_ALTER);
     int32_t n = 0;
     for (int32_t i = 0; i < q->dirs_n; i++) {
         n += q->dirs[i].topics_n;
@@ -129,10 +132,10 @@ void kserve_alter_replica_log_dirs(struct kbroker *b, struct krequest *r)
             for (int32_t p = 0; p < from->partitions_n; p++) {
                 to->partitions[p].partition_index = from->partitions[p];
                 to->partitions[p].error_code =
-                    may ? check_move(b, q->dirs[i].path, from->name, from->partitions[p])
+                    may ? check_move(h, q->dirs[i].path, from->name, from->partitions[p])
                         : KERR_CLUSTER_AUTHORIZATION_FAILED;
             }
         }
     }
-    krequest_answer(b, r, a);
+    krequest_answer(r, a);
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // WriteTxnMarkers: a coordinator ends transactions in the partitions that are led here.
-#include "broker/server/server.h"
+#include "broker/server/append.h"
+#include "broker/server/handlers.h"
 
 static void answer(struct kappend *m)
 {
     struct krequest *r = m->owner;
-    struct kbroker *b = r->b;
     const struct write_txn_markers_request *q = r->msg;
     struct write_txn_markers_response *a = krequest_make(r, &kmsg_write_txn_markers_response, 1);
     const struct kappend_part *part = m->parts;
@@ -29,10 +29,10 @@ static void answer(struct kappend *m)
             }
         }
     }
-    krequest_answer(b, r, a);
+    krequest_answer(r, a);
 }
 
-void kserve_write_txn_markers(struct kbroker *b, struct krequest *r)
+void kserve_write_txn_markers(struct khandlers *h, struct krequest *r)
 {
     const struct write_txn_markers_request *q = r->msg;
     int32_t all = 0;
@@ -42,7 +42,7 @@ void kserve_write_txn_markers(struct kbroker *b, struct krequest *r)
         }
     }
     struct kappend *m = arena_alloc(&r->mem, sizeof(*m));
-    kappend_init(b, m, &r->mem, (size_t)all);
+    kappend_init(h->replicas, m, &r->mem, (size_t)all);
     m->timeout_ms = KAPPEND_MARKERS_TIMEOUT_MS;
     m->done = answer;
     m->owner = r;

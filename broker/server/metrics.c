@@ -2,7 +2,7 @@
 #include "broker/server/metrics.h"
 
 #include "base/mem.h"
-#include "broker/server/server.h"
+#include "broker/server/parts.h"
 
 enum { TICK_MS = 100, IDLE_MS = 60000, BODY_MAX = 1024 };
 
@@ -21,7 +21,7 @@ void kmetrics_on_session(struct kbroker *b, enum kcluster_session state)
 // NULL: it is ready.
 static const char *why_not_ready(const struct kbroker *b)
 {
-    if (!b->ready) {
+    if (!b->meta.ready) {
         return "the cluster has not accepted this broker yet";
     }
     for (size_t i = 0; i < b->store.dirs_n; i++) {

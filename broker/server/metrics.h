@@ -8,9 +8,11 @@
 #pragma once
 
 #include "base/histogram.h"
+#include "broker/base/news.h"
 #include "broker/base/timers.h"
-#include "broker/server/topics.h"
 #include "http/http.h"
+
+struct kbroker;
 
 struct kmetrics {
     struct http *http; // NULL: nobody reads metrics

@@ -2,8 +2,8 @@
 //
 // The text of /metrics. docs/broker/monitoring.md lists the names.
 #include "base/prometheus.h"
-#include "broker/server/metrics.h"
-#include "broker/server/server.h"
+#include "broker/server/brokers.h"
+#include "broker/server/parts.h"
 
 // While metrics are written.
 struct page {
@@ -27,7 +27,7 @@ static void put_traffic(const struct kbroker *b, struct page *p)
         "kafka_server_brokertopicmetrics_bytesin_total",
         "kafka_server_brokertopicmetrics_bytesout_total"};
     for (int what = 0; what < KTRAFFIC_N; what++) {
-        prom_counter(&p->prom, names[what], NULL, (double)b->traffic[what]);
+        prom_counter(&p->prom, names[what], NULL, (double)b->replicas.traffic[what]);
         for (size_t i = 0; i < p->topics_n; i++) {
             prom_put_label(&p->labels, "topic", p->topics[i]->is->name);
             put(p, names[what], (double)p->topics[i]->traffic[what]);
@@ -73,7 +73,7 @@ static void put_replicas(const struct kbroker *b, struct page *p)
             too_few += leader && !kpart_has_enough(&of->core);
         }
         for (int32_t n = 0; n < t->is->partitions_n && !t->is->deleting; n++) {
-            offline += !kbrokers_find(b, t->is->partitions[n].leader);
+            offline += !kbrokers_find(&b->meta, t->is->partitions[n].leader);
         }
     }
     prom_gauge(&p->prom, "kafka_server_replicamanager_partitioncount", NULL, (double)open);
@@ -84,10 +84,10 @@ static void put_replicas(const struct kbroker *b, struct page *p)
                (double)too_few);
     prom_gauge(&p->prom, "kafka_server_replicamanager_offlinereplicacount", NULL, (double)broken);
     prom_gauge(&p->prom, "kafka_controller_kafkacontroller_activecontrollercount", NULL,
-               b->controller == b->self.id);
+               b->meta.controller == b->meta.self.id);
     // Dashboards add this up over all brokers, so only the controller counts.
     prom_gauge(&p->prom, "kafka_controller_kafkacontroller_offlinepartitionscount", NULL,
-               b->controller == b->self.id ? (double)offline : 0);
+               b->meta.controller == b->meta.self.id ? (double)offline : 0);
 }
 
 static void put_health(const struct kbroker *b, struct page *p)
@@ -103,9 +103,9 @@ static void put_health(const struct kbroker *b, struct page *p)
         }
     }
     prom_counter(&p->prom, "kafka_server_replicamanager_isrshrinks_total", NULL,
-                 (double)b->isr.shrinks);
+                 (double)b->replicas.isr.shrinks);
     prom_counter(&p->prom, "kafka_server_replicamanager_isrexpands_total", NULL,
-                 (double)b->isr.expansions);
+                 (double)b->replicas.isr.expansions);
     prom_gauge(&p->prom, "kafka_log_logmanager_offlinelogdirectorycount", NULL, (double)failed);
     prom_gauge(&p->prom, "reeve_broker_full_log_directories", "directories without space",
                (double)b->store.space.full_n);
@@ -150,15 +150,15 @@ static void put_requests(const struct kbroker *b, struct page *p)
     static const char time_name[] = "kafka_network_requestmetrics_totaltimems";
     (void)prom_family(&p->prom, count_name, "counter", NULL);
     for (size_t i = 0; i < kroutes_n; i++) {
-        if (b->conns.metrics[i]) {
+        if (b->net.metrics[i]) {
             put_request_label(&p->labels, &kroutes[i]);
-            put(p, count_name, (double)b->conns.metrics[i]->times.all.n);
+            put(p, count_name, (double)b->net.metrics[i]->times.all.n);
         }
     }
     (void)prom_family(&p->prom, time_name, "gauge",
                       "from a request to its answer, since the start");
     for (size_t i = 0; i < kroutes_n; i++) {
-        const struct krequest_metrics *m = b->conns.metrics[i];
+        const struct krequest_metrics *m = b->net.metrics[i];
         for (size_t k = 0; m && k < sizeof(quantiles) / sizeof(quantiles[0]); k++) {
             put_request_label(&p->labels, &kroutes[i]);
             buf_fmt(&p->labels, "quantile=\"%s\",", quantiles[k].label);
@@ -173,8 +173,8 @@ static void put_errors(const struct kbroker *b, struct page *p)
     int64_t of_produce = 0, of_fetch = 0;
     (void)prom_family(&p->prom, name, "counter", NULL);
     for (size_t i = 0; i < kroutes_n; i++) {
-        for (int16_t error = 0; b->conns.metrics[i] && error < KMETRICS_ERRORS; error++) {
-            int64_t n = b->conns.metrics[i]->errors[error];
+        for (int16_t error = 0; b->net.metrics[i] && error < KMETRICS_ERRORS; error++) {
+            int64_t n = b->net.metrics[i]->errors[error];
             if (n) {
                 put_request_label(&p->labels, &kroutes[i]);
                 buf_fmt(&p->labels, "error=\"%s\",",
@@ -195,8 +195,8 @@ void kmetrics_write_page(const struct kbroker *b, struct buf *to)
 {
     struct arena mem = {0};
     struct page p = {.prom = {.b = to},
-                     .topics = ktopics_sorted(&b->topics, &mem),
-                     .topics_n = b->topics.table.n};
+                     .topics = ktopics_sorted(&b->meta.topics, &mem),
+                     .topics_n = b->meta.topics.table.n};
     put_replicas(b, &p);
     put_health(b, &p);
     put_traffic(b, &p);

@@ -4,8 +4,10 @@
 // DeleteRecords.
 #include "base/hash.h"
 #include "base/mem.h"
+#include "broker/server/handlers.h"
+#include "broker/server/image.h"
 #include "broker/server/partitions.h"
-#include "broker/server/server.h"
+#include "broker/server/replica.h"
 
 // The partitions of a request that are asked, and where their answers go.
 struct question {
@@ -51,12 +53,12 @@ static void add(struct question *q, struct kwork work, void *to)
     q->task.work[q->task.work_n++] = work;
 }
 
-static void begin(struct kbroker *b, struct question *q)
+static void begin(struct khandlers *h, struct question *q)
 {
     if (q->task.work_n) {
-        kstore_put(&b->store, &q->task);
+        kstore_put(h->store, &q->task);
     } else {
-        krequest_answer(b, q->task.owner, q->answer);
+        krequest_answer(q->task.owner, q->answer);
     }
 }
 
@@ -110,16 +112,15 @@ static void put_offset(struct krequest *r, const struct kwork *w,
 
 static void on_offsets(struct ktask *t)
 {
-    struct kbroker *b = krequest_of(t->owner)->b;
     struct question *q = (struct question *)t;
     for (int32_t i = 0; i < t->work_n; i++) {
         kpartition_saw(&t->work[i], 0);
         put_offset(t->owner, &t->work[i], q->to[i]);
     }
-    krequest_answer(b, t->owner, q->answer);
+    krequest_answer(t->owner, q->answer);
 }
 
-void kserve_list_offsets(struct kbroker *b, struct krequest *r)
+void kserve_list_offsets(struct khandlers *h, struct krequest *r)
 {
     const struct list_offsets_request *m = r->msg;
     struct list_offsets_response *a = krequest_make(r, &kmsg_list_offsets_response, 1);
@@ -141,8 +142,8 @@ void kserve_list_offsets(struct kbroker *b, struct krequest *r)
             const struct list_offsets_request_partition *p = &from->partitions[k];
             to->partitions[k].partition_index = p->partition_index;
             struct kpartition *at =
-                kpartition_find(b, from->name, p->partition_index, p->current_leader_epoch,
-                                &to->partitions[k].error_code);
+                kpartition_find(h->replicas, from->name, p->partition_index,
+                                p->current_leader_epoch, &to->partitions[k].error_code);
             int64_t time = wanted_time(r, p->timestamp, &to->partitions[k].error_code);
             if (at && m->replica_id < 0 && time == PLOG_LATEST) {
                 to->partitions[k].error_code = check_latest(r, &at->core);
@@ -159,14 +160,13 @@ void kserve_list_offsets(struct kbroker *b, struct krequest *r)
             }
         }
     }
-    begin(b, q);
+    begin(h, q);
 }
 
 // ---- OffsetForLeaderEpoch
 
 static void on_epochs(struct ktask *t)
 {
-    struct kbroker *b = krequest_of(t->owner)->b;
     struct question *q = (struct question *)t;
     for (int32_t i = 0; i < t->work_n; i++) {
         struct offset_for_leader_epoch_response_partition *to = q->to[i];
@@ -174,10 +174,10 @@ static void on_epochs(struct ktask *t)
         to->leader_epoch = t->work[i].epoch_end.out.epoch;
         to->end_offset = t->work[i].epoch_end.out.end_offset;
     }
-    krequest_answer(b, t->owner, q->answer);
+    krequest_answer(t->owner, q->answer);
 }
 
-void kserve_offset_for_leader_epoch(struct kbroker *b, struct krequest *r)
+void kserve_offset_for_leader_epoch(struct khandlers *h, struct krequest *r)
 {
     const struct offset_for_leader_epoch_request *m = r->msg;
     struct offset_for_leader_epoch_response *a =
@@ -200,7 +200,7 @@ void kserve_offset_for_leader_epoch(struct kbroker *b, struct krequest *r)
             const struct offset_for_leader_epoch_request_partition *p = &from->partitions[k];
             to->partitions[k].partition = p->partition;
             struct kpartition *at =
-                kpartition_find(b, from->topic, p->partition, p->current_leader_epoch,
+                kpartition_find(h->replicas, from->topic, p->partition, p->current_leader_epoch,
                                 &to->partitions[k].error_code);
             if (at) {
                 add(q, (struct kwork){.log = &at->log, .epoch_end.wanted = p->leader_epoch},
@@ -208,7 +208,7 @@ void kserve_offset_for_leader_epoch(struct kbroker *b, struct krequest *r)
             }
         }
     }
-    begin(b, q);
+    begin(h, q);
 }
 
 // ---- DescribeProducers
@@ -239,15 +239,14 @@ static void put_producers(struct krequest *r, struct kwork *w,
 
 static void on_producers(struct ktask *t)
 {
-    struct kbroker *b = krequest_of(t->owner)->b;
     struct question *q = (struct question *)t;
     for (int32_t i = 0; i < t->work_n; i++) {
         put_producers(t->owner, &t->work[i], q->to[i]);
     }
-    krequest_answer(b, t->owner, q->answer);
+    krequest_answer(t->owner, q->answer);
 }
 
-void kserve_describe_producers(struct kbroker *b, struct krequest *r)
+void kserve_describe_producers(struct khandlers *h, struct krequest *r)
 {
     const struct describe_producers_request *m = r->msg;
     struct describe_producers_response *a = krequest_make(r, &kmsg_describe_producers_response, 1);
@@ -268,7 +267,7 @@ void kserve_describe_producers(struct kbroker *b, struct krequest *r)
         for (int32_t k = 0; k < to->partitions_n; k++) {
             struct describe_producers_response_partition *p = &to->partitions[k];
             p->partition_index = from->partition_indexes[k];
-            const struct ktopic *t = ktopics_get(&b->topics, from->name);
+            const struct ktopic *t = ktopics_get(&h->meta->topics, from->name);
             struct kpartition *at = kpartition_find_open(t, p->partition_index, &p->error_code);
             if (at && is_repeated(q, at)) {
                 p->error_code = KERR_INVALID_REQUEST;
@@ -279,7 +278,7 @@ void kserve_describe_producers(struct kbroker *b, struct krequest *r)
             }
         }
     }
-    begin(b, q);
+    begin(h, q);
 }
 
 // ---- DeleteRecords
@@ -288,7 +287,7 @@ enum { TO_HIGH_WATERMARK = -1 }; // instead of an offset
 
 // What the client would be told now of records that the leader has deleted. They could return
 // with a new leader until all in-sync replicas have deleted them.
-static int16_t deletion_result(const struct kbroker *b, struct slice topic,
+static int16_t deletion_result(const struct khandlers *h, struct slice topic,
                                const struct delete_records_response_partition *is)
 {
     if (is->error_code) {
@@ -296,13 +295,13 @@ static int16_t deletion_result(const struct kbroker *b, struct slice topic,
     }
     int16_t error;
     const struct kpartition *p =
-        kpartition_find_open(ktopics_get(&b->topics, topic), is->partition_index, &error);
+        kpartition_find_open(ktopics_get(&h->meta->topics, topic), is->partition_index, &error);
     if (!p) {
         return error;
     }
     for (int32_t i = 0; p->core.role == KPART_LEADER && i < p->core.replicas_n; i++) {
         const struct kpart_replica *r = &p->core.replicas[i];
-        if (r->in_sync && r->id != b->self.id && r->start < is->low_watermark) {
+        if (r->in_sync && r->id != h->meta->self.id && r->start < is->low_watermark) {
             return KERR_REQUEST_TIMED_OUT;
         }
     }
@@ -312,12 +311,12 @@ static int16_t deletion_result(const struct kbroker *b, struct slice topic,
 static bool followers_have_deleted(void *owner)
 {
     const struct question *q = owner;
-    const struct kbroker *b = krequest_of(q->task.owner)->b;
+    const struct khandlers *h = krequest_of(q->task.owner)->handlers;
     const struct delete_records_response *all = q->answer;
     for (int32_t i = 0; i < all->topics_n; i++) {
         const struct delete_records_response_topic *t = &all->topics[i];
         for (int32_t k = 0; k < t->partitions_n; k++) {
-            if (deletion_result(b, t->name, &t->partitions[k]) == KERR_REQUEST_TIMED_OUT) {
+            if (deletion_result(h, t->name, &t->partitions[k]) == KERR_REQUEST_TIMED_OUT) {
                 return false;
             }
         }
@@ -328,20 +327,20 @@ static bool followers_have_deleted(void *owner)
 static void finish_deletion(void *owner)
 {
     const struct question *q = owner;
-    struct kbroker *b = krequest_of(q->task.owner)->b;
+    struct khandlers *h = krequest_of(q->task.owner)->handlers;
     const struct delete_records_response *all = q->answer;
     for (int32_t i = 0; i < all->topics_n; i++) {
         const struct delete_records_response_topic *t = &all->topics[i];
         for (int32_t k = 0; k < t->partitions_n; k++) {
-            t->partitions[k].error_code = deletion_result(b, t->name, &t->partitions[k]);
+            t->partitions[k].error_code = deletion_result(h, t->name, &t->partitions[k]);
         }
     }
-    krequest_answer(b, q->task.owner, all);
+    krequest_answer(q->task.owner, all);
 }
 
 static void on_deleted(struct ktask *t)
 {
-    struct kbroker *b = krequest_of(t->owner)->b;
+    struct khandlers *h = krequest_of(t->owner)->handlers;
     struct question *q = (struct question *)t;
     for (int32_t i = 0; i < t->work_n; i++) {
         struct delete_records_response_partition *to = q->to[i];
@@ -352,12 +351,12 @@ static void on_deleted(struct ktask *t)
     const struct delete_records_request *m = krequest_of(t->owner)->msg;
     q->delayed = (struct kdelayed){
         .is_complete = followers_have_deleted, .done = finish_deletion, .owner = q};
-    if (!kdelayed_begin(&b->replica_waits, &q->delayed, m->timeout_ms > 0 ? m->timeout_ms : 0)) {
+    if (!kdelayed_begin(&h->replicas->waits, &q->delayed, m->timeout_ms > 0 ? m->timeout_ms : 0)) {
         finish_deletion(q);
     }
 }
 
-void kserve_delete_records(struct kbroker *b, struct krequest *r)
+void kserve_delete_records(struct khandlers *h, struct krequest *r)
 {
     const struct delete_records_request *m = r->msg;
     struct delete_records_response *a = krequest_make(r, &kmsg_delete_records_response, 1);
@@ -380,7 +379,8 @@ void kserve_delete_records(struct kbroker *b, struct krequest *r)
             to->partitions[k].partition_index = p->partition_index;
             to->partitions[k].low_watermark = -1;
             int16_t *error = &to->partitions[k].error_code;
-            struct kpartition *at = kpartition_find(b, from->name, p->partition_index, -1, error);
+            struct kpartition *at =
+                kpartition_find(h->replicas, from->name, p->partition_index, -1, error);
             if (at && !(at->topic->conf.cleanup & KCLEANUP_DELETE)) {
                 *error = KERR_POLICY_VIOLATION; // the last record of each key is to stay
             } else if (at && p->offset < TO_HIGH_WATERMARK) {
@@ -392,5 +392,5 @@ void kserve_delete_records(struct kbroker *b, struct krequest *r)
             }
         }
     }
-    begin(b, q);
+    begin(h, q);
 }

@@ -7,8 +7,12 @@
 // inter.broker.protocol.version. So they have the versions of 2.7, or of 2.8 for topics with ids.
 #include "broker/server/orders.h"
 
+#include "base/log_rate.h"
 #include "base/mem.h"
-#include "broker/server/server.h"
+#include "broker/server/administration.h"
+#include "broker/server/brokers.h"
+#include "broker/server/image.h"
+#include "broker/server/peers.h"
 
 enum { LEADERS_VERSION = 4, METADATA_VERSION = 6, STOP_VERSION = 3 }; // topic ids: one more
 
@@ -100,7 +104,7 @@ static struct update_metadata_request_live_broker live_broker(const struct kclus
         .id = of->id, .endpoints = all, .endpoints_n = of->endpoints_n, .rack = of->rack};
 }
 
-static struct update_metadata_request_partition metadata_of(const struct kbroker *b,
+static struct update_metadata_request_partition metadata_of(const struct kadministration *admin,
                                                             const struct kctl_item *item,
                                                             struct arena *mem)
 {
@@ -117,26 +121,27 @@ static struct update_metadata_request_partition metadata_of(const struct kbroker
         .offline_replicas = kcluster_ids_copy(mem, is->replicas, is->replicas_n)};
     for (int32_t i = 0; i < is->replicas_n; i++) {
         int32_t id = is->replicas[i];
-        if (!kbrokers_find(b, id) || kcluster_ids_have(item->offline, item->offline_n, id)) {
+        if (!kbrokers_find(admin->meta, id) ||
+            kcluster_ids_have(item->offline, item->offline_n, id)) {
             p.offline_replicas[p.offline_replicas_n++] = id;
         }
     }
     return p;
 }
 
-static void send_metadata(struct kbroker *b, struct korder *o, struct draft *d)
+static void send_metadata(struct kadministration *admin, struct korder *o, struct draft *d)
 {
     const struct kcluster_party *to = &o->news->party;
-    int32_t live = b->brokers->brokers_n;
+    int32_t live = admin->meta->brokers->brokers_n;
     struct update_metadata_request q = {
-        .controller_id = b->self.id,
+        .controller_id = admin->meta->self.id,
         .controller_epoch = to->controller_epoch,
         .broker_epoch = to->epoch,
         .topic_states = kmsg_make(&d->mem, &kmsg_update_metadata_request_topic, d->n),
         .live_brokers = kmsg_make(&d->mem, &kmsg_update_metadata_request_live_broker, live),
         .live_brokers_n = live};
     for (int32_t i = 0; i < live; i++) {
-        q.live_brokers[i] = live_broker(&b->brokers->brokers[i], &d->mem);
+        q.live_brokers[i] = live_broker(&admin->meta->brokers->brokers[i], &d->mem);
     }
     struct update_metadata_request_partition *all =
         kmsg_make(&d->mem, &kmsg_update_metadata_request_partition, d->n);
@@ -149,10 +154,11 @@ static void send_metadata(struct kbroker *b, struct korder *o, struct draft *d)
                 (struct update_metadata_request_topic){item->topic, id_of(item), &all[i], 0};
         }
         q.topic_states[q.topic_states_n - 1].partition_states_n++;
-        all[i] = metadata_of(b, item, &d->mem);
+        all[i] = metadata_of(admin, item, &d->mem);
         all[i].controller_epoch = to->controller_epoch;
     }
-    kpeers_ask(b, to->id, KAPI_update_metadata, (int16_t)(METADATA_VERSION + by_id), &q, &o->call);
+    kpeers_ask(admin->peers, to->id, KAPI_update_metadata, (int16_t)(METADATA_VERSION + by_id), &q,
+               &o->call);
 }
 
 // ---- LeaderAndIsr
@@ -191,11 +197,11 @@ static struct leader_and_isr_request_partition decision_of(const struct kctl_ite
 }
 
 // live_leaders stays empty: Kafka takes the addresses from UpdateMetadata.
-static void send_leaders(struct kbroker *b, struct korder *o, struct draft *d)
+static void send_leaders(struct kadministration *admin, struct korder *o, struct draft *d)
 {
     const struct kcluster_party *to = &o->news->party;
     struct leader_and_isr_request q = {
-        .controller_id = b->self.id,
+        .controller_id = admin->meta->self.id,
         .controller_epoch = to->controller_epoch,
         .broker_epoch = to->epoch,
         .topic_states = kmsg_make(&d->mem, &kmsg_leader_and_isr_request_topic, d->n)};
@@ -211,26 +217,26 @@ static void send_leaders(struct kbroker *b, struct korder *o, struct draft *d)
         all[i] = decision_of(item, to, &d->mem);
     }
     int16_t version = (int16_t)(LEADERS_VERSION + (o->step == STEP_LEADERS_BY_ID));
-    kpeers_ask(b, to->id, KAPI_leader_and_isr, version, &q, &o->call);
+    kpeers_ask(admin->peers, to->id, KAPI_leader_and_isr, version, &q, &o->call);
 }
 
-static void take_error(struct kbroker *b, struct korder *o, struct slice topic, int32_t partition,
-                       int16_t error)
+static void take_error(struct kadministration *admin, struct korder *o, struct slice topic,
+                       int32_t partition, int16_t error)
 {
     if (error == KERR_KAFKA_STORAGE_ERROR) {
         kcluster_ask_wish(o->result, topic, partition);
     }
     if (error && error != KERR_STALE_CONTROLLER_EPOCH) { // which says that it knew the epoch
-        log_some(&b->env->log, LOG_WARN, LOG_ONE, (uint64_t)o->news->party.id,
+        log_some(&admin->env->log, LOG_WARN, LOG_ONE, (uint64_t)o->news->party.id,
                  "broker %d cannot serve its replica of %.*s-%d: %s", o->news->party.id,
                  SLICE_ARG(topic), partition, kerr_name(error));
     }
 }
 
-static struct slice name_of(const struct kbroker *b, const struct korder *o,
+static struct slice name_of(const struct kadministration *admin, const struct korder *o,
                             const struct kmsg_uuid *id)
 {
-    const struct ktopic *t = ktopics_get_id(&b->topics, id);
+    const struct ktopic *t = ktopics_get_id(&admin->meta->topics, id);
     for (int32_t i = 0; !t && i < o->news->items_n; i++) { // a new topic
         if (memcmp(o->news->items[i].topic_id, id->bytes, sizeof(id->bytes)) == 0) {
             return o->news->items[i].topic;
@@ -239,18 +245,18 @@ static struct slice name_of(const struct kbroker *b, const struct korder *o,
     return t ? t->is->name : SLICE_LIT("");
 }
 
-static int16_t take_leaders(struct kbroker *b, struct korder *o,
+static int16_t take_leaders(struct kadministration *admin, struct korder *o,
                             const struct leader_and_isr_response *a)
 {
     for (int32_t i = 0; !a->error_code && i < a->partition_errors_n; i++) {
         const struct leader_and_isr_response_partition_error *e = &a->partition_errors[i];
-        take_error(b, o, e->topic_name, e->partition_index, e->error_code);
+        take_error(admin, o, e->topic_name, e->partition_index, e->error_code);
     }
     for (int32_t i = 0; !a->error_code && i < a->topics_n; i++) {
         const struct leader_and_isr_response_topic *t = &a->topics[i];
-        struct slice name = name_of(b, o, &t->topic_id);
+        struct slice name = name_of(admin, o, &t->topic_id);
         for (int32_t k = 0; k < t->partition_errors_n; k++) {
-            take_error(b, o, name, t->partition_errors[k].partition_index,
+            take_error(admin, o, name, t->partition_errors[k].partition_index,
                        t->partition_errors[k].error_code);
         }
     }
@@ -259,11 +265,11 @@ static int16_t take_leaders(struct kbroker *b, struct korder *o,
 
 // ---- StopReplica
 
-static void send_stops(struct kbroker *b, struct korder *o, struct draft *d)
+static void send_stops(struct kadministration *admin, struct korder *o, struct draft *d)
 {
     const struct kcluster_party *to = &o->news->party;
     struct stop_replica_request q = {
-        .controller_id = b->self.id,
+        .controller_id = admin->meta->self.id,
         .controller_epoch = to->controller_epoch,
         .broker_epoch = to->epoch,
         .topic_states = kmsg_make(&d->mem, &kmsg_stop_replica_request_topic_state, d->n)};
@@ -282,32 +288,32 @@ static void send_stops(struct kbroker *b, struct korder *o, struct draft *d)
             .leader_epoch = goes ? KCTL_LEADER_DELETED : item->is.leader_epoch,
             .delete_partition = item->part == KCTL_DELETES};
     }
-    kpeers_ask(b, to->id, KAPI_stop_replica, STOP_VERSION, &q, &o->call);
+    kpeers_ask(admin->peers, to->id, KAPI_stop_replica, STOP_VERSION, &q, &o->call);
 }
 
-static int16_t take_stops(struct kbroker *b, struct korder *o,
+static int16_t take_stops(struct kadministration *admin, struct korder *o,
                           const struct stop_replica_response *a)
 {
     for (int32_t i = 0; !a->error_code && i < a->partition_errors_n; i++) {
         const struct stop_replica_response_partition_error *e = &a->partition_errors[i];
-        take_error(b, o, e->topic_name, e->partition_index, e->error_code);
+        take_error(admin, o, e->topic_name, e->partition_index, e->error_code);
     }
     return a->error_code;
 }
 
 // ---- the series
 
-static void finish(struct kbroker *b, struct korder *o, int16_t error)
+static void finish(struct kadministration *admin, struct korder *o, int16_t error)
 {
     o->result->party = o->news->party;
     o->result->error = error;
-    kadmin_send(b, o->result);
+    kadmin_send(admin, o->result);
     kcluster_news_free(&o->news);
     mem_free(o);
 }
 
 // Sends the next request that has something to say.
-static void go_on(struct kbroker *b, struct korder *o)
+static void go_on(struct kadministration *admin, struct korder *o)
 {
     struct draft d = {0};
     d.items = arena_alloc(&d.mem, ((size_t)o->news->items_n + 1) * sizeof(struct kctl_item *));
@@ -322,56 +328,56 @@ static void go_on(struct kbroker *b, struct korder *o)
         }
     }
     if (o->step == STEP_END) {
-        finish(b, o, KERR_NONE);
+        finish(admin, o, KERR_NONE);
     } else if (o->step == STEP_STOPS) {
-        send_stops(b, o, &d);
+        send_stops(admin, o, &d);
     } else if (o->step == STEP_BROKERS || o->step == STEP_METADATA) {
-        send_metadata(b, o, &d);
+        send_metadata(admin, o, &d);
     } else {
-        send_leaders(b, o, &d);
+        send_leaders(admin, o, &d);
     }
     arena_fini(&d.mem);
 }
 
-static int16_t take_answer(struct kbroker *b, struct korder *o, const void *answer)
+static int16_t take_answer(struct kadministration *admin, struct korder *o, const void *answer)
 {
     if (o->step == STEP_BROKERS || o->step == STEP_METADATA) {
         return ((const struct update_metadata_response *)answer)->error_code;
     }
     if (o->step == STEP_STOPS) {
-        return take_stops(b, o, answer);
+        return take_stops(admin, o, answer);
     }
-    return take_leaders(b, o, answer);
+    return take_leaders(admin, o, answer);
 }
 
 static void on_answer(struct kpeers_call *c, const void *answer)
 {
-    struct kbroker *b = c->owner;
+    struct kadministration *admin = c->owner;
     struct korder *o = (struct korder *)c;
     int16_t error = KERR_BROKER_NOT_AVAILABLE;
     if (answer) {
-        error = take_answer(b, o, answer);
+        error = take_answer(admin, o, answer);
     }
     if (error) {
-        log_some(&b->env->log, LOG_WARN, LOG_ONE, (uint64_t)o->news->party.id,
+        log_some(&admin->env->log, LOG_WARN, LOG_ONE, (uint64_t)o->news->party.id,
                  "broker %d has not taken a request of this controller: %s", o->news->party.id,
                  kerr_name(error));
-        finish(b, o, error);
+        finish(admin, o, error);
     } else {
         o->step++;
-        go_on(b, o);
+        go_on(admin, o);
     }
 }
 
-void korders_on_news(struct kbroker *b, struct kcluster_news *n)
+void korders_on_news(struct kadministration *admin, struct kcluster_news *n)
 {
-    if (kloop_is_stopping(&b->loop)) {
+    if (kloop_is_stopping(admin->loop)) {
         kcluster_news_free(&n);
         return;
     }
     struct korder *o = mem_zalloc(sizeof(*o));
-    o->call = (struct kpeers_call){.use = KPEERS_ORDERS, .done = on_answer, .owner = b};
+    o->call = (struct kpeers_call){.use = KPEERS_ORDERS, .done = on_answer, .owner = admin};
     o->news = n;
     o->result = kcluster_ask_new(KCLUSTER_OBEYED, 0);
-    go_on(b, o);
+    go_on(admin, o);
 }

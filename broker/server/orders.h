@@ -6,7 +6,7 @@
 
 #include "broker/base/news.h"
 
-struct kbroker;
+struct kadministration;
 
 // Takes over news of type ORDERS. The cluster gets an ask KCLUSTER_OBEYED for it.
-void korders_on_news(struct kbroker *b, struct kcluster_news *n);
+void korders_on_news(struct kadministration *admin, struct kcluster_news *n);

@@ -2,9 +2,10 @@
 #include "broker/server/partitions.h"
 
 #include "base/mem.h"
-#include "broker/server/fetch.h"
-#include "broker/server/metrics.h"
-#include "broker/server/server.h"
+#include "broker/server/brokers.h"
+#include "broker/server/image.h"
+#include "broker/server/leaders.h"
+#include "broker/server/replica.h"
 
 static void free_partition(struct kpartition *p)
 {
@@ -27,11 +28,11 @@ static void set_state(struct kpartition *p, enum kpartition_state state)
 {
     p->state = state;
     if (p->topic) {
-        ktopic_set_state(p->b, p->topic, p->index, state);
+        ktopic_set_state(p->rm->meta, p->topic, p->index, state);
     }
 }
 
-static struct plog_conf conf_of(const struct kbroker *b, const struct ktopic_conf *c)
+static struct plog_conf conf_of(const struct kmanager *rm, const struct ktopic_conf *c)
 {
     struct plog_conf conf = plog_conf_default();
     conf.segment_bytes = c->segment_bytes;
@@ -40,7 +41,7 @@ static struct plog_conf conf_of(const struct kbroker *b, const struct ktopic_con
     conf.retention_ms = c->retention_ms;
     conf.index_interval_bytes = c->index_interval_bytes;
     conf.max_message_bytes = c->max_message_bytes;
-    conf.producer_expiration_ms = b->set->producer_expiration_ms;
+    conf.producer_expiration_ms = rm->set->producer_expiration_ms;
     conf.timestamp_before_max_ms = c->timestamp_before_max_ms == INT64_MAX
                                        ? c->timestamp_difference_max_ms
                                        : c->timestamp_before_max_ms;
@@ -59,16 +60,16 @@ static struct plog_conf conf_of(const struct kbroker *b, const struct ktopic_con
 }
 
 // Whether this broker cannot have records of the partition that anybody relies on.
-static bool is_new(const struct kbroker *b, const struct kpartition *p)
+static bool is_new(const struct kmanager *rm, const struct kpartition *p)
 {
     const struct kcluster_partition *is = kleaders_latest(p->topic, p->index);
-    const struct kcluster_broker *self = kbrokers_find(b, b->self.id);
+    const struct kcluster_broker *self = kbrokers_find(rm->meta, rm->self);
     bool is_young = is->version == 0 && self && is->written > self->epoch;
     bool was_open = p->log.state.segments && !p->removed;
-    return !was_open && (is_young || !kcluster_ids_have(is->isr, is->isr_n, b->self.id));
+    return !was_open && (is_young || !kcluster_ids_have(is->isr, is->isr_n, rm->self));
 }
 
-static void begin(struct kbroker *b, struct kpartition *p, enum ktask_op op, int32_t epoch)
+static void begin(struct kmanager *rm, struct kpartition *p, enum ktask_op op, int32_t epoch)
 {
     struct move *m = mem_zalloc(sizeof(*m));
     m->task = (struct ktask){.op = op, .work = &m->work, .work_n = 1, .done = on_moved};
@@ -80,13 +81,13 @@ static void begin(struct kbroker *b, struct kpartition *p, enum ktask_op op, int
         m->work.open.id.topic = slice_of(m->name, name.n);
         m->work.open.id.partition = p->index;
         memcpy(m->work.open.id.topic_id, p->topic->is->id, sizeof(p->topic->is->id));
-        m->work.open.is_new = op == KTASK_OPEN && is_new(b, p);
-        m->work.open.is_relied_on = op == KTASK_OPEN && kcondition_is_relied_on(b, p);
-        m->work.open.conf = conf_of(b, &p->topic->conf);
+        m->work.open.is_new = op == KTASK_OPEN && is_new(rm, p);
+        m->work.open.is_relied_on = op == KTASK_OPEN && kcondition_is_relied_on(rm, p);
+        m->work.open.conf = conf_of(rm, &p->topic->conf);
         m->work.open.conf.internal = p->listener != NULL;
         m->work.open.flush_messages = p->topic->conf.flush_messages;
     }
-    kstore_put(&b->store, &m->task);
+    kstore_put(rm->store, &m->task);
 }
 
 static struct kpart_log log_of(const struct plog_state *is)
@@ -95,50 +96,51 @@ static struct kpart_log log_of(const struct plog_state *is)
 }
 
 // What the cluster says of a replica that belongs here. NULL: none does.
-static const struct kcluster_partition *decided(const struct kbroker *b, const struct kpartition *p)
+static const struct kcluster_partition *decided(const struct kmanager *rm,
+                                                const struct kpartition *p)
 {
     const struct kcluster_topic *t = p->topic ? p->topic->is : NULL;
-    if (!t || t->deleting || kloop_is_closing(&b->loop) || p->index >= t->partitions_n) {
+    if (!t || t->deleting || kloop_is_closing(rm->loop) || p->index >= t->partitions_n) {
         return NULL;
     }
     const struct kcluster_partition *is = kleaders_in_force(p->topic, p->index);
-    bool here = is && (is->leader == b->self.id ||
-                       kcluster_ids_have(is->replicas, is->replicas_n, b->self.id) ||
-                       kcluster_ids_have(is->isr, is->isr_n, b->self.id));
+    bool here = is && (is->leader == rm->self ||
+                       kcluster_ids_have(is->replicas, is->replicas_n, rm->self) ||
+                       kcluster_ids_have(is->isr, is->isr_n, rm->self));
     return here ? is : NULL;
 }
 
-bool kpartition_is_in_sync(const struct kbroker *b, const struct kpartition *p)
+bool kpartition_is_in_sync(const struct kmanager *rm, const struct kpartition *p)
 {
-    const struct kcluster_partition *is = decided(b, p);
-    return is && kcluster_ids_have(is->isr, is->isr_n, b->self.id);
+    const struct kcluster_partition *is = decided(rm, p);
+    return is && kcluster_ids_have(is->isr, is->isr_n, rm->self);
 }
 
 // ---- the core
 
-static void act(struct kbroker *b, struct kpartition *p, const struct kpart_action *a)
+static void act(struct kmanager *rm, struct kpartition *p, const struct kpart_action *a)
 {
     switch (a->type) {
     case KPART_HIGH_WATERMARK:
-        kstore_raise(&b->store, &p->log);
+        kstore_raise(rm->store, &p->log);
         break;
     case KPART_ACKNOWLEDGED:
         ((struct kcommit_wait *)a->producer)->done((struct kcommit_wait *)a->producer, a->error);
         break;
     case KPART_PROPOSE:
-        kisr_propose(b, p);
+        kisr_propose(rm, p);
         break;
     case KPART_DIVERGES:
         p->diverging = a->epoch_end;
         break;
     case KPART_FETCH:
-        kreplicas_fetch(b, p);
+        kreplicas_fetch(rm, p);
         break;
     case KPART_APPEND:
-        kreplicas_append(b, p);
+        kreplicas_append(rm, p);
         break;
     case KPART_TRUNCATE:
-        kreplicas_truncate(b, p, a->offset);
+        kreplicas_truncate(rm, p, a->offset);
         break;
     }
 }
@@ -156,45 +158,45 @@ static int32_t count_isr(const struct kpart *core, enum kpart_event_type type)
     return n;
 }
 
-void kpartition_step(struct kbroker *b, struct kpartition *p, struct kpart_event ev)
+void kpartition_step(struct kmanager *rm, struct kpartition *p, struct kpart_event ev)
 {
     const struct kpart *core = &p->core;
     struct kpart_log log = core->log;
     int64_t high_watermark = core->high_watermark;
     int32_t epoch = core->epoch, version = core->version;
-    ev.now = b->env->now;
+    ev.now = rm->env->now;
     int32_t isr_n = count_isr(core, ev.type);
-    kpart_step(&p->core, &ev, &b->part_out);
+    kpart_step(&p->core, &ev, &rm->part_out);
     p->log.high_watermark = core->high_watermark;
     if (isr_n >= 0) {
         int32_t growth = count_isr(core, ev.type) - isr_n;
-        b->isr.shrinks += growth < 0 ? -growth : 0;
-        b->isr.expansions += growth > 0 ? growth : 0;
+        rm->isr.shrinks += growth < 0 ? -growth : 0;
+        rm->isr.expansions += growth > 0 ? growth : 0;
     }
     if (epoch != core->epoch) {
         kisr_forget(p);
     }
     if (epoch != core->epoch && core->role == KPART_LEADER && core->replicas_n > 1) {
-        kfetches_on_epoch(b);
+        kfetches_on_epoch(rm);
     }
     if (epoch != core->epoch || version != core->version ||
         high_watermark != core->high_watermark || memcmp(&log, &core->log, sizeof(log)) != 0) {
-        kfetches_on_change(b, p);
+        kfetches_on_change(rm, p);
     }
-    for (size_t i = 0; i < b->part_out.n; i++) {
-        act(b, p, &b->part_out.actions[i]);
+    for (size_t i = 0; i < rm->part_out.n; i++) {
+        act(rm, p, &rm->part_out.actions[i]);
     }
 }
 
 void kpartition_await_commit(struct kpartition *p, int64_t offset, struct kcommit_wait *w)
 {
     w->producer = (struct kpart_producer){.last_offset = offset};
-    kpartition_step(p->b, p,
+    kpartition_step(p->rm, p,
                     (struct kpart_event){.type = KPART_PRODUCED, .producer = &w->producer});
 }
 
 // This broker leads or follows from now on. The log is open; a leader has begun the epoch in it.
-static void assign(struct kbroker *b, struct kpartition *p, const struct kcluster_partition *is)
+static void assign(struct kmanager *rm, struct kpartition *p, const struct kcluster_partition *is)
 {
     int32_t *replicas =
         mem_alloc(((size_t)is->replicas_n + (size_t)is->isr_n + 1) * sizeof(*replicas));
@@ -207,16 +209,16 @@ static void assign(struct kbroker *b, struct kpartition *p, const struct kcluste
             replicas[n++] = is->isr[i];
         }
     }
-    if (!kcluster_ids_have(replicas, n, b->self.id)) { // it leads until the others are in sync
-        replicas[n++] = b->self.id;
+    if (!kcluster_ids_have(replicas, n, rm->self)) { // it leads until the others are in sync
+        replicas[n++] = rm->self;
     }
-    kpartition_step(b, p,
+    kpartition_step(rm, p,
                     (struct kpart_event){.type = KPART_CONFIGURED,
                                          .min_insync = p->topic->conf.min_insync_replicas});
     kpartition_step(
-        b, p,
+        rm, p,
         (struct kpart_event){.type = KPART_ASSIGNED,
-                             .assigned = {.leader = kcondition_leader(b, p, is),
+                             .assigned = {.leader = kcondition_leader(rm, p, is),
                                           .epoch = is->leader_epoch,
                                           .version = is->version,
                                           .replicas = replicas,
@@ -228,10 +230,10 @@ static void assign(struct kbroker *b, struct kpartition *p, const struct kcluste
     mem_free(replicas);
 }
 
-static void stop_core(struct kbroker *b, struct kpartition *p)
+static void stop_core(struct kmanager *rm, struct kpartition *p)
 {
-    kfetches_on_stop(b, p);
-    kpartition_step(b, p, (struct kpart_event){.type = KPART_STOPPED});
+    kfetches_on_stop(rm, p);
+    kpartition_step(rm, p, (struct kpart_event){.type = KPART_STOPPED});
     kreplicas_forget(p);
     kwriters_clear(&p->writers);
     plog_epochs_fini(&p->epochs);
@@ -244,28 +246,28 @@ static void stop_core(struct kbroker *b, struct kpartition *p)
 // ---- the life of a partition
 
 // The leader that the replica acts on; -1: none.
-static int32_t leader_of(struct kbroker *b, struct kpartition *p,
+static int32_t leader_of(struct kmanager *rm, struct kpartition *p,
                          const struct kcluster_partition *is, bool is_open)
 {
     if (is && is_open) {
-        kcondition_on_decision(b, p, is);
+        kcondition_on_decision(rm, p, is);
     }
-    return !is ? -1 : is_open ? kcondition_leader(b, p, is) : is->leader;
+    return !is ? -1 : is_open ? kcondition_leader(rm, p, is) : is->leader;
 }
 
 // The log is open. epoch: that it has begun; -1: none.
-static void enter(struct kbroker *b, struct kpartition *p, int32_t epoch)
+static void enter(struct kmanager *rm, struct kpartition *p, int32_t epoch)
 {
-    const struct kcluster_partition *is = decided(b, p);
-    bool leads = leader_of(b, p, is, true) == b->self.id;
+    const struct kcluster_partition *is = decided(rm, p);
+    bool leads = leader_of(rm, p, is, true) == rm->self;
     if (leads && is->leader_epoch != epoch) { // decided meanwhile
-        begin(b, p, KTASK_CONFIGURE, is->leader_epoch);
+        begin(rm, p, KTASK_CONFIGURE, is->leader_epoch);
         return;
     }
     set_state(p, KPARTITION_OPEN);
     if (is) {
-        kcondition_on_role(b, p, is);
-        assign(b, p, is);
+        kcondition_on_role(rm, p, is);
+        assign(rm, p, is);
     }
     if (leads && p->listener) {
         p->coordinates = true;
@@ -274,18 +276,18 @@ static void enter(struct kbroker *b, struct kpartition *p, int32_t epoch)
 }
 
 // Whether the log of a partition that is not open has to go.
-static bool must_delete(const struct kbroker *b, const struct kpartition *p)
+static bool must_delete(const struct kmanager *rm, const struct kpartition *p)
 {
-    return p->topic && !p->removed && !kloop_is_closing(&b->loop) &&
+    return p->topic && !p->removed && !kloop_is_closing(rm->loop) &&
            (p->topic->is->deleting || kleaders_deletes(p->topic, p->index));
 }
 
 // The last in-sync replica serves as well as it can, also its followers, until one of them has
 // caught up.
-static bool must_go_offline(const struct kbroker *b, const struct kpartition *p,
+static bool must_go_offline(const struct kmanager *rm, const struct kpartition *p,
                             const struct kcluster_partition *is)
 {
-    return b->store.dirs_failed[p->log.dir] && (is->isr_n != 1 || is->isr[0] != b->self.id);
+    return rm->store->dirs_failed[p->log.dir] && (is->isr_n != 1 || is->isr[0] != rm->self);
 }
 
 // Within an epoch, a flawed replica stops or resumes.
@@ -297,53 +299,53 @@ static bool changes_role(const struct kpartition *p, const struct kcluster_parti
 }
 
 // The next step of one partition, if there is one.
-static void update(struct kbroker *b, struct kpartition *p, bool configure)
+static void update(struct kmanager *rm, struct kpartition *p, bool configure)
 {
-    const struct kcluster_partition *is = decided(b, p);
-    int32_t leader = leader_of(b, p, is, p->state == KPARTITION_OPEN);
-    bool leads = leader == b->self.id;
+    const struct kcluster_partition *is = decided(rm, p);
+    int32_t leader = leader_of(rm, p, is, p->state == KPARTITION_OPEN);
+    bool leads = leader == rm->self;
     int32_t epoch = leads ? is->leader_epoch : -1;
-    if (p->state == KPARTITION_ELSEWHERE && must_delete(b, p)) {
+    if (p->state == KPARTITION_ELSEWHERE && must_delete(rm, p)) {
         set_state(p, KPARTITION_CLOSING);
-        begin(b, p, KTASK_DELETE, -1);
+        begin(rm, p, KTASK_DELETE, -1);
     } else if (p->state == KPARTITION_ELSEWHERE && is) {
         set_state(p, KPARTITION_OPENING);
-        begin(b, p, KTASK_OPEN, epoch);
+        begin(rm, p, KTASK_OPEN, epoch);
     } else if (p->state == KPARTITION_OPEN && !is) {
         set_state(p, KPARTITION_CLOSING);
-        stop_core(b, p);
+        stop_core(rm, p);
         bool delete =
-            p->topic && !kloop_is_closing(&b->loop) &&
+            p->topic && !kloop_is_closing(rm->loop) &&
             (kleaders_in_force(p->topic, p->index) || kleaders_deletes(p->topic, p->index));
-        begin(b, p, delete ? KTASK_DELETE : KTASK_CLOSE, -1);
-    } else if (p->state == KPARTITION_OPEN && must_go_offline(b, p, is)) {
+        begin(rm, p, delete ? KTASK_DELETE : KTASK_CLOSE, -1);
+    } else if (p->state == KPARTITION_OPEN && must_go_offline(rm, p, is)) {
         set_state(p, KPARTITION_CLOSING);
-        stop_core(b, p);
-        begin(b, p, KTASK_CLOSE, -1);
+        stop_core(rm, p);
+        begin(rm, p, KTASK_CLOSE, -1);
     } else if (p->state == KPARTITION_OPEN && leads && p->core.role == KPART_LEADER) {
-        kisr_on_decision(b, p, is);
+        kisr_on_decision(rm, p, is);
         if (epoch > p->core.epoch || configure) {
-            assign(b, p, is);
-            begin(b, p, KTASK_CONFIGURE, p->core.epoch);
+            assign(rm, p, is);
+            begin(rm, p, KTASK_CONFIGURE, p->core.epoch);
         }
     } else if (p->state == KPARTITION_OPEN && changes_role(p, is, leader)) {
         // What is under way in the log ends before the role changes.
         set_state(p, KPARTITION_OPENING);
-        stop_core(b, p);
-        begin(b, p, KTASK_CONFIGURE, epoch);
+        stop_core(rm, p);
+        begin(rm, p, KTASK_CONFIGURE, epoch);
     } else if (p->state == KPARTITION_OPEN && configure) {
-        begin(b, p, KTASK_CONFIGURE, -1);
+        begin(rm, p, KTASK_CONFIGURE, -1);
     }
-    kcondition_review(b, p);
+    kcondition_review(rm, p);
 }
 
-void kpartition_update(struct kbroker *b, struct kpartition *p)
+void kpartition_update(struct kmanager *rm, struct kpartition *p)
 {
-    update(b, p, false);
+    update(rm, p, false);
 }
 
 // A topic that is being deleted can be forgotten when none of its logs is left.
-static void check_deleted(struct kbroker *b, struct ktopic *t)
+static void check_deleted(struct kmanager *rm, struct ktopic *t)
 {
     for (int32_t i = 0; i < t->replicas_n; i++) {
         enum kpartition_state state = t->replicas[i]->state;
@@ -355,18 +357,18 @@ static void check_deleted(struct kbroker *b, struct ktopic *t)
         t->forgotten = true;
         struct kcluster_ask *a = kcluster_ask_new(KCLUSTER_FORGET, 0);
         a->topic.name = arena_copy(&a->mem, t->is->name);
-        kadmin_send(b, a);
+        kadmin_send(rm->admin, a);
     }
 }
 
-static void note_no_space(struct kbroker *b, const struct kpartition *p)
+static void note_no_space(struct kmanager *rm, const struct kpartition *p)
 {
-    kspace_on_refused(&b->store, p->log.dir, p->topic ? p->topic->conf.max_message_bytes : 0);
+    kspace_on_refused(rm->store, p->log.dir, p->topic ? p->topic->conf.max_message_bytes : 0);
 }
 
 static void on_moved(struct ktask *task)
 {
-    struct kbroker *b = kpartition_of(task->work)->b;
+    struct kmanager *rm = kpartition_of(task->work)->rm;
     struct kpartition *p = kpartition_of(task->work);
     int16_t error = task->work->error;
     kpartition_saw(task->work, 0);
@@ -375,50 +377,50 @@ static void on_moved(struct ktask *task)
         if (p->state == KPARTITION_CLOSING) { // abandoned meanwhile
             break;
         }
-        b->control.offline_changed |= error || p->no_space;
+        rm->control.offline_changed |= error || p->no_space;
         p->no_space = task->work->open.no_space;
         p->removed = false;
         if (error) {
             set_state(p, KPARTITION_BROKEN);
         } else {
-            kcondition_on_opened(b, p, task->work->open.is_incomplete);
-            enter(b, p, task->work->open.is_incomplete ? -1 : task->work->epoch);
+            kcondition_on_opened(rm, p, task->work->open.is_incomplete);
+            enter(rm, p, task->work->open.is_incomplete ? -1 : task->work->epoch);
         }
         if (p->no_space) {
-            note_no_space(b, p);
+            note_no_space(rm, p);
         }
         break;
     case KTASK_CONFIGURE:
         if (p->state == KPARTITION_OPENING) {
-            enter(b, p, task->work->epoch);
+            enter(rm, p, task->work->epoch);
         }
         break;
     case KTASK_CLOSE:
     case KTASK_DELETE:
         p->removed = task->op == KTASK_DELETE;
         set_state(p, KPARTITION_ELSEWHERE);
-        if (!p->removed && b->store.dirs_failed[p->log.dir]) {
+        if (!p->removed && rm->store->dirs_failed[p->log.dir]) {
             set_state(p, KPARTITION_BROKEN);
-            b->control.offline_changed = true;
+            rm->control.offline_changed = true;
         }
         break;
     default:
         break;
     }
     mem_free(task);
-    b->waits_are_due = true;
-    update(b, p, false);
+    rm->waits_are_due = true;
+    update(rm, p, false);
     if (p->topic) {
-        check_deleted(b, p->topic);
+        check_deleted(rm, p->topic);
     } else if (p->state == KPARTITION_ELSEWHERE || p->state == KPARTITION_BROKEN) {
         free_partition(p);
     }
 }
 
-static void update_topic(struct kbroker *b, struct ktopic *t)
+static void update_topic(struct kmanager *rm, struct ktopic *t)
 {
     int32_t n = t->is->partitions_n;
-    struct kreplica_listener *listener = b->listeners;
+    struct kreplica_listener *listener = rm->listeners;
     while (listener && !slice_eq_str(t->is->name, listener->topic)) {
         listener = listener->next;
     }
@@ -426,50 +428,51 @@ static void update_topic(struct kbroker *b, struct ktopic *t)
         t->replicas = mem_realloc(t->replicas, (size_t)n * sizeof(*t->replicas));
         for (int32_t i = t->replicas_n; i < n; i++) {
             struct kpartition *p = mem_zalloc(sizeof(*p));
-            *p = (struct kpartition){.b = b, .topic = t, .index = i, .listener = listener};
-            kpart_init(&p->core, b->self.id, b->set->replica_lag_ms);
+            *p = (struct kpartition){.rm = rm, .topic = t, .index = i, .listener = listener};
+            kpart_init(&p->core, rm->self, rm->set->replica_lag_ms);
             TAILQ_INIT(&p->slots);
             t->replicas[i] = p;
         }
         t->replicas_n = n;
     }
-    kreplica_rates_mark(b, t);
+    kreplica_rates_mark(rm, t);
     for (int32_t i = 0; i < t->replicas_n; i++) {
         t->replicas[i]->log.flush_ms = t->conf.flush_ms;
-        update(b, t->replicas[i], true);
+        update(rm, t->replicas[i], true);
     }
-    check_deleted(b, t);
+    check_deleted(rm, t);
 }
 
-void kpartitions_reopen(struct kbroker *b)
+// Tries again to open the logs for which there was no space.
+static void reopen(struct kmanager *rm)
 {
     size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&b->topics, &at));) {
+    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
         for (int32_t i = 0; i < t->replicas_n; i++) {
             struct kpartition *p = t->replicas[i];
             if (p->state == KPARTITION_BROKEN && p->no_space) {
                 set_state(p, KPARTITION_ELSEWHERE);
-                update(b, p, false);
+                update(rm, p, false);
             }
         }
     }
 }
 
-static void abandon_topic(struct kbroker *b, struct ktopic *t)
+static void abandon_topic(struct kmanager *rm, struct ktopic *t)
 {
     for (int32_t i = 0; i < t->replicas_n; i++) {
         struct kpartition *p = t->replicas[i];
         p->topic = NULL;
         p->log.flush_ms = INT64_MAX;
-        kcondition_review(b, p);
+        kcondition_review(rm, p);
         if (p->state == KPARTITION_ELSEWHERE || p->state == KPARTITION_BROKEN) {
             free_partition(p);
         } else if (p->state == KPARTITION_OPENING) {
             // Its log must be closed before the next topic of this name opens the same folder.
             set_state(p, KPARTITION_CLOSING);
-            begin(b, p, KTASK_CLOSE, -1);
+            begin(rm, p, KTASK_CLOSE, -1);
         } else {
-            update(b, p, false);
+            update(rm, p, false);
         }
     }
     mem_free(t->replicas);
@@ -477,43 +480,82 @@ static void abandon_topic(struct kbroker *b, struct ktopic *t)
     t->replicas_n = 0;
 }
 
-void kpartitions_update(struct kbroker *b)
+void kpartitions_update(struct kmanager *rm)
 {
     size_t at = 0;
-    for (struct ktopic *t; (t = ktopics_next(&b->topics, &at));) {
-        update_topic(b, t);
+    for (struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
+        update_topic(rm, t);
     }
 }
 
-void kpartitions_on_metadata(struct kbroker *b, const struct kmetadata_delta *d)
+void kpartitions_on_metadata(struct kmanager *rm, const struct kmetadata_delta *d)
 {
-    b->waits_are_due = true;
+    rm->waits_are_due = true;
     if (d->removed_topic || (d->topic && d->topic->is->deleting)) {
-        b->control.offline_changed |= b->control.offline_n > 0;
+        rm->control.offline_changed |= rm->control.offline_n > 0;
     }
     if (d->removed_topic) {
-        abandon_topic(b, d->removed_topic);
+        abandon_topic(rm, d->removed_topic);
     }
     if (d->topic) {
-        update_topic(b, d->topic);
+        update_topic(rm, d->topic);
     }
     if (d->settings) {
-        kreplicas_configure(b);
-        kpartitions_update(b);
+        kreplicas_configure(rm);
+        kpartitions_update(rm);
     }
     if (d->brokers) {
-        kreplicas_on_brokers(b);
-        kisr_check(b);
+        kreplicas_on_brokers(rm);
+        kisr_check(rm);
     }
     if (d->controller) {
-        kcontrol_on_controller(b);
+        kcontrol_on_controller(rm);
     }
 }
 
-void kpartitions_free(struct kbroker *b)
+void kpartitions_init(struct kmanager *rm)
 {
+    rm->self = rm->meta->self.id;
+    kpurgatory_init(&rm->waits, rm->loop);
+    kfetches_init(rm);
+    kisr_init(rm);
+    kreplicas_configure(rm);
+    kcalls_init(rm);
+}
+
+void kpartitions_run(struct kmanager *rm)
+{
+    if (rm->store->may_open_more) {
+        rm->store->may_open_more = false;
+        reopen(rm);
+    }
+    if (rm->store->dirs_changed) {
+        rm->store->dirs_changed = false;
+        kpartitions_update(rm);
+    }
+    kfetches_run(rm);
+    if (rm->waits_are_due) {
+        rm->waits_are_due = false;
+        kpurgatory_check(&rm->waits);
+    }
+}
+
+void kpartitions_end_round(struct kmanager *rm)
+{
+    kreplicas_run(rm);
+    kspace_run(rm->store, rm->meta->brokers && rm->meta->brokers->brokers_n > 1);
+    kconditions_run(rm);
+    kcontrol_run(rm);
+    kcalls_run(rm);
+}
+
+void kpartitions_free(struct kmanager *rm)
+{
+    kreplicas_fini(rm);
+    kcalls_fini(rm);
+    kpart_out_fini(&rm->part_out);
     size_t at = 0;
-    for (struct ktopic *t; (t = ktopics_next(&b->topics, &at));) {
+    for (struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
         for (int32_t i = 0; i < t->replicas_n; i++) {
             must(!t->replicas[i]->log.plog);
             free_partition(t->replicas[i]);
@@ -536,10 +578,10 @@ struct kpartition *kpartition_find_open(const struct ktopic *t, int32_t index, i
     return *error ? NULL : t->replicas[index];
 }
 
-struct kpartition *kpartition_find(struct kbroker *b, struct slice topic, int32_t index,
+struct kpartition *kpartition_find(struct kmanager *rm, struct slice topic, int32_t index,
                                    int32_t epoch, int16_t *error)
 {
-    const struct ktopic *t = ktopics_get(&b->topics, topic);
+    const struct ktopic *t = ktopics_get(&rm->meta->topics, topic);
     struct kpartition *p = kpartition_find_open(t, index, error);
     if (p) {
         *error = kpart_check_epoch(&p->core, epoch);
@@ -549,8 +591,8 @@ struct kpartition *kpartition_find(struct kbroker *b, struct slice topic, int32_
 
 void kpartition_count(struct kpartition *p, int what, int64_t n)
 {
-    struct kbroker *b = p->b;
-    b->traffic[what] += n;
+    struct kmanager *rm = p->rm;
+    rm->traffic[what] += n;
     if (p->topic) {
         p->topic->traffic[what] += n;
     }
@@ -559,22 +601,22 @@ void kpartition_count(struct kpartition *p, int what, int64_t n)
 void kpartition_saw(const struct kwork *w, size_t appended)
 {
     struct kpartition *p = kpartition_of(w);
-    struct kbroker *b = p->b;
+    struct kmanager *rm = p->rm;
     if (w->state.segments) { // else the log was not open
         if (appended && p->topic && p->core.role == KPART_LEADER) {
             kpartition_count(p, KTRAFFIC_MESSAGES_IN, w->state.end - p->log.state.end);
             kpartition_count(p, KTRAFFIC_BYTES_IN, (int64_t)appended);
         }
         p->log.state = w->state;
-        kcondition_on_log(b, p);
+        kcondition_on_log(rm, p);
         if (w->error == KERR_KAFKA_STORAGE_ERROR && !w->state.failed) {
-            note_no_space(b, p);
+            note_no_space(rm, p);
         }
         kpartition_step(
-            b, p,
+            rm, p,
             (struct kpart_event){.type = KPART_LOGGED,
                                  .logged = {.log = log_of(&w->state), .bytes = (int64_t)appended}});
-        if (p->log.state.leader_epoch != plog_epochs_latest(&p->epochs) && !b->store.runs &&
+        if (p->log.state.leader_epoch != plog_epochs_latest(&p->epochs) && !rm->store->runs &&
             p->log.plog) {
             plog_copy_epochs(p->log.plog, &p->epochs);
         }
@@ -588,8 +630,8 @@ void kpartitions_saw(struct ktask *t)
     }
 }
 
-void kpartitions_listen(struct kbroker *b, struct kreplica_listener *l)
+void kpartitions_listen(struct kmanager *rm, struct kreplica_listener *l)
 {
-    l->next = b->listeners;
-    b->listeners = l;
+    l->next = rm->listeners;
+    rm->listeners = l;
 }

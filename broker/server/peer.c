@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/peer.h"
 
-#include "broker/server/server.h"
+#include "base/log_rate.h"
+#include "broker/server/brokers.h"
+#include "broker/server/peers.h"
+#include "broker/server/security.h"
 #include "sasl/digest_md5.h"
 
 enum {
@@ -17,24 +20,24 @@ void kpeer_fini(struct kpeer *p)
 }
 
 // Where other brokers connect to this one. Listeners in plaintext may have other names there.
-static const struct kcluster_endpoint *endpoint_of(const struct kbroker *b,
+static const struct kcluster_endpoint *endpoint_of(const struct kpeers *peers,
                                                    const struct kcluster_broker *to)
 {
-    const struct kcluster_endpoint *e = kbrokers_endpoint(b, to, b->set->inter);
+    const struct kcluster_endpoint *e = kbrokers_endpoint(peers->meta, to, peers->set->inter);
     return e ? e : &to->endpoints[0];
 }
 
-void kpeer_dial(struct kbroker *b, struct kpeer *p)
+void kpeer_dial(struct kpeers *peers, struct kpeer *p)
 {
-    bool tls = b->set->listeners[b->set->inter].tls.is_on;
-    const struct kcluster_broker *to = kbrokers_find(b, p->id);
+    bool tls = peers->set->listeners[peers->set->inter].tls.is_on;
+    const struct kcluster_broker *to = kbrokers_find(peers->meta, p->id);
     if (to && to->endpoints_n) {
-        const struct kcluster_endpoint *e = endpoint_of(b, to);
+        const struct kcluster_endpoint *e = endpoint_of(peers, to);
         struct env_target at = {.host = e->host,
                                 .port = (uint16_t)e->port,
                                 .security = tls ? ENV_SERVERS_TLS : ENV_PLAIN};
-        p->dial = ++b->dials;
-        b->env->ops->dial(b->env, p->dial, &at, 1, DIAL_MS);
+        p->dial = ++peers->dials;
+        peers->env->ops->dial(peers->env, p->dial, &at, 1, DIAL_MS);
     }
 }
 
@@ -52,22 +55,22 @@ void kpeer_encode(struct buf *frame, int16_t key, int16_t version, const void *m
     be32_put(frame->p, (uint32_t)(frame->n - 4));
 }
 
-void kpeer_send(struct kbroker *b, struct kpeer *p, struct buf *frame)
+void kpeer_send(struct kpeers *peers, struct kpeer *p, struct buf *frame)
 {
     enum { KEY_AT = 4, VERSION_AT = 6, CORRELATION_AT = 8 };
     must(kpeer_is_free(p));
     p->asked = (int16_t)be16_get(frame->p + KEY_AT);
     p->version = (int16_t)be16_get(frame->p + VERSION_AT);
     be32_put(frame->p + CORRELATION_AT, (uint32_t)++p->correlation);
-    b->env->ops->send(b->env, p->conn, frame);
+    peers->env->ops->send(peers->env, p->conn, frame);
     buf_fini(frame);
 }
 
-void kpeer_ask(struct kbroker *b, struct kpeer *p, int16_t key, int16_t version, const void *msg)
+void kpeer_ask(struct kpeers *peers, struct kpeer *p, int16_t key, int16_t version, const void *msg)
 {
     struct buf frame = {0};
     kpeer_encode(&frame, key, version, msg);
-    kpeer_send(b, p, &frame);
+    kpeer_send(peers, p, &frame);
 }
 
 static bool take_answer(struct kpeer *p, struct slice frame)
@@ -89,57 +92,58 @@ static bool take_answer(struct kpeer *p, struct slice frame)
 
 // ---- authentication
 
-static void begin_login(struct kbroker *b, struct kpeer *p, const struct ksasl *as)
+static void begin_login(struct kpeers *peers, struct kpeer *p, const struct ksasl *as)
 {
     char nonce[DIGEST_NONCE];
     struct buf out = {0};
-    digest_nonce(b->env->seed, ++b->nonces, nonce);
+    ksecurity_nonce(peers->auth, nonce);
     kown_login_begin(&p->login, as, slice_of(nonce, sizeof(nonce)), &out);
-    b->env->ops->send(b->env, p->conn, &out);
+    peers->env->ops->send(peers->env, p->conn, &out);
     buf_fini(&out);
 }
 
 static void on_kerberos(void *owner, const struct kerberos_answer *a)
 {
     struct kpeer *p = owner;
-    struct kbroker *b = p->b;
+    struct kpeers *peers = p->peers;
     if (a->result == ENV_GSS_FAILED) {
-        log_some(&b->env->log, LOG_WARN, LOG_ONE, (uint64_t)p->id,
+        log_some(&peers->env->log, LOG_WARN, LOG_ONE, (uint64_t)p->id,
                  "cannot log in at broker %d with Kerberos: %.*s", p->id, SLICE_ARG(a->text));
-        kpeer_close(b, p);
+        kpeer_close(peers, p);
     } else if (!p->closing) {
         struct buf out = {0};
         kown_login_on_kerberos(&p->login, a->text, a->result == ENV_GSS_DONE, &out);
-        b->env->ops->send(b->env, p->conn, &out);
+        peers->env->ops->send(peers->env, p->conn, &out);
         buf_fini(&out);
     }
 }
 
 // False: the broker has left the cluster.
-static bool ask_kerberos(struct kbroker *b, struct kpeer *p)
+static bool ask_kerberos(struct kpeers *peers, struct kpeer *p)
 {
-    const struct kcluster_broker *to = kbrokers_find(b, p->id);
+    const struct kcluster_broker *to = kbrokers_find(peers->meta, p->id);
     if (!to || !to->endpoints_n) {
         return false;
     }
-    p->b = b;
+    p->peers = peers;
     p->kerberos = (struct kgssapi_step){p->conn, on_kerberos, p};
-    kgssapi_ask(b, &p->kerberos, endpoint_of(b, to)->host, buf_slice(&p->login.token));
+    kgssapi_ask(peers->auth, &p->kerberos, endpoint_of(peers, to)->host,
+                buf_slice(&p->login.token));
     return true;
 }
 
-static bool take_login(struct kbroker *b, struct kpeer *p, struct slice frame)
+static bool take_login(struct kpeers *peers, struct kpeer *p, struct slice frame)
 {
     struct buf out = {0}, why = {0};
     bool good = kown_login_step(&p->login, frame, &out, &why);
     if (!good) {
-        log_some(&b->env->log, LOG_WARN, LOG_ONE, (uint64_t)p->id,
+        log_some(&peers->env->log, LOG_WARN, LOG_ONE, (uint64_t)p->id,
                  "broker %d refuses the login of this one: %.*s", p->id,
                  SLICE_ARG(buf_slice(&why)));
     } else if (p->login.state == KOWN_LOGIN_KERBEROS) {
-        good = ask_kerberos(b, p);
+        good = ask_kerberos(peers, p);
     } else if (out.n) {
-        b->env->ops->send(b->env, p->conn, &out);
+        peers->env->ops->send(peers->env, p->conn, &out);
     }
     p->is_in = good && p->login.state == KOWN_LOGIN_DONE;
     buf_fini(&out);
@@ -149,14 +153,14 @@ static bool take_login(struct kbroker *b, struct kpeer *p, struct slice frame)
 
 // ---- events
 
-static bool take_frame(struct kbroker *b, struct kpeer *p, struct slice frame)
+static bool take_frame(struct kpeers *peers, struct kpeer *p, struct slice frame)
 {
     if (!p->is_in) {
-        return take_login(b, p, frame);
+        return take_login(peers, p, frame);
     }
     bool good = p->asked >= 0 && take_answer(p, frame);
     if (!good) {
-        log_some(&b->env->log, LOG_WARN, LOG_ONE, 0,
+        log_some(&peers->env->log, LOG_WARN, LOG_ONE, 0,
                  "broker %d answers a request with something else", p->id);
     }
     return good;
@@ -171,7 +175,7 @@ void kpeer_keep_answer(struct kpeer *p, struct buf *to)
 
 // There is one request at a time, so nothing may follow an answer. The rest of a long one is read
 // into its place.
-static void on_data(struct kbroker *b, struct kpeer *p, struct slice data)
+static void on_data(struct kpeers *peers, struct kpeer *p, struct slice data)
 {
     if (p->in.n && data.p == p->in.p + p->in.n) {
         p->in.n += data.n;
@@ -184,16 +188,16 @@ static void on_data(struct kbroker *b, struct kpeer *p, struct slice data)
     size_t n = be32_get(p->in.p), got = p->in.n - 4;
     if (got < n && n <= ANSWER_MAX) {
         buf_grow(&p->in, n - got);
-        b->env->ops->offer(b->env, p->conn, p->in.p + p->in.n, n - got);
+        peers->env->ops->offer(peers->env, p->conn, p->in.p + p->in.n, n - got);
         return;
     }
-    if (got != n || !take_frame(b, p, slice_of(p->in.p + 4, n))) {
-        kpeer_close(b, p);
+    if (got != n || !take_frame(peers, p, slice_of(p->in.p + 4, n))) {
+        kpeer_close(peers, p);
     }
     buf_clear(&p->in);
 }
 
-bool kpeer_on_event(struct kbroker *b, struct kpeer *p, const struct env_event *ev)
+bool kpeer_on_event(struct kpeers *peers, struct kpeer *p, const struct env_event *ev)
 {
     bool dialed = ev->type == ENV_DIALED || ev->type == ENV_DIAL_FAILED;
     if (dialed ? p->dial != ev->dialed.dial : !p->conn || p->conn != ev->conn) {
@@ -202,16 +206,16 @@ bool kpeer_on_event(struct kbroker *b, struct kpeer *p, const struct env_event *
     if (ev->type == ENV_DIALED) {
         p->dial = 0;
         p->conn = ev->conn;
-        b->env->ops->watch(b->env, p->conn, true, 0);
-        const struct ksasl *as = &b->set->listeners[b->set->inter].sasl;
+        peers->env->ops->watch(peers->env, p->conn, true, 0);
+        const struct ksasl *as = &peers->set->listeners[peers->set->inter].sasl;
         p->is_in = !as->is_on;
         if (as->is_on) {
-            begin_login(b, p, as);
+            begin_login(peers, p, as);
         }
     } else if (ev->type == ENV_DATA) {
-        on_data(b, p, ev->data);
+        on_data(peers, p, ev->data);
     } else if (ev->type != ENV_DRAINED) {
-        kerberos_closed(&b->gssapi.talks, p->conn);
+        kerberos_closed(&peers->auth->gssapi.talks, p->conn);
         p->dial = p->conn = 0;
         p->asked = -1;
         p->closing = p->is_in = false;
@@ -221,14 +225,14 @@ bool kpeer_on_event(struct kbroker *b, struct kpeer *p, const struct env_event *
     return true;
 }
 
-void kpeer_close(struct kbroker *b, struct kpeer *p)
+void kpeer_close(struct kpeers *peers, struct kpeer *p)
 {
     if (p->dial) {
-        b->env->ops->undial(b->env, p->dial);
+        peers->env->ops->undial(peers->env, p->dial);
         p->dial = 0;
     }
     if (p->conn && !p->closing) {
         p->closing = true;
-        b->env->ops->close(b->env, p->conn);
+        peers->env->ops->close(peers->env, p->conn);
     }
 }

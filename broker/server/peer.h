@@ -9,7 +9,7 @@
 #include "broker/wire/api.h"
 #include "env.h"
 
-struct kbroker;
+struct kpeers;
 
 struct kpeer {
     int32_t id;
@@ -19,7 +19,7 @@ struct kpeer {
     bool is_in;    // it is there, and this broker has authenticated if it has to
     struct kown_login login;
     struct kgssapi_step kerberos;
-    struct kbroker *b;
+    struct kpeers *peers;
     int16_t asked; // key of the request without an answer; -1: none
     int16_t version;
     int32_t correlation;
@@ -33,16 +33,17 @@ struct kpeer {
 
 void kpeer_fini(struct kpeer *p);
 // Begins to connect to the broker `id`, unless it is not in the cluster.
-void kpeer_dial(struct kbroker *b, struct kpeer *p);
+void kpeer_dial(struct kpeers *peers, struct kpeer *p);
 // It is connected, and the last request was answered.
 bool kpeer_is_free(const struct kpeer *p);
-void kpeer_ask(struct kbroker *b, struct kpeer *p, int16_t key, int16_t version, const void *msg);
+void kpeer_ask(struct kpeers *peers, struct kpeer *p, int16_t key, int16_t version,
+               const void *msg);
 // The same in two steps, for a request that has to wait.
 void kpeer_encode(struct buf *frame, int16_t key, int16_t version, const void *msg);
-void kpeer_send(struct kbroker *b, struct kpeer *p, struct buf *frame); // frees it
+void kpeer_send(struct kpeers *peers, struct kpeer *p, struct buf *frame); // frees it
 // Inside answered(): the bytes of the answer stay valid in *to, whose memory is used for the next.
 void kpeer_keep_answer(struct kpeer *p, struct buf *to);
 // False: the event belongs to somebody else.
-bool kpeer_on_event(struct kbroker *b, struct kpeer *p, const struct env_event *ev);
+bool kpeer_on_event(struct kpeers *peers, struct kpeer *p, const struct env_event *ev);
 // The connection is closed when `conn` is 0.
-void kpeer_close(struct kbroker *b, struct kpeer *p);
+void kpeer_close(struct kpeers *peers, struct kpeer *p);

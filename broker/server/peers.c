@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/peers.h"
 
+#include "base/log_rate.h"
 #include "base/mem.h"
+#include "broker/base/loop.h"
+#include "broker/server/brokers.h"
 #include "broker/server/peer.h"
-#include "broker/server/server.h"
 
 enum {
     ANSWER_MS = 30000,     // request.timeout.ms
@@ -13,7 +15,7 @@ enum {
 
 struct kline {
     struct kpeer peer; // first
-    struct kbroker *b;
+    struct kpeers *peers;
     LIST_ENTRY(kline) link;
     enum kpeers_use use;
     int64_t epoch; // of the broker; -1: it is not registered
@@ -63,8 +65,8 @@ static void take_versions(struct kline *l, const struct api_versions_response *a
 static bool on_answer(struct kpeer *p, int16_t key, const void *msg)
 {
     struct kline *l = (struct kline *)p;
-    struct kbroker *b = l->b;
-    kloop_cancel(&b->loop, &l->timer);
+    struct kpeers *peers = l->peers;
+    kloop_cancel(peers->loop, &l->timer);
     if (l->shared && key == KAPI_api_versions) {
         take_versions(l, msg);
     } else {
@@ -76,31 +78,31 @@ static bool on_answer(struct kpeer *p, int16_t key, const void *msg)
 static void on_lost(struct kpeer *p)
 {
     struct kline *l = (struct kline *)p;
-    struct kbroker *b = l->b;
+    struct kpeers *peers = l->peers;
     l->knows_version = false;
-    kloop_after(&b->loop, &l->timer, AGAIN_MS);
+    kloop_after(peers->loop, &l->timer, AGAIN_MS);
     fail(l);
 }
 
 static void on_timer(void *owner)
 {
     struct kline *l = owner;
-    struct kbroker *b = l->b;
+    struct kpeers *peers = l->peers;
     if (l->peer.asked >= 0) {
-        log_some(&b->env->log, LOG_WARN, LOG_ONE, 0, "broker %d does not answer", l->peer.id);
-        kpeer_close(b, &l->peer);
+        log_some(&peers->env->log, LOG_WARN, LOG_ONE, 0, "broker %d does not answer", l->peer.id);
+        kpeer_close(peers, &l->peer);
     } else if (!l->peer.conn && !l->peer.dial && !TAILQ_EMPTY(&l->due)) {
-        kpeer_dial(b, &l->peer);
+        kpeer_dial(peers, &l->peer);
         if (!l->peer.dial) {
             fail(l); // it has left the cluster
         }
     }
 }
 
-static struct kline *find(struct kbroker *b, int32_t id, enum kpeers_use use)
+static struct kline *find(struct kpeers *peers, int32_t id, enum kpeers_use use)
 {
     struct kline *l;
-    LIST_FOREACH (l, &b->peers.lines, link) {
+    LIST_FOREACH (l, &peers->lines, link) {
         if (l->peer.id == id && l->use == use) {
             return l;
         }
@@ -108,51 +110,51 @@ static struct kline *find(struct kbroker *b, int32_t id, enum kpeers_use use)
     l = mem_zalloc(sizeof(*l));
     l->peer = (struct kpeer){.id = id, .asked = -1, .answered = on_answer, .lost = on_lost};
     l->use = use;
-    l->epoch = kbrokers_epoch_of(b, id);
-    l->b = b;
+    l->epoch = kbrokers_epoch_of(peers->meta, id);
+    l->peers = peers;
     ktimer_init(&l->timer, on_timer, l);
     TAILQ_INIT(&l->due);
     TAILQ_INIT(&l->sent);
-    LIST_INSERT_HEAD(&b->peers.lines, l, link);
+    LIST_INSERT_HEAD(&peers->lines, l, link);
     return l;
 }
 
-void kpeers_fini(struct kbroker *b)
+void kpeers_fini(struct kpeers *peers)
 {
-    for (struct kline *l; (l = LIST_FIRST(&b->peers.lines));) {
+    for (struct kline *l; (l = LIST_FIRST(&peers->lines));) {
         must(TAILQ_EMPTY(&l->sent));
         must(TAILQ_EMPTY(&l->due));
-        kloop_cancel(&b->loop, &l->timer);
+        kloop_cancel(peers->loop, &l->timer);
         LIST_REMOVE(l, link);
         kpeer_fini(&l->peer);
         mem_free(l);
     }
 }
 
-void kpeers_ask(struct kbroker *b, int32_t broker, int16_t key, int16_t version, const void *msg,
+void kpeers_ask(struct kpeers *peers, int32_t broker, int16_t key, int16_t version, const void *msg,
                 struct kpeers_call *c)
 {
-    struct kline *l = find(b, broker, c->use);
+    struct kline *l = find(peers, broker, c->use);
     c->frame = (struct buf){0};
     kpeer_encode(&c->frame, key, version, msg);
     TAILQ_INSERT_TAIL(&l->due, c, link);
 }
 
-void kpeers_share(struct kbroker *b, int32_t broker, const struct kpeers_shared *kind,
+void kpeers_share(struct kpeers *peers, int32_t broker, const struct kpeers_shared *kind,
                   struct kpeers_call *c)
 {
-    struct kline *l = find(b, broker, kind->use);
+    struct kline *l = find(peers, broker, kind->use);
     l->shared = kind;
     c->frame = (struct buf){0};
     c->unsupported = false;
     TAILQ_INSERT_TAIL(&l->due, c, link);
 }
 
-bool kpeers_on_event(struct kbroker *b, const struct env_event *ev)
+bool kpeers_on_event(struct kpeers *peers, const struct env_event *ev)
 {
     struct kline *l;
-    LIST_FOREACH (l, &b->peers.lines, link) {
-        if (kpeer_on_event(b, &l->peer, ev)) {
+    LIST_FOREACH (l, &peers->lines, link) {
+        if (kpeer_on_event(peers, &l->peer, ev)) {
             return true;
         }
     }
@@ -179,7 +181,7 @@ static bool fits(struct kpeers_call *const *calls, int32_t n, const struct kpeer
     return n < SHARED_CALLS_MAX;
 }
 
-static void send_shared(struct kbroker *b, struct kline *l)
+static void send_shared(struct kpeers *peers, struct kline *l)
 {
     struct kpeers_call *calls[SHARED_CALLS_MAX];
     struct arena mem = {0};
@@ -187,80 +189,79 @@ static void send_shared(struct kbroker *b, struct kline *l)
     while (!TAILQ_EMPTY(&l->due) && fits(calls, n, TAILQ_FIRST(&l->due))) {
         calls[n++] = take_next(l);
     }
-    kpeer_ask(b, &l->peer, l->shared->key, l->version, l->shared->make(&mem, calls, n));
+    kpeer_ask(peers, &l->peer, l->shared->key, l->version, l->shared->make(&mem, calls, n));
     arena_fini(&mem);
 }
 
-static void send_next(struct kbroker *b, struct kline *l)
+static void send_next(struct kpeers *peers, struct kline *l)
 {
     if (!l->shared) {
-        kpeer_send(b, &l->peer, &take_next(l)->frame);
+        kpeer_send(peers, &l->peer, &take_next(l)->frame);
     } else if (!l->knows_version) { // it may be an older Apache Kafka
-        kpeer_ask(b, &l->peer, KAPI_api_versions, 0, &(struct api_versions_request){0});
+        kpeer_ask(peers, &l->peer, KAPI_api_versions, 0, &(struct api_versions_request){0});
     } else {
-        send_shared(b, l);
+        send_shared(peers, l);
     }
-    kloop_after(&b->loop, &l->timer, ANSWER_MS);
+    kloop_after(peers->loop, &l->timer, ANSWER_MS);
 }
 
-void kpeers_run(struct kbroker *b)
+void kpeers_run(struct kpeers *peers)
 {
     struct kline *l;
-    LIST_FOREACH (l, &b->peers.lines, link) {
+    LIST_FOREACH (l, &peers->lines, link) {
         if (TAILQ_EMPTY(&l->due)) {
             continue;
         }
-        if (b->peers.closing) {
+        if (kloop_is_stopping(peers->loop)) {
             fail(l);
         } else if (kpeer_is_free(&l->peer)) {
-            send_next(b, l);
+            send_next(peers, l);
         } else if (!l->peer.conn && !l->peer.dial && !l->timer.place) {
-            kpeer_dial(b, &l->peer);
+            kpeer_dial(peers, &l->peer);
             if (!l->peer.dial) {
-                kloop_after(&b->loop, &l->timer, AGAIN_MS);
+                kloop_after(peers->loop, &l->timer, AGAIN_MS);
             }
         }
     }
 }
 
-static void hang_up(struct kbroker *b, struct kline *l)
+static void hang_up(struct kpeers *peers, struct kline *l)
 {
-    kpeer_close(b, &l->peer);
+    kpeer_close(peers, &l->peer);
     if (!l->peer.conn) {
         fail(l);
     }
 }
 
-void kpeers_hang_up(struct kbroker *b, int32_t broker, enum kpeers_use use)
+void kpeers_hang_up(struct kpeers *peers, int32_t broker, enum kpeers_use use)
 {
-    hang_up(b, find(b, broker, use));
+    hang_up(peers, find(peers, broker, use));
 }
 
-void kpeers_on_brokers(struct kbroker *b)
+void kpeers_on_brokers(struct kpeers *peers)
 {
     struct kline *l;
-    LIST_FOREACH (l, &b->peers.lines, link) {
+    LIST_FOREACH (l, &peers->lines, link) {
         int64_t was = l->epoch;
-        l->epoch = kbrokers_epoch_of(b, l->peer.id);
+        l->epoch = kbrokers_epoch_of(peers->meta, l->peer.id);
         if (was >= 0 && was != l->epoch) {
-            hang_up(b, l);
+            hang_up(peers, l);
         }
     }
 }
 
-void kpeers_close(struct kbroker *b)
+void kpeers_close(struct kpeers *peers)
 {
     struct kline *l;
-    b->peers.closing = true;
-    LIST_FOREACH (l, &b->peers.lines, link) {
-        hang_up(b, l);
+    LIST_FOREACH (l, &peers->lines, link) {
+        hang_up(peers, l);
     }
 }
 
-bool kpeers_are_closed(const struct kbroker *b)
+bool kpeers_are_closed(const struct kpeers *peers)
 {
     const struct kline *l;
-    LIST_FOREACH (l, &b->peers.lines, link) {
+    LIST_FOREACH (l, &peers->lines, link) {
         if (l->peer.conn || !TAILQ_EMPTY(&l->due)) {
             return false;
         }

@@ -12,7 +12,6 @@
 #include "broker/base/timers.h"
 
 struct env_event;
-struct kbroker;
 struct kline; // to one broker
 
 // A marker of a transaction can wait long for a replica, which only a request from or to the
@@ -47,22 +46,27 @@ struct kpeers_call {
 TAILQ_HEAD(kpeers_calls, kpeers_call);
 
 struct kpeers {
+    struct env *env;
+    struct kloop *loop;
+    const struct ksettings *set;
+    const struct kmetadata *meta;
+    struct ksecurity *auth;
     LIST_HEAD(, kline) lines;
-    bool closing;
+    uint64_t dials; // so far
 };
 
-void kpeers_fini(struct kbroker *b); // all connections are closed
+void kpeers_fini(struct kpeers *peers); // all connections are closed
 // c->done is set, and *c stays where it is until the call of it.
-void kpeers_ask(struct kbroker *b, int32_t broker, int16_t key, int16_t version, const void *msg,
+void kpeers_ask(struct kpeers *peers, int32_t broker, int16_t key, int16_t version, const void *msg,
                 struct kpeers_call *c);
 // The same for a part of a request. c->done gets the whole response.
-void kpeers_share(struct kbroker *b, int32_t broker, const struct kpeers_shared *kind,
+void kpeers_share(struct kpeers *peers, int32_t broker, const struct kpeers_shared *kind,
                   struct kpeers_call *c);
 // Ends a connection. Its calls end without an answer, at once or soon.
-void kpeers_hang_up(struct kbroker *b, int32_t broker, enum kpeers_use use);
+void kpeers_hang_up(struct kpeers *peers, int32_t broker, enum kpeers_use use);
 // The same for each broker whose registration has ended: its machine may be gone without a trace.
-void kpeers_on_brokers(struct kbroker *b);
-void kpeers_run(struct kbroker *b);                                  // ends a round
-bool kpeers_on_event(struct kbroker *b, const struct env_event *ev); // false: somebody else's
-void kpeers_close(struct kbroker *b);
-bool kpeers_are_closed(const struct kbroker *b);
+void kpeers_on_brokers(struct kpeers *peers);
+void kpeers_run(struct kpeers *peers);                                  // ends a round
+bool kpeers_on_event(struct kpeers *peers, const struct env_event *ev); // false: somebody else's
+void kpeers_close(struct kpeers *peers);
+bool kpeers_are_closed(const struct kpeers *peers);

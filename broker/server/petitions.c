@@ -2,23 +2,26 @@
 //
 // What brokers of Apache Kafka ask their controller: AlterPartition, ControlledShutdown and
 // AllocateProducerIds. The controller runs beside the core, so each becomes an ask of the cluster.
-#include "broker/server/server.h"
+#include "broker/server/admin.h"
+#include "broker/server/brokers.h"
+#include "broker/server/change.h"
+#include "broker/server/handlers.h"
+#include "broker/server/image.h"
 
 enum { WAIT_MS = 20000 }; // less than Kafka's request.timeout.ms
 
-static void submit(struct kbroker *b, struct krequest *r, struct kcluster_ask *ask,
-                   void (*finish)(struct kadmin *a))
+static void submit(struct krequest *r, struct kcluster_ask *ask, void (*finish)(struct kadmin *a))
 {
     struct kadmin *a = kadmin_new(r, 1, finish);
     a->needs_only_answer = true;
-    kadmin_ask(b, &a->items[0], ask);
+    kadmin_ask(&a->items[0], ask);
     kadmin_wait(a, WAIT_MS);
 }
 
-static struct kcluster_ask *ask_for(struct kbroker *b, enum kcluster_ask_type type, int32_t broker,
-                                    int64_t epoch)
+static struct kcluster_ask *ask_for(struct khandlers *h, enum kcluster_ask_type type,
+                                    int32_t broker, int64_t epoch)
 {
-    struct kcluster_ask *ask = kadmin_make_ask(b, type, SLICE_LIT(""));
+    struct kcluster_ask *ask = kadmin_make_ask(h->admin, type, SLICE_LIT(""));
     ask->party = (struct kcluster_party){.id = broker, .epoch = epoch};
     return ask;
 }
@@ -43,7 +46,6 @@ static struct alter_partition_response_partition altered(const struct kctl_item 
 
 static void finish_alter(struct kadmin *a)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
     struct krequest *r = a->owner;
     const struct alter_partition_request *q = r->msg;
     struct alter_partition_response *to = krequest_make(r, &kmsg_alter_partition_response, 1);
@@ -60,13 +62,13 @@ static void finish_alter(struct kadmin *a)
             t->partitions[k] = altered(&a->told->items[next++]);
         }
     }
-    krequest_answer(b, r, to);
+    krequest_answer(r, to);
 }
 
-void kserve_alter_partition(struct kbroker *b, struct krequest *r)
+void kserve_alter_partition(struct khandlers *h, struct krequest *r)
 {
     const struct alter_partition_request *q = r->msg;
-    struct kcluster_ask *ask = ask_for(b, KCLUSTER_PROPOSALS, q->broker_id, q->broker_epoch);
+    struct kcluster_ask *ask = ask_for(h, KCLUSTER_PROPOSALS, q->broker_id, q->broker_epoch);
     size_t all = 1;
     for (int32_t i = 0; i < q->topics_n; i++) {
         all += (size_t)q->topics[i].partitions_n;
@@ -85,14 +87,13 @@ void kserve_alter_partition(struct kbroker *b, struct krequest *r)
                        .isr_n = p->new_isr_n}};
         }
     }
-    submit(b, r, ask, finish_alter);
+    submit(r, ask, finish_alter);
 }
 
 // ---- ControlledShutdown
 
 static void finish_shutdown(struct kadmin *a)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
     struct krequest *r = a->owner;
     struct controlled_shutdown_response *to =
         krequest_make(r, &kmsg_controlled_shutdown_response, 1);
@@ -104,42 +105,41 @@ static void finish_shutdown(struct kadmin *a)
         to->remaining_partitions[i].topic_name = a->told->items[i].topic;
         to->remaining_partitions[i].partition_index = a->told->items[i].partition;
     }
-    krequest_answer(b, r, to);
+    krequest_answer(r, to);
 }
 
-void kserve_controlled_shutdown(struct kbroker *b, struct krequest *r)
+void kserve_controlled_shutdown(struct khandlers *h, struct krequest *r)
 {
     const struct controlled_shutdown_request *q = r->msg;
-    submit(b, r, ask_for(b, KCLUSTER_SHUTDOWN, q->broker_id, q->broker_epoch), finish_shutdown);
+    submit(r, ask_for(h, KCLUSTER_SHUTDOWN, q->broker_id, q->broker_epoch), finish_shutdown);
 }
 
 // ---- AllocateProducerIds
 
 static void finish_allocate(struct kadmin *a)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
     struct allocate_producer_ids_response to = {.error_code = a->items[0].error};
     if (!to.error_code) {
         to.producer_id_start = a->told->number;
         to.producer_id_len = KCLUSTER_PRODUCER_BLOCK;
     }
-    krequest_answer(b, a->owner, &to);
+    krequest_answer(a->owner, &to);
 }
 
-void kserve_allocate_producer_ids(struct kbroker *b, struct krequest *r)
+void kserve_allocate_producer_ids(struct khandlers *h, struct krequest *r)
 {
     const struct allocate_producer_ids_request *q = r->msg;
-    const struct kcluster_broker *from = kbrokers_find(b, q->broker_id);
+    const struct kcluster_broker *from = kbrokers_find(h->meta, q->broker_id);
     struct allocate_producer_ids_response refusal = {0};
-    if (b->controller != b->self.id) {
+    if (h->meta->controller != h->meta->self.id) {
         refusal.error_code = KERR_NOT_CONTROLLER;
     } else if (!from) {
         refusal.error_code = KERR_BROKER_ID_NOT_REGISTERED;
     } else if (from->epoch != q->broker_epoch) {
         refusal.error_code = KERR_STALE_BROKER_EPOCH;
     } else {
-        submit(b, r, kadmin_make_ask(b, KCLUSTER_PRODUCER_IDS, SLICE_LIT("")), finish_allocate);
+        submit(r, kadmin_make_ask(h->admin, KCLUSTER_PRODUCER_IDS, SLICE_LIT("")), finish_allocate);
         return;
     }
-    krequest_answer(b, r, &refusal);
+    krequest_answer(r, &refusal);
 }

@@ -4,9 +4,11 @@
 // take turns. Leaders go round the ring. Followers come from a distance that grows with each round,
 // so that the load of a failed broker spreads over all others.
 // Kafka: AdminUtils.assignReplicasToBrokers
+#include "broker/server/admin.h"
+#include "broker/server/administration.h"
+#include "broker/server/brokers.h"
+#include "broker/server/image.h"
 #include <stdlib.h>
-
-#include "broker/server/server.h"
 
 struct seat {
     int32_t id;
@@ -20,17 +22,17 @@ struct ring {
     int32_t *used; // for each rack: replicas of the present partition
 };
 
-int32_t kadmin_replicas(const struct kbroker *b, int64_t wanted)
+int32_t kadmin_replicas(const struct kadministration *admin, int64_t wanted)
 {
-    int32_t all = b->brokers->brokers_n ? b->brokers->brokers_n : 1;
+    int32_t all = admin->meta->brokers->brokers_n ? admin->meta->brokers->brokers_n : 1;
     return wanted < all ? (int32_t)wanted : all;
 }
 
-bool kadmin_are_replicas(const struct kbroker *b, const int32_t *ids, int32_t n)
+bool kadmin_are_replicas(const struct kadministration *admin, const int32_t *ids, int32_t n)
 {
     bool good = n > 0;
     for (int32_t i = 0; good && i < n; i++) {
-        good = kbrokers_find(b, ids[i]) && !kcluster_ids_have(ids, i, ids[i]);
+        good = kbrokers_find(admin->meta, ids[i]) && !kcluster_ids_have(ids, i, ids[i]);
     }
     return good;
 }
@@ -41,14 +43,14 @@ static int compare(const void *x, const void *y)
     return a->rank != b->rank ? a->rank - b->rank : a->rack - b->rack;
 }
 
-static struct ring make_ring(const struct kbroker *b, struct arena *mem)
+static struct ring make_ring(const struct kadministration *admin, struct arena *mem)
 {
-    const struct kcluster_broker *all = b->brokers->brokers;
-    struct ring r = {.n = kadmin_replicas(b, INT32_MAX), .racks = 1};
+    const struct kcluster_broker *all = admin->meta->brokers->brokers;
+    struct ring r = {.n = kadmin_replicas(admin, INT32_MAX), .racks = 1};
     r.seats = arena_zalloc(mem, (size_t)r.n * sizeof(*r.seats));
     r.used = arena_alloc(mem, (size_t)r.n * sizeof(*r.used));
     // While this broker itself is not registered, nobody may be.
-    r.seats[0].id = b->brokers->brokers_n ? all[0].id : b->self.id;
+    r.seats[0].id = admin->meta->brokers->brokers_n ? all[0].id : admin->meta->self.id;
     for (int32_t i = 1; i < r.n; i++) {
         r.seats[i] = (struct seat){.id = all[i].id, .rack = r.racks};
         for (int32_t k = 0; k < i; k++) {
@@ -86,25 +88,26 @@ static void place(const struct ring *r, int32_t leader, int32_t distance, int32_
 
 // Where the leader of partition 0 sits. A topic that gets more partitions goes on with its round,
 // and a new one goes on where the last one has ended.
-static uint64_t first_turn(struct kbroker *b, const struct ring *r, struct slice topic, int32_t n)
+static uint64_t first_turn(struct kadministration *admin, const struct ring *r, struct slice topic,
+                           int32_t n)
 {
-    const struct ktopic *t = ktopics_get(&b->topics, topic);
+    const struct ktopic *t = ktopics_get(&admin->meta->topics, topic);
     const struct kcluster_partition *first = t && t->is->partitions_n ? t->is->partitions : NULL;
     for (int32_t i = 0; first && first->replicas_n && i < r->n; i++) {
         if (r->seats[i].id == first->replicas[0]) {
             return (uint64_t)i;
         }
     }
-    b->topics.placed += (uint64_t)n;
-    return b->topics.placed - (uint64_t)n;
+    admin->placed += (uint64_t)n;
+    return admin->placed - (uint64_t)n;
 }
 
-struct kcluster_partition *kadmin_assign(struct kbroker *b, struct kcluster_ask *ask, int32_t n,
-                                         int32_t replicas)
+struct kcluster_partition *kadmin_assign(struct kadministration *admin, struct kcluster_ask *ask,
+                                         int32_t n, int32_t replicas)
 {
     struct kcluster_partition *p = arena_alloc(&ask->mem, (size_t)n * sizeof(*p));
-    struct ring r = make_ring(b, &ask->mem);
-    uint64_t turn = first_turn(b, &r, ask->topic.name, n), seats = (uint64_t)r.n;
+    struct ring r = make_ring(admin, &ask->mem);
+    uint64_t turn = first_turn(admin, &r, ask->topic.name, n), seats = (uint64_t)r.n;
     must(replicas > 0);
     must(replicas <= r.n);
     for (int32_t i = 0; i < n; i++, turn++) {

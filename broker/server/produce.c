@@ -7,9 +7,12 @@
 // verified holds back the next one until that is done. refusals.h deals with the batches behind a
 // refused one.
 
+#include "broker/server/append.h"
+#include "broker/server/conn.h"
+#include "broker/server/handlers.h"
 #include "broker/server/partitions.h"
 #include "broker/server/redirect.h"
-#include "broker/server/server.h"
+#include "broker/server/verify.h"
 #include "broker/wire/batch.h"
 
 enum {
@@ -78,13 +81,13 @@ static bool is_unknown(const struct kpartition *p, struct slice records, struct 
            !kwriters_may(&p->writers, batch->producer_id, batch->producer_epoch);
 }
 
-static void begin(struct kbroker *b, struct krequest *r, const struct kquestion *question,
+static void begin(struct khandlers *h, struct krequest *r, const struct kquestion *question,
                   int16_t error);
 
 static void on_answer(struct kquestion *q)
 {
-    struct kbroker *b = krequest_of(q->owner)->b;
-    begin(b, q->owner, q, KERR_NONE);
+    struct khandlers *h = krequest_of(q->owner)->handlers;
+    begin(h, q->owner, q, KERR_NONE);
 }
 
 // A request belongs to one transaction.
@@ -105,7 +108,7 @@ static bool has_two_producers(const struct produce_request *q)
 }
 
 // The parts that the coordinator has to be asked about. NULL: none.
-static struct kquestion *question_of(struct kbroker *b, struct krequest *r, size_t parts)
+static struct kquestion *question_of(struct khandlers *h, struct krequest *r, size_t parts)
 {
     const struct produce_request *q = r->msg;
     struct kquestion *x = NULL;
@@ -115,7 +118,7 @@ static struct kquestion *question_of(struct kbroker *b, struct krequest *r, size
             int16_t error;
             struct kbatch batch;
             const struct kpartition *p =
-                kpartition_find(b, t->name, t->partition_data[k].index, -1, &error);
+                kpartition_find(h->replicas, t->name, t->partition_data[k].index, -1, &error);
             if (!p || p->listener || !is_unknown(p, t->partition_data[k].records, &batch)) {
                 continue;
             }
@@ -152,12 +155,12 @@ static int16_t check_writer(const struct krequest *r, struct produce *p,
                    : KERR_NOT_ENOUGH_REPLICAS; // a marker came meanwhile; the producer tries again
 }
 
-static void add(struct kbroker *b, struct krequest *r, struct produce *p, struct slice topic,
+static void add(struct khandlers *h, struct krequest *r, struct produce *p, struct slice topic,
                 const struct produce_request_partition *q, struct produce_response_partition *to)
 {
     to->index = q->index;
     to->base_offset = -1;
-    struct kpartition *at = kpartition_find(b, topic, q->index, -1, &to->error_code);
+    struct kpartition *at = kpartition_find(h->replicas, topic, q->index, -1, &to->error_code);
     if (at && ktopic_name_is_internal(topic)) {
         to->error_code = KERR_INVALID_TOPIC; // only the broker itself writes there
         at = NULL;
@@ -178,9 +181,9 @@ static void add(struct kbroker *b, struct krequest *r, struct produce *p, struct
         to->error_code = KERR_NOT_ENOUGH_REPLICAS;
     }
     struct ksequence sequence = ksequence_of(topic, q->index, q->records);
-    bool continues = krefusals_on_batch(&b->refusals, &sequence, b->env->now);
+    bool continues = krefusals_on_batch(&h->refusals, &sequence, h->env->now);
     if (to->error_code) {
-        to->error_code = krefusals_on_result(&b->refusals, &sequence, to->error_code, b->env->now);
+        to->error_code = krefusals_on_result(&h->refusals, &sequence, to->error_code, h->env->now);
         p->failed = true;
         return;
     }
@@ -194,7 +197,7 @@ static void release_next(struct kappend *a)
 {
     struct krequest *r = a->owner;
     if (r->holds_next && r->conn) {
-        kconn_on_waited(r->b, r->conn);
+        kconn_on_waited(r->net, r->conn);
     }
     r->holds_next = false;
 }
@@ -203,16 +206,16 @@ static void finish(struct kappend *a)
 {
     const struct produce *p = (struct produce *)a;
     struct krequest *r = a->owner;
-    struct kbroker *b = r->b;
+    struct khandlers *h = r->handlers;
     const struct produce_request *q = r->msg;
     if (q->acks == 0) {
-        krequest_end_silently(b, r, p->failed);
+        krequest_end_silently(r, p->failed);
         return;
     }
     if (p->failed) {
-        kredirect_producer(b, r, p->answer);
+        kredirect_producer(h, r, p->answer);
     }
-    krequest_answer(b, r, p->answer);
+    krequest_answer(r, p->answer);
 }
 
 // Tells which records of a batch were wrong, so that the producer can send the others again.
@@ -239,12 +242,12 @@ static void on_part(struct kappend *a, int32_t index)
 {
     struct produce *p = (struct produce *)a;
     struct krequest *r = a->owner;
-    struct kbroker *b = r->b;
+    struct khandlers *h = r->handlers;
     struct kwork *w = a->parts[index].work;
     struct produce_response_partition *to = p->parts[index].to;
     p->failed |= a->parts[index].error != KERR_NONE;
-    to->error_code = krefusals_on_result(&b->refusals, &p->parts[index].sequence,
-                                         a->parts[index].error, b->env->now);
+    to->error_code = krefusals_on_result(&h->refusals, &p->parts[index].sequence,
+                                         a->parts[index].error, h->env->now);
     to->log_start_offset = tells_start(w->error) ? w->state.start : -1;
     if (w->append.out.why) {
         to->error_message = slice_str(w->append.out.why);
@@ -269,7 +272,7 @@ static size_t count_parts(const struct produce_request *q)
     return all;
 }
 
-static void begin(struct kbroker *b, struct krequest *r, const struct kquestion *question,
+static void begin(struct khandlers *h, struct krequest *r, const struct kquestion *question,
                   int16_t error)
 {
     const struct produce_request *q = r->msg;
@@ -277,7 +280,7 @@ static void begin(struct kbroker *b, struct krequest *r, const struct kquestion 
     size_t all = count_parts(q);
     p->question = question;
     p->error = error;
-    kappend_init(b, &p->append, &r->mem, all);
+    kappend_init(h->replicas, &p->append, &r->mem, all);
     p->append.skips_isr = q->acks != -1;
     p->append.timeout_ms = q->timeout_ms > 0 ? q->timeout_ms : 0;
     p->append.on_written = release_next;
@@ -296,7 +299,7 @@ static void begin(struct kbroker *b, struct krequest *r, const struct kquestion 
         to->partition_responses =
             krequest_make(r, &kmsg_produce_response_partition, from->partition_data_n);
         for (int32_t k = 0; k < from->partition_data_n; k++) {
-            add(b, r, p, from->name, &from->partition_data[k], &to->partition_responses[k]);
+            add(h, r, p, from->name, &from->partition_data[k], &to->partition_responses[k]);
         }
     }
     // If the log failed to write a producer's first batch, it would accept the second one.
@@ -310,16 +313,16 @@ static void begin(struct kbroker *b, struct krequest *r, const struct kquestion 
     }
 }
 
-void kserve_produce(struct kbroker *b, struct krequest *r)
+void kserve_produce(struct khandlers *h, struct krequest *r)
 {
     if (has_two_producers(r->msg)) {
-        begin(b, r, NULL, KERR_INVALID_PRODUCER_ID_MAPPING);
+        begin(h, r, NULL, KERR_INVALID_PRODUCER_ID_MAPPING);
         return;
     }
-    struct kquestion *question = question_of(b, r, count_parts(r->msg));
-    if (question && kquestion_ask(b, question)) {
+    struct kquestion *question = question_of(h, r, count_parts(r->msg));
+    if (question && kquestion_ask(h->coordinators, question)) {
         r->holds_next = true;
     } else {
-        begin(b, r, question, KERR_NONE);
+        begin(h, r, question, KERR_NONE);
     }
 }

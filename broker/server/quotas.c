@@ -2,11 +2,11 @@
 //
 // DescribeClientQuotas and AlterClientQuotas. Quotas are kept in the cluster; throttle.c enforces
 // them.
+#include "broker/server/admin.h"
+#include "broker/server/handlers.h"
+#include "broker/server/image.h"
 #include <stdio.h>
 #include <stdlib.h>
-
-#include "broker/server/admin.h"
-#include "broker/server/server.h"
 
 // For whom a quota is: a user, a client, a user's client, or an address.
 enum kind { USER, CLIENT, ADDRESS, KINDS };
@@ -177,7 +177,7 @@ static bool put_entry(struct krequest *r, const struct kentity *e, const struct 
     return to->values_n > 0;
 }
 
-void kserve_describe_client_quotas(struct kbroker *b, struct krequest *r)
+void kserve_describe_client_quotas(struct khandlers *h, struct krequest *r)
 {
     const struct describe_client_quotas_request *q = r->msg;
     struct describe_client_quotas_response *a =
@@ -187,12 +187,12 @@ void kserve_describe_client_quotas(struct kbroker *b, struct krequest *r)
     a->error_code = read_filter(q, &f, &why);
     if (a->error_code) {
         a->error_message = slice_str(why);
-        krequest_answer(b, r, a);
+        krequest_answer(r, a);
         return;
     }
-    a->entries =
-        krequest_make(r, &kmsg_describe_client_quotas_response_entry, (int32_t)b->entities.table.n);
-    for (const struct kentity **e = kentities_sorted(&b->entities, &r->mem); *e; e++) {
+    a->entries = krequest_make(r, &kmsg_describe_client_quotas_response_entry,
+                               (int32_t)h->meta->entities.table.n);
+    for (const struct kentity **e = kentities_sorted(&h->meta->entities, &r->mem); *e; e++) {
         struct who w;
         if (read_path((*e)->is->name, &r->mem, &w) && matches(&f, &w, q->strict)) {
             struct describe_client_quotas_response_entry *to = &a->entries[a->entries_n];
@@ -203,7 +203,7 @@ void kserve_describe_client_quotas(struct kbroker *b, struct krequest *r)
             }
         }
     }
-    krequest_answer(b, r, a);
+    krequest_answer(r, a);
 }
 
 // ---- AlterClientQuotas
@@ -286,7 +286,7 @@ static void find(struct kadmin *a, struct kadmin_item *i,
     }
 }
 
-static void alter(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+static void alter(struct kadmin *a, struct kadmin_item *i,
                   const struct alter_client_quotas_request_entry *q, bool only_check)
 {
     enum { OPS_MAX = 100 }; // there are some five keys
@@ -304,13 +304,12 @@ static void alter(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
     } else if (only_check) {
         i->done = true;
     } else {
-        kentity_ask(b, i, i->name, changes, q->ops_n);
+        kentity_ask(i, i->name, changes, q->ops_n);
     }
 }
 
 static void finish_alter(struct kadmin *a)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
     struct krequest *r = a->owner;
     const struct alter_client_quotas_request *q = r->msg;
     struct alter_client_quotas_response *to =
@@ -330,21 +329,22 @@ static void finish_alter(struct kadmin *a)
             entry->entity[k].entity_name = from->entity[k].entity_name;
         }
     }
-    krequest_answer(b, r, to);
+    krequest_answer(r, to);
 }
 
-void kserve_alter_client_quotas(struct kbroker *b, struct krequest *r)
+void kserve_alter_client_quotas(struct khandlers *h, struct krequest *r)
 {
+    (void)h;
     enum { TIMEOUT_MS = 30000 }; // the request has none of its own
     const struct alter_client_quotas_request *q = r->msg;
     struct kadmin *a = kadmin_new(r, q->entries_n, finish_alter);
     for (int32_t i = 0; i < q->entries_n; i++) {
         find(a, &a->items[i], &q->entries[i]);
     }
-    kadmin_find_twins(b, a);
+    kadmin_find_twins(a);
     for (int32_t i = 0; i < q->entries_n; i++) {
         if (!a->items[i].done) {
-            alter(b, a, &a->items[i], &q->entries[i], q->validate_only);
+            alter(a, &a->items[i], &q->entries[i], q->validate_only);
         }
     }
     kadmin_wait(a, TIMEOUT_MS);

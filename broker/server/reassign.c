@@ -4,11 +4,14 @@
 // has to be done is a wish that the controller finds in the coordination service. Kafka's
 // controller overlooks a wish that is added to others, so clients are sent to it instead.
 #include "broker/server/admin.h"
-#include "broker/server/server.h"
+#include "broker/server/brokers.h"
+#include "broker/server/change.h"
+#include "broker/server/handlers.h"
+#include "broker/server/image.h"
 
-static const struct ktopic *find(const struct kbroker *b, struct slice topic, int32_t partition)
+static const struct ktopic *find(const struct khandlers *h, struct slice topic, int32_t partition)
 {
-    const struct ktopic *t = ktopics_get(&b->topics, topic);
+    const struct ktopic *t = ktopics_get(&h->meta->topics, topic);
     return t && partition >= 0 && partition < t->is->partitions_n ? t : NULL;
 }
 
@@ -29,10 +32,10 @@ static bool is_heading(const struct kcluster_partition *is, const struct kcluste
            memcmp(is->replicas, w->replicas, (size_t)w->replicas_n * sizeof(*w->replicas)) == 0;
 }
 
-static bool is_granted(const struct kbroker *b, enum kcluster_ask_type type,
+static bool is_granted(const struct khandlers *h, enum kcluster_ask_type type,
                        const struct kcluster_wish *w)
 {
-    const struct ktopic *t = find(b, w->topic, w->partition);
+    const struct ktopic *t = find(h, w->topic, w->partition);
     if (!t || t->is->deleting) {
         return true;
     }
@@ -46,21 +49,21 @@ static bool is_granted(const struct kbroker *b, enum kcluster_ask_type type,
 
 static bool is_shown(const struct kadmin *a)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
+    struct khandlers *h = krequest_of(a->owner)->handlers;
     struct wished *x = a->answer;
-    while (x->open_n && is_granted(b, x->type, &x->open[x->open_n - 1])) {
+    while (x->open_n && is_granted(h, x->type, &x->open[x->open_n - 1])) {
         x->open_n--;
     }
     return x->open_n == 0;
 }
 
 // Answers when the controller has acted on the wishes; at once if there are none.
-static void submit(struct kbroker *b, struct krequest *r, struct kcluster_ask *ask, void *answer,
+static void submit(struct khandlers *h, struct krequest *r, struct kcluster_ask *ask, void *answer,
                    void (*finish)(struct kadmin *a), int32_t timeout_ms)
 {
     if (!ask->wishes_n) {
         kcluster_ask_free(&ask);
-        krequest_answer(b, r, answer);
+        krequest_answer(r, answer);
         return;
     }
     struct wished *x = arena_alloc(&r->mem, sizeof(*x));
@@ -75,12 +78,12 @@ static void submit(struct kbroker *b, struct krequest *r, struct kcluster_ask *a
     struct kadmin *a = kadmin_new(r, 1, finish);
     a->answer = x;
     a->is_shown = is_shown;
-    if (kbrokers_have_kafka_controller(b)) {
+    if (kbrokers_have_kafka_controller(h->meta)) {
         kcluster_ask_free(&ask);
         kadmin_refuse(a, &a->items[0], KERR_NOT_CONTROLLER, "the controller is broker %d",
-                      b->controller);
+                      h->meta->controller);
     } else {
-        kadmin_ask(b, &a->items[0], ask);
+        kadmin_ask(&a->items[0], ask);
     }
     kadmin_wait(a, timeout_ms);
 }
@@ -89,21 +92,21 @@ static void submit(struct kbroker *b, struct krequest *r, struct kcluster_ask *a
 
 enum { ELECT_PREFERRED, ELECT_UNCLEAN };
 
-static bool has_live_replica(const struct kbroker *b, const struct kcluster_partition *is)
+static bool has_live_replica(const struct khandlers *h, const struct kcluster_partition *is)
 {
     for (int32_t i = 0; i < is->replicas_n; i++) {
-        if (kbrokers_find(b, is->replicas[i])) {
+        if (kbrokers_find(h->meta, is->replicas[i])) {
             return true;
         }
     }
     return false;
 }
 
-static void elect(const struct kbroker *b, struct kcluster_ask *ask, int8_t type,
+static void elect(const struct khandlers *h, struct kcluster_ask *ask, int8_t type,
                   struct slice topic, int32_t partition,
                   struct elect_leaders_response_replica_election_result_partition_result *to)
 {
-    const struct ktopic *t = find(b, topic, partition);
+    const struct ktopic *t = find(h, topic, partition);
     const struct kcluster_partition *is = t ? &t->is->partitions[partition] : NULL;
     int32_t preferred = is && is->replicas_n ? is->replicas[0] : -1;
     to->partition_id = partition;
@@ -116,7 +119,7 @@ static void elect(const struct kbroker *b, struct kcluster_ask *ask, int8_t type
     } else if (is->leader >= 0 && (type == ELECT_UNCLEAN || is->leader == preferred)) {
         to->error_code = KERR_ELECTION_NOT_NEEDED;
         to->error_message = SLICE_LIT("the partition has its leader");
-    } else if (type == ELECT_UNCLEAN && !has_live_replica(b, is)) {
+    } else if (type == ELECT_UNCLEAN && !has_live_replica(h, is)) {
         to->error_code = KERR_ELIGIBLE_LEADERS_NOT_AVAILABLE;
         to->error_message = SLICE_LIT("none of its replicas runs");
     } else if (type == ELECT_PREFERRED &&
@@ -129,14 +132,14 @@ static void elect(const struct kbroker *b, struct kcluster_ask *ask, int8_t type
 }
 
 // An election without a list is about all partitions. The answer has those that needed it.
-static void elect_all(const struct kbroker *b, struct krequest *r, struct kcluster_ask *ask,
+static void elect_all(const struct khandlers *h, struct krequest *r, struct kcluster_ask *ask,
                       struct elect_leaders_response *a)
 {
     const struct elect_leaders_request *q = r->msg;
     a->replica_election_results = krequest_make(
-        r, &kmsg_elect_leaders_response_replica_election_result, (int32_t)b->topics.table.n);
+        r, &kmsg_elect_leaders_response_replica_election_result, (int32_t)h->meta->topics.table.n);
     size_t at = 0;
-    for (struct kname *x; (x = knames_next(&b->topics.table, &at));) {
+    for (struct kname *x; (x = knames_next(&h->meta->topics.table, &at));) {
         const struct kcluster_topic *t = ((struct ktopic *)x)->is;
         struct elect_leaders_response_replica_election_result *to =
             &a->replica_election_results[a->replica_election_results_n];
@@ -146,7 +149,7 @@ static void elect_all(const struct kbroker *b, struct krequest *r, struct kclust
                           t->partitions_n);
         for (int32_t i = 0; i < t->partitions_n; i++) {
             struct elect_leaders_response_replica_election_result_partition_result one = {0};
-            elect(b, ask, q->election_type, t->name, i, &one);
+            elect(h, ask, q->election_type, t->name, i, &one);
             if (one.error_code != KERR_ELECTION_NOT_NEEDED) {
                 to->partition_result[to->partition_result_n++] = one;
             }
@@ -157,18 +160,18 @@ static void elect_all(const struct kbroker *b, struct krequest *r, struct kclust
 
 static void finish_elect(struct kadmin *a)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
     struct elect_leaders_response *to = ((struct wished *)a->answer)->answer;
     to->error_code = a->items[0].error;
-    krequest_answer(b, a->owner, to);
+    krequest_answer(a->owner, to);
 }
 
-void kserve_elect_leaders(struct kbroker *b, struct krequest *r)
+void kserve_elect_leaders(struct khandlers *h, struct krequest *r)
 {
     const struct elect_leaders_request *q = r->msg;
     struct elect_leaders_response *a = krequest_make(r, &kmsg_elect_leaders_response, 1);
     struct kcluster_ask *ask = kadmin_make_ask(
-        b, q->election_type == ELECT_UNCLEAN ? KCLUSTER_UNCLEAN : KCLUSTER_PREFER, SLICE_LIT(""));
+        h->admin, q->election_type == ELECT_UNCLEAN ? KCLUSTER_UNCLEAN : KCLUSTER_PREFER,
+        SLICE_LIT(""));
     int32_t n = q->topic_partitions ? q->topic_partitions_n : 0;
     a->replica_election_results_n = n;
     a->replica_election_results =
@@ -182,14 +185,14 @@ void kserve_elect_leaders(struct kbroker *b, struct krequest *r)
             krequest_make(r, &kmsg_elect_leaders_response_replica_election_result_partition_result,
                           from->partitions_n);
         for (int32_t k = 0; k < from->partitions_n; k++) {
-            elect(b, ask, q->election_type, from->topic, from->partitions[k],
+            elect(h, ask, q->election_type, from->topic, from->partitions[k],
                   &to->partition_result[k]);
         }
     }
     if (!q->topic_partitions) {
-        elect_all(b, r, ask, a);
+        elect_all(h, r, ask, a);
     }
-    submit(b, r, ask, a, finish_elect, q->timeout_ms);
+    submit(h, r, ask, a, finish_elect, q->timeout_ms);
 }
 
 // ---- reassignment
@@ -213,11 +216,11 @@ static void cancel(struct kcluster_ask *ask, struct slice topic, int32_t partiti
     w->replicas = ids;
 }
 
-static void reassign(const struct kbroker *b, struct kcluster_ask *ask, struct slice topic,
+static void reassign(const struct khandlers *h, struct kcluster_ask *ask, struct slice topic,
                      const struct alter_partition_reassignments_request_topic_partition *q,
                      struct alter_partition_reassignments_response_response_partition *to)
 {
-    const struct ktopic *t = find(b, topic, q->partition_index);
+    const struct ktopic *t = find(h, topic, q->partition_index);
     const struct kcluster_partition *is = t ? &t->is->partitions[q->partition_index] : NULL;
     to->partition_index = q->partition_index;
     if (!q->replicas && (!is || !is_running(is))) {
@@ -228,7 +231,7 @@ static void reassign(const struct kbroker *b, struct kcluster_ask *ask, struct s
         to->error_message = SLICE_LIT("there is no such partition");
     } else if (!q->replicas) {
         cancel(ask, topic, q->partition_index, is);
-    } else if (!kadmin_are_replicas(b, q->replicas, q->replicas_n)) {
+    } else if (!kadmin_are_replicas(h->admin, q->replicas, q->replicas_n)) {
         to->error_code = KERR_INVALID_REPLICA_ASSIGNMENT;
         to->error_message = SLICE_LIT("replicas are different brokers that run");
     } else if (is_running(is) || is->replicas_n != q->replicas_n ||
@@ -241,19 +244,18 @@ static void reassign(const struct kbroker *b, struct kcluster_ask *ask, struct s
 
 static void finish_reassign(struct kadmin *a)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
     struct alter_partition_reassignments_response *to = ((struct wished *)a->answer)->answer;
     to->error_code = a->items[0].error;
     to->error_message = a->items[0].text;
-    krequest_answer(b, a->owner, to);
+    krequest_answer(a->owner, to);
 }
 
-void kserve_alter_partition_reassignments(struct kbroker *b, struct krequest *r)
+void kserve_alter_partition_reassignments(struct khandlers *h, struct krequest *r)
 {
     const struct alter_partition_reassignments_request *q = r->msg;
     struct alter_partition_reassignments_response *a =
         krequest_make(r, &kmsg_alter_partition_reassignments_response, 1);
-    struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_REASSIGN, SLICE_LIT(""));
+    struct kcluster_ask *ask = kadmin_make_ask(h->admin, KCLUSTER_REASSIGN, SLICE_LIT(""));
     a->responses_n = q->topics_n;
     a->responses =
         krequest_make(r, &kmsg_alter_partition_reassignments_response_response, q->topics_n);
@@ -265,10 +267,10 @@ void kserve_alter_partition_reassignments(struct kbroker *b, struct krequest *r)
         to->partitions = krequest_make(
             r, &kmsg_alter_partition_reassignments_response_response_partition, from->partitions_n);
         for (int32_t k = 0; k < from->partitions_n; k++) {
-            reassign(b, ask, from->name, &from->partitions[k], &to->partitions[k]);
+            reassign(h, ask, from->name, &from->partitions[k], &to->partitions[k]);
         }
     }
-    submit(b, r, ask, a, finish_reassign, q->timeout_ms);
+    submit(h, r, ask, a, finish_reassign, q->timeout_ms);
 }
 
 // Adds those of the partitions that are being reassigned. indexes NULL: of all partitions.
@@ -300,16 +302,16 @@ static void list_topic(struct krequest *r, const struct kcluster_topic *t, const
     }
 }
 
-void kserve_list_partition_reassignments(struct kbroker *b, struct krequest *r)
+void kserve_list_partition_reassignments(struct khandlers *h, struct krequest *r)
 {
     const struct list_partition_reassignments_request *q = r->msg;
     struct list_partition_reassignments_response *a =
         krequest_make(r, &kmsg_list_partition_reassignments_response, 1);
-    struct ktopic **all = q->topics ? NULL : ktopics_sorted(&b->topics, &r->mem);
-    int32_t n = all ? (int32_t)b->topics.table.n : q->topics_n;
+    struct ktopic **all = q->topics ? NULL : ktopics_sorted(&h->meta->topics, &r->mem);
+    int32_t n = all ? (int32_t)h->meta->topics.table.n : q->topics_n;
     a->topics = krequest_make(r, &kmsg_list_partition_reassignments_response_topic, n + 1);
     for (int32_t i = 0; i < n; i++) {
-        const struct ktopic *t = all ? all[i] : ktopics_get(&b->topics, q->topics[i].name);
+        const struct ktopic *t = all ? all[i] : ktopics_get(&h->meta->topics, q->topics[i].name);
         if (all) {
             list_topic(r, t->is, NULL, t->is->partitions_n, a);
         } else if (t) {
@@ -317,13 +319,14 @@ void kserve_list_partition_reassignments(struct kbroker *b, struct krequest *r)
                        a);
         }
     }
-    krequest_answer(b, r, a);
+    krequest_answer(r, a);
 }
 
 // ---- features: a cluster in ZooKeeper mode has none
 
-void kserve_update_features(struct kbroker *b, struct krequest *r)
+void kserve_update_features(struct khandlers *h, struct krequest *r)
 {
+    (void)h;
     const struct update_features_request *q = r->msg;
     struct update_features_response *a = krequest_make(r, &kmsg_update_features_response, 1);
     a->results_n = q->feature_updates_n;
@@ -333,5 +336,5 @@ void kserve_update_features(struct kbroker *b, struct krequest *r)
         a->results[i].error_code = KERR_INVALID_REQUEST;
         a->results[i].error_message = SLICE_LIT("no broker of this cluster has this feature");
     }
-    krequest_answer(b, r, a);
+    krequest_answer(r, a);
 }

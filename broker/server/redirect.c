@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/redirect.h"
+#include "broker/server/brokers.h"
+#include "broker/server/handlers.h"
+#include "broker/server/image.h"
 
-#include "broker/server/server.h"
-
-static void add_endpoint(struct kbroker *b, struct krequest *r, struct produce_response *a,
+static void add_endpoint(struct khandlers *h, struct krequest *r, struct produce_response *a,
                          int32_t id)
 {
     for (int32_t i = 0; i < a->node_endpoints_n; i++) {
@@ -11,30 +12,30 @@ static void add_endpoint(struct kbroker *b, struct krequest *r, struct produce_r
             return;
         }
     }
-    const struct kcluster_broker *leader = kbrokers_find(b, id);
-    const struct kcluster_endpoint *e = leader ? kbroker_endpoint(b, r, leader) : NULL;
+    const struct kcluster_broker *leader = kbrokers_find(h->meta, id);
+    const struct kcluster_endpoint *e = leader ? kbroker_endpoint(h, r, leader) : NULL;
     if (!e) {
         return;
     }
     if (!a->node_endpoints_n) {
         a->node_endpoints =
-            krequest_make(r, &kmsg_produce_response_node_endpoint, b->brokers->brokers_n);
+            krequest_make(r, &kmsg_produce_response_node_endpoint, h->meta->brokers->brokers_n);
     }
     a->node_endpoints[a->node_endpoints_n++] =
         (struct produce_response_node_endpoint){id, e->host, e->port, leader->rack};
 }
 
-void kredirect_producer(struct kbroker *b, struct krequest *r, struct produce_response *a)
+void kredirect_producer(struct khandlers *h, struct krequest *r, struct produce_response *a)
 {
     for (int32_t i = 0; i < a->responses_n; i++) {
-        const struct ktopic *t = ktopics_get(&b->topics, a->responses[i].name);
+        const struct ktopic *t = ktopics_get(&h->meta->topics, a->responses[i].name);
         for (int32_t k = 0; t && k < a->responses[i].partition_responses_n; k++) {
             struct produce_response_partition *p = &a->responses[i].partition_responses[k];
             if (p->error_code == KERR_NOT_LEADER_OR_FOLLOWER && p->index < t->is->partitions_n) {
                 const struct kcluster_partition *is = &t->is->partitions[p->index];
                 p->current_leader =
                     (struct produce_response_current_leader){is->leader, is->leader_epoch};
-                add_endpoint(b, r, a, is->leader);
+                add_endpoint(h, r, a, is->leader);
             }
         }
     }

@@ -6,7 +6,6 @@
 #include "broker/partition/kpart.h"
 #include "broker/server/change.h"
 #include "broker/server/condition.h"
-#include "broker/server/leaders.h"
 #include "broker/server/store.h"
 #include "broker/server/topics.h"
 #include "broker/server/writers.h"
@@ -66,7 +65,7 @@ struct kreplica_listener {
 
 struct kpartition {
     struct kstore_log log; // first
-    struct kbroker *b;
+    struct kmanager *rm;
     struct ktopic *topic; // NULL: the topic is forgotten
     int32_t index;
     enum kpartition_state state;

@@ -2,8 +2,8 @@
 //
 // Kafka: ReplicationQuotaManager.
 #include "broker/server/replica_rate.h"
-
-#include "broker/server/server.h"
+#include "broker/server/partitions.h"
+#include "broker/server/replica.h"
 #include "broker/server/topic_config.h"
 
 enum {
@@ -41,7 +41,8 @@ size_t kreplica_rate_room(const struct kreplica_rate *r, size_t room)
 
 // ---- which replicas
 
-static void mark(const struct kbroker *b, const struct ktopic *t, struct slice key, bool as_leader)
+static void mark(const struct kmanager *rm, const struct ktopic *t, struct slice key,
+                 bool as_leader)
 {
     struct slice list = kconfig_own((struct kconfig){t->is->settings, t->is->settings_n}, key);
     bool all = list.n && slice_eq_str(slice_trim(list), "*");
@@ -50,15 +51,15 @@ static void mark(const struct kbroker *b, const struct ktopic *t, struct slice k
         *(as_leader ? &p->throttles_leader : &p->throttles_follower) = all;
     }
     for (int64_t index, broker; list.n && ksetting_next_replica(&list, &index, &broker);) {
-        if (broker == b->self.id && index >= 0 && index < t->replicas_n) {
+        if (broker == rm->self && index >= 0 && index < t->replicas_n) {
             struct kpartition *p = t->replicas[index];
             *(as_leader ? &p->throttles_leader : &p->throttles_follower) = true;
         }
     }
 }
 
-void kreplica_rates_mark(const struct kbroker *b, const struct ktopic *t)
+void kreplica_rates_mark(const struct kmanager *rm, const struct ktopic *t)
 {
-    mark(b, t, SLICE_LIT("leader.replication.throttled.replicas"), true);
-    mark(b, t, SLICE_LIT("follower.replication.throttled.replicas"), false);
+    mark(rm, t, SLICE_LIT("leader.replication.throttled.replicas"), true);
+    mark(rm, t, SLICE_LIT("follower.replication.throttled.replicas"), false);
 }

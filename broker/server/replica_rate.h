@@ -9,8 +9,8 @@
 
 #include "broker/base/rate.h"
 
-struct kbroker;
 struct ktopic;
+struct kmanager;
 
 struct kreplica_rate {
     bool is_on;
@@ -26,4 +26,4 @@ int64_t kreplica_rate_wait_ms(struct kreplica_rate *r, struct mono now);
 size_t kreplica_rate_room(const struct kreplica_rate *r, size_t room);
 
 // Marks the partitions that the settings of their topic list for this broker.
-void kreplica_rates_mark(const struct kbroker *b, const struct ktopic *t);
+void kreplica_rates_mark(const struct kmanager *rm, const struct ktopic *t);

@@ -6,9 +6,10 @@
 #include "broker/server/replicas.h"
 
 #include "base/mem.h"
+#include "broker/server/brokers.h"
+#include "broker/server/image.h"
 #include "broker/server/leader.h"
 #include "broker/server/partitions.h"
-#include "broker/server/server.h"
 
 enum {
     FETCH_VERSION = 12,     // the first one that says where the logs part
@@ -23,40 +24,40 @@ static void lost(struct kpeer *p);
 
 static void on_timer(void *owner);
 
-static struct kleader *find(struct kbroker *b, int32_t id)
+static struct kleader *find(struct kmanager *rm, int32_t id)
 {
     struct kleader *l;
-    LIST_FOREACH (l, &b->replicas.leaders, link) {
+    LIST_FOREACH (l, &rm->fetchers.leaders, link) {
         if (l->peer.id == id) {
             return l;
         }
     }
     l = mem_zalloc(sizeof(*l));
     l->peer = (struct kpeer){.id = id, .asked = -1, .answered = answered, .lost = lost};
-    l->b = b;
+    l->rm = rm;
     l->again = l->silence = (struct ktimer){.fire = on_timer, .owner = l};
     for (int i = 0; i < KFOLLOW_STATES; i++) {
         TAILQ_INIT(&l->with[i]);
     }
-    LIST_INSERT_HEAD(&b->replicas.leaders, l, link);
+    LIST_INSERT_HEAD(&rm->fetchers.leaders, l, link);
     return l;
 }
 
-void kreplicas_configure(struct kbroker *b)
+void kreplicas_configure(struct kmanager *rm)
 {
-    kreplica_rate_set(&b->replicas.sent, b->env->now, b->set->leader_rate);
-    kreplica_rate_set(&b->replicas.fetched, b->env->now, b->set->follower_rate);
+    kreplica_rate_set(&rm->fetchers.sent, rm->env->now, rm->set->leader_rate);
+    kreplica_rate_set(&rm->fetchers.fetched, rm->env->now, rm->set->follower_rate);
 }
 
-void kreplicas_fini(struct kbroker *b)
+void kreplicas_fini(struct kmanager *rm)
 {
-    for (struct kleader *l = LIST_FIRST(&b->replicas.leaders), *next; l; l = next) {
+    for (struct kleader *l = LIST_FIRST(&rm->fetchers.leaders), *next; l; l = next) {
         next = LIST_NEXT(l, link);
         for (int i = 0; i < KFOLLOW_STATES; i++) {
             must(TAILQ_EMPTY(&l->with[i]));
         }
-        kloop_cancel(&b->loop, &l->again);
-        kloop_cancel(&b->loop, &l->silence);
+        kloop_cancel(rm->loop, &l->again);
+        kloop_cancel(rm->loop, &l->silence);
         kpeer_fini(&l->peer);
         arena_fini(&l->mem);
         buf_fini(&l->answer);
@@ -141,11 +142,11 @@ struct kpartition *kleader_find(const struct kleader *l, const struct ktopic *t,
 }
 
 // In any other state the session has its position, or gets it when a change of the log has ended.
-void kreplicas_fetch(struct kbroker *b, struct kpartition *p)
+void kreplicas_fetch(struct kmanager *rm, struct kpartition *p)
 {
     if (p->follow.state == KFOLLOW_NOT) {
-        p->follow = (struct kfollow){.leader = find(b, p->core.leader)};
-        p->follow.leader->followed_since = b->env->now;
+        p->follow = (struct kfollow){.leader = find(rm, p->core.leader)};
+        p->follow.leader->followed_since = rm->env->now;
         kleader_move(p, KFOLLOW_DUE);
     }
 }
@@ -157,58 +158,58 @@ void kreplicas_forget(struct kpartition *p)
 
 // ---- waiting
 
-static void wake_within(struct kbroker *b, struct kleader *l, int64_t ms)
+static void wake_within(struct kmanager *rm, struct kleader *l, int64_t ms)
 {
-    struct mono at = mono_add_ms(b->env->now, ms);
+    struct mono at = mono_add_ms(rm->env->now, ms);
     if (!l->again.place || at.ns < l->again.at.ns) {
-        kloop_at(&b->loop, &l->again, at);
+        kloop_at(rm->loop, &l->again, at);
     }
 }
 
 // Right after an election an error means that the leader has not heard of it yet, and producers
 // wait for the retry. The pauses grow with the time since then.
-static void back_off(struct kbroker *b, struct kleader *l)
+static void back_off(struct kmanager *rm, struct kleader *l)
 {
-    int64_t ms = AGAIN_MIN_MS + mono_diff_ms(b->env->now, l->followed_since) / 2;
-    wake_within(b, l, ms < AGAIN_MAX_MS ? ms : AGAIN_MAX_MS);
+    int64_t ms = AGAIN_MIN_MS + mono_diff_ms(rm->env->now, l->followed_since) / 2;
+    wake_within(rm, l, ms < AGAIN_MAX_MS ? ms : AGAIN_MAX_MS);
 }
 
-void kleader_retry(struct kbroker *b, struct kpartition *p)
+void kleader_retry(struct kmanager *rm, struct kpartition *p)
 {
     kleader_move(p, KFOLLOW_LATE);
-    back_off(b, p->follow.leader);
+    back_off(rm, p->follow.leader);
 }
 
-static void expect_answer(struct kbroker *b, struct kleader *l, bool owes)
+static void expect_answer(struct kmanager *rm, struct kleader *l, bool owes)
 {
-    int64_t ms = b->set->replica_timeout_ms + b->set->replica_wait_ms;
+    int64_t ms = rm->set->replica_timeout_ms + rm->set->replica_wait_ms;
     l->owes = owes;
     if (owes) {
-        kloop_after(&b->loop, &l->silence, ms);
+        kloop_after(rm->loop, &l->silence, ms);
     } else {
-        kloop_cancel(&b->loop, &l->silence);
+        kloop_cancel(rm->loop, &l->silence);
     }
 }
 
 static void on_timer(void *owner)
 {
     struct kleader *l = owner;
-    struct kbroker *b = l->b;
+    struct kmanager *rm = l->rm;
     if (!l->again.place) {
         make_due(l, KFOLLOW_LATE);
     }
     if (l->owes && !l->silence.place) {
         l->owes = false;
-        kpeer_close(b, &l->peer);
+        kpeer_close(rm->peers, &l->peer);
     }
 }
 
 // Postpones the throttled partitions that have to wait. Returns the most bytes for the answer.
-static size_t throttle(struct kbroker *b, struct kleader *l)
+static size_t throttle(struct kmanager *rm, struct kleader *l)
 {
-    struct kreplica_rate *rate = &b->replicas.fetched;
-    size_t room = (size_t)b->set->replica_answer_max;
-    int64_t ms = kreplica_rate_wait_ms(rate, b->env->now);
+    struct kreplica_rate *rate = &rm->fetchers.fetched;
+    size_t room = (size_t)rm->set->replica_answer_max;
+    int64_t ms = kreplica_rate_wait_ms(rate, rm->env->now);
     bool any = false;
     for (int state = KFOLLOW_ASKED; rate->is_on && state >= KFOLLOW_DUE; state--) {
         if (state == KFOLLOW_ASKED && !l->has_throttled) {
@@ -216,13 +217,13 @@ static size_t throttle(struct kbroker *b, struct kleader *l)
         }
         for (struct kpartition *p = TAILQ_FIRST(&l->with[state]), *next; p; p = next) {
             next = TAILQ_NEXT(p, follow.link);
-            if (!p->throttles_follower || kpartition_is_in_sync(b, p)) {
+            if (!p->throttles_follower || kpartition_is_in_sync(rm, p)) {
                 continue;
             }
             any = true;
             if (ms) {
                 kleader_move(p, KFOLLOW_LATE);
-                wake_within(b, l, ms);
+                wake_within(rm, l, ms);
             }
         }
     }
@@ -233,12 +234,12 @@ static size_t throttle(struct kbroker *b, struct kleader *l)
 // ---- requests
 
 // For those whose fetch was outside of the leader's log.
-static void ask_offsets(struct kbroker *b, struct kleader *l)
+static void ask_offsets(struct kmanager *rm, struct kleader *l)
 {
     struct arena mem = {0};
     size_t n = count(l, KFOLLOW_LOST);
     struct list_offsets_request_partition *to = arena_alloc(&mem, n * sizeof(*to));
-    struct list_offsets_request q = {.replica_id = b->self.id,
+    struct list_offsets_request q = {.replica_id = rm->self,
                                      .topics = arena_alloc(&mem, n * sizeof(*q.topics))};
     for (struct kpartition *p; (p = TAILQ_FIRST(&l->with[KFOLLOW_LOST])); to++) {
         *to = (struct list_offsets_request_partition){
@@ -249,12 +250,12 @@ static void ask_offsets(struct kbroker *b, struct kleader *l)
             .name = p->topic->is->name, .partitions = to, .partitions_n = 1};
         kleader_move(p, KFOLLOW_SEEKING);
     }
-    kpeer_ask(b, &l->peer, KAPI_list_offsets, OFFSETS_VERSION, &q);
-    expect_answer(b, l, true);
+    kpeer_ask(rm->peers, &l->peer, KAPI_list_offsets, OFFSETS_VERSION, &q);
+    expect_answer(rm, l, true);
     arena_fini(&mem);
 }
 
-static void put_due(const struct kbroker *b, struct kleader *l, struct fetch_request *q)
+static void put_due(const struct kmanager *rm, struct kleader *l, struct fetch_request *q)
 {
     size_t n = count(l, KFOLLOW_DUE);
     struct fetch_request_partition *to = arena_alloc(&l->mem, n * sizeof(*to));
@@ -273,20 +274,20 @@ static void put_due(const struct kbroker *b, struct kleader *l, struct fetch_req
                                                .last_fetched_epoch = p->log.state.leader_epoch,
                                                .log_start_offset = p->core.log.start,
                                                .partition_max_bytes =
-                                                   (int32_t)b->set->replica_partition_max};
+                                                   (int32_t)rm->set->replica_partition_max};
         p->follow.in_session = true;
         kleader_move(p, KFOLLOW_ASKED);
     }
 }
 
 // Those that have left the session, unless they are back.
-static void put_forgotten(const struct kbroker *b, struct kleader *l, struct fetch_request *q)
+static void put_forgotten(const struct kmanager *rm, struct kleader *l, struct fetch_request *q)
 {
     q->forgotten_topics_data = l->forgotten;
     for (size_t i = 0; l->session_epoch && i < l->forgotten_n; i++) {
         struct fetch_request_forgotten_topic x = l->forgotten[i];
-        const struct ktopic *t =
-            l->by_id ? ktopics_get_id(&b->topics, &x.topic_id) : ktopics_get(&b->topics, x.topic);
+        const struct ktopic *t = l->by_id ? ktopics_get_id(&rm->meta->topics, &x.topic_id)
+                                          : ktopics_get(&rm->meta->topics, x.topic);
         if (!kleader_find(l, t, x.partitions[0], KFOLLOW_ASKED)) {
             q->forgotten_topics_data[q->forgotten_topics_data_n++] = x;
         }
@@ -315,30 +316,30 @@ static bool due_have_ids(const struct kleader *l)
 
 // By its name, a follower that has missed a topic's deletion would acknowledge records of the next
 // topic of that name, and put them into the old log. Kafka knows ids here only from 3.1 on.
-static void choose_naming(const struct kbroker *b, struct kleader *l)
+static void choose_naming(const struct kmanager *rm, struct kleader *l)
 {
     if (l->session_is_wrong || (l->by_id && !due_have_ids(l))) {
         end_session(l);
     }
     if (!l->session_epoch) {
-        const struct kcluster_broker *to = kbrokers_find(b, l->peer.id);
+        const struct kcluster_broker *to = kbrokers_find(rm->meta, l->peer.id);
         l->by_id = (to ? to->ours : l->by_id) && due_have_ids(l);
     }
 }
 
-static void ask(struct kbroker *b, struct kleader *l)
+static void ask(struct kmanager *rm, struct kleader *l)
 {
-    choose_naming(b, l);
-    size_t room = throttle(b, l);
+    choose_naming(rm, l);
+    size_t room = throttle(rm, l);
     if (!has(l, KFOLLOW_DUE) && !has(l, KFOLLOW_ASKED)) {
         return;
     }
-    int64_t wait_ms = b->set->replica_wait_ms;
-    if (has(l, KFOLLOW_LATE) && mono_diff_ms(l->again.at, b->env->now) < wait_ms) {
-        wait_ms = mono_diff_ms(l->again.at, b->env->now) + 1;
+    int64_t wait_ms = rm->set->replica_wait_ms;
+    if (has(l, KFOLLOW_LATE) && mono_diff_ms(l->again.at, rm->env->now) < wait_ms) {
+        wait_ms = mono_diff_ms(l->again.at, rm->env->now) + 1;
     }
-    const struct kcluster_broker *self = kbrokers_find(b, b->self.id);
-    struct fetch_request q = {.replica_id = b->self.id,
+    const struct kcluster_broker *self = kbrokers_find(rm->meta, rm->self);
+    struct fetch_request q = {.replica_id = rm->self,
                               .max_wait_ms = wait_ms > 0 ? (int32_t)wait_ms : 1,
                               .min_bytes = 1,
                               .max_bytes = (int32_t)room,
@@ -347,23 +348,23 @@ static void ask(struct kbroker *b, struct kleader *l)
                               .rack_id = SLICE_LIT(""),
                               .replica_state = {-1, -1}};
     if (l->by_id) {
-        q.replica_state.replica_id = b->self.id;
+        q.replica_state.replica_id = rm->self;
         q.replica_state.replica_epoch = self ? self->epoch : 0;
     }
-    put_due(b, l, &q);
-    put_forgotten(b, l, &q);
-    kpeer_ask(b, &l->peer, KAPI_fetch, l->by_id ? FETCH_VERSION_IDS : FETCH_VERSION, &q);
-    expect_answer(b, l, true);
+    put_due(rm, l, &q);
+    put_forgotten(rm, l, &q);
+    kpeer_ask(rm->peers, &l->peer, KAPI_fetch, l->by_id ? FETCH_VERSION_IDS : FETCH_VERSION, &q);
+    expect_answer(rm, l, true);
     arena_reset(&l->mem);
 }
 
-static void dial(struct kbroker *b, struct kleader *l)
+static void dial(struct kmanager *rm, struct kleader *l)
 {
-    const struct kcluster_broker *to = kbrokers_find(b, l->peer.id);
+    const struct kcluster_broker *to = kbrokers_find(rm->meta, l->peer.id);
     if (to) {
         l->registration = to->epoch;
-        kpeer_dial(b, &l->peer);
-        expect_answer(b, l, true); // to the login, too
+        kpeer_dial(rm->peers, &l->peer);
+        expect_answer(rm, l, true); // to the login, too
     }
 }
 
@@ -380,23 +381,23 @@ static void divert_repairs(struct kleader *l)
     }
 }
 
-void kreplicas_run(struct kbroker *b)
+void kreplicas_run(struct kmanager *rm)
 {
     struct kleader *l;
-    LIST_FOREACH (l, &b->replicas.leaders, link) {
+    LIST_FOREACH (l, &rm->fetchers.leaders, link) {
         bool wants = has(l, KFOLLOW_DUE) || has(l, KFOLLOW_ASKED) || has(l, KFOLLOW_LOST);
-        if (!wants || has(l, KFOLLOW_BUSY) || l->append.work_n || b->replicas.closing) {
+        if (!wants || has(l, KFOLLOW_BUSY) || l->append.work_n || kloop_is_stopping(rm->loop)) {
             continue;
         }
         if (kpeer_is_free(&l->peer)) {
             divert_repairs(l);
         }
         if (!l->peer.conn && !l->peer.dial && !l->again.place) {
-            dial(b, l);
+            dial(rm, l);
         } else if (kpeer_is_free(&l->peer) && has(l, KFOLLOW_LOST)) {
-            ask_offsets(b, l);
+            ask_offsets(rm, l);
         } else if (kpeer_is_free(&l->peer)) {
-            ask(b, l);
+            ask(rm, l);
         }
     }
 }
@@ -406,10 +407,10 @@ void kreplicas_run(struct kbroker *b)
 static bool answered(struct kpeer *p, int16_t key, const void *msg)
 {
     struct kleader *l = (struct kleader *)p;
-    struct kbroker *b = l->b;
-    expect_answer(b, l, false);
+    struct kmanager *rm = l->rm;
+    expect_answer(rm, l, false);
     if (key == KAPI_list_offsets) {
-        kleader_take_offsets(b, l, msg);
+        kleader_take_offsets(rm, l, msg);
         return true;
     }
     const struct fetch_response *a = msg;
@@ -418,7 +419,7 @@ static bool answered(struct kpeer *p, int16_t key, const void *msg)
         end_session(l);
         return was_incremental;
     }
-    kleader_take_records(b, l, a);
+    kleader_take_records(rm, l, a);
     l->session_id = a->session_id;
     l->session_epoch = ksession_next_epoch(l->session_epoch);
     if (!a->session_id) {
@@ -432,49 +433,48 @@ static bool answered(struct kpeer *p, int16_t key, const void *msg)
 static void lost(struct kpeer *p)
 {
     struct kleader *l = (struct kleader *)p;
-    struct kbroker *b = l->b;
-    expect_answer(b, l, false);
+    struct kmanager *rm = l->rm;
+    expect_answer(rm, l, false);
     end_session(l);
     make_due(l, KFOLLOW_SEEKING);
-    back_off(b, l);
+    back_off(rm, l);
 }
 
 // A machine that has lost its power does not close its connections.
-void kreplicas_on_brokers(struct kbroker *b)
+void kreplicas_on_brokers(struct kmanager *rm)
 {
     struct kleader *l;
-    LIST_FOREACH (l, &b->replicas.leaders, link) {
-        const struct kcluster_broker *is = kbrokers_find(b, l->peer.id);
+    LIST_FOREACH (l, &rm->fetchers.leaders, link) {
+        const struct kcluster_broker *is = kbrokers_find(rm->meta, l->peer.id);
         if (is && is->epoch != l->registration) {
-            kpeer_close(b, &l->peer);
+            kpeer_close(rm->peers, &l->peer);
         }
     }
 }
 
-bool kreplicas_on_event(struct kbroker *b, const struct env_event *ev)
+bool kreplicas_on_event(struct kmanager *rm, const struct env_event *ev)
 {
     struct kleader *l;
-    LIST_FOREACH (l, &b->replicas.leaders, link) {
-        if (kpeer_on_event(b, &l->peer, ev)) {
+    LIST_FOREACH (l, &rm->fetchers.leaders, link) {
+        if (kpeer_on_event(rm->peers, &l->peer, ev)) {
             return true;
         }
     }
     return false;
 }
 
-void kreplicas_close(struct kbroker *b)
+void kreplicas_close(struct kmanager *rm)
 {
     struct kleader *l;
-    b->replicas.closing = true;
-    LIST_FOREACH (l, &b->replicas.leaders, link) {
-        kpeer_close(b, &l->peer);
+    LIST_FOREACH (l, &rm->fetchers.leaders, link) {
+        kpeer_close(rm->peers, &l->peer);
     }
 }
 
-bool kreplicas_are_closed(const struct kbroker *b)
+bool kreplicas_are_closed(const struct kmanager *rm)
 {
     const struct kleader *l;
-    LIST_FOREACH (l, &b->replicas.leaders, link) {
+    LIST_FOREACH (l, &rm->fetchers.leaders, link) {
         if (l->peer.conn) {
             return false;
         }

@@ -12,10 +12,11 @@
 #include "broker/log/plog.h"
 #include "broker/wire/api.h"
 
-struct kbroker;
 struct kconn;
 struct kaccess_denied;
 struct ksplit;
+struct khandlers;
+struct knet;
 
 enum krequest_state {
     KREQUEST_QUEUED,  // waits until the requests before it are answered, or for its next part
@@ -25,8 +26,9 @@ enum krequest_state {
 
 struct krequest {
     TAILQ_ENTRY(krequest) link; // of the connection
-    struct kbroker *b;
-    struct kconn *conn; // NULL: it is closed, and the answer is dropped
+    struct knet *net;
+    struct khandlers *handlers; // for the handler, when an operation is done
+    struct kconn *conn;         // NULL: it is closed, and the answer is dropped
     const struct kroute *route;
     const struct kapi *api;
     enum krequest_state state;
@@ -73,33 +75,28 @@ struct kroute {
     int16_t key, first, last;
     // The handler. It calls krequest_answer() or krequest_end_silently() exactly once, at once or
     // later.
-    void (*serve)(struct kbroker *b, struct krequest *r);
+    void (*serve)(struct khandlers *h, struct krequest *r);
     const struct kaccess_rule *rules; // up to KRULE_END
 };
 
 // Takes a whole frame without its length, reads its header and finds its route. NULL: the
 // connection must end, `why` says why.
-struct krequest *krequest_new(struct kbroker *b, struct buf *frame, struct buf *why);
+struct krequest *krequest_new(struct knet *net, struct buf *frame, struct buf *why);
 // Decodes the message, checks the client's rights and calls the handler.
-void krequest_serve(struct kbroker *b, struct krequest *r);
+void krequest_serve(struct knet *net, struct krequest *r);
 // Allocates n structs of a message in the memory of the request, with each field at its default.
 void *krequest_make(struct krequest *r, const struct kmsg_struct *type, int32_t n);
 // Encodes the answer, a response struct of kmsg.h, and ends the handler's work. The request may be
 // freed by this call. If the answer has records in files, r->files has a range for each field with
 // a length and no bytes, in their order. A response that exceeds a limit ends the connection.
-void krequest_answer(struct kbroker *b, struct krequest *r, const void *answer);
+void krequest_answer(struct krequest *r, const void *answer);
 // The same without an answer, for produce with acks=0. fail: the connection ends, which is all that
 // such a producer can be told.
-void krequest_end_silently(struct kbroker *b, struct krequest *r, bool fail);
-void krequest_free(struct kbroker *b, struct krequest **r);
+void krequest_end_silently(struct krequest *r, bool fail);
+void krequest_free(struct knet *net, struct krequest **r);
 
-// The request that owns an operation.
-static inline struct krequest *krequest_of(void *owner)
-{
-    return owner;
-}
 // Whether a request, which may be of any kind, is a Fetch that names a replica.
 bool krequest_is_follower_fetch(const struct krequest *r);
-void kmetrics_on_answered(struct kbroker *b, const struct krequest *r);
+void kmetrics_on_answered(struct knet *net, const struct krequest *r);
 // Counts the error codes in a response, or in a part of one.
-void kmetrics_on_response(struct kbroker *b, const struct krequest *r, const void *response);
+void kmetrics_on_response(struct knet *net, const struct krequest *r, const void *response);

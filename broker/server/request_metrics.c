@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Counts the times and the error codes of each kind of request.
-#include "broker/server/server.h"
+#include "broker/server/net.h"
 
-static struct krequest_metrics *metrics_of(struct kbroker *b, const struct krequest *r)
+static struct krequest_metrics *metrics_of(struct knet *net, const struct krequest *r)
 {
-    struct krequest_metrics **m = &b->conns.metrics[r->route - b->conns.routes];
+    struct krequest_metrics **m = &net->metrics[r->route - net->routes];
     if (!*m) {
         *m = mem_zalloc(sizeof(**m));
     }
     return *m;
 }
 
-void kmetrics_on_answered(struct kbroker *b, const struct krequest *r)
+void kmetrics_on_answered(struct knet *net, const struct krequest *r)
 {
-    if (b->conns.metrics) {
-        histogram_add(&metrics_of(b, r)->times, (b->env->now.ns - r->came.ns) / 1000);
+    if (net->metrics) {
+        histogram_add(&metrics_of(net, r)->times, (net->env->now.ns - r->came.ns) / 1000);
     }
 }
 
@@ -42,10 +42,10 @@ static void count_errors(struct krequest_metrics *m, const struct kmsg_struct *t
     }
 }
 
-void kmetrics_on_response(struct kbroker *b, const struct krequest *r, const void *response)
+void kmetrics_on_response(struct knet *net, const struct krequest *r, const void *response)
 {
-    if (b->conns.metrics) {
+    if (net->metrics) {
         struct kmsg_form form = kapi_response_form(r->api, r->too_new ? 0 : r->head.version);
-        count_errors(metrics_of(b, r), form.type, form.version, response);
+        count_errors(metrics_of(net, r), form.type, form.version, response);
     }
 }

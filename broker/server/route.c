@@ -2,17 +2,20 @@
 //
 // Decodes a frame and finds the handler of its request, and encodes the handler's answer.
 #include "base/mem.h"
-#include "broker/server/server.h"
+#include "broker/server/access.h"
+#include "broker/server/brokers.h"
+#include "broker/server/net.h"
 #include "broker/server/split.h"
+#include "broker/server/store.h"
 
 // About what a handler allocates for one element of a request, the decoded element included.
 enum { ITEM_BYTES = 256 };
 
-static const struct kroute *find(const struct kbroker *b, int16_t key)
+static const struct kroute *find(const struct knet *net, int16_t key)
 {
-    for (size_t i = 0; i < b->conns.routes_n; i++) {
-        if (b->conns.routes[i].key == key) {
-            return &b->conns.routes[i];
+    for (size_t i = 0; i < net->routes_n; i++) {
+        if (net->routes[i].key == key) {
+            return &net->routes[i];
         }
     }
     return NULL;
@@ -22,7 +25,7 @@ static const struct kroute *find(const struct kbroker *b, int16_t key)
 static bool take_route(struct krequest *r, struct buf *why)
 {
     const struct kapi_header *h = &r->head;
-    r->route = find(r->b, h->key);
+    r->route = find(r->net, h->key);
     r->api = kapi_find(h->key);
     if (!r->route) {
         buf_fmt(why, "it asks for the API with key %d, which is not offered", h->key);
@@ -37,10 +40,11 @@ static bool take_route(struct krequest *r, struct buf *why)
     return true;
 }
 
-struct krequest *krequest_new(struct kbroker *b, struct buf *frame, struct buf *why)
+struct krequest *krequest_new(struct knet *net, struct buf *frame, struct buf *why)
 {
     struct krequest *r = mem_zalloc(sizeof(*r));
-    r->b = b;
+    r->net = net;
+    r->handlers = net->handlers;
     r->frame = *frame;
     *frame = (struct buf){0};
     struct kin in = kin_of(buf_slice(&r->frame));
@@ -53,18 +57,18 @@ struct krequest *krequest_new(struct kbroker *b, struct buf *frame, struct buf *
     } else if (take_route(r, why)) {
         return r;
     }
-    krequest_free(b, &r);
+    krequest_free(net, &r);
     return NULL;
 }
 
-void krequest_free(struct kbroker *b, struct krequest **r)
+void krequest_free(struct knet *net, struct krequest **r)
 {
     for (int32_t i = 0; i < (*r)->files_n; i++) {
-        kreads_close(&b->store.reads, &(*r)->files[i]);
+        kreads_close(&net->store->reads, &(*r)->files[i]);
     }
-    kintake_recycle(&b->conns.intake, &(*r)->frame);
-    kbudget_release(b, *r);
-    ksplit_free(b, &(*r)->split);
+    kintake_recycle(&net->intake, &(*r)->frame);
+    kbudget_release(net, *r);
+    ksplit_free(net, &(*r)->split);
     buf_fini(&(*r)->out);
     arena_fini(&(*r)->mem);
     mem_free(*r);
@@ -76,15 +80,15 @@ void *krequest_make(struct krequest *r, const struct kmsg_struct *type, int32_t 
     return kmsg_make(&r->mem, type, n);
 }
 
-static void end(struct kbroker *b, struct krequest *r)
+static void end(struct knet *net, struct krequest *r)
 {
     must(r->state == KREQUEST_BEGUN);
     r->state = KREQUEST_ANSWERED;
-    kmetrics_on_answered(b, r);
+    kmetrics_on_answered(net, r);
     if (r->conn) {
-        kconn_on_answer(b, r->conn);
+        kconn_on_answer(net, r->conn);
     } else {
-        krequest_free(b, &r);
+        krequest_free(net, &r);
     }
 }
 
@@ -97,17 +101,17 @@ bool krequest_is_follower_fetch(const struct krequest *r)
 }
 
 // Kafka's controller names all partitions of the cluster in one request.
-static bool is_of_controller(struct kbroker *b, const struct krequest *r)
+static bool is_of_controller(struct knet *net, const struct krequest *r)
 {
     int16_t key = r->head.key;
     return (key == KAPI_leader_and_isr || key == KAPI_update_metadata ||
             key == KAPI_stop_replica) &&
-           kbrokers_have_kafka_controller(b) &&
-           kaccess(b, r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CLUSTER_ACTION);
+           kbrokers_have_kafka_controller(net->meta) &&
+           kaccess(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CLUSTER_ACTION);
 }
 
 // False: the connection is closed.
-static bool decode(struct kbroker *b, struct krequest *r)
+static bool decode(struct knet *net, struct krequest *r)
 {
     static const char *const faults[] = {
         [KMSG_NO_EXCESS] = "is malformed",
@@ -122,7 +126,7 @@ static bool decode(struct kbroker *b, struct krequest *r)
     bool is_data = r->head.key == KAPI_produce || r->head.key == KAPI_fetch;
     if (is_data) {
         left.items = KLIMIT_DATA_ITEMS;
-    } else if (is_of_controller(b, r)) {
+    } else if (is_of_controller(net, r)) {
         left.memory = KLIMIT_CONTROLLER_ARRAY_BYTES;
         left.items = left.key_bytes = SIZE_MAX;
     }
@@ -132,38 +136,38 @@ static bool decode(struct kbroker *b, struct krequest *r)
     r->msg = arena_zalloc(&r->mem, form.type->size);
     enum kmsg_excess excess = kmsg_decode_within(&in, form, &left, &r->mem, r->msg);
     if (in.err) {
-        kconn_refuse(b, r->conn, "its request %s, version %d, %s", r->api->name, r->head.version,
+        kconn_refuse(net, r->conn, "its request %s, version %d, %s", r->api->name, r->head.version,
                      is_data && excess == KMSG_ITEMS_EXCESS
                          ? "has too many elements (" KLIMIT_NAME(DATA_ITEMS) ")"
                          : faults[excess]);
         return false;
     }
-    kbudget_hold(b, r, (items - left.items) * ITEM_BYTES);
+    kbudget_hold(net, r, (items - left.items) * ITEM_BYTES);
     r->split = ksplit_new(r);
     return true;
 }
 
-void krequest_serve(struct kbroker *b, struct krequest *r)
+void krequest_serve(struct knet *net, struct krequest *r)
 {
-    bool is_sound = r->msg || r->too_new || decode(b, r);
+    bool is_sound = r->msg || r->too_new || decode(net, r);
     // A producer that expects a response sends its records again on another connection.
     if (!is_sound || (r->conn->is_gone && ((const struct produce_request *)r->msg)->acks != 0)) {
-        end(b, r);
+        end(net, r);
         return;
     }
     if (r->split) {
         ksplit_begin_part(r);
     }
-    if (kaccess_begin(b, r)) {
-        r->route->serve(b, r);
+    if (kaccess_begin(net, r)) {
+        r->route->serve(r->handlers, r);
     }
 }
 
 // ---- responses
 
-static void refuse_too_large(struct kbroker *b, const struct krequest *r)
+static void refuse_too_large(struct knet *net, const struct krequest *r)
 {
-    kconn_refuse(b, r->conn, "the response to its request %s is too large (%s)", r->api->name,
+    kconn_refuse(net, r->conn, "the response to its request %s is too large (%s)", r->api->name,
                  KLIMIT_NAME(RESPONSE_BYTES));
 }
 
@@ -201,51 +205,53 @@ static void put_wait(const struct krequest *r, const void *answer, int32_t ms)
     }
 }
 
-static void respond(struct kbroker *b, struct krequest *r, const void *answer)
+static void respond(struct knet *net, struct krequest *r, const void *answer)
 {
     if (!encode(r, answer)) {
-        refuse_too_large(b, r);
+        refuse_too_large(net, r);
         return;
     }
-    int32_t wait_ms = kthrottle_on_answer(b, r);
+    int32_t wait_ms = kthrottle_on_answer(net, r);
     if (wait_ms && !r->too_new) {
         put_wait(r, answer, wait_ms);
         buf_clear(&r->out);
         encode(r, answer);
     }
-    kbudget_admit_response(b, r, r->out.n);
-    kbudget_hold_response(b, r);
+    kbudget_admit_response(net, r, r->out.n);
+    kbudget_hold_response(net, r);
 }
 
-void krequest_answer(struct kbroker *b, struct krequest *r, const void *answer)
+void krequest_answer(struct krequest *r, const void *answer)
 {
+    struct knet *net = r->net;
     void *a = (void *)(uintptr_t)answer;
     r->cancel = NULL;
     if (!r->conn || r->conn->closing) {
-        end(b, r);
+        end(net, r);
         return;
     }
-    kaccess_end(b, r, a);
-    kmetrics_on_response(b, r, a);
-    switch (r->split ? ksplit_end_part(b, r, a) : KSPLIT_COMPLETE) {
+    kaccess_end(net, r, a);
+    kmetrics_on_response(net, r, a);
+    switch (r->split ? ksplit_end_part(net, r, a) : KSPLIT_COMPLETE) {
     case KSPLIT_MORE:
-        kbudget_admit_response(b, r, r->split->elements.n);
-        kconn_on_part(b, r->conn, r);
+        kbudget_admit_response(net, r, r->split->elements.n);
+        kconn_on_part(net, r->conn, r);
         return;
     case KSPLIT_TOO_LARGE:
-        refuse_too_large(b, r);
+        refuse_too_large(net, r);
         break;
     case KSPLIT_COMPLETE:
-        respond(b, r, a);
+        respond(net, r, a);
     }
-    end(b, r);
+    end(net, r);
 }
 
-void krequest_end_silently(struct kbroker *b, struct krequest *r, bool fail)
+void krequest_end_silently(struct krequest *r, bool fail)
 {
+    struct knet *net = r->net;
     if ((fail || r->denied) && r->conn) {
-        kconn_close(b, r->conn);
+        kconn_close(net, r->conn);
     }
-    kthrottle_on_answer(b, r);
-    end(b, r);
+    kthrottle_on_answer(net, r);
+    end(net, r);
 }

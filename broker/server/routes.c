@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The table of routes.def.
-#include "broker/server/server.h"
+#include "broker/server/acl.h"
+#include "broker/server/handlers.h"
 
 #define OPEN                     \
     {                            \

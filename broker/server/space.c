@@ -6,7 +6,6 @@
 
 #include "base/mem.h"
 #include "broker/log/file.h"
-#include "broker/server/partitions.h"
 #include "broker/server/store.h"
 
 #define PROBE_FILE "reeve-probe"

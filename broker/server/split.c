@@ -2,7 +2,8 @@
 #include "broker/server/split.h"
 
 #include "base/mem.h"
-#include "broker/server/server.h"
+#include "broker/base/loop.h"
+#include "broker/server/net.h"
 
 // The handlers of these requests change nothing, and treat each name by itself.
 static const struct {
@@ -38,10 +39,10 @@ struct ksplit *ksplit_new(struct krequest *r)
     return s;
 }
 
-void ksplit_free(struct kbroker *b, struct ksplit **s)
+void ksplit_free(struct knet *net, struct ksplit **s)
 {
     if (*s) {
-        b->loop.budget.responses -= (*s)->on_budget;
+        net->loop->budget.responses -= (*s)->on_budget;
         buf_fini(&(*s)->elements);
         arena_fini(&(*s)->mem);
         mem_free(*s);
@@ -60,7 +61,7 @@ void ksplit_begin_part(struct krequest *r)
     s->rest_n--;
 }
 
-enum ksplit_result ksplit_end_part(struct kbroker *b, struct krequest *r, void *response)
+enum ksplit_result ksplit_end_part(struct knet *net, struct krequest *r, void *response)
 {
     struct ksplit *s = r->split;
     struct kmsg_array *list = kmsg_array(response, s->response_list);
@@ -69,7 +70,7 @@ enum ksplit_result ksplit_end_part(struct kbroker *b, struct krequest *r, void *
         return KSPLIT_TOO_LARGE;
     }
     s->elements_n += list->n;
-    b->loop.budget.responses += s->elements.n - s->on_budget;
+    net->loop->budget.responses += s->elements.n - s->on_budget;
     s->on_budget = s->elements.n;
     if (s->rest_n) {
         return KSPLIT_MORE;

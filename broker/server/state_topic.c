@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/state_topic.h"
-
-#include "broker/server/server.h"
+#include "broker/server/append.h"
+#include "broker/server/brokers.h"
+#include "broker/server/by_use.h"
+#include "broker/server/coordinators.h"
+#include "broker/server/image.h"
+#include "broker/server/partitions.h"
 
 // ---- which partition has an id ------------------------------------------------------------------
 
@@ -11,35 +15,35 @@ enum { HASH_AUTO, HASH_KAFKA, HASH_FORMER }; // coordinator.hash
 // brokers of a cluster agree while they are upgraded one by one.
 bool kcoordinator_has_former_hash(const struct kcoordinator *c, const struct ktopic *t)
 {
-    const struct kbroker *b = c->b;
-    return b->set->coordinator_hash == HASH_AUTO ? t->is->created_at_once
-                                                 : b->set->coordinator_hash == HASH_FORMER;
+    const struct kcoordinators *rt = c->rt;
+    return rt->set->coordinator_hash == HASH_AUTO ? t->is->created_at_once
+                                                  : rt->set->coordinator_hash == HASH_FORMER;
 }
 
 // The coordinator has loaded records of the other hash. The broker stops, unless coordinator.hash
 // says which records count.
-static void on_other_hash(struct kbroker *b, const char *topic)
+static void on_other_hash(struct kcoordinators *rt, const char *topic)
 {
-    if (b->set->coordinator_hash == HASH_AUTO && !b->loop.has_failed) {
-        log_error(&b->env->log,
+    if (rt->set->coordinator_hash == HASH_AUTO && !rt->loop->has_failed) {
+        log_error(&rt->env->log,
                   "%s was used by Apache Kafka and by an earlier reeve-broker, which store some "
                   "records in different partitions. Set coordinator.hash=former at all brokers if "
                   "that reeve-broker ran last, and else coordinator.hash=kafka; see "
                   "docs/broker/upgrade.md",
                   topic);
-        b->loop.has_failed = true;
+        rt->loop->has_failed = true;
     }
 }
 
-static void warn_of_kafka(const struct kbroker *b, const char *topic)
+static void warn_of_kafka(const struct kcoordinators *rt, const char *topic)
 {
-    for (int32_t i = 0; i < b->brokers->brokers_n; i++) {
-        if (!b->brokers->brokers[i].ours) {
+    for (int32_t i = 0; i < rt->meta->brokers->brokers_n; i++) {
+        if (!rt->meta->brokers->brokers[i].ours) {
             log_some(
-                &b->env->log, LOG_ERROR, LOG_ONE, 0,
+                &rt->env->log, LOG_ERROR, LOG_ONE, 0,
                 "broker %d is Apache Kafka, which does not know the former hash of %s: half of "
                 "all ids find no coordinator; see docs/broker/upgrade.md",
-                b->brokers->brokers[i].id, topic);
+                rt->meta->brokers->brokers[i].id, topic);
         }
     }
 }
@@ -47,22 +51,22 @@ static void warn_of_kafka(const struct kbroker *b, const char *topic)
 const struct kcluster_broker *kcoordinator_find(struct kcoordinator *c, struct slice id,
                                                 int32_t *partition)
 {
-    struct kbroker *b = c->b;
-    const struct ktopic *t = ktopics_get(&b->topics, slice_str(c->ops->topic));
+    struct kcoordinators *rt = c->rt;
+    const struct ktopic *t = ktopics_get(&rt->meta->topics, slice_str(c->ops->topic));
     if (!t) {
-        kby_use_create(b, slice_str(c->ops->topic));
+        kby_use_create(rt->admin, slice_str(c->ops->topic));
         return NULL;
     }
     bool former_hash = kcoordinator_has_former_hash(c, t);
     if (former_hash) {
-        warn_of_kafka(b, c->ops->topic);
+        warn_of_kafka(rt, c->ops->topic);
     }
     *partition = ktext_partition_by(former_hash, id, t->is->partitions_n);
     int32_t leader = t->is->partitions[*partition].leader;
-    if (leader == b->self.id && t->partitions[*partition].state != KPARTITION_OPEN) {
+    if (leader == rt->meta->self.id && t->partitions[*partition].state != KPARTITION_OPEN) {
         return NULL;
     }
-    return kbrokers_find(b, leader);
+    return kbrokers_find(rt->meta, leader);
 }
 
 // ---- writes -------------------------------------------------------------------------------------
@@ -93,22 +97,22 @@ static void on_appended(struct kappend *a)
 
 static void begin_write(struct kcoordinator *c, struct kaction *action)
 {
-    struct kbroker *b = c->b;
+    struct kcoordinators *rt = c->rt;
     struct kcoordinator_write *w = mem_alloc(sizeof(*w));
     *w = (struct kcoordinator_write){.of = c, .batch = action->write.batch, .id = action->write.id};
     action->write.batch = (struct buf){0};
-    struct kpartition *p =
-        kpartition_find(b, slice_str(c->ops->topic), action->write.partition, -1, &w->error);
+    struct kpartition *p = kpartition_find(rt->replicas, slice_str(c->ops->topic),
+                                           action->write.partition, -1, &w->error);
     if (!p || !kpart_has_enough(&p->core)) {
         w->error = p ? KERR_NOT_ENOUGH_REPLICAS : KERR_NOT_LEADER_OR_FOLLOWER;
         TAILQ_INSERT_TAIL(&c->refused, w, link);
-        kloop_after(&b->loop, &b->next_round, 0);
+        kloop_after(rt->loop, &rt->next_round, 0);
         return;
     }
     int32_t ms = c->ops->write_timeout_ms ? c->ops->write_timeout_ms(c, w->id) : 0;
-    kappend_init(b, &w->append, &w->mem, 1);
+    kappend_init(rt->replicas, &w->append, &w->mem, 1);
     kappend_add_batch(&w->append, p, buf_slice(&w->batch), false);
-    w->append.timeout_ms = ms > b->set->commit_timeout_ms ? ms : b->set->commit_timeout_ms;
+    w->append.timeout_ms = ms > rt->set->commit_timeout_ms ? ms : rt->set->commit_timeout_ms;
     w->append.done = on_appended;
     w->append.owner = w;
     bool waits = kappend_begin(&w->append);
@@ -120,20 +124,20 @@ static void begin_write(struct kcoordinator *c, struct kaction *action)
 // Carries out the actions. If one is the response to the event's own REQUEST, it is returned.
 static const void *step(struct kcoordinator *c, struct kcoord_event *ev)
 {
-    struct kbroker *b = c->b;
+    struct kcoordinators *rt = c->rt;
     const void *response = NULL;
     struct kcoord_out out;
-    ev->now = b->env->now;
-    ev->wall = b->env->wall;
+    ev->now = rt->env->now;
+    ev->wall = rt->env->wall;
     c->ops->step(c, ev, &out);
     for (size_t i = 0; i < out.n; i++) {
         struct kaction *a = &out.actions[i];
         if (a->type == KACTION_WRITE) {
             begin_write(c, a);
         } else if (a->type == KACTION_MARK) {
-            kendings_add(b, a);
+            kendings_add(rt, a);
         } else if (a->type == KACTION_SAY) {
-            c->ops->log(&b->env->log, a);
+            c->ops->log(&rt->env->log, a);
         } else if (ev->type == KCOORD_REQUEST && a->answer.request == ev->request) {
             response = a->answer.msg;
         } else {
@@ -142,7 +146,7 @@ static const void *step(struct kcoordinator *c, struct kcoord_event *ev)
         }
     }
     if (out.other_hash) {
-        on_other_hash(b, c->ops->topic);
+        on_other_hash(rt, c->ops->topic);
     }
     return response;
 }
@@ -174,28 +178,28 @@ static void on_tick(void *owner)
 
 void kcoordinator_run(struct kcoordinator *c)
 {
-    struct kbroker *b = c->b;
+    struct kcoordinators *rt = c->rt;
     for (struct kcoordinator_write *w; (w = TAILQ_FIRST(&c->refused));) {
         TAILQ_REMOVE(&c->refused, w, link);
         end_write(w, w->error);
     }
     struct mono at;
     if (c->ops->next_tick(c, &at)) {
-        kloop_at(&b->loop, &c->tick, at);
+        kloop_at(rt->loop, &c->tick, at);
     } else {
-        kloop_cancel(&b->loop, &c->tick);
+        kloop_cancel(rt->loop, &c->tick);
     }
 }
 
-void kcoordinator_init(struct kbroker *b, struct kcoordinator *c,
+void kcoordinator_init(struct kcoordinators *rt, struct kcoordinator *c,
                        const struct kcoordinator_ops *ops, void *core)
 {
     *c = (struct kcoordinator){
         .listener = {ops->topic, kcoordinator_load, kcoordinator_unload, on_marker, NULL},
-        .b = b,
+        .rt = rt,
         .ops = ops,
         .core = core};
     TAILQ_INIT(&c->refused);
     ktimer_init(&c->tick, on_tick, c);
-    kpartitions_listen(b, &c->listener);
+    kpartitions_listen(rt->replicas, &c->listener);
 }

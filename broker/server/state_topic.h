@@ -11,6 +11,7 @@
 #include "broker/server/replica.h"
 
 struct kcoordinator;
+struct kcoordinators;
 
 // What differs between the coordinators.
 struct kcoordinator_ops {
@@ -27,7 +28,7 @@ struct kcoordinator_ops {
 
 struct kcoordinator {
     struct kreplica_listener listener; // first
-    struct kbroker *b;
+    struct kcoordinators *rt;
     const struct kcoordinator_ops *ops;
     void *core;
     struct ktimer tick;
@@ -43,7 +44,7 @@ struct kcoordinator_call {
     void *owner;
 };
 
-void kcoordinator_init(struct kbroker *b, struct kcoordinator *c,
+void kcoordinator_init(struct kcoordinators *rt, struct kcoordinator *c,
                        const struct kcoordinator_ops *ops, void *core);
 void kcoordinator_run(struct kcoordinator *c); // ends a round
 void kcoordinator_step(struct kcoordinator *c, struct kcoord_event ev);

@@ -5,7 +5,6 @@
 #include "broker/base/open_files.h"
 #include "broker/log/incomplete.h"
 #include "broker/log/settle.h"
-#include "broker/server/partitions.h"
 #include "broker/server/store.h"
 
 enum {

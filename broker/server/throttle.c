@@ -7,7 +7,10 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "broker/server/server.h"
+#include "broker/base/loop.h"
+#include "broker/server/access.h"
+#include "broker/server/image.h"
+#include "broker/server/net.h"
 
 enum {
     WINDOW_S = 10,                // quota.window.num - 1 windows of quota.window.size.seconds
@@ -57,35 +60,35 @@ void kthrottle_fini(struct kthrottle *t)
     knames_fini(&t->accounts);
 }
 
-void kthrottle_on_entity(struct kbroker *b, const struct kentity *e, bool comes)
+void kthrottle_on_entity(struct knet *net, const struct kentity *e, bool comes)
 {
     bool any = false;
     for (size_t k = 0; k < KQUOTAS; k++) {
         if (kentity_value(e, keys[k]).p) {
-            b->throttle.quotas_n[k] += comes ? 1 : (size_t)-1;
+            net->throttle.quotas_n[k] += comes ? 1 : (size_t)-1;
             any = true;
         }
     }
     if (any) {
-        forget_accounts(&b->throttle, b->env->now, 0);
+        forget_accounts(&net->throttle, net->env->now, 0);
     }
 }
 
 static void on_timer(void *owner)
 {
     struct kconn *c = owner;
-    kconn_on_waited(c->b, c);
+    kconn_on_waited(c->net, c);
 }
 
-void kthrottle_hold(struct kbroker *b, struct kconn *c, int32_t ms)
+void kthrottle_hold(struct knet *net, struct kconn *c, int32_t ms)
 {
     ktimer_init(&c->throttle.timer, on_timer, c);
-    kloop_after(&b->loop, &c->throttle.timer, ms);
+    kloop_after(net->loop, &c->throttle.timer, ms);
 }
 
-void kthrottle_drop(struct kbroker *b, struct kconn *c)
+void kthrottle_drop(struct knet *net, struct kconn *c)
 {
-    kloop_cancel(&b->loop, &c->throttle.timer);
+    kloop_cancel(net->loop, &c->throttle.timer);
     mem_free(c->throttle.client);
 }
 
@@ -114,10 +117,10 @@ static const char *path_of(enum part user_part, enum part client_part, struct sl
 }
 
 // Everybody whom a default is for has an account of their own.
-static struct kaccount *open_account(struct kbroker *b, enum kquota kind, const char *whose,
+static struct kaccount *open_account(struct knet *net, enum kquota kind, const char *whose,
                                      double rate, struct arena *a)
 {
-    struct knames *all = &b->throttle.accounts;
+    struct knames *all = &net->throttle.accounts;
     struct slice name = slice_str(arena_fmt(a, "%s %s", keys[kind], whose));
     struct kaccount *account = (struct kaccount *)knames_get(all, name);
     if (!account) {
@@ -125,34 +128,34 @@ static struct kaccount *open_account(struct kbroker *b, enum kquota kind, const 
         *account =
             (struct kaccount){.name.name = slice_of(memcpy(account + 1, name.p, name.n), name.n),
                               .rate = rate,
-                              .at = b->env->now};
+                              .at = net->env->now};
         knames_put(all, &account->name);
-        b->throttle.bytes += size_of(account);
+        net->throttle.bytes += size_of(account);
     }
     return account;
 }
 
-static struct kaccount *find(struct kbroker *b, enum kquota kind, struct slice user,
+static struct kaccount *find(struct knet *net, enum kquota kind, struct slice user,
                              struct slice client, struct arena *a)
 {
-    for (size_t i = 0; b->throttle.quotas_n[kind] && i < LEVELS; i++) {
+    for (size_t i = 0; net->throttle.quotas_n[kind] && i < LEVELS; i++) {
         const char *path = path_of(levels[i].user, levels[i].client, user, client, a);
         struct slice value =
-            kentity_value(kentities_get(&b->entities, slice_str(path)), keys[kind]);
+            kentity_value(kentities_get(&net->meta->entities, slice_str(path)), keys[kind]);
         if (value.p) {
             double rate = strtod(arena_fmt(a, "%.*s", SLICE_ARG(value)), NULL);
             const char *whose = path_of(levels[i].user ? OWN : NONE, levels[i].client ? OWN : NONE,
                                         user, client, a);
             // A percentage of one thread's time, which is 1000 ms in a second.
-            return open_account(b, kind, whose, kind == KQUOTA_REQUESTS ? rate * 10 : rate, a);
+            return open_account(net, kind, whose, kind == KQUOTA_REQUESTS ? rate * 10 : rate, a);
         }
     }
     return NULL;
 }
 
-static struct kaccount *account_of(struct kbroker *b, const struct krequest *r, enum kquota kind)
+static struct kaccount *account_of(struct knet *net, const struct krequest *r, enum kquota kind)
 {
-    struct kthrottle *t = &b->throttle;
+    struct kthrottle *t = &net->throttle;
     if (!t->quotas_n[kind] || !r->conn) {
         return NULL;
     }
@@ -162,10 +165,10 @@ static struct kaccount *account_of(struct kbroker *b, const struct krequest *r, 
     if (is->changes != t->changes || !is->client || !slice_eq_str(client, is->client)) {
         struct arena a = {0};
         if (t->bytes >= KLIMIT_QUOTA_ACCOUNTS_BYTES) {
-            forget_accounts(t, b->env->now, KLIMIT_QUOTA_ACCOUNTS_BYTES / 2);
+            forget_accounts(t, net->env->now, KLIMIT_QUOTA_ACCOUNTS_BYTES / 2);
         }
         for (size_t k = 0; k < KQUOTAS; k++) {
-            is->accounts[k] = find(b, (enum kquota)k, slice_str(kaccess_user(r)), client, &a);
+            is->accounts[k] = find(net, (enum kquota)k, slice_str(kaccess_user(r)), client, &a);
         }
         mem_free(is->client);
         is->client = mem_text(client);
@@ -177,39 +180,39 @@ static struct kaccount *account_of(struct kbroker *b, const struct krequest *r, 
 
 // ---- owing
 
-int32_t kthrottle_on_answer(struct kbroker *b, struct krequest *r)
+int32_t kthrottle_on_answer(struct knet *net, struct krequest *r)
 {
-    struct mono now = b->env->now;
+    struct mono now = net->env->now;
     struct kaccount *bytes = NULL;
     if (krequest_is_follower_fetch(r)) {
         return 0;
     }
     if (r->head.key == KAPI_produce) {
-        bytes = account_of(b, r, KQUOTA_PRODUCE);
+        bytes = account_of(net, r, KQUOTA_PRODUCE);
         kaccount_owe(bytes, now, (double)r->frame.n);
     } else if (r->head.key == KAPI_fetch) {
-        bytes = account_of(b, r, KQUOTA_FETCH);
+        bytes = account_of(net, r, KQUOTA_FETCH);
         kaccount_owe(bytes, now,
                      (double)be32_get(r->out.p)); // with the records that are still in files
     }
     int32_t ms = kaccount_wait_ms(bytes, now, WINDOW_S * 1000, WAIT_MAX_MS);
-    int32_t work_ms =
-        kaccount_wait_ms(account_of(b, r, KQUOTA_REQUESTS), now, WINDOW_S * 1000, WORK_WAIT_MAX_MS);
+    int32_t work_ms = kaccount_wait_ms(account_of(net, r, KQUOTA_REQUESTS), now, WINDOW_S * 1000,
+                                       WORK_WAIT_MAX_MS);
     ms = ms > work_ms ? ms : work_ms;
     if (ms && r->conn) {
-        kthrottle_hold(b, r->conn, ms);
+        kthrottle_hold(net, r->conn, ms);
     }
     return ms;
 }
 
-void kthrottle_on_work(struct kbroker *b, const struct krequest *r, double ms)
+void kthrottle_on_work(struct knet *net, const struct krequest *r, double ms)
 {
-    kaccount_owe(account_of(b, r, KQUOTA_REQUESTS), b->env->now, ms);
+    kaccount_owe(account_of(net, r, KQUOTA_REQUESTS), net->env->now, ms);
 }
 
-int64_t kthrottle_room(struct kbroker *b, const struct krequest *r)
+int64_t kthrottle_room(struct knet *net, const struct krequest *r)
 {
     const struct kaccount *a =
-        krequest_is_follower_fetch(r) ? NULL : account_of(b, r, KQUOTA_FETCH);
+        krequest_is_follower_fetch(r) ? NULL : account_of(net, r, KQUOTA_FETCH);
     return a && a->rate * WINDOW_S < INT32_MAX ? (int64_t)(a->rate * WINDOW_S) : INT32_MAX;
 }

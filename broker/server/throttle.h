@@ -9,10 +9,10 @@
 #include "broker/base/rate.h"
 #include "broker/base/timers.h"
 
-struct kbroker;
 struct kconn;
 struct krequest;
 struct kentity;
+struct knet;
 
 enum kquota { KQUOTA_PRODUCE, KQUOTA_FETCH, KQUOTA_REQUESTS, KQUOTAS };
 
@@ -34,15 +34,15 @@ struct kthrottled {
 void kthrottle_init(struct kthrottle *t, uint64_t seed);
 void kthrottle_fini(struct kthrottle *t);
 // An entity of the cluster comes or goes. e may be NULL.
-void kthrottle_on_entity(struct kbroker *b, const struct kentity *e, bool comes);
+void kthrottle_on_entity(struct knet *net, const struct kentity *e, bool comes);
 // The connection is neither read nor served for this time.
-void kthrottle_hold(struct kbroker *b, struct kconn *c, int32_t ms);
-void kthrottle_drop(struct kbroker *b, struct kconn *c); // at its end
+void kthrottle_hold(struct knet *net, struct kconn *c, int32_t ms);
+void kthrottle_drop(struct knet *net, struct kconn *c); // at its end
 
 // Puts the bytes of a request and its answer on the account. Returns how many milliseconds the
 // client has to wait from now on.
-int32_t kthrottle_on_answer(struct kbroker *b, struct krequest *r);
+int32_t kthrottle_on_answer(struct knet *net, struct krequest *r);
 // The same for the time that a handler has taken.
-void kthrottle_on_work(struct kbroker *b, const struct krequest *r, double ms);
+void kthrottle_on_work(struct knet *net, const struct krequest *r, double ms);
 // Most bytes of records in an answer to a consumer, so that no single one exceeds the quota.
-int64_t kthrottle_room(struct kbroker *b, const struct krequest *r);
+int64_t kthrottle_room(struct knet *net, const struct krequest *r);

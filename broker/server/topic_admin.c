@@ -3,8 +3,10 @@
 // CreateTopics, DeleteTopics, CreatePartitions.
 #include "broker/base/open_files.h"
 #include "broker/server/admin.h"
-#include "broker/server/server.h"
-#include "broker/server/topic_config.h"
+#include "broker/server/brokers.h"
+#include "broker/server/by_use.h"
+#include "broker/server/handlers.h"
+#include "broker/server/image.h"
 
 enum {
     VERSION_CONFIGS = 5,           // CreateTopics tells the configuration
@@ -31,14 +33,14 @@ static bool take_partitions(struct kadmin *a, struct kadmin_item *i, struct room
     return true;
 }
 
-static bool take_files(const struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+static bool take_files(const struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
                        struct room *room, int32_t n)
 {
-    int64_t most = kopen_files_partitions_max(b->loop.files.max, b->loop.files.connections);
+    int64_t most = kopen_files_partitions_max(h->loop->files.max, h->loop->files.connections);
     if (n && room->replicas_here + n > most) {
         kadmin_refuse(a, i, KERR_POLICY_VIOLATION,
-                      "broker %d would have %lld partitions; " KOPEN_FILES_TEXT, b->self.id,
-                      (long long)room->replicas_here + n, (long long)b->loop.files.max,
+                      "broker %d would have %lld partitions; " KOPEN_FILES_TEXT, h->meta->self.id,
+                      (long long)room->replicas_here + n, (long long)h->loop->files.max,
                       (long long)most);
         return false;
     }
@@ -47,10 +49,10 @@ static bool take_files(const struct kbroker *b, struct kadmin *a, struct kadmin_
 }
 
 // Sends the ask unless the item is refused or only to be checked.
-static void ask_if(bool wanted, struct kbroker *b, struct kadmin_item *i, struct kcluster_ask *ask)
+static void ask_if(bool wanted, struct kadmin_item *i, struct kcluster_ask *ask)
 {
     if (wanted) {
-        kadmin_ask(b, i, ask);
+        kadmin_ask(i, ask);
     } else {
         i->done = true;
         kcluster_ask_free(&ask);
@@ -72,11 +74,11 @@ struct creation {
 };
 
 // The other topic that exists or that this request creates. Null: none.
-static struct slice find_colliding(const struct kbroker *b, const struct creation *c,
+static struct slice find_colliding(const struct khandlers *h, const struct creation *c,
                                    struct slice name)
 {
     uint8_t memory[KTOPIC_NAME_MAX];
-    const struct ktopic *t = ktopics_get_colliding(&b->topics, name);
+    const struct ktopic *t = ktopics_get_colliding(&h->meta->topics, name);
     const struct accepted *other = (void *)knames_get(&c->accepted, ktopic_name_fold(name, memory));
     return t ? t->is->name : other ? other->name : SLICE_NULL;
 }
@@ -89,7 +91,7 @@ static void note_accepted(struct creation *c, struct arena *mem, struct slice na
     knames_put(&c->accepted, &x->folded);
 }
 
-static bool check_name(struct kbroker *b, struct kadmin *a, struct kadmin_item *i)
+static bool check_name(struct khandlers *h, struct kadmin *a, struct kadmin_item *i)
 {
     if (i->twin) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "the request names this topic twice");
@@ -104,13 +106,13 @@ static bool check_name(struct kbroker *b, struct kadmin *a, struct kadmin_item *
                       "the name of a topic has 1 to 249 letters, digits, '.', '_' and '-'");
         return false;
     }
-    const struct ktopic *t = ktopics_get(&b->topics, i->name);
+    const struct ktopic *t = ktopics_get(&h->meta->topics, i->name);
     if (t) {
         kadmin_refuse(a, i, KERR_TOPIC_ALREADY_EXISTS, "Topic '%.*s' %s.", SLICE_ARG(i->name),
                       t->is->deleting ? "is being deleted" : "already exists");
         return false;
     }
-    struct slice other = find_colliding(b, a->answer, i->name);
+    struct slice other = find_colliding(h, a->answer, i->name);
     if (other.p) {
         kadmin_refuse(a, i, KERR_INVALID_TOPIC,
                       "the name collides with that of topic %.*s: '.' counts as '_'",
@@ -120,7 +122,7 @@ static bool check_name(struct kbroker *b, struct kadmin *a, struct kadmin_item *
     return true;
 }
 
-static bool check_assignments(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+static bool check_assignments(struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
                               const struct create_topics_request_topic *q)
 {
     if (q->assignments_n && (q->num_partitions != -1 || q->replication_factor != -1)) {
@@ -133,7 +135,7 @@ static bool check_assignments(struct kbroker *b, struct kadmin *a, struct kadmin
         const struct create_topics_request_assignment *x = &q->assignments[k];
         if (x->partition_index < 0 || x->partition_index >= q->assignments_n ||
             seen[x->partition_index] || x->broker_ids_n != q->assignments[0].broker_ids_n ||
-            !kadmin_are_replicas(b, x->broker_ids, x->broker_ids_n)) {
+            !kadmin_are_replicas(h->admin, x->broker_ids, x->broker_ids_n)) {
             kadmin_refuse(a, i, KERR_INVALID_REPLICA_ASSIGNMENT,
                           "partitions must be numbered from 0, and have the same number of "
                           "replicas, on different brokers that run");
@@ -145,11 +147,11 @@ static bool check_assignments(struct kbroker *b, struct kadmin *a, struct kadmin
 }
 
 // How many partitions the topic gets; 0: refused.
-static int32_t check_partitions(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+static int32_t check_partitions(struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
                                 const struct create_topics_request_topic *q)
 {
     int64_t n = q->assignments_n          ? q->assignments_n
-                : q->num_partitions == -1 ? b->set->partitions
+                : q->num_partitions == -1 ? h->set->partitions
                                           : q->num_partitions;
     if (n < 1 || n > KLIMIT_TOPIC_PARTITIONS) {
         kadmin_refuse(a, i, KERR_INVALID_PARTITIONS, "a topic has 1 to %d partitions",
@@ -159,16 +161,16 @@ static int32_t check_partitions(struct kbroker *b, struct kadmin *a, struct kadm
     return (int32_t)n;
 }
 
-static bool check_replicas(struct kbroker *b, struct kadmin *a, struct kadmin_item *i, int32_t n)
+static bool check_replicas(struct khandlers *h, struct kadmin *a, struct kadmin_item *i, int32_t n)
 {
     if (n < 1) {
         kadmin_refuse(a, i, KERR_INVALID_REPLICATION_FACTOR, "a partition has at least 1 replica");
         return false;
     }
-    if (kadmin_replicas(b, n) < n) {
+    if (kadmin_replicas(h->admin, n) < n) {
         kadmin_refuse(a, i, KERR_INVALID_REPLICATION_FACTOR,
                       "Replication factor: %d larger than available brokers: %d.", n,
-                      b->brokers->brokers_n);
+                      h->meta->brokers->brokers_n);
         return false;
     }
     return true;
@@ -217,11 +219,12 @@ static bool take_settings(struct kadmin *a, struct kadmin_item *i,
     return true;
 }
 
-static bool check_settings(const struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+static bool check_settings(const struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
                            const struct kcluster_topic *t)
 {
     struct buf why = {0};
-    bool good = kconfig_check_all(b, (struct kconfig){t->settings, t->settings_n}, NULL, &why);
+    bool good =
+        kconfig_check_all(h->meta, (struct kconfig){t->settings, t->settings_n}, NULL, &why);
     if (!good) {
         kadmin_refuse(a, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
     }
@@ -229,7 +232,7 @@ static bool check_settings(const struct kbroker *b, struct kadmin *a, struct kad
     return good;
 }
 
-static struct create_topics_response_config *describe_defaults(const struct kbroker *b,
+static struct create_topics_response_config *describe_defaults(const struct khandlers *h,
                                                                struct krequest *r)
 {
     struct create_topics_response_config *all =
@@ -237,18 +240,18 @@ static struct create_topics_response_config *describe_defaults(const struct kbro
     for (size_t i = 0; i < ktopic_settings_n; i++) {
         const struct ksetting *k = &ktopic_settings[i];
         all[i].name = slice_str(k->topic_key);
-        all[i].value = kconfig_broker_value(b, k, &r->mem, &all[i].config_source);
+        all[i].value = kconfig_broker_value(h->meta, k, &r->mem, &all[i].config_source);
     }
     return all;
 }
 
 // What a client is told of the new topic, before it is there.
-static void describe(const struct kbroker *b, struct kadmin *a, const struct kcluster_topic *t,
+static void describe(const struct khandlers *h, struct kadmin *a, const struct kcluster_topic *t,
                      struct create_topics_response_topic *to)
 {
     struct creation *c = a->answer;
     struct arena *mem = a->mem;
-    c->defaults = c->defaults ? c->defaults : describe_defaults(b, a->owner);
+    c->defaults = c->defaults ? c->defaults : describe_defaults(h, a->owner);
     to->num_partitions = t->partitions_n;
     to->replication_factor = (int16_t)t->partitions[0].replicas_n;
     to->configs_n = (int32_t)ktopic_settings_n;
@@ -261,13 +264,13 @@ static void describe(const struct kbroker *b, struct kadmin *a, const struct kcl
     for (int32_t i = 0; i < to->configs_n; i++) {
         struct create_topics_response_config *x = &to->configs[i];
         if (kconfig_own(own, x->name).p) {
-            x->value = kconfig_value(b, own, &ktopic_settings[i], mem, &x->config_source);
+            x->value = kconfig_value(h->meta, own, &ktopic_settings[i], mem, &x->config_source);
         }
     }
 }
 
 // Chooses the replicas. False: refused.
-static bool place(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+static bool place(struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
                   const struct create_topics_request_topic *q, int32_t replicas,
                   struct kcluster_ask *ask)
 {
@@ -280,53 +283,53 @@ static bool place(struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
     if (!take_partitions(a, i, &c->room, i->partitions)) {
         return false;
     }
-    struct kcluster_partition *p = kadmin_assign(b, ask, i->partitions, replicas);
+    struct kcluster_partition *p = kadmin_assign(h->admin, ask, i->partitions, replicas);
     for (int32_t k = 0; k < q->assignments_n; k++) {
         p[q->assignments[k].partition_index].replicas =
             kcluster_ids_copy(&ask->mem, q->assignments[k].broker_ids, replicas);
     }
-    return take_files(b, a, i, &c->room, kbrokers_count_own(b, p, i->partitions));
+    return take_files(h, a, i, &c->room, kbrokers_count_own(h->meta, p, i->partitions));
 }
 
 static void create(struct kadmin *a, int32_t index)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
+    struct khandlers *h = krequest_of(a->owner)->handlers;
     const struct create_topics_request *all = krequest_of(a->owner)->msg;
     const struct create_topics_request_topic *q = &all->topics[index];
     struct kadmin_item *i = &a->items[index];
     struct creation *c = a->answer;
-    if (!check_name(b, a, i) || !check_assignments(b, a, i, q)) {
+    if (!check_name(h, a, i) || !check_assignments(h, a, i, q)) {
         return;
     }
-    i->partitions = check_partitions(b, a, i, q);
+    i->partitions = check_partitions(h, a, i, q);
     int32_t replicas = q->assignments_n              ? q->assignments[0].broker_ids_n
-                       : q->replication_factor == -1 ? (int32_t)b->set->replication_factor
+                       : q->replication_factor == -1 ? (int32_t)h->set->replication_factor
                                                      : q->replication_factor;
-    if (!i->partitions || !check_replicas(b, a, i, replicas)) {
+    if (!i->partitions || !check_replicas(h, a, i, replicas)) {
         return;
     }
-    struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_CREATE, q->name);
-    bool good = take_settings(a, i, q, ask) && check_settings(b, a, i, &ask->topic) &&
-                place(b, a, i, q, replicas, ask);
+    struct kcluster_ask *ask = kadmin_make_ask(h->admin, KCLUSTER_CREATE, q->name);
+    bool good = take_settings(a, i, q, ask) && check_settings(h, a, i, &ask->topic) &&
+                place(h, a, i, q, replicas, ask);
     if (good) {
         note_accepted(c, a->mem, i->name);
     }
     if (good && krequest_of(a->owner)->head.version >= VERSION_CONFIGS) {
-        describe(b, a, &ask->topic, &c->response->topics[index]);
+        describe(h, a, &ask->topic, &c->response->topics[index]);
     }
-    ask_if(good && !all->validate_only, b, i, ask);
+    ask_if(good && !all->validate_only, i, ask);
 }
 
 static void finish_create(struct kadmin *a)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
+    struct khandlers *h = krequest_of(a->owner)->handlers;
     struct krequest *r = a->owner;
     struct creation *c = a->answer;
     struct create_topics_response *to = c->response;
     knames_fini(&c->accepted);
     for (int32_t i = 0; i < a->items_n; i++) {
         const struct kadmin_item *item = &a->items[i];
-        const struct ktopic *t = ktopics_get(&b->topics, item->name);
+        const struct ktopic *t = ktopics_get(&h->meta->topics, item->name);
         if (item->error) {
             kmsg_init(&kmsg_create_topics_response_topic, &to->topics[i]);
             to->topics[i].configs = krequest_make(r, &kmsg_create_topics_response_config, 0);
@@ -338,10 +341,10 @@ static void finish_create(struct kadmin *a)
             memcpy(to->topics[i].topic_id.bytes, t->is->id, sizeof(t->is->id));
         }
     }
-    krequest_answer(b, r, to);
+    krequest_answer(r, to);
 }
 
-void kserve_create_topics(struct kbroker *b, struct krequest *r)
+void kserve_create_topics(struct khandlers *h, struct krequest *r)
 {
     const struct create_topics_request *q = r->msg;
     struct kadmin *a = kadmin_new(r, q->topics_n, finish_create);
@@ -349,14 +352,14 @@ void kserve_create_topics(struct kbroker *b, struct krequest *r)
     to->topics_n = q->topics_n;
     to->topics = krequest_make(r, &kmsg_create_topics_response_topic, q->topics_n);
     struct creation *c = arena_alloc(&r->mem, sizeof(*c));
-    *c = (struct creation){.response = to, .room.replicas_here = b->topics.replicas_here};
-    knames_init(&c->accepted, b->env->seed);
+    *c = (struct creation){.response = to, .room.replicas_here = h->meta->topics.replicas_here};
+    knames_init(&c->accepted, h->env->seed);
     a->answer = c;
     a->begin = create;
     for (int32_t i = 0; i < q->topics_n; i++) {
         a->items[i].name = q->topics[i].name;
     }
-    kadmin_find_twins(b, a);
+    kadmin_find_twins(a);
     kadmin_wait(a, q->timeout_ms);
 }
 
@@ -364,7 +367,7 @@ void kserve_create_topics(struct kbroker *b, struct krequest *r)
 
 static void finish_delete(struct kadmin *a)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
+    struct khandlers *h = krequest_of(a->owner)->handlers;
     struct krequest *r = a->owner;
     const struct delete_topics_request *q = r->msg;
     struct delete_topics_response *to = krequest_make(r, &kmsg_delete_topics_response, 1);
@@ -380,12 +383,12 @@ static void finish_delete(struct kadmin *a)
         to->responses[i].error_code = item->error;
         to->responses[i].error_message = item->text;
     }
-    kby_use_on_delete(b);
-    krequest_answer(b, r, to);
+    kby_use_on_delete(h->admin);
+    krequest_answer(r, to);
 }
 
 // A topic is named by its name or by its id. NULL: there is none, or the item is refused.
-static const struct ktopic *find_topic(const struct kbroker *b, struct kadmin *a, int32_t index)
+static const struct ktopic *find_topic(const struct khandlers *h, struct kadmin *a, int32_t index)
 {
     const struct delete_topics_request *q = krequest_of(a->owner)->msg;
     struct kadmin_item *i = &a->items[index];
@@ -397,9 +400,9 @@ static const struct ktopic *find_topic(const struct kbroker *b, struct kadmin *a
         return NULL;
     }
     if (!by_id) {
-        return ktopics_get(&b->topics, i->name);
+        return ktopics_get(&h->meta->topics, i->name);
     }
-    const struct ktopic *t = ktopics_get_id(&b->topics, &q->topics[index].topic_id);
+    const struct ktopic *t = ktopics_get_id(&h->meta->topics, &q->topics[index].topic_id);
     if (t) {
         i->name = arena_copy(a->mem, t->is->name);
     } else {
@@ -411,23 +414,23 @@ static const struct ktopic *find_topic(const struct kbroker *b, struct kadmin *a
 // Only the topic that had the name when the request came is deleted.
 static void delete_topic(struct kadmin *a, int32_t index)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
+    struct khandlers *h = krequest_of(a->owner)->handlers;
     struct kadmin_item *i = &a->items[index];
-    const struct ktopic *t = ktopics_get(&b->topics, i->name);
+    const struct ktopic *t = ktopics_get(&h->meta->topics, i->name);
     if (i->done || i->first) { // a repeated name gets the result of the first
         i->done = true;
-    } else if (!b->set->delete_topics) {
+    } else if (!h->set->delete_topics) {
         bool knows = krequest_of(a->owner)->head.version >= VERSION_DELETION_DISABLED;
         kadmin_refuse(a, i, knows ? KERR_TOPIC_DELETION_DISABLED : KERR_INVALID_REQUEST,
                       "delete.topic.enable is false");
     } else if (!t || t->is->created != i->created) {
         kadmin_refuse(a, i, KERR_UNKNOWN_TOPIC_OR_PARTITION, "there is no such topic");
     } else {
-        kadmin_ask(b, i, kadmin_make_ask(b, KCLUSTER_DELETE, i->name));
+        kadmin_ask(i, kadmin_make_ask(h->admin, KCLUSTER_DELETE, i->name));
     }
 }
 
-void kserve_delete_topics(struct kbroker *b, struct krequest *r)
+void kserve_delete_topics(struct khandlers *h, struct krequest *r)
 {
     const struct delete_topics_request *q = r->msg;
     bool has_ids = r->head.version >= VERSION_DELETE_BY_ID;
@@ -435,20 +438,20 @@ void kserve_delete_topics(struct kbroker *b, struct krequest *r)
     a->begin = delete_topic;
     a->deletes = true;
     for (int32_t i = 0; i < a->items_n; i++) {
-        const struct ktopic *t = find_topic(b, a, i);
+        const struct ktopic *t = find_topic(h, a, i);
         a->items[i].created = t ? t->is->created : -1;
     }
-    kadmin_find_twins(b, a);
+    kadmin_find_twins(a);
     kadmin_wait(a, q->timeout_ms);
 }
 
 // ---- CreatePartitions
 
 // Returns the topic. NULL: refused.
-static const struct kcluster_topic *check_growth(const struct kbroker *b, struct kadmin *a,
+static const struct kcluster_topic *check_growth(const struct khandlers *h, struct kadmin *a,
                                                  struct kadmin_item *i)
 {
-    const struct ktopic *t = ktopics_get(&b->topics, i->name);
+    const struct ktopic *t = ktopics_get(&h->meta->topics, i->name);
     if (i->twin) {
         kadmin_refuse(a, i, KERR_INVALID_REQUEST, "the request names this topic twice");
     } else if (!t) {
@@ -463,14 +466,15 @@ static const struct kcluster_topic *check_growth(const struct kbroker *b, struct
     return t && !i->done ? t->is : NULL;
 }
 
-static bool check_new_assignments(const struct kbroker *b, struct kadmin *a, struct kadmin_item *i,
+static bool check_new_assignments(const struct khandlers *h, struct kadmin *a,
+                                  struct kadmin_item *i,
                                   const struct create_partitions_request_topic *q, int32_t more,
                                   int32_t replicas)
 {
     bool good = !q->assignments || q->assignments_n == more;
     for (int32_t k = 0; good && k < q->assignments_n; k++) {
         good = q->assignments[k].broker_ids_n == replicas &&
-               kadmin_are_replicas(b, q->assignments[k].broker_ids, replicas);
+               kadmin_are_replicas(h->admin, q->assignments[k].broker_ids, replicas);
     }
     if (!good) {
         kadmin_refuse(a, i, KERR_INVALID_REPLICA_ASSIGNMENT,
@@ -482,34 +486,33 @@ static bool check_new_assignments(const struct kbroker *b, struct kadmin *a, str
 
 static void grow(struct kadmin *a, int32_t index)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
+    struct khandlers *h = krequest_of(a->owner)->handlers;
     const struct create_partitions_request *all = krequest_of(a->owner)->msg;
     const struct create_partitions_request_topic *q = &all->topics[index];
     struct kadmin_item *i = &a->items[index];
     i->partitions = q->count;
-    const struct kcluster_topic *t = check_growth(b, a, i);
+    const struct kcluster_topic *t = check_growth(h, a, i);
     if (!t) {
         return;
     }
     int32_t old = t->partitions_n, more = q->count - old;
     int32_t replicas = old ? t->partitions->replicas_n - t->partitions->removing_n : 1;
-    if (!check_new_assignments(b, a, i, q, more, replicas) || !check_replicas(b, a, i, replicas) ||
+    if (!check_new_assignments(h, a, i, q, more, replicas) || !check_replicas(h, a, i, replicas) ||
         !take_partitions(a, i, a->answer, more)) {
         return;
     }
-    struct kcluster_ask *ask = kadmin_make_ask(b, KCLUSTER_GROW, q->name);
+    struct kcluster_ask *ask = kadmin_make_ask(h->admin, KCLUSTER_GROW, q->name);
     memcpy(ask->topic.id, t->id, sizeof(ask->topic.id));
-    struct kcluster_partition *p = kadmin_assign(b, ask, q->count, replicas) + old;
+    struct kcluster_partition *p = kadmin_assign(h->admin, ask, q->count, replicas) + old;
     for (int32_t k = 0; k < q->assignments_n; k++) {
         p[k].replicas = kcluster_ids_copy(&ask->mem, q->assignments[k].broker_ids, replicas);
     }
-    bool good = take_files(b, a, i, a->answer, kbrokers_count_own(b, p, more));
-    ask_if(good && !all->validate_only, b, i, ask);
+    bool good = take_files(h, a, i, a->answer, kbrokers_count_own(h->meta, p, more));
+    ask_if(good && !all->validate_only, i, ask);
 }
 
 static void finish_grow(struct kadmin *a)
 {
-    struct kbroker *b = krequest_of(a->owner)->b;
     struct krequest *r = a->owner;
     struct create_partitions_response *to = krequest_make(r, &kmsg_create_partitions_response, 1);
     to->results_n = a->items_n;
@@ -519,20 +522,20 @@ static void finish_grow(struct kadmin *a)
         to->results[i].error_code = a->items[i].error;
         to->results[i].error_message = a->items[i].text;
     }
-    krequest_answer(b, r, to);
+    krequest_answer(r, to);
 }
 
-void kserve_create_partitions(struct kbroker *b, struct krequest *r)
+void kserve_create_partitions(struct khandlers *h, struct krequest *r)
 {
     const struct create_partitions_request *q = r->msg;
     struct kadmin *a = kadmin_new(r, q->topics_n, finish_grow);
     struct room *room = arena_alloc(&r->mem, sizeof(*room));
-    *room = (struct room){.replicas_here = b->topics.replicas_here};
+    *room = (struct room){.replicas_here = h->meta->topics.replicas_here};
     a->answer = room;
     a->begin = grow;
     for (int32_t i = 0; i < q->topics_n; i++) {
         a->items[i].name = q->topics[i].name;
     }
-    kadmin_find_twins(b, a);
+    kadmin_find_twins(a);
     kadmin_wait(a, q->timeout_ms);
 }

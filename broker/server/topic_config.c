@@ -2,9 +2,7 @@
 #include "broker/server/topic_config.h"
 
 #include "broker/limits.h"
-#include "broker/server/broker_config.h"
-#include "broker/server/config_entries.h"
-#include "broker/server/server.h"
+#include "broker/server/image.h"
 
 struct slice kconfig_own(struct kconfig c, struct slice key)
 {
@@ -16,15 +14,15 @@ struct slice kconfig_own(struct kconfig c, struct slice key)
     return SLICE_NULL;
 }
 
-struct slice kconfig_broker_value(const struct kbroker *b, const struct ksetting *k,
+struct slice kconfig_broker_value(const struct kmetadata *meta, const struct ksetting *k,
                                   struct arena *a, int8_t *source)
 {
-    const struct kconfig_entry *e = &kbroker_config_entries(b)->of_topic[k - ktopic_settings];
+    const struct kconfig_entry *e = &kbroker_config_entries(meta)->of_topic[k - ktopic_settings];
     *source = e->source;
     return arena_copy(a, e->value);
 }
 
-struct slice kconfig_value(const struct kbroker *b, struct kconfig c, const struct ksetting *k,
+struct slice kconfig_value(const struct kmetadata *meta, struct kconfig c, const struct ksetting *k,
                            struct arena *a, int8_t *source)
 {
     struct slice own = kconfig_own(c, slice_str(k->topic_key));
@@ -32,7 +30,7 @@ struct slice kconfig_value(const struct kbroker *b, struct kconfig c, const stru
         *source = KCONFIG_TOPIC;
         return ksetting_spell(k, own, a);
     }
-    return kconfig_broker_value(b, k, a, source);
+    return kconfig_broker_value(meta, k, a, source);
 }
 
 // ---- changes
@@ -83,13 +81,13 @@ static void add_new_words(struct slice list, struct knames *seen, struct arena *
     }
 }
 
-struct slice kconfig_edit_list(const struct kbroker *b, struct slice list,
+struct slice kconfig_edit_list(const struct kmetadata *meta, struct slice list,
                                const struct kconfig_change *c, struct arena *a)
 {
     struct arena mem = {0};
     struct buf to = {0};
     struct knames seen;
-    knames_init(&seen, b->env->seed);
+    knames_init(&seen, meta->env->seed);
     if (c->operation == KCONFIG_APPEND) {
         add_new_words(list, &seen, &mem, &to);
         add_new_words(c->value, &seen, &mem, &to);
@@ -131,17 +129,17 @@ bool kconfig_check_size(struct kconfig c, struct buf *why)
     return true;
 }
 
-bool kconfig_check_all(const struct kbroker *b, struct kconfig c, const struct ktopic_conf *before,
-                       struct buf *why)
+bool kconfig_check_all(const struct kmetadata *meta, struct kconfig c,
+                       const struct ktopic_conf *before, struct buf *why)
 {
-    struct ktopic_conf conf = b->set->topic;
+    struct ktopic_conf conf = meta->set->topic;
     for (int32_t i = 0; i < c.own_n; i++) {
         const struct ksetting *k = ktopic_setting_find(c.own[i].key);
         if (k) {
             ksetting_read(k, c.own[i].value, &conf, NULL);
         }
     }
-    const struct ktopic_conf *old = before ? before : &b->set->topic;
+    const struct ktopic_conf *old = before ? before : &meta->set->topic;
     bool stays = conf.min_compaction_lag_ms == old->min_compaction_lag_ms &&
                  conf.max_compaction_lag_ms == old->max_compaction_lag_ms;
     if (!stays && conf.min_compaction_lag_ms > conf.max_compaction_lag_ms) {
@@ -152,13 +150,13 @@ bool kconfig_check_all(const struct kbroker *b, struct kconfig c, const struct k
     return kconfig_check_size(c, why);
 }
 
-void kconfig_warn(const struct kbroker *b, struct slice topic, struct kconfig c)
+void kconfig_warn(const struct kmetadata *meta, struct slice topic, struct kconfig c)
 {
     enum { PER_KEY_AND_MINUTE = 5 };
     for (int32_t i = 0; i < c.own_n; i++) {
         const struct ksetting *k = ktopic_setting_find(c.own[i].key);
         if (!k || (k->flags & KSETTING_IGNORED && !ksetting_is_default(k, c.own[i].value))) {
-            log_some(&b->env->log, LOG_WARN, PER_KEY_AND_MINUTE,
+            log_some(&meta->env->log, LOG_WARN, PER_KEY_AND_MINUTE,
                      k ? (uint64_t)(k - ktopic_settings) + 1 : 0,
                      "topic %.*s: %.*s has no effect: %s", SLICE_ARG(topic),
                      SLICE_ARG(c.own[i].key), k ? k->help : "Kafka has no such key");

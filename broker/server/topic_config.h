@@ -7,7 +7,7 @@
 #include "broker/base/news.h"
 #include "broker/config/settings.h"
 
-struct kbroker;
+struct kmetadata;
 
 enum { KCONFIG_OF_TOPIC = 2, KCONFIG_OF_BROKER = 4 }; // types of resources, on the wire
 
@@ -26,10 +26,10 @@ struct kconfig {
 };
 
 // The value in force, in memory of the arena, and where it comes from.
-struct slice kconfig_value(const struct kbroker *b, struct kconfig c, const struct ksetting *k,
+struct slice kconfig_value(const struct kmetadata *meta, struct kconfig c, const struct ksetting *k,
                            struct arena *a, int8_t *source);
 // The same as if the topic had no value of its own.
-struct slice kconfig_broker_value(const struct kbroker *b, const struct ksetting *k,
+struct slice kconfig_broker_value(const struct kmetadata *meta, const struct ksetting *k,
                                   struct arena *a, int8_t *source);
 // The topic's own value as it was given. Null: none.
 struct slice kconfig_own(struct kconfig c, struct slice key);
@@ -46,7 +46,7 @@ bool kconfig_is_changed(const struct kconfig_change *changes, int32_t n, struct 
 struct kconfig kconfig_after(struct kconfig before, const struct kconfig_change *changes, int32_t n,
                              struct arena *a);
 // A list with the words of the change appended or subtracted.
-struct slice kconfig_edit_list(const struct kbroker *b, struct slice list,
+struct slice kconfig_edit_list(const struct kmetadata *meta, struct slice list,
                                const struct kconfig_change *c, struct arena *a);
 
 // If one of these returns false, `why` explains it.
@@ -54,9 +54,9 @@ struct slice kconfig_edit_list(const struct kbroker *b, struct slice list,
 bool kconfig_check(struct slice key, struct slice value, struct buf *why);
 // Whether a topic can have these values together. before: NULL for a new topic. A contradiction
 // that it already has does not prevent other changes.
-bool kconfig_check_all(const struct kbroker *b, struct kconfig c, const struct ktopic_conf *before,
-                       struct buf *why);
+bool kconfig_check_all(const struct kmetadata *meta, struct kconfig c,
+                       const struct ktopic_conf *before, struct buf *why);
 bool kconfig_check_size(struct kconfig c, struct buf *why); // whether they fit into a znode
 
 // Logs a warning for each value of a topic that has no effect.
-void kconfig_warn(const struct kbroker *b, struct slice topic, struct kconfig c);
+void kconfig_warn(const struct kmetadata *meta, struct slice topic, struct kconfig c);

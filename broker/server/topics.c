@@ -2,9 +2,8 @@
 #include "broker/server/topics.h"
 
 #include "base/mem.h"
-#include "broker/server/partitions.h"
-#include "broker/server/server.h"
-#include "broker/server/topic_config.h"
+#include "broker/server/brokers.h"
+#include "broker/server/image.h"
 
 struct folded {
     struct kname name;          // first
@@ -14,7 +13,7 @@ struct folded {
 
 void ktopics_init(struct ktopics *ts, uint64_t seed)
 {
-    *ts = (struct ktopics){.placed = seed >> 32};
+    *ts = (struct ktopics){0};
     knames_init(&ts->table, seed);
     knames_init(&ts->ids, seed);
     knames_init(&ts->folded, seed);
@@ -134,51 +133,51 @@ struct ktopic **ktopics_sorted(const struct ktopics *ts, struct arena *a)
 }
 
 // A value that does not parse was written by another program; Kafka ignores it as well.
-static void configure(struct kbroker *b, struct ktopic *t)
+static void configure(struct kmetadata *meta, struct ktopic *t)
 {
-    t->conf = b->set->topic;
+    t->conf = meta->set->topic;
     for (int32_t i = 0; i < t->is->settings_n; i++) {
         const struct kcluster_setting *s = &t->is->settings[i];
         const struct ksetting *k = ktopic_setting_find(s->key);
         struct buf why = {0};
         if (k && !ktopic_conf_set(&t->conf, k, s->value, &why)) {
-            log_warn(&b->env->log, "topic %.*s: %.*s; the broker's default is used",
+            log_warn(&meta->env->log, "topic %.*s: %.*s; the broker's default is used",
                      SLICE_ARG(t->is->name), SLICE_ARG(buf_slice(&why)));
         }
         buf_fini(&why);
     }
 }
 
-struct ktopic *ktopics_put(struct kbroker *b, struct kcluster_news *n,
+struct ktopic *ktopics_put(struct kmetadata *meta, struct kcluster_news *n,
                            struct kcluster_news **former)
 {
-    struct ktopic *t = ktopics_get(&b->topics, n->topic->name);
+    struct ktopic *t = ktopics_get(&meta->topics, n->topic->name);
     if (!t) {
         t = mem_zalloc(sizeof(*t));
         t->name.name = n->topic->name;
-        knames_put(&b->topics.table, &t->name);
-        add_folded(&b->topics, t);
+        knames_put(&meta->topics.table, &t->name);
+        add_folded(&meta->topics, t);
     }
-    forget_id(&b->topics, t);
+    forget_id(&meta->topics, t);
     struct kcluster_news *old = t->told;
     t->told = n;
     t->is = n->topic;
     t->name.name = t->is->name;
     struct kmsg_uuid id;
     memcpy(id.bytes, t->is->id, sizeof(id.bytes));
-    if (!ktopic_id_is_null(&id) && !ktopics_get_id(&b->topics, &id)) {
+    if (!ktopic_id_is_null(&id) && !ktopics_get_id(&meta->topics, &id)) {
         t->has_id = true;
         t->id.name = slice_of(t->is->id, sizeof(t->is->id));
-        knames_put(&b->topics.ids, &t->id);
+        knames_put(&meta->topics.ids, &t->id);
     }
     t->forgotten = false;
-    b->topics.replicas_here -= t->replicas_here;
-    t->replicas_here = kbrokers_count_own(b, t->is->partitions, t->is->partitions_n);
-    b->topics.replicas_here += t->replicas_here;
+    meta->topics.replicas_here -= t->replicas_here;
+    t->replicas_here = kbrokers_count_own(meta, t->is->partitions, t->is->partitions_n);
+    meta->topics.replicas_here += t->replicas_here;
     if (!old || old->topic->settings_version != t->is->settings_version) {
-        kconfig_warn(b, t->is->name, (struct kconfig){t->is->settings, t->is->settings_n});
+        kconfig_warn(meta, t->is->name, (struct kconfig){t->is->settings, t->is->settings_n});
     }
-    configure(b, t);
+    configure(meta, t);
     if (t->is->partitions_n > t->partitions_n) {
         t->partitions =
             mem_realloc(t->partitions, (size_t)t->is->partitions_n * sizeof(*t->partitions));
@@ -190,18 +189,18 @@ struct ktopic *ktopics_put(struct kbroker *b, struct kcluster_news *n,
     return t;
 }
 
-void ktopic_set_state(struct kbroker *b, struct ktopic *t, int32_t index,
+void ktopic_set_state(struct kmetadata *meta, struct ktopic *t, int32_t index,
                       enum kpartition_state state)
 {
     t->partitions[index].state = state;
-    b->version++;
+    meta->version++;
 }
 
-void ktopics_configure(struct kbroker *b)
+void ktopics_configure(struct kmetadata *meta)
 {
     size_t i = 0;
-    for (struct kname *x; (x = knames_next(&b->topics.table, &i));) {
-        configure(b, (struct ktopic *)x);
+    for (struct kname *x; (x = knames_next(&meta->topics.table, &i));) {
+        configure(meta, (struct ktopic *)x);
     }
 }
 

@@ -10,10 +10,11 @@
 #include "broker/base/text.h"
 #include "broker/config/settings.h"
 #include "broker/limits.h"
+#include "broker/wire/api.h"
 #include "broker/wire/kmsg.h"
 
-struct kbroker;
 struct kpartition;
+struct kmetadata;
 
 #define KGROUPS_TOPIC "__consumer_offsets"
 #define KTXNS_TOPIC   "__transaction_state"
@@ -62,7 +63,6 @@ struct ktopics {
     struct knames table, ids;
     struct knames folded;  // see ktopic_name_fold()
     int64_t replicas_here; // of all topics
-    uint64_t placed;       // grows with each partition that this broker has placed
 };
 
 void ktopics_init(struct ktopics *ts, uint64_t seed);
@@ -76,14 +76,14 @@ bool ktopic_id_is_null(const struct kmsg_uuid *id);
 struct ktopic **ktopics_sorted(const struct ktopics *ts, struct arena *a);
 
 // Takes an update of type TOPIC. *former becomes the update that it replaces, or NULL.
-struct ktopic *ktopics_put(struct kbroker *b, struct kcluster_news *n,
+struct ktopic *ktopics_put(struct kmetadata *meta, struct kcluster_news *n,
                            struct kcluster_news **former);
 void ktopics_remove(struct ktopics *ts, struct ktopic *t);
 void ktopic_free(struct ktopic **t); // a removed one without replicas, or NULL
-void ktopic_set_state(struct kbroker *b, struct ktopic *t, int32_t index,
+void ktopic_set_state(struct kmetadata *meta, struct ktopic *t, int32_t index,
                       enum kpartition_state state);
 // The defaults of topics have changed.
-void ktopics_configure(struct kbroker *b);
+void ktopics_configure(struct kmetadata *meta);
 
 // Kafka's rule for names: 1 to 249 letters, digits, '.', '_' and '-', but neither "." nor "..".
 bool ktopic_name_is_valid(struct slice name);

@@ -4,7 +4,9 @@
 #include "broker/server/verify.h"
 
 #include "base/hash.h"
-#include "broker/server/server.h"
+#include "broker/server/coordinators.h"
+#include "broker/server/image.h"
+#include "broker/server/partitions.h"
 #include <stdlib.h>
 
 enum { VERSION_VERIFY = 4 }; // of AddPartitionsToTxn
@@ -24,31 +26,33 @@ struct kquestion_part *kquestion_find(const struct kquestion *q, struct slice to
 }
 
 // False: this question has the partition already.
-static bool note_part(struct kbroker *b, const struct kquestion *q, struct kquestion_part *part)
+static bool note_part(struct kcoordinators *rt, const struct kquestion *q,
+                      struct kquestion_part *part)
 {
-    struct kpartition *p = kpartition_find(b, part->topic, part->partition, -1, &part->error);
+    struct kpartition *p =
+        kpartition_find(rt->replicas, part->topic, part->partition, -1, &part->error);
     if (!p) {
         return true;
     }
-    if (p->writers.question == b->questions) {
+    if (p->writers.question == rt->questions) {
         return false;
     }
-    p->writers.question = b->questions;
+    p->writers.question = rt->questions;
     struct kwriter *x = kwriters_find(&p->writers, q->producer_id);
     if (!x || x->epoch != q->epoch) {
         x = x ? x : kwriters_insert(&p->writers, q->producer_id);
-        *x = (struct kwriter){q->producer_id, q->epoch, false, b->questions};
+        *x = (struct kwriter){q->producer_id, q->epoch, false, rt->questions};
     }
     part->number = x->question;
     return true;
 }
 
-static void note_parts(struct kbroker *b, struct kquestion *q)
+static void note_parts(struct kcoordinators *rt, struct kquestion *q)
 {
     int32_t n = 0;
-    b->questions++;
+    rt->questions++;
     for (int32_t i = 0; i < q->parts_n; i++) {
-        if (note_part(b, q, &q->parts[i])) {
+        if (note_part(rt, q, &q->parts[i])) {
             q->parts[n++] = q->parts[i];
         }
     }
@@ -73,10 +77,11 @@ static int16_t error_of(int16_t error)
     }
 }
 
-static void take_part(struct kbroker *b, const struct kquestion *q, struct kquestion_part *part)
+static void take_part(struct kcoordinators *rt, const struct kquestion *q,
+                      struct kquestion_part *part)
 {
     int16_t gone, error = part->error;
-    struct kpartition *p = kpartition_find(b, part->topic, part->partition, -1, &gone);
+    struct kpartition *p = kpartition_find(rt->replicas, part->topic, part->partition, -1, &gone);
     struct kwriter *x = p ? kwriters_find(&p->writers, q->producer_id) : NULL;
     bool same = x && x->question == part->number;
     part->error = !p ? gone : same || error ? error_of(error) : KERR_NOT_ENOUGH_REPLICAS;
@@ -103,7 +108,7 @@ static void take_results(struct kquestion *q,
 }
 
 // otherwise: the result of the parts that the answer does not name. a: NULL if there is none.
-static void finish(struct kbroker *b, struct kquestion *q,
+static void finish(struct kcoordinators *rt, struct kquestion *q,
                    const struct add_partitions_to_txn_response *a, int16_t otherwise)
 {
     for (int32_t i = 0; i < q->parts_n; i++) {
@@ -115,7 +120,7 @@ static void finish(struct kbroker *b, struct kquestion *q,
         }
     }
     for (int32_t i = 0; i < q->parts_n; i++) {
-        take_part(b, q, &q->parts[i]);
+        take_part(rt, q, &q->parts[i]);
     }
 }
 
@@ -151,20 +156,20 @@ static const struct kpeers_shared verifications = {KPEERS_VERIFICATIONS, KAPI_ad
 // A coordinator of Kafka before 3.6 cannot verify. Like Kafka, this broker then takes the records.
 static void on_answer(struct kpeers_call *call, const void *answer)
 {
-    struct kbroker *b = call->owner;
+    struct kcoordinators *rt = call->owner;
     const struct add_partitions_to_txn_response *a = answer;
     if (a && a->error_code) {
-        log_some(&b->env->log, LOG_WARN, LOG_ONE, 0,
+        log_some(&rt->env->log, LOG_WARN, LOG_ONE, 0,
                  "another broker refuses to verify transactions for this one: %s",
                  kerr_name(a->error_code));
     }
     struct kquestion *q = ((struct asked *)call)->question;
-    finish(b, q, a, call->unsupported ? KERR_NONE : KERR_COORDINATOR_NOT_AVAILABLE);
+    finish(rt, q, a, call->unsupported ? KERR_NONE : KERR_COORDINATOR_NOT_AVAILABLE);
     mem_free(call);
     q->done(q);
 }
 
-static void ask_here(struct kbroker *b, struct kquestion *q)
+static void ask_here(struct kcoordinators *rt, struct kquestion *q)
 {
     struct arena mem = {0};
     struct asked a = {.question = q};
@@ -172,33 +177,34 @@ static void ask_here(struct kbroker *b, struct kquestion *q)
     struct kcoordinator_call own = {.request = {.key = KAPI_add_partitions_to_txn,
                                                 .version = VERSION_VERIFY,
                                                 .msg = make_request(&mem, &call, 1)}};
-    const void *response = kcoordinator_begin(&b->txns, &own);
+    const void *response = kcoordinator_begin(&rt->txns, &own);
     must(response); // a verification writes nothing
-    finish(b, q, response, KERR_COORDINATOR_NOT_AVAILABLE);
+    finish(rt, q, response, KERR_COORDINATOR_NOT_AVAILABLE);
     arena_fini(&mem);
 }
 
-bool kquestion_ask(struct kbroker *b, struct kquestion *q)
+bool kquestion_ask(struct kcoordinators *rt, struct kquestion *q)
 {
-    note_parts(b, q);
-    if (!b->set->txn_verification) {
-        finish(b, q, NULL, KERR_NONE);
+    note_parts(rt, q);
+    if (!rt->set->txn_verification) {
+        finish(rt, q, NULL, KERR_NONE);
         return false;
     }
     int32_t partition;
-    const struct kcluster_broker *to = kcoordinator_find(&b->txns, q->transactional_id, &partition);
+    const struct kcluster_broker *to =
+        kcoordinator_find(&rt->txns, q->transactional_id, &partition);
     if (!to) {
-        finish(b, q, NULL, KERR_COORDINATOR_NOT_AVAILABLE);
-    } else if (to->id == b->self.id) {
-        ask_here(b, q);
+        finish(rt, q, NULL, KERR_COORDINATOR_NOT_AVAILABLE);
+    } else if (to->id == rt->meta->self.id) {
+        ask_here(rt, q);
     } else {
         struct asked *a = mem_alloc(sizeof(*a));
         *a = (struct asked){.call = {.subject = hash_bytes(0, q->transactional_id),
                                      .partitions = q->parts_n,
                                      .done = on_answer,
-                                     .owner = b},
+                                     .owner = rt},
                             .question = q};
-        kpeers_share(b, to->id, &verifications, &a->call);
+        kpeers_share(rt->peers, to->id, &verifications, &a->call);
     }
-    return to && to->id != b->self.id;
+    return to && to->id != rt->meta->self.id;
 }

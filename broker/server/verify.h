@@ -7,7 +7,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 
-struct kbroker;
+struct kcoordinators;
 
 struct kquestion_part {
     struct slice topic;
@@ -28,7 +28,7 @@ struct kquestion {
 
 // Sorts the parts and drops repeated ones. Otherwise *q, with all that it points to, stays as it is
 // until the call of `done`. False: the parts have their results, and `done` is not called.
-must_check bool kquestion_ask(struct kbroker *b, struct kquestion *q);
+must_check bool kquestion_ask(struct kcoordinators *rt, struct kquestion *q);
 // NULL: it was not asked.
 struct kquestion_part *kquestion_find(const struct kquestion *q, struct slice topic,
                                       int32_t partition);

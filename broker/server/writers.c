@@ -7,7 +7,6 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "broker/server/partitions.h"
 #include <string.h>
 
 #include "base/mem.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The faults that only a cluster has. All others are those of sim/fault.c.
-#include "broker/server/server.h"
+#include "broker/server/parts.h"
 #include "sim/broker/cluster.h"
 
 void cluster_draw_faults(struct cluster *c)
@@ -97,7 +97,7 @@ void cluster_look_for_faults(struct cluster *c)
 static int32_t joining_follower(const struct kbroker *leader)
 {
     const struct kpartition *p;
-    TAILQ_FOREACH (p, &leader->isr.asked, proposal.link) {
+    TAILQ_FOREACH (p, &leader->replicas.isr.asked, proposal.link) {
         for (int32_t i = 0; i < p->core.replicas_n; i++) {
             if (p->core.replicas[i].proposed && !p->core.replicas[i].in_sync) {
                 return p->core.replicas[i].id;

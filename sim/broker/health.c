@@ -3,7 +3,7 @@
 // What must become true by itself when the faults are over.
 #include <inttypes.h>
 
-#include "broker/server/server.h"
+#include "broker/server/parts.h"
 #include "sim/broker/user.h"
 
 static bool broker_is_healthy(const struct cluster *c, const struct broker *b, struct buf *why)
@@ -12,11 +12,11 @@ static bool broker_is_healthy(const struct cluster *c, const struct broker *b, s
         buf_fmt(why, "broker %d does not run", b->id);
     } else if (!(c->truth.registered & 1U << b->id)) {
         buf_fmt(why, "broker %d is not registered", b->id);
-    } else if (!b->run.broker->ready) {
+    } else if (!b->run.broker->meta.ready) {
         buf_fmt(why, "broker %d does not serve", b->id);
-    } else if (c->truth.controller < 0 || b->run.broker->controller != c->truth.controller) {
+    } else if (c->truth.controller < 0 || b->run.broker->meta.controller != c->truth.controller) {
         buf_fmt(why, "broker %d knows controller %d, and it is %d", b->id,
-                b->run.broker->controller, c->truth.controller);
+                b->run.broker->meta.controller, c->truth.controller);
     }
     return why->n == 0;
 }

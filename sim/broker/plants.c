@@ -2,7 +2,7 @@
 //
 // The planted bugs that reach into a broker from outside: they change its news, its state or its
 // tasks. Those of the users change a request or an answer, and are where that is made.
-#include "broker/server/server.h"
+#include "broker/server/parts.h"
 #include "sim/broker/cluster.h"
 
 bool plant_drops_event(struct broker *b, const struct env_event *ev)
@@ -48,12 +48,12 @@ static void plant_in_work(struct world *w, enum ktask_op op, struct kwork *work)
 
 static void let_requests_overtake(struct kbroker *core)
 {
-    for (size_t i = 0; i < core->conns.at_cap; i++) {
-        struct kconn *c = core->conns.at[i];
+    for (size_t i = 0; i < core->net.at_cap; i++) {
+        struct kconn *c = core->net.at[i];
         for (struct krequest *r = c ? TAILQ_FIRST(&c->queue) : NULL; r; r = TAILQ_NEXT(r, link)) {
             if (r->holds_next) {
                 r->holds_next = false;
-                kconn_on_waited(core, c);
+                kconn_on_waited(&core->net, c);
             }
         }
     }
@@ -73,7 +73,7 @@ void plant_in_broker(struct broker *b)
         let_requests_overtake(core);
     }
     size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&core->topics, &at));) {
+    for (const struct ktopic *t; (t = ktopics_next(&core->meta.topics, &at));) {
         for (int32_t i = 0; i < t->replicas_n; i++) {
             plant_in_partition(b, t->replicas[i]);
         }

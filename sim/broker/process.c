@@ -4,7 +4,7 @@
 // replicas are checked after every event.
 #include "broker/cluster/kzk_internal.h"
 #include "broker/group/kgroup.h"
-#include "broker/server/server.h"
+#include "broker/server/parts.h"
 #include "broker/txn/ktxn.h"
 #include "sim/broker/cluster.h"
 
@@ -39,13 +39,13 @@ static void check_cores(const struct broker *b)
 {
     const struct kbroker *core = b->run.broker;
     size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&core->topics, &at));) {
+    for (const struct ktopic *t; (t = ktopics_next(&core->meta.topics, &at));) {
         for (int32_t i = 0; i < t->replicas_n; i++) {
             kpart_check(&t->replicas[i]->core);
         }
     }
-    kgroup_check(core->groups.core);
-    ktxn_check(core->txns.core);
+    kgroup_check(core->coordinators.groups.core);
+    ktxn_check(core->coordinators.txns.core);
     if (b->run.kzk->controller) {
         kctl_check(b->run.kzk->controller);
     }

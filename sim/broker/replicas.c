@@ -11,7 +11,7 @@
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "broker/log/log.h"
-#include "broker/server/server.h"
+#include "broker/server/parts.h"
 #include "sim/broker/user.h"
 
 bool truth_has_intact(const struct partition *p, unsigned among)
@@ -24,7 +24,7 @@ bool truth_has_intact(const struct partition *p, unsigned among)
     return false;
 }
 
-// ---- files -----------------------------------------------------------------------------------
+// ---- files --------------------------------------------------------------------------------------
 
 static struct slice file_of(const struct truth *truth, int32_t id, const struct plog *log, size_t i)
 {
@@ -122,7 +122,7 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
     }
 }
 
-// ---- replicas --------------------------------------------------------------------------------
+// ---- replicas -----------------------------------------------------------------------------------
 
 void truth_check_in_sync(struct truth *truth, struct partition *p)
 {
@@ -188,7 +188,8 @@ static void check_leader(struct truth *truth, struct partition *p, int32_t id,
         return;
     }
     const struct replica *r = &p->replicas[id];
-    if (r->hole && !kcondition_withholds(truth->w->cluster->brokers[id].run.broker, r->open)) {
+    if (r->hole &&
+        !kcondition_withholds(&truth->w->cluster->brokers[id].run.broker->replicas, r->open)) {
         truth->serves_holes = true; // the intact replicas have failed, too
         truth_on_loss(truth, p);
     } else if (core->log.end < p->end && !truth->lost) {
@@ -230,7 +231,7 @@ static void on_closed(struct replica *r)
 void truth_check_broker(struct truth *truth, int32_t id, const struct kbroker *b)
 {
     for (struct topic *t = truth->topics; t; t = t->older) {
-        const struct ktopic *has = ktopics_get(&b->topics, slice_str(t->name));
+        const struct ktopic *has = ktopics_get(&b->meta.topics, slice_str(t->name));
         int32_t n = has && has->is->created == t->created ? has->replicas_n : 0;
         for (int32_t i = 0; i < t->partitions_n; i++) {
             const struct kpartition *is = i < n ? has->replicas[i] : NULL;
@@ -243,7 +244,7 @@ void truth_check_broker(struct truth *truth, int32_t id, const struct kbroker *b
     }
 }
 
-// ---- crashes ---------------------------------------------------------------------------------
+// ---- crashes ------------------------------------------------------------------------------------
 
 void truth_on_loss(struct truth *truth, const struct partition *p)
 {
@@ -278,7 +279,7 @@ bool truth_allows_loss(struct truth *truth, int32_t id, bool at_once)
     unsigned live = 0;
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
         const struct broker *b = &truth->w->cluster->brokers[other];
-        live |= b->started && b->run.broker->ready ? truth->registered & 1U << other : 0;
+        live |= b->started && b->run.broker->meta.ready ? truth->registered & 1U << other : 0;
     }
     for (const struct topic *t = truth->topics; t; t = t->older) {
         for (int32_t i = 0; i < t->partitions_n && !t->deleted; i++) {

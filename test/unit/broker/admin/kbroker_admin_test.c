@@ -8,7 +8,8 @@
 
 #include <cmocka.h>
 
-#include "broker/server/server.h"
+#include "broker/server/admin.h"
+#include "broker/server/parts.h"
 #include "test/support/kbroker_rig.h"
 
 static struct krig *start(uint32_t *c)
@@ -402,7 +403,7 @@ static void test_internal_topic_gets_more_replicas(void **state)
         const struct kcluster_wish *w = &r->asks[0]->wishes[i];
         assert_int_equal(w->replicas_n, 3);
         assert_true(kcluster_ids_have(w->replicas, 3, 7));
-        assert_true(kadmin_are_replicas(r->b, w->replicas, 3));
+        assert_true(kadmin_are_replicas(&r->b->admin, w->replicas, 3));
     }
     krig_answer_ask(r, KERR_REQUEST_TIMED_OUT, 0);
     run_brokers(r, 5);
@@ -428,8 +429,8 @@ static void test_small_topics_are_spread_evenly(void **state)
     int32_t leads[3] = {0}, follows[3] = {0};
     run_brokers(r, 3);
     for (int i = 0; i < 6; i++) {
-        struct kcluster_ask *ask = kadmin_make_ask(r->b, KCLUSTER_CREATE, SLICE_LIT("t"));
-        const struct kcluster_partition *p = kadmin_assign(r->b, ask, 1, 2);
+        struct kcluster_ask *ask = kadmin_make_ask(&r->b->admin, KCLUSTER_CREATE, SLICE_LIT("t"));
+        const struct kcluster_partition *p = kadmin_assign(&r->b->admin, ask, 1, 2);
         leads[p->replicas[0] - 7]++;
         follows[p->replicas[1] - 7]++;
         kcluster_ask_free(&ask);
@@ -438,8 +439,8 @@ static void test_small_topics_are_spread_evenly(void **state)
     assert_memory_equal(follows, leads, sizeof(leads));
     // More partitions go on with the round of their topic.
     krig_topic(r, "old", 1);
-    struct kcluster_ask *ask = kadmin_make_ask(r->b, KCLUSTER_GROW, SLICE_LIT("old"));
-    const struct kcluster_partition *p = kadmin_assign(r->b, ask, 3, 1);
+    struct kcluster_ask *ask = kadmin_make_ask(&r->b->admin, KCLUSTER_GROW, SLICE_LIT("old"));
+    const struct kcluster_partition *p = kadmin_assign(&r->b->admin, ask, 3, 1);
     assert_int_equal(p[1].replicas[0], 8);
     assert_int_equal(p[2].replicas[0], 9);
     kcluster_ask_free(&ask);

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "broker/server/broker_config.h"
-#include "broker/server/server.h"
+#include "broker/server/parts.h"
 #include "test/support/kbroker_rig.h"
 
 enum { SET = KCONFIG_SET, TOPIC = KCONFIG_OF_TOPIC, BROKER = KCONFIG_OF_BROKER };

@@ -11,8 +11,8 @@
 #include <cmocka.h>
 
 #include "broker/server/acl.h"
+#include "broker/server/parts.h"
 #include "broker/server/request.h"
-#include "broker/server/server.h"
 #include "test/support/kbroker_rig.h"
 
 #define ON "authorizer.class.name=kafka.security.authorizer.AclAuthorizer\n"

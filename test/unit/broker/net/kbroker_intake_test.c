@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "broker/server/server.h"
+#include "broker/server/parts.h"
 #include "broker/wire/batch.h"
 #include "test/support/kbroker_rig.h"
 
@@ -112,7 +112,7 @@ static void test_many_that_only_announce(void **state)
     for (int i = 0; i < SLOW; i++) {
         begin_request(r, krig_connect(r), 90 * MB, EARLY / 2);
     }
-    assert_int_equal(r->b->conns.intake.pool.taken, 0);
+    assert_int_equal(r->b->net.intake.pool.taken, 0);
     produce(r, conn);
     krig_free(&r);
 }
@@ -129,7 +129,7 @@ static void test_many_that_stop_early(void **state)
         begin_request(r, slow, 50 * MB, 2 * EARLY);
         assert_false(is_paused(r, slow));
     }
-    assert_in_range(r->b->conns.intake.pool.taken, 50 * MB, 60 * MB);
+    assert_in_range(r->b->net.intake.pool.taken, 50 * MB, 60 * MB);
     produce(r, conn);
     krig_free(&r);
 }
@@ -139,7 +139,7 @@ static void test_an_empty_pool(void **state)
     (void)state;
     struct krig *r = krig_new(properties);
     krig_topic(r, "t", 1);
-    struct kpool *pool = &r->b->conns.intake.pool;
+    struct kpool *pool = &r->b->net.intake.pool;
     pool->max = 2 * MB;
     uint32_t silent = krig_connect(r), slow = krig_connect(r), waiting = krig_connect(r);
     begin_request(r, silent, 50 * MB, MB);
@@ -173,7 +173,7 @@ static void test_strangers_have_their_own_pool(void **state)
         begin_request(r, last, 500000, 440000);
     }
     assert_true(is_paused(r, last));
-    assert_int_equal(r->b->conns.intake.pool.taken, 0);
+    assert_int_equal(r->b->net.intake.pool.taken, 0);
     produce(r, krig_connect(r));
     krig_free(&r);
 }

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "broker/server/server.h"
+#include "broker/server/parts.h"
 #include "broker/wire/batch.h"
 #include "test/support/kbroker_rig.h"
 
@@ -386,7 +386,7 @@ static void test_greedy_connections_take_turns(void **state)
         pipeline(r, greedy[i], N);
     }
     int turns = 0;
-    for (krig_turn(r); r->b->conns.next_turn.place; turns++) {
+    for (krig_turn(r); r->b->net.next_turn.place; turns++) {
         bool is_settled = turns >= 3; // all have shown what they are
         if (is_settled) {
             pipeline(r, modest, 1);

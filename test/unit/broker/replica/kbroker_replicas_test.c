@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "broker/server/server.h"
+#include "broker/server/parts.h"
 #include "broker/wire/batch.h"
 #include "test/support/kbroker_rig.h"
 
@@ -421,7 +421,7 @@ static void test_what_is_deleted_does_not_return(void **state)
 
 static int64_t high_watermark(int32_t id)
 {
-    return ktopics_get(&w.r[id]->b->topics, SLICE_LIT("t"))->replicas[0]->core.high_watermark;
+    return ktopics_get(&w.r[id]->b->meta.topics, SLICE_LIT("t"))->replicas[0]->core.high_watermark;
 }
 
 // The follower's truncation leaves nothing to fetch, so no records bring the high watermark.
@@ -588,8 +588,8 @@ static void test_a_full_follower_rests_until_there_is_space(void **state)
     pass_ms(2000);
     accept_proposal(1, 2);
     assert_int_equal(reported_flaw(2), KFLAW_NONE);
-    assert_int_equal(w.r[1]->b->isr.shrinks, 1);
-    assert_int_equal(w.r[1]->b->isr.expansions, 1);
+    assert_int_equal(w.r[1]->b->replicas.isr.shrinks, 1);
+    assert_int_equal(w.r[1]->b->replicas.isr.expansions, 1);
 }
 
 static void test_an_empty_replica_leads_only_when_it_is_forced(void **state)

@@ -15,7 +15,7 @@
 
 #include <cmocka.h>
 
-#include "broker/server/server.h"
+#include "broker/server/parts.h"
 #include "test/support/kbroker_rig.h"
 #include "test/support/kgenerate.h"
 #include "test/support/search.h"
@@ -325,7 +325,7 @@ static void open_world(struct world *w, uint64_t seed)
     fake_ops = w->r->f->ops;
     w->r->f->ops.send = send_unmeasured;
     w->r->f->ops.clock = hasty_clock;
-    w->r->b->cluster = (struct kcluster_port){on_ask, w};
+    w->r->b->admin.cluster = (struct kcluster_port){on_ask, w};
     uint32_t conn = connect_as(w, ADMIN);
     commit_offsets(w, conn);
     assert_non_null(ask(w, conn, KAPI_init_producer_id, 1,

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "broker/log/dir.h"
-#include "broker/server/server.h"
+#include "broker/server/parts.h"
 #include "test/support/kbroker_rig.h"
 
 enum { TOPICS = 40 };
@@ -24,7 +24,7 @@ static void run_without_syncs(struct krig *r)
 
 static const struct kpartition *partition(const struct krig *r, const char *topic)
 {
-    return ktopics_get(&r->b->topics, slice_str(topic))->replicas[0];
+    return ktopics_get(&r->b->meta.topics, slice_str(topic))->replicas[0];
 }
 
 static void tell(struct krig *r, const char *name, struct kcluster_topic t)

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kbroker from the inside: it owns the parts, lowest first. Only this folder, the simulator
+// and tests include this file.
+#pragma once
+
+#include "broker/server/administration.h"
+#include "broker/server/broker.h"
+#include "broker/server/coordinators.h"
+#include "broker/server/handlers.h"
+#include "broker/server/metrics.h"
+#include "broker/server/net.h"
+#include "broker/server/partitions.h"
+#include "broker/server/security.h"
+
+struct kbroker {
+    struct env *env;
+    const struct ksettings *set; // in force
+    struct kloop loop;
+    struct kmetadata meta;
+    struct ksecurity auth;
+    struct kstore store;
+    struct kpeers peers;
+    struct knet net;
+    struct kadministration admin;
+    struct kmanager replicas;
+    struct kcoordinators coordinators;
+    struct khandlers handlers;
+    struct kmetrics metrics;
+    struct {
+        uint32_t listener; // env's
+        uint16_t port;     // that was bound
+    } bound[KLISTENERS_MAX];
+    size_t bound_n;
+    struct log_rate log_rate;
+    struct ktimer log_timer, resign;
+};
+
+// Where a listener of the settings listens.
+must_check enum err kbroker_resolve(struct kbroker *b, const struct klistener *l,
+                                    struct net_addr *at);
