@@ -28,7 +28,7 @@
 // - BROKERS comes before the first TOPIC, and again whenever they change.
 #pragma once
 
-#include "broker/base/news.h"
+#include "broker/base/update.h"
 
 struct kctl;
 struct kctl_topic;

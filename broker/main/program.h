@@ -4,8 +4,8 @@
 // uses only its env and libreeve, so the simulator starts a broker with the same code as main.c.
 #pragma once
 
-#include "broker/cluster/kzk.h"
 #include "broker/server/broker.h"
+#include "broker/zk/source.h"
 
 struct kprogram {
     // Set by the caller.

@@ -4,7 +4,7 @@
 // zookeeper.ssl.*, and the section Client of the JAAS file. An embedded service needs neither.
 #pragma once
 
-#include "broker/cluster/kzk.h"
+#include "broker/zk/source.h"
 
 // A kzk_secure_fn for a struct kprogram.
 must_check enum err service_secure(void *program, struct reeve *zk);

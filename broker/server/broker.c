@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/log_rate.h"
 #include "base/mem.h"
-#include "broker/server/orders.h"
+#include "broker/admin/to_brokers.h"
 #include "broker/server/parts.h"
 
 enum {

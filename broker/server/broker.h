@@ -8,10 +8,10 @@
 // moment on that the cluster's news KCLUSTER_READY has come.
 #pragma once
 
-#include "broker/base/news.h"
+#include "broker/base/update.h"
 #include "broker/config/settings.h"
 #include "broker/log/plog.h"
-#include "broker/server/image.h"
+#include "broker/metadata/metadata.h"
 #include "env.h"
 
 struct kbroker;

@@ -8,8 +8,8 @@
 #pragma once
 
 #include "base/histogram.h"
-#include "broker/base/news.h"
 #include "broker/base/timers.h"
+#include "broker/base/update.h"
 #include "http/http.h"
 
 struct kbroker;

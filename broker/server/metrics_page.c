@@ -2,7 +2,7 @@
 //
 // The text of /metrics. docs/broker/monitoring.md lists the names.
 #include "base/prometheus.h"
-#include "broker/server/brokers.h"
+#include "broker/metadata/brokers.h"
 #include "broker/server/parts.h"
 
 // While metrics are written.

@@ -4,14 +4,14 @@
 // and tests include this file.
 #pragma once
 
-#include "broker/server/administration.h"
+#include "broker/admin/admin.h"
+#include "broker/api/handlers.h"
+#include "broker/auth/auth.h"
+#include "broker/coord_runtime/coordinators.h"
+#include "broker/net/net.h"
+#include "broker/replica/manager.h"
 #include "broker/server/broker.h"
-#include "broker/server/coordinators.h"
-#include "broker/server/handlers.h"
 #include "broker/server/metrics.h"
-#include "broker/server/net.h"
-#include "broker/server/partitions.h"
-#include "broker/server/security.h"
 
 struct kbroker {
     struct env *env;

@@ -2,10 +2,10 @@
 //
 // reeve-broker as the program of a host. It starts and ends as in broker/main/main.c, and its
 // replicas are checked after every event.
-#include "broker/cluster/kzk_internal.h"
 #include "broker/group/kgroup.h"
 #include "broker/server/parts.h"
 #include "broker/txn/ktxn.h"
+#include "broker/zk/source_internal.h"
 #include "sim/broker/cluster.h"
 
 enum { DROP_ROUNDS_MAX = 1000 };

@@ -12,7 +12,7 @@
 #include <inttypes.h>
 
 #include "broker/base/text.h"
-#include "broker/server/replica.h"
+#include "broker/replica/replica.h"
 #include "sim/broker/sender.h"
 
 enum { TIMEOUT_MS = 20000, RIVAL = 2 };
@@ -63,7 +63,7 @@ static void begin_transaction(struct transactor *t)
                 t->commits ? "committed" : "aborted");
 }
 
-// ---- requests --------------------------------------------------------------------------------
+// ---- requests -----------------------------------------------------------------------------------
 
 static void add_partitions(struct transactor *t)
 {
@@ -176,7 +176,7 @@ static void begin_round(struct user *u)
     }
 }
 
-// ---- answers ---------------------------------------------------------------------------------
+// ---- answers ------------------------------------------------------------------------------------
 
 static int16_t error_of(int16_t key, const void *answer)
 {

@@ -17,7 +17,7 @@
 // From then on the cluster only has to recover, and its replicas have to become equal.
 #pragma once
 
-#include "broker/base/news.h"
+#include "broker/base/update.h"
 #include "broker/wire/batch.h"
 #include "sim/world.h"
 

@@ -2,12 +2,12 @@
 //
 // Reads the state of the cluster from the tree of the server that has applied the most. This
 // happens before any broker can hear of a change.
-#include "broker/cluster/znodes.h"
+#include "broker/zk/znodes.h"
 
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "broker/server/replica.h"
+#include "broker/replica/replica.h"
 #include "node/node.h"
 #include "sim/broker/truth.h"
 #include "tree/tree.h"

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "broker/server/admin.h"
+#include "broker/admin/pending.h"
 #include "broker/server/parts.h"
 #include "test/support/kbroker_rig.h"
 

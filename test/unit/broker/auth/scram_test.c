@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "broker/server/scram.h"
+#include "broker/auth/scram.h"
 
 #define NONCE  "rOprNGfwEbeRWgbNEkqO"
 #define SERVER "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0"

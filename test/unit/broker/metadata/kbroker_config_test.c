@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "broker/server/broker_config.h"
+#include "broker/metadata/broker_config.h"
 #include "broker/server/parts.h"
 #include "test/support/kbroker_rig.h"
 

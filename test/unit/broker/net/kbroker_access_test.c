@@ -10,9 +10,9 @@
 
 #include <cmocka.h>
 
-#include "broker/server/acl.h"
+#include "broker/metadata/acl.h"
+#include "broker/net/request.h"
 #include "broker/server/parts.h"
-#include "broker/server/request.h"
 #include "test/support/kbroker_rig.h"
 
 #define ON "authorizer.class.name=kafka.security.authorizer.AclAuthorizer\n"

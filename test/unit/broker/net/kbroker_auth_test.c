@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "broker/server/own_login.h"
+#include "broker/auth/sasl_client.h"
 #include "test/support/kbroker_rig.h"
 
 #define MODULE "org.apache.kafka.common.security.plain.PlainLoginModule required "

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// broker/cluster/znodes and parsed: znodes in each form that they can have.
+// broker/zk/znodes and parsed: znodes in each form that they can have.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "broker/cluster/parsed.h"
-#include "broker/cluster/znodes.h"
+#include "broker/zk/parsed.h"
+#include "broker/zk/znodes.h"
 
 // A space in front of the text makes the general parser read it.
 static void assert_parsers_agree(struct slice text)

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kadministration: requests changes of the cluster, and waits until the metadata show them.
+#pragma once
+#include "broker/admin/auto_create.h"
+#include "broker/admin/change.h"
+
+struct kadministration {
+    struct env *env;
+    struct kloop *loop;
+    const struct ksettings *set;
+    struct kmetadata *meta;
+    struct kpeers *peers;
+    struct kcluster_port cluster;
+    uint64_t asks;            // so far
+    struct knames changes;    // that wait for their results, by id
+    struct kpurgatory waits;  // for the metadata
+    uint64_t checked_version; // of the metadata, when `waits` were last checked; 0: they are due
+    uint64_t placed;          // grows with each partition that this broker has placed
+    struct kby_use by_use;
+    struct {
+        int64_t first, left; // of the block in use
+        int64_t next_block;
+        bool has_next;
+        struct kchange change; // for the next block
+    } ids;                     // of producers
+};
+
+// The caller has set all members up to `cluster`.
+void kadministration_init(struct kadministration *admin);
+void kadministration_fini(struct kadministration *admin);
+void kadministration_run(
+    struct kadministration *admin); // in each round: continues what waits for the metadata
+
+// ---- producer_ids.c -----------------------------------------------------------------------------
+
+void kproducer_ids_begin(struct kadministration *admin);
+// The next id that no producer has had; -1: there is none at present. It is next until it is taken.
+int64_t kproducer_ids_next(struct kadministration *admin);
+void kproducer_ids_take(struct kadministration *admin);

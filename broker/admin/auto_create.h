@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Topics that are made because a client names them (auto.create.topics.enable).
+//
+// Kafka answers such a Metadata request with LEADER_NOT_AVAILABLE, and the client asks again later,
+// some after a second. Here the first answer waits until the topic is there, which takes some
+// milliseconds. If the coordination service is away nobody waits, since the requests behind this
+// one on its connection would wait as well. Nor does the first to name a topic in the seconds after
+// a deletion: that client looks whether the topic is gone.
+#pragma once
+
+#include "broker/admin/internal_topics.h"
+#include "broker/base/names.h"
+#include "broker/base/purgatory.h"
+#include "broker/base/update.h"
+#include "broker/wire/api.h"
+
+struct kadministration;
+
+struct kby_use {
+    struct knames coming;    // topics that are being made, by their folded names
+    int64_t replicas_coming; // of those, on this broker
+    struct kinternal_topics internal;
+    bool slow;              // the last one had to be answered before its topic was there
+    struct mono gone_until; // a while after topics have been deleted
+};
+
+void kby_use_init(struct kby_use *u, uint64_t seed);
+void kby_use_fini(struct kby_use *u);
+// Makes the topic with the broker's defaults. The name is valid. False: that is under way, the
+// name collides with another, or there are too few brokers or open files.
+bool kby_use_create(struct kadministration *admin, struct slice name);
+// The error for a Metadata request that names a topic which may be created, and is not there.
+int16_t kby_use_error(const struct kadministration *admin, struct slice name);
+// Waits until the topics that a Metadata request names are created. made: the request is the first
+// to name one of them. False: it does not wait, and `done` is not called.
+must_check bool kby_use_wait(struct kadministration *admin, const struct metadata_request *q,
+                             bool made, struct arena *mem, void (*done)(void *owner), void *owner);
+void kby_use_on_delete(struct kadministration *admin); // topics have been deleted for a client
+void kby_use_check(struct kadministration *admin);     // after topics have changed

@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/admin/internal_topics.h"
+#include "broker/admin/admin.h"
+#include "broker/admin/pending.h"
+#include "broker/metadata/metadata.h"
+
+enum { OFFSETS, TRANSACTIONS };
+
+static const struct {
+    const char *name, *key; // the setting of its replication factor
+} topics[KINTERNAL_TOPICS] = {
+    [OFFSETS] = {KGROUPS_TOPIC, "offsets.topic.replication.factor"},
+    [TRANSACTIONS] = {KTXNS_TOPIC, "transaction.state.log.replication.factor"},
+};
+
+static int which_is(struct slice name)
+{
+    must(ktopic_name_is_internal(name));
+    return slice_eq_str(name, topics[OFFSETS].name) ? OFFSETS : TRANSACTIONS;
+}
+
+static int32_t wanted_replicas(const struct kadministration *admin, int which)
+{
+    return (int32_t)(which == OFFSETS ? admin->set->offsets_replicas : admin->set->txn_replicas);
+}
+
+// ---- creation
+
+struct ktopic_shape kinternal_topic_shape(const struct kadministration *admin, struct slice name)
+{
+    int which = which_is(name);
+    int64_t replicas = wanted_replicas(admin, which);
+    if (!ksettings_is_given(admin->set, topics[which].key)) { // but not fewer than other topics get
+        int64_t running = kadmin_replicas(admin, INT32_MAX);
+        int64_t most =
+            running > admin->set->replication_factor ? running : admin->set->replication_factor;
+        replicas = replicas < most ? replicas : most;
+    }
+    return (struct ktopic_shape){
+        which == OFFSETS ? admin->set->offsets_partitions : admin->set->txn_partitions, replicas};
+}
+
+static struct slice number(struct kcluster_ask *ask, int64_t n)
+{
+    return slice_str(arena_fmt(&ask->mem, "%lld", (long long)n));
+}
+
+static void set_all(struct kcluster_ask *ask, const struct kcluster_setting *of, int32_t n)
+{
+    struct kcluster_setting *s = arena_alloc(&ask->mem, (size_t)n * sizeof(*s));
+    memcpy(s, of, (size_t)n * sizeof(*s));
+    ask->topic.settings = s;
+    ask->topic.settings_n = n;
+}
+
+void kinternal_topic_configure(const struct kadministration *admin, struct kcluster_ask *ask)
+{
+    const struct ksettings *set = admin->set;
+    if (which_is(ask->topic.name) == OFFSETS) {
+        set_all(ask,
+                (struct kcluster_setting[]){
+                    {SLICE_LIT("cleanup.policy"), SLICE_LIT("compact")},
+                    {SLICE_LIT("compression.type"), SLICE_LIT("producer")},
+                    {SLICE_LIT("segment.bytes"), number(ask, set->offsets_segment_bytes)}},
+                3);
+    } else {
+        set_all(ask,
+                (struct kcluster_setting[]){
+                    {SLICE_LIT("cleanup.policy"), SLICE_LIT("compact")},
+                    {SLICE_LIT("compression.type"), SLICE_LIT("uncompressed")},
+                    {SLICE_LIT("min.insync.replicas"), number(ask, set->txn_min_insync)},
+                    {SLICE_LIT("segment.bytes"), number(ask, set->txn_segment_bytes)},
+                    {SLICE_LIT("unclean.leader.election.enable"), SLICE_LIT("false")}},
+                5);
+    }
+}
+
+// ---- more replicas
+
+// Somebody who is reassigning a partition has decided about its replicas.
+static bool lacks_replicas(const struct kcluster_partition *p, int32_t wanted)
+{
+    return p->replicas_n < wanted && !p->adding_n && !p->removing_n;
+}
+
+// Returns the replicas of `fresh`, which spreads leaders and racks as for a new topic. Where it
+// lacks a present replica, that takes the place of the last new one.
+static int32_t *with_present(struct arena *mem, const struct kcluster_partition *fresh,
+                             const struct kcluster_partition *is)
+{
+    int32_t *ids = kcluster_ids_copy(mem, fresh->replicas, fresh->replicas_n);
+    int32_t last = fresh->replicas_n - 1;
+    for (int32_t i = 0; i < is->replicas_n; i++) {
+        if (!kcluster_ids_have(ids, fresh->replicas_n, is->replicas[i])) {
+            while (kcluster_ids_have(is->replicas, is->replicas_n, ids[last])) {
+                last--;
+            }
+            ids[last] = is->replicas[i];
+        }
+    }
+    return ids;
+}
+
+static void on_result(void *owner, const struct kcluster_news *n)
+{
+    struct kinternal_check *c = owner;
+    c->brokers = n->error ? 0 : c->brokers; // the next update leads to another try
+}
+
+static void ask_for_replicas(struct kadministration *admin, struct kinternal_check *c,
+                             const struct kcluster_topic *t, int32_t wanted)
+{
+    struct kcluster_ask *ask = kadmin_make_ask(admin, KCLUSTER_REASSIGN, t->name);
+    const struct kcluster_partition *fresh = kadmin_assign(admin, ask, t->partitions_n, wanted);
+    for (int32_t i = 0; i < t->partitions_n; i++) {
+        if (lacks_replicas(&t->partitions[i], wanted)) {
+            struct kcluster_wish *w = kcluster_ask_wish(ask, t->name, i);
+            w->replicas = with_present(&ask->mem, &fresh[i], &t->partitions[i]);
+            w->replicas_n = wanted;
+        }
+    }
+    kchange_await(admin, &c->reassignment, ask, on_result, c);
+    kadmin_send(admin, ask);
+}
+
+// The settings of Kafka's brokers are not known, and they may ask for few replicas.
+static bool are_all_ours(const struct kadministration *admin)
+{
+    for (int32_t i = 0; i < admin->meta->brokers->brokers_n; i++) {
+        if (!admin->meta->brokers->brokers[i].ours) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void check_replicas(struct kadministration *admin, int which, const struct kcluster_topic *t)
+{
+    int32_t wanted = wanted_replicas(admin, which), brokers = admin->meta->brokers->brokers_n,
+            fewest = wanted;
+    for (int32_t i = 0; i < t->partitions_n; i++) {
+        if (lacks_replicas(&t->partitions[i], fewest)) {
+            fewest = t->partitions[i].replicas_n;
+        }
+    }
+    if (fewest == wanted || fewest >= brokers) {
+        return;
+    }
+    bool adds = !ksettings_is_given(admin->set, topics[which].key) && are_all_ours(admin);
+    if (adds && brokers >= wanted) {
+        log_info(&admin->env->log, "%s has a replication factor of %d; raising it to %d",
+                 topics[which].name, fewest, wanted);
+        ask_for_replicas(admin, &admin->by_use.internal.checks[which], t, wanted);
+    } else {
+        log_warn(&admin->env->log, "%s has a replication factor of %d, and %s is %d; %s",
+                 topics[which].name, fewest, topics[which].key, wanted,
+                 adds ? "it gets more replicas when so many brokers run"
+                      : "add replicas with kafka-reassign-partitions");
+    }
+}
+
+// Only a broker that joins leads to a check. So an operator can move the replicas away from a
+// broker that is to leave.
+void kinternal_topics_check(struct kadministration *admin)
+{
+    for (int which = 0;
+         which < KINTERNAL_TOPICS && admin->meta->ready && !kloop_is_stopping(admin->loop);
+         which++) {
+        struct kinternal_check *c = &admin->by_use.internal.checks[which];
+        const struct ktopic *t = ktopics_get(&admin->meta->topics, slice_str(topics[which].name));
+        if (!t || !t->is->partitions_n || t->is->deleting) {
+            c->brokers = 0;
+        } else if (t->is->partitions[0].leader == admin->meta->self.id &&
+                   !c->reassignment.is_open) {
+            if (admin->meta->brokers->brokers_n > c->brokers) {
+                check_replicas(admin, which, t->is);
+            }
+            c->brokers = admin->meta->brokers->brokers_n;
+        }
+    }
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Which brokers get the replicas of new partitions. The brokers stand in a ring in which the racks
+// take turns. Leaders go round the ring. Followers come from a distance that grows with each round,
+// so that the load of a failed broker spreads over all others.
+// Kafka: AdminUtils.assignReplicasToBrokers
+#include "broker/admin/admin.h"
+#include "broker/admin/pending.h"
+#include "broker/metadata/brokers.h"
+#include "broker/metadata/metadata.h"
+#include <stdlib.h>
+
+struct seat {
+    int32_t id;
+    int32_t rack; // brokers without one share a number
+    int32_t rank; // how many brokers of its rack come before it
+};
+
+struct ring {
+    struct seat *seats;
+    int32_t n, racks;
+    int32_t *used; // for each rack: replicas of the present partition
+};
+
+int32_t kadmin_replicas(const struct kadministration *admin, int64_t wanted)
+{
+    int32_t all = admin->meta->brokers->brokers_n ? admin->meta->brokers->brokers_n : 1;
+    return wanted < all ? (int32_t)wanted : all;
+}
+
+bool kadmin_are_replicas(const struct kadministration *admin, const int32_t *ids, int32_t n)
+{
+    bool good = n > 0;
+    for (int32_t i = 0; good && i < n; i++) {
+        good = kbrokers_find(admin->meta, ids[i]) && !kcluster_ids_have(ids, i, ids[i]);
+    }
+    return good;
+}
+
+static int compare(const void *x, const void *y)
+{
+    const struct seat *a = x, *b = y;
+    return a->rank != b->rank ? a->rank - b->rank : a->rack - b->rack;
+}
+
+static struct ring make_ring(const struct kadministration *admin, struct arena *mem)
+{
+    const struct kcluster_broker *all = admin->meta->brokers->brokers;
+    struct ring r = {.n = kadmin_replicas(admin, INT32_MAX), .racks = 1};
+    r.seats = arena_zalloc(mem, (size_t)r.n * sizeof(*r.seats));
+    r.used = arena_alloc(mem, (size_t)r.n * sizeof(*r.used));
+    // While this broker itself is not registered, nobody may be.
+    r.seats[0].id = admin->meta->brokers->brokers_n ? all[0].id : admin->meta->self.id;
+    for (int32_t i = 1; i < r.n; i++) {
+        r.seats[i] = (struct seat){.id = all[i].id, .rack = r.racks};
+        for (int32_t k = 0; k < i; k++) {
+            if (kname_compare(all[k].rack, all[i].rack) == 0) {
+                r.seats[i].rack = r.seats[k].rack;
+                r.seats[i].rank++;
+            }
+        }
+        r.racks += r.seats[i].rank == 0;
+    }
+    qsort(r.seats, (size_t)r.n, sizeof(*r.seats), compare);
+    return r;
+}
+
+// Each follower is the next free broker in one of the racks that have the fewest replicas so far.
+static void place(const struct ring *r, int32_t leader, int32_t distance, int32_t *ids, int32_t n)
+{
+    memset(r->used, 0, (size_t)r->racks * sizeof(*r->used));
+    ids[0] = r->seats[leader].id;
+    r->used[r->seats[leader].rack]++;
+    for (int32_t k = 1; k < n; k++) {
+        const struct seat *best = NULL;
+        for (int32_t i = 0; i < r->n - 1; i++) {
+            const struct seat *s = &r->seats[(leader + 1 + (distance + i) % (r->n - 1)) % r->n];
+            if ((!best || r->used[s->rack] < r->used[best->rack]) &&
+                !kcluster_ids_have(ids, k, s->id)) {
+                best = s;
+            }
+        }
+        must(best);
+        ids[k] = best->id;
+        r->used[best->rack]++;
+    }
+}
+
+// Where the leader of partition 0 sits. A topic that gets more partitions goes on with its round,
+// and a new one goes on where the last one has ended.
+static uint64_t first_turn(struct kadministration *admin, const struct ring *r, struct slice topic,
+                           int32_t n)
+{
+    const struct ktopic *t = ktopics_get(&admin->meta->topics, topic);
+    const struct kcluster_partition *first = t && t->is->partitions_n ? t->is->partitions : NULL;
+    for (int32_t i = 0; first && first->replicas_n && i < r->n; i++) {
+        if (r->seats[i].id == first->replicas[0]) {
+            return (uint64_t)i;
+        }
+    }
+    admin->placed += (uint64_t)n;
+    return admin->placed - (uint64_t)n;
+}
+
+struct kcluster_partition *kadmin_assign(struct kadministration *admin, struct kcluster_ask *ask,
+                                         int32_t n, int32_t replicas)
+{
+    struct kcluster_partition *p = arena_alloc(&ask->mem, (size_t)n * sizeof(*p));
+    struct ring r = make_ring(admin, &ask->mem);
+    uint64_t turn = first_turn(admin, &r, ask->topic.name, n), seats = (uint64_t)r.n;
+    must(replicas > 0);
+    must(replicas <= r.n);
+    for (int32_t i = 0; i < n; i++, turn++) {
+        int32_t *ids = arena_alloc(&ask->mem, (size_t)replicas * sizeof(*ids));
+        uint64_t distance = seats > 1 ? turn / seats % (seats - 1) : 0;
+        place(&r, (int32_t)(turn % seats), (int32_t)distance, ids, replicas);
+        p[i] = (struct kcluster_partition){.leader = -1, .replicas = ids, .replicas_n = replicas};
+    }
+    ask->topic.partitions = p;
+    ask->topic.partitions_n = n;
+    return p;
+}

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// ApiVersions: the first request of almost every client.
+#include "broker/api/handlers.h"
+
+// Kafka asks for letters, digits, '-' and '.', with a letter or digit at both ends.
+static bool is_name(struct slice s)
+{
+    for (size_t i = 0; i < s.n; i++) {
+        uint8_t c = s.p[i], letter = c | 0x20;
+        bool word = (letter >= 'a' && letter <= 'z') || (c >= '0' && c <= '9');
+        if (!word && ((c != '-' && c != '.') || i == 0 || i == s.n - 1)) {
+            return false;
+        }
+    }
+    return s.n > 0;
+}
+
+void kserve_api_versions(struct khandlers *h, struct krequest *r)
+{
+    (void)h;
+    struct api_versions_response *a = krequest_make(r, &kmsg_api_versions_response, 1);
+    const struct api_versions_request *q = r->msg;
+    if (q && r->head.version >= 3 &&
+        (!is_name(q->client_software_name) || !is_name(q->client_software_version))) {
+        a->error_code = KERR_INVALID_REQUEST;
+        krequest_answer(r, a);
+        return;
+    }
+    a->api_keys = krequest_make(r, &kmsg_api_versions_response_api_key, (int32_t)kroutes_n);
+    for (size_t i = 0; i < kroutes_n; i++) {
+        const struct kroute *route = &kroutes[i];
+        // Who asked in a version that we do not have is told which ones we have, and nothing else.
+        if (!r->too_new || route->key == KAPI_api_versions) {
+            a->api_keys[a->api_keys_n++] = (struct api_versions_response_api_key){
+                .api_key = route->key, .min_version = route->first, .max_version = route->last};
+        }
+    }
+    a->error_code = r->too_new ? KERR_UNSUPPORTED_VERSION : KERR_NONE;
+    krequest_answer(r, a);
+}

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// DescribeConfigs: the settings of topics, of this broker, and those stored for all brokers.
+#include "broker/api/handlers.h"
+#include "broker/metadata/metadata.h"
+
+static int8_t wire_type(const struct ksetting *k)
+{
+    static const int8_t types[] = {
+        [KSETTING_BOOL] = 1,    [KSETTING_TEXT] = 2,     [KSETTING_CHOICE] = 2,
+        [KSETTING_VERSION] = 2, [KSETTING_INT] = 3,      [KSETTING_SHORT] = 4,
+        [KSETTING_LONG] = 5,    [KSETTING_REAL] = 6,     [KSETTING_LIST] = 7,
+        [KSETTING_CLEANUP] = 7, [KSETTING_REPLICAS] = 7, [KSETTING_CLASS] = 8,
+        [KSETTING_SECRET] = 9};
+    return k ? types[k->type] : 0;
+}
+
+static struct slice documentation(const struct ksetting *k, struct arena *mem)
+{
+    if (k && k->flags & KSETTING_REFUSED) {
+        return slice_str(arena_fmt(mem, "not supported: %s", k->help));
+    }
+    if (k && k->flags & KSETTING_IGNORED) {
+        return slice_str(arena_fmt(mem, "no effect: %s", k->help));
+    }
+    return slice_str(k ? k->help : NULL);
+}
+
+static void put_entry(struct krequest *r, const struct kconfig_entry *e,
+                      struct describe_configs_response_result *to)
+{
+    const struct describe_configs_request *q = r->msg;
+    bool of_topic = to->resource_type == KCONFIG_OF_TOPIC;
+    to->configs[to->configs_n++] = (struct describe_configs_response_config){
+        .name = e->name.name,
+        .value = e->value,
+        .read_only = !of_topic && !(e->row && e->row->flags & KSETTING_LIVE),
+        .is_default = e->source == KCONFIG_DEFAULT,
+        .config_source = e->source,
+        .is_sensitive = e->is_sensitive,
+        .synonyms = q->include_synonyms ? e->synonyms : NULL,
+        .synonyms_n = q->include_synonyms ? e->synonyms_n : 0,
+        .config_type = wire_type(e->row),
+        .documentation = q->include_documentation ? documentation(e->row, &r->mem) : SLICE_NULL,
+    };
+}
+
+// ---- topics
+
+static void put_of_topic(const struct khandlers *h, struct krequest *r, const struct ktopic *t,
+                         size_t i, struct describe_configs_response_result *to)
+{
+    struct kconfig own = {t->is->settings, t->is->settings_n};
+    const struct kconfig_entry *inherited = &kbroker_config_entries(h->meta)->of_topic[i];
+    struct kconfig_entry e = *inherited;
+    e.value = kconfig_value(h->meta, own, e.row, &r->mem, &e.source);
+    if (e.source == KCONFIG_TOPIC) {
+        e.synonyms = krequest_make(r, &kmsg_describe_configs_response_synonym, ++e.synonyms_n);
+        e.synonyms[0] = (struct describe_configs_response_synonym){e.name.name, e.value, e.source};
+        for (int32_t k = 1; k < e.synonyms_n; k++) {
+            e.synonyms[k] = inherited->synonyms[k - 1];
+        }
+    }
+    put_entry(r, &e, to);
+}
+
+static void describe_topic(const struct khandlers *h, struct krequest *r,
+                           const struct describe_configs_request_resource *q,
+                           struct describe_configs_response_result *to)
+{
+    const struct ktopic *t = ktopics_get(&h->meta->topics, q->resource_name);
+    if (!t) {
+        bool valid = ktopic_name_is_valid(q->resource_name);
+        to->error_code = valid ? KERR_UNKNOWN_TOPIC_OR_PARTITION : KERR_INVALID_TOPIC;
+        to->error_message =
+            valid ? SLICE_LIT("there is no such topic") : SLICE_LIT("this is no name of a topic");
+        return;
+    }
+    must(ktopic_settings_n <= 64);
+    uint64_t asked = q->configuration_keys_n > 0 ? 0 : UINT64_MAX;
+    for (int32_t i = 0; i < q->configuration_keys_n; i++) {
+        const struct ksetting *k = ktopic_setting_find(q->configuration_keys[i]);
+        asked |= k ? UINT64_C(1) << (k - ktopic_settings) : 0;
+    }
+    int32_t n = asked == UINT64_MAX ? (int32_t)ktopic_settings_n : __builtin_popcountll(asked);
+    to->configs = krequest_make(r, &kmsg_describe_configs_response_config, n);
+    for (size_t i = 0; i < ktopic_settings_n; i++) {
+        if (asked >> i & 1) {
+            put_of_topic(h, r, t, i, to);
+        }
+    }
+}
+
+// ---- brokers
+
+// The entries that the request names, each once, sorted by key.
+static struct kname **find_asked(const struct kconfig_list *l,
+                                 const struct describe_configs_request_resource *q,
+                                 struct arena *mem, size_t *n)
+{
+    struct knames asked;
+    knames_init(&asked, l->by_key.seed);
+    for (int32_t i = 0; i < q->configuration_keys_n; i++) {
+        const struct kname *x = knames_get(&l->by_key, q->configuration_keys[i]);
+        if (x && !knames_get(&asked, x->name)) {
+            struct kconfig_entry *copy = arena_alloc(mem, sizeof(*copy));
+            *copy = *(const struct kconfig_entry *)x;
+            knames_put(&asked, &copy->name);
+        }
+    }
+    struct kname **sorted = knames_sorted(&asked, mem);
+    *n = asked.n;
+    knames_fini(&asked);
+    return sorted;
+}
+
+static void describe_broker(const struct khandlers *h, struct krequest *r,
+                            const struct describe_configs_request_resource *q,
+                            struct describe_configs_response_result *to)
+{
+    if (!kbroker_config_path(h->meta, q->resource_name).p) {
+        to->error_code = KERR_INVALID_REQUEST;
+        to->error_message = SLICE_LIT("this is another broker");
+        return;
+    }
+    const struct kconfig_entries *all = kbroker_config_entries(h->meta);
+    const struct kconfig_list *l = q->resource_name.n ? &all->of_broker : &all->of_cluster;
+    size_t n = l->by_key.n;
+    struct kname **asked = q->configuration_keys_n > 0 ? find_asked(l, q, &r->mem, &n) : l->sorted;
+    to->configs = krequest_make(r, &kmsg_describe_configs_response_config, (int32_t)n);
+    for (size_t i = 0; i < n; i++) {
+        put_entry(r, (const struct kconfig_entry *)asked[i], to);
+    }
+}
+
+void kserve_describe_configs(struct khandlers *h, struct krequest *r)
+{
+    const struct describe_configs_request *q = r->msg;
+    struct describe_configs_response *a = krequest_make(r, &kmsg_describe_configs_response, 1);
+    a->results_n = q->resources_n;
+    a->results = krequest_make(r, &kmsg_describe_configs_response_result, q->resources_n);
+    for (int32_t i = 0; i < q->resources_n; i++) {
+        const struct describe_configs_request_resource *from = &q->resources[i];
+        struct describe_configs_response_result *to = &a->results[i];
+        to->resource_type = from->resource_type;
+        to->resource_name = from->resource_name;
+        if (from->resource_type == KCONFIG_OF_TOPIC) {
+            describe_topic(h, r, from, to);
+        } else if (from->resource_type == KCONFIG_OF_BROKER) {
+            describe_broker(h, r, from, to);
+        } else {
+            to->error_code = KERR_INVALID_REQUEST;
+            to->error_message = slice_str("only topics and brokers can be described");
+        }
+    }
+    krequest_answer(r, a);
+}

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Fetch: gives the request to a fetch operation (replica/fetch.h), and sends what that has read.
+#include "broker/replica/fetch.h"
+#include "broker/api/handlers.h"
+#include "broker/net/authorize.h"
+#include "broker/net/conn.h"
+
+static bool may_read(void *owner, struct slice topic)
+{
+    struct krequest *r = owner;
+    return kaccess(r, KACL_TOPIC, topic, KACL_READ);
+}
+
+static void respond(struct kfetch *f, const struct fetch_response *response)
+{
+    struct krequest *r = f->owner;
+    r->files = f->files;
+    r->files_n = f->files_n;
+    krequest_answer(r, response);
+}
+
+static void cancel(struct krequest *r)
+{
+    kfetch_cancel(r->operation);
+}
+
+static void drop_session(struct khandlers *h, struct kconn *c)
+{
+    ksessions_drop(h->replicas, &c->session);
+}
+
+void kserve_fetch(struct khandlers *h, struct krequest *r)
+{
+    struct kfetch *f = arena_alloc(&r->mem, sizeof(*f));
+    *f = (struct kfetch){.request = r->msg,
+                         .version = r->head.version,
+                         .mem = &r->mem,
+                         .cache = &r->conn->session,
+                         .quota_bytes = kthrottle_room(h->net, r),
+                         .is_partial = r->denied != NULL,
+                         .copies_files = !kconn_sends_files(h->net, r->conn),
+                         .may_read = may_read,
+                         .done = respond,
+                         .owner = r};
+    r->operation = f;
+    r->cancel = cancel;
+    r->conn->on_close = drop_session;
+    int16_t error = kfetch_begin(h->replicas, f);
+    if (error) {
+        krequest_answer(r, &(struct fetch_response){.error_code = error});
+    }
+}

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// DescribeLogDirs: how much of which partition is in which folder of log.dirs. AlterReplicaLogDirs:
+// a partition stays in its folder, so a request for another one is refused.
+#include "broker/api/handlers.h"
+#include "broker/metadata/metadata.h"
+#include "broker/net/authorize.h"
+#include "broker/replica/replica.h"
+
+enum { VERSION_SPACE = 4 }; // DescribeLogDirs has the total and usable bytes
+
+// Of a topic, what the folder has of all partitions, or of those that `wanted` names.
+static bool put_topic(struct krequest *r, size_t dir, const struct ktopic *t,
+                      const struct describe_log_dirs_request_topic *wanted,
+                      struct describe_log_dirs_response_topic *to)
+{
+    int32_t n = wanted ? wanted->partitions_n : t->replicas_n;
+    to->name = t->is->name;
+    to->partitions_n = 0;
+    to->partitions = krequest_make(r, &kmsg_describe_log_dirs_response_partition, n);
+    for (int32_t i = 0; i < n; i++) {
+        int32_t at = wanted ? wanted->partitions[i] : i;
+        const struct kpartition *p = at >= 0 && at < t->replicas_n ? t->replicas[at] : NULL;
+        if (p && p->state == KPARTITION_OPEN && p->log.dir == dir) {
+            to->partitions[to->partitions_n++] = (struct describe_log_dirs_response_partition){
+                .partition_index = at, .partition_size = p->log.state.bytes};
+        }
+    }
+    return to->partitions_n > 0;
+}
+
+// space: of each folder; NULL: the response has no place for it.
+static void describe(struct khandlers *h, struct krequest *r, const struct plog_space *space)
+{
+    const struct describe_log_dirs_request *q = r->msg;
+    struct ktopic **all = q->topics ? NULL : ktopics_sorted(&h->meta->topics, &r->mem);
+    size_t n = q->topics ? (size_t)q->topics_n : h->meta->topics.table.n;
+    struct describe_log_dirs_response *a = krequest_make(r, &kmsg_describe_log_dirs_response, 1);
+    a->results_n = (int32_t)h->set->dirs_n;
+    a->results = krequest_make(r, &kmsg_describe_log_dirs_response_result, a->results_n);
+    for (size_t dir = 0; dir < h->set->dirs_n; dir++) {
+        struct describe_log_dirs_response_result *to = &a->results[dir];
+        to->log_dir = slice_str(h->set->dirs[dir]);
+        if (h->store->dirs_failed[dir]) {
+            to->error_code = KERR_KAFKA_STORAGE_ERROR;
+            continue;
+        }
+        if (space) {
+            to->total_bytes = space[dir].total;
+            to->usable_bytes = space[dir].usable;
+        }
+        to->topics = krequest_make(r, &kmsg_describe_log_dirs_response_topic, (int32_t)n);
+        for (size_t i = 0; i < n; i++) {
+            const struct describe_log_dirs_request_topic *wanted = all ? NULL : &q->topics[i];
+            const struct ktopic *t = all ? all[i] : ktopics_get(&h->meta->topics, wanted->topic);
+            to->topics_n += t && put_topic(r, dir, t, wanted, &to->topics[to->topics_n]);
+        }
+    }
+    krequest_answer(r, a);
+}
+
+struct measurement {
+    struct ktask task; // first
+    struct plog_space space[];
+};
+
+static void measure(struct kstore *s, struct ktask *t) // on the log lane
+{
+    for (size_t i = 0; i < s->dirs_n; i++) {
+        if (!s->dirs_failed[i]) {
+            ((struct measurement *)t)->space[i] = plog_dir_space(s->dirs[i]);
+        }
+    }
+}
+
+static void on_measured(struct ktask *t)
+{
+    struct khandlers *h = krequest_of(t->owner)->handlers;
+    describe(h, t->owner, ((struct measurement *)t)->space);
+}
+
+void kserve_describe_log_dirs(struct khandlers *h, struct krequest *r)
+{
+    if (r->head.version < VERSION_SPACE) {
+        describe(h, r, NULL);
+        return;
+    }
+    struct measurement *m = arena_alloc(&r->mem, sizeof(*m) + h->store->dirs_n * sizeof(*m->space));
+    m->task = (struct ktask){.op = KTASK_RUN, .owner = r, .run = measure, .done = on_measured};
+    kstore_put(h->store, &m->task);
+}
+
+static int16_t check_move(const struct khandlers *h, struct slice dir, struct slice topic,
+                          int32_t partition)
+{
+    size_t i = 0;
+    while (i < h->set->dirs_n && !slice_eq_str(dir, h->set->dirs[i])) {
+        i++;
+    }
+    if (i == h->set->dirs_n) {
+        return KERR_LOG_DIR_NOT_FOUND;
+    }
+    const struct ktopic *t = ktopics_get(&h->meta->topics, topic);
+    if (!t || partition < 0 || partition >= t->replicas_n) {
+        return KERR_UNKNOWN_TOPIC_OR_PARTITION;
+    }
+    const struct kpartition *p = t->replicas[partition];
+    return p->state != KPARTITION_OPEN ? KERR_REPLICA_NOT_AVAILABLE
+           : p->log.dir == i           ? KERR_NONE
+                                       : KERR_INVALID_REQUEST;
+}
+
+void kserve_alter_replica_log_dirs(struct khandlers *h, struct krequest *r)
+{
+    const struct alter_replica_log_dirs_request *q = r->msg;
+    struct alter_replica_log_dirs_response *a =
+        krequest_make(r, &kmsg_alter_replica_log_dirs_response, 1);
+    bool may = kaccess(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_ALTER);
+    int32_t n = 0;
+    for (int32_t i = 0; i < q->dirs_n; i++) {
+        n += q->dirs[i].topics_n;
+    }
+    a->results = krequest_make(r, &kmsg_alter_replica_log_dirs_response_result, n);
+    for (int32_t i = 0; i < q->dirs_n; i++) {
+        for (int32_t k = 0; k < q->dirs[i].topics_n; k++) {
+            const struct alter_replica_log_dirs_request_dir_topic *from = &q->dirs[i].topics[k];
+            struct alter_replica_log_dirs_response_result *to = &a->results[a->results_n++];
+            to->topic_name = from->name;
+            to->partitions_n = from->partitions_n;
+            to->partitions = krequest_make(
+                r, &kmsg_alter_replica_log_dirs_response_result_partition, from->partitions_n);
+            for (int32_t p = 0; p < from->partitions_n; p++) {
+                to->partitions[p].partition_index = from->partitions[p];
+                to->partitions[p].error_code =
+                    may ? check_move(h, q->dirs[i].path, from->name, from->partitions[p])
+                        : KERR_CLUSTER_AUTHORIZATION_FAILED;
+            }
+        }
+    }
+    krequest_answer(r, a);
+}

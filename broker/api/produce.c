@@ -1,0 +1,328 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Produce: checks the batches and gives them to an append operation (replica/append.h), which waits
+// for the ISR if the producer has asked for acks=all.
+//
+// The batches of a connection reach the log in their order. A request whose transaction must be
+// verified holds back the next one until that is done. refusals.h deals with the batches behind a
+// refused one.
+
+#include "broker/api/handlers.h"
+#include "broker/api/produce_redirect.h"
+#include "broker/coord_runtime/verify.h"
+#include "broker/net/conn.h"
+#include "broker/replica/append.h"
+#include "broker/replica/manager.h"
+#include "broker/wire/batch.h"
+
+enum {
+    VERSION_FORMAT_2 = 3, // before it clients send older formats
+    VERSION_ZSTD = 7,
+    VERSION_ABORTABLE = 11, // clients know TRANSACTION_ABORTABLE
+    LENGTH_AT = 8,          // of what follows it in a batch
+    MAGIC_AT = 16,
+    ATTRIBUTES_AT = 22 // the low byte of a batch's attributes
+};
+
+// One batch of a request.
+struct part {
+    struct produce_response_partition *to;
+    struct ksequence sequence;
+};
+
+struct produce {
+    struct kappend append; // first
+    struct produce_response *answer;
+    struct part *parts; // one for each part of `append`
+    bool failed;
+    bool has_first; // a batch begins a producer's sequence
+    int16_t error;  // that all parts get; 0: none
+    // What the coordinator of the transaction was asked. NULL: nothing.
+    const struct kquestion *question;
+};
+
+// What can be said without the log. The batch itself is checked by plog_append().
+static int16_t check(const struct krequest *r, const struct produce_request *q,
+                     struct slice records)
+{
+    if (q->acks < -1 || q->acks > 1) {
+        return KERR_INVALID_REQUIRED_ACKS;
+    }
+    if (records.n > MAGIC_AT && records.p[MAGIC_AT] < KBATCH_MAGIC) { // the log converts them
+        return r->head.version < VERSION_FORMAT_2 ? KERR_NONE : KERR_INVALID_RECORD;
+    }
+    if (records.n < KBATCH_HEADER ||
+        (int64_t)records.n < (int64_t)(int32_t)be32_get(records.p + LENGTH_AT) + LENGTH_AT + 4) {
+        return KERR_INVALID_RECORD; // no whole batch
+    }
+    uint8_t attributes = records.p[ATTRIBUTES_AT];
+    if ((attributes & KBATCH_CODEC_MASK) == KBATCH_ZSTD && r->head.version < VERSION_ZSTD) {
+        return KERR_UNSUPPORTED_COMPRESSION_TYPE;
+    }
+    if ((attributes & KBATCH_TRANSACTIONAL) && !q->transactional_id.p) {
+        return KERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+    }
+    return KERR_NONE;
+}
+
+// Kafka: Partition.appendRecordsToLeader
+static bool lacks_replicas(const struct produce_request *q, const struct kpartition *p)
+{
+    return q->acks == -1 && !kpart_has_enough(&p->core);
+}
+
+// ---- transactions
+
+// Whether it is a batch of a transaction, of whose producer the coordinator has to be asked.
+static bool is_unknown(const struct kpartition *p, struct slice records, struct kbatch *batch)
+{
+    return !kbatch_peek(records, batch) && batch->magic == KBATCH_MAGIC &&
+           (batch->attributes & KBATCH_TRANSACTIONAL) && batch->producer_id >= 0 &&
+           !kwriters_may(&p->writers, batch->producer_id, batch->producer_epoch);
+}
+
+static void begin(struct khandlers *h, struct krequest *r, const struct kquestion *question,
+                  int16_t error);
+
+static void on_answer(struct kquestion *q)
+{
+    struct khandlers *h = krequest_of(q->owner)->handlers;
+    begin(h, q->owner, q, KERR_NONE);
+}
+
+// A request belongs to one transaction.
+static bool has_two_producers(const struct produce_request *q)
+{
+    struct ksequence first = {.producer_id = -1};
+    for (int32_t i = 0; q->transactional_id.p && i < q->topic_data_n; i++) {
+        const struct produce_request_topic *t = &q->topic_data[i];
+        for (int32_t k = 0; k < t->partition_data_n; k++) {
+            struct ksequence s = ksequence_of(t->name, k, t->partition_data[k].records);
+            first = first.transactional ? first : s;
+            if (s.transactional && (s.producer_id != first.producer_id || s.epoch != first.epoch)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+// The parts that the coordinator has to be asked about. NULL: none.
+static struct kquestion *question_of(struct khandlers *h, struct krequest *r, size_t parts)
+{
+    const struct produce_request *q = r->msg;
+    struct kquestion *x = NULL;
+    for (int32_t i = 0; q->transactional_id.p && i < q->topic_data_n; i++) {
+        const struct produce_request_topic *t = &q->topic_data[i];
+        for (int32_t k = 0; k < t->partition_data_n; k++) {
+            int16_t error;
+            struct kbatch batch;
+            const struct kpartition *p =
+                kpartition_find(h->replicas, t->name, t->partition_data[k].index, -1, &error);
+            if (!p || p->listener || !is_unknown(p, t->partition_data[k].records, &batch)) {
+                continue;
+            }
+            if (!x) {
+                x = arena_zalloc(&r->mem, sizeof(*x));
+                *x = (struct kquestion){.transactional_id = q->transactional_id,
+                                        .producer_id = batch.producer_id,
+                                        .epoch = batch.producer_epoch,
+                                        .parts = arena_zalloc(&r->mem, parts * sizeof(*x->parts)),
+                                        .done = on_answer,
+                                        .owner = r};
+            }
+            x->parts[x->parts_n++] =
+                (struct kquestion_part){.topic = t->name, .partition = t->partition_data[k].index};
+        }
+    }
+    return x;
+}
+
+// Why a part may not be written; NONE: it may.
+static int16_t check_writer(const struct krequest *r, struct produce *p,
+                            const struct kpartition *at, struct slice records)
+{
+    struct kbatch batch;
+    if (p->error || !is_unknown(at, records, &batch)) {
+        return p->error;
+    }
+    const struct kquestion_part *part =
+        p->question ? kquestion_find(p->question, at->topic->is->name, at->index) : NULL;
+    int16_t error = part ? part->error : KERR_NONE;
+    return error == KERR_TRANSACTION_ABORTABLE && r->head.version < VERSION_ABORTABLE
+               ? KERR_INVALID_TXN_STATE
+           : error ? error
+                   : KERR_NOT_ENOUGH_REPLICAS; // a marker came meanwhile; the producer tries again
+}
+
+static void add(struct khandlers *h, struct krequest *r, struct produce *p, struct slice topic,
+                const struct produce_request_partition *q, struct produce_response_partition *to)
+{
+    to->index = q->index;
+    to->base_offset = -1;
+    struct kpartition *at = kpartition_find(h->replicas, topic, q->index, -1, &to->error_code);
+    if (at && ktopic_name_is_internal(topic)) {
+        to->error_code = KERR_INVALID_TOPIC; // only the broker itself writes there
+        at = NULL;
+    }
+    struct slice records = q->records;
+    if (at && !to->error_code) {
+        to->error_code = check(r, r->msg, records);
+    }
+    if (at && !to->error_code) {
+        to->error_code = check_writer(r, p, at, records);
+        if (to->error_code == KERR_INVALID_TXN_STATE) {
+            to->error_message = SLICE_LIT("the partition is not in the producer's transaction");
+        } else if (to->error_code == KERR_NOT_ENOUGH_REPLICAS) {
+            to->error_message = SLICE_LIT("the coordinator cannot verify the transaction now");
+        }
+    }
+    if (at && !to->error_code && lacks_replicas(r->msg, at)) {
+        to->error_code = KERR_NOT_ENOUGH_REPLICAS;
+    }
+    struct ksequence sequence = ksequence_of(topic, q->index, q->records);
+    bool continues = krefusals_on_batch(&h->refusals, &sequence, h->env->now);
+    if (to->error_code) {
+        to->error_code = krefusals_on_result(&h->refusals, &sequence, to->error_code, h->env->now);
+        p->failed = true;
+        return;
+    }
+    p->has_first |= sequence.producer_id >= 0 && sequence.first == 0;
+    p->parts[p->append.parts_n] = (struct part){.to = to, .sequence = sequence};
+    kappend_add_batch(&p->append, at, records, continues);
+}
+
+// The next request of the connection may begin.
+static void release_next(struct kappend *a)
+{
+    struct krequest *r = a->owner;
+    if (r->holds_next && r->conn) {
+        kconn_on_waited(r->net, r->conn);
+    }
+    r->holds_next = false;
+}
+
+static void finish(struct kappend *a)
+{
+    const struct produce *p = (struct produce *)a;
+    struct krequest *r = a->owner;
+    struct khandlers *h = r->handlers;
+    const struct produce_request *q = r->msg;
+    if (q->acks == 0) {
+        krequest_end_silently(r, p->failed);
+        return;
+    }
+    if (p->failed) {
+        kredirect_producer(h, r, p->answer);
+    }
+    krequest_answer(r, p->answer);
+}
+
+// Tells which records of a batch were wrong, so that the producer can send the others again.
+static void blame_records(struct krequest *r, struct plog_appended *out,
+                          struct produce_response_partition *to)
+{
+    to->record_errors_n = out->blamed_n;
+    to->record_errors = krequest_make(r, &kmsg_produce_response_record_error, out->blamed_n);
+    for (int32_t i = 0; i < out->blamed_n; i++) {
+        to->record_errors[i].batch_index = out->blamed[i].index;
+        to->record_errors[i].batch_index_error_message = slice_str(out->blamed[i].why);
+    }
+    mem_free(out->blamed);
+}
+
+// The other errors say nothing of the log.
+static bool tells_start(int16_t error)
+{
+    return error != KERR_CORRUPT_MESSAGE && error != KERR_MESSAGE_TOO_LARGE &&
+           error != KERR_RECORD_LIST_TOO_LARGE && error != KERR_KAFKA_STORAGE_ERROR;
+}
+
+static void on_part(struct kappend *a, int32_t index)
+{
+    struct produce *p = (struct produce *)a;
+    struct krequest *r = a->owner;
+    struct khandlers *h = r->handlers;
+    struct kwork *w = a->parts[index].work;
+    struct produce_response_partition *to = p->parts[index].to;
+    p->failed |= a->parts[index].error != KERR_NONE;
+    to->error_code = krefusals_on_result(&h->refusals, &p->parts[index].sequence,
+                                         a->parts[index].error, h->env->now);
+    to->log_start_offset = tells_start(w->error) ? w->state.start : -1;
+    if (w->append.out.why) {
+        to->error_message = slice_str(w->append.out.why);
+    } else if (w->error == KERR_CORRUPT_MESSAGE) {
+        to->error_message = SLICE_LIT("the batch was damaged on its way");
+    }
+    if (w->append.out.blamed) {
+        blame_records(r, &w->append.out, to);
+    }
+    if (!w->error) {
+        to->base_offset = w->append.out.base_offset;
+        to->log_append_time_ms = w->append.out.append_time_ms;
+    }
+}
+
+static size_t count_parts(const struct produce_request *q)
+{
+    size_t all = 0;
+    for (int32_t i = 0; i < q->topic_data_n; i++) {
+        all += (size_t)q->topic_data[i].partition_data_n;
+    }
+    return all;
+}
+
+static void begin(struct khandlers *h, struct krequest *r, const struct kquestion *question,
+                  int16_t error)
+{
+    const struct produce_request *q = r->msg;
+    struct produce *p = arena_zalloc(&r->mem, sizeof(*p));
+    size_t all = count_parts(q);
+    p->question = question;
+    p->error = error;
+    kappend_init(h->replicas, &p->append, &r->mem, all);
+    p->append.skips_isr = q->acks != -1;
+    p->append.timeout_ms = q->timeout_ms > 0 ? q->timeout_ms : 0;
+    p->append.on_written = release_next;
+    p->append.on_part = on_part;
+    p->append.done = finish;
+    p->append.owner = r;
+    p->parts = arena_alloc(&r->mem, (all + 1) * sizeof(*p->parts));
+    p->answer = krequest_make(r, &kmsg_produce_response, 1);
+    p->answer->responses_n = q->topic_data_n;
+    p->answer->responses = krequest_make(r, &kmsg_produce_response_topic, q->topic_data_n);
+    for (int32_t i = 0; i < q->topic_data_n; i++) {
+        const struct produce_request_topic *from = &q->topic_data[i];
+        struct produce_response_topic *to = &p->answer->responses[i];
+        to->name = from->name;
+        to->partition_responses_n = from->partition_data_n;
+        to->partition_responses =
+            krequest_make(r, &kmsg_produce_response_partition, from->partition_data_n);
+        for (int32_t k = 0; k < from->partition_data_n; k++) {
+            add(h, r, p, from->name, &from->partition_data[k], &to->partition_responses[k]);
+        }
+    }
+    // If the log failed to write a producer's first batch, it would accept the second one.
+    if (p->has_first) {
+        r->holds_next = true;
+    } else {
+        release_next(&p->append);
+    }
+    if (!kappend_begin(&p->append)) {
+        finish(&p->append);
+    }
+}
+
+void kserve_produce(struct khandlers *h, struct krequest *r)
+{
+    if (has_two_producers(r->msg)) {
+        begin(h, r, NULL, KERR_INVALID_PRODUCER_ID_MAPPING);
+        return;
+    }
+    struct kquestion *question = question_of(h, r, count_parts(r->msg));
+    if (question && kquestion_ask(h->coordinators, question)) {
+        r->holds_next = true;
+    } else {
+        begin(h, r, question, KERR_NONE);
+    }
+}

@@ -1,0 +1,299 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// DescribeUserScramCredentials and AlterUserScramCredentials: passwords of users for SASL/SCRAM, as
+// Kafka keeps them in the cluster. This broker's own listeners ask for none.
+#include <openssl/evp.h>
+#include <stdlib.h>
+
+#include "base/base64.h"
+#include "broker/admin/pending.h"
+#include "broker/api/handlers.h"
+#include "broker/metadata/metadata.h"
+
+enum { ITERATIONS_MIN = 4096, ITERATIONS_MAX = 16384 };
+enum { MECHANISMS = 2 }; // their numbers on the wire begin at 1
+
+static const char *const keys[MECHANISMS] = {"SCRAM-SHA-256", "SCRAM-SHA-512"};
+
+static const char *key_of(int8_t mechanism) // NULL: there is no such mechanism
+{
+    return mechanism >= 1 && mechanism <= MECHANISMS ? keys[mechanism - 1] : NULL;
+}
+
+static struct slice path_of(struct slice user, struct arena *a)
+{
+    return slice_str(arena_fmt(a, "users/%.*s", SLICE_ARG(kentity_encode(user, a))));
+}
+
+static const struct kentity *find_user(const struct khandlers *h, struct slice user) // or NULL
+{
+    struct arena mem = {0};
+    const struct kentity *e = user.n <= KLIMIT_STORED_NAME_BYTES
+                                  ? kentities_get(&h->meta->entities, path_of(user, &mem))
+                                  : NULL;
+    arena_fini(&mem);
+    return e;
+}
+
+// ---- DescribeUserScramCredentials
+
+// The number behind "iterations=" in a stored credential.
+static int32_t iterations_of(struct slice value, struct arena *a)
+{
+    const char *text = arena_fmt(a, "%.*s", SLICE_ARG(value));
+    const char *at = strstr(text, "iterations=");
+    return at ? (int32_t)strtol(at + strlen("iterations="), NULL, 10) : 0;
+}
+
+static bool put_user(struct krequest *r, const struct kentity *e, struct slice user,
+                     struct describe_user_scram_credentials_response_result *to)
+{
+    to->user = user;
+    to->credential_infos = krequest_make(
+        r, &kmsg_describe_user_scram_credentials_response_result_credential_info, MECHANISMS);
+    for (int8_t m = 1; m <= MECHANISMS; m++) {
+        struct slice value = kentity_value(e, key_of(m));
+        if (value.p) {
+            to->credential_infos[to->credential_infos_n++] =
+                (struct describe_user_scram_credentials_response_result_credential_info){
+                    m, iterations_of(value, &r->mem)};
+        }
+    }
+    return to->credential_infos_n > 0;
+}
+
+static void put_all(struct khandlers *h, struct krequest *r,
+                    struct describe_user_scram_credentials_response *a)
+{
+    a->results = krequest_make(r, &kmsg_describe_user_scram_credentials_response_result,
+                               (int32_t)h->meta->entities.table.n);
+    for (const struct kentity **e = kentities_sorted(&h->meta->entities, &r->mem); *e; e++) {
+        struct slice path = (*e)->is->name, name = slice_skip(path, strlen("users/"));
+        bool is_user = path.n > strlen("users/") && memcmp(path.p, "users/", 6) == 0 &&
+                       !memchr(name.p, '/', name.n);
+        struct slice user = is_user ? kentity_decode(name, &r->mem) : SLICE_NULL;
+        if (user.p && put_user(r, *e, user, &a->results[a->results_n])) {
+            a->results_n++;
+        } else {
+            kmsg_init(&kmsg_describe_user_scram_credentials_response_result,
+                      &a->results[a->results_n]);
+        }
+    }
+}
+
+static void put_asked(struct khandlers *h, struct krequest *r,
+                      struct describe_user_scram_credentials_response *a)
+{
+    const struct describe_user_scram_credentials_request *q = r->msg;
+    struct kadmin *names = kadmin_new(r, q->users_n, NULL); // finds the users that are named twice
+    for (int32_t i = 0; i < q->users_n; i++) {
+        names->items[i].name = q->users[i].name;
+    }
+    kadmin_find_twins(names);
+    a->results_n = q->users_n;
+    a->results =
+        krequest_make(r, &kmsg_describe_user_scram_credentials_response_result, q->users_n);
+    for (int32_t i = 0; i < q->users_n; i++) {
+        struct describe_user_scram_credentials_response_result *to = &a->results[i];
+        if (names->items[i].twin) {
+            to->user = q->users[i].name;
+            to->error_code = KERR_DUPLICATE_RESOURCE;
+            to->error_message = SLICE_LIT("the request names this user twice");
+        } else if (!put_user(r, find_user(h, q->users[i].name), q->users[i].name, to)) {
+            to->error_code = KERR_RESOURCE_NOT_FOUND;
+            to->error_message = SLICE_LIT("this user has no password");
+        }
+    }
+}
+
+void kserve_describe_user_scram_credentials(struct khandlers *h, struct krequest *r)
+{
+    const struct describe_user_scram_credentials_request *q = r->msg;
+    struct describe_user_scram_credentials_response *a =
+        krequest_make(r, &kmsg_describe_user_scram_credentials_response, 1);
+    if (q->users_n > KLIMIT_DESCRIBED_USERS) {
+        a->error_code = KERR_INVALID_REQUEST;
+        a->error_message = SLICE_LIT("too many users (" KLIMIT_NAME(DESCRIBED_USERS) ")");
+    } else if (q->users_n) {
+        put_asked(h, r, a);
+    } else {
+        put_all(h, r, a);
+    }
+    krequest_answer(r, a);
+}
+
+// ---- AlterUserScramCredentials
+
+static void put_base64(struct buf *b, const char *name, const uint8_t *p, size_t n)
+{
+    buf_fmt(b, "%s=", name);
+    base64_encode((char *)buf_reserve(b, base64_len(n)), slice_of(p, n));
+    buf_fmt(b, ",");
+}
+
+static size_t sign(int8_t mechanism, struct slice key, const char *text, uint8_t *to)
+{
+    size_t n = 0;
+    const char *digest = mechanism == 1 ? "SHA256" : "SHA512";
+    bool good = EVP_Q_mac(NULL, "HMAC", NULL, digest, NULL, key.p, key.n, (const uint8_t *)text,
+                          strlen(text), to, EVP_MAX_MD_SIZE, &n) != NULL;
+    must(good);
+    return n;
+}
+
+// RFC 5802: what a server keeps. The password itself cannot be found from it.
+static struct slice make_credential(const struct alter_user_scram_credentials_request_upsertion *q,
+                                    struct arena *a)
+{
+    const EVP_MD *digest = q->mechanism == 1 ? EVP_sha256() : EVP_sha512();
+    uint8_t client[EVP_MAX_MD_SIZE], stored[EVP_MAX_MD_SIZE], server[EVP_MAX_MD_SIZE];
+    struct buf text = {0};
+    size_t n = sign(q->mechanism, q->salted_password, "Client Key", client);
+    EVP_Digest(client, n, stored, NULL, digest, NULL);
+    sign(q->mechanism, q->salted_password, "Server Key", server);
+    put_base64(&text, "salt", q->salt.p, q->salt.n);
+    put_base64(&text, "stored_key", stored, n);
+    put_base64(&text, "server_key", server, n);
+    buf_fmt(&text, "iterations=%d", q->iterations);
+    struct slice value = arena_copy(a, buf_slice(&text));
+    buf_fini(&text);
+    return value;
+}
+
+// One change of a user's password. Those of one user are carried out together, or not at all.
+struct wish {
+    struct slice user;
+    int8_t mechanism;
+    const struct alter_user_scram_credentials_request_upsertion *set; // NULL: delete
+};
+
+static int16_t check(const struct khandlers *h, const struct wish *w, const char **why)
+{
+    const char *key = key_of(w->mechanism);
+    *why = "the user has no name";
+    if (!w->user.n) {
+        return KERR_UNACCEPTABLE_CREDENTIAL;
+    }
+    *why = "the name or the salt is too long (" KLIMIT_NAME(STORED_NAME_BYTES) ")";
+    if (w->set &&
+        (w->user.n > KLIMIT_STORED_NAME_BYTES || w->set->salt.n > KLIMIT_STORED_NAME_BYTES)) {
+        return KERR_UNACCEPTABLE_CREDENTIAL;
+    }
+    *why = "there are SCRAM-SHA-256 (1) and SCRAM-SHA-512 (2)";
+    if (!key) {
+        return KERR_UNSUPPORTED_SASL_MECHANISM;
+    }
+    *why = "the iterations must be from 4096 to 16384";
+    if (w->set && (w->set->iterations < ITERATIONS_MIN || w->set->iterations > ITERATIONS_MAX)) {
+        return KERR_UNACCEPTABLE_CREDENTIAL;
+    }
+    *why = "the password must not be empty";
+    if (w->set && !w->set->salted_password.n) {
+        return KERR_UNACCEPTABLE_CREDENTIAL;
+    }
+    *why = "this user has no such password";
+    return w->set || kentity_value(find_user(h, w->user), key).p ? KERR_NONE
+                                                                 : KERR_RESOURCE_NOT_FOUND;
+}
+
+// The changes for the user that wish `first` is the first one of.
+static void change_user(struct khandlers *h, struct kadmin *a, struct kadmin_item *item,
+                        const struct wish *all, int32_t first, int32_t n)
+{
+    struct arena *mem = a->mem;
+    struct kentity_change changes[MECHANISMS];
+    int32_t changes_n = 0;
+    bool seen[MECHANISMS + 1] = {false};
+    for (int32_t i = first; i < n; i++) {
+        const struct wish *w = &all[i];
+        const char *why;
+        if (!slice_eq(w->user, all[first].user)) {
+            continue;
+        }
+        int16_t error = check(h, w, &why);
+        if (key_of(w->mechanism) && seen[w->mechanism]) {
+            error = KERR_DUPLICATE_RESOURCE;
+            why = "the request names this user and mechanism twice";
+        }
+        if (error) {
+            kadmin_refuse(a, item, error, "%s", why);
+            return;
+        }
+        seen[w->mechanism] = true;
+        changes[changes_n++] = (struct kentity_change){
+            slice_str(key_of(w->mechanism)), w->set ? make_credential(w->set, mem) : SLICE_NULL};
+    }
+    kentity_ask(item, path_of(all[first].user, mem), changes, changes_n);
+}
+
+struct users {
+    struct slice *names; // of the items
+};
+
+static void finish_alter(struct kadmin *a)
+{
+    struct krequest *r = a->owner;
+    const struct users *users = a->answer;
+    struct alter_user_scram_credentials_response *to =
+        krequest_make(r, &kmsg_alter_user_scram_credentials_response, 1);
+    to->results_n = a->items_n;
+    to->results = krequest_make(r, &kmsg_alter_user_scram_credentials_response_result, a->items_n);
+    for (int32_t i = 0; i < a->items_n; i++) {
+        to->results[i].user = users->names[i];
+        to->results[i].error_code = a->items[i].error;
+        to->results[i].error_message = a->items[i].text;
+    }
+    krequest_answer(r, to);
+}
+
+static struct wish *gather(struct krequest *r, int32_t *n)
+{
+    const struct alter_user_scram_credentials_request *q = r->msg;
+    struct wish *all =
+        arena_zalloc(&r->mem, (size_t)(q->deletions_n + q->upsertions_n + 1) * sizeof(*all));
+    *n = 0;
+    for (int32_t i = 0; i < q->deletions_n; i++) {
+        all[(*n)++] = (struct wish){q->deletions[i].name, q->deletions[i].mechanism, NULL};
+    }
+    for (int32_t i = 0; i < q->upsertions_n; i++) {
+        const struct alter_user_scram_credentials_request_upsertion *u = &q->upsertions[i];
+        all[(*n)++] = (struct wish){u->name, u->mechanism, u};
+    }
+    return all;
+}
+
+static bool is_first(const struct wish *all, int32_t i)
+{
+    for (int32_t k = 0; k < i; k++) {
+        if (slice_eq(all[k].user, all[i].user)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void kserve_alter_user_scram_credentials(struct khandlers *h, struct krequest *r)
+{
+    enum { TIMEOUT_MS = 30000 };
+    int32_t n;
+    const struct wish *all = gather(r, &n);
+    struct kadmin *a = kadmin_new(r, n, finish_alter);
+    struct users *users = arena_zalloc(&r->mem, sizeof(*users));
+    users->names = arena_zalloc(&r->mem, (size_t)(n + 1) * sizeof(*users->names));
+    a->answer = users;
+    a->items_n = 0;
+    for (int32_t i = 0; i < n; i++) {
+        if (n <= KLIMIT_CHANGES && !is_first(all, i)) {
+            continue;
+        }
+        struct kadmin_item *item = &a->items[a->items_n];
+        users->names[a->items_n++] = all[i].user;
+        if (n > KLIMIT_CHANGES) {
+            kadmin_refuse(a, item, KERR_INVALID_REQUEST, "too many changes (%s)",
+                          KLIMIT_NAME(CHANGES));
+        } else {
+            change_user(h, a, item, all, i, n);
+        }
+    }
+    kadmin_wait(a, TIMEOUT_MS);
+}

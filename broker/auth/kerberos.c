@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/auth/kerberos.h"
+#include "broker/auth/auth.h"
+
+static enum err open_listener(struct ksecurity *auth, size_t i, struct buf *why)
+{
+    struct kgssapi *g = &auth->gssapi;
+    const struct ksasl_kerberos *k = &auth->set->listeners[i].sasl.kerberos;
+    buf_clear(&g->realm);
+    enum err e = auth->env->ops->gss_open(auth->env, k->principal, k->keytab, &g->listeners[i].key,
+                                          &g->realm, why);
+    buf_put_u8(&g->realm, 0);
+    return e ? e : principal_rules_of_kafka(k->rules, &g->listeners[i].rules, why);
+}
+
+enum err kgssapi_open(struct ksecurity *auth)
+{
+    struct buf why = {0};
+    enum err e = ERR_OK;
+    auth->gssapi.talks = (struct kerberos){.env = auth->env, .asks_in_background = true};
+    for (size_t i = 0; i < auth->set->listeners_n && e == ERR_OK; i++) {
+        const struct klistener *l = &auth->set->listeners[i];
+        e = l->sasl.kerberos.principal ? open_listener(auth, i, &why) : ERR_OK;
+        if (e) {
+            log_error(&auth->env->log, "listeners: %s cannot use Kerberos: %.*s", l->name,
+                      SLICE_ARG(buf_slice(&why)));
+        }
+    }
+    buf_fini(&why);
+    return e;
+}
+
+void kgssapi_fini(struct ksecurity *auth)
+{
+    struct kgssapi *g = &auth->gssapi;
+    kerberos_fini(&g->talks);
+    for (size_t i = 0; i < KLISTENERS_MAX; i++) {
+        if (g->listeners[i].key) {
+            auth->env->ops->gss_close(auth->env, g->listeners[i].key);
+        }
+        principal_rules_free(&g->listeners[i].rules);
+    }
+    buf_fini(&g->realm);
+}
+
+void kgssapi_accept(struct ksecurity *auth, struct kgssapi_step *step, size_t listener,
+                    struct slice token)
+{
+    struct kgssapi *g = &auth->gssapi;
+    struct kerberos_ask a = {
+        .conn = step->conn, .owner = step, .gss = g->listeners[listener].key, .token = token};
+    kerberos_step(&g->talks, &a);
+}
+
+// The other broker is SERVICE/host, in the realm of this one.
+void kgssapi_ask(struct ksecurity *auth, struct kgssapi_step *step, struct slice host,
+                 struct slice token)
+{
+    const struct ksasl_kerberos *k = &auth->set->listeners[auth->set->inter].sasl.kerberos;
+    const char *realm = strchr(k->principal, '@');
+    struct buf to = {0};
+    buf_fmt(&to, "%s/", k->service);
+    for (size_t i = 0; i < host.n; i++) {
+        uint8_t c = host.p[i];
+        buf_put_u8(&to, c >= 'A' && c <= 'Z' ? (uint8_t)(c - 'A' + 'a') : c);
+    }
+    buf_fmt(&to, "%s", realm ? realm : "");
+    buf_put_u8(&to, 0);
+    struct kerberos_ask a = {.conn = step->conn,
+                             .owner = step,
+                             .gss = auth->gssapi.listeners[auth->set->inter].key,
+                             .to = (const char *)to.p,
+                             .token = token};
+    kerberos_step(&auth->gssapi.talks, &a);
+    buf_fini(&to);
+}
+
+bool kgssapi_on_job(struct ksecurity *auth, struct env_job *job)
+{
+    struct kerberos *talks = &auth->gssapi.talks;
+    struct kerberos_answer a;
+    if (!kerberos_owns(talks, job)) {
+        return false;
+    }
+    if (!kerberos_on_job(talks, job, &a)) {
+        return true;
+    }
+    const struct kgssapi_step *step = a.owner;
+    step->done(step->owner, &a);
+    if (a.result != ENV_GSS_MORE) {
+        kerberos_closed(talks, a.conn);
+    }
+    return true;
+}
+
+bool kgssapi_user(const struct ksecurity *auth, size_t listener, struct slice principal,
+                  struct buf *user)
+{
+    struct principal_naming n = {.rules = auth->gssapi.listeners[listener].rules,
+                                 .default_realm = (const char *)auth->gssapi.realm.p};
+    struct principal p;
+    return principal_read(principal, &p) && principal_shorten(&n, &p, user) && user->n;
+}

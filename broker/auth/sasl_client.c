@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/auth/sasl_client.h"
+
+#include "broker/config/jaas.h"
+#include "broker/wire/api.h"
+
+enum { VERSION = 1 }; // of both requests
+
+static void put_request(struct kown_login *l, int16_t key, const void *msg, struct buf *out)
+{
+    const struct kapi_header h = {key, VERSION, ++l->correlation, SLICE_LIT("replica")};
+    size_t at = out->n;
+    buf_put_i32(out, 0);
+    kapi_put_header(out, &h);
+    kmsg_encode(out, kapi_request_form(kapi_find(key), VERSION), msg);
+    be32_put(out->p + at, (uint32_t)(out->n - at - 4));
+}
+
+static void put_token(struct kown_login *l, struct slice token, struct buf *out)
+{
+    struct sasl_authenticate_request q = {.auth_bytes = token};
+    put_request(l, KAPI_sasl_authenticate, &q, out);
+}
+
+void kown_login_begin(struct kown_login *l, const struct ksasl *as, struct slice nonce,
+                      struct buf *out)
+{
+    kown_login_fini(l);
+    l->as = as;
+    if (as->own_mechanism == KSASL_PLAIN) {
+        buf_put_u8(&l->token, 0);
+        buf_put_slice(&l->token, as->own.name);
+        buf_put_u8(&l->token, 0);
+        buf_put_slice(&l->token, as->own.password);
+    } else if (as->own_mechanism != KSASL_GSSAPI) {
+        scram_client_begin(&l->scram,
+                           as->own_mechanism == KSASL_SCRAM_SHA_256 ? SCRAM_SHA_256 : SCRAM_SHA_512,
+                           as->own.name, nonce, &l->token);
+    }
+    struct sasl_handshake_request q = {.mechanism = slice_str(ksasl_name(as->own_mechanism))};
+    put_request(l, KAPI_sasl_handshake, &q, out);
+}
+
+static bool step_token(struct kown_login *l, struct slice token, struct buf *out)
+{
+    struct buf proof = {0};
+    bool good = true;
+    if (l->as->own_mechanism == KSASL_PLAIN) {
+        l->state = KOWN_LOGIN_DONE;
+    } else if (l->state == KOWN_LOGIN_PROOF) {
+        good = scram_client_end(&l->scram, token);
+        l->state = KOWN_LOGIN_DONE;
+    } else {
+        good = scram_client_prove(&l->scram, l->as->own.password, token, &proof);
+        put_token(l, buf_slice(&proof), out);
+        l->state = KOWN_LOGIN_PROOF;
+    }
+    buf_fini(&proof);
+    return good;
+}
+
+static bool take(struct kown_login *l, struct kin *in, struct arena *mem, struct buf *out,
+                 struct buf *why)
+{
+    enum { DECODED_MAX = 1 << 20 };
+    bool begins = l->state == KOWN_LOGIN_HANDSHAKE;
+    int16_t key = begins ? KAPI_sasl_handshake : KAPI_sasl_authenticate, error;
+    struct sasl_handshake_response h = {0};
+    struct sasl_authenticate_response a = {0};
+    bool good = kin_i32(in) == l->correlation && l->state != KOWN_LOGIN_KERBEROS;
+    kmsg_decode(in, kapi_response_form(kapi_find(key), VERSION), DECODED_MAX, mem,
+                begins ? (void *)&h : (void *)&a);
+    error = begins ? h.error_code : a.error_code;
+    if (!good || in->err) {
+        buf_fmt(why, "it answers with something else");
+        return false;
+    }
+    if (error) {
+        buf_fmt(why, "%s %.*s", kerr_name(error), SLICE_ARG(a.error_message));
+        return false;
+    }
+    if (l->as->own_mechanism == KSASL_GSSAPI) {
+        l->state = l->state == KOWN_LOGIN_PROOF ? KOWN_LOGIN_DONE : KOWN_LOGIN_KERBEROS;
+        buf_clear(&l->token);
+        buf_put_slice(&l->token, a.auth_bytes);
+        return true;
+    }
+    if (begins) {
+        l->state = KOWN_LOGIN_TOKEN;
+        put_token(l, buf_slice(&l->token), out);
+        return true;
+    }
+    if (!step_token(l, a.auth_bytes, out)) {
+        buf_fmt(why, "it does not know the password either");
+        return false;
+    }
+    return true;
+}
+
+bool kown_login_step(struct kown_login *l, struct slice answer, struct buf *out, struct buf *why)
+{
+    struct arena mem = {0};
+    struct kin in = kin_of(answer);
+    bool good = take(l, &in, &mem, out, why);
+    arena_fini(&mem);
+    return good;
+}
+
+void kown_login_on_kerberos(struct kown_login *l, struct slice token, bool is_last, struct buf *out)
+{
+    must(l->state == KOWN_LOGIN_KERBEROS);
+    l->state = is_last ? KOWN_LOGIN_PROOF : KOWN_LOGIN_TOKEN;
+    put_token(l, token.n ? token : SLICE_LIT(""), out);
+}
+
+void kown_login_fini(struct kown_login *l)
+{
+    buf_fini(&l->token);
+    scram_client_fini(&l->scram);
+    *l = (struct kown_login){0};
+}

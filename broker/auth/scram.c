@@ -1,0 +1,287 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/auth/scram.h"
+
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+
+#include "base/base64.h"
+#include "base/err.h"
+
+enum { ITERATIONS_MAX = 1000000 }; // that a server may ask of this side: about a second
+
+static size_t key_len(enum scram_digest d)
+{
+    return d == SCRAM_SHA_256 ? 32 : 64;
+}
+
+static void sign(enum scram_digest d, const void *key, size_t n, struct slice text,
+                 uint8_t to[SCRAM_KEY_MAX])
+{
+    bool good = EVP_Q_mac(NULL, "HMAC", NULL, d == SCRAM_SHA_256 ? "SHA256" : "SHA512", NULL, key,
+                          n, text.p, text.n, to, SCRAM_KEY_MAX, NULL) != NULL;
+    must(good);
+}
+
+static void hash(enum scram_digest d, const uint8_t *key, uint8_t to[SCRAM_KEY_MAX])
+{
+    bool good = EVP_Digest(key, key_len(d), to, NULL,
+                           d == SCRAM_SHA_256 ? EVP_sha256() : EVP_sha512(), NULL);
+    must(good);
+}
+
+// ---- attributes: a=value, separated by commas
+
+// Takes the value of the next attribute. Null: it is another one.
+static struct slice take(struct slice *rest, char name)
+{
+    if (rest->n < 2 || rest->p[0] != name || rest->p[1] != '=') {
+        return SLICE_NULL;
+    }
+    const uint8_t *end = memchr(rest->p, ',', rest->n);
+    size_t n = end ? (size_t)(end - rest->p) : rest->n;
+    struct slice value = slice_of(rest->p + 2, n - 2);
+    *rest = slice_skip(*rest, n + (end != NULL));
+    return value;
+}
+
+static int32_t read_number(struct slice s)
+{
+    int32_t v = 0;
+    for (size_t i = 0; i < s.n; i++) {
+        if (s.p[i] < '0' || s.p[i] > '9' || v > ITERATIONS_MAX) {
+            return 0;
+        }
+        v = v * 10 + s.p[i] - '0';
+    }
+    return v;
+}
+
+static bool read_key(enum scram_digest d, struct slice text, uint8_t to[SCRAM_KEY_MAX])
+{
+    uint8_t bytes[SCRAM_KEY_MAX + 8]; // the padding decodes to a few more
+    size_t n;
+    if (!text.p || text.n > base64_len(SCRAM_KEY_MAX) || !base64_decode(bytes, &n, text) ||
+        n != key_len(d)) {
+        return false;
+    }
+    memcpy(to, bytes, n);
+    return true;
+}
+
+static void put_base64(struct buf *b, const uint8_t *p, size_t n)
+{
+    base64_encode((char *)buf_reserve(b, base64_len(n)), slice_of(p, n));
+}
+
+bool scram_keys_read(struct scram_keys *k, enum scram_digest digest, struct slice text)
+{
+    struct slice stored = SLICE_NULL, server = SLICE_NULL;
+    *k = (struct scram_keys){0};
+    while (text.n) {
+        const uint8_t *end = memchr(text.p, ',', text.n);
+        size_t n = end ? (size_t)(end - text.p) : text.n;
+        struct slice part = slice_head(text, n);
+        const uint8_t *equals = memchr(part.p, '=', part.n);
+        struct slice name = slice_head(part, equals ? (size_t)(equals - part.p) : part.n);
+        struct slice value = slice_skip(part, name.n + (equals != NULL));
+        if (slice_eq_str(name, "salt")) {
+            k->salt = value;
+        } else if (slice_eq_str(name, "stored_key")) {
+            stored = value;
+        } else if (slice_eq_str(name, "server_key")) {
+            server = value;
+        } else if (slice_eq_str(name, "iterations")) {
+            k->iterations = read_number(value);
+        }
+        text = slice_skip(text, n + (end != NULL));
+    }
+    return k->salt.n && k->iterations && read_key(digest, stored, k->stored) &&
+           read_key(digest, server, k->server);
+}
+
+// ---- the server
+
+bool scram_read_first(struct slice token, struct scram_first *f)
+{
+    const uint8_t *comma = token.n > 2 ? memchr(token.p + 2, ',', token.n - 2) : NULL;
+    if (!comma || (token.p[0] != 'n' && token.p[0] != 'y') || token.p[1] != ',') {
+        return false;
+    }
+    f->binding = slice_head(token, (size_t)(comma - token.p) + 1);
+    f->bare = slice_skip(token, f->binding.n);
+    struct slice rest = f->bare;
+    f->user = take(&rest, 'n');
+    f->nonce = take(&rest, 'r');
+    struct slice other = slice_skip(f->binding, 2); // whom the client wants to be: "a=name,"
+    bool same = other.n == 1 || (other.n == f->user.n + 3 && memcmp(other.p, "a=", 2) == 0 &&
+                                 memcmp(other.p + 2, f->user.p, f->user.n) == 0);
+    return f->user.n && f->nonce.n && same;
+}
+
+struct slice scram_user(const struct scram_first *f, struct arena *a)
+{
+    uint8_t *to = arena_alloc(a, f->user.n + 1);
+    size_t n = 0;
+    for (size_t i = 0; i < f->user.n; i++) {
+        struct slice rest = slice_skip(f->user, i);
+        bool comma = slice_has_prefix(rest, SLICE_LIT("=2C"));
+        if (rest.p[0] == '=' && !comma && !slice_has_prefix(rest, SLICE_LIT("=3D"))) {
+            return SLICE_NULL;
+        }
+        to[n++] = comma ? ',' : rest.p[0];
+        i += rest.p[0] == '=' ? 2 : 0;
+    }
+    return slice_of(to, n);
+}
+
+void scram_server_begin(struct scram_server *s, enum scram_digest digest,
+                        const struct scram_keys *keys, const struct scram_first *f,
+                        struct slice nonce, struct buf *out)
+{
+    *s = (struct scram_server){.digest = digest, .keys = *keys};
+    put_base64(&s->binding, f->binding.p, f->binding.n);
+    buf_fmt(&s->nonce, "%.*s%.*s", SLICE_ARG(f->nonce), SLICE_ARG(nonce));
+    size_t at = out->n;
+    buf_fmt(out, "r=%.*s%.*s,s=%.*s,i=%d", SLICE_ARG(f->nonce), SLICE_ARG(nonce),
+            SLICE_ARG(keys->salt), keys->iterations);
+    s->keys.salt = SLICE_NULL; // it is the caller's
+    buf_put_slice(&s->said, f->bare);
+    buf_put_u8(&s->said, ',');
+    buf_put(&s->said, out->p + at, out->n - at);
+}
+
+// librdkafka before 2.6.1 repeats its own nonce in front of both, and Kafka takes that.
+static bool ends_with(struct slice s, struct slice end)
+{
+    return s.n >= end.n && memcmp(s.p + s.n - end.n, end.p, end.n) == 0;
+}
+
+bool scram_server_end(struct scram_server *s, struct slice token, struct buf *out)
+{
+    uint8_t proof[SCRAM_KEY_MAX], key[SCRAM_KEY_MAX], signature[SCRAM_KEY_MAX];
+    size_t n = key_len(s->digest);
+    struct slice rest = token, binding = take(&rest, 'c'), nonce = take(&rest, 'r');
+    struct slice before = slice_head(token, token.n - rest.n - (rest.n > 0));
+    if (!slice_eq(binding, buf_slice(&s->binding)) || !ends_with(nonce, buf_slice(&s->nonce)) ||
+        !read_key(s->digest, take(&rest, 'p'), proof)) {
+        return false;
+    }
+    buf_put_u8(&s->said, ',');
+    buf_put_slice(&s->said, before);
+    sign(s->digest, s->keys.stored, n, buf_slice(&s->said), signature);
+    for (size_t i = 0; i < n; i++) {
+        proof[i] ^= signature[i];
+    }
+    hash(s->digest, proof, key);
+    if (CRYPTO_memcmp(key, s->keys.stored, n) != 0) {
+        return false;
+    }
+    sign(s->digest, s->keys.server, n, buf_slice(&s->said), signature);
+    buf_fmt(out, "v=");
+    put_base64(out, signature, n);
+    return true;
+}
+
+void scram_server_fini(struct scram_server *s)
+{
+    buf_fini(&s->said);
+    buf_fini(&s->binding);
+    buf_fini(&s->nonce);
+    *s = (struct scram_server){0};
+}
+
+// ---- the client
+
+void scram_client_begin(struct scram_client *c, enum scram_digest digest, struct slice user,
+                        struct slice nonce, struct buf *out)
+{
+    *c = (struct scram_client){.digest = digest, .nonce_n = nonce.n};
+    buf_fmt(&c->said, "n=");
+    for (size_t i = 0; i < user.n; i++) {
+        uint8_t u = user.p[i];
+        buf_fmt(&c->said, u == ',' ? "=2C" : u == '=' ? "=3D" : "%c", u);
+    }
+    buf_fmt(&c->said, ",r=%.*s", SLICE_ARG(nonce));
+    buf_fmt(out, "n,,");
+    buf_put_slice(out, buf_slice(&c->said));
+}
+
+// PBKDF2 with one block.
+static void salt_password(enum scram_digest d, struct slice password, struct slice salt,
+                          int32_t times, uint8_t to[SCRAM_KEY_MAX])
+{
+    uint8_t u[SCRAM_KEY_MAX];
+    struct buf first = {0};
+    size_t n = key_len(d);
+    buf_put_slice(&first, salt);
+    buf_put_i32(&first, 1);
+    sign(d, password.p, password.n, buf_slice(&first), u);
+    buf_fini(&first);
+    memcpy(to, u, n);
+    for (int32_t i = 1; i < times; i++) {
+        sign(d, password.p, password.n, slice_of(u, n), u);
+        for (size_t k = 0; k < n; k++) {
+            to[k] ^= u[k];
+        }
+    }
+}
+
+static bool read_challenge(const struct scram_client *c, struct slice token, struct slice *nonce,
+                           struct buf *salt, int32_t *iterations)
+{
+    struct slice rest = token, text;
+    size_t n;
+    *nonce = take(&rest, 'r');
+    text = take(&rest, 's');
+    *iterations = read_number(take(&rest, 'i'));
+    bool good = nonce->n > c->nonce_n && text.n && *iterations > 0 &&
+                *iterations <= ITERATIONS_MAX &&
+                memcmp(nonce->p, c->said.p + c->said.n - c->nonce_n, c->nonce_n) == 0;
+    buf_grow(salt, text.n + 3);
+    good = good && base64_decode(salt->p, &n, text);
+    salt->n = good ? n : 0;
+    return good;
+}
+
+bool scram_client_prove(struct scram_client *c, struct slice password, struct slice token,
+                        struct buf *out)
+{
+    uint8_t salted[SCRAM_KEY_MAX], key[SCRAM_KEY_MAX], stored[SCRAM_KEY_MAX], proof[SCRAM_KEY_MAX];
+    struct buf salt = {0}, end = {0};
+    struct slice nonce;
+    int32_t iterations;
+    size_t n = key_len(c->digest);
+    bool good = read_challenge(c, token, &nonce, &salt, &iterations);
+    if (good) {
+        buf_fmt(&end, "c=biws,r=%.*s", SLICE_ARG(nonce));
+        buf_fmt(&c->said, ",%.*s,%.*s", SLICE_ARG(token), SLICE_ARG(buf_slice(&end)));
+        salt_password(c->digest, password, buf_slice(&salt), iterations, salted);
+        sign(c->digest, salted, n, SLICE_LIT("Client Key"), key);
+        hash(c->digest, key, stored);
+        sign(c->digest, stored, n, buf_slice(&c->said), proof);
+        for (size_t i = 0; i < n; i++) {
+            proof[i] ^= key[i];
+        }
+        sign(c->digest, salted, n, SLICE_LIT("Server Key"), key);
+        sign(c->digest, key, n, buf_slice(&c->said), c->signature);
+        buf_put_slice(out, buf_slice(&end));
+        buf_fmt(out, ",p=");
+        put_base64(out, proof, n);
+    }
+    buf_fini(&salt);
+    buf_fini(&end);
+    return good;
+}
+
+bool scram_client_end(struct scram_client *c, struct slice token)
+{
+    uint8_t signature[SCRAM_KEY_MAX];
+    return read_key(c->digest, take(&token, 'v'), signature) &&
+           CRYPTO_memcmp(signature, c->signature, key_len(c->digest)) == 0;
+}
+
+void scram_client_fini(struct scram_client *c)
+{
+    buf_fini(&c->said);
+    *c = (struct scram_client){0};
+}

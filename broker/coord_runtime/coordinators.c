@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The two coordinators: their settings, and how each is run.
+#include "broker/coord_runtime/coordinators.h"
+
+#include "broker/admin/admin.h"
+#include "broker/group/kgroup.h"
+#include "broker/metadata/metadata.h"
+#include "broker/txn/ktxn.h"
+
+// ---- groups -------------------------------------------------------------------------------------
+
+static void *new_group_core(const struct kcoordinators *rt)
+{
+    const struct ksettings *set = rt->set;
+    struct kgroup_settings s = kgroup_settings_default();
+    s.seed = rt->env->seed;
+    s.session_min_ms = (int32_t)set->group_session_min_ms;
+    s.session_max_ms = (int32_t)set->group_session_max_ms;
+    s.initial_delay_ms = (int32_t)set->group_initial_delay_ms;
+    s.members_max = (int32_t)set->group_members_max;
+    s.metadata_max = (int32_t)set->offset_metadata_max;
+    s.retention_ms = set->offsets_retention_minutes * 60000;
+    s.retention_check_ms = set->offsets_check_ms;
+    return kgroup_new(&s);
+}
+
+static void step_groups(struct kcoordinator *c, struct kcoord_event *ev, struct kcoord_out *out)
+{
+    kgroup_step(c->core, ev, out);
+}
+
+static bool next_group_tick(const struct kcoordinator *c, struct mono *at)
+{
+    return kgroup_next(c->core, at);
+}
+
+static void log_for_groups(struct logger *log, const struct kaction *line)
+{
+    enum { WARNINGS_MAX = 20 }; // in a minute; clients repeat what has failed
+    if (line->say.level == LOG_WARN) {
+        log_some(log, LOG_WARN, WARNINGS_MAX, 0, "%s", line->say.text);
+    } else {
+        log_fmt(log, line->say.level, "%s", line->say.text);
+    }
+}
+
+static const struct kcoordinator_ops group_ops = {.topic = KGROUPS_TOPIC,
+                                                  .step = step_groups,
+                                                  .next_tick = next_group_tick,
+                                                  .log = log_for_groups};
+
+// ---- transactions -------------------------------------------------------------------------------
+
+static void *new_txn_core(const struct kcoordinators *rt)
+{
+    struct ktxn_settings s = ktxn_settings_default();
+    s.seed = rt->env->seed;
+    s.timeout_max_ms = (int32_t)rt->set->txn_timeout_max_ms;
+    s.expiration_ms = rt->set->txn_id_expiration_ms;
+    return ktxn_new(&s);
+}
+
+static void step_txns(struct kcoordinator *c, struct kcoord_event *ev, struct kcoord_out *out)
+{
+    struct kcoordinators *rt = c->rt;
+    if (ev->type == KCOORD_UNLOAD) {
+        kendings_cancel(rt, ev->partition);
+    }
+    ev->fresh_id = ev->type == KCOORD_REQUEST ? kproducer_ids_next(rt->admin) : -1;
+    ktxn_step(c->core, ev, out);
+    if (out->took_id) {
+        kproducer_ids_take(rt->admin);
+    }
+}
+
+static bool next_txn_tick(const struct kcoordinator *c, struct mono *at)
+{
+    return ktxn_next(c->core, at);
+}
+
+static void log_for_txns(struct logger *log, const struct kaction *line)
+{
+    log_some(log, line->say.level, LOG_MANY, line->say.subject, "%s", line->say.text);
+}
+
+// A write that times out stays in the log without counting, and librdkafka ends when it then cannot
+// abort. So a write outlasts a stalled follower, which leaves the ISR in the end.
+static int32_t txn_write_timeout_ms(const struct kcoordinator *c, uint64_t write)
+{
+    return ktxn_write_timeout_ms(c->core, write);
+}
+
+static const struct kcoordinator_ops txn_ops = {.topic = KTXNS_TOPIC,
+                                                .loads_committed = true,
+                                                .step = step_txns,
+                                                .next_tick = next_txn_tick,
+                                                .log = log_for_txns,
+                                                .write_timeout_ms = txn_write_timeout_ms};
+
+// ---- both ---------------------------------------------------------------------------------------
+
+void kcoordinators_init(struct kcoordinators *rt)
+{
+    kcoordinator_init(rt, &rt->groups, &group_ops, new_group_core(rt));
+    kcoordinator_init(rt, &rt->txns, &txn_ops, new_txn_core(rt));
+    TAILQ_INIT(&rt->endings.all);
+    TAILQ_INIT(&rt->endings.due);
+}
+
+void kcoordinators_fini(struct kcoordinators *rt)
+{
+    must(TAILQ_EMPTY(&rt->endings.all));
+    kgroup_free(&(struct kgroup_coord *){rt->groups.core});
+    ktxn_free(&(struct ktxn_coord *){rt->txns.core});
+}
+
+void kcoordinators_on_metadata(struct kcoordinators *rt, const struct kmetadata_delta *d)
+{
+    if (d->removed_topic) {
+        kcoordinator_step(&rt->groups, (struct kcoord_event){.type = KCOORD_TOPIC_GONE,
+                                                             .topic = d->removed_topic->is->name});
+    }
+}
+
+void kcoordinators_run(struct kcoordinators *rt)
+{
+    kcoordinator_run(&rt->groups);
+    kcoordinator_run(&rt->txns); // a write that has failed can lead to markers
+    kendings_run(rt);
+    kcoordinator_run(&rt->txns); // and markers to a write
+}

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kcoordinators: the coordinators of groups and of transactions on this broker.
+#pragma once
+#include "broker/base/timers.h"
+#include "broker/coord_runtime/marker_sender.h"
+#include "broker/coord_runtime/runtime.h"
+
+struct kmetadata_delta;
+
+struct kcoordinators {
+    struct env *env;
+    struct kloop *loop;
+    const struct ksettings *set;
+    const struct kmetadata *meta;
+    struct kstore *store;
+    struct kpeers *peers;
+    struct kadministration *admin;
+    struct kmanager *replicas;
+    struct kcoordinator groups, txns;
+    struct kendings endings;
+    struct ktimer next_round;
+    uint64_t questions; // verifications so far
+};
+
+// The caller has set all members up to `replicas`.
+void kcoordinators_init(struct kcoordinators *rt);
+void kcoordinators_fini(struct kcoordinators *rt);
+void kcoordinators_on_metadata(struct kcoordinators *rt, const struct kmetadata_delta *d);
+void kcoordinators_run(struct kcoordinators *rt); // ends a round

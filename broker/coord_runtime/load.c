@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Reads a partition of a coordinator's topic when this broker begins to lead it.
+#include "broker/coord_runtime/coordinators.h"
+#include "broker/log/plain.h"
+#include "broker/replica/manager.h"
+
+enum { LOAD_BYTES = 1024 * 1024 }; // read at a time
+
+struct kcoordinator_load {
+    struct kcommit_wait wait; // first
+    LIST_ENTRY(kcoordinator_load) link;
+    struct kcoordinator *of; // NULL: the leadership has ended
+    struct kpartition *replica;
+    struct ktask task;
+    struct kwork work;
+    bool is_retry; // of the read that is under way
+};
+
+static void on_read(struct ktask *t);
+
+static void read_from(struct kcoordinator_load *l, int64_t offset)
+{
+    struct kcoordinators *rt = l->of->rt;
+    struct kpartition *p = l->replica;
+    l->work = (struct kwork){
+        .log = &p->log, .read = {.offset = offset, .limit = p->core.log.end, .max = LOAD_BYTES}};
+    l->task = (struct ktask){.op = KTASK_READ,
+                             .work = &l->work,
+                             .work_n = 1,
+                             .owner = l,
+                             .done = on_read,
+                             .on_cold = kpartitions_saw,
+                             .room = LOAD_BYTES};
+    kstore_put(rt->store, &l->task);
+}
+
+static void drop(struct kcoordinator_load *l)
+{
+    if (l->of) {
+        LIST_REMOVE(l, link);
+    }
+    mem_free(l);
+}
+
+static void finish(struct kcoordinator_load *l, int16_t error)
+{
+    kcoordinator_step(l->of, (struct kcoord_event){.type = KCOORD_LOADED,
+                                                   .partition = l->replica->index,
+                                                   .error = error});
+    drop(l);
+}
+
+static void take(struct kcoordinator_load *l, struct slice data)
+{
+    struct buf plain = {0};
+    int64_t next = plog_to_plain(data, LOAD_BYTES, &plain);
+    kcoordinator_step(l->of, (struct kcoord_event){.type = KCOORD_RECORDS,
+                                                   .partition = l->replica->index,
+                                                   .batches = buf_slice(&plain)});
+    buf_fini(&plain);
+    if (next > l->work.read.offset) {
+        read_from(l, next);
+    } else {
+        finish(l, KERR_CORRUPT_MESSAGE);
+    }
+}
+
+static void on_read(struct ktask *t)
+{
+    struct kcoordinator_load *l = t->owner;
+    struct buf data = t->data;
+    // The first read that meets a damaged batch fails, and the next one passes it.
+    l->is_retry = !l->is_retry && l->work.error == KERR_KAFKA_STORAGE_ERROR;
+    if (!l->of) {
+        drop(l);
+    } else if (l->is_retry) {
+        l->work.error = KERR_NONE;
+        kpartition_saw(&l->work, 0); // so that an undamaged replica takes over
+        read_from(l, l->work.read.offset);
+    } else if (l->work.error) {
+        finish(l, l->work.error);
+    } else if (data.n) {
+        take(l, buf_slice(&data));
+    } else if (l->work.read.limit < l->replica->core.log.end) {
+        read_from(l, l->work.read.offset); // a marker was written meanwhile
+    } else {
+        finish(l, KERR_NONE);
+    }
+    buf_fini(&data);
+}
+
+static void on_committed(struct kcommit_wait *w, int16_t error)
+{
+    struct kcoordinator_load *l = (struct kcoordinator_load *)w;
+    if (error == KERR_NOT_LEADER_OR_FOLLOWER) {
+        drop(l);
+    } else {
+        read_from(l, l->replica->log.state.start);
+    }
+}
+
+void kcoordinator_load(struct kreplica_listener *listener, struct kpartition *p)
+{
+    struct kcoordinator *c = (struct kcoordinator *)listener;
+    struct kcoordinator_load *l = mem_alloc(sizeof(*l));
+    *l = (struct kcoordinator_load){.wait.done = on_committed, .of = c, .replica = p};
+    LIST_INSERT_HEAD(&c->loads, l, link);
+    kcoordinator_step(
+        c, (struct kcoord_event){.type = KCOORD_LOAD,
+                                 .partition = p->index,
+                                 .partitions = p->topic->is->partitions_n,
+                                 .former_hash = kcoordinator_has_former_hash(c, p->topic),
+                                 .epoch = p->core.epoch});
+    kpartition_await_commit(p, c->ops->loads_committed ? p->core.log.end - 1 : -1, &l->wait);
+}
+
+void kcoordinator_unload(struct kreplica_listener *listener, struct kpartition *p)
+{
+    struct kcoordinator *c = (struct kcoordinator *)listener;
+    struct kcoordinator_load *l = LIST_FIRST(&c->loads);
+    while (l && l->replica != p) {
+        l = LIST_NEXT(l, link);
+    }
+    if (l) { // its read is under way
+        LIST_REMOVE(l, link);
+        l->of = NULL;
+    }
+    kcoordinator_step(c, (struct kcoord_event){.type = KCOORD_UNLOAD, .partition = p->index});
+}

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kcoordinator: runs a pure coordinator (broker/group or broker/txn) on the partitions of
+// its internal topic. When this broker begins to lead a partition, the coordinator gets all its
+// records. A write of the coordinator is done when the ISR has it, because clients then learn of
+// it.
+// Kafka: CoordinatorRuntime.
+#pragma once
+
+#include "broker/coord/step.h"
+#include "broker/replica/replica.h"
+
+struct kcoordinator;
+struct kcoordinators;
+
+// What differs between the coordinators.
+struct kcoordinator_ops {
+    const char *topic;
+    // The coordinator acts on what it loads. So the load waits until the whole log is committed, or
+    // the next leader might lack a decision that has been carried out.
+    bool loads_committed;
+    void (*step)(struct kcoordinator *c, struct kcoord_event *ev, struct kcoord_out *out);
+    bool (*next_tick)(const struct kcoordinator *c, struct mono *at);
+    void (*log)(struct logger *log, const struct kaction *line);
+    // How long a write waits for the ISR, if that is longer than usual. NULL: it never is.
+    int32_t (*write_timeout_ms)(const struct kcoordinator *c, uint64_t write);
+};
+
+struct kcoordinator {
+    struct kreplica_listener listener; // first
+    struct kcoordinators *rt;
+    const struct kcoordinator_ops *ops;
+    void *core;
+    struct ktimer tick;
+    LIST_HEAD(, kcoordinator_load) loads;
+    // Writes that could not begin. They end with the round, and not inside a step of the core.
+    TAILQ_HEAD(, kcoordinator_write) refused;
+};
+
+// A request to a coordinator. The response is valid until the coordinator's next step.
+struct kcoordinator_call {
+    struct kcoord_request request; // first
+    void (*done)(struct kcoordinator_call *call, const void *response);
+    void *owner;
+};
+
+void kcoordinator_init(struct kcoordinators *rt, struct kcoordinator *c,
+                       const struct kcoordinator_ops *ops, void *core);
+void kcoordinator_run(struct kcoordinator *c); // ends a round
+void kcoordinator_step(struct kcoordinator *c, struct kcoord_event ev);
+// Returns the response if the coordinator has it at once. NULL: `done` follows.
+must_check const void *kcoordinator_begin(struct kcoordinator *c, struct kcoordinator_call *call);
+
+// The broker that coordinates a group or a transactional id. NULL: there is none yet. This creates
+// the topic if it is missing.
+const struct kcluster_broker *kcoordinator_find(struct kcoordinator *c, struct slice id,
+                                                int32_t *partition);
+
+// ---- load.c, for this folder --------------------------------------------------------------------
+
+void kcoordinator_load(struct kreplica_listener *listener, struct kpartition *p);
+void kcoordinator_unload(struct kreplica_listener *listener, struct kpartition *p);
+bool kcoordinator_has_former_hash(const struct kcoordinator *c, const struct ktopic *t);

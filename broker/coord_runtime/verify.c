@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Kafka: AddPartitionsToTxnManager.
+#include "broker/coord_runtime/verify.h"
+
+#include "base/hash.h"
+#include "broker/coord_runtime/coordinators.h"
+#include "broker/metadata/metadata.h"
+#include "broker/replica/manager.h"
+#include <stdlib.h>
+
+enum { VERSION_VERIFY = 4 }; // of AddPartitionsToTxn
+
+static int compare_parts(const void *a, const void *b)
+{
+    const struct kquestion_part *x = a, *y = b;
+    int order = kname_compare(x->topic, y->topic);
+    return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+struct kquestion_part *kquestion_find(const struct kquestion *q, struct slice topic,
+                                      int32_t partition)
+{
+    struct kquestion_part key = {.topic = topic, .partition = partition};
+    return bsearch(&key, q->parts, (size_t)q->parts_n, sizeof(key), compare_parts);
+}
+
+// False: this question has the partition already.
+static bool note_part(struct kcoordinators *rt, const struct kquestion *q,
+                      struct kquestion_part *part)
+{
+    struct kpartition *p =
+        kpartition_find(rt->replicas, part->topic, part->partition, -1, &part->error);
+    if (!p) {
+        return true;
+    }
+    if (p->writers.question == rt->questions) {
+        return false;
+    }
+    p->writers.question = rt->questions;
+    struct kwriter *x = kwriters_find(&p->writers, q->producer_id);
+    if (!x || x->epoch != q->epoch) {
+        x = x ? x : kwriters_insert(&p->writers, q->producer_id);
+        *x = (struct kwriter){q->producer_id, q->epoch, false, rt->questions};
+    }
+    part->number = x->question;
+    return true;
+}
+
+static void note_parts(struct kcoordinators *rt, struct kquestion *q)
+{
+    int32_t n = 0;
+    rt->questions++;
+    for (int32_t i = 0; i < q->parts_n; i++) {
+        if (note_part(rt, q, &q->parts[i])) {
+            q->parts[n++] = q->parts[i];
+        }
+    }
+    q->parts_n = n;
+    qsort(q->parts, (size_t)n, sizeof(*q->parts), compare_parts);
+}
+
+// What a producer is told. Java: ReplicaManager.maybeSendPartitionsToTransactionCoordinator
+static int16_t error_of(int16_t error)
+{
+    switch (error) {
+    case KERR_NONE:
+    case KERR_INVALID_REQUEST: // an empty transactional id
+    case KERR_INVALID_PRODUCER_ID_MAPPING:
+    case KERR_INVALID_TXN_STATE: // of Kafka before 3.8
+    case KERR_TRANSACTION_ABORTABLE:
+        return error;
+    case KERR_PRODUCER_FENCED:
+        return KERR_INVALID_PRODUCER_EPOCH;
+    default:
+        return KERR_NOT_ENOUGH_REPLICAS; // the producer sends it again
+    }
+}
+
+static void take_part(struct kcoordinators *rt, const struct kquestion *q,
+                      struct kquestion_part *part)
+{
+    int16_t gone, error = part->error;
+    struct kpartition *p = kpartition_find(rt->replicas, part->topic, part->partition, -1, &gone);
+    struct kwriter *x = p ? kwriters_find(&p->writers, q->producer_id) : NULL;
+    bool same = x && x->question == part->number;
+    part->error = !p ? gone : same || error ? error_of(error) : KERR_NOT_ENOUGH_REPLICAS;
+    if (same && !error) {
+        x->may = true;
+    } else if (same && !x->may) {
+        kwriters_forget(&p->writers, q->producer_id);
+    }
+}
+
+static void take_results(struct kquestion *q,
+                         const struct add_partitions_to_txn_response_transaction *a)
+{
+    for (int32_t i = 0; i < a->topic_results_n; i++) {
+        const struct add_partitions_to_txn_response_topic *t = &a->topic_results[i];
+        for (int32_t k = 0; k < t->results_by_partition_n; k++) {
+            const struct add_partitions_to_txn_response_partition *p = &t->results_by_partition[k];
+            struct kquestion_part *part = kquestion_find(q, t->name, p->partition_index);
+            if (part) {
+                part->error = p->partition_error_code;
+            }
+        }
+    }
+}
+
+// otherwise: the result of the parts that the answer does not name. a: NULL if there is none.
+static void finish(struct kcoordinators *rt, struct kquestion *q,
+                   const struct add_partitions_to_txn_response *a, int16_t otherwise)
+{
+    for (int32_t i = 0; i < q->parts_n; i++) {
+        q->parts[i].error = otherwise;
+    }
+    for (int32_t i = 0; a && !a->error_code && i < a->results_by_transaction_n; i++) {
+        if (slice_eq(a->results_by_transaction[i].transactional_id, q->transactional_id)) {
+            take_results(q, &a->results_by_transaction[i]);
+        }
+    }
+    for (int32_t i = 0; i < q->parts_n; i++) {
+        take_part(rt, q, &q->parts[i]);
+    }
+}
+
+// ---- AddPartitionsToTxn
+
+struct asked {
+    struct kpeers_call call; // first
+    struct kquestion *question;
+};
+
+static const void *make_request(struct arena *mem, struct kpeers_call *const *calls, int32_t n)
+{
+    struct add_partitions_to_txn_request *msg = arena_zalloc(mem, sizeof(*msg));
+    msg->transactions = arena_alloc(mem, (size_t)n * sizeof(*msg->transactions));
+    msg->transactions_n = n;
+    for (int32_t i = 0; i < n; i++) {
+        const struct kquestion *q = ((struct asked *)calls[i])->question;
+        struct add_partitions_to_txn_request_topic *t =
+            arena_alloc(mem, (size_t)q->parts_n * sizeof(*t));
+        for (int32_t k = 0; k < q->parts_n; k++) {
+            t[k] = (struct add_partitions_to_txn_request_topic){q->parts[k].topic,
+                                                                &q->parts[k].partition, 1};
+        }
+        msg->transactions[i] = (struct add_partitions_to_txn_request_transaction){
+            q->transactional_id, q->producer_id, q->epoch, true, t, q->parts_n};
+    }
+    return msg;
+}
+
+static const struct kpeers_shared verifications = {KPEERS_VERIFICATIONS, KAPI_add_partitions_to_txn,
+                                                   VERSION_VERIFY, VERSION_VERIFY, make_request};
+
+// A coordinator of Kafka before 3.6 cannot verify. Like Kafka, this broker then takes the records.
+static void on_answer(struct kpeers_call *call, const void *answer)
+{
+    struct kcoordinators *rt = call->owner;
+    const struct add_partitions_to_txn_response *a = answer;
+    if (a && a->error_code) {
+        log_some(&rt->env->log, LOG_WARN, LOG_ONE, 0,
+                 "another broker refuses to verify transactions for this one: %s",
+                 kerr_name(a->error_code));
+    }
+    struct kquestion *q = ((struct asked *)call)->question;
+    finish(rt, q, a, call->unsupported ? KERR_NONE : KERR_COORDINATOR_NOT_AVAILABLE);
+    mem_free(call);
+    q->done(q);
+}
+
+static void ask_here(struct kcoordinators *rt, struct kquestion *q)
+{
+    struct arena mem = {0};
+    struct asked a = {.question = q};
+    struct kpeers_call *call = &a.call;
+    struct kcoordinator_call own = {.request = {.key = KAPI_add_partitions_to_txn,
+                                                .version = VERSION_VERIFY,
+                                                .msg = make_request(&mem, &call, 1)}};
+    const void *response = kcoordinator_begin(&rt->txns, &own);
+    must(response); // a verification writes nothing
+    finish(rt, q, response, KERR_COORDINATOR_NOT_AVAILABLE);
+    arena_fini(&mem);
+}
+
+bool kquestion_ask(struct kcoordinators *rt, struct kquestion *q)
+{
+    note_parts(rt, q);
+    if (!rt->set->txn_verification) {
+        finish(rt, q, NULL, KERR_NONE);
+        return false;
+    }
+    int32_t partition;
+    const struct kcluster_broker *to =
+        kcoordinator_find(&rt->txns, q->transactional_id, &partition);
+    if (!to) {
+        finish(rt, q, NULL, KERR_COORDINATOR_NOT_AVAILABLE);
+    } else if (to->id == rt->meta->self.id) {
+        ask_here(rt, q);
+    } else {
+        struct asked *a = mem_alloc(sizeof(*a));
+        *a = (struct asked){.call = {.subject = hash_bytes(0, q->transactional_id),
+                                     .partitions = q->parts_n,
+                                     .done = on_answer,
+                                     .owner = rt},
+                            .question = q};
+        kpeers_share(rt->peers, to->id, &verifications, &a->call);
+    }
+    return to && to->id != rt->meta->self.id;
+}

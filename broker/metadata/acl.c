@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/metadata/acl.h"
+
+static const char *const resources[KACL_RESOURCES] = {
+    [KACL_TOPIC] = "Topic",           [KACL_GROUP] = "Group",
+    [KACL_CLUSTER] = "Cluster",       [KACL_TRANSACTIONAL_ID] = "TransactionalId",
+    [KACL_TOKEN] = "DelegationToken", [KACL_USER] = "User",
+};
+
+static const char *const operations[KACL_OPERATIONS] = {
+    [KACL_ALL] = "All",
+    [KACL_READ] = "Read",
+    [KACL_WRITE] = "Write",
+    [KACL_CREATE] = "Create",
+    [KACL_DELETE] = "Delete",
+    [KACL_ALTER] = "Alter",
+    [KACL_DESCRIBE] = "Describe",
+    [KACL_CLUSTER_ACTION] = "ClusterAction",
+    [KACL_DESCRIBE_CONFIGS] = "DescribeConfigs",
+    [KACL_ALTER_CONFIGS] = "AlterConfigs",
+    [KACL_IDEMPOTENT_WRITE] = "IdempotentWrite",
+    [KACL_CREATE_TOKENS] = "CreateTokens",
+    [KACL_DESCRIBE_TOKENS] = "DescribeTokens",
+};
+
+const char *kacl_resource_name(int8_t type)
+{
+    return type > 0 && type < KACL_RESOURCES ? resources[type] : NULL;
+}
+
+const char *kacl_operation_name(int8_t operation)
+{
+    return operations[operation];
+}
+
+// ---- the decision
+
+// Who may do some things may also look at them. This holds only for what is allowed.
+static bool implies(int8_t operation, int8_t wanted)
+{
+    if (wanted == KACL_DESCRIBE) {
+        return operation == KACL_READ || operation == KACL_WRITE || operation == KACL_DELETE ||
+               operation == KACL_ALTER;
+    }
+    return wanted == KACL_DESCRIBE_CONFIGS && operation == KACL_ALTER_CONFIGS;
+}
+
+static bool is_for(const struct kacl *a, const struct kacl_case *c)
+{
+    static const struct slice type = SLICE_LIT("User:");
+    if (!slice_has_prefix(a->principal, type)) {
+        return false;
+    }
+    struct slice user = slice_skip(a->principal, type.n);
+    return (slice_eq_str(user, "*") || slice_eq(user, c->user)) &&
+           (slice_eq_str(a->host, "*") || slice_eq(a->host, c->host));
+}
+
+void kacl_hear(struct kacl_case *c, const struct kacl *rules, int32_t n)
+{
+    c->any |= n > 0;
+    for (int32_t i = 0; i < n; i++) {
+        const struct kacl *a = &rules[i];
+        bool same = a->operation == KACL_ALL || a->operation == c->operation;
+        if (!is_for(a, c)) {
+            continue;
+        }
+        c->denied |= a->permission == KACL_DENY && same;
+        c->allowed |= a->permission == KACL_ALLOW && (same || implies(a->operation, c->operation));
+    }
+}
+
+bool kacl_decide(const struct kacl_case *c, bool everyone)
+{
+    return c->any ? c->allowed && !c->denied : everyone;
+}
+
+// ---- text
+
+static struct slice next_word(struct slice *rest)
+{
+    const uint8_t *end = rest->n ? memchr(rest->p, ' ', rest->n) : NULL;
+    struct slice word = slice_head(*rest, end ? (size_t)(end - rest->p) : rest->n);
+    *rest = slice_skip(*rest, word.n + (end != NULL));
+    return word;
+}
+
+bool kacl_read(struct slice principal, struct slice text, struct kacl *to)
+{
+    struct slice permission = next_word(&text), operation = next_word(&text);
+    *to = (struct kacl){.principal = principal, .host = text};
+    to->permission = slice_eq_str(permission, "Allow")  ? KACL_ALLOW
+                     : slice_eq_str(permission, "Deny") ? KACL_DENY
+                                                        : 0;
+    for (int8_t i = KACL_ALL; i < KACL_OPERATIONS; i++) {
+        if (slice_eq_str(operation, operations[i])) {
+            to->operation = i;
+        }
+    }
+    return to->permission && to->operation && principal.n && text.n;
+}
+
+struct slice kacl_fmt(const struct kacl *a, struct arena *mem)
+{
+    return slice_str(arena_fmt(mem, "%s %s %.*s", a->permission == KACL_ALLOW ? "Allow" : "Deny",
+                               operations[a->operation], SLICE_ARG(a->host)));
+}
+
+// ---- paths
+
+static const struct slice literal = SLICE_LIT("acls/literal/"),
+                          prefixed = SLICE_LIT("acls/prefixed/");
+
+void kacl_put_path(struct buf *b, const struct kacl_target *t)
+{
+    buf_put_slice(b, t->pattern == KACL_PREFIXED ? prefixed : literal);
+    buf_put_slice(b, slice_str(kacl_resource_name(t->type)));
+    buf_put_u8(b, '/');
+    buf_put_slice(b, t->name);
+}
+
+bool kacl_read_path(struct slice path, struct kacl_target *t)
+{
+    bool is_prefixed = slice_has_prefix(path, prefixed);
+    if (!is_prefixed && !slice_has_prefix(path, literal)) {
+        return false;
+    }
+    struct slice rest = slice_skip(path, is_prefixed ? prefixed.n : literal.n);
+    const uint8_t *end = memchr(rest.p, '/', rest.n);
+    if (!end) {
+        return false;
+    }
+    struct slice type = slice_head(rest, (size_t)(end - rest.p));
+    *t = (struct kacl_target){0, is_prefixed ? KACL_PREFIXED : KACL_LITERAL,
+                              slice_skip(rest, type.n + 1)};
+    for (int8_t i = KACL_TOPIC; i < KACL_RESOURCES; i++) {
+        t->type = slice_eq_str(type, kacl_resource_name(i)) ? i : t->type;
+    }
+    return t->type != 0;
+}

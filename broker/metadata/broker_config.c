@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/metadata/broker_config.h"
+
+#include <stdio.h>
+
+#include "broker/config/setting_rules.h"
+#include "broker/metadata/metadata.h"
+#include "broker/metadata/stored_settings.h"
+
+#define FOLDER "brokers/"
+
+bool kbroker_config_is(struct slice path)
+{
+    return path.n > strlen(FOLDER) && memcmp(path.p, FOLDER, strlen(FOLDER)) == 0;
+}
+
+struct slice kbroker_config_path(const struct kmetadata *meta, struct slice name)
+{
+    const char *own = meta->config.own_path;
+    if (!name.n) {
+        return SLICE_LIT(KBROKER_CONFIG_OF_ALL);
+    }
+    return slice_eq_str(name, own + strlen(FOLDER)) ? slice_str(own) : SLICE_NULL;
+}
+
+struct kconfig kbroker_config_stored(const struct kmetadata *meta, struct slice path)
+{
+    const struct kentity *e = kentities_get(&meta->entities, path);
+    return e ? (struct kconfig){e->is->settings, e->is->settings_n} : (struct kconfig){0};
+}
+
+// ---- in force
+
+static struct kconfig apply(struct kmetadata *meta, const char *path)
+{
+    return kstored_apply(&meta->config.in_force, kbroker_config_stored(meta, slice_str(path)),
+                         slice_str(path), &meta->env->log);
+}
+
+static void put_in_force(struct kmetadata *meta)
+{
+    struct kbroker_config *c = &meta->config;
+    kstored_copy(&c->in_force, c->file);
+    struct kconfig of_all = apply(meta, KBROKER_CONFIG_OF_ALL);
+    struct kconfig own = apply(meta, c->own_path);
+    ksettings_bound_times(&c->in_force);
+    kconfig_entries_init(&c->entries, meta->set, own, of_all, meta->env->seed);
+}
+
+static void forget(struct kbroker_config *c)
+{
+    kconfig_entries_fini(&c->entries);
+    arena_fini(&c->in_force.mem);
+}
+
+void kbroker_config_init(struct kmetadata *meta)
+{
+    meta->config.file = meta->set;
+    meta->set = &meta->config.in_force;
+    snprintf(meta->config.own_path, sizeof(meta->config.own_path), FOLDER "%d", meta->self.id);
+    put_in_force(meta);
+}
+
+void kbroker_config_fini(struct kmetadata *meta)
+{
+    forget(&meta->config);
+}
+
+void kbroker_config_on_news(struct kmetadata *meta)
+{
+    forget(&meta->config);
+    put_in_force(meta);
+}
+
+const struct kconfig_entries *kbroker_config_entries(const struct kmetadata *meta)
+{
+    return &meta->config.entries;
+}

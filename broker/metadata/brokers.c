@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/metadata/brokers.h"
+#include "broker/metadata/metadata.h"
+
+const struct kcluster_broker *kbrokers_find(const struct kmetadata *meta, int32_t id)
+{
+    for (int32_t i = 0; meta->brokers && i < meta->brokers->brokers_n; i++) {
+        if (meta->brokers->brokers[i].id == id) {
+            return &meta->brokers->brokers[i];
+        }
+    }
+    return NULL;
+}
+
+int64_t kbrokers_epoch_of(const struct kmetadata *meta, int32_t id)
+{
+    const struct kcluster_broker *is = kbrokers_find(meta, id);
+    return is ? is->epoch : -1;
+}
+
+bool kbrokers_have_kafka_controller(const struct kmetadata *meta)
+{
+    const struct kcluster_broker *c = kbrokers_find(meta, meta->controller);
+    return c && !c->ours && c->id != meta->self.id;
+}
+
+const struct kcluster_endpoint *kbrokers_endpoint(const struct kmetadata *meta,
+                                                  const struct kcluster_broker *of, size_t listener)
+{
+    for (int32_t i = 0; i < of->endpoints_n; i++) {
+        if (slice_eq_str(of->endpoints[i].listener, meta->set->listeners[listener].name)) {
+            return &of->endpoints[i];
+        }
+    }
+    return NULL;
+}
+
+int32_t kbrokers_count_own(const struct kmetadata *meta, const struct kcluster_partition *p,
+                           int32_t n)
+{
+    int32_t here = 0;
+    for (int32_t i = 0; i < n; i++) {
+        here += kcluster_ids_have(p[i].replicas, p[i].replicas_n, meta->self.id);
+    }
+    return here;
+}

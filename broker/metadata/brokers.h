@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The brokers that are registered in the cluster.
+#pragma once
+
+#include "broker/base/update.h"
+
+struct kmetadata;
+
+// The registration of a broker. NULL: it has none.
+const struct kcluster_broker *kbrokers_find(const struct kmetadata *meta, int32_t id);
+int64_t kbrokers_epoch_of(const struct kmetadata *meta, int32_t id); // -1: it is not registered
+bool kbrokers_have_kafka_controller(
+    const struct kmetadata *meta); // a broker of Apache Kafka controls
+// The endpoint of a broker for the listener with this index in the settings. NULL: it has none.
+const struct kcluster_endpoint *kbrokers_endpoint(const struct kmetadata *meta,
+                                                  const struct kcluster_broker *of,
+                                                  size_t listener);
+// How many of the partitions have a replica on this broker.
+int32_t kbrokers_count_own(const struct kmetadata *meta, const struct kcluster_partition *p,
+                           int32_t n);

@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/metadata/entities.h"
+
+#include "base/mem.h"
+#include "broker/metadata/acl.h"
+#include "broker/metadata/metadata.h"
+
+#define DEFAULTS "<default>" // instead of a name
+
+static const struct slice of_acls = SLICE_LIT("acls/");
+
+void kentities_init(struct kentities *es, uint64_t seed)
+{
+    knames_init(&es->table, seed);
+}
+
+void kentity_free(struct kentity **e)
+{
+    if (*e) {
+        kcluster_news_free(&(*e)->told);
+        mem_free(*e);
+        *e = NULL;
+    }
+}
+
+void kentities_fini(struct kentities *es)
+{
+    size_t i = 0;
+    for (struct kname *x; (x = knames_next(&es->table, &i));) {
+        kentity_free(&(struct kentity *){(struct kentity *)x});
+    }
+    knames_fini(&es->table);
+}
+
+// Earlier releases wrote the ~ in the name of a user or client as it is, and Kafka writes %7E.
+// Returns the entity with the earlier spelling of this path; NULL: there is none.
+static const struct kentity *with_tildes(const struct kentities *es, struct slice path)
+{
+    static const struct slice encoded = SLICE_LIT("%7E");
+    if (slice_has_prefix(path, of_acls) || !path.n || !memchr(path.p, '%', path.n)) {
+        return NULL;
+    }
+    struct buf other = {0};
+    while (path.n) {
+        bool is_tilde = slice_has_prefix(path, encoded);
+        buf_put_u8(&other, is_tilde ? '~' : path.p[0]);
+        path = slice_skip(path, is_tilde ? encoded.n : 1);
+    }
+    const struct kentity *e = (struct kentity *)knames_get(&es->table, buf_slice(&other));
+    buf_fini(&other);
+    return e;
+}
+
+const struct kentity *kentities_get(const struct kentities *es, struct slice path)
+{
+    const struct kentity *e = with_tildes(es, path);
+    return e ? e : (struct kentity *)knames_get(&es->table, path);
+}
+
+// A rule that cannot be read must not open anything, so it denies its principal everything.
+static void read_acls(struct kmetadata *meta, struct kentity *e)
+{
+    struct kacl *all = arena_alloc(&e->told->mem, (size_t)(e->is->settings_n + 1) * sizeof(*all));
+    for (int32_t i = 0; i < e->is->settings_n; i++) {
+        const struct kcluster_setting *s = &e->is->settings[i];
+        if (!kacl_read(s->key, s->value, &all[i])) {
+            log_warn(&meta->env->log,
+                     "%.*s has a malformed rule, which denies everything: %.*s %.*s",
+                     SLICE_ARG(e->is->name), SLICE_ARG(s->key), SLICE_ARG(s->value));
+            all[i] = (struct kacl){s->key, SLICE_LIT("*"), KACL_ALL, KACL_DENY};
+        }
+    }
+    e->acls = all;
+    e->acls_n = e->is->settings_n;
+}
+
+struct kentity *kentities_remove(struct kentities *es, struct slice path)
+{
+    struct kname *x = knames_get(&es->table, path);
+    if (x) {
+        knames_del(&es->table, x);
+    }
+    return (struct kentity *)x;
+}
+
+struct kentity *kentities_put(struct kmetadata *meta, struct kcluster_news *n)
+{
+    struct kentity *e = mem_alloc(sizeof(*e));
+    *e = (struct kentity){.name.name = n->topic->name, .told = n, .is = n->topic};
+    knames_put(&meta->entities.table, &e->name);
+    if (slice_has_prefix(e->is->name, of_acls)) {
+        read_acls(meta, e);
+    }
+    return e;
+}
+
+const struct kentity **kentities_sorted(const struct kentities *es, struct arena *a)
+{
+    struct kname **names = knames_sorted(&es->table, a);
+    const struct kentity **all = arena_zalloc(a, (es->table.n + 1) * sizeof(*all));
+    for (size_t i = 0; i < es->table.n; i++) {
+        all[i] = (struct kentity *)names[i];
+    }
+    return all;
+}
+
+struct slice kentity_value(const struct kentity *e, const char *key)
+{
+    for (int32_t i = 0; e && i < e->is->settings_n; i++) {
+        if (slice_eq_str(e->is->settings[i].key, key)) {
+            return e->is->settings[i].value;
+        }
+    }
+    return SLICE_NULL;
+}
+
+// ---- names in paths, as in a URL. Kafka: Sanitizer
+
+static bool is_plain(uint8_t c)
+{
+    uint8_t letter = c | 0x20;
+    return (letter >= 'a' && letter <= 'z') || (c >= '0' && c <= '9') || c == '.' || c == '-' ||
+           c == '_';
+}
+
+struct slice kentity_encode(struct slice name, struct arena *a)
+{
+    if (!name.p) {
+        return SLICE_LIT(DEFAULTS);
+    }
+    static const uint8_t hex[] = "0123456789ABCDEF";
+    uint8_t *to = arena_alloc(a, 3 * name.n + 1);
+    size_t n = 0;
+    for (size_t i = 0; i < name.n; i++) {
+        uint8_t c = name.p[i];
+        if (is_plain(c)) {
+            to[n++] = c;
+        } else {
+            to[n++] = '%';
+            to[n++] = hex[c >> 4];
+            to[n++] = hex[c & 15];
+        }
+    }
+    to[n] = 0;
+    return slice_of(to, n);
+}
+
+static int digit(uint8_t c)
+{
+    uint8_t letter = c | 0x20;
+    return c >= '0' && c <= '9' ? c - '0' : letter >= 'a' && letter <= 'f' ? letter - 'a' + 10 : -1;
+}
+
+struct slice kentity_decode(struct slice part, struct arena *a)
+{
+    if (slice_eq_str(part, DEFAULTS)) {
+        return SLICE_NULL;
+    }
+    uint8_t *to = arena_alloc(a, part.n + 1);
+    size_t n = 0;
+    for (size_t i = 0; i < part.n; i++) {
+        bool coded = part.p[i] == '%' && i + 2 < part.n && digit(part.p[i + 1]) >= 0 &&
+                     digit(part.p[i + 2]) >= 0;
+        to[n++] = coded ? (uint8_t)(digit(part.p[i + 1]) * 16 + digit(part.p[i + 2])) : part.p[i];
+        i += coded ? 2 : 0;
+    }
+    return slice_of(to, n);
+}

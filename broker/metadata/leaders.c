@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/metadata/leaders.h"
+#include "broker/metadata/metadata.h"
+
+static bool replaces(const struct kcluster_partition *is, const struct kcluster_partition *old)
+{
+    return is->version > old->version || (is->version == old->version && old->doubted);
+}
+
+const struct kcluster_partition *kleaders_latest(const struct ktopic *t, int32_t index)
+{
+    const struct kcluster_partition *stored = &t->is->partitions[index];
+    const struct kcluster_partition *requested = t->partitions[index].requested;
+    return requested && replaces(requested, stored) ? requested : stored;
+}
+
+static bool is_stopped(const struct ktopic *t, int32_t index)
+{
+    const struct ktopic_partition *p = &t->partitions[index];
+    return p->stopped && kleaders_latest(t, index)->leader_epoch <= p->until;
+}
+
+const struct kcluster_partition *kleaders_in_force(const struct ktopic *t, int32_t index)
+{
+    const struct kcluster_partition *is = kleaders_latest(t, index);
+    return is_stopped(t, index) || is->doubted ? NULL : is;
+}
+
+bool kleaders_deletes(const struct ktopic *t, int32_t index)
+{
+    return t->partitions[index].deletes && is_stopped(t, index);
+}
+
+static struct kcluster_partition *copy(const struct kcluster_partition *from)
+{
+    size_t n = (size_t)from->replicas_n + (size_t)from->isr_n;
+    struct kcluster_partition *to = mem_zalloc(sizeof(*to) + n * sizeof(int32_t));
+    int32_t *ids = (int32_t *)(to + 1);
+    for (int32_t i = 0; i < from->replicas_n; i++) {
+        ids[i] = from->replicas[i];
+    }
+    for (int32_t i = 0; i < from->isr_n; i++) {
+        ids[from->replicas_n + i] = from->isr[i];
+    }
+    *to = (struct kcluster_partition){.leader = from->leader,
+                                      .leader_epoch = from->leader_epoch,
+                                      .version = from->version,
+                                      .replicas = ids,
+                                      .replicas_n = from->replicas_n,
+                                      .isr = ids + from->replicas_n,
+                                      .isr_n = from->isr_n};
+    return to;
+}
+
+void kleaders_update(struct ktopic *t, int32_t index, int32_t self, struct kcluster_partition is)
+{
+    const struct kcluster_partition *old = kleaders_latest(t, index);
+    if (!replaces(&is, old)) {
+        return;
+    }
+    // At the end of a reassignment a replica that will be removed is sent only the other replicas.
+    // Its log stays until a StopReplica or the znode of the topic removes it.
+    if (!kcluster_ids_have(is.replicas, is.replicas_n, self)) {
+        is.replicas = old->replicas;
+        is.replicas_n = old->replicas_n;
+    }
+    struct kcluster_partition *now = copy(&is);
+    mem_free(t->partitions[index].requested);
+    t->partitions[index].requested = now;
+}
+
+bool kleaders_are_ready(const struct kmetadata *meta, const struct ktopic *t, int32_t n)
+{
+    if (!t || t->is->partitions_n < n) {
+        return false;
+    }
+    for (int32_t i = 0; i < n; i++) {
+        int32_t leader = t->is->partitions[i].leader;
+        if (leader < 0 || (leader == meta->self.id && t->partitions[i].state != KPARTITION_OPEN)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool kleaders_include_self(const struct kmetadata *meta)
+{
+    size_t at = 0;
+    for (struct kname *x; (x = knames_next(&meta->topics.table, &at));) {
+        const struct kcluster_topic *t = ((struct ktopic *)x)->is;
+        for (int32_t i = 0; i < t->partitions_n; i++) {
+            if (t->partitions[i].leader == meta->self.id) {
+                return true;
+            }
+        }
+    }
+    return false;
+}

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The leader and the ISR of a partition. A controller of Apache Kafka sends them in LeaderAndIsr
+// and also writes them into the znodes, which arrive as updates. The newer of the two counts. The
+// requests are faster, and reach a broker that is cut off from the coordination service.
+//
+// These functions need the index of a partition that the topic has.
+#pragma once
+#include "broker/base/update.h"
+
+struct kmetadata;
+struct ktopic;
+
+const struct kcluster_partition *kleaders_latest(const struct ktopic *t, int32_t index);
+// The same, or NULL if this broker must not act on it: the replica is stopped or doubted.
+const struct kcluster_partition *kleaders_in_force(const struct ktopic *t, int32_t index);
+bool kleaders_deletes(const struct ktopic *t, int32_t index); // StopReplica deletes the log
+// Takes the state from a controller's message if it is newer. replicas_n 0: they are not known.
+void kleaders_update(struct ktopic *t, int32_t index, int32_t self, struct kcluster_partition is);
+
+// Whether the first n partitions exist, and their leaders serve as far as this broker knows.
+bool kleaders_are_ready(const struct kmetadata *meta, const struct ktopic *t,
+                        int32_t n);                       // t may be NULL
+bool kleaders_include_self(const struct kmetadata *meta); // whether this broker leads any partition

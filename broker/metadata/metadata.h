@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kmetadata: what this broker knows of the cluster. Updates come from broker/zk. Applying
+// one returns what has changed, and broker/server passes that to the other parts.
+#pragma once
+#include "broker/metadata/broker_config.h"
+#include "broker/metadata/entities.h"
+#include "broker/metadata/topics.h"
+
+struct kloop;
+
+struct kbroker_self {
+    int32_t id;
+    const char *cluster_id;
+    const char *host_name; // what clients are told for a listener without a host
+};
+
+struct kmetadata {
+    struct env *env;
+    struct kloop *loop;
+    const struct ksettings *set;
+    struct kbroker_self self;
+    struct kbroker_config config; // has the settings in force, to which `set` of all parts points
+    struct ktopics topics;
+    struct kentities entities;
+    struct kcluster_news *brokers; // the latest; NULL: none yet
+    int32_t controller;            // -1: none
+    bool ready;                    // it is complete, so requests are served
+    uint64_t version;              // grows with each change
+};
+
+// What is removed is no longer in the tables, and stays valid until kmetadata_delta_fini().
+struct kmetadata_delta {
+    struct ktopic *removed_topic, *topic;    // the latter is new or changed
+    struct kentity *removed_entity, *entity; // a changed one is removed and added
+    bool brokers, controller, became_ready;
+    bool settings; // of this broker, and so perhaps of all topics
+    struct kcluster_news *spent;
+};
+
+// `file` has the settings of server.properties.
+void kmetadata_init(struct kmetadata *meta, struct kloop *loop, const struct ksettings *file,
+                    struct kbroker_self self);
+void kmetadata_fini(struct kmetadata *meta);
+
+struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_news *n); // takes n
+void kmetadata_delta_fini(struct kmetadata_delta *d);

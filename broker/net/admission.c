@@ -1,0 +1,314 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Kafka: ConnectionQuotas.
+#include "broker/net/admission.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/hash.h"
+#include "base/log_rate.h"
+#include "base/mem.h"
+#include "broker/base/loop.h"
+#include "broker/base/open_files.h"
+#include "broker/metadata/metadata.h"
+#include "broker/net/net.h"
+
+enum {
+    WINDOW_MS = 10000,  // a rate is an average over this time, as in Kafka
+    WAIT_MAX_MS = 30000 // for a rate; clients have given up by then
+};
+
+struct kaddress {
+    struct kname name; // first
+    char text[KADDRESS_TEXT];
+    int64_t count;
+    struct kaccount rate;
+    struct mono unused_since;
+    TAILQ_ENTRY(kaddress) unused_link;
+};
+
+struct koverride {
+    struct slice host;
+    char ip[KADDRESS_TEXT]; // empty: the host has not been found
+    int64_t count_max;
+};
+
+void kaddress_fmt(const struct net_addr *a, char text[KADDRESS_TEXT])
+{
+    const uint8_t *ip = a->ip;
+    if (a->family == 4) {
+        snprintf(text, KADDRESS_TEXT, "%u.%u.%u.%u", ip[0], ip[1], ip[2], ip[3]);
+        return;
+    }
+    size_t n = 0;
+    for (size_t i = 0; i < 16; i += 2) {
+        n += (size_t)snprintf(text + n, KADDRESS_TEXT - n, "%s%x", i ? ":" : "",
+                              (unsigned)ip[i] << 8 | ip[i + 1]);
+    }
+}
+
+// ---- addresses
+
+// An address without connections is kept while its rate may still matter.
+static void forget_unused(struct kadmission *a, struct mono now)
+{
+    for (struct kaddress *x = TAILQ_FIRST(&a->unused), *next;
+         x && mono_diff_ms(now, x->unused_since) >= WINDOW_MS; x = next) {
+        next = TAILQ_NEXT(x, unused_link);
+        TAILQ_REMOVE(&a->unused, x, unused_link);
+        knames_del(&a->addresses, &x->name);
+        mem_free(x);
+    }
+}
+
+static struct kaddress *use_address(struct kadmission *a, const char ip[KADDRESS_TEXT])
+{
+    struct kaddress *x = (struct kaddress *)knames_get(&a->addresses, slice_str(ip));
+    if (!x) {
+        x = mem_zalloc(sizeof(*x));
+        memcpy(x->text, ip, KADDRESS_TEXT);
+        x->name.name = slice_str(x->text);
+        knames_put(&a->addresses, &x->name);
+    } else if (x->count == 0) {
+        TAILQ_REMOVE(&a->unused, x, unused_link);
+    }
+    x->count++;
+    return x;
+}
+
+// The quota connection_creation_rate of an address. INT32_MAX: there is none.
+static double rate_of(const struct knet *net, const char *ip)
+{
+    struct arena mem = {0};
+    struct slice names[] = {slice_str(ip), SLICE_NULL}, value = SLICE_NULL;
+    for (size_t i = 0; i < 2 && !value.p && net->meta->entities.table.n; i++) {
+        const char *path = arena_fmt(&mem, "ips/%.*s", SLICE_ARG(kentity_encode(names[i], &mem)));
+        value = kentity_value(kentities_get(&net->meta->entities, slice_str(path)),
+                              "connection_creation_rate");
+    }
+    int64_t rate;
+    bool is_set = value.p && ksetting_read_rate(value, &rate);
+    arena_fini(&mem);
+    return is_set ? (double)rate : INT32_MAX;
+}
+
+// ---- the limits in force
+
+static void set_ip(struct knet *net, struct koverride *o, enum err e, const struct net_addr *at)
+{
+    if (e) {
+        log_warn(&net->env->log, "max.connections.per.ip.overrides: cannot find the host %.*s",
+                 SLICE_ARG(o->host));
+    } else {
+        kaddress_fmt(at, o->ip);
+    }
+}
+
+// Reads the limits. Returns whether the overrides have changed, whose hosts must then be found.
+static bool read_limits(struct knet *net)
+{
+    struct kadmission *a = &net->admission;
+    struct slice overrides = slice_str(net->set->connections_per_ip_overrides);
+    a->rate.rate = (double)net->set->connection_rate_max;
+    for (size_t i = 0; i < net->set->listeners_n; i++) {
+        a->listeners[i].rate.rate = (double)net->set->listeners[i].connection_rate_max;
+    }
+    if (slice_eq(overrides, buf_slice(&a->overrides_text))) {
+        return false;
+    }
+    buf_clear(&a->overrides_text);
+    buf_put_slice(&a->overrides_text, overrides);
+    a->first_lookup += a->overrides_n;
+    a->overrides_n = 0;
+    struct koverride o = {0};
+    for (struct slice rest = buf_slice(&a->overrides_text); rest.n;) {
+        if (ksetting_next_override(&rest, &o.host, &o.count_max)) {
+            mem_grow((void **)&a->overrides, &a->overrides_cap, a->overrides_n + 1, sizeof(o));
+            a->overrides[a->overrides_n++] = o;
+        }
+    }
+    return true;
+}
+
+void kadmission_init(struct knet *net)
+{
+    struct kadmission *a = &net->admission;
+    knames_init(&a->addresses, net->env->seed);
+    TAILQ_INIT(&a->unused);
+    read_limits(net);
+    for (size_t i = 0; i < a->overrides_n; i++) {
+        struct net_addr at = {0};
+        set_ip(net, &a->overrides[i], net->env->ops->resolve(net->env, a->overrides[i].host, &at),
+               &at);
+    }
+}
+
+void kadmission_fini(struct kadmission *a)
+{
+    size_t i = 0;
+    for (struct kname *x; (x = knames_next(&a->addresses, &i));) {
+        mem_free(x);
+    }
+    knames_fini(&a->addresses);
+    buf_fini(&a->overrides_text);
+    mem_free(a->overrides);
+}
+
+static bool is_protected(const struct knet *net, const struct kconn *c)
+{
+    return net->set->listeners_n > 1 && c->listener == net->set->inter;
+}
+
+static int compare_heard(const void *x, const void *y)
+{
+    const struct kconn *c = *(struct kconn *const *)x, *d = *(struct kconn *const *)y;
+    return c->heard.ns != d->heard.ns ? (c->heard.ns > d->heard.ns) - (c->heard.ns < d->heard.ns)
+                                      : (c->serial > d->serial) - (c->serial < d->serial);
+}
+
+// Closes the least recently used connections until max.connections holds again.
+static void close_excess(struct knet *net)
+{
+    int64_t excess = (int64_t)net->loop->files.connections - net->set->connections_max;
+    if (excess <= 0) {
+        return;
+    }
+    struct kconn **all = mem_alloc(net->loop->files.connections * sizeof(struct kconn *));
+    size_t n = 0;
+    for (size_t i = 0; i < net->at_cap; i++) {
+        struct kconn *c = net->at[i];
+        if (c && c->closing) {
+            excess--;
+        } else if (c && !is_protected(net, c)) {
+            all[n++] = c;
+        }
+    }
+    qsort((void *)all, n, sizeof(struct kconn *), compare_heard);
+    for (size_t i = 0; i < n && (int64_t)i < excess; i++) {
+        kconn_refuse(net, all[i], "it is the least recently used one above max.connections=%lld",
+                     (long long)net->set->connections_max);
+    }
+    mem_free((void *)all);
+}
+
+void kadmission_configure(struct knet *net)
+{
+    struct kadmission *a = &net->admission;
+    bool has_new_hosts = read_limits(net);
+    for (size_t i = 0; has_new_hosts && i < a->overrides_n; i++) {
+        net->env->ops->look_up(net->env, a->first_lookup + i, a->overrides[i].host);
+    }
+    close_excess(net);
+}
+
+void kadmission_on_looked_up(struct knet *net, const struct env_event *ev)
+{
+    struct kadmission *a = &net->admission;
+    if (ev->looked_up.id >= a->first_lookup) { // else the setting has changed again
+        set_ip(net, &a->overrides[ev->looked_up.id - a->first_lookup], ev->looked_up.why,
+               &ev->looked_up.addr);
+    }
+}
+
+// ---- connections
+
+static bool refuse(struct knet *net, const struct kconn *c, const char *key, double value)
+{
+    log_some(&net->env->log, LOG_WARN, LOG_ONE, hash_bytes(0, slice_str(key)),
+             "closed a new connection of %s on listener %s: it would exceed %s=%.0f", c->ip,
+             net->set->listeners[c->listener].name, key, value);
+    return false;
+}
+
+static bool check_counts(struct knet *net, const struct kconn *c)
+{
+    const struct kadmission *a = &net->admission;
+    const char *key = "max.connections.per.ip";
+    int64_t max = net->set->connections_per_ip_max;
+    for (size_t i = 0; i < a->overrides_n; i++) {
+        if (strcmp(a->overrides[i].ip, c->ip) == 0) {
+            key = "its entry of max.connections.per.ip.overrides";
+            max = a->overrides[i].count_max;
+        }
+    }
+    if (c->address->count > max) {
+        return refuse(net, c, key, (double)max);
+    }
+    max = net->set->listeners[c->listener].connections_max;
+    if (a->listeners[c->listener].count > max) {
+        return refuse(net, c, "the listener's max.connections", (double)max);
+    }
+    max = kopen_files_conns_max(net->loop->files.max, net->meta->topics.replicas_here);
+    if ((int64_t)net->loop->files.connections > max && !is_protected(net, c)) {
+        return refuse(net, c, "the connections' share of the limit of open files, ulimit -n",
+                      (double)net->loop->files.max);
+    }
+    max = net->set->connections_max;
+    return (int64_t)net->loop->files.connections <= max || is_protected(net, c) ||
+           refuse(net, c, "max.connections", (double)max);
+}
+
+// How long one more connection would have to wait for a rate, which may be NULL.
+static int32_t wait_for(const struct kaccount *rate, struct mono now)
+{
+    if (!rate) {
+        return 0;
+    }
+    struct kaccount then = *rate;
+    kaccount_owe(&then, now, 1);
+    return kaccount_wait_ms(&then, now, WINDOW_MS, WAIT_MAX_MS);
+}
+
+static bool check_rates(struct knet *net, struct kconn *c)
+{
+    struct kadmission *a = &net->admission;
+    struct mono now = net->env->now;
+    struct kaccount *own = &c->address->rate, *listener = &a->listeners[c->listener].rate;
+    struct kaccount *broker = is_protected(net, c) ? NULL : &a->rate;
+    own->rate = rate_of(net, c->ip);
+    if (wait_for(own, now)) {
+        return refuse(net, c, "the quota connection_creation_rate", own->rate);
+    }
+    const struct kaccount *slower =
+        wait_for(broker, now) > wait_for(listener, now) ? broker : listener;
+    int32_t ms = wait_for(slower, now);
+    if (ms == WAIT_MAX_MS) {
+        return refuse(net, c, "max.connection.creation.rate", slower->rate);
+    }
+    kaccount_owe(own, now, 1);
+    kaccount_owe(listener, now, 1);
+    kaccount_owe(broker, now, 1);
+    if (ms) {
+        log_some(&net->env->log, LOG_INFO, LOG_ONE, 0,
+                 "new connections wait because of max.connection.creation.rate=%.0f", slower->rate);
+        kthrottle_hold(net, c, ms);
+    }
+    return true;
+}
+
+bool kadmission_admit(struct knet *net, struct kconn *c)
+{
+    struct kadmission *a = &net->admission;
+    forget_unused(a, net->env->now);
+    c->address = use_address(a, c->ip);
+    a->listeners[c->listener].count++;
+    if (!check_counts(net, c) || !check_rates(net, c)) {
+        return false;
+    }
+    close_excess(net);
+    return true;
+}
+
+void kadmission_on_closed(struct knet *net, struct kconn *c)
+{
+    struct kadmission *a = &net->admission;
+    if (!c->address) {
+        return;
+    }
+    a->listeners[c->listener].count--;
+    if (--c->address->count == 0) {
+        c->address->unused_since = net->env->now;
+        TAILQ_INSERT_TAIL(&a->unused, c->address, unused_link);
+    }
+}

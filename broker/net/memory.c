@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/net/memory.h"
+#include "broker/base/loop.h"
+#include "broker/net/net.h"
+
+enum { CHECK_MS = 1000 };
+
+// ---- requests
+
+void kbudget_hold(struct knet *net, struct krequest *r, size_t bytes)
+{
+    r->held += bytes;
+    r->conn->held += bytes;
+    net->loop->budget.requests += bytes;
+}
+
+void kbudget_release(struct knet *net, const struct krequest *r)
+{
+    net->loop->budget.requests -= r->held;
+    net->loop->budget.responses -= r->response_held;
+}
+
+// ---- responses
+
+void kbudget_admit_response(struct knet *net, const struct krequest *r, size_t bytes)
+{
+    if (bytes > KBUDGET_SMALL && net->loop->budget.responses > KLIMIT_RESPONSES_BYTES &&
+        !krequest_is_follower_fetch(r)) {
+        kconn_refuse(net, r->conn, "there is no memory for the response to its request %s (%s)",
+                     r->api->name, KLIMIT_NAME(RESPONSES_BYTES));
+    }
+}
+
+void kbudget_hold_response(struct knet *net, struct krequest *r)
+{
+    r->response_held = r->out.n;
+    for (int32_t i = 0; i < r->files_n && !kconn_sends_files(net, r->conn); i++) {
+        r->response_held += r->files[i].n;
+    }
+    net->loop->budget.responses += r->response_held;
+}
+
+void kbudget_on_sent(struct knet *net, struct kconn *c, size_t bytes)
+{
+    struct kunsent *u = &c->on_budget;
+    size_t all = u->bytes + bytes < c->unsent ? u->bytes + bytes : c->unsent;
+    u->since = u->bytes ? u->since : net->env->now;
+    net->loop->budget.responses += all - u->bytes;
+    u->bytes = all;
+}
+
+// ---- while memory is short
+
+// Records that wait for the disk or for followers are not the client's fault.
+static bool hoards_requests(const struct knet *net, const struct kconn *c)
+{
+    const struct krequest *r = TAILQ_FIRST(&c->queue);
+    return c->held > KBUDGET_SMALL && mono_diff_ms(net->env->now, r->came) >= KLIMIT_HOLD_MS &&
+           !(r->head.key == KAPI_produce && r->state == KREQUEST_BEGUN);
+}
+
+static bool hoards_responses(const struct knet *net, const struct kconn *c)
+{
+    return c->on_budget.bytes > KBUDGET_SMALL &&
+           mono_diff_ms(net->env->now, c->on_budget.since) >= KLIMIT_HOLD_MS;
+}
+
+static void on_timer(void *owner)
+{
+    struct knet *net = owner;
+    const struct kbudget *budget = &net->loop->budget;
+    for (size_t i = 0; i < net->at_cap; i++) {
+        struct kconn *c = net->at[i];
+        if (c && budget->requests_full && hoards_requests(net, c)) {
+            kconn_refuse(net, c, "its large requests have waited long, and memory is short (%s)",
+                         KLIMIT_NAME(REQUESTS_BYTES));
+        } else if (c && kbudget_responses_are_short(budget) && hoards_responses(net, c)) {
+            kconn_refuse(net, c, "it does not read its responses, and memory is short (%s)",
+                         KLIMIT_NAME(RESPONSES_BYTES));
+        }
+    }
+}
+
+void kbudget_check(struct knet *net)
+{
+    struct kbudget *budget = &net->loop->budget;
+    bool full = budget->requests > KLIMIT_REQUESTS_BYTES;
+    if (full != budget->requests_full) {
+        budget->requests_full = full;
+        kintake_serve_waiting(net);
+        kconns_resume(net);
+    }
+    if ((full || kbudget_responses_are_short(budget)) && !net->memory_timer.place) {
+        ktimer_init(&net->memory_timer, on_timer, net);
+        kloop_after(net->loop, &net->memory_timer, CHECK_MS);
+    }
+}

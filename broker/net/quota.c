@@ -1,0 +1,218 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Kafka: ClientQuotaManager. It measures rates over a sliding window of ten seconds. An account
+// that may owe as much has the same long-term rate and needs no samples.
+#include "broker/net/quota.h"
+
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "broker/base/loop.h"
+#include "broker/metadata/metadata.h"
+#include "broker/net/authorize.h"
+#include "broker/net/net.h"
+
+enum {
+    WINDOW_S = 10,                // quota.window.num - 1 windows of quota.window.size.seconds
+    WAIT_MAX_MS = 60 * 60 * 1000, // also for a quota of 0
+    WORK_WAIT_MAX_MS = 1000       // for the time of handlers, as in Kafka
+};
+
+static const char *const keys[KQUOTAS] = {"producer_byte_rate", "consumer_byte_rate",
+                                          "request_percentage"};
+
+// ---- accounts
+
+static size_t size_of(const struct kaccount *a)
+{
+    return sizeof(*a) + a->name.name.n;
+}
+
+// Forgets all accounts, except for debtors that together take at most `keep` bytes.
+static void forget_accounts(struct kthrottle *t, struct mono now, size_t keep)
+{
+    struct knames old = t->accounts;
+    knames_init(&t->accounts, old.seed);
+    t->bytes = 0;
+    t->changes++;
+    size_t i = 0;
+    for (struct kaccount *a; (a = (struct kaccount *)knames_next(&old, &i));) {
+        kaccount_owe(a, now, 0);
+        if (a->owed > 0 && t->bytes + size_of(a) <= keep) {
+            t->bytes += size_of(a);
+            knames_put(&t->accounts, &a->name);
+        } else {
+            mem_free(a);
+        }
+    }
+    knames_fini(&old);
+}
+
+void kthrottle_init(struct kthrottle *t, uint64_t seed)
+{
+    *t = (struct kthrottle){.changes = 1};
+    knames_init(&t->accounts, seed);
+}
+
+void kthrottle_fini(struct kthrottle *t)
+{
+    forget_accounts(t, (struct mono){0}, 0);
+    knames_fini(&t->accounts);
+}
+
+void kthrottle_on_entity(struct knet *net, const struct kentity *e, bool comes)
+{
+    bool any = false;
+    for (size_t k = 0; k < KQUOTAS; k++) {
+        if (kentity_value(e, keys[k]).p) {
+            net->throttle.quotas_n[k] += comes ? 1 : (size_t)-1;
+            any = true;
+        }
+    }
+    if (any) {
+        forget_accounts(&net->throttle, net->env->now, 0);
+    }
+}
+
+static void on_timer(void *owner)
+{
+    struct kconn *c = owner;
+    kconn_on_waited(c->net, c);
+}
+
+void kthrottle_hold(struct knet *net, struct kconn *c, int32_t ms)
+{
+    ktimer_init(&c->throttle.timer, on_timer, c);
+    kloop_after(net->loop, &c->throttle.timer, ms);
+}
+
+void kthrottle_drop(struct knet *net, struct kconn *c)
+{
+    kloop_cancel(net->loop, &c->throttle.timer);
+    mem_free(c->throttle.client);
+}
+
+// ---- which quota a client has
+
+enum part { NONE, OWN, DEFAULTS };
+
+// In this order: the first one that has a value counts.
+static const struct {
+    enum part user, client;
+} levels[] = {
+    {OWN, OWN},           {OWN, DEFAULTS},  {OWN, NONE}, {DEFAULTS, OWN},
+    {DEFAULTS, DEFAULTS}, {DEFAULTS, NONE}, {NONE, OWN}, {NONE, DEFAULTS},
+};
+enum { LEVELS = sizeof(levels) / sizeof(*levels) };
+
+static const char *path_of(enum part user_part, enum part client_part, struct slice user,
+                           struct slice client, struct arena *a)
+{
+    struct slice u = kentity_encode(user_part == OWN ? user : SLICE_NULL, a);
+    struct slice c = kentity_encode(client_part == OWN ? client : SLICE_NULL, a);
+    return client_part == NONE ? arena_fmt(a, "users/%.*s", SLICE_ARG(u))
+           : user_part == NONE
+               ? arena_fmt(a, "clients/%.*s", SLICE_ARG(c))
+               : arena_fmt(a, "users/%.*s/clients/%.*s", SLICE_ARG(u), SLICE_ARG(c));
+}
+
+// Everybody whom a default is for has an account of their own.
+static struct kaccount *open_account(struct knet *net, enum kquota kind, const char *whose,
+                                     double rate, struct arena *a)
+{
+    struct knames *all = &net->throttle.accounts;
+    struct slice name = slice_str(arena_fmt(a, "%s %s", keys[kind], whose));
+    struct kaccount *account = (struct kaccount *)knames_get(all, name);
+    if (!account) {
+        account = mem_alloc(sizeof(*account) + name.n);
+        *account =
+            (struct kaccount){.name.name = slice_of(memcpy(account + 1, name.p, name.n), name.n),
+                              .rate = rate,
+                              .at = net->env->now};
+        knames_put(all, &account->name);
+        net->throttle.bytes += size_of(account);
+    }
+    return account;
+}
+
+static struct kaccount *find(struct knet *net, enum kquota kind, struct slice user,
+                             struct slice client, struct arena *a)
+{
+    for (size_t i = 0; net->throttle.quotas_n[kind] && i < LEVELS; i++) {
+        const char *path = path_of(levels[i].user, levels[i].client, user, client, a);
+        struct slice value =
+            kentity_value(kentities_get(&net->meta->entities, slice_str(path)), keys[kind]);
+        if (value.p) {
+            double rate = strtod(arena_fmt(a, "%.*s", SLICE_ARG(value)), NULL);
+            const char *whose = path_of(levels[i].user ? OWN : NONE, levels[i].client ? OWN : NONE,
+                                        user, client, a);
+            // A percentage of one thread's time, which is 1000 ms in a second.
+            return open_account(net, kind, whose, kind == KQUOTA_REQUESTS ? rate * 10 : rate, a);
+        }
+    }
+    return NULL;
+}
+
+static struct kaccount *account_of(struct knet *net, const struct krequest *r, enum kquota kind)
+{
+    struct kthrottle *t = &net->throttle;
+    if (!t->quotas_n[kind] || !r->conn) {
+        return NULL;
+    }
+    struct kthrottled *is = &r->conn->throttle;
+    struct slice client = r->head.client.p ? r->head.client : SLICE_LIT("");
+    client.n = client.n < KLIMIT_STORED_NAME_BYTES ? client.n : KLIMIT_STORED_NAME_BYTES;
+    if (is->changes != t->changes || !is->client || !slice_eq_str(client, is->client)) {
+        struct arena a = {0};
+        if (t->bytes >= KLIMIT_QUOTA_ACCOUNTS_BYTES) {
+            forget_accounts(t, net->env->now, KLIMIT_QUOTA_ACCOUNTS_BYTES / 2);
+        }
+        for (size_t k = 0; k < KQUOTAS; k++) {
+            is->accounts[k] = find(net, (enum kquota)k, slice_str(kaccess_user(r)), client, &a);
+        }
+        mem_free(is->client);
+        is->client = mem_text(client);
+        is->changes = t->changes;
+        arena_fini(&a);
+    }
+    return is->accounts[kind];
+}
+
+// ---- owing
+
+int32_t kthrottle_on_answer(struct knet *net, struct krequest *r)
+{
+    struct mono now = net->env->now;
+    struct kaccount *bytes = NULL;
+    if (krequest_is_follower_fetch(r)) {
+        return 0;
+    }
+    if (r->head.key == KAPI_produce) {
+        bytes = account_of(net, r, KQUOTA_PRODUCE);
+        kaccount_owe(bytes, now, (double)r->frame.n);
+    } else if (r->head.key == KAPI_fetch) {
+        bytes = account_of(net, r, KQUOTA_FETCH);
+        kaccount_owe(bytes, now,
+                     (double)be32_get(r->out.p)); // with the records that are still in files
+    }
+    int32_t ms = kaccount_wait_ms(bytes, now, WINDOW_S * 1000, WAIT_MAX_MS);
+    int32_t work_ms = kaccount_wait_ms(account_of(net, r, KQUOTA_REQUESTS), now, WINDOW_S * 1000,
+                                       WORK_WAIT_MAX_MS);
+    ms = ms > work_ms ? ms : work_ms;
+    if (ms && r->conn) {
+        kthrottle_hold(net, r->conn, ms);
+    }
+    return ms;
+}
+
+void kthrottle_on_work(struct knet *net, const struct krequest *r, double ms)
+{
+    kaccount_owe(account_of(net, r, KQUOTA_REQUESTS), net->env->now, ms);
+}
+
+int64_t kthrottle_room(struct knet *net, const struct krequest *r)
+{
+    const struct kaccount *a =
+        krequest_is_follower_fetch(r) ? NULL : account_of(net, r, KQUOTA_FETCH);
+    return a && a->rate * WINDOW_S < INT32_MAX ? (int64_t)(a->rate * WINDOW_S) : INT32_MAX;
+}

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/replica/append.h"
+#include "broker/replica/manager.h"
+
+enum { MARKER_BYTES = 78 }; // of a batch with a marker
+
+// ---- results ------------------------------------------------------------------------------------
+
+static void release(struct kappend *a)
+{
+    if (--a->left == 0) {
+        kloop_cancel(a->rm->loop, &a->timer);
+        a->done(a);
+    }
+}
+
+// This is where a producer with acks=all gets its result. The partition's core calls it through
+// kpartition_step() when the high watermark passes the batch, or when the leadership ends.
+static void end_part(struct kcommit_wait *wait, int16_t error)
+{
+    struct kappend_part *part = (struct kappend_part *)wait;
+    struct kappend *a = part->of;
+    struct kpartition *p = kpartition_of(part->work);
+    part->error = error;
+    if (!error && a->task.op == KTASK_END_TXN && p->listener) {
+        p->listener->on_marker(p->listener, p->index, &part->work->append.txn);
+    }
+    if (a->on_part) {
+        a->on_part(a, (int32_t)(part - a->parts));
+    }
+    release(a);
+}
+
+static void on_timeout(void *owner)
+{
+    struct kappend *a = owner;
+    a->left++;
+    for (struct kappend_part *part = a->parts; part < a->parts + a->parts_n; part++) {
+        if (part->wait.producer.waits) {
+            kpart_forget_producer(&kpartition_of(part->work)->core, &part->wait.producer);
+            end_part(&part->wait, KERR_REQUEST_TIMED_OUT);
+        }
+    }
+    release(a);
+}
+
+static void on_written(struct ktask *task)
+{
+    struct kappend *a = (struct kappend *)task;
+    a->left = task->work_n + 1;
+    for (struct kappend_part *part = a->parts; part < a->parts + a->parts_n; part++) {
+        const struct kwork *w = part->work;
+        if (!w) {
+            continue;
+        }
+        kpartition_saw(w, w->error || w->append.out.duplicate ? 0 : w->append.n);
+        if (w->error || a->skips_isr) {
+            end_part(&part->wait, w->error);
+        } else {
+            kpartition_await_commit(kpartition_of(w), w->append.out.last_offset, &part->wait);
+        }
+    }
+    if (a->on_written) {
+        a->on_written(a);
+    }
+    if (a->left > 1) {
+        kloop_after(a->rm->loop, &a->timer, a->timeout_ms);
+    }
+    release(a);
+}
+
+// ---- beginning ----------------------------------------------------------------------------------
+
+void kappend_init(struct kmanager *rm, struct kappend *a, struct arena *mem, size_t parts_max)
+{
+    *a = (struct kappend){.task = {.op = KTASK_APPEND, .done = on_written}, .rm = rm};
+    a->task.work = arena_alloc(mem, (parts_max + 1) * sizeof(*a->task.work));
+    a->parts = arena_alloc(mem, (parts_max + 1) * sizeof(*a->parts));
+    ktimer_init(&a->timer, on_timeout, a);
+}
+
+void kappend_add_batch(struct kappend *a, struct kpartition *p, struct slice batch, bool continues)
+{
+    struct kwork *w = &a->task.work[a->task.work_n++];
+    *w = (struct kwork){
+        .log = &p->log,
+        .epoch = p->core.epoch,
+        .append = {.batch = (uint8_t *)(uintptr_t)batch.p, .n = batch.n, .continues = continues}};
+    a->parts[a->parts_n++] = (struct kappend_part){.wait.done = end_part, .of = a, .work = w};
+}
+
+void kappend_add_marker(struct kappend *a, struct slice topic, int32_t partition,
+                        const struct plog_txn *txn)
+{
+    int16_t error;
+    struct kpartition *p = kpartition_find(a->rm, topic, partition, -1, &error);
+    if (txn->producer_id < 0 || txn->producer_epoch < 0) {
+        error = KERR_INVALID_REQUEST;
+    } else if (p && !kpart_has_enough(&p->core)) {
+        error = KERR_NOT_ENOUGH_REPLICAS;
+    }
+    if (!p || error) {
+        a->parts[a->parts_n++] = (struct kappend_part){.error = error};
+        return;
+    }
+    a->task.op = KTASK_END_TXN;
+    kappend_add_batch(a, p, (struct slice){NULL, MARKER_BYTES}, false);
+    a->task.work[a->task.work_n - 1].append.txn = *txn;
+    kwriters_forget(&p->writers, txn->producer_id);
+}
+
+bool kappend_begin(struct kappend *a)
+{
+    if (a->task.work_n) {
+        kstore_put(a->rm->store, &a->task);
+    }
+    return a->task.work_n > 0;
+}

@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/replica/condition.h"
+
+#include "base/mem.h"
+#include "broker/log/incomplete.h"
+#include "broker/log/salvage.h"
+#include "broker/metadata/brokers.h"
+#include "broker/metadata/leaders.h"
+#include "broker/metadata/metadata.h"
+#include "broker/replica/manager.h"
+#include "broker/replica/replica.h"
+
+enum {
+    REPORT_PAUSE_MS = 20, // changes of that time share a report, which lists all replicas
+    WITHHOLD_MS = 5000    // for the controller to replace a damaged replica
+};
+
+// The latest decision, also while the replica is closed. NULL: its topic goes.
+static const struct kcluster_partition *known(const struct kpartition *p)
+{
+    const struct kcluster_topic *t = p->topic ? p->topic->is : NULL;
+    return t && !t->deleting && p->index < t->partitions_n ? kleaders_latest(p->topic, p->index)
+                                                           : NULL;
+}
+
+static bool is_in_isr(const struct kmanager *rm, const struct kcluster_partition *is)
+{
+    return is && kcluster_ids_have(is->isr, is->isr_n, rm->self);
+}
+
+// ---- small tasks for the lane
+
+struct chore {
+    struct ktask task; // first
+    struct kwork work;
+    int64_t damaged;
+};
+
+static void on_chore(struct ktask *task)
+{
+    mem_free(task);
+}
+
+static void begin_chore(struct kmanager *rm, struct kpartition *p,
+                        void (*run)(struct kstore *s, struct ktask *task))
+{
+    struct chore *c = mem_zalloc(sizeof(*c));
+    c->task = (struct ktask){
+        .op = KTASK_RUN, .work = &c->work, .work_n = 1, .run = run, .done = on_chore};
+    c->work.log = &p->log;
+    c->damaged = p->condition.repaired_at;
+    kstore_put(rm->store, &c->task);
+}
+
+static void unmark(struct kstore *s, struct ktask *task)
+{
+    (void)s;
+    plog_unmark(task->work->log->plog);
+}
+
+static void drop_salvage(struct kstore *s, struct ktask *task)
+{
+    (void)s;
+    (void)!plog_salvage_drop(task->work->log->plog, ((struct chore *)task)->damaged);
+}
+
+// ---- incomplete replicas
+
+bool kcondition_is_relied_on(const struct kmanager *rm, const struct kpartition *p)
+{
+    bool had_log =
+        (p->log.state.segments && !p->removed) || p->topic->is->partitions[p->index].before_start;
+    return had_log && is_in_isr(rm, known(p));
+}
+
+static bool is_only_replica(const struct kmanager *rm, const struct kcluster_partition *is)
+{
+    return is->isr_n == 1 && is->replicas_n == 1 && is->replicas[0] == rm->self;
+}
+
+void kcondition_on_opened(struct kmanager *rm, struct kpartition *p, bool is_incomplete)
+{
+    const struct kcluster_partition *is = known(p);
+    p->condition.is_incomplete = is && is_incomplete;
+    p->condition.incomplete_in = is ? is->leader_epoch : -1;
+    if (!is_incomplete || !is_in_isr(rm, is) || is_only_replica(rm, is)) {
+        return;
+    }
+    struct slice topic = p->topic->is->name;
+    log_some(&rm->env->log, LOG_WARN, LOG_MANY, 0,
+             "%.*s-%d: the log is missing, cut short or an old copy, so this replica does not "
+             "lead. If the partition has no leader, start all of its replicas. If one is lost for "
+             "good, run kafka-leader-election.sh --election-type unclean --topic %.*s "
+             "--partition %d, and accept the loss of what only that one had",
+             SLICE_ARG(topic), p->index, SLICE_ARG(topic), p->index);
+}
+
+// Whether an incomplete replica is to lead all the same. Kafka's controller forces nobody.
+static bool has_to_lead(const struct kmanager *rm, const struct kpartition *p,
+                        const struct kcluster_partition *is)
+{
+    bool is_forced = is->forced && is->leader_epoch > p->condition.incomplete_in;
+    bool is_unclean = is->isr_n == 1 && p->topic->conf.unclean_election &&
+                      kbrokers_have_kafka_controller(rm->meta);
+    return is->leader == rm->self && (is_forced || is_unclean || is_only_replica(rm, is));
+}
+
+void kcondition_on_decision(struct kmanager *rm, struct kpartition *p,
+                            const struct kcluster_partition *is)
+{
+    struct kcondition *c = &p->condition;
+    if (c->is_incomplete && (!is_in_isr(rm, is) || has_to_lead(rm, p, is))) {
+        if (is->leader == rm->self) {
+            log_some(&rm->env->log, LOG_WARN, LOG_MANY, 0,
+                     "%.*s-%d: this replica may have lost records, and leads because no other "
+                     "has more; its log ends at offset %lld",
+                     SLICE_ARG(p->topic->is->name), p->index, (long long)p->log.state.end);
+        }
+        c->is_incomplete = false;
+        begin_chore(rm, p, unmark);
+    }
+    if (c->drops_salvage && is_in_isr(rm, is)) {
+        log_info(&rm->env->log, "%.*s-%d is repaired", SLICE_ARG(p->topic->is->name), p->index);
+        c->drops_salvage = c->was_repaired = false;
+        begin_chore(rm, p, drop_salvage);
+    }
+}
+
+int32_t kcondition_leader(const struct kmanager *rm, const struct kpartition *p,
+                          const struct kcluster_partition *is)
+{
+    bool rests = rm->store->dirs_full[p->log.dir] && !is_in_isr(rm, is);
+    return p->condition.is_incomplete || rests ? -1 : is->leader;
+}
+
+// ---- damaged replicas
+
+// The damage is remembered here because a log that is opened again may not find it by itself. If a
+// repair has brought the same gap again, the other replicas have it, too.
+void kcondition_on_log(struct kmanager *rm, struct kpartition *p)
+{
+    struct kcondition *c = &p->condition;
+    bool was_damaged = c->is_damaged;
+    if (p->log.state.damaged >= 0) {
+        c->damaged_at = p->log.state.damaged;
+        c->is_damaged = !c->was_repaired || c->repaired_at != c->damaged_at;
+    } else if (c->damaged_at < p->log.state.start || c->damaged_at >= p->log.state.end) {
+        c->is_damaged = false;
+    }
+    if (c->is_damaged != was_damaged) {
+        c->damaged_since = rm->env->now;
+        kcondition_review(rm, p);
+    }
+}
+
+// A leader that has got a fetch of this replica may be adding it to the ISR. So a repair, which
+// shortens the log, begins only before the first fetch of an epoch.
+void kcondition_on_role(struct kmanager *rm, struct kpartition *p,
+                        const struct kcluster_partition *is)
+{
+    struct kcondition *c = &p->condition;
+    bool has_fetched = !c->repairs && is->leader_epoch < c->unfetched_from;
+    c->repairs = c->is_damaged && !has_fetched && !is_in_isr(rm, is);
+    if (kcondition_leader(rm, p, is) >= 0) {
+        c->unfetched_from = is->leader_epoch + 1;
+    }
+}
+
+bool kcondition_withholds(const struct kmanager *rm, const struct kpartition *p)
+{
+    if (p->condition.is_incomplete) { // OFFSET_OUT_OF_RANGE would reset a consumer's position
+        return true;
+    }
+    const struct kcluster_partition *is = p->condition.is_damaged ? known(p) : NULL;
+    return is && (is->isr_n > 1 || !is_in_isr(rm, is)) &&
+           mono_diff_ms(rm->env->now, p->condition.damaged_since) < WITHHOLD_MS;
+}
+
+// ---- reports
+
+static enum kflaw flaw_of(const struct kmanager *rm, const struct kpartition *p)
+{
+    if (p->condition.is_incomplete) {
+        return KFLAW_INCOMPLETE;
+    }
+    if (p->condition.is_damaged) {
+        return KFLAW_DAMAGED;
+    }
+    return p->log.state.segments && rm->store->dirs_full[p->log.dir] ? KFLAW_FULL : KFLAW_NONE;
+}
+
+bool kcondition_is_offline(const struct kmanager *rm, const struct kpartition *p)
+{
+    const struct kcluster_partition *is = known(p);
+    enum kflaw flaw =
+        is_in_isr(rm, is) && kbrokers_have_kafka_controller(rm->meta) ? flaw_of(rm, p) : KFLAW_NONE;
+    if (flaw == KFLAW_INCOMPLETE) {
+        return !has_to_lead(rm, p, is);
+    }
+    return flaw != KFLAW_NONE && is->isr_n > 1;
+}
+
+void kcondition_review(struct kmanager *rm, struct kpartition *p)
+{
+    struct kcondition *c = &p->condition;
+    const struct kcluster_partition *is = known(p);
+    bool tells_end = is && is->leader < 0 && is->version >= 0 && p->state == KPARTITION_OPEN &&
+                     p->core.epoch == is->leader_epoch;
+    struct kcluster_condition now = {.partition = p->index,
+                                     .flaw = tells_end || is_in_isr(rm, is) ? flaw_of(rm, p)
+                                                                            : KFLAW_NONE,
+                                     .leader_epoch = is ? is->leader_epoch : -1,
+                                     .log_epoch = tells_end ? p->log.state.leader_epoch : -1,
+                                     .end = tells_end ? p->log.state.end : -1,
+                                     .high_watermark = tells_end ? p->core.high_watermark : -1};
+    bool is_reported = tells_end || now.flaw != KFLAW_NONE;
+    bool differs = now.flaw != c->report.flaw || now.leader_epoch != c->report.leader_epoch ||
+                   now.end != c->report.end;
+    rm->conditions.changed |= is_reported != c->is_reported || (is_reported && differs);
+    c->is_reported = is_reported;
+    c->report = now;
+    bool is_offline = kcondition_is_offline(rm, p);
+    rm->control.offline_changed |= is_offline != c->is_offline;
+    c->is_offline = is_offline;
+}
+
+// Returns how many replicas are reported. `to` may be NULL.
+static int32_t collect(const struct kmanager *rm, struct kcluster_condition *to, struct arena *mem)
+{
+    int32_t n = 0;
+    size_t at = 0;
+    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
+        struct slice name = SLICE_NULL;
+        for (int32_t i = 0; i < t->replicas_n; i++) {
+            const struct kcondition *c = &t->replicas[i]->condition;
+            if (c->is_reported && to) {
+                name = name.p ? name : arena_copy(mem, t->is->name);
+                to[n] = c->report;
+                to[n].topic = name;
+            }
+            n += c->is_reported;
+        }
+    }
+    return n;
+}
+
+void kconditions_run(struct kmanager *rm)
+{
+    struct kconditions *all = &rm->conditions;
+    if (!all->changed || all->pause.place || kloop_is_stopping(rm->loop)) {
+        return;
+    }
+    struct kcluster_ask *ask = kcluster_ask_new(KCLUSTER_CONDITIONS, 0);
+    size_t n = (size_t)collect(rm, NULL, NULL);
+    ask->conditions = arena_alloc(&ask->mem, (n + 1) * sizeof(*ask->conditions));
+    ask->conditions_n = collect(rm, ask->conditions, &ask->mem);
+    kadmin_send(rm->admin, ask);
+    all->changed = false;
+    kloop_after(rm->loop, &all->pause, REPORT_PAUSE_MS + (int64_t)n / 20);
+}

@@ -1,0 +1,295 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/replica/fetch.h"
+#include "broker/replica/manager.h"
+#include "broker/replica/replica.h"
+
+enum {
+    // Partitions of a session that one fetch reads. The others are the first ones of the next.
+    READS_MAX = 1024,
+    SHORT_READ_BYTES = 256 * 1024, // of a read while many others hold memory
+    HOLD_MIN_MS = 2
+};
+
+void kfetches_init(struct kmanager *rm)
+{
+    TAILQ_INIT(&rm->fetches.sessions.cached);
+    TAILQ_INIT(&rm->fetches.due);
+    TAILQ_INIT(&rm->fetches.followers);
+}
+
+// ---- waiting
+
+static void set_state(struct kmanager *rm, struct kfetch *f, enum kfetch_state to)
+{
+    bool follows = f->session->replica >= 0;
+    if (f->state == KFETCH_DUE) {
+        TAILQ_REMOVE(&rm->fetches.due, f, link);
+    } else if (f->state == KFETCH_WAITING && follows) {
+        TAILQ_REMOVE(&rm->fetches.followers, f, link);
+    }
+    f->state = to;
+    if (to == KFETCH_DUE) {
+        TAILQ_INSERT_TAIL(&rm->fetches.due, f, link);
+    } else if (to == KFETCH_WAITING && follows) {
+        TAILQ_INSERT_TAIL(&rm->fetches.followers, f, link);
+    }
+}
+
+static void end_wait(struct kmanager *rm, struct kfetch *f)
+{
+    f->last = true;
+    if (f->state == KFETCH_WAITING) {
+        kloop_cancel(rm->loop, &f->timer);
+        set_state(rm, f, KFETCH_DUE);
+    }
+}
+
+static void on_timer(void *owner)
+{
+    struct kfetch *f = owner;
+    end_wait(f->rm, f);
+}
+
+static void wait(struct kmanager *rm, struct kfetch *f)
+{
+    ktimer_init(&f->timer, on_timer, f);
+    kloop_at(rm->loop, &f->timer, f->deadline);
+    f->has_waited = true;
+    set_state(rm, f, KFETCH_WAITING);
+    if (f->found >= f->min_bytes) {
+        end_wait(rm, f);
+    }
+}
+
+static void wait_at_most(const struct kmanager *rm, struct kfetch *f, int64_t ms)
+{
+    struct mono at = mono_add_ms(rm->env->now, ms);
+    f->deadline = at.ns < f->deadline.ns ? at : f->deadline;
+}
+
+void kfetch_cancel(struct kfetch *f)
+{
+    f->is_cancelled = true;
+    end_wait(f->rm, f);
+}
+
+void kfetches_on_change(struct kmanager *rm, struct kpartition *p)
+{
+    struct kslot *x;
+    TAILQ_FOREACH (x, &p->slots, partition_link) {
+        struct kfetch *f = x->session->fetch;
+        int64_t gain = kslot_take_gain(x);
+        kslot_set_dirty(x, true);
+        if (!f || f->state == KFETCH_DUE) {
+            continue;
+        }
+        f->found += gain;
+        if ((f->state == KFETCH_WAITING && f->found >= f->min_bytes) || kslot_is_urgent(rm, x)) {
+            end_wait(rm, f);
+        }
+    }
+}
+
+void kfetches_on_stop(struct kmanager *rm, struct kpartition *p)
+{
+    for (struct kslot *x; (x = TAILQ_FIRST(&p->slots));) {
+        kslot_attach(x, NULL);
+        kslot_set_dirty(x, true);
+        x->found.error = KERR_NOT_LEADER_OR_FOLLOWER; // for a read that is under way
+        if (x->session->fetch) {
+            end_wait(rm, x->session->fetch);
+        }
+    }
+}
+
+// A follower cannot ask for a new partition while its fetch waits here, and producers wait for that
+// follower. It hears of the epoch at about the same time as this broker. So its fetches return at
+// once now, and wait the longer the older the epoch is.
+void kfetches_on_epoch(struct kmanager *rm)
+{
+    rm->fetches.led_since = rm->env->now;
+    for (struct kfetch *f; (f = TAILQ_FIRST(&rm->fetches.followers));) {
+        end_wait(rm, f);
+    }
+}
+
+static int64_t hold_ms(const struct kmanager *rm)
+{
+    return HOLD_MIN_MS + mono_diff_ms(rm->env->now, rm->fetches.led_since) / 4;
+}
+
+// ---- reading
+
+// Whether the budget has room for those of the records that would be in memory until they are sent.
+static bool has_memory(const struct kmanager *rm, const struct ktask *t)
+{
+    const struct kfetch *f = t->owner;
+    bool copies_files = f->copies_files && !f->is_cancelled;
+    size_t bytes = t->data.n;
+    for (int32_t i = 0; copies_files && i < t->work_n; i++) {
+        bytes += t->work[i].read.range.file ? t->work[i].read.n : 0;
+    }
+    return f->session->replica >= 0 || bytes <= KBUDGET_SMALL ||
+           !kbudget_responses_are_short(&rm->loop->budget);
+}
+
+static void on_read(struct ktask *t)
+{
+    struct kfetch *f = t->owner;
+    struct kmanager *rm = f->rm;
+    bool may_send = has_memory(rm, t);
+    int64_t bytes = 0;
+    rm->loop->budget.excess -= t->excess;
+    rm->loop->budget.reads -= f->reserved;
+    for (int32_t i = 0; i < t->work_n; i++) {
+        struct kwork *w = &t->work[i];
+        kpartition_saw(w, 0);
+        w->read.n = may_send ? w->read.n : 0;
+        bytes += (int64_t)w->read.n;
+        f->last |= w->error != KERR_NONE;
+    }
+    if (f->last || bytes >= f->min_bytes) {
+        kfetch_answer(rm, f);
+        return;
+    }
+    kfetch_forget_records(rm, f);
+    f->found += bytes;
+    wait(rm, f);
+}
+
+// Only the read shows whether records stay in their files, so each one of a consumer counts.
+static void reserve(struct kmanager *rm, struct kfetch *f)
+{
+    struct ktask *t = &f->task;
+    size_t bytes = 0;
+    for (int32_t i = 0; i < t->work_n && bytes < t->room; i++) {
+        bytes += t->work[i].read.max;
+    }
+    bytes = bytes < t->room ? bytes : t->room;
+    bool is_short = rm->loop->budget.reads > KLIMIT_RESPONSES_BYTES / 2;
+    f->reserved = is_short && bytes > SHORT_READ_BYTES ? SHORT_READ_BYTES : bytes;
+    rm->loop->budget.reads += f->reserved;
+    t->all_excess = &rm->loop->budget.excess;
+    t->room = f->reserved < bytes ? f->reserved : t->room;
+}
+
+// Reads the first n slots that have records.
+static void read(struct kmanager *rm, struct kfetch *f, int32_t n)
+{
+    struct ktask *t = &f->task;
+    *t = (struct ktask){.op = KTASK_READ,
+                        .converts = f->version < KFETCH_VERSION_FORMAT_2,
+                        .format = (int8_t)(f->version >= KFETCH_VERSION_FORMAT_1),
+                        .work = arena_alloc(f->mem, (size_t)n * sizeof(*t->work)),
+                        .owner = f,
+                        .done = on_read,
+                        .on_cold = kpartitions_saw,
+                        .room = f->room,
+                        .committed = f->session->committed,
+                        .from_files = f->version >= KFETCH_VERSION_FORMAT_2};
+    for (struct kslot *x = TAILQ_FIRST(&f->session->dirty); x && t->work_n < n;
+         x = TAILQ_NEXT(x, dirty_link)) {
+        int32_t max = x->asked.partition_max_bytes;
+        if (x->found.has_records) {
+            x->found.read = &t->work[t->work_n++];
+            *x->found.read = (struct kwork){.log = &x->partition->log,
+                                            .read = {.offset = x->asked.fetch_offset,
+                                                     .limit = x->limit,
+                                                     .max = max > 0 ? (size_t)max : 0}};
+        }
+    }
+    if (f->session->replica < 0) {
+        reserve(rm, f);
+    }
+    kstore_put(rm->store, t);
+}
+
+static void throttle(struct kmanager *rm, struct kfetch *f, struct kslot *x)
+{
+    struct kreplica_rate *rate = &rm->fetchers.sent;
+    int64_t ms = kreplica_rate_wait_ms(rate, rm->env->now);
+    if (ms) {
+        x->found.has_records = false;
+        wait_at_most(rm, f, ms);
+    } else {
+        f->room = kreplica_rate_room(rate, f->room);
+    }
+}
+
+// A request without a cached session can name a partition many times. The slots of one request are
+// attached one after the other.
+static bool is_repeated(const struct kslot *x)
+{
+    const struct kslot *before = x->partition ? TAILQ_PREV(x, kslots, partition_link) : NULL;
+    return before && before->session == x->session;
+}
+
+static void run(struct kmanager *rm, struct kfetch *f)
+{
+    struct kslot *x;
+    int32_t n = 0;
+    TAILQ_FOREACH (x, &f->session->dirty, dirty_link) {
+        kslot_examine(rm, x);
+        if (is_repeated(x)) {
+            x->found.has_records = false;
+            f->last = true;
+        }
+        if (x->found.has_records && kslot_is_throttled(x)) {
+            throttle(rm, f, x);
+        }
+        n += x->found.has_records;
+        f->last |= x->found.error || x->found.preferred >= 0 || x->found.diverging.epoch >= 0 ||
+                   kslot_is_urgent(rm, x);
+    }
+    if (n > READS_MAX && f->session->cache) {
+        n = READS_MAX;
+        f->last = true;
+    }
+    if (f->session->replica >= 0) {
+        wait_at_most(rm, f, hold_ms(rm));
+    }
+    f->found = 0;
+    set_state(rm, f, KFETCH_READING);
+    if (n && !f->is_cancelled) {
+        read(rm, f, n);
+    } else if (f->last) {
+        kfetch_answer(rm, f);
+    } else {
+        wait(rm, f);
+    }
+}
+
+void kfetches_run(struct kmanager *rm)
+{
+    for (struct kfetch *f; (f = TAILQ_FIRST(&rm->fetches.due));) {
+        run(rm, f);
+    }
+}
+
+bool kfetches_are_due(const struct kmanager *rm)
+{
+    return !TAILQ_EMPTY(&rm->fetches.due);
+}
+
+// ---- the request
+
+int16_t kfetch_begin(struct kmanager *rm, struct kfetch *f)
+{
+    const struct fetch_request *q = f->request;
+    int16_t error;
+    struct ksession *s = f->session = ksession_begin(rm, f, &error);
+    if (!s) {
+        return error;
+    }
+    int64_t room = q->max_bytes < rm->set->fetch_max ? q->max_bytes : rm->set->fetch_max;
+    room = room < f->quota_bytes ? room : f->quota_bytes;
+    bool is_empty = TAILQ_EMPTY(&s->dirty) && TAILQ_EMPTY(&s->clean);
+    f->rm = rm;
+    f->state = KFETCH_DUE;
+    f->deadline = mono_add_ms(rm->env->now, q->max_wait_ms);
+    f->min_bytes = q->min_bytes;
+    f->last = q->max_wait_ms <= 0 || q->min_bytes <= 0 || is_empty;
+    f->room = room > KLIMIT_FETCH_BYTES ? KLIMIT_FETCH_BYTES : room > 0 ? (size_t)room : 0;
+    TAILQ_INSERT_TAIL(&rm->fetches.due, f, link);
+    return KERR_NONE;
+}

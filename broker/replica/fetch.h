@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Fetch, by consumers and by followers.
+//
+//   request -> its session (fetch_session.c) -> DUE: what has each dirty slot? (fetch_slot.c)
+//        records: READING -> answer (fetch_answer.c)
+//        too few: WAITING -> enough was appended, or max.wait has passed -> DUE, for the last time
+//
+// A fetch holds no records while it waits.
+#pragma once
+#include "broker/replica/fetch_session.h"
+#include "broker/store/store.h"
+
+struct kmanager;
+struct kpartition;
+
+// From these versions on clients expect records in format 1, and in format 2.
+enum { KFETCH_VERSION_FORMAT_1 = 2, KFETCH_VERSION_FORMAT_2 = 4 };
+
+enum kfetch_state { KFETCH_DUE, KFETCH_READING, KFETCH_WAITING };
+
+// An operation that serves one Fetch request.
+struct kfetch {
+    // Set by the caller, who zeroes the rest.
+    const struct fetch_request *request;
+    int16_t version;
+    struct arena *mem;       // it lasts until `done` returns
+    struct ksession **cache; // where the connection keeps its session; see ksessions_drop()
+    int64_t quota_bytes;     // the most records that the client's quota allows
+    bool is_partial;         // authorization has removed topics from the request
+    bool copies_files;       // the connection cannot send from files, because of TLS
+    bool (*may_read)(void *owner, struct slice topic);
+    // The response is valid during the call. It has a gap for each of `files`, which `done` takes.
+    void (*done)(struct kfetch *f, const struct fetch_response *response);
+    void *owner;
+
+    struct plog_range *files; // in `mem`
+    int32_t files_n;
+    struct kmanager *rm;
+    struct ktimer timer;
+    bool is_cancelled;
+    struct ksession *session;
+    enum kfetch_state state;
+    struct ktask task;
+    struct mono deadline;
+    int64_t min_bytes, found; // found: by the last read, and new since it began
+    size_t room;              // for records
+    size_t reserved;          // on the budget, for the read that is under way
+    bool has_waited;
+    bool last; // it does not wait any more
+    TAILQ_ENTRY(kfetch) link;
+};
+
+struct kfetches {
+    struct ksessions sessions;
+    TAILQ_HEAD(, kfetch) due, followers; // the latter: those of followers that are WAITING
+    struct mono led_since;               // when the latest epoch with followers began here
+};
+
+void kfetches_init(struct kmanager *rm);
+// Returns the error of the whole request, or NONE if the operation has begun.
+int16_t kfetch_begin(struct kmanager *rm, struct kfetch *f);
+void kfetch_cancel(struct kfetch *f); // `done` comes soon, and nothing more is read
+
+// Continues the fetches that are due.
+void kfetches_run(struct kmanager *rm);
+bool kfetches_are_due(const struct kmanager *rm);
+// An offset, the epoch or the in-sync replicas of a partition have changed.
+void kfetches_on_change(struct kmanager *rm, struct kpartition *p);
+// The partition is not served any more, or changes its role.
+void kfetches_on_stop(struct kmanager *rm, struct kpartition *p);
+// This broker has begun an epoch as the leader of a partition with followers.
+void kfetches_on_epoch(struct kmanager *rm);
+
+// ---- fetch_slot.c, for the files of Fetch. All but the first need a slot that is attached.
+
+// Attaches the slot if its partition is open, and sets x->found.
+void kslot_examine(struct kmanager *rm, struct kslot *x);
+struct kborders kslot_borders(const struct kslot *x);
+// How many bytes have become readable since the slot last looked.
+int64_t kslot_take_gain(struct kslot *x);
+// Whether the client has to hear of a change at once, also without records.
+bool kslot_is_urgent(const struct kmanager *rm, const struct kslot *x);
+// Whether the next fetch would find nothing, unless the partition changes.
+bool kslot_is_settled(const struct kslot *x);
+// Whether leader.replication.throttled.rate limits what it gets.
+bool kslot_is_throttled(const struct kslot *x);
+
+// ---- fetch_answer.c
+
+// Answers with what was found and read. The fetch is gone afterwards.
+void kfetch_answer(struct kmanager *rm, struct kfetch *f);
+// Frees what was read.
+void kfetch_forget_records(struct kmanager *rm, struct kfetch *f);

@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What one partition has for a fetch. A consumer reads what is committed, at the leader or at a
+// follower in its rack (KIP-392). A follower reads up to the end of the leader's log, and its
+// offset acknowledges all records below.
+#include "broker/metadata/brokers.h"
+#include "broker/metadata/metadata.h"
+#include "broker/replica/manager.h"
+#include "broker/replica/replica.h"
+
+enum { KREPLICA_DEBUGGING = -2 }; // the replica id of tools that read from any replica
+
+static bool is_follower(const struct kslot *x)
+{
+    return x->session->replica >= 0;
+}
+
+static bool reads_by_rack(const struct kmanager *rm)
+{
+    return *rm->set->replica_selector != '\0';
+}
+
+static int64_t limit_of(const struct kslot *x)
+{
+    const struct kpart *core = &x->partition->core;
+    return is_follower(x) ? core->log.end : kpart_limit(core, x->session->committed);
+}
+
+struct kborders kslot_borders(const struct kslot *x)
+{
+    const struct kpart *core = &x->partition->core;
+    return (struct kborders){core->log.start, kpart_limit(core, true), core->high_watermark};
+}
+
+// The count is an estimate. It lacks what was appended before the role began, and for a reader of
+// committed records it reaches up to the high watermark.
+int64_t kslot_take_gain(struct kslot *x)
+{
+    int64_t limit = limit_of(x), bytes = kpart_bytes(&x->partition->core, !is_follower(x));
+    if (limit == x->limit) {
+        return 0;
+    }
+    int64_t gain = bytes > x->bytes ? bytes - x->bytes : 1;
+    x->limit = limit;
+    x->bytes = bytes;
+    return limit > x->asked.fetch_offset ? gain : 0;
+}
+
+// Consumers at a follower see records only when the follower knows the high watermark. Without
+// them it goes along with the next records, which saves a round trip for each batch.
+bool kslot_is_urgent(const struct kmanager *rm, const struct kslot *x)
+{
+    const struct kpart *core = &x->partition->core;
+    if (x->epoch != core->epoch) {
+        return true;
+    }
+    return is_follower(x) && x->session->cache &&
+           (x->told.start != core->log.start ||
+            (reads_by_rack(rm) && x->told.high_watermark != core->high_watermark));
+}
+
+// A follower that is not in sync gets there by a fetch, so each of its fetches counts.
+bool kslot_is_settled(const struct kslot *x)
+{
+    const struct kpart *core = &x->partition->core;
+    if (x->epoch != core->epoch || x->asked.fetch_offset < limit_of(x)) {
+        return false;
+    }
+    const struct kpart_replica *r = kpart_replica(core, x->session->replica);
+    return !is_follower(x) || (r && r->in_sync && r->end == x->asked.fetch_offset);
+}
+
+bool kslot_is_throttled(const struct kslot *x)
+{
+    if (!x->partition->throttles_leader) {
+        return false;
+    }
+    const struct kpart_replica *r = kpart_replica(&x->partition->core, x->session->replica);
+    return r && !r->in_sync;
+}
+
+// ---- followers
+
+// Whether the follower is not registered, or the fetch is one of a former registration (KIP-903).
+static bool is_gone(const struct kmanager *rm, const struct kslot *x)
+{
+    const struct fetch_request *q = x->session->fetch->request;
+    const struct kcluster_broker *at = kbrokers_find(rm->meta, x->session->replica);
+    int64_t epoch = q->replica_state.replica_id >= 0 ? q->replica_state.replica_epoch : -1;
+    return !at || (epoch >= 0 && epoch != at->epoch);
+}
+
+// Messages of formats 0 and 1 have no epochs. If a returning follower has only those, it shares
+// nothing with this log from the start of the first epoch on. Kafka's followers see to that
+// themselves. One in the ISR is not cut below the high watermark: after the first epoch, a leader
+// of Kafka may have written old formats again.
+static bool predates_epochs(const struct kmanager *rm, const struct kslot *x)
+{
+    const struct fetch_request_partition *q = &x->asked;
+    const struct kpart_replica *r = kpart_replica(&x->partition->core, x->session->replica);
+    const struct plog_epochs *epochs = &x->partition->epochs;
+    if (q->last_fetched_epoch >= 0 || q->log_start_offset >= q->fetch_offset || r->end >= 0 ||
+        !epochs->n || (r->in_sync && epochs->v[0].start < x->partition->core.high_watermark)) {
+        return false;
+    }
+    const struct kcluster_broker *at = kbrokers_find(rm->meta, r->id);
+    return at && at->ours;
+}
+
+// Kafka: Partition.fetchRecords
+static void examine_for_follower(struct kmanager *rm, struct kslot *x)
+{
+    struct kpartition *p = x->partition;
+    const struct fetch_request_partition *q = &x->asked;
+    int32_t replica = x->session->replica;
+    if (replica == rm->self || !kpart_replica(&p->core, replica)) {
+        x->found.error =
+            q->current_leader_epoch >= 0 ? KERR_UNKNOWN_LEADER_EPOCH : KERR_NOT_LEADER_OR_FOLLOWER;
+        return;
+    }
+    if (x->session->fetch->has_waited || q->fetch_offset < p->core.log.start) {
+        return; // an offset says what the follower had when it asked
+    }
+    // A DeleteRecords request may wait for the follower's new start.
+    rm->waits_are_due |= q->log_start_offset > kpart_replica(&p->core, replica)->start;
+    struct plog_epoch ours = plog_epochs_end(&p->epochs, q->last_fetched_epoch, p->core.log.end);
+    int32_t last_epoch = q->last_fetched_epoch;
+    if (predates_epochs(rm, x)) {
+        ours = p->epochs.v[0];
+        last_epoch = ours.epoch;
+    }
+    p->diverging = (struct kpart_epoch_end){-2, -1};
+    kpartition_step(rm, p,
+                    (struct kpart_event){.type = KPART_FETCHED,
+                                         .fetched = {.replica = replica,
+                                                     .is_gone = is_gone(rm, x),
+                                                     .start = q->log_start_offset,
+                                                     .offset = q->fetch_offset,
+                                                     .last_epoch = last_epoch,
+                                                     .ours = {ours.epoch, ours.start}}});
+    if (p->diverging.epoch >= 0) {
+        x->found.diverging = p->diverging;
+    } else if (p->diverging.epoch == -1) { // it knows a later epoch than its leader
+        x->found.error = KERR_UNKNOWN_LEADER_EPOCH;
+    }
+}
+
+// ---- consumers
+
+// Kafka: RackAwareReplicaSelector. Of the in-sync followers in the rack that have the offset, the
+// one with the most records. -1: there is none, or the leader is in the rack.
+static int32_t choose_replica(const struct kmanager *rm, const struct kslot *x, struct slice rack)
+{
+    const struct kpart *core = &x->partition->core;
+    const struct kpart_replica *best = NULL;
+    int64_t offset = x->asked.fetch_offset;
+    if (core->role != KPART_LEADER || slice_eq_str(rack, rm->set->rack)) {
+        return -1;
+    }
+    for (int32_t i = 0; i < core->replicas_n; i++) {
+        const struct kpart_replica *r = &core->replicas[i];
+        const struct kcluster_broker *at = kbrokers_find(rm->meta, r->id);
+        if (at && r->id != rm->self && r->in_sync && r->start <= offset && offset <= r->end &&
+            at->rack.p && slice_eq(at->rack, rack) && (!best || r->end > best->end)) {
+            best = r;
+        }
+    }
+    return best ? best->id : -1;
+}
+
+// ---- both
+
+static int16_t attach(struct kmanager *rm, struct kslot *x)
+{
+    const struct ktopic *t =
+        x->session->by_id ? ktopics_get_id(&rm->meta->topics, (const struct kmsg_uuid *)x->topic.p)
+                          : ktopics_get(&rm->meta->topics, x->topic);
+    int16_t error = KERR_UNKNOWN_TOPIC_ID;
+    if (t || !x->session->by_id) {
+        kslot_attach(x, kpartition_find_open(t, x->asked.partition, &error));
+    }
+    return error;
+}
+
+// Why the client may not read this replica.
+static int16_t check(const struct kslot *x)
+{
+    const struct kfetch *f = x->session->fetch;
+    const struct fetch_request *q = f->request;
+    const struct kpartition *p = x->partition;
+    if (is_follower(x)) {
+        return kpart_check_epoch(&p->core, x->asked.current_leader_epoch);
+    }
+    // The rules may have changed since the client named the topic.
+    if (q->session_epoch > 0 && !f->may_read(f->owner, p->topic->is->name)) {
+        return KERR_TOPIC_AUTHORIZATION_FAILED;
+    }
+    // A consumer without a rack is at a follower only because its metadata are old.
+    return q->rack_id.n || x->session->replica == KREPLICA_DEBUGGING
+               ? kpart_compare_epoch(&p->core, x->asked.current_leader_epoch)
+               : kpart_check_epoch(&p->core, x->asked.current_leader_epoch);
+}
+
+void kslot_examine(struct kmanager *rm, struct kslot *x)
+{
+    const struct fetch_request *q = x->session->fetch->request;
+    struct kfinding *found = &x->found;
+    *found = (struct kfinding){.is_valid = true, .preferred = -1, .diverging = {-1, -1}};
+    if (!x->partition) {
+        found->error = attach(rm, x);
+    }
+    if (!x->partition) {
+        return;
+    }
+    const struct kpart *core = &x->partition->core;
+    int64_t offset = x->asked.fetch_offset;
+    x->epoch = core->epoch;
+    x->limit = limit_of(x);
+    x->bytes = kpart_bytes(core, !is_follower(x));
+    found->error = check(x);
+    if (!found->error && kcondition_withholds(rm, x->partition)) {
+        found->error = KERR_NOT_LEADER_OR_FOLLOWER;
+    }
+    if (!found->error && is_follower(x)) {
+        examine_for_follower(rm, x);
+    }
+    if (found->error || found->diverging.epoch >= 0) {
+        return;
+    }
+    if (offset < core->log.start || offset > core->log.end) {
+        found->error = KERR_OFFSET_OUT_OF_RANGE;
+        return;
+    }
+    if (reads_by_rack(rm) && q->rack_id.n && !is_follower(x)) {
+        found->preferred = choose_replica(rm, x, q->rack_id);
+    }
+    found->has_records = found->preferred < 0 && offset < x->limit;
+}

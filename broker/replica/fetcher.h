@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kleader: a broker that leads partitions which are followed here. replicas.c makes the
+// requests to it, and replica_log.c brings its answers into the logs.
+//
+//   DUE --a request names it--> ASKED --an answer names it--> the log changes (BUSY) --> DUE
+//                                 '--an error, or a throttle--> LATE --some time--> DUE
+//
+// A partition stays ASKED as long as the leader's fetch session has its position.
+#pragma once
+#include "broker/peer/conn.h"
+#include "broker/replica/replica.h"
+#include "broker/store/store.h"
+
+struct kmanager;
+struct ktopic;
+
+struct kleader {
+    struct kpeer peer; // first
+    struct kmanager *rm;
+    LIST_ENTRY(kleader) link;
+    int64_t registration;                                   // its broker epoch, when it was dialed
+    TAILQ_HEAD(kfollowed, kpartition) with[KFOLLOW_STATES]; // the partitions, by state
+    struct mono followed_since; // when the latest epoch of one of them began here
+    struct ktimer again;        // then LATE ones are DUE, and it may be dialed
+    struct ktimer silence;      // runs while it `owes`
+    bool owes;                  // an answer
+    bool has_throttled;         // one of the ASKED ones is throttled
+
+    // The fetch session.
+    int32_t session_id, session_epoch; // of the next request; epoch 0: it is a full one
+    bool session_is_wrong;             // it has a partition that cannot be named any more
+    bool by_id;                        // it names topics by their ids
+    struct fetch_request_forgotten_topic *forgotten; // one partition each
+    size_t forgotten_n, forgotten_cap;
+    struct arena mem; // of the next request
+
+    // The records of the last answer go to their logs in one task, from the answer's own bytes.
+    struct ktask append;
+    size_t append_cap;
+    struct buf answer;
+    struct slice records; // that the present KPART_RECEIVED is about
+};
+
+// ---- replicas.c
+void kleader_move(struct kpartition *p, enum kfollow_state to);
+void kleader_retry(struct kmanager *rm, struct kpartition *p); // after an error
+// The partition, if it is followed at this leader and in this state.
+struct kpartition *kleader_find(const struct kleader *l, const struct ktopic *t, int32_t index,
+                                enum kfollow_state state);
+
+// ---- replica_log.c
+void kleader_take_records(struct kmanager *rm, struct kleader *l, const struct fetch_response *a);
+void kleader_take_offsets(struct kmanager *rm, struct kleader *l,
+                          const struct list_offsets_response *a);

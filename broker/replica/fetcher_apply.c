@@ -1,0 +1,299 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a leader's answers do to the logs of a follower: records are appended, what the leader lacks
+// is truncated, and what it has deleted is deleted. A partition is BUSY during each change. If its
+// role ends meanwhile, the next one begins behind the change.
+#include "base/mem.h"
+#include "broker/log/salvage.h"
+#include "broker/metadata/metadata.h"
+#include "broker/replica/fetcher.h"
+#include "broker/replica/manager.h"
+#include "broker/wire/batch.h"
+
+// A task about one partition.
+struct change {
+    struct ktask task;
+    struct kwork work;
+    struct kpart_epoch_end diverging; // FIND_EPOCH: of the leader's log
+    bool is_futile;                   // a repair: the same one was made before
+};
+
+static void on_changed(struct ktask *t);
+
+static struct change *begin_change(struct kmanager *rm, struct kpartition *p, enum ktask_op op)
+{
+    struct change *c = mem_zalloc(sizeof(*c));
+    kleader_move(p, KFOLLOW_BUSY);
+    c->work.log = &p->log;
+    c->task = (struct ktask){.op = op, .work = &c->work, .work_n = 1, .done = on_changed};
+    kstore_put(rm->store, &c->task);
+    return c;
+}
+
+// What was deleted at the leader goes here as well, once it is below the high watermark.
+static void follow_start(struct kmanager *rm, struct kpartition *p)
+{
+    int64_t start = p->follow.leader_start;
+    if (start > p->core.log.start && start <= p->core.high_watermark) {
+        begin_change(rm, p, KTASK_DELETE_RECORDS)->work.delete_before = start;
+    }
+}
+
+static void end_change(struct kmanager *rm, const struct kwork *w, size_t appended)
+{
+    struct kpartition *p = kpartition_of(w);
+    kpartition_saw(w, w->error ? 0 : appended);
+    if (p->follow.state != KFOLLOW_BUSY) {
+        return;
+    }
+    if (w->error) {
+        log_some(&rm->env->log, LOG_WARN, LOG_ONE, 0,
+                 "%.*s-%d cannot take what its leader has sent: %s", SLICE_ARG(p->topic->is->name),
+                 p->index, kerr_name(w->error));
+        kleader_retry(rm, p);
+        return;
+    }
+    kleader_move(p, KFOLLOW_DUE);
+    follow_start(rm, p);
+}
+
+static void on_changed(struct ktask *t)
+{
+    struct kmanager *rm = kpartition_of(t->work)->rm;
+    struct change *c = (struct change *)t;
+    struct kpartition *p = kpartition_of(&c->work);
+    if (t->op == KTASK_FIND_EPOCH && p->follow.state == KFOLLOW_BUSY && !c->work.error) {
+        struct plog_epoch_end ours = c->work.epoch_end.out;
+        kpartition_step(rm, p,
+                        (struct kpart_event){.type = KPART_RECEIVED,
+                                             .received = {.epoch = p->core.epoch,
+                                                          .diverging = c->diverging,
+                                                          .ours = {ours.epoch, ours.end_offset}}});
+    } else {
+        end_change(rm, &c->work, 0);
+    }
+    mem_free(c);
+}
+
+static void salvage(struct kstore *s, struct ktask *t)
+{
+    (void)s;
+    enum err e = plog_salvage_from(t->work->log->plog, t->work->truncate);
+    t->work->error = e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+}
+
+void kreplicas_truncate(struct kmanager *rm, struct kpartition *p, int64_t offset)
+{
+    bool is_committed =
+        offset < p->core.high_watermark && p->core.log.start < p->core.high_watermark;
+    bool keeps = is_committed && !p->topic->conf.unclean_election;
+    if (is_committed) {
+        log_some(&rm->env->log, keeps ? LOG_ERROR : LOG_WARN, LOG_MANY, 0,
+                 "%.*s-%d: committed records from offset %lld to %lld are %s, because the leader, "
+                 "broker %d, lacks them",
+                 SLICE_ARG(p->topic->is->name), p->index, (long long)offset,
+                 (long long)p->core.high_watermark - 1,
+                 keeps ? "moved to files *.aside in its folder" : "removed", p->core.leader);
+    }
+    struct change *c = begin_change(rm, p, keeps ? KTASK_RUN : KTASK_TRUNCATE);
+    c->task.run = salvage;
+    c->work.truncate = offset;
+}
+
+// ---- repairs
+
+static void cut_damage(struct kstore *s, struct ktask *t)
+{
+    (void)s;
+    struct change *c = (struct change *)t;
+    enum err e = plog_salvage_damaged(c->work.log->plog, c->work.truncate);
+    c->is_futile = e == ERR_EXISTS;
+    c->work.error = e && !c->is_futile ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+}
+
+static void on_damage_cut(struct ktask *t)
+{
+    struct change *c = (struct change *)t;
+    struct kcondition *condition = &kpartition_of(&c->work)->condition;
+    if (!c->work.error) {
+        condition->repairs = condition->is_damaged = false;
+        condition->was_repaired = true;
+        condition->repaired_at = c->work.truncate;
+        condition->drops_salvage = !c->is_futile;
+    }
+    on_changed(t);
+}
+
+static void repair(struct kmanager *rm, struct kpartition *p)
+{
+    int64_t at = p->condition.damaged_at;
+    if (!p->condition.is_damaged) { // retention has removed that part meanwhile
+        p->condition.repairs = false;
+        kleader_move(p, KFOLLOW_DUE);
+        return;
+    }
+    log_some(&rm->env->log, LOG_WARN, LOG_MANY, 0,
+             "%.*s-%d is damaged at offset %lld and fetches its records again from broker %d; the "
+             "old files are *.log.damaged-%lld until that is done",
+             SLICE_ARG(p->topic->is->name), p->index, (long long)at, p->core.leader, (long long)at);
+    struct change *c = begin_change(rm, p, KTASK_RUN);
+    c->task.run = cut_damage;
+    c->task.done = on_damage_cut;
+    c->work.truncate = at;
+}
+
+// The leader may be damaged, too. The files that a repair has set aside then have more than it.
+static void check_for_gap(struct kmanager *rm, struct kpartition *p, struct slice records)
+{
+    struct kbatch batch;
+    int64_t next = p->core.log.end;
+    while (records.n && kbatch_next(&records, &batch) == ERR_OK) {
+        if (batch.base_offset > next) {
+            p->condition.drops_salvage = false;
+            log_warn(&rm->env->log,
+                     "%.*s-%d: the leader has no record at offset %lld, because of compaction or "
+                     "damage; the files *.log.damaged-%lld are kept until you delete them",
+                     SLICE_ARG(p->topic->is->name), p->index, (long long)next,
+                     (long long)p->condition.repaired_at);
+            return;
+        }
+        next = kbatch_last_offset(&batch) + 1;
+    }
+}
+
+// ---- records
+
+static void on_appended(struct ktask *t)
+{
+    struct kmanager *rm = kpartition_of(t->work)->rm;
+    for (int32_t i = 0; i < t->work_n; i++) {
+        end_change(rm, &t->work[i], t->work[i].follow.n);
+    }
+    t->work_n = 0;
+}
+
+void kreplicas_append(struct kmanager *rm, struct kpartition *p)
+{
+    struct kleader *l = p->follow.leader;
+    struct ktask *t = &l->append;
+    mem_grow((void **)&t->work, &l->append_cap, (size_t)t->work_n + 1, sizeof(*t->work));
+    t->work[t->work_n++] = (struct kwork){.log = &p->log, .follow = l->records};
+    kleader_move(p, KFOLLOW_BUSY);
+    if (p->condition.drops_salvage) {
+        check_for_gap(rm, p, l->records);
+    }
+    if (p->throttles_follower) {
+        kreplica_rate_add(&rm->fetchers.fetched, rm->env->now, l->records.n);
+    }
+}
+
+// A leader sends from its file. If it is deposed meanwhile and rewrites the file, the answer can
+// begin with its own records and go on with those of its successor.
+static bool has_later_epoch(struct slice records, int32_t epoch)
+{
+    struct kbatch batch;
+    while (records.n && kbatch_next(&records, &batch) == ERR_OK) {
+        if (batch.leader_epoch > epoch) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void receive(struct kmanager *rm, struct kpartition *p,
+                    const struct fetch_response_partition *from)
+{
+    p->follow.leader->records = from->records;
+    p->follow.leader_start = from->log_start_offset;
+    kpartition_step(rm, p,
+                    (struct kpart_event){.type = KPART_RECEIVED,
+                                         .received = {.epoch = p->core.epoch,
+                                                      .high_watermark = from->high_watermark,
+                                                      .has_records = from->records.n > 0,
+                                                      .diverging = {-1, -1}}});
+    if (!from->records.n) {
+        follow_start(rm, p);
+    }
+}
+
+static void take_partition(struct kmanager *rm, struct kpartition *p,
+                           const struct fetch_response_partition *from)
+{
+    if (from->error_code == KERR_OFFSET_OUT_OF_RANGE && from->log_start_offset > p->core.log.end) {
+        kreplicas_truncate(rm, p, from->log_start_offset); // what is missing was deleted
+    } else if (from->error_code == KERR_OFFSET_OUT_OF_RANGE) {
+        p->follow.lost = KLOST_END;
+        kleader_move(p, KFOLLOW_LOST);
+    } else if (from->error_code || has_later_epoch(from->records, p->core.epoch)) {
+        kleader_retry(rm, p); // until both have heard of the latest decision
+    } else if (from->diverging_epoch.epoch >= 0) {
+        // Before the core can say where the logs part, the own log must say where that epoch ends.
+        struct change *c = begin_change(rm, p, KTASK_FIND_EPOCH);
+        c->work.epoch_end.wanted = from->diverging_epoch.epoch;
+        c->diverging =
+            (struct kpart_epoch_end){from->diverging_epoch.epoch, from->diverging_epoch.end_offset};
+    } else {
+        receive(rm, p, from);
+    }
+}
+
+void kleader_take_records(struct kmanager *rm, struct kleader *l, const struct fetch_response *a)
+{
+    must(l->append.work_n == 0);
+    for (int32_t i = 0; i < a->responses_n; i++) {
+        const struct fetch_response_topic *from = &a->responses[i];
+        const struct ktopic *t = l->by_id ? ktopics_get_id(&rm->meta->topics, &from->topic_id)
+                                          : ktopics_get(&rm->meta->topics, from->topic);
+        for (int32_t k = 0; k < from->partitions_n; k++) {
+            struct kpartition *p =
+                kleader_find(l, t, from->partitions[k].partition_index, KFOLLOW_ASKED);
+            if (p) {
+                take_partition(rm, p, &from->partitions[k]);
+            }
+        }
+    }
+    if (l->append.work_n) {
+        kpeer_keep_answer(&l->peer, &l->answer);
+        l->append.op = KTASK_FOLLOW;
+        l->append.done = on_appended;
+        kstore_put(rm->store, &l->append);
+    }
+}
+
+// ---- a fetch outside of the leader's log
+
+// Kafka: AbstractFetcherThread.fetchOffsetAndTruncate
+static void take_offset(struct kmanager *rm, struct kpartition *p,
+                        const struct list_offsets_response_partition *from)
+{
+    bool has_changed = p->follow.lost == KLOST_START && from->offset <= p->core.log.end;
+    if (from->error_code || from->offset < 0 || has_changed) {
+        kleader_retry(rm, p);
+    } else if (p->condition.repairs) {
+        repair(rm, p);
+    } else if (p->follow.lost == KLOST_END && from->offset >= p->core.log.end) {
+        p->follow.lost = KLOST_START;
+        kleader_move(p, KFOLLOW_LOST);
+    } else {
+        kreplicas_truncate(rm, p, from->offset);
+    }
+}
+
+void kleader_take_offsets(struct kmanager *rm, struct kleader *l,
+                          const struct list_offsets_response *a)
+{
+    struct kpartition *p;
+    for (int32_t i = 0; i < a->topics_n; i++) {
+        const struct list_offsets_response_topic *from = &a->topics[i];
+        const struct ktopic *t = ktopics_get(&rm->meta->topics, from->name);
+        for (int32_t k = 0; k < from->partitions_n; k++) {
+            p = kleader_find(l, t, from->partitions[k].partition_index, KFOLLOW_SEEKING);
+            if (p) {
+                take_offset(rm, p, &from->partitions[k]);
+            }
+        }
+    }
+    while ((p = TAILQ_FIRST(&l->with[KFOLLOW_SEEKING]))) { // not in the answer
+        kleader_retry(rm, p);
+    }
+}

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/replica/from_controller.h"
+
+#include "base/mem.h"
+#include "broker/metadata/brokers.h"
+#include "broker/metadata/leaders.h"
+#include "broker/metadata/metadata.h"
+#include "broker/replica/manager.h"
+#include "broker/replica/replica.h"
+
+void kcontrol_rule(struct kmanager *rm, struct kpartition *p, struct kcluster_partition is)
+{
+    kleaders_update(p->topic, p->index, rm->self, is);
+    kpartition_update(rm, p);
+}
+
+// Kafka: KafkaApis, isBrokerEpochStale; ReplicaManager, controllerEpoch. A request may be meant for
+// a former registration of this broker, or come from a controller that was deposed.
+int16_t kcontrol_check_sender(struct kmanager *rm, int32_t controller, int32_t epoch,
+                              int64_t broker_epoch)
+{
+    const struct kcluster_broker *self = kbrokers_find(rm->meta, rm->self);
+    const struct kcluster_broker *from = kbrokers_find(rm->meta, controller);
+    if (!from || from->ours || from == self) {
+        return KERR_CLUSTER_AUTHORIZATION_FAILED;
+    }
+    if (self && broker_epoch >= 0 && broker_epoch < self->epoch) {
+        return KERR_STALE_BROKER_EPOCH;
+    }
+    if (epoch < rm->control.epoch) {
+        return KERR_STALE_CONTROLLER_EPOCH;
+    }
+    rm->control.epoch = epoch;
+    return KERR_NONE;
+}
+
+struct kpartition *kcontrol_find(const struct kmanager *rm, struct slice topic, int32_t index)
+{
+    const struct ktopic *t = ktopics_get(&rm->meta->topics, topic);
+    bool there = t && index >= 0 && index < t->replicas_n && index < t->is->partitions_n;
+    return there ? t->replicas[index] : NULL;
+}
+
+int16_t kcontrol_take_state(struct kmanager *rm, const struct leader_and_isr_request_topic *t,
+                            const struct leader_and_isr_request_partition *from)
+{
+    struct kpartition *p = kcontrol_find(rm, t->topic_name, from->partition_index);
+    if (!p || (!ktopic_id_is_null(&t->topic_id) &&
+               memcmp(p->topic->is->id, t->topic_id.bytes, sizeof(t->topic_id.bytes)) != 0)) {
+        return KERR_NONE; // the news will bring it
+    }
+    if (p->state == KPARTITION_BROKEN) {
+        return KERR_KAFKA_STORAGE_ERROR; // the controller chooses another leader
+    }
+    struct ktopic_partition *state = &p->topic->partitions[p->index];
+    // Requests come in order, so this one ends an earlier stop even in the same epoch.
+    if (state->stopped && from->leader_epoch >= state->until &&
+        kcluster_ids_have(from->replicas, from->replicas_n, rm->self)) {
+        state->stopped = false;
+    }
+    kcontrol_rule(rm, p,
+                  (struct kcluster_partition){.leader = from->leader,
+                                              .leader_epoch = from->leader_epoch,
+                                              .version = from->partition_epoch,
+                                              .replicas = from->replicas,
+                                              .replicas_n = from->replicas_n,
+                                              .isr = from->isr,
+                                              .isr_n = from->isr_n});
+    return kcondition_is_offline(rm, p) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+}
+
+int16_t kcontrol_stop(struct kmanager *rm, struct slice topic, int32_t index, int32_t epoch,
+                      bool deletes)
+{
+    struct kpartition *p = kcontrol_find(rm, topic, index);
+    if (!p) {
+        return KERR_NONE;
+    }
+    if (p->state == KPARTITION_BROKEN) {
+        return KERR_KAFKA_STORAGE_ERROR;
+    }
+    // Negative: the topic is deleted, or the epoch is not known, and it is always obeyed.
+    if (epoch >= 0 && epoch < p->core.epoch) {
+        return KERR_FENCED_LEADER_EPOCH;
+    }
+    struct ktopic_partition *state = &p->topic->partitions[index];
+    state->stopped = true;
+    state->deletes = deletes;
+    state->until = epoch >= 0    ? epoch
+                   : epoch == -2 ? INT32_MAX
+                                 : kleaders_latest(p->topic, p->index)->leader_epoch;
+    kpartition_update(rm, p);
+    return KERR_NONE;
+}
+
+bool kcontrol_has_stopped(const struct kmanager *rm,
+                          const struct stop_replica_response_partition_error *e)
+{
+    const struct kpartition *p =
+        e->error_code ? NULL : kcontrol_find(rm, e->topic_name, e->partition_index);
+    return !p || p->state == KPARTITION_ELSEWHERE || p->state == KPARTITION_BROKEN ||
+           kleaders_in_force(p->topic, p->index);
+}
+
+// Kafka's controller stops the replicas of a broker that has lost its session, and then starts them
+// by LeaderAndIsr. If one of ours takes over in between, that request never comes.
+void kcontrol_on_controller(struct kmanager *rm)
+{
+    bool restarts = rm->meta->controller >= 0 && !kbrokers_have_kafka_controller(rm->meta) &&
+                    rm->loop->phase == KPHASE_RUNNING;
+    size_t at = 0;
+    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
+        for (int32_t i = 0; i < t->replicas_n; i++) {
+            struct kpartition *p = t->replicas[i];
+            if (restarts && t->partitions[i].stopped && !t->partitions[i].deletes) {
+                t->partitions[i].stopped = false;
+                kpartition_update(rm, p);
+            } else if (p->condition.is_reported) { // the two kinds of controller are told apart
+                kcondition_review(rm, p);
+            }
+        }
+    }
+}
+
+// ---- offline replicas
+
+// Those of a topic that is being deleted are left out, so that they do not delay it.
+void kcontrol_run(struct kmanager *rm)
+{
+    if (!rm->control.offline_changed || kloop_is_stopping(rm->loop)) {
+        return;
+    }
+    rm->control.offline_changed = false;
+    struct kcluster_ask *ask = kcluster_ask_new(KCLUSTER_OFFLINE, 0);
+    size_t at = 0;
+    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
+        for (int32_t i = 0; i < t->replicas_n && !t->is->deleting; i++) {
+            const struct kpartition *p = t->replicas[i];
+            if (p->state == KPARTITION_BROKEN || p->no_space || p->condition.is_offline) {
+                kcluster_ask_wish(ask, t->is->name, i);
+            }
+        }
+    }
+    rm->control.offline_n = ask->wishes_n;
+    kadmin_send(rm->admin, ask);
+}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/replica/isr.h"
+#include "broker/metadata/brokers.h"
+#include "broker/metadata/metadata.h"
+#include "broker/replica/manager.h"
+#include "broker/replica/replica.h"
+
+enum { AGAIN_MS = 500 };
+
+static void move(struct kpartition *p, struct kproposals *to)
+{
+    if (p->proposal.list) {
+        TAILQ_REMOVE(p->proposal.list, p, proposal.link);
+    }
+    p->proposal.list = to;
+    if (to) {
+        TAILQ_INSERT_TAIL(to, p, proposal.link);
+    }
+}
+
+void kisr_forget(struct kpartition *p)
+{
+    kchange_cancel(p->rm->admin, &p->proposal.change);
+    move(p, NULL);
+}
+
+// Without an error, the new state of the partition follows or has come.
+static void on_result(void *owner, const struct kcluster_news *result)
+{
+    struct kpartition *p = owner;
+    struct kmanager *rm = p->rm;
+    move(p, result->error ? &rm->isr.failed : NULL);
+    if (result->error && !rm->isr.again.place) {
+        kloop_after(rm->loop, &rm->isr.again, AGAIN_MS);
+    }
+}
+
+void kisr_propose(struct kmanager *rm, struct kpartition *p)
+{
+    struct kcluster_ask *a = kadmin_make_ask(rm->admin, KCLUSTER_ALTER_ISR, p->topic->is->name);
+    struct kcluster_partition *is = arena_zalloc(&a->mem, sizeof(*is));
+    int32_t *isr = arena_alloc(&a->mem, (size_t)p->core.replicas_n * sizeof(*isr));
+    for (int32_t i = 0; i < p->core.replicas_n; i++) {
+        if (p->core.replicas[i].proposed) {
+            isr[is->isr_n++] = p->core.replicas[i].id;
+        }
+    }
+    is->leader = rm->self;
+    is->leader_epoch = p->core.epoch;
+    is->version = p->core.version;
+    is->isr = isr;
+    a->topic.partitions = is;
+    a->topic.partitions_n = 1;
+    a->partition = p->index;
+    kchange_await(rm->admin, &p->proposal.change, a, on_result, p);
+    move(p, &rm->isr.asked);
+    if (!kcalls_alter(rm, a)) {
+        kadmin_send(rm->admin, a);
+    }
+}
+
+// A newer version ends a proposal, whatever it says: a change of the old one cannot succeed.
+void kisr_on_decision(struct kmanager *rm, struct kpartition *p,
+                      const struct kcluster_partition *is)
+{
+    if (is->leader_epoch == p->core.epoch && is->version > p->core.version) {
+        kisr_forget(p);
+        kpartition_step(rm, p,
+                        (struct kpart_event){.type = KPART_ANSWERED,
+                                             .answered = {.epoch = is->leader_epoch,
+                                                          .accepted = true,
+                                                          .version = is->version,
+                                                          .isr = is->isr,
+                                                          .isr_n = is->isr_n}});
+    }
+}
+
+static void on_timer(void *owner)
+{
+    struct kmanager *rm = owner;
+    for (struct kpartition *p; (p = TAILQ_FIRST(&rm->isr.failed));) {
+        kisr_propose(rm, p);
+    }
+}
+
+static void check(struct kmanager *rm, struct kpartition *p)
+{
+    for (int32_t i = 0; i < p->core.replicas_n; i++) {
+        const struct kpart_replica *r = &p->core.replicas[i];
+        if (!r->in_sync && !kbrokers_find(rm->meta, r->id)) {
+            kpartition_step(rm, p, (struct kpart_event){.type = KPART_GONE, .broker = r->id});
+        }
+    }
+    kpartition_step(rm, p, (struct kpart_event){.type = KPART_TICK});
+}
+
+void kisr_check(struct kmanager *rm)
+{
+    size_t at = 0;
+    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
+        for (int32_t i = 0; i < t->replicas_n; i++) {
+            struct kpartition *p = t->replicas[i];
+            if (p->core.role == KPART_LEADER && p->core.replicas_n > 1) {
+                check(rm, p);
+            }
+        }
+    }
+}
+
+static void on_lag_timer(void *owner)
+{
+    struct kmanager *rm = owner;
+    kisr_check(rm);
+    kloop_after(rm->loop, &rm->isr.lag, rm->set->replica_lag_ms / 2);
+}
+
+void kisr_init(struct kmanager *rm)
+{
+    TAILQ_INIT(&rm->isr.asked);
+    TAILQ_INIT(&rm->isr.failed);
+    ktimer_init(&rm->isr.again, on_timer, rm);
+    ktimer_init(&rm->isr.lag, on_lag_timer, rm);
+    kloop_after(rm->loop, &rm->isr.lag, rm->set->replica_lag_ms / 2);
+}

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Changes of the in-sync replicas of partitions that are led here. The partition's core proposes
+// one, and the cluster is asked until it shows a newer state or refuses for good.
+#pragma once
+
+#include "broker/base/timers.h"
+#include "broker/base/update.h"
+#include <sys/queue.h>
+
+struct kmanager;
+struct kpartition;
+
+struct kisr {
+    TAILQ_HEAD(kproposals, kpartition) asked, failed;
+    struct ktimer again; // for those that have failed
+    struct ktimer lag;   // looks for followers that have fallen behind
+    int64_t shrinks,
+        expansions; // replicas that have left or joined the ISR of a partition led here
+};
+
+void kisr_init(struct kmanager *rm);
+void kisr_propose(struct kmanager *rm, struct kpartition *p); // what its core wants
+void kisr_forget(struct kpartition *p);                       // the epoch has ended
+// The latest decision on a partition that is led here.
+void kisr_on_decision(struct kmanager *rm, struct kpartition *p,
+                      const struct kcluster_partition *is);
+// Looks for followers that have fallen behind or have left the cluster.
+void kisr_check(struct kmanager *rm);

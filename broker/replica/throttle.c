@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Kafka: ReplicationQuotaManager.
+#include "broker/replica/throttle.h"
+#include "broker/metadata/topic_config.h"
+#include "broker/replica/manager.h"
+#include "broker/replica/replica.h"
+
+enum {
+    AHEAD_MS = 100,     // of the rate may be used in advance, so that round trips cost none of it
+    MEMORY_S = 10,      // so long a burst of in-sync replicas delays the others, at most
+    WAIT_MAX_MS = 500,  // the rate may be raised meanwhile
+    ROOM_MIN = 1 << 16, // in-sync replicas share the answer
+};
+
+void kreplica_rate_set(struct kreplica_rate *r, struct mono now, int64_t bytes_per_s)
+{
+    if (r->account.rate != (double)bytes_per_s) {
+        r->account = (struct kaccount){.rate = (double)bytes_per_s, .at = now};
+    }
+    r->is_on = bytes_per_s != INT64_MAX;
+}
+
+void kreplica_rate_add(struct kreplica_rate *r, struct mono now, size_t bytes)
+{
+    if (r->is_on && !kaccount_wait_ms(&r->account, now, MEMORY_S * 1000, 1)) {
+        kaccount_owe(&r->account, now, (double)bytes);
+    }
+}
+
+int64_t kreplica_rate_wait_ms(struct kreplica_rate *r, struct mono now)
+{
+    return r->is_on ? kaccount_wait_ms(&r->account, now, AHEAD_MS, WAIT_MAX_MS) : 0;
+}
+
+size_t kreplica_rate_room(const struct kreplica_rate *r, size_t room)
+{
+    double most = r->account.rate > ROOM_MIN ? r->account.rate : ROOM_MIN;
+    return r->is_on && most < (double)room ? (size_t)most : room;
+}
+
+// ---- which replicas
+
+static void mark(const struct kmanager *rm, const struct ktopic *t, struct slice key,
+                 bool as_leader)
+{
+    struct slice list = kconfig_own((struct kconfig){t->is->settings, t->is->settings_n}, key);
+    bool all = list.n && slice_eq_str(slice_trim(list), "*");
+    for (int32_t i = 0; i < t->replicas_n; i++) {
+        struct kpartition *p = t->replicas[i];
+        *(as_leader ? &p->throttles_leader : &p->throttles_follower) = all;
+    }
+    for (int64_t index, broker; list.n && ksetting_next_replica(&list, &index, &broker);) {
+        if (broker == rm->self && index >= 0 && index < t->replicas_n) {
+            struct kpartition *p = t->replicas[index];
+            *(as_leader ? &p->throttles_leader : &p->throttles_follower) = true;
+        }
+    }
+}
+
+void kreplica_rates_mark(const struct kmanager *rm, const struct ktopic *t)
+{
+    mark(rm, t, SLICE_LIT("leader.replication.throttled.replicas"), true);
+    mark(rm, t, SLICE_LIT("follower.replication.throttled.replicas"), false);
+}

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What this broker asks a controller of Apache Kafka: other in-sync replicas (AlterPartition), and
+// that others lead before it stops (ControlledShutdown). A controller of ours sees both in the
+// znodes. If the controller cannot be reached, in-sync replicas are changed there as well.
+#pragma once
+
+#include <sys/queue.h>
+
+#include "broker/base/timers.h"
+#include "broker/base/update.h"
+#include "broker/peer/pool.h"
+
+struct kcall;
+struct kmanager;
+
+struct kcalls {
+    struct kpeers_call call;
+    int32_t asked;       // the controller that has not answered the call; -1: none
+    struct ktimer again; // set: no ControlledShutdown is sent until then
+    TAILQ_HEAD(kcall_list, kcall) due, sent, barred;
+    bool leaves, may_leave; // ControlledShutdown is due; it has succeeded
+};
+
+void kcalls_init(struct kmanager *rm);
+void kcalls_fini(struct kmanager *rm);
+// Takes over an ask KCLUSTER_ALTER_ISR. False: it is the cluster's, as no broker of Apache Kafka
+// controls.
+bool kcalls_alter(struct kmanager *rm, struct kcluster_ask *ask);
+// Asks the controller, of either kind, to let others lead. The second says whether they do.
+void kcalls_leave(struct kmanager *rm);
+bool kcalls_has_left(const struct kmanager *rm);
+void kcalls_run(struct kmanager *rm); // ends a round: sends what is due

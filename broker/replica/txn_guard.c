@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Java: ProducerStateManager.maybeCreateVerificationStateEntry.
+#include "broker/replica/txn_guard.h"
+
+#include <stdlib.h>
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include <string.h>
+
+#include "base/mem.h"
+
+// Where the producer is, or belongs.
+static size_t position(const struct kwriters *w, int64_t producer_id)
+{
+    size_t low = 0, high = w->n;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (w->v[middle].producer_id < producer_id) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+struct kwriter *kwriters_find(const struct kwriters *w, int64_t producer_id)
+{
+    size_t i = position(w, producer_id);
+    return i < w->n && w->v[i].producer_id == producer_id ? &w->v[i] : NULL;
+}
+
+struct kwriter *kwriters_insert(struct kwriters *w, int64_t producer_id)
+{
+    size_t i = position(w, producer_id);
+    mem_grow((void **)&w->v, &w->cap, w->n + 1, sizeof(*w->v));
+    memmove(w->v + i + 1, w->v + i, (w->n++ - i) * sizeof(*w->v));
+    return &w->v[i];
+}
+
+bool kwriters_may(const struct kwriters *w, int64_t producer_id, int16_t epoch)
+{
+    const struct kwriter *x = kwriters_find(w, producer_id);
+    return x && x->may && x->epoch == epoch;
+}
+
+void kwriters_forget(struct kwriters *w, int64_t producer_id)
+{
+    struct kwriter *x = kwriters_find(w, producer_id);
+    if (x) {
+        w->n--;
+        memmove(x, x + 1, (size_t)(w->v + w->n - x) * sizeof(*x));
+    }
+}
+
+void kwriters_clear(struct kwriters *w)
+{
+    mem_free(w->v);
+    *w = (struct kwriters){0};
+}

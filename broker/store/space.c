@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Which directories of log.dirs are full. A probe decides: it asks the file system for its free
+// space and writes a file, so that quotas and a lack of inodes count, too. It runs after a write
+// has failed, and twice a second in a cluster or while a directory is full.
+
+#include "base/mem.h"
+#include "broker/log/file.h"
+#include "broker/store/store.h"
+
+#define PROBE_FILE "reeve-probe"
+
+enum {
+    PAUSE_MS = 500,
+    BLOCK_BYTES = 4096,
+    // A full directory has space again when the largest batch fits, within these bounds.
+    NEEDED_MIN = 1 << 20,
+    NEEDED_MAX = 128 << 20
+};
+
+// ---- on the lane
+
+// Errors other than a lack of space are for the logs to find.
+static bool can_write(struct env *env, const char *dir, size_t n)
+{
+    uint8_t *zeros = mem_zalloc(n);
+    enum err e = plog_small_write(env, dir, PROBE_FILE, slice_of(zeros, n));
+    mem_free(zeros);
+    (void)!plog_small_remove(env, dir, PROBE_FILE);
+    return e != ERR_NOSPACE;
+}
+
+// wanted: 0 if nothing speaks against the directory. It is then written to only if it has no free
+// block, because a privileged process may still have some.
+static bool has_space(struct env *env, const char *dir, uint64_t wanted)
+{
+    uint64_t bytes;
+    if (env->ops->free_space(env, dir, &bytes)) {
+        bytes = UINT64_MAX;
+    }
+    if (!wanted) {
+        return bytes >= BLOCK_BYTES || can_write(env, dir, BLOCK_BYTES);
+    }
+    return bytes >= wanted && can_write(env, dir, NEEDED_MIN);
+}
+
+static void probe(struct kstore *store, struct ktask *task)
+{
+    struct kspace *s = (struct kspace *)task;
+    for (size_t i = 0; i < store->dirs_n; i++) {
+        struct kspace_dir *d = &s->dirs[i];
+        d->has_space = store->dirs_failed[i] || has_space(store->env, d->path, d->wanted);
+    }
+}
+
+// ---- on the core thread
+
+static void on_probed(struct ktask *task)
+{
+    struct kstore *store = task->owner;
+    struct kspace *s = (struct kspace *)task;
+    s->probes = false;
+    for (size_t i = 0; i < store->dirs_n; i++) {
+        struct kspace_dir *d = &s->dirs[i];
+        if (d->has_space && d->wanted && !s->is_due) {
+            d->needed = 0;
+        }
+        if (d->has_space != store->dirs_full[i]) {
+            continue;
+        }
+        store->dirs_full[i] = !d->has_space;
+        store->dirs_changed = true;
+        if (d->has_space) {
+            s->full_n--;
+            store->may_open_more = true;
+            log_some(&store->env->log, LOG_INFO, LOG_MANY, i, "log.dirs: %s has space again",
+                     d->path);
+        } else {
+            s->full_n++;
+            d->needed = d->needed ? d->needed : NEEDED_MIN;
+            log_some(&store->env->log, LOG_ERROR, LOG_MANY, i,
+                     "no space left in log.dirs: %s; its replicas give way where others are in "
+                     "sync, and "
+                     "return when %llu bytes are free",
+                     d->path, (unsigned long long)d->needed);
+        }
+    }
+}
+
+void kspace_on_refused(struct kstore *store, size_t dir, int64_t bytes)
+{
+    struct kspace_dir *d = &store->space.dirs[dir];
+    bytes = bytes > store->set->replica_partition_max ? bytes : store->set->replica_partition_max;
+    bytes = bytes < NEEDED_MIN ? NEEDED_MIN : bytes > NEEDED_MAX ? NEEDED_MAX : bytes;
+    d->needed = d->needed > (uint64_t)bytes ? d->needed : (uint64_t)bytes;
+    store->space.is_due |= !store->dirs_full[dir];
+}
+
+void kspace_run(struct kstore *store, bool is_in_cluster)
+{
+    struct kspace *s = &store->space;
+    bool watches = s->full_n || is_in_cluster;
+    if (s->probes || kloop_is_stopping(store->loop) ||
+        !(s->is_due || (watches && !s->pause.place))) {
+        return;
+    }
+    for (size_t i = 0; i < store->dirs_n; i++) {
+        s->dirs[i].path = store->set->dirs[i];
+        s->dirs[i].wanted = s->dirs[i].needed;
+    }
+    s->is_due = false;
+    s->probes = true;
+    s->probe = (struct ktask){.op = KTASK_RUN, .owner = store, .run = probe, .done = on_probed};
+    kstore_put(store, &s->probe);
+    kloop_after(store->loop, &s->pause, PAUSE_MS);
+}

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The conditions of a broker's replicas as text, in as many nodes of reports.c as they need. The
+// first line of a node is "waits" or "ready". Each further one is
+//
+//   TOPIC PARTITION FLAW LEADER-EPOCH LOG-EPOCH END HIGH-WATERMARK
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "broker/zk/source_internal.h"
+
+enum { NODE_BYTES = KZK_NODE_MAX / 2, NUMBERS = 6 };
+
+#define WAITS "waits\n"
+#define READY "ready\n"
+
+const char *kzk_conditions_path(const struct kzk *k, struct arena *a, int64_t epoch, int32_t part)
+{
+    return kzk_path(k, a, KZK_REPORTS "/%lld-conditions-%d", (long long)epoch, part);
+}
+
+// ---- the broker
+
+void kzk_on_conditions(struct kzk *k, const struct kcluster_ask *a)
+{
+    buf_clear(&k->conditions);
+    for (int32_t i = 0; i < a->conditions_n; i++) {
+        const struct kcluster_condition *c = &a->conditions[i];
+        buf_fmt(&k->conditions, "%.*s %d %d %d %d %lld %lld\n", SLICE_ARG(c->topic), c->partition,
+                (int)c->flaw, c->leader_epoch, c->log_epoch, (long long)c->end,
+                (long long)c->high_watermark);
+    }
+    kzk_report_soon(k);
+}
+
+struct slice kzk_next_conditions(struct kzk *k, struct arena *a, struct slice *rest)
+{
+    size_t n = rest->n < NODE_BYTES ? rest->n : NODE_BYTES;
+    while (rest->p[n - 1] != '\n') {
+        n--;
+    }
+    struct slice lines = slice_head(*rest, n);
+    *rest = slice_skip(*rest, n);
+    bool waits = kzk_patience_ms(k) > 0;
+    if (waits) {
+        kzk_later(k, kzk_report_soon);
+    }
+    return slice_str(arena_fmt(a, "%s%.*s", waits ? WAITS : READY, SLICE_ARG(lines)));
+}
+
+// ---- the controller
+
+struct reading {
+    struct kcluster_condition *all;
+    size_t n, cap;
+};
+
+// The line ends with a newline. False: it has another form, perhaps of a later release.
+static bool parse_line(const char *line, struct kcluster_condition *to)
+{
+    size_t topic_n = strcspn(line, " \n");
+    const char *at = line + topic_n;
+    long long v[NUMBERS];
+    for (int i = 0; i < NUMBERS; i++) {
+        char *end;
+        if (*at != ' ') {
+            return false;
+        }
+        v[i] = strtoll(at, &end, 10);
+        at = end;
+    }
+    *to = (struct kcluster_condition){.topic = slice_of(line, topic_n),
+                                      .partition = (int32_t)v[0],
+                                      .flaw = (enum kflaw)v[1],
+                                      .leader_epoch = (int32_t)v[2],
+                                      .log_epoch = (int32_t)v[3],
+                                      .end = v[4],
+                                      .high_watermark = v[5]};
+    return v[1] >= KFLAW_NONE && v[1] <= KFLAW_INCOMPLETE;
+}
+
+static void parse_node(const char *text, struct reading *r)
+{
+    for (const char *end = strchr(text, '\n'); end && end[1]; end = strchr(end + 1, '\n')) {
+        mem_grow((void **)&r->all, &r->cap, r->n + 1, sizeof(*r->all));
+        r->n += parse_line(end + 1, &r->all[r->n]);
+    }
+}
+
+void kzk_tell_conditions(struct kzk *k)
+{
+    struct arena a = {0};
+    struct kctl_event *events = arena_alloc(&a, ((size_t)k->brokers_n + 1) * sizeof(*events));
+    for (int32_t i = 0; i < k->brokers_n; i++) {
+        const struct kcluster_broker *b = &k->brokers[i];
+        struct reading r = {0};
+        struct slice data;
+        bool waits = false;
+        for (int32_t part = 0;
+             kzk_node(k, KZK_ADMIN, kzk_conditions_path(k, &a, b->epoch, part), &a, &data, NULL);
+             part++) {
+            waits |= slice_has_prefix(data, SLICE_LIT(WAITS));
+            parse_node(arena_fmt(&a, "%.*s", SLICE_ARG(data)), &r);
+        }
+        const void *all = arena_copy(&a, slice_of(r.all, r.n * sizeof(*r.all))).p;
+        events[i] = (struct kctl_event){.type = KCTL_CONDITIONS,
+                                        .conditions = {.broker = b->id,
+                                                       .epoch = b->epoch,
+                                                       .waits = waits,
+                                                       .replicas = all,
+                                                       .replicas_n = (int32_t)r.n}};
+        mem_free(r.all);
+    }
+    kzk_control_all(k, events, k->brokers_n);
+    arena_fini(&a);
+}

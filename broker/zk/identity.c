@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Whether the coordination service and the log directories still belong together.
+//
+// Servers that have lost their data show a cluster without topics. So each session first compares
+// the cluster's id. Until it matches, the core hears nothing and goes on with what it knows.
+//
+// The generation of a broker's directories is stored here as well: see broker/log/incomplete.h.
+#include <stdlib.h>
+
+#include "broker/zk/source_internal.h"
+#include "broker/zk/znodes.h"
+
+enum { COMPLAINT_MS = 60000 };
+
+// ---- the cluster's id
+
+void kzk_log_foreign(const struct kzk *k, const char *expected, struct slice found)
+{
+    log_error(&k->log,
+              "the znodes of cluster %s are gone: the coordination service has %s%.*s. Check "
+              "zookeeper.connect and the servers' dataDir, or restore their data from a backup. "
+              "This broker deletes nothing; see \"When the coordination service has lost its "
+              "data\" in the manual",
+              expected, found.n ? "those of cluster " : "no /cluster/id", SLICE_ARG(found));
+}
+
+static void on_verified(struct kzk *k)
+{
+    if (k->is_foreign) {
+        log_info(&k->log, "the znodes of cluster %s are back", k->cluster_id);
+    }
+    k->is_verified = true;
+    k->is_foreign = false;
+    const char *paths = (const char *)k->untold_entities.p;
+    for (size_t at = 0; at < k->untold_entities.n; at += strlen(paths + at) + 1) {
+        kzk_tell_entity(k, paths + at);
+    }
+    buf_fini(&k->untold_entities);
+    kzk_look_soon(k);
+}
+
+static void on_foreign(struct kzk *k, struct slice found)
+{
+    int64_t now_ms = reeve_now_ms(k->zk);
+    if (!k->is_foreign || now_ms - k->complained_ms >= COMPLAINT_MS) {
+        k->complained_ms = now_ms;
+        kzk_log_foreign(k, k->cluster_id, found);
+    }
+    k->is_foreign = true;
+}
+
+static void on_cluster_id(void *ctx, const struct reeve_result *r)
+{
+    struct kzk *k = ctx;
+    if (k->left || k->is_verified) {
+        return;
+    }
+    struct arena a = {0};
+    struct slice found = kznode_get_cluster_id(slice_of(r->data, r->data_len), &a);
+    if (!r->error && slice_eq_str(found, k->cluster_id)) {
+        on_verified(k);
+    } else {
+        if (!r->error || r->error == REEVE_NO_NODE) {
+            on_foreign(k, found);
+        }
+        kzk_later(k, kzk_verify);
+    }
+    arena_fini(&a);
+}
+
+void kzk_verify(void *kzk)
+{
+    struct kzk *k = kzk;
+    struct arena a = {0};
+    k->is_verified = false;
+    reeve_cancel(k->zk, kzk_verify, k);
+    reeve_get_async(k->zk, kzk_path(k, &a, "/cluster/id"), NULL, on_cluster_id, k);
+    arena_fini(&a);
+}
+
+// ---- generations
+
+enum err kzk_read_generation(struct kzk *k, int32_t broker, int64_t *generation)
+{
+    struct arena a = {0};
+    struct reeve_result r;
+    enum reeve_error e = reeve_get(k->zk, kzk_path(k, &a, KZK_GENERATIONS "/%d", broker), NULL, &r);
+    *generation = !e && r.data ? strtoll(r.data, NULL, 10) : 0;
+    *generation = *generation > 0 && *generation < INT64_MAX / 2 ? *generation : 0;
+    enum err result = e && e != REEVE_NO_NODE ? kzk_log_failure(k, &r) : ERR_OK;
+    reeve_result_fini(&r);
+    arena_fini(&a);
+    return result;
+}
+
+// A write that is lost leaves a lower number, which makes no directory look old.
+void kzk_store_generation(struct kzk *k, int64_t generation)
+{
+    struct arena a = {0};
+    const char *path = kzk_path(k, &a, KZK_GENERATIONS "/%d", k->self.id);
+    const char *text = arena_fmt(&a, "%lld", (long long)generation);
+    struct reeve_request q = reeve_request_set(path, text, strlen(text), REEVE_ANY_VERSION);
+    reeve_submit(k->zk, &q, NULL, NULL);
+    q = kzk_create(k, path, text, strlen(text), REEVE_PERSISTENT); // for the first start
+    reeve_submit(k->zk, &q, NULL, NULL);
+    arena_fini(&a);
+}

@@ -1,0 +1,404 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The session: each new one registers this broker and takes part in the election of the controller.
+//
+//   CONNECTED, the cluster's id is right, the caches are filled -> register -> elect -> lead or not
+//
+// After kill -9 the nodes of the former run live on until its session ends. The port that they name
+// is ours now, so their owner is dead, and they are replaced instead of waited for. If the
+// owner registers again, it runs on another machine with the same settings, and this one stops.
+#include <stdlib.h>
+#include <time.h>
+
+#include "base/mem.h"
+#include "broker/zk/source_internal.h"
+#include "broker/zk/znodes.h"
+
+static int64_t wall_ms(void) // only written down for others to read
+{
+    struct timespec t;
+    clock_gettime(CLOCK_REALTIME, &t);
+    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
+}
+
+static void read_controller(struct kzk *k);
+
+// A step that fails ends its attempt. The next look begins another one.
+static void look_again(void *ctx)
+{
+    struct kzk *k = ctx;
+    kzk_look_soon(k);
+    kzk_elect(k);
+}
+
+static void give_up(struct kzk *k, bool *attempt)
+{
+    *attempt = false;
+    kzk_later(k, look_again);
+}
+
+// ---- registration
+
+static void on_registered(void *ctx, const struct reeve_result *r);
+
+static void enter(struct kzk *k, int64_t epoch)
+{
+    k->registering = false;
+    if (k->resigned) {
+        kzk_resign(k);
+        return;
+    }
+    log_info(&k->log, "registered as broker %d of cluster %s", k->self.id, k->cluster_id);
+    k->registered = k->reports_due = true;
+    k->self.epoch = epoch;
+    k->born = k->born ? k->born : epoch;
+    if (k->generation) {
+        kzk_store_generation(k, k->generation);
+    }
+    look_again(k);
+}
+
+static void do_register(struct kzk *k)
+{
+    struct arena a = {0};
+    struct buf json = {0};
+    k->self.born = k->born;
+    kznode_put_broker(&json, &k->self, wall_ms());
+    const char *path = kzk_path(k, &a, "/brokers/ids/%d", k->self.id);
+    // Kafka creates the node without data and then sets it: its czxid is the broker's epoch.
+    struct reeve_request parts[] = {
+        kzk_create(k, path, NULL, 0, REEVE_EPHEMERAL),
+        reeve_request_set(path, json.p, json.n, 0),
+        // It may have lost records, so no write that was decided before this start may take effect
+        // (batch.c, and alter_isr() in asks.c).
+        reeve_request_set(kzk_path(k, &a, "/brokers/ids"), NULL, 0, REEVE_ANY_VERSION),
+    };
+    struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
+    q.parts = parts;
+    q.parts_n = k->born ? 2 : 3;
+    reeve_submit(k->zk, &q, on_registered, k);
+    buf_fini(&json);
+    arena_fini(&a);
+}
+
+static void on_removed(void *ctx, const struct reeve_result *r)
+{
+    struct kzk *k = ctx;
+    if (r->error && r->error != REEVE_NO_NODE) {
+        give_up(k, &k->registering);
+        return;
+    }
+    do_register(k);
+}
+
+static bool same_endpoints(const struct kcluster_broker *a, const struct kcluster_broker *b)
+{
+    bool same = a->endpoints_n == b->endpoints_n;
+    for (int32_t i = 0; same && i < a->endpoints_n; i++) {
+        same = slice_eq(a->endpoints[i].host, b->endpoints[i].host) &&
+               a->endpoints[i].port == b->endpoints[i].port;
+    }
+    return same;
+}
+
+// Somebody is registered under our number.
+static void on_other(void *ctx, const struct reeve_result *r)
+{
+    struct kzk *k = ctx;
+    if (r->error == REEVE_NO_NODE) {
+        do_register(k);
+        return;
+    }
+    if (r->error) {
+        give_up(k, &k->registering);
+        return;
+    }
+    struct arena a = {0};
+    struct kcluster_broker other = {0};
+    bool read = kznode_get_broker(slice_of(r->data, r->data_len), &a, &other);
+    if (r->stat.ephemeral_owner == k->session) {
+        enter(k, r->stat.czxid); // the answer to our own request had been lost
+    } else if (read && other.born && other.born < k->born) {
+        kzk_fail(k,
+                 "a broker that was started earlier has the same broker.id=%d and the same "
+                 "address; give each broker its own id and advertised.listeners",
+                 k->self.id);
+    } else if (k->own || (read && same_endpoints(&other, &k->self))) {
+        reeve_delete_async(k->zk, r->path, r->stat.version, on_removed, k);
+    } else if (reeve_now_ms(k->zk) > k->alone_by_ms) {
+        kzk_fail(k, "broker.id=%d belongs to another broker that runs: %.*s:%d", k->self.id,
+                 SLICE_ARG(read ? other.endpoints[0].host : SLICE_LIT("?")),
+                 read ? other.endpoints[0].port : 0);
+    } else {
+        if (!k->waiting) {
+            log_info(&k->log,
+                     "broker %d is still registered, at another address; waiting for its "
+                     "session to end",
+                     k->self.id);
+            k->waiting = true;
+        }
+        give_up(k, &k->registering);
+    }
+    arena_fini(&a);
+}
+
+static void on_registered(void *ctx, const struct reeve_result *r)
+{
+    struct kzk *k = ctx;
+    struct arena a = {0};
+    if (r->error == REEVE_NODE_EXISTS) {
+        reeve_get_async(k->zk, kzk_path(k, &a, "/brokers/ids/%d", k->self.id), NULL, on_other, k);
+    } else if (r->error == REEVE_NO_AUTH || r->error == REEVE_INVALID_ACL) {
+        kzk_fail(k,
+                 "cannot register in the coordination service: %s; it needs the same login or "
+                 "certificate there as the other brokers",
+                 reeve_error_text(r->error));
+    } else if (r->error) {
+        if (r->error == REEVE_NO_NODE) { // somebody has deleted the cluster's znodes
+            kzk_verify(k);
+        }
+        give_up(k, &k->registering);
+    } else {
+        enter(k, r->parts[1].stat.czxid);
+    }
+    arena_fini(&a);
+}
+
+// Whether a partition has this broker and others in sync, and none of the others is registered.
+static bool lacks_others(const struct kzk *k, const struct kcluster_partition *p)
+{
+    bool lacks = p->isr_n > 1 && kcluster_ids_have(p->isr, p->isr_n, k->self.id);
+    for (int32_t i = 0; lacks && i < p->isr_n; i++) {
+        lacks = p->isr[i] == k->self.id || !kzk_broker(k, p->isr[i]);
+    }
+    return lacks;
+}
+
+static bool would_lead_alone(const struct kzk *k)
+{
+    struct arena a = {0};
+    bool would = false;
+    size_t at = 0;
+    for (struct kname *x; !would && (x = knames_next(&k->topics, &at));) {
+        for (int32_t i = 0; !would; i++) {
+            struct slice data;
+            struct kcluster_partition p;
+            arena_reset(&a);
+            const char *path =
+                kzk_path(k, &a, "/brokers/topics/%.*s/partitions/%d/state", SLICE_ARG(x->name), i);
+            if (!kzk_node(k, KZK_BROKERS, path, &a, &data, NULL)) {
+                break;
+            }
+            would = kznode_get_state(data, &a, &p) && lacks_others(k, &p);
+        }
+    }
+    arena_fini(&a);
+    return would;
+}
+
+int64_t kzk_patience_ms(const struct kzk *k)
+{
+    return k->self.crashed ? k->alone_by_ms - reeve_now_ms(k->zk) : 0;
+}
+
+static bool all_compare_logs(const struct kzk *k)
+{
+    bool all = true;
+    for (int32_t i = 0; i < k->brokers_n; i++) {
+        all &= k->brokers[i].reports || k->brokers[i].id == k->self.id;
+    }
+    return all;
+}
+
+// A broker that may have lost records waits for the other in-sync replicas for as long as a session
+// lasts. A controller that compares logs sees to that. Any other one would elect the first replica
+// that registers, so the broker delays its registration.
+static bool yields(struct kzk *k)
+{
+    int64_t left_ms = kzk_patience_ms(k);
+    if (k->born || left_ms <= 0 || !would_lead_alone(k)) {
+        return false;
+    }
+    if (!k->waiting) {
+        log_info(&k->log,
+                 "the last stop was not clean; waiting up to %lld ms for other in-sync replicas, "
+                 "which may have more records",
+                 (long long)left_ms);
+        k->waiting = true;
+    }
+    if (all_compare_logs(k)) {
+        return false;
+    }
+    kzk_later(k, look_again);
+    return true;
+}
+
+void kzk_register(struct kzk *k)
+{
+    if (k->connected && !k->registered && !k->registering && !k->resigned && !yields(k)) {
+        k->registering = true;
+        do_register(k);
+    }
+}
+
+static void delete_if_own(void *ctx, const struct reeve_result *r)
+{
+    struct kzk *k = ctx;
+    if (!r->error && r->stat.ephemeral_owner == k->session) {
+        reeve_delete_async(k->zk, r->path, r->stat.version, NULL, NULL);
+    }
+}
+
+// Without its registration the controller takes this broker as dead, and moves what it leads.
+void kzk_resign(struct kzk *k)
+{
+    struct arena a = {0};
+    k->resigned = true;
+    k->registered = false;
+    kzk_end_term(k);
+    reeve_get_async(k->zk, kzk_path(k, &a, "/brokers/ids/%d", k->self.id), NULL, delete_if_own, k);
+    reeve_get_async(k->zk, kzk_path(k, &a, "/controller"), NULL, delete_if_own, k);
+    arena_fini(&a);
+}
+
+// ---- election
+
+static void on_elected(void *ctx, const struct reeve_result *r)
+{
+    struct kzk *k = ctx;
+    if (r->error == REEVE_NODE_EXISTS || r->error == REEVE_BAD_VERSION) {
+        read_controller(k);
+        return;
+    }
+    k->electing = false;
+    if (r->error) {
+        give_up(k, &k->electing);
+        return;
+    }
+    if (k->resigned) {
+        kzk_resign(k);
+        return;
+    }
+    k->leading = true;
+    k->epoch++;
+    k->epoch_version = r->parts[1].stat.version;
+    log_info(&k->log, "controller of the cluster, epoch %d", k->epoch);
+    kzk_look_soon(k);
+}
+
+// A step that an election needs first is done, perhaps by somebody else.
+static void on_prepared(void *ctx, const struct reeve_result *r)
+{
+    struct kzk *k = ctx;
+    if (r->error && r->error != REEVE_NO_NODE && r->error != REEVE_NODE_EXISTS) {
+        give_up(k, &k->electing);
+    } else {
+        read_controller(k);
+    }
+}
+
+// The epoch as text, and 0 before the first election.
+static void on_epoch(void *ctx, const struct reeve_result *r)
+{
+    struct kzk *k = ctx;
+    struct arena a = {0};
+    const char *path = kzk_path(k, &a, "/controller_epoch");
+    if (r->error == REEVE_NO_NODE) {
+        struct reeve_request q = kzk_create(k, path, "0", 1, REEVE_PERSISTENT);
+        reeve_submit(k->zk, &q, on_prepared, k);
+    } else if (r->error) {
+        give_up(k, &k->electing);
+    } else {
+        struct buf json = {0};
+        k->epoch = r->data ? (int32_t)strtol(r->data, NULL, 10) : 0;
+        const char *next = arena_fmt(&a, "%d", k->epoch + 1);
+        kznode_put_controller(&json, k->self.id, k->keeps_topics, wall_ms());
+        struct reeve_request parts[] = {
+            kzk_create(k, kzk_path(k, &a, "/controller"), json.p, json.n, REEVE_EPHEMERAL),
+            reeve_request_set(path, next, strlen(next), r->stat.version),
+        };
+        struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
+        q.parts = parts;
+        q.parts_n = 2;
+        reeve_submit(k->zk, &q, on_elected, k);
+        buf_fini(&json);
+    }
+    arena_fini(&a);
+}
+
+static void read_epoch(struct kzk *k)
+{
+    struct arena a = {0};
+    reeve_get_async(k->zk, kzk_path(k, &a, "/controller_epoch"), NULL, on_epoch, k);
+    arena_fini(&a);
+}
+
+static void on_controller(void *ctx, const struct reeve_result *r)
+{
+    struct kzk *k = ctx;
+    int32_t id = -1;
+    if (r->error == REEVE_NO_NODE && !k->abstains && k->registered) {
+        read_epoch(k);
+        return;
+    }
+    if (r->error && r->error != REEVE_NO_NODE) {
+        give_up(k, &k->electing);
+        return;
+    }
+    kznode_get_controller(slice_of(r->data, r->data_len), &id);
+    // Ours, from this session or a former run of this broker: it is made anew.
+    if (id == k->self.id) {
+        reeve_delete_async(k->zk, r->path, r->stat.version, on_prepared, k);
+        return;
+    }
+    k->electing = false; // the cache of /controller tells when it is gone
+}
+
+static void read_controller(struct kzk *k)
+{
+    struct arena a = {0};
+    k->electing = true;
+    reeve_get_async(k->zk, kzk_path(k, &a, "/controller"), NULL, on_controller, k);
+    arena_fini(&a);
+}
+
+void kzk_elect(struct kzk *k)
+{
+    if (k->connected && k->registered && !k->left && !k->leading && !k->electing) {
+        read_controller(k);
+    }
+}
+
+// ---- sessions
+
+void kzk_on_session(void *ctx, const struct reeve_session *s)
+{
+    struct kzk *k = ctx;
+    k->connected = s->state == REEVE_STATE_CONNECTED;
+    struct kcluster_news *n = kcluster_news_new(KCLUSTER_SESSION);
+    n->number = k->connected                   ? KCLUSTER_CONNECTED
+                : s->state == REEVE_STATE_LOST ? KCLUSTER_EXPIRED
+                                               : KCLUSTER_DISCONNECTED;
+    kzk_tell(k, n);
+    if (s->state == REEVE_STATE_SUSPENDED) {
+        log_warn(&k->log,
+                 "no connection to the coordination service (%s); clients are served, "
+                 "topics cannot be made or changed",
+                 s->why);
+    }
+    // Told at the start as well, whether this session is new or not.
+    if (k->connected && s->id != k->session) {
+        k->session = s->id;
+        k->registered = k->waiting = false;
+        kzk_end_term(k);
+        kzk_verify(k);
+        k->alone_by_ms = reeve_now_ms(k->zk) + k->session_ms + 2000;
+    } else if (k->connected) {
+        log_info(&k->log, "connected to the coordination service again");
+    }
+    if (k->connected && k->resigned) {
+        kzk_resign(k);
+    } else if (k->connected) {
+        look_again(k);
+    }
+}

@@ -1,0 +1,356 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "broker/wire/kid.h"
+#include "broker/zk/changes.h"
+#include "broker/zk/source_internal.h"
+#include "broker/zk/znodes.h"
+
+// What every Kafka makes at its start, and tools expect; and the folders of reports.c and
+// identity.c.
+static const char *const standing[] = {
+    "/consumers",
+    "/brokers/ids",
+    "/brokers/topics",
+    "/brokers/seqid",
+    "/config/topics",
+    "/config/clients",
+    "/config/users",
+    "/config/brokers",
+    "/config/ips",
+    "/config/changes",
+    "/admin/delete_topics",
+    KZK_REPORTS,
+    KZK_GENERATIONS,
+    "/kafka-acl",
+    "/kafka-acl-extended/prefixed",
+    "/isr_change_notification",
+    "/latest_producer_id_block",
+    "/log_dir_event_notification",
+};
+
+char *kzk_path(const struct kzk *k, struct arena *a, const char *fmt, ...)
+{
+    char text[1200];
+    va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(text, sizeof(text), fmt, ap);
+    va_end(ap);
+    return arena_fmt(a, "%s%s", k->root, text);
+}
+
+// Kafka: ZkData.defaultAcls. Old consumers write below /consumers, and the settings of users and
+// brokers have secrets.
+struct reeve_request kzk_create(const struct kzk *k, const char *path, const void *data, size_t n,
+                                uint32_t flags)
+{
+    static const struct reeve_acl acl[] = {{REEVE_PERM_ALL, "auth", ""},
+                                           {REEVE_PERM_READ, "world", "anyone"}};
+    struct reeve_request q = reeve_request_create(path, data, n, flags);
+    struct slice rest = slice_str(path + strnlen(path, strlen(k->root)));
+    if (k->protects && !slice_eq_str(rest, "/consumers")) {
+        bool secret = slice_has_prefix(rest, SLICE_LIT("/config/users")) ||
+                      slice_has_prefix(rest, SLICE_LIT("/config/brokers"));
+        q.acl = acl;
+        q.acl_n = secret ? 1 : 2;
+    }
+    return q;
+}
+
+void kzk_later(struct kzk *k, reeve_task_fn *fn)
+{
+    reeve_cancel(k->zk, fn, k);
+    reeve_after(k->zk, KZK_AGAIN_MS, fn, k);
+}
+
+// ---- to the core
+
+void kzk_tell(struct kzk *k, struct kcluster_news *n)
+{
+    if (k->left) { // the core listens no more
+        kcluster_news_free(&n);
+        return;
+    }
+    k->env->ops->post(k->env, &n->job);
+}
+
+void kzk_answer(struct kzk *k, uint64_t ask, int16_t error, const char *text, int64_t number)
+{
+    struct kcluster_news *n = kcluster_news_new(KCLUSTER_ANSWER);
+    n->ask = ask;
+    n->error = error;
+    n->text = text ? arena_copy(&n->mem, slice_str(text)) : SLICE_NULL;
+    n->number = number;
+    kzk_tell(k, n);
+}
+
+void kzk_fail(struct kzk *k, const char *fmt, ...)
+{
+    char text[500];
+    va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(text, sizeof(text), fmt, ap);
+    va_end(ap);
+    struct kcluster_news *n = kcluster_news_new(KCLUSTER_FAILED);
+    n->text = arena_copy(&n->mem, slice_str(text));
+    kzk_tell(k, n);
+}
+
+// ---- start, on the caller's thread
+
+static void on_log(void *ctx, enum reeve_log_level level, const char *line)
+{
+    const struct kzk *k = ctx;
+    log_fmt(&k->log, level == REEVE_LOG_INFO ? LOG_DEBUG : (enum log_level)level,
+            "coordination service: %s", line);
+}
+
+enum err kzk_log_failure(const struct kzk *k, const struct reeve_result *r)
+{
+    char text[256];
+    log_error(&k->log, "zookeeper.connect: %s", reeve_result_text(r, text, sizeof(text)));
+    return ERR_IO;
+}
+
+static enum err make_node(struct kzk *k, const char *path)
+{
+    struct arena a = {0};
+    enum err e = ERR_OK;
+    // Each part of the path, from the top.
+    for (const char *end = path; *end && e == ERR_OK;) {
+        end = strchr(end + 1, '/') ? strchr(end + 1, '/') : end + strlen(end);
+        struct reeve_result r;
+        char *part = arena_fmt(&a, "%.*s", (int)(end - path), path);
+        struct reeve_request q = kzk_create(k, part, NULL, 0, REEVE_PERSISTENT);
+        enum reeve_error re = reeve_call(k->zk, &q, &r);
+        // A parent may exist below a node that is closed to brokers.
+        if (re && re != REEVE_NODE_EXISTS && !(re == REEVE_NO_AUTH && *end)) {
+            e = kzk_log_failure(k, &r);
+        }
+        reeve_result_fini(&r);
+    }
+    arena_fini(&a);
+    return e;
+}
+
+static enum err make_standing(struct kzk *k)
+{
+    struct arena a = {0};
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < sizeof(standing) / sizeof(*standing) && e == ERR_OK; i++) {
+        struct reeve_result r;
+        const char *path = kzk_path(k, &a, "%s", standing[i]);
+        // After the first start all are there, and one question each is enough.
+        if (reeve_exists(k->zk, path, NULL, &r)) {
+            e = r.error == REEVE_NO_NODE ? make_node(k, path) : kzk_log_failure(k, &r);
+        }
+        reeve_result_fini(&r);
+    }
+    arena_fini(&a);
+    return e;
+}
+
+// The text of an id must not begin with '-', or tools would take it as an option.
+void kzk_draw_id(struct kzk *k, uint8_t id[16])
+{
+    uint64_t random[2] = {reeve_random(k->zk), reeve_random(k->zk)};
+    memcpy(id, random, sizeof(random));
+    id[0] &= 0x7f;
+}
+
+// A broker that has been in a cluster makes no new id.
+static enum err read_cluster_id(struct kzk *k, const char *expected)
+{
+    struct arena a = {0};
+    struct buf json = {0};
+    struct reeve_result r;
+    const char *path = kzk_path(k, &a, "/cluster/id");
+    enum err e = ERR_OK;
+    if (reeve_get(k->zk, path, NULL, &r) == REEVE_NO_NODE && !expected) {
+        reeve_result_fini(&r);
+        uint8_t id[16];
+        char id_text[KID_TEXT + 1];
+        kzk_draw_id(k, id);
+        kid_fmt(id, id_text);
+        kznode_put_cluster_id(&json, id_text);
+        e = make_node(k, kzk_path(k, &a, "/cluster"));
+        // Another broker may be faster; what it wrote counts.
+        struct reeve_request q = kzk_create(k, path, json.p, json.n, REEVE_PERSISTENT);
+        reeve_call(k->zk, &q, NULL);
+        reeve_get(k->zk, path, NULL, &r);
+    }
+    struct slice id = kznode_get_cluster_id(slice_of(r.data, r.data_len), &a);
+    if (expected && (!r.error || r.error == REEVE_NO_NODE) && !slice_eq_str(id, expected)) {
+        kzk_log_foreign(k, expected, id);
+        e = ERR_INVALID;
+    } else if (r.error) {
+        e = kzk_log_failure(k, &r);
+    } else if (!id.n || id.n >= sizeof(k->cluster_id)) {
+        log_error(&k->log, "%s holds no id of a Kafka cluster", path);
+        e = ERR_INVALID;
+    } else {
+        memcpy(k->cluster_id, id.p, id.n);
+    }
+    reeve_result_fini(&r);
+    buf_fini(&json);
+    arena_fini(&a);
+    return e;
+}
+
+static enum err start_client(struct kzk *k, const struct kzk_options *how)
+{
+    const char *connect = how->connect;
+    const char *slash = strchr(connect, '/');
+    size_t n = slash ? (size_t)(slash - connect) : strlen(connect);
+    size_t root_n = slash ? strlen(slash) : 0;
+    while (root_n && slash[root_n - 1] == '/') {
+        root_n--;
+    }
+    k->root = mem_zalloc(root_n + 1);
+    memcpy(k->root, slash ? slash : "", root_n);
+    char *servers = mem_zalloc(n + 1);
+    memcpy(servers, connect, n);
+    // The root may not exist yet, so it is no chroot of the client.
+    struct reeve_options o = {.servers = servers,
+                              .session_timeout_ms = k->session_ms,
+                              .request_timeout_ms = 0,
+                              .log = on_log,
+                              .log_ctx = k};
+    enum reeve_error e = n ? reeve_new(&k->zk, &o) : REEVE_BAD_ARGUMENTS;
+    mem_free(servers);
+    if (!e && how->secure && how->secure(how->secure_ctx, k->zk)) {
+        return ERR_INVALID;
+    }
+    e = e ? e : reeve_start(k->zk);
+    if (e) {
+        log_error(&k->log, "zookeeper.connect=%s: %s", connect,
+                  e == REEVE_BAD_ARGUMENTS ? "must be host:port,host:port/path"
+                                           : reeve_error_text(e));
+        return ERR_INVALID;
+    }
+    e = reeve_wait_connected(k->zk, k->connect_ms);
+    if (e && e != REEVE_AUTH_FAILED) { // the first request reports a refused login
+        log_error(&k->log, "zookeeper.connect=%s: no server there has answered for %d ms", connect,
+                  k->connect_ms);
+        return ERR_IO;
+    }
+    return ERR_OK;
+}
+
+enum err kzk_new(const struct kzk_options *o, struct kzk **to)
+{
+    struct kzk *k = mem_zalloc(sizeof(*k));
+    *k = (struct kzk){
+        .env = o->env,
+        .log = {.write = o->env->log.write, .ctx = o->env->log.ctx, .level = o->env->log.level},
+        .session_ms = o->session_ms,
+        .connect_ms = o->connect_ms,
+        .own = o->own,
+        .unclean = o->unclean,
+        .balance_ms = o->balance_ms,
+        .abstains = o->abstains,
+        .protects = o->protects,
+        .keeps_topics = o->keeps_topics,
+        .no_topic_ids = o->no_topic_ids,
+    };
+    TAILQ_INIT(&k->dirty);
+    TAILQ_INIT(&k->batches);
+    LIST_INIT(&k->told);
+    LIST_INIT(&k->removed);
+    k->leader = -1;
+    knames_init(&k->topics, o->env->seed);
+    knames_init(&k->entity_changes, o->env->seed);
+    enum err e = start_client(k, o);
+    if (e == ERR_OK) {
+        e = make_standing(k);
+    }
+    if (e == ERR_OK) {
+        e = read_cluster_id(k, o->cluster_id);
+    }
+    *to = k;
+    if (e) {
+        kzk_free(to);
+    }
+    return e;
+}
+
+const char *kzk_cluster_id(const struct kzk *k)
+{
+    return k->cluster_id;
+}
+
+enum err kzk_new_broker_id(struct kzk *k, int32_t *id)
+{
+    enum { RESERVED_MAX = 1000 }; // reserved.broker.max.id
+    struct arena a = {0};
+    struct reeve_result r;
+    enum err e = ERR_OK;
+    if (reeve_set(k->zk, kzk_path(k, &a, "/brokers/seqid"), NULL, 0, REEVE_ANY_VERSION, &r)) {
+        e = kzk_log_failure(k, &r);
+    }
+    *id = RESERVED_MAX + r.stat.version;
+    reeve_result_fini(&r);
+    arena_fini(&a);
+    return e;
+}
+
+static void copy_self(struct kzk *k, const struct kcluster_broker *self)
+{
+    struct kcluster_endpoint *e = arena_alloc(&k->mem, (size_t)self->endpoints_n * sizeof(*e));
+    for (int32_t i = 0; i < self->endpoints_n; i++) {
+        e[i] =
+            (struct kcluster_endpoint){.listener = arena_copy(&k->mem, self->endpoints[i].listener),
+                                       .host = arena_copy(&k->mem, self->endpoints[i].host),
+                                       .protocol = arena_copy(&k->mem, self->endpoints[i].protocol),
+                                       .port = self->endpoints[i].port};
+    }
+    k->self = *self;
+    k->self.rack = arena_copy(&k->mem, self->rack);
+    k->self.endpoints = e;
+}
+
+static void start_view(void *ctx)
+{
+    struct kzk *k = ctx;
+    if (kzk_view_start(k)) {
+        kzk_fail(k, "cannot follow the cluster: out of memory");
+    }
+}
+
+enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool again, int64_t generation)
+{
+    copy_self(k, self);
+    k->generation = generation;
+    k->self.crashed = again;
+    k->self.reports = true;
+    bool good = !reeve_post(k->zk, start_view, k) && !reeve_listen(k->zk, kzk_on_session, k);
+    return good ? ERR_OK : ERR_IO;
+}
+
+void kzk_free(struct kzk **kp)
+{
+    struct kzk *k = *kp;
+    *kp = NULL;
+    if (k->zk) {
+        reeve_close(&k->zk);
+    }
+    size_t i = 0;
+    for (struct kname *x; (x = knames_next(&k->topics, &i));) {
+        kzk_free_topic((struct kzk_topic *)x);
+    }
+    knames_fini(&k->topics);
+    knames_fini(&k->entity_changes);
+    k->left = true;
+    kzk_end_term(k);
+    kctl_out_fini(&k->out);
+    buf_fini(&k->isr_changes);
+    buf_fini(&k->offline);
+    buf_fini(&k->conditions);
+    buf_fini(&k->untold_entities);
+    arena_fini(&k->brokers_mem);
+    arena_fini(&k->mem);
+    mem_free(k->root);
+    mem_free(k);
+}

@@ -1,0 +1,367 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The writes of the controller. Many of them go in one transaction, which first checks the
+// controller's epoch, as Kafka's do. So a controller that has lost its session without knowing
+// changes nothing. If one of them does not fit any more, the others are submitted again.
+//
+// A transaction with states also checks the version of /brokers/ids, which a broker raises when it
+// starts. Else a write that was delayed could elect it as if it had all its records.
+//
+// The service answers a session in order. So only a few transactions are in flight: behind a long
+// queue the reads of the caches would wait, and the session would seem lost. A new controller also
+// checks the version of each state that it does not change. These checks go after the writes.
+#include "base/mem.h"
+#include "broker/zk/source_internal.h"
+#include "broker/zk/znodes.h"
+
+// Operations of one transaction: some 250 KB of requests, well below jute.maxbuffer.
+enum { PARTS_MAX = 900, FLYING_MAX = 4 * PARTS_MAX };
+enum { PART_EPOCH, PART_BROKERS, PARTS_FIXED };
+
+// One write with its operations, or a step towards the next ones that may be done already.
+struct entry {
+    bool is_step;
+    struct kctl_write write;
+    size_t parts_n;
+};
+
+struct kzk_batch {
+    struct kzk *k;
+    int64_t term;
+    TAILQ_ENTRY(kzk_batch) link;
+    struct arena mem;
+    struct reeve_request *parts; // the two checks come first
+    size_t parts_n, parts_cap;
+    struct entry *entries;
+    size_t entries_n, entries_cap;
+    struct slice topic; // its node for partitions is made in this transaction
+};
+
+struct kzk_batch *kzk_batch_new(struct kzk *k)
+{
+    struct kzk_batch *b = mem_zalloc(sizeof(*b));
+    b->k = k;
+    b->term = k->terms;
+    mem_grow((void **)&b->parts, &b->parts_cap, PARTS_FIXED, sizeof(*b->parts));
+    b->parts[PART_EPOCH] =
+        reeve_request_of(REEVE_OP_CHECK, kzk_path(k, &b->mem, "/controller_epoch"));
+    b->parts[PART_EPOCH].version = k->epoch_version;
+    b->parts[PART_BROKERS] = reeve_request_of(REEVE_OP_CHECK, kzk_path(k, &b->mem, "/brokers/ids"));
+    b->parts[PART_BROKERS].version = REEVE_ANY_VERSION;
+    b->parts_n = PARTS_FIXED;
+    return b;
+}
+
+static void free_batch(struct kzk_batch *b)
+{
+    arena_fini(&b->mem);
+    mem_free(b->parts);
+    mem_free(b->entries);
+    mem_free(b);
+}
+
+// ---- what is in it
+
+static void add_part(struct kzk_batch *b, struct reeve_request q)
+{
+    mem_grow((void **)&b->parts, &b->parts_cap, b->parts_n + 1, sizeof(*b->parts));
+    b->parts[b->parts_n++] = q;
+    b->entries[b->entries_n - 1].parts_n++;
+}
+
+static void begin_entry(struct kzk_batch **bp, struct entry e)
+{
+    struct kzk_batch *b = *bp;
+    if (b->parts_n >= PARTS_MAX) {
+        *bp = kzk_batch_new(b->k);
+        (*bp)->term = b->term;
+        kzk_batch_submit(b);
+        b = *bp;
+    }
+    mem_grow((void **)&b->entries, &b->entries_cap, b->entries_n + 1, sizeof(*b->entries));
+    b->entries[b->entries_n++] = e;
+}
+
+static void set_or_create(struct kzk_batch *b, const char *path, const struct buf *text,
+                          int32_t version)
+{
+    struct slice s = arena_copy(&b->mem, buf_slice(text));
+    add_part(b, version < 0 ? kzk_create(b->k, path, s.p, s.n, REEVE_PERSISTENT)
+                            : reeve_request_set(path, s.p, s.n, version));
+}
+
+static void add_state(struct kzk_batch **bp, const struct kctl_write *w)
+{
+    struct kzk *k = (*bp)->k;
+    struct arena a = {0};
+    const char *all = kzk_path(k, &a, "/brokers/topics/%.*s/partitions", SLICE_ARG(w->topic));
+    if (w->version < 0 && !slice_eq((*bp)->topic, w->topic) &&
+        !kzk_node(k, KZK_BROKERS, all, NULL, NULL, NULL)) {
+        begin_entry(bp, (struct entry){.is_step = true});
+        (*bp)->topic = arena_copy(&(*bp)->mem, w->topic);
+        add_part(*bp, kzk_create(k, arena_fmt(&(*bp)->mem, "%s", all), NULL, 0, REEVE_PERSISTENT));
+    }
+    begin_entry(bp, (struct entry){.write = *w});
+    struct kzk_batch *b = *bp;
+    const char *one = arena_fmt(&b->mem, "%s/%d", all, w->partition);
+    const char *path = arena_fmt(&b->mem, "%s/state", one);
+    if (w->version < 0 && !kzk_node(k, KZK_BROKERS, one, NULL, NULL, NULL)) {
+        add_part(b, kzk_create(b->k, one, NULL, 0, REEVE_PERSISTENT));
+    }
+    if (w->type == KCTL_CHECK) {
+        struct reeve_request q = reeve_request_of(REEVE_OP_CHECK, path);
+        q.version = w->version;
+        add_part(b, q);
+    } else {
+        struct buf json = {0};
+        b->parts[PART_BROKERS].version = k->brokers_version;
+        kznode_put_state(&json, &w->state, k->epoch);
+        set_or_create(b, path, &json, w->version);
+        buf_fini(&json);
+    }
+    arena_fini(&a);
+}
+
+static struct reeve_request delete_of(const char *path, int32_t version)
+{
+    struct reeve_request q = reeve_request_of(REEVE_OP_DELETE, path);
+    q.version = version;
+    return q;
+}
+
+void kzk_batch_delete(struct kzk_batch **bp, const char *path)
+{
+    begin_entry(bp, (struct entry){.is_step = true});
+    add_part(*bp, delete_of(arena_fmt(&(*bp)->mem, "%s", path), REEVE_ANY_VERSION));
+}
+
+// What is below a node, the leaves first.
+static void delete_below(struct kzk_batch **bp, enum kzk_cache cache, const char *path)
+{
+    struct reeve_result r;
+    struct arena a = {0};
+    reeve_cache_children((*bp)->k->caches[cache], path, &r);
+    for (size_t i = 0; i < r.children_n; i++) {
+        const char *child = arena_fmt(&a, "%s/%s", path, r.children[i]);
+        delete_below(bp, cache, child);
+        kzk_batch_delete(bp, child);
+    }
+    reeve_result_fini(&r);
+    arena_fini(&a);
+}
+
+static void add_removal(struct kzk_batch **bp, const struct kctl_write *w)
+{
+    struct kzk *k = (*bp)->k;
+    struct arena a = {0};
+    const char *path = kzk_path(k, &a, "/brokers/topics/%.*s", SLICE_ARG(w->topic));
+    const char *conf = kzk_path(k, &a, "/config/topics/%.*s", SLICE_ARG(w->topic));
+    const char *wish = kzk_path(k, &a, "/admin/delete_topics/%.*s", SLICE_ARG(w->topic));
+    delete_below(bp, KZK_BROKERS, path);
+    delete_below(bp, KZK_ADMIN, wish);
+    begin_entry(bp, (struct entry){.write = *w});
+    struct kzk_batch *b = *bp;
+    add_part(b, delete_of(arena_fmt(&b->mem, "%s", path), w->version));
+    if (kzk_node(k, KZK_CONFIGS, conf, NULL, NULL, NULL)) {
+        add_part(b, delete_of(arena_fmt(&b->mem, "%s", conf), REEVE_ANY_VERSION));
+    }
+    if (kzk_node(k, KZK_ADMIN, wish, NULL, NULL, NULL)) {
+        add_part(b, delete_of(arena_fmt(&b->mem, "%s", wish), REEVE_ANY_VERSION));
+    }
+    arena_fini(&a);
+}
+
+static void add_assignment(struct kzk_batch **bp, const struct kctl_write *w)
+{
+    begin_entry(bp, (struct entry){.write = *w});
+    struct buf json = {0};
+    kznode_put_topic(&json, w->assignment);
+    set_or_create(*bp, kzk_path((*bp)->k, &(*bp)->mem, "/brokers/topics/%.*s", SLICE_ARG(w->topic)),
+                  &json, w->version);
+    buf_fini(&json);
+}
+
+// Under another version the node has wishes that the controller does not know yet.
+static void add_fulfilled(struct kzk_batch **bp, const struct kctl_write *w, const char *path,
+                          int32_t version)
+{
+    begin_entry(bp, (struct entry){.write = *w});
+    add_part(*bp, delete_of(kzk_path((*bp)->k, &(*bp)->mem, "%s", path), version));
+}
+
+static void check_later(struct kzk *k, const struct kctl_write *w)
+{
+    mem_grow((void **)&k->checks, &k->checks_cap, k->checks_n + 1, sizeof(*k->checks));
+    k->checks[k->checks_n++] = *w;
+}
+
+void kzk_batch_add(struct kzk_batch **bp, const struct kctl_write *w)
+{
+    switch (w->type) {
+    case KCTL_STATE:
+        add_state(bp, w);
+        break;
+    case KCTL_CHECK:
+        check_later((*bp)->k, w);
+        break;
+    case KCTL_ASSIGNMENT:
+        add_assignment(bp, w);
+        break;
+    case KCTL_REMOVE:
+        add_removal(bp, w);
+        break;
+    case KCTL_REASSIGNED:
+        add_fulfilled(bp, w, "/admin/reassign_partitions", (*bp)->k->reassign_version);
+        break;
+    case KCTL_PREFERRED:
+        add_fulfilled(bp, w, "/admin/preferred_replica_election", (*bp)->k->prefer_version);
+        break;
+    }
+}
+
+// ---- results
+
+// Tells the controller of all that is in it, and frees it.
+static void report(struct kzk_batch *b, enum kctl_outcome outcome)
+{
+    struct kctl_write *all = mem_alloc((b->entries_n + 1) * sizeof(*all));
+    size_t n = 0;
+    for (size_t i = 0; i < b->entries_n; i++) {
+        if (!b->entries[i].is_step) {
+            all[n++] = b->entries[i].write;
+        }
+    }
+    struct kzk *k = b->k;
+    if (k->controller && b->term == k->terms) {
+        for (size_t i = 0; i < n; i++) {
+            // After a failure the controller needs to see what is there. The core waits for the
+            // last write of a new topic.
+            if (all[i].owner) {
+                kzk_mark_topic(k, all[i].topic);
+            }
+        }
+        kzk_control(
+            k, &(struct kctl_event){.type = KCTL_WRITTEN,
+                                    .written = {.writes = all, .writes_n = n, .outcome = outcome}});
+        kzk_look_soon(k);
+    }
+    mem_free(all);
+    free_batch(b);
+}
+
+static void report_unknown(void *ctx)
+{
+    report(ctx, KCTL_UNKNOWN);
+}
+
+// Takes out the entry of a failed operation, and submits the others again.
+static void go_on_without(struct kzk_batch *b, size_t part, enum reeve_error e)
+{
+    size_t i = 0, from = PARTS_FIXED;
+    while (part >= from + b->entries[i].parts_n) {
+        from += b->entries[i++].parts_n;
+        must(i < b->entries_n);
+    }
+    struct kzk_batch *alone = kzk_batch_new(b->k);
+    alone->term = b->term;
+    begin_entry(&alone, b->entries[i]);
+    size_t n = b->entries[i].parts_n;
+    b->parts_n -= n;
+    b->entries_n--;
+    memmove(&b->parts[from], &b->parts[from + n], (b->parts_n - from) * sizeof(*b->parts));
+    memmove(&b->entries[i], &b->entries[i + 1], (b->entries_n - i) * sizeof(*b->entries));
+    // Of the cluster's own nodes only deletions are written.
+    bool done = e == REEVE_NO_NODE && !alone->entries[0].write.owner;
+    kzk_batch_submit(b);
+    report(alone, done ? KCTL_DONE : KCTL_CONFLICT);
+}
+
+static void run_batches(struct kzk *k);
+
+static void on_result(void *ctx, const struct reeve_result *r)
+{
+    struct kzk_batch *b = ctx;
+    struct kzk *k = b->k;
+    size_t failed = 0;
+    k->flying -= b->parts_n;
+    while (failed < r->parts_n && !r->parts[failed].error) {
+        failed++;
+    }
+    if (!k->controller || b->term != k->terms) {
+        free_batch(b);
+    } else if (!r->error) {
+        report(b, KCTL_DONE);
+    } else if (r->parts_n && failed == PART_EPOCH) {
+        free_batch(b);
+        kzk_on_deposed(k);
+    } else if (r->parts_n && failed == PART_BROKERS) {
+        report(b, KCTL_CONFLICT);
+    } else if (failed < r->parts_n) {
+        go_on_without(b, failed, r->parts[failed].error);
+    } else if (reeve_after(k->zk, KZK_AGAIN_MS, report_unknown, b)) {
+        free_batch(b); // the client is closed
+    }
+    run_batches(k);
+}
+
+// ---- the queue
+
+static void drop_checks(struct kzk *k)
+{
+    mem_free(k->checks);
+    k->checks = NULL;
+    k->checks_n = k->checks_cap = 0;
+}
+
+// NULL: nothing may be submitted now.
+static struct kzk_batch *next_batch(struct kzk *k)
+{
+    struct kzk_batch *b = k->flying < FLYING_MAX ? TAILQ_FIRST(&k->batches) : NULL;
+    if (b) {
+        TAILQ_REMOVE(&k->batches, b, link);
+    } else if (k->checks_n && k->flying < PARTS_MAX) {
+        b = kzk_batch_new(k);
+        while (k->checks_n && b->parts_n < PARTS_MAX) {
+            add_state(&b, &k->checks[--k->checks_n]);
+        }
+        if (!k->checks_n) {
+            drop_checks(k);
+        }
+    }
+    return b;
+}
+
+static void run_batches(struct kzk *k)
+{
+    for (struct kzk_batch *b; (b = next_batch(k));) {
+        struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
+        q.parts = b->parts;
+        q.parts_n = b->parts_n;
+        if (!reeve_submit(k->zk, &q, on_result, b)) {
+            k->flying += b->parts_n;
+        } else if (reeve_after(k->zk, KZK_AGAIN_MS, report_unknown, b)) {
+            free_batch(b);
+        }
+    }
+}
+
+void kzk_batch_submit(struct kzk_batch *b)
+{
+    struct kzk *k = b->k;
+    if (b->entries_n) {
+        TAILQ_INSERT_TAIL(&k->batches, b, link);
+    } else {
+        free_batch(b);
+    }
+    run_batches(k);
+}
+
+void kzk_batches_drop(struct kzk *k)
+{
+    for (struct kzk_batch *b = TAILQ_FIRST(&k->batches), *next; b; b = next) {
+        next = TAILQ_NEXT(b, link);
+        free_batch(b);
+    }
+    TAILQ_INIT(&k->batches);
+    drop_checks(k);
+}
