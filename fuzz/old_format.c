@@ -29,7 +29,7 @@ static void mend_sums(struct buf *b)
 // Reads it with another decoder than the leader's.
 static void check_accepted(const struct kbatch *b)
 {
-    must(kbatch_sum_is_right(b));
+    must(kbatch_crc_is_valid(b));
     struct buf memory = {0}, back = {0};
     struct slice records;
     enum err e = plog_records_of(b, &memory, &records);

@@ -70,14 +70,14 @@ static void open_log(struct slice content, bool mend)
         struct slice in = buf_slice(&b);
         struct kbatch batch;
         must(kbatch_next(&in, &batch) == ERR_OK);
-        must(kbatch_sum_is_right(&batch));
+        must(kbatch_crc_is_valid(&batch));
         must(kbatch_last_offset(&batch) >= at);
         at = kbatch_last_offset(&batch) + 1;
         buf_fini(&b);
         plog_range_free(&r);
     }
     must(at == s.end);
-    struct plog_spot spot;
+    struct plog_timestamp_offset spot;
     must(plog_find_time(k.log, PLOG_MAX_TIMESTAMP, s.end, &spot) == KERR_NONE);
     if (s.end < INT32_MAX) {
         must(pkit_put(&k, "new", 1) == s.end);

@@ -2,25 +2,25 @@
 #include "broker/admin/admin.h"
 #include "broker/metadata/metadata.h"
 
-void kadministration_init(struct kadministration *admin)
+void kadmin_init(struct kadmin *admin)
 {
     admin->placed = admin->env->seed >> 32;
     knames_init(&admin->changes, admin->env->seed);
     kpurgatory_init(&admin->waits, admin->loop);
-    kby_use_init(&admin->by_use, admin->env->seed);
+    kauto_create_init(&admin->auto_create, admin->env->seed);
 }
 
-void kadministration_fini(struct kadministration *admin)
+void kadmin_fini(struct kadmin *admin)
 {
     knames_fini(&admin->changes);
-    kby_use_fini(&admin->by_use);
+    kauto_create_fini(&admin->auto_create);
 }
 
-void kadministration_run(struct kadministration *admin)
+void kadmin_run(struct kadmin *admin)
 {
     if (admin->checked_version != admin->meta->version) {
         admin->checked_version = admin->meta->version;
-        kby_use_check(admin);
+        kauto_create_check(admin);
         kpurgatory_check(&admin->waits);
     }
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kadministration: requests changes of the cluster, and waits until the metadata show them.
+// struct kadmin: requests changes of the cluster, and waits until the metadata show them.
 #pragma once
 #include "broker/admin/auto_create.h"
 #include "broker/admin/change.h"
 
-struct kadministration {
+struct kadmin {
     struct env *env;
     struct kloop *loop;
     const struct ksettings *set;
@@ -17,7 +17,7 @@ struct kadministration {
     struct kpurgatory waits;  // for the metadata
     uint64_t checked_version; // of the metadata, when `waits` were last checked; 0: they are due
     uint64_t placed;          // grows with each partition that this broker has placed
-    struct kby_use by_use;
+    struct kauto_create auto_create;
     struct {
         int64_t first, left; // of the block in use
         int64_t next_block;
@@ -27,14 +27,13 @@ struct kadministration {
 };
 
 // The caller has set all members up to `cluster`.
-void kadministration_init(struct kadministration *admin);
-void kadministration_fini(struct kadministration *admin);
-void kadministration_run(
-    struct kadministration *admin); // in each round: continues what waits for the metadata
+void kadmin_init(struct kadmin *admin);
+void kadmin_fini(struct kadmin *admin);
+void kadmin_run(struct kadmin *admin); // in each round: continues what waits for the metadata
 
 // ---- producer_ids.c -----------------------------------------------------------------------------
 
-void kproducer_ids_begin(struct kadministration *admin);
+void kproducer_ids_begin(struct kadmin *admin);
 // The next id that no producer has had; -1: there is none at present. It is next until it is taken.
-int64_t kproducer_ids_next(struct kadministration *admin);
-void kproducer_ids_take(struct kadministration *admin);
+int64_t kproducer_ids_next(struct kadmin *admin);
+void kproducer_ids_take(struct kadmin *admin);

@@ -17,26 +17,26 @@ enum {
 
 struct kcoming {
     struct kname name; // first
-    struct kadministration *admin;
+    struct kadmin *admin;
     struct kchange change; // not open: the cluster has the topic; its logs are being opened
     struct slice topic;
     int32_t partitions, replicas_here;
     uint8_t text[]; // of `name`, and then of `topic`
 };
 
-void kby_use_init(struct kby_use *u, uint64_t seed)
+void kauto_create_init(struct kauto_create *u, uint64_t seed)
 {
     knames_init(&u->coming, seed);
 }
 
-static void forget(struct kby_use *u, struct kcoming *c)
+static void forget(struct kauto_create *u, struct kcoming *c)
 {
     u->replicas_coming -= c->replicas_here;
     knames_del(&u->coming, &c->name);
     mem_free(c);
 }
 
-void kby_use_fini(struct kby_use *u)
+void kauto_create_fini(struct kauto_create *u)
 {
     size_t i = 0;
     for (struct kname *x; (x = knames_next(&u->coming, &i));) {
@@ -45,7 +45,7 @@ void kby_use_fini(struct kby_use *u)
     knames_fini(&u->coming);
 }
 
-static struct kcoming *find(const struct kby_use *u, struct slice name)
+static struct kcoming *find(const struct kauto_create *u, struct slice name)
 {
     uint8_t memory[KTOPIC_NAME_MAX];
     if (!u->coming.n || name.n > sizeof(memory)) {
@@ -54,7 +54,7 @@ static struct kcoming *find(const struct kby_use *u, struct slice name)
     return (struct kcoming *)knames_get(&u->coming, ktopic_name_fold(name, memory));
 }
 
-static struct ktopic_shape shape_of(const struct kadministration *admin, struct slice name)
+static struct ktopic_shape shape_of(const struct kadmin *admin, struct slice name)
 {
     struct ktopic_shape s = {admin->set->partitions, admin->set->replication_factor};
     s = ktopic_name_is_internal(name) ? kinternal_topic_shape(admin, name) : s;
@@ -63,10 +63,9 @@ static struct ktopic_shape shape_of(const struct kadministration *admin, struct 
 }
 
 // Logs the reason if the topic cannot be created at present. The client asks again.
-static bool is_possible(const struct kadministration *admin, struct slice name,
-                        struct ktopic_shape s)
+static bool is_possible(const struct kadmin *admin, struct slice name, struct ktopic_shape s)
 {
-    int64_t brokers = kadmin_replicas(admin, INT32_MAX), files = admin->loop->files.max;
+    int64_t brokers = kplacement_replicas(admin, INT32_MAX), files = admin->loop->files.max;
     if (brokers < s.replicas) {
         log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0,
                  "cannot create topic %.*s: its replication factor is %lld, and fewer brokers run",
@@ -77,7 +76,7 @@ static bool is_possible(const struct kadministration *admin, struct slice name,
     int64_t most = ktopic_name_is_internal(name)
                        ? kopen_files_logs_max(files)
                        : kopen_files_partitions_max(files, admin->loop->files.connections);
-    if (admin->meta->topics.replicas_here + admin->by_use.replicas_coming + share > most) {
+    if (admin->meta->topics.replicas_here + admin->auto_create.replicas_coming + share > most) {
         log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0,
                  "cannot create topic %.*s: " KOPEN_FILES_TEXT, SLICE_ARG(name), (long long)files,
                  (long long)most);
@@ -87,33 +86,33 @@ static bool is_possible(const struct kadministration *admin, struct slice name,
 }
 
 // A topic such as __consumer.offsets must not keep the coordinators from working.
-static bool collides(const struct kadministration *admin, struct slice name)
+static bool collides(const struct kadmin *admin, struct slice name)
 {
     return !ktopic_name_is_internal(name) && ktopics_get_colliding(&admin->meta->topics, name);
 }
 
-int16_t kby_use_error(const struct kadministration *admin, struct slice name)
+int16_t kauto_create_error(const struct kadmin *admin, struct slice name)
 {
     return collides(admin, name) ? KERR_INVALID_TOPIC : KERR_LEADER_NOT_AVAILABLE;
 }
 
-static void on_result(void *owner, const struct kcluster_news *n)
+static void on_result(void *owner, const struct kcluster_update *n)
 {
     struct kcoming *c = owner;
-    struct kadministration *admin = c->admin;
+    struct kadmin *admin = c->admin;
     admin->checked_version = 0;
     if (n->error && n->error != KERR_TOPIC_ALREADY_EXISTS) {
         log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0, "cannot create topic %.*s: %.*s",
                  SLICE_ARG(c->topic), SLICE_ARG(n->text));
     }
     if (n->error) {
-        forget(&admin->by_use, c);
+        forget(&admin->auto_create, c);
     }
 }
 
-bool kby_use_create(struct kadministration *admin, struct slice name)
+bool kauto_create_topic(struct kadmin *admin, struct slice name)
 {
-    struct kby_use *u = &admin->by_use;
+    struct kauto_create *u = &admin->auto_create;
     if (u->coming.n == KLIMIT_AUTO_CREATIONS || find(u, name)) {
         return false; // the client asks again
     }
@@ -121,7 +120,7 @@ bool kby_use_create(struct kadministration *admin, struct slice name)
     if (collides(admin, name) || !is_possible(admin, name, s)) {
         return false;
     }
-    struct kcluster_ask *ask = kadmin_make_ask(admin, KCLUSTER_CREATE, name);
+    struct kcluster_change *ask = kchange_message(admin, KCLUSTER_CREATE, name);
     if (ktopic_name_is_internal(name)) {
         kinternal_topic_configure(admin, ask);
     }
@@ -130,35 +129,36 @@ bool kby_use_create(struct kadministration *admin, struct slice name)
     kchange_await(admin, &c->change, ask, on_result, c);
     c->partitions = (int32_t)s.partitions;
     c->replicas_here = kbrokers_count_own(
-        admin->meta, kadmin_assign(admin, ask, c->partitions, (int32_t)s.replicas), c->partitions);
+        admin->meta, kplacement_assign(admin, ask, c->partitions, (int32_t)s.replicas),
+        c->partitions);
     c->name.name = ktopic_name_fold(name, c->text);
     c->topic = slice_of(memcpy(c->text + name.n, name.p, name.n), name.n);
     u->replicas_coming += c->replicas_here;
     knames_put(&u->coming, &c->name);
-    kadmin_send(admin, ask);
+    kchange_send(admin, ask);
     return true;
 }
 
 // ---- requests that wait
 
-static bool names_coming(const struct kadministration *admin, const struct metadata_request *q)
+static bool names_coming(const struct kadmin *admin, const struct metadata_request *q)
 {
     for (int32_t i = 0; i < q->topics_n; i++) {
-        if (find(&admin->by_use, q->topics[i].name)) {
+        if (find(&admin->auto_create, q->topics[i].name)) {
             return true;
         }
     }
     return false;
 }
 
-void kby_use_on_delete(struct kadministration *admin)
+void kauto_create_on_delete(struct kadmin *admin)
 {
-    admin->by_use.gone_until = mono_add_ms(admin->env->now, GONE_MS);
+    admin->auto_create.gone_until = mono_add_ms(admin->env->now, GONE_MS);
 }
 
 struct wait {
     struct kdelayed delayed;
-    struct kadministration *admin;
+    struct kadmin *admin;
     const struct metadata_request *request;
     void (*done)(void *owner);
     void *owner;
@@ -173,7 +173,7 @@ static bool are_created(void *owner)
 static void end_wait(void *owner)
 {
     const struct wait *w = owner;
-    struct kby_use *u = &w->admin->by_use;
+    struct kauto_create *u = &w->admin->auto_create;
     for (int32_t i = 0; i < w->request->topics_n; i++) {
         struct kcoming *c = find(u, w->request->topics[i].name);
         u->slow |= c != NULL;
@@ -184,11 +184,11 @@ static void end_wait(void *owner)
     w->done(w->owner);
 }
 
-bool kby_use_wait(struct kadministration *admin, const struct metadata_request *q, bool made,
-                  struct arena *mem, void (*done)(void *owner), void *owner)
+bool kauto_create_wait(struct kadmin *admin, const struct metadata_request *q, bool made,
+                       struct arena *mem, void (*done)(void *owner), void *owner)
 {
-    bool looks = made && admin->env->now.ns < admin->by_use.gone_until.ns;
-    if (admin->by_use.slow || looks) {
+    bool looks = made && admin->env->now.ns < admin->auto_create.gone_until.ns;
+    if (admin->auto_create.slow || looks) {
         return false;
     }
     struct wait *w = arena_alloc(mem, sizeof(*w));
@@ -197,9 +197,9 @@ bool kby_use_wait(struct kadministration *admin, const struct metadata_request *
     return kdelayed_begin(&admin->waits, &w->delayed, WAIT_MS);
 }
 
-void kby_use_check(struct kadministration *admin)
+void kauto_create_check(struct kadmin *admin)
 {
-    struct kby_use *u = &admin->by_use;
+    struct kauto_create *u = &admin->auto_create;
     kinternal_topics_check(admin);
     size_t i = 0;
     for (struct kcoming *c; (c = (struct kcoming *)knames_next(&u->coming, &i));) {

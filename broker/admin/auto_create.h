@@ -15,9 +15,9 @@
 #include "broker/base/update.h"
 #include "broker/wire/api.h"
 
-struct kadministration;
+struct kadmin;
 
-struct kby_use {
+struct kauto_create {
     struct knames coming;    // topics that are being made, by their folded names
     int64_t replicas_coming; // of those, on this broker
     struct kinternal_topics internal;
@@ -25,16 +25,16 @@ struct kby_use {
     struct mono gone_until; // a while after topics have been deleted
 };
 
-void kby_use_init(struct kby_use *u, uint64_t seed);
-void kby_use_fini(struct kby_use *u);
+void kauto_create_init(struct kauto_create *u, uint64_t seed);
+void kauto_create_fini(struct kauto_create *u);
 // Makes the topic with the broker's defaults. The name is valid. False: that is under way, the
 // name collides with another, or there are too few brokers or open files.
-bool kby_use_create(struct kadministration *admin, struct slice name);
+bool kauto_create_topic(struct kadmin *admin, struct slice name);
 // The error for a Metadata request that names a topic which may be created, and is not there.
-int16_t kby_use_error(const struct kadministration *admin, struct slice name);
+int16_t kauto_create_error(const struct kadmin *admin, struct slice name);
 // Waits until the topics that a Metadata request names are created. made: the request is the first
 // to name one of them. False: it does not wait, and `done` is not called.
-must_check bool kby_use_wait(struct kadministration *admin, const struct metadata_request *q,
-                             bool made, struct arena *mem, void (*done)(void *owner), void *owner);
-void kby_use_on_delete(struct kadministration *admin); // topics have been deleted for a client
-void kby_use_check(struct kadministration *admin);     // after topics have changed
+must_check bool kauto_create_wait(struct kadmin *admin, const struct metadata_request *q, bool made,
+                                  struct arena *mem, void (*done)(void *owner), void *owner);
+void kauto_create_on_delete(struct kadmin *admin); // topics have been deleted for a client
+void kauto_create_check(struct kadmin *admin);     // after topics have changed

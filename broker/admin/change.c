@@ -2,21 +2,21 @@
 #include "broker/admin/change.h"
 #include "broker/admin/admin.h"
 
-struct kcluster_ask *kadmin_make_ask(struct kadministration *admin, enum kcluster_ask_type type,
-                                     struct slice topic)
+struct kcluster_change *kchange_message(struct kadmin *admin, enum kcluster_change_type type,
+                                        struct slice topic)
 {
-    struct kcluster_ask *ask = kcluster_ask_new(type, ++admin->asks);
+    struct kcluster_change *ask = kcluster_change_new(type, ++admin->asks);
     ask->topic.name = arena_copy(&ask->mem, topic);
     return ask;
 }
 
-void kadmin_send(struct kadministration *admin, struct kcluster_ask *ask)
+void kchange_send(struct kadmin *admin, struct kcluster_change *ask)
 {
     admin->cluster.ask(admin->cluster.ctx, ask);
 }
 
-void kchange_await(struct kadministration *admin, struct kchange *c, const struct kcluster_ask *ask,
-                   void (*done)(void *owner, const struct kcluster_news *result), void *owner)
+void kchange_await(struct kadmin *admin, struct kchange *c, const struct kcluster_change *ask,
+                   void (*done)(void *owner, const struct kcluster_update *result), void *owner)
 {
     kchange_cancel(admin, c);
     *c = (struct kchange){.id = ask->id, .is_open = true, .done = done, .owner = owner};
@@ -24,7 +24,7 @@ void kchange_await(struct kadministration *admin, struct kchange *c, const struc
     knames_put(&admin->changes, &c->key);
 }
 
-void kchange_cancel(struct kadministration *admin, struct kchange *c)
+void kchange_cancel(struct kadmin *admin, struct kchange *c)
 {
     if (c->is_open) {
         c->is_open = false;
@@ -32,9 +32,9 @@ void kchange_cancel(struct kadministration *admin, struct kchange *c)
     }
 }
 
-void kchanges_on_result(struct kadministration *admin, const struct kcluster_news *result)
+void kchanges_on_result(struct kadmin *admin, const struct kcluster_update *result)
 {
-    struct slice id = slice_of(&result->ask, sizeof(result->ask));
+    struct slice id = slice_of(&result->change, sizeof(result->change));
     struct kchange *c = (struct kchange *)knames_get(&admin->changes, id);
     if (c) {
         kchange_cancel(admin, c);

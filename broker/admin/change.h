@@ -7,24 +7,24 @@
 #include "broker/base/names.h"
 #include "broker/base/update.h"
 
-struct kadministration;
+struct kadmin;
 
 struct kchange {
     struct kname key; // first
     uint64_t id;
     bool is_open;
     // The result is valid during the call.
-    void (*done)(void *owner, const struct kcluster_news *result);
+    void (*done)(void *owner, const struct kcluster_update *result);
     void *owner;
 };
 
 // The message for a change, with a new id.
-struct kcluster_ask *kadmin_make_ask(struct kadministration *admin, enum kcluster_ask_type type,
-                                     struct slice topic);
-void kadmin_send(struct kadministration *admin, struct kcluster_ask *ask); // takes the message
+struct kcluster_change *kchange_message(struct kadmin *admin, enum kcluster_change_type type,
+                                        struct slice topic);
+void kchange_send(struct kadmin *admin, struct kcluster_change *ask); // takes the message
 
 // Waits for the result of a message that the caller sends. An earlier wait of *c is cancelled.
-void kchange_await(struct kadministration *admin, struct kchange *c, const struct kcluster_ask *ask,
-                   void (*done)(void *owner, const struct kcluster_news *result), void *owner);
-void kchange_cancel(struct kadministration *admin, struct kchange *c); // the change itself goes on
-void kchanges_on_result(struct kadministration *admin, const struct kcluster_news *result);
+void kchange_await(struct kadmin *admin, struct kchange *c, const struct kcluster_change *ask,
+                   void (*done)(void *owner, const struct kcluster_update *result), void *owner);
+void kchange_cancel(struct kadmin *admin, struct kchange *c); // the change itself goes on
+void kchanges_on_result(struct kadmin *admin, const struct kcluster_update *result);

@@ -19,19 +19,19 @@ static int which_is(struct slice name)
     return slice_eq_str(name, topics[OFFSETS].name) ? OFFSETS : TRANSACTIONS;
 }
 
-static int32_t wanted_replicas(const struct kadministration *admin, int which)
+static int32_t wanted_replicas(const struct kadmin *admin, int which)
 {
     return (int32_t)(which == OFFSETS ? admin->set->offsets_replicas : admin->set->txn_replicas);
 }
 
 // ---- creation
 
-struct ktopic_shape kinternal_topic_shape(const struct kadministration *admin, struct slice name)
+struct ktopic_shape kinternal_topic_shape(const struct kadmin *admin, struct slice name)
 {
     int which = which_is(name);
     int64_t replicas = wanted_replicas(admin, which);
     if (!ksettings_is_given(admin->set, topics[which].key)) { // but not fewer than other topics get
-        int64_t running = kadmin_replicas(admin, INT32_MAX);
+        int64_t running = kplacement_replicas(admin, INT32_MAX);
         int64_t most =
             running > admin->set->replication_factor ? running : admin->set->replication_factor;
         replicas = replicas < most ? replicas : most;
@@ -40,12 +40,12 @@ struct ktopic_shape kinternal_topic_shape(const struct kadministration *admin, s
         which == OFFSETS ? admin->set->offsets_partitions : admin->set->txn_partitions, replicas};
 }
 
-static struct slice number(struct kcluster_ask *ask, int64_t n)
+static struct slice number(struct kcluster_change *ask, int64_t n)
 {
     return slice_str(arena_fmt(&ask->mem, "%lld", (long long)n));
 }
 
-static void set_all(struct kcluster_ask *ask, const struct kcluster_setting *of, int32_t n)
+static void set_all(struct kcluster_change *ask, const struct kcluster_setting *of, int32_t n)
 {
     struct kcluster_setting *s = arena_alloc(&ask->mem, (size_t)n * sizeof(*s));
     memcpy(s, of, (size_t)n * sizeof(*s));
@@ -53,7 +53,7 @@ static void set_all(struct kcluster_ask *ask, const struct kcluster_setting *of,
     ask->topic.settings_n = n;
 }
 
-void kinternal_topic_configure(const struct kadministration *admin, struct kcluster_ask *ask)
+void kinternal_topic_configure(const struct kadmin *admin, struct kcluster_change *ask)
 {
     const struct ksettings *set = admin->set;
     if (which_is(ask->topic.name) == OFFSETS) {
@@ -101,30 +101,30 @@ static int32_t *with_present(struct arena *mem, const struct kcluster_partition 
     return ids;
 }
 
-static void on_result(void *owner, const struct kcluster_news *n)
+static void on_result(void *owner, const struct kcluster_update *n)
 {
     struct kinternal_check *c = owner;
     c->brokers = n->error ? 0 : c->brokers; // the next update leads to another try
 }
 
-static void ask_for_replicas(struct kadministration *admin, struct kinternal_check *c,
+static void ask_for_replicas(struct kadmin *admin, struct kinternal_check *c,
                              const struct kcluster_topic *t, int32_t wanted)
 {
-    struct kcluster_ask *ask = kadmin_make_ask(admin, KCLUSTER_REASSIGN, t->name);
-    const struct kcluster_partition *fresh = kadmin_assign(admin, ask, t->partitions_n, wanted);
+    struct kcluster_change *ask = kchange_message(admin, KCLUSTER_REASSIGN, t->name);
+    const struct kcluster_partition *fresh = kplacement_assign(admin, ask, t->partitions_n, wanted);
     for (int32_t i = 0; i < t->partitions_n; i++) {
         if (lacks_replicas(&t->partitions[i], wanted)) {
-            struct kcluster_wish *w = kcluster_ask_wish(ask, t->name, i);
+            struct kcluster_target *w = kcluster_change_add_target(ask, t->name, i);
             w->replicas = with_present(&ask->mem, &fresh[i], &t->partitions[i]);
             w->replicas_n = wanted;
         }
     }
     kchange_await(admin, &c->reassignment, ask, on_result, c);
-    kadmin_send(admin, ask);
+    kchange_send(admin, ask);
 }
 
 // The settings of Kafka's brokers are not known, and they may ask for few replicas.
-static bool are_all_ours(const struct kadministration *admin)
+static bool are_all_ours(const struct kadmin *admin)
 {
     for (int32_t i = 0; i < admin->meta->brokers->brokers_n; i++) {
         if (!admin->meta->brokers->brokers[i].ours) {
@@ -134,7 +134,7 @@ static bool are_all_ours(const struct kadministration *admin)
     return true;
 }
 
-static void check_replicas(struct kadministration *admin, int which, const struct kcluster_topic *t)
+static void check_replicas(struct kadmin *admin, int which, const struct kcluster_topic *t)
 {
     int32_t wanted = wanted_replicas(admin, which), brokers = admin->meta->brokers->brokers_n,
             fewest = wanted;
@@ -150,7 +150,7 @@ static void check_replicas(struct kadministration *admin, int which, const struc
     if (adds && brokers >= wanted) {
         log_info(&admin->env->log, "%s has a replication factor of %d; raising it to %d",
                  topics[which].name, fewest, wanted);
-        ask_for_replicas(admin, &admin->by_use.internal.checks[which], t, wanted);
+        ask_for_replicas(admin, &admin->auto_create.internal.checks[which], t, wanted);
     } else {
         log_warn(&admin->env->log, "%s has a replication factor of %d, and %s is %d; %s",
                  topics[which].name, fewest, topics[which].key, wanted,
@@ -161,19 +161,19 @@ static void check_replicas(struct kadministration *admin, int which, const struc
 
 // Only a broker that joins leads to a check. So an operator can move the replicas away from a
 // broker that is to leave.
-void kinternal_topics_check(struct kadministration *admin)
+void kinternal_topics_check(struct kadmin *admin)
 {
     for (int which = 0;
          which < KINTERNAL_TOPICS && admin->meta->ready && !kloop_is_stopping(admin->loop);
          which++) {
-        struct kinternal_check *c = &admin->by_use.internal.checks[which];
+        struct kinternal_check *c = &admin->auto_create.internal.checks[which];
         const struct ktopic *t = ktopics_get(&admin->meta->topics, slice_str(topics[which].name));
-        if (!t || !t->is->partitions_n || t->is->deleting) {
+        if (!t || !t->image->partitions_n || t->image->deleting) {
             c->brokers = 0;
-        } else if (t->is->partitions[0].leader == admin->meta->self.id &&
+        } else if (t->image->partitions[0].leader == admin->meta->self.id &&
                    !c->reassignment.is_open) {
             if (admin->meta->brokers->brokers_n > c->brokers) {
-                check_replicas(admin, which, t->is);
+                check_replicas(admin, which, t->image);
             }
             c->brokers = admin->meta->brokers->brokers_n;
         }

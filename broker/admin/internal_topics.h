@@ -25,8 +25,8 @@ struct ktopic_shape {
 };
 
 // The name must be that of an internal topic.
-struct ktopic_shape kinternal_topic_shape(const struct kadministration *admin, struct slice name);
+struct ktopic_shape kinternal_topic_shape(const struct kadmin *admin, struct slice name);
 // Adds the settings with which Kafka creates the ask's topic, which must be an internal one.
-void kinternal_topic_configure(const struct kadministration *admin, struct kcluster_ask *ask);
+void kinternal_topic_configure(const struct kadmin *admin, struct kcluster_change *ask);
 
-void kinternal_topics_check(struct kadministration *admin); // after topics or brokers have changed
+void kinternal_topics_check(struct kadmin *admin); // after topics or brokers have changed

@@ -9,23 +9,23 @@
 
 enum { PART_ITEMS = 250 }; // begun at a time, while fewer asks than that are open
 
-struct kadmin *kpending_new(struct kadministration *admin, struct arena *mem, int32_t items_n)
+struct kpending *kpending_new(struct kadmin *admin, struct arena *mem, int32_t items_n)
 {
-    struct kadmin *a = arena_alloc(mem, sizeof(*a));
-    *a = (struct kadmin){.admin = admin, .mem = mem, .items_n = items_n};
+    struct kpending *a = arena_alloc(mem, sizeof(*a));
+    *a = (struct kpending){.admin = admin, .mem = mem, .items_n = items_n};
     a->items = arena_alloc(mem, (size_t)(items_n + 1) * sizeof(*a->items));
     for (int32_t i = 0; i <= items_n; i++) {
-        a->items[i] = (struct kadmin_item){.of = a};
+        a->items[i] = (struct kpending_item){.of = a};
     }
     return a;
 }
 
-void kadmin_find_twins(struct kadmin *a)
+void kpending_find_duplicates(struct kpending *a)
 {
-    struct kadministration *admin = a->admin;
+    struct kadmin *admin = a->admin;
     struct place {
         struct kname name; // first
-        struct kadmin_item *item;
+        struct kpending_item *item;
     };
     struct place *all = arena_alloc(a->mem, (size_t)(a->items_n + 1) * sizeof(*all));
     struct knames names;
@@ -33,7 +33,7 @@ void kadmin_find_twins(struct kadmin *a)
     for (int32_t i = 0; i < a->items_n; i++) {
         struct place *other = (struct place *)knames_get(&names, a->items[i].name);
         if (other) {
-            other->item->twin = a->items[i].twin = true;
+            other->item->is_duplicate = a->items[i].is_duplicate = true;
             a->items[i].first = other->item;
             continue;
         }
@@ -43,7 +43,8 @@ void kadmin_find_twins(struct kadmin *a)
     knames_fini(&names);
 }
 
-void kadmin_refuse(struct kadmin *a, struct kadmin_item *i, int16_t error, const char *fmt, ...)
+void kpending_refuse(struct kpending *a, struct kpending_item *i, int16_t error, const char *fmt,
+                     ...)
 {
     char text[400];
     va_list ap;
@@ -55,35 +56,35 @@ void kadmin_refuse(struct kadmin *a, struct kadmin_item *i, int16_t error, const
     i->done = true;
 }
 
-static void on_result(void *owner, const struct kcluster_news *n)
+static void on_result(void *owner, const struct kcluster_update *n)
 {
-    struct kadmin_item *item = owner;
-    struct kadmin *a = item->of;
+    struct kpending_item *item = owner;
+    struct kpending *a = item->of;
     item->change = NULL;
     item->error = n->error;
     item->text = arena_copy(a->mem, n->text);
     item->settings = n->number;
-    item->done = n->error || a->needs_only_answer;
+    item->done = n->error || a->needs_only_result;
     a->admin->checked_version = 0;
-    if (a->needs_only_answer) {
-        a->told = n;
+    if (a->needs_only_result) {
+        a->result = n;
         kdelayed_complete(&a->delayed);
     }
 }
 
-void kadmin_ask(struct kadmin_item *i, struct kcluster_ask *ask)
+void kpending_send(struct kpending_item *i, struct kcluster_change *ask)
 {
-    struct kadministration *admin = i->of->admin;
+    struct kadmin *admin = i->of->admin;
     i->change = arena_zalloc(i->of->mem, sizeof(*i->change));
     kchange_await(admin, i->change, ask, on_result, i);
-    kadmin_send(admin, ask);
+    kchange_send(admin, ask);
 }
 
 // ---- waiting
 
 // What was answered may still have to arrive here.
-static bool is_done(const struct kadministration *admin, const struct kadmin *a,
-                    const struct kadmin_item *i)
+static bool is_done(const struct kadmin *admin, const struct kpending *a,
+                    const struct kpending_item *i)
 {
     if (i->done || i->change) {
         return i->done;
@@ -94,22 +95,22 @@ static bool is_done(const struct kadministration *admin, const struct kadmin *a,
     const struct ktopic *t = ktopics_get(&admin->meta->topics, i->name);
     if (i->is_entity) {
         const struct kentity *e = kentities_get(&admin->meta->entities, i->name);
-        return e && e->is->settings_version >= i->settings;
+        return e && e->image->settings_version >= i->settings;
     }
     if (a->deletes) {
-        return !t || t->is->created != i->created;
+        return !t || t->image->created != i->created;
     }
     return kleaders_are_ready(admin->meta, t, i->partitions) &&
-           t->is->settings_version >= i->settings;
+           t->image->settings_version >= i->settings;
 }
 
-static bool is_late(const struct kadministration *admin, const struct kadmin *a)
+static bool is_late(const struct kadmin *admin, const struct kpending *a)
 {
     return admin->env->now.ns >= a->deadline.ns;
 }
 
 // A timeout does not stop the change, so the rest is begun then, even without answers.
-static bool may_begin_part(const struct kadministration *admin, struct kadmin *a)
+static bool may_begin_part(const struct kadmin *admin, struct kpending *a)
 {
     while (a->answered_n < a->begun_n && !a->items[a->answered_n].change) {
         a->answered_n++;
@@ -120,8 +121,8 @@ static bool may_begin_part(const struct kadministration *admin, struct kadmin *a
 
 static bool go_on(void *owner)
 {
-    struct kadmin *a = owner;
-    struct kadministration *admin = a->admin;
+    struct kpending *a = owner;
+    struct kadmin *admin = a->admin;
     for (int left = may_begin_part(admin, a) ? PART_ITEMS : 0; left && a->begun_n < a->items_n;
          left--) {
         a->begin(a, a->begun_n++);
@@ -138,7 +139,7 @@ static bool go_on(void *owner)
 
 static void on_timer(void *owner)
 {
-    struct kadmin *a = owner;
+    struct kpending *a = owner;
     if (a->begun_n == a->items_n || go_on(a)) {
         kdelayed_complete(&a->delayed);
     }
@@ -146,10 +147,10 @@ static void on_timer(void *owner)
 
 static void finish(void *owner)
 {
-    struct kadmin *a = owner;
+    struct kpending *a = owner;
     kloop_cancel(a->admin->loop, &a->timer);
     for (int32_t i = a->done_n; i < a->items_n; i++) {
-        struct kadmin_item *item = &a->items[i];
+        struct kpending_item *item = &a->items[i];
         if (i >= a->begun_n || !is_done(a->admin, a, item)) {
             item->error = KERR_REQUEST_TIMED_OUT;
             item->text = SLICE_LIT("not done in time; it goes on in the background");
@@ -161,7 +162,7 @@ static void finish(void *owner)
     a->finish(a);
 }
 
-bool kpending_begin(struct kadmin *a, int32_t timeout_ms)
+bool kpending_begin(struct kpending *a, int32_t timeout_ms)
 {
     must(!kloop_is_closing(a->admin->loop)); // no request begins then
     ktimer_init(&a->timer, on_timer, a);
@@ -173,13 +174,13 @@ bool kpending_begin(struct kadmin *a, int32_t timeout_ms)
 
 // ---- settings of entities -----------------------------------------------------------------------
 
-void kentity_ask(struct kadmin_item *i, struct slice path, const struct kentity_change *changes,
-                 int32_t n)
+void kpending_alter_entity(struct kpending_item *i, struct slice path,
+                           const struct kentity_change *changes, int32_t n)
 {
-    struct kadministration *admin = i->of->admin;
+    struct kadmin *admin = i->of->admin;
     const struct kentity *e = kentities_get(&admin->meta->entities, path);
-    struct kcluster_ask *ask =
-        kadmin_make_ask(admin, KCLUSTER_CONFIGURE_ENTITY, e ? e->is->name : path);
+    struct kcluster_change *ask =
+        kchange_message(admin, KCLUSTER_CONFIGURE_ENTITY, e ? e->image->name : path);
     struct kcluster_setting *all = arena_alloc(&ask->mem, (size_t)(n + 1) * sizeof(*all));
     for (int32_t k = 0; k < n; k++) {
         struct slice value = changes[k].value;
@@ -190,5 +191,5 @@ void kentity_ask(struct kadmin_item *i, struct slice path, const struct kentity_
     ask->topic.settings_n = n;
     i->name = path;
     i->is_entity = true;
-    kadmin_ask(i, ask);
+    kpending_send(i, ask);
 }

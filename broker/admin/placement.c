@@ -22,13 +22,13 @@ struct ring {
     int32_t *used; // for each rack: replicas of the present partition
 };
 
-int32_t kadmin_replicas(const struct kadministration *admin, int64_t wanted)
+int32_t kplacement_replicas(const struct kadmin *admin, int64_t wanted)
 {
     int32_t all = admin->meta->brokers->brokers_n ? admin->meta->brokers->brokers_n : 1;
     return wanted < all ? (int32_t)wanted : all;
 }
 
-bool kadmin_are_replicas(const struct kadministration *admin, const int32_t *ids, int32_t n)
+bool kplacement_is_valid(const struct kadmin *admin, const int32_t *ids, int32_t n)
 {
     bool good = n > 0;
     for (int32_t i = 0; good && i < n; i++) {
@@ -43,10 +43,10 @@ static int compare(const void *x, const void *y)
     return a->rank != b->rank ? a->rank - b->rank : a->rack - b->rack;
 }
 
-static struct ring make_ring(const struct kadministration *admin, struct arena *mem)
+static struct ring make_ring(const struct kadmin *admin, struct arena *mem)
 {
     const struct kcluster_broker *all = admin->meta->brokers->brokers;
-    struct ring r = {.n = kadmin_replicas(admin, INT32_MAX), .racks = 1};
+    struct ring r = {.n = kplacement_replicas(admin, INT32_MAX), .racks = 1};
     r.seats = arena_zalloc(mem, (size_t)r.n * sizeof(*r.seats));
     r.used = arena_alloc(mem, (size_t)r.n * sizeof(*r.used));
     // While this broker itself is not registered, nobody may be.
@@ -88,11 +88,12 @@ static void place(const struct ring *r, int32_t leader, int32_t distance, int32_
 
 // Where the leader of partition 0 sits. A topic that gets more partitions goes on with its round,
 // and a new one goes on where the last one has ended.
-static uint64_t first_turn(struct kadministration *admin, const struct ring *r, struct slice topic,
+static uint64_t first_turn(struct kadmin *admin, const struct ring *r, struct slice topic,
                            int32_t n)
 {
     const struct ktopic *t = ktopics_get(&admin->meta->topics, topic);
-    const struct kcluster_partition *first = t && t->is->partitions_n ? t->is->partitions : NULL;
+    const struct kcluster_partition *first =
+        t && t->image->partitions_n ? t->image->partitions : NULL;
     for (int32_t i = 0; first && first->replicas_n && i < r->n; i++) {
         if (r->seats[i].id == first->replicas[0]) {
             return (uint64_t)i;
@@ -102,8 +103,8 @@ static uint64_t first_turn(struct kadministration *admin, const struct ring *r, 
     return admin->placed - (uint64_t)n;
 }
 
-struct kcluster_partition *kadmin_assign(struct kadministration *admin, struct kcluster_ask *ask,
-                                         int32_t n, int32_t replicas)
+struct kcluster_partition *kplacement_assign(struct kadmin *admin, struct kcluster_change *ask,
+                                             int32_t n, int32_t replicas)
 {
     struct kcluster_partition *p = arena_alloc(&ask->mem, (size_t)n * sizeof(*p));
     struct ring r = make_ring(admin, &ask->mem);

@@ -5,9 +5,9 @@
 #include "base/log_rate.h"
 #include "broker/admin/admin.h"
 
-static void on_result(void *owner, const struct kcluster_news *n)
+static void on_result(void *owner, const struct kcluster_update *n)
 {
-    struct kadministration *admin = owner;
+    struct kadmin *admin = owner;
     if (n->error) {
         log_some(&admin->env->log, LOG_WARN, LOG_ONE, 0, "no ids for idempotent producers: %.*s",
                  SLICE_ARG(n->text));
@@ -18,16 +18,16 @@ static void on_result(void *owner, const struct kcluster_news *n)
     admin->ids.has_next = true;
 }
 
-void kproducer_ids_begin(struct kadministration *admin)
+void kproducer_ids_begin(struct kadmin *admin)
 {
     if (!admin->ids.change.is_open) {
-        struct kcluster_ask *a = kadmin_make_ask(admin, KCLUSTER_PRODUCER_IDS, SLICE_LIT(""));
+        struct kcluster_change *a = kchange_message(admin, KCLUSTER_PRODUCER_IDS, SLICE_LIT(""));
         kchange_await(admin, &admin->ids.change, a, on_result, admin);
-        kadmin_send(admin, a);
+        kchange_send(admin, a);
     }
 }
 
-int64_t kproducer_ids_next(struct kadministration *admin)
+int64_t kproducer_ids_next(struct kadmin *admin)
 {
     if (admin->ids.left == 0 && admin->ids.has_next) {
         admin->ids.first = admin->ids.next_block;
@@ -40,7 +40,7 @@ int64_t kproducer_ids_next(struct kadministration *admin)
     return admin->ids.left ? admin->ids.first : -1;
 }
 
-void kproducer_ids_take(struct kadministration *admin)
+void kproducer_ids_take(struct kadmin *admin)
 {
     must(admin->ids.left > 0);
     admin->ids.first++;

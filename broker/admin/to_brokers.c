@@ -30,8 +30,8 @@ enum step {
 struct korder {
     struct kpeers_call call; // first
     enum step step;
-    struct kcluster_news *news;
-    struct kcluster_ask *result;
+    struct kcluster_update *news;
+    struct kcluster_change *result;
 };
 
 // The items of one request.
@@ -59,7 +59,7 @@ static bool belongs(const struct kctl_item *item, enum step step)
     switch (step) {
     case STEP_BROKERS:
     case STEP_METADATA:
-        return (item->is.leader == KCTL_LEADER_DELETED) == (step == STEP_BROKERS);
+        return (item->state.leader == KCTL_LEADER_DELETED) == (step == STEP_BROKERS);
     case STEP_LEADERS_BY_ID:
     case STEP_LEADERS_BY_NAME:
         return item->part == KCTL_HOLDS && has_id(item) == (step == STEP_LEADERS_BY_ID);
@@ -104,11 +104,11 @@ static struct update_metadata_request_live_broker live_broker(const struct kclus
         .id = of->id, .endpoints = all, .endpoints_n = of->endpoints_n, .rack = of->rack};
 }
 
-static struct update_metadata_request_partition metadata_of(const struct kadministration *admin,
+static struct update_metadata_request_partition metadata_of(const struct kadmin *admin,
                                                             const struct kctl_item *item,
                                                             struct arena *mem)
 {
-    const struct kcluster_partition *is = &item->is;
+    const struct kcluster_partition *is = &item->state;
     struct update_metadata_request_partition p = {
         .partition_index = item->partition,
         .leader = is->leader,
@@ -129,7 +129,7 @@ static struct update_metadata_request_partition metadata_of(const struct kadmini
     return p;
 }
 
-static void send_metadata(struct kadministration *admin, struct korder *o, struct draft *d)
+static void send_metadata(struct kadmin *admin, struct korder *o, struct draft *d)
 {
     const struct kcluster_party *to = &o->news->party;
     int32_t live = admin->meta->brokers->brokers_n;
@@ -157,8 +157,8 @@ static void send_metadata(struct kadministration *admin, struct korder *o, struc
         all[i] = metadata_of(admin, item, &d->mem);
         all[i].controller_epoch = to->controller_epoch;
     }
-    kpeers_ask(admin->peers, to->id, KAPI_update_metadata, (int16_t)(METADATA_VERSION + by_id), &q,
-               &o->call);
+    kpeers_request(admin->peers, to->id, KAPI_update_metadata, (int16_t)(METADATA_VERSION + by_id),
+                   &q, &o->call);
 }
 
 // ---- LeaderAndIsr
@@ -167,7 +167,7 @@ static struct leader_and_isr_request_partition decision_of(const struct kctl_ite
                                                            const struct kcluster_party *to,
                                                            struct arena *mem)
 {
-    const struct kcluster_partition *is = &item->is;
+    const struct kcluster_partition *is = &item->state;
     bool joins = kcluster_ids_have(is->adding, is->adding_n, to->id) &&
                  !kcluster_ids_have(is->isr, is->isr_n, to->id);
     struct leader_and_isr_request_partition p = {
@@ -197,7 +197,7 @@ static struct leader_and_isr_request_partition decision_of(const struct kctl_ite
 }
 
 // live_leaders stays empty: Kafka takes the addresses from UpdateMetadata.
-static void send_leaders(struct kadministration *admin, struct korder *o, struct draft *d)
+static void send_leaders(struct kadmin *admin, struct korder *o, struct draft *d)
 {
     const struct kcluster_party *to = &o->news->party;
     struct leader_and_isr_request q = {
@@ -217,14 +217,14 @@ static void send_leaders(struct kadministration *admin, struct korder *o, struct
         all[i] = decision_of(item, to, &d->mem);
     }
     int16_t version = (int16_t)(LEADERS_VERSION + (o->step == STEP_LEADERS_BY_ID));
-    kpeers_ask(admin->peers, to->id, KAPI_leader_and_isr, version, &q, &o->call);
+    kpeers_request(admin->peers, to->id, KAPI_leader_and_isr, version, &q, &o->call);
 }
 
-static void take_error(struct kadministration *admin, struct korder *o, struct slice topic,
+static void take_error(struct kadmin *admin, struct korder *o, struct slice topic,
                        int32_t partition, int16_t error)
 {
     if (error == KERR_KAFKA_STORAGE_ERROR) {
-        kcluster_ask_wish(o->result, topic, partition);
+        kcluster_change_add_target(o->result, topic, partition);
     }
     if (error && error != KERR_STALE_CONTROLLER_EPOCH) { // which says that it knew the epoch
         log_some(&admin->env->log, LOG_WARN, LOG_ONE, (uint64_t)o->news->party.id,
@@ -233,7 +233,7 @@ static void take_error(struct kadministration *admin, struct korder *o, struct s
     }
 }
 
-static struct slice name_of(const struct kadministration *admin, const struct korder *o,
+static struct slice name_of(const struct kadmin *admin, const struct korder *o,
                             const struct kmsg_uuid *id)
 {
     const struct ktopic *t = ktopics_get_id(&admin->meta->topics, id);
@@ -242,10 +242,10 @@ static struct slice name_of(const struct kadministration *admin, const struct ko
             return o->news->items[i].topic;
         }
     }
-    return t ? t->is->name : SLICE_LIT("");
+    return t ? t->image->name : SLICE_LIT("");
 }
 
-static int16_t take_leaders(struct kadministration *admin, struct korder *o,
+static int16_t take_leaders(struct kadmin *admin, struct korder *o,
                             const struct leader_and_isr_response *a)
 {
     for (int32_t i = 0; !a->error_code && i < a->partition_errors_n; i++) {
@@ -265,7 +265,7 @@ static int16_t take_leaders(struct kadministration *admin, struct korder *o,
 
 // ---- StopReplica
 
-static void send_stops(struct kadministration *admin, struct korder *o, struct draft *d)
+static void send_stops(struct kadmin *admin, struct korder *o, struct draft *d)
 {
     const struct kcluster_party *to = &o->news->party;
     struct stop_replica_request q = {
@@ -282,16 +282,16 @@ static void send_stops(struct kadministration *admin, struct korder *o, struct d
                 (struct stop_replica_request_topic_state){item->topic, &all[i], 0};
         }
         q.topic_states[q.topic_states_n - 1].partition_states_n++;
-        bool goes = item->is.leader == KCTL_LEADER_DELETED;
+        bool goes = item->state.leader == KCTL_LEADER_DELETED;
         all[i] = (struct stop_replica_request_partition){
             .partition_index = item->partition,
-            .leader_epoch = goes ? KCTL_LEADER_DELETED : item->is.leader_epoch,
+            .leader_epoch = goes ? KCTL_LEADER_DELETED : item->state.leader_epoch,
             .delete_partition = item->part == KCTL_DELETES};
     }
-    kpeers_ask(admin->peers, to->id, KAPI_stop_replica, STOP_VERSION, &q, &o->call);
+    kpeers_request(admin->peers, to->id, KAPI_stop_replica, STOP_VERSION, &q, &o->call);
 }
 
-static int16_t take_stops(struct kadministration *admin, struct korder *o,
+static int16_t take_stops(struct kadmin *admin, struct korder *o,
                           const struct stop_replica_response *a)
 {
     for (int32_t i = 0; !a->error_code && i < a->partition_errors_n; i++) {
@@ -303,17 +303,17 @@ static int16_t take_stops(struct kadministration *admin, struct korder *o,
 
 // ---- the series
 
-static void finish(struct kadministration *admin, struct korder *o, int16_t error)
+static void finish(struct kadmin *admin, struct korder *o, int16_t error)
 {
     o->result->party = o->news->party;
     o->result->error = error;
-    kadmin_send(admin, o->result);
-    kcluster_news_free(&o->news);
+    kchange_send(admin, o->result);
+    kcluster_update_free(&o->news);
     mem_free(o);
 }
 
 // Sends the next request that has something to say.
-static void go_on(struct kadministration *admin, struct korder *o)
+static void go_on(struct kadmin *admin, struct korder *o)
 {
     struct draft d = {0};
     d.items = arena_alloc(&d.mem, ((size_t)o->news->items_n + 1) * sizeof(struct kctl_item *));
@@ -339,7 +339,7 @@ static void go_on(struct kadministration *admin, struct korder *o)
     arena_fini(&d.mem);
 }
 
-static int16_t take_answer(struct kadministration *admin, struct korder *o, const void *answer)
+static int16_t take_answer(struct kadmin *admin, struct korder *o, const void *answer)
 {
     if (o->step == STEP_BROKERS || o->step == STEP_METADATA) {
         return ((const struct update_metadata_response *)answer)->error_code;
@@ -352,7 +352,7 @@ static int16_t take_answer(struct kadministration *admin, struct korder *o, cons
 
 static void on_answer(struct kpeers_call *c, const void *answer)
 {
-    struct kadministration *admin = c->owner;
+    struct kadmin *admin = c->owner;
     struct korder *o = (struct korder *)c;
     int16_t error = KERR_BROKER_NOT_AVAILABLE;
     if (answer) {
@@ -369,15 +369,15 @@ static void on_answer(struct kpeers_call *c, const void *answer)
     }
 }
 
-void korders_on_news(struct kadministration *admin, struct kcluster_news *n)
+void kto_brokers_send(struct kadmin *admin, struct kcluster_update *n)
 {
     if (kloop_is_stopping(admin->loop)) {
-        kcluster_news_free(&n);
+        kcluster_update_free(&n);
         return;
     }
     struct korder *o = mem_zalloc(sizeof(*o));
-    o->call = (struct kpeers_call){.use = KPEERS_ORDERS, .done = on_answer, .owner = admin};
+    o->call = (struct kpeers_call){.use = KPEERS_TO_BROKERS, .done = on_answer, .owner = admin};
     o->news = n;
-    o->result = kcluster_ask_new(KCLUSTER_OBEYED, 0);
+    o->result = kcluster_change_new(KCLUSTER_BROKER_RESPONSE, 0);
     go_on(admin, o);
 }

@@ -6,7 +6,7 @@
 
 #include "broker/base/update.h"
 
-struct kadministration;
+struct kadmin;
 
-// Takes over news of type ORDERS. The cluster gets an ask KCLUSTER_OBEYED for it.
-void korders_on_news(struct kadministration *admin, struct kcluster_news *n);
+// Takes over news of type ORDERS. The cluster gets an ask KCLUSTER_BROKER_RESPONSE for it.
+void kto_brokers_send(struct kadmin *admin, struct kcluster_update *n);

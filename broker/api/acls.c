@@ -81,8 +81,8 @@ static bool names_one_resource(const struct filter *f)
 
 static int compare_paths(const void *a, const void *b)
 {
-    return kname_compare(((const struct found *)a)->entity->is->name,
-                         ((const struct found *)b)->entity->is->name);
+    return kname_compare(((const struct found *)a)->entity->image->name,
+                         ((const struct found *)b)->entity->image->name);
 }
 
 // The resources of a valid filter, sorted by path.
@@ -136,7 +136,7 @@ void kserve_describe_acls(struct khandlers *h, struct krequest *r)
         bool off = !kauthorizer_is_on(h->auth);
         a->error_code = off ? KERR_SECURITY_DISABLED : KERR_INVALID_REQUEST;
         a->error_message = off ? NO_AUTHORIZER : SLICE_LIT("the filter has an unknown number");
-        krequest_answer(r, a);
+        krequest_respond(r, a);
         return;
     }
     int32_t n;
@@ -145,16 +145,16 @@ void kserve_describe_acls(struct khandlers *h, struct krequest *r)
     for (int32_t i = 0; i < n; i++) {
         put_resource(r, &f, all[i].entity, &all[i].is, a);
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }
 
 // ---- changes
 
 // Adds or removes ACLs of the item's resource.
-static void ask(struct khandlers *h, struct kadmin_item *item, const struct kcluster_setting *acls,
-                int32_t n, bool removes)
+static void ask(struct khandlers *h, struct kpending_item *item,
+                const struct kcluster_setting *acls, int32_t n, bool removes)
 {
-    struct kcluster_ask *ask = kadmin_make_ask(h->admin, KCLUSTER_CONFIGURE_ENTITY, item->name);
+    struct kcluster_change *ask = kchange_message(h->admin, KCLUSTER_CONFIGURE_ENTITY, item->name);
     struct kcluster_setting *all = arena_alloc(&ask->mem, (size_t)(n + 1) * sizeof(*all));
     for (int32_t i = 0; i < n; i++) {
         all[i] = (struct kcluster_setting){arena_copy(&ask->mem, acls[i].key),
@@ -164,11 +164,11 @@ static void ask(struct khandlers *h, struct kadmin_item *item, const struct kclu
     ask->topic.settings_n = n;
     ask->removes_acls = removes;
     item->is_entity = true;
-    kadmin_ask(item, ask);
+    kpending_send(item, ask);
 }
 
 // The item of the resource, which may be a new one.
-static struct kadmin_item *item_of(struct kadmin *a, struct slice path)
+static struct kpending_item *item_of(struct kpending *a, struct slice path)
 {
     int32_t i = 0;
     while (i < a->items_n && !slice_eq(a->items[i].name, path)) {
@@ -182,7 +182,7 @@ static struct kadmin_item *item_of(struct kadmin *a, struct slice path)
 // ---- CreateAcls
 
 struct creations {
-    struct kadmin_item **items; // of each; NULL: it is refused
+    struct kpending_item **items; // of each; NULL: it is refused
     struct create_acls_response *answer;
 };
 
@@ -218,21 +218,21 @@ static const char *check(const struct create_acls_request_creation *q)
                         : NULL;
 }
 
-static void finish_create(struct kadmin *a)
+static void finish_create(struct kpending *a)
 {
-    const struct creations *c = a->answer;
+    const struct creations *c = a->context;
     for (int32_t i = 0; i < c->answer->results_n; i++) {
         if (c->items[i]) {
             c->answer->results[i].error_code = c->items[i]->error;
             c->answer->results[i].error_message = c->items[i]->text;
         }
     }
-    krequest_answer(a->owner, c->answer);
+    krequest_respond(a->owner, c->answer);
 }
 
 // All ACLs that the request has for one resource. `all` has room for those of the whole request.
 static void create_for(struct khandlers *h, struct krequest *r, const struct creations *c,
-                       struct kadmin_item *item, struct kcluster_setting *all)
+                       struct kpending_item *item, struct kcluster_setting *all)
 {
     const struct create_acls_request *q = r->msg;
     int32_t n = 0;
@@ -249,13 +249,13 @@ static void create_for(struct khandlers *h, struct krequest *r, const struct cre
 void kserve_create_acls(struct khandlers *h, struct krequest *r)
 {
     const struct create_acls_request *q = r->msg;
-    struct kadmin *a = kadmin_new(r, q->creations_n, finish_create);
+    struct kpending *a = kpending_of(r, q->creations_n, finish_create);
     struct creations *c = arena_zalloc(&r->mem, sizeof(*c));
-    c->items = arena_zalloc(&r->mem, (size_t)(q->creations_n + 1) * sizeof(struct kadmin_item *));
+    c->items = arena_zalloc(&r->mem, (size_t)(q->creations_n + 1) * sizeof(struct kpending_item *));
     c->answer = krequest_make(r, &kmsg_create_acls_response, 1);
     c->answer->results_n = q->creations_n;
     c->answer->results = krequest_make(r, &kmsg_create_acls_response_result, q->creations_n);
-    a->answer = c;
+    a->context = c;
     a->items_n = 0;
     for (int32_t i = 0; i < q->creations_n; i++) {
         const struct create_acls_request_creation *x = &q->creations[i];
@@ -277,7 +277,7 @@ void kserve_create_acls(struct khandlers *h, struct krequest *r)
     for (int32_t i = 0; i < a->items_n; i++) {
         create_for(h, r, c, &a->items[i], all);
     }
-    kadmin_wait(a, TIMEOUT_MS);
+    kpending_serve(a, TIMEOUT_MS);
 }
 
 // ---- DeleteAcls
@@ -287,7 +287,7 @@ struct loss {
     struct kname path; // first
     const struct kentity *entity;
     bool *goes; // of each of its ACLs
-    struct kadmin_item *item;
+    struct kpending_item *item;
     struct loss *next;
 };
 
@@ -299,9 +299,9 @@ struct deletions {
     int64_t comparisons;
 };
 
-static void finish_delete(struct kadmin *a)
+static void finish_delete(struct kpending *a)
 {
-    const struct deletions *d = a->answer;
+    const struct deletions *d = a->context;
     for (int32_t i = 0; i < d->answer->filter_results_n; i++) {
         const struct delete_acls_response_filter_result *f = &d->answer->filter_results[i];
         for (int32_t k = 0; k < f->matching_acls_n; k++) {
@@ -309,15 +309,15 @@ static void finish_delete(struct kadmin *a)
             f->matching_acls[k].error_message = d->losses[i][k]->item->text;
         }
     }
-    krequest_answer(a->owner, d->answer);
+    krequest_respond(a->owner, d->answer);
 }
 
 static struct loss *loss_of(struct krequest *r, struct deletions *d, const struct kentity *e)
 {
-    struct loss *l = (struct loss *)knames_get(&d->table, e->is->name);
+    struct loss *l = (struct loss *)knames_get(&d->table, e->image->name);
     if (!l) {
         l = arena_alloc(&r->mem, sizeof(*l));
-        *l = (struct loss){.path.name = arena_copy(&r->mem, e->is->name),
+        *l = (struct loss){.path.name = arena_copy(&r->mem, e->image->name),
                            .entity = e,
                            .goes = arena_zalloc(&r->mem, (size_t)e->acls_n * sizeof(bool)),
                            .next = d->last};
@@ -369,14 +369,14 @@ static void match(struct khandlers *h, struct krequest *r, struct deletions *d,
                       (int64_t)to->matching_acls_n * MATCH_COST;
 }
 
-static void delete_from(struct khandlers *h, struct kadmin *a, struct loss *l)
+static void delete_from(struct khandlers *h, struct kpending *a, struct loss *l)
 {
     const struct kentity *e = l->entity;
     struct kcluster_setting *gone = arena_alloc(a->mem, (size_t)e->acls_n * sizeof(*gone));
     int32_t n = 0;
     for (int32_t i = 0; i < e->acls_n; i++) {
         if (l->goes[i]) {
-            gone[n++] = e->is->settings[i];
+            gone[n++] = e->image->settings[i];
         }
     }
     l->item->name = l->path.name;
@@ -410,13 +410,13 @@ void kserve_delete_acls(struct khandlers *h, struct krequest *r)
             match(h, r, d, &f, i);
         }
     }
-    struct kadmin *a = kadmin_new(r, (int32_t)d->table.n, finish_delete);
-    struct kadmin_item *item = a->items;
-    a->answer = d;
+    struct kpending *a = kpending_of(r, (int32_t)d->table.n, finish_delete);
+    struct kpending_item *item = a->items;
+    a->context = d;
     for (struct loss *l = d->last; l; l = l->next) {
         l->item = item++;
         delete_from(h, a, l);
     }
     knames_fini(&d->table);
-    kadmin_wait(a, TIMEOUT_MS);
+    kpending_serve(a, TIMEOUT_MS);
 }

@@ -63,7 +63,7 @@ static bool check_whole(const struct khandlers *h, struct slice path, struct kco
            kstored_check_rules(h->meta->config.file, before, after, why);
 }
 
-static void ask(struct kadmin *a, struct kadmin_item *i, struct kconfig dropped,
+static void ask(struct kpending *a, struct kpending_item *i, struct kconfig dropped,
                 const struct kconfig_change *changes, int32_t n)
 {
     int32_t all_n = 0;
@@ -77,10 +77,10 @@ static void ask(struct kadmin *a, struct kadmin_item *i, struct kconfig dropped,
             all[all_n++] = (struct kentity_change){dropped.own[k].key, SLICE_NULL};
         }
     }
-    kentity_ask(i, i->name, all, all_n);
+    kpending_alter_entity(i, i->name, all, all_n);
 }
 
-void kbroker_config_alter(struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
+void kbroker_config_alter(struct khandlers *h, struct kpending *a, struct kpending_item *i,
                           struct kconfig_change *changes, int32_t n, bool keep, bool only_check)
 {
     struct arena *mem = a->mem;
@@ -88,7 +88,7 @@ void kbroker_config_alter(struct khandlers *h, struct kadmin *a, struct kadmin_i
     struct buf why = {0};
     if (!check_keys(h, stored, changes, n, mem, &why) ||
         !check_whole(h, i->name, kconfig_after(keep ? stored : none, changes, n, mem), &why)) {
-        kadmin_refuse(a, i, KERR_INVALID_REQUEST, "%.*s", SLICE_ARG(buf_slice(&why)));
+        kpending_refuse(a, i, KERR_INVALID_REQUEST, "%.*s", SLICE_ARG(buf_slice(&why)));
     } else if (only_check) {
         i->done = true;
     } else {

@@ -35,28 +35,28 @@ static bool names_twice(const struct khandlers *h, const struct changes *c)
 }
 
 // The new value of a list.
-static bool edit_list(struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
+static bool edit_list(struct khandlers *h, struct kpending *a, struct kpending_item *i,
                       const struct ktopic *t, struct kconfig_change *c)
 {
     const struct ksetting *k = ktopic_setting_find(c->key);
     if (!k || !ksetting_is_list(k)) {
-        kadmin_refuse(a, i, KERR_INVALID_CONFIG, "%.*s is no list to append to or subtract from",
-                      SLICE_ARG(c->key));
+        kpending_refuse(a, i, KERR_INVALID_CONFIG, "%.*s is no list to append to or subtract from",
+                        SLICE_ARG(c->key));
         return false;
     }
     int8_t source;
-    struct kconfig own = {t->is->settings, t->is->settings_n};
+    struct kconfig own = {t->image->settings, t->image->settings_n};
     struct slice is = kconfig_value(h->meta, own, k, a->mem, &source);
     c->value = kconfig_edit_list(h->meta, is, c, a->mem);
     return true;
 }
 
-static bool check_change(struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
+static bool check_change(struct khandlers *h, struct kpending *a, struct kpending_item *i,
                          const struct ktopic *t, struct kconfig_change *c)
 {
     if (c->operation < KCONFIG_SET || c->operation > KCONFIG_SUBTRACT) {
-        kadmin_refuse(a, i, KERR_INVALID_REQUEST, "%.*s: there is no operation %d",
-                      SLICE_ARG(c->key), c->operation);
+        kpending_refuse(a, i, KERR_INVALID_REQUEST, "%.*s: there is no operation %d",
+                        SLICE_ARG(c->key), c->operation);
         return false;
     }
     if (c->operation == KCONFIG_DELETE) {
@@ -64,7 +64,7 @@ static bool check_change(struct khandlers *h, struct kadmin *a, struct kadmin_it
         return true;
     }
     if (!c->value.p) {
-        kadmin_refuse(a, i, KERR_INVALID_REQUEST, "%.*s has no value", SLICE_ARG(c->key));
+        kpending_refuse(a, i, KERR_INVALID_REQUEST, "%.*s has no value", SLICE_ARG(c->key));
         return false;
     }
     if (c->operation != KCONFIG_SET && !edit_list(h, a, i, t, c)) {
@@ -73,17 +73,17 @@ static bool check_change(struct khandlers *h, struct kadmin *a, struct kadmin_it
     struct buf why = {0};
     bool good = kconfig_check(c->key, c->value, &why);
     if (!good) {
-        kadmin_refuse(a, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
+        kpending_refuse(a, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
     }
     buf_fini(&why);
     return good;
 }
 
-static bool check(struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
+static bool check(struct khandlers *h, struct kpending *a, struct kpending_item *i,
                   const struct ktopic *t, const struct changes *c)
 {
     if (!t) {
-        kadmin_refuse(a, i, KERR_UNKNOWN_TOPIC_OR_PARTITION, "there is no such topic");
+        kpending_refuse(a, i, KERR_UNKNOWN_TOPIC_OR_PARTITION, "there is no such topic");
         return false;
     }
     for (int32_t k = 0; k < c->n; k++) {
@@ -94,7 +94,7 @@ static bool check(struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
     return true;
 }
 
-static void change_topic(struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
+static void change_topic(struct khandlers *h, struct kpending *a, struct kpending_item *i,
                          const struct changes *c, bool only_check)
 {
     const struct ktopic *t = ktopics_get(&h->meta->topics, c->name);
@@ -103,45 +103,45 @@ static void change_topic(struct khandlers *h, struct kadmin *a, struct kadmin_it
     }
     struct arena mem = {0};
     struct buf why = {0};
-    struct kconfig kept = {t->is->settings, c->keep ? t->is->settings_n : 0};
+    struct kconfig kept = {t->image->settings, c->keep ? t->image->settings_n : 0};
     struct kconfig after = kconfig_after(kept, c->v, c->n, &mem);
     if (!kconfig_check_all(h->meta, after, &t->conf, &why)) {
-        kadmin_refuse(a, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
+        kpending_refuse(a, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
     } else if (only_check) {
         i->done = true;
     } else {
-        struct kcluster_ask *ask = kadmin_make_ask(h->admin, KCLUSTER_CONFIGURE, i->name);
+        struct kcluster_change *ask = kchange_message(h->admin, KCLUSTER_CONFIGURE, i->name);
         after = kconfig_after(after, NULL, 0, &ask->mem);
         ask->topic.settings = after.own;
         ask->topic.settings_n = after.own_n;
-        kadmin_ask(i, ask);
+        kpending_send(i, ask);
     }
     buf_fini(&why);
     arena_fini(&mem);
 }
 
-static void change(struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
+static void change(struct khandlers *h, struct kpending *a, struct kpending_item *i,
                    const struct changes *c, bool only_check)
 {
-    if (i->twin) {
-        kadmin_refuse(a, i, KERR_INVALID_REQUEST, "the request names it twice");
+    if (i->is_duplicate) {
+        kpending_refuse(a, i, KERR_INVALID_REQUEST, "the request names it twice");
     } else if (c->n > KLIMIT_CHANGES) {
-        kadmin_refuse(a, i, KERR_INVALID_REQUEST, "the request names more than %d keys",
-                      KLIMIT_CHANGES);
+        kpending_refuse(a, i, KERR_INVALID_REQUEST, "the request names more than %d keys",
+                        KLIMIT_CHANGES);
     } else if (names_twice(h, c)) {
-        kadmin_refuse(a, i, KERR_INVALID_REQUEST, "the request names a key twice");
+        kpending_refuse(a, i, KERR_INVALID_REQUEST, "the request names a key twice");
     } else if (c->type == KCONFIG_OF_TOPIC) {
         change_topic(h, a, i, c, only_check);
     } else if (c->type != KCONFIG_OF_BROKER) {
-        kadmin_refuse(a, i, KERR_INVALID_REQUEST, "only topics and brokers can be configured");
+        kpending_refuse(a, i, KERR_INVALID_REQUEST, "only topics and brokers can be configured");
     } else if (!i->name.p) {
-        kadmin_refuse(a, i, KERR_INVALID_REQUEST, "this is another broker");
+        kpending_refuse(a, i, KERR_INVALID_REQUEST, "this is another broker");
     } else {
         kbroker_config_alter(h, a, i, c->v, c->n, c->keep, only_check);
     }
 }
 
-static void change_all(struct khandlers *h, struct kadmin *a, const struct changes *all,
+static void change_all(struct khandlers *h, struct kpending *a, const struct changes *all,
                        bool only_check)
 {
     for (int32_t i = 0; i < a->items_n; i++) {
@@ -149,16 +149,16 @@ static void change_all(struct khandlers *h, struct kadmin *a, const struct chang
                                ? kbroker_config_path(h->meta, all[i].name)
                                : all[i].name;
     }
-    kadmin_find_twins(a);
+    kpending_find_duplicates(a);
     for (int32_t i = 0; i < a->items_n; i++) {
         change(h, a, &a->items[i], &all[i], only_check);
     }
-    kadmin_wait(a, TIMEOUT_MS);
+    kpending_serve(a, TIMEOUT_MS);
 }
 
 // ---- AlterConfigs
 
-static void finish_alter(struct kadmin *a)
+static void finish_alter(struct kpending *a)
 {
     struct krequest *r = a->owner;
     const struct alter_configs_request *q = r->msg;
@@ -171,13 +171,13 @@ static void finish_alter(struct kadmin *a)
         to->responses[i].resource_type = q->resources[i].resource_type;
         to->responses[i].resource_name = q->resources[i].resource_name;
     }
-    krequest_answer(r, to);
+    krequest_respond(r, to);
 }
 
 void kserve_alter_configs(struct khandlers *h, struct krequest *r)
 {
     const struct alter_configs_request *q = r->msg;
-    struct kadmin *a = kadmin_new(r, q->resources_n, finish_alter);
+    struct kpending *a = kpending_of(r, q->resources_n, finish_alter);
     struct changes *all = arena_alloc(&r->mem, (size_t)(q->resources_n + 1) * sizeof(*all));
     for (int32_t i = 0; i < q->resources_n; i++) {
         const struct alter_configs_request_resource *from = &q->resources[i];
@@ -194,7 +194,7 @@ void kserve_alter_configs(struct khandlers *h, struct krequest *r)
 
 // ---- IncrementalAlterConfigs
 
-static void finish_incremental(struct kadmin *a)
+static void finish_incremental(struct kpending *a)
 {
     struct krequest *r = a->owner;
     const struct incremental_alter_configs_request *q = r->msg;
@@ -208,13 +208,13 @@ static void finish_incremental(struct kadmin *a)
         to->responses[i].resource_type = q->resources[i].resource_type;
         to->responses[i].resource_name = q->resources[i].resource_name;
     }
-    krequest_answer(r, to);
+    krequest_respond(r, to);
 }
 
 void kserve_incremental_alter_configs(struct khandlers *h, struct krequest *r)
 {
     const struct incremental_alter_configs_request *q = r->msg;
-    struct kadmin *a = kadmin_new(r, q->resources_n, finish_incremental);
+    struct kpending *a = kpending_of(r, q->resources_n, finish_incremental);
     struct changes *all = arena_alloc(&r->mem, (size_t)(q->resources_n + 1) * sizeof(*all));
     for (int32_t i = 0; i < q->resources_n; i++) {
         const struct incremental_alter_configs_request_resource *from = &q->resources[i];

@@ -10,18 +10,19 @@
 
 enum { WAIT_MS = 20000 }; // less than Kafka's request.timeout.ms
 
-static void submit(struct krequest *r, struct kcluster_ask *ask, void (*finish)(struct kadmin *a))
+static void submit(struct krequest *r, struct kcluster_change *ask,
+                   void (*finish)(struct kpending *a))
 {
-    struct kadmin *a = kadmin_new(r, 1, finish);
-    a->needs_only_answer = true;
-    kadmin_ask(&a->items[0], ask);
-    kadmin_wait(a, WAIT_MS);
+    struct kpending *a = kpending_of(r, 1, finish);
+    a->needs_only_result = true;
+    kpending_send(&a->items[0], ask);
+    kpending_serve(a, WAIT_MS);
 }
 
-static struct kcluster_ask *ask_for(struct khandlers *h, enum kcluster_ask_type type,
-                                    int32_t broker, int64_t epoch)
+static struct kcluster_change *ask_for(struct khandlers *h, enum kcluster_change_type type,
+                                       int32_t broker, int64_t epoch)
 {
-    struct kcluster_ask *ask = kadmin_make_ask(h->admin, type, SLICE_LIT(""));
+    struct kcluster_change *ask = kchange_message(h->admin, type, SLICE_LIT(""));
     ask->party = (struct kcluster_party){.id = broker, .epoch = epoch};
     return ask;
 }
@@ -35,16 +36,16 @@ static struct alter_partition_response_partition altered(const struct kctl_item 
     if (item->error == KERR_INELIGIBLE_REPLICA) { // which only later versions know
         p.error_code = KERR_OPERATION_NOT_ATTEMPTED;
     } else if (!item->error) {
-        p.leader_id = item->is.leader;
-        p.leader_epoch = item->is.leader_epoch;
-        p.isr = (int32_t *)(uintptr_t)item->is.isr;
-        p.isr_n = item->is.isr_n;
-        p.partition_epoch = item->is.version;
+        p.leader_id = item->state.leader;
+        p.leader_epoch = item->state.leader_epoch;
+        p.isr = (int32_t *)(uintptr_t)item->state.isr;
+        p.isr_n = item->state.isr_n;
+        p.partition_epoch = item->state.version;
     }
     return p;
 }
 
-static void finish_alter(struct kadmin *a)
+static void finish_alter(struct kpending *a)
 {
     struct krequest *r = a->owner;
     const struct alter_partition_request *q = r->msg;
@@ -58,17 +59,18 @@ static void finish_alter(struct kadmin *a)
         t->partitions_n = q->topics[i].partitions_n;
         t->partitions = krequest_make(r, &kmsg_alter_partition_response_partition, t->partitions_n);
         for (int32_t k = 0; k < t->partitions_n; k++) {
-            must(next < a->told->items_n);
-            t->partitions[k] = altered(&a->told->items[next++]);
+            must(next < a->result->items_n);
+            t->partitions[k] = altered(&a->result->items[next++]);
         }
     }
-    krequest_answer(r, to);
+    krequest_respond(r, to);
 }
 
 void kserve_alter_partition(struct khandlers *h, struct krequest *r)
 {
     const struct alter_partition_request *q = r->msg;
-    struct kcluster_ask *ask = ask_for(h, KCLUSTER_PROPOSALS, q->broker_id, q->broker_epoch);
+    struct kcluster_change *ask =
+        ask_for(h, KCLUSTER_ALTER_PARTITION, q->broker_id, q->broker_epoch);
     size_t all = 1;
     for (int32_t i = 0; i < q->topics_n; i++) {
         all += (size_t)q->topics[i].partitions_n;
@@ -81,10 +83,10 @@ void kserve_alter_partition(struct khandlers *h, struct krequest *r)
             ask->items[ask->items_n++] = (struct kctl_item){
                 .topic = topic,
                 .partition = p->partition_index,
-                .is = {.leader_epoch = p->leader_epoch,
-                       .version = p->partition_epoch,
-                       .isr = kcluster_ids_copy(&ask->mem, p->new_isr, p->new_isr_n),
-                       .isr_n = p->new_isr_n}};
+                .state = {.leader_epoch = p->leader_epoch,
+                          .version = p->partition_epoch,
+                          .isr = kcluster_ids_copy(&ask->mem, p->new_isr, p->new_isr_n),
+                          .isr_n = p->new_isr_n}};
         }
     }
     submit(r, ask, finish_alter);
@@ -92,20 +94,20 @@ void kserve_alter_partition(struct khandlers *h, struct krequest *r)
 
 // ---- ControlledShutdown
 
-static void finish_shutdown(struct kadmin *a)
+static void finish_shutdown(struct kpending *a)
 {
     struct krequest *r = a->owner;
     struct controlled_shutdown_response *to =
         krequest_make(r, &kmsg_controlled_shutdown_response, 1);
     to->error_code = a->items[0].error;
-    to->remaining_partitions_n = to->error_code ? 0 : a->told->items_n;
+    to->remaining_partitions_n = to->error_code ? 0 : a->result->items_n;
     to->remaining_partitions = krequest_make(
         r, &kmsg_controlled_shutdown_response_remaining_partition, to->remaining_partitions_n);
     for (int32_t i = 0; i < to->remaining_partitions_n; i++) {
-        to->remaining_partitions[i].topic_name = a->told->items[i].topic;
-        to->remaining_partitions[i].partition_index = a->told->items[i].partition;
+        to->remaining_partitions[i].topic_name = a->result->items[i].topic;
+        to->remaining_partitions[i].partition_index = a->result->items[i].partition;
     }
-    krequest_answer(r, to);
+    krequest_respond(r, to);
 }
 
 void kserve_controlled_shutdown(struct khandlers *h, struct krequest *r)
@@ -116,14 +118,14 @@ void kserve_controlled_shutdown(struct khandlers *h, struct krequest *r)
 
 // ---- AllocateProducerIds
 
-static void finish_allocate(struct kadmin *a)
+static void finish_allocate(struct kpending *a)
 {
     struct allocate_producer_ids_response to = {.error_code = a->items[0].error};
     if (!to.error_code) {
-        to.producer_id_start = a->told->number;
+        to.producer_id_start = a->result->number;
         to.producer_id_len = KCLUSTER_PRODUCER_BLOCK;
     }
-    krequest_answer(a->owner, &to);
+    krequest_respond(a->owner, &to);
 }
 
 void kserve_allocate_producer_ids(struct khandlers *h, struct krequest *r)
@@ -138,8 +140,8 @@ void kserve_allocate_producer_ids(struct khandlers *h, struct krequest *r)
     } else if (from->epoch != q->broker_epoch) {
         refusal.error_code = KERR_STALE_BROKER_EPOCH;
     } else {
-        submit(r, kadmin_make_ask(h->admin, KCLUSTER_PRODUCER_IDS, SLICE_LIT("")), finish_allocate);
+        submit(r, kchange_message(h->admin, KCLUSTER_PRODUCER_IDS, SLICE_LIT("")), finish_allocate);
         return;
     }
-    krequest_answer(r, &refusal);
+    krequest_respond(r, &refusal);
 }

@@ -24,7 +24,7 @@ void kserve_api_versions(struct khandlers *h, struct krequest *r)
     if (q && r->head.version >= 3 &&
         (!is_name(q->client_software_name) || !is_name(q->client_software_version))) {
         a->error_code = KERR_INVALID_REQUEST;
-        krequest_answer(r, a);
+        krequest_respond(r, a);
         return;
     }
     a->api_keys = krequest_make(r, &kmsg_api_versions_response_api_key, (int32_t)kroutes_n);
@@ -37,5 +37,5 @@ void kserve_api_versions(struct khandlers *h, struct krequest *r)
         }
     }
     a->error_code = r->too_new ? KERR_UNSUPPORTED_VERSION : KERR_NONE;
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }

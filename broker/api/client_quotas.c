@@ -187,14 +187,14 @@ void kserve_describe_client_quotas(struct khandlers *h, struct krequest *r)
     a->error_code = read_filter(q, &f, &why);
     if (a->error_code) {
         a->error_message = slice_str(why);
-        krequest_answer(r, a);
+        krequest_respond(r, a);
         return;
     }
     a->entries = krequest_make(r, &kmsg_describe_client_quotas_response_entry,
                                (int32_t)h->meta->entities.table.n);
     for (const struct kentity **e = kentities_sorted(&h->meta->entities, &r->mem); *e; e++) {
         struct who w;
-        if (read_path((*e)->is->name, &r->mem, &w) && matches(&f, &w, q->strict)) {
+        if (read_path((*e)->image->name, &r->mem, &w) && matches(&f, &w, q->strict)) {
             struct describe_client_quotas_response_entry *to = &a->entries[a->entries_n];
             if (put_entry(r, *e, &w, to)) {
                 a->entries_n++;
@@ -203,7 +203,7 @@ void kserve_describe_client_quotas(struct khandlers *h, struct krequest *r)
             }
         }
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }
 
 // ---- AlterClientQuotas
@@ -273,26 +273,26 @@ static const char *read_op(const struct alter_client_quotas_request_entry_op *op
 }
 
 // The path of the entity becomes the item's name.
-static void find(struct kadmin *a, struct kadmin_item *i,
+static void find(struct kpending *a, struct kpending_item *i,
                  const struct alter_client_quotas_request_entry *q)
 {
     struct who w;
     const char *why = a->items_n > KLIMIT_CHANGES ? "too many entities (" KLIMIT_NAME(CHANGES) ")"
                                                   : read_entity(q, &w);
     if (why) {
-        kadmin_refuse(a, i, KERR_INVALID_REQUEST, "%s", why);
+        kpending_refuse(a, i, KERR_INVALID_REQUEST, "%s", why);
     } else {
         i->name = path_of(&w, a->mem);
     }
 }
 
-static void alter(struct kadmin *a, struct kadmin_item *i,
+static void alter(struct kpending *a, struct kpending_item *i,
                   const struct alter_client_quotas_request_entry *q, bool only_check)
 {
     enum { OPS_MAX = 100 }; // there are some five keys
     struct arena *mem = a->mem;
     bool of_address = memcmp(i->name.p, "ips/", strlen("ips/")) == 0;
-    const char *why = i->twin              ? "the request names this entity twice"
+    const char *why = i->is_duplicate      ? "the request names this entity twice"
                       : q->ops_n > OPS_MAX ? "too many values"
                                            : NULL;
     struct kentity_change changes[OPS_MAX];
@@ -300,15 +300,15 @@ static void alter(struct kadmin *a, struct kadmin_item *i,
         why = read_op(&q->ops[k], of_address, mem, &changes[k]);
     }
     if (why) {
-        kadmin_refuse(a, i, KERR_INVALID_REQUEST, "%s", why);
+        kpending_refuse(a, i, KERR_INVALID_REQUEST, "%s", why);
     } else if (only_check) {
         i->done = true;
     } else {
-        kentity_ask(i, i->name, changes, q->ops_n);
+        kpending_alter_entity(i, i->name, changes, q->ops_n);
     }
 }
 
-static void finish_alter(struct kadmin *a)
+static void finish_alter(struct kpending *a)
 {
     struct krequest *r = a->owner;
     const struct alter_client_quotas_request *q = r->msg;
@@ -329,7 +329,7 @@ static void finish_alter(struct kadmin *a)
             entry->entity[k].entity_name = from->entity[k].entity_name;
         }
     }
-    krequest_answer(r, to);
+    krequest_respond(r, to);
 }
 
 void kserve_alter_client_quotas(struct khandlers *h, struct krequest *r)
@@ -337,15 +337,15 @@ void kserve_alter_client_quotas(struct khandlers *h, struct krequest *r)
     (void)h;
     enum { TIMEOUT_MS = 30000 }; // the request has none of its own
     const struct alter_client_quotas_request *q = r->msg;
-    struct kadmin *a = kadmin_new(r, q->entries_n, finish_alter);
+    struct kpending *a = kpending_of(r, q->entries_n, finish_alter);
     for (int32_t i = 0; i < q->entries_n; i++) {
         find(a, &a->items[i], &q->entries[i]);
     }
-    kadmin_find_twins(a);
+    kpending_find_duplicates(a);
     for (int32_t i = 0; i < q->entries_n; i++) {
         if (!a->items[i].done) {
             alter(a, &a->items[i], &q->entries[i], q->validate_only);
         }
     }
-    kadmin_wait(a, TIMEOUT_MS);
+    kpending_serve(a, TIMEOUT_MS);
 }

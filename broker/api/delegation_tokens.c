@@ -13,7 +13,7 @@ void kserve_create_delegation_token(struct khandlers *h, struct krequest *r)
     a->principal_type = a->token_requester_principal_type = SLICE_LIT("User");
     a->principal_name = a->token_requester_principal_name = SLICE_LIT("ANONYMOUS");
     a->issue_timestamp_ms = a->expiry_timestamp_ms = a->max_timestamp_ms = -1;
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }
 
 void kserve_renew_delegation_token(struct khandlers *h, struct krequest *r)
@@ -23,7 +23,7 @@ void kserve_renew_delegation_token(struct khandlers *h, struct krequest *r)
         krequest_make(r, &kmsg_renew_delegation_token_response, 1);
     a->error_code = KERR_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED;
     a->expiry_timestamp_ms = -1;
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }
 
 void kserve_expire_delegation_token(struct khandlers *h, struct krequest *r)
@@ -33,7 +33,7 @@ void kserve_expire_delegation_token(struct khandlers *h, struct krequest *r)
         krequest_make(r, &kmsg_expire_delegation_token_response, 1);
     a->error_code = KERR_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED;
     a->expiry_timestamp_ms = -1;
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }
 
 void kserve_describe_delegation_token(struct khandlers *h, struct krequest *r)
@@ -42,5 +42,5 @@ void kserve_describe_delegation_token(struct khandlers *h, struct krequest *r)
     struct describe_delegation_token_response *a =
         krequest_make(r, &kmsg_describe_delegation_token_response, 1);
     a->error_code = KERR_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED;
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }

@@ -50,7 +50,7 @@ static void put_entry(struct krequest *r, const struct kconfig_entry *e,
 static void put_of_topic(const struct khandlers *h, struct krequest *r, const struct ktopic *t,
                          size_t i, struct describe_configs_response_result *to)
 {
-    struct kconfig own = {t->is->settings, t->is->settings_n};
+    struct kconfig own = {t->image->settings, t->image->settings_n};
     const struct kconfig_entry *inherited = &kbroker_config_entries(h->meta)->of_topic[i];
     struct kconfig_entry e = *inherited;
     e.value = kconfig_value(h->meta, own, e.row, &r->mem, &e.source);
@@ -153,5 +153,5 @@ void kserve_describe_configs(struct khandlers *h, struct krequest *r)
             to->error_message = slice_str("only topics and brokers can be described");
         }
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }

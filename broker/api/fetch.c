@@ -9,7 +9,7 @@
 static bool may_read(void *owner, struct slice topic)
 {
     struct krequest *r = owner;
-    return kaccess(r, KACL_TOPIC, topic, KACL_READ);
+    return krequest_may(r, KACL_TOPIC, topic, KACL_READ);
 }
 
 static void respond(struct kfetch *f, const struct fetch_response *response)
@@ -17,7 +17,7 @@ static void respond(struct kfetch *f, const struct fetch_response *response)
     struct krequest *r = f->owner;
     r->files = f->files;
     r->files_n = f->files_n;
-    krequest_answer(r, response);
+    krequest_respond(r, response);
 }
 
 static void cancel(struct krequest *r)
@@ -37,7 +37,7 @@ void kserve_fetch(struct khandlers *h, struct krequest *r)
                          .version = r->head.version,
                          .mem = &r->mem,
                          .cache = &r->conn->session,
-                         .quota_bytes = kthrottle_room(h->net, r),
+                         .quota_bytes = kquotas_room(h->net, r),
                          .is_partial = r->denied != NULL,
                          .copies_files = !kconn_sends_files(h->net, r->conn),
                          .may_read = may_read,
@@ -48,6 +48,6 @@ void kserve_fetch(struct khandlers *h, struct krequest *r)
     r->conn->on_close = drop_session;
     int16_t error = kfetch_begin(h->replicas, f);
     if (error) {
-        krequest_answer(r, &(struct fetch_response){.error_code = error});
+        krequest_respond(r, &(struct fetch_response){.error_code = error});
     }
 }

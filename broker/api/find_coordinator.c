@@ -24,7 +24,7 @@ static void find(struct khandlers *h, struct krequest *r, struct slice key,
         return;
     }
     bool of_group = q->key_type == KEY_GROUP;
-    if (!kaccess(r, of_group ? KACL_GROUP : KACL_TRANSACTIONAL_ID, key, KACL_DESCRIBE)) {
+    if (!krequest_may(r, of_group ? KACL_GROUP : KACL_TRANSACTIONAL_ID, key, KACL_DESCRIBE)) {
         to->error_code =
             of_group ? KERR_GROUP_AUTHORIZATION_FAILED : KERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
         return;
@@ -61,5 +61,5 @@ void kserve_find_coordinator(struct khandlers *h, struct krequest *r)
         a->host = one->host;
         a->port = one->port;
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }

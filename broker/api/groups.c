@@ -33,7 +33,7 @@ static void check_partition(struct khandlers *h, struct refusals *f, struct slic
                             int32_t index)
 {
     const struct ktopic *t = ktopics_get(&h->meta->topics, topic);
-    bool exists = t && index >= 0 && index < t->is->partitions_n;
+    bool exists = t && index >= 0 && index < t->image->partitions_n;
     buf_put(&f->errors, &(int16_t){exists ? KERR_NONE : KERR_UNKNOWN_TOPIC_OR_PARTITION},
             sizeof(int16_t));
     f->any |= !exists;
@@ -81,8 +81,8 @@ void kserve_offset_commit(struct khandlers *h, struct krequest *r)
 enum { VERSION_OFFSET_COMMIT = 9, VERSION_LOAD_ERROR = 2, VERSION_ABORTABLE = 4 };
 
 struct txn_commit {
-    struct kquestion question; // first: may the producer write to the group's partition?
-    struct kquestion_part part;
+    struct kverification question; // first: may the producer write to the group's partition?
+    struct kverification_part part;
     struct krequest *request;
     struct kcoordinator_call *call; // of an OffsetCommit
 };
@@ -135,7 +135,7 @@ static void answer_txn_commit(struct krequest *r, const struct offset_commit_res
                 e == KERR_COORDINATOR_LOAD_IN_PROGRESS && old ? KERR_COORDINATOR_NOT_AVAILABLE : e;
         }
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }
 
 static void on_committed(struct kcoordinator_call *call, const void *response)
@@ -158,7 +158,7 @@ static int16_t error_of_question(const struct krequest *r, int16_t error)
     }
 }
 
-static void on_question(struct kquestion *q)
+static void on_question(struct kverification *q)
 {
     struct txn_commit *t = (struct txn_commit *)q;
     struct khandlers *h = t->request->handlers;
@@ -190,24 +190,23 @@ void kserve_txn_offset_commit(struct khandlers *h, struct krequest *r)
     const struct kcluster_broker *leader =
         kcoordinator_find(&h->coordinators->groups, q->group_id, &partition);
     int16_t error;
-    const struct kpartition *p =
-        leader ? kpartition_find(h->replicas, SLICE_LIT(KGROUPS_TOPIC), partition, -1, &error)
-               : NULL;
+    const struct kreplica *p =
+        leader ? kreplica_find(h->replicas, SLICE_LIT(KGROUPS_TOPIC), partition, -1, &error) : NULL;
     if (!p) {
         answer_txn_commit(r, NULL, t->call->request.refused,
                           leader ? KERR_NOT_COORDINATOR : KERR_COORDINATOR_NOT_AVAILABLE);
-    } else if (kwriters_may(&p->writers, q->producer_id, q->producer_epoch)) {
+    } else if (ktxn_guards_allow(&p->txn_guards, q->producer_id, q->producer_epoch)) {
         kcoordinator_serve(&h->coordinators->groups, t->call);
     } else {
         t->part =
-            (struct kquestion_part){.topic = SLICE_LIT(KGROUPS_TOPIC), .partition = partition};
-        t->question = (struct kquestion){.transactional_id = q->transactional_id,
-                                         .producer_id = q->producer_id,
-                                         .epoch = q->producer_epoch,
-                                         .parts = &t->part,
-                                         .parts_n = 1,
-                                         .done = on_question};
-        if (!kquestion_ask(h->coordinators, &t->question)) {
+            (struct kverification_part){.topic = SLICE_LIT(KGROUPS_TOPIC), .partition = partition};
+        t->question = (struct kverification){.transactional_id = q->transactional_id,
+                                             .producer_id = q->producer_id,
+                                             .epoch = q->producer_epoch,
+                                             .parts = &t->part,
+                                             .parts_n = 1,
+                                             .done = on_question};
+        if (!kverification_begin(h->coordinators, &t->question)) {
             on_question(&t->question);
         }
     }

@@ -5,16 +5,17 @@
 #include "broker/metadata/brokers.h"
 #include "broker/net/conn.h"
 
-struct kadmin *kadmin_new(struct krequest *r, int32_t items_n, void (*finish)(struct kadmin *a))
+struct kpending *kpending_of(struct krequest *r, int32_t items_n,
+                             void (*finish)(struct kpending *a))
 {
     struct khandlers *h = r->handlers;
-    struct kadmin *a = kpending_new(h->admin, &r->mem, items_n);
+    struct kpending *a = kpending_new(h->admin, &r->mem, items_n);
     a->finish = finish;
     a->owner = r;
     return a;
 }
 
-void kadmin_wait(struct kadmin *a, int32_t timeout_ms)
+void kpending_serve(struct kpending *a, int32_t timeout_ms)
 {
     if (!kpending_begin(a, timeout_ms)) {
         a->finish(a);
@@ -31,7 +32,7 @@ const struct kcluster_endpoint *kbroker_endpoint(const struct khandlers *h,
 static void respond(struct kcoordinator_call *call, const void *response)
 {
     struct krequest *r = call->owner;
-    krequest_answer(r, response);
+    krequest_respond(r, response);
 }
 
 struct kcoordinator_call *kcoordinator_call_of(struct krequest *r)

@@ -6,8 +6,8 @@
 #include "broker/api/produce_refusals.h"
 #include "broker/net/request.h"
 
-struct kadmin;
-struct kadmin_item;
+struct kpending;
+struct kpending_item;
 struct kcluster_broker;
 struct kconfig_change;
 struct kcoordinator;
@@ -18,11 +18,11 @@ struct khandlers {
     struct kloop *loop;
     const struct ksettings *set;
     struct kmetadata *meta;
-    struct ksecurity *auth;
+    struct kauth *auth;
     struct kstore *store;
     struct knet *net;
-    struct kadministration *admin;
-    struct kmanager *replicas;
+    struct kadmin *admin;
+    struct kreplicas *replicas;
     struct kcoordinators *coordinators;
     struct krefusals refusals;
     uint64_t metadata_answers; // so far
@@ -46,10 +46,11 @@ const struct kcluster_endpoint *kbroker_endpoint(const struct khandlers *h,
                                                  const struct krequest *r,
                                                  const struct kcluster_broker *of);
 // A request that changes the cluster (admin/pending.h). `finish` responds, perhaps at once.
-struct kadmin *kadmin_new(struct krequest *r, int32_t items_n, void (*finish)(struct kadmin *a));
-void kadmin_wait(struct kadmin *a, int32_t timeout_ms);
+struct kpending *kpending_of(struct krequest *r, int32_t items_n,
+                             void (*finish)(struct kpending *a));
+void kpending_serve(struct kpending *a, int32_t timeout_ms);
 // keep: the settings that are not named stay.
-void kbroker_config_alter(struct khandlers *h, struct kadmin *a, struct kadmin_item *i,
+void kbroker_config_alter(struct khandlers *h, struct kpending *a, struct kpending_item *i,
                           struct kconfig_change *changes, int32_t n, bool keep, bool only_check);
 // A request for a coordinator, whose response becomes the client's.
 struct kcoordinator_call *kcoordinator_call_of(struct krequest *r);

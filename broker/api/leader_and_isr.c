@@ -9,17 +9,17 @@ void kserve_update_metadata(struct khandlers *h, struct krequest *r)
 {
     const struct update_metadata_request *q = r->msg;
     struct update_metadata_response *a = krequest_make(r, &kmsg_update_metadata_response, 1);
-    a->error_code =
-        kcontrol_check_sender(h->replicas, q->controller_id, q->controller_epoch, q->broker_epoch);
-    krequest_answer(r, a);
+    a->error_code = kfrom_controller_check_sender(h->replicas, q->controller_id,
+                                                  q->controller_epoch, q->broker_epoch);
+    krequest_respond(r, a);
 }
 
 void kserve_leader_and_isr(struct khandlers *h, struct krequest *r)
 {
     const struct leader_and_isr_request *q = r->msg;
     struct leader_and_isr_response *a = krequest_make(r, &kmsg_leader_and_isr_response, 1);
-    a->error_code =
-        kcontrol_check_sender(h->replicas, q->controller_id, q->controller_epoch, q->broker_epoch);
+    a->error_code = kfrom_controller_check_sender(h->replicas, q->controller_id,
+                                                  q->controller_epoch, q->broker_epoch);
     int32_t all = 0;
     for (int32_t i = 0; i < q->topic_states_n; i++) {
         all += q->topic_states[i].partition_states_n;
@@ -36,9 +36,9 @@ void kserve_leader_and_isr(struct khandlers *h, struct krequest *r)
         to->partition_errors = krequest_make(r, &kmsg_leader_and_isr_response_topic_partition_error,
                                              t->partition_states_n);
         for (int32_t k = 0; k < t->partition_states_n; k++) {
-            int16_t error = a->error_code
-                                ? a->error_code
-                                : kcontrol_take_state(h->replicas, t, &t->partition_states[k]);
+            int16_t error = a->error_code ? a->error_code
+                                          : kfrom_controller_take_state(h->replicas, t,
+                                                                        &t->partition_states[k]);
             int32_t index = t->partition_states[k].partition_index;
             to->partition_errors[k] = (struct leader_and_isr_response_topic_partition_error){
                 .partition_index = index, .error_code = error};
@@ -47,7 +47,7 @@ void kserve_leader_and_isr(struct khandlers *h, struct krequest *r)
                     .topic_name = t->topic_name, .partition_index = index, .error_code = error};
         }
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }
 
 // One that is answered when its replicas have stopped, and the logs that are to go have gone.
@@ -61,8 +61,9 @@ static void add_stop(struct khandlers *h, struct kstop *s, struct slice topic, i
                      int32_t epoch, bool deletes)
 {
     struct stop_replica_response *a = s->answer;
-    int16_t error =
-        a->error_code ? a->error_code : kcontrol_stop(h->replicas, topic, index, epoch, deletes);
+    int16_t error = a->error_code
+                        ? a->error_code
+                        : kfrom_controller_stop(h->replicas, topic, index, epoch, deletes);
     a->partition_errors[a->partition_errors_n++] = (struct stop_replica_response_partition_error){
         .topic_name = topic, .partition_index = index, .error_code = error};
 }
@@ -73,7 +74,7 @@ static bool have_stopped(void *owner)
     const struct khandlers *h = krequest_of(s->request)->handlers;
     bool all = true;
     for (int32_t i = 0; all && i < s->answer->partition_errors_n; i++) {
-        all = kcontrol_has_stopped(h->replicas, &s->answer->partition_errors[i]);
+        all = kfrom_controller_has_stopped(h->replicas, &s->answer->partition_errors[i]);
     }
     return all;
 }
@@ -81,7 +82,7 @@ static bool have_stopped(void *owner)
 static void finish(void *owner)
 {
     const struct kstop *s = owner;
-    krequest_answer(s->request, s->answer);
+    krequest_respond(s->request, s->answer);
 }
 
 void kserve_stop_replica(struct khandlers *h, struct krequest *r)
@@ -99,8 +100,8 @@ void kserve_stop_replica(struct khandlers *h, struct krequest *r)
     s->answer = krequest_make(r, &kmsg_stop_replica_response, 1);
     s->answer->partition_errors =
         krequest_make(r, &kmsg_stop_replica_response_partition_error, all);
-    s->answer->error_code =
-        kcontrol_check_sender(h->replicas, q->controller_id, q->controller_epoch, q->broker_epoch);
+    s->answer->error_code = kfrom_controller_check_sender(h->replicas, q->controller_id,
+                                                          q->controller_epoch, q->broker_epoch);
     for (int32_t i = 0; i < q->topics_n; i++) {
         for (int32_t k = 0; k < q->topics[i].partition_indexes_n; k++) {
             add_stop(h, s, q->topics[i].name, q->topics[i].partition_indexes[k], -1,

@@ -13,8 +13,8 @@
 struct question {
     struct ktask task;
     const void *answer;
-    void **to;                       // of each work
-    const struct kpartition **named; // a hash table for is_repeated()
+    void **to;                     // of each work
+    const struct kreplica **named; // a hash table for is_repeated()
     size_t named_n;
     struct kdelayed delayed; // DeleteRecords
 };
@@ -33,7 +33,7 @@ static struct question *ask(struct krequest *r, enum ktask_op op, size_t parts,
 
 // Whether this was called for the partition before. It keeps a small request from asking for the
 // same expensive search many times.
-static bool is_repeated(struct question *q, const struct kpartition *p)
+static bool is_repeated(struct question *q, const struct kreplica *p)
 {
     if (!q->named) {
         q->named = arena_zalloc(&krequest_of(q->task.owner)->mem, q->named_n * sizeof(*q->named));
@@ -58,7 +58,7 @@ static void begin(struct khandlers *h, struct question *q)
     if (q->task.work_n) {
         kstore_put(h->store, &q->task);
     } else {
-        krequest_answer(q->task.owner, q->answer);
+        krequest_respond(q->task.owner, q->answer);
     }
 }
 
@@ -114,10 +114,10 @@ static void on_offsets(struct ktask *t)
 {
     struct question *q = (struct question *)t;
     for (int32_t i = 0; i < t->work_n; i++) {
-        kpartition_saw(&t->work[i], 0);
+        kreplica_on_work(&t->work[i], 0);
         put_offset(t->owner, &t->work[i], q->to[i]);
     }
-    krequest_answer(t->owner, q->answer);
+    krequest_respond(t->owner, q->answer);
 }
 
 void kserve_list_offsets(struct khandlers *h, struct krequest *r)
@@ -141,9 +141,9 @@ void kserve_list_offsets(struct khandlers *h, struct krequest *r)
         for (int32_t k = 0; k < from->partitions_n; k++) {
             const struct list_offsets_request_partition *p = &from->partitions[k];
             to->partitions[k].partition_index = p->partition_index;
-            struct kpartition *at =
-                kpartition_find(h->replicas, from->name, p->partition_index,
-                                p->current_leader_epoch, &to->partitions[k].error_code);
+            struct kreplica *at =
+                kreplica_find(h->replicas, from->name, p->partition_index, p->current_leader_epoch,
+                              &to->partitions[k].error_code);
             int64_t time = wanted_time(r, p->timestamp, &to->partitions[k].error_code);
             if (at && m->replica_id < 0 && time == PLOG_LATEST) {
                 to->partitions[k].error_code = check_latest(r, &at->core);
@@ -174,7 +174,7 @@ static void on_epochs(struct ktask *t)
         to->leader_epoch = t->work[i].epoch_end.out.epoch;
         to->end_offset = t->work[i].epoch_end.out.end_offset;
     }
-    krequest_answer(t->owner, q->answer);
+    krequest_respond(t->owner, q->answer);
 }
 
 void kserve_offset_for_leader_epoch(struct khandlers *h, struct krequest *r)
@@ -199,9 +199,9 @@ void kserve_offset_for_leader_epoch(struct khandlers *h, struct krequest *r)
         for (int32_t k = 0; k < from->partitions_n; k++) {
             const struct offset_for_leader_epoch_request_partition *p = &from->partitions[k];
             to->partitions[k].partition = p->partition;
-            struct kpartition *at =
-                kpartition_find(h->replicas, from->topic, p->partition, p->current_leader_epoch,
-                                &to->partitions[k].error_code);
+            struct kreplica *at =
+                kreplica_find(h->replicas, from->topic, p->partition, p->current_leader_epoch,
+                              &to->partitions[k].error_code);
             if (at) {
                 add(q, (struct kwork){.log = &at->log, .epoch_end.wanted = p->leader_epoch},
                     &to->partitions[k]);
@@ -224,7 +224,7 @@ static void put_producers(struct krequest *r, struct kwork *w,
     to->active_producers =
         krequest_make(r, &kmsg_describe_producers_response_active_producer, to->active_producers_n);
     for (size_t i = 0; i < w->senders.n; i++) {
-        const struct plog_sender *s = &w->senders.v[i];
+        const struct plog_producer_info *s = &w->senders.v[i];
         to->active_producers[i] = (struct describe_producers_response_active_producer){
             .producer_id = s->id,
             .producer_epoch = s->epoch,
@@ -243,7 +243,7 @@ static void on_producers(struct ktask *t)
     for (int32_t i = 0; i < t->work_n; i++) {
         put_producers(t->owner, &t->work[i], q->to[i]);
     }
-    krequest_answer(t->owner, q->answer);
+    krequest_respond(t->owner, q->answer);
 }
 
 void kserve_describe_producers(struct khandlers *h, struct krequest *r)
@@ -254,7 +254,7 @@ void kserve_describe_producers(struct khandlers *h, struct krequest *r)
     for (int32_t i = 0; i < m->topics_n; i++) {
         parts += (size_t)m->topics[i].partition_indexes_n;
     }
-    struct question *q = ask(r, KTASK_LIST_SENDERS, parts, on_producers, a);
+    struct question *q = ask(r, KTASK_LIST_PRODUCERS, parts, on_producers, a);
     a->topics_n = m->topics_n;
     a->topics = krequest_make(r, &kmsg_describe_producers_response_topic, m->topics_n);
     for (int32_t i = 0; i < m->topics_n; i++) {
@@ -268,7 +268,7 @@ void kserve_describe_producers(struct khandlers *h, struct krequest *r)
             struct describe_producers_response_partition *p = &to->partitions[k];
             p->partition_index = from->partition_indexes[k];
             const struct ktopic *t = ktopics_get(&h->meta->topics, from->name);
-            struct kpartition *at = kpartition_find_open(t, p->partition_index, &p->error_code);
+            struct kreplica *at = kreplica_find_open(t, p->partition_index, &p->error_code);
             if (at && is_repeated(q, at)) {
                 p->error_code = KERR_INVALID_REQUEST;
             } else if (at) {
@@ -294,8 +294,8 @@ static int16_t deletion_result(const struct khandlers *h, struct slice topic,
         return is->error_code;
     }
     int16_t error;
-    const struct kpartition *p =
-        kpartition_find_open(ktopics_get(&h->meta->topics, topic), is->partition_index, &error);
+    const struct kreplica *p =
+        kreplica_find_open(ktopics_get(&h->meta->topics, topic), is->partition_index, &error);
     if (!p) {
         return error;
     }
@@ -335,7 +335,7 @@ static void finish_deletion(void *owner)
             t->partitions[k].error_code = deletion_result(h, t->name, &t->partitions[k]);
         }
     }
-    krequest_answer(q->task.owner, all);
+    krequest_respond(q->task.owner, all);
 }
 
 static void on_deleted(struct ktask *t)
@@ -344,7 +344,7 @@ static void on_deleted(struct ktask *t)
     struct question *q = (struct question *)t;
     for (int32_t i = 0; i < t->work_n; i++) {
         struct delete_records_response_partition *to = q->to[i];
-        kpartition_saw(&t->work[i], 0);
+        kreplica_on_work(&t->work[i], 0);
         to->error_code = t->work[i].error;
         to->low_watermark = t->work[i].error ? -1 : t->work[i].state.start;
     }
@@ -379,8 +379,8 @@ void kserve_delete_records(struct khandlers *h, struct krequest *r)
             to->partitions[k].partition_index = p->partition_index;
             to->partitions[k].low_watermark = -1;
             int16_t *error = &to->partitions[k].error_code;
-            struct kpartition *at =
-                kpartition_find(h->replicas, from->name, p->partition_index, -1, error);
+            struct kreplica *at =
+                kreplica_find(h->replicas, from->name, p->partition_index, -1, error);
             if (at && !(at->topic->conf.cleanup & KCLEANUP_DELETE)) {
                 *error = KERR_POLICY_VIOLATION; // the last record of each key is to stay
             } else if (at && p->offset < TO_HIGH_WATERMARK) {

@@ -15,13 +15,13 @@ static bool put_topic(struct krequest *r, size_t dir, const struct ktopic *t,
                       struct describe_log_dirs_response_topic *to)
 {
     int32_t n = wanted ? wanted->partitions_n : t->replicas_n;
-    to->name = t->is->name;
+    to->name = t->image->name;
     to->partitions_n = 0;
     to->partitions = krequest_make(r, &kmsg_describe_log_dirs_response_partition, n);
     for (int32_t i = 0; i < n; i++) {
         int32_t at = wanted ? wanted->partitions[i] : i;
-        const struct kpartition *p = at >= 0 && at < t->replicas_n ? t->replicas[at] : NULL;
-        if (p && p->state == KPARTITION_OPEN && p->log.dir == dir) {
+        const struct kreplica *p = at >= 0 && at < t->replicas_n ? t->replicas[at] : NULL;
+        if (p && p->state == KREPLICA_OPEN && p->log.dir == dir) {
             to->partitions[to->partitions_n++] = (struct describe_log_dirs_response_partition){
                 .partition_index = at, .partition_size = p->log.state.bytes};
         }
@@ -56,7 +56,7 @@ static void describe(struct khandlers *h, struct krequest *r, const struct plog_
             to->topics_n += t && put_topic(r, dir, t, wanted, &to->topics[to->topics_n]);
         }
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }
 
 struct measurement {
@@ -104,10 +104,10 @@ static int16_t check_move(const struct khandlers *h, struct slice dir, struct sl
     if (!t || partition < 0 || partition >= t->replicas_n) {
         return KERR_UNKNOWN_TOPIC_OR_PARTITION;
     }
-    const struct kpartition *p = t->replicas[partition];
-    return p->state != KPARTITION_OPEN ? KERR_REPLICA_NOT_AVAILABLE
-           : p->log.dir == i           ? KERR_NONE
-                                       : KERR_INVALID_REQUEST;
+    const struct kreplica *p = t->replicas[partition];
+    return p->state != KREPLICA_OPEN ? KERR_REPLICA_NOT_AVAILABLE
+           : p->log.dir == i         ? KERR_NONE
+                                     : KERR_INVALID_REQUEST;
 }
 
 void kserve_alter_replica_log_dirs(struct khandlers *h, struct krequest *r)
@@ -115,7 +115,7 @@ void kserve_alter_replica_log_dirs(struct khandlers *h, struct krequest *r)
     const struct alter_replica_log_dirs_request *q = r->msg;
     struct alter_replica_log_dirs_response *a =
         krequest_make(r, &kmsg_alter_replica_log_dirs_response, 1);
-    bool may = kaccess(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_ALTER);
+    bool may = krequest_may(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_ALTER);
     int32_t n = 0;
     for (int32_t i = 0; i < q->dirs_n; i++) {
         n += q->dirs[i].topics_n;
@@ -137,5 +137,5 @@ void kserve_alter_replica_log_dirs(struct khandlers *h, struct krequest *r)
             }
         }
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }

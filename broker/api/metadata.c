@@ -35,7 +35,7 @@ static void put_offline(const struct khandlers *h, struct krequest *r,
     p->offline_replicas = kcluster_ids_copy(&r->mem, p->replica_nodes, p->replica_nodes_n);
     for (int32_t i = 0; i < p->replica_nodes_n; i++) {
         int32_t id = p->replica_nodes[i];
-        if (id == h->meta->self.id ? of->state == KPARTITION_BROKEN : !kbrokers_find(h->meta, id)) {
+        if (id == h->meta->self.id ? of->state == KREPLICA_OFFLINE : !kbrokers_find(h->meta, id)) {
             p->offline_replicas[p->offline_replicas_n++] = id;
         }
     }
@@ -59,14 +59,14 @@ static void keep_reachable(const struct khandlers *h, struct krequest *r, int32_
 static void put_partitions(const struct khandlers *h, struct krequest *r, const struct ktopic *t,
                            struct metadata_response_topic *to)
 {
-    to->partitions = krequest_make(r, &kmsg_metadata_response_partition, t->is->partitions_n);
-    to->partitions_n = t->is->partitions_n;
+    to->partitions = krequest_make(r, &kmsg_metadata_response_partition, t->image->partitions_n);
+    to->partitions_n = t->image->partitions_n;
     for (int32_t i = 0; i < to->partitions_n; i++) {
         const struct kcluster_partition *is = kleaders_latest(t, i);
         struct metadata_response_partition *p = &to->partitions[i];
         // A log that is still being opened is a leader that is not there yet.
         bool there = is->leader >= 0 &&
-                     (is->leader != h->meta->self.id || t->partitions[i].state == KPARTITION_OPEN);
+                     (is->leader != h->meta->self.id || t->partitions[i].state == KREPLICA_OPEN);
         p->error_code = there ? KERR_NONE : KERR_LEADER_NOT_AVAILABLE;
         p->partition_index = i;
         p->leader_id = there ? is->leader : -1;
@@ -90,17 +90,18 @@ static void put_topic(struct khandlers *h, struct krequest *r, struct ktopic *t,
                       struct metadata_response *a)
 {
     const struct metadata_request *q = r->msg;
-    if (t->told_in == h->metadata_answers) {
+    if (t->listed_in == h->metadata_answers) {
         return; // the request names it twice
     }
-    t->told_in = h->metadata_answers;
+    t->listed_in = h->metadata_answers;
     struct metadata_response_topic *to = &a->topics[a->topics_n++];
-    to->name = t->is->name;
-    memcpy(to->topic_id.bytes, t->is->id, sizeof(t->is->id));
+    to->name = t->image->name;
+    memcpy(to->topic_id.bytes, t->image->id, sizeof(t->image->id));
     to->is_internal = ktopic_name_is_internal(to->name);
-    to->topic_authorized_operations = q->include_topic_authorized_operations
-                                          ? kaccess_bits(r, KACL_TOPIC, to->name, KACCESS_TOPIC)
-                                          : to->topic_authorized_operations;
+    to->topic_authorized_operations =
+        q->include_topic_authorized_operations
+            ? krequest_operations(r, KACL_TOPIC, to->name, KOPERATIONS_OF_TOPIC)
+            : to->topic_authorized_operations;
     put_partitions(h, r, t, to);
 }
 
@@ -111,13 +112,13 @@ static bool creates(const struct khandlers *h, const struct metadata_request *q)
 
 static bool may_create_all(struct khandlers *h, const struct krequest *r)
 {
-    return creates(h, r->msg) && kaccess(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CREATE);
+    return creates(h, r->msg) && krequest_may(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CREATE);
 }
 
 // all: the result of may_create_all(), which is the same for every name of a request.
 static bool may_create(struct khandlers *h, const struct krequest *r, bool all, struct slice name)
 {
-    return all || (creates(h, r->msg) && kaccess(r, KACL_TOPIC, name, KACL_CREATE));
+    return all || (creates(h, r->msg) && krequest_may(r, KACL_TOPIC, name, KACL_CREATE));
 }
 
 // The client may not even know whether the topic exists.
@@ -141,12 +142,14 @@ static void put_missing(struct khandlers *h, struct krequest *r, bool creates_al
     }
     to->name = asked->name;
     to->is_internal = ktopic_name_is_internal(to->name);
-    to->error_code = !ktopic_name_is_valid(to->name)           ? KERR_INVALID_TOPIC
-                     : may_create(h, r, creates_all, to->name) ? kby_use_error(h->admin, to->name)
-                     : creates(h, q)                           ? KERR_TOPIC_AUTHORIZATION_FAILED
-                                                               : KERR_UNKNOWN_TOPIC_OR_PARTITION;
+    to->error_code = !ktopic_name_is_valid(to->name) ? KERR_INVALID_TOPIC
+                     : may_create(h, r, creates_all, to->name)
+                         ? kauto_create_error(h->admin, to->name)
+                     : creates(h, q) ? KERR_TOPIC_AUTHORIZATION_FAILED
+                                     : KERR_UNKNOWN_TOPIC_OR_PARTITION;
     if (to->error_code != KERR_INVALID_TOPIC && q->include_topic_authorized_operations) {
-        to->topic_authorized_operations = kaccess_bits(r, KACL_TOPIC, to->name, KACCESS_TOPIC);
+        to->topic_authorized_operations =
+            krequest_operations(r, KACL_TOPIC, to->name, KOPERATIONS_OF_TOPIC);
     }
 }
 
@@ -175,7 +178,7 @@ static void refuse(struct krequest *r)
         a->topics[i].name = q->topics[i].name.p ? q->topics[i].name : SLICE_LIT("");
         a->topics[i].topic_id = q->topics[i].topic_id;
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }
 
 // A request that has ids asks by ids alone.
@@ -201,7 +204,8 @@ static void put_asked(struct khandlers *h, struct krequest *r, struct metadata_r
         }
         struct ktopic *t = ids ? ktopics_get_id(&h->meta->topics, &asked->topic_id)
                                : ktopics_get(&h->meta->topics, asked->name);
-        if (!kaccess(r, KACL_TOPIC, t ? t->is->name : asked->name, KACL_DESCRIBE) && (t || !ids)) {
+        if (!krequest_may(r, KACL_TOPIC, t ? t->image->name : asked->name, KACL_DESCRIBE) &&
+            (t || !ids)) {
             put_hidden(asked, a);
         } else if (t) {
             put_topic(h, r, t, a);
@@ -216,7 +220,7 @@ static void put_all_topics(struct khandlers *h, struct krequest *r, struct metad
     struct ktopic **all = ktopics_sorted(&h->meta->topics, &r->mem);
     a->topics = krequest_make(r, &kmsg_metadata_response_topic, (int32_t)h->meta->topics.table.n);
     for (size_t i = 0; i < h->meta->topics.table.n; i++) {
-        if (kaccess(r, KACL_TOPIC, all[i]->is->name, KACL_DESCRIBE)) {
+        if (krequest_may(r, KACL_TOPIC, all[i]->image->name, KACL_DESCRIBE)) {
             put_topic(h, r, all[i], a);
         }
     }
@@ -233,7 +237,7 @@ static void respond(void *owner)
     a->controller_id = h->meta->controller;
     a->cluster_authorized_operations =
         q->include_cluster_authorized_operations
-            ? kaccess_bits(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACCESS_CLUSTER)
+            ? krequest_operations(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KOPERATIONS_OF_CLUSTER)
             : a->cluster_authorized_operations;
     h->metadata_answers++;
     if (!q->topics || (r->head.version == 0 && q->topics_n == 0)) {
@@ -241,7 +245,7 @@ static void respond(void *owner)
     } else {
         put_asked(h, r, a);
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }
 
 void kserve_metadata(struct khandlers *h, struct krequest *r)
@@ -255,11 +259,11 @@ void kserve_metadata(struct khandlers *h, struct krequest *r)
     for (int32_t i = 0; may && i < q->topics_n; i++) {
         struct slice name = q->topics[i].name;
         if (!ktopics_get(&h->meta->topics, name) && ktopic_name_is_valid(name) &&
-            may_create(h, r, all, name) && kaccess(r, KACL_TOPIC, name, KACL_DESCRIBE)) {
-            made = kby_use_create(h->admin, name) || made;
+            may_create(h, r, all, name) && krequest_may(r, KACL_TOPIC, name, KACL_DESCRIBE)) {
+            made = kauto_create_topic(h->admin, name) || made;
         }
     }
-    if (!kby_use_wait(h->admin, q, made, &r->mem, respond, r)) {
+    if (!kauto_create_wait(h->admin, q, made, &r->mem, respond, r)) {
         respond(r);
     }
 }
@@ -272,13 +276,13 @@ void kserve_describe_cluster(struct khandlers *h, struct krequest *r)
         a->error_code = q->endpoint_type == ENDPOINTS_CONTROLLERS ? KERR_MISMATCHED_ENDPOINT_TYPE
                                                                   : KERR_UNSUPPORTED_ENDPOINT_TYPE;
         a->error_message = SLICE_LIT("only the endpoints of brokers can be asked for here");
-        krequest_answer(r, a);
+        krequest_respond(r, a);
         return;
     }
     int32_t n = h->meta->brokers->brokers_n;
     a->cluster_authorized_operations =
         q->include_cluster_authorized_operations
-            ? kaccess_bits(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACCESS_CLUSTER)
+            ? krequest_operations(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KOPERATIONS_OF_CLUSTER)
             : a->cluster_authorized_operations;
     a->cluster_id = slice_str(h->meta->self.cluster_id);
     a->controller_id = h->meta->controller;
@@ -291,5 +295,5 @@ void kserve_describe_cluster(struct khandlers *h, struct krequest *r)
                 .broker_id = of->id, .host = e->host, .port = e->port, .rack = of->rack};
         }
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }

@@ -38,7 +38,7 @@ struct produce {
     bool has_first; // a batch begins a producer's sequence
     int16_t error;  // that all parts get; 0: none
     // What the coordinator of the transaction was asked. NULL: nothing.
-    const struct kquestion *question;
+    const struct kverification *question;
 };
 
 // What can be said without the log. The batch itself is checked by plog_append().
@@ -66,7 +66,7 @@ static int16_t check(const struct krequest *r, const struct produce_request *q,
 }
 
 // Kafka: Partition.appendRecordsToLeader
-static bool lacks_replicas(const struct produce_request *q, const struct kpartition *p)
+static bool lacks_replicas(const struct produce_request *q, const struct kreplica *p)
 {
     return q->acks == -1 && !kpart_has_enough(&p->core);
 }
@@ -74,17 +74,17 @@ static bool lacks_replicas(const struct produce_request *q, const struct kpartit
 // ---- transactions
 
 // Whether it is a batch of a transaction, of whose producer the coordinator has to be asked.
-static bool is_unknown(const struct kpartition *p, struct slice records, struct kbatch *batch)
+static bool is_unknown(const struct kreplica *p, struct slice records, struct kbatch *batch)
 {
     return !kbatch_peek(records, batch) && batch->magic == KBATCH_MAGIC &&
            (batch->attributes & KBATCH_TRANSACTIONAL) && batch->producer_id >= 0 &&
-           !kwriters_may(&p->writers, batch->producer_id, batch->producer_epoch);
+           !ktxn_guards_allow(&p->txn_guards, batch->producer_id, batch->producer_epoch);
 }
 
-static void begin(struct khandlers *h, struct krequest *r, const struct kquestion *question,
+static void begin(struct khandlers *h, struct krequest *r, const struct kverification *question,
                   int16_t error);
 
-static void on_answer(struct kquestion *q)
+static void on_answer(struct kverification *q)
 {
     struct khandlers *h = krequest_of(q->owner)->handlers;
     begin(h, q->owner, q, KERR_NONE);
@@ -108,46 +108,47 @@ static bool has_two_producers(const struct produce_request *q)
 }
 
 // The parts that the coordinator has to be asked about. NULL: none.
-static struct kquestion *question_of(struct khandlers *h, struct krequest *r, size_t parts)
+static struct kverification *question_of(struct khandlers *h, struct krequest *r, size_t parts)
 {
     const struct produce_request *q = r->msg;
-    struct kquestion *x = NULL;
+    struct kverification *x = NULL;
     for (int32_t i = 0; q->transactional_id.p && i < q->topic_data_n; i++) {
         const struct produce_request_topic *t = &q->topic_data[i];
         for (int32_t k = 0; k < t->partition_data_n; k++) {
             int16_t error;
             struct kbatch batch;
-            const struct kpartition *p =
-                kpartition_find(h->replicas, t->name, t->partition_data[k].index, -1, &error);
+            const struct kreplica *p =
+                kreplica_find(h->replicas, t->name, t->partition_data[k].index, -1, &error);
             if (!p || p->listener || !is_unknown(p, t->partition_data[k].records, &batch)) {
                 continue;
             }
             if (!x) {
                 x = arena_zalloc(&r->mem, sizeof(*x));
-                *x = (struct kquestion){.transactional_id = q->transactional_id,
-                                        .producer_id = batch.producer_id,
-                                        .epoch = batch.producer_epoch,
-                                        .parts = arena_zalloc(&r->mem, parts * sizeof(*x->parts)),
-                                        .done = on_answer,
-                                        .owner = r};
+                *x = (struct kverification){.transactional_id = q->transactional_id,
+                                            .producer_id = batch.producer_id,
+                                            .epoch = batch.producer_epoch,
+                                            .parts =
+                                                arena_zalloc(&r->mem, parts * sizeof(*x->parts)),
+                                            .done = on_answer,
+                                            .owner = r};
             }
-            x->parts[x->parts_n++] =
-                (struct kquestion_part){.topic = t->name, .partition = t->partition_data[k].index};
+            x->parts[x->parts_n++] = (struct kverification_part){
+                .topic = t->name, .partition = t->partition_data[k].index};
         }
     }
     return x;
 }
 
 // Why a part may not be written; NONE: it may.
-static int16_t check_writer(const struct krequest *r, struct produce *p,
-                            const struct kpartition *at, struct slice records)
+static int16_t check_writer(const struct krequest *r, struct produce *p, const struct kreplica *at,
+                            struct slice records)
 {
     struct kbatch batch;
     if (p->error || !is_unknown(at, records, &batch)) {
         return p->error;
     }
-    const struct kquestion_part *part =
-        p->question ? kquestion_find(p->question, at->topic->is->name, at->index) : NULL;
+    const struct kverification_part *part =
+        p->question ? kverification_find(p->question, at->topic->image->name, at->index) : NULL;
     int16_t error = part ? part->error : KERR_NONE;
     return error == KERR_TRANSACTION_ABORTABLE && r->head.version < VERSION_ABORTABLE
                ? KERR_INVALID_TXN_STATE
@@ -160,7 +161,7 @@ static void add(struct khandlers *h, struct krequest *r, struct produce *p, stru
 {
     to->index = q->index;
     to->base_offset = -1;
-    struct kpartition *at = kpartition_find(h->replicas, topic, q->index, -1, &to->error_code);
+    struct kreplica *at = kreplica_find(h->replicas, topic, q->index, -1, &to->error_code);
     if (at && ktopic_name_is_internal(topic)) {
         to->error_code = KERR_INVALID_TOPIC; // only the broker itself writes there
         at = NULL;
@@ -215,7 +216,7 @@ static void finish(struct kappend *a)
     if (p->failed) {
         kredirect_producer(h, r, p->answer);
     }
-    krequest_answer(r, p->answer);
+    krequest_respond(r, p->answer);
 }
 
 // Tells which records of a batch were wrong, so that the producer can send the others again.
@@ -272,7 +273,7 @@ static size_t count_parts(const struct produce_request *q)
     return all;
 }
 
-static void begin(struct khandlers *h, struct krequest *r, const struct kquestion *question,
+static void begin(struct khandlers *h, struct krequest *r, const struct kverification *question,
                   int16_t error)
 {
     const struct produce_request *q = r->msg;
@@ -319,8 +320,8 @@ void kserve_produce(struct khandlers *h, struct krequest *r)
         begin(h, r, NULL, KERR_INVALID_PRODUCER_ID_MAPPING);
         return;
     }
-    struct kquestion *question = question_of(h, r, count_parts(r->msg));
-    if (question && kquestion_ask(h->coordinators, question)) {
+    struct kverification *question = question_of(h, r, count_parts(r->msg));
+    if (question && kverification_begin(h->coordinators, question)) {
         r->holds_next = true;
     } else {
         begin(h, r, question, KERR_NONE);

@@ -31,8 +31,8 @@ void kredirect_producer(struct khandlers *h, struct krequest *r, struct produce_
         const struct ktopic *t = ktopics_get(&h->meta->topics, a->responses[i].name);
         for (int32_t k = 0; t && k < a->responses[i].partition_responses_n; k++) {
             struct produce_response_partition *p = &a->responses[i].partition_responses[k];
-            if (p->error_code == KERR_NOT_LEADER_OR_FOLLOWER && p->index < t->is->partitions_n) {
-                const struct kcluster_partition *is = &t->is->partitions[p->index];
+            if (p->error_code == KERR_NOT_LEADER_OR_FOLLOWER && p->index < t->image->partitions_n) {
+                const struct kcluster_partition *is = &t->image->partitions[p->index];
                 p->current_leader =
                     (struct produce_response_current_leader){is->leader, is->leader_epoch};
                 add_endpoint(h, r, a, is->leader);

@@ -12,7 +12,7 @@
 static const struct ktopic *find(const struct khandlers *h, struct slice topic, int32_t partition)
 {
     const struct ktopic *t = ktopics_get(&h->meta->topics, topic);
-    return t && partition >= 0 && partition < t->is->partitions_n ? t : NULL;
+    return t && partition >= 0 && partition < t->image->partitions_n ? t : NULL;
 }
 
 // ---- wishes
@@ -20,26 +20,26 @@ static const struct ktopic *find(const struct khandlers *h, struct slice topic, 
 // A request whose wishes are on their way.
 struct wished {
     void *answer;
-    enum kcluster_ask_type type;
-    struct kcluster_wish *open; // that the news do not show yet
+    enum kcluster_change_type type;
+    struct kcluster_target *open; // that the news do not show yet
     int32_t open_n;
 };
 
 // Whether the replicas of a partition are those of the wish, or will be.
-static bool is_heading(const struct kcluster_partition *is, const struct kcluster_wish *w)
+static bool is_heading(const struct kcluster_partition *is, const struct kcluster_target *w)
 {
     return is->replicas_n - is->removing_n == w->replicas_n &&
            memcmp(is->replicas, w->replicas, (size_t)w->replicas_n * sizeof(*w->replicas)) == 0;
 }
 
-static bool is_granted(const struct khandlers *h, enum kcluster_ask_type type,
-                       const struct kcluster_wish *w)
+static bool is_granted(const struct khandlers *h, enum kcluster_change_type type,
+                       const struct kcluster_target *w)
 {
     const struct ktopic *t = find(h, w->topic, w->partition);
-    if (!t || t->is->deleting) {
+    if (!t || t->image->deleting) {
         return true;
     }
-    const struct kcluster_partition *is = &t->is->partitions[w->partition];
+    const struct kcluster_partition *is = &t->image->partitions[w->partition];
     if (type == KCLUSTER_REASSIGN) {
         return is_heading(is, w);
     }
@@ -47,10 +47,10 @@ static bool is_granted(const struct khandlers *h, enum kcluster_ask_type type,
                                     : is->replicas_n && is->leader == is->replicas[0];
 }
 
-static bool is_shown(const struct kadmin *a)
+static bool is_shown(const struct kpending *a)
 {
     struct khandlers *h = krequest_of(a->owner)->handlers;
-    struct wished *x = a->answer;
+    struct wished *x = a->context;
     while (x->open_n && is_granted(h, x->type, &x->open[x->open_n - 1])) {
         x->open_n--;
     }
@@ -58,34 +58,34 @@ static bool is_shown(const struct kadmin *a)
 }
 
 // Answers when the controller has acted on the wishes; at once if there are none.
-static void submit(struct khandlers *h, struct krequest *r, struct kcluster_ask *ask, void *answer,
-                   void (*finish)(struct kadmin *a), int32_t timeout_ms)
+static void submit(struct khandlers *h, struct krequest *r, struct kcluster_change *ask,
+                   void *answer, void (*finish)(struct kpending *a), int32_t timeout_ms)
 {
-    if (!ask->wishes_n) {
-        kcluster_ask_free(&ask);
-        krequest_answer(r, answer);
+    if (!ask->targets_n) {
+        kcluster_change_free(&ask);
+        krequest_respond(r, answer);
         return;
     }
     struct wished *x = arena_alloc(&r->mem, sizeof(*x));
-    *x = (struct wished){.answer = answer, .type = ask->type, .open_n = ask->wishes_n};
+    *x = (struct wished){.answer = answer, .type = ask->type, .open_n = ask->targets_n};
     x->open = arena_alloc(&r->mem, (size_t)x->open_n * sizeof(*x->open));
     for (int32_t i = 0; i < x->open_n; i++) {
-        const struct kcluster_wish *w = &ask->wishes[i];
+        const struct kcluster_target *w = &ask->targets[i];
         x->open[i] = *w;
         x->open[i].topic = arena_copy(&r->mem, w->topic);
         x->open[i].replicas = kcluster_ids_copy(&r->mem, w->replicas, w->replicas_n);
     }
-    struct kadmin *a = kadmin_new(r, 1, finish);
-    a->answer = x;
+    struct kpending *a = kpending_of(r, 1, finish);
+    a->context = x;
     a->is_shown = is_shown;
     if (kbrokers_have_kafka_controller(h->meta)) {
-        kcluster_ask_free(&ask);
-        kadmin_refuse(a, &a->items[0], KERR_NOT_CONTROLLER, "the controller is broker %d",
-                      h->meta->controller);
+        kcluster_change_free(&ask);
+        kpending_refuse(a, &a->items[0], KERR_NOT_CONTROLLER, "the controller is broker %d",
+                        h->meta->controller);
     } else {
-        kadmin_ask(&a->items[0], ask);
+        kpending_send(&a->items[0], ask);
     }
-    kadmin_wait(a, timeout_ms);
+    kpending_serve(a, timeout_ms);
 }
 
 // ---- ElectLeaders
@@ -102,12 +102,12 @@ static bool has_live_replica(const struct khandlers *h, const struct kcluster_pa
     return false;
 }
 
-static void elect(const struct khandlers *h, struct kcluster_ask *ask, int8_t type,
+static void elect(const struct khandlers *h, struct kcluster_change *ask, int8_t type,
                   struct slice topic, int32_t partition,
                   struct elect_leaders_response_replica_election_result_partition_result *to)
 {
     const struct ktopic *t = find(h, topic, partition);
-    const struct kcluster_partition *is = t ? &t->is->partitions[partition] : NULL;
+    const struct kcluster_partition *is = t ? &t->image->partitions[partition] : NULL;
     int32_t preferred = is && is->replicas_n ? is->replicas[0] : -1;
     to->partition_id = partition;
     if (type != ELECT_PREFERRED && type != ELECT_UNCLEAN) {
@@ -127,12 +127,12 @@ static void elect(const struct khandlers *h, struct kcluster_ask *ask, int8_t ty
         to->error_code = KERR_PREFERRED_LEADER_NOT_AVAILABLE;
         to->error_message = SLICE_LIT("its first replica is not in sync");
     } else {
-        kcluster_ask_wish(ask, topic, partition);
+        kcluster_change_add_target(ask, topic, partition);
     }
 }
 
 // An election without a list is about all partitions. The answer has those that needed it.
-static void elect_all(const struct khandlers *h, struct krequest *r, struct kcluster_ask *ask,
+static void elect_all(const struct khandlers *h, struct krequest *r, struct kcluster_change *ask,
                       struct elect_leaders_response *a)
 {
     const struct elect_leaders_request *q = r->msg;
@@ -140,7 +140,7 @@ static void elect_all(const struct khandlers *h, struct krequest *r, struct kclu
         r, &kmsg_elect_leaders_response_replica_election_result, (int32_t)h->meta->topics.table.n);
     size_t at = 0;
     for (struct kname *x; (x = knames_next(&h->meta->topics.table, &at));) {
-        const struct kcluster_topic *t = ((struct ktopic *)x)->is;
+        const struct kcluster_topic *t = ((struct ktopic *)x)->image;
         struct elect_leaders_response_replica_election_result *to =
             &a->replica_election_results[a->replica_election_results_n];
         to->topic = arena_copy(&r->mem, t->name);
@@ -158,18 +158,18 @@ static void elect_all(const struct khandlers *h, struct krequest *r, struct kclu
     }
 }
 
-static void finish_elect(struct kadmin *a)
+static void finish_elect(struct kpending *a)
 {
-    struct elect_leaders_response *to = ((struct wished *)a->answer)->answer;
+    struct elect_leaders_response *to = ((struct wished *)a->context)->answer;
     to->error_code = a->items[0].error;
-    krequest_answer(a->owner, to);
+    krequest_respond(a->owner, to);
 }
 
 void kserve_elect_leaders(struct khandlers *h, struct krequest *r)
 {
     const struct elect_leaders_request *q = r->msg;
     struct elect_leaders_response *a = krequest_make(r, &kmsg_elect_leaders_response, 1);
-    struct kcluster_ask *ask = kadmin_make_ask(
+    struct kcluster_change *ask = kchange_message(
         h->admin, q->election_type == ELECT_UNCLEAN ? KCLUSTER_UNCLEAN : KCLUSTER_PREFER,
         SLICE_LIT(""));
     int32_t n = q->topic_partitions ? q->topic_partitions_n : 0;
@@ -203,10 +203,10 @@ static bool is_running(const struct kcluster_partition *is)
 }
 
 // The replicas from before the reassignment that runs.
-static void cancel(struct kcluster_ask *ask, struct slice topic, int32_t partition,
+static void cancel(struct kcluster_change *ask, struct slice topic, int32_t partition,
                    const struct kcluster_partition *is)
 {
-    struct kcluster_wish *w = kcluster_ask_wish(ask, topic, partition);
+    struct kcluster_target *w = kcluster_change_add_target(ask, topic, partition);
     int32_t *ids = arena_alloc(&ask->mem, (size_t)is->replicas_n * sizeof(*ids));
     for (int32_t i = 0; i < is->replicas_n; i++) {
         if (!kcluster_ids_have(is->adding, is->adding_n, is->replicas[i])) {
@@ -216,12 +216,12 @@ static void cancel(struct kcluster_ask *ask, struct slice topic, int32_t partiti
     w->replicas = ids;
 }
 
-static void reassign(const struct khandlers *h, struct kcluster_ask *ask, struct slice topic,
+static void reassign(const struct khandlers *h, struct kcluster_change *ask, struct slice topic,
                      const struct alter_partition_reassignments_request_topic_partition *q,
                      struct alter_partition_reassignments_response_response_partition *to)
 {
     const struct ktopic *t = find(h, topic, q->partition_index);
-    const struct kcluster_partition *is = t ? &t->is->partitions[q->partition_index] : NULL;
+    const struct kcluster_partition *is = t ? &t->image->partitions[q->partition_index] : NULL;
     to->partition_index = q->partition_index;
     if (!q->replicas && (!is || !is_running(is))) {
         to->error_code = KERR_NO_REASSIGNMENT_IN_PROGRESS;
@@ -231,23 +231,23 @@ static void reassign(const struct khandlers *h, struct kcluster_ask *ask, struct
         to->error_message = SLICE_LIT("there is no such partition");
     } else if (!q->replicas) {
         cancel(ask, topic, q->partition_index, is);
-    } else if (!kadmin_are_replicas(h->admin, q->replicas, q->replicas_n)) {
+    } else if (!kplacement_is_valid(h->admin, q->replicas, q->replicas_n)) {
         to->error_code = KERR_INVALID_REPLICA_ASSIGNMENT;
         to->error_message = SLICE_LIT("replicas are different brokers that run");
     } else if (is_running(is) || is->replicas_n != q->replicas_n ||
                memcmp(is->replicas, q->replicas, (size_t)q->replicas_n * sizeof(*q->replicas))) {
-        struct kcluster_wish *w = kcluster_ask_wish(ask, topic, q->partition_index);
+        struct kcluster_target *w = kcluster_change_add_target(ask, topic, q->partition_index);
         w->replicas = kcluster_ids_copy(&ask->mem, q->replicas, q->replicas_n);
         w->replicas_n = q->replicas_n;
     }
 }
 
-static void finish_reassign(struct kadmin *a)
+static void finish_reassign(struct kpending *a)
 {
-    struct alter_partition_reassignments_response *to = ((struct wished *)a->answer)->answer;
+    struct alter_partition_reassignments_response *to = ((struct wished *)a->context)->answer;
     to->error_code = a->items[0].error;
     to->error_message = a->items[0].text;
-    krequest_answer(a->owner, to);
+    krequest_respond(a->owner, to);
 }
 
 void kserve_alter_partition_reassignments(struct khandlers *h, struct krequest *r)
@@ -255,7 +255,7 @@ void kserve_alter_partition_reassignments(struct khandlers *h, struct krequest *
     const struct alter_partition_reassignments_request *q = r->msg;
     struct alter_partition_reassignments_response *a =
         krequest_make(r, &kmsg_alter_partition_reassignments_response, 1);
-    struct kcluster_ask *ask = kadmin_make_ask(h->admin, KCLUSTER_REASSIGN, SLICE_LIT(""));
+    struct kcluster_change *ask = kchange_message(h->admin, KCLUSTER_REASSIGN, SLICE_LIT(""));
     a->responses_n = q->topics_n;
     a->responses =
         krequest_make(r, &kmsg_alter_partition_reassignments_response_response, q->topics_n);
@@ -313,13 +313,13 @@ void kserve_list_partition_reassignments(struct khandlers *h, struct krequest *r
     for (int32_t i = 0; i < n; i++) {
         const struct ktopic *t = all ? all[i] : ktopics_get(&h->meta->topics, q->topics[i].name);
         if (all) {
-            list_topic(r, t->is, NULL, t->is->partitions_n, a);
+            list_topic(r, t->image, NULL, t->image->partitions_n, a);
         } else if (t) {
-            list_topic(r, t->is, q->topics[i].partition_indexes, q->topics[i].partition_indexes_n,
-                       a);
+            list_topic(r, t->image, q->topics[i].partition_indexes,
+                       q->topics[i].partition_indexes_n, a);
         }
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }
 
 // ---- features: a cluster in ZooKeeper mode has none
@@ -336,5 +336,5 @@ void kserve_update_features(struct khandlers *h, struct krequest *r)
         a->results[i].error_code = KERR_INVALID_REQUEST;
         a->results[i].error_message = SLICE_LIT("no broker of this cluster has this feature");
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }

@@ -11,10 +11,10 @@ void kserve_sasl_handshake(struct khandlers *h, struct krequest *r)
     struct sasl_handshake_response *a = krequest_make(r, &kmsg_sasl_handshake_response, 1);
     struct kconn *c = r->conn;
     const struct ksasl *sasl = &h->set->listeners[c->listener].sasl;
-    if (!sasl->is_on || (c->auth.state == KAUTH_IN && !h->set->reauth_ms) ||
-        c->auth.state == KAUTH_TALKS || c->auth.state == KAUTH_OVER) {
+    if (!sasl->is_on || (c->login.state == KLOGIN_COMPLETE && !h->set->reauth_ms) ||
+        c->login.state == KLOGIN_AUTHENTICATING || c->login.state == KLOGIN_FAILED) {
         a->error_code = KERR_ILLEGAL_SASL_STATE;
-        krequest_answer(r, a);
+        krequest_respond(r, a);
         return;
     }
     a->mechanisms = arena_alloc(&r->mem, KSASL_MECHANISMS * sizeof(*a->mechanisms));
@@ -26,22 +26,22 @@ void kserve_sasl_handshake(struct khandlers *h, struct krequest *r)
     enum ksasl_mechanism m = ksasl_find(q->mechanism);
     if (m == KSASL_MECHANISMS || !(sasl->mechanisms & 1U << m)) {
         a->error_code = KERR_UNSUPPORTED_SASL_MECHANISM;
-        kauth_refuse(h->net, c, "it wants a mechanism that sasl.enabled.mechanisms does not have");
+        klogin_refuse(h->net, c, "it wants a mechanism that sasl.enabled.mechanisms does not have");
     } else {
-        c->auth.state = KAUTH_TALKS;
-        c->auth.mechanism = m;
-        c->auth.raw = r->head.version == 0;
+        c->login.state = KLOGIN_AUTHENTICATING;
+        c->login.mechanism = m;
+        c->login.raw = r->head.version == 0;
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }
 
 void kserve_sasl_authenticate(struct khandlers *h, struct krequest *r)
 {
     const struct sasl_authenticate_request *q = r->msg;
     struct kconn *c = r->conn;
-    if (c->auth.state == KAUTH_TALKS && !c->auth.raw) {
-        c->auth.waiting = r;
-        kauth_step(h->net, c, q->auth_bytes);
+    if (c->login.state == KLOGIN_AUTHENTICATING && !c->login.raw) {
+        c->login.waiting = r;
+        klogin_step(h->net, c, q->auth_bytes);
         return;
     }
     struct sasl_authenticate_response *a = krequest_make(r, &kmsg_sasl_authenticate_response, 1);
@@ -49,5 +49,5 @@ void kserve_sasl_authenticate(struct khandlers *h, struct krequest *r)
     a->error_message = h->set->listeners[c->listener].sasl.is_on
                            ? SLICE_LIT("SaslHandshake has to come first")
                            : SLICE_LIT("this listener asks nobody for a password");
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }

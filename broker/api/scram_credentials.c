@@ -68,7 +68,7 @@ static void put_all(struct khandlers *h, struct krequest *r,
     a->results = krequest_make(r, &kmsg_describe_user_scram_credentials_response_result,
                                (int32_t)h->meta->entities.table.n);
     for (const struct kentity **e = kentities_sorted(&h->meta->entities, &r->mem); *e; e++) {
-        struct slice path = (*e)->is->name, name = slice_skip(path, strlen("users/"));
+        struct slice path = (*e)->image->name, name = slice_skip(path, strlen("users/"));
         bool is_user = path.n > strlen("users/") && memcmp(path.p, "users/", 6) == 0 &&
                        !memchr(name.p, '/', name.n);
         struct slice user = is_user ? kentity_decode(name, &r->mem) : SLICE_NULL;
@@ -85,17 +85,18 @@ static void put_asked(struct khandlers *h, struct krequest *r,
                       struct describe_user_scram_credentials_response *a)
 {
     const struct describe_user_scram_credentials_request *q = r->msg;
-    struct kadmin *names = kadmin_new(r, q->users_n, NULL); // finds the users that are named twice
+    struct kpending *names =
+        kpending_of(r, q->users_n, NULL); // finds the users that are named twice
     for (int32_t i = 0; i < q->users_n; i++) {
         names->items[i].name = q->users[i].name;
     }
-    kadmin_find_twins(names);
+    kpending_find_duplicates(names);
     a->results_n = q->users_n;
     a->results =
         krequest_make(r, &kmsg_describe_user_scram_credentials_response_result, q->users_n);
     for (int32_t i = 0; i < q->users_n; i++) {
         struct describe_user_scram_credentials_response_result *to = &a->results[i];
-        if (names->items[i].twin) {
+        if (names->items[i].is_duplicate) {
             to->user = q->users[i].name;
             to->error_code = KERR_DUPLICATE_RESOURCE;
             to->error_message = SLICE_LIT("the request names this user twice");
@@ -119,7 +120,7 @@ void kserve_describe_user_scram_credentials(struct khandlers *h, struct krequest
     } else {
         put_all(h, r, a);
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }
 
 // ---- AlterUserScramCredentials
@@ -197,7 +198,7 @@ static int16_t check(const struct khandlers *h, const struct wish *w, const char
 }
 
 // The changes for the user that wish `first` is the first one of.
-static void change_user(struct khandlers *h, struct kadmin *a, struct kadmin_item *item,
+static void change_user(struct khandlers *h, struct kpending *a, struct kpending_item *item,
                         const struct wish *all, int32_t first, int32_t n)
 {
     struct arena *mem = a->mem;
@@ -216,24 +217,24 @@ static void change_user(struct khandlers *h, struct kadmin *a, struct kadmin_ite
             why = "the request names this user and mechanism twice";
         }
         if (error) {
-            kadmin_refuse(a, item, error, "%s", why);
+            kpending_refuse(a, item, error, "%s", why);
             return;
         }
         seen[w->mechanism] = true;
         changes[changes_n++] = (struct kentity_change){
             slice_str(key_of(w->mechanism)), w->set ? make_credential(w->set, mem) : SLICE_NULL};
     }
-    kentity_ask(item, path_of(all[first].user, mem), changes, changes_n);
+    kpending_alter_entity(item, path_of(all[first].user, mem), changes, changes_n);
 }
 
 struct users {
     struct slice *names; // of the items
 };
 
-static void finish_alter(struct kadmin *a)
+static void finish_alter(struct kpending *a)
 {
     struct krequest *r = a->owner;
-    const struct users *users = a->answer;
+    const struct users *users = a->context;
     struct alter_user_scram_credentials_response *to =
         krequest_make(r, &kmsg_alter_user_scram_credentials_response, 1);
     to->results_n = a->items_n;
@@ -243,7 +244,7 @@ static void finish_alter(struct kadmin *a)
         to->results[i].error_code = a->items[i].error;
         to->results[i].error_message = a->items[i].text;
     }
-    krequest_answer(r, to);
+    krequest_respond(r, to);
 }
 
 static struct wish *gather(struct krequest *r, int32_t *n)
@@ -277,23 +278,23 @@ void kserve_alter_user_scram_credentials(struct khandlers *h, struct krequest *r
     enum { TIMEOUT_MS = 30000 };
     int32_t n;
     const struct wish *all = gather(r, &n);
-    struct kadmin *a = kadmin_new(r, n, finish_alter);
+    struct kpending *a = kpending_of(r, n, finish_alter);
     struct users *users = arena_zalloc(&r->mem, sizeof(*users));
     users->names = arena_zalloc(&r->mem, (size_t)(n + 1) * sizeof(*users->names));
-    a->answer = users;
+    a->context = users;
     a->items_n = 0;
     for (int32_t i = 0; i < n; i++) {
         if (n <= KLIMIT_CHANGES && !is_first(all, i)) {
             continue;
         }
-        struct kadmin_item *item = &a->items[a->items_n];
+        struct kpending_item *item = &a->items[a->items_n];
         users->names[a->items_n++] = all[i].user;
         if (n > KLIMIT_CHANGES) {
-            kadmin_refuse(a, item, KERR_INVALID_REQUEST, "too many changes (%s)",
-                          KLIMIT_NAME(CHANGES));
+            kpending_refuse(a, item, KERR_INVALID_REQUEST, "too many changes (%s)",
+                            KLIMIT_NAME(CHANGES));
         } else {
             change_user(h, a, item, all, i, n);
         }
     }
-    kadmin_wait(a, TIMEOUT_MS);
+    kpending_serve(a, TIMEOUT_MS);
 }

@@ -16,7 +16,7 @@ static void give_producer_id(struct khandlers *h, struct krequest *r)
     if ((q->producer_id == -1) != (q->producer_epoch == -1)) {
         a->error_code = KERR_INVALID_REQUEST;
         a->producer_epoch = -1;
-    } else if (!kaccess(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_IDEMPOTENT_WRITE) &&
+    } else if (!krequest_may(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_IDEMPOTENT_WRITE) &&
                !kauthorize_any_write(h->auth, krequest_principal(r))) {
         a->error_code = KERR_CLUSTER_AUTHORIZATION_FAILED;
     } else if (id < 0) {
@@ -25,7 +25,7 @@ static void give_producer_id(struct khandlers *h, struct krequest *r)
         a->producer_id = id;
         kproducer_ids_take(h->admin);
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }
 
 void kserve_init_producer_id(struct khandlers *h, struct krequest *r)
@@ -41,7 +41,7 @@ void kserve_init_producer_id(struct khandlers *h, struct krequest *r)
 static bool is_there(struct khandlers *h, struct slice topic, int32_t partition)
 {
     const struct ktopic *t = ktopics_get(&h->meta->topics, topic);
-    return t && !t->is->deleting && partition >= 0 && partition < t->is->partitions_n;
+    return t && !t->image->deleting && partition >= 0 && partition < t->image->partitions_n;
 }
 
 // An error for each partition of the topics, from *errors on.
@@ -91,7 +91,7 @@ void kserve_add_offsets_to_txn(struct khandlers *h, struct krequest *r)
         struct add_offsets_to_txn_response *no =
             krequest_make(r, &kmsg_add_offsets_to_txn_response, 1);
         no->error_code = KERR_COORDINATOR_NOT_AVAILABLE; // the producer asks again
-        krequest_answer(r, no);
+        krequest_respond(r, no);
         return;
     }
     kcoordinator_serve(&h->coordinators->txns, a);

@@ -29,7 +29,7 @@ static void answer(struct kappend *m)
             }
         }
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }
 
 void kserve_write_txn_markers(struct khandlers *h, struct krequest *r)

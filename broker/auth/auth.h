@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct ksecurity: who a client is, and what it may do.
+// struct kauth: who a client is, and what it may do.
 #pragma once
 
 #include "base/err.h"
@@ -10,7 +10,7 @@
 
 struct kmetadata;
 
-struct ksecurity {
+struct kauth {
     struct env *env;
     const struct ksettings *set;
     const struct kmetadata *meta;
@@ -19,7 +19,7 @@ struct ksecurity {
     uint64_t nonces; // so far
 };
 
-// An error has been logged, and ksecurity_fini() must still be called.
-must_check enum err ksecurity_init(struct ksecurity *auth, const struct kmetadata *meta);
-void ksecurity_fini(struct ksecurity *auth);
-void ksecurity_nonce(struct ksecurity *auth, char nonce[DIGEST_NONCE]); // for SCRAM
+// An error has been logged, and kauth_fini() must still be called.
+must_check enum err kauth_init(struct kauth *auth, const struct kmetadata *meta);
+void kauth_fini(struct kauth *auth);
+void kauth_nonce(struct kauth *auth, char nonce[DIGEST_NONCE]); // for SCRAM

@@ -27,12 +27,12 @@ static uint32_t *filter_at(const struct kauthorizer *a, uint64_t hash)
     return &a->filter[(hash >> 48) % KAUTHORIZER_FILTER];
 }
 
-static void on_entity(struct ksecurity *auth, const struct kentity *e, bool comes)
+static void on_entity(struct kauth *auth, const struct kentity *e, bool comes)
 {
     struct kauthorizer *a = &auth->authorizer;
     struct kacl_target is;
     a->changes += e != NULL;
-    if (!e || !kacl_read_path(e->is->name, &is)) {
+    if (!e || !kacl_read_path(e->image->name, &is)) {
         return;
     }
     if (is.pattern != KACL_PREFIXED) {
@@ -50,7 +50,7 @@ static void on_entity(struct ksecurity *auth, const struct kentity *e, bool come
     a->prefix_max = is.name.n > a->prefix_max ? is.name.n : a->prefix_max;
 }
 
-void kauthorizer_on_metadata(struct ksecurity *auth, const struct kmetadata_delta *d)
+void kauthorizer_on_metadata(struct kauth *auth, const struct kmetadata_delta *d)
 {
     on_entity(auth, d->removed_entity, false);
     on_entity(auth, d->entity, true);
@@ -58,12 +58,12 @@ void kauthorizer_on_metadata(struct ksecurity *auth, const struct kmetadata_delt
 
 // ---- the decision
 
-bool kauthorizer_is_on(const struct ksecurity *auth)
+bool kauthorizer_is_on(const struct kauth *auth)
 {
     return *auth->set->authorizer;
 }
 
-static bool is_super(const struct ksecurity *auth, const char *user)
+static bool is_super(const struct kauth *auth, const char *user)
 {
     struct slice rest = slice_str(auth->set->super_users);
     while (rest.n) {
@@ -78,7 +78,7 @@ static bool is_super(const struct ksecurity *auth, const char *user)
     return false;
 }
 
-bool kauthorizer_allows_all(const struct ksecurity *auth, struct kprincipal who)
+bool kauthorizer_allows_all(const struct kauth *auth, struct kprincipal who)
 {
     return !kauthorizer_is_on(auth) || is_super(auth, who.user);
 }
@@ -93,12 +93,12 @@ static const struct kacl_case *verdict_of(struct kauthorizer *a, uint64_t conn,
         v->says.operation != c->operation) {
         *v = (struct kverdict){
             e, conn, a->changes, {.user = c->user, .host = c->host, .operation = c->operation}};
-        kacl_hear(&v->says, e->acls, e->acls_n);
+        kacl_apply(&v->says, e->acls, e->acls_n);
     }
     return &v->says;
 }
 
-static const struct kentity *find(struct ksecurity *auth, struct kacl_target target)
+static const struct kentity *find(struct kauth *auth, struct kacl_target target)
 {
     struct buf *path = &auth->authorizer.path;
     buf_clear(path);
@@ -107,7 +107,7 @@ static const struct kentity *find(struct ksecurity *auth, struct kacl_target tar
 }
 
 // Adds what the ACLs of one resource say to the case. e NULL: it has none.
-static void consult(struct ksecurity *auth, struct kprincipal who, const struct kentity *e,
+static void consult(struct kauth *auth, struct kprincipal who, const struct kentity *e,
                     struct kacl_case *c)
 {
     if (e && e->acls_n > FEW_ACLS && who.conn) {
@@ -116,11 +116,11 @@ static void consult(struct ksecurity *auth, struct kprincipal who, const struct 
         c->allowed |= says->allowed;
         c->denied |= says->denied;
     } else if (e) {
-        kacl_hear(c, e->acls, e->acls_n);
+        kacl_apply(c, e->acls, e->acls_n);
     }
 }
 
-bool kauthorize(struct ksecurity *auth, struct kprincipal who, enum kacl_resource type,
+bool kauthorize(struct kauth *auth, struct kprincipal who, enum kacl_resource type,
                 struct slice name, enum kacl_operation operation)
 {
     const struct kauthorizer *a = &auth->authorizer;
@@ -142,7 +142,7 @@ bool kauthorize(struct ksecurity *auth, struct kprincipal who, enum kacl_resourc
     return kacl_decide(&c, auth->set->everyone);
 }
 
-bool kauthorize_any_write(struct ksecurity *auth, struct kprincipal who)
+bool kauthorize_any_write(struct kauth *auth, struct kprincipal who)
 {
     size_t i = 0;
     for (struct kname *x; (x = knames_next(&auth->meta->entities.table, &i));) {

@@ -10,7 +10,7 @@
 
 struct kentity;
 struct kmetadata_delta;
-struct ksecurity;
+struct kauth;
 
 enum { KAUTHORIZER_FILTER = 1 << 16, KAUTHORIZER_VERDICTS = 256 };
 
@@ -38,13 +38,13 @@ struct kauthorizer {
 };
 
 void kauthorizer_fini(struct kauthorizer *a);
-void kauthorizer_on_metadata(struct ksecurity *auth, const struct kmetadata_delta *d);
+void kauthorizer_on_metadata(struct kauth *auth, const struct kmetadata_delta *d);
 
-bool kauthorizer_is_on(const struct ksecurity *auth);
+bool kauthorizer_is_on(const struct kauth *auth);
 // Whether the client may do everything: it is a super user, or there is no access control.
-bool kauthorizer_allows_all(const struct ksecurity *auth, struct kprincipal who);
+bool kauthorizer_allows_all(const struct kauth *auth, struct kprincipal who);
 // Whether the client may do something.
-bool kauthorize(struct ksecurity *auth, struct kprincipal who, enum kacl_resource type,
+bool kauthorize(struct kauth *auth, struct kprincipal who, enum kacl_resource type,
                 struct slice name, enum kacl_operation operation);
 // Whether there is a topic that it may write to, as far as the ACLs say.
-bool kauthorize_any_write(struct ksecurity *auth, struct kprincipal who);
+bool kauthorize_any_write(struct kauth *auth, struct kprincipal who);

@@ -2,7 +2,7 @@
 #include "broker/auth/kerberos.h"
 #include "broker/auth/auth.h"
 
-static enum err open_listener(struct ksecurity *auth, size_t i, struct buf *why)
+static enum err open_listener(struct kauth *auth, size_t i, struct buf *why)
 {
     struct kgssapi *g = &auth->gssapi;
     const struct ksasl_kerberos *k = &auth->set->listeners[i].sasl.kerberos;
@@ -13,7 +13,7 @@ static enum err open_listener(struct ksecurity *auth, size_t i, struct buf *why)
     return e ? e : principal_rules_of_kafka(k->rules, &g->listeners[i].rules, why);
 }
 
-enum err kgssapi_open(struct ksecurity *auth)
+enum err kgssapi_open(struct kauth *auth)
 {
     struct buf why = {0};
     enum err e = ERR_OK;
@@ -30,7 +30,7 @@ enum err kgssapi_open(struct ksecurity *auth)
     return e;
 }
 
-void kgssapi_fini(struct ksecurity *auth)
+void kgssapi_fini(struct kauth *auth)
 {
     struct kgssapi *g = &auth->gssapi;
     kerberos_fini(&g->talks);
@@ -43,7 +43,7 @@ void kgssapi_fini(struct ksecurity *auth)
     buf_fini(&g->realm);
 }
 
-void kgssapi_accept(struct ksecurity *auth, struct kgssapi_step *step, size_t listener,
+void kgssapi_accept(struct kauth *auth, struct kgssapi_step *step, size_t listener,
                     struct slice token)
 {
     struct kgssapi *g = &auth->gssapi;
@@ -53,8 +53,8 @@ void kgssapi_accept(struct ksecurity *auth, struct kgssapi_step *step, size_t li
 }
 
 // The other broker is SERVICE/host, in the realm of this one.
-void kgssapi_ask(struct ksecurity *auth, struct kgssapi_step *step, struct slice host,
-                 struct slice token)
+void kgssapi_initiate(struct kauth *auth, struct kgssapi_step *step, struct slice host,
+                      struct slice token)
 {
     const struct ksasl_kerberos *k = &auth->set->listeners[auth->set->inter].sasl.kerberos;
     const char *realm = strchr(k->principal, '@');
@@ -75,7 +75,7 @@ void kgssapi_ask(struct ksecurity *auth, struct kgssapi_step *step, struct slice
     buf_fini(&to);
 }
 
-bool kgssapi_on_job(struct ksecurity *auth, struct env_job *job)
+bool kgssapi_on_job(struct kauth *auth, struct env_job *job)
 {
     struct kerberos *talks = &auth->gssapi.talks;
     struct kerberos_answer a;
@@ -93,7 +93,7 @@ bool kgssapi_on_job(struct ksecurity *auth, struct env_job *job)
     return true;
 }
 
-bool kgssapi_user(const struct ksecurity *auth, size_t listener, struct slice principal,
+bool kgssapi_user(const struct kauth *auth, size_t listener, struct slice principal,
                   struct buf *user)
 {
     struct principal_naming n = {.rules = auth->gssapi.listeners[listener].rules,

@@ -8,7 +8,7 @@
 #include "sasl/kerberos.h"
 #include "sasl/principal.h"
 
-struct ksecurity;
+struct kauth;
 
 // The operation for one token. `done` is not called after kerberos_closed() for the connection.
 struct kgssapi_step {
@@ -27,17 +27,17 @@ struct kgssapi {
 };
 
 // Finds the keys in their keytabs. An error has been logged.
-must_check enum err kgssapi_open(struct ksecurity *auth);
-void kgssapi_fini(struct ksecurity *auth);
+must_check enum err kgssapi_open(struct kauth *auth);
+void kgssapi_fini(struct kauth *auth);
 
 // Takes a token of a client.
-void kgssapi_accept(struct ksecurity *auth, struct kgssapi_step *step, size_t listener,
+void kgssapi_accept(struct kauth *auth, struct kgssapi_step *step, size_t listener,
                     struct slice token);
 // Takes a token of the broker at `host`; the first one is empty.
-void kgssapi_ask(struct ksecurity *auth, struct kgssapi_step *step, struct slice host,
-                 struct slice token);
+void kgssapi_initiate(struct kauth *auth, struct kgssapi_step *step, struct slice host,
+                      struct slice token);
 // False: the job belongs to somebody else.
-bool kgssapi_on_job(struct ksecurity *auth, struct env_job *job);
+bool kgssapi_on_job(struct kauth *auth, struct env_job *job);
 // Gives the user name of a client's principal to the empty `user`. False: no rule applies.
-bool kgssapi_user(const struct ksecurity *auth, size_t listener, struct slice principal,
+bool kgssapi_user(const struct kauth *auth, size_t listener, struct slice principal,
                   struct buf *user);

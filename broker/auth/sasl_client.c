@@ -6,7 +6,7 @@
 
 enum { VERSION = 1 }; // of both requests
 
-static void put_request(struct kown_login *l, int16_t key, const void *msg, struct buf *out)
+static void put_request(struct ksasl_client *l, int16_t key, const void *msg, struct buf *out)
 {
     const struct kapi_header h = {key, VERSION, ++l->correlation, SLICE_LIT("replica")};
     size_t at = out->n;
@@ -16,16 +16,16 @@ static void put_request(struct kown_login *l, int16_t key, const void *msg, stru
     be32_put(out->p + at, (uint32_t)(out->n - at - 4));
 }
 
-static void put_token(struct kown_login *l, struct slice token, struct buf *out)
+static void put_token(struct ksasl_client *l, struct slice token, struct buf *out)
 {
     struct sasl_authenticate_request q = {.auth_bytes = token};
     put_request(l, KAPI_sasl_authenticate, &q, out);
 }
 
-void kown_login_begin(struct kown_login *l, const struct ksasl *as, struct slice nonce,
-                      struct buf *out)
+void ksasl_client_begin(struct ksasl_client *l, const struct ksasl *as, struct slice nonce,
+                        struct buf *out)
 {
-    kown_login_fini(l);
+    ksasl_client_fini(l);
     l->as = as;
     if (as->own_mechanism == KSASL_PLAIN) {
         buf_put_u8(&l->token, 0);
@@ -41,33 +41,33 @@ void kown_login_begin(struct kown_login *l, const struct ksasl *as, struct slice
     put_request(l, KAPI_sasl_handshake, &q, out);
 }
 
-static bool step_token(struct kown_login *l, struct slice token, struct buf *out)
+static bool step_token(struct ksasl_client *l, struct slice token, struct buf *out)
 {
     struct buf proof = {0};
     bool good = true;
     if (l->as->own_mechanism == KSASL_PLAIN) {
-        l->state = KOWN_LOGIN_DONE;
-    } else if (l->state == KOWN_LOGIN_PROOF) {
+        l->state = KSASL_CLIENT_DONE;
+    } else if (l->state == KSASL_CLIENT_PROOF) {
         good = scram_client_end(&l->scram, token);
-        l->state = KOWN_LOGIN_DONE;
+        l->state = KSASL_CLIENT_DONE;
     } else {
         good = scram_client_prove(&l->scram, l->as->own.password, token, &proof);
         put_token(l, buf_slice(&proof), out);
-        l->state = KOWN_LOGIN_PROOF;
+        l->state = KSASL_CLIENT_PROOF;
     }
     buf_fini(&proof);
     return good;
 }
 
-static bool take(struct kown_login *l, struct kin *in, struct arena *mem, struct buf *out,
+static bool take(struct ksasl_client *l, struct kin *in, struct arena *mem, struct buf *out,
                  struct buf *why)
 {
     enum { DECODED_MAX = 1 << 20 };
-    bool begins = l->state == KOWN_LOGIN_HANDSHAKE;
+    bool begins = l->state == KSASL_CLIENT_HANDSHAKE;
     int16_t key = begins ? KAPI_sasl_handshake : KAPI_sasl_authenticate, error;
     struct sasl_handshake_response h = {0};
     struct sasl_authenticate_response a = {0};
-    bool good = kin_i32(in) == l->correlation && l->state != KOWN_LOGIN_KERBEROS;
+    bool good = kin_i32(in) == l->correlation && l->state != KSASL_CLIENT_KERBEROS;
     kmsg_decode(in, kapi_response_form(kapi_find(key), VERSION), DECODED_MAX, mem,
                 begins ? (void *)&h : (void *)&a);
     error = begins ? h.error_code : a.error_code;
@@ -80,13 +80,13 @@ static bool take(struct kown_login *l, struct kin *in, struct arena *mem, struct
         return false;
     }
     if (l->as->own_mechanism == KSASL_GSSAPI) {
-        l->state = l->state == KOWN_LOGIN_PROOF ? KOWN_LOGIN_DONE : KOWN_LOGIN_KERBEROS;
+        l->state = l->state == KSASL_CLIENT_PROOF ? KSASL_CLIENT_DONE : KSASL_CLIENT_KERBEROS;
         buf_clear(&l->token);
         buf_put_slice(&l->token, a.auth_bytes);
         return true;
     }
     if (begins) {
-        l->state = KOWN_LOGIN_TOKEN;
+        l->state = KSASL_CLIENT_TOKEN;
         put_token(l, buf_slice(&l->token), out);
         return true;
     }
@@ -97,7 +97,8 @@ static bool take(struct kown_login *l, struct kin *in, struct arena *mem, struct
     return true;
 }
 
-bool kown_login_step(struct kown_login *l, struct slice answer, struct buf *out, struct buf *why)
+bool ksasl_client_step(struct ksasl_client *l, struct slice answer, struct buf *out,
+                       struct buf *why)
 {
     struct arena mem = {0};
     struct kin in = kin_of(answer);
@@ -106,16 +107,17 @@ bool kown_login_step(struct kown_login *l, struct slice answer, struct buf *out,
     return good;
 }
 
-void kown_login_on_kerberos(struct kown_login *l, struct slice token, bool is_last, struct buf *out)
+void ksasl_client_on_kerberos(struct ksasl_client *l, struct slice token, bool is_last,
+                              struct buf *out)
 {
-    must(l->state == KOWN_LOGIN_KERBEROS);
-    l->state = is_last ? KOWN_LOGIN_PROOF : KOWN_LOGIN_TOKEN;
+    must(l->state == KSASL_CLIENT_KERBEROS);
+    l->state = is_last ? KSASL_CLIENT_PROOF : KSASL_CLIENT_TOKEN;
     put_token(l, token.n ? token : SLICE_LIT(""), out);
 }
 
-void kown_login_fini(struct kown_login *l)
+void ksasl_client_fini(struct ksasl_client *l)
 {
     buf_fini(&l->token);
     scram_client_fini(&l->scram);
-    *l = (struct kown_login){0};
+    *l = (struct ksasl_client){0};
 }

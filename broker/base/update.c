@@ -5,20 +5,20 @@
 
 static char mark; // its address tells news from other jobs
 
-struct kcluster_news *kcluster_news_of(struct env_job *job)
+struct kcluster_update *kcluster_update_of(struct env_job *job)
 {
-    return job->owner == &mark ? (struct kcluster_news *)job : NULL;
+    return job->owner == &mark ? (struct kcluster_update *)job : NULL;
 }
 
-struct kcluster_news *kcluster_news_new(enum kcluster_news_type type)
+struct kcluster_update *kcluster_update_new(enum kcluster_update_type type)
 {
-    struct kcluster_news *n = mem_zalloc(sizeof(*n));
+    struct kcluster_update *n = mem_zalloc(sizeof(*n));
     n->job.owner = &mark;
     n->type = type;
     return n;
 }
 
-void kcluster_news_free(struct kcluster_news **n)
+void kcluster_update_free(struct kcluster_update **n)
 {
     if (*n) {
         arena_fini(&(*n)->mem);
@@ -27,15 +27,15 @@ void kcluster_news_free(struct kcluster_news **n)
     }
 }
 
-struct kcluster_ask *kcluster_ask_new(enum kcluster_ask_type type, uint64_t id)
+struct kcluster_change *kcluster_change_new(enum kcluster_change_type type, uint64_t id)
 {
-    struct kcluster_ask *a = mem_zalloc(sizeof(*a));
+    struct kcluster_change *a = mem_zalloc(sizeof(*a));
     a->type = type;
     a->id = id;
     return a;
 }
 
-void kcluster_ask_free(struct kcluster_ask **a)
+void kcluster_change_free(struct kcluster_change **a)
 {
     if (*a) {
         arena_fini(&(*a)->mem);
@@ -44,17 +44,17 @@ void kcluster_ask_free(struct kcluster_ask **a)
     }
 }
 
-struct kcluster_wish *kcluster_ask_wish(struct kcluster_ask *a, struct slice topic,
-                                        int32_t partition)
+struct kcluster_target *kcluster_change_add_target(struct kcluster_change *a, struct slice topic,
+                                                   int32_t partition)
 {
-    size_t n = (size_t)a->wishes_n++;
+    size_t n = (size_t)a->targets_n++;
     if ((n & (n - 1)) == 0) { // the array is full at each power of two
-        struct kcluster_wish *all = arena_alloc(&a->mem, (n ? 2 * n : 1) * sizeof(*all));
-        a->wishes = n ? memcpy(all, a->wishes, n * sizeof(*all)) : all;
+        struct kcluster_target *all = arena_alloc(&a->mem, (n ? 2 * n : 1) * sizeof(*all));
+        a->targets = n ? memcpy(all, a->targets, n * sizeof(*all)) : all;
     }
-    a->wishes[n] =
-        (struct kcluster_wish){.topic = arena_copy(&a->mem, topic), .partition = partition};
-    return &a->wishes[n];
+    a->targets[n] =
+        (struct kcluster_target){.topic = arena_copy(&a->mem, topic), .partition = partition};
+    return &a->targets[n];
 }
 
 int32_t *kcluster_ids_copy(struct arena *a, const int32_t *ids, int32_t n)
@@ -82,10 +82,10 @@ struct kctl_item *kctl_items_copy(struct arena *a, const struct kctl_item *from,
         bool same = i > 0 && slice_eq(to->topic, all[i - 1].topic);
         to->topic = same ? all[i - 1].topic : arena_copy(a, to->topic);
         to->offline = kcluster_ids_copy(a, to->offline, to->offline_n);
-        to->is.replicas = kcluster_ids_copy(a, to->is.replicas, to->is.replicas_n);
-        to->is.isr = kcluster_ids_copy(a, to->is.isr, to->is.isr_n);
-        to->is.adding = kcluster_ids_copy(a, to->is.adding, to->is.adding_n);
-        to->is.removing = kcluster_ids_copy(a, to->is.removing, to->is.removing_n);
+        to->state.replicas = kcluster_ids_copy(a, to->state.replicas, to->state.replicas_n);
+        to->state.isr = kcluster_ids_copy(a, to->state.isr, to->state.isr_n);
+        to->state.adding = kcluster_ids_copy(a, to->state.adding, to->state.adding_n);
+        to->state.removing = kcluster_ids_copy(a, to->state.removing, to->state.removing_n);
     }
     return all;
 }

@@ -2,7 +2,7 @@
 //
 // The messages between the broker's core and broker/zk, which talks to the coordination
 // service. Neither waits for the other. News reaches the core as a message of env (ENV_JOB_DONE),
-// and the core asks for changes with a struct kcluster_ask.
+// and the core asks for changes with a struct kcluster_change.
 #pragma once
 
 #include "base/arena.h"
@@ -68,7 +68,7 @@ struct kcluster_topic {
 };
 
 // What an administrator wants for a partition.
-struct kcluster_wish {
+struct kcluster_target {
     struct slice topic;
     int32_t partition;
     const int32_t *replicas; // unless it is about the preferred leader
@@ -110,10 +110,10 @@ struct kctl_item {
     struct slice topic;
     uint8_t topic_id[16];
     int32_t partition;
-    struct kcluster_partition is; // leader KCTL_LEADER_DELETED: the topic goes
-    const int32_t *offline;       // brokers that run and cannot use their replicas
+    struct kcluster_partition state; // leader KCTL_LEADER_DELETED: the topic goes
+    const int32_t *offline;          // brokers that run and cannot use their replicas
     int32_t offline_n;
-    int16_t error; // in the answer to KCLUSTER_PROPOSALS
+    int16_t error; // in the answer to KCLUSTER_ALTER_PARTITION
 };
 
 // Copies items with all that they point to.
@@ -132,29 +132,29 @@ struct kcluster_party {
 // The state of the session with the coordination service.
 enum kcluster_session { KCLUSTER_CONNECTED, KCLUSTER_DISCONNECTED, KCLUSTER_EXPIRED };
 
-enum kcluster_news_type {
-    KCLUSTER_BROKERS,    // brokers: all that live; number: changes whenever one starts
-    KCLUSTER_CONTROLLER, // number: the id of the controller; -1: none
-    KCLUSTER_TOPIC,      // topic: new, or changed
-    KCLUSTER_GONE,       // topic: only its name; it exists no longer
-    KCLUSTER_ENTITY,     // topic: the settings of a user, client, address or broker. Its name is
-                         // their path below /config, such as users/U/clients/C
-    KCLUSTER_READY,      // the first time that all of the above has been told
-    KCLUSTER_ANSWER,     // ask, error, text, number, items
-    KCLUSTER_ORDERS,     // party, items: this controller tells a broker of Apache Kafka
-    KCLUSTER_SESSION,    // number: enum kcluster_session
-    KCLUSTER_FAILED,     // text: why this broker cannot be a part of the cluster
-    KCLUSTER_LEFT        // the answer to KCLUSTER_LEAVE, and the last news
+enum kcluster_update_type {
+    KCLUSTER_BROKERS,       // brokers: all that live; number: changes whenever one starts
+    KCLUSTER_CONTROLLER,    // number: the id of the controller; -1: none
+    KCLUSTER_TOPIC,         // topic: new, or changed
+    KCLUSTER_TOPIC_DELETED, // topic: only its name; it exists no longer
+    KCLUSTER_ENTITY,        // topic: the settings of a user, client, address or broker. Its name is
+                            // their path below /config, such as users/U/clients/C
+    KCLUSTER_READY,         // the first time that all of the above has been told
+    KCLUSTER_RESULT,        // ask, error, text, number, items
+    KCLUSTER_TO_BROKER,     // party, items: this controller tells a broker of Apache Kafka
+    KCLUSTER_SESSION,       // number: enum kcluster_session
+    KCLUSTER_FAILED,        // text: why this broker cannot be a part of the cluster
+    KCLUSTER_LEFT           // the answer to KCLUSTER_LEAVE, and the last news
 };
 
-struct kcluster_news {
+struct kcluster_update {
     struct env_job job; // first: env delivers it as a message
-    enum kcluster_news_type type;
+    enum kcluster_update_type type;
     struct arena mem; // holds all that it points to
     const struct kcluster_broker *brokers;
     int32_t brokers_n;
     const struct kcluster_topic *topic;
-    uint64_t ask;
+    uint64_t change;
     int16_t error; // enum kerr
     struct slice text;
     int64_t number;
@@ -163,12 +163,12 @@ struct kcluster_news {
     int32_t items_n;
 };
 
-struct kcluster_news *kcluster_news_new(enum kcluster_news_type type);
-struct kcluster_news *kcluster_news_of(struct env_job *job); // NULL: it is another job
-void kcluster_news_free(struct kcluster_news **n);
+struct kcluster_update *kcluster_update_new(enum kcluster_update_type type);
+struct kcluster_update *kcluster_update_of(struct env_job *job); // NULL: it is another job
+void kcluster_update_free(struct kcluster_update **n);
 
 // Those up to KCLUSTER_DELETE change znodes, and have an answer.
-enum kcluster_ask_type {
+enum kcluster_change_type {
     KCLUSTER_CREATE,    // topic, with the replicas of each partition
     KCLUSTER_GROW,      // topic: more partitions, the old ones included
     KCLUSTER_CONFIGURE, // topic: all its settings. number of the answer: their new version
@@ -185,18 +185,18 @@ enum kcluster_ask_type {
     KCLUSTER_PRODUCER_IDS, // number of the answer: the first of KCLUSTER_PRODUCER_BLOCK new ids
     KCLUSTER_OFFLINE,      // wishes: all replicas that this broker cannot use. There is no answer
     KCLUSTER_CONDITIONS,   // conditions: all that there are to report. There is no answer
-    // The result of KCLUSTER_ORDERS. party, error; wishes: offline replicas. There is no answer
-    KCLUSTER_OBEYED,
-    KCLUSTER_PROPOSALS, // party, items: AlterPartition. The answer has the same items as they are
-    KCLUSTER_SHUTDOWN,  // party: ControlledShutdown. The answer has the items that it still leads
-    KCLUSTER_RESIGN,    // the broker is about to stop: others lead from now on. There is no answer
-    KCLUSTER_LEAVE      // the broker stops
+    // The result of KCLUSTER_TO_BROKER. party, error; wishes: offline replicas. There is no answer
+    KCLUSTER_BROKER_RESPONSE,
+    KCLUSTER_ALTER_PARTITION, // party, items. The result has the same items as they are now
+    KCLUSTER_SHUTDOWN, // party: ControlledShutdown. The answer has the items that it still leads
+    KCLUSTER_RESIGN,   // the broker is about to stop: others lead from now on. There is no answer
+    KCLUSTER_LEAVE     // the broker stops
 };
 
 enum { KCLUSTER_PRODUCER_BLOCK = 1000 };
 
-struct kcluster_ask {
-    enum kcluster_ask_type type;
+struct kcluster_change {
+    enum kcluster_change_type type;
     uint64_t id; // chosen by the core; the answer has it in `ask`
     struct arena mem;
     struct kcluster_topic topic;
@@ -206,8 +206,8 @@ struct kcluster_ask {
     bool removes_acls;
     struct kcluster_condition *conditions;
     int32_t conditions_n;
-    struct kcluster_wish *wishes;
-    int32_t wishes_n;
+    struct kcluster_target *targets;
+    int32_t targets_n;
     struct kcluster_party party;
     struct kctl_item *items;
     int32_t items_n;
@@ -216,14 +216,14 @@ struct kcluster_ask {
     int64_t number;
 };
 
-struct kcluster_ask *kcluster_ask_new(enum kcluster_ask_type type, uint64_t id);
-void kcluster_ask_free(struct kcluster_ask **a);
+struct kcluster_change *kcluster_change_new(enum kcluster_change_type type, uint64_t id);
+void kcluster_change_free(struct kcluster_change **a);
 // Adds a wish without replicas. The result is valid until the next one is added.
-struct kcluster_wish *kcluster_ask_wish(struct kcluster_ask *a, struct slice topic,
-                                        int32_t partition);
+struct kcluster_target *kcluster_change_add_target(struct kcluster_change *a, struct slice topic,
+                                                   int32_t partition);
 
 // How the core reaches broker/cluster. The callee takes over the ask and only enqueues it.
 struct kcluster_port {
-    void (*ask)(void *ctx, struct kcluster_ask *a);
+    void (*ask)(void *ctx, struct kcluster_change *a);
     void *ctx;
 };

@@ -252,7 +252,7 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, const st
     return e == ERR_OK && is_inter ? check_inter_broker(s, l, why) : e;
 }
 
-enum err klogins_read(struct ksettings *s, struct buf *warnings, struct buf *why)
+enum err kjaas_read(struct ksettings *s, struct buf *warnings, struct buf *why)
 {
     struct jaas file = {0};
     enum err e = ERR_OK;

@@ -8,7 +8,7 @@
 #include "broker/config/settings.h"
 
 // Fills the SASL settings of s->listeners. `why` explains an error.
-must_check enum err klogins_read(struct ksettings *s, struct buf *warnings, struct buf *why);
+must_check enum err kjaas_read(struct ksettings *s, struct buf *warnings, struct buf *why);
 
 const char *ksasl_name(enum ksasl_mechanism m);
 // Returns KSASL_MECHANISMS if the mechanism is not supported.

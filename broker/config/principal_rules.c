@@ -3,8 +3,8 @@
 
 #include "base/regex.h"
 
-struct ksubject_rule {
-    const struct ksubject_rule *next;
+struct kprincipal_rule {
+    const struct kprincipal_rule *next;
     bool is_default, lower, upper;
     struct regex pattern;
     struct slice replacement;
@@ -33,7 +33,7 @@ static bool take_part(struct slice *rest, struct slice *part)
 }
 
 // Kafka fails on every subject if a $ has no number, or names a group of a pattern without groups.
-static bool has_valid_replacement(const struct ksubject_rule *rule)
+static bool has_valid_replacement(const struct kprincipal_rule *rule)
 {
     struct slice text = rule->replacement;
     uint8_t last = rule->pattern.groups_n > 1 ? '9' : '0';
@@ -45,7 +45,7 @@ static bool has_valid_replacement(const struct ksubject_rule *rule)
     return true;
 }
 
-static bool read_rule(struct slice *rest, struct arena *a, struct ksubject_rule *rule)
+static bool read_rule(struct slice *rest, struct arena *a, struct kprincipal_rule *rule)
 {
     struct slice pattern;
     rule->is_default = take(rest, "DEFAULT");
@@ -62,15 +62,15 @@ static bool read_rule(struct slice *rest, struct arena *a, struct ksubject_rule 
     return !rest->n || take(rest, ",");
 }
 
-enum err ksubject_rules_read(const char *text, struct arena *a, const struct ksubject_rule **first,
-                             struct buf *why)
+enum err kprincipal_rules_read(const char *text, struct arena *a,
+                               const struct kprincipal_rule **first, struct buf *why)
 {
     struct slice rest = slice_trim(slice_str(text));
-    const struct ksubject_rule **end = first;
+    const struct kprincipal_rule **end = first;
     *first = NULL;
     for (rest = rest.n ? rest : SLICE_LIT("DEFAULT"); rest.n; rest = slice_trim(rest)) {
         struct slice at = rest;
-        struct ksubject_rule *rule = arena_zalloc(a, sizeof(*rule));
+        struct kprincipal_rule *rule = arena_zalloc(a, sizeof(*rule));
         if (!read_rule(&rest, a, rule)) {
             buf_fmt(why,
                     "ssl.principal.mapping.rules has a rule that cannot be read, from here on: "
@@ -86,7 +86,7 @@ enum err ksubject_rules_read(const char *text, struct arena *a, const struct ksu
 
 // ---- applying
 
-static void put_replacement(const struct ksubject_rule *rule, struct slice subject,
+static void put_replacement(const struct kprincipal_rule *rule, struct slice subject,
                             const struct regex_match *m, struct buf *user)
 {
     struct slice text = rule->replacement;
@@ -103,7 +103,7 @@ static void put_replacement(const struct ksubject_rule *rule, struct slice subje
 }
 
 // Kafka replaces every match that a search finds. The first match need not be the whole subject.
-static void replace_all(const struct ksubject_rule *rule, struct slice subject, struct buf *user)
+static void replace_all(const struct kprincipal_rule *rule, struct slice subject, struct buf *user)
 {
     struct regex_match m;
     size_t done = 0, from = 0;
@@ -116,9 +116,9 @@ static void replace_all(const struct ksubject_rule *rule, struct slice subject, 
     buf_put_slice(user, slice_skip(subject, done));
 }
 
-bool ksubject_user(const struct ksubject_rule *first, struct slice subject, struct buf *user)
+bool kprincipal_map(const struct kprincipal_rule *first, struct slice subject, struct buf *user)
 {
-    const struct ksubject_rule *rule = first;
+    const struct kprincipal_rule *rule = first;
     while (rule && !rule->is_default && !regex_matches(&rule->pattern, subject)) {
         rule = rule->next;
     }

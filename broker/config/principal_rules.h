@@ -12,10 +12,10 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-struct ksubject_rule;
+struct kprincipal_rule;
 
 // The rules live in the arena and point into the text. An empty text means DEFAULT.
-must_check enum err ksubject_rules_read(const char *text, struct arena *a,
-                                        const struct ksubject_rule **first, struct buf *why);
+must_check enum err kprincipal_rules_read(const char *text, struct arena *a,
+                                          const struct kprincipal_rule **first, struct buf *why);
 // Writes the name into `user`, which must be empty. False: no rule applies.
-bool ksubject_user(const struct ksubject_rule *first, struct slice subject, struct buf *user);
+bool kprincipal_map(const struct kprincipal_rule *first, struct slice subject, struct buf *user);

@@ -210,7 +210,7 @@ enum err ksettings_finish(struct ksettings *s, struct buf *warnings, struct buf 
     e = e ? e : refuse_unsafe(s, why);
     e = e ? e : klisteners_read(s, warnings, why);
     e = e ? e : ktls_read(s, warnings, why);
-    e = e ? e : klogins_read(s, warnings, why);
+    e = e ? e : kjaas_read(s, warnings, why);
     e = e ? e : split_dirs(s, why);
     e = e ? e : ksettings_check_rules(s, warnings, why);
     if (e == ERR_OK) {

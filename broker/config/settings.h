@@ -71,7 +71,7 @@ struct klistener {
     const char *protocol; // "PLAINTEXT", "SSL", "SASL_PLAINTEXT" or "SASL_SSL"
     struct ktls tls;
     enum ktls_set tls_set;
-    const struct ksubject_rule *subjects; // from certificates to users; only with "SSL"
+    const struct kprincipal_rule *subjects; // from certificates to users; only with "SSL"
     struct ksasl sasl;
     int64_t connections_max, connection_rate_max; // for this listener alone
 };

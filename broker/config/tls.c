@@ -146,7 +146,7 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, struct b
     l->tls.own_pem = *l->tls.key ? make_pem(s, l->tls.key, l->tls.chain) : NULL;
     l->tls.issuers_pem = *l->tls.issuers ? make_pem(s, "", l->tls.issuers) : NULL;
     const char *rules = ksettings_of_listener(s, l->name, "ssl.principal.mapping.rules");
-    enum err e = l->sasl.is_on ? ERR_OK : ksubject_rules_read(rules, &s->mem, &l->subjects, why);
+    enum err e = l->sasl.is_on ? ERR_OK : kprincipal_rules_read(rules, &s->mem, &l->subjects, why);
     e = e ? e : check_engine(s, l, why);
     return e ? e : check(l, why);
 }

@@ -96,8 +96,8 @@ struct kctl_event {
         const struct kcluster_topic *topic;
         struct slice name;
         struct {
-            const struct kcluster_wish *wishes;
-            int32_t wishes_n;
+            const struct kcluster_target *targets;
+            int32_t targets_n;
             bool wished; // the znode exists
         };
         struct {
@@ -113,7 +113,7 @@ struct kctl_event {
         struct {
             int32_t broker;
             int64_t epoch;
-            const struct kcluster_wish *replicas;
+            const struct kcluster_target *replicas;
             int32_t replicas_n;
             bool all; // it can use the others, whatever it has said before
         } offline;

@@ -24,7 +24,7 @@ void kctl_drop_target(struct kctl *c, struct kctl_partition *p)
     klist_free(&p->target);
 }
 
-static struct kctl_partition *find(struct kctl *c, const struct kcluster_wish *w)
+static struct kctl_partition *find(struct kctl *c, const struct kcluster_target *w)
 {
     struct kctl_topic *t = kctl_find_topic(c, w->topic);
     if (!t || t->deleting || w->partition < 0 || w->partition >= t->partitions_n) {
@@ -35,7 +35,7 @@ static struct kctl_partition *find(struct kctl *c, const struct kcluster_wish *w
 }
 
 static bool can_be_target(const struct kctl *c, const struct kctl_partition *p,
-                          const struct kcluster_wish *w)
+                          const struct kcluster_target *w)
 {
     for (int32_t i = 0; i < w->replicas_n; i++) {
         for (int32_t k = 0; k < i; k++) {
@@ -58,11 +58,11 @@ void kctl_on_reassign(struct kctl *c, const struct kctl_event *ev)
             kctl_drop_target(c, &t->partitions[i]);
         }
     }
-    for (int32_t i = 0; i < ev->wishes_n; i++) {
-        struct kctl_partition *p = find(c, &ev->wishes[i]);
-        if (p && can_be_target(c, p, &ev->wishes[i])) {
+    for (int32_t i = 0; i < ev->targets_n; i++) {
+        struct kctl_partition *p = find(c, &ev->targets[i]);
+        if (p && can_be_target(c, p, &ev->targets[i])) {
             kctl_drop_target(c, p);
-            p->target = klist_new(ev->wishes[i].replicas, ev->wishes[i].replicas_n);
+            p->target = klist_new(ev->targets[i].replicas, ev->targets[i].replicas_n);
             c->reassign.left++;
         }
     }
@@ -72,8 +72,8 @@ void kctl_on_reassign(struct kctl *c, const struct kctl_event *ev)
 
 void kctl_on_elect(struct kctl *c, const struct kctl_event *ev)
 {
-    for (int32_t i = 0; i < ev->wishes_n; i++) {
-        struct kctl_partition *p = find(c, &ev->wishes[i]);
+    for (int32_t i = 0; i < ev->targets_n; i++) {
+        struct kctl_partition *p = find(c, &ev->targets[i]);
         if (p && ev->type == KCTL_UNCLEAN) {
             p->unclean = p->is.leader < 0;
         } else if (p) {

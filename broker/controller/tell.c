@@ -10,12 +10,12 @@ struct kctl_item kctl_item(const struct kctl_topic *t, int32_t i)
 {
     struct kctl_item item = {.topic = t->name.name,
                              .partition = i,
-                             .is = kctl_view(&t->partitions[i], &t->partitions[i].is)};
+                             .state = kctl_view(&t->partitions[i], &t->partitions[i].is)};
     const struct klist *heirs = t->partitions[i].heirs;
     if (heirs) {
-        item.is.replicas = heirs->id;
-        item.is.replicas_n = heirs->n;
-        item.is.adding_n = item.is.removing_n = 0;
+        item.state.replicas = heirs->id;
+        item.state.replicas_n = heirs->n;
+        item.state.adding_n = item.state.removing_n = 0;
     }
     const struct klist *offline = t->partitions[i].offline;
     item.offline = offline ? offline->id : NULL;
@@ -69,7 +69,7 @@ static void tell_broker(struct kctl *c, struct kctl_broker *b, struct kctl_out *
             items[n] = kctl_item(t, i);
             items[n].part = part_of(b, t, p);
             if (goes) {
-                items[n].is.leader = KCTL_LEADER_DELETED;
+                items[n].state.leader = KCTL_LEADER_DELETED;
             }
             n++;
         }

@@ -47,7 +47,7 @@ void kctl_on_offline(struct kctl *c, const struct kctl_event *ev)
         clear_offline(c, b);
     }
     for (int32_t i = 0; i < ev->offline.replicas_n; i++) {
-        const struct kcluster_wish *w = &ev->offline.replicas[i];
+        const struct kcluster_target *w = &ev->offline.replicas[i];
         struct kctl_topic *t = kctl_find_topic(c, w->topic);
         if (t && w->partition >= 0 && w->partition < t->partitions_n) {
             set_offline(c, t, &t->partitions[w->partition], b->id, true);

@@ -48,11 +48,11 @@ void *kframe_make(struct kframe *f, const struct kmsg_struct *type, int32_t n)
     return kmsg_make(&f->mem, type, n);
 }
 
-void kframe_answer(struct kframe *f, const void *request, const void *msg)
+void kframe_respond(struct kframe *f, const void *request, const void *msg)
 {
-    struct kaction *a = kframe_act(f, KACTION_ANSWER);
-    a->answer.request = request;
-    a->answer.msg = msg;
+    struct kaction *a = kframe_act(f, KACTION_RESPOND);
+    a->respond.request = request;
+    a->respond.msg = msg;
 }
 
 struct buf *kframe_write(struct kframe *f, uint64_t id, int32_t partition)
@@ -63,22 +63,22 @@ struct buf *kframe_write(struct kframe *f, uint64_t id, int32_t partition)
     return &a->write.batch;
 }
 
-void kframe_say_about(struct kframe *f, enum log_level level, uint64_t subject, const char *prefix,
+void kframe_log_about(struct kframe *f, enum log_level level, uint64_t subject, const char *prefix,
                       const char *fmt, va_list ap)
 {
     char text[LINE_MAX_BYTES];
     vsnprintf(text, sizeof(text), fmt, ap);
-    struct kaction *a = kframe_act(f, KACTION_SAY);
-    a->say.level = level;
-    a->say.subject = subject ^ hash_bytes(0, slice_str(fmt));
-    a->say.text = arena_fmt(&f->mem, "%s%s", prefix, text);
+    struct kaction *a = kframe_act(f, KACTION_LOG);
+    a->log.level = level;
+    a->log.subject = subject ^ hash_bytes(0, slice_str(fmt));
+    a->log.text = arena_fmt(&f->mem, "%s%s", prefix, text);
 }
 
-void kframe_say(struct kframe *f, enum log_level level, const char *fmt, ...)
+void kframe_log(struct kframe *f, enum log_level level, const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
-    kframe_say_about(f, level, 0, "", fmt, ap);
+    kframe_log_about(f, level, 0, "", fmt, ap);
     va_end(ap);
 }
 
@@ -138,7 +138,7 @@ bool kframe_refuse(struct kframe *f, int32_t partition, struct slice id)
         return false;
     }
     p->refused[p->refused_n++] = hash_bytes(0, id);
-    kframe_say(f, LOG_ERROR,
+    kframe_log(f, LOG_ERROR,
                "the last record of an id in partition %d of %s cannot be read, so this id is not "
                "served: %.*s",
                partition, f->topic, SLICE_ARG(id));
@@ -152,7 +152,7 @@ bool kframe_each_record(struct kframe *f, int32_t partition, struct slice batche
     struct kbatch b;
     while (batches.n && kbatch_next(&batches, &b) == ERR_OK) {
         if (b.magic != KBATCH_MAGIC || kbatch_codec(&b) != KBATCH_PLAIN ||
-            !kbatch_sum_is_right(&b)) {
+            !kbatch_crc_is_valid(&b)) {
             kframe_skip(f, partition, b.base_offset);
             continue;
         }
@@ -176,14 +176,14 @@ void kframe_end_load(struct kframe *f, int32_t partition, bool good)
         const char *where = p->skipped_at < 0 ? ""
                                               : arena_fmt(&f->mem, ", the first at offset %lld",
                                                           (long long)p->skipped_at);
-        kframe_say(f, LOG_ERROR,
+        kframe_log(f, LOG_ERROR,
                    "partition %d of %s has %zu records that cannot be read%s; they are skipped, "
                    "and the others are served",
                    partition, f->topic, p->skipped, where);
     }
     if (p->strays) {
         f->other_hash = p->explained == p->strays;
-        kframe_say(
+        kframe_log(
             f, LOG_WARN,
             "%zu records in partition %d of %s are ignored, because their ids, such as \"%s\", "
             "belong to other partitions; see docs/broker/upgrade.md",

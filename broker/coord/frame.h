@@ -52,12 +52,12 @@ void kframe_begin_step(struct kframe *f, struct mono now, struct wall wall);
 struct kaction *kframe_act(struct kframe *f, enum kaction_type type);
 // Memory of this step for n structs of an answer, each field at its default.
 void *kframe_make(struct kframe *f, const struct kmsg_struct *type, int32_t n);
-void kframe_answer(struct kframe *f, const void *request, const void *msg);
+void kframe_respond(struct kframe *f, const void *request, const void *msg);
 // Returns the empty batch of the write, which is valid until the next action.
 struct buf *kframe_write(struct kframe *f, uint64_t id, int32_t partition);
-void kframe_say(struct kframe *f, enum log_level level, const char *fmt, ...)
+void kframe_log(struct kframe *f, enum log_level level, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-void kframe_say_about(struct kframe *f, enum log_level level, uint64_t subject, const char *prefix,
+void kframe_log_about(struct kframe *f, enum log_level level, uint64_t subject, const char *prefix,
                       const char *fmt, va_list ap);
 
 // Takes the topic's number of partitions and its hash, unless a partition is in use: a change of

@@ -68,10 +68,10 @@ struct kcoord_event {
 };
 
 enum kaction_type {
-    KACTION_ANSWER, // answer: msg is the response's struct, for the request's key and version
-    KACTION_WRITE,  // write: append the batch to that partition, with acks=all
-    KACTION_MARK,   // mark: write markers until all have theirs, or `partition` is unloaded
-    KACTION_SAY     // say: a line for the log
+    KACTION_RESPOND, // answer: msg is the response's struct, for the request's key and version
+    KACTION_WRITE,   // write: append the batch to that partition, with acks=all
+    KACTION_MARK,    // mark: write markers until all have theirs, or `partition` is unloaded
+    KACTION_LOG      // say: a line for the log
 };
 
 struct kaction {
@@ -80,7 +80,7 @@ struct kaction {
         struct {
             const void *request; // of the event
             const void *msg;
-        } answer;
+        } respond;
         struct {
             uint64_t id; // for WRITTEN
             int32_t partition;
@@ -101,7 +101,7 @@ struct kaction {
             enum log_level level;
             uint64_t subject; // for log_some(): clients cause lines as often as they like
             const char *text;
-        } say;
+        } log;
     };
 };
 

@@ -38,10 +38,10 @@ static bool next_group_tick(const struct kcoordinator *c, struct mono *at)
 static void log_for_groups(struct logger *log, const struct kaction *line)
 {
     enum { WARNINGS_MAX = 20 }; // in a minute; clients repeat what has failed
-    if (line->say.level == LOG_WARN) {
-        log_some(log, LOG_WARN, WARNINGS_MAX, 0, "%s", line->say.text);
+    if (line->log.level == LOG_WARN) {
+        log_some(log, LOG_WARN, WARNINGS_MAX, 0, "%s", line->log.text);
     } else {
-        log_fmt(log, line->say.level, "%s", line->say.text);
+        log_fmt(log, line->log.level, "%s", line->log.text);
     }
 }
 
@@ -65,7 +65,7 @@ static void step_txns(struct kcoordinator *c, struct kcoord_event *ev, struct kc
 {
     struct kcoordinators *rt = c->rt;
     if (ev->type == KCOORD_UNLOAD) {
-        kendings_cancel(rt, ev->partition);
+        kmarker_sender_cancel(rt, ev->partition);
     }
     ev->fresh_id = ev->type == KCOORD_REQUEST ? kproducer_ids_next(rt->admin) : -1;
     ktxn_step(c->core, ev, out);
@@ -81,7 +81,7 @@ static bool next_txn_tick(const struct kcoordinator *c, struct mono *at)
 
 static void log_for_txns(struct logger *log, const struct kaction *line)
 {
-    log_some(log, line->say.level, LOG_MANY, line->say.subject, "%s", line->say.text);
+    log_some(log, line->log.level, LOG_MANY, line->log.subject, "%s", line->log.text);
 }
 
 // A write that times out stays in the log without counting, and librdkafka ends when it then cannot
@@ -104,13 +104,13 @@ void kcoordinators_init(struct kcoordinators *rt)
 {
     kcoordinator_init(rt, &rt->groups, &group_ops, new_group_core(rt));
     kcoordinator_init(rt, &rt->txns, &txn_ops, new_txn_core(rt));
-    TAILQ_INIT(&rt->endings.all);
-    TAILQ_INIT(&rt->endings.due);
+    TAILQ_INIT(&rt->marker_sender.all);
+    TAILQ_INIT(&rt->marker_sender.due);
 }
 
 void kcoordinators_fini(struct kcoordinators *rt)
 {
-    must(TAILQ_EMPTY(&rt->endings.all));
+    must(TAILQ_EMPTY(&rt->marker_sender.all));
     kgroup_free(&(struct kgroup_coord *){rt->groups.core});
     ktxn_free(&(struct ktxn_coord *){rt->txns.core});
 }
@@ -118,8 +118,9 @@ void kcoordinators_fini(struct kcoordinators *rt)
 void kcoordinators_on_metadata(struct kcoordinators *rt, const struct kmetadata_delta *d)
 {
     if (d->removed_topic) {
-        kcoordinator_step(&rt->groups, (struct kcoord_event){.type = KCOORD_TOPIC_GONE,
-                                                             .topic = d->removed_topic->is->name});
+        kcoordinator_step(&rt->groups,
+                          (struct kcoord_event){.type = KCOORD_TOPIC_GONE,
+                                                .topic = d->removed_topic->image->name});
     }
 }
 
@@ -127,6 +128,6 @@ void kcoordinators_run(struct kcoordinators *rt)
 {
     kcoordinator_run(&rt->groups);
     kcoordinator_run(&rt->txns); // a write that has failed can lead to markers
-    kendings_run(rt);
+    kmarker_sender_run(rt);
     kcoordinator_run(&rt->txns); // and markers to a write
 }

@@ -15,12 +15,12 @@ struct kcoordinators {
     const struct kmetadata *meta;
     struct kstore *store;
     struct kpeers *peers;
-    struct kadministration *admin;
-    struct kmanager *replicas;
+    struct kadmin *admin;
+    struct kreplicas *replicas;
     struct kcoordinator groups, txns;
-    struct kendings endings;
+    struct kmarker_sender marker_sender;
     struct ktimer next_round;
-    uint64_t questions; // verifications so far
+    uint64_t verifications; // verifications so far
 };
 
 // The caller has set all members up to `replicas`.

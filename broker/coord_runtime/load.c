@@ -11,7 +11,7 @@ struct kcoordinator_load {
     struct kcommit_wait wait; // first
     LIST_ENTRY(kcoordinator_load) link;
     struct kcoordinator *of; // NULL: the leadership has ended
-    struct kpartition *replica;
+    struct kreplica *replica;
     struct ktask task;
     struct kwork work;
     bool is_retry; // of the read that is under way
@@ -22,7 +22,7 @@ static void on_read(struct ktask *t);
 static void read_from(struct kcoordinator_load *l, int64_t offset)
 {
     struct kcoordinators *rt = l->of->rt;
-    struct kpartition *p = l->replica;
+    struct kreplica *p = l->replica;
     l->work = (struct kwork){
         .log = &p->log, .read = {.offset = offset, .limit = p->core.log.end, .max = LOAD_BYTES}};
     l->task = (struct ktask){.op = KTASK_READ,
@@ -30,7 +30,7 @@ static void read_from(struct kcoordinator_load *l, int64_t offset)
                              .work_n = 1,
                              .owner = l,
                              .done = on_read,
-                             .on_cold = kpartitions_saw,
+                             .on_cold = kreplicas_on_task,
                              .room = LOAD_BYTES};
     kstore_put(rt->store, &l->task);
 }
@@ -76,7 +76,7 @@ static void on_read(struct ktask *t)
         drop(l);
     } else if (l->is_retry) {
         l->work.error = KERR_NONE;
-        kpartition_saw(&l->work, 0); // so that an undamaged replica takes over
+        kreplica_on_work(&l->work, 0); // so that an undamaged replica takes over
         read_from(l, l->work.read.offset);
     } else if (l->work.error) {
         finish(l, l->work.error);
@@ -100,7 +100,7 @@ static void on_committed(struct kcommit_wait *w, int16_t error)
     }
 }
 
-void kcoordinator_load(struct kreplica_listener *listener, struct kpartition *p)
+void kcoordinator_load(struct kreplica_listener *listener, struct kreplica *p)
 {
     struct kcoordinator *c = (struct kcoordinator *)listener;
     struct kcoordinator_load *l = mem_alloc(sizeof(*l));
@@ -109,13 +109,13 @@ void kcoordinator_load(struct kreplica_listener *listener, struct kpartition *p)
     kcoordinator_step(
         c, (struct kcoord_event){.type = KCOORD_LOAD,
                                  .partition = p->index,
-                                 .partitions = p->topic->is->partitions_n,
+                                 .partitions = p->topic->image->partitions_n,
                                  .former_hash = kcoordinator_has_former_hash(c, p->topic),
                                  .epoch = p->core.epoch});
-    kpartition_await_commit(p, c->ops->loads_committed ? p->core.log.end - 1 : -1, &l->wait);
+    kreplica_await_commit(p, c->ops->loads_committed ? p->core.log.end - 1 : -1, &l->wait);
 }
 
-void kcoordinator_unload(struct kreplica_listener *listener, struct kpartition *p)
+void kcoordinator_unload(struct kreplica_listener *listener, struct kreplica *p)
 {
     struct kcoordinator *c = (struct kcoordinator *)listener;
     struct kcoordinator_load *l = LIST_FIRST(&c->loads);

@@ -26,8 +26,8 @@ struct place {
     bool asked; // in this round
 };
 
-struct kending {
-    TAILQ_ENTRY(kending) link, due_link;
+struct kmarker_send {
+    TAILQ_ENTRY(kmarker_send) link, due_link;
     struct kcoordinators *rt;
     struct arena mem;
     uint64_t mark;
@@ -46,7 +46,7 @@ struct share {
     struct kpeers_call ask; // first
     struct kappend append;  // if this broker is the leader
     struct arena mem;
-    struct kending *of;
+    struct kmarker_send *of;
     struct place **places;
     int32_t n;
 };
@@ -58,29 +58,29 @@ static int by_name(const void *a, const void *b)
     return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
 }
 
-static void mark_due(struct kcoordinators *rt, struct kending *e)
+static void mark_due(struct kcoordinators *rt, struct kmarker_send *e)
 {
     e->due = true;
-    TAILQ_INSERT_TAIL(&rt->endings.due, e, due_link);
+    TAILQ_INSERT_TAIL(&rt->marker_sender.due, e, due_link);
 }
 
-static void clear_due(struct kcoordinators *rt, struct kending *e)
+static void clear_due(struct kcoordinators *rt, struct kmarker_send *e)
 {
     if (e->due) {
         e->due = false;
-        TAILQ_REMOVE(&rt->endings.due, e, due_link);
+        TAILQ_REMOVE(&rt->marker_sender.due, e, due_link);
     }
 }
 
 static void on_timer(void *owner)
 {
-    struct kending *e = owner;
+    struct kmarker_send *e = owner;
     mark_due(e->rt, e);
 }
 
-void kendings_add(struct kcoordinators *rt, const struct kaction *a)
+void kmarker_sender_add(struct kcoordinators *rt, const struct kaction *a)
 {
-    struct kending *e = mem_zalloc(sizeof(*e));
+    struct kmarker_send *e = mem_zalloc(sizeof(*e));
     e->mark = a->mark.id;
     e->partition = a->mark.partition;
     e->txn = (struct plog_txn){a->mark.producer_id, a->mark.producer_epoch,
@@ -103,22 +103,22 @@ void kendings_add(struct kcoordinators *rt, const struct kaction *a)
     mark_due(rt, e);
     e->rt = rt;
     ktimer_init(&e->again, on_timer, e);
-    TAILQ_INSERT_TAIL(&rt->endings.all, e, link);
+    TAILQ_INSERT_TAIL(&rt->marker_sender.all, e, link);
 }
 
-static void drop(struct kcoordinators *rt, struct kending *e)
+static void drop(struct kcoordinators *rt, struct kmarker_send *e)
 {
     clear_due(rt, e);
     kloop_cancel(rt->loop, &e->again);
-    TAILQ_REMOVE(&rt->endings.all, e, link);
+    TAILQ_REMOVE(&rt->marker_sender.all, e, link);
     arena_fini(&e->mem);
     mem_free(e);
 }
 
-void kendings_cancel(struct kcoordinators *rt, int32_t partition)
+void kmarker_sender_cancel(struct kcoordinators *rt, int32_t partition)
 {
-    struct kending *e, *next;
-    for (e = TAILQ_FIRST(&rt->endings.all); e; e = next) {
+    struct kmarker_send *e, *next;
+    for (e = TAILQ_FIRST(&rt->marker_sender.all); e; e = next) {
         next = TAILQ_NEXT(e, link);
         e->cancelled |= e->partition == partition;
         if (e->cancelled && !e->left) {
@@ -137,7 +137,7 @@ static void take(struct place *p, int16_t error)
 
 static void end_share(struct kcoordinators *rt, struct share *s)
 {
-    struct kending *e = s->of;
+    struct kmarker_send *e = s->of;
     arena_fini(&s->mem);
     mem_free(s);
     if (--e->left) {
@@ -241,14 +241,15 @@ static void send_to(struct kcoordinators *rt, int32_t leader, struct share *s)
 static int32_t leader_of(const struct kcoordinators *rt, const struct place *p)
 {
     const struct ktopic *t = ktopics_get(&rt->meta->topics, p->topic);
-    if (!t || p->partition >= t->is->partitions_n) {
+    if (!t || p->partition >= t->image->partitions_n) {
         return UNKNOWN;
     }
-    return t->is->deleting ? DELETED : t->is->partitions[p->partition].leader;
+    return t->image->deleting ? DELETED : t->image->partitions[p->partition].leader;
 }
 
 // The places of the leader of e->places[first], as many as fit into a request.
-static void ask_leader(struct kcoordinators *rt, struct kending *e, int32_t first, int32_t leader)
+static void ask_leader(struct kcoordinators *rt, struct kmarker_send *e, int32_t first,
+                       int32_t leader)
 {
     struct share *s = mem_zalloc(sizeof(*s));
     s->of = e;
@@ -268,14 +269,14 @@ static void ask_leader(struct kcoordinators *rt, struct kending *e, int32_t firs
     }
 }
 
-static void run(struct kcoordinators *rt, struct kending *e)
+static void run(struct kcoordinators *rt, struct kmarker_send *e)
 {
     bool all = true, knows_all = rt->meta->ready && rt->env->now.ns >= e->deleted_from.ns;
     int16_t error;
     clear_due(rt, e);
     // This broker may have missed an epoch in which another one has written markers.
-    const struct kpartition *own =
-        kpartition_find(rt->replicas, SLICE_LIT(KTXNS_TOPIC), e->partition, -1, &error);
+    const struct kreplica *own =
+        kreplica_find(rt->replicas, SLICE_LIT(KTXNS_TOPIC), e->partition, -1, &error);
     e->txn.coordinator_epoch = own ? own->core.epoch : e->txn.coordinator_epoch;
     for (int32_t i = 0; i < e->places_n; i++) {
         e->places[i].asked = false;
@@ -300,9 +301,9 @@ static void run(struct kcoordinators *rt, struct kending *e)
     }
 }
 
-void kendings_run(struct kcoordinators *rt)
+void kmarker_sender_run(struct kcoordinators *rt)
 {
-    while (!TAILQ_EMPTY(&rt->endings.due)) {
-        run(rt, TAILQ_FIRST(&rt->endings.due));
+    while (!TAILQ_EMPTY(&rt->marker_sender.due)) {
+        run(rt, TAILQ_FIRST(&rt->marker_sender.due));
     }
 }

@@ -11,10 +11,11 @@
 
 struct kcoordinators;
 
-struct kendings {
-    TAILQ_HEAD(, kending) all, due; // the latter: those that kendings_run() has to look at
+struct kmarker_sender {
+    TAILQ_HEAD(, kmarker_send)
+    all, due; // the latter: those that kmarker_sender_run() has to look at
 };
 
-void kendings_add(struct kcoordinators *rt, const struct kaction *mark);
-void kendings_cancel(struct kcoordinators *rt, int32_t partition); // of __transaction_state
-void kendings_run(struct kcoordinators *rt);
+void kmarker_sender_add(struct kcoordinators *rt, const struct kaction *mark);
+void kmarker_sender_cancel(struct kcoordinators *rt, int32_t partition); // of __transaction_state
+void kmarker_sender_run(struct kcoordinators *rt);

@@ -16,7 +16,7 @@ enum { HASH_AUTO, HASH_KAFKA, HASH_FORMER }; // coordinator.hash
 bool kcoordinator_has_former_hash(const struct kcoordinator *c, const struct ktopic *t)
 {
     const struct kcoordinators *rt = c->rt;
-    return rt->set->coordinator_hash == HASH_AUTO ? t->is->created_at_once
+    return rt->set->coordinator_hash == HASH_AUTO ? t->image->created_at_once
                                                   : rt->set->coordinator_hash == HASH_FORMER;
 }
 
@@ -54,16 +54,16 @@ const struct kcluster_broker *kcoordinator_find(struct kcoordinator *c, struct s
     struct kcoordinators *rt = c->rt;
     const struct ktopic *t = ktopics_get(&rt->meta->topics, slice_str(c->ops->topic));
     if (!t) {
-        kby_use_create(rt->admin, slice_str(c->ops->topic));
+        kauto_create_topic(rt->admin, slice_str(c->ops->topic));
         return NULL;
     }
     bool former_hash = kcoordinator_has_former_hash(c, t);
     if (former_hash) {
         warn_of_kafka(rt, c->ops->topic);
     }
-    *partition = ktext_partition_by(former_hash, id, t->is->partitions_n);
-    int32_t leader = t->is->partitions[*partition].leader;
-    if (leader == rt->meta->self.id && t->partitions[*partition].state != KPARTITION_OPEN) {
+    *partition = ktext_partition_by(former_hash, id, t->image->partitions_n);
+    int32_t leader = t->image->partitions[*partition].leader;
+    if (leader == rt->meta->self.id && t->partitions[*partition].state != KREPLICA_OPEN) {
         return NULL;
     }
     return kbrokers_find(rt->meta, leader);
@@ -101,8 +101,8 @@ static void begin_write(struct kcoordinator *c, struct kaction *action)
     struct kcoordinator_write *w = mem_alloc(sizeof(*w));
     *w = (struct kcoordinator_write){.of = c, .batch = action->write.batch, .id = action->write.id};
     action->write.batch = (struct buf){0};
-    struct kpartition *p = kpartition_find(rt->replicas, slice_str(c->ops->topic),
-                                           action->write.partition, -1, &w->error);
+    struct kreplica *p = kreplica_find(rt->replicas, slice_str(c->ops->topic),
+                                       action->write.partition, -1, &w->error);
     if (!p || !kpart_has_enough(&p->core)) {
         w->error = p ? KERR_NOT_ENOUGH_REPLICAS : KERR_NOT_LEADER_OR_FOLLOWER;
         TAILQ_INSERT_TAIL(&c->refused, w, link);
@@ -135,14 +135,14 @@ static const void *step(struct kcoordinator *c, struct kcoord_event *ev)
         if (a->type == KACTION_WRITE) {
             begin_write(c, a);
         } else if (a->type == KACTION_MARK) {
-            kendings_add(rt, a);
-        } else if (a->type == KACTION_SAY) {
+            kmarker_sender_add(rt, a);
+        } else if (a->type == KACTION_LOG) {
             c->ops->log(&rt->env->log, a);
-        } else if (ev->type == KCOORD_REQUEST && a->answer.request == ev->request) {
-            response = a->answer.msg;
+        } else if (ev->type == KCOORD_REQUEST && a->respond.request == ev->request) {
+            response = a->respond.msg;
         } else {
-            struct kcoordinator_call *call = (void *)(uintptr_t)a->answer.request;
-            call->done(call, a->answer.msg);
+            struct kcoordinator_call *call = (void *)(uintptr_t)a->respond.request;
+            call->done(call, a->respond.msg);
         }
     }
     if (out.other_hash) {
@@ -201,5 +201,5 @@ void kcoordinator_init(struct kcoordinators *rt, struct kcoordinator *c,
         .core = core};
     TAILQ_INIT(&c->refused);
     ktimer_init(&c->tick, on_tick, c);
-    kpartitions_listen(rt->replicas, &c->listener);
+    kreplicas_listen(rt->replicas, &c->listener);
 }

@@ -58,6 +58,6 @@ const struct kcluster_broker *kcoordinator_find(struct kcoordinator *c, struct s
 
 // ---- load.c, for this folder --------------------------------------------------------------------
 
-void kcoordinator_load(struct kreplica_listener *listener, struct kpartition *p);
-void kcoordinator_unload(struct kreplica_listener *listener, struct kpartition *p);
+void kcoordinator_load(struct kreplica_listener *listener, struct kreplica *p);
+void kcoordinator_unload(struct kreplica_listener *listener, struct kreplica *p);
 bool kcoordinator_has_former_hash(const struct kcoordinator *c, const struct ktopic *t);

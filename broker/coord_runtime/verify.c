@@ -13,44 +13,44 @@ enum { VERSION_VERIFY = 4 }; // of AddPartitionsToTxn
 
 static int compare_parts(const void *a, const void *b)
 {
-    const struct kquestion_part *x = a, *y = b;
+    const struct kverification_part *x = a, *y = b;
     int order = kname_compare(x->topic, y->topic);
     return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
 }
 
-struct kquestion_part *kquestion_find(const struct kquestion *q, struct slice topic,
-                                      int32_t partition)
+struct kverification_part *kverification_find(const struct kverification *q, struct slice topic,
+                                              int32_t partition)
 {
-    struct kquestion_part key = {.topic = topic, .partition = partition};
+    struct kverification_part key = {.topic = topic, .partition = partition};
     return bsearch(&key, q->parts, (size_t)q->parts_n, sizeof(key), compare_parts);
 }
 
 // False: this question has the partition already.
-static bool note_part(struct kcoordinators *rt, const struct kquestion *q,
-                      struct kquestion_part *part)
+static bool note_part(struct kcoordinators *rt, const struct kverification *q,
+                      struct kverification_part *part)
 {
-    struct kpartition *p =
-        kpartition_find(rt->replicas, part->topic, part->partition, -1, &part->error);
+    struct kreplica *p =
+        kreplica_find(rt->replicas, part->topic, part->partition, -1, &part->error);
     if (!p) {
         return true;
     }
-    if (p->writers.question == rt->questions) {
+    if (p->txn_guards.verification == rt->verifications) {
         return false;
     }
-    p->writers.question = rt->questions;
-    struct kwriter *x = kwriters_find(&p->writers, q->producer_id);
+    p->txn_guards.verification = rt->verifications;
+    struct ktxn_guard *x = ktxn_guards_find(&p->txn_guards, q->producer_id);
     if (!x || x->epoch != q->epoch) {
-        x = x ? x : kwriters_insert(&p->writers, q->producer_id);
-        *x = (struct kwriter){q->producer_id, q->epoch, false, rt->questions};
+        x = x ? x : ktxn_guards_insert(&p->txn_guards, q->producer_id);
+        *x = (struct ktxn_guard){q->producer_id, q->epoch, false, rt->verifications};
     }
-    part->number = x->question;
+    part->number = x->verification;
     return true;
 }
 
-static void note_parts(struct kcoordinators *rt, struct kquestion *q)
+static void note_parts(struct kcoordinators *rt, struct kverification *q)
 {
     int32_t n = 0;
-    rt->questions++;
+    rt->verifications++;
     for (int32_t i = 0; i < q->parts_n; i++) {
         if (note_part(rt, q, &q->parts[i])) {
             q->parts[n++] = q->parts[i];
@@ -77,29 +77,29 @@ static int16_t error_of(int16_t error)
     }
 }
 
-static void take_part(struct kcoordinators *rt, const struct kquestion *q,
-                      struct kquestion_part *part)
+static void take_part(struct kcoordinators *rt, const struct kverification *q,
+                      struct kverification_part *part)
 {
     int16_t gone, error = part->error;
-    struct kpartition *p = kpartition_find(rt->replicas, part->topic, part->partition, -1, &gone);
-    struct kwriter *x = p ? kwriters_find(&p->writers, q->producer_id) : NULL;
-    bool same = x && x->question == part->number;
+    struct kreplica *p = kreplica_find(rt->replicas, part->topic, part->partition, -1, &gone);
+    struct ktxn_guard *x = p ? ktxn_guards_find(&p->txn_guards, q->producer_id) : NULL;
+    bool same = x && x->verification == part->number;
     part->error = !p ? gone : same || error ? error_of(error) : KERR_NOT_ENOUGH_REPLICAS;
     if (same && !error) {
         x->may = true;
     } else if (same && !x->may) {
-        kwriters_forget(&p->writers, q->producer_id);
+        ktxn_guards_forget(&p->txn_guards, q->producer_id);
     }
 }
 
-static void take_results(struct kquestion *q,
+static void take_results(struct kverification *q,
                          const struct add_partitions_to_txn_response_transaction *a)
 {
     for (int32_t i = 0; i < a->topic_results_n; i++) {
         const struct add_partitions_to_txn_response_topic *t = &a->topic_results[i];
         for (int32_t k = 0; k < t->results_by_partition_n; k++) {
             const struct add_partitions_to_txn_response_partition *p = &t->results_by_partition[k];
-            struct kquestion_part *part = kquestion_find(q, t->name, p->partition_index);
+            struct kverification_part *part = kverification_find(q, t->name, p->partition_index);
             if (part) {
                 part->error = p->partition_error_code;
             }
@@ -108,7 +108,7 @@ static void take_results(struct kquestion *q,
 }
 
 // otherwise: the result of the parts that the answer does not name. a: NULL if there is none.
-static void finish(struct kcoordinators *rt, struct kquestion *q,
+static void finish(struct kcoordinators *rt, struct kverification *q,
                    const struct add_partitions_to_txn_response *a, int16_t otherwise)
 {
     for (int32_t i = 0; i < q->parts_n; i++) {
@@ -128,7 +128,7 @@ static void finish(struct kcoordinators *rt, struct kquestion *q,
 
 struct asked {
     struct kpeers_call call; // first
-    struct kquestion *question;
+    struct kverification *question;
 };
 
 static const void *make_request(struct arena *mem, struct kpeers_call *const *calls, int32_t n)
@@ -137,7 +137,7 @@ static const void *make_request(struct arena *mem, struct kpeers_call *const *ca
     msg->transactions = arena_alloc(mem, (size_t)n * sizeof(*msg->transactions));
     msg->transactions_n = n;
     for (int32_t i = 0; i < n; i++) {
-        const struct kquestion *q = ((struct asked *)calls[i])->question;
+        const struct kverification *q = ((struct asked *)calls[i])->question;
         struct add_partitions_to_txn_request_topic *t =
             arena_alloc(mem, (size_t)q->parts_n * sizeof(*t));
         for (int32_t k = 0; k < q->parts_n; k++) {
@@ -163,13 +163,13 @@ static void on_answer(struct kpeers_call *call, const void *answer)
                  "another broker refuses to verify transactions for this one: %s",
                  kerr_name(a->error_code));
     }
-    struct kquestion *q = ((struct asked *)call)->question;
+    struct kverification *q = ((struct asked *)call)->question;
     finish(rt, q, a, call->unsupported ? KERR_NONE : KERR_COORDINATOR_NOT_AVAILABLE);
     mem_free(call);
     q->done(q);
 }
 
-static void ask_here(struct kcoordinators *rt, struct kquestion *q)
+static void ask_here(struct kcoordinators *rt, struct kverification *q)
 {
     struct arena mem = {0};
     struct asked a = {.question = q};
@@ -183,7 +183,7 @@ static void ask_here(struct kcoordinators *rt, struct kquestion *q)
     arena_fini(&mem);
 }
 
-bool kquestion_ask(struct kcoordinators *rt, struct kquestion *q)
+bool kverification_begin(struct kcoordinators *rt, struct kverification *q)
 {
     note_parts(rt, q);
     if (!rt->set->txn_verification) {

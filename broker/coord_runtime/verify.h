@@ -9,26 +9,26 @@
 
 struct kcoordinators;
 
-struct kquestion_part {
+struct kverification_part {
     struct slice topic;
     int32_t partition;
     int16_t error;   // the answer; NONE: it may write there
     uint64_t number; // private
 };
 
-struct kquestion {
+struct kverification {
     struct slice transactional_id;
     int64_t producer_id;
     int16_t epoch;
-    struct kquestion_part *parts;
+    struct kverification_part *parts;
     int32_t parts_n;
-    void (*done)(struct kquestion *q);
+    void (*done)(struct kverification *q);
     void *owner;
 };
 
 // Sorts the parts and drops repeated ones. Otherwise *q, with all that it points to, stays as it is
 // until the call of `done`. False: the parts have their results, and `done` is not called.
-must_check bool kquestion_ask(struct kcoordinators *rt, struct kquestion *q);
+must_check bool kverification_begin(struct kcoordinators *rt, struct kverification *q);
 // NULL: it was not asked.
-struct kquestion_part *kquestion_find(const struct kquestion *q, struct slice topic,
-                                      int32_t partition);
+struct kverification_part *kverification_find(const struct kverification *q, struct slice topic,
+                                              int32_t partition);

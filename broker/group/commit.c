@@ -221,5 +221,5 @@ void kcommit_answer(struct kgroup_coord *c, const struct kwaiter *t)
             to->partitions[k].error_code = *error++;
         }
     }
-    kframe_answer(&c->frame, t->request, a);
+    kframe_respond(&c->frame, t->request, a);
 }

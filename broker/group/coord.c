@@ -42,7 +42,7 @@ void kgroup_say(struct kgroup_coord *c, const struct kgroup *g, enum log_level l
         &c->frame.mem, "group %.*s: ", (int)(id.n < NAME_MAX_BYTES ? id.n : NAME_MAX_BYTES), id.p);
     va_list ap;
     va_start(ap, fmt);
-    kframe_say_about(&c->frame, level, g->id.hash, prefix, fmt, ap);
+    kframe_log_about(&c->frame, level, g->id.hash, prefix, fmt, ap);
     va_end(ap);
 }
 

@@ -357,7 +357,7 @@ bool ksubscription_has(const struct ksubscription *s, struct slice topic);
 struct krecords {
     struct kgroup_coord *c;
     struct kgroup *g;
-    struct kbatch_maker maker;
+    struct kbatch_builder maker;
     struct buf batch, key, value;
 };
 

@@ -43,7 +43,7 @@ void kcoord_on_list_groups(struct kgroup_coord *c, const struct kcoord_request *
             }
         }
     }
-    kframe_answer(&c->frame, r, a);
+    kframe_respond(&c->frame, r, a);
 }
 
 static void describe(struct kgroup_coord *c, const struct kgroup *g,
@@ -86,5 +86,5 @@ void kcoord_on_describe_groups(struct kgroup_coord *c, const struct kcoord_reque
             to->authorized_operations = ALL_OPERATIONS;
         }
     }
-    kframe_answer(&c->frame, r, a);
+    kframe_respond(&c->frame, r, a);
 }

@@ -94,7 +94,7 @@ static void answer_one(struct kgroup_coord *c, const struct kcoord_request *r,
                 r->version < VERSION_GROUP_ERROR && g->error_code ? g->error_code : p->error_code};
         }
     }
-    kframe_answer(&c->frame, r, a);
+    kframe_respond(&c->frame, r, a);
 }
 
 static const struct offset_fetch_request_group *groups_of(struct kgroup_coord *c,
@@ -150,5 +150,5 @@ void kcoord_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request 
     struct offset_fetch_response *a = kframe_make(&c->frame, &kmsg_offset_fetch_response, 1);
     a->groups = to;
     a->groups_n = n;
-    kframe_answer(&c->frame, r, a);
+    kframe_respond(&c->frame, r, a);
 }

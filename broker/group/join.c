@@ -29,7 +29,7 @@ void kjoin_answer_error(struct kgroup_coord *c, const struct kcoord_request *r, 
     struct join_group_response *a = kframe_make(&c->frame, &kmsg_join_group_response, 1);
     a->error_code = error;
     a->member_id = arena_copy(&c->frame.mem, id);
-    kframe_answer(&c->frame, r, a);
+    kframe_respond(&c->frame, r, a);
 }
 
 void kjoin_answer_generation(struct kgroup_coord *c, const struct kcoord_request *r,
@@ -53,7 +53,7 @@ void kjoin_answer_generation(struct kgroup_coord *c, const struct kcoord_request
                 .metadata = arena_copy(&c->frame.mem, kmember_metadata(of))};
         }
     }
-    kframe_answer(&c->frame, r, a);
+    kframe_respond(&c->frame, r, a);
 }
 
 // ---- member ids

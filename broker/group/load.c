@@ -261,7 +261,7 @@ void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error)
     kframe_end_load(&c->frame, partition, !why);
     if (why) {
         drop_groups(c, part);
-        kframe_say(&c->frame, LOG_ERROR,
+        kframe_log(&c->frame, LOG_ERROR,
                    "the groups in partition %d of __consumer_offsets are not served: %s", partition,
                    why);
     } else {

@@ -110,7 +110,7 @@ void kremove_answer_groups(struct kgroup_coord *c, const struct kwaiter *t)
         a->results[i].group_id = q->groups_names[i];
         a->results[i].error_code = t->errors[i];
     }
-    kframe_answer(&c->frame, t->request, a);
+    kframe_respond(&c->frame, t->request, a);
 }
 
 // ---- OffsetDelete
@@ -136,7 +136,7 @@ void kcoord_on_offset_delete(struct kgroup_coord *c, const struct kcoord_request
     if (error) {
         struct offset_delete_response *a = kframe_make(&c->frame, &kmsg_offset_delete_response, 1);
         a->error_code = error;
-        kframe_answer(&c->frame, r, a);
+        kframe_respond(&c->frame, r, a);
         return;
     }
     int32_t n = 0;
@@ -186,7 +186,7 @@ void kremove_answer_offsets(struct kgroup_coord *c, const struct kwaiter *t)
             to->partitions[k].error_code = *error++;
         }
     }
-    kframe_answer(&c->frame, t->request, a);
+    kframe_respond(&c->frame, t->request, a);
 }
 
 // ---- topics and time

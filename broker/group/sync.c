@@ -16,7 +16,7 @@ void ksync_answer(struct kgroup_coord *c, const struct kcoord_request *r, const 
         a->protocol_name = arena_copy(&c->frame.mem, m->group->protocol);
         a->assignment = arena_copy(&c->frame.mem, m->assignment);
     }
-    kframe_answer(&c->frame, r, a);
+    kframe_respond(&c->frame, r, a);
 }
 
 // Who is not named gets nothing to do.
@@ -106,7 +106,7 @@ void kcoord_on_heartbeat(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct heartbeat_request *q = r->msg;
     struct heartbeat_response *a = kframe_make(&c->frame, &kmsg_heartbeat_response, 1);
-    kframe_answer(&c->frame, r, a);
+    kframe_respond(&c->frame, r, a);
     a->error_code = kcoord_status(c, q->group_id, false);
     if (a->error_code) {
         if (a->error_code == KERR_COORDINATOR_LOAD_IN_PROGRESS) {
@@ -173,7 +173,7 @@ void kcoord_on_leave_group(struct kgroup_coord *c, const struct kcoord_request *
                                 : KERR_UNKNOWN_MEMBER_ID};
         }
     }
-    kframe_answer(&c->frame, r, a);
+    kframe_respond(&c->frame, r, a);
 }
 
 // Java: GroupCoordinator.onExpireHeartbeat

@@ -227,7 +227,7 @@ static void append(struct plog *log, const struct kbatch *b, int32_t leader_epoc
     r->base_offset = next_offset(log);
     r->last_offset = r->base_offset + b->last_delta;
     r->append_time_ms = log->conf.log_append_time ? b->max_timestamp : -1;
-    kbatch_place((uint8_t *)(uintptr_t)b->bytes.p, r->base_offset, leader_epoch);
+    kbatch_assign_offset((uint8_t *)(uintptr_t)b->bytes.p, r->base_offset, leader_epoch);
     if (n > GATHER_MAX) {
         r->error = write_batches(log, b->bytes, now);
     } else {
@@ -303,12 +303,12 @@ void plog_end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epo
     be16_put(key + 2, t->commit);
     be32_put(value + 2, (uint32_t)t->coordinator_epoch);
     struct buf b = {0};
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     kbatch_begin(&m, &b, KBATCH_CONTROL | KBATCH_TRANSACTIONAL, now.ms);
     kbatch_set_producer(&m, t->producer_id, t->producer_epoch, -1);
     kbatch_put(&m, slice_of(key, sizeof(key)), slice_of(value, sizeof(value)), now.ms);
     kbatch_end(&m);
-    kbatch_place(b.p, log->end, leader_epoch);
+    kbatch_assign_offset(b.p, log->end, leader_epoch);
     r->base_offset = r->last_offset = log->end;
     r->error = write_batches(log, buf_slice(&b), now);
     buf_fini(&b);
@@ -341,7 +341,7 @@ void plog_append_as_follower(struct plog *log, struct slice batches, struct wall
     enum err e = ERR_OK;
     while (in.n && !(e = kbatch_next(&in, &b))) {
         if (b.base_offset < next || b.base_offset > PLOG_OFFSET_MAX || b.last_delta < 0 ||
-            !kbatch_sum_is_right(&b)) {
+            !kbatch_crc_is_valid(&b)) {
             e = ERR_MALFORMED;
             break;
         }

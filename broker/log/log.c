@@ -152,13 +152,13 @@ struct plog_state plog_state(const struct plog *log)
     return s;
 }
 
-size_t plog_senders(const struct plog *log, struct plog_sender **v)
+size_t plog_list_producers(const struct plog *log, struct plog_producer_info **v)
 {
     size_t n = log->producers.n;
     *v = mem_alloc(n * sizeof(**v));
     for (size_t i = 0; i < n; i++) {
         const struct plog_producer *p = &log->producers.v[i];
-        (*v)[i] = (struct plog_sender){
+        (*v)[i] = (struct plog_producer_info){
             .id = p->id,
             .last_ms = p->last_ms,
             .txn_start = p->txn_start,

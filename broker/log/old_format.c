@@ -63,7 +63,7 @@ static enum err each_inner(int8_t magic, const struct message *outer, struct sli
         if (b.magic != magic || old_codec(&b) != KBATCH_PLAIN) {
             return ERR_INVALID;
         }
-        e = kbatch_sum_is_right(&b) ? read_old(&b, &m) : ERR_CORRUPT;
+        e = kbatch_crc_is_valid(&b) ? read_old(&b, &m) : ERR_CORRUPT;
         if (!e) {
             m.offset = (int64_t)((uint64_t)m.offset + shift);
             m.time_ms = outer->append_time ? outer->time_ms : m.time_ms;
@@ -138,7 +138,7 @@ static enum err each_new(const struct kbatch *b, struct reader *r)
 // ---- from a producer
 
 struct upgrade {
-    struct kbatch_maker maker; // not begun while it has no records
+    struct kbatch_builder maker; // not begun while it has no records
     struct buf *out;
 };
 
@@ -165,7 +165,7 @@ static enum err take_sent(struct slice messages, struct reader *r, enum kbatch_c
         if (b.magic != first.magic || (!is_first && (*codec || old_codec(&b)))) {
             return ERR_INVALID;
         }
-        e = kbatch_sum_is_right(&b) ? each_old(&b, r) : ERR_CORRUPT;
+        e = kbatch_crc_is_valid(&b) ? each_old(&b, r) : ERR_CORRUPT;
         if (e) {
             return e;
         }
@@ -307,7 +307,7 @@ enum err plog_to_old(struct slice batches, int8_t format, int64_t from, size_t m
         if (b.magic <= format) {
             buf_put_slice(out, b.bytes);
             r.stopped = !keep(&d, out->n - b.bytes.n);
-        } else if (!kbatch_sum_is_right(&b)) {
+        } else if (!kbatch_crc_is_valid(&b)) {
             e = ERR_CORRUPT; // the new checksums would hide it
         } else if (!(b.attributes & KBATCH_CONTROL)) {
             e = b.magic < KBATCH_MAGIC ? each_old(&b, &r) : each_new(&b, &r);

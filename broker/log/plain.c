@@ -6,7 +6,7 @@
 
 static enum err unpack(const struct kbatch *b, struct buf *memory, struct buf *out)
 {
-    if (!kbatch_sum_is_right(b)) {
+    if (!kbatch_crc_is_valid(b)) {
         return ERR_CORRUPT; // a new checksum would hide that
     }
     if (b->magic < KBATCH_MAGIC) {

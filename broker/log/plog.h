@@ -29,7 +29,7 @@
 
 enum { PLOG_TOPIC_MAX = 249, PLOG_CLUSTER_ID_MAX = 64 };
 
-// ---- a log directory ------------------------------------------------------------------------
+// ---- a log directory ----------------------------------------------------------------------------
 
 struct plog_dir;
 
@@ -69,7 +69,7 @@ must_check enum err plog_dir_checkpoint(struct plog_dir *d);
 // broker's epoch (-1: none), if every log was closed cleanly. Frees *d in any case. [disk]
 enum err plog_dir_close(struct plog_dir **d, bool clean, int64_t broker_epoch);
 
-// ---- a log ----------------------------------------------------------------------------------
+// ---- a log --------------------------------------------------------------------------------------
 
 struct plog;
 
@@ -136,9 +136,9 @@ struct plog_state {
 
 struct plog_state plog_state(const struct plog *log); // [memory]
 
-// ---- append ---------------------------------------------------------------------------------
+// ---- append -------------------------------------------------------------------------------------
 
-struct plog_blamed {
+struct plog_record_error {
     int32_t index; // of a record in its batch
     const char *why;
 };
@@ -150,7 +150,7 @@ struct plog_appended {
     bool duplicate;         // stored before: offsets and time are the old ones, nothing is written
     const char *why;        // a static text about the error; NULL: there are no details
     // The records that caused the error, up to a limit. The caller frees the array.
-    struct plog_blamed *blamed;
+    struct plog_record_error *blamed;
     int32_t blamed_n;
 };
 
@@ -206,7 +206,7 @@ struct plog_txn {
 void plog_end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epoch, struct wall now,
                   struct plog_appended *r);
 
-// ---- read -----------------------------------------------------------------------------------
+// ---- read ---------------------------------------------------------------------------------------
 
 // Whole batches in one file, which stays readable until plog_range_free(), whatever happens to the
 // log meanwhile. n == 0: nothing to read, and nothing to free.
@@ -270,18 +270,19 @@ must_check enum err plog_each_aborted(struct plog *log, int64_t from, int64_t to
                                                    int64_t first_offset),
                                       void *ctx);
 
-// ---- offsets --------------------------------------------------------------------------------
+// ---- offsets ------------------------------------------------------------------------------------
 
 enum { PLOG_LATEST = -1, PLOG_EARLIEST = -2, PLOG_MAX_TIMESTAMP = -3 }; // instead of a timestamp
 
-struct plog_spot {
+struct plog_timestamp_offset {
     int64_t offset, timestamp_ms; // -1, -1: there is none
     int32_t leader_epoch;         // -1: not known
 };
 
 // For ListOffsets: the first record whose timestamp is not below the wanted one, and below offset
 // `limit`; or one of the values above, LATEST being `limit` itself. [cache]
-int16_t plog_find_time(struct plog *log, int64_t timestamp_ms, int64_t limit, struct plog_spot *s);
+int16_t plog_find_time(struct plog *log, int64_t timestamp_ms, int64_t limit,
+                       struct plog_timestamp_offset *s);
 
 struct plog_epoch_end {
     int32_t epoch;
@@ -296,10 +297,10 @@ void plog_copy_epochs(const struct plog *log, struct plog_epochs *to);
 // This replica has become leader with this epoch; its first record will be at the end. [memory]
 void plog_begin_epoch(struct plog *log, int32_t epoch);
 
-// ---- producers ------------------------------------------------------------------------------
+// ---- producers ----------------------------------------------------------------------------------
 
 // A producer with an id that has written here.
-struct plog_sender {
+struct plog_producer_info {
     int64_t id;
     int64_t last_ms;                          // the time of its last batch
     int64_t txn_start;                        // first offset of its open transaction; -1: none
@@ -308,9 +309,9 @@ struct plog_sender {
 };
 
 // Returns the number of producers. *v is an array for the caller to free. [memory]
-size_t plog_senders(const struct plog *log, struct plog_sender **v);
+size_t plog_list_producers(const struct plog *log, struct plog_producer_info **v);
 
-// ---- changing the offsets -------------------------------------------------------------------
+// ---- changing the offsets -----------------------------------------------------------------------
 
 // Retention and compaction stay below the high watermark, which is checkpointed. [memory]
 void plog_set_high_watermark(struct plog *log, int64_t offset);
@@ -323,12 +324,12 @@ must_check enum err plog_truncate(struct plog *log, int64_t offset);
 // Removes everything; the next record gets `offset`. [disk]
 must_check enum err plog_reset(struct plog *log, int64_t offset);
 
-// ---- retention, compaction and sync ---------------------------------------------------------
+// ---- retention, compaction and sync -------------------------------------------------------------
 
 // Retention by time, size and log start; forgets idle producers. Segments are deleted at once
 // (file.delete.delay.ms has no use here): ranges keep their files open. Call it every few minutes.
 // [disk, if there is anything to remove]
-must_check enum err plog_tend(struct plog *log, struct wall now);
+must_check enum err plog_apply_retention(struct plog *log, struct wall now);
 
 // Compaction of a topic with cleanup.policy=compact, beside the log's other calls like syncing
 // below. Of each key only the last record stays. It takes segments that are synced, below the high

@@ -259,7 +259,8 @@ bool plog_range_try_free(struct plog_range *r)
 
 // ---- timestamps
 
-static enum err scan_for(const struct kbatch *b, int64_t ms, int64_t from, struct plog_spot *spot)
+static enum err scan_for(const struct kbatch *b, int64_t ms, int64_t from,
+                         struct plog_timestamp_offset *spot)
 {
     struct plog_scan scan = {0};
     struct plog_scanned r;
@@ -280,7 +281,8 @@ static enum err scan_for(const struct kbatch *b, int64_t ms, int64_t from, struc
 
 // The first record of the batch, from offset `from` on, that is not older than ms; false: there is
 // none, for the batch's greatest timestamp may belong to a record that is deleted.
-static bool find_record(const struct kbatch *b, int64_t ms, int64_t from, struct plog_spot *spot)
+static bool find_record(const struct kbatch *b, int64_t ms, int64_t from,
+                        struct plog_timestamp_offset *spot)
 {
     struct buf upgraded = {0};
     struct kbatch readable = *b;
@@ -293,7 +295,7 @@ static bool find_record(const struct kbatch *b, int64_t ms, int64_t from, struct
     buf_fini(&upgraded);
     spot->leader_epoch = b->leader_epoch;
     if (e == ERR_NOTFOUND) {
-        *spot = (struct plog_spot){-1, -1, -1};
+        *spot = (struct plog_timestamp_offset){-1, -1, -1};
     } else if (e) { // the batch as a whole is all that is known
         spot->offset = b->base_offset > from ? b->base_offset : from;
         spot->timestamp_ms = b->max_timestamp;
@@ -302,7 +304,7 @@ static bool find_record(const struct kbatch *b, int64_t ms, int64_t from, struct
 }
 
 static enum err find_in_segment(struct plog *log, struct plog_segment *s, int64_t ms,
-                                struct plog_spot *spot)
+                                struct plog_timestamp_offset *spot)
 {
     struct plog_file *f;
     enum err e = plog_segment_file(s, log->env, log->path, &f);
@@ -349,7 +351,7 @@ static enum err extend_peaks(struct plog *log, int64_t ms, int64_t *peak)
 }
 
 // A negative ms finds the record with the greatest timestamp.
-static enum err find_time(struct plog *log, int64_t ms, struct plog_spot *spot)
+static enum err find_time(struct plog *log, int64_t ms, struct plog_timestamp_offset *spot)
 {
     int64_t peak;
     enum err e = extend_peaks(log, ms < 0 ? INT64_MAX : ms, &peak);
@@ -368,9 +370,10 @@ static enum err find_time(struct plog *log, int64_t ms, struct plog_spot *spot)
     return e;
 }
 
-int16_t plog_find_time(struct plog *log, int64_t timestamp_ms, int64_t limit, struct plog_spot *s)
+int16_t plog_find_time(struct plog *log, int64_t timestamp_ms, int64_t limit,
+                       struct plog_timestamp_offset *s)
 {
-    *s = (struct plog_spot){-1, -1, -1};
+    *s = (struct plog_timestamp_offset){-1, -1, -1};
     if (timestamp_ms == PLOG_LATEST || timestamp_ms == PLOG_EARLIEST) {
         s->offset = timestamp_ms == PLOG_LATEST ? limit : log->start;
         s->leader_epoch = timestamp_ms == PLOG_LATEST ? plog_epochs_latest(&log->epochs)
@@ -385,7 +388,7 @@ int16_t plog_find_time(struct plog *log, int64_t timestamp_ms, int64_t limit, st
         return failed(log, e, log->start);
     }
     if (s->offset >= limit) {
-        *s = (struct plog_spot){-1, -1, -1};
+        *s = (struct plog_timestamp_offset){-1, -1, -1};
     }
     return KERR_NONE;
 }

@@ -51,7 +51,7 @@ enum err plog_rebuild(struct plog *log, struct plog_segment *s, int64_t check_fr
         }
         if (kbatch_last_offset(&b) >= check_from) {
             e = plog_walk_peek(&w, true, &b);
-            e = e || kbatch_sum_is_right(&b) ? e : ERR_CORRUPT;
+            e = e || kbatch_crc_is_valid(&b) ? e : ERR_CORRUPT;
             if (e) {
                 break;
             }

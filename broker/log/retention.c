@@ -38,7 +38,7 @@ static enum err count_old(struct plog *log, struct wall now, size_t *n)
     return ERR_OK;
 }
 
-enum err plog_tend(struct plog *log, struct wall now)
+enum err plog_apply_retention(struct plog *log, struct wall now)
 {
     if (log->failed) {
         return ERR_IO;

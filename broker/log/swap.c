@@ -102,7 +102,7 @@ static enum err end_of(struct plog *log, const struct plog_listed *f, int64_t *e
     plog_walk_init(&w, file, 0, f->size, false);
     *end = f->name.offset;
     while (!(e = plog_walk_peek(&w, true, &b))) {
-        if (!plog_batch_follows(&b, w.at, *end, PLOG_OFFSET_MAX) || !kbatch_sum_is_right(&b)) {
+        if (!plog_batch_follows(&b, w.at, *end, PLOG_OFFSET_MAX) || !kbatch_crc_is_valid(&b)) {
             e = ERR_CORRUPT;
             break;
         }

@@ -81,7 +81,7 @@ static int16_t check_header(const struct check *c)
     if (b->bytes.n > (size_t)c->conf->max_message_bytes) {
         return KERR_MESSAGE_TOO_LARGE;
     }
-    if (!kbatch_sum_is_right(b)) {
+    if (!kbatch_crc_is_valid(b)) {
         return KERR_CORRUPT_MESSAGE;
     }
     bool good = b->count > 0 && b->count - 1 == b->last_delta &&
@@ -124,7 +124,7 @@ static void add_record_error(struct check *c, int32_t index, int16_t error, cons
     if (c->v->record_errors > 0 && !c->conf->internal) { // internal writers need no details
         c->v->record_errors--;
         mem_grow((void **)&r->blamed, &c->blamed_cap, (size_t)r->blamed_n + 1, sizeof(*r->blamed));
-        r->blamed[r->blamed_n++] = (struct plog_blamed){index, why};
+        r->blamed[r->blamed_n++] = (struct plog_record_error){index, why};
     }
 }
 

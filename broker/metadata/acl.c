@@ -56,7 +56,7 @@ static bool is_for(const struct kacl *a, const struct kacl_case *c)
            (slice_eq_str(a->host, "*") || slice_eq(a->host, c->host));
 }
 
-void kacl_hear(struct kacl_case *c, const struct kacl *rules, int32_t n)
+void kacl_apply(struct kacl_case *c, const struct kacl *rules, int32_t n)
 {
     c->any |= n > 0;
     for (int32_t i = 0; i < n; i++) {

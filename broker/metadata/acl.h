@@ -57,7 +57,7 @@ struct kacl_case {
     bool any, allowed, denied;
 };
 
-void kacl_hear(struct kacl_case *c, const struct kacl *rules, int32_t n);
+void kacl_apply(struct kacl_case *c, const struct kacl *rules, int32_t n);
 // everyone: what holds for a resource without rules.
 bool kacl_decide(const struct kacl_case *c, bool everyone);
 

@@ -26,7 +26,7 @@ struct slice kbroker_config_path(const struct kmetadata *meta, struct slice name
 struct kconfig kbroker_config_stored(const struct kmetadata *meta, struct slice path)
 {
     const struct kentity *e = kentities_get(&meta->entities, path);
-    return e ? (struct kconfig){e->is->settings, e->is->settings_n} : (struct kconfig){0};
+    return e ? (struct kconfig){e->image->settings, e->image->settings_n} : (struct kconfig){0};
 }
 
 // ---- in force
@@ -66,7 +66,7 @@ void kbroker_config_fini(struct kmetadata *meta)
     forget(&meta->config);
 }
 
-void kbroker_config_on_news(struct kmetadata *meta)
+void kbroker_config_reload(struct kmetadata *meta)
 {
     forget(&meta->config);
     put_in_force(meta);

@@ -23,7 +23,7 @@ struct kbroker_config {
 void kbroker_config_init(struct kmetadata *meta);
 void kbroker_config_fini(struct kmetadata *meta);
 // Puts what is stored in force. After news of a broker's settings.
-void kbroker_config_on_news(struct kmetadata *meta);
+void kbroker_config_reload(struct kmetadata *meta);
 // Whether it is a broker's path among the entities.
 bool kbroker_config_is(struct slice path);
 

@@ -17,7 +17,7 @@ void kentities_init(struct kentities *es, uint64_t seed)
 void kentity_free(struct kentity **e)
 {
     if (*e) {
-        kcluster_news_free(&(*e)->told);
+        kcluster_update_free(&(*e)->update);
         mem_free(*e);
         *e = NULL;
     }
@@ -60,18 +60,19 @@ const struct kentity *kentities_get(const struct kentities *es, struct slice pat
 // A rule that cannot be read must not open anything, so it denies its principal everything.
 static void read_acls(struct kmetadata *meta, struct kentity *e)
 {
-    struct kacl *all = arena_alloc(&e->told->mem, (size_t)(e->is->settings_n + 1) * sizeof(*all));
-    for (int32_t i = 0; i < e->is->settings_n; i++) {
-        const struct kcluster_setting *s = &e->is->settings[i];
+    struct kacl *all =
+        arena_alloc(&e->update->mem, (size_t)(e->image->settings_n + 1) * sizeof(*all));
+    for (int32_t i = 0; i < e->image->settings_n; i++) {
+        const struct kcluster_setting *s = &e->image->settings[i];
         if (!kacl_read(s->key, s->value, &all[i])) {
             log_warn(&meta->env->log,
                      "%.*s has a malformed rule, which denies everything: %.*s %.*s",
-                     SLICE_ARG(e->is->name), SLICE_ARG(s->key), SLICE_ARG(s->value));
+                     SLICE_ARG(e->image->name), SLICE_ARG(s->key), SLICE_ARG(s->value));
             all[i] = (struct kacl){s->key, SLICE_LIT("*"), KACL_ALL, KACL_DENY};
         }
     }
     e->acls = all;
-    e->acls_n = e->is->settings_n;
+    e->acls_n = e->image->settings_n;
 }
 
 struct kentity *kentities_remove(struct kentities *es, struct slice path)
@@ -83,12 +84,12 @@ struct kentity *kentities_remove(struct kentities *es, struct slice path)
     return (struct kentity *)x;
 }
 
-struct kentity *kentities_put(struct kmetadata *meta, struct kcluster_news *n)
+struct kentity *kentities_put(struct kmetadata *meta, struct kcluster_update *n)
 {
     struct kentity *e = mem_alloc(sizeof(*e));
-    *e = (struct kentity){.name.name = n->topic->name, .told = n, .is = n->topic};
+    *e = (struct kentity){.name.name = n->topic->name, .update = n, .image = n->topic};
     knames_put(&meta->entities.table, &e->name);
-    if (slice_has_prefix(e->is->name, of_acls)) {
+    if (slice_has_prefix(e->image->name, of_acls)) {
         read_acls(meta, e);
     }
     return e;
@@ -106,9 +107,9 @@ const struct kentity **kentities_sorted(const struct kentities *es, struct arena
 
 struct slice kentity_value(const struct kentity *e, const char *key)
 {
-    for (int32_t i = 0; e && i < e->is->settings_n; i++) {
-        if (slice_eq_str(e->is->settings[i].key, key)) {
-            return e->is->settings[i].value;
+    for (int32_t i = 0; e && i < e->image->settings_n; i++) {
+        if (slice_eq_str(e->image->settings[i].key, key)) {
+            return e->image->settings[i].value;
         }
     }
     return SLICE_NULL;

@@ -11,8 +11,8 @@ struct kmetadata;
 
 struct kentity {
     struct kname name; // first: its path below /config, such as users/U/clients/C
-    struct kcluster_news *told;
-    const struct kcluster_topic *is;
+    struct kcluster_update *update;
+    const struct kcluster_topic *image;
     const struct kacl *acls; // of a resource, whose path is like acls/prefixed/Topic/T
     int32_t acls_n;
 };
@@ -23,8 +23,8 @@ struct kentities {
 
 void kentities_init(struct kentities *es, uint64_t seed);
 void kentities_fini(struct kentities *es);
-struct kentity *kentities_put(struct kmetadata *meta, struct kcluster_news *n); // takes n
-struct kentity *kentities_remove(struct kentities *es, struct slice path);      // NULL: none
+struct kentity *kentities_put(struct kmetadata *meta, struct kcluster_update *n); // takes n
+struct kentity *kentities_remove(struct kentities *es, struct slice path);        // NULL: none
 void kentity_free(struct kentity **e); // a removed one, or NULL
 const struct kentity *kentities_get(const struct kentities *es, struct slice path); // NULL: none
 // All of them, sorted by path, in memory of the arena. The last one is NULL.

@@ -9,7 +9,7 @@ static bool replaces(const struct kcluster_partition *is, const struct kcluster_
 
 const struct kcluster_partition *kleaders_latest(const struct ktopic *t, int32_t index)
 {
-    const struct kcluster_partition *stored = &t->is->partitions[index];
+    const struct kcluster_partition *stored = &t->image->partitions[index];
     const struct kcluster_partition *requested = t->partitions[index].requested;
     return requested && replaces(requested, stored) ? requested : stored;
 }
@@ -71,12 +71,12 @@ void kleaders_update(struct ktopic *t, int32_t index, int32_t self, struct kclus
 
 bool kleaders_are_ready(const struct kmetadata *meta, const struct ktopic *t, int32_t n)
 {
-    if (!t || t->is->partitions_n < n) {
+    if (!t || t->image->partitions_n < n) {
         return false;
     }
     for (int32_t i = 0; i < n; i++) {
-        int32_t leader = t->is->partitions[i].leader;
-        if (leader < 0 || (leader == meta->self.id && t->partitions[i].state != KPARTITION_OPEN)) {
+        int32_t leader = t->image->partitions[i].leader;
+        if (leader < 0 || (leader == meta->self.id && t->partitions[i].state != KREPLICA_OPEN)) {
             return false;
         }
     }
@@ -87,7 +87,7 @@ bool kleaders_include_self(const struct kmetadata *meta)
 {
     size_t at = 0;
     for (struct kname *x; (x = knames_next(&meta->topics.table, &at));) {
-        const struct kcluster_topic *t = ((struct ktopic *)x)->is;
+        const struct kcluster_topic *t = ((struct ktopic *)x)->image;
         for (int32_t i = 0; i < t->partitions_n; i++) {
             if (t->partitions[i].leader == meta->self.id) {
                 return true;

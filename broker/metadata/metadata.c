@@ -16,15 +16,16 @@ void kmetadata_fini(struct kmetadata *meta)
 {
     ktopics_fini(&meta->topics);
     kentities_fini(&meta->entities);
-    kcluster_news_free(&meta->brokers);
+    kcluster_update_free(&meta->brokers);
     kbroker_config_fini(meta);
 }
 
-static void apply_topic(struct kmetadata *meta, struct kcluster_news *n, struct kmetadata_delta *d)
+static void apply_topic(struct kmetadata *meta, struct kcluster_update *n,
+                        struct kmetadata_delta *d)
 {
     struct ktopic *t = ktopics_get(&meta->topics, n->topic->name);
     // While the coordination service was away, another topic may have taken the name.
-    if (t && (n->type == KCLUSTER_GONE || n->topic->created != t->is->created)) {
+    if (t && (n->type == KCLUSTER_TOPIC_DELETED || n->topic->created != t->image->created)) {
         ktopics_remove(&meta->topics, t);
         d->removed_topic = t;
     }
@@ -33,7 +34,8 @@ static void apply_topic(struct kmetadata *meta, struct kcluster_news *n, struct 
     }
 }
 
-static void apply_entity(struct kmetadata *meta, struct kcluster_news *n, struct kmetadata_delta *d)
+static void apply_entity(struct kmetadata *meta, struct kcluster_update *n,
+                         struct kmetadata_delta *d)
 {
     d->removed_entity = kentities_remove(&meta->entities, n->topic->name);
     if (n->topic->settings_version) {
@@ -42,12 +44,12 @@ static void apply_entity(struct kmetadata *meta, struct kcluster_news *n, struct
     }
     d->settings = kbroker_config_is(n->topic->name);
     if (d->settings) {
-        kbroker_config_on_news(meta);
+        kbroker_config_reload(meta);
         ktopics_configure(meta);
     }
 }
 
-struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_news *n)
+struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_update *n)
 {
     struct kmetadata_delta d = {.spent = n};
     meta->version++;
@@ -72,5 +74,5 @@ void kmetadata_delta_fini(struct kmetadata_delta *d)
 {
     ktopic_free(&d->removed_topic);
     kentity_free(&d->removed_entity);
-    kcluster_news_free(&d->spent);
+    kcluster_update_free(&d->spent);
 }

@@ -23,10 +23,10 @@ struct kmetadata {
     struct kbroker_config config; // has the settings in force, to which `set` of all parts points
     struct ktopics topics;
     struct kentities entities;
-    struct kcluster_news *brokers; // the latest; NULL: none yet
-    int32_t controller;            // -1: none
-    bool ready;                    // it is complete, so requests are served
-    uint64_t version;              // grows with each change
+    struct kcluster_update *brokers; // the latest; NULL: none yet
+    int32_t controller;              // -1: none
+    bool ready;                      // it is complete, so requests are served
+    uint64_t version;                // grows with each change
 };
 
 // What is removed is no longer in the tables, and stays valid until kmetadata_delta_fini().
@@ -35,7 +35,7 @@ struct kmetadata_delta {
     struct kentity *removed_entity, *entity; // a changed one is removed and added
     bool brokers, controller, became_ready;
     bool settings; // of this broker, and so perhaps of all topics
-    struct kcluster_news *spent;
+    struct kcluster_update *spent;
 };
 
 // `file` has the settings of server.properties.
@@ -43,5 +43,6 @@ void kmetadata_init(struct kmetadata *meta, struct kloop *loop, const struct kse
                     struct kbroker_self self);
 void kmetadata_fini(struct kmetadata *meta);
 
-struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_news *n); // takes n
+struct kmetadata_delta kmetadata_apply(struct kmetadata *meta,
+                                       struct kcluster_update *n); // takes n
 void kmetadata_delta_fini(struct kmetadata_delta *d);

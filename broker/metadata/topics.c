@@ -82,7 +82,7 @@ void ktopic_free(struct ktopic **tp)
         mem_free(t->partitions[i].requested);
     }
     mem_free(t->partitions);
-    kcluster_news_free(&t->told);
+    kcluster_update_free(&t->update);
     mem_free(t);
     *tp = NULL;
 }
@@ -136,20 +136,20 @@ struct ktopic **ktopics_sorted(const struct ktopics *ts, struct arena *a)
 static void configure(struct kmetadata *meta, struct ktopic *t)
 {
     t->conf = meta->set->topic;
-    for (int32_t i = 0; i < t->is->settings_n; i++) {
-        const struct kcluster_setting *s = &t->is->settings[i];
+    for (int32_t i = 0; i < t->image->settings_n; i++) {
+        const struct kcluster_setting *s = &t->image->settings[i];
         const struct ksetting *k = ktopic_setting_find(s->key);
         struct buf why = {0};
         if (k && !ktopic_conf_set(&t->conf, k, s->value, &why)) {
             log_warn(&meta->env->log, "topic %.*s: %.*s; the broker's default is used",
-                     SLICE_ARG(t->is->name), SLICE_ARG(buf_slice(&why)));
+                     SLICE_ARG(t->image->name), SLICE_ARG(buf_slice(&why)));
         }
         buf_fini(&why);
     }
 }
 
-struct ktopic *ktopics_put(struct kmetadata *meta, struct kcluster_news *n,
-                           struct kcluster_news **former)
+struct ktopic *ktopics_put(struct kmetadata *meta, struct kcluster_update *n,
+                           struct kcluster_update **former)
 {
     struct ktopic *t = ktopics_get(&meta->topics, n->topic->name);
     if (!t) {
@@ -159,30 +159,31 @@ struct ktopic *ktopics_put(struct kmetadata *meta, struct kcluster_news *n,
         add_folded(&meta->topics, t);
     }
     forget_id(&meta->topics, t);
-    struct kcluster_news *old = t->told;
-    t->told = n;
-    t->is = n->topic;
-    t->name.name = t->is->name;
+    struct kcluster_update *old = t->update;
+    t->update = n;
+    t->image = n->topic;
+    t->name.name = t->image->name;
     struct kmsg_uuid id;
-    memcpy(id.bytes, t->is->id, sizeof(id.bytes));
+    memcpy(id.bytes, t->image->id, sizeof(id.bytes));
     if (!ktopic_id_is_null(&id) && !ktopics_get_id(&meta->topics, &id)) {
         t->has_id = true;
-        t->id.name = slice_of(t->is->id, sizeof(t->is->id));
+        t->id.name = slice_of(t->image->id, sizeof(t->image->id));
         knames_put(&meta->topics.ids, &t->id);
     }
     t->forgotten = false;
     meta->topics.replicas_here -= t->replicas_here;
-    t->replicas_here = kbrokers_count_own(meta, t->is->partitions, t->is->partitions_n);
+    t->replicas_here = kbrokers_count_own(meta, t->image->partitions, t->image->partitions_n);
     meta->topics.replicas_here += t->replicas_here;
-    if (!old || old->topic->settings_version != t->is->settings_version) {
-        kconfig_warn(meta, t->is->name, (struct kconfig){t->is->settings, t->is->settings_n});
+    if (!old || old->topic->settings_version != t->image->settings_version) {
+        kconfig_warn(meta, t->image->name,
+                     (struct kconfig){t->image->settings, t->image->settings_n});
     }
     configure(meta, t);
-    if (t->is->partitions_n > t->partitions_n) {
+    if (t->image->partitions_n > t->partitions_n) {
         t->partitions =
-            mem_realloc(t->partitions, (size_t)t->is->partitions_n * sizeof(*t->partitions));
+            mem_realloc(t->partitions, (size_t)t->image->partitions_n * sizeof(*t->partitions));
     }
-    while (t->partitions_n < t->is->partitions_n) {
+    while (t->partitions_n < t->image->partitions_n) {
         t->partitions[t->partitions_n++] = (struct ktopic_partition){0};
     }
     *former = old;
@@ -190,7 +191,7 @@ struct ktopic *ktopics_put(struct kmetadata *meta, struct kcluster_news *n,
 }
 
 void ktopic_set_state(struct kmetadata *meta, struct ktopic *t, int32_t index,
-                      enum kpartition_state state)
+                      enum kreplica_state state)
 {
     t->partitions[index].state = state;
     meta->version++;

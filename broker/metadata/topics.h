@@ -13,7 +13,7 @@
 #include "broker/wire/api.h"
 #include "broker/wire/kmsg.h"
 
-struct kpartition;
+struct kreplica;
 struct kmetadata;
 
 #define KGROUPS_TOPIC "__consumer_offsets"
@@ -24,17 +24,17 @@ enum { KTOPIC_NAME_MAX = 249 };
 // What producers have sent and consumers have got since the start, as far as this broker leads.
 enum { KTRAFFIC_MESSAGES_IN, KTRAFFIC_BYTES_IN, KTRAFFIC_BYTES_OUT, KTRAFFIC_N };
 
-enum kpartition_state {
-    KPARTITION_ELSEWHERE, // not led here
-    KPARTITION_OPENING,
-    KPARTITION_OPEN,
-    KPARTITION_CLOSING, // it goes when its log has gone
-    KPARTITION_BROKEN   // the log could not be opened, or its directory has failed
+enum kreplica_state {
+    KREPLICA_ELSEWHERE, // not led here
+    KREPLICA_OPENING,
+    KREPLICA_OPEN,
+    KREPLICA_CLOSING, // it goes when its log has gone
+    KREPLICA_OFFLINE  // the log could not be opened, or its directory has failed
 };
 
 // What this broker knows of a partition beyond the topic's update.
 struct ktopic_partition {
-    enum kpartition_state state; // of the replica on this broker, as broker/replica reports it
+    enum kreplica_state state; // of the replica on this broker, as broker/replica reports it
     // From a controller of Apache Kafka: see leaders.h.
     struct kcluster_partition *requested; // LeaderAndIsr; NULL: none
     bool stopped;                         // StopReplica: not served here in epochs up to `until`
@@ -43,20 +43,20 @@ struct ktopic_partition {
 };
 
 struct ktopic {
-    struct kname name;               // must be the first member, see names.h
-    struct kname id;                 // in ktopics.ids, if has_id
-    bool has_id;                     // old topics have none
-    struct kcluster_news *told;      // the latest news of it
-    const struct kcluster_topic *is; // the topic in that news
+    struct kname name;                  // must be the first member, see names.h
+    struct kname id;                    // in ktopics.ids, if has_id
+    bool has_id;                        // old topics have none
+    struct kcluster_update *update;     // the latest news of it
+    const struct kcluster_topic *image; // the topic in that news
     struct ktopic_conf conf;
     struct ktopic_partition *partitions;
-    struct kpartition **replicas; // one for each partition; they belong to broker/replica
+    struct kreplica **replicas; // one for each partition; they belong to broker/replica
     int32_t partitions_n, replicas_n;
     int32_t replicas_here;          // partitions with a replica on this broker
     LIST_ENTRY(ktopic) folded_link; // of the topics with the same folded name
     int64_t traffic[KTRAFFIC_N];
-    uint64_t told_in; // the last answer to a Metadata request that has it
-    bool forgotten;   // its logs are deleted, and the cluster knows
+    uint64_t listed_in; // the last answer to a Metadata request that has it
+    bool forgotten;     // its logs are deleted, and the cluster knows
 };
 
 struct ktopics {
@@ -76,12 +76,12 @@ bool ktopic_id_is_null(const struct kmsg_uuid *id);
 struct ktopic **ktopics_sorted(const struct ktopics *ts, struct arena *a);
 
 // Takes an update of type TOPIC. *former becomes the update that it replaces, or NULL.
-struct ktopic *ktopics_put(struct kmetadata *meta, struct kcluster_news *n,
-                           struct kcluster_news **former);
+struct ktopic *ktopics_put(struct kmetadata *meta, struct kcluster_update *n,
+                           struct kcluster_update **former);
 void ktopics_remove(struct ktopics *ts, struct ktopic *t);
 void ktopic_free(struct ktopic **t); // a removed one without replicas, or NULL
 void ktopic_set_state(struct kmetadata *meta, struct ktopic *t, int32_t index,
-                      enum kpartition_state state);
+                      enum kreplica_state state);
 // The defaults of topics have changed.
 void ktopics_configure(struct kmetadata *meta);
 

@@ -282,7 +282,7 @@ static bool check_rates(struct knet *net, struct kconn *c)
     if (ms) {
         log_some(&net->env->log, LOG_INFO, LOG_ONE, 0,
                  "new connections wait because of max.connection.creation.rate=%.0f", slower->rate);
-        kthrottle_hold(net, c, ms);
+        kquotas_hold(net, c, ms);
     }
     return true;
 }

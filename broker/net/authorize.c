@@ -11,39 +11,39 @@
 
 enum { VERSION_MANY_GROUPS = 8 }; // of OffsetFetch
 
-struct kaccess_denied {
+struct kdenied {
     const struct kaccess_rule *rule;
     const struct kmsg_field *list; // of the request
     uint8_t *items;
     int32_t n;
     int16_t error;
-    struct kaccess_denied *next;
+    struct kdenied *next;
 };
 
-const char *kaccess_user(const struct krequest *r)
+const char *krequest_user(const struct krequest *r)
 {
-    return r->conn && r->conn->auth.user ? r->conn->auth.user : "ANONYMOUS";
+    return r->conn && r->conn->login.user ? r->conn->login.user : "ANONYMOUS";
 }
 
 struct kprincipal krequest_principal(const struct krequest *r)
 {
-    return (struct kprincipal){kaccess_user(r), r->conn ? r->conn->ip : "",
+    return (struct kprincipal){krequest_user(r), r->conn ? r->conn->ip : "",
                                r->conn ? r->conn->serial : 0};
 }
 
-bool kaccess(const struct krequest *r, enum kacl_resource type, struct slice name,
-             enum kacl_operation operation)
+bool krequest_may(const struct krequest *r, enum kacl_resource type, struct slice name,
+                  enum kacl_operation operation)
 {
     struct knet *net = r->net;
     return kauthorize(net->auth, krequest_principal(r), type, name, operation);
 }
 
-int32_t kaccess_bits(const struct krequest *r, enum kacl_resource type, struct slice name,
-                     int32_t all)
+int32_t krequest_operations(const struct krequest *r, enum kacl_resource type, struct slice name,
+                            int32_t all)
 {
     struct knet *net = r->net;
     for (int32_t op = 0; kauthorizer_is_on(net->auth) && op < KACL_OPERATIONS; op++) {
-        if (all & 1 << op && !kaccess(r, type, name, (enum kacl_operation)op)) {
+        if (all & 1 << op && !krequest_may(r, type, name, (enum kacl_operation)op)) {
             all &= ~(1 << op);
         }
     }
@@ -71,7 +71,7 @@ static struct slice name_of(struct knet *net, const struct kmsg_field *list, con
         return *text;
     }
     const struct ktopic *t = id ? ktopics_get_id(&net->meta->topics, id) : NULL;
-    return t ? t->is->name : SLICE_NULL;
+    return t ? t->image->name : SLICE_NULL;
 }
 
 // ---- errors for what was asked
@@ -180,10 +180,10 @@ static void tell_items(struct krequest *r, const struct kmsg_field *from, const 
 }
 
 // Adds errors for the items to the list of the answer.
-static void add_errors(struct krequest *r, const struct kaccess_denied *d, void *answer)
+static void add_errors(struct krequest *r, const struct kdenied *d, void *answer)
 {
     const struct kmsg_field *to =
-        kmsg_field(kapi_response_form(r->api, r->head.version).type, d->rule->told);
+        kmsg_field(kapi_response_form(r->api, r->head.version).type, d->rule->response_list);
     struct kmsg_array *list = kmsg_array(answer, to);
     size_t bytes = (size_t)list->n * to->type->size;
     uint8_t *all = krequest_make(r, to->type, list->n + d->n);
@@ -199,9 +199,9 @@ static void say(struct knet *net, const struct krequest *r, const struct kaccess
                 struct slice name)
 {
     uint64_t subject =
-        hash_bytes(hash_bytes((uint64_t)r->head.key, slice_str(kaccess_user(r))), name);
+        hash_bytes(hash_bytes((uint64_t)r->head.key, slice_str(krequest_user(r))), name);
     log_some(&net->env->log, LOG_INFO, LOG_MANY, subject,
-             "User:%s is denied %s, which needs %s on %s %.*s", kaccess_user(r), r->api->name,
+             "User:%s is denied %s, which needs %s on %s %.*s", krequest_user(r), r->api->name,
              kacl_operation_name(rule->operation), kacl_resource_name(rule->resource),
              SLICE_ARG(name));
 }
@@ -224,15 +224,15 @@ static void refuse_all(struct krequest *r, const struct kaccess_rule *rule, int1
         memcpy((uint8_t *)answer + code->at, &error, sizeof(error));
     }
     for (const struct kaccess_rule *x = r->route->rules; !has_code && x->kind; x++) {
-        if (x->kind == rule->kind && *x->told) {
+        if (x->kind == rule->kind && *x->response_list) {
             const struct kmsg_field *list =
-                kmsg_field(kapi_request_form(r->api, r->head.version).type, x->asked);
+                kmsg_field(kapi_request_form(r->api, r->head.version).type, x->request_list);
             const struct kmsg_array *items = kmsg_array(r->msg, list);
-            struct kaccess_denied d = {x, list, items->v, items->n, error, NULL};
+            struct kdenied d = {x, list, items->v, items->n, error, NULL};
             add_errors(r, &d, answer);
         }
     }
-    krequest_answer(r, answer);
+    krequest_respond(r, answer);
 }
 
 static bool may_item(struct knet *net, const struct krequest *r, const struct kaccess_rule *rule,
@@ -249,7 +249,7 @@ static bool may_item(struct knet *net, const struct krequest *r, const struct ka
         name = resource == KACL_TOPIC ? name : KACL_CLUSTER_NAME;
     }
     if (!name.p ||
-        kaccess(r, (enum kacl_resource)resource, name, (enum kacl_operation)rule->operation)) {
+        krequest_may(r, (enum kacl_resource)resource, name, (enum kacl_operation)rule->operation)) {
         return true; // an unknown id names nothing that could be protected
     }
     *error = error_of(resource);
@@ -262,16 +262,16 @@ static bool may_item(struct knet *net, const struct krequest *r, const struct ka
 }
 
 // room: for so many items, if it is new.
-static struct kaccess_denied *denied_of(struct krequest *r, const struct kaccess_rule *rule,
-                                        const struct kmsg_field *list, int16_t error, int32_t room)
+static struct kdenied *denied_of(struct krequest *r, const struct kaccess_rule *rule,
+                                 const struct kmsg_field *list, int16_t error, int32_t room)
 {
-    struct kaccess_denied *d = r->denied;
+    struct kdenied *d = r->denied;
     while (d && (d->rule != rule || d->error != error)) {
         d = d->next;
     }
     if (!d) {
         d = arena_zalloc(&r->mem, sizeof(*d));
-        *d = (struct kaccess_denied){rule, list, NULL, 0, error, r->denied};
+        *d = (struct kdenied){rule, list, NULL, 0, error, r->denied};
         d->items = arena_alloc(&r->mem, (size_t)room * kmsg_element_size(list));
         r->denied = d;
     }
@@ -282,7 +282,7 @@ static struct kaccess_denied *denied_of(struct krequest *r, const struct kaccess
 static void sift(struct knet *net, struct krequest *r, const struct kaccess_rule *rule)
 {
     const struct kmsg_field *list =
-        kmsg_field(kapi_request_form(r->api, r->head.version).type, rule->asked);
+        kmsg_field(kapi_request_form(r->api, r->head.version).type, rule->request_list);
     int32_t *n = &kmsg_array(r->msg, list)->n, kept = 0;
     uint8_t *items = kmsg_array(r->msg, list)->v;
     size_t size = kmsg_element_size(list);
@@ -293,7 +293,7 @@ static void sift(struct knet *net, struct krequest *r, const struct kaccess_rule
             memmove(items + (size_t)kept++ * size, item, size);
             continue;
         }
-        struct kaccess_denied *d = denied_of(r, rule, list, error, *n - i);
+        struct kdenied *d = denied_of(r, rule, list, error, *n - i);
         memcpy(d->items + (size_t)d->n++ * size, item, size);
     }
     *n = kept;
@@ -306,7 +306,7 @@ static bool is_from_broker(const struct krequest *r)
 
 static bool may_on_cluster(const struct krequest *r, enum kacl_operation op)
 {
-    return kaccess(r, KACL_CLUSTER, KACL_CLUSTER_NAME, op);
+    return krequest_may(r, KACL_CLUSTER, KACL_CLUSTER_NAME, op);
 }
 
 // An operation on the cluster may stand for the one in the table.
@@ -340,7 +340,7 @@ static bool pass(struct knet *net, struct krequest *r, const struct kaccess_rule
     }
     if (is_from_broker(r)) {
         // Clients use the versions before.
-        if (!kaccess(r, KACL_CLUSTER, name, KACL_CLUSTER_ACTION)) {
+        if (!krequest_may(r, KACL_CLUSTER, name, KACL_CLUSTER_ACTION)) {
             say(net, r, rule, name);
             refuse_all(r, rule, KERR_CLUSTER_AUTHORIZATION_FAILED);
             return false;
@@ -365,8 +365,8 @@ static bool pass(struct knet *net, struct krequest *r, const struct kaccess_rule
             return true; // there is no transaction
         }
     }
-    if (kaccess(r, (enum kacl_resource)rule->resource, name,
-                (enum kacl_operation)rule->operation)) {
+    if (krequest_may(r, (enum kacl_resource)rule->resource, name,
+                     (enum kacl_operation)rule->operation)) {
         return true;
     }
     say(net, r, rule, name);
@@ -375,23 +375,23 @@ static bool pass(struct knet *net, struct krequest *r, const struct kaccess_rule
 }
 
 // OffsetFetch without a list of topics asks for all offsets. A group that the client may not
-// describe gets an empty list instead, and kaccess_end() adds its error.
+// describe gets an empty list instead, and kauthorize_response() adds its error.
 static void narrow_offset_fetch(struct krequest *r)
 {
     struct offset_fetch_request *q = r->msg;
     if (r->head.version < VERSION_MANY_GROUPS && !q->topics &&
-        !kaccess(r, KACL_GROUP, q->group_id, KACL_DESCRIBE)) {
+        !krequest_may(r, KACL_GROUP, q->group_id, KACL_DESCRIBE)) {
         q->topics = krequest_make(r, &kmsg_offset_fetch_request_topic, 0);
     }
     for (int32_t i = 0; i < q->groups_n; i++) {
         struct offset_fetch_request_group *g = &q->groups[i];
-        if (!g->topics && !kaccess(r, KACL_GROUP, g->group_id, KACL_DESCRIBE)) {
+        if (!g->topics && !krequest_may(r, KACL_GROUP, g->group_id, KACL_DESCRIBE)) {
             g->topics = krequest_make(r, &kmsg_offset_fetch_request_group_topic, 0);
         }
     }
 }
 
-bool kaccess_begin(struct knet *net, struct krequest *r)
+bool kauthorize_request(struct knet *net, struct krequest *r)
 {
     if (r->too_new || kauthorizer_allows_all(net->auth, krequest_principal(r))) {
         return true;
@@ -413,7 +413,7 @@ static void filter_groups(struct krequest *r, struct list_groups_response *a)
 {
     int32_t kept = 0;
     for (int32_t i = 0; i < a->groups_n; i++) {
-        if (kaccess(r, KACL_GROUP, a->groups[i].group_id, KACL_DESCRIBE)) {
+        if (krequest_may(r, KACL_GROUP, a->groups[i].group_id, KACL_DESCRIBE)) {
             a->groups[kept++] = a->groups[i];
         }
     }
@@ -424,8 +424,8 @@ static void filter_transactions(struct krequest *r, struct list_transactions_res
 {
     int32_t kept = 0;
     for (int32_t i = 0; i < a->transaction_states_n; i++) {
-        if (kaccess(r, KACL_TRANSACTIONAL_ID, a->transaction_states[i].transactional_id,
-                    KACL_DESCRIBE)) {
+        if (krequest_may(r, KACL_TRANSACTIONAL_ID, a->transaction_states[i].transactional_id,
+                         KACL_DESCRIBE)) {
             a->transaction_states[kept++] = a->transaction_states[i];
         }
     }
@@ -437,7 +437,7 @@ static void filter_transactions(struct krequest *r, struct list_transactions_res
 static void filter_offsets(struct krequest *r, struct offset_fetch_response *a)
 {
     const struct offset_fetch_request *q = r->msg;
-    bool may = kaccess(r, KACL_GROUP, q->group_id, KACL_DESCRIBE);
+    bool may = krequest_may(r, KACL_GROUP, q->group_id, KACL_DESCRIBE);
     int16_t error = error_of(may ? KACL_TOPIC : KACL_GROUP);
     int32_t kept = 0;
     if (!may && r->head.version >= 2) {
@@ -445,7 +445,7 @@ static void filter_offsets(struct krequest *r, struct offset_fetch_response *a)
     }
     for (int32_t i = 0; i < a->topics_n; i++) {
         struct offset_fetch_response_topic t = a->topics[i];
-        bool sees = may && kaccess(r, KACL_TOPIC, t.name, KACL_DESCRIBE);
+        bool sees = may && krequest_may(r, KACL_TOPIC, t.name, KACL_DESCRIBE);
         for (int32_t k = 0; !sees && k < t.partitions_n; k++) {
             t.partitions[k] = (struct offset_fetch_response_partition){
                 t.partitions[k].partition_index, -1, -1, SLICE_LIT(""), error};
@@ -462,13 +462,13 @@ static void filter_group(struct krequest *r, bool names_topics,
                          struct offset_fetch_response_group *g)
 {
     int32_t kept = 0;
-    if (!kaccess(r, KACL_GROUP, g->group_id, KACL_DESCRIBE)) {
+    if (!krequest_may(r, KACL_GROUP, g->group_id, KACL_DESCRIBE)) {
         g->error_code = KERR_GROUP_AUTHORIZATION_FAILED;
         g->topics_n = 0;
     }
     for (int32_t i = 0; i < g->topics_n; i++) {
         struct offset_fetch_response_group_topic t = g->topics[i];
-        bool sees = kaccess(r, KACL_TOPIC, t.name, KACL_DESCRIBE);
+        bool sees = krequest_may(r, KACL_TOPIC, t.name, KACL_DESCRIBE);
         for (int32_t k = 0; !sees && k < t.partitions_n; k++) {
             t.partitions[k] = (struct offset_fetch_response_group_topic_partition){
                 t.partitions[k].partition_index, -1, -1, SLICE_LIT(""),
@@ -496,7 +496,7 @@ static void filter_transaction_topics(struct krequest *r, struct describe_transa
         struct describe_transactions_response_state *s = &a->transaction_states[i];
         int32_t kept = 0;
         for (int32_t k = 0; k < s->topics_n; k++) {
-            if (kaccess(r, KACL_TOPIC, s->topics[k].topic, KACL_DESCRIBE)) {
+            if (krequest_may(r, KACL_TOPIC, s->topics[k].topic, KACL_DESCRIBE)) {
                 s->topics[kept++] = s->topics[k];
             }
         }
@@ -508,7 +508,7 @@ static void filter_new_topics(struct krequest *r, struct create_topics_response 
 {
     for (int32_t i = 0; i < a->topics_n; i++) {
         struct create_topics_response_topic *t = &a->topics[i];
-        if (!t->error_code && !kaccess(r, KACL_TOPIC, t->name, KACL_DESCRIBE_CONFIGS)) {
+        if (!t->error_code && !krequest_may(r, KACL_TOPIC, t->name, KACL_DESCRIBE_CONFIGS)) {
             t->topic_config_error_code = KERR_TOPIC_AUTHORIZATION_FAILED;
             t->num_partitions = -1;
             t->replication_factor = -1;
@@ -523,14 +523,14 @@ static void filter_group_operations(struct krequest *r, struct describe_groups_r
         struct describe_groups_response_group *g = &a->groups[i];
         if (g->authorized_operations > 0) {
             g->authorized_operations =
-                kaccess_bits(r, KACL_GROUP, g->group_id, g->authorized_operations);
+                krequest_operations(r, KACL_GROUP, g->group_id, g->authorized_operations);
         }
     }
 }
 
-void kaccess_end(struct knet *net, struct krequest *r, void *answer)
+void kauthorize_response(struct knet *net, struct krequest *r, void *answer)
 {
-    for (const struct kaccess_denied *d = r->denied; d; d = d->next) {
+    for (const struct kdenied *d = r->denied; d; d = d->next) {
         add_errors(r, d, answer);
     }
     r->denied = NULL;

@@ -29,7 +29,7 @@ static void close_idle(void *owner)
     kloop_after(net->loop, &net->idle_timer, IDLE_CHECK_MS);
 }
 
-void kconns_init(struct knet *net, const struct kroute *routes, size_t routes_n)
+void knet_init(struct knet *net, const struct kroute *routes, size_t routes_n)
 {
     ktimer_init(&net->idle_timer, close_idle, net);
     kloop_after(net->loop, &net->idle_timer, IDLE_CHECK_MS);
@@ -39,15 +39,15 @@ void kconns_init(struct knet *net, const struct kroute *routes, size_t routes_n)
         net->set->metrics.name ? mem_zalloc(routes_n * sizeof(struct krequest_metrics *)) : NULL;
     TAILQ_INIT(&net->due);
     TAILQ_INIT(&net->greedy);
-    kintake_init(&net->intake);
+    kreceiver_init(&net->receiver);
     kadmission_init(net);
-    kthrottle_init(&net->throttle, net->env->seed);
+    kquotas_init(&net->quotas, net->env->seed);
 }
 
-void kconns_fini(struct knet *net)
+void knet_fini(struct knet *net)
 {
-    kthrottle_fini(&net->throttle);
-    kintake_fini(&net->intake);
+    kquotas_fini(&net->quotas);
+    kreceiver_fini(&net->receiver);
     kadmission_fini(&net->admission);
     for (size_t i = 0; net->metrics && i < net->routes_n; i++) {
         mem_free(net->metrics[i]);
@@ -84,7 +84,7 @@ static void mark_due(struct knet *net, struct kconn *c)
 // followers. So a connection without requests is still read.
 static bool lacks_memory(const struct knet *net, const struct kconn *c)
 {
-    size_t max = kauth_is_in(net, c) ? KLIMIT_CONN_REQUEST_BYTES : KBUDGET_SMALL;
+    size_t max = klogin_is_complete(net, c) ? KLIMIT_CONN_REQUEST_BYTES : KBUDGET_SMALL;
     return c->queued && (net->loop->budget.requests_full || (c->held > max && c->next));
 }
 
@@ -127,7 +127,7 @@ void kconn_on_accept(struct knet *net, const struct env_event *ev, uint32_t list
         return;
     }
     if (ev->accept.name.p) {
-        kauth_on_certificate(net, c, ev->accept.name);
+        klogin_on_certificate(net, c, ev->accept.name);
     }
     kconn_update_pause(net, c);
 }
@@ -165,7 +165,7 @@ void kconn_close(struct knet *net, struct kconn *c)
     if (!c->closing) {
         c->closing = true;
         net->env->ops->close(net->env, c->id);
-        kintake_drop(net, c);
+        kreceiver_drop(net, c);
     }
 }
 
@@ -174,7 +174,7 @@ static void set_unsent(struct knet *net, struct kconn *c, size_t unsent)
 {
     c->unsent = unsent;
     if (unsent == 0) {
-        kbudget_on_sent(net, c, 0);
+        kmemory_on_sent(net, c, 0);
     }
     while (unsent == 0 && c->files_n) {
         kreads_close(&net->store->reads, &c->files[--c->files_n]);
@@ -187,8 +187,8 @@ static void free_conn(struct knet *net, struct kconn *c)
     set_due(c, NULL);
     net->loop->files.connections--;
     buf_fini(&c->out);
-    kauth_fini(&c->auth);
-    kthrottle_drop(net, c);
+    klogin_fini(&c->login);
+    kquotas_drop(net, c);
     mem_free(c->files);
     mem_free(c);
 }
@@ -199,9 +199,9 @@ void kconn_on_closed(struct knet *net, uint32_t id)
     bool by_client = !c->closing;
     c->closing = c->is_gone = true;
     net->at[id] = NULL;
-    drop_requests(net, c, by_client && net->meta->ready && kauth_is_in(net, c));
-    kintake_drop(net, c);
-    kauth_on_closed(net, c);
+    drop_requests(net, c, by_client && net->meta->ready && klogin_is_complete(net, c));
+    kreceiver_drop(net, c);
+    klogin_on_closed(net, c);
     kadmission_on_closed(net, c);
     if (c->on_close) {
         c->on_close(net->handlers, c);
@@ -223,14 +223,14 @@ void kconn_on_request(struct knet *net, struct kconn *c, struct krequest *r)
     TAILQ_INSERT_TAIL(&c->queue, r, link);
     c->queued++;
     c->next = c->next ? c->next : r;
-    kbudget_hold(net, r, sizeof(*r) + r->frame.n);
+    kmemory_hold(net, r, sizeof(*r) + r->frame.n);
     mark_due(net, c);
 }
 
 static bool may_begin(const struct kconn *c, const struct krequest *r)
 {
     if (!c->is_gone && (c->unsent > KLIMIT_CONN_UNSENT_BYTES || c->closing ||
-                        c->throttle.timer.place || c->auth.checking)) {
+                        c->throttle.timer.place || c->login.checking)) {
         return false;
     }
     const struct krequest *before = TAILQ_PREV(r, krequests, link);
@@ -243,7 +243,7 @@ static void send_out(struct knet *net, struct kconn *c, struct buf *out)
     size_t n = out->n;
     if (n && !c->closing) {
         set_unsent(net, c, net->env->ops->send(net->env, c->id, out));
-        kbudget_on_sent(net, c, n);
+        kmemory_on_sent(net, c, n);
     }
 }
 
@@ -264,7 +264,7 @@ static void put_files(struct knet *net, struct kconn *c, struct krequest *r)
         size_t in_memory = c->out.n + (kconn_sends_files(net, c) ? 0 : range.n);
         set_unsent(net, c,
                    net->env->ops->send_file(net->env, c->id, &c->out, range.fd, range.at, range.n));
-        kbudget_on_sent(net, c, in_memory);
+        kmemory_on_sent(net, c, in_memory);
     }
     buf_put(&c->out, r->out.p + from, r->out.n - from);
     r->files_n = 0;
@@ -291,7 +291,7 @@ static void put_split(struct knet *net, struct kconn *c, struct krequest *r)
 static void flush(struct knet *net, struct kconn *c)
 {
     struct krequest *r;
-    while ((r = TAILQ_FIRST(&c->queue)) && r->state == KREQUEST_ANSWERED) {
+    while ((r = TAILQ_FIRST(&c->queue)) && r->state == KREQUEST_DONE) {
         release(c, r);
         if (!c->closing && r->files_n) {
             put_files(net, c, r);
@@ -322,7 +322,7 @@ void kconn_refuse(struct knet *net, struct kconn *c, const char *fmt, ...)
     }
 }
 
-void kconn_on_answer(struct knet *net, struct kconn *c)
+void kconn_on_response(struct knet *net, struct kconn *c)
 {
     must(c->begun > 0);
     c->begun--;
@@ -333,7 +333,7 @@ void kconn_on_part(struct knet *net, struct kconn *c, struct krequest *r)
 {
     r->state = KREQUEST_QUEUED;
     c->next = r;
-    kconn_on_answer(net, c);
+    kconn_on_response(net, c);
 }
 
 // ---- turns
@@ -348,7 +348,7 @@ static struct mono serve(struct knet *net, struct kconn *c, struct mono now)
     c->begun++;
     krequest_serve(net, r);
     struct mono end = net->env->ops->clock(net->env);
-    kthrottle_on_work(net, r, (double)(end.ns - now.ns) / 1e6);
+    kquotas_on_work(net, r, (double)(end.ns - now.ns) / 1e6);
     return end;
 }
 
@@ -358,7 +358,7 @@ static struct mono run(struct knet *net, struct kconn *c, struct mono now)
     int64_t end_ns = now.ns + (int64_t)KLIMIT_CONN_TURN_US * 1000;
     flush(net, c);
     while (c->next && may_begin(c, c->next) && now.ns < end_ns) {
-        if (kauth_allows(net, c, c->next)) {
+        if (klogin_allows(net, c, c->next)) {
             now = serve(net, c, now);
             flush(net, c);
         } else {
@@ -368,7 +368,7 @@ static struct mono run(struct knet *net, struct kconn *c, struct mono now)
         }
     }
     send_out(net, c, &c->out);
-    if (c->auth.state == KAUTH_OVER && !c->begun) {
+    if (c->login.state == KLOGIN_FAILED && !c->begun) {
         kconn_close(net, c); // after the answer that says so
     }
     now = net->env->ops->clock(net->env);
@@ -406,7 +406,7 @@ static struct kconn *next_due(const struct knet *net)
     return TAILQ_EMPTY(&net->due) ? TAILQ_FIRST(&net->greedy) : TAILQ_FIRST(&net->due);
 }
 
-void kconns_run(struct knet *net)
+void knet_run(struct knet *net)
 {
     if (net->meta->ready && next_due(net)) {
         struct mono now = net->env->ops->clock(net->env);
@@ -417,7 +417,7 @@ void kconns_run(struct knet *net)
             now = run(net, next_due(net), now);
         }
     }
-    kbudget_check(net);
+    kmemory_check(net);
     if (net->meta->ready && next_due(net)) {
         pause_waiting(net, &net->due);
         pause_waiting(net, &net->greedy);
@@ -440,7 +440,7 @@ void kconn_on_drained(struct knet *net, uint32_t id)
     mark_due(net, c);
 }
 
-void kconns_resume(struct knet *net)
+void knet_resume(struct knet *net)
 {
     for (size_t i = 0; i < net->at_cap; i++) {
         if (net->at[i]) {
@@ -449,7 +449,7 @@ void kconns_resume(struct knet *net)
     }
 }
 
-void kconns_close_all(struct knet *net)
+void knet_close_all(struct knet *net)
 {
     for (size_t i = 0; i < net->at_cap; i++) {
         if (net->at[i]) {
@@ -458,14 +458,14 @@ void kconns_close_all(struct knet *net)
     }
 }
 
-void kconns_on_metadata(struct knet *net, const struct kmetadata_delta *d)
+void knet_on_metadata(struct knet *net, const struct kmetadata_delta *d)
 {
-    kthrottle_on_entity(net, d->removed_entity, false);
-    kthrottle_on_entity(net, d->entity, true);
+    kquotas_on_entity(net, d->removed_entity, false);
+    kquotas_on_entity(net, d->entity, true);
     if (d->settings) {
         kadmission_configure(net);
     }
     if (d->became_ready) {
-        kconns_resume(net);
+        knet_resume(net);
     }
 }

@@ -41,8 +41,8 @@ struct kconn {
     struct net_addr peer;
     char ip[KADDRESS_TEXT];   // the same as text
     struct kaddress *address; // NULL: it was not admitted
-    struct kauth auth;
-    struct kthrottled throttle;
+    struct klogin login;
+    struct kquota_client throttle;
     struct kincoming in;
     struct krequests queue; // oldest first
     struct krequest *next;  // the oldest one that is KREQUEST_QUEUED; NULL: none
@@ -71,7 +71,7 @@ void kconn_update_pause(struct knet *net, struct kconn *c);
 void kconn_on_waited(struct knet *net, struct kconn *c);
 void kconn_on_drained(struct knet *net, uint32_t id);
 void kconn_on_closed(struct knet *net, uint32_t id);
-void kconn_on_answer(struct knet *net, struct kconn *c);
+void kconn_on_response(struct knet *net, struct kconn *c);
 // A part of a split request is done, and the request waits for its next turn.
 void kconn_on_part(struct knet *net, struct kconn *c, struct krequest *r);
 void kconn_close(struct knet *net, struct kconn *c);

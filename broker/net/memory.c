@@ -7,14 +7,14 @@ enum { CHECK_MS = 1000 };
 
 // ---- requests
 
-void kbudget_hold(struct knet *net, struct krequest *r, size_t bytes)
+void kmemory_hold(struct knet *net, struct krequest *r, size_t bytes)
 {
     r->held += bytes;
     r->conn->held += bytes;
     net->loop->budget.requests += bytes;
 }
 
-void kbudget_release(struct knet *net, const struct krequest *r)
+void kmemory_release(struct knet *net, const struct krequest *r)
 {
     net->loop->budget.requests -= r->held;
     net->loop->budget.responses -= r->response_held;
@@ -22,7 +22,7 @@ void kbudget_release(struct knet *net, const struct krequest *r)
 
 // ---- responses
 
-void kbudget_admit_response(struct knet *net, const struct krequest *r, size_t bytes)
+void kmemory_admit_response(struct knet *net, const struct krequest *r, size_t bytes)
 {
     if (bytes > KBUDGET_SMALL && net->loop->budget.responses > KLIMIT_RESPONSES_BYTES &&
         !krequest_is_follower_fetch(r)) {
@@ -31,7 +31,7 @@ void kbudget_admit_response(struct knet *net, const struct krequest *r, size_t b
     }
 }
 
-void kbudget_hold_response(struct knet *net, struct krequest *r)
+void kmemory_hold_response(struct knet *net, struct krequest *r)
 {
     r->response_held = r->out.n;
     for (int32_t i = 0; i < r->files_n && !kconn_sends_files(net, r->conn); i++) {
@@ -40,7 +40,7 @@ void kbudget_hold_response(struct knet *net, struct krequest *r)
     net->loop->budget.responses += r->response_held;
 }
 
-void kbudget_on_sent(struct knet *net, struct kconn *c, size_t bytes)
+void kmemory_on_sent(struct knet *net, struct kconn *c, size_t bytes)
 {
     struct kunsent *u = &c->on_budget;
     size_t all = u->bytes + bytes < c->unsent ? u->bytes + bytes : c->unsent;
@@ -81,14 +81,14 @@ static void on_timer(void *owner)
     }
 }
 
-void kbudget_check(struct knet *net)
+void kmemory_check(struct knet *net)
 {
     struct kbudget *budget = &net->loop->budget;
     bool full = budget->requests > KLIMIT_REQUESTS_BYTES;
     if (full != budget->requests_full) {
         budget->requests_full = full;
-        kintake_serve_waiting(net);
-        kconns_resume(net);
+        kreceiver_serve_waiting(net);
+        knet_resume(net);
     }
     if ((full || kbudget_responses_are_short(budget)) && !net->memory_timer.place) {
         ktimer_init(&net->memory_timer, on_timer, net);

@@ -24,14 +24,14 @@ struct kunsent {
 };
 
 // A request in a connection's queue holds so many more bytes, until it is released.
-void kbudget_hold(struct knet *net, struct krequest *r, size_t bytes);
-void kbudget_release(struct knet *net, const struct krequest *r);
+void kmemory_hold(struct knet *net, struct krequest *r, size_t bytes);
+void kmemory_release(struct knet *net, const struct krequest *r);
 
 // Closes the connection of the request if there is no room for a response of this size.
-void kbudget_admit_response(struct knet *net, const struct krequest *r, size_t bytes);
+void kmemory_admit_response(struct knet *net, const struct krequest *r, size_t bytes);
 // Counts a response from its encoding on, because many can be encoded before the first one is sent.
-void kbudget_hold_response(struct knet *net, struct krequest *r);
+void kmemory_hold_response(struct knet *net, struct krequest *r);
 // The connection has given env so many more bytes in memory, and c->unsent is up to date.
-void kbudget_on_sent(struct knet *net, struct kconn *c, size_t bytes);
+void kmemory_on_sent(struct knet *net, struct kconn *c, size_t bytes);
 
-void kbudget_check(struct knet *net); // at the end of each turn
+void kmemory_check(struct knet *net); // at the end of each turn

@@ -22,33 +22,33 @@ struct knet {
     struct kloop *loop;
     const struct ksettings *set;
     const struct kmetadata *meta;
-    struct ksecurity *auth;
+    struct kauth *auth;
     struct kstore *store;       // closes the files that have been sent
     struct khandlers *handlers; // the context of the routes
-    struct kthrottle throttle;
+    struct kquotas quotas;
     const struct kroute *routes;
     size_t routes_n;
     // For each route, or NULL if it has had no request. NULL: nobody reads metrics.
     struct krequest_metrics **metrics;
-    struct kintake intake;
+    struct kreceiver receiver;
     struct ktimer memory_timer; // runs while memory is short
     struct kadmission admission;
     struct kconn **at; // by env's number; NULL: free
     size_t at_cap;
     uint64_t serials;              // so far
-    struct kconn_list due, greedy; // connections that kconns_run() has to look at
+    struct kconn_list due, greedy; // connections that knet_run() has to look at
     struct mono turn_of, turn_end; // env's time in the present turn; when its time is up
     struct ktimer next_turn;       // set if the time was up before all were served
     struct ktimer idle_timer;
 };
 
 // The caller has set all members up to `handlers`.
-void kconns_init(struct knet *net, const struct kroute *routes, size_t routes_n);
-void kconns_fini(struct knet *net);
+void knet_init(struct knet *net, const struct kroute *routes, size_t routes_n);
+void knet_fini(struct knet *net);
 // Gives queued requests to their handlers and sends answers, until no connection is due or the
 // time of this turn is up.
-void kconns_run(struct knet *net);
+void knet_run(struct knet *net);
 // The broker serves from now on.
-void kconns_resume(struct knet *net);
-void kconns_close_all(struct knet *net);
-void kconns_on_metadata(struct knet *net, const struct kmetadata_delta *d);
+void knet_resume(struct knet *net);
+void knet_close_all(struct knet *net);
+void knet_on_metadata(struct knet *net, const struct kmetadata_delta *d);

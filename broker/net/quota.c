@@ -29,7 +29,7 @@ static size_t size_of(const struct kaccount *a)
 }
 
 // Forgets all accounts, except for debtors that together take at most `keep` bytes.
-static void forget_accounts(struct kthrottle *t, struct mono now, size_t keep)
+static void forget_accounts(struct kquotas *t, struct mono now, size_t keep)
 {
     struct knames old = t->accounts;
     knames_init(&t->accounts, old.seed);
@@ -48,29 +48,29 @@ static void forget_accounts(struct kthrottle *t, struct mono now, size_t keep)
     knames_fini(&old);
 }
 
-void kthrottle_init(struct kthrottle *t, uint64_t seed)
+void kquotas_init(struct kquotas *t, uint64_t seed)
 {
-    *t = (struct kthrottle){.changes = 1};
+    *t = (struct kquotas){.changes = 1};
     knames_init(&t->accounts, seed);
 }
 
-void kthrottle_fini(struct kthrottle *t)
+void kquotas_fini(struct kquotas *t)
 {
     forget_accounts(t, (struct mono){0}, 0);
     knames_fini(&t->accounts);
 }
 
-void kthrottle_on_entity(struct knet *net, const struct kentity *e, bool comes)
+void kquotas_on_entity(struct knet *net, const struct kentity *e, bool comes)
 {
     bool any = false;
     for (size_t k = 0; k < KQUOTAS; k++) {
         if (kentity_value(e, keys[k]).p) {
-            net->throttle.quotas_n[k] += comes ? 1 : (size_t)-1;
+            net->quotas.quotas_n[k] += comes ? 1 : (size_t)-1;
             any = true;
         }
     }
     if (any) {
-        forget_accounts(&net->throttle, net->env->now, 0);
+        forget_accounts(&net->quotas, net->env->now, 0);
     }
 }
 
@@ -80,13 +80,13 @@ static void on_timer(void *owner)
     kconn_on_waited(c->net, c);
 }
 
-void kthrottle_hold(struct knet *net, struct kconn *c, int32_t ms)
+void kquotas_hold(struct knet *net, struct kconn *c, int32_t ms)
 {
     ktimer_init(&c->throttle.timer, on_timer, c);
     kloop_after(net->loop, &c->throttle.timer, ms);
 }
 
-void kthrottle_drop(struct knet *net, struct kconn *c)
+void kquotas_drop(struct knet *net, struct kconn *c)
 {
     kloop_cancel(net->loop, &c->throttle.timer);
     mem_free(c->throttle.client);
@@ -120,7 +120,7 @@ static const char *path_of(enum part user_part, enum part client_part, struct sl
 static struct kaccount *open_account(struct knet *net, enum kquota kind, const char *whose,
                                      double rate, struct arena *a)
 {
-    struct knames *all = &net->throttle.accounts;
+    struct knames *all = &net->quotas.accounts;
     struct slice name = slice_str(arena_fmt(a, "%s %s", keys[kind], whose));
     struct kaccount *account = (struct kaccount *)knames_get(all, name);
     if (!account) {
@@ -130,7 +130,7 @@ static struct kaccount *open_account(struct knet *net, enum kquota kind, const c
                               .rate = rate,
                               .at = net->env->now};
         knames_put(all, &account->name);
-        net->throttle.bytes += size_of(account);
+        net->quotas.bytes += size_of(account);
     }
     return account;
 }
@@ -138,7 +138,7 @@ static struct kaccount *open_account(struct knet *net, enum kquota kind, const c
 static struct kaccount *find(struct knet *net, enum kquota kind, struct slice user,
                              struct slice client, struct arena *a)
 {
-    for (size_t i = 0; net->throttle.quotas_n[kind] && i < LEVELS; i++) {
+    for (size_t i = 0; net->quotas.quotas_n[kind] && i < LEVELS; i++) {
         const char *path = path_of(levels[i].user, levels[i].client, user, client, a);
         struct slice value =
             kentity_value(kentities_get(&net->meta->entities, slice_str(path)), keys[kind]);
@@ -155,11 +155,11 @@ static struct kaccount *find(struct knet *net, enum kquota kind, struct slice us
 
 static struct kaccount *account_of(struct knet *net, const struct krequest *r, enum kquota kind)
 {
-    struct kthrottle *t = &net->throttle;
+    struct kquotas *t = &net->quotas;
     if (!t->quotas_n[kind] || !r->conn) {
         return NULL;
     }
-    struct kthrottled *is = &r->conn->throttle;
+    struct kquota_client *is = &r->conn->throttle;
     struct slice client = r->head.client.p ? r->head.client : SLICE_LIT("");
     client.n = client.n < KLIMIT_STORED_NAME_BYTES ? client.n : KLIMIT_STORED_NAME_BYTES;
     if (is->changes != t->changes || !is->client || !slice_eq_str(client, is->client)) {
@@ -168,7 +168,7 @@ static struct kaccount *account_of(struct knet *net, const struct krequest *r, e
             forget_accounts(t, net->env->now, KLIMIT_QUOTA_ACCOUNTS_BYTES / 2);
         }
         for (size_t k = 0; k < KQUOTAS; k++) {
-            is->accounts[k] = find(net, (enum kquota)k, slice_str(kaccess_user(r)), client, &a);
+            is->accounts[k] = find(net, (enum kquota)k, slice_str(krequest_user(r)), client, &a);
         }
         mem_free(is->client);
         is->client = mem_text(client);
@@ -180,7 +180,7 @@ static struct kaccount *account_of(struct knet *net, const struct krequest *r, e
 
 // ---- owing
 
-int32_t kthrottle_on_answer(struct knet *net, struct krequest *r)
+int32_t kquotas_on_response(struct knet *net, struct krequest *r)
 {
     struct mono now = net->env->now;
     struct kaccount *bytes = NULL;
@@ -200,17 +200,17 @@ int32_t kthrottle_on_answer(struct knet *net, struct krequest *r)
                                        WORK_WAIT_MAX_MS);
     ms = ms > work_ms ? ms : work_ms;
     if (ms && r->conn) {
-        kthrottle_hold(net, r->conn, ms);
+        kquotas_hold(net, r->conn, ms);
     }
     return ms;
 }
 
-void kthrottle_on_work(struct knet *net, const struct krequest *r, double ms)
+void kquotas_on_work(struct knet *net, const struct krequest *r, double ms)
 {
     kaccount_owe(account_of(net, r, KQUOTA_REQUESTS), net->env->now, ms);
 }
 
-int64_t kthrottle_room(struct knet *net, const struct krequest *r)
+int64_t kquotas_room(struct knet *net, const struct krequest *r)
 {
     const struct kaccount *a =
         krequest_is_follower_fetch(r) ? NULL : account_of(net, r, KQUOTA_FETCH);

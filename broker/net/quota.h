@@ -16,7 +16,7 @@ struct knet;
 
 enum kquota { KQUOTA_PRODUCE, KQUOTA_FETCH, KQUOTA_REQUESTS, KQUOTAS };
 
-struct kthrottle {
+struct kquotas {
     struct knames accounts;
     size_t bytes;             // of the accounts
     size_t quotas_n[KQUOTAS]; // that the cluster has
@@ -24,25 +24,25 @@ struct kthrottle {
 };
 
 // What a connection knows of it.
-struct kthrottled {
+struct kquota_client {
     uint64_t changes;
     char *client;                       // id for which the accounts were looked up; NULL: not yet
     struct kaccount *accounts[KQUOTAS]; // NULL: there is no quota
     struct ktimer timer;                // set: the client has to wait until then
 };
 
-void kthrottle_init(struct kthrottle *t, uint64_t seed);
-void kthrottle_fini(struct kthrottle *t);
+void kquotas_init(struct kquotas *t, uint64_t seed);
+void kquotas_fini(struct kquotas *t);
 // An entity of the cluster comes or goes. e may be NULL.
-void kthrottle_on_entity(struct knet *net, const struct kentity *e, bool comes);
+void kquotas_on_entity(struct knet *net, const struct kentity *e, bool comes);
 // The connection is neither read nor served for this time.
-void kthrottle_hold(struct knet *net, struct kconn *c, int32_t ms);
-void kthrottle_drop(struct knet *net, struct kconn *c); // at its end
+void kquotas_hold(struct knet *net, struct kconn *c, int32_t ms);
+void kquotas_drop(struct knet *net, struct kconn *c); // at its end
 
 // Puts the bytes of a request and its answer on the account. Returns how many milliseconds the
 // client has to wait from now on.
-int32_t kthrottle_on_answer(struct knet *net, struct krequest *r);
+int32_t kquotas_on_response(struct knet *net, struct krequest *r);
 // The same for the time that a handler has taken.
-void kthrottle_on_work(struct knet *net, const struct krequest *r, double ms);
+void kquotas_on_work(struct knet *net, const struct krequest *r, double ms);
 // Most bytes of records in an answer to a consumer, so that no single one exceeds the quota.
-int64_t kthrottle_room(struct knet *net, const struct krequest *r);
+int64_t kquotas_room(struct knet *net, const struct krequest *r);

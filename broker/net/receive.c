@@ -17,16 +17,16 @@ enum {
     SPARE_MAX = 256 * 1024,
 };
 
-void kintake_init(struct kintake *in)
+void kreceiver_init(struct kreceiver *in)
 {
-    *in = (struct kintake){
+    *in = (struct kreceiver){
         .pool = {.early = EARLY_BYTES, .max = KLIMIT_RECEIVING_BYTES},
         .login_pool = {.early = EARLY_LOGIN_BYTES, .max = KLIMIT_RECEIVING_LOGIN_BYTES}};
     TAILQ_INIT(&in->pool.waiting);
     TAILQ_INIT(&in->login_pool.waiting);
 }
 
-void kintake_fini(struct kintake *in)
+void kreceiver_fini(struct kreceiver *in)
 {
     must(in->pool.taken == 0);
     must(in->login_pool.taken == 0);
@@ -37,7 +37,7 @@ void kintake_fini(struct kintake *in)
 
 // ---- memory
 
-static void take_memory(struct kintake *in, struct buf *to, size_t n)
+static void take_memory(struct kreceiver *in, struct buf *to, size_t n)
 {
     if (n < SPARE_MIN) {
         buf_grow(to, n);
@@ -53,9 +53,9 @@ static void take_memory(struct kintake *in, struct buf *to, size_t n)
     *to = (struct buf){.p = mem_alloc(n), .cap = n};
 }
 
-void kintake_recycle(struct kintake *in, struct buf *frame)
+void kreceiver_recycle(struct kreceiver *in, struct buf *frame)
 {
-    if (frame->cap >= SPARE_MIN && frame->cap <= SPARE_MAX && in->spare_n < KINTAKE_SPARE) {
+    if (frame->cap >= SPARE_MIN && frame->cap <= SPARE_MAX && in->spare_n < KRECEIVER_SPARE) {
         buf_clear(frame);
         in->spare[in->spare_n++] = *frame;
         *frame = (struct buf){0};
@@ -96,9 +96,9 @@ static void on_timer(void *owner);
 
 static void set_timer(struct knet *net)
 {
-    if (!net->intake.timer.place) {
-        ktimer_init(&net->intake.timer, on_timer, net);
-        kloop_after(net->loop, &net->intake.timer, CHECK_MS);
+    if (!net->receiver.timer.place) {
+        ktimer_init(&net->receiver.timer, on_timer, net);
+        kloop_after(net->loop, &net->receiver.timer, CHECK_MS);
     }
 }
 
@@ -156,10 +156,10 @@ static void serve_waiting(struct knet *net, struct kpool *pool)
     choose_finisher(net, pool);
 }
 
-void kintake_serve_waiting(struct knet *net)
+void kreceiver_serve_waiting(struct knet *net)
 {
-    serve_waiting(net, &net->intake.pool);
-    serve_waiting(net, &net->intake.login_pool);
+    serve_waiting(net, &net->receiver.pool);
+    serve_waiting(net, &net->receiver.login_pool);
 }
 
 static void release(struct knet *net, struct kconn *c)
@@ -173,7 +173,7 @@ static void release(struct knet *net, struct kconn *c)
     }
 }
 
-void kintake_drop(struct knet *net, struct kconn *c)
+void kreceiver_drop(struct knet *net, struct kconn *c)
 {
     set_waits(net, c, false);
     buf_fini(&c->in.frame);
@@ -200,7 +200,7 @@ static const char *foreign(const uint8_t *p)
 static bool begin_frame(struct knet *net, struct kconn *c)
 {
     int64_t len = (int32_t)be32_get(c->in.head);
-    bool is_in = kauth_is_in(net, c);
+    bool is_in = klogin_is_complete(net, c);
     const char *what = foreign(c->in.head);
     if (!is_in && len > KLIMIT_LOGIN_REQUEST_BYTES) {
         kconn_refuse(net, c, "%s",
@@ -212,10 +212,10 @@ static bool begin_frame(struct knet *net, struct kconn *c)
     } else if (len < 0 || len > net->set->request_max) {
         kconn_refuse(net, c, "a request of %lld bytes; socket.request.max.bytes is %lld",
                      (long long)len, (long long)net->set->request_max);
-    } else if (len < HEADER_MIN && !c->auth.raw) {
+    } else if (len < HEADER_MIN && !c->login.raw) {
         kconn_refuse(net, c, "it sends something else than Kafka's requests");
     } else {
-        struct kintake *in = &net->intake;
+        struct kreceiver *in = &net->receiver;
         c->in.frame_len = (size_t)len;
         c->in.pool = is_in ? &in->pool : &in->login_pool;
         take_memory(in, &c->in.frame,
@@ -228,9 +228,9 @@ static void end_frame(struct knet *net, struct kconn *c)
 {
     struct buf why = {0};
     c->in.head_n = 0;
-    if (kauth_is_raw(net, c, buf_slice(&c->in.frame))) {
-        kauth_on_raw(net, c, buf_slice(&c->in.frame));
-        kintake_recycle(&net->intake, &c->in.frame);
+    if (klogin_is_raw(net, c, buf_slice(&c->in.frame))) {
+        klogin_on_raw(net, c, buf_slice(&c->in.frame));
+        kreceiver_recycle(&net->receiver, &c->in.frame);
         release(net, c);
         return;
     }
@@ -284,7 +284,7 @@ static size_t take(struct knet *net, struct kconn *c, struct slice data)
     return n;
 }
 
-void kintake_on_data(struct knet *net, const struct env_event *ev)
+void kreceiver_on_data(struct knet *net, const struct env_event *ev)
 {
     struct kconn *c = kconn_at(net, ev->conn);
     struct slice data = ev->data;
@@ -324,7 +324,7 @@ static const char *exceeded_by(const struct knet *net, const struct kconn *c)
 static void on_timer(void *owner)
 {
     struct knet *net = owner;
-    const struct kintake *in = &net->intake;
+    const struct kreceiver *in = &net->receiver;
     for (size_t i = 0; i < net->at_cap && !net->loop->budget.requests_full; i++) {
         struct kconn *c = net->at[i];
         const char *limit = c ? exceeded_by(net, c) : NULL;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kintake: requests that are coming in, and their memory.
+// struct kreceiver: requests that are coming in, and their memory.
 //
 // The first bytes of a request go to a buffer that every connection may have. The memory for the
 // rest comes from a pool. While the pool has plenty, a request gets all at once. Otherwise it gets
@@ -31,7 +31,7 @@ struct kincoming {
     TAILQ_ENTRY(kconn) waits_link;
 };
 
-enum { KINTAKE_SPARE = 16 };
+enum { KRECEIVER_SPARE = 16 };
 
 struct kpool {
     size_t early; // bytes of a request that need no pool
@@ -40,20 +40,20 @@ struct kpool {
     struct kconn *finisher;      // it may take more than `max`; NULL: none
 };
 
-struct kintake {
+struct kreceiver {
     struct kpool pool, login_pool;
     struct ktimer timer; // runs while one waits
     struct buf
-        spare[KINTAKE_SPARE]; // for the next frames: their pages are in the processor's cache
+        spare[KRECEIVER_SPARE]; // for the next frames: their pages are in the processor's cache
     size_t spare_n;
 };
 
-void kintake_init(struct kintake *in);
-void kintake_fini(struct kintake *in);
-void kintake_on_data(struct knet *net, const struct env_event *ev);
+void kreceiver_init(struct kreceiver *in);
+void kreceiver_fini(struct kreceiver *in);
+void kreceiver_on_data(struct knet *net, const struct env_event *ev);
 // Reads the requests that have waited for memory, as far as there is some.
-void kintake_serve_waiting(struct knet *net);
+void kreceiver_serve_waiting(struct knet *net);
 // Gives up what has come in of the present frame.
-void kintake_drop(struct knet *net, struct kconn *c);
+void kreceiver_drop(struct knet *net, struct kconn *c);
 // The frame of a request that is answered.
-void kintake_recycle(struct kintake *in, struct buf *frame);
+void kreceiver_recycle(struct kreceiver *in, struct buf *frame);

@@ -66,8 +66,8 @@ void krequest_free(struct knet *net, struct krequest **r)
     for (int32_t i = 0; i < (*r)->files_n; i++) {
         kreads_close(&net->store->reads, &(*r)->files[i]);
     }
-    kintake_recycle(&net->intake, &(*r)->frame);
-    kbudget_release(net, *r);
+    kreceiver_recycle(&net->receiver, &(*r)->frame);
+    kmemory_release(net, *r);
     ksplit_free(net, &(*r)->split);
     buf_fini(&(*r)->out);
     arena_fini(&(*r)->mem);
@@ -83,10 +83,10 @@ void *krequest_make(struct krequest *r, const struct kmsg_struct *type, int32_t 
 static void end(struct knet *net, struct krequest *r)
 {
     must(r->state == KREQUEST_BEGUN);
-    r->state = KREQUEST_ANSWERED;
-    kmetrics_on_answered(net, r);
+    r->state = KREQUEST_DONE;
+    krequest_count_time(net, r);
     if (r->conn) {
-        kconn_on_answer(net, r->conn);
+        kconn_on_response(net, r->conn);
     } else {
         krequest_free(net, &r);
     }
@@ -107,7 +107,7 @@ static bool is_of_controller(struct knet *net, const struct krequest *r)
     return (key == KAPI_leader_and_isr || key == KAPI_update_metadata ||
             key == KAPI_stop_replica) &&
            kbrokers_have_kafka_controller(net->meta) &&
-           kaccess(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CLUSTER_ACTION);
+           krequest_may(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CLUSTER_ACTION);
 }
 
 // False: the connection is closed.
@@ -142,7 +142,7 @@ static bool decode(struct knet *net, struct krequest *r)
                          : faults[excess]);
         return false;
     }
-    kbudget_hold(net, r, (items - left.items) * ITEM_BYTES);
+    kmemory_hold(net, r, (items - left.items) * ITEM_BYTES);
     r->split = ksplit_new(r);
     return true;
 }
@@ -158,7 +158,7 @@ void krequest_serve(struct knet *net, struct krequest *r)
     if (r->split) {
         ksplit_begin_part(r);
     }
-    if (kaccess_begin(net, r)) {
+    if (kauthorize_request(net, r)) {
         r->route->serve(r->handlers, r);
     }
 }
@@ -211,17 +211,17 @@ static void respond(struct knet *net, struct krequest *r, const void *answer)
         refuse_too_large(net, r);
         return;
     }
-    int32_t wait_ms = kthrottle_on_answer(net, r);
+    int32_t wait_ms = kquotas_on_response(net, r);
     if (wait_ms && !r->too_new) {
         put_wait(r, answer, wait_ms);
         buf_clear(&r->out);
         encode(r, answer);
     }
-    kbudget_admit_response(net, r, r->out.n);
-    kbudget_hold_response(net, r);
+    kmemory_admit_response(net, r, r->out.n);
+    kmemory_hold_response(net, r);
 }
 
-void krequest_answer(struct krequest *r, const void *answer)
+void krequest_respond(struct krequest *r, const void *answer)
 {
     struct knet *net = r->net;
     void *a = (void *)(uintptr_t)answer;
@@ -230,11 +230,11 @@ void krequest_answer(struct krequest *r, const void *answer)
         end(net, r);
         return;
     }
-    kaccess_end(net, r, a);
-    kmetrics_on_response(net, r, a);
+    kauthorize_response(net, r, a);
+    krequest_count_errors(net, r, a);
     switch (r->split ? ksplit_end_part(net, r, a) : KSPLIT_COMPLETE) {
     case KSPLIT_MORE:
-        kbudget_admit_response(net, r, r->split->elements.n);
+        kmemory_admit_response(net, r, r->split->elements.n);
         kconn_on_part(net, r->conn, r);
         return;
     case KSPLIT_TOO_LARGE:
@@ -252,6 +252,6 @@ void krequest_end_silently(struct krequest *r, bool fail)
     if ((fail || r->denied) && r->conn) {
         kconn_close(net, r->conn);
     }
-    kthrottle_on_answer(net, r);
+    kquotas_on_response(net, r);
     end(net, r);
 }

@@ -13,15 +13,15 @@
 #include "broker/wire/api.h"
 
 struct kconn;
-struct kaccess_denied;
+struct kdenied;
 struct ksplit;
 struct khandlers;
 struct knet;
 
 enum krequest_state {
-    KREQUEST_QUEUED,  // waits until the requests before it are answered, or for its next part
-    KREQUEST_BEGUN,   // its handler works on it
-    KREQUEST_ANSWERED // the answer waits until those before it are sent
+    KREQUEST_QUEUED, // waits until the requests before it are answered, or for its next part
+    KREQUEST_BEGUN,  // its handler works on it
+    KREQUEST_DONE    // the answer waits until those before it are sent
 };
 
 struct krequest {
@@ -43,10 +43,10 @@ struct krequest {
     size_t *gaps;             // for each of them, how many bytes of `out` come before it
     int32_t files_n;
     struct arena mem;
-    void *msg;                     // the request as its struct of kmsg.h; NULL while queued
-    bool too_new;                  // ApiVersions in an unknown version; msg is NULL then
-    bool holds_next;               // Produce: the next one of the connection must not begin yet
-    struct kaccess_denied *denied; // what the client may not do, and the handler does not see
+    void *msg;              // the request as its struct of kmsg.h; NULL while queued
+    bool too_new;           // ApiVersions in an unknown version; msg is NULL then
+    bool holds_next;        // Produce: the next one of the connection must not begin yet
+    struct kdenied *denied; // what the client may not do, and the handler does not see
     // Set by a handler that waits. `cancel` is called if the connection closes first.
     void (*cancel)(struct krequest *r);
     void *operation;
@@ -67,13 +67,13 @@ enum krule_kind {
 struct kaccess_rule {
     enum krule_kind kind;
     int8_t resource, operation;
-    const char *asked, *told;
+    const char *request_list, *response_list;
 };
 
 // A kind of request that is served, and its versions: a row of routes.def.
 struct kroute {
     int16_t key, first, last;
-    // The handler. It calls krequest_answer() or krequest_end_silently() exactly once, at once or
+    // The handler. It calls krequest_respond() or krequest_end_silently() exactly once, at once or
     // later.
     void (*serve)(struct khandlers *h, struct krequest *r);
     const struct kaccess_rule *rules; // up to KRULE_END
@@ -89,7 +89,7 @@ void *krequest_make(struct krequest *r, const struct kmsg_struct *type, int32_t 
 // Encodes the answer, a response struct of kmsg.h, and ends the handler's work. The request may be
 // freed by this call. If the answer has records in files, r->files has a range for each field with
 // a length and no bytes, in their order. A response that exceeds a limit ends the connection.
-void krequest_answer(struct krequest *r, const void *answer);
+void krequest_respond(struct krequest *r, const void *answer);
 // The same without an answer, for produce with acks=0. fail: the connection ends, which is all that
 // such a producer can be told.
 void krequest_end_silently(struct krequest *r, bool fail);
@@ -97,6 +97,6 @@ void krequest_free(struct knet *net, struct krequest **r);
 
 // Whether a request, which may be of any kind, is a Fetch that names a replica.
 bool krequest_is_follower_fetch(const struct krequest *r);
-void kmetrics_on_answered(struct knet *net, const struct krequest *r);
+void krequest_count_time(struct knet *net, const struct krequest *r);
 // Counts the error codes in a response, or in a part of one.
-void kmetrics_on_response(struct knet *net, const struct krequest *r, const void *response);
+void krequest_count_errors(struct knet *net, const struct krequest *r, const void *response);

@@ -12,7 +12,7 @@ static struct krequest_metrics *metrics_of(struct knet *net, const struct kreque
     return *m;
 }
 
-void kmetrics_on_answered(struct knet *net, const struct krequest *r)
+void krequest_count_time(struct knet *net, const struct krequest *r)
 {
     if (net->metrics) {
         histogram_add(&metrics_of(net, r)->times, (net->env->now.ns - r->came.ns) / 1000);
@@ -42,7 +42,7 @@ static void count_errors(struct krequest_metrics *m, const struct kmsg_struct *t
     }
 }
 
-void kmetrics_on_response(struct knet *net, const struct krequest *r, const void *response)
+void krequest_count_errors(struct knet *net, const struct krequest *r, const void *response)
 {
     if (net->metrics) {
         struct kmsg_form form = kapi_response_form(r->api, r->too_new ? 0 : r->head.version);

@@ -23,9 +23,9 @@ static const struct klistener *listener_of(const struct knet *net, const struct 
     return &net->set->listeners[c->listener];
 }
 
-void kauth_on_closed(struct knet *net, struct kconn *c)
+void klogin_on_closed(struct knet *net, struct kconn *c)
 {
-    struct kauth *a = &c->auth;
+    struct klogin *a = &c->login;
     if (a->mechanism == KSASL_GSSAPI) {
         kerberos_closed(&net->auth->gssapi.talks, c->id);
     }
@@ -34,19 +34,19 @@ void kauth_on_closed(struct knet *net, struct kconn *c)
     }
 }
 
-void kauth_fini(struct kauth *a)
+void klogin_fini(struct klogin *a)
 {
     mem_free(a->user);
     scram_server_fini(&a->scram);
     arena_fini(&a->name);
-    *a = (struct kauth){0};
+    *a = (struct klogin){0};
 }
 
 // ---- what a client may do
 
-bool kauth_is_in(const struct knet *net, const struct kconn *c)
+bool klogin_is_complete(const struct knet *net, const struct kconn *c)
 {
-    return !listener_of(net, c)->sasl.is_on || c->auth.state == KAUTH_IN;
+    return !listener_of(net, c)->sasl.is_on || c->login.state == KLOGIN_COMPLETE;
 }
 
 static void say(struct knet *net, const struct kconn *c, const char *what)
@@ -55,16 +55,16 @@ static void say(struct knet *net, const struct kconn *c, const char *what)
              "refused %s on listener %s: %s", c->ip, listener_of(net, c)->name, what);
 }
 
-bool kauth_allows(struct knet *net, const struct kconn *c, const struct krequest *r)
+bool klogin_allows(struct knet *net, const struct kconn *c, const struct krequest *r)
 {
     int16_t key = r->head.key;
-    bool late = c->auth.until.ns && mono_diff_ms(net->env->now, c->auth.until) >= 0;
+    bool late = c->login.until.ns && mono_diff_ms(net->env->now, c->login.until) >= 0;
     bool always =
         key == KAPI_api_versions || key == KAPI_sasl_handshake || key == KAPI_sasl_authenticate;
-    if (always || (kauth_is_in(net, c) && !late)) {
+    if (always || (klogin_is_complete(net, c) && !late)) {
         return true;
     }
-    if (c->auth.state != KAUTH_OVER) {
+    if (c->login.state != KLOGIN_FAILED) {
         say(net, c,
             late ? "it has not authenticated again within connections.max.reauth.ms"
                  : "it has not authenticated (client: security.protocol, sasl.mechanism)");
@@ -72,18 +72,18 @@ bool kauth_allows(struct knet *net, const struct kconn *c, const struct krequest
     return false;
 }
 
-void kauth_on_certificate(struct knet *net, struct kconn *c, struct slice subject)
+void klogin_on_certificate(struct knet *net, struct kconn *c, struct slice subject)
 {
     const struct klistener *l = listener_of(net, c);
     struct buf user = {0};
     if (l->sasl.is_on) {
         return;
     }
-    if (ksubject_user(l->subjects, subject, &user)) {
-        c->auth.user = mem_text(buf_slice(&user));
+    if (kprincipal_map(l->subjects, subject, &user)) {
+        c->login.user = mem_text(buf_slice(&user));
     } else {
         say(net, c,
-            arena_fmt(&c->auth.name, "ssl.principal.mapping.rules has no rule for %.*s",
+            arena_fmt(&c->login.name, "ssl.principal.mapping.rules has no rule for %.*s",
                       SLICE_ARG(subject)));
         kconn_close(net, c);
     }
@@ -111,7 +111,7 @@ static enum result step_plain(struct knet *net, struct kconn *c, struct slice to
         *why = "there is no such user";
         return REFUSED;
     }
-    c->auth.asks = arena_copy(&c->auth.name, part[1]);
+    c->login.asks = arena_copy(&c->login.name, part[1]);
     *why = "wrong password";
     if (password.n != part[2].n || CRYPTO_memcmp(password.p, part[2].p, password.n) != 0) {
         return REFUSED;
@@ -123,7 +123,7 @@ static enum result step_plain(struct knet *net, struct kconn *c, struct slice to
 static enum result begin_scram(struct knet *net, struct kconn *c, struct slice token,
                                struct buf *out, const char **why)
 {
-    struct kauth *a = &c->auth;
+    struct klogin *a = &c->login;
     enum scram_digest digest = a->mechanism == KSASL_SCRAM_SHA_256 ? SCRAM_SHA_256 : SCRAM_SHA_512;
     struct scram_first first;
     struct scram_keys keys;
@@ -145,7 +145,7 @@ static enum result begin_scram(struct knet *net, struct kconn *c, struct slice t
     if (!scram_keys_read(&keys, digest, stored)) {
         return REFUSED;
     }
-    ksecurity_nonce(net->auth, nonce);
+    kauth_nonce(net->auth, nonce);
     scram_server_begin(&a->scram, digest, &keys, &first, slice_of(nonce, sizeof(nonce)), out);
     a->proving = true;
     return MORE;
@@ -154,7 +154,7 @@ static enum result begin_scram(struct knet *net, struct kconn *c, struct slice t
 static enum result step_scram(struct knet *net, struct kconn *c, struct slice token,
                               struct buf *out, const char **why)
 {
-    struct kauth *a = &c->auth;
+    struct klogin *a = &c->login;
     if (!a->proving) {
         return begin_scram(net, c, token, out, why);
     }
@@ -167,36 +167,36 @@ static enum result step_scram(struct knet *net, struct kconn *c, struct slice to
 
 // ---- the conversation
 
-void kauth_refuse(struct knet *net, struct kconn *c, const char *why)
+void klogin_refuse(struct knet *net, struct kconn *c, const char *why)
 {
     struct buf text = {0};
-    struct slice user = c->auth.asks;
+    struct slice user = c->login.asks;
     buf_fmt(&text, "%s", why);
     if (user.n) {
-        buf_fmt(&text, " (%s, user %.*s)", ksasl_name(c->auth.mechanism), SLICE_ARG(user));
+        buf_fmt(&text, " (%s, user %.*s)", ksasl_name(c->login.mechanism), SLICE_ARG(user));
     }
     buf_put_u8(&text, 0);
     say(net, c, (const char *)text.p);
     buf_fini(&text);
-    c->auth.state = KAUTH_OVER;
+    c->login.state = KLOGIN_FAILED;
 }
 
 static void enter(struct knet *net, struct kconn *c)
 {
-    struct kauth *a = &c->auth;
+    struct klogin *a = &c->login;
     int64_t ms = net->set->reauth_ms;
     mem_free(a->user);
     a->user = mem_text(a->asks);
     a->until = ms ? mono_add_ms(net->env->now, ms) : (struct mono){0};
-    a->state = KAUTH_IN;
+    a->state = KLOGIN_COMPLETE;
 }
 
 static void answer_raw(struct knet *net, struct kconn *c, enum result result, struct slice token)
 {
-    c->auth.raw = result == MORE;
+    c->login.raw = result == MORE;
     if (result == REFUSED) {
         kconn_close(net, c); // this version of the protocol has no other answer
-    } else if (result == MORE || c->auth.mechanism != KSASL_GSSAPI) {
+    } else if (result == MORE || c->login.mechanism != KSASL_GSSAPI) {
         struct buf out = {0};
         buf_put_i32(&out, (int32_t)token.n);
         buf_put_slice(&out, token);
@@ -213,21 +213,21 @@ static void answer_request(struct knet *net, struct krequest *r, enum result res
         // The client is not told which of the two is wrong.
         a->error_code = KERR_SASL_AUTHENTICATION_FAILED;
         a->error_message =
-            r->conn->auth.mechanism == KSASL_GSSAPI
+            r->conn->login.mechanism == KSASL_GSSAPI
                 ? SLICE_LIT("Authentication failed: the ticket or principal is refused")
                 : SLICE_LIT("Authentication failed: wrong user name or password");
     } else {
         a->auth_bytes = arena_copy(&r->mem, token);
         a->session_lifetime_ms = result == PROVED ? net->set->reauth_ms : 0;
     }
-    krequest_answer(r, a);
+    krequest_respond(r, a);
 }
 
 // Acts on what the mechanism has made of a token, and answers the client.
 static void conclude(struct knet *net, struct kconn *c, enum result result, const char *why,
                      struct slice token)
 {
-    struct kauth *a = &c->auth;
+    struct klogin *a = &c->login;
     struct krequest *r = a->waiting;
     a->waiting = NULL;
     if (result == PROVED && a->user && !slice_eq_str(a->asks, a->user)) {
@@ -237,7 +237,7 @@ static void conclude(struct knet *net, struct kconn *c, enum result result, cons
     if (result == PROVED) {
         enter(net, c);
     } else if (result == REFUSED) {
-        kauth_refuse(net, c, why);
+        klogin_refuse(net, c, why);
     }
     if (result != MORE) {
         a->asks = SLICE_NULL;
@@ -254,7 +254,7 @@ static void on_kerberos(void *owner, const struct kerberos_answer *answer)
 {
     struct kconn *c = owner;
     struct knet *net = c->net;
-    struct kauth *a = &c->auth;
+    struct klogin *a = &c->login;
     struct buf user = {0};
     a->checking = false;
     if (c->closing) {
@@ -277,40 +277,40 @@ static void on_kerberos(void *owner, const struct kerberos_answer *answer)
     kconn_on_waited(net, c);
 }
 
-void kauth_step(struct knet *net, struct kconn *c, struct slice token)
+void klogin_step(struct knet *net, struct kconn *c, struct slice token)
 {
-    if (c->auth.mechanism == KSASL_GSSAPI) {
-        c->auth.checking = true;
-        c->auth.kerberos = (struct kgssapi_step){c->id, on_kerberos, c};
-        kgssapi_accept(net->auth, &c->auth.kerberos, c->listener, token);
+    if (c->login.mechanism == KSASL_GSSAPI) {
+        c->login.checking = true;
+        c->login.kerberos = (struct kgssapi_step){c->id, on_kerberos, c};
+        kgssapi_accept(net->auth, &c->login.kerberos, c->listener, token);
         return;
     }
     struct buf out = {0};
     const char *why = NULL;
-    enum result result = c->auth.mechanism == KSASL_PLAIN ? step_plain(net, c, token, &why)
-                                                          : step_scram(net, c, token, &out, &why);
+    enum result result = c->login.mechanism == KSASL_PLAIN ? step_plain(net, c, token, &why)
+                                                           : step_scram(net, c, token, &out, &why);
     conclude(net, c, result, why, buf_slice(&out));
     buf_fini(&out);
 }
 
 // Clients that follow Kafka 0.9 begin with a token of GSSAPI, whose first byte begins no request.
 // The last token of GSSAPI gets no answer, so a request may come while that is being checked.
-bool kauth_is_raw(const struct knet *net, const struct kconn *c, struct slice frame)
+bool klogin_is_raw(const struct knet *net, const struct kconn *c, struct slice frame)
 {
     enum { FIRST_TOKEN_TAG = 0x60 };
-    if (c->auth.state == KAUTH_OUT) {
+    if (c->login.state == KLOGIN_NEW) {
         return listener_of(net, c)->sasl.kerberos.principal && !c->queued && frame.n &&
                frame.p[0] == FIRST_TOKEN_TAG;
     }
-    return c->auth.raw && !c->auth.checking;
+    return c->login.raw && !c->login.checking;
 }
 
-void kauth_on_raw(struct knet *net, struct kconn *c, struct slice token)
+void klogin_on_raw(struct knet *net, struct kconn *c, struct slice token)
 {
-    if (c->auth.state == KAUTH_OUT) {
-        c->auth.state = KAUTH_TALKS;
-        c->auth.mechanism = KSASL_GSSAPI;
-        c->auth.raw = true;
+    if (c->login.state == KLOGIN_NEW) {
+        c->login.state = KLOGIN_AUTHENTICATING;
+        c->login.mechanism = KSASL_GSSAPI;
+        c->login.raw = true;
     }
-    kauth_step(net, c, token);
+    klogin_step(net, c, token);
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kauth: how far a client has come with its authentication. Before it is complete, a
+// struct klogin: how far a client has come with its authentication. Before it is complete, a
 // connection of a SASL listener may do nothing else.
 //
 //   OUT --SaslHandshake--> TALKS --SaslAuthenticate, up to 3 times--> IN
@@ -19,10 +19,10 @@ struct kconn;
 struct krequest;
 struct knet;
 
-enum kauth_state { KAUTH_OUT, KAUTH_TALKS, KAUTH_IN, KAUTH_OVER };
+enum klogin_state { KLOGIN_NEW, KLOGIN_AUTHENTICATING, KLOGIN_COMPLETE, KLOGIN_FAILED };
 
-struct kauth {
-    enum kauth_state state;
+struct klogin {
+    enum klogin_state state;
     enum ksasl_mechanism mechanism;
     bool raw;   // tokens come without the header of a request, after version 0 of SaslHandshake
     char *user; // by SASL or by the certificate; NULL: unknown
@@ -36,18 +36,18 @@ struct kauth {
     struct krequest *waiting; // which this request has brought, unless `raw`
 };
 
-void kauth_on_closed(struct knet *net, struct kconn *c); // after its requests have left the queue
-void kauth_fini(struct kauth *a);
+void klogin_on_closed(struct knet *net, struct kconn *c); // after its requests have left the queue
+void klogin_fini(struct klogin *a);
 // A new client has shown a certificate. The connection may be closed.
-void kauth_on_certificate(struct knet *net, struct kconn *c, struct slice subject);
+void klogin_on_certificate(struct knet *net, struct kconn *c, struct slice subject);
 // Whether the client may send large requests, and others than those that authenticate it.
-bool kauth_is_in(const struct knet *net, const struct kconn *c);
+bool klogin_is_complete(const struct knet *net, const struct kconn *c);
 // The same for one request. False: the reason has been logged, and the connection must end.
-bool kauth_allows(struct knet *net, const struct kconn *c, const struct krequest *r);
+bool klogin_allows(struct knet *net, const struct kconn *c, const struct krequest *r);
 // Whether this frame is a token rather than a request.
-bool kauth_is_raw(const struct knet *net, const struct kconn *c, struct slice frame);
+bool klogin_is_raw(const struct knet *net, const struct kconn *c, struct slice frame);
 // A token without the header of a request. The connection may be closed.
-void kauth_on_raw(struct knet *net, struct kconn *c, struct slice token);
+void klogin_on_raw(struct knet *net, struct kconn *c, struct slice token);
 // Takes the token of a SaslAuthenticate request, which must be in `waiting`, and responds to it.
-void kauth_step(struct knet *net, struct kconn *c, struct slice token);
-void kauth_refuse(struct knet *net, struct kconn *c, const char *why); // logs why
+void klogin_step(struct knet *net, struct kconn *c, struct slice token);
+void klogin_refuse(struct knet *net, struct kconn *c, const char *why); // logs why

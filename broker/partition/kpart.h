@@ -108,7 +108,7 @@ enum kpart_event_type {
     KPART_LOGGED,     // logged. At a follower: the APPEND or TRUNCATE is done
     KPART_FETCHED,    // fetched
     KPART_GONE,       // broker: it has left the cluster
-    KPART_ANSWERED,   // answered. None if somebody else has changed the partition meanwhile: an
+    KPART_ISR_RESULT, // answered. None if somebody else has changed the partition meanwhile: an
                       // ASSIGNED follows then
     KPART_TICK,       // now and then: has a follower fallen behind?
     KPART_PRODUCED,   // producer: its records are in the log
@@ -153,7 +153,7 @@ struct kpart_event {
             // proposal.
             const int32_t *isr;
             int32_t isr_n;
-        } answered;
+        } isr_result;
         struct kpart_producer *producer;
         struct {
             int32_t epoch; // in which the leader was asked

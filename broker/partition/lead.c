@@ -106,23 +106,23 @@ static void shrink(struct kpart *p, struct mono now, struct kpart_out *out)
 
 static void take_answer(struct kpart *p, const struct kpart_event *ev)
 {
-    if (ev->answered.epoch != p->epoch) {
+    if (ev->isr_result.epoch != p->epoch) {
         return;
     }
-    must(p->proposes || ev->answered.isr);
+    must(p->proposes || ev->isr_result.isr);
     p->proposes = false;
     for (int32_t i = 0; i < p->replicas_n; i++) {
         struct kpart_replica *r = &p->replicas[i];
-        if (ev->answered.isr) {
-            r->in_sync = r->proposed = is_in(ev->answered.isr, ev->answered.isr_n, r->id);
-        } else if (ev->answered.accepted) {
+        if (ev->isr_result.isr) {
+            r->in_sync = r->proposed = is_in(ev->isr_result.isr, ev->isr_result.isr_n, r->id);
+        } else if (ev->isr_result.accepted) {
             r->in_sync = r->proposed;
         } else {
             r->proposed = r->in_sync;
         }
     }
-    if (ev->answered.accepted) {
-        p->version = ev->answered.version;
+    if (ev->isr_result.accepted) {
+        p->version = ev->isr_result.version;
     }
 }
 
@@ -238,7 +238,7 @@ void kpart_leader_step(struct kpart *p, const struct kpart_event *ev, struct kpa
     case KPART_GONE:
         lose(p, ev->broker);
         break;
-    case KPART_ANSWERED:
+    case KPART_ISR_RESULT:
         take_answer(p, ev);
         break;
     case KPART_TICK:

@@ -16,7 +16,7 @@ void kpeer_fini(struct kpeer *p)
 {
     must(!p->conn);
     buf_fini(&p->in);
-    kown_login_fini(&p->login);
+    ksasl_client_fini(&p->login);
 }
 
 // Where other brokers connect to this one. Listeners in plaintext may have other names there.
@@ -43,7 +43,7 @@ void kpeer_dial(struct kpeers *peers, struct kpeer *p)
 
 bool kpeer_is_free(const struct kpeer *p)
 {
-    return p->conn && p->is_in && p->asked < 0 && !p->closing;
+    return p->conn && p->is_in && p->pending_key < 0 && !p->closing;
 }
 
 void kpeer_encode(struct buf *frame, int16_t key, int16_t version, const void *msg)
@@ -59,14 +59,15 @@ void kpeer_send(struct kpeers *peers, struct kpeer *p, struct buf *frame)
 {
     enum { KEY_AT = 4, VERSION_AT = 6, CORRELATION_AT = 8 };
     must(kpeer_is_free(p));
-    p->asked = (int16_t)be16_get(frame->p + KEY_AT);
+    p->pending_key = (int16_t)be16_get(frame->p + KEY_AT);
     p->version = (int16_t)be16_get(frame->p + VERSION_AT);
     be32_put(frame->p + CORRELATION_AT, (uint32_t)++p->correlation);
     peers->env->ops->send(peers->env, p->conn, frame);
     buf_fini(frame);
 }
 
-void kpeer_ask(struct kpeers *peers, struct kpeer *p, int16_t key, int16_t version, const void *msg)
+void kpeer_request(struct kpeers *peers, struct kpeer *p, int16_t key, int16_t version,
+                   const void *msg)
 {
     struct buf frame = {0};
     kpeer_encode(&frame, key, version, msg);
@@ -75,7 +76,7 @@ void kpeer_ask(struct kpeers *peers, struct kpeer *p, int16_t key, int16_t versi
 
 static bool take_answer(struct kpeer *p, struct slice frame)
 {
-    int16_t key = p->asked;
+    int16_t key = p->pending_key;
     struct kmsg_form form = kapi_response_form(kapi_find(key), p->version);
     struct arena mem = {0};
     void *msg = arena_zalloc(&mem, form.type->size);
@@ -84,8 +85,8 @@ static bool take_answer(struct kpeer *p, struct slice frame)
     if (good) {
         kmsg_decode(&in, form, ANSWER_MAX, &mem, msg);
     }
-    p->asked = -1;
-    good = good && !in.err && p->answered(p, key, msg);
+    p->pending_key = -1;
+    good = good && !in.err && p->on_response(p, key, msg);
     arena_fini(&mem);
     return good;
 }
@@ -96,8 +97,8 @@ static void begin_login(struct kpeers *peers, struct kpeer *p, const struct ksas
 {
     char nonce[DIGEST_NONCE];
     struct buf out = {0};
-    ksecurity_nonce(peers->auth, nonce);
-    kown_login_begin(&p->login, as, slice_of(nonce, sizeof(nonce)), &out);
+    kauth_nonce(peers->auth, nonce);
+    ksasl_client_begin(&p->login, as, slice_of(nonce, sizeof(nonce)), &out);
     peers->env->ops->send(peers->env, p->conn, &out);
     buf_fini(&out);
 }
@@ -112,7 +113,7 @@ static void on_kerberos(void *owner, const struct kerberos_answer *a)
         kpeer_close(peers, p);
     } else if (!p->closing) {
         struct buf out = {0};
-        kown_login_on_kerberos(&p->login, a->text, a->result == ENV_GSS_DONE, &out);
+        ksasl_client_on_kerberos(&p->login, a->text, a->result == ENV_GSS_DONE, &out);
         peers->env->ops->send(peers->env, p->conn, &out);
         buf_fini(&out);
     }
@@ -127,25 +128,25 @@ static bool ask_kerberos(struct kpeers *peers, struct kpeer *p)
     }
     p->peers = peers;
     p->kerberos = (struct kgssapi_step){p->conn, on_kerberos, p};
-    kgssapi_ask(peers->auth, &p->kerberos, endpoint_of(peers, to)->host,
-                buf_slice(&p->login.token));
+    kgssapi_initiate(peers->auth, &p->kerberos, endpoint_of(peers, to)->host,
+                     buf_slice(&p->login.token));
     return true;
 }
 
 static bool take_login(struct kpeers *peers, struct kpeer *p, struct slice frame)
 {
     struct buf out = {0}, why = {0};
-    bool good = kown_login_step(&p->login, frame, &out, &why);
+    bool good = ksasl_client_step(&p->login, frame, &out, &why);
     if (!good) {
         log_some(&peers->env->log, LOG_WARN, LOG_ONE, (uint64_t)p->id,
                  "broker %d refuses the login of this one: %.*s", p->id,
                  SLICE_ARG(buf_slice(&why)));
-    } else if (p->login.state == KOWN_LOGIN_KERBEROS) {
+    } else if (p->login.state == KSASL_CLIENT_KERBEROS) {
         good = ask_kerberos(peers, p);
     } else if (out.n) {
         peers->env->ops->send(peers->env, p->conn, &out);
     }
-    p->is_in = good && p->login.state == KOWN_LOGIN_DONE;
+    p->is_in = good && p->login.state == KSASL_CLIENT_DONE;
     buf_fini(&out);
     buf_fini(&why);
     return good;
@@ -158,7 +159,7 @@ static bool take_frame(struct kpeers *peers, struct kpeer *p, struct slice frame
     if (!p->is_in) {
         return take_login(peers, p, frame);
     }
-    bool good = p->asked >= 0 && take_answer(p, frame);
+    bool good = p->pending_key >= 0 && take_answer(p, frame);
     if (!good) {
         log_some(&peers->env->log, LOG_WARN, LOG_ONE, 0,
                  "broker %d answers a request with something else", p->id);
@@ -166,7 +167,7 @@ static bool take_frame(struct kpeers *peers, struct kpeer *p, struct slice frame
     return good;
 }
 
-void kpeer_keep_answer(struct kpeer *p, struct buf *to)
+void kpeer_keep_response(struct kpeer *p, struct buf *to)
 {
     struct buf spare = *to;
     *to = p->in;
@@ -217,10 +218,10 @@ bool kpeer_on_event(struct kpeers *peers, struct kpeer *p, const struct env_even
     } else if (ev->type != ENV_DRAINED) {
         kerberos_closed(&peers->auth->gssapi.talks, p->conn);
         p->dial = p->conn = 0;
-        p->asked = -1;
+        p->pending_key = -1;
         p->closing = p->is_in = false;
         p->in.n = 0;
-        p->lost(p);
+        p->on_lost(p);
     }
     return true;
 }

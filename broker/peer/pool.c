@@ -13,10 +13,10 @@ enum {
     SHARED_CALLS_MAX = 256 // in one request
 };
 
-struct kline {
+struct kpeers_conn {
     struct kpeer peer; // first
     struct kpeers *peers;
-    LIST_ENTRY(kline) link;
+    LIST_ENTRY(kpeers_conn) link;
     enum kpeers_use use;
     int64_t epoch; // of the broker; -1: it is not registered
     struct kpeers_calls due, sent;
@@ -39,13 +39,13 @@ static void end_calls(struct kpeers_calls *calls, const void *answer)
 }
 
 // None of what was asked so far gets an answer.
-static void fail(struct kline *l)
+static void fail(struct kpeers_conn *l)
 {
     TAILQ_CONCAT(&l->sent, &l->due, link);
     end_calls(&l->sent, NULL);
 }
 
-static void take_versions(struct kline *l, const struct api_versions_response *a)
+static void take_versions(struct kpeers_conn *l, const struct api_versions_response *a)
 {
     for (int32_t i = 0; i < a->api_keys_n; i++) {
         int16_t last = a->api_keys[i].max_version;
@@ -64,7 +64,7 @@ static void take_versions(struct kline *l, const struct api_versions_response *a
 
 static bool on_answer(struct kpeer *p, int16_t key, const void *msg)
 {
-    struct kline *l = (struct kline *)p;
+    struct kpeers_conn *l = (struct kpeers_conn *)p;
     struct kpeers *peers = l->peers;
     kloop_cancel(peers->loop, &l->timer);
     if (l->shared && key == KAPI_api_versions) {
@@ -77,7 +77,7 @@ static bool on_answer(struct kpeer *p, int16_t key, const void *msg)
 
 static void on_lost(struct kpeer *p)
 {
-    struct kline *l = (struct kline *)p;
+    struct kpeers_conn *l = (struct kpeers_conn *)p;
     struct kpeers *peers = l->peers;
     l->knows_version = false;
     kloop_after(peers->loop, &l->timer, AGAIN_MS);
@@ -86,9 +86,9 @@ static void on_lost(struct kpeer *p)
 
 static void on_timer(void *owner)
 {
-    struct kline *l = owner;
+    struct kpeers_conn *l = owner;
     struct kpeers *peers = l->peers;
-    if (l->peer.asked >= 0) {
+    if (l->peer.pending_key >= 0) {
         log_some(&peers->env->log, LOG_WARN, LOG_ONE, 0, "broker %d does not answer", l->peer.id);
         kpeer_close(peers, &l->peer);
     } else if (!l->peer.conn && !l->peer.dial && !TAILQ_EMPTY(&l->due)) {
@@ -99,16 +99,17 @@ static void on_timer(void *owner)
     }
 }
 
-static struct kline *find(struct kpeers *peers, int32_t id, enum kpeers_use use)
+static struct kpeers_conn *find(struct kpeers *peers, int32_t id, enum kpeers_use use)
 {
-    struct kline *l;
+    struct kpeers_conn *l;
     LIST_FOREACH (l, &peers->lines, link) {
         if (l->peer.id == id && l->use == use) {
             return l;
         }
     }
     l = mem_zalloc(sizeof(*l));
-    l->peer = (struct kpeer){.id = id, .asked = -1, .answered = on_answer, .lost = on_lost};
+    l->peer =
+        (struct kpeer){.id = id, .pending_key = -1, .on_response = on_answer, .on_lost = on_lost};
     l->use = use;
     l->epoch = kbrokers_epoch_of(peers->meta, id);
     l->peers = peers;
@@ -121,7 +122,7 @@ static struct kline *find(struct kpeers *peers, int32_t id, enum kpeers_use use)
 
 void kpeers_fini(struct kpeers *peers)
 {
-    for (struct kline *l; (l = LIST_FIRST(&peers->lines));) {
+    for (struct kpeers_conn *l; (l = LIST_FIRST(&peers->lines));) {
         must(TAILQ_EMPTY(&l->sent));
         must(TAILQ_EMPTY(&l->due));
         kloop_cancel(peers->loop, &l->timer);
@@ -131,10 +132,10 @@ void kpeers_fini(struct kpeers *peers)
     }
 }
 
-void kpeers_ask(struct kpeers *peers, int32_t broker, int16_t key, int16_t version, const void *msg,
-                struct kpeers_call *c)
+void kpeers_request(struct kpeers *peers, int32_t broker, int16_t key, int16_t version,
+                    const void *msg, struct kpeers_call *c)
 {
-    struct kline *l = find(peers, broker, c->use);
+    struct kpeers_conn *l = find(peers, broker, c->use);
     c->frame = (struct buf){0};
     kpeer_encode(&c->frame, key, version, msg);
     TAILQ_INSERT_TAIL(&l->due, c, link);
@@ -143,7 +144,7 @@ void kpeers_ask(struct kpeers *peers, int32_t broker, int16_t key, int16_t versi
 void kpeers_share(struct kpeers *peers, int32_t broker, const struct kpeers_shared *kind,
                   struct kpeers_call *c)
 {
-    struct kline *l = find(peers, broker, kind->use);
+    struct kpeers_conn *l = find(peers, broker, kind->use);
     l->shared = kind;
     c->frame = (struct buf){0};
     c->unsupported = false;
@@ -152,7 +153,7 @@ void kpeers_share(struct kpeers *peers, int32_t broker, const struct kpeers_shar
 
 bool kpeers_on_event(struct kpeers *peers, const struct env_event *ev)
 {
-    struct kline *l;
+    struct kpeers_conn *l;
     LIST_FOREACH (l, &peers->lines, link) {
         if (kpeer_on_event(peers, &l->peer, ev)) {
             return true;
@@ -161,7 +162,7 @@ bool kpeers_on_event(struct kpeers *peers, const struct env_event *ev)
     return false;
 }
 
-static struct kpeers_call *take_next(struct kline *l)
+static struct kpeers_call *take_next(struct kpeers_conn *l)
 {
     struct kpeers_call *c = TAILQ_FIRST(&l->due);
     TAILQ_REMOVE(&l->due, c, link);
@@ -181,7 +182,7 @@ static bool fits(struct kpeers_call *const *calls, int32_t n, const struct kpeer
     return n < SHARED_CALLS_MAX;
 }
 
-static void send_shared(struct kpeers *peers, struct kline *l)
+static void send_shared(struct kpeers *peers, struct kpeers_conn *l)
 {
     struct kpeers_call *calls[SHARED_CALLS_MAX];
     struct arena mem = {0};
@@ -189,16 +190,16 @@ static void send_shared(struct kpeers *peers, struct kline *l)
     while (!TAILQ_EMPTY(&l->due) && fits(calls, n, TAILQ_FIRST(&l->due))) {
         calls[n++] = take_next(l);
     }
-    kpeer_ask(peers, &l->peer, l->shared->key, l->version, l->shared->make(&mem, calls, n));
+    kpeer_request(peers, &l->peer, l->shared->key, l->version, l->shared->make(&mem, calls, n));
     arena_fini(&mem);
 }
 
-static void send_next(struct kpeers *peers, struct kline *l)
+static void send_next(struct kpeers *peers, struct kpeers_conn *l)
 {
     if (!l->shared) {
         kpeer_send(peers, &l->peer, &take_next(l)->frame);
     } else if (!l->knows_version) { // it may be an older Apache Kafka
-        kpeer_ask(peers, &l->peer, KAPI_api_versions, 0, &(struct api_versions_request){0});
+        kpeer_request(peers, &l->peer, KAPI_api_versions, 0, &(struct api_versions_request){0});
     } else {
         send_shared(peers, l);
     }
@@ -207,7 +208,7 @@ static void send_next(struct kpeers *peers, struct kline *l)
 
 void kpeers_run(struct kpeers *peers)
 {
-    struct kline *l;
+    struct kpeers_conn *l;
     LIST_FOREACH (l, &peers->lines, link) {
         if (TAILQ_EMPTY(&l->due)) {
             continue;
@@ -225,7 +226,7 @@ void kpeers_run(struct kpeers *peers)
     }
 }
 
-static void hang_up(struct kpeers *peers, struct kline *l)
+static void hang_up(struct kpeers *peers, struct kpeers_conn *l)
 {
     kpeer_close(peers, &l->peer);
     if (!l->peer.conn) {
@@ -233,14 +234,14 @@ static void hang_up(struct kpeers *peers, struct kline *l)
     }
 }
 
-void kpeers_hang_up(struct kpeers *peers, int32_t broker, enum kpeers_use use)
+void kpeers_disconnect(struct kpeers *peers, int32_t broker, enum kpeers_use use)
 {
     hang_up(peers, find(peers, broker, use));
 }
 
 void kpeers_on_brokers(struct kpeers *peers)
 {
-    struct kline *l;
+    struct kpeers_conn *l;
     LIST_FOREACH (l, &peers->lines, link) {
         int64_t was = l->epoch;
         l->epoch = kbrokers_epoch_of(peers->meta, l->peer.id);
@@ -252,7 +253,7 @@ void kpeers_on_brokers(struct kpeers *peers)
 
 void kpeers_close(struct kpeers *peers)
 {
-    struct kline *l;
+    struct kpeers_conn *l;
     LIST_FOREACH (l, &peers->lines, link) {
         hang_up(peers, l);
     }
@@ -260,7 +261,7 @@ void kpeers_close(struct kpeers *peers)
 
 bool kpeers_are_closed(const struct kpeers *peers)
 {
-    const struct kline *l;
+    const struct kpeers_conn *l;
     LIST_FOREACH (l, &peers->lines, link) {
         if (l->peer.conn || !TAILQ_EMPTY(&l->due)) {
             return false;

@@ -12,11 +12,11 @@
 #include "broker/base/timers.h"
 
 struct env_event;
-struct kline; // to one broker
+struct kpeers_conn; // to one broker
 
 // A marker of a transaction can wait long for a replica, which only a request from or to the
 // controller may bring back. Producers must not wait behind it either.
-enum kpeers_use { KPEERS_MARKERS, KPEERS_VERIFICATIONS, KPEERS_ORDERS, KPEERS_CALLS };
+enum kpeers_use { KPEERS_MARKERS, KPEERS_VERIFICATIONS, KPEERS_TO_BROKERS, KPEERS_TO_CONTROLLER };
 
 enum { KPEERS_PARTITIONS_MAX = 10000 }; // in a shared request, unless one call alone has more
 
@@ -38,8 +38,8 @@ struct kpeers_call {
     uint64_t subject;   // a response cannot tell two calls with the same one apart
     int32_t partitions; // that it names
     bool unsupported;   // out: there is no answer, because the broker lacks these versions
-    // Called once, never from inside kpeers_ask(). answer: the response's struct, valid during the
-    // call. NULL: there is none, and it is not known whether the other one has got the request.
+    // Called once, never from inside kpeers_request(). answer: the response's struct, valid during
+    // the call. NULL: there is none, and it is not known whether the other one has got the request.
     void (*done)(struct kpeers_call *c, const void *answer);
     void *owner;
 };
@@ -50,20 +50,20 @@ struct kpeers {
     struct kloop *loop;
     const struct ksettings *set;
     const struct kmetadata *meta;
-    struct ksecurity *auth;
-    LIST_HEAD(, kline) lines;
+    struct kauth *auth;
+    LIST_HEAD(, kpeers_conn) lines;
     uint64_t dials; // so far
 };
 
 void kpeers_fini(struct kpeers *peers); // all connections are closed
 // c->done is set, and *c stays where it is until the call of it.
-void kpeers_ask(struct kpeers *peers, int32_t broker, int16_t key, int16_t version, const void *msg,
-                struct kpeers_call *c);
+void kpeers_request(struct kpeers *peers, int32_t broker, int16_t key, int16_t version,
+                    const void *msg, struct kpeers_call *c);
 // The same for a part of a request. c->done gets the whole response.
 void kpeers_share(struct kpeers *peers, int32_t broker, const struct kpeers_shared *kind,
                   struct kpeers_call *c);
 // Ends a connection. Its calls end without an answer, at once or soon.
-void kpeers_hang_up(struct kpeers *peers, int32_t broker, enum kpeers_use use);
+void kpeers_disconnect(struct kpeers *peers, int32_t broker, enum kpeers_use use);
 // The same for each broker whose registration has ended: its machine may be gone without a trace.
 void kpeers_on_brokers(struct kpeers *peers);
 void kpeers_run(struct kpeers *peers);                                  // ends a round

@@ -15,12 +15,12 @@ static void release(struct kappend *a)
 }
 
 // This is where a producer with acks=all gets its result. The partition's core calls it through
-// kpartition_step() when the high watermark passes the batch, or when the leadership ends.
+// kreplica_step() when the high watermark passes the batch, or when the leadership ends.
 static void end_part(struct kcommit_wait *wait, int16_t error)
 {
     struct kappend_part *part = (struct kappend_part *)wait;
     struct kappend *a = part->of;
-    struct kpartition *p = kpartition_of(part->work);
+    struct kreplica *p = kreplica_of(part->work);
     part->error = error;
     if (!error && a->task.op == KTASK_END_TXN && p->listener) {
         p->listener->on_marker(p->listener, p->index, &part->work->append.txn);
@@ -37,7 +37,7 @@ static void on_timeout(void *owner)
     a->left++;
     for (struct kappend_part *part = a->parts; part < a->parts + a->parts_n; part++) {
         if (part->wait.producer.waits) {
-            kpart_forget_producer(&kpartition_of(part->work)->core, &part->wait.producer);
+            kpart_forget_producer(&kreplica_of(part->work)->core, &part->wait.producer);
             end_part(&part->wait, KERR_REQUEST_TIMED_OUT);
         }
     }
@@ -53,11 +53,11 @@ static void on_written(struct ktask *task)
         if (!w) {
             continue;
         }
-        kpartition_saw(w, w->error || w->append.out.duplicate ? 0 : w->append.n);
+        kreplica_on_work(w, w->error || w->append.out.duplicate ? 0 : w->append.n);
         if (w->error || a->skips_isr) {
             end_part(&part->wait, w->error);
         } else {
-            kpartition_await_commit(kpartition_of(w), w->append.out.last_offset, &part->wait);
+            kreplica_await_commit(kreplica_of(w), w->append.out.last_offset, &part->wait);
         }
     }
     if (a->on_written) {
@@ -71,7 +71,7 @@ static void on_written(struct ktask *task)
 
 // ---- beginning ----------------------------------------------------------------------------------
 
-void kappend_init(struct kmanager *rm, struct kappend *a, struct arena *mem, size_t parts_max)
+void kappend_init(struct kreplicas *rm, struct kappend *a, struct arena *mem, size_t parts_max)
 {
     *a = (struct kappend){.task = {.op = KTASK_APPEND, .done = on_written}, .rm = rm};
     a->task.work = arena_alloc(mem, (parts_max + 1) * sizeof(*a->task.work));
@@ -79,7 +79,7 @@ void kappend_init(struct kmanager *rm, struct kappend *a, struct arena *mem, siz
     ktimer_init(&a->timer, on_timeout, a);
 }
 
-void kappend_add_batch(struct kappend *a, struct kpartition *p, struct slice batch, bool continues)
+void kappend_add_batch(struct kappend *a, struct kreplica *p, struct slice batch, bool continues)
 {
     struct kwork *w = &a->task.work[a->task.work_n++];
     *w = (struct kwork){
@@ -93,7 +93,7 @@ void kappend_add_marker(struct kappend *a, struct slice topic, int32_t partition
                         const struct plog_txn *txn)
 {
     int16_t error;
-    struct kpartition *p = kpartition_find(a->rm, topic, partition, -1, &error);
+    struct kreplica *p = kreplica_find(a->rm, topic, partition, -1, &error);
     if (txn->producer_id < 0 || txn->producer_epoch < 0) {
         error = KERR_INVALID_REQUEST;
     } else if (p && !kpart_has_enough(&p->core)) {
@@ -106,7 +106,7 @@ void kappend_add_marker(struct kappend *a, struct slice topic, int32_t partition
     a->task.op = KTASK_END_TXN;
     kappend_add_batch(a, p, (struct slice){NULL, MARKER_BYTES}, false);
     a->task.work[a->task.work_n - 1].append.txn = *txn;
-    kwriters_forget(&p->writers, txn->producer_id);
+    ktxn_guards_forget(&p->txn_guards, txn->producer_id);
 }
 
 bool kappend_begin(struct kappend *a)

@@ -12,7 +12,7 @@
 #include "broker/replica/replica.h"
 #include "broker/store/store.h"
 
-struct kmanager;
+struct kreplicas;
 
 // Less than a coordinator waits for the response, which has other transactions' results, too.
 enum { KAPPEND_MARKERS_TIMEOUT_MS = 25000 };
@@ -36,15 +36,15 @@ struct kappend {
     void (*done)(struct kappend *a);
     void *owner;
 
-    struct kmanager *rm;
+    struct kreplicas *rm;
     int32_t left; // parts without a result, plus one while a loop over the parts runs
     struct ktimer timer;
 };
 
 // `mem` and the batches must stay until `done`.
-void kappend_init(struct kmanager *rm, struct kappend *a, struct arena *mem, size_t parts_max);
+void kappend_init(struct kreplicas *rm, struct kappend *a, struct arena *mem, size_t parts_max);
 // The log may write into the batch. continues: see plog_append_later().
-void kappend_add_batch(struct kappend *a, struct kpartition *p, struct slice batch, bool continues);
+void kappend_add_batch(struct kappend *a, struct kreplica *p, struct slice batch, bool continues);
 // An operation has either batches or markers.
 void kappend_add_marker(struct kappend *a, struct slice topic, int32_t partition,
                         const struct plog_txn *txn);

@@ -16,14 +16,14 @@ enum {
 };
 
 // The latest decision, also while the replica is closed. NULL: its topic goes.
-static const struct kcluster_partition *known(const struct kpartition *p)
+static const struct kcluster_partition *known(const struct kreplica *p)
 {
-    const struct kcluster_topic *t = p->topic ? p->topic->is : NULL;
+    const struct kcluster_topic *t = p->topic ? p->topic->image : NULL;
     return t && !t->deleting && p->index < t->partitions_n ? kleaders_latest(p->topic, p->index)
                                                            : NULL;
 }
 
-static bool is_in_isr(const struct kmanager *rm, const struct kcluster_partition *is)
+static bool is_in_isr(const struct kreplicas *rm, const struct kcluster_partition *is)
 {
     return is && kcluster_ids_have(is->isr, is->isr_n, rm->self);
 }
@@ -41,7 +41,7 @@ static void on_chore(struct ktask *task)
     mem_free(task);
 }
 
-static void begin_chore(struct kmanager *rm, struct kpartition *p,
+static void begin_chore(struct kreplicas *rm, struct kreplica *p,
                         void (*run)(struct kstore *s, struct ktask *task))
 {
     struct chore *c = mem_zalloc(sizeof(*c));
@@ -66,19 +66,19 @@ static void drop_salvage(struct kstore *s, struct ktask *task)
 
 // ---- incomplete replicas
 
-bool kcondition_is_relied_on(const struct kmanager *rm, const struct kpartition *p)
+bool kcondition_is_relied_on(const struct kreplicas *rm, const struct kreplica *p)
 {
-    bool had_log =
-        (p->log.state.segments && !p->removed) || p->topic->is->partitions[p->index].before_start;
+    bool had_log = (p->log.state.segments && !p->removed) ||
+                   p->topic->image->partitions[p->index].before_start;
     return had_log && is_in_isr(rm, known(p));
 }
 
-static bool is_only_replica(const struct kmanager *rm, const struct kcluster_partition *is)
+static bool is_only_replica(const struct kreplicas *rm, const struct kcluster_partition *is)
 {
     return is->isr_n == 1 && is->replicas_n == 1 && is->replicas[0] == rm->self;
 }
 
-void kcondition_on_opened(struct kmanager *rm, struct kpartition *p, bool is_incomplete)
+void kcondition_on_opened(struct kreplicas *rm, struct kreplica *p, bool is_incomplete)
 {
     const struct kcluster_partition *is = known(p);
     p->condition.is_incomplete = is && is_incomplete;
@@ -86,7 +86,7 @@ void kcondition_on_opened(struct kmanager *rm, struct kpartition *p, bool is_inc
     if (!is_incomplete || !is_in_isr(rm, is) || is_only_replica(rm, is)) {
         return;
     }
-    struct slice topic = p->topic->is->name;
+    struct slice topic = p->topic->image->name;
     log_some(&rm->env->log, LOG_WARN, LOG_MANY, 0,
              "%.*s-%d: the log is missing, cut short or an old copy, so this replica does not "
              "lead. If the partition has no leader, start all of its replicas. If one is lost for "
@@ -96,7 +96,7 @@ void kcondition_on_opened(struct kmanager *rm, struct kpartition *p, bool is_inc
 }
 
 // Whether an incomplete replica is to lead all the same. Kafka's controller forces nobody.
-static bool has_to_lead(const struct kmanager *rm, const struct kpartition *p,
+static bool has_to_lead(const struct kreplicas *rm, const struct kreplica *p,
                         const struct kcluster_partition *is)
 {
     bool is_forced = is->forced && is->leader_epoch > p->condition.incomplete_in;
@@ -105,7 +105,7 @@ static bool has_to_lead(const struct kmanager *rm, const struct kpartition *p,
     return is->leader == rm->self && (is_forced || is_unclean || is_only_replica(rm, is));
 }
 
-void kcondition_on_decision(struct kmanager *rm, struct kpartition *p,
+void kcondition_on_decision(struct kreplicas *rm, struct kreplica *p,
                             const struct kcluster_partition *is)
 {
     struct kcondition *c = &p->condition;
@@ -114,19 +114,19 @@ void kcondition_on_decision(struct kmanager *rm, struct kpartition *p,
             log_some(&rm->env->log, LOG_WARN, LOG_MANY, 0,
                      "%.*s-%d: this replica may have lost records, and leads because no other "
                      "has more; its log ends at offset %lld",
-                     SLICE_ARG(p->topic->is->name), p->index, (long long)p->log.state.end);
+                     SLICE_ARG(p->topic->image->name), p->index, (long long)p->log.state.end);
         }
         c->is_incomplete = false;
         begin_chore(rm, p, unmark);
     }
     if (c->drops_salvage && is_in_isr(rm, is)) {
-        log_info(&rm->env->log, "%.*s-%d is repaired", SLICE_ARG(p->topic->is->name), p->index);
+        log_info(&rm->env->log, "%.*s-%d is repaired", SLICE_ARG(p->topic->image->name), p->index);
         c->drops_salvage = c->was_repaired = false;
         begin_chore(rm, p, drop_salvage);
     }
 }
 
-int32_t kcondition_leader(const struct kmanager *rm, const struct kpartition *p,
+int32_t kcondition_leader(const struct kreplicas *rm, const struct kreplica *p,
                           const struct kcluster_partition *is)
 {
     bool rests = rm->store->dirs_full[p->log.dir] && !is_in_isr(rm, is);
@@ -137,7 +137,7 @@ int32_t kcondition_leader(const struct kmanager *rm, const struct kpartition *p,
 
 // The damage is remembered here because a log that is opened again may not find it by itself. If a
 // repair has brought the same gap again, the other replicas have it, too.
-void kcondition_on_log(struct kmanager *rm, struct kpartition *p)
+void kcondition_on_log(struct kreplicas *rm, struct kreplica *p)
 {
     struct kcondition *c = &p->condition;
     bool was_damaged = c->is_damaged;
@@ -155,7 +155,7 @@ void kcondition_on_log(struct kmanager *rm, struct kpartition *p)
 
 // A leader that has got a fetch of this replica may be adding it to the ISR. So a repair, which
 // shortens the log, begins only before the first fetch of an epoch.
-void kcondition_on_role(struct kmanager *rm, struct kpartition *p,
+void kcondition_on_role(struct kreplicas *rm, struct kreplica *p,
                         const struct kcluster_partition *is)
 {
     struct kcondition *c = &p->condition;
@@ -166,7 +166,7 @@ void kcondition_on_role(struct kmanager *rm, struct kpartition *p,
     }
 }
 
-bool kcondition_withholds(const struct kmanager *rm, const struct kpartition *p)
+bool kcondition_withholds(const struct kreplicas *rm, const struct kreplica *p)
 {
     if (p->condition.is_incomplete) { // OFFSET_OUT_OF_RANGE would reset a consumer's position
         return true;
@@ -178,7 +178,7 @@ bool kcondition_withholds(const struct kmanager *rm, const struct kpartition *p)
 
 // ---- reports
 
-static enum kflaw flaw_of(const struct kmanager *rm, const struct kpartition *p)
+static enum kflaw flaw_of(const struct kreplicas *rm, const struct kreplica *p)
 {
     if (p->condition.is_incomplete) {
         return KFLAW_INCOMPLETE;
@@ -189,7 +189,7 @@ static enum kflaw flaw_of(const struct kmanager *rm, const struct kpartition *p)
     return p->log.state.segments && rm->store->dirs_full[p->log.dir] ? KFLAW_FULL : KFLAW_NONE;
 }
 
-bool kcondition_is_offline(const struct kmanager *rm, const struct kpartition *p)
+bool kcondition_is_offline(const struct kreplicas *rm, const struct kreplica *p)
 {
     const struct kcluster_partition *is = known(p);
     enum kflaw flaw =
@@ -200,11 +200,11 @@ bool kcondition_is_offline(const struct kmanager *rm, const struct kpartition *p
     return flaw != KFLAW_NONE && is->isr_n > 1;
 }
 
-void kcondition_review(struct kmanager *rm, struct kpartition *p)
+void kcondition_review(struct kreplicas *rm, struct kreplica *p)
 {
     struct kcondition *c = &p->condition;
     const struct kcluster_partition *is = known(p);
-    bool tells_end = is && is->leader < 0 && is->version >= 0 && p->state == KPARTITION_OPEN &&
+    bool tells_end = is && is->leader < 0 && is->version >= 0 && p->state == KREPLICA_OPEN &&
                      p->core.epoch == is->leader_epoch;
     struct kcluster_condition now = {.partition = p->index,
                                      .flaw = tells_end || is_in_isr(rm, is) ? flaw_of(rm, p)
@@ -220,12 +220,12 @@ void kcondition_review(struct kmanager *rm, struct kpartition *p)
     c->is_reported = is_reported;
     c->report = now;
     bool is_offline = kcondition_is_offline(rm, p);
-    rm->control.offline_changed |= is_offline != c->is_offline;
+    rm->from_controller.offline_changed |= is_offline != c->is_offline;
     c->is_offline = is_offline;
 }
 
 // Returns how many replicas are reported. `to` may be NULL.
-static int32_t collect(const struct kmanager *rm, struct kcluster_condition *to, struct arena *mem)
+static int32_t collect(const struct kreplicas *rm, struct kcluster_condition *to, struct arena *mem)
 {
     int32_t n = 0;
     size_t at = 0;
@@ -234,7 +234,7 @@ static int32_t collect(const struct kmanager *rm, struct kcluster_condition *to,
         for (int32_t i = 0; i < t->replicas_n; i++) {
             const struct kcondition *c = &t->replicas[i]->condition;
             if (c->is_reported && to) {
-                name = name.p ? name : arena_copy(mem, t->is->name);
+                name = name.p ? name : arena_copy(mem, t->image->name);
                 to[n] = c->report;
                 to[n].topic = name;
             }
@@ -244,17 +244,17 @@ static int32_t collect(const struct kmanager *rm, struct kcluster_condition *to,
     return n;
 }
 
-void kconditions_run(struct kmanager *rm)
+void kconditions_run(struct kreplicas *rm)
 {
     struct kconditions *all = &rm->conditions;
     if (!all->changed || all->pause.place || kloop_is_stopping(rm->loop)) {
         return;
     }
-    struct kcluster_ask *ask = kcluster_ask_new(KCLUSTER_CONDITIONS, 0);
+    struct kcluster_change *ask = kcluster_change_new(KCLUSTER_CONDITIONS, 0);
     size_t n = (size_t)collect(rm, NULL, NULL);
     ask->conditions = arena_alloc(&ask->mem, (n + 1) * sizeof(*ask->conditions));
     ask->conditions_n = collect(rm, ask->conditions, &ask->mem);
-    kadmin_send(rm->admin, ask);
+    kchange_send(rm->admin, ask);
     all->changed = false;
     kloop_after(rm->loop, &all->pause, REPORT_PAUSE_MS + (int64_t)n / 20);
 }

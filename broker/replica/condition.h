@@ -13,8 +13,8 @@
 #include "broker/base/timers.h"
 #include "broker/base/update.h"
 
-struct kpartition;
-struct kmanager;
+struct kreplica;
+struct kreplicas;
 
 // Of one replica.
 struct kcondition {
@@ -40,23 +40,23 @@ struct kconditions {
 };
 
 // Whether the cluster may rely on records that this broker has stored in an earlier log.
-bool kcondition_is_relied_on(const struct kmanager *rm, const struct kpartition *p);
-void kcondition_on_opened(struct kmanager *rm, struct kpartition *p, bool is_incomplete);
+bool kcondition_is_relied_on(const struct kreplicas *rm, const struct kreplica *p);
+void kcondition_on_opened(struct kreplicas *rm, struct kreplica *p, bool is_incomplete);
 // After a task has reported on the log.
-void kcondition_on_log(struct kmanager *rm, struct kpartition *p);
+void kcondition_on_log(struct kreplicas *rm, struct kreplica *p);
 // After the cluster has decided, and before the open replica acts on it.
-void kcondition_on_decision(struct kmanager *rm, struct kpartition *p,
+void kcondition_on_decision(struct kreplicas *rm, struct kreplica *p,
                             const struct kcluster_partition *is);
 // The leader that the replica acts on. -1: it neither leads nor follows.
-int32_t kcondition_leader(const struct kmanager *rm, const struct kpartition *p,
+int32_t kcondition_leader(const struct kreplicas *rm, const struct kreplica *p,
                           const struct kcluster_partition *is);
 // The replica begins to act on a decision.
-void kcondition_on_role(struct kmanager *rm, struct kpartition *p,
+void kcondition_on_role(struct kreplicas *rm, struct kreplica *p,
                         const struct kcluster_partition *is);
 // Whether fetches are refused, because another replica is about to serve what this one lacks.
-bool kcondition_withholds(const struct kmanager *rm, const struct kpartition *p);
+bool kcondition_withholds(const struct kreplicas *rm, const struct kreplica *p);
 // Whether a controller of Apache Kafka is to take the replica as offline.
-bool kcondition_is_offline(const struct kmanager *rm, const struct kpartition *p);
+bool kcondition_is_offline(const struct kreplicas *rm, const struct kreplica *p);
 // Brings the report of one replica up to date.
-void kcondition_review(struct kmanager *rm, struct kpartition *p);
-void kconditions_run(struct kmanager *rm); // ends a round: reports what has changed
+void kcondition_review(struct kreplicas *rm, struct kreplica *p);
+void kconditions_run(struct kreplicas *rm); // ends a round: reports what has changed

@@ -10,7 +10,7 @@ enum {
     HOLD_MIN_MS = 2
 };
 
-void kfetches_init(struct kmanager *rm)
+void kfetches_init(struct kreplicas *rm)
 {
     TAILQ_INIT(&rm->fetches.sessions.cached);
     TAILQ_INIT(&rm->fetches.due);
@@ -19,7 +19,7 @@ void kfetches_init(struct kmanager *rm)
 
 // ---- waiting
 
-static void set_state(struct kmanager *rm, struct kfetch *f, enum kfetch_state to)
+static void set_state(struct kreplicas *rm, struct kfetch *f, enum kfetch_state to)
 {
     bool follows = f->session->replica >= 0;
     if (f->state == KFETCH_DUE) {
@@ -35,7 +35,7 @@ static void set_state(struct kmanager *rm, struct kfetch *f, enum kfetch_state t
     }
 }
 
-static void end_wait(struct kmanager *rm, struct kfetch *f)
+static void end_wait(struct kreplicas *rm, struct kfetch *f)
 {
     f->last = true;
     if (f->state == KFETCH_WAITING) {
@@ -50,7 +50,7 @@ static void on_timer(void *owner)
     end_wait(f->rm, f);
 }
 
-static void wait(struct kmanager *rm, struct kfetch *f)
+static void wait(struct kreplicas *rm, struct kfetch *f)
 {
     ktimer_init(&f->timer, on_timer, f);
     kloop_at(rm->loop, &f->timer, f->deadline);
@@ -61,7 +61,7 @@ static void wait(struct kmanager *rm, struct kfetch *f)
     }
 }
 
-static void wait_at_most(const struct kmanager *rm, struct kfetch *f, int64_t ms)
+static void wait_at_most(const struct kreplicas *rm, struct kfetch *f, int64_t ms)
 {
     struct mono at = mono_add_ms(rm->env->now, ms);
     f->deadline = at.ns < f->deadline.ns ? at : f->deadline;
@@ -73,7 +73,7 @@ void kfetch_cancel(struct kfetch *f)
     end_wait(f->rm, f);
 }
 
-void kfetches_on_change(struct kmanager *rm, struct kpartition *p)
+void kfetches_on_change(struct kreplicas *rm, struct kreplica *p)
 {
     struct kslot *x;
     TAILQ_FOREACH (x, &p->slots, partition_link) {
@@ -90,7 +90,7 @@ void kfetches_on_change(struct kmanager *rm, struct kpartition *p)
     }
 }
 
-void kfetches_on_stop(struct kmanager *rm, struct kpartition *p)
+void kfetches_on_stop(struct kreplicas *rm, struct kreplica *p)
 {
     for (struct kslot *x; (x = TAILQ_FIRST(&p->slots));) {
         kslot_attach(x, NULL);
@@ -105,7 +105,7 @@ void kfetches_on_stop(struct kmanager *rm, struct kpartition *p)
 // A follower cannot ask for a new partition while its fetch waits here, and producers wait for that
 // follower. It hears of the epoch at about the same time as this broker. So its fetches return at
 // once now, and wait the longer the older the epoch is.
-void kfetches_on_epoch(struct kmanager *rm)
+void kfetches_on_epoch(struct kreplicas *rm)
 {
     rm->fetches.led_since = rm->env->now;
     for (struct kfetch *f; (f = TAILQ_FIRST(&rm->fetches.followers));) {
@@ -113,7 +113,7 @@ void kfetches_on_epoch(struct kmanager *rm)
     }
 }
 
-static int64_t hold_ms(const struct kmanager *rm)
+static int64_t hold_ms(const struct kreplicas *rm)
 {
     return HOLD_MIN_MS + mono_diff_ms(rm->env->now, rm->fetches.led_since) / 4;
 }
@@ -121,7 +121,7 @@ static int64_t hold_ms(const struct kmanager *rm)
 // ---- reading
 
 // Whether the budget has room for those of the records that would be in memory until they are sent.
-static bool has_memory(const struct kmanager *rm, const struct ktask *t)
+static bool has_memory(const struct kreplicas *rm, const struct ktask *t)
 {
     const struct kfetch *f = t->owner;
     bool copies_files = f->copies_files && !f->is_cancelled;
@@ -136,20 +136,20 @@ static bool has_memory(const struct kmanager *rm, const struct ktask *t)
 static void on_read(struct ktask *t)
 {
     struct kfetch *f = t->owner;
-    struct kmanager *rm = f->rm;
+    struct kreplicas *rm = f->rm;
     bool may_send = has_memory(rm, t);
     int64_t bytes = 0;
     rm->loop->budget.excess -= t->excess;
     rm->loop->budget.reads -= f->reserved;
     for (int32_t i = 0; i < t->work_n; i++) {
         struct kwork *w = &t->work[i];
-        kpartition_saw(w, 0);
+        kreplica_on_work(w, 0);
         w->read.n = may_send ? w->read.n : 0;
         bytes += (int64_t)w->read.n;
         f->last |= w->error != KERR_NONE;
     }
     if (f->last || bytes >= f->min_bytes) {
-        kfetch_answer(rm, f);
+        kfetch_respond(rm, f);
         return;
     }
     kfetch_forget_records(rm, f);
@@ -158,7 +158,7 @@ static void on_read(struct ktask *t)
 }
 
 // Only the read shows whether records stay in their files, so each one of a consumer counts.
-static void reserve(struct kmanager *rm, struct kfetch *f)
+static void reserve(struct kreplicas *rm, struct kfetch *f)
 {
     struct ktask *t = &f->task;
     size_t bytes = 0;
@@ -174,7 +174,7 @@ static void reserve(struct kmanager *rm, struct kfetch *f)
 }
 
 // Reads the first n slots that have records.
-static void read(struct kmanager *rm, struct kfetch *f, int32_t n)
+static void read(struct kreplicas *rm, struct kfetch *f, int32_t n)
 {
     struct ktask *t = &f->task;
     *t = (struct ktask){.op = KTASK_READ,
@@ -183,7 +183,7 @@ static void read(struct kmanager *rm, struct kfetch *f, int32_t n)
                         .work = arena_alloc(f->mem, (size_t)n * sizeof(*t->work)),
                         .owner = f,
                         .done = on_read,
-                        .on_cold = kpartitions_saw,
+                        .on_cold = kreplicas_on_task,
                         .room = f->room,
                         .committed = f->session->committed,
                         .from_files = f->version >= KFETCH_VERSION_FORMAT_2};
@@ -204,15 +204,15 @@ static void read(struct kmanager *rm, struct kfetch *f, int32_t n)
     kstore_put(rm->store, t);
 }
 
-static void throttle(struct kmanager *rm, struct kfetch *f, struct kslot *x)
+static void throttle(struct kreplicas *rm, struct kfetch *f, struct kslot *x)
 {
-    struct kreplica_rate *rate = &rm->fetchers.sent;
-    int64_t ms = kreplica_rate_wait_ms(rate, rm->env->now);
+    struct kthrottle *rate = &rm->fetchers.sent;
+    int64_t ms = kthrottle_wait_ms(rate, rm->env->now);
     if (ms) {
         x->found.has_records = false;
         wait_at_most(rm, f, ms);
     } else {
-        f->room = kreplica_rate_room(rate, f->room);
+        f->room = kthrottle_room(rate, f->room);
     }
 }
 
@@ -224,7 +224,7 @@ static bool is_repeated(const struct kslot *x)
     return before && before->session == x->session;
 }
 
-static void run(struct kmanager *rm, struct kfetch *f)
+static void run(struct kreplicas *rm, struct kfetch *f)
 {
     struct kslot *x;
     int32_t n = 0;
@@ -253,27 +253,27 @@ static void run(struct kmanager *rm, struct kfetch *f)
     if (n && !f->is_cancelled) {
         read(rm, f, n);
     } else if (f->last) {
-        kfetch_answer(rm, f);
+        kfetch_respond(rm, f);
     } else {
         wait(rm, f);
     }
 }
 
-void kfetches_run(struct kmanager *rm)
+void kfetches_run(struct kreplicas *rm)
 {
     for (struct kfetch *f; (f = TAILQ_FIRST(&rm->fetches.due));) {
         run(rm, f);
     }
 }
 
-bool kfetches_are_due(const struct kmanager *rm)
+bool kfetches_are_due(const struct kreplicas *rm)
 {
     return !TAILQ_EMPTY(&rm->fetches.due);
 }
 
 // ---- the request
 
-int16_t kfetch_begin(struct kmanager *rm, struct kfetch *f)
+int16_t kfetch_begin(struct kreplicas *rm, struct kfetch *f)
 {
     const struct fetch_request *q = f->request;
     int16_t error;

@@ -11,8 +11,8 @@
 #include "broker/replica/fetch_session.h"
 #include "broker/store/store.h"
 
-struct kmanager;
-struct kpartition;
+struct kreplicas;
+struct kreplica;
 
 // From these versions on clients expect records in format 1, and in format 2.
 enum { KFETCH_VERSION_FORMAT_1 = 2, KFETCH_VERSION_FORMAT_2 = 4 };
@@ -36,7 +36,7 @@ struct kfetch {
 
     struct plog_range *files; // in `mem`
     int32_t files_n;
-    struct kmanager *rm;
+    struct kreplicas *rm;
     struct ktimer timer;
     bool is_cancelled;
     struct ksession *session;
@@ -57,30 +57,30 @@ struct kfetches {
     struct mono led_since;               // when the latest epoch with followers began here
 };
 
-void kfetches_init(struct kmanager *rm);
+void kfetches_init(struct kreplicas *rm);
 // Returns the error of the whole request, or NONE if the operation has begun.
-int16_t kfetch_begin(struct kmanager *rm, struct kfetch *f);
+int16_t kfetch_begin(struct kreplicas *rm, struct kfetch *f);
 void kfetch_cancel(struct kfetch *f); // `done` comes soon, and nothing more is read
 
 // Continues the fetches that are due.
-void kfetches_run(struct kmanager *rm);
-bool kfetches_are_due(const struct kmanager *rm);
+void kfetches_run(struct kreplicas *rm);
+bool kfetches_are_due(const struct kreplicas *rm);
 // An offset, the epoch or the in-sync replicas of a partition have changed.
-void kfetches_on_change(struct kmanager *rm, struct kpartition *p);
+void kfetches_on_change(struct kreplicas *rm, struct kreplica *p);
 // The partition is not served any more, or changes its role.
-void kfetches_on_stop(struct kmanager *rm, struct kpartition *p);
+void kfetches_on_stop(struct kreplicas *rm, struct kreplica *p);
 // This broker has begun an epoch as the leader of a partition with followers.
-void kfetches_on_epoch(struct kmanager *rm);
+void kfetches_on_epoch(struct kreplicas *rm);
 
 // ---- fetch_slot.c, for the files of Fetch. All but the first need a slot that is attached.
 
 // Attaches the slot if its partition is open, and sets x->found.
-void kslot_examine(struct kmanager *rm, struct kslot *x);
-struct kborders kslot_borders(const struct kslot *x);
+void kslot_examine(struct kreplicas *rm, struct kslot *x);
+struct kfetch_offsets kslot_offsets(const struct kslot *x);
 // How many bytes have become readable since the slot last looked.
 int64_t kslot_take_gain(struct kslot *x);
 // Whether the client has to hear of a change at once, also without records.
-bool kslot_is_urgent(const struct kmanager *rm, const struct kslot *x);
+bool kslot_is_urgent(const struct kreplicas *rm, const struct kslot *x);
 // Whether the next fetch would find nothing, unless the partition changes.
 bool kslot_is_settled(const struct kslot *x);
 // Whether leader.replication.throttled.rate limits what it gets.
@@ -89,6 +89,6 @@ bool kslot_is_throttled(const struct kslot *x);
 // ---- fetch_answer.c
 
 // Answers with what was found and read. The fetch is gone afterwards.
-void kfetch_answer(struct kmanager *rm, struct kfetch *f);
+void kfetch_respond(struct kreplicas *rm, struct kfetch *f);
 // Frees what was read.
-void kfetch_forget_records(struct kmanager *rm, struct kfetch *f);
+void kfetch_forget_records(struct kreplicas *rm, struct kfetch *f);

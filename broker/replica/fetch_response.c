@@ -36,7 +36,7 @@ static void put_aborted(const struct kfetch *f, const struct kwork *w,
     }
 }
 
-static void put_records(struct kmanager *rm, struct kfetch *f, const struct kslot *x,
+static void put_records(struct kreplicas *rm, struct kfetch *f, const struct kslot *x,
                         struct fetch_response_partition *to)
 {
     struct kwork *w = x->found.read;
@@ -51,13 +51,13 @@ static void put_records(struct kmanager *rm, struct kfetch *f, const struct kslo
         put_aborted(f, w, to);
     }
     if (f->session->replica < 0) {
-        kpartition_count(x->partition, KTRAFFIC_BYTES_OUT, (int64_t)w->read.n);
+        kreplica_count(x->partition, KTRAFFIC_BYTES_OUT, (int64_t)w->read.n);
     } else if (x->partition->throttles_leader) {
-        kreplica_rate_add(&rm->fetchers.sent, rm->env->now, w->read.n);
+        kthrottle_add(&rm->fetchers.sent, rm->env->now, w->read.n);
     }
 }
 
-void kfetch_forget_records(struct kmanager *rm, struct kfetch *f)
+void kfetch_forget_records(struct kreplicas *rm, struct kfetch *f)
 {
     for (int32_t i = 0; i < f->task.work_n; i++) {
         kreads_close(&rm->store->reads, &f->task.work[i].read.range);
@@ -70,7 +70,7 @@ void kfetch_forget_records(struct kmanager *rm, struct kfetch *f)
 // ---- partitions
 
 // Returns whether it has anything that the client does not know.
-static bool put_partition(struct kmanager *rm, struct kfetch *f, struct kslot *x,
+static bool put_partition(struct kreplicas *rm, struct kfetch *f, struct kslot *x,
                           struct fetch_response_partition *to)
 {
     const struct kfinding *found = &x->found;
@@ -78,8 +78,8 @@ static bool put_partition(struct kmanager *rm, struct kfetch *f, struct kslot *x
     if (!error && found->read) {
         error = found->read->error;
     }
-    struct kborders before = x->told;
-    x->told = found->error ? (struct kborders){-1, -1, -1} : kslot_borders(x);
+    struct kfetch_offsets before = x->told;
+    x->told = found->error ? (struct kfetch_offsets){-1, -1, -1} : kslot_offsets(x);
     *to = (struct fetch_response_partition){
         .partition_index = x->asked.partition,
         .error_code = error,
@@ -107,7 +107,7 @@ static bool put_partition(struct kmanager *rm, struct kfetch *f, struct kslot *x
     }
     kslot_set_dirty(x, repeats || !kslot_is_settled(x));
     if (repeats) { // the client does not take the offsets of such an answer
-        x->told = (struct kborders){-1, -1, -1};
+        x->told = (struct kfetch_offsets){-1, -1, -1};
     }
     return repeats || to->records.n || memcmp(&before, &x->told, sizeof(before)) != 0;
 }
@@ -124,7 +124,7 @@ static struct fetch_response_topic topic_of(const struct kslot *x,
 
 // Slots that have become dirty during a read are behind those with a finding. They are left to the
 // next fetch.
-static void put_topics(struct kmanager *rm, struct kfetch *f, struct fetch_response *a)
+static void put_topics(struct kreplicas *rm, struct kfetch *f, struct fetch_response *a)
 {
     bool is_full = f->request->session_epoch <= 0;
     struct kslot *x, *next;
@@ -148,7 +148,7 @@ static void put_topics(struct kmanager *rm, struct kfetch *f, struct fetch_respo
     }
 }
 
-void kfetch_answer(struct kmanager *rm, struct kfetch *f)
+void kfetch_respond(struct kreplicas *rm, struct kfetch *f)
 {
     struct ksession *s = f->session;
     struct fetch_response a = {.session_id = s->cache ? s->id : 0};

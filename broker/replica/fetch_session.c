@@ -17,7 +17,7 @@ enum {
 
 // ---- slots
 
-void kslot_attach(struct kslot *x, struct kpartition *p)
+void kslot_attach(struct kslot *x, struct kreplica *p)
 {
     if (x->partition) {
         TAILQ_REMOVE(&x->partition->slots, x, partition_link);
@@ -104,7 +104,7 @@ static void free_slots(struct ksessions *all, struct kslots *list)
 
 // ---- the cache
 
-void ksession_end(struct kmanager *rm, struct ksession *s)
+void ksession_end(struct kreplicas *rm, struct ksession *s)
 {
     s->fetch = NULL;
     if (!s->cache) {
@@ -114,7 +114,7 @@ void ksession_end(struct kmanager *rm, struct ksession *s)
     }
 }
 
-void ksessions_drop(struct kmanager *rm, struct ksession **cache)
+void ksessions_drop(struct kreplicas *rm, struct ksession **cache)
 {
     struct ksessions *all = &rm->fetches.sessions;
     struct ksession *s = *cache;
@@ -133,7 +133,7 @@ void ksessions_drop(struct kmanager *rm, struct ksession **cache)
     }
 }
 
-static bool fits(const struct kmanager *rm, const struct ksession *s, size_t bytes)
+static bool fits(const struct kreplicas *rm, const struct ksession *s, size_t bytes)
 {
     const struct ksessions *all = &rm->fetches.sessions;
     return all->bytes + bytes <= KLIMIT_FETCH_SESSIONS_BYTES &&
@@ -142,7 +142,7 @@ static bool fits(const struct kmanager *rm, const struct ksession *s, size_t byt
 
 // Makes room for a session and more of its slots. Active consumers do not evict each other, because
 // all of them would then send full requests. A follower evicts any consumer.
-static bool make_room(struct kmanager *rm, const struct ksession *s, size_t bytes)
+static bool make_room(struct kreplicas *rm, const struct ksession *s, size_t bytes)
 {
     struct ksessions *all = &rm->fetches.sessions;
     if (bytes > KLIMIT_FETCH_SESSIONS_BYTES - s->bytes) {
@@ -163,7 +163,7 @@ static bool make_room(struct kmanager *rm, const struct ksession *s, size_t byte
     return fits(rm, s, bytes);
 }
 
-static void put_in_cache(struct kmanager *rm, struct ksession *s, struct ksession **cache)
+static void put_in_cache(struct kreplicas *rm, struct ksession *s, struct ksession **cache)
 {
     struct ksessions *all = &rm->fetches.sessions;
     s->id = all->last_id = all->last_id % INT32_MAX + 1;
@@ -184,7 +184,7 @@ static struct slice topic_of(const struct ksession *s, struct slice name,
 
 // Whether the session can have all that the request names. A topic that access control has taken
 // out of the request would be missing for ever, because the client does not name it again.
-static bool can_hold(struct kmanager *rm, const struct ksession *s, struct kfetch *f)
+static bool can_hold(struct kreplicas *rm, const struct ksession *s, struct kfetch *f)
 {
     const struct fetch_request *q = f->request;
     size_t bytes = 0;
@@ -210,7 +210,8 @@ static void update(struct ksessions *all, struct ksession *s, const struct fetch
             struct kslot *x = find_slot(s, topic, t->partitions[k].partition);
             x = x ? x : add_slot(all, s, topic, t->partitions[k].partition);
             if (x->asked.current_leader_epoch != t->partitions[k].current_leader_epoch) {
-                x->told = (struct kborders){-1, -1, -1}; // it may have dropped the last answer
+                x->told =
+                    (struct kfetch_offsets){-1, -1, -1}; // it may have dropped the last answer
             }
             x->asked = t->partitions[k];
             kslot_set_dirty(x, true);
@@ -233,7 +234,7 @@ static int32_t replica_of(const struct fetch_request *q)
                                                                    : q->replica_id;
 }
 
-static struct ksession *begin_full(struct kmanager *rm, struct kfetch *f)
+static struct ksession *begin_full(struct kreplicas *rm, struct kfetch *f)
 {
     const struct fetch_request *q = f->request;
     const struct ksession *old = *f->cache;
@@ -253,7 +254,7 @@ static struct ksession *begin_full(struct kmanager *rm, struct kfetch *f)
 }
 
 // After each of these errors the client sends a full request.
-static int16_t check_incremental(struct kmanager *rm, struct kfetch *f)
+static int16_t check_incremental(struct kreplicas *rm, struct kfetch *f)
 {
     const struct fetch_request *q = f->request;
     const struct ksession *s = *f->cache;
@@ -274,7 +275,7 @@ static int16_t check_incremental(struct kmanager *rm, struct kfetch *f)
     return KERR_NONE;
 }
 
-struct ksession *ksession_begin(struct kmanager *rm, struct kfetch *f, int16_t *error)
+struct ksession *ksession_begin(struct kreplicas *rm, struct kfetch *f, int16_t *error)
 {
     const struct fetch_request *q = f->request;
     struct ksessions *all = &rm->fetches.sessions;

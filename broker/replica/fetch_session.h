@@ -15,13 +15,13 @@
 #include "broker/partition/kpart.h"
 
 struct kfetch;
-struct kmanager;
-struct kpartition;
+struct kreplicas;
+struct kreplica;
 
 enum { KISOLATION_COMMITTED = 1 }; // isolation_level of a consumer
 
 // The offsets of a partition that an answer has beside the records.
-struct kborders {
+struct kfetch_offsets {
     int64_t start, stable, high_watermark;
 };
 
@@ -40,9 +40,9 @@ struct kslot {
     struct ksession *session;
     struct slice topic; // its name, or its id
     struct fetch_request_partition asked;
-    struct kborders told; // all -1: nothing, or an error
+    struct kfetch_offsets told; // all -1: nothing, or an error
     struct kfinding found;
-    struct kpartition *partition; // NULL: not attached
+    struct kreplica *partition; // NULL: not attached
     // Of the partition, when the slot last looked at it.
     int32_t epoch;
     int64_t limit, bytes;
@@ -73,11 +73,11 @@ struct ksessions {
 };
 
 // The session of a Fetch request, with the changes that it names. NULL: *error is the answer.
-struct ksession *ksession_begin(struct kmanager *rm, struct kfetch *f, int16_t *error);
+struct ksession *ksession_begin(struct kreplicas *rm, struct kfetch *f, int16_t *error);
 // The fetch is answered. A session that is not cached is freed.
-void ksession_end(struct kmanager *rm, struct ksession *s);
+void ksession_end(struct kreplicas *rm, struct ksession *s);
 // Takes the session of a connection out of the cache, if there is one.
-void ksessions_drop(struct kmanager *rm, struct ksession **cache);
+void ksessions_drop(struct kreplicas *rm, struct ksession **cache);
 
 // The epoch of the request that follows one with this epoch.
 static inline int32_t ksession_next_epoch(int32_t epoch)
@@ -85,6 +85,6 @@ static inline int32_t ksession_next_epoch(int32_t epoch)
     return epoch == INT32_MAX ? 1 : epoch + 1;
 }
 
-void kslot_attach(struct kslot *x, struct kpartition *p); // NULL: to none
+void kslot_attach(struct kslot *x, struct kreplica *p); // NULL: to none
 // Moves it to the end of the other list, unless it is there.
 void kslot_set_dirty(struct kslot *x, bool is_dirty);

@@ -15,7 +15,7 @@ static bool is_follower(const struct kslot *x)
     return x->session->replica >= 0;
 }
 
-static bool reads_by_rack(const struct kmanager *rm)
+static bool reads_by_rack(const struct kreplicas *rm)
 {
     return *rm->set->replica_selector != '\0';
 }
@@ -26,10 +26,10 @@ static int64_t limit_of(const struct kslot *x)
     return is_follower(x) ? core->log.end : kpart_limit(core, x->session->committed);
 }
 
-struct kborders kslot_borders(const struct kslot *x)
+struct kfetch_offsets kslot_offsets(const struct kslot *x)
 {
     const struct kpart *core = &x->partition->core;
-    return (struct kborders){core->log.start, kpart_limit(core, true), core->high_watermark};
+    return (struct kfetch_offsets){core->log.start, kpart_limit(core, true), core->high_watermark};
 }
 
 // The count is an estimate. It lacks what was appended before the role began, and for a reader of
@@ -48,7 +48,7 @@ int64_t kslot_take_gain(struct kslot *x)
 
 // Consumers at a follower see records only when the follower knows the high watermark. Without
 // them it goes along with the next records, which saves a round trip for each batch.
-bool kslot_is_urgent(const struct kmanager *rm, const struct kslot *x)
+bool kslot_is_urgent(const struct kreplicas *rm, const struct kslot *x)
 {
     const struct kpart *core = &x->partition->core;
     if (x->epoch != core->epoch) {
@@ -82,7 +82,7 @@ bool kslot_is_throttled(const struct kslot *x)
 // ---- followers
 
 // Whether the follower is not registered, or the fetch is one of a former registration (KIP-903).
-static bool is_gone(const struct kmanager *rm, const struct kslot *x)
+static bool is_gone(const struct kreplicas *rm, const struct kslot *x)
 {
     const struct fetch_request *q = x->session->fetch->request;
     const struct kcluster_broker *at = kbrokers_find(rm->meta, x->session->replica);
@@ -94,7 +94,7 @@ static bool is_gone(const struct kmanager *rm, const struct kslot *x)
 // nothing with this log from the start of the first epoch on. Kafka's followers see to that
 // themselves. One in the ISR is not cut below the high watermark: after the first epoch, a leader
 // of Kafka may have written old formats again.
-static bool predates_epochs(const struct kmanager *rm, const struct kslot *x)
+static bool predates_epochs(const struct kreplicas *rm, const struct kslot *x)
 {
     const struct fetch_request_partition *q = &x->asked;
     const struct kpart_replica *r = kpart_replica(&x->partition->core, x->session->replica);
@@ -108,9 +108,9 @@ static bool predates_epochs(const struct kmanager *rm, const struct kslot *x)
 }
 
 // Kafka: Partition.fetchRecords
-static void examine_for_follower(struct kmanager *rm, struct kslot *x)
+static void examine_for_follower(struct kreplicas *rm, struct kslot *x)
 {
-    struct kpartition *p = x->partition;
+    struct kreplica *p = x->partition;
     const struct fetch_request_partition *q = &x->asked;
     int32_t replica = x->session->replica;
     if (replica == rm->self || !kpart_replica(&p->core, replica)) {
@@ -130,14 +130,14 @@ static void examine_for_follower(struct kmanager *rm, struct kslot *x)
         last_epoch = ours.epoch;
     }
     p->diverging = (struct kpart_epoch_end){-2, -1};
-    kpartition_step(rm, p,
-                    (struct kpart_event){.type = KPART_FETCHED,
-                                         .fetched = {.replica = replica,
-                                                     .is_gone = is_gone(rm, x),
-                                                     .start = q->log_start_offset,
-                                                     .offset = q->fetch_offset,
-                                                     .last_epoch = last_epoch,
-                                                     .ours = {ours.epoch, ours.start}}});
+    kreplica_step(rm, p,
+                  (struct kpart_event){.type = KPART_FETCHED,
+                                       .fetched = {.replica = replica,
+                                                   .is_gone = is_gone(rm, x),
+                                                   .start = q->log_start_offset,
+                                                   .offset = q->fetch_offset,
+                                                   .last_epoch = last_epoch,
+                                                   .ours = {ours.epoch, ours.start}}});
     if (p->diverging.epoch >= 0) {
         x->found.diverging = p->diverging;
     } else if (p->diverging.epoch == -1) { // it knows a later epoch than its leader
@@ -149,7 +149,7 @@ static void examine_for_follower(struct kmanager *rm, struct kslot *x)
 
 // Kafka: RackAwareReplicaSelector. Of the in-sync followers in the rack that have the offset, the
 // one with the most records. -1: there is none, or the leader is in the rack.
-static int32_t choose_replica(const struct kmanager *rm, const struct kslot *x, struct slice rack)
+static int32_t choose_replica(const struct kreplicas *rm, const struct kslot *x, struct slice rack)
 {
     const struct kpart *core = &x->partition->core;
     const struct kpart_replica *best = NULL;
@@ -170,14 +170,14 @@ static int32_t choose_replica(const struct kmanager *rm, const struct kslot *x, 
 
 // ---- both
 
-static int16_t attach(struct kmanager *rm, struct kslot *x)
+static int16_t attach(struct kreplicas *rm, struct kslot *x)
 {
     const struct ktopic *t =
         x->session->by_id ? ktopics_get_id(&rm->meta->topics, (const struct kmsg_uuid *)x->topic.p)
                           : ktopics_get(&rm->meta->topics, x->topic);
     int16_t error = KERR_UNKNOWN_TOPIC_ID;
     if (t || !x->session->by_id) {
-        kslot_attach(x, kpartition_find_open(t, x->asked.partition, &error));
+        kslot_attach(x, kreplica_find_open(t, x->asked.partition, &error));
     }
     return error;
 }
@@ -187,12 +187,12 @@ static int16_t check(const struct kslot *x)
 {
     const struct kfetch *f = x->session->fetch;
     const struct fetch_request *q = f->request;
-    const struct kpartition *p = x->partition;
+    const struct kreplica *p = x->partition;
     if (is_follower(x)) {
         return kpart_check_epoch(&p->core, x->asked.current_leader_epoch);
     }
     // The rules may have changed since the client named the topic.
-    if (q->session_epoch > 0 && !f->may_read(f->owner, p->topic->is->name)) {
+    if (q->session_epoch > 0 && !f->may_read(f->owner, p->topic->image->name)) {
         return KERR_TOPIC_AUTHORIZATION_FAILED;
     }
     // A consumer without a rack is at a follower only because its metadata are old.
@@ -201,7 +201,7 @@ static int16_t check(const struct kslot *x)
                : kpart_check_epoch(&p->core, x->asked.current_leader_epoch);
 }
 
-void kslot_examine(struct kmanager *rm, struct kslot *x)
+void kslot_examine(struct kreplicas *rm, struct kslot *x)
 {
     const struct fetch_request *q = x->session->fetch->request;
     struct kfinding *found = &x->found;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kleader: a broker that leads partitions which are followed here. replicas.c makes the
+// struct kfetcher: a broker that leads partitions which are followed here. replicas.c makes the
 // requests to it, and replica_log.c brings its answers into the logs.
 //
 //   DUE --a request names it--> ASKED --an answer names it--> the log changes (BUSY) --> DUE
@@ -12,15 +12,15 @@
 #include "broker/replica/replica.h"
 #include "broker/store/store.h"
 
-struct kmanager;
+struct kreplicas;
 struct ktopic;
 
-struct kleader {
+struct kfetcher {
     struct kpeer peer; // first
-    struct kmanager *rm;
-    LIST_ENTRY(kleader) link;
-    int64_t registration;                                   // its broker epoch, when it was dialed
-    TAILQ_HEAD(kfollowed, kpartition) with[KFOLLOW_STATES]; // the partitions, by state
+    struct kreplicas *rm;
+    LIST_ENTRY(kfetcher) link;
+    int64_t registration;                                 // its broker epoch, when it was dialed
+    TAILQ_HEAD(kfollowed, kreplica) with[KFOLLOW_STATES]; // the partitions, by state
     struct mono followed_since; // when the latest epoch of one of them began here
     struct ktimer again;        // then LATE ones are DUE, and it may be dialed
     struct ktimer silence;      // runs while it `owes`
@@ -43,13 +43,14 @@ struct kleader {
 };
 
 // ---- replicas.c
-void kleader_move(struct kpartition *p, enum kfollow_state to);
-void kleader_retry(struct kmanager *rm, struct kpartition *p); // after an error
+void kfetcher_move(struct kreplica *p, enum kfollow_state to);
+void kfetcher_retry(struct kreplicas *rm, struct kreplica *p); // after an error
 // The partition, if it is followed at this leader and in this state.
-struct kpartition *kleader_find(const struct kleader *l, const struct ktopic *t, int32_t index,
-                                enum kfollow_state state);
+struct kreplica *kfetcher_find(const struct kfetcher *l, const struct ktopic *t, int32_t index,
+                               enum kfollow_state state);
 
 // ---- replica_log.c
-void kleader_take_records(struct kmanager *rm, struct kleader *l, const struct fetch_response *a);
-void kleader_take_offsets(struct kmanager *rm, struct kleader *l,
-                          const struct list_offsets_response *a);
+void kfetcher_take_records(struct kreplicas *rm, struct kfetcher *l,
+                           const struct fetch_response *a);
+void kfetcher_take_offsets(struct kreplicas *rm, struct kfetcher *l,
+                           const struct list_offsets_response *a);

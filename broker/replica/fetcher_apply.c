@@ -20,10 +20,10 @@ struct change {
 
 static void on_changed(struct ktask *t);
 
-static struct change *begin_change(struct kmanager *rm, struct kpartition *p, enum ktask_op op)
+static struct change *begin_change(struct kreplicas *rm, struct kreplica *p, enum ktask_op op)
 {
     struct change *c = mem_zalloc(sizeof(*c));
-    kleader_move(p, KFOLLOW_BUSY);
+    kfetcher_move(p, KFOLLOW_BUSY);
     c->work.log = &p->log;
     c->task = (struct ktask){.op = op, .work = &c->work, .work_n = 1, .done = on_changed};
     kstore_put(rm->store, &c->task);
@@ -31,7 +31,7 @@ static struct change *begin_change(struct kmanager *rm, struct kpartition *p, en
 }
 
 // What was deleted at the leader goes here as well, once it is below the high watermark.
-static void follow_start(struct kmanager *rm, struct kpartition *p)
+static void follow_start(struct kreplicas *rm, struct kreplica *p)
 {
     int64_t start = p->follow.leader_start;
     if (start > p->core.log.start && start <= p->core.high_watermark) {
@@ -39,36 +39,36 @@ static void follow_start(struct kmanager *rm, struct kpartition *p)
     }
 }
 
-static void end_change(struct kmanager *rm, const struct kwork *w, size_t appended)
+static void end_change(struct kreplicas *rm, const struct kwork *w, size_t appended)
 {
-    struct kpartition *p = kpartition_of(w);
-    kpartition_saw(w, w->error ? 0 : appended);
+    struct kreplica *p = kreplica_of(w);
+    kreplica_on_work(w, w->error ? 0 : appended);
     if (p->follow.state != KFOLLOW_BUSY) {
         return;
     }
     if (w->error) {
         log_some(&rm->env->log, LOG_WARN, LOG_ONE, 0,
-                 "%.*s-%d cannot take what its leader has sent: %s", SLICE_ARG(p->topic->is->name),
-                 p->index, kerr_name(w->error));
-        kleader_retry(rm, p);
+                 "%.*s-%d cannot take what its leader has sent: %s",
+                 SLICE_ARG(p->topic->image->name), p->index, kerr_name(w->error));
+        kfetcher_retry(rm, p);
         return;
     }
-    kleader_move(p, KFOLLOW_DUE);
+    kfetcher_move(p, KFOLLOW_DUE);
     follow_start(rm, p);
 }
 
 static void on_changed(struct ktask *t)
 {
-    struct kmanager *rm = kpartition_of(t->work)->rm;
+    struct kreplicas *rm = kreplica_of(t->work)->rm;
     struct change *c = (struct change *)t;
-    struct kpartition *p = kpartition_of(&c->work);
+    struct kreplica *p = kreplica_of(&c->work);
     if (t->op == KTASK_FIND_EPOCH && p->follow.state == KFOLLOW_BUSY && !c->work.error) {
         struct plog_epoch_end ours = c->work.epoch_end.out;
-        kpartition_step(rm, p,
-                        (struct kpart_event){.type = KPART_RECEIVED,
-                                             .received = {.epoch = p->core.epoch,
-                                                          .diverging = c->diverging,
-                                                          .ours = {ours.epoch, ours.end_offset}}});
+        kreplica_step(rm, p,
+                      (struct kpart_event){.type = KPART_RECEIVED,
+                                           .received = {.epoch = p->core.epoch,
+                                                        .diverging = c->diverging,
+                                                        .ours = {ours.epoch, ours.end_offset}}});
     } else {
         end_change(rm, &c->work, 0);
     }
@@ -82,7 +82,7 @@ static void salvage(struct kstore *s, struct ktask *t)
     t->work->error = e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
-void kreplicas_truncate(struct kmanager *rm, struct kpartition *p, int64_t offset)
+void kfetchers_truncate(struct kreplicas *rm, struct kreplica *p, int64_t offset)
 {
     bool is_committed =
         offset < p->core.high_watermark && p->core.log.start < p->core.high_watermark;
@@ -91,7 +91,7 @@ void kreplicas_truncate(struct kmanager *rm, struct kpartition *p, int64_t offse
         log_some(&rm->env->log, keeps ? LOG_ERROR : LOG_WARN, LOG_MANY, 0,
                  "%.*s-%d: committed records from offset %lld to %lld are %s, because the leader, "
                  "broker %d, lacks them",
-                 SLICE_ARG(p->topic->is->name), p->index, (long long)offset,
+                 SLICE_ARG(p->topic->image->name), p->index, (long long)offset,
                  (long long)p->core.high_watermark - 1,
                  keeps ? "moved to files *.aside in its folder" : "removed", p->core.leader);
     }
@@ -114,7 +114,7 @@ static void cut_damage(struct kstore *s, struct ktask *t)
 static void on_damage_cut(struct ktask *t)
 {
     struct change *c = (struct change *)t;
-    struct kcondition *condition = &kpartition_of(&c->work)->condition;
+    struct kcondition *condition = &kreplica_of(&c->work)->condition;
     if (!c->work.error) {
         condition->repairs = condition->is_damaged = false;
         condition->was_repaired = true;
@@ -124,18 +124,19 @@ static void on_damage_cut(struct ktask *t)
     on_changed(t);
 }
 
-static void repair(struct kmanager *rm, struct kpartition *p)
+static void repair(struct kreplicas *rm, struct kreplica *p)
 {
     int64_t at = p->condition.damaged_at;
     if (!p->condition.is_damaged) { // retention has removed that part meanwhile
         p->condition.repairs = false;
-        kleader_move(p, KFOLLOW_DUE);
+        kfetcher_move(p, KFOLLOW_DUE);
         return;
     }
     log_some(&rm->env->log, LOG_WARN, LOG_MANY, 0,
              "%.*s-%d is damaged at offset %lld and fetches its records again from broker %d; the "
              "old files are *.log.damaged-%lld until that is done",
-             SLICE_ARG(p->topic->is->name), p->index, (long long)at, p->core.leader, (long long)at);
+             SLICE_ARG(p->topic->image->name), p->index, (long long)at, p->core.leader,
+             (long long)at);
     struct change *c = begin_change(rm, p, KTASK_RUN);
     c->task.run = cut_damage;
     c->task.done = on_damage_cut;
@@ -143,7 +144,7 @@ static void repair(struct kmanager *rm, struct kpartition *p)
 }
 
 // The leader may be damaged, too. The files that a repair has set aside then have more than it.
-static void check_for_gap(struct kmanager *rm, struct kpartition *p, struct slice records)
+static void check_for_gap(struct kreplicas *rm, struct kreplica *p, struct slice records)
 {
     struct kbatch batch;
     int64_t next = p->core.log.end;
@@ -153,7 +154,7 @@ static void check_for_gap(struct kmanager *rm, struct kpartition *p, struct slic
             log_warn(&rm->env->log,
                      "%.*s-%d: the leader has no record at offset %lld, because of compaction or "
                      "damage; the files *.log.damaged-%lld are kept until you delete them",
-                     SLICE_ARG(p->topic->is->name), p->index, (long long)next,
+                     SLICE_ARG(p->topic->image->name), p->index, (long long)next,
                      (long long)p->condition.repaired_at);
             return;
         }
@@ -165,25 +166,25 @@ static void check_for_gap(struct kmanager *rm, struct kpartition *p, struct slic
 
 static void on_appended(struct ktask *t)
 {
-    struct kmanager *rm = kpartition_of(t->work)->rm;
+    struct kreplicas *rm = kreplica_of(t->work)->rm;
     for (int32_t i = 0; i < t->work_n; i++) {
         end_change(rm, &t->work[i], t->work[i].follow.n);
     }
     t->work_n = 0;
 }
 
-void kreplicas_append(struct kmanager *rm, struct kpartition *p)
+void kfetchers_append(struct kreplicas *rm, struct kreplica *p)
 {
-    struct kleader *l = p->follow.leader;
+    struct kfetcher *l = p->follow.fetcher;
     struct ktask *t = &l->append;
     mem_grow((void **)&t->work, &l->append_cap, (size_t)t->work_n + 1, sizeof(*t->work));
     t->work[t->work_n++] = (struct kwork){.log = &p->log, .follow = l->records};
-    kleader_move(p, KFOLLOW_BUSY);
+    kfetcher_move(p, KFOLLOW_BUSY);
     if (p->condition.drops_salvage) {
         check_for_gap(rm, p, l->records);
     }
     if (p->throttles_follower) {
-        kreplica_rate_add(&rm->fetchers.fetched, rm->env->now, l->records.n);
+        kthrottle_add(&rm->fetchers.fetched, rm->env->now, l->records.n);
     }
 }
 
@@ -200,32 +201,32 @@ static bool has_later_epoch(struct slice records, int32_t epoch)
     return false;
 }
 
-static void receive(struct kmanager *rm, struct kpartition *p,
+static void receive(struct kreplicas *rm, struct kreplica *p,
                     const struct fetch_response_partition *from)
 {
-    p->follow.leader->records = from->records;
+    p->follow.fetcher->records = from->records;
     p->follow.leader_start = from->log_start_offset;
-    kpartition_step(rm, p,
-                    (struct kpart_event){.type = KPART_RECEIVED,
-                                         .received = {.epoch = p->core.epoch,
-                                                      .high_watermark = from->high_watermark,
-                                                      .has_records = from->records.n > 0,
-                                                      .diverging = {-1, -1}}});
+    kreplica_step(rm, p,
+                  (struct kpart_event){.type = KPART_RECEIVED,
+                                       .received = {.epoch = p->core.epoch,
+                                                    .high_watermark = from->high_watermark,
+                                                    .has_records = from->records.n > 0,
+                                                    .diverging = {-1, -1}}});
     if (!from->records.n) {
         follow_start(rm, p);
     }
 }
 
-static void take_partition(struct kmanager *rm, struct kpartition *p,
+static void take_partition(struct kreplicas *rm, struct kreplica *p,
                            const struct fetch_response_partition *from)
 {
     if (from->error_code == KERR_OFFSET_OUT_OF_RANGE && from->log_start_offset > p->core.log.end) {
-        kreplicas_truncate(rm, p, from->log_start_offset); // what is missing was deleted
+        kfetchers_truncate(rm, p, from->log_start_offset); // what is missing was deleted
     } else if (from->error_code == KERR_OFFSET_OUT_OF_RANGE) {
         p->follow.lost = KLOST_END;
-        kleader_move(p, KFOLLOW_LOST);
+        kfetcher_move(p, KFOLLOW_LOST);
     } else if (from->error_code || has_later_epoch(from->records, p->core.epoch)) {
-        kleader_retry(rm, p); // until both have heard of the latest decision
+        kfetcher_retry(rm, p); // until both have heard of the latest decision
     } else if (from->diverging_epoch.epoch >= 0) {
         // Before the core can say where the logs part, the own log must say where that epoch ends.
         struct change *c = begin_change(rm, p, KTASK_FIND_EPOCH);
@@ -237,7 +238,7 @@ static void take_partition(struct kmanager *rm, struct kpartition *p,
     }
 }
 
-void kleader_take_records(struct kmanager *rm, struct kleader *l, const struct fetch_response *a)
+void kfetcher_take_records(struct kreplicas *rm, struct kfetcher *l, const struct fetch_response *a)
 {
     must(l->append.work_n == 0);
     for (int32_t i = 0; i < a->responses_n; i++) {
@@ -245,15 +246,15 @@ void kleader_take_records(struct kmanager *rm, struct kleader *l, const struct f
         const struct ktopic *t = l->by_id ? ktopics_get_id(&rm->meta->topics, &from->topic_id)
                                           : ktopics_get(&rm->meta->topics, from->topic);
         for (int32_t k = 0; k < from->partitions_n; k++) {
-            struct kpartition *p =
-                kleader_find(l, t, from->partitions[k].partition_index, KFOLLOW_ASKED);
+            struct kreplica *p =
+                kfetcher_find(l, t, from->partitions[k].partition_index, KFOLLOW_REQUESTED);
             if (p) {
                 take_partition(rm, p, &from->partitions[k]);
             }
         }
     }
     if (l->append.work_n) {
-        kpeer_keep_answer(&l->peer, &l->answer);
+        kpeer_keep_response(&l->peer, &l->answer);
         l->append.op = KTASK_FOLLOW;
         l->append.done = on_appended;
         kstore_put(rm->store, &l->append);
@@ -263,37 +264,37 @@ void kleader_take_records(struct kmanager *rm, struct kleader *l, const struct f
 // ---- a fetch outside of the leader's log
 
 // Kafka: AbstractFetcherThread.fetchOffsetAndTruncate
-static void take_offset(struct kmanager *rm, struct kpartition *p,
+static void take_offset(struct kreplicas *rm, struct kreplica *p,
                         const struct list_offsets_response_partition *from)
 {
     bool has_changed = p->follow.lost == KLOST_START && from->offset <= p->core.log.end;
     if (from->error_code || from->offset < 0 || has_changed) {
-        kleader_retry(rm, p);
+        kfetcher_retry(rm, p);
     } else if (p->condition.repairs) {
         repair(rm, p);
     } else if (p->follow.lost == KLOST_END && from->offset >= p->core.log.end) {
         p->follow.lost = KLOST_START;
-        kleader_move(p, KFOLLOW_LOST);
+        kfetcher_move(p, KFOLLOW_LOST);
     } else {
-        kreplicas_truncate(rm, p, from->offset);
+        kfetchers_truncate(rm, p, from->offset);
     }
 }
 
-void kleader_take_offsets(struct kmanager *rm, struct kleader *l,
-                          const struct list_offsets_response *a)
+void kfetcher_take_offsets(struct kreplicas *rm, struct kfetcher *l,
+                           const struct list_offsets_response *a)
 {
-    struct kpartition *p;
+    struct kreplica *p;
     for (int32_t i = 0; i < a->topics_n; i++) {
         const struct list_offsets_response_topic *from = &a->topics[i];
         const struct ktopic *t = ktopics_get(&rm->meta->topics, from->name);
         for (int32_t k = 0; k < from->partitions_n; k++) {
-            p = kleader_find(l, t, from->partitions[k].partition_index, KFOLLOW_SEEKING);
+            p = kfetcher_find(l, t, from->partitions[k].partition_index, KFOLLOW_SEEKING);
             if (p) {
                 take_offset(rm, p, &from->partitions[k]);
             }
         }
     }
     while ((p = TAILQ_FIRST(&l->with[KFOLLOW_SEEKING]))) { // not in the answer
-        kleader_retry(rm, p);
+        kfetcher_retry(rm, p);
     }
 }

@@ -24,16 +24,16 @@ static void lost(struct kpeer *p);
 
 static void on_timer(void *owner);
 
-static struct kleader *find(struct kmanager *rm, int32_t id)
+static struct kfetcher *find(struct kreplicas *rm, int32_t id)
 {
-    struct kleader *l;
+    struct kfetcher *l;
     LIST_FOREACH (l, &rm->fetchers.leaders, link) {
         if (l->peer.id == id) {
             return l;
         }
     }
     l = mem_zalloc(sizeof(*l));
-    l->peer = (struct kpeer){.id = id, .asked = -1, .answered = answered, .lost = lost};
+    l->peer = (struct kpeer){.id = id, .pending_key = -1, .on_response = answered, .on_lost = lost};
     l->rm = rm;
     l->again = l->silence = (struct ktimer){.fire = on_timer, .owner = l};
     for (int i = 0; i < KFOLLOW_STATES; i++) {
@@ -43,15 +43,15 @@ static struct kleader *find(struct kmanager *rm, int32_t id)
     return l;
 }
 
-void kreplicas_configure(struct kmanager *rm)
+void kfetchers_configure(struct kreplicas *rm)
 {
-    kreplica_rate_set(&rm->fetchers.sent, rm->env->now, rm->set->leader_rate);
-    kreplica_rate_set(&rm->fetchers.fetched, rm->env->now, rm->set->follower_rate);
+    kthrottle_set(&rm->fetchers.sent, rm->env->now, rm->set->leader_rate);
+    kthrottle_set(&rm->fetchers.fetched, rm->env->now, rm->set->follower_rate);
 }
 
-void kreplicas_fini(struct kmanager *rm)
+void kfetchers_fini(struct kreplicas *rm)
 {
-    for (struct kleader *l = LIST_FIRST(&rm->fetchers.leaders), *next; l; l = next) {
+    for (struct kfetcher *l = LIST_FIRST(&rm->fetchers.leaders), *next; l; l = next) {
         next = LIST_NEXT(l, link);
         for (int i = 0; i < KFOLLOW_STATES; i++) {
             must(TAILQ_EMPTY(&l->with[i]));
@@ -72,11 +72,11 @@ void kreplicas_fini(struct kmanager *rm)
 static struct kmsg_uuid id_of(const struct ktopic *t)
 {
     struct kmsg_uuid id;
-    memcpy(id.bytes, t->is->id, sizeof(id.bytes));
+    memcpy(id.bytes, t->image->id, sizeof(id.bytes));
     return id;
 }
 
-static void leave_session(struct kleader *l, struct kpartition *p)
+static void leave_session(struct kfetcher *l, struct kreplica *p)
 {
     p->follow.in_session = false;
     if (!p->topic) {
@@ -87,15 +87,15 @@ static void leave_session(struct kleader *l, struct kpartition *p)
     *index = p->index;
     mem_grow((void **)&l->forgotten, &l->forgotten_cap, l->forgotten_n + 1, sizeof(*l->forgotten));
     l->forgotten[l->forgotten_n++] =
-        (struct fetch_request_forgotten_topic){.topic = arena_copy(&l->mem, p->topic->is->name),
+        (struct fetch_request_forgotten_topic){.topic = arena_copy(&l->mem, p->topic->image->name),
                                                .topic_id = id_of(p->topic),
                                                .partitions = index,
                                                .partitions_n = 1};
 }
 
-void kleader_move(struct kpartition *p, enum kfollow_state to)
+void kfetcher_move(struct kreplica *p, enum kfollow_state to)
 {
-    struct kleader *l = p->follow.leader;
+    struct kfetcher *l = p->follow.fetcher;
     if (p->follow.state != KFOLLOW_NOT) {
         TAILQ_REMOVE(&l->with[p->follow.state], p, follow.link);
     }
@@ -108,14 +108,14 @@ void kleader_move(struct kpartition *p, enum kfollow_state to)
     }
 }
 
-static bool has(const struct kleader *l, enum kfollow_state state)
+static bool has(const struct kfetcher *l, enum kfollow_state state)
 {
     return !TAILQ_EMPTY(&l->with[state]);
 }
 
-static size_t count(const struct kleader *l, enum kfollow_state state)
+static size_t count(const struct kfetcher *l, enum kfollow_state state)
 {
-    const struct kpartition *p;
+    const struct kreplica *p;
     size_t n = 0;
     TAILQ_FOREACH (p, &l->with[state], follow.link) {
         n++;
@@ -124,9 +124,9 @@ static size_t count(const struct kleader *l, enum kfollow_state state)
 }
 
 // They have waited longer than those that are due already, and come first.
-static void make_due(struct kleader *l, enum kfollow_state from)
+static void make_due(struct kfetcher *l, enum kfollow_state from)
 {
-    struct kpartition *p;
+    struct kreplica *p;
     TAILQ_FOREACH (p, &l->with[from], follow.link) {
         p->follow.state = KFOLLOW_DUE;
     }
@@ -134,31 +134,31 @@ static void make_due(struct kleader *l, enum kfollow_state from)
     TAILQ_CONCAT(&l->with[KFOLLOW_DUE], &l->with[from], follow.link);
 }
 
-struct kpartition *kleader_find(const struct kleader *l, const struct ktopic *t, int32_t index,
-                                enum kfollow_state state)
+struct kreplica *kfetcher_find(const struct kfetcher *l, const struct ktopic *t, int32_t index,
+                               enum kfollow_state state)
 {
-    struct kpartition *p = t && index >= 0 && index < t->replicas_n ? t->replicas[index] : NULL;
-    return p && p->follow.state == state && p->follow.leader == l ? p : NULL;
+    struct kreplica *p = t && index >= 0 && index < t->replicas_n ? t->replicas[index] : NULL;
+    return p && p->follow.state == state && p->follow.fetcher == l ? p : NULL;
 }
 
 // In any other state the session has its position, or gets it when a change of the log has ended.
-void kreplicas_fetch(struct kmanager *rm, struct kpartition *p)
+void kfetchers_fetch(struct kreplicas *rm, struct kreplica *p)
 {
     if (p->follow.state == KFOLLOW_NOT) {
-        p->follow = (struct kfollow){.leader = find(rm, p->core.leader)};
-        p->follow.leader->followed_since = rm->env->now;
-        kleader_move(p, KFOLLOW_DUE);
+        p->follow = (struct kfollow){.fetcher = find(rm, p->core.leader)};
+        p->follow.fetcher->followed_since = rm->env->now;
+        kfetcher_move(p, KFOLLOW_DUE);
     }
 }
 
-void kreplicas_forget(struct kpartition *p)
+void kfetchers_forget(struct kreplica *p)
 {
-    kleader_move(p, KFOLLOW_NOT);
+    kfetcher_move(p, KFOLLOW_NOT);
 }
 
 // ---- waiting
 
-static void wake_within(struct kmanager *rm, struct kleader *l, int64_t ms)
+static void wake_within(struct kreplicas *rm, struct kfetcher *l, int64_t ms)
 {
     struct mono at = mono_add_ms(rm->env->now, ms);
     if (!l->again.place || at.ns < l->again.at.ns) {
@@ -168,19 +168,19 @@ static void wake_within(struct kmanager *rm, struct kleader *l, int64_t ms)
 
 // Right after an election an error means that the leader has not heard of it yet, and producers
 // wait for the retry. The pauses grow with the time since then.
-static void back_off(struct kmanager *rm, struct kleader *l)
+static void back_off(struct kreplicas *rm, struct kfetcher *l)
 {
     int64_t ms = AGAIN_MIN_MS + mono_diff_ms(rm->env->now, l->followed_since) / 2;
     wake_within(rm, l, ms < AGAIN_MAX_MS ? ms : AGAIN_MAX_MS);
 }
 
-void kleader_retry(struct kmanager *rm, struct kpartition *p)
+void kfetcher_retry(struct kreplicas *rm, struct kreplica *p)
 {
-    kleader_move(p, KFOLLOW_LATE);
-    back_off(rm, p->follow.leader);
+    kfetcher_move(p, KFOLLOW_LATE);
+    back_off(rm, p->follow.fetcher);
 }
 
-static void expect_answer(struct kmanager *rm, struct kleader *l, bool owes)
+static void expect_answer(struct kreplicas *rm, struct kfetcher *l, bool owes)
 {
     int64_t ms = rm->set->replica_timeout_ms + rm->set->replica_wait_ms;
     l->owes = owes;
@@ -193,8 +193,8 @@ static void expect_answer(struct kmanager *rm, struct kleader *l, bool owes)
 
 static void on_timer(void *owner)
 {
-    struct kleader *l = owner;
-    struct kmanager *rm = l->rm;
+    struct kfetcher *l = owner;
+    struct kreplicas *rm = l->rm;
     if (!l->again.place) {
         make_due(l, KFOLLOW_LATE);
     }
@@ -205,67 +205,67 @@ static void on_timer(void *owner)
 }
 
 // Postpones the throttled partitions that have to wait. Returns the most bytes for the answer.
-static size_t throttle(struct kmanager *rm, struct kleader *l)
+static size_t throttle(struct kreplicas *rm, struct kfetcher *l)
 {
-    struct kreplica_rate *rate = &rm->fetchers.fetched;
+    struct kthrottle *rate = &rm->fetchers.fetched;
     size_t room = (size_t)rm->set->replica_answer_max;
-    int64_t ms = kreplica_rate_wait_ms(rate, rm->env->now);
+    int64_t ms = kthrottle_wait_ms(rate, rm->env->now);
     bool any = false;
-    for (int state = KFOLLOW_ASKED; rate->is_on && state >= KFOLLOW_DUE; state--) {
-        if (state == KFOLLOW_ASKED && !l->has_throttled) {
+    for (int state = KFOLLOW_REQUESTED; rate->is_on && state >= KFOLLOW_DUE; state--) {
+        if (state == KFOLLOW_REQUESTED && !l->has_throttled) {
             continue;
         }
-        for (struct kpartition *p = TAILQ_FIRST(&l->with[state]), *next; p; p = next) {
+        for (struct kreplica *p = TAILQ_FIRST(&l->with[state]), *next; p; p = next) {
             next = TAILQ_NEXT(p, follow.link);
-            if (!p->throttles_follower || kpartition_is_in_sync(rm, p)) {
+            if (!p->throttles_follower || kreplica_is_in_sync(rm, p)) {
                 continue;
             }
             any = true;
             if (ms) {
-                kleader_move(p, KFOLLOW_LATE);
+                kfetcher_move(p, KFOLLOW_LATE);
                 wake_within(rm, l, ms);
             }
         }
     }
     l->has_throttled = any && !ms;
-    return l->has_throttled ? kreplica_rate_room(rate, room) : room;
+    return l->has_throttled ? kthrottle_room(rate, room) : room;
 }
 
 // ---- requests
 
 // For those whose fetch was outside of the leader's log.
-static void ask_offsets(struct kmanager *rm, struct kleader *l)
+static void ask_offsets(struct kreplicas *rm, struct kfetcher *l)
 {
     struct arena mem = {0};
     size_t n = count(l, KFOLLOW_LOST);
     struct list_offsets_request_partition *to = arena_alloc(&mem, n * sizeof(*to));
     struct list_offsets_request q = {.replica_id = rm->self,
                                      .topics = arena_alloc(&mem, n * sizeof(*q.topics))};
-    for (struct kpartition *p; (p = TAILQ_FIRST(&l->with[KFOLLOW_LOST])); to++) {
+    for (struct kreplica *p; (p = TAILQ_FIRST(&l->with[KFOLLOW_LOST])); to++) {
         *to = (struct list_offsets_request_partition){
             .partition_index = p->index,
             .current_leader_epoch = p->core.epoch,
             .timestamp = p->follow.lost == KLOST_END ? PLOG_LATEST : PLOG_EARLIEST};
         q.topics[q.topics_n++] = (struct list_offsets_request_topic){
-            .name = p->topic->is->name, .partitions = to, .partitions_n = 1};
-        kleader_move(p, KFOLLOW_SEEKING);
+            .name = p->topic->image->name, .partitions = to, .partitions_n = 1};
+        kfetcher_move(p, KFOLLOW_SEEKING);
     }
-    kpeer_ask(rm->peers, &l->peer, KAPI_list_offsets, OFFSETS_VERSION, &q);
+    kpeer_request(rm->peers, &l->peer, KAPI_list_offsets, OFFSETS_VERSION, &q);
     expect_answer(rm, l, true);
     arena_fini(&mem);
 }
 
-static void put_due(const struct kmanager *rm, struct kleader *l, struct fetch_request *q)
+static void put_due(const struct kreplicas *rm, struct kfetcher *l, struct fetch_request *q)
 {
     size_t n = count(l, KFOLLOW_DUE);
     struct fetch_request_partition *to = arena_alloc(&l->mem, n * sizeof(*to));
     const struct ktopic *last = NULL;
     q->topics = arena_alloc(&l->mem, n * sizeof(*q->topics));
-    for (struct kpartition *p; (p = TAILQ_FIRST(&l->with[KFOLLOW_DUE])); to++) {
+    for (struct kreplica *p; (p = TAILQ_FIRST(&l->with[KFOLLOW_DUE])); to++) {
         if (!last || p->topic != last) {
             last = p->topic;
             q->topics[q->topics_n++] = (struct fetch_request_topic){
-                .topic = last->is->name, .topic_id = id_of(last), .partitions = to};
+                .topic = last->image->name, .topic_id = id_of(last), .partitions = to};
         }
         q->topics[q->topics_n - 1].partitions_n++;
         *to = (struct fetch_request_partition){.partition = p->index,
@@ -276,19 +276,19 @@ static void put_due(const struct kmanager *rm, struct kleader *l, struct fetch_r
                                                .partition_max_bytes =
                                                    (int32_t)rm->set->replica_partition_max};
         p->follow.in_session = true;
-        kleader_move(p, KFOLLOW_ASKED);
+        kfetcher_move(p, KFOLLOW_REQUESTED);
     }
 }
 
 // Those that have left the session, unless they are back.
-static void put_forgotten(const struct kmanager *rm, struct kleader *l, struct fetch_request *q)
+static void put_forgotten(const struct kreplicas *rm, struct kfetcher *l, struct fetch_request *q)
 {
     q->forgotten_topics_data = l->forgotten;
     for (size_t i = 0; l->session_epoch && i < l->forgotten_n; i++) {
         struct fetch_request_forgotten_topic x = l->forgotten[i];
         const struct ktopic *t = l->by_id ? ktopics_get_id(&rm->meta->topics, &x.topic_id)
                                           : ktopics_get(&rm->meta->topics, x.topic);
-        if (!kleader_find(l, t, x.partitions[0], KFOLLOW_ASKED)) {
+        if (!kfetcher_find(l, t, x.partitions[0], KFOLLOW_REQUESTED)) {
             q->forgotten_topics_data[q->forgotten_topics_data_n++] = x;
         }
     }
@@ -296,16 +296,16 @@ static void put_forgotten(const struct kmanager *rm, struct kleader *l, struct f
 }
 
 // The next request is a full one. It has the id of the old session, which ends that.
-static void end_session(struct kleader *l)
+static void end_session(struct kfetcher *l)
 {
     l->session_epoch = 0;
     l->session_is_wrong = false;
-    make_due(l, KFOLLOW_ASKED);
+    make_due(l, KFOLLOW_REQUESTED);
 }
 
-static bool due_have_ids(const struct kleader *l)
+static bool due_have_ids(const struct kfetcher *l)
 {
-    const struct kpartition *p;
+    const struct kreplica *p;
     TAILQ_FOREACH (p, &l->with[KFOLLOW_DUE], follow.link) {
         if (!p->topic->has_id) {
             return false;
@@ -316,7 +316,7 @@ static bool due_have_ids(const struct kleader *l)
 
 // By its name, a follower that has missed a topic's deletion would acknowledge records of the next
 // topic of that name, and put them into the old log. Kafka knows ids here only from 3.1 on.
-static void choose_naming(const struct kmanager *rm, struct kleader *l)
+static void choose_naming(const struct kreplicas *rm, struct kfetcher *l)
 {
     if (l->session_is_wrong || (l->by_id && !due_have_ids(l))) {
         end_session(l);
@@ -327,11 +327,11 @@ static void choose_naming(const struct kmanager *rm, struct kleader *l)
     }
 }
 
-static void ask(struct kmanager *rm, struct kleader *l)
+static void ask(struct kreplicas *rm, struct kfetcher *l)
 {
     choose_naming(rm, l);
     size_t room = throttle(rm, l);
-    if (!has(l, KFOLLOW_DUE) && !has(l, KFOLLOW_ASKED)) {
+    if (!has(l, KFOLLOW_DUE) && !has(l, KFOLLOW_REQUESTED)) {
         return;
     }
     int64_t wait_ms = rm->set->replica_wait_ms;
@@ -353,12 +353,13 @@ static void ask(struct kmanager *rm, struct kleader *l)
     }
     put_due(rm, l, &q);
     put_forgotten(rm, l, &q);
-    kpeer_ask(rm->peers, &l->peer, KAPI_fetch, l->by_id ? FETCH_VERSION_IDS : FETCH_VERSION, &q);
+    kpeer_request(rm->peers, &l->peer, KAPI_fetch, l->by_id ? FETCH_VERSION_IDS : FETCH_VERSION,
+                  &q);
     expect_answer(rm, l, true);
     arena_reset(&l->mem);
 }
 
-static void dial(struct kmanager *rm, struct kleader *l)
+static void dial(struct kreplicas *rm, struct kfetcher *l)
 {
     const struct kcluster_broker *to = kbrokers_find(rm->meta, l->peer.id);
     if (to) {
@@ -370,22 +371,22 @@ static void dial(struct kmanager *rm, struct kleader *l)
 
 // A damaged replica keeps its records until the leader has shown that it leads. A fetch would show
 // that, too, but could bring the replica into the ISR.
-static void divert_repairs(struct kleader *l)
+static void divert_repairs(struct kfetcher *l)
 {
-    for (struct kpartition *p = TAILQ_FIRST(&l->with[KFOLLOW_DUE]), *next; p; p = next) {
+    for (struct kreplica *p = TAILQ_FIRST(&l->with[KFOLLOW_DUE]), *next; p; p = next) {
         next = TAILQ_NEXT(p, follow.link);
         if (p->condition.repairs) {
             p->follow.lost = KLOST_END;
-            kleader_move(p, KFOLLOW_LOST);
+            kfetcher_move(p, KFOLLOW_LOST);
         }
     }
 }
 
-void kreplicas_run(struct kmanager *rm)
+void kfetchers_run(struct kreplicas *rm)
 {
-    struct kleader *l;
+    struct kfetcher *l;
     LIST_FOREACH (l, &rm->fetchers.leaders, link) {
-        bool wants = has(l, KFOLLOW_DUE) || has(l, KFOLLOW_ASKED) || has(l, KFOLLOW_LOST);
+        bool wants = has(l, KFOLLOW_DUE) || has(l, KFOLLOW_REQUESTED) || has(l, KFOLLOW_LOST);
         if (!wants || has(l, KFOLLOW_BUSY) || l->append.work_n || kloop_is_stopping(rm->loop)) {
             continue;
         }
@@ -406,11 +407,11 @@ void kreplicas_run(struct kmanager *rm)
 
 static bool answered(struct kpeer *p, int16_t key, const void *msg)
 {
-    struct kleader *l = (struct kleader *)p;
-    struct kmanager *rm = l->rm;
+    struct kfetcher *l = (struct kfetcher *)p;
+    struct kreplicas *rm = l->rm;
     expect_answer(rm, l, false);
     if (key == KAPI_list_offsets) {
-        kleader_take_offsets(rm, l, msg);
+        kfetcher_take_offsets(rm, l, msg);
         return true;
     }
     const struct fetch_response *a = msg;
@@ -419,7 +420,7 @@ static bool answered(struct kpeer *p, int16_t key, const void *msg)
         end_session(l);
         return was_incremental;
     }
-    kleader_take_records(rm, l, a);
+    kfetcher_take_records(rm, l, a);
     l->session_id = a->session_id;
     l->session_epoch = ksession_next_epoch(l->session_epoch);
     if (!a->session_id) {
@@ -432,8 +433,8 @@ static bool answered(struct kpeer *p, int16_t key, const void *msg)
 
 static void lost(struct kpeer *p)
 {
-    struct kleader *l = (struct kleader *)p;
-    struct kmanager *rm = l->rm;
+    struct kfetcher *l = (struct kfetcher *)p;
+    struct kreplicas *rm = l->rm;
     expect_answer(rm, l, false);
     end_session(l);
     make_due(l, KFOLLOW_SEEKING);
@@ -441,9 +442,9 @@ static void lost(struct kpeer *p)
 }
 
 // A machine that has lost its power does not close its connections.
-void kreplicas_on_brokers(struct kmanager *rm)
+void kfetchers_on_brokers(struct kreplicas *rm)
 {
-    struct kleader *l;
+    struct kfetcher *l;
     LIST_FOREACH (l, &rm->fetchers.leaders, link) {
         const struct kcluster_broker *is = kbrokers_find(rm->meta, l->peer.id);
         if (is && is->epoch != l->registration) {
@@ -452,9 +453,9 @@ void kreplicas_on_brokers(struct kmanager *rm)
     }
 }
 
-bool kreplicas_on_event(struct kmanager *rm, const struct env_event *ev)
+bool kfetchers_on_event(struct kreplicas *rm, const struct env_event *ev)
 {
-    struct kleader *l;
+    struct kfetcher *l;
     LIST_FOREACH (l, &rm->fetchers.leaders, link) {
         if (kpeer_on_event(rm->peers, &l->peer, ev)) {
             return true;
@@ -463,17 +464,17 @@ bool kreplicas_on_event(struct kmanager *rm, const struct env_event *ev)
     return false;
 }
 
-void kreplicas_close(struct kmanager *rm)
+void kfetchers_close(struct kreplicas *rm)
 {
-    struct kleader *l;
+    struct kfetcher *l;
     LIST_FOREACH (l, &rm->fetchers.leaders, link) {
         kpeer_close(rm->peers, &l->peer);
     }
 }
 
-bool kreplicas_are_closed(const struct kmanager *rm)
+bool kfetchers_are_closed(const struct kreplicas *rm)
 {
-    const struct kleader *l;
+    const struct kfetcher *l;
     LIST_FOREACH (l, &rm->fetchers.leaders, link) {
         if (l->peer.conn) {
             return false;

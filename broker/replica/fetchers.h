@@ -9,28 +9,28 @@
 #include <sys/queue.h>
 
 struct env_event;
-struct kleader; // a broker that leads what is followed here
-struct kpartition;
+struct kfetcher; // a broker that leads what is followed here
+struct kreplica;
 
-struct kreplicas {
-    LIST_HEAD(, kleader) leaders;
-    struct kreplica_rate sent, fetched; // of throttled replicas
+struct kfetchers {
+    LIST_HEAD(, kfetcher) leaders;
+    struct kthrottle sent, fetched; // of throttled replicas
 };
 
-void kreplicas_configure(struct kmanager *rm); // at the start, and after the settings have changed
+void kfetchers_configure(struct kreplicas *rm); // at the start, and after the settings have changed
 // All connections are closed and no partition is followed.
-void kreplicas_fini(struct kmanager *rm);
-void kreplicas_close(struct kmanager *rm);
-bool kreplicas_are_closed(const struct kmanager *rm);
+void kfetchers_fini(struct kreplicas *rm);
+void kfetchers_close(struct kreplicas *rm);
+bool kfetchers_are_closed(const struct kreplicas *rm);
 
 // What a partition's core asks for.
-void kreplicas_fetch(struct kmanager *rm, struct kpartition *p);
-void kreplicas_append(struct kmanager *rm, struct kpartition *p);
-void kreplicas_truncate(struct kmanager *rm, struct kpartition *p, int64_t offset);
+void kfetchers_fetch(struct kreplicas *rm, struct kreplica *p);
+void kfetchers_append(struct kreplicas *rm, struct kreplica *p);
+void kfetchers_truncate(struct kreplicas *rm, struct kreplica *p, int64_t offset);
 // The partition has another leader, or none.
-void kreplicas_forget(struct kpartition *p);
+void kfetchers_forget(struct kreplica *p);
 
 // False: the event belongs to somebody else.
-bool kreplicas_on_event(struct kmanager *rm, const struct env_event *ev);
-void kreplicas_on_brokers(struct kmanager *rm); // their registrations have changed
-void kreplicas_run(struct kmanager *rm);        // ends a round: sends what is due
+bool kfetchers_on_event(struct kreplicas *rm, const struct env_event *ev);
+void kfetchers_on_brokers(struct kreplicas *rm); // their registrations have changed
+void kfetchers_run(struct kreplicas *rm);        // ends a round: sends what is due

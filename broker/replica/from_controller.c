@@ -8,16 +8,17 @@
 #include "broker/replica/manager.h"
 #include "broker/replica/replica.h"
 
-void kcontrol_rule(struct kmanager *rm, struct kpartition *p, struct kcluster_partition is)
+void kreplica_on_leader_and_isr(struct kreplicas *rm, struct kreplica *p,
+                                struct kcluster_partition is)
 {
     kleaders_update(p->topic, p->index, rm->self, is);
-    kpartition_update(rm, p);
+    kreplica_update(rm, p);
 }
 
 // Kafka: KafkaApis, isBrokerEpochStale; ReplicaManager, controllerEpoch. A request may be meant for
 // a former registration of this broker, or come from a controller that was deposed.
-int16_t kcontrol_check_sender(struct kmanager *rm, int32_t controller, int32_t epoch,
-                              int64_t broker_epoch)
+int16_t kfrom_controller_check_sender(struct kreplicas *rm, int32_t controller, int32_t epoch,
+                                      int64_t broker_epoch)
 {
     const struct kcluster_broker *self = kbrokers_find(rm->meta, rm->self);
     const struct kcluster_broker *from = kbrokers_find(rm->meta, controller);
@@ -27,29 +28,30 @@ int16_t kcontrol_check_sender(struct kmanager *rm, int32_t controller, int32_t e
     if (self && broker_epoch >= 0 && broker_epoch < self->epoch) {
         return KERR_STALE_BROKER_EPOCH;
     }
-    if (epoch < rm->control.epoch) {
+    if (epoch < rm->from_controller.epoch) {
         return KERR_STALE_CONTROLLER_EPOCH;
     }
-    rm->control.epoch = epoch;
+    rm->from_controller.epoch = epoch;
     return KERR_NONE;
 }
 
-struct kpartition *kcontrol_find(const struct kmanager *rm, struct slice topic, int32_t index)
+struct kreplica *kreplica_get(const struct kreplicas *rm, struct slice topic, int32_t index)
 {
     const struct ktopic *t = ktopics_get(&rm->meta->topics, topic);
-    bool there = t && index >= 0 && index < t->replicas_n && index < t->is->partitions_n;
+    bool there = t && index >= 0 && index < t->replicas_n && index < t->image->partitions_n;
     return there ? t->replicas[index] : NULL;
 }
 
-int16_t kcontrol_take_state(struct kmanager *rm, const struct leader_and_isr_request_topic *t,
-                            const struct leader_and_isr_request_partition *from)
+int16_t kfrom_controller_take_state(struct kreplicas *rm,
+                                    const struct leader_and_isr_request_topic *t,
+                                    const struct leader_and_isr_request_partition *from)
 {
-    struct kpartition *p = kcontrol_find(rm, t->topic_name, from->partition_index);
+    struct kreplica *p = kreplica_get(rm, t->topic_name, from->partition_index);
     if (!p || (!ktopic_id_is_null(&t->topic_id) &&
-               memcmp(p->topic->is->id, t->topic_id.bytes, sizeof(t->topic_id.bytes)) != 0)) {
+               memcmp(p->topic->image->id, t->topic_id.bytes, sizeof(t->topic_id.bytes)) != 0)) {
         return KERR_NONE; // the news will bring it
     }
-    if (p->state == KPARTITION_BROKEN) {
+    if (p->state == KREPLICA_OFFLINE) {
         return KERR_KAFKA_STORAGE_ERROR; // the controller chooses another leader
     }
     struct ktopic_partition *state = &p->topic->partitions[p->index];
@@ -58,25 +60,25 @@ int16_t kcontrol_take_state(struct kmanager *rm, const struct leader_and_isr_req
         kcluster_ids_have(from->replicas, from->replicas_n, rm->self)) {
         state->stopped = false;
     }
-    kcontrol_rule(rm, p,
-                  (struct kcluster_partition){.leader = from->leader,
-                                              .leader_epoch = from->leader_epoch,
-                                              .version = from->partition_epoch,
-                                              .replicas = from->replicas,
-                                              .replicas_n = from->replicas_n,
-                                              .isr = from->isr,
-                                              .isr_n = from->isr_n});
+    kreplica_on_leader_and_isr(rm, p,
+                               (struct kcluster_partition){.leader = from->leader,
+                                                           .leader_epoch = from->leader_epoch,
+                                                           .version = from->partition_epoch,
+                                                           .replicas = from->replicas,
+                                                           .replicas_n = from->replicas_n,
+                                                           .isr = from->isr,
+                                                           .isr_n = from->isr_n});
     return kcondition_is_offline(rm, p) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
-int16_t kcontrol_stop(struct kmanager *rm, struct slice topic, int32_t index, int32_t epoch,
-                      bool deletes)
+int16_t kfrom_controller_stop(struct kreplicas *rm, struct slice topic, int32_t index,
+                              int32_t epoch, bool deletes)
 {
-    struct kpartition *p = kcontrol_find(rm, topic, index);
+    struct kreplica *p = kreplica_get(rm, topic, index);
     if (!p) {
         return KERR_NONE;
     }
-    if (p->state == KPARTITION_BROKEN) {
+    if (p->state == KREPLICA_OFFLINE) {
         return KERR_KAFKA_STORAGE_ERROR;
     }
     // Negative: the topic is deleted, or the epoch is not known, and it is always obeyed.
@@ -89,32 +91,32 @@ int16_t kcontrol_stop(struct kmanager *rm, struct slice topic, int32_t index, in
     state->until = epoch >= 0    ? epoch
                    : epoch == -2 ? INT32_MAX
                                  : kleaders_latest(p->topic, p->index)->leader_epoch;
-    kpartition_update(rm, p);
+    kreplica_update(rm, p);
     return KERR_NONE;
 }
 
-bool kcontrol_has_stopped(const struct kmanager *rm,
-                          const struct stop_replica_response_partition_error *e)
+bool kfrom_controller_has_stopped(const struct kreplicas *rm,
+                                  const struct stop_replica_response_partition_error *e)
 {
-    const struct kpartition *p =
-        e->error_code ? NULL : kcontrol_find(rm, e->topic_name, e->partition_index);
-    return !p || p->state == KPARTITION_ELSEWHERE || p->state == KPARTITION_BROKEN ||
+    const struct kreplica *p =
+        e->error_code ? NULL : kreplica_get(rm, e->topic_name, e->partition_index);
+    return !p || p->state == KREPLICA_ELSEWHERE || p->state == KREPLICA_OFFLINE ||
            kleaders_in_force(p->topic, p->index);
 }
 
 // Kafka's controller stops the replicas of a broker that has lost its session, and then starts them
 // by LeaderAndIsr. If one of ours takes over in between, that request never comes.
-void kcontrol_on_controller(struct kmanager *rm)
+void kfrom_controller_on_change(struct kreplicas *rm)
 {
     bool restarts = rm->meta->controller >= 0 && !kbrokers_have_kafka_controller(rm->meta) &&
                     rm->loop->phase == KPHASE_RUNNING;
     size_t at = 0;
     for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
         for (int32_t i = 0; i < t->replicas_n; i++) {
-            struct kpartition *p = t->replicas[i];
+            struct kreplica *p = t->replicas[i];
             if (restarts && t->partitions[i].stopped && !t->partitions[i].deletes) {
                 t->partitions[i].stopped = false;
-                kpartition_update(rm, p);
+                kreplica_update(rm, p);
             } else if (p->condition.is_reported) { // the two kinds of controller are told apart
                 kcondition_review(rm, p);
             }
@@ -125,22 +127,22 @@ void kcontrol_on_controller(struct kmanager *rm)
 // ---- offline replicas
 
 // Those of a topic that is being deleted are left out, so that they do not delay it.
-void kcontrol_run(struct kmanager *rm)
+void kreplicas_report_offline(struct kreplicas *rm)
 {
-    if (!rm->control.offline_changed || kloop_is_stopping(rm->loop)) {
+    if (!rm->from_controller.offline_changed || kloop_is_stopping(rm->loop)) {
         return;
     }
-    rm->control.offline_changed = false;
-    struct kcluster_ask *ask = kcluster_ask_new(KCLUSTER_OFFLINE, 0);
+    rm->from_controller.offline_changed = false;
+    struct kcluster_change *ask = kcluster_change_new(KCLUSTER_OFFLINE, 0);
     size_t at = 0;
     for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
-        for (int32_t i = 0; i < t->replicas_n && !t->is->deleting; i++) {
-            const struct kpartition *p = t->replicas[i];
-            if (p->state == KPARTITION_BROKEN || p->no_space || p->condition.is_offline) {
-                kcluster_ask_wish(ask, t->is->name, i);
+        for (int32_t i = 0; i < t->replicas_n && !t->image->deleting; i++) {
+            const struct kreplica *p = t->replicas[i];
+            if (p->state == KREPLICA_OFFLINE || p->no_space || p->condition.is_offline) {
+                kcluster_change_add_target(ask, t->image->name, i);
             }
         }
     }
-    rm->control.offline_n = ask->wishes_n;
-    kadmin_send(rm->admin, ask);
+    rm->from_controller.offline_n = ask->targets_n;
+    kchange_send(rm->admin, ask);
 }

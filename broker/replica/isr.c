@@ -7,7 +7,7 @@
 
 enum { AGAIN_MS = 500 };
 
-static void move(struct kpartition *p, struct kproposals *to)
+static void move(struct kreplica *p, struct kproposals *to)
 {
     if (p->proposal.list) {
         TAILQ_REMOVE(p->proposal.list, p, proposal.link);
@@ -18,26 +18,27 @@ static void move(struct kpartition *p, struct kproposals *to)
     }
 }
 
-void kisr_forget(struct kpartition *p)
+void kisr_forget(struct kreplica *p)
 {
     kchange_cancel(p->rm->admin, &p->proposal.change);
     move(p, NULL);
 }
 
 // Without an error, the new state of the partition follows or has come.
-static void on_result(void *owner, const struct kcluster_news *result)
+static void on_result(void *owner, const struct kcluster_update *result)
 {
-    struct kpartition *p = owner;
-    struct kmanager *rm = p->rm;
+    struct kreplica *p = owner;
+    struct kreplicas *rm = p->rm;
     move(p, result->error ? &rm->isr.failed : NULL);
     if (result->error && !rm->isr.again.place) {
         kloop_after(rm->loop, &rm->isr.again, AGAIN_MS);
     }
 }
 
-void kisr_propose(struct kmanager *rm, struct kpartition *p)
+void kisr_propose(struct kreplicas *rm, struct kreplica *p)
 {
-    struct kcluster_ask *a = kadmin_make_ask(rm->admin, KCLUSTER_ALTER_ISR, p->topic->is->name);
+    struct kcluster_change *a =
+        kchange_message(rm->admin, KCLUSTER_ALTER_ISR, p->topic->image->name);
     struct kcluster_partition *is = arena_zalloc(&a->mem, sizeof(*is));
     int32_t *isr = arena_alloc(&a->mem, (size_t)p->core.replicas_n * sizeof(*isr));
     for (int32_t i = 0; i < p->core.replicas_n; i++) {
@@ -54,20 +55,19 @@ void kisr_propose(struct kmanager *rm, struct kpartition *p)
     a->partition = p->index;
     kchange_await(rm->admin, &p->proposal.change, a, on_result, p);
     move(p, &rm->isr.asked);
-    if (!kcalls_alter(rm, a)) {
-        kadmin_send(rm->admin, a);
+    if (!kto_controller_alter(rm, a)) {
+        kchange_send(rm->admin, a);
     }
 }
 
 // A newer version ends a proposal, whatever it says: a change of the old one cannot succeed.
-void kisr_on_decision(struct kmanager *rm, struct kpartition *p,
-                      const struct kcluster_partition *is)
+void kisr_on_decision(struct kreplicas *rm, struct kreplica *p, const struct kcluster_partition *is)
 {
     if (is->leader_epoch == p->core.epoch && is->version > p->core.version) {
         kisr_forget(p);
-        kpartition_step(rm, p,
-                        (struct kpart_event){.type = KPART_ANSWERED,
-                                             .answered = {.epoch = is->leader_epoch,
+        kreplica_step(rm, p,
+                      (struct kpart_event){.type = KPART_ISR_RESULT,
+                                           .isr_result = {.epoch = is->leader_epoch,
                                                           .accepted = true,
                                                           .version = is->version,
                                                           .isr = is->isr,
@@ -77,29 +77,29 @@ void kisr_on_decision(struct kmanager *rm, struct kpartition *p,
 
 static void on_timer(void *owner)
 {
-    struct kmanager *rm = owner;
-    for (struct kpartition *p; (p = TAILQ_FIRST(&rm->isr.failed));) {
+    struct kreplicas *rm = owner;
+    for (struct kreplica *p; (p = TAILQ_FIRST(&rm->isr.failed));) {
         kisr_propose(rm, p);
     }
 }
 
-static void check(struct kmanager *rm, struct kpartition *p)
+static void check(struct kreplicas *rm, struct kreplica *p)
 {
     for (int32_t i = 0; i < p->core.replicas_n; i++) {
         const struct kpart_replica *r = &p->core.replicas[i];
         if (!r->in_sync && !kbrokers_find(rm->meta, r->id)) {
-            kpartition_step(rm, p, (struct kpart_event){.type = KPART_GONE, .broker = r->id});
+            kreplica_step(rm, p, (struct kpart_event){.type = KPART_GONE, .broker = r->id});
         }
     }
-    kpartition_step(rm, p, (struct kpart_event){.type = KPART_TICK});
+    kreplica_step(rm, p, (struct kpart_event){.type = KPART_TICK});
 }
 
-void kisr_check(struct kmanager *rm)
+void kisr_check(struct kreplicas *rm)
 {
     size_t at = 0;
     for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
         for (int32_t i = 0; i < t->replicas_n; i++) {
-            struct kpartition *p = t->replicas[i];
+            struct kreplica *p = t->replicas[i];
             if (p->core.role == KPART_LEADER && p->core.replicas_n > 1) {
                 check(rm, p);
             }
@@ -109,12 +109,12 @@ void kisr_check(struct kmanager *rm)
 
 static void on_lag_timer(void *owner)
 {
-    struct kmanager *rm = owner;
+    struct kreplicas *rm = owner;
     kisr_check(rm);
     kloop_after(rm->loop, &rm->isr.lag, rm->set->replica_lag_ms / 2);
 }
 
-void kisr_init(struct kmanager *rm)
+void kisr_init(struct kreplicas *rm)
 {
     TAILQ_INIT(&rm->isr.asked);
     TAILQ_INIT(&rm->isr.failed);

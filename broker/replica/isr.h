@@ -8,22 +8,22 @@
 #include "broker/base/update.h"
 #include <sys/queue.h>
 
-struct kmanager;
-struct kpartition;
+struct kreplicas;
+struct kreplica;
 
 struct kisr {
-    TAILQ_HEAD(kproposals, kpartition) asked, failed;
+    TAILQ_HEAD(kproposals, kreplica) asked, failed;
     struct ktimer again; // for those that have failed
     struct ktimer lag;   // looks for followers that have fallen behind
     int64_t shrinks,
         expansions; // replicas that have left or joined the ISR of a partition led here
 };
 
-void kisr_init(struct kmanager *rm);
-void kisr_propose(struct kmanager *rm, struct kpartition *p); // what its core wants
-void kisr_forget(struct kpartition *p);                       // the epoch has ended
+void kisr_init(struct kreplicas *rm);
+void kisr_propose(struct kreplicas *rm, struct kreplica *p); // what its core wants
+void kisr_forget(struct kreplica *p);                        // the epoch has ended
 // The latest decision on a partition that is led here.
-void kisr_on_decision(struct kmanager *rm, struct kpartition *p,
+void kisr_on_decision(struct kreplicas *rm, struct kreplica *p,
                       const struct kcluster_partition *is);
 // Looks for followers that have fallen behind or have left the cluster.
-void kisr_check(struct kmanager *rm);
+void kisr_check(struct kreplicas *rm);

@@ -7,9 +7,9 @@
 #include "broker/metadata/metadata.h"
 #include "broker/replica/replica.h"
 
-static void free_partition(struct kpartition *p)
+static void free_partition(struct kreplica *p)
 {
-    kwriters_clear(&p->writers);
+    ktxn_guards_clear(&p->txn_guards);
     kpart_fini(&p->core);
     plog_epochs_fini(&p->epochs);
     mem_free(p);
@@ -24,7 +24,7 @@ struct move {
 
 static void on_moved(struct ktask *t);
 
-static void set_state(struct kpartition *p, enum kpartition_state state)
+static void set_state(struct kreplica *p, enum kreplica_state state)
 {
     p->state = state;
     if (p->topic) {
@@ -32,7 +32,7 @@ static void set_state(struct kpartition *p, enum kpartition_state state)
     }
 }
 
-static struct plog_conf conf_of(const struct kmanager *rm, const struct ktopic_conf *c)
+static struct plog_conf conf_of(const struct kreplicas *rm, const struct ktopic_conf *c)
 {
     struct plog_conf conf = plog_conf_default();
     conf.segment_bytes = c->segment_bytes;
@@ -60,7 +60,7 @@ static struct plog_conf conf_of(const struct kmanager *rm, const struct ktopic_c
 }
 
 // Whether this broker cannot have records of the partition that anybody relies on.
-static bool is_new(const struct kmanager *rm, const struct kpartition *p)
+static bool is_new(const struct kreplicas *rm, const struct kreplica *p)
 {
     const struct kcluster_partition *is = kleaders_latest(p->topic, p->index);
     const struct kcluster_broker *self = kbrokers_find(rm->meta, rm->self);
@@ -69,18 +69,18 @@ static bool is_new(const struct kmanager *rm, const struct kpartition *p)
     return !was_open && (is_young || !kcluster_ids_have(is->isr, is->isr_n, rm->self));
 }
 
-static void begin(struct kmanager *rm, struct kpartition *p, enum ktask_op op, int32_t epoch)
+static void begin(struct kreplicas *rm, struct kreplica *p, enum ktask_op op, int32_t epoch)
 {
     struct move *m = mem_zalloc(sizeof(*m));
     m->task = (struct ktask){.op = op, .work = &m->work, .work_n = 1, .done = on_moved};
     m->work.log = &p->log;
     m->work.epoch = epoch;
     if (p->topic && op != KTASK_CLOSE) {
-        struct slice name = p->topic->is->name;
+        struct slice name = p->topic->image->name;
         memcpy(m->name, name.p, name.n);
         m->work.open.id.topic = slice_of(m->name, name.n);
         m->work.open.id.partition = p->index;
-        memcpy(m->work.open.id.topic_id, p->topic->is->id, sizeof(p->topic->is->id));
+        memcpy(m->work.open.id.topic_id, p->topic->image->id, sizeof(p->topic->image->id));
         m->work.open.is_new = op == KTASK_OPEN && is_new(rm, p);
         m->work.open.is_relied_on = op == KTASK_OPEN && kcondition_is_relied_on(rm, p);
         m->work.open.conf = conf_of(rm, &p->topic->conf);
@@ -96,10 +96,10 @@ static struct kpart_log log_of(const struct plog_state *is)
 }
 
 // What the cluster says of a replica that belongs here. NULL: none does.
-static const struct kcluster_partition *decided(const struct kmanager *rm,
-                                                const struct kpartition *p)
+static const struct kcluster_partition *decided(const struct kreplicas *rm,
+                                                const struct kreplica *p)
 {
-    const struct kcluster_topic *t = p->topic ? p->topic->is : NULL;
+    const struct kcluster_topic *t = p->topic ? p->topic->image : NULL;
     if (!t || t->deleting || kloop_is_closing(rm->loop) || p->index >= t->partitions_n) {
         return NULL;
     }
@@ -110,7 +110,7 @@ static const struct kcluster_partition *decided(const struct kmanager *rm,
     return here ? is : NULL;
 }
 
-bool kpartition_is_in_sync(const struct kmanager *rm, const struct kpartition *p)
+bool kreplica_is_in_sync(const struct kreplicas *rm, const struct kreplica *p)
 {
     const struct kcluster_partition *is = decided(rm, p);
     return is && kcluster_ids_have(is->isr, is->isr_n, rm->self);
@@ -118,11 +118,11 @@ bool kpartition_is_in_sync(const struct kmanager *rm, const struct kpartition *p
 
 // ---- the core
 
-static void act(struct kmanager *rm, struct kpartition *p, const struct kpart_action *a)
+static void act(struct kreplicas *rm, struct kreplica *p, const struct kpart_action *a)
 {
     switch (a->type) {
     case KPART_HIGH_WATERMARK:
-        kstore_raise(rm->store, &p->log);
+        kstore_on_high_watermark(rm->store, &p->log);
         break;
     case KPART_ACKNOWLEDGED:
         ((struct kcommit_wait *)a->producer)->done((struct kcommit_wait *)a->producer, a->error);
@@ -134,13 +134,13 @@ static void act(struct kmanager *rm, struct kpartition *p, const struct kpart_ac
         p->diverging = a->epoch_end;
         break;
     case KPART_FETCH:
-        kreplicas_fetch(rm, p);
+        kfetchers_fetch(rm, p);
         break;
     case KPART_APPEND:
-        kreplicas_append(rm, p);
+        kfetchers_append(rm, p);
         break;
     case KPART_TRUNCATE:
-        kreplicas_truncate(rm, p, a->offset);
+        kfetchers_truncate(rm, p, a->offset);
         break;
     }
 }
@@ -148,7 +148,7 @@ static void act(struct kmanager *rm, struct kpartition *p, const struct kpart_ac
 // -1: it does not lead, or this event cannot change the ISR.
 static int32_t count_isr(const struct kpart *core, enum kpart_event_type type)
 {
-    if (core->role != KPART_LEADER || (type != KPART_ANSWERED && type != KPART_ASSIGNED)) {
+    if (core->role != KPART_LEADER || (type != KPART_ISR_RESULT && type != KPART_ASSIGNED)) {
         return -1;
     }
     int32_t n = 0;
@@ -158,7 +158,7 @@ static int32_t count_isr(const struct kpart *core, enum kpart_event_type type)
     return n;
 }
 
-void kpartition_step(struct kmanager *rm, struct kpartition *p, struct kpart_event ev)
+void kreplica_step(struct kreplicas *rm, struct kreplica *p, struct kpart_event ev)
 {
     const struct kpart *core = &p->core;
     struct kpart_log log = core->log;
@@ -188,15 +188,14 @@ void kpartition_step(struct kmanager *rm, struct kpartition *p, struct kpart_eve
     }
 }
 
-void kpartition_await_commit(struct kpartition *p, int64_t offset, struct kcommit_wait *w)
+void kreplica_await_commit(struct kreplica *p, int64_t offset, struct kcommit_wait *w)
 {
     w->producer = (struct kpart_producer){.last_offset = offset};
-    kpartition_step(p->rm, p,
-                    (struct kpart_event){.type = KPART_PRODUCED, .producer = &w->producer});
+    kreplica_step(p->rm, p, (struct kpart_event){.type = KPART_PRODUCED, .producer = &w->producer});
 }
 
 // This broker leads or follows from now on. The log is open; a leader has begun the epoch in it.
-static void assign(struct kmanager *rm, struct kpartition *p, const struct kcluster_partition *is)
+static void assign(struct kreplicas *rm, struct kreplica *p, const struct kcluster_partition *is)
 {
     int32_t *replicas =
         mem_alloc(((size_t)is->replicas_n + (size_t)is->isr_n + 1) * sizeof(*replicas));
@@ -212,10 +211,10 @@ static void assign(struct kmanager *rm, struct kpartition *p, const struct kclus
     if (!kcluster_ids_have(replicas, n, rm->self)) { // it leads until the others are in sync
         replicas[n++] = rm->self;
     }
-    kpartition_step(rm, p,
-                    (struct kpart_event){.type = KPART_CONFIGURED,
-                                         .min_insync = p->topic->conf.min_insync_replicas});
-    kpartition_step(
+    kreplica_step(rm, p,
+                  (struct kpart_event){.type = KPART_CONFIGURED,
+                                       .min_insync = p->topic->conf.min_insync_replicas});
+    kreplica_step(
         rm, p,
         (struct kpart_event){.type = KPART_ASSIGNED,
                              .assigned = {.leader = kcondition_leader(rm, p, is),
@@ -230,12 +229,12 @@ static void assign(struct kmanager *rm, struct kpartition *p, const struct kclus
     mem_free(replicas);
 }
 
-static void stop_core(struct kmanager *rm, struct kpartition *p)
+static void stop_core(struct kreplicas *rm, struct kreplica *p)
 {
     kfetches_on_stop(rm, p);
-    kpartition_step(rm, p, (struct kpart_event){.type = KPART_STOPPED});
-    kreplicas_forget(p);
-    kwriters_clear(&p->writers);
+    kreplica_step(rm, p, (struct kpart_event){.type = KPART_STOPPED});
+    kfetchers_forget(p);
+    ktxn_guards_clear(&p->txn_guards);
     plog_epochs_fini(&p->epochs);
     if (p->coordinates) {
         p->coordinates = false;
@@ -246,7 +245,7 @@ static void stop_core(struct kmanager *rm, struct kpartition *p)
 // ---- the life of a partition
 
 // The leader that the replica acts on; -1: none.
-static int32_t leader_of(struct kmanager *rm, struct kpartition *p,
+static int32_t leader_of(struct kreplicas *rm, struct kreplica *p,
                          const struct kcluster_partition *is, bool is_open)
 {
     if (is && is_open) {
@@ -256,7 +255,7 @@ static int32_t leader_of(struct kmanager *rm, struct kpartition *p,
 }
 
 // The log is open. epoch: that it has begun; -1: none.
-static void enter(struct kmanager *rm, struct kpartition *p, int32_t epoch)
+static void enter(struct kreplicas *rm, struct kreplica *p, int32_t epoch)
 {
     const struct kcluster_partition *is = decided(rm, p);
     bool leads = leader_of(rm, p, is, true) == rm->self;
@@ -264,7 +263,7 @@ static void enter(struct kmanager *rm, struct kpartition *p, int32_t epoch)
         begin(rm, p, KTASK_CONFIGURE, is->leader_epoch);
         return;
     }
-    set_state(p, KPARTITION_OPEN);
+    set_state(p, KREPLICA_OPEN);
     if (is) {
         kcondition_on_role(rm, p, is);
         assign(rm, p, is);
@@ -276,22 +275,22 @@ static void enter(struct kmanager *rm, struct kpartition *p, int32_t epoch)
 }
 
 // Whether the log of a partition that is not open has to go.
-static bool must_delete(const struct kmanager *rm, const struct kpartition *p)
+static bool must_delete(const struct kreplicas *rm, const struct kreplica *p)
 {
     return p->topic && !p->removed && !kloop_is_closing(rm->loop) &&
-           (p->topic->is->deleting || kleaders_deletes(p->topic, p->index));
+           (p->topic->image->deleting || kleaders_deletes(p->topic, p->index));
 }
 
 // The last in-sync replica serves as well as it can, also its followers, until one of them has
 // caught up.
-static bool must_go_offline(const struct kmanager *rm, const struct kpartition *p,
+static bool must_go_offline(const struct kreplicas *rm, const struct kreplica *p,
                             const struct kcluster_partition *is)
 {
     return rm->store->dirs_failed[p->log.dir] && (is->isr_n != 1 || is->isr[0] != rm->self);
 }
 
 // Within an epoch, a flawed replica stops or resumes.
-static bool changes_role(const struct kpartition *p, const struct kcluster_partition *is,
+static bool changes_role(const struct kreplica *p, const struct kcluster_partition *is,
                          int32_t leader)
 {
     return is->leader_epoch > p->core.epoch ||
@@ -299,89 +298,89 @@ static bool changes_role(const struct kpartition *p, const struct kcluster_parti
 }
 
 // The next step of one partition, if there is one.
-static void update(struct kmanager *rm, struct kpartition *p, bool configure)
+static void update(struct kreplicas *rm, struct kreplica *p, bool configure)
 {
     const struct kcluster_partition *is = decided(rm, p);
-    int32_t leader = leader_of(rm, p, is, p->state == KPARTITION_OPEN);
+    int32_t leader = leader_of(rm, p, is, p->state == KREPLICA_OPEN);
     bool leads = leader == rm->self;
     int32_t epoch = leads ? is->leader_epoch : -1;
-    if (p->state == KPARTITION_ELSEWHERE && must_delete(rm, p)) {
-        set_state(p, KPARTITION_CLOSING);
+    if (p->state == KREPLICA_ELSEWHERE && must_delete(rm, p)) {
+        set_state(p, KREPLICA_CLOSING);
         begin(rm, p, KTASK_DELETE, -1);
-    } else if (p->state == KPARTITION_ELSEWHERE && is) {
-        set_state(p, KPARTITION_OPENING);
+    } else if (p->state == KREPLICA_ELSEWHERE && is) {
+        set_state(p, KREPLICA_OPENING);
         begin(rm, p, KTASK_OPEN, epoch);
-    } else if (p->state == KPARTITION_OPEN && !is) {
-        set_state(p, KPARTITION_CLOSING);
+    } else if (p->state == KREPLICA_OPEN && !is) {
+        set_state(p, KREPLICA_CLOSING);
         stop_core(rm, p);
         bool delete =
             p->topic && !kloop_is_closing(rm->loop) &&
             (kleaders_in_force(p->topic, p->index) || kleaders_deletes(p->topic, p->index));
         begin(rm, p, delete ? KTASK_DELETE : KTASK_CLOSE, -1);
-    } else if (p->state == KPARTITION_OPEN && must_go_offline(rm, p, is)) {
-        set_state(p, KPARTITION_CLOSING);
+    } else if (p->state == KREPLICA_OPEN && must_go_offline(rm, p, is)) {
+        set_state(p, KREPLICA_CLOSING);
         stop_core(rm, p);
         begin(rm, p, KTASK_CLOSE, -1);
-    } else if (p->state == KPARTITION_OPEN && leads && p->core.role == KPART_LEADER) {
+    } else if (p->state == KREPLICA_OPEN && leads && p->core.role == KPART_LEADER) {
         kisr_on_decision(rm, p, is);
         if (epoch > p->core.epoch || configure) {
             assign(rm, p, is);
             begin(rm, p, KTASK_CONFIGURE, p->core.epoch);
         }
-    } else if (p->state == KPARTITION_OPEN && changes_role(p, is, leader)) {
+    } else if (p->state == KREPLICA_OPEN && changes_role(p, is, leader)) {
         // What is under way in the log ends before the role changes.
-        set_state(p, KPARTITION_OPENING);
+        set_state(p, KREPLICA_OPENING);
         stop_core(rm, p);
         begin(rm, p, KTASK_CONFIGURE, epoch);
-    } else if (p->state == KPARTITION_OPEN && configure) {
+    } else if (p->state == KREPLICA_OPEN && configure) {
         begin(rm, p, KTASK_CONFIGURE, -1);
     }
     kcondition_review(rm, p);
 }
 
-void kpartition_update(struct kmanager *rm, struct kpartition *p)
+void kreplica_update(struct kreplicas *rm, struct kreplica *p)
 {
     update(rm, p, false);
 }
 
 // A topic that is being deleted can be forgotten when none of its logs is left.
-static void check_deleted(struct kmanager *rm, struct ktopic *t)
+static void check_deleted(struct kreplicas *rm, struct ktopic *t)
 {
     for (int32_t i = 0; i < t->replicas_n; i++) {
-        enum kpartition_state state = t->replicas[i]->state;
-        if (state != KPARTITION_ELSEWHERE && state != KPARTITION_BROKEN) {
+        enum kreplica_state state = t->replicas[i]->state;
+        if (state != KREPLICA_ELSEWHERE && state != KREPLICA_OFFLINE) {
             return;
         }
     }
-    if (t->is->deleting && !t->forgotten) {
+    if (t->image->deleting && !t->forgotten) {
         t->forgotten = true;
-        struct kcluster_ask *a = kcluster_ask_new(KCLUSTER_FORGET, 0);
-        a->topic.name = arena_copy(&a->mem, t->is->name);
-        kadmin_send(rm->admin, a);
+        struct kcluster_change *a = kcluster_change_new(KCLUSTER_FORGET, 0);
+        a->topic.name = arena_copy(&a->mem, t->image->name);
+        kchange_send(rm->admin, a);
     }
 }
 
-static void note_no_space(struct kmanager *rm, const struct kpartition *p)
+static void note_no_space(struct kreplicas *rm, const struct kreplica *p)
 {
     kspace_on_refused(rm->store, p->log.dir, p->topic ? p->topic->conf.max_message_bytes : 0);
 }
 
 static void on_moved(struct ktask *task)
 {
-    struct kmanager *rm = kpartition_of(task->work)->rm;
-    struct kpartition *p = kpartition_of(task->work);
+    struct kreplicas *rm = kreplica_of(task->work)->rm;
+    struct kreplica *p = kreplica_of(task->work);
     int16_t error = task->work->error;
-    kpartition_saw(task->work, 0);
+    kreplica_on_work(task->work, 0);
     switch (task->op) {
     case KTASK_OPEN:
-        if (p->state == KPARTITION_CLOSING) { // abandoned meanwhile
+        if (p->state == KREPLICA_CLOSING) { // abandoned meanwhile
             break;
         }
-        rm->control.offline_changed |= error || p->no_space;
+        rm->from_controller.offline_changed |= error || p->no_space;
         p->no_space = task->work->open.no_space;
         p->removed = false;
         if (error) {
-            set_state(p, KPARTITION_BROKEN);
+            set_state(p, KREPLICA_OFFLINE);
         } else {
             kcondition_on_opened(rm, p, task->work->open.is_incomplete);
             enter(rm, p, task->work->open.is_incomplete ? -1 : task->work->epoch);
@@ -391,17 +390,17 @@ static void on_moved(struct ktask *task)
         }
         break;
     case KTASK_CONFIGURE:
-        if (p->state == KPARTITION_OPENING) {
+        if (p->state == KREPLICA_OPENING) {
             enter(rm, p, task->work->epoch);
         }
         break;
     case KTASK_CLOSE:
     case KTASK_DELETE:
         p->removed = task->op == KTASK_DELETE;
-        set_state(p, KPARTITION_ELSEWHERE);
+        set_state(p, KREPLICA_ELSEWHERE);
         if (!p->removed && rm->store->dirs_failed[p->log.dir]) {
-            set_state(p, KPARTITION_BROKEN);
-            rm->control.offline_changed = true;
+            set_state(p, KREPLICA_OFFLINE);
+            rm->from_controller.offline_changed = true;
         }
         break;
     default:
@@ -412,30 +411,30 @@ static void on_moved(struct ktask *task)
     update(rm, p, false);
     if (p->topic) {
         check_deleted(rm, p->topic);
-    } else if (p->state == KPARTITION_ELSEWHERE || p->state == KPARTITION_BROKEN) {
+    } else if (p->state == KREPLICA_ELSEWHERE || p->state == KREPLICA_OFFLINE) {
         free_partition(p);
     }
 }
 
-static void update_topic(struct kmanager *rm, struct ktopic *t)
+static void update_topic(struct kreplicas *rm, struct ktopic *t)
 {
-    int32_t n = t->is->partitions_n;
+    int32_t n = t->image->partitions_n;
     struct kreplica_listener *listener = rm->listeners;
-    while (listener && !slice_eq_str(t->is->name, listener->topic)) {
+    while (listener && !slice_eq_str(t->image->name, listener->topic)) {
         listener = listener->next;
     }
     if (n > t->replicas_n) {
         t->replicas = mem_realloc(t->replicas, (size_t)n * sizeof(*t->replicas));
         for (int32_t i = t->replicas_n; i < n; i++) {
-            struct kpartition *p = mem_zalloc(sizeof(*p));
-            *p = (struct kpartition){.rm = rm, .topic = t, .index = i, .listener = listener};
+            struct kreplica *p = mem_zalloc(sizeof(*p));
+            *p = (struct kreplica){.rm = rm, .topic = t, .index = i, .listener = listener};
             kpart_init(&p->core, rm->self, rm->set->replica_lag_ms);
             TAILQ_INIT(&p->slots);
             t->replicas[i] = p;
         }
         t->replicas_n = n;
     }
-    kreplica_rates_mark(rm, t);
+    kthrottle_mark_replicas(rm, t);
     for (int32_t i = 0; i < t->replicas_n; i++) {
         t->replicas[i]->log.flush_ms = t->conf.flush_ms;
         update(rm, t->replicas[i], true);
@@ -444,32 +443,32 @@ static void update_topic(struct kmanager *rm, struct ktopic *t)
 }
 
 // Tries again to open the logs for which there was no space.
-static void reopen(struct kmanager *rm)
+static void reopen(struct kreplicas *rm)
 {
     size_t at = 0;
     for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
         for (int32_t i = 0; i < t->replicas_n; i++) {
-            struct kpartition *p = t->replicas[i];
-            if (p->state == KPARTITION_BROKEN && p->no_space) {
-                set_state(p, KPARTITION_ELSEWHERE);
+            struct kreplica *p = t->replicas[i];
+            if (p->state == KREPLICA_OFFLINE && p->no_space) {
+                set_state(p, KREPLICA_ELSEWHERE);
                 update(rm, p, false);
             }
         }
     }
 }
 
-static void abandon_topic(struct kmanager *rm, struct ktopic *t)
+static void abandon_topic(struct kreplicas *rm, struct ktopic *t)
 {
     for (int32_t i = 0; i < t->replicas_n; i++) {
-        struct kpartition *p = t->replicas[i];
+        struct kreplica *p = t->replicas[i];
         p->topic = NULL;
         p->log.flush_ms = INT64_MAX;
         kcondition_review(rm, p);
-        if (p->state == KPARTITION_ELSEWHERE || p->state == KPARTITION_BROKEN) {
+        if (p->state == KREPLICA_ELSEWHERE || p->state == KREPLICA_OFFLINE) {
             free_partition(p);
-        } else if (p->state == KPARTITION_OPENING) {
+        } else if (p->state == KREPLICA_OPENING) {
             // Its log must be closed before the next topic of this name opens the same folder.
-            set_state(p, KPARTITION_CLOSING);
+            set_state(p, KREPLICA_CLOSING);
             begin(rm, p, KTASK_CLOSE, -1);
         } else {
             update(rm, p, false);
@@ -480,7 +479,7 @@ static void abandon_topic(struct kmanager *rm, struct ktopic *t)
     t->replicas_n = 0;
 }
 
-void kpartitions_update(struct kmanager *rm)
+void kreplicas_update(struct kreplicas *rm)
 {
     size_t at = 0;
     for (struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
@@ -488,11 +487,11 @@ void kpartitions_update(struct kmanager *rm)
     }
 }
 
-void kpartitions_on_metadata(struct kmanager *rm, const struct kmetadata_delta *d)
+void kreplicas_on_metadata(struct kreplicas *rm, const struct kmetadata_delta *d)
 {
     rm->waits_are_due = true;
-    if (d->removed_topic || (d->topic && d->topic->is->deleting)) {
-        rm->control.offline_changed |= rm->control.offline_n > 0;
+    if (d->removed_topic || (d->topic && d->topic->image->deleting)) {
+        rm->from_controller.offline_changed |= rm->from_controller.offline_n > 0;
     }
     if (d->removed_topic) {
         abandon_topic(rm, d->removed_topic);
@@ -501,29 +500,29 @@ void kpartitions_on_metadata(struct kmanager *rm, const struct kmetadata_delta *
         update_topic(rm, d->topic);
     }
     if (d->settings) {
-        kreplicas_configure(rm);
-        kpartitions_update(rm);
+        kfetchers_configure(rm);
+        kreplicas_update(rm);
     }
     if (d->brokers) {
-        kreplicas_on_brokers(rm);
+        kfetchers_on_brokers(rm);
         kisr_check(rm);
     }
     if (d->controller) {
-        kcontrol_on_controller(rm);
+        kfrom_controller_on_change(rm);
     }
 }
 
-void kpartitions_init(struct kmanager *rm)
+void kreplicas_init(struct kreplicas *rm)
 {
     rm->self = rm->meta->self.id;
     kpurgatory_init(&rm->waits, rm->loop);
     kfetches_init(rm);
     kisr_init(rm);
-    kreplicas_configure(rm);
-    kcalls_init(rm);
+    kfetchers_configure(rm);
+    kto_controller_init(rm);
 }
 
-void kpartitions_run(struct kmanager *rm)
+void kreplicas_run(struct kreplicas *rm)
 {
     if (rm->store->may_open_more) {
         rm->store->may_open_more = false;
@@ -531,7 +530,7 @@ void kpartitions_run(struct kmanager *rm)
     }
     if (rm->store->dirs_changed) {
         rm->store->dirs_changed = false;
-        kpartitions_update(rm);
+        kreplicas_update(rm);
     }
     kfetches_run(rm);
     if (rm->waits_are_due) {
@@ -540,19 +539,19 @@ void kpartitions_run(struct kmanager *rm)
     }
 }
 
-void kpartitions_end_round(struct kmanager *rm)
+void kreplicas_end_round(struct kreplicas *rm)
 {
-    kreplicas_run(rm);
+    kfetchers_run(rm);
     kspace_run(rm->store, rm->meta->brokers && rm->meta->brokers->brokers_n > 1);
     kconditions_run(rm);
-    kcontrol_run(rm);
-    kcalls_run(rm);
+    kreplicas_report_offline(rm);
+    kto_controller_run(rm);
 }
 
-void kpartitions_free(struct kmanager *rm)
+void kreplicas_fini(struct kreplicas *rm)
 {
-    kreplicas_fini(rm);
-    kcalls_fini(rm);
+    kfetchers_fini(rm);
+    kto_controller_fini(rm);
     kpart_out_fini(&rm->part_out);
     size_t at = 0;
     for (struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
@@ -565,54 +564,54 @@ void kpartitions_free(struct kmanager *rm)
     }
 }
 
-struct kpartition *kpartition_find_open(const struct ktopic *t, int32_t index, int16_t *error)
+struct kreplica *kreplica_find_open(const struct ktopic *t, int32_t index, int16_t *error)
 {
-    if (!t || index < 0 || index >= t->is->partitions_n) {
+    if (!t || index < 0 || index >= t->image->partitions_n) {
         *error = KERR_UNKNOWN_TOPIC_OR_PARTITION;
         return NULL;
     }
-    enum kpartition_state state = t->partitions[index].state;
-    *error = state == KPARTITION_OPEN     ? KERR_NONE
-             : state == KPARTITION_BROKEN ? KERR_KAFKA_STORAGE_ERROR
-                                          : KERR_NOT_LEADER_OR_FOLLOWER;
+    enum kreplica_state state = t->partitions[index].state;
+    *error = state == KREPLICA_OPEN      ? KERR_NONE
+             : state == KREPLICA_OFFLINE ? KERR_KAFKA_STORAGE_ERROR
+                                         : KERR_NOT_LEADER_OR_FOLLOWER;
     return *error ? NULL : t->replicas[index];
 }
 
-struct kpartition *kpartition_find(struct kmanager *rm, struct slice topic, int32_t index,
-                                   int32_t epoch, int16_t *error)
+struct kreplica *kreplica_find(struct kreplicas *rm, struct slice topic, int32_t index,
+                               int32_t epoch, int16_t *error)
 {
     const struct ktopic *t = ktopics_get(&rm->meta->topics, topic);
-    struct kpartition *p = kpartition_find_open(t, index, error);
+    struct kreplica *p = kreplica_find_open(t, index, error);
     if (p) {
         *error = kpart_check_epoch(&p->core, epoch);
     }
     return *error ? NULL : p;
 }
 
-void kpartition_count(struct kpartition *p, int what, int64_t n)
+void kreplica_count(struct kreplica *p, int what, int64_t n)
 {
-    struct kmanager *rm = p->rm;
+    struct kreplicas *rm = p->rm;
     rm->traffic[what] += n;
     if (p->topic) {
         p->topic->traffic[what] += n;
     }
 }
 
-void kpartition_saw(const struct kwork *w, size_t appended)
+void kreplica_on_work(const struct kwork *w, size_t appended)
 {
-    struct kpartition *p = kpartition_of(w);
-    struct kmanager *rm = p->rm;
+    struct kreplica *p = kreplica_of(w);
+    struct kreplicas *rm = p->rm;
     if (w->state.segments) { // else the log was not open
         if (appended && p->topic && p->core.role == KPART_LEADER) {
-            kpartition_count(p, KTRAFFIC_MESSAGES_IN, w->state.end - p->log.state.end);
-            kpartition_count(p, KTRAFFIC_BYTES_IN, (int64_t)appended);
+            kreplica_count(p, KTRAFFIC_MESSAGES_IN, w->state.end - p->log.state.end);
+            kreplica_count(p, KTRAFFIC_BYTES_IN, (int64_t)appended);
         }
         p->log.state = w->state;
         kcondition_on_log(rm, p);
         if (w->error == KERR_KAFKA_STORAGE_ERROR && !w->state.failed) {
             note_no_space(rm, p);
         }
-        kpartition_step(
+        kreplica_step(
             rm, p,
             (struct kpart_event){.type = KPART_LOGGED,
                                  .logged = {.log = log_of(&w->state), .bytes = (int64_t)appended}});
@@ -623,14 +622,14 @@ void kpartition_saw(const struct kwork *w, size_t appended)
     }
 }
 
-void kpartitions_saw(struct ktask *t)
+void kreplicas_on_task(struct ktask *t)
 {
     for (int32_t i = 0; i < t->work_n; i++) {
-        kpartition_saw(&t->work[i], 0);
+        kreplica_on_work(&t->work[i], 0);
     }
 }
 
-void kpartitions_listen(struct kmanager *rm, struct kreplica_listener *l)
+void kreplicas_listen(struct kreplicas *rm, struct kreplica_listener *l)
 {
     l->next = rm->listeners;
     rm->listeners = l;

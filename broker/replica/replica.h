@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kpartition: the replica of a partition on this broker.
+// struct kreplica: the replica of a partition on this broker.
 #pragma once
 
 #include "broker/admin/change.h"
@@ -10,7 +10,7 @@
 #include "broker/replica/txn_guard.h"
 #include "broker/store/store.h"
 
-// Waits until a record is committed: see kpartition_await_commit().
+// Waits until a record is committed: see kreplica_await_commit().
 struct kcommit_wait {
     struct kpart_producer producer; // first
     void (*done)(struct kcommit_wait *w, int16_t error);
@@ -20,7 +20,7 @@ struct kcommit_wait {
 enum kfollow_state {
     KFOLLOW_NOT,
     KFOLLOW_DUE,
-    KFOLLOW_ASKED,
+    KFOLLOW_REQUESTED,
     KFOLLOW_BUSY,
     KFOLLOW_LATE,
     KFOLLOW_LOST,    // its offset is outside of the leader's log
@@ -35,10 +35,10 @@ enum kfollow_lost { KLOST_END, KLOST_START };
 struct kfollow {
     enum kfollow_state state;
     enum kfollow_lost lost;
-    struct kleader *leader; // unless NOT
-    bool in_session;        // the leader's fetch session has it
-    int64_t leader_start;   // of the leader's log
-    TAILQ_ENTRY(kpartition) link;
+    struct kfetcher *fetcher; // unless NOT
+    bool in_session;          // the leader's fetch session has it
+    int64_t leader_start;     // of the leader's log
+    TAILQ_ENTRY(kreplica) link;
 };
 
 // The ask for other in-sync replicas: see isr.h.
@@ -50,31 +50,31 @@ struct kproposal {
 
     struct kchange change;
     struct kproposals *list; // NULL: none is open
-    TAILQ_ENTRY(kpartition) link;
+    TAILQ_ENTRY(kreplica) link;
 };
 
 // Follows the replicas of one internal topic.
 struct kreplica_listener {
     const char *topic;
-    void (*on_lead)(struct kreplica_listener *l, struct kpartition *p);
-    void (*on_resign)(struct kreplica_listener *l, struct kpartition *p);
+    void (*on_lead)(struct kreplica_listener *l, struct kreplica *p);
+    void (*on_resign)(struct kreplica_listener *l, struct kreplica *p);
     void (*on_marker)(struct kreplica_listener *l, int32_t partition,
                       const struct plog_txn *txn); // it is committed
     struct kreplica_listener *next;
 };
 
-struct kpartition {
+struct kreplica {
     struct kstore_log log; // first
-    struct kmanager *rm;
+    struct kreplicas *rm;
     struct ktopic *topic; // NULL: the topic is forgotten
     int32_t index;
-    enum kpartition_state state;
+    enum kreplica_state state;
     struct kpart core;                  // who leads, what is committed, who waits for it
     bool no_space;                      // why it is broken: it is tried again
     bool removed;                       // its log was deleted
     struct kreplica_listener *listener; // NULL: it is of an ordinary topic
     bool coordinates;                   // the listener has had on_lead, and no on_resign since
-    struct kwriters writers;            // producers with a transaction here
+    struct ktxn_guards txn_guards;      // producers with a transaction here
     struct kcondition condition;        // what is wrong with the replica
     struct kfollow follow;
     TAILQ_HEAD(, kslot) slots; // of the fetch sessions that read it
@@ -84,7 +84,7 @@ struct kpartition {
     struct kproposal proposal;
 };
 
-static inline struct kpartition *kpartition_of(const struct kwork *w)
+static inline struct kreplica *kreplica_of(const struct kwork *w)
 {
-    return (struct kpartition *)w->log;
+    return (struct kreplica *)w->log;
 }

@@ -13,7 +13,7 @@ enum {
     ROOM_MIN = 1 << 16, // in-sync replicas share the answer
 };
 
-void kreplica_rate_set(struct kreplica_rate *r, struct mono now, int64_t bytes_per_s)
+void kthrottle_set(struct kthrottle *r, struct mono now, int64_t bytes_per_s)
 {
     if (r->account.rate != (double)bytes_per_s) {
         r->account = (struct kaccount){.rate = (double)bytes_per_s, .at = now};
@@ -21,19 +21,19 @@ void kreplica_rate_set(struct kreplica_rate *r, struct mono now, int64_t bytes_p
     r->is_on = bytes_per_s != INT64_MAX;
 }
 
-void kreplica_rate_add(struct kreplica_rate *r, struct mono now, size_t bytes)
+void kthrottle_add(struct kthrottle *r, struct mono now, size_t bytes)
 {
     if (r->is_on && !kaccount_wait_ms(&r->account, now, MEMORY_S * 1000, 1)) {
         kaccount_owe(&r->account, now, (double)bytes);
     }
 }
 
-int64_t kreplica_rate_wait_ms(struct kreplica_rate *r, struct mono now)
+int64_t kthrottle_wait_ms(struct kthrottle *r, struct mono now)
 {
     return r->is_on ? kaccount_wait_ms(&r->account, now, AHEAD_MS, WAIT_MAX_MS) : 0;
 }
 
-size_t kreplica_rate_room(const struct kreplica_rate *r, size_t room)
+size_t kthrottle_room(const struct kthrottle *r, size_t room)
 {
     double most = r->account.rate > ROOM_MIN ? r->account.rate : ROOM_MIN;
     return r->is_on && most < (double)room ? (size_t)most : room;
@@ -41,24 +41,25 @@ size_t kreplica_rate_room(const struct kreplica_rate *r, size_t room)
 
 // ---- which replicas
 
-static void mark(const struct kmanager *rm, const struct ktopic *t, struct slice key,
+static void mark(const struct kreplicas *rm, const struct ktopic *t, struct slice key,
                  bool as_leader)
 {
-    struct slice list = kconfig_own((struct kconfig){t->is->settings, t->is->settings_n}, key);
+    struct slice list =
+        kconfig_own((struct kconfig){t->image->settings, t->image->settings_n}, key);
     bool all = list.n && slice_eq_str(slice_trim(list), "*");
     for (int32_t i = 0; i < t->replicas_n; i++) {
-        struct kpartition *p = t->replicas[i];
+        struct kreplica *p = t->replicas[i];
         *(as_leader ? &p->throttles_leader : &p->throttles_follower) = all;
     }
     for (int64_t index, broker; list.n && ksetting_next_replica(&list, &index, &broker);) {
         if (broker == rm->self && index >= 0 && index < t->replicas_n) {
-            struct kpartition *p = t->replicas[index];
+            struct kreplica *p = t->replicas[index];
             *(as_leader ? &p->throttles_leader : &p->throttles_follower) = true;
         }
     }
 }
 
-void kreplica_rates_mark(const struct kmanager *rm, const struct ktopic *t)
+void kthrottle_mark_replicas(const struct kreplicas *rm, const struct ktopic *t)
 {
     mark(rm, t, SLICE_LIT("leader.replication.throttled.replicas"), true);
     mark(rm, t, SLICE_LIT("follower.replication.throttled.replicas"), false);

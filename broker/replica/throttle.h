@@ -10,20 +10,20 @@
 #include "broker/base/rate.h"
 
 struct ktopic;
-struct kmanager;
+struct kreplicas;
 
-struct kreplica_rate {
+struct kthrottle {
     bool is_on;
     struct kaccount account;
 };
 
 // bytes_per_s INT64_MAX: no limit.
-void kreplica_rate_set(struct kreplica_rate *r, struct mono now, int64_t bytes_per_s);
-void kreplica_rate_add(struct kreplica_rate *r, struct mono now, size_t bytes);
+void kthrottle_set(struct kthrottle *r, struct mono now, int64_t bytes_per_s);
+void kthrottle_add(struct kthrottle *r, struct mono now, size_t bytes);
 // After how long to ask again whether more may be copied. 0: it may now.
-int64_t kreplica_rate_wait_ms(struct kreplica_rate *r, struct mono now);
+int64_t kthrottle_wait_ms(struct kthrottle *r, struct mono now);
 // So much of `room` may one answer with throttled records have.
-size_t kreplica_rate_room(const struct kreplica_rate *r, size_t room);
+size_t kthrottle_room(const struct kthrottle *r, size_t room);
 
 // Marks the partitions that the settings of their topic list for this broker.
-void kreplica_rates_mark(const struct kmanager *rm, const struct ktopic *t);
+void kthrottle_mark_replicas(const struct kreplicas *rm, const struct ktopic *t);

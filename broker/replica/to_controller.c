@@ -16,23 +16,23 @@ enum {
 
 struct kcall {
     TAILQ_ENTRY(kcall) link;
-    struct kcluster_ask *ask;
+    struct kcluster_change *ask;
 };
 
-void kcalls_init(struct kmanager *rm)
+void kto_controller_init(struct kreplicas *rm)
 {
-    rm->calls.call.use = KPEERS_CALLS;
-    rm->calls.call.owner = rm;
-    rm->calls.asked = -1;
-    TAILQ_INIT(&rm->calls.due);
-    TAILQ_INIT(&rm->calls.sent);
-    TAILQ_INIT(&rm->calls.barred);
+    rm->to_controller.call.use = KPEERS_TO_CONTROLLER;
+    rm->to_controller.call.owner = rm;
+    rm->to_controller.asked = -1;
+    TAILQ_INIT(&rm->to_controller.due);
+    TAILQ_INIT(&rm->to_controller.sent);
+    TAILQ_INIT(&rm->to_controller.barred);
 }
 
 // Takes the ask out of its list.
-static struct kcluster_ask *take(struct kcall_list *from, struct kcall *c)
+static struct kcluster_change *take(struct kcall_list *from, struct kcall *c)
 {
-    struct kcluster_ask *ask = c->ask;
+    struct kcluster_change *ask = c->ask;
     TAILQ_REMOVE(from, c, link);
     mem_free(c);
     return ask;
@@ -41,27 +41,27 @@ static struct kcluster_ask *take(struct kcall_list *from, struct kcall *c)
 static void drop(struct kcall_list *all)
 {
     for (struct kcall *c; (c = TAILQ_FIRST(all));) {
-        struct kcluster_ask *ask = take(all, c);
-        kcluster_ask_free(&ask);
+        struct kcluster_change *ask = take(all, c);
+        kcluster_change_free(&ask);
     }
 }
 
-void kcalls_fini(struct kmanager *rm)
+void kto_controller_fini(struct kreplicas *rm)
 {
-    drop(&rm->calls.due);
-    drop(&rm->calls.sent);
-    drop(&rm->calls.barred);
-    kloop_cancel(rm->loop, &rm->calls.again);
+    drop(&rm->to_controller.due);
+    drop(&rm->to_controller.sent);
+    drop(&rm->to_controller.barred);
+    kloop_cancel(rm->loop, &rm->to_controller.again);
 }
 
 // ---- the controller
 
 // Whether a proposal adds a replica that deletes its log, or is about to. A reassignment ends in
 // two writes, and between them the replicas that go still fetch.
-static bool adds_outgoing(const struct kpartition *p, const struct kcluster_partition *wanted)
+static bool adds_outgoing(const struct kreplica *p, const struct kcluster_partition *wanted)
 {
     const struct kcluster_partition *is = kleaders_latest(p->topic, p->index),
-                                    *of = &p->topic->is->partitions[p->index];
+                                    *of = &p->topic->image->partitions[p->index];
     bool ends = true, adds = false;
     for (int32_t i = 0; i < of->replicas_n; i++) {
         ends &= kcluster_ids_have(is->isr, is->isr_n, of->replicas[i]) ||
@@ -75,7 +75,7 @@ static bool adds_outgoing(const struct kpartition *p, const struct kcluster_part
     return adds;
 }
 
-static bool adds_replica(const struct kpartition *p)
+static bool adds_replica(const struct kreplica *p)
 {
     bool adds = false;
     for (int32_t i = 0; i < p->core.replicas_n; i++) {
@@ -86,7 +86,7 @@ static bool adds_replica(const struct kpartition *p)
 
 // An earlier attempt may still take effect, so a proposal cannot simply be withdrawn. Writing the
 // present in-sync replicas again ends it, because either write gives the partition a new version.
-static void keep_isr(const struct kpartition *p, struct kcluster_ask *ask)
+static void keep_isr(const struct kreplica *p, struct kcluster_change *ask)
 {
     struct kcluster_partition *is = arena_alloc(&ask->mem, sizeof(*is));
     int32_t *isr = arena_alloc(&ask->mem, (size_t)p->core.replicas_n * sizeof(*isr));
@@ -103,9 +103,9 @@ static void keep_isr(const struct kpartition *p, struct kcluster_ask *ask)
 
 // A proposal is sent only once for each version of a partition, and is written into the znode after
 // that. So a refusal by the controller means that no attempt has taken effect.
-bool kcalls_alter(struct kmanager *rm, struct kcluster_ask *ask)
+bool kto_controller_alter(struct kreplicas *rm, struct kcluster_change *ask)
 {
-    struct kpartition *p = kcontrol_find(rm, ask->topic.name, ask->partition);
+    struct kreplica *p = kreplica_get(rm, ask->topic.name, ask->partition);
     int32_t version = ask->topic.partitions->version;
     bool is_first = version >= p->proposal.untried;
     bool barred = adds_outgoing(p, ask->topic.partitions);
@@ -119,55 +119,56 @@ bool kcalls_alter(struct kmanager *rm, struct kcluster_ask *ask)
         ask->brokers_version = -1;
         barred = false;
     }
-    ask->topic.version = p->topic->is->version;
+    ask->topic.version = p->topic->image->version;
     p->proposal.untried = version + !barred;
     if (!barred && (!is_first || !kbrokers_have_kafka_controller(rm->meta))) {
         return false;
     }
-    struct kcall_list *list = barred ? &rm->calls.barred : &rm->calls.due;
+    struct kcall_list *list = barred ? &rm->to_controller.barred : &rm->to_controller.due;
     struct kcall *c = mem_zalloc(sizeof(*c));
     c->ask = ask;
     TAILQ_INSERT_TAIL(list, c, link);
     return true;
 }
 
-void kcalls_leave(struct kmanager *rm)
+void kto_controller_leave(struct kreplicas *rm)
 {
-    rm->calls.leaves = true;
+    rm->to_controller.leaves = true;
 }
 
-bool kcalls_has_left(const struct kmanager *rm)
+bool kto_controller_has_left(const struct kreplicas *rm)
 {
-    return rm->calls.may_leave || (!rm->calls.leaves && !kleaders_include_self(rm->meta));
+    return rm->to_controller.may_leave ||
+           (!rm->to_controller.leaves && !kleaders_include_self(rm->meta));
 }
 
 // ---- answers
 
-static void refuse(struct kmanager *rm, struct kpartition *p)
+static void refuse(struct kreplicas *rm, struct kreplica *p)
 {
     kisr_forget(p);
-    kpartition_step(rm, p,
-                    (struct kpart_event){.type = KPART_ANSWERED, .answered.epoch = p->core.epoch});
+    kreplica_step(
+        rm, p, (struct kpart_event){.type = KPART_ISR_RESULT, .isr_result.epoch = p->core.epoch});
 }
 
 // Whether the partition still waits for the answer to the ask with this id.
-static bool waits(const struct kpartition *p, uint64_t ask)
+static bool waits(const struct kreplica *p, uint64_t ask)
 {
     return p && p->proposal.list && p->proposal.change.id == ask && p->core.role == KPART_LEADER &&
            p->core.proposes;
 }
 
-static void take_partition(struct kmanager *rm, struct slice topic,
+static void take_partition(struct kreplicas *rm, struct slice topic,
                            const struct alter_partition_response_partition *from)
 {
-    struct kpartition *p = kcontrol_find(rm, topic, from->partition_index);
+    struct kreplica *p = kreplica_get(rm, topic, from->partition_index);
     if (p && !from->error_code) {
-        kcontrol_rule(rm, p,
-                      (struct kcluster_partition){.leader = from->leader_id,
-                                                  .leader_epoch = from->leader_epoch,
-                                                  .version = from->partition_epoch,
-                                                  .isr = from->isr,
-                                                  .isr_n = from->isr_n});
+        kreplica_on_leader_and_isr(rm, p,
+                                   (struct kcluster_partition){.leader = from->leader_id,
+                                                               .leader_epoch = from->leader_epoch,
+                                                               .version = from->partition_epoch,
+                                                               .isr = from->isr,
+                                                               .isr_n = from->isr_n});
     } else if (p && from->error_code == KERR_OPERATION_NOT_ATTEMPTED &&
                waits(p, p->proposal.sent)) {
         p->proposal.untried = p->core.version;
@@ -176,74 +177,74 @@ static void take_partition(struct kmanager *rm, struct slice topic,
 }
 
 // Proposals that are still open go the other way: into the znodes.
-static void give_back(struct kmanager *rm, struct kcall_list *all)
+static void give_back(struct kreplicas *rm, struct kcall_list *all)
 {
     for (struct kcall *c = TAILQ_FIRST(all), *next; c; c = next) {
         next = TAILQ_NEXT(c, link);
-        struct kcluster_ask *ask = take(all, c);
-        if (waits(kcontrol_find(rm, ask->topic.name, ask->partition), ask->id)) {
-            kadmin_send(rm->admin, ask);
+        struct kcluster_change *ask = take(all, c);
+        if (waits(kreplica_get(rm, ask->topic.name, ask->partition), ask->id)) {
+            kchange_send(rm->admin, ask);
         } else {
-            kcluster_ask_free(&ask);
+            kcluster_change_free(&ask);
         }
     }
 }
 
-static void refuse_barred(struct kmanager *rm)
+static void refuse_barred(struct kreplicas *rm)
 {
     const struct kcall *c;
-    TAILQ_FOREACH (c, &rm->calls.barred, link) {
-        struct kpartition *p = kcontrol_find(rm, c->ask->topic.name, c->ask->partition);
+    TAILQ_FOREACH (c, &rm->to_controller.barred, link) {
+        struct kreplica *p = kreplica_get(rm, c->ask->topic.name, c->ask->partition);
         if (waits(p, c->ask->id)) {
             refuse(rm, p);
         }
     }
-    drop(&rm->calls.barred);
+    drop(&rm->to_controller.barred);
 }
 
 static void on_altered(struct kpeers_call *c, const void *answer)
 {
-    struct kmanager *rm = c->owner;
+    struct kreplicas *rm = c->owner;
     const struct alter_partition_response *a = answer;
-    rm->calls.asked = -1;
+    rm->to_controller.asked = -1;
     for (int32_t i = 0; a && i < a->topics_n; i++) {
         for (int32_t k = 0; k < a->topics[i].partitions_n; k++) {
             take_partition(rm, a->topics[i].topic_name, &a->topics[i].partitions[k]);
         }
     }
-    give_back(rm, &rm->calls.sent);
+    give_back(rm, &rm->to_controller.sent);
 }
 
 static void on_left(struct kpeers_call *c, const void *answer)
 {
-    struct kmanager *rm = c->owner;
+    struct kreplicas *rm = c->owner;
     const struct controlled_shutdown_response *a = answer;
-    rm->calls.asked = -1;
+    rm->to_controller.asked = -1;
     if (a && !a->error_code && !a->remaining_partitions_n) {
-        rm->calls.leaves = false;
-        rm->calls.may_leave = true;
+        rm->to_controller.leaves = false;
+        rm->to_controller.may_leave = true;
     } else {
-        kloop_after(rm->loop, &rm->calls.again, AGAIN_MS);
+        kloop_after(rm->loop, &rm->to_controller.again, AGAIN_MS);
     }
 }
 
 // ---- requests
 
-static void ask_alter(struct kmanager *rm)
+static void ask_alter(struct kreplicas *rm)
 {
     struct arena mem = {0};
     struct kcall *c;
     size_t n = 0;
-    TAILQ_FOREACH (c, &rm->calls.due, link) {
+    TAILQ_FOREACH (c, &rm->to_controller.due, link) {
         n++;
     }
     struct alter_partition_request_topic *t = arena_zalloc(&mem, n * sizeof(*t));
     struct alter_partition_request_partition *p = arena_zalloc(&mem, n * sizeof(*p));
     struct alter_partition_request q = {
         .broker_id = rm->self, .broker_epoch = kbrokers_epoch_of(rm->meta, rm->self), .topics = t};
-    TAILQ_FOREACH (c, &rm->calls.due, link) {
+    TAILQ_FOREACH (c, &rm->to_controller.due, link) {
         const struct kcluster_partition *is = c->ask->topic.partitions;
-        struct kpartition *of = kcontrol_find(rm, c->ask->topic.name, c->ask->partition);
+        struct kreplica *of = kreplica_get(rm, c->ask->topic.name, c->ask->partition);
         if (!waits(of, c->ask->id)) {
             continue;
         }
@@ -258,20 +259,20 @@ static void ask_alter(struct kmanager *rm)
         t[q.topics_n++] = (struct alter_partition_request_topic){
             .topic_name = c->ask->topic.name, .partitions = to, .partitions_n = 1};
     }
-    TAILQ_CONCAT(&rm->calls.sent, &rm->calls.due, link);
-    rm->calls.asked = rm->meta->controller;
-    rm->calls.call.done = on_altered;
-    kpeers_ask(rm->peers, rm->meta->controller, KAPI_alter_partition, ALTER_VERSION, &q,
-               &rm->calls.call);
+    TAILQ_CONCAT(&rm->to_controller.sent, &rm->to_controller.due, link);
+    rm->to_controller.asked = rm->meta->controller;
+    rm->to_controller.call.done = on_altered;
+    kpeers_request(rm->peers, rm->meta->controller, KAPI_alter_partition, ALTER_VERSION, &q,
+                   &rm->to_controller.call);
     arena_fini(&mem);
 }
 
-void kcalls_run(struct kmanager *rm)
+void kto_controller_run(struct kreplicas *rm)
 {
-    struct kcalls *c = &rm->calls;
+    struct kto_controller *c = &rm->to_controller;
     refuse_barred(rm);
     if (c->asked >= 0 && c->asked != rm->meta->controller) {
-        kpeers_hang_up(rm->peers, c->asked, KPEERS_CALLS);
+        kpeers_disconnect(rm->peers, c->asked, KPEERS_TO_CONTROLLER);
     }
     if (c->asked >= 0 || kloop_is_stopping(rm->loop) || (TAILQ_EMPTY(&c->due) && !c->leaves)) {
         return;
@@ -280,7 +281,7 @@ void kcalls_run(struct kmanager *rm)
         give_back(rm, &c->due);
         if (c->leaves) {
             c->leaves = false;
-            kadmin_send(rm->admin, kcluster_ask_new(KCLUSTER_RESIGN, 0));
+            kchange_send(rm->admin, kcluster_change_new(KCLUSTER_RESIGN, 0));
         }
     } else if (!TAILQ_EMPTY(&c->due)) {
         ask_alter(rm);
@@ -288,6 +289,6 @@ void kcalls_run(struct kmanager *rm)
         struct controlled_shutdown_request q = {rm->self, kbrokers_epoch_of(rm->meta, rm->self)};
         c->asked = rm->meta->controller;
         c->call.done = on_left;
-        kpeers_ask(rm->peers, c->asked, KAPI_controlled_shutdown, LEAVE_VERSION, &q, &c->call);
+        kpeers_request(rm->peers, c->asked, KAPI_controlled_shutdown, LEAVE_VERSION, &q, &c->call);
     }
 }

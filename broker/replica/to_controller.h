@@ -12,9 +12,9 @@
 #include "broker/peer/pool.h"
 
 struct kcall;
-struct kmanager;
+struct kreplicas;
 
-struct kcalls {
+struct kto_controller {
     struct kpeers_call call;
     int32_t asked;       // the controller that has not answered the call; -1: none
     struct ktimer again; // set: no ControlledShutdown is sent until then
@@ -22,12 +22,12 @@ struct kcalls {
     bool leaves, may_leave; // ControlledShutdown is due; it has succeeded
 };
 
-void kcalls_init(struct kmanager *rm);
-void kcalls_fini(struct kmanager *rm);
+void kto_controller_init(struct kreplicas *rm);
+void kto_controller_fini(struct kreplicas *rm);
 // Takes over an ask KCLUSTER_ALTER_ISR. False: it is the cluster's, as no broker of Apache Kafka
 // controls.
-bool kcalls_alter(struct kmanager *rm, struct kcluster_ask *ask);
+bool kto_controller_alter(struct kreplicas *rm, struct kcluster_change *ask);
 // Asks the controller, of either kind, to let others lead. The second says whether they do.
-void kcalls_leave(struct kmanager *rm);
-bool kcalls_has_left(const struct kmanager *rm);
-void kcalls_run(struct kmanager *rm); // ends a round: sends what is due
+void kto_controller_leave(struct kreplicas *rm);
+bool kto_controller_has_left(const struct kreplicas *rm);
+void kto_controller_run(struct kreplicas *rm); // ends a round: sends what is due

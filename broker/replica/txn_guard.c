@@ -12,7 +12,7 @@
 #include "base/mem.h"
 
 // Where the producer is, or belongs.
-static size_t position(const struct kwriters *w, int64_t producer_id)
+static size_t position(const struct ktxn_guards *w, int64_t producer_id)
 {
     size_t low = 0, high = w->n;
     while (low < high) {
@@ -26,13 +26,13 @@ static size_t position(const struct kwriters *w, int64_t producer_id)
     return low;
 }
 
-struct kwriter *kwriters_find(const struct kwriters *w, int64_t producer_id)
+struct ktxn_guard *ktxn_guards_find(const struct ktxn_guards *w, int64_t producer_id)
 {
     size_t i = position(w, producer_id);
     return i < w->n && w->v[i].producer_id == producer_id ? &w->v[i] : NULL;
 }
 
-struct kwriter *kwriters_insert(struct kwriters *w, int64_t producer_id)
+struct ktxn_guard *ktxn_guards_insert(struct ktxn_guards *w, int64_t producer_id)
 {
     size_t i = position(w, producer_id);
     mem_grow((void **)&w->v, &w->cap, w->n + 1, sizeof(*w->v));
@@ -40,23 +40,23 @@ struct kwriter *kwriters_insert(struct kwriters *w, int64_t producer_id)
     return &w->v[i];
 }
 
-bool kwriters_may(const struct kwriters *w, int64_t producer_id, int16_t epoch)
+bool ktxn_guards_allow(const struct ktxn_guards *w, int64_t producer_id, int16_t epoch)
 {
-    const struct kwriter *x = kwriters_find(w, producer_id);
+    const struct ktxn_guard *x = ktxn_guards_find(w, producer_id);
     return x && x->may && x->epoch == epoch;
 }
 
-void kwriters_forget(struct kwriters *w, int64_t producer_id)
+void ktxn_guards_forget(struct ktxn_guards *w, int64_t producer_id)
 {
-    struct kwriter *x = kwriters_find(w, producer_id);
+    struct ktxn_guard *x = ktxn_guards_find(w, producer_id);
     if (x) {
         w->n--;
         memmove(x, x + 1, (size_t)(w->v + w->n - x) * sizeof(*x));
     }
 }
 
-void kwriters_clear(struct kwriters *w)
+void ktxn_guards_clear(struct ktxn_guards *w)
 {
     mem_free(w->v);
-    *w = (struct kwriters){0};
+    *w = (struct ktxn_guards){0};
 }

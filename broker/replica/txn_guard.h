@@ -12,23 +12,24 @@
 
 #include "base/slice.h"
 
-struct kwriter {
+struct ktxn_guard {
     int64_t producer_id;
     int16_t epoch;
     bool may;
-    uint64_t question; // the first one about it
+    uint64_t verification; // the first one about it
 };
 
 // Of a partition: those with an open transaction, or about which the coordinator was asked. A
 // marker ends it, also while the answer is under way.
-struct kwriters {
-    struct kwriter *v; // sorted by producer id
+struct ktxn_guards {
+    struct ktxn_guard *v; // sorted by producer id
     size_t n, cap;
-    uint64_t question; // the last one about this partition
+    uint64_t verification; // the last one about this partition
 };
 
-bool kwriters_may(const struct kwriters *w, int64_t producer_id, int16_t epoch);
-void kwriters_forget(struct kwriters *w, int64_t producer_id);
-void kwriters_clear(struct kwriters *w);
-struct kwriter *kwriters_find(const struct kwriters *w, int64_t producer_id); // NULL: none
-struct kwriter *kwriters_insert(struct kwriters *w, int64_t producer_id);     // the caller fills it
+bool ktxn_guards_allow(const struct ktxn_guards *w, int64_t producer_id, int16_t epoch);
+void ktxn_guards_forget(struct ktxn_guards *w, int64_t producer_id);
+void ktxn_guards_clear(struct ktxn_guards *w);
+struct ktxn_guard *ktxn_guards_find(const struct ktxn_guards *w, int64_t producer_id); // NULL: none
+struct ktxn_guard *ktxn_guards_insert(struct ktxn_guards *w,
+                                      int64_t producer_id); // the caller fills it

@@ -61,12 +61,12 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
     kstore_init(&b->store, &b->loop, b->set, parts->dirs, parts->dirs_n);
     b->peers = (struct kpeers){COMMON, .auth = &b->auth};
     b->net = (struct knet){COMMON, .auth = &b->auth, .store = &b->store, .handlers = &b->handlers};
-    kconns_init(&b->net, kroutes, kroutes_n);
-    b->admin = (struct kadministration){COMMON, .peers = &b->peers, .cluster = parts->cluster};
-    kadministration_init(&b->admin);
+    knet_init(&b->net, kroutes, kroutes_n);
+    b->admin = (struct kadmin){COMMON, .peers = &b->peers, .cluster = parts->cluster};
+    kadmin_init(&b->admin);
     b->replicas =
-        (struct kmanager){COMMON, .store = &b->store, .peers = &b->peers, .admin = &b->admin};
-    kpartitions_init(&b->replicas);
+        (struct kreplicas){COMMON, .store = &b->store, .peers = &b->peers, .admin = &b->admin};
+    kreplicas_init(&b->replicas);
     b->coordinators = (struct kcoordinators){COMMON, .store = &b->store, .peers = &b->peers,
                                              .admin = &b->admin, .replicas = &b->replicas};
     kcoordinators_init(&b->coordinators);
@@ -94,7 +94,7 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     kmetadata_init(&b->meta, &b->loop, set, parts->self);
     b->set = b->meta.set;
     make_parts(b, parts);
-    enum err e = ksecurity_init(&b->auth, &b->meta);
+    enum err e = kauth_init(&b->auth, &b->meta);
     for (size_t i = 0; i < set->listeners_n && e == ERR_OK; i++) {
         e = listen_at(b, &set->listeners[i]);
     }
@@ -114,12 +114,12 @@ void kbroker_free(struct kbroker **bp)
     kmetrics_fini(b);
     krefusals_fini(&b->handlers.refusals);
     kcoordinators_fini(&b->coordinators);
-    kpartitions_free(&b->replicas);
-    kadministration_fini(&b->admin);
-    kconns_fini(&b->net);
+    kreplicas_fini(&b->replicas);
+    kadmin_fini(&b->admin);
+    knet_fini(&b->net);
     kpeers_fini(&b->peers);
     kstore_fini(&b->store);
-    ksecurity_fini(&b->auth);
+    kauth_fini(&b->auth);
     kmetadata_fini(&b->meta);
     ktimers_fini(&b->loop.timers);
     mem_free(b);
@@ -147,7 +147,7 @@ bool kbroker_has_joined(const struct kbroker *b)
 {
     size_t at = 0;
     for (struct kname *x; (x = knames_next(&b->meta.topics.table, &at));) {
-        const struct kcluster_topic *t = ((struct ktopic *)x)->is;
+        const struct kcluster_topic *t = ((struct ktopic *)x)->image;
         for (int32_t i = 0; i < t->partitions_n && !t->deleting; i++) {
             const struct kcluster_partition *p = &t->partitions[i];
             if (p->before_crash && kcluster_ids_have(p->isr, p->isr_n, b->meta.self.id)) {
@@ -168,9 +168,9 @@ static void stop(void *owner)
         for (size_t i = 0; i < b->bound_n; i++) {
             b->env->ops->unlisten(b->env, b->bound[i].listener);
         }
-        kconns_close_all(&b->net);
+        knet_close_all(&b->net);
         kmetrics_close(b);
-        kreplicas_close(&b->replicas);
+        kfetchers_close(&b->replicas);
         kpeers_close(&b->peers);
     }
 }
@@ -185,7 +185,7 @@ static void resign(struct kbroker *b)
         return;
     }
     b->loop.phase = KPHASE_RESIGNING;
-    kcalls_leave(&b->replicas);
+    kto_controller_leave(&b->replicas);
     ktimer_init(&b->resign, stop, b);
     kloop_after(&b->loop, &b->resign, RESIGN_MS);
 }
@@ -193,20 +193,20 @@ static void resign(struct kbroker *b)
 // The next step of a stop, when the one before is done.
 static void go_on_stopping(struct kbroker *b)
 {
-    if (b->loop.phase == KPHASE_RESIGNING && kcalls_has_left(&b->replicas)) {
+    if (b->loop.phase == KPHASE_RESIGNING && kto_controller_has_left(&b->replicas)) {
         stop(b);
     }
     if (b->loop.phase == KPHASE_DISCONNECTING && b->loop.files.connections == 0 &&
-        kreplicas_are_closed(&b->replicas) && kpeers_are_closed(&b->peers) &&
+        kfetchers_are_closed(&b->replicas) && kpeers_are_closed(&b->peers) &&
         kmetrics_are_closed(b)) {
         b->loop.phase = KPHASE_CLOSING;
         kpurgatory_check(&b->admin.waits);
         kpurgatory_check(&b->replicas.waits);
-        kpartitions_update(&b->replicas);
+        kreplicas_update(&b->replicas);
     }
     if (b->loop.phase == KPHASE_CLOSING && kstore_is_idle(&b->store)) {
         b->loop.phase = KPHASE_LEAVING;
-        kadmin_send(&b->admin, kcluster_ask_new(KCLUSTER_LEAVE, 0));
+        kchange_send(&b->admin, kcluster_change_new(KCLUSTER_LEAVE, 0));
     }
 }
 
@@ -221,7 +221,7 @@ bool kbroker_stopped(const struct kbroker *b, bool *failed)
 // ---- news of the cluster
 
 // Passes what has changed to each part.
-static void on_metadata(struct kbroker *b, struct kcluster_news *n)
+static void on_metadata(struct kbroker *b, struct kcluster_update *n)
 {
     struct kmetadata_delta d = kmetadata_apply(&b->meta, n);
     kauthorizer_on_metadata(&b->auth, &d);
@@ -231,30 +231,30 @@ static void on_metadata(struct kbroker *b, struct kcluster_news *n)
     if (d.brokers) {
         kpeers_on_brokers(&b->peers);
     }
-    kconns_on_metadata(&b->net, &d);
+    knet_on_metadata(&b->net, &d);
     if (d.became_ready) {
         kproducer_ids_begin(&b->admin);
     }
     kcoordinators_on_metadata(&b->coordinators, &d);
-    kpartitions_on_metadata(&b->replicas, &d);
+    kreplicas_on_metadata(&b->replicas, &d);
     kmetadata_delta_fini(&d);
 }
 
-static void on_news(struct kbroker *b, struct kcluster_news *n)
+static void on_news(struct kbroker *b, struct kcluster_update *n)
 {
     switch (n->type) {
     case KCLUSTER_BROKERS:
     case KCLUSTER_CONTROLLER:
     case KCLUSTER_TOPIC:
-    case KCLUSTER_GONE:
+    case KCLUSTER_TOPIC_DELETED:
     case KCLUSTER_ENTITY:
     case KCLUSTER_READY:
         on_metadata(b, n);
         return;
-    case KCLUSTER_ORDERS:
-        korders_on_news(&b->admin, n);
+    case KCLUSTER_TO_BROKER:
+        kto_brokers_send(&b->admin, n);
         return;
-    case KCLUSTER_ANSWER:
+    case KCLUSTER_RESULT:
         kchanges_on_result(&b->admin, n);
         break;
     case KCLUSTER_SESSION:
@@ -268,7 +268,7 @@ static void on_news(struct kbroker *b, struct kcluster_news *n)
         b->loop.phase = KPHASE_LEFT;
         break;
     }
-    kcluster_news_free(&n);
+    kcluster_update_free(&n);
 }
 
 // ---- events
@@ -296,7 +296,7 @@ static void on_timer(struct kbroker *b)
 // Whether it is about a connection that this broker has made.
 static bool is_of_brokers(struct kbroker *b, const struct env_event *ev)
 {
-    return kreplicas_on_event(&b->replicas, ev) || kpeers_on_event(&b->peers, ev);
+    return kfetchers_on_event(&b->replicas, ev) || kpeers_on_event(&b->peers, ev);
 }
 
 void kbroker_step(struct kbroker *b, const struct env_event *ev)
@@ -311,7 +311,7 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
         on_accept(b, ev);
         break;
     case ENV_DATA:
-        kintake_on_data(&b->net, ev);
+        kreceiver_on_data(&b->net, ev);
         break;
     case ENV_DRAINED:
         kconn_on_drained(&b->net, ev->conn);
@@ -324,7 +324,7 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
         break;
     case ENV_JOB_DONE:
         if (!kstore_on_job(&b->store, ev->job) && !kgssapi_on_job(&b->auth, ev->job)) {
-            on_news(b, kcluster_news_of(ev->job));
+            on_news(b, kcluster_update_of(ev->job));
         }
         break;
     case ENV_STOP:
@@ -346,12 +346,12 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
 void kbroker_turn(struct kbroker *b)
 {
     do { // a follower's fetch can commit what a coordinator or another connection waits for
-        kpartitions_run(&b->replicas);
-        kadministration_run(&b->admin);
+        kreplicas_run(&b->replicas);
+        kadmin_run(&b->admin);
         kcoordinators_run(&b->coordinators);
-        kconns_run(&b->net);
+        knet_run(&b->net);
     } while (kfetches_are_due(&b->replicas));
-    kpartitions_end_round(&b->replicas);
+    kreplicas_end_round(&b->replicas);
     kpeers_run(&b->peers);
     go_on_stopping(b);
     kstore_turn(&b->store);

@@ -29,7 +29,7 @@ static void put_traffic(const struct kbroker *b, struct page *p)
     for (int what = 0; what < KTRAFFIC_N; what++) {
         prom_counter(&p->prom, names[what], NULL, (double)b->replicas.traffic[what]);
         for (size_t i = 0; i < p->topics_n; i++) {
-            prom_put_label(&p->labels, "topic", p->topics[i]->is->name);
+            prom_put_label(&p->labels, "topic", p->topics[i]->image->name);
             put(p, names[what], (double)p->topics[i]->traffic[what]);
         }
     }
@@ -47,8 +47,8 @@ static void put_logs(struct page *p)
             for (int32_t n = 0; n < t->replicas_n; n++) {
                 const struct plog_state *is = &t->replicas[n]->log.state;
                 const int64_t values[] = {is->bytes, is->segments, is->start, is->end};
-                if (t->replicas[n]->state == KPARTITION_OPEN) {
-                    prom_put_label(&p->labels, "topic", t->is->name);
+                if (t->replicas[n]->state == KREPLICA_OPEN) {
+                    prom_put_label(&p->labels, "topic", t->image->name);
                     buf_fmt(&p->labels, "partition=\"%d\",", n);
                     put(p, names[k], (double)values[k]);
                 }
@@ -63,17 +63,17 @@ static void put_replicas(const struct kbroker *b, struct page *p)
     for (size_t i = 0; i < p->topics_n; i++) {
         const struct ktopic *t = p->topics[i];
         for (int32_t n = 0; n < t->replicas_n; n++) {
-            const struct kpartition *of = t->replicas[n];
-            const struct kcluster_partition *is = &t->is->partitions[n];
+            const struct kreplica *of = t->replicas[n];
+            const struct kcluster_partition *is = &t->image->partitions[n];
             bool leader = of->core.role == KPART_LEADER;
-            open += of->state == KPARTITION_OPEN;
-            broken += of->state == KPARTITION_BROKEN;
+            open += of->state == KREPLICA_OPEN;
+            broken += of->state == KREPLICA_OFFLINE;
             leads += leader;
-            lacking += leader && n < t->is->partitions_n && is->isr_n < is->replicas_n;
+            lacking += leader && n < t->image->partitions_n && is->isr_n < is->replicas_n;
             too_few += leader && !kpart_has_enough(&of->core);
         }
-        for (int32_t n = 0; n < t->is->partitions_n && !t->is->deleting; n++) {
-            offline += !kbrokers_find(&b->meta, t->is->partitions[n].leader);
+        for (int32_t n = 0; n < t->image->partitions_n && !t->image->deleting; n++) {
+            offline += !kbrokers_find(&b->meta, t->image->partitions[n].leader);
         }
     }
     prom_gauge(&p->prom, "kafka_server_replicamanager_partitioncount", NULL, (double)open);

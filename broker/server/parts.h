@@ -18,12 +18,12 @@ struct kbroker {
     const struct ksettings *set; // in force
     struct kloop loop;
     struct kmetadata meta;
-    struct ksecurity auth;
+    struct kauth auth;
     struct kstore store;
     struct kpeers peers;
     struct knet net;
-    struct kadministration admin;
-    struct kmanager replicas;
+    struct kadmin admin;
+    struct kreplicas replicas;
     struct kcoordinators coordinators;
     struct khandlers handlers;
     struct kmetrics metrics;

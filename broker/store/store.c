@@ -200,8 +200,8 @@ static void run_work(struct kstore *s, struct ktask *t, struct kwork *w)
     case KTASK_FIND_EPOCH:
         w->epoch_end.out = plog_epoch_end(l->plog, w->epoch_end.wanted);
         break;
-    case KTASK_LIST_SENDERS:
-        w->senders.n = plog_senders(l->plog, &w->senders.v);
+    case KTASK_LIST_PRODUCERS:
+        w->senders.n = plog_list_producers(l->plog, &w->senders.v);
         break;
     case KTASK_DELETE_RECORDS:
         w->error = plog_delete_records(l->plog, w->delete_before);
@@ -226,7 +226,7 @@ static void run_work(struct kstore *s, struct ktask *t, struct kwork *w)
     case KTASK_APPEND:
     case KTASK_READ:
     case KTASK_RUN:
-    case KTASK_TEND:
+    case KTASK_RETENTION:
     case KTASK_SYNC_BEGIN:
     case KTASK_SYNC_END:
     case KTASK_COMPACT_BEGIN:
@@ -277,7 +277,7 @@ static void check_flushed(struct ktask *t)
 static void tend(struct kstore *s)
 {
     for (size_t i = 0; i < s->logs_n; i++) {
-        (void)!plog_tend(s->logs[i]->plog, s->now);
+        (void)!plog_apply_retention(s->logs[i]->plog, s->now);
     }
 }
 
@@ -308,7 +308,7 @@ static void settle_closing(struct kstore *s, const struct ktask *t)
 
 static void run_task(struct kstore *s, struct ktask *t)
 {
-    if (t->op == KTASK_TEND) {
+    if (t->op == KTASK_RETENTION) {
         tend(s);
     } else if (t->op == KTASK_SYNC_BEGIN) {
         ksyncs_begin_part(s);
@@ -402,7 +402,7 @@ void kstore_put(struct kstore *s, struct ktask *t)
     }
 }
 
-void kstore_raise(struct kstore *s, struct kstore_log *l)
+void kstore_on_high_watermark(struct kstore *s, struct kstore_log *l)
 {
     if (!l->risen) {
         l->risen = true;
@@ -537,7 +537,7 @@ static void on_retention_timer(void *owner)
     struct kstore *s = owner;
     if (!s->tends) {
         s->tends = true;
-        s->tend = (struct ktask){.op = KTASK_TEND, .owner = s, .done = on_tended};
+        s->tend = (struct ktask){.op = KTASK_RETENTION, .owner = s, .done = on_tended};
         kstore_put(s, &s->tend);
     }
     kloop_after(s->loop, &s->retention_timer, s->set->retention_check_ms);

@@ -23,7 +23,7 @@
 // The store's handle of one log. Its owner zeroes it, and keeps it until the log is closed.
 struct kstore_log {
     struct plog_state state; // as the last task has seen it; the owner copies it from the work
-    int64_t high_watermark;  // set by the owner, see kstore_raise()
+    int64_t high_watermark;  // set by the owner, see kstore_on_high_watermark()
     int64_t flush_ms;        // flush.ms; set by the owner
     size_t dir;              // index in log.dirs, once the log is open
     struct kstore *store;
@@ -52,13 +52,13 @@ enum ktask_op {
     KTASK_READ,
     KTASK_FIND_TIME,
     KTASK_FIND_EPOCH,
-    KTASK_LIST_SENDERS,
+    KTASK_LIST_PRODUCERS,
     KTASK_DELETE_RECORDS,
     KTASK_END_TXN,
     KTASK_FOLLOW, // append what the leader has sent
     KTASK_TRUNCATE,
     KTASK_RUN, // the task's own function
-    KTASK_TEND,
+    KTASK_RETENTION,
     KTASK_SYNC_BEGIN,
     KTASK_SYNC_END,
     KTASK_COMPACT_BEGIN,
@@ -110,14 +110,14 @@ struct kwork {
         struct {
             int64_t wanted;
             int64_t limit; // only records below
-            struct plog_spot out;
+            struct plog_timestamp_offset out;
         } time;
         struct {
             int32_t wanted;
             struct plog_epoch_end out;
         } epoch_end;
-        struct {                   // LIST_SENDERS
-            struct plog_sender *v; // out: for the receiver to free
+        struct {                          // LIST_SENDERS
+            struct plog_producer_info *v; // out: for the receiver to free
             size_t n;
         } senders;
         struct slice follow;   // FOLLOW: the records
@@ -264,7 +264,7 @@ void kstore_configure(struct kstore *s); // after the settings have changed
 
 void kstore_put(struct kstore *s, struct ktask *task);
 // The high watermark of a partition has moved: its log hears of it before the next job.
-void kstore_raise(struct kstore *s, struct kstore_log *l);
+void kstore_on_high_watermark(struct kstore *s, struct kstore_log *l);
 // Ends a round: what has gathered begins, unless a job runs.
 void kstore_turn(struct kstore *s);
 // False: it is no job of the store. Calls `done` of its tasks.

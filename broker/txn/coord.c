@@ -101,7 +101,7 @@ int32_t ktxn_write_timeout_ms(const struct ktxn_coord *c, uint64_t write)
 static void note_result(struct ktxn_coord *c, struct ktxn_part *part, int16_t error)
 {
     if (error && error != part->write_error) {
-        kframe_say(&c->frame, LOG_WARN, "a write to partition %d of __transaction_state failed: %s",
+        kframe_log(&c->frame, LOG_WARN, "a write to partition %d of __transaction_state failed: %s",
                    part->index, kerr_name(error));
     }
     part->write_error = error;

@@ -114,7 +114,7 @@ struct ktxn_write *ktxn_store(struct ktxn_coord *c, struct ktxn *x, const struct
     struct buf key = {0};
     kout_i16(&key, KEY_VERSION);
     kmsg_encode(&key, (struct kmsg_form){&kmsg_transaction_log_key, KEY_VERSION, false}, &k);
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     kbatch_begin(&m, kframe_write(&c->frame, w->id, x->part->index), 0, c->frame.wall.ms);
     kbatch_put(&m, buf_slice(&key), w->next.record, c->frame.wall.ms);
     kbatch_end(&m);
@@ -223,7 +223,7 @@ void ktxn_on_timer(struct ktxn_coord *c, struct ktxn *x)
     if (ktxn_is_ending(x)) { // the markers are there, and the record is not
         complete(c, x);
     } else if (x->is.state == KTXN_ONGOING) {
-        kframe_say(&c->frame, LOG_INFO,
+        kframe_log(&c->frame, LOG_INFO,
                    "transaction %.*s was open for more than %d ms and is aborted",
                    SLICE_ARG(x->id.name), x->is.timeout_ms);
         ktxn_abort(c, x);

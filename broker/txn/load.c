@@ -134,7 +134,7 @@ void ktxn_load_end(struct ktxn_coord *c, int32_t partition, int16_t error)
     kframe_end_load(&c->frame, partition, !why);
     if (why) { // a transaction that was left out would never end
         drop_txns(c, part);
-        kframe_say(&c->frame, LOG_ERROR,
+        kframe_log(&c->frame, LOG_ERROR,
                    "the transactions in partition %d of __transaction_state are not served: %s",
                    partition, why);
         return;

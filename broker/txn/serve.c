@@ -24,7 +24,7 @@ static void finish(struct ktxn_coord *c, struct ktxn_waiter *t, struct ktxn_writ
 
 static int16_t refuse_for_memory(struct ktxn_coord *c, const char *what)
 {
-    kframe_say(&c->frame, LOG_WARN,
+    kframe_log(&c->frame, LOG_WARN,
                "%s is refused, because the transactional ids here take %zu MB. Use fewer ids, or "
                "lower transactional.id.expiration.ms",
                what, c->bytes >> 20);
@@ -383,7 +383,7 @@ static void answer_added(struct ktxn_coord *c, const struct ktxn_waiter *t)
         a->results_by_topic_v3_and_below = a->results_by_transaction[0].topic_results;
         a->results_by_topic_v3_and_below_n = a->results_by_transaction[0].topic_results_n;
     }
-    kframe_answer(&c->frame, t->request, a);
+    kframe_respond(&c->frame, t->request, a);
 }
 
 void ktxn_serve_answer(struct ktxn_coord *c, const struct ktxn_waiter *t)
@@ -399,15 +399,15 @@ void ktxn_serve_answer(struct ktxn_coord *c, const struct ktxn_waiter *t)
         a->error_code = error;
         a->producer_id = error ? -1 : t->producer;
         a->producer_epoch = error ? -1 : t->epoch;
-        kframe_answer(&c->frame, t->request, a);
+        kframe_respond(&c->frame, t->request, a);
     } else if (t->request->key == KAPI_end_txn) {
         struct end_txn_response *a = kframe_make(&c->frame, &kmsg_end_txn_response, 1);
         a->error_code = error;
-        kframe_answer(&c->frame, t->request, a);
+        kframe_respond(&c->frame, t->request, a);
     } else {
         struct add_offsets_to_txn_response *a =
             kframe_make(&c->frame, &kmsg_add_offsets_to_txn_response, 1);
         a->error_code = error;
-        kframe_answer(&c->frame, t->request, a);
+        kframe_respond(&c->frame, t->request, a);
     }
 }

@@ -43,7 +43,7 @@ void ktxn_on_describe(struct ktxn_coord *c, const struct kcoord_request *r)
             to->error_code = KERR_TRANSACTIONAL_ID_NOT_FOUND;
         }
     }
-    kframe_answer(&c->frame, r, a);
+    kframe_respond(&c->frame, r, a);
 }
 
 // ---- ListTransactions
@@ -127,5 +127,5 @@ void ktxn_on_list(struct ktxn_coord *c, const struct kcoord_request *r)
     if (a->error_code) {
         a->transaction_states_n = a->unknown_state_filters_n = 0;
     }
-    kframe_answer(&c->frame, r, a);
+    kframe_respond(&c->frame, r, a);
 }

@@ -91,7 +91,7 @@ static uint32_t sum_of(const uint8_t *batch, size_t n)
     return crc32c(0, slice_of(batch + KBATCH_SUMMED_AT, n - KBATCH_SUMMED_AT));
 }
 
-bool kbatch_sum_is_right(const struct kbatch *b)
+bool kbatch_crc_is_valid(const struct kbatch *b)
 {
     if (b->magic < KBATCH_MAGIC) {
         struct slice summed = slice_skip(b->bytes, AT_MAGIC);
@@ -100,7 +100,7 @@ bool kbatch_sum_is_right(const struct kbatch *b)
     return sum_of(b->bytes.p, b->bytes.n) == b->crc;
 }
 
-void kbatch_place(uint8_t *batch, int64_t base_offset, int32_t leader_epoch)
+void kbatch_assign_offset(uint8_t *batch, int64_t base_offset, int32_t leader_epoch)
 {
     be64_put(batch, (uint64_t)base_offset);
     be32_put(batch + AT_EPOCH, (uint32_t)leader_epoch);
@@ -167,9 +167,9 @@ void krecord_next(struct kin *in, struct krecord *r)
 
 // ---- making a batch
 
-void kbatch_begin(struct kbatch_maker *m, struct buf *b, int16_t attributes, int64_t now_ms)
+void kbatch_begin(struct kbatch_builder *m, struct buf *b, int16_t attributes, int64_t now_ms)
 {
-    *m = (struct kbatch_maker){
+    *m = (struct kbatch_builder){
         .b = b, .at = b->n, .base_timestamp = now_ms, .max_timestamp = now_ms};
     uint8_t *p = buf_reserve(b, KBATCH_HEADER);
     memset(p, 0, KBATCH_HEADER);
@@ -206,7 +206,7 @@ void krecord_encode(struct buf *out, const struct krecord *r)
     buf_put_slice(out, r->headers);
 }
 
-void kbatch_put(struct kbatch_maker *m, struct slice key, struct slice value, int64_t now_ms)
+void kbatch_put(struct kbatch_builder *m, struct slice key, struct slice value, int64_t now_ms)
 {
     // Clients may send any times; their sum is right again when a reader adds them.
     struct krecord r = {.timestamp_delta =
@@ -218,7 +218,7 @@ void kbatch_put(struct kbatch_maker *m, struct slice key, struct slice value, in
     m->max_timestamp = now_ms > m->max_timestamp ? now_ms : m->max_timestamp;
 }
 
-void kbatch_set_producer(struct kbatch_maker *m, int64_t id, int16_t epoch, int32_t sequence)
+void kbatch_set_producer(struct kbatch_builder *m, int64_t id, int16_t epoch, int32_t sequence)
 {
     uint8_t *p = m->b->p + m->at;
     be64_put(p + AT_PRODUCER, (uint64_t)id);
@@ -226,7 +226,7 @@ void kbatch_set_producer(struct kbatch_maker *m, int64_t id, int16_t epoch, int3
     be32_put(p + AT_SEQUENCE, (uint32_t)sequence);
 }
 
-void kbatch_end(struct kbatch_maker *m)
+void kbatch_end(struct kbatch_builder *m)
 {
     must(m->count > 0);
     uint8_t *p = m->b->p + m->at;

@@ -78,9 +78,9 @@ must_check enum err kbatch_next(struct slice *in, struct kbatch *b);
 // The header of the batch that `in` begins with, of which the rest may be missing: b->bytes and
 // b->records are as long as the header says, not as long as `in`. Errors as above.
 must_check enum err kbatch_peek(struct slice in, struct kbatch *b);
-bool kbatch_sum_is_right(const struct kbatch *b); // of any format
+bool kbatch_crc_is_valid(const struct kbatch *b); // of any format
 // Patches the two fields that the checksum does not cover.
-void kbatch_place(uint8_t *batch, int64_t base_offset, int32_t leader_epoch);
+void kbatch_assign_offset(uint8_t *batch, int64_t base_offset, int32_t leader_epoch);
 // Replaces two fields of the header, and the checksum.
 void kbatch_stamp(uint8_t *batch, size_t n, int16_t attributes, int64_t max_timestamp);
 
@@ -111,15 +111,15 @@ void krecord_next(struct kin *in, struct krecord *r);
 void krecord_encode(struct buf *out, const struct krecord *r);
 
 // Makes a batch: begin, records, end. `b` may hold other bytes before it.
-struct kbatch_maker {
+struct kbatch_builder {
     struct buf *b;
     size_t at; // where the batch begins
     int64_t base_timestamp, max_timestamp;
     int32_t count;
 };
 
-void kbatch_begin(struct kbatch_maker *m, struct buf *b, int16_t attributes, int64_t now_ms);
-void kbatch_put(struct kbatch_maker *m, struct slice key, struct slice value, int64_t now_ms);
+void kbatch_begin(struct kbatch_builder *m, struct buf *b, int16_t attributes, int64_t now_ms);
+void kbatch_put(struct kbatch_builder *m, struct slice key, struct slice value, int64_t now_ms);
 // Of an idempotent or transactional producer; before kbatch_end().
-void kbatch_set_producer(struct kbatch_maker *m, int64_t id, int16_t epoch, int32_t sequence);
-void kbatch_end(struct kbatch_maker *m);
+void kbatch_set_producer(struct kbatch_builder *m, int64_t id, int16_t epoch, int32_t sequence);
+void kbatch_end(struct kbatch_builder *m);

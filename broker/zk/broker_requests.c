@@ -9,7 +9,7 @@
 
 struct kzk_petition {
     LIST_ENTRY(kzk_petition) link;
-    struct kcluster_news *answer;
+    struct kcluster_update *answer;
     bool is_shutdown;
     uint64_t first; // number of its first question
     int32_t open;   // questions without an answer
@@ -22,7 +22,7 @@ static void finish(struct kzk *k, struct kzk_petition *p)
     mem_free(p);
 }
 
-static struct kctl_event question(const struct kcluster_ask *a, int32_t i, uint64_t number)
+static struct kctl_event question(const struct kcluster_change *a, int32_t i, uint64_t number)
 {
     if (a->type == KCLUSTER_SHUTDOWN) {
         return (struct kctl_event){.type = KCTL_LEAVE,
@@ -35,27 +35,27 @@ static struct kctl_event question(const struct kcluster_ask *a, int32_t i, uint6
                                          .epoch = a->party.epoch,
                                          .topic = item->topic,
                                          .partition = item->partition,
-                                         .leader_epoch = item->is.leader_epoch,
-                                         .version = item->is.version,
-                                         .isr = item->is.isr,
-                                         .isr_n = item->is.isr_n}};
+                                         .leader_epoch = item->state.leader_epoch,
+                                         .version = item->state.version,
+                                         .isr = item->state.isr,
+                                         .isr_n = item->state.isr_n}};
 }
 
-void kzk_petition(struct kzk *k, struct kcluster_ask *a)
+void kzk_petition(struct kzk *k, struct kcluster_change *a)
 {
     int32_t n = a->type == KCLUSTER_SHUTDOWN ? 1 : a->items_n;
     bool controls = k->controller && k->loaded;
     if (!controls || n == 0) {
         kzk_answer(k, a->id, controls ? KERR_NONE : KERR_NOT_CONTROLLER, NULL, 0);
-        kcluster_ask_free(&a);
+        kcluster_change_free(&a);
         return;
     }
     struct kzk_petition *p = mem_zalloc(sizeof(*p));
     p->is_shutdown = a->type == KCLUSTER_SHUTDOWN;
     p->first = k->questions + 1;
     p->open = n;
-    p->answer = kcluster_news_new(KCLUSTER_ANSWER);
-    p->answer->ask = a->id;
+    p->answer = kcluster_update_new(KCLUSTER_RESULT);
+    p->answer->change = a->id;
     p->answer->items = kctl_items_copy(&p->answer->mem, a->items, a->items_n);
     p->answer->items_n = a->items_n;
     LIST_INSERT_HEAD(&k->petitions, p, link);
@@ -64,7 +64,7 @@ void kzk_petition(struct kzk *k, struct kcluster_ask *a)
         all[i] = question(a, i, ++k->questions);
     }
     kzk_control_all(k, all, n);
-    kcluster_ask_free(&a);
+    kcluster_change_free(&a);
 }
 
 void kzk_on_verdict(struct kzk *k, const struct kctl_action *a)
@@ -73,7 +73,7 @@ void kzk_on_verdict(struct kzk *k, const struct kctl_action *a)
     while (p->first > a->answer.ask) {
         p = LIST_NEXT(p, link);
     }
-    struct kcluster_news *to = p->answer;
+    struct kcluster_update *to = p->answer;
     struct kctl_item *items = kctl_items_copy(&to->mem, a->answer.items, a->answer.items_n);
     if (p->is_shutdown) {
         to->error = a->answer.error;

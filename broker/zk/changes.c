@@ -8,20 +8,20 @@
 #include "broker/wire/api.h"
 #include "broker/zk/znodes.h"
 
-static struct kzk *of(const struct kcluster_ask *a)
+static struct kzk *of(const struct kcluster_change *a)
 {
     return a->owner;
 }
 
 // ---- from the core's thread
 
-static void ask(void *ctx, struct kcluster_ask *a)
+static void ask(void *ctx, struct kcluster_change *a)
 {
     struct kzk *k = ctx;
     a->owner = k;
     if (reeve_post(k->zk, kzk_on_ask, a)) {
         kzk_answer(k, a->id, KERR_UNKNOWN_SERVER_ERROR, "the broker stops, or has no memory", 0);
-        kcluster_ask_free(&a);
+        kcluster_change_free(&a);
     }
 }
 
@@ -32,7 +32,7 @@ struct kcluster_port kzk_port(struct kzk *k)
 
 // ---- answers
 
-static int16_t error_of(const struct kcluster_ask *a, enum reeve_error e)
+static int16_t error_of(const struct kcluster_change *a, enum reeve_error e)
 {
     switch (e) {
     case REEVE_OK:
@@ -52,7 +52,7 @@ static int16_t error_of(const struct kcluster_ask *a, enum reeve_error e)
     }
 }
 
-static void note(const struct kcluster_ask *a)
+static void note(const struct kcluster_change *a)
 {
     if (a->type == KCLUSTER_CONFIGURE) {
         kzk_note_config(of(a), "topics/", a->topic.name);
@@ -61,7 +61,7 @@ static void note(const struct kcluster_ask *a)
     }
 }
 
-static void finish(struct kcluster_ask *a, const struct reeve_result *r)
+static void finish(struct kcluster_change *a, const struct reeve_result *r)
 {
     char text[300];
     int16_t error = r ? error_of(a, r->error) : KERR_UNKNOWN_SERVER_ERROR;
@@ -74,7 +74,7 @@ static void finish(struct kcluster_ask *a, const struct reeve_result *r)
         note(a);
     }
     kzk_answer(of(a), a->id, error, r && error ? why : NULL, version);
-    kcluster_ask_free(&a);
+    kcluster_change_free(&a);
 }
 
 static void on_done(void *ctx, const struct reeve_result *r)
@@ -82,7 +82,7 @@ static void on_done(void *ctx, const struct reeve_result *r)
     finish(ctx, r);
 }
 
-static void submit(struct kcluster_ask *a, const struct reeve_request *q)
+static void submit(struct kcluster_change *a, const struct reeve_request *q)
 {
     if (reeve_submit(of(a)->zk, q, on_done, a)) {
         finish(a, NULL);
@@ -91,14 +91,14 @@ static void submit(struct kcluster_ask *a, const struct reeve_request *q)
 
 // ---- topics
 
-static void create_topic(struct kzk *k, struct kcluster_ask *a)
+static void create_topic(struct kzk *k, struct kcluster_change *a)
 {
     struct buf topic = {0}, settings = {0};
     const char *path = kzk_path(k, &a->mem, "/brokers/topics/%.*s", SLICE_ARG(a->topic.name));
     const char *conf = kzk_path(k, &a->mem, "/config/topics/%.*s", SLICE_ARG(a->topic.name));
     if (kzk_node(k, KZK_BROKERS, path, &a->mem, NULL, NULL)) {
         kzk_answer(k, a->id, KERR_TOPIC_ALREADY_EXISTS, NULL, 0);
-        kcluster_ask_free(&a);
+        kcluster_change_free(&a);
         return;
     }
     if (!k->no_topic_ids) {
@@ -128,7 +128,7 @@ static void create_topic(struct kzk *k, struct kcluster_ask *a)
 }
 
 // The partitions that exist keep their replicas, whatever the ask says.
-static void grow_topic(struct kzk *k, struct kcluster_ask *a)
+static void grow_topic(struct kzk *k, struct kcluster_change *a)
 {
     struct buf text = {0};
     struct slice data;
@@ -141,7 +141,7 @@ static void grow_topic(struct kzk *k, struct kcluster_ask *a)
     // The core has checked the request against older news. A topic must never lose partitions.
     if (old.partitions_n >= all.partitions_n || memcmp(old.id, all.id, sizeof(old.id)) != 0) {
         kzk_answer(k, a->id, KERR_INVALID_PARTITIONS, "the topic has changed meanwhile", 0);
-        kcluster_ask_free(&a);
+        kcluster_change_free(&a);
         return;
     }
     struct kcluster_partition *p = arena_alloc(&a->mem, (size_t)all.partitions_n * sizeof(*p));
@@ -155,7 +155,7 @@ static void grow_topic(struct kzk *k, struct kcluster_ask *a)
     buf_fini(&text);
 }
 
-static void configure_topic(struct kzk *k, struct kcluster_ask *a)
+static void configure_topic(struct kzk *k, struct kcluster_change *a)
 {
     struct buf settings = {0};
     kznode_put_settings(&settings, &a->topic);
@@ -171,7 +171,7 @@ static void configure_topic(struct kzk *k, struct kcluster_ask *a)
 // As Kafka's leaders do before inter.broker.protocol.version 2.7. The controller sees it in its own
 // copy of the znode. Under another version of the topic, a replica in it may have deleted its log.
 // Under another version of /brokers/ids, a replica that it adds may have returned without records.
-static void alter_isr(struct kzk *k, struct kcluster_ask *a)
+static void alter_isr(struct kzk *k, struct kcluster_change *a)
 {
     struct buf json = {0};
     struct slice old;
@@ -194,7 +194,7 @@ static void alter_isr(struct kzk *k, struct kcluster_ask *a)
     buf_fini(&json);
 }
 
-static void delete_topic(struct kzk *k, struct kcluster_ask *a)
+static void delete_topic(struct kzk *k, struct kcluster_change *a)
 {
     struct reeve_request q =
         kzk_create(k, kzk_path(k, &a->mem, "/admin/delete_topics/%.*s", SLICE_ARG(a->topic.name)),
@@ -204,11 +204,11 @@ static void delete_topic(struct kzk *k, struct kcluster_ask *a)
 
 // ---- wishes
 
-static void add_wishes(struct kcluster_ask *a);
+static void add_wishes(struct kcluster_change *a);
 
 static int compare_wishes(const void *x, const void *y)
 {
-    const struct kcluster_wish *a = x, *b = y;
+    const struct kcluster_target *a = x, *b = y;
     int order = kname_compare(a->topic, b->topic);
     return order ? order : (a->partition > b->partition) - (a->partition < b->partition);
 }
@@ -216,7 +216,7 @@ static int compare_wishes(const void *x, const void *y)
 static void on_wished(void *ctx, const struct reeve_result *r)
 {
     enum { TRIES = 20 };
-    struct kcluster_ask *a = ctx;
+    struct kcluster_change *a = ctx;
     if (r->error != REEVE_NODE_EXISTS && r->error != REEVE_BAD_VERSION &&
         r->error != REEVE_NO_NODE) {
         finish(a, r);
@@ -230,19 +230,19 @@ static void on_wished(void *ctx, const struct reeve_result *r)
 // The controller works on the wishes in the znode; later ones for a partition replace earlier ones.
 static void on_old_wishes(void *ctx, const struct reeve_result *r)
 {
-    struct kcluster_ask *a = ctx;
+    struct kcluster_change *a = ctx;
     if (r->error && r->error != REEVE_NO_NODE) {
         finish(a, r);
         return;
     }
-    int32_t old_n, n = a->wishes_n;
-    const struct kcluster_wish *old =
+    int32_t old_n, n = a->targets_n;
+    const struct kcluster_target *old =
         kznode_get_wishes(slice_of(r->data, r->data_len), &a->mem, &old_n);
-    struct kcluster_wish *all = arena_alloc(&a->mem, (size_t)(old_n + n) * sizeof(*all));
-    memcpy(all, a->wishes, (size_t)n * sizeof(*all));
+    struct kcluster_target *all = arena_alloc(&a->mem, (size_t)(old_n + n) * sizeof(*all));
+    memcpy(all, a->targets, (size_t)n * sizeof(*all));
     qsort(all, (size_t)n, sizeof(*all), compare_wishes);
     for (int32_t i = 0; i < old_n; i++) {
-        if (!bsearch(&old[i], all, (size_t)a->wishes_n, sizeof(*all), compare_wishes)) {
+        if (!bsearch(&old[i], all, (size_t)a->targets_n, sizeof(*all), compare_wishes)) {
             all[n++] = old[i];
         }
     }
@@ -253,14 +253,14 @@ static void on_old_wishes(void *ctx, const struct reeve_result *r)
     if (json.n > KZK_NODE_MAX) {
         kzk_answer(of(a), a->id, KERR_INVALID_REQUEST,
                    "too many partitions at a time: their list must fit into a znode of 1 MB", 0);
-        kcluster_ask_free(&a);
+        kcluster_change_free(&a);
     } else if (reeve_submit(of(a)->zk, &q, on_wished, a)) {
         finish(a, NULL);
     }
     buf_fini(&json);
 }
 
-static void add_wishes(struct kcluster_ask *a)
+static void add_wishes(struct kcluster_change *a)
 {
     const char *name =
         a->type == KCLUSTER_REASSIGN ? "reassign_partitions" : "preferred_replica_election";
@@ -272,24 +272,24 @@ static void add_wishes(struct kcluster_ask *a)
 
 // ---- producer ids
 
-static void take_producer_ids(struct kcluster_ask *a);
+static void take_producer_ids(struct kcluster_change *a);
 
 static void on_taken(void *ctx, const struct reeve_result *r)
 {
-    struct kcluster_ask *a = ctx;
+    struct kcluster_change *a = ctx;
     if (r->error == REEVE_BAD_VERSION) {
         take_producer_ids(a); // another broker was faster
     } else if (r->error) {
         finish(a, r);
     } else {
         kzk_answer(of(a), a->id, KERR_NONE, NULL, a->number);
-        kcluster_ask_free(&a);
+        kcluster_change_free(&a);
     }
 }
 
 static void on_last_block(void *ctx, const struct reeve_result *r)
 {
-    struct kcluster_ask *a = ctx;
+    struct kcluster_change *a = ctx;
     a->number = r->error ? -1 : kznode_get_producer_ids(slice_of(r->data, r->data_len));
     if (a->number < 0) {
         finish(a, r->error ? r : NULL);
@@ -303,7 +303,7 @@ static void on_last_block(void *ctx, const struct reeve_result *r)
     buf_fini(&json);
 }
 
-static void take_producer_ids(struct kcluster_ask *a)
+static void take_producer_ids(struct kcluster_change *a)
 {
     const char *path = kzk_path(of(a), &a->mem, "/latest_producer_id_block");
     if (reeve_get_async(of(a)->zk, path, NULL, on_last_block, a)) {
@@ -314,7 +314,7 @@ static void take_producer_ids(struct kcluster_ask *a)
 // ---- all
 
 // The controller needs no znode, and so has no limit on the number of partitions.
-static void elect(struct kzk *k, struct kcluster_ask *a)
+static void elect(struct kzk *k, struct kcluster_change *a)
 {
     if (!k->controller && a->type == KCLUSTER_PREFER) {
         add_wishes(a);
@@ -322,28 +322,28 @@ static void elect(struct kzk *k, struct kcluster_ask *a)
     }
     kzk_control(k,
                 &(struct kctl_event){.type = a->type == KCLUSTER_PREFER ? KCTL_ELECT : KCTL_UNCLEAN,
-                                     .wishes = a->wishes,
-                                     .wishes_n = a->wishes_n});
+                                     .targets = a->targets,
+                                     .targets_n = a->targets_n});
     kzk_answer(k, a->id, k->controller ? KERR_NONE : KERR_NOT_CONTROLLER, NULL, 0);
-    kcluster_ask_free(&a);
+    kcluster_change_free(&a);
 }
 
-static void leave(struct kzk *k, struct kcluster_ask *a)
+static void leave(struct kzk *k, struct kcluster_change *a)
 {
-    kcluster_ask_free(&a);
+    kcluster_change_free(&a);
     kzk_end_term(k); // results may still come
     kzk_view_stop(k);
     reeve_unlisten(k->zk, kzk_on_session, k);
-    kzk_tell(k, kcluster_news_new(KCLUSTER_LEFT));
+    kzk_tell(k, kcluster_update_new(KCLUSTER_LEFT));
     k->left = true;
 }
 
-static bool changes_znodes(enum kcluster_ask_type type)
+static bool changes_znodes(enum kcluster_change_type type)
 {
     return type <= KCLUSTER_DELETE || type == KCLUSTER_PRODUCER_IDS;
 }
 
-static void serve(struct kzk *k, struct kcluster_ask *a)
+static void serve(struct kzk *k, struct kcluster_change *a)
 {
     switch (a->type) {
     case KCLUSTER_CREATE:
@@ -369,14 +369,14 @@ static void serve(struct kzk *k, struct kcluster_ask *a)
         break;
     case KCLUSTER_FORGET:
         kzk_on_removed(k, a->topic.name);
-        kcluster_ask_free(&a);
+        kcluster_change_free(&a);
         break;
     case KCLUSTER_PRODUCER_IDS:
         take_producer_ids(a);
         break;
     case KCLUSTER_RESIGN:
         kzk_resign(k);
-        kcluster_ask_free(&a);
+        kcluster_change_free(&a);
         break;
     case KCLUSTER_PREFER:
     case KCLUSTER_UNCLEAN:
@@ -384,17 +384,17 @@ static void serve(struct kzk *k, struct kcluster_ask *a)
         break;
     case KCLUSTER_OFFLINE:
         kzk_on_offline(k, a);
-        kcluster_ask_free(&a);
+        kcluster_change_free(&a);
         break;
     case KCLUSTER_CONDITIONS:
         kzk_on_conditions(k, a);
-        kcluster_ask_free(&a);
+        kcluster_change_free(&a);
         break;
-    case KCLUSTER_OBEYED:
+    case KCLUSTER_BROKER_RESPONSE:
         kzk_on_obeyed(k, a);
-        kcluster_ask_free(&a);
+        kcluster_change_free(&a);
         break;
-    case KCLUSTER_PROPOSALS:
+    case KCLUSTER_ALTER_PARTITION:
     case KCLUSTER_SHUTDOWN:
         kzk_petition(k, a);
         break;
@@ -406,14 +406,14 @@ static void serve(struct kzk *k, struct kcluster_ask *a)
 
 void kzk_on_ask(void *ctx)
 {
-    struct kcluster_ask *a = ctx;
+    struct kcluster_change *a = ctx;
     struct kzk *k = of(a);
     if (k->left) {
-        kcluster_ask_free(&a);
+        kcluster_change_free(&a);
     } else if (k->is_foreign && changes_znodes(a->type)) {
         kzk_answer(k, a->id, KERR_REQUEST_TIMED_OUT,
                    "the coordination service has lost the znodes of this cluster", 0);
-        kcluster_ask_free(&a);
+        kcluster_change_free(&a);
     } else {
         serve(k, a);
     }

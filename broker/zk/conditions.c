@@ -21,7 +21,7 @@ const char *kzk_conditions_path(const struct kzk *k, struct arena *a, int64_t ep
 
 // ---- the broker
 
-void kzk_on_conditions(struct kzk *k, const struct kcluster_ask *a)
+void kzk_on_conditions(struct kzk *k, const struct kcluster_change *a)
 {
     buf_clear(&k->conditions);
     for (int32_t i = 0; i < a->conditions_n; i++) {

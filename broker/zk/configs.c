@@ -45,7 +45,7 @@ void kzk_tell_entity(struct kzk *k, const char *path)
     if (at == places + PLACES || !is_entity(path + strlen(at->path))) {
         return;
     }
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_ENTITY);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_ENTITY);
     struct kcluster_topic *t = arena_zalloc(&n->mem, sizeof(*t));
     struct reeve_result r;
     t->name = slice_str(arena_fmt(&n->mem, "%s%s", at->name, path + strlen(at->path)));
@@ -65,7 +65,7 @@ void kzk_tell_entity(struct kzk *k, const char *path)
 
 // ---- changes
 
-static const struct place *place_of(const struct kcluster_ask *a)
+static const struct place *place_of(const struct kcluster_change *a)
 {
     const struct place *at = places;
     while (!slice_has_prefix(a->topic.name, slice_str(at->name))) {
@@ -81,8 +81,8 @@ struct changes {
     struct kzk *k;
     const struct place *place;
     struct arena mem;
-    const char *path;           // below the root
-    struct kcluster_ask **asks; // asks[done] is in progress
+    const char *path;              // below the root
+    struct kcluster_change **asks; // asks[done] is in progress
     size_t asks_n, asks_cap, done;
     size_t made; // so many bytes of the path exist
 };
@@ -91,9 +91,9 @@ static void on_read(void *ctx, const struct reeve_result *r);
 
 static void answer(struct changes *c, int16_t error, const char *text, int64_t version)
 {
-    struct kcluster_ask *a = c->asks[c->done++];
+    struct kcluster_change *a = c->asks[c->done++];
     kzk_answer(c->k, a->id, error, text, version);
-    kcluster_ask_free(&a);
+    kcluster_change_free(&a);
 }
 
 // Begins the next change, or frees *c if there is none.
@@ -190,8 +190,8 @@ static struct slice identity(const struct changes *c, const struct kcluster_sett
 }
 
 // Changes *t, which is what the znode has, as the ask says.
-static void apply(const struct changes *c, const struct kcluster_ask *ask, struct kcluster_topic *t,
-                  struct arena *a)
+static void apply(const struct changes *c, const struct kcluster_change *ask,
+                  struct kcluster_topic *t, struct arena *a)
 {
     size_t most = (size_t)t->settings_n + (size_t)ask->topic.settings_n + 1;
     struct kcluster_setting *all = arena_alloc(a, most * sizeof(*all));
@@ -279,7 +279,7 @@ static void on_read(void *ctx, const struct reeve_result *r)
     buf_fini(&json);
 }
 
-void kzk_set_entity(struct kzk *k, struct kcluster_ask *a)
+void kzk_set_entity(struct kzk *k, struct kcluster_change *a)
 {
     struct changes *c = (struct changes *)knames_get(&k->entity_changes, a->topic.name);
     bool is_first = !c;
@@ -291,7 +291,7 @@ void kzk_set_entity(struct kzk *k, struct kcluster_ask *a)
         c->path = arena_fmt(&c->mem, "%s%.*s", c->place->path, SLICE_ARG(rest));
         knames_put(&k->entity_changes, &c->name);
     }
-    mem_grow((void **)&c->asks, &c->asks_cap, c->asks_n + 1, sizeof(struct kcluster_ask *));
+    mem_grow((void **)&c->asks, &c->asks_cap, c->asks_n + 1, sizeof(struct kcluster_change *));
     c->asks[c->asks_n++] = a;
     if (is_first) {
         go_on(c);

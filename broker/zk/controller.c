@@ -41,7 +41,7 @@ void kzk_on_deposed(struct kzk *k)
 
 static void send_orders(struct kzk *k, const struct kctl_action *a)
 {
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_ORDERS);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_TO_BROKER);
     n->party = (struct kcluster_party){a->tell.broker, a->tell.epoch, k->epoch, a->tell.first};
     n->items = kctl_items_copy(&n->mem, a->tell.items, a->tell.items_n);
     n->items_n = a->tell.items_n;
@@ -55,14 +55,14 @@ static void tell_again(void *ctx)
     kzk_control(k, &(struct kctl_event){.type = KCTL_AGAIN});
 }
 
-void kzk_on_obeyed(struct kzk *k, const struct kcluster_ask *a)
+void kzk_on_obeyed(struct kzk *k, const struct kcluster_change *a)
 {
     enum { AGAIN_MS = 100 }; // as Kafka's controller
     if (a->party.controller_epoch != k->epoch) {
         return;
     }
     const struct kctl_event both[] = {
-        {.type = KCTL_OFFLINE, .offline = {a->party.id, a->party.epoch, a->wishes, a->wishes_n}},
+        {.type = KCTL_OFFLINE, .offline = {a->party.id, a->party.epoch, a->targets, a->targets_n}},
         {.type = KCTL_TOLD, .told = {a->party.id, a->party.epoch, !a->error}},
     };
     kzk_control_all(k, both, 2);
@@ -85,7 +85,7 @@ static void on_tell(struct kzk *k, const struct kctl_action *a)
     for (int32_t i = 0; i < a->tell.items_n; i++) {
         const struct kctl_item *item = &a->tell.items[i];
         bool again = t->topics_n && slice_eq(t->topics[t->topics_n - 1], item->topic);
-        if (item->part == KCTL_DELETES && item->is.leader == KCTL_LEADER_DELETED && !again) {
+        if (item->part == KCTL_DELETES && item->state.leader == KCTL_LEADER_DELETED && !again) {
             t->topics[t->topics_n++] = arena_copy(&t->mem, item->topic);
         }
     }
@@ -232,7 +232,7 @@ static void tell_wish(struct kzk *k, enum kctl_event_type type, const char *path
     ev.wished = kzk_node(k, KZK_ADMIN, kzk_path(k, &a, "%s", path), &a, &data, &stat);
     if (ev.wished) {
         *version = stat.version;
-        ev.wishes = kznode_get_wishes(data, &a, &ev.wishes_n);
+        ev.targets = kznode_get_wishes(data, &a, &ev.targets_n);
     }
     kzk_control(k, &ev);
     arena_fini(&a);

@@ -375,7 +375,7 @@ void kzk_on_session(void *ctx, const struct reeve_session *s)
 {
     struct kzk *k = ctx;
     k->connected = s->state == REEVE_STATE_CONNECTED;
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_SESSION);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_SESSION);
     n->number = k->connected                   ? KCLUSTER_CONNECTED
                 : s->state == REEVE_STATE_LOST ? KCLUSTER_EXPIRED
                                                : KCLUSTER_DISCONNECTED;

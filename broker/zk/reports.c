@@ -52,21 +52,21 @@ void kzk_forget_removed(struct kzk *k, struct kzk_topic *t)
     }
 }
 
-void kzk_on_offline(struct kzk *k, const struct kcluster_ask *a)
+void kzk_on_offline(struct kzk *k, const struct kcluster_change *a)
 {
-    if (a->wishes_n || k->offline.n) {
+    if (a->targets_n || k->offline.n) {
         kzk_note_offline(k);
     }
     buf_clear(&k->offline);
-    if (a->wishes_n) {
-        kznode_put_wishes(&k->offline, a->wishes, a->wishes_n);
+    if (a->targets_n) {
+        kznode_put_wishes(&k->offline, a->targets, a->targets_n);
     }
     if (k->offline.n > KZK_NODE_MAX) {
         buf_clear(&k->offline);
         kzk_fail(k,
                  "%d replicas are offline, more than the controller can be told; stopping, so that "
                  "other brokers lead them",
-                 a->wishes_n);
+                 a->targets_n);
     }
     kzk_report_soon(k);
 }

@@ -67,10 +67,10 @@ void kzk_later(struct kzk *k, reeve_task_fn *fn)
 
 // ---- to the core
 
-void kzk_tell(struct kzk *k, struct kcluster_news *n)
+void kzk_tell(struct kzk *k, struct kcluster_update *n)
 {
     if (k->left) { // the core listens no more
-        kcluster_news_free(&n);
+        kcluster_update_free(&n);
         return;
     }
     k->env->ops->post(k->env, &n->job);
@@ -78,8 +78,8 @@ void kzk_tell(struct kzk *k, struct kcluster_news *n)
 
 void kzk_answer(struct kzk *k, uint64_t ask, int16_t error, const char *text, int64_t number)
 {
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_ANSWER);
-    n->ask = ask;
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_RESULT);
+    n->change = ask;
     n->error = error;
     n->text = text ? arena_copy(&n->mem, slice_str(text)) : SLICE_NULL;
     n->number = number;
@@ -93,7 +93,7 @@ void kzk_fail(struct kzk *k, const char *fmt, ...)
     va_start(ap, fmt);
     vsnprintf(text, sizeof(text), fmt, ap);
     va_end(ap);
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_FAILED);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_FAILED);
     n->text = arena_copy(&n->mem, slice_str(text));
     kzk_tell(k, n);
 }

@@ -151,7 +151,7 @@ char *kzk_path(const struct kzk *k, struct arena *a, const char *fmt, ...)
 // As reeve_request_create(), with the ACL that the node is to have.
 struct reeve_request kzk_create(const struct kzk *k, const char *path, const void *data, size_t n,
                                 uint32_t flags);
-void kzk_tell(struct kzk *k, struct kcluster_news *n); // takes it
+void kzk_tell(struct kzk *k, struct kcluster_update *n); // takes it
 void kzk_answer(struct kzk *k, uint64_t ask, int16_t error, const char *text, int64_t number);
 void kzk_fail(struct kzk *k, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void kzk_later(struct kzk *k, reeve_task_fn *fn); // calls fn(k) once, after KZK_AGAIN_MS
@@ -184,8 +184,8 @@ bool kzk_node(const struct kzk *k, enum kzk_cache cache, const char *path, struc
               struct slice *data, struct reeve_stat *stat);
 
 // entities.c
-void kzk_tell_entity(struct kzk *k, const char *path);      // below the root; any path may be given
-void kzk_set_entity(struct kzk *k, struct kcluster_ask *a); // takes it
+void kzk_tell_entity(struct kzk *k, const char *path); // below the root; any path may be given
+void kzk_set_entity(struct kzk *k, struct kcluster_change *a); // takes it
 
 // notes.c
 // Something below /config has changed; kind: "topics/", or "" if the name has it.
@@ -199,21 +199,21 @@ void kzk_take_notes(struct kzk *k); // as the controller
 // reports.c
 void kzk_on_removed(struct kzk *k, struct slice topic); // the core has deleted its logs
 void kzk_forget_removed(struct kzk *k, struct kzk_topic *t);
-void kzk_on_offline(struct kzk *k, const struct kcluster_ask *a);
+void kzk_on_offline(struct kzk *k, const struct kcluster_change *a);
 void kzk_report_soon(void *kzk);
 void kzk_report(struct kzk *k); // writes and deletes what is due
 bool kzk_has_removed(const struct kzk *k, int64_t broker_epoch, struct slice topic);
 void kzk_tell_offline(struct kzk *k); // to the controller
 
 // conditions.c
-void kzk_on_conditions(struct kzk *k, const struct kcluster_ask *a);
+void kzk_on_conditions(struct kzk *k, const struct kcluster_change *a);
 const char *kzk_conditions_path(const struct kzk *k, struct arena *a, int64_t epoch, int32_t part);
 // The data of the next node, made of the first lines of *rest, which is not empty.
 struct slice kzk_next_conditions(struct kzk *k, struct arena *a, struct slice *rest);
 void kzk_tell_conditions(struct kzk *k); // to the controller
 
 // petitions.c
-void kzk_petition(struct kzk *k, struct kcluster_ask *a); // takes it
+void kzk_petition(struct kzk *k, struct kcluster_change *a); // takes it
 void kzk_on_verdict(struct kzk *k, const struct kctl_action *a);
 void kzk_drop_petitions(struct kzk *k);
 
@@ -230,7 +230,7 @@ void kzk_tell_brokers(struct kzk *k); // to the controller
 void kzk_tell_topic(struct kzk *k, const struct kcluster_topic *is);
 void kzk_read_defaults(struct kzk *k); // after the settings of brokers have changed
 void kzk_tell_wishes(struct kzk *k);
-void kzk_on_obeyed(struct kzk *k, const struct kcluster_ask *a);
+void kzk_on_obeyed(struct kzk *k, const struct kcluster_change *a);
 
 // batch.c
 struct kzk_batch;

@@ -309,7 +309,7 @@ static void tell_brokers(struct kzk *k)
             on_too_old(k, k->brokers[i].id);
         }
     }
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_BROKERS);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_BROKERS);
     n->brokers = read_brokers(k, &n->mem, &n->brokers_n);
     n->number = k->brokers_version;
     kzk_tell(k, n);
@@ -352,7 +352,7 @@ static void tell_controller(struct kzk *k)
     }
     k->leader = id;
     k->leader_keeps = id >= 0 && kznode_keeps_topics(data);
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_CONTROLLER);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_CONTROLLER);
     n->number = id;
     kzk_tell(k, n);
     arena_fini(&a);
@@ -455,7 +455,7 @@ static bool drop_deletion(struct kzk *k, const struct kzk_topic *t, struct arena
 }
 
 // The topic does not exist. A request to delete it may be left, or have been a mistake.
-static void forget_topic(struct kzk *k, struct kzk_topic *t, struct kcluster_news *n)
+static void forget_topic(struct kzk *k, struct kzk_topic *t, struct kcluster_update *n)
 {
     drop_deletion(k, t, &n->mem);
     t->deleting = 0;
@@ -463,11 +463,11 @@ static void forget_topic(struct kzk *k, struct kzk_topic *t, struct kcluster_new
     if (t->told) {
         struct kcluster_topic *gone = arena_zalloc(&n->mem, sizeof(*gone));
         gone->name = arena_copy(&n->mem, t->name.name);
-        n->type = KCLUSTER_GONE;
+        n->type = KCLUSTER_TOPIC_DELETED;
         n->topic = gone;
         kzk_tell(k, n);
     } else {
-        kcluster_news_free(&n);
+        kcluster_update_free(&n);
     }
     kzk_forget_removed(k, t);
     knames_del(&k->topics, &t->name);
@@ -498,7 +498,7 @@ static void look_at_topic(struct kzk *k, struct kzk_topic *t)
     if (!t->told && k->controller && kctl_is_writing(k->controller, t->name.name)) {
         return; // the last result leads here again; until then nobody needs to know
     }
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_TOPIC);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_TOPIC);
     struct kcluster_topic *is = read_topic(k, t, &n->mem);
     n->topic = is;
     if (!n->topic) {
@@ -512,7 +512,7 @@ static void look_at_topic(struct kzk *k, struct kzk_topic *t)
     kzk_tell_topic(k, is);
     // The core hears of a topic when its leaders have been chosen, and then of each change.
     if (t->told ? !t->changed : is_late(k, t, is)) {
-        kcluster_news_free(&n);
+        kcluster_update_free(&n);
         return;
     }
     is->partitions = kparsed_copy(&t->parsed, &n->mem);
@@ -612,6 +612,6 @@ static void look(void *ctx)
         end_loading(k);
     } else if (!k->ready && is_settled(k)) {
         k->ready = true;
-        kzk_tell(k, kcluster_news_new(KCLUSTER_READY));
+        kzk_tell(k, kcluster_update_new(KCLUSTER_READY));
     }
 }

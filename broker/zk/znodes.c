@@ -174,10 +174,10 @@ void kznode_put_topic(struct buf *b, const struct kcluster_topic *t)
     buf_fmt(b, "},\"version\":%d}", has_id ? 3 : 2);
 }
 
-const struct kcluster_wish *kznode_get_wishes(struct slice text, struct arena *a, int32_t *n)
+const struct kcluster_target *kznode_get_wishes(struct slice text, struct arena *a, int32_t *n)
 {
     json_t *j = parse(text), *all = json_object_get(j, "partitions");
-    struct kcluster_wish *w = arena_zalloc(a, (json_array_size(all) + 1) * sizeof(*w));
+    struct kcluster_target *w = arena_zalloc(a, (json_array_size(all) + 1) * sizeof(*w));
     *n = 0;
     for (size_t i = 0; i < json_array_size(all); i++) {
         const json_t *one = json_array_get(all, i);
@@ -190,7 +190,7 @@ const struct kcluster_wish *kznode_get_wishes(struct slice text, struct arena *a
     return w;
 }
 
-void kznode_put_wishes(struct buf *b, const struct kcluster_wish *w, int32_t n)
+void kznode_put_wishes(struct buf *b, const struct kcluster_target *w, int32_t n)
 {
     buf_fmt(b, "{\"version\":1,\"partitions\":[");
     for (int32_t i = 0; i < n; i++) {

@@ -40,9 +40,9 @@ void kznode_put_acls_change(struct buf *b, bool prefixed, struct slice name); //
 void kznode_put_acls(struct buf *b, const struct kcluster_topic *t);
 
 // /admin/reassign_partitions and /admin/preferred_replica_election, which has no replicas.
-const struct kcluster_wish *kznode_get_wishes(struct slice text, struct arena *a, int32_t *n);
+const struct kcluster_target *kznode_get_wishes(struct slice text, struct arena *a, int32_t *n);
 
-void kznode_put_wishes(struct buf *b, const struct kcluster_wish *w, int32_t n);
+void kznode_put_wishes(struct buf *b, const struct kcluster_target *w, int32_t n);
 
 // /config/changes/config_change_N: what has changed below /config; kind: "topics/", or "" if the
 // name has it.

@@ -42,7 +42,7 @@ static void set_goals(struct consumer *c)
     }
 }
 
-// ---- requests --------------------------------------------------------------------------------
+// ---- requests -----------------------------------------------------------------------------------
 
 static int32_t source_of(const struct consumer *c, int32_t i)
 {
@@ -132,7 +132,7 @@ static void begin_round(struct user *u)
     }
 }
 
-// ---- answers ---------------------------------------------------------------------------------
+// ---- answers ------------------------------------------------------------------------------------
 
 // As clients do it: an entry of the list holds from its offset to the producer's next abort marker.
 static enum fate reported_fate(const struct fetch_response_partition *a, const struct kbatch *b)
@@ -161,7 +161,7 @@ static void take_records(struct consumer *c, const struct fetch_response_partiti
     struct slice rest = a->records;
     for (struct kbatch b; kbatch_next(&rest, &b) == ERR_OK; *offset = kbatch_last_offset(&b) + 1) {
         const struct entry *e = *offset < p->end ? &p->entries[*offset] : NULL;
-        if (!e || e->base != b.base_offset || e->crc != b.crc || !kbatch_sum_is_right(&b)) {
+        if (!e || e->base != b.base_offset || e->crc != b.crc || !kbatch_crc_is_valid(&b)) {
             report_fail(&u->w->report,
                         "%s gets a batch from broker %d that is not committed at %" PRId64 " of %s",
                         u->name, u->broker, *offset, p->name);

@@ -96,7 +96,7 @@ void cluster_look_for_faults(struct cluster *c)
 // The follower that a leader is adding to an ISR; -1: none.
 static int32_t joining_follower(const struct kbroker *leader)
 {
-    const struct kpartition *p;
+    const struct kreplica *p;
     TAILQ_FOREACH (p, &leader->replicas.isr.asked, proposal.link) {
         for (int32_t i = 0; i < p->core.replicas_n; i++) {
             if (p->core.replicas[i].proposed && !p->core.replicas[i].in_sync) {

@@ -28,7 +28,7 @@ static bool partition_is_healthy(const struct partition *p, struct buf *why)
                 p->in_sync, p->assigned, p->moving ? ", and is being moved" : "");
     }
     for (int32_t id = 0; id < BROKERS_MAX && !why->n; id++) {
-        const struct kpartition *is = p->replicas[id].open;
+        const struct kreplica *is = p->replicas[id].open;
         if (p->assigned & 1U << id ? !is || is->core.epoch != p->epoch : is != NULL) {
             buf_fmt(why, "broker %d has not followed the last decision about %s", id, p->name);
         }
@@ -43,7 +43,7 @@ static bool partition_is_at_rest(const struct partition *p, struct buf *why)
                 p->entries[p->stable].producer_id, p->stable, p->name);
     }
     for (int32_t id = 0; id < BROKERS_MAX && !why->n; id++) {
-        const struct kpartition *is = p->replicas[id].open;
+        const struct kreplica *is = p->replicas[id].open;
         if (is && p->replicas[id].hole) {
             buf_fmt(why, "%s is not repaired on broker %d", p->name, id);
         } else if (is && (is->core.log.end != p->end || is->core.high_watermark != p->end)) {

@@ -12,11 +12,11 @@ bool plant_drops_event(struct broker *b, const struct env_event *ev)
         w->cluster->stage == STAGE_BEGIN) {
         return false;
     }
-    const struct kcluster_news *n = kcluster_news_of(ev->job);
+    const struct kcluster_update *n = kcluster_update_of(ev->job);
     return n && b->id == 0 && n->type == KCLUSTER_TOPIC;
 }
 
-static void plant_in_partition(struct broker *b, struct kpartition *p)
+static void plant_in_partition(struct broker *b, struct kreplica *p)
 {
     struct world *w = b->host->w;
     struct kpart *core = &p->core;
@@ -32,10 +32,10 @@ static void plant_in_partition(struct broker *b, struct kpartition *p)
 static void plant_in_work(struct world *w, enum ktask_op op, struct kwork *work)
 {
     if (w->opt.plant == PLANT_WRONG_MARKER && op == KTASK_END_TXN &&
-        kpartition_of(work)->index == 1) {
+        kreplica_of(work)->index == 1) {
         work->append.txn.commit = false;
     } else if (w->opt.plant == PLANT_DEEP_CUT && op == KTASK_TRUNCATE) {
-        work->truncate = kpartition_of(work)->log.state.start;
+        work->truncate = kreplica_of(work)->log.state.start;
     } else if (w->opt.plant == PLANT_OTHER_BATCH && op == KTASK_FOLLOW) {
         struct slice bytes = work->follow;
         struct kbatch batch;

@@ -70,8 +70,8 @@ static void step(struct host *h, const struct env_event *ev)
         kbroker_step(b->run.broker, ev);
         check(b);
     } else if (ev->type == ENV_JOB_DONE) {
-        struct kcluster_news *n = kcluster_news_of(ev->job);
-        kcluster_news_free(&n);
+        struct kcluster_update *n = kcluster_update_of(ev->job);
+        kcluster_update_free(&n);
     }
 }
 

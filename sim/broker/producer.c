@@ -13,7 +13,7 @@ static struct slice encode(struct user *u, const struct outgoing *o, bool transa
 {
     uint8_t value[600] = {0};
     struct buf batch = {0};
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     be32_put(value, (uint32_t)o->sent);
     kbatch_begin(&m, &batch, transactional ? KBATCH_TRANSACTIONAL : 0, CLOCK_EPOCH_MS);
     for (int32_t i = 0; i < outgoing_records(o->sent); i++) {
@@ -46,7 +46,7 @@ void user_produce(struct user *u, int32_t broker, const struct produce *p)
     user_ask(u, broker, KAPI_produce, 9, &q);
 }
 
-// ---- plain -----------------------------------------------------------------------------------
+// ---- plain --------------------------------------------------------------------------------------
 
 struct plain {
     struct user user;
@@ -98,7 +98,7 @@ static void on_plain_answer(struct user *u, int16_t key, const void *answer)
 const struct role plain_producer_role = {"plain producer", sizeof(struct plain), 80, false,
                                          begin_plain,      on_plain_answer};
 
-// ---- idempotent ------------------------------------------------------------------------------
+// ---- idempotent ---------------------------------------------------------------------------------
 
 struct producer {
     struct user user;

@@ -68,7 +68,7 @@ static void compare_file(struct truth *truth, struct partition *p, int32_t id, s
         if (b.base_offset == p->end && r->open->core.role == KPART_LEADER) {
             truth_commit(truth, p, &b);
         }
-        if (b.base_offset >= p->end || !is_as_committed(p, r, &b) || !kbatch_sum_is_right(&b)) {
+        if (b.base_offset >= p->end || !is_as_committed(p, r, &b) || !kbatch_crc_is_valid(&b)) {
             report_fail(&truth->w->report,
                         "%s on broker %d has a batch at %" PRId64
                         " (epoch %d) that was not committed there",
@@ -146,7 +146,7 @@ void truth_check_in_sync(struct truth *truth, struct partition *p)
 
 bool truth_leads(const struct partition *p, int32_t id)
 {
-    const struct kpartition *is = p->replicas[id].open;
+    const struct kreplica *is = p->replicas[id].open;
     return p->leader == id && is && is->core.epoch == p->epoch;
 }
 
@@ -198,7 +198,7 @@ static void check_leader(struct truth *truth, struct partition *p, int32_t id,
 }
 
 static void check_replica(struct truth *truth, struct partition *p, int32_t id,
-                          const struct kpartition *is)
+                          const struct kreplica *is)
 {
     struct replica *r = &p->replicas[id];
     int64_t committed = p->end, end = r->end;
@@ -232,10 +232,10 @@ void truth_check_broker(struct truth *truth, int32_t id, const struct kbroker *b
 {
     for (struct topic *t = truth->topics; t; t = t->older) {
         const struct ktopic *has = ktopics_get(&b->meta.topics, slice_str(t->name));
-        int32_t n = has && has->is->created == t->created ? has->replicas_n : 0;
+        int32_t n = has && has->image->created == t->created ? has->replicas_n : 0;
         for (int32_t i = 0; i < t->partitions_n; i++) {
-            const struct kpartition *is = i < n ? has->replicas[i] : NULL;
-            if (is && is->state == KPARTITION_OPEN && is->log.plog) {
+            const struct kreplica *is = i < n ? has->replicas[i] : NULL;
+            if (is && is->state == KREPLICA_OPEN && is->log.plog) {
                 check_replica(truth, &t->partitions[i], id, is);
             } else {
                 on_closed(&t->partitions[i].replicas[id]);

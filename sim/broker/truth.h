@@ -37,7 +37,7 @@ struct entry {
 
 // What was last seen of a replica.
 struct replica {
-    const struct kpartition *open; // NULL: its log is closed, or its broker is down
+    const struct kreplica *open; // NULL: its log is closed, or its broker is down
     int64_t end;
     int64_t checked;          // it equals the truth below this offset
     uint64_t cuts, old_bytes; // of its log, at that time

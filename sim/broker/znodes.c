@@ -81,7 +81,7 @@ static void begin_epoch(struct partition *p, unsigned in_sync)
     p->was_in_sync = p->in_sync;
     p->compared = 0;
     for (int32_t id = 0; id < BROKERS_MAX; id++) {
-        const struct kpartition *is = p->replicas[id].open;
+        const struct kreplica *is = p->replicas[id].open;
         p->compared |= is && is->condition.is_reported && p->leader < 0 ? 1U << id : 0;
     }
 }

@@ -149,12 +149,12 @@ static void test_what_kafka_wrote_is_read(void **state)
         struct slice in = slice_of(bytes, got);
         struct kbatch b;
         assert_int_equal(kbatch_next(&in, &b), ERR_OK);
-        assert_true(kbatch_sum_is_right(&b));
+        assert_true(kbatch_crc_is_valid(&b));
         assert_int_equal(b.base_offset, next);
         next = kbatch_last_offset(&b) + 1;
         plog_range_free(&r);
     }
-    struct plog_spot spot;
+    struct plog_timestamp_offset spot;
     for (int n = 0; n < 50; n++) { // ten records of each codec, a second apart
         int64_t ms = 1700000000000 + 1000 * n;
         assert_int_equal(plog_find_time(k.log, ms - 500, END, &spot), KERR_NONE);

@@ -12,7 +12,7 @@
 
 enum { BROKER = 7, PORT = 9092 };
 
-static void on_ask(void *ctx, struct kcluster_ask *a)
+static void on_ask(void *ctx, struct kcluster_change *a)
 {
     struct krig *r = ctx;
     must(r->asks_n < KRIG_ASKS);
@@ -26,7 +26,7 @@ void krig_step(struct krig *r, struct env_event ev)
     kbroker_step(r->b, &ev);
 }
 
-void krig_tell(struct krig *r, struct kcluster_news *n)
+void krig_tell(struct krig *r, struct kcluster_update *n)
 {
     n->job.env = &r->f->env;
     krig_step(r, (struct env_event){.type = ENV_JOB_DONE, .job = &n->job});
@@ -56,16 +56,16 @@ void krig_turn(struct krig *r)
 
 static void tell_self(struct krig *r)
 {
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_BROKERS);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_BROKERS);
     struct kcluster_broker *self = arena_zalloc(&n->mem, sizeof(*self));
     kbroker_endpoints(r->b, &n->mem, self);
     n->brokers = self;
     n->brokers_n = 1;
     krig_tell(r, n);
-    n = kcluster_news_new(KCLUSTER_CONTROLLER);
+    n = kcluster_update_new(KCLUSTER_CONTROLLER);
     n->number = BROKER;
     krig_tell(r, n);
-    krig_tell(r, kcluster_news_new(KCLUSTER_READY));
+    krig_tell(r, kcluster_update_new(KCLUSTER_READY));
 }
 
 static void start(struct krig *r)
@@ -131,12 +131,12 @@ static void stop(struct krig *r)
         }
     }
     krig_turn(r);
-    krig_tell(r, kcluster_news_new(KCLUSTER_LEFT));
+    krig_tell(r, kcluster_update_new(KCLUSTER_LEFT));
     assert_true(kbroker_stopped(r->b, &failed));
     assert_false(failed);
     kbroker_free(&r->b);
     while (r->asks_n) {
-        kcluster_ask_free(&r->asks[--r->asks_n]);
+        kcluster_change_free(&r->asks[--r->asks_n]);
     }
 }
 
@@ -307,7 +307,7 @@ const void *krig_answer(struct krig *r, uint32_t conn, int16_t key, int16_t vers
 void krig_tell_entity(struct krig *r, const char *path, const struct kcluster_setting *of,
                       int32_t n)
 {
-    struct kcluster_news *news = kcluster_news_new(KCLUSTER_ENTITY);
+    struct kcluster_update *news = kcluster_update_new(KCLUSTER_ENTITY);
     struct kcluster_topic *t = arena_zalloc(&news->mem, sizeof(*t));
     struct kcluster_setting *s = arena_alloc(&news->mem, (size_t)n * sizeof(*s));
     for (int32_t i = 0; i < n; i++) {
@@ -330,7 +330,7 @@ void krig_tell_setting(struct krig *r, const char *path, const char *key, const 
 void krig_tell_topic(struct krig *r, const struct kcluster_topic *like)
 {
     static const int32_t us[] = {BROKER};
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_TOPIC);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_TOPIC);
     struct kcluster_topic *t = arena_zalloc(&n->mem, sizeof(*t));
     struct kcluster_partition *p = arena_zalloc(&n->mem, (size_t)like->partitions_n * sizeof(*p));
     *t = *like;
@@ -363,7 +363,7 @@ void krig_topic(struct krig *r, const char *name, int32_t partitions)
 
 void krig_tell_gone(struct krig *r, const char *name)
 {
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_GONE);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_TOPIC_DELETED);
     struct kcluster_topic *t = arena_zalloc(&n->mem, sizeof(*t));
     t->name = arena_copy(&n->mem, slice_str(name));
     n->topic = t;
@@ -378,15 +378,15 @@ void krig_topic_gone(struct krig *r, const char *name)
 
 void krig_drop_ask(struct krig *r)
 {
-    kcluster_ask_free(&r->asks[0]);
+    kcluster_change_free(&r->asks[0]);
     memmove(r->asks, r->asks + 1, --r->asks_n * sizeof(r->asks[0]));
 }
 
 void krig_answer_ask(struct krig *r, int16_t error, int64_t number)
 {
     assert_true(r->asks_n > 0);
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_ANSWER);
-    n->ask = r->asks[0]->id;
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_RESULT);
+    n->change = r->asks[0]->id;
     n->error = error;
     n->number = number;
     krig_drop_ask(r);
@@ -407,7 +407,7 @@ const struct produce_response_partition *krig_produce_keyed(struct krig *r, uint
                                                             const char *value)
 {
     struct buf batch = {0};
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     kbatch_begin(&m, &batch, 0, r->f->env.wall.ms);
     kbatch_put(&m, slice_str(key), slice_str(value), r->f->env.wall.ms);
     kbatch_end(&m);

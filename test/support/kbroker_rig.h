@@ -15,7 +15,7 @@ struct krig {
     struct ksettings set;
     struct kbroker *b;
     struct plog_dir *dir;
-    struct kcluster_ask *asks[KRIG_ASKS]; // of the cluster, oldest first
+    struct kcluster_change *asks[KRIG_ASKS]; // of the cluster, oldest first
     size_t asks_n;
     struct arena mem;     // of what krig_answer() gave
     int32_t leader_epoch; // of all partitions; each start has a new one
@@ -59,7 +59,7 @@ bool krig_has_answer(const struct krig *r, uint32_t conn);
 bool krig_is_closed(const struct krig *r, uint32_t conn); // by the broker
 
 void krig_step(struct krig *r, struct env_event ev); // any event, at the present time
-void krig_tell(struct krig *r, struct kcluster_news *n);
+void krig_tell(struct krig *r, struct kcluster_update *n);
 // An entity, such as acls/literal/Topic/t, has these settings or ACLs from now on. The round does
 // not end. n = 0: it is gone.
 void krig_tell_entity(struct krig *r, const char *path, const struct kcluster_setting *of,

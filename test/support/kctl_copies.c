@@ -57,13 +57,13 @@ void kw_feed_topic(struct kw *w, int node, int topic)
 
 void kw_feed_wish(struct kw *w, int node, enum kctl_event_type type, const struct kw_wish *wish)
 {
-    struct kcluster_wish one = {.topic = slice_of(kw_names[wish->topic], KW_NAME - 1),
-                                .partition = wish->partition,
-                                .replicas = wish->replicas.id,
-                                .replicas_n = wish->replicas.n};
+    struct kcluster_target one = {.topic = slice_of(kw_names[wish->topic], KW_NAME - 1),
+                                  .partition = wish->partition,
+                                  .replicas = wish->replicas.id,
+                                  .replicas_n = wish->replicas.n};
     kw_step(w, node,
             &(struct kctl_event){
-                .type = type, .wishes = &one, .wishes_n = wish->at > 0, .wished = wish->at > 0});
+                .type = type, .targets = &one, .targets_n = wish->at > 0, .wished = wish->at > 0});
 }
 
 // Brings one part of a node's copy up to date. False: it was.

@@ -243,11 +243,12 @@ static void carry_tell(struct kw *w, int node, const struct kctl_action *a)
     for (int32_t i = 0; i < m.items_n; i++) {
         const struct kctl_item *from = &a->tell.items[i];
         struct kw_item *to = &m.items[i];
-        *to = (struct kw_item){.part = from->part,
-                               .topic = topic_of(from->topic),
-                               .partition = from->partition,
-                               .is = state_of(&from->is),
-                               .replicas = kw_list_of(from->is.replicas, from->is.replicas_n)};
+        *to =
+            (struct kw_item){.part = from->part,
+                             .topic = topic_of(from->topic),
+                             .partition = from->partition,
+                             .is = state_of(&from->state),
+                             .replicas = kw_list_of(from->state.replicas, from->state.replicas_n)};
         memcpy(&to->created, from->topic_id, sizeof(to->created));
         check_item(w, node, to);
     }
@@ -287,7 +288,7 @@ static void on_answer(struct kw *w, int node, const struct kctl_action *a)
     }
     if (topic >= 0 && a->answer.error != KERR_REQUEST_TIMED_OUT) {
         struct kw_replica *r = &x->replicas[topic][w->asks[a->answer.ask % KW_ASKS].partition];
-        struct kw_state is = a->answer.error ? r->is : state_of(&a->answer.items[0].is);
+        struct kw_state is = a->answer.error ? r->is : state_of(&a->answer.items[0].state);
         if (r->leads && r->is.epoch == is.epoch) {
             r->is = is;
             r->proposed.n = 0;

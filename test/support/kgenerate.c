@@ -282,7 +282,7 @@ static void make_bomb(const struct kgenerate *g, bool is_old, struct buf *to)
         put_gzip(&packed, buf_slice(&plain));
         put_old_message(to, KBATCH_GZIP, buf_slice(&packed));
     } else {
-        struct kbatch_maker maker;
+        struct kbatch_builder maker;
         kbatch_begin(&maker, to, KBATCH_GZIP, g->now_ms);
         kbatch_put(&maker, SLICE_LIT("k"), slice_of(zeros, g->bomb_bytes), g->now_ms);
         put_gzip(&packed, slice_skip(buf_slice(to), KBATCH_HEADER));
@@ -310,7 +310,7 @@ static void put_records(struct maker *m, const struct kmsg_field *f)
     if (is_old) {
         put_old_message(&records, 0, SLICE_LIT("v"));
     } else {
-        struct kbatch_maker maker;
+        struct kbatch_builder maker;
         size_t kind = below(m, 3); // plain, idempotent, transactional
         kbatch_begin(&maker, &records, kind == 2 ? KBATCH_TRANSACTIONAL : 0, g->now_ms);
         if (kind) {

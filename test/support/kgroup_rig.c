@@ -44,9 +44,9 @@ static void append(struct kgroup_rig *r, struct kgroup_rig_write *w)
     struct slice in = buf_slice(&w->batch);
     struct kbatch b;
     must(!kbatch_next(&in, &b));
-    must(kbatch_sum_is_right(&b));
+    must(kbatch_crc_is_valid(&b));
     must(!in.n);
-    kbatch_place(w->batch.p, r->ends[w->partition], 0);
+    kbatch_assign_offset(w->batch.p, r->ends[w->partition], 0);
     r->ends[w->partition] += b.last_delta + 1;
     buf_put_slice(&r->logs[w->partition], buf_slice(&w->batch));
 }
@@ -66,8 +66,8 @@ void kgroup_rig_written(struct kgroup_rig *r, int16_t error)
 static void on_action(struct kgroup_rig *r, struct kaction *a)
 {
     switch (a->type) {
-    case KACTION_ANSWER:
-        on_answer(r, a->answer.request, a->answer.msg);
+    case KACTION_RESPOND:
+        on_answer(r, a->respond.request, a->respond.msg);
         break;
     case KACTION_WRITE:
         mem_grow((void **)&r->writes, &r->writes_cap, r->writes_n + 1, sizeof(*r->writes));
@@ -75,9 +75,9 @@ static void on_action(struct kgroup_rig *r, struct kaction *a)
             (struct kgroup_rig_write){a->write.id, a->write.partition, a->write.batch, false};
         a->write.batch = (struct buf){0};
         break;
-    case KACTION_SAY:
+    case KACTION_LOG:
         r->says++;
-        snprintf(r->said, sizeof(r->said), "%s", a->say.text);
+        snprintf(r->said, sizeof(r->said), "%s", a->log.text);
         break;
     case KACTION_MARK:
         must(false);

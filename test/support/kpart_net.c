@@ -9,22 +9,22 @@
 
 #include <cmocka.h>
 
-static void step(struct knet *n, int node, struct kpart_event ev);
+static void step(struct kpnet *n, int node, struct kpart_event ev);
 
 // ---- the log of a node
 
-static struct kpart_log log_of(const struct knet_node *x)
+static struct kpart_log log_of(const struct kpnet_node *x)
 {
     return (struct kpart_log){.end = x->end, .open_txn = -1};
 }
 
-static int32_t last_epoch(const struct knet_node *x)
+static int32_t last_epoch(const struct kpnet_node *x)
 {
     return x->end ? x->log[x->end - 1].epoch : -1;
 }
 
 // As plog_epoch_end(). A leader's own epoch is known before it has records.
-static struct kpart_epoch_end epoch_end(const struct knet_node *x, int32_t epoch)
+static struct kpart_epoch_end epoch_end(const struct kpnet_node *x, int32_t epoch)
 {
     if (x->core.role == KPART_LEADER && epoch == x->core.epoch) {
         return (struct kpart_epoch_end){epoch, x->end};
@@ -37,7 +37,7 @@ static struct kpart_epoch_end epoch_end(const struct knet_node *x, int32_t epoch
     return (struct kpart_epoch_end){epoch, 0};
 }
 
-static void tell_log(struct knet *n, int node, int64_t bytes)
+static void tell_log(struct kpnet *n, int node, int64_t bytes)
 {
     step(n, node,
          (struct kpart_event){.type = KPART_LOGGED,
@@ -47,28 +47,28 @@ static void tell_log(struct knet *n, int node, int64_t bytes)
 // ---- messages
 
 // Requests to the controller are repeated until it answers, so they are only late.
-static bool may_be_lost(const struct knet_message *m)
+static bool may_be_lost(const struct kpnet_message *m)
 {
-    return m->kind == KNET_ASK || m->kind == KNET_ANSWER;
+    return m->kind == KPNET_ASK || m->kind == KPNET_ANSWER;
 }
 
-static struct knet_message take(struct knet *n, int at)
+static struct kpnet_message take(struct kpnet *n, int at)
 {
-    struct knet_message m = n->messages[at];
+    struct kpnet_message m = n->messages[at];
     n->messages_n--;
     memmove(&n->messages[at], &n->messages[at + 1],
             (size_t)(n->messages_n - at) * sizeof(n->messages[0]));
     return m;
 }
 
-static void send(struct knet *n, struct knet_message m)
+static void send(struct kpnet *n, struct kpnet_message m)
 {
     int at = 0;
-    while (n->messages_n == KNET_MESSAGES && !may_be_lost(&n->messages[at])) {
+    while (n->messages_n == KPNET_MESSAGES && !may_be_lost(&n->messages[at])) {
         at++;
-        assert_true(at < KNET_MESSAGES);
+        assert_true(at < KPNET_MESSAGES);
     }
-    if (n->messages_n == KNET_MESSAGES) {
+    if (n->messages_n == KPNET_MESSAGES) {
         take(n, at);
     }
     n->messages[n->messages_n++] = m;
@@ -76,9 +76,9 @@ static void send(struct knet *n, struct knet_message m)
 
 // ---- actions
 
-static void acknowledge(struct knet *n, const struct kpart_action *a)
+static void acknowledge(struct kpnet *n, const struct kpart_action *a)
 {
-    const struct knet_producer *w = (const struct knet_producer *)a->producer;
+    const struct kpnet_producer *w = (const struct kpnet_producer *)a->producer;
     if (a->error == 0) {
         n->acknowledged[w->waits.last_offset] = w->value;
         n->acks++;
@@ -88,38 +88,38 @@ static void acknowledge(struct knet *n, const struct kpart_action *a)
     }
 }
 
-static void fetch(struct knet *n, int node)
+static void fetch(struct kpnet *n, int node)
 {
-    struct knet_node *x = &n->nodes[node];
+    struct kpnet_node *x = &n->nodes[node];
     x->asks = ++n->questions;
-    send(n, (struct knet_message){.kind = KNET_ASK,
-                                  .from = node,
-                                  .to = x->core.leader,
-                                  .life = x->life,
-                                  .id = x->asks,
-                                  .epoch = x->core.epoch,
-                                  .offset = x->end,
-                                  .last_epoch = last_epoch(x)});
+    send(n, (struct kpnet_message){.kind = KPNET_ASK,
+                                   .from = node,
+                                   .to = x->core.leader,
+                                   .life = x->life,
+                                   .id = x->asks,
+                                   .epoch = x->core.epoch,
+                                   .offset = x->end,
+                                   .last_epoch = last_epoch(x)});
 }
 
-static void propose(struct knet *n, int node)
+static void propose(struct kpnet *n, int node)
 {
-    const struct knet_node *x = &n->nodes[node];
-    struct knet_message m = {.kind = KNET_PROPOSAL,
-                             .from = node,
-                             .to = -1,
-                             .life = x->life,
-                             .epoch = x->core.epoch,
-                             .version = x->core.version};
-    for (int i = 0; i < KNET_NODES; i++) {
+    const struct kpnet_node *x = &n->nodes[node];
+    struct kpnet_message m = {.kind = KPNET_PROPOSAL,
+                              .from = node,
+                              .to = -1,
+                              .life = x->life,
+                              .epoch = x->core.epoch,
+                              .version = x->core.version};
+    for (int i = 0; i < KPNET_NODES; i++) {
         m.isr[i] = x->core.replicas[i].proposed;
     }
     send(n, m);
 }
 
-static void step(struct knet *n, int node, struct kpart_event ev)
+static void step(struct kpnet *n, int node, struct kpart_event ev)
 {
-    struct knet_node *x = &n->nodes[node];
+    struct kpnet_node *x = &n->nodes[node];
     struct kpart_out out = {0};
     int64_t cut = -1;
     ev.now = n->now;
@@ -159,9 +159,9 @@ static void step(struct knet *n, int node, struct kpart_event ev)
 
 // ---- replication
 
-static void serve_ask(struct knet *n, const struct knet_message *q)
+static void serve_ask(struct kpnet *n, const struct kpnet_message *q)
 {
-    struct knet_node *x = &n->nodes[q->to];
+    struct kpnet_node *x = &n->nodes[q->to];
     if (kpart_check_epoch(&x->core, q->epoch)) {
         return; // the follower asks again
     }
@@ -172,24 +172,24 @@ static void serve_ask(struct knet *n, const struct knet_message *q)
             .replica = q->from, .offset = q->offset, .last_epoch = q->last_epoch, .ours = ours}};
     bool parts = q->last_epoch >= 0 && (ours.epoch != q->last_epoch || ours.end < q->offset);
     step(n, q->to, ev);
-    struct knet_message a = {.kind = KNET_ANSWER,
-                             .from = q->to,
-                             .to = q->from,
-                             .life = q->life,
-                             .epoch = q->epoch,
-                             .id = q->id,
-                             .high_watermark = x->core.high_watermark,
-                             .ends = parts ? ours : (struct kpart_epoch_end){-1, -1},
-                             .has_record = !parts && q->offset < x->end};
+    struct kpnet_message a = {.kind = KPNET_ANSWER,
+                              .from = q->to,
+                              .to = q->from,
+                              .life = q->life,
+                              .epoch = q->epoch,
+                              .id = q->id,
+                              .high_watermark = x->core.high_watermark,
+                              .ends = parts ? ours : (struct kpart_epoch_end){-1, -1},
+                              .has_record = !parts && q->offset < x->end};
     if (a.has_record) {
         a.record = x->log[q->offset];
     }
     send(n, a);
 }
 
-static void take_answer(struct knet *n, const struct knet_message *a)
+static void take_answer(struct kpnet *n, const struct kpnet_message *a)
 {
-    struct knet_node *x = &n->nodes[a->to];
+    struct kpnet_node *x = &n->nodes[a->to];
     if (a->id != x->asks) {
         return;
     }
@@ -208,15 +208,15 @@ static void take_answer(struct knet *n, const struct knet_message *a)
 }
 
 // Kafka: KafkaController.processAlterPartition
-static void decide(struct knet *n, const struct knet_message *q)
+static void decide(struct kpnet *n, const struct kpnet_message *q)
 {
-    struct knet_message v = {.kind = KNET_VERDICT, .from = -1, .to = q->from, .life = q->life};
+    struct kpnet_message v = {.kind = KPNET_VERDICT, .from = -1, .to = q->from, .life = q->life};
     if (q->epoch != n->is.epoch || q->version != n->is.version) {
         return; // the leader hears of the newer state by its assignment
     }
     v.epoch = q->epoch;
     v.accepted = true;
-    for (int i = 0; i < KNET_NODES; i++) {
+    for (int i = 0; i < KPNET_NODES; i++) {
         v.accepted &= n->nodes[i].up || !q->isr[i] || n->is.isr[i];
     }
     if (v.accepted) {
@@ -226,28 +226,29 @@ static void decide(struct knet *n, const struct knet_message *q)
     send(n, v);
 }
 
-void knet_deliver(struct knet *n, int at)
+void kpnet_deliver(struct kpnet *n, int at)
 {
-    struct knet_message m = take(n, at);
+    struct kpnet_message m = take(n, at);
     if (m.to < 0) {
         decide(n, &m);
     } else if (n->nodes[m.to].up) {
-        if (m.kind == KNET_ASK) {
+        if (m.kind == KPNET_ASK) {
             serve_ask(n, &m);
         } else if (m.life != n->nodes[m.to].life) {
             return; // it has forgotten the question
-        } else if (m.kind == KNET_ANSWER) {
+        } else if (m.kind == KPNET_ANSWER) {
             take_answer(n, &m);
         } else {
             step(n, m.to,
-                 (struct kpart_event){
-                     .type = KPART_ANSWERED,
-                     .answered = {.epoch = m.epoch, .accepted = m.accepted, .version = m.version}});
+                 (struct kpart_event){.type = KPART_ISR_RESULT,
+                                      .isr_result = {.epoch = m.epoch,
+                                                     .accepted = m.accepted,
+                                                     .version = m.version}});
         }
     }
 }
 
-void knet_lose(struct knet *n, int at)
+void kpnet_lose(struct kpnet *n, int at)
 {
     if (may_be_lost(&n->messages[at])) {
         take(n, at);
@@ -256,27 +257,27 @@ void knet_lose(struct knet *n, int at)
 
 // ---- the controller
 
-static void appoint(struct knet *n, int leader)
+static void appoint(struct kpnet *n, int leader)
 {
     n->elections += leader != n->is.leader;
     n->is.leader = leader;
     n->is.epoch++;
     n->is.version++;
-    assert_true(n->is.epoch < KNET_EPOCHS);
+    assert_true(n->is.epoch < KPNET_EPOCHS);
 }
 
-void knet_assign(struct knet *n, int node)
+void kpnet_assign(struct kpnet *n, int node)
 {
-    static const int32_t all[KNET_NODES] = {0, 1, 2};
-    struct knet_node *x = &n->nodes[node];
-    int32_t isr[KNET_NODES], isr_n = 0;
+    static const int32_t all[KPNET_NODES] = {0, 1, 2};
+    struct kpnet_node *x = &n->nodes[node];
+    int32_t isr[KPNET_NODES], isr_n = 0;
     if (!x->up || x->told == n->is.epoch) {
         return;
     }
     if (x->told < 0 && n->is.leader == node) {
         appoint(n, node); // what it has led before its restart is over
     }
-    for (int i = 0; i < KNET_NODES; i++) {
+    for (int i = 0; i < KPNET_NODES; i++) {
         if (n->is.isr[i]) {
             isr[isr_n++] = i;
         }
@@ -289,7 +290,7 @@ void knet_assign(struct knet *n, int node)
                                            .epoch = n->is.epoch,
                                            .version = n->is.version,
                                            .replicas = all,
-                                           .replicas_n = KNET_NODES,
+                                           .replicas_n = KPNET_NODES,
                                            .isr = isr,
                                            .isr_n = isr_n,
                                            .log = log_of(x),
@@ -300,21 +301,21 @@ void knet_assign(struct knet *n, int node)
     }
 }
 
-static int elect(struct knet *n)
+static int elect(struct kpnet *n)
 {
-    for (int i = 0; i < KNET_NODES; i++) {
+    for (int i = 0; i < KPNET_NODES; i++) {
         if (n->nodes[i].up && n->is.isr[i]) {
             return i;
         }
     }
-    for (int i = 0; n->unclean && i < KNET_NODES; i++) {
+    for (int i = 0; n->unclean && i < KPNET_NODES; i++) {
         if (n->nodes[i].up) {
             memset(n->is.isr, 0, sizeof(n->is.isr));
             n->is.isr[i] = true;
             n->unclean_elections++;
             // What it lacks is lost.
             for (int64_t k = 0; k < n->acknowledged_end; k++) {
-                const struct knet_node *x = &n->nodes[i];
+                const struct kpnet_node *x = &n->nodes[i];
                 if (k >= x->end || x->log[k].value != n->acknowledged[k]) {
                     n->acknowledged[k] = 0;
                 }
@@ -325,19 +326,19 @@ static int elect(struct knet *n)
     return -1;
 }
 
-void knet_move_leader(struct knet *n)
+void kpnet_move_leader(struct kpnet *n)
 {
-    int to = (int)rng_below(&n->rng, KNET_NODES);
+    int to = (int)rng_below(&n->rng, KPNET_NODES);
     if (to != n->is.leader && n->is.isr[to] && n->nodes[to].up) {
         appoint(n, to);
     }
 }
 
-void knet_control(struct knet *n)
+void kpnet_control(struct kpnet *n)
 {
     int leader = n->is.leader >= 0 && n->nodes[n->is.leader].up ? n->is.leader : elect(n);
     bool changed = leader != n->is.leader;
-    for (int i = 0; leader >= 0 && i < KNET_NODES; i++) {
+    for (int i = 0; leader >= 0 && i < KPNET_NODES; i++) {
         if (n->is.isr[i] && !n->nodes[i].up) {
             n->is.isr[i] = false;
             changed = true;
@@ -346,7 +347,7 @@ void knet_control(struct knet *n)
     if (changed) {
         appoint(n, leader);
     }
-    for (int i = 0; i < KNET_NODES && n->is.leader >= 0; i++) {
+    for (int i = 0; i < KPNET_NODES && n->is.leader >= 0; i++) {
         if (!n->nodes[i].up && n->nodes[n->is.leader].up) {
             step(n, n->is.leader, (struct kpart_event){.type = KPART_GONE, .broker = i});
         }
@@ -355,9 +356,9 @@ void knet_control(struct knet *n)
 
 // ---- nodes
 
-void knet_crash(struct knet *n, int node)
+void kpnet_crash(struct kpnet *n, int node)
 {
-    struct knet_node *x = &n->nodes[node];
+    struct kpnet_node *x = &n->nodes[node];
     if (x->up) {
         // The answers of a crash reach nobody.
         step(n, node, (struct kpart_event){.type = KPART_STOPPED});
@@ -366,37 +367,37 @@ void knet_crash(struct knet *n, int node)
     }
 }
 
-void knet_start(struct knet *n, int node)
+void kpnet_start(struct kpnet *n, int node)
 {
-    struct knet_node *x = &n->nodes[node];
+    struct kpnet_node *x = &n->nodes[node];
     if (!x->up) {
         x->up = true;
         x->life++;
         x->told = -1;
-        kpart_init(&x->core, node, KNET_LAG_MS);
+        kpart_init(&x->core, node, KPNET_LAG_MS);
         step(n, node, (struct kpart_event){.type = KPART_CONFIGURED, .min_insync = n->min_insync});
     }
 }
 
-void knet_produce(struct knet *n, int node)
+void kpnet_produce(struct kpnet *n, int node)
 {
-    struct knet_node *x = &n->nodes[node];
+    struct kpnet_node *x = &n->nodes[node];
     if (!x->up || x->core.role != KPART_LEADER || !kpart_has_enough(&x->core) ||
-        x->end == KNET_RECORDS) {
+        x->end == KPNET_RECORDS) {
         return;
     }
-    struct knet_producer *w = &x->producers[x->end];
+    struct kpnet_producer *w = &x->producers[x->end];
     kpart_forget_producer(&x->core, &w->waits);
-    *w = (struct knet_producer){.waits.last_offset = x->end, .value = ++n->values};
-    x->log[x->end++] = (struct knet_record){x->core.epoch, w->value};
+    *w = (struct kpnet_producer){.waits.last_offset = x->end, .value = ++n->values};
+    x->log[x->end++] = (struct kpnet_record){x->core.epoch, w->value};
     tell_log(n, node, 1);
     step(n, node, (struct kpart_event){.type = KPART_PRODUCED, .producer = &w->waits});
 }
 
-void knet_tick(struct knet *n, int64_t ms)
+void kpnet_tick(struct kpnet *n, int64_t ms)
 {
     n->now = mono_add_ms(n->now, ms);
-    for (int i = 0; i < KNET_NODES; i++) {
+    for (int i = 0; i < KPNET_NODES; i++) {
         if (n->nodes[i].up) {
             step(n, i, (struct kpart_event){.type = KPART_TICK});
             if (n->nodes[i].asks) { // a fetch without an answer is repeated
@@ -408,9 +409,9 @@ void knet_tick(struct knet *n, int64_t ms)
 
 // ---- invariants
 
-static void check_equal(const struct knet *n, int a, int b)
+static void check_equal(const struct kpnet *n, int a, int b)
 {
-    const struct knet_node *x = &n->nodes[a], *y = &n->nodes[b];
+    const struct kpnet_node *x = &n->nodes[a], *y = &n->nodes[b];
     int64_t to = x->core.high_watermark < y->core.high_watermark ? x->core.high_watermark
                                                                  : y->core.high_watermark;
     if (x->up && y->up && x->told >= 0 && y->told >= 0) {
@@ -418,10 +419,10 @@ static void check_equal(const struct knet *n, int a, int b)
     }
 }
 
-void knet_check(const struct knet *n)
+void kpnet_check(const struct kpnet *n)
 {
-    for (int i = 0; i < KNET_NODES; i++) {
-        const struct knet_node *x = &n->nodes[i];
+    for (int i = 0; i < KPNET_NODES; i++) {
+        const struct kpnet_node *x = &n->nodes[i];
         for (int64_t k = 0; n->is.isr[i] && k < n->acknowledged_end; k++) {
             if (n->acknowledged[k]) {
                 assert_true(k < x->end);
@@ -429,25 +430,25 @@ void knet_check(const struct knet *n)
             }
         }
         if (!n->unclean) {
-            check_equal(n, i, (i + 1) % KNET_NODES);
+            check_equal(n, i, (i + 1) % KPNET_NODES);
         }
     }
 }
 
-void knet_init(struct knet *n, uint64_t seed, int64_t min_insync, bool unclean)
+void kpnet_init(struct kpnet *n, uint64_t seed, int64_t min_insync, bool unclean)
 {
-    *n = (struct knet){.rng = {seed}, .min_insync = min_insync, .unclean = unclean};
+    *n = (struct kpnet){.rng = {seed}, .min_insync = min_insync, .unclean = unclean};
     n->is.leader = -1;
-    for (int i = 0; i < KNET_NODES; i++) {
+    for (int i = 0; i < KPNET_NODES; i++) {
         n->is.isr[i] = true;
-        knet_start(n, i);
+        kpnet_start(n, i);
     }
-    knet_control(n);
+    kpnet_control(n);
 }
 
-void knet_fini(struct knet *n)
+void kpnet_fini(struct kpnet *n)
 {
-    for (int i = 0; i < KNET_NODES; i++) {
-        knet_crash(n, i);
+    for (int i = 0; i < KPNET_NODES; i++) {
+        kpnet_crash(n, i);
     }
 }

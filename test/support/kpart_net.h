@@ -13,27 +13,27 @@
 #include "broker/partition/kpart.h"
 
 enum {
-    KNET_NODES = 3,
-    KNET_RECORDS = 2000,
-    KNET_EPOCHS = 2000,
-    KNET_MESSAGES = 64,
-    KNET_LAG_MS = 500
+    KPNET_NODES = 3,
+    KPNET_RECORDS = 2000,
+    KPNET_EPOCHS = 2000,
+    KPNET_MESSAGES = 64,
+    KPNET_LAG_MS = 500
 };
 
-struct knet_record {
+struct kpnet_record {
     int32_t epoch;
     uint32_t value;
 };
 
-struct knet_producer {
+struct kpnet_producer {
     struct kpart_producer waits; // first
     uint32_t value;
 };
 
-enum knet_kind { KNET_ASK, KNET_ANSWER, KNET_PROPOSAL, KNET_VERDICT };
+enum kpnet_kind { KPNET_ASK, KPNET_ANSWER, KPNET_PROPOSAL, KPNET_VERDICT };
 
-struct knet_message {
-    enum knet_kind kind;
+struct kpnet_message {
+    enum kpnet_kind kind;
     int from, to; // nodes; to the controller: -1
     int life;     // of the node that asked
     int32_t epoch;
@@ -42,56 +42,56 @@ struct knet_message {
     int32_t last_epoch;          // ASK
     int64_t high_watermark;      // ANSWER
     struct kpart_epoch_end ends; // ANSWER: where the logs part
-    struct knet_record record;   // ANSWER
+    struct kpnet_record record;  // ANSWER
     bool has_record;             // ANSWER
-    bool isr[KNET_NODES];        // PROPOSAL
+    bool isr[KPNET_NODES];       // PROPOSAL
     int32_t version;             // PROPOSAL, VERDICT
     bool accepted;               // VERDICT
 };
 
-struct knet_node {
+struct kpnet_node {
     bool up;
     int life; // how often it has started
     struct kpart core;
-    struct knet_record log[KNET_RECORDS];
+    struct kpnet_record log[KPNET_RECORDS];
     int64_t end;
     int64_t checkpoint; // high watermark of the last run
     uint32_t asks;      // id of the fetch that is with the leader; 0: none
     int32_t told;       // the epoch of the last assignment that it got
-    struct knet_producer producers[KNET_RECORDS]; // by offset
+    struct kpnet_producer producers[KPNET_RECORDS]; // by offset
 };
 
-struct knet {
+struct kpnet {
     struct rng rng;
     struct mono now;
-    struct knet_node nodes[KNET_NODES];
-    struct knet_message messages[KNET_MESSAGES];
+    struct kpnet_node nodes[KPNET_NODES];
+    struct kpnet_message messages[KPNET_MESSAGES];
     int messages_n;
     bool unclean; // unclean.leader.election.enable
     int64_t min_insync;
     struct {        // the controller
         int leader; // -1: none
         int32_t epoch, version;
-        bool isr[KNET_NODES];
+        bool isr[KPNET_NODES];
     } is;
-    int leaders[KNET_EPOCHS];            // of each epoch, from 1; 0: none
-    uint32_t acknowledged[KNET_RECORDS]; // value of each offset; 0: not
-    int64_t acknowledged_end;            // none from there on
+    int leaders[KPNET_EPOCHS];            // of each epoch, from 1; 0: none
+    uint32_t acknowledged[KPNET_RECORDS]; // value of each offset; 0: not
+    int64_t acknowledged_end;             // none from there on
     uint32_t questions, values, acks, elections, unclean_elections;
 };
 
-void knet_init(struct knet *n, uint64_t seed, int64_t min_insync, bool unclean);
-void knet_fini(struct knet *n);
+void kpnet_init(struct kpnet *n, uint64_t seed, int64_t min_insync, bool unclean);
+void kpnet_fini(struct kpnet *n);
 
-void knet_crash(struct knet *n, int node);
-void knet_start(struct knet *n, int node);
+void kpnet_crash(struct kpnet *n, int node);
+void kpnet_start(struct kpnet *n, int node);
 // The controller looks who is up: elects a leader, takes the dead out of the in-sync replicas.
-void knet_control(struct knet *n);
+void kpnet_control(struct kpnet *n);
 // It gives the partition to another in-sync replica, while the old leader may live on.
-void knet_move_leader(struct knet *n);
-void knet_assign(struct knet *n, int node);  // tells a node what the controller has decided
-void knet_produce(struct knet *n, int node); // if it believes to be the leader
-void knet_deliver(struct knet *n, int message);
-void knet_lose(struct knet *n, int message);
-void knet_tick(struct knet *n, int64_t ms);
-void knet_check(const struct knet *n);
+void kpnet_move_leader(struct kpnet *n);
+void kpnet_assign(struct kpnet *n, int node);  // tells a node what the controller has decided
+void kpnet_produce(struct kpnet *n, int node); // if it believes to be the leader
+void kpnet_deliver(struct kpnet *n, int message);
+void kpnet_lose(struct kpnet *n, int message);
+void kpnet_tick(struct kpnet *n, int64_t ms);
+void kpnet_check(const struct kpnet *n);

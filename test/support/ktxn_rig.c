@@ -59,8 +59,8 @@ static void on_mark(struct ktxn_rig *r, int broker, const struct kaction *a)
 static void on_action(struct ktxn_rig *r, int broker, struct kaction *a)
 {
     switch (a->type) {
-    case KACTION_ANSWER:
-        on_answer(r, a->answer.request, a->answer.msg);
+    case KACTION_RESPOND:
+        on_answer(r, a->respond.request, a->respond.msg);
         break;
     case KACTION_WRITE:
         mem_grow((void **)&r->writes, &r->writes_cap, r->writes_n + 1, sizeof(*r->writes));
@@ -73,7 +73,7 @@ static void on_action(struct ktxn_rig *r, int broker, struct kaction *a)
     case KACTION_MARK:
         on_mark(r, broker, a);
         break;
-    case KACTION_SAY:
+    case KACTION_LOG:
         r->says++;
         break;
     }
@@ -130,9 +130,9 @@ static void append(struct ktxn_rig *r, struct ktxn_rig_write *w)
     struct slice in = buf_slice(&w->batch);
     struct kbatch b;
     must(!kbatch_next(&in, &b));
-    must(kbatch_sum_is_right(&b));
+    must(kbatch_crc_is_valid(&b));
     must(!in.n);
-    kbatch_place(w->batch.p, r->ends[w->partition], 0);
+    kbatch_assign_offset(w->batch.p, r->ends[w->partition], 0);
     r->ends[w->partition] += b.last_delta + 1;
     buf_put_slice(&r->logs[w->partition], buf_slice(&w->batch));
 }

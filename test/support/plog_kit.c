@@ -70,7 +70,7 @@ void pkit_reopen(struct pkit *k, bool clean)
 
 void pkit_make(struct buf *b, const struct pkit_batch *what)
 {
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     kbatch_begin(&m, b, what->attributes, what->ms);
     kbatch_set_producer(&m, what->producer, what->producer < 0 ? -1 : what->epoch,
                         what->producer < 0 ? -1 : what->sequence);
@@ -175,7 +175,7 @@ void pkit_text(struct pkit *k, int64_t offset, int64_t limit, struct buf *out)
         struct kbatch b;
         while (in.n) {
             must(kbatch_next(&in, &b) == ERR_OK);
-            must(kbatch_sum_is_right(&b));
+            must(kbatch_crc_is_valid(&b));
             struct buf upgraded = {0};
             if (b.magic < KBATCH_MAGIC) {
                 must(plog_upgrade(&b, &upgraded) == ERR_OK);

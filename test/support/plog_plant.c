@@ -133,7 +133,7 @@ static void put_text(struct slice batch, int64_t from, struct buf *out)
 {
     struct kbatch b;
     must(kbatch_next(&batch, &b) == ERR_OK);
-    if (b.magic != KBATCH_MAGIC || kbatch_codec(&b) || !kbatch_sum_is_right(&b)) {
+    if (b.magic != KBATCH_MAGIC || kbatch_codec(&b) || !kbatch_crc_is_valid(&b)) {
         buf_fmt(out, "%s%" PRId64 ":?", out->n ? " " : "", b.base_offset);
         return;
     }

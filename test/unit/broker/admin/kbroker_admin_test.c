@@ -374,7 +374,7 @@ static void test_topic_that_is_being_deleted(void **state)
 // Brokers 7 and up run, and all earlier asks are forgotten.
 static void run_brokers(struct krig *r, int32_t n)
 {
-    struct kcluster_news *news = kcluster_news_new(KCLUSTER_BROKERS);
+    struct kcluster_update *news = kcluster_update_new(KCLUSTER_BROKERS);
     struct kcluster_broker *all = arena_zalloc(&news->mem, (size_t)n * sizeof(*all));
     for (int32_t i = 0; i < n; i++) {
         all[i] = (struct kcluster_broker){.id = 7 + i, .ours = true};
@@ -398,12 +398,12 @@ static void test_internal_topic_gets_more_replicas(void **state)
     assert_true(fake_env_logged(r->f, "it gets more replicas when so many brokers run"));
     run_brokers(r, 5);
     assert_int_equal(r->asks[0]->type, KCLUSTER_REASSIGN);
-    assert_int_equal(r->asks[0]->wishes_n, 5);
+    assert_int_equal(r->asks[0]->targets_n, 5);
     for (int32_t i = 0; i < 5; i++) {
-        const struct kcluster_wish *w = &r->asks[0]->wishes[i];
+        const struct kcluster_target *w = &r->asks[0]->targets[i];
         assert_int_equal(w->replicas_n, 3);
         assert_true(kcluster_ids_have(w->replicas, 3, 7));
-        assert_true(kadmin_are_replicas(&r->b->admin, w->replicas, 3));
+        assert_true(kplacement_is_valid(&r->b->admin, w->replicas, 3));
     }
     krig_answer_ask(r, KERR_REQUEST_TIMED_OUT, 0);
     run_brokers(r, 5);
@@ -429,21 +429,22 @@ static void test_small_topics_are_spread_evenly(void **state)
     int32_t leads[3] = {0}, follows[3] = {0};
     run_brokers(r, 3);
     for (int i = 0; i < 6; i++) {
-        struct kcluster_ask *ask = kadmin_make_ask(&r->b->admin, KCLUSTER_CREATE, SLICE_LIT("t"));
-        const struct kcluster_partition *p = kadmin_assign(&r->b->admin, ask, 1, 2);
+        struct kcluster_change *ask =
+            kchange_message(&r->b->admin, KCLUSTER_CREATE, SLICE_LIT("t"));
+        const struct kcluster_partition *p = kplacement_assign(&r->b->admin, ask, 1, 2);
         leads[p->replicas[0] - 7]++;
         follows[p->replicas[1] - 7]++;
-        kcluster_ask_free(&ask);
+        kcluster_change_free(&ask);
     }
     assert_memory_equal(leads, ((int32_t[]){2, 2, 2}), sizeof(leads));
     assert_memory_equal(follows, leads, sizeof(leads));
     // More partitions go on with the round of their topic.
     krig_topic(r, "old", 1);
-    struct kcluster_ask *ask = kadmin_make_ask(&r->b->admin, KCLUSTER_GROW, SLICE_LIT("old"));
-    const struct kcluster_partition *p = kadmin_assign(&r->b->admin, ask, 3, 1);
+    struct kcluster_change *ask = kchange_message(&r->b->admin, KCLUSTER_GROW, SLICE_LIT("old"));
+    const struct kcluster_partition *p = kplacement_assign(&r->b->admin, ask, 3, 1);
     assert_int_equal(p[1].replicas[0], 8);
     assert_int_equal(p[2].replicas[0], 9);
-    kcluster_ask_free(&ask);
+    kcluster_change_free(&ask);
     run_brokers(r, 1);
     krig_free(&r);
 }

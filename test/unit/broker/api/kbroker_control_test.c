@@ -32,7 +32,7 @@ static int setup(void **state)
 {
     (void)state;
     w.r = krig_new("");
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_BROKERS);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_BROKERS);
     struct kcluster_broker *all = arena_zalloc(&n->mem, 2 * sizeof(*all));
     struct kcluster_endpoint *at = arena_zalloc(&n->mem, sizeof(*at));
     kbroker_endpoints(w.r->b, &n->mem, &all[0]);
@@ -309,7 +309,7 @@ static void test_it_finds_the_log_of_its_leader(void **state)
 static void tell_state(int32_t leader, int32_t epoch, bool doubted)
 {
     static const int32_t both[] = {SELF, KAFKA};
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_TOPIC);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_TOPIC);
     struct kcluster_topic *t = arena_zalloc(&n->mem, sizeof(*t));
     struct kcluster_partition *p = arena_zalloc(&n->mem, sizeof(*p));
     *p = (struct kcluster_partition){.leader = leader,
@@ -329,7 +329,7 @@ static void tell_state(int32_t leader, int32_t epoch, bool doubted)
 
 static void kafka_controls(void)
 {
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_CONTROLLER);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_CONTROLLER);
     n->number = KAFKA;
     krig_tell(w.r, n);
     tell_state(SELF, 9, false);
@@ -474,7 +474,7 @@ static void test_a_stop_ends_within_its_epoch(void **state)
     decide(SELF, 10);
     expect_offset(0);
     assert_int_equal(stop(10, false), 0);
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_CONTROLLER);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_CONTROLLER);
     n->number = SELF;
     krig_tell(w.r, n);
     krig_turn(w.r);
@@ -488,14 +488,14 @@ static uint32_t give_orders(void)
 {
     static const int32_t replicas[] = {KAFKA, KAFKA + 1};
     const struct kctl_item items[] = {
-        {KCTL_KNOWS, SLICE_LIT("u"), {1}, .is.leader = KCTL_LEADER_DELETED},
+        {KCTL_KNOWS, SLICE_LIT("u"), {1}, .state.leader = KCTL_LEADER_DELETED},
         {KCTL_HOLDS,
          SLICE_LIT("u"),
          {2},
-         .is = {.leader = KAFKA, .replicas = replicas, .replicas_n = 2}},
-        {KCTL_DELETES, SLICE_LIT("t"), {'t'}, .is = {.leader = SELF, .leader_epoch = 4}},
+         .state = {.leader = KAFKA, .replicas = replicas, .replicas_n = 2}},
+        {KCTL_DELETES, SLICE_LIT("t"), {'t'}, .state = {.leader = SELF, .leader_epoch = 4}},
     };
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_ORDERS);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_TO_BROKER);
     n->party = (struct kcluster_party){.id = KAFKA, .controller_epoch = CONTROLLER_EPOCH};
     n->items_n = 3;
     n->items = kctl_items_copy(&n->mem, items, n->items_n);
@@ -516,7 +516,7 @@ static const struct update_metadata_request *take_metadata(uint32_t conn)
     return q;
 }
 
-static const struct kcluster_ask *last_ask(enum kcluster_ask_type type)
+static const struct kcluster_change *last_ask(enum kcluster_change_type type)
 {
     assert_true(w.r->asks_n > 0);
     assert_int_equal(w.r->asks[w.r->asks_n - 1]->type, type);
@@ -549,10 +549,10 @@ static void test_orders_become_requests(void **state)
     assert_int_equal(s->topic_states[0].partition_states[0].leader_epoch, 4);
     reply(conn, KAPI_stop_replica, 3, correlation, &(struct stop_replica_response){0});
 
-    const struct kcluster_ask *result = last_ask(KCLUSTER_OBEYED);
+    const struct kcluster_change *result = last_ask(KCLUSTER_BROKER_RESPONSE);
     assert_int_equal(result->error, 0);
-    assert_int_equal(result->wishes_n, 1);
-    assert_true(slice_eq_str(result->wishes[0].topic, "u"));
+    assert_int_equal(result->targets_n, 1);
+    assert_true(slice_eq_str(result->targets[0].topic, "u"));
 }
 
 static void test_nobody_waits_for_a_broker_that_is_gone(void **state)
@@ -560,18 +560,18 @@ static void test_nobody_waits_for_a_broker_that_is_gone(void **state)
     (void)state;
     uint32_t conn = give_orders();
     take_metadata(conn);
-    krig_tell(w.r, kcluster_news_new(KCLUSTER_BROKERS));
+    krig_tell(w.r, kcluster_update_new(KCLUSTER_BROKERS));
     krig_turn(w.r);
     assert_true(krig_is_closed(w.r, conn));
     krig_disconnect(w.r, conn);
-    assert_int_equal(last_ask(KCLUSTER_OBEYED)->error, KERR_BROKER_NOT_AVAILABLE);
+    assert_int_equal(last_ask(KCLUSTER_BROKER_RESPONSE)->error, KERR_BROKER_NOT_AVAILABLE);
 }
 
 static void test_replicas_are_spread_over_racks(void **state)
 {
     (void)state;
     enum { BROKERS = 6, RACKS = 3, PARTITIONS = 30 };
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_BROKERS);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_BROKERS);
     struct kcluster_broker *all = arena_zalloc(&n->mem, BROKERS * sizeof(*all));
     for (int32_t i = 0; i < BROKERS; i++) {
         all[i] = (struct kcluster_broker){.id = i, .rack = slice_of(&"abc"[i / 2], 1)};

@@ -52,7 +52,7 @@ static void expect_values(struct slice records, const char *want)
     struct kbatch batch;
     while (records.n) {
         assert_int_equal(kbatch_next(&records, &batch), ERR_OK);
-        assert_true(kbatch_sum_is_right(&batch));
+        assert_true(kbatch_crc_is_valid(&batch));
         struct kin in = kin_of(batch.records);
         for (int32_t i = 0; i < batch.count; i++) {
             struct krecord record;
@@ -166,7 +166,7 @@ static void test_pipelined_produce(void **state)
     struct krig *r = krig_new("");
     uint32_t c = krig_connect(r);
     struct buf batch = {0}, bytes = {0};
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     krig_topic(r, "t", 1);
     kbatch_begin(&m, &batch, 0, 1000);
     kbatch_put(&m, SLICE_NULL, SLICE_LIT("v"), 1000);
@@ -198,7 +198,7 @@ static void test_produce_without_answer(void **state)
     struct krig *r = krig_new("");
     uint32_t c = krig_connect(r);
     struct buf batch = {0};
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     krig_topic(r, "t", 1);
     kbatch_begin(&m, &batch, 0, 1000);
     kbatch_put(&m, SLICE_NULL, SLICE_LIT("v"), 1000);
@@ -353,7 +353,7 @@ static void put_batch(struct buf *b, int64_t offset, int16_t attributes)
     size_t at = b->n;
     pkit_make(b,
               &(struct pkit_batch){.tag = "b", .n = 1, .producer = -1, .attributes = attributes});
-    kbatch_place(b->p + at, offset, 0);
+    kbatch_assign_offset(b->p + at, offset, 0);
 }
 
 static const struct fetch_response_partition *fetch_as(struct krig *r, uint32_t conn,

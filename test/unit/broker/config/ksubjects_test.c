@@ -36,9 +36,9 @@ static void test_users(void **state)
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         struct arena a = {0};
         struct buf user = {0};
-        const struct ksubject_rule *rules;
-        assert_int_equal(ksubject_rules_read(cases[i].rules, &a, &rules, &user), ERR_OK);
-        assert_int_equal(ksubject_user(rules, slice_str(cases[i].subject), &user),
+        const struct kprincipal_rule *rules;
+        assert_int_equal(kprincipal_rules_read(cases[i].rules, &a, &rules, &user), ERR_OK);
+        assert_int_equal(kprincipal_map(rules, slice_str(cases[i].subject), &user),
                          cases[i].user != NULL);
         buf_put_u8(&user, 0);
         assert_string_equal((char *)user.p, cases[i].user ? cases[i].user : "");
@@ -77,8 +77,8 @@ static void test_rules_that_are_refused(void **state)
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         struct arena a = {0};
         struct buf why = {0};
-        const struct ksubject_rule *rules;
-        if (ksubject_rules_read(cases[i], &a, &rules, &why) != ERR_INVALID) {
+        const struct kprincipal_rule *rules;
+        if (kprincipal_rules_read(cases[i], &a, &rules, &why) != ERR_INVALID) {
             fail_msg("%s is accepted", cases[i]);
         }
         buf_fini(&why);

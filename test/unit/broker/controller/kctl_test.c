@@ -283,11 +283,11 @@ static void report_flaw(int32_t id, enum kflaw flaw, int64_t end)
 static void test_a_flawed_replica_gives_way_unless_it_is_the_last(void **state)
 {
     (void)state;
-    struct kcluster_wish wish = {.topic = SLICE_LIT("t")};
+    struct kcluster_target wish = {.topic = SLICE_LIT("t")};
     reporting_brokers("", "");
     report_flaw(1, KFLAW_FULL, -1);
     expect(2, 1, "23");
-    step((struct kctl_event){.type = KCTL_ELECT, .wishes = &wish, .wishes_n = 1});
+    step((struct kctl_event){.type = KCTL_ELECT, .targets = &wish, .targets_n = 1});
     expect(2, 1, "23");
     report_flaw(3, KFLAW_DAMAGED, -1);
     expect(2, 2, "2");
@@ -356,11 +356,11 @@ static void test_a_log_without_epochs_wins_by_committed_records(void **state)
 static void test_an_unclean_election_takes_the_best_log_that_is_there(void **state)
 {
     (void)state;
-    struct kcluster_wish wish = {.topic = SLICE_LIT("t")};
+    struct kcluster_target wish = {.topic = SLICE_LIT("t")};
     wipe_the_last("1");
     report_end(2, 0, 50);
     expect(-1, 2, "3");
-    step((struct kctl_event){.type = KCTL_UNCLEAN, .wishes = &wish, .wishes_n = 1});
+    step((struct kctl_event){.type = KCTL_UNCLEAN, .targets = &wish, .targets_n = 1});
     expect(2, 3, "2");
 }
 
@@ -425,8 +425,8 @@ static void test_an_outsider_must_prove_that_it_has_more(void **state)
 static void test_the_preferred_leader_returns(void **state)
 {
     (void)state;
-    struct kcluster_wish wish = {.topic = SLICE_LIT("t")};
-    struct kctl_event ev = {.type = KCTL_PREFER, .wishes = &wish, .wishes_n = 1, .wished = true};
+    struct kcluster_target wish = {.topic = SLICE_LIT("t")};
+    struct kctl_event ev = {.type = KCTL_PREFER, .targets = &wish, .targets_n = 1, .wished = true};
     brokers(3, "1");
     expect(2, 1, "23");
     brokers(3, "");
@@ -469,10 +469,10 @@ static void test_a_new_controller_sees_who_has_crashed(void **state)
 static void test_an_unclean_election_on_request(void **state)
 {
     (void)state;
-    struct kcluster_wish wish = {.topic = SLICE_LIT("t")};
+    struct kcluster_target wish = {.topic = SLICE_LIT("t")};
     brokers(3, "23");
     brokers(3, "1");
-    step((struct kctl_event){.type = KCTL_UNCLEAN, .wishes = &wish, .wishes_n = 1});
+    step((struct kctl_event){.type = KCTL_UNCLEAN, .targets = &wish, .targets_n = 1});
     expect(2, 3, "2");
     brokers(3, "12");
     expect(-1, 4, "2"); // the request has counted once
@@ -480,7 +480,7 @@ static void test_an_unclean_election_on_request(void **state)
 
 static void set_offline(int32_t broker, bool to)
 {
-    struct kcluster_wish replica = {.topic = SLICE_LIT("t")};
+    struct kcluster_target replica = {.topic = SLICE_LIT("t")};
     step((struct kctl_event){.type = KCTL_OFFLINE,
                              .offline = {broker, 10 * (int64_t)broker, &replica, to, true}});
 }
@@ -562,8 +562,9 @@ static void test_a_reassignment(void **state)
 {
     (void)state;
     int32_t target[] = {4, 2};
-    struct kcluster_wish wish = {.topic = SLICE_LIT("t"), .replicas = target, .replicas_n = 2};
-    struct kctl_event ev = {.type = KCTL_REASSIGN, .wishes = &wish, .wishes_n = 1, .wished = true};
+    struct kcluster_target wish = {.topic = SLICE_LIT("t"), .replicas = target, .replicas_n = 2};
+    struct kctl_event ev = {
+        .type = KCTL_REASSIGN, .targets = &wish, .targets_n = 1, .wished = true};
     brokers(4, "");
     step(ev);
     assert_int_equal(is.replicas[0].n, 4);

@@ -21,8 +21,8 @@ static void test_records_of_other_partitions_are_reported_once(void **state)
     kframe_end_load(&f, 0, true);
     assert_int_equal(f.actions_n, 1);
     assert_false(f.other_hash);
-    assert_non_null(strstr(f.actions[0].say.text, "2 records in partition 0 of state"));
-    assert_non_null(strstr(f.actions[0].say.text, "\"a\""));
+    assert_non_null(strstr(f.actions[0].log.text, "2 records in partition 0 of state"));
+    assert_non_null(strstr(f.actions[0].log.text, "\"a\""));
     assert_int_equal(kframe_status(&f, SLICE_LIT("b")), KERR_NONE);
     assert_int_equal(kframe_status(&f, SLICE_LIT("a")), KERR_NOT_COORDINATOR);
     kframe_fini(&f);

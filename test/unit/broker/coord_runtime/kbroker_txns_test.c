@@ -67,7 +67,7 @@ static int16_t add(struct world *w, const char *topic)
 static int16_t produce(struct world *w, const char *value)
 {
     struct buf batch = {0};
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     kbatch_begin(&m, &batch, KBATCH_TRANSACTIONAL, w->r->f->env.wall.ms);
     kbatch_set_producer(&m, w->id, w->epoch, w->sequence);
     kbatch_put(&m, SLICE_NULL, slice_str(value), w->r->f->env.wall.ms);

@@ -28,13 +28,13 @@ enum { PRODUCER = 7 };
 
 static void put(struct kgroup_rig *r, int16_t attributes, struct slice key, struct slice value)
 {
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     size_t at = r->logs[0].n;
     kbatch_begin(&m, &r->logs[0], attributes, r->wall.ms);
     kbatch_set_producer(&m, PRODUCER, 0, 0);
     kbatch_put(&m, key, value, r->wall.ms);
     kbatch_end(&m);
-    kbatch_place(r->logs[0].p + at, r->ends[0]++, 0);
+    kbatch_assign_offset(r->logs[0].p + at, r->ends[0]++, 0);
 }
 
 static struct slice encode(struct buf *b, const struct kmsg_struct *type, int16_t version,

@@ -48,11 +48,11 @@ static void test_there_and_back(void **state)
                 buf_put_slice(&sent, buf_slice(&set));
             }
             assert_int_equal(from_old(buf_slice(&sent), &batch), KERR_NONE);
-            kbatch_place(batch.p, 70, 0);
+            kbatch_assign_offset(batch.p, 70, 0);
             struct slice in = buf_slice(&batch);
             struct kbatch b;
             assert_int_equal(kbatch_next(&in, &b), ERR_OK);
-            assert_true(kbatch_sum_is_right(&b));
+            assert_true(kbatch_crc_is_valid(&b));
             assert_int_equal(sent_codec, codec);
             assert_int_equal(b.max_timestamp, format ? 1000 : -1);
             assert_int_equal(to_old(buf_slice(&batch), format, 0, &got), ERR_OK);

@@ -74,7 +74,7 @@ static void test_every_format_and_codec(void **state)
             pplant_assert_records(&k, ACTIVE, "0:stays=1 1:whole=1 10:a=2 17:gone 20:b 22:c=3");
             assert_memory_equal(fake_env_peek(k.f, pplant_path(0, ".log")).p, before.p, before.n);
             buf_fini(&before);
-            struct plog_spot spot;
+            struct plog_timestamp_offset spot;
             assert_int_equal(plog_find_time(k.log, PPLANT_MS + 3, ACTIVE, &spot), KERR_NONE);
             assert_int_equal(spot.offset, format ? 10 : 20);
             pkit_reopen(&k, false);

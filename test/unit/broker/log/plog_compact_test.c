@@ -248,7 +248,7 @@ static void test_every_codec(void **state)
         assert_int_equal(r.error, KERR_NONE);
         roll(&k);
         assert_true(compact(&k));
-        struct plog_spot spot;
+        struct plog_timestamp_offset spot;
         assert_int_equal(plog_find_time(k.log, 0, 100, &spot), KERR_NONE);
         assert_int_equal(spot.offset, 1);
         assert_int_equal(spot.timestamp_ms, 2);
@@ -292,7 +292,7 @@ static void test_search_by_time_after_segments_were_joined(void **state)
     put(&k, "a", "wanted");
     roll(&k);
     for (int i = 0; i < 3; i++) {
-        struct plog_spot spot;
+        struct plog_timestamp_offset spot;
         assert_int_equal(plog_find_time(k.log, ms, INT64_MAX, &spot), KERR_NONE);
         assert_int_equal(spot.offset, offset);
         roll(&k);

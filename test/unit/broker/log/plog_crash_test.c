@@ -118,7 +118,7 @@ static void remove_old(struct run *r)
     plog_set_high_watermark(r->k.log, s.end);
     int64_t to = s.start + (int64_t)rng_below(&r->rng, (uint64_t)(s.end - s.start) / 2 + 1);
     assert_int_equal(plog_delete_records(r->k.log, to), KERR_NONE);
-    check(r, plog_tend(r->k.log, r->k.now));
+    check(r, plog_apply_retention(r->k.log, r->k.now));
 }
 
 static void step(struct run *r);

@@ -142,7 +142,7 @@ static void test_offsets_may_be_too_far_from_the_base_for_an_index(void **state)
         pplant_assert_records(&k, INT64_MAX,
                               "1:a=x 2:b=x 5000000000:c=x 5000000001:d=x 9000000000:e=x "
                               "9000000001:f=x");
-        struct plog_spot spot;
+        struct plog_timestamp_offset spot;
         assert_int_equal(plog_find_time(k.log, PPLANT_MS + 5000000001, INT64_MAX, &spot), 0);
         assert_int_equal(spot.offset, 5000000001);
         assert_int_equal(plog_state(k.log).damaged, -1);
@@ -328,14 +328,14 @@ static void test_damaged_indexes_change_no_answer(void **state)
         pplant_assert_records(&k, INT64_MAX,
                               "0:a=x 1:b=x 2:c=x 3:d=x 4:e=x 5:f=x 6:g=x 7:h=x 8:i=x");
         for (int64_t offset = 0; offset < 9; offset++) {
-            struct plog_spot spot;
+            struct plog_timestamp_offset spot;
             assert_int_equal(plog_find_time(k.log, PPLANT_MS + offset, 9, &spot), KERR_NONE);
             assert_int_equal(spot.offset, offset);
         }
         k.conf.retention_ms = k.now.ms - (PPLANT_MS + 5);
         plog_configure(k.log, &k.conf);
         plog_set_high_watermark(k.log, 9);
-        assert_int_equal(plog_tend(k.log, k.now), ERR_OK);
+        assert_int_equal(plog_apply_retention(k.log, k.now), ERR_OK);
         assert_int_equal(plog_state(k.log).start, 3);
         pkit_fini(&k);
     }

@@ -27,7 +27,7 @@ static void put_batch(struct buf *b, int64_t offset, int64_t ms)
 {
     size_t at = b->n;
     pkit_make(b, &(struct pkit_batch){.tag = "b", .n = 1, .ms = ms, .producer = -1});
-    kbatch_place(b->p + at, offset, 0);
+    kbatch_assign_offset(b->p + at, offset, 0);
 }
 
 static void follow(struct pkit *k, struct buf *batches)
@@ -40,7 +40,7 @@ static void follow(struct pkit *k, struct buf *batches)
 
 static int64_t offset_at(struct pkit *k, int64_t ms)
 {
-    struct plog_spot s;
+    struct plog_timestamp_offset s;
     assert_int_equal(plog_find_time(k->log, ms, INT64_MAX, &s), KERR_NONE);
     return s.offset;
 }
@@ -48,7 +48,7 @@ static int64_t offset_at(struct pkit *k, int64_t ms)
 static int64_t start_after_tend(struct pkit *k, int64_t now_ms)
 {
     plog_set_high_watermark(k->log, INT64_MAX);
-    assert_int_equal(plog_tend(k->log, (struct wall){now_ms}), ERR_OK);
+    assert_int_equal(plog_apply_retention(k->log, (struct wall){now_ms}), ERR_OK);
     return plog_state(k->log).start;
 }
 
@@ -132,7 +132,7 @@ static void test_small_batches_keep_to_the_size_of_a_segment(void **state)
     struct buf b = {0};
     put_batch(&b, 0, 1);
     for (int i = 0; i < N; i++) {
-        kbatch_place(b.p, 0, 0);
+        kbatch_assign_offset(b.p, 0, 0);
         plog_append_later(k.log, v, b.p, b.n, 0, false, k.now, &results[i]);
     }
     plog_append_end(k.log);
@@ -214,7 +214,7 @@ static void test_the_power_fails_during_a_long_retention_pass(void **state)
         assert_int_equal(plog_flush(k.log), ERR_OK); // the checkpoint does not tell of it yet
         plog_set_high_watermark(k.log, 8);
         crashdisk_crash_after(k.f->disk, at);
-        (void)!plog_tend(k.log, k.now);
+        (void)!plog_apply_retention(k.log, k.now);
         cut = crashdisk_is_down(k.f->disk);
         crashdisk_crash_after(k.f->disk, 0);
         pkit_reboot(&k, true);
@@ -244,12 +244,12 @@ static void test_searches_by_time_follow_changes(void **state)
     plog_set_high_watermark(k.log, 2);
     assert_int_equal(plog_delete_records(k.log, 2), KERR_NONE);
     assert_int_equal(offset_at(&k, 25), 3);
-    assert_int_equal(plog_tend(k.log, k.now), ERR_OK);
+    assert_int_equal(plog_apply_retention(k.log, k.now), ERR_OK);
     assert_int_equal(offset_at(&k, 55), 4);
     assert_int_equal(plog_truncate(k.log, 4), ERR_OK);
     assert_int_equal(offset_at(&k, PLOG_MAX_TIMESTAMP), 3);
     plog_begin_epoch(k.log, 9); // the latest offset comes with the leader's epoch, as in Kafka
-    struct plog_spot stable;
+    struct plog_timestamp_offset stable;
     assert_int_equal(plog_find_time(k.log, PLOG_LATEST, 3, &stable), KERR_NONE);
     assert_int_equal(stable.leader_epoch, 9);
     pkit_fini(&k);

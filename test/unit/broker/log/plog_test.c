@@ -201,7 +201,7 @@ static void test_the_brokers_time(void **state)
     pkit_must_open(&k);
     struct pkit_batch b = {.tag = "x", .n = 2, .ms = 5, .producer = -1};
     assert_int_equal(pkit_append(&k, &b).append_time_ms, k.now.ms);
-    struct plog_spot spot;
+    struct plog_timestamp_offset spot;
     assert_int_equal(plog_find_time(k.log, 6, 2, &spot), KERR_NONE);
     assert_int_equal(spot.offset, 0);
     assert_int_equal(spot.timestamp_ms, k.now.ms);
@@ -229,7 +229,7 @@ static void test_a_codec_of_the_topic(void **state)
 
 static int64_t at_time(struct pkit *k, int64_t ms)
 {
-    struct plog_spot spot;
+    struct plog_timestamp_offset spot;
     assert_int_equal(plog_find_time(k->log, ms, plog_state(k->log).end, &spot), KERR_NONE);
     return spot.offset;
 }
@@ -303,7 +303,7 @@ static void test_deleted_records_and_retention(void **state)
     struct plog_range r;
     assert_int_equal(plog_find(k.log, 24, 40, 100, true, &r), KERR_OFFSET_OUT_OF_RANGE);
     int64_t segments = plog_state(k.log).segments;
-    assert_int_equal(plog_tend(k.log, k.now), ERR_OK);
+    assert_int_equal(plog_apply_retention(k.log, k.now), ERR_OK);
     assert_true(plog_state(k.log).segments < segments);
     assert_false(has(&k, "00000000000000000000.log"));
     assert_false(has(&k, "00000000000000000000.timeindex"));
@@ -315,11 +315,11 @@ static void test_deleted_records_and_retention(void **state)
     k.conf.retention_bytes = 500;
     plog_configure(k.log, &k.conf);
     plog_set_high_watermark(k.log, 40);
-    assert_int_equal(plog_tend(k.log, k.now), ERR_OK);
+    assert_int_equal(plog_apply_retention(k.log, k.now), ERR_OK);
     int64_t start = plog_state(k.log).start;
     assert_true(start > 25 && start < 40);
     k.now.ms += k.conf.retention_ms + 1000;
-    assert_int_equal(plog_tend(k.log, k.now), ERR_OK);
+    assert_int_equal(plog_apply_retention(k.log, k.now), ERR_OK);
     assert_int_equal(plog_state(k.log).start, 40); // the active segment, too
     assert_int_equal(plog_state(k.log).bytes, 0);
     assert_int_equal(pkit_put(&k, "y", 1), 40);
@@ -397,7 +397,7 @@ static void test_a_follower_begins_inside_a_batch(void **state)
     pkit_init(&k, 1);
     pkit_must_open(&k);
     pkit_make(&batch, &(struct pkit_batch){.tag = "a", .n = 3, .ms = k.now.ms, .producer = -1});
-    kbatch_place(batch.p, 10, 0);
+    kbatch_assign_offset(batch.p, 10, 0);
     assert_int_equal(plog_reset(k.log, 11), ERR_OK);
     plog_append_as_follower(k.log, buf_slice(&batch), k.now, &r);
     assert_int_equal(r.error, KERR_NONE);
@@ -483,7 +483,7 @@ static void test_retention_on_a_full_disk(void **state)
     plog_set_high_watermark(k.log, plog_state(k.log).end);
     crashdisk_set_capacity(k.f->disk, crashdisk_used(k.f->disk));
     k.now.ms += k.conf.retention_ms * 2;
-    assert_int_equal(plog_tend(k.log, k.now), ERR_OK);
+    assert_int_equal(plog_apply_retention(k.log, k.now), ERR_OK);
     assert_int_equal(plog_state(k.log).segments, 1);
     pkit_put(&k, "new", 1);
     pkit_fini(&k);

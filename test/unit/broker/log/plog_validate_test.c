@@ -91,7 +91,7 @@ static void test_the_greatest_timestamp_comes_from_the_records(void **state)
         assert_int_equal(send_as(&r, i % CODECS), KERR_NONE);
         assert_int_equal(r.stored.max_timestamp, NOW_MS + 7);
         assert_int_equal(r.stored.attributes, i % CODECS);
-        assert_true(kbatch_sum_is_right(&r.stored));
+        assert_true(kbatch_crc_is_valid(&r.stored));
         assert_ptr_equal(r.stored.bytes.p, r.sent.p); // no copy was made
     }
     r.conf.log_append_time = true;
@@ -147,7 +147,7 @@ static void test_wrong_offsets_are_numbered_anew(void **state)
     for (int codec = 0; codec < CODECS; codec++) {
         assert_int_equal(send_as(&r, codec), KERR_NONE);
         assert_int_equal(kbatch_codec(&r.stored), codec);
-        assert_true(kbatch_sum_is_right(&r.stored));
+        assert_true(kbatch_crc_is_valid(&r.stored));
         struct buf memory = {0};
         struct slice plain;
         assert_int_equal(plog_records_of(&r.stored, &memory, &plain), ERR_OK);

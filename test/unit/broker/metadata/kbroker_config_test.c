@@ -52,7 +52,7 @@ static bool has_logged(struct world *w, const char *text)
 // The cluster has these settings for a broker: KEY=VALUE, separated by blanks.
 static void store(struct world *w, const char *broker, const char *pairs)
 {
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_ENTITY);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_ENTITY);
     struct kcluster_topic *t = arena_zalloc(&n->mem, sizeof(*t));
     struct kcluster_setting *all = arena_zalloc(&n->mem, 16 * sizeof(*all));
     *t = (struct kcluster_topic){.name = slice_str(arena_fmt(&n->mem, "brokers/%s", broker)),

@@ -32,7 +32,7 @@ static bool decide(const char *rules, const char *user, int8_t operation, bool e
         assert_true(kacl_read(who, slice_of(equals + 1, (size_t)(end - equals - 1)), &all[n++]));
         rest = slice_skip(rest, (size_t)(end - rest.p) + 1);
     }
-    kacl_hear(&c, all, n);
+    kacl_apply(&c, all, n);
     return kacl_decide(&c, everyone);
 }
 

@@ -27,7 +27,7 @@
 
 static void tell_user(struct krig *r, const char *path)
 {
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_ENTITY);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_ENTITY);
     struct kcluster_topic *t = arena_zalloc(&n->mem, sizeof(*t));
     struct kcluster_setting *s = arena_zalloc(&n->mem, sizeof(*s));
     *s = (struct kcluster_setting){SLICE_LIT("SCRAM-SHA-256"), SLICE_LIT(KEYS)};
@@ -109,12 +109,12 @@ static void test_scram(void **state)
     for (size_t i = 0; i < 2; i++) {
         struct ksasl as = {.own_mechanism = KSASL_SCRAM_SHA_256,
                            .own = {SLICE_LIT("carol"), slice_str(passwords[i])}};
-        struct kown_login login = {0};
+        struct ksasl_client login = {0};
         struct buf out = {0}, why = {0};
         uint32_t c = krig_connect(r);
         struct fake_conn *is = &r->f->net.conns[c];
         bool good = true;
-        kown_login_begin(&login, &as, SLICE_LIT("nonce"), &out);
+        ksasl_client_begin(&login, &as, SLICE_LIT("nonce"), &out);
         while (good && out.n) {
             krig_bytes(r, c, buf_slice(&out));
             krig_turn(r);
@@ -122,15 +122,15 @@ static void test_scram(void **state)
             struct slice answer = slice_skip(buf_slice(&is->sent), is->read);
             assert_int_equal(be32_get(answer.p), answer.n - 4);
             is->read = is->sent.n;
-            good = kown_login_step(&login, slice_skip(answer, 4), &out, &why);
+            good = ksasl_client_step(&login, slice_skip(answer, 4), &out, &why);
         }
         assert_int_equal(good, i == 0);
         assert_int_equal(krig_is_closed(r, c), i != 0);
         if (good) {
-            assert_int_equal(login.state, KOWN_LOGIN_DONE);
+            assert_int_equal(login.state, KSASL_CLIENT_DONE);
             assert_serves(r, c);
         }
-        kown_login_fini(&login);
+        ksasl_client_fini(&login);
         buf_fini(&out);
         buf_fini(&why);
     }

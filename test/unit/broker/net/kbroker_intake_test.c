@@ -28,7 +28,7 @@ static bool is_paused(const struct krig *r, uint32_t conn)
 static void produce(struct krig *r, uint32_t conn)
 {
     struct buf batch = {0}, frame = {0};
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     memset(value, 'v', SIZE);
     kbatch_begin(&m, &batch, 0, r->f->env.wall.ms);
     kbatch_put(&m, SLICE_NULL, slice_str(value), r->f->env.wall.ms);
@@ -70,7 +70,7 @@ static void test_pieces(void **state)
     krig_topic(r, "t", 1);
     uint32_t conn = krig_connect(r);
     struct buf batch = {0}, frame = {0};
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     memset(value, 'p', SIZE);
     kbatch_begin(&m, &batch, 0, r->f->env.wall.ms);
     kbatch_put(&m, SLICE_NULL, slice_str(value), r->f->env.wall.ms);
@@ -112,7 +112,7 @@ static void test_many_that_only_announce(void **state)
     for (int i = 0; i < SLOW; i++) {
         begin_request(r, krig_connect(r), 90 * MB, EARLY / 2);
     }
-    assert_int_equal(r->b->net.intake.pool.taken, 0);
+    assert_int_equal(r->b->net.receiver.pool.taken, 0);
     produce(r, conn);
     krig_free(&r);
 }
@@ -129,7 +129,7 @@ static void test_many_that_stop_early(void **state)
         begin_request(r, slow, 50 * MB, 2 * EARLY);
         assert_false(is_paused(r, slow));
     }
-    assert_in_range(r->b->net.intake.pool.taken, 50 * MB, 60 * MB);
+    assert_in_range(r->b->net.receiver.pool.taken, 50 * MB, 60 * MB);
     produce(r, conn);
     krig_free(&r);
 }
@@ -139,7 +139,7 @@ static void test_an_empty_pool(void **state)
     (void)state;
     struct krig *r = krig_new(properties);
     krig_topic(r, "t", 1);
-    struct kpool *pool = &r->b->net.intake.pool;
+    struct kpool *pool = &r->b->net.receiver.pool;
     pool->max = 2 * MB;
     uint32_t silent = krig_connect(r), slow = krig_connect(r), waiting = krig_connect(r);
     begin_request(r, silent, 50 * MB, MB);
@@ -173,7 +173,7 @@ static void test_strangers_have_their_own_pool(void **state)
         begin_request(r, last, 500000, 440000);
     }
     assert_true(is_paused(r, last));
-    assert_int_equal(r->b->net.intake.pool.taken, 0);
+    assert_int_equal(r->b->net.receiver.pool.taken, 0);
     produce(r, krig_connect(r));
     krig_free(&r);
 }

@@ -413,7 +413,7 @@ static void test_records_of_a_client_that_has_gone(void **state)
     krig_topic(r, "t", 1);
     r->f->ops.clock = slow_clock;
     struct buf batch = {0}, b = {0};
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     kbatch_begin(&m, &batch, 0, r->f->env.wall.ms);
     kbatch_put(&m, SLICE_NULL, SLICE_LIT("v"), r->f->env.wall.ms);
     kbatch_end(&m);

@@ -15,7 +15,7 @@
 static void set(struct krig *r, const char *path, const char *key, const char *value)
 {
     static int32_t version;
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_ENTITY);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_ENTITY);
     struct kcluster_topic *t = arena_zalloc(&n->mem, sizeof(*t));
     struct kcluster_setting *s = arena_zalloc(&n->mem, sizeof(*s));
     *s = (struct kcluster_setting){slice_str(key), slice_str(value)};

@@ -13,7 +13,7 @@
 
 enum { SEEDS = 150, STEPS = 2000 };
 
-static struct knet n;
+static struct kpnet n;
 
 static int below(int max)
 {
@@ -22,52 +22,52 @@ static int below(int max)
 
 static void act(void)
 {
-    int node = below(KNET_NODES), what = below(200);
+    int node = below(KPNET_NODES), what = below(200);
     if (what < 1) {
-        knet_crash(&n, node);
+        kpnet_crash(&n, node);
     } else if (what < 4) {
-        knet_start(&n, node);
+        kpnet_start(&n, node);
     } else if (what < 8) {
-        knet_control(&n);
+        kpnet_control(&n);
     } else if (what < 9) {
-        knet_move_leader(&n);
+        kpnet_move_leader(&n);
     } else if (what < 24) {
-        knet_assign(&n, node);
+        kpnet_assign(&n, node);
     } else if (what < 30) {
-        knet_tick(&n, below(KNET_LAG_MS));
+        kpnet_tick(&n, below(KPNET_LAG_MS));
     } else if (what < 70) {
-        knet_produce(&n, node);
+        kpnet_produce(&n, node);
     } else if (n.messages_n && what < 75) {
-        knet_lose(&n, below(n.messages_n));
+        kpnet_lose(&n, below(n.messages_n));
     } else if (n.messages_n) {
-        knet_deliver(&n, below(n.messages_n));
+        kpnet_deliver(&n, below(n.messages_n));
     }
 }
 
 static void heal(void)
 {
     for (int round = 0; round < 3000; round++) {
-        for (int i = 0; i < KNET_NODES; i++) {
-            knet_start(&n, i);
+        for (int i = 0; i < KPNET_NODES; i++) {
+            kpnet_start(&n, i);
         }
-        knet_control(&n);
-        for (int i = 0; i < KNET_NODES; i++) {
-            knet_assign(&n, i);
+        kpnet_control(&n);
+        for (int i = 0; i < KPNET_NODES; i++) {
+            kpnet_assign(&n, i);
         }
         for (int i = n.messages_n; i > 0; i--) {
-            knet_deliver(&n, 0);
+            kpnet_deliver(&n, 0);
         }
         if (round % 10 == 0) {
-            knet_tick(&n, 10);
+            kpnet_tick(&n, 10);
         }
     }
 }
 
 static void check_healed(void)
 {
-    const struct knet_node *leader = &n.nodes[n.is.leader];
-    for (int i = 0; i < KNET_NODES; i++) {
-        const struct knet_node *x = &n.nodes[i];
+    const struct kpnet_node *leader = &n.nodes[n.is.leader];
+    for (int i = 0; i < KPNET_NODES; i++) {
+        const struct kpnet_node *x = &n.nodes[i];
         assert_true(n.is.isr[i]);
         assert_int_equal(x->end, leader->end);
         assert_int_equal(x->core.high_watermark, leader->end);
@@ -79,18 +79,18 @@ static void run_seeds(int64_t min_insync, bool unclean)
 {
     uint32_t acks = 0, elections = 0, unclean_elections = 0;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        knet_init(&n, seed, min_insync, unclean);
+        kpnet_init(&n, seed, min_insync, unclean);
         for (int i = 0; i < STEPS; i++) {
             act();
-            knet_check(&n);
+            kpnet_check(&n);
         }
         heal();
         check_healed();
-        knet_check(&n);
+        kpnet_check(&n);
         acks += n.acks;
         elections += n.elections;
         unclean_elections += n.unclean_elections;
-        knet_fini(&n);
+        kpnet_fini(&n);
     }
     // The histories were worth it.
     assert_true(acks > 20 * SEEDS);

@@ -111,8 +111,8 @@ static void test_below_min_insync_nothing_is_committed(void **state)
     fetched(&r, SECOND, 10);
     assert_non_null(action(&r, KPART_PROPOSE));
     assert_int_equal(r.p.high_watermark, 0);
-    step(&r, (struct kpart_event){.type = KPART_ANSWERED,
-                                  .answered = {.epoch = 5, .accepted = true, .version = 8}});
+    step(&r, (struct kpart_event){.type = KPART_ISR_RESULT,
+                                  .isr_result = {.epoch = 5, .accepted = true, .version = 8}});
     assert_int_equal(r.p.version, 8);
     assert_int_equal(r.p.high_watermark, 10);
     end(&r);
@@ -124,7 +124,7 @@ static void test_a_removed_replica_holds_nothing_back(void **state)
     struct rig r;
     lead(&r, 2, 1);
     fetched(&r, THIRD, 0);
-    step(&r, (struct kpart_event){.type = KPART_ANSWERED, .answered = {.epoch = 5}});
+    step(&r, (struct kpart_event){.type = KPART_ISR_RESULT, .isr_result = {.epoch = 5}});
     append(&r, 10, 100, -1);
     fetched(&r, SECOND, 7);
     assert_int_equal(r.p.high_watermark, 0);
@@ -149,8 +149,8 @@ static void test_a_slow_follower_leaves(void **state)
     step(&r, (struct kpart_event){.type = KPART_TICK});
     assert_non_null(action(&r, KPART_PROPOSE));
     assert_int_equal(r.p.high_watermark, 0); // it counts until the controller agrees
-    step(&r, (struct kpart_event){.type = KPART_ANSWERED,
-                                  .answered = {.epoch = 5, .accepted = true, .version = 1}});
+    step(&r, (struct kpart_event){.type = KPART_ISR_RESULT,
+                                  .isr_result = {.epoch = 5, .accepted = true, .version = 1}});
     assert_int_equal(r.p.high_watermark, 10);
     end(&r);
 }

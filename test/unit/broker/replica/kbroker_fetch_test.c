@@ -65,7 +65,7 @@ static int check(struct krig *r, uint32_t conn, const char *topic, int64_t offse
         struct kin in = kin_of(b.records);
         struct krecord record;
         char head[40];
-        assert_true(kbatch_sum_is_right(&b));
+        assert_true(kbatch_crc_is_valid(&b));
         assert_int_equal(b.base_offset, offset + n);
         krecord_next(&in, &record);
         snprintf(head, sizeof(head), "%s %d ", topic, (int)b.base_offset);

@@ -24,7 +24,7 @@ static void tell_brokers(void)
     static const struct kcluster_endpoint other = {.listener = {(const uint8_t *)"PLAINTEXT", 9},
                                                    .host = {(const uint8_t *)"127.0.0.1", 9},
                                                    .port = OTHER_PORT};
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_BROKERS);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_BROKERS);
     struct kcluster_broker *all = arena_zalloc(&n->mem, 2 * sizeof(*all));
     kbroker_endpoints(r->b, &n->mem, &all[0]);
     all[1] = (struct kcluster_broker){.id = OTHER, .endpoints = &other, .endpoints_n = 1};
@@ -37,7 +37,7 @@ static void tell_brokers(void)
 static void tell_topic(const char *name, int32_t leader, int32_t replicas)
 {
     static const int32_t ids[] = {SELF, OTHER};
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_TOPIC);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_TOPIC);
     struct kcluster_topic *t = arena_zalloc(&n->mem, sizeof(*t));
     struct kcluster_partition *p = arena_zalloc(&n->mem, sizeof(*p));
     const int32_t *first = &ids[leader == OTHER];
@@ -82,7 +82,7 @@ static struct produce_request_partition make_part(int32_t partition, bool transa
                                                   int64_t producer_id, int32_t sequence)
 {
     struct buf batch = {0};
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     kbatch_begin(&m, &batch, transactional ? KBATCH_TRANSACTIONAL : 0, r->f->env.wall.ms);
     kbatch_set_producer(&m, producer_id, 0, sequence);
     kbatch_put(&m, SLICE_NULL, SLICE_LIT("value"), r->f->env.wall.ms);
@@ -337,7 +337,7 @@ static void test_the_second_batch_waits_for_the_halves_of_the_first(void **state
     (void)state;
     static const uint8_t value[600000];
     struct buf batch = {0};
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     krig_topic(r, "t", 1);
     kbatch_begin(&m, &batch, 0, r->f->env.wall.ms);
     kbatch_set_producer(&m, PRODUCER, 0, 0);

@@ -32,7 +32,7 @@ static struct {
 
 static void tell_brokers(int32_t id)
 {
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_BROKERS);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_BROKERS);
     struct kcluster_broker *all = arena_zalloc(&n->mem, MEMBERS * sizeof(*all));
     for (int32_t i = 1; i <= MEMBERS; i++) {
         kbroker_endpoints(w.r[i]->b, &n->mem, &all[i - 1]);
@@ -48,7 +48,7 @@ static void tell_brokers(int32_t id)
 static void tell_topic_created(int32_t id, uint8_t created)
 {
     static const int32_t replicas[] = {1, 2};
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_TOPIC);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_TOPIC);
     struct kcluster_topic *t = arena_zalloc(&n->mem, sizeof(*t));
     struct kcluster_partition *p = arena_zalloc(&n->mem, sizeof(*p));
     *p = w.is;
@@ -162,7 +162,7 @@ static void accept_proposal(int32_t leader, int32_t isr_n)
 static void put_produce(struct buf *frame, int16_t acks, const char *value, struct slice padding)
 {
     struct buf batch = {0};
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     kbatch_begin(&m, &batch, 0, 1);
     kbatch_put(&m, SLICE_NULL, slice_str(value), 1);
     kbatch_end(&m);
@@ -533,9 +533,9 @@ static void put_all(int32_t leader, const char *values)
 }
 
 // The latest ask of this type. All are dropped at the next accept_proposal().
-static const struct kcluster_ask *last_ask(int32_t id, enum kcluster_ask_type type)
+static const struct kcluster_change *last_ask(int32_t id, enum kcluster_change_type type)
 {
-    const struct kcluster_ask *last = NULL;
+    const struct kcluster_change *last = NULL;
     for (size_t i = 0; i < w.r[id]->asks_n; i++) {
         last = w.r[id]->asks[i]->type == type ? w.r[id]->asks[i] : last;
     }
@@ -545,7 +545,7 @@ static const struct kcluster_ask *last_ask(int32_t id, enum kcluster_ask_type ty
 static enum kflaw reported_flaw(int32_t id)
 {
     pass_ms(200);
-    const struct kcluster_ask *a = last_ask(id, KCLUSTER_CONDITIONS);
+    const struct kcluster_change *a = last_ask(id, KCLUSTER_CONDITIONS);
     return a && a->conditions_n ? a->conditions[0].flaw : KFLAW_NONE;
 }
 

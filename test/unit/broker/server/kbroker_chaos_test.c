@@ -77,7 +77,7 @@ static void send_request(struct world *w, struct client *c, struct asked what, i
 static void produce(struct world *w, struct client *c, int topic)
 {
     struct buf batch = {0};
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     char text[16], key[16];
     struct asked what = {KAPI_produce, topic, w->topics[topic].life, ++w->values};
     snprintf(text, sizeof(text), "%u", what.value);
@@ -181,7 +181,7 @@ static void change_topic(struct world *w, int topic)
 static void serve_asks(struct world *w)
 {
     while (w->r->asks_n) {
-        struct kcluster_ask *a = w->r->asks[0];
+        struct kcluster_change *a = w->r->asks[0];
         for (int i = 0; i < TOPICS; i++) {
             if (a->type == KCLUSTER_FORGET && slice_eq_str(a->topic.name, name_of(i)) &&
                 w->topics[i].deleting) {

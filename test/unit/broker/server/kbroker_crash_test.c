@@ -91,7 +91,7 @@ static void send_request(struct world *w, struct client *c, int16_t key, int16_t
 static void produce(struct world *w, struct producer *p)
 {
     struct buf batch = {0};
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     char text[24];
     snprintf(text, sizeof(text), "%d", p->id * RECORDS + p->sent);
     kbatch_begin(&m, &batch, 0, w->r->f->env.wall.ms);

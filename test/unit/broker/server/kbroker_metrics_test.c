@@ -57,16 +57,16 @@ static void test_metrics(void **state)
     krig_free(&r);
 }
 
-static void tell_number(struct krig *r, enum kcluster_news_type type, int64_t number)
+static void tell_number(struct krig *r, enum kcluster_update_type type, int64_t number)
 {
-    struct kcluster_news *n = kcluster_news_new(type);
+    struct kcluster_update *n = kcluster_update_new(type);
     n->number = number;
     krig_tell(r, n);
 }
 
 static void tell_partitions(struct krig *r, const struct kcluster_partition *all, int32_t n)
 {
-    struct kcluster_news *news = kcluster_news_new(KCLUSTER_TOPIC);
+    struct kcluster_update *news = kcluster_update_new(KCLUSTER_TOPIC);
     struct kcluster_topic *t = arena_zalloc(&news->mem, sizeof(*t));
     *t = (struct kcluster_topic){.name = SLICE_LIT("t"), .partitions = all, .partitions_n = n};
     news->topic = t;

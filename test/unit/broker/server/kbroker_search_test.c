@@ -47,7 +47,7 @@ struct world {
     struct kgenerate g;
     bool is_secured;
     uint32_t conns[USERS]; // 0: not connected
-    struct kcluster_ask **asks;
+    struct kcluster_change **asks;
     size_t asks_n, asks_cap;
     int64_t pause_ns; // the longest since the present request was sent
 };
@@ -95,14 +95,14 @@ static void run_round(struct world *w, const struct env_event *ev)
 
 // ---- the cluster, which stores what it is asked to store
 
-static void on_ask(void *ctx, struct kcluster_ask *a)
+static void on_ask(void *ctx, struct kcluster_change *a)
 {
     struct world *w = ctx;
-    mem_grow((void **)&w->asks, &w->asks_cap, w->asks_n + 1, sizeof(struct kcluster_ask *));
+    mem_grow((void **)&w->asks, &w->asks_cap, w->asks_n + 1, sizeof(struct kcluster_change *));
     w->asks[w->asks_n++] = a;
 }
 
-static void tell(struct world *w, struct kcluster_news *n)
+static void tell(struct world *w, struct kcluster_update *n)
 {
     n->job.env = &w->r->f->env;
     krig_step(w->r, (struct env_event){.type = ENV_JOB_DONE, .job = &n->job});
@@ -111,7 +111,7 @@ static void tell(struct world *w, struct kcluster_news *n)
 static void tell_foreign_topic(struct world *w, const char *name, int32_t partitions)
 {
     static const int32_t ids[] = {OTHER};
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_TOPIC);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_TOPIC);
     struct kcluster_topic *t = arena_zalloc(&n->mem, sizeof(*t));
     struct kcluster_partition *p = arena_alloc(&n->mem, (size_t)partitions * sizeof(*p));
     for (int32_t i = 0; i < partitions; i++) {
@@ -126,7 +126,7 @@ static void tell_foreign_topic(struct world *w, const char *name, int32_t partit
 }
 
 // The settings of entities are stored, so that extreme ones come back in responses.
-static void store(struct world *w, const struct kcluster_ask *a)
+static void store(struct world *w, const struct kcluster_change *a)
 {
     bool removes = a->removes_acls;
     for (int32_t i = 0; i < a->topic.settings_n; i++) {
@@ -145,14 +145,14 @@ static bool answer_asks(struct world *w)
     size_t i = 0;
     for (; i < w->asks_n; i++) {
         search_heap = &heap;
-        struct kcluster_news *n = kcluster_news_new(KCLUSTER_ANSWER);
-        n->ask = w->asks[i]->id;
+        struct kcluster_update *n = kcluster_update_new(KCLUSTER_RESULT);
+        n->change = w->asks[i]->id;
         n->job.env = &w->r->f->env;
         bool is_stored = w->asks[i]->type == KCLUSTER_CONFIGURE_ENTITY ||
                          w->asks[i]->type == KCLUSTER_PRODUCER_IDS;
         n->error = is_stored ? KERR_NONE : KERR_NOT_CONTROLLER;
         store(w, w->asks[i]);
-        kcluster_ask_free(&w->asks[i]);
+        kcluster_change_free(&w->asks[i]);
         if (i % TOGETHER) {
             tell(w, n);
         } else {
@@ -338,7 +338,7 @@ static void close_world(struct world *w)
     w->r->f->ops.clock = fake_ops.clock;
     krig_free(&w->r);
     while (w->asks_n) {
-        kcluster_ask_free(&w->asks[--w->asks_n]);
+        kcluster_change_free(&w->asks[--w->asks_n]);
     }
     mem_free((void *)w->asks);
     kgenerate_fini(&w->g);

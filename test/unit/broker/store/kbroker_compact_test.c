@@ -102,7 +102,7 @@ static void test_settings_at_run_time(void **state)
                                      .settings = &setting,
                                      .settings_n = 1,
                                      .settings_version = 1};
-    struct kcluster_news *n = kcluster_news_new(KCLUSTER_ENTITY);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_ENTITY);
     n->topic = &stored;
     krig_answer_ask(r, 0, 1);
     krig_tell(r, n);

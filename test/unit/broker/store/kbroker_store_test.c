@@ -22,7 +22,7 @@ static void run_without_syncs(struct krig *r)
     } while (krig_run_job(r, ENV_LANE_LOG));
 }
 
-static const struct kpartition *partition(const struct krig *r, const char *topic)
+static const struct kreplica *partition(const struct krig *r, const char *topic)
 {
     return ktopics_get(&r->b->meta.topics, slice_str(topic))->replicas[0];
 }
@@ -66,7 +66,7 @@ static void epochs_begin_and_logs_open(void **state)
     tell(r, "t39", (struct kcluster_topic){0});
     assert_int_equal(plog_state(partition(r, "t39")->log.plog).leader_epoch, r->leader_epoch);
     tell(r, "new", (struct kcluster_topic){0});
-    assert_int_equal(partition(r, "new")->state, KPARTITION_OPEN);
+    assert_int_equal(partition(r, "new")->state, KREPLICA_OPEN);
     krig_free(&r);
 }
 

@@ -387,12 +387,12 @@ static void test_damaged_log(void **state)
     struct buf key = {0};
     kout_i16(&key, 0);
     kout_str(&key, SLICE_LIT(ID));
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     size_t at = r.logs[part].n;
     kbatch_begin(&m, &r.logs[part], 0, r.wall.ms);
     kbatch_put(&m, buf_slice(&key), SLICE_LIT("odd"), r.wall.ms);
     kbatch_end(&m);
-    kbatch_place(r.logs[part].p + at, r.ends[part]++, 0);
+    kbatch_assign_offset(r.logs[part].p + at, r.ends[part]++, 0);
     buf_fini(&key);
     ktxn_rig_lead(&r, part, 1, 0);
     assert_int_equal(r.says, 1);

@@ -29,7 +29,7 @@ static void test_a_batch_of_kafka(void **state)
     assert_int_equal(b.base_sequence, 0);
     assert_int_equal(b.count, 1);
     assert_int_equal(kbatch_codec(&b), KBATCH_PLAIN);
-    assert_true(kbatch_sum_is_right(&b));
+    assert_true(kbatch_crc_is_valid(&b));
 
     struct kin records = kin_of(b.records);
     struct krecord r;
@@ -44,13 +44,13 @@ static void test_made_as_kafka_makes_it(void **state)
 {
     (void)state;
     struct buf made = {0};
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     int64_t then = 0x1a289cea667;
     kbatch_begin(&m, &made, 0, then);
     kbatch_set_producer(&m, 4711, 0, 0);
     kbatch_put(&m, SLICE_NULL, SLICE_LIT("i"), then);
     kbatch_end(&m);
-    kbatch_place(made.p, 3, 0);
+    kbatch_assign_offset(made.p, 3, 0);
     assert_int_equal(made.n, sizeof(stored));
     assert_memory_equal(made.p, stored, sizeof(stored));
     buf_fini(&made);
@@ -61,20 +61,20 @@ static void test_place_keeps_the_sum_and_stamp_renews_it(void **state)
     (void)state;
     uint8_t copy[sizeof(stored)];
     memcpy(copy, stored, sizeof(stored));
-    kbatch_place(copy, 77, 5);
+    kbatch_assign_offset(copy, 77, 5);
     struct slice in = slice_of(copy, sizeof(copy));
     struct kbatch b;
     assert_int_equal(kbatch_next(&in, &b), ERR_OK);
     assert_int_equal(b.base_offset, 77);
     assert_int_equal(b.leader_epoch, 5);
-    assert_true(kbatch_sum_is_right(&b));
+    assert_true(kbatch_crc_is_valid(&b));
 
     kbatch_stamp(copy, sizeof(copy), KBATCH_APPEND_TIME, 99);
     in = slice_of(copy, sizeof(copy));
     assert_int_equal(kbatch_next(&in, &b), ERR_OK);
     assert_int_equal(b.max_timestamp, 99);
     assert_true(b.attributes & KBATCH_APPEND_TIME);
-    assert_true(kbatch_sum_is_right(&b));
+    assert_true(kbatch_crc_is_valid(&b));
 }
 
 static void test_damage_is_seen(void **state)
@@ -92,7 +92,7 @@ static void test_damage_is_seen(void **state)
         copy[at] ^= 0x10;
         struct slice in = slice_of(copy, sizeof(copy));
         assert_int_equal(kbatch_next(&in, &b), ERR_OK);
-        assert_false(kbatch_sum_is_right(&b));
+        assert_false(kbatch_crc_is_valid(&b));
     }
     uint8_t copy[sizeof(stored)];
     memcpy(copy, stored, sizeof(stored));
@@ -122,14 +122,14 @@ static void test_a_header_without_its_records(void **state)
     assert_int_equal(b.base_offset, 7);
     assert_int_equal(b.max_timestamp, 500);
     assert_int_equal(b.bytes.n, sizeof(old));
-    assert_true(kbatch_sum_is_right(&b));
+    assert_true(kbatch_crc_is_valid(&b));
 }
 
 static void test_records_with_keys_and_nulls(void **state)
 {
     (void)state;
     struct buf made = {0};
-    struct kbatch_maker m;
+    struct kbatch_builder m;
     kbatch_begin(&m, &made, 0, 1000);
     kbatch_put(&m, SLICE_LIT("a"), SLICE_NULL, 1000);
     kbatch_put(&m, SLICE_LIT("b"), SLICE_LIT(""), 1500);
