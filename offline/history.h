@@ -33,7 +33,7 @@ static inline bool history_follows(int64_t last, int64_t next)
 }
 
 // A restored state has a zxid that no transaction has: `reeve restore` gives it the first of an
-// epoch, and the admin server one of the last (node/node_restore.c).
+// epoch, and the admin server one of the last (node/restorer.c).
 static inline bool history_is_restored(int64_t zxid)
 {
     return (uint32_t)zxid == 0 || (uint32_t)zxid >= 0xfffffff0;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "node/node_restore.h"
+#include "node/restorer.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "node/node_handover.h"
+#include "node/handover.h"
 
 #include <string.h>
 

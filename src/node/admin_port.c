@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "node/node_admin.h"
+#include "node/admin_port.h"
 
 #include "base/mem.h"
 #include "config/address.h"
