@@ -2,7 +2,7 @@
 //
 // The interface that the shell's commands are written against.
 //
-// A command is a row of commands.def and a function in a file cmd_*.c. It runs on the main thread.
+// A command is a row of commands.def and a function in the folder cmd/. It runs on the main thread.
 // The client library calls back on its own thread, and messages.h carries the results over, so
 // commands, printing and the line editor need no locks. While a command waits in cli_call() or
 // cli_turn(), watch events are printed, and Ctrl-C ends the wait.

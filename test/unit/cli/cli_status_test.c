@@ -13,8 +13,8 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "cli/cmd_status_facts.h"
-#include "cli/cmd_top_rates.h"
+#include "cli/cmd/status_facts.h"
+#include "cli/cmd/top_rates.h"
 #include "cli/words4.h"
 
 static bool is(double a, double b)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "cli/cmd_status_facts.h"
+#include "cli/cmd/status_facts.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Shared by the two parts of `import`: cmd_import.c reads the file and decides what happens to each
+// Shared by the two parts of `import`: import.c reads the file and decides what happens to each
 // node, and import_write.c writes the nodes in groups.
 #pragma once
 

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "cli/cmd_top_rates.h"
+#include "cli/cmd/top_rates.h"
 #include "cli/signals.h"
 #include "cli/table.h"
 

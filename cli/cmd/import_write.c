@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cli/batch.h"
-#include "cli/import.h"
+#include "cli/cmd/import.h"
 
 enum { ROUNDS = 5 };
 

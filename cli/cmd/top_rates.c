@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "cli/cmd_top_rates.h"
+#include "cli/cmd/top_rates.h"
 
 #include <stdlib.h>
 #include <string.h>

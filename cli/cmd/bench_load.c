@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "cli/cmd_bench_load.h"
+#include "cli/cmd/bench_load.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/cmd/import.h"
 #include "cli/decode.h"
-#include "cli/import.h"
 #include "cli/kinds.h"
 #include "cli/parents.h"
 

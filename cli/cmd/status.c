@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "cli/cli.h"
-#include "cli/cmd_status_ensemble.h"
+#include "cli/cmd/status_ensemble.h"
 #include "cli/table.h"
 
 static const struct table_column columns[] = {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "cli/cmd_status_ensemble.h"
+#include "cli/cmd/status_ensemble.h"
 
 #include <stdio.h>
 #include <stdlib.h>

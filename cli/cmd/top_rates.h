@@ -4,7 +4,7 @@
 // between. Pure.
 #pragma once
 
-#include "cli/cmd_status_ensemble.h"
+#include "cli/cmd/status_ensemble.h"
 
 // A connection at one moment, and its rates since the previous moment.
 struct top_conn {

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "cli/cli.h"
-#include "cli/cmd_bench_load.h"
+#include "cli/cmd/bench_load.h"
 
 enum { PART_MAX = 200, WARMUP_MS = 300, CLIENTS_MAX = 1000, DEPTH_MAX = 10000, KEYS_MAX = 100000 };
 

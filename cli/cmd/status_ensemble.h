@@ -6,7 +6,7 @@
 // down does not delay the others.
 #pragma once
 
-#include "cli/cmd_status_facts.h"
+#include "cli/cmd/status_facts.h"
 #include "cli/words4.h"
 
 struct cli;
