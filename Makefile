@@ -75,7 +75,7 @@ TESTS     := $(basename $(shell find test/unit test/golden -name '*_test.c' 2>/d
 TEST_BINS := $(addprefix $(BUILD)/san/,$(TESTS))
 EXAMPLES  := $(patsubst examples/%.c,$(BUILD)/examples/%,$(wildcard examples/*.c))
 
-VERSION := $(shell sed -n '/REEVE_VERSION/s/.*"\(.*\)"/\1/p' include/reeve/reeve.h)
+VERSION := $(shell sed -n '/REEVE_VERSION/s/.*"\(.*\)"/\1/p' include/reeve/release.h)
 SONAME  := libreeve.so.0
 LIBS_OF_REEVE := $(BUILD)/libreeve.a $(BUILD)/libreeve.so
 
@@ -411,7 +411,7 @@ uninstall: ## take away what install put there
 deb: all ## Debian packages in build/deb
 	@tools/setup.sh deb
 	@v=$$(dpkg-parsechangelog -SVersion) && [ "$${v%-*}" = $(VERSION) ] || \
-	    { echo "debian/changelog is about $$v, include/reeve/reeve.h about $(VERSION)"; exit 1; }
+	    { echo "debian/changelog is about $$v, include/reeve/release.h about $(VERSION)"; exit 1; }
 	$(Q)rm -rf $(BUILD)/deb && mkdir -p $(BUILD)/deb/tree && cp -a debian $(BUILD)/deb/tree
 	$(Q)cd $(BUILD)/deb/tree && TOP='$(CURDIR)' DEBS='$(abspath $(BUILD))/deb' debian/rules binary
 	@ls $(BUILD)/deb/*.deb

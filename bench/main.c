@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "bare.h"
+#include "reeve/release.h"
 #include "run.h"
 
 enum {
@@ -55,6 +56,7 @@ static const char usage[] =
     "  --keep               leaves the nodes\n"
     "  --session-timeout MS asked from the server (30000)\n"
     "  --json               prints one JSON object\n"
+    "  --version\n"
     "  --help\n"
     "\n"
     "All nodes lie under /reeve-bench-<16 hex>, which is removed at the end.\n";
@@ -134,6 +136,7 @@ enum letter {
     O_KEEP,
     O_TIMEOUT,
     O_JSON,
+    O_VERSION,
     O_HELP,
 };
 
@@ -162,6 +165,7 @@ static const struct option long_options[] = {
     {"keep", no_argument, NULL, O_KEEP},
     {"session-timeout", required_argument, NULL, O_TIMEOUT},
     {"json", no_argument, NULL, O_JSON},
+    {"version", no_argument, NULL, O_VERSION},
     {"help", no_argument, NULL, O_HELP},
     {NULL, 0, NULL, 0},
 };
@@ -288,6 +292,10 @@ static void parse(struct options *o, int argc, char **argv)
 {
     int letter;
     while ((letter = getopt_long(argc, argv, "", long_options, NULL)) != -1) {
+        if (letter == O_VERSION) {
+            puts("reeve-bench " REEVE_VERSION);
+            exit(0);
+        }
         if (letter == O_HELP) {
             fputs(usage, stdout);
             exit(0);

@@ -70,6 +70,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "reeve/release.h"
+
 #ifdef __cplusplus
 extern "C" {
 #endif
@@ -80,8 +82,7 @@ extern "C" {
 #    define REEVE_API
 #endif
 
-#define REEVE_VERSION "0.1.0"
-// The version of the library at run time, which may be newer than that of the header.
+// The version of the library at run time, which may be newer than the header's REEVE_VERSION.
 REEVE_API const char *reeve_version(void);
 
 struct reeve;

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What this program is called. Clients parse the number in front (kazoo asks for the features of a
-// server by it), so that is the protocol's version; ours follows.
+// The version that a server reports. Clients parse the first number (kazoo derives the server's
+// features from it), so that is ZooKeeper's version, and Reeve's follows. Tools also expect "built
+// on". It gives the date of the release, which keeps builds reproducible.
 #pragma once
 
-#define REEVE_VERSION      "0.1.0"
+#include "reeve/release.h"
+
 #define REEVE_ZK_VERSION   "3.9.5-reeve-" REEVE_VERSION
-#define REEVE_VERSION_LINE REEVE_ZK_VERSION ", built on 2026-11-21 00:00 UTC"
+#define REEVE_VERSION_LINE REEVE_ZK_VERSION ", built on " REEVE_RELEASE_DATE " 00:00 UTC"

@@ -33,10 +33,12 @@ def cfg(tmp_path):
     return write
 
 
-def test_version():
-    code, out, _ = run("--version")
-    assert code == 0
-    assert re.search(r"\d+\.\d+", out)
+@pytest.mark.parametrize("name", ["reeved", "reeve", "reeve-broker", "reeve-bench"])
+def test_every_program_has_the_version_of_the_packages(name):
+    with open(os.path.join(harness.REPO, "debian", "changelog"), encoding="utf-8") as file:
+        version = re.match(r"reeve \((.+)-\d+\)", file.readline()).group(1)
+    program = os.path.join(os.path.dirname(harness.REEVE_BIN), name)
+    assert subprocess.check_output([program, "--version"], text=True).split()[:2] == [name, version]
 
 
 def test_help_names_every_option():
