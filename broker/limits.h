@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Every limit of reeve-broker that a client or an operator can reach and that is not a setting,
+// Every limit of reeve-broker that a client can reach and that is not a setting,
 // with its reason. Settings are in config/settings.def. docs/broker/limits.md has a row for each.
 #pragma once
 
@@ -88,7 +88,7 @@ enum {
 
 enum {
     // Of the limit of open files, partitions leave this many to the broker itself and to
-    // connections. See server/open_files.h.
+    // connections. See base/open_files.h.
     KLIMIT_OWN_FILES = 64,
     KLIMIT_CONNS_MIN = 32,
 };

@@ -69,7 +69,7 @@ void knames_del(struct knames *t, struct kname *x)
         hole = next(t, hole);
     }
     t->n--;
-    // Whatever is found from its home on may not have a free slot before it.
+    // A search stops at the first free slot, so none may lie between an entry and its home slot.
     for (size_t i = next(t, hole); t->slots[i]; i = next(t, i)) {
         size_t from_home = (i - home(t, t->slots[i])) & (t->slots_n - 1);
         if (from_home >= ((i - hole) & (t->slots_n - 1))) {

@@ -23,11 +23,11 @@ struct knames {
 int kname_compare(struct slice a, struct slice b); // as strcmp()
 
 void knames_init(struct knames *t, uint64_t seed);
-void knames_fini(struct knames *t);                                  // not what is in it
-void knames_put(struct knames *t, struct kname *x);                  // no other may have its name
-void knames_del(struct knames *t, struct kname *x);                  // it must be there
+void knames_fini(struct knames *t);                                  // does not free the entries
+void knames_put(struct knames *t, struct kname *x);                  // the name must be new
+void knames_del(struct knames *t, struct kname *x);                  // x must be in the table
 struct kname *knames_get(const struct knames *t, struct slice name); // NULL: none
-// All of them, in no order: *i begins at 0. NULL: the end. Nothing may be put or deleted meanwhile.
+// Iterates in no order; *i begins at 0. NULL: the end. Nothing may be put or deleted meanwhile.
 struct kname *knames_next(const struct knames *t, size_t *i);
-// All of them, sorted by name, in memory of the arena.
+// All entries, sorted by name, in memory of the arena.
 struct kname **knames_sorted(const struct knames *t, struct arena *a);

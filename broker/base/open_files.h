@@ -22,8 +22,8 @@ struct kopen_files {
 
 // How many logs a broker opens if it may have files_max open files.
 int64_t kopen_files_logs_max(int64_t files_max);
-// Up to how many partitions it creates for clients while it has so many connections. These are
-// fewer, so that there is room for the internal topics, and for those from other brokers.
+// Up to how many partitions a broker creates for clients while it has `conns` connections. That is
+// fewer than the logs, to leave room for the internal topics and for topics from other brokers.
 int64_t kopen_files_partitions_max(int64_t files_max, size_t conns);
-// How many connections it accepts while it has so many partitions.
+// How many connections a broker with this number of partitions accepts.
 int64_t kopen_files_conns_max(int64_t files_max, int64_t partitions);

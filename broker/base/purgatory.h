@@ -9,7 +9,7 @@
 #include "broker/base/loop.h"
 
 struct kdelayed {
-    bool (*is_complete)(void *owner); // it may also continue the operation
+    bool (*is_complete)(void *owner); // may also do the next part of the work
     void (*done)(void *owner);        // also after the timeout, and when the broker stops
     void *owner;
 
@@ -24,9 +24,9 @@ struct kpurgatory {
 };
 
 void kpurgatory_init(struct kpurgatory *p, struct kloop *loop);
-// Completes those whose condition holds, or all of them if the loop is closing.
+// Completes the operations whose condition holds, or all if the loop is closing.
 void kpurgatory_check(struct kpurgatory *p);
 
-// timeout_ms -1: none. False: it need not wait, or the loop is closing; `done` is not called then.
+// timeout_ms -1: none. False: the condition holds or the loop is closing, and `done` is not called.
 must_check bool kdelayed_begin(struct kpurgatory *p, struct kdelayed *d, int64_t timeout_ms);
 void kdelayed_complete(struct kdelayed *d); // ends the wait early, and calls `done`

@@ -7,10 +7,10 @@
 #include "broker/base/names.h"
 
 struct kaccount {
-    struct kname name; // first: whom it is for
+    struct kname name; // first; identifies the owner of the account
     double rate;       // per second
     double owed;
-    struct mono at; // when that was so
+    struct mono at; // when `owed` was last updated
 };
 
 // Both take NULL for a client without a quota.

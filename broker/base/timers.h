@@ -24,9 +24,9 @@ struct ktimers {
 };
 
 void ktimers_fini(struct ktimers *t);
-void ktimers_set(struct ktimers *t, struct ktimer *x, struct mono at); // also when it is set
-void ktimers_clear(struct ktimers *t, struct ktimer *x);               // also when it is not
-// Takes out one whose time has come, the earliest first; NULL: none.
+void ktimers_set(struct ktimers *t, struct ktimer *x, struct mono at); // x may be set already
+void ktimers_clear(struct ktimers *t, struct ktimer *x);               // x need not be set
+// Removes and returns the earliest timer that is due. NULL: there is none.
 struct ktimer *ktimers_due(struct ktimers *t, struct mono now);
 // The next deadline. False: there is none.
 bool ktimers_next(const struct ktimers *t, struct mono *at);

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/server/broker.h"
+
 #include "base/log_rate.h"
 #include "base/mem.h"
 #include "broker/admin/to_brokers.h"
 #include "broker/server/parts.h"
 
 enum {
-    RESIGN_MS = 5000,   // for the others to take over
+    RESIGN_MS = 5000,   // for other brokers to take over the partitions
     LOG_TICK_MS = 10000 // between two summaries of suppressed log lines
 };
 
@@ -146,8 +148,8 @@ void kbroker_endpoints(const struct kbroker *b, struct arena *mem, struct kclust
 bool kbroker_has_joined(const struct kbroker *b)
 {
     size_t at = 0;
-    for (struct kname *x; (x = knames_next(&b->meta.topics.table, &at));) {
-        const struct kcluster_topic *t = ((struct ktopic *)x)->image;
+    for (const struct ktopic *topic; (topic = ktopics_next(&b->meta.topics, &at));) {
+        const struct kcluster_topic *t = topic->image;
         for (int32_t i = 0; i < t->partitions_n && !t->deleting; i++) {
             const struct kcluster_partition *p = &t->partitions[i];
             if (p->before_crash && kcluster_ids_have(p->isr, p->isr_n, b->meta.self.id)) {
@@ -175,8 +177,8 @@ static void stop(void *owner)
     }
 }
 
-// In a cluster others first take over what is led here, so that clients have to wait for nothing. A
-// second signal stops at once.
+// In a cluster, other brokers first take over the partitions that are led here, so that clients do
+// not have to wait. A second signal stops at once.
 static void resign(struct kbroker *b)
 {
     bool others = b->meta.ready && b->meta.brokers->brokers_n > 1;
@@ -190,8 +192,8 @@ static void resign(struct kbroker *b)
     kloop_after(&b->loop, &b->resign, RESIGN_MS);
 }
 
-// The next step of a stop, when the one before is done.
-static void go_on_stopping(struct kbroker *b)
+// Begins the next phase of a stop if the present one is complete.
+static void continue_stop(struct kbroker *b)
 {
     if (b->loop.phase == KPHASE_RESIGNING && kto_controller_has_left(&b->replicas)) {
         stop(b);
@@ -218,7 +220,7 @@ bool kbroker_stopped(const struct kbroker *b, bool *failed)
            kerberos_is_idle(&b->auth.gssapi.talks);
 }
 
-// ---- news of the cluster
+// ---- updates of the cluster
 
 // Passes what has changed to each part.
 static void on_metadata(struct kbroker *b, struct kcluster_update *n)
@@ -240,7 +242,7 @@ static void on_metadata(struct kbroker *b, struct kcluster_update *n)
     kmetadata_delta_fini(&d);
 }
 
-static void on_news(struct kbroker *b, struct kcluster_update *n)
+static void on_update(struct kbroker *b, struct kcluster_update *n)
 {
     switch (n->type) {
     case KCLUSTER_BROKERS:
@@ -285,16 +287,15 @@ static void on_accept(struct kbroker *b, const struct env_event *ev)
 
 static void on_timer(struct kbroker *b)
 {
-    struct ktimer *t;
-    while ((t = ktimers_due(&b->loop.timers, b->env->now))) {
+    for (struct ktimer *t; (t = ktimers_due(&b->loop.timers, b->env->now));) {
         if (t->fire) {
             t->fire(t->owner);
         }
     }
 }
 
-// Whether it is about a connection that this broker has made.
-static bool is_of_brokers(struct kbroker *b, const struct env_event *ev)
+// False: the event is not about a connection that this broker has made.
+static bool deliver_to_peers(struct kbroker *b, const struct env_event *ev)
 {
     return kfetchers_on_event(&b->replicas, ev) || kpeers_on_event(&b->peers, ev);
 }
@@ -303,7 +304,7 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
 {
     b->log_rate.now = ev->now;
     bool of_conn = ev->type == ENV_DATA || ev->type == ENV_DRAINED || ev->type == ENV_CLOSED;
-    if (kmetrics_on_event(b, ev) || (of_conn && is_of_brokers(b, ev))) {
+    if (kmetrics_on_event(b, ev) || (of_conn && deliver_to_peers(b, ev))) {
         return;
     }
     switch (ev->type) {
@@ -324,7 +325,7 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
         break;
     case ENV_JOB_DONE:
         if (!kstore_on_job(&b->store, ev->job) && !kgssapi_on_job(&b->auth, ev->job)) {
-            on_news(b, kcluster_update_of(ev->job));
+            on_update(b, kcluster_update_of(ev->job));
         }
         break;
     case ENV_STOP:
@@ -332,7 +333,7 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
         break;
     case ENV_DIALED:
     case ENV_DIAL_FAILED:
-        must(is_of_brokers(b, ev));
+        must(deliver_to_peers(b, ev));
         break;
     case ENV_LOOKED_UP:
         kadmission_on_looked_up(&b->net, ev);
@@ -353,7 +354,7 @@ void kbroker_turn(struct kbroker *b)
     } while (kfetches_are_due(&b->replicas));
     kreplicas_end_round(&b->replicas);
     kpeers_run(&b->peers);
-    go_on_stopping(b);
+    continue_stop(b);
     kstore_turn(&b->store);
     struct mono at;
     if (ktimers_next(&b->loop.timers, &at)) {

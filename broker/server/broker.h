@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct kbroker: a Kafka broker without an operating system and without the coordination service.
-// It gets the events of env and the news of the cluster, and answers through env and kcluster_port.
-// Everything but the jobs of store.c runs on the core thread.
+// It gets the events of env and the updates of the cluster, and acts through env and kcluster_port.
+// Everything but the jobs of broker/store and of Kerberos runs on one thread.
 //
-// It listens from the start, so that a taken port is noticed at once, and reads requests from the
-// moment on that the cluster's news KCLUSTER_READY has come.
+// The broker listens from the start, so that a port in use is noticed at once. It reads requests
+// only after the update KCLUSTER_READY.
 #pragma once
 
 #include "broker/base/update.h"
@@ -29,15 +29,15 @@ must_check enum err kbroker_new(struct env *env, const struct kbroker_parts *par
                                 struct kbroker **b);
 void kbroker_free(struct kbroker **b);
 
-// The endpoints that clients are told, with the ports that were bound; the host of a listener
-// without one is self.host_name.
+// The advertised endpoints, with the ports that were bound. A listener without a host gets
+// self.host_name.
 void kbroker_endpoints(const struct kbroker *b, struct arena *mem, struct kcluster_broker *to);
 
 void kbroker_step(struct kbroker *b, const struct env_event *ev);
-// After each batch of events: handles the requests that have come, and sends the answers.
+// After each batch of events: handles the requests that have arrived, and sends the responses.
 void kbroker_turn(struct kbroker *b);
-// Whether it has become a member of the cluster, and no partition still counts it as in sync by a
-// state from before its crash.
+// Whether the broker is a member of the cluster, and is in no ISR that was written before its
+// crash.
 bool kbroker_has_joined(const struct kbroker *b);
 // True when a stop has been carried out. failed: it stopped because it could not go on.
 bool kbroker_stopped(const struct kbroker *b, bool *failed);

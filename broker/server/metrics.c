@@ -18,7 +18,7 @@ void kmetrics_on_session(struct kbroker *b, enum kcluster_session state)
 
 // ---- HTTP
 
-// NULL: it is ready.
+// NULL: the broker is ready.
 static const char *why_not_ready(const struct kbroker *b)
 {
     if (!b->meta.ready) {
@@ -32,7 +32,7 @@ static const char *why_not_ready(const struct kbroker *b)
     return b->store.space.full_n ? "the disk is full" : "the disk has failed";
 }
 
-static void answer(struct kbroker *b, const struct http_request *r)
+static void respond(struct kbroker *b, const struct http_request *r)
 {
     struct buf body = {0};
     struct http_answer a = {.status = 200, .type = "text/plain; version=0.0.4; charset=utf-8"};
@@ -56,10 +56,10 @@ static void answer(struct kbroker *b, const struct http_request *r)
     buf_fini(&body);
 }
 
-static void answer_requests(struct kbroker *b)
+static void serve_requests(struct kbroker *b)
 {
     for (struct http_request r; http_next(b->metrics.http, &r);) {
-        answer(b, &r);
+        respond(b, &r);
     }
 }
 
@@ -72,7 +72,7 @@ bool kmetrics_on_event(struct kbroker *b, const struct env_event *ev)
         return false;
     }
     http_on_env(h, ev);
-    answer_requests(b);
+    serve_requests(b);
     return true;
 }
 
@@ -82,7 +82,7 @@ static void on_timer(void *owner)
 {
     struct kbroker *b = owner;
     http_on_tick(b->metrics.http);
-    answer_requests(b);
+    serve_requests(b);
     kloop_after(&b->loop, &b->metrics.timer, TICK_MS);
 }
 

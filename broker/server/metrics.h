@@ -7,7 +7,6 @@
 // Without that setting nothing is counted.
 #pragma once
 
-#include "base/histogram.h"
 #include "broker/base/timers.h"
 #include "broker/base/update.h"
 #include "http/http.h"
@@ -21,13 +20,13 @@ struct kmetrics {
     int64_t disconnects, expirations;
 };
 
-// A port that is taken is a warning.
+// If the port is in use, the broker logs a warning and runs without metrics.
 void kmetrics_open(struct kbroker *b);
 void kmetrics_close(struct kbroker *b);
 bool kmetrics_are_closed(const struct kbroker *b);
 void kmetrics_fini(struct kbroker *b);
 
-bool kmetrics_on_event(struct kbroker *b, const struct env_event *ev); // false: it is not for this
+bool kmetrics_on_event(struct kbroker *b, const struct env_event *ev); // false: not about metrics
 
 void kmetrics_on_session(struct kbroker *b, enum kcluster_session state);
 

@@ -5,7 +5,6 @@
 #include "broker/metadata/brokers.h"
 #include "broker/server/parts.h"
 
-// While metrics are written.
 struct page {
     struct prom prom;
     struct ktopic **topics;
