@@ -30,8 +30,9 @@
     }
 
 const struct kroute kroutes[] = {
-#define ROUTE(name, first, last, ...) \
-    {KAPI_##name, first, last, kserve_##name, (const struct kaccess_rule[]){__VA_ARGS__, {0}}},
+#define ROUTE(name, first, last, ...)         \
+    {KAPI_##name, first, last, kserve_##name, \
+     .rules = (const struct kaccess_rule[]){__VA_ARGS__, {0}}},
 #include "broker/api/routes.def"
 #undef ROUTE
 };

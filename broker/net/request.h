@@ -60,6 +60,7 @@ enum krule_kind {
     KRULE_GROUP,
     KRULE_TXN,
     KRULE_EACH,
+    KRULE_ALL,
     KRULE_CONFIGS
 };
 
@@ -70,6 +71,8 @@ struct kaccess_rule {
     const char *request_list, *response_list;
 };
 
+enum kaccess { KACCESS_BY_RULES, KACCESS_GRANTED, KACCESS_DENIED };
+
 // A kind of request that is served, and its versions: a row of routes.def.
 struct kroute {
     int16_t key, first, last;
@@ -77,6 +80,12 @@ struct kroute {
     // later.
     void (*serve)(struct khandlers *h, struct krequest *r);
     const struct kaccess_rule *rules; // up to KRULE_END
+    // Optional. The lists in the two messages, if the request is served in parts (split.h).
+    const char *split_request_list, *split_response_list;
+    // Optional. Runs before the rules, and may decide in their place (authorize.h).
+    enum kaccess (*precheck)(struct krequest *r);
+    // Optional. Removes from a response what the client is not authorized to see.
+    void (*filter)(struct krequest *r, void *response);
 };
 
 // Takes a whole frame without its length, reads its header and finds its route. NULL: the
