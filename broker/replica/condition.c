@@ -6,9 +6,7 @@
 #include "broker/log/salvage.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
-#include "broker/metadata/metadata.h"
 #include "broker/replica/manager.h"
-#include "broker/replica/replica.h"
 
 enum {
     REPORT_PAUSE_MS = 20, // changes of that time share a report, which lists all replicas
@@ -41,15 +39,14 @@ static void on_chore(struct ktask *task)
     mem_free(task);
 }
 
-static void begin_chore(struct kreplicas *rm, struct kreplica *p,
-                        void (*run)(struct kstore *s, struct ktask *task))
+static void begin_chore(struct kreplica *p, void (*run)(struct kstore *s, struct ktask *task))
 {
     struct chore *c = mem_zalloc(sizeof(*c));
     c->task = (struct ktask){
         .op = KTASK_RUN, .work = &c->work, .work_n = 1, .run = run, .done = on_chore};
     c->work.log = &p->log;
     c->damaged = p->condition.repaired_at;
-    kstore_put(rm->store, &c->task);
+    kstore_put(p->rm->store, &c->task);
 }
 
 static void unmark(struct kstore *s, struct ktask *task)
@@ -66,11 +63,11 @@ static void drop_salvage(struct kstore *s, struct ktask *task)
 
 // ---- incomplete replicas
 
-bool kcondition_is_relied_on(const struct kreplicas *rm, const struct kreplica *p)
+bool kcondition_is_relied_on(const struct kreplica *p)
 {
     bool had_log = (p->log.state.segments && !p->removed) ||
                    p->topic->image->partitions[p->index].before_start;
-    return had_log && is_in_isr(rm, known(p));
+    return had_log && is_in_isr(p->rm, known(p));
 }
 
 static bool is_only_replica(const struct kreplicas *rm, const struct kcluster_partition *is)
@@ -78,16 +75,16 @@ static bool is_only_replica(const struct kreplicas *rm, const struct kcluster_pa
     return is->isr_n == 1 && is->replicas_n == 1 && is->replicas[0] == rm->self;
 }
 
-void kcondition_on_opened(struct kreplicas *rm, struct kreplica *p, bool is_incomplete)
+void kcondition_on_opened(struct kreplica *p, bool is_incomplete)
 {
     const struct kcluster_partition *is = known(p);
     p->condition.is_incomplete = is && is_incomplete;
     p->condition.incomplete_in = is ? is->leader_epoch : -1;
-    if (!is_incomplete || !is_in_isr(rm, is) || is_only_replica(rm, is)) {
+    if (!is_incomplete || !is_in_isr(p->rm, is) || is_only_replica(p->rm, is)) {
         return;
     }
     struct slice topic = p->topic->image->name;
-    log_some(&rm->env->log, LOG_WARN, LOG_MANY, 0,
+    log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
              "%.*s-%d: the log is missing, cut short or an old copy, so this replica does not "
              "lead. If the partition has no leader, start all of its replicas. If one is lost for "
              "good, run kafka-leader-election.sh --election-type unclean --topic %.*s "
@@ -96,40 +93,38 @@ void kcondition_on_opened(struct kreplicas *rm, struct kreplica *p, bool is_inco
 }
 
 // Whether an incomplete replica is to lead all the same. Kafka's controller forces nobody.
-static bool has_to_lead(const struct kreplicas *rm, const struct kreplica *p,
-                        const struct kcluster_partition *is)
+static bool has_to_lead(const struct kreplica *p, const struct kcluster_partition *is)
 {
     bool is_forced = is->forced && is->leader_epoch > p->condition.incomplete_in;
     bool is_unclean = is->isr_n == 1 && p->topic->conf.unclean_election &&
-                      kbrokers_have_kafka_controller(rm->meta);
-    return is->leader == rm->self && (is_forced || is_unclean || is_only_replica(rm, is));
+                      kbrokers_have_kafka_controller(p->rm->meta);
+    return is->leader == p->rm->self && (is_forced || is_unclean || is_only_replica(p->rm, is));
 }
 
-void kcondition_on_decision(struct kreplicas *rm, struct kreplica *p,
-                            const struct kcluster_partition *is)
+void kcondition_on_decision(struct kreplica *p, const struct kcluster_partition *is)
 {
     struct kcondition *c = &p->condition;
-    if (c->is_incomplete && (!is_in_isr(rm, is) || has_to_lead(rm, p, is))) {
-        if (is->leader == rm->self) {
-            log_some(&rm->env->log, LOG_WARN, LOG_MANY, 0,
+    if (c->is_incomplete && (!is_in_isr(p->rm, is) || has_to_lead(p, is))) {
+        if (is->leader == p->rm->self) {
+            log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
                      "%.*s-%d: this replica may have lost records, and leads because no other "
                      "has more; its log ends at offset %lld",
                      SLICE_ARG(p->topic->image->name), p->index, (long long)p->log.state.end);
         }
         c->is_incomplete = false;
-        begin_chore(rm, p, unmark);
+        begin_chore(p, unmark);
     }
-    if (c->drops_salvage && is_in_isr(rm, is)) {
-        log_info(&rm->env->log, "%.*s-%d is repaired", SLICE_ARG(p->topic->image->name), p->index);
+    if (c->drops_salvage && is_in_isr(p->rm, is)) {
+        log_info(&p->rm->env->log, "%.*s-%d is repaired", SLICE_ARG(p->topic->image->name),
+                 p->index);
         c->drops_salvage = c->was_repaired = false;
-        begin_chore(rm, p, drop_salvage);
+        begin_chore(p, drop_salvage);
     }
 }
 
-int32_t kcondition_leader(const struct kreplicas *rm, const struct kreplica *p,
-                          const struct kcluster_partition *is)
+int32_t kcondition_leader(const struct kreplica *p, const struct kcluster_partition *is)
 {
-    bool rests = rm->store->dirs_full[p->log.dir] && !is_in_isr(rm, is);
+    bool rests = p->rm->store->dirs_full[p->log.dir] && !is_in_isr(p->rm, is);
     return p->condition.is_incomplete || rests ? -1 : is->leader;
 }
 
@@ -137,7 +132,7 @@ int32_t kcondition_leader(const struct kreplicas *rm, const struct kreplica *p,
 
 // The damage is remembered here because a log that is opened again may not find it by itself. If a
 // repair has brought the same gap again, the other replicas have it, too.
-void kcondition_on_log(struct kreplicas *rm, struct kreplica *p)
+void kcondition_on_log(struct kreplica *p)
 {
     struct kcondition *c = &p->condition;
     bool was_damaged = c->is_damaged;
@@ -148,20 +143,19 @@ void kcondition_on_log(struct kreplicas *rm, struct kreplica *p)
         c->is_damaged = false;
     }
     if (c->is_damaged != was_damaged) {
-        c->damaged_since = rm->env->now;
-        kcondition_review(rm, p);
+        c->damaged_since = p->rm->env->now;
+        kcondition_review(p);
     }
 }
 
 // A leader that has got a fetch of this replica may be adding it to the ISR. So a repair, which
 // shortens the log, begins only before the first fetch of an epoch.
-void kcondition_on_role(struct kreplicas *rm, struct kreplica *p,
-                        const struct kcluster_partition *is)
+void kcondition_on_role(struct kreplica *p, const struct kcluster_partition *is)
 {
     struct kcondition *c = &p->condition;
     bool has_fetched = !c->repairs && is->leader_epoch < c->unfetched_from;
-    c->repairs = c->is_damaged && !has_fetched && !is_in_isr(rm, is);
-    if (kcondition_leader(rm, p, is) >= 0) {
+    c->repairs = c->is_damaged && !has_fetched && !is_in_isr(p->rm, is);
+    if (kcondition_leader(p, is) >= 0) {
         c->unfetched_from = is->leader_epoch + 1;
     }
 }
@@ -178,7 +172,7 @@ bool kcondition_withholds(const struct kreplicas *rm, const struct kreplica *p)
 
 // ---- reports
 
-static enum kflaw flaw_of(const struct kreplicas *rm, const struct kreplica *p)
+static enum kflaw flaw_of(const struct kreplica *p)
 {
     if (p->condition.is_incomplete) {
         return KFLAW_INCOMPLETE;
@@ -186,29 +180,30 @@ static enum kflaw flaw_of(const struct kreplicas *rm, const struct kreplica *p)
     if (p->condition.is_damaged) {
         return KFLAW_DAMAGED;
     }
-    return p->log.state.segments && rm->store->dirs_full[p->log.dir] ? KFLAW_FULL : KFLAW_NONE;
+    return p->log.state.segments && p->rm->store->dirs_full[p->log.dir] ? KFLAW_FULL : KFLAW_NONE;
 }
 
-bool kcondition_is_offline(const struct kreplicas *rm, const struct kreplica *p)
+bool kcondition_is_offline(const struct kreplica *p)
 {
     const struct kcluster_partition *is = known(p);
-    enum kflaw flaw =
-        is_in_isr(rm, is) && kbrokers_have_kafka_controller(rm->meta) ? flaw_of(rm, p) : KFLAW_NONE;
+    enum kflaw flaw = is_in_isr(p->rm, is) && kbrokers_have_kafka_controller(p->rm->meta)
+                          ? flaw_of(p)
+                          : KFLAW_NONE;
     if (flaw == KFLAW_INCOMPLETE) {
-        return !has_to_lead(rm, p, is);
+        return !has_to_lead(p, is);
     }
     return flaw != KFLAW_NONE && is->isr_n > 1;
 }
 
-void kcondition_review(struct kreplicas *rm, struct kreplica *p)
+void kcondition_review(struct kreplica *p)
 {
     struct kcondition *c = &p->condition;
     const struct kcluster_partition *is = known(p);
     bool tells_end = is && is->leader < 0 && is->version >= 0 && p->state == KREPLICA_OPEN &&
                      p->core.epoch == is->leader_epoch;
     struct kcluster_condition now = {.partition = p->index,
-                                     .flaw = tells_end || is_in_isr(rm, is) ? flaw_of(rm, p)
-                                                                            : KFLAW_NONE,
+                                     .flaw = tells_end || is_in_isr(p->rm, is) ? flaw_of(p)
+                                                                               : KFLAW_NONE,
                                      .leader_epoch = is ? is->leader_epoch : -1,
                                      .log_epoch = tells_end ? p->log.state.leader_epoch : -1,
                                      .end = tells_end ? p->log.state.end : -1,
@@ -216,11 +211,11 @@ void kcondition_review(struct kreplicas *rm, struct kreplica *p)
     bool is_reported = tells_end || now.flaw != KFLAW_NONE;
     bool differs = now.flaw != c->report.flaw || now.leader_epoch != c->report.leader_epoch ||
                    now.end != c->report.end;
-    rm->conditions.changed |= is_reported != c->is_reported || (is_reported && differs);
+    p->rm->conditions.changed |= is_reported != c->is_reported || (is_reported && differs);
     c->is_reported = is_reported;
     c->report = now;
-    bool is_offline = kcondition_is_offline(rm, p);
-    rm->from_controller.offline_changed |= is_offline != c->is_offline;
+    bool is_offline = kcondition_is_offline(p);
+    p->rm->conditions.offline_changed |= is_offline != c->is_offline;
     c->is_offline = is_offline;
 }
 
@@ -244,17 +239,42 @@ static int32_t collect(const struct kreplicas *rm, struct kcluster_condition *to
     return n;
 }
 
-void kconditions_run(struct kreplicas *rm)
+static void report_conditions(struct kreplicas *rm)
 {
-    struct kconditions *all = &rm->conditions;
-    if (!all->changed || all->pause.place || kloop_is_stopping(rm->loop)) {
-        return;
-    }
     struct kcluster_change *ask = kcluster_change_new(KCLUSTER_CONDITIONS, 0);
     size_t n = (size_t)collect(rm, NULL, NULL);
     ask->conditions = arena_alloc(&ask->mem, (n + 1) * sizeof(*ask->conditions));
     ask->conditions_n = collect(rm, ask->conditions, &ask->mem);
     kchange_send(rm->admin, ask);
-    all->changed = false;
-    kloop_after(rm->loop, &all->pause, REPORT_PAUSE_MS + (int64_t)n / 20);
+    kloop_after(rm->loop, &rm->conditions.pause, REPORT_PAUSE_MS + (int64_t)n / 20);
+}
+
+// The replicas of a topic that is being deleted are left out, so that they do not delay it.
+static void report_offline(struct kreplicas *rm)
+{
+    struct kcluster_change *ask = kcluster_change_new(KCLUSTER_OFFLINE, 0);
+    size_t at = 0;
+    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
+        for (int32_t i = 0; i < t->replicas_n && !t->image->deleting; i++) {
+            const struct kreplica *p = t->replicas[i];
+            if (p->state == KREPLICA_OFFLINE || p->no_space || p->condition.is_offline) {
+                kcluster_change_add_target(ask, t->image->name, i);
+            }
+        }
+    }
+    rm->conditions.offline_n = ask->targets_n;
+    kchange_send(rm->admin, ask);
+}
+
+void kconditions_run(struct kreplicas *rm)
+{
+    struct kconditions *all = &rm->conditions;
+    if (all->changed && !all->pause.place && !kloop_is_stopping(rm->loop)) {
+        all->changed = false;
+        report_conditions(rm);
+    }
+    if (all->offline_changed && !kloop_is_stopping(rm->loop)) {
+        all->offline_changed = false;
+        report_offline(rm);
+    }
 }

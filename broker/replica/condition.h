@@ -35,28 +35,26 @@ struct kcondition {
 
 // Of the broker.
 struct kconditions {
-    bool changed;
-    struct ktimer pause; // set: the next report waits
+    bool changed, offline_changed; // a report of the conditions, or of offline replicas, is due
+    struct ktimer pause;           // while it is set, the next report of the conditions waits
+    int32_t offline_n;             // replicas in the last report of offline replicas
 };
 
 // Whether the cluster may rely on records that this broker has stored in an earlier log.
-bool kcondition_is_relied_on(const struct kreplicas *rm, const struct kreplica *p);
-void kcondition_on_opened(struct kreplicas *rm, struct kreplica *p, bool is_incomplete);
+bool kcondition_is_relied_on(const struct kreplica *p);
+void kcondition_on_opened(struct kreplica *p, bool is_incomplete);
 // After a task has reported on the log.
-void kcondition_on_log(struct kreplicas *rm, struct kreplica *p);
+void kcondition_on_log(struct kreplica *p);
 // After the cluster has decided, and before the open replica acts on it.
-void kcondition_on_decision(struct kreplicas *rm, struct kreplica *p,
-                            const struct kcluster_partition *is);
+void kcondition_on_decision(struct kreplica *p, const struct kcluster_partition *is);
 // The leader that the replica acts on. -1: it neither leads nor follows.
-int32_t kcondition_leader(const struct kreplicas *rm, const struct kreplica *p,
-                          const struct kcluster_partition *is);
+int32_t kcondition_leader(const struct kreplica *p, const struct kcluster_partition *is);
 // The replica begins to act on a decision.
-void kcondition_on_role(struct kreplicas *rm, struct kreplica *p,
-                        const struct kcluster_partition *is);
+void kcondition_on_role(struct kreplica *p, const struct kcluster_partition *is);
 // Whether fetches are refused, because another replica is about to serve what this one lacks.
 bool kcondition_withholds(const struct kreplicas *rm, const struct kreplica *p);
 // Whether a controller of Apache Kafka is to take the replica as offline.
-bool kcondition_is_offline(const struct kreplicas *rm, const struct kreplica *p);
+bool kcondition_is_offline(const struct kreplica *p);
 // Brings the report of one replica up to date.
-void kcondition_review(struct kreplicas *rm, struct kreplica *p);
+void kcondition_review(struct kreplica *p);
 void kconditions_run(struct kreplicas *rm); // ends a round: reports what has changed

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/replica/fetch.h"
 #include "broker/replica/manager.h"
-#include "broker/replica/replica.h"
 
 enum {
     // Partitions of a session that one fetch reads. The others are the first ones of the next.
@@ -19,61 +18,60 @@ void kfetches_init(struct kreplicas *rm)
 
 // ---- waiting
 
-static void set_state(struct kreplicas *rm, struct kfetch *f, enum kfetch_state to)
+static void set_state(struct kfetch *f, enum kfetch_state to)
 {
     bool follows = f->session->replica >= 0;
     if (f->state == KFETCH_DUE) {
-        TAILQ_REMOVE(&rm->fetches.due, f, link);
+        TAILQ_REMOVE(&f->rm->fetches.due, f, link);
     } else if (f->state == KFETCH_WAITING && follows) {
-        TAILQ_REMOVE(&rm->fetches.followers, f, link);
+        TAILQ_REMOVE(&f->rm->fetches.followers, f, link);
     }
     f->state = to;
     if (to == KFETCH_DUE) {
-        TAILQ_INSERT_TAIL(&rm->fetches.due, f, link);
+        TAILQ_INSERT_TAIL(&f->rm->fetches.due, f, link);
     } else if (to == KFETCH_WAITING && follows) {
-        TAILQ_INSERT_TAIL(&rm->fetches.followers, f, link);
+        TAILQ_INSERT_TAIL(&f->rm->fetches.followers, f, link);
     }
 }
 
-static void end_wait(struct kreplicas *rm, struct kfetch *f)
+static void end_wait(struct kfetch *f)
 {
     f->last = true;
     if (f->state == KFETCH_WAITING) {
-        kloop_cancel(rm->loop, &f->timer);
-        set_state(rm, f, KFETCH_DUE);
+        kloop_cancel(f->rm->loop, &f->timer);
+        set_state(f, KFETCH_DUE);
     }
 }
 
 static void on_timer(void *owner)
 {
-    struct kfetch *f = owner;
-    end_wait(f->rm, f);
+    end_wait(owner);
 }
 
-static void wait(struct kreplicas *rm, struct kfetch *f)
+static void wait(struct kfetch *f)
 {
     ktimer_init(&f->timer, on_timer, f);
-    kloop_at(rm->loop, &f->timer, f->deadline);
+    kloop_at(f->rm->loop, &f->timer, f->deadline);
     f->has_waited = true;
-    set_state(rm, f, KFETCH_WAITING);
+    set_state(f, KFETCH_WAITING);
     if (f->found >= f->min_bytes) {
-        end_wait(rm, f);
+        end_wait(f);
     }
 }
 
-static void wait_at_most(const struct kreplicas *rm, struct kfetch *f, int64_t ms)
+static void wait_at_most(struct kfetch *f, int64_t ms)
 {
-    struct mono at = mono_add_ms(rm->env->now, ms);
+    struct mono at = mono_add_ms(f->rm->env->now, ms);
     f->deadline = at.ns < f->deadline.ns ? at : f->deadline;
 }
 
 void kfetch_cancel(struct kfetch *f)
 {
     f->is_cancelled = true;
-    end_wait(f->rm, f);
+    end_wait(f);
 }
 
-void kfetches_on_change(struct kreplicas *rm, struct kreplica *p)
+void kfetches_on_change(struct kreplica *p)
 {
     struct kslot *x;
     TAILQ_FOREACH (x, &p->slots, partition_link) {
@@ -84,20 +82,20 @@ void kfetches_on_change(struct kreplicas *rm, struct kreplica *p)
             continue;
         }
         f->found += gain;
-        if ((f->state == KFETCH_WAITING && f->found >= f->min_bytes) || kslot_is_urgent(rm, x)) {
-            end_wait(rm, f);
+        if ((f->state == KFETCH_WAITING && f->found >= f->min_bytes) || kslot_is_urgent(p->rm, x)) {
+            end_wait(f);
         }
     }
 }
 
-void kfetches_on_stop(struct kreplicas *rm, struct kreplica *p)
+void kfetches_on_stop(struct kreplica *p)
 {
     for (struct kslot *x; (x = TAILQ_FIRST(&p->slots));) {
         kslot_attach(x, NULL);
         kslot_set_dirty(x, true);
         x->found.error = KERR_NOT_LEADER_OR_FOLLOWER; // for a read that is under way
         if (x->session->fetch) {
-            end_wait(rm, x->session->fetch);
+            end_wait(x->session->fetch);
         }
     }
 }
@@ -109,7 +107,7 @@ void kfetches_on_epoch(struct kreplicas *rm)
 {
     rm->fetches.led_since = rm->env->now;
     for (struct kfetch *f; (f = TAILQ_FIRST(&rm->fetches.followers));) {
-        end_wait(rm, f);
+        end_wait(f);
     }
 }
 
@@ -149,16 +147,16 @@ static void on_read(struct ktask *t)
         f->last |= w->error != KERR_NONE;
     }
     if (f->last || bytes >= f->min_bytes) {
-        kfetch_respond(rm, f);
+        kfetch_respond(f);
         return;
     }
-    kfetch_forget_records(rm, f);
+    kfetch_forget_records(f);
     f->found += bytes;
-    wait(rm, f);
+    wait(f);
 }
 
 // Only the read shows whether records stay in their files, so each one of a consumer counts.
-static void reserve(struct kreplicas *rm, struct kfetch *f)
+static void reserve(struct kfetch *f)
 {
     struct ktask *t = &f->task;
     size_t bytes = 0;
@@ -166,15 +164,15 @@ static void reserve(struct kreplicas *rm, struct kfetch *f)
         bytes += t->work[i].read.max;
     }
     bytes = bytes < t->room ? bytes : t->room;
-    bool is_short = rm->loop->budget.reads > KLIMIT_RESPONSES_BYTES / 2;
+    bool is_short = f->rm->loop->budget.reads > KLIMIT_RESPONSES_BYTES / 2;
     f->reserved = is_short && bytes > SHORT_READ_BYTES ? SHORT_READ_BYTES : bytes;
-    rm->loop->budget.reads += f->reserved;
-    t->all_excess = &rm->loop->budget.excess;
+    f->rm->loop->budget.reads += f->reserved;
+    t->all_excess = &f->rm->loop->budget.excess;
     t->room = f->reserved < bytes ? f->reserved : t->room;
 }
 
 // Reads the first n slots that have records.
-static void read(struct kreplicas *rm, struct kfetch *f, int32_t n)
+static void read(struct kfetch *f, int32_t n)
 {
     struct ktask *t = &f->task;
     *t = (struct ktask){.op = KTASK_READ,
@@ -199,18 +197,18 @@ static void read(struct kreplicas *rm, struct kfetch *f, int32_t n)
         }
     }
     if (f->session->replica < 0) {
-        reserve(rm, f);
+        reserve(f);
     }
-    kstore_put(rm->store, t);
+    kstore_put(f->rm->store, t);
 }
 
-static void throttle(struct kreplicas *rm, struct kfetch *f, struct kslot *x)
+static void throttle(struct kfetch *f, struct kslot *x)
 {
-    struct kthrottle *rate = &rm->fetchers.sent;
-    int64_t ms = kthrottle_wait_ms(rate, rm->env->now);
+    struct kthrottle *rate = &f->rm->fetchers.sent;
+    int64_t ms = kthrottle_wait_ms(rate, f->rm->env->now);
     if (ms) {
         x->found.has_records = false;
-        wait_at_most(rm, f, ms);
+        wait_at_most(f, ms);
     } else {
         f->room = kthrottle_room(rate, f->room);
     }
@@ -224,45 +222,45 @@ static bool is_repeated(const struct kslot *x)
     return before && before->session == x->session;
 }
 
-static void run(struct kreplicas *rm, struct kfetch *f)
+static void run(struct kfetch *f)
 {
     struct kslot *x;
     int32_t n = 0;
     TAILQ_FOREACH (x, &f->session->dirty, dirty_link) {
-        kslot_examine(rm, x);
+        kslot_examine(f->rm, x);
         if (is_repeated(x)) {
             x->found.has_records = false;
             f->last = true;
         }
         if (x->found.has_records && kslot_is_throttled(x)) {
-            throttle(rm, f, x);
+            throttle(f, x);
         }
         n += x->found.has_records;
         f->last |= x->found.error || x->found.preferred >= 0 || x->found.diverging.epoch >= 0 ||
-                   kslot_is_urgent(rm, x);
+                   kslot_is_urgent(f->rm, x);
     }
     if (n > READS_MAX && f->session->cache) {
         n = READS_MAX;
         f->last = true;
     }
     if (f->session->replica >= 0) {
-        wait_at_most(rm, f, hold_ms(rm));
+        wait_at_most(f, hold_ms(f->rm));
     }
     f->found = 0;
-    set_state(rm, f, KFETCH_READING);
+    set_state(f, KFETCH_READING);
     if (n && !f->is_cancelled) {
-        read(rm, f, n);
+        read(f, n);
     } else if (f->last) {
-        kfetch_respond(rm, f);
+        kfetch_respond(f);
     } else {
-        wait(rm, f);
+        wait(f);
     }
 }
 
 void kfetches_run(struct kreplicas *rm)
 {
     for (struct kfetch *f; (f = TAILQ_FIRST(&rm->fetches.due));) {
-        run(rm, f);
+        run(f);
     }
 }
 
@@ -277,14 +275,15 @@ int16_t kfetch_begin(struct kreplicas *rm, struct kfetch *f)
 {
     const struct fetch_request *q = f->request;
     int16_t error;
-    struct ksession *s = f->session = ksession_begin(rm, f, &error);
+    f->rm = rm;
+    struct ksession *s = f->session = ksession_begin(f, &error);
     if (!s) {
         return error;
     }
     int64_t room = q->max_bytes < rm->set->fetch_max ? q->max_bytes : rm->set->fetch_max;
     room = room < f->quota_bytes ? room : f->quota_bytes;
     bool is_empty = TAILQ_EMPTY(&s->dirty) && TAILQ_EMPTY(&s->clean);
-    f->rm = rm;
+
     f->state = KFETCH_DUE;
     f->deadline = mono_add_ms(rm->env->now, q->max_wait_ms);
     f->min_bytes = q->min_bytes;

@@ -66,9 +66,9 @@ void kfetch_cancel(struct kfetch *f); // `done` comes soon, and nothing more is 
 void kfetches_run(struct kreplicas *rm);
 bool kfetches_are_due(const struct kreplicas *rm);
 // An offset, the epoch or the in-sync replicas of a partition have changed.
-void kfetches_on_change(struct kreplicas *rm, struct kreplica *p);
+void kfetches_on_change(struct kreplica *p);
 // The partition is not served any more, or changes its role.
-void kfetches_on_stop(struct kreplicas *rm, struct kreplica *p);
+void kfetches_on_stop(struct kreplica *p);
 // This broker has begun an epoch as the leader of a partition with followers.
 void kfetches_on_epoch(struct kreplicas *rm);
 
@@ -89,6 +89,6 @@ bool kslot_is_throttled(const struct kslot *x);
 // ---- fetch_answer.c
 
 // Answers with what was found and read. The fetch is gone afterwards.
-void kfetch_respond(struct kreplicas *rm, struct kfetch *f);
+void kfetch_respond(struct kfetch *f);
 // Frees what was read.
-void kfetch_forget_records(struct kreplicas *rm, struct kfetch *f);
+void kfetch_forget_records(struct kfetch *f);

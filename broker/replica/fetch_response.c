@@ -4,7 +4,6 @@
 // one has those with records, an error, or other offsets than the client was told.
 #include "base/mem.h"
 #include "broker/replica/manager.h"
-#include "broker/replica/replica.h"
 #include "broker/wire/batch.h"
 
 // ---- records
@@ -36,7 +35,7 @@ static void put_aborted(const struct kfetch *f, const struct kwork *w,
     }
 }
 
-static void put_records(struct kreplicas *rm, struct kfetch *f, const struct kslot *x,
+static void put_records(struct kfetch *f, const struct kslot *x,
                         struct fetch_response_partition *to)
 {
     struct kwork *w = x->found.read;
@@ -53,14 +52,14 @@ static void put_records(struct kreplicas *rm, struct kfetch *f, const struct ksl
     if (f->session->replica < 0) {
         kreplica_count(x->partition, KTRAFFIC_BYTES_OUT, (int64_t)w->read.n);
     } else if (x->partition->throttles_leader) {
-        kthrottle_add(&rm->fetchers.sent, rm->env->now, w->read.n);
+        kthrottle_add(&f->rm->fetchers.sent, f->rm->env->now, w->read.n);
     }
 }
 
-void kfetch_forget_records(struct kreplicas *rm, struct kfetch *f)
+void kfetch_forget_records(struct kfetch *f)
 {
     for (int32_t i = 0; i < f->task.work_n; i++) {
-        kreads_close(&rm->store->reads, &f->task.work[i].read.range);
+        kreads_close(&f->rm->store->reads, &f->task.work[i].read.range);
         mem_free(f->task.work[i].read.aborted);
     }
     f->task.work_n = 0;
@@ -70,8 +69,7 @@ void kfetch_forget_records(struct kreplicas *rm, struct kfetch *f)
 // ---- partitions
 
 // Returns whether it has anything that the client does not know.
-static bool put_partition(struct kreplicas *rm, struct kfetch *f, struct kslot *x,
-                          struct fetch_response_partition *to)
+static bool put_partition(struct kfetch *f, struct kslot *x, struct fetch_response_partition *to)
 {
     const struct kfinding *found = &x->found;
     int16_t error = found->error;
@@ -99,7 +97,7 @@ static bool put_partition(struct kreplicas *rm, struct kfetch *f, struct kslot *
         to->log_start_offset = x->partition->core.log.start; // a follower goes on from there
     }
     if (!error && found->read && found->read->read.n) {
-        put_records(rm, f, x, to);
+        put_records(f, x, to);
     }
     bool repeats = error || found->preferred >= 0 || found->diverging.epoch >= 0;
     if (to->records.n) { // the others are read first next time
@@ -124,7 +122,7 @@ static struct fetch_response_topic topic_of(const struct kslot *x,
 
 // Slots that have become dirty during a read are behind those with a finding. They are left to the
 // next fetch.
-static void put_topics(struct kreplicas *rm, struct kfetch *f, struct fetch_response *a)
+static void put_topics(struct kfetch *f, struct fetch_response *a)
 {
     bool is_full = f->request->session_epoch <= 0;
     struct kslot *x, *next;
@@ -137,7 +135,7 @@ static void put_topics(struct kreplicas *rm, struct kfetch *f, struct fetch_resp
     for (x = TAILQ_FIRST(&f->session->dirty); x && x->found.is_valid; x = next) {
         next = TAILQ_NEXT(x, dirty_link);
         x->found.is_valid = false;
-        if (!put_partition(rm, f, x, to) && !is_full) {
+        if (!put_partition(f, x, to) && !is_full) {
             continue;
         }
         if (!a->responses_n || !slice_eq(a->responses[a->responses_n - 1].topic, x->topic)) {
@@ -148,16 +146,16 @@ static void put_topics(struct kreplicas *rm, struct kfetch *f, struct fetch_resp
     }
 }
 
-void kfetch_respond(struct kreplicas *rm, struct kfetch *f)
+void kfetch_respond(struct kfetch *f)
 {
     struct ksession *s = f->session;
     struct fetch_response a = {.session_id = s->cache ? s->id : 0};
     f->files = arena_alloc(f->mem, (size_t)f->task.work_n * sizeof(*f->files));
-    put_topics(rm, f, &a);
+    put_topics(f, &a);
     struct buf data = f->task.data; // the answer points into it, and into the session
     f->task.data = (struct buf){0};
-    kfetch_forget_records(rm, f);
+    kfetch_forget_records(f);
     f->done(f, &a);
     buf_fini(&data);
-    ksession_end(rm, s);
+    ksession_end(f->rm, s);
 }

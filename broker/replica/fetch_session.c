@@ -5,7 +5,6 @@
 
 #include "base/mem.h"
 #include "broker/replica/manager.h"
-#include "broker/replica/replica.h"
 
 enum {
     VERSION_TOPIC_IDS = 13,
@@ -234,12 +233,12 @@ static int32_t replica_of(const struct fetch_request *q)
                                                                    : q->replica_id;
 }
 
-static struct ksession *begin_full(struct kreplicas *rm, struct kfetch *f)
+static struct ksession *begin_full(struct kfetch *f)
 {
     const struct fetch_request *q = f->request;
     const struct ksession *old = *f->cache;
     if (old && (q->session_epoch == EPOCH_FIRST || q->session_id == old->id)) {
-        ksessions_drop(rm, f->cache);
+        ksessions_drop(f->rm, f->cache);
     }
     struct ksession *s = mem_alloc(sizeof(*s));
     *s = (struct ksession){.replica = replica_of(q),
@@ -247,14 +246,14 @@ static struct ksession *begin_full(struct kreplicas *rm, struct kfetch *f)
                            .committed = q->isolation_level == KISOLATION_COMMITTED};
     TAILQ_INIT(&s->dirty);
     TAILQ_INIT(&s->clean);
-    if (q->session_epoch == EPOCH_FIRST && can_hold(rm, s, f)) {
-        put_in_cache(rm, s, f->cache);
+    if (q->session_epoch == EPOCH_FIRST && can_hold(f->rm, s, f)) {
+        put_in_cache(f->rm, s, f->cache);
     }
     return s;
 }
 
 // After each of these errors the client sends a full request.
-static int16_t check_incremental(struct kreplicas *rm, struct kfetch *f)
+static int16_t check_incremental(struct kfetch *f)
 {
     const struct fetch_request *q = f->request;
     const struct ksession *s = *f->cache;
@@ -268,37 +267,37 @@ static int16_t check_incremental(struct kreplicas *rm, struct kfetch *f)
         return KERR_FETCH_SESSION_TOPIC_ID_ERROR;
     }
     if (s->replica != replica_of(q) ||
-        s->committed != (q->isolation_level == KISOLATION_COMMITTED) || !can_hold(rm, s, f)) {
-        ksessions_drop(rm, f->cache);
+        s->committed != (q->isolation_level == KISOLATION_COMMITTED) || !can_hold(f->rm, s, f)) {
+        ksessions_drop(f->rm, f->cache);
         return KERR_FETCH_SESSION_ID_NOT_FOUND;
     }
     return KERR_NONE;
 }
 
-struct ksession *ksession_begin(struct kreplicas *rm, struct kfetch *f, int16_t *error)
+struct ksession *ksession_begin(struct kfetch *f, int16_t *error)
 {
     const struct fetch_request *q = f->request;
-    struct ksessions *all = &rm->fetches.sessions;
+    struct ksessions *all = &f->rm->fetches.sessions;
     bool is_full = q->session_epoch <= EPOCH_FIRST;
     *error = KERR_NONE;
     if (!is_full) {
-        *error = check_incremental(rm, f);
+        *error = check_incremental(f);
     }
     if (*error) {
         return NULL;
     }
-    struct ksession *s = is_full ? begin_full(rm, f) : *f->cache;
+    struct ksession *s = is_full ? begin_full(f) : *f->cache;
     must(!s->fetch);
     s->fetch = f;
     update(all, s, q);
     if (s->cache) {
         s->epoch = ksession_next_epoch(s->epoch);
-        s->used = rm->env->now;
+        s->used = f->rm->env->now;
         TAILQ_REMOVE(&all->cached, s, link);
         TAILQ_INSERT_TAIL(&all->cached, s, link);
     }
     if (s->cache && !is_full && s->table.n == 0) { // its last partition is forgotten
-        ksessions_drop(rm, f->cache);
+        ksessions_drop(f->rm, f->cache);
     }
     return s;
 }

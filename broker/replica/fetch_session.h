@@ -73,7 +73,7 @@ struct ksessions {
 };
 
 // The session of a Fetch request, with the changes that it names. NULL: *error is the answer.
-struct ksession *ksession_begin(struct kreplicas *rm, struct kfetch *f, int16_t *error);
+struct ksession *ksession_begin(struct kfetch *f, int16_t *error);
 // The fetch is answered. A session that is not cached is freed.
 void ksession_end(struct kreplicas *rm, struct ksession *s);
 // Takes the session of a connection out of the cache, if there is one.

@@ -4,9 +4,7 @@
 // follower in its rack (KIP-392). A follower reads up to the end of the leader's log, and its
 // offset acknowledges all records below.
 #include "broker/metadata/brokers.h"
-#include "broker/metadata/metadata.h"
 #include "broker/replica/manager.h"
-#include "broker/replica/replica.h"
 
 enum { KREPLICA_DEBUGGING = -2 }; // the replica id of tools that read from any replica
 
@@ -130,14 +128,13 @@ static void examine_for_follower(struct kreplicas *rm, struct kslot *x)
         last_epoch = ours.epoch;
     }
     p->diverging = (struct kpart_epoch_end){-2, -1};
-    kreplica_step(rm, p,
-                  (struct kpart_event){.type = KPART_FETCHED,
-                                       .fetched = {.replica = replica,
-                                                   .is_gone = is_gone(rm, x),
-                                                   .start = q->log_start_offset,
-                                                   .offset = q->fetch_offset,
-                                                   .last_epoch = last_epoch,
-                                                   .ours = {ours.epoch, ours.start}}});
+    kreplica_step(p, (struct kpart_event){.type = KPART_FETCHED,
+                                          .fetched = {.replica = replica,
+                                                      .is_gone = is_gone(rm, x),
+                                                      .start = q->log_start_offset,
+                                                      .offset = q->fetch_offset,
+                                                      .last_epoch = last_epoch,
+                                                      .ours = {ours.epoch, ours.start}}});
     if (p->diverging.epoch >= 0) {
         x->found.diverging = p->diverging;
     } else if (p->diverging.epoch == -1) { // it knows a later epoch than its leader

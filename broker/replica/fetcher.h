@@ -10,10 +10,7 @@
 #pragma once
 #include "broker/peer/conn.h"
 #include "broker/replica/replica.h"
-#include "broker/store/store.h"
-
-struct kreplicas;
-struct ktopic;
+#include "broker/replica/throttle.h"
 
 struct kfetcher {
     struct kpeer peer; // first
@@ -42,9 +39,32 @@ struct kfetcher {
     struct slice records; // that the present KPART_RECEIVED is about
 };
 
-// ---- replicas.c
+struct kfetchers {
+    LIST_HEAD(, kfetcher) leaders;
+    struct kthrottle sent, fetched; // of throttled replicas
+};
+
+void kfetchers_configure(struct kreplicas *rm); // at the start, and after the settings have changed
+// All connections are closed and no partition is followed.
+void kfetchers_fini(struct kreplicas *rm);
+void kfetchers_close(struct kreplicas *rm);
+bool kfetchers_are_closed(const struct kreplicas *rm);
+
+// What a partition's core asks for.
+void kfetchers_fetch(struct kreplica *p);
+void kfetchers_append(struct kreplica *p);
+void kfetchers_truncate(struct kreplica *p, int64_t offset);
+// The partition has another leader, or none.
+void kfetchers_forget(struct kreplica *p);
+
+// False: the event belongs to somebody else.
+bool kfetchers_on_event(struct kreplicas *rm, const struct env_event *ev);
+void kfetchers_on_brokers(struct kreplicas *rm); // their registrations have changed
+void kfetchers_run(struct kreplicas *rm);        // ends a round: sends what is due
+
+// ---- fetcher.c, for fetcher_apply.c
 void kfetcher_move(struct kreplica *p, enum kfollow_state to);
-void kfetcher_retry(struct kreplicas *rm, struct kreplica *p); // after an error
+void kfetcher_retry(struct kreplica *p); // after an error
 // The partition, if it is followed at this leader and in this state.
 struct kreplica *kfetcher_find(const struct kfetcher *l, const struct ktopic *t, int32_t index,
                                enum kfollow_state state);

@@ -5,8 +5,6 @@
 // role ends meanwhile, the next one begins behind the change.
 #include "base/mem.h"
 #include "broker/log/salvage.h"
-#include "broker/metadata/metadata.h"
-#include "broker/replica/fetcher.h"
 #include "broker/replica/manager.h"
 #include "broker/wire/batch.h"
 
@@ -20,26 +18,26 @@ struct change {
 
 static void on_changed(struct ktask *t);
 
-static struct change *begin_change(struct kreplicas *rm, struct kreplica *p, enum ktask_op op)
+static struct change *begin_change(struct kreplica *p, enum ktask_op op)
 {
     struct change *c = mem_zalloc(sizeof(*c));
     kfetcher_move(p, KFOLLOW_BUSY);
     c->work.log = &p->log;
     c->task = (struct ktask){.op = op, .work = &c->work, .work_n = 1, .done = on_changed};
-    kstore_put(rm->store, &c->task);
+    kstore_put(p->rm->store, &c->task);
     return c;
 }
 
 // What was deleted at the leader goes here as well, once it is below the high watermark.
-static void follow_start(struct kreplicas *rm, struct kreplica *p)
+static void follow_start(struct kreplica *p)
 {
     int64_t start = p->follow.leader_start;
     if (start > p->core.log.start && start <= p->core.high_watermark) {
-        begin_change(rm, p, KTASK_DELETE_RECORDS)->work.delete_before = start;
+        begin_change(p, KTASK_DELETE_RECORDS)->work.delete_before = start;
     }
 }
 
-static void end_change(struct kreplicas *rm, const struct kwork *w, size_t appended)
+static void end_change(const struct kwork *w, size_t appended)
 {
     struct kreplica *p = kreplica_of(w);
     kreplica_on_work(w, w->error ? 0 : appended);
@@ -47,30 +45,28 @@ static void end_change(struct kreplicas *rm, const struct kwork *w, size_t appen
         return;
     }
     if (w->error) {
-        log_some(&rm->env->log, LOG_WARN, LOG_ONE, 0,
+        log_some(&p->rm->env->log, LOG_WARN, LOG_ONE, 0,
                  "%.*s-%d cannot take what its leader has sent: %s",
                  SLICE_ARG(p->topic->image->name), p->index, kerr_name(w->error));
-        kfetcher_retry(rm, p);
+        kfetcher_retry(p);
         return;
     }
     kfetcher_move(p, KFOLLOW_DUE);
-    follow_start(rm, p);
+    follow_start(p);
 }
 
 static void on_changed(struct ktask *t)
 {
-    struct kreplicas *rm = kreplica_of(t->work)->rm;
     struct change *c = (struct change *)t;
     struct kreplica *p = kreplica_of(&c->work);
     if (t->op == KTASK_FIND_EPOCH && p->follow.state == KFOLLOW_BUSY && !c->work.error) {
         struct plog_epoch_end ours = c->work.epoch_end.out;
-        kreplica_step(rm, p,
-                      (struct kpart_event){.type = KPART_RECEIVED,
-                                           .received = {.epoch = p->core.epoch,
-                                                        .diverging = c->diverging,
-                                                        .ours = {ours.epoch, ours.end_offset}}});
+        kreplica_step(p, (struct kpart_event){.type = KPART_RECEIVED,
+                                              .received = {.epoch = p->core.epoch,
+                                                           .diverging = c->diverging,
+                                                           .ours = {ours.epoch, ours.end_offset}}});
     } else {
-        end_change(rm, &c->work, 0);
+        end_change(&c->work, 0);
     }
     mem_free(c);
 }
@@ -82,20 +78,20 @@ static void salvage(struct kstore *s, struct ktask *t)
     t->work->error = e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
-void kfetchers_truncate(struct kreplicas *rm, struct kreplica *p, int64_t offset)
+void kfetchers_truncate(struct kreplica *p, int64_t offset)
 {
     bool is_committed =
         offset < p->core.high_watermark && p->core.log.start < p->core.high_watermark;
     bool keeps = is_committed && !p->topic->conf.unclean_election;
     if (is_committed) {
-        log_some(&rm->env->log, keeps ? LOG_ERROR : LOG_WARN, LOG_MANY, 0,
+        log_some(&p->rm->env->log, keeps ? LOG_ERROR : LOG_WARN, LOG_MANY, 0,
                  "%.*s-%d: committed records from offset %lld to %lld are %s, because the leader, "
                  "broker %d, lacks them",
                  SLICE_ARG(p->topic->image->name), p->index, (long long)offset,
                  (long long)p->core.high_watermark - 1,
                  keeps ? "moved to files *.aside in its folder" : "removed", p->core.leader);
     }
-    struct change *c = begin_change(rm, p, keeps ? KTASK_RUN : KTASK_TRUNCATE);
+    struct change *c = begin_change(p, keeps ? KTASK_RUN : KTASK_TRUNCATE);
     c->task.run = salvage;
     c->work.truncate = offset;
 }
@@ -124,7 +120,7 @@ static void on_damage_cut(struct ktask *t)
     on_changed(t);
 }
 
-static void repair(struct kreplicas *rm, struct kreplica *p)
+static void repair(struct kreplica *p)
 {
     int64_t at = p->condition.damaged_at;
     if (!p->condition.is_damaged) { // retention has removed that part meanwhile
@@ -132,26 +128,26 @@ static void repair(struct kreplicas *rm, struct kreplica *p)
         kfetcher_move(p, KFOLLOW_DUE);
         return;
     }
-    log_some(&rm->env->log, LOG_WARN, LOG_MANY, 0,
+    log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
              "%.*s-%d is damaged at offset %lld and fetches its records again from broker %d; the "
              "old files are *.log.damaged-%lld until that is done",
              SLICE_ARG(p->topic->image->name), p->index, (long long)at, p->core.leader,
              (long long)at);
-    struct change *c = begin_change(rm, p, KTASK_RUN);
+    struct change *c = begin_change(p, KTASK_RUN);
     c->task.run = cut_damage;
     c->task.done = on_damage_cut;
     c->work.truncate = at;
 }
 
 // The leader may be damaged, too. The files that a repair has set aside then have more than it.
-static void check_for_gap(struct kreplicas *rm, struct kreplica *p, struct slice records)
+static void check_for_gap(struct kreplica *p, struct slice records)
 {
     struct kbatch batch;
     int64_t next = p->core.log.end;
     while (records.n && kbatch_next(&records, &batch) == ERR_OK) {
         if (batch.base_offset > next) {
             p->condition.drops_salvage = false;
-            log_warn(&rm->env->log,
+            log_warn(&p->rm->env->log,
                      "%.*s-%d: the leader has no record at offset %lld, because of compaction or "
                      "damage; the files *.log.damaged-%lld are kept until you delete them",
                      SLICE_ARG(p->topic->image->name), p->index, (long long)next,
@@ -166,14 +162,13 @@ static void check_for_gap(struct kreplicas *rm, struct kreplica *p, struct slice
 
 static void on_appended(struct ktask *t)
 {
-    struct kreplicas *rm = kreplica_of(t->work)->rm;
     for (int32_t i = 0; i < t->work_n; i++) {
-        end_change(rm, &t->work[i], t->work[i].follow.n);
+        end_change(&t->work[i], t->work[i].follow.n);
     }
     t->work_n = 0;
 }
 
-void kfetchers_append(struct kreplicas *rm, struct kreplica *p)
+void kfetchers_append(struct kreplica *p)
 {
     struct kfetcher *l = p->follow.fetcher;
     struct ktask *t = &l->append;
@@ -181,10 +176,10 @@ void kfetchers_append(struct kreplicas *rm, struct kreplica *p)
     t->work[t->work_n++] = (struct kwork){.log = &p->log, .follow = l->records};
     kfetcher_move(p, KFOLLOW_BUSY);
     if (p->condition.drops_salvage) {
-        check_for_gap(rm, p, l->records);
+        check_for_gap(p, l->records);
     }
     if (p->throttles_follower) {
-        kthrottle_add(&rm->fetchers.fetched, rm->env->now, l->records.n);
+        kthrottle_add(&p->rm->fetchers.fetched, p->rm->env->now, l->records.n);
     }
 }
 
@@ -201,40 +196,37 @@ static bool has_later_epoch(struct slice records, int32_t epoch)
     return false;
 }
 
-static void receive(struct kreplicas *rm, struct kreplica *p,
-                    const struct fetch_response_partition *from)
+static void receive(struct kreplica *p, const struct fetch_response_partition *from)
 {
     p->follow.fetcher->records = from->records;
     p->follow.leader_start = from->log_start_offset;
-    kreplica_step(rm, p,
-                  (struct kpart_event){.type = KPART_RECEIVED,
-                                       .received = {.epoch = p->core.epoch,
-                                                    .high_watermark = from->high_watermark,
-                                                    .has_records = from->records.n > 0,
-                                                    .diverging = {-1, -1}}});
+    kreplica_step(p, (struct kpart_event){.type = KPART_RECEIVED,
+                                          .received = {.epoch = p->core.epoch,
+                                                       .high_watermark = from->high_watermark,
+                                                       .has_records = from->records.n > 0,
+                                                       .diverging = {-1, -1}}});
     if (!from->records.n) {
-        follow_start(rm, p);
+        follow_start(p);
     }
 }
 
-static void take_partition(struct kreplicas *rm, struct kreplica *p,
-                           const struct fetch_response_partition *from)
+static void take_partition(struct kreplica *p, const struct fetch_response_partition *from)
 {
     if (from->error_code == KERR_OFFSET_OUT_OF_RANGE && from->log_start_offset > p->core.log.end) {
-        kfetchers_truncate(rm, p, from->log_start_offset); // what is missing was deleted
+        kfetchers_truncate(p, from->log_start_offset); // what is missing was deleted
     } else if (from->error_code == KERR_OFFSET_OUT_OF_RANGE) {
         p->follow.lost = KLOST_END;
         kfetcher_move(p, KFOLLOW_LOST);
     } else if (from->error_code || has_later_epoch(from->records, p->core.epoch)) {
-        kfetcher_retry(rm, p); // until both have heard of the latest decision
+        kfetcher_retry(p); // until both have heard of the latest decision
     } else if (from->diverging_epoch.epoch >= 0) {
         // Before the core can say where the logs part, the own log must say where that epoch ends.
-        struct change *c = begin_change(rm, p, KTASK_FIND_EPOCH);
+        struct change *c = begin_change(p, KTASK_FIND_EPOCH);
         c->work.epoch_end.wanted = from->diverging_epoch.epoch;
         c->diverging =
             (struct kpart_epoch_end){from->diverging_epoch.epoch, from->diverging_epoch.end_offset};
     } else {
-        receive(rm, p, from);
+        receive(p, from);
     }
 }
 
@@ -249,7 +241,7 @@ void kfetcher_take_records(struct kreplicas *rm, struct kfetcher *l, const struc
             struct kreplica *p =
                 kfetcher_find(l, t, from->partitions[k].partition_index, KFOLLOW_REQUESTED);
             if (p) {
-                take_partition(rm, p, &from->partitions[k]);
+                take_partition(p, &from->partitions[k]);
             }
         }
     }
@@ -264,19 +256,18 @@ void kfetcher_take_records(struct kreplicas *rm, struct kfetcher *l, const struc
 // ---- a fetch outside of the leader's log
 
 // Kafka: AbstractFetcherThread.fetchOffsetAndTruncate
-static void take_offset(struct kreplicas *rm, struct kreplica *p,
-                        const struct list_offsets_response_partition *from)
+static void take_offset(struct kreplica *p, const struct list_offsets_response_partition *from)
 {
     bool has_changed = p->follow.lost == KLOST_START && from->offset <= p->core.log.end;
     if (from->error_code || from->offset < 0 || has_changed) {
-        kfetcher_retry(rm, p);
+        kfetcher_retry(p);
     } else if (p->condition.repairs) {
-        repair(rm, p);
+        repair(p);
     } else if (p->follow.lost == KLOST_END && from->offset >= p->core.log.end) {
         p->follow.lost = KLOST_START;
         kfetcher_move(p, KFOLLOW_LOST);
     } else {
-        kfetchers_truncate(rm, p, from->offset);
+        kfetchers_truncate(p, from->offset);
     }
 }
 
@@ -290,11 +281,11 @@ void kfetcher_take_offsets(struct kreplicas *rm, struct kfetcher *l,
         for (int32_t k = 0; k < from->partitions_n; k++) {
             p = kfetcher_find(l, t, from->partitions[k].partition_index, KFOLLOW_SEEKING);
             if (p) {
-                take_offset(rm, p, &from->partitions[k]);
+                take_offset(p, &from->partitions[k]);
             }
         }
     }
     while ((p = TAILQ_FIRST(&l->with[KFOLLOW_SEEKING]))) { // not in the answer
-        kfetcher_retry(rm, p);
+        kfetcher_retry(p);
     }
 }

@@ -4,16 +4,7 @@
 #include "base/mem.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
-#include "broker/metadata/metadata.h"
 #include "broker/replica/manager.h"
-#include "broker/replica/replica.h"
-
-void kreplica_on_leader_and_isr(struct kreplicas *rm, struct kreplica *p,
-                                struct kcluster_partition is)
-{
-    kleaders_update(p->topic, p->index, rm->self, is);
-    kreplica_update(rm, p);
-}
 
 // Kafka: KafkaApis, isBrokerEpochStale; ReplicaManager, controllerEpoch. A request may be meant for
 // a former registration of this broker, or come from a controller that was deposed.
@@ -28,18 +19,11 @@ int16_t kfrom_controller_check_sender(struct kreplicas *rm, int32_t controller, 
     if (self && broker_epoch >= 0 && broker_epoch < self->epoch) {
         return KERR_STALE_BROKER_EPOCH;
     }
-    if (epoch < rm->from_controller.epoch) {
+    if (epoch < rm->controller_epoch) {
         return KERR_STALE_CONTROLLER_EPOCH;
     }
-    rm->from_controller.epoch = epoch;
+    rm->controller_epoch = epoch;
     return KERR_NONE;
-}
-
-struct kreplica *kreplica_get(const struct kreplicas *rm, struct slice topic, int32_t index)
-{
-    const struct ktopic *t = ktopics_get(&rm->meta->topics, topic);
-    bool there = t && index >= 0 && index < t->replicas_n && index < t->image->partitions_n;
-    return there ? t->replicas[index] : NULL;
 }
 
 int16_t kfrom_controller_take_state(struct kreplicas *rm,
@@ -60,15 +44,16 @@ int16_t kfrom_controller_take_state(struct kreplicas *rm,
         kcluster_ids_have(from->replicas, from->replicas_n, rm->self)) {
         state->stopped = false;
     }
-    kreplica_on_leader_and_isr(rm, p,
-                               (struct kcluster_partition){.leader = from->leader,
-                                                           .leader_epoch = from->leader_epoch,
-                                                           .version = from->partition_epoch,
-                                                           .replicas = from->replicas,
-                                                           .replicas_n = from->replicas_n,
-                                                           .isr = from->isr,
-                                                           .isr_n = from->isr_n});
-    return kcondition_is_offline(rm, p) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+    kleaders_update(p->topic, p->index, rm->self,
+                    (struct kcluster_partition){.leader = from->leader,
+                                                .leader_epoch = from->leader_epoch,
+                                                .version = from->partition_epoch,
+                                                .replicas = from->replicas,
+                                                .replicas_n = from->replicas_n,
+                                                .isr = from->isr,
+                                                .isr_n = from->isr_n});
+    kreplica_update(p);
+    return kcondition_is_offline(p) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
 int16_t kfrom_controller_stop(struct kreplicas *rm, struct slice topic, int32_t index,
@@ -91,7 +76,7 @@ int16_t kfrom_controller_stop(struct kreplicas *rm, struct slice topic, int32_t 
     state->until = epoch >= 0    ? epoch
                    : epoch == -2 ? INT32_MAX
                                  : kleaders_latest(p->topic, p->index)->leader_epoch;
-    kreplica_update(rm, p);
+    kreplica_update(p);
     return KERR_NONE;
 }
 
@@ -116,33 +101,10 @@ void kfrom_controller_on_change(struct kreplicas *rm)
             struct kreplica *p = t->replicas[i];
             if (restarts && t->partitions[i].stopped && !t->partitions[i].deletes) {
                 t->partitions[i].stopped = false;
-                kreplica_update(rm, p);
+                kreplica_update(p);
             } else if (p->condition.is_reported) { // the two kinds of controller are told apart
-                kcondition_review(rm, p);
+                kcondition_review(p);
             }
         }
     }
-}
-
-// ---- offline replicas
-
-// Those of a topic that is being deleted are left out, so that they do not delay it.
-void kreplicas_report_offline(struct kreplicas *rm)
-{
-    if (!rm->from_controller.offline_changed || kloop_is_stopping(rm->loop)) {
-        return;
-    }
-    rm->from_controller.offline_changed = false;
-    struct kcluster_change *ask = kcluster_change_new(KCLUSTER_OFFLINE, 0);
-    size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
-        for (int32_t i = 0; i < t->replicas_n && !t->image->deleting; i++) {
-            const struct kreplica *p = t->replicas[i];
-            if (p->state == KREPLICA_OFFLINE || p->no_space || p->condition.is_offline) {
-                kcluster_change_add_target(ask, t->image->name, i);
-            }
-        }
-    }
-    rm->from_controller.offline_n = ask->targets_n;
-    kchange_send(rm->admin, ask);
 }

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/replica/isr.h"
 #include "broker/metadata/brokers.h"
-#include "broker/metadata/metadata.h"
 #include "broker/replica/manager.h"
-#include "broker/replica/replica.h"
 
 enum { AGAIN_MS = 500 };
 
@@ -35,10 +33,10 @@ static void on_result(void *owner, const struct kcluster_update *result)
     }
 }
 
-void kisr_propose(struct kreplicas *rm, struct kreplica *p)
+void kisr_propose(struct kreplica *p)
 {
     struct kcluster_change *a =
-        kchange_message(rm->admin, KCLUSTER_ALTER_ISR, p->topic->image->name);
+        kchange_message(p->rm->admin, KCLUSTER_ALTER_ISR, p->topic->image->name);
     struct kcluster_partition *is = arena_zalloc(&a->mem, sizeof(*is));
     int32_t *isr = arena_alloc(&a->mem, (size_t)p->core.replicas_n * sizeof(*isr));
     for (int32_t i = 0; i < p->core.replicas_n; i++) {
@@ -46,32 +44,31 @@ void kisr_propose(struct kreplicas *rm, struct kreplica *p)
             isr[is->isr_n++] = p->core.replicas[i].id;
         }
     }
-    is->leader = rm->self;
+    is->leader = p->rm->self;
     is->leader_epoch = p->core.epoch;
     is->version = p->core.version;
     is->isr = isr;
     a->topic.partitions = is;
     a->topic.partitions_n = 1;
     a->partition = p->index;
-    kchange_await(rm->admin, &p->proposal.change, a, on_result, p);
-    move(p, &rm->isr.asked);
-    if (!kto_controller_alter(rm, a)) {
-        kchange_send(rm->admin, a);
+    kchange_await(p->rm->admin, &p->proposal.change, a, on_result, p);
+    move(p, &p->rm->isr.asked);
+    if (!kto_controller_alter(p->rm, a)) {
+        kchange_send(p->rm->admin, a);
     }
 }
 
 // A newer version ends a proposal, whatever it says: a change of the old one cannot succeed.
-void kisr_on_decision(struct kreplicas *rm, struct kreplica *p, const struct kcluster_partition *is)
+void kisr_on_decision(struct kreplica *p, const struct kcluster_partition *is)
 {
     if (is->leader_epoch == p->core.epoch && is->version > p->core.version) {
         kisr_forget(p);
-        kreplica_step(rm, p,
-                      (struct kpart_event){.type = KPART_ISR_RESULT,
-                                           .isr_result = {.epoch = is->leader_epoch,
-                                                          .accepted = true,
-                                                          .version = is->version,
-                                                          .isr = is->isr,
-                                                          .isr_n = is->isr_n}});
+        kreplica_step(p, (struct kpart_event){.type = KPART_ISR_RESULT,
+                                              .isr_result = {.epoch = is->leader_epoch,
+                                                             .accepted = true,
+                                                             .version = is->version,
+                                                             .isr = is->isr,
+                                                             .isr_n = is->isr_n}});
     }
 }
 
@@ -79,19 +76,19 @@ static void on_timer(void *owner)
 {
     struct kreplicas *rm = owner;
     for (struct kreplica *p; (p = TAILQ_FIRST(&rm->isr.failed));) {
-        kisr_propose(rm, p);
+        kisr_propose(p);
     }
 }
 
-static void check(struct kreplicas *rm, struct kreplica *p)
+static void check(struct kreplica *p)
 {
     for (int32_t i = 0; i < p->core.replicas_n; i++) {
         const struct kpart_replica *r = &p->core.replicas[i];
-        if (!r->in_sync && !kbrokers_find(rm->meta, r->id)) {
-            kreplica_step(rm, p, (struct kpart_event){.type = KPART_GONE, .broker = r->id});
+        if (!r->in_sync && !kbrokers_find(p->rm->meta, r->id)) {
+            kreplica_step(p, (struct kpart_event){.type = KPART_GONE, .broker = r->id});
         }
     }
-    kreplica_step(rm, p, (struct kpart_event){.type = KPART_TICK});
+    kreplica_step(p, (struct kpart_event){.type = KPART_TICK});
 }
 
 void kisr_check(struct kreplicas *rm)
@@ -101,7 +98,7 @@ void kisr_check(struct kreplicas *rm)
         for (int32_t i = 0; i < t->replicas_n; i++) {
             struct kreplica *p = t->replicas[i];
             if (p->core.role == KPART_LEADER && p->core.replicas_n > 1) {
-                check(rm, p);
+                check(p);
             }
         }
     }

@@ -20,10 +20,9 @@ struct kisr {
 };
 
 void kisr_init(struct kreplicas *rm);
-void kisr_propose(struct kreplicas *rm, struct kreplica *p); // what its core wants
-void kisr_forget(struct kreplica *p);                        // the epoch has ended
+void kisr_propose(struct kreplica *p); // what its core wants
+void kisr_forget(struct kreplica *p);  // the epoch has ended
 // The latest decision on a partition that is led here.
-void kisr_on_decision(struct kreplicas *rm, struct kreplica *p,
-                      const struct kcluster_partition *is);
+void kisr_on_decision(struct kreplica *p, const struct kcluster_partition *is);
 // Looks for followers that have fallen behind or have left the cluster.
 void kisr_check(struct kreplicas *rm);

@@ -88,3 +88,18 @@ static inline struct kreplica *kreplica_of(const struct kwork *w)
 {
     return (struct kreplica *)w->log;
 }
+
+// Gives an event to the partition's core, and carries out the actions that result.
+void kreplica_step(struct kreplica *p, struct kpart_event ev);
+// Calls w->done when the high watermark passes `offset` or the leadership ends. Unlike the `done`
+// of an operation, it may run inside this call.
+void kreplica_await_commit(struct kreplica *p, int64_t offset, struct kcommit_wait *w);
+// Begins to lead or follow. The log must be open, and a leader must begin the epoch in it.
+void kreplica_assign(struct kreplica *p, const struct kcluster_partition *state);
+void kreplica_stop(struct kreplica *p); // ends the role, and all that waits for the replica
+
+// Takes over the state of the log after a task, which has added `appended` bytes to it.
+void kreplica_on_work(const struct kwork *w, size_t appended);
+void kreplicas_on_task(struct ktask *t); // the same for all logs of a task that appends nothing
+void kreplica_on_no_space(const struct kreplica *p);          // the disk has refused a write
+void kreplica_count(struct kreplica *p, int what, int64_t n); // `what` is a KTRAFFIC_*

@@ -4,7 +4,6 @@
 #include "broker/replica/throttle.h"
 #include "broker/metadata/topic_config.h"
 #include "broker/replica/manager.h"
-#include "broker/replica/replica.h"
 
 enum {
     AHEAD_MS = 100,     // of the rate may be used in advance, so that round trips cost none of it

@@ -4,9 +4,7 @@
 #include "base/mem.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
-#include "broker/metadata/metadata.h"
 #include "broker/replica/manager.h"
-#include "broker/replica/replica.h"
 
 enum {
     ALTER_VERSION = 0, // names topics, as later ones do not, and every controller has it
@@ -144,11 +142,11 @@ bool kto_controller_has_left(const struct kreplicas *rm)
 
 // ---- answers
 
-static void refuse(struct kreplicas *rm, struct kreplica *p)
+static void refuse(struct kreplica *p)
 {
     kisr_forget(p);
     kreplica_step(
-        rm, p, (struct kpart_event){.type = KPART_ISR_RESULT, .isr_result.epoch = p->core.epoch});
+        p, (struct kpart_event){.type = KPART_ISR_RESULT, .isr_result.epoch = p->core.epoch});
 }
 
 // Whether the partition still waits for the answer to the ask with this id.
@@ -163,16 +161,17 @@ static void take_partition(struct kreplicas *rm, struct slice topic,
 {
     struct kreplica *p = kreplica_get(rm, topic, from->partition_index);
     if (p && !from->error_code) {
-        kreplica_on_leader_and_isr(rm, p,
-                                   (struct kcluster_partition){.leader = from->leader_id,
-                                                               .leader_epoch = from->leader_epoch,
-                                                               .version = from->partition_epoch,
-                                                               .isr = from->isr,
-                                                               .isr_n = from->isr_n});
+        kleaders_update(p->topic, p->index, rm->self,
+                        (struct kcluster_partition){.leader = from->leader_id,
+                                                    .leader_epoch = from->leader_epoch,
+                                                    .version = from->partition_epoch,
+                                                    .isr = from->isr,
+                                                    .isr_n = from->isr_n});
+        kreplica_update(p);
     } else if (p && from->error_code == KERR_OPERATION_NOT_ATTEMPTED &&
                waits(p, p->proposal.sent)) {
         p->proposal.untried = p->core.version;
-        refuse(rm, p); // a replica in it does not run
+        refuse(p); // a replica in it does not run
     }
 }
 
@@ -196,7 +195,7 @@ static void refuse_barred(struct kreplicas *rm)
     TAILQ_FOREACH (c, &rm->to_controller.barred, link) {
         struct kreplica *p = kreplica_get(rm, c->ask->topic.name, c->ask->partition);
         if (waits(p, c->ask->id)) {
-            refuse(rm, p);
+            refuse(p);
         }
     }
     drop(&rm->to_controller.barred);

@@ -3,12 +3,10 @@
 // Requests to the leaders. A follower's next fetch acknowledges what it has stored. So the next
 // request waits until no log is being changed: it would be held by a leader without news, and the
 // acknowledgement with it.
-#include "broker/replica/fetchers.h"
+#include "broker/replica/fetcher.h"
 
 #include "base/mem.h"
 #include "broker/metadata/brokers.h"
-#include "broker/metadata/metadata.h"
-#include "broker/replica/fetcher.h"
 #include "broker/replica/manager.h"
 
 enum {
@@ -142,11 +140,11 @@ struct kreplica *kfetcher_find(const struct kfetcher *l, const struct ktopic *t,
 }
 
 // In any other state the session has its position, or gets it when a change of the log has ended.
-void kfetchers_fetch(struct kreplicas *rm, struct kreplica *p)
+void kfetchers_fetch(struct kreplica *p)
 {
     if (p->follow.state == KFOLLOW_NOT) {
-        p->follow = (struct kfollow){.fetcher = find(rm, p->core.leader)};
-        p->follow.fetcher->followed_since = rm->env->now;
+        p->follow = (struct kfollow){.fetcher = find(p->rm, p->core.leader)};
+        p->follow.fetcher->followed_since = p->rm->env->now;
         kfetcher_move(p, KFOLLOW_DUE);
     }
 }
@@ -174,10 +172,10 @@ static void back_off(struct kreplicas *rm, struct kfetcher *l)
     wake_within(rm, l, ms < AGAIN_MAX_MS ? ms : AGAIN_MAX_MS);
 }
 
-void kfetcher_retry(struct kreplicas *rm, struct kreplica *p)
+void kfetcher_retry(struct kreplica *p)
 {
     kfetcher_move(p, KFOLLOW_LATE);
-    back_off(rm, p->follow.fetcher);
+    back_off(p->rm, p->follow.fetcher);
 }
 
 static void expect_answer(struct kreplicas *rm, struct kfetcher *l, bool owes)
@@ -217,7 +215,7 @@ static size_t throttle(struct kreplicas *rm, struct kfetcher *l)
         }
         for (struct kreplica *p = TAILQ_FIRST(&l->with[state]), *next; p; p = next) {
             next = TAILQ_NEXT(p, follow.link);
-            if (!p->throttles_follower || kreplica_is_in_sync(rm, p)) {
+            if (!p->throttles_follower || kreplica_is_in_sync(p)) {
                 continue;
             }
             any = true;
