@@ -10,9 +10,6 @@
 // Kafka: ReplicaManager.appendRecords, DelayedProduce.
 #pragma once
 #include "broker/replica/replica.h"
-#include "broker/store/store.h"
-
-struct kreplicas;
 
 // Less than a coordinator waits for the response, which has other transactions' results, too.
 enum { KAPPEND_MARKERS_TIMEOUT_MS = 25000 };

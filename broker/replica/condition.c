@@ -28,24 +28,22 @@ static bool is_in_isr(const struct kreplicas *rm, const struct kcluster_partitio
 
 // ---- small tasks for the lane
 
-struct chore {
+struct log_task {
     struct ktask task; // first
     struct kwork work;
-    int64_t damaged;
 };
 
-static void on_chore(struct ktask *task)
+static void free_task(struct ktask *task)
 {
     mem_free(task);
 }
 
-static void begin_chore(struct kreplica *p, void (*run)(struct kstore *s, struct ktask *task))
+static void begin_task(struct kreplica *p, void (*run)(struct kstore *s, struct ktask *task))
 {
-    struct chore *c = mem_zalloc(sizeof(*c));
+    struct log_task *c = mem_zalloc(sizeof(*c));
     c->task = (struct ktask){
-        .op = KTASK_RUN, .work = &c->work, .work_n = 1, .run = run, .done = on_chore};
-    c->work.log = &p->log;
-    c->damaged = p->condition.repaired_at;
+        .op = KTASK_RUN, .work = &c->work, .work_n = 1, .run = run, .done = free_task};
+    c->work = (struct kwork){.log = &p->log, .truncate = p->condition.repaired_at};
     kstore_put(p->rm->store, &c->task);
 }
 
@@ -58,7 +56,7 @@ static void unmark(struct kstore *s, struct ktask *task)
 static void drop_salvage(struct kstore *s, struct ktask *task)
 {
     (void)s;
-    (void)!plog_salvage_drop(task->work->log->plog, ((struct chore *)task)->damaged);
+    (void)!plog_salvage_drop(task->work->log->plog, task->work->truncate);
 }
 
 // ---- incomplete replicas
@@ -112,13 +110,13 @@ void kcondition_on_decision(struct kreplica *p, const struct kcluster_partition 
                      SLICE_ARG(p->topic->image->name), p->index, (long long)p->log.state.end);
         }
         c->is_incomplete = false;
-        begin_chore(p, unmark);
+        begin_task(p, unmark);
     }
     if (c->drops_salvage && is_in_isr(p->rm, is)) {
         log_info(&p->rm->env->log, "%.*s-%d is repaired", SLICE_ARG(p->topic->image->name),
                  p->index);
         c->drops_salvage = c->was_repaired = false;
-        begin_chore(p, drop_salvage);
+        begin_task(p, drop_salvage);
     }
 }
 

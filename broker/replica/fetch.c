@@ -111,34 +111,28 @@ void kfetches_on_epoch(struct kreplicas *rm)
     }
 }
 
-static int64_t hold_ms(const struct kreplicas *rm)
-{
-    return HOLD_MIN_MS + mono_diff_ms(rm->env->now, rm->fetches.led_since) / 4;
-}
-
 // ---- reading
 
 // Whether the budget has room for those of the records that would be in memory until they are sent.
-static bool has_memory(const struct kreplicas *rm, const struct ktask *t)
+static bool has_memory(const struct kfetch *f)
 {
-    const struct kfetch *f = t->owner;
+    const struct ktask *t = &f->task;
     bool copies_files = f->copies_files && !f->is_cancelled;
     size_t bytes = t->data.n;
     for (int32_t i = 0; copies_files && i < t->work_n; i++) {
         bytes += t->work[i].read.range.file ? t->work[i].read.n : 0;
     }
     return f->session->replica >= 0 || bytes <= KBUDGET_SMALL ||
-           !kbudget_responses_are_short(&rm->loop->budget);
+           !kbudget_responses_are_short(&f->rm->loop->budget);
 }
 
 static void on_read(struct ktask *t)
 {
     struct kfetch *f = t->owner;
-    struct kreplicas *rm = f->rm;
-    bool may_send = has_memory(rm, t);
+    bool may_send = has_memory(f);
     int64_t bytes = 0;
-    rm->loop->budget.excess -= t->excess;
-    rm->loop->budget.reads -= f->reserved;
+    f->rm->loop->budget.excess -= t->excess;
+    f->rm->loop->budget.reads -= f->reserved;
     for (int32_t i = 0; i < t->work_n; i++) {
         struct kwork *w = &t->work[i];
         kreplica_on_work(w, 0);
@@ -244,7 +238,8 @@ static void run(struct kfetch *f)
         f->last = true;
     }
     if (f->session->replica >= 0) {
-        wait_at_most(f, hold_ms(f->rm));
+        // See kfetches_on_epoch().
+        wait_at_most(f, HOLD_MIN_MS + mono_diff_ms(f->rm->env->now, f->rm->fetches.led_since) / 4);
     }
     f->found = 0;
     set_state(f, KFETCH_READING);

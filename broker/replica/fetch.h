@@ -11,9 +11,6 @@
 #include "broker/replica/fetch_session.h"
 #include "broker/store/store.h"
 
-struct kreplicas;
-struct kreplica;
-
 // From these versions on clients expect records in format 1, and in format 2.
 enum { KFETCH_VERSION_FORMAT_1 = 2, KFETCH_VERSION_FORMAT_2 = 4 };
 

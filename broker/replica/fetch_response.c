@@ -77,7 +77,7 @@ static bool put_partition(struct kfetch *f, struct kslot *x, struct fetch_respon
         error = found->read->error;
     }
     struct kfetch_offsets before = x->told;
-    x->told = found->error ? (struct kfetch_offsets){-1, -1, -1} : kslot_offsets(x);
+    x->told = found->error ? KFETCH_NO_OFFSETS : kslot_offsets(x);
     *to = (struct fetch_response_partition){
         .partition_index = x->asked.partition,
         .error_code = error,
@@ -105,7 +105,7 @@ static bool put_partition(struct kfetch *f, struct kslot *x, struct fetch_respon
     }
     kslot_set_dirty(x, repeats || !kslot_is_settled(x));
     if (repeats) { // the client does not take the offsets of such an answer
-        x->told = (struct kfetch_offsets){-1, -1, -1};
+        x->told = KFETCH_NO_OFFSETS;
     }
     return repeats || to->records.n || memcmp(&before, &x->told, sizeof(before)) != 0;
 }

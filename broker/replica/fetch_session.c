@@ -66,7 +66,7 @@ static struct kslot *add_slot(struct ksessions *all, struct ksession *s, struct 
                               int32_t index)
 {
     struct kslot *x = mem_alloc(s->cache ? slot_size(topic) : sizeof(*x));
-    *x = (struct kslot){.session = s, .topic = topic, .told = {-1, -1, -1}, .is_dirty = true};
+    *x = (struct kslot){.session = s, .topic = topic, .told = KFETCH_NO_OFFSETS, .is_dirty = true};
     TAILQ_INSERT_TAIL(&s->dirty, x, dirty_link);
     if (s->cache) {
         x->key.name = put_key((uint8_t *)(x + 1), topic, index);
@@ -183,7 +183,7 @@ static struct slice topic_of(const struct ksession *s, struct slice name,
 
 // Whether the session can have all that the request names. A topic that access control has taken
 // out of the request would be missing for ever, because the client does not name it again.
-static bool can_hold(struct kreplicas *rm, const struct ksession *s, struct kfetch *f)
+static bool can_hold(const struct ksession *s, const struct kfetch *f)
 {
     const struct fetch_request *q = f->request;
     size_t bytes = 0;
@@ -197,7 +197,7 @@ static bool can_hold(struct kreplicas *rm, const struct ksession *s, struct kfet
             bytes += find_slot(s, topic, t->partitions[k].partition) ? 0 : slot_size(topic);
         }
     }
-    return !f->is_partial && make_room(rm, s, bytes);
+    return !f->is_partial && make_room(f->rm, s, bytes);
 }
 
 static void update(struct ksessions *all, struct ksession *s, const struct fetch_request *q)
@@ -209,8 +209,7 @@ static void update(struct ksessions *all, struct ksession *s, const struct fetch
             struct kslot *x = find_slot(s, topic, t->partitions[k].partition);
             x = x ? x : add_slot(all, s, topic, t->partitions[k].partition);
             if (x->asked.current_leader_epoch != t->partitions[k].current_leader_epoch) {
-                x->told =
-                    (struct kfetch_offsets){-1, -1, -1}; // it may have dropped the last answer
+                x->told = KFETCH_NO_OFFSETS; // the client may have dropped the last response
             }
             x->asked = t->partitions[k];
             kslot_set_dirty(x, true);
@@ -246,7 +245,7 @@ static struct ksession *begin_full(struct kfetch *f)
                            .committed = q->isolation_level == KISOLATION_COMMITTED};
     TAILQ_INIT(&s->dirty);
     TAILQ_INIT(&s->clean);
-    if (q->session_epoch == EPOCH_FIRST && can_hold(f->rm, s, f)) {
+    if (q->session_epoch == EPOCH_FIRST && can_hold(s, f)) {
         put_in_cache(f->rm, s, f->cache);
     }
     return s;
@@ -267,7 +266,7 @@ static int16_t check_incremental(struct kfetch *f)
         return KERR_FETCH_SESSION_TOPIC_ID_ERROR;
     }
     if (s->replica != replica_of(q) ||
-        s->committed != (q->isolation_level == KISOLATION_COMMITTED) || !can_hold(f->rm, s, f)) {
+        s->committed != (q->isolation_level == KISOLATION_COMMITTED) || !can_hold(s, f)) {
         ksessions_drop(f->rm, f->cache);
         return KERR_FETCH_SESSION_ID_NOT_FOUND;
     }
@@ -279,10 +278,7 @@ struct ksession *ksession_begin(struct kfetch *f, int16_t *error)
     const struct fetch_request *q = f->request;
     struct ksessions *all = &f->rm->fetches.sessions;
     bool is_full = q->session_epoch <= EPOCH_FIRST;
-    *error = KERR_NONE;
-    if (!is_full) {
-        *error = check_incremental(f);
-    }
+    *error = is_full ? (int16_t)KERR_NONE : check_incremental(f);
     if (*error) {
         return NULL;
     }

@@ -24,6 +24,7 @@ enum { KISOLATION_COMMITTED = 1 }; // isolation_level of a consumer
 struct kfetch_offsets {
     int64_t start, stable, high_watermark;
 };
+#define KFETCH_NO_OFFSETS ((struct kfetch_offsets){-1, -1, -1})
 
 // What the present fetch has found for a slot.
 struct kfinding {

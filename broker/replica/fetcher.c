@@ -19,7 +19,6 @@ enum {
 
 static bool answered(struct kpeer *p, int16_t key, const void *msg);
 static void lost(struct kpeer *p);
-
 static void on_timer(void *owner);
 
 static struct kfetcher *find(struct kreplicas *rm, int32_t id)
@@ -149,65 +148,59 @@ void kfetchers_fetch(struct kreplica *p)
     }
 }
 
-void kfetchers_forget(struct kreplica *p)
-{
-    kfetcher_move(p, KFOLLOW_NOT);
-}
-
 // ---- waiting
 
-static void wake_within(struct kreplicas *rm, struct kfetcher *l, int64_t ms)
+static void wake_within(struct kfetcher *l, int64_t ms)
 {
-    struct mono at = mono_add_ms(rm->env->now, ms);
+    struct mono at = mono_add_ms(l->rm->env->now, ms);
     if (!l->again.place || at.ns < l->again.at.ns) {
-        kloop_at(rm->loop, &l->again, at);
+        kloop_at(l->rm->loop, &l->again, at);
     }
 }
 
 // Right after an election an error means that the leader has not heard of it yet, and producers
 // wait for the retry. The pauses grow with the time since then.
-static void back_off(struct kreplicas *rm, struct kfetcher *l)
+static void back_off(struct kfetcher *l)
 {
-    int64_t ms = AGAIN_MIN_MS + mono_diff_ms(rm->env->now, l->followed_since) / 2;
-    wake_within(rm, l, ms < AGAIN_MAX_MS ? ms : AGAIN_MAX_MS);
+    int64_t ms = AGAIN_MIN_MS + mono_diff_ms(l->rm->env->now, l->followed_since) / 2;
+    wake_within(l, ms < AGAIN_MAX_MS ? ms : AGAIN_MAX_MS);
 }
 
 void kfetcher_retry(struct kreplica *p)
 {
     kfetcher_move(p, KFOLLOW_LATE);
-    back_off(p->rm, p->follow.fetcher);
+    back_off(p->follow.fetcher);
 }
 
-static void expect_answer(struct kreplicas *rm, struct kfetcher *l, bool owes)
+static void expect_answer(struct kfetcher *l, bool owes)
 {
-    int64_t ms = rm->set->replica_timeout_ms + rm->set->replica_wait_ms;
+    int64_t ms = l->rm->set->replica_timeout_ms + l->rm->set->replica_wait_ms;
     l->owes = owes;
     if (owes) {
-        kloop_after(rm->loop, &l->silence, ms);
+        kloop_after(l->rm->loop, &l->silence, ms);
     } else {
-        kloop_cancel(rm->loop, &l->silence);
+        kloop_cancel(l->rm->loop, &l->silence);
     }
 }
 
 static void on_timer(void *owner)
 {
     struct kfetcher *l = owner;
-    struct kreplicas *rm = l->rm;
     if (!l->again.place) {
         make_due(l, KFOLLOW_LATE);
     }
     if (l->owes && !l->silence.place) {
         l->owes = false;
-        kpeer_close(rm->peers, &l->peer);
+        kpeer_close(l->rm->peers, &l->peer);
     }
 }
 
 // Postpones the throttled partitions that have to wait. Returns the most bytes for the answer.
-static size_t throttle(struct kreplicas *rm, struct kfetcher *l)
+static size_t throttle(struct kfetcher *l)
 {
-    struct kthrottle *rate = &rm->fetchers.fetched;
-    size_t room = (size_t)rm->set->replica_answer_max;
-    int64_t ms = kthrottle_wait_ms(rate, rm->env->now);
+    struct kthrottle *rate = &l->rm->fetchers.fetched;
+    size_t room = (size_t)l->rm->set->replica_answer_max;
+    int64_t ms = kthrottle_wait_ms(rate, l->rm->env->now);
     bool any = false;
     for (int state = KFOLLOW_REQUESTED; rate->is_on && state >= KFOLLOW_DUE; state--) {
         if (state == KFOLLOW_REQUESTED && !l->has_throttled) {
@@ -221,7 +214,7 @@ static size_t throttle(struct kreplicas *rm, struct kfetcher *l)
             any = true;
             if (ms) {
                 kfetcher_move(p, KFOLLOW_LATE);
-                wake_within(rm, l, ms);
+                wake_within(l, ms);
             }
         }
     }
@@ -232,12 +225,12 @@ static size_t throttle(struct kreplicas *rm, struct kfetcher *l)
 // ---- requests
 
 // For those whose fetch was outside of the leader's log.
-static void ask_offsets(struct kreplicas *rm, struct kfetcher *l)
+static void ask_offsets(struct kfetcher *l)
 {
     struct arena mem = {0};
     size_t n = count(l, KFOLLOW_LOST);
     struct list_offsets_request_partition *to = arena_alloc(&mem, n * sizeof(*to));
-    struct list_offsets_request q = {.replica_id = rm->self,
+    struct list_offsets_request q = {.replica_id = l->rm->self,
                                      .topics = arena_alloc(&mem, n * sizeof(*q.topics))};
     for (struct kreplica *p; (p = TAILQ_FIRST(&l->with[KFOLLOW_LOST])); to++) {
         *to = (struct list_offsets_request_partition){
@@ -248,12 +241,12 @@ static void ask_offsets(struct kreplicas *rm, struct kfetcher *l)
             .name = p->topic->image->name, .partitions = to, .partitions_n = 1};
         kfetcher_move(p, KFOLLOW_SEEKING);
     }
-    kpeer_request(rm->peers, &l->peer, KAPI_list_offsets, OFFSETS_VERSION, &q);
-    expect_answer(rm, l, true);
+    kpeer_request(l->rm->peers, &l->peer, KAPI_list_offsets, OFFSETS_VERSION, &q);
+    expect_answer(l, true);
     arena_fini(&mem);
 }
 
-static void put_due(const struct kreplicas *rm, struct kfetcher *l, struct fetch_request *q)
+static void put_due(struct kfetcher *l, struct fetch_request *q)
 {
     size_t n = count(l, KFOLLOW_DUE);
     struct fetch_request_partition *to = arena_alloc(&l->mem, n * sizeof(*to));
@@ -272,20 +265,20 @@ static void put_due(const struct kreplicas *rm, struct kfetcher *l, struct fetch
                                                .last_fetched_epoch = p->log.state.leader_epoch,
                                                .log_start_offset = p->core.log.start,
                                                .partition_max_bytes =
-                                                   (int32_t)rm->set->replica_partition_max};
+                                                   (int32_t)l->rm->set->replica_partition_max};
         p->follow.in_session = true;
         kfetcher_move(p, KFOLLOW_REQUESTED);
     }
 }
 
 // Those that have left the session, unless they are back.
-static void put_forgotten(const struct kreplicas *rm, struct kfetcher *l, struct fetch_request *q)
+static void put_forgotten(struct kfetcher *l, struct fetch_request *q)
 {
     q->forgotten_topics_data = l->forgotten;
     for (size_t i = 0; l->session_epoch && i < l->forgotten_n; i++) {
         struct fetch_request_forgotten_topic x = l->forgotten[i];
-        const struct ktopic *t = l->by_id ? ktopics_get_id(&rm->meta->topics, &x.topic_id)
-                                          : ktopics_get(&rm->meta->topics, x.topic);
+        const struct ktopic *t = l->by_id ? ktopics_get_id(&l->rm->meta->topics, &x.topic_id)
+                                          : ktopics_get(&l->rm->meta->topics, x.topic);
         if (!kfetcher_find(l, t, x.partitions[0], KFOLLOW_REQUESTED)) {
             q->forgotten_topics_data[q->forgotten_topics_data_n++] = x;
         }
@@ -314,30 +307,30 @@ static bool due_have_ids(const struct kfetcher *l)
 
 // By its name, a follower that has missed a topic's deletion would acknowledge records of the next
 // topic of that name, and put them into the old log. Kafka knows ids here only from 3.1 on.
-static void choose_naming(const struct kreplicas *rm, struct kfetcher *l)
+static void choose_naming(struct kfetcher *l)
 {
     if (l->session_is_wrong || (l->by_id && !due_have_ids(l))) {
         end_session(l);
     }
     if (!l->session_epoch) {
-        const struct kcluster_broker *to = kbrokers_find(rm->meta, l->peer.id);
+        const struct kcluster_broker *to = kbrokers_find(l->rm->meta, l->peer.id);
         l->by_id = (to ? to->ours : l->by_id) && due_have_ids(l);
     }
 }
 
-static void ask(struct kreplicas *rm, struct kfetcher *l)
+static void ask(struct kfetcher *l)
 {
-    choose_naming(rm, l);
-    size_t room = throttle(rm, l);
+    choose_naming(l);
+    size_t room = throttle(l);
     if (!has(l, KFOLLOW_DUE) && !has(l, KFOLLOW_REQUESTED)) {
         return;
     }
-    int64_t wait_ms = rm->set->replica_wait_ms;
-    if (has(l, KFOLLOW_LATE) && mono_diff_ms(l->again.at, rm->env->now) < wait_ms) {
-        wait_ms = mono_diff_ms(l->again.at, rm->env->now) + 1;
+    int64_t wait_ms = l->rm->set->replica_wait_ms;
+    if (has(l, KFOLLOW_LATE) && mono_diff_ms(l->again.at, l->rm->env->now) < wait_ms) {
+        wait_ms = mono_diff_ms(l->again.at, l->rm->env->now) + 1;
     }
-    const struct kcluster_broker *self = kbrokers_find(rm->meta, rm->self);
-    struct fetch_request q = {.replica_id = rm->self,
+    const struct kcluster_broker *self = kbrokers_find(l->rm->meta, l->rm->self);
+    struct fetch_request q = {.replica_id = l->rm->self,
                               .max_wait_ms = wait_ms > 0 ? (int32_t)wait_ms : 1,
                               .min_bytes = 1,
                               .max_bytes = (int32_t)room,
@@ -346,24 +339,24 @@ static void ask(struct kreplicas *rm, struct kfetcher *l)
                               .rack_id = SLICE_LIT(""),
                               .replica_state = {-1, -1}};
     if (l->by_id) {
-        q.replica_state.replica_id = rm->self;
+        q.replica_state.replica_id = l->rm->self;
         q.replica_state.replica_epoch = self ? self->epoch : 0;
     }
-    put_due(rm, l, &q);
-    put_forgotten(rm, l, &q);
-    kpeer_request(rm->peers, &l->peer, KAPI_fetch, l->by_id ? FETCH_VERSION_IDS : FETCH_VERSION,
+    put_due(l, &q);
+    put_forgotten(l, &q);
+    kpeer_request(l->rm->peers, &l->peer, KAPI_fetch, l->by_id ? FETCH_VERSION_IDS : FETCH_VERSION,
                   &q);
-    expect_answer(rm, l, true);
+    expect_answer(l, true);
     arena_reset(&l->mem);
 }
 
-static void dial(struct kreplicas *rm, struct kfetcher *l)
+static void dial(struct kfetcher *l)
 {
-    const struct kcluster_broker *to = kbrokers_find(rm->meta, l->peer.id);
+    const struct kcluster_broker *to = kbrokers_find(l->rm->meta, l->peer.id);
     if (to) {
         l->registration = to->epoch;
-        kpeer_dial(rm->peers, &l->peer);
-        expect_answer(rm, l, true); // to the login, too
+        kpeer_dial(l->rm->peers, &l->peer);
+        expect_answer(l, true); // to the login, too
     }
 }
 
@@ -392,11 +385,11 @@ void kfetchers_run(struct kreplicas *rm)
             divert_repairs(l);
         }
         if (!l->peer.conn && !l->peer.dial && !l->again.place) {
-            dial(rm, l);
+            dial(l);
         } else if (kpeer_is_free(&l->peer) && has(l, KFOLLOW_LOST)) {
-            ask_offsets(rm, l);
+            ask_offsets(l);
         } else if (kpeer_is_free(&l->peer)) {
-            ask(rm, l);
+            ask(l);
         }
     }
 }
@@ -406,10 +399,9 @@ void kfetchers_run(struct kreplicas *rm)
 static bool answered(struct kpeer *p, int16_t key, const void *msg)
 {
     struct kfetcher *l = (struct kfetcher *)p;
-    struct kreplicas *rm = l->rm;
-    expect_answer(rm, l, false);
+    expect_answer(l, false);
     if (key == KAPI_list_offsets) {
-        kfetcher_take_offsets(rm, l, msg);
+        kfetcher_take_offsets(l, msg);
         return true;
     }
     const struct fetch_response *a = msg;
@@ -418,7 +410,7 @@ static bool answered(struct kpeer *p, int16_t key, const void *msg)
         end_session(l);
         return was_incremental;
     }
-    kfetcher_take_records(rm, l, a);
+    kfetcher_take_records(l, a);
     l->session_id = a->session_id;
     l->session_epoch = ksession_next_epoch(l->session_epoch);
     if (!a->session_id) {
@@ -432,11 +424,10 @@ static bool answered(struct kpeer *p, int16_t key, const void *msg)
 static void lost(struct kpeer *p)
 {
     struct kfetcher *l = (struct kfetcher *)p;
-    struct kreplicas *rm = l->rm;
-    expect_answer(rm, l, false);
+    expect_answer(l, false);
     end_session(l);
     make_due(l, KFOLLOW_SEEKING);
-    back_off(rm, l);
+    back_off(l);
 }
 
 // A machine that has lost its power does not close its connections.

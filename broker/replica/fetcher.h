@@ -54,8 +54,6 @@ bool kfetchers_are_closed(const struct kreplicas *rm);
 void kfetchers_fetch(struct kreplica *p);
 void kfetchers_append(struct kreplica *p);
 void kfetchers_truncate(struct kreplica *p, int64_t offset);
-// The partition has another leader, or none.
-void kfetchers_forget(struct kreplica *p);
 
 // False: the event belongs to somebody else.
 bool kfetchers_on_event(struct kreplicas *rm, const struct env_event *ev);
@@ -70,7 +68,5 @@ struct kreplica *kfetcher_find(const struct kfetcher *l, const struct ktopic *t,
                                enum kfollow_state state);
 
 // ---- replica_log.c
-void kfetcher_take_records(struct kreplicas *rm, struct kfetcher *l,
-                           const struct fetch_response *a);
-void kfetcher_take_offsets(struct kreplicas *rm, struct kfetcher *l,
-                           const struct list_offsets_response *a);
+void kfetcher_take_records(struct kfetcher *l, const struct fetch_response *a);
+void kfetcher_take_offsets(struct kfetcher *l, const struct list_offsets_response *a);

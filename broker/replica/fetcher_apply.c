@@ -230,13 +230,13 @@ static void take_partition(struct kreplica *p, const struct fetch_response_parti
     }
 }
 
-void kfetcher_take_records(struct kreplicas *rm, struct kfetcher *l, const struct fetch_response *a)
+void kfetcher_take_records(struct kfetcher *l, const struct fetch_response *a)
 {
     must(l->append.work_n == 0);
     for (int32_t i = 0; i < a->responses_n; i++) {
         const struct fetch_response_topic *from = &a->responses[i];
-        const struct ktopic *t = l->by_id ? ktopics_get_id(&rm->meta->topics, &from->topic_id)
-                                          : ktopics_get(&rm->meta->topics, from->topic);
+        const struct ktopic *t = l->by_id ? ktopics_get_id(&l->rm->meta->topics, &from->topic_id)
+                                          : ktopics_get(&l->rm->meta->topics, from->topic);
         for (int32_t k = 0; k < from->partitions_n; k++) {
             struct kreplica *p =
                 kfetcher_find(l, t, from->partitions[k].partition_index, KFOLLOW_REQUESTED);
@@ -249,7 +249,7 @@ void kfetcher_take_records(struct kreplicas *rm, struct kfetcher *l, const struc
         kpeer_keep_response(&l->peer, &l->answer);
         l->append.op = KTASK_FOLLOW;
         l->append.done = on_appended;
-        kstore_put(rm->store, &l->append);
+        kstore_put(l->rm->store, &l->append);
     }
 }
 
@@ -271,13 +271,12 @@ static void take_offset(struct kreplica *p, const struct list_offsets_response_p
     }
 }
 
-void kfetcher_take_offsets(struct kreplicas *rm, struct kfetcher *l,
-                           const struct list_offsets_response *a)
+void kfetcher_take_offsets(struct kfetcher *l, const struct list_offsets_response *a)
 {
     struct kreplica *p;
     for (int32_t i = 0; i < a->topics_n; i++) {
         const struct list_offsets_response_topic *from = &a->topics[i];
-        const struct ktopic *t = ktopics_get(&rm->meta->topics, from->name);
+        const struct ktopic *t = ktopics_get(&l->rm->meta->topics, from->name);
         for (int32_t k = 0; k < from->partitions_n; k++) {
             p = kfetcher_find(l, t, from->partitions[k].partition_index, KFOLLOW_SEEKING);
             if (p) {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/replica/from_controller.h"
 
-#include "base/mem.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
 #include "broker/replica/manager.h"
@@ -85,8 +84,7 @@ bool kfrom_controller_has_stopped(const struct kreplicas *rm,
 {
     const struct kreplica *p =
         e->error_code ? NULL : kreplica_get(rm, e->topic_name, e->partition_index);
-    return !p || p->state == KREPLICA_ELSEWHERE || p->state == KREPLICA_OFFLINE ||
-           kleaders_in_force(p->topic, p->index);
+    return !p || kreplica_is_closed(p) || kleaders_in_force(p->topic, p->index);
 }
 
 // Kafka's controller stops the replicas of a broker that has lost its session, and then starts them

@@ -33,27 +33,32 @@ static void on_result(void *owner, const struct kcluster_update *result)
     }
 }
 
+void kisr_put_state(const struct kreplica *p, bool proposed, struct kcluster_change *change)
+{
+    struct kcluster_partition *is = arena_alloc(&change->mem, sizeof(*is));
+    int32_t *isr = arena_alloc(&change->mem, (size_t)p->core.replicas_n * sizeof(*isr));
+    *is = (struct kcluster_partition){.leader = p->rm->self,
+                                      .leader_epoch = p->core.epoch,
+                                      .version = p->core.version,
+                                      .isr = isr};
+    for (int32_t i = 0; i < p->core.replicas_n; i++) {
+        if (proposed ? p->core.replicas[i].proposed : p->core.replicas[i].in_sync) {
+            isr[is->isr_n++] = p->core.replicas[i].id;
+        }
+    }
+    change->topic.partitions = is;
+    change->topic.partitions_n = 1;
+    change->partition = p->index;
+}
+
 void kisr_propose(struct kreplica *p)
 {
     struct kcluster_change *a =
         kchange_message(p->rm->admin, KCLUSTER_ALTER_ISR, p->topic->image->name);
-    struct kcluster_partition *is = arena_zalloc(&a->mem, sizeof(*is));
-    int32_t *isr = arena_alloc(&a->mem, (size_t)p->core.replicas_n * sizeof(*isr));
-    for (int32_t i = 0; i < p->core.replicas_n; i++) {
-        if (p->core.replicas[i].proposed) {
-            isr[is->isr_n++] = p->core.replicas[i].id;
-        }
-    }
-    is->leader = p->rm->self;
-    is->leader_epoch = p->core.epoch;
-    is->version = p->core.version;
-    is->isr = isr;
-    a->topic.partitions = is;
-    a->topic.partitions_n = 1;
-    a->partition = p->index;
+    kisr_put_state(p, true, a);
     kchange_await(p->rm->admin, &p->proposal.change, a, on_result, p);
     move(p, &p->rm->isr.asked);
-    if (!kto_controller_alter(p->rm, a)) {
+    if (!kto_controller_alter(p, a)) {
         kchange_send(p->rm->admin, a);
     }
 }

@@ -4,12 +4,7 @@
 // one, and the cluster is asked until it shows a newer state or refuses for good.
 #pragma once
 
-#include "broker/base/timers.h"
-#include "broker/base/update.h"
-#include <sys/queue.h>
-
-struct kreplicas;
-struct kreplica;
+#include "broker/replica/replica.h"
 
 struct kisr {
     TAILQ_HEAD(kproposals, kreplica) asked, failed;
@@ -21,7 +16,9 @@ struct kisr {
 
 void kisr_init(struct kreplicas *rm);
 void kisr_propose(struct kreplica *p); // what its core wants
-void kisr_forget(struct kreplica *p);  // the epoch has ended
+// Puts the proposed ISR, or the present one, into a change of the type KCLUSTER_ALTER_ISR.
+void kisr_put_state(const struct kreplica *p, bool proposed, struct kcluster_change *change);
+void kisr_forget(struct kreplica *p); // the epoch has ended
 // The latest decision on a partition that is led here.
 void kisr_on_decision(struct kreplica *p, const struct kcluster_partition *is);
 // Looks for followers that have fallen behind or have left the cluster.

@@ -16,6 +16,7 @@ static void on_task(struct ktask *task);
 
 void kreplica_free(struct kreplica *p)
 {
+    must(!p->log.plog);
     ktxn_guards_clear(&p->txn_guards);
     kpart_fini(&p->core);
     plog_epochs_fini(&p->epochs);
@@ -73,8 +74,7 @@ static void begin_task(struct kreplica *p, enum ktask_op op, int32_t epoch)
 {
     struct log_task *m = mem_zalloc(sizeof(*m));
     m->task = (struct ktask){.op = op, .work = &m->work, .work_n = 1, .done = on_task};
-    m->work.log = &p->log;
-    m->work.epoch = epoch;
+    m->work = (struct kwork){.log = &p->log, .epoch = epoch};
     if (p->topic && op != KTASK_CLOSE) {
         struct slice name = p->topic->image->name;
         memcpy(m->name, name.p, name.n);
@@ -112,20 +112,20 @@ bool kreplica_is_in_sync(const struct kreplica *p)
     return is && kcluster_ids_have(is->isr, is->isr_n, p->rm->self);
 }
 
-// The leader that the replica acts on; -1: none.
-static int32_t leader_of(struct kreplica *p, const struct kcluster_partition *is, bool is_open)
+// Returns the leader that an open replica acts on, or -1. A flaw may keep it from its role.
+static int32_t choose_leader(struct kreplica *p, const struct kcluster_partition *is)
 {
-    if (is && is_open) {
+    if (is) {
         kcondition_on_decision(p, is);
     }
-    return !is ? -1 : is_open ? kcondition_leader(p, is) : is->leader;
+    return is ? kcondition_leader(p, is) : -1;
 }
 
 // The log is open. epoch: that it has begun; -1: none.
 static void enter(struct kreplica *p, int32_t epoch)
 {
     const struct kcluster_partition *is = decided(p);
-    bool leads = leader_of(p, is, true) == p->rm->self;
+    bool leads = choose_leader(p, is) == p->rm->self;
     if (leads && is->leader_epoch != epoch) { // decided meanwhile
         begin_task(p, KTASK_CONFIGURE, is->leader_epoch);
         return;
@@ -163,43 +163,49 @@ static bool changes_role(const struct kreplica *p, const struct kcluster_partiti
            (is->leader_epoch == p->core.epoch && leader != p->core.leader);
 }
 
-// The next step of one partition, if there is one.
+// Ends the role of an open replica, and begins the task that leads to its next state.
+static void leave(struct kreplica *p, enum ktask_op op, int32_t epoch)
+{
+    set_state(p, op == KTASK_CONFIGURE ? KREPLICA_OPENING : KREPLICA_CLOSING);
+    kreplica_stop(p);
+    begin_task(p, op, epoch);
+}
+
+static void update_open(struct kreplica *p, const struct kcluster_partition *is, bool configure)
+{
+    int32_t leader = choose_leader(p, is);
+    bool leads = leader == p->rm->self;
+    if (!is) {
+        bool deletes =
+            p->topic && !kloop_is_closing(p->rm->loop) &&
+            (kleaders_in_force(p->topic, p->index) || kleaders_deletes(p->topic, p->index));
+        leave(p, deletes ? KTASK_DELETE : KTASK_CLOSE, -1);
+    } else if (must_go_offline(p, is)) {
+        leave(p, KTASK_CLOSE, -1);
+    } else if (leads && p->core.role == KPART_LEADER) {
+        kisr_on_decision(p, is);
+        if (is->leader_epoch > p->core.epoch || configure) {
+            kreplica_assign(p, is);
+            begin_task(p, KTASK_CONFIGURE, p->core.epoch);
+        }
+    } else if (changes_role(p, is, leader)) {
+        leave(p, KTASK_CONFIGURE, leads ? is->leader_epoch : -1);
+    } else if (configure) {
+        begin_task(p, KTASK_CONFIGURE, -1);
+    }
+}
+
 static void update(struct kreplica *p, bool configure)
 {
     const struct kcluster_partition *is = decided(p);
-    int32_t leader = leader_of(p, is, p->state == KREPLICA_OPEN);
-    bool leads = leader == p->rm->self;
-    int32_t epoch = leads ? is->leader_epoch : -1;
-    if (p->state == KREPLICA_ELSEWHERE && must_delete(p)) {
+    if (p->state == KREPLICA_OPEN) {
+        update_open(p, is, configure);
+    } else if (p->state == KREPLICA_ELSEWHERE && must_delete(p)) {
         set_state(p, KREPLICA_CLOSING);
         begin_task(p, KTASK_DELETE, -1);
     } else if (p->state == KREPLICA_ELSEWHERE && is) {
         set_state(p, KREPLICA_OPENING);
-        begin_task(p, KTASK_OPEN, epoch);
-    } else if (p->state == KREPLICA_OPEN && !is) {
-        set_state(p, KREPLICA_CLOSING);
-        kreplica_stop(p);
-        bool delete =
-            p->topic && !kloop_is_closing(p->rm->loop) &&
-            (kleaders_in_force(p->topic, p->index) || kleaders_deletes(p->topic, p->index));
-        begin_task(p, delete ? KTASK_DELETE : KTASK_CLOSE, -1);
-    } else if (p->state == KREPLICA_OPEN && must_go_offline(p, is)) {
-        set_state(p, KREPLICA_CLOSING);
-        kreplica_stop(p);
-        begin_task(p, KTASK_CLOSE, -1);
-    } else if (p->state == KREPLICA_OPEN && leads && p->core.role == KPART_LEADER) {
-        kisr_on_decision(p, is);
-        if (epoch > p->core.epoch || configure) {
-            kreplica_assign(p, is);
-            begin_task(p, KTASK_CONFIGURE, p->core.epoch);
-        }
-    } else if (p->state == KREPLICA_OPEN && changes_role(p, is, leader)) {
-        // What is under way in the log ends before the role changes.
-        set_state(p, KREPLICA_OPENING);
-        kreplica_stop(p);
-        begin_task(p, KTASK_CONFIGURE, epoch);
-    } else if (p->state == KREPLICA_OPEN && configure) {
-        begin_task(p, KTASK_CONFIGURE, -1);
+        begin_task(p, KTASK_OPEN, is->leader == p->rm->self ? is->leader_epoch : -1);
     }
     kcondition_review(p);
 }
@@ -219,8 +225,7 @@ void kreplica_configure(struct kreplica *p)
 void kreplicas_report_deleted(struct kreplicas *rm, struct ktopic *t)
 {
     for (int32_t i = 0; i < t->replicas_n; i++) {
-        enum kreplica_state state = t->replicas[i]->state;
-        if (state != KREPLICA_ELSEWHERE && state != KREPLICA_OFFLINE) {
+        if (!kreplica_is_closed(t->replicas[i])) {
             return;
         }
     }
@@ -232,53 +237,43 @@ void kreplicas_report_deleted(struct kreplicas *rm, struct ktopic *t)
     }
 }
 
+static void on_opened(struct kreplica *p, const struct kwork *w)
+{
+    p->rm->conditions.offline_changed |= w->error || p->no_space;
+    p->no_space = w->open.no_space;
+    p->removed = false;
+    if (w->error) {
+        set_state(p, KREPLICA_OFFLINE);
+    } else {
+        kcondition_on_opened(p, w->open.is_incomplete);
+        enter(p, w->open.is_incomplete ? -1 : w->epoch);
+    }
+    if (p->no_space) {
+        kreplica_on_no_space(p);
+    }
+}
+
 static void on_task(struct ktask *task)
 {
     struct kreplica *p = kreplica_of(task->work);
     struct kreplicas *rm = p->rm;
-    int16_t error = task->work->error;
     kreplica_on_work(task->work, 0);
-    switch (task->op) {
-    case KTASK_OPEN:
-        if (p->state == KREPLICA_CLOSING) { // abandoned meanwhile
-            break;
-        }
-        rm->conditions.offline_changed |= error || p->no_space;
-        p->no_space = task->work->open.no_space;
-        p->removed = false;
-        if (error) {
-            set_state(p, KREPLICA_OFFLINE);
-        } else {
-            kcondition_on_opened(p, task->work->open.is_incomplete);
-            enter(p, task->work->open.is_incomplete ? -1 : task->work->epoch);
-        }
-        if (p->no_space) {
-            kreplica_on_no_space(p);
-        }
-        break;
-    case KTASK_CONFIGURE:
-        if (p->state == KREPLICA_OPENING) {
-            enter(p, task->work->epoch);
-        }
-        break;
-    case KTASK_CLOSE:
-    case KTASK_DELETE:
+    if (task->op == KTASK_OPEN && p->state != KREPLICA_CLOSING) { // else it was abandoned
+        on_opened(p, task->work);
+    } else if (task->op == KTASK_CONFIGURE && p->state == KREPLICA_OPENING) {
+        enter(p, task->work->epoch);
+    } else if (task->op == KTASK_CLOSE || task->op == KTASK_DELETE) {
         p->removed = task->op == KTASK_DELETE;
-        set_state(p, KREPLICA_ELSEWHERE);
-        if (!p->removed && rm->store->dirs_failed[p->log.dir]) {
-            set_state(p, KREPLICA_OFFLINE);
-            rm->conditions.offline_changed = true;
-        }
-        break;
-    default:
-        break;
+        bool is_offline = !p->removed && rm->store->dirs_failed[p->log.dir];
+        set_state(p, is_offline ? KREPLICA_OFFLINE : KREPLICA_ELSEWHERE);
+        rm->conditions.offline_changed |= is_offline;
     }
     mem_free(task);
     rm->waits_are_due = true;
     update(p, false);
     if (p->topic) {
         kreplicas_report_deleted(rm, p->topic);
-    } else if (p->state == KREPLICA_ELSEWHERE || p->state == KREPLICA_OFFLINE) {
+    } else if (kreplica_is_closed(p)) {
         kreplica_free(p);
     }
 }
@@ -305,7 +300,7 @@ void kreplicas_abandon(struct ktopic *t)
         p->topic = NULL;
         p->log.flush_ms = INT64_MAX;
         kcondition_review(p);
-        if (p->state == KREPLICA_ELSEWHERE || p->state == KREPLICA_OFFLINE) {
+        if (kreplica_is_closed(p)) {
             kreplica_free(p);
         } else if (p->state == KREPLICA_OPENING) {
             // Its log must be closed before the next topic of this name opens the same folder.

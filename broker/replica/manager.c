@@ -12,14 +12,12 @@ static void update_topic(struct kreplicas *rm, struct ktopic *t)
     }
     if (n > t->replicas_n) {
         t->replicas = mem_realloc(t->replicas, (size_t)n * sizeof(*t->replicas));
-        for (int32_t i = t->replicas_n; i < n; i++) {
-            struct kreplica *p = mem_zalloc(sizeof(*p));
-            *p = (struct kreplica){.rm = rm, .topic = t, .index = i, .listener = listener};
-            kpart_init(&p->core, rm->self, rm->set->replica_lag_ms);
-            TAILQ_INIT(&p->slots);
-            t->replicas[i] = p;
-        }
-        t->replicas_n = n;
+    }
+    for (; t->replicas_n < n; t->replicas_n++) {
+        struct kreplica *p = t->replicas[t->replicas_n] = mem_alloc(sizeof(*p));
+        *p = (struct kreplica){.rm = rm, .topic = t, .index = t->replicas_n, .listener = listener};
+        kpart_init(&p->core, rm->self, rm->set->replica_lag_ms);
+        TAILQ_INIT(&p->slots);
     }
     kthrottle_mark_replicas(rm, t);
     for (int32_t i = 0; i < t->replicas_n; i++) {
@@ -104,7 +102,6 @@ void kreplicas_fini(struct kreplicas *rm)
     size_t at = 0;
     for (struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
         for (int32_t i = 0; i < t->replicas_n; i++) {
-            must(!t->replicas[i]->log.plog);
             kreplica_free(t->replicas[i]);
         }
         mem_free(t->replicas);

@@ -56,11 +56,9 @@ void kreplica_step(struct kreplica *p, struct kpart_event ev)
     int32_t isr_n = count_isr(core, ev.type);
     kpart_step(&p->core, &ev, &p->rm->part_out);
     p->log.high_watermark = core->high_watermark;
-    if (isr_n >= 0) {
-        int32_t growth = count_isr(core, ev.type) - isr_n;
-        p->rm->isr.shrinks += growth < 0 ? -growth : 0;
-        p->rm->isr.expansions += growth > 0 ? growth : 0;
-    }
+    int32_t growth = isr_n >= 0 ? count_isr(core, ev.type) - isr_n : 0;
+    p->rm->isr.shrinks += growth < 0 ? -growth : 0;
+    p->rm->isr.expansions += growth > 0 ? growth : 0;
     if (epoch != core->epoch) {
         kisr_forget(p);
     }
@@ -108,17 +106,17 @@ void kreplica_assign(struct kreplica *p, const struct kcluster_partition *is)
     }
     kreplica_step(p, (struct kpart_event){.type = KPART_CONFIGURED,
                                           .min_insync = p->topic->conf.min_insync_replicas});
-    kreplica_step(
-        p, (struct kpart_event){.type = KPART_ASSIGNED,
-                                .assigned = {.leader = kcondition_leader(p, is),
-                                             .epoch = is->leader_epoch,
-                                             .version = is->version,
-                                             .replicas = replicas,
-                                             .replicas_n = n,
-                                             .isr = is->isr,
-                                             .isr_n = is->isr_n,
-                                             .log = log_of(&p->log.state),
-                                             .high_watermark = p->log.state.high_watermark}});
+    struct kpart_event ev = {.type = KPART_ASSIGNED,
+                             .assigned = {.leader = kcondition_leader(p, is),
+                                          .epoch = is->leader_epoch,
+                                          .version = is->version,
+                                          .replicas = replicas,
+                                          .replicas_n = n,
+                                          .isr = is->isr,
+                                          .isr_n = is->isr_n,
+                                          .log = log_of(&p->log.state),
+                                          .high_watermark = p->log.state.high_watermark}};
+    kreplica_step(p, ev);
     mem_free(replicas);
 }
 
@@ -126,7 +124,7 @@ void kreplica_stop(struct kreplica *p)
 {
     kfetches_on_stop(p);
     kreplica_step(p, (struct kpart_event){.type = KPART_STOPPED});
-    kfetchers_forget(p);
+    kfetcher_move(p, KFOLLOW_NOT);
     ktxn_guards_clear(&p->txn_guards);
     plog_epochs_fini(&p->epochs);
     if (p->coordinates) {
@@ -153,24 +151,24 @@ void kreplica_on_no_space(const struct kreplica *p)
 void kreplica_on_work(const struct kwork *w, size_t appended)
 {
     struct kreplica *p = kreplica_of(w);
-    struct kreplicas *rm = p->rm;
-    if (w->state.segments) { // else the log was not open
-        if (appended && p->topic && p->core.role == KPART_LEADER) {
-            kreplica_count(p, KTRAFFIC_MESSAGES_IN, w->state.end - p->log.state.end);
-            kreplica_count(p, KTRAFFIC_BYTES_IN, (int64_t)appended);
-        }
-        p->log.state = w->state;
-        kcondition_on_log(p);
-        if (w->error == KERR_KAFKA_STORAGE_ERROR && !w->state.failed) {
-            kreplica_on_no_space(p);
-        }
-        kreplica_step(p, (struct kpart_event){
-                             .type = KPART_LOGGED,
-                             .logged = {.log = log_of(&w->state), .bytes = (int64_t)appended}});
-        if (p->log.state.leader_epoch != plog_epochs_latest(&p->epochs) && !rm->store->runs &&
-            p->log.plog) {
-            plog_copy_epochs(p->log.plog, &p->epochs);
-        }
+    if (!w->state.segments) { // the log was not open
+        return;
+    }
+    if (appended && p->topic && p->core.role == KPART_LEADER) {
+        kreplica_count(p, KTRAFFIC_MESSAGES_IN, w->state.end - p->log.state.end);
+        kreplica_count(p, KTRAFFIC_BYTES_IN, (int64_t)appended);
+    }
+    p->log.state = w->state;
+    kcondition_on_log(p);
+    if (w->error == KERR_KAFKA_STORAGE_ERROR && !w->state.failed) {
+        kreplica_on_no_space(p);
+    }
+    kreplica_step(
+        p, (struct kpart_event){.type = KPART_LOGGED,
+                                .logged = {.log = log_of(&w->state), .bytes = (int64_t)appended}});
+    if (p->log.state.leader_epoch != plog_epochs_latest(&p->epochs) && !p->rm->store->runs &&
+        p->log.plog) {
+        plog_copy_epochs(p->log.plog, &p->epochs);
     }
 }
 

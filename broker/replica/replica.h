@@ -89,6 +89,11 @@ static inline struct kreplica *kreplica_of(const struct kwork *w)
     return (struct kreplica *)w->log;
 }
 
+static inline bool kreplica_is_closed(const struct kreplica *p)
+{
+    return p->state == KREPLICA_ELSEWHERE || p->state == KREPLICA_OFFLINE;
+}
+
 // Gives an event to the partition's core, and carries out the actions that result.
 void kreplica_step(struct kreplica *p, struct kpart_event ev);
 // Calls w->done when the high watermark passes `offset` or the leadership ends. Unlike the `done`

@@ -2,6 +2,7 @@
 //
 // Kafka: ReplicationQuotaManager.
 #include "broker/replica/throttle.h"
+
 #include "broker/metadata/topic_config.h"
 #include "broker/replica/manager.h"
 

@@ -5,12 +5,8 @@
 // fetches. All their bytes count, but only replicas that are not in sync have to wait.
 #pragma once
 
-#include <stddef.h>
-
 #include "broker/base/rate.h"
-
-struct ktopic;
-struct kreplicas;
+#include "broker/replica/replica.h"
 
 struct kthrottle {
     bool is_on;

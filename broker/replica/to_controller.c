@@ -19,8 +19,7 @@ struct kcall {
 
 void kto_controller_init(struct kreplicas *rm)
 {
-    rm->to_controller.call.use = KPEERS_TO_CONTROLLER;
-    rm->to_controller.call.owner = rm;
+    rm->to_controller.call = (struct kpeers_call){.use = KPEERS_TO_CONTROLLER, .owner = rm};
     rm->to_controller.asked = -1;
     TAILQ_INIT(&rm->to_controller.due);
     TAILQ_INIT(&rm->to_controller.sent);
@@ -82,28 +81,11 @@ static bool adds_replica(const struct kreplica *p)
     return adds;
 }
 
-// An earlier attempt may still take effect, so a proposal cannot simply be withdrawn. Writing the
-// present in-sync replicas again ends it, because either write gives the partition a new version.
-static void keep_isr(const struct kreplica *p, struct kcluster_change *ask)
-{
-    struct kcluster_partition *is = arena_alloc(&ask->mem, sizeof(*is));
-    int32_t *isr = arena_alloc(&ask->mem, (size_t)p->core.replicas_n * sizeof(*isr));
-    *is = *ask->topic.partitions;
-    is->isr = isr;
-    is->isr_n = 0;
-    for (int32_t i = 0; i < p->core.replicas_n; i++) {
-        if (p->core.replicas[i].in_sync) {
-            isr[is->isr_n++] = p->core.replicas[i].id;
-        }
-    }
-    ask->topic.partitions = is;
-}
-
 // A proposal is sent only once for each version of a partition, and is written into the znode after
 // that. So a refusal by the controller means that no attempt has taken effect.
-bool kto_controller_alter(struct kreplicas *rm, struct kcluster_change *ask)
+bool kto_controller_alter(struct kreplica *p, struct kcluster_change *ask)
 {
-    struct kreplica *p = kreplica_get(rm, ask->topic.name, ask->partition);
+    struct kreplicas *rm = p->rm;
     int32_t version = ask->topic.partitions->version;
     bool is_first = version >= p->proposal.untried;
     bool barred = adds_outgoing(p, ask->topic.partitions);
@@ -113,7 +95,9 @@ bool kto_controller_alter(struct kreplicas *rm, struct kcluster_change *ask)
     ask->brokers_version = adds_replica(p) ? p->proposal.brokers_version : -1;
     bool is_outdated = ask->brokers_version >= 0 && ask->brokers_version != brokers_version;
     if ((barred || is_outdated) && !is_first) {
-        keep_isr(p, ask);
+        // An earlier attempt may still take effect, so the proposal cannot be withdrawn. Writing
+        // the present ISR again ends it, because either write gives the partition a new version.
+        kisr_put_state(p, false, ask);
         ask->brokers_version = -1;
         barred = false;
     }
@@ -156,6 +140,13 @@ static bool waits(const struct kreplica *p, uint64_t ask)
            p->core.proposes;
 }
 
+// Returns the replica if it still waits for the result of the change, or NULL.
+static struct kreplica *find_waiting(const struct kreplicas *rm, const struct kcluster_change *ask)
+{
+    struct kreplica *p = kreplica_get(rm, ask->topic.name, ask->partition);
+    return waits(p, ask->id) ? p : NULL;
+}
+
 static void take_partition(struct kreplicas *rm, struct slice topic,
                            const struct alter_partition_response_partition *from)
 {
@@ -178,10 +169,9 @@ static void take_partition(struct kreplicas *rm, struct slice topic,
 // Proposals that are still open go the other way: into the znodes.
 static void give_back(struct kreplicas *rm, struct kcall_list *all)
 {
-    for (struct kcall *c = TAILQ_FIRST(all), *next; c; c = next) {
-        next = TAILQ_NEXT(c, link);
+    for (struct kcall *c; (c = TAILQ_FIRST(all));) {
         struct kcluster_change *ask = take(all, c);
-        if (waits(kreplica_get(rm, ask->topic.name, ask->partition), ask->id)) {
+        if (find_waiting(rm, ask)) {
             kchange_send(rm->admin, ask);
         } else {
             kcluster_change_free(&ask);
@@ -193,8 +183,8 @@ static void refuse_barred(struct kreplicas *rm)
 {
     const struct kcall *c;
     TAILQ_FOREACH (c, &rm->to_controller.barred, link) {
-        struct kreplica *p = kreplica_get(rm, c->ask->topic.name, c->ask->partition);
-        if (waits(p, c->ask->id)) {
+        struct kreplica *p = find_waiting(rm, c->ask);
+        if (p) {
             refuse(p);
         }
     }
@@ -243,8 +233,8 @@ static void ask_alter(struct kreplicas *rm)
         .broker_id = rm->self, .broker_epoch = kbrokers_epoch_of(rm->meta, rm->self), .topics = t};
     TAILQ_FOREACH (c, &rm->to_controller.due, link) {
         const struct kcluster_partition *is = c->ask->topic.partitions;
-        struct kreplica *of = kreplica_get(rm, c->ask->topic.name, c->ask->partition);
-        if (!waits(of, c->ask->id)) {
+        struct kreplica *of = find_waiting(rm, c->ask);
+        if (!of) {
             continue;
         }
         of->proposal.sent = c->ask->id;

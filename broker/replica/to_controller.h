@@ -5,14 +5,8 @@
 // znodes. If the controller cannot be reached, in-sync replicas are changed there as well.
 #pragma once
 
-#include <sys/queue.h>
-
-#include "broker/base/timers.h"
-#include "broker/base/update.h"
 #include "broker/peer/pool.h"
-
-struct kcall;
-struct kreplicas;
+#include "broker/replica/replica.h"
 
 struct kto_controller {
     struct kpeers_call call;
@@ -26,7 +20,7 @@ void kto_controller_init(struct kreplicas *rm);
 void kto_controller_fini(struct kreplicas *rm);
 // Takes over an ask KCLUSTER_ALTER_ISR. False: it is the cluster's, as no broker of Apache Kafka
 // controls.
-bool kto_controller_alter(struct kreplicas *rm, struct kcluster_change *ask);
+bool kto_controller_alter(struct kreplica *p, struct kcluster_change *ask);
 // Asks the controller, of either kind, to let others lead. The second says whether they do.
 void kto_controller_leave(struct kreplicas *rm);
 bool kto_controller_has_left(const struct kreplicas *rm);

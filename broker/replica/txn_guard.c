@@ -3,10 +3,6 @@
 // Java: ProducerStateManager.maybeCreateVerificationStateEntry.
 #include "broker/replica/txn_guard.h"
 
-#include <stdlib.h>
-
-#include "base/hash.h"
-#include "base/mem.h"
 #include <string.h>
 
 #include "base/mem.h"

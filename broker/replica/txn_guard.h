@@ -10,8 +10,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/slice.h"
-
 struct ktxn_guard {
     int64_t producer_id;
     int16_t epoch;
