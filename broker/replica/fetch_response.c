@@ -148,6 +148,7 @@ static void put_topics(struct kfetch *f, struct fetch_response *a)
 
 void kfetch_respond(struct kfetch *f)
 {
+    struct kreplicas *rm = f->rm; // `done` may free the fetch
     struct ksession *s = f->session;
     struct fetch_response a = {.session_id = s->cache ? s->id : 0};
     f->files = arena_alloc(f->mem, (size_t)f->task.work_n * sizeof(*f->files));
@@ -157,5 +158,5 @@ void kfetch_respond(struct kfetch *f)
     kfetch_forget_records(f);
     f->done(f, &a);
     buf_fini(&data);
-    ksession_end(f->rm, s);
+    ksession_end(rm, s);
 }
