@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/auth/auth.h"
-#include "broker/metadata/metadata.h"
 
 enum err kauth_init(struct kauth *auth, const struct kmetadata *meta)
 {
@@ -17,4 +16,12 @@ void kauth_fini(struct kauth *auth)
 void kauth_nonce(struct kauth *auth, char nonce[DIGEST_NONCE])
 {
     digest_nonce(auth->env->seed, ++auth->nonces, nonce);
+}
+
+struct slice kauth_next_field(struct slice *rest, char separator)
+{
+    const uint8_t *end = rest->n ? memchr(rest->p, separator, rest->n) : NULL;
+    struct slice field = slice_head(*rest, end ? (size_t)(end - rest->p) : rest->n);
+    *rest = slice_skip(*rest, field.n + (end != NULL));
+    return field;
 }

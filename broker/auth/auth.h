@@ -1,14 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kauth: who a client is, and what it may do.
+// struct kauth: the state that authentication and authorization share between connections.
 #pragma once
 
-#include "base/err.h"
 #include "broker/auth/authorizer.h"
 #include "broker/auth/kerberos.h"
 #include "sasl/digest_md5.h"
-
-struct kmetadata;
 
 struct kauth {
     struct env *env;
@@ -16,10 +13,12 @@ struct kauth {
     const struct kmetadata *meta;
     struct kauthorizer authorizer;
     struct kgssapi gssapi;
-    uint64_t nonces; // so far
+    uint64_t nonces; // how many have been made
 };
 
-// An error has been logged, and kauth_fini() must still be called.
+// Logs an error that it returns. The caller must call kauth_fini() in either case.
 must_check enum err kauth_init(struct kauth *auth, const struct kmetadata *meta);
 void kauth_fini(struct kauth *auth);
 void kauth_nonce(struct kauth *auth, char nonce[DIGEST_NONCE]); // for SCRAM
+// Returns the text before the next separator, or all of it, and advances *rest past the separator.
+struct slice kauth_next_field(struct slice *rest, char separator);

@@ -4,9 +4,8 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "broker/auth/auth.h"
-#include "broker/metadata/metadata.h"
 
-enum { FEW_ACLS = 8 }; // of a resource: to read them costs less than to remember the verdict
+enum { FEW_ACLS = 8 }; // Up to so many ACLs of a resource cost less to read than to cache.
 
 void kauthorizer_fini(struct kauthorizer *a)
 {
@@ -27,27 +26,27 @@ static uint32_t *filter_at(const struct kauthorizer *a, uint64_t hash)
     return &a->filter[(hash >> 48) % KAUTHORIZER_FILTER];
 }
 
-static void on_entity(struct kauth *auth, const struct kentity *e, bool comes)
+static void on_entity(struct kauth *auth, const struct kentity *e, bool is_added)
 {
     struct kauthorizer *a = &auth->authorizer;
-    struct kacl_target is;
+    struct kacl_target target;
     a->changes += e != NULL;
-    if (!e || !kacl_read_path(e->image->name, &is)) {
+    if (!e || !kacl_read_path(e->image->name, &target)) {
         return;
     }
-    if (is.pattern != KACL_PREFIXED) {
-        if (slice_eq_str(is.name, "*")) {
-            a->wildcards[is.type] = comes ? e : NULL;
+    if (target.pattern != KACL_PREFIXED) {
+        if (slice_eq_str(target.name, "*")) {
+            a->wildcards[target.type] = is_added ? e : NULL;
         }
         return;
     }
     uint64_t hash = auth->env->seed;
-    for (size_t i = 0; i < is.name.n; i++) {
-        hash = extend_hash(hash, is.name.p[i]);
+    for (size_t i = 0; i < target.name.n; i++) {
+        hash = extend_hash(hash, target.name.p[i]);
     }
     a->filter = a->filter ? a->filter : mem_zalloc(KAUTHORIZER_FILTER * sizeof(*a->filter));
-    *filter_at(a, hash) += comes ? 1 : (uint32_t)-1;
-    a->prefix_max = is.name.n > a->prefix_max ? is.name.n : a->prefix_max;
+    *filter_at(a, hash) += is_added ? 1 : (uint32_t)-1;
+    a->prefix_max = target.name.n > a->prefix_max ? target.name.n : a->prefix_max;
 }
 
 void kauthorizer_on_metadata(struct kauth *auth, const struct kmetadata_delta *d)
@@ -65,15 +64,11 @@ bool kauthorizer_is_on(const struct kauth *auth)
 
 static bool is_super(const struct kauth *auth, const char *user)
 {
-    struct slice rest = slice_str(auth->set->super_users);
-    while (rest.n) {
-        const uint8_t *end = memchr(rest.p, ';', rest.n);
-        size_t n = end ? (size_t)(end - rest.p) : rest.n;
-        struct slice one = slice_trim(slice_head(rest, n));
+    for (struct slice rest = slice_str(auth->set->super_users); rest.n;) {
+        struct slice one = slice_trim(kauth_next_field(&rest, ';'));
         if (slice_has_prefix(one, SLICE_LIT("User:")) && slice_eq_str(slice_skip(one, 5), user)) {
             return true;
         }
-        rest = slice_skip(rest, n + (end != NULL));
     }
     return false;
 }
@@ -90,12 +85,12 @@ static const struct kacl_case *verdict_of(struct kauthorizer *a, uint64_t conn,
     uint64_t place = e->name.hash + conn * KACL_OPERATIONS + (uint64_t)c->operation;
     struct kverdict *v = &a->verdicts[place % KAUTHORIZER_VERDICTS];
     if (v->resource != e || v->conn != conn || v->changes != a->changes ||
-        v->says.operation != c->operation) {
+        v->result.operation != c->operation) {
         *v = (struct kverdict){
             e, conn, a->changes, {.user = c->user, .host = c->host, .operation = c->operation}};
-        kacl_apply(&v->says, e->acls, e->acls_n);
+        kacl_apply(&v->result, e->acls, e->acls_n);
     }
-    return &v->says;
+    return &v->result;
 }
 
 static const struct kentity *find(struct kauth *auth, struct kacl_target target)
@@ -106,15 +101,15 @@ static const struct kentity *find(struct kauth *auth, struct kacl_target target)
     return kentities_get(&auth->meta->entities, buf_slice(path));
 }
 
-// Adds what the ACLs of one resource say to the case. e NULL: it has none.
-static void consult(struct kauth *auth, struct kprincipal who, const struct kentity *e,
-                    struct kacl_case *c)
+// Applies the ACLs of one resource to the case. e is NULL if the resource has none.
+static void apply_acls(struct kauth *auth, struct kprincipal who, const struct kentity *e,
+                       struct kacl_case *c)
 {
     if (e && e->acls_n > FEW_ACLS && who.conn) {
-        const struct kacl_case *says = verdict_of(&auth->authorizer, who.conn, e, c);
+        const struct kacl_case *result = verdict_of(&auth->authorizer, who.conn, e, c);
         c->any = true;
-        c->allowed |= says->allowed;
-        c->denied |= says->denied;
+        c->allowed |= result->allowed;
+        c->denied |= result->denied;
     } else if (e) {
         kacl_apply(c, e->acls, e->acls_n);
     }
@@ -129,14 +124,14 @@ bool kauthorize(struct kauth *auth, struct kprincipal who, enum kacl_resource ty
     }
     struct kacl_case c = {
         .user = slice_str(who.user), .host = slice_str(who.host), .operation = (int8_t)operation};
-    consult(auth, who, find(auth, (struct kacl_target){(int8_t)type, KACL_LITERAL, name}), &c);
-    consult(auth, who, a->wildcards[type], &c);
+    apply_acls(auth, who, find(auth, (struct kacl_target){(int8_t)type, KACL_LITERAL, name}), &c);
+    apply_acls(auth, who, a->wildcards[type], &c);
     uint64_t hash = auth->env->seed;
     for (size_t n = 1; n <= name.n && n <= a->prefix_max && !c.denied; n++) {
         hash = extend_hash(hash, name.p[n - 1]);
         if (*filter_at(a, hash)) {
             struct kacl_target prefix = {(int8_t)type, KACL_PREFIXED, slice_head(name, n)};
-            consult(auth, who, find(auth, prefix), &c);
+            apply_acls(auth, who, find(auth, prefix), &c);
         }
     }
     return kacl_decide(&c, auth->set->everyone);
@@ -146,9 +141,10 @@ bool kauthorize_any_write(struct kauth *auth, struct kprincipal who)
 {
     size_t i = 0;
     for (struct kname *x; (x = knames_next(&auth->meta->entities.table, &i));) {
-        struct kacl_target is;
-        if (((const struct kentity *)x)->acls_n && kacl_read_path(x->name, &is) &&
-            is.type == KACL_TOPIC && kauthorize(auth, who, KACL_TOPIC, is.name, KACL_WRITE)) {
+        struct kacl_target target;
+        if (((const struct kentity *)x)->acls_n && kacl_read_path(x->name, &target) &&
+            target.type == KACL_TOPIC &&
+            kauthorize(auth, who, KACL_TOPIC, target.name, KACL_WRITE)) {
             return true;
         }
     }

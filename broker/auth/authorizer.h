@@ -1,38 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kauthorizer: decides whether a principal may do something to a resource. The
-// ACLs are among the entities. A request may need a decision for each of many names, so a decision
-// takes time in proportion to the length of the name, however many ACLs there are.
+// struct kauthorizer: decides whether the ACLs allow a principal an operation on a resource. A
+// request may need a decision for each of many names, so a decision takes time in proportion to the
+// length of the name, however many ACLs exist.
 #pragma once
 
-#include "base/buf.h"
 #include "broker/metadata/acl.h"
+#include "broker/metadata/metadata.h"
 
-struct kentity;
-struct kmetadata_delta;
 struct kauth;
 
 enum { KAUTHORIZER_FILTER = 1 << 16, KAUTHORIZER_VERDICTS = 256 };
 
 struct kprincipal {
     const char *user, *host;
-    uint64_t conn; // a number that no other user or host ever has; 0: none
+    uint64_t conn; // the connection's serial number; 0: verdicts are not cached
 };
 
-// What the many ACLs of one resource say about one operation of one connection.
+// The cached result of one resource's ACLs for one operation of one connection.
 struct kverdict {
     const struct kentity *resource;
     uint64_t conn, changes;
-    struct kacl_case says;
+    struct kacl_case result;
 };
 
 // A zeroed struct is valid.
 struct kauthorizer {
     const struct kentity *wildcards[KACL_RESOURCES]; // the literal resource * of each type
-    // How many prefixed resources have each hash of their names. NULL: there never was one.
+    // Counts the prefixed resources by the hash of their names. NULL until the first one exists.
     uint32_t *filter;
     size_t prefix_max; // no prefixed resource has a longer name
-    uint64_t changes;  // of the ACLs, so far
+    uint64_t changes;  // how often the entities have changed
     struct kverdict verdicts[KAUTHORIZER_VERDICTS];
     struct buf path; // scratch
 };
@@ -41,10 +39,9 @@ void kauthorizer_fini(struct kauthorizer *a);
 void kauthorizer_on_metadata(struct kauth *auth, const struct kmetadata_delta *d);
 
 bool kauthorizer_is_on(const struct kauth *auth);
-// Whether the client may do everything: it is a super user, or there is no access control.
+// Whether the principal is a super user, or authorization is off.
 bool kauthorizer_allows_all(const struct kauth *auth, struct kprincipal who);
-// Whether the client may do something.
 bool kauthorize(struct kauth *auth, struct kprincipal who, enum kacl_resource type,
                 struct slice name, enum kacl_operation operation);
-// Whether there is a topic that it may write to, as far as the ACLs say.
+// Whether the ACLs allow the principal to write to at least one topic.
 bool kauthorize_any_write(struct kauth *auth, struct kprincipal who);

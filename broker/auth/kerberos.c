@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/auth/kerberos.h"
+
 #include "broker/auth/auth.h"
 
 static enum err open_listener(struct kauth *auth, size_t i, struct buf *why)
@@ -52,7 +53,7 @@ void kgssapi_accept(struct kauth *auth, struct kgssapi_step *step, size_t listen
     kerberos_step(&g->talks, &a);
 }
 
-// The other broker is SERVICE/host, in the realm of this one.
+// The principal of the other broker is SERVICE/host, in the realm of this broker.
 void kgssapi_initiate(struct kauth *auth, struct kgssapi_step *step, struct slice host,
                       struct slice token)
 {
@@ -82,15 +83,24 @@ bool kgssapi_on_job(struct kauth *auth, struct env_job *job)
     if (!kerberos_owns(talks, job)) {
         return false;
     }
-    if (!kerberos_on_job(talks, job, &a)) {
-        return true;
-    }
-    const struct kgssapi_step *step = a.owner;
-    step->done(step->owner, &a);
-    if (a.result != ENV_GSS_MORE) {
-        kerberos_closed(talks, a.conn);
+    if (kerberos_on_job(talks, job, &a)) {
+        const struct kgssapi_step *step = a.owner;
+        step->done(step->owner, &a);
+        if (a.result != ENV_GSS_MORE) {
+            kerberos_closed(talks, a.conn);
+        }
     }
     return true;
+}
+
+void kgssapi_on_closed(struct kauth *auth, uint32_t conn)
+{
+    kerberos_closed(&auth->gssapi.talks, conn);
+}
+
+bool kgssapi_is_idle(const struct kauth *auth)
+{
+    return kerberos_is_idle(&auth->gssapi.talks);
 }
 
 bool kgssapi_user(const struct kauth *auth, size_t listener, struct slice principal,

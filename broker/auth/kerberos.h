@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct kgssapi: Kerberos for the listeners that have the mechanism GSSAPI, and for this broker's
-// login at others. Each token is handled in a job (sasl/kerberos.h).
+// login at other brokers. Each token is handled in a job (sasl/kerberos.h).
 #pragma once
 
 #include "broker/config/settings.h"
@@ -10,7 +10,7 @@
 
 struct kauth;
 
-// The operation for one token. `done` is not called after kerberos_closed() for the connection.
+// The operation for one token. `done` is not called after kgssapi_on_closed() for the connection.
 struct kgssapi_step {
     uint32_t conn;
     void (*done)(void *owner, const struct kerberos_answer *result);
@@ -23,10 +23,10 @@ struct kgssapi {
         struct env_gss *key; // NULL: the listener has no GSSAPI
         struct principal_rules *rules;
     } listeners[KLISTENERS_MAX];
-    struct buf realm; // the default one, with a NUL
+    struct buf realm; // the default realm, terminated by NUL
 };
 
-// Finds the keys in their keytabs. An error has been logged.
+// Finds the keys in their keytabs. Logs an error that it returns.
 must_check enum err kgssapi_open(struct kauth *auth);
 void kgssapi_fini(struct kauth *auth);
 
@@ -36,8 +36,11 @@ void kgssapi_accept(struct kauth *auth, struct kgssapi_step *step, size_t listen
 // Takes a token of the broker at `host`; the first one is empty.
 void kgssapi_initiate(struct kauth *auth, struct kgssapi_step *step, struct slice host,
                       struct slice token);
-// False: the job belongs to somebody else.
+// Returns false if the job belongs to another part.
 bool kgssapi_on_job(struct kauth *auth, struct env_job *job);
-// Gives the user name of a client's principal to the empty `user`. False: no rule applies.
+void kgssapi_on_closed(struct kauth *auth, uint32_t conn);
+bool kgssapi_is_idle(const struct kauth *auth); // whether no job is running
+// Appends the user name of a client's principal to the empty `user`. Returns false if no rule
+// applies.
 bool kgssapi_user(const struct kauth *auth, size_t listener, struct slice principal,
                   struct buf *user);

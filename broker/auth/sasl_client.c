@@ -44,34 +44,34 @@ void ksasl_client_begin(struct ksasl_client *l, const struct ksasl *as, struct s
 static bool step_token(struct ksasl_client *l, struct slice token, struct buf *out)
 {
     struct buf proof = {0};
-    bool good = true;
+    bool ok = true;
     if (l->as->own_mechanism == KSASL_PLAIN) {
         l->state = KSASL_CLIENT_DONE;
     } else if (l->state == KSASL_CLIENT_PROOF) {
-        good = scram_client_end(&l->scram, token);
+        ok = scram_client_end(&l->scram, token);
         l->state = KSASL_CLIENT_DONE;
     } else {
-        good = scram_client_prove(&l->scram, l->as->own.password, token, &proof);
+        ok = scram_client_prove(&l->scram, l->as->own.password, token, &proof);
         put_token(l, buf_slice(&proof), out);
         l->state = KSASL_CLIENT_PROOF;
     }
     buf_fini(&proof);
-    return good;
+    return ok;
 }
 
-static bool take(struct ksasl_client *l, struct kin *in, struct arena *mem, struct buf *out,
-                 struct buf *why)
+static bool take_response(struct ksasl_client *l, struct kin *in, struct arena *mem,
+                          struct buf *out, struct buf *why)
 {
     enum { DECODED_MAX = 1 << 20 };
-    bool begins = l->state == KSASL_CLIENT_HANDSHAKE;
-    int16_t key = begins ? KAPI_sasl_handshake : KAPI_sasl_authenticate, error;
+    bool is_handshake = l->state == KSASL_CLIENT_HANDSHAKE;
+    int16_t key = is_handshake ? KAPI_sasl_handshake : KAPI_sasl_authenticate, error;
     struct sasl_handshake_response h = {0};
     struct sasl_authenticate_response a = {0};
-    bool good = kin_i32(in) == l->correlation && l->state != KSASL_CLIENT_KERBEROS;
+    bool ok = kin_i32(in) == l->correlation && l->state != KSASL_CLIENT_KERBEROS;
     kmsg_decode(in, kapi_response_form(kapi_find(key), VERSION), DECODED_MAX, mem,
-                begins ? (void *)&h : (void *)&a);
-    error = begins ? h.error_code : a.error_code;
-    if (!good || in->err) {
+                is_handshake ? (void *)&h : (void *)&a);
+    error = is_handshake ? h.error_code : a.error_code;
+    if (!ok || in->err) {
         buf_fmt(why, "it answers with something else");
         return false;
     }
@@ -85,7 +85,7 @@ static bool take(struct ksasl_client *l, struct kin *in, struct arena *mem, stru
         buf_put_slice(&l->token, a.auth_bytes);
         return true;
     }
-    if (begins) {
+    if (is_handshake) {
         l->state = KSASL_CLIENT_TOKEN;
         put_token(l, buf_slice(&l->token), out);
         return true;
@@ -97,14 +97,14 @@ static bool take(struct ksasl_client *l, struct kin *in, struct arena *mem, stru
     return true;
 }
 
-bool ksasl_client_step(struct ksasl_client *l, struct slice answer, struct buf *out,
+bool ksasl_client_step(struct ksasl_client *l, struct slice response, struct buf *out,
                        struct buf *why)
 {
     struct arena mem = {0};
-    struct kin in = kin_of(answer);
-    bool good = take(l, &in, &mem, out, why);
+    struct kin in = kin_of(response);
+    bool ok = take_response(l, &in, &mem, out, why);
     arena_fini(&mem);
-    return good;
+    return ok;
 }
 
 void ksasl_client_on_kerberos(struct ksasl_client *l, struct slice token, bool is_last,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct ksasl_client: this broker authenticates itself at another one. Answers go in, requests
-// come out.
+// struct ksasl_client: authenticates this broker at another one. It takes responses and produces
+// requests, and does no I/O.
 #pragma once
 
 #include "broker/auth/scram.h"
@@ -19,15 +19,15 @@ struct ksasl_client {
     const struct ksasl *as;
     enum ksasl_client_state state;
     int32_t correlation;
-    struct buf token; // the first one to send; with GSSAPI the last one received
+    struct buf token; // the first token to send; with GSSAPI the last token received
     struct scram_client scram;
 };
 
 // Appends the first request to `out`. nonce: random text without commas, for SCRAM.
 void ksasl_client_begin(struct ksasl_client *l, const struct ksasl *as, struct slice nonce,
                         struct buf *out);
-// Takes an answer without its length. False: this broker is refused, and `why` says why.
-must_check bool ksasl_client_step(struct ksasl_client *l, struct slice answer, struct buf *out,
+// Takes a response without its length. If the login fails, it returns false and fills `why`.
+must_check bool ksasl_client_step(struct ksasl_client *l, struct slice response, struct buf *out,
                                   struct buf *why);
 void ksasl_client_on_kerberos(struct ksasl_client *l, struct slice token, bool is_last,
                               struct buf *out);

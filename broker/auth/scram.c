@@ -5,9 +5,9 @@
 #include <openssl/evp.h>
 
 #include "base/base64.h"
-#include "base/err.h"
+#include "broker/auth/auth.h"
 
-enum { ITERATIONS_MAX = 1000000 }; // that a server may ask of this side: about a second
+enum { ITERATIONS_MAX = 1000000 }; // The most that a server may demand; it takes about a second.
 
 static size_t key_len(enum scram_digest d)
 {
@@ -17,31 +17,27 @@ static size_t key_len(enum scram_digest d)
 static void sign(enum scram_digest d, const void *key, size_t n, struct slice text,
                  uint8_t to[SCRAM_KEY_MAX])
 {
-    bool good = EVP_Q_mac(NULL, "HMAC", NULL, d == SCRAM_SHA_256 ? "SHA256" : "SHA512", NULL, key,
-                          n, text.p, text.n, to, SCRAM_KEY_MAX, NULL) != NULL;
-    must(good);
+    bool ok = EVP_Q_mac(NULL, "HMAC", NULL, d == SCRAM_SHA_256 ? "SHA256" : "SHA512", NULL, key, n,
+                        text.p, text.n, to, SCRAM_KEY_MAX, NULL) != NULL;
+    must(ok);
 }
 
 static void hash(enum scram_digest d, const uint8_t *key, uint8_t to[SCRAM_KEY_MAX])
 {
-    bool good = EVP_Digest(key, key_len(d), to, NULL,
-                           d == SCRAM_SHA_256 ? EVP_sha256() : EVP_sha512(), NULL);
-    must(good);
+    bool ok = EVP_Digest(key, key_len(d), to, NULL,
+                         d == SCRAM_SHA_256 ? EVP_sha256() : EVP_sha512(), NULL);
+    must(ok);
 }
 
 // ---- attributes: a=value, separated by commas
 
-// Takes the value of the next attribute. Null: it is another one.
-static struct slice take(struct slice *rest, char name)
+// Takes the value of the next attribute. Returns null if that attribute has another name.
+static struct slice take_attribute(struct slice *rest, char name)
 {
     if (rest->n < 2 || rest->p[0] != name || rest->p[1] != '=') {
         return SLICE_NULL;
     }
-    const uint8_t *end = memchr(rest->p, ',', rest->n);
-    size_t n = end ? (size_t)(end - rest->p) : rest->n;
-    struct slice value = slice_of(rest->p + 2, n - 2);
-    *rest = slice_skip(*rest, n + (end != NULL));
-    return value;
+    return slice_skip(kauth_next_field(rest, ','), 2);
 }
 
 static int32_t read_number(struct slice s)
@@ -78,12 +74,7 @@ bool scram_keys_read(struct scram_keys *k, enum scram_digest digest, struct slic
     struct slice stored = SLICE_NULL, server = SLICE_NULL;
     *k = (struct scram_keys){0};
     while (text.n) {
-        const uint8_t *end = memchr(text.p, ',', text.n);
-        size_t n = end ? (size_t)(end - text.p) : text.n;
-        struct slice part = slice_head(text, n);
-        const uint8_t *equals = memchr(part.p, '=', part.n);
-        struct slice name = slice_head(part, equals ? (size_t)(equals - part.p) : part.n);
-        struct slice value = slice_skip(part, name.n + (equals != NULL));
+        struct slice value = kauth_next_field(&text, ','), name = kauth_next_field(&value, '=');
         if (slice_eq_str(name, "salt")) {
             k->salt = value;
         } else if (slice_eq_str(name, "stored_key")) {
@@ -93,7 +84,6 @@ bool scram_keys_read(struct scram_keys *k, enum scram_digest digest, struct slic
         } else if (slice_eq_str(name, "iterations")) {
             k->iterations = read_number(value);
         }
-        text = slice_skip(text, n + (end != NULL));
     }
     return k->salt.n && k->iterations && read_key(digest, stored, k->stored) &&
            read_key(digest, server, k->server);
@@ -110,9 +100,9 @@ bool scram_read_first(struct slice token, struct scram_first *f)
     f->binding = slice_head(token, (size_t)(comma - token.p) + 1);
     f->bare = slice_skip(token, f->binding.n);
     struct slice rest = f->bare;
-    f->user = take(&rest, 'n');
-    f->nonce = take(&rest, 'r');
-    struct slice other = slice_skip(f->binding, 2); // whom the client wants to be: "a=name,"
+    f->user = take_attribute(&rest, 'n');
+    f->nonce = take_attribute(&rest, 'r');
+    struct slice other = slice_skip(f->binding, 2); // the user to act as: "a=name,"
     bool same = other.n == 1 || (other.n == f->user.n + 3 && memcmp(other.p, "a=", 2) == 0 &&
                                  memcmp(other.p + 2, f->user.p, f->user.n) == 0);
     return f->user.n && f->nonce.n && same;
@@ -144,13 +134,13 @@ void scram_server_begin(struct scram_server *s, enum scram_digest digest,
     size_t at = out->n;
     buf_fmt(out, "r=%.*s%.*s,s=%.*s,i=%d", SLICE_ARG(f->nonce), SLICE_ARG(nonce),
             SLICE_ARG(keys->salt), keys->iterations);
-    s->keys.salt = SLICE_NULL; // it is the caller's
-    buf_put_slice(&s->said, f->bare);
-    buf_put_u8(&s->said, ',');
-    buf_put(&s->said, out->p + at, out->n - at);
+    s->keys.salt = SLICE_NULL; // The caller owns the salt.
+    buf_put_slice(&s->auth_message, f->bare);
+    buf_put_u8(&s->auth_message, ',');
+    buf_put(&s->auth_message, out->p + at, out->n - at);
 }
 
-// librdkafka before 2.6.1 repeats its own nonce in front of both, and Kafka takes that.
+// librdkafka before 2.6.1 repeats its own nonce in front of both nonces, and Kafka accepts that.
 static bool ends_with(struct slice s, struct slice end)
 {
     return s.n >= end.n && memcmp(s.p + s.n - end.n, end.p, end.n) == 0;
@@ -160,15 +150,16 @@ bool scram_server_end(struct scram_server *s, struct slice token, struct buf *ou
 {
     uint8_t proof[SCRAM_KEY_MAX], key[SCRAM_KEY_MAX], signature[SCRAM_KEY_MAX];
     size_t n = key_len(s->digest);
-    struct slice rest = token, binding = take(&rest, 'c'), nonce = take(&rest, 'r');
+    struct slice rest = token, binding = take_attribute(&rest, 'c'),
+                 nonce = take_attribute(&rest, 'r');
     struct slice before = slice_head(token, token.n - rest.n - (rest.n > 0));
     if (!slice_eq(binding, buf_slice(&s->binding)) || !ends_with(nonce, buf_slice(&s->nonce)) ||
-        !read_key(s->digest, take(&rest, 'p'), proof)) {
+        !read_key(s->digest, take_attribute(&rest, 'p'), proof)) {
         return false;
     }
-    buf_put_u8(&s->said, ',');
-    buf_put_slice(&s->said, before);
-    sign(s->digest, s->keys.stored, n, buf_slice(&s->said), signature);
+    buf_put_u8(&s->auth_message, ',');
+    buf_put_slice(&s->auth_message, before);
+    sign(s->digest, s->keys.stored, n, buf_slice(&s->auth_message), signature);
     for (size_t i = 0; i < n; i++) {
         proof[i] ^= signature[i];
     }
@@ -176,7 +167,7 @@ bool scram_server_end(struct scram_server *s, struct slice token, struct buf *ou
     if (CRYPTO_memcmp(key, s->keys.stored, n) != 0) {
         return false;
     }
-    sign(s->digest, s->keys.server, n, buf_slice(&s->said), signature);
+    sign(s->digest, s->keys.server, n, buf_slice(&s->auth_message), signature);
     buf_fmt(out, "v=");
     put_base64(out, signature, n);
     return true;
@@ -184,7 +175,7 @@ bool scram_server_end(struct scram_server *s, struct slice token, struct buf *ou
 
 void scram_server_fini(struct scram_server *s)
 {
-    buf_fini(&s->said);
+    buf_fini(&s->auth_message);
     buf_fini(&s->binding);
     buf_fini(&s->nonce);
     *s = (struct scram_server){0};
@@ -196,14 +187,14 @@ void scram_client_begin(struct scram_client *c, enum scram_digest digest, struct
                         struct slice nonce, struct buf *out)
 {
     *c = (struct scram_client){.digest = digest, .nonce_n = nonce.n};
-    buf_fmt(&c->said, "n=");
+    buf_fmt(&c->auth_message, "n=");
     for (size_t i = 0; i < user.n; i++) {
         uint8_t u = user.p[i];
-        buf_fmt(&c->said, u == ',' ? "=2C" : u == '=' ? "=3D" : "%c", u);
+        buf_fmt(&c->auth_message, u == ',' ? "=2C" : u == '=' ? "=3D" : "%c", u);
     }
-    buf_fmt(&c->said, ",r=%.*s", SLICE_ARG(nonce));
+    buf_fmt(&c->auth_message, ",r=%.*s", SLICE_ARG(nonce));
     buf_fmt(out, "n,,");
-    buf_put_slice(out, buf_slice(&c->said));
+    buf_put_slice(out, buf_slice(&c->auth_message));
 }
 
 // PBKDF2 with one block.
@@ -231,16 +222,15 @@ static bool read_challenge(const struct scram_client *c, struct slice token, str
 {
     struct slice rest = token, text;
     size_t n;
-    *nonce = take(&rest, 'r');
-    text = take(&rest, 's');
-    *iterations = read_number(take(&rest, 'i'));
-    bool good = nonce->n > c->nonce_n && text.n && *iterations > 0 &&
-                *iterations <= ITERATIONS_MAX &&
-                memcmp(nonce->p, c->said.p + c->said.n - c->nonce_n, c->nonce_n) == 0;
+    *nonce = take_attribute(&rest, 'r');
+    text = take_attribute(&rest, 's');
+    *iterations = read_number(take_attribute(&rest, 'i'));
+    bool ok = nonce->n > c->nonce_n && text.n && *iterations > 0 && *iterations <= ITERATIONS_MAX &&
+              memcmp(nonce->p, c->auth_message.p + c->auth_message.n - c->nonce_n, c->nonce_n) == 0;
     buf_grow(salt, text.n + 3);
-    good = good && base64_decode(salt->p, &n, text);
-    salt->n = good ? n : 0;
-    return good;
+    ok = ok && base64_decode(salt->p, &n, text);
+    salt->n = ok ? n : 0;
+    return ok;
 }
 
 bool scram_client_prove(struct scram_client *c, struct slice password, struct slice token,
@@ -251,37 +241,37 @@ bool scram_client_prove(struct scram_client *c, struct slice password, struct sl
     struct slice nonce;
     int32_t iterations;
     size_t n = key_len(c->digest);
-    bool good = read_challenge(c, token, &nonce, &salt, &iterations);
-    if (good) {
+    bool ok = read_challenge(c, token, &nonce, &salt, &iterations);
+    if (ok) {
         buf_fmt(&end, "c=biws,r=%.*s", SLICE_ARG(nonce));
-        buf_fmt(&c->said, ",%.*s,%.*s", SLICE_ARG(token), SLICE_ARG(buf_slice(&end)));
+        buf_fmt(&c->auth_message, ",%.*s,%.*s", SLICE_ARG(token), SLICE_ARG(buf_slice(&end)));
         salt_password(c->digest, password, buf_slice(&salt), iterations, salted);
         sign(c->digest, salted, n, SLICE_LIT("Client Key"), key);
         hash(c->digest, key, stored);
-        sign(c->digest, stored, n, buf_slice(&c->said), proof);
+        sign(c->digest, stored, n, buf_slice(&c->auth_message), proof);
         for (size_t i = 0; i < n; i++) {
             proof[i] ^= key[i];
         }
         sign(c->digest, salted, n, SLICE_LIT("Server Key"), key);
-        sign(c->digest, key, n, buf_slice(&c->said), c->signature);
+        sign(c->digest, key, n, buf_slice(&c->auth_message), c->signature);
         buf_put_slice(out, buf_slice(&end));
         buf_fmt(out, ",p=");
         put_base64(out, proof, n);
     }
     buf_fini(&salt);
     buf_fini(&end);
-    return good;
+    return ok;
 }
 
 bool scram_client_end(struct scram_client *c, struct slice token)
 {
     uint8_t signature[SCRAM_KEY_MAX];
-    return read_key(c->digest, take(&token, 'v'), signature) &&
+    return read_key(c->digest, take_attribute(&token, 'v'), signature) &&
            CRYPTO_memcmp(signature, c->signature, key_len(c->digest)) == 0;
 }
 
 void scram_client_fini(struct scram_client *c)
 {
-    buf_fini(&c->said);
+    buf_fini(&c->auth_message);
     *c = (struct scram_client){0};
 }

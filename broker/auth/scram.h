@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The SASL mechanisms SCRAM-SHA-256 and SCRAM-SHA-512 (RFC 5802, RFC 7677) without channel binding.
-// Each step is a function: a message goes in, a message comes out.
+// Each step is a function that takes one message and produces the next.
 //
 //   client                                       server
 //   n,,n=user,r=nonce        ----------------->
@@ -29,7 +29,7 @@ bool scram_keys_read(struct scram_keys *k, enum scram_digest digest, struct slic
 struct scram_server {
     enum scram_digest digest;
     struct scram_keys keys;
-    struct buf said; // the part of the conversation that is signed
+    struct buf auth_message; // the part of the exchange that is signed
     struct buf binding, nonce;
 };
 
@@ -39,9 +39,9 @@ struct scram_first {
 };
 
 bool scram_read_first(struct slice token, struct scram_first *f);
-// The name of the user without the escapes of commas and equals signs. Null: it is malformed.
+// Returns the user name with its commas and equals signs unescaped, or null if it is malformed.
 struct slice scram_user(const struct scram_first *f, struct arena *a);
-// nonce: the server's part.
+// `nonce` is the server's part of the nonce.
 void scram_server_begin(struct scram_server *s, enum scram_digest digest,
                         const struct scram_keys *keys, const struct scram_first *f,
                         struct slice nonce, struct buf *out);
@@ -50,15 +50,14 @@ void scram_server_fini(struct scram_server *s);
 
 struct scram_client {
     enum scram_digest digest;
-    struct buf said;
-    size_t nonce_n;                   // at the end of `said` until the server has answered
-    uint8_t signature[SCRAM_KEY_MAX]; // that the server has to send
+    struct buf auth_message;
+    size_t nonce_n;                   // the nonce ends `auth_message` until the server responds
+    uint8_t signature[SCRAM_KEY_MAX]; // the signature that the server must send
 };
 
 void scram_client_begin(struct scram_client *c, enum scram_digest digest, struct slice user,
                         struct slice nonce, struct buf *out);
 bool scram_client_prove(struct scram_client *c, struct slice password, struct slice token,
                         struct buf *out);
-bool scram_client_end(struct scram_client *c,
-                      struct slice token); // true: the server knows the keys
+bool scram_client_end(struct scram_client *c, struct slice token); // true: the server is proved
 void scram_client_fini(struct scram_client *c);
