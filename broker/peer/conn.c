@@ -5,10 +5,9 @@
 #include "broker/auth/auth.h"
 #include "broker/metadata/brokers.h"
 #include "broker/peer/pool.h"
-#include "sasl/digest_md5.h"
 
 enum {
-    ANSWER_MAX = 256 * 1024 * 1024, // a fetch with a batch that is larger than all limits
+    RESPONSE_MAX = 256 * 1024 * 1024, // A Fetch response may have a batch above all limits.
     DIAL_MS = 5000
 };
 
@@ -19,20 +18,24 @@ void kpeer_fini(struct kpeer *p)
     ksasl_client_fini(&p->login);
 }
 
-// Where other brokers connect to this one. Listeners in plaintext may have other names there.
-static const struct kcluster_endpoint *endpoint_of(const struct kpeers *peers,
-                                                   const struct kcluster_broker *to)
+// Returns where the broker accepts other brokers, or NULL if it is not registered. Its plaintext
+// listener may have another name than ours.
+static const struct kcluster_endpoint *endpoint_of(const struct kpeer *p)
 {
-    const struct kcluster_endpoint *e = kbrokers_endpoint(peers->meta, to, peers->set->inter);
+    const struct kcluster_broker *to = kbrokers_find(p->peers->meta, p->id);
+    if (!to || !to->endpoints_n) {
+        return NULL;
+    }
+    const struct kcluster_endpoint *e = kbrokers_endpoint(p->peers->meta, to, p->peers->set->inter);
     return e ? e : &to->endpoints[0];
 }
 
 void kpeer_dial(struct kpeers *peers, struct kpeer *p)
 {
     bool tls = peers->set->listeners[peers->set->inter].tls.is_on;
-    const struct kcluster_broker *to = kbrokers_find(peers->meta, p->id);
-    if (to && to->endpoints_n) {
-        const struct kcluster_endpoint *e = endpoint_of(peers, to);
+    p->peers = peers;
+    const struct kcluster_endpoint *e = endpoint_of(p);
+    if (e) {
         struct env_target at = {.host = e->host,
                                 .port = (uint16_t)e->port,
                                 .security = tls ? ENV_SERVERS_TLS : ENV_PLAIN};
@@ -43,7 +46,7 @@ void kpeer_dial(struct kpeers *peers, struct kpeer *p)
 
 bool kpeer_is_free(const struct kpeer *p)
 {
-    return p->conn && p->is_in && p->pending_key < 0 && !p->closing;
+    return p->conn && p->is_ready && p->pending_key < 0 && !p->closing;
 }
 
 void kpeer_encode(struct buf *frame, int16_t key, int16_t version, const void *msg)
@@ -55,116 +58,116 @@ void kpeer_encode(struct buf *frame, int16_t key, int16_t version, const void *m
     be32_put(frame->p, (uint32_t)(frame->n - 4));
 }
 
-void kpeer_send(struct kpeers *peers, struct kpeer *p, struct buf *frame)
+static void send_and_free(struct kpeer *p, struct buf *out)
+{
+    p->peers->env->ops->send(p->peers->env, p->conn, out);
+    buf_fini(out);
+}
+
+void kpeer_send(struct kpeer *p, struct buf *frame)
 {
     enum { KEY_AT = 4, VERSION_AT = 6, CORRELATION_AT = 8 };
     must(kpeer_is_free(p));
     p->pending_key = (int16_t)be16_get(frame->p + KEY_AT);
     p->version = (int16_t)be16_get(frame->p + VERSION_AT);
     be32_put(frame->p + CORRELATION_AT, (uint32_t)++p->correlation);
-    peers->env->ops->send(peers->env, p->conn, frame);
-    buf_fini(frame);
+    send_and_free(p, frame);
 }
 
 void kpeer_request(struct kpeers *peers, struct kpeer *p, int16_t key, int16_t version,
                    const void *msg)
 {
     struct buf frame = {0};
+    must(p->peers == peers);
     kpeer_encode(&frame, key, version, msg);
-    kpeer_send(peers, p, &frame);
+    kpeer_send(p, &frame);
 }
 
-static bool take_answer(struct kpeer *p, struct slice frame)
+static bool take_response(struct kpeer *p, struct slice frame)
 {
     int16_t key = p->pending_key;
     struct kmsg_form form = kapi_response_form(kapi_find(key), p->version);
     struct arena mem = {0};
     void *msg = arena_zalloc(&mem, form.type->size);
     struct kin in = kin_of(frame);
-    bool good = kin_i32(&in) == p->correlation && (!form.flexible || kin_i8(&in) == 0);
-    if (good) {
-        kmsg_decode(&in, form, ANSWER_MAX, &mem, msg);
+    bool ok = kin_i32(&in) == p->correlation && (!form.flexible || kin_i8(&in) == 0);
+    if (ok) {
+        kmsg_decode(&in, form, RESPONSE_MAX, &mem, msg);
     }
     p->pending_key = -1;
-    good = good && !in.err && p->on_response(p, key, msg);
+    ok = ok && !in.err && p->on_response(p, key, msg);
     arena_fini(&mem);
-    return good;
+    return ok;
 }
 
 // ---- authentication
 
-static void begin_login(struct kpeers *peers, struct kpeer *p, const struct ksasl *as)
+static void begin_login(struct kpeer *p, const struct ksasl *as)
 {
     char nonce[DIGEST_NONCE];
     struct buf out = {0};
-    kauth_nonce(peers->auth, nonce);
+    kauth_nonce(p->peers->auth, nonce);
     ksasl_client_begin(&p->login, as, slice_of(nonce, sizeof(nonce)), &out);
-    peers->env->ops->send(peers->env, p->conn, &out);
-    buf_fini(&out);
+    send_and_free(p, &out);
 }
 
 static void on_kerberos(void *owner, const struct kerberos_answer *a)
 {
     struct kpeer *p = owner;
-    struct kpeers *peers = p->peers;
     if (a->result == ENV_GSS_FAILED) {
-        log_some(&peers->env->log, LOG_WARN, LOG_ONE, (uint64_t)p->id,
+        log_some(&p->peers->env->log, LOG_WARN, LOG_ONE, (uint64_t)p->id,
                  "cannot log in at broker %d with Kerberos: %.*s", p->id, SLICE_ARG(a->text));
-        kpeer_close(peers, p);
+        kpeer_close(p->peers, p);
     } else if (!p->closing) {
         struct buf out = {0};
         ksasl_client_on_kerberos(&p->login, a->text, a->result == ENV_GSS_DONE, &out);
-        peers->env->ops->send(peers->env, p->conn, &out);
-        buf_fini(&out);
+        send_and_free(p, &out);
     }
 }
 
-// False: the broker has left the cluster.
-static bool ask_kerberos(struct kpeers *peers, struct kpeer *p)
+// Returns false if the broker has left the cluster.
+static bool step_kerberos(struct kpeer *p)
 {
-    const struct kcluster_broker *to = kbrokers_find(peers->meta, p->id);
-    if (!to || !to->endpoints_n) {
-        return false;
+    const struct kcluster_endpoint *e = endpoint_of(p);
+    if (e) {
+        p->kerberos = (struct kgssapi_step){p->conn, on_kerberos, p};
+        kgssapi_initiate(p->peers->auth, &p->kerberos, e->host, buf_slice(&p->login.token));
     }
-    p->peers = peers;
-    p->kerberos = (struct kgssapi_step){p->conn, on_kerberos, p};
-    kgssapi_initiate(peers->auth, &p->kerberos, endpoint_of(peers, to)->host,
-                     buf_slice(&p->login.token));
-    return true;
+    return e != NULL;
 }
 
-static bool take_login(struct kpeers *peers, struct kpeer *p, struct slice frame)
+static bool take_login(struct kpeer *p, struct slice frame)
 {
     struct buf out = {0}, why = {0};
-    bool good = ksasl_client_step(&p->login, frame, &out, &why);
-    if (!good) {
-        log_some(&peers->env->log, LOG_WARN, LOG_ONE, (uint64_t)p->id,
+    bool ok = ksasl_client_step(&p->login, frame, &out, &why);
+    if (!ok) {
+        log_some(&p->peers->env->log, LOG_WARN, LOG_ONE, (uint64_t)p->id,
                  "broker %d refuses the login of this one: %.*s", p->id,
                  SLICE_ARG(buf_slice(&why)));
     } else if (p->login.state == KSASL_CLIENT_KERBEROS) {
-        good = ask_kerberos(peers, p);
+        ok = step_kerberos(p);
     } else if (out.n) {
-        peers->env->ops->send(peers->env, p->conn, &out);
+        send_and_free(p, &out);
     }
-    p->is_in = good && p->login.state == KSASL_CLIENT_DONE;
+    p->is_ready = ok && p->login.state == KSASL_CLIENT_DONE;
     buf_fini(&out);
     buf_fini(&why);
-    return good;
+    return ok;
 }
 
 // ---- events
 
-static bool take_frame(struct kpeers *peers, struct kpeer *p, struct slice frame)
+static bool take_frame(struct kpeer *p, struct slice frame)
 {
-    if (!p->is_in) {
-        return take_login(peers, p, frame);
+    if (!p->is_ready) {
+        return take_login(p, frame);
     }
-    bool good = p->pending_key >= 0 && take_answer(p, frame);
-    if (!good) {
-        log_some(&peers->env->log, LOG_WARN, LOG_ONE, 0,
+    bool ok = p->pending_key >= 0 && take_response(p, frame);
+    if (!ok) {
+        log_some(&p->peers->env->log, LOG_WARN, LOG_ONE, 0,
                  "broker %d answers a request with something else", p->id);
     }
-    return good;
+    return ok;
 }
 
 void kpeer_keep_response(struct kpeer *p, struct buf *to)
@@ -174,9 +177,9 @@ void kpeer_keep_response(struct kpeer *p, struct buf *to)
     p->in = spare;
 }
 
-// There is one request at a time, so nothing may follow an answer. The rest of a long one is read
-// into its place.
-static void on_data(struct kpeers *peers, struct kpeer *p, struct slice data)
+// Only one request is in flight, so no bytes may follow a response. env reads the rest of a long
+// response directly into the buffer.
+static void on_data(struct kpeer *p, struct slice data)
 {
     if (p->in.n && data.p == p->in.p + p->in.n) {
         p->in.n += data.n;
@@ -187,13 +190,13 @@ static void on_data(struct kpeers *peers, struct kpeer *p, struct slice data)
         return;
     }
     size_t n = be32_get(p->in.p), got = p->in.n - 4;
-    if (got < n && n <= ANSWER_MAX) {
+    if (got < n && n <= RESPONSE_MAX) {
         buf_grow(&p->in, n - got);
-        peers->env->ops->offer(peers->env, p->conn, p->in.p + p->in.n, n - got);
+        p->peers->env->ops->offer(p->peers->env, p->conn, p->in.p + p->in.n, n - got);
         return;
     }
-    if (got != n || !take_frame(peers, p, slice_of(p->in.p + 4, n))) {
-        kpeer_close(peers, p);
+    if (got != n || !take_frame(p, slice_of(p->in.p + 4, n))) {
+        kpeer_close(p->peers, p);
     }
     buf_clear(&p->in);
 }
@@ -209,17 +212,17 @@ bool kpeer_on_event(struct kpeers *peers, struct kpeer *p, const struct env_even
         p->conn = ev->conn;
         peers->env->ops->watch(peers->env, p->conn, true, 0);
         const struct ksasl *as = &peers->set->listeners[peers->set->inter].sasl;
-        p->is_in = !as->is_on;
+        p->is_ready = !as->is_on;
         if (as->is_on) {
-            begin_login(peers, p, as);
+            begin_login(p, as);
         }
     } else if (ev->type == ENV_DATA) {
-        on_data(peers, p, ev->data);
+        on_data(p, ev->data);
     } else if (ev->type != ENV_DRAINED) {
-        kerberos_closed(&peers->auth->gssapi.talks, p->conn);
+        kgssapi_on_closed(peers->auth, p->conn);
         p->dial = p->conn = 0;
         p->pending_key = -1;
-        p->closing = p->is_in = false;
+        p->closing = p->is_ready = false;
         p->in.n = 0;
         p->on_lost(p);
     }

@@ -3,170 +3,168 @@
 
 #include "base/log_rate.h"
 #include "base/mem.h"
-#include "broker/base/loop.h"
 #include "broker/metadata/brokers.h"
 #include "broker/peer/conn.h"
 
 enum {
-    ANSWER_MS = 30000,     // request.timeout.ms
-    AGAIN_MS = 200,        // after a failure
-    SHARED_CALLS_MAX = 256 // in one request
+    RESPONSE_TIMEOUT_MS = 30000, // request.timeout.ms
+    RETRY_MS = 200,              // after a failure
+    SHARED_CALLS_MAX = 256       // in one request
 };
 
 struct kpeers_conn {
     struct kpeer peer; // first
-    struct kpeers *peers;
     LIST_ENTRY(kpeers_conn) link;
     enum kpeers_use use;
-    int64_t epoch; // of the broker; -1: it is not registered
-    struct kpeers_calls due, sent;
+    int64_t epoch; // the broker epoch; -1: not registered
+    struct kpeers_calls queued, sent;
     const struct kpeers_shared *shared; // NULL: each call is a request
     bool knows_version;                 // of shared requests on this connection
     int16_t version;
-    // Without a connection: nobody is dialed until then. With one: when an answer is too late.
+    // The delay before the next dial, or the timeout of the request in flight.
     struct ktimer timer;
 };
 
-static void end_calls(struct kpeers_calls *calls, const void *answer)
+static void complete_calls(struct kpeers_calls *calls, const void *response)
 {
     struct kpeers_calls all = TAILQ_HEAD_INITIALIZER(all);
     TAILQ_CONCAT(&all, calls, link);
     for (struct kpeers_call *c; (c = TAILQ_FIRST(&all));) {
         TAILQ_REMOVE(&all, c, link);
         buf_fini(&c->frame);
-        c->done(c, answer); // it may ask again
+        c->done(c, response); // It may begin a new call.
     }
 }
 
-// None of what was asked so far gets an answer.
-static void fail(struct kpeers_conn *l)
+static void fail_calls(struct kpeers_conn *conn)
 {
-    TAILQ_CONCAT(&l->sent, &l->due, link);
-    end_calls(&l->sent, NULL);
+    TAILQ_CONCAT(&conn->sent, &conn->queued, link);
+    complete_calls(&conn->sent, NULL);
 }
 
-static void take_versions(struct kpeers_conn *l, const struct api_versions_response *a)
+static void take_versions(struct kpeers_conn *conn, const struct api_versions_response *a)
 {
     for (int32_t i = 0; i < a->api_keys_n; i++) {
         int16_t last = a->api_keys[i].max_version;
-        if (a->api_keys[i].api_key == l->shared->key && last >= l->shared->first_version) {
-            l->version = last < l->shared->last_version ? last : l->shared->last_version;
-            l->knows_version = true;
+        if (a->api_keys[i].api_key == conn->shared->key && last >= conn->shared->first_version) {
+            conn->version = last < conn->shared->last_version ? last : conn->shared->last_version;
+            conn->knows_version = true;
             return;
         }
     }
     struct kpeers_call *c;
-    TAILQ_FOREACH (c, &l->due, link) {
+    TAILQ_FOREACH (c, &conn->queued, link) {
         c->unsupported = !a->error_code;
     }
-    end_calls(&l->due, NULL);
+    complete_calls(&conn->queued, NULL);
 }
 
-static bool on_answer(struct kpeer *p, int16_t key, const void *msg)
+static bool on_response(struct kpeer *p, int16_t key, const void *msg)
 {
-    struct kpeers_conn *l = (struct kpeers_conn *)p;
-    struct kpeers *peers = l->peers;
-    kloop_cancel(peers->loop, &l->timer);
-    if (l->shared && key == KAPI_api_versions) {
-        take_versions(l, msg);
+    struct kpeers_conn *conn = (struct kpeers_conn *)p;
+    kloop_cancel(p->peers->loop, &conn->timer);
+    if (conn->shared && key == KAPI_api_versions) {
+        take_versions(conn, msg);
     } else {
-        end_calls(&l->sent, msg);
+        complete_calls(&conn->sent, msg);
     }
     return true;
 }
 
 static void on_lost(struct kpeer *p)
 {
-    struct kpeers_conn *l = (struct kpeers_conn *)p;
-    struct kpeers *peers = l->peers;
-    l->knows_version = false;
-    kloop_after(peers->loop, &l->timer, AGAIN_MS);
-    fail(l);
+    struct kpeers_conn *conn = (struct kpeers_conn *)p;
+    conn->knows_version = false;
+    kloop_after(p->peers->loop, &conn->timer, RETRY_MS);
+    fail_calls(conn);
 }
 
 static void on_timer(void *owner)
 {
-    struct kpeers_conn *l = owner;
-    struct kpeers *peers = l->peers;
-    if (l->peer.pending_key >= 0) {
-        log_some(&peers->env->log, LOG_WARN, LOG_ONE, 0, "broker %d does not answer", l->peer.id);
-        kpeer_close(peers, &l->peer);
-    } else if (!l->peer.conn && !l->peer.dial && !TAILQ_EMPTY(&l->due)) {
-        kpeer_dial(peers, &l->peer);
-        if (!l->peer.dial) {
-            fail(l); // it has left the cluster
+    struct kpeers_conn *conn = owner;
+    struct kpeers *peers = conn->peer.peers;
+    if (conn->peer.pending_key >= 0) {
+        log_some(&peers->env->log, LOG_WARN, LOG_ONE, 0, "broker %d does not answer",
+                 conn->peer.id);
+        kpeer_close(peers, &conn->peer);
+    } else if (!conn->peer.conn && !conn->peer.dial && !TAILQ_EMPTY(&conn->queued)) {
+        kpeer_dial(peers, &conn->peer);
+        if (!conn->peer.dial) {
+            fail_calls(conn); // The broker has left the cluster.
         }
     }
 }
 
 static struct kpeers_conn *find(struct kpeers *peers, int32_t id, enum kpeers_use use)
 {
-    struct kpeers_conn *l;
-    LIST_FOREACH (l, &peers->lines, link) {
-        if (l->peer.id == id && l->use == use) {
-            return l;
+    struct kpeers_conn *conn;
+    LIST_FOREACH (conn, &peers->conns, link) {
+        if (conn->peer.id == id && conn->use == use) {
+            return conn;
         }
     }
-    l = mem_zalloc(sizeof(*l));
-    l->peer =
-        (struct kpeer){.id = id, .pending_key = -1, .on_response = on_answer, .on_lost = on_lost};
-    l->use = use;
-    l->epoch = kbrokers_epoch_of(peers->meta, id);
-    l->peers = peers;
-    ktimer_init(&l->timer, on_timer, l);
-    TAILQ_INIT(&l->due);
-    TAILQ_INIT(&l->sent);
-    LIST_INSERT_HEAD(&peers->lines, l, link);
-    return l;
+    conn = mem_zalloc(sizeof(*conn));
+    conn->peer = (struct kpeer){.peers = peers,
+                                .id = id,
+                                .pending_key = -1,
+                                .on_response = on_response,
+                                .on_lost = on_lost};
+    conn->use = use;
+    conn->epoch = kbrokers_epoch_of(peers->meta, id);
+    ktimer_init(&conn->timer, on_timer, conn);
+    TAILQ_INIT(&conn->queued);
+    TAILQ_INIT(&conn->sent);
+    LIST_INSERT_HEAD(&peers->conns, conn, link);
+    return conn;
 }
 
 void kpeers_fini(struct kpeers *peers)
 {
-    for (struct kpeers_conn *l; (l = LIST_FIRST(&peers->lines));) {
-        must(TAILQ_EMPTY(&l->sent));
-        must(TAILQ_EMPTY(&l->due));
-        kloop_cancel(peers->loop, &l->timer);
-        LIST_REMOVE(l, link);
-        kpeer_fini(&l->peer);
-        mem_free(l);
+    for (struct kpeers_conn *conn; (conn = LIST_FIRST(&peers->conns));) {
+        must(TAILQ_EMPTY(&conn->sent));
+        must(TAILQ_EMPTY(&conn->queued));
+        kloop_cancel(peers->loop, &conn->timer);
+        LIST_REMOVE(conn, link);
+        kpeer_fini(&conn->peer);
+        mem_free(conn);
     }
 }
 
 void kpeers_request(struct kpeers *peers, int32_t broker, int16_t key, int16_t version,
                     const void *msg, struct kpeers_call *c)
 {
-    struct kpeers_conn *l = find(peers, broker, c->use);
+    struct kpeers_conn *conn = find(peers, broker, c->use);
     c->frame = (struct buf){0};
     kpeer_encode(&c->frame, key, version, msg);
-    TAILQ_INSERT_TAIL(&l->due, c, link);
+    TAILQ_INSERT_TAIL(&conn->queued, c, link);
 }
 
 void kpeers_share(struct kpeers *peers, int32_t broker, const struct kpeers_shared *kind,
                   struct kpeers_call *c)
 {
-    struct kpeers_conn *l = find(peers, broker, kind->use);
-    l->shared = kind;
+    struct kpeers_conn *conn = find(peers, broker, kind->use);
+    conn->shared = kind;
     c->frame = (struct buf){0};
     c->unsupported = false;
-    TAILQ_INSERT_TAIL(&l->due, c, link);
+    TAILQ_INSERT_TAIL(&conn->queued, c, link);
 }
 
 bool kpeers_on_event(struct kpeers *peers, const struct env_event *ev)
 {
-    struct kpeers_conn *l;
-    LIST_FOREACH (l, &peers->lines, link) {
-        if (kpeer_on_event(peers, &l->peer, ev)) {
+    struct kpeers_conn *conn;
+    LIST_FOREACH (conn, &peers->conns, link) {
+        if (kpeer_on_event(peers, &conn->peer, ev)) {
             return true;
         }
     }
     return false;
 }
 
-static struct kpeers_call *take_next(struct kpeers_conn *l)
+static struct kpeers_call *take_next(struct kpeers_conn *conn)
 {
-    struct kpeers_call *c = TAILQ_FIRST(&l->due);
-    TAILQ_REMOVE(&l->due, c, link);
-    TAILQ_INSERT_TAIL(&l->sent, c, link);
+    struct kpeers_call *c = TAILQ_FIRST(&conn->queued);
+    TAILQ_REMOVE(&conn->queued, c, link);
+    TAILQ_INSERT_TAIL(&conn->sent, c, link);
     return c;
 }
 
@@ -182,88 +180,89 @@ static bool fits(struct kpeers_call *const *calls, int32_t n, const struct kpeer
     return n < SHARED_CALLS_MAX;
 }
 
-static void send_shared(struct kpeers *peers, struct kpeers_conn *l)
+static void send_shared(struct kpeers *peers, struct kpeers_conn *conn)
 {
     struct kpeers_call *calls[SHARED_CALLS_MAX];
     struct arena mem = {0};
     int32_t n = 0;
-    while (!TAILQ_EMPTY(&l->due) && fits(calls, n, TAILQ_FIRST(&l->due))) {
-        calls[n++] = take_next(l);
+    while (!TAILQ_EMPTY(&conn->queued) && fits(calls, n, TAILQ_FIRST(&conn->queued))) {
+        calls[n++] = take_next(conn);
     }
-    kpeer_request(peers, &l->peer, l->shared->key, l->version, l->shared->make(&mem, calls, n));
+    kpeer_request(peers, &conn->peer, conn->shared->key, conn->version,
+                  conn->shared->make(&mem, calls, n));
     arena_fini(&mem);
 }
 
-static void send_next(struct kpeers *peers, struct kpeers_conn *l)
+static void send_next(struct kpeers *peers, struct kpeers_conn *conn)
 {
-    if (!l->shared) {
-        kpeer_send(peers, &l->peer, &take_next(l)->frame);
-    } else if (!l->knows_version) { // it may be an older Apache Kafka
-        kpeer_request(peers, &l->peer, KAPI_api_versions, 0, &(struct api_versions_request){0});
+    if (!conn->shared) {
+        kpeer_send(&conn->peer, &take_next(conn)->frame);
+    } else if (!conn->knows_version) { // The broker may be an older Apache Kafka.
+        kpeer_request(peers, &conn->peer, KAPI_api_versions, 0, &(struct api_versions_request){0});
     } else {
-        send_shared(peers, l);
+        send_shared(peers, conn);
     }
-    kloop_after(peers->loop, &l->timer, ANSWER_MS);
+    kloop_after(peers->loop, &conn->timer, RESPONSE_TIMEOUT_MS);
 }
 
 void kpeers_run(struct kpeers *peers)
 {
-    struct kpeers_conn *l;
-    LIST_FOREACH (l, &peers->lines, link) {
-        if (TAILQ_EMPTY(&l->due)) {
+    struct kpeers_conn *conn;
+    LIST_FOREACH (conn, &peers->conns, link) {
+        if (TAILQ_EMPTY(&conn->queued)) {
             continue;
         }
         if (kloop_is_stopping(peers->loop)) {
-            fail(l);
-        } else if (kpeer_is_free(&l->peer)) {
-            send_next(peers, l);
-        } else if (!l->peer.conn && !l->peer.dial && !l->timer.place) {
-            kpeer_dial(peers, &l->peer);
-            if (!l->peer.dial) {
-                kloop_after(peers->loop, &l->timer, AGAIN_MS);
+            fail_calls(conn);
+        } else if (kpeer_is_free(&conn->peer)) {
+            send_next(peers, conn);
+        } else if (!conn->peer.conn && !conn->peer.dial && !conn->timer.place) {
+            kpeer_dial(peers, &conn->peer);
+            if (!conn->peer.dial) {
+                kloop_after(peers->loop, &conn->timer, RETRY_MS);
             }
         }
     }
 }
 
-static void hang_up(struct kpeers *peers, struct kpeers_conn *l)
+static void disconnect(struct kpeers *peers, struct kpeers_conn *conn)
 {
-    kpeer_close(peers, &l->peer);
-    if (!l->peer.conn) {
-        fail(l);
+    kpeer_close(peers, &conn->peer);
+    if (!conn->peer.conn) {
+        fail_calls(conn);
     }
 }
 
 void kpeers_disconnect(struct kpeers *peers, int32_t broker, enum kpeers_use use)
 {
-    hang_up(peers, find(peers, broker, use));
+    disconnect(peers, find(peers, broker, use));
 }
 
 void kpeers_on_brokers(struct kpeers *peers)
 {
-    struct kpeers_conn *l;
-    LIST_FOREACH (l, &peers->lines, link) {
-        int64_t was = l->epoch;
-        l->epoch = kbrokers_epoch_of(peers->meta, l->peer.id);
-        if (was >= 0 && was != l->epoch) {
-            hang_up(peers, l);
+    struct kpeers_conn *conn;
+    LIST_FOREACH (conn, &peers->conns, link) {
+        int64_t before = conn->epoch;
+        conn->epoch = kbrokers_epoch_of(peers->meta, conn->peer.id);
+        if (before >= 0 && before != conn->epoch) {
+            disconnect(peers, conn);
         }
     }
 }
 
 void kpeers_close(struct kpeers *peers)
 {
-    struct kpeers_conn *l;
-    LIST_FOREACH (l, &peers->lines, link) {
-        hang_up(peers, l);
+    struct kpeers_conn *conn;
+    LIST_FOREACH (conn, &peers->conns, link) {
+        disconnect(peers, conn);
     }
 }
 
 bool kpeers_are_closed(const struct kpeers *peers)
 {
-    const struct kpeers_conn *l;
-    LIST_FOREACH (l, &peers->lines, link) {
-        if (l->peer.conn || !TAILQ_EMPTY(&l->due)) {
+    const struct kpeers_conn *conn;
+    LIST_FOREACH (conn, &peers->conns, link) {
+        if (conn->peer.conn || !TAILQ_EMPTY(&conn->queued)) {
             return false;
         }
     }
