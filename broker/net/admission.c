@@ -9,14 +9,11 @@
 #include "base/hash.h"
 #include "base/log_rate.h"
 #include "base/mem.h"
-#include "broker/base/loop.h"
-#include "broker/base/open_files.h"
-#include "broker/metadata/metadata.h"
 #include "broker/net/net.h"
 
 enum {
-    WINDOW_MS = 10000,  // a rate is an average over this time, as in Kafka
-    WAIT_MAX_MS = 30000 // for a rate; clients have given up by then
+    WINDOW_MS = 10000,      // a rate is an average over this time, as in Kafka
+    THROTTLE_MAX_MS = 30000 // clients have given up by then
 };
 
 struct kaddress {
@@ -77,7 +74,7 @@ static struct kaddress *use_address(struct kadmission *a, const char ip[KADDRESS
     return x;
 }
 
-// The quota connection_creation_rate of an address. INT32_MAX: there is none.
+// Returns the quota connection_creation_rate of an address, or INT32_MAX if it has none.
 static double rate_of(const struct knet *net, const char *ip)
 {
     struct arena mem = {0};
@@ -93,7 +90,7 @@ static double rate_of(const struct knet *net, const char *ip)
     return is_set ? (double)rate : INT32_MAX;
 }
 
-// ---- the limits in force
+// ---- settings
 
 static void set_ip(struct knet *net, struct koverride *o, enum err e, const struct net_addr *at)
 {
@@ -105,7 +102,7 @@ static void set_ip(struct knet *net, struct koverride *o, enum err e, const stru
     }
 }
 
-// Reads the limits. Returns whether the overrides have changed, whose hosts must then be found.
+// Returns whether the overrides have changed. The caller must then resolve their hosts.
 static bool read_limits(struct knet *net)
 {
     struct kadmission *a = &net->admission;
@@ -160,11 +157,13 @@ static bool is_protected(const struct knet *net, const struct kconn *c)
     return net->set->listeners_n > 1 && c->listener == net->set->inter;
 }
 
-static int compare_heard(const void *x, const void *y)
+static int compare_last_read(const void *x, const void *y)
 {
     const struct kconn *c = *(struct kconn *const *)x, *d = *(struct kconn *const *)y;
-    return c->heard.ns != d->heard.ns ? (c->heard.ns > d->heard.ns) - (c->heard.ns < d->heard.ns)
-                                      : (c->serial > d->serial) - (c->serial < d->serial);
+    if (c->last_read.ns != d->last_read.ns) {
+        return c->last_read.ns < d->last_read.ns ? -1 : 1;
+    }
+    return (c->serial > d->serial) - (c->serial < d->serial);
 }
 
 // Closes the least recently used connections until max.connections holds again.
@@ -184,9 +183,9 @@ static void close_excess(struct knet *net)
             all[n++] = c;
         }
     }
-    qsort((void *)all, n, sizeof(struct kconn *), compare_heard);
+    qsort((void *)all, n, sizeof(struct kconn *), compare_last_read);
     for (size_t i = 0; i < n && (int64_t)i < excess; i++) {
-        kconn_refuse(net, all[i], "it is the least recently used one above max.connections=%lld",
+        kconn_refuse(all[i], "it is the least recently used one above max.connections=%lld",
                      (long long)net->set->connections_max);
     }
     mem_free((void *)all);
@@ -249,15 +248,15 @@ static bool check_counts(struct knet *net, const struct kconn *c)
            refuse(net, c, "max.connections", (double)max);
 }
 
-// How long one more connection would have to wait for a rate, which may be NULL.
-static int32_t wait_for(const struct kaccount *rate, struct mono now)
+// How long a rate, which may be NULL, would throttle one more connection.
+static int32_t throttle_ms(const struct kaccount *rate, struct mono now)
 {
     if (!rate) {
         return 0;
     }
     struct kaccount then = *rate;
     kaccount_owe(&then, now, 1);
-    return kaccount_wait_ms(&then, now, WINDOW_MS, WAIT_MAX_MS);
+    return kaccount_wait_ms(&then, now, WINDOW_MS, THROTTLE_MAX_MS);
 }
 
 static bool check_rates(struct knet *net, struct kconn *c)
@@ -267,13 +266,13 @@ static bool check_rates(struct knet *net, struct kconn *c)
     struct kaccount *own = &c->address->rate, *listener = &a->listeners[c->listener].rate;
     struct kaccount *broker = is_protected(net, c) ? NULL : &a->rate;
     own->rate = rate_of(net, c->ip);
-    if (wait_for(own, now)) {
+    if (throttle_ms(own, now)) {
         return refuse(net, c, "the quota connection_creation_rate", own->rate);
     }
     const struct kaccount *slower =
-        wait_for(broker, now) > wait_for(listener, now) ? broker : listener;
-    int32_t ms = wait_for(slower, now);
-    if (ms == WAIT_MAX_MS) {
+        throttle_ms(broker, now) > throttle_ms(listener, now) ? broker : listener;
+    int32_t ms = throttle_ms(slower, now);
+    if (ms == THROTTLE_MAX_MS) {
         return refuse(net, c, "max.connection.creation.rate", slower->rate);
     }
     kaccount_owe(own, now, 1);
@@ -282,7 +281,7 @@ static bool check_rates(struct knet *net, struct kconn *c)
     if (ms) {
         log_some(&net->env->log, LOG_INFO, LOG_ONE, 0,
                  "new connections wait because of max.connection.creation.rate=%.0f", slower->rate);
-        kquotas_hold(net, c, ms);
+        kquotas_hold(c, ms);
     }
     return true;
 }
@@ -300,15 +299,15 @@ bool kadmission_admit(struct knet *net, struct kconn *c)
     return true;
 }
 
-void kadmission_on_closed(struct knet *net, struct kconn *c)
+void kadmission_on_closed(struct kconn *c)
 {
-    struct kadmission *a = &net->admission;
+    struct kadmission *a = &c->net->admission;
     if (!c->address) {
         return;
     }
     a->listeners[c->listener].count--;
     if (--c->address->count == 0) {
-        c->address->unused_since = net->env->now;
+        c->address->unused_since = c->net->env->now;
         TAILQ_INSERT_TAIL(&a->unused, c->address, unused_link);
     }
 }

@@ -3,20 +3,16 @@
 // struct kadmission: the limits on the number of connections and on the rate of new ones, for the
 // broker, for each listener and for each client address.
 //
-// A connection above a number is closed. One above the rate of the broker or of its listener is
-// not read until its time has come, and one above the rate of its address is closed. If there are
-// several listeners, the broker's limits do not hold back the inter-broker listener: its
-// connections displace the least recently used ones of the others.
+// A connection above a maximum count is closed. A connection above the rate of the broker or of its
+// listener is throttled, and one above the rate of its address is closed. If there are several
+// listeners, the broker's limits do not apply to the inter-broker listener: its connections
+// displace the least recently used ones of the others.
 #pragma once
-
-#include <sys/queue.h>
 
 #include "broker/base/rate.h"
 #include "broker/config/settings.h"
+#include "broker/net/request.h"
 #include "env.h"
-
-struct kconn;
-struct knet;
 
 enum { KADDRESS_TEXT = 40 };
 
@@ -36,13 +32,14 @@ struct kadmission {
 
 void kadmission_init(struct knet *net); // before the loop runs
 void kadmission_fini(struct kadmission *a);
-// Puts the limits into force after the broker's settings have changed.
+// Applies the limits after the broker's settings have changed.
 void kadmission_configure(struct knet *net);
 void kadmission_on_looked_up(struct knet *net, const struct env_event *ev);
 
-// For a new connection. False: the reason has been logged, and the caller closes it.
+// Counts a new connection. If it returns false, it has logged why, and the caller closes the
+// connection.
 bool kadmission_admit(struct knet *net, struct kconn *c);
-void kadmission_on_closed(struct knet *net, struct kconn *c);
+void kadmission_on_closed(struct kconn *c);
 
 // An IP address as Java prints it.
 void kaddress_fmt(const struct net_addr *a, char text[KADDRESS_TEXT]);

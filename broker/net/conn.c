@@ -7,54 +7,11 @@
 #include "base/hash.h"
 #include "base/log_rate.h"
 #include "base/mem.h"
-#include "broker/metadata/metadata.h"
 #include "broker/net/net.h"
 #include "broker/net/split.h"
 #include "broker/store/store.h"
 
-enum { GATHER_MAX = 64 * 1024 }; // shorter answers are sent together
-
-enum { IDLE_CHECK_MS = 10000 };
-
-static void close_idle(void *owner)
-{
-    struct knet *net = owner;
-    for (size_t i = 0; i < net->at_cap && net->set->idle_ms >= 0; i++) {
-        struct kconn *c = net->at[i];
-        if (c && !c->queued && !c->unsent &&
-            mono_diff_ms(net->env->now, c->heard) >= net->set->idle_ms) {
-            kconn_close(net, c);
-        }
-    }
-    kloop_after(net->loop, &net->idle_timer, IDLE_CHECK_MS);
-}
-
-void knet_init(struct knet *net, const struct kroute *routes, size_t routes_n)
-{
-    ktimer_init(&net->idle_timer, close_idle, net);
-    kloop_after(net->loop, &net->idle_timer, IDLE_CHECK_MS);
-    net->routes = routes;
-    net->routes_n = routes_n;
-    net->metrics =
-        net->set->metrics.name ? mem_zalloc(routes_n * sizeof(struct krequest_metrics *)) : NULL;
-    TAILQ_INIT(&net->due);
-    TAILQ_INIT(&net->greedy);
-    kreceiver_init(&net->receiver);
-    kadmission_init(net);
-    kquotas_init(&net->quotas, net->env->seed);
-}
-
-void knet_fini(struct knet *net)
-{
-    kquotas_fini(&net->quotas);
-    kreceiver_fini(&net->receiver);
-    kadmission_fini(&net->admission);
-    for (size_t i = 0; net->metrics && i < net->routes_n; i++) {
-        mem_free(net->metrics[i]);
-    }
-    mem_free(net->metrics);
-    mem_free(net->at);
-}
+enum { GATHER_MAX = 64 * 1024 }; // Shorter responses are sent together.
 
 struct kconn *kconn_at(struct knet *net, uint32_t id)
 {
@@ -62,7 +19,7 @@ struct kconn *kconn_at(struct knet *net, uint32_t id)
     return net->at[id];
 }
 
-static void set_due(struct kconn *c, struct kconn_list *to)
+void kconn_set_due(struct kconn *c, struct kconn_list *to)
 {
     if (c->due) {
         TAILQ_REMOVE(c->due, c, due_link);
@@ -73,37 +30,37 @@ static void set_due(struct kconn *c, struct kconn_list *to)
     }
 }
 
-static void mark_due(struct knet *net, struct kconn *c)
+static void mark_due(struct kconn *c)
 {
     if (!c->due) {
-        set_due(c, c->is_greedy ? &net->greedy : &net->due);
+        kconn_set_due(c, c->is_greedy ? &c->net->greedy : &c->net->due);
     }
 }
 
-// The requests that hold the memory may wait for others, as producers do for the fetches of
-// followers. So a connection without requests is still read.
-static bool lacks_memory(const struct knet *net, const struct kconn *c)
+// The requests that hold the memory may depend on other requests, as Produce depends on the Fetch
+// of followers. So a connection with an empty queue is still read.
+static bool lacks_memory(const struct kconn *c)
 {
-    size_t max = klogin_is_complete(net, c) ? KLIMIT_CONN_REQUEST_BYTES : KBUDGET_SMALL;
-    return c->queued && (net->loop->budget.requests_full || (c->held > max && c->next));
+    size_t max = klogin_is_complete(c) ? KLIMIT_CONN_REQUEST_BYTES : KBUDGET_SMALL;
+    return c->queued && (c->net->loop->budget.requests_full || (c->held > max && c->next));
 }
 
-static void set_paused(struct knet *net, struct kconn *c, bool pause)
+void kconn_set_paused(struct kconn *c, bool pause)
 {
     if (pause != c->paused && !c->closing) {
         c->paused = pause;
-        net->env->ops->pause(net->env, c->id, pause);
+        c->net->env->ops->pause(c->net->env, c->id, pause);
     }
 }
 
-void kconn_update_pause(struct knet *net, struct kconn *c)
+void kconn_update_pause(struct kconn *c)
 {
-    set_paused(net, c,
-               !net->meta->ready || lacks_memory(net, c) || c->queued >= KLIMIT_CONN_REQUESTS ||
-                   c->unsent > KLIMIT_CONN_UNSENT_BYTES || c->in.waits || c->throttle.timer.place);
+    kconn_set_paused(
+        c, !c->net->meta->ready || lacks_memory(c) || c->queued >= KLIMIT_CONN_REQUESTS ||
+               c->unsent > KLIMIT_CONN_UNSENT_BYTES || c->in.waits || c->throttle.timer.place);
 }
 
-// ---- life
+// ---- opening and closing
 
 void kconn_on_accept(struct knet *net, const struct env_event *ev, uint32_t listener)
 {
@@ -116,31 +73,31 @@ void kconn_on_accept(struct knet *net, const struct env_event *ev, uint32_t list
                         .listener = listener,
                         .serial = ++net->serials,
                         .peer = ev->accept.peer,
-                        .heard = ev->now};
+                        .last_read = ev->now};
     kaddress_fmt(&c->peer, c->ip);
     TAILQ_INIT(&c->queue);
     net->at[c->id] = c;
     net->loop->files.connections++;
     net->env->ops->watch(net->env, c->id, true, 0);
     if (kloop_is_stopping(net->loop) || !kadmission_admit(net, c)) {
-        kconn_close(net, c);
+        kconn_close(c);
         return;
     }
     if (ev->accept.name.p) {
-        klogin_on_certificate(net, c, ev->accept.name);
+        klogin_on_certificate(c, ev->accept.name);
     }
-    kconn_update_pause(net, c);
+    kconn_update_pause(c);
 }
 
-static void release(struct kconn *c, struct krequest *r)
+static void dequeue(struct kconn *c, struct krequest *r)
 {
     TAILQ_REMOVE(&c->queue, r, link);
     c->queued--;
     c->held -= r->held;
 }
 
-// A request that a handler works on stays with it, without a connection, until it is answered.
-static void drop_requests(struct knet *net, struct kconn *c, bool keeps_produce)
+// A request that has begun stays with its handler, without a connection, until it completes.
+static void drop_requests(struct kconn *c, bool keeps_produce)
 {
     c->next = NULL;
     for (struct krequest *r = TAILQ_FIRST(&c->queue), *next; r; r = next) {
@@ -149,46 +106,46 @@ static void drop_requests(struct knet *net, struct kconn *c, bool keeps_produce)
             c->next = !c->next && r->state == KREQUEST_QUEUED ? r : c->next;
             continue;
         }
-        release(c, r);
+        dequeue(c, r);
         r->conn = NULL;
         c->begun -= r->state == KREQUEST_BEGUN;
         if (r->state != KREQUEST_BEGUN) {
-            krequest_free(net, &r);
+            krequest_free(&r);
         } else if (r->cancel) {
             r->cancel(r);
         }
     }
 }
 
-void kconn_close(struct knet *net, struct kconn *c)
+void kconn_close(struct kconn *c)
 {
     if (!c->closing) {
         c->closing = true;
-        net->env->ops->close(net->env, c->id);
-        kreceiver_drop(net, c);
+        c->net->env->ops->close(c->net->env, c->id);
+        kreceiver_drop(c);
     }
 }
 
-// Files stay open until everything is sent.
-static void set_unsent(struct knet *net, struct kconn *c, size_t unsent)
+// The files of responses stay open until env has sent everything.
+static void set_unsent(struct kconn *c, size_t unsent)
 {
     c->unsent = unsent;
     if (unsent == 0) {
-        kmemory_on_sent(net, c, 0);
+        kmemory_on_sent(c, 0);
     }
     while (unsent == 0 && c->files_n) {
-        kreads_close(&net->store->reads, &c->files[--c->files_n]);
+        kreads_close(&c->net->store->reads, &c->files[--c->files_n]);
     }
 }
 
-static void free_conn(struct knet *net, struct kconn *c)
+static void free_conn(struct kconn *c)
 {
-    drop_requests(net, c, false);
-    set_due(c, NULL);
-    net->loop->files.connections--;
+    drop_requests(c, false);
+    kconn_set_due(c, NULL);
+    c->net->loop->files.connections--;
     buf_fini(&c->out);
     klogin_fini(&c->login);
-    kquotas_drop(net, c);
+    kquotas_drop(c);
     mem_free(c->files);
     mem_free(c);
 }
@@ -197,40 +154,40 @@ void kconn_on_closed(struct knet *net, uint32_t id)
 {
     struct kconn *c = kconn_at(net, id);
     bool by_client = !c->closing;
-    c->closing = c->is_gone = true;
+    c->closing = c->is_closed = true;
     net->at[id] = NULL;
-    drop_requests(net, c, by_client && net->meta->ready && klogin_is_complete(net, c));
-    kreceiver_drop(net, c);
-    klogin_on_closed(net, c);
-    kadmission_on_closed(net, c);
+    drop_requests(c, by_client && net->meta->ready && klogin_is_complete(c));
+    kreceiver_drop(c);
+    klogin_on_closed(c);
+    kadmission_on_closed(c);
     if (c->on_close) {
         c->on_close(net->handlers, c);
     }
-    set_unsent(net, c, 0);
+    set_unsent(c, 0);
     if (c->next) {
-        mark_due(net, c);
+        mark_due(c);
     } else {
-        free_conn(net, c);
+        free_conn(c);
     }
 }
 
-// ---- requests and answers
+// ---- requests and responses
 
-void kconn_on_request(struct knet *net, struct kconn *c, struct krequest *r)
+void kconn_on_request(struct kconn *c, struct krequest *r)
 {
     r->conn = c;
-    r->came = net->env->now;
+    r->received = c->net->env->now;
     TAILQ_INSERT_TAIL(&c->queue, r, link);
     c->queued++;
     c->next = c->next ? c->next : r;
-    kmemory_hold(net, r, sizeof(*r) + r->frame.n);
-    mark_due(net, c);
+    kmemory_hold(r, sizeof(*r) + r->frame.n);
+    mark_due(c);
 }
 
 static bool may_begin(const struct kconn *c, const struct krequest *r)
 {
-    if (!c->is_gone && (c->unsent > KLIMIT_CONN_UNSENT_BYTES || c->closing ||
-                        c->throttle.timer.place || c->login.checking)) {
+    if (!c->is_closed && (c->unsent > KLIMIT_CONN_UNSENT_BYTES || c->closing ||
+                          c->throttle.timer.place || c->login.checking)) {
         return false;
     }
     const struct krequest *before = TAILQ_PREV(r, krequests, link);
@@ -238,12 +195,12 @@ static bool may_begin(const struct kconn *c, const struct krequest *r)
            (r->head.key == KAPI_produce && before->head.key == KAPI_produce && !before->holds_next);
 }
 
-static void send_out(struct knet *net, struct kconn *c, struct buf *out)
+static void send_out(struct kconn *c, struct buf *out)
 {
     size_t n = out->n;
     if (n && !c->closing) {
-        set_unsent(net, c, net->env->ops->send(net->env, c->id, out));
-        kmemory_on_sent(net, c, n);
+        set_unsent(c, c->net->env->ops->send(c->net->env, c->id, out));
+        kmemory_on_sent(c, n);
     }
 }
 
@@ -252,7 +209,7 @@ bool kconn_sends_files(const struct knet *net, const struct kconn *c)
     return !net->set->listeners[c->listener].tls.is_on;
 }
 
-static void put_files(struct knet *net, struct kconn *c, struct krequest *r)
+static void put_files(struct kconn *c, struct krequest *r)
 {
     size_t from = 0;
     mem_grow((void **)&c->files, &c->files_cap, c->files_n + (size_t)r->files_n, sizeof(*c->files));
@@ -261,53 +218,55 @@ static void put_files(struct knet *net, struct kconn *c, struct krequest *r)
         buf_put(&c->out, r->out.p + from, r->gaps[i] - from);
         from = r->gaps[i];
         c->files[c->files_n++] = range;
-        size_t in_memory = c->out.n + (kconn_sends_files(net, c) ? 0 : range.n);
-        set_unsent(net, c,
-                   net->env->ops->send_file(net->env, c->id, &c->out, range.fd, range.at, range.n));
-        kmemory_on_sent(net, c, in_memory);
+        size_t in_memory = c->out.n + (kconn_sends_files(c->net, c) ? 0 : range.n);
+        set_unsent(c, c->net->env->ops->send_file(c->net->env, c->id, &c->out, range.fd, range.at,
+                                                  range.n));
+        kmemory_on_sent(c, in_memory);
     }
     buf_put(&c->out, r->out.p + from, r->out.n - from);
     r->files_n = 0;
 }
 
-static void put_out(struct knet *net, struct kconn *c, struct buf *out)
+static void put_out(struct kconn *c, struct buf *out)
 {
     if (out->n < GATHER_MAX) {
         buf_put(&c->out, out->p, out->n);
         return;
     }
-    send_out(net, c, &c->out);
-    send_out(net, c, out);
+    send_out(c, &c->out);
+    send_out(c, out);
 }
 
-static void put_split(struct knet *net, struct kconn *c, struct krequest *r)
+static void put_response(struct kconn *c, struct krequest *r)
 {
-    buf_put(&c->out, r->out.p, r->split->at);
-    put_out(net, c, &r->split->elements);
-    buf_put(&c->out, r->out.p + r->split->at, r->out.n - r->split->at);
+    if (r->files_n) {
+        put_files(c, r);
+    } else if (r->split) {
+        buf_put(&c->out, r->out.p, r->split->at);
+        put_out(c, &r->split->elements);
+        buf_put(&c->out, r->out.p + r->split->at, r->out.n - r->split->at);
+    } else {
+        put_out(c, &r->out);
+    }
 }
 
-// Sends the answers at the head of the queue.
-static void flush(struct knet *net, struct kconn *c)
+// Sends the complete responses at the head of the queue.
+static void flush(struct kconn *c)
 {
     struct krequest *r;
     while ((r = TAILQ_FIRST(&c->queue)) && r->state == KREQUEST_DONE) {
-        release(c, r);
-        if (!c->closing && r->files_n) {
-            put_files(net, c, r);
-        } else if (!c->closing && r->split) {
-            put_split(net, c, r);
-        } else if (!c->closing) {
-            put_out(net, c, &r->out);
+        dequeue(c, r);
+        if (!c->closing) {
+            put_response(c, r);
         }
-        krequest_free(net, &r);
+        krequest_free(&r);
         if (c->out.n >= GATHER_MAX) {
-            send_out(net, c, &c->out);
+            send_out(c, &c->out);
         }
     }
 }
 
-void kconn_refuse(struct knet *net, struct kconn *c, const char *fmt, ...)
+void kconn_refuse(struct kconn *c, const char *fmt, ...)
 {
     char why[256];
     va_list ap;
@@ -315,157 +274,75 @@ void kconn_refuse(struct knet *net, struct kconn *c, const char *fmt, ...)
     vsnprintf(why, sizeof(why), fmt, ap);
     va_end(ap);
     if (!c->closing) {
-        log_some(&net->env->log, LOG_WARN, LOG_MANY, hash_bytes(0, slice_str(c->ip)),
+        log_some(&c->net->env->log, LOG_WARN, LOG_MANY, hash_bytes(0, slice_str(c->ip)),
                  "closed the connection of %s: %s", c->ip, why);
-        send_out(net, c, &c->out);
-        kconn_close(net, c);
+        send_out(c, &c->out);
+        kconn_close(c);
     }
 }
 
-void kconn_on_response(struct knet *net, struct kconn *c)
+void kconn_on_response(struct kconn *c, struct krequest *r)
 {
     must(c->begun > 0);
+    c->next = r->state == KREQUEST_QUEUED ? r : c->next;
     c->begun--;
-    mark_due(net, c);
+    mark_due(c);
 }
-
-void kconn_on_part(struct knet *net, struct kconn *c, struct krequest *r)
-{
-    r->state = KREQUEST_QUEUED;
-    c->next = r;
-    kconn_on_response(net, c);
-}
-
-// ---- turns
-
-// Serves the next request, which stays in the queue even if it is answered at once. Returns the
-// time when its handler has returned.
-static struct mono serve(struct knet *net, struct kconn *c, struct mono now)
-{
-    struct krequest *r = c->next;
-    c->next = TAILQ_NEXT(r, link);
-    r->state = KREQUEST_BEGUN;
-    c->begun++;
-    krequest_serve(net, r);
-    struct mono end = net->env->ops->clock(net->env);
-    kquotas_on_work(net, r, (double)(end.ns - now.ns) / 1e6);
-    return end;
-}
-
-// Gives a connection its share of the turn. Returns the time at its end.
-static struct mono run(struct knet *net, struct kconn *c, struct mono now)
-{
-    int64_t end_ns = now.ns + (int64_t)KLIMIT_CONN_TURN_US * 1000;
-    flush(net, c);
-    while (c->next && may_begin(c, c->next) && now.ns < end_ns) {
-        if (klogin_allows(net, c, c->next)) {
-            now = serve(net, c, now);
-            flush(net, c);
-        } else {
-            send_out(net, c, &c->out); // answers to what came before it
-            kconn_close(net, c);
-            c->next = NULL;
-        }
-    }
-    send_out(net, c, &c->out);
-    if (c->login.state == KLOGIN_FAILED && !c->begun) {
-        kconn_close(net, c); // after the answer that says so
-    }
-    now = net->env->ops->clock(net->env);
-    c->is_greedy = now.ns >= end_ns;
-    set_due(c, c->next && may_begin(c, c->next) ? &net->greedy : NULL);
-    kconn_update_pause(net, c);
-    if (c->is_gone && !c->due) {
-        free_conn(net, c);
-    }
-    return now;
-}
-
-// One greedy connection gets in line with the others in each turn, so that none starves.
-static void begin_turn(struct knet *net, struct mono now)
-{
-    net->turn_of = net->env->now;
-    net->turn_end.ns = now.ns + (int64_t)KLIMIT_TURN_US * 1000;
-    if (!TAILQ_EMPTY(&net->greedy)) {
-        set_due(TAILQ_FIRST(&net->greedy), &net->due);
-    }
-}
-
-// A connection is not read while its requests wait for a turn. Otherwise its queue could grow, or
-// its end could overtake requests that need no response.
-static void pause_waiting(struct knet *net, const struct kconn_list *list)
-{
-    struct kconn *c;
-    TAILQ_FOREACH (c, list, due_link) {
-        set_paused(net, c, c->paused || c->next);
-    }
-}
-
-static struct kconn *next_due(const struct knet *net)
-{
-    return TAILQ_EMPTY(&net->due) ? TAILQ_FIRST(&net->greedy) : TAILQ_FIRST(&net->due);
-}
-
-void knet_run(struct knet *net)
-{
-    if (net->meta->ready && next_due(net)) {
-        struct mono now = net->env->ops->clock(net->env);
-        if (net->turn_of.ns != net->env->now.ns) {
-            begin_turn(net, now);
-        }
-        while (next_due(net) && now.ns < net->turn_end.ns) {
-            now = run(net, next_due(net), now);
-        }
-    }
-    kmemory_check(net);
-    if (net->meta->ready && next_due(net)) {
-        pause_waiting(net, &net->due);
-        pause_waiting(net, &net->greedy);
-        kloop_at(net->loop, &net->next_turn, net->env->now);
-    }
-}
-
-// ---- all of them
 
 void kconn_on_waited(struct knet *net, struct kconn *c)
 {
-    kconn_update_pause(net, c);
-    mark_due(net, c);
+    must(c->net == net);
+    kconn_update_pause(c);
+    mark_due(c);
 }
 
 void kconn_on_drained(struct knet *net, uint32_t id)
 {
     struct kconn *c = kconn_at(net, id);
-    set_unsent(net, c, 0);
-    mark_due(net, c);
+    set_unsent(c, 0);
+    mark_due(c);
 }
 
-void knet_resume(struct knet *net)
+// ---- turns
+
+// Serves the next request, which stays in the queue even if it completes at once. Returns the time
+// at which its handler returned.
+static struct mono serve(struct kconn *c, struct mono now)
 {
-    for (size_t i = 0; i < net->at_cap; i++) {
-        if (net->at[i]) {
-            kconn_update_pause(net, net->at[i]);
+    struct krequest *r = c->next;
+    c->next = TAILQ_NEXT(r, link);
+    r->state = KREQUEST_BEGUN;
+    c->begun++;
+    krequest_serve(r);
+    struct mono end = c->net->env->ops->clock(c->net->env);
+    kquotas_on_work(r, (double)(end.ns - now.ns) / 1e6);
+    return end;
+}
+
+struct mono kconn_run(struct kconn *c, struct mono now)
+{
+    int64_t end_ns = now.ns + (int64_t)KLIMIT_CONN_TURN_US * 1000;
+    flush(c);
+    while (c->next && may_begin(c, c->next) && now.ns < end_ns) {
+        if (klogin_allows(c, c->next)) {
+            now = serve(c, now);
+            flush(c);
+        } else {
+            send_out(c, &c->out); // the responses to the earlier requests
+            kconn_close(c);
+            c->next = NULL;
         }
     }
-}
-
-void knet_close_all(struct knet *net)
-{
-    for (size_t i = 0; i < net->at_cap; i++) {
-        if (net->at[i]) {
-            kconn_close(net, net->at[i]);
-        }
+    send_out(c, &c->out);
+    if (c->login.state == KLOGIN_FAILED && !c->begun) {
+        kconn_close(c); // The response with the error has been sent.
     }
-}
-
-void knet_on_metadata(struct knet *net, const struct kmetadata_delta *d)
-{
-    kquotas_on_entity(net, d->removed_entity, false);
-    kquotas_on_entity(net, d->entity, true);
-    if (d->settings) {
-        kadmission_configure(net);
+    now = c->net->env->ops->clock(c->net->env);
+    c->is_greedy = now.ns >= end_ns;
+    kconn_set_due(c, c->next && may_begin(c, c->next) ? &c->net->greedy : NULL);
+    kconn_update_pause(c);
+    if (c->is_closed && !c->due) {
+        free_conn(c);
     }
-    if (d->became_ready) {
-        knet_resume(net);
-    }
+    return now;
 }

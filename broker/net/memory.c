@@ -1,84 +1,81 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/net/memory.h"
-#include "broker/base/loop.h"
+
 #include "broker/net/net.h"
 
 enum { CHECK_MS = 1000 };
 
 // ---- requests
 
-void kmemory_hold(struct knet *net, struct krequest *r, size_t bytes)
+void kmemory_hold(struct krequest *r, size_t bytes)
 {
     r->held += bytes;
     r->conn->held += bytes;
-    net->loop->budget.requests += bytes;
+    r->net->loop->budget.requests += bytes;
 }
 
-void kmemory_release(struct knet *net, const struct krequest *r)
+void kmemory_release(const struct krequest *r)
 {
-    net->loop->budget.requests -= r->held;
-    net->loop->budget.responses -= r->response_held;
+    r->net->loop->budget.requests -= r->held;
+    r->net->loop->budget.responses -= r->response_held;
 }
 
 // ---- responses
 
-void kmemory_admit_response(struct knet *net, const struct krequest *r, size_t bytes)
+void kmemory_admit_response(const struct krequest *r, size_t bytes)
 {
-    if (bytes > KBUDGET_SMALL && net->loop->budget.responses > KLIMIT_RESPONSES_BYTES &&
+    if (bytes > KBUDGET_SMALL && r->net->loop->budget.responses > KLIMIT_RESPONSES_BYTES &&
         !krequest_is_follower_fetch(r)) {
-        kconn_refuse(net, r->conn, "there is no memory for the response to its request %s (%s)",
+        kconn_refuse(r->conn, "there is no memory for the response to its request %s (%s)",
                      r->api->name, KLIMIT_NAME(RESPONSES_BYTES));
     }
 }
 
-void kmemory_hold_response(struct knet *net, struct krequest *r)
+void kmemory_hold_response(struct krequest *r)
 {
     r->response_held = r->out.n;
-    for (int32_t i = 0; i < r->files_n && !kconn_sends_files(net, r->conn); i++) {
+    for (int32_t i = 0; i < r->files_n && !kconn_sends_files(r->net, r->conn); i++) {
         r->response_held += r->files[i].n;
     }
-    net->loop->budget.responses += r->response_held;
+    r->net->loop->budget.responses += r->response_held;
 }
 
-void kmemory_on_sent(struct knet *net, struct kconn *c, size_t bytes)
+void kmemory_on_sent(struct kconn *c, size_t bytes)
 {
     struct kunsent *u = &c->on_budget;
     size_t all = u->bytes + bytes < c->unsent ? u->bytes + bytes : c->unsent;
-    u->since = u->bytes ? u->since : net->env->now;
-    net->loop->budget.responses += all - u->bytes;
+    u->since = u->bytes ? u->since : c->net->env->now;
+    c->net->loop->budget.responses += all - u->bytes;
     u->bytes = all;
 }
 
 // ---- while memory is short
 
 // Records that wait for the disk or for followers are not the client's fault.
-static bool hoards_requests(const struct knet *net, const struct kconn *c)
+static bool hoards_requests(const struct kconn *c)
 {
     const struct krequest *r = TAILQ_FIRST(&c->queue);
-    return c->held > KBUDGET_SMALL && mono_diff_ms(net->env->now, r->came) >= KLIMIT_HOLD_MS &&
+    return c->held > KBUDGET_SMALL &&
+           mono_diff_ms(c->net->env->now, r->received) >= KLIMIT_HOLD_MS &&
            !(r->head.key == KAPI_produce && r->state == KREQUEST_BEGUN);
 }
 
-static bool hoards_responses(const struct knet *net, const struct kconn *c)
+static void close_if_hoarding(struct kconn *c)
 {
-    return c->on_budget.bytes > KBUDGET_SMALL &&
-           mono_diff_ms(net->env->now, c->on_budget.since) >= KLIMIT_HOLD_MS;
+    const struct kbudget *budget = &c->net->loop->budget;
+    if (budget->requests_full && hoards_requests(c)) {
+        kconn_refuse(c, "its large requests have waited long, and memory is short (%s)",
+                     KLIMIT_NAME(REQUESTS_BYTES));
+    } else if (kbudget_responses_are_short(budget) && c->on_budget.bytes > KBUDGET_SMALL &&
+               mono_diff_ms(c->net->env->now, c->on_budget.since) >= KLIMIT_HOLD_MS) {
+        kconn_refuse(c, "it does not read its responses, and memory is short (%s)",
+                     KLIMIT_NAME(RESPONSES_BYTES));
+    }
 }
 
-static void on_timer(void *owner)
+static void on_timer(void *net)
 {
-    struct knet *net = owner;
-    const struct kbudget *budget = &net->loop->budget;
-    for (size_t i = 0; i < net->at_cap; i++) {
-        struct kconn *c = net->at[i];
-        if (c && budget->requests_full && hoards_requests(net, c)) {
-            kconn_refuse(net, c, "its large requests have waited long, and memory is short (%s)",
-                         KLIMIT_NAME(REQUESTS_BYTES));
-        } else if (c && kbudget_responses_are_short(budget) && hoards_responses(net, c)) {
-            kconn_refuse(net, c, "it does not read its responses, and memory is short (%s)",
-                         KLIMIT_NAME(RESPONSES_BYTES));
-        }
-    }
+    knet_for_each_conn(net, close_if_hoarding);
 }
 
 void kmemory_check(struct knet *net)
@@ -88,7 +85,7 @@ void kmemory_check(struct knet *net)
     if (full != budget->requests_full) {
         budget->requests_full = full;
         kreceiver_serve_waiting(net);
-        knet_resume(net);
+        knet_for_each_conn(net, kconn_update_pause);
     }
     if ((full || kbudget_responses_are_short(budget)) && !net->memory_timer.place) {
         ktimer_init(&net->memory_timer, on_timer, net);

@@ -1,21 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct knet: the connections of clients. It turns bytes into requests for the handlers, and their
+// struct knet: all connections of clients. It turns bytes into requests for the handlers, and their
 // responses into bytes.
+//
+// A turn of the broker gives a limited time to requests. A connection that has used up its share of
+// that time is greedy: it is served after the others, until it stays within its share again.
 #pragma once
 
-#include "base/histogram.h"
+#include "broker/base/loop.h"
+#include "broker/metadata/metadata.h"
 #include "broker/net/conn.h"
-
-struct kmetadata_delta;
-
-enum { KMETRICS_ERRORS = 128 }; // above every error code
-
-// Of one kind of request.
-struct krequest_metrics {
-    struct histogram times;          // in microseconds
-    int64_t errors[KMETRICS_ERRORS]; // in responses, by code; at 0: UNKNOWN_SERVER_ERROR
-};
+#include "broker/net/request_metrics.h"
 
 struct knet {
     struct env *env;
@@ -28,27 +23,25 @@ struct knet {
     struct kquotas quotas;
     const struct kroute *routes;
     size_t routes_n;
-    // For each route, or NULL if it has had no request. NULL: nobody reads metrics.
+    // One for each route, NULL before its first request. The array is NULL if metrics are off.
     struct krequest_metrics **metrics;
     struct kreceiver receiver;
     struct ktimer memory_timer; // runs while memory is short
     struct kadmission admission;
-    struct kconn **at; // by env's number; NULL: free
+    struct kconn **at; // indexed by env's connection id; NULL: unused
     size_t at_cap;
-    uint64_t serials;              // so far
-    struct kconn_list due, greedy; // connections that knet_run() has to look at
-    struct mono turn_of, turn_end; // env's time in the present turn; when its time is up
-    struct ktimer next_turn;       // set if the time was up before all were served
+    uint64_t serials;              // the number of connections so far
+    struct kconn_list due, greedy; // the connections that wait for knet_run()
+    struct mono turn_of, turn_end; // env's time in the current turn, and the turn's deadline
+    struct ktimer next_turn;       // set if the deadline came before all connections were served
     struct ktimer idle_timer;
 };
 
 // The caller has set all members up to `handlers`.
 void knet_init(struct knet *net, const struct kroute *routes, size_t routes_n);
 void knet_fini(struct knet *net);
-// Gives queued requests to their handlers and sends answers, until no connection is due or the
-// time of this turn is up.
+// Serves requests and sends responses, until no connection is due or the turn's time is up.
 void knet_run(struct knet *net);
-// The broker serves from now on.
-void knet_resume(struct knet *net);
+void knet_for_each_conn(struct knet *net, void (*visit)(struct kconn *c));
 void knet_close_all(struct knet *net);
 void knet_on_metadata(struct knet *net, const struct kmetadata_delta *d);

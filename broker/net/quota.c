@@ -7,15 +7,13 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "broker/base/loop.h"
-#include "broker/metadata/metadata.h"
 #include "broker/net/authorize.h"
 #include "broker/net/net.h"
 
 enum {
-    WINDOW_S = 10,                // quota.window.num - 1 windows of quota.window.size.seconds
-    WAIT_MAX_MS = 60 * 60 * 1000, // also for a quota of 0
-    WORK_WAIT_MAX_MS = 1000       // for the time of handlers, as in Kafka
+    WINDOW_S = 10,                    // quota.window.num - 1 windows of quota.window.size.seconds
+    THROTTLE_MAX_MS = 60 * 60 * 1000, // also for a quota of 0
+    WORK_THROTTLE_MAX_MS = 1000       // for the time of handlers, as in Kafka
 };
 
 static const char *const keys[KQUOTAS] = {"producer_byte_rate", "consumer_byte_rate",
@@ -28,7 +26,7 @@ static size_t size_of(const struct kaccount *a)
     return sizeof(*a) + a->name.name.n;
 }
 
-// Forgets all accounts, except for debtors that together take at most `keep` bytes.
+// Forgets all accounts, except for indebted ones that together take at most `keep` bytes.
 static void forget_accounts(struct kquotas *t, struct mono now, size_t keep)
 {
     struct knames old = t->accounts;
@@ -60,17 +58,13 @@ void kquotas_fini(struct kquotas *t)
     knames_fini(&t->accounts);
 }
 
-void kquotas_on_entity(struct knet *net, const struct kentity *e, bool comes)
+void kquotas_on_entity(struct knet *net, const struct kentity *e, bool is_added)
 {
-    bool any = false;
     for (size_t k = 0; k < KQUOTAS; k++) {
         if (kentity_value(e, keys[k]).p) {
-            net->quotas.quotas_n[k] += comes ? 1 : (size_t)-1;
-            any = true;
+            net->quotas.quotas_n[k] += is_added ? 1 : (size_t)-1;
+            forget_accounts(&net->quotas, net->env->now, 0);
         }
-    }
-    if (any) {
-        forget_accounts(&net->quotas, net->env->now, 0);
     }
 }
 
@@ -80,15 +74,15 @@ static void on_timer(void *owner)
     kconn_on_waited(c->net, c);
 }
 
-void kquotas_hold(struct knet *net, struct kconn *c, int32_t ms)
+void kquotas_hold(struct kconn *c, int32_t ms)
 {
     ktimer_init(&c->throttle.timer, on_timer, c);
-    kloop_after(net->loop, &c->throttle.timer, ms);
+    kloop_after(c->net->loop, &c->throttle.timer, ms);
 }
 
-void kquotas_drop(struct knet *net, struct kconn *c)
+void kquotas_drop(struct kconn *c)
 {
-    kloop_cancel(net->loop, &c->throttle.timer);
+    kloop_cancel(c->net->loop, &c->throttle.timer);
     mem_free(c->throttle.client);
 }
 
@@ -96,7 +90,7 @@ void kquotas_drop(struct knet *net, struct kconn *c)
 
 enum part { NONE, OWN, DEFAULTS };
 
-// In this order: the first one that has a value counts.
+// The first level that has a value applies.
 static const struct {
     enum part user, client;
 } levels[] = {
@@ -116,12 +110,12 @@ static const char *path_of(enum part user_part, enum part client_part, struct sl
                : arena_fmt(a, "users/%.*s/clients/%.*s", SLICE_ARG(u), SLICE_ARG(c));
 }
 
-// Everybody whom a default is for has an account of their own.
-static struct kaccount *open_account(struct knet *net, enum kquota kind, const char *whose,
+// Each user or client that falls under a default quota has its own account.
+static struct kaccount *open_account(struct knet *net, enum kquota kind, const char *entity,
                                      double rate, struct arena *a)
 {
     struct knames *all = &net->quotas.accounts;
-    struct slice name = slice_str(arena_fmt(a, "%s %s", keys[kind], whose));
+    struct slice name = slice_str(arena_fmt(a, "%s %s", keys[kind], entity));
     struct kaccount *account = (struct kaccount *)knames_get(all, name);
     if (!account) {
         account = mem_alloc(sizeof(*account) + name.n);
@@ -144,75 +138,75 @@ static struct kaccount *find(struct knet *net, enum kquota kind, struct slice us
             kentity_value(kentities_get(&net->meta->entities, slice_str(path)), keys[kind]);
         if (value.p) {
             double rate = strtod(arena_fmt(a, "%.*s", SLICE_ARG(value)), NULL);
-            const char *whose = path_of(levels[i].user ? OWN : NONE, levels[i].client ? OWN : NONE,
-                                        user, client, a);
+            const char *entity = path_of(levels[i].user ? OWN : NONE, levels[i].client ? OWN : NONE,
+                                         user, client, a);
             // A percentage of one thread's time, which is 1000 ms in a second.
-            return open_account(net, kind, whose, kind == KQUOTA_REQUESTS ? rate * 10 : rate, a);
+            return open_account(net, kind, entity, kind == KQUOTA_REQUESTS ? rate * 10 : rate, a);
         }
     }
     return NULL;
 }
 
-static struct kaccount *account_of(struct knet *net, const struct krequest *r, enum kquota kind)
+static struct kaccount *account_of(const struct krequest *r, enum kquota kind)
 {
-    struct kquotas *t = &net->quotas;
+    struct kquotas *t = &r->net->quotas;
     if (!t->quotas_n[kind] || !r->conn) {
         return NULL;
     }
-    struct kquota_client *is = &r->conn->throttle;
+    struct kquota_client *cached = &r->conn->throttle;
     struct slice client = r->head.client.p ? r->head.client : SLICE_LIT("");
     client.n = client.n < KLIMIT_STORED_NAME_BYTES ? client.n : KLIMIT_STORED_NAME_BYTES;
-    if (is->changes != t->changes || !is->client || !slice_eq_str(client, is->client)) {
+    if (cached->changes != t->changes || !cached->client || !slice_eq_str(client, cached->client)) {
         struct arena a = {0};
         if (t->bytes >= KLIMIT_QUOTA_ACCOUNTS_BYTES) {
-            forget_accounts(t, net->env->now, KLIMIT_QUOTA_ACCOUNTS_BYTES / 2);
+            forget_accounts(t, r->net->env->now, KLIMIT_QUOTA_ACCOUNTS_BYTES / 2);
         }
         for (size_t k = 0; k < KQUOTAS; k++) {
-            is->accounts[k] = find(net, (enum kquota)k, slice_str(krequest_user(r)), client, &a);
+            cached->accounts[k] =
+                find(r->net, (enum kquota)k, slice_str(krequest_user(r)), client, &a);
         }
-        mem_free(is->client);
-        is->client = mem_text(client);
-        is->changes = t->changes;
+        mem_free(cached->client);
+        cached->client = mem_text(client);
+        cached->changes = t->changes;
         arena_fini(&a);
     }
-    return is->accounts[kind];
+    return cached->accounts[kind];
 }
 
-// ---- owing
+// ---- charging
 
-int32_t kquotas_on_response(struct knet *net, struct krequest *r)
+int32_t kquotas_on_response(struct krequest *r)
 {
-    struct mono now = net->env->now;
+    struct mono now = r->net->env->now;
     struct kaccount *bytes = NULL;
     if (krequest_is_follower_fetch(r)) {
         return 0;
     }
     if (r->head.key == KAPI_produce) {
-        bytes = account_of(net, r, KQUOTA_PRODUCE);
+        bytes = account_of(r, KQUOTA_PRODUCE);
         kaccount_owe(bytes, now, (double)r->frame.n);
     } else if (r->head.key == KAPI_fetch) {
-        bytes = account_of(net, r, KQUOTA_FETCH);
-        kaccount_owe(bytes, now,
-                     (double)be32_get(r->out.p)); // with the records that are still in files
+        bytes = account_of(r, KQUOTA_FETCH);
+        kaccount_owe(bytes, now, (double)be32_get(r->out.p)); // includes the records in files
     }
-    int32_t ms = kaccount_wait_ms(bytes, now, WINDOW_S * 1000, WAIT_MAX_MS);
-    int32_t work_ms = kaccount_wait_ms(account_of(net, r, KQUOTA_REQUESTS), now, WINDOW_S * 1000,
-                                       WORK_WAIT_MAX_MS);
+    int32_t ms = kaccount_wait_ms(bytes, now, WINDOW_S * 1000, THROTTLE_MAX_MS);
+    int32_t work_ms = kaccount_wait_ms(account_of(r, KQUOTA_REQUESTS), now, WINDOW_S * 1000,
+                                       WORK_THROTTLE_MAX_MS);
     ms = ms > work_ms ? ms : work_ms;
     if (ms && r->conn) {
-        kquotas_hold(net, r->conn, ms);
+        kquotas_hold(r->conn, ms);
     }
     return ms;
 }
 
-void kquotas_on_work(struct knet *net, const struct krequest *r, double ms)
+void kquotas_on_work(const struct krequest *r, double ms)
 {
-    kaccount_owe(account_of(net, r, KQUOTA_REQUESTS), net->env->now, ms);
+    kaccount_owe(account_of(r, KQUOTA_REQUESTS), r->net->env->now, ms);
 }
 
 int64_t kquotas_room(struct knet *net, const struct krequest *r)
 {
-    const struct kaccount *a =
-        krequest_is_follower_fetch(r) ? NULL : account_of(net, r, KQUOTA_FETCH);
+    must(r->net == net);
+    const struct kaccount *a = krequest_is_follower_fetch(r) ? NULL : account_of(r, KQUOTA_FETCH);
     return a && a->rate * WINDOW_S < INT32_MAX ? (int64_t)(a->rate * WINDOW_S) : INT32_MAX;
 }

@@ -1,21 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-//
-// Counts the times and the error codes of each kind of request.
 #include "broker/net/net.h"
 
-static struct krequest_metrics *metrics_of(struct knet *net, const struct krequest *r)
+static struct krequest_metrics *metrics_of(const struct krequest *r)
 {
-    struct krequest_metrics **m = &net->metrics[r->route - net->routes];
+    struct krequest_metrics **m = &r->net->metrics[r->route - r->net->routes];
     if (!*m) {
         *m = mem_zalloc(sizeof(**m));
     }
     return *m;
 }
 
-void krequest_count_time(struct knet *net, const struct krequest *r)
+void krequest_count_time(const struct krequest *r)
 {
-    if (net->metrics) {
-        histogram_add(&metrics_of(net, r)->times, (net->env->now.ns - r->came.ns) / 1000);
+    if (r->net->metrics) {
+        histogram_add(&metrics_of(r)->times, (r->net->env->now.ns - r->received.ns) / 1000);
     }
 }
 
@@ -42,10 +40,10 @@ static void count_errors(struct krequest_metrics *m, const struct kmsg_struct *t
     }
 }
 
-void krequest_count_errors(struct knet *net, const struct krequest *r, const void *response)
+void krequest_count_errors(const struct krequest *r, const void *response)
 {
-    if (net->metrics) {
+    if (r->net->metrics) {
         struct kmsg_form form = kapi_response_form(r->api, r->too_new ? 0 : r->head.version);
-        count_errors(metrics_of(net, r), form.type, form.version, response);
+        count_errors(metrics_of(r), form.type, form.version, response);
     }
 }

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/net/net.h"
+
+#include "base/mem.h"
+
+enum { IDLE_CHECK_MS = 10000 };
+
+void knet_for_each_conn(struct knet *net, void (*visit)(struct kconn *c))
+{
+    for (size_t i = 0; i < net->at_cap; i++) {
+        if (net->at[i]) {
+            visit(net->at[i]);
+        }
+    }
+}
+
+static void close_if_idle(struct kconn *c)
+{
+    int64_t max_ms = c->net->set->idle_ms, ms = mono_diff_ms(c->net->env->now, c->last_read);
+    if (max_ms >= 0 && ms >= max_ms && !c->queued && !c->unsent) {
+        kconn_close(c);
+    }
+}
+
+static void on_idle_timer(void *owner)
+{
+    struct knet *net = owner;
+    knet_for_each_conn(net, close_if_idle);
+    kloop_after(net->loop, &net->idle_timer, IDLE_CHECK_MS);
+}
+
+void knet_init(struct knet *net, const struct kroute *routes, size_t routes_n)
+{
+    ktimer_init(&net->idle_timer, on_idle_timer, net);
+    kloop_after(net->loop, &net->idle_timer, IDLE_CHECK_MS);
+    net->routes = routes;
+    net->routes_n = routes_n;
+    net->metrics =
+        net->set->metrics.name ? mem_zalloc(routes_n * sizeof(struct krequest_metrics *)) : NULL;
+    TAILQ_INIT(&net->due);
+    TAILQ_INIT(&net->greedy);
+    kreceiver_init(net);
+    kadmission_init(net);
+    kquotas_init(&net->quotas, net->env->seed);
+}
+
+void knet_fini(struct knet *net)
+{
+    must(net->loop->files.connections == 0);
+    kquotas_fini(&net->quotas);
+    kreceiver_fini(&net->receiver);
+    kadmission_fini(&net->admission);
+    for (size_t i = 0; net->metrics && i < net->routes_n; i++) {
+        mem_free(net->metrics[i]);
+    }
+    mem_free(net->metrics);
+    mem_free(net->at);
+}
+
+void knet_close_all(struct knet *net)
+{
+    knet_for_each_conn(net, kconn_close);
+}
+
+void knet_on_metadata(struct knet *net, const struct kmetadata_delta *d)
+{
+    kquotas_on_entity(net, d->removed_entity, false);
+    kquotas_on_entity(net, d->entity, true);
+    if (d->settings) {
+        kadmission_configure(net);
+    }
+    if (d->became_ready) {
+        knet_for_each_conn(net, kconn_update_pause);
+    }
+}
+
+// ---- turns
+
+// Each turn moves one greedy connection into the line of the others, so that none starves.
+static void begin_turn(struct knet *net, struct mono now)
+{
+    net->turn_of = net->env->now;
+    net->turn_end.ns = now.ns + (int64_t)KLIMIT_TURN_US * 1000;
+    if (!TAILQ_EMPTY(&net->greedy)) {
+        kconn_set_due(TAILQ_FIRST(&net->greedy), &net->due);
+    }
+}
+
+// A connection is not read while its requests wait for a turn. Otherwise its queue could grow, or
+// its close could overtake requests that need no response.
+static void pause_waiting(const struct kconn_list *list)
+{
+    struct kconn *c;
+    TAILQ_FOREACH (c, list, due_link) {
+        kconn_set_paused(c, c->paused || c->next);
+    }
+}
+
+static struct kconn *next_due(const struct knet *net)
+{
+    return TAILQ_EMPTY(&net->due) ? TAILQ_FIRST(&net->greedy) : TAILQ_FIRST(&net->due);
+}
+
+void knet_run(struct knet *net)
+{
+    if (net->meta->ready && next_due(net)) {
+        struct mono now = net->env->ops->clock(net->env);
+        if (net->turn_of.ns != net->env->now.ns) {
+            begin_turn(net, now);
+        }
+        while (next_due(net) && now.ns < net->turn_end.ns) {
+            now = kconn_run(next_due(net), now);
+        }
+    }
+    kmemory_check(net);
+    if (net->meta->ready && next_due(net)) {
+        pause_waiting(&net->due);
+        pause_waiting(&net->greedy);
+        kloop_at(net->loop, &net->next_turn, net->env->now);
+    }
+}
