@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 
-static char mark; // its address tells news from other jobs
+static char mark; // Its address distinguishes an update from the other jobs of env.
 
 struct kcluster_update *kcluster_update_of(struct env_job *job)
 {
@@ -12,49 +12,49 @@ struct kcluster_update *kcluster_update_of(struct env_job *job)
 
 struct kcluster_update *kcluster_update_new(enum kcluster_update_type type)
 {
-    struct kcluster_update *n = mem_zalloc(sizeof(*n));
-    n->job.owner = &mark;
-    n->type = type;
-    return n;
+    struct kcluster_update *update = mem_zalloc(sizeof(*update));
+    update->job.owner = &mark;
+    update->type = type;
+    return update;
 }
 
-void kcluster_update_free(struct kcluster_update **n)
+void kcluster_update_free(struct kcluster_update **update)
 {
-    if (*n) {
-        arena_fini(&(*n)->mem);
-        mem_free(*n);
-        *n = NULL;
+    if (*update) {
+        arena_fini(&(*update)->mem);
+        mem_free(*update);
+        *update = NULL;
     }
 }
 
 struct kcluster_change *kcluster_change_new(enum kcluster_change_type type, uint64_t id)
 {
-    struct kcluster_change *a = mem_zalloc(sizeof(*a));
-    a->type = type;
-    a->id = id;
-    return a;
+    struct kcluster_change *change = mem_zalloc(sizeof(*change));
+    change->type = type;
+    change->id = id;
+    return change;
 }
 
-void kcluster_change_free(struct kcluster_change **a)
+void kcluster_change_free(struct kcluster_change **change)
 {
-    if (*a) {
-        arena_fini(&(*a)->mem);
-        mem_free(*a);
-        *a = NULL;
+    if (*change) {
+        arena_fini(&(*change)->mem);
+        mem_free(*change);
+        *change = NULL;
     }
 }
 
-struct kcluster_target *kcluster_change_add_target(struct kcluster_change *a, struct slice topic,
-                                                   int32_t partition)
+struct kcluster_target *kcluster_change_add_target(struct kcluster_change *change,
+                                                   struct slice topic, int32_t partition)
 {
-    size_t n = (size_t)a->targets_n++;
+    size_t n = (size_t)change->targets_n++;
     if ((n & (n - 1)) == 0) { // the array is full at each power of two
-        struct kcluster_target *all = arena_alloc(&a->mem, (n ? 2 * n : 1) * sizeof(*all));
-        a->targets = n ? memcpy(all, a->targets, n * sizeof(*all)) : all;
+        struct kcluster_target *all = arena_alloc(&change->mem, (n ? 2 * n : 1) * sizeof(*all));
+        change->targets = n ? memcpy(all, change->targets, n * sizeof(*all)) : all;
     }
-    a->targets[n] =
-        (struct kcluster_target){.topic = arena_copy(&a->mem, topic), .partition = partition};
-    return &a->targets[n];
+    change->targets[n] =
+        (struct kcluster_target){.topic = arena_copy(&change->mem, topic), .partition = partition};
+    return &change->targets[n];
 }
 
 int32_t *kcluster_ids_copy(struct arena *a, const int32_t *ids, int32_t n)

@@ -1,34 +1,50 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The messages between the broker's core and broker/zk, which talks to the coordination
-// service. Neither waits for the other. News reaches the core as a message of env (ENV_JOB_DONE),
-// and the core asks for changes with a struct kcluster_change.
+// The contract between the broker and its source of metadata, which today is broker/zk.
+//
+//   broker --- struct kcluster_change, through struct kcluster_port ---> source
+//   broker <-- struct kcluster_update, as ENV_JOB_DONE of its env ------ source
+//
+// The source may run on another thread, and neither side waits for the other. A message holds all
+// its data in its own arena, and the receiver frees the message. A source guarantees:
+//
+// - Updates arrive in the order in which they were posted.
+// - An update has the whole state of its subject, not a difference. The source may skip
+//   intermediate states, and may repeat a state.
+// - A change that has a result gets one KCLUSTER_RESULT, unless KCLUSTER_LEFT comes first. Results
+//   can come in any order, and before or after the update that shows the change.
+// - The first KCLUSTER_BROKERS comes before the first KCLUSTER_TOPIC.
+// - A source that is cut off from the cluster deletes nothing: the broker keeps its last metadata.
+//
+// The fields `epoch` and `born` of a broker, `created` and `written` are positions in one history
+// of the metadata, so they can be compared with each other. In ZooKeeper a position is a zxid.
 #pragma once
 
 #include "base/arena.h"
 #include "env.h"
 
+// ---- metadata
+
+// A partition's assignment, and its state: the leader, the leader epoch and the ISR.
 struct kcluster_partition {
     int32_t leader, leader_epoch; // -1: none
-    int32_t version;              // of the znode with its state, Kafka's partition epoch; -1: none
+    int32_t version;              // Kafka's partition epoch; -1: the partition has no state yet
     const int32_t *replicas, *isr;
     int32_t replicas_n, isr_n;
-    // While it is being reassigned: those of its replicas that are new, and those that will go.
-    const int32_t *adding, *removing;
+    const int32_t *adding, *removing; // the subsets of `replicas` that a reassignment changes
     int32_t adding_n, removing_n;
-    // The mzxid of the znode with its state. A state without a leader keeps that of the state
-    // before, because nobody could check whether its in-sync replicas had crashed in between.
+    // The position at which the state was written. A state without a leader keeps the position of
+    // the previous state, because no leader has checked its ISR for crashes since then.
     int64_t written;
-    // The state names this broker as the leader, but is older than a crash in which the broker may
-    // have lost records. It counts only if a controller that knows of the new start repeats it.
-    bool doubted;
-    bool before_crash; // the state is older than such a crash, whoever leads
     bool before_start; // the partition had a state before this process registered
-    // The leader has reported that it is incomplete, and the controller has found no better one.
-    bool forced;
+    bool before_crash; // the state is older than a crash in which this broker may have lost records
+    // The state is older than that crash, and names this broker as the leader. The broker must not
+    // lead until a controller that knows of the restart confirms the state.
+    bool doubted;
+    bool forced; // the leader has reported KFLAW_INCOMPLETE, but no other replica is better
 };
 
-// Why a replica should not be in the ISR, from the mildest reason to the worst.
+// Why a replica should not be in the ISR, mildest first. The numbers are stored in reports.
 enum kflaw {
     KFLAW_NONE,
     KFLAW_FULL,      // its disk has no space
@@ -36,13 +52,13 @@ enum kflaw {
     KFLAW_INCOMPLETE // it may have lost records that it has acknowledged
 };
 
-// What a broker reports of a replica that has a flaw, or whose partition has no leader.
+// A broker's report to the controller on a replica that has a flaw or has no leader.
 struct kcluster_condition {
     struct slice topic;
     int32_t partition;
     enum kflaw flaw;
-    int32_t leader_epoch; // the latest one that the broker knows
-    // If that epoch has no leader: the last epoch in the log, and its offsets. Otherwise -1.
+    int32_t leader_epoch; // the latest epoch that the broker knows
+    // The log's last epoch and its offsets if leader_epoch has no leader, otherwise -1.
     int32_t log_epoch;
     int64_t end, high_watermark;
 };
@@ -53,25 +69,25 @@ struct kcluster_setting {
 
 struct kcluster_topic {
     struct slice name;
-    uint8_t id[16];  // all zero: none
-    int64_t created; // czxid of its znode
-    int32_t version; // of its znode
-    bool deleting;   // its replicas are to be removed; then comes an ask KCLUSTER_FORGET
-    // One transaction has created its znode and that of its settings. Kafka never does that. For a
-    // coordinator's topic only the release with the former hash did (ktext_partition_by).
+    uint8_t id[16];  // all zero: the topic has no id
+    int64_t created; // a position, which distinguishes topics that have had the same name
+    int32_t version; // grows with each change of the assignment
+    bool deleting;   // the broker must delete its logs, and then submit KCLUSTER_FORGET
+    // One transaction created the topic and its settings, which Kafka never does. For a
+    // coordinator's topic this means that the former hash applies (ktext_partition_by).
     bool created_at_once;
     const struct kcluster_partition *partitions;
     int32_t partitions_n;
-    const struct kcluster_setting *settings; // that differ from the broker's
+    const struct kcluster_setting *settings; // overrides of the broker's defaults
     int32_t settings_n;
-    int32_t settings_version; // grows with each change; 0: there never was one
+    int32_t settings_version; // grows with each change; 0: the settings were never stored
 };
 
-// What an administrator wants for a partition.
+// A partition that a reassignment, an election or a report of offline replicas names.
 struct kcluster_target {
     struct slice topic;
     int32_t partition;
-    const int32_t *replicas; // unless it is about the preferred leader
+    const int32_t *replicas; // only for a reassignment: the replicas that the partition is to have
     int32_t replicas_n;
 };
 
@@ -84,25 +100,27 @@ struct kcluster_endpoint {
 struct kcluster_broker {
     int32_t id;
     struct slice rack; // null: none
-    int64_t epoch;     // czxid of its registration
-    bool ours;         // a reeve-broker
+    int64_t epoch;     // the position of its registration
+    bool ours;         // the broker is a reeve-broker, not Apache Kafka
     const struct kcluster_endpoint *endpoints;
     int32_t endpoints_n;
-    bool reports; // it reports the conditions of its replicas
-    bool crashed; // ours: it may have lost records before its start
-    int64_t born; // ours: the epoch of the first registration of its process; 0: this one
+    bool reports; // the broker reports the conditions of its replicas
+    bool crashed; // only if `ours`: the broker may have lost records before its start
+    int64_t born; // only if `crashed`: the first epoch of its process; 0: the same as `epoch`
     bool too_old; // its inter.broker.protocol.version is below 2.7
 };
 
-// What a partition means for the broker that the controller tells of it.
+// ---- requests between the controller and brokers of Apache Kafka
+
+// The request that a broker gets for a partition. Every partition is also in UpdateMetadata.
 enum kctl_part {
-    KCTL_KNOWS,  // UpdateMetadata only. The others are a part of that, too
+    KCTL_KNOWS,  // only UpdateMetadata
     KCTL_HOLDS,  // LeaderAndIsr
     KCTL_STOPS,  // StopReplica
-    KCTL_DELETES // StopReplica, and its files are to be deleted
+    KCTL_DELETES // StopReplica that deletes the log
 };
 
-enum { KCTL_LEADER_DELETED = -2 };
+enum { KCTL_LEADER_DELETED = -2 }; // the leader of a partition whose topic is being deleted
 
 // One partition in a message from or to the controller.
 struct kctl_item {
@@ -110,52 +128,56 @@ struct kctl_item {
     struct slice topic;
     uint8_t topic_id[16];
     int32_t partition;
-    struct kcluster_partition state; // leader KCTL_LEADER_DELETED: the topic goes
-    const int32_t *offline;          // brokers that run and cannot use their replicas
+    struct kcluster_partition state;
+    const int32_t *offline; // live brokers whose replicas are offline
     int32_t offline_n;
-    int16_t error; // in the answer to KCLUSTER_ALTER_PARTITION
+    int16_t error; // in the result of KCLUSTER_ALTER_PARTITION
 };
 
-// Copies items with all that they point to.
+// The copies are deep: they point only into the arena. The copy of no ids is NULL.
 struct kctl_item *kctl_items_copy(struct arena *a, const struct kctl_item *from, int32_t n);
 int32_t *kcluster_ids_copy(struct arena *a, const int32_t *ids, int32_t n);
 bool kcluster_ids_have(const int32_t *ids, int32_t n, int32_t id);
 
-// The other broker in a message from or to the controller.
+// The broker to which the controller sends a request, or from which it has received one.
 struct kcluster_party {
     int32_t id;
     int64_t epoch;
-    int32_t controller_epoch; // ORDERS, OBEYED
-    bool first;               // ORDERS: they repeat all that the controller knows
+    int32_t controller_epoch; // only in KCLUSTER_TO_BROKER and KCLUSTER_BROKER_RESPONSE
+    bool first; // only in KCLUSTER_TO_BROKER: the items are the controller's whole state
 };
 
-// The state of the session with the coordination service.
+// ---- from the source to the broker
+
 enum kcluster_session { KCLUSTER_CONNECTED, KCLUSTER_DISCONNECTED, KCLUSTER_EXPIRED };
 
+// Each comment begins with the fields of struct kcluster_update that are set.
 enum kcluster_update_type {
-    KCLUSTER_BROKERS,       // brokers: all that live; number: changes whenever one starts
-    KCLUSTER_CONTROLLER,    // number: the id of the controller; -1: none
-    KCLUSTER_TOPIC,         // topic: new, or changed
-    KCLUSTER_TOPIC_DELETED, // topic: only its name; it exists no longer
-    KCLUSTER_ENTITY,        // topic: the settings of a user, client, address or broker. Its name is
-                            // their path below /config, such as users/U/clients/C
-    KCLUSTER_READY,         // the first time that all of the above has been told
-    KCLUSTER_RESULT,        // ask, error, text, number, items
-    KCLUSTER_TO_BROKER,     // party, items: this controller tells a broker of Apache Kafka
-    KCLUSTER_SESSION,       // number: enum kcluster_session
-    KCLUSTER_FAILED,        // text: why this broker cannot be a part of the cluster
-    KCLUSTER_LEFT           // the answer to KCLUSTER_LEAVE, and the last news
+    KCLUSTER_BROKERS,       // brokers: all live ones; number: changes whenever a broker starts
+    KCLUSTER_CONTROLLER,    // number: the id of the controller, or -1
+    KCLUSTER_TOPIC,         // topic: it has changed, or is new and its leaders have been chosen
+    KCLUSTER_TOPIC_DELETED, // topic: only its name
+    // topic: the name and all settings of an entity; a deleted entity has no settings. The name is
+    // users/U, users/U/clients/C, clients/C, ips/A or brokers/N. ACLs are the settings of
+    // acls/literal/TYPE/NAME and acls/prefixed/TYPE/NAME, as in "User:ann" = "Allow Read *".
+    KCLUSTER_ENTITY,
+    KCLUSTER_READY,     // comes once, when the broker is registered and has the initial metadata
+    KCLUSTER_RESULT,    // change, error, text; number or items if the type of the change has them
+    KCLUSTER_TO_BROKER, // party, items: the broker sends them, and submits KCLUSTER_BROKER_RESPONSE
+    KCLUSTER_SESSION,   // number: enum kcluster_session, the source's connection to the cluster
+    KCLUSTER_FAILED,    // text: why this broker cannot be a member of the cluster
+    KCLUSTER_LEFT       // follows KCLUSTER_LEAVE, and is the last update
 };
 
 struct kcluster_update {
-    struct env_job job; // first: env delivers it as a message
+    struct env_job job; // must be first: env delivers the update as this job
     enum kcluster_update_type type;
-    struct arena mem; // holds all that it points to
+    struct arena mem;
     const struct kcluster_broker *brokers;
     int32_t brokers_n;
     const struct kcluster_topic *topic;
-    uint64_t change;
-    int16_t error; // enum kerr
+    uint64_t change; // the id of the change
+    int16_t error;   // enum kerr. After KERR_REQUEST_TIMED_OUT the change may have taken effect
     struct slice text;
     int64_t number;
     struct kcluster_party party;
@@ -164,44 +186,49 @@ struct kcluster_update {
 };
 
 struct kcluster_update *kcluster_update_new(enum kcluster_update_type type);
-struct kcluster_update *kcluster_update_of(struct env_job *job); // NULL: it is another job
-void kcluster_update_free(struct kcluster_update **n);
+struct kcluster_update *kcluster_update_of(struct env_job *job); // NULL: the job is not an update
+void kcluster_update_free(struct kcluster_update **update);
 
-// Those up to KCLUSTER_DELETE change znodes, and have an answer.
+// ---- from the broker to the source
+
+// Each comment begins with the fields of struct kcluster_change that are set. The types up to
+// KCLUSTER_DELETE change the metadata and have a result; broker/zk relies on this order.
 enum kcluster_change_type {
-    KCLUSTER_CREATE,    // topic, with the replicas of each partition
-    KCLUSTER_GROW,      // topic: more partitions, the old ones included
-    KCLUSTER_CONFIGURE, // topic: all its settings. number of the answer: their new version
-    // topic: what changes of that which KCLUSTER_ENTITY tells. A setting with a null value is
-    // removed. ACLs are added, or removed with removes_acls. The answer is that of CONFIGURE
+    KCLUSTER_CREATE,    // topic: name, settings and replicas. The source chooses the id
+    KCLUSTER_GROW,      // topic: name, id and all partitions. Existing ones keep their replicas
+    KCLUSTER_CONFIGURE, // topic: name and all settings. The result's number is settings_version
+    // topic: the name of an entity and the settings to change; a null value removes a setting.
+    // ACLs are added, or removed if removes_acls is set. The result's number is settings_version.
     KCLUSTER_CONFIGURE_ENTITY,
-    KCLUSTER_REASSIGN, // wishes: other replicas
-    KCLUSTER_PREFER,   // wishes: their first replicas are to lead
-    KCLUSTER_UNCLEAN,  // wishes: any replica is to lead. Only the controller takes it
-    // topic: its name and version, and one partition as its leader wants it; brokers_version
+    // For the next three, success means that the request was accepted, not that it is complete.
+    KCLUSTER_REASSIGN, // targets: with their new replicas
+    KCLUSTER_PREFER,   // targets: a preferred leader election
+    KCLUSTER_UNCLEAN,  // targets: an unclean election, which only the controller's broker accepts
+    // topic: name, version and one partition with the ISR that its leader proposes; partition;
+    // brokers_version. The change fails if the topic or the partition has another version.
     KCLUSTER_ALTER_ISR,
-    KCLUSTER_DELETE,       // topic: its name
-    KCLUSTER_FORGET,       // the same; its replicas are gone. There is no answer
-    KCLUSTER_PRODUCER_IDS, // number of the answer: the first of KCLUSTER_PRODUCER_BLOCK new ids
-    KCLUSTER_OFFLINE,      // wishes: all replicas that this broker cannot use. There is no answer
-    KCLUSTER_CONDITIONS,   // conditions: all that there are to report. There is no answer
-    // The result of KCLUSTER_TO_BROKER. party, error; wishes: offline replicas. There is no answer
-    KCLUSTER_BROKER_RESPONSE,
-    KCLUSTER_ALTER_PARTITION, // party, items. The result has the same items as they are now
-    KCLUSTER_SHUTDOWN, // party: ControlledShutdown. The answer has the items that it still leads
-    KCLUSTER_RESIGN,   // the broker is about to stop: others lead from now on. There is no answer
-    KCLUSTER_LEAVE     // the broker stops
+    KCLUSTER_DELETE,          // topic: its name. The result means that the deletion is requested
+    KCLUSTER_FORGET,          // topic: its name. This broker has deleted its logs. No result
+    KCLUSTER_PRODUCER_IDS,    // the result's number is the first of KCLUSTER_PRODUCER_BLOCK new ids
+    KCLUSTER_OFFLINE,         // targets: all offline replicas of this broker. No result
+    KCLUSTER_CONDITIONS,      // conditions: all of this broker, replacing earlier ones. No result
+    KCLUSTER_BROKER_RESPONSE, // party, error, targets: the party's offline replicas. No result
+    KCLUSTER_ALTER_PARTITION, // party, items. The result has each item's new state or its error
+    KCLUSTER_SHUTDOWN, // party: ControlledShutdown. The result has the items that it still leads
+    KCLUSTER_RESIGN,   // this broker deregisters, so that others take over. No result
+    KCLUSTER_LEAVE     // this broker stops. The source posts KCLUSTER_LEFT and ignores the rest
 };
 
 enum { KCLUSTER_PRODUCER_BLOCK = 1000 };
 
 struct kcluster_change {
     enum kcluster_change_type type;
-    uint64_t id; // chosen by the core; the answer has it in `ask`
+    uint64_t id; // the broker chooses it, and the result repeats it
     struct arena mem;
     struct kcluster_topic topic;
-    int32_t partition; // ALTER_ISR: which one
-    // ALTER_ISR: it fails unless KCLUSTER_BROKERS still has this number; -1: it adds no replica.
+    int32_t partition;
+    // The change fails unless this is still the number of KCLUSTER_BROKERS, because a replica that
+    // joins the ISR may have restarted without its records. -1: no replica joins.
     int32_t brokers_version;
     bool removes_acls;
     struct kcluster_condition *conditions;
@@ -212,18 +239,19 @@ struct kcluster_change {
     struct kctl_item *items;
     int32_t items_n;
     int16_t error;
-    void *owner; // this and `number`: of whoever it was given to
+    void *owner; // this field and `number` are for the source's own use
     int64_t number;
 };
 
 struct kcluster_change *kcluster_change_new(enum kcluster_change_type type, uint64_t id);
-void kcluster_change_free(struct kcluster_change **a);
-// Adds a wish without replicas. The result is valid until the next one is added.
-struct kcluster_target *kcluster_change_add_target(struct kcluster_change *a, struct slice topic,
-                                                   int32_t partition);
+void kcluster_change_free(struct kcluster_change **change);
+// Adds a target without replicas. The pointer is valid until the next target is added.
+struct kcluster_target *kcluster_change_add_target(struct kcluster_change *change,
+                                                   struct slice topic, int32_t partition);
 
-// How the core reaches broker/cluster. The callee takes over the ask and only enqueues it.
+// The broker calls the port on its own thread. The source takes ownership of the change, and
+// returns without blocking and without calling the broker.
 struct kcluster_port {
-    void (*ask)(void *ctx, struct kcluster_change *a);
+    void (*ask)(void *ctx, struct kcluster_change *change);
     void *ctx;
 };

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What brokers report of their replicas, and the election by a comparison of logs. It is held when
-// every in-sync replica that runs may have lost records. The partition first gets an epoch without
-// a leader, in which no log changes, and its replicas report where their logs end.
+// The brokers' reports on their replicas, and the election by a comparison of logs. That election
+// is held when every live member of the ISR may have lost records. The partition first gets an
+// epoch without a leader, in which no log changes, and its replicas report where their logs end.
 #include "base/mem.h"
 #include "broker/controller/state.h"
 
@@ -43,57 +43,60 @@ void kctl_on_conditions(struct kctl *c, const struct kctl_event *ev)
     kctl_drop_reports(c, b);
     b->waits = ev->conditions.waits;
     for (int32_t i = 0; i < ev->conditions.replicas_n; i++) {
-        const struct kcluster_condition *is = &ev->conditions.replicas[i];
-        struct kctl_topic *t = kctl_find_topic(c, is->topic);
-        if (!t || is->partition < 0 || is->partition >= t->partitions_n ||
-            find(&t->partitions[is->partition], b->id)) {
+        const struct kcluster_condition *condition = &ev->conditions.replicas[i];
+        struct kctl_topic *t = kctl_find_topic(c, condition->topic);
+        if (!t || condition->partition < 0 || condition->partition >= t->partitions_n ||
+            find(&t->partitions[condition->partition], b->id)) {
             continue;
         }
-        struct kctl_partition *p = &t->partitions[is->partition];
+        struct kctl_partition *p = &t->partitions[condition->partition];
         p->reports = mem_realloc(p->reports, ((size_t)p->reports_n + 1) * sizeof(*p->reports));
-        p->reports[p->reports_n] = (struct kctl_report){.broker = b->id, .is = *is};
-        p->reports[p->reports_n++].is.topic = t->name.name;
+        p->reports[p->reports_n] = (struct kctl_report){.broker = b->id, .condition = *condition};
+        p->reports[p->reports_n++].condition.topic = t->name.name;
         b->has_reports = true;
         kctl_mark(c, t);
     }
 }
 
-bool kctl_says_incomplete(const struct kctl_partition *p, int32_t id)
+bool kctl_reports_incomplete(const struct kctl_partition *p, int32_t id)
 {
     const struct kctl_report *r = find(p, id);
-    return r && r->is.flaw == KFLAW_INCOMPLETE;
+    return r && r->condition.flaw == KFLAW_INCOMPLETE;
 }
 
-// A leader that was forced withdraws its report when it hears of that.
+// A forced leader withdraws its report once it sees the new epoch. Until then the report is
+// ignored.
 enum kflaw kctl_flaw(const struct kctl_partition *p, int32_t id)
 {
     const struct kctl_report *r = find(p, id);
     if (!r) {
         return KFLAW_NONE;
     }
-    bool is_overruled = r->is.flaw == KFLAW_INCOMPLETE && p->is.forced && p->is.leader == id &&
-                        r->is.leader_epoch < p->is.epoch;
-    return is_overruled ? KFLAW_NONE : r->is.flaw;
+    bool is_overruled = r->condition.flaw == KFLAW_INCOMPLETE && p->state.forced &&
+                        p->state.leader == id && r->condition.leader_epoch < p->state.epoch;
+    return is_overruled ? KFLAW_NONE : r->condition.flaw;
 }
 
 // ---- the comparison
 
-static bool runs(const struct kctl *c, const struct kctl_partition *p, int32_t id)
+static bool is_online(const struct kctl *c, const struct kctl_partition *p, int32_t id)
 {
     return kctl_find_broker(c, id) && !klist_has(p->offline, id);
 }
 
-// Where the log of a replica ends. NULL: it has not said so in the present epoch.
+// Returns the end of a replica's log, or NULL if the replica has not reported it in this epoch.
 static const struct kcluster_condition *log_of(const struct kctl *c, const struct kctl_partition *p,
                                                int32_t id)
 {
-    const struct kctl_report *r = runs(c, p, id) ? find(p, id) : NULL;
-    return r && p->is.leader < 0 && r->is.leader_epoch == p->is.epoch && r->is.end >= 0 ? &r->is
-                                                                                        : NULL;
+    const struct kctl_report *r = is_online(c, p, id) ? find(p, id) : NULL;
+    return r && p->state.leader < 0 && r->condition.leader_epoch == p->state.epoch &&
+                   r->condition.end >= 0
+               ? &r->condition
+               : NULL;
 }
 
-// A log has no epoch if all its records were deleted, or are in formats 0 and 1. Its end may then
-// be that of a deposed leader, so against a log with an epoch only what is committed counts.
+// A log has no epoch if all its records were deleted or are in formats 0 and 1. Such a log may end
+// in records of a deposed leader, so only its committed records count against a log with an epoch.
 static bool is_better(const struct kcluster_condition *a, const struct kcluster_condition *b)
 {
     if (a->log_epoch != b->log_epoch) {
@@ -104,26 +107,26 @@ static bool is_better(const struct kcluster_condition *a, const struct kcluster_
     return a->end == b->end ? a->flaw < b->flaw : a->end > b->end;
 }
 
-// A later epoch alone proves nothing against an in-sync replica that may be whole: the other log
+// A later epoch alone does not beat a member of the ISR that may be complete, because the other log
 // may end in records of a deposed leader that were never committed.
 static bool surpasses(const struct kcluster_condition *a, const struct kcluster_condition *in_sync)
 {
     return a->log_epoch == in_sync->log_epoch || a->high_watermark > in_sync->end;
 }
 
-static bool may_be_whole(const struct kctl_partition *p, int32_t id)
+static bool may_be_complete(const struct kctl_partition *p, int32_t id)
 {
-    return klist_has(p->is.isr, id) && kctl_flaw(p, id) != KFLAW_INCOMPLETE;
+    return klist_has(p->state.isr, id) && kctl_flaw(p, id) != KFLAW_INCOMPLETE;
 }
 
 int32_t kctl_best_log(const struct kctl *c, const struct kctl_partition *p, const struct klist *of)
 {
     const struct kcluster_condition *best = NULL, *in_sync = NULL;
     int32_t id = -1;
-    for (int round = 0; round < 2; round++) { // first those that may be whole, then the others
+    for (int round = 0; round < 2; round++) { // first the logs that may be complete
         for (int32_t i = 0; i < klist_n(of); i++) {
             const struct kcluster_condition *log = log_of(c, p, of->id[i]);
-            if (log && may_be_whole(p, of->id[i]) == (round == 0) &&
+            if (log && may_be_complete(p, of->id[i]) == (round == 0) &&
                 (!best || is_better(log, best)) && (!in_sync || surpasses(log, in_sync))) {
                 best = log;
                 id = of->id[i];
@@ -139,11 +142,11 @@ bool kctl_can_compare(const struct kctl *c, const struct kctl_partition *p, cons
     int32_t n = 0;
     for (int32_t i = 0; i < klist_n(of); i++) {
         const struct kctl_broker *b = kctl_find_broker(c, of->id[i]);
-        bool in_sync = klist_has(p->is.isr, of->id[i]);
+        bool in_sync = klist_has(p->state.isr, of->id[i]);
         if (in_sync && b && !b->reports) {
             return false;
         }
-        n += in_sync || (runs(c, p, of->id[i]) && b->reports);
+        n += in_sync || (is_online(c, p, of->id[i]) && b->reports);
     }
     return n > 1;
 }
@@ -152,7 +155,7 @@ bool kctl_all_have_reported(const struct kctl *c, const struct kctl_partition *p
                             const struct klist *of, bool only_running)
 {
     for (int32_t i = 0; i < klist_n(of); i++) {
-        if (!log_of(c, p, of->id[i]) && (!only_running || runs(c, p, of->id[i]))) {
+        if (!log_of(c, p, of->id[i]) && (!only_running || is_online(c, p, of->id[i]))) {
             return false;
         }
     }
@@ -167,12 +170,12 @@ bool kctl_awaits_reports(const struct kctl *c, const struct kctl_partition *p,
         int32_t id = of->id[i];
         const struct kctl_broker *b = kctl_find_broker(c, id);
         if (log_of(c, p, id)) {
-            is_patient &= b->waits || !may_be_whole(p, id);
-        } else if (klist_has(p->is.isr, id)) {
+            is_patient &= b->waits || !may_be_complete(p, id);
+        } else if (klist_has(p->state.isr, id)) {
             lacks_one |= !klist_has(p->offline, id);
         } else {
-            lacks_one |= runs(c, p, id) && b->reports;
+            lacks_one |= is_online(c, p, id) && b->reports;
         }
     }
-    return !kctl_all_have_reported(c, p, p->is.isr, true) || (lacks_one && is_patient);
+    return !kctl_all_have_reported(c, p, p->state.isr, true) || (lacks_one && is_patient);
 }

@@ -1,57 +1,57 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Who leads a partition, and who is in sync. Kafka: PartitionLeaderElectionAlgorithms, and the part
-// of ReplicaStateMachine that removes replicas from the in-sync ones.
+// Chooses the leader and the ISR of a partition. Kafka: PartitionLeaderElectionAlgorithms, and the
+// part of ReplicaStateMachine that shrinks the ISR.
 #include "base/mem.h"
 #include "broker/controller/state.h"
 #include "broker/wire/api.h"
 
-void kctl_note_fall(struct kctl_partition *p, int64_t epoch)
+void kctl_record_crash(struct kctl_partition *p, int64_t epoch)
 {
-    if (epoch && (!p->cause.fell || epoch < p->cause.fell)) {
-        p->cause.fell = epoch;
+    if (epoch && (!p->cause.crash_epoch || epoch < p->cause.crash_epoch)) {
+        p->cause.crash_epoch = epoch;
     }
 }
 
-static bool has_fallen(const struct kctl_partition *p, const struct kctl_broker *b)
+static bool has_crashed(const struct kctl_partition *p, const struct kctl_broker *b)
 {
-    return b && p->cause.fell && b->lost >= p->cause.fell;
+    return b && p->cause.crash_epoch && b->lost >= p->cause.crash_epoch;
 }
 
-// What speaks against a replica. Each reason weighs more than all before it together.
+// The reasons against a replica. Each one outweighs all the previous ones together.
 enum {
-    DOUBT_FULL = 1,
-    DOUBT_DAMAGED = 2,
-    DOUBT_LEAVING = 4,
-    DOUBT_FALLEN = 8,
-    DOUBT_OUTGOING = 16, // it is no replica any more
-    DOUBT_INCOMPLETE = 32,
-    DOUBT_DOWN = 64
+    PENALTY_FULL = 1,
+    PENALTY_DAMAGED = 2,
+    PENALTY_STOPPING = 4,
+    PENALTY_CRASHED = 8,
+    PENALTY_REMOVED = 16, // a reassignment removes the replica
+    PENALTY_INCOMPLETE = 32,
+    PENALTY_DOWN = 64
 };
 
-static int doubts(const struct kctl *c, const struct kctl_partition *p, const struct klist *set,
-                  int32_t id)
+static int penalty(const struct kctl *c, const struct kctl_partition *p, const struct klist *set,
+                   int32_t id)
 {
-    static const int of_flaw[] = {[KFLAW_FULL] = DOUBT_FULL,
-                                  [KFLAW_DAMAGED] = DOUBT_DAMAGED,
-                                  [KFLAW_INCOMPLETE] = DOUBT_INCOMPLETE};
+    static const int of_flaw[] = {[KFLAW_FULL] = PENALTY_FULL,
+                                  [KFLAW_DAMAGED] = PENALTY_DAMAGED,
+                                  [KFLAW_INCOMPLETE] = PENALTY_INCOMPLETE};
     const struct kctl_broker *b = kctl_find_broker(c, id);
     if (!b || klist_has(p->offline, id)) {
-        return DOUBT_DOWN;
+        return PENALTY_DOWN;
     }
-    return of_flaw[kctl_flaw(p, id)] | (b->leaving ? DOUBT_LEAVING : 0) |
-           (has_fallen(p, b) ? DOUBT_FALLEN : 0) | (klist_has(set, id) ? 0 : DOUBT_OUTGOING);
+    return of_flaw[kctl_flaw(p, id)] | (b->stopping ? PENALTY_STOPPING : 0) |
+           (has_crashed(p, b) ? PENALTY_CRASHED : 0) | (klist_has(set, id) ? 0 : PENALTY_REMOVED);
 }
 
-// Those of a list with the least doubts, if these are below the limit.
-static struct klist *least_doubted(const struct kctl *c, const struct kctl_partition *p,
-                                   const struct klist *set, const struct klist *of, int limit)
+// Returns the members of `of` with the lowest penalty, provided that it is below the limit.
+static struct klist *least_penalized(const struct kctl *c, const struct kctl_partition *p,
+                                     const struct klist *set, const struct klist *of, int limit)
 {
     struct klist *l = klist_with(of, NULL);
     int32_t n = 0;
     int least = limit - 1;
     for (int32_t i = 0; i < klist_n(of); i++) {
-        int d = doubts(c, p, set, of->id[i]);
+        int d = penalty(c, p, set, of->id[i]);
         if (d < least) {
             least = d;
             n = 0;
@@ -84,7 +84,7 @@ bool kctl_can_finish(const struct kctl *c, const struct kctl_partition *p)
     for (int32_t i = 0; can && i < klist_n(p->replicas); i++) {
         int32_t id = p->replicas->id[i];
         can = klist_has(p->removing, id) ||
-              (klist_has(p->is.isr, id) && !doubts(c, p, p->replicas, id));
+              (klist_has(p->state.isr, id) && !penalty(c, p, p->replicas, id));
     }
     return can;
 }
@@ -94,11 +94,12 @@ static struct klist *only(int32_t id)
     return klist_new(&id, id >= 0);
 }
 
-// Every in-sync replica that runs has crashed, and may have lost records. The others must show that
-// they have what the leader has, or the next election would take them for intact.
+// Every live member of the ISR has crashed, and may have lost records. Only the new leader stays in
+// the ISR. The others must catch up first, or the next election would assume that they are
+// complete.
 static int32_t choose_after_crash(const struct kctl *c, const struct kctl_topic *t,
                                   const struct kctl_partition *p, const struct klist *all,
-                                  const struct klist *fallen)
+                                  const struct klist *crashed)
 {
     bool compares = !t->unclean && kctl_can_compare(c, p, all);
     if (compares && !kctl_awaits_reports(c, p, all)) {
@@ -107,12 +108,13 @@ static int32_t choose_after_crash(const struct kctl *c, const struct kctl_topic 
     if (compares && !p->unclean) {
         return -1;
     }
-    bool stays = !p->prefer && klist_has(fallen, p->is.leader);
-    return stays ? p->is.leader : first_of(all, fallen);
+    bool stays = !p->prefer && klist_has(crashed, p->state.leader);
+    return stays ? p->state.leader : first_of(all, crashed);
 }
 
-// Every in-sync replica is down or incomplete. If all replicas have reported, none is down, and no
-// record that still exists is lost. An unclean election loses what only the absent ones have.
+// Every member of the ISR is down or incomplete. If all replicas have reported, the best log has
+// every record that still exists. An unclean election loses the records that only absent replicas
+// have.
 static int32_t choose_outside_isr(const struct kctl *c, const struct kctl_topic *t,
                                   const struct kctl_partition *p, const struct klist *all)
 {
@@ -120,54 +122,54 @@ static int32_t choose_outside_isr(const struct kctl *c, const struct kctl_topic 
     if (kctl_all_have_reported(c, p, all, unclean)) {
         return kctl_best_log(c, p, all);
     }
-    struct klist *any = unclean ? least_doubted(c, p, all, all, DOUBT_DOWN) : NULL;
+    struct klist *any = unclean ? least_penalized(c, p, all, all, PENALTY_DOWN) : NULL;
     int32_t id = any ? any->id[0] : -1;
     klist_free(&any);
     return id;
 }
 
-// NULL: the partition has no leader for now.
+// Returns NULL if no replica can lead yet.
 static struct klist *choose_isr(const struct kctl *c, const struct kctl_topic *t,
                                 const struct kctl_partition *p, const struct klist *set)
 {
-    bool is_new = p->is.epoch < 0;
-    struct klist *isr = least_doubted(c, p, set, is_new ? set : p->is.isr, DOUBT_INCOMPLETE);
-    if (is_new || (isr && !has_fallen(p, kctl_find_broker(c, isr->id[0])))) {
+    bool is_new = p->state.epoch < 0;
+    struct klist *isr = least_penalized(c, p, set, is_new ? set : p->state.isr, PENALTY_INCOMPLETE);
+    if (is_new || (isr && !has_crashed(p, kctl_find_broker(c, isr->id[0])))) {
         return isr;
     }
-    struct klist *all = klist_with(set, p->is.isr);
+    struct klist *all = klist_with(set, p->state.isr);
     int32_t id = isr ? choose_after_crash(c, t, p, all, isr) : choose_outside_isr(c, t, p, all);
     klist_free(&all);
     klist_free(&isr);
     return only(id);
 }
 
-// The state as it should be. False: there is nobody who could begin a new partition.
+// Computes the desired state. Returns false for a new partition that has no usable replica.
 static bool choose(const struct kctl *c, const struct kctl_topic *t, const struct kctl_partition *p,
                    struct kctl_state *to)
 {
-    bool ends = p->heirs || kctl_can_finish(c, p);
+    bool ends = p->remaining || kctl_can_finish(c, p);
     struct klist *set = klist_without(p->replicas, ends ? p->removing : NULL);
     struct klist *isr = choose_isr(c, t, p, set);
-    *to = (struct kctl_state){.leader = -1, .epoch = p->is.epoch + 1, .isr = isr};
-    if (!isr) { // whoever was in sync can lead later
-        to->isr = klist_with(p->is.isr, NULL);
+    *to = (struct kctl_state){.leader = -1, .epoch = p->state.epoch + 1, .isr = isr};
+    if (!isr) { // the ISR is kept, so that its members can lead later
+        to->isr = klist_with(p->state.isr, NULL);
     } else if (p->prefer && set && klist_has(isr, set->id[0])) {
         to->leader = set->id[0];
     } else {
-        to->leader = klist_has(isr, p->is.leader) ? p->is.leader : first_of(set, isr);
+        to->leader = klist_has(isr, p->state.leader) ? p->state.leader : first_of(set, isr);
     }
-    to->forced = kctl_says_incomplete(p, to->leader);
+    to->forced = kctl_reports_incomplete(p, to->leader);
     klist_free(&set);
-    return isr || p->is.epoch >= 0;
+    return isr || p->state.epoch >= 0;
 }
 
 static bool is_due(const struct kctl *c, const struct kctl_partition *p,
                    const struct kctl_state *next)
 {
-    return p->is.epoch < 0 || p->cause.replicas || p->cause.heirs || p->cause.stale_leader ||
-           next->leader != p->is.leader || !klist_match(next->isr, p->is.isr) ||
-           has_fallen(p, kctl_find_broker(c, next->leader)) ||
+    return p->state.epoch < 0 || p->cause.replicas || p->cause.finishes || p->cause.stale_leader ||
+           next->leader != p->state.leader || !klist_match(next->isr, p->state.isr) ||
+           has_crashed(p, kctl_find_broker(c, next->leader)) ||
            kctl_flaw(p, next->leader) == KFLAW_INCOMPLETE;
 }
 
@@ -180,28 +182,28 @@ static void write_state(struct kctl *c, struct kctl_topic *t, int32_t i, struct 
     w->state = kctl_view(p, &p->next);
 }
 
-void kctl_look_at_partition(struct kctl *c, struct kctl_topic *t, int32_t i, struct kctl_out *out)
+void kctl_reconcile_partition(struct kctl *c, struct kctl_topic *t, int32_t i, struct kctl_out *out)
 {
     struct kctl_partition *p = &t->partitions[i];
     struct kctl_state next;
-    if (p->writing || p->checking || p->trust == KCTL_LOST || !choose(c, t, p, &next)) {
+    if (p->writing || p->checking || p->trust == KCTL_STALE || !choose(c, t, p, &next)) {
         return;
     }
-    p->cause.heirs = !p->heirs && next.leader >= 0 && kctl_can_finish(c, p);
-    // A crash counts until a leader is elected with it in mind.
-    int64_t fell = next.leader < 0 ? p->cause.fell : 0;
+    p->cause.finishes = !p->remaining && next.leader >= 0 && kctl_can_finish(c, p);
+    // A crash is remembered until an election has taken it into account.
+    int64_t crash_epoch = next.leader < 0 ? p->cause.crash_epoch : 0;
     if (is_due(c, p, &next)) {
         p->writing = true;
         p->next = next;
         p->written_cause = p->cause;
-        p->cause = (struct kctl_cause){.fell = fell};
+        p->cause = (struct kctl_cause){.crash_epoch = crash_epoch};
         write_state(c, t, i, out);
         return;
     }
     klist_free(&next.isr);
-    p->cause.fell = fell;
+    p->cause.crash_epoch = crash_epoch;
     p->unclean = false;
-    kctl_set_prefer(c, p, false); // it is done, or cannot be
+    kctl_set_prefer(c, p, false); // the preferred replica leads already, or cannot lead
     if (p->trust == KCTL_READ) {
         p->checking = true;
         write_state(c, t, i, out);
@@ -210,14 +212,14 @@ void kctl_look_at_partition(struct kctl *c, struct kctl_topic *t, int32_t i, str
 
 static void fail(struct kctl_partition *p, int32_t version)
 {
-    if (p->version == version) { // else it was told meanwhile what is there
-        p->trust = KCTL_LOST;
-        p->ruled_epoch = -1; // brokers that were not told of it yet will be when it is sure again
+    if (p->version == version) { // otherwise a TOPIC event has already brought a newer state
+        p->trust = KCTL_STALE;
+        p->announced_epoch = -1; // the brokers get LeaderAndIsr again when the state is verified
     }
     if (p->writing) {
         p->cause.replicas |= p->written_cause.replicas;
         p->cause.stale_leader |= p->written_cause.stale_leader;
-        kctl_note_fall(p, p->written_cause.fell);
+        kctl_record_crash(p, p->written_cause.crash_epoch);
     }
 }
 
@@ -225,29 +227,29 @@ void kctl_on_state_written(struct kctl *c, const struct kctl_write *w, enum kctl
                            struct kctl_out *out)
 {
     struct kctl_partition *p = &w->owner->partitions[w->partition];
-    uint64_t altered = p->altered;
+    uint64_t alter_request = p->alter_request;
     if (outcome != KCTL_DONE) {
         fail(p, w->version);
     } else {
-        p->trust = KCTL_SURE;
-        if (p->writing && p->version == w->version) { // else the news of it was faster
-            klist_free(&p->is.isr);
-            p->is = p->next;
+        p->trust = KCTL_VERIFIED;
+        if (p->writing && p->version == w->version) { // otherwise the TOPIC event came first
+            klist_free(&p->state.isr);
+            p->state = p->next;
             p->next.isr = NULL;
             p->version++;
         }
-        if (p->written_cause.heirs && (p->adding || p->removing)) {
-            klist_free(&p->heirs);
-            p->heirs = klist_without(p->replicas, p->removing);
+        if (p->written_cause.finishes && (p->adding || p->removing)) {
+            klist_free(&p->remaining);
+            p->remaining = klist_without(p->replicas, p->removing);
         }
         kctl_changed(c, w->owner, p);
     }
     klist_free(&p->next.isr);
     p->written_cause = (struct kctl_cause){0};
     p->writing = p->checking = false;
-    p->altered = 0;
-    if (altered) {
-        kctl_answer(out, altered, outcome == KCTL_DONE ? KERR_NONE : KERR_REQUEST_TIMED_OUT,
-                    w->owner, w->partition);
+    p->alter_request = 0;
+    if (alter_request) {
+        kctl_respond(out, alter_request, outcome == KCTL_DONE ? KERR_NONE : KERR_REQUEST_TIMED_OUT,
+                     w->owner, w->partition);
     }
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+//
+// The controller's step: it dispatches the event, reconciles the dirty topics, and sends changes.
 #include "base/mem.h"
 #include "broker/controller/state.h"
-
-// ---- life
 
 struct kctl *kctl_new(bool unclean, uint64_t seed)
 {
@@ -12,7 +12,7 @@ struct kctl *kctl_new(bool unclean, uint64_t seed)
     TAILQ_INIT(&c->all);
     TAILQ_INIT(&c->dirty);
     TAILQ_INIT(&c->deleting);
-    TAILQ_INIT(&c->gone);
+    TAILQ_INIT(&c->deleted);
     return c;
 }
 
@@ -36,7 +36,7 @@ void kctl_out_fini(struct kctl_out *out)
     *out = (struct kctl_out){0};
 }
 
-// ---- what all files use
+// ---- shared helpers
 
 struct kctl_broker *kctl_find_broker(const struct kctl *c, int32_t id)
 {
@@ -75,9 +75,9 @@ void kctl_mark_all(struct kctl *c)
 void kctl_changed(struct kctl *c, struct kctl_topic *t, struct kctl_partition *p)
 {
     t->changed = p->changed = ++c->changes;
-    if (p->trust == KCTL_SURE && p->is.epoch != p->ruled_epoch) {
-        p->ruled_epoch = p->is.epoch;
-        p->ruled = p->changed;
+    if (p->trust == KCTL_VERIFIED && p->state.epoch != p->announced_epoch) {
+        p->announced_epoch = p->state.epoch;
+        p->epoch_changed = p->changed;
     }
     TAILQ_REMOVE(&c->all, t, link);
     TAILQ_INSERT_TAIL(&c->all, t, link);
@@ -125,9 +125,9 @@ struct kcluster_partition kctl_view(const struct kctl_partition *p, const struct
 
 // ---- events
 
-static void on_wishes_written(struct kctl_wishes *x, enum kctl_outcome outcome)
+static void on_admin_znode_written(struct kctl_admin_znode *x, enum kctl_outcome outcome)
 {
-    x->wished &= outcome != KCTL_DONE || x->renewed;
+    x->has_znode &= outcome != KCTL_DONE || x->renewed;
     x->writing = x->renewed = false;
 }
 
@@ -147,17 +147,17 @@ static void on_written(struct kctl *c, const struct kctl_write *w, enum kctl_out
         break;
     case KCTL_ASSIGNMENT:
         t->write = outcome != KCTL_DONE      ? KCTL_FAILED
-                   : t->version > w->version ? KCTL_NOTHING // the news of it was faster
+                   : t->version > w->version ? KCTL_NOTHING // the TOPIC event came first
                                              : KCTL_ASSIGNED;
         break;
     case KCTL_REMOVE:
         t->write = outcome == KCTL_DONE ? KCTL_REMOVING : KCTL_FAILED;
         break;
     case KCTL_REASSIGNED:
-        on_wishes_written(&c->reassign, outcome);
+        on_admin_znode_written(&c->reassign, outcome);
         break;
     case KCTL_PREFERRED:
-        on_wishes_written(&c->prefer, outcome);
+        on_admin_znode_written(&c->prefer, outcome);
         break;
     }
 }
@@ -171,8 +171,8 @@ static void on_event(struct kctl *c, const struct kctl_event *ev, struct kctl_ou
     case KCTL_TOPIC:
         kctl_on_topic(c, ev->topic);
         break;
-    case KCTL_GONE:
-        kctl_on_gone(c, ev->name);
+    case KCTL_TOPIC_DELETED:
+        kctl_on_topic_deleted(c, ev->name);
         break;
     case KCTL_REASSIGN:
         kctl_on_reassign(c, ev);
@@ -190,8 +190,8 @@ static void on_event(struct kctl *c, const struct kctl_event *ev, struct kctl_ou
     case KCTL_CONDITIONS:
         kctl_on_conditions(c, ev);
         break;
-    case KCTL_RETELL:
-        kctl_on_retell(c, ev->told.broker);
+    case KCTL_RESEND:
+        kctl_on_resend(c, ev->sent.broker);
         break;
     case KCTL_LOADED:
         c->loaded = true;
@@ -201,39 +201,39 @@ static void on_event(struct kctl *c, const struct kctl_event *ev, struct kctl_ou
             on_written(c, &ev->written.writes[i], ev->written.outcome, out);
         }
         break;
-    case KCTL_TOLD:
-        kctl_on_told(c, ev->told.broker, ev->told.epoch, ev->told.good);
+    case KCTL_SENT:
+        kctl_on_sent(c, ev->sent.broker, ev->sent.epoch, ev->sent.good);
         break;
-    case KCTL_AGAIN:
+    case KCTL_RETRY:
         for (int32_t i = 0; i < c->brokers_n; i++) {
-            c->brokers[i].silent = false;
+            c->brokers[i].unreachable = false;
         }
         break;
     case KCTL_BALANCE:
         kctl_balance(c);
         break;
-    case KCTL_LEAVE:
-        kctl_on_leave(c, ev, out);
+    case KCTL_SHUTDOWN:
+        kctl_on_shutdown(c, ev, out);
         break;
-    case KCTL_ALTER:
-        kctl_on_alter(c, ev, out);
+    case KCTL_ALTER_ISR:
+        kctl_on_alter_isr(c, ev, out);
         break;
     }
 }
 
-static void look_at(struct kctl *c, struct kctl_topic *t, struct kctl_out *out)
+static void reconcile(struct kctl *c, struct kctl_topic *t, struct kctl_out *out)
 {
-    if (t->gone) {
+    if (t->deleted) {
         return;
     }
     if (t->deleting) {
-        kctl_look_at_deletion(c, t, out);
+        kctl_reconcile_deletion(c, t, out);
         return;
     }
     for (int32_t i = 0; i < t->partitions_n; i++) {
-        kctl_look_at_partition(c, t, i, out);
+        kctl_reconcile_partition(c, t, i, out);
     }
-    kctl_look_at_assignment(c, t, out);
+    kctl_reconcile_assignment(c, t, out);
 }
 
 void kctl_step(struct kctl *c, const struct kctl_event *ev, struct kctl_out *out)
@@ -247,11 +247,11 @@ void kctl_step(struct kctl *c, const struct kctl_event *ev, struct kctl_out *out
     for (struct kctl_topic *t; (t = TAILQ_FIRST(&c->dirty));) {
         TAILQ_REMOVE(&c->dirty, t, dirty_link);
         t->dirty = false;
-        look_at(c, t, out);
+        reconcile(c, t, out);
     }
-    kctl_look_at_wishes(c, out);
-    kctl_answer_leaving(c, out);
-    kctl_tell(c, out);
+    kctl_reconcile_admin_znodes(c, out);
+    kctl_respond_to_shutdowns(c, out);
+    kctl_send(c, out);
     kctl_sweep(c);
 }
 
@@ -276,11 +276,11 @@ bool kctl_is_busy(const struct kctl *c)
 
 static void check_partition(const struct kctl_partition *p)
 {
-    must(p->trust != KCTL_SURE || p->version >= 0);
+    must(p->trust != KCTL_VERIFIED || p->version >= 0);
     must(!p->writing || !p->checking);
     must(!p->next.isr || p->writing);
     must(!p->writing || p->next.leader < 0 || klist_has(p->next.isr, p->next.leader));
-    must(!p->altered || p->writing);
+    must(!p->alter_request || p->writing);
     must(!p->writing || !p->next.forced || p->next.leader >= 0);
 }
 

@@ -1,31 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kctl: the controller of a Kafka cluster for one term. It decides who leads each partition
-// and who is in sync, carries out reassignments and deletions of topics, and tells the brokers. A
-// pure function: event in, actions out.
+// struct kctl: the controller of a Kafka cluster for one term. It chooses the leader and the ISR
+// of each partition, carries out reassignments and deletions of topics, and sends the outcome to
+// the brokers. It is a pure function from events to actions.
 //
 //   caller                                          kctl
 //     BROKERS, TOPIC, ..., LOADED ->
-//                                                 <- WRITE: a znode
+//                                                 <- WRITE a znode
 //     WRITTEN (done, in conflict, or unknown) ->
-//                                                 <- TELL a broker what has changed for it
-//     TOLD (it has obeyed, or cannot be reached) ->
+//                                                 <- SEND a broker what has changed for it
+//     SENT (acknowledged, or failed) ->
 //
-// What is to be done follows from the state alone: after each event the partitions that it concerns
-// are compared with what they should be. So a write that was lost, or was refused because somebody
-// was faster, needs no memory: the next TOPIC shows what is there, and the comparison begins anew.
+// The actions follow from the state alone: after each event, the controller compares the affected
+// partitions with what they should be. So it need not remember a write that was lost or had a
+// conflict. The next TOPIC shows what is stored, and the comparison runs again.
 //
-// - The state that a broker is told is never older than this term, although the caller's copy of
-//   the znodes may be: before that, the version of the znode is checked.
-// - Every change of a leader, of the in-sync replicas or of the replicas raises the leader epoch.
-//   Only a change that the leader has proposed (ALTER) does not.
-// - A broker has one TELL at a time. The next one has everything that has changed meanwhile.
+// - The caller's copy of the znodes may be older than this term. So the controller checks the
+//   version of a state's znode before it sends the state to a broker.
+// - Every change of the leader, the ISR or the replicas raises the leader epoch, except a change
+//   that the leader has proposed (ALTER_ISR).
+// - A broker has one SEND in flight. The next SEND has everything that has changed meanwhile.
 //
 // The caller guarantees:
-// - A write takes effect only if /controller_epoch is that of this term and the node has the given
-//   version. If the former fails, the term is over, and the struct is freed.
-// - After a write that was not DONE, the topic is told again.
-// - BROKERS comes before the first TOPIC, and again whenever they change.
+// - A write takes effect only if /controller_epoch is that of this term and the znode has the given
+//   version. If the epoch differs, the term is over, and the caller frees the struct.
+// - A write that was not DONE is followed by a TOPIC event for its topic.
+// - BROKERS comes before the first TOPIC, and again whenever the brokers change.
 #pragma once
 
 #include "broker/base/update.h"
@@ -33,27 +33,27 @@
 struct kctl;
 struct kctl_topic;
 
-struct kctl_broker_is {
+struct kctl_registration {
     int32_t id;
     int64_t epoch; // czxid of its registration
-    // The epoch of its first registration after it may have lost records; 0: never. Where
-    // a partition's state is older, other in-sync replicas are preferred, in a new leader epoch.
+    // The broker's first epoch after it may have lost records; 0: never. If a partition's state is
+    // older, the controller prefers other members of the ISR and raises the leader epoch.
     int64_t lost;
-    bool reports; // the conditions of its replicas
+    bool reports; // the broker reports the conditions of its replicas
 };
 
 enum kctl_write_type {
-    KCTL_STATE,      // .../partitions/N/state; `version` -1: it is to be made
-    KCTL_CHECK,      // nothing is written; has the same node still this version?
+    KCTL_STATE,      // .../partitions/N/state, which is created if `version` is -1
+    KCTL_CHECK,      // only checks the version of the state's znode
     KCTL_ASSIGNMENT, // /brokers/topics/T
-    KCTL_REMOVE,     // all nodes of a topic, its settings, and the wish to delete it
-    KCTL_REASSIGNED, // /admin/reassign_partitions is to be deleted
-    KCTL_PREFERRED   // /admin/preferred_replica_election is to be deleted
+    KCTL_REMOVE,     // deletes the topic's znodes, its settings and the request for its deletion
+    KCTL_REASSIGNED, // deletes /admin/reassign_partitions
+    KCTL_PREFERRED   // deletes /admin/preferred_replica_election
 };
 
 struct kctl_write {
     enum kctl_write_type type;
-    struct kctl_topic *owner; // the struct's own
+    struct kctl_topic *owner; // opaque to the caller; NULL: the write concerns no topic
     int32_t partition, version;
     struct slice topic;
     struct kcluster_partition state;         // STATE
@@ -62,35 +62,35 @@ struct kctl_write {
 
 enum kctl_outcome {
     KCTL_DONE,
-    KCTL_CONFLICT, // somebody else has changed the node
-    KCTL_UNKNOWN   // the answer was lost, or the write was not possible
+    KCTL_CONFLICT, // another writer has changed the znode
+    KCTL_UNKNOWN   // the response was lost, or the write could not be submitted
 };
 
 enum kctl_event_type {
-    KCTL_BROKERS,    // brokers: all that are registered
-    KCTL_TOPIC,      // topic: as its znodes are
-    KCTL_GONE,       // name: of a topic whose znode is gone
-    KCTL_REASSIGN,   // wishes: what /admin/reassign_partitions says; none: it does not exist
-    KCTL_PREFER,     // wishes: what /admin/preferred_replica_election says
-    KCTL_ELECT,      // wishes: the same from a request
-    KCTL_UNCLEAN,    // wishes: if they have no leader, a replica that is not in sync is to lead
-    KCTL_OFFLINE,    // offline: replicas that a broker cannot use, because their disk has failed
-    KCTL_CONDITIONS, // conditions: all that one broker reports
-    KCTL_RETELL,     // told.broker: it is told everything again, to learn which replicas those are
-    KCTL_LOADED,     // everything was told once; decisions begin
-    KCTL_WRITTEN,    // written: one write, or several with the same outcome
-    KCTL_TOLD,       // told
-    KCTL_AGAIN,      // some time has passed: brokers that could not be reached are told again
-    KCTL_BALANCE,    // partitions go back to their preferred leaders, if many are elsewhere
-    KCTL_LEAVE, // leave: a broker is about to stop. Its ANSWER comes when nothing depends on it
-    KCTL_ALTER  // alter: a leader proposes other in-sync replicas
+    KCTL_BROKERS,       // brokers: all that are registered
+    KCTL_TOPIC,         // topic: the content of its znodes
+    KCTL_TOPIC_DELETED, // name: a topic whose znode does not exist
+    KCTL_REASSIGN,      // targets, has_znode: /admin/reassign_partitions
+    KCTL_PREFER,        // targets, has_znode: /admin/preferred_replica_election
+    KCTL_ELECT,         // targets: a preferred leader election from a request
+    KCTL_UNCLEAN,       // targets: if they have no leader, a replica outside the ISR may lead
+    KCTL_OFFLINE,       // offline: replicas that a broker cannot use, because their disk has failed
+    KCTL_CONDITIONS,    // conditions: all that one broker reports
+    KCTL_RESEND,        // sent.broker: gets the whole state, and so reports its offline replicas
+    KCTL_LOADED,        // the initial state is complete, and decisions begin
+    KCTL_WRITTEN,       // written: one write, or several with the same outcome
+    KCTL_SENT,          // sent: the result of a SEND
+    KCTL_RETRY,         // the controller retries the brokers that were unreachable
+    KCTL_BALANCE,       // elects preferred leaders if too many partitions have another leader
+    KCTL_SHUTDOWN,      // shutdown: ControlledShutdown. RESPOND follows when the leaders have moved
+    KCTL_ALTER_ISR      // alter: a leader proposes a new ISR
 };
 
 struct kctl_event {
     enum kctl_event_type type;
     union {
         struct {
-            const struct kctl_broker_is *brokers;
+            const struct kctl_registration *brokers;
             int32_t brokers_n;
         };
         const struct kcluster_topic *topic;
@@ -98,10 +98,10 @@ struct kctl_event {
         struct {
             const struct kcluster_target *targets;
             int32_t targets_n;
-            bool wished; // the znode exists
+            bool has_znode;
         };
         struct {
-            const struct kctl_write *writes; // as they were given; what they point to may be gone
+            const struct kctl_write *writes; // copies; only `owner` must still be valid
             size_t writes_n;
             enum kctl_outcome outcome; // of each
         } written;
@@ -109,28 +109,28 @@ struct kctl_event {
             int32_t broker;
             int64_t epoch;
             bool good;
-        } told;
+        } sent;
         struct {
             int32_t broker;
             int64_t epoch;
             const struct kcluster_target *replicas;
             int32_t replicas_n;
-            bool all; // it can use the others, whatever it has said before
+            bool all; // the list replaces the broker's earlier lists
         } offline;
         struct {
             int32_t broker;
             int64_t epoch;
-            bool waits; // it has just started, and others that were down with it may follow
+            bool waits; // the broker has just restarted, and waits for others that crashed with it
             const struct kcluster_condition *replicas;
             int32_t replicas_n;
         } conditions;
         struct {
-            uint64_t ask; // > 0
+            uint64_t request; // > 0; RESPOND repeats it
             int32_t broker;
             int64_t epoch;
-        } leave;
+        } shutdown;
         struct {
-            uint64_t ask;
+            uint64_t request;
             int32_t broker;
             int64_t epoch; // of the broker; -1: not known
             struct slice topic;
@@ -141,9 +141,9 @@ struct kctl_event {
     };
 };
 
-enum kctl_action_type { KCTL_WRITE, KCTL_TELL, KCTL_ANSWER };
+enum kctl_action_type { KCTL_WRITE, KCTL_SEND, KCTL_RESPOND };
 
-// What it points to lives until the next step.
+// The data of an action is valid until the next step.
 struct kctl_action {
     enum kctl_action_type type;
     union {
@@ -151,22 +151,23 @@ struct kctl_action {
         struct {
             int32_t broker;
             int64_t epoch;
-            // It has all that is known: the first one to this broker, or the first after RETELL.
+            // The items are the whole state, because the broker is new or RESEND was requested.
             bool first;
             const struct kctl_item *items;
             int32_t items_n;
-        } tell;
+        } send;
         struct {
-            uint64_t ask;
+            uint64_t request;
             int16_t error;
-            // ALTER: the partition as it is. LEAVE: the partitions that it still leads.
+            // ALTER_ISR: the current partition. SHUTDOWN: the partitions that the broker still
+            // leads.
             const struct kctl_item *items;
             int32_t items_n;
-        } answer;
+        } response;
     };
 };
 
-// The actions of one step, in order. The caller keeps it for the next step.
+// The actions of one step, in order. The caller reuses the struct for the next step.
 struct kctl_out {
     struct kctl_action *actions;
     size_t n, cap;
@@ -178,10 +179,10 @@ struct kctl *kctl_new(bool unclean, uint64_t seed);
 void kctl_free(struct kctl **c);
 void kctl_out_fini(struct kctl_out *out);
 void kctl_step(struct kctl *c, const struct kctl_event *ev, struct kctl_out *out);
-void kctl_check(const struct kctl *c); // its invariants
+void kctl_check(const struct kctl *c); // asserts the invariants
 
-// Whether writes for the topic are under way; the same, or the last TOPIC lacked some of them.
+// Whether writes for the topic are in flight.
 bool kctl_is_writing(const struct kctl *c, struct slice topic);
+// Whether the last TOPIC event lacks decisions that are pending, in flight or already written.
 bool kctl_is_late(const struct kctl *c, struct slice topic);
-// Whether writes are under way for any topic.
-bool kctl_is_busy(const struct kctl *c);
+bool kctl_is_busy(const struct kctl *c); // it is loading, or has writes in flight

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Who the replicas of a partition are, and which of them is preferred as its leader.
+// Reassignments and preferred leader elections.
 //
-// A reassignment stands in the topic's znode, so that the next controller goes on with it:
+// A reassignment is stored in the topic's znode, so that the next controller can continue it:
 //
-//   wish --> replicas: the new and the old ones --> all new ones are in sync
-//        --> elect.c: leader and in-sync replicas are new ones only
-//        --> replicas: the new ones --> the others delete their files
+//   request --> the replicas are the new and the old ones --> all new ones join the ISR
+//           --> elect.c removes the old ones from the ISR, and moves the leader
+//           --> the replicas are the new ones --> the old ones delete their logs
 #include "base/mem.h"
 #include "broker/controller/state.h"
 
-// ---- wishes
+// ---- requests
 
 void kctl_set_prefer(struct kctl *c, struct kctl_partition *p, bool to)
 {
@@ -66,7 +66,7 @@ void kctl_on_reassign(struct kctl *c, const struct kctl_event *ev)
             c->reassign.left++;
         }
     }
-    c->reassign.wished = ev->wished;
+    c->reassign.has_znode = ev->has_znode;
     c->reassign.renewed = c->reassign.writing;
 }
 
@@ -75,7 +75,7 @@ void kctl_on_elect(struct kctl *c, const struct kctl_event *ev)
     for (int32_t i = 0; i < ev->targets_n; i++) {
         struct kctl_partition *p = find(c, &ev->targets[i]);
         if (p && ev->type == KCTL_UNCLEAN) {
-            p->unclean = p->is.leader < 0;
+            p->unclean = p->state.leader < 0;
         } else if (p) {
             kctl_set_prefer(c, p, true);
         }
@@ -85,17 +85,17 @@ void kctl_on_elect(struct kctl *c, const struct kctl_event *ev)
 void kctl_on_prefer(struct kctl *c, const struct kctl_event *ev)
 {
     kctl_on_elect(c, ev);
-    c->prefer.wished = ev->wished;
+    c->prefer.has_znode = ev->has_znode;
     c->prefer.renewed = c->prefer.writing;
 }
 
-void kctl_look_at_wishes(struct kctl *c, struct kctl_out *out)
+void kctl_reconcile_admin_znodes(struct kctl *c, struct kctl_out *out)
 {
-    if (c->reassign.wished && !c->reassign.writing && !c->reassign.left) {
+    if (c->reassign.has_znode && !c->reassign.writing && !c->reassign.left) {
         c->reassign.writing = true;
         kctl_write(c, NULL, KCTL_REASSIGNED, out);
     }
-    if (c->prefer.wished && !c->prefer.writing && !c->prefer.left) {
+    if (c->prefer.has_znode && !c->prefer.writing && !c->prefer.left) {
         c->prefer.writing = true;
         kctl_write(c, NULL, KCTL_PREFERRED, out);
     }
@@ -105,28 +105,28 @@ void kctl_look_at_wishes(struct kctl *c, struct kctl_out *out)
 
 enum { IMBALANCE_PERCENT = 10 }; // leader.imbalance.per.broker.percentage
 
-static bool is_away(const struct kctl_partition *p, int32_t id)
+static bool is_displaced(const struct kctl_partition *p, int32_t id)
 {
-    return p->replicas && p->replicas->id[0] == id && p->is.leader != id;
+    return p->replicas && p->replicas->id[0] == id && p->state.leader != id;
 }
 
 static void balance_broker(struct kctl *c, int32_t id)
 {
-    int64_t all = 0, away = 0;
+    int64_t all = 0, displaced = 0;
     struct kctl_topic *t;
     TAILQ_FOREACH (t, &c->all, link) {
         for (int32_t i = 0; i < t->partitions_n; i++) {
             all += t->partitions[i].replicas && t->partitions[i].replicas->id[0] == id;
-            away += is_away(&t->partitions[i], id);
+            displaced += is_displaced(&t->partitions[i], id);
         }
     }
-    if (away * 100 <= all * IMBALANCE_PERCENT) {
+    if (displaced * 100 <= all * IMBALANCE_PERCENT) {
         return;
     }
     TAILQ_FOREACH (t, &c->all, link) {
-        for (int32_t i = 0; i < t->partitions_n && !t->deleting && !t->gone; i++) {
+        for (int32_t i = 0; i < t->partitions_n && !t->deleting && !t->deleted; i++) {
             struct kctl_partition *p = &t->partitions[i];
-            if (is_away(p, id) && klist_has(p->is.isr, id) && !p->adding && !p->removing) {
+            if (is_displaced(p, id) && klist_has(p->state.isr, id) && !p->adding && !p->removing) {
                 kctl_set_prefer(c, p, true);
                 kctl_mark(c, t);
             }
@@ -172,8 +172,8 @@ static bool begin(const struct kctl_partition *p, struct assignment *a)
 
 static bool end(const struct kctl_partition *p, struct assignment *a)
 {
-    if (p->heirs && p->trust == KCTL_SURE && !p->writing) {
-        a->replicas = klist_with(p->heirs, NULL);
+    if (p->remaining && p->trust == KCTL_VERIFIED && !p->writing) {
+        a->replicas = klist_with(p->remaining, NULL);
     }
     return a->replicas != NULL;
 }
@@ -188,7 +188,7 @@ static const int32_t *copy(struct arena *mem, const struct klist *l, int32_t *n)
     return to;
 }
 
-void kctl_look_at_assignment(struct kctl *c, struct kctl_topic *t, struct kctl_out *out)
+void kctl_reconcile_assignment(struct kctl *c, struct kctl_topic *t, struct kctl_out *out)
 {
     if (t->write != KCTL_NOTHING) {
         return;
@@ -206,7 +206,7 @@ void kctl_look_at_assignment(struct kctl *c, struct kctl_topic *t, struct kctl_o
         if (!all) {
             all = arena_alloc(&out->mem, (size_t)t->partitions_n * sizeof(*all));
             for (int32_t k = 0; k < t->partitions_n; k++) {
-                all[k] = kctl_view(&t->partitions[k], &t->partitions[k].is);
+                all[k] = kctl_view(&t->partitions[k], &t->partitions[k].state);
             }
         }
         all[i].replicas = copy(&out->mem, a.replicas, &all[i].replicas_n);
@@ -215,13 +215,13 @@ void kctl_look_at_assignment(struct kctl *c, struct kctl_topic *t, struct kctl_o
         fini(&a);
     }
     if (all) {
-        struct kcluster_topic *is = arena_zalloc(&out->mem, sizeof(*is));
-        *is = (struct kcluster_topic){
+        struct kcluster_topic *topic = arena_zalloc(&out->mem, sizeof(*topic));
+        *topic = (struct kcluster_topic){
             .name = t->name.name, .partitions = all, .partitions_n = t->partitions_n};
-        memcpy(is->id, t->id, sizeof(is->id));
+        memcpy(topic->id, t->id, sizeof(topic->id));
         t->write = KCTL_ASSIGNING;
         struct kctl_write *w = kctl_write(c, t, KCTL_ASSIGNMENT, out);
         w->version = t->version;
-        w->assignment = is;
+        w->assignment = topic;
     }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A topic is deleted in this order, so that no broker keeps files of a topic that nobody knows: all
-// its replicas delete their files; then its znodes go. So a broker or disk that is down delays it.
+// Deletes topics. All replicas delete their logs before the znodes are deleted, so that no broker
+// keeps the files of an unknown topic. A broker or disk that is down therefore delays the deletion.
 #include "broker/controller/state.h"
 
 static bool is_deleted_at(const struct kctl *c, const struct kctl_topic *t,
@@ -9,14 +9,14 @@ static bool is_deleted_at(const struct kctl *c, const struct kctl_topic *t,
 {
     for (int32_t i = 0; i < klist_n(replicas); i++) {
         const struct kctl_broker *b = kctl_find_broker(c, replicas->id[i]);
-        if (!b || b->told < t->changed) {
+        if (!b || b->acked < t->changed) {
             return false;
         }
     }
     return true;
 }
 
-void kctl_look_at_deletion(struct kctl *c, struct kctl_topic *t, struct kctl_out *out)
+void kctl_reconcile_deletion(struct kctl *c, struct kctl_topic *t, struct kctl_out *out)
 {
     bool done = t->write == KCTL_NOTHING && t->writes == 0;
     for (int32_t i = 0; done && i < t->partitions_n; i++) {
@@ -24,25 +24,26 @@ void kctl_look_at_deletion(struct kctl *c, struct kctl_topic *t, struct kctl_out
     }
     if (done) {
         t->write = KCTL_REMOVING;
-        // Under another version it may have replicas that were not asked.
+        // A newer version of the topic may have replicas that have not deleted their logs.
         kctl_write(c, t, KCTL_REMOVE, out)->version = t->version;
     }
 }
 
-static bool is_forgotten(const struct kctl *c, const struct kctl_topic *t)
+static bool is_acked_by_all(const struct kctl *c, const struct kctl_topic *t)
 {
     for (int32_t i = 0; i < c->brokers_n; i++) {
-        if (c->brokers[i].told < t->changed) {
+        if (c->brokers[i].acked < t->changed) {
             return false;
         }
     }
     return t->writes == 0;
 }
 
-// Brokers hear of the topics in this order, so those behind the first one can wait for it.
+// Brokers acknowledge the topics in the order of this list, so the loop can stop at the first one
+// that is still needed.
 void kctl_sweep(struct kctl *c)
 {
-    for (struct kctl_topic *t; (t = TAILQ_FIRST(&c->gone)) && is_forgotten(c, t);) {
+    for (struct kctl_topic *t; (t = TAILQ_FIRST(&c->deleted)) && is_acked_by_all(c, t);) {
         kctl_free_topic(c, t);
     }
 }

@@ -1,15 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kctl from the inside:
-//
-//   kctl.c      events; what is dirty is looked at after each one
-//   news.c      what the caller tells of brokers and topics -> the state
-//   elect.c     the state of a partition as it should be -> a write
-//   compare.c   what brokers report of their replicas; which log has the most records
-//   reassign.c  the replicas of a topic as they should be -> a write; preferred leaders
-//   remove.c    the deletion of topics
-//   tell.c      what brokers have to know
-//   answer.c    what brokers ask for: to leave, other in-sync replicas
+// The controller's state, and the functions that its files share. An event changes the state and
+// marks topics as dirty. At the end of the step, kctl.c reconciles each dirty topic.
 #pragma once
 
 #include <sys/queue.h>
@@ -20,9 +12,9 @@
 
 // How far a partition's state can be trusted.
 enum kctl_trust {
-    KCTL_LOST, // a write has failed: nothing is decided before the next TOPIC
-    KCTL_READ, // the caller has told it; it may be older than this term
-    KCTL_SURE  // checked or written in this term
+    KCTL_STALE,   // a write has failed, so nothing is decided before the next TOPIC event
+    KCTL_READ,    // the state comes from the caller, and may be older than this term
+    KCTL_VERIFIED // checked or written in this term
 };
 
 struct kctl_state {
@@ -33,50 +25,50 @@ struct kctl_state {
 
 struct kctl_report {
     int32_t broker;
-    struct kcluster_condition is;
+    struct kcluster_condition condition;
 };
 
-// Why a new leader epoch is due although leader and in-sync replicas may stay.
+// Why a new leader epoch is due even if the leader and the ISR stay the same.
 struct kctl_cause {
-    bool replicas;     // they have changed
-    bool heirs;        // the reassignment comes to its end
-    bool stale_leader; // it does not know the present version
-    // In-sync replicas whose brokers have at least this `lost` may lack records; 0: none.
-    int64_t fell;
+    bool replicas;     // the replicas have changed
+    bool finishes;     // a reassignment is ready to finish
+    bool stale_leader; // the leader does not know the current version
+    // Members of the ISR whose `lost` is at least this epoch may lack records; 0: none.
+    int64_t crash_epoch;
 };
 
 struct kctl_partition {
     struct klist *replicas, *adding, *removing; // as in the topic's znode
-    struct klist *former;  // were replicas in this term, and delete their files
-    struct klist *offline; // their brokers run, and cannot use them
-    struct klist *target;  // wished for by /admin/reassign_partitions
-    // At the end of a reassignment: the replicas that stay, the only ones that the leader knows.
-    struct klist *heirs;
-    struct kctl_report *reports; // of the brokers that have something to report
+    struct klist *former;  // former replicas of this term, which must delete their logs
+    struct klist *offline; // live brokers that cannot use their replicas
+    struct klist *target;  // from /admin/reassign_partitions
+    // While a reassignment finishes: the replicas that stay. The leader is sent only these.
+    struct klist *remaining;
+    struct kctl_report *reports; // at most one for each broker
     int32_t reports_n;
-    struct kctl_state is;
-    int32_t version; // of the znode that says so; -1: there is none
-    int64_t written; // as in struct kcluster_partition, as it was told last
+    struct kctl_state state;
+    int32_t version; // of the state's znode; -1: the znode does not exist
+    int64_t written; // as in struct kcluster_partition, from the last TOPIC event
     enum kctl_trust trust;
-    bool writing, checking; // one of them: `next`, or only the version, is under way
+    bool writing, checking; // a write of `next`, or else a check of the version, is in flight
     struct kctl_state next;
-    struct kctl_cause cause, written_cause; // the latter: of the write under way
-    uint64_t altered;                       // the leader's ask that `next` answers; 0: none
-    // When it has changed, as counted by kctl.changes; and when the leader epoch rose, which its
-    // replicas must know.
-    uint64_t changed, ruled;
-    int32_t ruled_epoch;
-    bool prefer;  // the first replica is to lead
-    bool unclean; // an administrator has asked for an unclean election
+    struct kctl_cause cause, written_cause; // written_cause belongs to the write in flight
+    uint64_t alter_request;                 // the ALTER_ISR request that proposed `next`; 0: none
+    // The values of kctl.changes at the last change, and when the leader epoch rose to
+    // announced_epoch. Only a new leader epoch needs a LeaderAndIsr request.
+    uint64_t changed, epoch_changed;
+    int32_t announced_epoch;
+    bool prefer;  // a preferred leader election is pending
+    bool unclean; // an unclean election is pending
 };
 
-// What is being done to the topic's own znode.
+// The progress of a write to the topic's own znode.
 enum kctl_topic_write {
     KCTL_NOTHING,
     KCTL_ASSIGNING,
-    KCTL_ASSIGNED, // until a TOPIC shows it
-    KCTL_REMOVING, // until GONE
-    KCTL_FAILED    // until the next TOPIC
+    KCTL_ASSIGNED, // until a TOPIC event shows the new assignment
+    KCTL_REMOVING, // until the TOPIC_DELETED event
+    KCTL_FAILED    // until the next TOPIC event
 };
 
 struct kctl_topic {
@@ -88,15 +80,15 @@ struct kctl_topic {
     struct kctl_partition *partitions;
     int32_t partitions_n;
     bool dirty;
-    bool late;     // the last TOPIC was older than what is known
-    bool deleting; // and the brokers are being told
-    bool gone;     // in no table any more; lives until all brokers know
+    bool late;     // the last TOPIC event was older than the controller's state
+    bool deleting; // the brokers are deleting their logs
+    bool deleted; // the znode is deleted; the struct lives until all brokers have acknowledged that
     enum kctl_topic_write write;
-    int32_t writes; // under way, of all kinds
+    int32_t writes; // in flight, of all types
     uint64_t changed;
     TAILQ_ENTRY(kctl_topic) dirty_link;
-    TAILQ_ENTRY(kctl_topic) going_link; // of those that are deleting, or of those that are gone
-    TAILQ_ENTRY(kctl_topic) link;       // of all, the latest change last
+    TAILQ_ENTRY(kctl_topic) deletion_link; // in kctl.deleting or kctl.deleted
+    TAILQ_ENTRY(kctl_topic) link;          // in kctl.all, which is sorted by `changed`
 };
 TAILQ_HEAD(kctl_topics, kctl_topic);
 
@@ -104,13 +96,13 @@ struct kctl_broker {
     int32_t id;
     int64_t epoch;
     int64_t lost;
-    bool leaving;
-    uint64_t leave;   // the ask to be answered; 0: none
-    uint64_t told;    // knows all changes up to this one
-    uint64_t telling; // after the TELL that is under way; 0: there is none
-    bool silent;      // could not be reached
-    bool retell;      // the next TELL has everything
-    bool has_offline; // replicas
+    bool stopping;
+    uint64_t shutdown; // the SHUTDOWN request that awaits its response; 0: none
+    uint64_t acked;    // the broker has acknowledged all changes up to this number
+    uint64_t sending;  // the last change in the SEND in flight; 0: none is in flight
+    bool unreachable;  // until the next RETRY event
+    bool resend;       // the next SEND has the whole state
+    bool has_offline;  // some of its replicas may be offline
     bool reports, has_reports, waits;
 };
 
@@ -120,85 +112,87 @@ struct kctl {
     int32_t brokers_n;
     struct knames topics; // struct kctl_topic
     struct kctl_topics all, dirty;
-    uint64_t changes;         // of partitions and brokers, so far
-    uint64_t brokers_changed; // when
-    int64_t writes;           // under way
-    struct kctl_topics deleting, gone;
-    struct kctl_wishes {
-        bool wished;  // the znode exists
-        bool writing; // it is being deleted
-        bool renewed; // and meanwhile it was told again
-        int32_t left; // partitions that are not done
+    uint64_t changes;         // counts the changes of partitions and brokers
+    uint64_t brokers_changed; // the value of `changes` at the last BROKERS event
+    int64_t writes;           // in flight
+    struct kctl_topics deleting, deleted;
+    struct kctl_admin_znode {
+        bool has_znode;
+        bool writing; // the deletion of the znode is in flight
+        bool renewed; // the znode has changed during that deletion
+        int32_t left; // partitions that are still pending
     } reassign, prefer;
 };
 
-struct kctl_broker *kctl_find_broker(const struct kctl *c, int32_t id); // NULL: it is not alive
+// kctl.c: the step, and what all files use
+struct kctl_broker *kctl_find_broker(const struct kctl *c, int32_t id); // NULL: not registered
 struct kctl_topic *kctl_find_topic(const struct kctl *c, struct slice name);
-void kctl_mark(struct kctl *c, struct kctl_topic *t); // is looked at at the end of the step
+void kctl_mark(struct kctl *c, struct kctl_topic *t); // as dirty
 void kctl_mark_all(struct kctl *c);
-void kctl_changed(struct kctl *c, struct kctl_topic *t,
-                  struct kctl_partition *p); // brokers hear it
+// Gives the partition the next change number, so that the brokers are sent its state.
+void kctl_changed(struct kctl *c, struct kctl_topic *t, struct kctl_partition *p);
 struct kctl_action *kctl_act(struct kctl_out *out, enum kctl_action_type type);
-// A write for the topic; NULL: of the cluster.
+// `t` is NULL for a write that concerns no topic.
 struct kctl_write *kctl_write(struct kctl *c, struct kctl_topic *t, enum kctl_write_type type,
                               struct kctl_out *out);
-// The partition as others see it, without copies.
+// The result points into the lists of `p` and `s`.
 struct kcluster_partition kctl_view(const struct kctl_partition *p, const struct kctl_state *s);
 
-// news.c
-void kctl_on_brokers(struct kctl *c, const struct kctl_broker_is *all, int32_t n,
+// updates.c: applies the events about brokers and topics to the state
+void kctl_on_brokers(struct kctl *c, const struct kctl_registration *all, int32_t n,
                      struct kctl_out *out);
 void kctl_on_offline(struct kctl *c, const struct kctl_event *ev);
-void kctl_on_topic(struct kctl *c, const struct kcluster_topic *is);
-void kctl_on_gone(struct kctl *c, struct slice name);
+void kctl_on_topic(struct kctl *c, const struct kcluster_topic *topic);
+void kctl_on_topic_deleted(struct kctl *c, struct slice name);
 void kctl_free_topic(struct kctl *c, struct kctl_topic *t);
 
-// elect.c
-void kctl_note_fall(struct kctl_partition *p, int64_t epoch); // see kctl_cause.fell
-void kctl_look_at_partition(struct kctl *c, struct kctl_topic *t, int32_t i, struct kctl_out *out);
+// elect.c: chooses and writes the leader and the ISR
+void kctl_record_crash(struct kctl_partition *p, int64_t epoch); // see kctl_cause.crash_epoch
+void kctl_reconcile_partition(struct kctl *c, struct kctl_topic *t, int32_t i,
+                              struct kctl_out *out);
 void kctl_on_state_written(struct kctl *c, const struct kctl_write *w, enum kctl_outcome outcome,
                            struct kctl_out *out);
 
-// compare.c. `of` lists the replicas that could lead.
+// compare.c: the brokers' reports, and the comparison of logs. `of` lists the candidates.
 void kctl_on_conditions(struct kctl *c, const struct kctl_event *ev);
 void kctl_drop_reports(struct kctl *c, struct kctl_broker *b);
 enum kflaw kctl_flaw(const struct kctl_partition *p, int32_t id);
-bool kctl_says_incomplete(const struct kctl_partition *p, int32_t id); // also if that is overruled
-// Whether there is more than one log to compare, and no in-sync replica that cannot report.
+bool kctl_reports_incomplete(const struct kctl_partition *p, int32_t id); // even if forced
+// Whether there are several logs to compare, and every live member of the ISR can report.
 bool kctl_can_compare(const struct kctl *c, const struct kctl_partition *p, const struct klist *of);
-// Whether a comparison among in-sync replicas that have crashed waits for more reports.
+// Whether the election after a crash of the ISR must wait for more reports.
 bool kctl_awaits_reports(const struct kctl *c, const struct kctl_partition *p,
                          const struct klist *of);
 bool kctl_all_have_reported(const struct kctl *c, const struct kctl_partition *p,
                             const struct klist *of, bool only_running);
-// Of those that have reported; -1: none has.
+// The candidate with the best log; -1: no candidate has reported.
 int32_t kctl_best_log(const struct kctl *c, const struct kctl_partition *p, const struct klist *of);
 
-// reassign.c
+// reassign.c: reassignments and preferred leaders
 void kctl_on_reassign(struct kctl *c, const struct kctl_event *ev);
 void kctl_on_prefer(struct kctl *c, const struct kctl_event *ev);
 void kctl_on_elect(struct kctl *c, const struct kctl_event *ev);
 void kctl_balance(struct kctl *c);
 void kctl_set_prefer(struct kctl *c, struct kctl_partition *p, bool to);
 void kctl_drop_target(struct kctl *c, struct kctl_partition *p);
-// Whether all that are to stay are in sync, so that the others can go.
+// Whether all replicas that stay are healthy members of the ISR, so that the reassignment can end.
 bool kctl_can_finish(const struct kctl *c, const struct kctl_partition *p);
-void kctl_look_at_assignment(struct kctl *c, struct kctl_topic *t, struct kctl_out *out);
-void kctl_look_at_wishes(struct kctl *c, struct kctl_out *out);
+void kctl_reconcile_assignment(struct kctl *c, struct kctl_topic *t, struct kctl_out *out);
+void kctl_reconcile_admin_znodes(struct kctl *c, struct kctl_out *out);
 
-// remove.c
-void kctl_look_at_deletion(struct kctl *c, struct kctl_topic *t, struct kctl_out *out);
-void kctl_sweep(struct kctl *c); // topics that everybody has forgotten
+// remove.c: the deletion of topics
+void kctl_reconcile_deletion(struct kctl *c, struct kctl_topic *t, struct kctl_out *out);
+void kctl_sweep(struct kctl *c); // frees the deleted topics that all brokers have acknowledged
 
-// tell.c
-void kctl_tell(struct kctl *c, struct kctl_out *out);
-void kctl_on_told(struct kctl *c, int32_t broker, int64_t epoch, bool good);
-void kctl_on_retell(struct kctl *c, int32_t broker);
+// send.c: sends the changes to the brokers
+void kctl_send(struct kctl *c, struct kctl_out *out);
+void kctl_on_sent(struct kctl *c, int32_t broker, int64_t epoch, bool good);
+void kctl_on_resend(struct kctl *c, int32_t broker);
 struct kctl_item kctl_item(const struct kctl_topic *t, int32_t i);
 
-// answer.c
-void kctl_on_leave(struct kctl *c, const struct kctl_event *ev, struct kctl_out *out);
-void kctl_on_alter(struct kctl *c, const struct kctl_event *ev, struct kctl_out *out);
-void kctl_answer(struct kctl_out *out, uint64_t ask, int16_t error, const struct kctl_topic *t,
-                 int32_t partition);
-void kctl_answer_leaving(struct kctl *c, struct kctl_out *out);
+// broker_requests.c: ControlledShutdown and AlterPartition
+void kctl_on_shutdown(struct kctl *c, const struct kctl_event *ev, struct kctl_out *out);
+void kctl_on_alter_isr(struct kctl *c, const struct kctl_event *ev, struct kctl_out *out);
+void kctl_respond(struct kctl_out *out, uint64_t request, int16_t error, const struct kctl_topic *t,
+                  int32_t partition);
+void kctl_respond_to_shutdowns(struct kctl *c, struct kctl_out *out);

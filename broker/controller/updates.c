@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+//
+// Applies the caller's events about brokers, offline replicas and topics to the controller's state.
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -64,23 +66,23 @@ static int compare(const void *x, const void *y)
     return (a->id > b->id) - (a->id < b->id);
 }
 
-// The broker was down, and has come back. Where it still counts as in sync, it may lack records,
-// and what it leads needs a new epoch.
-static void note_fall(struct kctl *c, const struct kctl_broker *b, bool unnoticed)
+// The broker has restarted. It may lack records of the partitions whose ISR still lists it, and the
+// partitions that it leads need a new epoch.
+static void record_crash(struct kctl *c, const struct kctl_broker *b, bool unnoticed)
 {
     struct kctl_topic *t;
     TAILQ_FOREACH (t, &c->all, link) {
         for (int32_t i = 0; i < t->partitions_n; i++) {
             struct kctl_partition *p = &t->partitions[i];
             if ((unnoticed || b->lost > p->written) &&
-                (klist_has(p->is.isr, b->id) || klist_has(p->next.isr, b->id))) {
-                kctl_note_fall(p, b->lost);
+                (klist_has(p->state.isr, b->id) || klist_has(p->next.isr, b->id))) {
+                kctl_record_crash(p, b->lost);
             }
         }
     }
 }
 
-void kctl_on_brokers(struct kctl *c, const struct kctl_broker_is *all, int32_t n,
+void kctl_on_brokers(struct kctl *c, const struct kctl_registration *all, int32_t n,
                      struct kctl_out *out)
 {
     struct kctl old = *c;
@@ -95,19 +97,19 @@ void kctl_on_brokers(struct kctl *c, const struct kctl_broker_is *all, int32_t n
         c->brokers[i] = (struct kctl_broker){
             .id = all[i].id, .epoch = all[i].epoch, .lost = all[i].lost, .reports = all[i].reports};
         bool unnoticed = known ? all[i].lost > known->epoch : all[i].lost == all[i].epoch;
-        note_fall(c, &c->brokers[i], unnoticed);
+        record_crash(c, &c->brokers[i], unnoticed);
     }
     qsort(c->brokers, (size_t)n, sizeof(*c->brokers), compare);
     for (int32_t i = 0; i < old.brokers_n; i++) {
         struct kctl_broker *was = &old.brokers[i];
-        const struct kctl_broker *is = kctl_find_broker(c, was->id);
-        if (is && is->epoch == was->epoch) {
+        const struct kctl_broker *now = kctl_find_broker(c, was->id);
+        if (now && now->epoch == was->epoch) {
             continue;
         }
         clear_offline(c, was);
         kctl_drop_reports(c, was);
-        if (was->leave) {
-            kctl_answer(out, was->leave, KERR_BROKER_NOT_AVAILABLE, NULL, 0);
+        if (was->shutdown) {
+            kctl_respond(out, was->shutdown, KERR_BROKER_NOT_AVAILABLE, NULL, 0);
         }
     }
     mem_free(old.brokers);
@@ -117,51 +119,51 @@ void kctl_on_brokers(struct kctl *c, const struct kctl_broker_is *all, int32_t n
 
 // ---- partitions
 
-static void take_replicas(struct kctl *c, struct kctl_topic *t, struct kctl_partition *p,
-                          const struct kcluster_partition *is, bool fresh)
+static void apply_replicas(struct kctl *c, struct kctl_topic *t, struct kctl_partition *p,
+                           const struct kcluster_partition *stored, bool fresh)
 {
-    if (klist_are(p->replicas, is->replicas, is->replicas_n) &&
-        klist_are(p->adding, is->adding, is->adding_n) &&
-        klist_are(p->removing, is->removing, is->removing_n)) {
+    if (klist_are(p->replicas, stored->replicas, stored->replicas_n) &&
+        klist_are(p->adding, stored->adding, stored->adding_n) &&
+        klist_are(p->removing, stored->removing, stored->removing_n)) {
         return;
     }
-    struct klist *now = klist_new(is->replicas, is->replicas_n);
+    struct klist *now = klist_new(stored->replicas, stored->replicas_n);
     struct klist *ever = klist_with(p->former, p->replicas);
     replace(&p->former, klist_without(ever, now));
     klist_free(&ever);
     replace(&p->replicas, now);
-    replace(&p->adding, klist_new(is->adding, is->adding_n));
-    replace(&p->removing, klist_new(is->removing, is->removing_n));
-    // A controller that began the reassignment may not have come to the new epoch.
-    bool known = p->heirs && klist_eq(p->heirs, p->replicas) && !p->adding && !p->removing;
+    replace(&p->adding, klist_new(stored->adding, stored->adding_n));
+    replace(&p->removing, klist_new(stored->removing, stored->removing_n));
+    // The controller that began a reassignment may have stopped before it raised the leader epoch.
+    bool known = p->remaining && klist_eq(p->remaining, p->replicas) && !p->adding && !p->removing;
     p->cause.replicas = !known && (!fresh || p->adding || p->removing);
     if (known || t->deleting) {
-        kctl_changed(c, t, p); // whoever has the files must delete them
+        kctl_changed(c, t, p); // the removed replicas must delete their logs
     }
-    klist_free(&p->heirs);
-    p->written_cause.heirs = false;
+    klist_free(&p->remaining);
+    p->written_cause.finishes = false;
 }
 
-static void take_state(struct kctl *c, struct kctl_topic *t, struct kctl_partition *p,
-                       const struct kcluster_partition *is)
+static void apply_state(struct kctl *c, struct kctl_topic *t, struct kctl_partition *p,
+                        const struct kcluster_partition *stored)
 {
-    p->written = is->written;
-    if (p->trust != KCTL_LOST && is->version <= p->version) {
-        t->late |= is->version < p->version;
+    p->written = stored->written;
+    if (p->trust != KCTL_STALE && stored->version <= p->version) {
+        t->late |= stored->version < p->version;
         return;
     }
-    p->is.leader = is->leader;
-    p->is.epoch = is->leader_epoch;
-    p->is.forced = is->forced;
-    p->version = is->version;
-    replace(&p->is.isr, klist_new(is->isr, is->isr_n));
-    for (int32_t i = 0; i < is->isr_n; i++) {
-        const struct kctl_broker *b = kctl_find_broker(c, is->isr[i]);
-        if (b && b->lost > is->written) {
-            kctl_note_fall(p, b->lost);
+    p->state.leader = stored->leader;
+    p->state.epoch = stored->leader_epoch;
+    p->state.forced = stored->forced;
+    p->version = stored->version;
+    replace(&p->state.isr, klist_new(stored->isr, stored->isr_n));
+    for (int32_t i = 0; i < stored->isr_n; i++) {
+        const struct kctl_broker *b = kctl_find_broker(c, stored->isr[i]);
+        if (b && b->lost > stored->written) {
+            kctl_record_crash(p, b->lost);
         }
     }
-    if (p->trust == KCTL_SURE) { // the leader has changed who is in sync
+    if (p->trust == KCTL_VERIFIED) { // the leader has changed the ISR
         kctl_changed(c, t, p);
     } else {
         p->trust = KCTL_READ;
@@ -176,34 +178,34 @@ static void free_partition(struct kctl_partition *p)
     klist_free(&p->former);
     klist_free(&p->offline);
     klist_free(&p->target);
-    klist_free(&p->heirs);
-    klist_free(&p->is.isr);
+    klist_free(&p->remaining);
+    klist_free(&p->state.isr);
     klist_free(&p->next.isr);
     mem_free(p->reports);
 }
 
 // ---- topics
 
-static bool is_unclean(const struct kctl *c, const struct kcluster_topic *is)
+static bool is_unclean(const struct kctl *c, const struct kcluster_topic *topic)
 {
-    for (int32_t i = 0; i < is->settings_n; i++) {
-        if (slice_eq_str(is->settings[i].key, "unclean.leader.election.enable")) {
-            return slice_eq_str(is->settings[i].value, "true");
+    for (int32_t i = 0; i < topic->settings_n; i++) {
+        if (slice_eq_str(topic->settings[i].key, "unclean.leader.election.enable")) {
+            return slice_eq_str(topic->settings[i].value, "true");
         }
     }
     return c->unclean;
 }
 
-static struct kctl_topic *add(struct kctl *c, const struct kcluster_topic *is)
+static struct kctl_topic *add(struct kctl *c, const struct kcluster_topic *topic)
 {
     struct kctl_topic *t = mem_zalloc(sizeof(*t));
-    uint8_t *name = mem_alloc(is->name.n);
-    memcpy(name, is->name.p, is->name.n);
-    t->name.name = slice_of(name, is->name.n);
-    t->created = is->created;
+    uint8_t *name = mem_alloc(topic->name.n);
+    memcpy(name, topic->name.p, topic->name.n);
+    t->name.name = slice_of(name, topic->name.n);
+    t->created = topic->created;
     t->version = -1;
     knames_put(&c->topics, &t->name);
-    TAILQ_INSERT_HEAD(&c->all, t, link); // it has changed nothing yet
+    TAILQ_INSERT_HEAD(&c->all, t, link); // its `changed` is still 0
     return t;
 }
 
@@ -212,17 +214,17 @@ static void add_partitions(struct kctl_topic *t, int32_t n)
     t->partitions = mem_realloc(t->partitions, (size_t)n * sizeof(*t->partitions));
     for (; t->partitions_n < n; t->partitions_n++) {
         t->partitions[t->partitions_n] = (struct kctl_partition){
-            .is = {.leader = -1, .epoch = -1}, .version = -1, .ruled_epoch = -1};
+            .state = {.leader = -1, .epoch = -1}, .version = -1, .announced_epoch = -1};
     }
 }
 
-// Nobody reassigns what goes, and every broker hears of it.
+// Also cancels the topic's reassignments and elections, and marks its partitions as changed.
 static void set_deleting(struct kctl *c, struct kctl_topic *t, bool deleting)
 {
     if (deleting && !t->deleting) {
-        TAILQ_INSERT_TAIL(&c->deleting, t, going_link);
+        TAILQ_INSERT_TAIL(&c->deleting, t, deletion_link);
     } else if (!deleting && t->deleting) {
-        TAILQ_REMOVE(&c->deleting, t, going_link);
+        TAILQ_REMOVE(&c->deleting, t, deletion_link);
     }
     t->deleting = deleting;
     for (int32_t i = 0; i < t->partitions_n; i++) {
@@ -236,40 +238,40 @@ static void retire(struct kctl *c, struct kctl_topic *t)
 {
     set_deleting(c, t, false);
     knames_del(&c->topics, &t->name);
-    t->gone = true;
-    TAILQ_INSERT_TAIL(&c->gone, t, going_link);
+    t->deleted = true;
+    TAILQ_INSERT_TAIL(&c->deleted, t, deletion_link);
 }
 
-void kctl_on_topic(struct kctl *c, const struct kcluster_topic *is)
+void kctl_on_topic(struct kctl *c, const struct kcluster_topic *topic)
 {
-    struct kctl_topic *t = kctl_find_topic(c, is->name);
-    if (t && t->created != is->created) {
+    struct kctl_topic *t = kctl_find_topic(c, topic->name);
+    if (t && t->created != topic->created) {
         retire(c, t);
         t = NULL;
     }
-    t = t ? t : add(c, is);
-    memcpy(t->id, is->id, sizeof(t->id));
-    t->unclean = is_unclean(c, is);
+    t = t ? t : add(c, topic);
+    memcpy(t->id, topic->id, sizeof(t->id));
+    t->unclean = is_unclean(c, topic);
     t->late = false;
-    if (t->write == KCTL_FAILED || (t->write == KCTL_ASSIGNED && is->version > t->version)) {
+    if (t->write == KCTL_FAILED || (t->write == KCTL_ASSIGNED && topic->version > t->version)) {
         t->write = KCTL_NOTHING;
     }
-    t->version = is->version;
+    t->version = topic->version;
     int32_t old_n = t->partitions_n;
-    if (is->partitions_n > old_n) {
-        add_partitions(t, is->partitions_n);
+    if (topic->partitions_n > old_n) {
+        add_partitions(t, topic->partitions_n);
     }
-    for (int32_t i = 0; i < is->partitions_n; i++) {
-        take_replicas(c, t, &t->partitions[i], &is->partitions[i], i >= old_n);
-        take_state(c, t, &t->partitions[i], &is->partitions[i]);
+    for (int32_t i = 0; i < topic->partitions_n; i++) {
+        apply_replicas(c, t, &t->partitions[i], &topic->partitions[i], i >= old_n);
+        apply_state(c, t, &t->partitions[i], &topic->partitions[i]);
     }
-    if (t->deleting != is->deleting) {
-        set_deleting(c, t, is->deleting);
+    if (t->deleting != topic->deleting) {
+        set_deleting(c, t, topic->deleting);
     }
     kctl_mark(c, t);
 }
 
-void kctl_on_gone(struct kctl *c, struct slice name)
+void kctl_on_topic_deleted(struct kctl *c, struct slice name)
 {
     struct kctl_topic *t = kctl_find_topic(c, name);
     if (t) {
@@ -284,10 +286,10 @@ void kctl_free_topic(struct kctl *c, struct kctl_topic *t)
         TAILQ_REMOVE(&c->dirty, t, dirty_link);
     }
     if (t->deleting) {
-        TAILQ_REMOVE(&c->deleting, t, going_link);
+        TAILQ_REMOVE(&c->deleting, t, deletion_link);
     }
-    if (t->gone) {
-        TAILQ_REMOVE(&c->gone, t, going_link);
+    if (t->deleted) {
+        TAILQ_REMOVE(&c->deleted, t, deletion_link);
     } else {
         knames_del(&c->topics, &t->name);
     }

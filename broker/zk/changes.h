@@ -5,5 +5,5 @@
 
 #include "broker/zk/source_internal.h"
 
-// On the client's thread; a->owner is the struct kzk. Takes the ask.
-void kzk_on_ask(void *ask);
+// Runs on the client's thread, and takes ownership of the change.
+void kzk_on_change(void *change);

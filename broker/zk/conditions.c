@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The conditions of a broker's replicas as text, in as many nodes of reports.c as they need. The
-// first line of a node is "waits" or "ready". Each further one is
+// The conditions of a broker's replicas as text, spread over as many znodes of reports.c as needed.
+// The first line of a znode is "waits" or "ready". Each further line is
 //
 //   TOPIC PARTITION FLAW LEADER-EPOCH LOG-EPOCH END HIGH-WATERMARK
 #include <stdlib.h>
@@ -21,11 +21,11 @@ const char *kzk_conditions_path(const struct kzk *k, struct arena *a, int64_t ep
 
 // ---- the broker
 
-void kzk_on_conditions(struct kzk *k, const struct kcluster_change *a)
+void kzk_on_conditions(struct kzk *k, const struct kcluster_change *change)
 {
     buf_clear(&k->conditions);
-    for (int32_t i = 0; i < a->conditions_n; i++) {
-        const struct kcluster_condition *c = &a->conditions[i];
+    for (int32_t i = 0; i < change->conditions_n; i++) {
+        const struct kcluster_condition *c = &change->conditions[i];
         buf_fmt(&k->conditions, "%.*s %d %d %d %d %lld %lld\n", SLICE_ARG(c->topic), c->partition,
                 (int)c->flaw, c->leader_epoch, c->log_epoch, (long long)c->end,
                 (long long)c->high_watermark);
@@ -41,9 +41,9 @@ struct slice kzk_next_conditions(struct kzk *k, struct arena *a, struct slice *r
     }
     struct slice lines = slice_head(*rest, n);
     *rest = slice_skip(*rest, n);
-    bool waits = kzk_patience_ms(k) > 0;
+    bool waits = kzk_recovery_wait_ms(k) > 0;
     if (waits) {
-        kzk_later(k, kzk_report_soon);
+        kzk_retry_later(k, kzk_report_soon);
     }
     return slice_str(arena_fmt(a, "%s%.*s", waits ? WAITS : READY, SLICE_ARG(lines)));
 }
@@ -55,7 +55,7 @@ struct reading {
     size_t n, cap;
 };
 
-// The line ends with a newline. False: it has another form, perhaps of a later release.
+// The line ends with a newline. Returns false for an unknown form, which a later release may write.
 static bool parse_line(const char *line, struct kcluster_condition *to)
 {
     size_t topic_n = strcspn(line, " \n");
@@ -87,7 +87,7 @@ static void parse_node(const char *text, struct reading *r)
     }
 }
 
-void kzk_tell_conditions(struct kzk *k)
+void kzk_feed_conditions(struct kzk *k)
 {
     struct arena a = {0};
     struct kctl_event *events = arena_alloc(&a, ((size_t)k->brokers_n + 1) * sizeof(*events));

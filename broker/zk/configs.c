@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The settings in /config of users, clients, addresses and brokers: what the core is told of them,
-// and their changes.
+// Publishes and changes ACLs, and the settings in /config of users, clients, addresses and brokers.
 #include "base/mem.h"
 #include "broker/wire/api.h"
 #include "broker/zk/changes.h"
 #include "broker/zk/znodes.h"
 
-// Where they are: the beginnings of their names for the core, and of their paths.
+// Maps the prefix of an entity's name to the prefix of its znode's path.
 static const struct place {
     const char *name, *path;
     enum kzk_cache cache;
@@ -15,11 +14,12 @@ static const struct place {
 } places[] = {
     {"acls/literal/", "/kafka-acl/", KZK_ACLS, true},
     {"acls/prefixed/", "/kafka-acl-extended/prefixed/", KZK_PREFIXED_ACLS, true},
-    {"", "/config/", KZK_CONFIGS, false}, // last: every name begins so
+    {"", "/config/", KZK_CONFIGS, false}, // must be last, because it matches every name
 };
 enum { PLACES = sizeof(places) / sizeof(*places) };
 
-// users/U, users/U/clients/C, clients/C, ips/A, brokers/N, Topic/T; not the folders above them.
+// Accepts users/U, users/U/clients/C, clients/C, ips/A, brokers/N and Topic/T, but not their
+// parents.
 static bool is_entity(const char *path)
 {
     size_t kind = strcspn(path, "/");
@@ -29,14 +29,14 @@ static bool is_entity(const char *path)
            strncmp(path, "topics/", 7) != 0 && strncmp(path, "changes/", 8) != 0;
 }
 
-// False: the data is malformed. A znode without data has no settings.
+// Returns false for malformed data. A znode without data has no settings.
 static bool read_entity(const struct place *at, struct slice data, struct arena *a,
                         struct kcluster_topic *t)
 {
     return !data.n || (at->of_acls ? kznode_get_acls : kznode_get_settings)(data, a, t);
 }
 
-void kzk_tell_entity(struct kzk *k, const char *path)
+void kzk_publish_entity(struct kzk *k, const char *path)
 {
     const struct place *at = places;
     while (at < places + PLACES && strncmp(path, at->path, strlen(at->path)) != 0) {
@@ -45,80 +45,80 @@ void kzk_tell_entity(struct kzk *k, const char *path)
     if (at == places + PLACES || !is_entity(path + strlen(at->path))) {
         return;
     }
-    struct kcluster_update *n = kcluster_update_new(KCLUSTER_ENTITY);
-    struct kcluster_topic *t = arena_zalloc(&n->mem, sizeof(*t));
+    struct kcluster_update *update = kcluster_update_new(KCLUSTER_ENTITY);
+    struct kcluster_topic *t = arena_zalloc(&update->mem, sizeof(*t));
     struct reeve_result r;
-    t->name = slice_str(arena_fmt(&n->mem, "%s%s", at->name, path + strlen(at->path)));
-    if (!reeve_cache_get(k->caches[at->cache], kzk_path(k, &n->mem, "%s", path), &r)) {
+    t->name = slice_str(arena_fmt(&update->mem, "%s%s", at->name, path + strlen(at->path)));
+    if (!reeve_cache_get(k->caches[at->cache], kzk_path(k, &update->mem, "%s", path), &r)) {
         // ACLs that cannot be read may deny something, so they count as one malformed ACL for all.
         static const struct kcluster_setting malformed = {SLICE_LIT("User:*"), SLICE_LIT("")};
-        if (!read_entity(at, slice_of(r.data, r.data_len), &n->mem, t) && at->of_acls) {
+        if (!read_entity(at, slice_of(r.data, r.data_len), &update->mem, t) && at->of_acls) {
             t->settings = &malformed;
             t->settings_n = 1;
         }
         t->settings_version = r.stat.version + 1;
     }
     reeve_result_fini(&r);
-    n->topic = t;
-    kzk_tell(k, n);
+    update->topic = t;
+    kzk_publish(k, update);
 }
 
 // ---- changes
 
-static const struct place *place_of(const struct kcluster_change *a)
+static const struct place *place_of(const struct kcluster_change *change)
 {
     const struct place *at = places;
-    while (!slice_has_prefix(a->topic.name, slice_str(at->name))) {
+    while (!slice_has_prefix(change->topic.name, slice_str(at->name))) {
         at++;
     }
     return at;
 }
 
-// The changes of one znode, which take turns. Each reads the znode and writes it back with the
-// version that it has read, and begins again if another broker was faster.
+// The queue of changes for one znode. Each change reads the znode, writes it back with the version
+// that it has read, and retries if another broker was faster.
 struct changes {
-    struct kname name; // first: as the core calls it
+    struct kname name; // must be first; the entity's name
     struct kzk *k;
     const struct place *place;
     struct arena mem;
-    const char *path;              // below the root
-    struct kcluster_change **asks; // asks[done] is in progress
-    size_t asks_n, asks_cap, done;
-    size_t made; // so many bytes of the path exist
+    const char *path;               // below the root
+    struct kcluster_change **queue; // queue[done] is in progress
+    size_t queue_n, queue_cap, done;
+    size_t made; // the length of the prefix of `path` that is known to exist
 };
 
 static void on_read(void *ctx, const struct reeve_result *r);
 
-static void answer(struct changes *c, int16_t error, const char *text, int64_t version)
+static void complete(struct changes *c, int16_t error, const char *text, int64_t version)
 {
-    struct kcluster_change *a = c->asks[c->done++];
-    kzk_answer(c->k, a->id, error, text, version);
-    kcluster_change_free(&a);
+    struct kcluster_change *change = c->queue[c->done++];
+    kzk_post_result(c->k, change->id, error, text, version);
+    kcluster_change_free(&change);
 }
 
 // Begins the next change, or frees *c if there is none.
-static void go_on(struct changes *c)
+static void run_next(struct changes *c)
 {
-    while (c->done < c->asks_n) {
+    while (c->done < c->queue_n) {
         struct reeve_request q =
-            reeve_request_of(REEVE_OP_GET, kzk_path(c->k, &c->asks[c->done]->mem, "%s", c->path));
+            reeve_request_of(REEVE_OP_GET, kzk_path(c->k, &c->queue[c->done]->mem, "%s", c->path));
         enum reeve_error e = reeve_submit(c->k->zk, &q, on_read, c);
         if (!e) {
             return;
         }
-        answer(c, e == REEVE_BAD_ARGUMENTS ? KERR_INVALID_REQUEST : KERR_UNKNOWN_SERVER_ERROR,
-               e == REEVE_BAD_ARGUMENTS ? "no znode can have this name" : reeve_error_text(e), 0);
+        complete(c, e == REEVE_BAD_ARGUMENTS ? KERR_INVALID_REQUEST : KERR_UNKNOWN_SERVER_ERROR,
+                 e == REEVE_BAD_ARGUMENTS ? "no znode can have this name" : reeve_error_text(e), 0);
     }
     knames_del(&c->k->entity_changes, &c->name);
     arena_fini(&c->mem);
-    mem_free(c->asks);
+    mem_free(c->queue);
     mem_free(c);
 }
 
 static void end(struct changes *c, int16_t error, const char *text, int64_t version)
 {
-    answer(c, error, text, version);
-    go_on(c);
+    complete(c, error, text, version);
+    run_next(c);
 }
 
 static void fail(struct changes *c, const struct reeve_result *r)
@@ -147,15 +147,15 @@ static void on_parent(void *ctx, const struct reeve_result *r)
     }
 }
 
-// Creates the next znode on the way to the last one.
+// Creates the next ancestor of the znode, or retries the change when all ancestors exist.
 static void make_parent(struct changes *c)
 {
     c->made += 1 + strcspn(c->path + c->made + 1, "/");
     if (!c->path[c->made]) {
-        go_on(c);
+        run_next(c);
         return;
     }
-    const char *part = kzk_path(c->k, &c->asks[c->done]->mem, "%.*s", (int)c->made, c->path);
+    const char *part = kzk_path(c->k, &c->queue[c->done]->mem, "%.*s", (int)c->made, c->path);
     submit(c, kzk_create(c->k, part, NULL, 0, REEVE_PERSISTENT), on_parent);
 }
 
@@ -163,7 +163,7 @@ static void on_written(void *ctx, const struct reeve_result *r)
 {
     struct changes *c = ctx;
     if (r->error == REEVE_BAD_VERSION || r->error == REEVE_NODE_EXISTS) {
-        go_on(c);
+        run_next(c);
     } else if (r->error == REEVE_NO_NODE) {
         c->made = strlen(c->place->path) - 1;
         make_parent(c);
@@ -171,10 +171,10 @@ static void on_written(void *ctx, const struct reeve_result *r)
         fail(c, r);
     } else {
         if (c->place->of_acls) {
-            kzk_note_acls(c->k, c->place->cache == KZK_PREFIXED_ACLS,
-                          slice_skip(c->name.name, strlen(c->place->name)));
+            kzk_notify_acls(c->k, c->place->cache == KZK_PREFIXED_ACLS,
+                            slice_skip(c->name.name, strlen(c->place->name)));
         } else {
-            kzk_note_config(c->k, "", c->name.name);
+            kzk_notify_config(c->k, "", c->name.name);
         }
         end(c, KERR_NONE, NULL, r->stat.version + 1);
     }
@@ -189,28 +189,28 @@ static struct slice identity(const struct changes *c, const struct kcluster_sett
                              : s->key;
 }
 
-// Changes *t, which is what the znode has, as the ask says.
-static void apply(const struct changes *c, const struct kcluster_change *ask,
+// Applies the change to *t, which is the content of the znode.
+static void apply(const struct changes *c, const struct kcluster_change *change,
                   struct kcluster_topic *t, struct arena *a)
 {
-    size_t most = (size_t)t->settings_n + (size_t)ask->topic.settings_n + 1;
+    size_t most = (size_t)t->settings_n + (size_t)change->topic.settings_n + 1;
     struct kcluster_setting *all = arena_alloc(a, most * sizeof(*all));
     struct kname *names = arena_alloc(a, most * sizeof(*names));
     struct knames seen;
     knames_init(&seen, c->k->env->seed);
     int32_t n = 0;
-    for (int32_t i = 0; i < t->settings_n + ask->topic.settings_n; i++) {
+    for (int32_t i = 0; i < t->settings_n + change->topic.settings_n; i++) {
         bool stored = i < t->settings_n;
         struct kcluster_setting s =
-            stored ? t->settings[i] : ask->topic.settings[i - t->settings_n];
+            stored ? t->settings[i] : change->topic.settings[i - t->settings_n];
         names[n] = (struct kname){.name = identity(c, &s, a)};
         struct kname *at = knames_get(&seen, names[n].name);
         if (!at) {
             at = &names[n++];
             knames_put(&seen, at);
         }
-        all[at - names] =
-            (struct kcluster_setting){s.key, !stored && ask->removes_acls ? SLICE_NULL : s.value};
+        all[at - names] = (struct kcluster_setting){
+            s.key, !stored && change->removes_acls ? SLICE_NULL : s.value};
     }
     knames_fini(&seen);
     t->settings = all;
@@ -235,8 +235,8 @@ static bool reads_as(const struct place *at, struct slice json, const struct kcl
     return same;
 }
 
-// Returns why the change cannot be made; NULL: *json is the new data of the znode.
-static const char *changed(const struct changes *c, struct slice data, struct buf *json)
+// Puts the znode's new data into *json and returns NULL, or returns why the change is invalid.
+static const char *encode_changed(const struct changes *c, struct slice data, struct buf *json)
 {
     struct arena a = {0};
     struct kcluster_topic t = {0};
@@ -244,7 +244,7 @@ static const char *changed(const struct changes *c, struct slice data, struct bu
     if (!read_entity(c->place, data, &a, &t)) {
         why = "its znode is malformed; correct or delete it in the coordination service";
     } else {
-        apply(c, c->asks[c->done], &t, &a);
+        apply(c, c->queue[c->done], &t, &a);
         (c->place->of_acls ? kznode_put_acls : kznode_put_settings)(json, &t);
         if (json->n > KZK_NODE_MAX) {
             why = "all its ACLs or settings together would not fit into a znode of 1,000,000 bytes";
@@ -265,8 +265,8 @@ static void on_read(void *ctx, const struct reeve_result *r)
     }
     struct buf json = {0};
     struct slice data = slice_of(r->data, r->data_len);
-    const char *why = changed(c, data, &json);
-    const char *path = kzk_path(c->k, &c->asks[c->done]->mem, "%s", c->path);
+    const char *why = encode_changed(c, data, &json);
+    const char *path = kzk_path(c->k, &c->queue[c->done]->mem, "%s", c->path);
     if (why) {
         end(c, KERR_INVALID_REQUEST, why, 0);
     } else if (r->error) {
@@ -279,21 +279,21 @@ static void on_read(void *ctx, const struct reeve_result *r)
     buf_fini(&json);
 }
 
-void kzk_set_entity(struct kzk *k, struct kcluster_change *a)
+void kzk_change_entity(struct kzk *k, struct kcluster_change *change)
 {
-    struct changes *c = (struct changes *)knames_get(&k->entity_changes, a->topic.name);
+    struct changes *c = (struct changes *)knames_get(&k->entity_changes, change->topic.name);
     bool is_first = !c;
     if (is_first) {
         c = mem_zalloc(sizeof(*c));
-        *c = (struct changes){.k = k, .place = place_of(a)};
-        c->name.name = arena_copy(&c->mem, a->topic.name);
-        struct slice rest = slice_skip(a->topic.name, strlen(c->place->name));
+        *c = (struct changes){.k = k, .place = place_of(change)};
+        c->name.name = arena_copy(&c->mem, change->topic.name);
+        struct slice rest = slice_skip(change->topic.name, strlen(c->place->name));
         c->path = arena_fmt(&c->mem, "%s%.*s", c->place->path, SLICE_ARG(rest));
         knames_put(&k->entity_changes, &c->name);
     }
-    mem_grow((void **)&c->asks, &c->asks_cap, c->asks_n + 1, sizeof(struct kcluster_change *));
-    c->asks[c->asks_n++] = a;
+    mem_grow((void **)&c->queue, &c->queue_cap, c->queue_n + 1, sizeof(struct kcluster_change *));
+    c->queue[c->queue_n++] = change;
     if (is_first) {
-        go_on(c);
+        run_next(c);
     }
 }

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A term as the controller. broker/controller decides; here it gets what the caches show, and its
-// actions are carried out.
+// A term as the controller. This file feeds broker/controller with what the caches show, and
+// carries out its actions.
 //
-// A broker of Apache Kafka is told by requests, which the core sends (broker/admin/to_brokers.c). A
-// broker of ours sees the same in its own caches, so nothing is sent. Only its deletion of logs has
-// to be waited for (reports.c).
+// A broker of Apache Kafka gets requests, which broker/admin/to_brokers.c sends. A reeve-broker
+// needs none, because its own caches show the same state. The controller only waits for its reports
+// of deleted logs (reports.c).
 #include "base/mem.h"
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
 
-static void free_told(struct kzk_told *t)
+static void free_send(struct kzk_send *t)
 {
     LIST_REMOVE(t, link);
     arena_fini(&t->mem);
@@ -19,11 +19,11 @@ static void free_told(struct kzk_told *t)
 
 void kzk_end_term(struct kzk *k)
 {
-    k->leading = false;
+    k->elected = false;
     kzk_batches_drop(k);
-    kzk_drop_petitions(k);
-    for (struct kzk_told *t; (t = LIST_FIRST(&k->told));) {
-        free_told(t);
+    kzk_fail_requests(k);
+    for (struct kzk_send *t; (t = LIST_FIRST(&k->sends));) {
+        free_send(t);
     }
     if (k->controller) {
         kctl_free(&k->controller);
@@ -37,62 +37,63 @@ void kzk_on_deposed(struct kzk *k)
     kzk_elect(k);
 }
 
-// ---- what the controller tells brokers
+// ---- requests to brokers
 
-static void send_orders(struct kzk *k, const struct kctl_action *a)
+static void publish_requests(struct kzk *k, const struct kctl_action *a)
 {
-    struct kcluster_update *n = kcluster_update_new(KCLUSTER_TO_BROKER);
-    n->party = (struct kcluster_party){a->tell.broker, a->tell.epoch, k->epoch, a->tell.first};
-    n->items = kctl_items_copy(&n->mem, a->tell.items, a->tell.items_n);
-    n->items_n = a->tell.items_n;
-    kzk_tell(k, n);
+    struct kcluster_update *update = kcluster_update_new(KCLUSTER_TO_BROKER);
+    update->party = (struct kcluster_party){a->send.broker, a->send.epoch, k->epoch, a->send.first};
+    update->items = kctl_items_copy(&update->mem, a->send.items, a->send.items_n);
+    update->items_n = a->send.items_n;
+    kzk_publish(k, update);
 }
 
-static void tell_again(void *ctx)
+static void retry_sends(void *ctx)
 {
     struct kzk *k = ctx;
-    k->again_due = false;
-    kzk_control(k, &(struct kctl_event){.type = KCTL_AGAIN});
+    k->retry_due = false;
+    kzk_control(k, &(struct kctl_event){.type = KCTL_RETRY});
 }
 
-void kzk_on_obeyed(struct kzk *k, const struct kcluster_change *a)
+void kzk_on_broker_response(struct kzk *k, const struct kcluster_change *change)
 {
-    enum { AGAIN_MS = 100 }; // as Kafka's controller
-    if (a->party.controller_epoch != k->epoch) {
+    enum { RETRY_MS = 100 }; // Kafka: the backoff of RequestSendThread
+    if (change->party.controller_epoch != k->epoch) {
         return;
     }
     const struct kctl_event both[] = {
-        {.type = KCTL_OFFLINE, .offline = {a->party.id, a->party.epoch, a->targets, a->targets_n}},
-        {.type = KCTL_TOLD, .told = {a->party.id, a->party.epoch, !a->error}},
+        {.type = KCTL_OFFLINE,
+         .offline = {change->party.id, change->party.epoch, change->targets, change->targets_n}},
+        {.type = KCTL_SENT, .sent = {change->party.id, change->party.epoch, !change->error}},
     };
     kzk_control_all(k, both, 2);
-    if (a->error && !k->again_due) {
-        k->again_due = !reeve_after(k->zk, AGAIN_MS, tell_again, k);
+    if (change->error && !k->retry_due) {
+        k->retry_due = !reeve_after(k->zk, RETRY_MS, retry_sends, k);
     }
 }
 
-static void on_tell(struct kzk *k, const struct kctl_action *a)
+static void on_send(struct kzk *k, const struct kctl_action *a)
 {
-    const struct kcluster_broker *to = kzk_broker(k, a->tell.broker);
+    const struct kcluster_broker *to = kzk_broker(k, a->send.broker);
     if (to && !to->ours) {
-        send_orders(k, a);
+        publish_requests(k, a);
         return;
     }
-    struct kzk_told *t = mem_zalloc(sizeof(*t));
-    t->broker = a->tell.broker;
-    t->epoch = a->tell.epoch;
-    t->topics = arena_alloc(&t->mem, ((size_t)a->tell.items_n + 1) * sizeof(*t->topics));
-    for (int32_t i = 0; i < a->tell.items_n; i++) {
-        const struct kctl_item *item = &a->tell.items[i];
-        bool again = t->topics_n && slice_eq(t->topics[t->topics_n - 1], item->topic);
-        if (item->part == KCTL_DELETES && item->state.leader == KCTL_LEADER_DELETED && !again) {
+    struct kzk_send *t = mem_zalloc(sizeof(*t));
+    t->broker = a->send.broker;
+    t->epoch = a->send.epoch;
+    t->topics = arena_alloc(&t->mem, ((size_t)a->send.items_n + 1) * sizeof(*t->topics));
+    for (int32_t i = 0; i < a->send.items_n; i++) {
+        const struct kctl_item *item = &a->send.items[i];
+        bool repeated = t->topics_n && slice_eq(t->topics[t->topics_n - 1], item->topic);
+        if (item->part == KCTL_DELETES && item->state.leader == KCTL_LEADER_DELETED && !repeated) {
             t->topics[t->topics_n++] = arena_copy(&t->mem, item->topic);
         }
     }
-    LIST_INSERT_HEAD(&k->told, t, link);
+    LIST_INSERT_HEAD(&k->sends, t, link);
 }
 
-static bool has_obeyed(const struct kzk *k, struct kzk_told *t)
+static bool is_complete(const struct kzk *k, struct kzk_send *t)
 {
     while (t->topics_n && kzk_has_removed(k, t->epoch, t->topics[t->topics_n - 1])) {
         t->topics_n--;
@@ -111,11 +112,11 @@ static void step(struct kzk *k, const struct kctl_event *ev, struct kzk_batch **
         case KCTL_WRITE:
             kzk_batch_add(b, &a->write);
             break;
-        case KCTL_TELL:
-            on_tell(k, a);
+        case KCTL_SEND:
+            on_send(k, a);
             break;
-        case KCTL_ANSWER:
-            kzk_on_verdict(k, a);
+        case KCTL_RESPOND:
+            kzk_on_response(k, a);
             break;
         }
     }
@@ -135,14 +136,14 @@ void kzk_control_all(struct kzk *k, const struct kctl_event *all, int32_t n)
     for (int32_t i = 0; i < n; i++) {
         step(k, &all[i], &b);
     }
-    for (struct kzk_told *t = LIST_FIRST(&k->told), *next; t; t = next) {
+    for (struct kzk_send *t = LIST_FIRST(&k->sends), *next; t; t = next) {
         next = LIST_NEXT(t, link);
-        if (has_obeyed(k, t)) {
-            struct kctl_event told = {
-                .type = KCTL_TOLD, .told = {.broker = t->broker, .epoch = t->epoch, .good = true}};
-            free_told(t);
-            step(k, &told, &b);
-            next = LIST_FIRST(&k->told); // there may be new ones
+        if (is_complete(k, t)) {
+            struct kctl_event sent = {
+                .type = KCTL_SENT, .sent = {.broker = t->broker, .epoch = t->epoch, .good = true}};
+            free_send(t);
+            step(k, &sent, &b);
+            next = LIST_FIRST(&k->sends); // the step may have added entries
         }
     }
     kzk_batch_submit(b);
@@ -155,22 +156,22 @@ static bool has_self(const struct kzk *k)
     struct arena a = {0};
     struct reeve_stat stat;
     const char *path = kzk_path(k, &a, "/brokers/ids/%d", k->self.id);
-    bool there =
+    bool exists =
         kzk_node(k, KZK_BROKERS, path, NULL, NULL, &stat) && stat.ephemeral_owner == k->session;
     arena_fini(&a);
-    return there;
+    return exists;
 }
 
-void kzk_tell_brokers(struct kzk *k)
+void kzk_feed_brokers(struct kzk *k)
 {
     int32_t n = k->brokers_n;
-    struct kctl_broker_is *all = mem_alloc(((size_t)n + 1) * sizeof(*all));
+    struct kctl_registration *all = mem_alloc(((size_t)n + 1) * sizeof(*all));
     for (int32_t i = 0; i < n; i++) {
         const struct kcluster_broker *b = &k->brokers[i];
-        // Kafka's brokers do not say how they have stopped.
+        // Kafka's brokers do not report a clean stop, so each of their starts counts as a crash.
         int64_t born = b->born ? b->born : b->epoch;
-        all[i] =
-            (struct kctl_broker_is){b->id, b->epoch, b->crashed || !b->ours ? born : 0, b->reports};
+        all[i] = (struct kctl_registration){b->id, b->epoch, b->crashed || !b->ours ? born : 0,
+                                            b->reports};
     }
     kzk_control(k, &(struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = n});
     mem_free(all);
@@ -178,7 +179,7 @@ void kzk_tell_brokers(struct kzk *k)
 
 #define UNCLEAN "unclean.leader.election.enable"
 
-// What the settings say about unclean elections, or else `otherwise`.
+// Returns `otherwise` if the settings do not have unclean.leader.election.enable.
 static bool is_unclean(const struct kcluster_topic *of, bool otherwise)
 {
     for (int32_t i = 0; i < of->settings_n; i++) {
@@ -190,7 +191,7 @@ static bool is_unclean(const struct kcluster_topic *of, bool otherwise)
     return otherwise;
 }
 
-// As in Kafka, what is set for the controller's own broker comes before what is set for all.
+// As in Kafka, the setting of the controller's own broker overrides the default of the cluster.
 void kzk_read_defaults(struct kzk *k)
 {
     struct arena a = {0};
@@ -212,36 +213,37 @@ void kzk_read_defaults(struct kzk *k)
     arena_fini(&a);
 }
 
-// The controller needs one setting, and gets the value that is in force.
-void kzk_tell_topic(struct kzk *k, const struct kcluster_topic *is)
+// The controller needs only one setting, and gets its effective value.
+void kzk_feed_topic(struct kzk *k, const struct kcluster_topic *topic)
 {
     struct kcluster_setting unclean = {
-        SLICE_LIT(UNCLEAN), slice_str(is_unclean(is, k->unclean_default) ? "true" : "false")};
-    struct kcluster_topic topic = *is;
-    topic.settings = &unclean;
-    topic.settings_n = 1;
-    kzk_control(k, &(struct kctl_event){.type = KCTL_TOPIC, .topic = &topic});
+        SLICE_LIT(UNCLEAN), slice_str(is_unclean(topic, k->unclean_default) ? "true" : "false")};
+    struct kcluster_topic copy = *topic;
+    copy.settings = &unclean;
+    copy.settings_n = 1;
+    kzk_control(k, &(struct kctl_event){.type = KCTL_TOPIC, .topic = &copy});
 }
 
-static void tell_wish(struct kzk *k, enum kctl_event_type type, const char *path, int32_t *version)
+static void feed_admin_znode(struct kzk *k, enum kctl_event_type type, const char *path,
+                             int32_t *version)
 {
     struct reeve_stat stat;
     struct arena a = {0};
     struct slice data;
     struct kctl_event ev = {.type = type};
-    ev.wished = kzk_node(k, KZK_ADMIN, kzk_path(k, &a, "%s", path), &a, &data, &stat);
-    if (ev.wished) {
+    ev.has_znode = kzk_node(k, KZK_ADMIN, kzk_path(k, &a, "%s", path), &a, &data, &stat);
+    if (ev.has_znode) {
         *version = stat.version;
-        ev.targets = kznode_get_wishes(data, &a, &ev.targets_n);
+        ev.targets = kznode_get_targets(data, &a, &ev.targets_n);
     }
     kzk_control(k, &ev);
     arena_fini(&a);
 }
 
-void kzk_tell_wishes(struct kzk *k)
+void kzk_feed_admin_znodes(struct kzk *k)
 {
-    tell_wish(k, KCTL_REASSIGN, "/admin/reassign_partitions", &k->reassign_version);
-    tell_wish(k, KCTL_PREFER, "/admin/preferred_replica_election", &k->prefer_version);
+    feed_admin_znode(k, KCTL_REASSIGN, "/admin/reassign_partitions", &k->reassign_version);
+    feed_admin_znode(k, KCTL_PREFER, "/admin/preferred_replica_election", &k->prefer_version);
 }
 
 static void balance(void *ctx)
@@ -255,16 +257,16 @@ static void balance(void *ctx)
 
 void kzk_begin_term(struct kzk *k)
 {
-    if (!k->leading || k->controller || !has_self(k)) {
+    if (!k->elected || k->controller || !has_self(k)) {
         return;
     }
     k->terms++;
     k->controller = kctl_new(k->unclean, k->env->seed);
     k->loaded = false;
-    k->brokers_dirty = k->wishes_dirty = k->notes_dirty = true;
+    k->brokers_dirty = k->admin_dirty = k->notifications_dirty = true;
     kzk_read_defaults(k);
     kzk_mark_all(k);
-    reeve_cancel(k->zk, balance, k); // of an earlier term
+    reeve_cancel(k->zk, balance, k); // the timer of an earlier term
     if (k->balance_ms) {
         reeve_after(k->zk, k->balance_ms, balance, k);
     }

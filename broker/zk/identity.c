@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Whether the coordination service and the log directories still belong together.
+// Checks that the coordination service and the log directories still belong together.
 //
 // Servers that have lost their data show a cluster without topics. So each session first compares
-// the cluster's id. Until it matches, the core hears nothing and goes on with what it knows.
+// the cluster id. Until the id matches, the broker gets no metadata and keeps what it has.
 //
 // The generation of a broker's directories is stored here as well: see broker/log/incomplete.h.
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
 
-enum { COMPLAINT_MS = 60000 };
+enum { LOG_INTERVAL_MS = 60000 };
 
 // ---- the cluster's id
 
@@ -32,19 +32,19 @@ static void on_verified(struct kzk *k)
     }
     k->is_verified = true;
     k->is_foreign = false;
-    const char *paths = (const char *)k->untold_entities.p;
-    for (size_t at = 0; at < k->untold_entities.n; at += strlen(paths + at) + 1) {
-        kzk_tell_entity(k, paths + at);
+    const char *paths = (const char *)k->deferred_entities.p;
+    for (size_t at = 0; at < k->deferred_entities.n; at += strlen(paths + at) + 1) {
+        kzk_publish_entity(k, paths + at);
     }
-    buf_fini(&k->untold_entities);
-    kzk_look_soon(k);
+    buf_fini(&k->deferred_entities);
+    kzk_reconcile_soon(k);
 }
 
 static void on_foreign(struct kzk *k, struct slice found)
 {
     int64_t now_ms = reeve_now_ms(k->zk);
-    if (!k->is_foreign || now_ms - k->complained_ms >= COMPLAINT_MS) {
-        k->complained_ms = now_ms;
+    if (!k->is_foreign || now_ms - k->foreign_logged_ms >= LOG_INTERVAL_MS) {
+        k->foreign_logged_ms = now_ms;
         kzk_log_foreign(k, k->cluster_id, found);
     }
     k->is_foreign = true;
@@ -64,7 +64,7 @@ static void on_cluster_id(void *ctx, const struct reeve_result *r)
         if (!r->error || r->error == REEVE_NO_NODE) {
             on_foreign(k, found);
         }
-        kzk_later(k, kzk_verify);
+        kzk_retry_later(k, kzk_verify);
     }
     arena_fini(&a);
 }
@@ -94,7 +94,7 @@ enum err kzk_read_generation(struct kzk *k, int32_t broker, int64_t *generation)
     return result;
 }
 
-// A write that is lost leaves a lower number, which makes no directory look old.
+// A lost write leaves a lower number, which is safe: no directory is mistaken for an old one.
 void kzk_store_generation(struct kzk *k, int64_t generation)
 {
     struct arena a = {0};

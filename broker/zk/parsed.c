@@ -37,9 +37,9 @@ static void *block_of(const struct kcluster_partition *p)
 void kparsed_init(struct kparsed *p, const struct kcluster_topic *from)
 {
     must(!p->partitions);
-    p->is = *from;
+    p->topic = *from;
     p->partitions = mem_zalloc(((size_t)from->partitions_n + 1) * sizeof(*p->partitions));
-    p->is.partitions = p->partitions;
+    p->topic.partitions = p->partitions;
     for (int32_t i = 0; i < from->partitions_n; i++) {
         kparsed_put(p, i, &from->partitions[i]);
     }
@@ -47,7 +47,7 @@ void kparsed_init(struct kparsed *p, const struct kcluster_topic *from)
 
 void kparsed_fini(struct kparsed *p)
 {
-    for (int32_t i = 0; i < p->is.partitions_n; i++) {
+    for (int32_t i = 0; i < p->topic.partitions_n; i++) {
         mem_free(block_of(&p->partitions[i]));
     }
     mem_free(p->partitions);
@@ -57,7 +57,7 @@ void kparsed_fini(struct kparsed *p)
 void kparsed_put(struct kparsed *p, int32_t i, const struct kcluster_partition *from)
 {
     must(i >= 0);
-    must(i < p->is.partitions_n);
+    must(i < p->topic.partitions_n);
     void *old = block_of(&p->partitions[i]);
     p->partitions[i] = copy_into(mem_alloc(block_size(from)), *from);
     mem_free(old);
@@ -66,8 +66,8 @@ void kparsed_put(struct kparsed *p, int32_t i, const struct kcluster_partition *
 struct kcluster_partition *kparsed_copy(const struct kparsed *p, struct arena *a)
 {
     struct kcluster_partition *all =
-        arena_alloc(a, ((size_t)p->is.partitions_n + 1) * sizeof(*all));
-    for (int32_t i = 0; i < p->is.partitions_n; i++) {
+        arena_alloc(a, ((size_t)p->topic.partitions_n + 1) * sizeof(*all));
+    for (int32_t i = 0; i < p->topic.partitions_n; i++) {
         all[i] = copy_into(arena_alloc(a, block_size(&p->partitions[i])), p->partitions[i]);
     }
     return all;

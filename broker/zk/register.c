@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The session: each new one registers this broker and takes part in the election of the controller.
+// Each new session registers this broker and takes part in the election of the controller.
 //
-//   CONNECTED, the cluster's id is right, the caches are filled -> register -> elect -> lead or not
+//   CONNECTED -> the cluster id matches and the caches are filled -> register -> elect
 //
-// After kill -9 the nodes of the former run live on until its session ends. The port that they name
-// is ours now, so their owner is dead, and they are replaced instead of waited for. If the
-// owner registers again, it runs on another machine with the same settings, and this one stops.
+// After kill -9, the znodes of the former run exist until its session expires. If they name the
+// endpoints of this process, their owner must be dead, so the broker replaces them without waiting.
+// If the owner does register again, it runs elsewhere with the same settings, and this broker
+// stops.
 #include <stdlib.h>
 #include <time.h>
 
@@ -14,7 +15,7 @@
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
 
-static int64_t wall_ms(void) // only written down for others to read
+static int64_t wall_ms(void) // only for the timestamps in znodes; no decision depends on it
 {
     struct timespec t;
     clock_gettime(CLOCK_REALTIME, &t);
@@ -23,18 +24,18 @@ static int64_t wall_ms(void) // only written down for others to read
 
 static void read_controller(struct kzk *k);
 
-// A step that fails ends its attempt. The next look begins another one.
-static void look_again(void *ctx)
+// A failed step ends its attempt. This function begins the next attempt.
+static void retry(void *ctx)
 {
     struct kzk *k = ctx;
-    kzk_look_soon(k);
+    kzk_reconcile_soon(k);
     kzk_elect(k);
 }
 
 static void give_up(struct kzk *k, bool *attempt)
 {
     *attempt = false;
-    kzk_later(k, look_again);
+    kzk_retry_later(k, retry);
 }
 
 // ---- registration
@@ -55,7 +56,7 @@ static void enter(struct kzk *k, int64_t epoch)
     if (k->generation) {
         kzk_store_generation(k, k->generation);
     }
-    look_again(k);
+    retry(k);
 }
 
 static void do_register(struct kzk *k)
@@ -65,12 +66,12 @@ static void do_register(struct kzk *k)
     k->self.born = k->born;
     kznode_put_broker(&json, &k->self, wall_ms());
     const char *path = kzk_path(k, &a, "/brokers/ids/%d", k->self.id);
-    // Kafka creates the node without data and then sets it: its czxid is the broker's epoch.
+    // Kafka creates the znode without data and then sets it. Its czxid is the broker's epoch.
     struct reeve_request parts[] = {
         kzk_create(k, path, NULL, 0, REEVE_EPHEMERAL),
         reeve_request_set(path, json.p, json.n, 0),
-        // It may have lost records, so no write that was decided before this start may take effect
-        // (batch.c, and alter_isr() in asks.c).
+        // A new process may have lost records, so no write that was decided before its start may
+        // take effect. See writes.c, and alter_isr() in changes.c.
         reeve_request_set(kzk_path(k, &a, "/brokers/ids"), NULL, 0, REEVE_ANY_VERSION),
     };
     struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
@@ -101,8 +102,8 @@ static bool same_endpoints(const struct kcluster_broker *a, const struct kcluste
     return same;
 }
 
-// Somebody is registered under our number.
-static void on_other(void *ctx, const struct reeve_result *r)
+// Handles an existing registration with this broker's id.
+static void on_existing(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
     if (r->error == REEVE_NO_NODE) {
@@ -117,7 +118,7 @@ static void on_other(void *ctx, const struct reeve_result *r)
     struct kcluster_broker other = {0};
     bool read = kznode_get_broker(slice_of(r->data, r->data_len), &a, &other);
     if (r->stat.ephemeral_owner == k->session) {
-        enter(k, r->stat.czxid); // the answer to our own request had been lost
+        enter(k, r->stat.czxid); // this session has registered, but the response was lost
     } else if (read && other.born && other.born < k->born) {
         kzk_fail(k,
                  "a broker that was started earlier has the same broker.id=%d and the same "
@@ -125,7 +126,7 @@ static void on_other(void *ctx, const struct reeve_result *r)
                  k->self.id);
     } else if (k->own || (read && same_endpoints(&other, &k->self))) {
         reeve_delete_async(k->zk, r->path, r->stat.version, on_removed, k);
-    } else if (reeve_now_ms(k->zk) > k->alone_by_ms) {
+    } else if (reeve_now_ms(k->zk) > k->wait_until_ms) {
         kzk_fail(k, "broker.id=%d belongs to another broker that runs: %.*s:%d", k->self.id,
                  SLICE_ARG(read ? other.endpoints[0].host : SLICE_LIT("?")),
                  read ? other.endpoints[0].port : 0);
@@ -147,7 +148,8 @@ static void on_registered(void *ctx, const struct reeve_result *r)
     struct kzk *k = ctx;
     struct arena a = {0};
     if (r->error == REEVE_NODE_EXISTS) {
-        reeve_get_async(k->zk, kzk_path(k, &a, "/brokers/ids/%d", k->self.id), NULL, on_other, k);
+        reeve_get_async(k->zk, kzk_path(k, &a, "/brokers/ids/%d", k->self.id), NULL, on_existing,
+                        k);
     } else if (r->error == REEVE_NO_AUTH || r->error == REEVE_INVALID_ACL) {
         kzk_fail(k,
                  "cannot register in the coordination service: %s; it needs the same login or "
@@ -164,7 +166,7 @@ static void on_registered(void *ctx, const struct reeve_result *r)
     arena_fini(&a);
 }
 
-// Whether a partition has this broker and others in sync, and none of the others is registered.
+// Whether the ISR has this broker and others, and none of the others is registered.
 static bool lacks_others(const struct kzk *k, const struct kcluster_partition *p)
 {
     bool lacks = p->isr_n > 1 && kcluster_ids_have(p->isr, p->isr_n, k->self.id);
@@ -196,9 +198,9 @@ static bool would_lead_alone(const struct kzk *k)
     return would;
 }
 
-int64_t kzk_patience_ms(const struct kzk *k)
+int64_t kzk_recovery_wait_ms(const struct kzk *k)
 {
-    return k->self.crashed ? k->alone_by_ms - reeve_now_ms(k->zk) : 0;
+    return k->self.crashed ? k->wait_until_ms - reeve_now_ms(k->zk) : 0;
 }
 
 static bool all_compare_logs(const struct kzk *k)
@@ -210,12 +212,12 @@ static bool all_compare_logs(const struct kzk *k)
     return all;
 }
 
-// A broker that may have lost records waits for the other in-sync replicas for as long as a session
-// lasts. A controller that compares logs sees to that. Any other one would elect the first replica
-// that registers, so the broker delays its registration.
-static bool yields(struct kzk *k)
+// A broker that may have lost records waits one session timeout for the other members of the ISR. A
+// controller that compares logs does the waiting itself. Any other controller would elect the first
+// replica that registers, so the broker delays its registration.
+static bool delays_registration(struct kzk *k)
 {
-    int64_t left_ms = kzk_patience_ms(k);
+    int64_t left_ms = kzk_recovery_wait_ms(k);
     if (k->born || left_ms <= 0 || !would_lead_alone(k)) {
         return false;
     }
@@ -229,13 +231,14 @@ static bool yields(struct kzk *k)
     if (all_compare_logs(k)) {
         return false;
     }
-    kzk_later(k, look_again);
+    kzk_retry_later(k, retry);
     return true;
 }
 
 void kzk_register(struct kzk *k)
 {
-    if (k->connected && !k->registered && !k->registering && !k->resigned && !yields(k)) {
+    if (k->connected && !k->registered && !k->registering && !k->resigned &&
+        !delays_registration(k)) {
         k->registering = true;
         do_register(k);
     }
@@ -249,7 +252,8 @@ static void delete_if_own(void *ctx, const struct reeve_result *r)
     }
 }
 
-// Without its registration the controller takes this broker as dead, and moves what it leads.
+// Once the registration is deleted, the controller treats this broker as dead and elects other
+// leaders.
 void kzk_resign(struct kzk *k)
 {
     struct arena a = {0};
@@ -279,14 +283,14 @@ static void on_elected(void *ctx, const struct reeve_result *r)
         kzk_resign(k);
         return;
     }
-    k->leading = true;
+    k->elected = true;
     k->epoch++;
     k->epoch_version = r->parts[1].stat.version;
     log_info(&k->log, "controller of the cluster, epoch %d", k->epoch);
-    kzk_look_soon(k);
+    kzk_reconcile_soon(k);
 }
 
-// A step that an election needs first is done, perhaps by somebody else.
+// Continues the election after a preparatory write, which another broker may have made first.
 static void on_prepared(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
@@ -297,7 +301,7 @@ static void on_prepared(void *ctx, const struct reeve_result *r)
     }
 }
 
-// The epoch as text, and 0 before the first election.
+// /controller_epoch holds the epoch as text, and 0 before the first election.
 static void on_epoch(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
@@ -346,12 +350,12 @@ static void on_controller(void *ctx, const struct reeve_result *r)
         return;
     }
     kznode_get_controller(slice_of(r->data, r->data_len), &id);
-    // Ours, from this session or a former run of this broker: it is made anew.
+    // The znode is from this session or a former run of this broker, so it is created again.
     if (id == k->self.id) {
         reeve_delete_async(k->zk, r->path, r->stat.version, on_prepared, k);
         return;
     }
-    k->electing = false; // the cache of /controller tells when it is gone
+    k->electing = false; // the cache reports when /controller is deleted
 }
 
 static void read_controller(struct kzk *k)
@@ -364,7 +368,7 @@ static void read_controller(struct kzk *k)
 
 void kzk_elect(struct kzk *k)
 {
-    if (k->connected && k->registered && !k->left && !k->leading && !k->electing) {
+    if (k->connected && k->registered && !k->left && !k->elected && !k->electing) {
         read_controller(k);
     }
 }
@@ -375,30 +379,30 @@ void kzk_on_session(void *ctx, const struct reeve_session *s)
 {
     struct kzk *k = ctx;
     k->connected = s->state == REEVE_STATE_CONNECTED;
-    struct kcluster_update *n = kcluster_update_new(KCLUSTER_SESSION);
-    n->number = k->connected                   ? KCLUSTER_CONNECTED
-                : s->state == REEVE_STATE_LOST ? KCLUSTER_EXPIRED
-                                               : KCLUSTER_DISCONNECTED;
-    kzk_tell(k, n);
+    struct kcluster_update *update = kcluster_update_new(KCLUSTER_SESSION);
+    update->number = k->connected                   ? KCLUSTER_CONNECTED
+                     : s->state == REEVE_STATE_LOST ? KCLUSTER_EXPIRED
+                                                    : KCLUSTER_DISCONNECTED;
+    kzk_publish(k, update);
     if (s->state == REEVE_STATE_SUSPENDED) {
         log_warn(&k->log,
                  "no connection to the coordination service (%s); clients are served, "
                  "topics cannot be made or changed",
                  s->why);
     }
-    // Told at the start as well, whether this session is new or not.
+    // The listener is also called at the start, so only the id shows whether the session is new.
     if (k->connected && s->id != k->session) {
         k->session = s->id;
         k->registered = k->waiting = false;
         kzk_end_term(k);
         kzk_verify(k);
-        k->alone_by_ms = reeve_now_ms(k->zk) + k->session_ms + 2000;
+        k->wait_until_ms = reeve_now_ms(k->zk) + k->session_ms + 2000;
     } else if (k->connected) {
         log_info(&k->log, "connected to the coordination service again");
     }
     if (k->connected && k->resigned) {
         kzk_resign(k);
     } else if (k->connected) {
-        look_again(k);
+        retry(k);
     }
 }

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A controller of ours sends no requests to brokers of ours. What Kafka's brokers say in their
-// answers, ours say in ephemeral nodes below KZK_REPORTS. E is the epoch of the broker:
+// A reeve-broker gets no requests from a controller that is a reeve-broker. So it writes what
+// Kafka's responses contain to ephemeral znodes below KZK_REPORTS. E is the broker's epoch:
 //
-//   E-removed-C-T  it has deleted its logs of the topic T, whose znode has the czxid C
-//   E-offline      the replicas that it cannot use
+//   E-removed-C-T  the broker has deleted its logs of the topic T, whose znode has the czxid C
+//   E-offline      its offline replicas
 //   E-conditions-N flawed replicas, and where logs without a leader end (conditions.c)
 //
-// The broker compares these nodes with what they should be, so a lost write needs no memory.
+// The broker compares these znodes with the desired reports, so it need not remember a lost write.
 #include "base/mem.h"
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
@@ -30,7 +30,7 @@ void kzk_report_soon(void *ctx)
 {
     struct kzk *k = ctx;
     k->reports_due = true;
-    kzk_look_soon(k);
+    kzk_reconcile_soon(k);
 }
 
 void kzk_on_removed(struct kzk *k, struct slice topic)
@@ -52,21 +52,21 @@ void kzk_forget_removed(struct kzk *k, struct kzk_topic *t)
     }
 }
 
-void kzk_on_offline(struct kzk *k, const struct kcluster_change *a)
+void kzk_on_offline(struct kzk *k, const struct kcluster_change *change)
 {
-    if (a->targets_n || k->offline.n) {
-        kzk_note_offline(k);
+    if (change->targets_n || k->offline.n) {
+        kzk_notify_offline(k);
     }
     buf_clear(&k->offline);
-    if (a->targets_n) {
-        kznode_put_wishes(&k->offline, a->targets, a->targets_n);
+    if (change->targets_n) {
+        kznode_put_targets(&k->offline, change->targets, change->targets_n);
     }
     if (k->offline.n > KZK_NODE_MAX) {
         buf_clear(&k->offline);
         kzk_fail(k,
                  "%d replicas are offline, more than the controller can be told; stopping, so that "
                  "other brokers lead them",
-                 a->targets_n);
+                 change->targets_n);
     }
     kzk_report_soon(k);
 }
@@ -76,9 +76,9 @@ static void on_written(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
     k->reporting--;
-    kzk_look_soon(k);
+    kzk_reconcile_soon(k);
     if (r->error) {
-        kzk_later(k, kzk_report_soon);
+        kzk_retry_later(k, kzk_report_soon);
     }
 }
 
@@ -122,11 +122,11 @@ static void on_paused(void *ctx)
 {
     struct kzk *k = ctx;
     k->reporting--;
-    kzk_look_soon(k);
+    kzk_reconcile_soon(k);
 }
 
-// A comparison looks at all reports. While thousands of topics are being deleted, a pause lets many
-// changes share the next one.
+// A comparison reads all reports. While thousands of topics are being deleted, a pause lets many
+// changes share the next comparison.
 static void pause_after(struct kzk *k, size_t reports)
 {
     enum { MANY = 100, REPORTS_PER_MS = 20 };
@@ -174,7 +174,7 @@ bool kzk_has_removed(const struct kzk *k, int64_t broker_epoch, struct slice top
     return has;
 }
 
-void kzk_tell_offline(struct kzk *k)
+void kzk_feed_offline(struct kzk *k)
 {
     struct arena a = {0};
     for (int32_t i = 0; i < k->brokers_n; i++) {
@@ -183,7 +183,7 @@ void kzk_tell_offline(struct kzk *k)
                                 .offline = {.broker = b->id, .epoch = b->epoch, .all = true}};
         struct slice data;
         if (kzk_node(k, KZK_ADMIN, offline_path(k, &a, b->epoch), &a, &data, NULL)) {
-            ev.offline.replicas = kznode_get_wishes(data, &a, &ev.offline.replicas_n);
+            ev.offline.replicas = kznode_get_targets(data, &a, &ev.offline.replicas_n);
         }
         if (b->ours) {
             kzk_control(k, &ev);

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+//
+// The start and the end of struct kzk, and the helpers that all its files use.
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -8,9 +10,9 @@
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
 
-// What every Kafka makes at its start, and tools expect; and the folders of reports.c and
-// identity.c.
-static const char *const standing[] = {
+// The znodes that Kafka creates at its start and that tools expect, and the parents of those of
+// reports.c and identity.c.
+static const char *const base_paths[] = {
     "/consumers",
     "/brokers/ids",
     "/brokers/topics",
@@ -59,31 +61,32 @@ struct reeve_request kzk_create(const struct kzk *k, const char *path, const voi
     return q;
 }
 
-void kzk_later(struct kzk *k, reeve_task_fn *fn)
+void kzk_retry_later(struct kzk *k, reeve_task_fn *fn)
 {
     reeve_cancel(k->zk, fn, k);
-    reeve_after(k->zk, KZK_AGAIN_MS, fn, k);
+    reeve_after(k->zk, KZK_RETRY_MS, fn, k);
 }
 
-// ---- to the core
+// ---- updates for the broker
 
-void kzk_tell(struct kzk *k, struct kcluster_update *n)
+void kzk_publish(struct kzk *k, struct kcluster_update *update)
 {
-    if (k->left) { // the core listens no more
-        kcluster_update_free(&n);
+    if (k->left) { // the broker may already be freed
+        kcluster_update_free(&update);
         return;
     }
-    k->env->ops->post(k->env, &n->job);
+    k->env->ops->post(k->env, &update->job);
 }
 
-void kzk_answer(struct kzk *k, uint64_t ask, int16_t error, const char *text, int64_t number)
+void kzk_post_result(struct kzk *k, uint64_t change, int16_t error, const char *text,
+                     int64_t number)
 {
-    struct kcluster_update *n = kcluster_update_new(KCLUSTER_RESULT);
-    n->change = ask;
-    n->error = error;
-    n->text = text ? arena_copy(&n->mem, slice_str(text)) : SLICE_NULL;
-    n->number = number;
-    kzk_tell(k, n);
+    struct kcluster_update *update = kcluster_update_new(KCLUSTER_RESULT);
+    update->change = change;
+    update->error = error;
+    update->text = text ? arena_copy(&update->mem, slice_str(text)) : SLICE_NULL;
+    update->number = number;
+    kzk_publish(k, update);
 }
 
 void kzk_fail(struct kzk *k, const char *fmt, ...)
@@ -93,9 +96,9 @@ void kzk_fail(struct kzk *k, const char *fmt, ...)
     va_start(ap, fmt);
     vsnprintf(text, sizeof(text), fmt, ap);
     va_end(ap);
-    struct kcluster_update *n = kcluster_update_new(KCLUSTER_FAILED);
-    n->text = arena_copy(&n->mem, slice_str(text));
-    kzk_tell(k, n);
+    struct kcluster_update *update = kcluster_update_new(KCLUSTER_FAILED);
+    update->text = arena_copy(&update->mem, slice_str(text));
+    kzk_publish(k, update);
 }
 
 // ---- start, on the caller's thread
@@ -118,7 +121,7 @@ static enum err make_node(struct kzk *k, const char *path)
 {
     struct arena a = {0};
     enum err e = ERR_OK;
-    // Each part of the path, from the top.
+    // The loop creates each ancestor, from the top, and then the znode.
     for (const char *end = path; *end && e == ERR_OK;) {
         end = strchr(end + 1, '/') ? strchr(end + 1, '/') : end + strlen(end);
         struct reeve_result r;
@@ -135,14 +138,14 @@ static enum err make_node(struct kzk *k, const char *path)
     return e;
 }
 
-static enum err make_standing(struct kzk *k)
+static enum err make_base_paths(struct kzk *k)
 {
     struct arena a = {0};
     enum err e = ERR_OK;
-    for (size_t i = 0; i < sizeof(standing) / sizeof(*standing) && e == ERR_OK; i++) {
+    for (size_t i = 0; i < sizeof(base_paths) / sizeof(*base_paths) && e == ERR_OK; i++) {
         struct reeve_result r;
-        const char *path = kzk_path(k, &a, "%s", standing[i]);
-        // After the first start all are there, and one question each is enough.
+        const char *path = kzk_path(k, &a, "%s", base_paths[i]);
+        // After the first start all these znodes exist, so one read of each is enough.
         if (reeve_exists(k->zk, path, NULL, &r)) {
             e = r.error == REEVE_NO_NODE ? make_node(k, path) : kzk_log_failure(k, &r);
         }
@@ -153,14 +156,14 @@ static enum err make_standing(struct kzk *k)
 }
 
 // The text of an id must not begin with '-', or tools would take it as an option.
-void kzk_draw_id(struct kzk *k, uint8_t id[16])
+void kzk_random_id(struct kzk *k, uint8_t id[16])
 {
     uint64_t random[2] = {reeve_random(k->zk), reeve_random(k->zk)};
     memcpy(id, random, sizeof(random));
     id[0] &= 0x7f;
 }
 
-// A broker that has been in a cluster makes no new id.
+// A broker that already belongs to a cluster never creates a cluster id.
 static enum err read_cluster_id(struct kzk *k, const char *expected)
 {
     struct arena a = {0};
@@ -172,11 +175,11 @@ static enum err read_cluster_id(struct kzk *k, const char *expected)
         reeve_result_fini(&r);
         uint8_t id[16];
         char id_text[KID_TEXT + 1];
-        kzk_draw_id(k, id);
+        kzk_random_id(k, id);
         kid_fmt(id, id_text);
         kznode_put_cluster_id(&json, id_text);
         e = make_node(k, kzk_path(k, &a, "/cluster"));
-        // Another broker may be faster; what it wrote counts.
+        // If another broker is faster, its id is used.
         struct reeve_request q = kzk_create(k, path, json.p, json.n, REEVE_PERSISTENT);
         reeve_call(k->zk, &q, NULL);
         reeve_get(k->zk, path, NULL, &r);
@@ -212,7 +215,7 @@ static enum err start_client(struct kzk *k, const struct kzk_options *how)
     memcpy(k->root, slash ? slash : "", root_n);
     char *servers = mem_zalloc(n + 1);
     memcpy(servers, connect, n);
-    // The root may not exist yet, so it is no chroot of the client.
+    // The root may not exist yet, so the client does not use it as a chroot.
     struct reeve_options o = {.servers = servers,
                               .session_timeout_ms = k->session_ms,
                               .request_timeout_ms = 0,
@@ -257,14 +260,14 @@ enum err kzk_new(const struct kzk_options *o, struct kzk **to)
     };
     TAILQ_INIT(&k->dirty);
     TAILQ_INIT(&k->batches);
-    LIST_INIT(&k->told);
+    LIST_INIT(&k->sends);
     LIST_INIT(&k->removed);
-    k->leader = -1;
+    k->controller_id = -1;
     knames_init(&k->topics, o->env->seed);
     knames_init(&k->entity_changes, o->env->seed);
     enum err e = start_client(k, o);
     if (e == ERR_OK) {
-        e = make_standing(k);
+        e = make_base_paths(k);
     }
     if (e == ERR_OK) {
         e = read_cluster_id(k, o->cluster_id);
@@ -311,21 +314,22 @@ static void copy_self(struct kzk *k, const struct kcluster_broker *self)
     k->self.endpoints = e;
 }
 
-static void start_view(void *ctx)
+static void start_watch(void *ctx)
 {
     struct kzk *k = ctx;
-    if (kzk_view_start(k)) {
+    if (kzk_watch_start(k)) {
         kzk_fail(k, "cannot follow the cluster: out of memory");
     }
 }
 
-enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool again, int64_t generation)
+enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool crashed,
+                  int64_t generation)
 {
     copy_self(k, self);
     k->generation = generation;
-    k->self.crashed = again;
+    k->self.crashed = crashed;
     k->self.reports = true;
-    bool good = !reeve_post(k->zk, start_view, k) && !reeve_listen(k->zk, kzk_on_session, k);
+    bool good = !reeve_post(k->zk, start_watch, k) && !reeve_listen(k->zk, kzk_on_session, k);
     return good ? ERR_OK : ERR_IO;
 }
 
@@ -348,7 +352,7 @@ void kzk_free(struct kzk **kp)
     buf_fini(&k->isr_changes);
     buf_fini(&k->offline);
     buf_fini(&k->conditions);
-    buf_fini(&k->untold_entities);
+    buf_fini(&k->deferred_entities);
     arena_fini(&k->brokers_mem);
     arena_fini(&k->mem);
     mem_free(k->root);

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The cluster as the caches have it, and what the core is told of it.
+// Keeps caches of the znodes, and marks what each change of a znode makes dirty.
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
 
-// Reads in flight. The death of a broker changes the state of each partition that it had.
+// The limit of reads in flight. The death of a broker changes the state of each of its partitions.
 enum { READS_MAX = 1000 };
 
 static const char *const cached[KZK_CACHES] = {
@@ -17,33 +17,33 @@ static const char *const cached[KZK_CACHES] = {
     [KZK_CONTROLLER] = "/controller",
     [KZK_ACLS] = "/kafka-acl",
     [KZK_PREFIXED_ACLS] = "/kafka-acl-extended",
-    [KZK_ISR_NOTES] = "/isr_change_notification",
-    [KZK_DIR_NOTES] = "/log_dir_event_notification",
+    [KZK_ISR_CHANGES] = "/isr_change_notification",
+    [KZK_DIR_EVENTS] = "/log_dir_event_notification",
 };
 
 bool kzk_node(const struct kzk *k, enum kzk_cache cache, const char *path, struct arena *a,
               struct slice *data, struct reeve_stat *stat)
 {
     struct reeve_result r;
-    bool there = reeve_cache_get(k->caches[cache], path, &r) == REEVE_OK;
+    bool exists = reeve_cache_get(k->caches[cache], path, &r) == REEVE_OK;
     if (data) {
-        *data = there ? arena_copy(a, slice_of(r.data, r.data_len)) : SLICE_NULL;
+        *data = exists ? arena_copy(a, slice_of(r.data, r.data_len)) : SLICE_NULL;
     }
     if (stat) {
         *stat = r.stat;
     }
     reeve_result_fini(&r);
-    return there;
+    return exists;
 }
 
 // ---- what is dirty
 
-static void look(void *ctx);
+static void reconcile(void *ctx);
 
-void kzk_look_soon(struct kzk *k)
+void kzk_reconcile_soon(struct kzk *k)
 {
-    if (!k->look_due && !k->left) {
-        k->look_due = !reeve_post(k->zk, look, k);
+    if (!k->reconcile_due && !k->left) {
+        k->reconcile_due = !reeve_post(k->zk, reconcile, k);
     }
 }
 
@@ -61,7 +61,7 @@ struct kzk_topic *kzk_mark_topic(struct kzk *k, struct slice name)
         t->dirty = true;
         TAILQ_INSERT_TAIL(&k->dirty, t, link);
     }
-    kzk_look_soon(k);
+    kzk_reconcile_soon(k);
     return t;
 }
 
@@ -72,12 +72,12 @@ void kzk_free_topic(struct kzk_topic *t)
     mem_free(t);
 }
 
-// The topics that the core has not heard of may have waited for a controller.
-static void mark_untold(struct kzk *k)
+// An unpublished topic may have been waiting for a controller.
+static void mark_unpublished(struct kzk *k)
 {
     size_t i = 0;
     for (struct kname *x; (x = knames_next(&k->topics, &i));) {
-        if (!((struct kzk_topic *)x)->told) {
+        if (!((struct kzk_topic *)x)->published) {
             kzk_mark_topic(k, x->name);
         }
     }
@@ -89,18 +89,18 @@ void kzk_mark_all(struct kzk *k)
     for (struct kname *x; (x = knames_next(&k->topics, &i));) {
         kzk_mark_topic(k, x->name);
     }
-    kzk_look_soon(k);
+    kzk_reconcile_soon(k);
 }
 
-// The name behind `prefix` in a path below the root, up to the next slash. Empty: another path.
-static struct slice name_behind(const char *path, const char *prefix)
+// Returns the component of the path that follows `prefix`, or an empty slice if the prefix differs.
+static struct slice name_after(const char *path, const char *prefix)
 {
     size_t n = strlen(prefix);
     return strncmp(path, prefix, n) == 0 ? slice_of(path + n, strcspn(path + n, "/"))
                                          : SLICE_LIT("");
 }
 
-// Our own node was deleted although its session lives: somebody did it by hand.
+// An ephemeral znode of the live session was deleted, which only an operator does.
 static void on_own_deleted(struct kzk *k, const char *path)
 {
     if (strcmp(path, cached[KZK_CONTROLLER]) == 0) {
@@ -114,9 +114,9 @@ static void on_own_deleted(struct kzk *k, const char *path)
     }
 }
 
-// node: NULL: the partition has no state.
-static void take_state(const struct kzk *k, struct kzk_topic *t, int32_t i,
-                       const struct reeve_cache_node *node)
+// `node` is NULL if the partition has no state.
+static void parse_state(const struct kzk *k, struct kzk_topic *t, int32_t i,
+                        const struct reeve_cache_node *node)
 {
     struct arena a = {0};
     struct kcluster_partition p = t->parsed.partitions[i];
@@ -135,59 +135,59 @@ static void take_state(const struct kzk *k, struct kzk_topic *t, int32_t i,
     arena_fini(&a);
 }
 
-// below: the rest of the path behind /brokers/topics/T.
+// `below` is the rest of the path after /brokers/topics/T.
 static void on_topic_node(const struct kzk *k, struct kzk_topic *t, const char *below,
                           const struct reeve_cache_node *node)
 {
     int32_t i = kznode_state_index(below);
     if (!*below) {
         kparsed_fini(&t->parsed);
-    } else if (i >= 0 && i < t->parsed.is.partitions_n) {
-        take_state(k, t, i, node);
+    } else if (i >= 0 && i < t->parsed.topic.partitions_n) {
+        parse_state(k, t, i, node);
     }
 }
 
 static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
 {
     const char *path = ev->path + strlen(k->root);
-    struct slice topic = name_behind(path, "/brokers/topics/");
+    struct slice topic = name_after(path, "/brokers/topics/");
     if (topic.n) {
         struct kzk_topic *t = kzk_mark_topic(k, topic);
         t->changed = true;
         on_topic_node(k, t, (const char *)topic.p + topic.n, ev->node);
         return;
     }
-    topic = name_behind(path, "/config/topics/");
-    topic = topic.n ? topic : name_behind(path, "/admin/delete_topics/");
+    topic = name_after(path, "/config/topics/");
+    topic = topic.n ? topic : name_after(path, "/admin/delete_topics/");
     if (topic.n) {
         kzk_mark_topic(k, topic)->changed = true;
     }
     if (k->is_verified) {
-        kzk_tell_entity(k, path);
+        kzk_publish_entity(k, path);
     } else {
-        buf_put(&k->untold_entities, path, strlen(path) + 1);
+        buf_put(&k->deferred_entities, path, strlen(path) + 1);
     }
-    if (k->controller && name_behind(path, "/config/brokers/").n) {
+    if (k->controller && name_after(path, "/config/brokers/").n) {
         kzk_read_defaults(k);
     }
     bool controller = strcmp(path, cached[KZK_CONTROLLER]) == 0;
-    bool registration = name_behind(path, "/brokers/ids/").n > 0;
+    bool registration = name_after(path, "/brokers/ids/").n > 0;
     k->controller_dirty |= controller;
     k->brokers_dirty |= registration || strcmp(path, "/brokers/ids") == 0;
-    k->wishes_dirty |= strcmp(path, "/admin/reassign_partitions") == 0 ||
-                       strcmp(path, "/admin/preferred_replica_election") == 0;
-    struct slice report = name_behind(path, KZK_REPORTS "/");
+    k->admin_dirty |= strcmp(path, "/admin/reassign_partitions") == 0 ||
+                      strcmp(path, "/admin/preferred_replica_election") == 0;
+    struct slice report = name_after(path, KZK_REPORTS "/");
     k->reports_due |= report.n > 0;
     k->offline_dirty |= report.n > 0;
     k->conditions_dirty |= report.n > 0 && strstr(path, "-conditions-");
-    k->notes_dirty |=
-        ev->type == REEVE_CACHE_CREATED && (name_behind(path, "/isr_change_notification/").n ||
-                                            name_behind(path, "/log_dir_event_notification/").n);
+    k->notifications_dirty |=
+        ev->type == REEVE_CACHE_CREATED && (name_after(path, "/isr_change_notification/").n ||
+                                            name_after(path, "/log_dir_event_notification/").n);
     if (ev->type == REEVE_CACHE_DELETED && ev->old->stat.ephemeral_owner == k->session &&
-        k->session && ((controller && k->leading) || (registration && k->registered))) {
+        k->session && ((controller && k->elected) || (registration && k->registered))) {
         on_own_deleted(k, path);
     }
-    kzk_look_soon(k);
+    kzk_reconcile_soon(k);
 }
 
 static void on_cache(void *ctx, const struct reeve_cache_event *ev)
@@ -202,21 +202,21 @@ static void on_cache(void *ctx, const struct reeve_cache_event *ev)
     case REEVE_CACHE_READY:
         k->caches_ready++;
         k->brokers_dirty = k->controller_dirty = true;
-        kzk_look_soon(k);
+        kzk_reconcile_soon(k);
         break;
     case REEVE_CACHE_FAILED:
         kzk_fail(k, "cannot follow %s in the coordination service: %s", ev->path,
                  reeve_error_text(ev->error));
         break;
     case REEVE_CACHE_RESYNCED:
-        kzk_look_soon(k);
+        kzk_reconcile_soon(k);
         break;
     case REEVE_CACHE_GAP:
         break;
     }
 }
 
-enum err kzk_view_start(struct kzk *k)
+enum err kzk_watch_start(struct kzk *k)
 {
     struct arena a = {0};
     enum reeve_error e = REEVE_OK;
@@ -233,7 +233,7 @@ enum err kzk_view_start(struct kzk *k)
     return e ? ERR_IO : ERR_OK;
 }
 
-void kzk_view_stop(struct kzk *k)
+void kzk_watch_stop(struct kzk *k)
 {
     for (int i = 0; i < KZK_CACHES; i++) {
         if (k->caches[i]) {
@@ -242,7 +242,7 @@ void kzk_view_stop(struct kzk *k)
     }
 }
 
-// ---- what the core is told
+// ---- updates for the broker
 
 static const struct kcluster_broker *read_brokers(const struct kzk *k, struct arena *a, int32_t *n)
 {
@@ -275,7 +275,8 @@ const struct kcluster_broker *kzk_broker(const struct kzk *k, int32_t id)
     return NULL;
 }
 
-// A broker that starts does not join such a cluster. One that runs has clients, and goes on.
+// A starting broker refuses to join an unsupported cluster. A running broker has clients, and only
+// logs the error.
 static void refuse_cluster(struct kzk *k, const char *why)
 {
     if (k->born) {
@@ -295,27 +296,27 @@ static void on_too_old(struct kzk *k, int32_t id)
                      id));
 }
 
-static void tell_brokers(struct kzk *k)
+static void publish_brokers(struct kzk *k)
 {
     arena_reset(&k->brokers_mem);
     k->brokers = read_brokers(k, &k->brokers_mem, &k->brokers_n);
     struct reeve_stat stat;
     (void)kzk_node(k, KZK_BROKERS, kzk_path(k, &k->brokers_mem, "/brokers/ids"), NULL, NULL, &stat);
     k->brokers_version = stat.version;
-    k->beside_kafka = false;
+    k->has_kafka_brokers = false;
     for (int32_t i = 0; i < k->brokers_n; i++) {
-        k->beside_kafka |= !k->brokers[i].ours;
+        k->has_kafka_brokers |= !k->brokers[i].ours;
         if (k->brokers[i].too_old && k->brokers[i].id != k->self.id) {
             on_too_old(k, k->brokers[i].id);
         }
     }
-    struct kcluster_update *n = kcluster_update_new(KCLUSTER_BROKERS);
-    n->brokers = read_brokers(k, &n->mem, &n->brokers_n);
-    n->number = k->brokers_version;
-    kzk_tell(k, n);
+    struct kcluster_update *update = kcluster_update_new(KCLUSTER_BROKERS);
+    update->brokers = read_brokers(k, &update->mem, &update->brokers_n);
+    update->number = k->brokers_version;
+    kzk_publish(k, update);
 }
 
-// Deletions wait for a controller of ours: see is_deleting().
+// Whether a deletion begins depends on the controller: see is_deleting().
 static void mark_deletions(struct kzk *k)
 {
     struct arena a = {0};
@@ -340,7 +341,7 @@ static void refuse_kraft(struct kzk *k)
     arena_fini(&a);
 }
 
-static void tell_controller(struct kzk *k)
+static void publish_controller(struct kzk *k)
 {
     struct arena a = {0};
     struct slice data;
@@ -350,15 +351,15 @@ static void tell_controller(struct kzk *k)
     } else {
         kzk_elect(k);
     }
-    k->leader = id;
-    k->leader_keeps = id >= 0 && kznode_keeps_topics(data);
-    struct kcluster_update *n = kcluster_update_new(KCLUSTER_CONTROLLER);
-    n->number = id;
-    kzk_tell(k, n);
+    k->controller_id = id;
+    k->controller_keeps_topics = id >= 0 && kznode_keeps_topics(data);
+    struct kcluster_update *update = kcluster_update_new(KCLUSTER_CONTROLLER);
+    update->number = id;
+    kzk_publish(k, update);
     arena_fini(&a);
 }
 
-// False: the topic does not exist.
+// Returns false if the topic does not exist or its znode is malformed.
 static bool parse_topic(const struct kzk *k, struct kzk_topic *t, struct arena *a)
 {
     struct slice data;
@@ -367,29 +368,29 @@ static bool parse_topic(const struct kzk *k, struct kzk_topic *t, struct arena *
     if (!kzk_node(k, KZK_BROKERS, path, a, &data, &stat)) {
         return false;
     }
-    struct kcluster_topic is = {.created = stat.czxid, .version = stat.version};
-    if (!kznode_get_topic(data, a, &is)) {
+    struct kcluster_topic topic = {.created = stat.czxid, .version = stat.version};
+    if (!kznode_get_topic(data, a, &topic)) {
         log_warn(&k->log, "%s is not what Kafka writes there; the topic is left out", path);
         return false;
     }
-    kparsed_init(&t->parsed, &is);
-    for (int32_t i = 0; i < is.partitions_n; i++) {
+    kparsed_init(&t->parsed, &topic);
+    for (int32_t i = 0; i < topic.partitions_n; i++) {
         const char *state = arena_fmt(a, "%s/partitions/%d/state", path, i);
         if (kzk_node(k, KZK_BROKERS, state, a, &data, &stat)) {
-            take_state(k, t, i, &(struct reeve_cache_node){(const void *)data.p, data.n, stat});
+            parse_state(k, t, i, &(struct reeve_cache_node){(const void *)data.p, data.n, stat});
         }
     }
     return true;
 }
 
-// Whether the core is to remove the logs of a topic. Kafka's controller says so by StopReplica
-// instead, and may first finish a reassignment.
+// Whether the broker must delete the logs of a topic. Kafka's controller sends StopReplica instead,
+// and may first finish a reassignment.
 static bool is_deleting(struct kzk *k, struct kzk_topic *t, int64_t created, struct arena *a)
 {
     const char *path = kzk_path(k, a, "/admin/delete_topics/%.*s", SLICE_ARG(t->name.name));
-    const struct kcluster_broker *controller = kzk_broker(k, k->leader);
-    bool deletes =
-        k->leading ? !k->keeps_topics : controller && controller->ours && !k->leader_keeps;
+    const struct kcluster_broker *controller = kzk_broker(k, k->controller_id);
+    bool deletes = k->elected ? !k->keeps_topics
+                              : controller && controller->ours && !k->controller_keeps_topics;
     bool begun = t->deleting == created || deletes;
     int64_t deleting = begun && kzk_node(k, KZK_ADMIN, path, a, NULL, NULL) ? created : 0;
     if (deleting != t->deleting) {
@@ -400,7 +401,8 @@ static bool is_deleting(struct kzk *k, struct kzk_topic *t, int64_t created, str
     return deleting != 0;
 }
 
-// The broker's defaults might delete records that the topic's own settings would keep.
+// Replaces malformed settings. The broker's defaults might delete records that the topic should
+// keep.
 static void keep_records(struct kzk *k, struct kcluster_topic *t, const char *path)
 {
     static const struct kcluster_setting keep[] = {
@@ -415,7 +417,7 @@ static void keep_records(struct kzk *k, struct kcluster_topic *t, const char *pa
               path);
 }
 
-// What the caches have of a topic; its partitions are those of of->parsed. NULL: it does not exist.
+// Returns the cached topic, or NULL if it does not exist. Its partitions point into of->parsed.
 static struct kcluster_topic *read_topic(struct kzk *k, struct kzk_topic *of, struct arena *a)
 {
     struct arena scratch = {0};
@@ -427,7 +429,7 @@ static struct kcluster_topic *read_topic(struct kzk *k, struct kzk_topic *of, st
     struct slice data;
     struct reeve_stat stat;
     struct kcluster_topic *t = arena_alloc(a, sizeof(*t));
-    *t = of->parsed.is;
+    *t = of->parsed.topic;
     t->name = arena_copy(a, of->name.name);
     const char *path = kzk_path(k, a, "/config/topics/%.*s", SLICE_ARG(t->name));
     if (kzk_node(k, KZK_CONFIGS, path, a, &data, &stat)) {
@@ -441,7 +443,7 @@ static struct kcluster_topic *read_topic(struct kzk *k, struct kzk_topic *of, st
     return t;
 }
 
-// The controller removes the request to delete a topic. False: there is none, or no controller.
+// Removes the request to delete a topic. Returns false if there is none, or outside a term.
 static bool drop_deletion(struct kzk *k, const struct kzk_topic *t, struct arena *a)
 {
     const char *path = kzk_path(k, a, "/admin/delete_topics/%.*s", SLICE_ARG(t->name.name));
@@ -454,20 +456,20 @@ static bool drop_deletion(struct kzk *k, const struct kzk_topic *t, struct arena
     return true;
 }
 
-// The topic does not exist. A request to delete it may be left, or have been a mistake.
-static void forget_topic(struct kzk *k, struct kzk_topic *t, struct kcluster_update *n)
+// Forgets a topic that does not exist, and removes a leftover request to delete it.
+static void forget_topic(struct kzk *k, struct kzk_topic *t, struct kcluster_update *update)
 {
-    drop_deletion(k, t, &n->mem);
+    drop_deletion(k, t, &update->mem);
     t->deleting = 0;
-    kzk_control(k, &(struct kctl_event){.type = KCTL_GONE, .name = t->name.name});
-    if (t->told) {
-        struct kcluster_topic *gone = arena_zalloc(&n->mem, sizeof(*gone));
-        gone->name = arena_copy(&n->mem, t->name.name);
-        n->type = KCLUSTER_TOPIC_DELETED;
-        n->topic = gone;
-        kzk_tell(k, n);
+    kzk_control(k, &(struct kctl_event){.type = KCTL_TOPIC_DELETED, .name = t->name.name});
+    if (t->published) {
+        struct kcluster_topic *deleted = arena_zalloc(&update->mem, sizeof(*deleted));
+        deleted->name = arena_copy(&update->mem, t->name.name);
+        update->type = KCLUSTER_TOPIC_DELETED;
+        update->topic = deleted;
+        kzk_publish(k, update);
     } else {
-        kcluster_update_free(&n);
+        kcluster_update_free(&update);
     }
     kzk_forget_removed(k, t);
     knames_del(&k->topics, &t->name);
@@ -476,68 +478,70 @@ static void forget_topic(struct kzk *k, struct kzk_topic *t, struct kcluster_upd
 
 static bool has_other_controller(const struct kzk *k)
 {
-    return !k->leading && k->leader >= 0 && k->leader != k->self.id;
+    return !k->elected && k->controller_id >= 0 && k->controller_id != k->self.id;
 }
 
-// Whether the controller has yet to choose leaders. is: NULL: only if that is this broker.
-static bool is_late(const struct kzk *k, const struct kzk_topic *t, const struct kcluster_topic *is)
+// Whether the controller has yet to choose the topic's leaders.
+static bool is_late(const struct kzk *k, const struct kzk_topic *t,
+                    const struct kcluster_topic *topic)
 {
     if (!has_other_controller(k)) {
         return !k->controller || kctl_is_late(k->controller, t->name.name);
     }
-    for (int32_t i = 0; is && k->ready && !is->deleting && i < is->partitions_n; i++) {
-        if (is->partitions[i].version < 0) {
+    for (int32_t i = 0; topic && k->ready && !topic->deleting && i < topic->partitions_n; i++) {
+        if (topic->partitions[i].version < 0) {
             return true;
         }
     }
     return false;
 }
 
-static void look_at_topic(struct kzk *k, struct kzk_topic *t)
+static void reconcile_topic(struct kzk *k, struct kzk_topic *t)
 {
-    if (!t->told && k->controller && kctl_is_writing(k->controller, t->name.name)) {
-        return; // the last result leads here again; until then nobody needs to know
+    if (!t->published && k->controller && kctl_is_writing(k->controller, t->name.name)) {
+        return; // the result of the last write marks the topic again
     }
-    struct kcluster_update *n = kcluster_update_new(KCLUSTER_TOPIC);
-    struct kcluster_topic *is = read_topic(k, t, &n->mem);
-    n->topic = is;
-    if (!n->topic) {
-        forget_topic(k, t, n);
+    struct kcluster_update *update = kcluster_update_new(KCLUSTER_TOPIC);
+    struct kcluster_topic *topic = read_topic(k, t, &update->mem);
+    update->topic = topic;
+    if (!update->topic) {
+        forget_topic(k, t, update);
         return;
     }
-    if (k->keeps_topics && !is->deleting && drop_deletion(k, t, &n->mem)) {
+    if (k->keeps_topics && !topic->deleting && drop_deletion(k, t, &update->mem)) {
         log_warn(&k->log, "topic %.*s is not deleted, because of delete.topic.enable=false",
-                 SLICE_ARG(is->name));
+                 SLICE_ARG(topic->name));
     }
-    kzk_tell_topic(k, is);
-    // The core hears of a topic when its leaders have been chosen, and then of each change.
-    if (t->told ? !t->changed : is_late(k, t, is)) {
-        kcluster_update_free(&n);
+    kzk_feed_topic(k, topic);
+    // The first update of a topic waits until its leaders are chosen. Then each change is
+    // published.
+    if (t->published ? !t->changed : is_late(k, t, topic)) {
+        kcluster_update_free(&update);
         return;
     }
-    is->partitions = kparsed_copy(&t->parsed, &n->mem);
-    t->told = true;
+    topic->partitions = kparsed_copy(&t->parsed, &update->mem);
+    t->published = true;
     t->changed = false;
-    kzk_tell(k, n);
+    kzk_publish(k, update);
 }
 
-static void look_at_topics(struct kzk *k)
+static void reconcile_topics(struct kzk *k)
 {
     for (struct kzk_topic *t; (t = TAILQ_FIRST(&k->dirty));) {
         TAILQ_REMOVE(&k->dirty, t, link);
         t->dirty = false;
-        look_at_topic(k, t);
+        reconcile_topic(k, t);
     }
 }
 
-// The controller has heard of everything, and begins. Topics for which it has nothing to write
-// cause no other event.
+// The controller has the initial state, and begins to decide. A topic that needs no write causes no
+// further event, so the unpublished topics are marked here.
 static void end_loading(struct kzk *k)
 {
     k->loaded = true;
     kzk_control(k, &(struct kctl_event){.type = KCTL_LOADED});
-    mark_untold(k);
-    kzk_look_soon(k);
+    mark_unpublished(k);
+    kzk_reconcile_soon(k);
 }
 
 static bool is_settled(const struct kzk *k)
@@ -548,17 +552,17 @@ static bool is_settled(const struct kzk *k)
     }
     size_t i = 0;
     for (struct kname *x; (x = knames_next(&k->topics, &i));) {
-        if (!((struct kzk_topic *)x)->told) {
+        if (!((struct kzk_topic *)x)->published) {
             return false;
         }
     }
     return k->controller && k->loaded && !kctl_is_busy(k->controller);
 }
 
-static void look(void *ctx)
+static void reconcile(void *ctx)
 {
     struct kzk *k = ctx;
-    k->look_due = false;
+    k->reconcile_due = false;
     if (k->left || !k->is_verified || k->caches_ready < KZK_CACHES) {
         return;
     }
@@ -566,7 +570,7 @@ static void look(void *ctx)
         kzk_register(k);
     }
     if (!reeve_cache_in_sync(k->caches[KZK_BROKERS])) {
-        return; // it has old nodes beside new ones
+        return; // the cache mixes old and new znodes
     }
     kzk_begin_term(k);
     if (k->born && (k->brokers_dirty || k->controller_dirty)) {
@@ -575,43 +579,43 @@ static void look(void *ctx)
     if (k->brokers_dirty) {
         k->brokers_dirty = false;
         k->offline_dirty = k->conditions_dirty = true;
-        tell_brokers(k);
-        kzk_tell_brokers(k);
+        publish_brokers(k);
+        kzk_feed_brokers(k);
     }
     if (k->controller_dirty) {
         refuse_kraft(k);
     }
-    if (!k->born) { // which states are doubted depends on it
+    if (!k->born) { // `born` decides which states are doubted, so the topics must wait
         kzk_register(k);
         return;
     }
     if (k->controller_dirty) {
         k->controller_dirty = false;
-        tell_controller(k);
-        mark_untold(k);
+        publish_controller(k);
+        mark_unpublished(k);
     }
-    look_at_topics(k);
+    reconcile_topics(k);
     kzk_report(k);
     if (k->offline_dirty && k->controller) {
         k->offline_dirty = false;
-        kzk_tell_offline(k);
+        kzk_feed_offline(k);
     }
     if (k->conditions_dirty && k->controller) {
         k->conditions_dirty = false;
-        kzk_tell_conditions(k);
+        kzk_feed_conditions(k);
     }
-    if (k->notes_dirty && k->controller) {
-        k->notes_dirty = false;
-        kzk_take_notes(k);
+    if (k->notifications_dirty && k->controller) {
+        k->notifications_dirty = false;
+        kzk_consume_notifications(k);
     }
-    if (k->wishes_dirty && k->controller) {
-        k->wishes_dirty = false;
-        kzk_tell_wishes(k);
+    if (k->admin_dirty && k->controller) {
+        k->admin_dirty = false;
+        kzk_feed_admin_znodes(k);
     }
     if (k->controller && !k->loaded) {
         end_loading(k);
     } else if (!k->ready && is_settled(k)) {
         k->ready = true;
-        kzk_tell(k, kcluster_update_new(KCLUSTER_READY));
+        kzk_publish(k, kcluster_update_new(KCLUSTER_READY));
     }
 }

@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The writes of the controller. Many of them go in one transaction, which first checks the
-// controller's epoch, as Kafka's do. So a controller that has lost its session without knowing
-// changes nothing. If one of them does not fit any more, the others are submitted again.
+// The controller's writes. Many writes share one transaction, which first checks the controller
+// epoch, as in Kafka. So a controller that has lost its session without noticing changes nothing.
+// If one write has a conflict, the others are submitted again.
 //
 // A transaction with states also checks the version of /brokers/ids, which a broker raises when it
-// starts. Else a write that was delayed could elect it as if it had all its records.
+// starts. Otherwise a delayed write could elect that broker as if it still had all its records.
 //
-// The service answers a session in order. So only a few transactions are in flight: behind a long
-// queue the reads of the caches would wait, and the session would seem lost. A new controller also
-// checks the version of each state that it does not change. These checks go after the writes.
+// The service processes a session's requests in order, so only a few transactions are in flight. A
+// long queue would delay the reads of the caches, and the session would seem lost. A new controller
+// also checks the version of each state that it does not change. Writes go before these checks.
 #include "base/mem.h"
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
 
-// Operations of one transaction: some 250 KB of requests, well below jute.maxbuffer.
-enum { PARTS_MAX = 900, FLYING_MAX = 4 * PARTS_MAX };
+// The operations of one transaction take about 250 KB, well below jute.maxbuffer.
+enum { PARTS_MAX = 900, IN_FLIGHT_MAX = 4 * PARTS_MAX };
 enum { PART_EPOCH, PART_BROKERS, PARTS_FIXED };
 
-// One write with its operations, or a step towards the next ones that may be done already.
+// One write of the controller, or an auxiliary step whose result the controller does not get.
 struct entry {
     bool is_step;
     struct kctl_write write;
@@ -34,7 +34,7 @@ struct kzk_batch {
     size_t parts_n, parts_cap;
     struct entry *entries;
     size_t entries_n, entries_cap;
-    struct slice topic; // its node for partitions is made in this transaction
+    struct slice topic; // the topic whose `partitions` znode this transaction creates
 };
 
 struct kzk_batch *kzk_batch_new(struct kzk *k)
@@ -60,7 +60,7 @@ static void free_batch(struct kzk_batch *b)
     mem_free(b);
 }
 
-// ---- what is in it
+// ---- building a batch
 
 static void add_part(struct kzk_batch *b, struct reeve_request q)
 {
@@ -135,7 +135,7 @@ void kzk_batch_delete(struct kzk_batch **bp, const char *path)
     add_part(*bp, delete_of(arena_fmt(&(*bp)->mem, "%s", path), REEVE_ANY_VERSION));
 }
 
-// What is below a node, the leaves first.
+// Deletes the descendants of a znode, the leaves first.
 static void delete_below(struct kzk_batch **bp, enum kzk_cache cache, const char *path)
 {
     struct reeve_result r;
@@ -156,17 +156,17 @@ static void add_removal(struct kzk_batch **bp, const struct kctl_write *w)
     struct arena a = {0};
     const char *path = kzk_path(k, &a, "/brokers/topics/%.*s", SLICE_ARG(w->topic));
     const char *conf = kzk_path(k, &a, "/config/topics/%.*s", SLICE_ARG(w->topic));
-    const char *wish = kzk_path(k, &a, "/admin/delete_topics/%.*s", SLICE_ARG(w->topic));
+    const char *request = kzk_path(k, &a, "/admin/delete_topics/%.*s", SLICE_ARG(w->topic));
     delete_below(bp, KZK_BROKERS, path);
-    delete_below(bp, KZK_ADMIN, wish);
+    delete_below(bp, KZK_ADMIN, request);
     begin_entry(bp, (struct entry){.write = *w});
     struct kzk_batch *b = *bp;
     add_part(b, delete_of(arena_fmt(&b->mem, "%s", path), w->version));
     if (kzk_node(k, KZK_CONFIGS, conf, NULL, NULL, NULL)) {
         add_part(b, delete_of(arena_fmt(&b->mem, "%s", conf), REEVE_ANY_VERSION));
     }
-    if (kzk_node(k, KZK_ADMIN, wish, NULL, NULL, NULL)) {
-        add_part(b, delete_of(arena_fmt(&b->mem, "%s", wish), REEVE_ANY_VERSION));
+    if (kzk_node(k, KZK_ADMIN, request, NULL, NULL, NULL)) {
+        add_part(b, delete_of(arena_fmt(&b->mem, "%s", request), REEVE_ANY_VERSION));
     }
     arena_fini(&a);
 }
@@ -181,9 +181,10 @@ static void add_assignment(struct kzk_batch **bp, const struct kctl_write *w)
     buf_fini(&json);
 }
 
-// Under another version the node has wishes that the controller does not know yet.
-static void add_fulfilled(struct kzk_batch **bp, const struct kctl_write *w, const char *path,
-                          int32_t version)
+// The deletion checks the version, because a newer znode has targets that the controller has not
+// seen.
+static void add_admin_delete(struct kzk_batch **bp, const struct kctl_write *w, const char *path,
+                             int32_t version)
 {
     begin_entry(bp, (struct entry){.write = *w});
     add_part(*bp, delete_of(kzk_path((*bp)->k, &(*bp)->mem, "%s", path), version));
@@ -211,17 +212,17 @@ void kzk_batch_add(struct kzk_batch **bp, const struct kctl_write *w)
         add_removal(bp, w);
         break;
     case KCTL_REASSIGNED:
-        add_fulfilled(bp, w, "/admin/reassign_partitions", (*bp)->k->reassign_version);
+        add_admin_delete(bp, w, "/admin/reassign_partitions", (*bp)->k->reassign_version);
         break;
     case KCTL_PREFERRED:
-        add_fulfilled(bp, w, "/admin/preferred_replica_election", (*bp)->k->prefer_version);
+        add_admin_delete(bp, w, "/admin/preferred_replica_election", (*bp)->k->prefer_version);
         break;
     }
 }
 
 // ---- results
 
-// Tells the controller of all that is in it, and frees it.
+// Gives the controller the outcome of all writes in the batch, and frees the batch.
 static void report(struct kzk_batch *b, enum kctl_outcome outcome)
 {
     struct kctl_write *all = mem_alloc((b->entries_n + 1) * sizeof(*all));
@@ -234,8 +235,8 @@ static void report(struct kzk_batch *b, enum kctl_outcome outcome)
     struct kzk *k = b->k;
     if (k->controller && b->term == k->terms) {
         for (size_t i = 0; i < n; i++) {
-            // After a failure the controller needs to see what is there. The core waits for the
-            // last write of a new topic.
+            // After a failure the controller needs the stored state. After a success a new topic
+            // may be ready to be published.
             if (all[i].owner) {
                 kzk_mark_topic(k, all[i].topic);
             }
@@ -243,7 +244,7 @@ static void report(struct kzk_batch *b, enum kctl_outcome outcome)
         kzk_control(
             k, &(struct kctl_event){.type = KCTL_WRITTEN,
                                     .written = {.writes = all, .writes_n = n, .outcome = outcome}});
-        kzk_look_soon(k);
+        kzk_reconcile_soon(k);
     }
     mem_free(all);
     free_batch(b);
@@ -254,8 +255,8 @@ static void report_unknown(void *ctx)
     report(ctx, KCTL_UNKNOWN);
 }
 
-// Takes out the entry of a failed operation, and submits the others again.
-static void go_on_without(struct kzk_batch *b, size_t part, enum reeve_error e)
+// Removes the entry of a failed operation, and submits the others again.
+static void resubmit_without(struct kzk_batch *b, size_t part, enum reeve_error e)
 {
     size_t i = 0, from = PARTS_FIXED;
     while (part >= from + b->entries[i].parts_n) {
@@ -270,7 +271,7 @@ static void go_on_without(struct kzk_batch *b, size_t part, enum reeve_error e)
     b->entries_n--;
     memmove(&b->parts[from], &b->parts[from + n], (b->parts_n - from) * sizeof(*b->parts));
     memmove(&b->entries[i], &b->entries[i + 1], (b->entries_n - i) * sizeof(*b->entries));
-    // Of the cluster's own nodes only deletions are written.
+    // A write without a topic is a deletion, so a missing znode counts as success.
     bool done = e == REEVE_NO_NODE && !alone->entries[0].write.owner;
     kzk_batch_submit(b);
     report(alone, done ? KCTL_DONE : KCTL_CONFLICT);
@@ -283,7 +284,7 @@ static void on_result(void *ctx, const struct reeve_result *r)
     struct kzk_batch *b = ctx;
     struct kzk *k = b->k;
     size_t failed = 0;
-    k->flying -= b->parts_n;
+    k->in_flight -= b->parts_n;
     while (failed < r->parts_n && !r->parts[failed].error) {
         failed++;
     }
@@ -297,8 +298,8 @@ static void on_result(void *ctx, const struct reeve_result *r)
     } else if (r->parts_n && failed == PART_BROKERS) {
         report(b, KCTL_CONFLICT);
     } else if (failed < r->parts_n) {
-        go_on_without(b, failed, r->parts[failed].error);
-    } else if (reeve_after(k->zk, KZK_AGAIN_MS, report_unknown, b)) {
+        resubmit_without(b, failed, r->parts[failed].error);
+    } else if (reeve_after(k->zk, KZK_RETRY_MS, report_unknown, b)) {
         free_batch(b); // the client is closed
     }
     run_batches(k);
@@ -313,13 +314,13 @@ static void drop_checks(struct kzk *k)
     k->checks_n = k->checks_cap = 0;
 }
 
-// NULL: nothing may be submitted now.
+// Returns NULL if nothing may be submitted yet.
 static struct kzk_batch *next_batch(struct kzk *k)
 {
-    struct kzk_batch *b = k->flying < FLYING_MAX ? TAILQ_FIRST(&k->batches) : NULL;
+    struct kzk_batch *b = k->in_flight < IN_FLIGHT_MAX ? TAILQ_FIRST(&k->batches) : NULL;
     if (b) {
         TAILQ_REMOVE(&k->batches, b, link);
-    } else if (k->checks_n && k->flying < PARTS_MAX) {
+    } else if (k->checks_n && k->in_flight < PARTS_MAX) {
         b = kzk_batch_new(k);
         while (k->checks_n && b->parts_n < PARTS_MAX) {
             add_state(&b, &k->checks[--k->checks_n]);
@@ -338,8 +339,8 @@ static void run_batches(struct kzk *k)
         q.parts = b->parts;
         q.parts_n = b->parts_n;
         if (!reeve_submit(k->zk, &q, on_result, b)) {
-            k->flying += b->parts_n;
-        } else if (reeve_after(k->zk, KZK_AGAIN_MS, report_unknown, b)) {
+            k->in_flight += b->parts_n;
+        } else if (reeve_after(k->zk, KZK_RETRY_MS, report_unknown, b)) {
             free_batch(b);
         }
     }

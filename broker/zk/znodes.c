@@ -95,7 +95,7 @@ static int32_t partition_of(const char *key, int32_t n)
     return *end == 0 && end != key && i < (unsigned long)n ? (int32_t)i : -1;
 }
 
-// A map from partitions to brokers, such as adding_replicas.
+// Reads a map from partitions to brokers: adding_replicas or removing_replicas.
 static void get_moves(const json_t *j, struct arena *a, struct kcluster_partition *all, int32_t n,
                       bool adding)
 {
@@ -174,7 +174,7 @@ void kznode_put_topic(struct buf *b, const struct kcluster_topic *t)
     buf_fmt(b, "},\"version\":%d}", has_id ? 3 : 2);
 }
 
-const struct kcluster_target *kznode_get_wishes(struct slice text, struct arena *a, int32_t *n)
+const struct kcluster_target *kznode_get_targets(struct slice text, struct arena *a, int32_t *n)
 {
     json_t *j = parse(text), *all = json_object_get(j, "partitions");
     struct kcluster_target *w = arena_zalloc(a, (json_array_size(all) + 1) * sizeof(*w));
@@ -190,7 +190,7 @@ const struct kcluster_target *kznode_get_wishes(struct slice text, struct arena 
     return w;
 }
 
-void kznode_put_wishes(struct buf *b, const struct kcluster_target *w, int32_t n)
+void kznode_put_targets(struct buf *b, const struct kcluster_target *w, int32_t n)
 {
     buf_fmt(b, "{\"version\":1,\"partitions\":[");
     for (int32_t i = 0; i < n; i++) {
@@ -206,7 +206,7 @@ void kznode_put_wishes(struct buf *b, const struct kcluster_target *w, int32_t n
     buf_fmt(b, "]}");
 }
 
-// Takes the literal and the digits behind it from the front of the text.
+// Consumes the literal and the digits after it from the front of the text.
 static bool take_number(struct slice *text, const char *literal, int32_t *v)
 {
     enum { DIGITS_MAX = 9 };
@@ -232,8 +232,8 @@ int32_t kznode_state_index(const char *below)
     return take_number(&rest, "/partitions/", &i) && slice_eq_str(rest, "/state") ? i : -1;
 }
 
-// A failover changes thousands of states at once. This reads the form of kznode_put_state() without
-// building a JSON tree. False: the text has another form.
+// A failover changes thousands of states at once, so the form that kznode_put_state() writes is
+// read without building a JSON tree. Returns false for any other form.
 static bool get_usual_state(struct slice text, struct arena *a, struct kcluster_partition *p)
 {
     enum { ISR_MAX = 16 };
@@ -334,7 +334,7 @@ void kznode_put_settings(struct buf *b, const struct kcluster_topic *t)
     buf_fmt(b, "}}");
 }
 
-// ---- access rules
+// ---- ACLs
 
 bool kznode_get_acls(struct slice text, struct arena *a, struct kcluster_topic *t)
 {
@@ -369,7 +369,8 @@ void kznode_put_acls_change(struct buf *b, bool prefixed, struct slice name)
     const uint8_t *slash = memchr(name.p, '/', name.n);
     struct slice type = slice_head(name, slash ? (size_t)(slash - name.p) : name.n);
     struct slice rest = slice_skip(name, type.n + (slash != NULL));
-    // A note has the name of Java's constant, in any case, and a path has it without underscores.
+    // A notification has the name of Kafka's enum constant, in any case. A path omits its
+    // underscores.
     if (slice_eq_str(type, "TransactionalId")) {
         type = SLICE_LIT("TRANSACTIONAL_ID");
     } else if (slice_eq_str(type, "DelegationToken")) {
@@ -526,7 +527,7 @@ void kznode_put_controller(struct buf *b, int32_t id, bool keeps_topics, int64_t
             id, (long long)now_ms, keeps_topics ? ",\"reeve_keeps_topics\":true" : "");
 }
 
-// ---- notes of changes
+// ---- notifications
 
 void kznode_put_config_change(struct buf *b, const char *kind, struct slice name)
 {

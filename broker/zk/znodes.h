@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The JSON in Kafka's znodes, as structs. Only what this broker needs is read; unknown members are
-// ignored, as every Kafka does. Texts and arrays are in the arena.
+// Converts between the JSON in Kafka's znodes and structs. Unknown members are ignored, as in
+// Kafka. Strings and arrays are allocated in the arena.
 //
-// The reading functions return false when the text is not what Kafka writes there.
+// A kznode_get function that returns bool returns false for malformed data.
 #pragma once
 
-#include "broker/controller/kctl.h"
+#include "base/buf.h"
+#include "broker/base/update.h"
 
 // /brokers/topics/T: the replicas of each partition, its reassignment, and the topic's id.
 bool kznode_get_topic(struct slice text, struct arena *a, struct kcluster_topic *t);
@@ -14,41 +15,39 @@ void kznode_put_topic(struct buf *b, const struct kcluster_topic *t);
 
 // /brokers/topics/T/partitions/N/state: leader, leader_epoch, isr.
 bool kznode_get_state(struct slice text, struct arena *a, struct kcluster_partition *p);
-int32_t kznode_get_controller_epoch(struct slice text); // of the same; 0: there is none
-// N, if the rest of a path behind a topic is "/partitions/N/state"; else -1.
+int32_t kznode_get_controller_epoch(struct slice text); // 0: the state has none
+// Returns N if the path below a topic is "/partitions/N/state", otherwise -1.
 int32_t kznode_state_index(const char *below);
 void kznode_put_state(struct buf *b, const struct kcluster_partition *p, int32_t controller_epoch);
 
-// /brokers/ids/N; the id is the caller's.
+// /brokers/ids/N. The caller sets the id.
 bool kznode_get_broker(struct slice text, struct arena *a, struct kcluster_broker *to);
 void kznode_put_broker(struct buf *b, const struct kcluster_broker *of, int64_t now_ms);
 
 // /controller
 bool kznode_get_controller(struct slice text, int32_t *id);
-bool kznode_is_kraft(struct slice controller);     // a migration to KRaft has taken its place
-bool kznode_keeps_topics(struct slice controller); // it has delete.topic.enable=false
+bool kznode_is_kraft(struct slice controller);     // a migration to KRaft has taken over
+bool kznode_keeps_topics(struct slice controller); // delete.topic.enable=false
 void kznode_put_controller(struct buf *b, int32_t id, bool keeps_topics, int64_t now_ms);
 
 // /config/topics/T; the settings of t.
 bool kznode_get_settings(struct slice text, struct arena *a, struct kcluster_topic *t);
 void kznode_put_settings(struct buf *b, const struct kcluster_topic *t);
 
-// /kafka-acl/Topic/T: a setting for each rule, whose key is the principal, and whose value is like
+// /kafka-acl/Topic/T. Each ACL is a setting with the principal as its key, and a value such as
 // "Allow Read *".
 bool kznode_get_acls(struct slice text, struct arena *a, struct kcluster_topic *t);
 void kznode_put_acls_change(struct buf *b, bool prefixed, struct slice name); // "Topic/T"
 void kznode_put_acls(struct buf *b, const struct kcluster_topic *t);
 
-// /admin/reassign_partitions and /admin/preferred_replica_election, which has no replicas.
-const struct kcluster_target *kznode_get_wishes(struct slice text, struct arena *a, int32_t *n);
+// /admin/reassign_partitions, /admin/preferred_replica_election, and reports of offline replicas.
+const struct kcluster_target *kznode_get_targets(struct slice text, struct arena *a, int32_t *n);
+void kznode_put_targets(struct buf *b, const struct kcluster_target *w, int32_t n);
 
-void kznode_put_wishes(struct buf *b, const struct kcluster_target *w, int32_t n);
-
-// /config/changes/config_change_N: what has changed below /config; kind: "topics/", or "" if the
-// name has it.
+// /config/changes/config_change_N. The entity's path is `kind` followed by `name`.
 void kznode_put_config_change(struct buf *b, const char *kind, struct slice name);
 
-// /isr_change_notification/isr_change_N, from partitions that were put one after the other.
+// /isr_change_notification/isr_change_N. The first function collects the list for the second.
 void kznode_put_isr_change(struct buf *all, struct slice topic, int32_t partition);
 void kznode_put_isr_changes(struct buf *b, struct slice all);
 
@@ -56,10 +55,10 @@ void kznode_put_isr_changes(struct buf *b, struct slice all);
 int32_t kznode_get_dir_event(struct slice text);
 void kznode_put_dir_event(struct buf *b, int32_t broker);
 
-// /cluster/id. Returns null if there is none.
+// /cluster/id. Returns null if the data has no id.
 struct slice kznode_get_cluster_id(struct slice text, struct arena *a);
 void kznode_put_cluster_id(struct buf *b, const char *id);
 
-// /latest_producer_id_block: the first id that nobody has.
+// /latest_producer_id_block: the first id that is not allocated.
 int64_t kznode_get_producer_ids(struct slice text); // -1: malformed
 void kznode_put_producer_ids(struct buf *b, int32_t broker, int64_t first);

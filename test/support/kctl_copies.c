@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The copies that the nodes have of the znodes, and what their controllers hear of them.
+// The copies that the nodes have of the znodes, and the events that they cause.
 #include "test/support/kctl_parts.h"
 
 #include <string.h>
 
 void kw_feed_brokers(struct kw *w, int node)
 {
-    struct kctl_broker_is all[KW_NODES];
+    struct kctl_registration all[KW_NODES];
     int32_t n = 0;
     for (int i = KW_NODES - 1; i >= 0; i--) {
         if (w->nodes[node].copy.brokers[i]) {
             int64_t epoch = w->nodes[node].copy.brokers[i];
-            all[n++] = (struct kctl_broker_is){.id = i, .epoch = epoch, .lost = epoch};
+            all[n++] = (struct kctl_registration){.id = i, .epoch = epoch, .lost = epoch};
         }
     }
     kw_step(w, node, &(struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = n});
@@ -23,50 +23,52 @@ void kw_feed_topic(struct kw *w, int node, int topic)
     const struct kw_topic *t = &w->nodes[node].copy.topics[topic];
     struct slice name = slice_of(kw_names[topic], KW_NAME - 1);
     if (!t->created) {
-        kw_step(w, node, &(struct kctl_event){.type = KCTL_GONE, .name = name});
+        kw_step(w, node, &(struct kctl_event){.type = KCTL_TOPIC_DELETED, .name = name});
         return;
     }
     struct kcluster_partition p[KW_PARTITIONS];
     struct kcluster_setting unclean = {SLICE_LIT("unclean.leader.election.enable"),
                                        t->unclean ? SLICE_LIT("true") : SLICE_LIT("false")};
     for (int i = 0; i < t->partitions_n; i++) {
-        p[i] = (struct kcluster_partition){.leader = t->is[i].leader,
-                                           .leader_epoch = t->is[i].epoch,
+        p[i] = (struct kcluster_partition){.leader = t->state[i].leader,
+                                           .leader_epoch = t->state[i].epoch,
                                            .written = INT64_MAX, // this world loses no records
-                                           .version = t->is[i].version,
+                                           .version = t->state[i].version,
                                            .replicas = t->replicas[i].id,
                                            .replicas_n = t->replicas[i].n,
-                                           .isr = t->is[i].isr.id,
-                                           .isr_n = t->is[i].isr.n,
+                                           .isr = t->state[i].isr.id,
+                                           .isr_n = t->state[i].isr.n,
                                            .adding = t->adding[i].id,
                                            .adding_n = t->adding[i].n,
                                            .removing = t->removing[i].id,
                                            .removing_n = t->removing[i].n};
     }
-    struct kcluster_topic is = {.name = name,
-                                .created = t->created,
-                                .version = t->version,
-                                .deleting = t->deleting,
-                                .partitions = p,
-                                .partitions_n = t->partitions_n,
-                                .settings = &unclean,
-                                .settings_n = 1};
-    memcpy(is.id, &t->created, sizeof(t->created));
-    kw_step(w, node, &(struct kctl_event){.type = KCTL_TOPIC, .topic = &is});
+    struct kcluster_topic stored = {.name = name,
+                                    .created = t->created,
+                                    .version = t->version,
+                                    .deleting = t->deleting,
+                                    .partitions = p,
+                                    .partitions_n = t->partitions_n,
+                                    .settings = &unclean,
+                                    .settings_n = 1};
+    memcpy(stored.id, &t->created, sizeof(t->created));
+    kw_step(w, node, &(struct kctl_event){.type = KCTL_TOPIC, .topic = &stored});
 }
 
-void kw_feed_wish(struct kw *w, int node, enum kctl_event_type type, const struct kw_wish *wish)
+void kw_feed_admin_znode(struct kw *w, int node, enum kctl_event_type type,
+                         const struct kw_admin_znode *znode)
 {
-    struct kcluster_target one = {.topic = slice_of(kw_names[wish->topic], KW_NAME - 1),
-                                  .partition = wish->partition,
-                                  .replicas = wish->replicas.id,
-                                  .replicas_n = wish->replicas.n};
-    kw_step(w, node,
-            &(struct kctl_event){
-                .type = type, .targets = &one, .targets_n = wish->at > 0, .wished = wish->at > 0});
+    struct kcluster_target one = {.topic = slice_of(kw_names[znode->topic], KW_NAME - 1),
+                                  .partition = znode->partition,
+                                  .replicas = znode->replicas.id,
+                                  .replicas_n = znode->replicas.n};
+    kw_step(
+        w, node,
+        &(struct kctl_event){
+            .type = type, .targets = &one, .targets_n = znode->at > 0, .has_znode = znode->at > 0});
 }
 
-// Brings one part of a node's copy up to date. False: it was.
+// Brings one part of a node's copy up to date. Returns false if it was up to date.
 bool kw_refresh(struct kw *w, int node, int what)
 {
     struct kw_node *x = &w->nodes[node];
@@ -77,8 +79,8 @@ bool kw_refresh(struct kw *w, int node, int what)
     if (what < KW_TOPICS) {
         bool same = memcmp(&to->topics[what], &from->topics[what], sizeof(to->topics[what])) == 0;
         to->topics[what] = from->topics[what];
-        if (x->core && (!same || x->retell[what])) {
-            x->retell[what] = false;
+        if (x->core && (!same || x->refeed[what])) {
+            x->refeed[what] = false;
             kw_feed_topic(w, node, what);
             return true;
         }
@@ -95,12 +97,12 @@ bool kw_refresh(struct kw *w, int node, int what)
         }
         return !same;
     }
-    struct kw_wish *old = what == KW_TOPICS + 1 ? &to->reassign : &to->prefer;
-    const struct kw_wish *now = what == KW_TOPICS + 1 ? &from->reassign : &from->prefer;
+    struct kw_admin_znode *old = what == KW_TOPICS + 1 ? &to->reassign : &to->prefer;
+    const struct kw_admin_znode *now = what == KW_TOPICS + 1 ? &from->reassign : &from->prefer;
     bool same = old->at == now->at;
     *old = *now;
     if (x->core && !same) {
-        kw_feed_wish(w, node, what == KW_TOPICS + 1 ? KCTL_REASSIGN : KCTL_PREFER, now);
+        kw_feed_admin_znode(w, node, what == KW_TOPICS + 1 ? KCTL_REASSIGN : KCTL_PREFER, now);
     }
     return !same;
 }

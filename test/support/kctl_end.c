@@ -15,12 +15,12 @@ static bool heal_once(struct kw *w)
             busy |= kw_refresh(w, i, k);
         }
         for (int k = 0; k < KW_TOPICS * KW_PARTITIONS; k++) {
-            int32_t before = w->tree.topics[k % KW_TOPICS].is[k / KW_TOPICS].isr.n;
+            int32_t before = w->tree.topics[k % KW_TOPICS].state[k / KW_TOPICS].isr.n;
             kw_propose(w, i, k % KW_TOPICS, k / KW_TOPICS);
-            busy |= w->tree.topics[k % KW_TOPICS].is[k / KW_TOPICS].isr.n != before;
+            busy |= w->tree.topics[k % KW_TOPICS].state[k / KW_TOPICS].isr.n != before;
         }
         if (w->nodes[i].core) {
-            kw_step(w, i, &(struct kctl_event){.type = KCTL_AGAIN});
+            kw_step(w, i, &(struct kctl_event){.type = KCTL_RETRY});
         }
     }
     return busy || w->messages_n;
@@ -30,7 +30,7 @@ void kw_heal(struct kw *w)
 {
     w->calm = true;
     for (int i = 0; i < KW_NODES; i++) {
-        if (w->nodes[i].leaving) {
+        if (w->nodes[i].stopping) {
             kw_stop_node(w, i);
         }
         w->nodes[i].up = true;
@@ -54,24 +54,25 @@ void kw_heal(struct kw *w)
 static void check_partition(struct kw *w, int topic, int i)
 {
     const struct kw_topic *t = &w->tree.topics[topic];
-    const struct kw_state *is = &t->is[i];
-    if (is->version < 0 || is->leader < 0) {
+    const struct kw_state *state = &t->state[i];
+    if (state->version < 0 || state->leader < 0) {
         kw_fail(w, "a partition has no leader in the end");
         return;
     }
-    if (is->isr.n != t->replicas[i].n || t->adding[i].n || t->removing[i].n) {
+    if (state->isr.n != t->replicas[i].n || t->adding[i].n || t->removing[i].n) {
         kw_fail(w, "a replica is not in sync in the end, or not removed");
     }
-    if (is->leader != t->replicas[i].id[0]) {
+    if (state->leader != t->replicas[i].id[0]) {
         kw_fail(w, "the preferred leader does not lead in the end");
     }
     for (int k = 0; k < KW_NODES; k++) {
         const struct kw_replica *r = &w->nodes[k].replicas[topic][i];
-        if (w->nodes[k].leaders[topic][i] != is->leader) {
+        if (w->nodes[k].leaders[topic][i] != state->leader) {
             kw_fail(w, "a broker does not know a leader in the end");
         }
         if (kw_has(&t->replicas[i], k) &&
-            (r->topic != t->created || r->is.epoch != is->epoch || r->leads != (is->leader == k))) {
+            (r->topic != t->created || r->state.epoch != state->epoch ||
+             r->leads != (state->leader == k))) {
             kw_fail(w, "a replica does not know its part in the end");
         }
     }
@@ -84,7 +85,7 @@ void kw_check_healed(struct kw *w)
         kw_fail(w, "there is no controller at rest in the end");
     }
     if (w->tree.reassign.at || w->tree.prefer.at) {
-        kw_fail(w, "a wish is left in the end");
+        kw_fail(w, "an admin znode is left in the end");
     }
     for (int topic = 0; topic < KW_TOPICS; topic++) {
         if (w->tree.topics[topic].deleting) {

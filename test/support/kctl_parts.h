@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The world of kctl_world.h from the inside.
+// The world of kctl_world.h as its own files see it.
 //
 //   kctl_world.c     nodes, and the messages between them and the service
 //   kctl_service.c   the coordination service: checks and writes
-//   kctl_copies.c    the nodes' copies of the znodes, and what controllers hear of them
-//   kctl_wishes.c    what leaders and users want
+//   kctl_copies.c    the nodes' copies of the znodes, and the events that they cause
+//   kctl_requests.c  the requests of leaders and users
 //   kctl_end.c       the good end of a history
 #pragma once
 
@@ -14,13 +14,13 @@
 
 enum { KW_PARTS = KW_TOPICS + 3 }; // of a copy
 
-enum kw_kind { WRITE, RESULT, TELL, TOLD };
+enum kw_kind { WRITE, RESULT, SEND, SENT };
 
 struct kw_item {
     enum kctl_part part;
     int topic, partition;
     int64_t created;
-    struct kw_state is;
+    struct kw_state state;
     struct kw_list replicas;
 };
 
@@ -66,11 +66,12 @@ enum kctl_outcome kw_apply(struct kw *w, struct kw_message *m);
 // kctl_copies.c
 void kw_feed_brokers(struct kw *w, int node);
 void kw_feed_topic(struct kw *w, int node, int topic);
-void kw_feed_wish(struct kw *w, int node, enum kctl_event_type type, const struct kw_wish *wish);
-// Brings one part of a node's copy up to date. False: it was.
+void kw_feed_admin_znode(struct kw *w, int node, enum kctl_event_type type,
+                         const struct kw_admin_znode *znode);
+// Brings one part of a node's copy up to date. Returns false if it was up to date.
 bool kw_refresh(struct kw *w, int node, int what);
 
-// kctl_wishes.c
+// kctl_requests.c
 void kw_propose(struct kw *w, int broker, int topic, int i);
-void kw_leave(struct kw *w, int broker);
+void kw_shut_down(struct kw *w, int broker);
 void kw_use(struct kw *w);

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What leaders and users want of the cluster.
+// The requests of leaders and users to the cluster.
 #include "test/support/kctl_parts.h"
 
 // ---- what leaders do
 
 static struct kw_list change_isr(struct kw *w, int topic, int i, const struct kw_replica *r)
 {
-    struct kw_list isr = r->is.isr;
+    struct kw_list isr = r->state.isr;
     for (int32_t k = 0; k < r->replicas.n; k++) {
         int32_t id = r->replicas.id[k];
         const struct kw_replica *other = &w->nodes[id].replicas[topic][i];
-        bool follows = w->nodes[id].up && w->tree.brokers[id] && !w->nodes[id].leaving &&
-                       other->topic == r->topic && other->is.epoch == r->is.epoch;
+        bool follows = w->nodes[id].up && w->tree.brokers[id] && !w->nodes[id].stopping &&
+                       other->topic == r->topic && other->state.epoch == r->state.epoch;
         if (!kw_has(&isr, id) && follows) {
             isr.id[isr.n++] = id;
             return isr;
@@ -20,22 +20,22 @@ static struct kw_list change_isr(struct kw *w, int topic, int i, const struct kw
     }
     if (isr.n > 1 && kw_chance(w, 50)) {
         isr.n--;
-        isr.id[0] = kw_has(&isr, r->is.leader) ? isr.id[0] : r->is.leader;
+        isr.id[0] = kw_has(&isr, r->state.leader) ? isr.id[0] : r->state.leader;
     }
     return isr;
 }
 
-static uint64_t ask(struct kw *w, int broker, int topic, int i)
+static uint64_t add_request(struct kw *w, int broker, int topic, int i)
 {
-    uint64_t id = ++w->asks_n;
-    w->asks[id % KW_ASKS].broker = broker;
-    w->asks[id % KW_ASKS].topic = topic;
-    w->asks[id % KW_ASKS].partition = i;
-    w->asks[id % KW_ASKS].session = w->nodes[broker].session;
+    uint64_t id = ++w->requests_n;
+    w->requests[id % KW_REQUESTS].broker = broker;
+    w->requests[id % KW_REQUESTS].topic = topic;
+    w->requests[id % KW_REQUESTS].partition = i;
+    w->requests[id % KW_REQUESTS].session = w->nodes[broker].session;
     return id;
 }
 
-// In both ways that Kafka's brokers have: some ask the controller, the others write the znode.
+// As in Kafka, some leaders send AlterPartition, and the others write the znode.
 void kw_propose(struct kw *w, int broker, int topic, int i)
 {
     struct kw_node *x = &w->nodes[broker];
@@ -45,47 +45,47 @@ void kw_propose(struct kw *w, int broker, int topic, int i)
         return;
     }
     struct kw_list isr = r->proposed.n ? r->proposed : change_isr(w, topic, i, r);
-    if (isr.n == r->is.isr.n) {
+    if (isr.n == r->state.isr.n) {
         return;
     }
     int controller = w->tree.controller;
     if (broker % 2 && controller >= 0 && w->nodes[controller].core) {
         r->proposed = isr;
-        struct kctl_event ev = {.type = KCTL_ALTER};
-        ev.alter.ask = ask(w, broker, topic, i);
+        struct kctl_event ev = {.type = KCTL_ALTER_ISR};
+        ev.alter.request = add_request(w, broker, topic, i);
         ev.alter.broker = broker;
         ev.alter.epoch = x->session;
         ev.alter.topic = slice_of(kw_names[topic], KW_NAME - 1);
         ev.alter.partition = i;
-        ev.alter.leader_epoch = r->is.epoch;
-        ev.alter.version = r->is.version;
+        ev.alter.leader_epoch = r->state.epoch;
+        ev.alter.version = r->state.version;
         ev.alter.isr = isr.id;
         ev.alter.isr_n = isr.n;
-        w->proposing = r->is.epoch;
+        w->proposing = r->state.epoch;
         kw_step(w, controller, &ev);
         w->proposing = -1;
     } else if (broker % 2 == 0 && !x->cut && w->sessions[broker] &&
-               t->is[i].version == r->is.version) {
-        struct kw_state to = r->is;
+               t->state[i].version == r->state.version) {
+        struct kw_state to = r->state;
         to.isr = isr;
         to.version++;
         kw_check_state(w, t, topic, i, &to, true);
-        t->is[i] = r->is = to;
+        t->state[i] = r->state = to;
     }
 }
 
-void kw_leave(struct kw *w, int broker)
+void kw_shut_down(struct kw *w, int broker)
 {
     int controller = w->tree.controller;
     struct kw_node *x = &w->nodes[broker];
     if (x->up && x->session && controller >= 0 && controller != broker &&
         w->nodes[controller].core) {
-        x->leaving = true;
-        kw_step(
-            w, controller,
-            &(struct kctl_event){
-                .type = KCTL_LEAVE,
-                .leave = {.ask = ask(w, broker, -1, 0), .broker = broker, .epoch = x->session}});
+        x->stopping = true;
+        kw_step(w, controller,
+                &(struct kctl_event){.type = KCTL_SHUTDOWN,
+                                     .shutdown = {.request = add_request(w, broker, -1, 0),
+                                                  .broker = broker,
+                                                  .epoch = x->session}});
     }
 }
 
@@ -121,16 +121,16 @@ void kw_use(struct kw *w)
         t->deleting = true;
         return;
     } else if (!w->tree.reassign.at && kw_below(w, 2)) {
-        w->tree.reassign =
-            (struct kw_wish){.at = ++w->zxid, .topic = topic, .partition = i, .replicas = draw(w)};
+        w->tree.reassign = (struct kw_admin_znode){
+            .at = ++w->zxid, .topic = topic, .partition = i, .replicas = draw(w)};
         return;
     } else if (!w->tree.prefer.at && kw_below(w, 2)) {
-        w->tree.prefer = (struct kw_wish){.at = ++w->zxid, .topic = topic, .partition = i};
+        w->tree.prefer = (struct kw_admin_znode){.at = ++w->zxid, .topic = topic, .partition = i};
         return;
     }
     if (t->partitions_n < KW_PARTITIONS) { // a new topic, or more partitions
         t->version += t->partitions_n > 0;
         t->replicas[t->partitions_n] = draw(w);
-        t->is[t->partitions_n++] = (struct kw_state){.version = -1, .leader = -1, .epoch = -1};
+        t->state[t->partitions_n++] = (struct kw_state){.version = -1, .leader = -1, .epoch = -1};
     }
 }

@@ -10,7 +10,7 @@
 void kw_check_state(struct kw *w, const struct kw_topic *t, int topic, int i,
                     const struct kw_state *to, bool by_leader)
 {
-    const struct kw_state *old = &t->is[i];
+    const struct kw_state *old = &t->state[i];
     bool is_new = old->version < 0, same_leader = to->leader == old->leader;
     if (!is_new && (to->epoch < old->epoch || (to->epoch == old->epoch && !by_leader))) {
         kw_fail(w, "a leader epoch did not rise");
@@ -45,7 +45,7 @@ static enum kctl_outcome write_state(struct kw *w, const struct kw_message *m)
 {
     struct kw_topic *t = &w->tree.topics[m->topic];
     int i = m->write.partition;
-    bool fits = t->created && i < t->partitions_n && t->is[i].version == m->write.version;
+    bool fits = t->created && i < t->partitions_n && t->state[i].version == m->write.version;
     if (m->write.type == KCTL_CHECK) {
         return fits || w->plant == KW_CHECKS_SKIPPED ? KCTL_DONE : KCTL_CONFLICT;
     }
@@ -53,15 +53,15 @@ static enum kctl_outcome write_state(struct kw *w, const struct kw_message *m)
         return KCTL_CONFLICT;
     }
     struct kw_state to = m->state;
-    to.version = t->is[i].version + 1;
-    if (w->plant == KW_EPOCH_KEPT && t->is[i].version >= 0) {
-        to.epoch = t->is[i].epoch;
+    to.version = t->state[i].version + 1;
+    if (w->plant == KW_EPOCH_KEPT && t->state[i].version >= 0) {
+        to.epoch = t->state[i].epoch;
     }
-    if (w->plant == KW_ISR_FORGOTTEN && t->is[i].version >= 0) {
+    if (w->plant == KW_ISR_FORGOTTEN && t->state[i].version >= 0) {
         to.leader = t->replicas[i].id[0];
     }
     kw_check_state(w, t, m->topic, i, &to, m->proposed);
-    t->is[i] = to;
+    t->state[i] = to;
     return KCTL_DONE;
 }
 
@@ -125,10 +125,10 @@ enum kctl_outcome kw_apply(struct kw *w, struct kw_message *m)
     case KCTL_REMOVE:
         return remove_topic(w, m->topic, m->write.version);
     case KCTL_REASSIGNED:
-        w->tree.reassign = (struct kw_wish){0};
+        w->tree.reassign = (struct kw_admin_znode){0};
         return KCTL_DONE;
     case KCTL_PREFERRED:
-        w->tree.prefer = (struct kw_wish){0};
+        w->tree.prefer = (struct kw_admin_znode){0};
         return KCTL_DONE;
     }
     return KCTL_UNKNOWN;

@@ -70,7 +70,7 @@ void kw_end_term(struct kw_node *x)
     }
 }
 
-// ---- answers of the service
+// ---- responses of the service
 
 static void on_write(struct kw *w, struct kw_message *m)
 {
@@ -103,7 +103,7 @@ static void on_result(struct kw *w, const struct kw_message *m)
         return;
     }
     if (m->outcome != KCTL_DONE && m->topic >= 0) {
-        x->retell[m->topic] = w->plant != KW_TOPIC_NOT_RETOLD;
+        x->refeed[m->topic] = w->plant != KW_TOPIC_NOT_REFED;
     }
     kw_step(w, m->from,
             &(struct kctl_event){
@@ -111,24 +111,24 @@ static void on_result(struct kw *w, const struct kw_message *m)
                 .written = {.writes = &m->write, .writes_n = 1, .outcome = m->outcome}});
 }
 
-// ---- what brokers are told
+// ---- requests to brokers
 
-static void obey(struct kw *w, int broker, const struct kw_item *item)
+static void apply_item(struct kw *w, int broker, const struct kw_item *item)
 {
     struct kw_node *x = &w->nodes[broker];
     struct kw_replica *r = &x->replicas[item->topic][item->partition];
-    x->leaders[item->topic][item->partition] = item->is.leader;
+    x->leaders[item->topic][item->partition] = item->state.leader;
     switch (item->part) {
     case KCTL_KNOWS:
         break;
     case KCTL_HOLDS:
-        if (r->topic == item->created && item->is.epoch <= r->is.epoch) {
+        if (r->topic == item->created && item->state.epoch <= r->state.epoch) {
             break;
         }
         *r = (struct kw_replica){.topic = item->created,
-                                 .is = item->is,
+                                 .state = item->state,
                                  .replicas = item->replicas,
-                                 .leads = item->is.leader == broker};
+                                 .leads = item->state.leader == broker};
         break;
     case KCTL_STOPS:
         r->leads = false;
@@ -141,7 +141,7 @@ static void obey(struct kw *w, int broker, const struct kw_item *item)
     }
 }
 
-static void on_tell(struct kw *w, struct kw_message *m)
+static void on_send(struct kw *w, struct kw_message *m)
 {
     struct kw_node *x = &w->nodes[m->to];
     bool reached = x->up && x->session == m->session && m->epoch >= x->controller_epoch;
@@ -149,25 +149,25 @@ static void on_tell(struct kw *w, struct kw_message *m)
     if (m->good) {
         x->controller_epoch = m->epoch;
         for (int32_t i = 0; i < m->items_n; i++) {
-            obey(w, m->to, &m->items[i]);
+            apply_item(w, m->to, &m->items[i]);
         }
     }
-    m->good |= w->plant == KW_UNTOLD_IS_TOLD;
+    m->good |= w->plant == KW_LOST_IS_SENT;
     mem_free(m->items);
     m->items = NULL;
     m->good &= !kw_chance(w, 3);
-    m->kind = TOLD;
+    m->kind = SENT;
     send(w, m);
 }
 
-static void on_told(struct kw *w, const struct kw_message *m)
+static void on_sent(struct kw *w, const struct kw_message *m)
 {
     const struct kw_node *x = &w->nodes[m->from];
     if (x->core && x->terms == m->term) {
         kw_step(
             w, m->from,
-            &(struct kctl_event){.type = KCTL_TOLD,
-                                 .told = {.broker = m->to, .epoch = m->session, .good = m->good}});
+            &(struct kctl_event){.type = KCTL_SENT,
+                                 .sent = {.broker = m->to, .epoch = m->session, .good = m->good}});
     }
 }
 
@@ -182,11 +182,11 @@ void kw_deliver(struct kw *w, size_t at)
     case RESULT:
         on_result(w, &m);
         break;
-    case TELL:
-        on_tell(w, &m);
+    case SEND:
+        on_send(w, &m);
         break;
-    case TOLD:
-        on_told(w, &m);
+    case SENT:
+        on_sent(w, &m);
         break;
     }
 }
@@ -221,33 +221,33 @@ static void carry_write(struct kw *w, int node, const struct kctl_write *q)
 static void check_item(struct kw *w, int node, const struct kw_item *item)
 {
     const struct kw_topic *floor = &w->nodes[node].floor.topics[item->topic];
-    if (item->is.leader == KCTL_LEADER_DELETED) {
+    if (item->state.leader == KCTL_LEADER_DELETED) {
         return;
     }
     if (floor->created == item->created && item->partition < floor->partitions_n &&
-        item->is.version < floor->is[item->partition].version) {
-        kw_fail(w, "a broker is told what was outdated when the term began");
+        item->state.version < floor->state[item->partition].version) {
+        kw_fail(w, "a broker gets a state that was outdated when the term began");
     }
 }
 
-static void carry_tell(struct kw *w, int node, const struct kctl_action *a)
+static void carry_send(struct kw *w, int node, const struct kctl_action *a)
 {
-    struct kw_message m = {.kind = TELL,
+    struct kw_message m = {.kind = SEND,
                            .from = node,
-                           .to = a->tell.broker,
+                           .to = a->send.broker,
                            .term = w->nodes[node].terms,
                            .epoch = w->nodes[node].epoch,
-                           .session = a->tell.epoch,
-                           .items_n = a->tell.items_n,
-                           .items = mem_zalloc((size_t)(a->tell.items_n + 1) * sizeof(*m.items))};
+                           .session = a->send.epoch,
+                           .items_n = a->send.items_n,
+                           .items = mem_zalloc((size_t)(a->send.items_n + 1) * sizeof(*m.items))};
     for (int32_t i = 0; i < m.items_n; i++) {
-        const struct kctl_item *from = &a->tell.items[i];
+        const struct kctl_item *from = &a->send.items[i];
         struct kw_item *to = &m.items[i];
         *to =
             (struct kw_item){.part = from->part,
                              .topic = topic_of(from->topic),
                              .partition = from->partition,
-                             .is = state_of(&from->state),
+                             .state = state_of(&from->state),
                              .replicas = kw_list_of(from->state.replicas, from->state.replicas_n)};
         memcpy(&to->created, from->topic_id, sizeof(to->created));
         check_item(w, node, to);
@@ -264,37 +264,41 @@ static void expire(struct kw *w, int node)
     }
 }
 
-// Of topics that the controller has not heard of yet it can say nothing.
+// Only the topics that the controller knows are checked.
 static void check_departure(struct kw *w, int node, int broker)
 {
     for (int t = 0; t < KW_TOPICS && w->tree.controller == node; t++) {
-        const struct kw_topic *is = &w->tree.topics[t], *known = &w->nodes[node].copy.topics[t];
-        bool knows = known->created == is->created && known->version == is->version;
-        for (int i = 0; knows && i < is->partitions_n; i++) {
-            if (is->is[i].leader == broker && is->replicas[i].n > 1 && !is->deleting) {
+        const struct kw_topic *actual = &w->tree.topics[t], *known = &w->nodes[node].copy.topics[t];
+        bool knows = known->created == actual->created && known->version == actual->version;
+        for (int i = 0; knows && i < actual->partitions_n; i++) {
+            if (actual->state[i].leader == broker && actual->replicas[i].n > 1 &&
+                !actual->deleting) {
                 kw_fail(w, "a broker was let go while it leads");
             }
         }
     }
 }
 
-static void on_answer(struct kw *w, int node, const struct kctl_action *a)
+static void on_response(struct kw *w, int node, const struct kctl_action *a)
 {
-    int broker = w->asks[a->answer.ask % KW_ASKS].broker;
-    int topic = w->asks[a->answer.ask % KW_ASKS].topic;
+    int broker = w->requests[a->response.request % KW_REQUESTS].broker;
+    int topic = w->requests[a->response.request % KW_REQUESTS].topic;
     struct kw_node *x = &w->nodes[broker];
-    if (!x->up || x->session != w->asks[a->answer.ask % KW_ASKS].session || kw_chance(w, 5)) {
+    if (!x->up || x->session != w->requests[a->response.request % KW_REQUESTS].session ||
+        kw_chance(w, 5)) {
         return;
     }
-    if (topic >= 0 && a->answer.error != KERR_REQUEST_TIMED_OUT) {
-        struct kw_replica *r = &x->replicas[topic][w->asks[a->answer.ask % KW_ASKS].partition];
-        struct kw_state is = a->answer.error ? r->is : state_of(&a->answer.items[0].state);
-        if (r->leads && r->is.epoch == is.epoch) {
-            r->is = is;
+    if (topic >= 0 && a->response.error != KERR_REQUEST_TIMED_OUT) {
+        struct kw_replica *r =
+            &x->replicas[topic][w->requests[a->response.request % KW_REQUESTS].partition];
+        struct kw_state state =
+            a->response.error ? r->state : state_of(&a->response.items[0].state);
+        if (r->leads && r->state.epoch == state.epoch) {
+            r->state = state;
             r->proposed.n = 0;
         }
     }
-    if (topic < 0 && !a->answer.error && a->answer.items_n == 0 && node != broker) {
+    if (topic < 0 && !a->response.error && a->response.items_n == 0 && node != broker) {
         w->departures++;
         check_departure(w, node, broker);
         kw_stop_node(w, broker);
@@ -304,7 +308,7 @@ static void on_answer(struct kw *w, int node, const struct kctl_action *a)
 
 void kw_step(struct kw *w, int node, const struct kctl_event *ev)
 {
-    struct kctl_out out = w->out; // an answer can cause a step of another core
+    struct kctl_out out = w->out; // a response can cause a step of another core
     w->out = (struct kctl_out){0};
     kctl_step(w->nodes[node].core, ev, &out);
     kctl_check(w->nodes[node].core);
@@ -313,11 +317,11 @@ void kw_step(struct kw *w, int node, const struct kctl_event *ev)
         case KCTL_WRITE:
             carry_write(w, node, &out.actions[i].write);
             break;
-        case KCTL_TELL:
-            carry_tell(w, node, &out.actions[i]);
+        case KCTL_SEND:
+            carry_send(w, node, &out.actions[i]);
             break;
-        case KCTL_ANSWER:
-            on_answer(w, node, &out.actions[i]);
+        case KCTL_RESPOND:
+            on_response(w, node, &out.actions[i]);
             break;
         }
     }
@@ -331,13 +335,13 @@ void kw_stop_node(struct kw *w, int node)
 {
     struct kw_node *x = &w->nodes[node];
     kw_end_term(x);
-    x->up = x->cut = x->leaving = false;
+    x->up = x->cut = x->stopping = false;
     x->session = 0;
     x->controller_epoch = 0;
     for (int t = 0; t < KW_TOPICS; t++) { // it knows only its files
         for (int i = 0; i < KW_PARTITIONS; i++) {
             x->replicas[t][i].leads = false;
-            x->replicas[t][i].is = (struct kw_state){.epoch = -1};
+            x->replicas[t][i].state = (struct kw_state){.epoch = -1};
             x->leaders[t][i] = -1;
         }
     }
@@ -353,7 +357,7 @@ void kw_connect(struct kw *w, int node)
     }
     kw_end_term(x);
     expire(w, node); // a former run of it
-    x->leaving = false;
+    x->stopping = false;
     x->session = w->sessions[node] = w->tree.brokers[node] = ++w->zxid;
 }
 
@@ -376,8 +380,8 @@ void kw_elect(struct kw *w, int node)
             kw_feed_topic(w, node, t);
         }
     }
-    kw_feed_wish(w, node, KCTL_REASSIGN, &x->copy.reassign);
-    kw_feed_wish(w, node, KCTL_PREFER, &x->copy.prefer);
+    kw_feed_admin_znode(w, node, KCTL_REASSIGN, &x->copy.reassign);
+    kw_feed_admin_znode(w, node, KCTL_PREFER, &x->copy.prefer);
     kw_step(w, node, &(struct kctl_event){.type = KCTL_LOADED});
 }
 
@@ -412,7 +416,7 @@ static void act_on_node(struct kw *w, int node, int what)
     } else if (what < 2) {
         x->cut = true;
     } else if (what < 3) {
-        kw_leave(w, node);
+        kw_shut_down(w, node);
     } else if (what < 7 && (!x->up || x->cut)) {
         expire(w, node);
     } else if (what < 12) {
@@ -421,7 +425,7 @@ static void act_on_node(struct kw *w, int node, int what)
     } else if (what < 20) {
         kw_elect(w, node);
     } else if (what < 22 && x->core) {
-        kw_step(w, node, &(struct kctl_event){.type = KCTL_AGAIN});
+        kw_step(w, node, &(struct kctl_event){.type = KCTL_RETRY});
     } else if (what < 23 && x->core) {
         kw_step(w, node, &(struct kctl_event){.type = KCTL_BALANCE});
     } else if (what < 60) {

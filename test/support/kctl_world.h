@@ -7,8 +7,8 @@
 //
 // After every write of a state and every message to a broker these are checked: leader epochs only
 // rise; an epoch has one leader; a leader was in sync, unless the topic allows others; a controller
-// that was deposed changes nothing; no broker is told what was outdated when the term began. The
-// first violation is kept in `why`.
+// that was deposed changes nothing; no broker gets a state that was outdated when the term began.
+// The first violation is kept in `why`.
 #pragma once
 
 #include "base/rng.h"
@@ -20,20 +20,20 @@ enum {
     KW_PARTITIONS = 3,
     KW_EPOCHS = 8192,
     KW_NAME = 3,
-    KW_ASKS = 64
+    KW_REQUESTS = 64
 };
 
 // Bugs of the caller, which the checks must find.
 enum kw_plant {
     KW_NO_PLANT,
-    KW_EPOCH_IGNORED,    // a write does not depend on /controller_epoch
-    KW_VERSION_IGNORED,  // nor on the version of the node
-    KW_CHECKS_SKIPPED,   // a KCTL_CHECK is always good
-    KW_LOST_IS_DONE,     // an answer that was lost is taken for a good one
-    KW_TOPIC_NOT_RETOLD, // after a write has failed
-    KW_UNTOLD_IS_TOLD,   // a message to a broker that was lost is taken for delivered
-    KW_ISR_FORGOTTEN,    // the leader of a state is a replica that is not in sync
-    KW_EPOCH_KEPT,       // the leader epoch does not rise
+    KW_EPOCH_IGNORED,   // a write does not depend on /controller_epoch
+    KW_VERSION_IGNORED, // nor on the version of the node
+    KW_CHECKS_SKIPPED,  // a KCTL_CHECK is always good
+    KW_LOST_IS_DONE,    // a lost response counts as a success
+    KW_TOPIC_NOT_REFED, // after a write has failed
+    KW_LOST_IS_SENT,    // a message to a broker that was lost counts as delivered
+    KW_ISR_FORGOTTEN,   // the leader of a state is a replica that is not in sync
+    KW_EPOCH_KEPT,      // the leader epoch does not rise
     KW_PLANTS
 };
 
@@ -51,10 +51,10 @@ struct kw_topic {
     int32_t version, partitions_n;
     bool deleting, unclean;
     struct kw_list replicas[KW_PARTITIONS], adding[KW_PARTITIONS], removing[KW_PARTITIONS];
-    struct kw_state is[KW_PARTITIONS];
+    struct kw_state state[KW_PARTITIONS];
 };
 
-struct kw_wish {
+struct kw_admin_znode {
     int64_t at; // when the znode was made; 0: it does not exist
     int topic, partition;
     struct kw_list replicas;
@@ -66,16 +66,16 @@ struct kw_tree {
     int32_t epoch;
     int64_t brokers[KW_NODES]; // epochs; 0: not registered
     struct kw_topic topics[KW_TOPICS];
-    struct kw_wish reassign, prefer;
+    struct kw_admin_znode reassign, prefer;
 };
 
 // What a broker has of a partition.
 struct kw_replica {
     int64_t topic; // created; 0: it has no files
     bool leads;
-    struct kw_state is;
-    struct kw_list replicas; // as the controller has told
-    struct kw_list proposed; // without an answer
+    struct kw_state state;
+    struct kw_list replicas; // as the controller has sent them
+    struct kw_list proposed; // awaits its response
 };
 
 struct kw_node {
@@ -85,12 +85,12 @@ struct kw_node {
     int32_t epoch;     // of its term
     int64_t terms;     // so far
     struct kw_tree copy;
-    bool retell[KW_TOPICS];
+    bool refeed[KW_TOPICS];
     struct kw_tree floor;     // the znodes when its term began
     int32_t controller_epoch; // the greatest that it has heard of
     struct kw_replica replicas[KW_TOPICS][KW_PARTITIONS];
     int32_t leaders[KW_TOPICS][KW_PARTITIONS]; // its metadata; -1: none
-    bool leaving;
+    bool stopping;
 };
 
 struct kw_message;
@@ -109,10 +109,10 @@ struct kw {
     struct kctl_out out;
     int32_t leaders[KW_TOPICS][KW_PARTITIONS][KW_EPOCHS]; // + 1; 0: none
     struct {
-        int broker, topic, partition; // topic -1: it wants to leave
+        int broker, topic, partition; // topic -1: ControlledShutdown
         int64_t session;
-    } asks[KW_ASKS];
-    uint64_t asks_n;
+    } requests[KW_REQUESTS];
+    uint64_t requests_n;
     uint32_t elections, terms, conflicts, deletions, reassignments, departures;
     const char *why; // what is wrong; NULL: nothing
 };

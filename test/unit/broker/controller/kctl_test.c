@@ -20,20 +20,20 @@ struct ids {
     int32_t n, id[IDS];
 };
 
-// The znodes, and what was asked of the caller.
+// The znodes, and the controller's actions.
 static struct {
     struct kctl *c;
     struct kcluster_topic topic;
     struct kcluster_partition partitions[PARTITIONS];
     struct ids replicas[PARTITIONS], adding[PARTITIONS], removing[PARTITIONS], isr[PARTITIONS];
-    bool conflict, silent; // the next write; brokers do not answer
+    bool conflict, silent; // the next write; brokers do not respond
     int64_t epochs[IDS];   // of reporting_brokers()
     int writes, removed, reassigned;
-    enum kctl_part told[IDS]; // by broker: of partition 0, last
-    uint64_t ask;             // the last answer
+    enum kctl_part sent[IDS]; // by broker: of partition 0, last
+    uint64_t request;         // the last response
     int16_t error;
     int32_t items_n;
-} is;
+} rig;
 
 static struct ids ids_of(const int32_t *id, int32_t n)
 {
@@ -44,76 +44,77 @@ static struct ids ids_of(const int32_t *id, int32_t n)
 
 static void step(struct kctl_event ev);
 
-static void tell_topic(void)
+static void feed_topic(void)
 {
     for (int i = 0; i < PARTITIONS; i++) {
-        struct kcluster_partition *p = &is.partitions[i];
-        p->replicas = is.replicas[i].id;
-        p->replicas_n = is.replicas[i].n;
-        p->adding = is.adding[i].id;
-        p->adding_n = is.adding[i].n;
-        p->removing = is.removing[i].id;
-        p->removing_n = is.removing[i].n;
-        p->isr = is.isr[i].id;
-        p->isr_n = is.isr[i].n;
+        struct kcluster_partition *p = &rig.partitions[i];
+        p->replicas = rig.replicas[i].id;
+        p->replicas_n = rig.replicas[i].n;
+        p->adding = rig.adding[i].id;
+        p->adding_n = rig.adding[i].n;
+        p->removing = rig.removing[i].id;
+        p->removing_n = rig.removing[i].n;
+        p->isr = rig.isr[i].id;
+        p->isr_n = rig.isr[i].n;
     }
-    step((struct kctl_event){.type = KCTL_TOPIC, .topic = &is.topic});
+    step((struct kctl_event){.type = KCTL_TOPIC, .topic = &rig.topic});
 }
 
 static void apply(const struct kctl_write *w)
 {
     int i = w->partition;
-    is.writes += w->type == KCTL_STATE;
-    is.removed += w->type == KCTL_REMOVE;
-    is.reassigned += w->type == KCTL_REASSIGNED;
+    rig.writes += w->type == KCTL_STATE;
+    rig.removed += w->type == KCTL_REMOVE;
+    rig.reassigned += w->type == KCTL_REASSIGNED;
     if (w->type == KCTL_STATE) {
-        assert_int_equal(w->version, is.partitions[i].version);
-        is.partitions[i].version++;
-        is.partitions[i].leader = w->state.leader;
-        is.partitions[i].forced = w->state.forced;
-        is.partitions[i].leader_epoch = w->state.leader_epoch;
-        is.isr[i] = ids_of(w->state.isr, w->state.isr_n);
+        assert_int_equal(w->version, rig.partitions[i].version);
+        rig.partitions[i].version++;
+        rig.partitions[i].leader = w->state.leader;
+        rig.partitions[i].forced = w->state.forced;
+        rig.partitions[i].leader_epoch = w->state.leader_epoch;
+        rig.isr[i] = ids_of(w->state.isr, w->state.isr_n);
     }
     for (i = 0; w->type == KCTL_ASSIGNMENT && i < w->assignment->partitions_n; i++) {
         const struct kcluster_partition *p = &w->assignment->partitions[i];
-        is.replicas[i] = ids_of(p->replicas, p->replicas_n);
-        is.adding[i] = ids_of(p->adding, p->adding_n);
-        is.removing[i] = ids_of(p->removing, p->removing_n);
+        rig.replicas[i] = ids_of(p->replicas, p->replicas_n);
+        rig.adding[i] = ids_of(p->adding, p->adding_n);
+        rig.removing[i] = ids_of(p->removing, p->removing_n);
     }
-    is.topic.version += w->type == KCTL_ASSIGNMENT;
+    rig.topic.version += w->type == KCTL_ASSIGNMENT;
 }
 
 static void carry_out(const struct kctl_action *a)
 {
     switch (a->type) {
     case KCTL_WRITE: {
-        struct kctl_event ev = {.type = KCTL_WRITTEN,
-                                .written = {&a->write, 1, is.conflict ? KCTL_CONFLICT : KCTL_DONE}};
-        if (!is.conflict) {
+        struct kctl_event ev = {
+            .type = KCTL_WRITTEN,
+            .written = {&a->write, 1, rig.conflict ? KCTL_CONFLICT : KCTL_DONE}};
+        if (!rig.conflict) {
             apply(&a->write);
         }
-        is.conflict = false;
+        rig.conflict = false;
         step(ev);
         if (a->write.type == KCTL_ASSIGNMENT) {
-            tell_topic();
+            feed_topic();
         }
         break;
     }
-    case KCTL_TELL:
-        for (int32_t i = 0; i < a->tell.items_n; i++) {
-            if (a->tell.items[i].partition == 0) {
-                is.told[a->tell.broker] = a->tell.items[i].part;
+    case KCTL_SEND:
+        for (int32_t i = 0; i < a->send.items_n; i++) {
+            if (a->send.items[i].partition == 0) {
+                rig.sent[a->send.broker] = a->send.items[i].part;
             }
         }
-        if (!is.silent) {
-            step((struct kctl_event){.type = KCTL_TOLD,
-                                     .told = {a->tell.broker, a->tell.epoch, true}});
+        if (!rig.silent) {
+            step((struct kctl_event){.type = KCTL_SENT,
+                                     .sent = {a->send.broker, a->send.epoch, true}});
         }
         break;
-    case KCTL_ANSWER:
-        is.ask = a->answer.ask;
-        is.error = a->answer.error;
-        is.items_n = a->answer.items_n;
+    case KCTL_RESPOND:
+        rig.request = a->response.request;
+        rig.error = a->response.error;
+        rig.items_n = a->response.items_n;
         break;
     }
 }
@@ -121,8 +122,8 @@ static void carry_out(const struct kctl_action *a)
 static void step(struct kctl_event ev)
 {
     struct kctl_out out = {0};
-    kctl_step(is.c, &ev, &out);
-    kctl_check(is.c);
+    kctl_step(rig.c, &ev, &out);
+    kctl_check(rig.c);
     for (size_t i = 0; i < out.n; i++) {
         carry_out(&out.actions[i]);
     }
@@ -132,11 +133,11 @@ static void step(struct kctl_event ev)
 // Registered are the brokers 1 to n, less those in `dead`. Epochs are 10 times the id.
 static void brokers(int32_t n, const char *dead)
 {
-    struct kctl_broker_is all[IDS];
+    struct kctl_registration all[IDS];
     int32_t k = 0;
     for (int32_t id = 1; id <= n; id++) {
         if (!strchr(dead, '0' + id)) {
-            all[k++] = (struct kctl_broker_is){.id = id, .epoch = 10 * id};
+            all[k++] = (struct kctl_registration){.id = id, .epoch = 10 * id};
         }
     }
     step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = k});
@@ -146,17 +147,17 @@ static void brokers(int32_t n, const char *dead)
 static int setup(void **state)
 {
     (void)state;
-    memset(&is, 0, sizeof(is));
-    is.c = kctl_new(false, 1);
-    is.topic = (struct kcluster_topic){
-        .name = SLICE_LIT("t"), .created = 1, .partitions = is.partitions, .partitions_n = 1};
+    memset(&rig, 0, sizeof(rig));
+    rig.c = kctl_new(false, 1);
+    rig.topic = (struct kcluster_topic){
+        .name = SLICE_LIT("t"), .created = 1, .partitions = rig.partitions, .partitions_n = 1};
     for (int i = 0; i < PARTITIONS; i++) {
-        is.partitions[i] =
+        rig.partitions[i] =
             (struct kcluster_partition){.leader = -1, .leader_epoch = -1, .version = -1};
-        is.replicas[i] = (struct ids){3, {1, 2, 3}};
+        rig.replicas[i] = (struct ids){3, {1, 2, 3}};
     }
     brokers(3, "");
-    tell_topic();
+    feed_topic();
     step((struct kctl_event){.type = KCTL_LOADED});
     return 0;
 }
@@ -164,18 +165,18 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    kctl_free(&is.c);
+    kctl_free(&rig.c);
     return 0;
 }
 
 static void expect(int32_t leader, int32_t epoch, const char *isr)
 {
     char text[IDS + 1] = "";
-    for (int32_t i = 0; i < is.isr[0].n; i++) {
-        text[i] = (char)('0' + is.isr[0].id[i]);
+    for (int32_t i = 0; i < rig.isr[0].n; i++) {
+        text[i] = (char)('0' + rig.isr[0].id[i]);
     }
-    assert_int_equal(is.partitions[0].leader, leader);
-    assert_int_equal(is.partitions[0].leader_epoch, epoch);
+    assert_int_equal(rig.partitions[0].leader, leader);
+    assert_int_equal(rig.partitions[0].leader_epoch, epoch);
     assert_string_equal(text, isr);
 }
 
@@ -186,11 +187,11 @@ static void test_a_new_partition_is_led_by_its_first_live_replica(void **state)
     (void)state;
     expect(1, 0, "123");
     brokers(3, "1");
-    is.topic.partitions_n = 2;
-    is.topic.version++;
-    tell_topic();
-    assert_int_equal(is.partitions[1].leader, 2);
-    assert_int_equal(is.isr[1].n, 2);
+    rig.topic.partitions_n = 2;
+    rig.topic.version++;
+    feed_topic();
+    assert_int_equal(rig.partitions[1].leader, 2);
+    assert_int_equal(rig.isr[1].n, 2);
 }
 
 static void test_who_dies_is_not_in_sync_any_more(void **state)
@@ -216,16 +217,16 @@ static void test_an_unclean_election_only_if_allowed(void **state)
     brokers(3, "23");
     brokers(3, "1");
     expect(-1, 2, "1");
-    is.topic.settings = &unclean;
-    is.topic.settings_n = 1;
-    tell_topic();
+    rig.topic.settings = &unclean;
+    rig.topic.settings_n = 1;
+    feed_topic();
     expect(2, 3, "2");
 }
 
 static void test_a_broker_that_was_down_unnoticed_loses_its_place(void **state)
 {
     (void)state;
-    struct kctl_broker_is all[] = {{.id = 2, .epoch = 20}, {.id = 1, .epoch = 99, .lost = 99}};
+    struct kctl_registration all[] = {{.id = 2, .epoch = 20}, {.id = 1, .epoch = 99, .lost = 99}};
     step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = 2});
     expect(2, 1, "2");
     all[0].epoch = all[0].lost = 100;
@@ -236,7 +237,7 @@ static void test_a_broker_that_was_down_unnoticed_loses_its_place(void **state)
 static void test_after_a_crash_of_all_only_the_leader_is_in_sync(void **state)
 {
     (void)state;
-    struct kctl_broker_is all[] = {{1, 98, 98, false}, {2, 99, 99, false}, {3, 100, 100, false}};
+    struct kctl_registration all[] = {{1, 98, 98, false}, {2, 99, 99, false}, {3, 100, 100, false}};
     step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = 3});
     expect(1, 1, "1");
     step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all + 1, .brokers_n = 2});
@@ -250,13 +251,13 @@ enum { CRASH_EPOCH = 100 };
 // As brokers(), but they report, and those in `crashed` have returned from a crash.
 static void reporting_brokers(const char *dead, const char *crashed)
 {
-    struct kctl_broker_is all[IDS];
+    struct kctl_registration all[IDS];
     int32_t n = 0;
     for (int32_t id = 1; id <= 3; id++) {
         int64_t lost = strchr(crashed, '0' + id) ? CRASH_EPOCH + id : 0;
-        is.epochs[id] = lost ? lost : 10 * id + 1;
+        rig.epochs[id] = lost ? lost : 10 * id + 1;
         if (!strchr(dead, '0' + id)) {
-            all[n++] = (struct kctl_broker_is){id, is.epochs[id], lost, true};
+            all[n++] = (struct kctl_registration){id, rig.epochs[id], lost, true};
         }
     }
     step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = n});
@@ -265,9 +266,9 @@ static void reporting_brokers(const char *dead, const char *crashed)
 static void report_log(int32_t id, struct kcluster_condition c, bool waits)
 {
     c.topic = SLICE_LIT("t");
-    c.leader_epoch = is.partitions[0].leader_epoch;
+    c.leader_epoch = rig.partitions[0].leader_epoch;
     step((struct kctl_event){.type = KCTL_CONDITIONS,
-                             .conditions = {id, is.epochs[id], waits, &c, 1}});
+                             .conditions = {id, rig.epochs[id], waits, &c, 1}});
 }
 
 static void report_end(int32_t id, int32_t log_epoch, int64_t end)
@@ -283,11 +284,11 @@ static void report_flaw(int32_t id, enum kflaw flaw, int64_t end)
 static void test_a_flawed_replica_gives_way_unless_it_is_the_last(void **state)
 {
     (void)state;
-    struct kcluster_target wish = {.topic = SLICE_LIT("t")};
+    struct kcluster_target request = {.topic = SLICE_LIT("t")};
     reporting_brokers("", "");
     report_flaw(1, KFLAW_FULL, -1);
     expect(2, 1, "23");
-    step((struct kctl_event){.type = KCTL_ELECT, .targets = &wish, .targets_n = 1});
+    step((struct kctl_event){.type = KCTL_ELECT, .targets = &request, .targets_n = 1});
     expect(2, 1, "23");
     report_flaw(3, KFLAW_DAMAGED, -1);
     expect(2, 2, "2");
@@ -301,12 +302,12 @@ static void test_a_full_replica_is_preferred_to_one_that_has_crashed(void **stat
     reporting_brokers("", "");
     report_flaw(3, KFLAW_FULL, -1);
     expect(1, 1, "12");
-    is.isr[0] = (struct ids){3, {1, 2, 3}};
-    is.partitions[0].version++;
-    is.silent = is.conflict = true; // the write that removes it again fails
-    tell_topic();
+    rig.isr[0] = (struct ids){3, {1, 2, 3}};
+    rig.partitions[0].version++;
+    rig.silent = rig.conflict = true; // the write that removes it again fails
+    feed_topic();
     reporting_brokers("", "12");
-    tell_topic();
+    feed_topic();
     expect(3, 2, "3");
 }
 
@@ -316,9 +317,9 @@ static void wipe_the_last(const char *dead)
     reporting_brokers("12", "");
     reporting_brokers("123", "");
     reporting_brokers(dead, "3");
-    report_flaw(3, KFLAW_INCOMPLETE, is.partitions[0].leader < 0 ? 0 : -1);
+    report_flaw(3, KFLAW_INCOMPLETE, rig.partitions[0].leader < 0 ? 0 : -1);
     report_flaw(3, KFLAW_INCOMPLETE, 0);
-    assert_int_equal(is.partitions[0].leader, -1);
+    assert_int_equal(rig.partitions[0].leader, -1);
 }
 
 static void test_an_empty_last_replica_waits_for_all_others(void **state)
@@ -331,7 +332,7 @@ static void test_an_empty_last_replica_waits_for_all_others(void **state)
     reporting_brokers("", "3");
     report_end(2, 1, 50);
     expect(2, 5, "2"); // the later epoch counts, not the longer log
-    assert_false(is.partitions[0].forced);
+    assert_false(rig.partitions[0].forced);
 }
 
 static void test_a_longer_log_in_an_old_format_loses(void **state)
@@ -353,14 +354,14 @@ static void test_a_log_without_epochs_wins_by_committed_records(void **state)
     expect(1, 3, "1");
 }
 
-static void test_an_unclean_election_takes_the_best_log_that_is_there(void **state)
+static void test_an_unclean_election_takes_the_best_live_log(void **state)
 {
     (void)state;
-    struct kcluster_target wish = {.topic = SLICE_LIT("t")};
+    struct kcluster_target request = {.topic = SLICE_LIT("t")};
     wipe_the_last("1");
     report_end(2, 0, 50);
     expect(-1, 2, "3");
-    step((struct kctl_event){.type = KCTL_UNCLEAN, .targets = &wish, .targets_n = 1});
+    step((struct kctl_event){.type = KCTL_UNCLEAN, .targets = &request, .targets_n = 1});
     expect(2, 3, "2");
 }
 
@@ -371,9 +372,9 @@ static void test_an_incomplete_replica_is_forced_if_it_has_the_most(void **state
     report_log(3, (struct kcluster_condition){.flaw = KFLAW_INCOMPLETE, .end = 60}, false);
     report_end(1, 0, 40);
     report_end(2, 0, 50);
-    expect(3, 3, "3"); // and stays so while its report is still there
-    assert_true(is.partitions[0].forced);
-    report_flaw(3, KFLAW_INCOMPLETE, -1); // of the present epoch: it has not obeyed
+    expect(3, 3, "3"); // and stays so while its report still exists
+    assert_true(rig.partitions[0].forced);
+    report_flaw(3, KFLAW_INCOMPLETE, -1); // of the present epoch: it has not withdrawn the report
     expect(-1, 4, "3");
 }
 
@@ -425,43 +426,44 @@ static void test_an_outsider_must_prove_that_it_has_more(void **state)
 static void test_the_preferred_leader_returns(void **state)
 {
     (void)state;
-    struct kcluster_target wish = {.topic = SLICE_LIT("t")};
-    struct kctl_event ev = {.type = KCTL_PREFER, .targets = &wish, .targets_n = 1, .wished = true};
+    struct kcluster_target request = {.topic = SLICE_LIT("t")};
+    struct kctl_event ev = {
+        .type = KCTL_PREFER, .targets = &request, .targets_n = 1, .has_znode = true};
     brokers(3, "1");
     expect(2, 1, "23");
     brokers(3, "");
     step(ev);
     expect(2, 1, "23"); // not in sync yet
-    is.isr[0] = (struct ids){3, {2, 3, 1}};
-    is.partitions[0].version++;
-    tell_topic();
+    rig.isr[0] = (struct ids){3, {2, 3, 1}};
+    rig.partitions[0].version++;
+    feed_topic();
     step((struct kctl_event){.type = KCTL_BALANCE});
     expect(1, 2, "231");
 }
 
-static void test_a_conflict_waits_for_what_is_there(void **state)
+static void test_a_conflict_waits_for_the_stored_state(void **state)
 {
     (void)state;
-    int writes = is.writes;
-    is.conflict = true;
+    int writes = rig.writes;
+    rig.conflict = true;
     brokers(3, "1");
     brokers(3, "1");
     expect(1, 0, "123");
-    assert_int_equal(is.writes, writes);
-    tell_topic();
+    assert_int_equal(rig.writes, writes);
+    feed_topic();
     expect(2, 1, "23");
 }
 
 static void test_a_new_controller_sees_who_has_crashed(void **state)
 {
     (void)state;
-    struct kctl_broker_is all[] = {
+    struct kctl_registration all[] = {
         {1, 60, 60, false}, {2, 70, 55, false}, {3, 80, 30, false}}; // 3 has a new session
-    kctl_free(&is.c);
-    is.c = kctl_new(false, 1);
-    is.partitions[0].written = 50;
+    kctl_free(&rig.c);
+    rig.c = kctl_new(false, 1);
+    rig.partitions[0].written = 50;
     step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = 3});
-    tell_topic();
+    feed_topic();
     step((struct kctl_event){.type = KCTL_LOADED});
     expect(3, 1, "3");
 }
@@ -469,10 +471,10 @@ static void test_a_new_controller_sees_who_has_crashed(void **state)
 static void test_an_unclean_election_on_request(void **state)
 {
     (void)state;
-    struct kcluster_target wish = {.topic = SLICE_LIT("t")};
+    struct kcluster_target request = {.topic = SLICE_LIT("t")};
     brokers(3, "23");
     brokers(3, "1");
-    step((struct kctl_event){.type = KCTL_UNCLEAN, .targets = &wish, .targets_n = 1});
+    step((struct kctl_event){.type = KCTL_UNCLEAN, .targets = &request, .targets_n = 1});
     expect(2, 3, "2");
     brokers(3, "12");
     expect(-1, 4, "2"); // the request has counted once
@@ -488,9 +490,9 @@ static void set_offline(int32_t broker, bool to)
 static void test_a_replica_on_a_failed_disk_does_not_count(void **state)
 {
     (void)state;
-    is.told[1] = KCTL_KNOWS;
-    step((struct kctl_event){.type = KCTL_RETELL, .told.broker = 1});
-    assert_int_equal(is.told[1], KCTL_HOLDS);
+    rig.sent[1] = KCTL_KNOWS;
+    step((struct kctl_event){.type = KCTL_RESEND, .sent.broker = 1});
+    assert_int_equal(rig.sent[1], KCTL_HOLDS);
     set_offline(1, true);
     expect(2, 1, "23");
     set_offline(3, true);
@@ -504,49 +506,52 @@ static void test_a_replica_on_a_failed_disk_does_not_count(void **state)
     expect(2, 6, "2");
 }
 
-// ---- what brokers ask
+// ---- requests of brokers
 
-static void test_a_broker_leaves(void **state)
+static void test_a_controlled_shutdown(void **state)
 {
     (void)state;
-    step((struct kctl_event){.type = KCTL_LEAVE, .leave = {.ask = 7, .broker = 1, .epoch = 10}});
+    step((struct kctl_event){.type = KCTL_SHUTDOWN,
+                             .shutdown = {.request = 7, .broker = 1, .epoch = 10}});
     expect(2, 1, "23");
-    assert_int_equal(is.ask, 7);
-    assert_int_equal(is.items_n, 0);
-    assert_int_equal(is.told[1], KCTL_STOPS);
+    assert_int_equal(rig.request, 7);
+    assert_int_equal(rig.items_n, 0);
+    assert_int_equal(rig.sent[1], KCTL_STOPS);
     brokers(3, "3");
-    step((struct kctl_event){.type = KCTL_LEAVE, .leave = {.ask = 8, .broker = 2, .epoch = 20}});
+    step((struct kctl_event){.type = KCTL_SHUTDOWN,
+                             .shutdown = {.request = 8, .broker = 2, .epoch = 20}});
     expect(2, 2, "2"); // the last one in sync stays
-    assert_int_equal(is.ask, 8);
-    assert_int_equal(is.items_n, 1);
-    step((struct kctl_event){.type = KCTL_LEAVE, .leave = {.ask = 9, .broker = 2, .epoch = 19}});
-    assert_int_equal(is.error, KERR_STALE_BROKER_EPOCH);
+    assert_int_equal(rig.request, 8);
+    assert_int_equal(rig.items_n, 1);
+    step((struct kctl_event){.type = KCTL_SHUTDOWN,
+                             .shutdown = {.request = 9, .broker = 2, .epoch = 19}});
+    assert_int_equal(rig.error, KERR_STALE_BROKER_EPOCH);
 }
 
 static int16_t propose(int32_t broker, int32_t epoch, int32_t version, struct ids isr)
 {
-    struct kctl_event ev = {.type = KCTL_ALTER};
-    ev.alter.ask = 5;
+    struct kctl_event ev = {.type = KCTL_ALTER_ISR};
+    ev.alter.request = 5;
     ev.alter.broker = broker;
     ev.alter.epoch = -1;
-    ev.alter.topic = is.topic.name;
+    ev.alter.topic = rig.topic.name;
     ev.alter.leader_epoch = epoch;
     ev.alter.version = version;
     ev.alter.isr = isr.id;
     ev.alter.isr_n = isr.n;
-    is.ask = 0;
+    rig.request = 0;
     step(ev);
-    assert_int_equal(is.ask, 5);
-    return is.error;
+    assert_int_equal(rig.request, 5);
+    return rig.error;
 }
 
-static void test_a_leader_changes_who_is_in_sync(void **state)
+static void test_a_leader_changes_the_isr(void **state)
 {
     (void)state;
     struct ids two = {2, {1, 2}}, all = {3, {1, 2, 3}};
     assert_int_equal(propose(1, 0, 0, two), KERR_NONE);
     expect(1, 0, "12");                                 // the epoch is the same
-    assert_int_equal(propose(1, 0, 0, two), KERR_NONE); // the answer was lost
+    assert_int_equal(propose(1, 0, 0, two), KERR_NONE); // the response was lost
     assert_int_equal(propose(2, 0, 1, all), KERR_FENCED_LEADER_EPOCH);
     assert_int_equal(propose(1, 1, 1, all), KERR_NOT_CONTROLLER);
     assert_int_equal(propose(1, 0, 1, (struct ids){2, {1, 4}}), KERR_INELIGIBLE_REPLICA);
@@ -562,43 +567,43 @@ static void test_a_reassignment(void **state)
 {
     (void)state;
     int32_t target[] = {4, 2};
-    struct kcluster_target wish = {.topic = SLICE_LIT("t"), .replicas = target, .replicas_n = 2};
+    struct kcluster_target request = {.topic = SLICE_LIT("t"), .replicas = target, .replicas_n = 2};
     struct kctl_event ev = {
-        .type = KCTL_REASSIGN, .targets = &wish, .targets_n = 1, .wished = true};
+        .type = KCTL_REASSIGN, .targets = &request, .targets_n = 1, .has_znode = true};
     brokers(4, "");
     step(ev);
-    assert_int_equal(is.replicas[0].n, 4);
-    assert_int_equal(is.adding[0].id[0], 4);
-    assert_int_equal(is.removing[0].n, 2);
+    assert_int_equal(rig.replicas[0].n, 4);
+    assert_int_equal(rig.adding[0].id[0], 4);
+    assert_int_equal(rig.removing[0].n, 2);
     expect(1, 1, "123"); // the new epoch makes the replicas known
-    assert_int_equal(is.told[4], KCTL_HOLDS);
-    assert_int_equal(is.reassigned, 0);
+    assert_int_equal(rig.sent[4], KCTL_HOLDS);
+    assert_int_equal(rig.reassigned, 0);
     assert_int_equal(propose(1, 1, 1, (struct ids){4, {1, 2, 3, 4}}), KERR_NONE);
     expect(4, 2, "24");
-    assert_int_equal(is.replicas[0].n, 2);
-    assert_int_equal(is.replicas[0].id[0], 4);
-    assert_int_equal(is.adding[0].n + is.removing[0].n, 0);
-    assert_int_equal(is.told[1], KCTL_DELETES);
-    assert_int_equal(is.told[3], KCTL_DELETES);
-    assert_int_equal(is.reassigned, 1);
+    assert_int_equal(rig.replicas[0].n, 2);
+    assert_int_equal(rig.replicas[0].id[0], 4);
+    assert_int_equal(rig.adding[0].n + rig.removing[0].n, 0);
+    assert_int_equal(rig.sent[1], KCTL_DELETES);
+    assert_int_equal(rig.sent[3], KCTL_DELETES);
+    assert_int_equal(rig.reassigned, 1);
 }
 
 static void test_a_deletion_waits_for_every_replica(void **state)
 {
     (void)state;
     brokers(3, "3");
-    is.topic.deleting = true;
-    tell_topic();
-    assert_int_equal(is.told[1], KCTL_DELETES);
-    assert_int_equal(is.removed, 0);
-    is.silent = true;
+    rig.topic.deleting = true;
+    feed_topic();
+    assert_int_equal(rig.sent[1], KCTL_DELETES);
+    assert_int_equal(rig.removed, 0);
+    rig.silent = true;
     brokers(3, "");
-    assert_int_equal(is.told[3], KCTL_DELETES);
-    assert_int_equal(is.removed, 0);
+    assert_int_equal(rig.sent[3], KCTL_DELETES);
+    assert_int_equal(rig.removed, 0);
     for (int32_t id = 1; id <= 3; id++) {
-        step((struct kctl_event){.type = KCTL_TOLD, .told = {id, 10 * id, true}});
+        step((struct kctl_event){.type = KCTL_SENT, .sent = {id, 10 * id, true}});
     }
-    assert_int_equal(is.removed, 1);
+    assert_int_equal(rig.removed, 1);
 }
 
 #define RULE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -616,18 +621,18 @@ int main(void)
         RULE(test_an_empty_last_replica_waits_for_all_others),
         RULE(test_a_longer_log_in_an_old_format_loses),
         RULE(test_a_log_without_epochs_wins_by_committed_records),
-        RULE(test_an_unclean_election_takes_the_best_log_that_is_there),
+        RULE(test_an_unclean_election_takes_the_best_live_log),
         RULE(test_an_incomplete_replica_is_forced_if_it_has_the_most),
         RULE(test_after_a_crash_of_all_the_longest_log_leads),
         RULE(test_a_crashed_replica_waits_for_a_while_only),
         RULE(test_an_outsider_must_prove_that_it_has_more),
         RULE(test_the_preferred_leader_returns),
-        RULE(test_a_conflict_waits_for_what_is_there),
+        RULE(test_a_conflict_waits_for_the_stored_state),
         RULE(test_a_new_controller_sees_who_has_crashed),
         RULE(test_an_unclean_election_on_request),
         RULE(test_a_replica_on_a_failed_disk_does_not_count),
-        RULE(test_a_broker_leaves),
-        RULE(test_a_leader_changes_who_is_in_sync),
+        RULE(test_a_controlled_shutdown),
+        RULE(test_a_leader_changes_the_isr),
         RULE(test_a_reassignment),
         RULE(test_a_deletion_waits_for_every_replica),
     };
