@@ -140,8 +140,5 @@ void kctl_on_alter_isr(struct kctl *c, const struct kctl_event *ev, struct kctl_
     p->alter_request = ev->alter.request;
     p->next = (struct kctl_state){.leader = p->state.leader, .epoch = p->state.epoch, .isr = isr};
     p->written_cause = (struct kctl_cause){0};
-    struct kctl_write *w = kctl_write(c, t, KCTL_STATE, out);
-    w->partition = i;
-    w->version = p->version;
-    w->state = kctl_view(p, &p->next);
+    kctl_write_state(c, t, i, out);
 }

@@ -2,7 +2,6 @@
 //
 // Chooses the leader and the ISR of a partition. Kafka: PartitionLeaderElectionAlgorithms, and the
 // part of ReplicaStateMachine that shrinks the ISR.
-#include "base/mem.h"
 #include "broker/controller/state.h"
 #include "broker/wire/api.h"
 
@@ -173,7 +172,7 @@ static bool is_due(const struct kctl *c, const struct kctl_partition *p,
            kctl_flaw(p, next->leader) == KFLAW_INCOMPLETE;
 }
 
-static void write_state(struct kctl *c, struct kctl_topic *t, int32_t i, struct kctl_out *out)
+void kctl_write_state(struct kctl *c, struct kctl_topic *t, int32_t i, struct kctl_out *out)
 {
     struct kctl_partition *p = &t->partitions[i];
     struct kctl_write *w = kctl_write(c, t, p->writing ? KCTL_STATE : KCTL_CHECK, out);
@@ -197,7 +196,7 @@ void kctl_reconcile_partition(struct kctl *c, struct kctl_topic *t, int32_t i, s
         p->next = next;
         p->written_cause = p->cause;
         p->cause = (struct kctl_cause){.crash_epoch = crash_epoch};
-        write_state(c, t, i, out);
+        kctl_write_state(c, t, i, out);
         return;
     }
     klist_free(&next.isr);
@@ -206,7 +205,7 @@ void kctl_reconcile_partition(struct kctl *c, struct kctl_topic *t, int32_t i, s
     kctl_set_prefer(c, p, false); // the preferred replica leads already, or cannot lead
     if (p->trust == KCTL_READ) {
         p->checking = true;
-        write_state(c, t, i, out);
+        kctl_write_state(c, t, i, out);
     }
 }
 

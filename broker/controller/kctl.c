@@ -4,10 +4,9 @@
 #include "base/mem.h"
 #include "broker/controller/state.h"
 
-struct kctl *kctl_new(bool unclean, uint64_t seed)
+struct kctl *kctl_new(uint64_t seed)
 {
     struct kctl *c = mem_zalloc(sizeof(*c));
-    c->unclean = unclean;
     knames_init(&c->topics, seed);
     TAILQ_INIT(&c->all);
     TAILQ_INIT(&c->dirty);
@@ -169,7 +168,7 @@ static void on_event(struct kctl *c, const struct kctl_event *ev, struct kctl_ou
         kctl_on_brokers(c, ev->brokers, ev->brokers_n, out);
         break;
     case KCTL_TOPIC:
-        kctl_on_topic(c, ev->topic);
+        kctl_on_topic(c, ev->topic, ev->unclean);
         break;
     case KCTL_TOPIC_DELETED:
         kctl_on_topic_deleted(c, ev->name);
@@ -190,9 +189,13 @@ static void on_event(struct kctl *c, const struct kctl_event *ev, struct kctl_ou
     case KCTL_CONDITIONS:
         kctl_on_conditions(c, ev);
         break;
-    case KCTL_RESEND:
-        kctl_on_resend(c, ev->sent.broker);
+    case KCTL_RESEND: {
+        struct kctl_broker *b = kctl_find_broker(c, ev->sent.broker);
+        if (b) {
+            b->resend = true;
+        }
         break;
+    }
     case KCTL_LOADED:
         c->loaded = true;
         break;

@@ -93,7 +93,10 @@ struct kctl_event {
             const struct kctl_registration *brokers;
             int32_t brokers_n;
         };
-        const struct kcluster_topic *topic;
+        struct {
+            const struct kcluster_topic *topic; // its settings are ignored
+            bool unclean;                       // its effective unclean.leader.election.enable
+        };
         struct slice name;
         struct {
             const struct kcluster_target *targets;
@@ -174,8 +177,7 @@ struct kctl_out {
     struct arena mem;
 };
 
-// unclean: unclean.leader.election.enable of topics that do not set it.
-struct kctl *kctl_new(bool unclean, uint64_t seed);
+struct kctl *kctl_new(uint64_t seed);
 void kctl_free(struct kctl **c);
 void kctl_out_fini(struct kctl_out *out);
 void kctl_step(struct kctl *c, const struct kctl_event *ev, struct kctl_out *out);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/base/update.h"
 
 struct klist *klist_new(const int32_t *id, int32_t n)
 {
@@ -29,12 +30,7 @@ int32_t klist_n(const struct klist *l)
 
 bool klist_has(const struct klist *l, int32_t id)
 {
-    for (int32_t i = 0; i < klist_n(l); i++) {
-        if (l->id[i] == id) {
-            return true;
-        }
-    }
-    return false;
+    return l && kcluster_ids_have(l->id, l->n, id);
 }
 
 bool klist_are(const struct klist *l, const int32_t *id, int32_t n)

@@ -7,7 +7,6 @@
 //   request --> the replicas are the new and the old ones --> all new ones join the ISR
 //           --> elect.c removes the old ones from the ISR, and moves the leader
 //           --> the replicas are the new ones --> the old ones delete their logs
-#include "base/mem.h"
 #include "broker/controller/state.h"
 
 // ---- requests
@@ -181,11 +180,7 @@ static bool end(const struct kctl_partition *p, struct assignment *a)
 static const int32_t *copy(struct arena *mem, const struct klist *l, int32_t *n)
 {
     *n = klist_n(l);
-    int32_t *to = arena_alloc(mem, (size_t)(*n + 1) * sizeof(*to));
-    for (int32_t i = 0; i < *n; i++) {
-        to[i] = l->id[i];
-    }
-    return to;
+    return l ? kcluster_ids_copy(mem, l->id, l->n) : NULL;
 }
 
 void kctl_reconcile_assignment(struct kctl *c, struct kctl_topic *t, struct kctl_out *out)

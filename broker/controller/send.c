@@ -104,14 +104,6 @@ void kctl_send(struct kctl *c, struct kctl_out *out)
     }
 }
 
-void kctl_on_resend(struct kctl *c, int32_t broker)
-{
-    struct kctl_broker *b = kctl_find_broker(c, broker);
-    if (b) {
-        b->resend = true;
-    }
-}
-
 void kctl_on_sent(struct kctl *c, int32_t id, int64_t epoch, bool good)
 {
     struct kctl_broker *b = kctl_find_broker(c, id);

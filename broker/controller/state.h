@@ -107,7 +107,7 @@ struct kctl_broker {
 };
 
 struct kctl {
-    bool unclean, loaded;
+    bool loaded;
     struct kctl_broker *brokers; // sorted by id
     int32_t brokers_n;
     struct knames topics; // struct kctl_topic
@@ -142,12 +142,13 @@ struct kcluster_partition kctl_view(const struct kctl_partition *p, const struct
 void kctl_on_brokers(struct kctl *c, const struct kctl_registration *all, int32_t n,
                      struct kctl_out *out);
 void kctl_on_offline(struct kctl *c, const struct kctl_event *ev);
-void kctl_on_topic(struct kctl *c, const struct kcluster_topic *topic);
+void kctl_on_topic(struct kctl *c, const struct kcluster_topic *topic, bool unclean);
 void kctl_on_topic_deleted(struct kctl *c, struct slice name);
 void kctl_free_topic(struct kctl *c, struct kctl_topic *t);
 
 // elect.c: chooses and writes the leader and the ISR
 void kctl_record_crash(struct kctl_partition *p, int64_t epoch); // see kctl_cause.crash_epoch
+void kctl_write_state(struct kctl *c, struct kctl_topic *t, int32_t i, struct kctl_out *out);
 void kctl_reconcile_partition(struct kctl *c, struct kctl_topic *t, int32_t i,
                               struct kctl_out *out);
 void kctl_on_state_written(struct kctl *c, const struct kctl_write *w, enum kctl_outcome outcome,
@@ -187,7 +188,6 @@ void kctl_sweep(struct kctl *c); // frees the deleted topics that all brokers ha
 // send.c: sends the changes to the brokers
 void kctl_send(struct kctl *c, struct kctl_out *out);
 void kctl_on_sent(struct kctl *c, int32_t broker, int64_t epoch, bool good);
-void kctl_on_resend(struct kctl *c, int32_t broker);
 struct kctl_item kctl_item(const struct kctl_topic *t, int32_t i);
 
 // broker_requests.c: ControlledShutdown and AlterPartition

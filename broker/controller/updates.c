@@ -186,22 +186,10 @@ static void free_partition(struct kctl_partition *p)
 
 // ---- topics
 
-static bool is_unclean(const struct kctl *c, const struct kcluster_topic *topic)
-{
-    for (int32_t i = 0; i < topic->settings_n; i++) {
-        if (slice_eq_str(topic->settings[i].key, "unclean.leader.election.enable")) {
-            return slice_eq_str(topic->settings[i].value, "true");
-        }
-    }
-    return c->unclean;
-}
-
 static struct kctl_topic *add(struct kctl *c, const struct kcluster_topic *topic)
 {
-    struct kctl_topic *t = mem_zalloc(sizeof(*t));
-    uint8_t *name = mem_alloc(topic->name.n);
-    memcpy(name, topic->name.p, topic->name.n);
-    t->name.name = slice_of(name, topic->name.n);
+    struct kctl_topic *t = mem_zalloc(sizeof(*t) + topic->name.n); // the name follows the struct
+    t->name.name = slice_of(memcpy(t + 1, topic->name.p, topic->name.n), topic->name.n);
     t->created = topic->created;
     t->version = -1;
     knames_put(&c->topics, &t->name);
@@ -242,7 +230,7 @@ static void retire(struct kctl *c, struct kctl_topic *t)
     TAILQ_INSERT_TAIL(&c->deleted, t, deletion_link);
 }
 
-void kctl_on_topic(struct kctl *c, const struct kcluster_topic *topic)
+void kctl_on_topic(struct kctl *c, const struct kcluster_topic *topic, bool unclean)
 {
     struct kctl_topic *t = kctl_find_topic(c, topic->name);
     if (t && t->created != topic->created) {
@@ -251,7 +239,7 @@ void kctl_on_topic(struct kctl *c, const struct kcluster_topic *topic)
     }
     t = t ? t : add(c, topic);
     memcpy(t->id, topic->id, sizeof(t->id));
-    t->unclean = is_unclean(c, topic);
+    t->unclean = unclean;
     t->late = false;
     if (t->write == KCTL_FAILED || (t->write == KCTL_ASSIGNED && topic->version > t->version)) {
         t->write = KCTL_NOTHING;
@@ -298,6 +286,5 @@ void kctl_free_topic(struct kctl *c, struct kctl_topic *t)
         free_partition(&t->partitions[i]);
     }
     mem_free(t->partitions);
-    mem_free((void *)(uintptr_t)t->name.name.p);
     mem_free(t);
 }

@@ -46,8 +46,7 @@ void kzk_on_broker_request(struct kzk *k, struct kcluster_change *change)
     int32_t n = change->type == KCLUSTER_SHUTDOWN ? 1 : change->items_n;
     bool controls = k->controller && k->loaded;
     if (!controls || n == 0) {
-        kzk_post_result(k, change->id, controls ? KERR_NONE : KERR_NOT_CONTROLLER, NULL, 0);
-        kcluster_change_free(&change);
+        kzk_complete(k, change, controls ? KERR_NONE : KERR_NOT_CONTROLLER, NULL, 0);
         return;
     }
     struct kzk_request *p = mem_zalloc(sizeof(*p));

@@ -1,36 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Carries out the changes that the broker submits through struct kcluster_port.
-#include "broker/zk/changes.h"
-
 #include <stdlib.h>
 
-#include "base/mem.h"
 #include "broker/base/text.h"
 #include "broker/wire/api.h"
+#include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
 
 static struct kzk *kzk_of(const struct kcluster_change *c)
 {
     return c->owner;
-}
-
-// ---- on the broker's thread
-
-static void enqueue(void *ctx, struct kcluster_change *c)
-{
-    struct kzk *k = ctx;
-    c->owner = k;
-    if (reeve_post(k->zk, kzk_on_change, c)) {
-        kzk_post_result(k, c->id, KERR_UNKNOWN_SERVER_ERROR, "the broker stops, or has no memory",
-                        0);
-        kcluster_change_free(&c);
-    }
-}
-
-struct kcluster_port kzk_port(struct kzk *k)
-{
-    return (struct kcluster_port){enqueue, k};
 }
 
 // ---- results
@@ -64,8 +44,10 @@ static void notify(const struct kcluster_change *c)
     }
 }
 
-static void finish(struct kcluster_change *c, const struct reeve_result *r)
+// `r` is NULL if the change has failed without a result from the coordination service.
+static void finish(void *ctx, const struct reeve_result *r)
 {
+    struct kcluster_change *c = ctx;
     char text[300];
     int16_t error = r ? error_of(c, r->error) : KERR_UNKNOWN_SERVER_ERROR;
     if (r && error) {
@@ -76,18 +58,12 @@ static void finish(struct kcluster_change *c, const struct reeve_result *r)
     if (!error || error == KERR_REQUEST_TIMED_OUT) { // the write may have taken effect
         notify(c);
     }
-    kzk_post_result(kzk_of(c), c->id, error, r && error ? why : NULL, version);
-    kcluster_change_free(&c);
+    kzk_complete(kzk_of(c), c, error, r && error ? why : NULL, version);
 }
 
-static void on_done(void *ctx, const struct reeve_result *r)
+static void submit(struct kcluster_change *c, struct reeve_request q)
 {
-    finish(ctx, r);
-}
-
-static void submit(struct kcluster_change *c, const struct reeve_request *q)
-{
-    if (reeve_submit(kzk_of(c)->zk, q, on_done, c)) {
+    if (reeve_submit(kzk_of(c)->zk, &q, finish, c)) {
         finish(c, NULL);
     }
 }
@@ -100,11 +76,10 @@ static void create_topic(struct kzk *k, struct kcluster_change *c)
     const char *path = kzk_path(k, &c->mem, "/brokers/topics/%.*s", SLICE_ARG(c->topic.name));
     const char *conf = kzk_path(k, &c->mem, "/config/topics/%.*s", SLICE_ARG(c->topic.name));
     if (kzk_node(k, KZK_BROKERS, path, &c->mem, NULL, NULL)) {
-        kzk_post_result(k, c->id, KERR_TOPIC_ALREADY_EXISTS, NULL, 0);
-        kcluster_change_free(&c);
+        kzk_complete(k, c, KERR_TOPIC_ALREADY_EXISTS, NULL, 0);
         return;
     }
-    if (!k->no_topic_ids) {
+    if (!k->options.no_topic_ids) {
         kzk_random_id(k, c->topic.id);
     }
     kznode_put_topic(&topic, &c->topic);
@@ -124,10 +99,7 @@ static void create_topic(struct kzk *k, struct kcluster_change *c)
              : kzk_create(k, conf, settings.p, settings.n, REEVE_PERSISTENT),
         kzk_create(k, path, topic.p, topic.n, REEVE_PERSISTENT),
     };
-    struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
-    q.parts = parts;
-    q.parts_n = 2;
-    submit(c, &q);
+    submit(c, kzk_multi(parts, 2));
     buf_fini(&topic);
     buf_fini(&settings);
 }
@@ -146,8 +118,7 @@ static void grow_topic(struct kzk *k, struct kcluster_change *c)
     // The broker has validated the request against older metadata. A topic must never lose
     // partitions.
     if (old.partitions_n >= all.partitions_n || memcmp(old.id, all.id, sizeof(old.id)) != 0) {
-        kzk_post_result(k, c->id, KERR_INVALID_PARTITIONS, "the topic has changed meanwhile", 0);
-        kcluster_change_free(&c);
+        kzk_complete(k, c, KERR_INVALID_PARTITIONS, "the topic has changed meanwhile", 0);
         return;
     }
     struct kcluster_partition *p = arena_alloc(&c->mem, (size_t)all.partitions_n * sizeof(*p));
@@ -156,8 +127,7 @@ static void grow_topic(struct kzk *k, struct kcluster_change *c)
     }
     all.partitions = p;
     kznode_put_topic(&text, &all);
-    struct reeve_request q = reeve_request_set(path, text.p, text.n, stat.version);
-    submit(c, &q);
+    submit(c, reeve_request_set(path, text.p, text.n, stat.version));
     buf_fini(&text);
 }
 
@@ -167,10 +137,8 @@ static void configure_topic(struct kzk *k, struct kcluster_change *c)
     kznode_put_settings(&settings, &c->topic);
     const char *path = kzk_path(k, &c->mem, "/config/topics/%.*s", SLICE_ARG(c->topic.name));
     bool exists = kzk_node(k, KZK_CONFIGS, path, &c->mem, NULL, NULL);
-    struct reeve_request q =
-        exists ? reeve_request_set(path, settings.p, settings.n, REEVE_ANY_VERSION)
-               : kzk_create(k, path, settings.p, settings.n, REEVE_PERSISTENT);
-    submit(c, &q);
+    submit(c, exists ? reeve_request_set(path, settings.p, settings.n, REEVE_ANY_VERSION)
+                     : kzk_create(k, path, settings.p, settings.n, REEVE_PERSISTENT));
     buf_fini(&settings);
 }
 
@@ -188,24 +156,18 @@ static void alter_isr(struct kzk *k, struct kcluster_change *c)
     kznode_put_state(&json, state, kznode_get_controller_epoch(old));
     const char *topic = kzk_path(k, &c->mem, "/brokers/topics/%.*s", SLICE_ARG(c->topic.name));
     const char *brokers = kzk_path(k, &c->mem, "/brokers/ids");
-    struct reeve_request parts[] = {reeve_request_of(REEVE_OP_CHECK, topic),
-                                    reeve_request_of(REEVE_OP_CHECK, brokers),
+    int32_t version = c->brokers_version < 0 ? REEVE_ANY_VERSION : c->brokers_version;
+    struct reeve_request parts[] = {kzk_versioned(REEVE_OP_CHECK, topic, c->topic.version),
+                                    kzk_versioned(REEVE_OP_CHECK, brokers, version),
                                     reeve_request_set(path, json.p, json.n, state->version)};
-    parts[0].version = c->topic.version;
-    parts[1].version = c->brokers_version < 0 ? REEVE_ANY_VERSION : c->brokers_version;
-    struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
-    q.parts = parts;
-    q.parts_n = 3;
-    submit(c, &q);
+    submit(c, kzk_multi(parts, 3));
     buf_fini(&json);
 }
 
 static void delete_topic(struct kzk *k, struct kcluster_change *c)
 {
-    struct reeve_request q =
-        kzk_create(k, kzk_path(k, &c->mem, "/admin/delete_topics/%.*s", SLICE_ARG(c->topic.name)),
-                   NULL, 0, REEVE_PERSISTENT);
-    submit(c, &q);
+    const char *path = kzk_path(k, &c->mem, "/admin/delete_topics/%.*s", SLICE_ARG(c->topic.name));
+    submit(c, kzk_create(k, path, NULL, 0, REEVE_PERSISTENT));
 }
 
 // ---- reassignments and preferred leader elections
@@ -259,10 +221,8 @@ static void on_targets_read(void *ctx, const struct reeve_result *r)
                                  ? kzk_create(kzk_of(c), r->path, json.p, json.n, REEVE_PERSISTENT)
                                  : reeve_request_set(r->path, json.p, json.n, r->stat.version);
     if (json.n > KZK_NODE_MAX) {
-        kzk_post_result(kzk_of(c), c->id, KERR_INVALID_REQUEST,
-                        "too many partitions at a time: their list must fit into a znode of 1 MB",
-                        0);
-        kcluster_change_free(&c);
+        kzk_complete(kzk_of(c), c, KERR_INVALID_REQUEST,
+                     "too many partitions at a time: their list must fit into a znode of 1 MB", 0);
     } else if (reeve_submit(kzk_of(c)->zk, &q, on_targets_written, c)) {
         finish(c, NULL);
     }
@@ -291,8 +251,7 @@ static void on_allocated(void *ctx, const struct reeve_result *r)
     } else if (r->error) {
         finish(c, r);
     } else {
-        kzk_post_result(kzk_of(c), c->id, KERR_NONE, NULL, c->number);
-        kcluster_change_free(&c);
+        kzk_complete(kzk_of(c), c, KERR_NONE, NULL, c->number);
     }
 }
 
@@ -333,8 +292,7 @@ static void elect(struct kzk *k, struct kcluster_change *c)
                 &(struct kctl_event){.type = c->type == KCLUSTER_PREFER ? KCTL_ELECT : KCTL_UNCLEAN,
                                      .targets = c->targets,
                                      .targets_n = c->targets_n});
-    kzk_post_result(k, c->id, k->controller ? KERR_NONE : KERR_NOT_CONTROLLER, NULL, 0);
-    kcluster_change_free(&c);
+    kzk_complete(k, c, k->controller ? KERR_NONE : KERR_NOT_CONTROLLER, NULL, 0);
 }
 
 static void leave(struct kzk *k, struct kcluster_change *c)
@@ -413,17 +371,31 @@ static void serve(struct kzk *k, struct kcluster_change *c)
     }
 }
 
-void kzk_on_change(void *ctx)
+static void on_change(void *ctx)
 {
     struct kcluster_change *c = ctx;
     struct kzk *k = kzk_of(c);
     if (k->left) {
         kcluster_change_free(&c);
     } else if (k->is_foreign && changes_znodes(c->type)) {
-        kzk_post_result(k, c->id, KERR_REQUEST_TIMED_OUT,
-                        "the coordination service has lost the znodes of this cluster", 0);
-        kcluster_change_free(&c);
+        kzk_complete(k, c, KERR_REQUEST_TIMED_OUT,
+                     "the coordination service has lost the znodes of this cluster", 0);
     } else {
         serve(k, c);
     }
+}
+
+// Runs on the broker's thread.
+static void enqueue(void *ctx, struct kcluster_change *c)
+{
+    struct kzk *k = ctx;
+    c->owner = k;
+    if (reeve_post(k->zk, on_change, c)) {
+        kzk_complete(k, c, KERR_UNKNOWN_SERVER_ERROR, "the broker stops, or has no memory", 0);
+    }
+}
+
+struct kcluster_port kzk_port(struct kzk *k)
+{
+    return (struct kcluster_port){enqueue, k};
 }

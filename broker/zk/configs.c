@@ -3,7 +3,7 @@
 // Publishes and changes ACLs, and the settings in /config of users, clients, addresses and brokers.
 #include "base/mem.h"
 #include "broker/wire/api.h"
-#include "broker/zk/changes.h"
+#include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
 
 // Maps the prefix of an entity's name to the prefix of its znode's path.
@@ -89,13 +89,6 @@ struct changes {
 
 static void on_read(void *ctx, const struct reeve_result *r);
 
-static void complete(struct changes *c, int16_t error, const char *text, int64_t version)
-{
-    struct kcluster_change *change = c->queue[c->done++];
-    kzk_post_result(c->k, change->id, error, text, version);
-    kcluster_change_free(&change);
-}
-
 // Begins the next change, or frees *c if there is none.
 static void run_next(struct changes *c)
 {
@@ -106,8 +99,10 @@ static void run_next(struct changes *c)
         if (!e) {
             return;
         }
-        complete(c, e == REEVE_BAD_ARGUMENTS ? KERR_INVALID_REQUEST : KERR_UNKNOWN_SERVER_ERROR,
-                 e == REEVE_BAD_ARGUMENTS ? "no znode can have this name" : reeve_error_text(e), 0);
+        kzk_complete(c->k, c->queue[c->done++],
+                     e == REEVE_BAD_ARGUMENTS ? KERR_INVALID_REQUEST : KERR_UNKNOWN_SERVER_ERROR,
+                     e == REEVE_BAD_ARGUMENTS ? "no znode can have this name" : reeve_error_text(e),
+                     0);
     }
     knames_del(&c->k->entity_changes, &c->name);
     arena_fini(&c->mem);
@@ -117,7 +112,7 @@ static void run_next(struct changes *c)
 
 static void end(struct changes *c, int16_t error, const char *text, int64_t version)
 {
-    complete(c, error, text, version);
+    kzk_complete(c->k, c->queue[c->done++], error, text, version);
     run_next(c);
 }
 

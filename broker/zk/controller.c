@@ -177,13 +177,11 @@ void kzk_feed_brokers(struct kzk *k)
     mem_free(all);
 }
 
-#define UNCLEAN "unclean.leader.election.enable"
-
 // Returns `otherwise` if the settings do not have unclean.leader.election.enable.
 static bool is_unclean(const struct kcluster_topic *of, bool otherwise)
 {
     for (int32_t i = 0; i < of->settings_n; i++) {
-        if (slice_eq_str(of->settings[i].key, UNCLEAN)) {
+        if (slice_eq_str(of->settings[i].key, "unclean.leader.election.enable")) {
             struct slice value = slice_trim(of->settings[i].value);
             return value.n == 4 && strncasecmp((const char *)value.p, "true", 4) == 0;
         }
@@ -197,7 +195,7 @@ void kzk_read_defaults(struct kzk *k)
     struct arena a = {0};
     const char *paths[] = {kzk_path(k, &a, "/config/brokers/<default>"),
                            kzk_path(k, &a, "/config/brokers/%d", k->self.id)};
-    bool unclean = k->unclean;
+    bool unclean = k->options.unclean;
     for (size_t i = 0; i < sizeof(paths) / sizeof(*paths); i++) {
         struct slice data;
         struct kcluster_topic of = {0};
@@ -213,15 +211,10 @@ void kzk_read_defaults(struct kzk *k)
     arena_fini(&a);
 }
 
-// The controller needs only one setting, and gets its effective value.
 void kzk_feed_topic(struct kzk *k, const struct kcluster_topic *topic)
 {
-    struct kcluster_setting unclean = {
-        SLICE_LIT(UNCLEAN), slice_str(is_unclean(topic, k->unclean_default) ? "true" : "false")};
-    struct kcluster_topic copy = *topic;
-    copy.settings = &unclean;
-    copy.settings_n = 1;
-    kzk_control(k, &(struct kctl_event){.type = KCTL_TOPIC, .topic = &copy});
+    bool unclean = is_unclean(topic, k->unclean_default);
+    kzk_control(k, &(struct kctl_event){.type = KCTL_TOPIC, .topic = topic, .unclean = unclean});
 }
 
 static void feed_admin_znode(struct kzk *k, enum kctl_event_type type, const char *path,
@@ -251,7 +244,7 @@ static void balance(void *ctx)
     struct kzk *k = ctx;
     if (k->controller) {
         kzk_control(k, &(struct kctl_event){.type = KCTL_BALANCE});
-        reeve_after(k->zk, k->balance_ms, balance, k);
+        reeve_after(k->zk, k->options.balance_ms, balance, k);
     }
 }
 
@@ -261,13 +254,13 @@ void kzk_begin_term(struct kzk *k)
         return;
     }
     k->terms++;
-    k->controller = kctl_new(k->unclean, k->env->seed);
+    k->controller = kctl_new(k->env->seed);
     k->loaded = false;
     k->brokers_dirty = k->admin_dirty = k->notifications_dirty = true;
     kzk_read_defaults(k);
     kzk_mark_all(k);
     reeve_cancel(k->zk, balance, k); // the timer of an earlier term
-    if (k->balance_ms) {
-        reeve_after(k->zk, k->balance_ms, balance, k);
+    if (k->options.balance_ms) {
+        reeve_after(k->zk, k->options.balance_ms, balance, k);
     }
 }

@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "base/mem.h"
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
 
@@ -74,9 +73,7 @@ static void do_register(struct kzk *k)
         // take effect. See writes.c, and alter_isr() in changes.c.
         reeve_request_set(kzk_path(k, &a, "/brokers/ids"), NULL, 0, REEVE_ANY_VERSION),
     };
-    struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
-    q.parts = parts;
-    q.parts_n = k->born ? 2 : 3;
+    struct reeve_request q = kzk_multi(parts, k->born ? 2 : 3);
     reeve_submit(k->zk, &q, on_registered, k);
     buf_fini(&json);
     arena_fini(&a);
@@ -124,7 +121,7 @@ static void on_existing(void *ctx, const struct reeve_result *r)
                  "a broker that was started earlier has the same broker.id=%d and the same "
                  "address; give each broker its own id and advertised.listeners",
                  k->self.id);
-    } else if (k->own || (read && same_endpoints(&other, &k->self))) {
+    } else if (k->options.own || (read && same_endpoints(&other, &k->self))) {
         reeve_delete_async(k->zk, r->path, r->stat.version, on_removed, k);
     } else if (reeve_now_ms(k->zk) > k->wait_until_ms) {
         kzk_fail(k, "broker.id=%d belongs to another broker that runs: %.*s:%d", k->self.id,
@@ -316,24 +313,15 @@ static void on_epoch(void *ctx, const struct reeve_result *r)
         struct buf json = {0};
         k->epoch = r->data ? (int32_t)strtol(r->data, NULL, 10) : 0;
         const char *next = arena_fmt(&a, "%d", k->epoch + 1);
-        kznode_put_controller(&json, k->self.id, k->keeps_topics, wall_ms());
+        kznode_put_controller(&json, k->self.id, k->options.keeps_topics, wall_ms());
         struct reeve_request parts[] = {
             kzk_create(k, kzk_path(k, &a, "/controller"), json.p, json.n, REEVE_EPHEMERAL),
             reeve_request_set(path, next, strlen(next), r->stat.version),
         };
-        struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
-        q.parts = parts;
-        q.parts_n = 2;
+        struct reeve_request q = kzk_multi(parts, 2);
         reeve_submit(k->zk, &q, on_elected, k);
         buf_fini(&json);
     }
-    arena_fini(&a);
-}
-
-static void read_epoch(struct kzk *k)
-{
-    struct arena a = {0};
-    reeve_get_async(k->zk, kzk_path(k, &a, "/controller_epoch"), NULL, on_epoch, k);
     arena_fini(&a);
 }
 
@@ -341,8 +329,10 @@ static void on_controller(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
     int32_t id = -1;
-    if (r->error == REEVE_NO_NODE && !k->abstains && k->registered) {
-        read_epoch(k);
+    if (r->error == REEVE_NO_NODE && !k->options.abstains && k->registered) {
+        struct arena a = {0};
+        reeve_get_async(k->zk, kzk_path(k, &a, "/controller_epoch"), NULL, on_epoch, k);
+        arena_fini(&a);
         return;
     }
     if (r->error && r->error != REEVE_NO_NODE) {
@@ -396,7 +386,7 @@ void kzk_on_session(void *ctx, const struct reeve_session *s)
         k->registered = k->waiting = false;
         kzk_end_term(k);
         kzk_verify(k);
-        k->wait_until_ms = reeve_now_ms(k->zk) + k->session_ms + 2000;
+        k->wait_until_ms = reeve_now_ms(k->zk) + k->options.session_ms + 2000;
     } else if (k->connected) {
         log_info(&k->log, "connected to the coordination service again");
     }

@@ -8,7 +8,6 @@
 //   E-conditions-N flawed replicas, and where logs without a leader end (conditions.c)
 //
 // The broker compares these znodes with the desired reports, so it need not remember a lost write.
-#include "base/mem.h"
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
 
@@ -110,9 +109,7 @@ static void delete_others(struct kzk *k, const struct knames *wanted, struct are
         const char *path = kzk_path(k, a, KZK_REPORTS "/%s", r.children[i]);
         if (!knames_get(wanted, slice_str(path)) &&
             kzk_node(k, KZK_ADMIN, path, NULL, NULL, &stat) && stat.ephemeral_owner == k->session) {
-            struct reeve_request q = reeve_request_of(REEVE_OP_DELETE, path);
-            q.version = REEVE_ANY_VERSION;
-            submit(k, q);
+            submit(k, kzk_versioned(REEVE_OP_DELETE, path, REEVE_ANY_VERSION));
         }
     }
     reeve_result_fini(&r);

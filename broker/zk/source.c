@@ -6,7 +6,6 @@
 
 #include "base/mem.h"
 #include "broker/wire/kid.h"
-#include "broker/zk/changes.h"
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
 
@@ -52,12 +51,27 @@ struct reeve_request kzk_create(const struct kzk *k, const char *path, const voi
                                            {REEVE_PERM_READ, "world", "anyone"}};
     struct reeve_request q = reeve_request_create(path, data, n, flags);
     struct slice rest = slice_str(path + strnlen(path, strlen(k->root)));
-    if (k->protects && !slice_eq_str(rest, "/consumers")) {
+    if (k->options.protects && !slice_eq_str(rest, "/consumers")) {
         bool secret = slice_has_prefix(rest, SLICE_LIT("/config/users")) ||
                       slice_has_prefix(rest, SLICE_LIT("/config/brokers"));
         q.acl = acl;
         q.acl_n = secret ? 1 : 2;
     }
+    return q;
+}
+
+struct reeve_request kzk_multi(const struct reeve_request *parts, size_t n)
+{
+    struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
+    q.parts = parts;
+    q.parts_n = n;
+    return q;
+}
+
+struct reeve_request kzk_versioned(enum reeve_op op, const char *path, int32_t version)
+{
+    struct reeve_request q = reeve_request_of(op, path);
+    q.version = version;
     return q;
 }
 
@@ -78,15 +92,16 @@ void kzk_publish(struct kzk *k, struct kcluster_update *update)
     k->env->ops->post(k->env, &update->job);
 }
 
-void kzk_post_result(struct kzk *k, uint64_t change, int16_t error, const char *text,
-                     int64_t number)
+void kzk_complete(struct kzk *k, struct kcluster_change *change, int16_t error, const char *text,
+                  int64_t number)
 {
     struct kcluster_update *update = kcluster_update_new(KCLUSTER_RESULT);
-    update->change = change;
+    update->change = change->id;
     update->error = error;
     update->text = text ? arena_copy(&update->mem, slice_str(text)) : SLICE_NULL;
     update->number = number;
     kzk_publish(k, update);
+    kcluster_change_free(&change);
 }
 
 void kzk_fail(struct kzk *k, const char *fmt, ...)
@@ -211,18 +226,15 @@ static enum err start_client(struct kzk *k, const struct kzk_options *how)
     while (root_n && slash[root_n - 1] == '/') {
         root_n--;
     }
-    k->root = mem_zalloc(root_n + 1);
-    memcpy(k->root, slash ? slash : "", root_n);
-    char *servers = mem_zalloc(n + 1);
-    memcpy(servers, connect, n);
+    k->root = arena_fmt(&k->mem, "%.*s", (int)root_n, connect + n);
+    const char *servers = arena_fmt(&k->mem, "%.*s", (int)n, connect);
     // The root may not exist yet, so the client does not use it as a chroot.
     struct reeve_options o = {.servers = servers,
-                              .session_timeout_ms = k->session_ms,
+                              .session_timeout_ms = k->options.session_ms,
                               .request_timeout_ms = 0,
                               .log = on_log,
                               .log_ctx = k};
     enum reeve_error e = n ? reeve_new(&k->zk, &o) : REEVE_BAD_ARGUMENTS;
-    mem_free(servers);
     if (!e && how->secure && how->secure(how->secure_ctx, k->zk)) {
         return ERR_INVALID;
     }
@@ -233,10 +245,10 @@ static enum err start_client(struct kzk *k, const struct kzk_options *how)
                                            : reeve_error_text(e));
         return ERR_INVALID;
     }
-    e = reeve_wait_connected(k->zk, k->connect_ms);
+    e = reeve_wait_connected(k->zk, k->options.connect_ms);
     if (e && e != REEVE_AUTH_FAILED) { // the first request reports a refused login
         log_error(&k->log, "zookeeper.connect=%s: no server there has answered for %d ms", connect,
-                  k->connect_ms);
+                  k->options.connect_ms);
         return ERR_IO;
     }
     return ERR_OK;
@@ -248,30 +260,18 @@ enum err kzk_new(const struct kzk_options *o, struct kzk **to)
     *k = (struct kzk){
         .env = o->env,
         .log = {.write = o->env->log.write, .ctx = o->env->log.ctx, .level = o->env->log.level},
-        .session_ms = o->session_ms,
-        .connect_ms = o->connect_ms,
-        .own = o->own,
-        .unclean = o->unclean,
-        .balance_ms = o->balance_ms,
-        .abstains = o->abstains,
-        .protects = o->protects,
-        .keeps_topics = o->keeps_topics,
-        .no_topic_ids = o->no_topic_ids,
+        .options = *o,
+        .controller_id = -1,
     };
     TAILQ_INIT(&k->dirty);
     TAILQ_INIT(&k->batches);
     LIST_INIT(&k->sends);
     LIST_INIT(&k->removed);
-    k->controller_id = -1;
     knames_init(&k->topics, o->env->seed);
     knames_init(&k->entity_changes, o->env->seed);
     enum err e = start_client(k, o);
-    if (e == ERR_OK) {
-        e = make_base_paths(k);
-    }
-    if (e == ERR_OK) {
-        e = read_cluster_id(k, o->cluster_id);
-    }
+    e = e ? e : make_base_paths(k);
+    e = e ? e : read_cluster_id(k, o->cluster_id);
     *to = k;
     if (e) {
         kzk_free(to);
@@ -355,6 +355,5 @@ void kzk_free(struct kzk **kp)
     buf_fini(&k->deferred_entities);
     arena_fini(&k->brokers_mem);
     arena_fini(&k->mem);
-    mem_free(k->root);
     mem_free(k);
 }

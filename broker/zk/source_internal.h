@@ -62,12 +62,9 @@ struct kzk {
     struct reeve *zk;
     char *root; // the path in zookeeper.connect; "" if there is none
     char cluster_id[64];
-    int32_t connect_ms, session_ms;
-    int64_t balance_ms;
-
-    struct arena mem; // of self
+    struct kzk_options options; // its strings are valid only during kzk_new()
+    struct arena mem;           // of root and self
     struct kcluster_broker self;
-    bool own, unclean, abstains, keeps_topics, no_topic_ids, protects;
 
     // register.c
     bool connected, registered, elected;
@@ -141,8 +138,11 @@ char *kzk_path(const struct kzk *k, struct arena *a, const char *fmt, ...)
 struct reeve_request kzk_create(const struct kzk *k, const char *path, const void *data, size_t n,
                                 uint32_t flags);
 void kzk_publish(struct kzk *k, struct kcluster_update *update); // to the broker; takes ownership
-void kzk_post_result(struct kzk *k, uint64_t change, int16_t error, const char *text,
-                     int64_t number);
+struct reeve_request kzk_multi(const struct reeve_request *parts, size_t n);
+struct reeve_request kzk_versioned(enum reeve_op op, const char *path, int32_t version);
+// Posts the result of a change, and frees the change.
+void kzk_complete(struct kzk *k, struct kcluster_change *change, int16_t error, const char *text,
+                  int64_t number);
 void kzk_fail(struct kzk *k, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void kzk_retry_later(struct kzk *k, reeve_task_fn *fn); // calls fn(k) once, after KZK_RETRY_MS
 void kzk_random_id(struct kzk *k, uint8_t id[16]);

@@ -51,10 +51,8 @@ struct kzk_topic *kzk_mark_topic(struct kzk *k, struct slice name)
 {
     struct kzk_topic *t = (struct kzk_topic *)knames_get(&k->topics, name);
     if (!t) {
-        t = mem_zalloc(sizeof(*t));
-        uint8_t *copy = mem_alloc(name.n);
-        memcpy(copy, name.p, name.n);
-        t->name.name = slice_of(copy, name.n);
+        t = mem_zalloc(sizeof(*t) + name.n); // the name follows the struct
+        t->name.name = slice_of(memcpy(t + 1, name.p, name.n), name.n);
         knames_put(&k->topics, &t->name);
     }
     if (!t->dirty) {
@@ -68,7 +66,6 @@ struct kzk_topic *kzk_mark_topic(struct kzk *k, struct slice name)
 void kzk_free_topic(struct kzk_topic *t)
 {
     kparsed_fini(&t->parsed);
-    mem_free((void *)(uintptr_t)t->name.name.p);
     mem_free(t);
 }
 
@@ -389,7 +386,7 @@ static bool is_deleting(struct kzk *k, struct kzk_topic *t, int64_t created, str
 {
     const char *path = kzk_path(k, a, "/admin/delete_topics/%.*s", SLICE_ARG(t->name.name));
     const struct kcluster_broker *controller = kzk_broker(k, k->controller_id);
-    bool deletes = k->elected ? !k->keeps_topics
+    bool deletes = k->elected ? !k->options.keeps_topics
                               : controller && controller->ours && !k->controller_keeps_topics;
     bool begun = t->deleting == created || deletes;
     int64_t deleting = begun && kzk_node(k, KZK_ADMIN, path, a, NULL, NULL) ? created : 0;
@@ -508,7 +505,7 @@ static void reconcile_topic(struct kzk *k, struct kzk_topic *t)
         forget_topic(k, t, update);
         return;
     }
-    if (k->keeps_topics && !topic->deleting && drop_deletion(k, t, &update->mem)) {
+    if (k->options.keeps_topics && !topic->deleting && drop_deletion(k, t, &update->mem)) {
         log_warn(&k->log, "topic %.*s is not deleted, because of delete.topic.enable=false",
                  SLICE_ARG(topic->name));
     }

@@ -44,10 +44,9 @@ struct kzk_batch *kzk_batch_new(struct kzk *k)
     b->term = k->terms;
     mem_grow((void **)&b->parts, &b->parts_cap, PARTS_FIXED, sizeof(*b->parts));
     b->parts[PART_EPOCH] =
-        reeve_request_of(REEVE_OP_CHECK, kzk_path(k, &b->mem, "/controller_epoch"));
-    b->parts[PART_EPOCH].version = k->epoch_version;
-    b->parts[PART_BROKERS] = reeve_request_of(REEVE_OP_CHECK, kzk_path(k, &b->mem, "/brokers/ids"));
-    b->parts[PART_BROKERS].version = REEVE_ANY_VERSION;
+        kzk_versioned(REEVE_OP_CHECK, kzk_path(k, &b->mem, "/controller_epoch"), k->epoch_version);
+    b->parts[PART_BROKERS] =
+        kzk_versioned(REEVE_OP_CHECK, kzk_path(k, &b->mem, "/brokers/ids"), REEVE_ANY_VERSION);
     b->parts_n = PARTS_FIXED;
     return b;
 }
@@ -109,9 +108,7 @@ static void add_state(struct kzk_batch **bp, const struct kctl_write *w)
         add_part(b, kzk_create(b->k, one, NULL, 0, REEVE_PERSISTENT));
     }
     if (w->type == KCTL_CHECK) {
-        struct reeve_request q = reeve_request_of(REEVE_OP_CHECK, path);
-        q.version = w->version;
-        add_part(b, q);
+        add_part(b, kzk_versioned(REEVE_OP_CHECK, path, w->version));
     } else {
         struct buf json = {0};
         b->parts[PART_BROKERS].version = k->brokers_version;
@@ -122,17 +119,15 @@ static void add_state(struct kzk_batch **bp, const struct kctl_write *w)
     arena_fini(&a);
 }
 
-static struct reeve_request delete_of(const char *path, int32_t version)
+static void add_delete(struct kzk_batch *b, const char *path, int32_t version)
 {
-    struct reeve_request q = reeve_request_of(REEVE_OP_DELETE, path);
-    q.version = version;
-    return q;
+    add_part(b, kzk_versioned(REEVE_OP_DELETE, arena_fmt(&b->mem, "%s", path), version));
 }
 
 void kzk_batch_delete(struct kzk_batch **bp, const char *path)
 {
     begin_entry(bp, (struct entry){.is_step = true});
-    add_part(*bp, delete_of(arena_fmt(&(*bp)->mem, "%s", path), REEVE_ANY_VERSION));
+    add_delete(*bp, path, REEVE_ANY_VERSION);
 }
 
 // Deletes the descendants of a znode, the leaves first.
@@ -160,13 +155,12 @@ static void add_removal(struct kzk_batch **bp, const struct kctl_write *w)
     delete_below(bp, KZK_BROKERS, path);
     delete_below(bp, KZK_ADMIN, request);
     begin_entry(bp, (struct entry){.write = *w});
-    struct kzk_batch *b = *bp;
-    add_part(b, delete_of(arena_fmt(&b->mem, "%s", path), w->version));
+    add_delete(*bp, path, w->version);
     if (kzk_node(k, KZK_CONFIGS, conf, NULL, NULL, NULL)) {
-        add_part(b, delete_of(arena_fmt(&b->mem, "%s", conf), REEVE_ANY_VERSION));
+        add_delete(*bp, conf, REEVE_ANY_VERSION);
     }
     if (kzk_node(k, KZK_ADMIN, request, NULL, NULL, NULL)) {
-        add_part(b, delete_of(arena_fmt(&b->mem, "%s", request), REEVE_ANY_VERSION));
+        add_delete(*bp, request, REEVE_ANY_VERSION);
     }
     arena_fini(&a);
 }
@@ -187,7 +181,7 @@ static void add_admin_delete(struct kzk_batch **bp, const struct kctl_write *w, 
                              int32_t version)
 {
     begin_entry(bp, (struct entry){.write = *w});
-    add_part(*bp, delete_of(kzk_path((*bp)->k, &(*bp)->mem, "%s", path), version));
+    add_delete(*bp, kzk_path((*bp)->k, &(*bp)->mem, "%s", path), version);
 }
 
 static void check_later(struct kzk *k, const struct kctl_write *w)
@@ -335,9 +329,7 @@ static struct kzk_batch *next_batch(struct kzk *k)
 static void run_batches(struct kzk *k)
 {
     for (struct kzk_batch *b; (b = next_batch(k));) {
-        struct reeve_request q = reeve_request_of(REEVE_OP_MULTI, "/");
-        q.parts = b->parts;
-        q.parts_n = b->parts_n;
+        struct reeve_request q = kzk_multi(b->parts, b->parts_n);
         if (!reeve_submit(k->zk, &q, on_result, b)) {
             k->in_flight += b->parts_n;
         } else if (reeve_after(k->zk, KZK_RETRY_MS, report_unknown, b)) {

@@ -54,6 +54,15 @@ static int64_t number_of(const json_t *j, int64_t otherwise)
     return json_is_integer(j) ? json_integer_value(j) : otherwise;
 }
 
+// Parses a znode of which only one number is needed.
+static int64_t number_in(struct slice text, const char *key, int64_t otherwise)
+{
+    json_t *j = parse(text);
+    int64_t number = number_of(json_object_get(j, key), otherwise);
+    json_decref(j);
+    return number;
+}
+
 static bool ids_of(const json_t *j, struct arena *a, const int32_t **ids, int32_t *n)
 {
     if (!json_is_array(j)) {
@@ -96,11 +105,11 @@ static int32_t partition_of(const char *key, int32_t n)
 }
 
 // Reads a map from partitions to brokers: adding_replicas or removing_replicas.
-static void get_moves(const json_t *j, struct arena *a, struct kcluster_partition *all, int32_t n,
+static void get_moves(json_t *map, struct arena *a, struct kcluster_partition *all, int32_t n,
                       bool adding)
 {
     const char *key;
-    json_t *ids, *map = (json_t *)(uintptr_t)j; // the macro wants one that it could change
+    json_t *ids;
     json_object_foreach(map, key, ids)
     {
         int32_t i = partition_of(key, n);
@@ -270,10 +279,7 @@ bool kznode_get_state(struct slice text, struct arena *a, struct kcluster_partit
 
 int32_t kznode_get_controller_epoch(struct slice text)
 {
-    json_t *j = parse(text);
-    int32_t epoch = (int32_t)number_of(json_object_get(j, "controller_epoch"), 0);
-    json_decref(j);
-    return epoch;
+    return (int32_t)number_in(text, "controller_epoch", 0);
 }
 
 void kznode_put_state(struct buf *b, const struct kcluster_partition *p, int32_t controller_epoch)
@@ -356,9 +362,9 @@ bool kznode_get_acls(struct slice text, struct arena *a, struct kcluster_topic *
     return good;
 }
 
-static struct slice next_word(struct slice *rest)
+static struct slice take_until(struct slice *rest, char separator)
 {
-    const uint8_t *end = rest->n ? memchr(rest->p, ' ', rest->n) : NULL;
+    const uint8_t *end = rest->n ? memchr(rest->p, separator, rest->n) : NULL;
     struct slice word = slice_head(*rest, end ? (size_t)(end - rest->p) : rest->n);
     *rest = slice_skip(*rest, word.n + (end != NULL));
     return word;
@@ -366,9 +372,7 @@ static struct slice next_word(struct slice *rest)
 
 void kznode_put_acls_change(struct buf *b, bool prefixed, struct slice name)
 {
-    const uint8_t *slash = memchr(name.p, '/', name.n);
-    struct slice type = slice_head(name, slash ? (size_t)(slash - name.p) : name.n);
-    struct slice rest = slice_skip(name, type.n + (slash != NULL));
+    struct slice rest = name, type = take_until(&rest, '/');
     // A notification has the name of Kafka's enum constant, in any case. A path omits its
     // underscores.
     if (slice_eq_str(type, "TransactionalId")) {
@@ -393,9 +397,9 @@ void kznode_put_acls(struct buf *b, const struct kcluster_topic *t)
         buf_fmt(b, "%s{\"principal\":", i ? "," : "");
         put_text(b, t->settings[i].key);
         buf_fmt(b, ",\"permissionType\":");
-        put_text(b, next_word(&rest));
+        put_text(b, take_until(&rest, ' '));
         buf_fmt(b, ",\"operation\":");
-        put_text(b, next_word(&rest));
+        put_text(b, take_until(&rest, ' '));
         buf_fmt(b, ",\"host\":");
         put_text(b, rest);
         buf_put_u8(b, '}');
@@ -498,18 +502,13 @@ void kznode_put_broker(struct buf *b, const struct kcluster_broker *of, int64_t 
 
 bool kznode_get_controller(struct slice text, int32_t *id)
 {
-    json_t *j = parse(text);
-    *id = (int32_t)number_of(json_object_get(j, "brokerid"), -1);
-    json_decref(j);
+    *id = (int32_t)number_in(text, "brokerid", -1);
     return *id >= 0;
 }
 
 bool kznode_is_kraft(struct slice controller)
 {
-    json_t *j = parse(controller);
-    bool is_kraft = number_of(json_object_get(j, "kraftControllerEpoch"), -1) >= 0;
-    json_decref(j);
-    return is_kraft;
+    return number_in(controller, "kraftControllerEpoch", -1) >= 0;
 }
 
 bool kznode_keeps_topics(struct slice controller)
@@ -547,17 +546,12 @@ void kznode_put_isr_change(struct buf *all, struct slice topic, int32_t partitio
 
 void kznode_put_isr_changes(struct buf *b, struct slice all)
 {
-    buf_fmt(b, "{\"version\":1,\"partitions\":[");
-    buf_put(b, all.p, all.n);
-    buf_fmt(b, "]}");
+    buf_fmt(b, "{\"version\":1,\"partitions\":[%.*s]}", SLICE_ARG(all));
 }
 
 int32_t kznode_get_dir_event(struct slice text)
 {
-    json_t *j = parse(text);
-    int32_t broker = (int32_t)number_of(json_object_get(j, "broker"), -1);
-    json_decref(j);
-    return broker;
+    return (int32_t)number_in(text, "broker", -1);
 }
 
 void kznode_put_dir_event(struct buf *b, int32_t broker)
@@ -582,10 +576,8 @@ void kznode_put_cluster_id(struct buf *b, const char *id)
 
 int64_t kznode_get_producer_ids(struct slice text)
 {
-    json_t *j = parse(text);
-    int64_t end = number_of(json_object_get(j, "block_end"), -2);
-    json_decref(j);
-    return text.n == 0 ? 0 : end + 1; // a node without data: no block was taken yet
+    // The znode has no data until the first block is allocated.
+    return text.n == 0 ? 0 : number_in(text, "block_end", -2) + 1;
 }
 
 void kznode_put_producer_ids(struct buf *b, int32_t broker, int64_t first)

@@ -27,8 +27,6 @@ void kw_feed_topic(struct kw *w, int node, int topic)
         return;
     }
     struct kcluster_partition p[KW_PARTITIONS];
-    struct kcluster_setting unclean = {SLICE_LIT("unclean.leader.election.enable"),
-                                       t->unclean ? SLICE_LIT("true") : SLICE_LIT("false")};
     for (int i = 0; i < t->partitions_n; i++) {
         p[i] = (struct kcluster_partition){.leader = t->state[i].leader,
                                            .leader_epoch = t->state[i].epoch,
@@ -48,11 +46,10 @@ void kw_feed_topic(struct kw *w, int node, int topic)
                                     .version = t->version,
                                     .deleting = t->deleting,
                                     .partitions = p,
-                                    .partitions_n = t->partitions_n,
-                                    .settings = &unclean,
-                                    .settings_n = 1};
+                                    .partitions_n = t->partitions_n};
     memcpy(stored.id, &t->created, sizeof(t->created));
-    kw_step(w, node, &(struct kctl_event){.type = KCTL_TOPIC, .topic = &stored});
+    kw_step(w, node,
+            &(struct kctl_event){.type = KCTL_TOPIC, .topic = &stored, .unclean = t->unclean});
 }
 
 void kw_feed_admin_znode(struct kw *w, int node, enum kctl_event_type type,

@@ -372,7 +372,7 @@ void kw_elect(struct kw *w, int node)
     x->epoch = ++w->tree.epoch;
     x->terms++;
     x->floor = w->tree;
-    x->core = kctl_new(false, rng_next(&w->rng));
+    x->core = kctl_new(rng_next(&w->rng));
     w->terms++;
     kw_feed_brokers(w, node);
     for (int t = 0; t < KW_TOPICS; t++) {

@@ -24,6 +24,7 @@ struct ids {
 static struct {
     struct kctl *c;
     struct kcluster_topic topic;
+    bool unclean;
     struct kcluster_partition partitions[PARTITIONS];
     struct ids replicas[PARTITIONS], adding[PARTITIONS], removing[PARTITIONS], isr[PARTITIONS];
     bool conflict, silent; // the next write; brokers do not respond
@@ -57,7 +58,7 @@ static void feed_topic(void)
         p->isr = rig.isr[i].id;
         p->isr_n = rig.isr[i].n;
     }
-    step((struct kctl_event){.type = KCTL_TOPIC, .topic = &rig.topic});
+    step((struct kctl_event){.type = KCTL_TOPIC, .topic = &rig.topic, .unclean = rig.unclean});
 }
 
 static void apply(const struct kctl_write *w)
@@ -148,7 +149,7 @@ static int setup(void **state)
 {
     (void)state;
     memset(&rig, 0, sizeof(rig));
-    rig.c = kctl_new(false, 1);
+    rig.c = kctl_new(1);
     rig.topic = (struct kcluster_topic){
         .name = SLICE_LIT("t"), .created = 1, .partitions = rig.partitions, .partitions_n = 1};
     for (int i = 0; i < PARTITIONS; i++) {
@@ -212,13 +213,10 @@ static void test_who_dies_is_not_in_sync_any_more(void **state)
 static void test_an_unclean_election_only_if_allowed(void **state)
 {
     (void)state;
-    struct kcluster_setting unclean = {SLICE_LIT("unclean.leader.election.enable"),
-                                       SLICE_LIT("true")};
     brokers(3, "23");
     brokers(3, "1");
     expect(-1, 2, "1");
-    rig.topic.settings = &unclean;
-    rig.topic.settings_n = 1;
+    rig.unclean = true;
     feed_topic();
     expect(2, 3, "2");
 }
@@ -460,7 +458,7 @@ static void test_a_new_controller_sees_who_has_crashed(void **state)
     struct kctl_registration all[] = {
         {1, 60, 60, false}, {2, 70, 55, false}, {3, 80, 30, false}}; // 3 has a new session
     kctl_free(&rig.c);
-    rig.c = kctl_new(false, 1);
+    rig.c = kctl_new(1);
     rig.partitions[0].written = 50;
     step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = 3});
     feed_topic();
