@@ -3,7 +3,7 @@
 // The state of struct kzk, and the functions that its files share. Except during the start and the
 // end, they run on the thread of the libreeve client.
 //
-// A change of a znode only marks something as dirty (watch.c). Reconciliation then handles each
+// A change of a znode only marks something as dirty (watch.c), and reconcile.c then handles each
 // dirty topic as a whole. So a failed write or an expired session loses nothing: the next
 // reconciliation finds what remains to be done.
 #pragma once
@@ -109,14 +109,13 @@ struct kzk {
     bool reports_due;               // the znodes may differ from the desired reports
     int32_t reporting;              // counts the writes in flight and a running pause
 
-    // watch.c
+    // watch.c, reconcile.c
     struct reeve_cache *caches[KZK_CACHES];
     unsigned caches_ready;
     struct knames topics; // struct kzk_topic
     struct kzk_topics dirty;
-    bool brokers_dirty, controller_dirty, admin_dirty, offline_dirty, notifications_dirty,
-        reconcile_due;
-    bool conditions_dirty;
+    bool brokers_dirty, controller_dirty, admin_dirty, offline_dirty, conditions_dirty;
+    bool notifications_dirty, reconcile_due;
     struct arena brokers_mem;
     const struct kcluster_broker *brokers; // that are registered
     int32_t brokers_n;
@@ -137,9 +136,9 @@ char *kzk_path(const struct kzk *k, struct arena *a, const char *fmt, ...)
 // As reeve_request_create(), with the ACL that zookeeper.set.acl requires.
 struct reeve_request kzk_create(const struct kzk *k, const char *path, const void *data, size_t n,
                                 uint32_t flags);
-void kzk_publish(struct kzk *k, struct kcluster_update *update); // to the broker; takes ownership
 struct reeve_request kzk_multi(const struct reeve_request *parts, size_t n);
 struct reeve_request kzk_versioned(enum reeve_op op, const char *path, int32_t version);
+void kzk_publish(struct kzk *k, struct kcluster_update *update); // to the broker; takes ownership
 // Posts the result of a change, and frees the change.
 void kzk_complete(struct kzk *k, struct kcluster_change *change, int16_t error, const char *text,
                   int64_t number);
@@ -160,17 +159,21 @@ void kzk_resign(struct kzk *k);
 // How much longer a broker that has crashed waits for replicas that may have more records.
 int64_t kzk_recovery_wait_ms(const struct kzk *k);
 
-// watch.c: the caches of the znodes, and the updates that follow from them
+// watch.c: the caches of the znodes, and the marks of what is dirty
 must_check enum err kzk_watch_start(struct kzk *k);
 void kzk_watch_stop(struct kzk *k);
-void kzk_reconcile_soon(struct kzk *k);
 struct kzk_topic *kzk_mark_topic(struct kzk *k, struct slice name);
 void kzk_free_topic(struct kzk_topic *t);
 void kzk_mark_all(struct kzk *k);
-const struct kcluster_broker *kzk_broker(const struct kzk *k, int32_t id); // NULL: not registered
 // Returns whether a cached znode exists, and copies its data. `data` and `stat` may be NULL.
 bool kzk_node(const struct kzk *k, enum kzk_cache cache, const char *path, struct arena *a,
               struct slice *data, struct reeve_stat *stat);
+// Fills t->parsed. Returns false if the topic does not exist or its znode is malformed.
+bool kzk_parse_topic(const struct kzk *k, struct kzk_topic *t, struct arena *a);
+
+// reconcile.c: the updates for the broker, and the order of all work
+void kzk_reconcile_soon(struct kzk *k);
+const struct kcluster_broker *kzk_broker(const struct kzk *k, int32_t id); // NULL: not registered
 
 // configs.c: ACLs, and the settings of users, clients, addresses and brokers
 void kzk_publish_entity(struct kzk *k, const char *path); // ignores paths that are not entities

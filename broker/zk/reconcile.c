@@ -1,0 +1,378 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Handles what is dirty: reads it from the caches, publishes it to the broker, and feeds it to the
+// controller. All changes of znodes that have arrived meanwhile share one run of reconcile().
+#include <stdlib.h>
+
+#include "broker/zk/source_internal.h"
+#include "broker/zk/znodes.h"
+
+static const struct kcluster_broker *read_brokers(const struct kzk *k, struct arena *a, int32_t *n)
+{
+    struct reeve_result r;
+    reeve_cache_children(k->caches[KZK_BROKERS], kzk_path(k, a, "/brokers/ids"), &r);
+    struct kcluster_broker *all = arena_zalloc(a, (r.children_n + 1) * sizeof(*all));
+    *n = 0;
+    for (size_t i = 0; i < r.children_n; i++) {
+        struct slice data;
+        struct reeve_stat stat;
+        struct kcluster_broker *to = &all[*n];
+        const char *path = kzk_path(k, a, "/brokers/ids/%s", r.children[i]);
+        to->id = (int32_t)strtol(r.children[i], NULL, 10);
+        if (kzk_node(k, KZK_BROKERS, path, a, &data, &stat) && kznode_get_broker(data, a, to)) {
+            to->epoch = stat.czxid;
+            ++*n;
+        }
+    }
+    reeve_result_fini(&r);
+    return all;
+}
+
+const struct kcluster_broker *kzk_broker(const struct kzk *k, int32_t id)
+{
+    for (int32_t i = 0; i < k->brokers_n; i++) {
+        if (k->brokers[i].id == id) {
+            return &k->brokers[i];
+        }
+    }
+    return NULL;
+}
+
+// A starting broker refuses to join an unsupported cluster. A running broker has clients, and only
+// logs the error.
+static void refuse_cluster(struct kzk *k, const char *why)
+{
+    if (k->born) {
+        log_error(&k->log, "%s", why);
+    } else if (!k->resigned) {
+        k->resigned = true;
+        kzk_fail(k, "%s", why);
+    }
+}
+
+static void on_too_old(struct kzk *k, int32_t id)
+{
+    refuse_cluster(
+        k, arena_fmt(&k->brokers_mem,
+                     "broker %d has an inter.broker.protocol.version below 2.7, the oldest that "
+                     "reeve-broker works with; raise it at all brokers of Apache Kafka",
+                     id));
+}
+
+static void publish_brokers(struct kzk *k)
+{
+    arena_reset(&k->brokers_mem);
+    k->brokers = read_brokers(k, &k->brokers_mem, &k->brokers_n);
+    struct reeve_stat stat;
+    (void)kzk_node(k, KZK_BROKERS, kzk_path(k, &k->brokers_mem, "/brokers/ids"), NULL, NULL, &stat);
+    k->brokers_version = stat.version;
+    k->has_kafka_brokers = false;
+    for (int32_t i = 0; i < k->brokers_n; i++) {
+        k->has_kafka_brokers |= !k->brokers[i].ours;
+        if (k->brokers[i].too_old && k->brokers[i].id != k->self.id) {
+            on_too_old(k, k->brokers[i].id);
+        }
+    }
+    struct kcluster_update *update = kcluster_update_new(KCLUSTER_BROKERS);
+    update->brokers = read_brokers(k, &update->mem, &update->brokers_n);
+    update->number = k->brokers_version;
+    kzk_publish(k, update);
+}
+
+// Whether a deletion begins depends on the controller: see is_deleting().
+static void mark_deletions(struct kzk *k)
+{
+    struct arena a = {0};
+    struct reeve_result r;
+    reeve_cache_children(k->caches[KZK_ADMIN], kzk_path(k, &a, "/admin/delete_topics"), &r);
+    for (size_t i = 0; i < r.children_n; i++) {
+        kzk_mark_topic(k, slice_str(r.children[i]));
+    }
+    reeve_result_fini(&r);
+    arena_fini(&a);
+}
+
+static void refuse_kraft(struct kzk *k)
+{
+    struct arena a = {0};
+    struct slice data;
+    if (kzk_node(k, KZK_CONTROLLER, kzk_path(k, &a, "/controller"), &a, &data, NULL) &&
+        kznode_is_kraft(data)) {
+        refuse_cluster(k, "/controller names a controller of KRaft: this cluster is being migrated "
+                          "away from ZooKeeper, and reeve-broker cannot be a part of it");
+    }
+    arena_fini(&a);
+}
+
+static void publish_controller(struct kzk *k)
+{
+    struct arena a = {0};
+    struct slice data;
+    int32_t id = -1;
+    if (kzk_node(k, KZK_CONTROLLER, kzk_path(k, &a, "/controller"), &a, &data, NULL)) {
+        kznode_get_controller(data, &id);
+    } else {
+        kzk_elect(k);
+    }
+    k->controller_id = id;
+    k->controller_keeps_topics = id >= 0 && kznode_keeps_topics(data);
+    struct kcluster_update *update = kcluster_update_new(KCLUSTER_CONTROLLER);
+    update->number = id;
+    kzk_publish(k, update);
+    arena_fini(&a);
+}
+
+// Whether the broker must delete the logs of a topic. Kafka's controller sends StopReplica instead,
+// and may first finish a reassignment.
+static bool is_deleting(struct kzk *k, struct kzk_topic *t, int64_t created, struct arena *a)
+{
+    const char *path = kzk_path(k, a, "/admin/delete_topics/%.*s", SLICE_ARG(t->name.name));
+    const struct kcluster_broker *controller = kzk_broker(k, k->controller_id);
+    bool deletes = k->elected ? !k->options.keeps_topics
+                              : controller && controller->ours && !k->controller_keeps_topics;
+    bool begun = t->deleting == created || deletes;
+    int64_t deleting = begun && kzk_node(k, KZK_ADMIN, path, a, NULL, NULL) ? created : 0;
+    if (deleting != t->deleting) {
+        kzk_forget_removed(k, t);
+        t->deleting = deleting;
+        t->changed = true;
+    }
+    return deleting != 0;
+}
+
+// Replaces malformed settings. The broker's defaults might delete records that the topic should
+// keep.
+static void keep_records(struct kzk *k, struct kcluster_topic *t, const char *path)
+{
+    static const struct kcluster_setting keep[] = {
+        {SLICE_LIT("cleanup.policy"), SLICE_LIT("delete")},
+        {SLICE_LIT("retention.bytes"), SLICE_LIT("-1")},
+        {SLICE_LIT("retention.ms"), SLICE_LIT("-1")}};
+    t->settings = keep;
+    t->settings_n = sizeof(keep) / sizeof(*keep);
+    log_error(&k->log,
+              "%s is not what Kafka writes there; the topic keeps all records until its settings "
+              "are set again",
+              path);
+}
+
+// Returns the cached topic, or NULL if it does not exist. Its partitions point into of->parsed.
+static struct kcluster_topic *read_topic(struct kzk *k, struct kzk_topic *of, struct arena *a)
+{
+    struct arena scratch = {0};
+    bool exists = of->parsed.partitions || kzk_parse_topic(k, of, &scratch);
+    arena_fini(&scratch);
+    if (!exists) {
+        return NULL;
+    }
+    struct slice data;
+    struct reeve_stat stat;
+    struct kcluster_topic *t = arena_alloc(a, sizeof(*t));
+    *t = of->parsed.topic;
+    t->name = arena_copy(a, of->name.name);
+    const char *path = kzk_path(k, a, "/config/topics/%.*s", SLICE_ARG(t->name));
+    if (kzk_node(k, KZK_CONFIGS, path, a, &data, &stat)) {
+        t->settings_version = stat.version + 1; // 0: there are none
+        t->created_at_once = stat.czxid == t->created;
+        if (data.n && !kznode_get_settings(data, a, t)) {
+            keep_records(k, t, path);
+        }
+    }
+    t->deleting = is_deleting(k, of, t->created, a);
+    return t;
+}
+
+// Removes the request to delete a topic. Returns false if there is none, or outside a term.
+static bool drop_deletion(struct kzk *k, const struct kzk_topic *t, struct arena *a)
+{
+    const char *path = kzk_path(k, a, "/admin/delete_topics/%.*s", SLICE_ARG(t->name.name));
+    if (!k->controller || !kzk_node(k, KZK_ADMIN, path, NULL, NULL, NULL)) {
+        return false;
+    }
+    struct kzk_batch *b = kzk_batch_new(k);
+    kzk_batch_delete(&b, path);
+    kzk_batch_submit(b);
+    return true;
+}
+
+// Forgets a topic that does not exist, and removes a leftover request to delete it.
+static void forget_topic(struct kzk *k, struct kzk_topic *t, struct kcluster_update *update)
+{
+    drop_deletion(k, t, &update->mem);
+    t->deleting = 0;
+    kzk_control(k, &(struct kctl_event){.type = KCTL_TOPIC_DELETED, .name = t->name.name});
+    if (t->published) {
+        struct kcluster_topic *deleted = arena_zalloc(&update->mem, sizeof(*deleted));
+        deleted->name = arena_copy(&update->mem, t->name.name);
+        update->type = KCLUSTER_TOPIC_DELETED;
+        update->topic = deleted;
+        kzk_publish(k, update);
+    } else {
+        kcluster_update_free(&update);
+    }
+    kzk_forget_removed(k, t);
+    knames_del(&k->topics, &t->name);
+    kzk_free_topic(t);
+}
+
+static bool has_other_controller(const struct kzk *k)
+{
+    return !k->elected && k->controller_id >= 0 && k->controller_id != k->self.id;
+}
+
+// Whether the controller has yet to choose the topic's leaders.
+static bool is_late(const struct kzk *k, const struct kzk_topic *t,
+                    const struct kcluster_topic *topic)
+{
+    if (!has_other_controller(k)) {
+        return !k->controller || kctl_is_late(k->controller, t->name.name);
+    }
+    for (int32_t i = 0; topic && k->ready && !topic->deleting && i < topic->partitions_n; i++) {
+        if (topic->partitions[i].version < 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void reconcile_topic(struct kzk *k, struct kzk_topic *t)
+{
+    if (!t->published && k->controller && kctl_is_writing(k->controller, t->name.name)) {
+        return; // the result of the last write marks the topic again
+    }
+    struct kcluster_update *update = kcluster_update_new(KCLUSTER_TOPIC);
+    struct kcluster_topic *topic = read_topic(k, t, &update->mem);
+    update->topic = topic;
+    if (!update->topic) {
+        forget_topic(k, t, update);
+        return;
+    }
+    if (k->options.keeps_topics && !topic->deleting && drop_deletion(k, t, &update->mem)) {
+        log_warn(&k->log, "topic %.*s is not deleted, because of delete.topic.enable=false",
+                 SLICE_ARG(topic->name));
+    }
+    kzk_feed_topic(k, topic);
+    // The first update of a topic waits until its leaders are chosen. Then each change is
+    // published.
+    if (t->published ? !t->changed : is_late(k, t, topic)) {
+        kcluster_update_free(&update);
+        return;
+    }
+    topic->partitions = kparsed_copy(&t->parsed, &update->mem);
+    t->published = true;
+    t->changed = false;
+    kzk_publish(k, update);
+}
+
+static void reconcile_topics(struct kzk *k)
+{
+    for (struct kzk_topic *t; (t = TAILQ_FIRST(&k->dirty));) {
+        TAILQ_REMOVE(&k->dirty, t, link);
+        t->dirty = false;
+        reconcile_topic(k, t);
+    }
+}
+
+// An unpublished topic may have been waiting for a controller.
+static void mark_unpublished(struct kzk *k)
+{
+    size_t i = 0;
+    for (struct kname *x; (x = knames_next(&k->topics, &i));) {
+        if (!((struct kzk_topic *)x)->published) {
+            kzk_mark_topic(k, x->name);
+        }
+    }
+}
+
+// The controller has the initial state, and begins to decide. A topic that needs no write causes no
+// further event, so the unpublished topics are marked here.
+static void end_loading(struct kzk *k)
+{
+    k->loaded = true;
+    kzk_control(k, &(struct kctl_event){.type = KCTL_LOADED});
+    mark_unpublished(k);
+    kzk_reconcile_soon(k);
+}
+
+static bool is_settled(const struct kzk *k)
+{
+    if (has_other_controller(k)) {
+        const struct kcluster_broker *self = kzk_broker(k, k->self.id);
+        return k->registered && self && self->epoch == k->self.epoch;
+    }
+    size_t i = 0;
+    for (struct kname *x; (x = knames_next(&k->topics, &i));) {
+        if (!((struct kzk_topic *)x)->published) {
+            return false;
+        }
+    }
+    return k->controller && k->loaded && !kctl_is_busy(k->controller);
+}
+
+static void reconcile(void *ctx)
+{
+    struct kzk *k = ctx;
+    k->reconcile_due = false;
+    if (k->left || !k->is_verified || k->caches_ready < KZK_CACHES) {
+        return;
+    }
+    if (k->born) {
+        kzk_register(k);
+    }
+    if (!reeve_cache_in_sync(k->caches[KZK_BROKERS])) {
+        return; // the cache mixes old and new znodes
+    }
+    kzk_begin_term(k);
+    if (k->born && (k->brokers_dirty || k->controller_dirty)) {
+        mark_deletions(k);
+    }
+    if (k->brokers_dirty) {
+        k->brokers_dirty = false;
+        k->offline_dirty = k->conditions_dirty = true;
+        publish_brokers(k);
+        kzk_feed_brokers(k);
+    }
+    if (k->controller_dirty) {
+        refuse_kraft(k);
+    }
+    if (!k->born) { // `born` decides which states are doubted, so the topics must wait
+        kzk_register(k);
+        return;
+    }
+    if (k->controller_dirty) {
+        k->controller_dirty = false;
+        publish_controller(k);
+        mark_unpublished(k);
+    }
+    reconcile_topics(k);
+    kzk_report(k);
+    if (k->offline_dirty && k->controller) {
+        k->offline_dirty = false;
+        kzk_feed_offline(k);
+    }
+    if (k->conditions_dirty && k->controller) {
+        k->conditions_dirty = false;
+        kzk_feed_conditions(k);
+    }
+    if (k->notifications_dirty && k->controller) {
+        k->notifications_dirty = false;
+        kzk_consume_notifications(k);
+    }
+    if (k->admin_dirty && k->controller) {
+        k->admin_dirty = false;
+        kzk_feed_admin_znodes(k);
+    }
+    if (k->controller && !k->loaded) {
+        end_loading(k);
+    } else if (!k->ready && is_settled(k)) {
+        k->ready = true;
+        kzk_publish(k, kcluster_update_new(KCLUSTER_READY));
+    }
+}
+
+void kzk_reconcile_soon(struct kzk *k)
+{
+    if (!k->reconcile_due && !k->left) {
+        k->reconcile_due = !reeve_post(k->zk, reconcile, k);
+    }
+}
