@@ -34,12 +34,15 @@ static const char *const base_paths[] = {
 
 char *kzk_path(const struct kzk *k, struct arena *a, const char *fmt, ...)
 {
-    char text[1200];
     va_list ap;
     va_start(ap, fmt);
-    vsnprintf(text, sizeof(text), fmt, ap);
+    size_t root_n = strlen(k->root), size = (size_t)vsnprintf(NULL, 0, fmt, ap) + 1;
     va_end(ap);
-    return arena_fmt(a, "%s%s", k->root, text);
+    char *path = memcpy(arena_alloc(a, root_n + size), k->root, root_n);
+    va_start(ap, fmt);
+    vsnprintf(path + root_n, size, fmt, ap);
+    va_end(ap);
+    return path;
 }
 
 // Kafka: ZkData.defaultAcls. Old consumers write below /consumers, and the settings of users and

@@ -109,3 +109,12 @@ def test_a_tilde_is_written_as_kafka_writes_it_and_found_in_both_spellings(clust
     described = {e["entity"][0]["entity_name"]: len(e["values"])
                  for e in c.ask("describe_client_quotas", 0, everybody)["entries"]}
     assert described == {"old~user": 2, "new~user": 1}
+
+
+def test_long_names_that_differ_at_the_end_have_their_own_znodes(cluster):
+    brokers, zk = cluster
+    c = Conn(brokers[0].port)
+    for end in "ab":  # each "=" takes three bytes in the path
+        got = c.ask("alter_client_quotas", 0, quota("=" * 500 + end, "consumer_byte_rate", 9.0))
+        assert got["entries"][0]["error_code"] == 0
+    assert sorted(zk.get_children("/config/users")) == ["%3D" * 500 + end for end in "ab"]
