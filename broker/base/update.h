@@ -105,7 +105,7 @@ struct kcluster_broker {
     const struct kcluster_endpoint *endpoints;
     int32_t endpoints_n;
     bool reports; // the broker reports the conditions of its replicas
-    bool crashed; // only if `ours`: the broker may have lost records before its start
+    bool crashed; // a reeve-broker that may have lost records before its start
     int64_t born; // only if `crashed`: the first epoch of its process; 0: the same as `epoch`
     bool too_old; // its inter.broker.protocol.version is below 2.7
 };

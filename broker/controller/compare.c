@@ -64,8 +64,7 @@ bool kctl_reports_incomplete(const struct kctl_partition *p, int32_t id)
     return r && r->condition.flaw == KFLAW_INCOMPLETE;
 }
 
-// A forced leader withdraws its report once it sees the new epoch. Until then the report is
-// ignored.
+// The report of a forced leader is ignored until that leader has seen the new epoch.
 enum kflaw kctl_flaw(const struct kctl_partition *p, int32_t id)
 {
     const struct kctl_report *r = find(p, id);

@@ -162,8 +162,7 @@ struct kctl_action {
         struct {
             uint64_t request;
             int16_t error;
-            // ALTER_ISR: the current partition. SHUTDOWN: the partitions that the broker still
-            // leads.
+            // ALTER_ISR: the partition. SHUTDOWN: the partitions that the broker still leads.
             const struct kctl_item *items;
             int32_t items_n;
         } response;

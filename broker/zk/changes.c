@@ -84,12 +84,10 @@ static void create_topic(struct kzk *k, struct kcluster_change *c)
     }
     kznode_put_topic(&topic, &c->topic);
     kznode_put_settings(&settings, &c->topic);
-    // A deleted topic of the same name may have left its settings. One transaction writes both
-    // znodes.
+    // A former topic may have left its settings. One transaction writes both znodes.
     bool left = kzk_node(k, KZK_CONFIGS, conf, &c->mem, NULL, NULL);
     if (!left && ktopic_name_is_internal(c->topic.name)) {
-        // The topic must not appear as created_at_once. If this request fails, the transaction
-        // fails too.
+        // The topic must not appear as created_at_once. If this write fails, so does the next.
         struct reeve_request first = kzk_create(k, conf, settings.p, settings.n, REEVE_PERSISTENT);
         reeve_submit(k->zk, &first, NULL, NULL);
         left = true;
@@ -115,8 +113,7 @@ static void grow_topic(struct kzk *k, struct kcluster_change *c)
     if (kzk_node(k, KZK_BROKERS, path, &c->mem, &data, &stat)) {
         (void)kznode_get_topic(data, &c->mem, &old);
     }
-    // The broker has validated the request against older metadata. A topic must never lose
-    // partitions.
+    // The request was validated against older metadata. A topic must never lose partitions.
     if (old.partitions_n >= all.partitions_n || memcmp(old.id, all.id, sizeof(old.id)) != 0) {
         kzk_complete(k, c, KERR_INVALID_PARTITIONS, "the topic has changed meanwhile", 0);
         return;
@@ -195,8 +192,7 @@ static void on_targets_written(void *ctx, const struct reeve_result *r)
     }
 }
 
-// Merges the new targets into those that the znode has. A new target replaces an old one for the
-// same partition.
+// Merges the new targets into the znode. A new target replaces an old one for its partition.
 static void on_targets_read(void *ctx, const struct reeve_result *r)
 {
     struct kcluster_change *c = ctx;

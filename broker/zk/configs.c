@@ -18,8 +18,7 @@ static const struct place {
 };
 enum { PLACES = sizeof(places) / sizeof(*places) };
 
-// Accepts users/U, users/U/clients/C, clients/C, ips/A, brokers/N and Topic/T, but not their
-// parents.
+// Accepts users/U, users/U/clients/C, clients/C, ips/A, brokers/N and Topic/T, but no parents.
 static bool is_entity(const char *path)
 {
     size_t kind = strcspn(path, "/");

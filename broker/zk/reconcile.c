@@ -140,8 +140,7 @@ static bool is_deleting(struct kzk *k, struct kzk_topic *t, int64_t created, str
     return deleting != 0;
 }
 
-// Replaces malformed settings. The broker's defaults might delete records that the topic should
-// keep.
+// Replaces malformed settings, because the broker's defaults might delete records too early.
 static void keep_records(struct kzk *k, struct kcluster_topic *t, const char *path)
 {
     static const struct kcluster_setting keep[] = {
@@ -252,8 +251,7 @@ static void reconcile_topic(struct kzk *k, struct kzk_topic *t)
                  SLICE_ARG(topic->name));
     }
     kzk_feed_topic(k, topic);
-    // The first update of a topic waits until its leaders are chosen. Then each change is
-    // published.
+    // Only the first update of a topic waits until its leaders are chosen.
     if (t->published ? !t->changed : is_late(k, t, topic)) {
         kcluster_update_free(&update);
         return;

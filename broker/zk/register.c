@@ -249,8 +249,7 @@ static void delete_if_own(void *ctx, const struct reeve_result *r)
     }
 }
 
-// Once the registration is deleted, the controller treats this broker as dead and elects other
-// leaders.
+// The controller elects other leaders once this broker has deleted its registration.
 void kzk_resign(struct kzk *k)
 {
     struct arena a = {0};

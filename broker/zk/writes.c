@@ -175,8 +175,7 @@ static void add_assignment(struct kzk_batch **bp, const struct kctl_write *w)
     buf_fini(&json);
 }
 
-// The deletion checks the version, because a newer znode has targets that the controller has not
-// seen.
+// The version is checked, because a newer znode has targets that the controller has not seen.
 static void add_admin_delete(struct kzk_batch **bp, const struct kctl_write *w, const char *path,
                              int32_t version)
 {

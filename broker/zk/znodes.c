@@ -373,8 +373,7 @@ static struct slice take_until(struct slice *rest, char separator)
 void kznode_put_acls_change(struct buf *b, bool prefixed, struct slice name)
 {
     struct slice rest = name, type = take_until(&rest, '/');
-    // A notification has the name of Kafka's enum constant, in any case. A path omits its
-    // underscores.
+    // A notification uses Kafka's enum name, in any case. A path omits the underscores.
     if (slice_eq_str(type, "TransactionalId")) {
         type = SLICE_LIT("TRANSACTIONAL_ID");
     } else if (slice_eq_str(type, "DelegationToken")) {
