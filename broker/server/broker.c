@@ -216,8 +216,7 @@ bool kbroker_stopped(const struct kbroker *b, bool *failed)
 {
     *failed = b->loop.has_failed;
     // A timer may have begun another job.
-    return b->loop.phase == KPHASE_LEFT && kstore_is_idle(&b->store) &&
-           kerberos_is_idle(&b->auth.gssapi.talks);
+    return b->loop.phase == KPHASE_LEFT && kstore_is_idle(&b->store) && kgssapi_is_idle(&b->auth);
 }
 
 // ---- updates of the cluster
