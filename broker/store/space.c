@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Which directories of log.dirs are full. A probe decides: it asks the file system for its free
-// space and writes a file, so that quotas and a lack of inodes count, too. It runs after a write
-// has failed, and twice a second in a cluster or while a directory is full.
-
+// Finds the directories of log.dirs that are full. A probe reads the free space and writes a file,
+// so that quotas and a lack of inodes count, too. It runs after a write has failed, and twice a
+// second in a cluster or while a directory is full.
 #include "base/mem.h"
 #include "broker/log/file.h"
 #include "broker/store/store.h"
@@ -18,7 +17,7 @@ enum {
     NEEDED_MAX = 128 << 20
 };
 
-// ---- on the lane
+// ---- on the log lane
 
 // Errors other than a lack of space are for the logs to find.
 static bool can_write(struct env *env, const char *dir, size_t n)
@@ -30,8 +29,8 @@ static bool can_write(struct env *env, const char *dir, size_t n)
     return e != ERR_NOSPACE;
 }
 
-// wanted: 0 if nothing speaks against the directory. It is then written to only if it has no free
-// block, because a privileged process may still have some.
+// `wanted` is 0 if no write was refused. The file is then written only if no block is free, because
+// a privileged process may still have some.
 static bool has_space(struct env *env, const char *dir, uint64_t wanted)
 {
     uint64_t bytes;
@@ -46,19 +45,19 @@ static bool has_space(struct env *env, const char *dir, uint64_t wanted)
 
 static void probe(struct kstore *store, struct ktask *task)
 {
-    struct kspace *s = (struct kspace *)task;
+    (void)task;
     for (size_t i = 0; i < store->dirs_n; i++) {
-        struct kspace_dir *d = &s->dirs[i];
+        struct kspace_dir *d = &store->space.dirs[i];
         d->has_space = store->dirs_failed[i] || has_space(store->env, d->path, d->wanted);
     }
 }
 
-// ---- on the core thread
+// ---- on the loop
 
 static void on_probed(struct ktask *task)
 {
     struct kstore *store = task->owner;
-    struct kspace *s = (struct kspace *)task;
+    struct kspace *s = &store->space;
     s->probes = false;
     for (size_t i = 0; i < store->dirs_n; i++) {
         struct kspace_dir *d = &s->dirs[i];
@@ -80,8 +79,7 @@ static void on_probed(struct ktask *task)
             d->needed = d->needed ? d->needed : NEEDED_MIN;
             log_some(&store->env->log, LOG_ERROR, LOG_MANY, i,
                      "no space left in log.dirs: %s; its replicas give way where others are in "
-                     "sync, and "
-                     "return when %llu bytes are free",
+                     "sync, and return when %llu bytes are free",
                      d->path, (unsigned long long)d->needed);
         }
     }

@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// When logs are synced (struct ksyncs). A round syncs all logs and then writes the checkpoint
-// files. A single log is synced when its oldest unsynced record has waited for flush.ms. Both are
-// done in parts of a few logs, and logs can be closed between two parts:
+// Syncs logs in the background. A round syncs all logs and then writes the checkpoint files. A
+// single log is synced when its oldest unsynced record has waited for flush.ms. Both are done in
+// parts of a few logs, and logs can be closed between two parts:
 //
 //   log lane: choose the logs -> background lane: sync them -> log lane: move the recovery points
 //
-// Logs with flush.messages are synced by their appends (store.c), and so on the log lane here, too.
-#include "base/mem.h"
+// Logs with flush.messages are synced by their appends (lane.c), so only the log lane syncs them.
 #include "broker/store/store.h"
 
-// ---- on the lanes. broker/log logs what fails, and the next round tries again.
+enum { ROUND_MS = 30000 }; // a start after a crash checks at most the records of so much time
+
+// ---- on the lanes. broker/log logs a failure, and the next round retries.
 
 static void add_log(struct ksyncs *y, struct kstore_log *l)
 {
@@ -35,9 +36,10 @@ static bool is_chosen(const struct ksyncs *y, const struct kstore_log *l)
     return false;
 }
 
-void ksyncs_begin_part(struct kstore *s)
+static void begin_part(struct kstore *s, struct ktask *t)
 {
     struct ksyncs *y = &s->syncs;
+    (void)t;
     for (size_t i = 0; i < y->chosen_n; i++) {
         if (y->chosen[i]->plog) { // this job may have closed it
             add_log(y, y->chosen[i]);
@@ -46,7 +48,7 @@ void ksyncs_begin_part(struct kstore *s)
     if (y->part != KSYNC_OF_ROUND) {
         return;
     }
-    // The last log takes the place of one that is closed, so none is missed in this direction.
+    // The last log takes the index of a log that is closed, so counting down misses none.
     y->left = y->left < s->logs_n ? y->left : s->logs_n;
     while (y->left && y->running_n < KSYNCS_PART) {
         struct kstore_log *l = s->logs[--y->left];
@@ -64,9 +66,10 @@ static void run_part(struct env_job *job)
     }
 }
 
-void ksyncs_end_part(struct kstore *s)
+static void end_part(struct kstore *s, struct ktask *t)
 {
     struct ksyncs *y = &s->syncs;
+    (void)t;
     for (size_t i = 0; i < y->running_n; i++) {
         (void)!plog_sync_end(&y->running[i]);
     }
@@ -76,13 +79,7 @@ void ksyncs_end_part(struct kstore *s)
     }
 }
 
-// ---- parts, on the core thread
-
-void ksyncs_init(struct ksyncs *y)
-{
-    *y = (struct ksyncs){.job = {.run = run_part, .owner = y}};
-    TAILQ_INIT(&y->due);
-}
+// ---- parts, on the loop
 
 static void on_ended(struct ktask *t)
 {
@@ -92,7 +89,7 @@ static void on_ended(struct ktask *t)
     y->part = KSYNC_NONE;
     if (ends_round) {
         y->in_round = false;
-        kcompact_on_synced(s);
+        kcleaner_on_synced(s);
         if (y->round_due) {
             kstore_sync(s);
         }
@@ -101,7 +98,7 @@ static void on_ended(struct ktask *t)
 
 void ksyncs_on_job(struct kstore *s)
 {
-    s->syncs.task = (struct ktask){.op = KTASK_SYNC_END, .owner = s, .done = on_ended};
+    s->syncs.task = (struct ktask){.op = KTASK_RUN, .owner = s, .run = end_part, .done = on_ended};
     kstore_put(s, &s->syncs.task);
 }
 
@@ -124,18 +121,18 @@ void ksyncs_turn(struct kstore *s)
         return;
     }
     y->part = y->in_round ? KSYNC_OF_ROUND : KSYNC_DUE_ONLY;
-    size_t most = y->in_round ? KSYNCS_PART / 2 : KSYNCS_PART; // the round must go on, too
+    size_t most = y->in_round ? KSYNCS_PART / 2 : KSYNCS_PART; // the round must advance, too
     for (y->chosen_n = 0; y->chosen_n < most && !TAILQ_EMPTY(&y->due); y->chosen_n++) {
         y->chosen[y->chosen_n] = TAILQ_FIRST(&y->due);
         take_due(y, y->chosen[y->chosen_n]);
     }
-    y->task = (struct ktask){.op = KTASK_SYNC_BEGIN, .owner = s, .done = on_begun};
+    y->task = (struct ktask){.op = KTASK_RUN, .owner = s, .run = begin_part, .done = on_begun};
     kstore_put(s, &y->task);
 }
 
 // ---- rounds
 
-static void begin_round(struct ksyncs *y, bool for_compaction)
+void ksyncs_begin_round(struct ksyncs *y, bool for_compaction)
 {
     if (!y->in_round) {
         y->in_round = true;
@@ -147,15 +144,23 @@ static void begin_round(struct ksyncs *y, bool for_compaction)
 void kstore_sync(struct kstore *s)
 {
     s->syncs.round_due = s->syncs.in_round && s->syncs.for_compaction;
-    begin_round(&s->syncs, false);
+    ksyncs_begin_round(&s->syncs, false);
 }
 
-void kstore_compact(struct kstore *s)
+static void on_round_timer(void *owner)
 {
-    if (s->compact.state == KCOMPACT_IDLE) {
-        s->compact.state = KCOMPACT_SYNCING;
-        begin_round(&s->syncs, true);
-    }
+    struct kstore *s = owner;
+    kstore_sync(s);
+    s->may_open_more = true;
+    kloop_after(s->loop, &s->syncs.timer, ROUND_MS);
+}
+
+void ksyncs_init(struct kstore *s)
+{
+    s->syncs = (struct ksyncs){.job = {.run = run_part, .owner = &s->syncs}};
+    TAILQ_INIT(&s->syncs.due);
+    ktimer_init(&s->syncs.timer, on_round_timer, s);
+    kloop_after(s->loop, &s->syncs.timer, ROUND_MS);
 }
 
 // ---- flush.ms
