@@ -35,7 +35,7 @@ const char *kacl_operation_name(int8_t operation)
 
 // ---- the decision
 
-// Who may do some things may also look at them. This holds only for what is allowed.
+// Permission for some operations includes permission to describe. A denial implies nothing.
 static bool implies(int8_t operation, int8_t wanted)
 {
     if (wanted == KACL_DESCRIBE) {
@@ -77,9 +77,10 @@ bool kacl_decide(const struct kacl_case *c, bool everyone)
 
 // ---- text
 
-static struct slice next_word(struct slice *rest)
+// Returns the text before the first separator, and leaves the text after it in *rest.
+static struct slice cut(struct slice *rest, char separator)
 {
-    const uint8_t *end = rest->n ? memchr(rest->p, ' ', rest->n) : NULL;
+    const uint8_t *end = rest->n ? memchr(rest->p, separator, rest->n) : NULL;
     struct slice word = slice_head(*rest, end ? (size_t)(end - rest->p) : rest->n);
     *rest = slice_skip(*rest, word.n + (end != NULL));
     return word;
@@ -87,7 +88,7 @@ static struct slice next_word(struct slice *rest)
 
 bool kacl_read(struct slice principal, struct slice text, struct kacl *to)
 {
-    struct slice permission = next_word(&text), operation = next_word(&text);
+    struct slice permission = cut(&text, ' '), operation = cut(&text, ' ');
     *to = (struct kacl){.principal = principal, .host = text};
     to->permission = slice_eq_str(permission, "Allow")  ? KACL_ALLOW
                      : slice_eq_str(permission, "Deny") ? KACL_DENY
@@ -126,15 +127,11 @@ bool kacl_read_path(struct slice path, struct kacl_target *t)
         return false;
     }
     struct slice rest = slice_skip(path, is_prefixed ? prefixed.n : literal.n);
-    const uint8_t *end = memchr(rest.p, '/', rest.n);
-    if (!end) {
-        return false;
-    }
-    struct slice type = slice_head(rest, (size_t)(end - rest.p));
-    *t = (struct kacl_target){0, is_prefixed ? KACL_PREFIXED : KACL_LITERAL,
-                              slice_skip(rest, type.n + 1)};
+    bool has_name = memchr(rest.p, '/', rest.n);
+    struct slice type = cut(&rest, '/');
+    *t = (struct kacl_target){0, is_prefixed ? KACL_PREFIXED : KACL_LITERAL, rest};
     for (int8_t i = KACL_TOPIC; i < KACL_RESOURCES; i++) {
         t->type = slice_eq_str(type, kacl_resource_name(i)) ? i : t->type;
     }
-    return t->type != 0;
+    return has_name && t->type;
 }

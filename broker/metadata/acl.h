@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Access rules as Kafka has them, and the decision about one operation. Pure functions.
+// ACLs as Kafka has them, and the authorization of one operation. All functions are pure.
 #pragma once
 
 #include "base/arena.h"
@@ -50,7 +50,7 @@ struct kacl {
     int8_t operation, permission;
 };
 
-// What is asked, and what the rules for the resource say to it.
+// An operation to authorize, and what the ACLs of its resource have yielded so far.
 struct kacl_case {
     struct slice user, host; // "alice", "10.0.0.1"
     int8_t operation;
@@ -58,17 +58,17 @@ struct kacl_case {
 };
 
 void kacl_apply(struct kacl_case *c, const struct kacl *rules, int32_t n);
-// everyone: what holds for a resource without rules.
+// `everyone` is the result for a resource without ACLs.
 bool kacl_decide(const struct kacl_case *c, bool everyone);
 
-// A rule as the cluster layer tells it: the principal, and "Allow Read *".
+// An ACL as broker/zk delivers it: the principal, and a text such as "Allow Read *".
 bool kacl_read(struct slice principal, struct slice text, struct kacl *to);
-struct slice kacl_fmt(const struct kacl *a, struct arena *mem); // the second part
+struct slice kacl_fmt(const struct kacl *a, struct arena *mem); // returns the text
 
 // The path of a target among the entities, such as acls/prefixed/Topic/T.
 void kacl_put_path(struct buf *b, const struct kacl_target *t);
-bool kacl_read_path(struct slice path, struct kacl_target *t); // false: it is another path
+bool kacl_read_path(struct slice path, struct kacl_target *t); // false: not the path of an ACL
 
 const char *kacl_operation_name(int8_t operation); // of a valid one: "Read"
-// The name of a type of resource in paths: "Topic". NULL: there is none.
+// The name of a resource type in paths, such as "Topic". NULL: the type is unknown.
 const char *kacl_resource_name(int8_t type);

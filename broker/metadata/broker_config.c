@@ -9,11 +9,6 @@
 
 #define FOLDER "brokers/"
 
-bool kbroker_config_is(struct slice path)
-{
-    return path.n > strlen(FOLDER) && memcmp(path.p, FOLDER, strlen(FOLDER)) == 0;
-}
-
 struct slice kbroker_config_path(const struct kmetadata *meta, struct slice name)
 {
     const char *own = meta->config.own_path;
@@ -47,15 +42,9 @@ static void put_in_force(struct kmetadata *meta)
     kconfig_entries_init(&c->entries, meta->set, own, of_all, meta->env->seed);
 }
 
-static void forget(struct kbroker_config *c)
+void kbroker_config_init(struct kmetadata *meta, const struct ksettings *file)
 {
-    kconfig_entries_fini(&c->entries);
-    arena_fini(&c->in_force.mem);
-}
-
-void kbroker_config_init(struct kmetadata *meta)
-{
-    meta->config.file = meta->set;
+    meta->config.file = file;
     meta->set = &meta->config.in_force;
     snprintf(meta->config.own_path, sizeof(meta->config.own_path), FOLDER "%d", meta->self.id);
     put_in_force(meta);
@@ -63,13 +52,18 @@ void kbroker_config_init(struct kmetadata *meta)
 
 void kbroker_config_fini(struct kmetadata *meta)
 {
-    forget(&meta->config);
+    kconfig_entries_fini(&meta->config.entries);
+    arena_fini(&meta->config.in_force.mem);
 }
 
-void kbroker_config_reload(struct kmetadata *meta)
+bool kbroker_config_on_entity(struct kmetadata *meta, struct slice path)
 {
-    forget(&meta->config);
-    put_in_force(meta);
+    bool is_broker = path.n > strlen(FOLDER) && slice_has_prefix(path, SLICE_LIT(FOLDER));
+    if (is_broker) {
+        kbroker_config_fini(meta);
+        put_in_force(meta);
+    }
+    return is_broker;
 }
 
 const struct kconfig_entries *kbroker_config_entries(const struct kmetadata *meta)

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The configuration of brokers at run time. The cluster stores changes for one broker or for all of
-// them. The broker lays them over server.properties, its own last, and b->set has the result.
+// Dynamic broker configuration. The cluster stores settings for one broker or for all brokers. The
+// broker lays them over server.properties, its own last, and kmetadata.set points to the result.
 //
 // Each stored key without effect gets a warning in the log.
 #pragma once
-#include "broker/metadata/config_entries.h"
-#include "broker/metadata/topic_config.h"
 
-struct kmetadata;
+#include "broker/metadata/config_entries.h"
 
 #define KBROKER_CONFIG_OF_ALL "brokers/<default>"
 
@@ -19,17 +17,13 @@ struct kbroker_config {
     char own_path[32];
 };
 
-// From here on, b->set points to the settings in force.
-void kbroker_config_init(struct kmetadata *meta);
+void kbroker_config_init(struct kmetadata *meta, const struct ksettings *file);
 void kbroker_config_fini(struct kmetadata *meta);
-// Puts what is stored in force. After news of a broker's settings.
-void kbroker_config_reload(struct kmetadata *meta);
-// Whether it is a broker's path among the entities.
-bool kbroker_config_is(struct slice path);
+// Puts the stored settings in force if the entity at `path` is a broker. Returns whether it is.
+bool kbroker_config_on_entity(struct kmetadata *meta, struct slice path);
 
-// Valid until the next news.
+// The entries are valid until the next update.
 const struct kconfig_entries *kbroker_config_entries(const struct kmetadata *meta);
-
-// A path for the name of a resource: a number, or nothing for all brokers. Null: it is another one.
+// The path for a resource's name: this broker's id, or empty for all brokers. Null: another name.
 struct slice kbroker_config_path(const struct kmetadata *meta, struct slice name);
 struct kconfig kbroker_config_stored(const struct kmetadata *meta, struct slice path);

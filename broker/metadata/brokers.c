@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/metadata/brokers.h"
+
 #include "broker/metadata/metadata.h"
 
 const struct kcluster_broker *kbrokers_find(const struct kmetadata *meta, int32_t id)
@@ -14,8 +15,8 @@ const struct kcluster_broker *kbrokers_find(const struct kmetadata *meta, int32_
 
 int64_t kbrokers_epoch_of(const struct kmetadata *meta, int32_t id)
 {
-    const struct kcluster_broker *is = kbrokers_find(meta, id);
-    return is ? is->epoch : -1;
+    const struct kcluster_broker *b = kbrokers_find(meta, id);
+    return b ? b->epoch : -1;
 }
 
 bool kbrokers_have_kafka_controller(const struct kmetadata *meta)

@@ -10,8 +10,8 @@ struct kmetadata;
 // The registration of a broker. NULL: it has none.
 const struct kcluster_broker *kbrokers_find(const struct kmetadata *meta, int32_t id);
 int64_t kbrokers_epoch_of(const struct kmetadata *meta, int32_t id); // -1: it is not registered
-bool kbrokers_have_kafka_controller(
-    const struct kmetadata *meta); // a broker of Apache Kafka controls
+// Whether the controller is a broker of Apache Kafka.
+bool kbrokers_have_kafka_controller(const struct kmetadata *meta);
 // The endpoint of a broker for the listener with this index in the settings. NULL: it has none.
 const struct kcluster_endpoint *kbrokers_endpoint(const struct kmetadata *meta,
                                                   const struct kcluster_broker *of,

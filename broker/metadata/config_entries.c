@@ -3,7 +3,7 @@
 
 enum { NAMES_MAX = 3, SOURCES = KCONFIG_DEFAULT - KCONFIG_ONE_BROKER + 1 };
 
-// Keys for the same thing, the finest unit first. Kafka has no default for the first one.
+// Keys for the same setting, the finest unit first. Kafka has no default for the first key.
 static const char *const units[][NAMES_MAX] = {
     {"log.retention.ms", "log.retention.minutes", "log.retention.hours"},
     {"log.roll.ms", "log.roll.hours"},

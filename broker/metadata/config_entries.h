@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What DescribeConfigs tells about a broker: for each key its value, and every place where it is
-// set. The entries are made when the settings change, so a request only has to look them up.
+// What DescribeConfigs returns for a broker: for each key its value, and every place where it is
+// set. The entries are built when the settings change, so a request only has to look them up.
 // Kafka: ConfigHelper.
 #pragma once
 
@@ -14,7 +14,7 @@ struct kconfig_entry {
     struct slice value;         // null: it has none, or it is sensitive
     int8_t source;
     bool is_sensitive;
-    struct describe_configs_response_synonym *synonyms; // the one that counts comes first
+    struct describe_configs_response_synonym *synonyms; // the synonym in force comes first
     int32_t synonyms_n;
 };
 

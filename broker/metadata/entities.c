@@ -9,11 +9,6 @@
 
 static const struct slice of_acls = SLICE_LIT("acls/");
 
-void kentities_init(struct kentities *es, uint64_t seed)
-{
-    knames_init(&es->table, seed);
-}
-
 void kentity_free(struct kentity **e)
 {
     if (*e) {
@@ -57,7 +52,7 @@ const struct kentity *kentities_get(const struct kentities *es, struct slice pat
     return e ? e : (struct kentity *)knames_get(&es->table, path);
 }
 
-// A rule that cannot be read must not open anything, so it denies its principal everything.
+// An ACL that cannot be parsed must not allow anything, so it denies its principal everything.
 static void read_acls(struct kmetadata *meta, struct kentity *e)
 {
     struct kacl *all =
@@ -75,24 +70,23 @@ static void read_acls(struct kmetadata *meta, struct kentity *e)
     e->acls_n = e->image->settings_n;
 }
 
-struct kentity *kentities_remove(struct kentities *es, struct slice path)
+void kentities_apply(struct kmetadata *meta, struct kcluster_update *n, struct kmetadata_delta *d)
 {
-    struct kname *x = knames_get(&es->table, path);
-    if (x) {
-        knames_del(&es->table, x);
+    struct knames *table = &meta->entities.table;
+    d->removed_entity = (struct kentity *)knames_get(table, n->topic->name);
+    if (d->removed_entity) {
+        knames_del(table, &d->removed_entity->name);
     }
-    return (struct kentity *)x;
-}
-
-struct kentity *kentities_put(struct kmetadata *meta, struct kcluster_update *n)
-{
-    struct kentity *e = mem_alloc(sizeof(*e));
-    *e = (struct kentity){.name.name = n->topic->name, .update = n, .image = n->topic};
-    knames_put(&meta->entities.table, &e->name);
-    if (slice_has_prefix(e->image->name, of_acls)) {
-        read_acls(meta, e);
+    if (!n->topic->settings_version) { // the entity has been deleted
+        return;
     }
-    return e;
+    d->spent = NULL;
+    d->entity = mem_alloc(sizeof(*d->entity));
+    *d->entity = (struct kentity){.name.name = n->topic->name, .update = n, .image = n->topic};
+    knames_put(table, &d->entity->name);
+    if (slice_has_prefix(n->topic->name, of_acls)) {
+        read_acls(meta, d->entity);
+    }
 }
 
 const struct kentity **kentities_sorted(const struct kentities *es, struct arena *a)
@@ -117,13 +111,6 @@ struct slice kentity_value(const struct kentity *e, const char *key)
 
 // ---- names in paths, as in a URL. Kafka: Sanitizer
 
-static bool is_plain(uint8_t c)
-{
-    uint8_t letter = c | 0x20;
-    return (letter >= 'a' && letter <= 'z') || (c >= '0' && c <= '9') || c == '.' || c == '-' ||
-           c == '_';
-}
-
 struct slice kentity_encode(struct slice name, struct arena *a)
 {
     if (!name.p) {
@@ -134,7 +121,7 @@ struct slice kentity_encode(struct slice name, struct arena *a)
     size_t n = 0;
     for (size_t i = 0; i < name.n; i++) {
         uint8_t c = name.p[i];
-        if (is_plain(c)) {
+        if (kname_char_is_plain(c)) {
             to[n++] = c;
         } else {
             to[n++] = '%';
@@ -166,4 +153,13 @@ struct slice kentity_decode(struct slice part, struct arena *a)
         i += coded ? 2 : 0;
     }
     return slice_of(to, n);
+}
+
+struct slice kentity_path(const struct slice *user, const struct slice *client, struct arena *a)
+{
+    struct slice u = kentity_encode(user ? *user : SLICE_NULL, a);
+    struct slice c = kentity_encode(client ? *client : SLICE_NULL, a);
+    return slice_str(!client ? arena_fmt(a, "users/%.*s", SLICE_ARG(u))
+                     : !user ? arena_fmt(a, "clients/%.*s", SLICE_ARG(c))
+                             : arena_fmt(a, "users/%.*s/clients/%.*s", SLICE_ARG(u), SLICE_ARG(c)));
 }

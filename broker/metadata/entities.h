@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The settings that the cluster has for users, clients, addresses and brokers: quotas, passwords,
-// and the configuration of brokers that was changed at run time.
+// Entities: the settings that the cluster stores for users, clients, addresses, brokers and the
+// resources of ACLs. They hold quotas, SCRAM credentials, dynamic configuration and ACLs.
 #pragma once
 
 #include "broker/base/names.h"
 #include "broker/base/update.h"
 
 struct kmetadata;
+struct kmetadata_delta;
 
 struct kentity {
     struct kname name; // first: its path below /config, such as users/U/clients/C
@@ -21,16 +22,18 @@ struct kentities {
     struct knames table;
 };
 
-void kentities_init(struct kentities *es, uint64_t seed);
 void kentities_fini(struct kentities *es);
-struct kentity *kentities_put(struct kmetadata *meta, struct kcluster_update *n); // takes n
-struct kentity *kentities_remove(struct kentities *es, struct slice path);        // NULL: none
-void kentity_free(struct kentity **e); // a removed one, or NULL
-const struct kentity *kentities_get(const struct kentities *es, struct slice path); // NULL: none
-// All of them, sorted by path, in memory of the arena. The last one is NULL.
-const struct kentity **kentities_sorted(const struct kentities *es, struct arena *a);
-struct slice kentity_value(const struct kentity *e, const char *key); // null: none, also of NULL
+void kentity_free(struct kentity **e); // a removed entity, or NULL
+// Takes an update of type ENTITY, and records the change in *d.
+void kentities_apply(struct kmetadata *meta, struct kcluster_update *n, struct kmetadata_delta *d);
 
-// A name as a part of a path, and back. A null name is that of the defaults.
+const struct kentity *kentities_get(const struct kentities *es, struct slice path); // NULL: none
+// All entities, sorted by path, in memory of the arena. The list ends with NULL.
+const struct kentity **kentities_sorted(const struct kentities *es, struct arena *a);
+struct slice kentity_value(const struct kentity *e, const char *key); // null: none; e may be NULL
+
+// Encodes a name as a part of a path, and back. The null name stands for the defaults.
 struct slice kentity_encode(struct slice name, struct arena *a);
 struct slice kentity_decode(struct slice part, struct arena *a);
+// The path of a user, a client, or a client of a user. NULL: the path has no such part.
+struct slice kentity_path(const struct slice *user, const struct slice *client, struct arena *a);

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/metadata/leaders.h"
+
 #include "broker/metadata/metadata.h"
 
-static bool replaces(const struct kcluster_partition *is, const struct kcluster_partition *old)
+static bool replaces(const struct kcluster_partition *p, const struct kcluster_partition *old)
 {
-    return is->version > old->version || (is->version == old->version && old->doubted);
+    return p->version > old->version || (p->version == old->version && old->doubted);
 }
 
 const struct kcluster_partition *kleaders_latest(const struct ktopic *t, int32_t index)
@@ -22,8 +23,8 @@ static bool is_stopped(const struct ktopic *t, int32_t index)
 
 const struct kcluster_partition *kleaders_in_force(const struct ktopic *t, int32_t index)
 {
-    const struct kcluster_partition *is = kleaders_latest(t, index);
-    return is_stopped(t, index) || is->doubted ? NULL : is;
+    const struct kcluster_partition *p = kleaders_latest(t, index);
+    return is_stopped(t, index) || p->doubted ? NULL : p;
 }
 
 bool kleaders_deletes(const struct ktopic *t, int32_t index)
@@ -33,14 +34,11 @@ bool kleaders_deletes(const struct ktopic *t, int32_t index)
 
 static struct kcluster_partition *copy(const struct kcluster_partition *from)
 {
-    size_t n = (size_t)from->replicas_n + (size_t)from->isr_n;
-    struct kcluster_partition *to = mem_zalloc(sizeof(*to) + n * sizeof(int32_t));
+    int32_t n = from->replicas_n + from->isr_n;
+    struct kcluster_partition *to = mem_alloc(sizeof(*to) + (size_t)n * sizeof(int32_t));
     int32_t *ids = (int32_t *)(to + 1);
-    for (int32_t i = 0; i < from->replicas_n; i++) {
-        ids[i] = from->replicas[i];
-    }
-    for (int32_t i = 0; i < from->isr_n; i++) {
-        ids[from->replicas_n + i] = from->isr[i];
+    for (int32_t i = 0; i < n; i++) {
+        ids[i] = i < from->replicas_n ? from->replicas[i] : from->isr[i - from->replicas_n];
     }
     *to = (struct kcluster_partition){.leader = from->leader,
                                       .leader_epoch = from->leader_epoch,
@@ -52,19 +50,19 @@ static struct kcluster_partition *copy(const struct kcluster_partition *from)
     return to;
 }
 
-void kleaders_update(struct ktopic *t, int32_t index, int32_t self, struct kcluster_partition is)
+void kleaders_update(struct ktopic *t, int32_t index, int32_t self, struct kcluster_partition sent)
 {
     const struct kcluster_partition *old = kleaders_latest(t, index);
-    if (!replaces(&is, old)) {
+    if (!replaces(&sent, old)) {
         return;
     }
     // At the end of a reassignment a replica that will be removed is sent only the other replicas.
     // Its log stays until a StopReplica or the znode of the topic removes it.
-    if (!kcluster_ids_have(is.replicas, is.replicas_n, self)) {
-        is.replicas = old->replicas;
-        is.replicas_n = old->replicas_n;
+    if (!kcluster_ids_have(sent.replicas, sent.replicas_n, self)) {
+        sent.replicas = old->replicas;
+        sent.replicas_n = old->replicas_n;
     }
-    struct kcluster_partition *now = copy(&is);
+    struct kcluster_partition *now = copy(&sent);
     mem_free(t->partitions[index].requested);
     t->partitions[index].requested = now;
 }
@@ -86,10 +84,9 @@ bool kleaders_are_ready(const struct kmetadata *meta, const struct ktopic *t, in
 bool kleaders_include_self(const struct kmetadata *meta)
 {
     size_t at = 0;
-    for (struct kname *x; (x = knames_next(&meta->topics.table, &at));) {
-        const struct kcluster_topic *t = ((struct ktopic *)x)->image;
-        for (int32_t i = 0; i < t->partitions_n; i++) {
-            if (t->partitions[i].leader == meta->self.id) {
+    for (const struct ktopic *t; (t = ktopics_next(&meta->topics, &at));) {
+        for (int32_t i = 0; i < t->image->partitions_n; i++) {
+            if (t->image->partitions[i].leader == meta->self.id) {
                 return true;
             }
         }

@@ -6,6 +6,7 @@
 //
 // These functions need the index of a partition that the topic has.
 #pragma once
+
 #include "broker/base/update.h"
 
 struct kmetadata;
@@ -16,9 +17,8 @@ const struct kcluster_partition *kleaders_latest(const struct ktopic *t, int32_t
 const struct kcluster_partition *kleaders_in_force(const struct ktopic *t, int32_t index);
 bool kleaders_deletes(const struct ktopic *t, int32_t index); // StopReplica deletes the log
 // Takes the state from a controller's message if it is newer. replicas_n 0: they are not known.
-void kleaders_update(struct ktopic *t, int32_t index, int32_t self, struct kcluster_partition is);
+void kleaders_update(struct ktopic *t, int32_t index, int32_t self, struct kcluster_partition sent);
 
-// Whether the first n partitions exist, and their leaders serve as far as this broker knows.
-bool kleaders_are_ready(const struct kmetadata *meta, const struct ktopic *t,
-                        int32_t n);                       // t may be NULL
+// Whether the first n partitions exist and have leaders that serve. t may be NULL.
+bool kleaders_are_ready(const struct kmetadata *meta, const struct ktopic *t, int32_t n);
 bool kleaders_include_self(const struct kmetadata *meta); // whether this broker leads any partition

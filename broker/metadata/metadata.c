@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/metadata/metadata.h"
-#include "broker/base/loop.h"
 
 void kmetadata_init(struct kmetadata *meta, struct kloop *loop, const struct ksettings *file,
                     struct kbroker_self self)
 {
-    *meta = (struct kmetadata){
-        .env = loop->env, .loop = loop, .set = file, .self = self, .controller = -1, .version = 1};
+    *meta = (struct kmetadata){.env = loop->env, .self = self, .controller = -1, .version = 1};
     ktopics_init(&meta->topics, meta->env->seed);
-    kentities_init(&meta->entities, meta->env->seed);
-    kbroker_config_init(meta);
+    knames_init(&meta->entities.table, meta->env->seed);
+    kbroker_config_init(meta, file);
 }
 
 void kmetadata_fini(struct kmetadata *meta)
@@ -18,35 +16,6 @@ void kmetadata_fini(struct kmetadata *meta)
     kentities_fini(&meta->entities);
     kcluster_update_free(&meta->brokers);
     kbroker_config_fini(meta);
-}
-
-static void apply_topic(struct kmetadata *meta, struct kcluster_update *n,
-                        struct kmetadata_delta *d)
-{
-    struct ktopic *t = ktopics_get(&meta->topics, n->topic->name);
-    // While the coordination service was away, another topic may have taken the name.
-    if (t && (n->type == KCLUSTER_TOPIC_DELETED || n->topic->created != t->image->created)) {
-        ktopics_remove(&meta->topics, t);
-        d->removed_topic = t;
-    }
-    if (n->type == KCLUSTER_TOPIC) {
-        d->topic = ktopics_put(meta, n, &d->spent);
-    }
-}
-
-static void apply_entity(struct kmetadata *meta, struct kcluster_update *n,
-                         struct kmetadata_delta *d)
-{
-    d->removed_entity = kentities_remove(&meta->entities, n->topic->name);
-    if (n->topic->settings_version) {
-        d->entity = kentities_put(meta, n);
-        d->spent = NULL;
-    }
-    d->settings = kbroker_config_is(n->topic->name);
-    if (d->settings) {
-        kbroker_config_reload(meta);
-        ktopics_configure(meta);
-    }
 }
 
 struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_update *n)
@@ -63,9 +32,13 @@ struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_u
     } else if (n->type == KCLUSTER_READY) {
         d.became_ready = meta->ready = true;
     } else if (n->type == KCLUSTER_ENTITY) {
-        apply_entity(meta, n, &d);
+        kentities_apply(meta, n, &d);
+        d.settings = kbroker_config_on_entity(meta, n->topic->name);
+        if (d.settings) {
+            ktopics_configure(meta);
+        }
     } else {
-        apply_topic(meta, n, &d);
+        ktopics_apply(meta, n, &d);
     }
     return d;
 }

@@ -1,23 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct kmetadata: what this broker knows of the cluster. Updates come from broker/zk. Applying
-// one returns what has changed, and broker/server passes that to the other parts.
+// an update returns what has changed, and broker/server passes that to the other parts.
 #pragma once
+
+#include "broker/base/loop.h"
 #include "broker/metadata/broker_config.h"
 #include "broker/metadata/entities.h"
 #include "broker/metadata/topics.h"
 
-struct kloop;
-
 struct kbroker_self {
     int32_t id;
     const char *cluster_id;
-    const char *host_name; // what clients are told for a listener without a host
+    const char *host_name; // advertised for a listener without a host
 };
 
 struct kmetadata {
     struct env *env;
-    struct kloop *loop;
     const struct ksettings *set;
     struct kbroker_self self;
     struct kbroker_config config; // has the settings in force, to which `set` of all parts points
@@ -25,7 +24,7 @@ struct kmetadata {
     struct kentities entities;
     struct kcluster_update *brokers; // the latest; NULL: none yet
     int32_t controller;              // -1: none
-    bool ready;                      // it is complete, so requests are served
+    bool ready;                      // the metadata are complete, so requests are served
     uint64_t version;                // grows with each change
 };
 
@@ -34,8 +33,8 @@ struct kmetadata_delta {
     struct ktopic *removed_topic, *topic;    // the latter is new or changed
     struct kentity *removed_entity, *entity; // a changed one is removed and added
     bool brokers, controller, became_ready;
-    bool settings; // of this broker, and so perhaps of all topics
-    struct kcluster_update *spent;
+    bool settings;                 // of this broker, and so perhaps of all topics
+    struct kcluster_update *spent; // an update that is no longer needed
 };
 
 // `file` has the settings of server.properties.
@@ -43,6 +42,6 @@ void kmetadata_init(struct kmetadata *meta, struct kloop *loop, const struct kse
                     struct kbroker_self self);
 void kmetadata_fini(struct kmetadata *meta);
 
-struct kmetadata_delta kmetadata_apply(struct kmetadata *meta,
-                                       struct kcluster_update *n); // takes n
+// Takes ownership of the update.
+struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_update *n);
 void kmetadata_delta_fini(struct kmetadata_delta *d);

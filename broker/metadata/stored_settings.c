@@ -20,7 +20,7 @@ void kstored_copy(struct ksettings *to, const struct ksettings *from)
 
 // ---- one key
 
-static enum verdict say(enum verdict v, struct buf *why, const char *reason)
+static enum verdict explain(enum verdict v, struct buf *why, const char *reason)
 {
     buf_fmt(why, "%s", reason);
     return v;
@@ -37,20 +37,20 @@ static bool is_same_store(const struct klistener *l, const struct ksetting *k, s
 }
 
 // The messages show no value, which may be a password.
-static enum verdict take(struct ksettings *s, struct kcluster_setting x, struct buf *why)
+static enum verdict apply_key(struct ksettings *s, struct kcluster_setting x, struct buf *why)
 {
     struct slice name;
     const struct ksetting *k = ksetting_find_any(x.key, &name);
     struct klistener *l = name.p ? klisteners_find(s, name) : NULL;
     if (!k) {
-        return say(HARMLESS, why, "Kafka has no such key");
+        return explain(HARMLESS, why, "Kafka has no such key");
     }
     if (l && is_same_store(l, k, x.value)) {
         return IN_FORCE;
     }
     bool is_ignored = k->flags & KSETTING_IGNORED;
     if (!(k->flags & KSETTING_LIVE) || (name.p && !is_ignored && !klistener_has_limit(k))) {
-        return say(REFUSED, why, "it can only be set in server.properties");
+        return explain(REFUSED, why, "it can only be set in server.properties");
     }
     if (!ksetting_accepts(k, x.value)) {
         buf_fmt(why, "it must be ");
@@ -60,10 +60,10 @@ static enum verdict take(struct ksettings *s, struct kcluster_setting x, struct 
     if (is_ignored) {
         // Tools copy the keys of topics from one cluster to another, so these are never refused.
         bool is_missed = k->flags & KSETTING_MISSED && !ksetting_is_default(k, x.value);
-        return say(is_missed && !k->topic_key ? REFUSED : HARMLESS, why, k->help);
+        return explain(is_missed && !k->topic_key ? REFUSED : HARMLESS, why, k->help);
     }
     if (name.p && !l) {
-        return say(HARMLESS, why, "this broker has no such listener");
+        return explain(HARMLESS, why, "this broker has no such listener");
     }
     bool is_read = l ? klistener_set_limit(l, k, x.value) : ksetting_read(k, x.value, s, &s->mem);
     must(is_read);
@@ -75,55 +75,52 @@ bool kstored_check(const struct ksettings *file, struct kcluster_setting x, stru
     struct ksettings scratch;
     kstored_copy(&scratch, file);
     buf_fmt(why, "%.*s cannot be changed: ", SLICE_ARG(x.key));
-    bool good = take(&scratch, x, why) != REFUSED;
+    bool good = apply_key(&scratch, x, why) != REFUSED;
     arena_fini(&scratch.mem);
     return good;
 }
 
 // ---- what is stored
 
-// The same as take(), but a value that violates a fatal rule is left out.
-static enum verdict take_if_safe(struct ksettings *s, struct kcluster_setting x, struct buf *why)
+// The same as apply_key(), but a value that violates a fatal rule is left out.
+static enum verdict apply_key_if_safe(struct ksettings *s, struct kcluster_setting x,
+                                      struct buf *why)
 {
     struct ksettings before = *s;
     struct kviolation found[KVIOLATIONS_MAX];
-    enum verdict v = take(s, x, why);
+    enum verdict v = apply_key(s, x, why);
     if (v == IN_FORCE && ksettings_violations(s, found) && found[0].is_fatal) {
         before.mem = s->mem;
         *s = before;
-        return say(REFUSED, why, found[0].text);
+        return explain(REFUSED, why, found[0].text);
     }
     return v;
-}
-
-static bool is_contradicted(struct slice key, enum verdict v)
-{
-    const struct ksetting *k = ksetting_find(key);
-    return v == REFUSED && k && !(k->flags & KSETTING_IGNORED);
 }
 
 struct kconfig kstored_apply(struct ksettings *s, struct kconfig stored, struct slice path,
                              const struct logger *log)
 {
-    struct kcluster_setting *told =
-        arena_alloc(&s->mem, (size_t)(stored.own_n + 1) * sizeof(*told));
-    struct kconfig result = {told, 0};
+    struct kcluster_setting *listed =
+        arena_alloc(&s->mem, (size_t)(stored.own_n + 1) * sizeof(*listed));
+    struct kconfig result = {listed, 0};
     struct buf why = {0};
     // A value may be safe only together with one that follows it, so all are tried twice.
     for (int32_t i = 0; i < stored.own_n; i++) {
-        take_if_safe(s, stored.own[i], &why);
+        apply_key_if_safe(s, stored.own[i], &why);
     }
     for (int32_t i = 0; i < stored.own_n; i++) {
         struct kcluster_setting x = stored.own[i];
         buf_clear(&why);
-        enum verdict v = take_if_safe(s, x, &why);
+        enum verdict v = apply_key_if_safe(s, x, &why);
         if (v != IN_FORCE) {
             log_some(log, LOG_WARN, WARNINGS_PER_MINUTE, 0,
                      "%.*s: the stored key %.*s has no effect: %.*s", SLICE_ARG(path),
                      SLICE_ARG(x.key), SLICE_ARG(buf_slice(&why)));
         }
-        if (!is_contradicted(x.key, v)) {
-            told[result.own_n++] =
+        const struct ksetting *k = ksetting_find(x.key);
+        bool is_contradicted = v == REFUSED && k && !(k->flags & KSETTING_IGNORED);
+        if (!is_contradicted) {
+            listed[result.own_n++] =
                 (struct kcluster_setting){arena_copy(&s->mem, x.key), arena_copy(&s->mem, x.value)};
         }
     }
@@ -141,7 +138,7 @@ static size_t find_violations(const struct ksettings *file, const struct kconfig
     kstored_copy(&s, file);
     for (const struct kconfig *list = lists; list < lists + n; list++) {
         for (int32_t i = 0; i < list->own_n; i++) {
-            take(&s, list->own[i], &ignored);
+            apply_key(&s, list->own[i], &ignored);
         }
     }
     size_t found_n = ksettings_violations(&s, found);
@@ -153,7 +150,7 @@ static size_t find_violations(const struct ksettings *file, const struct kconfig
 bool kstored_check_rules(const struct ksettings *file, const struct kconfig before[2],
                          const struct kconfig after[2], struct buf *why)
 {
-    // The list for all brokers must also be right alone, since other brokers have other own ones.
+    // The list for all brokers must also be valid alone, because each broker has its own list.
     for (size_t n = 1; n <= 2; n++) {
         struct kviolation old[KVIOLATIONS_MAX], now[KVIOLATIONS_MAX];
         size_t old_n = find_violations(file, before, n, old);

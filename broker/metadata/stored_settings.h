@@ -10,14 +10,14 @@
 // A copy that can be changed. It shares the texts of the original; only its `mem` must be freed.
 void kstored_copy(struct ksettings *to, const struct ksettings *from);
 
-// Puts in force what can be, and logs a warning for each other key. Returns the settings that
-// DescribeConfigs tells, in s->mem: all but those that would contradict a value in force.
+// Puts the valid keys in force, and logs a warning for each other key. Returns the settings that
+// DescribeConfigs returns, in s->mem: all but those that would contradict a value in force.
 struct kconfig kstored_apply(struct ksettings *s, struct kconfig stored, struct slice path,
                              const struct logger *log);
 
 // Whether a client may store this value. False: `why` explains it.
 bool kstored_check(const struct ksettings *file, struct kcluster_setting x, struct buf *why);
 // Whether the settings that result from the lists `after` violate no rule that those of `before`
-// keep. Each has the list for all brokers, and then that of one broker.
+// keep. Each has the list for all brokers, and then the list of one broker.
 bool kstored_check_rules(const struct ksettings *file, const struct kconfig before[2],
                          const struct kconfig after[2], struct buf *why);

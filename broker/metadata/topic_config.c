@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/metadata/topic_config.h"
 
-#include "broker/limits.h"
 #include "broker/metadata/metadata.h"
 
 struct slice kconfig_own(struct kconfig c, struct slice key)
@@ -17,7 +16,7 @@ struct slice kconfig_own(struct kconfig c, struct slice key)
 struct slice kconfig_broker_value(const struct kmetadata *meta, const struct ksetting *k,
                                   struct arena *a, int8_t *source)
 {
-    const struct kconfig_entry *e = &kbroker_config_entries(meta)->of_topic[k - ktopic_settings];
+    const struct kconfig_entry *e = &meta->config.entries.of_topic[k - ktopic_settings];
     *source = e->source;
     return arena_copy(a, e->value);
 }
@@ -88,14 +87,12 @@ struct slice kconfig_edit_list(const struct kmetadata *meta, struct slice list,
     struct buf to = {0};
     struct knames seen;
     knames_init(&seen, meta->env->seed);
-    if (c->operation == KCONFIG_APPEND) {
-        add_new_words(list, &seen, &mem, &to);
-        add_new_words(c->value, &seen, &mem, &to);
-    } else {
-        add_new_words(c->value, &seen, &mem, &to);
-        buf_clear(&to);
-        add_new_words(list, &seen, &mem, &to);
+    bool appends = c->operation == KCONFIG_APPEND;
+    add_new_words(appends ? list : c->value, &seen, &mem, &to);
+    if (!appends) {
+        buf_clear(&to); // the subtracted words have now been seen
     }
+    add_new_words(appends ? c->value : list, &seen, &mem, &to);
     struct slice edited = arena_copy(a, buf_slice(&to));
     knames_fini(&seen);
     buf_fini(&to);

@@ -14,7 +14,7 @@ enum { KCONFIG_OF_TOPIC = 2, KCONFIG_OF_BROKER = 4 }; // types of resources, on 
 enum kconfig_source { // on the wire
     KCONFIG_TOPIC = 1,
     KCONFIG_ONE_BROKER = 2,  // changed at run time
-    KCONFIG_ALL_BROKERS = 3, // the same, for all of them
+    KCONFIG_ALL_BROKERS = 3, // changed at run time for all brokers
     KCONFIG_BROKER = 4,      // server.properties
     KCONFIG_DEFAULT = 5
 };
@@ -49,8 +49,7 @@ struct kconfig kconfig_after(struct kconfig before, const struct kconfig_change 
 struct slice kconfig_edit_list(const struct kmetadata *meta, struct slice list,
                                const struct kconfig_change *c, struct arena *a);
 
-// If one of these returns false, `why` explains it.
-// Whether a topic can have this value.
+// Whether a topic can have this value. If any of these checks fails, `why` explains it.
 bool kconfig_check(struct slice key, struct slice value, struct buf *why);
 // Whether a topic can have these values together. before: NULL for a new topic. A contradiction
 // that it already has does not prevent other changes.

@@ -13,7 +13,6 @@ struct folded {
 
 void ktopics_init(struct ktopics *ts, uint64_t seed)
 {
-    *ts = (struct ktopics){0};
     knames_init(&ts->table, seed);
     knames_init(&ts->ids, seed);
     knames_init(&ts->folded, seed);
@@ -61,14 +60,6 @@ static void forget_id(struct ktopics *ts, struct ktopic *t)
         knames_del(&ts->ids, &t->id);
         t->has_id = false;
     }
-}
-
-void ktopics_remove(struct ktopics *ts, struct ktopic *t)
-{
-    knames_del(&ts->table, &t->name);
-    forget_id(ts, t);
-    forget_folded(ts, t);
-    ts->replicas_here -= t->replicas_here;
 }
 
 void ktopic_free(struct ktopic **tp)
@@ -148,18 +139,10 @@ static void configure(struct kmetadata *meta, struct ktopic *t)
     }
 }
 
-struct ktopic *ktopics_put(struct kmetadata *meta, struct kcluster_update *n,
-                           struct kcluster_update **former)
+static void set_image(struct kmetadata *meta, struct ktopic *t, struct kcluster_update *n)
 {
-    struct ktopic *t = ktopics_get(&meta->topics, n->topic->name);
-    if (!t) {
-        t = mem_zalloc(sizeof(*t));
-        t->name.name = n->topic->name;
-        knames_put(&meta->topics.table, &t->name);
-        add_folded(&meta->topics, t);
-    }
     forget_id(&meta->topics, t);
-    struct kcluster_update *old = t->update;
+    const struct kcluster_topic *old = t->image;
     t->update = n;
     t->image = n->topic;
     t->name.name = t->image->name;
@@ -174,7 +157,7 @@ struct ktopic *ktopics_put(struct kmetadata *meta, struct kcluster_update *n,
     meta->topics.replicas_here -= t->replicas_here;
     t->replicas_here = kbrokers_count_own(meta, t->image->partitions, t->image->partitions_n);
     meta->topics.replicas_here += t->replicas_here;
-    if (!old || old->topic->settings_version != t->image->settings_version) {
+    if (!old || old->settings_version != t->image->settings_version) {
         kconfig_warn(meta, t->image->name,
                      (struct kconfig){t->image->settings, t->image->settings_n});
     }
@@ -186,8 +169,33 @@ struct ktopic *ktopics_put(struct kmetadata *meta, struct kcluster_update *n,
     while (t->partitions_n < t->image->partitions_n) {
         t->partitions[t->partitions_n++] = (struct ktopic_partition){0};
     }
-    *former = old;
-    return t;
+}
+
+void ktopics_apply(struct kmetadata *meta, struct kcluster_update *n, struct kmetadata_delta *d)
+{
+    struct ktopics *ts = &meta->topics;
+    struct ktopic *t = ktopics_get(ts, n->topic->name);
+    // While the coordination service was unreachable, another topic may have taken the name.
+    if (t && (n->type == KCLUSTER_TOPIC_DELETED || n->topic->created != t->image->created)) {
+        knames_del(&ts->table, &t->name);
+        forget_id(ts, t);
+        forget_folded(ts, t);
+        ts->replicas_here -= t->replicas_here;
+        d->removed_topic = t;
+        t = NULL;
+    }
+    if (n->type != KCLUSTER_TOPIC) {
+        return;
+    }
+    if (!t) {
+        t = mem_zalloc(sizeof(*t));
+        t->name.name = n->topic->name;
+        knames_put(&ts->table, &t->name);
+        add_folded(ts, t);
+    }
+    d->topic = t;
+    d->spent = t->update;
+    set_image(meta, t, n);
 }
 
 void ktopic_set_state(struct kmetadata *meta, struct ktopic *t, int32_t index,
@@ -200,26 +208,25 @@ void ktopic_set_state(struct kmetadata *meta, struct ktopic *t, int32_t index,
 void ktopics_configure(struct kmetadata *meta)
 {
     size_t i = 0;
-    for (struct kname *x; (x = knames_next(&meta->topics.table, &i));) {
-        configure(meta, (struct ktopic *)x);
+    for (struct ktopic *t; (t = ktopics_next(&meta->topics, &i));) {
+        configure(meta, t);
     }
+}
+
+bool kname_char_is_plain(uint8_t c)
+{
+    uint8_t letter = c | 0x20;
+    return (letter >= 'a' && letter <= 'z') || (c >= '0' && c <= '9') || c == '.' || c == '-' ||
+           c == '_';
 }
 
 bool ktopic_name_is_valid(struct slice name)
 {
-    if (name.n == 0 || name.n > KTOPIC_NAME_MAX || slice_eq_str(name, ".") ||
-        slice_eq_str(name, "..")) {
-        return false;
+    bool is_valid = name.n > 0 && name.n <= KTOPIC_NAME_MAX;
+    for (size_t i = 0; is_valid && i < name.n; i++) {
+        is_valid = kname_char_is_plain(name.p[i]);
     }
-    for (size_t i = 0; i < name.n; i++) {
-        uint8_t c = name.p[i];
-        uint8_t letter = c | 0x20;
-        if (!(letter >= 'a' && letter <= 'z') && !(c >= '0' && c <= '9') && c != '.' && c != '_' &&
-            c != '-') {
-            return false;
-        }
-    }
-    return true;
+    return is_valid && !slice_eq_str(name, ".") && !slice_eq_str(name, "..");
 }
 
 struct slice ktopic_name_fold(struct slice name, uint8_t *memory)
