@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/admin/admin.h"
-#include "broker/metadata/metadata.h"
 
 void kadmin_init(struct kadmin *admin)
 {
     admin->placed = admin->env->seed >> 32;
     knames_init(&admin->changes, admin->env->seed);
     kpurgatory_init(&admin->waits, admin->loop);
-    kauto_create_init(&admin->auto_create, admin->env->seed);
+    knames_init(&admin->auto_create.creations, admin->env->seed);
 }
 
 void kadmin_fini(struct kadmin *admin)
@@ -20,6 +19,7 @@ void kadmin_run(struct kadmin *admin)
 {
     if (admin->checked_version != admin->meta->version) {
         admin->checked_version = admin->meta->version;
+        kinternal_topics_check(admin);
         kauto_create_check(admin);
         kpurgatory_check(&admin->waits);
     }

@@ -2,8 +2,10 @@
 //
 // struct kadmin: requests changes of the cluster, and waits until the metadata show them.
 #pragma once
+
 #include "broker/admin/auto_create.h"
-#include "broker/admin/change.h"
+#include "broker/admin/placement.h"
+#include "broker/metadata/metadata.h"
 
 struct kadmin {
     struct env *env;
@@ -12,12 +14,13 @@ struct kadmin {
     struct kmetadata *meta;
     struct kpeers *peers;
     struct kcluster_port cluster;
-    uint64_t asks;            // so far
+    uint64_t last_id;         // of a change
     struct knames changes;    // that wait for their results, by id
     struct kpurgatory waits;  // for the metadata
-    uint64_t checked_version; // of the metadata, when `waits` were last checked; 0: they are due
+    uint64_t checked_version; // of the metadata, when `waits` were last checked
     uint64_t placed;          // grows with each partition that this broker has placed
     struct kauto_create auto_create;
+    struct kinternal_check internal[KINTERNAL_TOPICS];
     struct {
         int64_t first, left; // of the block in use
         int64_t next_block;
@@ -31,9 +34,15 @@ void kadmin_init(struct kadmin *admin);
 void kadmin_fini(struct kadmin *admin);
 void kadmin_run(struct kadmin *admin); // in each round: continues what waits for the metadata
 
-// ---- producer_ids.c -----------------------------------------------------------------------------
+// Makes the next round check what waits, even if the metadata have not changed.
+static inline void kadmin_recheck(struct kadmin *admin)
+{
+    admin->checked_version = 0; // versions begin at 1
+}
+
+// ---- producer_ids.c
 
 void kproducer_ids_begin(struct kadmin *admin);
-// The next id that no producer has had; -1: there is none at present. It is next until it is taken.
+// The next unused id, until kproducer_ids_take() consumes it. -1: none is available at present.
 int64_t kproducer_ids_next(struct kadmin *admin);
 void kproducer_ids_take(struct kadmin *admin);

@@ -1,25 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/admin/change.h"
 #include "broker/admin/admin.h"
 
 struct kcluster_change *kchange_message(struct kadmin *admin, enum kcluster_change_type type,
                                         struct slice topic)
 {
-    struct kcluster_change *ask = kcluster_change_new(type, ++admin->asks);
-    ask->topic.name = arena_copy(&ask->mem, topic);
-    return ask;
+    struct kcluster_change *message = kcluster_change_new(type, ++admin->last_id);
+    message->topic.name = arena_copy(&message->mem, topic);
+    return message;
 }
 
-void kchange_send(struct kadmin *admin, struct kcluster_change *ask)
+void kchange_send(struct kadmin *admin, struct kcluster_change *message)
 {
-    admin->cluster.ask(admin->cluster.ctx, ask);
+    admin->cluster.ask(admin->cluster.ctx, message);
 }
 
-void kchange_await(struct kadmin *admin, struct kchange *c, const struct kcluster_change *ask,
-                   void (*done)(void *owner, const struct kcluster_update *result), void *owner)
+void kchange_await(struct kadmin *admin, struct kchange *c, const struct kcluster_change *message,
+                   kchange_done *done, void *owner)
 {
     kchange_cancel(admin, c);
-    *c = (struct kchange){.id = ask->id, .is_open = true, .done = done, .owner = owner};
+    *c = (struct kchange){.id = message->id, .is_open = true, .done = done, .owner = owner};
     c->key.name = slice_of(&c->id, sizeof(c->id));
     knames_put(&admin->changes, &c->key);
 }

@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/admin/internal_topics.h"
 #include "broker/admin/admin.h"
-#include "broker/admin/pending.h"
-#include "broker/metadata/metadata.h"
 
 enum { OFFSETS, TRANSACTIONS };
 
@@ -13,7 +10,7 @@ static const struct {
     [TRANSACTIONS] = {KTXNS_TOPIC, "transaction.state.log.replication.factor"},
 };
 
-static int which_is(struct slice name)
+static int index_of(struct slice name)
 {
     must(ktopic_name_is_internal(name));
     return slice_eq_str(name, topics[OFFSETS].name) ? OFFSETS : TRANSACTIONS;
@@ -28,7 +25,7 @@ static int32_t wanted_replicas(const struct kadmin *admin, int which)
 
 struct ktopic_shape kinternal_topic_shape(const struct kadmin *admin, struct slice name)
 {
-    int which = which_is(name);
+    int which = index_of(name);
     int64_t replicas = wanted_replicas(admin, which);
     if (!ksettings_is_given(admin->set, topics[which].key)) { // but not fewer than other topics get
         int64_t running = kplacement_replicas(admin, INT32_MAX);
@@ -40,39 +37,29 @@ struct ktopic_shape kinternal_topic_shape(const struct kadmin *admin, struct sli
         which == OFFSETS ? admin->set->offsets_partitions : admin->set->txn_partitions, replicas};
 }
 
-static struct slice number(struct kcluster_change *ask, int64_t n)
+static struct slice number(struct kcluster_change *change, int64_t n)
 {
-    return slice_str(arena_fmt(&ask->mem, "%lld", (long long)n));
+    return slice_str(arena_fmt(&change->mem, "%lld", (long long)n));
 }
 
-static void set_all(struct kcluster_change *ask, const struct kcluster_setting *of, int32_t n)
-{
-    struct kcluster_setting *s = arena_alloc(&ask->mem, (size_t)n * sizeof(*s));
-    memcpy(s, of, (size_t)n * sizeof(*s));
-    ask->topic.settings = s;
-    ask->topic.settings_n = n;
-}
-
-void kinternal_topic_configure(const struct kadmin *admin, struct kcluster_change *ask)
+void kinternal_topic_configure(const struct kadmin *admin, struct kcluster_change *change)
 {
     const struct ksettings *set = admin->set;
-    if (which_is(ask->topic.name) == OFFSETS) {
-        set_all(ask,
-                (struct kcluster_setting[]){
-                    {SLICE_LIT("cleanup.policy"), SLICE_LIT("compact")},
-                    {SLICE_LIT("compression.type"), SLICE_LIT("producer")},
-                    {SLICE_LIT("segment.bytes"), number(ask, set->offsets_segment_bytes)}},
-                3);
-    } else {
-        set_all(ask,
-                (struct kcluster_setting[]){
-                    {SLICE_LIT("cleanup.policy"), SLICE_LIT("compact")},
-                    {SLICE_LIT("compression.type"), SLICE_LIT("uncompressed")},
-                    {SLICE_LIT("min.insync.replicas"), number(ask, set->txn_min_insync)},
-                    {SLICE_LIT("segment.bytes"), number(ask, set->txn_segment_bytes)},
-                    {SLICE_LIT("unclean.leader.election.enable"), SLICE_LIT("false")}},
-                5);
-    }
+    const struct kcluster_setting of_offsets[] = {
+        {SLICE_LIT("cleanup.policy"), SLICE_LIT("compact")},
+        {SLICE_LIT("compression.type"), SLICE_LIT("producer")},
+        {SLICE_LIT("segment.bytes"), number(change, set->offsets_segment_bytes)}};
+    const struct kcluster_setting of_txns[] = {
+        {SLICE_LIT("cleanup.policy"), SLICE_LIT("compact")},
+        {SLICE_LIT("compression.type"), SLICE_LIT("uncompressed")},
+        {SLICE_LIT("min.insync.replicas"), number(change, set->txn_min_insync)},
+        {SLICE_LIT("segment.bytes"), number(change, set->txn_segment_bytes)},
+        {SLICE_LIT("unclean.leader.election.enable"), SLICE_LIT("false")}};
+    bool is_offsets = index_of(change->topic.name) == OFFSETS;
+    size_t size = is_offsets ? sizeof(of_offsets) : sizeof(of_txns);
+    change->topic.settings =
+        memcpy(arena_alloc(&change->mem, size), is_offsets ? of_offsets : of_txns, size);
+    change->topic.settings_n = (int32_t)(size / sizeof(*of_txns));
 }
 
 // ---- more replicas
@@ -83,19 +70,19 @@ static bool lacks_replicas(const struct kcluster_partition *p, int32_t wanted)
     return p->replicas_n < wanted && !p->adding_n && !p->removing_n;
 }
 
-// Returns the replicas of `fresh`, which spreads leaders and racks as for a new topic. Where it
-// lacks a present replica, that takes the place of the last new one.
+// Returns the replicas of `fresh`, which spreads leaders and racks as for a new topic. A present
+// replica that `fresh` lacks takes the place of the last new replica.
 static int32_t *with_present(struct arena *mem, const struct kcluster_partition *fresh,
-                             const struct kcluster_partition *is)
+                             const struct kcluster_partition *present)
 {
     int32_t *ids = kcluster_ids_copy(mem, fresh->replicas, fresh->replicas_n);
     int32_t last = fresh->replicas_n - 1;
-    for (int32_t i = 0; i < is->replicas_n; i++) {
-        if (!kcluster_ids_have(ids, fresh->replicas_n, is->replicas[i])) {
-            while (kcluster_ids_have(is->replicas, is->replicas_n, ids[last])) {
+    for (int32_t i = 0; i < present->replicas_n; i++) {
+        if (!kcluster_ids_have(ids, fresh->replicas_n, present->replicas[i])) {
+            while (kcluster_ids_have(present->replicas, present->replicas_n, ids[last])) {
                 last--;
             }
-            ids[last] = is->replicas[i];
+            ids[last] = present->replicas[i];
         }
     }
     return ids;
@@ -104,26 +91,27 @@ static int32_t *with_present(struct arena *mem, const struct kcluster_partition 
 static void on_result(void *owner, const struct kcluster_update *n)
 {
     struct kinternal_check *c = owner;
-    c->brokers = n->error ? 0 : c->brokers; // the next update leads to another try
+    c->brokers = n->error ? 0 : c->brokers; // the next update leads to a retry
 }
 
-static void ask_for_replicas(struct kadmin *admin, struct kinternal_check *c,
-                             const struct kcluster_topic *t, int32_t wanted)
+static void add_replicas(struct kadmin *admin, struct kinternal_check *c,
+                         const struct kcluster_topic *t, int32_t wanted)
 {
-    struct kcluster_change *ask = kchange_message(admin, KCLUSTER_REASSIGN, t->name);
-    const struct kcluster_partition *fresh = kplacement_assign(admin, ask, t->partitions_n, wanted);
+    struct kcluster_change *change = kchange_message(admin, KCLUSTER_REASSIGN, t->name);
+    const struct kcluster_partition *fresh =
+        kplacement_assign(admin, change, t->partitions_n, wanted);
     for (int32_t i = 0; i < t->partitions_n; i++) {
         if (lacks_replicas(&t->partitions[i], wanted)) {
-            struct kcluster_target *w = kcluster_change_add_target(ask, t->name, i);
-            w->replicas = with_present(&ask->mem, &fresh[i], &t->partitions[i]);
-            w->replicas_n = wanted;
+            struct kcluster_target *target = kcluster_change_add_target(change, t->name, i);
+            target->replicas = with_present(&change->mem, &fresh[i], &t->partitions[i]);
+            target->replicas_n = wanted;
         }
     }
-    kchange_await(admin, &c->reassignment, ask, on_result, c);
-    kchange_send(admin, ask);
+    kchange_await(admin, &c->reassignment, change, on_result, c);
+    kchange_send(admin, change);
 }
 
-// The settings of Kafka's brokers are not known, and they may ask for few replicas.
+// The settings of Kafka's brokers are not known, and they may call for few replicas.
 static bool are_all_ours(const struct kadmin *admin)
 {
     for (int32_t i = 0; i < admin->meta->brokers->brokers_n; i++) {
@@ -150,7 +138,7 @@ static void check_replicas(struct kadmin *admin, int which, const struct kcluste
     if (adds && brokers >= wanted) {
         log_info(&admin->env->log, "%s has a replication factor of %d; raising it to %d",
                  topics[which].name, fewest, wanted);
-        ask_for_replicas(admin, &admin->auto_create.internal.checks[which], t, wanted);
+        add_replicas(admin, &admin->internal[which], t, wanted);
     } else {
         log_warn(&admin->env->log, "%s has a replication factor of %d, and %s is %d; %s",
                  topics[which].name, fewest, topics[which].key, wanted,
@@ -163,10 +151,9 @@ static void check_replicas(struct kadmin *admin, int which, const struct kcluste
 // broker that is to leave.
 void kinternal_topics_check(struct kadmin *admin)
 {
-    for (int which = 0;
-         which < KINTERNAL_TOPICS && admin->meta->ready && !kloop_is_stopping(admin->loop);
-         which++) {
-        struct kinternal_check *c = &admin->auto_create.internal.checks[which];
+    bool is_serving = admin->meta->ready && !kloop_is_stopping(admin->loop);
+    for (int which = 0; is_serving && which < KINTERNAL_TOPICS; which++) {
+        struct kinternal_check *c = &admin->internal[which];
         const struct ktopic *t = ktopics_get(&admin->meta->topics, slice_str(topics[which].name));
         if (!t || !t->image->partitions_n || t->image->deleting) {
             c->brokers = 0;

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Which brokers get the replicas of new partitions. The brokers stand in a ring in which the racks
-// take turns. Leaders go round the ring. Followers come from a distance that grows with each round,
-// so that the load of a failed broker spreads over all others.
-// Kafka: AdminUtils.assignReplicasToBrokers
-#include "broker/admin/admin.h"
-#include "broker/admin/pending.h"
-#include "broker/metadata/brokers.h"
-#include "broker/metadata/metadata.h"
+// The brokers form a ring in which the racks alternate. Leaders are assigned round robin. Followers
+// come from a distance that grows with each round, so that the load of a failed broker spreads over
+// all others. Kafka: AdminUtils.assignReplicasToBrokers
 #include <stdlib.h>
+
+#include "broker/admin/admin.h"
+#include "broker/metadata/brokers.h"
 
 struct seat {
     int32_t id;
@@ -49,7 +47,7 @@ static struct ring make_ring(const struct kadmin *admin, struct arena *mem)
     struct ring r = {.n = kplacement_replicas(admin, INT32_MAX), .racks = 1};
     r.seats = arena_zalloc(mem, (size_t)r.n * sizeof(*r.seats));
     r.used = arena_alloc(mem, (size_t)r.n * sizeof(*r.used));
-    // While this broker itself is not registered, nobody may be.
+    // The list of brokers may be empty while this broker is not registered.
     r.seats[0].id = admin->meta->brokers->brokers_n ? all[0].id : admin->meta->self.id;
     for (int32_t i = 1; i < r.n; i++) {
         r.seats[i] = (struct seat){.id = all[i].id, .rack = r.racks};
@@ -86,8 +84,8 @@ static void place(const struct ring *r, int32_t leader, int32_t distance, int32_
     }
 }
 
-// Where the leader of partition 0 sits. A topic that gets more partitions goes on with its round,
-// and a new one goes on where the last one has ended.
+// The seat of the leader of partition 0. A topic that gets more partitions continues its own round,
+// and a new topic continues where the previous new topic has ended.
 static uint64_t first_turn(struct kadmin *admin, const struct ring *r, struct slice topic,
                            int32_t n)
 {
@@ -103,21 +101,21 @@ static uint64_t first_turn(struct kadmin *admin, const struct ring *r, struct sl
     return admin->placed - (uint64_t)n;
 }
 
-struct kcluster_partition *kplacement_assign(struct kadmin *admin, struct kcluster_change *ask,
+struct kcluster_partition *kplacement_assign(struct kadmin *admin, struct kcluster_change *change,
                                              int32_t n, int32_t replicas)
 {
-    struct kcluster_partition *p = arena_alloc(&ask->mem, (size_t)n * sizeof(*p));
-    struct ring r = make_ring(admin, &ask->mem);
-    uint64_t turn = first_turn(admin, &r, ask->topic.name, n), seats = (uint64_t)r.n;
+    struct kcluster_partition *p = arena_alloc(&change->mem, (size_t)n * sizeof(*p));
+    struct ring r = make_ring(admin, &change->mem);
+    uint64_t turn = first_turn(admin, &r, change->topic.name, n), seats = (uint64_t)r.n;
     must(replicas > 0);
     must(replicas <= r.n);
     for (int32_t i = 0; i < n; i++, turn++) {
-        int32_t *ids = arena_alloc(&ask->mem, (size_t)replicas * sizeof(*ids));
+        int32_t *ids = arena_alloc(&change->mem, (size_t)replicas * sizeof(*ids));
         uint64_t distance = seats > 1 ? turn / seats % (seats - 1) : 0;
         place(&r, (int32_t)(turn % seats), (int32_t)distance, ids, replicas);
         p[i] = (struct kcluster_partition){.leader = -1, .replicas = ids, .replicas_n = replicas};
     }
-    ask->topic.partitions = p;
-    ask->topic.partitions_n = n;
+    change->topic.partitions = p;
+    change->topic.partitions_n = n;
     return p;
 }

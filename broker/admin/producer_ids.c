@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The ids of producers. They come in blocks from the cluster; the next block is asked for when the
-// present one is half used, so that producers never wait for it.
+// The ids of producers. They come in blocks from the cluster. The next block is requested when the
+// present block is half used, so that producers never wait for it.
 #include "base/log_rate.h"
 #include "broker/admin/admin.h"
 
@@ -21,9 +21,9 @@ static void on_result(void *owner, const struct kcluster_update *n)
 void kproducer_ids_begin(struct kadmin *admin)
 {
     if (!admin->ids.change.is_open) {
-        struct kcluster_change *a = kchange_message(admin, KCLUSTER_PRODUCER_IDS, SLICE_LIT(""));
-        kchange_await(admin, &admin->ids.change, a, on_result, admin);
-        kchange_send(admin, a);
+        struct kcluster_change *c = kchange_message(admin, KCLUSTER_PRODUCER_IDS, SLICE_LIT(""));
+        kchange_await(admin, &admin->ids.change, c, on_result, admin);
+        kchange_send(admin, c);
     }
 }
 

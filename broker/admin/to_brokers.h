@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What this broker as the controller tells brokers of Apache Kafka. broker/controller decides it;
-// here it becomes their requests UpdateMetadata, LeaderAndIsr and StopReplica.
+// The requests that this broker, as the controller, sends to brokers of Apache Kafka.
+// broker/controller decides their content.
 #pragma once
 
-#include "broker/base/update.h"
+#include "broker/admin/change.h"
 
-struct kadmin;
-
-// Takes over news of type ORDERS. The cluster gets an ask KCLUSTER_BROKER_RESPONSE for it.
+// Takes an update of type TO_BROKER. Its outcome is sent as a change of type BROKER_RESPONSE.
 void kto_brokers_send(struct kadmin *admin, struct kcluster_update *n);
