@@ -3,7 +3,6 @@
 // Fetch: gives the request to a fetch operation (replica/fetch.h), and sends what that has read.
 #include "broker/replica/fetch.h"
 #include "broker/api/handlers.h"
-#include "broker/net/authorize.h"
 #include "broker/net/conn.h"
 
 static bool may_read(void *owner, struct slice topic)
@@ -28,6 +27,15 @@ static void cancel(struct krequest *r)
 static void drop_session(struct khandlers *h, struct kconn *c)
 {
     ksessions_drop(h->replicas, &c->session);
+}
+
+// A follower reads beyond the high watermark and changes the ISR, so READ on topics is not enough.
+enum kaccess kprecheck_fetch(struct krequest *r)
+{
+    if (!krequest_is_follower_fetch(r)) {
+        return KACCESS_BY_RULES;
+    }
+    return krequest_may_cluster(r, KACL_CLUSTER_ACTION) ? KACCESS_GRANTED : KACCESS_DENIED;
 }
 
 void kserve_fetch(struct khandlers *h, struct krequest *r)

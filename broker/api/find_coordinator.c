@@ -5,7 +5,6 @@
 #include "broker/api/handlers.h"
 #include "broker/base/text.h"
 #include "broker/coord_runtime/coordinators.h"
-#include "broker/net/authorize.h"
 
 enum { KEY_GROUP, KEY_TRANSACTION }; // key_type
 enum { VERSION_MANY_KEYS = 4 };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Consumer groups and their offsets: the requests go to the group coordinator (broker/group).
-#include "broker/api/handlers.h"
+#include "broker/api/groups.h"
 #include "broker/coord_runtime/coordinators.h"
 #include "broker/coord_runtime/verify.h"
 #include "broker/metadata/metadata.h"
@@ -14,7 +14,7 @@ static void cancel(struct krequest *r)
                       (struct kcoord_event){.type = KCOORD_GONE, .request = r->operation});
 }
 
-static void serve(struct khandlers *h, struct krequest *r, const int16_t *refused)
+void kgroup_request_serve(struct khandlers *h, struct krequest *r, const int16_t *refused)
 {
     struct kcoordinator_call *call = kcoordinator_call_of(r);
     call->request.refused = refused;
@@ -47,13 +47,13 @@ static const int16_t *keep_errors(struct krequest *r, struct refusals *f)
     return all;
 }
 
-static const int16_t *refusals_of(struct khandlers *h, struct krequest *r,
-                                  const struct offset_commit_request *q)
+const int16_t *koffset_commit_refusals(struct krequest *r, const struct offset_commit_request *q)
 {
     struct refusals f = {0};
     for (int32_t i = 0; i < q->topics_n; i++) {
         for (int32_t k = 0; k < q->topics[i].partitions_n; k++) {
-            check_partition(h, &f, q->topics[i].name, q->topics[i].partitions[k].partition_index);
+            check_partition(r->handlers, &f, q->topics[i].name,
+                            q->topics[i].partitions[k].partition_index);
         }
     }
     return keep_errors(r, &f);
@@ -68,12 +68,12 @@ void kserve_offset_delete(struct khandlers *h, struct krequest *r)
             check_partition(h, &f, q->topics[i].name, q->topics[i].partitions[k].partition_index);
         }
     }
-    serve(h, r, keep_errors(r, &f));
+    kgroup_request_serve(h, r, keep_errors(r, &f));
 }
 
 void kserve_offset_commit(struct khandlers *h, struct krequest *r)
 {
-    serve(h, r, refusals_of(h, r, r->msg));
+    kgroup_request_serve(h, r, koffset_commit_refusals(r, r->msg));
 }
 
 // ---- TxnOffsetCommit: an OffsetCommit in a transaction
@@ -180,7 +180,7 @@ void kserve_txn_offset_commit(struct khandlers *h, struct krequest *r)
                                                .version = VERSION_OFFSET_COMMIT,
                                                .client_id = r->head.client,
                                                .msg = commit,
-                                               .refused = refusals_of(h, r, commit),
+                                               .refused = koffset_commit_refusals(r, commit),
                                                .in_txn = true,
                                                .producer_id = q->producer_id,
                                                .producer_epoch = q->producer_epoch};
@@ -212,12 +212,36 @@ void kserve_txn_offset_commit(struct khandlers *h, struct krequest *r)
     }
 }
 
+void kfilter_list_groups(struct krequest *r, void *response)
+{
+    struct list_groups_response *a = response;
+    bool sees_all = krequest_may_cluster(r, KACL_DESCRIBE);
+    int32_t kept = 0;
+    for (int32_t i = 0; i < a->groups_n; i++) {
+        if (sees_all || krequest_may(r, KACL_GROUP, a->groups[i].group_id, KACL_DESCRIBE)) {
+            a->groups[kept++] = a->groups[i];
+        }
+    }
+    a->groups_n = kept;
+}
+
+void kfilter_describe_groups(struct krequest *r, void *response)
+{
+    struct describe_groups_response *a = response;
+    for (int32_t i = 0; i < a->groups_n; i++) {
+        struct describe_groups_response_group *g = &a->groups[i];
+        if (g->authorized_operations > 0) {
+            g->authorized_operations =
+                krequest_operations(r, KACL_GROUP, g->group_id, g->authorized_operations);
+        }
+    }
+}
+
 #define SERVE(name)                                             \
     void kserve_##name(struct khandlers *h, struct krequest *r) \
     {                                                           \
-        serve(h, r, NULL);                                      \
+        kgroup_request_serve(h, r, NULL);                       \
     }
-SERVE(offset_fetch)
 SERVE(join_group)
 SERVE(heartbeat)
 SERVE(leave_group)

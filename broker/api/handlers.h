@@ -4,6 +4,7 @@
 // a request and operations of these parts. It never waits: it responds when an operation is done.
 #pragma once
 #include "broker/api/produce_refusals.h"
+#include "broker/net/authorize.h"
 #include "broker/net/request.h"
 
 struct kpending;
@@ -31,7 +32,11 @@ struct khandlers {
 extern const struct kroute kroutes[];
 extern const size_t kroutes_n;
 
-#define ROUTE(name, ...) void kserve_##name(struct khandlers *h, struct krequest *r);
+// A request has a precheck or a filter only if its row names one.
+#define ROUTE(name, ...)                                         \
+    void kserve_##name(struct khandlers *h, struct krequest *r); \
+    enum kaccess kprecheck_##name(struct krequest *r);           \
+    void kfilter_##name(struct krequest *r, void *response);
 #include "broker/api/routes.def"
 #undef ROUTE
 

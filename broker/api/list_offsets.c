@@ -120,6 +120,14 @@ static void on_offsets(struct ktask *t)
     krequest_respond(t->owner, q->answer);
 }
 
+// A follower sends this request when its offset is out of range. It needs no ACLs on topics.
+enum kaccess kprecheck_list_offsets(struct krequest *r)
+{
+    const struct list_offsets_request *q = r->msg;
+    bool is_follower = q->replica_id >= 0 && krequest_may_cluster(r, KACL_CLUSTER_ACTION);
+    return is_follower ? KACCESS_GRANTED : KACCESS_BY_RULES;
+}
+
 void kserve_list_offsets(struct khandlers *h, struct krequest *r)
 {
     const struct list_offsets_request *m = r->msg;
@@ -175,6 +183,12 @@ static void on_epochs(struct ktask *t)
         to->end_offset = t->work[i].epoch_end.out.end_offset;
     }
     krequest_respond(t->owner, q->answer);
+}
+
+// Followers need no ACLs on topics.
+enum kaccess kprecheck_offset_for_leader_epoch(struct krequest *r)
+{
+    return krequest_may_cluster(r, KACL_CLUSTER_ACTION) ? KACCESS_GRANTED : KACCESS_BY_RULES;
 }
 
 void kserve_offset_for_leader_epoch(struct khandlers *h, struct krequest *r)

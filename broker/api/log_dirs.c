@@ -4,7 +4,6 @@
 // a partition stays in its folder, so a request for another one is refused.
 #include "broker/api/handlers.h"
 #include "broker/metadata/metadata.h"
-#include "broker/net/authorize.h"
 #include "broker/replica/replica.h"
 
 enum { VERSION_SPACE = 4 }; // DescribeLogDirs has the total and usable bytes
@@ -115,7 +114,7 @@ void kserve_alter_replica_log_dirs(struct khandlers *h, struct krequest *r)
     const struct alter_replica_log_dirs_request *q = r->msg;
     struct alter_replica_log_dirs_response *a =
         krequest_make(r, &kmsg_alter_replica_log_dirs_response, 1);
-    bool may = krequest_may(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_ALTER);
+    bool may = krequest_may_cluster(r, KACL_ALTER);
     int32_t n = 0;
     for (int32_t i = 0; i < q->dirs_n; i++) {
         n += q->dirs[i].topics_n;

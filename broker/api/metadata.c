@@ -6,7 +6,6 @@
 #include "broker/api/handlers.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
-#include "broker/net/authorize.h"
 
 enum { VERSION_BY_ID = 12 };
 enum { ENDPOINTS_BROKERS = 1, ENDPOINTS_CONTROLLERS = 2 }; // endpoint_type of DescribeCluster
@@ -112,7 +111,7 @@ static bool creates(const struct khandlers *h, const struct metadata_request *q)
 
 static bool may_create_all(struct khandlers *h, const struct krequest *r)
 {
-    return creates(h, r->msg) && krequest_may(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CREATE);
+    return creates(h, r->msg) && krequest_may_cluster(r, KACL_CREATE);
 }
 
 // all: the result of may_create_all(), which is the same for every name of a request.

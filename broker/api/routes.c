@@ -1,38 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The table of routes.def.
+// Turns the rows of routes.def into the table that broker/net uses.
 #include "broker/api/handlers.h"
-#include "broker/metadata/acl.h"
 
-#define OPEN                     \
-    {                            \
-        KRULE_OPEN, 0, 0, "", "" \
-    }
-#define CLUSTER(op, q, a)                              \
-    {                                                  \
-        KRULE_CLUSTER, KACL_CLUSTER, KACL_##op, #q, #a \
-    }
-#define GROUP(op, q, a)                            \
-    {                                              \
-        KRULE_GROUP, KACL_GROUP, KACL_##op, #q, #a \
-    }
-#define TXN(op, q, a)                                       \
-    {                                                       \
-        KRULE_TXN, KACL_TRANSACTIONAL_ID, KACL_##op, #q, #a \
-    }
-#define EACH(on, op, q, a)                       \
-    {                                            \
-        KRULE_EACH, KACL_##on, KACL_##op, #q, #a \
-    }
-#define CONFIGS(op, q, a)                   \
-    {                                       \
-        KRULE_CONFIGS, 0, KACL_##op, #q, #a \
-    }
+#define RULE(kind, resource, operation, q, a) {KRULE_##kind, resource, operation, #q, #a},
+#define OPEN                                  RULE(OPEN, 0, 0, , )
+#define CLUSTER(op, q, a)                     RULE(CLUSTER, KACL_CLUSTER, KACL_##op, q, a)
+#define GROUP(op, q, a)                       RULE(GROUP, KACL_GROUP, KACL_##op, q, a)
+#define TXN(op, q, a)                         RULE(TXN, KACL_TRANSACTIONAL_ID, KACL_##op, q, a)
+#define EACH(on, op, q, a)                    RULE(EACH, KACL_##on, KACL_##op, q, a)
+#define ALL(on, op, q, a)                     RULE(ALL, KACL_##on, KACL_##op, q, a)
+#define CONFIGS(op, q, a)                     RULE(CONFIGS, 0, KACL_##op, q, a)
+#define SPLIT(q, a)                           .split_request_list = #q, .split_response_list = #a
+#define RULES(...)                            ((const struct kaccess_rule[]){__VA_ARGS__{KRULE_END, 0, 0, "", ""}})
+
+#define ROUTE(name, first, last, access, ...) \
+    _Static_assert(sizeof(RULES(access)) > sizeof(struct kaccess_rule), #name " has no rule");
+#include "broker/api/routes.def"
+#undef ROUTE
 
 const struct kroute kroutes[] = {
-#define ROUTE(name, first, last, ...)         \
-    {KAPI_##name, first, last, kserve_##name, \
-     .rules = (const struct kaccess_rule[]){__VA_ARGS__, {0}}},
+#define ROUTE(name, first, last, access, ...) \
+    {KAPI_##name, first, last, kserve_##name, .rules = RULES(access), __VA_ARGS__},
 #include "broker/api/routes.def"
 #undef ROUTE
 };

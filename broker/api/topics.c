@@ -347,6 +347,11 @@ static void finish_create(struct kpending *a)
     krequest_respond(r, to);
 }
 
+enum kaccess kprecheck_create_topics(struct krequest *r)
+{
+    return krequest_may_cluster(r, KACL_CREATE) ? KACCESS_GRANTED : KACCESS_BY_RULES;
+}
+
 void kserve_create_topics(struct khandlers *h, struct krequest *r)
 {
     const struct create_topics_request *q = r->msg;
@@ -364,6 +369,20 @@ void kserve_create_topics(struct khandlers *h, struct krequest *r)
     }
     kpending_find_duplicates(a);
     kpending_serve(a, q->timeout_ms);
+}
+
+void kfilter_create_topics(struct krequest *r, void *response)
+{
+    struct create_topics_response *a = response;
+    for (int32_t i = 0; i < a->topics_n; i++) {
+        struct create_topics_response_topic *t = &a->topics[i];
+        if (!t->error_code && !krequest_may(r, KACL_TOPIC, t->name, KACL_DESCRIBE_CONFIGS)) {
+            t->topic_config_error_code = KERR_TOPIC_AUTHORIZATION_FAILED;
+            t->num_partitions = -1;
+            t->replication_factor = -1;
+            t->configs_n = 0;
+        }
+    }
 }
 
 // ---- DeleteTopics

@@ -5,7 +5,6 @@
 #include "broker/api/handlers.h"
 #include "broker/coord_runtime/coordinators.h"
 #include "broker/metadata/metadata.h"
-#include "broker/net/authorize.h"
 
 // For a producer without a transactional id.
 static void give_producer_id(struct khandlers *h, struct krequest *r)
@@ -16,7 +15,7 @@ static void give_producer_id(struct khandlers *h, struct krequest *r)
     if ((q->producer_id == -1) != (q->producer_epoch == -1)) {
         a->error_code = KERR_INVALID_REQUEST;
         a->producer_epoch = -1;
-    } else if (!krequest_may(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_IDEMPOTENT_WRITE) &&
+    } else if (!krequest_may_cluster(r, KACL_IDEMPOTENT_WRITE) &&
                !kauthorize_any_write(h->auth, krequest_principal(r))) {
         a->error_code = KERR_CLUSTER_AUTHORIZATION_FAILED;
     } else if (id < 0) {
@@ -66,6 +65,15 @@ static size_t count(const struct add_partitions_to_txn_request_topic *t, int32_t
     return all;
 }
 
+// Only brokers send the versions from 4 on.
+enum kaccess kprecheck_add_partitions_to_txn(struct krequest *r)
+{
+    if (r->head.version < 4) {
+        return KACCESS_BY_RULES;
+    }
+    return krequest_may_cluster(r, KACL_CLUSTER_ACTION) ? KACCESS_GRANTED : KACCESS_DENIED;
+}
+
 void kserve_add_partitions_to_txn(struct khandlers *h, struct krequest *r)
 {
     const struct add_partitions_to_txn_request *q = r->msg;
@@ -95,6 +103,34 @@ void kserve_add_offsets_to_txn(struct khandlers *h, struct krequest *r)
         return;
     }
     kcoordinator_serve(&h->coordinators->txns, a);
+}
+
+void kfilter_list_transactions(struct krequest *r, void *response)
+{
+    struct list_transactions_response *a = response;
+    int32_t kept = 0;
+    for (int32_t i = 0; i < a->transaction_states_n; i++) {
+        if (krequest_may(r, KACL_TRANSACTIONAL_ID, a->transaction_states[i].transactional_id,
+                         KACL_DESCRIBE)) {
+            a->transaction_states[kept++] = a->transaction_states[i];
+        }
+    }
+    a->transaction_states_n = kept;
+}
+
+void kfilter_describe_transactions(struct krequest *r, void *response)
+{
+    struct describe_transactions_response *a = response;
+    for (int32_t i = 0; i < a->transaction_states_n; i++) {
+        struct describe_transactions_response_state *s = &a->transaction_states[i];
+        int32_t kept = 0;
+        for (int32_t k = 0; k < s->topics_n; k++) {
+            if (krequest_may(r, KACL_TOPIC, s->topics[k].topic, KACL_DESCRIBE)) {
+                s->topics[kept++] = s->topics[k];
+            }
+        }
+        s->topics_n = kept;
+    }
 }
 
 #define SERVE(name)                                                          \

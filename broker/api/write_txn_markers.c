@@ -32,6 +32,12 @@ static void answer(struct kappend *m)
     krequest_respond(r, a);
 }
 
+// An administrator may abort a transaction that hangs.
+enum kaccess kprecheck_write_txn_markers(struct krequest *r)
+{
+    return krequest_may_cluster(r, KACL_ALTER) ? KACCESS_GRANTED : KACCESS_BY_RULES;
+}
+
 void kserve_write_txn_markers(struct khandlers *h, struct krequest *r)
 {
     const struct write_txn_markers_request *q = r->msg;

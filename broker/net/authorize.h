@@ -1,19 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Who may do what. Each request passes kauthorize_request() before its handler. What the client may
-// not do is taken out of the request, and kauthorize_response() adds the errors for it to the
-// answer. It also removes from the answer what the client may not see.
+// Authorization of requests. Before a handler runs, kauthorize_request() applies the rules of the
+// route and removes the denied items from the request. kauthorize_response() adds their errors.
+//
+// A route's `precheck` runs before the rules. It may grant the request, or deny it with
+// CLUSTER_AUTHORIZATION_FAILED. Its `filter` runs on every response. Neither runs for a super user
+// or without an authorizer.
 #pragma once
 #include "broker/auth/authorizer.h"
 #include "broker/metadata/acl.h"
 
 struct krequest;
-struct kdenied; // what was taken out of a request
 struct knet;
 
-// False: nothing is left to serve, and the request has been answered.
+// Returns false if the request is denied as a whole. It has its response then.
 bool kauthorize_request(struct knet *net, struct krequest *r);
-void kauthorize_response(struct knet *net, struct krequest *r, void *answer);
+void kauthorize_response(struct knet *net, struct krequest *r, void *response);
 
 // A bit for each of Kafka's operations that exist for a topic or the cluster.
 enum {
@@ -23,9 +25,9 @@ enum {
 
 const char *krequest_user(const struct krequest *r);
 struct kprincipal krequest_principal(const struct krequest *r);
-// Whether the client of a request may do something.
 bool krequest_may(const struct krequest *r, enum kacl_resource type, struct slice name,
                   enum kacl_operation operation);
-// Those of the operations in a bit set that it may do.
+bool krequest_may_cluster(const struct krequest *r, enum kacl_operation operation);
+// Returns those operations of the bit set `all` for which the client is authorized.
 int32_t krequest_operations(const struct krequest *r, enum kacl_resource type, struct slice name,
                             int32_t all);

@@ -5,33 +5,17 @@
 #include "broker/base/loop.h"
 #include "broker/net/net.h"
 
-// The handlers of these requests change nothing, and treat each name by itself.
-static const struct {
-    int16_t key;
-    const char *request_list, *response_list;
-} kinds[] = {
-    {KAPI_describe_configs, "resources", "results"},
-    {KAPI_describe_groups, "groups", "groups"},
-    {KAPI_describe_transactions, "transactional_ids", "transaction_states"},
-    {KAPI_find_coordinator, "coordinator_keys", "coordinators"},
-    {KAPI_offset_fetch, "groups", "groups"},
-};
-enum { KINDS = sizeof(kinds) / sizeof(*kinds) };
-
 struct ksplit *ksplit_new(struct krequest *r)
 {
-    size_t i = 0;
-    while (i < KINDS && kinds[i].key != r->head.key) {
-        i++;
-    }
-    const struct kmsg_field *list =
-        i < KINDS ? kmsg_field(r->api->request, kinds[i].request_list) : NULL;
+    const char *name = r->route->split_request_list;
+    const struct kmsg_field *list = name ? kmsg_field(r->api->request, name) : NULL;
     if (!list || kmsg_array(r->msg, list)->n < 2) {
         return NULL;
     }
     struct ksplit *s = mem_alloc(sizeof(*s));
     *s = (struct ksplit){.request_list = list,
-                         .response_list = kmsg_field(r->api->response, kinds[i].response_list),
+                         .response_list =
+                             kmsg_field(r->api->response, r->route->split_response_list),
                          .rest = kmsg_array(r->msg, list)->v,
                          .rest_n = kmsg_array(r->msg, list)->n,
                          .mem = r->mem};

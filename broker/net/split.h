@@ -12,7 +12,7 @@ struct krequest;
 
 struct ksplit {
     const struct kmsg_field *request_list, *response_list;
-    uint8_t *rest; // the names that no part has had
+    uint8_t *rest; // the names that are still to be served
     int32_t rest_n;
     struct buf elements; // of the response's list
     int32_t elements_n;

@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What the handlers of requests for the group coordinator share.
+#pragma once
+#include "broker/api/handlers.h"
+
+// Passes the request to the group coordinator. refused: an error code for each partition of the
+// request, in its order, or NULL.
+void kgroup_request_serve(struct khandlers *h, struct krequest *r, const int16_t *refused);
+// The error codes for the partitions of a commit. NULL: all of them exist.
+const int16_t *koffset_commit_refusals(struct krequest *r, const struct offset_commit_request *q);
