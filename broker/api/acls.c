@@ -1,24 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// CreateAcls, DeleteAcls and DescribeAcls. The cluster keeps the rules of each resource as one
-// list, which changes as a whole: all changes that a request has for a resource are one change.
-#include "broker/admin/change.h"
-#include "broker/admin/pending.h"
-#include "broker/api/handlers.h"
-#include "broker/auth/authorizer.h"
-#include "broker/metadata/metadata.h"
+// CreateAcls, DeleteAcls and DescribeAcls. The cluster stores the ACLs of each resource as one
+// list, so all of a request's changes for one resource are applied together.
 #include <stdlib.h>
 
-#define NO_AUTHORIZER \
-    SLICE_LIT("this broker has no access control: authorizer.class.name is not set")
+#include "broker/admin/change.h"
+#include "broker/api/handlers.h"
 
-enum { TIMEOUT_MS = 30000 };
+// The error code for a request or an item. `why` is NULL, or the reason why it is invalid.
+static int16_t error_of(const struct khandlers *h, const char *why, struct slice *message)
+{
+    if (!kauthorizer_is_on(h->auth)) {
+        *message = SLICE_LIT("this broker has no access control: authorizer.class.name is not set");
+        return KERR_SECURITY_DISABLED;
+    }
+    *message = why ? slice_str(why) : *message;
+    return why ? KERR_INVALID_REQUEST : KERR_NONE;
+}
 
-static struct slice path_of(const struct kacl_target *t, struct arena *a)
+static struct slice path_of(const struct kacl_target *t, struct arena *mem)
 {
     struct buf b = {0};
     kacl_put_path(&b, t);
-    struct slice path = arena_copy(a, buf_slice(&b));
+    struct slice path = arena_copy(mem, buf_slice(&b));
     buf_fini(&b);
     return path;
 }
@@ -60,7 +64,7 @@ static bool has_resource(const struct filter *f, const struct kacl_target *r)
                                         : slice_eq_str(r->name, "*"));
 }
 
-static bool has_rule(const struct filter *f, const struct kacl *a)
+static bool has_acl(const struct filter *f, const struct kacl *a)
 {
     return (!f->principal.p || slice_eq(f->principal, a->principal)) &&
            (!f->host.p || slice_eq(f->host, a->host)) &&
@@ -71,7 +75,7 @@ static bool has_rule(const struct filter *f, const struct kacl *a)
 // A resource that has ACLs.
 struct found {
     const struct kentity *entity;
-    struct kacl_target is;
+    struct kacl_target target;
 };
 
 static bool names_one_resource(const struct filter *f)
@@ -87,21 +91,21 @@ static int compare_paths(const void *a, const void *b)
 
 // The resources of a valid filter, sorted by path.
 static struct found *find_resources(const struct khandlers *h, const struct filter *f,
-                                    struct arena *a, int32_t *n)
+                                    struct arena *mem, int32_t *n)
 {
     struct found *all =
-        arena_alloc(a, (names_one_resource(f) ? 1 : h->meta->entities.table.n) * sizeof(*all));
+        arena_alloc(mem, (names_one_resource(f) ? 1 : h->meta->entities.table.n) * sizeof(*all));
     *n = 0;
     if (names_one_resource(f)) {
-        all->is = (struct kacl_target){f->type, f->pattern, f->name};
-        all->entity = kentities_get(&h->meta->entities, path_of(&all->is, a));
+        all->target = (struct kacl_target){f->type, f->pattern, f->name};
+        all->entity = kentities_get(&h->meta->entities, path_of(&all->target, mem));
         *n = all->entity != NULL;
         return all;
     }
     size_t i = 0;
     for (const struct kname *x; (x = knames_next(&h->meta->entities.table, &i));) {
         all[*n].entity = (const struct kentity *)x;
-        *n += kacl_read_path(x->name, &all[*n].is) && has_resource(f, &all[*n].is);
+        *n += kacl_read_path(x->name, &all[*n].target) && has_resource(f, &all[*n].target);
     }
     qsort(all, (size_t)*n, sizeof(*all), compare_paths);
     return all;
@@ -110,80 +114,80 @@ static struct found *find_resources(const struct khandlers *h, const struct filt
 // ---- DescribeAcls
 
 static void put_resource(struct krequest *r, const struct filter *f, const struct kentity *e,
-                         const struct kacl_target *is, struct describe_acls_response *a)
+                         const struct kacl_target *target, struct describe_acls_response *out)
 {
-    struct describe_acls_response_resource *to = &a->resources[a->resources_n];
+    struct describe_acls_response_resource *to = &out->resources[out->resources_n];
     to->acls = krequest_make(r, &kmsg_describe_acls_response_resource_acl, e->acls_n);
     for (int32_t i = 0; i < e->acls_n; i++) {
         const struct kacl *x = &e->acls[i];
-        if (has_rule(f, x)) {
+        if (has_acl(f, x)) {
             to->acls[to->acls_n++] = (struct describe_acls_response_resource_acl){
                 x->principal, x->host, x->operation, x->permission};
         }
     }
-    to->resource_type = is->type;
-    to->resource_name = is->name;
-    to->pattern_type = is->pattern;
-    a->resources_n += to->acls_n > 0;
+    to->resource_type = target->type;
+    to->resource_name = target->name;
+    to->pattern_type = target->pattern;
+    out->resources_n += to->acls_n > 0;
 }
 
 void kserve_describe_acls(struct khandlers *h, struct krequest *r)
 {
     const struct describe_acls_request *q = r->msg;
-    struct describe_acls_response *a = krequest_make(r, &kmsg_describe_acls_response, 1);
+    struct describe_acls_response *out = krequest_make(r, &kmsg_describe_acls_response, 1);
     struct filter f = FILTER(q);
-    if (!kauthorizer_is_on(h->auth) || !is_valid(&f)) {
-        bool off = !kauthorizer_is_on(h->auth);
-        a->error_code = off ? KERR_SECURITY_DISABLED : KERR_INVALID_REQUEST;
-        a->error_message = off ? NO_AUTHORIZER : SLICE_LIT("the filter has an unknown number");
-        krequest_respond(r, a);
+    const char *why = is_valid(&f) ? NULL : "the filter has an unknown number";
+    out->error_code = error_of(h, why, &out->error_message);
+    if (out->error_code) {
+        krequest_respond(r, out);
         return;
     }
     int32_t n;
     const struct found *all = find_resources(h, &f, &r->mem, &n);
-    a->resources = krequest_make(r, &kmsg_describe_acls_response_resource, n);
+    out->resources = krequest_make(r, &kmsg_describe_acls_response_resource, n);
     for (int32_t i = 0; i < n; i++) {
-        put_resource(r, &f, all[i].entity, &all[i].is, a);
+        put_resource(r, &f, all[i].entity, &all[i].target, out);
     }
-    krequest_respond(r, a);
+    krequest_respond(r, out);
 }
 
 // ---- changes
 
 // Adds or removes ACLs of the item's resource.
-static void ask(struct khandlers *h, struct kpending_item *item,
-                const struct kcluster_setting *acls, int32_t n, bool removes)
+static void send_change(struct khandlers *h, struct kpending_item *item,
+                        const struct kcluster_setting *acls, int32_t n, bool removes)
 {
-    struct kcluster_change *ask = kchange_message(h->admin, KCLUSTER_CONFIGURE_ENTITY, item->name);
-    struct kcluster_setting *all = arena_alloc(&ask->mem, (size_t)(n + 1) * sizeof(*all));
+    struct kcluster_change *change =
+        kchange_message(h->admin, KCLUSTER_CONFIGURE_ENTITY, item->name);
+    struct kcluster_setting *all = arena_alloc(&change->mem, (size_t)(n + 1) * sizeof(*all));
     for (int32_t i = 0; i < n; i++) {
-        all[i] = (struct kcluster_setting){arena_copy(&ask->mem, acls[i].key),
-                                           arena_copy(&ask->mem, acls[i].value)};
+        all[i] = (struct kcluster_setting){arena_copy(&change->mem, acls[i].key),
+                                           arena_copy(&change->mem, acls[i].value)};
     }
-    ask->topic.settings = all;
-    ask->topic.settings_n = n;
-    ask->removes_acls = removes;
+    change->topic.settings = all;
+    change->topic.settings_n = n;
+    change->removes_acls = removes;
     item->is_entity = true;
-    kpending_send(item, ask);
+    kpending_send(item, change);
 }
 
-// The item of the resource, which may be a new one.
-static struct kpending_item *item_of(struct kpending *a, struct slice path)
+// Finds or adds the item of a resource.
+static struct kpending_item *item_of(struct kpending *op, struct slice path)
 {
     int32_t i = 0;
-    while (i < a->items_n && !slice_eq(a->items[i].name, path)) {
+    while (i < op->items_n && !slice_eq(op->items[i].name, path)) {
         i++;
     }
-    a->items_n += i == a->items_n;
-    a->items[i].name = path;
-    return &a->items[i];
+    op->items_n += i == op->items_n;
+    op->items[i].name = path;
+    return &op->items[i];
 }
 
 // ---- CreateAcls
 
 struct creations {
-    struct kpending_item **items; // of each; NULL: it is refused
-    struct create_acls_response *answer;
+    struct kpending_item **items; // one for each creation; NULL: it is refused
+    struct create_acls_response *response;
 };
 
 static const char *check(const struct create_acls_request_creation *q)
@@ -218,19 +222,19 @@ static const char *check(const struct create_acls_request_creation *q)
                         : NULL;
 }
 
-static void finish_create(struct kpending *a)
+static void finish_create(struct kpending *op)
 {
-    const struct creations *c = a->context;
-    for (int32_t i = 0; i < c->answer->results_n; i++) {
+    const struct creations *c = op->context;
+    for (int32_t i = 0; i < c->response->results_n; i++) {
         if (c->items[i]) {
-            c->answer->results[i].error_code = c->items[i]->error;
-            c->answer->results[i].error_message = c->items[i]->text;
+            c->response->results[i].error_code = c->items[i]->error;
+            c->response->results[i].error_message = c->items[i]->text;
         }
     }
-    krequest_respond(a->owner, c->answer);
+    krequest_respond(op->owner, c->response);
 }
 
-// All ACLs that the request has for one resource. `all` has room for those of the whole request.
+// Sends the request's ACLs for one resource. `all` is scratch space for all ACLs of the request.
 static void create_for(struct khandlers *h, struct krequest *r, const struct creations *c,
                        struct kpending_item *item, struct kcluster_setting *all)
 {
@@ -243,41 +247,38 @@ static void create_for(struct khandlers *h, struct krequest *r, const struct cre
             all[n++] = (struct kcluster_setting){x->principal, kacl_fmt(&one, &r->mem)};
         }
     }
-    ask(h, item, all, n, false);
+    send_change(h, item, all, n, false);
 }
 
 void kserve_create_acls(struct khandlers *h, struct krequest *r)
 {
     const struct create_acls_request *q = r->msg;
-    struct kpending *a = kpending_of(r, q->creations_n, finish_create);
+    struct kpending *op = kpending_of(r, q->creations_n, finish_create);
     struct creations *c = arena_zalloc(&r->mem, sizeof(*c));
     c->items = arena_zalloc(&r->mem, (size_t)(q->creations_n + 1) * sizeof(struct kpending_item *));
-    c->answer = krequest_make(r, &kmsg_create_acls_response, 1);
-    c->answer->results_n = q->creations_n;
-    c->answer->results = krequest_make(r, &kmsg_create_acls_response_result, q->creations_n);
-    a->context = c;
-    a->items_n = 0;
+    c->response = krequest_make(r, &kmsg_create_acls_response, 1);
+    KLIST_MAKE(r, c->response->results, create_acls_response_result, q->creations_n);
+    op->context = c;
+    op->items_n = 0;
     for (int32_t i = 0; i < q->creations_n; i++) {
         const struct create_acls_request_creation *x = &q->creations[i];
         const char *why = q->creations_n > KLIMIT_CHANGES
                               ? "too many ACLs in one request (" KLIMIT_NAME(CHANGES) ")"
                               : check(x);
-        if (!kauthorizer_is_on(h->auth) || why) {
-            c->answer->results[i].error_code =
-                why && kauthorizer_is_on(h->auth) ? KERR_INVALID_REQUEST : KERR_SECURITY_DISABLED;
-            c->answer->results[i].error_message =
-                why && kauthorizer_is_on(h->auth) ? slice_str(why) : NO_AUTHORIZER;
-            continue;
+        struct create_acls_response_result *to = &c->response->results[i];
+        to->error_code = error_of(h, why, &to->error_message);
+        if (!to->error_code) {
+            struct kacl_target target = {x->resource_type, x->resource_pattern_type,
+                                         x->resource_name};
+            c->items[i] = item_of(op, path_of(&target, &r->mem));
         }
-        struct kacl_target is = {x->resource_type, x->resource_pattern_type, x->resource_name};
-        c->items[i] = item_of(a, path_of(&is, &r->mem));
     }
     struct kcluster_setting *all =
         arena_alloc(&r->mem, (size_t)(q->creations_n + 1) * sizeof(*all));
-    for (int32_t i = 0; i < a->items_n; i++) {
-        create_for(h, r, c, &a->items[i], all);
+    for (int32_t i = 0; i < op->items_n; i++) {
+        create_for(h, r, c, &op->items[i], all);
     }
-    kpending_serve(a, TIMEOUT_MS);
+    kpending_serve(op, KPENDING_TIMEOUT_MS);
 }
 
 // ---- DeleteAcls
@@ -286,30 +287,30 @@ void kserve_create_acls(struct khandlers *h, struct krequest *r)
 struct loss {
     struct kname path; // first
     const struct kentity *entity;
-    bool *goes; // of each of its ACLs
+    bool *deletes; // one for each of its ACLs
     struct kpending_item *item;
     struct loss *next;
 };
 
 struct deletions {
-    struct delete_acls_response *answer;
-    struct loss ***losses; // of each match of each filter
+    struct delete_acls_response *response;
+    struct loss ***losses; // one for each match of each filter
     struct knames table;   // of struct loss
     struct loss *last;
     int64_t comparisons;
 };
 
-static void finish_delete(struct kpending *a)
+static void finish_delete(struct kpending *op)
 {
-    const struct deletions *d = a->context;
-    for (int32_t i = 0; i < d->answer->filter_results_n; i++) {
-        const struct delete_acls_response_filter_result *f = &d->answer->filter_results[i];
+    const struct deletions *d = op->context;
+    for (int32_t i = 0; i < d->response->filter_results_n; i++) {
+        const struct delete_acls_response_filter_result *f = &d->response->filter_results[i];
         for (int32_t k = 0; k < f->matching_acls_n; k++) {
             f->matching_acls[k].error_code = d->losses[i][k]->item->error;
             f->matching_acls[k].error_message = d->losses[i][k]->item->text;
         }
     }
-    krequest_respond(a->owner, d->answer);
+    krequest_respond(op->owner, d->response);
 }
 
 static struct loss *loss_of(struct krequest *r, struct deletions *d, const struct kentity *e)
@@ -319,7 +320,7 @@ static struct loss *loss_of(struct krequest *r, struct deletions *d, const struc
         l = arena_alloc(&r->mem, sizeof(*l));
         *l = (struct loss){.path.name = arena_copy(&r->mem, e->image->name),
                            .entity = e,
-                           .goes = arena_zalloc(&r->mem, (size_t)e->acls_n * sizeof(bool)),
+                           .deletes = arena_zalloc(&r->mem, (size_t)e->acls_n * sizeof(bool)),
                            .next = d->last};
         knames_put(&d->table, &l->path);
         d->last = l;
@@ -327,14 +328,14 @@ static struct loss *loss_of(struct krequest *r, struct deletions *d, const struc
     return l;
 }
 
-static void put_match(struct krequest *r, const struct kacl_target *is, const struct kacl *x,
+static void put_match(struct krequest *r, const struct kacl_target *target, const struct kacl *x,
                       struct delete_acls_response_filter_result *to)
 {
     to->matching_acls[to->matching_acls_n++] =
         (struct delete_acls_response_filter_result_matching_acl){
-            .resource_type = is->type,
-            .pattern_type = is->pattern,
-            .resource_name = arena_copy(&r->mem, is->name),
+            .resource_type = target->type,
+            .pattern_type = target->pattern,
+            .resource_name = arena_copy(&r->mem, target->name),
             .principal = arena_copy(&r->mem, x->principal),
             .host = arena_copy(&r->mem, x->host),
             .operation = x->operation,
@@ -346,7 +347,7 @@ static void match(struct khandlers *h, struct krequest *r, struct deletions *d,
                   const struct filter *f, int32_t index)
 {
     enum { MATCH_COST = 10 };
-    struct delete_acls_response_filter_result *to = &d->answer->filter_results[index];
+    struct delete_acls_response_filter_result *to = &d->response->filter_results[index];
     int32_t n;
     const struct found *all = find_resources(h, f, &r->mem, &n);
     size_t acls_n = 0;
@@ -358,10 +359,10 @@ static void match(struct khandlers *h, struct krequest *r, struct deletions *d,
     for (int32_t i = 0; i < n; i++) {
         const struct kentity *e = all[i].entity;
         for (int32_t k = 0; k < e->acls_n; k++) {
-            if (has_rule(f, &e->acls[k])) {
+            if (has_acl(f, &e->acls[k])) {
                 struct loss *l = d->losses[index][to->matching_acls_n] = loss_of(r, d, e);
-                l->goes[k] = true;
-                put_match(r, &all[i].is, &e->acls[k], to);
+                l->deletes[k] = true;
+                put_match(r, &all[i].target, &e->acls[k], to);
             }
         }
     }
@@ -369,32 +370,30 @@ static void match(struct khandlers *h, struct krequest *r, struct deletions *d,
                       (int64_t)to->matching_acls_n * MATCH_COST;
 }
 
-static void delete_from(struct khandlers *h, struct kpending *a, struct loss *l)
+static void delete_from(struct khandlers *h, struct kpending *op, struct loss *l)
 {
     const struct kentity *e = l->entity;
-    struct kcluster_setting *gone = arena_alloc(a->mem, (size_t)e->acls_n * sizeof(*gone));
+    struct kcluster_setting *deleted = arena_alloc(op->mem, (size_t)e->acls_n * sizeof(*deleted));
     int32_t n = 0;
     for (int32_t i = 0; i < e->acls_n; i++) {
-        if (l->goes[i]) {
-            gone[n++] = e->image->settings[i];
+        if (l->deletes[i]) {
+            deleted[n++] = e->image->settings[i];
         }
     }
     l->item->name = l->path.name;
-    ask(h, l->item, gone, n, true);
+    send_change(h, l->item, deleted, n, true);
 }
 
 void kserve_delete_acls(struct khandlers *h, struct krequest *r)
 {
     const struct delete_acls_request *q = r->msg;
     struct deletions *d = arena_zalloc(&r->mem, sizeof(*d));
-    d->answer = krequest_make(r, &kmsg_delete_acls_response, 1);
-    d->answer->filter_results_n = q->filters_n;
-    d->answer->filter_results =
-        krequest_make(r, &kmsg_delete_acls_response_filter_result, q->filters_n);
+    d->response = krequest_make(r, &kmsg_delete_acls_response, 1);
+    KLIST_MAKE(r, d->response->filter_results, delete_acls_response_filter_result, q->filters_n);
     d->losses = arena_alloc(&r->mem, (size_t)q->filters_n * sizeof(struct loss **));
     knames_init(&d->table, h->env->seed);
     for (int32_t i = 0; i < q->filters_n; i++) {
-        struct delete_acls_response_filter_result *to = &d->answer->filter_results[i];
+        struct delete_acls_response_filter_result *to = &d->response->filter_results[i];
         struct filter f = FILTER(&q->filters[i]);
         const char *why = q->filters_n > KLIMIT_CHANGES
                               ? "too many filters (" KLIMIT_NAME(CHANGES) ")"
@@ -402,21 +401,18 @@ void kserve_delete_acls(struct khandlers *h, struct krequest *r)
                           : d->comparisons > KLIMIT_ACL_COMPARISONS
                               ? "too many wide filters (" KLIMIT_NAME(ACL_COMPARISONS) ")"
                               : NULL;
-        if (!kauthorizer_is_on(h->auth) || why) {
-            to->error_code =
-                kauthorizer_is_on(h->auth) ? KERR_INVALID_REQUEST : KERR_SECURITY_DISABLED;
-            to->error_message = kauthorizer_is_on(h->auth) ? slice_str(why) : NO_AUTHORIZER;
-        } else {
+        to->error_code = error_of(h, why, &to->error_message);
+        if (!to->error_code) {
             match(h, r, d, &f, i);
         }
     }
-    struct kpending *a = kpending_of(r, (int32_t)d->table.n, finish_delete);
-    struct kpending_item *item = a->items;
-    a->context = d;
+    struct kpending *op = kpending_of(r, (int32_t)d->table.n, finish_delete);
+    struct kpending_item *item = op->items;
+    op->context = d;
     for (struct loss *l = d->last; l; l = l->next) {
         l->item = item++;
-        delete_from(h, a, l);
+        delete_from(h, op, l);
     }
     knames_fini(&d->table);
-    kpending_serve(a, TIMEOUT_MS);
+    kpending_serve(op, KPENDING_TIMEOUT_MS);
 }

@@ -1,22 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// AlterConfigs and IncrementalAlterConfigs, of topics and brokers. The first replaces all settings,
-// the second changes some. What is wrong is refused as a whole, one topic or broker at a time.
+// AlterConfigs and IncrementalAlterConfigs, for topics and brokers. The first replaces all
+// settings, and the second changes some. One invalid setting refuses all changes of its resource.
+#include "base/mem.h"
 #include "broker/admin/change.h"
-#include "broker/admin/pending.h"
 #include "broker/api/handlers.h"
-#include "broker/limits.h"
-#include "broker/metadata/metadata.h"
+#include "broker/metadata/stored_settings.h"
 
-enum { TIMEOUT_MS = 30000 }; // the requests have none of their own
-
-// One topic of a request.
+// The changes for one topic or broker.
 struct changes {
     struct slice name;
     int8_t type;
     struct kconfig_change *v;
     int32_t n;
-    bool keep; // the settings that are not named stay
+    bool keep; // settings that the request does not name keep their values
 };
 
 static bool names_twice(const struct khandlers *h, const struct changes *c)
@@ -34,28 +31,13 @@ static bool names_twice(const struct khandlers *h, const struct changes *c)
     return i < c->n;
 }
 
-// The new value of a list.
-static bool edit_list(struct khandlers *h, struct kpending *a, struct kpending_item *i,
-                      const struct ktopic *t, struct kconfig_change *c)
-{
-    const struct ksetting *k = ktopic_setting_find(c->key);
-    if (!k || !ksetting_is_list(k)) {
-        kpending_refuse(a, i, KERR_INVALID_CONFIG, "%.*s is no list to append to or subtract from",
-                        SLICE_ARG(c->key));
-        return false;
-    }
-    int8_t source;
-    struct kconfig own = {t->image->settings, t->image->settings_n};
-    struct slice is = kconfig_value(h->meta, own, k, a->mem, &source);
-    c->value = kconfig_edit_list(h->meta, is, c, a->mem);
-    return true;
-}
+// ---- topics
 
-static bool check_change(struct khandlers *h, struct kpending *a, struct kpending_item *i,
+static bool check_change(struct khandlers *h, struct kpending *op, struct kpending_item *i,
                          const struct ktopic *t, struct kconfig_change *c)
 {
     if (c->operation < KCONFIG_SET || c->operation > KCONFIG_SUBTRACT) {
-        kpending_refuse(a, i, KERR_INVALID_REQUEST, "%.*s: there is no operation %d",
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "%.*s: there is no operation %d",
                         SLICE_ARG(c->key), c->operation);
         return false;
     }
@@ -64,120 +46,216 @@ static bool check_change(struct khandlers *h, struct kpending *a, struct kpendin
         return true;
     }
     if (!c->value.p) {
-        kpending_refuse(a, i, KERR_INVALID_REQUEST, "%.*s has no value", SLICE_ARG(c->key));
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "%.*s has no value", SLICE_ARG(c->key));
         return false;
     }
-    if (c->operation != KCONFIG_SET && !edit_list(h, a, i, t, c)) {
-        return false;
+    if (c->operation != KCONFIG_SET) {
+        const struct ksetting *k = ktopic_setting_find(c->key);
+        if (!k || !ksetting_is_list(k)) {
+            kpending_refuse(op, i, KERR_INVALID_CONFIG,
+                            "%.*s is no list to append to or subtract from", SLICE_ARG(c->key));
+            return false;
+        }
+        int8_t source;
+        struct kconfig own = {t->image->settings, t->image->settings_n};
+        struct slice current = kconfig_value(h->meta, own, k, op->mem, &source);
+        c->value = kconfig_edit_list(h->meta, current, c, op->mem);
     }
     struct buf why = {0};
     bool good = kconfig_check(c->key, c->value, &why);
     if (!good) {
-        kpending_refuse(a, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
+        kpending_refuse(op, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
     }
     buf_fini(&why);
     return good;
 }
 
-static bool check(struct khandlers *h, struct kpending *a, struct kpending_item *i,
-                  const struct ktopic *t, const struct changes *c)
-{
-    if (!t) {
-        kpending_refuse(a, i, KERR_UNKNOWN_TOPIC_OR_PARTITION, "there is no such topic");
-        return false;
-    }
-    for (int32_t k = 0; k < c->n; k++) {
-        if (!check_change(h, a, i, t, &c->v[k])) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static void change_topic(struct khandlers *h, struct kpending *a, struct kpending_item *i,
-                         const struct changes *c, bool only_check)
+static void change_topic(struct khandlers *h, struct kpending *op, struct kpending_item *i,
+                         const struct changes *c, bool validate_only)
 {
     const struct ktopic *t = ktopics_get(&h->meta->topics, c->name);
-    if (!check(h, a, i, t, c)) {
+    if (!t) {
+        kpending_refuse(op, i, KERR_UNKNOWN_TOPIC_OR_PARTITION, "there is no such topic");
         return;
+    }
+    for (int32_t k = 0; k < c->n; k++) {
+        if (!check_change(h, op, i, t, &c->v[k])) {
+            return;
+        }
     }
     struct arena mem = {0};
     struct buf why = {0};
     struct kconfig kept = {t->image->settings, c->keep ? t->image->settings_n : 0};
     struct kconfig after = kconfig_after(kept, c->v, c->n, &mem);
     if (!kconfig_check_all(h->meta, after, &t->conf, &why)) {
-        kpending_refuse(a, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
-    } else if (only_check) {
+        kpending_refuse(op, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
+    } else if (validate_only) {
         i->done = true;
     } else {
-        struct kcluster_change *ask = kchange_message(h->admin, KCLUSTER_CONFIGURE, i->name);
-        after = kconfig_after(after, NULL, 0, &ask->mem);
-        ask->topic.settings = after.own;
-        ask->topic.settings_n = after.own_n;
-        kpending_send(i, ask);
+        struct kcluster_change *change = kchange_message(h->admin, KCLUSTER_CONFIGURE, i->name);
+        after = kconfig_after(after, NULL, 0, &change->mem);
+        change->topic.settings = after.own;
+        change->topic.settings_n = after.own_n;
+        kpending_send(i, change);
     }
     buf_fini(&why);
     arena_fini(&mem);
 }
 
-static void change(struct khandlers *h, struct kpending *a, struct kpending_item *i,
-                   const struct changes *c, bool only_check)
+// ---- brokers
+//
+// A change is refused if this broker cannot apply the key or if Kafka would refuse the value. A key
+// that is harmless to ignore is stored, because Kafka brokers in the cluster may use it.
+
+// Replaces the value of a change by the value that results from its operation.
+static bool resolve(const struct khandlers *h, struct kconfig stored, struct kconfig_change *c,
+                    struct arena *mem, struct buf *why)
+{
+    const struct ksetting *k = ksetting_find(c->key);
+    bool edits = c->operation == KCONFIG_APPEND || c->operation == KCONFIG_SUBTRACT;
+    if (c->operation == KCONFIG_DELETE) {
+        c->value = SLICE_NULL;
+        return true;
+    }
+    if (!c->value.p || (c->operation != KCONFIG_SET && !(edits && k && ksetting_is_list(k)))) {
+        buf_fmt(why, "%.*s needs a value, and no other operation", SLICE_ARG(c->key));
+        return false;
+    }
+    if (edits) {
+        const struct kconfig_entry *e =
+            (struct kconfig_entry *)knames_get(&h->meta->config.entries.of_broker.by_key, c->key);
+        struct slice current = kconfig_own(stored, c->key);
+        c->value = kconfig_edit_list(h->meta, current.p || !e ? current : e->value, c, mem);
+    }
+    return true;
+}
+
+// Tools write back all stored settings, so an unchanged value is not checked.
+static bool check_keys(const struct khandlers *h, struct kconfig stored,
+                       struct kconfig_change *changes, int32_t n, struct arena *mem,
+                       struct buf *why)
+{
+    for (struct kconfig_change *c = changes; c < changes + n; c++) {
+        buf_clear(why);
+        if (!resolve(h, stored, c, mem, why)) {
+            return false;
+        }
+        if (c->value.p && !slice_eq(c->value, kconfig_own(stored, c->key)) &&
+            !kstored_check(h->meta->config.file, (struct kcluster_setting){c->key, c->value},
+                           why)) {
+            return false;
+        }
+    }
+    buf_clear(why);
+    return true;
+}
+
+static bool check_whole(const struct khandlers *h, struct slice path, struct kconfig result,
+                        struct buf *why)
+{
+    struct kconfig before[] = {kbroker_config_stored(h->meta, SLICE_LIT(KBROKER_CONFIG_OF_ALL)),
+                               kbroker_config_stored(h->meta, slice_str(h->meta->config.own_path))};
+    struct kconfig after[] = {before[0], before[1]};
+    after[!slice_eq_str(path, KBROKER_CONFIG_OF_ALL)] = result;
+    return kconfig_check_size(result, why) &&
+           kstored_check_rules(h->meta->config.file, before, after, why);
+}
+
+static void send_broker_changes(struct kpending *op, struct kpending_item *i,
+                                struct kconfig dropped, const struct kconfig_change *changes,
+                                int32_t n)
+{
+    int32_t all_n = 0;
+    struct kentity_change *all =
+        arena_alloc(op->mem, (size_t)(dropped.own_n + n + 1) * sizeof(*all));
+    for (int32_t k = 0; k < n; k++) {
+        all[all_n++] = (struct kentity_change){changes[k].key, changes[k].value};
+    }
+    for (int32_t k = 0; k < dropped.own_n; k++) {
+        if (!kconfig_is_changed(changes, n, dropped.own[k].key)) {
+            all[all_n++] = (struct kentity_change){dropped.own[k].key, SLICE_NULL};
+        }
+    }
+    kpending_alter_entity(i, i->name, all, all_n);
+}
+
+static void change_broker(struct khandlers *h, struct kpending *op, struct kpending_item *i,
+                          const struct changes *c, bool validate_only)
+{
+    struct arena *mem = op->mem;
+    struct kconfig stored = kbroker_config_stored(h->meta, i->name), none = {0};
+    struct buf why = {0};
+    if (!check_keys(h, stored, c->v, c->n, mem, &why) ||
+        !check_whole(h, i->name, kconfig_after(c->keep ? stored : none, c->v, c->n, mem), &why)) {
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "%.*s", SLICE_ARG(buf_slice(&why)));
+    } else if (validate_only) {
+        i->done = true;
+    } else {
+        send_broker_changes(op, i, c->keep ? none : stored, c->v, c->n);
+    }
+    buf_fini(&why);
+}
+
+// ---- the requests
+
+static void change_resource(struct khandlers *h, struct kpending *op, struct kpending_item *i,
+                            const struct changes *c, bool validate_only)
 {
     if (i->is_duplicate) {
-        kpending_refuse(a, i, KERR_INVALID_REQUEST, "the request names it twice");
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "the request names it twice");
     } else if (c->n > KLIMIT_CHANGES) {
-        kpending_refuse(a, i, KERR_INVALID_REQUEST, "the request names more than %d keys",
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "the request names more than %d keys",
                         KLIMIT_CHANGES);
     } else if (names_twice(h, c)) {
-        kpending_refuse(a, i, KERR_INVALID_REQUEST, "the request names a key twice");
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "the request names a key twice");
     } else if (c->type == KCONFIG_OF_TOPIC) {
-        change_topic(h, a, i, c, only_check);
+        change_topic(h, op, i, c, validate_only);
     } else if (c->type != KCONFIG_OF_BROKER) {
-        kpending_refuse(a, i, KERR_INVALID_REQUEST, "only topics and brokers can be configured");
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "only topics and brokers can be configured");
     } else if (!i->name.p) {
-        kpending_refuse(a, i, KERR_INVALID_REQUEST, "this is another broker");
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "this is another broker");
     } else {
-        kbroker_config_alter(h, a, i, c->v, c->n, c->keep, only_check);
+        change_broker(h, op, i, c, validate_only);
     }
 }
 
-static void change_all(struct khandlers *h, struct kpending *a, const struct changes *all,
-                       bool only_check)
+// The responses of the two requests have the same fields, so one struct serves both.
+#define SAME_SIZE(s) (sizeof(struct s) == sizeof(struct incremental_##s))
+_Static_assert(SAME_SIZE(alter_configs_response) && SAME_SIZE(alter_configs_response_result),
+               "the responses differ");
+
+static void finish(struct kpending *op)
 {
-    for (int32_t i = 0; i < a->items_n; i++) {
-        a->items[i].name = all[i].type == KCONFIG_OF_BROKER
-                               ? kbroker_config_path(h->meta, all[i].name)
-                               : all[i].name;
+    const struct changes *all = op->context;
+    struct alter_configs_response to = {0};
+    KLIST_MAKE(op->owner, to.responses, alter_configs_response_result, op->items_n);
+    for (int32_t i = 0; i < op->items_n; i++) {
+        to.responses[i] = (struct alter_configs_response_result){
+            op->items[i].error, op->items[i].text, all[i].type, all[i].name};
     }
-    kpending_find_duplicates(a);
-    for (int32_t i = 0; i < a->items_n; i++) {
-        change(h, a, &a->items[i], &all[i], only_check);
-    }
-    kpending_serve(a, TIMEOUT_MS);
+    krequest_respond(op->owner, &to);
 }
 
-// ---- AlterConfigs
-
-static void finish_alter(struct kpending *a)
+static void serve(struct khandlers *h, struct krequest *r, struct changes *all, int32_t n,
+                  bool validate_only)
 {
-    struct krequest *r = a->owner;
-    const struct alter_configs_request *q = r->msg;
-    struct alter_configs_response *to = krequest_make(r, &kmsg_alter_configs_response, 1);
-    to->responses_n = a->items_n;
-    to->responses = krequest_make(r, &kmsg_alter_configs_response_result, a->items_n);
-    for (int32_t i = 0; i < a->items_n; i++) {
-        to->responses[i].error_code = a->items[i].error;
-        to->responses[i].error_message = a->items[i].text;
-        to->responses[i].resource_type = q->resources[i].resource_type;
-        to->responses[i].resource_name = q->resources[i].resource_name;
+    struct kpending *op = kpending_of(r, n, finish);
+    op->context = all;
+    for (int32_t i = 0; i < op->items_n; i++) {
+        op->items[i].name = all[i].type == KCONFIG_OF_BROKER
+                                ? kbroker_config_path(h->meta, all[i].name)
+                                : all[i].name;
     }
-    krequest_respond(r, to);
+    kpending_find_duplicates(op);
+    for (int32_t i = 0; i < op->items_n; i++) {
+        change_resource(h, op, &op->items[i], &all[i], validate_only);
+    }
+    kpending_serve(op, KPENDING_TIMEOUT_MS);
 }
 
 void kserve_alter_configs(struct khandlers *h, struct krequest *r)
 {
     const struct alter_configs_request *q = r->msg;
-    struct kpending *a = kpending_of(r, q->resources_n, finish_alter);
     struct changes *all = arena_alloc(&r->mem, (size_t)(q->resources_n + 1) * sizeof(*all));
     for (int32_t i = 0; i < q->resources_n; i++) {
         const struct alter_configs_request_resource *from = &q->resources[i];
@@ -189,32 +267,12 @@ void kserve_alter_configs(struct khandlers *h, struct krequest *r)
         all[i] = (struct changes){from->resource_name, from->resource_type, v, from->configs_n,
                                   .keep = false};
     }
-    change_all(h, a, all, q->validate_only);
-}
-
-// ---- IncrementalAlterConfigs
-
-static void finish_incremental(struct kpending *a)
-{
-    struct krequest *r = a->owner;
-    const struct incremental_alter_configs_request *q = r->msg;
-    struct incremental_alter_configs_response *to =
-        krequest_make(r, &kmsg_incremental_alter_configs_response, 1);
-    to->responses_n = a->items_n;
-    to->responses = krequest_make(r, &kmsg_incremental_alter_configs_response_result, a->items_n);
-    for (int32_t i = 0; i < a->items_n; i++) {
-        to->responses[i].error_code = a->items[i].error;
-        to->responses[i].error_message = a->items[i].text;
-        to->responses[i].resource_type = q->resources[i].resource_type;
-        to->responses[i].resource_name = q->resources[i].resource_name;
-    }
-    krequest_respond(r, to);
+    serve(h, r, all, q->resources_n, q->validate_only);
 }
 
 void kserve_incremental_alter_configs(struct khandlers *h, struct krequest *r)
 {
     const struct incremental_alter_configs_request *q = r->msg;
-    struct kpending *a = kpending_of(r, q->resources_n, finish_incremental);
     struct changes *all = arena_alloc(&r->mem, (size_t)(q->resources_n + 1) * sizeof(*all));
     for (int32_t i = 0; i < q->resources_n; i++) {
         const struct incremental_alter_configs_request_resource *from = &q->resources[i];
@@ -226,5 +284,5 @@ void kserve_incremental_alter_configs(struct khandlers *h, struct krequest *r)
         all[i] = (struct changes){from->resource_name, from->resource_type, v, from->configs_n,
                                   .keep = true};
     }
-    change_all(h, a, all, q->validate_only);
+    serve(h, r, all, q->resources_n, q->validate_only);
 }

@@ -3,7 +3,7 @@
 // ApiVersions: the first request of almost every client.
 #include "broker/api/handlers.h"
 
-// Kafka asks for letters, digits, '-' and '.', with a letter or digit at both ends.
+// Kafka requires letters, digits, '-' and '.', with a letter or digit at both ends.
 static bool is_name(struct slice s)
 {
     for (size_t i = 0; i < s.n; i++) {
@@ -19,23 +19,23 @@ static bool is_name(struct slice s)
 void kserve_api_versions(struct khandlers *h, struct krequest *r)
 {
     (void)h;
-    struct api_versions_response *a = krequest_make(r, &kmsg_api_versions_response, 1);
+    struct api_versions_response *out = krequest_make(r, &kmsg_api_versions_response, 1);
     const struct api_versions_request *q = r->msg;
     if (q && r->head.version >= 3 &&
         (!is_name(q->client_software_name) || !is_name(q->client_software_version))) {
-        a->error_code = KERR_INVALID_REQUEST;
-        krequest_respond(r, a);
+        out->error_code = KERR_INVALID_REQUEST;
+        krequest_respond(r, out);
         return;
     }
-    a->api_keys = krequest_make(r, &kmsg_api_versions_response_api_key, (int32_t)kroutes_n);
+    out->api_keys = krequest_make(r, &kmsg_api_versions_response_api_key, (int32_t)kroutes_n);
     for (size_t i = 0; i < kroutes_n; i++) {
         const struct kroute *route = &kroutes[i];
-        // Who asked in a version that we do not have is told which ones we have, and nothing else.
+        // A request in an unknown version gets only the versions of ApiVersions itself.
         if (!r->too_new || route->key == KAPI_api_versions) {
-            a->api_keys[a->api_keys_n++] = (struct api_versions_response_api_key){
+            out->api_keys[out->api_keys_n++] = (struct api_versions_response_api_key){
                 .api_key = route->key, .min_version = route->first, .max_version = route->last};
         }
     }
-    a->error_code = r->too_new ? KERR_UNSUPPORTED_VERSION : KERR_NONE;
-    krequest_respond(r, a);
+    out->error_code = r->too_new ? KERR_UNSUPPORTED_VERSION : KERR_NONE;
+    krequest_respond(r, out);
 }

@@ -1,20 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// DescribeClientQuotas and AlterClientQuotas. Quotas are kept in the cluster; throttle.c enforces
-// them.
-#include "broker/admin/pending.h"
-#include "broker/api/handlers.h"
-#include "broker/metadata/metadata.h"
+// DescribeClientQuotas and AlterClientQuotas. Quotas are stored in the cluster, and net/quota.c
+// enforces them.
 #include <stdio.h>
 #include <stdlib.h>
 
-// For whom a quota is: a user, a client, a user's client, or an address.
+#include "broker/api/handlers.h"
+
+// The entity of a quota is a user, a client, a user's client, or an address.
 enum kind { USER, CLIENT, ADDRESS, KINDS };
 static const char *const kind_names[KINDS] = {"user", "client-id", "ip"};
 
-struct who {
+struct entity {
     bool has[KINDS];
-    struct slice name[KINDS]; // null: those without a quota of their own
+    struct slice name[KINDS]; // null: the default entity
 };
 
 static int kind_of(struct slice type)
@@ -41,13 +40,13 @@ static const struct {
 };
 enum { QUOTAS = sizeof(quotas) / sizeof(*quotas) };
 
-// A value as text that gives the same number again.
-static struct slice text_of(double v, enum value_type type, struct arena *a)
+// Formats a value so that parsing the text gives the same number.
+static struct slice text_of(double v, enum value_type type, struct arena *mem)
 {
     char text[40];
     if (type == WHOLE) {
         snprintf(text, sizeof(text), "%lld", (long long)v);
-        return arena_copy(a, slice_str(text));
+        return arena_copy(mem, slice_str(text));
     }
     for (int digits = 15; digits <= 17; digits++) {
         snprintf(text, sizeof(text), "%.*g", digits, v);
@@ -55,22 +54,19 @@ static struct slice text_of(double v, enum value_type type, struct arena *a)
             break;
         }
     }
-    return arena_copy(a, slice_str(text));
+    return arena_copy(mem, slice_str(text));
 }
 
 // ---- paths
 
-static struct slice path_of(const struct who *w, struct arena *a)
+static struct slice path_of(const struct entity *w, struct arena *mem)
 {
-    const char *text =
-        w->has[ADDRESS] ? arena_fmt(a, "ips/%.*s", SLICE_ARG(kentity_encode(w->name[ADDRESS], a)))
-        : !w->has[USER]
-            ? arena_fmt(a, "clients/%.*s", SLICE_ARG(kentity_encode(w->name[CLIENT], a)))
-        : !w->has[CLIENT]
-            ? arena_fmt(a, "users/%.*s", SLICE_ARG(kentity_encode(w->name[USER], a)))
-            : arena_fmt(a, "users/%.*s/clients/%.*s", SLICE_ARG(kentity_encode(w->name[USER], a)),
-                        SLICE_ARG(kentity_encode(w->name[CLIENT], a)));
-    return slice_str(text);
+    if (w->has[ADDRESS]) {
+        return slice_str(
+            arena_fmt(mem, "ips/%.*s", SLICE_ARG(kentity_encode(w->name[ADDRESS], mem))));
+    }
+    return kentity_path(w->has[USER] ? &w->name[USER] : NULL,
+                        w->has[CLIENT] ? &w->name[CLIENT] : NULL, mem);
 }
 
 static struct slice next_part(struct slice *path)
@@ -82,10 +78,10 @@ static struct slice next_part(struct slice *path)
     return part;
 }
 
-// False: it is for something else than quotas.
-static bool read_path(struct slice path, struct arena *a, struct who *w)
+// Returns false for the path of an entity that has no quotas, such as a broker.
+static bool read_path(struct slice path, struct arena *mem, struct entity *w)
 {
-    *w = (struct who){0};
+    *w = (struct entity){0};
     while (path.n) {
         struct slice type = next_part(&path);
         int k = slice_eq_str(type, "users")     ? USER
@@ -96,7 +92,7 @@ static bool read_path(struct slice path, struct arena *a, struct who *w)
             return false;
         }
         w->has[k] = true;
-        w->name[k] = kentity_decode(next_part(&path), a);
+        w->name[k] = kentity_decode(next_part(&path), mem);
     }
     return true;
 }
@@ -106,8 +102,7 @@ static bool read_path(struct slice path, struct arena *a, struct who *w)
 enum { MATCH_EXACT, MATCH_DEFAULT, MATCH_ANY };
 
 struct filter {
-    bool has[KINDS];
-    const struct describe_client_quotas_request_component *by[KINDS];
+    const struct describe_client_quotas_request_component *by[KINDS]; // NULL: no condition
 };
 
 static int16_t read_filter(const struct describe_client_quotas_request *q, struct filter *f,
@@ -121,25 +116,24 @@ static int16_t read_filter(const struct describe_client_quotas_request *q, struc
             *why = "quotas are for a user, a client-id or an ip";
             return c->entity_type.n ? KERR_UNSUPPORTED_VERSION : KERR_INVALID_REQUEST;
         }
-        if (f->has[k] || c->match_type < MATCH_EXACT || c->match_type > MATCH_ANY ||
+        if (f->by[k] || c->match_type < MATCH_EXACT || c->match_type > MATCH_ANY ||
             (c->match_type == MATCH_EXACT && !c->match.p)) {
             *why = "a component is there twice, or does not say what it matches";
             return KERR_INVALID_REQUEST;
         }
-        f->has[k] = true;
         f->by[k] = c;
     }
-    if (f->has[ADDRESS] && (f->has[USER] || f->has[CLIENT])) {
+    if (f->by[ADDRESS] && (f->by[USER] || f->by[CLIENT])) {
         *why = "an ip has no quotas together with a user or a client-id";
         return KERR_INVALID_REQUEST;
     }
     return KERR_NONE;
 }
 
-static bool matches(const struct filter *f, const struct who *w, bool strict)
+static bool matches(const struct filter *f, const struct entity *w, bool strict)
 {
     for (int k = 0; k < KINDS; k++) {
-        if (!f->has[k]) {
+        if (!f->by[k]) {
             if (strict && w->has[k]) {
                 return false;
             }
@@ -155,9 +149,10 @@ static bool matches(const struct filter *f, const struct who *w, bool strict)
 }
 
 // False: the entity has no quota.
-static bool put_entry(struct krequest *r, const struct kentity *e, const struct who *w,
+static bool put_entry(struct krequest *r, const struct kentity *e, const struct entity *w,
                       struct describe_client_quotas_response_entry *to)
 {
+    to->entity_n = to->values_n = 0;
     to->entity = krequest_make(r, &kmsg_describe_client_quotas_response_entry_entity, KINDS);
     to->values = krequest_make(r, &kmsg_describe_client_quotas_response_entry_value, QUOTAS);
     for (int k = 0; k < KINDS; k++) {
@@ -180,30 +175,25 @@ static bool put_entry(struct krequest *r, const struct kentity *e, const struct 
 void kserve_describe_client_quotas(struct khandlers *h, struct krequest *r)
 {
     const struct describe_client_quotas_request *q = r->msg;
-    struct describe_client_quotas_response *a =
+    struct describe_client_quotas_response *out =
         krequest_make(r, &kmsg_describe_client_quotas_response, 1);
     struct filter f;
     const char *why;
-    a->error_code = read_filter(q, &f, &why);
-    if (a->error_code) {
-        a->error_message = slice_str(why);
-        krequest_respond(r, a);
+    out->error_code = read_filter(q, &f, &why);
+    if (out->error_code) {
+        out->error_message = slice_str(why);
+        krequest_respond(r, out);
         return;
     }
-    a->entries = krequest_make(r, &kmsg_describe_client_quotas_response_entry,
-                               (int32_t)h->meta->entities.table.n);
+    out->entries = krequest_make(r, &kmsg_describe_client_quotas_response_entry,
+                                 (int32_t)h->meta->entities.table.n);
     for (const struct kentity **e = kentities_sorted(&h->meta->entities, &r->mem); *e; e++) {
-        struct who w;
+        struct entity w;
         if (read_path((*e)->image->name, &r->mem, &w) && matches(&f, &w, q->strict)) {
-            struct describe_client_quotas_response_entry *to = &a->entries[a->entries_n];
-            if (put_entry(r, *e, &w, to)) {
-                a->entries_n++;
-            } else {
-                kmsg_init(&kmsg_describe_client_quotas_response_entry, to);
-            }
+            out->entries_n += put_entry(r, *e, &w, &out->entries[out->entries_n]);
         }
     }
-    krequest_respond(r, a);
+    krequest_respond(r, out);
 }
 
 // ---- AlterClientQuotas
@@ -221,9 +211,9 @@ static bool is_address(struct slice s)
     return marks > 1;
 }
 
-static const char *read_entity(const struct alter_client_quotas_request_entry *q, struct who *w)
+static const char *read_entity(const struct alter_client_quotas_request_entry *q, struct entity *w)
 {
-    *w = (struct who){0};
+    *w = (struct entity){0};
     for (int32_t i = 0; i < q->entity_n; i++) {
         int k = kind_of(q->entity[i].entity_type);
         if (k == KINDS || (q->entity[i].entity_name.p && !q->entity[i].entity_name.n)) {
@@ -246,7 +236,7 @@ static const char *read_entity(const struct alter_client_quotas_request_entry *q
 }
 
 static const char *read_op(const struct alter_client_quotas_request_entry_op *op, bool of_address,
-                           struct arena *a, struct kentity_change *to)
+                           struct arena *mem, struct kentity_change *to)
 {
     int i = 0;
     while (i < QUOTAS &&
@@ -268,29 +258,29 @@ static const char *read_op(const struct alter_client_quotas_request_entry_op *op
         return quotas[i].type == WHOLE ? "the value must be a whole number, not below 0"
                                        : "the value must not be below 0";
     }
-    to->value = text_of(op->value, quotas[i].type, a);
+    to->value = text_of(op->value, quotas[i].type, mem);
     return NULL;
 }
 
-// The path of the entity becomes the item's name.
-static void find(struct kpending *a, struct kpending_item *i,
+// Checks an item's entity, and makes its path the name of the item.
+static void find(struct kpending *op, struct kpending_item *i,
                  const struct alter_client_quotas_request_entry *q)
 {
-    struct who w;
-    const char *why = a->items_n > KLIMIT_CHANGES ? "too many entities (" KLIMIT_NAME(CHANGES) ")"
-                                                  : read_entity(q, &w);
+    struct entity w;
+    const char *why = op->items_n > KLIMIT_CHANGES ? "too many entities (" KLIMIT_NAME(CHANGES) ")"
+                                                   : read_entity(q, &w);
     if (why) {
-        kpending_refuse(a, i, KERR_INVALID_REQUEST, "%s", why);
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "%s", why);
     } else {
-        i->name = path_of(&w, a->mem);
+        i->name = path_of(&w, op->mem);
     }
 }
 
-static void alter(struct kpending *a, struct kpending_item *i,
-                  const struct alter_client_quotas_request_entry *q, bool only_check)
+static void alter(struct kpending *op, struct kpending_item *i,
+                  const struct alter_client_quotas_request_entry *q, bool validate_only)
 {
-    enum { OPS_MAX = 100 }; // there are some five keys
-    struct arena *mem = a->mem;
+    enum { OPS_MAX = 100 }; // far more than there are keys
+    struct arena *mem = op->mem;
     bool of_address = memcmp(i->name.p, "ips/", strlen("ips/")) == 0;
     const char *why = i->is_duplicate      ? "the request names this entity twice"
                       : q->ops_n > OPS_MAX ? "too many values"
@@ -300,30 +290,27 @@ static void alter(struct kpending *a, struct kpending_item *i,
         why = read_op(&q->ops[k], of_address, mem, &changes[k]);
     }
     if (why) {
-        kpending_refuse(a, i, KERR_INVALID_REQUEST, "%s", why);
-    } else if (only_check) {
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "%s", why);
+    } else if (validate_only) {
         i->done = true;
     } else {
         kpending_alter_entity(i, i->name, changes, q->ops_n);
     }
 }
 
-static void finish_alter(struct kpending *a)
+static void finish_alter(struct kpending *op)
 {
-    struct krequest *r = a->owner;
+    struct krequest *r = op->owner;
     const struct alter_client_quotas_request *q = r->msg;
     struct alter_client_quotas_response *to =
         krequest_make(r, &kmsg_alter_client_quotas_response, 1);
-    to->entries_n = a->items_n;
-    to->entries = krequest_make(r, &kmsg_alter_client_quotas_response_entry, a->items_n);
-    for (int32_t i = 0; i < a->items_n; i++) {
+    KLIST_MAKE(r, to->entries, alter_client_quotas_response_entry, op->items_n);
+    for (int32_t i = 0; i < op->items_n; i++) {
         const struct alter_client_quotas_request_entry *from = &q->entries[i];
         struct alter_client_quotas_response_entry *entry = &to->entries[i];
-        entry->error_code = a->items[i].error;
-        entry->error_message = a->items[i].text;
-        entry->entity_n = from->entity_n;
-        entry->entity =
-            krequest_make(r, &kmsg_alter_client_quotas_response_entry_entity, from->entity_n);
+        entry->error_code = op->items[i].error;
+        entry->error_message = op->items[i].text;
+        KLIST_MAKE(r, entry->entity, alter_client_quotas_response_entry_entity, from->entity_n);
         for (int32_t k = 0; k < from->entity_n; k++) {
             entry->entity[k].entity_type = from->entity[k].entity_type;
             entry->entity[k].entity_name = from->entity[k].entity_name;
@@ -335,17 +322,16 @@ static void finish_alter(struct kpending *a)
 void kserve_alter_client_quotas(struct khandlers *h, struct krequest *r)
 {
     (void)h;
-    enum { TIMEOUT_MS = 30000 }; // the request has none of its own
     const struct alter_client_quotas_request *q = r->msg;
-    struct kpending *a = kpending_of(r, q->entries_n, finish_alter);
+    struct kpending *op = kpending_of(r, q->entries_n, finish_alter);
     for (int32_t i = 0; i < q->entries_n; i++) {
-        find(a, &a->items[i], &q->entries[i]);
+        find(op, &op->items[i], &q->entries[i]);
     }
-    kpending_find_duplicates(a);
+    kpending_find_duplicates(op);
     for (int32_t i = 0; i < q->entries_n; i++) {
-        if (!a->items[i].done) {
-            alter(a, &a->items[i], &q->entries[i], q->validate_only);
+        if (!op->items[i].done) {
+            alter(op, &op->items[i], &q->entries[i], q->validate_only);
         }
     }
-    kpending_serve(a, TIMEOUT_MS);
+    kpending_serve(op, KPENDING_TIMEOUT_MS);
 }

@@ -2,7 +2,6 @@
 //
 // DescribeConfigs: the settings of topics, of this broker, and those stored for all brokers.
 #include "broker/api/handlers.h"
-#include "broker/metadata/metadata.h"
 
 static int8_t wire_type(const struct ksetting *k)
 {
@@ -77,15 +76,15 @@ static void describe_topic(const struct khandlers *h, struct krequest *r,
         return;
     }
     must(ktopic_settings_n <= 64);
-    uint64_t asked = q->configuration_keys_n > 0 ? 0 : UINT64_MAX;
+    uint64_t wanted = q->configuration_keys_n > 0 ? 0 : UINT64_MAX;
     for (int32_t i = 0; i < q->configuration_keys_n; i++) {
         const struct ksetting *k = ktopic_setting_find(q->configuration_keys[i]);
-        asked |= k ? UINT64_C(1) << (k - ktopic_settings) : 0;
+        wanted |= k ? UINT64_C(1) << (k - ktopic_settings) : 0;
     }
-    int32_t n = asked == UINT64_MAX ? (int32_t)ktopic_settings_n : __builtin_popcountll(asked);
+    int32_t n = wanted == UINT64_MAX ? (int32_t)ktopic_settings_n : __builtin_popcountll(wanted);
     to->configs = krequest_make(r, &kmsg_describe_configs_response_config, n);
     for (size_t i = 0; i < ktopic_settings_n; i++) {
-        if (asked >> i & 1) {
+        if (wanted >> i & 1) {
             put_of_topic(h, r, t, i, to);
         }
     }
@@ -94,23 +93,23 @@ static void describe_topic(const struct khandlers *h, struct krequest *r,
 // ---- brokers
 
 // The entries that the request names, each once, sorted by key.
-static struct kname **find_asked(const struct kconfig_list *l,
-                                 const struct describe_configs_request_resource *q,
-                                 struct arena *mem, size_t *n)
+static struct kname **find_wanted(const struct kconfig_list *l,
+                                  const struct describe_configs_request_resource *q,
+                                  struct arena *mem, size_t *n)
 {
-    struct knames asked;
-    knames_init(&asked, l->by_key.seed);
+    struct knames wanted;
+    knames_init(&wanted, l->by_key.seed);
     for (int32_t i = 0; i < q->configuration_keys_n; i++) {
         const struct kname *x = knames_get(&l->by_key, q->configuration_keys[i]);
-        if (x && !knames_get(&asked, x->name)) {
+        if (x && !knames_get(&wanted, x->name)) {
             struct kconfig_entry *copy = arena_alloc(mem, sizeof(*copy));
             *copy = *(const struct kconfig_entry *)x;
-            knames_put(&asked, &copy->name);
+            knames_put(&wanted, &copy->name);
         }
     }
-    struct kname **sorted = knames_sorted(&asked, mem);
-    *n = asked.n;
-    knames_fini(&asked);
+    struct kname **sorted = knames_sorted(&wanted, mem);
+    *n = wanted.n;
+    knames_fini(&wanted);
     return sorted;
 }
 
@@ -126,22 +125,22 @@ static void describe_broker(const struct khandlers *h, struct krequest *r,
     const struct kconfig_entries *all = kbroker_config_entries(h->meta);
     const struct kconfig_list *l = q->resource_name.n ? &all->of_broker : &all->of_cluster;
     size_t n = l->by_key.n;
-    struct kname **asked = q->configuration_keys_n > 0 ? find_asked(l, q, &r->mem, &n) : l->sorted;
+    struct kname **wanted =
+        q->configuration_keys_n > 0 ? find_wanted(l, q, &r->mem, &n) : l->sorted;
     to->configs = krequest_make(r, &kmsg_describe_configs_response_config, (int32_t)n);
     for (size_t i = 0; i < n; i++) {
-        put_entry(r, (const struct kconfig_entry *)asked[i], to);
+        put_entry(r, (const struct kconfig_entry *)wanted[i], to);
     }
 }
 
 void kserve_describe_configs(struct khandlers *h, struct krequest *r)
 {
     const struct describe_configs_request *q = r->msg;
-    struct describe_configs_response *a = krequest_make(r, &kmsg_describe_configs_response, 1);
-    a->results_n = q->resources_n;
-    a->results = krequest_make(r, &kmsg_describe_configs_response_result, q->resources_n);
+    struct describe_configs_response *out = krequest_make(r, &kmsg_describe_configs_response, 1);
+    KLIST_MAKE(r, out->results, describe_configs_response_result, q->resources_n);
     for (int32_t i = 0; i < q->resources_n; i++) {
         const struct describe_configs_request_resource *from = &q->resources[i];
-        struct describe_configs_response_result *to = &a->results[i];
+        struct describe_configs_response_result *to = &out->results[i];
         to->resource_type = from->resource_type;
         to->resource_name = from->resource_name;
         if (from->resource_type == KCONFIG_OF_TOPIC) {
@@ -153,5 +152,5 @@ void kserve_describe_configs(struct khandlers *h, struct krequest *r)
             to->error_message = slice_str("only topics and brokers can be described");
         }
     }
-    krequest_respond(r, a);
+    krequest_respond(r, out);
 }

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Fetch: gives the request to a fetch operation (replica/fetch.h), and sends what that has read.
+// Fetch: begins a fetch operation (replica/fetch.h), and sends the records that it has found.
 #include "broker/replica/fetch.h"
 #include "broker/api/handlers.h"
 #include "broker/net/conn.h"
 
 static bool may_read(void *owner, struct slice topic)
 {
-    struct krequest *r = owner;
-    return krequest_may(r, KACL_TOPIC, topic, KACL_READ);
+    return krequest_may(owner, KACL_TOPIC, topic, KACL_READ);
 }
 
 static void respond(struct kfetch *f, const struct fetch_response *response)

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // FindCoordinator: the coordinator of a group or transactional id is the leader of its partition of
-// an internal topic, which is made by the first question.
+// an internal topic, which the first such request creates.
 #include "broker/api/handlers.h"
-#include "broker/base/text.h"
 #include "broker/coord_runtime/coordinators.h"
 
 enum { KEY_GROUP, KEY_TRANSACTION }; // key_type
@@ -31,9 +30,9 @@ static void find(struct khandlers *h, struct krequest *r, struct slice key,
     int32_t partition;
     const struct kcluster_broker *leader = kcoordinator_find(
         of_group ? &h->coordinators->groups : &h->coordinators->txns, key, &partition);
-    const struct kcluster_endpoint *e = leader ? kbroker_endpoint(h, r, leader) : NULL;
+    const struct kcluster_endpoint *e = leader ? krequest_endpoint(r, leader) : NULL;
     if (!e) {
-        to->error_code = KERR_COORDINATOR_NOT_AVAILABLE; // the client asks again
+        to->error_code = KERR_COORDINATOR_NOT_AVAILABLE; // the client retries
     } else {
         to->node_id = leader->id;
         to->host = e->host;
@@ -44,21 +43,20 @@ static void find(struct khandlers *h, struct krequest *r, struct slice key,
 void kserve_find_coordinator(struct khandlers *h, struct krequest *r)
 {
     const struct find_coordinator_request *q = r->msg;
-    struct find_coordinator_response *a = krequest_make(r, &kmsg_find_coordinator_response, 1);
+    struct find_coordinator_response *out = krequest_make(r, &kmsg_find_coordinator_response, 1);
     int32_t n = r->head.version < VERSION_MANY_KEYS ? 1 : q->coordinator_keys_n;
-    a->coordinators = krequest_make(r, &kmsg_find_coordinator_response_coordinator, n);
-    a->coordinators_n = n;
+    KLIST_MAKE(r, out->coordinators, find_coordinator_response_coordinator, n);
     for (int32_t i = 0; i < n; i++) {
         find(h, r, r->head.version < VERSION_MANY_KEYS ? q->key : q->coordinator_keys[i],
-             &a->coordinators[i]);
+             &out->coordinators[i]);
     }
     if (r->head.version < VERSION_MANY_KEYS) {
-        const struct find_coordinator_response_coordinator *one = a->coordinators;
-        a->error_code = one->error_code;
-        a->error_message = one->error_message;
-        a->node_id = one->node_id;
-        a->host = one->host;
-        a->port = one->port;
+        const struct find_coordinator_response_coordinator *one = out->coordinators;
+        out->error_code = one->error_code;
+        out->error_message = one->error_message;
+        out->node_id = one->node_id;
+        out->host = one->host;
+        out->port = one->port;
     }
-    krequest_respond(r, a);
+    krequest_respond(r, out);
 }

@@ -1,38 +1,51 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/api/handlers.h"
-#include "broker/admin/pending.h"
 #include "broker/coord_runtime/runtime.h"
 #include "broker/metadata/brokers.h"
 #include "broker/net/conn.h"
 
-struct kpending *kpending_of(struct krequest *r, int32_t items_n,
-                             void (*finish)(struct kpending *a))
+const struct ktopic *ktopic_with_partition(const struct khandlers *h, struct slice name,
+                                           int32_t partition)
 {
-    struct khandlers *h = r->handlers;
-    struct kpending *a = kpending_new(h->admin, &r->mem, items_n);
-    a->finish = finish;
-    a->owner = r;
-    return a;
+    const struct ktopic *t = ktopics_get(&h->meta->topics, name);
+    return t && partition >= 0 && partition < t->image->partitions_n ? t : NULL;
 }
 
-void kpending_serve(struct kpending *a, int32_t timeout_ms)
+const struct kcluster_endpoint *krequest_endpoint(const struct krequest *r,
+                                                  const struct kcluster_broker *of)
 {
-    if (!kpending_begin(a, timeout_ms)) {
-        a->finish(a);
+    return kbrokers_endpoint(r->handlers->meta, of, r->conn ? r->conn->listener : 0);
+}
+
+struct kpending *kpending_of(struct krequest *r, int32_t items_n,
+                             void (*finish)(struct kpending *op))
+{
+    struct kpending *op = kpending_new(r->handlers->admin, &r->mem, items_n);
+    op->finish = finish;
+    op->owner = r;
+    return op;
+}
+
+void kpending_serve(struct kpending *op, int32_t timeout_ms)
+{
+    if (!kpending_begin(op, timeout_ms)) {
+        op->finish(op);
     }
 }
 
-const struct kcluster_endpoint *kbroker_endpoint(const struct khandlers *h,
-                                                 const struct krequest *r,
-                                                 const struct kcluster_broker *of)
+void kpending_forward(struct krequest *r, struct kcluster_change *change,
+                      void (*finish)(struct kpending *op))
 {
-    return kbrokers_endpoint(h->meta, of, r->conn ? r->conn->listener : 0);
+    enum { TIMEOUT_MS = 20000 }; // less than Kafka's request.timeout.ms
+    struct kpending *op = kpending_of(r, 1, finish);
+    op->needs_only_result = true;
+    kpending_send(&op->items[0], change);
+    kpending_serve(op, TIMEOUT_MS);
 }
 
 static void respond(struct kcoordinator_call *call, const void *response)
 {
-    struct krequest *r = call->owner;
-    krequest_respond(r, response);
+    krequest_respond(call->owner, response);
 }
 
 struct kcoordinator_call *kcoordinator_call_of(struct krequest *r)

@@ -1,16 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct khandlers: the parts that the handlers of requests work with. A handler translates between
-// a request and operations of these parts. It never waits: it responds when an operation is done.
+// struct khandlers: the parts that handlers work with, and the code that handlers share.
+// A handler translates between a request and operations of these parts. It never waits: it responds
+// when an operation is done.
 #pragma once
+#include "broker/admin/pending.h"
 #include "broker/api/produce_refusals.h"
+#include "broker/metadata/metadata.h"
 #include "broker/net/authorize.h"
 #include "broker/net/request.h"
 
-struct kpending;
-struct kpending_item;
-struct kcluster_broker;
-struct kconfig_change;
 struct kcoordinator;
 struct kcoordinator_call;
 
@@ -26,7 +25,7 @@ struct khandlers {
     struct kreplicas *replicas;
     struct kcoordinators *coordinators;
     struct krefusals refusals;
-    uint64_t metadata_answers; // so far
+    uint64_t metadata_responses; // a count, which numbers the responses
 };
 
 extern const struct kroute kroutes[];
@@ -40,23 +39,48 @@ extern const size_t kroutes_n;
 #include "broker/api/routes.def"
 #undef ROUTE
 
-// The request that owns an operation.
+// Gives a list of a message n elements of a type of kmsg.h, with each field at its default.
+#define KLIST_MAKE(r, list, type, n) \
+    (list##_n = (n), (list) = krequest_make(r, &kmsg_##type, list##_n))
+// The total length of the lists `inner` in a list, such as the partitions of all topics.
+#define KLIST_TOTAL(list, inner) \
+    klist_total(list, list##_n, sizeof(*(list)), offsetof(__typeof__(*(list)), inner##_n))
+
+static inline int32_t klist_total(const void *list, int32_t n, size_t size, size_t length_at)
+{
+    int32_t total = 0;
+    for (int32_t i = 0; i < n; i++) {
+        total += *(const int32_t *)((const uint8_t *)list + (size_t)i * size + length_at);
+    }
+    return total;
+}
+
 static inline struct krequest *krequest_of(void *owner)
 {
     return owner;
 }
 
-// The address of a broker under the listener that the client came in on. NULL: it has none.
-const struct kcluster_endpoint *kbroker_endpoint(const struct khandlers *h,
-                                                 const struct krequest *r,
-                                                 const struct kcluster_broker *of);
-// A request that changes the cluster (admin/pending.h). `finish` responds, perhaps at once.
+// NULL: the topic or this partition of it does not exist.
+const struct ktopic *ktopic_with_partition(const struct khandlers *h, struct slice name,
+                                           int32_t partition);
+// The address of a broker for the listener that received the request. NULL: it has none.
+const struct kcluster_endpoint *krequest_endpoint(const struct krequest *r,
+                                                  const struct kcluster_broker *of);
+
+// ---- requests that change the cluster (admin/pending.h)
+
+enum { KPENDING_TIMEOUT_MS = 30000 }; // for requests without a timeout of their own
+
+// `finish` sends the response. kpending_serve() calls it at once if no item has to wait.
 struct kpending *kpending_of(struct krequest *r, int32_t items_n,
-                             void (*finish)(struct kpending *a));
-void kpending_serve(struct kpending *a, int32_t timeout_ms);
-// keep: the settings that are not named stay.
-void kbroker_config_alter(struct khandlers *h, struct kpending *a, struct kpending_item *i,
-                          struct kconfig_change *changes, int32_t n, bool keep, bool only_check);
-// A request for a coordinator, whose response becomes the client's.
+                             void (*finish)(struct kpending *op));
+void kpending_serve(struct kpending *op, int32_t timeout_ms);
+// Passes the request of a Kafka broker to the controller. `finish` finds its result in op->result.
+void kpending_forward(struct krequest *r, struct kcluster_change *change,
+                      void (*finish)(struct kpending *op));
+
+// ---- requests for a coordinator
+
+// The coordinator's response is sent to the client, unless the caller replaces `done`.
 struct kcoordinator_call *kcoordinator_call_of(struct krequest *r);
 void kcoordinator_serve(struct kcoordinator *c, struct kcoordinator_call *call);

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// DescribeLogDirs: how much of which partition is in which folder of log.dirs. AlterReplicaLogDirs:
-// a partition stays in its folder, so a request for another one is refused.
+// DescribeLogDirs reports the size of each partition in each directory of log.dirs.
+// AlterReplicaLogDirs refuses to move a partition to another directory.
 #include "broker/api/handlers.h"
-#include "broker/metadata/metadata.h"
 #include "broker/replica/replica.h"
 
 enum { VERSION_SPACE = 4 }; // DescribeLogDirs has the total and usable bytes
 
-// Of a topic, what the folder has of all partitions, or of those that `wanted` names.
+// Lists a topic's partitions in one directory: all, or those of `wanted`. False: there are none.
 static bool put_topic(struct krequest *r, size_t dir, const struct ktopic *t,
                       const struct describe_log_dirs_request_topic *wanted,
                       struct describe_log_dirs_response_topic *to)
@@ -28,17 +27,16 @@ static bool put_topic(struct krequest *r, size_t dir, const struct ktopic *t,
     return to->partitions_n > 0;
 }
 
-// space: of each folder; NULL: the response has no place for it.
+// `space` has an element for each directory. It is NULL for versions without those fields.
 static void describe(struct khandlers *h, struct krequest *r, const struct plog_space *space)
 {
     const struct describe_log_dirs_request *q = r->msg;
     struct ktopic **all = q->topics ? NULL : ktopics_sorted(&h->meta->topics, &r->mem);
     size_t n = q->topics ? (size_t)q->topics_n : h->meta->topics.table.n;
-    struct describe_log_dirs_response *a = krequest_make(r, &kmsg_describe_log_dirs_response, 1);
-    a->results_n = (int32_t)h->set->dirs_n;
-    a->results = krequest_make(r, &kmsg_describe_log_dirs_response_result, a->results_n);
+    struct describe_log_dirs_response *out = krequest_make(r, &kmsg_describe_log_dirs_response, 1);
+    KLIST_MAKE(r, out->results, describe_log_dirs_response_result, (int32_t)h->set->dirs_n);
     for (size_t dir = 0; dir < h->set->dirs_n; dir++) {
-        struct describe_log_dirs_response_result *to = &a->results[dir];
+        struct describe_log_dirs_response_result *to = &out->results[dir];
         to->log_dir = slice_str(h->set->dirs[dir]);
         if (h->store->dirs_failed[dir]) {
             to->error_code = KERR_KAFKA_STORAGE_ERROR;
@@ -55,7 +53,7 @@ static void describe(struct khandlers *h, struct krequest *r, const struct plog_
             to->topics_n += t && put_topic(r, dir, t, wanted, &to->topics[to->topics_n]);
         }
     }
-    krequest_respond(r, a);
+    krequest_respond(r, out);
 }
 
 struct measurement {
@@ -112,22 +110,18 @@ static int16_t check_move(const struct khandlers *h, struct slice dir, struct sl
 void kserve_alter_replica_log_dirs(struct khandlers *h, struct krequest *r)
 {
     const struct alter_replica_log_dirs_request *q = r->msg;
-    struct alter_replica_log_dirs_response *a =
+    struct alter_replica_log_dirs_response *out =
         krequest_make(r, &kmsg_alter_replica_log_dirs_response, 1);
     bool may = krequest_may_cluster(r, KACL_ALTER);
-    int32_t n = 0;
-    for (int32_t i = 0; i < q->dirs_n; i++) {
-        n += q->dirs[i].topics_n;
-    }
-    a->results = krequest_make(r, &kmsg_alter_replica_log_dirs_response_result, n);
+    int32_t n = KLIST_TOTAL(q->dirs, topics);
+    out->results = krequest_make(r, &kmsg_alter_replica_log_dirs_response_result, n);
     for (int32_t i = 0; i < q->dirs_n; i++) {
         for (int32_t k = 0; k < q->dirs[i].topics_n; k++) {
             const struct alter_replica_log_dirs_request_dir_topic *from = &q->dirs[i].topics[k];
-            struct alter_replica_log_dirs_response_result *to = &a->results[a->results_n++];
+            struct alter_replica_log_dirs_response_result *to = &out->results[out->results_n++];
             to->topic_name = from->name;
-            to->partitions_n = from->partitions_n;
-            to->partitions = krequest_make(
-                r, &kmsg_alter_replica_log_dirs_response_result_partition, from->partitions_n);
+            KLIST_MAKE(r, to->partitions, alter_replica_log_dirs_response_result_partition,
+                       from->partitions_n);
             for (int32_t p = 0; p < from->partitions_n; p++) {
                 to->partitions[p].partition_index = from->partitions[p];
                 to->partitions[p].error_code =
@@ -136,5 +130,5 @@ void kserve_alter_replica_log_dirs(struct khandlers *h, struct krequest *r)
             }
         }
     }
-    krequest_respond(r, a);
+    krequest_respond(r, out);
 }

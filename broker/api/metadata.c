@@ -1,30 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Metadata and DescribeCluster: who the brokers are, and who leads which partition.
-#include "broker/metadata/metadata.h"
+// Metadata: the brokers, and the leader and replicas of each partition. It may auto-create topics.
 #include "broker/admin/auto_create.h"
 #include "broker/api/handlers.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
 
 enum { VERSION_BY_ID = 12 };
-enum { ENDPOINTS_BROKERS = 1, ENDPOINTS_CONTROLLERS = 2 }; // endpoint_type of DescribeCluster
 
-static void put_brokers(struct khandlers *h, struct krequest *r, struct metadata_response *a)
+static void put_brokers(struct khandlers *h, struct krequest *r, struct metadata_response *out)
 {
     int32_t n = h->meta->brokers->brokers_n;
-    a->brokers = krequest_make(r, &kmsg_metadata_response_broker, n);
+    out->brokers = krequest_make(r, &kmsg_metadata_response_broker, n);
     for (int32_t i = 0; i < n; i++) {
         const struct kcluster_broker *of = &h->meta->brokers->brokers[i];
-        const struct kcluster_endpoint *e = kbroker_endpoint(h, r, of);
+        const struct kcluster_endpoint *e = krequest_endpoint(r, of);
         if (e) {
-            a->brokers[a->brokers_n++] = (struct metadata_response_broker){
+            out->brokers[out->brokers_n++] = (struct metadata_response_broker){
                 .node_id = of->id, .host = e->host, .port = e->port, .rack = of->rack};
         }
     }
 }
 
-// Replicas whose brokers do not run, and the own one if its disk has failed.
+// A replica is offline if its broker is down, or if it is this broker's and its disk has failed.
 static void put_offline(const struct khandlers *h, struct krequest *r,
                         const struct ktopic_partition *of, struct metadata_response_partition *p)
 {
@@ -40,14 +38,14 @@ static void put_offline(const struct khandlers *h, struct krequest *r,
     }
 }
 
-// In version 0 a list names only brokers that the answer describes. Kafka's clients up to 0.9
-// cannot read the answer otherwise.
+// In version 0, a list names only brokers that the response describes. Kafka's clients up to 0.9
+// cannot read the response otherwise.
 static void keep_reachable(const struct khandlers *h, struct krequest *r, int32_t **ids, int32_t *n)
 {
     int32_t *kept = kcluster_ids_copy(&r->mem, *ids, *n), kept_n = 0;
     for (int32_t i = 0; i < *n; i++) {
         const struct kcluster_broker *of = kbrokers_find(h->meta, kept[i]);
-        if (of && kbroker_endpoint(h, r, of)) {
+        if (of && krequest_endpoint(r, of)) {
             kept[kept_n++] = of->id;
         }
     }
@@ -58,27 +56,26 @@ static void keep_reachable(const struct khandlers *h, struct krequest *r, int32_
 static void put_partitions(const struct khandlers *h, struct krequest *r, const struct ktopic *t,
                            struct metadata_response_topic *to)
 {
-    to->partitions = krequest_make(r, &kmsg_metadata_response_partition, t->image->partitions_n);
-    to->partitions_n = t->image->partitions_n;
+    KLIST_MAKE(r, to->partitions, metadata_response_partition, t->image->partitions_n);
     for (int32_t i = 0; i < to->partitions_n; i++) {
-        const struct kcluster_partition *is = kleaders_latest(t, i);
+        const struct kcluster_partition *state = kleaders_latest(t, i);
         struct metadata_response_partition *p = &to->partitions[i];
-        // A log that is still being opened is a leader that is not there yet.
-        bool there = is->leader >= 0 &&
-                     (is->leader != h->meta->self.id || t->partitions[i].state == KREPLICA_OPEN);
-        p->error_code = there ? KERR_NONE : KERR_LEADER_NOT_AVAILABLE;
+        // This broker is not available as leader until it has opened the log.
+        bool has_leader = state->leader >= 0 && (state->leader != h->meta->self.id ||
+                                                 t->partitions[i].state == KREPLICA_OPEN);
+        p->error_code = has_leader ? KERR_NONE : KERR_LEADER_NOT_AVAILABLE;
         p->partition_index = i;
-        p->leader_id = there ? is->leader : -1;
-        p->leader_epoch = is->leader_epoch;
-        p->replica_nodes = (int32_t *)(uintptr_t)is->replicas;
-        p->replica_nodes_n = is->replicas_n;
-        p->isr_nodes = (int32_t *)(uintptr_t)is->isr;
-        p->isr_nodes_n = is->isr_n;
+        p->leader_id = has_leader ? state->leader : -1;
+        p->leader_epoch = state->leader_epoch;
+        p->replica_nodes = (int32_t *)(uintptr_t)state->replicas;
+        p->replica_nodes_n = state->replicas_n;
+        p->isr_nodes = (int32_t *)(uintptr_t)state->isr;
+        p->isr_nodes_n = state->isr_n;
         put_offline(h, r, &t->partitions[i], p);
         if (r->head.version == 0) {
             keep_reachable(h, r, &p->replica_nodes, &p->replica_nodes_n);
             keep_reachable(h, r, &p->isr_nodes, &p->isr_nodes_n);
-            if (there && p->replica_nodes_n < is->replicas_n) {
+            if (has_leader && p->replica_nodes_n < state->replicas_n) {
                 p->error_code = KERR_REPLICA_NOT_AVAILABLE;
             }
         }
@@ -86,21 +83,21 @@ static void put_partitions(const struct khandlers *h, struct krequest *r, const 
 }
 
 static void put_topic(struct khandlers *h, struct krequest *r, struct ktopic *t,
-                      struct metadata_response *a)
+                      struct metadata_response *out)
 {
     const struct metadata_request *q = r->msg;
-    if (t->listed_in == h->metadata_answers) {
+    if (t->listed_in == h->metadata_responses) {
         return; // the request names it twice
     }
-    t->listed_in = h->metadata_answers;
-    struct metadata_response_topic *to = &a->topics[a->topics_n++];
+    t->listed_in = h->metadata_responses;
+    struct metadata_response_topic *to = &out->topics[out->topics_n++];
     to->name = t->image->name;
     memcpy(to->topic_id.bytes, t->image->id, sizeof(t->image->id));
     to->is_internal = ktopic_name_is_internal(to->name);
-    to->topic_authorized_operations =
-        q->include_topic_authorized_operations
-            ? krequest_operations(r, KACL_TOPIC, to->name, KOPERATIONS_OF_TOPIC)
-            : to->topic_authorized_operations;
+    if (q->include_topic_authorized_operations) {
+        to->topic_authorized_operations =
+            krequest_operations(r, KACL_TOPIC, to->name, KOPERATIONS_OF_TOPIC);
+    }
     put_partitions(h, r, t, to);
 }
 
@@ -121,25 +118,25 @@ static bool may_create(struct khandlers *h, const struct krequest *r, bool all, 
 }
 
 // The client may not even know whether the topic exists.
-static void put_hidden(const struct metadata_request_topic *asked, struct metadata_response *a)
+static void put_hidden(const struct metadata_request_topic *wanted, struct metadata_response *out)
 {
-    struct metadata_response_topic *to = &a->topics[a->topics_n++];
-    to->name = asked->name;
-    to->topic_id = asked->topic_id;
+    struct metadata_response_topic *to = &out->topics[out->topics_n++];
+    to->name = wanted->name;
+    to->topic_id = wanted->topic_id;
     to->error_code = KERR_TOPIC_AUTHORIZATION_FAILED;
 }
 
 static void put_missing(struct khandlers *h, struct krequest *r, bool creates_all,
-                        const struct metadata_request_topic *asked, struct metadata_response *a)
+                        const struct metadata_request_topic *wanted, struct metadata_response *out)
 {
     const struct metadata_request *q = r->msg;
-    struct metadata_response_topic *to = &a->topics[a->topics_n++];
-    if (!ktopic_id_is_null(&asked->topic_id)) {
-        to->topic_id = asked->topic_id;
+    struct metadata_response_topic *to = &out->topics[out->topics_n++];
+    if (!ktopic_id_is_null(&wanted->topic_id)) {
+        to->topic_id = wanted->topic_id;
         to->error_code = KERR_UNKNOWN_TOPIC_ID;
         return;
     }
-    to->name = asked->name;
+    to->name = wanted->name;
     to->is_internal = ktopic_name_is_internal(to->name);
     to->error_code = !ktopic_name_is_valid(to->name) ? KERR_INVALID_TOPIC
                      : may_create(h, r, creates_all, to->name)
@@ -152,7 +149,7 @@ static void put_missing(struct khandlers *h, struct krequest *r, bool creates_al
     }
 }
 
-// Versions 10 and 11 have ids, but no broker lets clients ask by them.
+// Versions 10 and 11 have a field for topic ids, but Kafka does not accept ids in it.
 static bool has_bad_topic(const struct krequest *r)
 {
     const struct metadata_request *q = r->msg;
@@ -169,18 +166,17 @@ static bool has_bad_topic(const struct krequest *r)
 static void refuse(struct krequest *r)
 {
     const struct metadata_request *q = r->msg;
-    struct metadata_response *a = krequest_make(r, &kmsg_metadata_response, 1);
-    a->topics_n = q->topics_n;
-    a->topics = krequest_make(r, &kmsg_metadata_response_topic, q->topics_n);
+    struct metadata_response *out = krequest_make(r, &kmsg_metadata_response, 1);
+    KLIST_MAKE(r, out->topics, metadata_response_topic, q->topics_n);
     for (int32_t i = 0; i < q->topics_n; i++) {
-        a->topics[i].error_code = KERR_INVALID_REQUEST;
-        a->topics[i].name = q->topics[i].name.p ? q->topics[i].name : SLICE_LIT("");
-        a->topics[i].topic_id = q->topics[i].topic_id;
+        out->topics[i].error_code = KERR_INVALID_REQUEST;
+        out->topics[i].name = q->topics[i].name.p ? q->topics[i].name : SLICE_LIT("");
+        out->topics[i].topic_id = q->topics[i].topic_id;
     }
-    krequest_respond(r, a);
+    krequest_respond(r, out);
 }
 
-// A request that has ids asks by ids alone.
+// If a request has any topic id, its topics without an id are ignored.
 static bool has_ids(const struct metadata_request *q)
 {
     for (int32_t i = 0; i < q->topics_n; i++) {
@@ -191,36 +187,36 @@ static bool has_ids(const struct metadata_request *q)
     return false;
 }
 
-static void put_asked(struct khandlers *h, struct krequest *r, struct metadata_response *a)
+static void put_named_topics(struct khandlers *h, struct krequest *r, struct metadata_response *out)
 {
     const struct metadata_request *q = r->msg;
     bool ids = has_ids(q), creates_all = may_create_all(h, r);
-    a->topics = krequest_make(r, &kmsg_metadata_response_topic, q->topics_n);
+    out->topics = krequest_make(r, &kmsg_metadata_response_topic, q->topics_n);
     for (int32_t i = 0; i < q->topics_n; i++) {
-        const struct metadata_request_topic *asked = &q->topics[i];
-        if (ids && ktopic_id_is_null(&asked->topic_id)) {
+        const struct metadata_request_topic *wanted = &q->topics[i];
+        if (ids && ktopic_id_is_null(&wanted->topic_id)) {
             continue;
         }
-        struct ktopic *t = ids ? ktopics_get_id(&h->meta->topics, &asked->topic_id)
-                               : ktopics_get(&h->meta->topics, asked->name);
-        if (!krequest_may(r, KACL_TOPIC, t ? t->image->name : asked->name, KACL_DESCRIBE) &&
+        struct ktopic *t = ids ? ktopics_get_id(&h->meta->topics, &wanted->topic_id)
+                               : ktopics_get(&h->meta->topics, wanted->name);
+        if (!krequest_may(r, KACL_TOPIC, t ? t->image->name : wanted->name, KACL_DESCRIBE) &&
             (t || !ids)) {
-            put_hidden(asked, a);
+            put_hidden(wanted, out);
         } else if (t) {
-            put_topic(h, r, t, a);
+            put_topic(h, r, t, out);
         } else {
-            put_missing(h, r, creates_all, asked, a);
+            put_missing(h, r, creates_all, wanted, out);
         }
     }
 }
 
-static void put_all_topics(struct khandlers *h, struct krequest *r, struct metadata_response *a)
+static void put_all_topics(struct khandlers *h, struct krequest *r, struct metadata_response *out)
 {
     struct ktopic **all = ktopics_sorted(&h->meta->topics, &r->mem);
-    a->topics = krequest_make(r, &kmsg_metadata_response_topic, (int32_t)h->meta->topics.table.n);
+    out->topics = krequest_make(r, &kmsg_metadata_response_topic, (int32_t)h->meta->topics.table.n);
     for (size_t i = 0; i < h->meta->topics.table.n; i++) {
         if (krequest_may(r, KACL_TOPIC, all[i]->image->name, KACL_DESCRIBE)) {
-            put_topic(h, r, all[i], a);
+            put_topic(h, r, all[i], out);
         }
     }
 }
@@ -230,21 +226,21 @@ static void respond(void *owner)
     struct krequest *r = owner;
     struct khandlers *h = r->handlers;
     const struct metadata_request *q = r->msg;
-    struct metadata_response *a = krequest_make(r, &kmsg_metadata_response, 1);
-    put_brokers(h, r, a);
-    a->cluster_id = slice_str(h->meta->self.cluster_id);
-    a->controller_id = h->meta->controller;
-    a->cluster_authorized_operations =
+    struct metadata_response *out = krequest_make(r, &kmsg_metadata_response, 1);
+    put_brokers(h, r, out);
+    out->cluster_id = slice_str(h->meta->self.cluster_id);
+    out->controller_id = h->meta->controller;
+    out->cluster_authorized_operations =
         q->include_cluster_authorized_operations
             ? krequest_operations(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KOPERATIONS_OF_CLUSTER)
-            : a->cluster_authorized_operations;
-    h->metadata_answers++;
+            : out->cluster_authorized_operations;
+    h->metadata_responses++;
     if (!q->topics || (r->head.version == 0 && q->topics_n == 0)) {
-        put_all_topics(h, r, a);
+        put_all_topics(h, r, out);
     } else {
-        put_asked(h, r, a);
+        put_named_topics(h, r, out);
     }
-    krequest_respond(r, a);
+    krequest_respond(r, out);
 }
 
 void kserve_metadata(struct khandlers *h, struct krequest *r)
@@ -254,45 +250,15 @@ void kserve_metadata(struct khandlers *h, struct krequest *r)
         refuse(r);
         return;
     }
-    bool made = false, may = creates(h, q) && !has_ids(q), all = may_create_all(h, r);
+    bool creating = false, may = creates(h, q) && !has_ids(q), all = may_create_all(h, r);
     for (int32_t i = 0; may && i < q->topics_n; i++) {
         struct slice name = q->topics[i].name;
         if (!ktopics_get(&h->meta->topics, name) && ktopic_name_is_valid(name) &&
             may_create(h, r, all, name) && krequest_may(r, KACL_TOPIC, name, KACL_DESCRIBE)) {
-            made = kauto_create_topic(h->admin, name) || made;
+            creating = kauto_create_topic(h->admin, name) || creating;
         }
     }
-    if (!kauto_create_wait(h->admin, q, made, &r->mem, respond, r)) {
+    if (!kauto_create_wait(h->admin, q, creating, &r->mem, respond, r)) {
         respond(r);
     }
-}
-
-void kserve_describe_cluster(struct khandlers *h, struct krequest *r)
-{
-    const struct describe_cluster_request *q = r->msg;
-    struct describe_cluster_response *a = krequest_make(r, &kmsg_describe_cluster_response, 1);
-    if (q->endpoint_type != ENDPOINTS_BROKERS) {
-        a->error_code = q->endpoint_type == ENDPOINTS_CONTROLLERS ? KERR_MISMATCHED_ENDPOINT_TYPE
-                                                                  : KERR_UNSUPPORTED_ENDPOINT_TYPE;
-        a->error_message = SLICE_LIT("only the endpoints of brokers can be asked for here");
-        krequest_respond(r, a);
-        return;
-    }
-    int32_t n = h->meta->brokers->brokers_n;
-    a->cluster_authorized_operations =
-        q->include_cluster_authorized_operations
-            ? krequest_operations(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KOPERATIONS_OF_CLUSTER)
-            : a->cluster_authorized_operations;
-    a->cluster_id = slice_str(h->meta->self.cluster_id);
-    a->controller_id = h->meta->controller;
-    a->brokers = krequest_make(r, &kmsg_describe_cluster_response_broker, n);
-    for (int32_t i = 0; i < n; i++) {
-        const struct kcluster_broker *of = &h->meta->brokers->brokers[i];
-        const struct kcluster_endpoint *e = kbroker_endpoint(h, r, of);
-        if (e) {
-            a->brokers[a->brokers_n++] = (struct describe_cluster_response_broker){
-                .broker_id = of->id, .host = e->host, .port = e->port, .rack = of->rack};
-        }
-    }
-    krequest_respond(r, a);
 }

@@ -31,27 +31,27 @@ void kserve_offset_fetch(struct khandlers *h, struct krequest *r)
 
 // A topic that the client may not describe gets an error if the request names it, and is left out
 // otherwise. Before version 2, the partitions also carry the error of the group.
-static void filter_offsets(struct krequest *r, struct offset_fetch_response *a)
+static void filter_offsets(struct krequest *r, struct offset_fetch_response *out)
 {
     const struct offset_fetch_request *q = r->msg;
     bool may = krequest_may(r, KACL_GROUP, q->group_id, KACL_DESCRIBE);
     int16_t error = may ? KERR_TOPIC_AUTHORIZATION_FAILED : KERR_GROUP_AUTHORIZATION_FAILED;
     int32_t kept = 0;
     if (!may && r->head.version >= VERSION_GROUP_ERROR) {
-        *a = (struct offset_fetch_response){.error_code = error};
+        *out = (struct offset_fetch_response){.error_code = error};
     }
-    for (int32_t i = 0; i < a->topics_n; i++) {
-        struct offset_fetch_response_topic t = a->topics[i];
+    for (int32_t i = 0; i < out->topics_n; i++) {
+        struct offset_fetch_response_topic t = out->topics[i];
         bool sees = may && krequest_may(r, KACL_TOPIC, t.name, KACL_DESCRIBE);
         for (int32_t k = 0; !sees && k < t.partitions_n; k++) {
             t.partitions[k] = (struct offset_fetch_response_partition){
                 t.partitions[k].partition_index, -1, -1, SLICE_LIT(""), error};
         }
         if (sees || q->topics) {
-            a->topics[kept++] = t;
+            out->topics[kept++] = t;
         }
     }
-    a->topics_n = kept;
+    out->topics_n = kept;
 }
 
 // Does for one group what filter_offsets() does for the response of an older version.
@@ -81,13 +81,13 @@ static void filter_group(struct krequest *r, bool names_topics,
 void kfilter_offset_fetch(struct krequest *r, void *response)
 {
     const struct offset_fetch_request *q = r->msg;
-    struct offset_fetch_response *a = response;
+    struct offset_fetch_response *out = response;
     if (r->head.version < VERSION_MANY_GROUPS) {
-        filter_offsets(r, a);
+        filter_offsets(r, out);
         return;
     }
-    for (int32_t i = 0; i < a->groups_n; i++) {
-        bool is_same = i < q->groups_n && slice_eq(q->groups[i].group_id, a->groups[i].group_id);
-        filter_group(r, is_same && q->groups[i].topics, &a->groups[i]);
+    for (int32_t i = 0; i < out->groups_n; i++) {
+        bool is_same = i < q->groups_n && slice_eq(q->groups[i].group_id, out->groups[i].group_id);
+        filter_group(r, is_same && q->groups[i].topics, &out->groups[i]);
     }
 }

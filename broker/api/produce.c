@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Produce: checks the batches and gives them to an append operation (replica/append.h), which waits
-// for the ISR if the producer has asked for acks=all.
+// for the ISR if acks=all. finish() sends the response.
 //
 // The batches of a connection reach the log in their order. A request whose transaction must be
-// verified holds back the next one until that is done. refusals.h deals with the batches behind a
-// refused one.
-
+// verified holds back the next request until then. produce_refusals.h deals with the batches behind
+// a refused batch.
 #include "broker/api/handlers.h"
 #include "broker/api/produce_redirect.h"
 #include "broker/coord_runtime/verify.h"
@@ -16,10 +15,10 @@
 #include "broker/wire/batch.h"
 
 enum {
-    VERSION_FORMAT_2 = 3, // before it clients send older formats
+    VERSION_FORMAT_2 = 3, // older versions may have older record formats
     VERSION_ZSTD = 7,
     VERSION_ABORTABLE = 11, // clients know TRANSACTION_ABORTABLE
-    LENGTH_AT = 8,          // of what follows it in a batch
+    LENGTH_AT = 8,          // the position of a batch's length field
     MAGIC_AT = 16,
     ATTRIBUTES_AT = 22 // the low byte of a batch's attributes
 };
@@ -32,19 +31,18 @@ struct part {
 
 struct produce {
     struct kappend append; // first
-    struct produce_response *answer;
+    struct produce_response *response;
     struct part *parts; // one for each part of `append`
     bool failed;
-    bool has_first; // a batch begins a producer's sequence
-    int16_t error;  // that all parts get; 0: none
-    // What the coordinator of the transaction was asked. NULL: nothing.
-    const struct kverification *question;
+    bool has_first;                           // a batch begins a producer's sequence
+    int16_t error;                            // for all parts; 0: none
+    const struct kverification *verification; // of the transaction; NULL: none was needed
 };
 
-// What can be said without the log. The batch itself is checked by plog_append().
-static int16_t check(const struct krequest *r, const struct produce_request *q,
-                     struct slice records)
+// The checks that do not need the log. plog_append() validates the batch itself.
+static int16_t check(const struct krequest *r, struct slice records)
 {
+    const struct produce_request *q = r->msg;
     if (q->acks < -1 || q->acks > 1) {
         return KERR_INVALID_REQUIRED_ACKS;
     }
@@ -73,21 +71,20 @@ static bool lacks_replicas(const struct produce_request *q, const struct kreplic
 
 // ---- transactions
 
-// Whether it is a batch of a transaction, of whose producer the coordinator has to be asked.
-static bool is_unknown(const struct kreplica *p, struct slice records, struct kbatch *batch)
+// Whether the batch belongs to a transaction that is not verified for this replica.
+static bool is_unverified(const struct kreplica *p, struct slice records, struct kbatch *batch)
 {
     return !kbatch_peek(records, batch) && batch->magic == KBATCH_MAGIC &&
            (batch->attributes & KBATCH_TRANSACTIONAL) && batch->producer_id >= 0 &&
            !ktxn_guards_allow(&p->txn_guards, batch->producer_id, batch->producer_epoch);
 }
 
-static void begin(struct khandlers *h, struct krequest *r, const struct kverification *question,
+static void begin(struct khandlers *h, struct krequest *r, const struct kverification *verification,
                   int16_t error);
 
-static void on_answer(struct kverification *q)
+static void on_verified(struct kverification *q)
 {
-    struct khandlers *h = krequest_of(q->owner)->handlers;
-    begin(h, q->owner, q, KERR_NONE);
+    begin(krequest_of(q->owner)->handlers, q->owner, q, KERR_NONE);
 }
 
 // A request belongs to one transaction.
@@ -107,8 +104,8 @@ static bool has_two_producers(const struct produce_request *q)
     return false;
 }
 
-// The parts that the coordinator has to be asked about. NULL: none.
-static struct kverification *question_of(struct khandlers *h, struct krequest *r, size_t parts)
+// Collects the partitions that the coordinator must verify. NULL: there are none.
+static struct kverification *verification_of(struct khandlers *h, struct krequest *r)
 {
     const struct produce_request *q = r->msg;
     struct kverification *x = NULL;
@@ -119,17 +116,17 @@ static struct kverification *question_of(struct khandlers *h, struct krequest *r
             struct kbatch batch;
             const struct kreplica *p =
                 kreplica_find(h->replicas, t->name, t->partition_data[k].index, -1, &error);
-            if (!p || p->listener || !is_unknown(p, t->partition_data[k].records, &batch)) {
+            if (!p || p->listener || !is_unverified(p, t->partition_data[k].records, &batch)) {
                 continue;
             }
             if (!x) {
+                size_t n = (size_t)KLIST_TOTAL(q->topic_data, partition_data);
                 x = arena_zalloc(&r->mem, sizeof(*x));
                 *x = (struct kverification){.transactional_id = q->transactional_id,
                                             .producer_id = batch.producer_id,
                                             .epoch = batch.producer_epoch,
-                                            .parts =
-                                                arena_zalloc(&r->mem, parts * sizeof(*x->parts)),
-                                            .done = on_answer,
+                                            .parts = arena_zalloc(&r->mem, n * sizeof(*x->parts)),
+                                            .done = on_verified,
                                             .owner = r};
             }
             x->parts[x->parts_n++] = (struct kverification_part){
@@ -139,21 +136,22 @@ static struct kverification *question_of(struct khandlers *h, struct krequest *r
     return x;
 }
 
-// Why a part may not be written; NONE: it may.
+// Returns the error of a batch whose producer may not write to the replica, or KERR_NONE.
 static int16_t check_writer(const struct krequest *r, struct produce *p, const struct kreplica *at,
                             struct slice records)
 {
     struct kbatch batch;
-    if (p->error || !is_unknown(at, records, &batch)) {
+    if (p->error || !is_unverified(at, records, &batch)) {
         return p->error;
     }
     const struct kverification_part *part =
-        p->question ? kverification_find(p->question, at->topic->image->name, at->index) : NULL;
+        p->verification ? kverification_find(p->verification, at->topic->image->name, at->index)
+                        : NULL;
     int16_t error = part ? part->error : KERR_NONE;
     return error == KERR_TRANSACTION_ABORTABLE && r->head.version < VERSION_ABORTABLE
                ? KERR_INVALID_TXN_STATE
            : error ? error
-                   : KERR_NOT_ENOUGH_REPLICAS; // a marker came meanwhile; the producer tries again
+                   : KERR_NOT_ENOUGH_REPLICAS; // a marker arrived meanwhile; the producer retries
 }
 
 static void add(struct khandlers *h, struct krequest *r, struct produce *p, struct slice topic,
@@ -168,7 +166,7 @@ static void add(struct khandlers *h, struct krequest *r, struct produce *p, stru
     }
     struct slice records = q->records;
     if (at && !to->error_code) {
-        to->error_code = check(r, r->msg, records);
+        to->error_code = check(r, records);
     }
     if (at && !to->error_code) {
         to->error_code = check_writer(r, p, at, records);
@@ -193,7 +191,7 @@ static void add(struct khandlers *h, struct krequest *r, struct produce *p, stru
     kappend_add_batch(&p->append, at, records, continues);
 }
 
-// The next request of the connection may begin.
+// Lets the next request of the connection begin.
 static void release_next(struct kappend *a)
 {
     struct krequest *r = a->owner;
@@ -214,17 +212,16 @@ static void finish(struct kappend *a)
         return;
     }
     if (p->failed) {
-        kredirect_producer(h, r, p->answer);
+        kredirect_producer(h, r, p->response);
     }
-    krequest_respond(r, p->answer);
+    krequest_respond(r, p->response);
 }
 
-// Tells which records of a batch were wrong, so that the producer can send the others again.
-static void blame_records(struct krequest *r, struct plog_appended *out,
-                          struct produce_response_partition *to)
+// Reports the invalid records of a batch, so that the producer can resend the others.
+static void put_record_errors(struct krequest *r, struct plog_appended *out,
+                              struct produce_response_partition *to)
 {
-    to->record_errors_n = out->blamed_n;
-    to->record_errors = krequest_make(r, &kmsg_produce_response_record_error, out->blamed_n);
+    KLIST_MAKE(r, to->record_errors, produce_response_record_error, out->blamed_n);
     for (int32_t i = 0; i < out->blamed_n; i++) {
         to->record_errors[i].batch_index = out->blamed[i].index;
         to->record_errors[i].batch_index_error_message = slice_str(out->blamed[i].why);
@@ -232,8 +229,8 @@ static void blame_records(struct krequest *r, struct plog_appended *out,
     mem_free(out->blamed);
 }
 
-// The other errors say nothing of the log.
-static bool tells_start(int16_t error)
+// Whether a result with this error code includes the log start offset.
+static bool has_log_start(int16_t error)
 {
     return error != KERR_CORRUPT_MESSAGE && error != KERR_MESSAGE_TOO_LARGE &&
            error != KERR_RECORD_LIST_TOO_LARGE && error != KERR_KAFKA_STORAGE_ERROR;
@@ -249,14 +246,14 @@ static void on_part(struct kappend *a, int32_t index)
     p->failed |= a->parts[index].error != KERR_NONE;
     to->error_code = krefusals_on_result(&h->refusals, &p->parts[index].sequence,
                                          a->parts[index].error, h->env->now);
-    to->log_start_offset = tells_start(w->error) ? w->state.start : -1;
+    to->log_start_offset = has_log_start(w->error) ? w->state.start : -1;
     if (w->append.out.why) {
         to->error_message = slice_str(w->append.out.why);
     } else if (w->error == KERR_CORRUPT_MESSAGE) {
         to->error_message = SLICE_LIT("the batch was damaged on its way");
     }
     if (w->append.out.blamed) {
-        blame_records(r, &w->append.out, to);
+        put_record_errors(r, &w->append.out, to);
     }
     if (!w->error) {
         to->base_offset = w->append.out.base_offset;
@@ -264,22 +261,13 @@ static void on_part(struct kappend *a, int32_t index)
     }
 }
 
-static size_t count_parts(const struct produce_request *q)
-{
-    size_t all = 0;
-    for (int32_t i = 0; i < q->topic_data_n; i++) {
-        all += (size_t)q->topic_data[i].partition_data_n;
-    }
-    return all;
-}
-
-static void begin(struct khandlers *h, struct krequest *r, const struct kverification *question,
+static void begin(struct khandlers *h, struct krequest *r, const struct kverification *verification,
                   int16_t error)
 {
     const struct produce_request *q = r->msg;
     struct produce *p = arena_zalloc(&r->mem, sizeof(*p));
-    size_t all = count_parts(q);
-    p->question = question;
+    size_t all = (size_t)KLIST_TOTAL(q->topic_data, partition_data);
+    p->verification = verification;
     p->error = error;
     kappend_init(h->replicas, &p->append, &r->mem, all);
     p->append.skips_isr = q->acks != -1;
@@ -289,16 +277,13 @@ static void begin(struct khandlers *h, struct krequest *r, const struct kverific
     p->append.done = finish;
     p->append.owner = r;
     p->parts = arena_alloc(&r->mem, (all + 1) * sizeof(*p->parts));
-    p->answer = krequest_make(r, &kmsg_produce_response, 1);
-    p->answer->responses_n = q->topic_data_n;
-    p->answer->responses = krequest_make(r, &kmsg_produce_response_topic, q->topic_data_n);
+    p->response = krequest_make(r, &kmsg_produce_response, 1);
+    KLIST_MAKE(r, p->response->responses, produce_response_topic, q->topic_data_n);
     for (int32_t i = 0; i < q->topic_data_n; i++) {
         const struct produce_request_topic *from = &q->topic_data[i];
-        struct produce_response_topic *to = &p->answer->responses[i];
+        struct produce_response_topic *to = &p->response->responses[i];
         to->name = from->name;
-        to->partition_responses_n = from->partition_data_n;
-        to->partition_responses =
-            krequest_make(r, &kmsg_produce_response_partition, from->partition_data_n);
+        KLIST_MAKE(r, to->partition_responses, produce_response_partition, from->partition_data_n);
         for (int32_t k = 0; k < from->partition_data_n; k++) {
             add(h, r, p, from->name, &from->partition_data[k], &to->partition_responses[k]);
         }
@@ -320,10 +305,10 @@ void kserve_produce(struct khandlers *h, struct krequest *r)
         begin(h, r, NULL, KERR_INVALID_PRODUCER_ID_MAPPING);
         return;
     }
-    struct kverification *question = question_of(h, r, count_parts(r->msg));
-    if (question && kverification_begin(h->coordinators, question)) {
+    struct kverification *verification = verification_of(h, r);
+    if (verification && kverification_begin(h->coordinators, verification)) {
         r->holds_next = true;
     } else {
-        begin(h, r, question, KERR_NONE);
+        begin(h, r, verification, KERR_NONE);
     }
 }

@@ -7,7 +7,7 @@
 
 enum {
     KEEP_MS = 300000,    // the default delivery timeout of librdkafka; Java's is shorter
-    REFUSALS_MAX = 65536 // the oldest one gives way
+    REFUSALS_MAX = 65536 // beyond it, the oldest refusal is dropped
 };
 
 struct key {
@@ -23,7 +23,7 @@ struct krefusal {
     struct mono since;
     int16_t epoch, error;
     int32_t sequence;
-    int32_t untold; // batches from this sequence on have not been refused because of it yet
+    int32_t unreported; // the first sequence that this refusal has not failed yet
 };
 
 struct ksequence ksequence_of(struct slice topic, int32_t partition, struct slice records)
@@ -42,7 +42,7 @@ struct ksequence ksequence_of(struct slice topic, int32_t partition, struct slic
                               .transactional = b.attributes & KBATCH_TRANSACTIONAL};
 }
 
-// After 2^31 - 1 comes 0.
+// Sequence numbers wrap from 2^31 - 1 to 0.
 static bool is_after(int32_t a, int32_t b)
 {
     int64_t distance = ((int64_t)a - b) & INT32_MAX;
@@ -64,7 +64,7 @@ static bool is_retriable(int16_t error)
     }
 }
 
-// Whether later batches must wait for one with this result.
+// Whether a batch with this result blocks the later batches of its producer.
 static bool holds_up(const struct ksequence *s, int16_t error)
 {
     if (s->transactional) {
@@ -130,7 +130,7 @@ static void add(struct krefusals *t, const struct ksequence *s, int16_t error, s
                            .epoch = s->epoch,
                            .error = error,
                            .sequence = s->first,
-                           .untold = s->next};
+                           .unreported = s->next};
     knames_put(&t->table, &x->name);
     TAILQ_INSERT_TAIL(&t->all, x, link);
 }
@@ -147,7 +147,7 @@ bool krefusals_on_batch(struct krefusals *t, const struct ksequence *s, struct m
         drop(t, x);
         return false;
     }
-    return s->transactional || !is_after(x->untold, s->first);
+    return s->transactional || !is_after(x->unreported, s->first);
 }
 
 // The result of a batch behind the refused one.
@@ -156,8 +156,8 @@ static int16_t take_later(struct krefusals *t, struct krefusal *x, const struct 
 {
     if (!error) {
         drop(t, x);
-    } else if (error == KERR_OUT_OF_ORDER_SEQUENCE_NUMBER && !is_after(x->untold, s->first)) {
-        x->untold = s->next;
+    } else if (error == KERR_OUT_OF_ORDER_SEQUENCE_NUMBER && !is_after(x->unreported, s->first)) {
+        x->unreported = s->next;
         return is_retriable(x->error) ? x->error : error;
     }
     return error;

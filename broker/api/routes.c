@@ -3,6 +3,7 @@
 // Turns the rows of routes.def into the table that broker/net uses.
 #include "broker/api/handlers.h"
 
+// Each rule ends with a comma, so that a row can list several of them in one argument.
 #define RULE(kind, resource, operation, q, a) {KRULE_##kind, resource, operation, #q, #a},
 #define OPEN                                  RULE(OPEN, 0, 0, , )
 #define CLUSTER(op, q, a)                     RULE(CLUSTER, KACL_CLUSTER, KACL_##op, q, a)
@@ -12,7 +13,8 @@
 #define ALL(on, op, q, a)                     RULE(ALL, KACL_##on, KACL_##op, q, a)
 #define CONFIGS(op, q, a)                     RULE(CONFIGS, 0, KACL_##op, q, a)
 #define SPLIT(q, a)                           .split_request_list = #q, .split_response_list = #a
-#define RULES(...)                            ((const struct kaccess_rule[]){__VA_ARGS__{KRULE_END, 0, 0, "", ""}})
+
+#define RULES(...) ((const struct kaccess_rule[]){__VA_ARGS__{KRULE_END, 0, 0, "", ""}})
 
 #define ROUTE(name, first, last, access, ...) \
     _Static_assert(sizeof(RULES(access)) > sizeof(struct kaccess_rule), #name " has no rule");

@@ -8,31 +8,31 @@
 void kserve_sasl_handshake(struct khandlers *h, struct krequest *r)
 {
     const struct sasl_handshake_request *q = r->msg;
-    struct sasl_handshake_response *a = krequest_make(r, &kmsg_sasl_handshake_response, 1);
+    struct sasl_handshake_response *out = krequest_make(r, &kmsg_sasl_handshake_response, 1);
     struct kconn *c = r->conn;
     const struct ksasl *sasl = &h->set->listeners[c->listener].sasl;
     if (!sasl->is_on || (c->login.state == KLOGIN_COMPLETE && !h->set->reauth_ms) ||
         c->login.state == KLOGIN_AUTHENTICATING || c->login.state == KLOGIN_FAILED) {
-        a->error_code = KERR_ILLEGAL_SASL_STATE;
-        krequest_respond(r, a);
+        out->error_code = KERR_ILLEGAL_SASL_STATE;
+        krequest_respond(r, out);
         return;
     }
-    a->mechanisms = arena_alloc(&r->mem, KSASL_MECHANISMS * sizeof(*a->mechanisms));
+    out->mechanisms = arena_alloc(&r->mem, KSASL_MECHANISMS * sizeof(*out->mechanisms));
     for (enum ksasl_mechanism m = 0; m < KSASL_MECHANISMS; m++) {
         if (sasl->mechanisms & 1U << m) {
-            a->mechanisms[a->mechanisms_n++] = slice_str(ksasl_name(m));
+            out->mechanisms[out->mechanisms_n++] = slice_str(ksasl_name(m));
         }
     }
     enum ksasl_mechanism m = ksasl_find(q->mechanism);
     if (m == KSASL_MECHANISMS || !(sasl->mechanisms & 1U << m)) {
-        a->error_code = KERR_UNSUPPORTED_SASL_MECHANISM;
+        out->error_code = KERR_UNSUPPORTED_SASL_MECHANISM;
         klogin_refuse(h->net, c, "it wants a mechanism that sasl.enabled.mechanisms does not have");
     } else {
         c->login.state = KLOGIN_AUTHENTICATING;
         c->login.mechanism = m;
         c->login.raw = r->head.version == 0;
     }
-    krequest_respond(r, a);
+    krequest_respond(r, out);
 }
 
 void kserve_sasl_authenticate(struct khandlers *h, struct krequest *r)
@@ -44,10 +44,10 @@ void kserve_sasl_authenticate(struct khandlers *h, struct krequest *r)
         klogin_step(h->net, c, q->auth_bytes);
         return;
     }
-    struct sasl_authenticate_response *a = krequest_make(r, &kmsg_sasl_authenticate_response, 1);
-    a->error_code = KERR_ILLEGAL_SASL_STATE;
-    a->error_message = h->set->listeners[c->listener].sasl.is_on
-                           ? SLICE_LIT("SaslHandshake has to come first")
-                           : SLICE_LIT("this listener asks nobody for a password");
-    krequest_respond(r, a);
+    struct sasl_authenticate_response *out = krequest_make(r, &kmsg_sasl_authenticate_response, 1);
+    out->error_code = KERR_ILLEGAL_SASL_STATE;
+    out->error_message = h->set->listeners[c->listener].sasl.is_on
+                             ? SLICE_LIT("SaslHandshake has to come first")
+                             : SLICE_LIT("this listener asks nobody for a password");
+    krequest_respond(r, out);
 }

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// DescribeUserScramCredentials and AlterUserScramCredentials: passwords of users for SASL/SCRAM, as
-// Kafka keeps them in the cluster. This broker's own listeners ask for none.
+// DescribeUserScramCredentials and AlterUserScramCredentials: the credentials for SASL/SCRAM, which
+// are stored in the cluster in Kafka's format.
 #include <openssl/evp.h>
 #include <stdlib.h>
 
 #include "base/base64.h"
-#include "broker/admin/pending.h"
 #include "broker/api/handlers.h"
-#include "broker/metadata/metadata.h"
 
 enum { ITERATIONS_MIN = 4096, ITERATIONS_MAX = 16384 };
 enum { MECHANISMS = 2 }; // their numbers on the wire begin at 1
@@ -20,17 +18,13 @@ static const char *key_of(int8_t mechanism) // NULL: there is no such mechanism
     return mechanism >= 1 && mechanism <= MECHANISMS ? keys[mechanism - 1] : NULL;
 }
 
-static struct slice path_of(struct slice user, struct arena *a)
-{
-    return slice_str(arena_fmt(a, "users/%.*s", SLICE_ARG(kentity_encode(user, a))));
-}
-
 static const struct kentity *find_user(const struct khandlers *h, struct slice user) // or NULL
 {
     struct arena mem = {0};
-    const struct kentity *e = user.n <= KLIMIT_STORED_NAME_BYTES
-                                  ? kentities_get(&h->meta->entities, path_of(user, &mem))
-                                  : NULL;
+    const struct kentity *e =
+        user.n <= KLIMIT_STORED_NAME_BYTES
+            ? kentities_get(&h->meta->entities, kentity_path(&user, NULL, &mem))
+            : NULL;
     arena_fini(&mem);
     return e;
 }
@@ -38,13 +32,14 @@ static const struct kentity *find_user(const struct khandlers *h, struct slice u
 // ---- DescribeUserScramCredentials
 
 // The number behind "iterations=" in a stored credential.
-static int32_t iterations_of(struct slice value, struct arena *a)
+static int32_t iterations_of(struct slice value, struct arena *mem)
 {
-    const char *text = arena_fmt(a, "%.*s", SLICE_ARG(value));
+    const char *text = arena_fmt(mem, "%.*s", SLICE_ARG(value));
     const char *at = strstr(text, "iterations=");
     return at ? (int32_t)strtol(at + strlen("iterations="), NULL, 10) : 0;
 }
 
+// Returns false if the user has no credential.
 static bool put_user(struct krequest *r, const struct kentity *e, struct slice user,
                      struct describe_user_scram_credentials_response_result *to)
 {
@@ -63,39 +58,31 @@ static bool put_user(struct krequest *r, const struct kentity *e, struct slice u
 }
 
 static void put_all(struct khandlers *h, struct krequest *r,
-                    struct describe_user_scram_credentials_response *a)
+                    struct describe_user_scram_credentials_response *out)
 {
-    a->results = krequest_make(r, &kmsg_describe_user_scram_credentials_response_result,
-                               (int32_t)h->meta->entities.table.n);
+    out->results = krequest_make(r, &kmsg_describe_user_scram_credentials_response_result,
+                                 (int32_t)h->meta->entities.table.n);
     for (const struct kentity **e = kentities_sorted(&h->meta->entities, &r->mem); *e; e++) {
         struct slice path = (*e)->image->name, name = slice_skip(path, strlen("users/"));
         bool is_user = path.n > strlen("users/") && memcmp(path.p, "users/", 6) == 0 &&
                        !memchr(name.p, '/', name.n);
         struct slice user = is_user ? kentity_decode(name, &r->mem) : SLICE_NULL;
-        if (user.p && put_user(r, *e, user, &a->results[a->results_n])) {
-            a->results_n++;
-        } else {
-            kmsg_init(&kmsg_describe_user_scram_credentials_response_result,
-                      &a->results[a->results_n]);
-        }
+        out->results_n += user.p && put_user(r, *e, user, &out->results[out->results_n]);
     }
 }
 
-static void put_asked(struct khandlers *h, struct krequest *r,
-                      struct describe_user_scram_credentials_response *a)
+static void put_named(struct khandlers *h, struct krequest *r,
+                      struct describe_user_scram_credentials_response *out)
 {
     const struct describe_user_scram_credentials_request *q = r->msg;
-    struct kpending *names =
-        kpending_of(r, q->users_n, NULL); // finds the users that are named twice
+    struct kpending *names = kpending_of(r, q->users_n, NULL); // only to find duplicates
     for (int32_t i = 0; i < q->users_n; i++) {
         names->items[i].name = q->users[i].name;
     }
     kpending_find_duplicates(names);
-    a->results_n = q->users_n;
-    a->results =
-        krequest_make(r, &kmsg_describe_user_scram_credentials_response_result, q->users_n);
+    KLIST_MAKE(r, out->results, describe_user_scram_credentials_response_result, q->users_n);
     for (int32_t i = 0; i < q->users_n; i++) {
-        struct describe_user_scram_credentials_response_result *to = &a->results[i];
+        struct describe_user_scram_credentials_response_result *to = &out->results[i];
         if (names->items[i].is_duplicate) {
             to->user = q->users[i].name;
             to->error_code = KERR_DUPLICATE_RESOURCE;
@@ -110,17 +97,17 @@ static void put_asked(struct khandlers *h, struct krequest *r,
 void kserve_describe_user_scram_credentials(struct khandlers *h, struct krequest *r)
 {
     const struct describe_user_scram_credentials_request *q = r->msg;
-    struct describe_user_scram_credentials_response *a =
+    struct describe_user_scram_credentials_response *out =
         krequest_make(r, &kmsg_describe_user_scram_credentials_response, 1);
     if (q->users_n > KLIMIT_DESCRIBED_USERS) {
-        a->error_code = KERR_INVALID_REQUEST;
-        a->error_message = SLICE_LIT("too many users (" KLIMIT_NAME(DESCRIBED_USERS) ")");
+        out->error_code = KERR_INVALID_REQUEST;
+        out->error_message = SLICE_LIT("too many users (" KLIMIT_NAME(DESCRIBED_USERS) ")");
     } else if (q->users_n) {
-        put_asked(h, r, a);
+        put_named(h, r, out);
     } else {
-        put_all(h, r, a);
+        put_all(h, r, out);
     }
-    krequest_respond(r, a);
+    krequest_respond(r, out);
 }
 
 // ---- AlterUserScramCredentials
@@ -142,9 +129,9 @@ static size_t sign(int8_t mechanism, struct slice key, const char *text, uint8_t
     return n;
 }
 
-// RFC 5802: what a server keeps. The password itself cannot be found from it.
+// The credential that a server stores (RFC 5802). It does not reveal the password.
 static struct slice make_credential(const struct alter_user_scram_credentials_request_upsertion *q,
-                                    struct arena *a)
+                                    struct arena *mem)
 {
     const EVP_MD *digest = q->mechanism == 1 ? EVP_sha256() : EVP_sha512();
     uint8_t client[EVP_MAX_MD_SIZE], stored[EVP_MAX_MD_SIZE], server[EVP_MAX_MD_SIZE];
@@ -156,19 +143,19 @@ static struct slice make_credential(const struct alter_user_scram_credentials_re
     put_base64(&text, "stored_key", stored, n);
     put_base64(&text, "server_key", server, n);
     buf_fmt(&text, "iterations=%d", q->iterations);
-    struct slice value = arena_copy(a, buf_slice(&text));
+    struct slice value = arena_copy(mem, buf_slice(&text));
     buf_fini(&text);
     return value;
 }
 
-// One change of a user's password. Those of one user are carried out together, or not at all.
-struct wish {
+// One change of a credential. The changes for one user are applied together, or not at all.
+struct change {
     struct slice user;
     int8_t mechanism;
     const struct alter_user_scram_credentials_request_upsertion *set; // NULL: delete
 };
 
-static int16_t check(const struct khandlers *h, const struct wish *w, const char **why)
+static int16_t check(const struct khandlers *h, const struct change *w, const char **why)
 {
     const char *key = key_of(w->mechanism);
     *why = "the user has no name";
@@ -197,16 +184,16 @@ static int16_t check(const struct khandlers *h, const struct wish *w, const char
                                                                  : KERR_RESOURCE_NOT_FOUND;
 }
 
-// The changes for the user that wish `first` is the first one of.
-static void change_user(struct khandlers *h, struct kpending *a, struct kpending_item *item,
-                        const struct wish *all, int32_t first, int32_t n)
+// Sends all changes for the user of all[first], which is the first change for that user.
+static void change_user(struct khandlers *h, struct kpending *op, struct kpending_item *item,
+                        const struct change *all, int32_t first, int32_t n)
 {
-    struct arena *mem = a->mem;
+    struct arena *mem = op->mem;
     struct kentity_change changes[MECHANISMS];
     int32_t changes_n = 0;
     bool seen[MECHANISMS + 1] = {false};
     for (int32_t i = first; i < n; i++) {
-        const struct wish *w = &all[i];
+        const struct change *w = &all[i];
         const char *why;
         if (!slice_eq(w->user, all[first].user)) {
             continue;
@@ -217,53 +204,48 @@ static void change_user(struct khandlers *h, struct kpending *a, struct kpending
             why = "the request names this user and mechanism twice";
         }
         if (error) {
-            kpending_refuse(a, item, error, "%s", why);
+            kpending_refuse(op, item, error, "%s", why);
             return;
         }
         seen[w->mechanism] = true;
         changes[changes_n++] = (struct kentity_change){
             slice_str(key_of(w->mechanism)), w->set ? make_credential(w->set, mem) : SLICE_NULL};
     }
-    kpending_alter_entity(item, path_of(all[first].user, mem), changes, changes_n);
+    kpending_alter_entity(item, kentity_path(&all[first].user, NULL, mem), changes, changes_n);
 }
 
-struct users {
-    struct slice *names; // of the items
-};
-
-static void finish_alter(struct kpending *a)
+static void finish_alter(struct kpending *op)
 {
-    struct krequest *r = a->owner;
-    const struct users *users = a->context;
+    struct krequest *r = op->owner;
+    const struct slice *users = op->context; // one for each item
     struct alter_user_scram_credentials_response *to =
         krequest_make(r, &kmsg_alter_user_scram_credentials_response, 1);
-    to->results_n = a->items_n;
-    to->results = krequest_make(r, &kmsg_alter_user_scram_credentials_response_result, a->items_n);
-    for (int32_t i = 0; i < a->items_n; i++) {
-        to->results[i].user = users->names[i];
-        to->results[i].error_code = a->items[i].error;
-        to->results[i].error_message = a->items[i].text;
+    KLIST_MAKE(r, to->results, alter_user_scram_credentials_response_result, op->items_n);
+    for (int32_t i = 0; i < op->items_n; i++) {
+        to->results[i].user = users[i];
+        to->results[i].error_code = op->items[i].error;
+        to->results[i].error_message = op->items[i].text;
     }
     krequest_respond(r, to);
 }
 
-static struct wish *gather(struct krequest *r, int32_t *n)
+static struct change *gather(struct krequest *r, int32_t *n)
 {
     const struct alter_user_scram_credentials_request *q = r->msg;
-    struct wish *all =
+    struct change *all =
         arena_zalloc(&r->mem, (size_t)(q->deletions_n + q->upsertions_n + 1) * sizeof(*all));
     *n = 0;
     for (int32_t i = 0; i < q->deletions_n; i++) {
-        all[(*n)++] = (struct wish){q->deletions[i].name, q->deletions[i].mechanism, NULL};
+        all[(*n)++] = (struct change){q->deletions[i].name, q->deletions[i].mechanism, NULL};
     }
     for (int32_t i = 0; i < q->upsertions_n; i++) {
         const struct alter_user_scram_credentials_request_upsertion *u = &q->upsertions[i];
-        all[(*n)++] = (struct wish){u->name, u->mechanism, u};
+        all[(*n)++] = (struct change){u->name, u->mechanism, u};
     }
     return all;
 }
 
-static bool is_first(const struct wish *all, int32_t i)
+static bool is_first(const struct change *all, int32_t i)
 {
     for (int32_t k = 0; k < i; k++) {
         if (slice_eq(all[k].user, all[i].user)) {
@@ -275,26 +257,24 @@ static bool is_first(const struct wish *all, int32_t i)
 
 void kserve_alter_user_scram_credentials(struct khandlers *h, struct krequest *r)
 {
-    enum { TIMEOUT_MS = 30000 };
     int32_t n;
-    const struct wish *all = gather(r, &n);
-    struct kpending *a = kpending_of(r, n, finish_alter);
-    struct users *users = arena_zalloc(&r->mem, sizeof(*users));
-    users->names = arena_zalloc(&r->mem, (size_t)(n + 1) * sizeof(*users->names));
-    a->context = users;
-    a->items_n = 0;
+    const struct change *all = gather(r, &n);
+    struct kpending *op = kpending_of(r, n, finish_alter);
+    struct slice *users = arena_zalloc(&r->mem, (size_t)(n + 1) * sizeof(*users));
+    op->context = users;
+    op->items_n = 0;
     for (int32_t i = 0; i < n; i++) {
         if (n <= KLIMIT_CHANGES && !is_first(all, i)) {
             continue;
         }
-        struct kpending_item *item = &a->items[a->items_n];
-        users->names[a->items_n++] = all[i].user;
+        struct kpending_item *item = &op->items[op->items_n];
+        users[op->items_n++] = all[i].user;
         if (n > KLIMIT_CHANGES) {
-            kpending_refuse(a, item, KERR_INVALID_REQUEST, "too many changes (%s)",
+            kpending_refuse(op, item, KERR_INVALID_REQUEST, "too many changes (%s)",
                             KLIMIT_NAME(CHANGES));
         } else {
-            change_user(h, a, item, all, i, n);
+            change_user(h, op, item, all, i, n);
         }
     }
-    kpending_serve(a, TIMEOUT_MS);
+    kpending_serve(op, KPENDING_TIMEOUT_MS);
 }

@@ -1,23 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// WriteTxnMarkers: a coordinator ends transactions in the partitions that are led here.
+// WriteTxnMarkers: a coordinator ends transactions in the partitions that this broker leads.
 #include "broker/api/handlers.h"
 #include "broker/replica/append.h"
 
-static void answer(struct kappend *m)
+static void respond(struct kappend *m)
 {
     struct krequest *r = m->owner;
     const struct write_txn_markers_request *q = r->msg;
-    struct write_txn_markers_response *a = krequest_make(r, &kmsg_write_txn_markers_response, 1);
+    struct write_txn_markers_response *out = krequest_make(r, &kmsg_write_txn_markers_response, 1);
     const struct kappend_part *part = m->parts;
-    a->markers = krequest_make(r, &kmsg_write_txn_markers_response_marker, q->markers_n);
-    a->markers_n = q->markers_n;
+    KLIST_MAKE(r, out->markers, write_txn_markers_response_marker, q->markers_n);
     for (int32_t i = 0; i < q->markers_n; i++) {
         const struct write_txn_markers_request_marker *from = &q->markers[i];
-        struct write_txn_markers_response_marker *to = &a->markers[i];
+        struct write_txn_markers_response_marker *to = &out->markers[i];
         to->producer_id = from->producer_id;
-        to->topics = krequest_make(r, &kmsg_write_txn_markers_response_topic, from->topics_n);
-        to->topics_n = from->topics_n;
+        KLIST_MAKE(r, to->topics, write_txn_markers_response_topic, from->topics_n);
         for (int32_t k = 0; k < from->topics_n; k++) {
             int32_t n = from->topics[k].partition_indexes_n;
             struct write_txn_markers_response_partition *p =
@@ -29,7 +27,7 @@ static void answer(struct kappend *m)
             }
         }
     }
-    krequest_respond(r, a);
+    krequest_respond(r, out);
 }
 
 // An administrator may abort a transaction that hangs.
@@ -43,14 +41,12 @@ void kserve_write_txn_markers(struct khandlers *h, struct krequest *r)
     const struct write_txn_markers_request *q = r->msg;
     int32_t all = 0;
     for (int32_t i = 0; i < q->markers_n; i++) {
-        for (int32_t k = 0; k < q->markers[i].topics_n; k++) {
-            all += q->markers[i].topics[k].partition_indexes_n;
-        }
+        all += KLIST_TOTAL(q->markers[i].topics, partition_indexes);
     }
     struct kappend *m = arena_alloc(&r->mem, sizeof(*m));
     kappend_init(h->replicas, m, &r->mem, (size_t)all);
     m->timeout_ms = KAPPEND_MARKERS_TIMEOUT_MS;
-    m->done = answer;
+    m->done = respond;
     m->owner = r;
     for (int32_t i = 0; i < q->markers_n; i++) {
         const struct write_txn_markers_request_marker *x = &q->markers[i];
@@ -63,6 +59,6 @@ void kserve_write_txn_markers(struct khandlers *h, struct krequest *r)
         }
     }
     if (!kappend_begin(m)) {
-        answer(m);
+        respond(m);
     }
 }

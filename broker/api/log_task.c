@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/api/log_task.h"
+#include "base/hash.h"
+
+static void on_done(struct ktask *task)
+{
+    struct klog_task *t = (struct klog_task *)task;
+    for (int32_t i = 0; i < task->work_n; i++) {
+        t->put(task->owner, &task->work[i], t->items[i]);
+    }
+    if (t->done) {
+        t->done(t);
+    } else {
+        krequest_respond(task->owner, t->response);
+    }
+}
+
+struct klog_task *klog_task_new(struct krequest *r, enum ktask_op op, int32_t partitions,
+                                const void *response, klog_task_put *put)
+{
+    size_t n = (size_t)partitions;
+    struct klog_task *t = arena_alloc(&r->mem, sizeof(*t));
+    *t = (struct klog_task){.response = response, .put = put, .seen_n = 2 * n + 1};
+    t->task = (struct ktask){.op = op, .owner = r, .done = on_done};
+    t->task.work = arena_alloc(&r->mem, n * sizeof(*t->task.work));
+    t->items = arena_alloc(&r->mem, n * sizeof(*t->items));
+    return t;
+}
+
+bool klog_task_repeats(struct klog_task *t, const struct kreplica *p)
+{
+    if (!t->seen) {
+        t->seen = arena_zalloc(&krequest_of(t->task.owner)->mem, t->seen_n * sizeof(*t->seen));
+    }
+    size_t i = hash_bytes(0, slice_of(&p, sizeof(p))) % t->seen_n;
+    while (t->seen[i] && t->seen[i] != p) {
+        i = (i + 1) % t->seen_n;
+    }
+    bool repeated = t->seen[i] != NULL;
+    t->seen[i] = p;
+    return repeated;
+}
+
+void klog_task_add(struct klog_task *t, struct kwork work, void *item)
+{
+    t->items[t->task.work_n] = item;
+    t->task.work[t->task.work_n++] = work;
+}
+
+void klog_task_serve(struct klog_task *t)
+{
+    struct krequest *r = t->task.owner;
+    if (t->task.work_n) {
+        kstore_put(r->handlers->store, &t->task);
+    } else {
+        krequest_respond(r, t->response);
+    }
+}
