@@ -1,10 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
+//
+// Where acks=all gets its response. The steps, from the bottom of this file to its top:
+//
+//   kappend_begin   gives one task for all partitions to the log lane
+//   on_written      the leader's logs have the batches; each part now waits at its partition's core
+//   end_part        the fetches of the ISR have moved the high watermark past the batch
+//   release         the last part has ended, and `done` sends the response (api/produce.c)
 #include "broker/replica/append.h"
+
 #include "broker/replica/manager.h"
 
 enum { MARKER_BYTES = 78 }; // of a batch with a marker
 
-// ---- results ------------------------------------------------------------------------------------
+// ---- results
 
 static void release(struct kappend *a)
 {
@@ -14,7 +22,7 @@ static void release(struct kappend *a)
     }
 }
 
-// This is where a producer with acks=all gets its result. The partition's core calls it through
+// Gives a part its result. With acks=all, the partition's core calls this function through
 // kreplica_step() when the high watermark passes the batch, or when the leadership ends.
 static void end_part(struct kcommit_wait *wait, int16_t error)
 {
@@ -34,7 +42,7 @@ static void end_part(struct kcommit_wait *wait, int16_t error)
 static void on_timeout(void *owner)
 {
     struct kappend *a = owner;
-    a->left++;
+    a->left++; // as in on_written()
     for (struct kappend_part *part = a->parts; part < a->parts + a->parts_n; part++) {
         if (part->wait.producer.waits) {
             kpart_forget_producer(&kreplica_of(part->work)->core, &part->wait.producer);
@@ -47,7 +55,7 @@ static void on_timeout(void *owner)
 static void on_written(struct ktask *task)
 {
     struct kappend *a = (struct kappend *)task;
-    a->left = task->work_n + 1;
+    a->left = task->work_n + 1; // the extra one keeps `done` from running inside the loop
     for (struct kappend_part *part = a->parts; part < a->parts + a->parts_n; part++) {
         const struct kwork *w = part->work;
         if (!w) {
@@ -69,7 +77,7 @@ static void on_written(struct ktask *task)
     release(a);
 }
 
-// ---- beginning ----------------------------------------------------------------------------------
+// ---- beginning
 
 void kappend_init(struct kreplicas *rm, struct kappend *a, struct arena *mem, size_t parts_max)
 {
@@ -81,6 +89,7 @@ void kappend_init(struct kreplicas *rm, struct kappend *a, struct arena *mem, si
 
 void kappend_add_batch(struct kappend *a, struct kreplica *p, struct slice batch, bool continues)
 {
+    must(p->state == KREPLICA_OPEN);
     struct kwork *w = &a->task.work[a->task.work_n++];
     *w = (struct kwork){
         .log = &p->log,
@@ -111,6 +120,7 @@ void kappend_add_marker(struct kappend *a, struct slice topic, int32_t partition
 
 bool kappend_begin(struct kappend *a)
 {
+    must(a->done);
     if (a->task.work_n) {
         kstore_put(a->rm->store, &a->task);
     }

@@ -9,21 +9,21 @@
 #include "broker/replica/manager.h"
 
 enum {
-    REPORT_PAUSE_MS = 20, // changes of that time share a report, which lists all replicas
-    WITHHOLD_MS = 5000    // for the controller to replace a damaged replica
+    REPORT_PAUSE_MS = 20, // changes within this time share a report, which lists all replicas
+    WITHHOLD_MS = 5000    // the time for the controller to replace a damaged replica
 };
 
-// The latest decision, also while the replica is closed. NULL: its topic goes.
-static const struct kcluster_partition *known(const struct kreplica *p)
+// Returns the latest leader and ISR, even of a closed replica, or NULL if the topic is deleted.
+static const struct kcluster_partition *latest_state(const struct kreplica *p)
 {
     const struct kcluster_topic *t = p->topic ? p->topic->image : NULL;
     return t && !t->deleting && p->index < t->partitions_n ? kleaders_latest(p->topic, p->index)
                                                            : NULL;
 }
 
-static bool is_in_isr(const struct kreplicas *rm, const struct kcluster_partition *is)
+static bool is_in_isr(const struct kreplicas *rm, const struct kcluster_partition *state)
 {
-    return is && kcluster_ids_have(is->isr, is->isr_n, rm->self);
+    return state && kcluster_ids_have(state->isr, state->isr_n, rm->self);
 }
 
 // ---- small tasks for the lane
@@ -65,20 +65,20 @@ bool kcondition_is_relied_on(const struct kreplica *p)
 {
     bool had_log = (p->log.state.segments && !p->removed) ||
                    p->topic->image->partitions[p->index].before_start;
-    return had_log && is_in_isr(p->rm, known(p));
+    return had_log && is_in_isr(p->rm, latest_state(p));
 }
 
-static bool is_only_replica(const struct kreplicas *rm, const struct kcluster_partition *is)
+static bool is_only_replica(const struct kreplicas *rm, const struct kcluster_partition *state)
 {
-    return is->isr_n == 1 && is->replicas_n == 1 && is->replicas[0] == rm->self;
+    return state->isr_n == 1 && state->replicas_n == 1 && state->replicas[0] == rm->self;
 }
 
 void kcondition_on_opened(struct kreplica *p, bool is_incomplete)
 {
-    const struct kcluster_partition *is = known(p);
-    p->condition.is_incomplete = is && is_incomplete;
-    p->condition.incomplete_in = is ? is->leader_epoch : -1;
-    if (!is_incomplete || !is_in_isr(p->rm, is) || is_only_replica(p->rm, is)) {
+    const struct kcluster_partition *state = latest_state(p);
+    p->condition.is_incomplete = state && is_incomplete;
+    p->condition.incomplete_in = state ? state->leader_epoch : -1;
+    if (!is_incomplete || !is_in_isr(p->rm, state) || is_only_replica(p->rm, state)) {
         return;
     }
     struct slice topic = p->topic->image->name;
@@ -90,20 +90,21 @@ void kcondition_on_opened(struct kreplica *p, bool is_incomplete)
              SLICE_ARG(topic), p->index, SLICE_ARG(topic), p->index);
 }
 
-// Whether an incomplete replica is to lead all the same. Kafka's controller forces nobody.
-static bool has_to_lead(const struct kreplica *p, const struct kcluster_partition *is)
+// Whether an incomplete replica has to lead anyway. A controller of Kafka never sets `forced`.
+static bool has_to_lead(const struct kreplica *p, const struct kcluster_partition *state)
 {
-    bool is_forced = is->forced && is->leader_epoch > p->condition.incomplete_in;
-    bool is_unclean = is->isr_n == 1 && p->topic->conf.unclean_election &&
+    bool is_forced = state->forced && state->leader_epoch > p->condition.incomplete_in;
+    bool is_unclean = state->isr_n == 1 && p->topic->conf.unclean_election &&
                       kbrokers_have_kafka_controller(p->rm->meta);
-    return is->leader == p->rm->self && (is_forced || is_unclean || is_only_replica(p->rm, is));
+    return state->leader == p->rm->self &&
+           (is_forced || is_unclean || is_only_replica(p->rm, state));
 }
 
-void kcondition_on_decision(struct kreplica *p, const struct kcluster_partition *is)
+void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition *state)
 {
     struct kcondition *c = &p->condition;
-    if (c->is_incomplete && (!is_in_isr(p->rm, is) || has_to_lead(p, is))) {
-        if (is->leader == p->rm->self) {
+    if (c->is_incomplete && (!is_in_isr(p->rm, state) || has_to_lead(p, state))) {
+        if (state->leader == p->rm->self) {
             log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
                      "%.*s-%d: this replica may have lost records, and leads because no other "
                      "has more; its log ends at offset %lld",
@@ -112,7 +113,7 @@ void kcondition_on_decision(struct kreplica *p, const struct kcluster_partition 
         c->is_incomplete = false;
         begin_task(p, unmark);
     }
-    if (c->drops_salvage && is_in_isr(p->rm, is)) {
+    if (c->drops_salvage && is_in_isr(p->rm, state)) {
         log_info(&p->rm->env->log, "%.*s-%d is repaired", SLICE_ARG(p->topic->image->name),
                  p->index);
         c->drops_salvage = c->was_repaired = false;
@@ -120,16 +121,16 @@ void kcondition_on_decision(struct kreplica *p, const struct kcluster_partition 
     }
 }
 
-int32_t kcondition_leader(const struct kreplica *p, const struct kcluster_partition *is)
+int32_t kcondition_leader(const struct kreplica *p, const struct kcluster_partition *state)
 {
-    bool rests = p->rm->store->dirs_full[p->log.dir] && !is_in_isr(p->rm, is);
-    return p->condition.is_incomplete || rests ? -1 : is->leader;
+    bool is_paused = p->rm->store->dirs_full[p->log.dir] && !is_in_isr(p->rm, state);
+    return p->condition.is_incomplete || is_paused ? -1 : state->leader;
 }
 
 // ---- damaged replicas
 
-// The damage is remembered here because a log that is opened again may not find it by itself. If a
-// repair has brought the same gap again, the other replicas have it, too.
+// The damage is remembered here, because a log that is opened again may not find it by itself. If a
+// repair has fetched the same gap again, the other replicas have the gap, too.
 void kcondition_on_log(struct kreplica *p)
 {
     struct kcondition *c = &p->condition;
@@ -146,15 +147,15 @@ void kcondition_on_log(struct kreplica *p)
     }
 }
 
-// A leader that has got a fetch of this replica may be adding it to the ISR. So a repair, which
-// shortens the log, begins only before the first fetch of an epoch.
-void kcondition_on_role(struct kreplica *p, const struct kcluster_partition *is)
+// A leader that has received a fetch of this replica may be adding it to the ISR. So a repair,
+// which shortens the log, begins only before the first fetch of an epoch.
+void kcondition_on_role(struct kreplica *p, const struct kcluster_partition *state)
 {
     struct kcondition *c = &p->condition;
-    bool has_fetched = !c->repairs && is->leader_epoch < c->unfetched_from;
-    c->repairs = c->is_damaged && !has_fetched && !is_in_isr(p->rm, is);
-    if (kcondition_leader(p, is) >= 0) {
-        c->unfetched_from = is->leader_epoch + 1;
+    bool has_fetched = !c->repairs && state->leader_epoch < c->unfetched_from;
+    c->repairs = c->is_damaged && !has_fetched && !is_in_isr(p->rm, state);
+    if (kcondition_leader(p, state) >= 0) {
+        c->unfetched_from = state->leader_epoch + 1;
     }
 }
 
@@ -163,8 +164,8 @@ bool kcondition_withholds(const struct kreplicas *rm, const struct kreplica *p)
     if (p->condition.is_incomplete) { // OFFSET_OUT_OF_RANGE would reset a consumer's position
         return true;
     }
-    const struct kcluster_partition *is = p->condition.is_damaged ? known(p) : NULL;
-    return is && (is->isr_n > 1 || !is_in_isr(rm, is)) &&
+    const struct kcluster_partition *state = p->condition.is_damaged ? latest_state(p) : NULL;
+    return state && (state->isr_n > 1 || !is_in_isr(rm, state)) &&
            mono_diff_ms(rm->env->now, p->condition.damaged_since) < WITHHOLD_MS;
 }
 
@@ -183,30 +184,30 @@ static enum kflaw flaw_of(const struct kreplica *p)
 
 bool kcondition_is_offline(const struct kreplica *p)
 {
-    const struct kcluster_partition *is = known(p);
-    enum kflaw flaw = is_in_isr(p->rm, is) && kbrokers_have_kafka_controller(p->rm->meta)
+    const struct kcluster_partition *state = latest_state(p);
+    enum kflaw flaw = is_in_isr(p->rm, state) && kbrokers_have_kafka_controller(p->rm->meta)
                           ? flaw_of(p)
                           : KFLAW_NONE;
     if (flaw == KFLAW_INCOMPLETE) {
-        return !has_to_lead(p, is);
+        return !has_to_lead(p, state);
     }
-    return flaw != KFLAW_NONE && is->isr_n > 1;
+    return flaw != KFLAW_NONE && state->isr_n > 1;
 }
 
 void kcondition_review(struct kreplica *p)
 {
     struct kcondition *c = &p->condition;
-    const struct kcluster_partition *is = known(p);
-    bool tells_end = is && is->leader < 0 && is->version >= 0 && p->state == KREPLICA_OPEN &&
-                     p->core.epoch == is->leader_epoch;
+    const struct kcluster_partition *state = latest_state(p);
+    bool reports_end = state && state->leader < 0 && state->version >= 0 &&
+                       p->state == KREPLICA_OPEN && p->core.epoch == state->leader_epoch;
     struct kcluster_condition now = {.partition = p->index,
-                                     .flaw = tells_end || is_in_isr(p->rm, is) ? flaw_of(p)
-                                                                               : KFLAW_NONE,
-                                     .leader_epoch = is ? is->leader_epoch : -1,
-                                     .log_epoch = tells_end ? p->log.state.leader_epoch : -1,
-                                     .end = tells_end ? p->log.state.end : -1,
-                                     .high_watermark = tells_end ? p->core.high_watermark : -1};
-    bool is_reported = tells_end || now.flaw != KFLAW_NONE;
+                                     .flaw = reports_end || is_in_isr(p->rm, state) ? flaw_of(p)
+                                                                                    : KFLAW_NONE,
+                                     .leader_epoch = state ? state->leader_epoch : -1,
+                                     .log_epoch = reports_end ? p->log.state.leader_epoch : -1,
+                                     .end = reports_end ? p->log.state.end : -1,
+                                     .high_watermark = reports_end ? p->core.high_watermark : -1};
+    bool is_reported = reports_end || now.flaw != KFLAW_NONE;
     bool differs = now.flaw != c->report.flaw || now.leader_epoch != c->report.leader_epoch ||
                    now.end != c->report.end;
     p->rm->conditions.changed |= is_reported != c->is_reported || (is_reported && differs);
@@ -217,7 +218,7 @@ void kcondition_review(struct kreplica *p)
     c->is_offline = is_offline;
 }
 
-// Returns how many replicas are reported. `to` may be NULL.
+// Copies the reports to `to`, unless it is NULL, and returns their number.
 static int32_t collect(const struct kreplicas *rm, struct kcluster_condition *to, struct arena *mem)
 {
     int32_t n = 0;
@@ -239,29 +240,29 @@ static int32_t collect(const struct kreplicas *rm, struct kcluster_condition *to
 
 static void report_conditions(struct kreplicas *rm)
 {
-    struct kcluster_change *ask = kcluster_change_new(KCLUSTER_CONDITIONS, 0);
+    struct kcluster_change *change = kcluster_change_new(KCLUSTER_CONDITIONS, 0);
     size_t n = (size_t)collect(rm, NULL, NULL);
-    ask->conditions = arena_alloc(&ask->mem, (n + 1) * sizeof(*ask->conditions));
-    ask->conditions_n = collect(rm, ask->conditions, &ask->mem);
-    kchange_send(rm->admin, ask);
+    change->conditions = arena_alloc(&change->mem, (n + 1) * sizeof(*change->conditions));
+    change->conditions_n = collect(rm, change->conditions, &change->mem);
+    kchange_send(rm->admin, change);
     kloop_after(rm->loop, &rm->conditions.pause, REPORT_PAUSE_MS + (int64_t)n / 20);
 }
 
 // The replicas of a topic that is being deleted are left out, so that they do not delay it.
 static void report_offline(struct kreplicas *rm)
 {
-    struct kcluster_change *ask = kcluster_change_new(KCLUSTER_OFFLINE, 0);
+    struct kcluster_change *change = kcluster_change_new(KCLUSTER_OFFLINE, 0);
     size_t at = 0;
     for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
         for (int32_t i = 0; i < t->replicas_n && !t->image->deleting; i++) {
             const struct kreplica *p = t->replicas[i];
             if (p->state == KREPLICA_OFFLINE || p->no_space || p->condition.is_offline) {
-                kcluster_change_add_target(ask, t->image->name, i);
+                kcluster_change_add_target(change, t->image->name, i);
             }
         }
     }
-    rm->conditions.offline_n = ask->targets_n;
-    kchange_send(rm->admin, ask);
+    rm->conditions.offline_n = change->targets_n;
+    kchange_send(rm->admin, change);
 }
 
 void kconditions_run(struct kreplicas *rm)

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What is wrong with the replicas of this broker, and what they do about it. The controller gets a
-// report and takes flawed replicas out of the ISR while it has better ones. Decision 15 has the
-// rules and why they are safe.
+// The flaws of this broker's replicas, and how the replicas react to them. The controller gets a
+// report, and takes flawed replicas out of the ISR while it has better ones.
+// docs/decisions/0015-flawed-replicas-give-way.md has the rules, and why they are safe.
 //
-//   flaw         as long as it is in the ISR           outside of the ISR
+//   flaw         while it is in the ISR                outside of the ISR
 //   full         leads or follows as well as it can    fetches nothing until there is space
 //   damaged      the same                              fetches the damaged part again
 //   incomplete   neither leads nor follows             follows, and is no longer incomplete
@@ -16,24 +16,22 @@
 struct kreplica;
 struct kreplicas;
 
-// Of one replica.
 struct kcondition {
     bool is_incomplete;
     int32_t incomplete_in; // the leader epoch in which that was found
     bool is_damaged;
     int64_t damaged_at;
     struct mono damaged_since;
-    bool repairs;           // before it fetches, its log is cut back to the damage
-    int32_t unfetched_from; // the first leader epoch in which it cannot have fetched
+    bool repairs;           // the log is truncated at the damage before the first fetch
+    int32_t unfetched_from; // the first leader epoch in which the replica has not fetched
     bool was_repaired;
     int64_t repaired_at; // where the damage was
-    // What that repair has set aside goes when the replica is in sync: the leader has left no gap.
+    // The files that the repair has set aside are deleted when the replica is in the ISR again.
     bool drops_salvage;
-    struct kcluster_condition report; // as the controller is to know it; without the topic
+    struct kcluster_condition report; // for the controller; without the topic
     bool is_reported, is_offline;
 };
 
-// Of the broker.
 struct kconditions {
     bool changed, offline_changed; // a report of the conditions, or of offline replicas, is due
     struct ktimer pause;           // while it is set, the next report of the conditions waits
@@ -43,17 +41,17 @@ struct kconditions {
 // Whether the cluster may rely on records that this broker has stored in an earlier log.
 bool kcondition_is_relied_on(const struct kreplica *p);
 void kcondition_on_opened(struct kreplica *p, bool is_incomplete);
-// After a task has reported on the log.
+// A task has reported the state of the log.
 void kcondition_on_log(struct kreplica *p);
-// After the cluster has decided, and before the open replica acts on it.
-void kcondition_on_decision(struct kreplica *p, const struct kcluster_partition *is);
-// The leader that the replica acts on. -1: it neither leads nor follows.
-int32_t kcondition_leader(const struct kreplica *p, const struct kcluster_partition *is);
-// The replica begins to act on a decision.
-void kcondition_on_role(struct kreplica *p, const struct kcluster_partition *is);
+// The leader and ISR are known, and the open replica is about to act on them.
+void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition *state);
+// Returns the leader that the replica acts on, or -1 if it must neither lead nor follow.
+int32_t kcondition_leader(const struct kreplica *p, const struct kcluster_partition *state);
+// The replica begins to lead or follow.
+void kcondition_on_role(struct kreplica *p, const struct kcluster_partition *state);
 // Whether fetches are refused, because another replica is about to serve what this one lacks.
 bool kcondition_withholds(const struct kreplicas *rm, const struct kreplica *p);
-// Whether a controller of Apache Kafka is to take the replica as offline.
+// Whether a controller of Apache Kafka is to treat the replica as offline.
 bool kcondition_is_offline(const struct kreplica *p);
 // Brings the report of one replica up to date.
 void kcondition_review(struct kreplica *p);

@@ -1,12 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
+//
+// How a fetch gets its bytes. The steps, from the bottom of this file to its top:
+//
+//   kfetch_begin   finds the session, which has a slot for each partition, and queues the fetch
+//   examine        finds the slots with readable records (fetch_slot.c)
+//   begin_read     gives one task to the store, which copies the records or finds their ranges in
+//                  the files (store/read.c)
+//   on_read        responds if there are min_bytes (fetch_response.c), and else calls begin_wait
+//   end_wait       queues the fetch for its last read, after enough appends or after max_wait_ms
 #include "broker/replica/fetch.h"
 #include "broker/replica/manager.h"
 
 enum {
-    // Partitions of a session that one fetch reads. The others are the first ones of the next.
+    // One fetch reads at most so many partitions of a session. The next one begins with the others.
     READS_MAX = 1024,
-    SHORT_READ_BYTES = 256 * 1024, // of a read while many others hold memory
-    HOLD_MIN_MS = 2
+    SHORT_READ_BYTES = 256 * 1024, // the limit of a read while other reads hold much memory
+    HOLD_MIN_MS = 2                // see kfetches_on_epoch()
 };
 
 void kfetches_init(struct kreplicas *rm)
@@ -20,7 +29,7 @@ void kfetches_init(struct kreplicas *rm)
 
 static void set_state(struct kfetch *f, enum kfetch_state to)
 {
-    bool follows = f->session->replica >= 0;
+    bool follows = f->session->replica_id >= 0;
     if (f->state == KFETCH_DUE) {
         TAILQ_REMOVE(&f->rm->fetches.due, f, link);
     } else if (f->state == KFETCH_WAITING && follows) {
@@ -36,7 +45,7 @@ static void set_state(struct kfetch *f, enum kfetch_state to)
 
 static void end_wait(struct kfetch *f)
 {
-    f->last = true;
+    f->is_last = true;
     if (f->state == KFETCH_WAITING) {
         kloop_cancel(f->rm->loop, &f->timer);
         set_state(f, KFETCH_DUE);
@@ -48,7 +57,7 @@ static void on_timer(void *owner)
     end_wait(owner);
 }
 
-static void wait(struct kfetch *f)
+static void begin_wait(struct kfetch *f)
 {
     ktimer_init(&f->timer, on_timer, f);
     kloop_at(f->rm->loop, &f->timer, f->deadline);
@@ -71,10 +80,11 @@ void kfetch_cancel(struct kfetch *f)
     end_wait(f);
 }
 
+// Only the bytes are counted here. The records are read when there are enough of them.
 void kfetches_on_change(struct kreplica *p)
 {
     struct kslot *x;
-    TAILQ_FOREACH (x, &p->slots, partition_link) {
+    TAILQ_FOREACH (x, &p->slots, replica_link) {
         struct kfetch *f = x->session->fetch;
         int64_t gain = kslot_take_gain(x);
         kslot_set_dirty(x, true);
@@ -93,16 +103,16 @@ void kfetches_on_stop(struct kreplica *p)
     for (struct kslot *x; (x = TAILQ_FIRST(&p->slots));) {
         kslot_attach(x, NULL);
         kslot_set_dirty(x, true);
-        x->found.error = KERR_NOT_LEADER_OR_FOLLOWER; // for a read that is under way
+        x->found.error = KERR_NOT_LEADER_OR_FOLLOWER; // for a read that is in flight
         if (x->session->fetch) {
             end_wait(x->session->fetch);
         }
     }
 }
 
-// A follower cannot ask for a new partition while its fetch waits here, and producers wait for that
-// follower. It hears of the epoch at about the same time as this broker. So its fetches return at
-// once now, and wait the longer the older the epoch is.
+// A follower cannot add a partition to its session while its fetch waits here, and producers wait
+// for that follower. It learns of the epoch at about the same time as this broker. So the fetches
+// of followers return at once now, and wait longer as the epoch gets older.
 void kfetches_on_epoch(struct kreplicas *rm)
 {
     rm->fetches.led_since = rm->env->now;
@@ -113,7 +123,7 @@ void kfetches_on_epoch(struct kreplicas *rm)
 
 // ---- reading
 
-// Whether the budget has room for those of the records that would be in memory until they are sent.
+// Whether the budget has room for the records that would stay in memory until they are sent.
 static bool has_memory(const struct kfetch *f)
 {
     const struct ktask *t = &f->task;
@@ -122,7 +132,7 @@ static bool has_memory(const struct kfetch *f)
     for (int32_t i = 0; copies_files && i < t->work_n; i++) {
         bytes += t->work[i].read.range.file ? t->work[i].read.n : 0;
     }
-    return f->session->replica >= 0 || bytes <= KBUDGET_SMALL ||
+    return f->session->replica_id >= 0 || bytes <= KBUDGET_SMALL ||
            !kbudget_responses_are_short(&f->rm->loop->budget);
 }
 
@@ -138,18 +148,19 @@ static void on_read(struct ktask *t)
         kreplica_on_work(w, 0);
         w->read.n = may_send ? w->read.n : 0;
         bytes += (int64_t)w->read.n;
-        f->last |= w->error != KERR_NONE;
+        f->is_last |= w->error != KERR_NONE;
     }
-    if (f->last || bytes >= f->min_bytes) {
+    if (f->is_last || bytes >= f->min_bytes) {
         kfetch_respond(f);
         return;
     }
     kfetch_forget_records(f);
     f->found += bytes;
-    wait(f);
+    begin_wait(f);
 }
 
-// Only the read shows whether records stay in their files, so each one of a consumer counts.
+// Reserves memory for a consumer's read, and shortens the read if memory is scarce. All records
+// count, because only the read shows which of them can be sent from their files.
 static void reserve(struct kfetch *f)
 {
     struct ktask *t = &f->task;
@@ -165,8 +176,8 @@ static void reserve(struct kfetch *f)
     t->room = f->reserved < bytes ? f->reserved : t->room;
 }
 
-// Reads the first n slots that have records.
-static void read(struct kfetch *f, int32_t n)
+// Reads the first n slots that have records. The store calls on_read() when it has finished.
+static void begin_read(struct kfetch *f, int32_t n)
 {
     struct ktask *t = &f->task;
     *t = (struct ktask){.op = KTASK_READ,
@@ -181,20 +192,22 @@ static void read(struct kfetch *f, int32_t n)
                         .from_files = f->version >= KFETCH_VERSION_FORMAT_2};
     for (struct kslot *x = TAILQ_FIRST(&f->session->dirty); x && t->work_n < n;
          x = TAILQ_NEXT(x, dirty_link)) {
-        int32_t max = x->asked.partition_max_bytes;
+        int32_t max = x->request.partition_max_bytes;
         if (x->found.has_records) {
             x->found.read = &t->work[t->work_n++];
-            *x->found.read = (struct kwork){.log = &x->partition->log,
-                                            .read = {.offset = x->asked.fetch_offset,
+            *x->found.read = (struct kwork){.log = &x->replica->log,
+                                            .read = {.offset = x->request.fetch_offset,
                                                      .limit = x->limit,
                                                      .max = max > 0 ? (size_t)max : 0}};
         }
     }
-    if (f->session->replica < 0) {
+    if (f->session->replica_id < 0) {
         reserve(f);
     }
     kstore_put(f->rm->store, t);
 }
+
+// ---- examining
 
 static void throttle(struct kfetch *f, struct kslot *x)
 {
@@ -212,11 +225,12 @@ static void throttle(struct kfetch *f, struct kslot *x)
 // attached one after the other.
 static bool is_repeated(const struct kslot *x)
 {
-    const struct kslot *before = x->partition ? TAILQ_PREV(x, kslots, partition_link) : NULL;
+    const struct kslot *before = x->replica ? TAILQ_PREV(x, kslots, replica_link) : NULL;
     return before && before->session == x->session;
 }
 
-static void run(struct kfetch *f)
+// Examines the dirty slots. An error or a redirect ends the wait, because the client must act.
+static void examine(struct kfetch *f)
 {
     struct kslot *x;
     int32_t n = 0;
@@ -224,38 +238,37 @@ static void run(struct kfetch *f)
         kslot_examine(f->rm, x);
         if (is_repeated(x)) {
             x->found.has_records = false;
-            f->last = true;
+            f->is_last = true;
         }
         if (x->found.has_records && kslot_is_throttled(x)) {
             throttle(f, x);
         }
         n += x->found.has_records;
-        f->last |= x->found.error || x->found.preferred >= 0 || x->found.diverging.epoch >= 0 ||
-                   kslot_is_urgent(f->rm, x);
+        f->is_last |= x->found.error || x->found.preferred >= 0 || x->found.diverging.epoch >= 0 ||
+                      kslot_is_urgent(f->rm, x);
     }
     if (n > READS_MAX && f->session->cache) {
         n = READS_MAX;
-        f->last = true;
+        f->is_last = true;
     }
-    if (f->session->replica >= 0) {
-        // See kfetches_on_epoch().
+    if (f->session->replica_id >= 0) {
         wait_at_most(f, HOLD_MIN_MS + mono_diff_ms(f->rm->env->now, f->rm->fetches.led_since) / 4);
     }
     f->found = 0;
     set_state(f, KFETCH_READING);
     if (n && !f->is_cancelled) {
-        read(f, n);
-    } else if (f->last) {
+        begin_read(f, n);
+    } else if (f->is_last) {
         kfetch_respond(f);
     } else {
-        wait(f);
+        begin_wait(f);
     }
 }
 
 void kfetches_run(struct kreplicas *rm)
 {
     for (struct kfetch *f; (f = TAILQ_FIRST(&rm->fetches.due));) {
-        run(f);
+        examine(f);
     }
 }
 
@@ -264,12 +277,13 @@ bool kfetches_are_due(const struct kreplicas *rm)
     return !TAILQ_EMPTY(&rm->fetches.due);
 }
 
-// ---- the request
+// ---- beginning
 
 int16_t kfetch_begin(struct kreplicas *rm, struct kfetch *f)
 {
     const struct fetch_request *q = f->request;
     int16_t error;
+    must(f->done);
     f->rm = rm;
     struct ksession *s = f->session = ksession_begin(f, &error);
     if (!s) {
@@ -278,11 +292,10 @@ int16_t kfetch_begin(struct kreplicas *rm, struct kfetch *f)
     int64_t room = q->max_bytes < rm->set->fetch_max ? q->max_bytes : rm->set->fetch_max;
     room = room < f->quota_bytes ? room : f->quota_bytes;
     bool is_empty = TAILQ_EMPTY(&s->dirty) && TAILQ_EMPTY(&s->clean);
-
     f->state = KFETCH_DUE;
     f->deadline = mono_add_ms(rm->env->now, q->max_wait_ms);
     f->min_bytes = q->min_bytes;
-    f->last = q->max_wait_ms <= 0 || q->min_bytes <= 0 || is_empty;
+    f->is_last = q->max_wait_ms <= 0 || q->min_bytes <= 0 || is_empty;
     f->room = room > KLIMIT_FETCH_BYTES ? KLIMIT_FETCH_BYTES : room > 0 ? (size_t)room : 0;
     TAILQ_INSERT_TAIL(&rm->fetches.due, f, link);
     return KERR_NONE;

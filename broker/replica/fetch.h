@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Fetch, by consumers and by followers.
+// struct kfetch: an operation that serves one Fetch request of a consumer or a follower. A fetch
+// holds no records while it waits. Kafka: ReplicaManager.fetchMessages, DelayedFetch.
 //
-//   request -> its session (fetch_session.c) -> DUE: what has each dirty slot? (fetch_slot.c)
-//        records: READING -> answer (fetch_answer.c)
-//        too few: WAITING -> enough was appended, or max.wait has passed -> DUE, for the last time
-//
-// A fetch holds no records while it waits.
+//   DUE -> READING -> the response
+//    ^        '-> WAITING, if there are too few records
+//    '---------------' once
 #pragma once
 #include "broker/replica/fetch_session.h"
 #include "broker/store/store.h"
@@ -21,9 +20,9 @@ struct kfetch {
     // Set by the caller, who zeroes the rest.
     const struct fetch_request *request;
     int16_t version;
-    struct arena *mem;       // it lasts until `done` returns
+    struct arena *mem;       // it must last until `done` returns
     struct ksession **cache; // where the connection keeps its session; see ksessions_drop()
-    int64_t quota_bytes;     // the most records that the client's quota allows
+    int64_t quota_bytes;     // the most bytes that the client's quota allows
     bool is_partial;         // authorization has removed topics from the request
     bool copies_files;       // the connection cannot send from files, because of TLS
     bool (*may_read)(void *owner, struct slice topic);
@@ -40,52 +39,52 @@ struct kfetch {
     enum kfetch_state state;
     struct ktask task;
     struct mono deadline;
-    int64_t min_bytes, found; // found: by the last read, and new since it began
-    size_t room;              // for records
-    size_t reserved;          // on the budget, for the read that is under way
+    int64_t min_bytes, found; // found: the bytes of the last read, plus those appended since
+    size_t room;              // the most bytes of records in the response
+    size_t reserved;          // bytes of the budget, for the read in flight
     bool has_waited;
-    bool last; // it does not wait any more
+    bool is_last; // the next read is the last one, however little it finds
     TAILQ_ENTRY(kfetch) link;
 };
 
 struct kfetches {
     struct ksessions sessions;
-    TAILQ_HEAD(, kfetch) due, followers; // the latter: those of followers that are WAITING
+    TAILQ_HEAD(, kfetch) due, followers; // `followers` has the WAITING fetches of followers
     struct mono led_since;               // when the latest epoch with followers began here
 };
 
 void kfetches_init(struct kreplicas *rm);
 // Returns the error of the whole request, or NONE if the operation has begun.
 int16_t kfetch_begin(struct kreplicas *rm, struct kfetch *f);
-void kfetch_cancel(struct kfetch *f); // `done` comes soon, and nothing more is read
+void kfetch_cancel(struct kfetch *f); // nothing more is read, and `done` follows soon
 
 // Continues the fetches that are due.
 void kfetches_run(struct kreplicas *rm);
 bool kfetches_are_due(const struct kreplicas *rm);
-// An offset, the epoch or the in-sync replicas of a partition have changed.
+// An offset, the epoch or the ISR of the partition has changed.
 void kfetches_on_change(struct kreplica *p);
-// The partition is not served any more, or changes its role.
+// The replica closes, or changes its role.
 void kfetches_on_stop(struct kreplica *p);
 // This broker has begun an epoch as the leader of a partition with followers.
 void kfetches_on_epoch(struct kreplicas *rm);
 
-// ---- fetch_slot.c, for the files of Fetch. All but the first need a slot that is attached.
+// ---- fetch_slot.c. All functions but the first need a slot that is attached.
 
 // Attaches the slot if its partition is open, and sets x->found.
 void kslot_examine(struct kreplicas *rm, struct kslot *x);
 struct kfetch_offsets kslot_offsets(const struct kslot *x);
-// How many bytes have become readable since the slot last looked.
+// Returns how many bytes have become readable since the last call or examination.
 int64_t kslot_take_gain(struct kslot *x);
-// Whether the client has to hear of a change at once, also without records.
+// Whether the client must get a response at once, even without records.
 bool kslot_is_urgent(const struct kreplicas *rm, const struct kslot *x);
 // Whether the next fetch would find nothing, unless the partition changes.
 bool kslot_is_settled(const struct kslot *x);
-// Whether leader.replication.throttled.rate limits what it gets.
+// Whether leader.replication.throttled.rate applies to the slot.
 bool kslot_is_throttled(const struct kslot *x);
 
-// ---- fetch_answer.c
+// ---- fetch_response.c
 
-// Answers with what was found and read. The fetch is gone afterwards.
+// Calls `done` with what was found and read. The fetch must not be used afterwards.
 void kfetch_respond(struct kfetch *f);
 // Frees what was read.
 void kfetch_forget_records(struct kfetch *f);

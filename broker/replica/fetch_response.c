@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The answer to a fetch. A full one has all partitions in the order of the request. An incremental
-// one has those with records, an error, or other offsets than the client was told.
+// Builds the response to a fetch. A full response has all partitions in the order of the request.
+// An incremental one has the partitions with records, an error, or offsets that have changed.
 #include "base/mem.h"
 #include "broker/replica/manager.h"
 #include "broker/wire/batch.h"
 
 // ---- records
 
-// Behind the last whole batch.
+// Returns the offset after the last whole batch.
 static int64_t end_of(struct slice records)
 {
-    int64_t end = INT64_MAX; // records in a file are not looked at
+    int64_t end = INT64_MAX; // records that stay in a file are not parsed
     struct kbatch batch;
     while (records.p && !kbatch_next(&records, &batch)) {
         end = kbatch_last_offset(&batch) + 1;
@@ -19,7 +19,7 @@ static int64_t end_of(struct slice records)
     return end;
 }
 
-// The aborted transactions that may have records in what was read.
+// Lists the aborted transactions that may have records in what was read.
 static void put_aborted(const struct kfetch *f, const struct kwork *w,
                         struct fetch_response_partition *to)
 {
@@ -49,9 +49,9 @@ static void put_records(struct kfetch *f, const struct kslot *x,
     if (w->read.aborted_n) {
         put_aborted(f, w, to);
     }
-    if (f->session->replica < 0) {
-        kreplica_count(x->partition, KTRAFFIC_BYTES_OUT, (int64_t)w->read.n);
-    } else if (x->partition->throttles_leader) {
+    if (f->session->replica_id < 0) {
+        kreplica_count(x->replica, KTRAFFIC_BYTES_OUT, (int64_t)w->read.n);
+    } else if (x->replica->throttles_leader) {
         kthrottle_add(&f->rm->fetchers.sent, f->rm->env->now, w->read.n);
     }
 }
@@ -68,7 +68,7 @@ void kfetch_forget_records(struct kfetch *f)
 
 // ---- partitions
 
-// Returns whether it has anything that the client does not know.
+// Returns whether the partition has anything that the client does not know yet.
 static bool put_partition(struct kfetch *f, struct kslot *x, struct fetch_response_partition *to)
 {
     const struct kfinding *found = &x->found;
@@ -76,16 +76,16 @@ static bool put_partition(struct kfetch *f, struct kslot *x, struct fetch_respon
     if (!error && found->read) {
         error = found->read->error;
     }
-    struct kfetch_offsets before = x->told;
-    x->told = found->error ? KFETCH_NO_OFFSETS : kslot_offsets(x);
+    struct kfetch_offsets before = x->sent;
+    x->sent = found->error ? KFETCH_NO_OFFSETS : kslot_offsets(x);
     *to = (struct fetch_response_partition){
-        .partition_index = x->asked.partition,
+        .partition_index = x->request.partition,
         .error_code = error,
-        .high_watermark = x->told.high_watermark,
-        .last_stable_offset = x->told.stable,
-        .log_start_offset = x->told.start,
+        .high_watermark = x->sent.high_watermark,
+        .last_stable_offset = x->sent.stable,
+        .log_start_offset = x->sent.start,
         .preferred_read_replica = found->preferred,
-        .records = SLICE_LIT(""), // clients do not take null
+        .records = SLICE_LIT(""), // clients do not accept null
         .diverging_epoch = {found->diverging.epoch, found->diverging.end},
         .current_leader = {-1, -1},
         .snapshot_id = {-1, -1}};
@@ -93,21 +93,21 @@ static bool put_partition(struct kfetch *f, struct kslot *x, struct fetch_respon
         error == KERR_UNKNOWN_TOPIC_ID) {
         to->aborted_transactions = kmsg_make(f->mem, &kmsg_fetch_response_aborted, 0);
     }
-    if (error == KERR_OFFSET_OUT_OF_RANGE && f->session->replica >= 0) {
-        to->log_start_offset = x->partition->core.log.start; // a follower goes on from there
+    if (error == KERR_OFFSET_OUT_OF_RANGE && f->session->replica_id >= 0) {
+        to->log_start_offset = x->replica->core.log.start; // a follower continues from there
     }
     if (!error && found->read && found->read->read.n) {
         put_records(f, x, to);
     }
     bool repeats = error || found->preferred >= 0 || found->diverging.epoch >= 0;
-    if (to->records.n) { // the others are read first next time
+    if (to->records.n) { // this puts the slot last, so the next fetch reads the others first
         kslot_set_dirty(x, false);
     }
     kslot_set_dirty(x, repeats || !kslot_is_settled(x));
-    if (repeats) { // the client does not take the offsets of such an answer
-        x->told = KFETCH_NO_OFFSETS;
+    if (repeats) { // the client ignores the offsets of such a response
+        x->sent = KFETCH_NO_OFFSETS;
     }
-    return repeats || to->records.n || memcmp(&before, &x->told, sizeof(before)) != 0;
+    return repeats || to->records.n || memcmp(&before, &x->sent, sizeof(before)) != 0;
 }
 
 static struct fetch_response_topic topic_of(const struct kslot *x,
@@ -120,9 +120,9 @@ static struct fetch_response_topic topic_of(const struct kslot *x,
     return t;
 }
 
-// Slots that have become dirty during a read are behind those with a finding. They are left to the
+// Slots that have become dirty during a read come after the examined ones. They are left to the
 // next fetch.
-static void put_topics(struct kfetch *f, struct fetch_response *a)
+static void put_topics(struct kfetch *f, struct fetch_response *out)
 {
     bool is_full = f->request->session_epoch <= 0;
     struct kslot *x, *next;
@@ -131,17 +131,17 @@ static void put_topics(struct kfetch *f, struct fetch_response *a)
         n += x->found.is_valid;
     }
     struct fetch_response_partition *to = arena_alloc(f->mem, n * sizeof(*to));
-    a->responses = arena_alloc(f->mem, n * sizeof(*a->responses));
+    out->responses = arena_alloc(f->mem, n * sizeof(*out->responses));
     for (x = TAILQ_FIRST(&f->session->dirty); x && x->found.is_valid; x = next) {
         next = TAILQ_NEXT(x, dirty_link);
         x->found.is_valid = false;
         if (!put_partition(f, x, to) && !is_full) {
             continue;
         }
-        if (!a->responses_n || !slice_eq(a->responses[a->responses_n - 1].topic, x->topic)) {
-            a->responses[a->responses_n++] = topic_of(x, to);
+        if (!out->responses_n || !slice_eq(out->responses[out->responses_n - 1].topic, x->topic)) {
+            out->responses[out->responses_n++] = topic_of(x, to);
         }
-        a->responses[a->responses_n - 1].partitions_n++;
+        out->responses[out->responses_n - 1].partitions_n++;
         to++;
     }
 }
@@ -150,13 +150,13 @@ void kfetch_respond(struct kfetch *f)
 {
     struct kreplicas *rm = f->rm; // `done` may free the fetch
     struct ksession *s = f->session;
-    struct fetch_response a = {.session_id = s->cache ? s->id : 0};
+    struct fetch_response out = {.session_id = s->cache ? s->id : 0};
     f->files = arena_alloc(f->mem, (size_t)f->task.work_n * sizeof(*f->files));
-    put_topics(f, &a);
-    struct buf data = f->task.data; // the answer points into it, and into the session
+    put_topics(f, &out);
+    struct buf data = f->task.data; // the response points into it, and into the session
     f->task.data = (struct buf){0};
     kfetch_forget_records(f);
-    f->done(f, &a);
+    f->done(f, &out);
     buf_fini(&data);
     ksession_end(rm, s);
 }

@@ -8,7 +8,7 @@
 
 enum {
     VERSION_TOPIC_IDS = 13,
-    EPOCH_FIRST = 0,   // asks for a new session; a lower one asks for none
+    EPOCH_FIRST = 0,   // requests a new session; a lower epoch requests none
     STALE_MS = 120000, // a session that is unused for so long makes room for any other
     INDEX_BYTES = 4,
     KEY_MAX = INDEX_BYTES + PLOG_TOPIC_MAX
@@ -18,12 +18,12 @@ enum {
 
 void kslot_attach(struct kslot *x, struct kreplica *p)
 {
-    if (x->partition) {
-        TAILQ_REMOVE(&x->partition->slots, x, partition_link);
+    if (x->replica) {
+        TAILQ_REMOVE(&x->replica->slots, x, replica_link);
     }
-    x->partition = p;
+    x->replica = p;
     if (p) {
-        TAILQ_INSERT_TAIL(&p->slots, x, partition_link);
+        TAILQ_INSERT_TAIL(&p->slots, x, replica_link);
     }
 }
 
@@ -66,7 +66,7 @@ static struct kslot *add_slot(struct ksessions *all, struct ksession *s, struct 
                               int32_t index)
 {
     struct kslot *x = mem_alloc(s->cache ? slot_size(topic) : sizeof(*x));
-    *x = (struct kslot){.session = s, .topic = topic, .told = KFETCH_NO_OFFSETS, .is_dirty = true};
+    *x = (struct kslot){.session = s, .topic = topic, .sent = KFETCH_NO_OFFSETS, .is_dirty = true};
     TAILQ_INSERT_TAIL(&s->dirty, x, dirty_link);
     if (s->cache) {
         x->key.name = put_key((uint8_t *)(x + 1), topic, index);
@@ -151,10 +151,10 @@ static bool make_room(struct kreplicas *rm, const struct ksession *s, size_t byt
          old = next) {
         next = TAILQ_NEXT(old, link);
         bool is_stale = mono_diff_ms(rm->env->now, old->used) >= STALE_MS;
-        if (!is_stale && s->replica < 0) {
+        if (!is_stale && s->replica_id < 0) {
             break;
         }
-        if (old != s && (is_stale || old->replica < 0)) {
+        if (old != s && (is_stale || old->replica_id < 0)) {
             all->evictions++;
             ksessions_drop(rm, old->cache);
         }
@@ -181,8 +181,8 @@ static struct slice topic_of(const struct ksession *s, struct slice name,
     return s->by_id ? slice_of(id->bytes, sizeof(id->bytes)) : name;
 }
 
-// Whether the session can have all that the request names. A topic that access control has taken
-// out of the request would be missing for ever, because the client does not name it again.
+// Whether the session can hold all that the request names. A topic that authorization has removed
+// from the request would be missing for ever, because the client does not name it again.
 static bool can_hold(const struct ksession *s, const struct kfetch *f)
 {
     const struct fetch_request *q = f->request;
@@ -208,10 +208,10 @@ static void update(struct ksessions *all, struct ksession *s, const struct fetch
         for (int32_t k = 0; k < t->partitions_n; k++) {
             struct kslot *x = find_slot(s, topic, t->partitions[k].partition);
             x = x ? x : add_slot(all, s, topic, t->partitions[k].partition);
-            if (x->asked.current_leader_epoch != t->partitions[k].current_leader_epoch) {
-                x->told = KFETCH_NO_OFFSETS; // the client may have dropped the last response
+            if (x->request.current_leader_epoch != t->partitions[k].current_leader_epoch) {
+                x->sent = KFETCH_NO_OFFSETS; // the client may have dropped the last response
             }
-            x->asked = t->partitions[k];
+            x->request = t->partitions[k];
             kslot_set_dirty(x, true);
         }
     }
@@ -240,7 +240,7 @@ static struct ksession *begin_full(struct kfetch *f)
         ksessions_drop(f->rm, f->cache);
     }
     struct ksession *s = mem_alloc(sizeof(*s));
-    *s = (struct ksession){.replica = replica_of(q),
+    *s = (struct ksession){.replica_id = replica_of(q),
                            .by_id = f->version >= VERSION_TOPIC_IDS,
                            .committed = q->isolation_level == KISOLATION_COMMITTED};
     TAILQ_INIT(&s->dirty);
@@ -265,7 +265,7 @@ static int16_t check_incremental(struct kfetch *f)
     if (s->by_id != (f->version >= VERSION_TOPIC_IDS)) {
         return KERR_FETCH_SESSION_TOPIC_ID_ERROR;
     }
-    if (s->replica != replica_of(q) ||
+    if (s->replica_id != replica_of(q) ||
         s->committed != (q->isolation_level == KISOLATION_COMMITTED) || !can_hold(s, f)) {
         ksessions_drop(f->rm, f->cache);
         return KERR_FETCH_SESSION_ID_NOT_FOUND;
@@ -292,7 +292,7 @@ struct ksession *ksession_begin(struct kfetch *f, int16_t *error)
         TAILQ_REMOVE(&all->cached, s, link);
         TAILQ_INSERT_TAIL(&all->cached, s, link);
     }
-    if (s->cache && !is_full && s->table.n == 0) { // its last partition is forgotten
+    if (s->cache && !is_full && s->table.n == 0) { // the client has removed its last partition
         ksessions_drop(f->rm, f->cache);
     }
     return s;

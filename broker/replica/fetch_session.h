@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Fetch sessions (KIP-227). A session has a slot for each partition that a client fetches, with
-// what the client has asked for and what it was told. Requests and answers name only changes.
+// Fetch sessions (KIP-227). A session has a slot for each partition that a client fetches, with the
+// client's position and the offsets last sent to it. Requests and responses name only changes.
 //
-// A slot is attached to its partition, which marks it as dirty when it changes. A fetch looks at
-// the dirty slots only, so idle partitions cost nothing.
+// A slot is attached to its replica, which marks the slot as dirty when it changes. A fetch
+// examines only the dirty slots, so idle partitions cost nothing.
 //
 // Every fetch has a session. If the client wants none, or the cache is full, the session is not
-// cached and ends with the answer. A cached session belongs to one connection and ends with it. So
-// no other client can use it, and it has one fetch at a time.
+// cached and ends with the response. A cached session belongs to one connection and ends with it,
+// so no other client can use it, and it has one fetch at a time.
 #pragma once
 
 #include "broker/base/names.h"
@@ -20,7 +20,7 @@ struct kreplica;
 
 enum { KISOLATION_COMMITTED = 1 }; // isolation_level of a consumer
 
-// The offsets of a partition that an answer has beside the records.
+// The offsets of a partition that a response has beside the records.
 struct kfetch_offsets {
     int64_t start, stable, high_watermark;
 };
@@ -32,7 +32,7 @@ struct kfinding {
     bool has_records;
     int16_t error;
     int32_t preferred;                // the replica that the client is to read from; -1: this one
-    struct kpart_epoch_end diverging; // epoch -1: the follower's log is a part of ours
+    struct kpart_epoch_end diverging; // epoch -1: the follower's log is a prefix of the leader's
     struct kwork *read;               // NULL: nothing was read
 };
 
@@ -40,25 +40,25 @@ struct kslot {
     struct kname key; // first: the index of the partition, and `topic`
     struct ksession *session;
     struct slice topic; // its name, or its id
-    struct fetch_request_partition asked;
-    struct kfetch_offsets told; // all -1: nothing, or an error
+    struct fetch_request_partition request;
+    struct kfetch_offsets sent; // in the last response; KFETCH_NO_OFFSETS: none, or an error
     struct kfinding found;
-    struct kreplica *partition; // NULL: not attached
-    // Of the partition, when the slot last looked at it.
+    struct kreplica *replica; // NULL: not attached
+    // The state of the partition when the slot last looked at it.
     int32_t epoch;
     int64_t limit, bytes;
     bool is_dirty;
-    TAILQ_ENTRY(kslot) dirty_link, partition_link;
+    TAILQ_ENTRY(kslot) dirty_link, replica_link;
 };
 TAILQ_HEAD(kslots, kslot);
 
 struct ksession {
     struct ksession **cache; // the connection's pointer to it; NULL: it is not cached
-    struct kfetch *fetch;    // NULL: none is under way
-    int32_t id, epoch;       // that the next request must have
-    int32_t replica;         // that fetches; negative: a consumer
+    struct kfetch *fetch;    // NULL: none is in flight
+    int32_t id, epoch;       // the next request must have these
+    int32_t replica_id;      // the follower's id; negative for a consumer
     bool by_id;              // topics are named by their ids
-    bool committed;          // it reads no open transactions
+    bool committed;          // the isolation level is read_committed
     struct kslots dirty, clean;
     struct knames table; // of the slots, while it is cached
     size_t bytes;        // of the slots
@@ -73,9 +73,9 @@ struct ksessions {
     int32_t last_id;
 };
 
-// The session of a Fetch request, with the changes that it names. NULL: *error is the answer.
+// Returns the session of a fetch, with the request's changes applied, or NULL and the error.
 struct ksession *ksession_begin(struct kfetch *f, int16_t *error);
-// The fetch is answered. A session that is not cached is freed.
+// Ends the session's fetch. A session that is not cached is freed.
 void ksession_end(struct kreplicas *rm, struct ksession *s);
 // Takes the session of a connection out of the cache, if there is one.
 void ksessions_drop(struct kreplicas *rm, struct ksession **cache);
@@ -86,6 +86,6 @@ static inline int32_t ksession_next_epoch(int32_t epoch)
     return epoch == INT32_MAX ? 1 : epoch + 1;
 }
 
-void kslot_attach(struct kslot *x, struct kreplica *p); // NULL: to none
-// Moves it to the end of the other list, unless it is there.
+void kslot_attach(struct kslot *x, struct kreplica *p); // NULL detaches the slot
+// Moves the slot to the end of the other list if its mark changes.
 void kslot_set_dirty(struct kslot *x, bool is_dirty);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What one partition has for a fetch. A consumer reads what is committed, at the leader or at a
-// follower in its rack (KIP-392). A follower reads up to the end of the leader's log, and its
-// offset acknowledges all records below.
+// Finds what a fetch may read of one partition. A consumer reads what is committed, at the leader
+// or at a follower in its rack (KIP-392). A follower reads up to the end of the leader's log, and
+// its fetch offset acknowledges all records below.
 #include "broker/metadata/brokers.h"
 #include "broker/replica/manager.h"
 
@@ -10,7 +10,7 @@ enum { KREPLICA_DEBUGGING = -2 }; // the replica id of tools that read from any 
 
 static bool is_follower(const struct kslot *x)
 {
-    return x->session->replica >= 0;
+    return x->session->replica_id >= 0;
 }
 
 static bool reads_by_rack(const struct kreplicas *rm)
@@ -20,13 +20,13 @@ static bool reads_by_rack(const struct kreplicas *rm)
 
 static int64_t limit_of(const struct kslot *x)
 {
-    const struct kpart *core = &x->partition->core;
+    const struct kpart *core = &x->replica->core;
     return is_follower(x) ? core->log.end : kpart_limit(core, x->session->committed);
 }
 
 struct kfetch_offsets kslot_offsets(const struct kslot *x)
 {
-    const struct kpart *core = &x->partition->core;
+    const struct kpart *core = &x->replica->core;
     return (struct kfetch_offsets){core->log.start, kpart_limit(core, true), core->high_watermark};
 }
 
@@ -34,46 +34,46 @@ struct kfetch_offsets kslot_offsets(const struct kslot *x)
 // committed records it reaches up to the high watermark.
 int64_t kslot_take_gain(struct kslot *x)
 {
-    int64_t limit = limit_of(x), bytes = kpart_bytes(&x->partition->core, !is_follower(x));
+    int64_t limit = limit_of(x), bytes = kpart_bytes(&x->replica->core, !is_follower(x));
     if (limit == x->limit) {
         return 0;
     }
     int64_t gain = bytes > x->bytes ? bytes - x->bytes : 1;
     x->limit = limit;
     x->bytes = bytes;
-    return limit > x->asked.fetch_offset ? gain : 0;
+    return limit > x->request.fetch_offset ? gain : 0;
 }
 
-// Consumers at a follower see records only when the follower knows the high watermark. Without
-// them it goes along with the next records, which saves a round trip for each batch.
+// Consumers at a follower see records only when the follower knows the high watermark. Without such
+// consumers it is sent with the next records, which saves a round trip for each batch.
 bool kslot_is_urgent(const struct kreplicas *rm, const struct kslot *x)
 {
-    const struct kpart *core = &x->partition->core;
+    const struct kpart *core = &x->replica->core;
     if (x->epoch != core->epoch) {
         return true;
     }
     return is_follower(x) && x->session->cache &&
-           (x->told.start != core->log.start ||
-            (reads_by_rack(rm) && x->told.high_watermark != core->high_watermark));
+           (x->sent.start != core->log.start ||
+            (reads_by_rack(rm) && x->sent.high_watermark != core->high_watermark));
 }
 
-// A follower that is not in sync gets there by a fetch, so each of its fetches counts.
+// Only a fetch brings a follower into the ISR, so each fetch from outside of the ISR is examined.
 bool kslot_is_settled(const struct kslot *x)
 {
-    const struct kpart *core = &x->partition->core;
-    if (x->epoch != core->epoch || x->asked.fetch_offset < limit_of(x)) {
+    const struct kpart *core = &x->replica->core;
+    if (x->epoch != core->epoch || x->request.fetch_offset < limit_of(x)) {
         return false;
     }
-    const struct kpart_replica *r = kpart_replica(core, x->session->replica);
-    return !is_follower(x) || (r && r->in_sync && r->end == x->asked.fetch_offset);
+    const struct kpart_replica *r = kpart_replica(core, x->session->replica_id);
+    return !is_follower(x) || (r && r->in_sync && r->end == x->request.fetch_offset);
 }
 
 bool kslot_is_throttled(const struct kslot *x)
 {
-    if (!x->partition->throttles_leader) {
+    if (!x->replica->throttles_leader) {
         return false;
     }
-    const struct kpart_replica *r = kpart_replica(&x->partition->core, x->session->replica);
+    const struct kpart_replica *r = kpart_replica(&x->replica->core, x->session->replica_id);
     return r && !r->in_sync;
 }
 
@@ -83,22 +83,22 @@ bool kslot_is_throttled(const struct kslot *x)
 static bool is_gone(const struct kreplicas *rm, const struct kslot *x)
 {
     const struct fetch_request *q = x->session->fetch->request;
-    const struct kcluster_broker *at = kbrokers_find(rm->meta, x->session->replica);
+    const struct kcluster_broker *at = kbrokers_find(rm->meta, x->session->replica_id);
     int64_t epoch = q->replica_state.replica_id >= 0 ? q->replica_state.replica_epoch : -1;
     return !at || (epoch >= 0 && epoch != at->epoch);
 }
 
 // Messages of formats 0 and 1 have no epochs. If a returning follower has only those, it shares
-// nothing with this log from the start of the first epoch on. Kafka's followers see to that
-// themselves. One in the ISR is not cut below the high watermark: after the first epoch, a leader
-// of Kafka may have written old formats again.
+// nothing with this log from the start of the first epoch on. Kafka's followers truncate by
+// themselves. A follower in the ISR is not truncated below the high watermark, because a leader of
+// Kafka may have written old formats again after the first epoch.
 static bool predates_epochs(const struct kreplicas *rm, const struct kslot *x)
 {
-    const struct fetch_request_partition *q = &x->asked;
-    const struct kpart_replica *r = kpart_replica(&x->partition->core, x->session->replica);
-    const struct plog_epochs *epochs = &x->partition->epochs;
+    const struct fetch_request_partition *q = &x->request;
+    const struct kpart_replica *r = kpart_replica(&x->replica->core, x->session->replica_id);
+    const struct plog_epochs *epochs = &x->replica->epochs;
     if (q->last_fetched_epoch >= 0 || q->log_start_offset >= q->fetch_offset || r->end >= 0 ||
-        !epochs->n || (r->in_sync && epochs->v[0].start < x->partition->core.high_watermark)) {
+        !epochs->n || (r->in_sync && epochs->v[0].start < x->replica->core.high_watermark)) {
         return false;
     }
     const struct kcluster_broker *at = kbrokers_find(rm->meta, r->id);
@@ -108,16 +108,16 @@ static bool predates_epochs(const struct kreplicas *rm, const struct kslot *x)
 // Kafka: Partition.fetchRecords
 static void examine_for_follower(struct kreplicas *rm, struct kslot *x)
 {
-    struct kreplica *p = x->partition;
-    const struct fetch_request_partition *q = &x->asked;
-    int32_t replica = x->session->replica;
+    struct kreplica *p = x->replica;
+    const struct fetch_request_partition *q = &x->request;
+    int32_t replica = x->session->replica_id;
     if (replica == rm->self || !kpart_replica(&p->core, replica)) {
         x->found.error =
             q->current_leader_epoch >= 0 ? KERR_UNKNOWN_LEADER_EPOCH : KERR_NOT_LEADER_OR_FOLLOWER;
         return;
     }
     if (x->session->fetch->has_waited || q->fetch_offset < p->core.log.start) {
-        return; // an offset says what the follower had when it asked
+        return; // the offset shows only what the follower had when it sent the fetch
     }
     // A DeleteRecords request may wait for the follower's new start.
     rm->waits_are_due |= q->log_start_offset > kpart_replica(&p->core, replica)->start;
@@ -137,20 +137,20 @@ static void examine_for_follower(struct kreplicas *rm, struct kslot *x)
                                                       .ours = {ours.epoch, ours.start}}});
     if (p->diverging.epoch >= 0) {
         x->found.diverging = p->diverging;
-    } else if (p->diverging.epoch == -1) { // it knows a later epoch than its leader
+    } else if (p->diverging.epoch == -1) { // the follower knows a later epoch than its leader
         x->found.error = KERR_UNKNOWN_LEADER_EPOCH;
     }
 }
 
 // ---- consumers
 
-// Kafka: RackAwareReplicaSelector. Of the in-sync followers in the rack that have the offset, the
-// one with the most records. -1: there is none, or the leader is in the rack.
+// Kafka: RackAwareReplicaSelector. Of the ISR's followers in the rack that have the offset, returns
+// the one with the most records. Returns -1 if there is none, or if the leader is in the rack.
 static int32_t choose_replica(const struct kreplicas *rm, const struct kslot *x, struct slice rack)
 {
-    const struct kpart *core = &x->partition->core;
+    const struct kpart *core = &x->replica->core;
     const struct kpart_replica *best = NULL;
-    int64_t offset = x->asked.fetch_offset;
+    int64_t offset = x->request.fetch_offset;
     if (core->role != KPART_LEADER || slice_eq_str(rack, rm->set->rack)) {
         return -1;
     }
@@ -165,7 +165,7 @@ static int32_t choose_replica(const struct kreplicas *rm, const struct kslot *x,
     return best ? best->id : -1;
 }
 
-// ---- both
+// ---- followers and consumers
 
 static int16_t attach(struct kreplicas *rm, struct kslot *x)
 {
@@ -174,28 +174,28 @@ static int16_t attach(struct kreplicas *rm, struct kslot *x)
                           : ktopics_get(&rm->meta->topics, x->topic);
     int16_t error = KERR_UNKNOWN_TOPIC_ID;
     if (t || !x->session->by_id) {
-        kslot_attach(x, kreplica_find_open(t, x->asked.partition, &error));
+        kslot_attach(x, kreplica_find_open(t, x->request.partition, &error));
     }
     return error;
 }
 
-// Why the client may not read this replica.
+// Returns the error if the client may not read this replica.
 static int16_t check(const struct kslot *x)
 {
     const struct kfetch *f = x->session->fetch;
     const struct fetch_request *q = f->request;
-    const struct kreplica *p = x->partition;
+    const struct kreplica *p = x->replica;
     if (is_follower(x)) {
-        return kpart_check_epoch(&p->core, x->asked.current_leader_epoch);
+        return kpart_check_epoch(&p->core, x->request.current_leader_epoch);
     }
-    // The rules may have changed since the client named the topic.
+    // The ACLs may have changed since the client named the topic.
     if (q->session_epoch > 0 && !f->may_read(f->owner, p->topic->image->name)) {
         return KERR_TOPIC_AUTHORIZATION_FAILED;
     }
     // A consumer without a rack is at a follower only because its metadata are old.
-    return q->rack_id.n || x->session->replica == KREPLICA_DEBUGGING
-               ? kpart_compare_epoch(&p->core, x->asked.current_leader_epoch)
-               : kpart_check_epoch(&p->core, x->asked.current_leader_epoch);
+    return q->rack_id.n || x->session->replica_id == KREPLICA_DEBUGGING
+               ? kpart_compare_epoch(&p->core, x->request.current_leader_epoch)
+               : kpart_check_epoch(&p->core, x->request.current_leader_epoch);
 }
 
 void kslot_examine(struct kreplicas *rm, struct kslot *x)
@@ -203,19 +203,19 @@ void kslot_examine(struct kreplicas *rm, struct kslot *x)
     const struct fetch_request *q = x->session->fetch->request;
     struct kfinding *found = &x->found;
     *found = (struct kfinding){.is_valid = true, .preferred = -1, .diverging = {-1, -1}};
-    if (!x->partition) {
+    if (!x->replica) {
         found->error = attach(rm, x);
     }
-    if (!x->partition) {
+    if (!x->replica) {
         return;
     }
-    const struct kpart *core = &x->partition->core;
-    int64_t offset = x->asked.fetch_offset;
+    const struct kpart *core = &x->replica->core;
+    int64_t offset = x->request.fetch_offset;
     x->epoch = core->epoch;
     x->limit = limit_of(x);
     x->bytes = kpart_bytes(core, !is_follower(x));
     found->error = check(x);
-    if (!found->error && kcondition_withholds(rm, x->partition)) {
+    if (!found->error && kcondition_withholds(rm, x->replica)) {
         found->error = KERR_NOT_LEADER_OR_FOLLOWER;
     }
     if (!found->error && is_follower(x)) {

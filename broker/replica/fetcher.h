@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kfetcher: a broker that leads partitions which are followed here. replicas.c makes the
-// requests to it, and replica_log.c brings its answers into the logs.
+// struct kfetcher: the connection to one leader, over which this broker fetches all partitions that
+// it follows there. fetcher.c sends the requests, and fetcher_apply.c applies the responses to the
+// logs. enum kfollow_state has the states of a partition. Kafka: ReplicaFetcherThread.
 //
-//   DUE --a request names it--> ASKED --an answer names it--> the log changes (BUSY) --> DUE
-//                                 '--an error, or a throttle--> LATE --some time--> DUE
-//
-// A partition stays ASKED as long as the leader's fetch session has its position.
+//   DUE -> REQUESTED -> BUSY -> DUE
+//              |-> DELAYED -> DUE
+//              '-> OUT_OF_RANGE -> SEEKING -> BUSY
 #pragma once
 #include "broker/peer/conn.h"
 #include "broker/replica/replica.h"
@@ -16,27 +16,27 @@ struct kfetcher {
     struct kpeer peer; // first
     struct kreplicas *rm;
     LIST_ENTRY(kfetcher) link;
-    int64_t registration;                                 // its broker epoch, when it was dialed
-    TAILQ_HEAD(kfollowed, kreplica) with[KFOLLOW_STATES]; // the partitions, by state
+    int64_t registration; // the leader's broker epoch when it was dialed
+    TAILQ_HEAD(kfollowed, kreplica) partitions[KFOLLOW_STATES]; // by state
     struct mono followed_since; // when the latest epoch of one of them began here
-    struct ktimer again;        // then LATE ones are DUE, and it may be dialed
-    struct ktimer silence;      // runs while it `owes`
-    bool owes;                  // an answer
-    bool has_throttled;         // one of the ASKED ones is throttled
+    struct ktimer retry;        // when it fires, DELAYED partitions are DUE, and a dial is allowed
+    struct ktimer timeout;      // runs while a response is expected
+    bool expects_response;
+    bool has_throttled; // one of the REQUESTED partitions is throttled
 
     // The fetch session.
-    int32_t session_id, session_epoch; // of the next request; epoch 0: it is a full one
-    bool session_is_wrong;             // it has a partition that cannot be named any more
-    bool by_id;                        // it names topics by their ids
-    struct fetch_request_forgotten_topic *forgotten; // one partition each
+    int32_t session_id, session_epoch; // of the next request; epoch 0 makes it a full one
+    bool session_is_stale;             // the session has a partition whose topic was removed
+    bool by_id;                        // the session names topics by their ids
+    struct fetch_request_forgotten_topic *forgotten; // each has one partition
     size_t forgotten_n, forgotten_cap;
     struct arena mem; // of the next request
 
-    // The records of the last answer go to their logs in one task, from the answer's own bytes.
+    // One task appends the records of the last response, directly from its buffer.
     struct ktask append;
     size_t append_cap;
-    struct buf answer;
-    struct slice records; // that the present KPART_RECEIVED is about
+    struct buf response;
+    struct slice records; // of the present KPART_RECEIVED event
 };
 
 struct kfetchers {
@@ -45,28 +45,28 @@ struct kfetchers {
 };
 
 void kfetchers_configure(struct kreplicas *rm); // at the start, and after the settings have changed
-// All connections are closed and no partition is followed.
+// All connections must be closed, and no partition may be followed.
 void kfetchers_fini(struct kreplicas *rm);
 void kfetchers_close(struct kreplicas *rm);
 bool kfetchers_are_closed(const struct kreplicas *rm);
 
-// What a partition's core asks for.
+// These carry out the actions of a follower's core.
 void kfetchers_fetch(struct kreplica *p);
 void kfetchers_append(struct kreplica *p);
 void kfetchers_truncate(struct kreplica *p, int64_t offset);
 
-// False: the event belongs to somebody else.
+// Returns false if the event belongs to another part.
 bool kfetchers_on_event(struct kreplicas *rm, const struct env_event *ev);
-void kfetchers_on_brokers(struct kreplicas *rm); // their registrations have changed
+void kfetchers_on_brokers(struct kreplicas *rm); // the registrations of brokers have changed
 void kfetchers_run(struct kreplicas *rm);        // ends a round: sends what is due
 
 // ---- fetcher.c, for fetcher_apply.c
-void kfetcher_move(struct kreplica *p, enum kfollow_state to);
+void kfetcher_set_state(struct kreplica *p, enum kfollow_state to);
 void kfetcher_retry(struct kreplica *p); // after an error
-// The partition, if it is followed at this leader and in this state.
-struct kreplica *kfetcher_find(const struct kfetcher *l, const struct ktopic *t, int32_t index,
+// Returns the replica if it is followed at this leader and is in this state, or NULL.
+struct kreplica *kfetcher_find(const struct kfetcher *f, const struct ktopic *t, int32_t index,
                                enum kfollow_state state);
 
-// ---- replica_log.c
-void kfetcher_take_records(struct kfetcher *l, const struct fetch_response *a);
-void kfetcher_take_offsets(struct kfetcher *l, const struct list_offsets_response *a);
+// ---- fetcher_apply.c, for fetcher.c
+void kfetcher_take_records(struct kfetcher *f, const struct fetch_response *response);
+void kfetcher_take_offsets(struct kfetcher *f, const struct list_offsets_response *response);

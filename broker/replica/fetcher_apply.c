@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a leader's answers do to the logs of a follower: records are appended, what the leader lacks
-// is truncated, and what it has deleted is deleted. A partition is BUSY during each change. If its
-// role ends meanwhile, the next one begins behind the change.
+// Applies a leader's responses to the logs of a follower: appends records, truncates what the
+// leader lacks, and deletes what the leader has deleted. A partition is BUSY during each change. If
+// its role ends meanwhile, the next role begins after the change.
 #include "base/mem.h"
 #include "broker/log/salvage.h"
 #include "broker/replica/manager.h"
 #include "broker/wire/batch.h"
 
-// A task about one partition.
+// A task that changes the log of one replica.
 struct change {
     struct ktask task;
     struct kwork work;
     struct kpart_epoch_end diverging; // FIND_EPOCH: of the leader's log
-    bool is_futile;                   // a repair: the same one was made before
+    bool is_futile;                   // the same repair was made before
 };
 
 static void on_changed(struct ktask *t);
@@ -21,14 +21,14 @@ static void on_changed(struct ktask *t);
 static struct change *begin_change(struct kreplica *p, enum ktask_op op)
 {
     struct change *c = mem_zalloc(sizeof(*c));
-    kfetcher_move(p, KFOLLOW_BUSY);
+    kfetcher_set_state(p, KFOLLOW_BUSY);
     c->work.log = &p->log;
     c->task = (struct ktask){.op = op, .work = &c->work, .work_n = 1, .done = on_changed};
     kstore_put(p->rm->store, &c->task);
     return c;
 }
 
-// What was deleted at the leader goes here as well, once it is below the high watermark.
+// The follower deletes what the leader has deleted, once that is below the high watermark.
 static void follow_start(struct kreplica *p)
 {
     int64_t start = p->follow.leader_start;
@@ -51,7 +51,7 @@ static void end_change(const struct kwork *w, size_t appended)
         kfetcher_retry(p);
         return;
     }
-    kfetcher_move(p, KFOLLOW_DUE);
+    kfetcher_set_state(p, KFOLLOW_DUE);
     follow_start(p);
 }
 
@@ -125,7 +125,7 @@ static void repair(struct kreplica *p)
     int64_t at = p->condition.damaged_at;
     if (!p->condition.is_damaged) { // retention has removed that part meanwhile
         p->condition.repairs = false;
-        kfetcher_move(p, KFOLLOW_DUE);
+        kfetcher_set_state(p, KFOLLOW_DUE);
         return;
     }
     log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
@@ -139,7 +139,7 @@ static void repair(struct kreplica *p)
     c->work.truncate = at;
 }
 
-// The leader may be damaged, too. The files that a repair has set aside then have more than it.
+// The leader may be damaged, too. Then the files that the repair has set aside must be kept.
 static void check_for_gap(struct kreplica *p, struct slice records)
 {
     struct kbatch batch;
@@ -170,21 +170,21 @@ static void on_appended(struct ktask *t)
 
 void kfetchers_append(struct kreplica *p)
 {
-    struct kfetcher *l = p->follow.fetcher;
-    struct ktask *t = &l->append;
-    mem_grow((void **)&t->work, &l->append_cap, (size_t)t->work_n + 1, sizeof(*t->work));
-    t->work[t->work_n++] = (struct kwork){.log = &p->log, .follow = l->records};
-    kfetcher_move(p, KFOLLOW_BUSY);
+    struct kfetcher *f = p->follow.fetcher;
+    struct ktask *t = &f->append;
+    mem_grow((void **)&t->work, &f->append_cap, (size_t)t->work_n + 1, sizeof(*t->work));
+    t->work[t->work_n++] = (struct kwork){.log = &p->log, .follow = f->records};
+    kfetcher_set_state(p, KFOLLOW_BUSY);
     if (p->condition.drops_salvage) {
-        check_for_gap(p, l->records);
+        check_for_gap(p, f->records);
     }
     if (p->throttles_follower) {
-        kthrottle_add(&p->rm->fetchers.fetched, p->rm->env->now, l->records.n);
+        kthrottle_add(&p->rm->fetchers.fetched, p->rm->env->now, f->records.n);
     }
 }
 
-// A leader sends from its file. If it is deposed meanwhile and rewrites the file, the answer can
-// begin with its own records and go on with those of its successor.
+// A leader sends from its file. If it is deposed meanwhile and rewrites the file, the response can
+// begin with its own records and continue with those of its successor.
 static bool has_later_epoch(struct slice records, int32_t epoch)
 {
     struct kbatch batch;
@@ -213,14 +213,14 @@ static void receive(struct kreplica *p, const struct fetch_response_partition *f
 static void take_partition(struct kreplica *p, const struct fetch_response_partition *from)
 {
     if (from->error_code == KERR_OFFSET_OUT_OF_RANGE && from->log_start_offset > p->core.log.end) {
-        kfetchers_truncate(p, from->log_start_offset); // what is missing was deleted
+        kfetchers_truncate(p, from->log_start_offset); // the leader has deleted the missing records
     } else if (from->error_code == KERR_OFFSET_OUT_OF_RANGE) {
-        p->follow.lost = KLOST_END;
-        kfetcher_move(p, KFOLLOW_LOST);
+        p->follow.seek = KSEEK_END;
+        kfetcher_set_state(p, KFOLLOW_OUT_OF_RANGE);
     } else if (from->error_code || has_later_epoch(from->records, p->core.epoch)) {
-        kfetcher_retry(p); // until both have heard of the latest decision
+        kfetcher_retry(p); // until both brokers know the latest leader and epoch
     } else if (from->diverging_epoch.epoch >= 0) {
-        // Before the core can say where the logs part, the own log must say where that epoch ends.
+        // The core needs the end of that epoch in the local log to find where the logs diverge.
         struct change *c = begin_change(p, KTASK_FIND_EPOCH);
         c->work.epoch_end.wanted = from->diverging_epoch.epoch;
         c->diverging =
@@ -230,26 +230,26 @@ static void take_partition(struct kreplica *p, const struct fetch_response_parti
     }
 }
 
-void kfetcher_take_records(struct kfetcher *l, const struct fetch_response *a)
+void kfetcher_take_records(struct kfetcher *f, const struct fetch_response *response)
 {
-    must(l->append.work_n == 0);
-    for (int32_t i = 0; i < a->responses_n; i++) {
-        const struct fetch_response_topic *from = &a->responses[i];
-        const struct ktopic *t = l->by_id ? ktopics_get_id(&l->rm->meta->topics, &from->topic_id)
-                                          : ktopics_get(&l->rm->meta->topics, from->topic);
+    must(f->append.work_n == 0);
+    for (int32_t i = 0; i < response->responses_n; i++) {
+        const struct fetch_response_topic *from = &response->responses[i];
+        const struct ktopic *t = f->by_id ? ktopics_get_id(&f->rm->meta->topics, &from->topic_id)
+                                          : ktopics_get(&f->rm->meta->topics, from->topic);
         for (int32_t k = 0; k < from->partitions_n; k++) {
             struct kreplica *p =
-                kfetcher_find(l, t, from->partitions[k].partition_index, KFOLLOW_REQUESTED);
+                kfetcher_find(f, t, from->partitions[k].partition_index, KFOLLOW_REQUESTED);
             if (p) {
                 take_partition(p, &from->partitions[k]);
             }
         }
     }
-    if (l->append.work_n) {
-        kpeer_keep_response(&l->peer, &l->answer);
-        l->append.op = KTASK_FOLLOW;
-        l->append.done = on_appended;
-        kstore_put(l->rm->store, &l->append);
+    if (f->append.work_n) {
+        kpeer_keep_response(&f->peer, &f->response);
+        f->append.op = KTASK_FOLLOW;
+        f->append.done = on_appended;
+        kstore_put(f->rm->store, &f->append);
     }
 }
 
@@ -258,33 +258,33 @@ void kfetcher_take_records(struct kfetcher *l, const struct fetch_response *a)
 // Kafka: AbstractFetcherThread.fetchOffsetAndTruncate
 static void take_offset(struct kreplica *p, const struct list_offsets_response_partition *from)
 {
-    bool has_changed = p->follow.lost == KLOST_START && from->offset <= p->core.log.end;
+    bool has_changed = p->follow.seek == KSEEK_START && from->offset <= p->core.log.end;
     if (from->error_code || from->offset < 0 || has_changed) {
         kfetcher_retry(p);
     } else if (p->condition.repairs) {
         repair(p);
-    } else if (p->follow.lost == KLOST_END && from->offset >= p->core.log.end) {
-        p->follow.lost = KLOST_START;
-        kfetcher_move(p, KFOLLOW_LOST);
+    } else if (p->follow.seek == KSEEK_END && from->offset >= p->core.log.end) {
+        p->follow.seek = KSEEK_START;
+        kfetcher_set_state(p, KFOLLOW_OUT_OF_RANGE);
     } else {
         kfetchers_truncate(p, from->offset);
     }
 }
 
-void kfetcher_take_offsets(struct kfetcher *l, const struct list_offsets_response *a)
+void kfetcher_take_offsets(struct kfetcher *f, const struct list_offsets_response *response)
 {
     struct kreplica *p;
-    for (int32_t i = 0; i < a->topics_n; i++) {
-        const struct list_offsets_response_topic *from = &a->topics[i];
-        const struct ktopic *t = ktopics_get(&l->rm->meta->topics, from->name);
+    for (int32_t i = 0; i < response->topics_n; i++) {
+        const struct list_offsets_response_topic *from = &response->topics[i];
+        const struct ktopic *t = ktopics_get(&f->rm->meta->topics, from->name);
         for (int32_t k = 0; k < from->partitions_n; k++) {
-            p = kfetcher_find(l, t, from->partitions[k].partition_index, KFOLLOW_SEEKING);
+            p = kfetcher_find(f, t, from->partitions[k].partition_index, KFOLLOW_SEEKING);
             if (p) {
                 take_offset(p, &from->partitions[k]);
             }
         }
     }
-    while ((p = TAILQ_FIRST(&l->with[KFOLLOW_SEEKING]))) { // not in the answer
+    while ((p = TAILQ_FIRST(&f->partitions[KFOLLOW_SEEKING]))) { // missing in the response
         kfetcher_retry(p);
     }
 }

@@ -32,7 +32,7 @@ int16_t kfrom_controller_take_state(struct kreplicas *rm,
     struct kreplica *p = kreplica_get(rm, t->topic_name, from->partition_index);
     if (!p || (!ktopic_id_is_null(&t->topic_id) &&
                memcmp(p->topic->image->id, t->topic_id.bytes, sizeof(t->topic_id.bytes)) != 0)) {
-        return KERR_NONE; // the news will bring it
+        return KERR_NONE; // a metadata update will bring the partition
     }
     if (p->state == KREPLICA_OFFLINE) {
         return KERR_KAFKA_STORAGE_ERROR; // the controller chooses another leader
@@ -65,7 +65,7 @@ int16_t kfrom_controller_stop(struct kreplicas *rm, struct slice topic, int32_t 
     if (p->state == KREPLICA_OFFLINE) {
         return KERR_KAFKA_STORAGE_ERROR;
     }
-    // Negative: the topic is deleted, or the epoch is not known, and it is always obeyed.
+    // A negative epoch is always obeyed: the topic is being deleted, or the epoch is not known.
     if (epoch >= 0 && epoch < p->core.epoch) {
         return KERR_FENCED_LEADER_EPOCH;
     }
@@ -88,7 +88,7 @@ bool kfrom_controller_has_stopped(const struct kreplicas *rm,
 }
 
 // Kafka's controller stops the replicas of a broker that has lost its session, and then starts them
-// by LeaderAndIsr. If one of ours takes over in between, that request never comes.
+// by LeaderAndIsr. If a reeve-broker becomes the controller in between, that request never comes.
 void kfrom_controller_on_change(struct kreplicas *rm)
 {
     bool restarts = rm->meta->controller >= 0 && !kbrokers_have_kafka_controller(rm->meta) &&
@@ -100,7 +100,7 @@ void kfrom_controller_on_change(struct kreplicas *rm)
             if (restarts && t->partitions[i].stopped && !t->partitions[i].deletes) {
                 t->partitions[i].stopped = false;
                 kreplica_update(p);
-            } else if (p->condition.is_reported) { // the two kinds of controller are told apart
+            } else if (p->condition.is_reported) { // the report depends on the kind of controller
                 kcondition_review(p);
             }
         }

@@ -1,25 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Changes of the in-sync replicas of partitions that are led here. The partition's core proposes
-// one, and the cluster is asked until it shows a newer state or refuses for good.
+// Changes the ISR of the partitions that this broker leads. The partition's core proposes a change,
+// which is retried until the metadata show a newer state or the controller refuses it.
 #pragma once
 
 #include "broker/replica/replica.h"
 
 struct kisr {
     TAILQ_HEAD(kproposals, kreplica) asked, failed;
-    struct ktimer again; // for those that have failed
-    struct ktimer lag;   // looks for followers that have fallen behind
-    int64_t shrinks,
-        expansions; // replicas that have left or joined the ISR of a partition led here
+    struct ktimer retry;         // retries the proposals that have failed
+    struct ktimer lag;           // looks for followers that have fallen behind
+    int64_t shrinks, expansions; // replicas that have left or joined an ISR
 };
 
 void kisr_init(struct kreplicas *rm);
-void kisr_propose(struct kreplica *p); // what its core wants
+void kisr_propose(struct kreplica *p); // sends the ISR that the core proposes
 // Puts the proposed ISR, or the present one, into a change of the type KCLUSTER_ALTER_ISR.
 void kisr_put_state(const struct kreplica *p, bool proposed, struct kcluster_change *change);
-void kisr_forget(struct kreplica *p); // the epoch has ended
-// The latest decision on a partition that is led here.
-void kisr_on_decision(struct kreplica *p, const struct kcluster_partition *is);
+void kisr_forget(struct kreplica *p); // drops the open proposal, if there is one
+// Takes over the latest ISR of a partition that this broker leads.
+void kisr_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition *state);
 // Looks for followers that have fallen behind or have left the cluster.
 void kisr_check(struct kreplicas *rm);

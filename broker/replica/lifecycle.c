@@ -56,84 +56,84 @@ static struct plog_conf conf_of(const struct kreplicas *rm, const struct ktopic_
     conf.cleanup_delete = (c->cleanup & KCLEANUP_DELETE) != 0;
     conf.cleanup_compact = (c->cleanup & KCLEANUP_COMPACT) != 0;
     conf.log_append_time = c->timestamp_type == 1;
-    conf.codec = (int8_t)(c->compression - 1); // "producer" is the first word
+    conf.codec = (int8_t)(c->compression - 1); // "producer" is the first value of compression.type
     return conf;
 }
 
-// Whether this broker cannot have records of the partition that anybody relies on.
+// Whether it is certain that nobody relies on records that this broker has of the partition.
 static bool is_new(const struct kreplica *p)
 {
-    const struct kcluster_partition *is = kleaders_latest(p->topic, p->index);
+    const struct kcluster_partition *state = kleaders_latest(p->topic, p->index);
     const struct kcluster_broker *self = kbrokers_find(p->rm->meta, p->rm->self);
-    bool is_young = is->version == 0 && self && is->written > self->epoch;
+    bool is_young = state->version == 0 && self && state->written > self->epoch;
     bool was_open = p->log.state.segments && !p->removed;
-    return !was_open && (is_young || !kcluster_ids_have(is->isr, is->isr_n, p->rm->self));
+    return !was_open && (is_young || !kcluster_ids_have(state->isr, state->isr_n, p->rm->self));
 }
 
 static void begin_task(struct kreplica *p, enum ktask_op op, int32_t epoch)
 {
-    struct log_task *m = mem_zalloc(sizeof(*m));
-    m->task = (struct ktask){.op = op, .work = &m->work, .work_n = 1, .done = on_task};
-    m->work = (struct kwork){.log = &p->log, .epoch = epoch};
+    struct log_task *t = mem_zalloc(sizeof(*t));
+    t->task = (struct ktask){.op = op, .work = &t->work, .work_n = 1, .done = on_task};
+    t->work = (struct kwork){.log = &p->log, .epoch = epoch};
     if (p->topic && op != KTASK_CLOSE) {
         struct slice name = p->topic->image->name;
-        memcpy(m->name, name.p, name.n);
-        m->work.open.id.topic = slice_of(m->name, name.n);
-        m->work.open.id.partition = p->index;
-        memcpy(m->work.open.id.topic_id, p->topic->image->id, sizeof(p->topic->image->id));
-        m->work.open.is_new = op == KTASK_OPEN && is_new(p);
-        m->work.open.is_relied_on = op == KTASK_OPEN && kcondition_is_relied_on(p);
-        m->work.open.conf = conf_of(p->rm, &p->topic->conf);
-        m->work.open.conf.internal = p->listener != NULL;
-        m->work.open.flush_messages = p->topic->conf.flush_messages;
+        memcpy(t->name, name.p, name.n);
+        t->work.open.id.topic = slice_of(t->name, name.n);
+        t->work.open.id.partition = p->index;
+        memcpy(t->work.open.id.topic_id, p->topic->image->id, sizeof(p->topic->image->id));
+        t->work.open.is_new = op == KTASK_OPEN && is_new(p);
+        t->work.open.is_relied_on = op == KTASK_OPEN && kcondition_is_relied_on(p);
+        t->work.open.conf = conf_of(p->rm, &p->topic->conf);
+        t->work.open.conf.internal = p->listener != NULL;
+        t->work.open.flush_messages = p->topic->conf.flush_messages;
     }
-    kstore_put(p->rm->store, &m->task);
+    kstore_put(p->rm->store, &t->task);
 }
 
 // ---- changes of state
 
-// What the cluster says of a replica that belongs here. NULL: none does.
-static const struct kcluster_partition *decided(const struct kreplica *p)
+// Returns the leader and ISR to act on, or NULL if this broker is not to have an open replica.
+static const struct kcluster_partition *state_in_force(const struct kreplica *p)
 {
     const struct kcluster_topic *t = p->topic ? p->topic->image : NULL;
     if (!t || t->deleting || kloop_is_closing(p->rm->loop) || p->index >= t->partitions_n) {
         return NULL;
     }
-    const struct kcluster_partition *is = kleaders_in_force(p->topic, p->index);
-    bool here = is && (is->leader == p->rm->self ||
-                       kcluster_ids_have(is->replicas, is->replicas_n, p->rm->self) ||
-                       kcluster_ids_have(is->isr, is->isr_n, p->rm->self));
-    return here ? is : NULL;
+    const struct kcluster_partition *state = kleaders_in_force(p->topic, p->index);
+    bool here = state && (state->leader == p->rm->self ||
+                          kcluster_ids_have(state->replicas, state->replicas_n, p->rm->self) ||
+                          kcluster_ids_have(state->isr, state->isr_n, p->rm->self));
+    return here ? state : NULL;
 }
 
 bool kreplica_is_in_sync(const struct kreplica *p)
 {
-    const struct kcluster_partition *is = decided(p);
-    return is && kcluster_ids_have(is->isr, is->isr_n, p->rm->self);
+    const struct kcluster_partition *state = state_in_force(p);
+    return state && kcluster_ids_have(state->isr, state->isr_n, p->rm->self);
 }
 
 // Returns the leader that an open replica acts on, or -1. A flaw may keep it from its role.
-static int32_t choose_leader(struct kreplica *p, const struct kcluster_partition *is)
+static int32_t choose_leader(struct kreplica *p, const struct kcluster_partition *state)
 {
-    if (is) {
-        kcondition_on_decision(p, is);
+    if (state) {
+        kcondition_on_leader_and_isr(p, state);
     }
-    return is ? kcondition_leader(p, is) : -1;
+    return state ? kcondition_leader(p, state) : -1;
 }
 
-// The log is open. epoch: that it has begun; -1: none.
+// Gives a replica with an open log its role. `epoch` is the one that the log has begun, or -1.
 static void enter(struct kreplica *p, int32_t epoch)
 {
-    const struct kcluster_partition *is = decided(p);
-    bool leads = choose_leader(p, is) == p->rm->self;
-    if (leads && is->leader_epoch != epoch) { // decided meanwhile
-        begin_task(p, KTASK_CONFIGURE, is->leader_epoch);
+    const struct kcluster_partition *state = state_in_force(p);
+    bool leads = choose_leader(p, state) == p->rm->self;
+    if (leads && state->leader_epoch != epoch) { // the epoch has changed while the task ran
+        begin_task(p, KTASK_CONFIGURE, state->leader_epoch);
         return;
     }
     set_state(p, KREPLICA_OPEN);
-    if (is) {
-        kcondition_on_role(p, is);
-        kreplica_assign(p, is);
+    if (state) {
+        kcondition_on_role(p, state);
+        kreplica_assign(p, state);
     }
     if (leads && p->listener) {
         p->coordinates = true;
@@ -141,26 +141,27 @@ static void enter(struct kreplica *p, int32_t epoch)
     }
 }
 
-// Whether the log of a partition that is not open has to go.
+// Whether the log of a closed replica has to be deleted.
 static bool must_delete(const struct kreplica *p)
 {
     return p->topic && !p->removed && !kloop_is_closing(p->rm->loop) &&
            (p->topic->image->deleting || kleaders_deletes(p->topic, p->index));
 }
 
-// The last in-sync replica serves as well as it can, also its followers, until one of them has
-// caught up.
-static bool must_go_offline(const struct kreplica *p, const struct kcluster_partition *is)
+// In a failed directory, only the last member of the ISR stays open. It serves as well as it can
+// until a follower has caught up.
+static bool must_go_offline(const struct kreplica *p, const struct kcluster_partition *state)
 {
-    return p->rm->store->dirs_failed[p->log.dir] && (is->isr_n != 1 || is->isr[0] != p->rm->self);
+    return p->rm->store->dirs_failed[p->log.dir] &&
+           (state->isr_n != 1 || state->isr[0] != p->rm->self);
 }
 
 // Within an epoch, a flawed replica stops or resumes.
-static bool changes_role(const struct kreplica *p, const struct kcluster_partition *is,
+static bool changes_role(const struct kreplica *p, const struct kcluster_partition *state,
                          int32_t leader)
 {
-    return is->leader_epoch > p->core.epoch ||
-           (is->leader_epoch == p->core.epoch && leader != p->core.leader);
+    return state->leader_epoch > p->core.epoch ||
+           (state->leader_epoch == p->core.epoch && leader != p->core.leader);
 }
 
 // Ends the role of an open replica, and begins the task that leads to its next state.
@@ -171,25 +172,25 @@ static void leave(struct kreplica *p, enum ktask_op op, int32_t epoch)
     begin_task(p, op, epoch);
 }
 
-static void update_open(struct kreplica *p, const struct kcluster_partition *is, bool configure)
+static void update_open(struct kreplica *p, const struct kcluster_partition *state, bool configure)
 {
-    int32_t leader = choose_leader(p, is);
+    int32_t leader = choose_leader(p, state);
     bool leads = leader == p->rm->self;
-    if (!is) {
+    if (!state) {
         bool deletes =
             p->topic && !kloop_is_closing(p->rm->loop) &&
             (kleaders_in_force(p->topic, p->index) || kleaders_deletes(p->topic, p->index));
         leave(p, deletes ? KTASK_DELETE : KTASK_CLOSE, -1);
-    } else if (must_go_offline(p, is)) {
+    } else if (must_go_offline(p, state)) {
         leave(p, KTASK_CLOSE, -1);
     } else if (leads && p->core.role == KPART_LEADER) {
-        kisr_on_decision(p, is);
-        if (is->leader_epoch > p->core.epoch || configure) {
-            kreplica_assign(p, is);
+        kisr_on_leader_and_isr(p, state);
+        if (state->leader_epoch > p->core.epoch || configure) {
+            kreplica_assign(p, state);
             begin_task(p, KTASK_CONFIGURE, p->core.epoch);
         }
-    } else if (changes_role(p, is, leader)) {
-        leave(p, KTASK_CONFIGURE, leads ? is->leader_epoch : -1);
+    } else if (changes_role(p, state, leader)) {
+        leave(p, KTASK_CONFIGURE, leads ? state->leader_epoch : -1);
     } else if (configure) {
         begin_task(p, KTASK_CONFIGURE, -1);
     }
@@ -197,15 +198,15 @@ static void update_open(struct kreplica *p, const struct kcluster_partition *is,
 
 static void update(struct kreplica *p, bool configure)
 {
-    const struct kcluster_partition *is = decided(p);
+    const struct kcluster_partition *state = state_in_force(p);
     if (p->state == KREPLICA_OPEN) {
-        update_open(p, is, configure);
+        update_open(p, state, configure);
     } else if (p->state == KREPLICA_ELSEWHERE && must_delete(p)) {
         set_state(p, KREPLICA_CLOSING);
         begin_task(p, KTASK_DELETE, -1);
-    } else if (p->state == KREPLICA_ELSEWHERE && is) {
+    } else if (p->state == KREPLICA_ELSEWHERE && state) {
         set_state(p, KREPLICA_OPENING);
-        begin_task(p, KTASK_OPEN, is->leader == p->rm->self ? is->leader_epoch : -1);
+        begin_task(p, KTASK_OPEN, state->leader == p->rm->self ? state->leader_epoch : -1);
     }
     kcondition_review(p);
 }
@@ -221,7 +222,6 @@ void kreplica_configure(struct kreplica *p)
     update(p, true);
 }
 
-// A topic that is being deleted can be forgotten when none of its logs is left.
 void kreplicas_report_deleted(struct kreplicas *rm, struct ktopic *t)
 {
     for (int32_t i = 0; i < t->replicas_n; i++) {
@@ -231,9 +231,9 @@ void kreplicas_report_deleted(struct kreplicas *rm, struct ktopic *t)
     }
     if (t->image->deleting && !t->forgotten) {
         t->forgotten = true;
-        struct kcluster_change *a = kcluster_change_new(KCLUSTER_FORGET, 0);
-        a->topic.name = arena_copy(&a->mem, t->image->name);
-        kchange_send(rm->admin, a);
+        struct kcluster_change *change = kcluster_change_new(KCLUSTER_FORGET, 0);
+        change->topic.name = arena_copy(&change->mem, t->image->name);
+        kchange_send(rm->admin, change);
     }
 }
 
@@ -278,7 +278,6 @@ static void on_task(struct ktask *task)
     }
 }
 
-// Tries again to open the logs for which there was no space.
 void kreplicas_reopen(struct kreplicas *rm)
 {
     size_t at = 0;
@@ -303,7 +302,7 @@ void kreplicas_abandon(struct ktopic *t)
         if (kreplica_is_closed(p)) {
             kreplica_free(p);
         } else if (p->state == KREPLICA_OPENING) {
-            // Its log must be closed before the next topic of this name opens the same folder.
+            // The log must be closed before the next topic of this name opens the same folder.
             set_state(p, KREPLICA_CLOSING);
             begin_task(p, KTASK_CLOSE, -1);
         } else {

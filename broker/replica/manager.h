@@ -30,7 +30,7 @@ struct kreplicas {
     struct kconditions conditions;
     int32_t controller_epoch; // the highest in any request of a controller
     struct kto_controller to_controller;
-    struct kpurgatory waits; // for replicas to stop, or for followers to delete records
+    struct kpurgatory waits; // requests that wait for replicas to stop or to delete records
     bool waits_are_due;
     int64_t traffic[KTRAFFIC_N]; // also of topics that are deleted
 };

@@ -33,7 +33,7 @@ static void act(struct kreplica *p, const struct kpart_action *a)
     }
 }
 
-// -1: it does not lead, or this event cannot change the ISR.
+// Returns the size of the ISR, or -1 if the replica does not lead or the event cannot change it.
 static int32_t count_isr(const struct kpart *core, enum kpart_event_type type)
 {
     if (core->role != KPART_LEADER || (type != KPART_ISR_RESULT && type != KPART_ASSIGNED)) {
@@ -82,38 +82,38 @@ void kreplica_await_commit(struct kreplica *p, int64_t offset, struct kcommit_wa
 
 // ---- roles
 
-static struct kpart_log log_of(const struct plog_state *is)
+static struct kpart_log log_of(const struct plog_state *s)
 {
-    return (struct kpart_log){.start = is->start, .end = is->end, .open_txn = is->open_txn};
+    return (struct kpart_log){.start = s->start, .end = s->end, .open_txn = s->open_txn};
 }
 
-// This broker leads or follows from now on. The log is open; a leader has begun the epoch in it.
-void kreplica_assign(struct kreplica *p, const struct kcluster_partition *is)
+void kreplica_assign(struct kreplica *p, const struct kcluster_partition *state)
 {
     int32_t *replicas =
-        mem_alloc(((size_t)is->replicas_n + (size_t)is->isr_n + 1) * sizeof(*replicas));
+        mem_alloc(((size_t)state->replicas_n + (size_t)state->isr_n + 1) * sizeof(*replicas));
     int32_t n = 0;
-    for (int32_t i = 0; i < is->replicas_n; i++) {
-        replicas[n++] = is->replicas[i];
+    for (int32_t i = 0; i < state->replicas_n; i++) {
+        replicas[n++] = state->replicas[i];
     }
-    for (int32_t i = 0; i < is->isr_n; i++) { // a reassignment may have been cancelled at its end
-        if (!kcluster_ids_have(replicas, n, is->isr[i])) {
-            replicas[n++] = is->isr[i];
+    for (int32_t i = 0; i < state->isr_n;
+         i++) { // a reassignment may have been cancelled at its end
+        if (!kcluster_ids_have(replicas, n, state->isr[i])) {
+            replicas[n++] = state->isr[i];
         }
     }
-    if (!kcluster_ids_have(replicas, n, p->rm->self)) { // it leads until the others are in sync
+    if (!kcluster_ids_have(replicas, n, p->rm->self)) { // a removed leader waits for the ISR
         replicas[n++] = p->rm->self;
     }
     kreplica_step(p, (struct kpart_event){.type = KPART_CONFIGURED,
                                           .min_insync = p->topic->conf.min_insync_replicas});
     struct kpart_event ev = {.type = KPART_ASSIGNED,
-                             .assigned = {.leader = kcondition_leader(p, is),
-                                          .epoch = is->leader_epoch,
-                                          .version = is->version,
+                             .assigned = {.leader = kcondition_leader(p, state),
+                                          .epoch = state->leader_epoch,
+                                          .version = state->version,
                                           .replicas = replicas,
                                           .replicas_n = n,
-                                          .isr = is->isr,
-                                          .isr_n = is->isr_n,
+                                          .isr = state->isr,
+                                          .isr_n = state->isr_n,
                                           .log = log_of(&p->log.state),
                                           .high_watermark = p->log.state.high_watermark}};
     kreplica_step(p, ev);
@@ -124,7 +124,7 @@ void kreplica_stop(struct kreplica *p)
 {
     kfetches_on_stop(p);
     kreplica_step(p, (struct kpart_event){.type = KPART_STOPPED});
-    kfetcher_move(p, KFOLLOW_NOT);
+    kfetcher_set_state(p, KFOLLOW_NONE);
     ktxn_guards_clear(&p->txn_guards);
     plog_epochs_fini(&p->epochs);
     if (p->coordinates) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kreplica: the replica of a partition on this broker.
+// struct kreplica: the replica of a partition on this broker. It joins the partition's core, which
+// decides, with the log in the store. Kafka: Partition.
 #pragma once
 
 #include "broker/admin/change.h"
@@ -16,63 +17,63 @@ struct kcommit_wait {
     void (*done)(struct kcommit_wait *w, int16_t error);
 };
 
-// What a partition that is followed here waits for: see leader.h.
+// The states of a partition that this broker follows: see fetcher.h.
 enum kfollow_state {
-    KFOLLOW_NOT,
-    KFOLLOW_DUE,
-    KFOLLOW_REQUESTED,
-    KFOLLOW_BUSY,
-    KFOLLOW_LATE,
-    KFOLLOW_LOST,    // its offset is outside of the leader's log
-    KFOLLOW_SEEKING, // the leader is being asked where that is
+    KFOLLOW_NONE,
+    KFOLLOW_DUE,          // the next fetch names it
+    KFOLLOW_REQUESTED,    // the leader's fetch session has its position
+    KFOLLOW_BUSY,         // a task changes its log
+    KFOLLOW_DELAYED,      // it waits because of an error or a throttle
+    KFOLLOW_OUT_OF_RANGE, // its fetch offset is outside of the leader's log
+    KFOLLOW_SEEKING,      // a ListOffsets request is in flight
     KFOLLOW_STATES
 };
 
-// Kafka's leaders do not say where their log is if a fetch is outside of it. The follower asks for
-// its end, and then for its start.
-enum kfollow_lost { KLOST_END, KLOST_START };
+// A leader of Kafka does not send its offsets with OFFSET_OUT_OF_RANGE. So the follower requests
+// the end of the leader's log, and then its start.
+enum kfollow_seek { KSEEK_END, KSEEK_START };
 
 struct kfollow {
     enum kfollow_state state;
-    enum kfollow_lost lost;
-    struct kfetcher *fetcher; // unless NOT
+    enum kfollow_seek seek;
+    struct kfetcher *fetcher; // unless the state is NONE
     bool in_session;          // the leader's fetch session has it
     int64_t leader_start;     // of the leader's log
     TAILQ_ENTRY(kreplica) link;
 };
 
-// The ask for other in-sync replicas: see isr.h.
+// A proposed change of the ISR: see isr.h.
 struct kproposal {
-    // For calls.c.
+    // These three are for to_controller.c.
     int32_t untried;         // the first version of the partition for which nothing was proposed
     uint64_t sent;           // the change that was last sent to the controller
-    int32_t brokers_version; // when the open proposal was made
+    int32_t brokers_version; // of the list of brokers when the open proposal was made
 
     struct kchange change;
     struct kproposals *list; // NULL: none is open
     TAILQ_ENTRY(kreplica) link;
 };
 
-// Follows the replicas of one internal topic.
+// Receives the events of the replicas of one internal topic.
 struct kreplica_listener {
     const char *topic;
     void (*on_lead)(struct kreplica_listener *l, struct kreplica *p);
     void (*on_resign)(struct kreplica_listener *l, struct kreplica *p);
     void (*on_marker)(struct kreplica_listener *l, int32_t partition,
-                      const struct plog_txn *txn); // it is committed
+                      const struct plog_txn *txn); // the marker is committed
     struct kreplica_listener *next;
 };
 
 struct kreplica {
     struct kstore_log log; // first
     struct kreplicas *rm;
-    struct ktopic *topic; // NULL: the topic is forgotten
+    struct ktopic *topic; // NULL: the topic was removed
     int32_t index;
     enum kreplica_state state;
     struct kpart core;                  // who leads, what is committed, who waits for it
-    bool no_space;                      // why it is broken: it is tried again
+    bool no_space;                      // the log could not be opened for lack of space
     bool removed;                       // its log was deleted
-    struct kreplica_listener *listener; // NULL: it is of an ordinary topic
+    struct kreplica_listener *listener; // NULL for an ordinary topic
     bool coordinates;                   // the listener has had on_lead, and no on_resign since
     struct ktxn_guards txn_guards;      // producers with a transaction here
     struct kcondition condition;        // what is wrong with the replica
@@ -80,7 +81,7 @@ struct kreplica {
     TAILQ_HEAD(, kslot) slots; // of the fetch sessions that read it
     struct plog_epochs epochs; // a copy of the log's, so that a fetch needs no job for them
     bool throttles_leader, throttles_follower; // its topic lists it as throttled
-    struct kpart_epoch_end diverging;          // the answer to the last FETCHED; -2: none
+    struct kpart_epoch_end diverging;          // the result of the last KPART_FETCHED; -2: none
     struct kproposal proposal;
 };
 

@@ -7,10 +7,10 @@
 #include "broker/replica/manager.h"
 
 enum {
-    AHEAD_MS = 100,     // of the rate may be used in advance, so that round trips cost none of it
-    MEMORY_S = 10,      // so long a burst of in-sync replicas delays the others, at most
+    AHEAD_MS = 100,     // so much of the rate may be used in advance, to cover round trips
+    MEMORY_S = 10,      // a burst of the ISR delays the other replicas for at most this time
     WAIT_MAX_MS = 500,  // the rate may be raised meanwhile
-    ROOM_MIN = 1 << 16, // in-sync replicas share the answer
+    ROOM_MIN = 1 << 16, // members of the ISR share the response
 };
 
 void kthrottle_set(struct kthrottle *r, struct mono now, int64_t bytes_per_s)

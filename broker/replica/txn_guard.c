@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Java: ProducerStateManager.maybeCreateVerificationStateEntry.
+// Kafka: ProducerStateManager.maybeCreateVerificationStateEntry.
 #include "broker/replica/txn_guard.h"
 
 #include <string.h>
 
 #include "base/mem.h"
 
-// Where the producer is, or belongs.
+// Returns the index at which the producer is, or belongs.
 static size_t position(const struct ktxn_guards *w, int64_t producer_id)
 {
     size_t low = 0, high = w->n;
