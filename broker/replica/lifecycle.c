@@ -86,6 +86,7 @@ static void begin_task(struct kreplica *p, enum ktask_op op, int32_t epoch)
         t->work.open.conf = conf_of(p->rm, &p->topic->conf);
         t->work.open.conf.internal = p->listener != NULL;
         t->work.open.flush_messages = p->topic->conf.flush_messages;
+        p->needs_configure = false;
     }
     kstore_put(p->rm->store, &t->task);
 }
@@ -172,7 +173,7 @@ static void leave(struct kreplica *p, enum ktask_op op, int32_t epoch)
     begin_task(p, op, epoch);
 }
 
-static void update_open(struct kreplica *p, const struct kcluster_partition *state, bool configure)
+static void update_open(struct kreplica *p, const struct kcluster_partition *state)
 {
     int32_t leader = choose_leader(p, state);
     bool leads = leader == p->rm->self;
@@ -185,22 +186,22 @@ static void update_open(struct kreplica *p, const struct kcluster_partition *sta
         leave(p, KTASK_CLOSE, -1);
     } else if (leads && p->core.role == KPART_LEADER) {
         kisr_on_leader_and_isr(p, state);
-        if (state->leader_epoch > p->core.epoch || configure) {
+        if (state->leader_epoch > p->core.epoch || p->needs_configure) {
             kreplica_assign(p, state);
             begin_task(p, KTASK_CONFIGURE, p->core.epoch);
         }
     } else if (changes_role(p, state, leader)) {
         leave(p, KTASK_CONFIGURE, leads ? state->leader_epoch : -1);
-    } else if (configure) {
+    } else if (p->needs_configure) {
         begin_task(p, KTASK_CONFIGURE, -1);
     }
 }
 
-static void update(struct kreplica *p, bool configure)
+void kreplica_update(struct kreplica *p)
 {
     const struct kcluster_partition *state = state_in_force(p);
     if (p->state == KREPLICA_OPEN) {
-        update_open(p, state, configure);
+        update_open(p, state);
     } else if (p->state == KREPLICA_ELSEWHERE && must_delete(p)) {
         set_state(p, KREPLICA_CLOSING);
         begin_task(p, KTASK_DELETE, -1);
@@ -211,15 +212,11 @@ static void update(struct kreplica *p, bool configure)
     kcondition_review(p);
 }
 
-void kreplica_update(struct kreplica *p)
-{
-    update(p, false);
-}
-
 void kreplica_configure(struct kreplica *p)
 {
     p->log.flush_ms = p->topic->conf.flush_ms;
-    update(p, true);
+    p->needs_configure = true;
+    kreplica_update(p);
 }
 
 void kreplicas_report_deleted(struct kreplicas *rm, struct ktopic *t)
@@ -270,7 +267,7 @@ static void on_task(struct ktask *task)
     }
     mem_free(task);
     rm->waits_are_due = true;
-    update(p, false);
+    kreplica_update(p);
     if (p->topic) {
         kreplicas_report_deleted(rm, p->topic);
     } else if (kreplica_is_closed(p)) {
@@ -286,7 +283,7 @@ void kreplicas_reopen(struct kreplicas *rm)
             struct kreplica *p = t->replicas[i];
             if (p->state == KREPLICA_OFFLINE && p->no_space) {
                 set_state(p, KREPLICA_ELSEWHERE);
-                update(p, false);
+                kreplica_update(p);
             }
         }
     }
@@ -306,7 +303,7 @@ void kreplicas_abandon(struct ktopic *t)
             set_state(p, KREPLICA_CLOSING);
             begin_task(p, KTASK_CLOSE, -1);
         } else {
-            update(p, false);
+            kreplica_update(p);
         }
     }
     mem_free(t->replicas);

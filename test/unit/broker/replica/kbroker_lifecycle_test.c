@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Metadata updates that arrive while a task for the log of a replica is in flight.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "test/support/kbroker_rig.h"
+
+enum { SELF = 7, NO_LEADER = -1 };
+
+// Does not end the round, so the task that the update begins has not run afterwards.
+static void update_topic(struct krig *r, int32_t leader, int32_t epoch, const char *max_bytes)
+{
+    static const int32_t ids[] = {SELF};
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_TOPIC);
+    struct kcluster_topic *t = arena_zalloc(&n->mem, sizeof(*t));
+    struct kcluster_partition *p = arena_zalloc(&n->mem, sizeof(*p));
+    struct kcluster_setting *s = arena_zalloc(&n->mem, sizeof(*s));
+    *s = (struct kcluster_setting){SLICE_LIT("max.message.bytes"), slice_str(max_bytes)};
+    *p = (struct kcluster_partition){.leader = leader,
+                                     .leader_epoch = epoch,
+                                     .version = epoch,
+                                     .replicas = ids,
+                                     .replicas_n = 1,
+                                     .isr = ids,
+                                     .isr_n = 1};
+    *t = (struct kcluster_topic){.name = SLICE_LIT("t"),
+                                 .id = {1},
+                                 .partitions = p,
+                                 .partitions_n = 1,
+                                 .settings = s,
+                                 .settings_n = 1};
+    n->topic = t;
+    krig_tell(r, n);
+}
+
+static int16_t produce(struct krig *r)
+{
+    krig_turn(r);
+    return krig_produce(r, krig_connect(r), "t", "value")->error_code;
+}
+
+static void test_settings_change_while_the_log_is_opened(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    update_topic(r, SELF, 0, "1000");
+    update_topic(r, SELF, 0, "10");
+    assert_int_equal(produce(r), KERR_MESSAGE_TOO_LARGE);
+    krig_free(&r);
+}
+
+static void test_settings_change_while_the_role_changes(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    update_topic(r, NO_LEADER, 0, "10");
+    krig_turn(r);
+    update_topic(r, SELF, 1, "10");
+    update_topic(r, SELF, 1, "1000");
+    assert_int_equal(produce(r), KERR_NONE);
+    krig_free(&r);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_settings_change_while_the_log_is_opened),
+        cmocka_unit_test(test_settings_change_while_the_role_changes),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
