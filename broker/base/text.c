@@ -96,13 +96,6 @@ int32_t ktext_partition(struct slice id, int32_t partitions)
     return hash == INT32_MIN ? 0 : (hash < 0 ? -hash : hash) % partitions;
 }
 
-int32_t ktext_partition_by(bool former_hash, struct slice id, int32_t partitions)
-{
-    must(partitions > 0);
-    return former_hash ? (ktext_hash(id) & INT32_MAX) % partitions
-                       : ktext_partition(id, partitions);
-}
-
 bool ktopic_name_is_internal(struct slice name)
 {
     return slice_eq_str(name, "__consumer_offsets") || slice_eq_str(name, "__transaction_state");

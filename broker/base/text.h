@@ -11,9 +11,6 @@ size_t ktext_length(struct slice s); // String.length()
 // The partition that has the records of a group (__consumer_offsets) or of a transactional id
 // (__transaction_state), of `partitions` ones.
 int32_t ktext_partition(struct slice id, int32_t partitions);
-// The same by Kafka's hash or by the former one, with which the first release of reeve-broker
-// stored its records. They differ for half of all ids. See docs/broker/upgrade.md.
-int32_t ktext_partition_by(bool former_hash, struct slice id, int32_t partitions);
 bool ktopic_name_is_internal(struct slice name); // it is one of these two topics
 
 struct slice ktext_keep(struct slice s); // a copy; null stays null

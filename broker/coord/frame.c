@@ -34,6 +34,11 @@ void kframe_begin_step(struct kframe *f, struct mono now, struct wall wall)
     f->wall = wall;
 }
 
+struct kcoord_out kframe_end_step(const struct kframe *f)
+{
+    return (struct kcoord_out){f->actions, f->actions_n, f->other_hash, false};
+}
+
 struct kaction *kframe_act(struct kframe *f, enum kaction_type type)
 {
     mem_grow((void **)&f->actions, &f->actions_cap, f->actions_n + 1, sizeof(*f->actions));
@@ -84,21 +89,28 @@ void kframe_log(struct kframe *f, enum log_level level, const char *fmt, ...)
 
 // ---- partitions
 
-bool kframe_resize(struct kframe *f, int32_t partitions, bool former_hash)
+int32_t kcoord_partition(enum kcoord_hash hash, struct slice id, int32_t partitions)
+{
+    must(partitions > 0);
+    return hash == KCOORD_HASH_FORMER ? (ktext_hash(id) & INT32_MAX) % partitions
+                                      : ktext_partition(id, partitions);
+}
+
+bool kframe_resize(struct kframe *f, const struct kcoord_event *load)
 {
     if (f->parts_used) {
         return false;
     }
     mem_free(f->parts);
-    f->parts = mem_zalloc((size_t)partitions * sizeof(*f->parts));
-    f->parts_n = partitions;
-    f->former_hash = former_hash;
+    f->parts = mem_zalloc((size_t)load->partitions * sizeof(*f->parts));
+    f->parts_n = load->partitions;
+    f->hash = load->hash;
     return true;
 }
 
 int32_t kframe_partition(const struct kframe *f, struct slice id)
 {
-    return ktext_partition_by(f->former_hash, id, f->parts_n);
+    return kcoord_partition(f->hash, id, f->parts_n);
 }
 
 bool kframe_begin_load(struct kframe *f, int32_t partition)
@@ -118,7 +130,8 @@ bool kframe_belongs(struct kframe *f, int32_t partition, struct slice id)
     if (kframe_partition(f, id) == partition) {
         return true;
     }
-    p->explained += ktext_partition_by(!f->former_hash, id, f->parts_n) == partition;
+    enum kcoord_hash other = f->hash == KCOORD_HASH_KAFKA ? KCOORD_HASH_FORMER : KCOORD_HASH_KAFKA;
+    p->explained += kcoord_partition(other, id, f->parts_n) == partition;
     if (p->strays++ == 0) {
         snprintf(p->stray_id, sizeof(p->stray_id), "%.*s", SLICE_ARG(id));
     }

@@ -35,7 +35,7 @@ struct kframe {
     const char *topic;
     struct kframe_part *parts;
     int32_t parts_n, parts_used; // all; those that are not AWAY
-    bool former_hash;            // see ktext_partition_by()
+    enum kcoord_hash hash;
     // Of this step.
     bool other_hash; // a load has ended whose strays were all stored with the other hash
     struct mono now;
@@ -49,6 +49,7 @@ void kframe_fini(struct kframe *f);
 
 // Drops the actions and the memory of the last step.
 void kframe_begin_step(struct kframe *f, struct mono now, struct wall wall);
+struct kcoord_out kframe_end_step(const struct kframe *f);
 struct kaction *kframe_act(struct kframe *f, enum kaction_type type);
 // Memory of this step for n structs of an answer, each field at its default.
 void *kframe_make(struct kframe *f, const struct kmsg_struct *type, int32_t n);
@@ -62,7 +63,7 @@ void kframe_log_about(struct kframe *f, enum log_level level, uint64_t subject, 
 
 // Takes the topic's number of partitions and its hash, unless a partition is in use: a change of
 // either moves the ids. True: the caller makes its own partitions anew.
-bool kframe_resize(struct kframe *f, int32_t partitions, bool former_hash);
+bool kframe_resize(struct kframe *f, const struct kcoord_event *load);
 int32_t kframe_partition(const struct kframe *f, struct slice id);
 // False: the partition was added while others are led here, and no id is in it yet.
 bool kframe_begin_load(struct kframe *f, int32_t partition);

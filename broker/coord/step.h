@@ -16,6 +16,12 @@
 #include "base/mtime.h"
 #include "broker/wire/api.h"
 
+// How the ids of a topic are spread over its partitions. An earlier reeve-broker had another
+// hash than Kafka, and the two differ for half of all ids. See docs/broker/upgrade.md.
+enum kcoord_hash { KCOORD_HASH_KAFKA, KCOORD_HASH_FORMER };
+
+int32_t kcoord_partition(enum kcoord_hash hash, struct slice id, int32_t partitions);
+
 struct kcoord_request {
     int16_t key, version;
     struct slice client_id;   // of the request's header
@@ -57,10 +63,11 @@ struct kcoord_event {
     uint64_t write, mark;
     int16_t error; // enum kerr; 0: none
     int32_t partition;
-    int32_t partitions; // of the topic. The number of the first LOAD holds until no partition is
-                        // loaded, because another number would move all ids
-    bool former_hash;   // see ktext_partition_by(). It holds for as long as that number
-    int32_t epoch;      // of this broker as the partition's leader
+    // Of the topic. The values of the first LOAD hold until no partition is loaded, because other
+    // values would move the ids.
+    int32_t partitions;
+    enum kcoord_hash hash;
+    int32_t epoch; // of this broker as the partition's leader
     struct slice batches;
     struct slice topic;
     int64_t producer_id;

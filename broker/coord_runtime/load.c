@@ -106,12 +106,11 @@ void kcoordinator_load(struct kreplica_listener *listener, struct kreplica *p)
     struct kcoordinator_load *l = mem_alloc(sizeof(*l));
     *l = (struct kcoordinator_load){.wait.done = on_committed, .of = c, .replica = p};
     LIST_INSERT_HEAD(&c->loads, l, link);
-    kcoordinator_step(
-        c, (struct kcoord_event){.type = KCOORD_LOAD,
-                                 .partition = p->index,
-                                 .partitions = p->topic->image->partitions_n,
-                                 .former_hash = kcoordinator_has_former_hash(c, p->topic),
-                                 .epoch = p->core.epoch});
+    kcoordinator_step(c, (struct kcoord_event){.type = KCOORD_LOAD,
+                                               .partition = p->index,
+                                               .partitions = p->topic->image->partitions_n,
+                                               .hash = kcoordinator_hash(c, p->topic),
+                                               .epoch = p->core.epoch});
     kreplica_await_commit(p, c->ops->loads_committed ? p->core.log.end - 1 : -1, &l->wait);
 }
 

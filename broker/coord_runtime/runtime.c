@@ -1,73 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/coord_runtime/runtime.h"
-#include "broker/admin/auto_create.h"
+
 #include "broker/coord_runtime/coordinators.h"
-#include "broker/metadata/brokers.h"
-#include "broker/metadata/metadata.h"
 #include "broker/replica/append.h"
 #include "broker/replica/manager.h"
-
-// ---- which partition has an id ------------------------------------------------------------------
-
-enum { HASH_AUTO, HASH_KAFKA, HASH_FORMER }; // coordinator.hash
-
-// A topic keeps the hash of the program that has created it. So no record has to move, and the
-// brokers of a cluster agree while they are upgraded one by one.
-bool kcoordinator_has_former_hash(const struct kcoordinator *c, const struct ktopic *t)
-{
-    const struct kcoordinators *rt = c->rt;
-    return rt->set->coordinator_hash == HASH_AUTO ? t->image->created_at_once
-                                                  : rt->set->coordinator_hash == HASH_FORMER;
-}
-
-// The coordinator has loaded records of the other hash. The broker stops, unless coordinator.hash
-// says which records count.
-static void on_other_hash(struct kcoordinators *rt, const char *topic)
-{
-    if (rt->set->coordinator_hash == HASH_AUTO && !rt->loop->has_failed) {
-        log_error(&rt->env->log,
-                  "%s was used by Apache Kafka and by an earlier reeve-broker, which store some "
-                  "records in different partitions. Set coordinator.hash=former at all brokers if "
-                  "that reeve-broker ran last, and else coordinator.hash=kafka; see "
-                  "docs/broker/upgrade.md",
-                  topic);
-        rt->loop->has_failed = true;
-    }
-}
-
-static void warn_of_kafka(const struct kcoordinators *rt, const char *topic)
-{
-    for (int32_t i = 0; i < rt->meta->brokers->brokers_n; i++) {
-        if (!rt->meta->brokers->brokers[i].ours) {
-            log_some(
-                &rt->env->log, LOG_ERROR, LOG_ONE, 0,
-                "broker %d is Apache Kafka, which does not know the former hash of %s: half of "
-                "all ids find no coordinator; see docs/broker/upgrade.md",
-                rt->meta->brokers->brokers[i].id, topic);
-        }
-    }
-}
-
-const struct kcluster_broker *kcoordinator_find(struct kcoordinator *c, struct slice id,
-                                                int32_t *partition)
-{
-    struct kcoordinators *rt = c->rt;
-    const struct ktopic *t = ktopics_get(&rt->meta->topics, slice_str(c->ops->topic));
-    if (!t) {
-        kauto_create_topic(rt->admin, slice_str(c->ops->topic));
-        return NULL;
-    }
-    bool former_hash = kcoordinator_has_former_hash(c, t);
-    if (former_hash) {
-        warn_of_kafka(rt, c->ops->topic);
-    }
-    *partition = ktext_partition_by(former_hash, id, t->image->partitions_n);
-    int32_t leader = t->image->partitions[*partition].leader;
-    if (leader == rt->meta->self.id && t->partitions[*partition].state != KREPLICA_OPEN) {
-        return NULL;
-    }
-    return kbrokers_find(rt->meta, leader);
-}
 
 // ---- writes -------------------------------------------------------------------------------------
 
@@ -146,7 +82,7 @@ static const void *step(struct kcoordinator *c, struct kcoord_event *ev)
         }
     }
     if (out.other_hash) {
-        on_other_hash(rt, c->ops->topic);
+        kcoordinator_on_other_hash(c);
     }
     return response;
 }

@@ -51,13 +51,18 @@ void kcoordinator_step(struct kcoordinator *c, struct kcoord_event ev);
 // Returns the response if the coordinator has it at once. NULL: `done` follows.
 must_check const void *kcoordinator_begin(struct kcoordinator *c, struct kcoordinator_call *call);
 
-// The broker that coordinates a group or a transactional id. NULL: there is none yet. This creates
-// the topic if it is missing.
+// ---- find.c -------------------------------------------------------------------------------------
+
+// Returns the broker that coordinates a group or a transactional id, or NULL if there is none yet.
+// A missing topic is auto-created.
 const struct kcluster_broker *kcoordinator_find(struct kcoordinator *c, struct slice id,
                                                 int32_t *partition);
+enum kcoord_hash kcoordinator_hash(const struct kcoordinator *c, const struct ktopic *t);
+// The coordinator has loaded records of the other hash. The broker stops, unless coordinator.hash
+// decides which records count.
+void kcoordinator_on_other_hash(const struct kcoordinator *c);
 
-// ---- load.c, for this folder --------------------------------------------------------------------
+// ---- load.c -------------------------------------------------------------------------------------
 
 void kcoordinator_load(struct kreplica_listener *listener, struct kreplica *p);
 void kcoordinator_unload(struct kreplica_listener *listener, struct kreplica *p);
-bool kcoordinator_has_former_hash(const struct kcoordinator *c, const struct ktopic *t);

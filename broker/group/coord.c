@@ -277,7 +277,7 @@ static void handle(struct kgroup_coord *c, const struct kcoord_event *ev)
         on_written(c, ev->write, ev->error);
         break;
     case KCOORD_LOAD:
-        kload_begin(c, ev->partition, ev->partitions, ev->former_hash);
+        kload_begin(c, ev);
         break;
     case KCOORD_RECORDS:
         kload_take(c, ev->partition, ev->batches);
@@ -304,7 +304,7 @@ void kgroup_step(struct kgroup_coord *c, const struct kcoord_event *ev, struct k
     kframe_begin_step(&c->frame, ev->now, ev->wall);
     handle(c, ev);
     kgroup_drop_unused(c);
-    *out = (struct kcoord_out){c->frame.actions, c->frame.actions_n, c->frame.other_hash, false};
+    *out = kframe_end_step(&c->frame);
 }
 
 bool kgroup_next(const struct kgroup_coord *c, struct mono *at)

@@ -394,7 +394,7 @@ void kopen_drop(struct kgroup_part *part, struct kopen *o);
 bool kload_decode_offset(struct kgroup_coord *c, struct slice key, struct slice value,
                          struct offset_commit_key *k, struct offset_commit_value *v);
 
-void kload_begin(struct kgroup_coord *c, int32_t partition, int32_t partitions, bool former_hash);
+void kload_begin(struct kgroup_coord *c, const struct kcoord_event *ev);
 void kload_take(struct kgroup_coord *c, int32_t partition, struct slice batches);
 void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error);
 void kload_undo(struct kgroup_coord *c, int32_t partition);

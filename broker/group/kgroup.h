@@ -20,9 +20,7 @@
 //
 // It serves JoinGroup, SyncGroup, Heartbeat, LeaveGroup, OffsetCommit, OffsetFetch, ListGroups,
 // DescribeGroups, DeleteGroups and OffsetDelete in all versions of broker/wire/api.def; also
-// version 0 of OffsetCommit and OffsetFetch, for which Kafka has another place. The server
-// answers FindCoordinator itself: the coordinator of a group is the leader of partition
-// ktext_partition_by() of __consumer_offsets.
+// version 0 of OffsetCommit and OffsetFetch, for which Kafka has another place.
 #pragma once
 
 #include "base/mtime.h"

@@ -223,9 +223,10 @@ static void drop_groups(struct kgroup_coord *c, struct kgroup_part *part)
     }
 }
 
-void kload_begin(struct kgroup_coord *c, int32_t partition, int32_t partitions, bool former_hash)
+void kload_begin(struct kgroup_coord *c, const struct kcoord_event *ev)
 {
-    if (kframe_resize(&c->frame, partitions, former_hash)) {
+    int32_t partition = ev->partition, partitions = ev->partitions;
+    if (kframe_resize(&c->frame, ev)) {
         c->parts = mem_realloc(c->parts, (size_t)partitions * sizeof(*c->parts));
         for (int32_t i = 0; i < partitions; i++) {
             c->parts[i] = (struct kgroup_part){.index = i};

@@ -206,8 +206,8 @@ void ktxn_step(struct ktxn_coord *c, const struct kcoord_event *ev, struct kcoor
     c->fresh_id = ev->type == KCOORD_REQUEST ? ev->fresh_id : -1;
     c->took_id = false;
     handle(c, ev);
-    *out =
-        (struct kcoord_out){c->frame.actions, c->frame.actions_n, c->frame.other_hash, c->took_id};
+    *out = kframe_end_step(&c->frame);
+    out->took_id = c->took_id;
 }
 
 bool ktxn_next(const struct ktxn_coord *c, struct mono *at)

@@ -18,8 +18,7 @@
 //     TICK when ktxn_next() says so ->     a transaction has taken too long, or an id has expired
 //
 // It serves InitProducerId with a transactional id, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn,
-// DescribeTransactions and ListTransactions in all versions of broker/wire/api.def. The coordinator
-// of an id is the leader of partition ktext_partition_by() of __transaction_state.
+// DescribeTransactions and ListTransactions in all versions of broker/wire/api.def.
 //
 // Beyond step.h, the caller guarantees that a partition refuses a marker whose coordinator epoch is
 // lower than one that it has seen for the producer.

@@ -91,7 +91,7 @@ static bool restore(struct ktxn_coord *c, struct ktxn *x)
 
 void ktxn_load_begin(struct ktxn_coord *c, const struct kcoord_event *ev)
 {
-    if (kframe_resize(&c->frame, ev->partitions, ev->former_hash)) {
+    if (kframe_resize(&c->frame, ev)) {
         c->parts = mem_realloc(c->parts, (size_t)ev->partitions * sizeof(*c->parts));
         for (int32_t i = 0; i < ev->partitions; i++) {
             c->parts[i] = (struct ktxn_part){.index = i};

@@ -13,7 +13,7 @@ static void test_records_of_other_partitions_are_reported_once(void **state)
 {
     (void)state;
     struct kframe f = {.topic = "state"};
-    assert_true(kframe_resize(&f, 2, false));
+    assert_true(kframe_resize(&f, &(struct kcoord_event){.partitions = 2}));
     assert_true(kframe_begin_load(&f, 0));
     assert_true(kframe_belongs(&f, 0, SLICE_LIT("b")));
     assert_false(kframe_belongs(&f, 0, SLICE_LIT("a")));
@@ -35,7 +35,8 @@ static void test_records_of_the_other_hash_are_recognised(void **state)
     for (int former = 0; former < 2; former++) {
         struct kframe f = {.topic = "state"};
         int32_t own = former ? 0 : 2, other = 2 - own;
-        assert_true(kframe_resize(&f, 3, former));
+        enum kcoord_hash hash = former ? KCOORD_HASH_FORMER : KCOORD_HASH_KAFKA;
+        assert_true(kframe_resize(&f, &(struct kcoord_event){.partitions = 3, .hash = hash}));
         assert_true(kframe_begin_load(&f, own));
         assert_true(kframe_belongs(&f, own, SLICE_LIT("group0")));
         kframe_end_load(&f, own, true);
