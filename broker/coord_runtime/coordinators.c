@@ -126,6 +126,7 @@ void kcoordinators_on_metadata(struct kcoordinators *rt, const struct kmetadata_
 
 void kcoordinators_run(struct kcoordinators *rt)
 {
+    kloop_cancel(rt->loop, &rt->next_round);
     kcoordinator_run(&rt->groups);
     kcoordinator_run(&rt->txns); // a write that has failed can lead to markers
     kmarker_sender_run(rt);

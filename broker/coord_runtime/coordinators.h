@@ -19,7 +19,7 @@ struct kcoordinators {
     struct kreplicas *replicas;
     struct kcoordinator groups, txns;
     struct kmarker_sender marker_sender;
-    struct ktimer next_round;
+    struct ktimer next_round; // ensures a call of kcoordinators_run() when work is left for it
     uint64_t verifications; // verifications so far
 };
 

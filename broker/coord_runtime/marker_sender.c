@@ -62,6 +62,7 @@ static void mark_due(struct kcoordinators *rt, struct kmarker_send *e)
 {
     e->due = true;
     TAILQ_INSERT_TAIL(&rt->marker_sender.due, e, due_link);
+    kloop_after(rt->loop, &rt->next_round, 0);
 }
 
 static void clear_due(struct kcoordinators *rt, struct kmarker_send *e)

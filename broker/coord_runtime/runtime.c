@@ -57,6 +57,16 @@ static void begin_write(struct kcoordinator *c, struct kaction *action)
 
 // ---- steps --------------------------------------------------------------------------------------
 
+static void arm_tick(struct kcoordinator *c)
+{
+    struct mono at;
+    if (c->ops->next_tick(c, &at)) {
+        kloop_at(c->rt->loop, &c->tick, at);
+    } else {
+        kloop_cancel(c->rt->loop, &c->tick);
+    }
+}
+
 // Carries out the actions. If one is the response to the event's own REQUEST, it is returned.
 static const void *step(struct kcoordinator *c, struct kcoord_event *ev)
 {
@@ -83,6 +93,10 @@ static const void *step(struct kcoordinator *c, struct kcoord_event *ev)
     }
     if (out.other_hash) {
         kcoordinator_on_other_hash(c);
+    }
+    // A TICK may leave overdue work for later rounds, so kcoordinator_run() arms its successor.
+    if (ev->type != KCOORD_TICK) {
+        arm_tick(c);
     }
     return response;
 }
@@ -114,17 +128,11 @@ static void on_tick(void *owner)
 
 void kcoordinator_run(struct kcoordinator *c)
 {
-    struct kcoordinators *rt = c->rt;
     for (struct kcoordinator_write *w; (w = TAILQ_FIRST(&c->refused));) {
         TAILQ_REMOVE(&c->refused, w, link);
         end_write(w, w->error);
     }
-    struct mono at;
-    if (c->ops->next_tick(c, &at)) {
-        kloop_at(rt->loop, &c->tick, at);
-    } else {
-        kloop_cancel(rt->loop, &c->tick);
-    }
+    arm_tick(c);
 }
 
 void kcoordinator_init(struct kcoordinators *rt, struct kcoordinator *c,

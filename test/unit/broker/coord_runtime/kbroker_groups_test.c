@@ -117,12 +117,25 @@ static void test_members_that_go(void **state)
     krig_free(&r);
 }
 
+// No further event follows on a quiet broker, so the request's own round has to arm the timer.
+static void test_a_request_arms_the_timer(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("group.initial.rebalance.delay.ms=300\n");
+    uint32_t c = krig_connect(r);
+    krig_topic(r, "__consumer_offsets", 2);
+    join(r, c, 1); // takes one round, because it begins no job
+    assert_true(mono_diff_ms(r->f->net.timer_at, r->f->env.now) <= 300);
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_find_coordinator),
         cmocka_unit_test(test_offsets),
         cmocka_unit_test(test_members_that_go),
+        cmocka_unit_test(test_a_request_arms_the_timer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
