@@ -10,8 +10,23 @@
 
 enum { LINE_MAX_BYTES = 1024 }; // names can have 32 KB
 
-void kframe_fini(struct kframe *f)
+void kframe_init(struct kframe *f, const char *topic, const char *content, uint64_t seed)
 {
+    *f = (struct kframe){.topic = topic, .content = content};
+    knames_init(&f->writes, seed);
+}
+
+void kframe_fini(struct kframe *f, void (*free_write)(void *write))
+{
+    size_t i = 0;
+    for (struct kframe_write *w; (w = (struct kframe_write *)knames_next(&f->writes, &i));) {
+        if (w->waiter && --w->waiter->writes == 0) {
+            mem_free(w->waiter);
+        }
+        free_write(w);
+    }
+    knames_fini(&f->writes);
+    ktimers_fini(&f->timers);
     kframe_begin_step(f, f->now, f->wall);
     arena_fini(&f->mem);
     mem_free(f->actions);
@@ -53,19 +68,16 @@ void *kframe_make(struct kframe *f, const struct kmsg_struct *type, int32_t n)
     return kmsg_make(&f->mem, type, n);
 }
 
-void kframe_respond(struct kframe *f, const void *request, const void *msg)
+void kframe_respond(struct kframe *f, const struct kcoord_request *request, const void *msg)
 {
     struct kaction *a = kframe_act(f, KACTION_RESPOND);
     a->respond.request = request;
     a->respond.msg = msg;
 }
 
-struct buf *kframe_write(struct kframe *f, uint64_t id, int32_t partition)
+void kframe_set_timer(struct kframe *f, struct ktimer *t, int64_t ms)
 {
-    struct kaction *a = kframe_act(f, KACTION_WRITE);
-    a->write.id = id;
-    a->write.partition = partition;
-    return &a->write.batch;
+    ktimers_set(&f->timers, t, mono_add_ms(f->now, ms));
 }
 
 void kframe_log_about(struct kframe *f, enum log_level level, uint64_t subject, const char *prefix,
@@ -118,7 +130,7 @@ bool kframe_begin_load(struct kframe *f, int32_t partition)
     if (partition >= f->parts_n) {
         return false;
     }
-    must(f->parts[partition].state == KFRAME_AWAY);
+    must(f->parts[partition].state == KFRAME_UNLOADED);
     f->parts[partition] = (struct kframe_part){.state = KFRAME_LOADING};
     f->parts_used++;
     return true;
@@ -158,10 +170,15 @@ bool kframe_refuse(struct kframe *f, int32_t partition, struct slice id)
     return true;
 }
 
-bool kframe_each_record(struct kframe *f, int32_t partition, struct slice batches,
-                        bool (*take)(void *ctx, const struct kbatch *b, const struct krecord *r),
-                        void *ctx)
+void kframe_take_records(struct kframe *f, const struct kcoord_event *ev,
+                         bool (*take)(void *coord, int32_t partition, const struct kbatch *b,
+                                      const struct krecord *r))
 {
+    int32_t partition = ev->partition;
+    if (kframe_state(f, partition) != KFRAME_LOADING || f->parts[partition].failure) {
+        return;
+    }
+    struct slice batches = ev->batches;
     struct kbatch b;
     while (batches.n && kbatch_next(&batches, &b) == ERR_OK) {
         if (b.magic != KBATCH_MAGIC || kbatch_codec(&b) != KBATCH_PLAIN ||
@@ -172,19 +189,27 @@ bool kframe_each_record(struct kframe *f, int32_t partition, struct slice batche
         for (struct kin in = kin_of(b.records); !in.err && kin_left(&in);) {
             struct krecord r;
             krecord_next(&in, &r);
-            if (in.err || !take(ctx, &b, &r)) {
+            if (in.err || !take(f, partition, &b, &r)) {
                 kframe_skip(f, partition, krecord_offset(&b, &r));
             }
         }
     }
-    return batches.n == 0;
+    f->parts[partition].failure = batches.n ? "a batch is damaged" : NULL;
 }
 
-void kframe_end_load(struct kframe *f, int32_t partition, bool good)
+bool kframe_decode(struct kframe *f, struct kin *in, struct kmsg_form form, void *msg)
+{
+    // A decoded array takes a few times the memory of its bytes.
+    kmsg_decode(in, form, 64 * kin_left(in) + 1024, &f->mem, msg);
+    return !in->err;
+}
+
+bool kframe_end_load(struct kframe *f, int32_t partition, int16_t error)
 {
     must(kframe_state(f, partition) == KFRAME_LOADING);
     struct kframe_part *p = &f->parts[partition];
-    p->state = good ? KFRAME_HERE : KFRAME_BROKEN;
+    const char *failure = error ? kerr_name(error) : p->failure;
+    p->state = failure ? KFRAME_FAILED : KFRAME_LOADED;
     if (p->skipped) {
         const char *where = p->skipped_at < 0 ? ""
                                               : arena_fmt(&f->mem, ", the first at offset %lld",
@@ -202,33 +227,38 @@ void kframe_end_load(struct kframe *f, int32_t partition, bool good)
             "belong to other partitions; see docs/broker/upgrade.md",
             p->strays, partition, f->topic, p->stray_id);
     }
+    if (failure) {
+        kframe_log(f, LOG_ERROR, "the %s in partition %d of %s are not served: %s", f->content,
+                   partition, f->topic, failure);
+    }
+    return !failure;
 }
 
 void kframe_unload(struct kframe *f, int32_t partition)
 {
-    must(kframe_state(f, partition) != KFRAME_AWAY);
-    f->parts[partition].state = KFRAME_AWAY;
+    must(kframe_state(f, partition) != KFRAME_UNLOADED);
+    f->parts[partition].state = KFRAME_UNLOADED;
     f->parts_used--;
 }
 
 enum kframe_state kframe_state(const struct kframe *f, int32_t partition)
 {
-    return partition < f->parts_n ? f->parts[partition].state : KFRAME_AWAY;
+    return partition < f->parts_n ? f->parts[partition].state : KFRAME_UNLOADED;
 }
 
 int16_t kframe_status(const struct kframe *f, struct slice id)
 {
-    static const int16_t errors[] = {[KFRAME_AWAY] = KERR_NOT_COORDINATOR,
+    static const int16_t errors[] = {[KFRAME_UNLOADED] = KERR_NOT_COORDINATOR,
                                      [KFRAME_LOADING] = KERR_COORDINATOR_LOAD_IN_PROGRESS,
-                                     [KFRAME_HERE] = KERR_NONE,
-                                     [KFRAME_BROKEN] = KERR_COORDINATOR_NOT_AVAILABLE};
+                                     [KFRAME_LOADED] = KERR_NONE,
+                                     [KFRAME_FAILED] = KERR_COORDINATOR_NOT_AVAILABLE};
     if (!f->parts_n) {
-        return errors[KFRAME_AWAY];
+        return errors[KFRAME_UNLOADED];
     }
     const struct kframe_part *p = &f->parts[kframe_partition(f, id)];
-    for (size_t i = 0; i < p->refused_n && p->state == KFRAME_HERE; i++) {
+    for (size_t i = 0; i < p->refused_n && p->state == KFRAME_LOADED; i++) {
         if (p->refused[i] == hash_bytes(0, id)) {
-            return errors[KFRAME_BROKEN];
+            return errors[KFRAME_FAILED];
         }
     }
     return errors[p->state];

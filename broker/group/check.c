@@ -94,12 +94,11 @@ void kgroup_check(const struct kgroup_coord *c)
     size_t members_bytes = 0, offsets_bytes = 0;
     for (int32_t i = 0; i < c->frame.parts_n; i++) {
         const struct kgroup_part *part = &c->parts[i];
-        used += kframe_state(&c->frame, part->index) != KFRAME_AWAY;
-        must((part->load != NULL) == (kframe_state(&c->frame, part->index) == KFRAME_LOADING));
+        used += kframe_state(&c->frame, part->index) != KFRAME_UNLOADED;
         const struct kgroup *g;
         TAILQ_FOREACH (g, &part->groups, link) {
             must(kframe_state(&c->frame, part->index) == KFRAME_LOADING ||
-                 kframe_state(&c->frame, part->index) == KFRAME_HERE);
+                 kframe_state(&c->frame, part->index) == KFRAME_LOADED);
             must(g->part == part);
             must(kframe_partition(&c->frame, g->id.name) == i);
             must(kcoord_find(c, g->id.name) == g);
@@ -108,7 +107,7 @@ void kgroup_check(const struct kgroup_coord *c)
             offsets_bytes += g->bytes + g->offsets_bytes;
             must(g->members_n || g->promises.n || g->members_bytes == 0);
             must(g->offsets.n || g->offsets_bytes == 0);
-            if (kframe_state(&c->frame, part->index) == KFRAME_HERE) {
+            if (kframe_state(&c->frame, part->index) == KFRAME_LOADED) {
                 check_counts(g);
                 check_state(g);
                 check_offsets(g);

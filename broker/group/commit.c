@@ -88,12 +88,10 @@ static void store(struct kgroup_coord *c, struct kgroup *g, struct kwaiter *t)
         struct offset_commit_value v = value_of(t, c->frame.wall, p);
         krecords_put_offset(&s, q->topics[at.topic].name, p->partition_index, &v);
         struct koffset *o = koffset_make(c, g, q->topics[at.topic].name, p->partition_index);
-        o->born = o->known || o->pending ? o->born : c->writes_so_far + 1;
+        o->born = o->known || o->pending ? o->born : c->frame.last_id + 1;
         o->pending++;
     }
-    struct kwrite *w = krecords_end(&s, KWRITE_COMMIT);
-    w->waiter = t;
-    t->writes++;
+    kwaiter_add(t, &krecords_end(&s, KWRITE_COMMIT)->base, 0, t->items_n);
 }
 
 // It stays pending until the transaction ends.
@@ -102,7 +100,7 @@ static void keep_open(const struct kwrite *w, struct slice topic, int32_t partit
 {
     struct buf key = {0}, value = {0};
     krecords_encode_offset(&key, &value, w->group->id.name, topic, partition, v);
-    kopen_keep(w->group->part, w->waiter->request->producer_id, w->id, buf_slice(&key),
+    kopen_keep(w->group->part, w->base.waiter->request->producer_id, w->base.id, buf_slice(&key),
                buf_slice(&value));
     buf_fini(&key);
     buf_fini(&value);
@@ -110,21 +108,21 @@ static void keep_open(const struct kwrite *w, struct slice topic, int32_t partit
 
 void kcommit_on_written(struct kgroup_coord *c, const struct kwrite *w, bool ok)
 {
-    const struct offset_commit_request *q = w->waiter->request->msg;
+    const struct offset_commit_request *q = w->base.waiter->request->msg;
     const struct offset_commit_request_partition *p;
-    for (struct place at = {-1, -1, -1}; (p = next(w->waiter, &at));) {
+    for (struct place at = {-1, -1, -1}; (p = next(w->base.waiter, &at));) {
         struct koffset *o = koffset_find(c, w->group, q->topics[at.topic].name, p->partition_index);
-        if (!o || o->born > w->id) {
+        if (!o || o->born > w->base.id) {
             continue; // deleted meanwhile
         }
-        struct offset_commit_value v = value_of(w->waiter, w->wall, p);
-        if (ok && w->waiter->request->in_txn) {
+        struct offset_commit_value v = value_of(w->base.waiter, w->wall, p);
+        if (ok && w->base.waiter->request->in_txn) {
             keep_open(w, q->topics[at.topic].name, p->partition_index, &v);
             continue;
         }
         o->pending--;
-        if (ok && w->id >= o->write) {
-            koffset_set(o, &v, w->id);
+        if (ok && w->base.id >= o->write) {
+            koffset_set(o, &v, w->base.id);
         } else if (!o->known && !o->pending) {
             koffset_drop(c, w->group, o);
         }
@@ -150,7 +148,7 @@ static void fail_long_metadata(const struct kgroup_coord *c, struct kwaiter *t)
     const struct offset_commit_request_partition *p;
     for (struct place at = {-1, -1, -1}; (p = next(t, &at));) {
         if (ktext_length(p->committed_metadata) > (size_t)c->set.metadata_max) {
-            kwaiter_fail(t, at.item, KERR_OFFSET_METADATA_TOO_LARGE);
+            kwaiter_fail(t, at.item, 1, KERR_OFFSET_METADATA_TOO_LARGE);
         }
     }
 }
@@ -171,10 +169,31 @@ static int16_t check_memory(struct kgroup_coord *c, const struct kgroup *g, cons
     return kmemory_admit_offsets(g, growth, t->request->in_txn ? all : 0);
 }
 
+static void respond(struct kframe *f, const struct kwaiter *t)
+{
+    const struct offset_commit_request *q = t->request->msg;
+    struct offset_commit_response *a = kframe_make(f, &kmsg_offset_commit_response, 1);
+    a->topics = kframe_make(f, &kmsg_offset_commit_response_topic, q->topics_n);
+    a->topics_n = q->topics_n;
+    const int16_t *error = t->errors;
+    for (int32_t i = 0; i < q->topics_n; i++) {
+        const struct offset_commit_request_topic *from = &q->topics[i];
+        struct offset_commit_response_topic *to = &a->topics[i];
+        to->name = from->name;
+        to->partitions_n = from->partitions_n;
+        to->partitions = kframe_make(f, &kmsg_offset_commit_response_partition, from->partitions_n);
+        for (int32_t k = 0; k < from->partitions_n; k++) {
+            to->partitions[k].partition_index = from->partitions[k].partition_index;
+            to->partitions[k].error_code = *error++;
+        }
+    }
+    kframe_respond(f, t->request, a);
+}
+
 void kcoord_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct offset_commit_request *q = r->msg;
-    struct kwaiter *t = kwaiter_new(r, count_partitions(q));
+    struct kwaiter *t = kwaiter_new(r, count_partitions(q), respond);
     for (int32_t i = 0; r->refused && i < t->items_n; i++) {
         t->errors[i] = r->refused[i];
     }
@@ -189,37 +208,15 @@ void kcoord_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request
             error = check(c, g, r);
         }
         if (error) {
-            kwaiter_fail(t, -1, error);
+            kwaiter_fail(t, 0, t->items_n, error);
         }
         fail_long_metadata(c, t);
         if (!error) {
-            kwaiter_fail(t, -1, check_memory(c, g, t));
+            kwaiter_fail(t, 0, t->items_n, check_memory(c, g, t));
         }
         if (is_anything_left(t)) {
             store(c, g, t);
         }
     }
-    kwaiter_end_if_done(c, t);
-}
-
-void kcommit_answer(struct kgroup_coord *c, const struct kwaiter *t)
-{
-    const struct offset_commit_request *q = t->request->msg;
-    struct offset_commit_response *a = kframe_make(&c->frame, &kmsg_offset_commit_response, 1);
-    a->topics = kframe_make(&c->frame, &kmsg_offset_commit_response_topic, q->topics_n);
-    a->topics_n = q->topics_n;
-    const int16_t *error = t->errors;
-    for (int32_t i = 0; i < q->topics_n; i++) {
-        const struct offset_commit_request_topic *from = &q->topics[i];
-        struct offset_commit_response_topic *to = &a->topics[i];
-        to->name = from->name;
-        to->partitions_n = from->partitions_n;
-        to->partitions =
-            kframe_make(&c->frame, &kmsg_offset_commit_response_partition, from->partitions_n);
-        for (int32_t k = 0; k < from->partitions_n; k++) {
-            to->partitions[k].partition_index = from->partitions[k].partition_index;
-            to->partitions[k].error_code = *error++;
-        }
-    }
-    kframe_respond(&c->frame, t->request, a);
+    kwaiter_end_if_done(&c->frame, t);
 }

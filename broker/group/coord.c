@@ -23,12 +23,11 @@ struct kgroup_settings kgroup_settings_default(void)
 struct kgroup_coord *kgroup_new(const struct kgroup_settings *s)
 {
     struct kgroup_coord *c = mem_zalloc(sizeof(*c));
-    c->frame.topic = "__consumer_offsets";
     c->set = *s;
     c->rng.state = s->seed;
     c->expiry.kind = KGROUP_TIMER_EXPIRY;
     knames_init(&c->groups, rng_next(&c->rng));
-    knames_init(&c->writes, rng_next(&c->rng));
+    kframe_init(&c->frame, "__consumer_offsets", "groups", rng_next(&c->rng));
     return c;
 }
 
@@ -44,11 +43,6 @@ void kgroup_say(struct kgroup_coord *c, const struct kgroup *g, enum log_level l
     va_start(ap, fmt);
     kframe_log_about(&c->frame, level, g->id.hash, prefix, fmt, ap);
     va_end(ap);
-}
-
-void kcoord_set_timer(struct kgroup_coord *c, struct ktimer *t, int64_t ms)
-{
-    ktimers_set(&c->timers, t, mono_add_ms(c->frame.now, ms));
 }
 
 // ---- groups
@@ -74,58 +68,7 @@ void kcoord_put(struct kgroup_coord *c, struct knames *t, struct kname *x)
     knames_put(t, x);
 }
 
-// ---- writes, and requests that wait for them
-
-struct kwrite *kcoord_write(struct kgroup_coord *c, enum kwrite_kind kind, struct kgroup *g,
-                            struct buf *batch)
-{
-    struct kwrite *w = mem_zalloc(sizeof(*w));
-    w->id = ++c->writes_so_far;
-    w->name.name = slice_of(&w->id, sizeof(w->id));
-    w->kind = kind;
-    w->group = g;
-    w->wall = c->frame.wall;
-    w->item = -1;
-    knames_put(&c->writes, &w->name);
-    TAILQ_INSERT_TAIL(&g->writes, w, link);
-    *kframe_write(&c->frame, w->id, g->part->index) = *batch;
-    *batch = (struct buf){0};
-    return w;
-}
-
-struct kwaiter *kwaiter_new(const struct kcoord_request *r, int32_t items_n)
-{
-    struct kwaiter *t = mem_zalloc(sizeof(*t) + (size_t)items_n * sizeof(*t->errors));
-    t->request = r;
-    t->items_n = items_n;
-    return t;
-}
-
-void kwaiter_fail(struct kwaiter *t, int32_t item, int16_t error)
-{
-    int32_t end = item < 0 ? t->items_n : item + 1;
-    for (int32_t i = item < 0 ? 0 : item; i < end; i++) {
-        t->errors[i] = t->errors[i] ? t->errors[i] : error;
-    }
-}
-
-void kwaiter_end_if_done(struct kgroup_coord *c, struct kwaiter *t)
-{
-    if (t->writes) {
-        return;
-    }
-    switch (t->request->key) {
-    case KAPI_offset_commit:
-        kcommit_answer(c, t);
-        break;
-    case KAPI_offset_delete:
-        kremove_answer_offsets(c, t);
-        break;
-    default:
-        kremove_answer_groups(c, t);
-    }
-    mem_free(t);
-}
+// ---- writes
 
 // What a client is told when the log has refused its offsets.
 // Java: GroupMetadataManager.maybeConvertOffsetCommitError
@@ -159,17 +102,16 @@ static int16_t error_of_group(int16_t error)
                                                   : e;
 }
 
-static void free_write(struct kwrite *w)
+static void free_write(void *write)
 {
+    struct kwrite *w = write;
     ktext_drop(&w->old_leader);
     mem_free(w);
 }
 
 static void on_written(struct kgroup_coord *c, uint64_t id, int16_t error)
 {
-    struct kwrite *w = (struct kwrite *)knames_get(&c->writes, slice_of(&id, sizeof(id)));
-    must(w); // one WRITTEN for each WRITE
-    knames_del(&c->writes, &w->name);
+    struct kwrite *w = kframe_take_write(&c->frame, id);
     if (w->group) {
         TAILQ_REMOVE(&w->group->writes, w, link);
         if (error) {
@@ -186,13 +128,7 @@ static void on_written(struct kgroup_coord *c, uint64_t id, int16_t error)
     } else if (w->kind == KWRITE_MEMBER && w->member) {
         kjoin_on_written(c, w, error_of_group(error));
     }
-    if (w->waiter) {
-        w->waiter->writes--;
-        if (error) {
-            kwaiter_fail(w->waiter, w->item, error_of_offsets(error));
-        }
-        kwaiter_end_if_done(c, w->waiter);
-    }
+    kframe_end_write(&c->frame, &w->base, error_of_offsets(error));
     free_write(w);
 }
 
@@ -249,12 +185,12 @@ static void on_timer(struct kgroup_coord *c, struct ktimer *t)
 static void on_tick(struct kgroup_coord *c)
 {
     struct mono due;
-    int64_t late_ms = ktimers_next(&c->timers, &due) ? mono_diff_ms(c->frame.now, due) : 0;
+    int64_t late_ms = ktimers_next(&c->frame.timers, &due) ? mono_diff_ms(c->frame.now, due) : 0;
     bool give_back = late_ms >= LATE_MS && !c->was_late;
     c->was_late = late_ms >= LATE_MS;
-    for (struct ktimer *t; (t = ktimers_due(&c->timers, c->frame.now));) {
+    for (struct ktimer *t; (t = ktimers_due(&c->frame.timers, c->frame.now));) {
         if (give_back && t->kind != KGROUP_TIMER_EXPIRY) {
-            kcoord_set_timer(c, t, late_ms);
+            kframe_set_timer(&c->frame, t, late_ms);
         } else {
             on_timer(c, t);
         }
@@ -280,7 +216,7 @@ static void handle(struct kgroup_coord *c, const struct kcoord_event *ev)
         kload_begin(c, ev);
         break;
     case KCOORD_RECORDS:
-        kload_take(c, ev->partition, ev->batches);
+        kframe_take_records(&c->frame, ev, kload_take);
         break;
     case KCOORD_LOADED:
         kload_end(c, ev->partition, ev->error);
@@ -309,7 +245,7 @@ void kgroup_step(struct kgroup_coord *c, const struct kcoord_event *ev, struct k
 
 bool kgroup_next(const struct kgroup_coord *c, struct mono *at)
 {
-    return ktimers_next(&c->timers, at);
+    return ktimers_next(&c->frame.timers, at);
 }
 
 void kgroup_free(struct kgroup_coord **cp)
@@ -318,18 +254,9 @@ void kgroup_free(struct kgroup_coord **cp)
     for (int32_t i = 0; i < c->frame.parts_n; i++) {
         kload_undo(c, i);
     }
-    size_t i = 0;
-    for (struct kwrite *w; (w = (struct kwrite *)knames_next(&c->writes, &i));) {
-        if (w->waiter && --w->waiter->writes == 0) {
-            mem_free(w->waiter);
-        }
-        free_write(w);
-    }
-    knames_fini(&c->writes);
     knames_fini(&c->groups);
     knames_fini(&c->topics);
-    ktimers_fini(&c->timers);
-    kframe_fini(&c->frame);
+    kframe_fini(&c->frame, free_write);
     mem_free(c->parts);
     mem_free(c->touched);
     mem_free(c);

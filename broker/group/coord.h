@@ -25,16 +25,11 @@
 // the leader and until it is durable.
 #pragma once
 
-#include <stdbool.h>
 #include <sys/queue.h>
 
-#include "base/arena.h"
 #include "base/rng.h"
-#include "broker/base/names.h"
-#include "broker/base/timers.h"
 #include "broker/coord/frame.h"
 #include "broker/group/kgroup.h"
-#include "broker/wire/batch.h"
 
 enum kgroup_state {
     KGROUP_EMPTY,
@@ -150,7 +145,7 @@ struct kgroup_part {
     TAILQ_HEAD(, kgroup) groups;
     TAILQ_HEAD(, kopen) open; // in the order of the log
     size_t open_bytes;
-    struct kload *load;
+    int64_t load_end; // the offset after the last record that was loaded
 };
 
 enum kwrite_kind {
@@ -162,38 +157,25 @@ enum kwrite_kind {
 };
 
 struct kwrite {
-    struct kname name; // first: of the id
-    uint64_t id;
+    struct kframe_write base; // first
     enum kwrite_kind kind;
     TAILQ_ENTRY(kwrite) link; // of the group
     struct kgroup *group;     // NULL: it is gone
     struct kmember *member;   // MEMBER; NULL: its answer waits no longer
     struct slice old_leader;  // MEMBER: the id that was replaced, if it led
-    struct kwaiter *waiter;
-    int32_t item; // of the waiter; -1: all
     struct wall wall;
 };
 
-// A request whose answer is one error for each item (group, partition), after some writes.
-struct kwaiter {
-    const struct kcoord_request *request;
-    int32_t writes, items_n;
-    int16_t errors[];
-};
-
 struct kgroup_coord {
-    struct kframe frame;
+    struct kframe frame; // first
     struct kgroup_settings set;
     struct rng rng;
     struct knames groups;
     struct knames topics; // struct ktopic_offsets
     size_t members_bytes, offsets_bytes;
     struct kgroup_part *parts; // of __consumer_offsets
-    struct ktimers timers;
     struct ktimer expiry;
-    int32_t expiry_next; // partition
-    struct knames writes;
-    uint64_t writes_so_far;
+    int32_t expiry_next;     // partition
     struct kgroup **touched; // that may be of no more use at the end of this step
     size_t touched_n, touched_cap;
     bool was_late; // the last TICK
@@ -203,7 +185,6 @@ struct kgroup_coord {
 
 void kgroup_say(struct kgroup_coord *c, const struct kgroup *g, enum log_level level,
                 const char *fmt, ...) __attribute__((format(printf, 4, 5)));
-void kcoord_set_timer(struct kgroup_coord *c, struct ktimer *t, int64_t ms);
 // Why this broker cannot speak for a group; 0: it can.
 int16_t kcoord_status(const struct kgroup_coord *c, struct slice group_id, bool may_be_empty);
 struct kgroup *kcoord_find(const struct kgroup_coord *c, struct slice group_id); // NULL: none
@@ -214,15 +195,6 @@ static inline void *kcoord_get(const struct knames *t, struct slice name)
 {
     return t->n ? knames_get(t, name) : NULL;
 }
-
-// Takes the batch. The caller adds to the result who waits for it.
-struct kwrite *kcoord_write(struct kgroup_coord *c, enum kwrite_kind kind, struct kgroup *g,
-                            struct buf *batch);
-struct kwaiter *kwaiter_new(const struct kcoord_request *r, int32_t items_n);
-// Keeps an earlier error. item -1: all.
-void kwaiter_fail(struct kwaiter *t, int32_t item, int16_t error);
-// Answers and frees it, unless something is still being written.
-void kwaiter_end_if_done(struct kgroup_coord *c, struct kwaiter *t);
 
 // ---- rebalance.c
 
@@ -311,7 +283,6 @@ struct koffset **koffset_sorted(struct kgroup_coord *c, const struct kgroup *g);
 
 void kcoord_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request *r);
 void kcommit_on_written(struct kgroup_coord *c, const struct kwrite *w, bool ok);
-void kcommit_answer(struct kgroup_coord *c, const struct kwaiter *t);
 void kcoord_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request *r);
 void kcoord_on_list_groups(struct kgroup_coord *c, const struct kcoord_request *r);
 void kcoord_on_describe_groups(struct kgroup_coord *c, const struct kcoord_request *r);
@@ -320,8 +291,6 @@ void kcoord_on_describe_groups(struct kgroup_coord *c, const struct kcoord_reque
 
 void kcoord_on_delete_groups(struct kgroup_coord *c, const struct kcoord_request *r);
 void kcoord_on_offset_delete(struct kgroup_coord *c, const struct kcoord_request *r);
-void kremove_answer_groups(struct kgroup_coord *c, const struct kwaiter *t);
-void kremove_answer_offsets(struct kgroup_coord *c, const struct kwaiter *t);
 void kremove_topic(struct kgroup_coord *c, struct slice topic);
 void kremove_expired(struct kgroup_coord *c);
 
@@ -395,6 +364,6 @@ bool kload_decode_offset(struct kgroup_coord *c, struct slice key, struct slice 
                          struct offset_commit_key *k, struct offset_commit_value *v);
 
 void kload_begin(struct kgroup_coord *c, const struct kcoord_event *ev);
-void kload_take(struct kgroup_coord *c, int32_t partition, struct slice batches);
+bool kload_take(void *coord, int32_t partition, const struct kbatch *b, const struct krecord *r);
 void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error);
 void kload_undo(struct kgroup_coord *c, int32_t partition);

@@ -15,7 +15,7 @@ struct burial {
     struct kgroup_coord *c;
     struct kgroup *g;
     struct kwaiter *waiter; // NULL: nobody
-    int32_t item;
+    int32_t item, items_n;
     struct krecords records;
     bool open;
 };
@@ -24,10 +24,8 @@ static void end(struct burial *b)
 {
     if (b->open) {
         struct kwrite *w = krecords_end(&b->records, KWRITE_TOMBSTONES);
-        w->waiter = b->waiter;
-        w->item = b->item;
         if (b->waiter) {
-            b->waiter->writes++;
+            kwaiter_add(b->waiter, &w->base, b->item, b->items_n);
         }
     }
     b->open = false;
@@ -73,23 +71,36 @@ static void end_or_bury(struct burial *b)
 
 // ---- DeleteGroups
 
+static void respond_for_groups(struct kframe *f, const struct kwaiter *t)
+{
+    const struct delete_groups_request *q = t->request->msg;
+    struct delete_groups_response *a = kframe_make(f, &kmsg_delete_groups_response, 1);
+    a->results = kframe_make(f, &kmsg_delete_groups_response_result, q->groups_names_n);
+    a->results_n = q->groups_names_n;
+    for (int32_t i = 0; i < a->results_n; i++) {
+        a->results[i].group_id = q->groups_names[i];
+        a->results[i].error_code = t->errors[i];
+    }
+    kframe_respond(f, t->request, a);
+}
+
 // Java: GroupCoordinator.handleDeleteGroups
 void kcoord_on_delete_groups(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct delete_groups_request *q = r->msg;
-    struct kwaiter *t = kwaiter_new(r, q->groups_names_n);
+    struct kwaiter *t = kwaiter_new(r, q->groups_names_n, respond_for_groups);
     size_t deleted = 0;
     for (int32_t i = 0; i < q->groups_names_n; i++) {
         int16_t error = kcoord_status(c, q->groups_names[i], true);
         struct kgroup *g = error ? NULL : kcoord_find(c, q->groups_names[i]);
         if (!g) {
-            kwaiter_fail(t, i, error ? error : KERR_GROUP_ID_NOT_FOUND);
+            kwaiter_fail(t, i, 1, error ? error : KERR_GROUP_ID_NOT_FOUND);
         } else if (g->state != KGROUP_EMPTY) {
-            kwaiter_fail(t, i, KERR_NON_EMPTY_GROUP);
+            kwaiter_fail(t, i, 1, KERR_NON_EMPTY_GROUP);
         } else if (deleted >= KLIMIT_DELETED_OFFSETS) {
-            kwaiter_fail(t, i, KERR_COORDINATOR_LOAD_IN_PROGRESS); // clients send these again
+            kwaiter_fail(t, i, 1, KERR_COORDINATOR_LOAD_IN_PROGRESS); // clients send these again
         } else {
-            struct burial b = {.c = c, .g = g, .waiter = t, .item = i};
+            struct burial b = {.c = c, .g = g, .waiter = t, .item = i, .items_n = 1};
             deleted += 1 + g->offsets.n;
             for (struct koffset **o = koffset_sorted(c, g); *o; o++) {
                 bury_offset(&b, *o);
@@ -97,20 +108,7 @@ void kcoord_on_delete_groups(struct kgroup_coord *c, const struct kcoord_request
             bury_group(&b);
         }
     }
-    kwaiter_end_if_done(c, t);
-}
-
-void kremove_answer_groups(struct kgroup_coord *c, const struct kwaiter *t)
-{
-    const struct delete_groups_request *q = t->request->msg;
-    struct delete_groups_response *a = kframe_make(&c->frame, &kmsg_delete_groups_response, 1);
-    a->results = kframe_make(&c->frame, &kmsg_delete_groups_response_result, q->groups_names_n);
-    a->results_n = q->groups_names_n;
-    for (int32_t i = 0; i < a->results_n; i++) {
-        a->results[i].group_id = q->groups_names[i];
-        a->results[i].error_code = t->errors[i];
-    }
-    kframe_respond(&c->frame, t->request, a);
+    kwaiter_end_if_done(&c->frame, t);
 }
 
 // ---- OffsetDelete
@@ -125,6 +123,27 @@ static int16_t check_delete(const struct kgroup_coord *c, const struct offset_de
     }
     bool may = (*g)->state == KGROUP_EMPTY || slice_eq_str((*g)->protocol_type, "consumer");
     return may ? KERR_NONE : KERR_NON_EMPTY_GROUP;
+}
+
+static void respond_for_offsets(struct kframe *f, const struct kwaiter *t)
+{
+    const struct offset_delete_request *q = t->request->msg;
+    struct offset_delete_response *a = kframe_make(f, &kmsg_offset_delete_response, 1);
+    a->topics = kframe_make(f, &kmsg_offset_delete_response_topic, q->topics_n);
+    a->topics_n = q->topics_n;
+    const int16_t *error = t->errors;
+    for (int32_t i = 0; i < q->topics_n; i++) {
+        const struct offset_delete_request_topic *from = &q->topics[i];
+        struct offset_delete_response_topic *to = &a->topics[i];
+        to->name = from->name;
+        to->partitions_n = from->partitions_n;
+        to->partitions = kframe_make(f, &kmsg_offset_delete_response_partition, from->partitions_n);
+        for (int32_t k = 0; k < from->partitions_n; k++) {
+            to->partitions[k].partition_index = from->partitions[k].partition_index;
+            to->partitions[k].error_code = *error++;
+        }
+    }
+    kframe_respond(f, t->request, a);
 }
 
 // Java: GroupCoordinator.handleDeleteOffsets
@@ -143,8 +162,8 @@ void kcoord_on_offset_delete(struct kgroup_coord *c, const struct kcoord_request
     for (int32_t i = 0; i < q->topics_n; i++) {
         n += q->topics[i].partitions_n;
     }
-    struct kwaiter *t = kwaiter_new(r, n);
-    struct burial b = {.c = c, .g = g, .waiter = t, .item = -1};
+    struct kwaiter *t = kwaiter_new(r, n, respond_for_offsets);
+    struct burial b = {.c = c, .g = g, .waiter = t, .items_n = t->items_n};
     struct ksubscription s;
     ksubscription_init(&s, c, g);
     n = 0;
@@ -153,7 +172,7 @@ void kcoord_on_offset_delete(struct kgroup_coord *c, const struct kcoord_request
         bool in_use = ksubscription_has(&s, topic->name);
         for (int32_t k = 0; k < topic->partitions_n; k++, n++) {
             int16_t refused = r->refused ? r->refused[n] : KERR_NONE;
-            kwaiter_fail(t, n, refused ? refused : in_use ? KERR_GROUP_SUBSCRIBED_TO_TOPIC : 0);
+            kwaiter_fail(t, n, 1, refused ? refused : in_use ? KERR_GROUP_SUBSCRIBED_TO_TOPIC : 0);
             struct koffset *o = t->errors[n] ? NULL
                                              : koffset_find(c, g, topic->name,
                                                             topic->partitions[k].partition_index);
@@ -164,29 +183,7 @@ void kcoord_on_offset_delete(struct kgroup_coord *c, const struct kcoord_request
     }
     ksubscription_fini(&s);
     end_or_bury(&b);
-    kwaiter_end_if_done(c, t);
-}
-
-void kremove_answer_offsets(struct kgroup_coord *c, const struct kwaiter *t)
-{
-    const struct offset_delete_request *q = t->request->msg;
-    struct offset_delete_response *a = kframe_make(&c->frame, &kmsg_offset_delete_response, 1);
-    a->topics = kframe_make(&c->frame, &kmsg_offset_delete_response_topic, q->topics_n);
-    a->topics_n = q->topics_n;
-    const int16_t *error = t->errors;
-    for (int32_t i = 0; i < q->topics_n; i++) {
-        const struct offset_delete_request_topic *from = &q->topics[i];
-        struct offset_delete_response_topic *to = &a->topics[i];
-        to->name = from->name;
-        to->partitions_n = from->partitions_n;
-        to->partitions =
-            kframe_make(&c->frame, &kmsg_offset_delete_response_partition, from->partitions_n);
-        for (int32_t k = 0; k < from->partitions_n; k++) {
-            to->partitions[k].partition_index = from->partitions[k].partition_index;
-            to->partitions[k].error_code = *error++;
-        }
-    }
-    kframe_respond(&c->frame, t->request, a);
+    kwaiter_end_if_done(&c->frame, t);
 }
 
 // ---- topics and time
@@ -204,7 +201,7 @@ void kremove_topic(struct kgroup_coord *c, struct slice topic)
     struct koffset **all = NULL;
     size_t n = 0, cap = 0;
     for (struct koffset *o = t ? LIST_FIRST(&t->all) : NULL; o; o = LIST_NEXT(o, topic_link)) {
-        if (kframe_state(&c->frame, o->group->part->index) == KFRAME_HERE) {
+        if (kframe_state(&c->frame, o->group->part->index) == KFRAME_LOADED) {
             mem_grow((void **)&all, &cap, n + 1, sizeof(struct koffset *));
             all[n++] = o;
         }
@@ -213,7 +210,7 @@ void kremove_topic(struct kgroup_coord *c, struct slice topic)
         qsort((void *)all, n, sizeof(struct koffset *), compare_groups);
     }
     for (size_t i = 0; i < n;) {
-        struct burial b = {.c = c, .g = all[i]->group, .item = -1};
+        struct burial b = {.c = c, .g = all[i]->group};
         while (i < n && all[i]->group == b.g) {
             bury_offset(&b, all[i++]);
         }
@@ -281,15 +278,15 @@ void kremove_expired(struct kgroup_coord *c)
     if (!c->frame.parts_used) {
         return;
     }
-    bool is_here = kframe_state(&c->frame, c->expiry_next) == KFRAME_HERE;
+    bool is_here = kframe_state(&c->frame, c->expiry_next) == KFRAME_LOADED;
     for (struct kgroup *g = is_here ? TAILQ_FIRST(&c->parts[c->expiry_next].groups) : NULL, *next;
          g; g = next) {
         next = TAILQ_NEXT(g, link);
-        struct burial b = {.c = c, .g = g, .item = -1};
+        struct burial b = {.c = c, .g = g};
         remove_expired(&b);
         end_or_bury(&b);
     }
     c->expiry_next = (c->expiry_next + 1) % c->frame.parts_n;
     int64_t ms = c->set.retention_check_ms / c->frame.parts_n;
-    kcoord_set_timer(c, &c->expiry, ms > 0 ? ms : 1);
+    kframe_set_timer(&c->frame, &c->expiry, ms > 0 ? ms : 1);
 }

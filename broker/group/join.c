@@ -84,14 +84,14 @@ static void promise(struct kgroup_coord *c, struct kgroup *g, struct slice id, i
     p->timer.kind = KGROUP_TIMER_PROMISE;
     kcoord_put(c, &g->promises, &p->id);
     kmemory_count_promise(p, true);
-    kcoord_set_timer(c, &p->timer, timeout_ms);
+    kframe_set_timer(&c->frame, &p->timer, timeout_ms);
 }
 
 bool kjoin_forget_promise(struct kgroup_coord *c, struct kgroup *g, struct slice id)
 {
     struct kpromise *p = kcoord_get(&g->promises, id);
     if (p) {
-        ktimers_clear(&c->timers, &p->timer);
+        ktimers_clear(&c->frame.timers, &p->timer);
         kmemory_count_promise(p, false);
         knames_del(&g->promises, &p->id);
         ktext_drop(&p->id.name);
@@ -106,7 +106,7 @@ void kjoin_forget_promises(struct kgroup_coord *c, struct kgroup *g)
     size_t at = 0;
     for (struct kpromise *p;
          g->promises.n && (p = (struct kpromise *)knames_next(&g->promises, &at));) {
-        ktimers_clear(&c->timers, &p->timer);
+        ktimers_clear(&c->frame.timers, &p->timer);
         kmemory_count_promise(p, false);
         ktext_drop(&p->id.name);
         mem_free(p);
@@ -153,7 +153,7 @@ static void add(struct kgroup_coord *c, struct kgroup *g, struct slice id,
     m->is_new = true;
     g->initial.more_came |= g->state == KGROUP_PREPARING_REBALANCE && !g->generation;
     update(c, m, r);
-    kcoord_set_timer(c, &m->timer, NEW_MEMBER_TIMEOUT_MS);
+    kframe_set_timer(&c->frame, &m->timer, NEW_MEMBER_TIMEOUT_MS);
     kgroup_rebalance(c, g, "a member has come");
 }
 

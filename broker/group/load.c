@@ -12,33 +12,21 @@
 
 enum { KEY_OFFSET_LAST = 1, KEY_GROUP = 2, VALUE_LAST = 4, VALUE_FLEXIBLE = 4, MARKER_COMMIT = 1 };
 
-struct kload {
-    struct kgroup_coord *c;
-    int32_t partition;
-    int64_t end; // of the log, as far as it was read
-    bool failed; // the log cannot be read
-};
-
 // ---- one record
 
 // Decodes what stands behind a version; false: it cannot be read.
 static bool decode(struct kgroup_coord *c, struct kin *in, int16_t version,
                    const struct kmsg_struct *type, void *msg)
 {
-    if (in->err || version < 0 || version > VALUE_LAST) {
-        return false;
-    }
-    // An array takes a few times the memory of its bytes.
-    size_t most = 64 * kin_left(in) + 1024;
-    kmsg_decode(in, (struct kmsg_form){type, version, version >= VALUE_FLEXIBLE}, most,
-                &c->frame.mem, msg);
-    return !in->err;
+    return !in->err && version >= 0 && version <= VALUE_LAST &&
+           kframe_decode(&c->frame, in,
+                         (struct kmsg_form){type, version, version >= VALUE_FLEXIBLE}, msg);
 }
 
 // NULL: the group has been in another partition since the topic got more of them.
-static struct kgroup *group_of(struct kgroup_coord *c, const struct kload *l, struct slice id)
+static struct kgroup *group_of(struct kgroup_coord *c, int32_t partition, struct slice id)
 {
-    if (!kframe_belongs(&c->frame, l->partition, id)) {
+    if (!kframe_belongs(&c->frame, partition, id)) {
         return NULL;
     }
     struct kgroup *g = kcoord_find(c, id);
@@ -46,15 +34,15 @@ static struct kgroup *group_of(struct kgroup_coord *c, const struct kload *l, st
 }
 
 // at: the record's offset in the log.
-static bool take_offset(struct kgroup_coord *c, const struct kload *l, struct kin *key,
-                        int16_t version, struct slice value, int64_t at)
+static bool take_offset(struct kgroup_coord *c, int32_t partition, struct kin *key, int16_t version,
+                        struct slice value, int64_t at)
 {
     struct offset_commit_key k;
     struct offset_commit_value v;
     if (!decode(c, key, version, &kmsg_offset_commit_key, &k)) {
         return false;
     }
-    struct kgroup *g = group_of(c, l, k.group);
+    struct kgroup *g = group_of(c, partition, k.group);
     struct koffset *o = g ? koffset_find(c, g, k.topic, k.partition) : NULL;
     if (!g || (o && o->write > (uint64_t)at)) {
         return true; // a later one has overtaken a transaction
@@ -74,7 +62,7 @@ static bool take_offset(struct kgroup_coord *c, const struct kload *l, struct ki
     return true;
 }
 
-static bool take_record(struct kgroup_coord *c, const struct kload *l, struct slice key,
+static bool take_record(struct kgroup_coord *c, int32_t partition, struct slice key,
                         struct slice value, int64_t at)
 {
     struct kin in = kin_of(key);
@@ -83,14 +71,14 @@ static bool take_record(struct kgroup_coord *c, const struct kload *l, struct sl
         return false;
     }
     if (version <= KEY_OFFSET_LAST) {
-        return take_offset(c, l, &in, version, value, at);
+        return take_offset(c, partition, &in, version, value, at);
     }
     if (version == KEY_GROUP) {
         struct group_metadata_key k;
         if (!decode(c, &in, version, &kmsg_group_metadata_key, &k)) {
             return false;
         }
-        struct kgroup *g = group_of(c, l, k.group);
+        struct kgroup *g = group_of(c, partition, k.group);
         if (g) {
             ktext_set(&g->record, value);
         }
@@ -109,19 +97,19 @@ bool kload_decode_offset(struct kgroup_coord *c, struct slice key, struct slice 
 
 // ---- transactions
 
-static void end_txn(struct kgroup_coord *c, struct kload *l, const struct kbatch *b,
+static void end_txn(struct kgroup_coord *c, int32_t partition, const struct kbatch *b,
                     const struct krecord *marker)
 {
     struct kin key = kin_of(marker->key);
     kin_i16(&key); // version
     bool commit = kin_i16(&key) == MARKER_COMMIT && !key.err;
-    struct kgroup_part *part = &c->parts[l->partition];
+    struct kgroup_part *part = &c->parts[partition];
     struct kopen *o, *next;
     for (o = TAILQ_FIRST(&part->open); o; o = next) {
         next = TAILQ_NEXT(o, link);
         if (o->producer == b->producer_id) {
-            if (commit && !take_record(c, l, o->key, o->value, (int64_t)o->write)) {
-                kframe_skip(&c->frame, l->partition, (int64_t)o->write);
+            if (commit && !take_record(c, partition, o->key, o->value, (int64_t)o->write)) {
+                kframe_skip(&c->frame, partition, (int64_t)o->write);
             }
             kopen_drop(part, o);
         }
@@ -130,27 +118,19 @@ static void end_txn(struct kgroup_coord *c, struct kload *l, const struct kbatch
 
 // ---- batches
 
-static bool take(void *load, const struct kbatch *b, const struct krecord *r)
+bool kload_take(void *coord, int32_t partition, const struct kbatch *b, const struct krecord *r)
 {
-    struct kload *l = load;
+    struct kgroup_coord *c = coord;
     int64_t at = krecord_offset(b, r);
-    l->end = at + 1;
+    c->parts[partition].load_end = at + 1;
     if (b->attributes & KBATCH_CONTROL) {
-        end_txn(l->c, l, b, r);
+        end_txn(c, partition, b, r);
     } else if (b->attributes & KBATCH_TRANSACTIONAL) {
-        kopen_keep(&l->c->parts[l->partition], b->producer_id, (uint64_t)at, r->key, r->value);
+        kopen_keep(&c->parts[partition], b->producer_id, (uint64_t)at, r->key, r->value);
     } else {
-        return take_record(l->c, l, r->key, r->value, at);
+        return take_record(c, partition, r->key, r->value, at);
     }
     return true;
-}
-
-void kload_take(struct kgroup_coord *c, int32_t partition, struct slice batches)
-{
-    struct kload *l = partition < c->frame.parts_n ? c->parts[partition].load : NULL;
-    if (l && !l->failed) {
-        l->failed = !kframe_each_record(&c->frame, partition, batches, take, l);
-    }
 }
 
 // ---- groups
@@ -205,12 +185,6 @@ static void start(struct kgroup_coord *c, struct kgroup *g)
     kgroup_touch(c, g); // there may be only tombstones of it
 }
 
-static void fini(struct kgroup_part *part)
-{
-    mem_free(part->load);
-    part->load = NULL;
-}
-
 // ---- partitions
 
 static void drop_groups(struct kgroup_coord *c, struct kgroup_part *part)
@@ -225,7 +199,7 @@ static void drop_groups(struct kgroup_coord *c, struct kgroup_part *part)
 
 void kload_begin(struct kgroup_coord *c, const struct kcoord_event *ev)
 {
-    int32_t partition = ev->partition, partitions = ev->partitions;
+    int32_t partitions = ev->partitions;
     if (kframe_resize(&c->frame, ev)) {
         c->parts = mem_realloc(c->parts, (size_t)partitions * sizeof(*c->parts));
         for (int32_t i = 0; i < partitions; i++) {
@@ -234,59 +208,47 @@ void kload_begin(struct kgroup_coord *c, const struct kcoord_event *ev)
             TAILQ_INIT(&c->parts[i].open);
         }
         c->expiry_next = 0;
-        kcoord_set_timer(c, &c->expiry, c->set.retention_check_ms / partitions + 1);
+        kframe_set_timer(&c->frame, &c->expiry, c->set.retention_check_ms / partitions + 1);
     }
-    if (!kframe_begin_load(&c->frame, partition)) {
-        return;
+    if (kframe_begin_load(&c->frame, ev->partition)) {
+        c->parts[ev->partition].load_end = 0;
     }
-    struct kgroup_part *part = &c->parts[partition];
-    part->load = mem_zalloc(sizeof(*part->load));
-    *part->load = (struct kload){.c = c, .partition = partition};
 }
 
 void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error)
 {
-    struct kgroup_part *part = partition < c->frame.parts_n ? &c->parts[partition] : NULL;
-    struct kload *l = part ? part->load : NULL;
-    if (!l) {
+    if (kframe_state(&c->frame, partition) != KFRAME_LOADING) {
         return; // unloaded meanwhile
     }
-    const char *why = error ? kerr_name(error) : l->failed ? "a batch is damaged" : NULL;
+    struct kgroup_part *part = &c->parts[partition];
     struct kgroup *g;
     TAILQ_FOREACH (g, &part->groups, link) {
-        if (!why && g->record.p && !restore(c, g)) {
+        if (!error && !c->frame.parts[partition].failure && g->record.p && !restore(c, g)) {
             kframe_skip(&c->frame, partition, -1); // it keeps its offsets, and its members rejoin
         }
         ktext_drop(&g->record);
     }
-    kframe_end_load(&c->frame, partition, !why);
-    if (why) {
+    if (!kframe_end_load(&c->frame, partition, error)) {
         drop_groups(c, part);
-        kframe_log(&c->frame, LOG_ERROR,
-                   "the groups in partition %d of __consumer_offsets are not served: %s", partition,
-                   why);
-    } else {
-        if (c->writes_so_far < (uint64_t)l->end) {
-            c->writes_so_far = (uint64_t)l->end; // later writes have higher numbers
-        }
-        kopen_count(c, part);
-        TAILQ_FOREACH (g, &part->groups, link) {
-            start(c, g);
-        }
+        return;
     }
-    fini(part);
+    if (c->frame.last_id < (uint64_t)part->load_end) {
+        c->frame.last_id = (uint64_t)part->load_end; // later writes must have higher numbers
+    }
+    kopen_count(c, part);
+    TAILQ_FOREACH (g, &part->groups, link) {
+        start(c, g);
+    }
 }
 
 void kload_undo(struct kgroup_coord *c, int32_t partition)
 {
-    struct kgroup_part *part = partition < c->frame.parts_n ? &c->parts[partition] : NULL;
-    if (!part || kframe_state(&c->frame, part->index) == KFRAME_AWAY) {
+    if (kframe_state(&c->frame, partition) == KFRAME_UNLOADED) {
         return;
     }
-    drop_groups(c, part);
-    fini(part);
+    drop_groups(c, &c->parts[partition]);
     kframe_unload(&c->frame, partition);
     if (!c->frame.parts_used) {
-        ktimers_clear(&c->timers, &c->expiry);
+        ktimers_clear(&c->frame.timers, &c->expiry);
     }
 }

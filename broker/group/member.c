@@ -184,7 +184,7 @@ struct slice kgroup_select_protocol(struct kgroup *g)
 
 void kmember_is_alive(struct kgroup_coord *c, struct kmember *m)
 {
-    kcoord_set_timer(c, &m->timer, m->session_timeout_ms);
+    kframe_set_timer(&c->frame, &m->timer, m->session_timeout_ms);
 }
 
 void kmember_set_joined(struct kmember *m, bool joined)
@@ -241,7 +241,7 @@ void kmember_remove(struct kgroup_coord *c, struct kmember *m, int16_t error)
     kmember_fail_join(c, m, SLICE_LIT(""), error);
     kmember_answer_sync(c, m, error);
     kmember_set_owes_sync(m, false);
-    ktimers_clear(&c->timers, &m->timer);
+    ktimers_clear(&c->frame.timers, &m->timer);
     count_protocols(c, m, -1);
     kmemory_count_member(m, false);
     knames_del(&g->ids, &m->id);

@@ -34,7 +34,7 @@ void kgroup_drop(struct kgroup_coord *c, struct kgroup *g)
     kjoin_forget_promises(c, g);
     koffset_drop_all(g);
     kmemory_count_group(g, false);
-    ktimers_clear(&c->timers, &g->timer);
+    ktimers_clear(&c->frame.timers, &g->timer);
     TAILQ_REMOVE(&g->part->groups, g, link);
     knames_del(&c->groups, &g->id);
     if (g->touched) {
@@ -71,7 +71,7 @@ void kgroup_drop_unused(struct kgroup_coord *c)
             continue;
         }
         g->touched = 0;
-        if (kframe_state(&c->frame, g->part->index) == KFRAME_HERE && g->state == KGROUP_EMPTY &&
+        if (kframe_state(&c->frame, g->part->index) == KFRAME_LOADED && g->state == KGROUP_EMPTY &&
             !g->generation && !g->promises.n && !g->offsets.n) {
             kgroup_drop(c, g);
         }
@@ -153,10 +153,10 @@ void kgroup_rebalance(struct kgroup_coord *c, struct kgroup *g, const char *why)
         g->initial.more_came = false;
         g->initial.delay_ms = delay_ms;
         g->initial.left_ms = timeout_ms > delay_ms ? timeout_ms - delay_ms : 0;
-        kcoord_set_timer(c, &g->timer, delay_ms);
+        kframe_set_timer(&c->frame, &g->timer, delay_ms);
         g->initial.on = delay_ms > 0;
     } else {
-        kcoord_set_timer(c, &g->timer, timeout_ms);
+        kframe_set_timer(&c->frame, &g->timer, timeout_ms);
     }
     kgroup_complete_join_if_all(c, g);
 }
@@ -205,7 +205,7 @@ static void begin_generation(struct kgroup_coord *c, struct kgroup *g)
         }
         kmember_is_alive(c, m);
     }
-    kcoord_set_timer(c, &g->timer, rebalance_timeout_ms(g));
+    kframe_set_timer(&c->frame, &g->timer, rebalance_timeout_ms(g));
 }
 
 // Java: GroupCoordinator.onCompleteJoin
@@ -215,11 +215,11 @@ static void complete_join(struct kgroup_coord *c, struct kgroup *g)
     remove_missing(c, g);
     if (!g->joining_n && g->members_n) {
         // Only static members are left, and none has come. Their sessions decide.
-        kcoord_set_timer(c, &g->timer, rebalance_timeout_ms(g));
+        kframe_set_timer(&c->frame, &g->timer, rebalance_timeout_ms(g));
         return;
     }
     elect_leader(g);
-    ktimers_clear(&c->timers, &g->timer);
+    ktimers_clear(&c->frame.timers, &g->timer);
     g->generation = g->generation < INT32_MAX ? g->generation + 1 : 1;
     if (g->members_n) {
         begin_generation(c, g);
@@ -250,7 +250,7 @@ static void on_join_deadline(struct kgroup_coord *c, struct kgroup *g)
     g->initial.more_came = false;
     g->initial.delay_ms = left_ms < c->set.initial_delay_ms ? left_ms : c->set.initial_delay_ms;
     g->initial.left_ms = left_ms > past_ms ? left_ms - past_ms : 0;
-    kcoord_set_timer(c, &g->timer, g->initial.delay_ms);
+    kframe_set_timer(&c->frame, &g->timer, g->initial.delay_ms);
 }
 
 // Java: GroupCoordinator.onExpirePendingSync

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What a partition of __consumer_offsets holds, as Kafka 3.9 writes it.
+#include "base/mem.h"
 #include "broker/group/coord.h"
 
 enum {
@@ -25,13 +26,6 @@ void krecords_begin_txn(struct krecords *s, struct kgroup_coord *c, struct kgrou
     kbatch_set_producer(&s->maker, producer_id, epoch, -1);
 }
 
-static void encode(struct buf *b, const struct kmsg_struct *type, int16_t version, const void *msg)
-{
-    buf_clear(b);
-    kout_i16(b, version);
-    kmsg_encode(b, (struct kmsg_form){type, version, false}, msg);
-}
-
 static void put(struct krecords *s, bool has_value)
 {
     kbatch_put(&s->maker, buf_slice(&s->key), has_value ? buf_slice(&s->value) : SLICE_NULL,
@@ -43,10 +37,10 @@ void krecords_encode_offset(struct buf *key, struct buf *value, struct slice gro
                             const struct offset_commit_value *v)
 {
     struct offset_commit_key k = {group, topic, partition};
-    encode(key, &kmsg_offset_commit_key, KEY_OFFSET, &k);
+    kframe_encode(key, &kmsg_offset_commit_key, KEY_OFFSET, &k);
     if (v) {
-        encode(value, &kmsg_offset_commit_value,
-               v->expire_timestamp == -1 ? VALUE : VALUE_WITH_EXPIRY, v);
+        kframe_encode(value, &kmsg_offset_commit_value,
+                      v->expire_timestamp == -1 ? VALUE : VALUE_WITH_EXPIRY, v);
     }
 }
 
@@ -60,9 +54,9 @@ void krecords_put_offset(struct krecords *s, struct slice topic, int32_t partiti
 void krecords_put_group(struct krecords *s, const struct group_metadata_value *v)
 {
     struct group_metadata_key key = {s->g->id.name};
-    encode(&s->key, &kmsg_group_metadata_key, KEY_GROUP, &key);
+    kframe_encode(&s->key, &kmsg_group_metadata_key, KEY_GROUP, &key);
     if (v) {
-        encode(&s->value, &kmsg_group_metadata_value, VALUE, v);
+        kframe_encode(&s->value, &kmsg_group_metadata_value, VALUE, v);
     }
     put(s, v != NULL);
 }
@@ -77,7 +71,11 @@ struct kwrite *krecords_end(struct krecords *s, enum kwrite_kind kind)
     kbatch_end(&s->maker);
     buf_fini(&s->key);
     buf_fini(&s->value);
-    return kcoord_write(s->c, kind, s->g, &s->batch);
+    struct kwrite *w = mem_alloc(sizeof(*w));
+    *w = (struct kwrite){.kind = kind, .group = s->g, .wall = s->c->frame.wall};
+    TAILQ_INSERT_TAIL(&s->g->writes, w, link);
+    *kframe_begin_write(&s->c->frame, &w->base, s->g->part->index) = s->batch;
+    return w;
 }
 
 struct kwrite *krecords_of_group(struct kgroup_coord *c, struct kgroup *g, enum kwrite_kind kind)

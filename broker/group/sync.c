@@ -86,7 +86,7 @@ void kcoord_on_sync_group(struct kgroup_coord *c, const struct kcoord_request *r
     }
     kmember_set_owes_sync(m, false);
     if (!g->owing_n) {
-        ktimers_clear(&c->timers, &g->timer);
+        ktimers_clear(&c->frame.timers, &g->timer);
     }
     if (g->state == KGROUP_STABLE) {
         ksync_answer(c, r, m, KERR_NONE);

@@ -69,10 +69,10 @@ static void end(struct kgroup_coord *c, const struct kopen *open, bool commit)
 
 void kopen_end(struct kgroup_coord *c, int32_t partition, int64_t producer, bool commit)
 {
-    struct kgroup_part *part = partition < c->frame.parts_n ? &c->parts[partition] : NULL;
-    if (!part || kframe_state(&c->frame, part->index) != KFRAME_HERE) {
+    if (kframe_state(&c->frame, partition) != KFRAME_LOADED) {
         return; // its log has the marker for whoever reads it
     }
+    struct kgroup_part *part = &c->parts[partition];
     struct kopen *o, *next;
     for (o = TAILQ_FIRST(&part->open); o; o = next) {
         next = TAILQ_NEXT(o, link);

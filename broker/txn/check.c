@@ -14,7 +14,7 @@ static void check(const struct ktxn_coord *c, const struct ktxn_part *part, cons
     must(x->part == part);
     must(ktxn_find(c, x->id.name) == x);
     must(kframe_partition(&c->frame, x->id.name) == part->index);
-    if (kframe_state(&c->frame, part->index) != KFRAME_HERE) {
+    if (kframe_state(&c->frame, part->index) != KFRAME_LOADED) {
         return;
     }
     must((x->write != NULL) + (x->mark_id != 0) + (x->timer.place != 0) == 1);
@@ -30,9 +30,9 @@ void ktxn_check(const struct ktxn_coord *c)
     int32_t used = 0;
     for (int32_t i = 0; i < c->frame.parts_n; i++) {
         const struct ktxn_part *part = &c->parts[i];
-        bool has_ids = kframe_state(&c->frame, part->index) == KFRAME_HERE ||
+        bool has_ids = kframe_state(&c->frame, part->index) == KFRAME_LOADED ||
                        kframe_state(&c->frame, part->index) == KFRAME_LOADING;
-        used += kframe_state(&c->frame, part->index) != KFRAME_AWAY;
+        used += kframe_state(&c->frame, part->index) != KFRAME_UNLOADED;
         const struct ktxn *x;
         TAILQ_FOREACH (x, &part->txns, link) {
             must(has_ids);

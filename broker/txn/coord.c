@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/must.h"
+#include "base/rng.h"
 #include "broker/base/text.h"
 #include "broker/limits.h"
 
@@ -18,48 +19,12 @@ struct ktxn_settings ktxn_settings_default(void)
 struct ktxn_coord *ktxn_new(const struct ktxn_settings *s)
 {
     struct ktxn_coord *c = mem_zalloc(sizeof(*c));
-    c->frame.topic = "__transaction_state";
     c->set = *s;
-    c->rng.state = s->seed;
-    knames_init(&c->txns, rng_next(&c->rng));
-    knames_init(&c->writes, rng_next(&c->rng));
-    knames_init(&c->marks, rng_next(&c->rng));
+    struct rng rng = {.state = s->seed};
+    knames_init(&c->txns, rng_next(&rng));
+    kframe_init(&c->frame, "__transaction_state", "transactions", rng_next(&rng));
+    knames_init(&c->marks, rng_next(&rng));
     return c;
-}
-
-// ---- requests
-
-int16_t ktxn_status(const struct ktxn_coord *c, struct slice id)
-{
-    if (!id.n) {
-        return KERR_INVALID_REQUEST;
-    }
-    return kframe_status(&c->frame, id);
-}
-
-struct ktxn_waiter *ktxn_waiter_new(const struct kcoord_request *r, int32_t items_n)
-{
-    struct ktxn_waiter *t = mem_zalloc(sizeof(*t) + (size_t)items_n * sizeof(*t->errors));
-    t->request = r;
-    t->items_n = items_n;
-    t->producer = -1;
-    t->epoch = -1;
-    return t;
-}
-
-void ktxn_waiter_tell(struct ktxn_waiter *t, int32_t item, int32_t items_n, int16_t error)
-{
-    for (int32_t i = item; i < item + items_n; i++) {
-        t->errors[i] = error;
-    }
-}
-
-void ktxn_waiter_end_if_done(struct ktxn_coord *c, struct ktxn_waiter *t)
-{
-    if (!t->writes) {
-        ktxn_serve_answer(c, t);
-        mem_free(t);
-    }
 }
 
 // ---- writes
@@ -85,16 +50,17 @@ static int16_t error_of(int16_t error)
     }
 }
 
-static struct ktxn_write *find_write(const struct ktxn_coord *c, uint64_t id)
+static void free_write(void *write)
 {
-    struct ktxn_write *w = (struct ktxn_write *)knames_get(&c->writes, slice_of(&id, sizeof(id)));
-    must(w); // one WRITTEN for each WRITE
-    return w;
+    struct ktxn_write *w = write;
+    ktext_drop(&w->next.record);
+    mem_free(w);
 }
 
 int32_t ktxn_write_timeout_ms(const struct ktxn_coord *c, uint64_t write)
 {
-    return find_write(c, write)->next.timeout_ms;
+    const struct ktxn_write *w = kframe_find_write(&c->frame, write);
+    return w->next.timeout_ms;
 }
 
 // Clients retry all the time, so only a new error is logged.
@@ -109,17 +75,12 @@ static void note_result(struct ktxn_coord *c, struct ktxn_part *part, int16_t er
 
 static void on_written(struct ktxn_coord *c, uint64_t id, int16_t error)
 {
-    struct ktxn_write *w = find_write(c, id);
-    knames_del(&c->writes, &w->name);
+    struct ktxn_write *w = kframe_take_write(&c->frame, id);
     struct ktxn *x = w->txn;
-    if (w->waiter) {
-        w->waiter->writes--;
-        ktxn_waiter_tell(w->waiter, w->item, w->items_n,
-                         error ? error_of(error)
-                         : x   ? w->error
-                               : KERR_NOT_COORDINATOR);
-        ktxn_waiter_end_if_done(c, w->waiter);
-    }
+    kframe_end_write(&c->frame, &w->base,
+                     error ? error_of(error)
+                     : x   ? w->error
+                           : KERR_NOT_COORDINATOR);
     if (x) {
         x->write = NULL;
         note_result(c, x->part, error);
@@ -130,8 +91,7 @@ static void on_written(struct ktxn_coord *c, uint64_t id, int16_t error)
         }
         ktxn_go_on(c, x, error != 0);
     }
-    ktext_drop(&w->next.record);
-    mem_free(w);
+    free_write(w);
 }
 
 // ---- steps
@@ -163,7 +123,7 @@ static void on_request(struct ktxn_coord *c, const struct kcoord_request *r)
 static void on_tick(struct ktxn_coord *c)
 {
     struct ktimer *t;
-    for (int i = 0; i < TICK_TIMERS_MAX && (t = ktimers_due(&c->timers, c->frame.now)); i++) {
+    for (int i = 0; i < TICK_TIMERS_MAX && (t = ktimers_due(&c->frame.timers, c->frame.now)); i++) {
         ktxn_on_timer(c, t->owner);
     }
 }
@@ -187,7 +147,7 @@ static void handle(struct ktxn_coord *c, const struct kcoord_event *ev)
         ktxn_load_begin(c, ev);
         break;
     case KCOORD_RECORDS:
-        ktxn_load_take(c, ev->partition, ev->batches);
+        kframe_take_records(&c->frame, ev, ktxn_load_take);
         break;
     case KCOORD_LOADED:
         ktxn_load_end(c, ev->partition, ev->error);
@@ -212,7 +172,7 @@ void ktxn_step(struct ktxn_coord *c, const struct kcoord_event *ev, struct kcoor
 
 bool ktxn_next(const struct ktxn_coord *c, struct mono *at)
 {
-    return ktimers_next(&c->timers, at);
+    return ktimers_next(&c->frame.timers, at);
 }
 
 void ktxn_free(struct ktxn_coord **cp)
@@ -221,19 +181,9 @@ void ktxn_free(struct ktxn_coord **cp)
     for (int32_t i = 0; i < c->frame.parts_n; i++) {
         ktxn_load_undo(c, i);
     }
-    size_t i = 0;
-    for (struct ktxn_write *w; (w = (struct ktxn_write *)knames_next(&c->writes, &i));) {
-        if (w->waiter && --w->waiter->writes == 0) {
-            mem_free(w->waiter);
-        }
-        ktext_drop(&w->next.record);
-        mem_free(w);
-    }
     knames_fini(&c->txns);
-    knames_fini(&c->writes);
     knames_fini(&c->marks);
-    ktimers_fini(&c->timers);
-    kframe_fini(&c->frame);
+    kframe_fini(&c->frame, free_write);
     mem_free(c->parts);
     mem_free(c);
     *cp = NULL;

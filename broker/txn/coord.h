@@ -22,13 +22,8 @@
 // wants another meanwhile is told to ask again.
 #pragma once
 
-#include <stdbool.h>
 #include <sys/queue.h>
 
-#include "base/arena.h"
-#include "base/rng.h"
-#include "broker/base/names.h"
-#include "broker/base/timers.h"
 #include "broker/coord/frame.h"
 #include "broker/txn/ktxn.h"
 
@@ -80,55 +75,31 @@ struct ktxn {
 struct ktxn_part {
     int32_t index, epoch;
     int16_t write_error; // of its last write
-    const char *failed;  // while loading: why the log cannot be read
     TAILQ_HEAD(, ktxn) txns;
 };
 
 struct ktxn_write {
-    struct kname name; // first: of the id
-    uint64_t id;
-    struct ktxn *txn; // NULL: it is gone
+    struct kframe_write base; // first
+    struct ktxn *txn;         // NULL if the id was unloaded
     struct ktxn_is next;
-    struct ktxn_waiter *waiter; // NULL: nobody
-    int32_t item, items_n;      // of the waiter
-    int16_t error;              // what they are told when all goes well
-};
-
-// A request whose answer is an error for each item (AddPartitionsToTxn: partition), after some
-// writes.
-struct ktxn_waiter {
-    const struct kcoord_request *request;
-    int32_t writes, items_n;
-    int64_t producer; // InitProducerId: the answer
-    int16_t epoch;
-    int16_t errors[];
+    int16_t error; // for the waiter if the write succeeds
 };
 
 struct ktxn_coord {
-    struct kframe frame;
+    struct kframe frame; // first
     struct ktxn_settings set;
-    struct rng rng;
-    struct knames txns, writes, marks;
+    struct knames txns, marks;
     struct ktxn_part *parts; // of __transaction_state
-    struct ktimers timers;
-    uint64_t ids; // of writes and marks, so far
-    size_t bytes; // of memory, for all ids
+    size_t bytes;            // of memory, for all ids
     // Of this step.
     int64_t fresh_id;
     bool took_id;
 };
 
-// ---- coord.c
+// ---- transaction.c
 
-// Why this broker cannot speak for an id; 0: it can.
+// Returns the error that keeps this broker from serving an id, or 0.
 int16_t ktxn_status(const struct ktxn_coord *c, struct slice id);
-struct ktxn_waiter *ktxn_waiter_new(const struct kcoord_request *r, int32_t items_n);
-void ktxn_waiter_tell(struct ktxn_waiter *t, int32_t item, int32_t items_n, int16_t error);
-// Answers and frees it, unless something is still being written.
-void ktxn_waiter_end_if_done(struct ktxn_coord *c, struct ktxn_waiter *t);
-
-// ---- life.c
-
 struct ktxn *ktxn_find(const struct ktxn_coord *c, struct slice id); // NULL: none
 struct ktxn *ktxn_add(struct ktxn_coord *c, struct slice id);
 void ktxn_drop(struct ktxn_coord *c, struct ktxn *x);
@@ -151,7 +122,6 @@ void ktxn_on_init(struct ktxn_coord *c, const struct kcoord_request *r);
 void ktxn_on_add_partitions(struct ktxn_coord *c, const struct kcoord_request *r);
 void ktxn_on_add_offsets(struct ktxn_coord *c, const struct kcoord_request *r);
 void ktxn_on_end(struct ktxn_coord *c, const struct kcoord_request *r);
-void ktxn_serve_answer(struct ktxn_coord *c, const struct ktxn_waiter *t); // to any of these
 void ktxn_on_describe(struct ktxn_coord *c, const struct kcoord_request *r);
 void ktxn_on_list(struct ktxn_coord *c, const struct kcoord_request *r);
 
@@ -173,6 +143,7 @@ struct transaction_log_value_topic *ktxn_places_topics(struct ktxn_coord *c,
 // The value of a record. False: it cannot be read.
 bool ktxn_decode(struct ktxn_coord *c, struct slice record, struct transaction_log_value *v);
 void ktxn_load_begin(struct ktxn_coord *c, const struct kcoord_event *ev);
-void ktxn_load_take(struct ktxn_coord *c, int32_t partition, struct slice batches);
+bool ktxn_load_take(void *coord, int32_t partition, const struct kbatch *b,
+                    const struct krecord *r);
 void ktxn_load_end(struct ktxn_coord *c, int32_t partition, int16_t error);
 void ktxn_load_undo(struct ktxn_coord *c, int32_t partition);

@@ -117,7 +117,7 @@ void ktxn_on_list(struct ktxn_coord *c, const struct kcoord_request *r)
         }
         const struct ktxn *x;
         TAILQ_FOREACH (x, &c->parts[i].txns, link) {
-            if (kframe_state(&c->frame, i) == KFRAME_HERE && is_wanted(c, x, &filter)) {
+            if (kframe_state(&c->frame, i) == KFRAME_LOADED && is_wanted(c, x, &filter)) {
                 a->transaction_states[a->transaction_states_n++] =
                     (struct list_transactions_response_state){
                         x->id.name, x->is.producer, slice_str(ktxn_state_name(x->is.state))};

@@ -5,7 +5,6 @@
 // a log that has not been compacted has many of them.
 // Java: TransactionStateManager.loadTransactionMetadata
 #include "base/mem.h"
-#include "base/must.h"
 #include "broker/base/text.h"
 #include "broker/txn/coord.h"
 
@@ -15,61 +14,39 @@ bool ktxn_decode(struct ktxn_coord *c, struct slice record, struct transaction_l
 {
     struct kin in = kin_of(record);
     int16_t version = kin_i16(&in);
-    if (in.err || version < 0 || version > VALUE_LAST) {
-        return false;
-    }
-    // An array takes a few times the memory of its bytes.
-    size_t most = 64 * kin_left(&in) + 1024;
-    kmsg_decode(&in,
-                (struct kmsg_form){&kmsg_transaction_log_value, version, version >= VALUE_FLEXIBLE},
-                most, &c->frame.mem, v);
-    return !in.err && v->transaction_status >= KTXN_EMPTY && v->transaction_status < KTXN_DEAD &&
-           v->producer_epoch >= 0;
+    struct kmsg_form form = {&kmsg_transaction_log_value, version, version >= VALUE_FLEXIBLE};
+    return !in.err && version >= 0 && version <= VALUE_LAST &&
+           kframe_decode(&c->frame, &in, form, v) && v->transaction_status >= KTXN_EMPTY &&
+           v->transaction_status < KTXN_DEAD && v->producer_epoch >= 0;
 }
 
 // ---- records
 
-struct load {
-    struct ktxn_coord *c;
-    int32_t partition;
-};
-
-static bool take(void *load, const struct kbatch *b, const struct krecord *r)
+bool ktxn_load_take(void *coord, int32_t partition, const struct kbatch *b, const struct krecord *r)
 {
-    const struct load *l = load;
-    struct ktxn_coord *c = l->c;
-    struct slice key = r->key, value = r->value;
+    struct ktxn_coord *c = coord;
     struct transaction_log_key k;
-    struct kin in = kin_of(key);
+    struct kin in = kin_of(r->key);
     int16_t version = kin_i16(&in);
     if (version > KEY_LAST || (b->attributes & KBATCH_CONTROL)) {
         return true; // Kafka skips the records of later releases, too
     }
-    kmsg_decode(&in, (struct kmsg_form){&kmsg_transaction_log_key, version, false}, key.n,
+    kmsg_decode(&in, (struct kmsg_form){&kmsg_transaction_log_key, version, false}, r->key.n,
                 &c->frame.mem, &k);
     if (in.err || version < 0 || !k.transactional_id.n) {
         return false;
     }
-    if (!kframe_belongs(&c->frame, l->partition, k.transactional_id)) {
+    if (!kframe_belongs(&c->frame, partition, k.transactional_id)) {
         return true; // the id has been in another partition since the topic got more of them
     }
     struct ktxn *x = ktxn_find(c, k.transactional_id);
-    if (value.p) {
+    if (r->value.p) {
         x = x ? x : ktxn_add(c, k.transactional_id);
-        ktext_set(&x->is.record, value);
+        ktext_set(&x->is.record, r->value);
     } else if (x) {
         ktxn_drop(c, x);
     }
     return true;
-}
-
-void ktxn_load_take(struct ktxn_coord *c, int32_t partition, struct slice batches)
-{
-    struct ktxn_part *part = partition < c->frame.parts_n ? &c->parts[partition] : NULL;
-    if (part && kframe_state(&c->frame, partition) == KFRAME_LOADING && !part->failed &&
-        !kframe_each_record(&c->frame, partition, batches, take, &(struct load){c, partition})) {
-        part->failed = "a batch is damaged";
-    }
 }
 
 // ---- partitions
@@ -98,12 +75,9 @@ void ktxn_load_begin(struct ktxn_coord *c, const struct kcoord_event *ev)
             TAILQ_INIT(&c->parts[i].txns);
         }
     }
-    if (!kframe_begin_load(&c->frame, ev->partition)) {
-        return;
+    if (kframe_begin_load(&c->frame, ev->partition)) {
+        c->parts[ev->partition].epoch = ev->epoch;
     }
-    struct ktxn_part *part = &c->parts[ev->partition];
-    part->epoch = ev->epoch;
-    part->failed = NULL;
 }
 
 static void drop_txns(struct ktxn_coord *c, struct ktxn_part *part)
@@ -115,28 +89,24 @@ static void drop_txns(struct ktxn_coord *c, struct ktxn_part *part)
 
 void ktxn_load_end(struct ktxn_coord *c, int32_t partition, int16_t error)
 {
-    struct ktxn_part *part = partition < c->frame.parts_n ? &c->parts[partition] : NULL;
-    if (!part || kframe_state(&c->frame, part->index) != KFRAME_LOADING) {
+    if (kframe_state(&c->frame, partition) != KFRAME_LOADING) {
         return; // unloaded meanwhile
     }
+    struct ktxn_part *part = &c->parts[partition];
+    struct kframe_part *load = &c->frame.parts[partition];
     // An id whose state is not known may have an open transaction, so it must not begin anew.
     struct ktxn *x, *next;
-    for (x = TAILQ_FIRST(&part->txns); x && !error && !part->failed; x = next) {
+    for (x = TAILQ_FIRST(&part->txns); x && !error && !load->failure; x = next) {
         next = TAILQ_NEXT(x, link);
         if (!restore(c, x)) {
             if (!kframe_refuse(&c->frame, partition, x->id.name)) {
-                part->failed = "the values of many records cannot be read";
+                load->failure = "the values of many records cannot be read";
             }
             ktxn_drop(c, x);
         }
     }
-    const char *why = error ? kerr_name(error) : part->failed;
-    kframe_end_load(&c->frame, partition, !why);
-    if (why) { // a transaction that was left out would never end
-        drop_txns(c, part);
-        kframe_log(&c->frame, LOG_ERROR,
-                   "the transactions in partition %d of __transaction_state are not served: %s",
-                   partition, why);
+    if (!kframe_end_load(&c->frame, partition, error)) {
+        drop_txns(c, part); // a transaction that was left out would never end
         return;
     }
     TAILQ_FOREACH (x, &part->txns, link) {
@@ -146,9 +116,8 @@ void ktxn_load_end(struct ktxn_coord *c, int32_t partition, int16_t error)
 
 void ktxn_load_undo(struct ktxn_coord *c, int32_t partition)
 {
-    struct ktxn_part *part = partition < c->frame.parts_n ? &c->parts[partition] : NULL;
-    if (part && kframe_state(&c->frame, part->index) != KFRAME_AWAY) {
-        drop_txns(c, part);
+    if (kframe_state(&c->frame, partition) != KFRAME_UNLOADED) {
+        drop_txns(c, &c->parts[partition]);
         kframe_unload(&c->frame, partition);
     }
 }

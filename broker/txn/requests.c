@@ -11,15 +11,100 @@ enum {
     VERSION_FENCED = 2
 };
 
+// ---- responses
+
+typedef struct add_partitions_to_txn_request_transaction asked;
+
+// Before version 4 a request is about one transaction.
+static const asked *transactions_of(struct kframe *f, const struct kcoord_request *r, int32_t *n)
+{
+    const struct add_partitions_to_txn_request *q = r->msg;
+    if (r->version >= VERSION_MANY) {
+        *n = q->transactions_n;
+        return q->transactions;
+    }
+    asked *one = kframe_make(f, &kmsg_add_partitions_to_txn_request_transaction, 1);
+    *one = (asked){.transactional_id = q->v3_and_below_transactional_id,
+                   .producer_id = q->v3_and_below_producer_id,
+                   .producer_epoch = q->v3_and_below_producer_epoch,
+                   .topics = q->v3_and_below_topics,
+                   .topics_n = q->v3_and_below_topics_n};
+    *n = 1;
+    return one;
+}
+
+static int16_t error_for(const struct kcoord_request *r, int16_t error)
+{
+    int16_t from = r->key == KAPI_init_producer_id ? VERSION_FENCED_INIT : VERSION_FENCED;
+    return error == KERR_PRODUCER_FENCED && r->version < from ? KERR_INVALID_PRODUCER_EPOCH : error;
+}
+
+static void answer_added(struct kframe *f, const struct kwaiter *t)
+{
+    int32_t n;
+    const asked *q = transactions_of(f, t->request, &n);
+    const int16_t *error = t->errors;
+    struct add_partitions_to_txn_response *a =
+        kframe_make(f, &kmsg_add_partitions_to_txn_response, 1);
+    a->results_by_transaction = kframe_make(f, &kmsg_add_partitions_to_txn_response_transaction, n);
+    a->results_by_transaction_n = n;
+    for (int32_t i = 0; i < n; i++) {
+        struct add_partitions_to_txn_response_transaction *to = &a->results_by_transaction[i];
+        to->transactional_id = q[i].transactional_id;
+        to->topic_results_n = q[i].topics_n;
+        to->topic_results =
+            kframe_make(f, &kmsg_add_partitions_to_txn_response_topic, q[i].topics_n);
+        for (int32_t k = 0; k < q[i].topics_n; k++) {
+            int32_t all = q[i].topics[k].partitions_n;
+            struct add_partitions_to_txn_response_partition *p =
+                kframe_make(f, &kmsg_add_partitions_to_txn_response_partition, all);
+            to->topic_results[k] =
+                (struct add_partitions_to_txn_response_topic){q[i].topics[k].name, p, all};
+            for (int32_t j = 0; j < all; j++) {
+                p[j].partition_index = q[i].topics[k].partitions[j];
+                p[j].partition_error_code = error_for(t->request, *error++);
+            }
+        }
+    }
+    if (t->request->version < VERSION_MANY) {
+        a->results_by_topic_v3_and_below = a->results_by_transaction[0].topic_results;
+        a->results_by_topic_v3_and_below_n = a->results_by_transaction[0].topic_results_n;
+    }
+    kframe_respond(f, t->request, a);
+}
+
+static void respond(struct kframe *f, const struct kwaiter *t)
+{
+    if (t->request->key == KAPI_add_partitions_to_txn) {
+        answer_added(f, t);
+        return;
+    }
+    int16_t error = error_for(t->request, t->errors[0]);
+    if (t->request->key == KAPI_init_producer_id) {
+        struct init_producer_id_response *a = kframe_make(f, &kmsg_init_producer_id_response, 1);
+        a->error_code = error;
+        a->producer_id = error ? -1 : t->producer_id;
+        a->producer_epoch = error ? -1 : t->producer_epoch;
+        kframe_respond(f, t->request, a);
+    } else if (t->request->key == KAPI_end_txn) {
+        struct end_txn_response *a = kframe_make(f, &kmsg_end_txn_response, 1);
+        a->error_code = error;
+        kframe_respond(f, t->request, a);
+    } else {
+        struct add_offsets_to_txn_response *a =
+            kframe_make(f, &kmsg_add_offsets_to_txn_response, 1);
+        a->error_code = error;
+        kframe_respond(f, t->request, a);
+    }
+}
+
 // Answers at once, unless a write was begun, whose end answers.
-static void finish(struct ktxn_coord *c, struct ktxn_waiter *t, struct ktxn_write *w)
+static void finish(struct ktxn_coord *c, struct kwaiter *t, struct ktxn_write *w)
 {
     if (w) {
-        w->waiter = t;
-        w->items_n = t->items_n;
-        t->writes++;
+        kwaiter_add(t, &w->base, 0, t->items_n);
     }
-    ktxn_waiter_end_if_done(c, t);
+    kwaiter_end_if_done(&c->frame, t);
 }
 
 static int16_t refuse_for_memory(struct ktxn_coord *c, const char *what)
@@ -80,7 +165,7 @@ static int16_t renew(struct ktxn_coord *c, const struct init_producer_id_request
     return KERR_NONE;
 }
 
-static int16_t init(struct ktxn_coord *c, struct ktxn_waiter *t, struct ktxn_write **w)
+static int16_t init(struct ktxn_coord *c, struct kwaiter *t, struct ktxn_write **w)
 {
     const struct init_producer_id_request *q = t->request->msg;
     if (!q->transactional_id.n || (q->producer_id == -1) != (q->producer_epoch == -1)) {
@@ -123,15 +208,15 @@ static int16_t init(struct ktxn_coord *c, struct ktxn_waiter *t, struct ktxn_wri
     error = renew(c, q, &x->is, &next);
     if (!error) {
         *w = ktxn_store(c, x, &next, (struct ktxn_places){0});
-        t->producer = next.producer;
-        t->epoch = next.epoch;
+        t->producer_id = next.producer;
+        t->producer_epoch = next.epoch;
     }
     return error;
 }
 
 void ktxn_on_init(struct ktxn_coord *c, const struct kcoord_request *r)
 {
-    struct ktxn_waiter *t = ktxn_waiter_new(r, 1);
+    struct kwaiter *t = kwaiter_new(r, 1, respond);
     struct ktxn_write *w = NULL;
     t->errors[0] = init(c, t, &w);
     finish(c, t, w);
@@ -180,7 +265,7 @@ static int16_t add(struct ktxn_coord *c, struct ktxn *x, struct ktxn_places plac
 void ktxn_on_add_offsets(struct ktxn_coord *c, const struct kcoord_request *r)
 {
     const struct add_offsets_to_txn_request *q = r->msg;
-    struct ktxn_waiter *t = ktxn_waiter_new(r, 1);
+    struct kwaiter *t = kwaiter_new(r, 1, respond);
     struct ktxn_write *w = NULL;
     struct ktxn *x;
     t->errors[0] = find(c, q->transactional_id, q->producer_id, q->producer_epoch, &x);
@@ -192,27 +277,6 @@ void ktxn_on_add_offsets(struct ktxn_coord *c, const struct kcoord_request *r)
         t->errors[0] = add(c, x, (struct ktxn_places){&p, lacks}, &w);
     }
     finish(c, t, w);
-}
-
-typedef struct add_partitions_to_txn_request_transaction asked;
-
-// Before version 4 a request is about one transaction.
-static const asked *transactions_of(struct ktxn_coord *c, const struct kcoord_request *r,
-                                    int32_t *n)
-{
-    const struct add_partitions_to_txn_request *q = r->msg;
-    if (r->version >= VERSION_MANY) {
-        *n = q->transactions_n;
-        return q->transactions;
-    }
-    asked *one = kframe_make(&c->frame, &kmsg_add_partitions_to_txn_request_transaction, 1);
-    *one = (asked){.transactional_id = q->v3_and_below_transactional_id,
-                   .producer_id = q->v3_and_below_producer_id,
-                   .producer_epoch = q->v3_and_below_producer_epoch,
-                   .topics = q->v3_and_below_topics,
-                   .topics_n = q->v3_and_below_topics_n};
-    *n = 1;
-    return one;
 }
 
 static int32_t count_partitions(const asked *q)
@@ -263,7 +327,7 @@ static bool refuse(const struct kcoord_request *r, int16_t *errors, int32_t item
 }
 
 // item: the first partition of the transaction, of n, in the waiter.
-static void add_asked(struct ktxn_coord *c, struct ktxn_waiter *t, const asked *q, int32_t item,
+static void add_asked(struct ktxn_coord *c, struct kwaiter *t, const asked *q, int32_t item,
                       int32_t n)
 {
     struct ktxn *x;
@@ -275,7 +339,7 @@ static void add_asked(struct ktxn_coord *c, struct ktxn_waiter *t, const asked *
         error = KERR_CONCURRENT_TRANSACTIONS;
     }
     if (error) {
-        ktxn_waiter_tell(t, item, n, error);
+        kwaiter_fail(t, item, n, error);
         return;
     }
     if (q->verify_only) {
@@ -283,29 +347,26 @@ static void add_asked(struct ktxn_coord *c, struct ktxn_waiter *t, const asked *
         return;
     }
     struct ktxn_write *w = NULL;
-    ktxn_waiter_tell(t, item, n, add(c, x, missing_places(c, q, x), &w));
+    kwaiter_fail(t, item, n, add(c, x, missing_places(c, q, x), &w));
     if (w) {
-        w->waiter = t;
-        w->item = item;
-        w->items_n = n;
-        t->writes++;
+        kwaiter_add(t, &w->base, item, n);
     }
 }
 
 void ktxn_on_add_partitions(struct ktxn_coord *c, const struct kcoord_request *r)
 {
     int32_t n, items = 0, item = 0;
-    const asked *q = transactions_of(c, r, &n);
+    const asked *q = transactions_of(&c->frame, r, &n);
     for (int32_t i = 0; i < n; i++) {
         items += count_partitions(&q[i]);
     }
-    struct ktxn_waiter *t = ktxn_waiter_new(r, items);
+    struct kwaiter *t = kwaiter_new(r, items, respond);
     for (int32_t i = 0; i < n; i++) {
         int32_t mine = count_partitions(&q[i]);
         add_asked(c, t, &q[i], item, mine);
         item += mine;
     }
-    ktxn_waiter_end_if_done(c, t);
+    kwaiter_end_if_done(&c->frame, t);
 }
 
 // ---- EndTxn
@@ -337,77 +398,8 @@ static int16_t end(struct ktxn_coord *c, const struct end_txn_request *q, struct
 
 void ktxn_on_end(struct ktxn_coord *c, const struct kcoord_request *r)
 {
-    struct ktxn_waiter *t = ktxn_waiter_new(r, 1);
+    struct kwaiter *t = kwaiter_new(r, 1, respond);
     struct ktxn_write *w = NULL;
     t->errors[0] = end(c, r->msg, &w);
     finish(c, t, w);
-}
-
-// ---- answers
-
-static int16_t error_for(const struct kcoord_request *r, int16_t error)
-{
-    int16_t from = r->key == KAPI_init_producer_id ? VERSION_FENCED_INIT : VERSION_FENCED;
-    return error == KERR_PRODUCER_FENCED && r->version < from ? KERR_INVALID_PRODUCER_EPOCH : error;
-}
-
-static void answer_added(struct ktxn_coord *c, const struct ktxn_waiter *t)
-{
-    int32_t n;
-    const asked *q = transactions_of(c, t->request, &n);
-    const int16_t *error = t->errors;
-    struct add_partitions_to_txn_response *a =
-        kframe_make(&c->frame, &kmsg_add_partitions_to_txn_response, 1);
-    a->results_by_transaction =
-        kframe_make(&c->frame, &kmsg_add_partitions_to_txn_response_transaction, n);
-    a->results_by_transaction_n = n;
-    for (int32_t i = 0; i < n; i++) {
-        struct add_partitions_to_txn_response_transaction *to = &a->results_by_transaction[i];
-        to->transactional_id = q[i].transactional_id;
-        to->topic_results_n = q[i].topics_n;
-        to->topic_results =
-            kframe_make(&c->frame, &kmsg_add_partitions_to_txn_response_topic, q[i].topics_n);
-        for (int32_t k = 0; k < q[i].topics_n; k++) {
-            int32_t all = q[i].topics[k].partitions_n;
-            struct add_partitions_to_txn_response_partition *p =
-                kframe_make(&c->frame, &kmsg_add_partitions_to_txn_response_partition, all);
-            to->topic_results[k] =
-                (struct add_partitions_to_txn_response_topic){q[i].topics[k].name, p, all};
-            for (int32_t j = 0; j < all; j++) {
-                p[j].partition_index = q[i].topics[k].partitions[j];
-                p[j].partition_error_code = error_for(t->request, *error++);
-            }
-        }
-    }
-    if (t->request->version < VERSION_MANY) {
-        a->results_by_topic_v3_and_below = a->results_by_transaction[0].topic_results;
-        a->results_by_topic_v3_and_below_n = a->results_by_transaction[0].topic_results_n;
-    }
-    kframe_respond(&c->frame, t->request, a);
-}
-
-void ktxn_serve_answer(struct ktxn_coord *c, const struct ktxn_waiter *t)
-{
-    if (t->request->key == KAPI_add_partitions_to_txn) {
-        answer_added(c, t);
-        return;
-    }
-    int16_t error = error_for(t->request, t->errors[0]);
-    if (t->request->key == KAPI_init_producer_id) {
-        struct init_producer_id_response *a =
-            kframe_make(&c->frame, &kmsg_init_producer_id_response, 1);
-        a->error_code = error;
-        a->producer_id = error ? -1 : t->producer;
-        a->producer_epoch = error ? -1 : t->epoch;
-        kframe_respond(&c->frame, t->request, a);
-    } else if (t->request->key == KAPI_end_txn) {
-        struct end_txn_response *a = kframe_make(&c->frame, &kmsg_end_txn_response, 1);
-        a->error_code = error;
-        kframe_respond(&c->frame, t->request, a);
-    } else {
-        struct add_offsets_to_txn_response *a =
-            kframe_make(&c->frame, &kmsg_add_offsets_to_txn_response, 1);
-        a->error_code = error;
-        kframe_respond(&c->frame, t->request, a);
-    }
 }

@@ -6,7 +6,6 @@
 #include "base/must.h"
 #include "broker/base/text.h"
 #include "broker/txn/coord.h"
-#include "broker/wire/batch.h"
 
 enum { RETRY_MS = 500, RETRY_MAX_MS = 60000 }; // after a write that failed
 enum { KEY_VERSION = 0, VALUE_VERSION = 0 };
@@ -26,6 +25,14 @@ const char *ktxn_state_name(enum ktxn_state s)
 bool ktxn_is_ending(const struct ktxn *x)
 {
     return x->is.state == KTXN_PREPARE_COMMIT || x->is.state == KTXN_PREPARE_ABORT;
+}
+
+int16_t ktxn_status(const struct ktxn_coord *c, struct slice id)
+{
+    if (!id.n) {
+        return KERR_INVALID_REQUEST;
+    }
+    return kframe_status(&c->frame, id);
 }
 
 struct ktxn *ktxn_find(const struct ktxn_coord *c, struct slice id)
@@ -64,7 +71,7 @@ void ktxn_drop(struct ktxn_coord *c, struct ktxn *x)
     if (x->write) {
         x->write->txn = NULL;
     }
-    ktimers_clear(&c->timers, &x->timer);
+    ktimers_clear(&c->frame.timers, &x->timer);
     knames_del(&c->txns, &x->id);
     TAILQ_REMOVE(&x->part->txns, x, link);
     ktext_drop(&x->id.name);
@@ -89,8 +96,7 @@ static struct slice encode(struct ktxn_coord *c, const struct ktxn_is *is,
         v.transaction_partitions = ktxn_places_topics(c, places, &v.transaction_partitions_n);
     }
     struct buf b = {0};
-    kout_i16(&b, VALUE_VERSION);
-    kmsg_encode(&b, (struct kmsg_form){&kmsg_transaction_log_value, VALUE_VERSION, false}, &v);
+    kframe_encode(&b, &kmsg_transaction_log_value, VALUE_VERSION, &v);
     struct slice record = ktext_keep(buf_slice(&b));
     buf_fini(&b);
     return record;
@@ -101,21 +107,17 @@ struct ktxn_write *ktxn_store(struct ktxn_coord *c, struct ktxn *x, const struct
 {
     must(!x->write);
     struct ktxn_write *w = mem_zalloc(sizeof(*w));
-    w->id = ++c->ids;
-    w->name.name = slice_of(&w->id, sizeof(w->id));
     w->txn = x;
     w->next = *next;
     w->next.record = next->state == KTXN_DEAD ? SLICE_NULL : encode(c, next, &places);
-    knames_put(&c->writes, &w->name);
     x->write = w;
-    ktimers_clear(&c->timers, &x->timer); // the end of the write sets the next one
+    ktimers_clear(&c->frame.timers, &x->timer); // the end of the write sets the next one
 
     struct transaction_log_key k = {x->id.name};
     struct buf key = {0};
-    kout_i16(&key, KEY_VERSION);
-    kmsg_encode(&key, (struct kmsg_form){&kmsg_transaction_log_key, KEY_VERSION, false}, &k);
+    kframe_encode(&key, &kmsg_transaction_log_key, KEY_VERSION, &k);
     struct kbatch_builder m;
-    kbatch_begin(&m, kframe_write(&c->frame, w->id, x->part->index), 0, c->frame.wall.ms);
+    kbatch_begin(&m, kframe_begin_write(&c->frame, &w->base, x->part->index), 0, c->frame.wall.ms);
     kbatch_put(&m, buf_slice(&key), w->next.record, c->frame.wall.ms);
     kbatch_end(&m);
     buf_fini(&key);
@@ -150,7 +152,7 @@ static void mark(struct ktxn_coord *c, struct ktxn *x)
         complete(c, x);
         return;
     }
-    x->mark_id = ++c->ids;
+    x->mark_id = ++c->frame.last_id;
     x->mark.name = slice_of(&x->mark_id, sizeof(x->mark_id));
     knames_put(&c->marks, &x->mark);
     int32_t n;
@@ -215,7 +217,7 @@ void ktxn_go_on(struct ktxn_coord *c, struct ktxn *x, bool failed)
     }
     int64_t ms = ktxn_is_ending(x) ? 0 : time_left(c, x);
     int64_t least_ms = failed ? retry_ms(c, x) : 0;
-    ktimers_set(&c->timers, &x->timer, mono_add_ms(c->frame.now, ms < least_ms ? least_ms : ms));
+    kframe_set_timer(&c->frame, &x->timer, ms < least_ms ? least_ms : ms);
 }
 
 void ktxn_on_timer(struct ktxn_coord *c, struct ktxn *x)
