@@ -111,6 +111,8 @@ void kcoordinators_init(struct kcoordinators *rt)
 void kcoordinators_fini(struct kcoordinators *rt)
 {
     must(TAILQ_EMPTY(&rt->marker_sender.all));
+    kcoordinator_fini(&rt->groups);
+    kcoordinator_fini(&rt->txns);
     kgroup_free(&(struct kgroup_coord *){rt->groups.core});
     ktxn_free(&(struct ktxn_coord *){rt->txns.core});
 }

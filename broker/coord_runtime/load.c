@@ -21,7 +21,6 @@ static void on_read(struct ktask *t);
 
 static void read_from(struct kcoordinator_load *l, int64_t offset)
 {
-    struct kcoordinators *rt = l->of->rt;
     struct kreplica *p = l->replica;
     l->work = (struct kwork){
         .log = &p->log, .read = {.offset = offset, .limit = p->core.log.end, .max = LOAD_BYTES}};
@@ -32,7 +31,7 @@ static void read_from(struct kcoordinator_load *l, int64_t offset)
                              .done = on_read,
                              .on_cold = kreplicas_on_task,
                              .room = LOAD_BYTES};
-    kstore_put(rt->store, &l->task);
+    kstore_put(l->of->rt->store, &l->task);
 }
 
 static void drop(struct kcoordinator_load *l)
@@ -93,7 +92,7 @@ static void on_read(struct ktask *t)
 static void on_committed(struct kcommit_wait *w, int16_t error)
 {
     struct kcoordinator_load *l = (struct kcoordinator_load *)w;
-    if (error == KERR_NOT_LEADER_OR_FOLLOWER) {
+    if (!l->of || error == KERR_NOT_LEADER_OR_FOLLOWER) {
         drop(l);
     } else {
         read_from(l, l->replica->log.state.start);

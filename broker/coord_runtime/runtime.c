@@ -17,13 +17,18 @@ struct kcoordinator_write {
     int16_t error; // why it could not begin
 };
 
+static void free_write(struct kcoordinator_write *w)
+{
+    buf_fini(&w->batch);
+    arena_fini(&w->mem);
+    mem_free(w);
+}
+
 static void end_write(struct kcoordinator_write *w, int16_t error)
 {
     kcoordinator_step(
         w->of, (struct kcoord_event){.type = KCOORD_WRITTEN, .write = w->id, .error = error});
-    buf_fini(&w->batch);
-    arena_fini(&w->mem);
-    mem_free(w);
+    free_write(w);
 }
 
 static void on_appended(struct kappend *a)
@@ -146,4 +151,12 @@ void kcoordinator_init(struct kcoordinators *rt, struct kcoordinator *c,
     TAILQ_INIT(&c->refused);
     ktimer_init(&c->tick, on_tick, c);
     kreplicas_listen(rt->replicas, &c->listener);
+}
+
+void kcoordinator_fini(struct kcoordinator *c)
+{
+    for (struct kcoordinator_write *w; (w = TAILQ_FIRST(&c->refused));) {
+        TAILQ_REMOVE(&c->refused, w, link);
+        free_write(w);
+    }
 }

@@ -46,6 +46,7 @@ struct kcoordinator_call {
 
 void kcoordinator_init(struct kcoordinators *rt, struct kcoordinator *c,
                        const struct kcoordinator_ops *ops, void *core);
+void kcoordinator_fini(struct kcoordinator *c); // the caller frees the core
 void kcoordinator_run(struct kcoordinator *c); // ends a round
 void kcoordinator_step(struct kcoordinator *c, struct kcoord_event ev);
 // Returns the response if the coordinator has it at once. NULL: `done` follows.
