@@ -8,8 +8,8 @@
 
 enum { REPLACEMENT = 0xfffd, FIRST_PAIR = 0x10000 };
 
-// How many bytes follow the first one of a character, and the range of the second, which excludes
-// what has a shorter form or is above U+10FFFF. -1: no character begins so.
+// Returns how many bytes follow the first byte of a character, or -1 if no character begins with
+// it. The range of the second byte excludes overlong forms and values above U+10FFFF.
 static int shape(uint8_t first, uint8_t *from, uint8_t *to)
 {
     *from = first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : 0x80;
@@ -22,8 +22,8 @@ static int shape(uint8_t first, uint8_t *from, uint8_t *to)
                            : -1;
 }
 
-// Takes a character from the start of *s, which is not empty. For bytes that are none, Java reads
-// the replacement character, one for as many of them as could have begun a character.
+// Takes a character from the start of *s, which is not empty. Like Java, it returns one replacement
+// character for each longest invalid sequence that could have begun a character.
 static uint32_t take(struct slice *s)
 {
     uint8_t from, to, first = s->p[0];

@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Strings as Java sees them: Kafka hashes and measures UTF-16 units, the protocol carries UTF-8.
-// And copies of strings.
+// Strings as Java sees them, and copies of strings. Kafka hashes and measures UTF-16 units, while
+// the protocol carries UTF-8.
 #pragma once
 
 #include "base/slice.h"
 
 int32_t ktext_hash(struct slice s);  // String.hashCode()
 size_t ktext_length(struct slice s); // String.length()
-// The partition that has the records of a group (__consumer_offsets) or of a transactional id
-// (__transaction_state), of `partitions` ones.
+// Returns the partition in which Kafka stores a group (__consumer_offsets) or a transactional id
+// (__transaction_state).
 int32_t ktext_partition(struct slice id, int32_t partitions);
-bool ktopic_name_is_internal(struct slice name); // it is one of these two topics
+bool ktopic_name_is_internal(struct slice name); // one of these two topics
 
-struct slice ktext_keep(struct slice s); // a copy; null stays null
-void ktext_drop(struct slice *s);        // frees it and leaves null
-// *to becomes a copy of s, which may be a part of it.
+struct slice ktext_keep(struct slice s); // returns a copy; null stays null
+void ktext_drop(struct slice *s);        // frees a copy and sets it to null
+// Replaces the copy *to with a copy of s, which may point into *to.
 void ktext_set(struct slice *to, struct slice s);

@@ -33,7 +33,7 @@ void kframe_fini(struct kframe *f, void (*free_write)(void *write))
     mem_free(f->parts);
 }
 
-// ---- actions
+// ---- steps and actions
 
 void kframe_begin_step(struct kframe *f, struct mono now, struct wall wall)
 {

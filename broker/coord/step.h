@@ -8,7 +8,7 @@
 //   appended in the order of their actions.
 // - RECORDS begin at the start of the log and include every batch that was written before the LOAD.
 //   After an UNLOAD no more events of the former load come.
-// - A request, with all that it points to, stays unchanged until its ANSWER. It gets exactly one.
+// - A request, with all that it points to, stays unchanged until its RESPOND. It gets exactly one.
 #pragma once
 
 #include "base/buf.h"
@@ -45,11 +45,11 @@ enum kcoord_event_type {
     KCOORD_LOAD,    // partition, partitions, epoch: this broker leads it. RECORDS and LOADED follow
     KCOORD_RECORDS, // partition, batches: the next whole batches of the log
     KCOORD_LOADED,  // partition, error: the log has been read to its end, or cannot be read
-    KCOORD_UNLOAD,  // partition: it is led elsewhere, or this broker stops. Also during a load
+    KCOORD_UNLOAD,  // partition: leadership or the broker ends, even during a load
     // For groups.
-    KCOORD_GONE,       // request: the client has disconnected, so the request waits for no member
+    KCOORD_GONE,       // request: its client has disconnected
     KCOORD_TXN_ENDED,  // partition, producer_id, commit: the marker is committed there
-    KCOORD_TOPIC_GONE, // topic: it was deleted, so its committed offsets are void
+    KCOORD_TOPIC_GONE, // topic: deleted, so its committed offsets are void
     // For transactions.
     KCOORD_MARKED // mark: every partition has its marker, or was deleted
 };
@@ -59,9 +59,9 @@ struct kcoord_event {
     struct mono now;
     struct wall wall;
     const struct kcoord_request *request;
-    int64_t fresh_id; // a producer id that nobody has had; -1: there is none at present
+    int64_t fresh_id; // an unused producer id, or -1 if none is available
     uint64_t write, mark;
-    int16_t error; // enum kerr; 0: none
+    int16_t error; // enum kerr
     int32_t partition;
     // Of the topic. The values of the first LOAD hold until no partition is loaded, because other
     // values would move the ids.
@@ -75,17 +75,17 @@ struct kcoord_event {
 };
 
 enum kaction_type {
-    KACTION_RESPOND, // answer: msg is the response's struct, for the request's key and version
+    KACTION_RESPOND, // respond: msg is the response for the request's key and version
     KACTION_WRITE,   // write: append the batch to that partition, with acks=all
     KACTION_MARK,    // mark: write markers until all have theirs, or `partition` is unloaded
-    KACTION_LOG      // say: a line for the log
+    KACTION_LOG      // log
 };
 
 struct kaction {
     enum kaction_type type;
     union {
         struct {
-            const void *request; // of the event
+            const struct kcoord_request *request;
             const void *msg;
         } respond;
         struct {
@@ -106,13 +106,13 @@ struct kaction {
         } mark;
         struct {
             enum log_level level;
-            uint64_t subject; // for log_some(): clients cause lines as often as they like
+            uint64_t subject; // for log_some(), because clients can cause any number of lines
             const char *text;
         } log;
     };
 };
 
-// The actions of one step, in order. What they point to is valid until the next step.
+// The actions of one step, in order. They and all that they point to are valid until the next step.
 struct kcoord_out {
     struct kaction *actions;
     size_t n;

@@ -37,7 +37,7 @@ static bool next_group_tick(const struct kcoordinator *c, struct mono *at)
 
 static void log_for_groups(struct logger *log, const struct kaction *line)
 {
-    enum { WARNINGS_MAX = 20 }; // in a minute; clients repeat what has failed
+    enum { WARNINGS_MAX = 20 }; // per minute, because clients retry what has failed
     if (line->log.level == LOG_WARN) {
         log_some(log, LOG_WARN, WARNINGS_MAX, 0, "%s", line->log.text);
     } else {
@@ -84,8 +84,8 @@ static void log_for_txns(struct logger *log, const struct kaction *line)
     log_some(log, line->log.level, LOG_MANY, line->log.subject, "%s", line->log.text);
 }
 
-// A write that times out stays in the log without counting, and librdkafka ends when it then cannot
-// abort. So a write outlasts a stalled follower, which leaves the ISR in the end.
+// A write that times out stays in the log without taking effect, and librdkafka fails fatally when
+// it then cannot abort. So a write outlasts a stalled follower, which eventually leaves the ISR.
 static int32_t txn_write_timeout_ms(const struct kcoordinator *c, uint64_t write)
 {
     return ktxn_write_timeout_ms(c->core, write);

@@ -2,6 +2,7 @@
 //
 // struct kcoordinators: the coordinators of groups and of transactions on this broker.
 #pragma once
+
 #include "broker/base/timers.h"
 #include "broker/coord_runtime/marker_sender.h"
 #include "broker/coord_runtime/runtime.h"
@@ -20,7 +21,7 @@ struct kcoordinators {
     struct kcoordinator groups, txns;
     struct kmarker_sender marker_sender;
     struct ktimer next_round; // ensures a call of kcoordinators_run() when work is left for it
-    uint64_t verifications; // verifications so far
+    uint64_t verifications;   // the number of the latest verification
 };
 
 // The caller has set all members up to `replicas`.

@@ -10,11 +10,11 @@ enum { LOAD_BYTES = 1024 * 1024 }; // read at a time
 struct kcoordinator_load {
     struct kcommit_wait wait; // first
     LIST_ENTRY(kcoordinator_load) link;
-    struct kcoordinator *of; // NULL: the leadership has ended
+    struct kcoordinator *coordinator; // NULL if the leadership has ended
     struct kreplica *replica;
     struct ktask task;
     struct kwork work;
-    bool is_retry; // of the read that is under way
+    bool is_retry; // the read in flight repeats a failed one
 };
 
 static void on_read(struct ktask *t);
@@ -31,12 +31,12 @@ static void read_from(struct kcoordinator_load *l, int64_t offset)
                              .done = on_read,
                              .on_cold = kreplicas_on_task,
                              .room = LOAD_BYTES};
-    kstore_put(l->of->rt->store, &l->task);
+    kstore_put(l->coordinator->rt->store, &l->task);
 }
 
 static void drop(struct kcoordinator_load *l)
 {
-    if (l->of) {
+    if (l->coordinator) {
         LIST_REMOVE(l, link);
     }
     mem_free(l);
@@ -44,9 +44,9 @@ static void drop(struct kcoordinator_load *l)
 
 static void finish(struct kcoordinator_load *l, int16_t error)
 {
-    kcoordinator_step(l->of, (struct kcoord_event){.type = KCOORD_LOADED,
-                                                   .partition = l->replica->index,
-                                                   .error = error});
+    kcoordinator_step(l->coordinator, (struct kcoord_event){.type = KCOORD_LOADED,
+                                                            .partition = l->replica->index,
+                                                            .error = error});
     drop(l);
 }
 
@@ -54,9 +54,9 @@ static void take(struct kcoordinator_load *l, struct slice data)
 {
     struct buf plain = {0};
     int64_t next = plog_to_plain(data, LOAD_BYTES, &plain);
-    kcoordinator_step(l->of, (struct kcoord_event){.type = KCOORD_RECORDS,
-                                                   .partition = l->replica->index,
-                                                   .batches = buf_slice(&plain)});
+    kcoordinator_step(l->coordinator, (struct kcoord_event){.type = KCOORD_RECORDS,
+                                                            .partition = l->replica->index,
+                                                            .batches = buf_slice(&plain)});
     buf_fini(&plain);
     if (next > l->work.read.offset) {
         read_from(l, next);
@@ -71,7 +71,7 @@ static void on_read(struct ktask *t)
     struct buf data = t->data;
     // The first read that meets a damaged batch fails, and the next one passes it.
     l->is_retry = !l->is_retry && l->work.error == KERR_KAFKA_STORAGE_ERROR;
-    if (!l->of) {
+    if (!l->coordinator) {
         drop(l);
     } else if (l->is_retry) {
         l->work.error = KERR_NONE;
@@ -92,7 +92,7 @@ static void on_read(struct ktask *t)
 static void on_committed(struct kcommit_wait *w, int16_t error)
 {
     struct kcoordinator_load *l = (struct kcoordinator_load *)w;
-    if (!l->of || error == KERR_NOT_LEADER_OR_FOLLOWER) {
+    if (!l->coordinator || error == KERR_NOT_LEADER_OR_FOLLOWER) {
         drop(l);
     } else {
         read_from(l, l->replica->log.state.start);
@@ -103,7 +103,7 @@ void kcoordinator_load(struct kreplica_listener *listener, struct kreplica *p)
 {
     struct kcoordinator *c = (struct kcoordinator *)listener;
     struct kcoordinator_load *l = mem_alloc(sizeof(*l));
-    *l = (struct kcoordinator_load){.wait.done = on_committed, .of = c, .replica = p};
+    *l = (struct kcoordinator_load){.wait.done = on_committed, .coordinator = c, .replica = p};
     LIST_INSERT_HEAD(&c->loads, l, link);
     kcoordinator_step(c, (struct kcoord_event){.type = KCOORD_LOAD,
                                                .partition = p->index,
@@ -120,9 +120,9 @@ void kcoordinator_unload(struct kreplica_listener *listener, struct kreplica *p)
     while (l && l->replica != p) {
         l = LIST_NEXT(l, link);
     }
-    if (l) { // its read is under way
+    if (l) { // the load is freed when its read or wait ends
         LIST_REMOVE(l, link);
-        l->of = NULL;
+        l->coordinator = NULL;
     }
     kcoordinator_step(c, (struct kcoord_event){.type = KCOORD_UNLOAD, .partition = p->index});
 }

@@ -10,20 +10,20 @@
 #include "broker/replica/manager.h"
 
 enum {
-    AGAIN_MS = 100,
-    // News of topics comes one by one, so a new coordinator may not know a young topic yet. Without
-    // its marker the transaction would stay open there for ever.
+    RETRY_MS = 100,
+    // Metadata arrives topic by topic, so a new coordinator may not know a recent topic yet.
+    // Without its marker the transaction would stay open there for ever.
     UNKNOWN_TOPIC_MS = 10000,
-    // Instead of a leader.
+    // Results of leader_of() that are no broker.
     DELETED = -2,
     UNKNOWN = -3
 };
 
-struct place {
+struct target {
     struct slice topic;
     int32_t partition;
     bool done;
-    bool asked; // in this round
+    bool is_sent; // in this attempt
 };
 
 struct kmarker_send {
@@ -33,50 +33,46 @@ struct kmarker_send {
     uint64_t mark;
     int32_t partition; // of __transaction_state
     struct plog_txn txn;
-    struct place *places;
-    int32_t places_n;
-    int32_t left; // leaders without an answer
+    struct target *targets;
+    int32_t targets_n;
+    int32_t in_flight; // dispatches that have not ended
     bool due, cancelled;
-    struct ktimer again;
+    struct ktimer retry;
     struct mono deleted_from; // from then on an unknown partition counts as deleted
 };
 
-// The places of one leader.
-struct share {
-    struct kpeers_call ask; // first
-    struct kappend append;  // if this broker is the leader
+// The markers for one leader: a local append, or a part of a WriteTxnMarkers request.
+struct dispatch {
+    struct kpeers_call call; // first
+    struct kappend append;   // if this broker is the leader
     struct arena mem;
-    struct kmarker_send *of;
-    struct place **places;
+    struct kmarker_send *send;
+    struct target **targets;
     int32_t n;
 };
 
-static int by_name(const void *a, const void *b)
+static int compare_targets(const void *a, const void *b)
 {
-    const struct place *x = a, *y = b;
+    const struct target *x = a, *y = b;
     int order = kname_compare(x->topic, y->topic);
     return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
 }
 
-static void mark_due(struct kcoordinators *rt, struct kmarker_send *e)
+// The next kmarker_sender_run() sends the missing markers, or reports that none is missing.
+static void mark_due(void *send)
 {
+    struct kmarker_send *e = send;
     e->due = true;
-    TAILQ_INSERT_TAIL(&rt->marker_sender.due, e, due_link);
-    kloop_after(rt->loop, &rt->next_round, 0);
+    TAILQ_INSERT_TAIL(&e->rt->marker_sender.due, e, due_link);
+    kloop_after(e->rt->loop, &e->rt->next_round, 0);
 }
 
-static void clear_due(struct kcoordinators *rt, struct kmarker_send *e)
+static void clear_due(struct kmarker_send *e)
 {
     if (e->due) {
         e->due = false;
-        TAILQ_REMOVE(&rt->marker_sender.due, e, due_link);
+        TAILQ_REMOVE(&e->rt->marker_sender.due, e, due_link);
     }
-}
-
-static void on_timer(void *owner)
-{
-    struct kmarker_send *e = owner;
-    mark_due(e->rt, e);
 }
 
 void kmarker_sender_add(struct kcoordinators *rt, const struct kaction *a)
@@ -90,28 +86,28 @@ void kmarker_sender_add(struct kcoordinators *rt, const struct kaction *a)
     for (int32_t i = 0; i < a->mark.topics_n; i++) {
         all += a->mark.topics[i].partition_ids_n;
     }
-    e->places = arena_zalloc(&e->mem, (size_t)all * sizeof(*e->places));
+    e->targets = arena_zalloc(&e->mem, (size_t)all * sizeof(*e->targets));
     for (int32_t i = 0; i < a->mark.topics_n; i++) {
         const struct transaction_log_value_topic *t = &a->mark.topics[i];
         struct slice topic = arena_copy(&e->mem, t->topic);
         for (int32_t k = 0; k < t->partition_ids_n; k++) {
-            e->places[e->places_n++] =
-                (struct place){.topic = topic, .partition = t->partition_ids[k]};
+            e->targets[e->targets_n++] =
+                (struct target){.topic = topic, .partition = t->partition_ids[k]};
         }
     }
-    qsort(e->places, (size_t)all, sizeof(*e->places), by_name);
+    qsort(e->targets, (size_t)all, sizeof(*e->targets), compare_targets);
     e->deleted_from = mono_add_ms(rt->env->now, a->mark.inherited ? UNKNOWN_TOPIC_MS : 0);
-    mark_due(rt, e);
     e->rt = rt;
-    ktimer_init(&e->again, on_timer, e);
+    ktimer_init(&e->retry, mark_due, e);
+    mark_due(e);
     TAILQ_INSERT_TAIL(&rt->marker_sender.all, e, link);
 }
 
-static void drop(struct kcoordinators *rt, struct kmarker_send *e)
+static void drop(struct kmarker_send *e)
 {
-    clear_due(rt, e);
-    kloop_cancel(rt->loop, &e->again);
-    TAILQ_REMOVE(&rt->marker_sender.all, e, link);
+    clear_due(e);
+    kloop_cancel(e->rt->loop, &e->retry);
+    TAILQ_REMOVE(&e->rt->marker_sender.all, e, link);
     arena_fini(&e->mem);
     mem_free(e);
 }
@@ -122,86 +118,84 @@ void kmarker_sender_cancel(struct kcoordinators *rt, int32_t partition)
     for (e = TAILQ_FIRST(&rt->marker_sender.all); e; e = next) {
         next = TAILQ_NEXT(e, link);
         e->cancelled |= e->partition == partition;
-        if (e->cancelled && !e->left) {
-            drop(rt, e);
+        if (e->cancelled && !e->in_flight) {
+            drop(e);
         }
     }
 }
 
-// ---- answers
+// ---- responses
 
-// Whoever has written with a higher epoch has ended this transaction before.
-static void take(struct place *p, int16_t error)
+// A partition that has seen a higher producer epoch has already ended this transaction.
+static void take_result(struct target *p, int16_t error)
 {
     p->done = !error || error == KERR_INVALID_PRODUCER_EPOCH;
 }
 
-static void end_share(struct kcoordinators *rt, struct share *s)
+static void end_dispatch(struct dispatch *s)
 {
-    struct kmarker_send *e = s->of;
+    struct kmarker_send *e = s->send;
     arena_fini(&s->mem);
     mem_free(s);
-    if (--e->left) {
+    if (--e->in_flight) {
         return;
     }
     if (e->cancelled) {
-        drop(rt, e);
+        drop(e);
         return;
     }
-    for (int32_t i = 0; i < e->places_n; i++) {
-        if (!e->places[i].done) {
-            kloop_after(rt->loop, &e->again, AGAIN_MS);
+    for (int32_t i = 0; i < e->targets_n; i++) {
+        if (!e->targets[i].done) {
+            kloop_after(e->rt->loop, &e->retry, RETRY_MS);
             return;
         }
     }
-    mark_due(rt, e); // the end of the round tells the coordinator
+    mark_due(e);
 }
 
 static void on_written(struct kappend *m)
 {
-    struct share *s = m->owner;
-    struct kcoordinators *rt = s->of->rt;
+    struct dispatch *s = m->owner;
     for (int32_t i = 0; i < s->n; i++) {
-        take(s->places[i], m->parts[i].error);
+        take_result(s->targets[i], m->parts[i].error);
     }
-    end_share(rt, s);
+    end_dispatch(s);
 }
 
-// Kafka answers in an order of its own.
-static void on_answer(struct kpeers_call *ask, const void *answer)
+// Apache Kafka does not keep the order of the request in its response.
+static void on_response(struct kpeers_call *call, const void *response)
 {
-    struct kcoordinators *rt = ask->owner;
-    struct share *s = (struct share *)ask;
-    const struct write_txn_markers_response *a = answer;
+    struct dispatch *s = (struct dispatch *)call;
+    const struct write_txn_markers_response *a = response;
     const struct write_txn_markers_response_marker *m = NULL;
     for (int32_t i = 0; a && i < a->markers_n; i++) {
-        m = a->markers[i].producer_id == s->of->txn.producer_id ? &a->markers[i] : m;
+        m = a->markers[i].producer_id == s->send->txn.producer_id ? &a->markers[i] : m;
     }
     for (int32_t i = 0; m && i < m->topics_n; i++) {
         for (int32_t k = 0; k < m->topics[i].partitions_n; k++) {
-            const struct write_txn_markers_response_partition *is = &m->topics[i].partitions[k];
-            struct place key = {.topic = m->topics[i].name, .partition = is->partition_index};
-            struct place *p =
-                bsearch(&key, s->of->places, (size_t)s->of->places_n, sizeof(key), by_name);
+            const struct write_txn_markers_response_partition *result = &m->topics[i].partitions[k];
+            struct target key = {.topic = m->topics[i].name, .partition = result->partition_index};
+            struct target *p = bsearch(&key, s->send->targets, (size_t)s->send->targets_n,
+                                       sizeof(key), compare_targets);
             if (p) {
-                take(p, is->error_code);
+                take_result(p, result->error_code);
             }
         }
     }
-    end_share(rt, s);
+    end_dispatch(s);
 }
 
 // ---- requests
 
-static void write_here(struct kcoordinators *rt, struct share *s)
+static void write_here(struct dispatch *s)
 {
     struct kappend *m = &s->append;
-    kappend_init(rt->replicas, m, &s->mem, (size_t)s->n);
+    kappend_init(s->send->rt->replicas, m, &s->mem, (size_t)s->n);
     m->timeout_ms = KAPPEND_MARKERS_TIMEOUT_MS;
     m->done = on_written;
     m->owner = s;
     for (int32_t i = 0; i < s->n; i++) {
-        kappend_add_marker(m, s->places[i]->topic, s->places[i]->partition, &s->of->txn);
+        kappend_add_marker(m, s->targets[i]->topic, s->targets[i]->partition, &s->send->txn);
     }
     if (!kappend_begin(m)) {
         on_written(m);
@@ -214,12 +208,12 @@ static const void *make_request(struct arena *mem, struct kpeers_call *const *ca
     q->markers = arena_alloc(mem, (size_t)n * sizeof(*q->markers));
     q->markers_n = n;
     for (int32_t i = 0; i < n; i++) {
-        const struct share *s = (const struct share *)calls[i];
-        const struct plog_txn *txn = &s->of->txn;
+        const struct dispatch *s = (const struct dispatch *)calls[i];
+        const struct plog_txn *txn = &s->send->txn;
         struct write_txn_markers_request_topic *t = arena_alloc(mem, (size_t)s->n * sizeof(*t));
         for (int32_t k = 0; k < s->n; k++) {
-            t[k] = (struct write_txn_markers_request_topic){s->places[k]->topic,
-                                                            &s->places[k]->partition, 1};
+            t[k] = (struct write_txn_markers_request_topic){s->targets[k]->topic,
+                                                            &s->targets[k]->partition, 1};
         }
         q->markers[i] = (struct write_txn_markers_request_marker){
             txn->producer_id, txn->producer_epoch, txn->commit, t, s->n, txn->coordinator_epoch};
@@ -227,19 +221,17 @@ static const void *make_request(struct arena *mem, struct kpeers_call *const *ca
     return q;
 }
 
-static void send_to(struct kcoordinators *rt, int32_t leader, struct share *s)
+static void send_to(struct dispatch *s, int32_t leader)
 {
     static const struct kpeers_shared markers = {KPEERS_MARKERS, KAPI_write_txn_markers, 0, 1,
                                                  make_request};
-    s->ask = (struct kpeers_call){.subject = (uint64_t)s->of->txn.producer_id,
-                                  .partitions = s->n,
-                                  .done = on_answer,
-                                  .owner = rt};
-    kpeers_share(rt->peers, leader, &markers, &s->ask);
+    s->call = (struct kpeers_call){
+        .subject = (uint64_t)s->send->txn.producer_id, .partitions = s->n, .done = on_response};
+    kpeers_share(s->send->rt->peers, leader, &markers, &s->call);
 }
 
-// -1: it has none at present.
-static int32_t leader_of(const struct kcoordinators *rt, const struct place *p)
+// Returns -1 if the partition has no leader at present.
+static int32_t leader_of(const struct kcoordinators *rt, const struct target *p)
 {
     const struct ktopic *t = ktopics_get(&rt->meta->topics, p->topic);
     if (!t || p->partition >= t->image->partitions_n) {
@@ -248,63 +240,63 @@ static int32_t leader_of(const struct kcoordinators *rt, const struct place *p)
     return t->image->deleting ? DELETED : t->image->partitions[p->partition].leader;
 }
 
-// The places of the leader of e->places[first], as many as fit into a request.
-static void ask_leader(struct kcoordinators *rt, struct kmarker_send *e, int32_t first,
-                       int32_t leader)
+// Sends the markers of the targets from `first` on that have this leader, as many as fit a request.
+static void dispatch_to(struct kmarker_send *e, int32_t first, int32_t leader)
 {
-    struct share *s = mem_zalloc(sizeof(*s));
-    s->of = e;
-    s->places = arena_alloc(&s->mem, (size_t)(e->places_n - first) * sizeof(struct place *));
-    for (int32_t i = first; i < e->places_n && s->n < KPEERS_PARTITIONS_MAX; i++) {
-        struct place *p = &e->places[i];
-        if (!p->done && !p->asked && leader_of(rt, p) == leader) {
-            p->asked = true;
-            s->places[s->n++] = p;
+    struct dispatch *s = mem_zalloc(sizeof(*s));
+    s->send = e;
+    s->targets = arena_alloc(&s->mem, (size_t)(e->targets_n - first) * sizeof(struct target *));
+    for (int32_t i = first; i < e->targets_n && s->n < KPEERS_PARTITIONS_MAX; i++) {
+        struct target *p = &e->targets[i];
+        if (!p->done && !p->is_sent && leader_of(e->rt, p) == leader) {
+            p->is_sent = true;
+            s->targets[s->n++] = p;
         }
     }
-    e->left++;
-    if (leader == rt->meta->self.id) {
-        write_here(rt, s);
+    e->in_flight++;
+    if (leader == e->rt->meta->self.id) {
+        write_here(s);
     } else {
-        send_to(rt, leader, s);
+        send_to(s, leader);
     }
 }
 
-static void run(struct kcoordinators *rt, struct kmarker_send *e)
+static void run(struct kmarker_send *e)
 {
+    struct kcoordinators *rt = e->rt;
     bool all = true, knows_all = rt->meta->ready && rt->env->now.ns >= e->deleted_from.ns;
     int16_t error;
-    clear_due(rt, e);
-    // This broker may have missed an epoch in which another one has written markers.
+    clear_due(e);
+    // This broker may have missed an epoch in which another coordinator has written markers.
     const struct kreplica *own =
         kreplica_find(rt->replicas, SLICE_LIT(KTXNS_TOPIC), e->partition, -1, &error);
     e->txn.coordinator_epoch = own ? own->core.epoch : e->txn.coordinator_epoch;
-    for (int32_t i = 0; i < e->places_n; i++) {
-        e->places[i].asked = false;
+    for (int32_t i = 0; i < e->targets_n; i++) {
+        e->targets[i].is_sent = false;
     }
-    e->left++; // it stays until all leaders are asked
-    for (int32_t i = 0; i < e->places_n; i++) {
-        struct place *p = &e->places[i];
-        int32_t leader = p->done || p->asked ? -1 : leader_of(rt, p);
+    e->in_flight++; // keeps a dispatch that ends at once from ending the attempt
+    for (int32_t i = 0; i < e->targets_n; i++) {
+        struct target *p = &e->targets[i];
+        int32_t leader = p->done || p->is_sent ? -1 : leader_of(rt, p);
         p->done |= leader == DELETED || (leader == UNKNOWN && knows_all);
         if (leader >= 0) {
-            ask_leader(rt, e, i, leader);
+            dispatch_to(e, i, leader);
         }
         all &= p->done;
     }
-    e->left--;
+    e->in_flight--;
     if (all) {
         uint64_t mark = e->mark;
-        drop(rt, e);
+        drop(e);
         kcoordinator_step(&rt->txns, (struct kcoord_event){.type = KCOORD_MARKED, .mark = mark});
-    } else if (!e->left) {
-        kloop_after(rt->loop, &e->again, AGAIN_MS);
+    } else if (!e->in_flight) {
+        kloop_after(rt->loop, &e->retry, RETRY_MS);
     }
 }
 
 void kmarker_sender_run(struct kcoordinators *rt)
 {
     while (!TAILQ_EMPTY(&rt->marker_sender.due)) {
-        run(rt, TAILQ_FIRST(&rt->marker_sender.due));
+        run(TAILQ_FIRST(&rt->marker_sender.due));
     }
 }

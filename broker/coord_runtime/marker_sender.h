@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A transaction has ended: the leaders of its partitions write markers. Those that are led here are
-// written at once, and the other leaders get a request. What fails is tried again with the leaders
-// of that moment, until all have theirs or another broker coordinates the transaction.
+// Has the leaders of an ended transaction's partitions write its markers. A failure is retried with
+// the current leader, until all markers are written or another broker coordinates the transaction.
+// Kafka: TransactionMarkerChannelManager.
 #pragma once
 
 #include <sys/queue.h>
@@ -12,8 +12,8 @@
 struct kcoordinators;
 
 struct kmarker_sender {
-    TAILQ_HEAD(, kmarker_send)
-    all, due; // the latter: those that kmarker_sender_run() has to look at
+    TAILQ_HEAD(, kmarker_send) all;
+    TAILQ_HEAD(, kmarker_send) due; // for the next kmarker_sender_run()
 };
 
 void kmarker_sender_add(struct kcoordinators *rt, const struct kaction *mark);

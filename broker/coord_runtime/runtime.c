@@ -10,11 +10,11 @@
 struct kcoordinator_write {
     struct kappend append;
     TAILQ_ENTRY(kcoordinator_write) link;
-    struct kcoordinator *of;
+    struct kcoordinator *coordinator;
     struct arena mem;
     struct buf batch;
     uint64_t id;
-    int16_t error; // why it could not begin
+    int16_t error; // of a write that could not begin
 };
 
 static void free_write(struct kcoordinator_write *w)
@@ -26,8 +26,8 @@ static void free_write(struct kcoordinator_write *w)
 
 static void end_write(struct kcoordinator_write *w, int16_t error)
 {
-    kcoordinator_step(
-        w->of, (struct kcoord_event){.type = KCOORD_WRITTEN, .write = w->id, .error = error});
+    kcoordinator_step(w->coordinator, (struct kcoord_event){
+                                          .type = KCOORD_WRITTEN, .write = w->id, .error = error});
     free_write(w);
 }
 
@@ -40,7 +40,8 @@ static void begin_write(struct kcoordinator *c, struct kaction *action)
 {
     struct kcoordinators *rt = c->rt;
     struct kcoordinator_write *w = mem_alloc(sizeof(*w));
-    *w = (struct kcoordinator_write){.of = c, .batch = action->write.batch, .id = action->write.id};
+    *w = (struct kcoordinator_write){
+        .coordinator = c, .batch = action->write.batch, .id = action->write.id};
     action->write.batch = (struct buf){0};
     struct kreplica *p = kreplica_find(rt->replicas, slice_str(c->ops->topic),
                                        action->write.partition, -1, &w->error);
@@ -72,7 +73,8 @@ static void arm_tick(struct kcoordinator *c)
     }
 }
 
-// Carries out the actions. If one is the response to the event's own REQUEST, it is returned.
+// Steps the core and carries out its actions. Returns the response to the event's own request, if
+// the step has produced it.
 static const void *step(struct kcoordinator *c, struct kcoord_event *ev)
 {
     struct kcoordinators *rt = c->rt;

@@ -2,9 +2,8 @@
 //
 // struct kcoordinator: runs a pure coordinator (broker/group or broker/txn) on the partitions of
 // its internal topic. When this broker begins to lead a partition, the coordinator gets all its
-// records. A write of the coordinator is done when the ISR has it, because clients then learn of
-// it.
-// Kafka: CoordinatorRuntime.
+// records. A write ends only when the ISR has it, because responses depend on it. Kafka:
+// CoordinatorRuntime.
 #pragma once
 
 #include "broker/coord/step.h"
@@ -16,13 +15,14 @@ struct kcoordinators;
 // What differs between the coordinators.
 struct kcoordinator_ops {
     const char *topic;
-    // The coordinator acts on what it loads. So the load waits until the whole log is committed, or
-    // the next leader might lack a decision that has been carried out.
+    // The coordinator acts on what it loads, so the load waits until the whole log is committed.
+    // Otherwise the next leader might lack a decision that has been carried out.
     bool loads_committed;
     void (*step)(struct kcoordinator *c, struct kcoord_event *ev, struct kcoord_out *out);
     bool (*next_tick)(const struct kcoordinator *c, struct mono *at);
     void (*log)(struct logger *log, const struct kaction *line);
-    // How long a write waits for the ISR, if that is longer than usual. NULL: it never is.
+    // Optional. A write waits for the ISR this long or offsets.commit.timeout.ms, whichever is
+    // more.
     int32_t (*write_timeout_ms)(const struct kcoordinator *c, uint64_t write);
 };
 
@@ -47,9 +47,10 @@ struct kcoordinator_call {
 void kcoordinator_init(struct kcoordinators *rt, struct kcoordinator *c,
                        const struct kcoordinator_ops *ops, void *core);
 void kcoordinator_fini(struct kcoordinator *c); // the caller frees the core
-void kcoordinator_run(struct kcoordinator *c); // ends a round
+void kcoordinator_run(struct kcoordinator *c);  // ends a round
 void kcoordinator_step(struct kcoordinator *c, struct kcoord_event ev);
-// Returns the response if the coordinator has it at once. NULL: `done` follows.
+// Returns the response if the coordinator has it at once. Otherwise it returns NULL, and `done`
+// follows.
 must_check const void *kcoordinator_begin(struct kcoordinator *c, struct kcoordinator_call *call);
 
 // ---- find.c -------------------------------------------------------------------------------------

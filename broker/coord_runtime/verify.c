@@ -3,11 +3,12 @@
 // Kafka: AddPartitionsToTxnManager.
 #include "broker/coord_runtime/verify.h"
 
+#include <stdlib.h>
+
 #include "base/hash.h"
 #include "broker/coord_runtime/coordinators.h"
 #include "broker/metadata/metadata.h"
 #include "broker/replica/manager.h"
-#include <stdlib.h>
 
 enum { VERSION_VERIFY = 4 }; // of AddPartitionsToTxn
 
@@ -25,9 +26,9 @@ struct kverification_part *kverification_find(const struct kverification *q, str
     return bsearch(&key, q->parts, (size_t)q->parts_n, sizeof(key), compare_parts);
 }
 
-// False: this question has the partition already.
-static bool note_part(struct kcoordinators *rt, const struct kverification *q,
-                      struct kverification_part *part)
+// Returns false if the verification already has this partition.
+static bool guard_part(struct kcoordinators *rt, const struct kverification *q,
+                       struct kverification_part *part)
 {
     struct kreplica *p =
         kreplica_find(rt->replicas, part->topic, part->partition, -1, &part->error);
@@ -47,12 +48,12 @@ static bool note_part(struct kcoordinators *rt, const struct kverification *q,
     return true;
 }
 
-static void note_parts(struct kcoordinators *rt, struct kverification *q)
+static void guard_parts(struct kcoordinators *rt, struct kverification *q)
 {
     int32_t n = 0;
     rt->verifications++;
     for (int32_t i = 0; i < q->parts_n; i++) {
-        if (note_part(rt, q, &q->parts[i])) {
+        if (guard_part(rt, q, &q->parts[i])) {
             q->parts[n++] = q->parts[i];
         }
     }
@@ -60,7 +61,8 @@ static void note_parts(struct kcoordinators *rt, struct kverification *q)
     qsort(q->parts, (size_t)n, sizeof(*q->parts), compare_parts);
 }
 
-// What a producer is told. Java: ReplicaManager.maybeSendPartitionsToTransactionCoordinator
+// Returns the error for the producer. Kafka:
+// ReplicaManager.maybeSendPartitionsToTransactionCoordinator
 static int16_t error_of(int16_t error)
 {
     switch (error) {
@@ -73,18 +75,19 @@ static int16_t error_of(int16_t error)
     case KERR_PRODUCER_FENCED:
         return KERR_INVALID_PRODUCER_EPOCH;
     default:
-        return KERR_NOT_ENOUGH_REPLICAS; // the producer sends it again
+        return KERR_NOT_ENOUGH_REPLICAS; // the producer retries
     }
 }
 
-static void take_part(struct kcoordinators *rt, const struct kverification *q,
-                      struct kverification_part *part)
+static void finish_part(struct kcoordinators *rt, const struct kverification *q,
+                        struct kverification_part *part)
 {
-    int16_t gone, error = part->error;
-    struct kreplica *p = kreplica_find(rt->replicas, part->topic, part->partition, -1, &gone);
+    int16_t lookup_error, error = part->error;
+    struct kreplica *p =
+        kreplica_find(rt->replicas, part->topic, part->partition, -1, &lookup_error);
     struct ktxn_guard *x = p ? ktxn_guards_find(&p->txn_guards, q->producer_id) : NULL;
     bool same = x && x->verification == part->number;
-    part->error = !p ? gone : same || error ? error_of(error) : KERR_NOT_ENOUGH_REPLICAS;
+    part->error = !p ? lookup_error : same || error ? error_of(error) : KERR_NOT_ENOUGH_REPLICAS;
     if (same && !error) {
         x->may = true;
     } else if (same && !x->may) {
@@ -107,7 +110,7 @@ static void take_results(struct kverification *q,
     }
 }
 
-// otherwise: the result of the parts that the answer does not name. a: NULL if there is none.
+// `otherwise` is the result of the parts that the response omits. The response may be NULL.
 static void finish(struct kcoordinators *rt, struct kverification *q,
                    const struct add_partitions_to_txn_response *a, int16_t otherwise)
 {
@@ -120,15 +123,15 @@ static void finish(struct kcoordinators *rt, struct kverification *q,
         }
     }
     for (int32_t i = 0; i < q->parts_n; i++) {
-        take_part(rt, q, &q->parts[i]);
+        finish_part(rt, q, &q->parts[i]);
     }
 }
 
 // ---- AddPartitionsToTxn
 
-struct asked {
+struct remote_call {
     struct kpeers_call call; // first
-    struct kverification *question;
+    struct kverification *verification;
 };
 
 static const void *make_request(struct arena *mem, struct kpeers_call *const *calls, int32_t n)
@@ -137,7 +140,7 @@ static const void *make_request(struct arena *mem, struct kpeers_call *const *ca
     msg->transactions = arena_alloc(mem, (size_t)n * sizeof(*msg->transactions));
     msg->transactions_n = n;
     for (int32_t i = 0; i < n; i++) {
-        const struct kverification *q = ((struct asked *)calls[i])->question;
+        const struct kverification *q = ((struct remote_call *)calls[i])->verification;
         struct add_partitions_to_txn_request_topic *t =
             arena_alloc(mem, (size_t)q->parts_n * sizeof(*t));
         for (int32_t k = 0; k < q->parts_n; k++) {
@@ -153,26 +156,27 @@ static const void *make_request(struct arena *mem, struct kpeers_call *const *ca
 static const struct kpeers_shared verifications = {KPEERS_VERIFICATIONS, KAPI_add_partitions_to_txn,
                                                    VERSION_VERIFY, VERSION_VERIFY, make_request};
 
-// A coordinator of Kafka before 3.6 cannot verify. Like Kafka, this broker then takes the records.
-static void on_answer(struct kpeers_call *call, const void *answer)
+// A coordinator of Kafka before 3.6 cannot verify. Like Kafka, this broker then accepts the
+// records.
+static void on_response(struct kpeers_call *call, const void *response)
 {
     struct kcoordinators *rt = call->owner;
-    const struct add_partitions_to_txn_response *a = answer;
+    const struct add_partitions_to_txn_response *a = response;
     if (a && a->error_code) {
         log_some(&rt->env->log, LOG_WARN, LOG_ONE, 0,
                  "another broker refuses to verify transactions for this one: %s",
                  kerr_name(a->error_code));
     }
-    struct kverification *q = ((struct asked *)call)->question;
+    struct kverification *q = ((struct remote_call *)call)->verification;
     finish(rt, q, a, call->unsupported ? KERR_NONE : KERR_COORDINATOR_NOT_AVAILABLE);
     mem_free(call);
     q->done(q);
 }
 
-static void ask_here(struct kcoordinators *rt, struct kverification *q)
+static void verify_locally(struct kcoordinators *rt, struct kverification *q)
 {
     struct arena mem = {0};
-    struct asked a = {.question = q};
+    struct remote_call a = {.verification = q};
     struct kpeers_call *call = &a.call;
     struct kcoordinator_call own = {.request = {.key = KAPI_add_partitions_to_txn,
                                                 .version = VERSION_VERIFY,
@@ -185,7 +189,7 @@ static void ask_here(struct kcoordinators *rt, struct kverification *q)
 
 bool kverification_begin(struct kcoordinators *rt, struct kverification *q)
 {
-    note_parts(rt, q);
+    guard_parts(rt, q);
     if (!rt->set->txn_verification) {
         finish(rt, q, NULL, KERR_NONE);
         return false;
@@ -196,14 +200,14 @@ bool kverification_begin(struct kcoordinators *rt, struct kverification *q)
     if (!to) {
         finish(rt, q, NULL, KERR_COORDINATOR_NOT_AVAILABLE);
     } else if (to->id == rt->meta->self.id) {
-        ask_here(rt, q);
+        verify_locally(rt, q);
     } else {
-        struct asked *a = mem_alloc(sizeof(*a));
-        *a = (struct asked){.call = {.subject = hash_bytes(0, q->transactional_id),
-                                     .partitions = q->parts_n,
-                                     .done = on_answer,
-                                     .owner = rt},
-                            .question = q};
+        struct remote_call *a = mem_alloc(sizeof(*a));
+        *a = (struct remote_call){.call = {.subject = hash_bytes(0, q->transactional_id),
+                                           .partitions = q->parts_n,
+                                           .done = on_response,
+                                           .owner = rt},
+                                  .verification = q};
         kpeers_share(rt->peers, to->id, &verifications, &a->call);
     }
     return to && to->id != rt->meta->self.id;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// An operation that verifies with the coordinator of a transaction that partitions belong to it.
-// replica/txn_guard.h says why, and remembers the result.
+// An operation that verifies with a transaction's coordinator that partitions belong to the
+// transaction. replica/txn_guard.h explains why, and caches the result.
 #pragma once
 
 #include "base/err.h"
@@ -12,7 +12,7 @@ struct kcoordinators;
 struct kverification_part {
     struct slice topic;
     int32_t partition;
-    int16_t error;   // the answer; NONE: it may write there
+    int16_t error;   // the result: NONE if the producer may write to the partition
     uint64_t number; // private
 };
 
@@ -26,9 +26,9 @@ struct kverification {
     void *owner;
 };
 
-// Sorts the parts and drops repeated ones. Otherwise *q, with all that it points to, stays as it is
-// until the call of `done`. False: the parts have their results, and `done` is not called.
+// Sorts the parts and drops duplicates. *q and all that it points to must stay valid until `done`.
+// Returns false if the parts already have their results; `done` is not called then.
 must_check bool kverification_begin(struct kcoordinators *rt, struct kverification *q);
-// NULL: it was not asked.
+// Returns NULL if the verification does not include the partition.
 struct kverification_part *kverification_find(const struct kverification *q, struct slice topic,
                                               int32_t partition);

@@ -2,14 +2,14 @@
 //
 // The invariants between two steps:
 //
-//   leader     a group with members has one, of its members; the members of a generation share one
-//              protocol, which all support
-//   waiting    a member waits for a JoinGroup only while its group prepares a rebalance or its
-//              record is being written; for a SyncGroup only before the group is Stable
-//   deadlines  whatever waits for a client has a timer; so nobody waits for ever
-//   offsets    there is none without a durable commit or one under way
-//   memory     the counts of bytes are those of what there is
-//   places     a group is in the partition that its id says, and none in one that is led elsewhere
+//   leader       a group with members has a leader among them; the members of a generation share
+//                one protocol, which all support
+//   waiting      a JoinGroup waits only while the group prepares a rebalance or the member's record
+//                is being written; a SyncGroup waits only until the group is Stable
+//   deadlines    every wait for a client has a timer
+//   offsets      every offset has a durable commit or one in flight
+//   memory       the byte counts match the objects
+//   partitions   a group is in the partition of its hash, and an unloaded partition has no groups
 #include "broker/base/text.h"
 #include "broker/group/coord.h"
 
@@ -27,7 +27,7 @@ static void check_member(const struct kgroup *g, const struct kmember *m)
     must(!m->sync || !m->owes_sync);
     must(m->timer.place || m->join || m->sync);
     must(!m->is_new || m->timer.place);
-    must(!m->given.p || g->assigning);
+    must(!m->next_assignment.p || g->assigning);
 }
 
 static void check_counts(const struct kgroup *g)
@@ -101,11 +101,11 @@ void kgroup_check(const struct kgroup_coord *c)
                  kframe_state(&c->frame, part->index) == KFRAME_LOADED);
             must(g->part == part);
             must(kframe_partition(&c->frame, g->id.name) == i);
-            must(kcoord_find(c, g->id.name) == g);
+            must(kgroup_find(c, g->id.name) == g);
             groups++;
             members_bytes += g->members_bytes;
             offsets_bytes += g->bytes + g->offsets_bytes;
-            must(g->members_n || g->promises.n || g->members_bytes == 0);
+            must(g->members_n || g->pending_members.n || g->members_bytes == 0);
             must(g->offsets.n || g->offsets_bytes == 0);
             if (kframe_state(&c->frame, part->index) == KFRAME_LOADED) {
                 check_counts(g);

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// OffsetCommit. An offset counts when its record is durable: until then OffsetFetch tells the old
-// one. Java: GroupCoordinator.handleCommitOffsets, GroupMetadataManager.storeOffsets.
+// OffsetCommit. An offset takes effect when its record is durable; until then OffsetFetch returns
+// the old one. Kafka: GroupCoordinator.handleCommitOffsets, GroupMetadataManager.storeOffsets.
 #include "base/mem.h"
 #include "broker/base/text.h"
 #include "broker/group/coord.h"
 
 enum { VERSION_MEMBERS = 1 };
 
-// Who may commit. Without members anybody may: consumers that choose their partitions themselves,
-// and administrators. Java: validateOffsetCommit, doCommitOffsets
+// Checks whether the client may commit. Any client may if the group has no members: consumers that
+// assign their own partitions, and administrators. Kafka: validateOffsetCommit, doCommitOffsets
 static int16_t check(struct kgroup_coord *c, const struct kgroup *g, const struct kcoord_request *r)
 {
     const struct offset_commit_request *q = r->msg;
@@ -35,16 +35,18 @@ static int16_t check(struct kgroup_coord *c, const struct kgroup *g, const struc
     if (g->state == KGROUP_COMPLETING_REBALANCE) {
         return KERR_REBALANCE_IN_PROGRESS;
     }
-    kmember_is_alive(c, m);
+    kmember_renew_session(c, m);
     return KERR_NONE;
 }
 
-// The next partition of the request that has no error yet. *at begins at {-1, -1, -1}.
-struct place {
+// A position in the request, for visiting the partitions without an error. It begins at {-1, -1,
+// -1}.
+struct cursor {
     int32_t topic, partition, item;
 };
 
-static const struct offset_commit_request_partition *next(const struct kwaiter *t, struct place *at)
+static const struct offset_commit_request_partition *next(const struct kwaiter *t,
+                                                          struct cursor *at)
 {
     const struct offset_commit_request *q = t->request->msg;
     do {
@@ -84,7 +86,7 @@ static void store(struct kgroup_coord *c, struct kgroup *g, struct kwaiter *t)
         krecords_begin(&s, c, g);
     }
     const struct offset_commit_request_partition *p;
-    for (struct place at = {-1, -1, -1}; (p = next(t, &at));) {
+    for (struct cursor at = {-1, -1, -1}; (p = next(t, &at));) {
         struct offset_commit_value v = value_of(t, c->frame.wall, p);
         krecords_put_offset(&s, q->topics[at.topic].name, p->partition_index, &v);
         struct koffset *o = koffset_make(c, g, q->topics[at.topic].name, p->partition_index);
@@ -94,14 +96,14 @@ static void store(struct kgroup_coord *c, struct kgroup *g, struct kwaiter *t)
     kwaiter_add(t, &krecords_end(&s, KWRITE_COMMIT)->base, 0, t->items_n);
 }
 
-// It stays pending until the transaction ends.
-static void keep_open(const struct kwrite *w, struct slice topic, int32_t partition,
-                      const struct offset_commit_value *v)
+// The offset stays pending until the transaction ends.
+static void keep_txn_offset(const struct kwrite *w, struct slice topic, int32_t partition,
+                            const struct offset_commit_value *v)
 {
     struct buf key = {0}, value = {0};
     krecords_encode_offset(&key, &value, w->group->id.name, topic, partition, v);
-    kopen_keep(w->group->part, w->base.waiter->request->producer_id, w->base.id, buf_slice(&key),
-               buf_slice(&value));
+    ktxn_offset_add(w->group->part, w->base.waiter->request->producer_id, w->base.id,
+                    buf_slice(&key), buf_slice(&value));
     buf_fini(&key);
     buf_fini(&value);
 }
@@ -110,14 +112,14 @@ void kcommit_on_written(struct kgroup_coord *c, const struct kwrite *w, bool ok)
 {
     const struct offset_commit_request *q = w->base.waiter->request->msg;
     const struct offset_commit_request_partition *p;
-    for (struct place at = {-1, -1, -1}; (p = next(w->base.waiter, &at));) {
+    for (struct cursor at = {-1, -1, -1}; (p = next(w->base.waiter, &at));) {
         struct koffset *o = koffset_find(c, w->group, q->topics[at.topic].name, p->partition_index);
         if (!o || o->born > w->base.id) {
             continue; // deleted meanwhile
         }
         struct offset_commit_value v = value_of(w->base.waiter, w->wall, p);
         if (ok && w->base.waiter->request->in_txn) {
-            keep_open(w, q->topics[at.topic].name, p->partition_index, &v);
+            keep_txn_offset(w, q->topics[at.topic].name, p->partition_index, &v);
             continue;
         }
         o->pending--;
@@ -131,7 +133,7 @@ void kcommit_on_written(struct kgroup_coord *c, const struct kwrite *w, bool ok)
 
 static bool is_anything_left(const struct kwaiter *t)
 {
-    return next(t, &(struct place){-1, -1, -1}) != NULL;
+    return next(t, &(struct cursor){-1, -1, -1}) != NULL;
 }
 
 static int32_t count_partitions(const struct offset_commit_request *q)
@@ -146,7 +148,7 @@ static int32_t count_partitions(const struct offset_commit_request *q)
 static void fail_long_metadata(const struct kgroup_coord *c, struct kwaiter *t)
 {
     const struct offset_commit_request_partition *p;
-    for (struct place at = {-1, -1, -1}; (p = next(t, &at));) {
+    for (struct cursor at = {-1, -1, -1}; (p = next(t, &at));) {
         if (ktext_length(p->committed_metadata) > (size_t)c->set.metadata_max) {
             kwaiter_fail(t, at.item, 1, KERR_OFFSET_METADATA_TOO_LARGE);
         }
@@ -159,7 +161,7 @@ static int16_t check_memory(struct kgroup_coord *c, const struct kgroup *g, cons
     const struct offset_commit_request *q = t->request->msg;
     const struct offset_commit_request_partition *p;
     size_t growth = 0, all = 0;
-    for (struct place at = {-1, -1, -1}; (p = next(t, &at));) {
+    for (struct cursor at = {-1, -1, -1}; (p = next(t, &at));) {
         struct slice topic = q->topics[at.topic].name, metadata = p->committed_metadata;
         const struct koffset *o = koffset_find(c, g, topic, p->partition_index);
         size_t bytes = kmemory_offset_size(g, topic, metadata);
@@ -190,7 +192,7 @@ static void respond(struct kframe *f, const struct kwaiter *t)
     kframe_respond(f, t->request, a);
 }
 
-void kcoord_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request *r)
+void kgroup_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct offset_commit_request *q = r->msg;
     struct kwaiter *t = kwaiter_new(r, count_partitions(q), respond);
@@ -198,8 +200,8 @@ void kcoord_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request
         t->errors[i] = r->refused[i];
     }
     if (is_anything_left(t)) {
-        int16_t error = kcoord_status(c, q->group_id, true);
-        struct kgroup *g = error ? NULL : kcoord_find(c, q->group_id);
+        int16_t error = kgroup_status(c, q->group_id, true);
+        struct kgroup *g = error ? NULL : kgroup_find(c, q->group_id);
         if (!error && !g && q->generation_id_or_member_epoch >= 0) {
             error = r->in_txn ? KERR_UNKNOWN_MEMBER_ID : KERR_ILLEGAL_GENERATION;
         }

@@ -33,7 +33,7 @@ struct kgroup_coord *kgroup_new(const struct kgroup_settings *s)
 
 enum { NAME_MAX_BYTES = 256 }; // in the log; names can have 32 KB
 
-void kgroup_say(struct kgroup_coord *c, const struct kgroup *g, enum log_level level,
+void kgroup_log(struct kgroup_coord *c, const struct kgroup *g, enum log_level level,
                 const char *fmt, ...)
 {
     struct slice id = g->id.name;
@@ -47,12 +47,12 @@ void kgroup_say(struct kgroup_coord *c, const struct kgroup *g, enum log_level l
 
 // ---- groups
 
-struct kgroup *kcoord_find(const struct kgroup_coord *c, struct slice group_id)
+struct kgroup *kgroup_find(const struct kgroup_coord *c, struct slice group_id)
 {
     return (struct kgroup *)knames_get(&c->groups, group_id);
 }
 
-int16_t kcoord_status(const struct kgroup_coord *c, struct slice group_id, bool may_be_empty)
+int16_t kgroup_status(const struct kgroup_coord *c, struct slice group_id, bool may_be_empty)
 {
     if (!group_id.p || (!group_id.n && !may_be_empty)) {
         return KERR_INVALID_GROUP_ID;
@@ -60,7 +60,7 @@ int16_t kcoord_status(const struct kgroup_coord *c, struct slice group_id, bool 
     return kframe_status(&c->frame, group_id);
 }
 
-void kcoord_put(struct kgroup_coord *c, struct knames *t, struct kname *x)
+void kgroup_table_put(struct kgroup_coord *c, struct knames *t, struct kname *x)
 {
     if (!t->slots) {
         knames_init(t, rng_next(&c->rng));
@@ -70,8 +70,8 @@ void kcoord_put(struct kgroup_coord *c, struct knames *t, struct kname *x)
 
 // ---- writes
 
-// What a client is told when the log has refused its offsets.
-// Java: GroupMetadataManager.maybeConvertOffsetCommitError
+// Returns the client's error for a failed write of offsets. Kafka:
+// GroupMetadataManager.maybeConvertOffsetCommitError
 static int16_t error_of_offsets(int16_t error)
 {
     switch (error) {
@@ -93,7 +93,7 @@ static int16_t error_of_offsets(int16_t error)
     }
 }
 
-// The same for a group in a new generation. Java: GroupMetadataManager.storeGroup
+// Returns the client's error for a failed write of a group. Kafka: GroupMetadataManager.storeGroup
 static int16_t error_of_group(int16_t error)
 {
     int16_t e = error_of_offsets(error);
@@ -115,7 +115,7 @@ static void on_written(struct kgroup_coord *c, uint64_t id, int16_t error)
     if (w->group) {
         TAILQ_REMOVE(&w->group->writes, w, link);
         if (error) {
-            kgroup_say(c, w->group, LOG_WARN,
+            kgroup_log(c, w->group, LOG_WARN,
                        "a write to partition %d of __consumer_offsets failed: %s",
                        w->group->part->index, kerr_name(error));
         }
@@ -138,16 +138,16 @@ static const struct {
     int16_t key;
     void (*serve)(struct kgroup_coord *c, const struct kcoord_request *r);
 } routes[] = {
-    {KAPI_join_group, kcoord_on_join_group},
-    {KAPI_sync_group, kcoord_on_sync_group},
-    {KAPI_heartbeat, kcoord_on_heartbeat},
-    {KAPI_leave_group, kcoord_on_leave_group},
-    {KAPI_offset_commit, kcoord_on_offset_commit},
-    {KAPI_offset_fetch, kcoord_on_offset_fetch},
-    {KAPI_offset_delete, kcoord_on_offset_delete},
-    {KAPI_list_groups, kcoord_on_list_groups},
-    {KAPI_describe_groups, kcoord_on_describe_groups},
-    {KAPI_delete_groups, kcoord_on_delete_groups},
+    {KAPI_join_group, kgroup_on_join_group},
+    {KAPI_sync_group, kgroup_on_sync_group},
+    {KAPI_heartbeat, kgroup_on_heartbeat},
+    {KAPI_leave_group, kgroup_on_leave_group},
+    {KAPI_offset_commit, kgroup_on_offset_commit},
+    {KAPI_offset_fetch, kgroup_on_offset_fetch},
+    {KAPI_offset_delete, kgroup_on_offset_delete},
+    {KAPI_list_groups, kgroup_on_list_groups},
+    {KAPI_describe_groups, kgroup_on_describe_groups},
+    {KAPI_delete_groups, kgroup_on_delete_groups},
 };
 
 static void on_request(struct kgroup_coord *c, const struct kcoord_request *r)
@@ -165,23 +165,23 @@ static void on_timer(struct kgroup_coord *c, struct ktimer *t)
 {
     switch ((enum kgroup_timer)t->kind) {
     case KGROUP_TIMER_MEMBER:
-        ksync_on_silence(c, OWNER(kmember, t));
+        ksync_on_session_timeout(c, OWNER(kmember, t));
         break;
-    case KGROUP_TIMER_PROMISE:
-        kjoin_on_broken_promise(c, OWNER(kpromise, t));
+    case KGROUP_TIMER_PENDING:
+        kjoin_on_pending_timeout(c, OWNER(kpending_member, t));
         break;
     case KGROUP_TIMER_GROUP:
         kgroup_on_timer(c, OWNER(kgroup, t));
         break;
     case KGROUP_TIMER_EXPIRY:
-        kremove_expired(c);
+        kdelete_expired(c);
         break;
     }
 }
 
-// A TICK that comes late means that this process did not run, and heard nobody: a stopped virtual
-// machine, a debugger. Whoever's time is up gets the missing time. But not again if the next TICK
-// is late, too, since a process that is always slow must still end what is due.
+// A late TICK means that this process was paused, for example with its virtual machine, and missed
+// heartbeats. The timers that are due are extended by the pause. They are not extended again if the
+// next TICK is late too, because a process that is always slow must still enforce timeouts.
 static void on_tick(struct kgroup_coord *c)
 {
     struct mono due;
@@ -204,7 +204,7 @@ static void handle(struct kgroup_coord *c, const struct kcoord_event *ev)
         on_request(c, ev->request);
         break;
     case KCOORD_GONE:
-        ksync_on_gone(c, ev->request);
+        ksync_on_disconnect(c, ev->request);
         break;
     case KCOORD_TICK:
         on_tick(c);
@@ -222,13 +222,13 @@ static void handle(struct kgroup_coord *c, const struct kcoord_event *ev)
         kload_end(c, ev->partition, ev->error);
         break;
     case KCOORD_UNLOAD:
-        kload_undo(c, ev->partition);
+        kload_unload(c, ev->partition);
         break;
     case KCOORD_TXN_ENDED:
-        kopen_end(c, ev->partition, ev->producer_id, ev->commit);
+        ktxn_offsets_complete(c, ev->partition, ev->producer_id, ev->commit);
         break;
     case KCOORD_TOPIC_GONE:
-        kremove_topic(c, ev->topic);
+        kdelete_topic(c, ev->topic);
         break;
     default:
         break;
@@ -252,7 +252,7 @@ void kgroup_free(struct kgroup_coord **cp)
 {
     struct kgroup_coord *c = *cp;
     for (int32_t i = 0; i < c->frame.parts_n; i++) {
-        kload_undo(c, i);
+        kload_unload(c, i);
     }
     knames_fini(&c->groups);
     knames_fini(&c->topics);

@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kgroup_coord from the inside, for the files of this folder. An event goes this way:
+// The internals of struct kgroup_coord, for the files of this folder:
 //
-//   coord.c       event -> request, timer, result of a write; what waits for writes
-//   join.c        JoinGroup: new, known and replaced members
-//   sync.c        SyncGroup, Heartbeat, LeaveGroup, and members that are no longer heard
-//   rebalance.c   the states of a group
-//   member.c      the members of a group, their protocols, and what they wait for
-//   offsets.c     the offsets of a group; commit.c: OffsetCommit; fetch.c: OffsetFetch
-//   remove.c      DeleteGroups, OffsetDelete, deleted topics, expired offsets
-//   describe.c    ListGroups, DescribeGroups
-//   load.c        records of a partition -> groups; records.c: groups -> records
-//   open.c        offsets of transactions that have not ended
-//   memory.c      the limits of members and offsets
-//   check.c       invariants
+//   coord.c         dispatches events, and handles the results of writes
+//   join.c          JoinGroup: new, known and replaced members
+//   sync.c          SyncGroup, Heartbeat, LeaveGroup, session timeouts
+//   rebalance.c     the states of a group
+//   member.c        the members of a group, their protocols and their waiting requests
+//   offsets.c       the offsets of a group; commit.c: OffsetCommit; fetch.c: OffsetFetch
+//   txn_offsets.c   the offsets of open transactions
+//   delete.c        DeleteGroups, OffsetDelete, deleted topics, expired offsets
+//   describe.c      ListGroups, DescribeGroups
+//   load.c          records of a partition -> groups; records.c: groups -> records
+//   memory.c        the limits of members and offsets
+//   check.c         invariants
 //
 // The states of a group, named as DescribeGroups names them:
 //
@@ -38,12 +38,11 @@ enum kgroup_state {
     KGROUP_STABLE
 };
 
-// What a struct ktimer is for.
 enum kgroup_timer {
-    KGROUP_TIMER_MEMBER,  // it has not been heard for its session timeout
-    KGROUP_TIMER_PROMISE, // the client has not come back with its member id
+    KGROUP_TIMER_MEMBER,  // a session timeout
+    KGROUP_TIMER_PENDING, // a pending member has not joined
     KGROUP_TIMER_GROUP,   // the end of a state
-    KGROUP_TIMER_EXPIRY   // the next partition is looked through for what has expired
+    KGROUP_TIMER_EXPIRY   // the next partition is searched for expired offsets
 };
 
 struct kmember {
@@ -56,18 +55,18 @@ struct kmember {
     struct join_group_request_protocol *protocols; // one block of memory with what they point to
     int32_t protocols_n;
     struct slice assignment;
-    struct slice given; // the next assignment, in the leader's request, until it is durable
-    bool joined;        // for the next generation, even if its client does not wait for the answer
-    const struct kcoord_request *join, *sync; // that wait
+    struct slice next_assignment; // in the leader's request, until it is durable
+    bool joined;                  // the next generation, even if its client has disconnected
+    const struct kcoord_request *join, *sync; // waiting requests
     struct kwrite *storing;                   // `join` waits for it
-    bool is_new;                              // it has not had an answer to a JoinGroup yet
-    bool owes_sync;                           // has had its generation, and has not sent SyncGroup
+    bool is_new;                              // it has not had a JoinGroup response yet
+    bool owes_sync;                           // it knows its generation, but has not sent SyncGroup
     struct ktimer timer;
     size_t bytes; // as last counted
 };
 
 // A member id that a client was given and has not used yet.
-struct kpromise {
+struct kpending_member {
     struct kname id; // first
     struct kgroup *group;
     struct ktimer timer;
@@ -93,13 +92,13 @@ struct koffset {
     LIST_ENTRY(koffset) topic_link;
     int64_t offset;
     int32_t leader_epoch;
-    int32_t pending; // writes under way, and open transactions
-    bool known;      // one is durable: the fields above and below are valid
+    int32_t pending; // writes in flight and open transactions
+    bool known;      // a commit is durable, so the other fields are valid
     struct slice metadata;
     int64_t commit_ms;
     int64_t expire_ms; // -1: by retention_ms
-    uint64_t write;    // it came with; if it was loaded: the offset of its record
-    uint64_t born;     // the first write that concerns it: it may have been deleted in between
+    uint64_t write;    // the id of its write, or the log offset of its loaded record
+    uint64_t born;     // the id of its first write; older writes are of a deleted predecessor
 };
 
 struct kgroup {
@@ -107,34 +106,34 @@ struct kgroup {
     TAILQ_ENTRY(kgroup) link; // of its partition
     struct kgroup_coord *coord;
     struct kgroup_part *part;
-    size_t bytes, members_bytes, offsets_bytes; // its own as last counted, and theirs
+    size_t bytes, members_bytes, offsets_bytes; // as last counted
     enum kgroup_state state;
-    int64_t since_ms;           // when it took its state; -1: an old record does not say
+    int64_t since_ms;           // of the last change of state; -1 if an old record lacks it
     struct slice protocol_type; // null: it has never had members
     struct slice protocol;      // null: none has been selected
     int32_t generation;
     struct kmember *leader;
-    TAILQ_HEAD(kmembers, kmember) members; // in the order in which they came
+    TAILQ_HEAD(kmembers, kmember) members; // in the order of joining
     int32_t members_n, joining_n, owing_n; // all; `joined`; `owes_sync`
-    struct knames ids, instances, promises, supports;
+    struct knames ids, instances, pending_members, supports;
     uint32_t mark;
     struct kwrite *assigning;    // the assignment is being written
-    TAILQ_HEAD(, kwrite) writes; // that concern it
+    TAILQ_HEAD(, kwrite) writes; // in flight
     struct knames offsets;
     struct ktimer timer;
     struct {
-        bool on;          // after Empty: newcomers are waited for, even if all have joined
+        bool on;          // after Empty, the group waits for more members even if all have joined
         bool more_came;   // since the timer was set
         int32_t delay_ms; // of the timer
         int32_t left_ms;
     } initial;
     struct slice record; // while loading: the latest one of the group
-    size_t touched;      // its place in kgroup_coord.touched, from 1; 0: it is not there
+    size_t touched;      // its position in kgroup_coord.touched, from 1; 0 if it is not listed
 };
 
-// An offset that a transaction commits, as its record has it.
-struct kopen {
-    TAILQ_ENTRY(kopen) link;
+// An offset that an open transaction has committed, as its encoded record.
+struct ktxn_offset {
+    TAILQ_ENTRY(ktxn_offset) link;
     int64_t producer;
     uint64_t write; // as in struct koffset
     struct slice key, value;
@@ -143,8 +142,8 @@ struct kopen {
 struct kgroup_part {
     int32_t index;
     TAILQ_HEAD(, kgroup) groups;
-    TAILQ_HEAD(, kopen) open; // in the order of the log
-    size_t open_bytes;
+    TAILQ_HEAD(, ktxn_offset) txn_offsets; // in the order of the log
+    size_t txn_offsets_bytes;
     int64_t load_end; // the offset after the last record that was loaded
 };
 
@@ -152,16 +151,16 @@ enum kwrite_kind {
     KWRITE_COMMIT,     // offsets of `waiter`
     KWRITE_ASSIGNMENT, // the group in a new generation
     KWRITE_MEMBER,     // the group with a replaced static member
-    KWRITE_GROUP,      // the group without members: nobody waits for it
-    KWRITE_TOMBSTONES  // of `waiter`, or nobody waits
+    KWRITE_GROUP,      // the group without members; no request waits for it
+    KWRITE_TOMBSTONES  // with or without a waiter
 };
 
 struct kwrite {
     struct kframe_write base; // first
     enum kwrite_kind kind;
     TAILQ_ENTRY(kwrite) link; // of the group
-    struct kgroup *group;     // NULL: it is gone
-    struct kmember *member;   // MEMBER; NULL: its answer waits no longer
+    struct kgroup *group;     // NULL if the group was dropped
+    struct kmember *member;   // MEMBER; NULL if its JoinGroup no longer waits
     struct slice old_leader;  // MEMBER: the id that was replaced, if it led
     struct wall wall;
 };
@@ -176,22 +175,22 @@ struct kgroup_coord {
     struct kgroup_part *parts; // of __consumer_offsets
     struct ktimer expiry;
     int32_t expiry_next;     // partition
-    struct kgroup **touched; // that may be of no more use at the end of this step
+    struct kgroup **touched; // groups that may be unused at the end of this step
     size_t touched_n, touched_cap;
     bool was_late; // the last TICK
 };
 
 // ---- coord.c
 
-void kgroup_say(struct kgroup_coord *c, const struct kgroup *g, enum log_level level,
+void kgroup_log(struct kgroup_coord *c, const struct kgroup *g, enum log_level level,
                 const char *fmt, ...) __attribute__((format(printf, 4, 5)));
-// Why this broker cannot speak for a group; 0: it can.
-int16_t kcoord_status(const struct kgroup_coord *c, struct slice group_id, bool may_be_empty);
-struct kgroup *kcoord_find(const struct kgroup_coord *c, struct slice group_id); // NULL: none
-void kcoord_put(struct kgroup_coord *c, struct knames *t, struct kname *x);
+// Returns the error that keeps this broker from serving a group, or 0.
+int16_t kgroup_status(const struct kgroup_coord *c, struct slice group_id, bool may_be_empty);
+struct kgroup *kgroup_find(const struct kgroup_coord *c, struct slice group_id);
+void kgroup_table_put(struct kgroup_coord *c, struct knames *t, struct kname *x);
 
 // A table gets its memory with its first entry.
-static inline void *kcoord_get(const struct knames *t, struct slice name)
+static inline void *kgroup_table_get(const struct knames *t, struct slice name)
 {
     return t->n ? knames_get(t, name) : NULL;
 }
@@ -199,12 +198,12 @@ static inline void *kcoord_get(const struct knames *t, struct slice name)
 // ---- rebalance.c
 
 struct kgroup *kgroup_make(struct kgroup_coord *c, struct slice id);
-void kgroup_drop(struct kgroup_coord *c, struct kgroup *g);  // whoever waits: NOT_COORDINATOR
-void kgroup_touch(struct kgroup_coord *c, struct kgroup *g); // it may be of no more use
+void kgroup_drop(struct kgroup_coord *c, struct kgroup *g);  // waiters get NOT_COORDINATOR
+void kgroup_touch(struct kgroup_coord *c, struct kgroup *g); // the group may be unused now
 void kgroup_drop_unused(struct kgroup_coord *c);             // at the end of a step
 const char *kgroup_state_name(enum kgroup_state s);
 void kgroup_rebalance(struct kgroup_coord *c, struct kgroup *g, const char *why);
-void kgroup_on_fewer(struct kgroup_coord *c, struct kgroup *g, const char *why);
+void kgroup_on_member_left(struct kgroup_coord *c, struct kgroup *g, const char *why);
 void kgroup_complete_join_if_all(struct kgroup_coord *c, struct kgroup *g);
 void kgroup_on_timer(struct kgroup_coord *c, struct kgroup *g);
 void kgroup_give_up_assignment(struct kgroup_coord *c, struct kgroup *g, int16_t error);
@@ -214,15 +213,15 @@ void kgroup_become_stable(struct kgroup_coord *c, struct kgroup *g); // the assi
 
 struct kmember *kmember_new(struct kgroup_coord *c, struct kgroup *g, struct slice id,
                             struct slice instance);
-// Tells whoever waits the error, and frees. The caller decides about a rebalance.
+// Fails the member's waiting requests, and frees it. The caller decides about a rebalance.
 void kmember_remove(struct kgroup_coord *c, struct kmember *m, int16_t error);
 struct kmember *kmember_find(const struct kgroup *g, struct slice id);
 struct kmember *kmember_find_instance(const struct kgroup *g, struct slice instance);
-// The member that a request names. NULL: there is an error.
+// Returns the member that a request names, or NULL and an error.
 struct kmember *kmember_named(const struct kgroup *g, struct slice id, struct slice instance,
                               int16_t *error);
 void kmember_rename(struct kgroup_coord *c, struct kmember *m, struct slice id);
-void kmember_is_alive(struct kgroup_coord *c, struct kmember *m); // its session begins again
+void kmember_renew_session(struct kgroup_coord *c, struct kmember *m);
 
 void kmember_set_protocols(struct kgroup_coord *c, struct kmember *m,
                            const struct join_group_request_protocol *of, int32_t n);
@@ -233,37 +232,37 @@ bool kgroup_supports(const struct kgroup *g, struct slice type,
                      const struct join_group_request_protocol *of, int32_t n);
 struct slice kgroup_select_protocol(struct kgroup *g);
 
-// Requests that wait. One that is replaced is answered with REBALANCE_IN_PROGRESS.
+// Waiting requests. A request that is replaced gets REBALANCE_IN_PROGRESS.
 void kmember_wait_join(struct kgroup_coord *c, struct kmember *m, const struct kcoord_request *r);
 const struct kcoord_request *kmember_take_join(struct kmember *m); // NULL: none waits
 void kmember_set_joined(struct kmember *m, bool joined);
 void kmember_fail_join(struct kgroup_coord *c, struct kmember *m, struct slice id, int16_t error);
-void kmember_answer_sync(struct kgroup_coord *c, struct kmember *m, int16_t error);
+void kmember_respond_sync(struct kgroup_coord *c, struct kmember *m, int16_t error);
 void kmember_set_owes_sync(struct kmember *m, bool owes);
 
 // ---- join.c
 
-void kcoord_on_join_group(struct kgroup_coord *c, const struct kcoord_request *r);
+void kgroup_on_join_group(struct kgroup_coord *c, const struct kcoord_request *r);
 void kjoin_on_written(struct kgroup_coord *c, const struct kwrite *w, int16_t error);
-void kjoin_on_broken_promise(struct kgroup_coord *c, struct kpromise *p);
-bool kjoin_forget_promise(struct kgroup_coord *c, struct kgroup *g, struct slice id);
-void kjoin_forget_promises(struct kgroup_coord *c, struct kgroup *g); // with their table
-void kjoin_answer_error(struct kgroup_coord *c, const struct kcoord_request *r, struct slice id,
-                        int16_t error);
-// To a member, which learns of the others if it is the leader.
-void kjoin_answer_generation(struct kgroup_coord *c, const struct kcoord_request *r,
-                             const struct kmember *m, struct slice leader, bool skip_assignment);
+void kjoin_on_pending_timeout(struct kgroup_coord *c, struct kpending_member *p);
+bool kjoin_drop_pending(struct kgroup_coord *c, struct kgroup *g, struct slice id);
+void kjoin_drop_all_pending(struct kgroup_coord *c, struct kgroup *g); // with their table
+void kjoin_respond_error(struct kgroup_coord *c, const struct kcoord_request *r, struct slice id,
+                         int16_t error);
+// The response to the leader also lists the members.
+void kjoin_respond_generation(struct kgroup_coord *c, const struct kcoord_request *r,
+                              const struct kmember *m, struct slice leader, bool skip_assignment);
 
 // ---- sync.c
 
-void kcoord_on_sync_group(struct kgroup_coord *c, const struct kcoord_request *r);
-void kcoord_on_heartbeat(struct kgroup_coord *c, const struct kcoord_request *r);
-void kcoord_on_leave_group(struct kgroup_coord *c, const struct kcoord_request *r);
+void kgroup_on_sync_group(struct kgroup_coord *c, const struct kcoord_request *r);
+void kgroup_on_heartbeat(struct kgroup_coord *c, const struct kcoord_request *r);
+void kgroup_on_leave_group(struct kgroup_coord *c, const struct kcoord_request *r);
 void ksync_on_written(struct kgroup_coord *c, struct kgroup *g, int16_t error);
-void ksync_on_silence(struct kgroup_coord *c, struct kmember *m);
-void ksync_on_gone(struct kgroup_coord *c, const struct kcoord_request *r);
-void ksync_answer(struct kgroup_coord *c, const struct kcoord_request *r, const struct kmember *m,
-                  int16_t error);
+void ksync_on_session_timeout(struct kgroup_coord *c, struct kmember *m);
+void ksync_on_disconnect(struct kgroup_coord *c, const struct kcoord_request *r);
+void ksync_respond(struct kgroup_coord *c, const struct kcoord_request *r, const struct kmember *m,
+                   int16_t error);
 
 // ---- offsets.c
 
@@ -272,48 +271,48 @@ int32_t koffset_partition(const struct koffset *o);
 struct koffset *koffset_find(struct kgroup_coord *c, const struct kgroup *g, struct slice topic,
                              int32_t partition);
 struct koffset *koffset_make(struct kgroup_coord *c, struct kgroup *g, struct slice topic,
-                             int32_t partition); // or the one that there is
+                             int32_t partition); // or returns the existing offset
 void koffset_set(struct koffset *o, const struct offset_commit_value *v, uint64_t write);
 void koffset_drop(struct kgroup_coord *c, struct kgroup *g, struct koffset *o);
 void koffset_drop_all(struct kgroup *g); // with their table
-// By topic and partition, then NULL.
+// Returns the offsets sorted by topic and partition, followed by NULL.
 struct koffset **koffset_sorted(struct kgroup_coord *c, const struct kgroup *g);
 
 // ---- commit.c, fetch.c, describe.c
 
-void kcoord_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request *r);
+void kgroup_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request *r);
 void kcommit_on_written(struct kgroup_coord *c, const struct kwrite *w, bool ok);
-void kcoord_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request *r);
-void kcoord_on_list_groups(struct kgroup_coord *c, const struct kcoord_request *r);
-void kcoord_on_describe_groups(struct kgroup_coord *c, const struct kcoord_request *r);
+void kgroup_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request *r);
+void kgroup_on_list_groups(struct kgroup_coord *c, const struct kcoord_request *r);
+void kgroup_on_describe_groups(struct kgroup_coord *c, const struct kcoord_request *r);
 
-// ---- remove.c
+// ---- delete.c
 
-void kcoord_on_delete_groups(struct kgroup_coord *c, const struct kcoord_request *r);
-void kcoord_on_offset_delete(struct kgroup_coord *c, const struct kcoord_request *r);
-void kremove_topic(struct kgroup_coord *c, struct slice topic);
-void kremove_expired(struct kgroup_coord *c);
+void kgroup_on_delete_groups(struct kgroup_coord *c, const struct kcoord_request *r);
+void kgroup_on_offset_delete(struct kgroup_coord *c, const struct kcoord_request *r);
+void kdelete_topic(struct kgroup_coord *c, struct slice topic);
+void kdelete_expired(struct kgroup_coord *c);
 
 // ---- memory.c
 
-// To be called when one is made or has changed its size, and with `exists` false before it goes.
+// Call these after an object is created or resized, and with `exists` false before it is freed.
 void kmemory_count_member(struct kmember *m, bool exists);
 void kmemory_count_group(struct kgroup *g, bool exists);
-// These two are counted once when they are made, and once with `exists` false.
-void kmemory_count_promise(const struct kpromise *p, bool exists);
+// These objects never change their size: call once at creation, and once with `exists` false.
+void kmemory_count_pending(const struct kpending_member *p, bool exists);
 void kmemory_count_offset(const struct koffset *o, bool exists);
 size_t kmemory_offset_size(const struct kgroup *g, struct slice topic, struct slice metadata);
-// The error for a request that would exceed a limit, which has been logged; 0: it would not.
+// Logs and returns the error for a request that would exceed a limit, or returns 0.
 int16_t kmemory_admit_join(const struct kgroup *g, const struct kcoord_request *r);
-// bytes: by how much the offsets would grow. open_bytes: what would wait for a transaction's end.
-int16_t kmemory_admit_offsets(const struct kgroup *g, size_t bytes, size_t open_bytes);
+// The sizes are the growth of the committed offsets and of those in open transactions.
+int16_t kmemory_admit_offsets(const struct kgroup *g, size_t bytes, size_t txn_offsets_bytes);
 
 // ---- subscription.c
 
 struct ksubscription {
     struct knames topics;
     int32_t names; // that were read
-    bool unknown;  // it may be any topic
+    bool unknown;  // the group may use any topic
 };
 
 void ksubscription_init(struct ksubscription *s, struct kgroup_coord *c, const struct kgroup *g);
@@ -322,7 +321,7 @@ bool ksubscription_has(const struct ksubscription *s, struct slice topic);
 
 // ---- records.c
 
-// A batch that is being made of a group's records.
+// A batch of a group's records that is being built.
 struct krecords {
     struct kgroup_coord *c;
     struct kgroup *g;
@@ -334,36 +333,37 @@ void krecords_begin(struct krecords *s, struct kgroup_coord *c, struct kgroup *g
 // The same in a transaction.
 void krecords_begin_txn(struct krecords *s, struct kgroup_coord *c, struct kgroup *g,
                         int64_t producer_id, int16_t epoch);
-// Without a value: a tombstone.
+// A NULL value makes a tombstone.
 void krecords_put_offset(struct krecords *s, struct slice topic, int32_t partition,
                          const struct offset_commit_value *v);
-// The bytes of such a record: after a version, as in the log.
+// Encodes the key and the value of such a record.
 void krecords_encode_offset(struct buf *key, struct buf *value, struct slice group,
                             struct slice topic, int32_t partition,
                             const struct offset_commit_value *v);
 void krecords_put_group(struct krecords *s, const struct group_metadata_value *v);
-bool krecords_are_many(const struct krecords *s); // the rest should go into another batch
+bool krecords_are_many(const struct krecords *s); // further records need another batch
 struct kwrite *krecords_end(struct krecords *s, enum kwrite_kind kind);
-// The group as it is, or as it will be with the new assignment.
+// Writes the group, with the next assignment if the kind is ASSIGNMENT.
 struct kwrite *krecords_of_group(struct kgroup_coord *c, struct kgroup *g, enum kwrite_kind kind);
 
-// ---- open.c
+// ---- txn_offsets.c
 
-// From now on it waits for the end of its transaction.
-void kopen_keep(struct kgroup_part *part, int64_t producer, uint64_t write, struct slice key,
-                struct slice value);
-// The transactions that are open at the end of a log: their offsets count as pending.
-void kopen_count(struct kgroup_coord *c, struct kgroup_part *part);
-void kopen_end(struct kgroup_coord *c, int32_t partition, int64_t producer, bool commit);
-void kopen_drop(struct kgroup_part *part, struct kopen *o);
+// Keeps the offset until its transaction ends.
+void ktxn_offset_add(struct kgroup_part *part, int64_t producer, uint64_t write, struct slice key,
+                     struct slice value);
+// Counts the offsets of the transactions that are open at the end of a load as pending.
+void ktxn_offsets_restore(struct kgroup_coord *c, struct kgroup_part *part);
+void ktxn_offsets_complete(struct kgroup_coord *c, int32_t partition, int64_t producer,
+                           bool commit);
+void ktxn_offset_drop(struct kgroup_part *part, struct ktxn_offset *o);
 
 // ---- load.c
 
-// The key and the value of an offset's record. False: it cannot be read.
+// Decodes the key and the value of an offset's record. Returns false if they cannot be read.
 bool kload_decode_offset(struct kgroup_coord *c, struct slice key, struct slice value,
                          struct offset_commit_key *k, struct offset_commit_value *v);
 
 void kload_begin(struct kgroup_coord *c, const struct kcoord_event *ev);
 bool kload_take(void *coord, int32_t partition, const struct kbatch *b, const struct krecord *r);
 void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error);
-void kload_undo(struct kgroup_coord *c, int32_t partition);
+void kload_unload(struct kgroup_coord *c, int32_t partition);

@@ -1,26 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What is deleted: groups and offsets that somebody names (DeleteGroups, OffsetDelete), offsets in
-// deleted topics, and what has expired. Each leaves a record without a value, a tombstone, so that
-// compaction removes the old ones.
+// Deletes groups and offsets on request (DeleteGroups, OffsetDelete), with their topic, or when
+// they expire. Each deletion writes a tombstone, so that compaction removes the old records.
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "broker/group/coord.h"
 #include "broker/limits.h"
 
-// The tombstones of one group, in as many batches as they need. Who waits for them is told about
-// `item`.
-struct burial {
+// The tombstones of one group, in as many batches as they need.
+struct deletion {
     struct kgroup_coord *c;
     struct kgroup *g;
-    struct kwaiter *waiter; // NULL: nobody
+    struct kwaiter *waiter; // may be NULL
     int32_t item, items_n;
     struct krecords records;
     bool open;
 };
 
-static void end(struct burial *b)
+static void end(struct deletion *b)
 {
     if (b->open) {
         struct kwrite *w = krecords_end(&b->records, KWRITE_TOMBSTONES);
@@ -31,7 +29,7 @@ static void end(struct burial *b)
     b->open = false;
 }
 
-static void begin(struct burial *b)
+static void begin(struct deletion *b)
 {
     if (b->open && krecords_are_many(&b->records)) {
         end(b);
@@ -42,14 +40,14 @@ static void begin(struct burial *b)
     }
 }
 
-static void bury_offset(struct burial *b, struct koffset *o)
+static void delete_offset(struct deletion *b, struct koffset *o)
 {
     begin(b);
     krecords_put_offset(&b->records, koffset_topic(o), koffset_partition(o), NULL);
     koffset_drop(b->c, b->g, o);
 }
 
-static void bury_group(struct burial *b)
+static void delete_group(struct deletion *b)
 {
     if (b->g->generation) { // else it has no record
         begin(b);
@@ -59,11 +57,11 @@ static void bury_group(struct burial *b)
     kgroup_drop(b->c, b->g);
 }
 
-// A group without members lives as long as it has offsets. Java: cleanupGroupMetadata
-static void end_or_bury(struct burial *b)
+// A group without members lives as long as it has offsets. Kafka: cleanupGroupMetadata
+static void end_or_delete_group(struct deletion *b)
 {
-    if (b->g->state == KGROUP_EMPTY && !b->g->offsets.n && !b->g->promises.n) {
-        bury_group(b);
+    if (b->g->state == KGROUP_EMPTY && !b->g->offsets.n && !b->g->pending_members.n) {
+        delete_group(b);
     } else {
         end(b);
     }
@@ -84,28 +82,28 @@ static void respond_for_groups(struct kframe *f, const struct kwaiter *t)
     kframe_respond(f, t->request, a);
 }
 
-// Java: GroupCoordinator.handleDeleteGroups
-void kcoord_on_delete_groups(struct kgroup_coord *c, const struct kcoord_request *r)
+// Kafka: GroupCoordinator.handleDeleteGroups
+void kgroup_on_delete_groups(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct delete_groups_request *q = r->msg;
     struct kwaiter *t = kwaiter_new(r, q->groups_names_n, respond_for_groups);
     size_t deleted = 0;
     for (int32_t i = 0; i < q->groups_names_n; i++) {
-        int16_t error = kcoord_status(c, q->groups_names[i], true);
-        struct kgroup *g = error ? NULL : kcoord_find(c, q->groups_names[i]);
+        int16_t error = kgroup_status(c, q->groups_names[i], true);
+        struct kgroup *g = error ? NULL : kgroup_find(c, q->groups_names[i]);
         if (!g) {
             kwaiter_fail(t, i, 1, error ? error : KERR_GROUP_ID_NOT_FOUND);
         } else if (g->state != KGROUP_EMPTY) {
             kwaiter_fail(t, i, 1, KERR_NON_EMPTY_GROUP);
         } else if (deleted >= KLIMIT_DELETED_OFFSETS) {
-            kwaiter_fail(t, i, 1, KERR_COORDINATOR_LOAD_IN_PROGRESS); // clients send these again
+            kwaiter_fail(t, i, 1, KERR_COORDINATOR_LOAD_IN_PROGRESS); // clients retry these
         } else {
-            struct burial b = {.c = c, .g = g, .waiter = t, .item = i, .items_n = 1};
+            struct deletion b = {.c = c, .g = g, .waiter = t, .item = i, .items_n = 1};
             deleted += 1 + g->offsets.n;
             for (struct koffset **o = koffset_sorted(c, g); *o; o++) {
-                bury_offset(&b, *o);
+                delete_offset(&b, *o);
             }
-            bury_group(&b);
+            delete_group(&b);
         }
     }
     kwaiter_end_if_done(&c->frame, t);
@@ -116,8 +114,8 @@ void kcoord_on_delete_groups(struct kgroup_coord *c, const struct kcoord_request
 static int16_t check_delete(const struct kgroup_coord *c, const struct offset_delete_request *q,
                             struct kgroup **g)
 {
-    int16_t error = kcoord_status(c, q->group_id, false);
-    *g = error ? NULL : kcoord_find(c, q->group_id);
+    int16_t error = kgroup_status(c, q->group_id, false);
+    *g = error ? NULL : kgroup_find(c, q->group_id);
     if (!*g) {
         return error ? error : KERR_GROUP_ID_NOT_FOUND;
     }
@@ -146,8 +144,8 @@ static void respond_for_offsets(struct kframe *f, const struct kwaiter *t)
     kframe_respond(f, t->request, a);
 }
 
-// Java: GroupCoordinator.handleDeleteOffsets
-void kcoord_on_offset_delete(struct kgroup_coord *c, const struct kcoord_request *r)
+// Kafka: GroupCoordinator.handleDeleteOffsets
+void kgroup_on_offset_delete(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct offset_delete_request *q = r->msg;
     struct kgroup *g;
@@ -163,7 +161,7 @@ void kcoord_on_offset_delete(struct kgroup_coord *c, const struct kcoord_request
         n += q->topics[i].partitions_n;
     }
     struct kwaiter *t = kwaiter_new(r, n, respond_for_offsets);
-    struct burial b = {.c = c, .g = g, .waiter = t, .items_n = t->items_n};
+    struct deletion b = {.c = c, .g = g, .waiter = t, .items_n = t->items_n};
     struct ksubscription s;
     ksubscription_init(&s, c, g);
     n = 0;
@@ -177,12 +175,12 @@ void kcoord_on_offset_delete(struct kgroup_coord *c, const struct kcoord_request
                                              : koffset_find(c, g, topic->name,
                                                             topic->partitions[k].partition_index);
             if (o) {
-                bury_offset(&b, o);
+                delete_offset(&b, o);
             }
         }
     }
     ksubscription_fini(&s);
-    end_or_bury(&b);
+    end_or_delete_group(&b);
     kwaiter_end_if_done(&c->frame, t);
 }
 
@@ -195,9 +193,9 @@ static int compare_groups(const void *a, const void *b)
                                 : kname_compare(x->group->id.name, y->group->id.name);
 }
 
-void kremove_topic(struct kgroup_coord *c, struct slice topic)
+void kdelete_topic(struct kgroup_coord *c, struct slice topic)
 {
-    const struct ktopic_offsets *t = kcoord_get(&c->topics, topic);
+    const struct ktopic_offsets *t = kgroup_table_get(&c->topics, topic);
     struct koffset **all = NULL;
     size_t n = 0, cap = 0;
     for (struct koffset *o = t ? LIST_FIRST(&t->all) : NULL; o; o = LIST_NEXT(o, topic_link)) {
@@ -210,17 +208,17 @@ void kremove_topic(struct kgroup_coord *c, struct slice topic)
         qsort((void *)all, n, sizeof(struct koffset *), compare_groups);
     }
     for (size_t i = 0; i < n;) {
-        struct burial b = {.c = c, .g = all[i]->group};
+        struct deletion b = {.c = c, .g = all[i]->group};
         while (i < n && all[i]->group == b.g) {
-            bury_offset(&b, all[i++]);
+            delete_offset(&b, all[i++]);
         }
-        end_or_bury(&b);
+        end_or_delete_group(&b);
     }
     mem_free((void *)all);
 }
 
-// Since when an offset is of no use to its group: since the group has no members, or since it was
-// committed, if nobody subscribes to its topic. -1: it is of use. Java: removeExpiredOffsets
+// Returns since when an offset is unused: since the group became empty, or since the commit if no
+// member subscribes to its topic. Returns -1 if it is in use. Kafka: removeExpiredOffsets
 static int64_t unused_since(const struct kgroup *g, const struct koffset *o)
 {
     if (g->protocol_type.p && g->state == KGROUP_EMPTY) {
@@ -242,7 +240,7 @@ static bool is_expired(const struct kgroup_coord *c, const struct kgroup *g,
                               : c->frame.wall.ms >= o->expire_ms;
 }
 
-static void remove_expired(struct burial *b)
+static void remove_expired(struct deletion *b)
 {
     struct kgroup_coord *c = b->c;
     size_t at = 0, n = 0;
@@ -262,18 +260,18 @@ static void remove_expired(struct burial *b)
     size_t removed = 0;
     for (size_t i = 0; i < n; i++) {
         if (!ksubscription_has(&s, koffset_topic(found[i]))) {
-            bury_offset(b, found[i]);
+            delete_offset(b, found[i]);
             removed++;
         }
     }
     ksubscription_fini(&s);
     if (removed) {
-        kgroup_say(c, b->g, LOG_INFO, "%zu offsets have expired", removed);
+        kgroup_log(c, b->g, LOG_INFO, "%zu offsets have expired", removed);
     }
 }
 
-// One partition at a time, so that each is looked through once in retention_check_ms.
-void kremove_expired(struct kgroup_coord *c)
+// Searches one partition at a time, so that each is searched once in retention_check_ms.
+void kdelete_expired(struct kgroup_coord *c)
 {
     if (!c->frame.parts_used) {
         return;
@@ -282,9 +280,9 @@ void kremove_expired(struct kgroup_coord *c)
     for (struct kgroup *g = is_here ? TAILQ_FIRST(&c->parts[c->expiry_next].groups) : NULL, *next;
          g; g = next) {
         next = TAILQ_NEXT(g, link);
-        struct burial b = {.c = c, .g = g};
+        struct deletion b = {.c = c, .g = g};
         remove_expired(&b);
-        end_or_bury(&b);
+        end_or_delete_group(&b);
     }
     c->expiry_next = (c->expiry_next + 1) % c->frame.parts_n;
     int64_t ms = c->set.retention_check_ms / c->frame.parts_n;

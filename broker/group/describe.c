@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// ListGroups and DescribeGroups. Java: GroupCoordinator.handleListGroups, GroupMetadata.summary.
+// ListGroups and DescribeGroups. Kafka: GroupCoordinator.handleListGroups, GroupMetadata.summary.
 #include <strings.h>
 
 #include "broker/group/coord.h"
 
-// Bits of READ, DELETE and DESCRIBE: all that there is to do with a group, which is what Kafka says
-// without an authorizer.
+// The bits of READ, DELETE and DESCRIBE. Without an authorizer Kafka reports all these operations.
 enum { ALL_OPERATIONS = 1 << 3 | 1 << 6 | 1 << 8 };
 
 static bool has_word(const struct slice *of, int32_t n, const char *word)
@@ -18,7 +17,7 @@ static bool has_word(const struct slice *of, int32_t n, const char *word)
     return found;
 }
 
-void kcoord_on_list_groups(struct kgroup_coord *c, const struct kcoord_request *r)
+void kgroup_on_list_groups(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct list_groups_request *q = r->msg;
     struct list_groups_response *a = kframe_make(&c->frame, &kmsg_list_groups_response, 1);
@@ -66,7 +65,7 @@ static void describe(struct kgroup_coord *c, const struct kgroup *g,
     }
 }
 
-void kcoord_on_describe_groups(struct kgroup_coord *c, const struct kcoord_request *r)
+void kgroup_on_describe_groups(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct describe_groups_request *q = r->msg;
     struct describe_groups_response *a = kframe_make(&c->frame, &kmsg_describe_groups_response, 1);
@@ -75,8 +74,8 @@ void kcoord_on_describe_groups(struct kgroup_coord *c, const struct kcoord_reque
     for (int32_t i = 0; i < q->groups_n; i++) {
         struct describe_groups_response_group *to = &a->groups[i];
         to->group_id = q->groups[i];
-        to->error_code = kcoord_status(c, q->groups[i], true);
-        const struct kgroup *g = to->error_code ? NULL : kcoord_find(c, q->groups[i]);
+        to->error_code = kgroup_status(c, q->groups[i], true);
+        const struct kgroup *g = to->error_code ? NULL : kgroup_find(c, q->groups[i]);
         if (g) {
             describe(c, g, to);
         } else if (!to->error_code) {

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// OffsetFetch. Java: GroupCoordinator.handleFetchOffsets, OffsetFetchResponse.
+// OffsetFetch. Kafka: GroupCoordinator.handleFetchOffsets, OffsetFetchResponse.
 #include "broker/group/coord.h"
 
 enum { VERSION_GROUP_ERROR = 2, VERSION_MANY_GROUPS = 8 };
 
-typedef struct offset_fetch_response_group_topic_partition answer_partition;
+typedef struct offset_fetch_response_group_topic_partition put_partition;
 
-static void tell(const struct koffset *o, bool require_stable, answer_partition *to)
+static void put_offset(const struct koffset *o, bool require_stable, put_partition *to)
 {
     to->committed_offset = -1;
     to->metadata = SLICE_LIT("");
@@ -20,14 +20,13 @@ static void tell(const struct koffset *o, bool require_stable, answer_partition 
     }
 }
 
-static void tell_all(struct kgroup_coord *c, const struct kgroup *g, bool require_stable,
-                     struct offset_fetch_response_group *to)
+static void put_all_offsets(struct kgroup_coord *c, const struct kgroup *g, bool require_stable,
+                            struct offset_fetch_response_group *to)
 {
     struct koffset **all = koffset_sorted(c, g);
     int32_t n = (int32_t)g->offsets.n;
     to->topics = kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic, n);
-    answer_partition *p =
-        kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic_partition, n);
+    put_partition *p = kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic_partition, n);
     struct offset_fetch_response_group_topic *topic = NULL;
     for (; *all; all++) {
         if (!(*all)->known) {
@@ -40,41 +39,43 @@ static void tell_all(struct kgroup_coord *c, const struct kgroup *g, bool requir
         }
         topic->partitions_n++;
         p->partition_index = koffset_partition(*all);
-        tell(*all, require_stable, p++);
+        put_offset(*all, require_stable, p++);
     }
 }
 
-// refused: of the first partition that is asked for; NULL: none. Returns that of the next group.
-static const int16_t *tell_some(struct kgroup_coord *c, const struct kgroup *g, bool require_stable,
-                                const struct offset_fetch_request_group *from,
-                                const int16_t *refused, struct offset_fetch_response_group *to)
+// `refused` has the errors of this group's partitions, or is NULL. Returns those of the next group.
+static const int16_t *put_requested_offsets(struct kgroup_coord *c, const struct kgroup *g,
+                                            bool require_stable,
+                                            const struct offset_fetch_request_group *from,
+                                            const int16_t *refused,
+                                            struct offset_fetch_response_group *to)
 {
     to->topics_n = from->topics_n;
     to->topics = kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic, from->topics_n);
     for (int32_t i = 0; i < from->topics_n; i++) {
-        const struct offset_fetch_request_group_topic *asked = &from->topics[i];
+        const struct offset_fetch_request_group_topic *requested = &from->topics[i];
         struct offset_fetch_response_group_topic *topic = &to->topics[i];
-        topic->name = asked->name;
-        topic->partitions_n = asked->partition_indexes_n;
+        topic->name = requested->name;
+        topic->partitions_n = requested->partition_indexes_n;
         topic->partitions =
             kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic_partition,
-                        asked->partition_indexes_n);
-        for (int32_t k = 0; k < asked->partition_indexes_n; k++) {
-            answer_partition *p = &topic->partitions[k];
-            int32_t index = asked->partition_indexes[k];
+                        requested->partition_indexes_n);
+        for (int32_t k = 0; k < requested->partition_indexes_n; k++) {
+            put_partition *p = &topic->partitions[k];
+            int32_t index = requested->partition_indexes[k];
             int16_t error = refused ? *refused++ : KERR_NONE;
             p->partition_index = index;
-            tell(g && !error ? koffset_find(c, g, asked->name, index) : NULL, require_stable, p);
+            put_offset(g && !error ? koffset_find(c, g, requested->name, index) : NULL,
+                       require_stable, p);
             p->error_code = error ? error : p->error_code;
         }
     }
     return refused;
 }
 
-// Before version 8 a request is about one group, and before version 2 its error stands at each
-// partition.
-static void answer_one(struct kgroup_coord *c, const struct kcoord_request *r,
-                       const struct offset_fetch_response_group *g)
+// Before version 8 a request has one group, and before version 2 each partition repeats its error.
+static void respond_for_one_group(struct kgroup_coord *c, const struct kcoord_request *r,
+                                  const struct offset_fetch_response_group *g)
 {
     struct offset_fetch_response *a = kframe_make(&c->frame, &kmsg_offset_fetch_response, 1);
     a->error_code = g->error_code;
@@ -88,7 +89,7 @@ static void answer_one(struct kgroup_coord *c, const struct kcoord_request *r,
         to->partitions =
             kframe_make(&c->frame, &kmsg_offset_fetch_response_partition, from->partitions_n);
         for (int32_t k = 0; k < from->partitions_n; k++) {
-            const answer_partition *p = &from->partitions[k];
+            const put_partition *p = &from->partitions[k];
             to->partitions[k] = (struct offset_fetch_response_partition){
                 p->partition_index, p->committed_offset, p->committed_leader_epoch, p->metadata,
                 r->version < VERSION_GROUP_ERROR && g->error_code ? g->error_code : p->error_code};
@@ -122,7 +123,7 @@ static const struct offset_fetch_request_group *groups_of(struct kgroup_coord *c
     return g;
 }
 
-void kcoord_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request *r)
+void kgroup_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct offset_fetch_request *q = r->msg;
     int32_t n;
@@ -132,19 +133,19 @@ void kcoord_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request 
     const int16_t *refused = r->refused;
     for (int32_t i = 0; i < n; i++) {
         to[i].group_id = from[i].group_id;
-        to[i].error_code = kcoord_status(c, from[i].group_id, true);
-        const struct kgroup *g = to[i].error_code ? NULL : kcoord_find(c, from[i].group_id);
+        to[i].error_code = kgroup_status(c, from[i].group_id, true);
+        const struct kgroup *g = to[i].error_code ? NULL : kgroup_find(c, from[i].group_id);
         if (from[i].topics) {
-            refused = tell_some(c, g, q->require_stable, &from[i], refused, &to[i]);
+            refused = put_requested_offsets(c, g, q->require_stable, &from[i], refused, &to[i]);
         } else if (g) {
-            tell_all(c, g, q->require_stable, &to[i]);
+            put_all_offsets(c, g, q->require_stable, &to[i]);
         }
         if (to[i].error_code && r->version >= VERSION_GROUP_ERROR) {
             to[i].topics_n = 0;
         }
     }
     if (r->version < VERSION_MANY_GROUPS) {
-        answer_one(c, r, to);
+        respond_for_one_group(c, r, to);
         return;
     }
     struct offset_fetch_response *a = kframe_make(&c->frame, &kmsg_offset_fetch_response, 1);

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// JoinGroup. Java: GroupCoordinator.handleJoinGroup and what it calls.
+// JoinGroup. Kafka: GroupCoordinator.handleJoinGroup and what it calls.
 //
-// A client of version 4 and later that has no member id is given one first and joins with it, so
-// that a client that gives up and tries again leaves no member behind. A static member is known by
-// its group.instance.id: whoever joins with it and without a member id takes its place.
+// From version 4 on, a client without a member id first gets one and is a pending member until it
+// joins with that id. So a client that gives up and retries leaves no member behind. A static
+// member is known by its group.instance.id: a client that joins with this id and no member id
+// replaces it.
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -16,15 +17,15 @@ enum {
     VERSION_REBALANCE_TIMEOUT = 1,
     VERSION_MEMBER_ID_FIRST = 4,
     VERSION_SKIP_ASSIGNMENT = 9,
-    // A new member that waits cannot send heartbeats. After this time it is out; its client tries
-    // again long before.
+    // A new member cannot send heartbeats while its JoinGroup waits. It is removed after this time;
+    // its client retries long before.
     NEW_MEMBER_TIMEOUT_MS = 5 * 60 * 1000,
     UUID_TEXT = 36,
     NAME_MAX_BYTES = KLIMIT_STRING_BYTES - UUID_TEXT - 1 // before the UUID of a member id
 };
 
-void kjoin_answer_error(struct kgroup_coord *c, const struct kcoord_request *r, struct slice id,
-                        int16_t error)
+void kjoin_respond_error(struct kgroup_coord *c, const struct kcoord_request *r, struct slice id,
+                         int16_t error)
 {
     struct join_group_response *a = kframe_make(&c->frame, &kmsg_join_group_response, 1);
     a->error_code = error;
@@ -32,8 +33,8 @@ void kjoin_answer_error(struct kgroup_coord *c, const struct kcoord_request *r, 
     kframe_respond(&c->frame, r, a);
 }
 
-void kjoin_answer_generation(struct kgroup_coord *c, const struct kcoord_request *r,
-                             const struct kmember *m, struct slice leader, bool skip_assignment)
+void kjoin_respond_generation(struct kgroup_coord *c, const struct kcoord_request *r,
+                              const struct kmember *m, struct slice leader, bool skip_assignment)
 {
     struct kgroup *g = m->group;
     struct join_group_response *a = kframe_make(&c->frame, &kmsg_join_group_response, 1);
@@ -76,24 +77,25 @@ static struct slice make_id(struct kgroup_coord *c, const struct kcoord_request 
     return slice_of(p, name.n + UUID_TEXT + 1);
 }
 
-static void promise(struct kgroup_coord *c, struct kgroup *g, struct slice id, int32_t timeout_ms)
+static void add_pending(struct kgroup_coord *c, struct kgroup *g, struct slice id,
+                        int32_t timeout_ms)
 {
-    struct kpromise *p = mem_zalloc(sizeof(*p));
+    struct kpending_member *p = mem_zalloc(sizeof(*p));
     p->group = g;
     p->id.name = ktext_keep(id);
-    p->timer.kind = KGROUP_TIMER_PROMISE;
-    kcoord_put(c, &g->promises, &p->id);
-    kmemory_count_promise(p, true);
+    p->timer.kind = KGROUP_TIMER_PENDING;
+    kgroup_table_put(c, &g->pending_members, &p->id);
+    kmemory_count_pending(p, true);
     kframe_set_timer(&c->frame, &p->timer, timeout_ms);
 }
 
-bool kjoin_forget_promise(struct kgroup_coord *c, struct kgroup *g, struct slice id)
+bool kjoin_drop_pending(struct kgroup_coord *c, struct kgroup *g, struct slice id)
 {
-    struct kpromise *p = kcoord_get(&g->promises, id);
+    struct kpending_member *p = kgroup_table_get(&g->pending_members, id);
     if (p) {
         ktimers_clear(&c->frame.timers, &p->timer);
-        kmemory_count_promise(p, false);
-        knames_del(&g->promises, &p->id);
+        kmemory_count_pending(p, false);
+        knames_del(&g->pending_members, &p->id);
         ktext_drop(&p->id.name);
         mem_free(p);
         kgroup_touch(c, g);
@@ -101,23 +103,24 @@ bool kjoin_forget_promise(struct kgroup_coord *c, struct kgroup *g, struct slice
     return p != NULL;
 }
 
-void kjoin_forget_promises(struct kgroup_coord *c, struct kgroup *g)
+void kjoin_drop_all_pending(struct kgroup_coord *c, struct kgroup *g)
 {
     size_t at = 0;
-    for (struct kpromise *p;
-         g->promises.n && (p = (struct kpromise *)knames_next(&g->promises, &at));) {
+    for (struct kpending_member *p;
+         g->pending_members.n &&
+         (p = (struct kpending_member *)knames_next(&g->pending_members, &at));) {
         ktimers_clear(&c->frame.timers, &p->timer);
-        kmemory_count_promise(p, false);
+        kmemory_count_pending(p, false);
         ktext_drop(&p->id.name);
         mem_free(p);
     }
-    g->promises.n = 0;
+    g->pending_members.n = 0;
 }
 
-void kjoin_on_broken_promise(struct kgroup_coord *c, struct kpromise *p)
+void kjoin_on_pending_timeout(struct kgroup_coord *c, struct kpending_member *p)
 {
     struct kgroup *g = p->group;
-    kjoin_forget_promise(c, g, p->id.name);
+    kjoin_drop_pending(c, g, p->id.name);
     kgroup_complete_join_if_all(c, g);
 }
 
@@ -138,7 +141,7 @@ static void update(struct kgroup_coord *c, struct kmember *m, const struct kcoor
     kmember_wait_join(c, m, r);
 }
 
-// Java: addMemberAndRebalance
+// Kafka: addMemberAndRebalance
 static void add(struct kgroup_coord *c, struct kgroup *g, struct slice id,
                 const struct kcoord_request *r)
 {
@@ -157,17 +160,17 @@ static void add(struct kgroup_coord *c, struct kgroup *g, struct slice id,
     kgroup_rebalance(c, g, "a member has come");
 }
 
-// Java: updateStaticMemberAndRebalance. If the record cannot be written, the client is told and
-// joins again; the old member stays fenced, because a newer one exists.
+// Kafka: updateStaticMemberAndRebalance. If the record cannot be written, the client gets an error
+// and rejoins. The old member stays fenced, because a newer one exists.
 static void replace(struct kgroup_coord *c, struct kmember *m, struct slice id,
                     const struct kcoord_request *r)
 {
     struct kgroup *g = m->group;
     kmember_fail_join(c, m, m->id.name, KERR_FENCED_INSTANCE_ID);
-    kmember_answer_sync(c, m, KERR_FENCED_INSTANCE_ID);
+    kmember_respond_sync(c, m, KERR_FENCED_INSTANCE_ID);
     struct slice old = arena_copy(&c->frame.mem, m->id.name);
     kmember_rename(c, m, id);
-    kmember_is_alive(c, m);
+    kmember_renew_session(c, m);
     update(c, m, r);
     if (g->state == KGROUP_COMPLETING_REBALANCE) {
         // The leader may assign to the old id.
@@ -183,27 +186,27 @@ static void replace(struct kgroup_coord *c, struct kmember *m, struct slice id,
     }
 }
 
-// The replaced member is durable, and gets its place without a rebalance. A leader would now assign
-// to a group that does not ask for it. Since version 9 it can be told not to; before, it is told
-// that its old id leads.
+// The replacement is durable, and the member continues without a rebalance. A leader must not
+// compute an assignment now. From version 9 on the response has skip_assignment; older responses
+// name the old id as the leader.
 void kjoin_on_written(struct kgroup_coord *c, const struct kwrite *w, int16_t error)
 {
     struct kmember *m = w->member;
     struct kgroup *g = m->group;
     m->storing = NULL;
     if (g->state != KGROUP_STABLE) {
-        return; // the rebalance that has begun answers it
+        return; // the rebalance that has begun responds
     }
     const struct kcoord_request *r = kmember_take_join(m);
     if (error) {
-        kjoin_answer_error(c, r, SLICE_LIT(""), error);
+        kjoin_respond_error(c, r, SLICE_LIT(""), error);
     } else if (r->version >= VERSION_SKIP_ASSIGNMENT) {
-        kjoin_answer_generation(c, r, m, g->leader->id.name, g->leader == m);
+        kjoin_respond_generation(c, r, m, g->leader->id.name, g->leader == m);
     } else {
-        kjoin_answer_generation(c, r, m, w->old_leader.p ? w->old_leader : g->leader->id.name,
-                                false);
+        kjoin_respond_generation(c, r, m, w->old_leader.p ? w->old_leader : g->leader->id.name,
+                                 false);
     }
-    kmember_is_alive(c, m);
+    kmember_renew_session(c, m);
 }
 
 static void join_without_id(struct kgroup_coord *c, struct kgroup *g,
@@ -211,7 +214,7 @@ static void join_without_id(struct kgroup_coord *c, struct kgroup *g,
 {
     const struct join_group_request *q = r->msg;
     if (!kgroup_supports(g, q->protocol_type, q->protocols, q->protocols_n)) {
-        kjoin_answer_error(c, r, SLICE_LIT(""), KERR_INCONSISTENT_GROUP_PROTOCOL);
+        kjoin_respond_error(c, r, SLICE_LIT(""), KERR_INCONSISTENT_GROUP_PROTOCOL);
         return;
     }
     struct slice id = make_id(c, r);
@@ -219,8 +222,8 @@ static void join_without_id(struct kgroup_coord *c, struct kgroup *g,
     if (old) {
         replace(c, old, id, r);
     } else if (r->version >= VERSION_MEMBER_ID_FIRST && !q->group_instance_id.p) {
-        promise(c, g, id, q->session_timeout_ms);
-        kjoin_answer_error(c, r, id, KERR_MEMBER_ID_REQUIRED);
+        add_pending(c, g, id, q->session_timeout_ms);
+        kjoin_respond_error(c, r, id, KERR_MEMBER_ID_REQUIRED);
     } else {
         add(c, g, id, r);
     }
@@ -229,7 +232,7 @@ static void join_without_id(struct kgroup_coord *c, struct kgroup *g,
 static bool needs_rebalance(const struct kgroup *g, const struct kmember *m,
                             const struct join_group_request *q)
 {
-    // A leader joins again because what it assigns has changed, such as the number of partitions.
+    // A leader rejoins because the assignment must change, for example for new partitions.
     return g->state == KGROUP_PREPARING_REBALANCE ||
            (g->state == KGROUP_STABLE && g->leader == m) ||
            !kmember_has_protocols(m, q->protocols, q->protocols_n);
@@ -242,27 +245,27 @@ static void join_with_id(struct kgroup_coord *c, struct kgroup *g, const struct 
     struct kmember *m = NULL;
     if (!kgroup_supports(g, q->protocol_type, q->protocols, q->protocols_n)) {
         error = KERR_INCONSISTENT_GROUP_PROTOCOL;
-    } else if (!q->group_instance_id.p && kjoin_forget_promise(c, g, q->member_id)) {
+    } else if (!q->group_instance_id.p && kjoin_drop_pending(c, g, q->member_id)) {
         add(c, g, q->member_id, r);
         return;
     } else {
         m = kmember_named(g, q->member_id, q->group_instance_id, &error);
     }
     if (error) {
-        kjoin_answer_error(c, r, q->member_id, error);
+        kjoin_respond_error(c, r, q->member_id, error);
     } else if (needs_rebalance(g, m, q)) {
         update(c, m, r);
         kgroup_rebalance(c, g,
                          g->leader == m ? "its leader asks for it"
                                         : "a member has changed what it subscribes to");
     } else {
-        // It may not have had the answer to its first request.
-        kjoin_answer_generation(c, r, m, g->leader->id.name, false);
+        // The member may have missed the response to its first request.
+        kjoin_respond_generation(c, r, m, g->leader->id.name, false);
     }
 }
 
-// A group that is full by a lower group.max.size than before keeps those who join first.
-// Java: acceptJoiningMember
+// A group that exceeds a lowered group.max.size keeps the members that rejoin first. Kafka:
+// acceptJoiningMember
 static bool accepts(const struct kgroup_coord *c, const struct kgroup *g, struct slice id)
 {
     const struct kmember *m = kmember_find(g, id);
@@ -278,33 +281,33 @@ static bool accepts(const struct kgroup_coord *c, const struct kgroup *g, struct
     return true;
 }
 
-void kcoord_on_join_group(struct kgroup_coord *c, const struct kcoord_request *r)
+void kgroup_on_join_group(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct join_group_request *q = r->msg;
-    int16_t error = kcoord_status(c, q->group_id, false);
+    int16_t error = kgroup_status(c, q->group_id, false);
     if (!error && (q->session_timeout_ms < c->set.session_min_ms ||
                    q->session_timeout_ms > c->set.session_max_ms)) {
         error = KERR_INVALID_SESSION_TIMEOUT;
     }
-    struct kgroup *g = error ? NULL : kcoord_find(c, q->group_id);
+    struct kgroup *g = error ? NULL : kgroup_find(c, q->group_id);
     if (!error && !g && q->member_id.n) {
         error = KERR_UNKNOWN_MEMBER_ID;
     }
     if (error) {
-        kjoin_answer_error(c, r, q->member_id, error);
+        kjoin_respond_error(c, r, q->member_id, error);
         return;
     }
     g = g ? g : kgroup_make(c, q->group_id);
     error = kmemory_admit_join(g, r);
     if (error) {
-        kjoin_answer_error(c, r, q->member_id, error);
+        kjoin_respond_error(c, r, q->member_id, error);
     } else if (!accepts(c, g, q->member_id)) {
         struct kmember *m = kmember_find(g, q->member_id);
         if (m) {
             kmember_remove(c, m, KERR_GROUP_MAX_SIZE_REACHED);
         }
-        kjoin_forget_promise(c, g, q->member_id);
-        kjoin_answer_error(c, r, SLICE_LIT(""), KERR_GROUP_MAX_SIZE_REACHED);
+        kjoin_drop_pending(c, g, q->member_id);
+        kjoin_respond_error(c, r, SLICE_LIT(""), KERR_GROUP_MAX_SIZE_REACHED);
     } else if (q->member_id.n) {
         join_with_id(c, g, r);
     } else {

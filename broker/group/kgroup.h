@@ -4,23 +4,21 @@
 // in, actions out. One struct kgroup_coord serves the groups of all partitions of
 // __consumer_offsets that this broker leads.
 //
-//   server                           kgroup
+//   runtime                          kgroup
 //     REQUEST (a decoded message) ->
-//                                 <- ANSWER, in this step or in a later one
+//                                 <- RESPOND, in this step or in a later one
 //                                 <- WRITE (a batch for a partition of __consumer_offsets)
 //     WRITTEN ->
-//                                 <- ANSWER to the request that had to be durable first
-//     LOAD, RECORDS ..., LOADED ->         the partition is led here now
-//     UNLOAD ->                            it no longer is
-//                                 <- ANSWER NOT_COORDINATOR to members that waited; commits get
-//                                    the result of their write
-//     TICK when kgroup_next() says so ->   only a TICK ends a session or a rebalance. It comes
-//                                          after the requests of the same round, which may be
-//                                          heartbeats
+//                                 <- RESPOND to the request that had to be durable first
+//     LOAD, RECORDS ..., LOADED ->   this broker leads the partition
+//     UNLOAD ->                      its leadership has ended
+//                                 <- RESPOND NOT_COORDINATOR to waiting members; commits get the
+//                                    result of their write
+//     TICK at kgroup_next() ->       only a TICK ends a session or a rebalance
 //
 // It serves JoinGroup, SyncGroup, Heartbeat, LeaveGroup, OffsetCommit, OffsetFetch, ListGroups,
 // DescribeGroups, DeleteGroups and OffsetDelete in all versions of broker/wire/api.def; also
-// version 0 of OffsetCommit and OffsetFetch, for which Kafka has another place.
+// version 0 of OffsetCommit and OffsetFetch, whose offsets Kafka keeps in ZooKeeper.
 #pragma once
 
 #include "base/mtime.h"
@@ -42,8 +40,8 @@ struct kgroup_settings kgroup_settings_default(void); // Kafka's defaults, seed 
 struct kgroup_coord;
 
 struct kgroup_coord *kgroup_new(const struct kgroup_settings *s);
-void kgroup_free(struct kgroup_coord **c); // requests that wait get no answer: UNLOAD first
+void kgroup_free(struct kgroup_coord **c); // waiting requests get no response: UNLOAD first
 void kgroup_step(struct kgroup_coord *c, const struct kcoord_event *ev, struct kcoord_out *out);
-// Whether and when the next TICK is due.
+// Returns whether a TICK is needed, and when.
 bool kgroup_next(const struct kgroup_coord *c, struct mono *at);
 void kgroup_check(const struct kgroup_coord *c); // invariants, after every step in tests

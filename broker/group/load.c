@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Which partitions of __consumer_offsets are led here, and how their groups come out of their logs.
-// Java: GroupMetadataManager.doLoadGroupsAndOffsets
+// Loads and unloads the partitions of __consumer_offsets. Kafka:
+// GroupMetadataManager.doLoadGroupsAndOffsets
 //
-// The last record of a key counts. A group's record is kept as it is and decoded at the end,
-// because a log that has not been compacted has many of them. Records of a transaction count when
-// its marker comes, unless a later one has replaced them.
+// The last record of a key wins. A group's record is decoded only at the end, because a log that
+// has not been compacted has many of them. The records of a transaction take effect with its
+// marker, unless a later record has replaced them.
 #include "base/mem.h"
 #include "broker/base/text.h"
 #include "broker/group/coord.h"
@@ -14,7 +14,6 @@ enum { KEY_OFFSET_LAST = 1, KEY_GROUP = 2, VALUE_LAST = 4, VALUE_FLEXIBLE = 4, M
 
 // ---- one record
 
-// Decodes what stands behind a version; false: it cannot be read.
 static bool decode(struct kgroup_coord *c, struct kin *in, int16_t version,
                    const struct kmsg_struct *type, void *msg)
 {
@@ -23,17 +22,17 @@ static bool decode(struct kgroup_coord *c, struct kin *in, int16_t version,
                          (struct kmsg_form){type, version, version >= VALUE_FLEXIBLE}, msg);
 }
 
-// NULL: the group has been in another partition since the topic got more of them.
+// Returns NULL if the group has moved to another partition, because the topic got more of them.
 static struct kgroup *group_of(struct kgroup_coord *c, int32_t partition, struct slice id)
 {
     if (!kframe_belongs(&c->frame, partition, id)) {
         return NULL;
     }
-    struct kgroup *g = kcoord_find(c, id);
+    struct kgroup *g = kgroup_find(c, id);
     return g ? g : kgroup_make(c, id);
 }
 
-// at: the record's offset in the log.
+// `at` is the record's offset in the log.
 static bool take_offset(struct kgroup_coord *c, int32_t partition, struct kin *key, int16_t version,
                         struct slice value, int64_t at)
 {
@@ -45,7 +44,7 @@ static bool take_offset(struct kgroup_coord *c, int32_t partition, struct kin *k
     struct kgroup *g = group_of(c, partition, k.group);
     struct koffset *o = g ? koffset_find(c, g, k.topic, k.partition) : NULL;
     if (!g || (o && o->write > (uint64_t)at)) {
-        return true; // a later one has overtaken a transaction
+        return true; // a later commit has replaced the transaction's offset
     }
     if (!value.p) {
         if (o) {
@@ -104,19 +103,17 @@ static void end_txn(struct kgroup_coord *c, int32_t partition, const struct kbat
     kin_i16(&key); // version
     bool commit = kin_i16(&key) == MARKER_COMMIT && !key.err;
     struct kgroup_part *part = &c->parts[partition];
-    struct kopen *o, *next;
-    for (o = TAILQ_FIRST(&part->open); o; o = next) {
+    struct ktxn_offset *o, *next;
+    for (o = TAILQ_FIRST(&part->txn_offsets); o; o = next) {
         next = TAILQ_NEXT(o, link);
         if (o->producer == b->producer_id) {
             if (commit && !take_record(c, partition, o->key, o->value, (int64_t)o->write)) {
                 kframe_skip(&c->frame, partition, (int64_t)o->write);
             }
-            kopen_drop(part, o);
+            ktxn_offset_drop(part, o);
         }
     }
 }
-
-// ---- batches
 
 bool kload_take(void *coord, int32_t partition, const struct kbatch *b, const struct krecord *r)
 {
@@ -126,7 +123,7 @@ bool kload_take(void *coord, int32_t partition, const struct kbatch *b, const st
     if (b->attributes & KBATCH_CONTROL) {
         end_txn(c, partition, b, r);
     } else if (b->attributes & KBATCH_TRANSACTIONAL) {
-        kopen_keep(&c->parts[partition], b->producer_id, (uint64_t)at, r->key, r->value);
+        ktxn_offset_add(&c->parts[partition], b->producer_id, (uint64_t)at, r->key, r->value);
     } else {
         return take_record(c, partition, r->key, r->value, at);
     }
@@ -177,7 +174,7 @@ static void start(struct kgroup_coord *c, struct kgroup *g)
 {
     struct kmember *m;
     TAILQ_FOREACH (m, &g->members, link) {
-        kmember_is_alive(c, m);
+        kmember_renew_session(c, m);
     }
     if (g->members_n > c->set.members_max) {
         kgroup_rebalance(c, g, "it has more members than group.max.size");
@@ -192,8 +189,8 @@ static void drop_groups(struct kgroup_coord *c, struct kgroup_part *part)
     while (!TAILQ_EMPTY(&part->groups)) {
         kgroup_drop(c, TAILQ_FIRST(&part->groups));
     }
-    while (!TAILQ_EMPTY(&part->open)) {
-        kopen_drop(part, TAILQ_FIRST(&part->open));
+    while (!TAILQ_EMPTY(&part->txn_offsets)) {
+        ktxn_offset_drop(part, TAILQ_FIRST(&part->txn_offsets));
     }
 }
 
@@ -205,7 +202,7 @@ void kload_begin(struct kgroup_coord *c, const struct kcoord_event *ev)
         for (int32_t i = 0; i < partitions; i++) {
             c->parts[i] = (struct kgroup_part){.index = i};
             TAILQ_INIT(&c->parts[i].groups);
-            TAILQ_INIT(&c->parts[i].open);
+            TAILQ_INIT(&c->parts[i].txn_offsets);
         }
         c->expiry_next = 0;
         kframe_set_timer(&c->frame, &c->expiry, c->set.retention_check_ms / partitions + 1);
@@ -235,13 +232,13 @@ void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error)
     if (c->frame.last_id < (uint64_t)part->load_end) {
         c->frame.last_id = (uint64_t)part->load_end; // later writes must have higher numbers
     }
-    kopen_count(c, part);
+    ktxn_offsets_restore(c, part);
     TAILQ_FOREACH (g, &part->groups, link) {
         start(c, g);
     }
 }
 
-void kload_undo(struct kgroup_coord *c, int32_t partition)
+void kload_unload(struct kgroup_coord *c, int32_t partition)
 {
     if (kframe_state(&c->frame, partition) == KFRAME_UNLOADED) {
         return;

@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The members of a group. What is counted in struct kgroup changes here only.
+// The members of a group. Only this file changes the member counts in struct kgroup.
 #include "base/mem.h"
 #include "broker/base/text.h"
 #include "broker/group/coord.h"
 
 struct kmember *kmember_find(const struct kgroup *g, struct slice id)
 {
-    return kcoord_get(&g->ids, id);
+    return kgroup_table_get(&g->ids, id);
 }
 
 struct kmember *kmember_find_instance(const struct kgroup *g, struct slice instance)
 {
-    uint8_t *x = kcoord_get(&g->instances, instance);
+    uint8_t *x = kgroup_table_get(&g->instances, instance);
     return x ? (struct kmember *)(void *)(x - offsetof(struct kmember, instance)) : NULL;
 }
 
-// Java: GroupCoordinator.validateCurrentMember
+// Kafka: GroupCoordinator.validateCurrentMember
 struct kmember *kmember_named(const struct kgroup *g, struct slice id, struct slice instance,
                               int16_t *error)
 {
@@ -40,10 +40,10 @@ struct kmember *kmember_new(struct kgroup_coord *c, struct kgroup *g, struct sli
     m->group = g;
     m->timer.kind = KGROUP_TIMER_MEMBER;
     m->id.name = ktext_keep(id);
-    kcoord_put(c, &g->ids, &m->id);
+    kgroup_table_put(c, &g->ids, &m->id);
     m->instance.name = ktext_keep(instance);
     if (instance.p) {
-        kcoord_put(c, &g->instances, &m->instance);
+        kgroup_table_put(c, &g->instances, &m->instance);
     }
     TAILQ_INSERT_TAIL(&g->members, m, link);
     g->members_n++;
@@ -55,7 +55,7 @@ void kmember_rename(struct kgroup_coord *c, struct kmember *m, struct slice id)
 {
     knames_del(&m->group->ids, &m->id);
     ktext_set(&m->id.name, id);
-    kcoord_put(c, &m->group->ids, &m->id);
+    kgroup_table_put(c, &m->group->ids, &m->id);
 }
 
 // ---- protocols
@@ -66,11 +66,11 @@ static void count_protocols(struct kgroup_coord *c, struct kmember *m, int32_t b
     struct kgroup *g = m->group;
     g->mark++;
     for (int32_t i = 0; i < m->protocols_n; i++) {
-        struct ksupport *s = kcoord_get(&g->supports, m->protocols[i].name);
+        struct ksupport *s = kgroup_table_get(&g->supports, m->protocols[i].name);
         if (!s && by > 0) {
             s = mem_zalloc(sizeof(*s));
             s->name.name = ktext_keep(m->protocols[i].name);
-            kcoord_put(c, &g->supports, &s->name);
+            kgroup_table_put(c, &g->supports, &s->name);
         }
         if (!s || s->mark == g->mark) {
             continue;
@@ -132,7 +132,7 @@ struct slice kmember_metadata(const struct kmember *m)
     return SLICE_LIT("");
 }
 
-// Java: GroupMetadata.supportsProtocols
+// Kafka: GroupMetadata.supportsProtocols
 bool kgroup_supports(const struct kgroup *g, struct slice type,
                      const struct join_group_request_protocol *of, int32_t n)
 {
@@ -143,7 +143,7 @@ bool kgroup_supports(const struct kgroup *g, struct slice type,
         return false;
     }
     for (int32_t i = 0; i < n; i++) {
-        const struct ksupport *s = kcoord_get(&g->supports, of[i].name);
+        const struct ksupport *s = kgroup_table_get(&g->supports, of[i].name);
         if ((s ? s->members : 0) == g->members_n) {
             return true;
         }
@@ -151,8 +151,8 @@ bool kgroup_supports(const struct kgroup *g, struct slice type,
     return false;
 }
 
-// Each member votes for the first one in its list that all support. Among those with the same
-// number of votes the first member decides. Java: GroupMetadata.selectProtocol
+// Each member votes for the first protocol in its list that all members support. The first member
+// breaks a tie. Kafka: GroupMetadata.selectProtocol
 struct slice kgroup_select_protocol(struct kgroup *g)
 {
     size_t at = 0;
@@ -163,7 +163,7 @@ struct slice kgroup_select_protocol(struct kgroup *g)
     const struct kmember *m;
     TAILQ_FOREACH (m, &g->members, link) {
         for (int32_t i = 0; i < m->protocols_n; i++) {
-            struct ksupport *s = kcoord_get(&g->supports, m->protocols[i].name);
+            struct ksupport *s = kgroup_table_get(&g->supports, m->protocols[i].name);
             if (s->members == g->members_n) {
                 s->votes++;
                 break;
@@ -172,7 +172,7 @@ struct slice kgroup_select_protocol(struct kgroup *g)
     }
     m = TAILQ_FIRST(&g->members);
     for (int32_t i = 0; i < m->protocols_n; i++) {
-        const struct ksupport *s = kcoord_get(&g->supports, m->protocols[i].name);
+        const struct ksupport *s = kgroup_table_get(&g->supports, m->protocols[i].name);
         best = !best || s->votes > best->votes ? s : best;
     }
     must(best);
@@ -180,9 +180,9 @@ struct slice kgroup_select_protocol(struct kgroup *g)
     return best->name.name;
 }
 
-// ---- what they wait for
+// ---- waiting requests
 
-void kmember_is_alive(struct kgroup_coord *c, struct kmember *m)
+void kmember_renew_session(struct kgroup_coord *c, struct kmember *m)
 {
     kframe_set_timer(&c->frame, &m->timer, m->session_timeout_ms);
 }
@@ -209,22 +209,22 @@ void kmember_fail_join(struct kgroup_coord *c, struct kmember *m, struct slice i
 {
     const struct kcoord_request *r = kmember_take_join(m);
     if (r) {
-        kjoin_answer_error(c, r, id, error);
+        kjoin_respond_error(c, r, id, error);
     }
 }
 
 void kmember_wait_join(struct kgroup_coord *c, struct kmember *m, const struct kcoord_request *r)
 {
-    // The client asks again, so it no longer waits for the first answer.
+    // The client has retried, so it no longer waits for the first response.
     kmember_fail_join(c, m, m->id.name, KERR_REBALANCE_IN_PROGRESS);
     m->join = r;
     kmember_set_joined(m, true);
 }
 
-void kmember_answer_sync(struct kgroup_coord *c, struct kmember *m, int16_t error)
+void kmember_respond_sync(struct kgroup_coord *c, struct kmember *m, int16_t error)
 {
     if (m->sync) {
-        ksync_answer(c, m->sync, error ? NULL : m, error);
+        ksync_respond(c, m->sync, error ? NULL : m, error);
         m->sync = NULL;
     }
 }
@@ -239,7 +239,7 @@ void kmember_remove(struct kgroup_coord *c, struct kmember *m, int16_t error)
 {
     struct kgroup *g = m->group;
     kmember_fail_join(c, m, SLICE_LIT(""), error);
-    kmember_answer_sync(c, m, error);
+    kmember_respond_sync(c, m, error);
     kmember_set_owes_sync(m, false);
     ktimers_clear(&c->frame.timers, &m->timer);
     count_protocols(c, m, -1);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// How much memory the members and the offsets of groups take, and whether they may take more.
-// Only requests are refused. What is loaded from the log is always kept.
+// Counts and limits the memory of members and offsets. Only requests are refused: what is loaded
+// from the log is always kept.
 #include "broker/group/coord.h"
 #include "broker/limits.h"
 
@@ -32,13 +32,13 @@ void kmemory_count_member(struct kmember *m, bool exists)
     m->bytes = bytes;
 }
 
-void kmemory_count_promise(const struct kpromise *p, bool exists)
+void kmemory_count_pending(const struct kpending_member *p, bool exists)
 {
     size_t bytes = sizeof(*p) + OVERHEAD + p->id.name.n;
     add_to_members(p->group, exists ? bytes : 0, exists ? 0 : bytes);
 }
 
-// By how many bytes a JoinGroup request would make the members larger.
+// Returns how many bytes a JoinGroup request would add to the members.
 static size_t growth_by(const struct kgroup *g, const struct kcoord_request *r)
 {
     const struct join_group_request *q = r->msg;
@@ -54,7 +54,7 @@ static size_t growth_by(const struct kgroup *g, const struct kcoord_request *r)
 
 static int16_t refuse(const struct kgroup *g, const char *what, const char *limit, int16_t error)
 {
-    kgroup_say(g->coord, g, LOG_WARN, "%s is refused (%s)", what, limit);
+    kgroup_log(g->coord, g, LOG_WARN, "%s is refused (%s)", what, limit);
     return error;
 }
 
@@ -102,7 +102,7 @@ void kmemory_count_offset(const struct koffset *o, bool exists)
     o->group->coord->offsets_bytes += exists ? bytes : -bytes;
 }
 
-int16_t kmemory_admit_offsets(const struct kgroup *g, size_t bytes, size_t open_bytes)
+int16_t kmemory_admit_offsets(const struct kgroup *g, size_t bytes, size_t txn_offsets_bytes)
 {
     const struct kgroup_coord *c = g->coord;
     if (bytes && g->offsets_bytes + bytes > KLIMIT_GROUP_OFFSETS_BYTES) {
@@ -112,7 +112,8 @@ int16_t kmemory_admit_offsets(const struct kgroup *g, size_t bytes, size_t open_
     if (bytes && c->offsets_bytes + bytes > KLIMIT_OFFSETS_BYTES) {
         return refuse(g, "a commit", KLIMIT_NAME(OFFSETS_BYTES), KERR_INVALID_COMMIT_OFFSET_SIZE);
     }
-    if (open_bytes && g->part->open_bytes + open_bytes > KLIMIT_OPEN_OFFSETS_BYTES) {
+    if (txn_offsets_bytes &&
+        g->part->txn_offsets_bytes + txn_offsets_bytes > KLIMIT_OPEN_OFFSETS_BYTES) {
         return refuse(g, "a commit", KLIMIT_NAME(OPEN_OFFSETS_BYTES),
                       KERR_COORDINATOR_NOT_AVAILABLE);
     }

@@ -30,16 +30,16 @@ int32_t koffset_partition(const struct koffset *o)
 struct koffset *koffset_find(struct kgroup_coord *c, const struct kgroup *g, struct slice topic,
                              int32_t partition)
 {
-    return g->offsets.n ? kcoord_get(&g->offsets, key_of(c, topic, partition)) : NULL;
+    return g->offsets.n ? kgroup_table_get(&g->offsets, key_of(c, topic, partition)) : NULL;
 }
 
 static struct ktopic_offsets *topic_of(struct kgroup_coord *c, struct slice name)
 {
-    struct ktopic_offsets *t = kcoord_get(&c->topics, name);
+    struct ktopic_offsets *t = kgroup_table_get(&c->topics, name);
     if (!t) {
         t = mem_zalloc(sizeof(*t));
         t->name.name = ktext_keep(name);
-        kcoord_put(c, &c->topics, &t->name);
+        kgroup_table_put(c, &c->topics, &t->name);
     }
     return t;
 }
@@ -51,7 +51,7 @@ struct koffset *koffset_make(struct kgroup_coord *c, struct kgroup *g, struct sl
     if (!o) {
         o = mem_zalloc(sizeof(*o));
         o->key.name = ktext_keep(key_of(c, topic, partition));
-        kcoord_put(c, &g->offsets, &o->key);
+        kgroup_table_put(c, &g->offsets, &o->key);
         o->group = g;
         o->topic = topic_of(c, topic);
         LIST_INSERT_HEAD(&o->topic->all, o, topic_link);

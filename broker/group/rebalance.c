@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The life of a group: from one generation of its members to the next.
+// The states of a group, from one generation of its members to the next.
 #include "base/mem.h"
 #include "broker/base/text.h"
 #include "broker/group/coord.h"
@@ -31,7 +31,7 @@ void kgroup_drop(struct kgroup_coord *c, struct kgroup *g)
         TAILQ_REMOVE(&g->writes, w, link);
         w->group = NULL;
     }
-    kjoin_forget_promises(c, g);
+    kjoin_drop_all_pending(c, g);
     koffset_drop_all(g);
     kmemory_count_group(g, false);
     ktimers_clear(&c->frame.timers, &g->timer);
@@ -42,7 +42,7 @@ void kgroup_drop(struct kgroup_coord *c, struct kgroup *g)
     }
     knames_fini(&g->ids);
     knames_fini(&g->instances);
-    knames_fini(&g->promises);
+    knames_fini(&g->pending_members);
     knames_fini(&g->supports);
     knames_fini(&g->offsets);
     ktext_drop(&g->id.name);
@@ -61,8 +61,8 @@ void kgroup_touch(struct kgroup_coord *c, struct kgroup *g)
     }
 }
 
-// A group that a request has made, and that nothing came of. One that has had members has a record
-// and stays until the next search for what has expired (remove.c).
+// Drops the groups that a request has created in vain. A group that has had members has a record,
+// and stays until the next search for expired offsets (delete.c).
 void kgroup_drop_unused(struct kgroup_coord *c)
 {
     for (size_t i = 0; i < c->touched_n; i++) {
@@ -72,7 +72,7 @@ void kgroup_drop_unused(struct kgroup_coord *c)
         }
         g->touched = 0;
         if (kframe_state(&c->frame, g->part->index) == KFRAME_LOADED && g->state == KGROUP_EMPTY &&
-            !g->generation && !g->promises.n && !g->offsets.n) {
+            !g->generation && !g->pending_members.n && !g->offsets.n) {
             kgroup_drop(c, g);
         }
     }
@@ -81,7 +81,7 @@ void kgroup_drop_unused(struct kgroup_coord *c)
 
 static const struct {
     const char *name;
-    unsigned from; // the states that may go before it
+    unsigned from; // the legal previous states
 } states[] = {
     [KGROUP_EMPTY] = {"Empty", 1 << KGROUP_PREPARING_REBALANCE},
     [KGROUP_PREPARING_REBALANCE] = {"PreparingRebalance", 1 << KGROUP_EMPTY |
@@ -96,7 +96,7 @@ const char *kgroup_state_name(enum kgroup_state s)
     return states[s].name;
 }
 
-static void move(struct kgroup_coord *c, struct kgroup *g, enum kgroup_state to)
+static void set_state(struct kgroup_coord *c, struct kgroup *g, enum kgroup_state to)
 {
     must(states[to].from & 1u << g->state);
     g->state = to;
@@ -114,7 +114,7 @@ static int32_t rebalance_timeout_ms(const struct kgroup *g)
     return most;
 }
 
-// Those who wait for an assignment that will not come.
+// Fails the requests that wait for an assignment that will not come.
 void kgroup_give_up_assignment(struct kgroup_coord *c, struct kgroup *g, int16_t error)
 {
     g->assigning = NULL;
@@ -122,15 +122,15 @@ void kgroup_give_up_assignment(struct kgroup_coord *c, struct kgroup *g, int16_t
     TAILQ_FOREACH (m, &g->members, link) {
         ktext_drop(&m->assignment);
         kmemory_count_member(m, true);
-        m->given = SLICE_NULL;
+        m->next_assignment = SLICE_NULL;
         if (m->sync) {
-            kmember_answer_sync(c, m, error);
-            kmember_is_alive(c, m);
+            kmember_respond_sync(c, m, error);
+            kmember_renew_session(c, m);
         }
     }
 }
 
-// Java: GroupCoordinator.prepareRebalance
+// Kafka: GroupCoordinator.prepareRebalance
 void kgroup_rebalance(struct kgroup_coord *c, struct kgroup *g, const char *why)
 {
     if (g->state == KGROUP_PREPARING_REBALANCE) {
@@ -143,11 +143,11 @@ void kgroup_rebalance(struct kgroup_coord *c, struct kgroup *g, const char *why)
     TAILQ_FOREACH (m, &g->members, link) {
         kmember_set_owes_sync(m, false);
     }
-    kgroup_say(c, g, LOG_INFO, "the %d members of generation %d join again: %s", g->members_n,
+    kgroup_log(c, g, LOG_INFO, "the %d members of generation %d join again: %s", g->members_n,
                g->generation, why);
     int32_t timeout_ms = rebalance_timeout_ms(g);
     g->initial.on = g->state == KGROUP_EMPTY;
-    move(c, g, KGROUP_PREPARING_REBALANCE);
+    set_state(c, g, KGROUP_PREPARING_REBALANCE);
     if (g->initial.on) {
         int32_t delay_ms = c->set.initial_delay_ms;
         g->initial.more_came = false;
@@ -161,22 +161,22 @@ void kgroup_rebalance(struct kgroup_coord *c, struct kgroup *g, const char *why)
     kgroup_complete_join_if_all(c, g);
 }
 
-// The members that have not come are out, but for static ones, which may be restarting.
+// Removes the members that have not rejoined, except static members, which may be restarting.
 static void remove_missing(struct kgroup_coord *c, struct kgroup *g)
 {
     struct kmember *m, *next;
     for (m = TAILQ_FIRST(&g->members); m; m = next) {
         next = TAILQ_NEXT(m, link);
         if (!m->joined && !m->instance.name.p) {
-            kgroup_say(c, g, LOG_INFO, "%.*s is removed, because it has not joined again",
+            kgroup_log(c, g, LOG_INFO, "%.*s is removed, because it has not joined again",
                        SLICE_ARG(m->id.name));
             kmember_remove(c, m, KERR_UNKNOWN_MEMBER_ID);
         }
     }
 }
 
-// The old leader, or the first that waits for its answer: the others have to wait for what it
-// assigns. Java: GroupMetadata.maybeElectNewJoinedLeader
+// Elects the old leader or else the first member whose JoinGroup waits, because all others depend
+// on the leader's assignment. Kafka: GroupMetadata.maybeElectNewJoinedLeader
 static void elect_leader(struct kgroup *g)
 {
     struct kmember *m = g->leader;
@@ -193,28 +193,28 @@ static void elect_leader(struct kgroup *g)
 static void begin_generation(struct kgroup_coord *c, struct kgroup *g)
 {
     ktext_set(&g->protocol, kgroup_select_protocol(g));
-    move(c, g, KGROUP_COMPLETING_REBALANCE);
-    kgroup_say(c, g, LOG_INFO, "generation %d has %d members", g->generation, g->members_n);
+    set_state(c, g, KGROUP_COMPLETING_REBALANCE);
+    kgroup_log(c, g, LOG_INFO, "generation %d has %d members", g->generation, g->members_n);
     struct kmember *m;
     TAILQ_FOREACH (m, &g->members, link) {
         kmember_set_owes_sync(m, true);
         m->is_new = false;
         const struct kcoord_request *r = kmember_take_join(m);
         if (r) {
-            kjoin_answer_generation(c, r, m, g->leader->id.name, false);
+            kjoin_respond_generation(c, r, m, g->leader->id.name, false);
         }
-        kmember_is_alive(c, m);
+        kmember_renew_session(c, m);
     }
     kframe_set_timer(&c->frame, &g->timer, rebalance_timeout_ms(g));
 }
 
-// Java: GroupCoordinator.onCompleteJoin
+// Kafka: GroupCoordinator.onCompleteJoin
 static void complete_join(struct kgroup_coord *c, struct kgroup *g)
 {
     g->initial.on = false;
     remove_missing(c, g);
     if (!g->joining_n && g->members_n) {
-        // Only static members are left, and none has come. Their sessions decide.
+        // Only static members are left, and none has rejoined. Their session timeouts decide.
         kframe_set_timer(&c->frame, &g->timer, rebalance_timeout_ms(g));
         return;
     }
@@ -226,20 +226,20 @@ static void complete_join(struct kgroup_coord *c, struct kgroup *g)
         return;
     }
     ktext_drop(&g->protocol);
-    move(c, g, KGROUP_EMPTY);
-    kgroup_say(c, g, LOG_INFO, "it is empty now");
+    set_state(c, g, KGROUP_EMPTY);
+    kgroup_log(c, g, LOG_INFO, "it is empty now");
     krecords_of_group(c, g, KWRITE_GROUP);
 }
 
 void kgroup_complete_join_if_all(struct kgroup_coord *c, struct kgroup *g)
 {
-    if (g->state == KGROUP_PREPARING_REBALANCE && !g->initial.on && !g->promises.n &&
+    if (g->state == KGROUP_PREPARING_REBALANCE && !g->initial.on && !g->pending_members.n &&
         g->joining_n == g->members_n) {
         complete_join(c, g);
     }
 }
 
-// Java: InitialDelayedJoin.onComplete
+// Kafka: InitialDelayedJoin.onComplete
 static void on_join_deadline(struct kgroup_coord *c, struct kgroup *g)
 {
     if (!g->initial.on || !g->initial.more_came || !g->initial.left_ms) {
@@ -253,7 +253,7 @@ static void on_join_deadline(struct kgroup_coord *c, struct kgroup *g)
     kframe_set_timer(&c->frame, &g->timer, g->initial.delay_ms);
 }
 
-// Java: GroupCoordinator.onExpirePendingSync
+// Kafka: GroupCoordinator.onExpirePendingSync
 static void on_sync_deadline(struct kgroup_coord *c, struct kgroup *g)
 {
     struct kmember *m, *next;
@@ -278,22 +278,21 @@ void kgroup_on_timer(struct kgroup_coord *c, struct kgroup *g)
 
 void kgroup_become_stable(struct kgroup_coord *c, struct kgroup *g)
 {
-    move(c, g, KGROUP_STABLE);
+    set_state(c, g, KGROUP_STABLE);
     g->assigning = NULL;
     struct kmember *m;
     TAILQ_FOREACH (m, &g->members, link) {
-        ktext_set(&m->assignment, m->given);
+        ktext_set(&m->assignment, m->next_assignment);
         kmemory_count_member(m, true);
-        m->given = SLICE_NULL;
+        m->next_assignment = SLICE_NULL;
         if (m->sync) {
-            kmember_answer_sync(c, m, KERR_NONE);
-            kmember_is_alive(c, m);
+            kmember_respond_sync(c, m, KERR_NONE);
+            kmember_renew_session(c, m);
         }
     }
 }
 
-// Somebody has left.
-void kgroup_on_fewer(struct kgroup_coord *c, struct kgroup *g, const char *why)
+void kgroup_on_member_left(struct kgroup_coord *c, struct kgroup *g, const char *why)
 {
     if (g->state == KGROUP_PREPARING_REBALANCE) {
         kgroup_complete_join_if_all(c, g);

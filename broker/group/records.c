@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a partition of __consumer_offsets holds, as Kafka 3.9 writes it.
+// Writes the records of __consumer_offsets as Kafka 3.9 does.
 #include "base/mem.h"
 #include "broker/group/coord.h"
 
@@ -9,7 +9,7 @@ enum {
     KEY_GROUP = 2,
     VALUE = 3,
     VALUE_WITH_EXPIRY = 1,
-    BATCH_MAX_BYTES = 512 * 1024 // of those that may be split: half of what a log takes by default
+    BATCH_MAX_BYTES = 512 * 1024 // for tombstones: half of a log's default limit
 };
 
 void krecords_begin(struct krecords *s, struct kgroup_coord *c, struct kgroup *g)
@@ -97,7 +97,7 @@ struct kwrite *krecords_of_group(struct kgroup_coord *c, struct kgroup *g, enum 
             .rebalance_timeout = m->rebalance_timeout_ms,
             .session_timeout = m->session_timeout_ms,
             .subscription = kmember_metadata(m),
-            .assignment = kind == KWRITE_ASSIGNMENT ? m->given : m->assignment};
+            .assignment = kind == KWRITE_ASSIGNMENT ? m->next_assignment : m->assignment};
     }
     struct krecords s;
     krecords_begin(&s, c, g);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The topics that the members of a consumer group have subscribed to. The coordinator does not
-// understand what members tell each other, with this exception: it must know which offsets are
-// still of use. All versions of a subscription begin with the fields of version 0. Java:
+// The topics that the members of a consumer group have subscribed to. The coordinator treats the
+// members' metadata as opaque, except that it must know which offsets are still in use. All
+// versions of a subscription begin with the fields of version 0. Kafka:
 // GroupMetadata.computeSubscribedTopics
 #include "broker/group/coord.h"
 #include "broker/limits.h"
@@ -16,10 +16,10 @@ static bool take_topics(struct ksubscription *s, struct kgroup_coord *c, struct 
             return false;
         }
         struct slice topic = kin_str(&in);
-        if (topic.p && !kcoord_get(&s->topics, topic)) {
+        if (topic.p && !kgroup_table_get(&s->topics, topic)) {
             struct kname *x = arena_zalloc(&c->frame.mem, sizeof(*x));
             x->name = topic;
-            kcoord_put(c, &s->topics, x);
+            kgroup_table_put(c, &s->topics, x);
         }
     }
     return !in.err;
@@ -40,7 +40,7 @@ void ksubscription_init(struct ksubscription *s, struct kgroup_coord *c, const s
 
 bool ksubscription_has(const struct ksubscription *s, struct slice topic)
 {
-    return s->unknown || kcoord_get(&s->topics, topic);
+    return s->unknown || kgroup_table_get(&s->topics, topic);
 }
 
 void ksubscription_fini(struct ksubscription *s)

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The members between two rebalances: SyncGroup, Heartbeat, LeaveGroup, and those that are no
-// longer heard.
+// The members between two rebalances: SyncGroup, Heartbeat, LeaveGroup and session timeouts.
 #include "broker/group/coord.h"
 
 enum { VERSION_PROTOCOL_NAMED = 5, VERSION_LEAVE_MANY = 3 };
 
-void ksync_answer(struct kgroup_coord *c, const struct kcoord_request *r, const struct kmember *m,
-                  int16_t error)
+void ksync_respond(struct kgroup_coord *c, const struct kcoord_request *r, const struct kmember *m,
+                   int16_t error)
 {
     struct sync_group_response *a = kframe_make(&c->frame, &kmsg_sync_group_response, 1);
     a->error_code = error;
@@ -19,18 +18,18 @@ void ksync_answer(struct kgroup_coord *c, const struct kcoord_request *r, const 
     kframe_respond(&c->frame, r, a);
 }
 
-// Who is not named gets nothing to do.
+// A member that the leader does not name gets an empty assignment.
 static void take_assignment(struct kgroup_coord *c, struct kgroup *g,
                             const struct sync_group_request *q)
 {
     struct kmember *m;
     TAILQ_FOREACH (m, &g->members, link) {
-        m->given = SLICE_LIT("");
+        m->next_assignment = SLICE_LIT("");
     }
     for (int32_t i = 0; i < q->assignments_n; i++) {
         m = kmember_find(g, q->assignments[i].member_id);
         if (m) {
-            m->given = q->assignments[i].assignment;
+            m->next_assignment = q->assignments[i].assignment;
         }
     }
     g->assigning = krecords_of_group(c, g, KWRITE_ASSIGNMENT);
@@ -65,23 +64,23 @@ static int16_t check_sync(const struct kgroup *g, const struct kcoord_request *r
     return g->state == KGROUP_PREPARING_REBALANCE ? KERR_REBALANCE_IN_PROGRESS : KERR_NONE;
 }
 
-// Java: GroupCoordinator.handleSyncGroup
-void kcoord_on_sync_group(struct kgroup_coord *c, const struct kcoord_request *r)
+// Kafka: GroupCoordinator.handleSyncGroup
+void kgroup_on_sync_group(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct sync_group_request *q = r->msg;
     struct kgroup *g = NULL;
     struct kmember *m = NULL;
-    int16_t error = kcoord_status(c, q->group_id, false);
+    int16_t error = kgroup_status(c, q->group_id, false);
     if (r->version >= VERSION_PROTOCOL_NAMED && (!q->protocol_type.p || !q->protocol_name.p)) {
         error = KERR_INCONSISTENT_GROUP_PROTOCOL;
     } else if (error == KERR_COORDINATOR_LOAD_IN_PROGRESS) {
-        error = KERR_REBALANCE_IN_PROGRESS; // old clients do not know the other
+        error = KERR_REBALANCE_IN_PROGRESS; // old clients do not know LOAD_IN_PROGRESS here
     } else if (!error) {
-        g = kcoord_find(c, q->group_id);
+        g = kgroup_find(c, q->group_id);
         error = g ? check_sync(g, r, &m) : KERR_UNKNOWN_MEMBER_ID;
     }
     if (error) {
-        ksync_answer(c, r, NULL, error);
+        ksync_respond(c, r, NULL, error);
         return;
     }
     kmember_set_owes_sync(m, false);
@@ -89,32 +88,32 @@ void kcoord_on_sync_group(struct kgroup_coord *c, const struct kcoord_request *r
         ktimers_clear(&c->frame.timers, &g->timer);
     }
     if (g->state == KGROUP_STABLE) {
-        ksync_answer(c, r, m, KERR_NONE);
-        kmember_is_alive(c, m);
+        ksync_respond(c, r, m, KERR_NONE);
+        kmember_renew_session(c, m);
         return;
     }
-    // One that still waits is from a connection that its client has given up.
-    kmember_answer_sync(c, m, KERR_REBALANCE_IN_PROGRESS);
+    // A SyncGroup that still waits is from a connection that its client has given up.
+    kmember_respond_sync(c, m, KERR_REBALANCE_IN_PROGRESS);
     m->sync = r;
     if (g->leader == m) {
         take_assignment(c, g, q);
     }
 }
 
-// Java: GroupCoordinator.handleHeartbeat
-void kcoord_on_heartbeat(struct kgroup_coord *c, const struct kcoord_request *r)
+// Kafka: GroupCoordinator.handleHeartbeat
+void kgroup_on_heartbeat(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct heartbeat_request *q = r->msg;
     struct heartbeat_response *a = kframe_make(&c->frame, &kmsg_heartbeat_response, 1);
     kframe_respond(&c->frame, r, a);
-    a->error_code = kcoord_status(c, q->group_id, false);
+    a->error_code = kgroup_status(c, q->group_id, false);
     if (a->error_code) {
         if (a->error_code == KERR_COORDINATOR_LOAD_IN_PROGRESS) {
-            a->error_code = KERR_NONE; // it will be known soon
+            a->error_code = KERR_NONE; // the group will be loaded soon
         }
         return;
     }
-    struct kgroup *g = kcoord_find(c, q->group_id);
+    struct kgroup *g = kgroup_find(c, q->group_id);
     a->error_code = KERR_UNKNOWN_MEMBER_ID;
     struct kmember *m =
         g ? kmember_named(g, q->member_id, q->group_instance_id, &a->error_code) : NULL;
@@ -125,18 +124,18 @@ void kcoord_on_heartbeat(struct kgroup_coord *c, const struct kcoord_request *r)
         a->error_code = KERR_ILLEGAL_GENERATION;
         return;
     }
-    kmember_is_alive(c, m);
+    kmember_renew_session(c, m);
     if (g->state == KGROUP_PREPARING_REBALANCE) {
         a->error_code = KERR_REBALANCE_IN_PROGRESS;
     }
 }
 
-// ---- those who go
+// ---- leaving members
 
 static int16_t leave(struct kgroup_coord *c, struct kgroup *g, struct slice id,
                      struct slice instance)
 {
-    if (id.n && kjoin_forget_promise(c, g, id)) {
+    if (id.n && kjoin_drop_pending(c, g, id)) {
         kgroup_complete_join_if_all(c, g);
         return KERR_NONE;
     }
@@ -148,17 +147,17 @@ static int16_t leave(struct kgroup_coord *c, struct kgroup *g, struct slice id,
         return error ? error : KERR_UNKNOWN_MEMBER_ID;
     }
     kmember_remove(c, m, KERR_UNKNOWN_MEMBER_ID);
-    kgroup_on_fewer(c, g, "a member has left");
+    kgroup_on_member_left(c, g, "a member has left");
     return KERR_NONE;
 }
 
-// Java: GroupCoordinator.handleLeaveGroup
-void kcoord_on_leave_group(struct kgroup_coord *c, const struct kcoord_request *r)
+// Kafka: GroupCoordinator.handleLeaveGroup
+void kgroup_on_leave_group(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct leave_group_request *q = r->msg;
     struct leave_group_response *a = kframe_make(&c->frame, &kmsg_leave_group_response, 1);
-    a->error_code = kcoord_status(c, q->group_id, false);
-    struct kgroup *g = a->error_code ? NULL : kcoord_find(c, q->group_id);
+    a->error_code = kgroup_status(c, q->group_id, false);
+    struct kgroup *g = a->error_code ? NULL : kgroup_find(c, q->group_id);
     if (!a->error_code && r->version < VERSION_LEAVE_MANY) {
         a->error_code = g ? leave(c, g, q->member_id, SLICE_NULL) : KERR_UNKNOWN_MEMBER_ID;
     } else if (!a->error_code) {
@@ -176,17 +175,17 @@ void kcoord_on_leave_group(struct kgroup_coord *c, const struct kcoord_request *
     kframe_respond(&c->frame, r, a);
 }
 
-// Java: GroupCoordinator.onExpireHeartbeat
-void ksync_on_silence(struct kgroup_coord *c, struct kmember *m)
+// Kafka: GroupCoordinator.onExpireHeartbeat
+void ksync_on_session_timeout(struct kgroup_coord *c, struct kmember *m)
 {
     if (!m->is_new && (m->join || m->sync)) {
-        return; // it waits for us. Its session begins again with the answer
+        return; // its request waits, and the response renews its session
     }
     struct kgroup *g = m->group;
-    kgroup_say(c, g, LOG_INFO, "%.*s is removed, because it was not heard for %d ms",
+    kgroup_log(c, g, LOG_INFO, "%.*s is removed, because it was not heard for %d ms",
                SLICE_ARG(m->id.name), m->session_timeout_ms);
     kmember_remove(c, m, KERR_UNKNOWN_MEMBER_ID);
-    kgroup_on_fewer(c, g, "a member has failed");
+    kgroup_on_member_left(c, g, "a member has failed");
 }
 
 static struct kmember *find_waiting(const struct kgroup *g, const struct kcoord_request *r)
@@ -200,26 +199,26 @@ static struct kmember *find_waiting(const struct kgroup *g, const struct kcoord_
     return m;
 }
 
-// Whoever knows its member id may come back with it within its session timeout, and counts as
-// joined until then, so that nobody has to wait for it. A client that was never told its id cannot.
-void ksync_on_gone(struct kgroup_coord *c, const struct kcoord_request *r)
+// A client that knows its member id may return within its session timeout. It counts as joined
+// until then, so that no member has to wait for it. A client that never got its id cannot return.
+void ksync_on_disconnect(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct join_group_request *join = r->key == KAPI_join_group ? r->msg : NULL;
     const struct sync_group_request *sync = r->key == KAPI_sync_group ? r->msg : NULL;
     struct slice id = join ? join->group_id : sync ? sync->group_id : SLICE_NULL;
-    struct kgroup *g = id.p ? kcoord_find(c, id) : NULL;
+    struct kgroup *g = id.p ? kgroup_find(c, id) : NULL;
     struct kmember *m = g ? find_waiting(g, r) : NULL;
     if (!m || m->storing || (sync && g->assigning && g->leader == m)) {
-        return; // what is being written answers it
+        return; // the end of the write responds
     }
     if (join && m->is_new && !join->member_id.n && !m->instance.name.p) {
         kmember_remove(c, m, KERR_UNKNOWN_MEMBER_ID);
-        kgroup_on_fewer(c, g, "a member has gone");
+        kgroup_on_member_left(c, g, "a member has gone");
         return;
     }
     kmember_fail_join(c, m, m->id.name, KERR_REBALANCE_IN_PROGRESS);
     kmember_set_joined(m, join != NULL);
-    kmember_answer_sync(c, m, KERR_REBALANCE_IN_PROGRESS);
+    kmember_respond_sync(c, m, KERR_REBALANCE_IN_PROGRESS);
     m->is_new = false;
-    kmember_is_alive(c, m);
+    kmember_renew_session(c, m);
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A follower. It has one thing under way: a fetch, or the change of its log that the answer asks
-// for. Its fetch offset tells the leader what it has, so it fetches only after the log has changed.
+// A follower has one operation in flight: a fetch, or the change of its log that the response
+// requires. The leader takes the fetch offset as an acknowledgement, so the next fetch waits for
+// that change.
 #include "broker/partition/part.h"
 
 static void fetch(const struct kpart *p, struct kpart_out *out)
@@ -20,7 +21,7 @@ void kpart_follow(struct kpart *p, struct kpart_out *out)
     fetch(p, out);
 }
 
-// Behind a truncation the high watermark may be lower than before: after an unclean election.
+// After an unclean election, a truncation may lower the high watermark.
 static void follow_high_watermark(struct kpart *p, struct kpart_out *out)
 {
     int64_t to =
@@ -30,20 +31,20 @@ static void follow_high_watermark(struct kpart *p, struct kpart_out *out)
 }
 
 // Kafka: AbstractFetcherThread.getOffsetTruncationState
-static int64_t cut_at(const struct kpart *p, const struct kpart_event *ev)
+static int64_t truncation_offset(const struct kpart *p, const struct kpart_event *ev)
 {
     int64_t theirs = ev->received.diverging.end, ours = ev->received.ours.end;
     int64_t at = ours >= 0 && ours < theirs ? ours : theirs;
     return at < p->log.end ? at : p->log.end;
 }
 
-static void take_answer(struct kpart *p, const struct kpart_event *ev, struct kpart_out *out)
+static void on_response(struct kpart *p, const struct kpart_event *ev, struct kpart_out *out)
 {
     if (ev->received.epoch != p->epoch) {
         return; // of a former leader
     }
     if (ev->received.diverging.epoch >= 0) {
-        kpart_act(out, KPART_TRUNCATE)->offset = cut_at(p, ev);
+        kpart_act(out, KPART_TRUNCATE)->offset = truncation_offset(p, ev);
         return;
     }
     p->leader_high_watermark = ev->received.high_watermark;
@@ -58,7 +59,7 @@ static void take_answer(struct kpart *p, const struct kpart_event *ev, struct kp
 void kpart_follower_step(struct kpart *p, const struct kpart_event *ev, struct kpart_out *out)
 {
     if (ev->type == KPART_RECEIVED) {
-        take_answer(p, ev, out);
+        on_response(p, ev, out);
     } else if (ev->type == KPART_LOGGED) {
         p->bytes_committed += ev->logged.bytes;
         follow_high_watermark(p, out);

@@ -1,32 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct kpart: one replica of a partition, as its leader or as a follower. It decides which
-// records are committed, which replicas are in sync, where a follower cuts its log, and when a
-// request that waits for any of this goes on. A pure function: event in, actions out.
+// records are committed, which replicas are in the ISR, where a follower truncates its log, and
+// when a write with acks=all is acknowledged. It is a pure function: event in, actions out.
 //
 //   caller                                    kpart
 //     ASSIGNED (leader, epochs, replicas) ->
 //   of a leader:
 //     LOGGED (its log has changed) ->
-//     FETCHED (a follower asks for more) ->
+//     FETCHED (by a follower) ->
 //                                           <- HIGH_WATERMARK
 //     PRODUCED (waits for acks=all) ->
 //                                           <- ACKNOWLEDGED, in this step or in a later one
 //     TICK, FETCHED ->
-//                                           <- PROPOSE: replicas[].proposed is to be in sync
-//     ANSWERED (by the controller) ->
+//                                           <- PROPOSE: replicas[].proposed is the next ISR
+//     ISR_RESULT (from the controller) ->
 //   of a follower:
-//                                           <- FETCH: ask the leader for what follows the log
-//     RECEIVED (its answer) ->
+//                                           <- FETCH the records after the end of the log
+//     RECEIVED (the leader's response) ->
 //                                           <- APPEND the records, TRUNCATE the log, or FETCH
 //     LOGGED ->
 //                                           <- HIGH_WATERMARK, FETCH
-//     STOPPED ->                               everybody who waits gets an error
+//     STOPPED ->                               all waiting producers get an error
 //
-// The log itself is the caller's. What the core needs of it comes with the events.
+// The caller owns the log. The events carry what the core needs to know of it.
 //
 // The caller guarantees:
-// - When ASSIGNED changes who leads, nothing is under way in the log. A new leader's log has begun
+// - When ASSIGNED changes the leader, no change of the log is in flight. A new leader has begun
 //   the epoch (plog_begin_epoch). After a restart it leads in a new epoch only.
 // - LOGGED comes in the order of the changes.
 // - A kpart_producer stays where it is until its last action or kpart_forget_producer().
@@ -46,14 +46,14 @@ struct kpart_log {
     int64_t open_txn;
 };
 
-// Of a leader: what it knows of one assigned replica, itself included.
+// What a leader knows of one assigned replica, which may be the leader itself.
 struct kpart_replica {
     int32_t id;
-    bool in_sync;  // as the controller knows it
-    bool proposed; // the same, unless a change is under way
+    bool in_sync;  // in the ISR that the controller has
+    bool proposed; // in the proposed ISR; equals in_sync if no change is in flight
     int64_t end;   // it has every record below; -1: it has not fetched in this epoch
     int64_t start; // of its log
-    // Until when it had all that there was; valid if was_caught_up.
+    // The last time at which the replica had the leader's whole log; valid if was_caught_up.
     struct mono caught_up;
     bool was_caught_up;
     // Its latest fetch, and the end of the leader's log then.
@@ -68,8 +68,8 @@ struct kpart_producer {
     TAILQ_ENTRY(kpart_producer) link;
 };
 
-// Batches that are stored and not committed. If there are more than fit, the last mark covers
-// several, and readers hear of them together.
+// A mark is the end of a batch that is stored and not committed. If there are more batches than
+// marks, the last mark covers several, and they become readable together.
 enum { KPART_MARKS = 8 };
 
 struct kpart_mark {
@@ -91,14 +91,14 @@ struct kpart {
     struct kpart_replica *replicas; // assigned
     int32_t replicas_n;
     int64_t epoch_start; // where the log ended when it became leader
-    bool proposes;       // the controller has not answered
+    bool proposes;       // a change of the ISR is in flight
     struct kpart_mark marks[KPART_MARKS];
     int marks_n;
     int64_t bytes_committed;
     TAILQ_HEAD(kpart_producers, kpart_producer) producers; // by last_offset
 
     // Of a follower.
-    int64_t leader_high_watermark; // as the leader has said it
+    int64_t leader_high_watermark; // from the leader's last response
 };
 
 enum kpart_event_type {
@@ -107,10 +107,9 @@ enum kpart_event_type {
     KPART_CONFIGURED, // min_insync
     KPART_LOGGED,     // logged. At a follower: the APPEND or TRUNCATE is done
     KPART_FETCHED,    // fetched
-    KPART_GONE,       // broker: it has left the cluster
-    KPART_ISR_RESULT, // answered. None if somebody else has changed the partition meanwhile: an
-                      // ASSIGNED follows then
-    KPART_TICK,       // now and then: has a follower fallen behind?
+    KPART_GONE,       // broker: the broker with this id has left the cluster
+    KPART_ISR_RESULT, // isr_result. ASSIGNED comes instead if the partition has changed meanwhile
+    KPART_TICK,       // periodic, to find followers that have fallen behind
     KPART_PRODUCED,   // producer: its records are in the log
     KPART_RECEIVED    // received
 };
@@ -136,7 +135,7 @@ struct kpart_event {
             struct kpart_log log;
             int64_t bytes; // that were appended
         } logged;
-        struct { // kpart_check_epoch() has let it pass
+        struct { // kpart_check_epoch() has accepted the fetch
             int32_t replica;
             bool is_gone;  // not of a present registration, so it cannot join the ISR
             int64_t start; // of its log
@@ -149,14 +148,14 @@ struct kpart_event {
             int32_t epoch; // in which it was proposed
             bool accepted;
             int32_t version; // if accepted
-            // What the controller has in that version, also if nothing was proposed. NULL: the
-            // proposal.
+            // The controller's ISR in that version, even if nothing was proposed. NULL means the
+            // proposed ISR.
             const int32_t *isr;
             int32_t isr_n;
         } isr_result;
         struct kpart_producer *producer;
         struct {
-            int32_t epoch; // in which the leader was asked
+            int32_t epoch; // in which the fetch was sent
             int64_t high_watermark;
             bool has_records;
             struct kpart_epoch_end diverging; // of the leader's log; -1, -1: ours is a part of it
@@ -167,9 +166,9 @@ struct kpart_event {
 
 enum kpart_action_type {
     KPART_HIGH_WATERMARK, // offset
-    KPART_ACKNOWLEDGED,   // producer, error: it does not wait any more
-    KPART_PROPOSE,        // ask the controller for a change from `version`, and give its ANSWERED
-    KPART_DIVERGES,       // the answer to FETCHED, instead of records: epoch_end
+    KPART_ACKNOWLEDGED,   // producer, error: its wait has ended
+    KPART_PROPOSE,        // request a change of the ISR from `version`; ISR_RESULT follows
+    KPART_DIVERGES,       // epoch_end: the response to FETCHED, instead of records
     KPART_FETCH,          // from `offset` on
     KPART_APPEND,         // the records that were received
     KPART_TRUNCATE        // the log to `offset`
@@ -192,24 +191,24 @@ struct kpart_out {
 };
 
 void kpart_init(struct kpart *p, int32_t self, int64_t lag_max_ms);
-void kpart_fini(struct kpart *p); // nobody waits
+void kpart_fini(struct kpart *p); // no producer may be waiting
 void kpart_out_fini(struct kpart_out *out);
 void kpart_step(struct kpart *p, const struct kpart_event *ev, struct kpart_out *out);
 void kpart_check(const struct kpart *p); // its invariants
 
-// For a request to the leader that names the epoch it knows (-1: none): NONE,
+// Checks the leader epoch of a request to the leader (-1 if it has none). Returns NONE,
 // NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH.
 int16_t kpart_check_epoch(const struct kpart *p, int32_t epoch);
 // The same for a request that a follower may serve, too.
 int16_t kpart_compare_epoch(const struct kpart *p, int32_t epoch);
-// Whether enough replicas are in sync to take records with acks=all.
+// Returns whether the ISR is large enough for writes with acks=all.
 bool kpart_has_enough(const struct kpart *p);
-// A consumer reads below it: the high watermark, or the last stable offset if it wants committed
-// records only. Neither is below the start of the log.
+// Returns the offset below which a consumer reads: the high watermark, or the last stable offset
+// for committed records only. Neither is below the start of the log.
 int64_t kpart_limit(const struct kpart *p, bool committed);
-// A count of the bytes that were appended, or of those that are committed. Only its growth has a
-// meaning. A follower does not tell the two apart.
+// Returns a count of the appended or of the committed bytes. Only its growth has a meaning. On a
+// follower the two counts are equal.
 int64_t kpart_bytes(const struct kpart *p, bool committed);
-// What a leader knows of a replica. NULL: it is not assigned, or this one does not lead.
+// Returns NULL if the replica is not assigned, or if this broker does not lead.
 const struct kpart_replica *kpart_replica(const struct kpart *p, int32_t id);
 void kpart_forget_producer(struct kpart *p, struct kpart_producer *r);

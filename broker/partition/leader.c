@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A leader: what its followers have, who of them is in sync, and what is committed by that.
+// A leader tracks its followers' offsets, maintains the ISR, and advances the high watermark.
 //
-// One change of the in-sync replicas is under way at a time. Until the controller has answered, a
-// replica counts as in sync if it is so before or after the change: the safe side in both cases.
+// At most one change of the ISR is in flight. Until the controller responds, a replica counts as in
+// sync if it is in the old or the new ISR, which is safe for either result.
 #include "base/mem.h"
 #include "broker/partition/part.h"
 
@@ -62,7 +62,7 @@ static void commit(struct kpart *p, struct mono now, struct kpart_out *out)
         }
     }
     if (to < p->log.start) {
-        to = p->log.start; // what was deleted is no loss
+        to = p->log.start; // deleted records need no replication
     }
     if (to > p->high_watermark && kpart_has_enough(p)) {
         kpart_move_high_watermark(p, to, out);
@@ -70,7 +70,7 @@ static void commit(struct kpart *p, struct mono now, struct kpart_out *out)
     kpart_wake(p, out);
 }
 
-// ---- the in-sync replicas
+// ---- the ISR
 
 static void propose(struct kpart *p, struct kpart_out *out)
 {
@@ -104,7 +104,7 @@ static void shrink(struct kpart *p, struct mono now, struct kpart_out *out)
     }
 }
 
-static void take_answer(struct kpart *p, const struct kpart_event *ev)
+static void on_isr_result(struct kpart *p, const struct kpart_event *ev)
 {
     if (ev->isr_result.epoch != p->epoch) {
         return;
@@ -128,9 +128,9 @@ static void take_answer(struct kpart *p, const struct kpart_event *ev)
 
 // ---- followers
 
-// Kafka: Replica.updateFetchStateOrThrow. The time counts at which a follower asked for what the
-// log had at its previous fetch; so one that keeps pace stays in sync under constant load.
-static void take_fetch(struct kpart *p, const struct kpart_event *ev, struct kpart_out *out)
+// Kafka: Replica.updateFetchStateOrThrow. A follower that reaches the log end of its previous fetch
+// was caught up at that fetch. So a follower that keeps pace stays in the ISR under constant load.
+static void on_fetch(struct kpart *p, const struct kpart_event *ev, struct kpart_out *out)
 {
     int32_t last = ev->fetched.last_epoch;
     int64_t offset = ev->fetched.offset;
@@ -170,7 +170,7 @@ void kpart_before_logged(struct kpart *p, struct mono now)
     }
 }
 
-static void lose(struct kpart *p, int32_t broker)
+static void on_broker_gone(struct kpart *p, int32_t broker)
 {
     struct kpart_replica *r = find(p, broker);
     if (r && !r->in_sync && !r->proposed) {
@@ -179,8 +179,8 @@ static void lose(struct kpart *p, int32_t broker)
     }
 }
 
-// A reassignment changes the replicas in another write than the epoch. One that has left must not
-// hold the high watermark back, but one that may be in sync stays until the next epoch.
+// A reassignment changes the replicas in another write than the epoch. A removed replica must not
+// hold the high watermark back, but one that may be in the ISR stays until the next epoch.
 static void take_replicas(struct kpart *p, const int32_t *ids, int32_t ids_n)
 {
     int32_t n = 0;
@@ -233,13 +233,13 @@ void kpart_leader_step(struct kpart *p, const struct kpart_event *ev, struct kpa
         kpart_mark(p, ev->logged.bytes);
         break;
     case KPART_FETCHED:
-        take_fetch(p, ev, out);
+        on_fetch(p, ev, out);
         return;
     case KPART_GONE:
-        lose(p, ev->broker);
+        on_broker_gone(p, ev->broker);
         break;
     case KPART_ISR_RESULT:
-        take_answer(p, ev);
+        on_isr_result(p, ev);
         break;
     case KPART_TICK:
         shrink(p, ev->now, out);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the files of this folder share. kpart.c takes each event to the role it concerns: lead.c or
-// follow.c. wait.c has those who wait.
+// What the files of this folder share. kpart.c passes each event to leader.c or follower.c. wait.c
+// has what waits for the high watermark.
 #pragma once
 
 #include "broker/partition/kpart.h"
@@ -9,12 +9,12 @@
 struct kpart_action *kpart_act(struct kpart_out *out, enum kpart_action_type type);
 void kpart_move_high_watermark(struct kpart *p, int64_t to, struct kpart_out *out);
 
-// ---- lead.c
+// ---- leader.c
 void kpart_lead(struct kpart *p, const struct kpart_event *ev, struct kpart_out *out);
 void kpart_before_logged(struct kpart *p, struct mono now);
 void kpart_leader_step(struct kpart *p, const struct kpart_event *ev, struct kpart_out *out);
 
-// ---- follow.c
+// ---- follower.c
 void kpart_follow(struct kpart *p, struct kpart_out *out);
 void kpart_follower_step(struct kpart *p, const struct kpart_event *ev, struct kpart_out *out);
 

@@ -2,10 +2,10 @@
 //
 // The invariants between two steps:
 //
-//   progress   every id has a write under way, or waits for markers, or has a timer; so a
-//              transaction ends even if nobody asks for it
-//   markers    are written only for a transaction whose end is durable
-//   places     an id is in the partition that its hash says, and none in one that is led elsewhere
+//   progress     every id has a write in flight, waits for markers, or has a timer; so a
+//                transaction ends even without a request
+//   markers      are written only for a transaction whose end is durable
+//   partitions   an id is in the partition of its hash, and an unloaded partition has no ids
 #include "base/must.h"
 #include "broker/txn/coord.h"
 
@@ -20,8 +20,8 @@ static void check(const struct ktxn_coord *c, const struct ktxn_part *part, cons
     must((x->write != NULL) + (x->mark_id != 0) + (x->timer.place != 0) == 1);
     must(!x->write || x->write->txn == x);
     must(!x->mark_id || ktxn_is_ending(x));
-    must(x->is.epoch >= 0 || x->write);
-    must(x->is.state != KTXN_DEAD);
+    must(x->meta.epoch >= 0 || x->write);
+    must(x->meta.state != KTXN_DEAD);
 }
 
 void ktxn_check(const struct ktxn_coord *c)

@@ -29,8 +29,8 @@ struct ktxn_coord *ktxn_new(const struct ktxn_settings *s)
 
 // ---- writes
 
-// What a client is told when the log has refused a record.
-// Java: TransactionStateManager.appendTransactionToLog
+// Returns the client's error for a failed write. Kafka:
+// TransactionStateManager.appendTransactionToLog
 static int16_t error_of(int16_t error)
 {
     switch (error) {
@@ -85,11 +85,11 @@ static void on_written(struct ktxn_coord *c, uint64_t id, int16_t error)
         x->write = NULL;
         note_result(c, x->part, error);
         if (!error) {
-            struct slice old = x->is.record;
-            x->is = w->next;
+            struct slice old = x->meta.record;
+            x->meta = w->next;
             w->next.record = old;
         }
-        ktxn_go_on(c, x, error != 0);
+        ktxn_advance(c, x, error != 0);
     }
     free_write(w);
 }
@@ -153,7 +153,7 @@ static void handle(struct ktxn_coord *c, const struct kcoord_event *ev)
         ktxn_load_end(c, ev->partition, ev->error);
         break;
     case KCOORD_UNLOAD:
-        ktxn_load_undo(c, ev->partition);
+        ktxn_unload(c, ev->partition);
         break;
     default:
         break;
@@ -179,7 +179,7 @@ void ktxn_free(struct ktxn_coord **cp)
 {
     struct ktxn_coord *c = *cp;
     for (int32_t i = 0; i < c->frame.parts_n; i++) {
-        ktxn_load_undo(c, i);
+        ktxn_unload(c, i);
     }
     knames_fini(&c->txns);
     knames_fini(&c->marks);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // DescribeTransactions and ListTransactions.
-// Java: TransactionCoordinator.handleDescribeTransactions, TransactionStateManager
+// Kafka: TransactionCoordinator.handleDescribeTransactions, TransactionStateManager
 #include <stdlib.h>
 
 #include "broker/txn/coord.h"
@@ -10,12 +10,13 @@ static void describe(struct ktxn_coord *c, const struct ktxn *x,
                      struct describe_transactions_response_state *to)
 {
     int32_t n;
-    const struct transaction_log_value_topic *topics = ktxn_places_topics(c, &x->places, &n);
-    to->transaction_state = slice_str(ktxn_state_name(x->is.state));
-    to->transaction_timeout_ms = x->is.timeout_ms;
-    to->transaction_start_time_ms = x->is.started_ms;
-    to->producer_id = x->is.producer;
-    to->producer_epoch = x->is.epoch;
+    const struct transaction_log_value_topic *topics =
+        ktxn_partitions_by_topic(c, &x->partitions, &n);
+    to->transaction_state = slice_str(ktxn_state_name(x->meta.state));
+    to->transaction_timeout_ms = x->meta.timeout_ms;
+    to->transaction_start_time_ms = x->meta.started_ms;
+    to->producer_id = x->meta.producer;
+    to->producer_epoch = x->meta.epoch;
     to->topics = kframe_make(&c->frame, &kmsg_describe_transactions_response_topic, n);
     to->topics_n = n;
     for (int32_t i = 0; i < n; i++) {
@@ -61,7 +62,7 @@ static int compare_ids(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-// 0: there is no such state.
+// Returns 0 for an unknown state.
 static unsigned state_bit(struct slice name)
 {
     for (enum ktxn_state s = KTXN_EMPTY; s <= KTXN_DEAD; s++) {
@@ -96,12 +97,12 @@ static struct filter filter_of(struct ktxn_coord *c, const struct list_transacti
     return f;
 }
 
-static bool is_wanted(const struct ktxn_coord *c, const struct ktxn *x, const struct filter *f)
+static bool matches(const struct ktxn_coord *c, const struct ktxn *x, const struct filter *f)
 {
-    return (f->states & 1U << x->is.state) &&
-           (!f->producers_n || bsearch(&x->is.producer, f->producers, f->producers_n,
+    return (f->states & 1U << x->meta.state) &&
+           (!f->producers_n || bsearch(&x->meta.producer, f->producers, f->producers_n,
                                        sizeof(*f->producers), compare_ids)) &&
-           (f->duration_ms < 0 || c->frame.wall.ms - x->is.started_ms > f->duration_ms);
+           (f->duration_ms < 0 || c->frame.wall.ms - x->meta.started_ms > f->duration_ms);
 }
 
 void ktxn_on_list(struct ktxn_coord *c, const struct kcoord_request *r)
@@ -117,10 +118,10 @@ void ktxn_on_list(struct ktxn_coord *c, const struct kcoord_request *r)
         }
         const struct ktxn *x;
         TAILQ_FOREACH (x, &c->parts[i].txns, link) {
-            if (kframe_state(&c->frame, i) == KFRAME_LOADED && is_wanted(c, x, &filter)) {
+            if (kframe_state(&c->frame, i) == KFRAME_LOADED && matches(c, x, &filter)) {
                 a->transaction_states[a->transaction_states_n++] =
                     (struct list_transactions_response_state){
-                        x->id.name, x->is.producer, slice_str(ktxn_state_name(x->is.state))};
+                        x->id.name, x->meta.producer, slice_str(ktxn_state_name(x->meta.state))};
             }
         }
     }

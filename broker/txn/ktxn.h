@@ -4,18 +4,18 @@
 // ktxn_coord serves the transactional ids of all partitions of __transaction_state that this broker
 // leads.
 //
-//   server                           ktxn
+//   runtime                          ktxn
 //     REQUEST (a decoded message) ->
 //                                 <- WRITE (a batch for a partition of __transaction_state)
 //     WRITTEN ->
-//                                 <- ANSWER
+//                                 <- RESPOND
 //                                 <- MARK: a transaction has ended, and its partitions get markers
 //     MARKED (all have theirs) ->
 //                                 <- WRITE
 //     LOAD, RECORDS ..., LOADED ->         the partition is led here now
 //                                 <- MARK for each transaction that was about to end
 //     UNLOAD ->                            it no longer is, and its MARKs are void
-//     TICK when ktxn_next() says so ->     a transaction has taken too long, or an id has expired
+//     TICK at ktxn_next() ->               a transaction has taken too long, or an id has expired
 //
 // It serves InitProducerId with a transactional id, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn,
 // DescribeTransactions and ListTransactions in all versions of broker/wire/api.def.
@@ -39,10 +39,10 @@ struct ktxn_settings ktxn_settings_default(void); // Kafka's defaults, seed 0
 struct ktxn_coord;
 
 struct ktxn_coord *ktxn_new(const struct ktxn_settings *s);
-void ktxn_free(struct ktxn_coord **c); // requests that wait for a write get no answer
+void ktxn_free(struct ktxn_coord **c); // waiting requests get no response
 void ktxn_step(struct ktxn_coord *c, const struct kcoord_event *ev, struct kcoord_out *out);
-// Whether and when the next TICK is due.
+// Returns whether a TICK is needed, and when.
 bool ktxn_next(const struct ktxn_coord *c, struct mono *at);
-// How long a WRITE may wait for the ISR: as long as its transaction may last.
+// A WRITE may wait for the ISR as long as its transaction may last.
 int32_t ktxn_write_timeout_ms(const struct ktxn_coord *c, uint64_t write);
 void ktxn_check(const struct ktxn_coord *c); // invariants, after every step in tests

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Which partitions of __transaction_state are led here, and how their transactions come out of
-// their logs. The last record of a key counts. It is kept as it is and decoded at the end, because
-// a log that has not been compacted has many of them.
-// Java: TransactionStateManager.loadTransactionMetadata
+// Loads and unloads the partitions of __transaction_state. The last record of a key wins. It is
+// decoded only at the end, because a log that has not been compacted has many records for each key.
+// Kafka: TransactionStateManager.loadTransactionMetadata
 #include "base/mem.h"
 #include "broker/base/text.h"
 #include "broker/txn/coord.h"
@@ -37,12 +36,12 @@ bool ktxn_load_take(void *coord, int32_t partition, const struct kbatch *b, cons
         return false;
     }
     if (!kframe_belongs(&c->frame, partition, k.transactional_id)) {
-        return true; // the id has been in another partition since the topic got more of them
+        return true; // the id has moved, because the topic got more partitions
     }
     struct ktxn *x = ktxn_find(c, k.transactional_id);
     if (r->value.p) {
         x = x ? x : ktxn_add(c, k.transactional_id);
-        ktext_set(&x->is.record, r->value);
+        ktext_set(&x->meta.record, r->value);
     } else if (x) {
         ktxn_drop(c, x);
     }
@@ -54,15 +53,15 @@ bool ktxn_load_take(void *coord, int32_t partition, const struct kbatch *b, cons
 static bool restore(struct ktxn_coord *c, struct ktxn *x)
 {
     struct transaction_log_value v;
-    if (!ktxn_decode(c, x->is.record, &v)) {
+    if (!ktxn_decode(c, x->meta.record, &v)) {
         return false;
     }
-    x->is.state = (enum ktxn_state)v.transaction_status;
-    x->is.producer = v.producer_id;
-    x->is.epoch = v.producer_epoch;
-    x->is.timeout_ms = v.transaction_timeout_ms;
-    x->is.started_ms = v.transaction_start_timestamp_ms;
-    x->is.updated_ms = v.transaction_last_update_timestamp_ms;
+    x->meta.state = (enum ktxn_state)v.transaction_status;
+    x->meta.producer = v.producer_id;
+    x->meta.epoch = v.producer_epoch;
+    x->meta.timeout_ms = v.transaction_timeout_ms;
+    x->meta.started_ms = v.transaction_start_timestamp_ms;
+    x->meta.updated_ms = v.transaction_last_update_timestamp_ms;
     return true;
 }
 
@@ -110,11 +109,11 @@ void ktxn_load_end(struct ktxn_coord *c, int32_t partition, int16_t error)
         return;
     }
     TAILQ_FOREACH (x, &part->txns, link) {
-        ktxn_go_on(c, x, false);
+        ktxn_advance(c, x, false);
     }
 }
 
-void ktxn_load_undo(struct ktxn_coord *c, int32_t partition)
+void ktxn_unload(struct ktxn_coord *c, int32_t partition)
 {
     if (kframe_state(&c->frame, partition) != KFRAME_UNLOADED) {
         drop_txns(c, &c->parts[partition]);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The requests of producers. Java: TransactionCoordinator, TransactionMetadata.
+// The requests of producers. Kafka: TransactionCoordinator, TransactionMetadata.
 #include "base/mem.h"
 #include "broker/txn/coord.h"
 
@@ -13,22 +13,23 @@ enum {
 
 // ---- responses
 
-typedef struct add_partitions_to_txn_request_transaction asked;
+typedef struct add_partitions_to_txn_request_transaction txn_request;
 
 // Before version 4 a request is about one transaction.
-static const asked *transactions_of(struct kframe *f, const struct kcoord_request *r, int32_t *n)
+static const txn_request *transactions_of(struct kframe *f, const struct kcoord_request *r,
+                                          int32_t *n)
 {
     const struct add_partitions_to_txn_request *q = r->msg;
     if (r->version >= VERSION_MANY) {
         *n = q->transactions_n;
         return q->transactions;
     }
-    asked *one = kframe_make(f, &kmsg_add_partitions_to_txn_request_transaction, 1);
-    *one = (asked){.transactional_id = q->v3_and_below_transactional_id,
-                   .producer_id = q->v3_and_below_producer_id,
-                   .producer_epoch = q->v3_and_below_producer_epoch,
-                   .topics = q->v3_and_below_topics,
-                   .topics_n = q->v3_and_below_topics_n};
+    txn_request *one = kframe_make(f, &kmsg_add_partitions_to_txn_request_transaction, 1);
+    *one = (txn_request){.transactional_id = q->v3_and_below_transactional_id,
+                         .producer_id = q->v3_and_below_producer_id,
+                         .producer_epoch = q->v3_and_below_producer_epoch,
+                         .topics = q->v3_and_below_topics,
+                         .topics_n = q->v3_and_below_topics_n};
     *n = 1;
     return one;
 }
@@ -39,10 +40,10 @@ static int16_t error_for(const struct kcoord_request *r, int16_t error)
     return error == KERR_PRODUCER_FENCED && r->version < from ? KERR_INVALID_PRODUCER_EPOCH : error;
 }
 
-static void answer_added(struct kframe *f, const struct kwaiter *t)
+static void respond_add_partitions(struct kframe *f, const struct kwaiter *t)
 {
     int32_t n;
-    const asked *q = transactions_of(f, t->request, &n);
+    const txn_request *q = transactions_of(f, t->request, &n);
     const int16_t *error = t->errors;
     struct add_partitions_to_txn_response *a =
         kframe_make(f, &kmsg_add_partitions_to_txn_response, 1);
@@ -76,7 +77,7 @@ static void answer_added(struct kframe *f, const struct kwaiter *t)
 static void respond(struct kframe *f, const struct kwaiter *t)
 {
     if (t->request->key == KAPI_add_partitions_to_txn) {
-        answer_added(f, t);
+        respond_add_partitions(f, t);
         return;
     }
     int16_t error = error_for(t->request, t->errors[0]);
@@ -98,7 +99,7 @@ static void respond(struct kframe *f, const struct kwaiter *t)
     }
 }
 
-// Answers at once, unless a write was begun, whose end answers.
+// Responds at once, or after the write if one has begun.
 static void finish(struct ktxn_coord *c, struct kwaiter *t, struct ktxn_write *w)
 {
     if (w) {
@@ -124,11 +125,11 @@ static bool is_last(int16_t epoch)
     return epoch >= INT16_MAX - 1;
 }
 
-// A producer that goes on after an error says who it was. It may not have heard of a new id.
-static bool is_replaced(const struct ktxn_is *is, const struct init_producer_id_request *q)
+// A producer that recovers from an error sends its id and epoch. It may have missed a new id.
+static bool is_replaced(const struct ktxn_metadata *meta, const struct init_producer_id_request *q)
 {
-    return q->producer_id != -1 && is->epoch != -1 && q->producer_id != is->producer &&
-           (q->producer_id != is->last_producer || !is_last(q->producer_epoch));
+    return q->producer_id != -1 && meta->epoch != -1 && q->producer_id != meta->producer &&
+           (q->producer_id != meta->last_producer || !is_last(q->producer_epoch));
 }
 
 static bool take_id(struct ktxn_coord *c, int64_t *id)
@@ -141,24 +142,24 @@ static bool take_id(struct ktxn_coord *c, int64_t *id)
     return true;
 }
 
-// The next epoch, or a new id when there is none left.
+// Assigns the next epoch, or a new producer id if the epochs are used up.
 static int16_t renew(struct ktxn_coord *c, const struct init_producer_id_request *q,
-                     const struct ktxn_is *is, struct ktxn_is *next)
+                     const struct ktxn_metadata *meta, struct ktxn_metadata *next)
 {
-    bool goes_on = q->producer_id != -1;
-    *next = *is;
+    bool is_recovery = q->producer_id != -1;
+    *next = *meta;
     next->state = KTXN_EMPTY;
     next->timeout_ms = q->transaction_timeout_ms;
     next->started_ms = -1;
     next->updated_ms = c->frame.wall.ms;
-    if (goes_on && is->epoch != -1 && q->producer_epoch != is->epoch) {
-        // It has not heard the last answer, which is repeated; or another one has come since.
-        return q->producer_epoch == is->last_epoch ? KERR_NONE : KERR_PRODUCER_FENCED;
+    if (is_recovery && meta->epoch != -1 && q->producer_epoch != meta->epoch) {
+        // Either the producer has missed the last response, which is repeated, or it was fenced.
+        return q->producer_epoch == meta->last_epoch ? KERR_NONE : KERR_PRODUCER_FENCED;
     }
-    next->last_producer = is->producer;
-    next->last_epoch = goes_on ? is->epoch : -1;
+    next->last_producer = meta->producer;
+    next->last_epoch = is_recovery ? meta->epoch : -1;
     next->epoch++;
-    if (is_last(is->epoch)) {
+    if (is_last(meta->epoch)) {
         next->epoch = 0;
         return take_id(c, &next->producer) ? KERR_NONE : KERR_COORDINATOR_LOAD_IN_PROGRESS;
     }
@@ -185,18 +186,18 @@ static int16_t init(struct ktxn_coord *c, struct kwaiter *t, struct ktxn_write *
     if (!x) {
         int64_t id;
         if (!take_id(c, &id)) {
-            return KERR_COORDINATOR_LOAD_IN_PROGRESS; // the client asks again
+            return KERR_COORDINATOR_LOAD_IN_PROGRESS; // the client retries
         }
         x = ktxn_add(c, q->transactional_id);
-        x->is.producer = id;
+        x->meta.producer = id;
     }
     if (x->write) {
         return KERR_CONCURRENT_TRANSACTIONS;
     }
-    if (is_replaced(&x->is, q)) {
+    if (is_replaced(&x->meta, q)) {
         return KERR_PRODUCER_FENCED;
     }
-    if (x->is.state == KTXN_ONGOING) { // of a producer that is gone. The new one asks again
+    if (x->meta.state == KTXN_ONGOING) { // left by an earlier producer; the new one retries
         *w = ktxn_abort(c, x);
         (*w)->error = KERR_CONCURRENT_TRANSACTIONS;
         return KERR_NONE;
@@ -204,10 +205,10 @@ static int16_t init(struct ktxn_coord *c, struct kwaiter *t, struct ktxn_write *
     if (ktxn_is_ending(x)) {
         return KERR_CONCURRENT_TRANSACTIONS;
     }
-    struct ktxn_is next;
-    error = renew(c, q, &x->is, &next);
+    struct ktxn_metadata next;
+    error = renew(c, q, &x->meta, &next);
     if (!error) {
-        *w = ktxn_store(c, x, &next, (struct ktxn_places){0});
+        *w = ktxn_store(c, x, &next, (struct ktxn_partitions){0});
         t->producer_id = next.producer;
         t->producer_epoch = next.epoch;
     }
@@ -222,42 +223,42 @@ void ktxn_on_init(struct ktxn_coord *c, const struct kcoord_request *r)
     finish(c, t, w);
 }
 
-// ---- who asks
+// ---- the producer of a request
 
 static int16_t find(const struct ktxn_coord *c, struct slice id, int64_t producer, int16_t epoch,
                     struct ktxn **x)
 {
     int16_t error = ktxn_status(c, id);
     *x = error ? NULL : ktxn_find(c, id);
-    return error                                  ? error
-           : !*x || (*x)->is.producer != producer ? KERR_INVALID_PRODUCER_ID_MAPPING
-           : (*x)->is.epoch != epoch              ? KERR_PRODUCER_FENCED
-                                                  : KERR_NONE;
+    return error                                    ? error
+           : !*x || (*x)->meta.producer != producer ? KERR_INVALID_PRODUCER_ID_MAPPING
+           : (*x)->meta.epoch != epoch              ? KERR_PRODUCER_FENCED
+                                                    : KERR_NONE;
 }
 
 // ---- AddPartitionsToTxn, AddOffsetsToTxn
 
-// places: those that x lacks. *w stays NULL if there is nothing to write.
-static int16_t add(struct ktxn_coord *c, struct ktxn *x, struct ktxn_places places,
+// Adds partitions that the transaction lacks. *w stays NULL if there is nothing to write.
+static int16_t add(struct ktxn_coord *c, struct ktxn *x, struct ktxn_partitions partitions,
                    struct ktxn_write **w)
 {
-    if (x->is.state == KTXN_ONGOING && !places.n) {
+    if (x->meta.state == KTXN_ONGOING && !partitions.n) {
         return KERR_NONE;
     }
-    // Known producers go on while new ids are refused.
+    // Known producers get some headroom while new ids are refused.
     if (c->bytes > c->set.bytes_max + c->set.bytes_max / 4) {
         return refuse_for_memory(c, "a further partition of a transaction");
     }
-    struct ktxn_places all = ktxn_places_copy(c, &x->places, places.n);
-    for (int32_t i = 0; i < places.n; i++) {
-        all.at[all.n++] = places.at[i];
+    struct ktxn_partitions all = ktxn_partitions_copy(c, &x->partitions, partitions.n);
+    for (int32_t i = 0; i < partitions.n; i++) {
+        all.at[all.n++] = partitions.at[i];
     }
-    ktxn_places_sort(&all);
-    struct ktxn_is next = x->is;
+    ktxn_partitions_sort(&all);
+    struct ktxn_metadata next = x->meta;
     next.state = KTXN_ONGOING;
     next.updated_ms = c->frame.wall.ms;
-    next.started_ms = x->is.state == KTXN_ONGOING ? x->is.started_ms : c->frame.wall.ms;
-    x->began_here |= x->is.state != KTXN_ONGOING;
+    next.started_ms = x->meta.state == KTXN_ONGOING ? x->meta.started_ms : c->frame.wall.ms;
+    x->began_here |= x->meta.state != KTXN_ONGOING;
     *w = ktxn_store(c, x, &next, all);
     return KERR_NONE;
 }
@@ -272,14 +273,14 @@ void ktxn_on_add_offsets(struct ktxn_coord *c, const struct kcoord_request *r)
     if (!t->errors[0] && (x->write || ktxn_is_ending(x))) {
         t->errors[0] = KERR_CONCURRENT_TRANSACTIONS;
     } else if (!t->errors[0]) {
-        struct ktxn_place p = {SLICE_LIT("__consumer_offsets"), r->offsets_partition};
-        bool lacks = !ktxn_places_have(&x->places, p.topic, p.partition);
-        t->errors[0] = add(c, x, (struct ktxn_places){&p, lacks}, &w);
+        struct ktxn_partition p = {SLICE_LIT("__consumer_offsets"), r->offsets_partition};
+        bool lacks = !ktxn_partitions_have(&x->partitions, p.topic, p.partition);
+        t->errors[0] = add(c, x, (struct ktxn_partitions){&p, lacks}, &w);
     }
     finish(c, t, w);
 }
 
-static int32_t count_partitions(const asked *q)
+static int32_t count_partitions(const txn_request *q)
 {
     int32_t n = 0;
     for (int32_t i = 0; i < q->topics_n; i++) {
@@ -288,32 +289,36 @@ static int32_t count_partitions(const asked *q)
     return n;
 }
 
-// A leader asks whether a producer may write, before it takes the first records of a transaction.
-static void verify(const asked *q, const struct ktxn *x, int16_t *errors)
+// A leader verifies that a producer may write before it accepts the first records of a transaction.
+static void verify(const txn_request *q, const struct ktxn *x, int16_t *errors)
 {
     for (int32_t i = 0; i < q->topics_n; i++) {
         for (int32_t k = 0; k < q->topics[i].partitions_n; k++) {
-            bool there =
-                ktxn_places_have(&x->places, q->topics[i].name, q->topics[i].partitions[k]);
-            *errors++ = there ? KERR_NONE : KERR_TRANSACTION_ABORTABLE;
+            bool is_added =
+                ktxn_partitions_have(&x->partitions, q->topics[i].name, q->topics[i].partitions[k]);
+            *errors++ = is_added ? KERR_NONE : KERR_TRANSACTION_ABORTABLE;
         }
     }
 }
 
-static struct ktxn_places missing_places(struct ktxn_coord *c, const asked *q, const struct ktxn *x)
+static struct ktxn_partitions missing_partitions(struct ktxn_coord *c, const txn_request *q,
+                                                 const struct ktxn *x)
 {
-    struct ktxn_places s = ktxn_places_copy(c, &(struct ktxn_places){0}, count_partitions(q));
+    struct ktxn_partitions s =
+        ktxn_partitions_copy(c, &(struct ktxn_partitions){0}, count_partitions(q));
     for (int32_t i = 0; i < q->topics_n; i++) {
         for (int32_t k = 0; k < q->topics[i].partitions_n; k++) {
-            if (!ktxn_places_have(&x->places, q->topics[i].name, q->topics[i].partitions[k])) {
-                s.at[s.n++] = (struct ktxn_place){q->topics[i].name, q->topics[i].partitions[k]};
+            if (!ktxn_partitions_have(&x->partitions, q->topics[i].name,
+                                      q->topics[i].partitions[k])) {
+                s.at[s.n++] =
+                    (struct ktxn_partition){q->topics[i].name, q->topics[i].partitions[k]};
             }
         }
     }
     return s;
 }
 
-// One that cannot be added keeps the others out, too.
+// If one partition cannot be added, none is.
 static bool refuse(const struct kcoord_request *r, int16_t *errors, int32_t item, int32_t n)
 {
     bool any = false;
@@ -326,9 +331,9 @@ static bool refuse(const struct kcoord_request *r, int16_t *errors, int32_t item
     return any;
 }
 
-// item: the first partition of the transaction, of n, in the waiter.
-static void add_asked(struct ktxn_coord *c, struct kwaiter *t, const asked *q, int32_t item,
-                      int32_t n)
+// The transaction's n partitions are the waiter's items from `item` on.
+static void add_transaction(struct ktxn_coord *c, struct kwaiter *t, const txn_request *q,
+                            int32_t item, int32_t n)
 {
     struct ktxn *x;
     if (refuse(t->request, t->errors, item, n)) {
@@ -347,7 +352,7 @@ static void add_asked(struct ktxn_coord *c, struct kwaiter *t, const asked *q, i
         return;
     }
     struct ktxn_write *w = NULL;
-    kwaiter_fail(t, item, n, add(c, x, missing_places(c, q, x), &w));
+    kwaiter_fail(t, item, n, add(c, x, missing_partitions(c, q, x), &w));
     if (w) {
         kwaiter_add(t, &w->base, item, n);
     }
@@ -356,14 +361,14 @@ static void add_asked(struct ktxn_coord *c, struct kwaiter *t, const asked *q, i
 void ktxn_on_add_partitions(struct ktxn_coord *c, const struct kcoord_request *r)
 {
     int32_t n, items = 0, item = 0;
-    const asked *q = transactions_of(&c->frame, r, &n);
+    const txn_request *q = transactions_of(&c->frame, r, &n);
     for (int32_t i = 0; i < n; i++) {
         items += count_partitions(&q[i]);
     }
     struct kwaiter *t = kwaiter_new(r, items, respond);
     for (int32_t i = 0; i < n; i++) {
         int32_t mine = count_partitions(&q[i]);
-        add_asked(c, t, &q[i], item, mine);
+        add_transaction(c, t, &q[i], item, mine);
         item += mine;
     }
     kwaiter_end_if_done(&c->frame, t);
@@ -381,18 +386,18 @@ static int16_t end(struct ktxn_coord *c, const struct end_txn_request *q, struct
     if (x->write) {
         return KERR_CONCURRENT_TRANSACTIONS;
     }
-    if (x->is.state == KTXN_ONGOING) {
-        struct ktxn_is next = x->is;
+    if (x->meta.state == KTXN_ONGOING) {
+        struct ktxn_metadata next = x->meta;
         next.state = q->committed ? KTXN_PREPARE_COMMIT : KTXN_PREPARE_ABORT;
         next.updated_ms = c->frame.wall.ms;
-        *w = ktxn_store(c, x, &next, x->places);
+        *w = ktxn_store(c, x, &next, x->partitions);
         return KERR_NONE;
     }
-    if (x->is.state == (q->committed ? KTXN_PREPARE_COMMIT : KTXN_PREPARE_ABORT)) {
+    if (x->meta.state == (q->committed ? KTXN_PREPARE_COMMIT : KTXN_PREPARE_ABORT)) {
         return KERR_CONCURRENT_TRANSACTIONS;
     }
-    return x->is.state == (q->committed ? KTXN_COMPLETE_COMMIT : KTXN_COMPLETE_ABORT)
-               ? KERR_NONE // it has not heard the first answer
+    return x->meta.state == (q->committed ? KTXN_COMPLETE_COMMIT : KTXN_COMPLETE_ABORT)
+               ? KERR_NONE // the producer has missed the first response
                : KERR_INVALID_TXN_STATE;
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The life of a transactional id: its records, the markers of its transactions, and what time does
-// to it. Java: TransactionMetadata, TransactionMarkerChannelManager.
+// A transactional id: its records, the markers of its transactions, its timeout and its expiry.
+// Kafka: TransactionMetadata, TransactionMarkerChannelManager.
 #include "base/mem.h"
 #include "base/must.h"
 #include "broker/base/text.h"
@@ -24,7 +24,7 @@ const char *ktxn_state_name(enum ktxn_state s)
 
 bool ktxn_is_ending(const struct ktxn *x)
 {
-    return x->is.state == KTXN_PREPARE_COMMIT || x->is.state == KTXN_PREPARE_ABORT;
+    return x->meta.state == KTXN_PREPARE_COMMIT || x->meta.state == KTXN_PREPARE_ABORT;
 }
 
 int16_t ktxn_status(const struct ktxn_coord *c, struct slice id)
@@ -45,12 +45,12 @@ struct ktxn *ktxn_add(struct ktxn_coord *c, struct slice id)
     struct ktxn *x = mem_zalloc(sizeof(*x));
     x->id.name = ktext_keep(id);
     x->part = &c->parts[kframe_partition(&c->frame, id)];
-    x->is = (struct ktxn_is){.producer = -1,
-                             .last_producer = -1,
-                             .epoch = -1,
-                             .last_epoch = -1,
-                             .started_ms = -1,
-                             .record = SLICE_NULL};
+    x->meta = (struct ktxn_metadata){.producer = -1,
+                                     .last_producer = -1,
+                                     .epoch = -1,
+                                     .last_epoch = -1,
+                                     .started_ms = -1,
+                                     .record = SLICE_NULL};
     x->timer.owner = x;
     knames_put(&c->txns, &x->id);
     TAILQ_INSERT_TAIL(&x->part->txns, x, link);
@@ -75,25 +75,26 @@ void ktxn_drop(struct ktxn_coord *c, struct ktxn *x)
     knames_del(&c->txns, &x->id);
     TAILQ_REMOVE(&x->part->txns, x, link);
     ktext_drop(&x->id.name);
-    ktext_drop(&x->is.record);
+    ktext_drop(&x->meta.record);
     c->bytes -= x->bytes;
-    mem_free(x->places.at);
+    mem_free(x->partitions.at);
     mem_free(x);
 }
 
 // ---- records
 
-static struct slice encode(struct ktxn_coord *c, const struct ktxn_is *is,
-                           const struct ktxn_places *places)
+static struct slice encode(struct ktxn_coord *c, const struct ktxn_metadata *meta,
+                           const struct ktxn_partitions *partitions)
 {
-    struct transaction_log_value v = {.producer_id = is->producer,
-                                      .producer_epoch = is->epoch,
-                                      .transaction_timeout_ms = is->timeout_ms,
-                                      .transaction_status = (int8_t)is->state,
-                                      .transaction_last_update_timestamp_ms = is->updated_ms,
-                                      .transaction_start_timestamp_ms = is->started_ms};
-    if (is->state != KTXN_EMPTY) { // else null, as Kafka has it
-        v.transaction_partitions = ktxn_places_topics(c, places, &v.transaction_partitions_n);
+    struct transaction_log_value v = {.producer_id = meta->producer,
+                                      .producer_epoch = meta->epoch,
+                                      .transaction_timeout_ms = meta->timeout_ms,
+                                      .transaction_status = (int8_t)meta->state,
+                                      .transaction_last_update_timestamp_ms = meta->updated_ms,
+                                      .transaction_start_timestamp_ms = meta->started_ms};
+    if (meta->state != KTXN_EMPTY) { // else null, as Kafka has it
+        v.transaction_partitions =
+            ktxn_partitions_by_topic(c, partitions, &v.transaction_partitions_n);
     }
     struct buf b = {0};
     kframe_encode(&b, &kmsg_transaction_log_value, VALUE_VERSION, &v);
@@ -102,14 +103,14 @@ static struct slice encode(struct ktxn_coord *c, const struct ktxn_is *is,
     return record;
 }
 
-struct ktxn_write *ktxn_store(struct ktxn_coord *c, struct ktxn *x, const struct ktxn_is *next,
-                              struct ktxn_places places)
+struct ktxn_write *ktxn_store(struct ktxn_coord *c, struct ktxn *x,
+                              const struct ktxn_metadata *next, struct ktxn_partitions partitions)
 {
     must(!x->write);
     struct ktxn_write *w = mem_zalloc(sizeof(*w));
     w->txn = x;
     w->next = *next;
-    w->next.record = next->state == KTXN_DEAD ? SLICE_NULL : encode(c, next, &places);
+    w->next.record = next->state == KTXN_DEAD ? SLICE_NULL : encode(c, next, &partitions);
     x->write = w;
     ktimers_clear(&c->frame.timers, &x->timer); // the end of the write sets the next one
 
@@ -128,27 +129,27 @@ struct ktxn_write *ktxn_store(struct ktxn_coord *c, struct ktxn *x, const struct
 
 struct ktxn_write *ktxn_abort(struct ktxn_coord *c, struct ktxn *x)
 {
-    struct ktxn_is next = x->is;
+    struct ktxn_metadata next = x->meta;
     next.state = KTXN_PREPARE_ABORT;
-    if (next.epoch < INT16_MAX) { // true: no producer gets the last one
+    if (next.epoch < INT16_MAX) { // always, since no producer gets the last epoch
         next.epoch++;
     }
     next.last_epoch = -1;
     next.updated_ms = c->frame.wall.ms;
-    return ktxn_store(c, x, &next, x->places);
+    return ktxn_store(c, x, &next, x->partitions);
 }
 
 static void complete(struct ktxn_coord *c, struct ktxn *x)
 {
-    struct ktxn_is next = x->is;
-    next.state = x->is.state == KTXN_PREPARE_COMMIT ? KTXN_COMPLETE_COMMIT : KTXN_COMPLETE_ABORT;
+    struct ktxn_metadata next = x->meta;
+    next.state = x->meta.state == KTXN_PREPARE_COMMIT ? KTXN_COMPLETE_COMMIT : KTXN_COMPLETE_ABORT;
     next.updated_ms = c->frame.wall.ms;
-    ktxn_store(c, x, &next, (struct ktxn_places){0});
+    ktxn_store(c, x, &next, (struct ktxn_partitions){0});
 }
 
 static void mark(struct ktxn_coord *c, struct ktxn *x)
 {
-    if (!x->places.n) {
+    if (!x->partitions.n) {
         complete(c, x);
         return;
     }
@@ -156,13 +157,14 @@ static void mark(struct ktxn_coord *c, struct ktxn *x)
     x->mark.name = slice_of(&x->mark_id, sizeof(x->mark_id));
     knames_put(&c->marks, &x->mark);
     int32_t n;
-    const struct transaction_log_value_topic *topics = ktxn_places_topics(c, &x->places, &n);
+    const struct transaction_log_value_topic *topics =
+        ktxn_partitions_by_topic(c, &x->partitions, &n);
     struct kaction *a = kframe_act(&c->frame, KACTION_MARK);
     a->mark.id = x->mark_id;
     a->mark.partition = x->part->index;
-    a->mark.producer_id = x->is.producer;
-    a->mark.producer_epoch = x->is.epoch;
-    a->mark.commit = x->is.state == KTXN_PREPARE_COMMIT;
+    a->mark.producer_id = x->meta.producer;
+    a->mark.producer_epoch = x->meta.epoch;
+    a->mark.commit = x->meta.state == KTXN_PREPARE_COMMIT;
     a->mark.inherited = !x->began_here;
     a->mark.coordinator_epoch = x->part->epoch;
     a->mark.topics = topics;
@@ -181,13 +183,13 @@ void ktxn_on_marked(struct ktxn_coord *c, uint64_t id)
 
 // ---- time
 
-// Until a transaction has taken too long, or an id was not used for too long. A clock that was set
-// back does not make it longer than the whole time.
+// Returns the time until the transaction times out or the unused id expires. A clock that was set
+// back cannot extend it beyond the full period.
 static int64_t time_left(const struct ktxn_coord *c, const struct ktxn *x)
 {
-    bool open = x->is.state == KTXN_ONGOING;
-    int64_t all = open ? x->is.timeout_ms : c->set.expiration_ms;
-    int64_t since = open ? x->is.started_ms : x->is.updated_ms;
+    bool open = x->meta.state == KTXN_ONGOING;
+    int64_t all = open ? x->meta.timeout_ms : c->set.expiration_ms;
+    int64_t since = open ? x->meta.started_ms : x->meta.updated_ms;
     int64_t used = c->frame.wall.ms - since;
     return used <= 0 ? all : used >= all ? 0 : all - used;
 }
@@ -195,21 +197,21 @@ static int64_t time_left(const struct ktxn_coord *c, const struct ktxn *x)
 // Expired ids may be many and nobody waits for them, so their retries become rarer.
 static int64_t retry_ms(const struct ktxn_coord *c, const struct ktxn *x)
 {
-    bool in_use = x->is.state == KTXN_ONGOING || ktxn_is_ending(x);
-    int64_t late_ms = in_use ? 0 : c->frame.wall.ms - c->set.expiration_ms - x->is.updated_ms;
+    bool in_use = x->meta.state == KTXN_ONGOING || ktxn_is_ending(x);
+    int64_t late_ms = in_use ? 0 : c->frame.wall.ms - c->set.expiration_ms - x->meta.updated_ms;
     return late_ms < RETRY_MS ? RETRY_MS : late_ms < RETRY_MAX_MS ? late_ms : RETRY_MAX_MS;
 }
 
-void ktxn_go_on(struct ktxn_coord *c, struct ktxn *x, bool failed)
+void ktxn_advance(struct ktxn_coord *c, struct ktxn *x, bool failed)
 {
-    if (x->is.state == KTXN_DEAD || x->is.epoch < 0) { // expired, or never stored
+    if (x->meta.state == KTXN_DEAD || x->meta.epoch < 0) { // expired, or never stored
         ktxn_drop(c, x);
         return;
     }
-    ktxn_places_read(c, x);
+    ktxn_partitions_read(c, x);
     c->bytes -= x->bytes;
-    x->bytes =
-        sizeof(*x) + x->id.name.n + x->is.record.n + (size_t)x->places.n * sizeof(*x->places.at);
+    x->bytes = sizeof(*x) + x->id.name.n + x->meta.record.n +
+               (size_t)x->partitions.n * sizeof(*x->partitions.at);
     c->bytes += x->bytes;
     if (ktxn_is_ending(x) && !failed) {
         mark(c, x);
@@ -222,16 +224,16 @@ void ktxn_go_on(struct ktxn_coord *c, struct ktxn *x, bool failed)
 
 void ktxn_on_timer(struct ktxn_coord *c, struct ktxn *x)
 {
-    if (ktxn_is_ending(x)) { // the markers are there, and the record is not
+    if (ktxn_is_ending(x)) { // the markers are written, but the final record has failed
         complete(c, x);
-    } else if (x->is.state == KTXN_ONGOING) {
+    } else if (x->meta.state == KTXN_ONGOING) {
         kframe_log(&c->frame, LOG_INFO,
                    "transaction %.*s was open for more than %d ms and is aborted",
-                   SLICE_ARG(x->id.name), x->is.timeout_ms);
+                   SLICE_ARG(x->id.name), x->meta.timeout_ms);
         ktxn_abort(c, x);
     } else {
-        struct ktxn_is next = x->is;
+        struct ktxn_metadata next = x->meta;
         next.state = KTXN_DEAD;
-        ktxn_store(c, x, &next, (struct ktxn_places){0});
+        ktxn_store(c, x, &next, (struct ktxn_partitions){0});
     }
 }
