@@ -198,7 +198,7 @@ static void test_a_group_is_written_as_kafka_writes_it(void **state)
     load(&r);
     for (size_t i = 0; i < 2; i++) {
         struct slice key = slice_of(keys[i].key, keys[i].n);
-        struct kgroup *g = kcoord_find(r.c, slice_skip(key, 4));
+        struct kgroup *g = kgroup_find(r.c, slice_skip(key, 4));
         assert_non_null(g);
         krecords_of_group(r.c, g, KWRITE_GROUP);
         const struct kaction *a = &r.c->frame.actions[r.c->frame.actions_n - 1];
