@@ -52,7 +52,7 @@ static void test_members_of_one_group(void **state)
 // As if the group "other" had so many more offsets.
 static void inflate(struct kgroup_rig *r, size_t offsets_bytes)
 {
-    struct kgroup *g = kcoord_find(r->c, SLICE_LIT("other"));
+    struct kgroup *g = kgroup_find(r->c, SLICE_LIT("other"));
     g->offsets_bytes += offsets_bytes;
     r->c->offsets_bytes += offsets_bytes;
 }
@@ -82,7 +82,7 @@ static void test_pending_members_of_all_groups(void **state)
     assert_int_equal(join(&r, 5, 1, 0), KERR_MEMBER_ID_REQUIRED);
     size_t of_one = r.c->members_bytes;
     assert_true(of_one > 0);
-    struct kgroup *g = kcoord_find(r.c, SLICE_LIT("g"));
+    struct kgroup *g = kgroup_find(r.c, SLICE_LIT("g"));
     r.c->members_bytes = KLIMIT_MEMBERS_BYTES;
     struct kcoord_request q = {.msg = &(struct join_group_request){.protocols_n = 0}};
     assert_int_equal(kmemory_admit_join(g, &q), KERR_COORDINATOR_NOT_AVAILABLE);
