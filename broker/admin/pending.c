@@ -165,7 +165,7 @@ bool kpending_begin(struct kpending *a, int32_t timeout_ms)
 // ---- settings of entities
 
 void kpending_alter_entity(struct kpending_item *i, struct slice path,
-                           const struct kentity_change *changes, int32_t n)
+                           const struct kcluster_setting *changes, int32_t n)
 {
     struct kadmin *admin = i->of->admin;
     const struct kentity *e = kentities_get(&admin->meta->entities, path);

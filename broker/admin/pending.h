@@ -57,13 +57,10 @@ void kpending_refuse(struct kpending *a, struct kpending_item *i, int16_t error,
 // Takes ownership of the change and sends it. The item gets the result.
 void kpending_send(struct kpending_item *i, struct kcluster_change *change);
 
-struct kentity_change {
-    struct slice key, value; // value null: it is removed
-};
-
-// Sends a change of an entity. The item is done when the change is in force on this broker.
+// Sends changes of an entity's settings; a null value removes its key. The item is done when the
+// changes are in force on this broker.
 void kpending_alter_entity(struct kpending_item *i, struct slice path,
-                           const struct kentity_change *changes, int32_t n);
+                           const struct kcluster_setting *changes, int32_t n);
 
 // Begins the items if there is a `begin`. False: all are done, and `finish` is not called.
 must_check bool kpending_begin(struct kpending *a, int32_t timeout_ms);

@@ -166,14 +166,14 @@ static void send_broker_changes(struct kpending *op, struct kpending_item *i,
                                 int32_t n)
 {
     int32_t all_n = 0;
-    struct kentity_change *all =
+    struct kcluster_setting *all =
         arena_alloc(op->mem, (size_t)(dropped.own_n + n + 1) * sizeof(*all));
     for (int32_t k = 0; k < n; k++) {
-        all[all_n++] = (struct kentity_change){changes[k].key, changes[k].value};
+        all[all_n++] = (struct kcluster_setting){changes[k].key, changes[k].value};
     }
     for (int32_t k = 0; k < dropped.own_n; k++) {
         if (!kconfig_is_changed(changes, n, dropped.own[k].key)) {
-            all[all_n++] = (struct kentity_change){dropped.own[k].key, SLICE_NULL};
+            all[all_n++] = (struct kcluster_setting){dropped.own[k].key, SLICE_NULL};
         }
     }
     kpending_alter_entity(i, i->name, all, all_n);

@@ -236,7 +236,7 @@ static const char *read_entity(const struct alter_client_quotas_request_entry *q
 }
 
 static const char *read_op(const struct alter_client_quotas_request_entry_op *op, bool of_address,
-                           struct arena *mem, struct kentity_change *to)
+                           struct arena *mem, struct kcluster_setting *to)
 {
     int i = 0;
     while (i < QUOTAS &&
@@ -285,7 +285,7 @@ static void alter(struct kpending *op, struct kpending_item *i,
     const char *why = i->is_duplicate      ? "the request names this entity twice"
                       : q->ops_n > OPS_MAX ? "too many values"
                                            : NULL;
-    struct kentity_change changes[OPS_MAX];
+    struct kcluster_setting changes[OPS_MAX];
     for (int32_t k = 0; k < q->ops_n && !why; k++) {
         why = read_op(&q->ops[k], of_address, mem, &changes[k]);
     }

@@ -189,7 +189,7 @@ static void change_user(struct khandlers *h, struct kpending *op, struct kpendin
                         const struct change *all, int32_t first, int32_t n)
 {
     struct arena *mem = op->mem;
-    struct kentity_change changes[MECHANISMS];
+    struct kcluster_setting changes[MECHANISMS];
     int32_t changes_n = 0;
     bool seen[MECHANISMS + 1] = {false};
     for (int32_t i = first; i < n; i++) {
@@ -208,7 +208,7 @@ static void change_user(struct khandlers *h, struct kpending *op, struct kpendin
             return;
         }
         seen[w->mechanism] = true;
-        changes[changes_n++] = (struct kentity_change){
+        changes[changes_n++] = (struct kcluster_setting){
             slice_str(key_of(w->mechanism)), w->set ? make_credential(w->set, mem) : SLICE_NULL};
     }
     kpending_alter_entity(item, kentity_path(&all[first].user, NULL, mem), changes, changes_n);

@@ -331,9 +331,9 @@ static bool apply_rule(struct krequest *r, const struct kaccess_rule *rule)
     return false;
 }
 
-bool kauthorize_request(struct knet *net, struct krequest *r)
+bool kauthorize_request(struct krequest *r)
 {
-    if (r->too_new || kauthorizer_allows_all(net->auth, krequest_principal(r))) {
+    if (r->too_new || kauthorizer_allows_all(r->net->auth, krequest_principal(r))) {
         return true;
     }
     const struct kaccess_rule *rule = r->route->rules;
@@ -351,13 +351,13 @@ bool kauthorize_request(struct knet *net, struct krequest *r)
     return true;
 }
 
-void kauthorize_response(struct knet *net, struct krequest *r, void *response)
+void kauthorize_response(struct krequest *r, void *response)
 {
     for (const struct kdenied *d = r->denied; d; d = d->next) {
         add_errors(r, d, response);
     }
     r->denied = NULL;
-    if (r->route->filter && !kauthorizer_allows_all(net->auth, krequest_principal(r))) {
+    if (r->route->filter && !kauthorizer_allows_all(r->net->auth, krequest_principal(r))) {
         r->route->filter(r, response);
     }
 }

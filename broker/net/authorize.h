@@ -11,11 +11,10 @@
 #include "broker/metadata/acl.h"
 
 struct krequest;
-struct knet;
 
 // Returns false if the request is denied as a whole. It has its response then.
-bool kauthorize_request(struct knet *net, struct krequest *r);
-void kauthorize_response(struct knet *net, struct krequest *r, void *response);
+bool kauthorize_request(struct krequest *r);
+void kauthorize_response(struct krequest *r, void *response);
 
 // A bit for each of Kafka's operations that exist for a topic or the cluster.
 enum {

@@ -99,23 +99,12 @@ static const struct {
 };
 enum { LEVELS = sizeof(levels) / sizeof(*levels) };
 
-static const char *path_of(enum part user_part, enum part client_part, struct slice user,
-                           struct slice client, struct arena *a)
-{
-    struct slice u = kentity_encode(user_part == OWN ? user : SLICE_NULL, a);
-    struct slice c = kentity_encode(client_part == OWN ? client : SLICE_NULL, a);
-    return client_part == NONE ? arena_fmt(a, "users/%.*s", SLICE_ARG(u))
-           : user_part == NONE
-               ? arena_fmt(a, "clients/%.*s", SLICE_ARG(c))
-               : arena_fmt(a, "users/%.*s/clients/%.*s", SLICE_ARG(u), SLICE_ARG(c));
-}
-
 // Each user or client that falls under a default quota has its own account.
-static struct kaccount *open_account(struct knet *net, enum kquota kind, const char *entity,
+static struct kaccount *open_account(struct knet *net, enum kquota kind, struct slice entity,
                                      double rate, struct arena *a)
 {
     struct knames *all = &net->quotas.accounts;
-    struct slice name = slice_str(arena_fmt(a, "%s %s", keys[kind], entity));
+    struct slice name = slice_str(arena_fmt(a, "%s %.*s", keys[kind], SLICE_ARG(entity)));
     struct kaccount *account = (struct kaccount *)knames_get(all, name);
     if (!account) {
         account = mem_alloc(sizeof(*account) + name.n);
@@ -132,14 +121,16 @@ static struct kaccount *open_account(struct knet *net, enum kquota kind, const c
 static struct kaccount *find(struct knet *net, enum kquota kind, struct slice user,
                              struct slice client, struct arena *a)
 {
+    const struct slice defaults = SLICE_NULL;
+    const struct slice *users[] = {[NONE] = NULL, [OWN] = &user, [DEFAULTS] = &defaults};
+    const struct slice *clients[] = {[NONE] = NULL, [OWN] = &client, [DEFAULTS] = &defaults};
     for (size_t i = 0; net->quotas.quotas_n[kind] && i < LEVELS; i++) {
-        const char *path = path_of(levels[i].user, levels[i].client, user, client, a);
-        struct slice value =
-            kentity_value(kentities_get(&net->meta->entities, slice_str(path)), keys[kind]);
+        struct slice path = kentity_path(users[levels[i].user], clients[levels[i].client], a);
+        struct slice value = kentity_value(kentities_get(&net->meta->entities, path), keys[kind]);
         if (value.p) {
             double rate = strtod(arena_fmt(a, "%.*s", SLICE_ARG(value)), NULL);
-            const char *entity = path_of(levels[i].user ? OWN : NONE, levels[i].client ? OWN : NONE,
-                                         user, client, a);
+            struct slice entity =
+                kentity_path(levels[i].user ? &user : NULL, levels[i].client ? &client : NULL, a);
             // A percentage of one thread's time, which is 1000 ms in a second.
             return open_account(net, kind, entity, kind == KQUOTA_REQUESTS ? rate * 10 : rate, a);
         }

@@ -59,7 +59,7 @@ void krequest_free(struct krequest **rp)
     }
     kreceiver_recycle(&r->net->receiver, &r->frame);
     kmemory_release(r);
-    ksplit_free(r->net, &r->split);
+    ksplit_free(r);
     buf_fini(&r->out);
     arena_fini(&r->mem);
     mem_free(r);
@@ -149,7 +149,7 @@ void krequest_serve(struct krequest *r)
     if (r->split) {
         ksplit_begin_part(r);
     }
-    if (kauthorize_request(r->net, r)) {
+    if (kauthorize_request(r)) {
         r->route->serve(r->handlers, r);
     }
 }
@@ -214,9 +214,9 @@ void krequest_respond(struct krequest *r, const void *response)
         complete(r);
         return;
     }
-    kauthorize_response(r->net, r, writable);
+    kauthorize_response(r, writable);
     krequest_count_errors(r, writable);
-    switch (r->split ? ksplit_end_part(r->net, r, writable) : KSPLIT_COMPLETE) {
+    switch (r->split ? ksplit_end_part(r, writable) : KSPLIT_COMPLETE) {
     case KSPLIT_MORE:
         kmemory_admit_response(r, r->split->elements.n);
         r->state = KREQUEST_QUEUED;

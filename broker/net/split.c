@@ -23,14 +23,15 @@ struct ksplit *ksplit_new(struct krequest *r)
     return s;
 }
 
-void ksplit_free(struct knet *net, struct ksplit **s)
+void ksplit_free(struct krequest *r)
 {
-    if (*s) {
-        net->loop->budget.responses -= (*s)->on_budget;
-        buf_fini(&(*s)->elements);
-        arena_fini(&(*s)->mem);
-        mem_free(*s);
-        *s = NULL;
+    struct ksplit *s = r->split;
+    if (s) {
+        r->net->loop->budget.responses -= s->on_budget;
+        buf_fini(&s->elements);
+        arena_fini(&s->mem);
+        mem_free(s);
+        r->split = NULL;
     }
 }
 
@@ -45,7 +46,7 @@ void ksplit_begin_part(struct krequest *r)
     s->rest_n--;
 }
 
-enum ksplit_result ksplit_end_part(struct knet *net, struct krequest *r, void *response)
+enum ksplit_result ksplit_end_part(struct krequest *r, void *response)
 {
     struct ksplit *s = r->split;
     struct kmsg_array *list = kmsg_array(response, s->response_list);
@@ -54,7 +55,7 @@ enum ksplit_result ksplit_end_part(struct knet *net, struct krequest *r, void *r
         return KSPLIT_TOO_LARGE;
     }
     s->elements_n += list->n;
-    net->loop->budget.responses += s->elements.n - s->on_budget;
+    r->net->loop->budget.responses += s->elements.n - s->on_budget;
     s->on_budget = s->elements.n;
     if (s->rest_n) {
         return KSPLIT_MORE;

@@ -7,7 +7,6 @@
 #pragma once
 #include "broker/wire/api.h"
 
-struct knet;
 struct krequest;
 
 struct ksplit {
@@ -25,9 +24,9 @@ enum ksplit_result { KSPLIT_MORE, KSPLIT_COMPLETE, KSPLIT_TOO_LARGE };
 
 // For a request that has just been decoded. NULL: it is served in one piece.
 struct ksplit *ksplit_new(struct krequest *r);
-void ksplit_free(struct knet *net, struct ksplit **s); // *s may be NULL
+void ksplit_free(struct krequest *r); // r->split may be NULL
 // Puts the next name into r->msg.
 void ksplit_begin_part(struct krequest *r);
 // Takes the elements of a part's response. After the last part, the list of that response becomes
 // a gap for the elements of all parts.
-enum ksplit_result ksplit_end_part(struct knet *net, struct krequest *r, void *response);
+enum ksplit_result ksplit_end_part(struct krequest *r, void *response);
