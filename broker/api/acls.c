@@ -175,7 +175,7 @@ static void send_change(struct khandlers *h, struct kpending_item *item,
 static struct kpending_item *item_of(struct kpending *op, struct slice path)
 {
     int32_t i = 0;
-    while (i < op->items_n && !slice_eq(op->items[i].name, path)) {
+    while (i < op->items_n && kname_compare(op->items[i].name, path) != 0) {
         i++;
     }
     op->items_n += i == op->items_n;

@@ -204,7 +204,7 @@ static bool is_address(struct slice s)
     for (size_t i = 0; i < s.n; i++) {
         bool mark = s.p[i] == '.' || s.p[i] == ':';
         marks += mark;
-        if (!mark && !memchr("0123456789abcdefABCDEF", s.p[i], 22)) {
+        if (!mark && !(s.p[i] && strchr("0123456789abcdefABCDEF", s.p[i]))) {
             return false;
         }
     }

@@ -29,7 +29,7 @@ static bool check_new_assignments(const struct khandlers *h, struct kpending *op
                                   int32_t replicas)
 {
     bool good = !q->assignments || q->assignments_n == more;
-    for (int32_t k = 0; good && k < q->assignments_n; k++) {
+    for (int32_t k = 0; good && q->assignments && k < q->assignments_n; k++) {
         good = q->assignments[k].broker_ids_n == replicas &&
                kplacement_is_valid(h->admin, q->assignments[k].broker_ids, replicas);
     }
@@ -62,7 +62,7 @@ static void grow(struct kpending *op, int32_t index)
     struct kcluster_change *change = kchange_message(h->admin, KCLUSTER_GROW, q->name);
     memcpy(change->topic.id, t->id, sizeof(change->topic.id));
     struct kcluster_partition *p = kplacement_assign(h->admin, change, q->count, replicas) + old;
-    for (int32_t k = 0; k < q->assignments_n; k++) {
+    for (int32_t k = 0; q->assignments && k < q->assignments_n; k++) {
         p[k].replicas = kcluster_ids_copy(&change->mem, q->assignments[k].broker_ids, replicas);
     }
     bool good = kcreation_add_replicas(op->context, i, p, more);

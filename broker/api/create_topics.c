@@ -103,7 +103,7 @@ static void put_setting(struct kcluster_setting *all, int32_t *n, struct slice k
                         struct slice value)
 {
     int32_t i = 0;
-    while (i < *n && !slice_eq(all[i].key, key)) {
+    while (i < *n && kname_compare(all[i].key, key) != 0) {
         i++;
     }
     all[i] = (struct kcluster_setting){key, value};

@@ -27,7 +27,7 @@ static void elect(const struct khandlers *h, struct kcluster_change *change, int
     if (type != ELECT_PREFERRED && type != ELECT_UNCLEAN) {
         to->error_code = KERR_INVALID_REQUEST;
         to->error_message = SLICE_LIT("an election is preferred (0) or unclean (1)");
-    } else if (!t) {
+    } else if (!p) {
         to->error_code = KERR_UNKNOWN_TOPIC_OR_PARTITION;
         to->error_message = SLICE_LIT("there is no such partition");
     } else if (p->leader >= 0 && (type == ELECT_UNCLEAN || p->leader == preferred)) {

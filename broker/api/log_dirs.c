@@ -48,8 +48,8 @@ static void describe(struct khandlers *h, struct krequest *r, const struct plog_
         }
         to->topics = krequest_make(r, &kmsg_describe_log_dirs_response_topic, (int32_t)n);
         for (size_t i = 0; i < n; i++) {
-            const struct describe_log_dirs_request_topic *wanted = all ? NULL : &q->topics[i];
-            const struct ktopic *t = all ? all[i] : ktopics_get(&h->meta->topics, wanted->topic);
+            const struct describe_log_dirs_request_topic *wanted = q->topics ? &q->topics[i] : NULL;
+            const struct ktopic *t = wanted ? ktopics_get(&h->meta->topics, wanted->topic) : all[i];
             to->topics_n += t && put_topic(r, dir, t, wanted, &to->topics[to->topics_n]);
         }
     }

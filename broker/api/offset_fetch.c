@@ -87,7 +87,8 @@ void kfilter_offset_fetch(struct krequest *r, void *response)
         return;
     }
     for (int32_t i = 0; i < out->groups_n; i++) {
-        bool is_same = i < q->groups_n && slice_eq(q->groups[i].group_id, out->groups[i].group_id);
+        bool is_same =
+            i < q->groups_n && kname_compare(q->groups[i].group_id, out->groups[i].group_id) == 0;
         filter_group(r, is_same && q->groups[i].topics, &out->groups[i]);
     }
 }

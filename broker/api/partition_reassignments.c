@@ -41,7 +41,8 @@ static void reassign(const struct khandlers *h, struct kcluster_change *change, 
         to->error_code = KERR_INVALID_REPLICA_ASSIGNMENT;
         to->error_message = SLICE_LIT("replicas are different brokers that run");
     } else if (is_reassigning(p) || p->replicas_n != q->replicas_n ||
-               memcmp(p->replicas, q->replicas, (size_t)q->replicas_n * sizeof(*q->replicas))) {
+               memcmp(p->replicas, q->replicas, (size_t)q->replicas_n * sizeof(*q->replicas)) !=
+                   0) {
         struct kcluster_target *target =
             kcluster_change_add_target(change, topic, q->partition_index);
         target->replicas = kcluster_ids_copy(&change->mem, q->replicas, q->replicas_n);
@@ -104,11 +105,12 @@ void kserve_list_partition_reassignments(struct khandlers *h, struct krequest *r
     struct list_partition_reassignments_response *out =
         krequest_make(r, &kmsg_list_partition_reassignments_response, 1);
     struct ktopic **all = q->topics ? NULL : ktopics_sorted(&h->meta->topics, &r->mem);
-    int32_t n = all ? (int32_t)h->meta->topics.table.n : q->topics_n;
+    int32_t n = q->topics ? q->topics_n : (int32_t)h->meta->topics.table.n;
     out->topics = krequest_make(r, &kmsg_list_partition_reassignments_response_topic, n + 1);
     for (int32_t i = 0; i < n; i++) {
-        const struct ktopic *t = all ? all[i] : ktopics_get(&h->meta->topics, q->topics[i].name);
-        if (all) {
+        const struct ktopic *t =
+            q->topics ? ktopics_get(&h->meta->topics, q->topics[i].name) : all[i];
+        if (!q->topics) {
             list_topic(r, t->image, NULL, t->image->partitions_n, out);
         } else if (t) {
             list_topic(r, t->image, q->topics[i].partition_indexes,

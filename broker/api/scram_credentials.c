@@ -46,12 +46,12 @@ static bool put_user(struct krequest *r, const struct kentity *e, struct slice u
     to->user = user;
     to->credential_infos = krequest_make(
         r, &kmsg_describe_user_scram_credentials_response_result_credential_info, MECHANISMS);
-    for (int8_t m = 1; m <= MECHANISMS; m++) {
-        struct slice value = kentity_value(e, key_of(m));
+    for (int i = 0; i < MECHANISMS; i++) {
+        struct slice value = kentity_value(e, keys[i]);
         if (value.p) {
             to->credential_infos[to->credential_infos_n++] =
                 (struct describe_user_scram_credentials_response_result_credential_info){
-                    m, iterations_of(value, &r->mem)};
+                    (int8_t)(i + 1), iterations_of(value, &r->mem)};
         }
     }
     return to->credential_infos_n > 0;
@@ -195,7 +195,7 @@ static void change_user(struct khandlers *h, struct kpending *op, struct kpendin
     for (int32_t i = first; i < n; i++) {
         const struct change *w = &all[i];
         const char *why;
-        if (!slice_eq(w->user, all[first].user)) {
+        if (kname_compare(w->user, all[first].user) != 0) {
             continue;
         }
         int16_t error = check(h, w, &why);
@@ -248,7 +248,7 @@ static struct change *gather(struct krequest *r, int32_t *n)
 static bool is_first(const struct change *all, int32_t i)
 {
     for (int32_t k = 0; k < i; k++) {
-        if (slice_eq(all[k].user, all[i].user)) {
+        if (kname_compare(all[k].user, all[i].user) == 0) {
             return false;
         }
     }
