@@ -51,7 +51,9 @@ void kframe_begin_step(struct kframe *f, struct mono now, struct wall wall)
 
 struct kcoord_out kframe_end_step(const struct kframe *f)
 {
-    return (struct kcoord_out){f->actions, f->actions_n, f->other_hash, false};
+    struct kcoord_out out = {.actions = f->actions, .n = f->actions_n, .other_hash = f->other_hash};
+    out.needs_tick = ktimers_next(&f->timers, &out.deadline);
+    return out;
 }
 
 struct kaction *kframe_act(struct kframe *f, enum kaction_type type)

@@ -40,7 +40,7 @@ struct kcoord_request {
 // A coordinator ignores the events that are meant for the other one.
 enum kcoord_event_type {
     KCOORD_REQUEST, // request, fresh_id
-    KCOORD_TICK,    // `now` may have reached the coordinator's next deadline
+    KCOORD_TICK,    // `now` may have reached the deadline of the last step
     KCOORD_WRITTEN, // write, error: the batch is committed (as with acks=all), or has failed
     KCOORD_LOAD,    // partition, partitions, epoch: this broker leads it. RECORDS and LOADED follow
     KCOORD_RECORDS, // partition, batches: the next whole batches of the log
@@ -116,6 +116,8 @@ struct kaction {
 struct kcoord_out {
     struct kaction *actions;
     size_t n;
+    bool needs_tick; // at the deadline, unless a later step changes that
+    struct mono deadline;
     bool other_hash; // LOADED: the partition has records that were stored with the other hash
     bool took_id;    // fresh_id belongs to a producer now
 };

@@ -10,29 +10,22 @@
 
 // ---- groups -------------------------------------------------------------------------------------
 
-static void *new_group_core(const struct kcoordinators *rt)
+static void *new_group_core(const struct ksettings *set, uint64_t seed)
 {
-    const struct ksettings *set = rt->set;
-    struct kgroup_settings s = kgroup_settings_default();
-    s.seed = rt->env->seed;
-    s.session_min_ms = (int32_t)set->group_session_min_ms;
-    s.session_max_ms = (int32_t)set->group_session_max_ms;
-    s.initial_delay_ms = (int32_t)set->group_initial_delay_ms;
-    s.members_max = (int32_t)set->group_members_max;
-    s.metadata_max = (int32_t)set->offset_metadata_max;
-    s.retention_ms = set->offsets_retention_minutes * 60000;
-    s.retention_check_ms = set->offsets_check_ms;
-    return kgroup_new(&s);
+    return kgroup_new(
+        &(struct kgroup_settings){.seed = seed,
+                                  .session_min_ms = (int32_t)set->group_session_min_ms,
+                                  .session_max_ms = (int32_t)set->group_session_max_ms,
+                                  .initial_delay_ms = (int32_t)set->group_initial_delay_ms,
+                                  .members_max = (int32_t)set->group_members_max,
+                                  .metadata_max = (int32_t)set->offset_metadata_max,
+                                  .retention_ms = set->offsets_retention_minutes * 60000,
+                                  .retention_check_ms = set->offsets_check_ms});
 }
 
 static void step_groups(struct kcoordinator *c, struct kcoord_event *ev, struct kcoord_out *out)
 {
     kgroup_step(c->core, ev, out);
-}
-
-static bool next_group_tick(const struct kcoordinator *c, struct mono *at)
-{
-    return kgroup_next(c->core, at);
 }
 
 static void log_for_groups(struct logger *log, const struct kaction *line)
@@ -45,20 +38,17 @@ static void log_for_groups(struct logger *log, const struct kaction *line)
     }
 }
 
-static const struct kcoordinator_ops group_ops = {.topic = KGROUPS_TOPIC,
-                                                  .step = step_groups,
-                                                  .next_tick = next_group_tick,
-                                                  .log = log_for_groups};
+static const struct kcoordinator_ops group_ops = {
+    .topic = KGROUPS_TOPIC, .step = step_groups, .log = log_for_groups};
 
 // ---- transactions -------------------------------------------------------------------------------
 
-static void *new_txn_core(const struct kcoordinators *rt)
+static void *new_txn_core(const struct ksettings *set, uint64_t seed)
 {
-    struct ktxn_settings s = ktxn_settings_default();
-    s.seed = rt->env->seed;
-    s.timeout_max_ms = (int32_t)rt->set->txn_timeout_max_ms;
-    s.expiration_ms = rt->set->txn_id_expiration_ms;
-    return ktxn_new(&s);
+    return ktxn_new(&(struct ktxn_settings){.seed = seed,
+                                            .timeout_max_ms = (int32_t)set->txn_timeout_max_ms,
+                                            .expiration_ms = set->txn_id_expiration_ms,
+                                            .bytes_max = KLIMIT_TRANSACTIONS_BYTES});
 }
 
 static void step_txns(struct kcoordinator *c, struct kcoord_event *ev, struct kcoord_out *out)
@@ -72,11 +62,6 @@ static void step_txns(struct kcoordinator *c, struct kcoord_event *ev, struct kc
     if (out->took_id) {
         kproducer_ids_take(rt->admin);
     }
-}
-
-static bool next_txn_tick(const struct kcoordinator *c, struct mono *at)
-{
-    return ktxn_next(c->core, at);
 }
 
 static void log_for_txns(struct logger *log, const struct kaction *line)
@@ -94,7 +79,6 @@ static int32_t txn_write_timeout_ms(const struct kcoordinator *c, uint64_t write
 static const struct kcoordinator_ops txn_ops = {.topic = KTXNS_TOPIC,
                                                 .loads_committed = true,
                                                 .step = step_txns,
-                                                .next_tick = next_txn_tick,
                                                 .log = log_for_txns,
                                                 .write_timeout_ms = txn_write_timeout_ms};
 
@@ -102,8 +86,8 @@ static const struct kcoordinator_ops txn_ops = {.topic = KTXNS_TOPIC,
 
 void kcoordinators_init(struct kcoordinators *rt)
 {
-    kcoordinator_init(rt, &rt->groups, &group_ops, new_group_core(rt));
-    kcoordinator_init(rt, &rt->txns, &txn_ops, new_txn_core(rt));
+    kcoordinator_init(rt, &rt->groups, &group_ops, new_group_core(rt->set, rt->env->seed));
+    kcoordinator_init(rt, &rt->txns, &txn_ops, new_txn_core(rt->set, rt->env->seed));
     TAILQ_INIT(&rt->marker_sender.all);
     TAILQ_INIT(&rt->marker_sender.due);
 }

@@ -65,9 +65,8 @@ static void begin_write(struct kcoordinator *c, struct kaction *action)
 
 static void arm_tick(struct kcoordinator *c)
 {
-    struct mono at;
-    if (c->ops->next_tick(c, &at)) {
-        kloop_at(c->rt->loop, &c->tick, at);
+    if (c->needs_tick) {
+        kloop_at(c->rt->loop, &c->tick, c->deadline);
     } else {
         kloop_cancel(c->rt->loop, &c->tick);
     }
@@ -83,6 +82,8 @@ static const void *step(struct kcoordinator *c, struct kcoord_event *ev)
     ev->now = rt->env->now;
     ev->wall = rt->env->wall;
     c->ops->step(c, ev, &out);
+    c->needs_tick = out.needs_tick;
+    c->deadline = out.deadline;
     for (size_t i = 0; i < out.n; i++) {
         struct kaction *a = &out.actions[i];
         if (a->type == KACTION_WRITE) {

@@ -19,7 +19,6 @@ struct kcoordinator_ops {
     // Otherwise the next leader might lack a decision that has been carried out.
     bool loads_committed;
     void (*step)(struct kcoordinator *c, struct kcoord_event *ev, struct kcoord_out *out);
-    bool (*next_tick)(const struct kcoordinator *c, struct mono *at);
     void (*log)(struct logger *log, const struct kaction *line);
     // Optional. A write waits for the ISR this long or offsets.commit.timeout.ms, whichever is
     // more.
@@ -31,6 +30,8 @@ struct kcoordinator {
     struct kcoordinators *rt;
     const struct kcoordinator_ops *ops;
     void *core;
+    bool needs_tick; // from the last step, with the deadline
+    struct mono deadline;
     struct ktimer tick;
     LIST_HEAD(, kcoordinator_load) loads;
     // Writes that could not begin. They end with the round, and not inside a step of the core.

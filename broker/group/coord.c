@@ -7,19 +7,6 @@
 // Longer than a busy round of the server takes, shorter than any session.
 enum { LATE_MS = 1000 };
 
-struct kgroup_settings kgroup_settings_default(void)
-{
-    return (struct kgroup_settings){
-        .session_min_ms = 6000,
-        .session_max_ms = 30 * 60 * 1000,
-        .initial_delay_ms = 3000,
-        .members_max = INT32_MAX,
-        .metadata_max = 4096,
-        .retention_ms = (int64_t)7 * 24 * 60 * 60 * 1000,
-        .retention_check_ms = 10 * 60 * 1000,
-    };
-}
-
 struct kgroup_coord *kgroup_new(const struct kgroup_settings *s)
 {
     struct kgroup_coord *c = mem_zalloc(sizeof(*c));
@@ -241,11 +228,6 @@ void kgroup_step(struct kgroup_coord *c, const struct kcoord_event *ev, struct k
     handle(c, ev);
     kgroup_drop_unused(c);
     *out = kframe_end_step(&c->frame);
-}
-
-bool kgroup_next(const struct kgroup_coord *c, struct mono *at)
-{
-    return ktimers_next(&c->frame.timers, at);
 }
 
 void kgroup_free(struct kgroup_coord **cp)

@@ -14,14 +14,13 @@
 //     UNLOAD ->                      its leadership has ended
 //                                 <- RESPOND NOT_COORDINATOR to waiting members; commits get the
 //                                    result of their write
-//     TICK at kgroup_next() ->       only a TICK ends a session or a rebalance
+//     TICK at the deadline ->        only a TICK ends a session or a rebalance
 //
 // It serves JoinGroup, SyncGroup, Heartbeat, LeaveGroup, OffsetCommit, OffsetFetch, ListGroups,
 // DescribeGroups, DeleteGroups and OffsetDelete in all versions of broker/wire/api.def; also
 // version 0 of OffsetCommit and OffsetFetch, whose offsets Kafka keeps in ZooKeeper.
 #pragma once
 
-#include "base/mtime.h"
 #include "broker/coord/step.h"
 
 struct kgroup_settings {
@@ -35,13 +34,9 @@ struct kgroup_settings {
     int64_t retention_check_ms; // offsets.retention.check.interval.ms
 };
 
-struct kgroup_settings kgroup_settings_default(void); // Kafka's defaults, seed 0
-
 struct kgroup_coord;
 
 struct kgroup_coord *kgroup_new(const struct kgroup_settings *s);
 void kgroup_free(struct kgroup_coord **c); // waiting requests get no response: UNLOAD first
 void kgroup_step(struct kgroup_coord *c, const struct kcoord_event *ev, struct kcoord_out *out);
-// Returns whether a TICK is needed, and when.
-bool kgroup_next(const struct kgroup_coord *c, struct mono *at);
 void kgroup_check(const struct kgroup_coord *c); // invariants, after every step in tests

@@ -5,16 +5,8 @@
 #include "base/must.h"
 #include "base/rng.h"
 #include "broker/base/text.h"
-#include "broker/limits.h"
 
 enum { TICK_TIMERS_MAX = 1000 }; // many ids may be due at once, for example after a load
-
-struct ktxn_settings ktxn_settings_default(void)
-{
-    return (struct ktxn_settings){.timeout_max_ms = 15 * 60 * 1000,
-                                  .expiration_ms = (int64_t)7 * 24 * 60 * 60 * 1000,
-                                  .bytes_max = KLIMIT_TRANSACTIONS_BYTES};
-}
 
 struct ktxn_coord *ktxn_new(const struct ktxn_settings *s)
 {
@@ -168,11 +160,6 @@ void ktxn_step(struct ktxn_coord *c, const struct kcoord_event *ev, struct kcoor
     handle(c, ev);
     *out = kframe_end_step(&c->frame);
     out->took_id = c->took_id;
-}
-
-bool ktxn_next(const struct ktxn_coord *c, struct mono *at)
-{
-    return ktimers_next(&c->frame.timers, at);
 }
 
 void ktxn_free(struct ktxn_coord **cp)

@@ -15,7 +15,7 @@
 //     LOAD, RECORDS ..., LOADED ->         the partition is led here now
 //                                 <- MARK for each transaction that was about to end
 //     UNLOAD ->                            it no longer is, and its MARKs are void
-//     TICK at ktxn_next() ->               a transaction has taken too long, or an id has expired
+//     TICK at the deadline ->              a transaction has taken too long, or an id has expired
 //
 // It serves InitProducerId with a transactional id, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn,
 // DescribeTransactions and ListTransactions in all versions of broker/wire/api.def.
@@ -24,25 +24,21 @@
 // lower than one that it has seen for the producer.
 #pragma once
 
-#include "base/mtime.h"
 #include "broker/coord/step.h"
+#include "broker/limits.h"
 
 struct ktxn_settings {
     uint64_t seed;          // random: for tables
     int32_t timeout_max_ms; // transaction.max.timeout.ms
     int64_t expiration_ms;  // transactional.id.expiration.ms
-    size_t bytes_max;       // of memory for all ids; above it new ones get POLICY_VIOLATION
+    size_t bytes_max;       // KLIMIT_TRANSACTIONS_BYTES, or less in tests
 };
-
-struct ktxn_settings ktxn_settings_default(void); // Kafka's defaults, seed 0
 
 struct ktxn_coord;
 
 struct ktxn_coord *ktxn_new(const struct ktxn_settings *s);
 void ktxn_free(struct ktxn_coord **c); // waiting requests get no response
 void ktxn_step(struct ktxn_coord *c, const struct kcoord_event *ev, struct kcoord_out *out);
-// Returns whether a TICK is needed, and when.
-bool ktxn_next(const struct ktxn_coord *c, struct mono *at);
 // A WRITE may wait for the ISR as long as its transaction may last.
 int32_t ktxn_write_timeout_ms(const struct ktxn_coord *c, uint64_t write);
 void ktxn_check(const struct ktxn_coord *c); // invariants, after every step in tests

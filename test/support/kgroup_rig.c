@@ -84,12 +84,26 @@ static void on_action(struct kgroup_rig *r, struct kaction *a)
     }
 }
 
+struct kgroup_settings kgroup_settings_default(void)
+{
+    return (struct kgroup_settings){
+        .session_min_ms = 6000,
+        .session_max_ms = 30 * 60 * 1000,
+        .initial_delay_ms = 3000,
+        .members_max = INT32_MAX,
+        .metadata_max = 4096,
+        .retention_ms = (int64_t)7 * 24 * 60 * 60 * 1000,
+        .retention_check_ms = 10 * 60 * 1000,
+    };
+}
+
 void kgroup_rig_step(struct kgroup_rig *r, struct kcoord_event ev)
 {
     ev.now = r->now;
     ev.wall = r->wall;
     struct kcoord_out out;
     kgroup_step(r->c, &ev, &out);
+    r->last = out;
     for (size_t i = 0; i < out.n; i++) {
         on_action(r, &out.actions[i]);
     }
@@ -184,8 +198,9 @@ void kgroup_rig_close(struct kgroup_rig *r)
 
 void kgroup_rig_pass(struct kgroup_rig *r, int64_t ms)
 {
-    struct mono end = mono_add_ms(r->now, ms), at;
-    while (kgroup_next(r->c, &at) && at.ns <= end.ns) {
+    struct mono end = mono_add_ms(r->now, ms);
+    while (r->last.needs_tick && r->last.deadline.ns <= end.ns) {
+        struct mono at = r->last.deadline;
         if (at.ns > r->now.ns) {
             r->wall.ms += mono_diff_ms(at, r->now);
             r->now = at;

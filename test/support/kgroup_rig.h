@@ -25,8 +25,11 @@ struct kgroup_rig_write {
     bool appended; // it is in the log, but not committed yet
 };
 
+struct kgroup_settings kgroup_settings_default(void); // Kafka's defaults, seed 0
+
 struct kgroup_rig {
     struct kgroup_coord *c;
+    struct kcoord_out last; // of the last step, for its deadline
     struct kgroup_settings set;
     struct mono now;
     struct wall wall;

@@ -86,6 +86,7 @@ void ktxn_rig_step(struct ktxn_rig *r, int broker, struct kcoord_event ev)
     ev.fresh_id = r->no_ids ? -1 : r->next_id;
     struct kcoord_out out;
     ktxn_step(r->coords[broker], &ev, &out);
+    r->last[broker] = out;
     r->next_id += out.took_id;
     for (size_t i = 0; i < out.n; i++) {
         on_action(r, broker, &out.actions[i]);
@@ -96,15 +97,20 @@ void ktxn_rig_step(struct ktxn_rig *r, int broker, struct kcoord_event ev)
     }
 }
 
+static const struct ktxn_settings default_settings = {.timeout_max_ms = 15 * 60 * 1000,
+                                                      .expiration_ms =
+                                                          (int64_t)7 * 24 * 60 * 60 * 1000,
+                                                      .bytes_max = KLIMIT_TRANSACTIONS_BYTES};
+
 void ktxn_rig_pass(struct ktxn_rig *r, int64_t ms)
 {
     struct mono end = mono_add_ms(r->now, ms);
     for (;;) {
-        struct mono first = end, at;
+        struct mono first = end;
         int who = -1;
         for (int i = 0; i < KTXN_RIG_BROKERS; i++) {
-            if (ktxn_next(r->coords[i], &at) && at.ns <= first.ns) {
-                first = at;
+            if (r->last[i].needs_tick && r->last[i].deadline.ns <= first.ns) {
+                first = r->last[i].deadline;
                 who = i;
             }
         }
@@ -242,6 +248,7 @@ void ktxn_rig_crash(struct ktxn_rig *r, int broker, size_t kept)
         }
     }
     r->coords[broker] = ktxn_new(&r->set);
+    r->last[broker].needs_tick = false;
     for (int32_t i = 0; i < KTXN_RIG_PARTS; i++) {
         if (r->leaders[i] == broker) {
             load(r, i);
@@ -254,7 +261,7 @@ void ktxn_rig_crash(struct ktxn_rig *r, int broker, size_t kept)
 void ktxn_rig_open(struct ktxn_rig *r)
 {
     *r = (struct ktxn_rig){
-        .now = {1000000000}, .wall = {1700000000000}, .set = ktxn_settings_default(), .next_id = 1};
+        .now = {1000000000}, .wall = {1700000000000}, .set = default_settings, .next_id = 1};
     for (int i = 0; i < KTXN_RIG_BROKERS; i++) {
         r->coords[i] = ktxn_new(&r->set);
     }

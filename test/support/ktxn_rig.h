@@ -43,6 +43,7 @@ struct ktxn_rig_mark {
 
 struct ktxn_rig {
     struct ktxn_coord *coords[KTXN_RIG_BROKERS];
+    struct kcoord_out last[KTXN_RIG_BROKERS]; // of the last steps, for their deadlines
     struct ktxn_settings set;
     struct mono now;
     struct wall wall;
