@@ -88,6 +88,7 @@ static void begin_task(struct kreplica *p, enum ktask_op op, int32_t epoch)
         t->work.open.flush_messages = p->topic->conf.flush_messages;
         p->needs_configure = false;
     }
+    p->last_task = &t->task;
     kstore_put(p->rm->store, &t->task);
 }
 
@@ -254,10 +255,12 @@ static void on_task(struct ktask *task)
 {
     struct kreplica *p = kreplica_of(task->work);
     struct kreplicas *rm = p->rm;
+    bool is_last = task == p->last_task; // appends of the old role may follow an earlier task
+    p->last_task = is_last ? NULL : p->last_task;
     kreplica_on_work(task->work, 0);
     if (task->op == KTASK_OPEN && p->state != KREPLICA_CLOSING) { // else it was abandoned
         on_opened(p, task->work);
-    } else if (task->op == KTASK_CONFIGURE && p->state == KREPLICA_OPENING) {
+    } else if (task->op == KTASK_CONFIGURE && p->state == KREPLICA_OPENING && is_last) {
         enter(p, task->work->epoch);
     } else if (task->op == KTASK_CLOSE || task->op == KTASK_DELETE) {
         p->removed = task->op == KTASK_DELETE;

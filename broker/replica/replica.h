@@ -70,10 +70,11 @@ struct kreplica {
     struct ktopic *topic; // NULL: the topic was removed
     int32_t index;
     enum kreplica_state state;
-    struct kpart core;    // who leads, what is committed, who waits for it
-    bool no_space;        // the log could not be opened for lack of space
-    bool removed;         // its log was deleted
-    bool needs_configure; // the topic has changed since its settings were given to the log
+    struct kpart core;             // who leads, what is committed, who waits for it
+    bool no_space;                 // the log could not be opened for lack of space
+    bool removed;                  // its log was deleted
+    bool needs_configure;          // the topic has changed since its settings were given to the log
+    const struct ktask *last_task; // the newest one in flight that opens, configures or closes
     struct kreplica_listener *listener; // NULL for an ordinary topic
     bool coordinates;                   // the listener has had on_lead, and no on_resign since
     struct ktxn_guards txn_guards;      // producers with a transaction here

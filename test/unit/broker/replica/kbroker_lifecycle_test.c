@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "broker/server/parts.h"
 #include "test/support/kbroker_rig.h"
 
 enum { SELF = 7, NO_LEADER = -1 };
@@ -66,11 +67,54 @@ static void test_settings_change_while_the_role_changes(void **state)
     krig_free(&r);
 }
 
+// Sends a record and ends the round, so that the append is queued but has not run.
+static void queue_append(struct krig *r, uint32_t conn)
+{
+    struct buf batch = {0};
+    struct kbatch_builder builder;
+    kbatch_begin(&builder, &batch, 0, r->f->env.wall.ms);
+    kbatch_put(&builder, SLICE_LIT("key"), SLICE_LIT("value"), r->f->env.wall.ms);
+    kbatch_end(&builder);
+    struct produce_request_partition p = {.records = buf_slice(&batch)};
+    struct produce_request_topic t = {
+        .name = SLICE_LIT("t"), .partition_data = &p, .partition_data_n = 1};
+    struct produce_request q = {.acks = 1, .timeout_ms = 1000, .topic_data = &t, .topic_data_n = 1};
+    struct buf request = {0};
+    krig_put_request(&request, KAPI_produce, 8, 1, &q);
+    krig_bytes(r, conn, buf_slice(&request));
+    krig_end_round(r);
+    buf_fini(&request);
+    buf_fini(&batch);
+}
+
+// A follower that began with the earlier log end would not know of the record, and never cut it.
+static void test_a_new_role_waits_for_the_appends_of_the_old_one(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    uint32_t conn = krig_connect(r);
+    update_topic(r, SELF, 0, "1000");
+    krig_turn(r);
+    const struct kreplica *p = ktopics_get(&r->b->meta.topics, SLICE_LIT("t"))->replicas[0];
+    update_topic(r, SELF, 0, "2000");
+    krig_end_round(r);
+    queue_append(r, conn);
+    update_topic(r, NO_LEADER, 1, "2000");
+    assert_true(krig_run_job(r, ENV_LANE_LOG)); // applies the settings
+    assert_int_equal(p->log.state.end, 0);
+    assert_int_equal(p->state, KREPLICA_OPENING);
+    krig_turn(r);
+    assert_int_equal(p->log.state.end, 1);
+    assert_int_equal(p->state, KREPLICA_OPEN);
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_settings_change_while_the_log_is_opened),
         cmocka_unit_test(test_settings_change_while_the_role_changes),
+        cmocka_unit_test(test_a_new_role_waits_for_the_appends_of_the_old_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
