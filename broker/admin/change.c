@@ -11,7 +11,7 @@ struct kcluster_change *kchange_message(struct kadmin *admin, enum kcluster_chan
 
 void kchange_send(struct kadmin *admin, struct kcluster_change *message)
 {
-    admin->cluster.ask(admin->cluster.ctx, message);
+    admin->cluster.submit(admin->cluster.ctx, message);
 }
 
 void kchange_await(struct kadmin *admin, struct kchange *c, const struct kcluster_change *message,

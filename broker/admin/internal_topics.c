@@ -115,7 +115,7 @@ static void add_replicas(struct kadmin *admin, struct kinternal_check *c,
 static bool are_all_ours(const struct kadmin *admin)
 {
     for (int32_t i = 0; i < admin->meta->brokers->brokers_n; i++) {
-        if (!admin->meta->brokers->brokers[i].ours) {
+        if (!admin->meta->brokers->brokers[i].is_reeve) {
             return false;
         }
     }

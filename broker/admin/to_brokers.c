@@ -57,9 +57,9 @@ static bool belongs(const struct kctl_item *item, bool has_id, enum step step)
         return (item->state.leader == KCTL_LEADER_DELETED) == (step == STEP_BROKERS);
     case STEP_LEADERS_BY_ID:
     case STEP_LEADERS_BY_NAME:
-        return item->part == KCTL_HOLDS && has_id == (step == STEP_LEADERS_BY_ID);
+        return item->request == KCTL_LEADER_AND_ISR && has_id == (step == STEP_LEADERS_BY_ID);
     default:
-        return item->part == KCTL_STOPS || item->part == KCTL_DELETES;
+        return item->request == KCTL_STOP_REPLICA || item->request == KCTL_DELETE_REPLICA;
     }
 }
 
@@ -285,7 +285,7 @@ static void send_stops(struct series *s, struct draft *d)
         all[i] = (struct stop_replica_request_partition){
             .partition_index = item->partition,
             .leader_epoch = is_deleted ? KCTL_LEADER_DELETED : item->state.leader_epoch,
-            .delete_partition = item->part == KCTL_DELETES};
+            .delete_partition = item->request == KCTL_DELETE_REPLICA};
     }
     kpeers_request(s->admin->peers, to->id, KAPI_stop_replica, STOP_VERSION, &q, &s->call);
 }

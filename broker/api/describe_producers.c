@@ -12,9 +12,9 @@ static void put_result(struct krequest *r, struct kwork *w, void *item)
         return;
     }
     KLIST_MAKE(r, to->active_producers, describe_producers_response_active_producer,
-               (int32_t)w->senders.n);
-    for (size_t i = 0; i < w->senders.n; i++) {
-        const struct plog_producer_info *s = &w->senders.v[i];
+               (int32_t)w->producers.n);
+    for (size_t i = 0; i < w->producers.n; i++) {
+        const struct plog_producer_info *s = &w->producers.v[i];
         to->active_producers[i] = (struct describe_producers_response_active_producer){
             .producer_id = s->id,
             .producer_epoch = s->epoch,
@@ -24,7 +24,7 @@ static void put_result(struct krequest *r, struct kwork *w, void *item)
             .current_txn_start_offset = s->txn_start,
         };
     }
-    mem_free(w->senders.v);
+    mem_free(w->producers.v);
 }
 
 void kserve_describe_producers(struct khandlers *h, struct krequest *r)

@@ -44,9 +44,9 @@ void kserve_fetch(struct khandlers *h, struct krequest *r)
                          .version = r->head.version,
                          .mem = &r->mem,
                          .cache = &r->conn->session,
-                         .quota_bytes = kquotas_room(h->net, r),
+                         .quota_bytes = kquotas_room(r),
                          .is_partial = r->denied != NULL,
-                         .copies_files = !kconn_sends_files(h->net, r->conn),
+                         .copies_files = !kconn_sends_files(r->conn),
                          .may_read = may_read,
                          .done = respond,
                          .owner = r};

@@ -196,7 +196,7 @@ static void release_next(struct kappend *a)
 {
     struct krequest *r = a->owner;
     if (r->holds_next && r->conn) {
-        kconn_on_waited(r->net, r->conn);
+        kconn_on_waited(r->conn);
     }
     r->holds_next = false;
 }

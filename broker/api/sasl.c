@@ -26,7 +26,7 @@ void kserve_sasl_handshake(struct khandlers *h, struct krequest *r)
     enum ksasl_mechanism m = ksasl_find(q->mechanism);
     if (m == KSASL_MECHANISMS || !(sasl->mechanisms & 1U << m)) {
         out->error_code = KERR_UNSUPPORTED_SASL_MECHANISM;
-        klogin_refuse(h->net, c, "it wants a mechanism that sasl.enabled.mechanisms does not have");
+        klogin_refuse(c, "it wants a mechanism that sasl.enabled.mechanisms does not have");
     } else {
         c->login.state = KLOGIN_AUTHENTICATING;
         c->login.mechanism = m;
@@ -41,7 +41,7 @@ void kserve_sasl_authenticate(struct khandlers *h, struct krequest *r)
     struct kconn *c = r->conn;
     if (c->login.state == KLOGIN_AUTHENTICATING && !c->login.raw) {
         c->login.waiting = r;
-        klogin_step(h->net, c, q->auth_bytes);
+        klogin_step(c, q->auth_bytes);
         return;
     }
     struct sasl_authenticate_response *out = krequest_make(r, &kmsg_sasl_authenticate_response, 1);

@@ -72,9 +72,9 @@ struct kcluster_topic {
     uint8_t id[16];  // all zero: the topic has no id
     int64_t created; // a position, which distinguishes topics that have had the same name
     int32_t version; // grows with each change of the assignment
-    bool deleting;   // the broker must delete its logs, and then submit KCLUSTER_FORGET
+    bool deleting;   // the broker must delete its logs, and then submit KCLUSTER_LOGS_DELETED
     // One transaction created the topic and its settings, which Kafka never does. For a
-    // coordinator's topic this means that the former hash applies (ktext_partition_by).
+    // coordinator's topic this means that the former hash applies (kcoord_partition).
     bool created_at_once;
     const struct kcluster_partition *partitions;
     int32_t partitions_n;
@@ -101,7 +101,7 @@ struct kcluster_broker {
     int32_t id;
     struct slice rack; // null: none
     int64_t epoch;     // the position of its registration
-    bool ours;         // the broker is a reeve-broker, not Apache Kafka
+    bool is_reeve;     // the broker is a reeve-broker, not Apache Kafka
     const struct kcluster_endpoint *endpoints;
     int32_t endpoints_n;
     bool reports; // the broker reports the conditions of its replicas
@@ -113,18 +113,20 @@ struct kcluster_broker {
 // ---- requests between the controller and brokers of Apache Kafka
 
 // The request that a broker gets for a partition. Every partition is also in UpdateMetadata.
-enum kctl_part {
-    KCTL_KNOWS,  // only UpdateMetadata
-    KCTL_HOLDS,  // LeaderAndIsr
-    KCTL_STOPS,  // StopReplica
-    KCTL_DELETES // StopReplica that deletes the log
+enum kctl_request_type {
+    KCTL_UPDATE_METADATA,
+    KCTL_LEADER_AND_ISR,
+
+    KCTL_STOP_REPLICA,
+
+    KCTL_DELETE_REPLICA // StopReplica that deletes the log
 };
 
 enum { KCTL_LEADER_DELETED = -2 }; // the leader of a partition whose topic is being deleted
 
 // One partition in a message from or to the controller.
 struct kctl_item {
-    enum kctl_part part;
+    enum kctl_request_type request;
     struct slice topic;
     uint8_t topic_id[16];
     int32_t partition;
@@ -208,7 +210,7 @@ enum kcluster_change_type {
     // brokers_version. The change fails if the topic or the partition has another version.
     KCLUSTER_ALTER_ISR,
     KCLUSTER_DELETE,          // topic: its name. The result means that the deletion is requested
-    KCLUSTER_FORGET,          // topic: its name. This broker has deleted its logs. No result
+    KCLUSTER_LOGS_DELETED,    // topic: its name. This broker has deleted its logs. No result
     KCLUSTER_PRODUCER_IDS,    // the result's number is the first of KCLUSTER_PRODUCER_BLOCK new ids
     KCLUSTER_OFFLINE,         // targets: all offline replicas of this broker. No result
     KCLUSTER_CONDITIONS,      // conditions: all of this broker, replacing earlier ones. No result
@@ -252,6 +254,6 @@ struct kcluster_target *kcluster_change_add_target(struct kcluster_change *chang
 // The broker calls the port on its own thread. The source takes ownership of the change, and
 // returns without blocking and without calling the broker.
 struct kcluster_port {
-    void (*ask)(void *ctx, struct kcluster_change *change);
+    void (*submit)(void *ctx, struct kcluster_change *change);
     void *ctx;
 };

@@ -24,24 +24,25 @@ struct kctl_item kctl_item(const struct kctl_topic *t, int32_t i)
     return item;
 }
 
-static enum kctl_part part_of(const struct kctl_broker *b, const struct kctl_topic *t,
-                              const struct kctl_partition *p)
+static enum kctl_request_type request_for(const struct kctl_broker *b, const struct kctl_topic *t,
+                                          const struct kctl_partition *p)
 {
     // A removed replica is needed for as long as it is in the ISR.
     bool holds = klist_has(p->replicas, b->id) || klist_has(p->state.isr, b->id);
     bool held = klist_has(p->former, b->id);
     if (t->deleted || (!holds && !held)) {
-        return KCTL_KNOWS;
+        return KCTL_UPDATE_METADATA;
     }
     if (t->deleting || !holds) {
-        return KCTL_DELETES;
+        return KCTL_DELETE_REPLICA;
     }
     if (p->epoch_changed <= b->acked) {
-        return KCTL_KNOWS; // the leader has changed the ISR itself, in the same epoch
+        return KCTL_UPDATE_METADATA; // the leader has changed the ISR itself, in the same epoch
     }
     bool removed =
         p->remaining && !klist_has(p->remaining, b->id) && !klist_has(p->state.isr, b->id);
-    return (removed || b->stopping) && p->state.leader != b->id ? KCTL_STOPS : KCTL_HOLDS;
+    return (removed || b->stopping) && p->state.leader != b->id ? KCTL_STOP_REPLICA
+                                                                : KCTL_LEADER_AND_ISR;
 }
 
 // Returns the first topic with a change that the broker has not acknowledged.
@@ -68,7 +69,7 @@ static void send_to_broker(struct kctl *c, struct kctl_broker *b, struct kctl_ou
             }
             mem_grow((void **)&items, &cap, n + 1, sizeof(*items));
             items[n] = kctl_item(t, i);
-            items[n].part = part_of(b, t, p);
+            items[n].request = request_for(b, t, p);
             if (deleted) {
                 items[n].state.leader = KCTL_LEADER_DELETED;
             }

@@ -34,7 +34,7 @@ void kcoordinator_on_other_hash(const struct kcoordinator *c)
 static void warn_of_kafka(const struct kcoordinators *rt, const char *topic)
 {
     for (int32_t i = 0; i < rt->meta->brokers->brokers_n; i++) {
-        if (!rt->meta->brokers->brokers[i].ours) {
+        if (!rt->meta->brokers->brokers[i].is_reeve) {
             log_some(
                 &rt->env->log, LOG_ERROR, LOG_ONE, 0,
                 "broker %d is Apache Kafka, which does not know the former hash of %s: half of "

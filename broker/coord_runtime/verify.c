@@ -89,8 +89,8 @@ static void finish_part(struct kcoordinators *rt, const struct kverification *q,
     bool same = x && x->verification == part->number;
     part->error = !p ? lookup_error : same || error ? error_of(error) : KERR_NOT_ENOUGH_REPLICAS;
     if (same && !error) {
-        x->may = true;
-    } else if (same && !x->may) {
+        x->is_verified = true;
+    } else if (same && !x->is_verified) {
         ktxn_guards_forget(&p->txn_guards, q->producer_id);
     }
 }

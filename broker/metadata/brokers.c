@@ -22,7 +22,7 @@ int64_t kbrokers_epoch_of(const struct kmetadata *meta, int32_t id)
 bool kbrokers_have_kafka_controller(const struct kmetadata *meta)
 {
     const struct kcluster_broker *c = kbrokers_find(meta, meta->controller);
-    return c && !c->ours && c->id != meta->self.id;
+    return c && !c->is_reeve && c->id != meta->self.id;
 }
 
 const struct kcluster_endpoint *kbrokers_endpoint(const struct kmetadata *meta,

@@ -204,9 +204,9 @@ static void send_out(struct kconn *c, struct buf *out)
     }
 }
 
-bool kconn_sends_files(const struct knet *net, const struct kconn *c)
+bool kconn_sends_files(const struct kconn *c)
 {
-    return !net->set->listeners[c->listener].tls.is_on;
+    return !c->net->set->listeners[c->listener].tls.is_on;
 }
 
 static void put_files(struct kconn *c, struct krequest *r)
@@ -218,7 +218,7 @@ static void put_files(struct kconn *c, struct krequest *r)
         buf_put(&c->out, r->out.p + from, r->gaps[i] - from);
         from = r->gaps[i];
         c->files[c->files_n++] = range;
-        size_t in_memory = c->out.n + (kconn_sends_files(c->net, c) ? 0 : range.n);
+        size_t in_memory = c->out.n + (kconn_sends_files(c) ? 0 : range.n);
         set_unsent(c, c->net->env->ops->send_file(c->net->env, c->id, &c->out, range.fd, range.at,
                                                   range.n));
         kmemory_on_sent(c, in_memory);
@@ -289,9 +289,8 @@ void kconn_on_response(struct kconn *c, struct krequest *r)
     mark_due(c);
 }
 
-void kconn_on_waited(struct knet *net, struct kconn *c)
+void kconn_on_waited(struct kconn *c)
 {
-    must(c->net == net);
     kconn_update_pause(c);
     mark_due(c);
 }

@@ -60,9 +60,9 @@ void kconn_on_request(struct kconn *c, struct krequest *r); // takes r
 // The handler has completed r, or one part of r if r is in the state KREQUEST_QUEUED again.
 void kconn_on_response(struct kconn *c, struct krequest *r);
 // A wait has ended: for a quota, for Kerberos, or for a request that holds back the next one.
-void kconn_on_waited(struct knet *net, struct kconn *c);
+void kconn_on_waited(struct kconn *c);
 // Whether records are sent directly from their files. With TLS they are copied into memory.
-bool kconn_sends_files(const struct knet *net, const struct kconn *c);
+bool kconn_sends_files(const struct kconn *c);
 void kconn_set_paused(struct kconn *c, bool pause);
 void kconn_update_pause(struct kconn *c);
 void kconn_set_due(struct kconn *c, struct kconn_list *to); // `to` may be NULL

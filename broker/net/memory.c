@@ -34,7 +34,7 @@ void kmemory_admit_response(const struct krequest *r, size_t bytes)
 void kmemory_hold_response(struct krequest *r)
 {
     r->response_held = r->out.n;
-    for (int32_t i = 0; i < r->files_n && !kconn_sends_files(r->net, r->conn); i++) {
+    for (int32_t i = 0; i < r->files_n && !kconn_sends_files(r->conn); i++) {
         r->response_held += r->files[i].n;
     }
     r->net->loop->budget.responses += r->response_held;

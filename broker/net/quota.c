@@ -71,7 +71,7 @@ void kquotas_on_entity(struct knet *net, const struct kentity *e, bool is_added)
 static void on_timer(void *owner)
 {
     struct kconn *c = owner;
-    kconn_on_waited(c->net, c);
+    kconn_on_waited(c);
 }
 
 void kquotas_hold(struct kconn *c, int32_t ms)
@@ -195,9 +195,8 @@ void kquotas_on_work(const struct krequest *r, double ms)
     kaccount_owe(account_of(r, KQUOTA_REQUESTS), r->net->env->now, ms);
 }
 
-int64_t kquotas_room(struct knet *net, const struct krequest *r)
+int64_t kquotas_room(const struct krequest *r)
 {
-    must(r->net == net);
     const struct kaccount *a = krequest_is_follower_fetch(r) ? NULL : account_of(r, KQUOTA_FETCH);
     return a && a->rate * WINDOW_S < INT32_MAX ? (int64_t)(a->rate * WINDOW_S) : INT32_MAX;
 }

@@ -41,4 +41,4 @@ int32_t kquotas_on_response(struct krequest *r);
 // Charges the time that a handler has taken.
 void kquotas_on_work(const struct krequest *r, double ms);
 // The most bytes of records for one response to a consumer, so that it does not exceed the quota.
-int64_t kquotas_room(struct knet *net, const struct krequest *r);
+int64_t kquotas_room(const struct krequest *r);

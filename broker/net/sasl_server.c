@@ -156,10 +156,9 @@ static enum result step_scram(struct kconn *c, struct slice token, struct buf *o
 
 // ---- the exchange of tokens
 
-void klogin_refuse(struct knet *net, struct kconn *c, const char *why)
+void klogin_refuse(struct kconn *c, const char *why)
 {
     struct klogin *a = &c->login;
-    must(c->net == net);
     if (a->claimed_user.n) {
         why = arena_fmt(&a->mem, "%s (%s, user %.*s)", why, ksasl_name(a->mechanism),
                         SLICE_ARG(a->claimed_user));
@@ -216,7 +215,7 @@ static void conclude(struct kconn *c, enum result result, const char *why, struc
         a->until = ms ? mono_add_ms(c->net->env->now, ms) : (struct mono){0};
         a->state = KLOGIN_COMPLETE;
     } else if (result == REFUSED) {
-        klogin_refuse(c->net, c, why);
+        klogin_refuse(c, why);
     }
     if (result != MORE) {
         a->claimed_user = SLICE_NULL;
@@ -251,15 +250,15 @@ static void on_kerberos(void *owner, const struct kerberos_answer *step)
         conclude(c, REFUSED, "sasl.kerberos.principal.to.local.rules gives it no name", SLICE_NULL);
     }
     buf_fini(&user);
-    kconn_on_waited(c->net, c);
+    kconn_on_waited(c);
 }
 
-void klogin_step(struct knet *net, struct kconn *c, struct slice token)
+void klogin_step(struct kconn *c, struct slice token)
 {
     if (c->login.mechanism == KSASL_GSSAPI) {
         c->login.checking = true;
         c->login.kerberos = (struct kgssapi_step){c->id, on_kerberos, c};
-        kgssapi_accept(net->auth, &c->login.kerberos, c->listener, token);
+        kgssapi_accept(c->net->auth, &c->login.kerberos, c->listener, token);
         return;
     }
     struct buf out = {0};
@@ -285,6 +284,6 @@ bool klogin_take_raw(struct kconn *c, struct slice frame)
     if (!a->raw || a->checking) {
         return false;
     }
-    klogin_step(c->net, c, frame);
+    klogin_step(c, frame);
     return true;
 }

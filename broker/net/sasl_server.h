@@ -42,5 +42,5 @@ bool klogin_allows(const struct kconn *c, const struct krequest *r);
 // Handles a raw token, which may close the connection. Returns false if the frame is a request.
 bool klogin_take_raw(struct kconn *c, struct slice frame);
 // Takes the token of a SaslAuthenticate request, which must be in `waiting`, and responds to it.
-void klogin_step(struct knet *net, struct kconn *c, struct slice token);
-void klogin_refuse(struct knet *net, struct kconn *c, const char *why); // logs the reason
+void klogin_step(struct kconn *c, struct slice token);
+void klogin_refuse(struct kconn *c, const char *why); // logs the reason

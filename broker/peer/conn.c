@@ -74,11 +74,9 @@ void kpeer_send(struct kpeer *p, struct buf *frame)
     send_and_free(p, frame);
 }
 
-void kpeer_request(struct kpeers *peers, struct kpeer *p, int16_t key, int16_t version,
-                   const void *msg)
+void kpeer_request(struct kpeer *p, int16_t key, int16_t version, const void *msg)
 {
     struct buf frame = {0};
-    must(p->peers == peers);
     kpeer_encode(&frame, key, version, msg);
     kpeer_send(p, &frame);
 }
@@ -117,7 +115,7 @@ static void on_kerberos(void *owner, const struct kerberos_answer *a)
     if (a->result == ENV_GSS_FAILED) {
         log_some(&p->peers->env->log, LOG_WARN, LOG_ONE, (uint64_t)p->id,
                  "cannot log in at broker %d with Kerberos: %.*s", p->id, SLICE_ARG(a->text));
-        kpeer_close(p->peers, p);
+        kpeer_close(p);
     } else if (!p->closing) {
         struct buf out = {0};
         ksasl_client_on_kerberos(&p->login, a->text, a->result == ENV_GSS_DONE, &out);
@@ -196,12 +194,12 @@ static void on_data(struct kpeer *p, struct slice data)
         return;
     }
     if (got != n || !take_frame(p, slice_of(p->in.p + 4, n))) {
-        kpeer_close(p->peers, p);
+        kpeer_close(p);
     }
     buf_clear(&p->in);
 }
 
-bool kpeer_on_event(struct kpeers *peers, struct kpeer *p, const struct env_event *ev)
+bool kpeer_on_event(struct kpeer *p, const struct env_event *ev)
 {
     bool dialed = ev->type == ENV_DIALED || ev->type == ENV_DIAL_FAILED;
     if (dialed ? p->dial != ev->dialed.dial : !p->conn || p->conn != ev->conn) {
@@ -210,8 +208,8 @@ bool kpeer_on_event(struct kpeers *peers, struct kpeer *p, const struct env_even
     if (ev->type == ENV_DIALED) {
         p->dial = 0;
         p->conn = ev->conn;
-        peers->env->ops->watch(peers->env, p->conn, true, 0);
-        const struct ksasl *as = &peers->set->listeners[peers->set->inter].sasl;
+        p->peers->env->ops->watch(p->peers->env, p->conn, true, 0);
+        const struct ksasl *as = &p->peers->set->listeners[p->peers->set->inter].sasl;
         p->is_ready = !as->is_on;
         if (as->is_on) {
             begin_login(p, as);
@@ -219,7 +217,7 @@ bool kpeer_on_event(struct kpeers *peers, struct kpeer *p, const struct env_even
     } else if (ev->type == ENV_DATA) {
         on_data(p, ev->data);
     } else if (ev->type != ENV_DRAINED) {
-        kgssapi_on_closed(peers->auth, p->conn);
+        kgssapi_on_closed(p->peers->auth, p->conn);
         p->dial = p->conn = 0;
         p->pending_key = -1;
         p->closing = p->is_ready = false;
@@ -229,14 +227,14 @@ bool kpeer_on_event(struct kpeers *peers, struct kpeer *p, const struct env_even
     return true;
 }
 
-void kpeer_close(struct kpeers *peers, struct kpeer *p)
+void kpeer_close(struct kpeer *p)
 {
     if (p->dial) {
-        peers->env->ops->undial(peers->env, p->dial);
+        p->peers->env->ops->undial(p->peers->env, p->dial);
         p->dial = 0;
     }
     if (p->conn && !p->closing) {
         p->closing = true;
-        peers->env->ops->close(peers->env, p->conn);
+        p->peers->env->ops->close(p->peers->env, p->conn);
     }
 }

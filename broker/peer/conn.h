@@ -33,14 +33,13 @@ void kpeer_fini(struct kpeer *p);
 void kpeer_dial(struct kpeers *peers, struct kpeer *p);
 // Whether the connection is ready and has no request in flight.
 bool kpeer_is_free(const struct kpeer *p);
-void kpeer_request(struct kpeers *peers, struct kpeer *p, int16_t key, int16_t version,
-                   const void *msg);
+void kpeer_request(struct kpeer *p, int16_t key, int16_t version, const void *msg);
 // The same in two steps, for a request that has to wait.
 void kpeer_encode(struct buf *frame, int16_t key, int16_t version, const void *msg);
 void kpeer_send(struct kpeer *p, struct buf *frame); // frees the frame
 // Inside on_response: moves the bytes of the response to *to, and reuses the memory that *to had.
 void kpeer_keep_response(struct kpeer *p, struct buf *to);
 // Returns false if the event belongs to another connection.
-bool kpeer_on_event(struct kpeers *peers, struct kpeer *p, const struct env_event *ev);
+bool kpeer_on_event(struct kpeer *p, const struct env_event *ev);
 // Begins to close the connection. `conn` becomes 0 when it is closed.
-void kpeer_close(struct kpeers *peers, struct kpeer *p);
+void kpeer_close(struct kpeer *p);

@@ -86,7 +86,7 @@ static void on_timer(void *owner)
     if (conn->peer.pending_key >= 0) {
         log_some(&peers->env->log, LOG_WARN, LOG_ONE, 0, "broker %d does not answer",
                  conn->peer.id);
-        kpeer_close(peers, &conn->peer);
+        kpeer_close(&conn->peer);
     } else if (!conn->peer.conn && !conn->peer.dial && !TAILQ_EMPTY(&conn->queued)) {
         kpeer_dial(peers, &conn->peer);
         if (!conn->peer.dial) {
@@ -153,7 +153,7 @@ bool kpeers_on_event(struct kpeers *peers, const struct env_event *ev)
 {
     struct kpeers_conn *conn;
     LIST_FOREACH (conn, &peers->conns, link) {
-        if (kpeer_on_event(peers, &conn->peer, ev)) {
+        if (kpeer_on_event(&conn->peer, ev)) {
             return true;
         }
     }
@@ -180,7 +180,7 @@ static bool fits(struct kpeers_call *const *calls, int32_t n, const struct kpeer
     return n < SHARED_CALLS_MAX;
 }
 
-static void send_shared(struct kpeers *peers, struct kpeers_conn *conn)
+static void send_shared(struct kpeers_conn *conn)
 {
     struct kpeers_call *calls[SHARED_CALLS_MAX];
     struct arena mem = {0};
@@ -188,7 +188,7 @@ static void send_shared(struct kpeers *peers, struct kpeers_conn *conn)
     while (!TAILQ_EMPTY(&conn->queued) && fits(calls, n, TAILQ_FIRST(&conn->queued))) {
         calls[n++] = take_next(conn);
     }
-    kpeer_request(peers, &conn->peer, conn->shared->key, conn->version,
+    kpeer_request(&conn->peer, conn->shared->key, conn->version,
                   conn->shared->make(&mem, calls, n));
     arena_fini(&mem);
 }
@@ -198,9 +198,9 @@ static void send_next(struct kpeers *peers, struct kpeers_conn *conn)
     if (!conn->shared) {
         kpeer_send(&conn->peer, &take_next(conn)->frame);
     } else if (!conn->knows_version) { // The broker may be an older Apache Kafka.
-        kpeer_request(peers, &conn->peer, KAPI_api_versions, 0, &(struct api_versions_request){0});
+        kpeer_request(&conn->peer, KAPI_api_versions, 0, &(struct api_versions_request){0});
     } else {
-        send_shared(peers, conn);
+        send_shared(conn);
     }
     kloop_after(peers->loop, &conn->timer, RESPONSE_TIMEOUT_MS);
 }
@@ -225,9 +225,9 @@ void kpeers_run(struct kpeers *peers)
     }
 }
 
-static void disconnect(struct kpeers *peers, struct kpeers_conn *conn)
+static void disconnect(struct kpeers_conn *conn)
 {
-    kpeer_close(peers, &conn->peer);
+    kpeer_close(&conn->peer);
     if (!conn->peer.conn) {
         fail_calls(conn);
     }
@@ -235,7 +235,7 @@ static void disconnect(struct kpeers *peers, struct kpeers_conn *conn)
 
 void kpeers_disconnect(struct kpeers *peers, int32_t broker, enum kpeers_use use)
 {
-    disconnect(peers, find(peers, broker, use));
+    disconnect(find(peers, broker, use));
 }
 
 void kpeers_on_brokers(struct kpeers *peers)
@@ -245,7 +245,7 @@ void kpeers_on_brokers(struct kpeers *peers)
         int64_t before = conn->epoch;
         conn->epoch = kbrokers_epoch_of(peers->meta, conn->peer.id);
         if (before >= 0 && before != conn->epoch) {
-            disconnect(peers, conn);
+            disconnect(conn);
         }
     }
 }
@@ -254,7 +254,7 @@ void kpeers_close(struct kpeers *peers)
 {
     struct kpeers_conn *conn;
     LIST_FOREACH (conn, &peers->conns, link) {
-        disconnect(peers, conn);
+        disconnect(conn);
     }
 }
 

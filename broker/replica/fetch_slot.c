@@ -102,7 +102,7 @@ static bool predates_epochs(const struct kreplicas *rm, const struct kslot *x)
         return false;
     }
     const struct kcluster_broker *at = kbrokers_find(rm->meta, r->id);
-    return at && at->ours;
+    return at && at->is_reeve;
 }
 
 // Kafka: Partition.fetchRecords

@@ -192,7 +192,7 @@ static void on_timer(void *owner)
     }
     if (f->expects_response && !f->timeout.place) {
         f->expects_response = false;
-        kpeer_close(f->rm->peers, &f->peer);
+        kpeer_close(&f->peer);
     }
 }
 
@@ -242,7 +242,7 @@ static void send_list_offsets(struct kfetcher *f)
             .name = p->topic->image->name, .partitions = to, .partitions_n = 1};
         kfetcher_set_state(p, KFOLLOW_SEEKING);
     }
-    kpeer_request(f->rm->peers, &f->peer, KAPI_list_offsets, OFFSETS_VERSION, &q);
+    kpeer_request(&f->peer, KAPI_list_offsets, OFFSETS_VERSION, &q);
     expect_response(f, true);
     arena_fini(&mem);
 }
@@ -315,7 +315,7 @@ static void choose_naming(struct kfetcher *f)
     }
     if (!f->session_epoch) {
         const struct kcluster_broker *to = kbrokers_find(f->rm->meta, f->peer.id);
-        f->by_id = (to ? to->ours : f->by_id) && due_have_ids(f);
+        f->by_id = (to ? to->is_reeve : f->by_id) && due_have_ids(f);
     }
 }
 
@@ -345,8 +345,7 @@ static void send_fetch(struct kfetcher *f)
     }
     put_due(f, &q);
     put_forgotten(f, &q);
-    kpeer_request(f->rm->peers, &f->peer, KAPI_fetch, f->by_id ? FETCH_VERSION_IDS : FETCH_VERSION,
-                  &q);
+    kpeer_request(&f->peer, KAPI_fetch, f->by_id ? FETCH_VERSION_IDS : FETCH_VERSION, &q);
     expect_response(f, true);
     arena_reset(&f->mem);
 }
@@ -439,7 +438,7 @@ void kfetchers_on_brokers(struct kreplicas *rm)
     LIST_FOREACH (f, &rm->fetchers.leaders, link) {
         const struct kcluster_broker *broker = kbrokers_find(rm->meta, f->peer.id);
         if (broker && broker->epoch != f->registration) {
-            kpeer_close(rm->peers, &f->peer);
+            kpeer_close(&f->peer);
         }
     }
 }
@@ -448,7 +447,7 @@ bool kfetchers_on_event(struct kreplicas *rm, const struct env_event *ev)
 {
     struct kfetcher *f;
     LIST_FOREACH (f, &rm->fetchers.leaders, link) {
-        if (kpeer_on_event(rm->peers, &f->peer, ev)) {
+        if (kpeer_on_event(&f->peer, ev)) {
             return true;
         }
     }
@@ -459,7 +458,7 @@ void kfetchers_close(struct kreplicas *rm)
 {
     struct kfetcher *f;
     LIST_FOREACH (f, &rm->fetchers.leaders, link) {
-        kpeer_close(rm->peers, &f->peer);
+        kpeer_close(&f->peer);
     }
 }
 

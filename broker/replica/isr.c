@@ -57,7 +57,7 @@ void kisr_propose(struct kreplica *p)
         kchange_message(p->rm->admin, KCLUSTER_ALTER_ISR, p->topic->image->name);
     kisr_put_state(p, true, change);
     kchange_await(p->rm->admin, &p->proposal.change, change, on_result, p);
-    set_list(p, &p->rm->isr.asked);
+    set_list(p, &p->rm->isr.in_flight);
     if (!kto_controller_alter(p, change)) {
         kchange_send(p->rm->admin, change);
     }
@@ -118,7 +118,7 @@ static void on_lag_timer(void *owner)
 
 void kisr_init(struct kreplicas *rm)
 {
-    TAILQ_INIT(&rm->isr.asked);
+    TAILQ_INIT(&rm->isr.in_flight);
     TAILQ_INIT(&rm->isr.failed);
     ktimer_init(&rm->isr.retry, on_retry_timer, rm);
     ktimer_init(&rm->isr.lag, on_lag_timer, rm);

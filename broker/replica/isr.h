@@ -7,7 +7,7 @@
 #include "broker/replica/replica.h"
 
 struct kisr {
-    TAILQ_HEAD(kproposals, kreplica) asked, failed;
+    TAILQ_HEAD(kproposals, kreplica) in_flight, failed;
     struct ktimer retry;         // retries the proposals that have failed
     struct ktimer lag;           // looks for followers that have fallen behind
     int64_t shrinks, expansions; // replicas that have left or joined an ISR

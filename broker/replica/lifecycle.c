@@ -229,7 +229,7 @@ void kreplicas_report_deleted(struct kreplicas *rm, struct ktopic *t)
     }
     if (t->image->deleting && !t->forgotten) {
         t->forgotten = true;
-        struct kcluster_change *change = kcluster_change_new(KCLUSTER_FORGET, 0);
+        struct kcluster_change *change = kcluster_change_new(KCLUSTER_LOGS_DELETED, 0);
         change->topic.name = arena_copy(&change->mem, t->image->name);
         kchange_send(rm->admin, change);
     }

@@ -39,7 +39,7 @@ struct ktxn_guard *ktxn_guards_insert(struct ktxn_guards *w, int64_t producer_id
 bool ktxn_guards_allow(const struct ktxn_guards *w, int64_t producer_id, int16_t epoch)
 {
     const struct ktxn_guard *x = ktxn_guards_find(w, producer_id);
-    return x && x->may && x->epoch == epoch;
+    return x && x->is_verified && x->epoch == epoch;
 }
 
 void ktxn_guards_forget(struct ktxn_guards *w, int64_t producer_id)

@@ -13,7 +13,7 @@
 struct ktxn_guard {
     int64_t producer_id;
     int16_t epoch;
-    bool may;
+    bool is_verified;
     uint64_t verification; // the first one of this producer
 };
 

@@ -155,7 +155,7 @@ static void put_requests(const struct kbroker *b, struct page *p)
         }
     }
     (void)prom_family(&p->prom, time_name, "gauge",
-                      "from a request to its answer, since the start");
+                      "from a request to its response, since the start");
     for (size_t i = 0; i < kroutes_n; i++) {
         const struct krequest_metrics *m = b->net.metrics[i];
         for (size_t k = 0; m && k < sizeof(quantiles) / sizeof(quantiles[0]); k++) {

@@ -243,7 +243,7 @@ static void run_work(struct kstore *s, struct ktask *t, struct kwork *w)
         w->epoch_end.out = plog_epoch_end(l->plog, w->epoch_end.wanted);
         break;
     case KTASK_LIST_PRODUCERS:
-        w->senders.n = plog_list_producers(l->plog, &w->senders.v);
+        w->producers.n = plog_list_producers(l->plog, &w->producers.v);
         break;
     case KTASK_DELETE_RECORDS:
         w->error = plog_delete_records(l->plog, w->delete_before);

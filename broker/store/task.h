@@ -104,7 +104,7 @@ struct kwork {
         struct { // LIST_PRODUCERS, out
             struct plog_producer_info *v;
             size_t n;
-        } senders;
+        } producers;
         struct slice follow;   // FOLLOW: the batches
         int64_t delete_before; // DELETE_RECORDS
         int64_t truncate;      // TRUNCATE: the new end; above the present end, it empties the log

@@ -330,7 +330,7 @@ static void serve(struct kzk *k, struct kcluster_change *c)
     case KCLUSTER_DELETE:
         delete_topic(k, c);
         break;
-    case KCLUSTER_FORGET:
+    case KCLUSTER_LOGS_DELETED:
         kzk_on_removed(k, c->topic.name);
         kcluster_change_free(&c);
         break;

@@ -75,7 +75,7 @@ void kzk_on_broker_response(struct kzk *k, const struct kcluster_change *change)
 static void on_send(struct kzk *k, const struct kctl_action *a)
 {
     const struct kcluster_broker *to = kzk_broker(k, a->send.broker);
-    if (to && !to->ours) {
+    if (to && !to->is_reeve) {
         publish_requests(k, a);
         return;
     }
@@ -86,7 +86,8 @@ static void on_send(struct kzk *k, const struct kctl_action *a)
     for (int32_t i = 0; i < a->send.items_n; i++) {
         const struct kctl_item *item = &a->send.items[i];
         bool repeated = t->topics_n && slice_eq(t->topics[t->topics_n - 1], item->topic);
-        if (item->part == KCTL_DELETES && item->state.leader == KCTL_LEADER_DELETED && !repeated) {
+        if (item->request == KCTL_DELETE_REPLICA && item->state.leader == KCTL_LEADER_DELETED &&
+            !repeated) {
             t->topics[t->topics_n++] = arena_copy(&t->mem, item->topic);
         }
     }
@@ -170,7 +171,7 @@ void kzk_feed_brokers(struct kzk *k)
         const struct kcluster_broker *b = &k->brokers[i];
         // Kafka's brokers do not report a clean stop, so each of their starts counts as a crash.
         int64_t born = b->born ? b->born : b->epoch;
-        all[i] = (struct kctl_registration){b->id, b->epoch, b->crashed || !b->ours ? born : 0,
+        all[i] = (struct kctl_registration){b->id, b->epoch, b->crashed || !b->is_reeve ? born : 0,
                                             b->reports};
     }
     kzk_control(k, &(struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = n});

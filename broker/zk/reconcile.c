@@ -68,7 +68,7 @@ static void publish_brokers(struct kzk *k)
     k->brokers_version = stat.version;
     k->has_kafka_brokers = false;
     for (int32_t i = 0; i < k->brokers_n; i++) {
-        k->has_kafka_brokers |= !k->brokers[i].ours;
+        k->has_kafka_brokers |= !k->brokers[i].is_reeve;
         if (k->brokers[i].too_old && k->brokers[i].id != k->self.id) {
             on_too_old(k, k->brokers[i].id);
         }
@@ -129,7 +129,7 @@ static bool is_deleting(struct kzk *k, struct kzk_topic *t, int64_t created, str
     const char *path = kzk_path(k, a, "/admin/delete_topics/%.*s", SLICE_ARG(t->name.name));
     const struct kcluster_broker *controller = kzk_broker(k, k->controller_id);
     bool deletes = k->elected ? !k->options.keeps_topics
-                              : controller && controller->ours && !k->controller_keeps_topics;
+                              : controller && controller->is_reeve && !k->controller_keeps_topics;
     bool begun = t->deleting == created || deletes;
     int64_t deleting = begun && kzk_node(k, KZK_ADMIN, path, a, NULL, NULL) ? created : 0;
     if (deleting != t->deleting) {

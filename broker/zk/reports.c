@@ -182,7 +182,7 @@ void kzk_feed_offline(struct kzk *k)
         if (kzk_node(k, KZK_ADMIN, offline_path(k, &a, b->epoch), &a, &data, NULL)) {
             ev.offline.replicas = kznode_get_targets(data, &a, &ev.offline.replicas_n);
         }
-        if (b->ours) {
+        if (b->is_reeve) {
             kzk_control(k, &ev);
         }
     }

@@ -457,7 +457,7 @@ bool kznode_get_broker(struct slice text, struct arena *a, struct kcluster_broke
         }
     }
     to->rack = text_of(json_object_get(j, "rack"), a);
-    to->ours = json_is_true(json_object_get(j, "reeve"));
+    to->is_reeve = json_is_true(json_object_get(j, "reeve"));
     to->reports = json_is_true(json_object_get(j, "reeve_reports"));
     to->crashed = json_is_true(json_object_get(j, "reeve_crashed"));
     to->born = number_of(json_object_get(j, "reeve_born"), 0);

@@ -97,7 +97,7 @@ void cluster_look_for_faults(struct cluster *c)
 static int32_t joining_follower(const struct kbroker *leader)
 {
     const struct kreplica *p;
-    TAILQ_FOREACH (p, &leader->replicas.isr.asked, proposal.link) {
+    TAILQ_FOREACH (p, &leader->replicas.isr.in_flight, proposal.link) {
         for (int32_t i = 0; i < p->core.replicas_n; i++) {
             if (p->core.replicas[i].proposed && !p->core.replicas[i].in_sync) {
                 return p->core.replicas[i].id;

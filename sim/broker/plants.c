@@ -53,7 +53,7 @@ static void let_requests_overtake(struct kbroker *core)
         for (struct krequest *r = c ? TAILQ_FIRST(&c->queue) : NULL; r; r = TAILQ_NEXT(r, link)) {
             if (r->holds_next) {
                 r->holds_next = false;
-                kconn_on_waited(&core->net, c);
+                kconn_on_waited(c);
             }
         }
     }

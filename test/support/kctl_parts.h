@@ -17,7 +17,7 @@ enum { KW_PARTS = KW_TOPICS + 3 }; // of a copy
 enum kw_kind { WRITE, RESULT, SEND, SENT };
 
 struct kw_item {
-    enum kctl_part part;
+    enum kctl_request_type part;
     int topic, partition;
     int64_t created;
     struct kw_state state;

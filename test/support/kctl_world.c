@@ -119,9 +119,9 @@ static void apply_item(struct kw *w, int broker, const struct kw_item *item)
     struct kw_replica *r = &x->replicas[item->topic][item->partition];
     x->leaders[item->topic][item->partition] = item->state.leader;
     switch (item->part) {
-    case KCTL_KNOWS:
+    case KCTL_UPDATE_METADATA:
         break;
-    case KCTL_HOLDS:
+    case KCTL_LEADER_AND_ISR:
         if (r->topic == item->created && item->state.epoch <= r->state.epoch) {
             break;
         }
@@ -130,10 +130,10 @@ static void apply_item(struct kw *w, int broker, const struct kw_item *item)
                                  .replicas = item->replicas,
                                  .leads = item->state.leader == broker};
         break;
-    case KCTL_STOPS:
+    case KCTL_STOP_REPLICA:
         r->leads = false;
         break;
-    case KCTL_DELETES:
+    case KCTL_DELETE_REPLICA:
         if (r->topic == item->created) {
             *r = (struct kw_replica){0};
         }
@@ -244,7 +244,7 @@ static void carry_send(struct kw *w, int node, const struct kctl_action *a)
         const struct kctl_item *from = &a->send.items[i];
         struct kw_item *to = &m.items[i];
         *to =
-            (struct kw_item){.part = from->part,
+            (struct kw_item){.part = from->request,
                              .topic = topic_of(from->topic),
                              .partition = from->partition,
                              .state = state_of(&from->state),

@@ -174,7 +174,7 @@ static void test_delete(void **state)
     krig_answer_ask(r, 0, 0);
     struct kcluster_topic t = {.name = SLICE_LIT("t"), .partitions_n = 1, .deleting = true};
     krig_topic_with(r, &t);
-    assert_int_equal(r->asks[0]->type, KCLUSTER_FORGET);
+    assert_int_equal(r->asks[0]->type, KCLUSTER_LOGS_DELETED);
     assert_false(krig_has_answer(r, c));
     krig_topic_gone(r, "t");
     const struct delete_topics_response *a = krig_answer(r, c, KAPI_delete_topics, 3, 1);
@@ -377,7 +377,7 @@ static void run_brokers(struct krig *r, int32_t n)
     struct kcluster_update *news = kcluster_update_new(KCLUSTER_BROKERS);
     struct kcluster_broker *all = arena_zalloc(&news->mem, (size_t)n * sizeof(*all));
     for (int32_t i = 0; i < n; i++) {
-        all[i] = (struct kcluster_broker){.id = 7 + i, .ours = true};
+        all[i] = (struct kcluster_broker){.id = 7 + i, .is_reeve = true};
     }
     news->brokers = all;
     news->brokers_n = n;

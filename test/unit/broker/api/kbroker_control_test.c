@@ -37,7 +37,7 @@ static int setup(void **state)
     struct kcluster_endpoint *at = arena_zalloc(&n->mem, sizeof(*at));
     kbroker_endpoints(w.r->b, &n->mem, &all[0]);
     all[0].epoch = EPOCH;
-    all[0].ours = true;
+    all[0].is_reeve = true;
     *at = (struct kcluster_endpoint){SLICE_LIT("PLAINTEXT"), SLICE_LIT("kafka"), KAFKA_PORT,
                                      SLICE_LIT("PLAINTEXT")};
     all[1] = (struct kcluster_broker){
@@ -488,12 +488,12 @@ static uint32_t give_orders(void)
 {
     static const int32_t replicas[] = {KAFKA, KAFKA + 1};
     const struct kctl_item items[] = {
-        {KCTL_KNOWS, SLICE_LIT("u"), {1}, .state.leader = KCTL_LEADER_DELETED},
-        {KCTL_HOLDS,
+        {KCTL_UPDATE_METADATA, SLICE_LIT("u"), {1}, .state.leader = KCTL_LEADER_DELETED},
+        {KCTL_LEADER_AND_ISR,
          SLICE_LIT("u"),
          {2},
          .state = {.leader = KAFKA, .replicas = replicas, .replicas_n = 2}},
-        {KCTL_DELETES, SLICE_LIT("t"), {'t'}, .state = {.leader = SELF, .leader_epoch = 4}},
+        {KCTL_DELETE_REPLICA, SLICE_LIT("t"), {'t'}, .state = {.leader = SELF, .leader_epoch = 4}},
     };
     struct kcluster_update *n = kcluster_update_new(KCLUSTER_TO_BROKER);
     n->party = (struct kcluster_party){.id = KAFKA, .controller_epoch = CONTROLLER_EPOCH};

@@ -152,7 +152,7 @@ static void test_a_topic_goes_under_a_waiting_consumer(void **state)
     assert_int_equal(fetched(r, c)->error_code, KERR_NOT_LEADER_OR_FOLLOWER);
     // The log is deleted before the cluster is told to forget the topic.
     assert_null(fake_env_peek(r->f, "/kafka/t-0/00000000000000000000.log").p);
-    assert_int_equal(r->asks[r->asks_n - 1]->type, KCLUSTER_FORGET);
+    assert_int_equal(r->asks[r->asks_n - 1]->type, KCLUSTER_LOGS_DELETED);
     krig_topic_gone(r, "t");
     fetch(r, c, "t", 0, 500, 1);
     assert_int_equal(fetched(r, c)->error_code, KERR_UNKNOWN_TOPIC_OR_PARTITION);

@@ -30,8 +30,8 @@ static struct {
     bool conflict, silent; // the next write; brokers do not respond
     int64_t epochs[IDS];   // of reporting_brokers()
     int writes, removed, reassigned;
-    enum kctl_part sent[IDS]; // by broker: of partition 0, last
-    uint64_t request;         // the last response
+    enum kctl_request_type sent[IDS]; // by broker: of partition 0, last
+    uint64_t request;                 // the last response
     int16_t error;
     int32_t items_n;
 } rig;
@@ -104,7 +104,7 @@ static void carry_out(const struct kctl_action *a)
     case KCTL_SEND:
         for (int32_t i = 0; i < a->send.items_n; i++) {
             if (a->send.items[i].partition == 0) {
-                rig.sent[a->send.broker] = a->send.items[i].part;
+                rig.sent[a->send.broker] = a->send.items[i].request;
             }
         }
         if (!rig.silent) {
@@ -488,9 +488,9 @@ static void set_offline(int32_t broker, bool to)
 static void test_a_replica_on_a_failed_disk_does_not_count(void **state)
 {
     (void)state;
-    rig.sent[1] = KCTL_KNOWS;
+    rig.sent[1] = KCTL_UPDATE_METADATA;
     step((struct kctl_event){.type = KCTL_RESEND, .sent.broker = 1});
-    assert_int_equal(rig.sent[1], KCTL_HOLDS);
+    assert_int_equal(rig.sent[1], KCTL_LEADER_AND_ISR);
     set_offline(1, true);
     expect(2, 1, "23");
     set_offline(3, true);
@@ -514,7 +514,7 @@ static void test_a_controlled_shutdown(void **state)
     expect(2, 1, "23");
     assert_int_equal(rig.request, 7);
     assert_int_equal(rig.items_n, 0);
-    assert_int_equal(rig.sent[1], KCTL_STOPS);
+    assert_int_equal(rig.sent[1], KCTL_STOP_REPLICA);
     brokers(3, "3");
     step((struct kctl_event){.type = KCTL_SHUTDOWN,
                              .shutdown = {.request = 8, .broker = 2, .epoch = 20}});
@@ -574,15 +574,15 @@ static void test_a_reassignment(void **state)
     assert_int_equal(rig.adding[0].id[0], 4);
     assert_int_equal(rig.removing[0].n, 2);
     expect(1, 1, "123"); // the new epoch makes the replicas known
-    assert_int_equal(rig.sent[4], KCTL_HOLDS);
+    assert_int_equal(rig.sent[4], KCTL_LEADER_AND_ISR);
     assert_int_equal(rig.reassigned, 0);
     assert_int_equal(propose(1, 1, 1, (struct ids){4, {1, 2, 3, 4}}), KERR_NONE);
     expect(4, 2, "24");
     assert_int_equal(rig.replicas[0].n, 2);
     assert_int_equal(rig.replicas[0].id[0], 4);
     assert_int_equal(rig.adding[0].n + rig.removing[0].n, 0);
-    assert_int_equal(rig.sent[1], KCTL_DELETES);
-    assert_int_equal(rig.sent[3], KCTL_DELETES);
+    assert_int_equal(rig.sent[1], KCTL_DELETE_REPLICA);
+    assert_int_equal(rig.sent[3], KCTL_DELETE_REPLICA);
     assert_int_equal(rig.reassigned, 1);
 }
 
@@ -592,11 +592,11 @@ static void test_a_deletion_waits_for_every_replica(void **state)
     brokers(3, "3");
     rig.topic.deleting = true;
     feed_topic();
-    assert_int_equal(rig.sent[1], KCTL_DELETES);
+    assert_int_equal(rig.sent[1], KCTL_DELETE_REPLICA);
     assert_int_equal(rig.removed, 0);
     rig.silent = true;
     brokers(3, "");
-    assert_int_equal(rig.sent[3], KCTL_DELETES);
+    assert_int_equal(rig.sent[3], KCTL_DELETE_REPLICA);
     assert_int_equal(rig.removed, 0);
     for (int32_t id = 1; id <= 3; id++) {
         step((struct kctl_event){.type = KCTL_SENT, .sent = {id, 10 * id, true}});

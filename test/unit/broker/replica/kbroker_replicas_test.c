@@ -36,7 +36,7 @@ static void tell_brokers(int32_t id)
     struct kcluster_broker *all = arena_zalloc(&n->mem, MEMBERS * sizeof(*all));
     for (int32_t i = 1; i <= MEMBERS; i++) {
         kbroker_endpoints(w.r[i]->b, &n->mem, &all[i - 1]);
-        all[i - 1].ours = true;
+        all[i - 1].is_reeve = true;
         all[i - 1].epoch = i == 2 && id == 1 ? w.starts : 0; // broker 2 hears of no later one
     }
     n->brokers = all;

@@ -183,7 +183,7 @@ static void serve_asks(struct world *w)
     while (w->r->asks_n) {
         struct kcluster_change *a = w->r->asks[0];
         for (int i = 0; i < TOPICS; i++) {
-            if (a->type == KCLUSTER_FORGET && slice_eq_str(a->topic.name, name_of(i)) &&
+            if (a->type == KCLUSTER_LOGS_DELETED && slice_eq_str(a->topic.name, name_of(i)) &&
                 w->topics[i].deleting) {
                 w->topics[i].there = w->topics[i].deleting = false;
                 krig_tell_gone(w->r, name_of(i));

@@ -130,7 +130,7 @@ static void test_deleted_meanwhile(void **state)
         struct kcluster_topic gone = {.name = SLICE_LIT("t"), .partitions_n = 1, .deleting = true};
         krig_topic_with(r, &gone);
         assert_null(fake_env_peek(r->f, first_file).p);
-        assert_int_equal(r->asks[r->asks_n - 1]->type, KCLUSTER_FORGET);
+        assert_int_equal(r->asks[r->asks_n - 1]->type, KCLUSTER_LOGS_DELETED);
         krig_free(&r);
     }
 }
