@@ -31,11 +31,11 @@ void kserve_api_versions(struct khandlers *h, struct krequest *r)
     for (size_t i = 0; i < kroutes_n; i++) {
         const struct kroute *route = &kroutes[i];
         // A request in an unknown version gets only the versions of ApiVersions itself.
-        if (!r->too_new || route->key == KAPI_api_versions) {
+        if (!r->is_unsupported || route->key == KAPI_api_versions) {
             out->api_keys[out->api_keys_n++] = (struct api_versions_response_api_key){
                 .api_key = route->key, .min_version = route->first, .max_version = route->last};
         }
     }
-    out->error_code = r->too_new ? KERR_UNSUPPORTED_VERSION : KERR_NONE;
+    out->error_code = r->is_unsupported ? KERR_UNSUPPORTED_VERSION : KERR_NONE;
     krequest_respond(r, out);
 }

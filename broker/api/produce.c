@@ -288,7 +288,8 @@ static void begin(struct khandlers *h, struct krequest *r, const struct kverific
             add(h, r, p, from->name, &from->partition_data[k], &to->partition_responses[k]);
         }
     }
-    // If the log failed to write a producer's first batch, it would accept the second one.
+    // A log accepts any sequence from a producer that it does not know. So the next request waits
+    // for a first batch to be written, or the log might store the second batch without it.
     if (p->has_first) {
         r->holds_next = true;
     } else {

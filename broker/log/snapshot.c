@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The files <offset>.snapshot hold the producers' state before that offset. One is written when a
-// segment begins and one at a clean stop. Recovery takes the latest that it can trust and reads on
-// from there, headers only. If there is none, it reads the whole log, because any batch may belong
-// to an open transaction. Kafka: UnifiedLog.rebuildProducerState.
+// The files <offset>.snapshot hold the producers' state before that offset. One is written at a
+// clean stop, and when a segment begins unless it is large for the records since the last one.
+// Recovery takes the latest that it can trust and reads on from there, headers only. If there is
+// none, it reads the whole log, because any batch may belong to an open transaction. Kafka:
+// UnifiedLog.rebuildProducerState.
 #include <inttypes.h>
 
 #include "broker/log/listing.h"

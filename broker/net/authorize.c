@@ -333,7 +333,7 @@ static bool apply_rule(struct krequest *r, const struct kaccess_rule *rule)
 
 bool kauthorize_request(struct krequest *r)
 {
-    if (r->too_new || kauthorizer_allows_all(r->net->auth, krequest_principal(r))) {
+    if (r->is_unsupported || kauthorizer_allows_all(r->net->auth, krequest_principal(r))) {
         return true;
     }
     const struct kaccess_rule *rule = r->route->rules;

@@ -34,14 +34,15 @@ struct krequest *krequest_new(struct kconn *c, struct buf *frame)
     r->body_at = r->frame.n - kin_left(&in);
     r->route = find_route(c->net, h->key);
     r->api = kapi_find(h->key);
-    r->too_new = r->route && (h->version < r->route->first || h->version > r->route->last);
+    r->is_unsupported = r->route && (h->version < r->route->first || h->version > r->route->last);
     if (in.err == ERR_LIMIT) {
         kconn_refuse(c, "its request has too many tagged fields (" KLIMIT_NAME(HEADER_TAGS) ")");
     } else if (in.err) {
         kconn_refuse(c, "it sends something else than Kafka's requests");
     } else if (!r->route) {
         kconn_refuse(c, "it asks for the API with key %d, which is not offered", h->key);
-    } else if (r->too_new && h->key != KAPI_api_versions) { // Its response lists the versions.
+    } else if (r->is_unsupported &&
+               h->key != KAPI_api_versions) { // Its response lists the versions.
         kconn_refuse(c, "it asks for version %d of %s, which is not offered", h->version,
                      r->api->name);
     } else {
@@ -140,7 +141,7 @@ static bool decode(struct krequest *r)
 
 void krequest_serve(struct krequest *r)
 {
-    bool is_valid = r->msg || r->too_new || decode(r);
+    bool is_valid = r->msg || r->is_unsupported || decode(r);
     // A producer that expects a response sends its records again on another connection.
     if (!is_valid || (r->conn->is_closed && ((const struct produce_request *)r->msg)->acks != 0)) {
         complete(r);
@@ -167,7 +168,7 @@ static bool encode(struct krequest *r, const void *response)
 {
     // One batch may be larger than any limit, and a consumer must get past it.
     size_t max = r->head.key == KAPI_fetch ? INT32_MAX : KLIMIT_RESPONSE_BYTES;
-    int16_t version = r->too_new ? 0 : r->head.version;
+    int16_t version = r->is_unsupported ? 0 : r->head.version;
     size_t *gaps = r->gaps = arena_alloc(&r->mem, ((size_t)r->files_n + 1) * sizeof(*gaps));
     buf_put_i32(&r->out, 0);
     kapi_put_response_header(&r->out, r->api, version, r->head.correlation);
@@ -193,7 +194,7 @@ static void respond(struct krequest *r, void *response)
         return;
     }
     int32_t throttle_ms = kquotas_on_response(r);
-    if (throttle_ms && !r->too_new) {
+    if (throttle_ms && !r->is_unsupported) {
         const struct kmsg_struct *type = kapi_response_form(r->api, r->head.version).type;
         const struct kmsg_field *f = kmsg_field(type, "throttle_time_ms");
         if (f) {

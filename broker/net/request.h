@@ -41,7 +41,7 @@ struct krequest {
     int32_t files_n;
     struct arena mem;
     void *msg;              // the request's struct of kmsg.h; NULL until it is decoded
-    bool too_new;           // ApiVersions in an unknown version; msg is NULL then
+    bool is_unsupported;    // ApiVersions in an unknown version; msg is NULL then
     bool holds_next;        // Produce: the connection's next request must not begin yet
     struct kdenied *denied; // the unauthorized elements, which the handler does not see
     // Set by a handler that waits. `cancel` is called if the connection closes first.

@@ -43,7 +43,7 @@ static void count_errors(struct krequest_metrics *m, const struct kmsg_struct *t
 void krequest_count_errors(const struct krequest *r, const void *response)
 {
     if (r->net->metrics) {
-        struct kmsg_form form = kapi_response_form(r->api, r->too_new ? 0 : r->head.version);
+        struct kmsg_form form = kapi_response_form(r->api, r->is_unsupported ? 0 : r->head.version);
         count_errors(metrics_of(r), form.type, form.version, response);
     }
 }

@@ -45,7 +45,7 @@ static void set_state(struct kfetch *f, enum kfetch_state to)
 
 static void end_wait(struct kfetch *f)
 {
-    f->is_last = true;
+    f->must_respond = true;
     if (f->state == KFETCH_WAITING) {
         kloop_cancel(f->rm->loop, &f->timer);
         set_state(f, KFETCH_DUE);
@@ -63,7 +63,7 @@ static void begin_wait(struct kfetch *f)
     kloop_at(f->rm->loop, &f->timer, f->deadline);
     f->has_waited = true;
     set_state(f, KFETCH_WAITING);
-    if (f->found >= f->min_bytes) {
+    if (f->available >= f->min_bytes) {
         end_wait(f);
     }
 }
@@ -86,13 +86,14 @@ void kfetches_on_change(struct kreplica *p)
     struct kslot *x;
     TAILQ_FOREACH (x, &p->slots, replica_link) {
         struct kfetch *f = x->session->fetch;
-        int64_t gain = kslot_take_gain(x);
+        int64_t added = kslot_take_new_bytes(x);
         kslot_set_dirty(x, true);
         if (!f || f->state == KFETCH_DUE) {
             continue;
         }
-        f->found += gain;
-        if ((f->state == KFETCH_WAITING && f->found >= f->min_bytes) || kslot_is_urgent(p->rm, x)) {
+        f->available += added;
+        if ((f->state == KFETCH_WAITING && f->available >= f->min_bytes) ||
+            kslot_is_urgent(p->rm, x)) {
             end_wait(f);
         }
     }
@@ -148,14 +149,14 @@ static void on_read(struct ktask *t)
         kreplica_on_work(w, 0);
         w->read.n = may_send ? w->read.n : 0;
         bytes += (int64_t)w->read.n;
-        f->is_last |= w->error != KERR_NONE;
+        f->must_respond |= w->error != KERR_NONE;
     }
-    if (f->is_last || bytes >= f->min_bytes) {
+    if (f->must_respond || bytes >= f->min_bytes) {
         kfetch_respond(f);
         return;
     }
     kfetch_forget_records(f);
-    f->found += bytes;
+    f->available += bytes;
     begin_wait(f);
 }
 
@@ -238,27 +239,27 @@ static void examine(struct kfetch *f)
         kslot_examine(f->rm, x);
         if (is_repeated(x)) {
             x->found.has_records = false;
-            f->is_last = true;
+            f->must_respond = true;
         }
         if (x->found.has_records && kslot_is_throttled(x)) {
             throttle(f, x);
         }
         n += x->found.has_records;
-        f->is_last |= x->found.error || x->found.preferred >= 0 || x->found.diverging.epoch >= 0 ||
-                      kslot_is_urgent(f->rm, x);
+        f->must_respond |= x->found.error || x->found.preferred >= 0 ||
+                           x->found.diverging.epoch >= 0 || kslot_is_urgent(f->rm, x);
     }
     if (n > READS_MAX && f->session->cache) {
         n = READS_MAX;
-        f->is_last = true;
+        f->must_respond = true;
     }
     if (f->session->replica_id >= 0) {
         wait_at_most(f, HOLD_MIN_MS + mono_diff_ms(f->rm->env->now, f->rm->fetches.led_since) / 4);
     }
-    f->found = 0;
+    f->available = 0;
     set_state(f, KFETCH_READING);
     if (n && !f->is_cancelled) {
         begin_read(f, n);
-    } else if (f->is_last) {
+    } else if (f->must_respond) {
         kfetch_respond(f);
     } else {
         begin_wait(f);
@@ -295,7 +296,7 @@ int16_t kfetch_begin(struct kreplicas *rm, struct kfetch *f)
     f->state = KFETCH_DUE;
     f->deadline = mono_add_ms(rm->env->now, q->max_wait_ms);
     f->min_bytes = q->min_bytes;
-    f->is_last = q->max_wait_ms <= 0 || q->min_bytes <= 0 || is_empty;
+    f->must_respond = q->max_wait_ms <= 0 || q->min_bytes <= 0 || is_empty;
     f->room = room > KLIMIT_FETCH_BYTES ? KLIMIT_FETCH_BYTES : room > 0 ? (size_t)room : 0;
     TAILQ_INSERT_TAIL(&rm->fetches.due, f, link);
     return KERR_NONE;

@@ -39,11 +39,12 @@ struct kfetch {
     enum kfetch_state state;
     struct ktask task;
     struct mono deadline;
-    int64_t min_bytes, found; // found: the bytes of the last read, plus those appended since
-    size_t room;              // the most bytes of records in the response
-    size_t reserved;          // bytes of the budget, for the read in flight
+    int64_t min_bytes,
+        available;   // available: the bytes of the last read, plus those appended since
+    size_t room;     // the most bytes of records in the response
+    size_t reserved; // bytes of the budget, for the read in flight
     bool has_waited;
-    bool is_last; // the next read is the last one, however little it finds
+    bool must_respond; // the next read is the last one, however little it finds
     TAILQ_ENTRY(kfetch) link;
 };
 
@@ -74,7 +75,7 @@ void kfetches_on_epoch(struct kreplicas *rm);
 void kslot_examine(struct kreplicas *rm, struct kslot *x);
 struct kfetch_offsets kslot_offsets(const struct kslot *x);
 // Returns how many bytes have become readable since the last call or examination.
-int64_t kslot_take_gain(struct kslot *x);
+int64_t kslot_take_new_bytes(struct kslot *x);
 // Whether the client must get a response at once, even without records.
 bool kslot_is_urgent(const struct kreplicas *rm, const struct kslot *x);
 // Whether the next fetch would find nothing, unless the partition changes.

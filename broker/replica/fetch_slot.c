@@ -30,22 +30,25 @@ struct kfetch_offsets kslot_offsets(const struct kslot *x)
     return (struct kfetch_offsets){core->log.start, kpart_limit(core, true), core->high_watermark};
 }
 
-// The count is an estimate. It lacks what was appended before the role began, and for a reader of
-// committed records it reaches up to the high watermark.
-int64_t kslot_take_gain(struct kslot *x)
+// Estimates the bytes that have become readable since the last call. The estimate lacks what was
+// appended before the role began, and for a reader of committed records it reaches up to the high
+// watermark.
+int64_t kslot_take_new_bytes(struct kslot *x)
 {
     int64_t limit = limit_of(x), bytes = kpart_bytes(&x->replica->core, !is_follower(x));
     if (limit == x->limit) {
         return 0;
     }
-    int64_t gain = bytes > x->bytes ? bytes - x->bytes : 1;
+    int64_t added = bytes > x->bytes ? bytes - x->bytes : 1;
     x->limit = limit;
     x->bytes = bytes;
-    return limit > x->request.fetch_offset ? gain : 0;
+    return limit > x->request.fetch_offset ? added : 0;
 }
 
-// Consumers at a follower see records only when the follower knows the high watermark. Without such
-// consumers it is sent with the next records, which saves a round trip for each batch.
+// Whether the response must not wait for records: the epoch has changed, or a follower needs the
+// new log start or high watermark. Consumers at a follower see records only when the follower knows
+// the high watermark. Without such consumers it is sent with the next records, which saves a round
+// trip for each batch.
 bool kslot_is_urgent(const struct kreplicas *rm, const struct kslot *x)
 {
     const struct kpart *core = &x->replica->core;
@@ -127,7 +130,7 @@ static void examine_for_follower(struct kreplicas *rm, struct kslot *x)
         ours = p->epochs.v[0];
         last_epoch = ours.epoch;
     }
-    p->diverging = (struct kpart_epoch_end){-2, -1};
+    p->diverging = (struct kpart_epoch_end){KREPLICA_NOT_DIVERGED, -1};
     kreplica_step(p, (struct kpart_event){.type = KPART_FETCHED,
                                           .fetched = {.replica = replica,
                                                       .is_gone = is_gone(rm, x),

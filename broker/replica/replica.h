@@ -64,6 +64,8 @@ struct kreplica_listener {
     struct kreplica_listener *next;
 };
 
+enum { KREPLICA_NOT_DIVERGED = -2 }; // an epoch; -1 means that the leader does not know the epoch
+
 struct kreplica {
     struct kstore_log log; // first
     struct kreplicas *rm;
@@ -83,7 +85,7 @@ struct kreplica {
     TAILQ_HEAD(, kslot) slots; // of the fetch sessions that read it
     struct plog_epochs epochs; // a copy of the log's, so that a fetch needs no job for them
     bool throttles_leader, throttles_follower; // its topic lists it as throttled
-    struct kpart_epoch_end diverging;          // the result of the last KPART_FETCHED; -2: none
+    struct kpart_epoch_end diverging;          // the result of the last KPART_FETCHED
     struct kproposal proposal;
 };
 
