@@ -39,7 +39,9 @@ static struct {
 static struct ids ids_of(const int32_t *id, int32_t n)
 {
     struct ids l = {.n = n};
-    memcpy(l.id, id, (size_t)n * sizeof(*id));
+    for (int32_t i = 0; i < n; i++) { // an empty list may be NULL
+        l.id[i] = id[i];
+    }
     return l;
 }
 
