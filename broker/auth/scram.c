@@ -32,7 +32,7 @@ static void hash(enum scram_digest d, const uint8_t *key, uint8_t to[SCRAM_KEY_M
 // ---- attributes: a=value, separated by commas
 
 // Takes the value of the next attribute. Returns null if that attribute has another name.
-static struct slice take_attribute(struct slice *rest, char name)
+static struct slice take_attribute(struct slice *rest, uint8_t name)
 {
     if (rest->n < 2 || rest->p[0] != name || rest->p[1] != '=') {
         return SLICE_NULL;
@@ -103,8 +103,7 @@ bool scram_read_first(struct slice token, struct scram_first *f)
     f->user = take_attribute(&rest, 'n');
     f->nonce = take_attribute(&rest, 'r');
     struct slice other = slice_skip(f->binding, 2); // the user to act as: "a=name,"
-    bool same = other.n == 1 || (other.n == f->user.n + 3 && memcmp(other.p, "a=", 2) == 0 &&
-                                 memcmp(other.p + 2, f->user.p, f->user.n) == 0);
+    bool same = other.n == 1 || slice_eq(take_attribute(&other, 'a'), f->user);
     return f->user.n && f->nonce.n && same;
 }
 
@@ -143,7 +142,7 @@ void scram_server_begin(struct scram_server *s, enum scram_digest digest,
 // librdkafka before 2.6.1 repeats its own nonce in front of both nonces, and Kafka accepts that.
 static bool ends_with(struct slice s, struct slice end)
 {
-    return s.n >= end.n && memcmp(s.p + s.n - end.n, end.p, end.n) == 0;
+    return s.n >= end.n && slice_eq(slice_skip(s, s.n - end.n), end);
 }
 
 bool scram_server_end(struct scram_server *s, struct slice token, struct buf *out)

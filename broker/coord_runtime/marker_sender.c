@@ -221,13 +221,13 @@ static const void *make_request(struct arena *mem, struct kpeers_call *const *ca
     return q;
 }
 
-static void send_to(struct dispatch *s, int32_t leader)
+static void send_to(struct kpeers *peers, struct dispatch *s, int32_t leader)
 {
     static const struct kpeers_shared markers = {KPEERS_MARKERS, KAPI_write_txn_markers, 0, 1,
                                                  make_request};
     s->call = (struct kpeers_call){
         .subject = (uint64_t)s->send->txn.producer_id, .partitions = s->n, .done = on_response};
-    kpeers_share(s->send->rt->peers, leader, &markers, &s->call);
+    kpeers_share(peers, leader, &markers, &s->call);
 }
 
 // Returns -1 if the partition has no leader at present.
@@ -257,7 +257,7 @@ static void dispatch_to(struct kmarker_send *e, int32_t first, int32_t leader)
     if (leader == e->rt->meta->self.id) {
         write_here(s);
     } else {
-        send_to(s, leader);
+        send_to(e->rt->peers, s, leader);
     }
 }
 

@@ -93,9 +93,9 @@ bool kacl_read(struct slice principal, struct slice text, struct kacl *to)
     to->permission = slice_eq_str(permission, "Allow")  ? KACL_ALLOW
                      : slice_eq_str(permission, "Deny") ? KACL_DENY
                                                         : 0;
-    for (int8_t i = KACL_ALL; i < KACL_OPERATIONS; i++) {
+    for (int i = KACL_ALL; i < KACL_OPERATIONS; i++) {
         if (slice_eq_str(operation, operations[i])) {
-            to->operation = i;
+            to->operation = (int8_t)i;
         }
     }
     return to->permission && to->operation && principal.n && text.n;
@@ -130,8 +130,10 @@ bool kacl_read_path(struct slice path, struct kacl_target *t)
     bool has_name = memchr(rest.p, '/', rest.n);
     struct slice type = cut(&rest, '/');
     *t = (struct kacl_target){0, is_prefixed ? KACL_PREFIXED : KACL_LITERAL, rest};
-    for (int8_t i = KACL_TOPIC; i < KACL_RESOURCES; i++) {
-        t->type = slice_eq_str(type, kacl_resource_name(i)) ? i : t->type;
+    for (int i = KACL_TOPIC; i < KACL_RESOURCES; i++) {
+        if (slice_eq_str(type, kacl_resource_name((int8_t)i))) {
+            t->type = (int8_t)i;
+        }
     }
     return has_name && t->type;
 }

@@ -143,7 +143,8 @@ void krequest_serve(struct krequest *r)
 {
     bool is_valid = r->msg || r->is_unsupported || decode(r);
     // A producer that expects a response sends its records again on another connection.
-    if (!is_valid || (r->conn->is_closed && ((const struct produce_request *)r->msg)->acks != 0)) {
+    const struct produce_request *produce = r->head.key == KAPI_produce ? r->msg : NULL;
+    if (!is_valid || (r->conn->is_closed && (!produce || produce->acks != 0))) {
         complete(r);
         return;
     }

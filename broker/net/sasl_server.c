@@ -96,7 +96,7 @@ static enum result step_plain(struct kconn *c, struct slice token, const char **
         return REFUSED;
     }
     struct slice password = ksasl_password(&listener_of(c)->sasl, user);
-    if (!password.p || !user.p || !user.n) {
+    if (!password.p || !user.n) {
         *why = "there is no such user";
         return REFUSED;
     }

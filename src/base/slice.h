@@ -38,7 +38,7 @@ static inline bool slice_is_null(struct slice s)
 // Whether the bytes are equal. Null equals only null.
 static inline bool slice_eq(struct slice a, struct slice b)
 {
-    return a.n == b.n && (a.p == NULL) == (b.p == NULL) && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);
+    return a.n == b.n && (a.p && b.p ? memcmp(a.p, b.p, a.n) == 0 : a.p == b.p);
 }
 
 static inline bool slice_eq_str(struct slice a, const char *s)
