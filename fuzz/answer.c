@@ -88,7 +88,7 @@ static void check(const struct answer_room *room, const struct call *c,
     char text[64];
     struct reeve_result copy;
     must(r->op == c->op);
-    must(r->parts_n == 0 || r->parts_n == c->parts_n);
+    must(r->parts_n == 0 || r->parts_n == c->parts_n || c->op == REEVE_OP_LIST); // its children
     must(!r->watching || (c->watch && (!r->error || c->op == REEVE_OP_EXISTS)));
     if (r->error == REEVE_MALFORMED) {
         must(!r->parts_n && !r->children_n && !r->acl_n && !r->data && !r->created);

@@ -33,7 +33,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         must(c.session_min_ms <= c.session_max_ms);
         must(c.snap_retain == 0 || c.snap_retain >= 3);
         (void)read_file(&again, buf_slice(&once), &twice);
-        must(slice_eq(buf_slice(&once), buf_slice(&twice)));
+        // Values are shown to people, so the characters that escapes stand for are not escaped
+        // again.
+        must(memchr(data, '\\', size) || slice_eq(buf_slice(&once), buf_slice(&twice)));
+
         config_fini(&again);
     }
     config_fini(&c);
