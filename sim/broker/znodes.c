@@ -75,7 +75,7 @@ static struct topic *add_topic(struct truth *truth, struct slice name, int64_t c
     return t;
 }
 
-static void begin_epoch(struct partition *p, unsigned in_sync)
+static void begin_epoch(const struct truth *truth, struct partition *p, unsigned in_sync)
 {
     p->had_intact = p->in_sync & in_sync && truth_has_intact(p, in_sync);
     p->was_in_sync = p->in_sync;
@@ -84,6 +84,7 @@ static void begin_epoch(struct partition *p, unsigned in_sync)
         const struct kreplica *is = p->replicas[id].open;
         p->compared |= is && is->condition.is_reported && p->leader < 0 ? 1U << id : 0;
     }
+    p->compared &= truth->registered; // a report ends with its broker's session
 }
 
 // The controller believes a replica that joins the ISR after its broker has registered.
@@ -118,7 +119,7 @@ static void take_state(struct truth *truth, struct partition *p,
     if (is->leader_epoch == p->epoch) {
         check_joiners(truth, p, in_sync & ~p->in_sync);
     } else {
-        begin_epoch(p, in_sync);
+        begin_epoch(truth, p, in_sync);
     }
     p->leader = is->leader;
     p->epoch = is->leader_epoch;
