@@ -48,6 +48,7 @@ struct crashdisk {
     size_t journal_n, journal_cap;
     int open_max;
     struct file *fds[FDS_MAX];
+    bool direct[FDS_MAX]; // opened with ENV_OPEN_DIRECT
     char *locks[LOCKS_MAX];
 };
 
@@ -413,6 +414,7 @@ enum err crashdisk_open(struct crashdisk *d, const char *path, unsigned flags, i
     for (int i = 0; i < d->open_max; i++) {
         if (!d->fds[i]) {
             d->fds[i] = f;
+            d->direct[i] = flags & ENV_OPEN_DIRECT;
             f->refs++;
             *fd = i + FIRST_FD;
             return ERR_OK;
@@ -493,6 +495,7 @@ enum err crashdisk_write(struct crashdisk *d, int fd, uint64_t off, const void *
         return e;
     }
     struct file *f = at(d, fd);
+    must(!d->direct[fd - FIRST_FD] || (off | n | (uintptr_t)p) % ENV_BLOCK == 0);
     uint64_t used = d->capacity == UINT64_MAX ? 0 : crashdisk_used(d);
     uint64_t end = off + n;
     size_t take = n;

@@ -185,6 +185,10 @@ void host_on_dial(struct host *h, uint64_t gen);
 bool host_resolve(const struct world *w, struct slice name, uint32_t *index);
 struct net_addr host_addr(uint32_t index, uint16_t port);
 
+// hostdirect.c
+bool host_has_direct(const struct host *h);
+bool host_write_direct(struct env *e, struct env_write *w);
+
 // hostread.c
 void host_read(struct host *h, const struct inbox_item *it);
 void host_run_readers(struct host *h); // after the other events of a turn

@@ -210,6 +210,9 @@ static void env_post(struct env *e, struct env_job *message)
 
 static enum err env_file_open(struct env *e, const char *path, unsigned flags, int *fd)
 {
+    if (flags & ENV_OPEN_DIRECT && !host_has_direct(of(e))) {
+        return ERR_UNSUPPORTED;
+    }
     return crashdisk_open(of(e)->disk, path, flags, fd);
 }
 
@@ -363,6 +366,7 @@ const struct env_ops host_env_ops = {
     .timer = env_timer,
     .job = env_job,
     .post = env_post,
+    .write_direct = host_write_direct,
     .file_open = env_file_open,
     .file_close = env_file_close,
     .file_size = env_file_size,

@@ -82,6 +82,20 @@ struct env_job {
     void *owner;                      // for the receiver of ENV_JOB_DONE; env does not use it
 };
 
+enum { ENV_BLOCK = 4096 };
+
+// A write to a file with ENV_OPEN_DIRECT. `at`, `p` and `n` are multiples of ENV_BLOCK.
+struct env_write {
+    struct env_job job; // arrives as ENV_JOB_DONE; only `owner` is the caller's
+    int fd;
+    uint64_t at;
+    const void *p;
+    size_t n;
+    // ERR_OK: the bytes are durable. ERR_CUT: any part of them may be written, but the disk has not
+    // failed, and file_write() may try again. Others: it is unknown what the file has.
+    enum err err;
+};
+
 enum { ENV_TARGETS_MAX = 32 };
 
 enum env_lane {
@@ -168,7 +182,11 @@ enum env_open {
     ENV_OPEN_CREATE = 2, // create if missing
     ENV_OPEN_EXCL = 4,   // must not exist
     ENV_OPEN_TRUNC = 8,
-    ENV_OPEN_PRIVATE = 16 // a new file gives no rights to the group either
+    ENV_OPEN_PRIVATE = 16, // a new file gives no rights to the group either
+    // Writes bypass the page cache, and have the alignment of struct env_write. Other descriptors
+    // read a write's bytes once it has ended. Only in an env with write_direct(). ERR_UNSUPPORTED:
+    // not on this system or file system.
+    ENV_OPEN_DIRECT = 32
 };
 
 struct env_sysinfo {
@@ -258,6 +276,10 @@ struct env_ops {
     // that has run, but run() is not called. The messages of one thread keep their order. Not
     // allowed after the loop has ended.
     void (*post)(struct env *e, struct env_job *message);
+    // Core thread: begins a write that also syncs, without a hand-over to a lane. It counts as a
+    // job of ENV_LANE_LOG, so later jobs of that lane wait for it. False: nothing was begun, for
+    // example because that lane has a job. NULL in an env without direct writes.
+    bool (*write_direct)(struct env *e, struct env_write *w);
 
     // Files. The calls block; they are allowed before the loop runs and inside a job. Paths are C
     // strings, fds are small integers.

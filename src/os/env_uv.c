@@ -155,6 +155,9 @@ static void put_job(struct env *env, enum env_lane lane, struct env_job *job)
     struct env_uv *e = env_uv_of(env);
     must((unsigned)lane < ENV_LANES);
     job->env = env;
+    if (lane == ENV_LANE_LOG && direct_holds(e, job)) {
+        return;
+    }
     lane_put(&e->lanes[lane], job);
 }
 
@@ -173,6 +176,7 @@ static void on_job_done(struct env_uv *e, struct polled *p, uint32_t events)
         lane_take_done(&e->lanes[i], &e->done, &e->done_n, &e->done_cap);
         for (size_t k = 0; k < e->done_n; k++) {
             struct env_event ev = {.type = ENV_JOB_DONE, .job = e->done[k]};
+            direct_on_job_done(e, ev.job);
             env_uv_emit(e, &ev);
         }
         e->done_n = 0;
@@ -201,6 +205,7 @@ static const struct env_ops ops = {
     .timer = set_timer,
     .job = put_job,
     .post = post,
+    .write_direct = direct_write,
     .file_open = file_open,
     .file_close = file_close,
     .file_size = file_size,
@@ -330,11 +335,13 @@ void env_uv_free(struct env **env)
 {
     struct env_uv *e = env_uv_of(*env);
     *env = NULL;
+    direct_finish(e);
     for (int i = 0; i < ENV_LANES; i++) {
         lane_stop(&e->lanes[i]);
     }
     readers_free(e);
     ring_free(e);
+    direct_free(e);
     dial_fini(e);
     names_fini(e);
     secure_fini(e);

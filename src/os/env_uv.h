@@ -43,6 +43,10 @@ must_check enum err env_uv_secure(struct env *env, const struct env_uv_keys *cli
 // before the loop runs. If the system refuses a thread, that is logged and fewer are used.
 void env_uv_read_with(struct env *env, struct env_reader reader, size_t threads);
 
+// Lets ENV_OPEN_DIRECT succeed where the kernel and the file system allow it. At most once, on the
+// core thread, before the first job.
+void env_uv_allow_direct(struct env *env);
+
 // Makes a connection of a connected, non-blocking socket, without an event. On the core thread.
 // Returns its id; 0: that has failed, and the socket is closed.
 uint32_t env_uv_adopt(struct env *env, int fd);

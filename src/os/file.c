@@ -48,7 +48,7 @@ static enum err failed(struct env *env, const char *what, const char *path)
     }
 }
 
-static enum err failed_fd(struct env *env, const char *what, int fd)
+enum err file_failed(struct env *env, const char *what, int fd)
 {
     int e = errno;
     char link[64], path[PATH_MAX];
@@ -68,7 +68,15 @@ enum err file_open(struct env *env, const char *path, unsigned flags, int *fd)
     do {
         *fd = open(path, f, flags & ENV_OPEN_PRIVATE ? PRIVATE_MODE : FILE_MODE);
     } while (*fd < 0 && errno == EINTR);
-    return *fd < 0 ? failed(env, "open", path) : ERR_OK;
+    if (*fd < 0) {
+        return failed(env, "open", path);
+    }
+    enum err e = flags & ENV_OPEN_DIRECT ? direct_adopt(env_uv_of(env), *fd) : ERR_OK;
+    if (e) {
+        close(*fd);
+        *fd = -1;
+    }
+    return e;
 }
 
 void file_close(struct env *env, int fd)
@@ -83,7 +91,7 @@ enum err file_size(struct env *env, int fd, uint64_t *size)
 {
     struct stat st;
     if (fstat(fd, &st)) {
-        return failed_fd(env, "look at", fd);
+        return file_failed(env, "look at", fd);
     }
     *size = (uint64_t)st.st_size;
     return ERR_OK;
@@ -93,7 +101,7 @@ enum err file_time(struct env *env, int fd, struct wall *modified)
 {
     struct stat st;
     if (fstat(fd, &st)) {
-        return failed_fd(env, "look at", fd);
+        return file_failed(env, "look at", fd);
     }
     modified->ms = (int64_t)st.st_mtim.tv_sec * 1000 + st.st_mtim.tv_nsec / 1000000;
     return ERR_OK;
@@ -104,7 +112,7 @@ enum err file_set_time(struct env *env, int fd, struct wall modified)
     int64_t ms = modified.ms > 0 ? modified.ms : 0;
     const struct timespec times[] = {{.tv_nsec = UTIME_OMIT},
                                      {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000}};
-    return futimens(fd, times) ? failed_fd(env, "set the time of", fd) : ERR_OK;
+    return futimens(fd, times) ? file_failed(env, "set the time of", fd) : ERR_OK;
 }
 
 enum err file_read(struct env *env, int fd, uint64_t off, void *p, size_t n, size_t *got)
@@ -116,7 +124,7 @@ enum err file_read(struct env *env, int fd, uint64_t off, void *p, size_t n, siz
             continue;
         }
         if (r < 0) {
-            return failed_fd(env, "read", fd);
+            return file_failed(env, "read", fd);
         }
         if (r == 0) {
             break;
@@ -165,7 +173,7 @@ enum err file_warm(struct env *env, int fd, uint64_t off, size_t n)
         n = (size_t)((off_t)(off + n) - at);
         off = (uint64_t)at;
     }
-    enum err e = r < 0 ? failed_fd(env, "read", fd) : ERR_OK;
+    enum err e = r < 0 ? file_failed(env, "read", fd) : ERR_OK;
     if (nowhere >= 0) {
         close(nowhere);
     }
@@ -181,7 +189,7 @@ enum err file_write(struct env *env, int fd, uint64_t off, const void *p, size_t
             continue;
         }
         if (r < 0) {
-            return failed_fd(env, "write", fd);
+            return file_failed(env, "write", fd);
         }
         put += (size_t)r;
     }
@@ -192,7 +200,7 @@ enum err file_sync(struct env *env, int fd)
 {
     // Do not retry after EINTR or an error. The kernel may have dropped the failed pages, and a
     // second call would then report success.
-    return fdatasync(fd) ? failed_fd(env, "sync", fd) : ERR_OK;
+    return fdatasync(fd) ? file_failed(env, "sync", fd) : ERR_OK;
 }
 
 enum err file_truncate(struct env *env, int fd, uint64_t size)
@@ -201,7 +209,7 @@ enum err file_truncate(struct env *env, int fd, uint64_t size)
     do {
         r = ftruncate(fd, (off_t)size);
     } while (r && errno == EINTR);
-    return r ? failed_fd(env, "set the length of", fd) : ERR_OK;
+    return r ? file_failed(env, "set the length of", fd) : ERR_OK;
 }
 
 enum err file_rename(struct env *env, const char *from, const char *to)
@@ -287,11 +295,11 @@ static enum err sync_beside(struct env *env, int fd, dev_t synced)
 {
     struct stat st;
     if (fstat(fd, &st) || (st.st_dev != synced && syncfs(fd))) {
-        return failed_fd(env, "sync the file system of", fd);
+        return file_failed(env, "sync the file system of", fd);
     }
     // Unlike fdatasync(), this asks for a file's error without another flush of the disk's cache.
     if (sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) && errno != ENOSYS) {
-        return failed_fd(env, "sync", fd);
+        return file_failed(env, "sync", fd);
     }
     return ERR_OK;
 }

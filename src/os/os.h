@@ -9,6 +9,7 @@
 //   stream.c   the bytes of a connection, with or without TLS
 //   readers.c  answers reads on several threads
 //   ring.c     many sends in one system call
+//   direct.c   writes that bypass the page cache and the lane
 //   poller.c   waits for listeners and connections
 //   dial.c     outgoing connections
 //   secure.c   TLS handshakes, in a thread of their own
@@ -86,6 +87,8 @@ struct env_uv {
 
     struct readers *readers; // readers.c; NULL: there are none
 
+    struct direct *direct; // direct.c; NULL: not allowed, or not to be had
+
     // ring.c
     struct io_uring *ring; // NULL: not needed yet, or not to be had
     bool ring_tried;
@@ -136,6 +139,15 @@ void readers_free(struct env_uv *e);
 // ring.c
 void ring_send(struct env *env, const struct env_output *v, size_t n);
 void ring_free(struct env_uv *e);
+
+// direct.c
+enum err direct_adopt(struct env_uv *e, int fd); // makes the writes of an open file direct
+bool direct_write(struct env *env, struct env_write *w);
+// For each job of the log lane. True: it is put on the lane again when a write has ended.
+bool direct_holds(struct env_uv *e, struct env_job *job);
+void direct_on_job_done(struct env_uv *e, const struct env_job *job); // before its event
+void direct_finish(struct env_uv *e); // waits for a write in flight, before the lanes stop
+void direct_free(struct env_uv *e);   // after they have stopped
 
 // signal.c
 void signal_init(struct env_uv *e);
@@ -283,6 +295,7 @@ enum err file_list(struct env *env, const char *dir,
 enum err file_lock(struct env *env, const char *path);
 enum err file_free_space(struct env *env, const char *dir, uint64_t *bytes);
 enum err file_total_space(struct env *env, const char *dir, uint64_t *bytes);
+enum err file_failed(struct env *env, const char *what, int fd); // logs and translates errno
 void file_fini(struct env_uv *e);
 
 void sysinfo_get(struct env *env, struct env_sysinfo *info);
