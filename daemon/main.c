@@ -73,6 +73,7 @@ static int serve(const struct config *c, const struct buf *warnings)
     if (env_uv_new(level_of(c->log_level), &s.env)) {
         return 1;
     }
+    env_uv_allow_direct(s.env);
     log_lines(&s.env->log, warnings);
     java_say(c, &s.env->log);
     if (secure_connections(s.env, c) || (c->audit && env_uv_audit_to(s.env, c->audit_file)) ||

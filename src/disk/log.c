@@ -46,10 +46,8 @@ void log_fini(struct log *l)
     must(!l->filling);
     free_batches(&l->head);
     free_batches(&l->spare);
-    if (l->place.fd >= 0) {
-        l->env->ops->file_close(l->env, l->place.fd);
-        l->place.fd = -1;
-    }
+    log_close_file(l->env, &l->place);
+    log_blocks_fini(&l->blocks);
 }
 
 static struct log_batch *take_spare(struct log *l)
@@ -124,6 +122,36 @@ static uint64_t fill_step(const struct log *l)
     return step < most ? step : most;
 }
 
+static bool needs_new_file(const struct log *l)
+{
+    return l->roll || l->place.fd < 0;
+}
+
+// Without syncs the page cache is what makes the log fast.
+static bool wants_direct(const struct log *l)
+{
+    return l->env->ops->write_direct && l->cfg->force_sync && l->cfg->prealloc_bytes > 0;
+}
+
+// False: the lane has to write the batch.
+static bool submit_direct(struct log *l, struct log_batch *batch)
+{
+    const struct log_place *f = &l->place;
+    struct buf *b = &batch->bytes;
+    if (needs_new_file(l) || !f->is_direct || b->n > LOG_BLOCKS_RECORDS_MAX ||
+        log_round_up(f->pos + b->n) > f->filled) {
+        return false;
+    }
+    logfile_seal(b->p, b->n);
+    struct slice blocks = log_blocks_make(&l->blocks, f->pos, buf_slice(b));
+    l->direct = (struct env_write){.job = {.owner = l},
+                                   .fd = f->direct_fd,
+                                   .at = log_round_down(f->pos),
+                                   .p = blocks.p,
+                                   .n = blocks.n};
+    return l->env->ops->write_direct(l->env, &l->direct);
+}
+
 static void start_write(struct log *l, struct log_batch *batch)
 {
     l->write = (struct log_write){.job = {.run = log_write_run, .owner = l},
@@ -132,17 +160,16 @@ static void start_write(struct log *l, struct log_batch *batch)
                                   .reeve_zxid = l->reeve_zxid,
                                   .roll = l->roll,
                                   .force_sync = l->cfg->force_sync,
+                                  .wants_direct = wants_direct(l),
+                                  .blocks = &l->blocks,
                                   .step = fill_step(l),
                                   .batch = batch,
                                   .probe_bytes = batch ? 0 : l->probe_bytes,
                                   .begun = l->env->now};
     l->writing = true;
-    l->env->ops->job(l->env, ENV_LANE_LOG, &l->write.job);
-}
-
-static bool needs_new_file(const struct log *l)
-{
-    return l->roll || l->place.fd < 0;
+    if (!batch || !submit_direct(l, batch)) {
+        l->env->ops->job(l->env, ENV_LANE_LOG, &l->write.job);
+    }
 }
 
 void log_flush(struct log *l)
@@ -225,8 +252,7 @@ void log_fill_ahead(struct log *l, bool background_busy)
     }
     l->fill = (struct log_fill){.job = {.run = log_fill_run, .owner = l},
                                 .dir = l->dir,
-                                .zxid = l->place.zxid,
-                                .from = l->place.filled,
+                                .place = l->place,
                                 .to = log_round_up(l->place.filled + step)};
     l->filling = true;
     l->fill_on_background = !background_busy;
@@ -235,7 +261,7 @@ void log_fill_ahead(struct log *l, bool background_busy)
 
 bool log_owns(const struct log *l, const struct env_job *job)
 {
-    return job == &l->write.job || job == &l->fill.job;
+    return job == &l->write.job || job == &l->direct.job || job == &l->fill.job;
 }
 
 static int become(struct log *l, enum log_state state, struct disk_event *event)
@@ -270,7 +296,7 @@ static void on_fill(struct log *l)
     l->filling = false;
     if (l->fill.err) {
         l->retry_at = mono_add_ms(l->env->now, RETRY_MS);
-    } else if (l->fill.zxid == l->place.zxid && l->fill.to > l->place.filled) {
+    } else if (l->fill.place.zxid == l->place.zxid && l->fill.to > l->place.filled) {
         l->place.filled = l->fill.to;
     }
 }
@@ -319,11 +345,29 @@ static int on_write(struct log *l, struct disk_event *event)
     return become(l, w->err == ERR_NOSPACE ? LOG_FULL : LOG_BROKEN, event);
 }
 
+static int on_direct(struct log *l, struct disk_event *event)
+{
+    struct log_write *w = &l->write;
+    if (l->direct.err == ERR_CUT) {
+        // The lane finds out whether the disk is full, and then removes what was written.
+        l->env->ops->job(l->env, ENV_LANE_LOG, &w->job);
+        return 0;
+    }
+    w->err = l->direct.err ? ERR_IO : ERR_OK;
+    if (!w->err) {
+        log_blocks_advance(&l->blocks, w->place.pos, w->batch->bytes.n);
+        w->place.pos += w->batch->bytes.n;
+    }
+    return on_write(l, event);
+}
+
 int log_on_job(struct log *l, struct env_job *job, struct disk_event *event)
 {
     int n = 0;
     if (job == &l->fill.job) {
         on_fill(l);
+    } else if (job == &l->direct.job) {
+        n = on_direct(l, event);
     } else {
         n = on_write(l, event);
     }

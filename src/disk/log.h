@@ -2,7 +2,8 @@
 //
 // struct log: writes the transaction log (docs/protocol/files.md#the-transaction-log).
 //
-//   append -> batch -> job on the log lane: one write, one sync -> LOGGED
+//   append -> batch -+-> job on the log lane: one write, one sync -+-> LOGGED
+//                    '-> env's write_direct() ---------------------'
 //
 // One batch is written at a time. Entries that are appended meanwhile form the next one.
 //
@@ -18,6 +19,11 @@
 //   each descriptor, so the filler's sync must not consume an error that the batch's sync has to
 //   see.
 //
+// Where env allows it, records and zeros are written directly, in whole blocks (log_blocks.h). The
+// core thread then submits a batch itself if the file has zeros for it. The lane does everything
+// else, and repeats a direct write that has ended early. `filled` is a multiple of the block size
+// or equal to `pos`, so filler and batch never share a block.
+//
 // A new file is created under a temporary name with its first batch, synced and then renamed. So it
 // is never visible without a header and a first record. Its name has the zxid of that record.
 //
@@ -29,6 +35,7 @@
 #include "base/buf.h"
 #include "base/histogram.h"
 #include "disk/disk.h"
+#include "disk/log_blocks.h"
 #include "disk/names.h"
 
 enum log_state { LOG_WRITING, LOG_FULL, LOG_BROKEN };
@@ -46,6 +53,8 @@ struct log_place {
     int64_t zxid;    // the zxid in its name
     uint64_t pos;    // offset of the next record; everything before it is durable
     uint64_t filled; // end of the durable zeros
+    bool is_direct;
+    int direct_fd; // the same file with ENV_OPEN_DIRECT
 };
 
 // A job of the log lane: writes a batch, or checks without one whether there is space again.
@@ -55,7 +64,9 @@ struct log_write {
     struct log_place place; // in: the present file; out: the file afterwards
     bool roll;              // begin a new file
     bool force_sync;
-    uint64_t step; // zeros to keep ahead, at least; 0: preallocation is off
+    bool wants_direct;         // for a new file
+    struct log_blocks *blocks; // of the log
+    uint64_t step;             // zeros to keep ahead, at least; 0: preallocation is off
     struct log_batch *batch;
     uint64_t probe_bytes;  // without a batch: the space that is needed
     int64_t reeve_zxid;    // the zxid in the name of the file .reeve.<zxid>; see apache_files.h
@@ -64,19 +75,19 @@ struct log_write {
     struct mono begun;     // used by the core thread only
 };
 
-// A job of either lane: writes zeros into [from, to).
+// A job of either lane: writes zeros up to `to`.
 struct log_fill {
     struct env_job job;
     const char *dir;
-    int64_t zxid; // the zxid in the file's name
-    uint64_t from, to;
+    struct log_place place; // the zeros begin at its `filled`
+    uint64_t to;
     enum err err;
 };
 
 // log_lane.c: the work of the jobs.
 void log_write_run(struct env_job *job);
 void log_fill_run(struct env_job *job);
-uint64_t log_round_up(uint64_t n); // to whole blocks
+void log_close_file(struct env *env, struct log_place *place); // fd may be -1
 
 struct log {
     struct env *env;
@@ -87,6 +98,8 @@ struct log {
     struct log_place place; // after the last finished job
     struct log_batch *head, *tail, *spare;
     struct log_write write;
+    struct env_write direct; // does the work of `write` if the core thread submits it
+    struct log_blocks blocks;
     bool writing;
     struct log_fill fill;
     bool filling;

@@ -6,16 +6,15 @@
 #include "disk/log.h"
 #include "disk/logfile.h"
 
-enum {
-    ZEROS = 64 * 1024, // written in one call
-    BLOCK = 4096
-};
+// The zeros of one call. A direct write waits for the disk, so it takes more.
+enum { ZEROS_CACHED = 64 * 1024, ZEROS_DIRECT = 1024 * 1024 };
 
-static enum err put_zeros(struct env *env, int fd, uint64_t from, uint64_t to)
+static enum err write_zeros(struct env *env, int fd, uint64_t from, uint64_t to, size_t most)
 {
-    static const uint8_t zeros[ZEROS];
+    // It is not const, so that it takes neither room in the program's file nor memory.
+    static _Alignas(ENV_BLOCK) uint8_t zeros[ZEROS_DIRECT];
     while (from < to) {
-        size_t n = to - from < ZEROS ? (size_t)(to - from) : ZEROS;
+        size_t n = to - from < most ? (size_t)(to - from) : most;
         enum err e = env->ops->file_write(env, fd, from, zeros, n);
         if (e) {
             return e;
@@ -25,9 +24,24 @@ static enum err put_zeros(struct env *env, int fd, uint64_t from, uint64_t to)
     return ERR_OK;
 }
 
-uint64_t log_round_up(uint64_t n)
+// `to` is the end of a block, or equal to `from`.
+static enum err put_zeros(struct env *env, const struct log_place *f, uint64_t from, uint64_t to)
 {
-    return (n + BLOCK - 1) / BLOCK * BLOCK;
+    uint64_t cached_to = f->is_direct && from < to ? log_round_up(from) : to;
+    enum err e = write_zeros(env, f->fd, from, cached_to, ZEROS_CACHED);
+    return e ? e : write_zeros(env, f->direct_fd, cached_to, to, ZEROS_DIRECT);
+}
+
+void log_close_file(struct env *env, struct log_place *place)
+{
+    if (place->is_direct) {
+        env->ops->file_close(env, place->direct_fd);
+    }
+    if (place->fd >= 0) {
+        env->ops->file_close(env, place->fd);
+    }
+    place->is_direct = false;
+    place->fd = -1;
 }
 
 // Ensures that the file has durable zeros up to `end`. ERR_NOSPACE: the file is unchanged.
@@ -39,7 +53,7 @@ static enum err extend(struct log_write *w, uint64_t end)
     if (to <= f->filled) {
         return ERR_OK;
     }
-    enum err e = put_zeros(w->job.env, f->fd, f->filled, to);
+    enum err e = put_zeros(w->job.env, f, f->filled, to);
     if (!e) {
         e = ops->file_sync(w->job.env, f->fd);
     }
@@ -63,33 +77,71 @@ static enum err undo_batch(struct log_write *w)
     return e ? ERR_IO : ERR_NOSPACE;
 }
 
+static enum err write_blocks(struct log_write *w)
+{
+    struct env *env = w->job.env;
+    uint64_t pos = w->place.pos;
+    for (struct slice rest = buf_slice(&w->batch->bytes); rest.n > 0;) {
+        size_t n = rest.n < LOG_BLOCKS_RECORDS_MAX ? rest.n : LOG_BLOCKS_RECORDS_MAX;
+        struct slice s = log_blocks_make(w->blocks, pos, slice_head(rest, n));
+        enum err e = env->ops->file_write(env, w->place.direct_fd, log_round_down(pos), s.p, s.n);
+        if (e) {
+            return e;
+        }
+        log_blocks_advance(w->blocks, pos, n);
+        pos += n;
+        rest = slice_skip(rest, n);
+    }
+    return ERR_OK;
+}
+
+// After an error the blocks continue the file as it was before the batch.
+static enum err store_direct(struct log_write *w)
+{
+    uint8_t last[ENV_BLOCK];
+    size_t n = w->place.pos % ENV_BLOCK;
+    memcpy(last, w->blocks->p, n);
+    enum err e = write_blocks(w);
+    if (!e) {
+        e = w->job.env->ops->file_sync(w->job.env, w->place.fd);
+    }
+    if (e) {
+        log_blocks_reset(w->blocks, slice_of(last, n));
+    }
+    return e;
+}
+
+static enum err store_cached(struct log_write *w)
+{
+    struct env *env = w->job.env;
+    const struct buf *b = &w->batch->bytes;
+    enum err e = env->ops->file_write(env, w->place.fd, w->place.pos, b->p, b->n);
+    return e || !w->force_sync ? e : env->ops->file_sync(env, w->place.fd);
+}
+
 static enum err write_batch(struct log_write *w)
 {
-    const struct env_ops *ops = w->job.env->ops;
     struct log_place *f = &w->place;
-    const struct buf *b = &w->batch->bytes;
-    uint64_t end = f->pos + b->n;
+    uint64_t end = f->pos + w->batch->bytes.n;
     if (w->step && end > f->filled) {
         enum err e = extend(w, end);
         if (e) {
             return e;
         }
     }
-    enum err e = ops->file_write(w->job.env, f->fd, f->pos, b->p, b->n);
-    if (!e && w->force_sync) {
-        e = ops->file_sync(w->job.env, f->fd);
-    }
+    enum err e = f->is_direct ? store_direct(w) : store_cached(w);
     if (e) {
         return e == ERR_NOSPACE ? undo_batch(w) : e;
     }
     f->pos = end;
-    f->filled = f->filled > end ? f->filled : end;
+    uint64_t size = f->is_direct ? log_round_up(end) : end;
+    f->filled = f->filled > size ? f->filled : size;
     return ERR_OK;
 }
 
-// Writes the header, the batch (if there is one) and zeros to the temporary file, and leaves it
-// open in *f.
-static enum err make_file(struct log_write *w, const char *tmp, struct log_place *f)
+// Writes `content` and zeros to the temporary file, and leaves it open in *f.
+static enum err make_file(struct log_write *w, const char *tmp, struct slice content,
+                          struct log_place *f)
 {
     struct env *env = w->job.env;
     *f = (struct log_place){.fd = -1, .zxid = w->batch ? w->batch->first_zxid : 0};
@@ -99,17 +151,14 @@ static enum err make_file(struct log_write *w, const char *tmp, struct log_place
         f->fd = -1;
         return e;
     }
-    struct buf b = {0};
-    logfile_put_header(&b);
-    if (w->batch) {
-        buf_put_slice(&b, buf_slice(&w->batch->bytes));
-    }
-    f->pos = b.n;
-    f->filled = w->step || !w->batch ? log_round_up(b.n + w->step + w->probe_bytes) : b.n;
-    e = env->ops->file_write(env, f->fd, 0, b.p, b.n);
-    buf_fini(&b);
+    f->is_direct =
+        w->wants_direct &&
+        env->ops->file_open(env, tmp, ENV_OPEN_WRITE | ENV_OPEN_DIRECT, &f->direct_fd) == ERR_OK;
+    f->pos = content.n;
+    f->filled = w->step || !w->batch ? log_round_up(f->pos + w->step + w->probe_bytes) : f->pos;
+    e = env->ops->file_write(env, f->fd, 0, content.p, content.n);
     if (!e) {
-        e = put_zeros(env, f->fd, f->pos, f->filled);
+        e = put_zeros(env, f, f->pos, f->filled);
     }
     if (!e) {
         e = env->ops->file_sync(env, f->fd);
@@ -120,10 +169,7 @@ static enum err make_file(struct log_write *w, const char *tmp, struct log_place
 // Removes a temporary file. It does no harm if that fails.
 static void drop_file(struct env *env, const char *tmp, struct log_place *f)
 {
-    if (f->fd >= 0) {
-        env->ops->file_close(env, f->fd);
-        f->fd = -1;
-    }
+    log_close_file(env, f);
     (void)!env->ops->unlink(env, tmp);
 }
 
@@ -135,7 +181,8 @@ int64_t log_close_given(struct env *env, const struct log_place *place)
         return 0;
     }
     bool cut = env->ops->file_truncate(env, place->fd, place->pos) == ERR_OK;
-    env->ops->file_close(env, place->fd);
+    struct log_place closed = *place;
+    log_close_file(env, &closed);
     return (int64_t)(cut ? place->pos : place->filled);
 }
 
@@ -163,7 +210,10 @@ static enum err begin_file(struct log_write *w)
     char *tmp = disk_path(w->dir, DISK_TMP_LOG);
     char *path = disk_path(w->dir, name);
     struct log_place f;
-    enum err e = make_file(w, tmp, &f);
+    struct buf content = {0};
+    logfile_put_header(&content);
+    buf_put_slice(&content, buf_slice(&w->batch->bytes));
+    enum err e = make_file(w, tmp, buf_slice(&content), &f);
     if (!e) {
         say_own(w);
         e = env->ops->rename(env, tmp, path);
@@ -176,7 +226,11 @@ static enum err begin_file(struct log_write *w)
                                            // so the log cannot continue
         w->closed_bytes = (uint64_t)log_close_given(env, &w->place);
         w->place = f;
+        if (f.is_direct) {
+            log_blocks_reset(w->blocks, buf_slice(&content));
+        }
     }
+    buf_fini(&content);
     mem_free(tmp);
     mem_free(path);
     return e;
@@ -190,7 +244,8 @@ static enum err probe(struct log_write *w)
     }
     char *tmp = disk_path(w->dir, DISK_TMP_LOG);
     struct log_place f;
-    enum err e = make_file(w, tmp, &f);
+    static const uint8_t header[LOGFILE_HEADER_LEN]; // only its length matters
+    enum err e = make_file(w, tmp, slice_of(header, sizeof(header)), &f);
     drop_file(w->job.env, tmp, &f);
     mem_free(tmp);
     return e;
@@ -212,17 +267,17 @@ void log_fill_run(struct env_job *job)
     struct log_fill *f = (struct log_fill *)job;
     const struct env_ops *ops = job->env->ops;
     char name[DISK_NAME_MAX];
-    disk_name_log(name, f->zxid);
+    disk_name_log(name, f->place.zxid);
     char *path = disk_path(f->dir, name);
-    int fd;
-    f->err = ops->file_open(job->env, path, ENV_OPEN_WRITE, &fd);
+    struct log_place own = f->place;
+    f->err = ops->file_open(job->env, path, ENV_OPEN_WRITE, &own.fd);
     mem_free(path);
     if (f->err) {
         return;
     }
-    f->err = put_zeros(job->env, fd, f->from, f->to);
+    f->err = put_zeros(job->env, &own, own.filled, f->to);
     if (!f->err) {
-        f->err = ops->file_sync(job->env, fd);
+        f->err = ops->file_sync(job->env, own.fd);
     }
-    ops->file_close(job->env, fd);
+    ops->file_close(job->env, own.fd);
 }
