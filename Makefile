@@ -42,7 +42,7 @@ say      = $(if $(filter 1,$(V)),@:,@printf '  %-5s %s\n' $(1) $(2))
 FOLDERS  := $(foreach d,$(shell sed -n 's/^| `\([^`]*\)`.*/\1/p' docs/folders.md | tac),\
             $(if $(wildcard $(d)/*.c),$(d)))
 # These get no archive: see more_sim, the rule for examples, and bench/.
-FOLDERS  := $(filter-out sim/broker sim/backup examples bench/clients,$(FOLDERS))
+FOLDERS  := $(filter-out sim/broker sim/backup examples bench/clients bench/kbench,$(FOLDERS))
 # Folders of programs. Their files except main.c also go into archives, so that tests can link them.
 PROGDIRS := daemon cli bench sim broker/main
 parts     = $(filter $(1) $(addsuffix /%,$(1)),$(FOLDERS))
@@ -172,6 +172,12 @@ $(BUILD)/examples/%: examples/%.c $(BUILD)/libreeve.a
 	$(Q)$(CC) $(STD) $(WARN) -Iinclude -MMD -MP $(CFLAGS_rel) $(LDFLAGS_rel) $< \
 	    $(BUILD)/libreeve.a $(LIBS_pic) -o $@
 
+# The load and the bare server of bench/broker. It is not installed.
+$(BUILD)/kbench: $(patsubst %.c,$(BUILD)/rel/obj/%.o,$(wildcard bench/kbench/*.c)) \
+                 $(call archives,rel,broker/log broker/wire src/base)
+	$(call say,LINK,$@)
+	$(Q)$(cc_rel) $(LDFLAGS_rel) $^ $(LIBS_rel) -o $@
+
 ALL_SAN  := $(call archives,san,$(SUPPORT) $(FOLDERS))
 
 # Clang takes half a second for each object, so layers that no fuzzer uses are left out.
@@ -222,7 +228,7 @@ $(BUILD)/.deps-lib $(BUILD)/.deps-build: $(BUILD)/.deps-%: tools/setup.sh
         search-requests search-histories kafka-histories kafka-suites kafka-answers \
         run-broker-cluster sim-backup lint search-server tls-verdicts fuzz-replay
 
-all: $(call programs,) lib ## build everything that is shipped (build/reeved and its company)
+all: $(call programs,) $(BUILD)/kbench lib ## build build/reeved and its company
 
 lib: $(LIBS_OF_REEVE) ## the client library: build/libreeve.a and build/libreeve.so
 

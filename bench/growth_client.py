@@ -102,7 +102,9 @@ class Client(Connection):
 
     def delete_topics(self, topics: Iterable[str]) -> None:
         body = array(map(text, topics)) + int32(TIMEOUT_MS)
-        check_topics("DeleteTopics", self.ask(DELETE_TOPICS, 0, body))
+        response = self.ask(DELETE_TOPICS, 1, body)
+        response.take(">i")  # throttle time
+        check_topics("DeleteTopics", response)
 
     def configure(self, topic: str, key: str, value: object) -> None:
         change = array([text(key) + b"\0" + text(str(value))])

@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The two brokers that bench/broker compares: reeve-broker and Apache Kafka. Each one has a reeved
-of its own as its coordination service, and the same settings."""
+"""The processes that bench/broker compares: reeve-broker, Apache Kafka, and the bare server."""
 import contextlib
 import ctypes
+import functools
+import glob
 import os
 import resource
 import shutil
 import signal
+import socket
 import subprocess
 import time
 from collections.abc import Callable
@@ -16,14 +18,13 @@ import servers
 from kafka_wire import Connection
 
 TOP = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-RELEASE = "3.9.1"
 # As Kafka's own start script has them. Only errors are logged.
 JAVA = ["java", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
         "-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent",
-        "-Djava.awt.headless=true", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+        "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true",
+        "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
         "-Dorg.slf4j.simpleLogger.log.state.change.logger=off"]
-SETTINGS = {"broker.id": 0, "zookeeper.session.timeout.ms": 4000,
-            "offsets.topic.replication.factor": 1, "group.initial.rebalance.delay.ms": 0}
+CLUSTER_ID = "cmVldmUtYmVuY2htYXJrMQ"
 PATIENCE_S = 300
 
 
@@ -51,16 +52,55 @@ class Door:
         return False
 
 
-class Broker(servers.Server):
-    """A broker. `topic` and `partitions` say what a start has to wait for."""
+class Node(servers.Server):
+    """A server of Kafka's protocol."""
+
+    def __init__(self, top: str):
+        super().__init__(top)
+        self.logs = os.path.join(self.dir, "logs")
+        self.tls_port = servers.free_port()
+        self.identity: str | None = None  # the PEM file for that port; None: it is closed
+
+
+class Bare(Node):
+    name = "bare"
 
     def __init__(self, top: str, build: str):
         super().__init__(top)
-        self.zookeeper = servers.Reeve(os.path.join(top, self.name + "-zookeeper"), build)
+        self.program = os.path.join(build, "kbench")
+        self.followers: list[Node] = []
+        self.opened = 0.0
+
+    def door(self) -> "Bare":
+        return self
+
+    def knock(self) -> bool:
+        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.port)):
+            self.opened = time.monotonic()
+            return True
+        time.sleep(0.001)
+        return False
+
+    def command(self, _: dict) -> list[str]:
+        os.makedirs(self.logs)
+        args = [self.program, "bare", "--port", str(self.port), "--dir", self.logs]
+        if self.identity:
+            args += ["--tls-port", str(self.tls_port), "--identity", self.identity]
+        for follower in self.followers:
+            args += ["--follower", str(follower.port)]
+        return args
+
+
+class Broker(Node):
+    """A broker. `topic` and `partitions` say what a start has to wait for."""
+
+    def __init__(self, top: str):
+        super().__init__(top)
+        self.id = 0
+        self.first = self  # the broker of its cluster that brings the coordination service
+        self.more_settings: dict[str, object] = {}
         self.topic: str | None = None
         self.partitions = 0
-        self.class_path = ""  # of Kafka's own programs
-        self.heap = "1G"  # of Kafka
 
     def door(self) -> Door:
         return Door(self.port, self.topic, self.partitions)
@@ -68,47 +108,86 @@ class Broker(servers.Server):
     def start(self, fresh: bool = True, settings: dict | None = None,
               limit_s: float = 180) -> float:
         if fresh:
-            self.stop()
             self.topic = None
+        return super().start(fresh, {**self.settings(), **self.more_settings, **(settings or {})},
+                             limit_s)
+
+    def end(self) -> None:
+        self.stop(signal.SIGKILL)
+
+    def kill(self) -> None:
+        """Ends the broker like a crash."""
+        self.stop(signal.SIGKILL)
+
+    def listeners(self) -> str:
+        tls = f",SSL://127.0.0.1:{self.tls_port}" if self.identity else ""
+        return f"PLAINTEXT://127.0.0.1:{self.port}{tls}"
+
+    def settings(self) -> dict[str, object]:
+        tls = {"ssl.keystore.type": "PEM", "ssl.keystore.location": self.identity}
+        return {"listeners": self.listeners(), "log.dirs": self.logs,
+                "offsets.topic.replication.factor": 1, "group.initial.rebalance.delay.ms": 0,
+                **(tls if self.identity else {})}
+
+    def create(self, topic: str, partitions: int = 1) -> None:
+        """Creates a topic on this broker, and waits until all of its partitions are served."""
+        with Connection(self.port) as c:  # a new broker may have no controller yet
+            wait_until(lambda: c.create(topic, [[self.id]] * partitions, {}),
+                       f"{self.name} does not create {topic}")
+        self.topic, self.partitions = topic, partitions
+        wait_until(self.door().knock, f"{self.name} does not serve {topic}", 0)
+
+    def compiler_s(self) -> float:
+        """Returns the CPU time that the process has spent on compiling its own code."""
+        total_ns = 0
+        for thread in glob.glob(f"/proc/{self.pid}/task/*"):
+            with contextlib.suppress(OSError), open(f"{thread}/comm", "rb") as name:
+                if b" Compiler" in name.read():
+                    with open(f"{thread}/schedstat", "rb") as times:
+                        total_ns += int(times.read().split()[0])
+        return total_ns / 1e9
+
+
+class ZooKeeperBroker(Broker):
+    """A broker with a reeved as its coordination service."""
+    first: "ZooKeeperBroker"
+
+    def __init__(self, top: str, build: str):
+        super().__init__(top)
+        self.zookeeper = servers.Reeve(os.path.join(top, self.name + "-zookeeper"), build)
+
+    def start(self, fresh: bool = True, settings: dict | None = None,
+              limit_s: float = 180) -> float:
+        if fresh and self.first is self:
+            self.stop()
             self.zookeeper.start(settings={"4lw.commands.whitelist": "*"})
         return super().start(fresh, settings, limit_s)
 
     def end(self) -> None:
-        self.stop()
+        super().end()
         self.zookeeper.stop()
 
     def kill(self) -> None:
-        """Ends the broker like a crash, and waits until its registration has expired: Kafka does
-        not start before that."""
-        self.stop(signal.SIGKILL)
-        wait_until(lambda: not self.registrations(), f"{self.name} stays registered")
+        """Also waits until its registration has expired: it would not start before that."""
+        super().kill()
+        wait_until(lambda: clients.facts(self.zookeeper)["zk_ephemerals_count"] == "0",
+                   f"{self.name} stays registered")
 
-    def registrations(self) -> int:
-        facts = clients.facts(self.zookeeper)
-        return int(facts["zk_ephemerals_count"])
+    def rss(self) -> int:
+        """Includes the coordination service, as Kafka's process includes its controller."""
+        return super().rss() + self.zookeeper.rss()
 
-    def settings(self) -> dict:
-        return {**SETTINGS, "listeners": f"PLAINTEXT://127.0.0.1:{self.port}",
-                "log.dirs": self.logs, "zookeeper.connect": f"127.0.0.1:{self.zookeeper.port}"}
-
-    @property
-    def logs(self) -> str:
-        return os.path.join(self.dir, "logs")
-
-    def create(self, topic: str, partitions: int = 1) -> None:
-        """Creates a topic and waits until all of its partitions are served."""
-        with Connection(self.port) as c:  # a new broker may have no controller yet
-            wait_until(lambda: c.create(topic, partitions), f"{self.name} does not create {topic}")
-        self.topic, self.partitions = topic, partitions
-        wait_until(self.door().knock, f"{self.name} does not serve {topic}", 0)
+    def settings(self) -> dict[str, object]:
+        return {**super().settings(), "broker.id": self.id, "zookeeper.session.timeout.ms": 4000,
+                "zookeeper.connect": f"127.0.0.1:{self.first.zookeeper.port}"}
 
 
-class ReeveBroker(Broker):
+class ReeveBroker(ZooKeeperBroker):
     name = "reeve-broker"
 
-    def __init__(self, top: str, build: str):
+    def __init__(self, top: str, build: str, program: str | None = None):
         super().__init__(top, build)
-        self.program = os.path.join(build, "reeve-broker")
+        self.program = program or os.path.join(build, "reeve-broker")
         self.ended_s = 0.0  # the CPU time of its earlier processes
 
     def cpu(self) -> float:
@@ -128,32 +207,80 @@ class ReeveBroker(Broker):
 
     def command(self, settings: dict) -> list[str]:
         args = [self.program]
-        for key, value in {**self.settings(), **settings}.items():
+        for key, value in settings.items():
             args += ["--set", f"{key}={value}"]
         return args
 
 
-class Kafka(Broker):
-    name = "Kafka"
+@functools.cache
+def class_path(pins: str, release: str) -> str:
+    """Fetches the jars of a release of Kafka."""
+    if shutil.which("java") is None:
+        raise servers.Failed("Debian's package openjdk-17-jre-headless is not installed")
+    tools = os.path.join(TOP, "tools")
+    done = subprocess.run(
+        [os.path.join(tools, "apache-release"), "--pins", os.path.join(tools, pins), release],
+        capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise servers.Failed(done.stderr.strip())
+    return done.stdout.strip()
 
-    def __init__(self, top: str, build: str):
-        super().__init__(top, build)
-        if shutil.which("java") is None:
-            self.missing = "Debian's package openjdk-17-jre-headless is not installed"
-            return
-        tools = os.path.join(TOP, "tools")
-        done = subprocess.run(
-            [os.path.join(tools, "apache-release"), "--pins",
-             os.path.join(tools, "kafka-jars.txt"), RELEASE + "-server"],
-            capture_output=True, text=True, check=False)
-        self.class_path = done.stdout.strip()
-        if done.returncode:
-            self.missing = done.stderr.strip()
+
+def run_tool(main_class: str, *args: object) -> None:
+    """Runs one of the command line tools of Kafka."""
+    done = subprocess.run(
+        ["java", "-Xmx512m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", Kafka.jars(),
+         main_class, *map(str, args)], capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise servers.Failed(f"{main_class}: {(done.stderr or done.stdout).strip()[-300:]}")
+
+
+def write_properties(folder: str, settings: dict) -> str:
+    path = os.path.join(folder, "server.properties")
+    with open(path, "w", encoding="utf-8") as file:
+        file.writelines(f"{key}={value}\n" for key, value in settings.items())
+    return path
+
+
+class Kafka(Broker):
+    """The first broker of a cluster is also its only controller."""
+    name = "Kafka 4.4.0"
+    first: "Kafka"
+
+    def __init__(self, top: str):
+        super().__init__(top)
+        self.controller_port = servers.free_port()
+
+    @staticmethod
+    def jars() -> str:
+        return class_path("kafka-4-jars.txt", "4.4.0")
+
+    def settings(self) -> dict[str, object]:
+        controller = f"127.0.0.1:{self.first.controller_port}"
+        roles = {"process.roles": "broker,controller",
+                 "listeners": f"{self.listeners()},CONTROLLER://{controller}"}
+        return {**super().settings(), "node.id": self.id, "process.roles": "broker",
+                "advertised.listeners": self.listeners(), "controller.listener.names": "CONTROLLER",
+                "controller.quorum.voters": f"{self.first.id}@{controller}",
+                "listener.security.protocol.map":
+                    "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
+                "log.initial.task.delay.ms": 0, **(roles if self.first is self else {})}
 
     def command(self, settings: dict) -> list[str]:
-        config = os.path.join(self.dir, "server.properties")
-        with open(config, "w", encoding="utf-8") as file:
-            lines = {**self.settings(), **settings}.items()
-            file.writelines(f"{key}={value}\n" for key, value in lines)
-        return [*JAVA, "-Xms" + self.heap, "-Xmx" + self.heap, "-cp", self.class_path,
-                "kafka.Kafka", config]
+        config = write_properties(self.dir, settings)
+        if not os.path.exists(self.logs):
+            run_tool("kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", config)
+        return [*JAVA, "-Xms1G", "-Xmx1G", "-cp", self.jars(), "kafka.Kafka", config]
+
+
+class KafkaOnZooKeeper(ZooKeeperBroker):
+    """The last release whose failover begins as reeve-broker's does, with the end of a session."""
+    name = "Kafka 3.9.1"
+
+    @staticmethod
+    def jars() -> str:
+        return class_path("kafka-jars.txt", "3.9.1-server")
+
+    def command(self, settings: dict) -> list[str]:
+        return [*JAVA, "-Xms2G", "-Xmx2G", "-cp", self.jars(), "kafka.Kafka",
+                write_properties(self.dir, settings)]

@@ -6,12 +6,15 @@ import itertools
 import socket
 import struct
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple, Self
 
 PRODUCE, LIST_OFFSETS, METADATA, CREATE_TOPICS, ELECT_LEADERS = 0, 2, 3, 19, 43
 TOPIC_ALREADY_EXISTS = 36
-TRANSACTIONAL = 16  # an attribute of a batch
+ZSTD, TRANSACTIONAL = 4, 16  # attributes of a batch
+NO_PRODUCER = (-1, -1, -1)
+ZSTD_BLOCK = 128 << 10
+ZSTD_HEADER = b"\x28\xb5\x2f\xfd\0\x38"  # the magic number, no flags, a window of one block
 TIMEOUT_MS = 300000
 
 Partition = tuple[str, int]
@@ -67,17 +70,39 @@ def varint(value: int) -> bytes:
     return encoded + bytes([value])
 
 
-def batch(keys: Sequence[bytes], producer: tuple[int, int, int] = (-1, -1, -1),
+def pack_zeros(head: bytes, zeros: int) -> bytes:
+    """Returns a zstd frame of `head` and so many zero bytes: a raw block, and blocks of runs."""
+    def block(kind: int, size: int, last: bool = False) -> bytes:
+        return (size << 3 | kind << 1 | last).to_bytes(3, "little")
+
+    whole, rest = divmod(zeros - 1, ZSTD_BLOCK)
+    return (ZSTD_HEADER + block(0, len(head)) + head + (block(1, ZSTD_BLOCK) + b"\0") * whole +
+            block(1, rest + 1, last=True) + b"\0")
+
+
+def seal(records: bytes, count: int, producer: tuple[int, int, int], attributes: int,
+         time_ms: int | None) -> bytes:
+    time_ms = time_ms or int(time.time() * 1000)
+    checked = struct.pack(">hiqqqhii", attributes, count - 1, time_ms, time_ms, *producer,
+                          count) + records
+    return struct.pack(">qiibI", 0, 9 + len(checked), -1, 2, crc32c(checked)) + checked
+
+
+def batch_of_zeros(size: int) -> bytes:
+    """Returns a tiny zstd batch with one record, whose value has `size` zero bytes."""
+    head = b"\0\0\0\2k" + varint(size)
+    zeros = size + 1  # the last one is the number of headers
+    return seal(pack_zeros(varint(len(head) + zeros) + head, zeros), 1, NO_PRODUCER, ZSTD, None)
+
+
+def batch(keys: Sequence[bytes], producer: tuple[int, int, int] = NO_PRODUCER,
           attributes: int = 0, time_ms: int | None = None) -> bytes:
     """Returns a batch that has a record with the value "x" for each key. `producer` has the id, the
     epoch and the first sequence."""
-    time_ms = time_ms or int(time.time() * 1000)
     records = (b"\0\0" + varint(i) + varint(len(key)) + key + b"\2x\0"
                for i, key in enumerate(keys))
-    checked = (struct.pack(">hiqqqhii", attributes, len(keys) - 1, time_ms, time_ms, *producer,
-                           len(keys)) +
-               b"".join(varint(len(record)) + record for record in records))
-    return struct.pack(">qiibI", 0, 9 + len(checked), -1, 2, crc32c(checked)) + checked
+    return seal(b"".join(varint(len(record)) + record for record in records), len(keys), producer,
+                attributes, time_ms)
 
 
 class Answer:
@@ -104,13 +129,13 @@ class Answer:
         """Returns the error code of a response that ends with one."""
         return int.from_bytes(self.data[-2:], "big", signed=True)
 
-    def refused(self) -> list[Partition]:
-        """Returns the partitions with an error. Produce 3 and ListOffsets 1 have this layout."""
+    def refused(self, rest: str) -> list[Partition]:
+        """Returns the partitions with an error. `rest` is the layout behind the error code."""
         found = []
         for _ in self.items():
             topic = self.text()
             for _ in self.items():
-                index, error, _, _ = self.take(">ihqq")
+                index, error, *_ = self.take(">ih" + rest)
                 if error:
                     found.append((topic, index))
         return found
@@ -145,18 +170,25 @@ class Connection:
     def serves(self, partitions: Iterable[Partition]) -> bool:
         """Returns whether the broker can name the last offset of each partition."""
         body = int32(-1) + by_topic(partitions, struct.pack(">q", -1))
-        return not self.ask(LIST_OFFSETS, 1, body).refused()
+        return not self.ask(LIST_OFFSETS, 1, body).refused("qq")
 
-    def produce(self, partitions: Iterable[Partition]) -> list[Partition]:
-        """Writes a record to each partition with acks=all, and returns those that refuse it."""
-        each = batch([b""])
+    def produce(self, partitions: Iterable[Partition], each: bytes = b"") -> list[Partition]:
+        """Writes a batch, or else one record, to each partition with acks=all. Returns the
+        partitions that refuse it."""
+        each = each or batch([b""])
+        head = struct.pack(">hhi", -1, -1, TIMEOUT_MS)
         records = by_topic(partitions, int32(len(each)) + each)
-        return self.ask(PRODUCE, 3, struct.pack(">hhi", -1, -1, TIMEOUT_MS) + records).refused()
+        return self.ask(PRODUCE, 7, head + records).refused("qqq")
 
-    def create(self, topic: str, partitions: int) -> bool:
-        """Creates a topic with one replica, and returns whether it exists."""
-        body = array([text(topic) + struct.pack(">ihii", partitions, 1, 0, 0)]) + int32(TIMEOUT_MS)
-        return self.ask(CREATE_TOPICS, 0, body).last_error() in (0, TOPIC_ALREADY_EXISTS)
+    def create(self, topic: str, replicas: list[list[int]], settings: Mapping[str, object]) -> bool:
+        """Creates a topic with these brokers for each partition, and returns whether it exists."""
+        places = array(int32(index) + array(map(int32, ids)) for index, ids in enumerate(replicas))
+        configs = array(text(key) + text(str(value)) for key, value in settings.items())
+        body = array([text(topic) + struct.pack(">ih", -1, -1) + places + configs])
+        answer = self.ask(CREATE_TOPICS, 2, body + int32(TIMEOUT_MS) + b"\0")
+        answer.take(">ii")  # throttle time, number of topics
+        answer.text()
+        return answer.take(">h")[0] in (0, TOPIC_ALREADY_EXISTS)
 
     def elect_preferred(self, partitions: Iterable[Partition]) -> None:
         self.ask(ELECT_LEADERS, 0, by_topic(partitions) + int32(TIMEOUT_MS))

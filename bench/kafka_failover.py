@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Three brokers of one kind for bench/broker, and the measurement of a failover.
+"""The measurement of a failover among three brokers, for bench/broker.
 
 A failover begins when the session of the killed broker ends. That time is read from the transaction
 log of the coordination service, because a watch would report it later than it was.
@@ -12,19 +12,20 @@ import socket
 import subprocess
 import threading
 import time
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 import kafka
 import servers
 from kafka import wait_until
+from kafka_sides import Brokers
 from kafka_wire import Connection, Partition, State
 from kazoo.client import KazooClient  # type: ignore[import-untyped,import-not-found]
 
 IDS = [1, 2, 3]
 STAND_INS = [101, 102, 103]
-SETTINGS = {"min.insync.replicas": 2, "zookeeper.session.timeout.ms": 6000,
-            "auto.create.topics.enable": "false", "auto.leader.rebalance.enable": "false"}
+SETTINGS = {"zookeeper.session.timeout.ms": 6000, "auto.leader.rebalance.enable": "false"}
 TOPIC_PARTITIONS = 100
 TOPICS_AT_ONCE = 300  # a transaction may have 1 MB
 STORED_MAX = 10000  # partitions on the three brokers, each of which needs an open file for each
@@ -42,34 +43,26 @@ def spread(ids: list[int], partitions: int) -> list[list[int]]:
     return [[ids[(p + k * (1 + p // 3 % 2)) % 3] for k in range(3)] for p in range(partitions)]
 
 
-class Cluster:
-    def __init__(self, kind: type[kafka.Broker], top: str, build: str):
-        top = os.path.join(top, kind.name + "-cluster")
-        self.name, self.build = kind.name, build
-        self.zookeeper = servers.Reeve(top, build)
-        self.brokers = {i: kind(os.path.join(top, str(i)), build) for i in IDS}
-        for broker in self.brokers.values():
-            broker.zookeeper, broker.heap = self.zookeeper, "2G"
-        self.port = self.brokers[IDS[0]].port
+class Cluster(Brokers):
+    def __init__(self, name: str, brokers: Sequence[kafka.ZooKeeperBroker], settings: dict,
+                 build: str):
+        super().__init__(name, brokers, SETTINGS | settings)
+        self.build = build
+        self.zookeeper = brokers[0].zookeeper
+        self.brokers = dict(zip(IDS, brokers, strict=True))
         self.zk = KazooClient(f"127.0.0.1:{self.zookeeper.port}", timeout=40)
         self.closed_port = socket.socket()
-        self.topics: list[str] = []  # those that a failover is measured with
+        self.stored: list[str] = []  # the topics that a failover is measured with
         self.partitions = 0  # of these, and of the topics on stand-ins
 
     def start(self) -> None:
-        self.zookeeper.start()
+        super().start()
         self.zk.start()
-        self.revive()
 
     def end(self) -> None:
-        for broker in self.brokers.values():
-            broker.stop(signal.SIGKILL)
         self.zk.stop()
-        self.zookeeper.stop()
         self.closed_port.close()
-
-    def cpu(self) -> float:
-        return sum(broker.cpu() for broker in self.brokers.values())
+        super().end()
 
     def controller(self) -> int:
         wait_until(lambda: self.zk.exists("/controller"), f"{self.name} has no controller")
@@ -81,9 +74,9 @@ class Cluster:
 
     def revive(self) -> None:
         """Starts the brokers that do not run."""
-        for i, broker in self.brokers.items():
+        for broker in self.brokers.values():
             if broker.child is None:
-                broker.start(fresh=False, settings={**SETTINGS, "broker.id": i})
+                broker.start(fresh=False)
         self.wait_for_brokers(IDS)
 
     def wait_for_brokers(self, ids: list[int]) -> None:
@@ -91,11 +84,6 @@ class Cluster:
             wait_until(lambda: set(ids) <= set(c.metadata([])[0]), f"{self.name} lacks a broker")
 
     # -- topics
-
-    def create(self, topic: str) -> None:
-        """Creates a topic with one partition and three replicas."""
-        self.create_all([topic], [IDS])
-        self.write_to(IDS[0], [(topic, 0)])
 
     def create_all(self, topics: list[str], replicas: list[list[int]]) -> None:
         """Writes the znodes in one transaction. Kafka's controller needs far longer if it hears of
@@ -125,7 +113,7 @@ class Cluster:
                 self.create_all(topics, spread(ids, size))
                 self.partitions += len(topics) * size
                 if ids is IDS:
-                    self.topics += topics
+                    self.stored += topics
 
     def register_stand_ins(self) -> None:
         """Registers brokers like the real ones, at a port that refuses connections."""
@@ -151,15 +139,15 @@ class Cluster:
         of that leader."""
         def is_settled() -> bool:
             with self.connect() as c:
-                states.update(c.metadata(self.topics)[1])
-                if sum(len(s.in_sync) == len(IDS) for s in states.values()) < stored:
+                states.update(c.metadata(self.stored)[1])
+                if sum(len(s.in_sync) == len(IDS) for s in states.values()) < wanted:
                     return False
                 if moved := [p for p, s in states.items() if s.leader != s.replicas[0]]:
                     c.elect_preferred(moved)
                 return not moved
 
         states: dict[Partition, State] = {}
-        stored = min(self.partitions, STORED_MAX)
+        wanted = min(self.partitions, STORED_MAX)
         wait_until(is_settled, f"{self.name} does not bring its replicas in sync", 0.5)
         for i in IDS:
             self.write_to(i, [p for p, s in states.items() if s.leader == i])

@@ -1,0 +1,167 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lets the sides of bench/broker take turns in each row, and prints the table of their medians."""
+import os
+import statistics
+import time
+from typing import NamedTuple
+
+import busy
+import servers
+from common import number, print_markdown, say
+from kafka_load import Size, Turn
+from kafka_rows import WARM_UP, Better, Row
+from kafka_sides import BareServers, Side
+
+TRIES = 4  # of a turn that is disturbed
+IDLE_PATIENCE_S = 30
+# Kafka is warm when two turns in a row gain less than this on the best earlier turn, while its
+# compiler uses less than this share of one core.
+STILL_TURNS, GAIN_MAX, COMPILER_MAX = 2, 0.05, 0.1
+ROW_WARM_UP_SHARE = 0.15  # of the limit for the common warm-up
+
+
+class Rules(NamedTuple):
+    build: str
+    size: Size
+    turns: int
+    warm_up_s: float  # the limit of the warm-up that all rows share
+    allow_busy: bool
+
+
+class Busy(Exception):
+    """The machine is too busy for a measurement."""
+
+
+class Comparison:
+    """The last side is the one that is compared with each of the others."""
+
+    def __init__(self, sides: list[Side], rules: Rules):
+        self.sides, self.rules = sides, rules
+        self.found: dict[tuple[str, str], list[list[float]]] = {}
+        self.notes: list[str] = []
+        self.unsettled: list[str] = []  # rows that began before Kafka was warm
+        self.repeated: list[str] = []  # a row for each turn that was disturbed
+        self.complete = True
+
+    # -- measuring
+
+    def take_turn(self, row: Row, side: Side) -> list[float]:
+        return row.measure(Turn(side, self.rules.size, self.rules.build))
+
+    def warm_up(self, row: Row, side: Side, limit_s: float) -> bool:
+        """Repeats a row until its first figure stands still. Returns false at the limit."""
+        sign = -1 if row.figures[0].better is Better.MORE else 1
+        begin, best, still = time.monotonic(), float("inf"), 0
+        while still < STILL_TURNS and time.monotonic() - begin < limit_s:
+            turn_begin, compiler_before = time.monotonic(), side.compiler_s()
+            value = self.take_turn(row, side)[0]
+            compiler = (side.compiler_s() - compiler_before) / (time.monotonic() - turn_begin)
+            gains = sign * value < best - abs(value) * GAIN_MAX
+            still = 0 if gains or compiler > COMPILER_MAX else still + 1
+            best = min(best, sign * value)
+            say(f"  {side.name} warms up: {number(value)}, {compiler:.2f} cores for its compiler")
+        return still == STILL_TURNS
+
+    def wait_for_idle(self) -> None:
+        if not self.rules.allow_busy and not busy.wait_for_idle(IDLE_PATIENCE_S):
+            raise Busy(f"the machine is not idle after {IDLE_PATIENCE_S} s")
+
+    def take_quiet_turn(self, row: Row, side: Side) -> list[float]:
+        resting = [pid for other in self.sides if other is not side for pid in other.pids()]
+        for _ in range(TRIES):
+            watch = busy.Watch(resting)
+            values = self.take_turn(row, side)
+            disturbance = watch.disturbance()
+            say(f"  {side.name}: {', '.join(map(number, values))}"
+                + (f" (disturbed: {disturbance})" if disturbance else ""))
+            if not disturbance or self.rules.allow_busy:
+                return values
+            self.repeated.append(row.name)
+            self.wait_for_idle()
+        raise Busy(f"{TRIES} tries of a turn were disturbed; in the last one {disturbance}")
+
+    def alternate(self, row: Row, sides: list[Side]) -> None:
+        """The order changes with each turn, so that no side always follows the same other."""
+        for side in sides:
+            if side.is_kafka and not row.slow and not self.warm_up(
+                    row, side, self.rules.warm_up_s * ROW_WARM_UP_SHARE):
+                self.unsettled.append(row.name)
+        self.wait_for_idle()
+        for turn in range(self.rules.turns):
+            for side in sides[::-1] if turn % 2 else sides:
+                if not (turn and row.slow and side.is_kafka):
+                    values = self.take_quiet_turn(row, side)
+                    self.found.setdefault((row.name, side.name), []).append(values)
+
+    def measure(self, row: Row, sides: list[Side]) -> None:
+        say(row.name)
+        sides = [side for side in sides if row.bare or not isinstance(side, BareServers)]
+        try:
+            self.alternate(row, sides)
+            for side in sides:
+                side.delete_topics()
+        except (Busy, servers.Failed, OSError) as failure:
+            self.complete = False
+            self.notes.append(f"The row `{row.name}` is withheld: {failure}.")
+            say(self.notes[-1])
+            for side in sides:
+                self.found.pop((row.name, side.name), None)
+                side.topics.clear()
+
+    def run(self, rows: list[Row], sides: list[Side], started_by_rows: bool) -> None:
+        """Measures with these sides, which are some or all of those of the table."""
+        os.sync()
+        try:
+            self.wait_for_idle()
+            for side in [] if started_by_rows else sides:
+                say(f"starting {side.name}")
+                side.start()
+                if side.is_kafka:
+                    self.warm_up(WARM_UP, side, self.rules.warm_up_s)
+                    side.delete_topics()
+            for row in rows:
+                self.measure(row, sides)
+        finally:
+            for side in sides:
+                side.end()
+
+    # -- printing
+
+    def lines_of(self, row: Row) -> list[list[str]]:
+        lines = []
+        for i, figure in enumerate(row.figures):
+            turns = (self.found.get((row.name, side.name)) for side in self.sides)
+            medians = [statistics.median(t[i] for t in found) if found else None for found in turns]
+            ratios = [ratio(medians[-1], median, figure.better, side)
+                      for side, median in zip(self.sides[:-1], medians, strict=False)]
+            lines.append(["" if i else row.title, figure.title, *map(digits, medians), *ratios])
+        return lines
+
+    def print_table(self, title: str, rows: list[Row]) -> None:
+        names = [side.name for side in self.sides]
+        print()
+        print_markdown([title, "", *names, *(f"{names[-1]} / {name}" for name in names[:-1])],
+                       [line for row in rows for line in self.lines_of(row)])
+        if self.repeated:
+            self.notes.append(f"Disturbed turns were repeated: {listing(self.repeated)}.")
+        if self.unsettled:
+            self.notes.append(f"Kafka's warm-up reached its limit: {listing(self.unsettled)}.")
+        if self.notes:
+            print("".join(f"\n- {note}" for note in self.notes))
+
+
+def digits(value: float | None) -> str:
+    return f"{value:.3f}" if value is not None and value < 1 else number(value)
+
+
+def ratio(ours: float | None, theirs: float | None, better: Better, side: Side) -> str:
+    if ours is None or not theirs or better is Better.NEITHER:
+        return "-"
+    is_behind = ours > theirs if better is Better.LESS else ours < theirs
+    text = digits(ours / theirs) if ours < theirs / 10 else number(ours / theirs)
+    return f"**{text}, Kafka is ahead**" if is_behind and side.is_kafka else text
+
+
+def listing(names: list[str]) -> str:
+    return ", ".join(f"`{name}`" + (f" ({names.count(name)})" if names.count(name) > 1 else "")
+                     for name in dict.fromkeys(names))

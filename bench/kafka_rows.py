@@ -1,0 +1,332 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What bench/broker measures. A row is a function that takes one turn on one side, and returns a
+value for each of its figures."""
+import enum
+import glob
+import os
+import time
+from collections.abc import Callable
+from typing import NamedTuple, cast
+
+import busy
+import kafka
+import servers
+from kafka_failover import Cluster
+from kafka_load import Load, Turn, touch_memory
+from kafka_sides import Brokers
+from kafka_wire import batch, batch_of_zeros
+
+
+class Better(enum.Enum):
+    LESS = enum.auto()
+    MORE = enum.auto()
+    NEITHER = enum.auto()  # the figure describes one side, and is not compared
+
+
+class Figure(NamedTuple):
+    title: str
+    better: Better = Better.LESS
+
+
+class Row(NamedTuple):
+    name: str
+    title: str
+    measure: Callable[[Turn], list[float]]
+    figures: list[Figure]
+    bare: bool = False  # the bare server can do the same work
+    slow: bool = False  # a turn takes Kafka long, so it gets only one, and no warm-up of its own
+    on_request: bool = False  # runs only if --only names it
+
+
+CPU = Figure("µs CPU per request")
+RATE = Figure("requests a second", Better.MORE)
+THROUGHPUT = Figure("MB a second", Better.MORE)
+FLUSH = {"flush.messages": 1}
+
+SMALL = Load(connections=100)
+BULK = Load(partitions=4, connections=4, depth=4, records=64, size=1000)
+BULK_100 = BULK._replace(records=590, size=100)
+BULK_16K = BULK._replace(records=150, size=100)
+BULK_TLS = BULK._replace(partitions=8, connections=8, tls=True)
+COSTLY = Load(partitions=8, connections=8, depth=4, records=2000, codec="zstd")
+SYNCED = Load(partitions=8, connections=8, role="synced", settings=FLUSH)
+BYSTANDER = Load(depth=5, rate=500, role="bystander")
+FILL_MB = 256
+ZEROS = 60 << 20
+
+
+def brokers_of(turn: Turn) -> Brokers:
+    return cast(Brokers, turn.side)
+
+
+# ---- producers and consumers
+
+def requests(name: str, title: str, load: Load, bare: bool = True) -> Row:
+    def measure(turn: Turn) -> list[float]:
+        result = turn.run("produce", load)
+        return [result.cpu_us, result.per_second]
+
+    return Row(name, title, measure, [CPU, RATE], bare)
+
+
+def bulk(name: str, title: str, load: Load) -> Row:
+    def measure(turn: Turn) -> list[float]:
+        result = turn.write_in_bulk(load)
+        return [result.cpu_us, result.megabytes_per_second]
+
+    return Row(name, title, measure, [CPU, THROUGHPUT], bare=True)
+
+
+def compressed(name: str, title: str, load: Load) -> Row:
+    def measure(turn: Turn) -> list[float]:
+        result = turn.write_in_bulk(load)
+        return [result.cpu_us, result.per_second]
+
+    return Row(name, title, measure, [CPU, RATE])
+
+
+def many_partitions(turn: Turn) -> list[float]:
+    result = turn.run("produce", SMALL._replace(partitions=turn.scaled(1000)))
+    return [result.cpu_us, result.per_second]
+
+
+def transactions(name: str, load: Load) -> Row:
+    def measure(turn: Turn) -> list[float]:
+        result = turn.run("transact", load._replace(records=10))
+        return [result.cpu_us, result.per_second]
+
+    return Row(name, f"transactions of 10 records, {load.connections} producers", measure,
+               [Figure("µs CPU per transaction"), Figure("transactions a second", Better.MORE)])
+
+
+def evict(folder: str) -> None:
+    """Removes the logs below a folder from the page cache."""
+    for name in glob.glob("**/*.log", root_dir=folder, recursive=True):
+        with open(os.path.join(folder, name), "rb") as file:
+            os.fsync(file.fileno())
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def consumers(name: str, title: str, load: Load, from_disk: bool = False) -> Row:
+    def measure(turn: Turn) -> list[float]:
+        turn.fill(load, turn.scaled(FILL_MB))
+        if from_disk:
+            evict(turn.side.nodes[0].logs)
+            touch_memory(2 * turn.scaled(FILL_MB))
+        result = turn.run("consume", load, 0 if from_disk else 1)
+        return [result.servers_cpu_s * 1e6 / result.megabytes, result.megabytes_per_second]
+
+    return Row(name, title, measure, [Figure("µs CPU per MB"), THROUGHPUT], bare=True)
+
+
+def java_consumer(turn: Turn) -> list[float]:
+    megabytes, node = turn.scaled(FILL_MB), turn.side.nodes[0]
+    topic = turn.fill(BULK_100._replace(partitions=1), megabytes)
+    before = node.cpu()
+    kafka.run_tool("org.apache.kafka.tools.ConsumerPerformance", "--topic", topic,
+                   "--bootstrap-server", f"127.0.0.1:{node.port}", "--timeout", 60000,
+                   "--num-records", megabytes * 9000)
+    return [(node.cpu() - before) * 1e6 / megabytes]
+
+
+def tail(turn: Turn) -> list[float]:
+    result = turn.write_in_bulk(BULK_16K._replace(rate=3000, tail=True))
+    return [result.cpu_us, result.delivery_p50_ms]
+
+
+def latency(name: str, partitions: int, rate: int) -> Row:
+    def measure(turn: Turn) -> list[float]:
+        result = turn.run("produce", Load(partitions, partitions, 5, rate=rate, tail=True), 2)
+        return [result.delivery_p50_ms, result.delivery_p99_ms, result.response_p50_ms,
+                result.response_p99_ms]
+
+    return Row(name, f"{rate:,} single records a second", measure,
+               [Figure(f"ms until {event}, {quantile}") for event in ("consumed", "acknowledged")
+                for quantile in ("p50", "p99")], bare=True)
+
+
+def price_of_flush(turn: Turn) -> list[float]:
+    plain = turn.run("produce", SMALL._replace(partitions=6))
+    synced = turn.run("produce", SYNCED._replace(partitions=6, connections=SMALL.connections))
+    return [synced.per_second, synced.per_second / plain.per_second]
+
+
+def loops(name: str, title: str, load: Load) -> Row:
+    def measure(turn: Turn) -> list[float]:
+        result = turn.write_in_bulk(load)
+        return [result.per_second, result.servers_cpu_s / result.seconds,
+                result.load_cpu_s / result.seconds]
+
+    return Row(name, title, measure, [RATE, Figure("cores used by the broker", Better.NEITHER),
+                                      Figure("cores used by the load", Better.NEITHER)])
+
+
+# ---- neighbours
+
+def neighbour(name: str, title: str, load: Load) -> Row:
+    def measure(turn: Turn) -> list[float]:
+        alone = turn.run("produce", BYSTANDER)
+        if load.rate:
+            touch_memory(turn.size.megabytes)
+        with turn.beside(load):
+            result = turn.run("produce", BYSTANDER, 2)
+        if load.rate:
+            turn.side.delete_topics()
+        return [result.response_p50_ms, result.response_p99_ms,
+                result.response_p50_ms / alone.response_p50_ms]
+
+    return Row(name, "a small producer beside " + title, measure,
+               [Figure("ms p50"), Figure("ms p99"), Figure("p50 / its p50 alone", Better.NEITHER)])
+
+
+def longest_wait(turn: Turn, work: Callable[[], object]) -> list[float]:
+    with turn.beside(BYSTANDER) as results:
+        work()
+    turn.side.delete_topics()
+    return [results[0].response_max_ms]
+
+
+def packed_batches(count: int, settings: dict[str, object]) -> Callable[[Turn], list[float]]:
+    """Sends one request with a batch for each of so many partitions. reeve-broker limits what one
+    request may unpack. So the refused batches are sent again, and both sides do all the work."""
+    def measure(turn: Turn) -> list[float]:
+        def send() -> None:
+            left = [(topic, p) for p in range(load.partitions)]
+            with brokers_of(turn).client() as c:
+                while refused := c.produce(left, records):
+                    if len(refused) == len(left):
+                        raise servers.Failed(f"{turn.side.name} refuses the packed batches")
+                    left = refused
+
+        load = Load(turn.scaled(count), settings=settings)
+        topic, records = turn.topic(load), batch_of_zeros(ZEROS)
+        return longest_wait(turn, send)
+
+    return measure
+
+
+def retention(turn: Turn) -> list[float]:
+    """Each batch is so much later than the one before that it begins a new segment."""
+    def expire() -> None:
+        c.configure(topic, "retention.ms", 1)
+        kafka.wait_until(lambda: len(glob.glob("*.log*", root_dir=folder)) <= 1,
+                         f"{turn.side.name} does not remove the segments", 0.1)
+
+    count, topic = turn.scaled(3000), turn.topic(Load(settings={"segment.ms": 60000}))
+    folder = os.path.join(turn.side.nodes[0].logs, topic + "-0")
+    now_ms = int(time.time() * 1000)
+    with brokers_of(turn).client() as c:
+        for age in range(count, 0, -1):
+            c.append([(topic, 0)], batch([b""], time_ms=now_ms - age * 61000))
+        if len(glob.glob("*.log", root_dir=folder)) != count:
+            raise servers.Failed(f"{turn.side.name} has not made {count} segments")
+        os.sync()
+        busy.wait_for_idle(turn.size.seconds * 20)
+        return longest_wait(turn, expire)
+
+
+def stall(name: str, title: str, measure: Callable[[Turn], list[float]]) -> Row:
+    return Row(name, "a small producer beside " + title, measure, [Figure("longest wait, ms")],
+               slow=True)
+
+
+# ---- start and failover
+
+def one_topic(turn: Turn) -> list[float]:
+    side = brokers_of(turn)
+    broker = side.nodes[0]
+    side.start()
+    turn.run("produce", BYSTANDER, 2)
+    resident = broker.rss() / 1e6
+    broker.topic, broker.partitions = turn.fill(BULK._replace(partitions=1), turn.scaled(1000)), 1
+    broker.kill()
+    start = broker.start(fresh=False)
+    side.end()
+    return [resident, start]
+
+
+def many_topics(turn: Turn) -> list[float]:
+    side = brokers_of(turn)
+    broker = side.nodes[0]
+    side.start()
+    broker.create("many", turn.scaled(1000))
+    resident = broker.rss() / 1e6
+    begin = time.monotonic()
+    broker.stop()
+    stop = time.monotonic() - begin
+    start = broker.start(fresh=False)
+    side.end()
+    return [resident, start, stop]
+
+
+def broker_killed(name: str, partitions: int) -> Row:
+    return Row(name, f"broker killed, {partitions:,} partitions",
+               lambda t: [cast(Cluster, t.side).fail_over(partitions, False).longest_gap],
+               [Figure("longest gap, ms")], slow=True)
+
+
+def controller_killed(name: str, partitions: int) -> Row:
+    return Row(name, f"controller killed, {partitions:,} partitions",
+               lambda t: list(cast(Cluster, t.side).fail_over(partitions, True)),
+               [Figure("until the new one acts, ms"), Figure("longest gap, ms")], slow=True)
+
+
+# ---- the tables
+
+COSTLY_TITLE = "zstd batches of 2,000 records, 8 connections"
+TLS_TITLE = "TLS, batches of 64 KB, 8 connections"
+SINGLE = [
+    requests("small", "one record, 100 connections", SMALL),
+    requests("small-1", "one record, one connection", Load()),
+    bulk("produce-16k", "batches of 16 KB, records of 100 B", BULK_16K),
+    bulk("produce-100", "batches of 64 KB, records of 100 B", BULK_100),
+    bulk("produce-1k", "batches of 64 KB, records of 1 KB", BULK),
+    *(compressed(codec, f"{codec} batches of 150 records", BULK_16K._replace(codec=codec))
+      for codec in ("gzip", "snappy", "lz4", "zstd")),
+    compressed("zstd-large", COSTLY_TITLE, COSTLY),
+    bulk("tls", TLS_TITLE, BULK_TLS),
+    consumers("consume", "consumers, from the page cache", BULK),
+    consumers("consume-tls", "consumers with TLS, from the page cache", BULK._replace(tls=True)),
+    consumers("disk", "consumers, from disk", BULK, from_disk=True),
+    Row("java", "Kafka's consumer tool, records of 100 B", java_consumer, [Figure("µs CPU per MB")],
+        on_request=True),
+    Row("tail", "3,000 batches of 16 KB a second, consumers at the tail", tail,
+        [Figure("µs CPU per batch"), Figure("ms until consumed, p50")], bare=True),
+    latency("latency", 1, 2000),
+    transactions("transactions", Load(8, 8)),
+    requests("flush", "`flush.messages=1`, 8 producers and partitions", SYNCED, bare=False),
+    neighbour("beside-flush", "those 8 producers", SYNCED),
+    neighbour("beside-bulk", "250 MB a second in batches of 64 KB", BULK._replace(rate=3900)),
+    Row("partitions", "one record, 100 connections, 1,000 partitions", many_partitions,
+        [CPU, RATE], bare=True),
+    stall("beside-unpack", "50 zstd batches of 60 MB for a compacted topic",
+          packed_batches(50, {"cleanup.policy": "compact"})),
+    stall("beside-gzip", "20 such batches for a topic with `compression.type=gzip`",
+          packed_batches(20, {"compression.type": "gzip"})),
+    stall("beside-retention", "the removal of 3,000 segments", retention),
+]
+THREE = [
+    requests("three-small", "one record, 100 producers", SMALL._replace(partitions=6)),
+    Row("three-flush", "the same with `flush.messages=1`", price_of_flush,
+        [RATE, Figure("share of the rate without it", Better.NEITHER)]),
+    bulk("three-produce-100", "batches of 64 KB, records of 100 B",
+         BULK_100._replace(partitions=3, connections=3)),
+    bulk("three-produce-1k", "batches of 64 KB, records of 1 KB",
+         BULK._replace(partitions=3, connections=3)),
+    latency("three-latency", 3, 1000),
+    transactions("three-transactions", Load(6, 6)),
+]
+LOOPS = [loops("loops-zstd", COSTLY_TITLE, COSTLY), loops("loops-tls", TLS_TITLE, BULK_TLS)]
+START = [
+    Row("one", "one topic", one_topic,
+        [Figure("MB resident"), Figure("s for a start after `kill -9` with 1 GB of log")],
+        slow=True),
+    Row("many", "1,000 empty partitions", many_topics,
+        [Figure("MB resident"), Figure("s for a start"), Figure("s for a clean stop")], slow=True),
+]
+# A cluster keeps its partitions from row to row, so their numbers ascend.
+FAILOVER = [broker_killed("broker-10", 10)._replace(slow=False), broker_killed("broker-10k", 10000),
+            controller_killed("controller-10k", 10000),
+            controller_killed("controller-100k", 100000)]
+# Makes Java compile the paths that all rows share, before any of them is measured.
+WARM_UP = requests("warm-up", "", Load(partitions=24, connections=24, depth=2, tail=True))

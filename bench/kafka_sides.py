@@ -1,0 +1,126 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The sides of a comparison in bench/broker: one or three servers of a kind, with their topics."""
+import glob
+import os
+from collections.abc import Mapping, Sequence
+
+import kafka
+from growth_client import Client
+from kafka import wait_until
+
+# Deleted files go away at once, so that the disk never has to write the records of earlier turns.
+SETTINGS = {"auto.create.topics.enable": "false", "log.segment.delete.delay.ms": 20,
+            "log.retention.check.interval.ms": 1000}
+
+
+class Side:
+    """Partition p of each topic is led by leaders[p % len(leaders)], and is on all nodes."""
+
+    def __init__(self, name: str, nodes: Sequence[kafka.Node], leaders: Sequence[kafka.Node]):
+        self.name, self.nodes, self.leaders = name, nodes, leaders
+        self.is_kafka = isinstance(nodes[0], kafka.Kafka | kafka.KafkaOnZooKeeper)
+        self.topics: dict[str, str] = {}  # the present name of each topic that a row has asked for
+        self.created = 0
+
+    def start(self) -> None:
+        """Starts with empty disks."""
+
+    def end(self) -> None:
+        raise NotImplementedError
+
+    def create(self, name: str, partitions: int, settings: Mapping[str, object]) -> None:
+        raise NotImplementedError
+
+    def delete(self, names: list[str]) -> None:
+        raise NotImplementedError
+
+    def compiler_s(self) -> float:
+        return 0
+
+    def pids(self) -> list[int]:
+        return [node.pid for node in self.nodes if node.child]
+
+    def topic(self, role: str, partitions: int, settings: Mapping[str, object]) -> str:
+        """Returns the name of the topic with this role, which is created if there is none."""
+        if role not in self.topics:
+            self.created += 1
+            name = f"{role}{self.created}"
+            self.create(name, partitions, settings)
+            self.topics[role] = name
+        return self.topics[role]
+
+    def delete_topics(self) -> None:
+        if self.topics:
+            self.delete(list(self.topics.values()))
+            self.topics.clear()
+
+
+class BareServers(Side):
+    """The first one leads. They hold one topic, and run only while it exists."""
+
+    def __init__(self, nodes: list[kafka.Bare]):
+        super().__init__("bare server", nodes, nodes[:1])
+        nodes[0].followers += nodes[1:]
+
+    def end(self) -> None:
+        for node in self.nodes:
+            node.stop()
+            for path in glob.glob(os.path.join(glob.escape(node.logs), "*")):
+                os.remove(path)
+
+    def create(self, name: str, partitions: int, settings: Mapping[str, object]) -> None:
+        for node in reversed(self.nodes):
+            node.start()
+
+    def delete(self, names: list[str]) -> None:
+        self.end()
+
+
+class Brokers(Side):
+    nodes: Sequence[kafka.Broker]
+
+    def __init__(self, name: str, nodes: Sequence[kafka.Broker], settings: Mapping[str, object]):
+        super().__init__(name, nodes, nodes)
+        in_sync = len(nodes) // 2 + 1
+        for number, node in enumerate(nodes, 1):
+            node.id, node.first = number, nodes[0]
+            node.more_settings = {
+                **SETTINGS, "min.insync.replicas": in_sync,
+                "transaction.state.log.min.isr": in_sync,
+                "transaction.state.log.replication.factor": len(nodes), **settings}
+
+    def start(self) -> None:
+        for node in self.nodes:
+            node.start()
+
+    def end(self) -> None:
+        for node in reversed(self.nodes):
+            node.end()
+        self.topics.clear()
+
+    def compiler_s(self) -> float:
+        return sum(node.compiler_s() for node in self.nodes)
+
+    def client(self) -> Client:
+        return Client(self.nodes[0].port)
+
+    def create(self, name: str, partitions: int, settings: Mapping[str, object]) -> None:
+        ids = [node.id for node in self.nodes]
+        replicas = [ids[p % len(ids):] + ids[:p % len(ids)] for p in range(partitions)]
+        with self.client() as c:  # a new cluster may have no controller yet
+            wait_until(lambda: c.create(name, replicas, settings),
+                       f"{self.name} does not create {name}")
+        for first, node in enumerate(self.nodes):
+            door = kafka.Door(node.port, None, 0)
+            door.partitions = [(name, p) for p in range(first, partitions, len(ids))]
+            wait_until(door.knock, f"{self.name} does not serve {name}", 0)
+
+    def delete(self, names: list[str]) -> None:
+        def is_gone() -> bool:
+            return not any(folder.startswith(prefixes)
+                           for node in self.nodes for folder in os.listdir(node.logs))
+
+        prefixes = tuple(name + "-" for name in names)
+        with self.client() as c:
+            c.delete_topics(names)
+        wait_until(is_gone, f"{self.name} keeps the files of {names[0]}", 0.01)

@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The commands of kbench, each in the file of its name.
+#pragma once
+
+#include "options.h"
+
+void produce_run(const struct options *o);
+void consume_run(const struct options *o);
+void transact_run(const struct options *o);
+void bare_run(const struct options *o);

@@ -1,0 +1,103 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The tools of `make bench-broker` work. No test here looks at a time or needs Apache Kafka."""
+import contextlib
+import json
+import os
+import subprocess
+
+import brokers
+import kwire
+import pytest
+
+TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
+BUILD = os.path.dirname(brokers.BIN)
+
+
+def kbench(broker, *args):
+    return subprocess.run([os.path.join(BUILD, "kbench"), *map(str, args), "--port",
+                           str(broker.port)], capture_output=True, text=True, timeout=120,
+                          check=False)
+
+
+def result_of(done):
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout.splitlines()[-1])
+
+
+@pytest.fixture(name="broker")
+def broker_with_a_topic(make_broker):
+    broker = make_broker()
+    with contextlib.closing(kwire.Conn(broker.port)) as conn:
+        topic = {"name": "bench", "num_partitions": 1, "replication_factor": 1}
+        conn.ask("create_topics", 4, {"topics": [topic], "timeout_ms": 30000})
+    return broker
+
+
+def test_every_row_of_one_and_three_brokers_gives_its_figures(tmp_path):
+    done = subprocess.run(
+        [os.path.join(TOP, "bench", "broker"), "--smoke", "--alone", "--only", "single", "three",
+         "loops", "many", "--build", BUILD, "--dir", tmp_path / "bench"],
+        capture_output=True, text=True, timeout=280, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "not for publication" in done.stdout
+    tables = [[line[1:-1].split("|") for line in text.splitlines() if line.startswith("| ")]
+              for text in done.stdout.split("\n\n")[1:]]
+    assert len(tables) == 4
+    for head, *lines in tables:
+        column = max(i for i, name in enumerate(head) if "/" not in name)
+        assert lines
+        assert all(float(line[column].replace(",", "")) >= 0 for line in lines)
+
+
+def test_the_load_counts_what_the_broker_stores(broker):
+    """Before the 101 measured batches, the load writes a first one and 21 as its warm-up."""
+    written = result_of(kbench(broker, "produce", "--rate", 1000, "--milliseconds", 100, "--tail",
+                               "--records", 7, "--codec", "lz4"))
+    assert written["requests"] == 101
+    assert written["consumed_bytes"] == written["produced_bytes"]
+    read = result_of(kbench(broker, "consume", "--milliseconds", 0))
+    assert read["consumed_bytes"] == written["produced_bytes"] // 101 * (1 + 21 + 101)
+
+
+def test_a_refused_request_ends_the_load(broker):
+    done = kbench(broker, "produce", "--partitions", 2)
+    assert done.returncode == 1
+    assert "UNKNOWN_TOPIC_OR_PARTITION" in done.stderr
+
+
+def test_a_disturbed_turn_is_repeated_and_then_withheld(monkeypatch, capsys):
+    monkeypatch.syspath_prepend(os.path.join(TOP, "bench"))
+    import kafka_compare
+    import kafka_rows
+    import kafka_sides
+
+    class Watch:
+        def __init__(self, _):
+            pass
+
+        def disturbance(self):
+            return next(disturbances)
+
+    def row(name, better):
+        return kafka_rows.Row(name, name, lambda _: [next(values)],
+                              [kafka_rows.Figure("", better)], slow=True)
+
+    disturbances = iter(["noise", None, None, None, None, None, *["noise"] * kafka_compare.TRIES])
+    values = iter([99, 10, 20, 10, 20, 10, *[99] * kafka_compare.TRIES])
+    monkeypatch.setattr(kafka_compare.busy, "Watch", Watch)
+    monkeypatch.setattr(kafka_compare.busy, "wait_for_idle", lambda _: True)
+    sides = [kafka_sides.Side(name, [kafka_sides.kafka.Bare("", "")], []) for name in "KR"]
+    sides[0].is_kafka = True
+    rows = [row("cost", kafka_rows.Better.LESS), row("rate", kafka_rows.Better.MORE),
+            row("noisy", kafka_rows.Better.LESS)]
+    comparison = kafka_compare.Comparison(sides, kafka_compare.Rules("", None, 1, 0, False))
+    for each in rows:
+        comparison.measure(each, sides)
+    comparison.print_table("", rows)
+    printed = capsys.readouterr().out
+    assert not comparison.complete
+    assert "| cost |  | 10.0 | 20.0 | **2.00, Kafka is ahead** |" in printed
+    assert "| rate |  | 10.0 | 20.0 | 2.00 |" in printed
+    assert "| noisy |  | - | - | - |" in printed
+    assert "`noisy` is withheld" in printed
+    assert "repeated: `cost`, `noisy` (4)" in printed
