@@ -46,7 +46,6 @@ static SSL *new_tls(int fd, const char *identity)
         check_tls(SSL_CTX_use_certificate_chain_file(context, identity) == 1 &&
                   SSL_CTX_use_PrivateKey_file(context, identity, SSL_FILETYPE_PEM) == 1);
     }
-    SSL_CTX_set_read_ahead(context, 1);
     SSL_CTX_set_default_read_buffer_len(context, READ_BYTES);
     SSL *tls = SSL_new(context);
     SSL_CTX_free(context);
@@ -58,6 +57,15 @@ static void init(struct link *l, int fd)
 {
     *l = (struct link){.fd = fd};
     fatal_if_negative(setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)), "setsockopt");
+}
+
+// A handshake that reads ahead could take the first request, for which no event would come.
+static void end_handshake(struct link *l)
+{
+    if (l->tls) {
+        SSL_set_read_ahead(l->tls, 1);
+    }
+    fatal_if_negative(fcntl(l->fd, F_SETFL, O_NONBLOCK), "fcntl");
 }
 
 int link_listen(int port)
@@ -77,7 +85,7 @@ void link_accept(struct link *l, int listener, const char *identity)
         l->tls = new_tls(l->fd, identity);
         check_tls(SSL_accept(l->tls) == 1);
     }
-    fatal_if_negative(fcntl(l->fd, F_SETFL, O_NONBLOCK), "fcntl");
+    end_handshake(l);
 }
 
 void link_dial(struct link *l, int port, bool tls)
@@ -89,7 +97,7 @@ void link_dial(struct link *l, int port, bool tls)
         l->tls = new_tls(l->fd, NULL);
         check_tls(SSL_connect(l->tls) == 1);
     }
-    fatal_if_negative(fcntl(l->fd, F_SETFL, O_NONBLOCK), "fcntl");
+    end_handshake(l);
 }
 
 void link_fini(struct link *l)
