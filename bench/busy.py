@@ -23,17 +23,19 @@ def machine_ticks() -> tuple[int, int]:
     return user + nice + system + irq + softirq, steal
 
 
-def foreign_ticks(resting: Collection[int]) -> int:
-    """Returns the ticks of all processes but this one and its children. The children in `resting`
-    count, too. The ticks of a process that has ended are found at its parent."""
-    total = 0
+def process_ticks(resting: Collection[int]) -> tuple[int, int]:
+    """Returns the ticks of all processes but this one and its children, and those of `resting`.
+    The ticks of a process that has ended are found at its parent."""
+    foreign = rest = 0
     for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
         with contextlib.suppress(OSError), open(f"/proc/{pid}/stat", "rb") as file:
             fields = file.read().rpartition(b")")[2].split()
-            is_ours = os.getpid() in (pid, int(fields[1])) and pid not in resting
-            if not is_ours and not int(fields[6]) & PF_KTHREAD:
-                total += sum(map(int, fields[11:15]))
-    return total
+            parent, flags, ticks = int(fields[1]), int(fields[6]), sum(map(int, fields[11:15]))
+            if pid in resting:
+                rest += ticks
+            elif os.getpid() not in (pid, parent) and not flags & PF_KTHREAD:
+                foreign += ticks
+    return foreign, rest
 
 
 def share(ticks: int, begin: float) -> float:
@@ -57,12 +59,16 @@ class Watch:
 
     def __init__(self, resting: Collection[int]):
         self.resting, self.begin = resting, time.monotonic()
-        self.foreign, self.stolen = foreign_ticks(resting), machine_ticks()[1]
+        self.before = self.ticks()
+
+    def ticks(self) -> tuple[int, int, int]:
+        return *process_ticks(self.resting), machine_ticks()[1]
 
     def disturbance(self) -> str | None:
         """Returns what has disturbed the measurement, if anything has."""
-        foreign = share(max(0, foreign_ticks(self.resting) - self.foreign), self.begin)
-        stolen = share(machine_ticks()[1] - self.stolen, self.begin)
-        if foreign + stolen <= DISTURBANCE_MAX:
+        foreign, resting, stolen = (share(max(0, now - before), self.begin)
+                                    for now, before in zip(self.ticks(), self.before, strict=True))
+        if foreign + stolen <= DISTURBANCE_MAX and resting <= IDLE_MAX:
             return None
-        return f"other processes took {foreign:.0%} of the machine, and its host {stolen:.0%}"
+        return (f"other processes took {foreign:.0%} of the machine, its host {stolen:.0%}, and "
+                f"the other sides {resting:.0%}")

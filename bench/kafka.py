@@ -3,7 +3,6 @@
 import contextlib
 import ctypes
 import functools
-import glob
 import os
 import resource
 import shutil
@@ -137,16 +136,6 @@ class Broker(Node):
         self.topic, self.partitions = topic, partitions
         wait_until(self.door().knock, f"{self.name} does not serve {topic}", 0)
 
-    def compiler_s(self) -> float:
-        """Returns the CPU time that the process has spent on compiling its own code."""
-        total_ns = 0
-        for thread in glob.glob(f"/proc/{self.pid}/task/*"):
-            with contextlib.suppress(OSError), open(f"{thread}/comm", "rb") as name:
-                if b" Compiler" in name.read():
-                    with open(f"{thread}/schedstat", "rb") as times:
-                        total_ns += int(times.read().split()[0])
-        return total_ns / 1e9
-
 
 class ZooKeeperBroker(Broker):
     """A broker with a reeved as its coordination service."""
@@ -264,7 +253,9 @@ class Kafka(Broker):
                 "controller.quorum.voters": f"{self.first.id}@{controller}",
                 "listener.security.protocol.map":
                     "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
-                "log.initial.task.delay.ms": 0, **(roles if self.first is self else {})}
+                "socket.listen.backlog.size": 1024,  # the load opens all connections at once
+                "log.initial.task.delay.ms": 0,  # else retention and deletion begin after 30 s
+                **(roles if self.first is self else {})}
 
     def command(self, settings: dict) -> list[str]:
         config = write_properties(self.dir, settings)

@@ -6,6 +6,7 @@ import time
 from typing import NamedTuple
 
 import busy
+import jit
 import servers
 from common import number, print_markdown, say
 from kafka_load import Size, Turn
@@ -14,10 +15,10 @@ from kafka_sides import BareServers, Side
 
 TRIES = 4  # of a turn that is disturbed
 IDLE_PATIENCE_S = 30
-# Kafka is warm when two turns in a row gain less than this on the best earlier turn, while its
-# compiler uses less than this share of one core.
+# Kafka is warm when two turns in a row gain less than this on the best earlier turn, while it
+# compiles with less than this share of one core, or twice that for three brokers.
 STILL_TURNS, GAIN_MAX, COMPILER_MAX = 2, 0.05, 0.1
-ROW_WARM_UP_SHARE = 0.15  # of the limit for the common warm-up
+ROW_WARM_UP_SHARE = 1 / 6  # of the limit for the common warm-up
 
 
 class Rules(NamedTuple):
@@ -51,15 +52,16 @@ class Comparison:
     def warm_up(self, row: Row, side: Side, limit_s: float) -> bool:
         """Repeats a row until its first figure stands still. Returns false at the limit."""
         sign = -1 if row.figures[0].better is Better.MORE else 1
-        begin, best, still = time.monotonic(), float("inf"), 0
-        while still < STILL_TURNS and time.monotonic() - begin < limit_s:
-            turn_begin, compiler_before = time.monotonic(), side.compiler_s()
-            value = self.take_turn(row, side)[0]
-            compiler = (side.compiler_s() - compiler_before) / (time.monotonic() - turn_begin)
-            gains = sign * value < best - abs(value) * GAIN_MAX
-            still = 0 if gains or compiler > COMPILER_MAX else still + 1
-            best = min(best, sign * value)
-            say(f"  {side.name} warms up: {number(value)}, {compiler:.2f} cores for its compiler")
+        begin, best, still, pids = time.monotonic(), float("inf"), 0, side.pids()
+        with jit.preferred(pids):
+            while still < STILL_TURNS and time.monotonic() - begin < limit_s:
+                turn_begin, before_s = time.monotonic(), jit.cpu_s(pids)
+                value = self.take_turn(row, side)[0]
+                cores = (jit.cpu_s(pids) - before_s) / (time.monotonic() - turn_begin)
+                gains = sign * value < best - abs(value) * GAIN_MAX
+                still = 0 if gains or cores > COMPILER_MAX * (len(pids) + 1) / 2 else still + 1
+                best = min(best, sign * value)
+                say(f"  {side.name} warms up: {number(value)}, {cores:.2f} cores for compiling")
         return still == STILL_TURNS
 
     def wait_for_idle(self) -> None:

@@ -126,7 +126,8 @@ class Turn:
     def fill(self, load: Load, megabytes: int) -> str:
         """Returns a topic with so much in it. It is written once for all turns of a row."""
         if load.role not in self.side.topics:
-            self.finish(self.spawn("produce", load._replace(tls=False), PATIENCE_S, megabytes))
+            writers = load._replace(connections=load.partitions, tls=False)
+            self.finish(self.spawn("produce", writers, 0, megabytes))
         return self.topic(load)
 
     @contextlib.contextmanager

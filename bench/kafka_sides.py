@@ -34,9 +34,6 @@ class Side:
     def delete(self, names: list[str]) -> None:
         raise NotImplementedError
 
-    def compiler_s(self) -> float:
-        return 0
-
     def pids(self) -> list[int]:
         return [node.pid for node in self.nodes if node.child]
 
@@ -97,9 +94,6 @@ class Brokers(Side):
         for node in reversed(self.nodes):
             node.end()
         self.topics.clear()
-
-    def compiler_s(self) -> float:
-        return sum(node.compiler_s() for node in self.nodes)
 
     def client(self) -> Client:
         return Client(self.nodes[0].port)

@@ -17,7 +17,7 @@ static const char usage[] =
     "  --pid N           a process whose CPU time counts; may be repeated\n"
     "  --topic NAME      an existing topic (bench)\n"
     "  --partitions N    (1)\n"
-    "  --milliseconds N  the duration (1000); consume reads everything at least once\n"
+    "  --milliseconds N  the duration (1000); 0: produce writes all megabytes, consume reads once\n"
     "  --tls\n"
     "produce and transact:\n"
     "  --connections N   (1)\n"

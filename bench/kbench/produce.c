@@ -234,9 +234,12 @@ void produce_run(const struct options *o)
     open_lanes(&l, quota);
     signal(SIGTERM, on_signal);
 
-    int warm_up_ms = o->milliseconds / WARM_UP_SHARE;
-    run(&l, warm_up_ms < WARM_UP_MS_MAX ? warm_up_ms : WARM_UP_MS_MAX, quota / WARM_UP_SHARE);
+    if (o->milliseconds) {
+        int warm_up_ms = o->milliseconds / WARM_UP_SHARE;
+        run(&l, warm_up_ms < WARM_UP_MS_MAX ? warm_up_ms : WARM_UP_MS_MAX, quota / WARM_UP_SHARE);
+        quota -= quota / WARM_UP_SHARE;
+    }
     report_begin(&l.report, o);
-    run(&l, o->milliseconds, quota - quota / WARM_UP_SHARE);
+    run(&l, o->milliseconds ? o->milliseconds : INT32_MAX, quota);
     report_end(&l.report, o);
 }
