@@ -356,7 +356,7 @@ bench: all ## measure Reeve beside Apache's server and a bare one; see bench/
 	@tools/setup.sh test
 	@if [ -x bench/run ]; then exec bench/run --build $(BUILD) $(ARGS); \
 	 else exec $(BUILD)/reeve-bench $(ARGS); fi
-bench-broker: all ## measure reeve-broker beside Apache Kafka
+bench-broker: all ## measure reeve-broker beside Apache Kafka and a bare server
 	@tools/setup.sh test
 	@exec bench/broker --build $(BUILD) $(ARGS)
 

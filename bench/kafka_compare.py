@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lets the sides of bench/broker take turns in each row, and prints the table of their medians."""
+import contextlib
 import os
 import statistics
 import time
@@ -85,7 +86,7 @@ class Comparison:
     def alternate(self, row: Row, sides: list[Side]) -> None:
         """The order changes with each turn, so that no side always follows the same other."""
         for side in sides:
-            if side.is_kafka and not row.slow and not self.warm_up(
+            if side.is_kafka and not row.rare and not self.warm_up(
                     row, side, self.rules.warm_up_s * ROW_WARM_UP_SHARE):
                 self.unsettled.append(row.name)
         self.wait_for_idle()
@@ -100,15 +101,15 @@ class Comparison:
         sides = [side for side in sides if row.bare or not isinstance(side, BareServers)]
         try:
             self.alternate(row, sides)
-            for side in sides:
-                side.delete_topics()
         except (Busy, servers.Failed, OSError) as failure:
             self.complete = False
             self.notes.append(f"The row `{row.name}` is withheld: {failure}.")
             say(self.notes[-1])
             for side in sides:
                 self.found.pop((row.name, side.name), None)
-                side.topics.clear()
+        for side in sides:
+            with contextlib.suppress(servers.Failed, OSError):  # the next row reports a dead server
+                side.delete_topics()
 
     def run(self, rows: list[Row], sides: list[Side], started_by_rows: bool) -> None:
         """Measures with these sides, which are some or all of those of the table."""
@@ -132,11 +133,12 @@ class Comparison:
     def lines_of(self, row: Row) -> list[list[str]]:
         lines = []
         for i, figure in enumerate(row.figures):
-            turns = (self.found.get((row.name, side.name)) for side in self.sides)
-            medians = [statistics.median(t[i] for t in found) if found else None for found in turns]
-            ratios = [ratio(medians[-1], median, figure.better, side)
-                      for side, median in zip(self.sides[:-1], medians, strict=False)]
-            lines.append(["" if i else row.title, figure.title, *map(digits, medians), *ratios])
+            values = [[turn[i] for turn in self.found.get((row.name, side.name), [])]
+                      for side in self.sides]
+            medians = [digits(statistics.median(turns)) if turns else "-" for turns in values]
+            ratios = [ratio(values[-1], theirs, figure.better, side.is_kafka)
+                      for side, theirs in zip(self.sides[:-1], values, strict=False)]
+            lines.append(["" if i else row.title, figure.title, *medians, *ratios])
         return lines
 
     def print_table(self, title: str, rows: list[Row]) -> None:
@@ -152,16 +154,20 @@ class Comparison:
             print("".join(f"\n- {note}" for note in self.notes))
 
 
-def digits(value: float | None) -> str:
-    return f"{value:.3f}" if value is not None and value < 1 else number(value)
+def digits(value: float) -> str:
+    return f"{value:.3f}" if value < 1 else number(value)
 
 
-def ratio(ours: float | None, theirs: float | None, better: Better, side: Side) -> str:
-    if ours is None or not theirs or better is Better.NEITHER:
+def ratio(ours: list[float], theirs: list[float], better: Better, of_kafka: bool) -> str:
+    """Returns the ratio of the medians, with a mark if Kafka's is the better one."""
+    if not ours or not theirs or not statistics.median(theirs) or better is Better.NEITHER:
         return "-"
-    is_behind = ours > theirs if better is Better.LESS else ours < theirs
-    text = digits(ours / theirs) if ours < theirs / 10 else number(ours / theirs)
-    return f"**{text}, Kafka is ahead**" if is_behind and side.is_kafka else text
+    value = statistics.median(ours) / statistics.median(theirs)
+    text = digits(value) if value < 0.1 else number(value)
+    if not of_kafka or (value <= 1 if better is Better.LESS else value >= 1):
+        return text
+    overlap = min(ours) <= max(theirs) and min(theirs) <= max(ours)
+    return f"**{text}, Kafka is ahead**" + (" (the turns overlap)" if overlap else "")
 
 
 def listing(names: list[str]) -> str:

@@ -25,7 +25,8 @@ from kazoo.client import KazooClient  # type: ignore[import-untyped,import-not-f
 
 IDS = [1, 2, 3]
 STAND_INS = [101, 102, 103]
-SETTINGS = {"zookeeper.session.timeout.ms": 6000, "auto.leader.rebalance.enable": "false"}
+SETTINGS = {"zookeeper.session.timeout.ms": 6000, "auto.leader.rebalance.enable": "false",
+            "log.retention.check.interval.ms": 300000}
 TOPIC_PARTITIONS = 100
 TOPICS_AT_ONCE = 300  # a transaction may have 1 MB
 STORED_MAX = 10000  # partitions on the three brokers, each of which needs an open file for each

@@ -34,7 +34,8 @@ class Row(NamedTuple):
     measure: Callable[[Turn], list[float]]
     figures: list[Figure]
     bare: bool = False  # the bare server can do the same work
-    slow: bool = False  # a turn takes Kafka long, so it gets only one, and no warm-up of its own
+    rare: bool = False  # brokers do this too seldom to be warm for it, so it has no warm-up
+    slow: bool = False  # a turn takes Kafka long, so it gets only one
     on_request: bool = False  # runs only if --only names it
 
 
@@ -168,15 +169,16 @@ def neighbour(name: str, title: str, load: Load) -> Row:
         alone = turn.run("produce", BYSTANDER)
         if load.rate:
             touch_memory(turn.size.megabytes)
-        with turn.beside(load):
+        with turn.beside(load) as theirs:
             result = turn.run("produce", BYSTANDER, 2)
         if load.rate:
             turn.side.delete_topics()
         return [result.response_p50_ms, result.response_p99_ms,
-                result.response_p50_ms / alone.response_p50_ms]
+                result.response_p50_ms / alone.response_p50_ms, theirs[0].per_second]
 
     return Row(name, "a small producer beside " + title, measure,
-               [Figure("ms p50"), Figure("ms p99"), Figure("p50 / its p50 alone", Better.NEITHER)])
+               [Figure("ms p50"), Figure("ms p99"), Figure("p50 / its p50 alone", Better.NEITHER),
+                Figure("requests a second of the neighbour", Better.NEITHER)])
 
 
 def longest_wait(turn: Turn, work: Callable[[], object]) -> list[float]:
@@ -227,7 +229,7 @@ def retention(turn: Turn) -> list[float]:
 
 def stall(name: str, title: str, measure: Callable[[Turn], list[float]]) -> Row:
     return Row(name, "a small producer beside " + title, measure, [Figure("longest wait, ms")],
-               slow=True)
+               rare=True)
 
 
 # ---- start and failover
@@ -262,13 +264,14 @@ def many_topics(turn: Turn) -> list[float]:
 def broker_killed(name: str, partitions: int) -> Row:
     return Row(name, f"broker killed, {partitions:,} partitions",
                lambda t: [cast(Cluster, t.side).fail_over(partitions, False).longest_gap],
-               [Figure("longest gap, ms")], slow=True)
+               [Figure("longest gap, ms")], rare=True, slow=partitions > 1000)
 
 
 def controller_killed(name: str, partitions: int) -> Row:
     return Row(name, f"controller killed, {partitions:,} partitions",
                lambda t: list(cast(Cluster, t.side).fail_over(partitions, True)),
-               [Figure("until the new one acts, ms"), Figure("longest gap, ms")], slow=True)
+               [Figure("until the new one acts, ms"), Figure("longest gap, ms")],
+               rare=True, slow=True)
 
 
 # ---- the tables
@@ -296,7 +299,7 @@ SINGLE = [
     transactions("transactions", Load(8, 8)),
     requests("flush", "`flush.messages=1`, 8 producers and partitions", SYNCED, bare=False),
     neighbour("beside-flush", "those 8 producers", SYNCED),
-    neighbour("beside-bulk", "250 MB a second in batches of 64 KB", BULK._replace(rate=3900)),
+    neighbour("beside-bulk", "600 MB a second in batches of 64 KB", BULK._replace(rate=9300)),
     Row("partitions", "one record, 100 connections, 1,000 partitions", many_partitions,
         [CPU, RATE], bare=True),
     stall("beside-unpack", "50 zstd batches of 60 MB for a compacted topic",
@@ -313,19 +316,20 @@ THREE = [
          BULK_100._replace(partitions=3, connections=3)),
     bulk("three-produce-1k", "batches of 64 KB, records of 1 KB",
          BULK._replace(partitions=3, connections=3)),
-    latency("three-latency", 3, 1000),
+    latency("three-latency", 3, 500),
     transactions("three-transactions", Load(6, 6)),
 ]
 LOOPS = [loops("loops-zstd", COSTLY_TITLE, COSTLY), loops("loops-tls", TLS_TITLE, BULK_TLS)]
 START = [
     Row("one", "one topic", one_topic,
         [Figure("MB resident"), Figure("s for a start after `kill -9` with 1 GB of log")],
-        slow=True),
+        rare=True, slow=True),
     Row("many", "1,000 empty partitions", many_topics,
-        [Figure("MB resident"), Figure("s for a start"), Figure("s for a clean stop")], slow=True),
+        [Figure("MB resident"), Figure("s for a start"), Figure("s for a clean stop")],
+        rare=True, slow=True),
 ]
 # A cluster keeps its partitions from row to row, so their numbers ascend.
-FAILOVER = [broker_killed("broker-10", 10)._replace(slow=False), broker_killed("broker-10k", 10000),
+FAILOVER = [broker_killed("broker-10", 10), broker_killed("broker-10k", 10000),
             controller_killed("controller-10k", 10000),
             controller_killed("controller-100k", 100000)]
 # Makes Java compile the paths that all rows share, before any of them is measured.

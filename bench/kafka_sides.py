@@ -47,9 +47,9 @@ class Side:
         return self.topics[role]
 
     def delete_topics(self) -> None:
-        if self.topics:
-            self.delete(list(self.topics.values()))
-            self.topics.clear()
+        names, self.topics = list(self.topics.values()), {}
+        if names:
+            self.delete(names)
 
 
 class BareServers(Side):

@@ -23,7 +23,7 @@ test='python3 libcmocka-dev clang libclang-rt-14-dev lld clang-format python3-py
     krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit python3-gssapi
     clang-tidy mypy shellcheck python3-pip
     python3-prometheus-client python3-cryptography openssl zookeeper libzookeeper-java
-    libzookeeper-mt-dev librdkafka-dev
+    libzookeeper-mt-dev
     libzookeeper-mt2 libcurator-client-java libcurator-framework-java libcurator-recipes-java
     libcurator-discovery-java kcat openjdk-17-jdk-headless chromium chromium-driver cmake'
 # If the command exists, its package is not needed, because the program may come from elsewhere (a

@@ -136,12 +136,13 @@ static void transact(struct transactor *t)
 static void *work(void *transactor)
 {
     struct transactor *t = transactor;
-    for (int64_t began_ns = report_now_ns(); began_ns < t->end_ns;) {
+    int64_t began_ns = report_now_ns();
+    do {
         transact(t);
         int64_t now_ns = report_now_ns();
         histogram_add(&t->durations_ns, now_ns - began_ns);
         began_ns = now_ns;
-    }
+    } while (began_ns < t->end_ns);
     return NULL;
 }
 

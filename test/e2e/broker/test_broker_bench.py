@@ -80,7 +80,7 @@ def test_a_disturbed_turn_is_repeated_and_then_withheld(monkeypatch, capsys):
 
     def row(name, better):
         return kafka_rows.Row(name, name, lambda _: [next(values)],
-                              [kafka_rows.Figure("", better)], slow=True)
+                              [kafka_rows.Figure("", better)], rare=True)
 
     disturbances = iter(["noise", None, None, None, None, None, *["noise"] * kafka_compare.TRIES])
     values = iter([99, 10, 20, 10, 20, 10, *[99] * kafka_compare.TRIES])
