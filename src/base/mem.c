@@ -46,18 +46,12 @@ void *mem_realloc(void *p, size_t n)
     return q;
 }
 
-void *mem_alloc_aligned(size_t alignment, size_t n)
+void *mem_alloc_huge(size_t n)
 {
-    void *p = aligned_alloc(alignment, n);
+    void *p = aligned_alloc(HUGE_PAGE, (n + HUGE_PAGE - 1) / HUGE_PAGE * HUGE_PAGE);
     if (!p) {
         die(n);
     }
-    return p;
-}
-
-void *mem_alloc_huge(size_t n)
-{
-    void *p = mem_alloc_aligned(HUGE_PAGE, (n + HUGE_PAGE - 1) / HUGE_PAGE * HUGE_PAGE);
     if (mem_want_huge) {
         mem_want_huge(p, n);
     }

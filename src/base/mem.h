@@ -12,7 +12,6 @@
 void *mem_alloc(size_t n);
 void *mem_zalloc(size_t n);
 void *mem_realloc(void *p, size_t n);
-void *mem_alloc_aligned(size_t alignment, size_t n); // n is a multiple of it
 char *mem_strdup(const char *s);
 char *mem_text(struct slice s); // a copy that ends with a zero byte
 // Memory in huge pages of 2 MB if the system has them. For megabytes that are read in random order:

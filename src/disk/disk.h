@@ -4,10 +4,10 @@
 // purge. This is the interface for the core thread. The work is done in jobs on env's lanes.
 //
 //   open:      files -> recovery -> tree
-//   append:    entry -> batch -> flush -> job: write, fdatasync -> DISK_LOGGED(zxid)
+//   append:    entry -> batch -> flush -> one write and its sync -> DISK_LOGGED(zxid)
 //   snapshot:  walk of the tree -> bytes -> jobs: write, fsync, rename, purge -> DISK_SNAPPED
 //
-// One log job is in flight at a time. Entries that are appended meanwhile form the next batch
+// One batch is in flight at a time. Entries that are appended meanwhile form the next batch
 // (group commit). docs/protocol/files.md describes the formats, and docs/COMPAT.md where Reeve is
 // stricter than Apache's server.
 #pragma once
@@ -84,7 +84,7 @@ void disk_free(struct disk **d); // no job may be in flight (see disk_idle)
 // False: the log is full, and the entry is refused.
 bool disk_append(struct disk *d, struct slice entry, int64_t zxid);
 size_t disk_backlog(const struct disk *d); // bytes appended and not yet durable
-void disk_flush(struct disk *d);           // starts writing the batch if the log lane is idle
+void disk_flush(struct disk *d);           // starts writing the batch unless one is in flight
 // Appended entries become durable after disk_flush. A clean stop waits for disk_idle().
 bool disk_idle(const struct disk *d); // no job is in flight and no entry is waiting
 

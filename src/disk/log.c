@@ -16,6 +16,8 @@ enum {
     // journal. From this mean size of batches on, they cost more than they save.
     BATCH_WITHOUT_ZEROS = 128 * 1024,
     BATCHES_IN_MEAN = 32,
+    // The kernel prepares a direct write page by page, in the thread that submits it.
+    SUBMIT_MAX = 1024 * 1024,
     RETRY_MS = 500
 };
 
@@ -35,7 +37,7 @@ static void free_batches(struct log_batch **list)
     while (*list) {
         struct log_batch *b = *list;
         *list = b->next;
-        buf_fini(&b->bytes);
+        buf_fini(&b->room);
         mem_free(b);
     }
 }
@@ -47,7 +49,6 @@ void log_fini(struct log *l)
     free_batches(&l->head);
     free_batches(&l->spare);
     log_close_file(l->env, &l->place);
-    log_blocks_fini(&l->blocks);
 }
 
 static struct log_batch *take_spare(struct log *l)
@@ -65,11 +66,10 @@ static struct log_batch *take_spare(struct log *l)
 static void give_back(struct log *l, struct log_batch *b)
 {
     if (l->spare && l->spare->next) {
-        buf_fini(&b->bytes);
+        buf_fini(&b->room);
         mem_free(b);
         return;
     }
-    buf_clear(&b->bytes);
     b->next = l->spare;
     l->spare = b;
 }
@@ -95,16 +95,13 @@ bool log_append(struct log *l, struct slice entry, int64_t zxid)
     }
     must(zxid > l->last_durable);
     must(!l->tail || zxid > l->tail->last_zxid);
-    if (!l->tail || l->tail->bytes.n + entry.n > LIMIT_LOG_BATCH) {
+    if (!l->tail || log_batch_records(l->tail).n + entry.n > LIMIT_LOG_BATCH) {
         struct log_batch *b = take_spare(l);
-        b->first_zxid = zxid;
-        b->txns = 0;
+        log_batch_begin(b, l->place.pos + l->backlog);
         *(l->tail ? &l->tail->next : &l->head) = b;
         l->tail = b;
     }
-    logfile_put_record(&l->tail->bytes, entry);
-    l->tail->last_zxid = zxid;
-    l->tail->txns++;
+    log_batch_put(l->tail, entry, zxid);
     l->backlog += entry.n + LOGFILE_RECORD_OVERHEAD;
     return true;
 }
@@ -134,21 +131,18 @@ static bool wants_direct(const struct log *l)
 }
 
 // False: the lane has to write the batch.
-static bool submit_direct(struct log *l, struct log_batch *batch)
+static bool submit_direct(struct log *l)
 {
-    const struct log_place *f = &l->place;
-    struct buf *b = &batch->bytes;
-    if (needs_new_file(l) || !f->is_direct || b->n > LOG_BLOCKS_RECORDS_MAX ||
-        log_round_up(f->pos + b->n) > f->filled) {
+    const struct log_write *w = &l->write;
+    uint64_t at = log_round_down(w->place.pos);
+    if (w->blocks.n == 0 || w->blocks.n > SUBMIT_MAX || at + w->blocks.n > w->place.filled) {
         return false;
     }
-    logfile_seal(b->p, b->n);
-    struct slice blocks = log_blocks_make(&l->blocks, f->pos, buf_slice(b));
     l->direct = (struct env_write){.job = {.owner = l},
-                                   .fd = f->direct_fd,
-                                   .at = log_round_down(f->pos),
-                                   .p = blocks.p,
-                                   .n = blocks.n};
+                                   .fd = w->place.direct_fd,
+                                   .at = at,
+                                   .p = w->blocks.p,
+                                   .n = w->blocks.n};
     return l->env->ops->write_direct(l->env, &l->direct);
 }
 
@@ -161,13 +155,15 @@ static void start_write(struct log *l, struct log_batch *batch)
                                   .roll = l->roll,
                                   .force_sync = l->cfg->force_sync,
                                   .wants_direct = wants_direct(l),
-                                  .blocks = &l->blocks,
                                   .step = fill_step(l),
                                   .batch = batch,
                                   .probe_bytes = batch ? 0 : l->probe_bytes,
                                   .begun = l->env->now};
     l->writing = true;
-    if (!batch || !submit_direct(l, batch)) {
+    if (batch && l->place.is_direct && !needs_new_file(l)) {
+        l->write.blocks = log_batch_make_blocks(batch, l->place.pos, l->last_block);
+    }
+    if (!submit_direct(l)) {
         l->env->ops->job(l->env, ENV_LANE_LOG, &l->write.job);
     }
 }
@@ -178,7 +174,8 @@ void log_flush(struct log *l)
         return;
     }
     struct log_batch *b = l->head;
-    if (l->filling && (needs_new_file(l) || l->place.pos + b->bytes.n > l->place.filled)) {
+    if (l->filling &&
+        (needs_new_file(l) || l->place.pos + log_batch_records(b).n > l->place.filled)) {
         return; // log_flush is called again when the filler ends
     }
     l->head = b->next;
@@ -245,7 +242,7 @@ void log_fill_ahead(struct log *l, bool background_busy)
         if (l->write.roll || l->write.place.fd < 0) {
             return; // the file is about to change
         }
-        end += l->write.batch->bytes.n;
+        end += log_batch_records(l->write.batch).n;
     }
     if (end > l->place.filled || l->place.filled - end >= step) {
         return; // the batch in flight adds its own zeros, or there are enough
@@ -286,7 +283,7 @@ static void count_sync(struct log *l)
         log_warn(&l->env->log,
                  "writing the transaction log took %lld ms (%zu bytes): clients wait for it; give "
                  "it a faster disk of its own (dataLogDir)",
-                 (long long)(ns / 1000000), l->write.batch->bytes.n);
+                 (long long)(ns / 1000000), log_batch_records(l->write.batch).n);
     }
 }
 
@@ -314,6 +311,17 @@ static int on_probe(struct log *l, struct disk_event *event)
     return become(l, LOG_WRITING, event);
 }
 
+static void keep_last_block(struct log *l, bool new_file)
+{
+    if (new_file) {
+        struct buf header = {0};
+        logfile_put_header(&header);
+        memcpy(l->last_block, header.p, header.n);
+        buf_fini(&header);
+    }
+    log_batch_keep_last(l->write.batch, l->place.pos, l->last_block);
+}
+
 static int on_write(struct log *l, struct disk_event *event)
 {
     struct log_write *w = &l->write;
@@ -327,20 +335,21 @@ static int on_write(struct log *l, struct disk_event *event)
     l->reeve_zxid = w->reeve_zxid;
     if (w->err == ERR_OK) {
         count_sync(l);
-        l->batch_mean += ((int64_t)w->batch->bytes.n - l->batch_mean) / BATCHES_IN_MEAN;
+        keep_last_block(l, !same_file);
+        l->batch_mean += ((int64_t)log_batch_records(w->batch).n - l->batch_mean) / BATCHES_IN_MEAN;
         if (same_file && filled > l->place.filled) {
             l->place.filled = filled;
         }
         l->roll = l->roll && !w->roll;
         l->closed_bytes += (int64_t)w->closed_bytes;
-        l->backlog -= w->batch->bytes.n;
+        l->backlog -= log_batch_records(w->batch).n;
         l->last_durable = w->batch->last_zxid;
         l->roll |= l->cfg->log_size_bytes > 0 && (int64_t)l->place.filled > l->cfg->log_size_bytes;
         *event = (struct disk_event){.type = DISK_LOGGED, .zxid = l->last_durable};
         give_back(l, w->batch);
         return 1;
     }
-    l->probe_bytes = w->batch->bytes.n;
+    l->probe_bytes = log_batch_records(w->batch).n;
     give_back(l, w->batch);
     return become(l, w->err == ERR_NOSPACE ? LOG_FULL : LOG_BROKEN, event);
 }
@@ -354,10 +363,7 @@ static int on_direct(struct log *l, struct disk_event *event)
         return 0;
     }
     w->err = l->direct.err ? ERR_IO : ERR_OK;
-    if (!w->err) {
-        log_blocks_advance(&l->blocks, w->place.pos, w->batch->bytes.n);
-        w->place.pos += w->batch->bytes.n;
-    }
+    w->place.pos += w->err ? 0 : log_batch_records(w->batch).n;
     return on_write(l, event);
 }
 

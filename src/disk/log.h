@@ -19,7 +19,7 @@
 //   each descriptor, so the filler's sync must not consume an error that the batch's sync has to
 //   see.
 //
-// Where env allows it, records and zeros are written directly, in whole blocks (log_blocks.h). The
+// Where env allows it, records and zeros are written directly, in whole blocks (log_batch.h). The
 // core thread then submits a batch itself if the file has zeros for it. The lane does everything
 // else, and repeats a direct write that has ended early. `filled` is a multiple of the block size
 // or equal to `pos`, so filler and batch never share a block.
@@ -35,17 +35,10 @@
 #include "base/buf.h"
 #include "base/histogram.h"
 #include "disk/disk.h"
-#include "disk/log_blocks.h"
+#include "disk/log_batch.h"
 #include "disk/names.h"
 
 enum log_state { LOG_WRITING, LOG_FULL, LOG_BROKEN };
-
-// Encoded records that are written together.
-struct log_batch {
-    struct log_batch *next;
-    struct buf bytes;
-    int64_t first_zxid, last_zxid, txns;
-};
 
 // The file being written; fd -1: none.
 struct log_place {
@@ -64,10 +57,10 @@ struct log_write {
     struct log_place place; // in: the present file; out: the file afterwards
     bool roll;              // begin a new file
     bool force_sync;
-    bool wants_direct;         // for a new file
-    struct log_blocks *blocks; // of the log
-    uint64_t step;             // zeros to keep ahead, at least; 0: preallocation is off
+    bool wants_direct; // for a new file
+    uint64_t step;     // zeros to keep ahead, at least; 0: preallocation is off
     struct log_batch *batch;
+    struct slice blocks;   // the batch, if it continues a direct file
     uint64_t probe_bytes;  // without a batch: the space that is needed
     int64_t reeve_zxid;    // the zxid in the name of the file .reeve.<zxid>; see apache_files.h
     enum err err;          // ERR_NOSPACE: the file is unchanged; others: it is unknown
@@ -98,8 +91,8 @@ struct log {
     struct log_place place; // after the last finished job
     struct log_batch *head, *tail, *spare;
     struct log_write write;
-    struct env_write direct; // does the work of `write` if the core thread submits it
-    struct log_blocks blocks;
+    struct env_write direct;       // does the work of `write` if the core thread submits it
+    uint8_t last_block[ENV_BLOCK]; // what the file has from log_round_down(place.pos) on
     bool writing;
     struct log_fill fill;
     bool filling;

@@ -77,59 +77,28 @@ static enum err undo_batch(struct log_write *w)
     return e ? ERR_IO : ERR_NOSPACE;
 }
 
-static enum err write_blocks(struct log_write *w)
+static enum err store(struct log_write *w)
 {
     struct env *env = w->job.env;
-    uint64_t pos = w->place.pos;
-    for (struct slice rest = buf_slice(&w->batch->bytes); rest.n > 0;) {
-        size_t n = rest.n < LOG_BLOCKS_RECORDS_MAX ? rest.n : LOG_BLOCKS_RECORDS_MAX;
-        struct slice s = log_blocks_make(w->blocks, pos, slice_head(rest, n));
-        enum err e = env->ops->file_write(env, w->place.direct_fd, log_round_down(pos), s.p, s.n);
-        if (e) {
-            return e;
-        }
-        log_blocks_advance(w->blocks, pos, n);
-        pos += n;
-        rest = slice_skip(rest, n);
-    }
-    return ERR_OK;
-}
-
-// After an error the blocks continue the file as it was before the batch.
-static enum err store_direct(struct log_write *w)
-{
-    uint8_t last[ENV_BLOCK];
-    size_t n = w->place.pos % ENV_BLOCK;
-    memcpy(last, w->blocks->p, n);
-    enum err e = write_blocks(w);
-    if (!e) {
-        e = w->job.env->ops->file_sync(w->job.env, w->place.fd);
-    }
-    if (e) {
-        log_blocks_reset(w->blocks, slice_of(last, n));
-    }
-    return e;
-}
-
-static enum err store_cached(struct log_write *w)
-{
-    struct env *env = w->job.env;
-    const struct buf *b = &w->batch->bytes;
-    enum err e = env->ops->file_write(env, w->place.fd, w->place.pos, b->p, b->n);
-    return e || !w->force_sync ? e : env->ops->file_sync(env, w->place.fd);
+    const struct log_place *f = &w->place;
+    struct slice s = f->is_direct ? w->blocks : log_batch_records(w->batch);
+    enum err e = f->is_direct
+                     ? env->ops->file_write(env, f->direct_fd, log_round_down(f->pos), s.p, s.n)
+                     : env->ops->file_write(env, f->fd, f->pos, s.p, s.n);
+    return e || !w->force_sync ? e : env->ops->file_sync(env, f->fd);
 }
 
 static enum err write_batch(struct log_write *w)
 {
     struct log_place *f = &w->place;
-    uint64_t end = f->pos + w->batch->bytes.n;
+    uint64_t end = f->pos + log_batch_records(w->batch).n;
     if (w->step && end > f->filled) {
         enum err e = extend(w, end);
         if (e) {
             return e;
         }
     }
-    enum err e = f->is_direct ? store_direct(w) : store_cached(w);
+    enum err e = store(w);
     if (e) {
         return e == ERR_NOSPACE ? undo_batch(w) : e;
     }
@@ -212,7 +181,7 @@ static enum err begin_file(struct log_write *w)
     struct log_place f;
     struct buf content = {0};
     logfile_put_header(&content);
-    buf_put_slice(&content, buf_slice(&w->batch->bytes));
+    buf_put_slice(&content, log_batch_records(w->batch));
     enum err e = make_file(w, tmp, buf_slice(&content), &f);
     if (!e) {
         say_own(w);
@@ -226,9 +195,6 @@ static enum err begin_file(struct log_write *w)
                                            // so the log cannot continue
         w->closed_bytes = (uint64_t)log_close_given(env, &w->place);
         w->place = f;
-        if (f.is_direct) {
-            log_blocks_reset(w->blocks, buf_slice(&content));
-        }
     }
     buf_fini(&content);
     mem_free(tmp);
@@ -258,7 +224,6 @@ void log_write_run(struct env_job *job)
         w->err = probe(w);
         return;
     }
-    logfile_seal(w->batch->bytes.p, w->batch->bytes.n);
     w->err = w->roll || w->place.fd < 0 ? begin_file(w) : write_batch(w);
 }
 

@@ -8,7 +8,6 @@
 
 #include <cmocka.h>
 
-#include "disk/log_blocks.h"
 #include "disk/logfile.h"
 #include "test/support/disk_kit.h"
 
@@ -98,10 +97,8 @@ static void the_core_submits_what_fits_into_the_zeros(void **state)
 static void the_lane_and_the_core_continue_each_other(void **state)
 {
     struct dkit *k = *state;
-    // The large ones take several writes, and then make the log append without zeros.
-    static const size_t sizes[] = {
-        1, 200000, 1, 5000, 3 * LOG_BLOCKS_RECORDS_MAX, 1, 2 * LOG_BLOCKS_RECORDS_MAX,
-        1, 200000, 1, 1};
+    // The large ones make the log append without zeros.
+    static const size_t sizes[] = {1, 200000, 1, 5000, 3000000, 1, 2000000, 1, 200000, 1, 1};
     for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
         direct.refuses = i == 3;
         append_bytes(k, sizes[i]);
@@ -156,7 +153,6 @@ static void a_write_without_space_is_taken_back(void **state)
     expect_full_and_go_on(k);
 }
 
-// The blocks have moved on by then, and must continue the shorter file again.
 static void a_sync_without_space_is_taken_back(void **state)
 {
     struct dkit *k = *state;
