@@ -272,10 +272,22 @@ static void run(struct node *n, const struct work *w)
     }
 }
 
+static void prefetch_submits(const struct node *n)
+{
+    const struct serve_out *out = n->clients.out;
+    struct slice bodies[TREE_FIND_MAX];
+    size_t count = out->submits_n < TREE_FIND_MAX ? out->submits_n : TREE_FIND_MAX;
+    for (size_t i = 0; i < count; i++) {
+        bodies[i] = out->submits[i].body;
+    }
+    tree_prefetch(n->storage.tree, bodies, count);
+}
+
 // What serve has submitted in the meantime goes to the end of the queue first.
 static const struct work *next_item(struct node *n)
 {
     if (n->clients.out->submits_n) {
+        prefetch_submits(n);
         clients_take_submits(&n->clients);
     }
     return work_take(&n->work);

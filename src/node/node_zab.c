@@ -234,13 +234,30 @@ static void tell_observer_master(struct node *n, const struct role_action *commi
     work_add_event(&n->work, true, ROLE_IN_COMMITTED, 0)->packet = k;
 }
 
+// Prefetches the nodes of the next commits, and returns the first action behind them.
+static size_t prefetch_commits(const struct node *n, const struct role_out *out, size_t at)
+{
+    struct slice bodies[TREE_FIND_MAX];
+    size_t count = 0;
+    for (; at < out->n && count < TREE_FIND_MAX; at++) {
+        if (out->actions[at].type == ROLE_COMMIT) {
+            bodies[count++] = slice_skip(blob_slice(out->actions[at].txn), TXN_HEADER_LEN);
+        }
+    }
+    tree_prefetch(n->storage.tree, bodies, count);
+    return at;
+}
+
 void node_step_role(struct node *n, struct role_event *ev)
 {
     struct role_out out;
     if (!role_step(&n->role, ev, &out)) {
         return;
     }
-    for (size_t i = 0; i < out.n; i++) {
+    for (size_t i = 0, prefetched = 0; i < out.n; i++) {
+        if (i >= prefetched && out.actions[i].type == ROLE_COMMIT) {
+            prefetched = prefetch_commits(n, &out, i);
+        }
         act(n, &out.actions[i]);
         if (out.actions[i].type == ROLE_COMMIT && n->observer_master.core) {
             tell_observer_master(n, &out.actions[i], i + 1 < out.n ? &out.actions[i + 1] : NULL);

@@ -6,9 +6,13 @@
 // would change nothing but statistics. The first other request ends this, and the step continues
 // there. A connection with output that env has not got yet is left to the step. So the notification
 // of a change is always sent before a reply that shows the change.
+//
+// Pipelined requests are taken in groups, whose nodes are found before the first is answered.
 #include "serve/reply.h"
+#include "tree/read.h"
 #include "wire/jute.h"
 #include "wire/ops.h"
+#include "wire/path.h"
 
 // Beyond this the step decides how much more one connection may do in a round.
 enum { OUTPUT_MAX = 128 * 1024 };
@@ -56,6 +60,73 @@ static bool takes_long(const struct serve *s, struct mono *began)
     return now.ns - began->ns >= (int64_t)PACE_TURN * 1000;
 }
 
+struct group {
+    size_t n;
+    struct reply_to to[TREE_FIND_MAX];
+    size_t frame_len[TREE_FIND_MAX];
+    uint32_t nodes[TREE_FIND_MAX];
+};
+
+static void gather(const struct serve *s, struct slice in, size_t at, struct group *g)
+{
+    struct slice paths[TREE_FIND_MAX];
+    for (g->n = 0; g->n < TREE_FIND_MAX; g->n++) {
+        struct slice frame = frame_at(in, at);
+        struct reply_to *to = &g->to[g->n];
+        *to = (struct reply_to){0};
+        if (frame.n > s->cfg.frame_max || !decode(s, frame, to) ||
+            throttle_large_of(&s->throttle, frame.n)) {
+            break;
+        }
+        if (to->op == OP_PING && at) {
+            break; // the statistics need the xid of the read before it
+        }
+        paths[g->n] = to->path;
+        g->frame_len[g->n] = frame.n;
+        at += 4 + frame.n;
+    }
+    tree_find_all(s->tree, paths, g->n, g->nodes);
+}
+
+static enum zkerr read_one(const struct serve *s, const struct conn *c, const struct reply_to *to,
+                           uint32_t node, struct buf *out)
+{
+    if (to->op == OP_PING) {
+        return ZK_OK;
+    }
+    if (node && (to->op == OP_GET_DATA || (to->op == OP_EXISTS && !path_has_nul(to->path)))) {
+        return read_node(s->tree, c->auth, node, to->op == OP_GET_DATA, out);
+    }
+    return client_request_read(s, c, to->op, to->path, out);
+}
+
+// False: the step answers the rest.
+static bool answer_group(const struct serve *s, const struct conn *c, const struct group *g,
+                         struct buf *out, struct env_answered *a)
+{
+    for (size_t i = 0; i < g->n; i++) {
+        // A reply that is large enough for a warning is the last one, because the step logs it.
+        if (out->n >= OUTPUT_MAX || (size_t)a->last_reply > s->cfg.frame_max) {
+            return false;
+        }
+        size_t at = out->n;
+        buf_reserve(out, REPLY_HEAD);
+        enum zkerr e = read_one(s, c, &g->to[i], g->nodes[i], out);
+        if (out->n - at > INT32_MAX) {
+            out->n = at; // it fits into no frame, which the step reports
+            return false;
+        }
+        reply_put_head(out->p + at, out->n - at, g->to[i].xid, a->version, e);
+        a->last_reply = (int64_t)(out->n - at - 4);
+        summary_add(&a->replies, a->last_reply);
+        a->last_at = a->taken;
+        a->taken += 4 + g->frame_len[i];
+    }
+    return g->n == TREE_FIND_MAX;
+}
+
+_Static_assert(PACE_UNMEASURED % TREE_FIND_MAX == 0, "the clock is read between groups");
+
 void serve_answer_early(const struct serve *s, uint32_t conn, struct slice in, struct buf *out,
                         struct env_answered *a)
 {
@@ -65,33 +136,11 @@ void serve_answer_early(const struct serve *s, uint32_t conn, struct slice in, s
     }
     a->version = tree_zxid(s->tree);
     struct mono began = {0};
-    // A reply that is large enough for a warning is the last one, because the step logs that one.
-    while (out->n < OUTPUT_MAX && (size_t)a->last_reply <= s->cfg.frame_max) {
-        struct slice frame = frame_at(in, a->taken);
-        struct reply_to to = {0};
-        if (frame.n > s->cfg.frame_max || !decode(s, frame, &to) ||
-            throttle_large_of(&s->throttle, frame.n)) {
-            return;
-        }
-        if (to.op == OP_PING && a->taken) {
-            return; // the statistics need the xid of the read before it
-        }
-        size_t at = out->n;
-        buf_reserve(out, REPLY_HEAD);
-        enum zkerr e = to.op == OP_PING ? ZK_OK : client_request_read(s, c, to.op, to.path, out);
-        if (out->n - at > INT32_MAX) {
-            out->n = at; // it fits into no frame, which the step reports
-            return;
-        }
-        reply_put_head(out->p + at, out->n - at, to.xid, a->version, e);
-        a->last_reply = (int64_t)(out->n - at - 4);
-        summary_add(&a->replies, a->last_reply);
-        a->last_at = a->taken;
-        a->taken += 4 + frame.n;
-        if (a->replies.n % PACE_UNMEASURED == 0 && takes_long(s, &began)) {
-            return;
-        }
-    }
+    struct group g;
+    do {
+        gather(s, in, a->taken, &g);
+    } while (answer_group(s, c, &g, out, a) &&
+             (a->replies.n % PACE_UNMEASURED || !takes_long(s, &began)));
 }
 
 void serve_on_answered(struct serve *s, uint32_t conn, struct slice in,

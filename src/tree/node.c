@@ -3,14 +3,9 @@
 
 enum { CHILDREN_MAX = (1 << 28) - 1 };
 
-static uint32_t hash_name(const struct tree *t, uint32_t parent, struct slice name)
-{
-    return (uint32_t)hash_bytes(t->cfg.seed ^ (uint64_t)parent * 0x9e3779b97f4a7c15u, name);
-}
-
 uint32_t node_child(const struct tree *t, uint32_t parent, struct slice name)
 {
-    uint32_t h = index_first(&t->names, hash_name(t, parent, name));
+    uint32_t h = index_first(&t->names, node_hash(t, parent, name));
     while (h) {
         const struct node *n = node_at(t, h);
         __builtin_prefetch(&n->mtime); // the caller wants the stat, too
@@ -25,7 +20,7 @@ uint32_t node_child(const struct tree *t, uint32_t parent, struct slice name)
 
 void node_prefetch_child(const struct tree *t, uint32_t parent, struct slice name)
 {
-    index_prefetch(&t->names, hash_name(t, parent, name));
+    index_prefetch(&t->names, node_hash(t, parent, name));
 }
 
 int64_t node_owner(const struct tree *t, uint32_t h)
@@ -166,9 +161,9 @@ uint32_t node_create(struct tree *t, uint32_t parent, struct slice path, const s
         t->root = h;
     }
     if (in->unindexed) {
-        n->link.hash = hash_name(t, parent, name);
+        n->link.hash = node_hash(t, parent, name);
     } else {
-        index_put(&t->names, h, hash_name(t, parent, name));
+        index_put(&t->names, h, node_hash(t, parent, name));
     }
     t->data_size += (int64_t)(stored.n + in->data.n);
     if (t->cfg.digest_enabled && !n->hidden) {

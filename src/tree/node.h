@@ -181,6 +181,12 @@ static inline struct slice path_stored(struct slice path)
     return path.n == 1 && path.p[0] == '/' ? slice_head(path, 0) : path;
 }
 
+// The key of a node in the index.
+static inline uint32_t node_hash(const struct tree *t, uint32_t parent, struct slice name)
+{
+    return (uint32_t)hash_bytes(t->cfg.seed ^ (uint64_t)parent * 0x9e3779b97f4a7c15u, name);
+}
+
 // ---- node.c ----
 
 // The fields of a new node, as stored.

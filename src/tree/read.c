@@ -117,6 +117,19 @@ enum zkerr read_data(const struct tree *t, const struct auth *who, struct slice 
     return e;
 }
 
+enum zkerr read_node(const struct tree *t, const struct auth *who, uint32_t node, bool with_data,
+                     struct buf *out)
+{
+    if (!may(t, who, NULL, node, PERM_READ)) {
+        return ZK_NOAUTH;
+    }
+    if (with_data) {
+        jute_put_bytes(out, node_data(node_at(t, node)));
+    }
+    put_stat(t, node, out);
+    return ZK_OK;
+}
+
 // Clients without ADMIN do not see the hashes of digest ids.
 static void put_acl(struct buf *out, const struct acl *x, bool whole)
 {

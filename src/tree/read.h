@@ -14,6 +14,9 @@ enum zkerr read_exists(const struct tree *t, const struct auth *who, struct slic
                        struct buf *out);
 enum zkerr read_data(const struct tree *t, const struct auth *who, struct slice path,
                      struct buf *out);
+// getData, or exists, of a node that the caller has found.
+enum zkerr read_node(const struct tree *t, const struct auth *who, uint32_t node, bool with_data,
+                     struct buf *out);
 enum zkerr read_acl(const struct tree *t, const struct auth *who, struct slice path,
                     struct buf *out);
 // with_stat: for getChildren2.

@@ -54,6 +54,13 @@ const struct acl_table *tree_acls(const struct tree *t);
 
 // The node of a path; 0 if there is none. "" and "/" are the root.
 uint32_t tree_find(const struct tree *t, struct slice path);
+// The same for up to TREE_FIND_MAX paths, whose cache misses then overlap. The start of each node's
+// data is prefetched, too.
+enum { TREE_FIND_MAX = 16 };
+void tree_find_all(const struct tree *t, const struct slice *paths, size_t n, uint32_t *nodes);
+// Prefetches the nodes of up to TREE_FIND_MAX encoded requests or transaction bodies. Most of them
+// begin with a path; the others do no harm.
+void tree_prefetch(const struct tree *t, const struct slice *records, size_t n);
 // the values that clients see
 void tree_node_stat(const struct tree *t, uint32_t node, struct node_stat *st);
 // The stored values, for a snapshot. Slices are valid as long as those of tree_node_data().

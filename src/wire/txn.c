@@ -3,7 +3,7 @@
 
 #include "wire/jute.h"
 
-enum { HEADER_LEN = 32, DIGEST_LEN = 12, PART_MIN = 8 };
+enum { DIGEST_LEN = 12, PART_MIN = 8 };
 
 const struct record_type *txn_record(int32_t type)
 {

@@ -39,7 +39,7 @@ struct txn {
     struct txn_digest digest;
 };
 
-enum { TXN_DIGEST_VERSION = 2 };
+enum { TXN_DIGEST_VERSION = 2, TXN_HEADER_LEN = 32 };
 
 // bytes_max limits each string or buffer. ERR_UNSUPPORTED: the type is unknown.
 must_check enum err txn_decode(struct slice s, size_t bytes_max, struct arena *a, struct txn *t);

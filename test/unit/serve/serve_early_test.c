@@ -102,6 +102,28 @@ static void early_answers_are_those_of_the_step(void **state)
     }
 }
 
+// Groups end at every position, and a read with a watch ends the early answers.
+static void a_long_pipeline_is_answered_up_to_its_first_other_request(void **state)
+{
+    (void)state;
+    struct rig *plain = rig_new(NULL), *early = rig_new(NULL);
+    uint32_t conn = rig_client(plain);
+    assert_int_equal(rig_client(early), conn);
+    static const char *const paths[] = {"/zookeeper/quota", "/zookeeper/none", "/zookeeper"};
+    for (int32_t reads = 1; reads <= 2 * TREE_FIND_MAX + 1; reads++) {
+        struct buf b = {0};
+        for (int32_t i = 0; i < reads + 2; i++) {
+            rig_put_read(&b, i + 1, i % 2 ? OP_EXISTS : OP_GET_DATA, paths[i % 3], i == reads);
+        }
+        rig_send(plain, conn, buf_slice(&b));
+        assert_int_equal(send_early(early, conn, buf_slice(&b)), reads);
+        assert_alike(plain, early, conn);
+        buf_fini(&b);
+    }
+    rig_free(&plain);
+    rig_free(&early);
+}
+
 static int64_t read_root(struct rig *r, uint32_t conn)
 {
     struct buf b = {0};
@@ -146,6 +168,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(early_answers_are_those_of_the_step),
+        cmocka_unit_test(a_long_pipeline_is_answered_up_to_its_first_other_request),
         cmocka_unit_test(a_reply_does_not_overtake_a_notification),
         cmocka_unit_test(a_session_and_the_enforced_identity_are_needed),
     };
