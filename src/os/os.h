@@ -17,6 +17,7 @@
 //   names.c    the resolver
 //   lane.c     the threads that run jobs
 //   gss.c      Kerberos
+//   heap.c     malloc, and the page faults of a start
 //   file.c     file calls         sysinfo.c  facts for monitoring        stderr.c  log lines
 #pragma once
 
