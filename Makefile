@@ -217,8 +217,11 @@ $(BUILD)/.deps-lib $(BUILD)/.deps-build: $(BUILD)/.deps-%: tools/setup.sh
 	$(Q)tools/setup.sh --check $*
 	$(Q)mkdir -p $(@D) && touch $@
 
+# `make run` and its like build nothing themselves: see runnable.
+ifneq ($(filter-out run%,$(or $(MAKECMDGOALS),all)),)
 -include $(shell find $(BUILD)/rel $(BUILD)/pic $(BUILD)/san $(BUILD)/fuzz $(BUILD)/examples \
                       -name '*.d' 2>/dev/null)
+endif
 
 # ---- targets ------------------------------------------------------------------------------------
 
@@ -226,7 +229,7 @@ $(BUILD)/.deps-lib $(BUILD)/.deps-build: $(BUILD)/.deps-%: tools/setup.sh
         sim-seeds e2e bench bench-broker sim sim-broker fuzz e2e-long releases tidy format install \
         uninstall deb clean help san test-bins fuzz-bins pure-archives zoocfg-verdicts \
         search-requests search-histories kafka-histories kafka-suites kafka-answers \
-        run-broker-cluster sim-backup lint search-server tls-verdicts fuzz-replay
+        run-broker-cluster sim-backup lint search-server tls-verdicts fuzz-replay runnable
 
 all: $(call programs,) $(BUILD)/kbench lib ## build build/reeved and its company
 
@@ -234,25 +237,30 @@ lib: $(LIBS_OF_REEVE) ## the client library: build/libreeve.a and build/libreeve
 
 examples: $(EXAMPLES) ## the small programs of examples/, in build/examples
 
+# Makes `all`, unless no source has changed since the last time. For make to find that out takes
+# almost as long as the start of a server with a million nodes.
+SOURCES := $(sort $(foreach d,$(FOLDERS),$(firstword $(subst /, ,$(d))))) include Makefile \
+           tools/flags.mk tools/setup.sh docs/folders.md
+STAMP   := $(BUILD)/.runnable
+runnable:
+	@if ! ls $(STAMP) $(call programs,) >/dev/null 2>&1 || \
+	    [ -n "$$(find $(SOURCES) -newer $(STAMP) -print -quit)" ]; then \
+	    tools/setup.sh build && mkdir -p $(BUILD) && touch $(STAMP).new && \
+	    $(MAKE) --no-print-directory -j$$(nproc) all && mv $(STAMP).new $(STAMP); fi
+
+run run-ensemble run-broker run-broker-cluster: runnable
+
 run: ## install what is missing, build, and serve on 127.0.0.1:2181 (PORT=, DATA=./data)
-	@tools/setup.sh build
-	@$(MAKE) --no-print-directory -j$$(nproc) all
 	@exec $(BUILD)/reeved --client-port $(PORT) --data-dir $(DATA) \
 	    --set admin.snapshot.enabled=false --set admin.restore.enabled=false
 
 run-ensemble: ## the same, but three servers that are one service (PORT= of the first, DATA=./data)
-	@tools/setup.sh build
-	@$(MAKE) --no-print-directory -j$$(nproc) all
 	@exec $(PYTHON) tools/ensemble --reeved $(BUILD)/reeved --port $(PORT) --data $(DATA)/ensemble
 
 run-broker: ## the same, but a whole Kafka of one broker on 127.0.0.1:9092 (DATA=./data)
-	@tools/setup.sh build
-	@$(MAKE) --no-print-directory -j$$(nproc) all
 	@exec $(BUILD)/reeve-broker --data-dir $(DATA)/kafka
 
 run-broker-cluster: ## the same, but three brokers on 127.0.0.1:9092 to 9094 and three servers
-	@tools/setup.sh build
-	@$(MAKE) --no-print-directory -j$$(nproc) all
 	@exec $(PYTHON) tools/ensemble --reeved $(BUILD)/reeved --port $(PORT) --brokers 3 \
 	    --data $(DATA)/cluster
 
