@@ -27,6 +27,17 @@ CLUSTER_ID = "cmVldmUtYmVuY2htYXJrMQ"
 PATIENCE_S = 300
 
 
+def reserve_port() -> int:
+    """Returns a port that stays ours while its server is stopped. A socket that is bound to it
+    keeps the kernel from giving it away, and does not keep a server from listening."""
+    holder = socket.socket()
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind(("127.0.0.1", 0))
+    port = holder.getsockname()[1]
+    holder.detach()  # it stays open until the program ends
+    return port
+
+
 def wait_until(condition: Callable[[], object], failure: str, every_s: float = 0.05) -> None:
     deadline = time.monotonic() + PATIENCE_S
     while not condition():
@@ -57,7 +68,7 @@ class Node(servers.Server):
     def __init__(self, top: str):
         super().__init__(top)
         self.logs = os.path.join(self.dir, "logs")
-        self.tls_port = servers.free_port()
+        self.port, self.tls_port = reserve_port(), reserve_port()
         self.identity: str | None = None  # the PEM file for that port; None: it is closed
 
 
@@ -144,6 +155,7 @@ class ZooKeeperBroker(Broker):
     def __init__(self, top: str, build: str):
         super().__init__(top)
         self.zookeeper = servers.Reeve(os.path.join(top, self.name + "-zookeeper"), build)
+        self.zookeeper.port = reserve_port()
 
     def start(self, fresh: bool = True, settings: dict | None = None,
               limit_s: float = 180) -> float:
@@ -238,7 +250,7 @@ class Kafka(Broker):
 
     def __init__(self, top: str):
         super().__init__(top)
-        self.controller_port = servers.free_port()
+        self.controller_port = reserve_port()
 
     @staticmethod
     def jars() -> str:
