@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // There are two implementations: the SSE 4.2 instruction for eight bytes at a time, or eight
-// tables, one for each of eight bytes. The first call that needs tables creates them. If
-// several threads do so at the same time, they write the same values.
+// tables, one for each of eight bytes. The first call that needs tables creates them.
 #include "base/crc32c.h"
 
 #include <stdatomic.h>
@@ -10,8 +9,22 @@
 
 enum { POLYNOMIAL = 0x82f63b78 }; // bits reversed
 
+enum { ABSENT, BEING_MADE, MADE };
+
+// A thread that comes second waits for a few microseconds.
+static void make_once(atomic_int *state, void (*make)(void))
+{
+    int absent = ABSENT;
+    if (*state != MADE && atomic_compare_exchange_strong(state, &absent, BEING_MADE)) {
+        make();
+        *state = MADE;
+    }
+    while (*state != MADE) {
+    }
+}
+
 static uint32_t tables[8][256];
-static atomic_bool tables_made;
+static atomic_int tables_state;
 
 static void make_tables(void)
 {
@@ -28,14 +41,11 @@ static void make_tables(void)
             tables[t][i] = (c >> 8) ^ tables[0][c & 0xff];
         }
     }
-    atomic_store(&tables_made, true);
 }
 
 static uint32_t by_table(uint32_t c, const uint8_t *p, size_t n)
 {
-    if (!atomic_load(&tables_made)) {
-        make_tables();
-    }
+    make_once(&tables_state, make_tables);
     for (; n >= 8; p += 8, n -= 8) {
         uint64_t v;
         memcpy(&v, p, 8);
@@ -57,7 +67,7 @@ static uint32_t by_table(uint32_t c, const uint8_t *p, size_t n)
 enum { STRIPE = 1024 };
 
 static uint32_t skipped[4][256];
-static atomic_bool skipped_made;
+static atomic_int skipped_state;
 
 __attribute__((target("sse4.2"))) static uint64_t add_eight(uint64_t sum, const uint8_t *p)
 {
@@ -86,7 +96,6 @@ static void make_skipped(void)
             skipped[byte][i] = in_a_row(i << (8 * byte), zeros, STRIPE);
         }
     }
-    atomic_store(&skipped_made, true);
 }
 
 static uint32_t skip_stripe(uint32_t c)
@@ -98,8 +107,8 @@ static uint32_t skip_stripe(uint32_t c)
 __attribute__((target("sse4.2"))) static uint32_t by_instruction(uint32_t c, const uint8_t *p,
                                                                  size_t n)
 {
-    if (n >= 3 * STRIPE && !atomic_load(&skipped_made)) {
-        make_skipped();
+    if (n >= 3 * STRIPE) {
+        make_once(&skipped_state, make_skipped);
     }
     for (; n >= 3 * STRIPE; p += 3 * STRIPE, n -= 3 * STRIPE) {
         uint64_t first = c, second = 0, third = 0;
