@@ -10,7 +10,7 @@
 // - File calls block and return their result. They are allowed only before the event loop runs
 //   (recovery) and inside a job. A job is straight-line disk work. It runs on a lane, outside the
 //   core thread; each lane runs one job at a time, in order. The memory of a job belongs to the
-//   lane from job() until its ENV_JOB_DONE arrives.
+//   lane from job() until its ENV_JOB_DONE arrives. Jobs that spawn() starts run side by side.
 //
 // Connections are small integers, which are reused only after their ENV_CLOSED was delivered.
 // Incoming and outgoing ones are treated alike.
@@ -20,6 +20,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
+#include <sys/queue.h>
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -74,13 +75,19 @@ struct env_output {
     struct buf *bytes;
 };
 
-enum { ENV_OUTPUTS_MAX = 64 };
+enum { ENV_OUTPUTS_MAX = 64, ENV_PIECES_MAX = 64 };
 
 struct env_job {
-    void (*run)(struct env_job *job); // runs on the lane; may use the file calls of job->env
+    void (*run)(struct env_job *job); // on any thread; may use the file calls of job->env
     struct env *env;                  // set by job()
     void *owner;                      // for the receiver of ENV_JOB_DONE; env does not use it
+
+    // Only for spawn().
+    size_t weight; // its cost, as the number of bytes that could be written in the same time
+    bool overran;  // set by env: it has taken much longer than its kind of work should
+    STAILQ_ENTRY(env_job) link;
 };
+STAILQ_HEAD(env_jobs, env_job);
 
 enum { ENV_BLOCK = 4096 };
 
@@ -104,6 +111,25 @@ enum env_lane {
     ENV_LANE_READ, // of old data, and of keys for Kerberos, so that it delays no write
     ENV_LANES
 };
+
+// What a job of spawn() is expected to do. Jobs of one kind begin in their order.
+enum env_work {
+    // It ends within a fraction of a millisecond, unless the disk stalls. The thread that has run
+    // the turn usually runs it, too. If it does take long, another thread continues the loop.
+    ENV_WORK_SHORT,
+    ENV_WORK_SOCKET,  // for env itself: like a short one, but it goes on when all those hang
+    ENV_WORK_URGENT,  // it waits for the disk, and many clients wait for it, so it begins at once
+    ENV_WORK_COMPUTE, // it keeps a core busy for some milliseconds
+    ENV_WORK_WAIT,    // it waits for the disk
+    ENV_WORK_READ,    // the same, to read old data, which must not delay the writes
+    ENV_WORK_LARGE,   // it may need seconds and much memory, so only two run at a time
+    ENV_WORKS
+};
+
+static inline enum env_work env_work_of(size_t weight)
+{
+    return weight <= 512 * 1024 ? ENV_WORK_SHORT : ENV_WORK_COMPUTE;
+}
 
 enum env_event_type {
     ENV_ACCEPT, // a listener has accepted a connection
@@ -252,7 +278,7 @@ struct env_ops {
     // in an env that only has close().
     void (*cut)(struct env *e, uint32_t conn);
     // While a connection has unsent bytes, this number grows by what its peer receives. Only
-    // differences have a meaning. NULL in an env that cannot tell.
+    // differences have a meaning. NULL in an env that cannot tell. Not in an env with threads.
     int64_t (*delivered)(struct env *e, uint32_t conn);
     // Sets how the system treats a silent peer. probes: it sends keepalive probes to an idle peer,
     // as configured in the system, so that no firewall forgets the connection and a dead peer is
@@ -261,17 +287,23 @@ struct env_ops {
     void (*watch)(struct env *e, uint32_t conn, bool probes, int32_t unacked_ms);
     // Whether the certificate that the peer has shown belongs to one of these hosts. True if it has
     // shown none. If the result is false, the reason has been logged. An empty host stands for the
-    // one from which the peer connects; a name of it counts once the resolver has answered.
+    // one from which the peer connects; a name of it counts once the resolver has answered. Not
+    // in an env with threads.
     bool (*is_host)(struct env *e, uint32_t conn, const struct slice *hosts, size_t n);
     // Offers memory for the next bytes of a connection. If env writes them there, the slice of the
     // next ENV_DATA is at p, and nothing has to be copied. It may also ignore the offer. The offer
     // ends with the next ENV_DATA, with ENV_CLOSED, or with close().
     void (*offer)(struct env *e, uint32_t conn, uint8_t *p, size_t n);
-    // No ENV_DATA comes while paused. The peer's close may go unnoticed in that time.
+    // No read begins while paused. The peer's close may go unnoticed in that time. In an env with
+    // threads, one more ENV_DATA may come, unless this call is made in the connection's ENV_DATA.
     void (*pause)(struct env *e, uint32_t conn, bool paused);
     // Each server has one timer. A later call replaces the earlier one.
     void (*timer)(struct env *e, struct mono at);
     void (*job)(struct env *e, enum env_lane lane, struct env_job *job);
+    // Starts a job, which runs side by side with others. They end in any order. The program must
+    // have asked its env for threads. The core thread is then a role: it may be another thread in
+    // each round.
+    void (*spawn)(struct env *e, enum env_work work, struct env_job *job);
     // From any thread: sends a message to the core thread. It arrives as ENV_JOB_DONE, like a job
     // that has run, but run() is not called. The messages of one thread keep their order. Not
     // allowed after the loop has ended.
@@ -296,7 +328,11 @@ struct env_ops {
     // False: it is not, or the system cannot say.
     bool (*file_is_warm)(struct env *e, int fd, uint64_t off, size_t n);
     enum err (*file_write)(struct env *e, int fd, uint64_t off, const void *p,
-                           size_t n);             // writes all bytes
+                           size_t n); // writes all bytes
+    // The same for n pieces in a row, at most ENV_PIECES_MAX. The page cache takes one large write
+    // faster than several small ones. NULL in an env that gains nothing from it.
+    enum err (*file_write_pieces)(struct env *e, int fd, uint64_t off, const struct slice *v,
+                                  size_t n);
     enum err (*file_sync)(struct env *e, int fd); // syncs the data and the size (fdatasync)
     enum err (*file_truncate)(struct env *e, int fd, uint64_t size);
     enum err (*rename)(struct env *e, const char *from, const char *to);
@@ -349,6 +385,7 @@ struct env {
     struct logger log;
     struct logger audit; // the audit log; write is NULL if there is none
     uint64_t seed;       // random; the server's generators and hash tables are seeded with it
-    struct mono now;     // set by env before each event (core thread)
-    struct wall wall;    // the same
+    uint64_t salt;    // random; for a generator whose numbers clients see, or they learn the seed
+    struct mono now;  // set by env before each event (core thread)
+    struct wall wall; // the same
 };

@@ -76,10 +76,11 @@ static void on_loop_ready(struct env_uv *e, struct polled *p, uint32_t events)
     e->loop_due = true;
 }
 
-static void run_round(struct env_uv *e)
+void env_uv_poll(struct env_uv *e, bool may_sleep)
 {
     uv_update_time(&e->loop);
-    bool at_once = e->loop_due || !TAILQ_EMPTY(&e->gone);
+    bool at_once = !may_sleep || e->loop_due || !TAILQ_EMPTY(&e->gone);
+    e->has_slept = !at_once;
     poller_wait(&e->poller, at_once ? 0 : uv_backend_timeout(&e->loop));
     uv_update_time(&e->loop);
     e->clock_stale = true;
@@ -91,6 +92,25 @@ static void run_round(struct env_uv *e)
         uv_run(&e->loop, UV_RUN_NOWAIT);
     }
     sock_report_gone(e);
+}
+
+bool env_uv_end_round(struct env_uv *e, struct env_jobs *done)
+{
+    e->clock_stale |= !e->turn_due;
+    for (struct env_job *job; (job = STAILQ_FIRST(done));) {
+        STAILQ_REMOVE_HEAD(done, link);
+        if (transfer_is_job(job)) {
+            sock_on_transfer(e, (struct transfer *)job);
+        } else {
+            env_uv_emit(e, &(struct env_event){.type = ENV_JOB_DONE, .job = job});
+        }
+    }
+    if (e->turn_due) {
+        e->turn_due = false;
+        e->user->turn(e->user->ctx);
+    }
+    sock_begin_transfers(e);
+    return !e->transfers.running && e->user->stopped(e->user->ctx);
 }
 
 // ---- timer
@@ -135,13 +155,20 @@ static void set_timer(struct env *env, struct mono at)
 
 // ---- jobs
 
-enum err env_uv_start_thread(struct env_uv *e, pthread_t *thread, void *(*run)(void *), void *arg)
+enum err env_uv_start_thread(struct env_uv *e, pthread_t *thread, size_t stack_bytes,
+                             void *(*run)(void *), void *arg)
 {
-    // Only the core thread handles signals.
+    pthread_attr_t attributes;
+    pthread_attr_init(&attributes);
+    if (stack_bytes) {
+        pthread_attr_setstacksize(&attributes, stack_bytes);
+    }
+    // Only the thread that calls env_uv_run() handles signals.
     sigset_t all, before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    int r = pthread_create(thread, NULL, run, arg);
+    int r = pthread_create(thread, &attributes, run, arg);
+    pthread_attr_destroy(&attributes);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (r) {
         log_error(&e->env.log, "cannot start a thread: %s", strerror(r));
@@ -204,6 +231,7 @@ static const struct env_ops ops = {
     .pause = sock_pause,
     .timer = set_timer,
     .job = put_job,
+    .spawn = pool_spawn,
     .post = post,
     .write_direct = direct_write,
     .file_open = file_open,
@@ -215,6 +243,7 @@ static const struct env_ops ops = {
     .file_warm = file_warm,
     .file_is_warm = file_is_warm,
     .file_write = file_write,
+    .file_write_pieces = file_write_pieces,
     .file_sync = file_sync,
     .file_truncate = file_truncate,
     .rename = file_rename,
@@ -285,6 +314,7 @@ enum err env_uv_new(enum log_level level, struct env **env)
     if (getrandom(&e->env.seed, sizeof(e->env.seed), 0) != sizeof(e->env.seed)) {
         e->env.seed = uv_hrtime();
     }
+    (void)!getrandom(&e->env.salt, sizeof(e->env.salt), 0);
     env_uv_refresh_clock(e);
     int r = open_loop(e);
     if (r) {
@@ -305,6 +335,16 @@ enum err env_uv_new(enum log_level level, struct env **env)
     return ERR_OK;
 }
 
+enum err env_uv_use_threads(struct env *env, size_t threads)
+{
+    struct env_uv *e = env_uv_of(env);
+    must(!e->pool);
+    must(!e->readers);
+    must(threads > 0);
+    e->threads = threads;
+    return pool_new(e, threads);
+}
+
 void env_uv_catch_signals(struct env *env)
 {
     signal_start(env_uv_of(env));
@@ -320,10 +360,14 @@ void env_uv_run(struct env *env, const struct env_uv_user *user)
     process_settle();
     stderr_reopen(&env->log); // SIGHUP was ignored until here
     user->turn(user->ctx);    // for what was collected before the loop
+    if (e->pool && !user->stopped(user->ctx)) {
+        sock_begin_transfers(e);
+        pool_run(e->pool);
+    }
     while (!user->stopped(user->ctx)) {
         e->turn_due = false;
         while (!e->turn_due) {
-            run_round(e);
+            env_uv_poll(e, true);
         }
         user->turn(user->ctx);
     }
@@ -339,6 +383,7 @@ void env_uv_free(struct env **env)
     for (int i = 0; i < ENV_LANES; i++) {
         lane_stop(&e->lanes[i]);
     }
+    pool_free(e);
     readers_free(e);
     ring_free(e);
     direct_free(e);

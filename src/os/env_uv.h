@@ -47,6 +47,11 @@ void env_uv_read_with(struct env *env, struct env_reader reader, size_t threads)
 // core thread, before the first job.
 void env_uv_allow_direct(struct env *env);
 
+// Allows spawn(), with so many threads computing at a time. With more than one, they also share the
+// work of busy connections. At most once, before the loop runs, and not together with readers. The
+// user stops only when its jobs have come back. ERR_IO: the reason has been logged.
+must_check enum err env_uv_use_threads(struct env *env, size_t threads);
+
 // Makes a connection of a connected, non-blocking socket, without an event. On the core thread.
 // Returns its id; 0: that has failed, and the socket is closed.
 uint32_t env_uv_adopt(struct env *env, int fd);
@@ -58,9 +63,9 @@ struct env_uv_user {
     bool (*stopped)(void *ctx);                          // after each turn; true ends the run
 };
 
-// Runs the loop until user->stopped(). The calling thread is the core thread from now on. While the
-// loop runs, SIGTERM, SIGINT and SIGPWR become ENV_STOP, and the signals of env_uv_ignore_signals()
-// are logged. Afterwards the latter are ignored.
+// Runs the loop until user->stopped(). Without env_uv_use_threads(), the calling thread is the core
+// thread. While the loop runs, SIGTERM, SIGINT and SIGPWR become ENV_STOP, and the signals of
+// env_uv_ignore_signals() are logged. Afterwards the latter are ignored.
 void env_uv_run(struct env *env, const struct env_uv_user *user);
 
 // Keeps signals for env_uv_run(), which otherwise begins to handle them. A program calls it before

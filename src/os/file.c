@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Blocking file calls, on a lane or before the loop runs. Each returns an enum err. Where that does
+// Blocking file calls, in a job or before the loop runs. Each returns an enum err. Where that does
 // not say enough (an I/O error, a bad mount), this file logs the system's error text, because the
 // caller does not get it.
 #define _GNU_SOURCE // O_PATH, AT_ flags, F_OFD_SETLK
@@ -194,6 +194,27 @@ enum err file_write(struct env *env, int fd, uint64_t off, const void *p, size_t
         put += (size_t)r;
     }
     return ERR_OK;
+}
+
+enum err file_write_pieces(struct env *env, int fd, uint64_t off, const struct slice *v, size_t n)
+{
+    struct iovec from[ENV_PIECES_MAX];
+    must(n <= ENV_PIECES_MAX);
+    for (size_t i = 0; i < n; i++) {
+        from[i] = (struct iovec){(void *)(uintptr_t)v[i].p, v[i].n};
+    }
+    ssize_t r = pwritev(fd, from, (int)n, (off_t)off);
+    if (r < 0 && errno != EINTR) {
+        return file_failed(env, "write", fd);
+    }
+    size_t put = r > 0 ? (size_t)r : 0;
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < n && !e; off += v[i++].n) { // what a short write has left
+        size_t skip = put < v[i].n ? put : v[i].n;
+        e = file_write(env, fd, off + skip, v[i].p + skip, v[i].n - skip);
+        put -= skip;
+    }
+    return e;
 }
 
 enum err file_sync(struct env *env, int fd)

@@ -71,7 +71,7 @@ static void fault_in_soon(uint8_t *p)
     if (!heap.has_thread) {
         sigset_t all, before;
         sigfillset(&all);
-        pthread_sigmask(SIG_SETMASK, &all, &before); // only the core thread handles signals
+        pthread_sigmask(SIG_SETMASK, &all, &before); // only the first thread handles signals
         heap.has_thread = pthread_create(&heap.thread, NULL, fault_in, NULL) == 0;
         pthread_sigmask(SIG_SETMASK, &before, NULL);
     }
@@ -110,7 +110,7 @@ static void want_huge(void *p, size_t n)
 
 void heap_prepare(void)
 {
-    // One heap: the other threads allocate little, and each heap would keep its own free memory.
+    // One heap: jobs allocate little, and each heap would keep its own free memory.
     mallopt(M_ARENA_MAX, 1);
     // Fixed, or glibc raises both with the largest block it ever frees, and a burst of large
     // requests would stay in memory for good.

@@ -123,7 +123,7 @@ static bool start_thread(struct lookup *l)
     pthread_attr_t attr;
     pthread_t thread;
     sigset_t all, before;
-    sigfillset(&all); // only the core thread handles signals
+    sigfillset(&all); // only the first thread handles signals
     pthread_attr_init(&attr);
     pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
     pthread_attr_setstacksize(&attr, LOOKUP_STACK);

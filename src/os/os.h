@@ -15,7 +15,9 @@
 //   secure.c   TLS handshakes, in a thread of their own
 //   keys.c     certificates and rules for TLS, read again when their files change
 //   names.c    the resolver
-//   lane.c     the threads that run jobs
+//   lane.c     the threads that run jobs in order
+//   pool.c     the threads that run jobs side by side, and take turns at the loop
+//   transfer.c the sends and reads of a connection as a job of the pool
 //   gss.c      Kerberos
 //   heap.c     malloc, and the page faults of a start
 //   file.c     file calls         sysinfo.c  facts for monitoring        stderr.c  log lines
@@ -29,6 +31,7 @@
 #include "os/env_uv.h"
 #include "os/poller.h"
 #include "os/stream.h"
+#include "os/transfer.h"
 #include "tls/engine.h"
 
 enum { SIGNALS = 7 }; // the signals in the table of signal.c
@@ -85,6 +88,11 @@ struct env_uv {
     uv_timer_t reaper;        // runs while `leaving` is not empty
     struct conn_list gone;    // their ENV_CLOSED is still to be delivered
     struct stream_buffers buffers;
+    struct transfers transfers;
+    bool has_slept; // the present events have ended a wait
+
+    struct pool *pool; // pool.c; NULL: the env has only lanes
+    size_t threads;    // of the pool that compute at a time
 
     struct readers *readers; // readers.c; NULL: there are none
 
@@ -129,8 +137,20 @@ static inline struct env_uv *env_uv_of(struct env *e)
 // env_uv.c: gives an event to the user and sets its time.
 void env_uv_emit(struct env_uv *e, struct env_event *ev);
 void env_uv_refresh_clock(struct env_uv *e);
-// ERR_IO: the reason has been logged.
-enum err env_uv_start_thread(struct env_uv *e, pthread_t *thread, void *(*run)(void *), void *arg);
+// stack_bytes 0: the system's default. ERR_IO: the reason has been logged.
+enum err env_uv_start_thread(struct env_uv *e, pthread_t *thread, size_t stack_bytes,
+                             void *(*run)(void *), void *arg);
+
+// For pool.c, the two halves of a round. The first delivers the events of the system. The second
+// delivers the jobs, ends the turn, and returns whether the user has stopped.
+void env_uv_poll(struct env_uv *e, bool may_sleep);
+bool env_uv_end_round(struct env_uv *e, struct env_jobs *done);
+
+// pool.c
+must_check enum err pool_new(struct env_uv *e, size_t width); // pool_free() follows a failure, too
+void pool_free(struct env_uv *e);
+void pool_run(struct pool *p); // until the user has stopped
+void pool_spawn(struct env *env, enum env_work kind, struct env_job *job);
 
 // readers.c
 bool readers_take(struct env_uv *e, uint32_t conn); // it is readable; false: not one of theirs
@@ -161,6 +181,8 @@ void sock_init(struct env_uv *e);
 void sock_fini(struct env_uv *e); // closes everything; the loop must run once more
 void sock_free(struct env_uv *e); // after sock_fini() and that run
 void sock_report_gone(struct env_uv *e);
+void sock_begin_transfers(struct env_uv *e); // after a turn
+void sock_on_transfer(struct env_uv *e, struct transfer *t);
 // For readers.c: the stream of a connection, NULL if it is closed or paused; then the result of
 // reading it.
 struct stream *sock_to_read(struct env_uv *e, uint32_t conn);
@@ -281,6 +303,7 @@ enum err file_read(struct env *env, int fd, uint64_t off, void *p, size_t n, siz
 enum err file_warm(struct env *env, int fd, uint64_t off, size_t n);
 bool file_is_warm(struct env *env, int fd, uint64_t off, size_t n);
 enum err file_write(struct env *env, int fd, uint64_t off, const void *p, size_t n);
+enum err file_write_pieces(struct env *env, int fd, uint64_t off, const struct slice *v, size_t n);
 enum err file_sync(struct env *env, int fd);
 enum err file_truncate(struct env *env, int fd, uint64_t size);
 enum err file_rename(struct env *env, const char *from, const char *to);

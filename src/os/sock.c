@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The states and events of connections. stream.c moves their bytes. Each round reads once per
-// connection, into a buffer that all connections share.
+// connection, into a buffer that all connections share, and goes on if the user offers memory.
 //
 //   OPEN ──close()──> FLUSHING ──all sent──> LINGERING ──acked, or peer's end──> GONE ─> ENV_CLOSED
 //     └──────── peer's end with nothing unsent, error, deadline ─────────────────^
@@ -11,6 +11,10 @@
 // that everything is acknowledged. FLUSHING and LINGERING share one deadline. GONE lasts until
 // the end of the round. Then ENV_CLOSED is delivered and the id is free. No event is delivered from
 // inside a call.
+//
+// With several threads, an OPEN connection that moves many bytes lends its stream to a transfer
+// (transfer.h). Meanwhile its events wait, its sends are queued at the transfer, and a close
+// takes effect when these are done. So the loop never waits for a file that a job is sending.
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -29,7 +33,13 @@
 enum {
     REAP_MS = 50,
     DRAIN_READS = 4,
-    BEFORE_OFFER = 4096 // of a connection whose user offers memory for the rest
+    BEFORE_OFFER = 4096,      // of a connection whose user offers memory for the rest
+    ROUND_BYTES = 256 * 1024, // of such a connection, after which it begins no further read
+    // A transfer pays off from so many bytes on, or in a round with so many ready connections.
+    LENT_BYTES = 32 * 1024,
+    LENT_CROWD = 256,
+    PLAIN_READ_DIVISOR = 8, // a read only copies, which costs much less than a send
+    TLS_FACTOR = 8          // both are so much smaller with TLS
 };
 
 enum conn_state { CONN_OPEN, CONN_FLUSHING, CONN_LINGERING, CONN_GONE };
@@ -41,6 +51,9 @@ struct conn {
     enum conn_state state;
     bool paused;
     bool offers;               // the user offers memory for most bytes
+    size_t last_read;          // bytes
+    struct transfer *transfer; // that has the stream, or NULL
+    bool closes, cuts;         // when the stream comes back
     enum err closed;           // the reason for ENV_CLOSED
     struct buf room;           // what is offered: p, and cap bytes
     struct mono deadline;      // for connections in `leaving`
@@ -85,14 +98,28 @@ void sock_report_gone(struct env_uv *e)
 
 // ---- states
 
+static bool is_open(const struct conn *c)
+{
+    return c->state == CONN_OPEN && !c->closes;
+}
+
 static bool delivers(const struct conn *c)
 {
-    return c->state == CONN_OPEN && !c->paused;
+    return is_open(c) && !c->paused;
+}
+
+static void take_back(struct env_uv *e, struct conn *c)
+{
+    if (c->transfer) {
+        transfer_end(&e->transfers, c->transfer);
+        c->transfer = NULL;
+    }
 }
 
 static void drop(struct env_uv *e, struct conn *c, enum err why)
 {
     must(c->state != CONN_GONE);
+    take_back(e, c);
     if (c->state != CONN_OPEN) {
         TAILQ_REMOVE(&e->leaving, c, leaving);
     }
@@ -107,6 +134,9 @@ static void drop(struct env_uv *e, struct conn *c, enum err why)
 // what the peer has sent is read before the end.
 static void update(struct env_uv *e, struct conn *c)
 {
+    if (c->transfer) {
+        return; // it is done when the stream comes back
+    }
     enum err failed = c->stream.send_failed;
     c->closed = failed ? failed : c->closed;
     uint32_t events = (delivers(c) || c->state == CONN_LINGERING ? EPOLLIN : 0u) |
@@ -179,6 +209,12 @@ static void settle(struct env_uv *e, struct conn *c)
 
 static void leave(struct env_uv *e, struct conn *c)
 {
+    c->room = (struct buf){0};
+    if (c->transfer) {
+        c->closes = true;
+        transfer_stop_reading(c->transfer);
+        return;
+    }
     stream_end_tls(&c->stream, &e->buffers);
     if (c->stream.unsent) {
         set_leaving(e, c, CONN_FLUSHING);
@@ -194,10 +230,10 @@ static void deliver(struct env_uv *e, struct conn *c, const struct stream_receiv
                     struct env_event *ev)
 {
     enum conn_state before = c->state;
-    if (r->n && c->state == CONN_OPEN) {
+    if (r->n && is_open(c)) {
         env_uv_emit(e, ev);
     }
-    if (c->state != before) {
+    if (c->state != before || (c->closes && before == CONN_OPEN)) {
         return; // the user has closed it
     }
     if (r->failed == ERR_MALFORMED) {
@@ -207,7 +243,7 @@ static void deliver(struct env_uv *e, struct conn *c, const struct stream_receiv
         drop(e, c, ERR_CLOSED);
     } else if (r->failed) {
         drop(e, c, r->failed);
-    } else if (r->ended && c->state == CONN_OPEN && c->stream.unsent) {
+    } else if (r->ended && c->state == CONN_OPEN && (c->transfer || c->stream.unsent)) {
         leave(e, c); // the peer sends nothing more, but may still read
     } else if (r->ended) {
         drop(e, c, c->closed);
@@ -216,24 +252,106 @@ static void deliver(struct env_uv *e, struct conn *c, const struct stream_receiv
     }
 }
 
-// Reads once, into the memory that the user offers or else into the shared buffer. Returns whether
-// there were bytes. *full: there may be more.
-static bool receive(struct env_uv *e, struct conn *c, bool *full)
+// The memory that the user offers, or else *shared.
+static struct buf room_for_read(const struct conn *c, struct buf *shared)
 {
-    struct buf to = c->room;
-    if (to.cap == 0) {
-        to = (struct buf){.p = e->buffers.plain.p,
-                          .cap = c->offers ? BEFORE_OFFER : STREAM_READ_MAX};
+    if (c->room.cap) {
+        return c->room;
     }
-    struct stream_received r = stream_receive(&c->stream, &e->buffers, to.p, to.cap);
-    *full = r.n == to.cap;
-    if (r.n) {
+    buf_grow(shared, STREAM_READ_MAX);
+    return (struct buf){.p = shared->p, .cap = c->offers ? BEFORE_OFFER : STREAM_READ_MAX};
+}
+
+static void on_received(struct env_uv *e, struct conn *c, const struct stream_received *r,
+                        uint8_t *bytes)
+{
+    bool was_offered = c->room.cap;
+    c->last_read = r->n;
+    if (r->n) {
         c->room = (struct buf){0};
     }
-    deliver(e, c, &r,
-            &(struct env_event){.type = ENV_DATA, .conn = c->id, .data = slice_of(to.p, r.n)});
-    c->offers = to.p != e->buffers.plain.p || c->room.cap;
+    deliver(e, c, r,
+            &(struct env_event){.type = ENV_DATA, .conn = c->id, .data = slice_of(bytes, r->n)});
+    c->offers = was_offered || c->room.cap;
+}
+
+// Reads once. Returns whether there were bytes. *full: there may be more.
+static bool receive(struct env_uv *e, struct conn *c, bool *full)
+{
+    struct buf to = room_for_read(c, &e->buffers.plain);
+    struct stream_received r = stream_receive(&c->stream, &e->buffers, to.p, to.cap);
+    *full = r.n == to.cap;
+    on_received(e, c, &r, to.p);
     return r.any;
+}
+
+// Returns the connection's transfer. It gets one if moving so many bytes is worth it.
+static struct transfer *lend(struct env_uv *e, struct conn *c, size_t bytes)
+{
+    if (e->threads > 1 && !c->transfer && c->state == CONN_OPEN) {
+        size_t factor = c->stream.tls ? TLS_FACTOR : 1;
+        if (bytes * factor >= LENT_BYTES || (size_t)e->poller.ready_n * factor >= LENT_CROWD) {
+            c->transfer = transfer_new(&e->transfers, &c->stream, c);
+        }
+    }
+    return c->transfer;
+}
+
+void sock_begin_transfers(struct env_uv *e)
+{
+    for (struct transfer *t; (t = LIST_FIRST(&e->transfers.due));) {
+        struct conn *c = t->owner;
+        t->reads &= delivers(c);
+        if (t->reads) {
+            t->room = room_for_read(c, &t->buffers.plain);
+        }
+        transfer_begin(&e->transfers, t, &e->env);
+    }
+    transfers_trim(&e->transfers, true);
+}
+
+static void cut(struct env_uv *e, struct conn *c)
+{
+    // A reset also frees what the kernel keeps for the peer.
+    struct linger reset = {.l_onoff = 1};
+    setsockopt(c->stream.fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+    drop(e, c, ERR_CLOSED);
+}
+
+// Carries out a close that has waited for the job, unless further sends come first.
+static void end_transfer(struct env_uv *e, struct conn *c)
+{
+    if (c->cuts) {
+        cut(e, c);
+    } else if (!c->transfer->waiting.n) {
+        take_back(e, c);
+        leave(e, c);
+    }
+}
+
+void sock_on_transfer(struct env_uv *e, struct transfer *t)
+{
+    struct conn *c = t->owner;
+    transfer_on_done(&e->transfers, t);
+    if (c->closes) {
+        end_transfer(e, c);
+        return;
+    }
+    struct stream_received r = t->reads ? t->received : (struct stream_received){0};
+    bool is_drained = t->owes_drained && !t->unsent && !c->stream.send_failed;
+    uint8_t *bytes = t->room.p;
+    t->reads = t->flushes = false;
+    if (!t->waiting.n) {
+        take_back(e, c);
+    }
+    if (is_drained) {
+        env_uv_emit(e, &(struct env_event){.type = ENV_DRAINED, .conn = c->id});
+    }
+    if (is_open(c) && (r.any || r.ended || r.failed)) {
+        on_received(e, c, &r, bytes);
+    } else if (c->state == CONN_OPEN) {
+        update(e, c);
+    }
 }
 
 struct stream *sock_to_read(struct env_uv *e, uint32_t id)
@@ -251,18 +369,30 @@ void sock_on_read(struct env_uv *e, const struct stream_received *r, struct env_
     }
 }
 
+// A read that fills its memory is followed by another, so that large requests share a round, too.
 static void on_readable(struct env_uv *e, struct conn *c)
 {
     if (c->state == CONN_OPEN && readers_take(e, c->id)) {
         return;
     }
-    bool full;
-    while (receive(e, c, &full) && full && c->room.cap && delivers(c)) {
+    bool goes_on = true;
+    for (size_t bytes = 0; goes_on; bytes += c->last_read) {
+        if (lend(e, c, c->stream.tls ? c->last_read : c->room.cap / PLAIN_READ_DIVISOR)) {
+            c->transfer->reads = true;
+            return;
+        }
+        bool full, was_offered = c->room.cap;
+        goes_on = receive(e, c, &full) && full && delivers(c) &&
+                  (c->room.cap || (was_offered && bytes + c->last_read < ROUND_BYTES));
     }
 }
 
 static void on_writable(struct env_uv *e, struct conn *c)
 {
+    if (lend(e, c, stream_unsent(&c->stream))) {
+        c->transfer->flushes = c->transfer->owes_drained = true;
+        return;
+    }
     stream_flush(&c->stream);
     bool drained = !c->stream.unsent && !c->stream.send_failed;
     if (drained && c->state == CONN_FLUSHING) {
@@ -281,8 +411,9 @@ static void on_broken(struct env_uv *e, struct conn *c)
 {
     bool full;
     c->closed = stream_error(&c->stream);
-    while (delivers(c) && receive(e, c, &full)) {
-    }
+    do {
+        take_back(e, c);
+    } while (delivers(c) && receive(e, c, &full));
     if (c->state != CONN_GONE) {
         drop(e, c, c->closed);
     }
@@ -291,6 +422,12 @@ static void on_broken(struct env_uv *e, struct conn *c)
 static void on_ready(struct env_uv *e, struct polled *p, uint32_t events)
 {
     struct conn *c = (struct conn *)p;
+    if (c->transfer && c->transfer->runs) {
+        if (e->has_slept) { // otherwise this event would keep the loop from sleeping
+            poller_watch(&e->poller, p, 0);
+        }
+        return;
+    }
     if (events & EPOLLERR) {
         on_broken(e, c);
         return;
@@ -314,11 +451,15 @@ size_t sock_send_file(struct env *env, uint32_t id, struct buf *b, int fd, uint6
 {
     struct env_uv *e = env_uv_of(env);
     struct conn *c = find(e, id);
-    if (c->state != CONN_OPEN) {
+    if (!is_open(c)) { // what was sent before may still need its files
         buf_clear(b);
-        return 0;
+        return c->transfer ? c->transfer->unsent : stream_unsent(&c->stream);
     }
-    stream_send(&c->stream, &e->buffers, b, (struct file_part){fd, at, n});
+    struct file_part file = {fd, at, n};
+    if (lend(e, c, b->n + n)) {
+        return transfer_send(c->transfer, b, file);
+    }
+    stream_send(&c->stream, &e->buffers, b, file);
     update(e, c);
     return stream_unsent(&c->stream);
 }
@@ -327,13 +468,14 @@ int sock_plain_fd(struct env_uv *e, uint32_t id)
 {
     const struct conn *c = find(e, id);
     const struct stream *s = &c->stream;
-    return c->state == CONN_OPEN && !s->tls && !s->unsent && !s->send_failed ? s->fd : -1;
+    bool is_own = c->state == CONN_OPEN && !c->transfer;
+    return is_own && !s->tls && !s->unsent && !s->send_failed ? s->fd : -1;
 }
 
 void sock_offer(struct env *env, uint32_t id, uint8_t *p, size_t n)
 {
     struct conn *c = find(env_uv_of(env), id);
-    if (c->state == CONN_OPEN && !c->stream.tls) { // what is encrypted has to go elsewhere
+    if (is_open(c) && !c->stream.tls) { // what is encrypted has to go elsewhere
         c->room = (struct buf){.p = p, .cap = n};
     }
 }
@@ -341,8 +483,7 @@ void sock_offer(struct env *env, uint32_t id, uint8_t *p, size_t n)
 void sock_close(struct env *env, uint32_t id)
 {
     struct conn *c = find(env_uv_of(env), id);
-    c->room = (struct buf){0};
-    if (c->state == CONN_OPEN) {
+    if (is_open(c)) {
         leave(env_uv_of(env), c);
     }
 }
@@ -350,12 +491,12 @@ void sock_close(struct env *env, uint32_t id)
 void sock_cut(struct env *env, uint32_t id)
 {
     struct conn *c = find(env_uv_of(env), id);
-    if (c->state != CONN_GONE) {
-        // A reset also frees what the kernel keeps for the peer.
-        struct linger reset = {.l_onoff = 1};
-        setsockopt(c->stream.fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
-        c->room = (struct buf){0};
-        drop(env_uv_of(env), c, ERR_CLOSED);
+    c->room = (struct buf){0};
+    if (c->transfer && c->transfer->runs) {
+        c->closes = c->cuts = true;
+        transfer_stop_reading(c->transfer);
+    } else if (c->state != CONN_GONE) {
+        cut(env_uv_of(env), c);
     }
 }
 
@@ -365,6 +506,7 @@ int64_t sock_delivered(struct env *env, uint32_t id)
 {
     const struct conn *c = find(env_uv_of(env), id);
     int unacked = 0;
+    must(!c->transfer);
     if (c->state == CONN_GONE || ioctl(c->stream.fd, SIOCOUTQ, &unacked)) {
         unacked = 0;
     }
@@ -399,6 +541,7 @@ bool sock_is_host(struct env *env, uint32_t id, const struct slice *hosts, size_
     if (c->state != CONN_OPEN) {
         return false; // its certificate is forgotten
     }
+    must(!c->transfer);
     char name[NAME_HOST_MAX], why[TLS_WHY] = "its host is unknown";
     for (size_t i = 0; c->stream.tls && i < n; i++) {
         if (hosts[i].n
@@ -456,6 +599,7 @@ void sock_fini(struct env_uv *e)
 
 void sock_free(struct env_uv *e)
 {
+    transfers_trim(&e->transfers, false);
     mem_free(e->conns);
     mem_free(e->free_ids);
     stream_buffers_fini(&e->buffers);

@@ -31,7 +31,7 @@ struct stream {
     bool record_per_frame; // see struct env_uv_keys
 };
 
-// The memory of one thread, which all streams share.
+// The memory of one thread or transfer, which its streams share.
 struct stream_buffers {
     struct buf plain; // for the caller of stream_receive()
     struct buf sealed_in, sealed_out;

@@ -1,0 +1,477 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The threads of a server that spawns jobs. No thread owns the event loop: they take turns at it.
+//
+//   take the loop -> a round -> leave the loop -> run the short jobs of that round -> take it ...
+//
+// So one thread serves a request from its first byte to its response, and wakes nobody. Others are
+// woken for three reasons:
+// - The short jobs in the queue are worth more than the wake-up.
+// - A job is not short.
+// - A short job has overrun, usually because the disk stalls. Its thread then no longer counts, and
+//   another one takes the loop. The thread that has called env_uv_run() waits for the alarm that
+//   tells this. Threads at work postpone the alarm once in a millisecond.
+//
+// Short jobs and those of sockets are *inline*: they share the threads that take turns at the loop.
+//
+// Invariants: if the loop is free, a thread runs an inline job that has not overrun, or is about to
+// wake up. Jobs never get the last thread, so the loop goes on however many of them hang.
+#define _GNU_SOURCE // PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP
+#include <semaphore.h>
+#include <sys/eventfd.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+
+#include "os/os.h"
+
+enum {
+    US = 1000,
+    MS = 1000 * US,
+    ROUND_NS = 100 * US, // after so long, the loop comes before the next short job
+    // With so many short jobs in the queue, new input can wait longer.
+    CROWDED_JOBS = 64,
+    CROWDED_POLL_NS = MS,
+    SLACK_NS = MS,             // by which the alarm may be late
+    SHARED_WEIGHT = 128 << 10, // of short jobs for which one more thread is woken
+    WAIT_THREADS = 32,
+    READ_THREADS = 8,
+    URGENT_THREADS = 8,
+    LARGE_THREADS = 2,
+    STALLED_THREADS = 32, // for short jobs that have overrun
+    REFUSED_MS = 10000,
+    STACK_BYTES = 1 << 20
+};
+
+struct queue {
+    struct env_jobs jobs;
+    size_t n, weight;
+    size_t running, width;       // threads that count, and the most that may
+    size_t overrun, overrun_max; // threads that no longer count
+    int64_t patience_ns;         // after which a job has overrun; 0: never
+    struct env_jobs fresh;       // spawned in this round; only for the thread that has the loop
+};
+
+struct worker {
+    struct pool *pool;
+    pthread_t thread;
+    sem_t wake;
+    struct env_job *job; // that it runs, or is woken for
+    struct queue *from;  // of that job
+    bool has_overrun;
+    int64_t began_ns;
+    struct worker *next; // in `idle` or `to_wake`
+};
+
+struct pool {
+    struct env_uv *e;
+    int alarm_fd;
+    pthread_mutex_t mutex; // guards the fields below
+    struct queue queues[ENV_WORKS];
+    struct env_jobs done;
+    bool loop_taken, loop_sleeps, over;
+    bool wakes_loop; // when the mutex is released
+    int64_t now_ns;  // the latest reading of the clock
+    int64_t left_ns, polled_ns, alarm_ns;
+    struct worker *idle;    // the one that has worked last is first
+    struct worker *to_wake; // when the mutex is released
+    size_t idle_n, waking;  // waking: were woken without a job, and do not run yet
+    size_t workers_n, workers_max;
+    int64_t may_add_ns; // the system has refused a thread, and is asked again then
+    struct worker workers[];
+};
+
+static void *work(void *arg);
+
+// ---- threads. The mutex is held from here on, unless a function says otherwise.
+
+static void lock(struct pool *p)
+{
+    pthread_mutex_lock(&p->mutex);
+}
+
+static void unlock(struct pool *p)
+{
+    struct worker *w = p->to_wake;
+    bool wakes_loop = p->wakes_loop;
+    p->to_wake = NULL;
+    p->wakes_loop = false;
+    pthread_mutex_unlock(&p->mutex);
+    if (wakes_loop) {
+        must(eventfd_write(p->e->job_done.fd, 1) == 0);
+    }
+    while (w) {
+        struct worker *next = w->next;
+        sem_post(&w->wake);
+        w = next;
+    }
+}
+
+static void read_clock(struct pool *p)
+{
+    p->now_ns = p->e->env.ops->clock(&p->e->env).ns;
+}
+
+static void add_idle(struct pool *p, struct worker *w)
+{
+    w->next = p->idle;
+    p->idle = w;
+    p->idle_n++;
+}
+
+static bool add_thread(struct pool *p)
+{
+    struct worker *w = &p->workers[p->workers_n];
+    *w = (struct worker){.pool = p};
+    sem_init(&w->wake, 0, 0);
+    if (env_uv_start_thread(p->e, &w->thread, STACK_BYTES, work, w)) {
+        sem_destroy(&w->wake);
+        p->may_add_ns = p->now_ns + (int64_t)REFUSED_MS * MS;
+        return false;
+    }
+    p->workers_n++;
+    add_idle(p, w);
+    return true;
+}
+
+// Whether n threads are idle. They are started as they are needed.
+static bool has_idle(struct pool *p, size_t n)
+{
+    while (p->idle_n < n && p->workers_n < p->workers_max && p->now_ns >= p->may_add_ns &&
+           add_thread(p)) {
+    }
+    return p->idle_n >= n;
+}
+
+static struct worker *wake_one(struct pool *p)
+{
+    struct worker *w = p->idle;
+    p->idle = w->next;
+    p->idle_n--;
+    w->next = p->to_wake;
+    p->to_wake = w;
+    return w;
+}
+
+// ---- jobs
+
+static bool has_room(const struct queue *q)
+{
+    return q->n && q->running < q->width && q->running + q->overrun < q->width + q->overrun_max;
+}
+
+static bool is_inline(const struct pool *p, const struct queue *q)
+{
+    return q <= &p->queues[ENV_WORK_SOCKET];
+}
+
+static size_t count_inline(const struct pool *p)
+{
+    return p->queues[ENV_WORK_SHORT].running + p->queues[ENV_WORK_SOCKET].running;
+}
+
+// The queue of the next inline job. NULL: none can begin.
+static struct queue *next_inline(struct pool *p)
+{
+    struct queue *shorts = &p->queues[ENV_WORK_SHORT], *sockets = &p->queues[ENV_WORK_SOCKET];
+    if (count_inline(p) >= shorts->width) {
+        return NULL;
+    }
+    return has_room(shorts) ? shorts : has_room(sockets) ? sockets : NULL;
+}
+
+static bool may_leave_loop(struct pool *p)
+{
+    return next_inline(p) && has_idle(p, 1);
+}
+
+static void wake_loop(struct pool *p)
+{
+    if (p->loop_sleeps) {
+        p->loop_sleeps = false;
+        p->wakes_loop = true;
+    }
+}
+
+static void give_job(struct worker *w, struct queue *q)
+{
+    w->job = STAILQ_FIRST(&q->jobs);
+    w->from = q;
+    w->has_overrun = false;
+    w->began_ns = w->pool->now_ns;
+    STAILQ_REMOVE_HEAD(&q->jobs, link);
+    q->n--;
+    q->weight -= w->job->weight;
+    q->running++;
+}
+
+// Wakes threads for the loop, and for the jobs that are not inline.
+static void assign(struct pool *p)
+{
+    bool is_served = p->loop_taken || count_inline(p) || p->waking;
+    if (!is_served && has_idle(p, 1)) {
+        wake_one(p);
+        p->waking++;
+    }
+    for (struct queue *q = &p->queues[ENV_WORK_SOCKET + 1]; q < p->queues + ENV_WORKS; q++) {
+        while (has_room(q) && has_idle(p, 2)) {
+            give_job(wake_one(p), q);
+        }
+    }
+}
+
+static void set_alarm(struct pool *p, int64_t ns)
+{
+    struct itimerspec at = {.it_value = {ns / 1000000000, ns % 1000000000}};
+    p->alarm_ns = ns;
+    must(timerfd_settime(p->alarm_fd, TFD_TIMER_ABSTIME, &at, NULL) == 0);
+}
+
+// Replaces the threads whose jobs have overrun, and sets the alarm for the others.
+static void watch(struct pool *p)
+{
+    int64_t next_ns = INT64_MAX;
+    bool has_replaced = false;
+    for (struct worker *w = p->workers; w < p->workers + p->workers_n; w++) {
+        if (!w->job || w->has_overrun || !w->from->patience_ns) {
+            continue;
+        }
+        int64_t end_ns = w->began_ns + w->from->patience_ns;
+        if (end_ns <= p->now_ns) {
+            w->from->running--;
+            w->from->overrun++;
+            w->has_overrun = has_replaced = true;
+        } else if (end_ns < next_ns) {
+            next_ns = end_ns;
+        }
+    }
+    if (next_ns < INT64_MAX) {
+        set_alarm(p, next_ns + SLACK_NS);
+    }
+    if (has_replaced && next_inline(p)) {
+        wake_loop(p);
+    }
+    assign(p);
+}
+
+static void before_job(struct pool *p, const struct queue *q)
+{
+    bool alarm_fits = p->alarm_ns > p->now_ns + SLACK_NS / 2 &&
+                      p->alarm_ns <= p->now_ns + q->patience_ns + SLACK_NS;
+    if (q->patience_ns && !alarm_fits) {
+        watch(p);
+    }
+    size_t weight = p->queues[ENV_WORK_SHORT].weight + p->queues[ENV_WORK_SOCKET].weight;
+    if (is_inline(p, q) && weight >= SHARED_WEIGHT && next_inline(p) &&
+        count_inline(p) + p->waking < q->width && has_idle(p, 2)) {
+        wake_one(p);
+        p->waking++;
+    }
+}
+
+static void run_job(struct worker *w)
+{
+    struct pool *p = w->pool;
+    struct env_job *job = w->job;
+    struct queue *q = w->from;
+    before_job(p, q);
+    unlock(p);
+    job->run(job);
+    lock(p);
+    read_clock(p);
+    job->overran = w->has_overrun;
+    STAILQ_INSERT_TAIL(&p->done, job, link);
+    w->job = NULL;
+    q->overrun -= w->has_overrun;
+    q->running -= !w->has_overrun;
+    if (!is_inline(p, q)) {
+        q = has_room(&p->queues[ENV_WORK_URGENT]) ? &p->queues[ENV_WORK_URGENT] : q;
+        if (has_room(q)) {
+            give_job(w, q);
+        }
+    }
+    wake_loop(p);
+}
+
+// ---- the loop
+
+static void queue_fresh(struct queue *q)
+{
+    const struct env_job *job;
+    STAILQ_FOREACH (job, &q->fresh, link) {
+        q->n++;
+        q->weight += job->weight;
+    }
+    STAILQ_CONCAT(&q->jobs, &q->fresh);
+}
+
+void pool_spawn(struct env *env, enum env_work kind, struct env_job *job) // without the mutex
+{
+    struct pool *p = env_uv_of(env)->pool;
+    must((unsigned)kind < ENV_WORKS);
+    job->env = env;
+    STAILQ_INSERT_TAIL(&p->queues[kind].fresh, job, link);
+    if (kind == ENV_WORK_URGENT) {
+        lock(p);
+        queue_fresh(&p->queues[kind]);
+        if (p->loop_taken) { // and not before the first round
+            assign(p);
+        }
+        unlock(p);
+    }
+}
+
+static void run_round(struct pool *p)
+{
+    bool sleeps = STAILQ_EMPTY(&p->done) && !may_leave_loop(p);
+    bool is_crowded = p->queues[ENV_WORK_SHORT].n + p->queues[ENV_WORK_SOCKET].n > CROWDED_JOBS;
+    bool polls = sleeps || p->now_ns - p->polled_ns >= (is_crowded ? CROWDED_POLL_NS : ROUND_NS);
+    if (polls) {
+        p->loop_sleeps = sleeps;
+        unlock(p);
+        env_uv_poll(p->e, sleeps);
+        lock(p);
+        p->loop_sleeps = false;
+    }
+    struct env_jobs done = STAILQ_HEAD_INITIALIZER(done);
+    STAILQ_CONCAT(&done, &p->done);
+    unlock(p);
+    bool has_stopped = env_uv_end_round(p->e, &done);
+    lock(p);
+    read_clock(p);
+    p->polled_ns = polls ? p->now_ns : p->polled_ns;
+    for (int i = 0; i < ENV_WORKS; i++) {
+        queue_fresh(&p->queues[i]);
+    }
+    assign(p);
+    if (has_stopped) {
+        p->over = true;
+        set_alarm(p, p->now_ns);
+    }
+}
+
+static void run_loop(struct pool *p)
+{
+    p->loop_taken = true;
+    do {
+        run_round(p);
+    } while (!p->over && !may_leave_loop(p));
+    p->loop_taken = false;
+    p->left_ns = p->now_ns;
+}
+
+// Works until there is nothing to do.
+static void serve(struct worker *w)
+{
+    struct pool *p = w->pool;
+    while (!p->over) {
+        if (w->job) {
+            run_job(w);
+        } else if (!p->loop_taken && (p->now_ns - p->left_ns >= ROUND_NS || !may_leave_loop(p))) {
+            run_loop(p);
+        } else if (next_inline(p)) {
+            give_job(w, next_inline(p));
+        } else {
+            return;
+        }
+    }
+}
+
+static void *work(void *arg) // without the mutex
+{
+    struct worker *w = arg;
+    struct pool *p = w->pool;
+    for (bool over = false; !over;) {
+        while (sem_wait(&w->wake)) {
+        }
+        lock(p);
+        read_clock(p);
+        p->waking -= !w->job && !p->over;
+        serve(w);
+        over = p->over;
+        if (!over) {
+            add_idle(p, w);
+            assign(p); // a job may have lacked a thread
+        }
+        unlock(p);
+    }
+    return NULL;
+}
+
+// ---- life, without the mutex
+
+static void stop_threads(struct pool *p)
+{
+    lock(p);
+    p->over = true;
+    while (p->idle) {
+        wake_one(p);
+    }
+    unlock(p);
+    for (size_t i = 0; i < p->workers_n; i++) {
+        pthread_join(p->workers[i].thread, NULL);
+    }
+    while (p->workers_n) {
+        sem_destroy(&p->workers[--p->workers_n].wake);
+    }
+}
+
+void pool_run(struct pool *p)
+{
+    lock(p);
+    for (int i = 0; i < ENV_WORKS; i++) {
+        queue_fresh(&p->queues[i]);
+    }
+    while (!p->over) {
+        read_clock(p);
+        watch(p);
+        unlock(p);
+        uint64_t alarms;
+        (void)!read(p->alarm_fd, &alarms, sizeof(alarms)); // a signal may end it early
+        lock(p);
+    }
+    unlock(p);
+    stop_threads(p);
+}
+
+enum err pool_new(struct env_uv *e, size_t width)
+{
+    const struct queue queues[ENV_WORKS] = {
+        [ENV_WORK_SHORT] = {.width = width, .overrun_max = STALLED_THREADS, .patience_ns = MS},
+        [ENV_WORK_SOCKET] = {.width = width, .overrun_max = width + 2, .patience_ns = MS},
+        [ENV_WORK_COMPUTE] = {.width = width, .overrun_max = width + 2, .patience_ns = 20 * MS},
+        [ENV_WORK_WAIT] = {.width = WAIT_THREADS},
+        [ENV_WORK_READ] = {.width = READ_THREADS},
+        [ENV_WORK_URGENT] = {.width = URGENT_THREADS},
+        [ENV_WORK_LARGE] = {.width = LARGE_THREADS}};
+    size_t most = 2; // for the loop, and one in reserve
+    for (int i = 0; i < ENV_WORKS; i++) {
+        most += queues[i].width + queues[i].overrun_max;
+    }
+    struct pool *p = e->pool = mem_zalloc(sizeof(*p) + most * sizeof(*p->workers));
+    *p = (struct pool){.e = e,
+                       .alarm_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC),
+                       .mutex = PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP,
+                       .workers_max = most};
+    memcpy(p->queues, queues, sizeof(queues));
+    STAILQ_INIT(&p->done);
+    for (int i = 0; i < ENV_WORKS; i++) {
+        STAILQ_INIT(&p->queues[i].jobs);
+        STAILQ_INIT(&p->queues[i].fresh);
+    }
+    if (p->alarm_fd < 0) {
+        log_error(&e->env.log, "cannot make a timer; raise the limit of open files");
+        return ERR_IO;
+    }
+    return has_idle(p, 3) ? ERR_OK : ERR_IO; // for the loop, for a job, and one in reserve
+}
+
+void pool_free(struct env_uv *e)
+{
+    struct pool *p = e->pool;
+    if (p) {
+        stop_threads(p);
+        close(p->alarm_fd);
+        mem_free(p);
+        e->pool = NULL;
+    }
+}
