@@ -10,10 +10,11 @@
 
 // ---- groups -------------------------------------------------------------------------------------
 
-static void *new_group_core(const struct ksettings *set, uint64_t seed)
+static void *new_group_core(const struct ksettings *set, const struct env *env)
 {
     return kgroup_new(
-        &(struct kgroup_settings){.seed = seed,
+        &(struct kgroup_settings){.seed = env->seed,
+                                  .salt = env->salt,
                                   .session_min_ms = (int32_t)set->group_session_min_ms,
                                   .session_max_ms = (int32_t)set->group_session_max_ms,
                                   .initial_delay_ms = (int32_t)set->group_initial_delay_ms,
@@ -86,7 +87,7 @@ static const struct kcoordinator_ops txn_ops = {.topic = KTXNS_TOPIC,
 
 void kcoordinators_init(struct kcoordinators *rt)
 {
-    kcoordinator_init(rt, &rt->groups, &group_ops, new_group_core(rt->set, rt->env->seed));
+    kcoordinator_init(rt, &rt->groups, &group_ops, new_group_core(rt->set, rt->env));
     kcoordinator_init(rt, &rt->txns, &txn_ops, new_txn_core(rt->set, rt->env->seed));
     TAILQ_INIT(&rt->marker_sender.all);
     TAILQ_INIT(&rt->marker_sender.due);

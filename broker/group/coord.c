@@ -11,7 +11,7 @@ struct kgroup_coord *kgroup_new(const struct kgroup_settings *s)
 {
     struct kgroup_coord *c = mem_zalloc(sizeof(*c));
     c->set = *s;
-    c->rng.state = s->seed;
+    c->rng.state = s->seed ^ s->salt;
     c->expiry.kind = KGROUP_TIMER_EXPIRY;
     knames_init(&c->groups, rng_next(&c->rng));
     kframe_init(&c->frame, "__consumer_offsets", "groups", rng_next(&c->rng));

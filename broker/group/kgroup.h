@@ -24,7 +24,8 @@
 #include "broker/coord/step.h"
 
 struct kgroup_settings {
-    uint64_t seed;              // random: for member ids and tables
+    uint64_t seed; // random: for tables
+    uint64_t salt; // random: member ids follow from both, so they do not give the seed away
     int32_t session_min_ms;     // group.min.session.timeout.ms
     int32_t session_max_ms;     // group.max.session.timeout.ms
     int32_t initial_delay_ms;   // group.initial.rebalance.delay.ms
