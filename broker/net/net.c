@@ -26,6 +26,7 @@ static void on_idle_timer(void *owner)
 {
     struct knet *net = owner;
     knet_for_each_conn(net, close_if_idle);
+    kreceiver_trim(&net->receiver);
     kloop_after(net->loop, &net->idle_timer, IDLE_CHECK_MS);
 }
 

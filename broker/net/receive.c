@@ -13,35 +13,72 @@ enum {
     OFFER_MIN = 8 * 1024,    // fewer bytes are copied
     OFFER_MAX = 1024 * 1024, // so that a slow connection does not look idle
     SPARE_MIN = 4 * 1024,
-    SPARE_MAX = 256 * 1024,
+    SPARE_MAX = 2 * 1024 * 1024,
+    SPARES_BYTES = 8 * 1024 * 1024,
 };
 
 // ---- memory
 
-static void take_memory(struct kreceiver *in, struct buf *to, size_t n)
+// Takes the latest spare frame with room for n bytes, unless it has more than twice that.
+static bool take_spare(struct kreceiver *in, struct buf *to, size_t n)
 {
-    if (n < SPARE_MIN) {
-        buf_grow(to, n);
-        return;
-    }
     for (size_t i = in->spare_n; i-- > 0;) {
-        if (in->spare[i].cap >= n) {
+        if (in->spare[i].cap >= n && in->spare[i].cap / 2 <= n) {
             *to = in->spare[i];
             in->spare[i] = in->spare[--in->spare_n];
-            return;
+            in->spare_bytes -= to->cap;
+            return true;
         }
     }
-    *to = (struct buf){.p = mem_alloc(n), .cap = n};
+    return false;
+}
+
+// While the pool has plenty, a large request gets a spare frame for all its bytes.
+static void take_memory(struct kconn *c)
+{
+    struct kreceiver *all = &c->net->receiver;
+    struct kincoming *in = &c->in;
+    size_t n = in->frame_len < in->pool->early ? in->frame_len : in->pool->early;
+    bool has_plenty = in->pool->taken + 2 * in->frame_len <= in->pool->max / 2 &&
+                      !c->net->loop->budget.requests_full;
+    if (n < SPARE_MIN) {
+        buf_grow(&in->frame, n);
+    } else if (n < in->frame_len && has_plenty && take_spare(all, &in->frame, in->frame_len)) {
+        in->taken = in->frame.cap - n;
+        in->pool->taken += in->taken;
+        in->since = c->net->env->now;
+    } else if (!take_spare(all, &in->frame, n)) {
+        in->frame = (struct buf){.p = mem_alloc(n), .cap = n};
+    }
+}
+
+static void drop_spare(struct kreceiver *in, size_t i)
+{
+    in->spare_bytes -= in->spare[i].cap;
+    buf_fini(&in->spare[i]);
+    in->spare[i] = in->spare[--in->spare_n];
 }
 
 void kreceiver_recycle(struct kreceiver *in, struct buf *frame)
 {
-    if (frame->cap >= SPARE_MIN && frame->cap <= SPARE_MAX && in->spare_n < KRECEIVER_SPARE) {
-        buf_clear(frame);
-        in->spare[in->spare_n++] = *frame;
-        *frame = (struct buf){0};
+    if (frame->cap < SPARE_MIN || frame->cap > SPARE_MAX) {
+        buf_fini(frame);
+        return;
     }
-    buf_fini(frame);
+    while (in->spare_n == KRECEIVER_SPARE || in->spare_bytes + frame->cap > SPARES_BYTES) {
+        drop_spare(in, in->drops++ % in->spare_n);
+    }
+    buf_clear(frame);
+    in->spare_bytes += frame->cap;
+    in->spare[in->spare_n++] = *frame;
+    *frame = (struct buf){0};
+}
+
+void kreceiver_trim(struct kreceiver *in)
+{
+    while (in->spare_n) {
+        drop_spare(in, 0);
+    }
 }
 
 // ---- the pools
@@ -200,8 +237,7 @@ static bool begin_frame(struct kconn *c)
         struct kreceiver *in = &net->receiver;
         c->in.frame_len = (size_t)len;
         c->in.pool = is_authenticated ? &in->pool : &in->login_pool;
-        take_memory(in, &c->in.frame,
-                    c->in.frame_len < c->in.pool->early ? c->in.frame_len : c->in.pool->early);
+        take_memory(c);
     }
     return !c->closing;
 }
@@ -303,7 +339,5 @@ void kreceiver_fini(struct kreceiver *in)
 {
     must(in->pool.taken == 0);
     must(in->login_pool.taken == 0);
-    while (in->spare_n) {
-        buf_fini(&in->spare[--in->spare_n]);
-    }
+    kreceiver_trim(in);
 }

@@ -28,7 +28,7 @@ struct kincoming {
     TAILQ_ENTRY(kconn) waits_link;
 };
 
-enum { KRECEIVER_SPARE = 16 };
+enum { KRECEIVER_SPARE = 64 };
 
 struct kpool {
     size_t early; // so many bytes of each request need no pool
@@ -41,7 +41,8 @@ struct kreceiver {
     struct kpool pool, login_pool;
     struct ktimer timer;               // runs while a connection waits
     struct buf spare[KRECEIVER_SPARE]; // Reused frames are still in the CPU cache.
-    size_t spare_n;
+    size_t spare_n, spare_bytes;
+    size_t drops; // chooses the one that gives way
 };
 
 void kreceiver_init(struct knet *net);
@@ -53,3 +54,4 @@ void kreceiver_serve_waiting(struct knet *net);
 void kreceiver_drop(struct kconn *c);
 // Frees the frame of a completed request, or keeps it for reuse.
 void kreceiver_recycle(struct kreceiver *in, struct buf *frame);
+void kreceiver_trim(struct kreceiver *in); // frees the frames that are kept
