@@ -229,7 +229,7 @@ endif
         sim-seeds e2e bench bench-broker sim sim-broker fuzz e2e-long releases tidy format install \
         uninstall deb clean help san test-bins fuzz-bins pure-archives zoocfg-verdicts \
         search-requests search-histories kafka-histories kafka-suites kafka-answers \
-        run-broker-cluster sim-backup lint search-server tls-verdicts fuzz-replay runnable
+        run-broker-cluster sim-backup lint search-server tls-verdicts fuzz-replay races runnable
 
 all: $(call programs,) $(BUILD)/kbench lib ## build build/reeved and its company
 
@@ -367,6 +367,21 @@ bench: all ## measure Reeve beside Apache's server and a bare one; see bench/
 bench-broker: all ## measure reeve-broker beside Apache Kafka and a bare server
 	@tools/setup.sh test
 	@exec bench/broker --build $(BUILD) $(ARGS)
+
+# ThreadSanitizer needs addresses that are not random. Its reports go to files, so that they count
+# even if a test kills the broker.
+RACES := $(abspath $(BUILD))/races
+RACES_TESTS := bench cluster compact embedded groups repair replication security stalled_disk \
+               storm txns
+races: ## the broker's end-to-end tests and loads under ThreadSanitizer (ONLY=word picks some)
+	@$(SETUP_TEST)
+	@$(MAKE) --no-print-directory -j$$(nproc) BUILD=$(RACES) CFLAGS='-O1 -fsanitize=thread' \
+	    LDFLAGS=-fsanitize=thread $(addprefix $(RACES)/,$(PROGRAMS:reeve-sim=) kbench)
+	@rm -f $(RACES)/report.*
+	@TSAN_OPTIONS=log_path=$(RACES)/report REEVE_BIN=$(RACES)/reeved PYTHONDONTWRITEBYTECODE=1 \
+	    REEVE_CACHE=$(abspath $(BUILD))/cache setarch -R $(PYTHON) -m pytest -q -p no:cacheprovider \
+	    -n 6 $(if $(ONLY),-k '$(ONLY)') $(RACES_TESTS:%=test/e2e/broker/test_broker_%.py)
+	@! cat $(RACES)/report.* 2>/dev/null
 
 tidy: pure-archives ## the gates: layers, sizes, layout, banned functions, purity of the cores
 	@tools/tidy
