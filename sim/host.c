@@ -38,6 +38,7 @@ void host_free(struct host **hp)
     crashdisk_free(&h->disk);
     config_fini(&h->cfg);
     mem_free(h->inbox);
+    mem_free(h->pool.v);
     mem_free(h);
 }
 
@@ -234,7 +235,7 @@ void host_stop(struct host *h)
 
 // ---- jobs ------------------------------------------------------------------------------------
 
-static int64_t job_delay(struct host *h)
+int64_t host_job_delay(struct host *h)
 {
     int64_t d = world_delay(h->w, h->job_delay_ns);
     int64_t stuck = h->stuck_until_ns - h->w->now_ns;
@@ -248,25 +249,31 @@ static void start_next(struct host *h, enum env_lane lane)
     l->ran = false;
     if (l->busy) {
         world_later(
-            h->w, job_delay(h),
+            h->w, host_job_delay(h),
             (struct sched_event){.kind = SCHED_JOB_RUN, .a = h->index, .b = lane, .gen = h->boot});
     }
 }
 
+bool host_run_job(struct host *h, struct env_job *job)
+{
+    job->run(job);
+    if (!crashdisk_is_down(h->disk)) {
+        return true;
+    }
+    report_line(&h->w->report, "host %u dies in a disk job", h->index);
+    host_down(h, !h->kill_only);
+    host_boot_later(h, world_delay(h->w, 500 * SIM_MS));
+    return false;
+}
+
 void host_on_job_run(struct host *h, enum env_lane lane)
 {
-    struct lane *l = &h->lanes[lane];
-    l->ran = true;
-    l->jobs[0]->run(l->jobs[0]);
-    if (crashdisk_is_down(h->disk)) {
-        report_line(&h->w->report, "host %u dies in a disk job", h->index);
-        host_down(h, !h->kill_only);
-        host_boot_later(h, world_delay(h->w, 500 * SIM_MS));
-        return;
+    h->lanes[lane].ran = true;
+    if (host_run_job(h, h->lanes[lane].jobs[0])) {
+        world_later(
+            h->w, host_job_delay(h),
+            (struct sched_event){.kind = SCHED_JOB_DONE, .a = h->index, .b = lane, .gen = h->boot});
     }
-    world_later(
-        h->w, job_delay(h),
-        (struct sched_event){.kind = SCHED_JOB_DONE, .a = h->index, .b = lane, .gen = h->boot});
 }
 
 static struct env_job *take(struct lane *l)
@@ -298,6 +305,9 @@ void host_finish_jobs(struct host *h)
         }
     }
     h->inbox_n = 0;
+    while ((it.job = host_finish_work(h))) {
+        deliver(h, &it);
+    }
     for (int rounds = 0; h->lanes[0].n + h->lanes[1].n + h->lanes[2].n > 0; rounds++) {
         must(rounds < 1000);
         for (int lane = 0; lane < ENV_LANES; lane++) {

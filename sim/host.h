@@ -93,6 +93,18 @@ struct lane {
     bool ran;
 };
 
+struct pool {
+    uint32_t threads; // 0: the program spawns no jobs
+    struct env_jobs queues[ENV_WORKS];
+    uint32_t running[ENV_WORKS];
+    struct pooled {
+        struct env_job *job; // NULL: this place is free
+        enum env_work kind;
+        bool ran;
+    } * v; // the jobs that have begun
+    size_t n, cap;
+};
+
 struct host;
 struct node;
 struct world;
@@ -132,6 +144,7 @@ struct host {
     struct dial dials[DIALS_MAX];
     uint64_t dials_begun;
     struct lane lanes[ENV_LANES];
+    struct pool pool;
     int64_t job_delay_ns, stuck_until_ns;
     uint64_t timer_gen;
     bool may_fail;       // an injected error may have stopped the server
@@ -163,7 +176,9 @@ void host_stop(struct host *h); // SIGTERM
 bool host_wait(struct host *h);
 void host_wake(struct host *h, int64_t in_ns);
 void host_turn_soon(struct host *h);
-void host_finish_jobs(struct host *h); // while it goes down
+int64_t host_job_delay(struct host *h);
+bool host_run_job(struct host *h, struct env_job *job); // false: the host has died in it
+void host_finish_jobs(struct host *h);                  // while it goes down
 void host_post(struct host *h, struct inbox_item item);
 struct env_event host_event(const struct host *h, enum env_event_type type);
 // unseen: its monotonic clock stops, as in a suspended machine.
@@ -193,7 +208,14 @@ bool host_write_direct(struct env *e, struct env_write *w);
 void host_read(struct host *h, const struct inbox_item *it);
 void host_run_readers(struct host *h); // after the other events of a turn
 
+// hostpool.c
+void host_use_threads(struct host *h, uint32_t threads); // when a program starts
+void host_spawn(struct env *e, enum env_work kind, struct env_job *job);
+struct env_job *host_finish_work(struct host *h); // ends one job at once; NULL: there is none
+
 // From the scheduler.
+void host_on_work_run(struct host *h, size_t i);
+void host_on_work_done(struct host *h, size_t i);
 void host_on_turn(struct host *h);
 void host_on_timer(struct host *h);
 void host_on_job_run(struct host *h, enum env_lane lane);

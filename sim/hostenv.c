@@ -365,6 +365,7 @@ const struct env_ops host_env_ops = {
     .pause = env_pause,
     .timer = env_timer,
     .job = env_job,
+    .spawn = host_spawn,
     .post = env_post,
     .write_direct = host_write_direct,
     .file_open = env_file_open,

@@ -11,23 +11,25 @@
 #include <stdint.h>
 
 enum sched_kind {
-    SCHED_TURN,     // a: host; it processes events
-    SCHED_WAKE,     // a: host; it gets a turn without an event
-    SCHED_TIMER,    // a: host
-    SCHED_JOB_RUN,  // a: host, b: lane
-    SCHED_JOB_DONE, // a: host, b: lane
-    SCHED_BOOT,     // a: host
-    SCHED_DIAL,     // a: host, gen: the dial
-    SCHED_OPEN,     // a: link; the connection request arrives
-    SCHED_MOVE,     // a: link, b: side that sends; bytes arrive
-    SCHED_LINGER,   // a: link, b: side; an orderly close has timed out
-    SCHED_UNACKED,  // a: link, b: side; checks whether the bytes it sent have arrived
-    SCHED_GONE,     // a: link, b: side; this end notices a cut
-    SCHED_THAW,     // a: link; a frozen link moves again
-    SCHED_CLIENT,   // a: client; its next step
-    SCHED_FAULT,    // the next fault
-    SCHED_UNFAULT,  // a: kind of fault, b: host; the end of the fault
-    SCHED_PHASE     // the next phase of the run
+    SCHED_TURN,      // a: host; it processes events
+    SCHED_WAKE,      // a: host; it gets a turn without an event
+    SCHED_TIMER,     // a: host
+    SCHED_JOB_RUN,   // a: host, b: lane
+    SCHED_JOB_DONE,  // a: host, b: lane
+    SCHED_WORK_RUN,  // a: host, b: place in its pool
+    SCHED_WORK_DONE, // the same
+    SCHED_BOOT,      // a: host
+    SCHED_DIAL,      // a: host, gen: the dial
+    SCHED_OPEN,      // a: link; the connection request arrives
+    SCHED_MOVE,      // a: link, b: side that sends; bytes arrive
+    SCHED_LINGER,    // a: link, b: side; an orderly close has timed out
+    SCHED_UNACKED,   // a: link, b: side; checks whether the bytes it sent have arrived
+    SCHED_GONE,      // a: link, b: side; this end notices a cut
+    SCHED_THAW,      // a: link; a frozen link moves again
+    SCHED_CLIENT,    // a: client; its next step
+    SCHED_FAULT,     // the next fault
+    SCHED_UNFAULT,   // a: kind of fault, b: host; the end of the fault
+    SCHED_PHASE      // the next phase of the run
 };
 
 struct sched_event {

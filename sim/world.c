@@ -108,6 +108,12 @@ static void step_host(struct world *w, const struct sched_event *ev)
     case SCHED_JOB_DONE:
         host_on_job_done(h, (enum env_lane)ev->b);
         break;
+    case SCHED_WORK_RUN:
+        host_on_work_run(h, ev->b);
+        break;
+    case SCHED_WORK_DONE:
+        host_on_work_done(h, ev->b);
+        break;
     default:
         host_boot(h);
         break;
@@ -150,6 +156,8 @@ static void step(struct world *w, const struct sched_event *ev)
     case SCHED_TIMER:
     case SCHED_JOB_RUN:
     case SCHED_JOB_DONE:
+    case SCHED_WORK_RUN:
+    case SCHED_WORK_DONE:
     case SCHED_BOOT:
         step_host(w, ev);
         break;

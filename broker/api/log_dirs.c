@@ -61,7 +61,7 @@ struct measurement {
     struct plog_space space[];
 };
 
-static void measure(struct kstore *s, struct ktask *t) // on the log lane
+static void measure(struct kstore *s, struct ktask *t) // in a job
 {
     for (size_t i = 0; i < s->dirs_n; i++) {
         if (!s->dirs_failed[i]) {

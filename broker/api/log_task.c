@@ -2,12 +2,14 @@
 #include "broker/api/log_task.h"
 #include "base/hash.h"
 
+static void on_work(struct ktask *task, struct kwork *w)
+{
+    ((struct klog_task *)task)->put(task->owner, w, w->item);
+}
+
 static void on_done(struct ktask *task)
 {
     struct klog_task *t = (struct klog_task *)task;
-    for (int32_t i = 0; i < task->work_n; i++) {
-        t->put(task->owner, &task->work[i], t->items[i]);
-    }
     if (t->done) {
         t->done(t);
     } else {
@@ -21,9 +23,8 @@ struct klog_task *klog_task_new(struct krequest *r, enum ktask_op op, int32_t pa
     size_t n = (size_t)partitions;
     struct klog_task *t = arena_alloc(&r->mem, sizeof(*t));
     *t = (struct klog_task){.response = response, .put = put, .seen_n = 2 * n + 1};
-    t->task = (struct ktask){.op = op, .owner = r, .done = on_done};
+    t->task = (struct ktask){.op = op, .owner = r, .on_work = on_work, .done = on_done};
     t->task.work = arena_alloc(&r->mem, n * sizeof(*t->task.work));
-    t->items = arena_alloc(&r->mem, n * sizeof(*t->items));
     return t;
 }
 
@@ -43,7 +44,7 @@ bool klog_task_repeats(struct klog_task *t, const struct kreplica *p)
 
 void klog_task_add(struct klog_task *t, struct kwork work, void *item)
 {
-    t->items[t->task.work_n] = item;
+    work.item = item;
     t->task.work[t->task.work_n++] = work;
 }
 

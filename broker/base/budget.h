@@ -14,7 +14,7 @@ enum { KBUDGET_SMALL = 64 * 1024 }; // bytes of a request or response that alway
 struct kbudget {
     size_t requests, responses; // bytes
     size_t reads;               // bytes that the consumers' reads under way may copy into memory
-    _Atomic size_t excess;      // bytes that they have copied beyond that; the lanes add to it
+    _Atomic size_t excess;      // bytes that they have copied beyond that; jobs add to it
     bool requests_full;
 };
 

@@ -29,7 +29,7 @@ static void read_from(struct kcoordinator_load *l, int64_t offset)
                              .work_n = 1,
                              .owner = l,
                              .done = on_read,
-                             .on_cold = kreplicas_on_task,
+                             .on_work = kreplica_on_search,
                              .room = LOAD_BYTES};
     kstore_put(l->coordinator->rt->store, &l->task);
 }
@@ -71,18 +71,15 @@ static void on_read(struct ktask *t)
     struct buf data = t->data;
     // The first read that meets a damaged batch fails, and the next one passes it.
     l->is_retry = !l->is_retry && l->work.error == KERR_KAFKA_STORAGE_ERROR;
+    bool has_grown = l->work.read.limit < l->replica->core.log.end; // by a marker
     if (!l->coordinator) {
         drop(l);
-    } else if (l->is_retry) {
-        l->work.error = KERR_NONE;
-        kreplica_on_work(&l->work, 0); // so that an undamaged replica takes over
+    } else if (l->is_retry || (!l->work.error && !data.n && has_grown)) {
         read_from(l, l->work.read.offset);
     } else if (l->work.error) {
         finish(l, l->work.error);
     } else if (data.n) {
         take(l, buf_slice(&data));
-    } else if (l->work.read.limit < l->replica->core.log.end) {
-        read_from(l, l->work.read.offset); // a marker was written meanwhile
     } else {
         finish(l, KERR_NONE);
     }

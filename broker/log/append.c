@@ -9,7 +9,7 @@
 
 enum {
     UNSYNCED_MAX = 8,
-    GATHER_MAX = 8 * 1024, // larger batches are not copied
+    COPIED_MAX = 8 * 1024, // of a batch
     GATHERED_MAX = 256,
     // The indexes of the active segment are in memory. This is Kafka's default for their size.
     INDEX_BYTES_MAX = 10 * 1024 * 1024
@@ -93,15 +93,16 @@ static enum err roll_for(struct plog *log, const struct kbatch *b)
     return roll_at(log, first > least ? first : least);
 }
 
-// Returns the leading batches that fit into the active segment. *b is the first that does not.
+// Returns the leading batches that fit into the active segment, behind `before` other bytes. *b is
+// the first that does not.
 // Kafka: LogSegment.shouldRoll.
-static struct slice fitting(const struct plog *log, struct slice batches, struct wall now,
-                            struct kbatch *b)
+static struct slice fitting(const struct plog *log, uint64_t before, struct slice batches,
+                            struct wall now, struct kbatch *b)
 {
     const struct plog_segment *s = plog_active(log);
-    uint64_t size = s->size;
+    uint64_t size = s->size + before;
     int64_t first_ms = s->first_ms, since_ms = size ? log->active_since.ms : now.ms;
-    for (struct slice in = batches; kbatch_next(&in, b) == ERR_OK; size += b->bytes.n) {
+    for (struct slice in = batches; in.n && kbatch_next(&in, b) == ERR_OK; size += b->bytes.n) {
         kbatch_guess_time(b);
         first_ms = size ? first_ms : b->max_timestamp;
         int64_t age_ms = first_ms < 0                  ? now.ms - since_ms
@@ -114,7 +115,7 @@ static struct slice fitting(const struct plog *log, struct slice batches, struct
             break;
         }
     }
-    return slice_head(batches, (size_t)(size - s->size));
+    return slice_head(batches, (size_t)(size - s->size - before));
 }
 
 // ---- writing
@@ -136,35 +137,62 @@ static void note(struct plog *log, const struct kbatch *b, uint64_t at)
 }
 
 // Writes batches into the active segment. After ERR_NOSPACE the log is as before.
-static enum err write_run(struct plog *log, struct slice batches, struct wall now)
+static enum err write_run(struct plog *log, const struct slice *pieces, size_t n, struct wall now)
 {
     struct plog_segment *s = plog_active(log);
     const struct env_ops *ops = log->env->ops;
-    enum err e = ops->file_write(log->env, s->file->fd, s->size, batches.p, batches.n);
+    enum err e = plog_file_write(s->file, s->size, pieces, n);
     if (e) {
         return e == ERR_NOSPACE && ops->file_truncate(log->env, s->file->fd, s->size) ? ERR_IO : e;
     }
     log->active_since = s->size ? log->active_since : now;
     log->producers.now_ms = now.ms;
     struct kbatch b;
-    while (kbatch_next(&batches, &b) == ERR_OK) {
-        kbatch_guess_time(&b);
-        note(log, &b, s->size);
+    for (size_t i = 0; i < n; i++) {
+        for (struct slice in = pieces[i]; in.n && kbatch_next(&in, &b) == ERR_OK;) {
+            kbatch_guess_time(&b);
+            note(log, &b, s->size);
+        }
     }
     e = plog_txnindex_write(log, s->base);
     return e == ERR_NOSPACE ? ERR_OK : e;
 }
 
-// Writes whole batches behind the log's end, into as many segments as they need. After an error,
-// log->end tells which of them are stored.
-static int16_t write_batches(struct plog *log, struct slice batches, struct wall now)
+// How many whole pieces fit into the active segment. An empty one has no age yet, so none count.
+static size_t count_fitting(const struct plog *log, const struct slice *pieces, size_t n,
+                            struct wall now)
 {
-    enum err e = log->failed ? ERR_IO : plog_txnindex_write(log, plog_active(log)->base);
+    struct kbatch next;
+    size_t i = 0;
+    for (uint64_t before = 0; i < n && plog_active(log)->size; before += pieces[i++].n) {
+        if (fitting(log, before, pieces[i], now, &next).n < pieces[i].n) {
+            break;
+        }
+    }
+    return i;
+}
+
+static enum err write_piece(struct plog *log, struct slice batches, struct wall now)
+{
+    enum err e = ERR_OK;
     while (!e && batches.n) {
         struct kbatch next;
-        struct slice run = fitting(log, batches, now, &next);
-        e = run.n ? write_run(log, run, now) : roll_for(log, &next);
+        struct slice run = fitting(log, 0, batches, now, &next);
+        e = run.n ? write_run(log, &run, 1, now) : roll_for(log, &next);
         batches = slice_skip(batches, run.n);
+    }
+    return e;
+}
+
+// Writes pieces of whole batches behind the log's end, into as many segments as they need. After an
+// error, log->end tells which of them are stored.
+static int16_t write_batches(struct plog *log, const struct slice *pieces, size_t n,
+                             struct wall now)
+{
+    enum err e = log->failed ? ERR_IO : plog_txnindex_write(log, plog_active(log)->base);
+    for (size_t i = 0, k; i < n && !e; i += k ? k : 1) {
+        k = n - i > 1 ? count_fitting(log, pieces + i, n - i, now) : 0;
+        e = k ? write_run(log, pieces + i, k, now) : write_piece(log, pieces[i], now);
     }
     if (e && e != ERR_NOSPACE) { // without space, they may fit later
         plog_fail(log, e, "an append");
@@ -172,7 +200,7 @@ static int16_t write_batches(struct plog *log, struct slice batches, struct wall
     return e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
-// ---- a leader, whose small batches share a write
+// ---- a leader, whose batches share a write
 
 static int64_t next_offset(const struct plog *log)
 {
@@ -185,7 +213,12 @@ void plog_append_end(struct plog *log)
     if (g->n == 0) {
         return;
     }
-    int16_t error = write_batches(log, buf_slice(&g->bytes), g->now);
+    struct slice pieces[ENV_PIECES_MAX];
+    size_t n = g->bytes.n ? 1 : g->n;
+    for (size_t i = 0; i < n; i++) {
+        pieces[i] = g->bytes.n ? buf_slice(&g->bytes) : g->v[i].bytes;
+    }
+    int16_t error = write_batches(log, pieces, n, g->now);
     for (size_t i = 0; i < g->n; i++) {
         bool stored = g->v[i].result->last_offset < log->end && !log->failed;
         g->v[i].result->error = stored ? KERR_NONE : error;
@@ -200,39 +233,55 @@ static void gather(struct plog *log, const struct kbatch *b, struct wall now,
     struct plog_gathered *g = &log->gathered;
     g->now = now;
     g->end = r->last_offset + 1;
-    buf_put_slice(&g->bytes, b->bytes);
+    bool is_small = b->bytes.n <= COPIED_MAX;
+    if (is_small) {
+        buf_put_slice(&g->bytes, b->bytes);
+    }
     mem_grow((void **)&g->v, &g->cap, g->n + 1, sizeof(*g->v));
-    g->v[g->n++] = (struct plog_gathered_batch){b->producer_id, r};
+    g->v[g->n++] =
+        (struct plog_gathered_batch){.bytes = is_small ? SLICE_NULL : b->bytes,
+                                     .producer_id = b->producer_id,
+                                     .next_sequence = (int64_t)b->base_sequence + b->last_delta + 1,
+                                     .epoch = b->producer_epoch,
+                                     .attributes = b->attributes,
+                                     .result = r};
 }
 
-// A producer's gathered batch must be written before its next sequence number can be checked.
-static bool has_gathered(const struct plog *log, int64_t producer_id)
+static const struct plog_gathered_batch *last_gathered(const struct plog *log, int64_t producer_id)
 {
-    for (size_t i = 0; i < log->gathered.n && producer_id >= 0; i++) {
+    for (size_t i = log->gathered.n; i-- > 0;) {
         if (log->gathered.v[i].producer_id == producer_id) {
-            return true;
+            return &log->gathered.v[i];
         }
     }
-    return false;
+    return NULL;
 }
 
-// Writes a batch that was checked, or gathers it.
+static bool directly_follows(const struct kbatch *b, const struct plog_gathered_batch *before)
+{
+    return b->base_sequence > 0 && b->base_sequence == before->next_sequence &&
+           b->producer_epoch == before->epoch &&
+           !((b->attributes ^ before->attributes) & KBATCH_TRANSACTIONAL);
+}
+
+// Writes what is gathered, unless the batch can share that write.
+static void make_room(struct plog *log, const struct kbatch *b)
+{
+    const struct plog_gathered *g = &log->gathered;
+    bool is_small = b->bytes.n <= COPIED_MAX;
+    if (is_small != (g->bytes.n > 0) || g->n == (is_small ? GATHERED_MAX : ENV_PIECES_MAX)) {
+        plog_append_end(log);
+    }
+}
+
 static void append(struct plog *log, const struct kbatch *b, int32_t leader_epoch, struct wall now,
                    struct plog_appended *r)
 {
-    size_t n = b->bytes.n;
-    if (n > GATHER_MAX || log->gathered.n == GATHERED_MAX) {
-        plog_append_end(log);
-    }
     r->base_offset = next_offset(log);
     r->last_offset = r->base_offset + b->last_delta;
     r->append_time_ms = log->conf.log_append_time ? b->max_timestamp : -1;
     kbatch_assign_offset((uint8_t *)(uintptr_t)b->bytes.p, r->base_offset, leader_epoch);
-    if (n > GATHER_MAX) {
-        r->error = write_batches(log, b->bytes, now);
-    } else {
-        gather(log, b, now, r);
-    }
+    gather(log, b, now, r);
 }
 
 // Returns whether the batch is its producer's next one. Otherwise *r has the outcome.
@@ -242,8 +291,13 @@ static bool is_next(struct plog *log, const struct kbatch *b, bool continues,
     if (b->producer_id < 0) {
         return true;
     }
-    if (has_gathered(log, b->producer_id)) {
-        plog_append_end(log);
+    // If the write of the batch before it fails, so does that of this one.
+    const struct plog_gathered_batch *before = last_gathered(log, b->producer_id);
+    if (before && directly_follows(b, before)) {
+        return true;
+    }
+    if (before) {
+        plog_append_end(log); // the producer's state must have it
     }
     const struct plog_batch_meta *sent = NULL;
     r->error = continues && !plog_producers_find(&log->producers, b->producer_id)
@@ -258,20 +312,43 @@ static bool is_next(struct plog *log, const struct kbatch *b, bool continues,
     return !r->error && !sent;
 }
 
+static int64_t append_valid(struct plog *log, const struct kbatch *b, int32_t leader_epoch,
+                            bool continues, struct wall now, struct plog_appended *r)
+{
+    if (!r->error && log->failed) {
+        r->error = KERR_KAFKA_STORAGE_ERROR;
+    }
+    if (!r->error) {
+        make_room(log, b);
+    }
+    if (!r->error && is_next(log, b, continues, r)) {
+        append(log, b, leader_epoch, now, r);
+    }
+    return next_offset(log);
+}
+
+int64_t plog_append_checked(struct plog *log, struct slice batch, int32_t leader_epoch,
+                            bool continues, struct wall now, struct plog_appended *r)
+{
+    struct kbatch b = {0};
+    must(r->error || kbatch_peek(batch, &b) == ERR_OK);
+    return append_valid(log, &b, leader_epoch, continues, now, r);
+}
+
 int64_t plog_append_later(struct plog *log, struct plog_validator *v, uint8_t *batch, size_t n,
                           int32_t leader_epoch, bool continues, struct wall now,
                           struct plog_appended *r)
 {
-    *r = (struct plog_appended){.base_offset = -1, .last_offset = -1, .append_time_ms = -1};
+    *r = PLOG_NOT_APPENDED;
     struct kbatch b;
     struct buf remade = {0};
-    r->error = log->failed ? KERR_KAFKA_STORAGE_ERROR
-                           : plog_validate(v, &log->conf, batch, n, now, &b, &remade, r);
-    if (!r->error && is_next(log, &b, continues, r)) {
-        append(log, &b, leader_epoch, now, r);
+    r->error = plog_validate(v, &log->conf, batch, n, now, &b, &remade, r);
+    int64_t end = append_valid(log, &b, leader_epoch, continues, now, r);
+    if (remade.p) {
+        plog_append_end(log);
+        buf_fini(&remade);
     }
-    buf_fini(&remade);
-    return next_offset(log);
+    return end;
 }
 
 void plog_append(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoch, struct wall now,
@@ -287,7 +364,7 @@ void plog_append(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoc
 void plog_end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epoch, struct wall now,
                   struct plog_appended *r)
 {
-    *r = (struct plog_appended){.base_offset = -1, .last_offset = -1, .append_time_ms = -1};
+    *r = PLOG_NOT_APPENDED;
     const struct plog_producer *p = plog_producers_find(&log->producers, t->producer_id);
     if (log->failed) {
         r->error = KERR_KAFKA_STORAGE_ERROR;
@@ -310,7 +387,7 @@ void plog_end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epo
     kbatch_end(&m);
     kbatch_assign_offset(b.p, log->end, leader_epoch);
     r->base_offset = r->last_offset = log->end;
-    r->error = write_batches(log, buf_slice(&b), now);
+    r->error = write_batches(log, &(struct slice){b.p, b.n}, 1, now);
     buf_fini(&b);
 }
 
@@ -330,7 +407,7 @@ static enum err begin_with(struct plog *log, struct slice batches)
 void plog_append_as_follower(struct plog *log, struct slice batches, struct wall now,
                              struct plog_appended *r)
 {
-    *r = (struct plog_appended){.base_offset = -1, .last_offset = -1, .append_time_ms = -1};
+    *r = PLOG_NOT_APPENDED;
     if (log->failed || begin_with(log, batches)) {
         r->error = KERR_KAFKA_STORAGE_ERROR;
         return;
@@ -355,6 +432,6 @@ void plog_append_as_follower(struct plog *log, struct slice batches, struct wall
     }
     batches.n -= in.n;
     if (batches.n) {
-        r->error = write_batches(log, batches, now);
+        r->error = write_batches(log, &batches, 1, now);
     }
 }

@@ -108,12 +108,6 @@ double plog_dirty_ratio(struct plog *log, struct wall now)
     return count_sources(log, now, &ratio) ? ratio : 0;
 }
 
-bool plog_compact_needs_sync(const struct plog *log)
-{
-    return !log->failed && log->conf.cleanup_compact &&
-           log->recovery_point < plog_active(log)->base;
-}
-
 struct plog_compaction *plog_compact_begin(struct plog *log, struct wall now)
 {
     must(!log->compaction);

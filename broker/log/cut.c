@@ -26,7 +26,7 @@ enum err plog_remove_segments(struct plog *log, size_t from, size_t to)
 {
     bool from_back = to == log->segments_n;
     bool in_order =
-        from == to || plog_segment_end(log, to - 1) > log->entry->offsets[PLOG_LOG_START];
+        from == to || plog_segment_end(log, to - 1) > plog_checkpointed(log, PLOG_LOG_START);
     // Newer segments must be durable first, because the last one's name holds the next offset.
     enum err e = log->env->ops->sync_dir(log->env, log->path);
     size_t n = 0;
@@ -57,8 +57,9 @@ static void clamp(struct plog *log, int64_t end)
     log->start = log->start < end ? log->start : end;
     log->high_watermark = log->high_watermark < end ? log->high_watermark : end;
     log->recovery_point = log->recovery_point < end ? log->recovery_point : end;
-    int64_t *compacted = &log->entry->offsets[PLOG_FIRST_DIRTY];
-    *compacted = *compacted < end ? *compacted : end;
+    if (log->entry->offsets[PLOG_FIRST_DIRTY] > end) {
+        log->entry->offsets[PLOG_FIRST_DIRTY] = end;
+    }
     plog_sync_limit(log, end);
 }
 
@@ -107,8 +108,8 @@ static enum err cut_last(struct plog *log, int64_t offset)
         return e;
     }
     // A log that ends below the start it had is taken for one that lost its end.
-    e = log->entry->offsets[PLOG_LOG_START] > end ? plog_dir_set_start(log->dir, log->entry, end)
-                                                  : ERR_OK;
+    bool starts_above = log->start > end || plog_checkpointed(log, PLOG_LOG_START) > end;
+    e = starts_above ? plog_dir_set_start(log->dir, log->entry, end) : ERR_OK;
     // Durable before anything is appended: what was cut off could look like a part of the log.
     e = e ? e : env->ops->file_truncate(env, s->file->fd, at);
     e = e ? e : env->ops->file_sync(env, s->file->fd);
@@ -118,6 +119,7 @@ static enum err cut_last(struct plog *log, int64_t offset)
     s->size = at;
     log->cuts++;
     clamp(log, end);
+    plog_publish(log);
     if (loses) {
         plog_note_damage(log, end, offset);
     }
@@ -140,7 +142,8 @@ enum err plog_truncate(struct plog *log, int64_t offset)
     if (offset < plog_first_base(log)) {
         return plog_reset(log, offset);
     }
-    enum err e = plog_lower_recovery(log->dir, log->entry, offset);
+    enum err e = plog_journal_leave(log);
+    e = e ? e : plog_lower_recovery(log->dir, log->entry, offset);
     if (e) {
         return e;
     }
@@ -160,7 +163,8 @@ enum err plog_reset(struct plog *log, int64_t offset)
     if (log->failed) {
         return ERR_IO;
     }
-    enum err e = plog_lower_recovery(log->dir, log->entry, offset < log->end ? offset : log->end);
+    enum err e = plog_journal_leave(log);
+    e = e ? e : plog_lower_recovery(log->dir, log->entry, offset < log->end ? offset : log->end);
     // While there is no segment, the checkpointed log start holds the next offset.
     e = e ? e : plog_dir_set_start(log->dir, log->entry, offset);
     if (e == ERR_NOSPACE) {
@@ -175,6 +179,7 @@ enum err plog_reset(struct plog *log, int64_t offset)
     plog_forget_damage(log, 0);
     clamp(log, offset);
     log->start = log->high_watermark = log->recovery_point = offset;
+    plog_publish(log);
     plog_epochs_cut(&log->epochs, offset, offset);
     plog_producers_clear(&log->producers);
     log->unindexed_aborts.n = 0;
@@ -190,6 +195,7 @@ int16_t plog_delete_records(struct plog *log, int64_t offset)
     }
     if (offset > log->start) {
         log->start = offset;
+        plog_publish(log);
         plog_epochs_cut(&log->epochs, offset, log->end);
     }
     return KERR_NONE;
@@ -199,4 +205,5 @@ void plog_set_high_watermark(struct plog *log, int64_t offset)
 {
     offset = offset > log->start ? offset : log->start;
     log->high_watermark = offset < log->end ? offset : log->end;
+    plog_publish(log);
 }

@@ -2,6 +2,7 @@
 #include "broker/log/dir.h"
 
 #include <inttypes.h>
+#include <stdatomic.h>
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -17,6 +18,17 @@
 static const char *const files[PLOG_CHECKPOINTS] = {
     "recovery-point-offset-checkpoint", "log-start-offset-checkpoint",
     "replication-offset-checkpoint", "cleaner-offset-checkpoint"};
+
+static void lock(struct plog_dir *d)
+{
+    pthread_mutex_lock(&d->mutex);
+}
+
+static enum err unlock(struct plog_dir *d, enum err result)
+{
+    pthread_mutex_unlock(&d->mutex);
+    return result;
+}
 
 // ---- entries
 
@@ -45,8 +57,8 @@ static size_t place_of(const struct plog_dir *d, struct slice topic, int32_t par
     return low;
 }
 
-struct plog_entry *plog_dir_entry(struct plog_dir *d, struct slice topic, int32_t partition,
-                                  bool create)
+static struct plog_entry *find_entry(struct plog_dir *d, struct slice topic, int32_t partition,
+                                     bool create)
 {
     size_t low = place_of(d, topic, partition);
     if (low < d->n && compare(d->entries[low], topic, partition) == 0) {
@@ -66,6 +78,15 @@ struct plog_entry *plog_dir_entry(struct plog_dir *d, struct slice topic, int32_
     e->topic[topic.n] = '\0';
     d->entries[low] = e;
     d->n++;
+    return e;
+}
+
+struct plog_entry *plog_dir_entry(struct plog_dir *d, struct slice topic, int32_t partition,
+                                  bool create)
+{
+    lock(d);
+    struct plog_entry *e = find_entry(d, topic, partition, create);
+    unlock(d, ERR_OK);
     return e;
 }
 
@@ -96,15 +117,17 @@ static bool has_offsets(const struct plog_entry *e)
 // until the next checkpoint, or until a new log gets this name.
 void plog_dir_forget(struct plog_dir *d, struct plog_entry *e)
 {
+    lock(d);
     if (has_offsets(e)) {
         e->gone = true;
         e->recovered = false;
-        return;
+    } else {
+        size_t i = place_of(d, slice_str(e->topic), e->partition);
+        must(d->entries[i] == e);
+        memmove(d->entries + i, d->entries + i + 1, (--d->n - i) * sizeof(*d->entries));
+        free_entry(e);
     }
-    size_t i = place_of(d, slice_str(e->topic), e->partition);
-    must(d->entries[i] == e);
-    memmove(d->entries + i, d->entries + i + 1, (--d->n - i) * sizeof(*d->entries));
-    free_entry(e);
+    unlock(d, ERR_OK);
 }
 
 static void free_gone(struct plog_dir *d)
@@ -168,15 +191,55 @@ static enum err load_checkpoint(struct plog_dir *d, enum plog_checkpoint kind)
     return ERR_OK;
 }
 
-void plog_entry_update(struct plog_entry *e)
+static void publish(const struct plog *log)
 {
-    if (!e->log) {
-        return;
+    const int64_t offsets[] = {[PLOG_RECOVERY_POINT] = log->recovery_point,
+                               [PLOG_LOG_START] =
+                                   log->start > plog_first_base(log) ? log->start : -1,
+                               [PLOG_HIGH_WATERMARK] = log->high_watermark};
+    for (int kind = 0; kind < PLOG_FIRST_DIRTY; kind++) {
+        atomic_store_explicit(&log->entry->published[kind], offsets[kind], memory_order_release);
     }
-    struct plog_state s = plog_state(e->log);
-    e->offsets[PLOG_RECOVERY_POINT] = s.recovery_point;
-    e->offsets[PLOG_LOG_START] = s.start > plog_first_base(e->log) ? s.start : -1;
-    e->offsets[PLOG_HIGH_WATERMARK] = s.high_watermark;
+}
+
+void plog_publish(const struct plog *log)
+{
+    if (log->entry->is_open) { // not during its recovery
+        publish(log);
+    }
+}
+
+static void take_published(struct plog_entry *e)
+{
+    for (int kind = 0; kind < PLOG_FIRST_DIRTY && e->is_open; kind++) {
+        e->offsets[kind] = e->published[kind];
+    }
+}
+
+void plog_dir_on_open(struct plog *log)
+{
+    lock(log->dir);
+    publish(log);
+    log->entry->is_open = log->entry->recovered = true;
+    unlock(log->dir, ERR_OK);
+}
+
+void plog_dir_on_close(struct plog *log, bool is_clean)
+{
+    lock(log->dir);
+    publish(log);
+    take_published(log->entry);
+    log->entry->is_open = false;
+    log->dir->unclean |= !is_clean;
+    unlock(log->dir, ERR_OK);
+}
+
+int64_t plog_checkpointed(const struct plog *log, enum plog_checkpoint kind)
+{
+    lock(log->dir);
+    int64_t offset = log->entry->offsets[kind];
+    unlock(log->dir, ERR_OK);
+    return offset;
 }
 
 static enum err write_checkpoint(struct plog_dir *d, enum plog_checkpoint kind)
@@ -185,9 +248,9 @@ static enum err write_checkpoint(struct plog_dir *d, enum plog_checkpoint kind)
     size_t n = 0;
     for (size_t i = 0; i < d->n; i++) {
         const struct plog_entry *e = d->entries[i];
-        if (e->offsets[kind] >= 0 && !e->gone) {
-            buf_fmt(&lines, "%s %" PRId32 " %" PRId64 "\n", e->topic, e->partition,
-                    e->offsets[kind]);
+        int64_t offset = e->offsets[kind];
+        if (offset >= 0 && !e->gone) {
+            buf_fmt(&lines, "%s %" PRId32 " %" PRId64 "\n", e->topic, e->partition, offset);
             n++;
         }
     }
@@ -223,51 +286,58 @@ static enum err write_checkpoints(struct plog_dir *d)
 
 enum err plog_dir_checkpoint(struct plog_dir *d)
 {
+    lock(d);
     for (size_t i = 0; i < d->n; i++) {
-        plog_entry_update(d->entries[i]);
+        take_published(d->entries[i]);
     }
-    return write_checkpoints(d);
+    return unlock(d, write_checkpoints(d));
+}
+
+static enum err change(struct plog_dir *d, struct plog_entry *e, enum plog_checkpoint kind,
+                       int64_t offset)
+{
+    int64_t old = e->offsets[kind];
+    e->offsets[kind] = offset;
+    enum err err = write_checkpoint(d, kind);
+    if (err) {
+        e->offsets[kind] = old; // the file may still have the old value
+    } else {
+        e->published[kind] = offset;
+    }
+    return err;
 }
 
 enum err plog_lower_recovery(struct plog_dir *d, struct plog_entry *e, int64_t offset)
 {
-    if (e->offsets[PLOG_RECOVERY_POINT] <= offset) {
-        return ERR_OK;
+    lock(d);
+    if (e->published[PLOG_RECOVERY_POINT] > offset) {
+        e->published[PLOG_RECOVERY_POINT] = offset;
     }
-    int64_t old = e->offsets[PLOG_RECOVERY_POINT];
-    e->offsets[PLOG_RECOVERY_POINT] = offset;
-    enum err err = write_checkpoint(d, PLOG_RECOVERY_POINT);
-    if (err) {
-        e->offsets[PLOG_RECOVERY_POINT] = old; // the file may still have the old value
-    }
-    return err;
+    bool is_above = e->offsets[PLOG_RECOVERY_POINT] > offset;
+    return unlock(d, is_above ? change(d, e, PLOG_RECOVERY_POINT, offset) : ERR_OK);
 }
 
 enum err plog_dir_set_start(struct plog_dir *d, struct plog_entry *e, int64_t offset)
 {
-    int64_t old = e->offsets[PLOG_LOG_START];
-    e->offsets[PLOG_LOG_START] = offset;
-    enum err err = write_checkpoint(d, PLOG_LOG_START);
-    if (err) {
-        e->offsets[PLOG_LOG_START] = old;
-    }
-    return err;
+    lock(d);
+    return unlock(d, change(d, e, PLOG_LOG_START, offset));
 }
 
 enum err plog_dir_renew(struct plog_dir *d, struct plog_entry *e)
 {
+    lock(d);
     if (!has_offsets(e)) {
-        return ERR_OK;
+        return unlock(d, ERR_OK);
     }
-    struct plog_entry old = *e;
+    int64_t old[PLOG_CHECKPOINTS];
     for (int kind = 0; kind < PLOG_CHECKPOINTS; kind++) {
-        e->offsets[kind] = -1;
+        old[kind] = atomic_exchange(&e->offsets[kind], -1);
     }
     enum err err = write_checkpoints(d);
-    if (err) {
-        *e = old; // the files may still have the old values
+    for (int kind = 0; kind < PLOG_CHECKPOINTS && err; kind++) {
+        e->offsets[kind] = old[kind]; // the files may still have the old values
     }
-    return err;
+    return unlock(d, err);
 }
 
 // ---- open and close
@@ -283,6 +353,8 @@ static void free_dir(struct plog_dir **dp)
     for (int i = 0; i < PLOG_CHECKPOINTS; i++) {
         buf_fini(&d->written[i]);
     }
+    plog_file_drop(&d->journal);
+    pthread_mutex_destroy(&d->mutex);
     mem_free(d->path);
     mem_free(d);
 }
@@ -319,12 +391,14 @@ enum err plog_dir_open(struct env *env, const char *path, struct plog_dir **out)
     }
     struct plog_dir *d = mem_zalloc(sizeof(*d));
     d->env = env;
+    pthread_mutex_init(&d->mutex, NULL);
     d->path = mem_strdup(path);
     e = plog_owner_load(env, path, &d->owner);
     e = e ? e : take_clean_mark(d);
     for (int kind = 0; kind < PLOG_CHECKPOINTS && !e; kind++) {
         e = load_checkpoint(d, (enum plog_checkpoint)kind);
     }
+    e = e ? e : plog_journal_replay(d);
     e = e ? e : plog_folders_find(d);
     if (e) {
         free_dir(&d);
@@ -384,11 +458,14 @@ enum err plog_dir_close(struct plog_dir **dp, bool clean, int64_t broker_epoch)
 {
     struct plog_dir *d = *dp;
     for (size_t i = 0; i < d->n; i++) {
-        must(!d->entries[i]->log);
+        must(!d->entries[i]->is_open);
     }
     enum err e = ERR_OK;
     if (clean) {
         e = plog_dir_checkpoint(d);
+    }
+    if (clean && !e && d->journal && !d->unclean) {
+        e = plog_journal_remove(d);
     }
     if (clean && !e && may_be_trusted(d)) {
         struct buf mark = {0};

@@ -1,11 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct plog_dir: a log directory, with the checkpointed offsets of each log. An open log has
-// newer values, which plog_dir_checkpoint() writes to the files.
+// struct plog_dir: a log directory, with the checkpointed offsets of each log. An open log
+// publishes newer values, which plog_dir_checkpoint() writes to the files.
+//
+// Logs on different threads share their directory. Its mutex guards the entries, and is held while
+// a checkpoint is written. Appends and reads never need it, except for a log's first roll.
 //
 // Recovery trusts that all records below the offset in recovery-point-offset-checkpoint are
 // durable. So that offset is lowered before a truncation, and raised only after a sync.
 #pragma once
+
+#include <pthread.h>
 
 #include "broker/log/file.h"
 #include "broker/log/plog.h"
@@ -21,10 +26,11 @@ enum plog_checkpoint {
 struct plog_entry {
     char *topic;
     int32_t partition;
-    int64_t offsets[PLOG_CHECKPOINTS]; // as in the checkpoint files; -1: no entry
-    struct plog *log;                  // NULL: not open
-    bool gone;                         // the log is deleted, but the files may still name it
-    bool recovered;                    // the log has been opened since the broker started
+    _Atomic int64_t offsets[PLOG_CHECKPOINTS];   // as in the checkpoint files; -1: no entry
+    _Atomic int64_t published[PLOG_FIRST_DIRTY]; // for the next checkpoint, while the log is open
+    _Atomic bool is_open;
+    bool gone;      // the log is deleted, but the files may still name it
+    bool recovered; // the log has been opened since the broker started
 };
 
 struct plog_dir {
@@ -32,6 +38,9 @@ struct plog_dir {
     char *path;
     struct plog_owner owner;
     bool was_clean;
+    struct plog_file *journal;   // NULL: there is none
+    _Atomic uint64_t marks;      // that logs have made for it
+    pthread_mutex_t mutex;       // guards the fields below, and the entries
     bool unclean;                // a log was closed in such a way that the next start must check it
     struct plog_entry **entries; // sorted by topic and partition
     size_t n, cap;
@@ -41,10 +50,16 @@ struct plog_dir {
 struct plog_entry *plog_dir_entry(struct plog_dir *d, struct slice topic, int32_t partition,
                                   bool create); // NULL: there is none
 void plog_dir_path(const struct plog_dir *d, const struct plog_entry *e, char out[PLOG_PATH_MAX]);
-void plog_entry_update(struct plog_entry *e); // copies the offsets of the open log
+void plog_dir_on_open(struct plog *log);
+void plog_dir_on_close(struct plog *log, bool is_clean);
+// After the log's recovery point, start or high watermark has changed. Takes no mutex.
+void plog_publish(const struct plog *log);
+// What a checkpoint file has for the log. A write of that file ends first.
+int64_t plog_checkpointed(const struct plog *log, enum plog_checkpoint kind);
 void plog_dir_forget(struct plog_dir *d, struct plog_entry *e);
 
-// Lowers the log's checkpointed recovery point to `offset`, durably, if it is higher.
+// Lowers the log's checkpointed recovery point to `offset`, durably, if it is higher. It stays so
+// until the next plog_publish().
 must_check enum err plog_lower_recovery(struct plog_dir *d, struct plog_entry *e, int64_t offset);
 // Removes the checkpointed offsets of a former log of this name, before a new one is created.
 must_check enum err plog_dir_renew(struct plog_dir *d, struct plog_entry *e);

@@ -49,6 +49,20 @@ bool plog_file_try_drop(struct plog_file **fp)
     return false;
 }
 
+enum err plog_file_write(const struct plog_file *f, uint64_t at, const struct slice *pieces,
+                         size_t n)
+{
+    const struct env_ops *ops = f->env->ops;
+    if (n > 1 && ops->file_write_pieces) {
+        return ops->file_write_pieces(f->env, f->fd, at, pieces, n);
+    }
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < n && !e; at += pieces[i++].n) {
+        e = ops->file_write(f->env, f->fd, at, pieces[i].p, pieces[i].n);
+    }
+    return e;
+}
+
 void plog_path(char out[PLOG_PATH_MAX], const char *dir, const char *name, const char *suffix)
 {
     int n = snprintf(out, PLOG_PATH_MAX, "%s/%s%s", dir, name, suffix);

@@ -21,6 +21,9 @@ struct plog_file *plog_file_ref(struct plog_file *f);
 void plog_file_drop(struct plog_file **f);     // closes with the last reference; NULL is fine
 bool plog_file_try_drop(struct plog_file **f); // false: the last reference, which is kept
 
+must_check enum err plog_file_write(const struct plog_file *f, uint64_t at,
+                                    const struct slice *pieces, size_t n);
+
 // dir/name with an optional suffix. The folder's path was checked to leave room for every name.
 void plog_path(char out[PLOG_PATH_MAX], const char *dir, const char *name, const char *suffix);
 

@@ -147,6 +147,7 @@ struct plog_state plog_state(const struct plog *log)
     };
     if (log->segments_n) {
         s.bytes = (int64_t)(log->old_bytes + plog_active(log)->size);
+        s.active_base = plog_active(log)->base;
     }
     memcpy(s.topic_id, log->topic_id, sizeof(s.topic_id));
     return s;
@@ -188,7 +189,6 @@ static void free_log(struct plog **lp)
     mem_free(log->segments);
     plog_epochs_fini(&log->epochs);
     plog_producers_fini(&log->producers);
-    log->entry->log = NULL;
     mem_free(log->path);
     mem_free(log);
 }
@@ -220,7 +220,7 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
     log->dir = d;
     log->active_since = now;
     log->entry = plog_dir_entry(d, id->topic, id->partition, true);
-    must(!log->entry->log);
+    must(!log->entry->is_open);
     plog_configure(log, conf);
     char path[PLOG_PATH_MAX];
     plog_dir_path(d, log->entry, path);
@@ -235,8 +235,7 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
         }
         return e;
     }
-    log->entry->log = log;
-    log->entry->recovered = true;
+    plog_dir_on_open(log);
     plog_check(log);
     *out = log;
     return ERR_OK;
@@ -245,13 +244,9 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
 enum err plog_close(struct plog **lp, bool clean)
 {
     struct plog *log = *lp;
-    enum err e = clean && !log->failed ? plog_settle(log) : ERR_OK;
-    if (!clean || log->failed || e) {
-        log->dir->unclean = true;
-    }
-    struct plog_entry *entry = log->entry;
-    entry->log = log;
-    plog_entry_update(entry);
+    enum err e = clean && !log->failed ? plog_journal_leave(log) : ERR_OK;
+    e = clean && !log->failed ? plog_settle(log) : e;
+    plog_dir_on_close(log, clean && !log->failed && !e);
     free_log(lp);
     return e;
 }
@@ -262,6 +257,7 @@ enum err plog_delete(struct plog **lp)
     struct plog_dir *d = log->dir;
     struct plog_entry *entry = log->entry;
     char *path = log->path;
+    entry->is_open = false;
     log->path = NULL;
     free_log(lp);
     enum err e = plog_folder_remove(d, path);

@@ -15,12 +15,17 @@
 
 #include "broker/log/dir.h"
 #include "broker/log/epochs.h"
+#include "broker/log/journal.h"
 #include "broker/log/producers.h"
 #include "broker/log/segment.h"
 
-// Small batches that have their offsets, and go to the file in one write.
+// Batches that have their offsets, and go to the file in one write. Either all are small, and are
+// copied, or all are large.
 struct plog_gathered_batch {
+    struct slice bytes; // null: in plog_gathered.bytes
     int64_t producer_id;
+    int64_t next_sequence;
+    int16_t epoch, attributes;
     struct plog_appended *result;
 };
 
@@ -73,6 +78,7 @@ struct plog {
     struct plog_epochs epochs;
     struct plog_producers producers;
     struct plog_gathered gathered;
+    struct plog_covered covered;
     // Aborted transactions that the active segment's index lacks, because the disk is full. Readers
     // find them here, and nothing is appended or compacted until they are written.
     struct plog_aborted_list unindexed_aborts;
@@ -86,10 +92,11 @@ struct plog {
     uint64_t cuts;                      // counts changes and removals of old segments
     bool names_changed;                 // the folder has unsynced entries
     bool failed;
-    bool compacted;    // at least once since it was opened
-    bool rolled;       // the folder has the file that plog_prepare_roll() makes
-    bool closing;      // the next sync includes the active segment's indexes
-    int64_t clean_end; // end offset at opening after a clean stop; else -1
+    bool compacted;       // at least once since it was opened
+    bool rolled;          // the folder has the file that plog_prepare_roll() makes
+    bool is_checkpointed; // the checkpoint file is known to have a recovery point for the log
+    bool closing;         // the next sync includes the active segment's indexes
+    int64_t clean_end;    // end offset at opening after a clean stop; else -1
 };
 
 static inline struct plog_segment *plog_active(const struct plog *log)

@@ -10,10 +10,10 @@
 //   [disk]    the disk: it syncs, or reads and writes a lot.
 // All but [memory] follow the rule of env.h for file calls: before the loop runs, or in a job.
 //
-// A log has no lock. It belongs to one thread at a time, and so does a plog_dir with all its logs:
-// the simplest way is to make all their calls in jobs of one lane and to hand results to the core
-// thread by value (plog_state). Three things may run concurrently, on any thread: reading a range
-// that plog_find() has found, plog_sync_run() and plog_compact_run().
+// A log has no lock, and belongs to one thread at a time. The logs of a directory may be on
+// different threads, but only one of them opens, closes or deletes logs at a time. Four things may
+// run beside a log's other calls, on any thread: plog_check_batch(), reading a range that a search
+// has found, plog_sync_run() and plog_compact_run().
 //
 // Errors that go to clients are codes of broker/wire/kerr.def, as int16_t. KAFKA_STORAGE_ERROR
 // means that a file call has failed (the log line says which) and the log takes no more writes:
@@ -123,8 +123,10 @@ struct plog_state {
     int64_t start, end;      // log start offset; offset of the next record
     int64_t high_watermark;  // as set, within start and end
     int64_t recovery_point;  // all below is synced
+    int64_t unsynced;        // 0; for a caller that counts the records that wait for flush.messages
     int64_t open_txn;        // first offset of the oldest open transaction; -1: none
     int64_t bytes, segments; // of the .log files
+    int64_t active_base;     // the first offset of the last one
     // Recovery or a read has found that records are missing from this offset on; -1: none are.
     // Later records may be there, and are served. It equals `end` if the log has lost its last
     // durable records. plog_truncate() at this offset or below clears it, and so does plog_reset().
@@ -154,12 +156,19 @@ struct plog_appended {
     int32_t blamed_n;
 };
 
-// What the checks of many batches share: memory for decompression, and the limits of a request.
+// What the batches of one request have used of their common limits. It begins as zeros, and checks
+// on several threads may share it.
+struct plog_budget {
+    _Atomic int64_t plain_bytes;
+    _Atomic int32_t record_errors;
+};
+
+// Memory for decompression, which the checks on one thread reuse.
 struct plog_validator;
 
-struct plog_validator *plog_validator_new(void);
+struct plog_validator *plog_validator_new(void); // it has a budget of its own
 void plog_validator_free(struct plog_validator **v);
-void plog_validator_begin_request(struct plog_validator *v); // its batches follow
+void plog_validator_use(struct plog_validator *v, struct plog_budget *budget);
 
 // One batch of a producer, or messages of format 0 or 1, as a leader takes them. The header and all
 // records are checked, also compressed ones. Base offset, leader epoch and greatest timestamp are
@@ -178,14 +187,33 @@ void plog_validator_begin_request(struct plog_validator *v); // its batches foll
 void plog_append(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoch, struct wall now,
                  struct plog_appended *r);
 
-// The same for several batches in a row, of which the small ones share a write. *r is complete when
-// plog_append_end() returns, which must come before any other call for this log but plog_state().
+// The same for several batches in a row, which share a write. The batch is in use, and *r is not
+// complete, until plog_append_end(). That comes before any other call but plog_state().
 // continues: the batch is known not to be its producer's first, so it is out of order if the log
 // does not know that producer. Returns the offset behind this batch, if all goes well. [cache]
 int64_t plog_append_later(struct plog *log, struct plog_validator *v, uint8_t *batch, size_t n,
                           int32_t leader_epoch, bool continues, struct wall now,
                           struct plog_appended *r);
 void plog_append_end(struct plog *log);
+
+// plog_append_later() in two steps, for batches whose check may take long.
+struct plog_checked {
+    struct slice batch; // to be stored; null after an error
+    struct buf remade;  // the caller frees it
+    uint64_t cost;      // bytes that were decompressed; compressing them counts many times
+};
+
+// Whether the check costs no more than reading the batch. [memory]
+bool plog_batch_is_plain(const struct plog *log, struct slice batch);
+// Returns false, with no effect, if the cost exceeds cost_max. A compressed message of an old
+// format needs UINT64_MAX. It may run beside any call but plog_configure() and those that free the
+// log. [memory]
+bool plog_check_batch(const struct plog *log, struct plog_validator *v, uint8_t *batch, size_t n,
+                      struct wall now, uint64_t cost_max, struct plog_checked *c,
+                      struct plog_appended *r);
+// *r is that of the check. [cache]
+int64_t plog_append_checked(struct plog *log, struct slice batch, int32_t leader_epoch,
+                            bool continues, struct wall now, struct plog_appended *r);
 
 // Batches as the leader of this partition sent them, whole ones, appended byte for byte. The first
 // must not begin below the end offset, unless the log is empty. A cut last batch is left out. After
@@ -341,8 +369,6 @@ struct plog_compaction;
 // [cache]
 double plog_dirty_ratio(struct plog *log, struct wall now);
 struct plog_compaction *plog_compact_begin(struct plog *log, struct wall now); // NULL: none is due
-// Whether segments could be compacted if they were synced. [memory]
-bool plog_compact_needs_sync(const struct plog *log);
 // Does a part of the work, which ends when this many bytes were read. False: all is done, or it has
 // failed. [disk]
 bool plog_compact_run(struct plog_compaction *c, size_t bytes);

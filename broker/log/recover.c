@@ -92,9 +92,10 @@ static enum err trust(struct plog *log, bool *trusted)
 enum err plog_prepare_roll(struct plog *log)
 {
     enum err e = ERR_OK;
-    if (log->entry->offsets[PLOG_RECOVERY_POINT] < 0) {
+    if (!log->is_checkpointed && plog_checkpointed(log, PLOG_RECOVERY_POINT) < 0) {
         e = plog_dir_checkpoint(log->dir);
     }
+    log->is_checkpointed = !e;
     if (!e && log->conf.cleanup_compact && !log->rolled) {
         e = plog_small_write(log->env, log->path, ROLLED_FILE, SLICE_LIT(""));
         e = e ? e : log->env->ops->sync_dir(log->env, log->path);
@@ -275,7 +276,7 @@ static bool has_lost_its_end(const struct plog *log, int64_t recovery)
 // Restores the log start offset and the high watermark from the checkpoints, within the log.
 static enum err restore_offsets(struct plog *log, int64_t recovery)
 {
-    const int64_t *offsets = log->entry->offsets;
+    const _Atomic int64_t *offsets = log->entry->offsets;
     bool lost = has_lost_its_end(log, recovery);
     enum err e = ERR_OK;
     log->start = plog_first_base(log);
@@ -304,7 +305,7 @@ static enum err settle_gaps(struct plog *log, int64_t rebuilt)
     if (rebuilt >= plog_active(log)->base || !(log->damaged_to || has_unreported_gaps)) {
         return ERR_OK;
     }
-    int64_t *recovery = &log->entry->offsets[PLOG_RECOVERY_POINT];
+    _Atomic int64_t *recovery = &log->entry->offsets[PLOG_RECOVERY_POINT];
     enum err e = plog_flush(log);
     if (!e && *recovery >= 0) {
         *recovery = log->recovery_point;
@@ -322,7 +323,7 @@ enum err plog_recover(struct plog *log, struct wall now)
     if (e) {
         return e;
     }
-    const int64_t *offsets = log->entry->offsets;
+    const _Atomic int64_t *offsets = log->entry->offsets;
     int64_t recovery = offsets[PLOG_RECOVERY_POINT] > 0 ? offsets[PLOG_RECOVERY_POINT] : 0;
     if (log->segments_n == 0) {
         log->end = offsets[PLOG_LOG_START] > 0 ? offsets[PLOG_LOG_START] : 0;

@@ -70,6 +70,7 @@ enum err plog_apply_retention(struct plog *log, struct wall now)
     }
     e = plog_remove_segments(log, 0, n);
     log->start = log->start < plog_first_base(log) ? plog_first_base(log) : log->start;
+    plog_publish(log);
     plog_epochs_cut(&log->epochs, log->start, log->end);
     return e;
 }

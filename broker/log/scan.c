@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Every record that a producer sends passes through plog_scan_next(), so its usual path is a few
-// comparisons for each field.
+// Every record that a producer sends passes through this file. plog_scan_next() takes any record,
+// and plog_scan_usual() is the short way for those that need none of its care.
 #include "broker/log/scan.h"
 
 enum {
@@ -139,6 +139,89 @@ bool plog_scan_next(struct plog_scan *s, struct plog_scanned *r)
         fail(s, ERR_MALFORMED);
     }
     return !s->in.err;
+}
+
+// ---- the usual records
+
+enum {
+    SHORT_MAX = 3,            // bytes of a number
+    AHEAD = 4 * SHORT_MAX + 1 // what is read before a bound is checked
+};
+#define NOT_SHORT INT32_MIN
+
+static inline int32_t take_short(const uint8_t **at)
+{
+    const uint8_t *p = *at;
+    uint32_t v = p[0];
+    *at = p + 1;
+    if (v >= 0x80) {
+        v = (v & 0x7f) | (uint32_t)p[1] << 7;
+        *at = p + 2;
+        if (p[1] >= 0x80) {
+            v = (v & 0x3fff) | (uint32_t)p[2] << 14;
+            *at = p + 3;
+            if (p[2] >= 0x80) {
+                return NOT_SHORT;
+            }
+        }
+    }
+    return (int32_t)(v >> 1) ^ -(int32_t)(v & 1);
+}
+
+// Passes n bytes, or none for -1. At least one more byte of the record must follow, or with
+// `may_end` none.
+static inline bool pass(const uint8_t **at, int32_t n, const uint8_t *end, bool may_end)
+{
+    ptrdiff_t bytes = n > 0 ? n : 0;
+    if (n < -1 || end - *at < bytes + !may_end) {
+        return false;
+    }
+    *at += bytes;
+    return true;
+}
+
+// What follows the length of the key.
+static inline bool is_usual_rest(const uint8_t *p, int32_t key, const uint8_t *end)
+{
+    if (!pass(&p, key, end, false)) {
+        return false;
+    }
+    int32_t value = take_short(&p);
+    int32_t headers = pass(&p, value, end, false) ? take_short(&p) : -1;
+    for (; headers > 0 && p < end; headers--) {
+        int32_t name = take_short(&p);
+        if (name < 0 || !pass(&p, name, end, false)) {
+            return false;
+        }
+        value = take_short(&p);
+        if (!pass(&p, value, end, true)) {
+            return false;
+        }
+    }
+    return headers == 0 && p == end;
+}
+
+struct plog_usual plog_scan_usual(const struct plog_scan *s, int32_t index, int32_t count)
+{
+    struct plog_usual u = {0, INT64_MAX, INT64_MIN, true, s->in.p};
+    while (index + u.n < count && !s->in.err && s->in.end - u.end >= AHEAD) {
+        const uint8_t *p = u.end;
+        int32_t length = take_short(&p);
+        if (length <= 0 || s->in.end - p < length + SHORT_MAX) { // a number may begin at its end
+            break;
+        }
+        const uint8_t *end = p++ + length; // the attributes are passed
+        int32_t delta = take_short(&p), offset_delta = take_short(&p), key = take_short(&p);
+        if (delta == NOT_SHORT || offset_delta != index + u.n || !is_usual_rest(p, key, end)) {
+            break;
+        }
+        u.least_delta = delta < u.least_delta ? delta : u.least_delta;
+        u.most_delta = delta > u.most_delta ? delta : u.most_delta;
+        u.all_have_keys &= key >= 0;
+        u.end = end;
+        u.n++;
+    }
+    return u;
 }
 
 enum err plog_scan_end(struct plog_scan *s)

@@ -30,3 +30,20 @@ void plog_scan_begin(struct plog_scan *s, const struct kbatch *b, uint64_t max);
 bool plog_scan_next(struct plog_scan *s, struct plog_scanned *r);
 // Returns the error of the scan, which is ERR_MALFORMED if anything follows the records taken.
 must_check enum err plog_scan_end(struct plog_scan *s);
+
+struct plog_usual {
+    int32_t n;                       // records
+    int64_t least_delta, most_delta; // of their timestamps
+    bool all_have_keys;
+    const uint8_t *end; // for plog_scan_pass()
+};
+
+// Looks at the next records, up to the one with index `count`, as long as they are as nearly all
+// are: well-formed, within the bytes at hand, with short numbers, and with their index as their
+// offset delta. That is much faster than plog_scan_next(), which has to take the first other one.
+struct plog_usual plog_scan_usual(const struct plog_scan *s, int32_t index, int32_t count);
+
+static inline void plog_scan_pass(struct plog_scan *s, const struct plog_usual *u)
+{
+    s->in.p = u->end;
+}

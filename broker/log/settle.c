@@ -118,6 +118,7 @@ void plog_settle_many(struct plog_dir *d, struct plog *const *logs, size_t n)
     if (g.n >= MANY) {
         do_step(&g, write_files);
         sync_group(&g);
+        do_step(&g, plog_journal_unmark);
         do_step(&g, replace_epochs);
         sync_group(&g);
         do_step(&g, note_settled);

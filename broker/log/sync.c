@@ -16,6 +16,7 @@ struct plog_sync {
     size_t old_n;
     int64_t base; // of the active segment
     struct plog_file *active;
+    struct plog_covered covered; // afterwards
     struct buf epochs;
     bool write_epochs, sync_dir, closing;
     enum err err;
@@ -36,6 +37,7 @@ struct plog_sync *plog_sync_begin(struct plog *log)
     s->upto = log->end;
     s->active = plog_file_ref(plog_active(log)->file);
     s->base = plog_active(log)->base;
+    s->covered = (struct plog_covered){log->covered.mark, s->base, plog_active(log)->size};
     s->old = mem_alloc(log->segments_n * sizeof(*s->old));
     for (size_t i = 0; i + 1 < log->segments_n; i++) {
         const struct plog_segment *g = &log->segments[i];
@@ -81,8 +83,10 @@ void plog_sync_run(struct plog_sync *s)
         e = sync_old(s, &s->old[i]);
     }
     e = e ? e : sync_file(s, s->active);
-    e = e ? e : sync_kind(s, s->base, PLOG_KIND_TXNINDEX);
-    e = e ? e : sync_kind(s, s->base, PLOG_KIND_SNAPSHOT);
+    if (!e && s->sync_dir) { // a write to these two sets names_changed
+        e = sync_kind(s, s->base, PLOG_KIND_TXNINDEX);
+        e = e ? e : sync_kind(s, s->base, PLOG_KIND_SNAPSHOT);
+    }
     if (!e && s->closing) { // zeros at the end of a time index would make Kafka delete the segment
         e = sync_kind(s, s->base, PLOG_KIND_INDEX);
         e = e ? e : sync_kind(s, s->base, PLOG_KIND_TIMEINDEX);
@@ -103,12 +107,15 @@ enum err plog_sync_end(struct plog_sync **sp)
     struct plog_sync *s = *sp;
     struct plog *log = s->log;
     *sp = log->sync = NULL;
-    enum err e = s->err;
+    // Another sync of the same file may have got the error that this one should have got.
+    enum err e = log->failed ? ERR_IO : s->err;
     if (!e) {
         for (size_t i = 0; i + 1 < log->segments_n && plog_segment_end(log, i) <= s->upto; i++) {
             plog_file_drop(&log->segments[i].written);
         }
         log->recovery_point = s->upto > log->recovery_point ? s->upto : log->recovery_point;
+        plog_publish(log);
+        plog_journal_on_synced(log, s->covered);
     } else if (s->broken) {
         plog_fail(log, e, "a sync");
     } else {

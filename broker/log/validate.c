@@ -8,17 +8,16 @@
 
 #include "broker/limits.h"
 #include "broker/log/codec.h"
+#include "broker/log/log.h"
 #include "broker/log/old_format.h"
 #include "broker/log/scan.h"
 
 // Compressing costs much more than decompressing, and a client can cause it by wrong offsets.
-enum { RENUMBER_WEIGHT = 16 };
+enum { COMPRESS_WEIGHT = 16, MAGIC_AT = 16, OLD_ATTRIBUTES_AT = 17, ATTRIBUTES_AT = 22 };
 
 struct plog_validator {
     struct plog_scan scan;
-    // The remaining budget of the current request.
-    int64_t plain_bytes; // negative: a message of an old format has overdrawn it
-    int32_t record_errors;
+    struct plog_budget *budget, own;
 };
 
 // One batch on its way through the checks.
@@ -32,12 +31,14 @@ struct check {
     int64_t latest_ms; // of its records
     bool misnumbered;  // its offset deltas are not 0, 1, 2 ...
     size_t blamed_cap;
+    int64_t spent; // of the budget; the batch's own size adds to the budget
+    uint64_t cost, cost_max;
 };
 
 struct plog_validator *plog_validator_new(void)
 {
     struct plog_validator *v = mem_zalloc(sizeof(*v));
-    plog_validator_begin_request(v);
+    v->budget = &v->own;
     return v;
 }
 
@@ -48,20 +49,21 @@ void plog_validator_free(struct plog_validator **v)
     *v = NULL;
 }
 
-void plog_validator_begin_request(struct plog_validator *v)
+void plog_validator_use(struct plog_validator *v, struct plog_budget *budget)
 {
-    v->plain_bytes = KLIMIT_REQUEST_PLAIN_BYTES;
-    v->record_errors = KLIMIT_BLAMED_RECORDS;
+    v->budget = budget;
 }
 
-static void spend(struct plog_validator *v, uint64_t plain_bytes)
+static void spend(struct check *c, uint64_t plain_bytes)
 {
-    v->plain_bytes -= (int64_t)plain_bytes;
+    c->spent += (int64_t)plain_bytes;
 }
 
-static uint64_t allowance(const struct plog_validator *v)
+// A message of an old format may have overdrawn the budget.
+static uint64_t allowance(const struct check *c)
 {
-    return v->plain_bytes > 0 ? (uint64_t)v->plain_bytes : 0;
+    int64_t left = KLIMIT_REQUEST_PLAIN_BYTES - c->v->budget->plain_bytes - c->spent;
+    return left > 0 ? (uint64_t)left : 0;
 }
 
 static int16_t refuse_plain_size(const struct check *c)
@@ -121,8 +123,8 @@ static void add_record_error(struct check *c, int32_t index, int16_t error, cons
         r->error = error;
         r->why = why;
     }
-    if (c->v->record_errors > 0 && !c->conf->internal) { // internal writers need no details
-        c->v->record_errors--;
+    bool may_blame = c->v->budget->record_errors + r->blamed_n < KLIMIT_BLAMED_RECORDS;
+    if (may_blame && !c->conf->internal) { // internal writers need no details
         mem_grow((void **)&r->blamed, &c->blamed_cap, (size_t)r->blamed_n + 1, sizeof(*r->blamed));
         r->blamed[r->blamed_n++] = (struct plog_record_error){index, why};
     }
@@ -142,20 +144,48 @@ static void check_record(struct check *c, int32_t index, const struct plog_scann
     }
 }
 
+// Whether check_record() would accept all of these. The times that it accepts are one range, and
+// -1.
+static bool accepts_all(const struct check *c, const struct plog_usual *u)
+{
+    int64_t base = c->b->base_timestamp;
+    return (u->all_have_keys || !c->conf->cleanup_compact) && base >= 0 && base < INT64_MAX / 2 &&
+           base + u->least_delta >= 0 && !check_timestamp(c, base + u->least_delta) &&
+           !check_timestamp(c, base + u->most_delta);
+}
+
+static void check_each_record(struct check *c, struct plog_scan *s)
+{
+    struct plog_scanned r;
+    bool hurries = true;
+    for (int32_t i = 0; i < c->b->count; i++) {
+        struct plog_usual u = hurries ? plog_scan_usual(s, i, c->b->count) : (struct plog_usual){0};
+        hurries &= !u.n || accepts_all(c, &u);
+        if (hurries && u.n) {
+            int64_t ms = c->b->base_timestamp + u.most_delta;
+            c->latest_ms = ms > c->latest_ms ? ms : c->latest_ms;
+            plog_scan_pass(s, &u);
+            i += u.n;
+        }
+        if (i == c->b->count || !plog_scan_next(s, &r)) {
+            return;
+        }
+        check_record(c, i, &r);
+    }
+}
+
 static int16_t check_records(struct check *c)
 {
     struct plog_scan *s = &c->v->scan;
-    uint64_t max = allowance(c->v);
+    uint64_t max = allowance(c);
     if (c->conf->cleanup_compact && max > KLIMIT_BATCH_PLAIN_BYTES) {
         max = KLIMIT_BATCH_PLAIN_BYTES; // compaction holds a whole batch in memory
     }
-    plog_scan_begin(s, c->b, max);
-    struct plog_scanned r;
-    for (int32_t i = 0; i < c->b->count && plog_scan_next(s, &r); i++) {
-        check_record(c, i, &r);
-    }
+    plog_scan_begin(s, c->b, max < c->cost_max ? max : c->cost_max);
+    check_each_record(c, s);
     enum err e = plog_scan_end(s);
-    spend(c->v, s->seen);
+    spend(c, s->seen);
+    c->cost = e == ERR_LIMIT && c->cost_max < max ? UINT64_MAX : s->seen;
     if (!e) {
         return c->result->error;
     }
@@ -186,13 +216,17 @@ static void renumber(struct slice records, int32_t count, struct buf *out)
 }
 
 // Encodes the batch anew, with consecutive offsets and in c->codec. It may lie in *remade already.
-static int16_t remake(const struct check *c, struct buf *remade)
+static int16_t remake(struct check *c, struct buf *remade)
 {
     struct buf plain = {0}, numbered = {0}, packed = {0};
     struct slice records;
-    uint64_t cost = c->misnumbered ? c->v->scan.seen * RENUMBER_WEIGHT : 0;
-    bool affordable = cost <= allowance(c->v);
-    spend(c->v, cost);
+    c->cost += c->v->scan.seen * COMPRESS_WEIGHT;
+    if (c->cost > c->cost_max) {
+        return refuse_plain_size(c);
+    }
+    uint64_t cost = c->misnumbered ? c->v->scan.seen * COMPRESS_WEIGHT : 0;
+    bool affordable = cost <= allowance(c);
+    spend(c, cost);
     if (!affordable || plog_records_of(c->b, &plain, &records)) {
         buf_fini(&plain);
         return refuse_plain_size(c);
@@ -235,13 +269,13 @@ static int16_t take_messages(struct check *c, struct slice messages, struct buf 
     if (c->b->bytes.n > (size_t)c->conf->max_message_bytes) {
         return KERR_MESSAGE_TOO_LARGE;
     }
-    if (allowance(c->v) <= messages.n * KLIMIT_PLAIN_RATIO) { // earlier batches have used up all
+    if (allowance(c) <= messages.n * KLIMIT_PLAIN_RATIO) { // earlier batches have used up all
         return refuse_plain_size(c);
     }
     enum kbatch_codec codec;
     size_t unpacked;
     int16_t error = plog_from_old(messages, remade, &codec, &unpacked);
-    spend(c->v, unpacked);
+    spend(c, unpacked);
     c->codec = (int8_t)codec;
     if (!error) {
         adopt(c->b, buf_slice(remade));
@@ -263,27 +297,93 @@ static int16_t take(struct check *c, struct slice bytes, struct buf *remade)
     return rest.n ? KERR_INVALID_RECORD : check_header(c);
 }
 
+static int16_t validate(struct check *c, struct slice bytes, struct buf *remade)
+{
+    const struct plog_conf *conf = c->conf;
+    c->latest_ms = -1;
+    c->spent = -(int64_t)bytes.n * KLIMIT_PLAIN_RATIO;
+    int16_t error = take(c, bytes, remade);
+    error = error ? error : check_records(c);
+    c->codec = conf->codec < 0 ? c->codec : conf->codec;
+    if (!error && (c->misnumbered || c->codec != (int8_t)kbatch_codec(c->b))) {
+        error = remake(c, remade);
+    }
+    if (c->cost > c->cost_max) {
+        return KERR_MESSAGE_TOO_LARGE;
+    }
+    c->v->budget->plain_bytes += c->spent;
+    if (error) {
+        c->v->budget->record_errors += c->result->blamed_n;
+        return error;
+    }
+    if (c->b->bytes.n > (size_t)conf->max_message_bytes) {
+        return KERR_MESSAGE_TOO_LARGE;
+    }
+    if (c->b->bytes.n > (size_t)conf->segment_bytes) {
+        return KERR_RECORD_LIST_TOO_LARGE;
+    }
+    correct_times(c);
+    return KERR_NONE;
+}
+
 int16_t plog_validate(struct plog_validator *v, const struct plog_conf *conf, uint8_t *bytes,
                       size_t n, struct wall now, struct kbatch *b, struct buf *remade,
                       struct plog_appended *r)
 {
-    struct check c = {.v = v, .conf = conf, .now = now, .b = b, .result = r, .latest_ms = -1};
-    v->plain_bytes += (int64_t)n * KLIMIT_PLAIN_RATIO;
-    int16_t error = take(&c, slice_of(bytes, n), remade);
-    error = error ? error : check_records(&c);
-    c.codec = conf->codec < 0 ? c.codec : conf->codec;
-    if (!error && (c.misnumbered || c.codec != (int8_t)kbatch_codec(b))) {
-        error = remake(&c, remade);
+    struct check c = {
+        .v = v, .conf = conf, .now = now, .b = b, .result = r, .cost_max = UINT64_MAX};
+    return validate(&c, slice_of(bytes, n), remade);
+}
+
+// ---- apart from the append
+
+static bool is_old_format(struct slice batch)
+{
+    return batch.n > MAGIC_AT && batch.p[MAGIC_AT] < KBATCH_MAGIC;
+}
+
+static bool has_packed_message(struct slice messages)
+{
+    struct kbatch m;
+    while (messages.n && kbatch_next(&messages, &m) == ERR_OK && m.magic < KBATCH_MAGIC) {
+        if (m.bytes.p[OLD_ATTRIBUTES_AT] & KBATCH_CODEC_MASK) {
+            return true;
+        }
     }
+    return false;
+}
+
+bool plog_batch_is_plain(const struct plog *log, struct slice batch)
+{
+    bool is_compressed = batch.n > ATTRIBUTES_AT && (batch.p[ATTRIBUTES_AT] & KBATCH_CODEC_MASK);
+    return !is_compressed && !is_old_format(batch) && log->conf.codec <= KBATCH_PLAIN;
+}
+
+bool plog_check_batch(const struct plog *log, struct plog_validator *v, uint8_t *batch, size_t n,
+                      struct wall now, uint64_t cost_max, struct plog_checked *out,
+                      struct plog_appended *r)
+{
+    struct kbatch b;
+    struct check c = {
+        .v = v, .conf = &log->conf, .now = now, .b = &b, .result = r, .cost_max = cost_max};
+    *r = PLOG_NOT_APPENDED;
+    *out = (struct plog_checked){0};
+    if (cost_max < UINT64_MAX && has_packed_message(slice_of(batch, n))) {
+        out->cost = KLIMIT_BATCH_PLAIN_BYTES; // it is unpacked as a whole
+        return false;
+    }
+    int16_t error = validate(&c, slice_of(batch, n), &out->remade);
+    if (c.cost > cost_max) {
+        mem_free(r->blamed);
+        *r = PLOG_NOT_APPENDED;
+        return false;
+    }
+    r->error = error;
+    out->cost = c.cost;
     if (error) {
-        return error;
+        buf_fini(&out->remade);
+    } else {
+        out->batch = b.bytes;
     }
-    if (b->bytes.n > (size_t)conf->max_message_bytes) {
-        return KERR_MESSAGE_TOO_LARGE;
-    }
-    if (b->bytes.n > (size_t)conf->segment_bytes) {
-        return KERR_RECORD_LIST_TOO_LARGE;
-    }
-    correct_times(&c);
-    return KERR_NONE;
+    return true;
 }

@@ -14,6 +14,7 @@
 #include "broker/main/program.h"
 #include "broker/main/secure.h"
 #include "broker/main/service.h"
+#include "os/cores.h"
 #include "os/env_uv.h"
 #include "os/process.h"
 
@@ -91,7 +92,11 @@ static enum err start(struct program *p)
                                .set = &p->options->settings,
                                .host_name = p->host_name,
                                .secure = service_secure};
-    enum err e = secure_listeners(p->env, &p->options->settings);
+    size_t threads = (size_t)p->options->settings.threads;
+    enum err e = env_uv_use_threads(p->env, threads ? threads : cores_usable());
+    if (e == ERR_OK) {
+        e = secure_listeners(p->env, &p->options->settings);
+    }
     if (e == ERR_OK) {
         e = kprogram_open(&p->run);
     }

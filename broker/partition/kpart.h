@@ -42,6 +42,9 @@ enum kpart_role { KPART_IDLE, KPART_LEADER, KPART_FOLLOWER };
 
 struct kpart_log {
     int64_t start, end;
+    // The last so many records of a leader wait for a sync. Followers fetch them meanwhile, but
+    // they cannot be committed.
+    int64_t unsynced;
     // First offset of the oldest transaction without a marker below the high watermark; -1: none.
     int64_t open_txn;
 };

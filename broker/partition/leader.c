@@ -53,7 +53,7 @@ static bool is_caught_up(const struct kpart *p, const struct kpart_replica *r, s
 // would never reach a high watermark that runs ahead of it.
 static void commit(struct kpart *p, struct mono now, struct kpart_out *out)
 {
-    int64_t to = p->log.end;
+    int64_t to = p->log.end - p->log.unsynced;
     for (int32_t i = 0; i < p->replicas_n; i++) {
         const struct kpart_replica *r = &p->replicas[i];
         if (r->id != p->self && r->end < to &&

@@ -2,8 +2,8 @@
 //
 // Where acks=all gets its response. The steps, from the bottom of this file to its top:
 //
-//   kappend_begin   gives one task for all partitions to the log lane
-//   on_written      the leader's logs have the batches; each part now waits at its partition's core
+//   kappend_begin   gives one task for all partitions to the store
+//   on_part_written a leader's log has its batch; the part now waits at its partition's core
 //   end_part        the fetches of the ISR have moved the high watermark past the batch
 //   release         the last part has ended, and `done` sends the response (api/produce.c)
 #include "broker/replica/append.h"
@@ -42,7 +42,7 @@ static void end_part(struct kcommit_wait *wait, int16_t error)
 static void on_timeout(void *owner)
 {
     struct kappend *a = owner;
-    a->left++; // as in on_written()
+    a->left++; // keeps `done` from running inside the loop
     for (struct kappend_part *part = a->parts; part < a->parts + a->parts_n; part++) {
         if (part->wait.producer.waits) {
             kpart_forget_producer(&kreplica_of(part->work)->core, &part->wait.producer);
@@ -52,22 +52,30 @@ static void on_timeout(void *owner)
     release(a);
 }
 
+// With flush.messages it is called twice: before and after the sync.
+static void on_part_logged(struct ktask *task, struct kwork *w)
+{
+    (void)task;
+    struct kappend_part *part = w->item;
+    kreplica_on_work(w, w->error || w->append.out.duplicate || part->is_logged ? 0 : w->append.n);
+    part->is_logged = true;
+}
+
+static void on_part_written(struct ktask *task, struct kwork *w)
+{
+    const struct kappend *a = (struct kappend *)task;
+    struct kappend_part *part = w->item;
+    on_part_logged(task, w);
+    if (w->error || a->skips_isr) {
+        end_part(&part->wait, w->error);
+    } else {
+        kreplica_await_commit(kreplica_of(w), w->append.out.last_offset, &part->wait);
+    }
+}
+
 static void on_written(struct ktask *task)
 {
     struct kappend *a = (struct kappend *)task;
-    a->left = task->work_n + 1; // the extra one keeps `done` from running inside the loop
-    for (struct kappend_part *part = a->parts; part < a->parts + a->parts_n; part++) {
-        const struct kwork *w = part->work;
-        if (!w) {
-            continue;
-        }
-        kreplica_on_work(w, w->error || w->append.out.duplicate ? 0 : w->append.n);
-        if (w->error || a->skips_isr) {
-            end_part(&part->wait, w->error);
-        } else {
-            kreplica_await_commit(kreplica_of(w), w->append.out.last_offset, &part->wait);
-        }
-    }
     if (a->on_written) {
         a->on_written(a);
     }
@@ -81,7 +89,11 @@ static void on_written(struct ktask *task)
 
 void kappend_init(struct kreplicas *rm, struct kappend *a, struct arena *mem, size_t parts_max)
 {
-    *a = (struct kappend){.task = {.op = KTASK_APPEND, .done = on_written}, .rm = rm};
+    *a = (struct kappend){.task = {.op = KTASK_APPEND,
+                                   .on_unsynced = on_part_logged,
+                                   .on_work = on_part_written,
+                                   .done = on_written},
+                          .rm = rm};
     a->task.work = arena_alloc(mem, (parts_max + 1) * sizeof(*a->task.work));
     a->parts = arena_alloc(mem, (parts_max + 1) * sizeof(*a->parts));
     ktimer_init(&a->timer, on_timeout, a);
@@ -93,6 +105,7 @@ void kappend_add_batch(struct kappend *a, struct kreplica *p, struct slice batch
     struct kwork *w = &a->task.work[a->task.work_n++];
     *w = (struct kwork){
         .log = &p->log,
+        .item = &a->parts[a->parts_n],
         .epoch = p->core.epoch,
         .append = {.batch = (uint8_t *)(uintptr_t)batch.p, .n = batch.n, .continues = continues}};
     a->parts[a->parts_n++] = (struct kappend_part){.wait.done = end_part, .of = a, .work = w};
@@ -122,6 +135,7 @@ bool kappend_begin(struct kappend *a)
 {
     must(a->done);
     if (a->task.work_n) {
+        a->left = a->task.work_n + 1; // on_written() releases the extra one
         kstore_put(a->rm->store, &a->task);
     }
     return a->task.work_n > 0;

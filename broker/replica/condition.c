@@ -26,7 +26,7 @@ static bool is_in_isr(const struct kreplicas *rm, const struct kcluster_partitio
     return state && kcluster_ids_have(state->isr, state->isr_n, rm->self);
 }
 
-// ---- small tasks for the lane
+// ---- small tasks for the log
 
 struct log_task {
     struct ktask task; // first

@@ -146,7 +146,6 @@ static void on_read(struct ktask *t)
     f->rm->loop->budget.reads -= f->reserved;
     for (int32_t i = 0; i < t->work_n; i++) {
         struct kwork *w = &t->work[i];
-        kreplica_on_work(w, 0);
         w->read.n = may_send ? w->read.n : 0;
         bytes += (int64_t)w->read.n;
         f->must_respond |= w->error != KERR_NONE;
@@ -187,7 +186,7 @@ static void begin_read(struct kfetch *f, int32_t n)
                         .work = arena_alloc(f->mem, (size_t)n * sizeof(*t->work)),
                         .owner = f,
                         .done = on_read,
-                        .on_cold = kreplicas_on_task,
+                        .on_work = kreplica_on_search,
                         .room = f->room,
                         .committed = f->session->committed,
                         .from_files = f->version >= KFETCH_VERSION_FORMAT_2};
@@ -243,6 +242,10 @@ static void examine(struct kfetch *f)
         }
         if (x->found.has_records && kslot_is_throttled(x)) {
             throttle(f, x);
+        }
+        if (x->found.has_records && kstore_is_held(&x->replica->log)) {
+            x->found.has_records = false; // the other partitions must not wait for it
+            wait_at_most(f, KREPLICA_HELD_MS);
         }
         n += x->found.has_records;
         f->must_respond |= x->found.error || x->found.preferred >= 0 ||

@@ -21,11 +21,11 @@ static bool on_response(struct kpeer *p, int16_t key, const void *msg);
 static void on_lost(struct kpeer *p);
 static void on_timer(void *owner);
 
-static struct kfetcher *find(struct kreplicas *rm, int32_t id)
+static struct kfetcher *find(struct kreplicas *rm, int32_t id, bool syncs)
 {
     struct kfetcher *f;
     LIST_FOREACH (f, &rm->fetchers.leaders, link) {
-        if (f->peer.id == id) {
+        if (f->peer.id == id && f->syncs == syncs) {
             return f;
         }
     }
@@ -33,6 +33,7 @@ static struct kfetcher *find(struct kreplicas *rm, int32_t id)
     f->peer =
         (struct kpeer){.id = id, .pending_key = -1, .on_response = on_response, .on_lost = on_lost};
     f->rm = rm;
+    f->syncs = syncs;
     f->retry = f->timeout = (struct ktimer){.fire = on_timer, .owner = f};
     for (int i = 0; i < KFOLLOW_STATES; i++) {
         TAILQ_INIT(&f->partitions[i]);
@@ -139,13 +140,28 @@ struct kreplica *kfetcher_find(const struct kfetcher *f, const struct ktopic *t,
     return p && p->follow.state == state && p->follow.fetcher == f ? p : NULL;
 }
 
+static bool syncs(const struct kreplica *p)
+{
+    return p->topic->conf.flush_messages != INT64_MAX;
+}
+
 // In any other state the session has the partition's position, or gets it after the log's change.
 void kfetchers_fetch(struct kreplica *p)
 {
     if (p->follow.state == KFOLLOW_NONE) {
-        p->follow = (struct kfollow){.fetcher = find(p->rm, p->core.leader)};
+        p->follow = (struct kfollow){.fetcher = find(p->rm, p->core.leader, syncs(p))};
         p->follow.fetcher->followed_since = p->rm->env->now;
         kfetcher_set_state(p, KFOLLOW_DUE);
+    }
+}
+
+void kfetcher_resume(struct kreplica *p)
+{
+    if (p->follow.fetcher->syncs == syncs(p)) {
+        kfetcher_set_state(p, KFOLLOW_DUE);
+    } else { // flush.messages has changed
+        kfetcher_set_state(p, KFOLLOW_NONE);
+        kfetchers_fetch(p);
     }
 }
 
@@ -171,6 +187,12 @@ void kfetcher_retry(struct kreplica *p)
 {
     kfetcher_set_state(p, KFOLLOW_DELAYED);
     back_off(p->follow.fetcher);
+}
+
+void kfetcher_delay(struct kreplica *p, int64_t ms)
+{
+    kfetcher_set_state(p, KFOLLOW_DELAYED);
+    wake_within(p->follow.fetcher, ms);
 }
 
 static void expect_response(struct kfetcher *f, bool expects_response)
@@ -214,8 +236,7 @@ static size_t throttle(struct kfetcher *f)
             }
             any = true;
             if (ms) {
-                kfetcher_set_state(p, KFOLLOW_DELAYED);
-                wake_within(f, ms);
+                kfetcher_delay(p, ms);
             }
         }
     }

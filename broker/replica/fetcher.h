@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kfetcher: the connection to one leader, over which this broker fetches all partitions that
-// it follows there. fetcher.c sends the requests, and fetcher_apply.c applies the responses to the
-// logs. enum kfollow_state has the states of a partition. Kafka: ReplicaFetcherThread.
+// struct kfetcher: a connection to one leader, over which this broker fetches the partitions that
+// it follows there. Those with flush.messages have a second one, so that the others do not wait for
+// their syncs. fetcher.c sends the requests, and fetcher_apply.c applies the responses to the logs.
+// enum kfollow_state has the states of a partition. Kafka: ReplicaFetcherThread.
 //
 //   DUE -> REQUESTED -> BUSY -> DUE
 //              |-> DELAYED -> DUE
@@ -16,6 +17,7 @@ struct kfetcher {
     struct kpeer peer; // first
     struct kreplicas *rm;
     LIST_ENTRY(kfetcher) link;
+    bool syncs;           // it has the partitions with flush.messages
     int64_t registration; // the leader's broker epoch when it was dialed
     TAILQ_HEAD(kfollowed, kreplica) partitions[KFOLLOW_STATES]; // by state
     struct mono followed_since; // when the latest epoch of one of them began here
@@ -63,6 +65,8 @@ void kfetchers_run(struct kreplicas *rm);        // ends a round: sends what is 
 // ---- fetcher.c, for fetcher_apply.c
 void kfetcher_set_state(struct kreplica *p, enum kfollow_state to);
 void kfetcher_retry(struct kreplica *p); // after an error
+void kfetcher_delay(struct kreplica *p, int64_t ms);
+void kfetcher_resume(struct kreplica *p); // after a change of its log
 // Returns the replica if it is followed at this leader and is in this state, or NULL.
 struct kreplica *kfetcher_find(const struct kfetcher *f, const struct ktopic *t, int32_t index,
                                enum kfollow_state state);

@@ -18,14 +18,18 @@ struct change {
 
 static void on_changed(struct ktask *t);
 
-static struct change *begin_change(struct kreplica *p, enum ktask_op op)
+static struct change *new_change(struct kreplica *p, enum ktask_op op)
 {
     struct change *c = mem_zalloc(sizeof(*c));
     kfetcher_set_state(p, KFOLLOW_BUSY);
     c->work.log = &p->log;
     c->task = (struct ktask){.op = op, .work = &c->work, .work_n = 1, .done = on_changed};
-    kstore_put(p->rm->store, &c->task);
     return c;
+}
+
+static void put_change(struct change *c)
+{
+    kstore_put(kreplica_of(&c->work)->rm->store, &c->task);
 }
 
 // The follower deletes what the leader has deleted, once that is below the high watermark.
@@ -33,7 +37,9 @@ static void follow_start(struct kreplica *p)
 {
     int64_t start = p->follow.leader_start;
     if (start > p->core.log.start && start <= p->core.high_watermark) {
-        begin_change(p, KTASK_DELETE_RECORDS)->work.delete_before = start;
+        struct change *c = new_change(p, KTASK_DELETE_RECORDS);
+        c->work.delete_before = start;
+        put_change(c);
     }
 }
 
@@ -51,7 +57,7 @@ static void end_change(const struct kwork *w, size_t appended)
         kfetcher_retry(p);
         return;
     }
-    kfetcher_set_state(p, KFOLLOW_DUE);
+    kfetcher_resume(p);
     follow_start(p);
 }
 
@@ -91,9 +97,10 @@ void kfetchers_truncate(struct kreplica *p, int64_t offset)
                  (long long)p->core.high_watermark - 1,
                  keeps ? "moved to files *.aside in its folder" : "removed", p->core.leader);
     }
-    struct change *c = begin_change(p, keeps ? KTASK_RUN : KTASK_TRUNCATE);
+    struct change *c = new_change(p, keeps ? KTASK_RUN : KTASK_TRUNCATE);
     c->task.run = salvage;
     c->work.truncate = offset;
+    put_change(c);
 }
 
 // ---- repairs
@@ -133,10 +140,11 @@ static void repair(struct kreplica *p)
              "old files are *.log.damaged-%lld until that is done",
              SLICE_ARG(p->topic->image->name), p->index, (long long)at, p->core.leader,
              (long long)at);
-    struct change *c = begin_change(p, KTASK_RUN);
+    struct change *c = new_change(p, KTASK_RUN);
     c->task.run = cut_damage;
     c->task.done = on_damage_cut;
     c->work.truncate = at;
+    put_change(c);
 }
 
 // The leader may be damaged, too. Then the files that the repair has set aside must be kept.
@@ -160,11 +168,14 @@ static void check_for_gap(struct kreplica *p, struct slice records)
 
 // ---- records
 
+static void on_partition_appended(struct ktask *t, struct kwork *w)
+{
+    (void)t;
+    end_change(w, w->follow.n);
+}
+
 static void on_appended(struct ktask *t)
 {
-    for (int32_t i = 0; i < t->work_n; i++) {
-        end_change(&t->work[i], t->work[i].follow.n);
-    }
     t->work_n = 0;
 }
 
@@ -221,10 +232,13 @@ static void take_partition(struct kreplica *p, const struct fetch_response_parti
         kfetcher_retry(p); // until both brokers know the latest leader and epoch
     } else if (from->diverging_epoch.epoch >= 0) {
         // The core needs the end of that epoch in the local log to find where the logs diverge.
-        struct change *c = begin_change(p, KTASK_FIND_EPOCH);
+        struct change *c = new_change(p, KTASK_FIND_EPOCH);
         c->work.epoch_end.wanted = from->diverging_epoch.epoch;
         c->diverging =
             (struct kpart_epoch_end){from->diverging_epoch.epoch, from->diverging_epoch.end_offset};
+        put_change(c);
+    } else if (from->records.n && kstore_is_held(&p->log)) {
+        kfetcher_delay(p, KREPLICA_HELD_MS); // the other partitions must not wait for it
     } else {
         receive(p, from);
     }
@@ -248,6 +262,7 @@ void kfetcher_take_records(struct kfetcher *f, const struct fetch_response *resp
     if (f->append.work_n) {
         kpeer_keep_response(&f->peer, &f->response);
         f->append.op = KTASK_FOLLOW;
+        f->append.on_work = on_partition_appended;
         f->append.done = on_appended;
         kstore_put(f->rm->store, &f->append);
     }

@@ -10,7 +10,7 @@ static void act(struct kreplica *p, const struct kpart_action *a)
 {
     switch (a->type) {
     case KPART_HIGH_WATERMARK:
-        kstore_on_high_watermark(p->rm->store, &p->log);
+        kstore_set_high_watermark(&p->log, p->core.high_watermark);
         break;
     case KPART_ACKNOWLEDGED:
         ((struct kcommit_wait *)a->producer)->done((struct kcommit_wait *)a->producer, a->error);
@@ -55,7 +55,6 @@ void kreplica_step(struct kreplica *p, struct kpart_event ev)
     ev.now = p->rm->env->now;
     int32_t isr_n = count_isr(core, ev.type);
     kpart_step(&p->core, &ev, &p->rm->part_out);
-    p->log.high_watermark = core->high_watermark;
     int32_t growth = isr_n >= 0 ? count_isr(core, ev.type) - isr_n : 0;
     p->rm->isr.shrinks += growth < 0 ? -growth : 0;
     p->rm->isr.expansions += growth > 0 ? growth : 0;
@@ -84,7 +83,8 @@ void kreplica_await_commit(struct kreplica *p, int64_t offset, struct kcommit_wa
 
 static struct kpart_log log_of(const struct plog_state *s)
 {
-    return (struct kpart_log){.start = s->start, .end = s->end, .open_txn = s->open_txn};
+    return (struct kpart_log){
+        .start = s->start, .end = s->end, .unsynced = s->unsynced, .open_txn = s->open_txn};
 }
 
 void kreplica_assign(struct kreplica *p, const struct kcluster_partition *state)
@@ -166,15 +166,13 @@ void kreplica_on_work(const struct kwork *w, size_t appended)
     kreplica_step(
         p, (struct kpart_event){.type = KPART_LOGGED,
                                 .logged = {.log = log_of(&w->state), .bytes = (int64_t)appended}});
-    if (p->log.state.leader_epoch != plog_epochs_latest(&p->epochs) && !p->rm->store->runs &&
-        p->log.plog) {
+    if (p->log.state.leader_epoch != plog_epochs_latest(&p->epochs) && p->log.plog) {
         plog_copy_epochs(p->log.plog, &p->epochs);
     }
 }
 
-void kreplicas_on_task(struct ktask *t)
+void kreplica_on_search(struct ktask *t, struct kwork *w)
 {
-    for (int32_t i = 0; i < t->work_n; i++) {
-        kreplica_on_work(&t->work[i], 0);
-    }
+    (void)t;
+    kreplica_on_work(w, 0);
 }

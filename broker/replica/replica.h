@@ -64,6 +64,7 @@ struct kreplica_listener {
     struct kreplica_listener *next;
 };
 
+enum { KREPLICA_HELD_MS = 5 };       // after which a log that kstore_is_held() is tried again
 enum { KREPLICA_NOT_DIVERGED = -2 }; // an epoch; -1 means that the leader does not know the epoch
 
 struct kreplica {
@@ -108,8 +109,8 @@ void kreplica_await_commit(struct kreplica *p, int64_t offset, struct kcommit_wa
 void kreplica_assign(struct kreplica *p, const struct kcluster_partition *state);
 void kreplica_stop(struct kreplica *p); // ends the role, and all that waits for the replica
 
-// Takes over the state of the log after a task, which has added `appended` bytes to it.
+// Takes over the state of the log after a work, which has added `appended` bytes to it.
 void kreplica_on_work(const struct kwork *w, size_t appended);
-void kreplicas_on_task(struct ktask *t); // the same for all logs of a task that appends nothing
+void kreplica_on_search(struct ktask *t, struct kwork *w);    // the same as `on_work` of a read
 void kreplica_on_no_space(const struct kreplica *p);          // the disk has refused a write
 void kreplica_count(struct kreplica *p, int what, int64_t n); // `what` is a KTRAFFIC_*

@@ -355,6 +355,9 @@ void kbroker_turn(struct kbroker *b)
     kpeers_run(&b->peers);
     continue_stop(b);
     kstore_turn(&b->store);
+    if (b->loop.phase == KPHASE_CLOSING) { // the store may have become idle without a job
+        continue_stop(b);
+    }
     struct mono at;
     if (ktimers_next(&b->loop.timers, &at)) {
         b->env->ops->timer(b->env, at);

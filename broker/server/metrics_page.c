@@ -108,6 +108,10 @@ static void put_health(const struct kbroker *b, struct page *p)
     prom_gauge(&p->prom, "kafka_log_logmanager_offlinelogdirectorycount", NULL, (double)failed);
     prom_gauge(&p->prom, "reeve_broker_full_log_directories", "directories without space",
                (double)b->store.space.full_n);
+    prom_gauge(&p->prom, "reeve_broker_log_tasks",
+               "appends, reads and other work on logs in progress", (double)b->store.tasks);
+    prom_counter(&p->prom, "reeve_broker_log_stalls_total",
+                 "appends and searches that have stalled", (double)b->store.overruns);
     prom_gauge(&p->prom, "reeve_broker_damaged_replicas", "logs with records that cannot be read",
                (double)damaged);
     prom_gauge(&p->prom, "reeve_broker_incomplete_replicas",

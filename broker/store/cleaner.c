@@ -1,110 +1,141 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Compacts one log at a time. The log lane chooses the dirtiest log, the background lane does the
-// work in parts, and the log lane puts the new files in place. Closing a log waits only for the
-// running part and drops the rest, because the compaction of a large log may take minutes.
+// Compacts one log at a time, the dirtiest first. The background lane does the work in parts, and
+// tasks on the log put the new files in place. Closing a log waits only for the running part and
+// drops the rest, because the compaction of a large log may take minutes.
 //
-//   IDLE -> SYNCING -> CHOOSING -> RUNNING -> ENDING -> CHOOSING ...
-//                         |  ^--------'  to put complete segments into the log
-//                         '--> IDLE, if no log is dirty enough
+//   IDLE -> SYNCING -> MEASURING -> COMPACTING, for each log that is dirty enough
+//     ^-------------------'  ^----------'
 //
 // Kafka: LogCleaner.CleanerThread.
 #include "broker/store/store.h"
 
-enum { PART_BYTES = 16 * 1024 * 1024 }; // read at a time: syncs and closing logs wait for so much
+enum { PART_BYTES = 16 * 1024 * 1024 }; // read at a time: closing the log waits for so much
 
-// ---- on the lanes
+// ---- in jobs
 
-static void choose_or_swap(struct kstore *s, struct ktask *t)
+static void measure(struct kstore *s, struct ktask *t)
 {
-    struct kcleaner *c = &s->cleaner;
-    (void)t;
-    if (c->work) {
-        plog_compact_swap(c->work);
-        return;
-    }
-    double most = 0;
-    c->log = NULL;
-    for (size_t i = 0; i < s->logs_n; i++) {
-        double ratio = plog_dirty_ratio(s->logs[i]->plog, s->now);
-        if (ratio > most) {
-            most = ratio;
-            c->log = s->logs[i];
-        }
-    }
-    c->work = c->log ? plog_compact_begin(c->log->plog, s->now) : NULL;
+    (void)s;
+    t->work->dirty_ratio = plog_dirty_ratio(t->work->log->plog, t->now);
+}
+
+static void begin(struct kstore *s, struct ktask *t)
+{
+    s->cleaner.compaction = plog_compact_begin(t->work->log->plog, t->now);
 }
 
 static void run_part(struct env_job *job)
 {
-    struct kcleaner *c = job->owner;
-    c->more = plog_compact_run(c->work, PART_BYTES);
+    struct kcleaner *c = &((struct kstore *)job->owner)->cleaner;
+    c->more = plog_compact_run(c->compaction, PART_BYTES);
 }
 
-static void end_compaction(struct kstore *s, struct ktask *t)
+static void swap(struct kstore *s, struct ktask *t)
 {
     (void)t;
-    (void)!plog_compact_end(&s->cleaner.work); // broker/log logs a failure
+    plog_compact_swap(s->cleaner.compaction);
+}
+
+static void end(struct kstore *s, struct ktask *t)
+{
+    (void)t;
+    (void)!plog_compact_end(&s->cleaner.compaction); // broker/log logs a failure
 }
 
 // ---- on the loop
 
-static void on_task(struct ktask *t);
-
-static void enter(struct kstore *s, enum kcleaner_state state)
-{
-    struct kcleaner *c = &s->cleaner;
-    c->state = state;
-    if (state == KCLEANER_RUNNING) {
-        s->env->ops->job(s->env, ENV_LANE_BACKGROUND, &c->job);
-    } else if (state == KCLEANER_CHOOSING || state == KCLEANER_ENDING) {
-        c->task = (struct ktask){.op = KTASK_RUN, .owner = s, .done = on_task};
-        c->task.run = state == KCLEANER_CHOOSING ? choose_or_swap : end_compaction;
-        kstore_put(s, &c->task);
-    }
-}
+static void choose_log(struct kstore *s);
 
 static void on_task(struct ktask *t)
 {
     struct kstore *s = t->owner;
-    if (s->cleaner.state == KCLEANER_CHOOSING) {
-        enter(s, s->cleaner.work ? KCLEANER_RUNNING : KCLEANER_IDLE);
+    struct kcleaner *c = &s->cleaner;
+    if (c->compaction) {
+        c->has_compacted = true;
+        kstore_put_on_lane(s, ENV_LANE_BACKGROUND, &c->job);
     } else {
-        enter(s, s->cleaner.stop ? KCLEANER_IDLE : KCLEANER_CHOOSING);
+        c->work.log->queue->users--;
+        choose_log(s);
     }
 }
 
-void kcleaner_on_job(struct kstore *s)
+static void put_task(struct kstore *s, void (*run)(struct kstore *s, struct ktask *t))
 {
-    if (!s->cleaner.more || s->cleaner.stop) {
-        enter(s, KCLEANER_ENDING);
+    struct kcleaner *c = &s->cleaner;
+    c->task = (struct ktask){.op = KTASK_RUN,
+                             .work = &c->work,
+                             .work_n = 1,
+                             .owner = s,
+                             .run = run,
+                             .is_short = run == begin,
+                             .done = on_task};
+    kstore_put(s, &c->task);
+}
+
+static void on_part(struct kstore *s, struct kstore_job *j)
+{
+    struct kcleaner *c = &s->cleaner;
+    if (!c->more || c->work.log->queue->closes) {
+        put_task(s, end);
+    } else if (plog_compact_can_swap(c->compaction)) {
+        put_task(s, swap);
     } else {
-        enter(s, plog_compact_can_swap(s->cleaner.work) ? KCLEANER_CHOOSING : KCLEANER_RUNNING);
+        kstore_put_on_lane(s, ENV_LANE_BACKGROUND, j);
     }
+}
+
+static void begin_measuring(struct kcleaner *c)
+{
+    c->state = KCLEANER_MEASURING;
+    c->has_compacted = false;
+    ktour_begin(&c->tour);
+}
+
+static void choose_log(struct kstore *s)
+{
+    struct kcleaner *c = &s->cleaner;
+    struct kqueue *best = NULL;
+    for (size_t i = 0; i < s->logs_n; i++) {
+        struct kqueue *q = s->logs[i]->queue;
+        best = !q->closes && q->dirty_ratio > (best ? best->dirty_ratio : 0) ? q : best;
+    }
+    if (best) {
+        c->state = KCLEANER_COMPACTING;
+        c->work = (struct kwork){.log = best->log};
+        best->dirty_ratio = 0;
+        best->users++;
+        put_task(s, begin);
+    } else if (c->has_compacted) {
+        begin_measuring(c);
+    } else {
+        c->state = KCLEANER_IDLE;
+    }
+}
+
+static bool compacts(const struct kqueue *q)
+{
+    return q->compacts;
+}
+
+static void on_measured(struct ktask *t, struct kwork *w)
+{
+    (void)t;
+    w->log->queue->dirty_ratio = w->dirty_ratio;
 }
 
 void kcleaner_on_synced(struct kstore *s)
 {
     if (s->cleaner.state == KCLEANER_SYNCING) {
-        s->cleaner.stop = false;
-        enter(s, KCLEANER_CHOOSING);
+        begin_measuring(&s->cleaner);
     }
-}
-
-bool kcleaner_release(struct kcleaner *c, const struct kstore_log *l)
-{
-    bool is_compacted = c->state == KCLEANER_RUNNING && l == c->log;
-    if (is_compacted) {
-        c->stop = true;
-    }
-    return !is_compacted && c->state != KCLEANER_CHOOSING;
 }
 
 static void on_timer(void *owner)
 {
     struct kstore *s = owner;
     if (s->cleaner.state == KCLEANER_IDLE) {
-        enter(s, KCLEANER_SYNCING);
+        s->cleaner.state = KCLEANER_SYNCING;
         ksyncs_begin_round(&s->syncs, true);
     }
     kloop_after(s->loop, &s->cleaner.timer, s->cleaner.backoff_ms);
@@ -120,8 +151,11 @@ void kstore_configure(struct kstore *s)
 
 void kcleaner_init(struct kstore *s)
 {
-    s->cleaner =
-        (struct kcleaner){.backoff_ms = -1, .job = {.run = run_part, .owner = &s->cleaner}};
+    const struct ktask visit = {
+        .op = KTASK_RUN, .run = measure, .is_short = true, .on_work = on_measured};
+    s->cleaner = (struct kcleaner){.backoff_ms = -1,
+                                   .tour = {.visit = visit, .wants = compacts, .done = choose_log},
+                                   .job = {.job.run = run_part, .done = on_part}};
     ktimer_init(&s->cleaner.timer, on_timer, s);
     kstore_configure(s);
 }

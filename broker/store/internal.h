@@ -5,15 +5,158 @@
 
 #include "broker/store/task.h"
 
-// ---- lane.c
+enum { KWORK_WEIGHT = 2048 }; // of one work, beside its bytes: see env_job.weight
 
-void klane_run(struct env_job *job); // runs the tasks in kstore.running
+// ---- store.c
+
+// Both count the job until its `done` is called.
+void kstore_spawn(struct kstore *s, enum env_work kind, struct kstore_job *j);
+void kstore_put_on_lane(struct kstore *s, enum env_lane lane, struct kstore_job *j);
+void kstore_note_state(struct kstore *s, const struct kstore_log *l,
+                       const struct plog_state *state);
+void kstore_end_work(struct kstore *s, struct kwork *w);
+void kstore_end_task(struct kstore *s, struct ktask *t); // may free it
+
+static inline struct ktask *ktask_of_job(struct kstore_job *j)
+{
+    return (struct ktask *)((char *)j - offsetof(struct ktask, job));
+}
+
+static inline bool ktask_appends(const struct ktask *t)
+{
+    return t->op == KTASK_APPEND || t->op == KTASK_END_TXN || t->op == KTASK_FOLLOW;
+}
+
+// ---- queue.c
+
+// What the store knows of one log.
+struct kqueue {
+    struct kstore *store;
+    struct kstore_log *log;
+    struct kworks reads, ordered; // wait for a job
+    struct kworks written;        // have run, and wait for a sync or for a work before them
+    bool searches;                // `reads` has a search by time
+    struct klog_job *job;         // that has the log, or NULL
+    bool is_due;                  // in kqueues.due
+    STAILQ_ENTRY(kqueue) due_link;
+    int32_t users;          // works that have not completed, and the cleaner; the log stays open
+    int32_t holders;        // those of them for which kstore_is_held() is true
+    int32_t openers;        // tasks of opener.c
+    bool closes;            // one of those closes the log
+    bool is_listed;         // in kstore.logs
+    size_t index;           // there
+    int64_t high_watermark; // for the next job; -1: it has not changed
+    // After two jobs in a row have overrun, the next ones are not taken for short. A single one may
+    // just have waited for a core.
+    bool has_overrun;
+    struct mono slow_until;
+
+    bool checks;         // a job of check.c has the works before `ordered`
+    uint64_t cost_ratio; // of the last checks, to the size of their batches
+
+    enum { KSYNC_NONE, KSYNC_RUNS, KSYNC_HAS_RUN } sync_state;
+    bool wants_sync;
+    uint64_t syncs_begun, syncs_ended;
+    struct kworks sync_works; // of KTASK_SYNC
+    struct plog_sync *sync;
+    struct kstore_job sync_job;
+    struct ktimer flush_timer; // of flush.ms
+    struct plog_state state;   // after the last job
+    int64_t durable_end;       // while `written` has works: the offset of their first record
+
+    // The earliest laps of the journal with an entry of the log that no sync has covered, and that
+    // no sync in progress will cover. 0: there is none.
+    uint64_t lap, next_lap;
+    uint64_t journal_write; // the last one with an entry of the log
+    bool retracts;          // the journal had no room for the last entry
+
+    bool compacts;             // cleanup.policy has compact
+    bool has_unsynced_segment; // other than the active one
+    double dirty_ratio;        // when the cleaner last looked; 0: no compaction is due
+
+    // Only for the job that has the log.
+    int64_t flush_messages;
+    int64_t unsynced; // records since the last sync began
+};
+
+// One turn of a log. It takes these steps in order.
+struct klog_job {
+    struct kstore_job job; // first
+    struct kqueue *queue;
+    struct wall now;
+    int64_t high_watermark;
+    struct plog_sync *ended; // a sync that has run, or NULL
+    struct kworks works;     // reads, and then either appends and lookups, or one other work
+    bool may_sync, wants_sync;
+    bool configures;
+    bool journals, retracts;
+    struct plog_validator *validator;
+
+    // The results.
+    bool must_sync; // the appends complete when they are durable
+    bool has_entry; // for the journal, so they need no sync
+    struct buf entry;
+    bool has_synced; // `ended` has succeeded
+    bool began_sync; // and `begun` is NULL if all is durable already
+    struct plog_sync *begun;
+    struct plog_state state;
+    SLIST_ENTRY(klog_job) link;
+};
+
+struct kqueues {
+    STAILQ_HEAD(, kqueue) due; // these may be able to start a job
+    SLIST_HEAD(, klog_job) spare;
+    size_t spare_n;
+    struct kworks searches; // by time, which wait until fewer of them run
+    size_t searching;
+};
+
+void kqueues_init(struct kqueues *all);
+void kqueues_fini(struct kqueues *all);
+void kqueues_turn(struct kstore *s);
+struct kqueue *kqueue_of(struct kstore *s, struct kstore_log *l); // makes it if there is none
+void kqueue_free(struct kstore_log *l);
+void kqueue_put(struct kstore *s, struct kwork *w);
+void kqueue_set_due(struct kqueue *q);
+void kqueue_on_journal(struct kqueue *q); // a write of the journal has ended, or has failed
+bool kqueue_is_idle(const struct kqueue *q);
+
+// ---- run.c
+
+void klog_job_run(struct env_job *job);
+
+// ---- check.c
+
+enum { KCHECKS_VALIDATORS = 64 };
+
+struct kchecks {
+    struct plog_validator
+        *_Atomic spare[KCHECKS_VALIDATORS]; // the jobs take them and put them back
+};
+
+void kchecks_trim(struct kchecks *c);         // frees the spare validators
+bool kcheck_is_needed(const struct kwork *w); // before a job of the log can take it
+void kcheck_begin(struct kqueue *q);          // for the first works of q->ordered
+
+// ---- opener.c
+
+struct kopener {
+    struct kstore_job job; // first; on the log lane
+    struct ktasks next, running;
+    bool closes_all;   // no client waits, so the logs of the job share their syncs
+    int64_t room;      // the job may open so many more logs
+    size_t *dirs_used; // the number of logs in each directory; only for the job
+};
+
+void kopener_init(struct kstore *s);
+void kopener_put(struct kstore *s, struct ktask *t); // OPEN, CLOSE or DELETE
+void kopener_turn(struct kstore *s);
 
 // ---- read.c
 
 struct kreads {
-    struct env_job job; // on the read lane
-    struct ktasks next, running;
+    struct kstore_job job;       // first; on the read lane
+    struct ktasks next, running; // these convert to an old format
     bool runs;
     struct kranges {
         struct plog_range *v;
@@ -24,63 +167,113 @@ struct kreads {
 void kreads_init(struct kreads *r);
 void kreads_fini(struct kreads *r);
 bool kreads_is_idle(const struct kreads *r);
-void kreads_begin(struct ktask *t); // on the log lane; if it sets t->cold, kreads_put() follows
-void kreads_put(struct kreads *r, struct ktask *t);
+void kreads_search(struct kwork *w);                     // in a job of its log
+void kreads_on_found(struct kstore *s, struct ktask *t); // all its searches have run
 void kreads_turn(struct kstore *s);
-void kreads_on_job(struct kstore *s);
-bool kreads_use(const struct kstore *s, const struct kstore_log *l); // so it must stay open
+
+// ---- tour.c
+
+enum { KTOUR_VISITS = 4 }; // at a time
+
+// Gives each open log a task, a few at a time.
+struct ktour {
+    // Set by the owner.
+    struct ktask visit;                    // the model of these tasks
+    bool (*wants)(const struct kqueue *q); // optional
+    void (*done)(struct kstore *s);        // optional
+
+    bool runs;
+    size_t left; // it has yet to visit so many of kstore.logs
+    struct kvisit {
+        struct ktask task; // first
+        struct kwork work;
+        bool runs;
+    } visits[KTOUR_VISITS];
+};
+
+void ktour_begin(struct ktour *t); // unless it runs
+void ktour_turn(struct kstore *s, struct ktour *t);
+
+// ---- journal.c
+
+enum { KJOURNAL_ENTRY_MAX = 64 * 1024 }; // more bytes are not worth writing twice
+
+// Entries for one write, and the logs that wait for it.
+struct kjournal_batch {
+    struct buf entries;
+    struct kqueue **queues;
+    size_t queues_n, queues_cap;
+};
+
+// Of one directory.
+struct kjournal {
+    struct kstore_job job; // first
+    struct plog_dir *dir;
+    enum { KJOURNAL_ABSENT, KJOURNAL_WANTED, KJOURNAL_READY, KJOURNAL_FAILED } state;
+    bool runs;
+    struct mono retry_at; // of its creation
+    uint64_t half_bytes;
+    uint64_t lap, used; // each lap fills one half
+    size_t logs[2];     // by the half of their kqueue.lap
+    uint64_t writes_begun, writes_ended;
+    struct kjournal_batch next, running;
+    uint64_t at;  // of the running write
+    enum err err; // its result
+};
+
+struct kjournals {
+    struct kjournal *v; // for each of log.dirs
+    struct ktour tour;  // syncs the logs that keep a half from being used again
+    bool tour_is_due;
+};
+
+void kjournals_init(struct kstore *s);
+void kjournals_fini(struct kstore *s);
+void kjournals_turn(struct kstore *s);
+struct kjournal *kjournal_of(const struct kqueue *q);
+// Returns the number of the write that makes the entry durable. 0: the log must be synced instead.
+uint64_t kjournal_add(struct kqueue *q, struct slice entry);
+void kjournal_want(struct kqueue *q); // a log has been synced for its appends
+void kjournal_set_lap(struct kqueue *q, uint64_t lap);
 
 // ---- sync.c
 
-enum { KSYNCS_PART = 32 }; // logs that are synced in one job
-
 struct ksyncs {
     struct ktimer timer;
-    struct env_job job; // on the background lane
-    struct ktask task;
-    enum { KSYNC_NONE, KSYNC_DUE_ONLY, KSYNC_OF_ROUND } part; // that is in progress
+    struct ktour tour;
+    struct ktask checkpoint;
     bool in_round;
-    bool for_compaction;          // the round takes only the logs that are to be compacted next
-    bool round_due;               // a round of all logs follows this round
-    size_t left;                  // the round has yet to visit so many of kstore.logs
-    TAILQ_HEAD(, kstore_log) due; // their flush.ms has passed
-    struct kstore_log *chosen[KSYNCS_PART]; // taken from `due` for this part
-    struct plog_sync *running[KSYNCS_PART];
-    size_t chosen_n, running_n;
+    bool round_due; // a round of all logs follows this round
 };
 
 void ksyncs_init(struct kstore *s);
+// for_compaction: it takes only the logs that are to be compacted next.
 void ksyncs_begin_round(struct ksyncs *y, bool for_compaction); // unless a round is in progress
-void ksyncs_turn(struct kstore *s);                             // while no job of the log lane runs
-void ksyncs_on_job(struct kstore *s);
-// Sets or clears the log's timer for flush.ms, after the job with this work.
-void ksyncs_watch(struct kstore *s, const struct kwork *w);
+// Sets the log's timer for flush.ms, after a job that has left it in this state.
+void ksyncs_watch(struct kqueue *q, const struct plog_state *state);
 
 // ---- cleaner.c
 
 struct kcleaner {
     enum kcleaner_state {
         KCLEANER_IDLE,
-        KCLEANER_SYNCING,  // closed segments must be durable first
-        KCLEANER_CHOOSING, // no log is closed meanwhile
-        KCLEANER_RUNNING,
-        KCLEANER_ENDING
+        KCLEANER_SYNCING, // closed segments must be durable first
+        KCLEANER_MEASURING,
+        KCLEANER_COMPACTING
     } state;
     struct ktimer timer;
     int64_t backoff_ms; // of the timer; -1: it is not set
+    struct ktour tour;
+    bool has_compacted; // since the last tour
     struct ktask task;
-    struct env_job job;     // on the background lane
-    struct kstore_log *log; // NULL: no log is dirty enough
-    struct plog_compaction *work;
+    struct kwork work;     // on the log that is being compacted
+    struct kstore_job job; // on the background lane
+    struct plog_compaction *compaction;
     bool more; // work is left
-    bool stop; // the log is to be closed
 };
 
 void kcleaner_init(struct kstore *s);
 void kcleaner_on_synced(struct kstore *s);
-void kcleaner_on_job(struct kstore *s);
-// Whether the log may be closed now. If it is being compacted, the compaction ends early.
-bool kcleaner_release(struct kcleaner *c, const struct kstore_log *l);
 
 // ---- space.c
 

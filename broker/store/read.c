@@ -2,21 +2,22 @@
 //
 // How a fetch gets its bytes: tasks of type KTASK_READ. Each partition is read in two steps.
 //
-//   1. begin_search(), on the log lane, finds the segment that has the offset.
+//   1. kreads_search(), in a job of the log, finds the segment that has the offset.
 //   2. read_partition() finds the batches in that segment. It leaves a large range in its file, to
 //      be sent from there, and copies a small range into the task.
 //
-// If all partitions are in the page cache, the log lane also takes step 2, which saves a hand-over.
-// Otherwise the task is cold: step 2 runs on the read lane, so that it does not delay appends.
-// If a search has to continue in the next segment, the task returns to step 1.
+// Step 2 is one job for all partitions of the task, which does not have their logs. It is short if
+// they are in the page cache. Conversions to old formats need much memory, so they run on the read
+// lane, one at a time. If a search has to continue in the next segment, it returns to step 1.
 #include "base/mem.h"
 #include "broker/log/old_format.h"
 #include "broker/store/store.h"
 #include "broker/wire/batch.h"
 
 enum {
-    READ_MIN = 64 * 1024, // of a task's buffer
-    FILE_MIN = 16 * 1024  // fewer bytes are copied, which costs less than one more system call
+    READ_MIN = 64 * 1024,   // of a task's buffer
+    READ_WEIGHT = 8 * 1024, // of one partition
+    FILE_MIN = 16 * 1024    // fewer bytes are copied, which costs less than one more system call
 };
 
 static size_t smaller(size_t a, size_t b)
@@ -29,17 +30,7 @@ static bool is_pending(const struct kwork *w)
     return !w->read.found && !w->error;
 }
 
-static bool has_pending(const struct ktask *t)
-{
-    for (int32_t i = 0; i < t->work_n; i++) {
-        if (is_pending(&t->work[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-// ---- step 1, on the log lane
+// ---- step 1
 
 static void add_aborted(void *ctx, int64_t producer_id, int64_t first_offset)
 {
@@ -53,9 +44,6 @@ static int16_t begin_search(const struct ktask *t, struct kwork *w)
 {
     struct plog *log = w->log->plog;
     struct plog_seek *s = &w->read.seek;
-    if (!log) {
-        return KERR_KAFKA_STORAGE_ERROR;
-    }
     int16_t error = s->damaged ? plog_seek_pass_damage(log, s, &w->read.next) : KERR_NONE;
     int64_t from = w->read.next > w->read.offset ? w->read.next : w->read.offset;
     error = error ? error : plog_seek_begin(log, from, w->read.limit, s);
@@ -66,7 +54,13 @@ static int16_t begin_search(const struct ktask *t, struct kwork *w)
     return plog_seek_aborted(log, s, smaller(w->read.max, t->room), add_aborted, w);
 }
 
-// ---- step 2, on the log lane or the read lane
+void kreads_search(struct kwork *w)
+{
+    w->error = begin_search(w->task, w);
+    w->read.cold = !w->error && plog_seek_is_cold(&w->read.seek, w->read.max);
+}
+
+// ---- step 2
 
 // Returns the offset after the batches if compaction has removed all their records, and else -1.
 static int64_t end_of_empty(struct slice in)
@@ -169,28 +163,14 @@ static void read_pending(struct ktask *t)
     }
 }
 
-// ---- the two lanes
-
-void kreads_begin(struct ktask *t)
+static void run_task(struct env_job *job)
 {
-    while (!t->cold && has_pending(t)) {
-        for (int32_t i = 0; i < t->work_n; i++) {
-            struct kwork *w = &t->work[i];
-            if (!is_pending(w)) {
-                continue;
-            }
-            w->error = begin_search(t, w);
-            t->cold |= !w->error && (t->converts || plog_seek_is_cold(&w->read.seek, w->read.max));
-        }
-        if (!t->cold) {
-            read_pending(t);
-        }
-    }
+    read_pending(ktask_of_job((struct kstore_job *)job));
 }
 
-static void run_read_lane(struct env_job *job)
+static void run_lane(struct env_job *job)
 {
-    struct kreads *r = job->owner;
+    struct kreads *r = (struct kreads *)job;
     struct ktask *t;
     for (size_t i = 0; i < r->closing.n; i++) {
         plog_range_free(&r->closing.v[i]);
@@ -203,9 +183,56 @@ static void run_read_lane(struct env_job *job)
 
 // ---- on the loop
 
+static void on_read(struct kstore *s, struct ktask *t)
+{
+    for (struct kwork *w = t->work; w < t->work + t->work_n; w++) {
+        if (is_pending(w)) {
+            t->left++;
+            kqueue_put(s, w);
+        }
+    }
+    if (t->left) {
+        return;
+    }
+    for (struct kwork *w = t->work; w < t->work + t->work_n; w++) {
+        w->log->queue->users--;
+    }
+    kstore_end_task(s, t);
+}
+
+static void on_task_job(struct kstore *s, struct kstore_job *j)
+{
+    on_read(s, ktask_of_job(j));
+}
+
+void kreads_on_found(struct kstore *s, struct ktask *t)
+{
+    if (t->converts) {
+        TAILQ_INSERT_TAIL(&s->reads.next, t, link);
+        return;
+    }
+    bool is_cold = false;
+    for (int32_t i = 0; i < t->work_n; i++) {
+        is_cold |= is_pending(&t->work[i]) && t->work[i].read.cold;
+    }
+    t->job = (struct kstore_job){
+        .job = {.run = run_task, .weight = (size_t)t->work_n * READ_WEIGHT}, .done = on_task_job};
+    kstore_spawn(s, is_cold ? ENV_WORK_READ : env_work_of(t->job.job.weight), &t->job);
+}
+
+static void on_lane_job(struct kstore *s, struct kstore_job *j)
+{
+    (void)j;
+    for (struct ktask *t; (t = TAILQ_FIRST(&s->reads.running));) {
+        TAILQ_REMOVE(&s->reads.running, t, link);
+        on_read(s, t);
+    }
+    s->reads.runs = false;
+}
+
 void kreads_init(struct kreads *r)
 {
-    *r = (struct kreads){.job = {.run = run_read_lane, .owner = r}};
+    *r = (struct kreads){.job = {.job.run = run_lane, .done = on_lane_job}};
     TAILQ_INIT(&r->next);
     TAILQ_INIT(&r->running);
 }
@@ -219,16 +246,6 @@ void kreads_fini(struct kreads *r)
 bool kreads_is_idle(const struct kreads *r)
 {
     return !r->runs && TAILQ_EMPTY(&r->next) && r->to_close.n == 0;
-}
-
-// The owner gets the states of the logs now, because they may be outdated when the task completes.
-void kreads_put(struct kreads *r, struct ktask *t)
-{
-    t->on_cold(t);
-    for (int32_t i = 0; i < t->work_n; i++) {
-        t->work[i].state.segments = 0;
-    }
-    TAILQ_INSERT_TAIL(&r->next, t, link);
 }
 
 void kreads_close(struct kreads *r, struct plog_range *range)
@@ -252,38 +269,5 @@ void kreads_turn(struct kstore *s)
     r->to_close = empty;
     TAILQ_CONCAT(&r->running, &r->next, link);
     r->runs = true;
-    s->env->ops->job(s->env, ENV_LANE_READ, &r->job);
-}
-
-void kreads_on_job(struct kstore *s)
-{
-    for (struct ktask *t; (t = TAILQ_FIRST(&s->reads.running));) {
-        TAILQ_REMOVE(&s->reads.running, t, link);
-        t->cold = false;
-        if (has_pending(t)) {
-            kstore_put(s, t);
-        } else {
-            t->done(t);
-        }
-    }
-    s->reads.runs = false;
-}
-
-static bool is_read_by(const struct kstore_log *l, const struct ktasks *tasks)
-{
-    const struct ktask *t;
-    TAILQ_FOREACH (t, tasks, link) {
-        for (int32_t i = 0; t->op == KTASK_READ && i < t->work_n; i++) {
-            if (t->work[i].log == l) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
-bool kreads_use(const struct kstore *s, const struct kstore_log *l)
-{
-    return is_read_by(l, &s->next) || is_read_by(l, &s->reads.next) ||
-           is_read_by(l, &s->reads.running);
+    kstore_put_on_lane(s, ENV_LANE_READ, &r->job);
 }

@@ -17,7 +17,7 @@ enum {
     NEEDED_MAX = 128 << 20
 };
 
-// ---- on the log lane
+// ---- in a job
 
 // Errors other than a lack of space are for the logs to find.
 static bool can_write(struct env *env, const char *dir, size_t n)

@@ -3,33 +3,19 @@
 
 #include "base/mem.h"
 
-enum { SLOW_TASKS_MAX = 4 }; // in a job: each may sync some files
-
 // ---- retention
 
-// On the log lane. broker/log logs a failure, and the next round retries.
+// broker/log logs a failure, and the next round retries.
 static void apply_retention(struct kstore *s, struct ktask *t)
 {
-    (void)t;
-    for (size_t i = 0; i < s->logs_n; i++) {
-        (void)!plog_apply_retention(s->logs[i]->plog, s->now);
-    }
-}
-
-static void on_retention_applied(struct ktask *t)
-{
-    ((struct kstore *)t->owner)->retention.runs = false;
+    (void)s;
+    (void)!plog_apply_retention(t->work->log->plog, t->now);
 }
 
 static void on_retention_timer(void *owner)
 {
     struct kstore *s = owner;
-    if (!s->retention.runs) {
-        s->retention.runs = true;
-        s->retention.task = (struct ktask){
-            .op = KTASK_RUN, .owner = s, .run = apply_retention, .done = on_retention_applied};
-        kstore_put(s, &s->retention.task);
-    }
+    ktour_begin(&s->retention.tour);
     kloop_after(s->loop, &s->retention.timer, s->set->retention_check_ms);
 }
 
@@ -43,18 +29,15 @@ void kstore_init(struct kstore *s, struct kloop *loop, const struct ksettings *s
                          .set = set,
                          .dirs = dirs,
                          .dirs_n = dirs_n,
-                         .dirs_failed = mem_zalloc((dirs_n + 1) * sizeof(bool)),
-                         .dirs_full = mem_zalloc((dirs_n + 1) * sizeof(bool)),
-                         .job = {.run = klane_run, .owner = s},
+                         .dirs_failed = mem_zalloc((dirs_n + 1) * sizeof(*s->dirs_failed)),
+                         .dirs_full = mem_zalloc((dirs_n + 1) * sizeof(*s->dirs_full)),
                          .space.dirs = mem_zalloc((dirs_n + 1) * sizeof(struct kspace_dir)),
-                         .dirs_used = mem_zalloc((dirs_n + 1) * sizeof(size_t)),
-                         .validator = plog_validator_new()};
-    TAILQ_INIT(&s->next);
-    TAILQ_INIT(&s->running);
-    TAILQ_INIT(&s->slow);
-    TAILQ_INIT(&s->advanced);
+                         .retention.tour.visit = {.op = KTASK_RUN, .run = apply_retention}};
+    kqueues_init(&s->queues);
+    kopener_init(s);
     kreads_init(&s->reads);
     ksyncs_init(s);
+    kjournals_init(s);
     ktimer_init(&s->retention.timer, on_retention_timer, s);
     kloop_after(loop, &s->retention.timer, set->retention_check_ms);
     kcleaner_init(s);
@@ -65,146 +48,124 @@ void kstore_fini(struct kstore *s)
     must(kstore_is_idle(s));
     must(s->logs_n == 0);
     kreads_fini(&s->reads);
+    kjournals_fini(s);
+    kchecks_trim(&s->checks);
+    kqueues_fini(&s->queues);
     mem_free(s->space.dirs);
-    mem_free(s->dirs_used);
-    mem_free(s->dirs_failed);
-    mem_free(s->dirs_full);
-    mem_free(s->logs);
-    plog_validator_free(&s->validator);
+    mem_free(s->opener.dirs_used);
+    mem_free((void *)s->dirs_failed);
+    mem_free((void *)s->dirs_full);
+    mem_free((void *)s->logs);
 }
 
 bool kstore_is_idle(const struct kstore *s)
 {
-    return !s->runs && !s->syncs.part && !s->syncs.in_round && s->cleaner.state == KCLEANER_IDLE &&
-           TAILQ_EMPTY(&s->next) && TAILQ_EMPTY(&s->slow) && kreads_is_idle(&s->reads);
+    return !s->tasks && !s->jobs && !s->syncs.in_round && s->cleaner.state == KCLEANER_IDLE &&
+           kreads_is_idle(&s->reads);
+}
+
+// ---- jobs
+
+void kstore_spawn(struct kstore *s, enum env_work kind, struct kstore_job *j)
+{
+    j->job.owner = s;
+    s->jobs++;
+    s->env->ops->spawn(s->env, kind, &j->job);
+}
+
+void kstore_put_on_lane(struct kstore *s, enum env_lane lane, struct kstore_job *j)
+{
+    j->job.owner = s;
+    s->jobs++;
+    s->env->ops->job(s->env, lane, &j->job);
+}
+
+bool kstore_on_job(struct kstore *s, struct env_job *job)
+{
+    if (job->owner != s) {
+        return false;
+    }
+    struct kstore_job *j = (struct kstore_job *)job;
+    s->jobs--;
+    j->done(s, j);
+    return true;
+}
+
+void kstore_turn(struct kstore *s)
+{
+    ktour_turn(s, &s->retention.tour);
+    ktour_turn(s, &s->syncs.tour);
+    ktour_turn(s, &s->cleaner.tour);
+    kjournals_turn(s);
+    kqueues_turn(s);
+    kopener_turn(s);
+    kreads_turn(s);
 }
 
 // ---- tasks
 
-// New settings, with which a leader's epoch begins, need no disk and so do not wait. The exception
-// is flush.messages: appends cannot begin to sync a log that the background lane is syncing.
-static bool is_slow(const struct ktask *t)
+static void run_without_log(struct env_job *job)
 {
-    if (t->op == KTASK_CONFIGURE) {
-        const struct kstore_log *l = t->work->log;
-        return l->slow_tasks || (!l->flushes && t->work->open.flush_messages != INT64_MAX);
-    }
-    return t->op == KTASK_OPEN || t->op == KTASK_CLOSE || t->op == KTASK_DELETE;
+    struct ktask *t = ktask_of_job((struct kstore_job *)job);
+    t->run(job->owner, t);
+}
+
+static void on_run_without_log(struct kstore *s, struct kstore_job *j)
+{
+    kstore_end_task(s, ktask_of_job(j));
 }
 
 void kstore_put(struct kstore *s, struct ktask *t)
 {
     must(t->done);
-    if (is_slow(t)) {
-        t->work->log->slow_tasks++;
-        TAILQ_INSERT_TAIL(&s->slow, t, link);
+    s->tasks++;
+    t->now = s->env->wall;
+    t->left = t->work_n;
+    if (t->op == KTASK_OPEN || t->op == KTASK_CLOSE || t->op == KTASK_DELETE) {
+        kopener_put(s, t);
+    } else if (t->work_n == 0) {
+        must(t->op == KTASK_RUN);
+        t->job = (struct kstore_job){.job.run = run_without_log, .done = on_run_without_log};
+        kstore_spawn(s, ENV_WORK_WAIT, &t->job);
     } else {
-        TAILQ_INSERT_TAIL(&s->next, t, link);
-    }
-    if (t->op == KTASK_OPEN || t->op == KTASK_CONFIGURE) {
-        t->work->log->flushes = t->work->open.flush_messages != INT64_MAX;
-    }
-}
-
-void kstore_on_high_watermark(struct kstore *s, struct kstore_log *l)
-{
-    if (!l->is_advanced) {
-        l->is_advanced = true;
-        TAILQ_INSERT_TAIL(&s->advanced, l, advanced_link);
-    }
-}
-
-static bool must_wait(struct kstore *s, const struct ktask *t)
-{
-    const struct kstore_log *l = t->work->log;
-    bool closes = t->op == KTASK_CLOSE || t->op == KTASK_DELETE;
-    return (s->syncs.part && t->op != KTASK_OPEN) ||
-           (closes && (!kcleaner_release(&s->cleaner, l) || kreads_use(s, l)));
-}
-
-static void admit_slow_tasks(struct kstore *s)
-{
-    for (int i = 0; i < SLOW_TASKS_MAX || s->stops; i++) {
-        struct ktask *t = TAILQ_FIRST(&s->slow);
-        if (!t || must_wait(s, t)) {
-            return;
+        for (struct kwork *w = t->work; w < t->work + t->work_n; w++) {
+            w->task = t;
+            kqueue_of(s, w->log)->users++;
+            kqueue_put(s, w);
         }
-        t->work->log->slow_tasks--;
-        TAILQ_REMOVE(&s->slow, t, link);
-        TAILQ_INSERT_TAIL(&s->next, t, link);
     }
 }
 
-void kstore_turn(struct kstore *s)
+void kstore_note_state(struct kstore *s, const struct kstore_log *l, const struct plog_state *state)
 {
-    kreads_turn(s);
-    if (s->runs) {
+    if (state->failed && !s->dirs_failed[l->dir]) {
+        s->dirs_failed[l->dir] = s->dirs_changed = true;
+        log_error(&s->env->log,
+                  "log.dirs: %s has failed; its replicas go offline where others are in sync. "
+                  "Repair or replace it, and restart this broker",
+                  s->set->dirs[l->dir]);
+    }
+}
+
+void kstore_end_task(struct kstore *s, struct ktask *t)
+{
+    s->tasks--;
+    t->done(t);
+}
+
+void kstore_end_work(struct kstore *s, struct kwork *w)
+{
+    struct ktask *t = w->task;
+    w->log->queue->users -= t->op != KTASK_READ; // a read may have to search again
+    if (t->on_work) {
+        t->on_work(t, w);
+    }
+    if (--t->left) {
         return;
     }
-    admit_slow_tasks(s);
-    ksyncs_turn(s);
-    for (struct kstore_log *l; (l = TAILQ_FIRST(&s->advanced));) {
-        TAILQ_REMOVE(&s->advanced, l, advanced_link);
-        l->is_advanced = false;
-        plog_set_high_watermark(l->plog, l->high_watermark);
-    }
-    if (!TAILQ_EMPTY(&s->next)) {
-        TAILQ_CONCAT(&s->running, &s->next, link);
-        s->runs = true;
-        s->now = s->env->wall;
-        s->env->ops->job(s->env, ENV_LANE_LOG, &s->job);
-    }
-}
-
-static void note_failures(struct kstore *s, const struct ktask *t)
-{
-    for (int32_t i = 0; i < t->work_n; i++) {
-        const struct kwork *w = &t->work[i];
-        if (w->state.failed && !s->dirs_failed[w->log->dir]) {
-            s->dirs_failed[w->log->dir] = s->dirs_changed = true;
-            log_error(&s->env->log,
-                      "log.dirs: %s has failed; its replicas go offline where others are in sync. "
-                      "Repair or replace it, and restart this broker",
-                      s->set->dirs[w->log->dir]);
-        }
-    }
-}
-
-static void on_log_job(struct kstore *s)
-{
-    struct ktasks done = TAILQ_HEAD_INITIALIZER(done);
-    TAILQ_CONCAT(&done, &s->running, link);
-    s->runs = false;
-    s->stops = kloop_is_closing(s->loop);
-    struct ktask *t;
-    TAILQ_FOREACH (t, &done, link) { // before `done` can free a partition
-        for (int32_t i = 0; i < t->work_n; i++) {
-            ksyncs_watch(s, &t->work[i]);
-        }
-    }
-    while ((t = TAILQ_FIRST(&done))) {
-        TAILQ_REMOVE(&done, t, link);
-        note_failures(s, t);
-        if (t->cold) {
-            kreads_put(&s->reads, t);
-        } else {
-            t->done(t); // may free the task
-        }
-    }
-}
-
-bool kstore_on_job(struct kstore *s, struct env_job *job)
-{
-    if (job == &s->job) {
-        on_log_job(s);
-    } else if (job == &s->reads.job) {
-        kreads_on_job(s);
-    } else if (job == &s->syncs.job) {
-        ksyncs_on_job(s);
-    } else if (job == &s->cleaner.job) {
-        kcleaner_on_job(s);
+    if (t->op == KTASK_READ) {
+        kreads_on_found(s, t);
     } else {
-        return false;
+        kstore_end_task(s, t);
     }
-    return true;
 }

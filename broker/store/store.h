@@ -2,14 +2,16 @@
 //
 // struct kstore: the logs of this broker's partitions. Its users pass it tasks: read task.h first.
 //
-//   kstore_put() -> kstore_turn() -> a job on the log lane (lane.c) -> task->done on the loop
+//   kstore_put() -> the queue of each log (queue.c) -> kstore_turn() -> a job for each log (run.c)
+//                -> task->on_work for each log, then task->done, on the loop
 //
-// One job runs at a time, and meanwhile new tasks gather for the next job. So the busier the broker
-// is, the more requests share a job, and no request waits for a full batch. Work that waits long
-// for the disk runs on other lanes (read.c, sync.c, cleaner.c).
+// Each log has its own queue and its own jobs. So logs use all cores, and none waits for another.
+// One job at a time has a log, and meanwhile works gather for its next job. What takes long runs
+// beside that job: the check of compressed batches (check.c), the second step of a read (read.c), a
+// sync (queue.c), a write of the journal (journal.c) and compaction (cleaner.c).
 //
-// The loop never touches a log while a job may run. It knows the state that the last task has
-// reported. The high watermark travels the other way, before the next job begins.
+// The loop knows the state that a log's last work has reported. The high watermark travels the
+// other way, with the next job.
 #pragma once
 
 #include "base/log_rate.h"
@@ -23,36 +25,27 @@ struct kstore {
     const struct ksettings *set;
     struct plog_dir **dirs; // of log.dirs
     size_t dirs_n;
-    // For each directory. They change only between jobs, so the lane may read them.
-    bool *dirs_failed, *dirs_full;
+    _Atomic bool *dirs_failed, *dirs_full; // for each directory; jobs read them, too
     // For broker/replica, which clears them.
     bool dirs_changed;  // a directory has failed, is full, or has space again
     bool may_open_more; // logs for which there was no space should be retried
 
-    struct env_job job;
-    struct ktasks next, running; // the tasks of the next job, and of the running job
-    // Tasks that open or close a log, oldest first. They wait for the disk, so each job takes only
-    // a few, and other partitions are served in between.
-    struct ktasks slow;
-    TAILQ_HEAD(, kstore_log) advanced; // logs whose high watermark is to be passed on
-    bool runs;
-    bool stops;      // no client waits, so one job closes all logs; changes only between jobs
-    struct wall now; // of the job
-    struct {
-        struct ktimer timer;
-        struct ktask task;
-        bool runs;
-    } retention;
-    struct kreads reads;
-    struct ksyncs syncs;
-    struct kcleaner cleaner;
-    struct kspace space;
-
-    // Only for the log lane.
-    size_t *dirs_used;        // the number of logs in each directory
     struct kstore_log **logs; // that are open
     size_t logs_n, logs_cap;
-    struct plog_validator *validator;
+    size_t tasks, jobs; // that are not done
+    int64_t overruns;   // jobs of a log that have taken much longer than they should
+    struct kqueues queues;
+    struct kchecks checks;
+    struct kopener opener;
+    struct kreads reads;
+    struct ksyncs syncs;
+    struct kjournals journals;
+    struct kcleaner cleaner;
+    struct kspace space;
+    struct {
+        struct ktimer timer;
+        struct ktour tour;
+    } retention;
 };
 
 // The directories are open and locked, and the caller keeps them.
@@ -63,10 +56,12 @@ void kstore_configure(struct kstore *s); // after log.cleaner.backoff.ms may hav
 bool kstore_is_idle(const struct kstore *s);
 
 void kstore_put(struct kstore *s, struct ktask *task);
-void kstore_on_high_watermark(struct kstore *s, struct kstore_log *l);
-// Ends a round of the loop: starts a job with the gathered tasks, unless a job is running.
+void kstore_set_high_watermark(struct kstore_log *l, int64_t offset);
+// Whether retention, a truncation or the like has the log, so that other works would wait long.
+bool kstore_is_held(const struct kstore_log *l);
+// Ends a round of the loop: starts the jobs that can begin.
 void kstore_turn(struct kstore *s);
-// Calls `done` of the job's tasks. Returns false if the job is not the store's.
+// Completes the job's works. Returns false if the job is not the store's.
 bool kstore_on_job(struct kstore *s, struct env_job *job);
 void kstore_sync(struct kstore *s); // begins to sync all logs in the background
 

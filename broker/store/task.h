@@ -10,30 +10,22 @@
 #include "broker/log/epochs.h"
 #include "broker/log/plog.h"
 
+struct kstore;
+STAILQ_HEAD(kworks, kwork);
+
+// A job of any file of this folder.
+struct kstore_job {
+    struct env_job job; // first; its owner is the store
+    void (*done)(struct kstore *s, struct kstore_job *j);
+};
+
 // The owner zeroes the handle, and keeps it until the log is closed.
 struct kstore_log {
     struct plog_state state; // the owner copies it from each work that completes
-    int64_t high_watermark;  // set by the owner, see kstore_on_high_watermark()
     int64_t flush_ms;        // flush.ms; set by the owner
     size_t dir;              // index in log.dirs, once the log is open
-
-    // The store's, on the loop.
-    struct kstore *store;
-    bool is_advanced; // the log is in kstore.advanced
-    TAILQ_ENTRY(kstore_log) advanced_link;
-    int32_t slow_tasks; // in kstore.slow
-    bool flushes;       // the latest settings have flush.messages
-    struct {
-        struct ktimer timer;
-        bool due; // the log is in ksyncs.due
-        TAILQ_ENTRY(kstore_log) link;
-    } flush;
-
-    // The store's, on the log lane.
-    struct plog *plog;
-    size_t index; // in kstore.logs
-    int64_t flush_messages;
-    int64_t unsynced; // records since the last sync, if flush.messages is set
+    struct plog *plog;       // only for jobs, and for ktask.on_work
+    struct kqueue *queue;    // the store's, from the log's first task until it is closed
 };
 
 enum ktask_op {
@@ -50,7 +42,8 @@ enum ktask_op {
     KTASK_END_TXN,
     KTASK_FOLLOW, // appends the batches that the leader has sent
     KTASK_TRUNCATE,
-    KTASK_RUN // calls the task's own function
+    KTASK_SYNC, // only for the store's own use
+    KTASK_RUN   // calls the task's own function
 };
 
 // An aborted transaction, for consumers with isolation.level=read_committed.
@@ -61,11 +54,18 @@ struct kaborted {
 // One partition's part of a task. Results are marked "out", and the owner frees their memory.
 struct kwork {
     struct kstore_log *log;
+    void *item;         // for the owner
+    struct ktask *task; // this and the next two are the store's
+    STAILQ_ENTRY(kwork) link;
+    struct kdurable {
+        bool is_needed;
+        uint64_t sync, journal_write; // it waits for those with these numbers
+    } durable;
     int32_t epoch;           // of the leader: OPEN, CONFIGURE, APPEND, END_TXN
     int16_t error;           // out
     struct plog_state state; // out: the log after this work; no segments: unknown
     union {
-        struct { // OPEN, CONFIGURE, DELETE
+        struct { // OPEN, CONFIGURE, CLOSE, DELETE
             struct plog_id id;
             struct plog_conf conf;
             int64_t flush_messages;
@@ -73,6 +73,8 @@ struct kwork {
             bool is_relied_on;  // the cluster counts on the records of this replica
             bool is_incomplete; // out: the log may have lost some of those records
             bool no_space;      // out: the error is a lack of disk space or of open files
+            bool is_durable;    // CLOSE, out: the log does not need the journal any more
+            bool no_files;      // out: it is the latter
         } open;
         struct {                 // APPEND, END_TXN
             struct plog_txn txn; // END_TXN
@@ -80,6 +82,10 @@ struct kwork {
             size_t n;
             bool continues; // see plog_append_later()
             struct plog_appended out;
+            // Only for check.c.
+            bool is_checked;
+            uint64_t least_cost;
+            struct plog_checked checked;
         } append;
         struct {
             int64_t offset, limit;    // records at and above the limit are not read
@@ -91,7 +97,7 @@ struct kwork {
             // Only for read.c.
             struct plog_seek seek;
             int64_t next; // the offset at which the search continues
-            bool found;
+            bool found, cold;
         } read;
         struct {
             int64_t wanted, limit; // a timestamp, and the offset below which it is searched
@@ -108,21 +114,35 @@ struct kwork {
         struct slice follow;   // FOLLOW: the batches
         int64_t delete_before; // DELETE_RECORDS
         int64_t truncate;      // TRUNCATE: the new end; above the present end, it empties the log
+        double dirty_ratio;    // of the cleaner, out
     };
 };
 
+// The works on one log run and complete in the order of their tasks, except that reads and searches
+// by time are not ordered. The works on different logs do not wait for each other.
 struct ktask {
     TAILQ_ENTRY(ktask) link;
     enum ktask_op op;
-    struct kwork *work; // OPEN, CONFIGURE, CLOSE and DELETE have exactly one
+    struct kwork *work; // OPEN, CONFIGURE, CLOSE and DELETE have exactly one, RUN at most one
     int32_t work_n;
     void *owner;
-    void (*done)(struct ktask *task);                  // on the loop
-    void (*run)(struct kstore *s, struct ktask *task); // RUN: on the log lane
+    // Optional. A work has completed, and no job has its log. A read calls it after each search.
+    void (*on_work)(struct ktask *task, struct kwork *w);
+    // Optional. An append is in the log, and waits until it is durable. Without this function,
+    // nobody learns of its records before that.
+    void (*on_unsynced)(struct ktask *task, struct kwork *w);
+    // All works have completed. If there are several, their logs may be closed by now.
+    void (*done)(struct ktask *task);
+    void (*run)(struct kstore *s, struct ktask *task); // RUN: in a job
+    bool is_short;                                     // RUN: it does not wait for the disk
+
+    // The store's.
+    int32_t left; // works that have not completed
+    struct wall now;
+    struct kstore_job job;     // if the task as a whole is a job
+    struct plog_budget budget; // APPEND
 
     // The rest is for READ.
-    // Called if the task continues on the read lane. Only this call gets the states of the logs.
-    void (*on_cold)(struct ktask *task);
     size_t room;     // bytes for all partitions; the first batch is read whole even if it is larger
     struct buf data; // out: the batches that were copied
     // Bytes copied beyond the limits: by all consumers' tasks (NULL: a follower), and by this task.
@@ -133,6 +153,5 @@ struct ktask {
     bool converts;   // the consumer knows only message formats up to `format`
     int8_t format;
     bool has_records; // so far
-    bool cold;        // the task has to wait for the disk
 };
 TAILQ_HEAD(ktasks, ktask);

@@ -73,6 +73,8 @@ struct cluster {
     int16_t replicas;
     int32_t min_insync, session_ms, lag_ms;
     bool racks;
+    bool flushes;    // all topics have flush.messages=1, so a power cut may lose nothing
+    bool compresses; // producers do
 
     bool delays_proposal; // the next one that adds a follower
 };

@@ -183,7 +183,9 @@ void broker_meet_mishaps(struct broker *b)
 {
     struct world *w = b->host->w;
     struct truth *truth = &w->cluster->truth;
-    if (b->lost_power && truth_allows_loss(truth, b->id, !world_chance(w, 1, 4))) {
+    if (b->lost_power && w->cluster->flushes) {
+        crashdisk_lose_unsynced(b->host->disk); // and the replicas count as intact
+    } else if (b->lost_power && truth_allows_loss(truth, b->id, !world_chance(w, 1, 4))) {
         report_line(&w->report, "broker %d has lost unsynced data", b->id);
         crashdisk_lose_unsynced(b->host->disk);
         truth_on_crash(truth, b->id, true);

@@ -78,9 +78,11 @@ void plant_in_broker(struct broker *b)
             plant_in_partition(b, t->replicas[i]);
         }
     }
-    for (struct ktask *t = TAILQ_FIRST(&core->store.running); t; t = TAILQ_NEXT(t, link)) {
-        for (int32_t i = 0; i < t->work_n; i++) {
-            plant_in_work(w, t->op, &t->work[i]);
+    for (size_t i = 0; i < core->store.logs_n; i++) {
+        const struct klog_job *job = core->store.logs[i]->queue->job;
+        for (struct kwork *x = job ? STAILQ_FIRST(&job->works) : NULL; x;
+             x = STAILQ_NEXT(x, link)) {
+            plant_in_work(w, x->task->op, x);
         }
     }
 }

@@ -17,6 +17,7 @@ static enum err start(struct host *h)
     h->process = b;
     b->run = (struct kprogram){.env = &h->env, .set = &b->settings, .host_name = "unused"};
     b->started = false;
+    host_use_threads(h, (uint32_t)b->settings.threads);
     struct truth *truth = &h->w->cluster->truth;
     broker_meet_mishaps(b);
     truth->born[b->id] = 0;

@@ -2,11 +2,25 @@
 //
 // Two producers without transactions, each with up to five requests in flight. The plain one sends
 // each batch once, with acks=1 or all. The idempotent one leaves its batches to a struct sender.
+#include "broker/log/codec.h"
 #include "sim/broker/sender.h"
 
 int32_t outgoing_records(size_t sent)
 {
     return 1 + (int32_t)(sent % 3);
+}
+
+static void compress(struct buf *batch)
+{
+    struct buf packed = {0}, out = {0};
+    struct kbatch b;
+    must(kbatch_peek(buf_slice(batch), &b) == ERR_OK);
+    plog_pack(KBATCH_SNAPPY, b.records, &packed);
+    b.attributes |= KBATCH_SNAPPY;
+    kbatch_encode(&out, &b, buf_slice(&packed));
+    buf_fini(&packed);
+    buf_fini(batch);
+    *batch = out;
 }
 
 static struct slice encode(struct user *u, const struct outgoing *o, bool transactional)
@@ -24,6 +38,9 @@ static struct slice encode(struct user *u, const struct outgoing *o, bool transa
         kbatch_set_producer(&m, o->producer_id, o->producer_epoch, o->sequence);
     }
     kbatch_end(&m);
+    if (u->cluster->compresses && o->sent % 3) {
+        compress(&batch);
+    }
     struct slice bytes = arena_copy(&u->mem, buf_slice(&batch));
     buf_fini(&batch);
     return bytes;

@@ -16,6 +16,8 @@ void cluster_draw_settings(struct cluster *c)
     c->lag_ms = 2000 + (int32_t)world_below(w, 6000);
     c->truth.unclean = w->opt.seed % 10 == 9;
     c->racks = world_chance(w, 1, 2);
+    c->flushes = w->opt.seed % 3 == 2 && !w->opt.plant;
+    c->compresses = w->opt.seed % 4 == 1;
 }
 
 static void put_cluster(struct buf *text, const struct cluster *c)
@@ -35,6 +37,12 @@ static void put_cluster(struct buf *text, const struct cluster *c)
                   "transaction.state.log.num.partitions=2\n"
                   "group.initial.rebalance.delay.ms=100\n"
                   "log.retention.check.interval.ms=3000\n");
+    if (c->flushes) {
+        buf_fmt(text, "log.flush.interval.messages=1\n");
+    }
+    if (c->compresses) { // the checkers read the stored records
+        buf_fmt(text, "compression.type=uncompressed\n");
+    }
     if (c->truth.unclean || c->w->opt.plant == PLANT_UNCLEAN) {
         buf_fmt(text, "unclean.leader.election.enable=true\n");
     }
@@ -45,6 +53,7 @@ static void put_own(struct buf *text, const struct cluster *c, const struct brok
     struct world *w = c->w;
     buf_fmt(text, "broker.id=%d\nlisteners=PLAINTEXT://h%u:%d\n", b->id, b->host->index,
             PORT_KAFKA);
+    buf_fmt(text, "num.threads=%d\n", 1 + (int)world_below(w, 4));
     buf_fmt(text, "log.dirs=%s\n", world_chance(w, 1, 3) ? "/one,/two" : "/one");
     buf_fmt(text, "log.segment.bytes=%d\n", 4096 << world_below(w, 6));
     buf_fmt(text, "log.index.interval.bytes=%d\n", 128 << world_below(w, 6));

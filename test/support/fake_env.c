@@ -229,6 +229,13 @@ static void add_job(struct env *e, enum env_lane lane, struct env_job *job)
     f->jobs[lane][f->jobs_n[lane]++] = job;
 }
 
+static void spawn(struct env *e, enum env_work kind, struct env_job *job)
+{
+    job->env = e;
+    job->overran = false;
+    STAILQ_INSERT_TAIL(&of(e)->spawned[kind], job, link);
+}
+
 static void post(struct env *e, struct env_job *message)
 {
     struct fake_env *f = of(e);
@@ -259,6 +266,7 @@ struct fake_env *fake_env_new(uint64_t seed)
     f->rng.state = seed;
     f->disk = crashdisk_new(&f->rng, &f->env.wall);
     f->ops = (struct env_ops){.job = add_job,
+                              .spawn = spawn,
                               .post = post,
                               .file_open = file_open,
                               .file_close = file_close,
@@ -284,6 +292,9 @@ struct fake_env *fake_env_new(uint64_t seed)
                               .total_space = total_space,
                               .clock = clock_now,
                               .sysinfo = sysinfo};
+    for (int kind = 0; kind < ENV_WORKS; kind++) {
+        STAILQ_INIT(&f->spawned[kind]);
+    }
     fake_net_init(&f->net, &f->ops);
     f->env = (struct env){.ops = &f->ops,
                           .log = {.write = write_log, .ctx = f, .level = LOG_DEBUG},
@@ -323,6 +334,32 @@ struct env_job *fake_env_run(struct fake_env *f, enum env_lane lane)
     f->jobs_n[lane]--;
     memmove(f->jobs[lane], f->jobs[lane] + 1, f->jobs_n[lane] * sizeof(struct env_job *));
     job->run(job);
+    return job;
+}
+
+struct env_job *fake_env_run_work(struct fake_env *f, enum env_work kind, size_t skip)
+{
+    struct env_job *job = STAILQ_FIRST(&f->spawned[kind]);
+    if (!job) {
+        return NULL;
+    }
+    for (; skip && STAILQ_NEXT(job, link); skip--) {
+        job = STAILQ_NEXT(job, link);
+    }
+    STAILQ_REMOVE(&f->spawned[kind], job, env_job, link);
+    job->run(job);
+    return job;
+}
+
+struct env_job *fake_env_run_any(struct fake_env *f)
+{
+    struct env_job *job = NULL;
+    for (int kind = 0; kind < ENV_WORKS && !job; kind++) {
+        job = fake_env_run_work(f, (enum env_work)kind, 0);
+    }
+    for (int lane = 0; lane < ENV_LANES && !job; lane++) {
+        job = fake_env_run(f, (enum env_lane)lane);
+    }
     return job;
 }
 

@@ -16,7 +16,8 @@ struct fake_env {
     struct crashdisk *disk;
     struct env_job *jobs[ENV_LANES][8]; // queues, oldest first
     size_t jobs_n[ENV_LANES];
-    struct env_job *posted[8]; // oldest first
+    struct env_jobs spawned[ENV_WORKS]; // oldest first
+    struct env_job *posted[8];          // oldest first
     size_t posted_n;
     uint64_t calls;   // number of file calls so far, crashes included
     uint64_t fail_at; // the number of the call that fails without any effect; 0: none
@@ -41,7 +42,10 @@ void fake_env_free(struct fake_env **f);
 
 // Runs the oldest job of a lane and returns it. NULL: there is none.
 struct env_job *fake_env_run(struct fake_env *f, enum env_lane lane);
-struct env_job *fake_env_posted(struct fake_env *f); // the oldest message of post(), or NULL
+// The same for a job of spawn(). It passes over `skip` older ones, as far as there are so many.
+struct env_job *fake_env_run_work(struct fake_env *f, enum env_work kind, size_t skip);
+struct env_job *fake_env_run_any(struct fake_env *f); // short jobs first
+struct env_job *fake_env_posted(struct fake_env *f);  // the oldest message of post(), or NULL
 // Restarts the machine, which releases its locks. All waiting jobs must have run.
 void fake_env_reboot(struct fake_env *f, bool power);
 void fake_env_fail(struct fake_env *f, uint64_t calls_from_now, enum err with);

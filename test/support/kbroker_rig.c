@@ -37,21 +37,48 @@ void krig_end_round(struct krig *r)
     kbroker_turn(r->b);
 }
 
-bool krig_run_job(struct krig *r, enum env_lane lane)
+static bool deliver(struct krig *r, struct env_job *job)
 {
-    struct env_job *job = fake_env_run(r->f, lane);
     if (job) {
         krig_step(r, (struct env_event){.type = ENV_JOB_DONE, .job = job});
     }
     return job != NULL;
 }
 
+bool krig_run_job(struct krig *r, enum env_lane lane)
+{
+    return deliver(r, fake_env_run(r->f, lane));
+}
+
+bool krig_run_work(struct krig *r, enum env_work kind)
+{
+    return deliver(r, fake_env_run_work(r->f, kind, 0));
+}
+
+void krig_run_random_job(struct krig *r, struct rng *rng)
+{
+    uint64_t from = rng_below(rng, ENV_WORKS + ENV_LANES), skip = rng_below(rng, 3);
+    struct env_job *job = NULL;
+    for (uint64_t i = 0; i < ENV_WORKS + ENV_LANES && !job; i++) {
+        uint64_t k = (from + i) % (ENV_WORKS + ENV_LANES);
+        job = k < ENV_WORKS ? fake_env_run_work(r->f, (enum env_work)k, skip)
+                            : fake_env_run(r->f, (enum env_lane)(k - ENV_WORKS));
+    }
+    deliver(r, job);
+}
+
+void krig_run_short_jobs(struct krig *r)
+{
+    do {
+        kbroker_turn(r->b);
+    } while (krig_run_work(r, ENV_WORK_SHORT) || krig_run_job(r, ENV_LANE_LOG));
+}
+
 void krig_turn(struct krig *r)
 {
     do {
         kbroker_turn(r->b);
-    } while (krig_run_job(r, ENV_LANE_LOG) || krig_run_job(r, ENV_LANE_READ) ||
-             krig_run_job(r, ENV_LANE_BACKGROUND));
+    } while (deliver(r, fake_env_run_any(r->f)));
 }
 
 static void tell_self(struct krig *r)
@@ -402,23 +429,48 @@ const struct produce_response_partition *krig_produce(struct krig *r, uint32_t c
     return krig_produce_keyed(r, conn, topic, NULL, value);
 }
 
-const struct produce_response_partition *krig_produce_keyed(struct krig *r, uint32_t conn,
-                                                            const char *topic, const char *key,
-                                                            const char *value)
+void krig_send_batch(struct krig *r, uint32_t conn, const char *topic, struct slice batch)
 {
-    struct buf batch = {0};
-    struct kbatch_builder m;
-    kbatch_begin(&m, &batch, 0, r->f->env.wall.ms);
-    kbatch_put(&m, slice_str(key), slice_str(value), r->f->env.wall.ms);
-    kbatch_end(&m);
-    struct produce_request_partition p = {.index = 0, .records = buf_slice(&batch)};
+    struct produce_request_partition p = {.index = 0, .records = batch};
     struct produce_request_topic t = {
         .name = slice_str(topic), .partition_data = &p, .partition_data_n = 1};
     struct produce_request q = {
         .acks = -1, .timeout_ms = 1000, .topic_data = &t, .topic_data_n = 1};
-    krig_ask(r, conn, KAPI_produce, 8, 77, &q);
+    struct buf request = {0};
+    krig_put_request(&request, KAPI_produce, 8, 77, &q);
+    krig_bytes(r, conn, buf_slice(&request));
+    buf_fini(&request);
+}
+
+static void send_keyed(struct krig *r, uint32_t conn, const char *topic, struct slice key,
+                       const char *value)
+{
+    struct buf batch = {0};
+    struct kbatch_builder m;
+    kbatch_begin(&m, &batch, 0, r->f->env.wall.ms);
+    kbatch_put(&m, key, slice_str(value), r->f->env.wall.ms);
+    kbatch_end(&m);
+    krig_send_batch(r, conn, topic, buf_slice(&batch));
     buf_fini(&batch);
+}
+
+void krig_send_record(struct krig *r, uint32_t conn, const char *topic, const char *value)
+{
+    send_keyed(r, conn, topic, SLICE_NULL, value);
+}
+
+const struct produce_response_partition *krig_produced(struct krig *r, uint32_t conn)
+{
     const struct produce_response *a = krig_answer(r, conn, KAPI_produce, 8, 77);
     assert_int_equal(a->responses_n, 1);
     return &a->responses[0].partition_responses[0];
+}
+
+const struct produce_response_partition *krig_produce_keyed(struct krig *r, uint32_t conn,
+                                                            const char *topic, const char *key,
+                                                            const char *value)
+{
+    send_keyed(r, conn, topic, slice_str(key), value);
+    krig_turn(r);
+    return krig_produced(r, conn);
 }

@@ -80,6 +80,10 @@ void krig_drop_ask(struct krig *r); // the oldest one stays without an answer
 void krig_vanish(struct krig *r, uint32_t conn);
 void krig_pass(struct krig *r, int64_t ms);
 bool krig_run_job(struct krig *r, enum env_lane lane); // false: there is none
+bool krig_run_work(struct krig *r, enum env_work kind);
+void krig_run_random_job(struct krig *r, struct rng *rng);
+// Like krig_turn(), but only short jobs and the log lane run. Whatever waits or computes, hangs.
+void krig_run_short_jobs(struct krig *r);
 void krig_end_round(struct krig *r);
 
 // One record to partition 0 of a topic; returns the answer for it.
@@ -88,3 +92,7 @@ const struct produce_response_partition *krig_produce(struct krig *r, uint32_t c
 const struct produce_response_partition *krig_produce_keyed(struct krig *r, uint32_t conn,
                                                             const char *topic, const char *key,
                                                             const char *value);
+// The same in single steps. Sending does not end the round.
+void krig_send_record(struct krig *r, uint32_t conn, const char *topic, const char *value);
+void krig_send_batch(struct krig *r, uint32_t conn, const char *topic, struct slice batch);
+const struct produce_response_partition *krig_produced(struct krig *r, uint32_t conn);

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """One log directory under reeve-broker and Kafka's own server, one after the other."""
+import pathlib
 import signal
 import subprocess
 
@@ -111,6 +112,28 @@ def test_groups_after_crashes(pair):
     text += read_as_group(kafka, 300)
     assert text == "".join(lines)
     kafka.end()
+
+
+def test_kafka_voids_the_journal_that_a_crash_has_left(pair):
+    ours, kafka = pair
+    ours.settings.update({"log.flush.interval.messages": "1", "log.segment.bytes": "1000000"})
+    logs = pathlib.Path(ours.directory, "data", "logs")
+    ours.start()
+    text = put(ours, "first") + put(ours, "second")
+    kill(ours)
+    assert list(logs.glob("shared-0/*.index.deleted"))
+
+    kafka.start()
+    assert everything(kafka) == text
+    assert not list(logs.glob("shared-0/*.index.deleted"))
+    text += put(kafka, "third")
+    kafka.end(signal.SIGKILL)
+    assert (logs / "reeve-journal").exists()
+
+    ours.start()
+    assert everything(ours) == text
+    ours.stop()
+    assert not (logs / "reeve-journal").exists()
 
 
 def test_one_at_a_time(pair):

@@ -230,7 +230,7 @@ static void test_a_crash_before_the_markers(void **state)
     krig_bytes(w.r, w.c, buf_slice(&b));
     buf_fini(&b);
     krig_end_round(w.r); // begins the write
-    assert_true(krig_run_job(w.r, ENV_LANE_LOG));
+    assert_true(krig_run_work(w.r, ENV_WORK_SHORT));
     krig_crash(w.r, false);
     w.c = krig_connect(w.r);
     krig_topic(w.r, "__transaction_state", 2); // t is not known yet, and not deleted either

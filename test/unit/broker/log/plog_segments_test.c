@@ -120,6 +120,58 @@ static void test_a_follower_passes_gaps_of_any_width(void **state)
 
 // ---- rolls and retention
 
+enum { LARGE_BATCHES = 100, LARGE_RECORDS = 600 };
+
+// Appends batches of one idempotent producer in a row. The last one repeats the one before it.
+static void append_large(struct pkit *k, struct plog_appended *results)
+{
+    struct plog_validator *v = plog_validator_new();
+    struct buf batches[LARGE_BATCHES + 1] = {0};
+    for (int i = 0; i <= LARGE_BATCHES; i++) {
+        int32_t sequence = (i < LARGE_BATCHES ? i : i - 1) * LARGE_RECORDS;
+        pkit_make(&batches[i], &(struct pkit_batch){.tag = "a large batch",
+                                                    .n = LARGE_RECORDS,
+                                                    .ms = k->now.ms,
+                                                    .producer = 7,
+                                                    .sequence = sequence});
+        assert_true(batches[i].n > 8192);
+        plog_append_later(k->log, v, batches[i].p, batches[i].n, 0, i > 0, k->now, &results[i]);
+    }
+    plog_append_end(k->log);
+    for (int i = 0; i <= LARGE_BATCHES; i++) {
+        buf_fini(&batches[i]);
+    }
+    plog_validator_free(&v);
+}
+
+static void test_large_batches_of_a_producer_leave_no_gap(void **state)
+{
+    (void)state;
+    for (uint64_t capacity = 100000; capacity < 2000000; capacity += 370000) {
+        struct pkit k;
+        struct plog_appended results[LARGE_BATCHES + 1];
+        pkit_init(&k, capacity);
+        k.conf.segment_bytes = 300000;
+        pkit_must_open(&k);
+        crashdisk_set_capacity(k.f->disk, capacity > 1500000 ? UINT64_MAX : capacity);
+        append_large(&k, results);
+        int stored = 0;
+        for (int i = 0; i < LARGE_BATCHES; i++) {
+            stored += stored == i && !results[i].error;
+            assert_true(i < stored ? results[i].base_offset == (int64_t)i * LARGE_RECORDS
+                                   : results[i].error != 0);
+        }
+        assert_int_equal(results[LARGE_BATCHES].duplicate, capacity > 1500000);
+        for (size_t i = 0; i < k.log->segments_n; i++) {
+            assert_true(k.log->segments[i].size <= 300000);
+        }
+        crashdisk_set_capacity(k.f->disk, UINT64_MAX);
+        pkit_reopen(&k, false);
+        assert_int_equal(plog_state(k.log).end, stored * LARGE_RECORDS);
+        pkit_fini(&k);
+    }
+}
+
 static void test_small_batches_keep_to_the_size_of_a_segment(void **state)
 {
     (void)state;
@@ -309,6 +361,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_log_of_all_formats),
         cmocka_unit_test(test_a_follower_passes_gaps_of_any_width),
+        cmocka_unit_test(test_large_batches_of_a_producer_leave_no_gap),
         cmocka_unit_test(test_small_batches_keep_to_the_size_of_a_segment),
         cmocka_unit_test(test_records_without_timestamps_age),
         cmocka_unit_test(test_stored_batches_without_a_greatest_timestamp),

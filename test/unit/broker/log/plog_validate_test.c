@@ -19,6 +19,7 @@ enum { NOW_MS = 1000000, CODECS = KBATCH_ZSTD + 1 };
 
 struct rig {
     struct plog_validator *v;
+    struct plog_budget budget;
     struct plog_conf conf;
     struct kbatch header; // of the next batch
     struct buf records, sent, remade;
@@ -40,6 +41,12 @@ static void rig_fini(struct rig *r)
     buf_fini(&r->sent);
     buf_fini(&r->remade);
     mem_free(r->result.blamed);
+}
+
+static void begin_request(struct rig *r)
+{
+    r->budget = (struct plog_budget){0};
+    plog_validator_use(r->v, &r->budget);
 }
 
 static void add(struct rig *r, struct krecord record)
@@ -127,7 +134,7 @@ static void test_records_are_blamed(void **state)
     while (r.header.count < 2 * KLIMIT_BLAMED_RECORDS) {
         add(&r, (struct krecord){.offset_delta = r.header.count});
     }
-    plog_validator_begin_request(r.v);
+    begin_request(&r);
     assert_int_equal(send_as(&r, KBATCH_LZ4), KERR_INVALID_TIMESTAMP);
     assert_int_equal(r.result.blamed_n, KLIMIT_BLAMED_RECORDS);
     assert_int_equal(send_again(&r), KERR_INVALID_TIMESTAMP);
@@ -260,12 +267,12 @@ static void test_a_request_has_a_budget(void **state)
     assert_int_equal(send_as(&r, KBATCH_ZSTD), KERR_NONE);
     assert_int_equal(send_again(&r), KERR_MESSAGE_TOO_LARGE);
     assert_non_null(r.result.why);
-    plog_validator_begin_request(r.v);
+    begin_request(&r);
     assert_int_equal(send_again(&r), KERR_NONE);
-    plog_validator_begin_request(r.v);
+    begin_request(&r);
     r.conf.cleanup_compact = true;
     assert_int_equal(send_again(&r), KERR_MESSAGE_TOO_LARGE);
-    plog_validator_begin_request(r.v);
+    begin_request(&r);
     r.conf.cleanup_compact = false;
     buf_clear(&r.records);
     r.header.count = 0;

@@ -267,10 +267,8 @@ static void act(struct walk *w)
         break;
     case 7:
     case 8:
-        krig_run_job(w->r, ENV_LANE_LOG);
-        break;
     case 9:
-        krig_run_job(w->r, ENV_LANE_READ);
+        krig_run_random_job(w->r, &w->rng);
         break;
     default:
         read_on(w, c);

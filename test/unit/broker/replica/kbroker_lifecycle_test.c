@@ -100,7 +100,7 @@ static void test_a_new_role_waits_for_the_appends_of_the_old_one(void **state)
     krig_end_round(r);
     queue_append(r, conn);
     update_topic(r, NO_LEADER, 1, "2000");
-    assert_true(krig_run_job(r, ENV_LANE_LOG)); // applies the settings
+    assert_true(krig_run_work(r, ENV_WORK_SHORT)); // applies the settings
     assert_int_equal(p->log.state.end, 0);
     assert_int_equal(p->state, KREPLICA_OPENING);
     krig_turn(r);

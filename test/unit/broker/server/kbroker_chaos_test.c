@@ -239,7 +239,7 @@ static void run_seed(uint64_t seed)
         case 2:
         case 3:
         case 4:
-            krig_run_job(w.r, below(&w, 4) ? ENV_LANE_LOG : ENV_LANE_BACKGROUND);
+            krig_run_random_job(w.r, &w.rng);
             break;
         default:
             use_client(&w, &w.clients[below(&w, CLIENTS)]);

@@ -254,9 +254,7 @@ static void act(struct world *w)
     } else if (what < 12) {
         krig_pass(w->r, below(w, 10000));
     } else if (what < 17) {
-        static const enum env_lane lanes[] = {ENV_LANE_LOG, ENV_LANE_LOG, ENV_LANE_LOG,
-                                              ENV_LANE_READ, ENV_LANE_BACKGROUND};
-        krig_run_job(w->r, lanes[below(w, 5)]);
+        krig_run_random_job(w->r, &w->rng);
     } else {
         krig_end_round(w->r);
     }

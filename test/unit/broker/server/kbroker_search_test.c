@@ -168,16 +168,13 @@ static bool answer_asks(struct world *w)
 
 static bool run_job(struct world *w)
 {
-    for (enum env_lane lane = 0; lane < ENV_LANES; lane++) {
-        search_heap = &heap;
-        struct env_job *job = fake_env_run(w->r->f, lane);
-        search_heap = NULL;
-        if (job) {
-            run_round(w, &(struct env_event){.type = ENV_JOB_DONE, .job = job});
-            return true;
-        }
+    search_heap = &heap;
+    struct env_job *job = fake_env_run_any(w->r->f);
+    search_heap = NULL;
+    if (job) {
+        run_round(w, &(struct env_event){.type = ENV_JOB_DONE, .job = job});
     }
-    return false;
+    return job != NULL;
 }
 
 static bool run_timer(struct world *w)

@@ -119,11 +119,11 @@ static void test_deleted_meanwhile(void **state)
     (void)state;
     for (int after = 0; after < 2; after++) {
         struct krig *r = begin(COMPACTED);
-        krig_pass_ms(r, SYNCED_MS);
         krig_pass(r, BACKOFF_MS);
-        krig_end_round(r);
-        assert_true(krig_run_job(r, ENV_LANE_LOG)); // chooses the log
-        krig_end_round(r);
+        do {
+            krig_run_short_jobs(r);
+        } while (krig_run_work(r, ENV_WORK_WAIT));
+        assert_int_equal(r->f->jobs_n[ENV_LANE_BACKGROUND], 1);
         if (after) {
             assert_true(krig_run_job(r, ENV_LANE_BACKGROUND));
         }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// broker/server/store: when logs are synced, and what goes on while the disk is busy with that.
+// broker/store: when logs are synced, and what goes on while the disk is busy with that.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -15,13 +15,6 @@
 
 enum { TOPICS = 40 };
 
-static void run_without_syncs(struct krig *r)
-{
-    do {
-        krig_end_round(r);
-    } while (krig_run_job(r, ENV_LANE_LOG));
-}
-
 static const struct kreplica *partition(const struct krig *r, const char *topic)
 {
     return ktopics_get(&r->b->meta.topics, slice_str(topic))->replicas[0];
@@ -32,7 +25,7 @@ static void tell(struct krig *r, const char *name, struct kcluster_topic t)
     t.name = slice_str(name);
     t.partitions_n = 1;
     krig_tell_topic(r, &t);
-    run_without_syncs(r);
+    krig_run_short_jobs(r);
 }
 
 // Topics t0 to t39 have a record each.
@@ -49,12 +42,12 @@ static struct krig *with_topics(void)
     return r;
 }
 
-// The first part of the round waits for the disk.
+// The first syncs of the round wait for the disk.
 static struct krig *begin_round(void)
 {
     struct krig *r = with_topics();
     kstore_sync(&r->b->store);
-    run_without_syncs(r);
+    krig_run_short_jobs(r);
     return r;
 }
 
@@ -70,13 +63,11 @@ static void epochs_begin_and_logs_open(void **state)
     krig_free(&r);
 }
 
-static void a_log_is_deleted_between_parts_and_no_other_is_missed(void **state)
+static void a_log_is_deleted_during_a_round_and_no_other_is_missed(void **state)
 {
     (void)state;
     struct krig *r = begin_round();
     tell(r, "t0", (struct kcluster_topic){.deleting = true});
-    assert_true(krig_run_job(r, ENV_LANE_BACKGROUND));
-    run_without_syncs(r);
     assert_null(partition(r, "t0")->log.plog);
     assert_int_equal(plog_state(partition(r, "t1")->log.plog).recovery_point, 0);
     krig_turn(r);
@@ -87,17 +78,24 @@ static void a_log_is_deleted_between_parts_and_no_other_is_missed(void **state)
     krig_free(&r);
 }
 
-static void flush_messages_waits_for_the_part_and_is_not_overtaken(void **state)
+// The sync in progress has begun before the record was written, so it does not count.
+static void flush_messages_is_turned_on_during_a_sync(void **state)
 {
     (void)state;
     static const struct kcluster_setting flush = {SLICE_LIT("flush.messages"), SLICE_LIT("1")};
     struct krig *r = begin_round();
+    uint32_t conn = krig_connect(r);
     tell(r, "t39",
          (struct kcluster_topic){.settings = &flush, .settings_n = 1, .settings_version = 1});
-    assert_int_equal(partition(r, "t39")->log.flush_messages, INT64_MAX);
-    tell(r, "t39", (struct kcluster_topic){.settings_version = 2});
+    krig_send_record(r, conn, "t39", "y");
+    krig_run_short_jobs(r);
+    assert_true(krig_run_work(r, ENV_WORK_WAIT));
+    krig_run_short_jobs(r);
+    assert_int_equal(plog_state(partition(r, "t39")->log.plog).recovery_point, 1);
+    assert_false(krig_has_answer(r, conn));
     krig_turn(r);
-    assert_int_equal(partition(r, "t39")->log.flush_messages, INT64_MAX);
+    assert_int_equal(krig_produced(r, conn)->base_offset, 1);
+    assert_int_equal(plog_state(partition(r, "t39")->log.plog).recovery_point, 2);
     krig_free(&r);
 }
 
@@ -250,8 +248,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(epochs_begin_and_logs_open),
-        cmocka_unit_test(a_log_is_deleted_between_parts_and_no_other_is_missed),
-        cmocka_unit_test(flush_messages_waits_for_the_part_and_is_not_overtaken),
+        cmocka_unit_test(a_log_is_deleted_during_a_round_and_no_other_is_missed),
+        cmocka_unit_test(flush_messages_is_turned_on_during_a_sync),
         cmocka_unit_test(flush_ms_counts_from_the_oldest_unsynced_record),
         cmocka_unit_test(flush_ms_during_a_round_and_a_deletion),
         cmocka_unit_test(a_stop_syncs_many_logs_together),

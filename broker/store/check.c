@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Checks the batches of a log that have to be decompressed or compressed, in a job that does not
+// have the log. So the log is read and written meanwhile.
+//
+// What a batch costs shows only when it is decompressed. The log's last batches give an estimate,
+// which chooses the kind of job. If the batch exceeds what that kind may cost, the check begins
+// again in a job of the next kind. So ordinary batches do not wait behind the huge ones of other
+// logs, and only two huge ones are in memory at a time. Compressed messages of old formats count as
+// huge.
+#include <stdatomic.h>
+
+#include "base/mem.h"
+#include "broker/store/store.h"
+
+enum {
+    FIRST_RATIO = 4,
+    SHORT_COST = 256 * 1024, // the estimates up to which a job is short, and not large
+    COMPUTE_COST = 8 * 1024 * 1024,
+    COST_WEIGHT = 2 // decompressing a byte takes about as long as writing two
+};
+
+struct check {
+    struct kstore_job job; // first
+    struct kqueue *queue;
+    struct kworks works;
+    struct wall now;
+    uint64_t cost_max;    // of all works
+    uint64_t cost, bytes; // of those that were checked
+};
+
+// ---- in the job
+
+static struct plog_validator *take_validator(struct kchecks *all)
+{
+    for (size_t i = 0; i < KCHECKS_VALIDATORS; i++) {
+        struct plog_validator *v = all->spare[i] ? atomic_exchange(&all->spare[i], NULL) : NULL;
+        if (v) {
+            return v;
+        }
+    }
+    return plog_validator_new();
+}
+
+static void put_validator(struct kchecks *all, struct plog_validator *v)
+{
+    for (size_t i = 0; i < KCHECKS_VALIDATORS && v; i++) {
+        v = all->spare[i] ? v : atomic_exchange(&all->spare[i], v);
+    }
+    if (v) {
+        plog_validator_free(&v);
+    }
+}
+
+static void run(struct env_job *job)
+{
+    struct check *c = (struct check *)job;
+    struct kchecks *all = &c->queue->store->checks;
+    struct plog_validator *v = take_validator(all);
+    struct kwork *w;
+    STAILQ_FOREACH (w, &c->works, link) {
+        uint64_t cost_max = c->cost_max == UINT64_MAX ? UINT64_MAX : c->cost_max - c->cost;
+        plog_validator_use(v, &w->task->budget);
+        if (!plog_check_batch(w->log->plog, v, w->append.batch, w->append.n, c->now, cost_max,
+                              &w->append.checked, &w->append.out)) {
+            w->append.least_cost =
+                w->append.checked.cost > cost_max ? w->append.checked.cost : cost_max;
+            break;
+        }
+        w->append.is_checked = true;
+        c->cost += w->append.checked.cost;
+        c->bytes += w->append.n;
+    }
+    if (c->cost > COMPUTE_COST) {
+        plog_validator_free(&v); // it may have a huge window
+    }
+    put_validator(all, v);
+}
+
+// ---- on the loop
+
+void kchecks_trim(struct kchecks *c)
+{
+    for (size_t i = 0; i < KCHECKS_VALIDATORS; i++) {
+        struct plog_validator *v = atomic_exchange(&c->spare[i], NULL);
+        if (v) {
+            plog_validator_free(&v);
+        }
+    }
+}
+
+bool kcheck_is_needed(const struct kwork *w)
+{
+    return w->task->op == KTASK_APPEND && !w->append.is_checked &&
+           !plog_batch_is_plain(w->log->plog, slice_of(w->append.batch, w->append.n));
+}
+
+static void on_checked(struct kstore *s, struct kstore_job *job)
+{
+    (void)s;
+    struct check *c = (struct check *)job;
+    struct kqueue *q = c->queue;
+    STAILQ_CONCAT(&c->works, &q->ordered);
+    STAILQ_CONCAT(&q->ordered, &c->works);
+    q->checks = false;
+    q->cost_ratio = c->bytes ? c->cost / c->bytes + 1 : q->cost_ratio;
+    kqueue_set_due(q);
+    mem_free(c);
+}
+
+static uint64_t estimate(const struct kqueue *q, const struct kwork *w)
+{
+    uint64_t cost = KWORK_WEIGHT + w->append.n * (q->cost_ratio ? q->cost_ratio : FIRST_RATIO);
+    return cost > w->append.least_cost ? cost : w->append.least_cost;
+}
+
+void kcheck_begin(struct kqueue *q)
+{
+    struct check *c = mem_alloc(sizeof(*c));
+    *c = (struct check){
+        .job = {.job.run = run, .done = on_checked}, .queue = q, .now = q->store->env->wall};
+    STAILQ_INIT(&c->works);
+    uint64_t cost = 0;
+    for (struct kwork *w; (w = STAILQ_FIRST(&q->ordered)) && kcheck_is_needed(w);) {
+        if (cost && cost + estimate(q, w) > SHORT_COST) {
+            break;
+        }
+        cost += estimate(q, w);
+        STAILQ_REMOVE_HEAD(&q->ordered, link);
+        STAILQ_INSERT_TAIL(&c->works, w, link);
+    }
+    enum env_work kind = cost <= SHORT_COST     ? ENV_WORK_SHORT
+                         : cost <= COMPUTE_COST ? ENV_WORK_COMPUTE
+                                                : ENV_WORK_LARGE;
+    c->cost_max = kind == ENV_WORK_SHORT     ? 2 * (uint64_t)SHORT_COST
+                  : kind == ENV_WORK_COMPUTE ? 2 * (uint64_t)COMPUTE_COST
+                                             : UINT64_MAX;
+    c->job.job.weight = (size_t)cost * COST_WEIGHT;
+    q->checks = true;
+    kstore_spawn(q->store, kind, &c->job);
+}

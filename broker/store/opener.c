@@ -1,0 +1,258 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Opens, closes and deletes logs on the log lane, in the order of the tasks. So the log of a
+// deleted topic is gone before a new topic of that name opens the same folder. A log is closed when
+// all its other works have completed.
+#include "base/mem.h"
+#include "broker/log/incomplete.h"
+#include "broker/log/journal.h"
+#include "broker/log/settle.h"
+#include "broker/store/store.h"
+
+enum { TASKS_MAX = 4 }; // in a job: each may sync some files
+
+static int16_t error_of(enum err e)
+{
+    return e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+}
+
+// ---- in the job
+
+// A broker that was down, or whose disk had failed, may have missed the deletion of a topic.
+static enum err open_existing(struct plog_dir *d, struct kwork *w, struct wall now)
+{
+    struct plog **log = &w->log->plog;
+    enum err e = plog_open(d, &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING, now, log);
+    if (e != ERR_EXISTS) {
+        return e;
+    }
+    e = plog_set_aside(d, &w->open.id);
+    return e ? e : plog_open(d, &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING, now, log);
+}
+
+static bool is_better_dir(const struct kstore *s, size_t i, size_t than)
+{
+    if (s->dirs_failed[i] || s->dirs_failed[than]) {
+        return !s->dirs_failed[i];
+    }
+    return s->dirs_full[i] == s->dirs_full[than]
+               ? s->opener.dirs_used[i] < s->opener.dirs_used[than]
+               : s->dirs_full[than];
+}
+
+// Uses the directory that has the log, or else a sound directory with space and the fewest logs.
+static enum err open_log(struct kstore *s, struct kwork *w)
+{
+    struct kstore_log *l = w->log;
+    enum err e = ERR_NOTFOUND;
+    size_t best = 0;
+    for (size_t i = 0; i < s->dirs_n && e == ERR_NOTFOUND; i++) {
+        if (is_better_dir(s, i, best)) {
+            best = i;
+        }
+        if (s->dirs_failed[i] && w->open.is_new) {
+            continue;
+        }
+        e = open_existing(s->dirs[i], w, w->task->now);
+        l->dir = i;
+    }
+    if (e == ERR_NOTFOUND) {
+        l->dir = best;
+        e = w->open.is_relied_on ? plog_mark_missing(s->dirs[best], &w->open.id) : ERR_OK;
+        e = e ? e
+              : plog_open(s->dirs[best], &w->open.id, &w->open.conf, PLOG_OPEN_OR_CREATE,
+                          w->task->now, &l->plog);
+    }
+    return e;
+}
+
+static void do_open(struct kstore *s, struct kwork *w)
+{
+    struct kstore_log *l = w->log;
+    w->open.no_files = s->opener.room <= 0;
+    enum err e = w->open.no_files ? ERR_NOSPACE : open_log(s, w);
+    w->error = error_of(e);
+    w->open.no_space = e == ERR_NOSPACE;
+    if (e && !w->open.no_files) {
+        log_error(&s->env->log, "%.*s-%d: cannot open the log: %s", SLICE_ARG(w->open.id.topic),
+                  w->open.id.partition, err_text(e));
+    }
+    if (e) {
+        return;
+    }
+    w->open.is_incomplete = plog_is_incomplete(l->plog, w->open.is_relied_on);
+    s->opener.dirs_used[l->dir]++;
+    s->opener.room--;
+    l->queue->flush_messages = w->open.flush_messages;
+    if (w->epoch >= 0 && !w->open.is_incomplete) {
+        plog_begin_epoch(l->plog, w->epoch);
+    }
+    if (w->open.flush_messages != INT64_MAX) {
+        // After a crash of the process the last records may be in the page cache only. They must be
+        // durable before a consumer reads them or a producer's retry is acknowledged.
+        (void)!plog_flush(l->plog); // plog_state() reports a failure
+    }
+    w->state = plog_state(l->plog);
+}
+
+// A log is never opened if its topic was already being deleted when this broker started.
+static void delete_unopened(struct kstore *s, struct kwork *w)
+{
+    enum err e = ERR_OK;
+    memset(w->open.id.topic_id, 0, sizeof(w->open.id.topic_id)); // matches any id
+    for (size_t i = 0; i < s->dirs_n; i++) {
+        struct plog *log;
+        enum err failure = plog_open(s->dirs[i], &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING,
+                                     w->task->now, &log);
+        failure = failure ? failure : plog_delete(&log);
+        e = failure && failure != ERR_NOTFOUND ? failure : e;
+    }
+    w->error = error_of(e);
+}
+
+static void do_close(struct kstore *s, struct kwork *w, bool delete)
+{
+    struct kstore_log *l = w->log;
+    if (l->plog) {
+        s->opener.dirs_used[l->dir]--;
+        s->opener.room++;
+        w->open.is_durable = !delete &&!plog_state(l->plog).failed && !plog_journal_leave(l->plog);
+        w->error = error_of(delete ? plog_delete(&l->plog) : plog_close(&l->plog, true));
+    } else if (delete) {
+        delete_unopened(s, w);
+    }
+}
+
+// The logs of this task and of the CLOSE tasks that directly follow it share their syncs.
+static void settle_closing(struct kstore *s, const struct ktask *t)
+{
+    struct plog **logs = NULL;
+    size_t n = 0, cap = 0;
+    for (; t && t->op == KTASK_CLOSE; t = TAILQ_NEXT(t, link)) {
+        if (t->work->log->plog) {
+            mem_grow((void **)&logs, &cap, n + 1, sizeof(struct plog *));
+            logs[n++] = t->work->log->plog;
+        }
+    }
+    for (size_t i = 0; i < s->dirs_n; i++) {
+        plog_settle_many(s->dirs[i], logs, n);
+    }
+    mem_free((void *)logs);
+}
+
+static void run(struct env_job *job)
+{
+    struct kstore *s = job->owner;
+    const struct ktask *t, *before = NULL;
+    TAILQ_FOREACH (t, &s->opener.running, link) {
+        if (t->op == KTASK_CLOSE && s->opener.closes_all && !(before && before->op == t->op)) {
+            settle_closing(s, t);
+        }
+        if (t->op == KTASK_OPEN) {
+            do_open(s, t->work);
+        } else {
+            do_close(s, t->work, t->op == KTASK_DELETE);
+        }
+        before = t;
+    }
+}
+
+// ---- on the loop
+
+static void on_opened(struct kstore *s, const struct kwork *w)
+{
+    struct kqueue *q = w->log->queue;
+    if (w->open.no_files) {
+        log_some(&s->env->log, LOG_ERROR, LOG_MANY, 0, "%.*s-%d stays offline: " KOPEN_FILES_TEXT,
+                 SLICE_ARG(w->open.id.topic), w->open.id.partition, (long long)s->loop->files.max,
+                 (long long)kopen_files_logs_max(s->loop->files.max));
+    }
+    if (!w->error) {
+        mem_grow((void **)&s->logs, &s->logs_cap, s->logs_n + 1, sizeof(struct kstore_log *));
+        q->index = s->logs_n++;
+        q->is_listed = true;
+        q->state = w->state;
+        q->compacts = w->open.conf.cleanup_compact;
+        s->logs[q->index] = w->log;
+        kstore_note_state(s, w->log, &w->state);
+        ksyncs_watch(q, &w->state);
+    }
+}
+
+static void unlist(struct kstore *s, struct kqueue *q)
+{
+    s->logs[q->index] = s->logs[--s->logs_n];
+    s->logs[q->index]->queue->index = q->index;
+    q->is_listed = false;
+}
+
+static void on_job(struct kstore *s, struct kstore_job *j)
+{
+    (void)j;
+    for (struct ktask *t; (t = TAILQ_FIRST(&s->opener.running));) {
+        struct kqueue *q = t->work->log->queue;
+        TAILQ_REMOVE(&s->opener.running, t, link);
+        if (t->op == KTASK_OPEN) {
+            on_opened(s, t->work);
+        } else if (t->work->open.is_durable || (t->op == KTASK_DELETE && !t->work->error)) {
+            kjournal_set_lap(q, 0);
+        }
+        if (--q->openers == 0 && !q->is_listed) {
+            kqueue_free(t->work->log);
+        }
+        kstore_end_task(s, t);
+    }
+}
+
+void kopener_init(struct kstore *s)
+{
+    s->opener = (struct kopener){.job = {.job.run = run, .done = on_job},
+                                 .dirs_used = mem_zalloc((s->dirs_n + 1) * sizeof(size_t))};
+    TAILQ_INIT(&s->opener.next);
+    TAILQ_INIT(&s->opener.running);
+}
+
+void kopener_put(struct kstore *s, struct ktask *t)
+{
+    struct kqueue *q = kqueue_of(s, t->work->log);
+    t->work->task = t;
+    q->openers++;
+    q->closes = t->op != KTASK_OPEN;
+    kloop_cancel(s->loop, &q->flush_timer);
+    TAILQ_INSERT_TAIL(&s->opener.next, t, link);
+}
+
+// A log that is being opened has no index in kstore.logs yet, so it is closed by a later job.
+static bool may_begin(const struct ktask *t, bool is_first)
+{
+    const struct kqueue *q = t->work->log->queue;
+    return kqueue_is_idle(q) && (t->op == KTASK_OPEN || is_first || q->openers == 1);
+}
+
+void kopener_turn(struct kstore *s)
+{
+    struct kopener *o = &s->opener;
+    if (TAILQ_EMPTY(&o->next) || !TAILQ_EMPTY(&o->running)) {
+        return;
+    }
+    o->closes_all = kloop_is_closing(s->loop);
+    o->room = kopen_files_logs_max(s->loop->files.max) - (int64_t)s->logs_n;
+    struct ktask *t;
+    for (int n = 0; (t = TAILQ_FIRST(&o->next)) && (n < TASKS_MAX || o->closes_all); n++) {
+        struct kstore_log *l = t->work->log;
+        if (!may_begin(t, n == 0)) {
+            break;
+        }
+        if (l->queue->is_listed && l->queue->high_watermark >= 0) {
+            plog_set_high_watermark(l->plog, l->queue->high_watermark);
+        }
+        if (l->queue->is_listed) {
+            unlist(s, l->queue);
+        }
+        TAILQ_REMOVE(&o->next, t, link);
+        TAILQ_INSERT_TAIL(&o->running, t, link);
+    }
+    if (!TAILQ_EMPTY(&o->running)) {
+        kstore_put_on_lane(s, ENV_LANE_LOG, &o->job);
+    }
+}
