@@ -17,6 +17,7 @@
 // Invariants: if the loop is free, a thread runs an inline job that has not overrun, or is about to
 // wake up. Jobs never get the last thread, so the loop goes on however many of them hang.
 #define _GNU_SOURCE // PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP
+#include <poll.h>
 #include <semaphore.h>
 #include <sys/eventfd.h>
 #include <sys/timerfd.h>
@@ -426,7 +427,9 @@ void pool_run(struct pool *p)
         watch(p);
         unlock(p);
         uint64_t alarms;
-        (void)!read(p->alarm_fd, &alarms, sizeof(alarms)); // a signal may end it early
+        // ThreadSanitizer runs signal handlers during poll(), but not during read().
+        poll(&(struct pollfd){.fd = p->alarm_fd, .events = POLLIN}, 1, -1);
+        (void)!read(p->alarm_fd, &alarms, sizeof(alarms));
         lock(p);
     }
     unlock(p);
@@ -449,7 +452,7 @@ enum err pool_new(struct env_uv *e, size_t width)
     }
     struct pool *p = e->pool = mem_zalloc(sizeof(*p) + most * sizeof(*p->workers));
     *p = (struct pool){.e = e,
-                       .alarm_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC),
+                       .alarm_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK),
                        .mutex = PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP,
                        .workers_max = most};
     memcpy(p->queues, queues, sizeof(queues));
