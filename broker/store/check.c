@@ -63,8 +63,8 @@ static void run(struct env_job *job)
         plog_validator_use(v, &w->task->budget);
         if (!plog_check_batch(w->log->plog, v, w->append.batch, w->append.n, c->now, cost_max,
                               &w->append.checked, &w->append.out)) {
-            w->append.least_cost =
-                w->append.checked.cost > cost_max ? w->append.checked.cost : cost_max;
+            uint64_t least = c->cost ? 0 : cost_max > SHORT_COST ? cost_max : SHORT_COST + 1;
+            w->append.least_cost = w->append.checked.cost > least ? w->append.checked.cost : least;
             break;
         }
         w->append.is_checked = true;
@@ -114,6 +114,12 @@ static uint64_t estimate(const struct kqueue *q, const struct kwork *w)
     return cost > w->append.least_cost ? cost : w->append.least_cost;
 }
 
+// Other logs wait behind short jobs, so a wrong estimate must show early.
+static uint64_t short_cost_max(uint64_t estimate)
+{
+    return estimate < SHORT_COST / 2 ? 4 * estimate : 2 * (uint64_t)SHORT_COST;
+}
+
 void kcheck_begin(struct kqueue *q)
 {
     struct check *c = mem_alloc(sizeof(*c));
@@ -132,7 +138,7 @@ void kcheck_begin(struct kqueue *q)
     enum env_work kind = cost <= SHORT_COST     ? ENV_WORK_SHORT
                          : cost <= COMPUTE_COST ? ENV_WORK_COMPUTE
                                                 : ENV_WORK_LARGE;
-    c->cost_max = kind == ENV_WORK_SHORT     ? 2 * (uint64_t)SHORT_COST
+    c->cost_max = kind == ENV_WORK_SHORT     ? short_cost_max(cost)
                   : kind == ENV_WORK_COMPUTE ? 2 * (uint64_t)COMPUTE_COST
                                              : UINT64_MAX;
     c->job.job.weight = (size_t)cost * COST_WEIGHT;

@@ -6,7 +6,7 @@
 //
 // So one thread serves a request from its first byte to its response, and wakes nobody. Others are
 // woken for three reasons:
-// - The short jobs in the queue are worth more than the wake-up.
+// - The short jobs in the queue, or the one that begins, are worth more than the wake-up.
 // - A job is not short.
 // - A short job has overrun, usually because the disk stalls. Its thread then no longer counts, and
 //   another one takes the loop. The thread that has called env_uv_run() waits for the alarm that
@@ -23,6 +23,7 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
+#include "os/cores.h"
 #include "os/os.h"
 
 enum {
@@ -32,8 +33,10 @@ enum {
     // With so many short jobs in the queue, new input can wait longer.
     CROWDED_JOBS = 64,
     CROWDED_POLL_NS = MS,
-    SLACK_NS = MS,             // by which the alarm may be late
-    SHARED_WEIGHT = 128 << 10, // of short jobs for which one more thread is woken
+    SLACK_NS = MS,              // by which the alarm may be late
+    SHARED_WEIGHT = 128 << 10,  // of short jobs for which one more thread is woken
+    LEAVING_WEIGHT = 256 << 10, // of one such job, for which another thread takes the loop
+    LONG_SLICE_NS = 10 * MS,
     WAIT_THREADS = 32,
     READ_THREADS = 8,
     URGENT_THREADS = 8,
@@ -48,6 +51,7 @@ struct queue {
     size_t n, weight;
     size_t running, width;       // threads that count, and the most that may
     size_t overrun, overrun_max; // threads that no longer count
+    int64_t slice_ns;            // of its threads: see cores_set_slice()
     int64_t patience_ns;         // after which a job has overrun; 0: never
     struct env_jobs fresh;       // spawned in this round; only for the thread that has the loop
 };
@@ -59,6 +63,7 @@ struct worker {
     struct env_job *job; // that it runs, or is woken for
     struct queue *from;  // of that job
     bool has_overrun;
+    int64_t slice_ns;
     int64_t began_ns;
     struct worker *next; // in `idle` or `to_wake`
 };
@@ -254,7 +259,7 @@ static void watch(struct pool *p)
     assign(p);
 }
 
-static void before_job(struct pool *p, const struct queue *q)
+static void before_job(struct pool *p, const struct queue *q, const struct env_job *job)
 {
     bool alarm_fits = p->alarm_ns > p->now_ns + SLACK_NS / 2 &&
                       p->alarm_ns <= p->now_ns + q->patience_ns + SLACK_NS;
@@ -262,10 +267,19 @@ static void before_job(struct pool *p, const struct queue *q)
         watch(p);
     }
     size_t weight = p->queues[ENV_WORK_SHORT].weight + p->queues[ENV_WORK_SOCKET].weight;
-    if (is_inline(p, q) && weight >= SHARED_WEIGHT && next_inline(p) &&
-        count_inline(p) + p->waking < q->width && has_idle(p, 2)) {
+    bool has_use = (weight >= SHARED_WEIGHT && next_inline(p)) ||
+                   (job->weight >= LEAVING_WEIGHT && !p->loop_taken && !p->waking);
+    if (is_inline(p, q) && has_use && count_inline(p) + p->waking < q->width && has_idle(p, 2)) {
         wake_one(p);
         p->waking++;
+    }
+}
+
+static void set_slice(struct worker *w, int64_t ns)
+{
+    if (w->slice_ns != ns) {
+        w->slice_ns = ns;
+        cores_set_slice(ns);
     }
 }
 
@@ -274,8 +288,9 @@ static void run_job(struct worker *w)
     struct pool *p = w->pool;
     struct env_job *job = w->job;
     struct queue *q = w->from;
-    before_job(p, q);
+    before_job(p, q, job);
     unlock(p);
+    set_slice(w, q->slice_ns);
     job->run(job);
     lock(p);
     read_clock(p);
@@ -368,6 +383,7 @@ static void serve(struct worker *w)
         if (w->job) {
             run_job(w);
         } else if (!p->loop_taken && (p->now_ns - p->left_ns >= ROUND_NS || !may_leave_loop(p))) {
+            set_slice(w, 0);
             run_loop(p);
         } else if (next_inline(p)) {
             give_job(w, next_inline(p));
@@ -441,11 +457,14 @@ enum err pool_new(struct env_uv *e, size_t width)
     const struct queue queues[ENV_WORKS] = {
         [ENV_WORK_SHORT] = {.width = width, .overrun_max = STALLED_THREADS, .patience_ns = MS},
         [ENV_WORK_SOCKET] = {.width = width, .overrun_max = width + 2, .patience_ns = MS},
-        [ENV_WORK_COMPUTE] = {.width = width, .overrun_max = width + 2, .patience_ns = 20 * MS},
+        [ENV_WORK_COMPUTE] = {.width = width,
+                              .overrun_max = width + 2,
+                              .slice_ns = LONG_SLICE_NS,
+                              .patience_ns = 20 * MS},
         [ENV_WORK_WAIT] = {.width = WAIT_THREADS},
         [ENV_WORK_READ] = {.width = READ_THREADS},
         [ENV_WORK_URGENT] = {.width = URGENT_THREADS},
-        [ENV_WORK_LARGE] = {.width = LARGE_THREADS}};
+        [ENV_WORK_LARGE] = {.width = LARGE_THREADS, .slice_ns = LONG_SLICE_NS}};
     size_t most = 2; // for the loop, and one in reserve
     for (int i = 0; i < ENV_WORKS; i++) {
         most += queues[i].width + queues[i].overrun_max;

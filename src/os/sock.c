@@ -33,6 +33,7 @@
 enum {
     REAP_MS = 50,
     DRAIN_READS = 4,
+    KERNEL_UNSENT_MAX = 128 * 1024,
     BEFORE_OFFER = 4096,      // of a connection whose user offers memory for the rest
     ROUND_BYTES = 256 * 1024, // of such a connection, after which it begins no further read
     // A transfer pays off from so many bytes on, or in a round with so many ready connections.
@@ -559,6 +560,11 @@ bool sock_is_host(struct env *env, uint32_t id, const struct slice *hosts, size_
 
 uint32_t sock_adopt(struct env_uv *e, struct stream s)
 {
+    // With few unsent bytes in the kernel, large responses need less CPU time and less of its
+    // memory. This does not limit the bytes in flight.
+    if (e->pool && !s.tls) {
+        setsockopt(s.fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){KERNEL_UNSENT_MAX}, sizeof(int));
+    }
     struct conn *c = mem_alloc(sizeof(*c));
     *c = (struct conn){.poll = {.fd = s.fd, .on_ready = on_ready}, .stream = s};
     if (!poller_watch(&e->poller, &c->poll, EPOLLIN)) {

@@ -7,7 +7,7 @@ enum {
     COPIED_MAX = 4096, // a larger send takes the caller's buffer
     CALL_WEIGHT = 2048,
     TLS_FACTOR = 2,
-    PLAIN_CALL_MAX = 256 * 1024, // about what one call moves; TLS encrypts all at once
+    PLAIN_CALL_MAX = 128 * 1024, // about what one call moves; TLS encrypts all at once
     KEPT_MAX = 1024 * 1024,
     SPARE_MAX = 8
 };
