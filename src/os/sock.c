@@ -281,7 +281,7 @@ static bool receive(struct env_uv *e, struct conn *c, bool *full)
 {
     struct buf to = room_for_read(c, &e->buffers.plain);
     struct stream_received r = stream_receive(&c->stream, &e->buffers, to.p, to.cap);
-    *full = r.n == to.cap;
+    *full = r.n == to.cap || r.more;
     on_received(e, c, &r, to.p);
     return r.any;
 }
@@ -303,7 +303,10 @@ void sock_begin_transfers(struct env_uv *e)
     for (struct transfer *t; (t = LIST_FIRST(&e->transfers.due));) {
         struct conn *c = t->owner;
         t->reads &= delivers(c);
-        if (t->reads) {
+        if (t->reads && c->stream.tls && c->last_read >= LENT_BYTES) {
+            buf_grow(&t->buffers.plain, ROUND_BYTES + STREAM_READ_MAX);
+            t->room = (struct buf){.p = t->buffers.plain.p, .cap = ROUND_BYTES + STREAM_READ_MAX};
+        } else if (t->reads) {
             t->room = room_for_read(c, &t->buffers.plain);
         }
         transfer_begin(&e->transfers, t, &e->env);
@@ -382,9 +385,9 @@ static void on_readable(struct env_uv *e, struct conn *c)
             c->transfer->reads = true;
             return;
         }
-        bool full, was_offered = c->room.cap;
+        bool full, is_bulk = c->room.cap || (c->stream.tls && e->pool);
         goes_on = receive(e, c, &full) && full && delivers(c) &&
-                  (c->room.cap || (was_offered && bytes + c->last_read < ROUND_BYTES));
+                  (c->room.cap || (is_bulk && bytes + c->last_read < ROUND_BYTES));
     }
 }
 

@@ -256,12 +256,14 @@ struct stream_received stream_receive(struct stream *s, struct stream_buffers *m
     }
     buf_grow(&m->sealed_in, LIMIT_READ_CHUNK);
     struct stream_received r = receive(s, m->sealed_in.p, LIMIT_READ_CHUNK);
+    size_t sealed = r.n;
     if (r.any) {
         struct tls_io io = sealed_room(m, TLS_RECORD_MAX);
         io.in = m->sealed_in.p;
         io.in_n = r.n;
         enum tls_result result = tls_read(s->tls, &io, to, room, &r.n);
         send_sealed(s, m, &io); // OpenSSL may have an answer of its own
+        r.more = sealed == LIMIT_READ_CHUNK;
         r.ended = result == TLS_ENDED;
         r.failed = result == TLS_FAILED ? ERR_MALFORMED : ERR_OK;
     }

@@ -40,6 +40,7 @@ struct stream_buffers {
 struct stream_received {
     size_t n;        // bytes of plaintext
     bool any;        // the socket had bytes. With TLS they may be less than a record
+    bool more;       // with TLS: the socket may have further bytes
     bool ended;      // the peer sends nothing more
     enum err failed; // ERR_MALFORMED: tls_why() has the reason
 };

@@ -32,13 +32,27 @@ static void clear(struct transfer_sends *sends)
     }
 }
 
+// With TLS it reads on while there is room, so that several requests share the trip to the loop.
+static void receive(struct transfer *t)
+{
+    struct stream_received r = {0};
+    do {
+        struct stream_received before = r;
+        r = stream_receive(t->stream, &t->buffers, t->room.p + before.n,
+                           t->stream->tls ? STREAM_READ_MAX : t->room.cap);
+        r.n += before.n;
+        r.any |= before.any;
+    } while (r.more && !r.ended && !r.failed && t->room.cap - r.n >= STREAM_READ_MAX);
+    t->received = r;
+}
+
 static void run(struct env_job *job)
 {
     struct transfer *t = (struct transfer *)job;
     if (t->reads) {
         pthread_mutex_lock(&t->mutex);
         if (!t->stops_reading) {
-            t->received = stream_receive(t->stream, &t->buffers, t->room.p, t->room.cap);
+            receive(t);
         }
         pthread_mutex_unlock(&t->mutex);
         return;
@@ -100,7 +114,8 @@ void transfer_begin(struct transfers *all, struct transfer *t, struct env *env)
     t->sending = t->waiting;
     t->waiting = empty;
     t->reads &= !t->flushes && !t->sending.n; // the socket is reported as readable again
-    size_t bytes = t->reads ? t->room.cap : t->unsent;
+    size_t read_bytes = t->stream->tls ? STREAM_READ_MAX : t->room.cap;
+    size_t bytes = t->reads ? read_bytes : t->unsent;
     bytes = t->stream->tls ? bytes * TLS_FACTOR : bytes < PLAIN_CALL_MAX ? bytes : PLAIN_CALL_MAX;
     t->job.weight = CALL_WEIGHT + bytes;
     t->runs = true;
