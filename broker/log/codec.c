@@ -6,12 +6,15 @@
 #include <zlib.h>
 #include <zstd.h>
 
+#include "base/give_way.h"
 #include "base/must.h"
 #include "broker/limits.h"
 #include "broker/log/unpack.h"
 
 enum {
-    SNAPPY_BLOCK = 32 * 1024,    // of plain bytes, as Java's snappy writes them
+    SNAPPY_BLOCK = 32 * 1024, // of plain bytes, as Java's snappy writes them
+    LZ4_BLOCK = 64 * 1024,
+    GZIP_PIECE = 8 * 1024,
     GZIP_WINDOW = MAX_WBITS + 16 // with gzip's header
 };
 
@@ -38,15 +41,29 @@ enum err plog_unpack(enum kbatch_codec codec, struct slice packed, struct buf *o
 
 // ---- compressing
 
+// Takes the next piece of the input.
+static struct slice take(struct slice *in, size_t most)
+{
+    struct slice piece = slice_of(in->p, in->n < most ? in->n : most);
+    *in = slice_skip(*in, piece.n);
+    give_way();
+    return piece;
+}
+
 static void gzip(struct slice in, struct buf *out)
 {
-    z_stream z = {.next_in = (Bytef *)(uintptr_t)in.p, .avail_in = (uInt)in.n};
+    z_stream z = {0};
     must(deflateInit2(&z, Z_DEFAULT_COMPRESSION, Z_DEFLATED, GZIP_WINDOW, 8, Z_DEFAULT_STRATEGY) ==
          Z_OK);
     size_t most = deflateBound(&z, (uLong)in.n);
     z.next_out = buf_reserve(out, most);
     z.avail_out = (uInt)most;
-    must(deflate(&z, Z_FINISH) == Z_STREAM_END);
+    do {
+        struct slice piece = take(&in, GZIP_PIECE);
+        z.next_in = (Bytef *)(uintptr_t)piece.p;
+        z.avail_in = (uInt)piece.n;
+        must(deflate(&z, in.n ? Z_NO_FLUSH : Z_FINISH) == (in.n ? Z_OK : Z_STREAM_END));
+    } while (in.n);
     out->n -= z.avail_out;
     deflateEnd(&z);
 }
@@ -57,33 +74,56 @@ static void snap(struct slice in, struct buf *out)
     buf_put_i32(out, 1); // version, and the oldest one that reads it
     buf_put_i32(out, 1);
     while (in.n) {
-        size_t n = in.n < SNAPPY_BLOCK ? in.n : SNAPPY_BLOCK;
-        size_t most = snappy_max_compressed_length(n), at = out->n;
+        struct slice piece = take(&in, SNAPPY_BLOCK);
+        size_t most = snappy_max_compressed_length(piece.n), at = out->n;
         char *p = (char *)buf_reserve(out, most + 4) + 4;
-        must(snappy_compress((const char *)in.p, n, p, &most) == SNAPPY_OK);
+        must(snappy_compress((const char *)piece.p, piece.n, p, &most) == SNAPPY_OK);
         be32_put(out->p + at, (uint32_t)most);
         out->n = at + 4 + most;
-        in = slice_skip(in, n);
     }
+}
+
+static size_t lz4_size(size_t result)
+{
+    must(!LZ4F_isError(result));
+    return result;
 }
 
 static void lz4(struct slice in, struct buf *out)
 {
     // Java's reader refuses blocks that depend on each other.
     LZ4F_preferences_t how = {
-        .frameInfo = {.blockSizeID = LZ4F_max64KB, .blockMode = LZ4F_blockIndependent}};
+        .frameInfo = {.blockSizeID = LZ4F_max64KB, .blockMode = LZ4F_blockIndependent},
+        .autoFlush = 1};
+    LZ4F_cctx *c;
+    must(!LZ4F_isError(LZ4F_createCompressionContext(&c, LZ4F_VERSION)));
     size_t most = LZ4F_compressFrameBound(in.n, &how);
-    size_t n = LZ4F_compressFrame(buf_reserve(out, most), most, in.p, in.n, &how);
-    must(!LZ4F_isError(n));
+    uint8_t *to = buf_reserve(out, most);
+    size_t n = lz4_size(LZ4F_compressBegin(c, to, most, &how));
+    while (in.n) {
+        struct slice piece = take(&in, LZ4_BLOCK);
+        n += lz4_size(LZ4F_compressUpdate(c, to + n, most - n, piece.p, piece.n, NULL));
+    }
+    n += lz4_size(LZ4F_compressEnd(c, to + n, most - n, NULL));
     out->n -= most - n;
+    LZ4F_freeCompressionContext(c);
 }
 
 static void zstd(struct slice in, struct buf *out)
 {
+    ZSTD_CCtx *c = ZSTD_createCCtx();
+    must(c && !ZSTD_isError(ZSTD_CCtx_setPledgedSrcSize(c, in.n)));
     size_t most = ZSTD_compressBound(in.n);
-    size_t n = ZSTD_compress(buf_reserve(out, most), most, in.p, in.n, ZSTD_CLEVEL_DEFAULT);
-    must(!ZSTD_isError(n));
-    out->n -= most - n;
+    ZSTD_outBuffer target = {buf_reserve(out, most), most, 0};
+    do {
+        struct slice piece = take(&in, ZSTD_BLOCKSIZE_MAX);
+        ZSTD_inBuffer source = {piece.p, piece.n, 0};
+        size_t left =
+            ZSTD_compressStream2(c, &target, &source, in.n ? ZSTD_e_continue : ZSTD_e_end);
+        must(!ZSTD_isError(left) && source.pos == source.size && (in.n || !left));
+    } while (in.n);
+    out->n -= most - target.pos;
+    ZSTD_freeCCtx(c);
 }
 
 void plog_pack(enum kbatch_codec codec, struct slice plain, struct buf *out)

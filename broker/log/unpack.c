@@ -6,6 +6,7 @@
 #include <zlib.h>
 #include <zstd.h>
 
+#include "base/give_way.h"
 #include "base/must.h"
 
 enum {
@@ -137,6 +138,7 @@ static enum err next_zstd(struct plog_unpacker *u, struct buf *out)
 enum err plog_unpacker_next(struct plog_unpacker *u, size_t max, struct buf *out)
 {
     must(!u->ended);
+    give_way();
     switch (u->codec) {
     case KBATCH_GZIP:
         return next_gzip(u, out);

@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <linux/limits.h>
@@ -97,19 +96,4 @@ size_t cores_usable(void)
         sched_getaffinity(0, sizeof(set), &set) ? sysconf(_SC_NPROCESSORS_ONLN) : CPU_COUNT(&set);
     size_t cores = n > 0 ? (size_t)n : 1, limit = cores_of_groups("");
     return limit < cores ? limit : cores;
-}
-
-void cores_set_slice(int64_t ns)
-{
-    struct { // struct sched_attr, which older C libraries lack
-        uint32_t size, policy;
-        uint64_t flags;
-        int32_t nice;
-        uint32_t priority;
-        uint64_t slice_ns, deadline_ns, period_ns;
-    } a = {0};
-    if (syscall(SYS_sched_getattr, 0, &a, sizeof(a), 0) == 0 && a.policy == SCHED_OTHER) {
-        a.slice_ns = (uint64_t)ns;
-        syscall(SYS_sched_setattr, 0, &a, 0);
-    }
 }

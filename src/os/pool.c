@@ -18,12 +18,13 @@
 // wake up. Jobs never get the last thread, so the loop goes on however many of them hang.
 #define _GNU_SOURCE // PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP
 #include <poll.h>
+#include <sched.h>
 #include <semaphore.h>
 #include <sys/eventfd.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
 
-#include "os/cores.h"
+#include "base/give_way.h"
 #include "os/os.h"
 
 enum {
@@ -36,7 +37,8 @@ enum {
     SLACK_NS = MS,              // by which the alarm may be late
     SHARED_WEIGHT = 128 << 10,  // of short jobs for which one more thread is woken
     LEAVING_WEIGHT = 256 << 10, // of one such job, for which another thread takes the loop
-    LONG_SLICE_NS = 10 * MS,
+    FIRST_YIELD_NS = 400 * US,  // after so long, a job that computes offers its core
+    YIELD_NS = 50 * US,
     WAIT_THREADS = 32,
     READ_THREADS = 8,
     URGENT_THREADS = 8,
@@ -51,7 +53,6 @@ struct queue {
     size_t n, weight;
     size_t running, width;       // threads that count, and the most that may
     size_t overrun, overrun_max; // threads that no longer count
-    int64_t slice_ns;            // of its threads: see cores_set_slice()
     int64_t patience_ns;         // after which a job has overrun; 0: never
     struct env_jobs fresh;       // spawned in this round; only for the thread that has the loop
 };
@@ -63,8 +64,7 @@ struct worker {
     struct env_job *job; // that it runs, or is woken for
     struct queue *from;  // of that job
     bool has_overrun;
-    int64_t slice_ns;
-    int64_t began_ns;
+    int64_t began_ns, yield_ns;
     struct worker *next; // in `idle` or `to_wake`
 };
 
@@ -275,11 +275,17 @@ static void before_job(struct pool *p, const struct queue *q, const struct env_j
     }
 }
 
-static void set_slice(struct worker *w, int64_t ns)
+// The hook of give_way(), without the mutex. A job computes at least as long as it has waited, so
+// that other busy threads do not starve it.
+static void yield(void *worker)
 {
-    if (w->slice_ns != ns) {
-        w->slice_ns = ns;
-        cores_set_slice(ns);
+    struct worker *w = worker;
+    struct env *env = &w->pool->e->env;
+    int64_t before_ns = env->ops->clock(env).ns;
+    if (before_ns >= w->yield_ns) {
+        sched_yield();
+        int64_t after_ns = env->ops->clock(env).ns, waited_ns = after_ns - before_ns;
+        w->yield_ns = after_ns + (waited_ns > YIELD_NS ? waited_ns : YIELD_NS);
     }
 }
 
@@ -289,9 +295,11 @@ static void run_job(struct worker *w)
     struct env_job *job = w->job;
     struct queue *q = w->from;
     before_job(p, q, job);
+    w->yield_ns = w->began_ns + FIRST_YIELD_NS;
     unlock(p);
-    set_slice(w, q->slice_ns);
+    give_way_with(is_inline(p, q) ? NULL : yield, w);
     job->run(job);
+    give_way_with(NULL, NULL);
     lock(p);
     read_clock(p);
     job->overran = w->has_overrun;
@@ -383,7 +391,6 @@ static void serve(struct worker *w)
         if (w->job) {
             run_job(w);
         } else if (!p->loop_taken && (p->now_ns - p->left_ns >= ROUND_NS || !may_leave_loop(p))) {
-            set_slice(w, 0);
             run_loop(p);
         } else if (next_inline(p)) {
             give_job(w, next_inline(p));
@@ -457,14 +464,11 @@ enum err pool_new(struct env_uv *e, size_t width)
     const struct queue queues[ENV_WORKS] = {
         [ENV_WORK_SHORT] = {.width = width, .overrun_max = STALLED_THREADS, .patience_ns = MS},
         [ENV_WORK_SOCKET] = {.width = width, .overrun_max = width + 2, .patience_ns = MS},
-        [ENV_WORK_COMPUTE] = {.width = width,
-                              .overrun_max = width + 2,
-                              .slice_ns = LONG_SLICE_NS,
-                              .patience_ns = 20 * MS},
+        [ENV_WORK_COMPUTE] = {.width = width, .overrun_max = width + 2, .patience_ns = 20 * MS},
         [ENV_WORK_WAIT] = {.width = WAIT_THREADS},
         [ENV_WORK_READ] = {.width = READ_THREADS},
         [ENV_WORK_URGENT] = {.width = URGENT_THREADS},
-        [ENV_WORK_LARGE] = {.width = LARGE_THREADS, .slice_ns = LONG_SLICE_NS}};
+        [ENV_WORK_LARGE] = {.width = LARGE_THREADS}};
     size_t most = 2; // for the loop, and one in reserve
     for (int i = 0; i < ENV_WORKS; i++) {
         most += queues[i].width + queues[i].overrun_max;

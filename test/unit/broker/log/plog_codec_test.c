@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "base/give_way.h"
 #include "base/rng.h"
 #include "broker/limits.h"
 #include "broker/log/codec.h"
@@ -37,6 +38,41 @@ static void test_there_and_back(void **state)
             buf_fini(&again);
         }
     }
+}
+
+static void count(void *calls)
+{
+    ++*(size_t *)calls;
+}
+
+// Random bytes need all the room that is reserved for the result.
+static void test_large_input_is_done_in_pieces(void **state)
+{
+    (void)state;
+    enum { PIECE = 128 * 1024, PIECES = 8 };
+    struct rng rng = {.state = 1};
+    struct buf plain = {0}, packed = {0}, again = {0};
+    while (plain.n <= (size_t)PIECES * PIECE) {
+        buf_put_u8(&plain, (uint8_t)rng_below(&rng, 256));
+    }
+    for (int codec = KBATCH_GZIP; codec <= KBATCH_ZSTD; codec++) {
+        for (size_t n = plain.n - 2; n <= plain.n; n++) {
+            size_t packing = 0, unpacking = 0;
+            buf_clear(&packed);
+            buf_clear(&again);
+            give_way_with(count, &packing);
+            plog_pack((enum kbatch_codec)codec, slice_of(plain.p, n), &packed);
+            give_way_with(count, &unpacking);
+            enum err e = plog_unpack((enum kbatch_codec)codec, buf_slice(&packed), &again);
+            give_way_with(NULL, NULL);
+            assert_int_equal(e, ERR_OK);
+            assert_true(packing >= PIECES && unpacking >= PIECES);
+            assert_true(slice_eq(buf_slice(&again), slice_of(plain.p, n)));
+        }
+    }
+    buf_fini(&plain);
+    buf_fini(&packed);
+    buf_fini(&again);
 }
 
 static void test_damage(void **state)
@@ -82,6 +118,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_there_and_back),
+        cmocka_unit_test(test_large_input_is_done_in_pieces),
         cmocka_unit_test(test_damage),
         cmocka_unit_test(test_what_would_fill_the_memory),
     };
