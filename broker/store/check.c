@@ -7,7 +7,8 @@
 // which chooses the kind of job. If the batch exceeds what that kind may cost, the check begins
 // again in a job of the next kind. So ordinary batches do not wait behind the huge ones of other
 // logs, and only two huge ones are in memory at a time. Compressed messages of old formats count as
-// huge.
+// huge. The huge and the underestimated batches of one request are checked one after the other, so
+// that it does not take all cores.
 #include <stdatomic.h>
 
 #include "base/mem.h"
@@ -15,13 +16,16 @@
 
 enum {
     FIRST_RATIO = 4,
-    SHORT_COST = 256 * 1024, // the estimates up to which a job is short, and not large
+    SHORT_COST = 384 * 1024, // the estimates up to which a job is short, and not large
     COMPUTE_COST = 8 * 1024 * 1024,
     COST_WEIGHT = 2 // decompressing a byte takes about as long as writing two
 };
 
-struct check {
+struct kcheck {
     struct kstore_job job; // first
+    enum env_work kind;
+    struct ktask *line;  // whose costly checks run one at a time; NULL: this one is not costly
+    struct kcheck *next; // in that line
     struct kqueue *queue;
     struct kworks works;
     struct wall now;
@@ -54,7 +58,7 @@ static void put_validator(struct kchecks *all, struct plog_validator *v)
 
 static void run(struct env_job *job)
 {
-    struct check *c = (struct check *)job;
+    struct kcheck *c = (struct kcheck *)job;
     struct kchecks *all = &c->queue->store->checks;
     struct plog_validator *v = take_validator(all);
     struct kwork *w;
@@ -97,9 +101,13 @@ bool kcheck_is_needed(const struct kwork *w)
 
 static void on_checked(struct kstore *s, struct kstore_job *job)
 {
-    (void)s;
-    struct check *c = (struct check *)job;
+    struct kcheck *c = (struct kcheck *)job;
     struct kqueue *q = c->queue;
+    if (c->next) {
+        kstore_spawn(s, c->next->kind, &c->next->job);
+    } else if (c->line) {
+        c->line->last_costly = NULL;
+    }
     STAILQ_CONCAT(&c->works, &q->ordered);
     STAILQ_CONCAT(&q->ordered, &c->works);
     q->checks = false;
@@ -120,10 +128,26 @@ static uint64_t short_cost_max(uint64_t estimate)
     return estimate < SHORT_COST / 2 ? 4 * estimate : 2 * (uint64_t)SHORT_COST;
 }
 
+static void start(struct kcheck *c)
+{
+    const struct kwork *w = STAILQ_FIRST(&c->works);
+    struct kcheck *before = NULL;
+    if (c->kind == ENV_WORK_LARGE || w->append.least_cost) {
+        c->line = w->task;
+        before = c->line->last_costly;
+        c->line->last_costly = c;
+    }
+    if (before) {
+        before->next = c;
+    } else {
+        kstore_spawn(c->queue->store, c->kind, &c->job);
+    }
+}
+
 void kcheck_begin(struct kqueue *q)
 {
-    struct check *c = mem_alloc(sizeof(*c));
-    *c = (struct check){
+    struct kcheck *c = mem_alloc(sizeof(*c));
+    *c = (struct kcheck){
         .job = {.job.run = run, .done = on_checked}, .queue = q, .now = q->store->env->wall};
     STAILQ_INIT(&c->works);
     uint64_t cost = 0;
@@ -143,5 +167,6 @@ void kcheck_begin(struct kqueue *q)
                                              : UINT64_MAX;
     c->job.job.weight = (size_t)cost * COST_WEIGHT;
     q->checks = true;
-    kstore_spawn(q->store, kind, &c->job);
+    c->kind = kind;
+    start(c);
 }

@@ -139,8 +139,9 @@ struct ktask {
     // The store's.
     int32_t left; // works that have not completed
     struct wall now;
-    struct kstore_job job;     // if the task as a whole is a job
-    struct plog_budget budget; // APPEND
+    struct kstore_job job;      // if the task as a whole is a job
+    struct plog_budget budget;  // APPEND
+    struct kcheck *last_costly; // APPEND: see check.c
 
     // The rest is for READ.
     size_t room;     // bytes for all partitions; the first batch is read whole even if it is larger

@@ -39,7 +39,7 @@ static struct world begin(const char *properties, const char *key, const char *v
     return w;
 }
 
-static void send_zeros(struct world *w, uint32_t conn, const char *topic, size_t n)
+static struct buf batch_of_zeros(const struct world *w, size_t n)
 {
     struct buf plain = {0}, packed = {0}, batch = {0};
     struct kbatch_builder m;
@@ -52,10 +52,16 @@ static void send_zeros(struct world *w, uint32_t conn, const char *topic, size_t
     plog_pack(KBATCH_ZSTD, b.records, &packed);
     b.attributes |= KBATCH_ZSTD;
     kbatch_encode(&batch, &b, buf_slice(&packed));
-    krig_send_batch(w->r, conn, topic, buf_slice(&batch));
     mem_free(zeros);
     buf_fini(&plain);
     buf_fini(&packed);
+    return batch;
+}
+
+static void send_zeros(struct world *w, uint32_t conn, const char *topic, size_t n)
+{
+    struct buf batch = batch_of_zeros(w, n);
+    krig_send_batch(w->r, conn, topic, buf_slice(&batch));
     buf_fini(&batch);
 }
 
@@ -118,6 +124,36 @@ static void beside_a_huge_batch(void **state)
     krig_run_short_jobs(w.r);
     assert_int_equal(krig_produced(w.r, w.to_slow)->base_offset, 1);
     assert_int_equal(krig_produced(w.r, w.to_slow)->base_offset, 2);
+    krig_free(&w.r);
+}
+
+static void the_huge_batches_of_a_request_take_one_core(void **state)
+{
+    (void)state;
+    struct world w = begin("", "compression.type", "producer");
+    struct buf batch = batch_of_zeros(&w, 2 << 20), request = {0};
+    struct produce_request_partition p[] = {{.index = 0, .records = buf_slice(&batch)},
+                                            {.index = 1, .records = buf_slice(&batch)}};
+    struct produce_request_topic t = {
+        .name = SLICE_LIT("two"), .partition_data = p, .partition_data_n = 2};
+    krig_topic(w.r, "two", 2);
+    krig_put_request(&request, KAPI_produce, 8, 1,
+                     &(struct produce_request){
+                         .acks = 1, .timeout_ms = 1000, .topic_data = &t, .topic_data_n = 1});
+    krig_bytes(w.r, w.to_slow, buf_slice(&request));
+    for (int i = 0; i < 2; i++) {
+        krig_run_short_jobs(w.r);
+        struct env_job *job = fake_env_run_work(w.r->f, ENV_WORK_COMPUTE, 0);
+        assert_non_null(job);
+        assert_false(krig_run_work(w.r, ENV_WORK_COMPUTE));
+        krig_step(w.r, (struct env_event){.type = ENV_JOB_DONE, .job = job});
+    }
+    krig_run_short_jobs(w.r);
+    const struct produce_response *a = krig_answer(w.r, w.to_slow, KAPI_produce, 8, 1);
+    assert_int_equal(a->responses->partition_responses[0].error_code, KERR_NONE);
+    assert_int_equal(a->responses->partition_responses[1].error_code, KERR_NONE);
+    buf_fini(&batch);
+    buf_fini(&request);
     krig_free(&w.r);
 }
 
@@ -203,6 +239,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(beside_a_sync),
         cmocka_unit_test(beside_a_huge_batch),
+        cmocka_unit_test(the_huge_batches_of_a_request_take_one_core),
         cmocka_unit_test(beside_a_change_of_codec),
         cmocka_unit_test(beside_retention),
         cmocka_unit_test(many_lookups_of_one_log_share_their_jobs),
