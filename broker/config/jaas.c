@@ -6,6 +6,7 @@
 // Kafka ignores sasl.jaas.config without a mechanism. This broker uses it as the last resort.
 #include "broker/config/jaas.h"
 
+#include "broker/config/listeners.h"
 #include "sasl/jaas.h"
 #include "sasl/principal.h"
 
@@ -204,24 +205,28 @@ static enum err read_kerberos(struct ksettings *s, struct klistener *l, struct b
     return e;
 }
 
-// Checks that this broker can authenticate to the other brokers.
-static enum err check_inter_broker(const struct ksettings *s, const struct klistener *l,
-                                   struct buf *why)
+static const char *own_mechanism_of(const struct ksettings *s)
+{
+    return s->is_quorum ? s->sasl_controller : s->sasl_inter;
+}
+
+// Checks that this node can authenticate to the other brokers, or to the controllers.
+static enum err check_own_login(const struct ksettings *s, const struct klistener *l,
+                                struct buf *why)
 {
     const struct ksasl *sasl = &l->sasl;
+    const char *who =
+        s->is_quorum ? "nodes connect to controllers" : "brokers connect to each other";
     if (sasl->own_mechanism == KSASL_MECHANISMS ||
         !(sasl->mechanisms & 1U << sasl->own_mechanism)) {
-        buf_fmt(why,
-                "sasl.mechanism.inter.broker.protocol=%s: brokers connect to each other on %s, "
-                "which does not have this mechanism",
-                s->sasl_inter, l->name);
+        buf_fmt(why, "sasl.mechanism.%s.protocol=%s: %s on %s, which does not have this mechanism",
+                s->is_quorum ? "controller" : "inter.broker", own_mechanism_of(s), who, l->name);
         return ERR_INVALID;
     }
     if (sasl->own_mechanism != KSASL_GSSAPI && (!sasl->own.name.n || !sasl->own.password.n)) {
         buf_fmt(why,
-                "listeners: brokers connect to each other on %s, so its login module for %s needs "
-                "a username and a password",
-                l->name, ksasl_name(sasl->own_mechanism));
+                "listeners: %s on %s, so its login module for %s needs a username and a password",
+                who, l->name, ksasl_name(sasl->own_mechanism));
         return ERR_INVALID;
     }
     return ERR_OK;
@@ -230,15 +235,22 @@ static enum err check_inter_broker(const struct ksettings *s, const struct klist
 static enum err read_listener(struct ksettings *s, struct klistener *l, const struct jaas *file,
                               struct buf *why)
 {
-    bool is_inter = l == &s->listeners[s->inter];
-    l->sasl.own_mechanism = is_inter ? ksasl_find(slice_str(s->sasl_inter)) : KSASL_MECHANISMS;
-    enum err e = read_mechanisms(s, l, why);
+    bool is_inter = l == &s->listeners[s->inter], is_outgoing = klisteners_are_outgoing(s);
+    l->sasl.own_mechanism =
+        is_inter ? ksasl_find(slice_str(own_mechanism_of(s))) : KSASL_MECHANISMS;
+    enum err e = ERR_OK;
+    if (is_outgoing) {
+        ksettings_own_of_listener(s, l->name, "sasl.enabled.mechanisms"); // for the controllers
+        l->sasl.mechanisms = 1U << l->sasl.own_mechanism;
+    } else {
+        e = read_mechanisms(s, l, why);
+    }
     for (enum ksasl_mechanism m = 0; m < KSASL_MECHANISMS && e == ERR_OK; m++) {
         bool any = true;
         if (l->sasl.mechanisms & 1U << m) {
             e = read_modules(s, l, m, file, &any, why);
         }
-        if (e == ERR_OK && !any && m == KSASL_PLAIN) {
+        if (e == ERR_OK && !any && m == KSASL_PLAIN && !is_outgoing) {
             buf_fmt(why,
                     "listeners: nothing names the users of %s: set listener.name.%s.%s, with "
                     "org.apache.kafka.common.security.plain.PlainLoginModule",
@@ -249,7 +261,18 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, const st
     if (e == ERR_OK && l->sasl.mechanisms & 1U << KSASL_GSSAPI) {
         e = read_kerberos(s, l, why);
     }
-    return e == ERR_OK && is_inter ? check_inter_broker(s, l, why) : e;
+    return e == ERR_OK && is_inter ? check_own_login(s, l, why) : e;
+}
+
+static enum err read_listeners(struct ksettings *s, const struct jaas *file, struct buf *why)
+{
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < s->listeners_n && e == ERR_OK; i++) {
+        if (s->listeners[i].sasl.is_on) {
+            e = read_listener(s, &s->listeners[i], file, why);
+        }
+    }
+    return e;
 }
 
 enum err kjaas_read(struct ksettings *s, struct buf *warnings, struct buf *why)
@@ -260,18 +283,12 @@ enum err kjaas_read(struct ksettings *s, struct buf *warnings, struct buf *why)
     if (general) {
         general->is_used = !*general->value; // until a listener uses the key
     }
-    bool any = false;
-    for (size_t i = 0; i < s->listeners_n; i++) {
-        any |= s->listeners[i].sasl.is_on;
-    }
+    bool any = klisteners_use(s).sasl;
     if (any && s->jaas_text.n) {
         e = jaas_read(&file, s->jaas_file, s->jaas_text, why);
     }
-    for (size_t i = 0; i < s->listeners_n && e == ERR_OK; i++) {
-        if (s->listeners[i].sasl.is_on) {
-            e = read_listener(s, &s->listeners[i], &file, why);
-        }
-    }
+    e = e ? e : read_listeners(s, &file, why);
+    e = e || !s->quorum ? e : read_listeners(s->quorum, &file, why);
     if (general && !general->is_used) {
         buf_fmt(warnings, "%s: %s has no effect: %s\n", general->where, general_key,
                 any ? "the JAAS file and the keys of the mechanisms come first"

@@ -7,7 +7,7 @@
 
 #include "broker/config/settings.h"
 
-// Fills the SASL settings of s->listeners. `why` explains an error.
+// Fills the SASL settings of the listeners of `s` and s->quorum. `why` explains an error.
 must_check enum err kjaas_read(struct ksettings *s, struct buf *warnings, struct buf *why);
 
 const char *ksasl_name(enum ksasl_mechanism m);

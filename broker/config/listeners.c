@@ -17,41 +17,11 @@ struct endpoint {
     uint16_t port;
 };
 
-static bool read_port(struct slice text, uint16_t *port)
-{
-    unsigned v = 0;
-    for (size_t i = 0; i < text.n; i++) {
-        if (text.p[i] < '0' || text.p[i] > '9' || (v = v * 10 + text.p[i] - '0') > UINT16_MAX) {
-            return false;
-        }
-    }
-    *port = (uint16_t)v;
-    return text.n > 0;
-}
-
 // NAME://host:port, NAME://[::1]:port, NAME://:port
 static bool read_endpoint(struct slice text, struct endpoint *e)
 {
-    const uint8_t *colon = memchr(text.p, ':', text.n);
-    if (!colon || colon == text.p || text.n - (size_t)(colon - text.p) < 4 || colon[1] != '/' ||
-        colon[2] != '/') {
-        return false;
-    }
-    e->name = slice_head(text, (size_t)(colon - text.p));
-    struct slice rest = slice_skip(text, e->name.n + 3);
-    size_t last = rest.n;
-    while (last && rest.p[last - 1] != ':') {
-        last--;
-    }
-    if (!last) {
-        return false;
-    }
-    e->host = slice_head(rest, last - 1);
-    if (e->host.n >= 2 && e->host.p[0] == '[' && e->host.p[e->host.n - 1] == ']') {
-        e->host = slice_head(slice_skip(e->host, 1), e->host.n - 2);
-    }
-    return e->name.n <= NAME_BYTES_MAX && ksetting_is_host(e->host) &&
-           read_port(slice_skip(rest, last), &e->port);
+    return ksetting_read_address(text, &e->name, &e->host, &e->port) && e->name.n &&
+           e->name.n <= NAME_BYTES_MAX;
 }
 
 struct klistener *klisteners_find(struct ksettings *s, struct slice name)
@@ -64,7 +34,23 @@ struct klistener *klisteners_find(struct ksettings *s, struct slice name)
     return NULL;
 }
 
-// A listener of a KRaft controller often has no authentication, so the broker must not open it.
+struct klisteners_use klisteners_use(const struct ksettings *s)
+{
+    struct klisteners_use use = {0};
+    for (; s; s = s->quorum) {
+        for (size_t i = 0; i < s->listeners_n; i++) {
+            use.tls |= s->listeners[i].tls.is_on;
+            use.sasl |= s->listeners[i].sasl.is_on;
+        }
+    }
+    return use;
+}
+
+bool klisteners_are_outgoing(const struct ksettings *s)
+{
+    return s->is_quorum && !s->is_controller;
+}
+
 static bool is_controller_listener(const struct ksettings *s, struct slice name)
 {
     struct slice rest = slice_str(s->controller_listeners);
@@ -106,7 +92,21 @@ static enum err check_unique(const struct ksettings *s, const struct endpoint *e
     return ERR_OK;
 }
 
+static bool names_secure_protocol(const char *list)
+{
+    bool found = false;
+    for (struct slice rest = slice_str(list); rest.n;) {
+        struct slice entry = ksetting_next_word(&rest, ',');
+        struct slice name = ksetting_next_word(&entry, ':');
+        for (size_t p = 1; p < PROTOCOLS; p++) {
+            found |= ksetting_same_word(name, slice_str(protocols[p].name));
+        }
+    }
+    return found;
+}
+
 // The security protocol of a listener, from the map. Null: the map does not name it.
+// Kafka: effectiveListenerSecurityProtocolMap.
 static struct slice protocol_of(const struct ksettings *s, struct slice name)
 {
     struct slice rest = slice_str(s->protocols_text);
@@ -116,27 +116,19 @@ static struct slice protocol_of(const struct ksettings *s, struct slice name)
             return pair;
         }
     }
-    return SLICE_NULL;
+    bool is_plain = is_controller_listener(s, name) &&
+                    !ksettings_is_given(s, "listener.security.protocol.map") &&
+                    !names_secure_protocol(s->listeners_text) &&
+                    !names_secure_protocol(s->controller_listeners);
+    return is_plain ? slice_str(protocols[0].name) : SLICE_NULL;
 }
 
-static enum err add_listener(struct ksettings *s, struct slice text, struct buf *warnings,
-                             struct buf *why)
+static enum err add_endpoint(struct ksettings *s, const struct endpoint *e, struct buf *why)
 {
-    struct endpoint e;
-    if (!read_endpoint(text, &e)) {
-        buf_fmt(why, "listeners: %.*s: must be NAME://host:port", SLICE_ARG(text));
-        return ERR_INVALID;
-    }
-    if (is_controller_listener(s, e.name)) {
-        buf_fmt(warnings,
-                "listeners: %.*s is not opened, because controller.listener.names names it\n",
-                SLICE_ARG(text));
-        return ERR_OK;
-    }
-    struct slice protocol = protocol_of(s, e.name);
+    struct slice protocol = protocol_of(s, e->name);
     if (!protocol.p) {
-        buf_fmt(why, "listeners: listener.security.protocol.map does not name %.*s",
-                SLICE_ARG(e.name));
+        buf_fmt(why, "%s: listener.security.protocol.map does not name %.*s",
+                s->is_quorum ? "controller.listener.names" : "listeners", SLICE_ARG(e->name));
         return ERR_INVALID;
     }
     size_t p = 0;
@@ -147,28 +139,52 @@ static enum err add_listener(struct ksettings *s, struct slice text, struct buf 
         buf_fmt(why,
                 "listener.security.protocol.map: %.*s has %.*s; there are PLAINTEXT, SSL, "
                 "SASL_PLAINTEXT and SASL_SSL",
-                SLICE_ARG(e.name), SLICE_ARG(protocol));
+                SLICE_ARG(e->name), SLICE_ARG(protocol));
         return ERR_INVALID;
     }
-    const char *host = is_wildcard(e.host) ? "" : arena_fmt(&s->mem, "%.*s", SLICE_ARG(e.host));
-    enum err err = check_unique(s, &e, host, why);
+    const char *host = is_wildcard(e->host) ? "" : arena_fmt(&s->mem, "%.*s", SLICE_ARG(e->host));
+    enum err err = check_unique(s, e, host, why);
     if (err) {
         return err;
     }
-    char *name = arena_fmt(&s->mem, "%.*s", SLICE_ARG(e.name));
+    char *name = arena_fmt(&s->mem, "%.*s", SLICE_ARG(e->name));
     for (char *c = name; *c; c++) {
         *c = (char)(*c >= 'a' && *c <= 'z' ? *c - 32 : *c);
     }
     s->listeners[s->listeners_n++] = (struct klistener){.name = name,
                                                         .host = host,
                                                         .advertised_host = host,
-                                                        .port = e.port,
+                                                        .port = e->port,
                                                         .connections_max = INT32_MAX,
                                                         .connection_rate_max = INT32_MAX,
                                                         .protocol = protocols[p].name,
                                                         .tls.is_on = protocols[p].tls,
                                                         .sasl.is_on = protocols[p].sasl};
     return ERR_OK;
+}
+
+static enum err add_listener(struct ksettings *s, struct slice text, struct buf *warnings,
+                             struct buf *why)
+{
+    struct endpoint e;
+    if (!read_endpoint(text, &e)) {
+        buf_fmt(why, "listeners: %.*s: must be NAME://host:port", SLICE_ARG(text));
+        return ERR_INVALID;
+    }
+    bool is_of_controller = is_controller_listener(s, e.name);
+    if (is_of_controller && !s->quorum) {
+        buf_fmt(warnings,
+                "listeners: %.*s is not opened, because controller.listener.names names it\n",
+                SLICE_ARG(text));
+        return ERR_OK;
+    }
+    if (is_of_controller ? !s->is_controller : !s->is_broker) {
+        buf_fmt(why, "listeners: %.*s is %sin controller.listener.names, so it needs the role %s",
+                SLICE_ARG(e.name), is_of_controller ? "" : "not ",
+                is_of_controller ? "controller" : "broker");
+        return ERR_INVALID;
+    }
+    return add_endpoint(s, &e, why);
 }
 
 // An advertised port of 0 stands for the port that the listener has bound.
@@ -180,7 +196,7 @@ static enum err add_advertised(struct ksettings *s, struct slice text, struct bu
         buf_fmt(why, "advertised.listeners: %.*s: must be NAME://host:port", SLICE_ARG(text));
         return ERR_INVALID;
     }
-    if (is_controller_listener(s, e.name)) {
+    if (is_controller_listener(s, e.name) && !s->is_controller) {
         return ERR_OK;
     }
     if (is_wildcard(e.host)) {
@@ -275,6 +291,33 @@ static enum err read_limit(struct ksettings *s, struct klistener *l, const char 
     return ERR_OK;
 }
 
+// ---- the controller listeners
+
+// Moves them from s->listeners to s->quorum.
+static enum err move_to_quorum(struct ksettings *s, struct buf *why)
+{
+    struct ksettings *q = s->quorum;
+    struct slice rest = slice_str(s->controller_listeners);
+    if (!s->is_controller) {
+        return add_endpoint(q, &(struct endpoint){ksetting_next_word(&rest, ','), SLICE_LIT(""), 0},
+                            why);
+    }
+    while (rest.n) {
+        struct slice name = ksetting_next_word(&rest, ',');
+        struct klistener *l = klisteners_find(s, name);
+        if (l) {
+            q->listeners[q->listeners_n++] = *l;
+            s->listeners_n--;
+            memmove(l, l + 1, (size_t)(s->listeners + s->listeners_n - l) * sizeof(*l));
+            s->listeners[s->listeners_n] = (struct klistener){0};
+        } else if (!klisteners_find(q, name)) {
+            buf_fmt(why, "controller.listener.names: listeners has no %.*s", SLICE_ARG(name));
+            return ERR_INVALID;
+        }
+    }
+    return ERR_OK;
+}
+
 // ---- all listeners
 
 static enum err read_metrics(struct ksettings *s, struct buf *why)
@@ -312,14 +355,18 @@ enum err klisteners_read(struct ksettings *s, struct buf *warnings, struct buf *
     enum err e = read_metrics(s, why);
     e = e ? e : read_list(s, s->listeners_text, add_listener, warnings, why);
     e = e ? e : read_list(s, s->advertised_text, add_advertised, warnings, why);
-    if (e == ERR_OK && !s->listeners_n) {
-        buf_fmt(why, "listeners names none%s",
-                *s->controller_listeners ? " but those of controller.listener.names" : "");
-        e = ERR_INVALID;
-    }
     for (size_t i = 0; i < s->listeners_n && e == ERR_OK; i++) {
         e = read_limit(s, &s->listeners[i], count_key, why);
         e = e ? e : read_limit(s, &s->listeners[i], rate_key, why);
     }
-    return e ? e : choose_inter_broker(s, why);
+    e = e || !s->quorum ? e : move_to_quorum(s, why);
+    if (e || !s->is_broker) {
+        return e;
+    }
+    if (!s->listeners_n) {
+        buf_fmt(why, "listeners names none%s",
+                *s->controller_listeners ? " but those of controller.listener.names" : "");
+        return ERR_INVALID;
+    }
+    return choose_inter_broker(s, why);
 }

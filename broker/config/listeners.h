@@ -5,9 +5,17 @@
 
 #include "broker/config/settings.h"
 
-// Fills s->listeners from `listeners` and the related keys. `why` explains an error.
+// Fills the listeners of `s` and s->quorum. `why` explains an error.
 must_check enum err klisteners_read(struct ksettings *s, struct buf *warnings, struct buf *why);
 struct klistener *klisteners_find(struct ksettings *s, struct slice name); // NULL: none
+
+// What any listener of `s` or s->quorum uses.
+struct klisteners_use {
+    bool tls, sasl;
+};
+struct klisteners_use klisteners_use(const struct ksettings *s);
+// Whether the node only connects with the settings of these listeners, and does not open them.
+bool klisteners_are_outgoing(const struct ksettings *s);
 
 // Whether the key is a connection limit that can be set for a single listener.
 bool klistener_has_limit(const struct ksetting *k);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/config/setting_rules.h"
 
+#include "broker/config/listeners.h"
 #include "broker/limits.h"
 
 static bool are_valid_overrides(const char *text)
@@ -17,7 +18,8 @@ static bool are_valid_overrides(const char *text)
 static bool is_known_authorizer(const char *name)
 {
     return !*name || strcmp(name, "kafka.security.authorizer.AclAuthorizer") == 0 ||
-           strcmp(name, "kafka.security.auth.SimpleAclAuthorizer") == 0;
+           strcmp(name, "kafka.security.auth.SimpleAclAuthorizer") == 0 ||
+           strcmp(name, "org.apache.kafka.metadata.authorizer.StandardAuthorizer") == 0;
 }
 
 static bool is_known_selector(const char *name)
@@ -82,14 +84,10 @@ static void find_contradictions(const struct ksettings *s, struct findings *f)
 // Keys that protect nothing because the feature that they belong to is off.
 static void find_unused(const struct ksettings *s, struct findings *f)
 {
-    bool has_tls = false, has_sasl = false;
-    for (size_t i = 0; i < s->listeners_n; i++) {
-        has_tls |= s->listeners[i].tls.is_on;
-        has_sasl |= s->listeners[i].sasl.is_on;
-    }
-    note(f, !has_tls && *s->ssl_keystore, "ssl.keystore.location",
+    struct klisteners_use use = klisteners_use(s);
+    note(f, !use.tls && *s->ssl_keystore, "ssl.keystore.location",
          "has no effect: no listener has the protocol SSL or SASL_SSL");
-    note(f, !has_sasl && strcmp(s->sasl_mechanisms, "GSSAPI") != 0, "sasl.enabled.mechanisms",
+    note(f, !use.sasl && strcmp(s->sasl_mechanisms, "GSSAPI") != 0, "sasl.enabled.mechanisms",
          "has no effect: no listener has the protocol SASL_PLAINTEXT or SASL_SSL");
     note(f, !*s->authorizer && *s->super_users, "super.users",
          "has no effect: without authorizer.class.name everybody may do everything");

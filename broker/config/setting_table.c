@@ -174,6 +174,40 @@ bool ksetting_is_host(struct slice text)
     return text.n <= HOST_BYTES_MAX;
 }
 
+static bool read_port(struct slice text, uint16_t *port)
+{
+    unsigned v = 0;
+    for (size_t i = 0; i < text.n; i++) {
+        if (!is_digit(text.p[i]) || (v = v * 10 + text.p[i] - '0') > UINT16_MAX) {
+            return false;
+        }
+    }
+    *port = (uint16_t)v;
+    return text.n > 0;
+}
+
+bool ksetting_read_address(struct slice text, struct slice *scheme, struct slice *host,
+                           uint16_t *port)
+{
+    const uint8_t *colon = text.n ? memchr(text.p, ':', text.n) : NULL;
+    size_t n = colon ? (size_t)(colon - text.p) : text.n;
+    bool has_scheme = slice_has_prefix(slice_skip(text, n), SLICE_LIT("://"));
+    *scheme = slice_head(text, has_scheme ? n : 0);
+    text = slice_skip(text, has_scheme ? n + 3 : 0);
+    size_t last = text.n;
+    while (last && text.p[last - 1] != ':') {
+        last--;
+    }
+    if (!last) {
+        return false;
+    }
+    *host = slice_head(text, last - 1);
+    if (host->n >= 2 && host->p[0] == '[' && host->p[host->n - 1] == ']') {
+        *host = slice_of(host->p + 1, host->n - 2);
+    }
+    return ksetting_is_host(*host) && read_port(slice_skip(text, last), port);
+}
+
 int64_t ksetting_version(struct slice text)
 {
     struct slice numbers = ksetting_next_word(&text, '-');

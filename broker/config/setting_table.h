@@ -46,6 +46,7 @@ enum ksetting_flag {
     KSETTING_LIVE = 1 << 0,     // a dynamic config: it can be changed at run time
     KSETTING_UNLISTED = 1 << 1, // DescribeConfigs lists it only if it is set
     KSETTING_UNIT = 1 << 2,     // a later row has the same field, and overrides this one
+    KSETTING_ROLES = 1 << 6,    // it has an effect only with process.roles
     // A key with one of the following flags has no effect.
     KSETTING_IDLE = 1 << 3,    // harmless to ignore, so one warning lists all such keys
     KSETTING_MISSED = 1 << 4,  // a value other than the default gets a warning of its own
@@ -99,5 +100,8 @@ bool ksetting_next_replica(struct slice *list, int64_t *partition, int64_t *brok
 bool ksetting_next_override(struct slice *list, struct slice *host, int64_t *count);
 bool ksetting_read_rate(struct slice text, int64_t *rate); // false: not a number, or negative
 bool ksetting_is_host(struct slice text);                  // a host name or an IP address
+// Reads [SCHEME://]host:port. The host loses its brackets, and may be empty. False: malformed.
+bool ksetting_read_address(struct slice text, struct slice *scheme, struct slice *host,
+                           uint16_t *port);
 // A Kafka version as one number: 2.8-IV1 is 208. -1: the text is not a version.
 int64_t ksetting_version(struct slice text);

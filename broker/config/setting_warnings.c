@@ -157,7 +157,14 @@ static void examine(struct ksettings *s, struct report *r, const struct kgiven *
         warn_unknown(r, g);
     } else if (k->flags & KSETTING_IGNORED) {
         warn_ignored(r, g, k);
-    } else if (klisteners_find(s, listener)) {
+    } else if (k->flags & KSETTING_ROLES && !listener.p) {
+        if (ksetting_is_default(k, slice_str(g->value))) {
+            add_to_list(r, HARMLESS, g);
+        } else {
+            warn(r, g, "it needs process.roles", "");
+        }
+    } else if (klisteners_find(s, listener) ||
+               (s->quorum && klisteners_find(s->quorum, listener))) {
         warn(r, g, "the listener does not use it, or it cannot be set for one listener", "");
     } else {
         warn(r, g, "there is no such listener", "");

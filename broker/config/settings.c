@@ -10,6 +10,7 @@
 #include "base/utf8.h"
 #include "broker/config/jaas.h"
 #include "broker/config/listeners.h"
+#include "broker/config/roles.h"
 #include "broker/config/setting_rules.h"
 #include "broker/config/setting_warnings.h"
 #include "broker/config/tls.h"
@@ -34,6 +35,9 @@ void ksettings_init(struct ksettings *s)
 
 void ksettings_fini(struct ksettings *s)
 {
+    if (s->quorum) {
+        arena_fini(&s->quorum->mem);
+    }
     knames_fini(&s->given_by_key);
     arena_fini(&s->mem);
     mem_free(s->given);
@@ -159,7 +163,7 @@ static enum err apply(struct ksettings *s, struct buf *why)
 {
     for (const struct ksetting *k = ksettings_rows; k < ksettings_rows + ksettings_n; k++) {
         struct kgiven *g = *k->key && has_field(k) ? ksettings_given(s, slice_str(k->key)) : NULL;
-        if (!g) {
+        if (!g || (k->flags & KSETTING_ROLES && !*s->roles_text)) {
             continue;
         }
         g->is_used = !(k->flags & KSETTING_IGNORED);
@@ -204,19 +208,33 @@ static void sync_id_keys(struct ksettings *s, struct buf *warnings)
     }
 }
 
+// sync_id_keys() may have moved the keys.
+static void finish_quorum(const struct ksettings *s, struct ksettings *q)
+{
+    q->given = s->given;
+    q->given_n = s->given_n;
+    q->given_by_key = s->given_by_key;
+    ksettings_bound_times(q);
+}
+
 enum err ksettings_finish(struct ksettings *s, struct buf *warnings, struct buf *why)
 {
     enum err e = apply(s, why);
     e = e ? e : refuse_unsafe(s, why);
+    e = e ? e : split_dirs(s, why);
+    e = e ? e : kroles_read(s, warnings, why);
     e = e ? e : klisteners_read(s, warnings, why);
     e = e ? e : ktls_read(s, warnings, why);
+    e = e || !s->quorum ? e : ktls_read(s->quorum, warnings, why);
     e = e ? e : kjaas_read(s, warnings, why);
-    e = e ? e : split_dirs(s, why);
     e = e ? e : ksettings_check_rules(s, warnings, why);
     if (e == ERR_OK) {
         ksettings_warn(s, warnings);
         sync_id_keys(s, warnings);
         ksettings_bound_times(s);
+    }
+    if (e == ERR_OK && s->quorum) {
+        finish_quorum(s, s->quorum);
     }
     return e;
 }

@@ -76,6 +76,12 @@ struct klistener {
     int64_t connections_max, connection_rate_max; // for this listener alone
 };
 
+struct kcontroller {
+    int32_t id;       // -1: unknown
+    const char *host; // without brackets
+    uint16_t port;
+};
+
 // A key that the file or the command line sets.
 struct kgiven {
     struct kname name;
@@ -102,6 +108,20 @@ struct ksettings {
     struct klistener metrics; // name NULL: none
     char **dirs;              // of log.dirs
     size_t dirs_n;
+    bool is_broker, is_controller; // without process.roles, only is_broker
+    struct kcontroller *voters;    // of controller.quorum.voters
+    size_t voters_n;
+    struct kcontroller *bootstrap; // of controller.quorum.bootstrap.servers
+    size_t bootstrap_n;
+    const char *metadata_dir; // metadata.log.dir, or the first of log.dirs
+    const char *quorum_dir;   // in metadata_dir
+    // The settings for the event loop of the controller listeners. NULL without process.roles.
+    // Its `listeners` are in the order of controller.listener.names. The first one stands for the
+    // inter-broker listener: it has this node's login and TLS settings for connections to
+    // controllers. A node without the role controller has only that entry, and does not open it.
+    // The keys and texts are shared with this struct. Nothing changes them after the finish.
+    struct ksettings *quorum;
+    bool is_quorum; // this struct is the `quorum` of another
 
     struct arena mem;      // holds all texts
     struct kgiven **given; // in the order in which they were set

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "broker/config/listeners.h"
 #include "broker/config/principal_rules.h"
 
 static const struct {
@@ -76,11 +77,12 @@ static const char *make_pem(struct ksettings *s, const char *key, const char *ce
 
 // ---- one listener
 
-static enum err check(const struct klistener *l, struct buf *why)
+static enum err check(const struct ksettings *s, const struct klistener *l, struct buf *why)
 {
     const struct ktls *t = &l->tls;
     const char *auth = t->client_auth;
-    if (!*t->key_store && (!*t->key || !*t->chain)) {
+    bool needs_key = !klisteners_are_outgoing(s) || *t->key || *t->chain;
+    if (needs_key && !*t->key_store && (!*t->key || !*t->chain)) {
         buf_fmt(
             why,
             "listeners: %s needs a certificate: set ssl.keystore.location to a PEM, PKCS12 or JKS "
@@ -136,7 +138,9 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, struct b
     }
     // As in Kafka, the broker-wide ssl.client.auth does not apply to listeners with SASL.
     const struct kgiven *auth = ksettings_own_of_listener(s, l->name, "ssl.client.auth");
-    if (l->sasl.is_on && !auth && strcmp(l->tls.client_auth, "none") != 0) {
+    if (klisteners_are_outgoing(s)) {
+        l->tls.client_auth = "none";
+    } else if (l->sasl.is_on && !auth && strcmp(l->tls.client_auth, "none") != 0) {
         buf_fmt(warnings,
                 "ssl.client.auth has no effect on %s, which has SASL; only "
                 "listener.name.%s.ssl.client.auth has\n",
@@ -148,7 +152,7 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, struct b
     const char *rules = ksettings_of_listener(s, l->name, "ssl.principal.mapping.rules");
     enum err e = l->sasl.is_on ? ERR_OK : kprincipal_rules_read(rules, &s->mem, &l->subjects, why);
     e = e ? e : check_engine(s, l, why);
-    return e ? e : check(l, why);
+    return e ? e : check(s, l, why);
 }
 
 // ---- all listeners
@@ -203,6 +207,8 @@ enum err ktls_read(struct ksettings *s, struct buf *warnings, struct buf *why)
             e = ERR_LIMIT;
         }
     }
-    share_single_set(s);
+    if (!klisteners_are_outgoing(s)) {
+        share_single_set(s);
+    }
     return e;
 }

@@ -162,6 +162,12 @@ static enum err finish(struct options *o, const struct pair *sets, size_t sets_n
     read_jaas(o, warnings);
     e = e ? e : providers_resolve(&o->settings, warnings, why);
     e = e ? e : ksettings_finish(&o->settings, warnings, why);
+    if (e == ERR_OK && o->settings.quorum) {
+        if (o->embedded) {
+            buf_fmt(why, "--embedded does not go with process.roles; leave it out");
+        }
+        return o->embedded ? ERR_INVALID : ERR_OK;
+    }
     if (o->embedded && *o->settings.zookeeper_connect) {
         buf_fmt(warnings, "zookeeper.connect has no effect: --embedded is given\n");
     }

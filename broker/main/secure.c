@@ -70,7 +70,7 @@ static struct tls_settings settings_of(const struct ktls *t)
     // Kafka has a password for the file and one for the key in it, which are the same in PKCS12.
     const char *password = !t->own_pem && *t->store_password ? t->store_password : t->key_password;
     return (struct tls_settings){
-        .key_store = t->own_pem ? "ssl.keystore.key" : t->key_store,
+        .key_store = t->own_pem ? "ssl.keystore.key" : or_null(t->key_store),
         .key_text = t->own_pem,
         .key_password = or_null(password),
         .key_entry_password = or_null(t->key_password),

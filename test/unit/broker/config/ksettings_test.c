@@ -230,10 +230,6 @@ static const struct {
      "f:2: auto.create.topics.enable=yes: must be true or false"},
     {"log.cleanup.policy=delete,shrink\n",
      "f:1: log.cleanup.policy=delete,shrink: must be delete, compact, or compact,delete"},
-    {"process.roles=broker,controller\n",
-     "f:1: process.roles=broker,controller asks for KRaft mode; this broker coordinates "
-     "through "
-     "zookeeper.connect; take the line out to start without it"},
     {"listeners=A://:9093\nlistener.security.protocol.map=A:TLS\n",
      "listener.security.protocol.map: A has TLS; there are PLAINTEXT, SSL, SASL_PLAINTEXT and "
      "SASL_SSL"},

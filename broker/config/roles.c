@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Kafka: KafkaConfig.validateValues(), QuorumConfig.parseVoterConnections().
+#include "broker/config/roles.h"
+
+static const char voters_key[] = "controller.quorum.voters";
+static const char bootstrap_key[] = "controller.quorum.bootstrap.servers";
+
+static enum err refuse(const struct ksettings *s, const char *key, const char *text,
+                       struct buf *why)
+{
+    ksettings_blame(ksettings_given(s, slice_str(key)), why);
+    buf_fmt(why, "%s", text);
+    return ERR_INVALID;
+}
+
+static enum err read_roles(struct ksettings *s, struct buf *why)
+{
+    for (struct slice rest = slice_str(s->roles_text); rest.n;) {
+        struct slice word = ksetting_next_word(&rest, ',');
+        bool *has = slice_eq_str(word, "broker")       ? &s->is_broker
+                    : slice_eq_str(word, "controller") ? &s->is_controller
+                                                       : NULL;
+        if (!has) {
+            return refuse(s, "process.roles", "must be broker, controller, or broker,controller",
+                          why);
+        }
+        *has = true;
+    }
+    return ERR_OK;
+}
+
+// ---- lists of controllers
+
+bool kcontroller_parse(struct slice text, bool has_id, struct arena *mem, struct kcontroller *c)
+{
+    int64_t id = -1;
+    if (has_id && (!ksetting_read_rate(ksetting_next_word(&text, '@'), &id) || id > INT32_MAX)) {
+        return false;
+    }
+    struct slice scheme, host;
+    if (!ksetting_read_address(slice_trim(text), &scheme, &host, &c->port) || !host.n) {
+        return false;
+    }
+    c->id = (int32_t)id;
+    c->host = arena_fmt(mem, "%.*s", SLICE_ARG(host));
+    return true;
+}
+
+static struct kcontroller *find_voter(const struct ksettings *s, int64_t id)
+{
+    for (size_t i = 0; i < s->voters_n; i++) {
+        if (s->voters[i].id == id) {
+            return &s->voters[i];
+        }
+    }
+    return NULL;
+}
+
+static struct kcontroller *alloc_list(struct ksettings *s, const char *text)
+{
+    size_t n = 1;
+    for (; *text; text++) {
+        n += *text == ',';
+    }
+    return arena_alloc(&s->mem, n * sizeof(struct kcontroller));
+}
+
+static enum err read_voters(struct ksettings *s, struct buf *warnings, struct buf *why)
+{
+    s->voters = alloc_list(s, s->voters_text);
+    for (struct slice rest = slice_str(s->voters_text); rest.n;) {
+        struct kcontroller c;
+        if (!kcontroller_parse(ksetting_next_word(&rest, ','), true, &s->mem, &c)) {
+            return refuse(s, voters_key, "must be id@host:port for each voter, separated by commas",
+                          why);
+        }
+        struct kcontroller *earlier = find_voter(s, c.id);
+        if (earlier) {
+            buf_fmt(warnings, "%s names node %d twice; only %s:%u counts\n", voters_key, c.id,
+                    c.host, c.port);
+        }
+        *(earlier ? earlier : &s->voters[s->voters_n++]) = c;
+    }
+    return ERR_OK;
+}
+
+static enum err read_bootstrap(struct ksettings *s, struct buf *why)
+{
+    s->bootstrap = alloc_list(s, s->bootstrap_text);
+    for (struct slice rest = slice_str(s->bootstrap_text); rest.n;) {
+        struct kcontroller *c = &s->bootstrap[s->bootstrap_n++];
+        if (!kcontroller_parse(ksetting_next_word(&rest, ','), false, &s->mem, c)) {
+            return refuse(s, bootstrap_key,
+                          "must be host:port for each controller, separated by commas", why);
+        }
+    }
+    return ERR_OK;
+}
+
+// ---- the node
+
+static enum err check_node(const struct ksettings *s, struct buf *why)
+{
+    const char *missing = s->broker_id < 0 ? "node.id, a number that no other node has"
+                          : !s->voters_n && !s->bootstrap_n
+                              ? "controller.quorum.bootstrap.servers or controller.quorum.voters"
+                          : !*s->controller_listeners ? "controller.listener.names"
+                                                      : NULL;
+    if (missing) {
+        buf_fmt(why, "process.roles needs %s", missing);
+        return ERR_INVALID;
+    }
+    if (s->voters_n && s->is_controller != (find_voter(s, s->broker_id) != NULL)) {
+        ksettings_blame(ksettings_given(s, slice_str(voters_key)), why);
+        buf_fmt(why,
+                s->is_controller ? "must name node %d, which has the role controller"
+                                 : "must not name node %d, which lacks the role controller",
+                (int)s->broker_id);
+        return ERR_INVALID;
+    }
+    return ERR_OK;
+}
+
+// The limits on connections are meant for clients. They must not keep the cluster's nodes apart.
+static void create_quorum(struct ksettings *s)
+{
+    struct ksettings *q = arena_alloc(&s->mem, sizeof(*q));
+    *q = *s;
+    q->mem = (struct arena){0};
+    q->is_quorum = true;
+    q->connections_max = q->connections_per_ip_max = q->connection_rate_max = INT32_MAX;
+    q->connections_per_ip_overrides = q->metrics_text = arena_fmt(&q->mem, "%s", "");
+    s->quorum = q;
+}
+
+enum err kroles_read(struct ksettings *s, struct buf *warnings, struct buf *why)
+{
+    s->metadata_dir = *s->metadata_dir_text ? s->metadata_dir_text : s->dirs[0];
+    s->quorum_dir = arena_fmt(&s->mem, "%s/reeve-quorum", s->metadata_dir);
+    if (!*s->roles_text) {
+        s->is_broker = true;
+        return ERR_OK;
+    }
+    s->session_ms = s->broker_session_ms;
+    s->connect_ms = s->registration_ms;
+    enum err e = read_roles(s, why);
+    e = e ? e : read_voters(s, warnings, why);
+    e = e ? e : read_bootstrap(s, why);
+    e = e ? e : check_node(s, why);
+    if (e == ERR_OK) {
+        create_quorum(s);
+    }
+    return e;
+}

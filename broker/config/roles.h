@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// process.roles, and the keys that say where the controllers are.
+#pragma once
+
+#include "broker/config/settings.h"
+
+// Fills the roles, the lists of controllers and the directories of the quorum, and creates
+// s->quorum without listeners. s->dirs must be filled. `why` explains an error.
+must_check enum err kroles_read(struct ksettings *s, struct buf *warnings, struct buf *why);
+
+// Parses "id@host:port", or "host:port" if `has_id` is false. An IPv6 address is in brackets. The
+// host is copied into `mem`. False: the text is malformed.
+bool kcontroller_parse(struct slice text, bool has_id, struct arena *mem, struct kcontroller *c);
