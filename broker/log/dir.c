@@ -375,11 +375,10 @@ static enum err take_clean_mark(struct plog_dir *d)
 
 enum err plog_dir_open(struct env *env, const char *path, struct plog_dir **out)
 {
-    if (strlen(path) == 0 || strlen(path) > PLOG_PATH_MAX - 2 * PLOG_NAME_MAX - 2) {
-        log_error(&env->log, "the path of a log directory is too long: %.80s...", path);
-        return ERR_INVALID;
-    }
-    enum err e = env->ops->make_dir(env, path);
+    struct plog_identity id;
+    enum err e =
+        plog_identity_load(env, path, &id); // a directory that is refused gets no lock file
+    e = e ? e : env->ops->make_dir(env, path);
     if (e) {
         return e;
     }
@@ -393,7 +392,9 @@ enum err plog_dir_open(struct env *env, const char *path, struct plog_dir **out)
     d->env = env;
     pthread_mutex_init(&d->mutex, NULL);
     d->path = mem_strdup(path);
-    e = plog_owner_load(env, path, &d->owner);
+    e = plog_identity_load(env, path, &id); // again, now that no other broker can change it
+    d->owner = id.owner;
+    d->lacks_generation = id.is_formatted && !id.is_used;
     e = e ? e : take_clean_mark(d);
     for (int kind = 0; kind < PLOG_CHECKPOINTS && !e; kind++) {
         e = load_checkpoint(d, (enum plog_checkpoint)kind);
@@ -416,8 +417,13 @@ const struct plog_owner *plog_dir_owner(const struct plog_dir *d)
 enum err plog_dir_claim(struct plog_dir *d, const struct plog_owner *owner)
 {
     enum err e = plog_owner_claim(d->env, d->path, &d->owner, owner);
+    if (!e && d->lacks_generation) {
+        e = plog_small_write(d->env, d->path, PLOG_GENERATION_PREFIX "0", SLICE_LIT(""));
+        e = e ? e : d->env->ops->sync_dir(d->env, d->path);
+    }
     if (!e) {
         d->owner = *owner;
+        d->lacks_generation = false;
     }
     return e;
 }

@@ -37,6 +37,7 @@ struct plog_dir {
     struct env *env;
     char *path;
     struct plog_owner owner;
+    bool lacks_generation; // without that file, its partitions would look like Kafka's (owner.h)
     bool was_clean;
     struct plog_file *journal;   // NULL: there is none
     _Atomic uint64_t marks;      // that logs have made for it

@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "broker/log/checkpoint.h"
 #include "broker/log/file.h"
 #include "broker/log/names.h"
 #include "broker/log/topicid.h"
@@ -168,20 +167,6 @@ static bool is_marked_deleted(struct slice name)
     return digits[-1] == '.';
 }
 
-// Parses <topic>-<partition>. Returns false for any other name.
-static bool parse(const char *name, struct slice *topic, int32_t *partition)
-{
-    const char *dash = strrchr(name, '-');
-    int64_t n;
-    if (!dash || !plog_number(slice_str(dash + 1), &n) || n > INT32_MAX ||
-        (dash[1] == '0' && dash[2])) {
-        return false;
-    }
-    *topic = slice_of(name, (size_t)(dash - name));
-    *partition = (int32_t)n;
-    return plog_topic_is_valid(*topic);
-}
-
 static bool ends_with(const char *text, const char *end)
 {
     size_t n = strlen(text), m = strlen(end);
@@ -204,10 +189,13 @@ static enum err take(struct plog_dir *d, const char *name)
     struct slice topic;
     int32_t partition;
     plog_path(path, d->path, name, "");
+    if (strcmp(name, PLOG_QUORUM_FOLDER) == 0 || strcmp(name, PLOG_KRAFT_FOLDER) == 0) {
+        return ERR_OK;
+    }
     if (is_marked_deleted(slice_str(name))) {
         return remove_folder(d, path);
     }
-    if (!parse(name, &topic, &partition)) {
+    if (!plog_folder_parse(name, &topic, &partition)) {
         warn_unknown(d, path);
         return ERR_OK;
     }

@@ -7,9 +7,7 @@
 #include "broker/log/checkpoint.h"
 #include "broker/log/folder.h"
 #include "broker/log/log.h"
-
-// An empty file has the generation in its name, so that a full disk can take the next one.
-#define GENERATION_PREFIX "reeve-generation-"
+#include "broker/log/names.h"
 
 // ---- the mark
 
@@ -93,7 +91,7 @@ static void note_generation(void *ctx, const char *name, uint64_t size)
 {
     (void)size;
     int64_t *latest = ctx, generation;
-    struct slice text = slice_str(name), prefix = SLICE_LIT(GENERATION_PREFIX);
+    struct slice text = slice_str(name), prefix = SLICE_LIT(PLOG_GENERATION_PREFIX);
     if (slice_has_prefix(text, prefix) && plog_number(slice_skip(text, prefix.n), &generation) &&
         generation > *latest && generation < INT64_MAX / 2) {
         *latest = generation;
@@ -110,7 +108,7 @@ static void generation_path(const struct plog_dir *d, int64_t generation, char p
 {
     char number[24];
     snprintf(number, sizeof(number), "%" PRId64, generation);
-    plog_path(path, d->path, GENERATION_PREFIX, number);
+    plog_path(path, d->path, PLOG_GENERATION_PREFIX, number);
 }
 
 enum err plog_dir_set_generation(struct plog_dir *d, int64_t generation)
@@ -121,7 +119,7 @@ enum err plog_dir_set_generation(struct plog_dir *d, int64_t generation)
     generation_path(d, old, from);
     generation_path(d, generation, to);
     if (!e && !old) {
-        e = plog_small_write(d->env, d->path, GENERATION_PREFIX "0", SLICE_LIT(""));
+        e = plog_small_write(d->env, d->path, PLOG_GENERATION_PREFIX "0", SLICE_LIT(""));
     }
     e = e ? e : d->env->ops->rename(d->env, from, to);
     return e ? e : d->env->ops->sync_dir(d->env, d->path);

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "broker/log/checkpoint.h"
 #include "broker/log/plog.h"
 
 enum { DIGITS = 20 };
@@ -58,6 +59,19 @@ bool plog_name_parse(const char *name, struct plog_name *n)
         }
     }
     return false;
+}
+
+bool plog_folder_parse(const char *name, struct slice *topic, int32_t *partition)
+{
+    const char *dash = strrchr(name, '-');
+    int64_t n;
+    if (!dash || !plog_number(slice_str(dash + 1), &n) || n > INT32_MAX ||
+        (dash[1] == '0' && dash[2])) {
+        return false;
+    }
+    *topic = slice_of(name, (size_t)(dash - name));
+    *partition = (int32_t)n;
+    return plog_topic_is_valid(*topic) && strcmp(name, PLOG_KRAFT_FOLDER) != 0;
 }
 
 bool plog_topic_is_valid(struct slice topic)

@@ -9,6 +9,12 @@
 enum { PLOG_NAME_MAX = 256 };
 #define PLOG_OFFSET_MAX (INT64_MAX / 2) // so that sums of offsets fit
 
+// Two folders are no partitions: the controllers' data, and the place of KRaft's metadata log.
+#define PLOG_QUORUM_FOLDER "reeve-quorum"
+#define PLOG_KRAFT_FOLDER  "__cluster_metadata-0"
+// An empty file has the generation in its name, so that a full disk can take the next one.
+#define PLOG_GENERATION_PREFIX "reeve-generation-"
+
 enum plog_kind {
     PLOG_KIND_LOG,
     PLOG_KIND_INDEX,
@@ -41,6 +47,8 @@ void plog_name_path(char out[PLOG_PATH_MAX], const char *dir, int64_t offset, en
 must_check enum err plog_name_sync(struct env *env, const char *dir, int64_t offset,
                                    enum plog_kind kind);
 bool plog_name_parse(const char *name, struct plog_name *n); // false: no file of a segment
+// Parses <topic>-<partition>. False: the name is not that of a partition's folder.
+bool plog_folder_parse(const char *name, struct slice *topic, int32_t *partition);
 
 // 1 to 249 of letters, digits, '.', '_' and '-', but not "." or "..".
 bool plog_topic_is_valid(struct slice topic);

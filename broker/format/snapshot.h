@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The snapshot that a format writes: record batches with a header, the first voters, metadata
+// records and a footer. Of the metadata only SCRAM credentials matter here.
+#pragma once
+
+#include "broker/format/format.h"
+
+#define KFORMAT_BOOTSTRAP_FILE "bootstrap.checkpoint"
+
+// Sets the voters and the users of *f, each if the snapshot has any. ERR_CORRUPT, ERR_UNSUPPORTED.
+must_check enum err kformat_snapshot_decode(struct slice bytes, struct arena *mem,
+                                            struct kformat *f);
