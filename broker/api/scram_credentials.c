@@ -2,13 +2,11 @@
 //
 // DescribeUserScramCredentials and AlterUserScramCredentials: the credentials for SASL/SCRAM, which
 // are stored in the cluster in Kafka's format.
-#include <openssl/evp.h>
 #include <stdlib.h>
 
-#include "base/base64.h"
 #include "broker/api/handlers.h"
+#include "broker/auth/scram.h"
 
-enum { ITERATIONS_MIN = 4096, ITERATIONS_MAX = 16384 };
 enum { MECHANISMS = 2 }; // their numbers on the wire begin at 1
 
 static const char *const keys[MECHANISMS] = {"SCRAM-SHA-256", "SCRAM-SHA-512"};
@@ -112,40 +110,11 @@ void kserve_describe_user_scram_credentials(struct khandlers *h, struct krequest
 
 // ---- AlterUserScramCredentials
 
-static void put_base64(struct buf *b, const char *name, const uint8_t *p, size_t n)
-{
-    buf_fmt(b, "%s=", name);
-    base64_encode((char *)buf_reserve(b, base64_len(n)), slice_of(p, n));
-    buf_fmt(b, ",");
-}
-
-static size_t sign(int8_t mechanism, struct slice key, const char *text, uint8_t *to)
-{
-    size_t n = 0;
-    const char *digest = mechanism == 1 ? "SHA256" : "SHA512";
-    bool good = EVP_Q_mac(NULL, "HMAC", NULL, digest, NULL, key.p, key.n, (const uint8_t *)text,
-                          strlen(text), to, EVP_MAX_MD_SIZE, &n) != NULL;
-    must(good);
-    return n;
-}
-
-// The credential that a server stores (RFC 5802). It does not reveal the password.
 static struct slice make_credential(const struct alter_user_scram_credentials_request_upsertion *q,
                                     struct arena *mem)
 {
-    const EVP_MD *digest = q->mechanism == 1 ? EVP_sha256() : EVP_sha512();
-    uint8_t client[EVP_MAX_MD_SIZE], stored[EVP_MAX_MD_SIZE], server[EVP_MAX_MD_SIZE];
-    struct buf text = {0};
-    size_t n = sign(q->mechanism, q->salted_password, "Client Key", client);
-    EVP_Digest(client, n, stored, NULL, digest, NULL);
-    sign(q->mechanism, q->salted_password, "Server Key", server);
-    put_base64(&text, "salt", q->salt.p, q->salt.n);
-    put_base64(&text, "stored_key", stored, n);
-    put_base64(&text, "server_key", server, n);
-    buf_fmt(&text, "iterations=%d", q->iterations);
-    struct slice value = arena_copy(mem, buf_slice(&text));
-    buf_fini(&text);
-    return value;
+    enum scram_digest digest = q->mechanism == 1 ? SCRAM_SHA_256 : SCRAM_SHA_512;
+    return slice_str(scram_keys_make(digest, q->salted_password, q->salt, q->iterations, mem));
 }
 
 // One change of a credential. The changes for one user are applied together, or not at all.
@@ -172,7 +141,8 @@ static int16_t check(const struct khandlers *h, const struct change *w, const ch
         return KERR_UNSUPPORTED_SASL_MECHANISM;
     }
     *why = "the iterations must be from 4096 to 16384";
-    if (w->set && (w->set->iterations < ITERATIONS_MIN || w->set->iterations > ITERATIONS_MAX)) {
+    if (w->set &&
+        (w->set->iterations < SCRAM_ITERATIONS_MIN || w->set->iterations > SCRAM_ITERATIONS_MAX)) {
         return KERR_UNACCEPTABLE_CREDENTIAL;
     }
     *why = "the password must not be empty";

@@ -89,6 +89,46 @@ bool scram_keys_read(struct scram_keys *k, enum scram_digest digest, struct slic
            read_key(digest, server, k->server);
 }
 
+// PBKDF2 with one block.
+struct slice scram_salt_password(enum scram_digest d, struct slice password, struct slice salt,
+                                 int32_t times, uint8_t to[SCRAM_KEY_MAX])
+{
+    uint8_t u[SCRAM_KEY_MAX];
+    struct buf first = {0};
+    size_t n = key_len(d);
+    buf_put_slice(&first, salt);
+    buf_put_i32(&first, 1);
+    sign(d, password.p, password.n, buf_slice(&first), u);
+    buf_fini(&first);
+    memcpy(to, u, n);
+    for (int32_t i = 1; i < times; i++) {
+        sign(d, password.p, password.n, slice_of(u, n), u);
+        for (size_t k = 0; k < n; k++) {
+            to[k] ^= u[k];
+        }
+    }
+    return slice_of(to, n);
+}
+
+const char *scram_keys_make(enum scram_digest d, struct slice salted_password, struct slice salt,
+                            int32_t iterations, struct arena *a)
+{
+    uint8_t client[SCRAM_KEY_MAX], stored[SCRAM_KEY_MAX], server[SCRAM_KEY_MAX];
+    sign(d, salted_password.p, salted_password.n, SLICE_LIT("Client Key"), client);
+    hash(d, client, stored);
+    sign(d, salted_password.p, salted_password.n, SLICE_LIT("Server Key"), server);
+    struct buf b = {0};
+    buf_fmt(&b, "salt=");
+    put_base64(&b, salt.p, salt.n);
+    buf_fmt(&b, ",stored_key=");
+    put_base64(&b, stored, key_len(d));
+    buf_fmt(&b, ",server_key=");
+    put_base64(&b, server, key_len(d));
+    const char *text = arena_fmt(a, "%.*s,iterations=%d", SLICE_ARG(buf_slice(&b)), iterations);
+    buf_fini(&b);
+    return text;
+}
+
 // ---- the server
 
 bool scram_read_first(struct slice token, struct scram_first *f)
@@ -196,26 +236,6 @@ void scram_client_begin(struct scram_client *c, enum scram_digest digest, struct
     buf_put_slice(out, buf_slice(&c->auth_message));
 }
 
-// PBKDF2 with one block.
-static void salt_password(enum scram_digest d, struct slice password, struct slice salt,
-                          int32_t times, uint8_t to[SCRAM_KEY_MAX])
-{
-    uint8_t u[SCRAM_KEY_MAX];
-    struct buf first = {0};
-    size_t n = key_len(d);
-    buf_put_slice(&first, salt);
-    buf_put_i32(&first, 1);
-    sign(d, password.p, password.n, buf_slice(&first), u);
-    buf_fini(&first);
-    memcpy(to, u, n);
-    for (int32_t i = 1; i < times; i++) {
-        sign(d, password.p, password.n, slice_of(u, n), u);
-        for (size_t k = 0; k < n; k++) {
-            to[k] ^= u[k];
-        }
-    }
-}
-
 static bool read_challenge(const struct scram_client *c, struct slice token, struct slice *nonce,
                            struct buf *salt, int32_t *iterations)
 {
@@ -244,7 +264,7 @@ bool scram_client_prove(struct scram_client *c, struct slice password, struct sl
     if (ok) {
         buf_fmt(&end, "c=biws,r=%.*s", SLICE_ARG(nonce));
         buf_fmt(&c->auth_message, ",%.*s,%.*s", SLICE_ARG(token), SLICE_ARG(buf_slice(&end)));
-        salt_password(c->digest, password, buf_slice(&salt), iterations, salted);
+        scram_salt_password(c->digest, password, buf_slice(&salt), iterations, salted);
         sign(c->digest, salted, n, SLICE_LIT("Client Key"), key);
         hash(c->digest, key, stored);
         sign(c->digest, stored, n, buf_slice(&c->auth_message), proof);

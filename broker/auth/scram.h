@@ -14,6 +14,7 @@
 #include "base/buf.h"
 
 enum { SCRAM_KEY_MAX = 64 };
+enum { SCRAM_ITERATIONS_MIN = 4096, SCRAM_ITERATIONS_MAX = 16384 }; // of a new credential
 enum scram_digest { SCRAM_SHA_256, SCRAM_SHA_512 };
 
 // What a server keeps of a password.
@@ -25,6 +26,12 @@ struct scram_keys {
 
 // Reads "salt=...,stored_key=...,server_key=...,iterations=4096", as Kafka stores it.
 bool scram_keys_read(struct scram_keys *k, enum scram_digest digest, struct slice text);
+// Makes that text, which does not reveal the password.
+const char *scram_keys_make(enum scram_digest digest, struct slice salted_password,
+                            struct slice salt, int32_t iterations, struct arena *a);
+// Returns the salted password, which is in `to`.
+struct slice scram_salt_password(enum scram_digest digest, struct slice password, struct slice salt,
+                                 int32_t times, uint8_t to[SCRAM_KEY_MAX]);
 
 struct scram_server {
     enum scram_digest digest;

@@ -4,9 +4,10 @@
 #include "broker/format/snapshot.h"
 
 #include "base/base64.h"
+#include "broker/auth/scram.h"
 #include "broker/wire/batch.h"
 
-enum control_type { HEADER = 3, FOOTER = 4, VOTERS = 6 };
+enum control_type { NO_CONTROL, HEADER = 3, FOOTER = 4, VOTERS = 6 };
 enum { FRAME_VERSION = 1, SCRAM_RECORD = 11 };
 
 static const char *const mechanisms[] = {NULL, "SCRAM-SHA-256", "SCRAM-SHA-512"};
@@ -167,4 +168,88 @@ enum err kformat_snapshot_decode(struct slice bytes, struct arena *mem, struct k
     }
     buf_fini(&d.users);
     return e && e != ERR_UNSUPPORTED ? ERR_CORRUPT : e;
+}
+
+// ---- encoding
+
+static void put_bytes(struct buf *b, struct slice s)
+{
+    kout_varuint(b, s.n + 1);
+    buf_put_slice(b, s);
+}
+
+static void put_zeros(struct buf *b, size_t n)
+{
+    memset(buf_reserve(b, n), 0, n);
+}
+
+static void put_voters(struct buf *b, const struct kformat *f, const char *listener)
+{
+    kout_i16(b, 0); // the version
+    kout_varuint(b, f->voters_n + 1);
+    for (size_t i = 0; i < f->voters_n; i++) {
+        buf_put_i32(b, f->voters[i].id);
+        put_zeros(b, 16);       // the directory id
+        kout_varuint(b, 1 + 1); // one endpoint
+        put_bytes(b, slice_str(listener));
+        put_bytes(b, slice_str(f->voters[i].host));
+        kout_i16(b, (int16_t)f->voters[i].port);
+        put_zeros(b, 1);   // no tags
+        buf_put_i32(b, 1); // kraft.version from 0 to 1
+        put_zeros(b, 2);   // no tags
+    }
+    put_zeros(b, 1);
+}
+
+static void put_user(struct buf *b, const struct kformat_user *user)
+{
+    uint8_t mechanism = strcmp(user->mechanism, mechanisms[1]) == 0 ? 1 : 2;
+    size_t key_n = mechanism == 1 ? 32 : 64;
+    struct scram_keys keys;
+    struct buf salt = {0};
+    bool is_valid = scram_keys_read(&keys, mechanism == 1 ? SCRAM_SHA_256 : SCRAM_SHA_512,
+                                    slice_str(user->credential));
+    buf_grow(&salt, keys.salt.n + 3);
+    is_valid = is_valid && base64_decode(salt.p, &salt.n, keys.salt);
+    must(is_valid);
+    buf_put(b, (const uint8_t[]){FRAME_VERSION, SCRAM_RECORD, 0}, 3);
+    put_bytes(b, slice_str(user->name));
+    buf_put_u8(b, mechanism);
+    put_bytes(b, buf_slice(&salt));
+    put_bytes(b, slice_of(keys.stored, key_n));
+    put_bytes(b, slice_of(keys.server, key_n));
+    buf_put_i32(b, keys.iterations);
+    put_zeros(b, 1);
+    buf_fini(&salt);
+}
+
+// Appends a batch with one record, and empties *value.
+static void put_batch(struct buf *b, int64_t *offset, enum control_type type, struct buf *value)
+{
+    const uint8_t key[4] = {0, 0, 0, (uint8_t)type};
+    struct kbatch_builder m;
+    kbatch_begin(&m, b, type ? KBATCH_CONTROL : 0, 0);
+    kbatch_put(&m, type ? slice_of(key, sizeof(key)) : SLICE_NULL, buf_slice(value), 0);
+    kbatch_end(&m);
+    kbatch_assign_offset(b->p + m.at, (*offset)++, 0);
+    buf_clear(value);
+}
+
+void kformat_snapshot_encode(struct buf *b, const struct kformat *f, const char *listener)
+{
+    struct buf value = {0};
+    int64_t offset = 0;
+    put_zeros(&value, 2 + 8 + 1); // version, timestamp, tags
+    put_batch(b, &offset, HEADER, &value);
+    if (f->voters_n) {
+        put_voters(&value, f, listener);
+        put_batch(b, &offset, VOTERS, &value);
+    }
+    for (size_t i = 0; i < f->users_n; i++) {
+        put_user(&value, &f->users[i]);
+        put_batch(b, &offset, NO_CONTROL, &value);
+    }
+    put_zeros(&value, 2 + 1);
+    put_batch(b, &offset, FOOTER, &value);
+    buf_fini(&value);
 }

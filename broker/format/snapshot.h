@@ -11,3 +11,6 @@
 // Sets the voters and the users of *f, each if the snapshot has any. ERR_CORRUPT, ERR_UNSUPPORTED.
 must_check enum err kformat_snapshot_decode(struct slice bytes, struct arena *mem,
                                             struct kformat *f);
+// The voters get the endpoint name `listener`. The snapshot has no feature levels and no directory
+// ids, so Kafka cannot start from it.
+void kformat_snapshot_encode(struct buf *b, const struct kformat *f, const char *listener);

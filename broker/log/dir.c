@@ -12,7 +12,6 @@
 #include "broker/log/log.h"
 #include "broker/log/owner.h"
 
-#define LOCK_FILE  ".lock"
 #define CLEAN_FILE ".kafka_cleanshutdown"
 
 static const char *const files[PLOG_CHECKPOINTS] = {
@@ -383,7 +382,7 @@ enum err plog_dir_open(struct env *env, const char *path, struct plog_dir **out)
         return e;
     }
     char lock[PLOG_PATH_MAX];
-    plog_path(lock, path, LOCK_FILE, "");
+    plog_path(lock, path, PLOG_LOCK_FILE, "");
     e = env->ops->lock(env, lock);
     if (e) {
         return e;

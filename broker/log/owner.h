@@ -11,6 +11,7 @@
 #include "broker/log/names.h"
 #include "broker/log/plog.h"
 
+#define PLOG_LOCK_FILE            ".lock"
 #define PLOG_OWNER_FILE           "meta.properties"
 #define PLOG_KRAFT_FIRST_SNAPSHOT "00000000000000000000-0000000000.checkpoint"
 

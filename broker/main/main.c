@@ -10,6 +10,7 @@
 
 #include "broker/main/check.h"
 #include "broker/main/embedded.h"
+#include "broker/main/format.h"
 #include "broker/main/options.h"
 #include "broker/main/program.h"
 #include "broker/main/secure.h"
@@ -162,6 +163,9 @@ int main(int argc, char **argv)
 {
     process_hold_standard_fds();
     env_uv_ignore_signals();
+    if (argc > 1 && strcmp(argv[1], "format") == 0) {
+        return format_main(argc - 1, argv + 1);
+    }
     struct options o = {0};
     struct buf warnings = {0};
     ksettings_init(&o.settings);
