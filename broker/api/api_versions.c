@@ -2,6 +2,7 @@
 //
 // ApiVersions: the first request of almost every client.
 #include "broker/api/handlers.h"
+#include "broker/net/net.h"
 
 // Kafka requires letters, digits, '-' and '.', with a letter or digit at both ends.
 static bool is_name(struct slice s)
@@ -18,7 +19,6 @@ static bool is_name(struct slice s)
 
 void kserve_api_versions(struct khandlers *h, struct krequest *r)
 {
-    (void)h;
     struct api_versions_response *out = krequest_make(r, &kmsg_api_versions_response, 1);
     const struct api_versions_request *q = r->msg;
     if (q && r->head.version >= 3 &&
@@ -27,9 +27,10 @@ void kserve_api_versions(struct khandlers *h, struct krequest *r)
         krequest_respond(r, out);
         return;
     }
-    out->api_keys = krequest_make(r, &kmsg_api_versions_response_api_key, (int32_t)kroutes_n);
-    for (size_t i = 0; i < kroutes_n; i++) {
-        const struct kroute *route = &kroutes[i];
+    out->api_keys =
+        krequest_make(r, &kmsg_api_versions_response_api_key, (int32_t)h->net->routes_n);
+    for (size_t i = 0; i < h->net->routes_n; i++) {
+        const struct kroute *route = &h->net->routes[i];
         // A request in an unknown version gets only the versions of ApiVersions itself.
         if (!r->is_unsupported || route->key == KAPI_api_versions) {
             out->api_keys[out->api_keys_n++] = (struct api_versions_response_api_key){

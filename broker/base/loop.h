@@ -50,6 +50,15 @@ static inline void kloop_cancel(struct kloop *loop, struct ktimer *t)
     ktimers_clear(&loop->timers, t);
 }
 
+static inline void kloop_fire_timers(struct kloop *loop)
+{
+    for (struct ktimer *t; (t = ktimers_due(&loop->timers, loop->env->now));) {
+        if (t->fire) {
+            t->fire(t->owner);
+        }
+    }
+}
+
 static inline bool kloop_is_stopping(const struct kloop *loop)
 {
     return loop->phase >= KPHASE_DISCONNECTING;

@@ -3,11 +3,15 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
 
 #include "base/mem.h"
+#include "broker/main/secure.h"
 #include "client/connector.h"
 #include "config/config.h"
 #include "node/node.h"
@@ -15,6 +19,7 @@
 
 struct embedded {
     struct env *env;
+    struct kquorum *quorum; // or else:
     struct node *node;
     struct config config;
     pthread_t thread;
@@ -22,6 +27,9 @@ struct embedded {
     _Atomic bool ended;  // the server's loop accepts no more messages
     struct env_job stop; // the message that stops the server
     struct env_ops ops;  // the usual operations, except that listen opens no port
+    pthread_mutex_t mutex;
+    pthread_cond_t has_news;
+    _Atomic unsigned news; // enum embedded_news
 };
 
 // The message that passes the server its end of a new connection.
@@ -78,35 +86,88 @@ static void on_arrival(struct embedded *e, const struct env_event *ev)
                                  .conn = env_uv_adopt(e->env, a->fd),
                                  .accept = {.peer = loopback, .local = loopback}};
     mem_free(a);
-    if (accepted.conn) {
+    if (accepted.conn && e->quorum) {
+        kquorum_adopt(e->quorum, accepted.conn);
+    } else if (accepted.conn) {
         node_step(e->node, &accepted);
     }
 }
 
-// The server ignores stop signals, because the broker needs it during its own shutdown. Only
-// embedded_stop() stops the server.
+// Returns whether it is new.
+static bool tell(struct embedded *e, enum embedded_news news)
+{
+    if (e->news & news) {
+        return false;
+    }
+    pthread_mutex_lock(&e->mutex);
+    e->news |= news;
+    pthread_cond_broadcast(&e->has_news);
+    pthread_mutex_unlock(&e->mutex);
+    return true;
+}
+
+unsigned embedded_wait(struct embedded *e, unsigned news, int64_t most_ms)
+{
+    struct timespec at;
+    clock_gettime(CLOCK_MONOTONIC, &at);
+    int64_t ns = at.tv_nsec + (most_ms > 0 ? most_ms : 0) * 1000000;
+    at = (struct timespec){at.tv_sec + ns / 1000000000, ns % 1000000000};
+    pthread_mutex_lock(&e->mutex);
+    for (int late = 0; !(e->news & news) && !late;) {
+        late = most_ms < 0 ? pthread_cond_wait(&e->has_news, &e->mutex)
+                           : pthread_cond_timedwait(&e->has_news, &e->mutex, &at);
+    }
+    pthread_mutex_unlock(&e->mutex);
+    return e->news;
+}
+
+static void deliver(struct embedded *e, const struct env_event *ev)
+{
+    if (e->quorum) {
+        kquorum_step(e->quorum, ev);
+    } else {
+        node_step(e->node, ev);
+    }
+}
+
+// The service ignores stop signals, because the broker needs it during its own shutdown. Only
+// embedded_stop() stops it.
 static void step(void *ctx, const struct env_event *ev)
 {
     struct embedded *e = ctx;
-    struct env_event stop = {.type = ENV_STOP, .now = ev->now, .wall = ev->wall};
     if (ev->type == ENV_JOB_DONE && ev->job == &e->stop) {
-        node_step(e->node, &stop);
+        deliver(e, &(struct env_event){.type = ENV_STOP, .now = ev->now, .wall = ev->wall});
     } else if (ev->type == ENV_JOB_DONE && ev->job->owner == e) {
         on_arrival(e, ev);
-    } else if (ev->type != ENV_STOP) {
-        node_step(e->node, ev);
+    } else if (ev->type == ENV_STOP) {
+        tell(e, EMBEDDED_SIGNALLED);
+    } else {
+        deliver(e, ev);
     }
 }
 
 static void turn(void *ctx)
 {
-    node_turn(((struct embedded *)ctx)->node);
+    struct embedded *e = ctx;
+    if (!e->quorum) {
+        node_turn(e->node);
+        return;
+    }
+    kquorum_turn(e->quorum);
+    if (kquorum_is_found(e->quorum)) {
+        tell(e, EMBEDDED_FOUND);
+    }
+    if (kquorum_has_failed(e->quorum) && tell(e, EMBEDDED_FAILED) &&
+        !(e->news & EMBEDDED_SIGNALLED)) {
+        kill(getpid(), SIGTERM);
+    }
 }
 
 static bool stopped(void *ctx)
 {
+    const struct embedded *e = ctx;
     bool failed;
-    return node_stopped(((struct embedded *)ctx)->node, &failed);
+    return e->quorum ? kquorum_has_stopped(e->quorum) : node_stopped(e->node, &failed);
 }
 
 static void *run(void *ctx)
@@ -117,63 +178,59 @@ static void *run(void *ctx)
     return NULL;
 }
 
-static enum err configure(struct config *c, const char *dir, struct buf *why)
+static enum err configure(struct embedded *of, const char *dir)
 {
-    struct buf warnings = {0};
+    struct config *c = &of->config;
+    struct buf warnings = {0}, why = {0};
     config_init(c);
-    enum err e = config_set(c, SLICE_LIT("dataDir"), slice_str(dir), why);
-    if (e == ERR_OK) {
-        e = config_set(c, SLICE_LIT("clientPort"), SLICE_LIT("0"), why);
-    }
-    if (e == ERR_OK) {
-        e = config_set(c, SLICE_LIT("admin.enableServer"), SLICE_LIT("false"), why);
-    }
-    if (e == ERR_OK) {
-        e = config_finish(c, &warnings, why);
+    enum err e = config_set(c, SLICE_LIT("dataDir"), slice_str(dir), &why);
+    e = e ? e : config_set(c, SLICE_LIT("clientPort"), SLICE_LIT("0"), &why);
+    e = e ? e : config_set(c, SLICE_LIT("admin.enableServer"), SLICE_LIT("false"), &why);
+    e = e ? e : config_finish(c, &warnings, &why);
+    if (why.n) {
+        log_error(&of->env->log, "coordination service: %.*s", SLICE_ARG(buf_slice(&why)));
     }
     buf_fini(&warnings);
+    buf_fini(&why);
     return e;
 }
 
 // Creates the directory and makes it private. An existing directory may have world-readable files.
-static enum err make_private_dir(struct env *env, const char *dir, struct buf *why)
+static enum err make_private_dir(struct env *env, const char *dir)
 {
     enum err e = env->ops->make_dir(env, dir);
     struct stat st;
     if (e) {
-        buf_fmt(why, "cannot create %s: %s", dir, err_text(e));
+        log_error(&env->log, "coordination service: cannot create %s: %s", dir, err_text(e));
     } else if (chmod(dir, S_IRWXU) && (stat(dir, &st) || (st.st_mode & S_IRWXO))) {
-        buf_fmt(why, "%s is open to all users, and only its owner can change that: chmod o= %s",
-                dir, dir);
+        log_error(&env->log,
+                  "coordination service: %s is open to all users, and only its owner can change "
+                  "that: chmod o= %s",
+                  dir, dir);
         e = ERR_DENIED;
     }
     return e;
 }
 
-enum err embedded_start(const char *dir, struct embedded **to)
+static enum err begin(const char *dir, struct embedded **to)
 {
-    struct embedded *e = mem_zalloc(sizeof(*e));
-    struct buf why = {0};
-    *to = e;
+    struct embedded *e = *to = mem_zalloc(sizeof(*e));
+    pthread_condattr_t monotonic;
+    pthread_condattr_init(&monotonic);
+    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    pthread_cond_init(&e->has_news, &monotonic);
+    pthread_condattr_destroy(&monotonic);
+    pthread_mutex_init(&e->mutex, NULL);
     enum err err = env_uv_new(LOG_WARN, &e->env);
+    return err ? err : make_private_dir(e->env, dir);
+}
+
+// `err` is the result so far.
+static enum err finish_start(enum err err, struct embedded **to)
+{
+    struct embedded *e = *to;
     if (err == ERR_OK) {
-        e->ops = *e->env->ops;
-        e->ops.listen = listen_nowhere;
-        e->ops.unlisten = unlisten_nowhere;
-        e->env->ops = &e->ops;
-        err = configure(&e->config, dir, &why);
-    }
-    if (err == ERR_OK) {
-        err = make_private_dir(e->env, dir, &why);
-    }
-    if (why.n) {
-        log_error(&e->env->log, "coordination service: %.*s", SLICE_ARG(buf_slice(&why)));
-    }
-    buf_fini(&why);
-    if (err == ERR_OK) {
-        err = node_new(e->env, &e->config, &e->node);
-    }
-    if (err == ERR_OK) {
+        env_uv_catch_signals(e->env);
         e->has_thread = pthread_create(&e->thread, NULL, run, e) == 0;
         err = e->has_thread ? ERR_OK : ERR_IO;
     }
@@ -181,6 +238,28 @@ enum err embedded_start(const char *dir, struct embedded **to)
         embedded_stop(to);
     }
     return err;
+}
+
+enum err embedded_start(const char *dir, struct embedded **to)
+{
+    enum err err = begin(dir, to);
+    struct embedded *e = *to;
+    if (err == ERR_OK) {
+        e->ops = *e->env->ops;
+        e->ops.listen = listen_nowhere;
+        e->ops.unlisten = unlisten_nowhere;
+        e->env->ops = &e->ops;
+        err = configure(e, dir);
+    }
+    return finish_start(err ? err : node_new(e->env, &e->config, &e->node), to);
+}
+
+enum err embedded_start_quorum(const struct kquorum_options *o, struct embedded **to)
+{
+    enum err err = begin(o->set->quorum_dir, to);
+    struct embedded *e = *to;
+    err = err ? err : secure_listeners(e->env, o->set->quorum);
+    return finish_start(err ? err : kquorum_new(e->env, o, &e->quorum), to);
 }
 
 void embedded_stop(struct embedded **ep)
@@ -196,6 +275,9 @@ void embedded_stop(struct embedded **ep)
     if (e->has_thread) {
         pthread_join(e->thread, NULL);
     }
+    if (e->quorum) {
+        kquorum_free(&e->quorum);
+    }
     if (e->node) {
         node_free(&e->node);
     }
@@ -203,5 +285,7 @@ void embedded_stop(struct embedded **ep)
         env_uv_free(&e->env);
     }
     config_fini(&e->config);
+    pthread_cond_destroy(&e->has_news);
+    pthread_mutex_destroy(&e->mutex);
     mem_free(e);
 }

@@ -1,19 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The coordination service inside the broker's process: a complete standalone Reeve server with a
-// loop and a thread of its own. Its znodes hold credentials and ACLs, so it has no port, and its
-// folder is closed to other users. The broker's client reaches it through pairs of sockets.
+// The coordination service inside the broker's process, with a loop and a thread of its own. It is
+// either a standalone Reeve server without a port (--embedded), or the node's part of the quorum
+// (process.roles). Its znodes hold credentials and ACLs, so its folder is closed to other users.
+// The broker's client reaches it through pairs of sockets.
 #pragma once
 
-#include "base/err.h"
-#include "env.h"
+#include "broker/quorum/quorum.h"
 
 struct embedded;
 struct reeve;
 
-// Starts the server with its data in `dir`. Logs the reason of a failure.
+// Starts a standalone server with its data in `dir`. Both log the reason of a failure.
 must_check enum err embedded_start(const char *dir, struct embedded **e);
-// Directs a new client to the server. The client must be closed before embedded_stop().
+must_check enum err embedded_start_quorum(const struct kquorum_options *o, struct embedded **e);
+// Directs a new client to the service. The client must be closed before embedded_stop().
 void embedded_admit(struct embedded *e, struct reeve *zk);
-// Stops the server cleanly and waits for its thread. *e may be NULL.
+
+enum embedded_news {
+    EMBEDDED_FOUND = 1,     // see kquorum_is_found()
+    EMBEDDED_SIGNALLED = 2, // the process has been asked to stop
+    EMBEDDED_FAILED = 4     // a failed quorum also sends SIGTERM to the process
+};
+
+// Waits for one of the bits of `news`, and returns all that are set. A negative time is no limit.
+unsigned embedded_wait(struct embedded *e, unsigned news, int64_t most_ms);
+// Stops the service cleanly and waits for its thread. *e may be NULL.
 void embedded_stop(struct embedded **e);

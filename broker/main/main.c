@@ -5,6 +5,7 @@
 //
 // Exit: 0 after a requested stop, 1 after a failure (the log has the reason), 2 for wrong usage.
 #include <netdb.h>
+#include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -19,10 +20,14 @@
 #include "os/env_uv.h"
 #include "os/process.h"
 
+enum { NOTIFY_AFTER_MS = 10000 };
+
 struct program {
     const struct options *options;
     struct env *env;
     struct kprogram run;
+    struct arena mem;
+    struct kformat format;
     char host_name[256];
     bool failed;
 };
@@ -70,7 +75,7 @@ static void find_host_name(const struct ksettings *s, char *name, size_t size)
     if (gethostname(name, size - 1)) {
         snprintf(name, size, "localhost");
     }
-    bool is_needed = false;
+    bool is_needed = s->is_controller && !s->voters_n && !*s->quorum->listeners[0].advertised_host;
     for (size_t i = 0; i < s->listeners_n; i++) {
         is_needed |= !*s->listeners[i].advertised_host;
     }
@@ -86,33 +91,77 @@ static void find_host_name(const struct ksettings *s, char *name, size_t size)
     }
 }
 
-static enum err start(struct program *p)
+static enum err start_quorum(struct program *p)
 {
-    find_host_name(&p->options->settings, p->host_name, sizeof(p->host_name));
-    p->run = (struct kprogram){.env = p->env,
-                               .set = &p->options->settings,
-                               .host_name = p->host_name,
-                               .secure = service_secure};
-    size_t threads = (size_t)p->options->settings.threads;
+    struct kquorum_options o = {&p->options->settings, &p->format, p->host_name};
+    return embedded_start_quorum(&o, &p->run.embedded);
+}
+
+// A controller waits for the others however long they take, and the service manager must not.
+// ERR_CLOSED: a signal has come first.
+static enum err wait_for_quorum(struct program *p)
+{
+    const struct ksettings *s = &p->options->settings;
+    unsigned any = EMBEDDED_FOUND | EMBEDDED_SIGNALLED;
+    unsigned news =
+        embedded_wait(p->run.embedded, any, s->is_controller ? NOTIFY_AFTER_MS : s->connect_ms);
+    if (!news && s->is_controller) {
+        process_notify_ready();
+        news = embedded_wait(p->run.embedded, any, -1);
+    }
+    if (!news) {
+        log_error(&p->env->log,
+                  "no controller was ready within initial.broker.registration.timeout.ms=%lld",
+                  (long long)s->connect_ms);
+    }
+    return news == EMBEDDED_FOUND ? ERR_OK : news ? ERR_CLOSED : ERR_IO;
+}
+
+static enum err start_broker(struct program *p)
+{
+    const struct ksettings *s = &p->options->settings;
+    size_t threads = (size_t)s->threads;
     enum err e = env_uv_use_threads(p->env, threads ? threads : cores_usable());
-    if (e == ERR_OK) {
-        e = secure_listeners(p->env, &p->options->settings);
-    }
-    if (e == ERR_OK) {
-        e = kprogram_open(&p->run);
-    }
-    if (e == ERR_OK && p->options->embedded) {
+    e = e ? e : secure_listeners(p->env, s);
+    e = e ? e : kprogram_open(&p->run);
+    if (e == ERR_OK && s->quorum) {
+        e = start_quorum(p);
+        e = e ? e : wait_for_quorum(p);
+    } else if (e == ERR_OK && p->options->embedded) {
         e = embedded_start(p->options->coordination, &p->run.embedded);
     }
-    if (e == ERR_OK) {
-        e = kprogram_join(&p->run);
+    e = e ? e : kprogram_join(&p->run);
+    if (e) {
+        return e;
     }
+    env_uv_catch_signals(p->env);
+    if (p->run.embedded && embedded_wait(p->run.embedded, 0, 0) & EMBEDDED_SIGNALLED) {
+        kill(getpid(), SIGTERM); // only the other loop has seen it
+    }
+    print_banner(p->run.broker);
+    process_notify_ready();
+    return ERR_OK;
+}
+
+static void run_broker(struct program *p)
+{
+    enum err e = start_broker(p);
     if (e == ERR_OK) {
-        env_uv_catch_signals(p->env);
-        print_banner(p->run.broker);
+        env_uv_run(p->env, &(struct env_uv_user){p, step, turn, stopped});
+    }
+    p->failed |= e && e != ERR_CLOSED;
+    p->failed |= kprogram_end(&p->run, e ? p->run.was_clean : !p->failed) != ERR_OK;
+}
+
+static void run_controller(struct program *p)
+{
+    p->failed = start_quorum(p) != ERR_OK;
+    if (!p->failed) {
+        printf("reeve-broker runs as controller %d.\n", (int)p->options->settings.broker_id);
+        fflush(stdout);
         process_notify_ready();
+        embedded_wait(p->run.embedded, EMBEDDED_SIGNALLED, -1);
     }
-    return e;
 }
 
 static int serve(const struct options *o, const struct buf *warnings)
@@ -124,14 +173,21 @@ static int serve(const struct options *o, const struct buf *warnings)
         return 1;
     }
     log_lines(&p.env->log, buf_slice(warnings));
-    bool runs = start(&p) == ERR_OK;
-    if (runs) {
-        env_uv_run(p.env, &(struct env_uv_user){&p, step, turn, stopped});
+    const struct ksettings *s = &o->settings;
+    find_host_name(s, p.host_name, sizeof(p.host_name));
+    p.run = (struct kprogram){
+        .env = p.env, .set = s, .host_name = p.host_name, .secure = service_secure};
+    if (s->quorum && kformat_read(p.env, s, &p.mem, &p.format)) {
+        p.failed = true;
+    } else if (s->is_broker) {
+        run_broker(&p);
+    } else {
+        run_controller(&p);
     }
-    p.failed |= !runs;
-    p.failed |= kprogram_end(&p.run, runs ? !p.failed : p.run.was_clean) != ERR_OK;
+    p.failed |= p.run.embedded && embedded_wait(p.run.embedded, 0, 0) & EMBEDDED_FAILED;
     embedded_stop(&p.run.embedded);
     env_uv_free(&p.env);
+    arena_fini(&p.mem);
     return p.failed;
 }
 

@@ -94,20 +94,26 @@ static const char *cluster_of_dirs(const struct kprogram *p)
     return NULL;
 }
 
+static bool is_alone(const struct kprogram *p)
+{
+    return p->embedded && !p->set->quorum;
+}
+
 static enum err connect_cluster(struct kprogram *p)
 {
     const struct ksettings *s = p->set;
     enum { PROTOCOL_TOPIC_IDS = 208 };
     int64_t protocol = ksetting_version(slice_str(s->protocol_version));
+    bool is_inside = p->embedded || s->quorum;
     struct kzk_options o = {.env = p->env,
-                            .connect = p->embedded ? "127.0.0.1" : s->zookeeper_connect,
+                            .connect = is_inside ? "127.0.0.1" : s->zookeeper_connect,
                             .cluster_id = cluster_of_dirs(p),
                             .session_ms = (int32_t)s->session_ms,
                             .connect_ms = (int32_t)s->connect_ms,
-                            .own = p->embedded != NULL,
+                            .own = is_alone(p),
                             .abstains = !s->eligible,
                             .keeps_topics = !s->delete_topics,
-                            .protects = s->zk_set_acl && !p->embedded, // embedded: no other clients
+                            .protects = s->zk_set_acl && !is_inside, // there are no other clients
                             .secure = p->secure,
                             .secure_ctx = p,
                             .no_topic_ids = protocol < PROTOCOL_TOPIC_IDS,
@@ -137,7 +143,7 @@ enum err kprogram_join(struct kprogram *p)
     if (e == ERR_OK) {
         e = claim_dirs(p);
     }
-    if (e == ERR_OK && !p->embedded) { // a single broker has no replicas to fetch from
+    if (e == ERR_OK && !is_alone(p)) { // a single broker has no replicas to fetch from
         e = find_old_dirs(p, &generation);
     }
     if (e == ERR_OK) {

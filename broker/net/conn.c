@@ -281,6 +281,21 @@ void kconn_refuse(struct kconn *c, const char *fmt, ...)
     }
 }
 
+bool kconn_release(struct kconn *c)
+{
+    flush(c);
+    send_out(c, &c->out);
+    if (c->queued || c->in.head_n) {
+        kconn_refuse(c, "it sends more before it has its response");
+        return false;
+    }
+    struct env *env = c->net->env;
+    uint32_t id = c->id;
+    kconn_on_closed(c->net, id);
+    env->ops->pause(env, id, false);
+    return true;
+}
+
 void kconn_on_response(struct kconn *c, struct krequest *r)
 {
     must(c->begun > 0);

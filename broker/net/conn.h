@@ -69,5 +69,8 @@ void kconn_set_due(struct kconn *c, struct kconn_list *to); // `to` may be NULL
 // Gives the connection its share of a turn, and may free it. Returns the time at the end.
 struct mono kconn_run(struct kconn *c, struct mono now);
 void kconn_close(struct kconn *c);
+// Sends the complete responses and frees c, but leaves its connection open for another protocol.
+// False: the client has sent more, and the connection is being closed.
+bool kconn_release(struct kconn *c);
 // Logs the reason, sends the responses that are complete, and closes the connection.
 void kconn_refuse(struct kconn *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

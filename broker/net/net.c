@@ -75,6 +75,17 @@ void knet_on_metadata(struct knet *net, const struct kmetadata_delta *d)
     }
 }
 
+void knet_on_conn(struct knet *net, const struct env_event *ev)
+{
+    if (ev->type == ENV_DATA) {
+        kreceiver_on_data(net, ev);
+    } else if (ev->type == ENV_DRAINED) {
+        kconn_on_drained(net, ev->conn);
+    } else {
+        kconn_on_closed(net, ev->conn);
+    }
+}
+
 // ---- turns
 
 // Each turn moves one greedy connection into the line of the others, so that none starves.

@@ -10,6 +10,7 @@
 #include "broker/base/loop.h"
 #include "broker/metadata/metadata.h"
 #include "broker/net/conn.h"
+#include "broker/net/listen.h"
 #include "broker/net/request_metrics.h"
 
 struct knet {
@@ -42,6 +43,7 @@ void knet_init(struct knet *net, const struct kroute *routes, size_t routes_n);
 void knet_fini(struct knet *net);
 // Serves requests and sends responses, until no connection is due or the turn's time is up.
 void knet_run(struct knet *net);
+void knet_on_conn(struct knet *net, const struct env_event *ev); // DATA, DRAINED or CLOSED
 void knet_for_each_conn(struct knet *net, void (*visit)(struct kconn *c));
 void knet_close_all(struct knet *net);
 void knet_on_metadata(struct knet *net, const struct kmetadata_delta *d);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/peer/conn.h"
 
+#include "base/hash.h"
 #include "base/log_rate.h"
 #include "broker/auth/auth.h"
 #include "broker/metadata/brokers.h"
@@ -18,27 +19,37 @@ void kpeer_fini(struct kpeer *p)
     ksasl_client_fini(&p->login);
 }
 
-// Returns where the broker accepts other brokers, or NULL if it is not registered. Its plaintext
+// Returns where the broker accepts other brokers, or port 0 if it is not registered. Its plaintext
 // listener may have another name than ours.
-static const struct kcluster_endpoint *endpoint_of(const struct kpeer *p)
+static struct env_target target_of(const struct kpeer *p)
 {
-    const struct kcluster_broker *to = kbrokers_find(p->peers->meta, p->id);
+    const struct kcluster_broker *to = p->to.port ? NULL : kbrokers_find(p->peers->meta, p->id);
     if (!to || !to->endpoints_n) {
-        return NULL;
+        return p->to;
     }
     const struct kcluster_endpoint *e = kbrokers_endpoint(p->peers->meta, to, p->peers->set->inter);
-    return e ? e : &to->endpoints[0];
+    e = e ? e : &to->endpoints[0];
+    return (struct env_target){.host = e->host, .port = (uint16_t)e->port};
+}
+
+// Logs a sentence that has the name of the peer between `before` and `after`.
+static void warn(const struct kpeer *p, const char *before, const char *after, struct slice why)
+{
+    struct arena mem = {0};
+    const char *name =
+        p->to.port ? arena_fmt(&mem, "the controller at %.*s:%u", SLICE_ARG(p->to.host), p->to.port)
+                   : arena_fmt(&mem, "broker %d", p->id);
+    log_some(&p->peers->env->log, LOG_WARN, LOG_ONE, hash_bytes(strlen(after), slice_str(name)),
+             "%s%s %s%.*s", before, name, after, SLICE_ARG(why));
+    arena_fini(&mem);
 }
 
 void kpeer_dial(struct kpeers *peers, struct kpeer *p)
 {
-    bool tls = peers->set->listeners[peers->set->inter].tls.is_on;
     p->peers = peers;
-    const struct kcluster_endpoint *e = endpoint_of(p);
-    if (e) {
-        struct env_target at = {.host = e->host,
-                                .port = (uint16_t)e->port,
-                                .security = tls ? ENV_SERVERS_TLS : ENV_PLAIN};
+    struct env_target at = target_of(p);
+    at.security = peers->set->listeners[peers->set->inter].tls.is_on ? ENV_SERVERS_TLS : ENV_PLAIN;
+    if (at.port) {
         p->dial = ++peers->dials;
         peers->env->ops->dial(peers->env, p->dial, &at, 1, DIAL_MS);
     }
@@ -113,8 +124,7 @@ static void on_kerberos(void *owner, const struct kerberos_answer *a)
 {
     struct kpeer *p = owner;
     if (a->result == ENV_GSS_FAILED) {
-        log_some(&p->peers->env->log, LOG_WARN, LOG_ONE, (uint64_t)p->id,
-                 "cannot log in at broker %d with Kerberos: %.*s", p->id, SLICE_ARG(a->text));
+        warn(p, "cannot log in at ", "with Kerberos: ", a->text);
         kpeer_close(p);
     } else if (!p->closing) {
         struct buf out = {0};
@@ -126,12 +136,12 @@ static void on_kerberos(void *owner, const struct kerberos_answer *a)
 // Returns false if the broker has left the cluster.
 static bool step_kerberos(struct kpeer *p)
 {
-    const struct kcluster_endpoint *e = endpoint_of(p);
-    if (e) {
+    struct env_target at = target_of(p);
+    if (at.port) {
         p->kerberos = (struct kgssapi_step){p->conn, on_kerberos, p};
-        kgssapi_initiate(p->peers->auth, &p->kerberos, e->host, buf_slice(&p->login.token));
+        kgssapi_initiate(p->peers->auth, &p->kerberos, at.host, buf_slice(&p->login.token));
     }
-    return e != NULL;
+    return at.port != 0;
 }
 
 static bool take_login(struct kpeer *p, struct slice frame)
@@ -139,9 +149,7 @@ static bool take_login(struct kpeer *p, struct slice frame)
     struct buf out = {0}, why = {0};
     bool ok = ksasl_client_step(&p->login, frame, &out, &why);
     if (!ok) {
-        log_some(&p->peers->env->log, LOG_WARN, LOG_ONE, (uint64_t)p->id,
-                 "broker %d refuses the login of this one: %.*s", p->id,
-                 SLICE_ARG(buf_slice(&why)));
+        warn(p, "", "refuses the login of this one: ", buf_slice(&why));
     } else if (p->login.state == KSASL_CLIENT_KERBEROS) {
         ok = step_kerberos(p);
     } else if (out.n) {
@@ -162,8 +170,7 @@ static bool take_frame(struct kpeer *p, struct slice frame)
     }
     bool ok = p->pending_key >= 0 && take_response(p, frame);
     if (!ok) {
-        log_some(&p->peers->env->log, LOG_WARN, LOG_ONE, 0,
-                 "broker %d answers a request with something else", p->id);
+        warn(p, "", "answers a request with something else", SLICE_LIT(""));
     }
     return ok;
 }

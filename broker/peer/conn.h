@@ -11,8 +11,9 @@
 struct kpeer {
     struct kpeers *peers; // set by kpeer_dial()
     int32_t id;
-    uint64_t dial; // the id of the pending dial; 0: none
-    uint32_t conn; // 0: none
+    struct env_target to; // a controller listener; port 0: the broker `id`
+    uint64_t dial;        // the id of the pending dial; 0: none
+    uint32_t conn;        // 0: none
     bool closing;
     bool is_ready; // connected, and authenticated if that is required
     struct ksasl_client login;

@@ -13,41 +13,6 @@ enum {
 
 // ---- life
 
-enum err kbroker_resolve(struct kbroker *b, const struct klistener *l, struct net_addr *at)
-{
-    *at = (struct net_addr){.family = NET_ANY, .port = l->port};
-    if (slice_eq_str(slice_str(l->host), "localhost")) {
-        at->family = NET_LOCAL;
-    } else if (*l->host) {
-        return b->env->ops->resolve(b->env, slice_str(l->host), at);
-    }
-    return ERR_OK;
-}
-
-static enum err listen_at(struct kbroker *b, const struct klistener *l)
-{
-    static const enum env_security securities[] = {[KTLS_CLIENTS] = ENV_CLIENTS_TLS,
-                                                   [KTLS_BROKERS] = ENV_SERVERS_TLS,
-                                                   [KTLS_OTHERS] = ENV_WEB_TLS};
-    struct net_addr at, bound;
-    enum err e = kbroker_resolve(b, l, &at);
-    if (e == ERR_OK) {
-        enum env_security security = l->tls.is_on ? securities[l->tls_set] : ENV_PLAIN;
-        e = b->env->ops->listen(b->env, &at, security, 0, &b->bound[b->bound_n].listener, &bound);
-    }
-    if (e) {
-        log_error(&b->env->log, "listeners: cannot listen on %s://%s:%u: %s", l->name, l->host,
-                  l->port,
-                  e == ERR_BUSY       ? "another program has the port"
-                  : e == ERR_NOTFOUND ? "this machine has no such address"
-                  : e == ERR_DENIED   ? "the port needs privileges"
-                                      : err_text(e));
-        return e;
-    }
-    b->bound[b->bound_n++].port = bound.port;
-    return ERR_OK;
-}
-
 static void on_log_timer(void *owner)
 {
     struct kbroker *b = owner;
@@ -97,9 +62,7 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     b->set = b->meta.set;
     make_parts(b, parts);
     enum err e = kauth_init(&b->auth, &b->meta);
-    for (size_t i = 0; i < set->listeners_n && e == ERR_OK; i++) {
-        e = listen_at(b, &set->listeners[i]);
-    }
+    e = e ? e : knet_listen(&b->net, &b->listening);
     kmetrics_open(b);
     *to = b;
     if (e) {
@@ -129,20 +92,20 @@ void kbroker_free(struct kbroker **bp)
 
 void kbroker_endpoints(const struct kbroker *b, struct arena *mem, struct kcluster_broker *to)
 {
-    struct kcluster_endpoint *e = arena_alloc(mem, b->bound_n * sizeof(*e));
-    for (size_t i = 0; i < b->bound_n; i++) {
+    struct kcluster_endpoint *e = arena_alloc(mem, b->listening.n * sizeof(*e));
+    for (size_t i = 0; i < b->listening.n; i++) {
         const struct klistener *l = &b->set->listeners[i];
         e[i] = (struct kcluster_endpoint){
             .listener = slice_str(l->name),
             .host = slice_str(*l->advertised_host ? l->advertised_host : b->meta.self.host_name),
             .protocol = slice_str(l->protocol),
-            .port = l->advertised_port ? l->advertised_port : b->bound[i].port,
+            .port = l->advertised_port ? l->advertised_port : b->listening.v[i].port,
         };
     }
     *to = (struct kcluster_broker){.id = b->meta.self.id,
                                    .rack = *b->set->rack ? slice_str(b->set->rack) : SLICE_NULL,
                                    .endpoints = e,
-                                   .endpoints_n = (int32_t)b->bound_n};
+                                   .endpoints_n = (int32_t)b->listening.n};
 }
 
 bool kbroker_has_joined(const struct kbroker *b)
@@ -167,9 +130,7 @@ static void stop(void *owner)
     struct kbroker *b = owner;
     if (!kloop_is_stopping(&b->loop)) {
         b->loop.phase = KPHASE_DISCONNECTING;
-        for (size_t i = 0; i < b->bound_n; i++) {
-            b->env->ops->unlisten(b->env, b->bound[i].listener);
-        }
+        knet_unlisten(&b->net, &b->listening);
         knet_close_all(&b->net);
         kmetrics_close(b);
         kfetchers_close(&b->replicas);
@@ -274,25 +235,6 @@ static void on_update(struct kbroker *b, struct kcluster_update *n)
 
 // ---- events
 
-static void on_accept(struct kbroker *b, const struct env_event *ev)
-{
-    uint32_t i = 0;
-    while (b->bound[i].listener != ev->accept.listener) {
-        i++;
-        must(i < b->bound_n);
-    }
-    kconn_on_accept(&b->net, ev, i);
-}
-
-static void on_timer(struct kbroker *b)
-{
-    for (struct ktimer *t; (t = ktimers_due(&b->loop.timers, b->env->now));) {
-        if (t->fire) {
-            t->fire(t->owner);
-        }
-    }
-}
-
 // False: the event is not about a connection that this broker has made.
 static bool deliver_to_peers(struct kbroker *b, const struct env_event *ev)
 {
@@ -308,19 +250,15 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
     }
     switch (ev->type) {
     case ENV_ACCEPT:
-        on_accept(b, ev);
+        knet_on_accept(&b->net, &b->listening, ev);
         break;
     case ENV_DATA:
-        kreceiver_on_data(&b->net, ev);
-        break;
     case ENV_DRAINED:
-        kconn_on_drained(&b->net, ev->conn);
-        break;
     case ENV_CLOSED:
-        kconn_on_closed(&b->net, ev->conn);
+        knet_on_conn(&b->net, ev);
         break;
     case ENV_TIMER:
-        on_timer(b);
+        kloop_fire_timers(&b->loop);
         break;
     case ENV_JOB_DONE:
         if (!kstore_on_job(&b->store, ev->job) && !kgssapi_on_job(&b->auth, ev->job)) {

@@ -95,7 +95,7 @@ void kmetrics_open(struct kbroker *b)
         return;
     }
     m->http = http_new(b->env, IDLE_MS, BODY_MAX);
-    enum err e = kbroker_resolve(b, l, &at);
+    enum err e = klistener_resolve(b->env, l, &at);
     e = e ? e : http_listen(m->http, &at, ENV_PLAIN, 0, &bound);
     if (e) {
         log_warn(&b->env->log, "metrics.listener: there are no metrics at http://%s:%u: %s",

@@ -27,15 +27,7 @@ struct kbroker {
     struct kcoordinators coordinators;
     struct khandlers handlers;
     struct kmetrics metrics;
-    struct {
-        uint32_t listener; // env's
-        uint16_t port;     // that was bound
-    } bound[KLISTENERS_MAX];
-    size_t bound_n;
+    struct klistening listening;
     struct log_rate log_rate;
     struct ktimer log_timer, resign;
 };
-
-// Where a listener of the settings listens.
-must_check enum err kbroker_resolve(struct kbroker *b, const struct klistener *l,
-                                    struct net_addr *at);

@@ -54,6 +54,7 @@ void config_fini(struct config *c)
     config_fini_listed(c);
     members_free(&c->servers);
     members_free(&c->single);
+    members_free(&c->embedded);
     mem_free(c->config_path);
     mem_free(c->data_dir_utf8);
     mem_free(c->data_dir_ascii);

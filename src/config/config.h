@@ -66,6 +66,9 @@ struct config {
     // that file.
     struct members *servers;
     struct members *single; // of a standalone server with one server.N line: its client port counts
+    // Set by a program that has this server inside: a membership with only this server. The server
+    // may then start while it is no member, and that program explains missing data or leaders.
+    struct members *embedded;
     char *config_path;      // the file all this came from, absolute; NULL: command line only
     bool config_is_private; // only its owner may read that file, and so the files that replace it
     bool client_port_set;   // clientPort was given, not left to its default

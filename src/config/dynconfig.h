@@ -24,7 +24,7 @@ struct dynconfig_start {
     int64_t sid;               // -1: no myid file (a standalone server needs none)
     struct members *committed; // NULL: standalone
     struct members *last_seen; // NULL, or one with a higher version than `committed`
-    const struct member *self; // this server, in committed
+    const struct member *self; // this server, in committed or in config.embedded
     // The address for clients: the client part of the server.N line, or else clientPort and
     // clientPortAddress. In an ensemble without clientPortAddress: all addresses.
     struct net_addr client;

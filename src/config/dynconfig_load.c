@@ -259,6 +259,7 @@ static enum err find_self(const struct load *l)
         return ERR_NOTFOUND;
     }
     s->self = members_find(s->committed, s->sid);
+    s->self = s->self || !l->c->embedded ? s->self : members_find(l->c->embedded, s->sid);
     if (!s->self) {
         const char *where = l->c->dynamic_file ? l->c->dynamic_file : "the configuration";
         buf_fmt(l->why, "%s/myid says %" PRId64 ", but there is no server.%" PRId64 " line in %s",

@@ -28,6 +28,7 @@ struct disk_config {
     bool force_sync;           // forceSync
     bool trust_empty;          // snapshot.trust.empty
     bool expect_data;          // db.autocreate=false: an empty folder means lost data
+    bool hides_loss;           // a member does not log that
     bool last_zxid_section;    // serializeLastProcessedZxid.enabled
     bool digest_section;       // Apache servers can read it only with digest.enabled=true
     int compression;           // enum disk_compression of new snapshots

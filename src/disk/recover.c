@@ -252,6 +252,9 @@ static enum err without_data(struct recovery *rc)
         return start_fresh(rc);
     }
     rc->out->blank = rc->cfg->member;
+    if (rc->out->blank && rc->cfg->hides_loss) {
+        return ERR_OK;
+    }
     log_fmt(&rc->env->log, rc->cfg->member ? LOG_WARN : LOG_ERROR,
             "%s has no data, and db.autocreate=false says that this is a loss%s. If this server is "
             "meant to begin with an empty tree, stop it, make the file %s/" DISK_INITIALIZE

@@ -10,6 +10,7 @@
 
 #include "config/config.h"
 #include "env.h"
+#include "wire/zkerr.h"
 
 struct node;
 
@@ -35,10 +36,31 @@ struct tree;
 const struct tree *node_tree(const struct node *n); // for checkers
 void node_check(const struct node *n);              // invariants of all parts
 
-// What this server is to its ensemble, for checkers.
+// What this server is to its ensemble.
 struct node_view {
     bool serving; // what its tree shows is committed
     bool leading;
     int64_t epoch; // current; 0 when standalone
+    int64_t accepted_epoch;
+    int64_t leader; // of a member that serves
+    bool is_blank;  // it has lost its data, and has no vote
 };
 struct node_view node_view(const struct node *n);
+
+// ---- for a program that has a member of an ensemble inside. The calls are made between steps.
+
+const struct members *node_members(const struct node *n); // the committed ones
+
+// The servers that are connected to this one as their leader.
+struct node_learner {
+    int64_t sid;
+    bool is_live;  // it has caught up
+    int64_t acked; // the last proposal that it has acknowledged; 0: none in this epoch
+};
+size_t node_learners(const struct node *n);
+struct node_learner node_learner(const struct node *n, size_t i);
+
+// Proposes a write without a session, if this server leads. Only the tree shows the result.
+void node_submit(struct node *n, int32_t op, struct slice body);
+// Proposes the membership of these server.N lines. Returns why it is refused.
+enum zkerr node_reconfigure(struct node *n, struct slice lines);

@@ -36,6 +36,9 @@ static void start_as_member(struct node *n)
     disk_forget_log_tail(n->storage.disk);
     disk_allow_snapshots(n->storage.disk, false);
     clients_set_mode(&n->clients, SERVE_OFF);
+    if (n->cfg->embedded) { // a server that is no member keeps the address that it had
+        election_port_set_members(n->election_port, n->cfg->embedded, NULL, false);
+    }
     membership_seen_in_tree(&n->membership, n->storage.tree);
     node_show_members(n);
     node_on_members(n, &(struct work){.type = WORK_MEMBERS});
@@ -418,6 +421,10 @@ struct node_view node_view(const struct node *n)
     if (n->member) {
         disk_get_epochs(n->storage.disk, &e);
     }
-    return (struct node_view){n->role.serving, n->role.serving && n->role.run == RUN_LEADING,
-                              e.current};
+    return (struct node_view){.serving = n->role.serving,
+                              .leading = n->role.serving && n->role.run == RUN_LEADING,
+                              .epoch = e.current,
+                              .accepted_epoch = e.accepted,
+                              .leader = n->membership.leader,
+                              .is_blank = disk_is_blank(n->storage.disk)};
 }

@@ -7,6 +7,7 @@
 //   node_role.c  what all parts do when a role begins, serves and ends, also for a hand-over or a
 //                restore
 //   node_life.c  start and stop
+//   node_inside.c  for a program that has this server inside
 //   status.c     the figures for the four letter words and the admin server
 //
 // A part includes no other part's header, so it cannot call one; tools/tidy checks that.

@@ -359,7 +359,7 @@ static void serve_read_only(struct node *n)
 static void say_looking(struct node *n)
 {
     const struct members *m = n->membership.committed;
-    if (!role_searches_long(&n->role)) {
+    if (!role_searches_long(&n->role) || n->cfg->embedded) {
         return;
     }
     log_warn(&n->env->log, "no leader for %" PRId64 " s: of %zu voters %zu others are connected%s",

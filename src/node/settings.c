@@ -44,6 +44,7 @@ void settings_disk(const struct config *c, struct disk_config *d)
         .force_sync = c->force_sync,
         .trust_empty = c->trust_empty,
         .expect_data = !c->db_autocreate,
+        .hides_loss = c->embedded != NULL,
         .last_zxid_section = c->last_zxid_section,
         .digest_section = c->tree_digest && c->last_zxid_section,
         .compression = compression_of(c->compression),

@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The parts of struct kquorum, for the files of this folder.
+//
+//   quorum.c      makes the parts, delivers events, stops
+//   hello.c       what nodes tell each other, and the opening of channels
+//   admit.c       who counts as a node of the cluster
+//   call.c        one connection to a controller: dial, login, Hello
+//   search.c      asks the controllers for their status, and founds or joins the quorum
+//   files.c       the quorum's directory
+//   member.c      the Reeve server, whose ports and dials are channels
+//   member_env.c  the rest of that server's env
+//   tree.c        what the quorum reads from the server's tree, and what its leader writes
+//   relay.c       the session of this node's broker
+#pragma once
+
+#include "base/log_rate.h"
+#include "broker/api/handlers.h"
+#include "broker/net/net.h"
+#include "broker/peer/conn.h"
+#include "broker/peer/pool.h"
+#include "broker/quorum/nodes.h"
+#include "broker/quorum/quorum.h"
+#include "node/node.h"
+#include "wire/zkerr.h"
+
+// What a connection carries after Hello. The numbers are sent in it, and are the member's ports.
+enum kchannel {
+    KCHANNEL_NONE,
+    KCHANNEL_ELECTION,
+    KCHANNEL_REPLICATION,
+    KCHANNEL_SESSION,
+    KCHANNELS
+};
+
+enum kconn_owner { KOWNER_NOBODY, KOWNER_LISTENER, KOWNER_CALL, KOWNER_MEMBER, KOWNER_RELAY };
+
+// ---- call.c
+
+enum kcall_result {
+    KCALL_OPEN,    // the channel is open, or there is a response if the call has no channel
+    KCALL_REFUSED, // the node is down, or does not offer the channel now
+    KCALL_FAILED
+};
+
+// An operation. The call frees itself after `done` or kcall_cancel().
+struct kcall {
+    struct kpeer peer; // first
+    struct kquorum *q;
+    LIST_ENTRY(kcall) link;
+    char host[KHOST_MAX + 1];
+    enum kchannel channel;
+    int32_t to_id; // -1: any node
+    // With a channel, `conn` now belongs to the owner. `status` is NULL without a response.
+    void (*done)(struct kcall *c, enum kcall_result result, uint32_t conn,
+                 const struct hello_status *status);
+    void *owner;
+    uint64_t tag; // for the owner
+    struct ktimer timer;
+    enum kcall_result failure;
+    bool has_asked;
+};
+
+// The caller sets `done` and `owner` of the result. An address without a port fails.
+struct kcall *kcall_begin(struct kquorum *q, struct env_target to, int32_t to_id,
+                          enum kchannel channel, int64_t timeout_ms);
+void kcall_cancel(struct kcall *c);
+void kcalls_on_event(struct kquorum *q, const struct env_event *ev);
+void kcalls_run(struct kquorum *q);
+
+// ---- hello.c
+
+struct kopening { // a channel whose response is on its way
+    uint32_t conn;
+    uint64_t serial;
+    enum kchannel channel;
+};
+
+void khello_serve(struct khandlers *h, struct krequest *r);
+void khello_open_channels(struct kquorum *q); // after knet_run()
+struct hello_status khello_status(struct kquorum *q, struct arena *mem);
+// Takes note of another node's status. Returns NULL, or why it cannot be of this cluster.
+const char *khello_take(struct kquorum *q, const struct hello_status *s, struct arena *mem);
+
+// ---- admit.c
+
+// Returns NULL if the client of the request is a node of this cluster, or else why it is not.
+const char *kadmit_node(struct kquorum *q, struct krequest *r);
+
+// ---- search.c
+
+struct kseed { // a bootstrap server
+    const struct kcontroller *at;
+    int32_t id; // of the node that has answered there; -1: none has
+    bool was_tried;
+};
+
+struct ksearch {
+    struct kseed *seeds;
+    size_t seeds_n;
+    struct ktimer timer;
+    bool is_settled; // a leader is known, so the controllers are asked seldom
+    struct mono since, say_at;
+    size_t cursor;
+};
+
+void ksearch_init(struct kquorum *q);
+void ksearch_restart(struct kquorum *q); // a new wait for a leader begins
+void ksearch_run(struct kquorum *q);
+// The controllers that this node knows, one after the other. Port 0: skip this one.
+size_t ksearch_count(const struct kquorum *q);
+struct env_target ksearch_target(struct kquorum *q, size_t i, int32_t *id);
+
+// ---- files.c
+
+struct kfiles {
+    int64_t data_zxid; // the highest in the names of the member's files; -1: it has none
+    bool has_membership;
+    struct env_job job;
+    bool runs;
+    struct buf text;           // of `nodes`, for the job
+    struct kfounding founding; // for the job; WAIT: it writes only `nodes`
+    enum err err;
+    struct mono retry_at;
+};
+
+must_check enum err kfiles_read(struct kquorum *q); // before the loop runs
+// Makes the settings of the member from its files. Logs the reason of a failure.
+must_check enum err kfiles_configure(struct kquorum *q, struct config *c);
+void kfiles_found(struct kquorum *q, const struct kfounding *f); // then starts the member
+void kfiles_run(struct kquorum *q);
+void kfiles_on_job(struct kquorum *q);
+void kvoters_fmt(const struct kvoters *v, struct buf *lines); // as the member's server.N lines
+
+// ---- member.c
+
+struct kmember {
+    struct env env; // first
+    struct env_ops ops;
+    struct kquorum *q;
+    struct config config;
+    struct node *node; // NULL: this node is no member yet
+    bool has_ended;
+    bool listens[KCHANNELS];
+    struct ktimer timer;
+    struct node_view view; // at the last turn, as is the rest
+    struct kvoters voters;
+    bool was_voter;
+};
+
+must_check enum err kmember_start(struct kquorum *q);
+void kmember_fini(struct kmember *m);
+void kmember_step(struct kmember *m, const struct env_event *ev);
+void kmember_turn(struct kmember *m);
+bool kmember_offers(const struct kmember *m, enum kchannel channel);
+void kmember_accept(struct kmember *m, enum kchannel channel, uint32_t conn, struct net_addr peer);
+
+// ---- member_env.c
+
+// The operations that go straight to the quorum's env.
+extern const struct env_ops kmember_forwarded_ops;
+
+// ---- tree.c
+
+void ktree_run(struct kquorum *q); // while the member serves
+// Proposes other voters. Only on the leader. The result shows in kmember.voters.
+enum zkerr ktree_change_voters(struct kquorum *q, const struct kvoters *to);
+
+// ---- relay.c
+
+void krelays_on_event(struct kquorum *q, const struct env_event *ev);
+void krelays_run(struct kquorum *q);
+void krelays_close(struct kquorum *q);
+
+// ---- quorum.c
+
+struct kquorum {
+    struct khandlers handlers; // first, so that a handler finds the rest
+    struct env *env;
+    struct logger log; // also for LOG_INFO, which env does not write
+    struct log_rate log_rate;
+    struct ktimer log_timer;
+    const struct ksettings *set; // of the whole node; meta.set has those of the listener
+    const struct kformat *format;
+    int32_t id;
+    char cluster_id[128]; // empty: unknown
+    bool is_found, has_failed, is_seeded;
+    struct mono propose_at; // the leader proposes nothing before that
+
+    struct kloop loop;
+    struct kmetadata meta;
+    struct kauth auth;
+    struct kpeers peers;
+    struct knet net;
+    struct klistening listening;
+    uint8_t *owners; // by connection: enum kconn_owner
+    size_t owners_cap;
+    struct kopening *openings;
+    size_t openings_n, openings_cap;
+
+    struct knodes nodes;
+    LIST_HEAD(, kcall) calls;
+    LIST_HEAD(, krelay) relays;
+    size_t relay_cursor;
+    struct ksearch search;
+    struct kfiles files;
+    struct kmember member;
+};
+
+void kquorum_set_owner(struct kquorum *q, uint32_t conn, enum kconn_owner owner);
+enum kstanding kquorum_standing(const struct kquorum *q);

@@ -1,0 +1,266 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "broker/quorum/parts.h"
+
+enum { LOG_TICK_MS = 10000 };
+
+static const struct kaccess_rule open_rules[] = {{KRULE_OPEN, 0, 0, "", ""},
+                                                 {KRULE_END, 0, 0, "", ""}};
+
+// The controller listener serves nothing else.
+static const struct kroute routes[] = {
+    {KAPI_sasl_handshake, 0, 1, kserve_sasl_handshake, .rules = open_rules},
+    {KAPI_api_versions, 0, 4, kserve_api_versions, .rules = open_rules},
+    {KAPI_sasl_authenticate, 0, 2, kserve_sasl_authenticate, .rules = open_rules},
+    {KAPI_hello, 0, 0, khello_serve, .rules = open_rules},
+};
+
+// ---- life
+
+static void on_log_timer(void *quorum)
+{
+    struct kquorum *q = quorum;
+    log_rate_tick(&q->log);
+    kloop_after(&q->loop, &q->log_timer, LOG_TICK_MS);
+}
+
+static void make_parts(struct kquorum *q, const char *host_name)
+{
+    struct env_sysinfo info;
+    q->env->ops->sysinfo(q->env, &info);
+    q->loop =
+        (struct kloop){.env = q->env, .files.max = info.max_fds > 0 ? info.max_fds : INT32_MAX};
+    ktimer_init(&q->log_timer, on_log_timer, q);
+    kloop_after(&q->loop, &q->log_timer, LOG_TICK_MS);
+    kmetadata_init(&q->meta, &q->loop, q->set->quorum,
+                   (struct kbroker_self){q->id, q->cluster_id, host_name});
+    q->meta.ready = true;
+#define COMMON .env = q->env, .loop = &q->loop, .set = q->meta.set, .meta = &q->meta
+    q->peers = (struct kpeers){COMMON, .auth = &q->auth};
+    q->net = (struct knet){COMMON, .auth = &q->auth, .handlers = &q->handlers};
+    q->handlers = (struct khandlers){COMMON, .auth = &q->auth, .net = &q->net};
+    knet_init(&q->net, routes, sizeof(routes) / sizeof(*routes));
+}
+
+// The address under which controller.quorum.voters has this node is the one that others dial.
+static void announce(struct kquorum *q)
+{
+    const struct klistener *l = &q->meta.set->listeners[0];
+    const struct knode *self = knodes_get(&q->nodes, q->id);
+    const char *host = *l->advertised_host ? l->advertised_host : q->meta.self.host_name;
+    for (size_t i = 0; i < q->format->voters_n && !*l->advertised_host; i++) {
+        const struct kcontroller *v = &q->format->voters[i];
+        host = v->id == q->id && q->format->voters_n > 1 ? v->host : host;
+    }
+    struct hello_address a = {
+        .node_id = q->id,
+        .host = slice_str(self->pinned ? self->pinned->host : host),
+        .port = self->pinned         ? self->pinned->port
+                : l->advertised_port ? l->advertised_port
+                                     : q->listening.v[0].port,
+        .started_ms = q->env->wall.ms > self->started_ms ? q->env->wall.ms : self->started_ms + 1};
+    memcpy(a.directory_id.bytes, q->format->directory_id, sizeof(a.directory_id.bytes));
+    knodes_learn(&q->nodes, &a, true);
+}
+
+static enum err start_controller(struct kquorum *q)
+{
+    enum err e = knet_listen(&q->net, &q->listening);
+    if (!e) {
+        announce(q);
+    }
+    return e || !q->files.has_membership ? e : kmember_start(q);
+}
+
+enum err kquorum_new(struct env *env, const struct kquorum_options *o, struct kquorum **to)
+{
+    struct kquorum *q = *to = mem_zalloc(sizeof(*q));
+    q->env = env;
+    q->set = o->set;
+    q->format = o->format;
+    q->id = (int32_t)o->set->broker_id;
+    q->relay_cursor = env->seed % KNODES_MAX;
+    q->log_rate.now = env->now;
+    env->log.rate = &q->log_rate;
+    q->log = env->log;
+    q->log.level = q->log.level < LOG_INFO ? LOG_INFO : q->log.level;
+    snprintf(q->cluster_id, sizeof(q->cluster_id), "%s",
+             o->format->cluster_id ? o->format->cluster_id : "");
+    knodes_get(&q->nodes, q->id); // so that it always has room
+    make_parts(q, o->host_name);
+    enum err e = kauth_init(&q->auth, &q->meta);
+    e = e ? e : kfiles_read(q);
+    ksearch_init(q);
+    e = e || !q->set->is_controller ? e : start_controller(q);
+    if (e) {
+        kquorum_free(to);
+    }
+    return e;
+}
+
+void kquorum_free(struct kquorum **qp)
+{
+    struct kquorum *q = *qp;
+    *qp = NULL;
+    q->env->log.rate = NULL;
+    kmember_fini(&q->member);
+    knet_fini(&q->net);
+    kauth_fini(&q->auth);
+    kmetadata_fini(&q->meta);
+    ktimers_fini(&q->loop.timers);
+    buf_fini(&q->files.text);
+    mem_free(q->search.seeds);
+    mem_free(q->openings);
+    mem_free(q->owners);
+    mem_free(q);
+}
+
+static void stop(struct kquorum *q)
+{
+    if (kloop_is_stopping(&q->loop)) {
+        return;
+    }
+    q->loop.phase = KPHASE_DISCONNECTING;
+    knet_unlisten(&q->net, &q->listening);
+    knet_close_all(&q->net);
+    krelays_close(q);
+    kloop_cancel(&q->loop, &q->search.timer);
+    struct kcall *c;
+    LIST_FOREACH (c, &q->calls, link) {
+        kcall_cancel(c);
+    }
+    if (q->member.node) {
+        kmember_step(&q->member, &(struct env_event){.type = ENV_STOP});
+    }
+}
+
+// ---- what others see
+
+bool kquorum_has_stopped(const struct kquorum *q)
+{
+    return kloop_is_stopping(&q->loop) && q->loop.files.connections == 0 && LIST_EMPTY(&q->calls) &&
+           LIST_EMPTY(&q->relays) && !q->files.runs && kgssapi_is_idle(&q->auth) &&
+           (!q->member.node || q->member.has_ended);
+}
+
+bool kquorum_is_found(const struct kquorum *q)
+{
+    return q->is_found;
+}
+
+bool kquorum_has_failed(const struct kquorum *q)
+{
+    return q->has_failed;
+}
+
+const struct node *kquorum_node(const struct kquorum *q)
+{
+    return q->member.has_ended ? NULL : q->member.node;
+}
+
+enum kstanding kquorum_standing(const struct kquorum *q)
+{
+    const struct kmember *m = &q->member;
+    if (!q->set->is_controller) {
+        return KSTANDING_BROKER;
+    }
+    if (m->node) {
+        bool has_history = m->view.accepted_epoch > 0 || m->voters.version > 0 || m->view.is_blank;
+        return has_history ? KSTANDING_MEMBER : KSTANDING_FOUNDER;
+    }
+    if (q->files.data_zxid >= 0) {
+        return KSTANDING_HOLDER;
+    }
+    bool has_belonged = q->format->is_used || *q->nodes.founding_id || *q->set->zookeeper_connect;
+    return has_belonged ? KSTANDING_LOST : KSTANDING_EMPTY;
+}
+
+// ---- events
+
+void kquorum_set_owner(struct kquorum *q, uint32_t conn, enum kconn_owner owner)
+{
+    size_t before = q->owners_cap;
+    mem_grow((void **)&q->owners, &q->owners_cap, (size_t)conn + 1, sizeof(*q->owners));
+    memset(q->owners + before, KOWNER_NOBODY, q->owners_cap - before);
+    q->owners[conn] = (uint8_t)owner;
+}
+
+static void on_conn(struct kquorum *q, const struct env_event *ev)
+{
+    must(ev->conn < q->owners_cap);
+    enum kconn_owner owner = (enum kconn_owner)q->owners[ev->conn];
+    if (ev->type == ENV_CLOSED) {
+        q->owners[ev->conn] = KOWNER_NOBODY;
+    }
+    if (owner == KOWNER_MEMBER) {
+        kmember_step(&q->member, ev);
+    } else if (owner == KOWNER_RELAY) {
+        krelays_on_event(q, ev);
+    } else if (owner == KOWNER_CALL) {
+        kcalls_on_event(q, ev);
+    } else if (owner == KOWNER_LISTENER) {
+        knet_on_conn(&q->net, ev);
+    }
+}
+
+void kquorum_step(struct kquorum *q, const struct env_event *ev)
+{
+    q->log_rate.now = ev->now;
+    switch (ev->type) {
+    case ENV_ACCEPT:
+        kquorum_set_owner(q, ev->conn, KOWNER_LISTENER);
+        knet_on_accept(&q->net, &q->listening, ev);
+        break;
+    case ENV_DIALED:
+        kquorum_set_owner(q, ev->conn, KOWNER_CALL);
+        kcalls_on_event(q, ev);
+        break;
+    case ENV_DIAL_FAILED:
+        kcalls_on_event(q, ev);
+        break;
+    case ENV_DATA:
+    case ENV_DRAINED:
+    case ENV_CLOSED:
+        on_conn(q, ev);
+        break;
+    case ENV_TIMER:
+        kloop_fire_timers(&q->loop);
+        break;
+    case ENV_JOB_DONE:
+        if (ev->job == &q->files.job) {
+            kfiles_on_job(q);
+        } else if (!kgssapi_on_job(&q->auth, ev->job)) {
+            kmember_step(&q->member, ev);
+        }
+        break;
+    case ENV_LOOKED_UP:
+        kadmission_on_looked_up(&q->net, ev);
+        break;
+    case ENV_STOP:
+        stop(q);
+        break;
+    }
+}
+
+void kquorum_turn(struct kquorum *q)
+{
+    knet_run(&q->net);
+    khello_open_channels(q);
+    kmember_turn(&q->member);
+    if (!kloop_is_stopping(&q->loop)) {
+        if (q->member.view.serving) {
+            ktree_run(q);
+        }
+        ksearch_run(q);
+        kfiles_run(q);
+    }
+    krelays_run(q);
+    kmember_turn(&q->member); // for what the other parts have given it
+    kcalls_run(q);
+    struct mono at;
+    if (ktimers_next(&q->loop.timers, &at)) {
+        q->env->ops->timer(q->env, at);
+    }
+}

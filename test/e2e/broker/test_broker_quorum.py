@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Nodes with process.roles found a cluster, and keep it through failures and lost disks."""
+import os
+import shutil
+import socket
+import struct
+
+import nodes
+from brokers import kcat
+from harness import free_port, poll_until
+
+QUICK = {"default.replication.factor": 3, "min.insync.replicas": 2,
+         "broker.session.timeout.ms": 2000}
+
+
+def produce(node, text, topic="t"):
+    kcat(node, "-P", "-t", topic, "-X", "acks=all", "-X", "enable.idempotence=true", stdin=text)
+
+
+def consume(node, topic="t"):
+    return kcat(node, "-C", "-t", topic, "-e", "-q").split()
+
+
+def wait_in_sync(node, count):
+    def is_reached():
+        return all(len(p["isrs"]) == count
+                   for t in node.metadata()["topics"] for p in t["partitions"])
+
+    poll_until(is_reached, 30, node.log)
+
+
+def has_founded(node):
+    return os.path.exists(os.path.join(node.data, "reeve-quorum", "ensemble.cfg"))
+
+
+def test_three_nodes_survive_the_loss_of_each_disk_and_of_all_processes(tmp_path):
+    with nodes.cluster(tmp_path, properties=QUICK) as c:
+        c.start()
+        produce(c.nodes[0], "0")
+        for node, other in zip(c.nodes, c.nodes[1:] + c.nodes[:1]):
+            node.wipe()
+            node.start()
+            assert "founding" not in node.log()
+            produce(other, str(node.id))
+            wait_in_sync(other, 3)
+        c.kill()
+        c.start()
+        assert consume(c.nodes[0]) == ["0", "1", "2", "3"]
+        c.stop()
+
+
+def test_empty_nodes_wait_for_the_one_that_has_the_data(tmp_path):
+    with nodes.cluster(tmp_path, ["controller"] * 3) as c:
+        one, two, three = c.start().nodes
+        three.kill()
+        one.wipe()
+        two.wipe()
+        one.launch()
+        two.launch().wait_logged(f"waiting for the controller at {three.controller_address}")
+        assert not has_founded(one) and not has_founded(two)
+        three.launch()
+        one.wait_logged("This node has no data, so it does not count")
+        assert [n.quorum()[1] for n in c.nodes] == [-1] * 3
+        c.stop()
+
+
+def test_a_broker_refuses_a_new_cluster_with_the_old_id(tmp_path):
+    with nodes.cluster(tmp_path, ["controller", "broker"]) as c:
+        controller, broker = c.start().nodes
+        produce(broker, "kept")
+        controller.wipe()
+        os.makedirs(controller.data)
+        with open(os.path.join(broker.data, "meta.properties"), encoding="utf-8") as file:
+            cluster_id = next(line for line in file if line.startswith("cluster.id="))
+        with open(os.path.join(controller.data, "meta.properties"), "w", encoding="utf-8") as file:
+            file.write(f"version=1\nnode.id=1\n{cluster_id}")
+        controller.start()
+        broker.wait_logged("were founded separately")
+        assert consume(broker) == ["kept"]
+
+
+def test_logs_without_metadata_found_no_cluster(tmp_path):
+    with nodes.cluster(tmp_path, ["broker,controller"]) as c:
+        node = c.start().nodes[0]
+        produce(node, "kept")
+        node.stop()
+        quorum, aside = os.path.join(node.data, "reeve-quorum"), tmp_path / "aside"
+        shutil.move(quorum, aside)
+        node.launch().wait_logged("no cluster is founded, because node 1 has belonged to one")
+        node.stop()
+        shutil.rmtree(quorum)
+        shutil.move(aside, quorum)
+        assert consume(node.start()) == ["kept"]
+
+
+def test_one_node_grows_into_three_that_change_their_addresses(tmp_path):
+    with nodes.cluster(tmp_path, ["broker,controller"]) as c:
+        first = c.start().nodes[0]
+        produce(first, "before")
+        c.name_bootstrap_servers([first])
+        c.set({"controller.quorum.auto.join.enable": "true"})
+        c.start([c.add(node_id=0), c.add(node_id=3000)])
+        poll_until(lambda: first.quorum()[2] == [0, 1, 3000], 10, c.logs)
+        c.kill()
+        for node in c.nodes:
+            node.controller_port = free_port()
+            node.properties["listeners"] = (f"PLAINTEXT://{node.address},"
+                                            f"CONTROLLER://{node.controller_address}")
+        c.name_bootstrap_servers([first])
+        c.start()
+        assert consume(first) == ["before"]
+        first.kill()
+        produce(c.leader(), "after", "other")
+
+
+def test_bootstrap_servers_found_a_cluster_whose_listener_serves_no_records(tmp_path):
+    with nodes.cluster(tmp_path, ["controller", "controller", "broker,controller", "broker"]) as c:
+        c.name_bootstrap_servers(c.controllers)
+        c.start()
+        assert c.leader().quorum()[2] == [1, 2, 3]
+        assert len(c.nodes[3].metadata()["brokers"]) == 2
+        with socket.create_connection(("127.0.0.1", c.nodes[2].controller_port), 10) as s:
+            fetch = struct.pack(">hhihiiii", 1, 0, 7, 0, -1, 0, 0, 0)
+            s.sendall(struct.pack(">i", len(fetch)) + fetch)
+            assert s.recv(100) == b""
