@@ -229,7 +229,7 @@ endif
 .PHONY: all lib examples run run-ensemble run-broker test check gates unit golden \
         sim-seeds e2e bench bench-broker sim sim-broker fuzz e2e-long releases tidy format install \
         uninstall deb clean help san test-bins fuzz-bins pure-archives zoocfg-verdicts \
-        search-requests search-histories kafka-histories kafka-suites kafka-answers \
+        search-requests search-histories kafka-histories kafka-suites kafka-answers kafka-configs \
         run-broker-cluster sim-backup lint search-server tls-verdicts fuzz-replay races runnable
 
 all: $(call programs,) $(BUILD)/kbench lib ## build build/reeved and its company
@@ -326,6 +326,10 @@ tls-verdicts: all ## record anew which TLS peers Apache ZooKeeper and Kafka admi
 	@$(SETUP_TEST)
 	@REEVE_BIN=$(abspath $(BUILD))/reeved REEVE_CACHE=$(abspath $(BUILD))/cache \
 	    test/golden/tls/record
+
+kafka-configs: ## record anew what Kafka 4 makes of configuration files, and its keys
+	@$(SETUP_TEST)
+	@REEVE_CACHE=$(abspath $(BUILD))/cache test/golden/kafka/configs/record
 
 kafka-answers: all ## record anew what Apache Kafka answers to the requests of test/e2e/broker
 	@$(SETUP_TEST)

@@ -62,7 +62,7 @@ static bool check_change(struct khandlers *h, struct kpending *op, struct kpendi
         c->value = kconfig_edit_list(h->meta, current, c, op->mem);
     }
     struct buf why = {0};
-    bool good = kconfig_check(c->key, c->value, &why);
+    bool good = kconfig_check(h->meta, c->key, c->value, &why);
     if (!good) {
         kpending_refuse(op, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
     }

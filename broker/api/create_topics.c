@@ -16,6 +16,7 @@ struct creation {
     struct kcreation totals;
     struct knames accepted;
     struct create_topics_response_config *defaults; // NULL until the first topic needs them
+    int32_t defaults_n;
 };
 
 // The topic with a colliding name that exists or that this request creates. Null: there is none.
@@ -126,7 +127,7 @@ static bool take_settings(const struct khandlers *h, struct kpending *op, struct
     bool good = true;
     for (int32_t k = 0; good && k < q->configs_n; k++) {
         const struct create_topics_request_config *c = &q->configs[k];
-        good = c->value.p && kconfig_check(c->name, c->value, &why);
+        good = c->value.p && kconfig_check(h->meta, c->name, c->value, &why);
         if (good) {
             buf_clear(&why);
             put_setting(all, &change->topic.settings_n, arena_copy(&change->mem, c->name),
@@ -143,17 +144,16 @@ static bool take_settings(const struct khandlers *h, struct kpending *op, struct
     return !i->done;
 }
 
-static struct create_topics_response_config *describe_defaults(const struct khandlers *h,
-                                                               struct krequest *r)
+static void describe_defaults(const struct khandlers *h, struct krequest *r, struct creation *c)
 {
-    struct create_topics_response_config *all =
-        krequest_make(r, &kmsg_create_topics_response_config, (int32_t)ktopic_settings_n);
-    for (size_t i = 0; i < ktopic_settings_n; i++) {
-        const struct ksetting *k = &ktopic_settings[i];
-        all[i].name = slice_str(k->topic_key);
-        all[i].value = kconfig_broker_value(h->meta, k, &r->mem, &all[i].config_source);
+    c->defaults = krequest_make(r, &kmsg_create_topics_response_config, (int32_t)ktopic_settings_n);
+    for (const struct ksetting *k = ktopic_settings; k < ktopic_settings + ktopic_settings_n; k++) {
+        if (ksettings_lists(h->meta->set, k)) {
+            struct create_topics_response_config *x = &c->defaults[c->defaults_n++];
+            x->name = slice_str(k->topic_key);
+            x->value = kconfig_broker_value(h->meta, k, &r->mem, &x->config_source);
+        }
     }
-    return all;
 }
 
 // Describes the new topic in the response. The topic does not exist yet.
@@ -162,20 +162,23 @@ static void describe(const struct khandlers *h, struct kpending *op, const struc
 {
     struct creation *c = op->context;
     struct arena *mem = op->mem;
-    c->defaults = c->defaults ? c->defaults : describe_defaults(h, op->owner);
+    if (!c->defaults) {
+        describe_defaults(h, op->owner, c);
+    }
     to->num_partitions = t->partitions_n;
     to->replication_factor = (int16_t)t->partitions[0].replicas_n;
-    to->configs_n = (int32_t)ktopic_settings_n;
+    to->configs_n = c->defaults_n;
     to->configs = c->defaults;
     if (t->settings_n) {
-        size_t size = ktopic_settings_n * sizeof(*to->configs);
+        size_t size = (size_t)c->defaults_n * sizeof(*to->configs);
         to->configs = memcpy(arena_alloc(mem, size), c->defaults, size);
     }
     struct kconfig own = {t->settings, t->settings_n};
     for (int32_t i = 0; i < to->configs_n; i++) {
         struct create_topics_response_config *x = &to->configs[i];
         if (kconfig_own(own, x->name).p) {
-            x->value = kconfig_value(h->meta, own, &ktopic_settings[i], mem, &x->config_source);
+            x->value =
+                kconfig_value(h->meta, own, ktopic_setting_find(x->name), mem, &x->config_source);
         }
     }
 }

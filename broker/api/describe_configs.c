@@ -60,7 +60,10 @@ static void put_of_topic(const struct khandlers *h, struct krequest *r, const st
             e.synonyms[k] = inherited->synonyms[k - 1];
         }
     }
-    put_entry(r, &e, to);
+    if (ksettings_lists(h->meta->set, e.row) ||
+        (e.source != KCONFIG_DEFAULT && ksettings_knows(h->meta->set, e.row))) {
+        put_entry(r, &e, to);
+    }
 }
 
 static void describe_topic(const struct khandlers *h, struct krequest *r,

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/config/listeners.h"
 
+#include "broker/config/roles.h"
+
 static const struct {
     const char *name;
     bool tls, sasl;
@@ -196,7 +198,7 @@ static enum err add_advertised(struct ksettings *s, struct slice text, struct bu
         buf_fmt(why, "advertised.listeners: %.*s: must be NAME://host:port", SLICE_ARG(text));
         return ERR_INVALID;
     }
-    if (is_controller_listener(s, e.name) && !s->is_controller) {
+    if (is_controller_listener(s, e.name) ? !s->is_controller : !s->is_broker) {
         return ERR_OK;
     }
     if (is_wildcard(e.host)) {
@@ -293,6 +295,16 @@ static enum err read_limit(struct ksettings *s, struct klistener *l, const char 
 
 // ---- the controller listeners
 
+// The address in controller.quorum.voters counts, unless advertised.listeners has another.
+static void advertise_as_voter(const struct ksettings *s, struct klistener *first)
+{
+    const struct kcontroller *self = kroles_voter(s, s->broker_id);
+    if (self && !first->advertised_port && !is_wildcard(slice_str(self->host))) {
+        first->advertised_host = self->host;
+        first->advertised_port = self->port;
+    }
+}
+
 // Moves them from s->listeners to s->quorum.
 static enum err move_to_quorum(struct ksettings *s, struct buf *why)
 {
@@ -315,6 +327,7 @@ static enum err move_to_quorum(struct ksettings *s, struct buf *why)
             return ERR_INVALID;
         }
     }
+    advertise_as_voter(s, &q->listeners[0]);
     return ERR_OK;
 }
 

@@ -39,15 +39,15 @@ bool kcontroller_parse(struct slice text, bool has_id, struct arena *mem, struct
         return false;
     }
     struct slice scheme, host;
-    if (!ksetting_read_address(slice_trim(text), &scheme, &host, &c->port) || !host.n) {
+    if (!ksetting_read_address(slice_trim(text), &scheme, &host, &c->port)) {
         return false;
     }
     c->id = (int32_t)id;
-    c->host = arena_fmt(mem, "%.*s", SLICE_ARG(host));
+    c->host = host.n ? arena_fmt(mem, "%.*s", SLICE_ARG(host)) : "localhost";
     return true;
 }
 
-static struct kcontroller *find_voter(const struct ksettings *s, int64_t id)
+struct kcontroller *kroles_voter(const struct ksettings *s, int64_t id)
 {
     for (size_t i = 0; i < s->voters_n; i++) {
         if (s->voters[i].id == id) {
@@ -75,7 +75,7 @@ static enum err read_voters(struct ksettings *s, struct buf *warnings, struct bu
             return refuse(s, voters_key, "must be id@host:port for each voter, separated by commas",
                           why);
         }
-        struct kcontroller *earlier = find_voter(s, c.id);
+        struct kcontroller *earlier = kroles_voter(s, c.id);
         if (earlier) {
             buf_fmt(warnings, "%s names node %d twice; only %s:%u counts\n", voters_key, c.id,
                     c.host, c.port);
@@ -102,7 +102,8 @@ static enum err read_bootstrap(struct ksettings *s, struct buf *why)
 
 static enum err check_node(const struct ksettings *s, struct buf *why)
 {
-    const char *missing = s->broker_id < 0 ? "node.id, a number that no other node has"
+    const char *missing = s->broker_id < 0 || s->broker_id > INT32_MAX
+                              ? "node.id, a number from 0 to 2147483647 that no other node has"
                           : !s->voters_n && !s->bootstrap_n
                               ? "controller.quorum.bootstrap.servers or controller.quorum.voters"
                           : !*s->controller_listeners ? "controller.listener.names"
@@ -111,7 +112,12 @@ static enum err check_node(const struct ksettings *s, struct buf *why)
         buf_fmt(why, "process.roles needs %s", missing);
         return ERR_INVALID;
     }
-    if (s->voters_n && s->is_controller != (find_voter(s, s->broker_id) != NULL)) {
+    int64_t id;
+    const struct kgiven *g = ksettings_given(s, SLICE_LIT("broker.id"));
+    if (g && ksetting_read_rate(slice_str(g->value), &id) && id != s->broker_id) {
+        return refuse(s, g->key, "must be the same as node.id", why);
+    }
+    if (s->voters_n && s->is_controller != (kroles_voter(s, s->broker_id) != NULL)) {
         ksettings_blame(ksettings_given(s, slice_str(voters_key)), why);
         buf_fmt(why,
                 s->is_controller ? "must name node %d, which has the role controller"

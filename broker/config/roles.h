@@ -9,6 +9,9 @@
 // s->quorum without listeners. s->dirs must be filled. `why` explains an error.
 must_check enum err kroles_read(struct ksettings *s, struct buf *warnings, struct buf *why);
 
+// The entry of controller.quorum.voters for a node. NULL: there is none.
+struct kcontroller *kroles_voter(const struct ksettings *s, int64_t id);
+
 // Parses "id@host:port", or "host:port" if `has_id` is false. An IPv6 address is in brackets. The
-// host is copied into `mem`. False: the text is malformed.
+// host is copied into `mem`; an empty one is localhost. False: the text is malformed.
 bool kcontroller_parse(struct slice text, bool has_id, struct arena *mem, struct kcontroller *c);

@@ -56,7 +56,9 @@ static void find_fatal(const struct ksettings *s, struct findings *f)
     note(f, ksetting_version(slice_str(s->protocol_version)) < 0, "inter.broker.protocol.version",
          "must be a version of Kafka, such as 3.9");
     note(f, !is_known_authorizer(s->authorizer), "authorizer.class.name",
-         "a Java class cannot be loaded; there is kafka.security.authorizer.AclAuthorizer");
+         "a Java class cannot be loaded; there are "
+         "org.apache.kafka.metadata.authorizer.StandardAuthorizer and "
+         "kafka.security.authorizer.AclAuthorizer");
     note(f, strlen(s->rack) > KLIMIT_STRING_BYTES, "broker.rack", "is too long for the protocol");
 }
 
@@ -65,6 +67,8 @@ static void find_contradictions(const struct ksettings *s, struct findings *f)
     note(f, s->topic.min_compaction_lag_ms > s->topic.max_compaction_lag_ms,
          "log.cleaner.min.compaction.lag.ms",
          "should not exceed log.cleaner.max.compaction.lag.ms");
+    note(f, *s->roles_text && s->topic.segment_bytes < KSEGMENT_BYTES_MIN, "log.segment.bytes",
+         "should be at least 1048576, or a partition may need very many files");
     note(f, s->topic.flush_ms < 0, "log.flush.interval.ms", "has no effect: it is negative");
     note(f, s->replica_wait_ms > s->replica_lag_ms, "replica.lag.time.max.ms",
          "should be at least replica.fetch.wait.max.ms, or idle followers leave the ISR");

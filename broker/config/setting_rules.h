@@ -15,6 +15,7 @@ struct kviolation {
 };
 
 enum { KVIOLATIONS_MAX = 24 };
+enum { KSEGMENT_BYTES_MIN = 1 << 20 }; // with process.roles, as in Kafka 4
 
 // Returns the number of violations. The fatal violations come first.
 size_t ksettings_violations(const struct ksettings *s, struct kviolation found[KVIOLATIONS_MAX]);

@@ -77,6 +77,25 @@ const struct ksetting *ksetting_find_any(struct slice key, struct slice *listene
     return has_mechanism ? ksetting_find(rest) : NULL;
 }
 
+struct ksetting ksetting_of_kafka_4(const struct ksetting *k)
+{
+    static const struct ksetting changed[] = {
+#define CHANGED(type, key, def, lo, hi) ROW(key, NULL, type, 0, SIZE_MAX, lo, hi, 1, def, NULL)
+#include "broker/config/settings_changed.def"
+    };
+    struct ksetting row = *k;
+    for (const struct ksetting *c = changed; c < changed + sizeof(changed) / sizeof(*c); c++) {
+        if (strcmp(c->key, k->key) == 0) {
+            row.type = c->type;
+            row.def = c->def;
+            row.lo = c->lo;
+            row.hi = c->hi;
+            row.flags &= ~(unsigned)KSETTING_UNLISTED;
+        }
+    }
+    return row;
+}
+
 bool ksetting_is_list(const struct ksetting *k)
 {
     return k->type == KSETTING_LIST || k->type == KSETTING_CLEANUP || k->type == KSETTING_REPLICAS;

@@ -47,6 +47,8 @@ enum ksetting_flag {
     KSETTING_UNLISTED = 1 << 1, // DescribeConfigs lists it only if it is set
     KSETTING_UNIT = 1 << 2,     // a later row has the same field, and overrides this one
     KSETTING_ROLES = 1 << 6,    // it has an effect only with process.roles
+    KSETTING_NEW = 1 << 7,      // Kafka 4 has added it, so it is unknown without process.roles
+    KSETTING_OLD = 1 << 8,      // Kafka 4 has removed it, so process.roles makes it unlisted
     // A key with one of the following flags has no effect.
     KSETTING_IDLE = 1 << 3,    // harmless to ignore, so one warning lists all such keys
     KSETTING_MISSED = 1 << 4,  // a value other than the default gets a warning of its own
@@ -76,6 +78,9 @@ const struct ksetting *ktopic_setting_find(struct slice key);
 // The row of KEY in listener.name.NAME.KEY or listener.name.NAME.MECHANISM.KEY, or else of the
 // whole key. *listener becomes NAME, or null.
 const struct ksetting *ksetting_find_any(struct slice key, struct slice *listener);
+
+// A copy of a row of ksettings_rows, with the changes of settings_changed.def.
+struct ksetting ksetting_of_kafka_4(const struct ksetting *k);
 
 bool ksetting_is_list(const struct ksetting *k); // the value is comma-separated
 bool ksetting_accepts(const struct ksetting *k, struct slice text);

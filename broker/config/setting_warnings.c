@@ -67,18 +67,6 @@ static const char *suggest_key(const char *key)
     return NULL;
 }
 
-static bool is_kafka_4_key(struct slice key)
-{
-    static const char *const families[] = {
-        "share.",      "group.share.", "group.streams.",   "group.consumer.", "group.coordinator.",
-        "controller.", "remote.",      "sasl.oauthbearer."};
-    bool found = false;
-    for (size_t i = 0; i < sizeof(families) / sizeof(*families); i++) {
-        found |= slice_has_prefix(key, slice_str(families[i]));
-    }
-    return found;
-}
-
 // A private key that was pasted without backslashes becomes a series of keys without values.
 static bool is_pem_line(const struct kgiven *g)
 {
@@ -91,8 +79,6 @@ static void warn_unknown(struct report *r, const struct kgiven *g)
 {
     if (slice_has_prefix(g->name.name, SLICE_LIT("confluent."))) {
         add_to_list(r, CONFLUENT, g);
-    } else if (is_kafka_4_key(g->name.name)) {
-        add_to_list(r, KAFKA_4, g);
     } else if (slice_has_prefix(g->name.name, SLICE_LIT("config.providers"))) {
         warn(r, g, "no provider of this broker uses it", "");
     } else if (is_pem_line(g)) {
@@ -155,8 +141,13 @@ static void examine(struct ksettings *s, struct report *r, const struct kgiven *
         }
     } else if (!k) {
         warn_unknown(r, g);
+    } else if (!ksettings_knows(s, k)) {
+        add_to_list(r, KAFKA_4, g);
     } else if (k->flags & KSETTING_IGNORED) {
-        warn_ignored(r, g, k);
+        struct ksetting row = ksettings_row(s, k);
+        warn_ignored(r, g, &row);
+    } else if (k->flags & KSETTING_OLD && !listener.p) {
+        warn(r, g, "process.roles is set", "");
     } else if (k->flags & KSETTING_ROLES && !listener.p) {
         if (ksetting_is_default(k, slice_str(g->value))) {
             add_to_list(r, HARMLESS, g);

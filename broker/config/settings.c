@@ -44,6 +44,24 @@ void ksettings_fini(struct ksettings *s)
     mem_free(s->dirs);
 }
 
+// ---- the release of Kafka
+
+bool ksettings_knows(const struct ksettings *s, const struct ksetting *k)
+{
+    return k && (*s->roles_text || !(k->flags & KSETTING_NEW));
+}
+
+bool ksettings_lists(const struct ksettings *s, const struct ksetting *k)
+{
+    unsigned hidden = KSETTING_UNLISTED | (*s->roles_text ? KSETTING_OLD : KSETTING_NEW);
+    return !(k->flags & hidden);
+}
+
+struct ksetting ksettings_row(const struct ksettings *s, const struct ksetting *k)
+{
+    return *s->roles_text ? ksetting_of_kafka_4(k) : *k;
+}
+
 // ---- gathering the keys
 
 struct kgiven *ksettings_given(const struct ksettings *s, struct slice key)
@@ -158,17 +176,37 @@ static enum err refuse_unsafe(const struct ksettings *s, struct buf *why)
     return ERR_OK;
 }
 
+// The keys of the controllers need process.roles. With process.roles, those of the coordination
+// service count only while the cluster moves, and the controllers' keys give the timeouts.
+static bool has_effect(const struct ksettings *s, const struct ksetting *k)
+{
+    if (!*s->roles_text) {
+        return !(k->flags & (KSETTING_IGNORED | KSETTING_ROLES));
+    }
+    bool is_timeout = k->at == offsetof(struct ksettings, session_ms) ||
+                      k->at == offsetof(struct ksettings, connect_ms);
+    bool is_idle = slice_has_prefix(slice_str(k->key), SLICE_LIT("zookeeper.")) &&
+                   (is_timeout || !ksettings_is_given(s, "zookeeper.connect"));
+    return !(k->flags & KSETTING_IGNORED) && !is_idle;
+}
+
 // A key without effect stays unused, whatever its value is, and gets a warning later.
+// process.roles is the first row, so it is known for all others.
 static enum err apply(struct ksettings *s, struct buf *why)
 {
     for (const struct ksetting *k = ksettings_rows; k < ksettings_rows + ksettings_n; k++) {
-        struct kgiven *g = *k->key && has_field(k) ? ksettings_given(s, slice_str(k->key)) : NULL;
-        if (!g || (k->flags & KSETTING_ROLES && !*s->roles_text)) {
+        if (!*k->key || !has_field(k)) {
             continue;
         }
-        g->is_used = !(k->flags & KSETTING_IGNORED);
-        if (!ksetting_read(k, slice_str(g->value), s, &s->mem) && g->is_used) {
-            return ksettings_refuse_value(g, k, why);
+        struct ksetting row = ksettings_row(s, k);
+        struct kgiven *g = ksettings_given(s, slice_str(k->key));
+        if (row.def && row.def != k->def) {
+            bool fine = ksetting_read(&row, slice_str(row.def), s, &s->mem);
+            must(fine);
+        }
+        if (g && (g->is_used = has_effect(s, k)) &&
+            !ksetting_read(&row, slice_str(g->value), s, &s->mem)) {
+            return ksettings_refuse_value(g, &row, why);
         }
     }
     return ERR_OK;
@@ -268,22 +306,19 @@ const char *ksettings_of_listener(struct ksettings *s, const char *name, const c
 
 // ---- text for the user
 
-static bool is_shown(const struct ksetting *k)
-{
-    return *k->key && !(k->flags & KSETTING_IGNORED);
-}
-
 void ksettings_fmt_changed(const struct ksettings *s, struct buf *b)
 {
     struct buf value = {0};
     for (const struct ksetting *k = ksettings_rows; k < ksettings_rows + ksettings_n; k++) {
-        if (!is_shown(k) || k->flags & KSETTING_UNIT) {
+        if (!*k->key || !has_effect(s, k) || k->flags & KSETTING_UNIT) {
             continue;
         }
+        const char *def = ksettings_row(s, k).def;
         buf_clear(&value);
         ksetting_fmt(k, s, &value);
-        if (!slice_eq_str(buf_slice(&value), k->def ? k->def : "")) {
-            buf_fmt(b, "%s=%.*s\n", k->key, SLICE_ARG(buf_slice(&value)));
+        if (!slice_eq_str(buf_slice(&value), def ? def : "")) {
+            bool is_node = s->quorum && k->at == offsetof(struct ksettings, broker_id);
+            buf_fmt(b, "%s=%.*s\n", is_node ? "node.id" : k->key, SLICE_ARG(buf_slice(&value)));
         }
     }
     buf_fini(&value);
@@ -292,7 +327,7 @@ void ksettings_fmt_changed(const struct ksettings *s, struct buf *b)
 void ksettings_fmt_help(struct buf *b)
 {
     for (const struct ksetting *k = ksettings_rows; k < ksettings_rows + ksettings_n; k++) {
-        if (is_shown(k)) {
+        if (*k->key && !(k->flags & KSETTING_IGNORED)) {
             buf_fmt(b, "%s=%s\n    %s%s\n", k->key, k->def ? k->def : "", k->help,
                     k->flags & KSETTING_LIVE ? " (can be changed at run time)" : "");
         }

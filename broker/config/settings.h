@@ -105,6 +105,7 @@ struct ksettings {
     const struct ktls *tls_sets[KTLS_SETS];
     const char *jaas_file; // the JAAS file and its text, if ksettings_set_jaas() was called
     struct slice jaas_text;
+    size_t memory_limit;      // of the control group, in bytes; 0: none. Set it before the finish.
     struct klistener metrics; // name NULL: none
     char **dirs;              // of log.dirs
     size_t dirs_n;
@@ -141,6 +142,11 @@ must_check enum err ksettings_finish(struct ksettings *s, struct buf *warnings, 
 void ksettings_fmt_changed(const struct ksettings *s, struct buf *b);
 // Every key that has an effect, with its default and help.
 void ksettings_fmt_help(struct buf *b);
+
+// A node with process.roles has the keys and defaults of Kafka 4, and another has those of 3.9.
+bool ksettings_knows(const struct ksettings *s, const struct ksetting *k); // k may be NULL
+bool ksettings_lists(const struct ksettings *s, const struct ksetting *k); // even if it is not set
+struct ksetting ksettings_row(const struct ksettings *s, const struct ksetting *k);
 
 struct kgiven *ksettings_given(const struct ksettings *s, struct slice key); // NULL: it is not set
 bool ksettings_is_given(const struct ksettings *s, const char *key); // even with the default value

@@ -8,10 +8,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "broker/config/listeners.h"
+#include "broker/format/format.h"
 #include "broker/log/owner.h"
 #include "broker/main/program.h"
 #include "broker/main/secure.h"
 #include "broker/main/service.h"
+#include "os/env_uv.h"
 #include "reeve/reeve.h"
 
 // ---- listeners
@@ -126,7 +129,7 @@ static enum err check_log_dirs(struct env *env, const struct ksettings *s)
             }
         }
         e = check_dir(env, "log.dirs", s->dirs[i]);
-        e = e ? e : check_owner(env, s->dirs[i], &owner);
+        e = e || s->quorum ? e : check_owner(env, s->dirs[i], &owner); // or else kformat_read()
     }
     return e;
 }
@@ -161,18 +164,43 @@ static enum err check_service(struct env *env, const struct ksettings *s)
     return e;
 }
 
-enum err check_start(struct env *env, const struct options *o)
+static enum err check_listeners(struct env *env, const struct ksettings *s)
 {
-    const struct ksettings *s = &o->settings;
     enum err e = secure_listeners(env, s);
     for (size_t i = 0; i < s->listeners_n && e == ERR_OK; i++) {
         const struct klistener *l = &s->listeners[i];
         e = l->sasl.kerberos.principal ? check_keytab(env, l) : ERR_OK;
-        e = e ? e : check_address(env, l);
+        e = e || klisteners_are_outgoing(s) ? e : check_address(env, l);
     }
-    e = e ? e : check_log_dirs(env, s);
+    return e;
+}
+
+// An env holds one group of TLS settings, so the controller listeners get their own.
+static enum err check_quorum(struct env *env, const struct ksettings *s)
+{
+    struct env *own;
+    enum err e = env_uv_new(LOG_WARN, &own);
     if (e) {
         return e;
+    }
+    own->log.write = env->log.write;
+    e = check_listeners(own, s->quorum);
+    env_uv_free(&own);
+    e = e ? e : check_dir(env, "metadata.log.dir", s->quorum_dir);
+    struct arena mem = {0};
+    struct kformat format;
+    e = e ? e : kformat_read(env, s, &mem, &format);
+    arena_fini(&mem);
+    return e || !*s->zookeeper_connect ? e : check_service(env, s);
+}
+
+enum err check_start(struct env *env, const struct options *o)
+{
+    const struct ksettings *s = &o->settings;
+    enum err e = check_listeners(env, s);
+    e = e || !s->is_broker ? e : check_log_dirs(env, s);
+    if (e || s->quorum) {
+        return e ? e : check_quorum(env, s);
     }
     return o->embedded ? check_dir(env, "coordination service", o->coordination)
                        : check_service(env, s);

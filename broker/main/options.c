@@ -13,6 +13,7 @@
 
 static const char usage[] =
     "usage: reeve-broker [options] [server.properties]\n"
+    "       reeve-broker format --help\n"
     "\n"
     "Serves Kafka's protocol in the foreground. Without a file it is a whole Kafka of one broker:\n"
     "it serves on 127.0.0.1:9092, keeps its data in ./data/kafka, and runs the coordination\n"
@@ -21,6 +22,7 @@ static const char usage[] =
     "  --embedded          run the coordination service inside; zookeeper.connect is not used\n"
     "  --data-dir DIR      where logs and the coordination service keep their data\n"
     "  --set KEY=VALUE     any key of server.properties; may be given many times\n"
+    "  --override KEY=VALUE  the same, as kafka-server-start takes it\n"
     "  --check-config      try the configuration without starting: say what is wrong or has no\n"
     "                      effect, and print the values that are not Kafka's defaults\n"
     "  --version\n"
@@ -173,7 +175,8 @@ static enum err finish(struct options *o, const struct pair *sets, size_t sets_n
     }
     o->embedded |= !o->file && !*o->settings.zookeeper_connect;
     if (e == ERR_OK && !o->embedded && !*o->settings.zookeeper_connect) {
-        buf_fmt(why, "zookeeper.connect is not set; --embedded runs the coordination service here");
+        buf_fmt(why, "zookeeper.connect is not set, nor is process.roles; --embedded runs the "
+                     "coordination service here");
         e = ERR_INVALID;
     }
     // The folder is outside log.dirs, because Kafka does not start with a foreign folder in them.
@@ -189,17 +192,14 @@ int options_read(int argc, char **argv, struct options *o, struct buf *warnings)
 {
     enum { SETS_MAX = 256 };
     static const struct option longs[] = {
-        {"embedded", no_argument, NULL, 'e'},
-        {"data-dir", required_argument, NULL, 'd'},
-        {"set", required_argument, NULL, 's'},
-        {"version", no_argument, NULL, 'v'},
-        {"check-config", no_argument, NULL, 'c'},
-        {"help", optional_argument, NULL, 'h'},
-        {NULL, 0, NULL, 0},
+        {"embedded", no_argument, NULL, 'e'},   {"data-dir", required_argument, NULL, 'd'},
+        {"set", required_argument, NULL, 's'},  {"override", required_argument, NULL, 's'},
+        {"version", no_argument, NULL, 'v'},    {"check-config", no_argument, NULL, 'c'},
+        {"help", optional_argument, NULL, 'h'}, {NULL, 0, NULL, 0},
     };
     struct pair sets[SETS_MAX];
     size_t sets_n = 0;
-    for (int c; (c = getopt_long(argc, argv, "h", longs, NULL)) != -1;) {
+    for (int c, which = 0; (c = getopt_long(argc, argv, "h", longs, &which)) != -1;) {
         const char *equals = c == 's' ? strchr(optarg, '=') : NULL;
         switch (c) {
         case 'e':
@@ -210,7 +210,8 @@ int options_read(int argc, char **argv, struct options *o, struct buf *warnings)
             break;
         case 's':
             if (!equals || equals == optarg || sets_n == SETS_MAX) {
-                fprintf(stderr, "reeve-broker: --set %s: must be KEY=VALUE\n", optarg);
+                fprintf(stderr, "reeve-broker: --%s %s: must be KEY=VALUE\n", longs[which].name,
+                        optarg);
                 return 2;
             }
             sets[sets_n++] =

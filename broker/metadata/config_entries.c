@@ -110,7 +110,12 @@ static void add(struct kconfig_list *l, struct slice key, const struct ksetting 
     struct slice listener;
     struct kconfig_entry *e = arena_zalloc(mem, sizeof(*e));
     e->name.name = key;
-    e->row = row ? row : ksetting_find_any(key, &listener);
+    row = row ? row : ksetting_find_any(key, &listener);
+    if (ksettings_knows(from->set, row)) {
+        struct ksetting *copy = arena_alloc(mem, sizeof(*copy));
+        *copy = ksettings_row(from->set, row);
+        e->row = copy;
+    }
     fill(e, from, mem);
     knames_put(&l->by_key, &e->name);
 }
@@ -126,7 +131,8 @@ static void add_stored(struct kconfig_list *l, struct kconfig stored, const stru
 static void list_broker(struct kconfig_list *l, const struct sources *from, struct arena *mem)
 {
     for (const struct ksetting *k = ksettings_rows; k < ksettings_rows + ksettings_n; k++) {
-        if (*k->key && !(k->flags & KSETTING_UNLISTED)) {
+        struct ksetting row = ksettings_row(from->set, k);
+        if (*k->key && ksettings_lists(from->set, &row)) {
             add(l, slice_str(k->key), k, from, mem);
         }
     }
@@ -144,8 +150,9 @@ static void list_topic(struct kconfig_entries *e)
     for (size_t i = 0; i < ktopic_settings_n; i++) {
         const struct ksetting *k = &ktopic_settings[i];
         struct kconfig_entry *to = &e->of_topic[i];
-        if (*k->key) {
-            *to = *(struct kconfig_entry *)knames_get(&e->of_broker.by_key, slice_str(k->key));
+        const struct kname *of_broker = knames_get(&e->of_broker.by_key, slice_str(k->key));
+        if (*k->key && of_broker) {
+            *to = *(const struct kconfig_entry *)of_broker;
         } else {
             *to = (struct kconfig_entry){.value = slice_str(k->def), .source = KCONFIG_DEFAULT};
         }

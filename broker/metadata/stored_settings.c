@@ -42,9 +42,11 @@ static enum verdict apply_key(struct ksettings *s, struct kcluster_setting x, st
     struct slice name;
     const struct ksetting *k = ksetting_find_any(x.key, &name);
     struct klistener *l = name.p ? klisteners_find(s, name) : NULL;
-    if (!k) {
+    if (!ksettings_knows(s, k)) {
         return explain(HARMLESS, why, "Kafka has no such key");
     }
+    struct ksetting row = ksettings_row(s, k);
+    k = &row;
     if (l && is_same_store(l, k, x.value)) {
         return IN_FORCE;
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/metadata/topic_config.h"
 
+#include "broker/config/setting_rules.h"
 #include "broker/metadata/metadata.h"
 
 struct slice kconfig_own(struct kconfig c, struct slice key)
@@ -102,14 +103,16 @@ struct slice kconfig_edit_list(const struct kmetadata *meta, struct slice list,
 
 // ---- checks
 
-bool kconfig_check(struct slice key, struct slice value, struct buf *why)
+bool kconfig_check(const struct kmetadata *meta, struct slice key, struct slice value,
+                   struct buf *why)
 {
     const struct ksetting *k = ktopic_setting_find(key);
     struct ktopic_conf scratch;
-    if (!k) {
+    if (!ksettings_knows(meta->set, k)) {
         buf_fmt(why, "Unknown topic config name: %.*s", SLICE_ARG(key));
+        return false;
     }
-    return k && ktopic_conf_set(&scratch, k, value, why);
+    return ktopic_conf_set(&scratch, k, value, why);
 }
 
 bool kconfig_check_size(struct kconfig c, struct buf *why)
@@ -142,6 +145,13 @@ bool kconfig_check_all(const struct kmetadata *meta, struct kconfig c,
     if (!stays && conf.min_compaction_lag_ms > conf.max_compaction_lag_ms) {
         buf_fmt(why, "min.compaction.lag.ms=%lld must not exceed max.compaction.lag.ms=%lld",
                 (long long)conf.min_compaction_lag_ms, (long long)conf.max_compaction_lag_ms);
+        return false;
+    }
+    if (*meta->set->roles_text && conf.segment_bytes < KSEGMENT_BYTES_MIN &&
+        conf.segment_bytes != old->segment_bytes &&
+        conf.segment_bytes != meta->set->topic.segment_bytes) {
+        buf_fmt(why, "segment.bytes=%lld: must be at least %d", (long long)conf.segment_bytes,
+                KSEGMENT_BYTES_MIN);
         return false;
     }
     return kconfig_check_size(c, why);

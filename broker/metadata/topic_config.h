@@ -50,7 +50,8 @@ struct slice kconfig_edit_list(const struct kmetadata *meta, struct slice list,
                                const struct kconfig_change *c, struct arena *a);
 
 // Whether a topic can have this value. If any of these checks fails, `why` explains it.
-bool kconfig_check(struct slice key, struct slice value, struct buf *why);
+bool kconfig_check(const struct kmetadata *meta, struct slice key, struct slice value,
+                   struct buf *why);
 // Whether a topic can have these values together. before: NULL for a new topic. A contradiction
 // that it already has does not prevent other changes.
 bool kconfig_check_all(const struct kmetadata *meta, struct kconfig c,

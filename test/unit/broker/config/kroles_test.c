@@ -70,7 +70,8 @@ static void a_combined_node_has_two_sets_of_listeners(void **state)
     assert_int_equal(s->listeners_n, 1);
     assert_string_equal(s->listeners[s->inter].advertised_host, "b");
     assert_int_equal(q->listeners_n, 2);
-    assert_string_equal(q->listeners[0].advertised_host, "h");
+    assert_string_equal(q->listeners[0].host, "h");
+    assert_string_equal(q->listeners[0].advertised_host, "c"); // as a voter
     assert_string_equal(q->listeners[1].protocol, "PLAINTEXT");
     assert_int_equal(q->listeners[1].advertised_port, 2);
     assert_int_equal(q->connections_max, INT32_MAX);
@@ -84,6 +85,7 @@ static void a_combined_node_has_two_sets_of_listeners(void **state)
     assert_int_equal(s->bootstrap[0].id, -1);
     assert_int_equal(s->bootstrap[0].port, 9093);
     assert_string_equal(q->quorum_dir, "/a/reeve-quorum");
+    assert_int_equal(s->topic.timestamp_after_max_ms, 3600000);
     assert_int_equal(s->session_ms, 9000);
     assert_int_equal(s->connect_ms, 60000);
     reading_fini(&r);
@@ -141,6 +143,7 @@ static void the_keys_of_controllers_need_roles(void **state)
                         "f:2: metadata.log.dir has no effect: it needs process.roles\n");
     assert_true(r.s.is_broker && !r.s.is_controller);
     assert_null(r.s.quorum);
+    assert_int_equal(r.s.topic.timestamp_after_max_ms, INT64_MAX);
     assert_int_equal(r.s.session_ms, 18000);
     reading_fini(&r);
 }

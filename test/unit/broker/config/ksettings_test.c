@@ -234,7 +234,8 @@ static const struct {
      "listener.security.protocol.map: A has TLS; there are PLAINTEXT, SSL, SASL_PLAINTEXT and "
      "SASL_SSL"},
     {"authorizer.class.name=org.example.Own\n",
-     "f:1: authorizer.class.name=org.example.Own: a Java class cannot be loaded; there is "
+     "f:1: authorizer.class.name=org.example.Own: a Java class cannot be loaded; there are "
+     "org.apache.kafka.metadata.authorizer.StandardAuthorizer and "
      "kafka.security.authorizer.AclAuthorizer"},
     {"listener.name.a.principal.builder.class=Own \n",
      "f:1: listener.name.a.principal.builder.class=Own asks for a Java class that decides who "
