@@ -87,6 +87,10 @@ enum {
 };
 
 enum {
+    // Between these two limits of the control group, the limits for the memory of all connections
+    // and all groups shrink in proportion. See base/budget.h.
+    KLIMIT_FULL_MEMORY_MB = 4096,
+    KLIMIT_LEAST_MEMORY_MB = 128,
     // Of the limit of open files, partitions leave this many to the broker itself and to
     // connections. See base/open_files.h.
     KLIMIT_OWN_FILES = 64,

@@ -21,7 +21,8 @@ static void *new_group_core(const struct ksettings *set, const struct env *env)
                                   .members_max = (int32_t)set->group_members_max,
                                   .metadata_max = (int32_t)set->offset_metadata_max,
                                   .retention_ms = set->offsets_retention_minutes * 60000,
-                                  .retention_check_ms = set->offsets_check_ms});
+                                  .retention_check_ms = set->offsets_check_ms,
+                                  .memory_limit = set->memory_limit});
 }
 
 static void step_groups(struct kcoordinator *c, struct kcoord_event *ev, struct kcoord_out *out)
@@ -46,10 +47,11 @@ static const struct kcoordinator_ops group_ops = {
 
 static void *new_txn_core(const struct ksettings *set, uint64_t seed)
 {
-    return ktxn_new(&(struct ktxn_settings){.seed = seed,
-                                            .timeout_max_ms = (int32_t)set->txn_timeout_max_ms,
-                                            .expiration_ms = set->txn_id_expiration_ms,
-                                            .bytes_max = KLIMIT_TRANSACTIONS_BYTES});
+    return ktxn_new(&(struct ktxn_settings){
+        .seed = seed,
+        .timeout_max_ms = (int32_t)set->txn_timeout_max_ms,
+        .expiration_ms = set->txn_id_expiration_ms,
+        .bytes_max = kbudget_share(set->memory_limit, KLIMIT_TRANSACTIONS_BYTES)});
 }
 
 static void step_txns(struct kcoordinator *c, struct kcoord_event *ev, struct kcoord_out *out)

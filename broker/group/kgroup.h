@@ -33,6 +33,7 @@ struct kgroup_settings {
     int32_t metadata_max;       // offset.metadata.max.bytes, which counts UTF-16 units
     int64_t retention_ms;       // offsets.retention.minutes
     int64_t retention_check_ms; // offsets.retention.check.interval.ms
+    size_t memory_limit;        // for kbudget_share()
 };
 
 struct kgroup_coord;

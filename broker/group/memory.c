@@ -2,10 +2,15 @@
 //
 // Counts and limits the memory of members and offsets. Only requests are refused: what is loaded
 // from the log is always kept.
+#include "broker/base/budget.h"
 #include "broker/group/coord.h"
-#include "broker/limits.h"
 
 enum { OVERHEAD = 64 }; // bytes of the allocator and of the tables, for one object
+
+static size_t share(const struct kgroup_coord *c, size_t bytes)
+{
+    return kbudget_share(c->set.memory_limit, bytes);
+}
 
 // ---- members
 
@@ -69,11 +74,11 @@ int16_t kmemory_admit_join(const struct kgroup *g, const struct kcoord_request *
     if (bytes && g->members_bytes + bytes > KLIMIT_GROUP_MEMBERS_BYTES) {
         return refuse(g, "a member", KLIMIT_NAME(GROUP_MEMBERS_BYTES), KERR_GROUP_MAX_SIZE_REACHED);
     }
-    if (bytes && g->coord->members_bytes + bytes > KLIMIT_MEMBERS_BYTES) {
+    if (bytes && g->coord->members_bytes + bytes > share(g->coord, KLIMIT_MEMBERS_BYTES)) {
         return refuse(g, "a member", KLIMIT_NAME(MEMBERS_BYTES), KERR_COORDINATOR_NOT_AVAILABLE);
     }
     bool is_new = !g->generation && !g->members_n && !g->offsets.n;
-    if (is_new && g->coord->offsets_bytes > KLIMIT_OFFSETS_BYTES) {
+    if (is_new && g->coord->offsets_bytes > share(g->coord, KLIMIT_OFFSETS_BYTES)) {
         return refuse(g, "a new group", KLIMIT_NAME(OFFSETS_BYTES), KERR_COORDINATOR_NOT_AVAILABLE);
     }
     return KERR_NONE;
@@ -109,7 +114,7 @@ int16_t kmemory_admit_offsets(const struct kgroup *g, size_t bytes, size_t txn_o
         return refuse(g, "a commit", KLIMIT_NAME(GROUP_OFFSETS_BYTES),
                       KERR_INVALID_COMMIT_OFFSET_SIZE);
     }
-    if (bytes && c->offsets_bytes + bytes > KLIMIT_OFFSETS_BYTES) {
+    if (bytes && c->offsets_bytes + bytes > share(c, KLIMIT_OFFSETS_BYTES)) {
         return refuse(g, "a commit", KLIMIT_NAME(OFFSETS_BYTES), KERR_INVALID_COMMIT_OFFSET_SIZE);
     }
     if (txn_offsets_bytes &&

@@ -9,6 +9,7 @@
 #include "broker/main/providers.h"
 #include "limits.h"
 #include "node/version.h"
+#include "os/cgroup.h"
 #include "os/config_file.h"
 
 static const char usage[] =
@@ -162,6 +163,8 @@ static enum err finish(struct options *o, const struct pair *sets, size_t sets_n
         ksettings_set(&o->settings, sets[i].key, sets[i].value);
     }
     read_jaas(o, warnings);
+    size_t memory = cgroup_memory("");
+    o->settings.memory_limit = memory == SIZE_MAX ? 0 : memory;
     e = e ? e : providers_resolve(&o->settings, warnings, why);
     e = e ? e : ksettings_finish(&o->settings, warnings, why);
     if (e == ERR_OK && o->settings.quorum) {

@@ -24,7 +24,8 @@ void kmemory_release(const struct krequest *r)
 
 void kmemory_admit_response(const struct krequest *r, size_t bytes)
 {
-    if (bytes > KBUDGET_SMALL && r->net->loop->budget.responses > KLIMIT_RESPONSES_BYTES &&
+    if (bytes > KBUDGET_SMALL &&
+        r->net->loop->budget.responses > kbudget_responses_max(&r->net->loop->budget) &&
         !krequest_is_follower_fetch(r)) {
         kconn_refuse(r->conn, "there is no memory for the response to its request %s (%s)",
                      r->api->name, KLIMIT_NAME(RESPONSES_BYTES));
@@ -81,7 +82,7 @@ static void on_timer(void *net)
 void kmemory_check(struct knet *net)
 {
     struct kbudget *budget = &net->loop->budget;
-    bool full = budget->requests > KLIMIT_REQUESTS_BYTES;
+    bool full = budget->requests > kbudget_share(budget->memory_limit, KLIMIT_REQUESTS_BYTES);
     if (full != budget->requests_full) {
         budget->requests_full = full;
         kreceiver_serve_waiting(net);

@@ -327,8 +327,10 @@ static void on_timer(void *owner)
 void kreceiver_init(struct knet *net)
 {
     struct kreceiver *in = &net->receiver;
+    net->loop->budget.memory_limit = net->set->memory_limit;
     *in = (struct kreceiver){
-        .pool = {.early = EARLY_BYTES, .max = KLIMIT_RECEIVING_BYTES},
+        .pool = {.early = EARLY_BYTES,
+                 .max = kbudget_share(net->set->memory_limit, KLIMIT_RECEIVING_BYTES)},
         .login_pool = {.early = EARLY_LOGIN_BYTES, .max = KLIMIT_RECEIVING_LOGIN_BYTES}};
     TAILQ_INIT(&in->pool.waiting);
     TAILQ_INIT(&in->login_pool.waiting);

@@ -169,10 +169,12 @@ static void reserve(struct kfetch *f)
         bytes += t->work[i].read.max;
     }
     bytes = bytes < t->room ? bytes : t->room;
-    bool is_short = f->rm->loop->budget.reads > KLIMIT_RESPONSES_BYTES / 2;
+    size_t max = kbudget_responses_max(&f->rm->loop->budget);
+    bool is_short = f->rm->loop->budget.reads > max / 2;
     f->reserved = is_short && bytes > SHORT_READ_BYTES ? SHORT_READ_BYTES : bytes;
     f->rm->loop->budget.reads += f->reserved;
     t->all_excess = &f->rm->loop->budget.excess;
+    t->all_excess_max = max / 4;
     t->room = f->reserved < bytes ? f->reserved : t->room;
 }
 

@@ -132,10 +132,15 @@ void ksessions_drop(struct kreplicas *rm, struct ksession **cache)
     }
 }
 
+static size_t bytes_max(const struct kreplicas *rm)
+{
+    return kbudget_share(rm->set->memory_limit, KLIMIT_FETCH_SESSIONS_BYTES);
+}
+
 static bool fits(const struct kreplicas *rm, const struct ksession *s, size_t bytes)
 {
     const struct ksessions *all = &rm->fetches.sessions;
-    return all->bytes + bytes <= KLIMIT_FETCH_SESSIONS_BYTES &&
+    return all->bytes + bytes <= bytes_max(rm) &&
            (s->cache || (int64_t)all->n < rm->set->fetch_sessions_max);
 }
 
@@ -144,7 +149,7 @@ static bool fits(const struct kreplicas *rm, const struct ksession *s, size_t by
 static bool make_room(struct kreplicas *rm, const struct ksession *s, size_t bytes)
 {
     struct ksessions *all = &rm->fetches.sessions;
-    if (bytes > KLIMIT_FETCH_SESSIONS_BYTES - s->bytes) {
+    if (bytes > bytes_max(rm) - s->bytes) {
         return false;
     }
     for (struct ksession *old = TAILQ_FIRST(&all->cached), *next; old && !fits(rm, s, bytes);

@@ -104,7 +104,7 @@ static int16_t convert(struct ktask *t, struct kwork *w, size_t max)
 static void copy_range(struct ktask *t, struct kwork *w, const struct plog_range *r, size_t max)
 {
     bool may_exceed = t->all_excess && (r->n > max || t->converts);
-    if (may_exceed && *t->all_excess >= KLIMIT_RESPONSES_BYTES / 4) {
+    if (may_exceed && *t->all_excess >= t->all_excess_max) {
         w->read.n = 0; // memory is short, so a later fetch gets these records
         return;
     }

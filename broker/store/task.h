@@ -148,7 +148,7 @@ struct ktask {
     struct buf data; // out: the batches that were copied
     // Bytes copied beyond the limits: by all consumers' tasks (NULL: a follower), and by this task.
     _Atomic size_t *all_excess;
-    size_t excess;
+    size_t excess, all_excess_max;
     bool from_files; // a large range may stay in its file, and be sent from there
     bool committed;  // lists the aborted transactions
     bool converts;   // the consumer knows only message formats up to `format`

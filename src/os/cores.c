@@ -3,97 +3,15 @@
 #include "os/cores.h"
 
 #include <sched.h>
-#include <stdbool.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
-#include <linux/limits.h>
-
-// Reads up to two numbers. One that is missing, or is "max", becomes 0.
-static void read_numbers(const char *dir, const char *name, long long *first, long long *second)
-{
-    char path[2 * PATH_MAX], text[64] = "", *rest;
-    snprintf(path, sizeof(path), "%s/%s", dir, name);
-    FILE *f = fopen(path, "re");
-    if (f) {
-        text[fread(text, 1, sizeof(text) - 1, f)] = '\0';
-        fclose(f);
-    }
-    *first = strtoll(text, &rest, 10);
-    *second = strtoll(rest, NULL, 10);
-}
-
-static size_t limit_of(const char *dir, bool is_v2)
-{
-    long long quota, period, unused;
-    if (is_v2) {
-        read_numbers(dir, "cpu.max", &quota, &period);
-    } else {
-        read_numbers(dir, "cpu.cfs_quota_us", &quota, &unused);
-        read_numbers(dir, "cpu.cfs_period_us", &period, &unused);
-    }
-    return quota > 0 && period > 0 ? (size_t)((quota - 1) / period + 1) : SIZE_MAX;
-}
-
-// The limits of all groups above count, too. A container may see its own group as the top one.
-static size_t limit_along(const char *root, const char *group, bool is_v2)
-{
-    char dir[PATH_MAX];
-    int top = snprintf(dir, sizeof(dir), "%s/sys/fs/cgroup%s", root, is_v2 ? "" : "/cpu");
-    if (top < 0 || (size_t)top + strlen(group) >= sizeof(dir)) {
-        return SIZE_MAX;
-    }
-    memcpy(dir + top, group, strlen(group) + 1);
-    size_t least = SIZE_MAX;
-    for (char *end = dir + strlen(dir); end; end = strrchr(dir + top, '/')) {
-        *end = '\0';
-        size_t limit = limit_of(dir, is_v2);
-        least = limit < least ? limit : least;
-    }
-    return least;
-}
-
-static bool names_cpu(char *controllers)
-{
-    for (const char *name; (name = strsep(&controllers, ","));) {
-        if (strcmp(name, "cpu") == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-size_t cores_of_groups(const char *root)
-{
-    char line[PATH_MAX];
-    size_t least = SIZE_MAX;
-    snprintf(line, sizeof(line), "%s/proc/self/cgroup", root);
-    FILE *f = fopen(line, "re");
-    while (f && fgets(line, sizeof(line), f)) { // number:controllers:path
-        char *rest = line;
-        strsep(&rest, ":");
-        char *controllers = strsep(&rest, ":");
-        const char *group = strsep(&rest, "\n");
-        bool is_v2 = group && !*controllers;
-        if (is_v2 || (group && names_cpu(controllers))) {
-            size_t limit = limit_along(root, group, is_v2);
-            least = limit < least ? limit : least;
-        }
-    }
-    if (f) {
-        fclose(f);
-    }
-    return least;
-}
+#include "os/cgroup.h"
 
 size_t cores_usable(void)
 {
     cpu_set_t set;
     long n =
         sched_getaffinity(0, sizeof(set), &set) ? sysconf(_SC_NPROCESSORS_ONLN) : CPU_COUNT(&set);
-    size_t cores = n > 0 ? (size_t)n : 1, limit = cores_of_groups("");
+    size_t cores = n > 0 ? (size_t)n : 1, limit = cgroup_cores("");
     return limit < cores ? limit : cores;
 }

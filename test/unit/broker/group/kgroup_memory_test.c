@@ -115,7 +115,11 @@ static void test_offsets_of_all_groups(void **state)
     assert_non_null(strstr(r.said, "limit OFFSETS_BYTES"));
     assert_int_equal(join(&r, 5, 1, 0), KERR_COORDINATOR_NOT_AVAILABLE);
     assert_int_equal(commit(&r, SLICE_LIT("other"), 1), 0); // it needs no more memory
-    inflate(&r, -(size_t)KLIMIT_OFFSETS_BYTES);
+    inflate(&r, -(size_t)(KLIMIT_OFFSETS_BYTES / 8 * 7));
+    assert_int_equal(commit(&r, SLICE_LIT("g"), 1), 0);
+    r.c->set.memory_limit = 512 << 20; // an eighth of KLIMIT_FULL_MEMORY_MB
+    assert_int_equal(commit(&r, SLICE_LIT("h"), 1), KERR_INVALID_COMMIT_OFFSET_SIZE);
+    inflate(&r, -(size_t)(KLIMIT_OFFSETS_BYTES / 8));
     kgroup_rig_close(&r);
 }
 
