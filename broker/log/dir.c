@@ -432,6 +432,11 @@ bool plog_dir_was_clean(const struct plog_dir *d)
     return d->was_clean;
 }
 
+void plog_dir_refuse_appends(struct plog_dir *d, bool refuses)
+{
+    d->refuses_appends = refuses;
+}
+
 struct plog_space plog_dir_space(const struct plog_dir *d)
 {
     uint64_t total, usable;

@@ -39,7 +39,8 @@ struct plog_dir {
     struct plog_owner owner;
     bool lacks_generation; // without that file, its partitions would look like Kafka's (owner.h)
     bool was_clean;
-    struct plog_file *journal;   // NULL: there is none
+    struct plog_file *journal; // NULL: there is none
+    _Atomic bool refuses_appends;
     _Atomic uint64_t marks;      // that logs have made for it
     pthread_mutex_t mutex;       // guards the fields below, and the entries
     bool unclean;                // a log was closed in such a way that the next start must check it

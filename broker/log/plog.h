@@ -56,6 +56,8 @@ struct plog_space {
 };
 
 struct plog_space plog_dir_space(const struct plog_dir *d); // [cache]
+// Lets all appends fail as if the disk were full. From any thread. [memory]
+void plog_dir_refuse_appends(struct plog_dir *d, bool refuses);
 
 // Every log that has a folder here, and what else the checkpoint files name. [memory]
 void plog_dir_each(const struct plog_dir *d,

@@ -75,7 +75,7 @@ static void put_settings(const struct kquorum *q, struct buf *text)
                   "skipACL=yes\nstandaloneEnabled=false\nreconfigEnabled=true\n"
                   "db.autocreate=false\nquorumListenOnAllIPs=true\nadmin.enableServer=false\n"
                   "leaderConnectDelayDuringRetryMs=20\nfastleader.maxNotificationInterval=2000\n"
-                  "autopurge.snapRetainCount=3\npreAllocSize=4096\n");
+                  "autopurge.snapRetainCount=3\npreAllocSize=1024\n");
 }
 
 // ensemble.cfg names the membership by a path, and the directory may have moved since then.

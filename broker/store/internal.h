@@ -284,9 +284,10 @@ struct kspace {
         // Of the running probe.
         const char *path;
         uint64_t wanted;
-        bool has_space;
+        bool has_space, has_reserve;
     } * dirs;
-    size_t full_n; // directories that are full
+    uint64_t reserve; // bytes in each directory; 0: none
+    size_t full_n;    // directories that are full
     bool probes, is_due;
     struct ktimer pause; // while it is set, only a refused write begins a probe
 };

@@ -3,18 +3,25 @@
 // Finds the directories of log.dirs that are full. A probe reads the free space and writes a file,
 // so that quotas and a lack of inodes count, too. It runs after a write has failed, and twice a
 // second in a cluster or while a directory is full.
+//
+// Records fill the disks of all replicas at the same time, and a controller needs space to let a
+// topic be deleted. So on a controller each directory has a file in reserve. When the disk is full,
+// that file is removed, and appends are refused until it can be written again.
 #include "base/mem.h"
 #include "broker/log/file.h"
 #include "broker/store/store.h"
 
-#define PROBE_FILE "reeve-probe"
+#define PROBE_FILE   "reeve-probe"
+#define RESERVE_FILE "reeve-reserve"
 
 enum {
     PAUSE_MS = 500,
     BLOCK_BYTES = 4096,
     // A full directory has space again when the largest batch fits, within these bounds.
     NEEDED_MIN = 1 << 20,
-    NEEDED_MAX = 128 << 20
+    NEEDED_MAX = 128 << 20,
+    RESERVE_MAX = 16 << 20, // or the size of a segment, if that is less
+    RESERVE_PIECE = 64 << 10
 };
 
 // ---- in a job
@@ -43,12 +50,50 @@ static bool has_space(struct env *env, const char *dir, uint64_t wanted)
     return bytes >= wanted && can_write(env, dir, NEEDED_MIN);
 }
 
+static bool make_reserve(struct env *env, const char *dir, uint64_t bytes)
+{
+    static const uint8_t zeros[RESERVE_PIECE];
+    char path[PLOG_PATH_MAX];
+    uint64_t at = 0, free_bytes = UINT64_MAX;
+    int fd;
+    plog_path(path, dir, RESERVE_FILE, "");
+    enum err e = env->ops->file_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &fd);
+    if (e) {
+        return e != ERR_NOSPACE;
+    }
+    e = env->ops->file_size(env, fd, &at);
+    if (!e && at < bytes && !env->ops->free_space(env, dir, &free_bytes) &&
+        free_bytes < 2 * bytes) {
+        e = ERR_NOSPACE;
+    }
+    for (; !e && at < bytes; at += RESERVE_PIECE) {
+        e = env->ops->file_write(env, fd, at, zeros, RESERVE_PIECE);
+    }
+    env->ops->file_close(env, fd);
+    return e != ERR_NOSPACE;
+}
+
+static void keep_reserve(struct kstore *store, size_t i)
+{
+    struct kspace_dir *d = &store->space.dirs[i];
+    d->has_space =
+        d->has_space && (d->has_reserve || make_reserve(store->env, d->path, store->space.reserve));
+    d->has_reserve = d->has_space;
+    plog_dir_refuse_appends(store->dirs[i], !d->has_space);
+    if (!d->has_space) {
+        (void)!plog_small_remove(store->env, d->path, RESERVE_FILE);
+    }
+}
+
 static void probe(struct kstore *store, struct ktask *task)
 {
     (void)task;
     for (size_t i = 0; i < store->dirs_n; i++) {
         struct kspace_dir *d = &store->space.dirs[i];
         d->has_space = store->dirs_failed[i] || has_space(store->env, d->path, d->wanted);
+        if (store->space.reserve && !store->dirs_failed[i]) {
+            keep_reserve(store, i);
+        }
     }
 }
 
@@ -77,6 +122,7 @@ static void on_probed(struct ktask *task)
         } else {
             s->full_n++;
             d->needed = d->needed ? d->needed : NEEDED_MIN;
+            d->needed = d->needed > 2 * s->reserve ? d->needed : 2 * s->reserve;
             log_some(&store->env->log, LOG_ERROR, LOG_MANY, i,
                      "no space left in log.dirs: %s; its replicas give way where others are in "
                      "sync, and return when %llu bytes are free",
@@ -97,7 +143,7 @@ void kspace_on_refused(struct kstore *store, size_t dir, int64_t bytes)
 void kspace_run(struct kstore *store, bool is_in_cluster)
 {
     struct kspace *s = &store->space;
-    bool watches = s->full_n || is_in_cluster;
+    bool watches = s->full_n || is_in_cluster || store->set->is_controller;
     if (s->probes || kloop_is_stopping(store->loop) ||
         !(s->is_due || (watches && !s->pause.place))) {
         return;
@@ -106,6 +152,9 @@ void kspace_run(struct kstore *store, bool is_in_cluster)
         s->dirs[i].path = store->set->dirs[i];
         s->dirs[i].wanted = s->dirs[i].needed;
     }
+    int64_t segment = store->set->topic.segment_bytes;
+    s->reserve =
+        store->set->is_controller ? (uint64_t)(segment < RESERVE_MAX ? segment : RESERVE_MAX) : 0;
     s->is_due = false;
     s->probes = true;
     s->probe = (struct ktask){.op = KTASK_RUN, .owner = store, .run = probe, .done = on_probed};

@@ -1,13 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Nodes with process.roles found a cluster, and keep it through failures and lost disks."""
+import contextlib
 import os
 import shutil
 import socket
 import struct
+import subprocess
 
+import kwire
 import nodes
 from brokers import kcat
 from harness import free_port, poll_until
+from smalldisk import SmallDisk
 
 QUICK = {"default.replication.factor": 3, "min.insync.replicas": 2,
          "broker.session.timeout.ms": 2000}
@@ -123,3 +127,50 @@ def test_bootstrap_servers_found_a_cluster_whose_listener_serves_no_records(tmp_
             fetch = struct.pack(">hhihiiii", 1, 0, 7, 0, -1, 0, 0, 0)
             s.sendall(struct.pack(">i", len(fetch)) + fetch)
             assert s.recv(100) == b""
+
+
+def ask(node, name, version, **values):
+    conn = kwire.Conn(node.port)
+    try:
+        return conn.ask(name, version, values)
+    finally:
+        conn.close()
+
+
+def test_a_topic_that_has_filled_all_disks_can_be_deleted(tmp_path):
+    disks = [SmallDisk(tmp_path / f"disk{i}", 64 * 1024) for i in range(3)]
+    try:
+        with nodes.cluster(tmp_path, properties={**QUICK, "log.segment.delete.delay.ms": 0}) as c:
+            for node, disk in zip(c.nodes, disks, strict=True):
+                node.launcher, node.properties["log.dirs"] = disk.launcher, disk.path
+            first = c.start().nodes[0]
+            produce(first, "kept", "small")
+            subprocess.run(["kcat", "-b", first.address, "-P", "-t", "large", "-X", "acks=all",
+                            "-X", "message.timeout.ms=2000"], input=(b"x" * 9999 + b"\n") * 7000,
+                           capture_output=True, check=False, timeout=60)
+            first.wait_logged("no space left in log.dirs")
+            c.kill()  # a start needs space, too
+            c.start()
+            response = ask(first, "delete_topics", 1, topic_names=["large"], timeout_ms=30000)
+            assert response["responses"][0]["error_code"] == 0, c.logs()
+            produce(first, "new", "small")
+            assert consume(first, "small") == ["kept", "new"]
+    finally:
+        for disk in disks:
+            disk.close()
+
+
+def test_clients_that_take_all_open_files_leave_the_controller_its_own(tmp_path):
+    with nodes.cluster(tmp_path, properties=QUICK) as c, contextlib.ExitStack() as stack:
+        for node in c.nodes:
+            node.launcher = ["prlimit", "--nofile=512", "--"]
+        leader = c.start().leader()
+        others = [n for n in c.nodes if n is not leader]
+        for node in others:
+            for _ in range(490):
+                stack.enter_context(socket.create_connection(("127.0.0.1", node.port), 10))
+            node.wait_logged("open files")
+        leader.kill()
+        assert c.leader() in others
+        leader.wipe()
+        leader.start()
