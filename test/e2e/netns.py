@@ -40,19 +40,15 @@ def why_not():
     return None
 
 
-class Machines(ensemble.Ensemble):
-    """An ensemble whose members have a namespace each. names=True: server lines use names."""
+class Network:
+    """A bridge, and a namespace for each machine. A machine has a `host` on `net`."""
 
-    def __init__(self, directory, members, names=False, **more):
-        self.take_number()
-        self.names = names
+    def __init__(self):
         self.spaces = []
         self.dropped = []
-        super().__init__(directory, members, **more)
+        self.take_number()
         ip("addr", "add", f"{self.net}.254/24", "dev", self.bridge)
         ip("link", "set", self.bridge, "up")
-        for m in self:
-            self.make_space(m)
 
     def take_number(self):
         """Creates the bridge. Its name must be new, so no other test run has the same number."""
@@ -66,6 +62,53 @@ class Machines(ensemble.Ensemble):
                 if "File exists" not in why.stderr:
                     raise
 
+    def make_space(self, m, number):
+        m.space = f"rv{self.number}n{number}"
+        inside = f"v{self.number}n{number}"
+        ip("netns", "add", m.space)
+        self.spaces.append(m.space)
+        ip("link", "add", inside + "o", "type", "veth", "peer", "name", inside, "netns", m.space)
+        ip("link", "set", inside + "o", "master", self.bridge, "up")
+        ip("link", "set", "lo", "up", netns=m.space)
+        ip("addr", "add", f"{m.host}/24", "dev", inside, netns=m.space)
+        ip("link", "set", inside, "up", netns=m.space)
+        m.device = inside
+
+    def drop(self, a, b, one_way=False):
+        """Drops packets from a to b, and also from b to a unless one_way is set."""
+        for x, y in [(a, b)] if one_way else [(a, b), (b, a)]:
+            ip("neigh", "replace", y.host, "lladdr", NOWHERE, "dev", x.device, "nud", "permanent",
+               netns=x.space)
+            self.dropped.append((x, y.host))
+
+    def heal(self):
+        for x, host in self.dropped:
+            subprocess.run(["ip", "-n", x.space, "neigh", "del", host, "dev", x.device],
+                           capture_output=True, check=False)
+        self.dropped = []
+
+    def unplug(self, m):
+        """Disconnects its cable. Nobody can connect to it, not even the tests."""
+        ip("link", "set", m.device + "o", "down")
+
+    def remove(self):
+        for space in self.spaces:
+            subprocess.run(["ip", "netns", "del", space], capture_output=True, check=False)
+        subprocess.run(["ip", "link", "del", self.bridge], capture_output=True, check=False)
+        self.spaces = []
+
+
+class Machines(ensemble.Ensemble, Network):
+    """An ensemble whose members have a namespace each. names=True: server lines use names."""
+
+    def __init__(self, directory, members, names=False, **more):
+        Network.__init__(self)
+        self.names = names
+        ensemble.Ensemble.__init__(self, directory, members, **more)
+        for m in self:
+            self.make_space(m, m.sid)
+            self.write_hosts(m)
+
     def add_member(self, sid, kind, role="participant", more=None):
         m = super().add_member(sid, kind, role, {"clientPortAddress": "0.0.0.0", **(more or {})})
         m.host = f"{self.net}.{sid}"
@@ -78,18 +121,6 @@ class Machines(ensemble.Ensemble):
         if m.is_apache:     # a JVM caches addresses for 30 s
             m.launcher = ["env", "JAVA_TOOL_OPTIONS=-Dsun.net.inetaddr.ttl=0", *m.launcher]
         return m
-
-    def make_space(self, m):
-        inside = f"v{self.number}n{m.sid}"
-        ip("netns", "add", m.space)
-        self.spaces.append(m.space)
-        ip("link", "add", inside + "o", "type", "veth", "peer", "name", inside, "netns", m.space)
-        ip("link", "set", inside + "o", "master", self.bridge, "up")
-        ip("link", "set", "lo", "up", netns=m.space)
-        ip("addr", "add", f"{m.host}/24", "dev", inside, netns=m.space)
-        ip("link", "set", inside, "up", netns=m.space)
-        m.device = inside
-        self.write_hosts(m)
 
     def write_hosts(self, m, moved=None):
         """moved: {sid: address} for members with another address than usual. Writes the file in
@@ -107,26 +138,9 @@ class Machines(ensemble.Ensemble):
 
     # ---- faults
 
-    def drop(self, a, b, one_way=False):
-        """Drops packets from a to b, and also from b to a unless one_way is set."""
-        for x, y in [(a, b)] if one_way else [(a, b), (b, a)]:
-            ip("neigh", "replace", y.host, "lladdr", NOWHERE, "dev", x.device, "nud", "permanent",
-               netns=x.space)
-            self.dropped.append((x, y.host))
-
     def isolate(self, m):
         for other in self.others(m):
             self.drop(m, other)
-
-    def heal(self):
-        for x, host in self.dropped:
-            subprocess.run(["ip", "-n", x.space, "neigh", "del", host, "dev", x.device],
-                           capture_output=True, check=False)
-        self.dropped = []
-
-    def unplug(self, m):
-        """Disconnects its cable. Nobody can connect to it, not even the tests."""
-        ip("link", "set", m.device + "o", "down")
 
     def move_to(self, m, address):
         """Gives a stopped member another address."""
@@ -141,8 +155,5 @@ class Machines(ensemble.Ensemble):
 
     def close(self):
         self.kill()
-        for space in self.spaces:
-            subprocess.run(["ip", "netns", "del", space], capture_output=True, check=False)
-        subprocess.run(["ip", "link", "del", self.bridge], capture_output=True, check=False)
-        self.spaces = []
+        self.remove()
         super().close()

@@ -85,9 +85,10 @@ class Cluster:
             self.add(role)
         self.name_voters(self.controllers)
 
-    def add(self, roles="broker,controller", node_id=None):
+    def add(self, roles="broker,controller", node_id=None, host="127.0.0.1"):
         node_id = len(self.nodes) + 1 if node_id is None else node_id
-        self.nodes.append(Node(os.path.join(self.directory, f"node{node_id}"), node_id, roles))
+        folder = os.path.join(self.directory, f"node{node_id}")
+        self.nodes.append(Node(folder, node_id, roles, host))
         self.nodes[-1].properties.update(self.common)
         return self.nodes[-1]
 
