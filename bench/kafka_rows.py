@@ -11,6 +11,7 @@ from typing import NamedTuple, cast
 import busy
 import kafka
 import servers
+from kafka_combined import Combined
 from kafka_failover import Cluster
 from kafka_load import Load, Turn, touch_memory
 from kafka_sides import Brokers
@@ -261,6 +262,18 @@ def many_topics(turn: Turn) -> list[float]:
     return [resident, start, stop]
 
 
+def new_cluster(turn: Turn) -> list[float]:
+    side = cast(Combined, turn.side)
+    try:
+        start = side.found()
+        time.sleep(4 * turn.size.seconds)  # the idle time that is measured
+        resident = side.resident() / 1e6
+        side.create_many("warm-up", turn.scaled(1000))
+        return [start, resident, side.create_many("topic", turn.scaled(1000))]
+    finally:
+        side.end()
+
+
 def broker_killed(name: str, partitions: int) -> Row:
     return Row(name, f"broker killed, {partitions:,} partitions",
                lambda t: [cast(Cluster, t.side).fail_over(partitions, False).longest_gap],
@@ -327,6 +340,11 @@ START = [
     Row("many", "1,000 empty partitions", many_topics,
         [Figure("MB resident"), Figure("s for a start"), Figure("s for a clean stop")],
         rare=True, slow=True),
+]
+COMBINED = [
+    Row("founding", "three empty nodes", new_cluster,
+        [Figure("s until a record is on all three"), Figure("MB resident when idle, in all"),
+         Figure("s for 1,000 more topics with a record each")], rare=True, slow=True),
 ]
 # A cluster keeps its partitions from row to row, so their numbers ascend.
 FAILOVER = [broker_killed("broker-10", 10), broker_killed("broker-10k", 10000),

@@ -190,6 +190,15 @@ class Connection:
         answer.text()
         return answer.take(">h")[0] in (0, TOPIC_ALREADY_EXISTS)
 
+    def create_many(self, topics: list[str], replicas: int) -> list[str]:
+        """Creates topics of one partition, and returns those that are refused."""
+        each = struct.pack(">ihii", 1, replicas, 0, 0)
+        answer = self.ask(CREATE_TOPICS, 2, array(text(topic) + each for topic in topics) +
+                          int32(TIMEOUT_MS) + b"\0")
+        answer.take(">i")  # throttle time
+        results = [(answer.text(), answer.take(">h")[0], answer.text()) for _ in answer.items()]
+        return [topic for topic, error, _ in results if error]
+
     def elect_preferred(self, partitions: Iterable[Partition]) -> None:
         self.ask(ELECT_LEADERS, 0, by_topic(partitions) + int32(TIMEOUT_MS))
 

@@ -171,9 +171,8 @@ class Server:
             shutil.rmtree(self.dir, ignore_errors=True)
         os.makedirs(self.dir, exist_ok=True)
         args = self.command(settings or {})
-        with open(os.path.join(self.dir, "log.txt"), "ab") as log:
-            begin = time.monotonic()
-            self.child = spawn(args, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        begin = time.monotonic()
+        self.launch(args)
         door = self.door()
         while not door.knock():
             if self.child.poll() is not None:
@@ -182,6 +181,10 @@ class Server:
             if time.monotonic() - begin > limit_s:
                 raise Failed(f"{self.name} does not serve after {limit_s} s: " + self.last_words())
         return door.opened - begin
+
+    def launch(self, args: list[str]) -> None:
+        with open(os.path.join(self.dir, "log.txt"), "ab") as log:
+            self.child = spawn(args, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def last_words(self):
         with open(os.path.join(self.dir, "log.txt"), errors="replace") as log:
