@@ -261,8 +261,8 @@ run-ensemble: ## the same, but three servers that are one service (PORT= of the 
 run-broker: ## the same, but a whole Kafka of one broker on 127.0.0.1:9092 (DATA=./data)
 	@exec $(BUILD)/reeve-broker --data-dir $(DATA)/kafka
 
-run-broker-cluster: ## the same, but three brokers on 127.0.0.1:9092 to 9094 and three servers
-	@exec $(PYTHON) tools/ensemble --reeved $(BUILD)/reeved --port $(PORT) --brokers 3 \
+run-broker-cluster: ## the same, but a Kafka cluster of three processes, on 127.0.0.1:9092 to 9094
+	@exec $(PYTHON) tools/ensemble --reeved $(BUILD)/reeved --port $(PORT) --servers 0 --brokers 3 \
 	    --data $(DATA)/cluster
 
 san: $(call programs,san/) ## the programs with AddressSanitizer and UBSan, in build/san

@@ -2,23 +2,26 @@
 """tools/ensemble as `make run-broker-cluster` starts it, with the demonstration of the README."""
 import subprocess
 
+import pytest
 from harness import REEVE_BIN, free_port, poll_until
 from stream import Stream
 from test_run_ensemble import TOOL, Tool
 
 
-def three_ports():
-    ports = [free_port() for _ in range(3)]
-    return ports[0] if ports[2] == ports[0] + 2 else None
+def six_ports():
+    ports = [free_port() for _ in range(6)]
+    return ports[0] if ports[5] == ports[0] + 5 else None
 
 
-def test_a_producer_goes_on_while_each_kind_of_process_is_killed(tmp_path):
+@pytest.mark.parametrize("servers", [0, 3])
+def test_a_producer_goes_on_while_each_kind_of_process_is_killed(tmp_path, servers):
     tool = Tool(tmp_path)
-    three_ports()  # those that follow tool.port belong to the servers
+    six_ports()  # those that follow tool.port belong to the servers
     with open(tool.output, "wb") as out:
         process = tool.proc = subprocess.Popen(
             [TOOL, "--reeved", REEVE_BIN, "--data", tool.data, "--port", str(tool.port),
-             "--brokers", "3", "--broker-port", str(poll_until(three_ports))],
+             "--servers", str(servers), "--brokers", "3",
+             "--broker-port", str(poll_until(six_ports))],
             stdin=subprocess.PIPE, stdout=out, stderr=out)
     try:
         with Stream(tmp_path, tool.wait(r"Kafka clients connect to (\S+);")[1]) as stream:
@@ -31,7 +34,7 @@ def test_a_producer_goes_on_while_each_kind_of_process_is_killed(tmp_path):
                 stream.flows()
                 tool.say("start")
         assert killed[0] != controller == killed[1]
-        assert killed[2].startswith("server")
+        assert killed[2].startswith("server" if servers else "broker")
         assert tool.end() == 0
     finally:
         process.kill()
