@@ -53,7 +53,8 @@ class Node(brokers.Broker):
 
     def wait_ready(self):
         text = "registered as broker" if "broker" in self.roles else "leads the controllers"
-        self.wait_logged(text, START_S)
+        poll_until(lambda: text in self.log(0) or not self.alive(), START_S, self.log)
+        assert text in self.log(0), self.log()
         return self
 
     def start(self):
