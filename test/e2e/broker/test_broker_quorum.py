@@ -111,6 +111,7 @@ def test_one_node_grows_into_three_that_change_their_addresses(tmp_path):
             node.properties["listeners"] = (f"PLAINTEXT://{node.address},"
                                             f"CONTROLLER://{node.controller_address}")
         c.name_bootstrap_servers([first])
+        c.set(QUICK)
         c.start()
         assert consume(first) == ["before"]
         first.kill()
