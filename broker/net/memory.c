@@ -5,6 +5,18 @@
 
 enum { CHECK_MS = 1000 };
 
+void kmemory_init(struct knet *net)
+{
+    size_t limit = net->loop->budget.memory_limit = net->set->memory_limit;
+    size_t requests = kbudget_share(limit, KLIMIT_REQUESTS_BYTES);
+    if (requests < KLIMIT_REQUESTS_BYTES && !net->set->is_quorum) {
+        log_info(&net->env->log,
+                 "the control group allows %zu MB of memory, so requests and responses may hold "
+                 "%zu MB each (%s)",
+                 limit >> 20, requests >> 20, KLIMIT_NAME(FULL_MEMORY_MB));
+    }
+}
+
 // ---- requests
 
 void kmemory_hold(struct krequest *r, size_t bytes)

@@ -19,6 +19,8 @@ struct kunsent {
     struct mono since; // when the connection last had nothing to send
 };
 
+void kmemory_init(struct knet *net);
+
 // Counts more bytes for a queued request, until kmemory_release().
 void kmemory_hold(struct krequest *r, size_t bytes);
 void kmemory_release(const struct krequest *r);

@@ -327,7 +327,7 @@ static void on_timer(void *owner)
 void kreceiver_init(struct knet *net)
 {
     struct kreceiver *in = &net->receiver;
-    net->loop->budget.memory_limit = net->set->memory_limit;
+    kmemory_init(net);
     *in = (struct kreceiver){
         .pool = {.early = EARLY_BYTES,
                  .max = kbudget_share(net->set->memory_limit, KLIMIT_RECEIVING_BYTES)},

@@ -140,7 +140,14 @@ static void test_requests_that_hoard_memory(void **state)
     krig_bytes(r, hoarder, buf_slice(&b));
     krig_pass_ms(r, 2 * KLIMIT_HOLD_MS);
     assert_false(krig_is_closed(r, hoarder));
-    r->b->loop.budget.requests += KLIMIT_REQUESTS_BYTES - MB; // as if there were more of them
+    r->b->loop.budget.requests += KLIMIT_REQUESTS_BYTES / 8; // as if there were more of them
+    krig_turn(r);
+    assert_false(r->b->loop.budget.requests_full);
+    r->b->loop.budget.memory_limit = 512 * MB;
+    krig_turn(r);
+    assert_true(r->b->loop.budget.requests_full);
+    r->b->loop.budget.memory_limit = 0;
+    r->b->loop.budget.requests += KLIMIT_REQUESTS_BYTES / 8 * 7 - MB;
     krig_turn(r);
     krig_pass_ms(r, 1000);
     assert_refused(r, hoarder, "limit REQUESTS_BYTES");
