@@ -2,6 +2,7 @@
 #include "os/process.h"
 
 #include <fcntl.h>
+#include <signal.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,8 +25,17 @@ void process_hold_standard_fds(void)
     }
 }
 
+static void end_at_once(int number)
+{
+    _exit(128 + number);
+}
+
 void process_prepare(void)
 {
+    if (getpid() == 1) { // the kernel drops the signals that process 1 does not handle
+        signal(SIGTERM, end_at_once);
+        signal(SIGINT, end_at_once);
+    }
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < limit.rlim_max) {
         limit.rlim_cur = limit.rlim_max;

@@ -6,7 +6,8 @@
 // Opens /dev/null for a standard descriptor that the process was started without. The next file
 // opened would take its number, and what is meant for stderr would be written into the data.
 void process_hold_standard_fds(void);
-// Takes as many descriptors as the system allows, and sets the allocator up for long runs.
+// Takes as many descriptors as the system allows, and sets the allocator up for long runs. Until
+// a loop catches them, SIGTERM and SIGINT end process 1 of a container like any other process.
 void process_prepare(void);
 // Files and folders that the process creates from now on give no rights to other users than its
 // own and those of its group.
