@@ -6,6 +6,8 @@ import runpy
 import subprocess
 
 import harness
+import kwire
+import nodes
 from brokers import BIN
 
 GOLDEN = pathlib.Path(harness.REPO, "test/golden/kafka/configs")
@@ -74,3 +76,62 @@ def test_the_check_looks_at_the_controller_listener(tmp_path):
     assert check(tmp_path, CASES["lines_of"]("broker", secure)).returncode == 0
     done = check(tmp_path, CASES["lines_of"]("combined", ""), "--embedded")
     assert done.returncode == 1 and "--embedded does not go with process.roles" in done.stderr
+
+
+TYPES = ["", "BOOLEAN", "STRING", "INT", "SHORT", "LONG", "DOUBLE", "LIST", "CLASS", "PASSWORD"]
+TOPIC, BROKER, DEFAULT = 2, 4, 5
+TOPIC_AUTHORIZATION_FAILED, INVALID_CONFIG = 29, 40
+# Kafka has no default for these keys, and we describe the value that is in force.
+DERIVED = {"log.flush.interval.ms", "log.retention.ms", "log.roll.ms", "log.roll.jitter.ms"}
+# The order of Kafka's map is random. config.providers is listed only if it is set.
+UNCOMPARED = {"listener.security.protocol.map", "config.providers"}
+OWN_KEYS = {"allow.everyone.if.no.acl.found", "controller.eligible", "coordinator.hash",
+            "metrics.listener", "num.threads", "super.users"}
+
+
+def describe(conn, kind, name):
+    result, = conn.ask("describe_configs", 4, {"resources": [
+        {"resource_type": kind, "resource_name": name}]})["results"]
+    return {c["name"]: c for c in result["configs"]}
+
+
+def create(conn, name, **settings):
+    configs = [{"name": key.replace("_", "."), "value": value} for key, value in settings.items()]
+    topic = {"name": name, "num_partitions": 1, "replication_factor": 1, "configs": configs}
+    return conn.ask("create_topics", 7, {"timeout_ms": 30000, "topics": [topic]})["topics"][0]
+
+
+def test_a_node_has_the_keys_and_defaults_of_kafka_4(tmp_path):
+    with nodes.cluster(tmp_path, ["broker,controller"]) as cluster:
+        conn = kwire.Conn(cluster.start().nodes[0].port)
+        created = create(conn, "t", remote_copy_lag_ms="0")
+        ours = {"broker": describe(conn, BROKER, "1"), "topic": describe(conn, TOPIC, "t")}
+        assert {c["name"] for c in created["configs"]} == ours["topic"].keys()
+        assert create(conn, "small", segment_bytes="1048575")["error_code"] == INVALID_CONFIG
+        assert create(conn, "old", message_format_version="2.8")["error_code"] == 0
+        assert "message.format.version" in describe(conn, TOPIC, "old")
+        conn.close()
+    wrong = []
+    for of, key, kind, default in rows("keys.txt"):
+        entry = ours[of].pop(key, None) if of != "internal" else None
+        if of == "internal" or key in UNCOMPARED:
+            continue
+        if entry and entry["config_source"] == DEFAULT and key not in DERIVED:
+            value = entry["value"]
+            found = TYPES[entry["config_type"]], "null" if value is None else value
+            wrong += [(key, found, kind, default)] * (found != (kind, default))
+        wrong += [key] * (not entry)
+    assert not wrong, wrong
+    assert (ours["broker"].keys() - OWN_KEYS, ours["topic"]) == (set(), {})
+
+
+def test_the_standard_authorizer(tmp_path):
+    authorizer = {"authorizer.class.name":
+                  "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+    with nodes.cluster(tmp_path, ["broker,controller"], authorizer) as cluster:
+        for super_users, code in ((None, TOPIC_AUTHORIZATION_FAILED), ("User:ANONYMOUS", 0)):
+            cluster.set({"super.users": super_users})
+            conn = kwire.Conn(cluster.start().nodes[0].port)
+            assert create(conn, "t")["error_code"] == code
+            conn.close()
+            cluster.stop()
