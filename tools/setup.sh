@@ -21,7 +21,7 @@ build='libuv1-dev libssl-dev libkrb5-dev libdeflate-dev zlib1g-dev libsnappy-dev
 test='python3 libcmocka-dev clang libclang-rt-14-dev lld clang-format python3-pytest
     python3-pytest-timeout python3-pytest-xdist python3-kazoo python3-pure-sasl
     krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit python3-gssapi
-    clang-tidy mypy shellcheck python3-pip
+    clang-tidy mypy shellcheck python3-pip python3-yaml
     python3-prometheus-client python3-cryptography openssl zookeeper libzookeeper-java
     libzookeeper-mt-dev
     libzookeeper-mt2 libcurator-client-java libcurator-framework-java libcurator-recipes-java
