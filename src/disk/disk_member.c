@@ -88,6 +88,7 @@ static int on_epoch(struct disk *d, struct disk_event *event)
         return 1;
     }
     *(s->which == DISK_EPOCH_ACCEPTED ? &d->epochs.accepted : &d->epochs.current) = s->epoch;
+    d->blank &= s->which != DISK_EPOCH_CURRENT;
     *event = (struct disk_event){.type = DISK_EPOCH_SAVED, .zxid = s->epoch};
     return 1;
 }
@@ -270,6 +271,7 @@ static void start_commit(struct disk *d)
     struct snap_receive_job *j = &d->snap_receive.job;
     j->file = log_give_file(&d->log);
     j->broken = broken_snapshot(d);
+    j->is_blank = d->blank;
     j->tree = tree_new(&d->tree_config, &d->env->log);
     snap_receive_commit(&d->snap_receive);
 }
@@ -288,7 +290,7 @@ static int on_commit(struct disk *d, struct disk_event *event)
         d->purge.apache = (struct apache_files){.zxid = -1};
         log_restart(&d->log, j->zxid, 0);
         set_snapshots(d, j->zxid, j->snap_bytes);
-        d->snapshot_wanted = d->blank = false;
+        d->snapshot_wanted = false;
         log_tail_fini(&d->truncate.tail);
         return replaced(d, DISK_INSTALLED, j->zxid, &j->tree, event);
     }

@@ -77,8 +77,8 @@ const struct disk_entry *disk_log_tail(const struct disk *d, size_t *n);
 void disk_forget_log_tail(struct disk *d);
 
 // True if the folder is empty although disk_config.expect_data says that it should have data. Then
-// transactions that this server acknowledged may be lost. It may not vote or serve until a snapshot
-// from a leader is installed.
+// transactions that this server acknowledged may be lost. It may not vote or serve until it has
+// a leader's whole history, which it says by saving currentEpoch.
 bool disk_is_blank(const struct disk *d);
 
 // No appended entry waits to become durable, and no truncation or install is under way.

@@ -11,7 +11,8 @@ enum {
     TEXT_MAX = 32,
     // Values that are no epoch.
     MISSING = -1,
-    UNREADABLE = -2
+    UNREADABLE = -2,
+    LOST = -3
 };
 
 static const char *const names[] = {"acceptedEpoch", "currentEpoch"};
@@ -19,12 +20,11 @@ static const char *const names[] = {"acceptedEpoch", "currentEpoch"};
 // ---- reading -----------------------------------------------------------------------------------
 
 // Parses the first line: digits, at most a 31-bit number, because an epoch is half of a zxid.
-// Apache's server writes -1 if it has lost its data (db.autocreate=false). That counts as a missing
-// file.
+// Apache's server writes -1 into both files if it has lost its data.
 static int64_t parse(const char *p, size_t n)
 {
     if (n >= 2 && p[0] == '-' && p[1] == '1' && (n == 2 || p[2] == '\n')) {
-        return MISSING;
+        return LOST;
     }
     int64_t v = 0;
     size_t i = 0;
@@ -105,6 +105,11 @@ void epoch_save_run(struct env_job *job)
     s->err = write_epoch(job->env, s->dir, s->which, s->epoch);
 }
 
+enum err epochs_mark_loss(struct env *env, const char *dir)
+{
+    return write_epoch(env, dir, DISK_EPOCH_CURRENT, -1);
+}
+
 // ---- corrections --------------------------------------------------------------------------------
 
 static void mend(const struct disk_epochs *found, int64_t log_epoch, struct disk_epochs *e)
@@ -147,21 +152,26 @@ static enum err put_mended(struct env *env, const char *dir, enum disk_epoch whi
     return e;
 }
 
-enum err epochs_recover(struct env *env, const char *dir, int64_t last_zxid, struct disk_epochs *e)
+enum err epochs_recover(struct env *env, const char *dir, int64_t last_zxid, bool expects_data,
+                        struct disk_epochs *e, bool *is_blank)
 {
     int64_t log_epoch = last_zxid >> 32;
-    struct disk_epochs found;
+    struct disk_epochs found = {0};
     enum err err = read_epoch(env, dir, DISK_EPOCH_ACCEPTED, &found.accepted);
     if (!err) {
         err = read_epoch(env, dir, DISK_EPOCH_CURRENT, &found.current);
     }
+    bool is_marked = expects_data && found.current == LOST && found.accepted > 0;
+    *is_blank |= is_marked;
+    found.accepted = found.accepted == LOST ? MISSING : found.accepted;
+    found.current = found.current == LOST ? MISSING : found.current;
     if (!err) {
         mend(&found, log_epoch, e);
         // acceptedEpoch is written first. Otherwise a crash could leave only currentEpoch, which
         // looks like a lost promise.
         err = put_mended(env, dir, DISK_EPOCH_ACCEPTED, found.accepted, e->accepted, log_epoch);
     }
-    if (!err) {
+    if (!err && !is_marked) {
         err = put_mended(env, dir, DISK_EPOCH_CURRENT, found.current, e->current, log_epoch);
     }
     if (err) {

@@ -23,6 +23,10 @@
 //                                            that never began
 //                  below current             current
 //
+// A server that has lost its data (db.autocreate=false) sets currentEpoch to -1 before it installs
+// a snapshot. The snapshot may be older than what the server had acknowledged. So it has no vote,
+// also after a restart, until the end of its synchronisation replaces that number.
+//
 // A file is replaced by rename, so a crash leaves the old or the new number. Apart from a first
 // start and a currentEpoch below E, the states above come from manual changes or a failing disk.
 // The names of temporary files begin with "tmp.", because Apache's servers read currentEpoch.tmp
@@ -33,8 +37,10 @@
 
 // Reads both files and corrects them. Errors have been logged. A full disk is no error, because the
 // next start comes to the same result. Called before the event loop.
+// If `expects_data`, the mark of a loss stays and sets *is_blank.
 must_check enum err epochs_recover(struct env *env, const char *dir, int64_t last_zxid,
-                                   struct disk_epochs *e);
+                                   bool expects_data, struct disk_epochs *e, bool *is_blank);
+must_check enum err epochs_mark_loss(struct env *env, const char *dir); // blocking
 
 // A job of the log lane. ERR_NOSPACE: the old file is unchanged. Other errors: it is unknown.
 struct epoch_save {

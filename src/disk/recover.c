@@ -369,6 +369,26 @@ static enum err forget_initialize(struct recovery *rc)
     return e ? disk_error(rc, e, rc->cfg->data_dir) : ERR_OK;
 }
 
+static enum err recover_epochs(struct recovery *rc)
+{
+    struct recovered *out = rc->out;
+    bool is_meant = !rc->cfg->expect_data, was_blank = out->blank;
+    enum err e = is_meant ? ERR_OK : initialize_file_find(rc->env, rc->cfg, &is_meant);
+    if (e) {
+        return disk_error(rc, e, rc->cfg->data_log_dir);
+    }
+    e = epochs_recover(rc->env, rc->snap_dir, tree_zxid(rc->tree), !is_meant, &out->epochs,
+                       &out->blank);
+    if (!e && out->blank && !was_blank) {
+        log_warn(&rc->env->log,
+                 "%s has only a part of the data that were lost, so this server has no vote until "
+                 "a leader has sent all. To go on with this part, stop it, make the file "
+                 "%s/" DISK_INITIALIZE " and start again",
+                 rc->snap_dir, rc->cfg->data_dir);
+    }
+    return e;
+}
+
 static enum err run(struct recovery *rc)
 {
     enum err e = list_files(rc);
@@ -399,7 +419,7 @@ static enum err run(struct recovery *rc)
     count_logs(rc, &r);
     e = check_fallback(rc, &r);
     if (!e && rc->cfg->member) {
-        e = epochs_recover(rc->env, rc->snap_dir, tree_zxid(rc->tree), &rc->out->epochs);
+        e = recover_epochs(rc);
     }
     return e ? e : forget_initialize(rc);
 }

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "disk/apache_files.h"
+#include "disk/epochs.h"
 #include "disk/names.h"
 #include "disk/snapload.h"
 #include "tree/load.h"
@@ -197,6 +198,9 @@ static enum err prepare(struct snap_receive_job *j)
 static enum err install(struct snap_receive_job *j)
 {
     enum err e = prepare(j);
+    if (!e && j->is_blank) {
+        e = epochs_mark_loss(j->job.env, j->snap_dir);
+    }
     if (e) {
         return e;
     }

@@ -43,6 +43,7 @@ struct snap_receive_job {
     enum err failed;            // commit: an earlier piece failed with this error, so only clean up
     struct log_place file;      // commit: the log that was being written, to be closed
     struct snap_writer *broken; // commit: an abandoned snapshot, whose unfinished file is removed
+    bool is_blank;              // commit: mark the loss of data first (epochs.h)
     // The result. ERR_OK: done. An error without `decided`: nothing has changed. An error with
     // `decided`: it is unknown what is on the disk.
     enum err err;

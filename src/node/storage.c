@@ -248,13 +248,13 @@ static void apply_open(struct storage *s, struct history *h)
 }
 
 // If a synchronisation ended after its entries were appended and before the epoch was saved,
-// currentEpoch is lower than the epoch of the log. Then it is raised.
+// currentEpoch is lower than the epoch of the log. Then it is raised, unless it marks a loss.
 static bool epoch_is_settled(struct storage *s)
 {
     struct disk_epochs epochs;
     disk_get_epochs(s->disk, &epochs);
     int64_t epoch = zxid_epoch(tree_zxid(s->tree));
-    if (epoch <= epochs.current) {
+    if (epoch <= epochs.current || disk_is_blank(s->disk)) {
         return true;
     }
     if (s->epoch_again.ns <= s->env->now.ns) {

@@ -6,7 +6,7 @@
 struct learner *learner_new(const struct role_settings *s, struct history *h)
 {
     must(s->current_epoch <= s->accepted_epoch);
-    must(zxid_epoch(s->last_zxid) <= s->current_epoch);
+    must(s->blank || zxid_epoch(s->last_zxid) <= s->current_epoch);
     must(!h->n || history_max(h) == s->last_zxid);
     must(s->observer || !s->no_log);
     struct learner *l = mem_zalloc(sizeof(*l));

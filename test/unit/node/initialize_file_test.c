@@ -208,6 +208,52 @@ static void who_lost_its_data_has_no_vote_until_it_is_in_sync(void **state)
     nrig_free(&r);
 }
 
+// The snapshot may be older than what this server had acknowledged before the loss.
+static void a_snapshot_alone_gives_no_vote(void **state)
+{
+    (void)state;
+    struct nrig *r = nrig_new(1, 3, 0, "db.autocreate=false\n");
+    struct buf file = {0};
+    nrig_vote_conn(r, 2);
+    nrig_vote_conn(r, 3);
+    uint32_t conn = join(r, QPACKET_SNAP);
+    nrig_put(r, conn, wire_snapshot(r, &file));
+    nrig_pass(r, 50);
+    assert_true(fake_env_logged(r->f, "received and installed"));
+    nrig_hang_up(r, conn);
+    nrig_pass(r, 50);
+    struct note n, last = {0};
+    while (nrig_next_note(r, 2, &n)) {
+        last = n;
+    }
+    assert_int_equal(last.zxid, -1);
+    assert_true(slice_eq_str(fake_env_peek(r->f, "/data/version-2/currentEpoch"), "-1"));
+    buf_fini(&file);
+    nrig_free(&r);
+}
+
+static void a_part_of_the_lost_data_gives_no_vote_after_a_restart(void **state)
+{
+    (void)state;
+    struct dkit k;
+    expecting_data(&k, true);
+    fake_env_plant(k.f, MARKER, SLICE_LIT(""));
+    assert_int_equal(dkit_open(&k), ERR_OK);
+    for (int i = 0; i < 3; i++) {
+        dkit_close(&k);
+        fake_env_reboot(k.f, true);
+        if (i == 0) {
+            fake_env_plant(k.f, "/data/version-2/acceptedEpoch", SLICE_LIT("2"));
+            fake_env_plant(k.f, "/data/version-2/currentEpoch", SLICE_LIT("-1"));
+        } else if (i == 2) {
+            fake_env_plant(k.f, MARKER, SLICE_LIT(""));
+        }
+        assert_int_equal(dkit_open(&k), ERR_OK);
+        assert_int_equal(disk_is_blank(k.disk), i < 2);
+    }
+    dkit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -217,6 +263,8 @@ int main(void)
         cmocka_unit_test(a_first_start_that_is_cut_short),
         cmocka_unit_test(a_member_starts_blank),
         cmocka_unit_test(who_lost_its_data_has_no_vote_until_it_is_in_sync),
+        cmocka_unit_test(a_snapshot_alone_gives_no_vote),
+        cmocka_unit_test(a_part_of_the_lost_data_gives_no_vote_after_a_restart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
