@@ -3,7 +3,7 @@
 // The steps of an election. A notification is first answered if an answer is due (Java's
 // WorkerReceiver) and then, while LOOKING, counted (lookForLeader). The own vote is
 // counted like any other, at the end of each step. The messages are Java's; the behaviour
-// differs in four points:
+// differs in five points:
 //
 // - The interval between sends starts again when the election makes progress (a new round, or the
 //   first vote of a voter). A server that has waited for minutes then reacts without delay.
@@ -12,6 +12,7 @@
 // - A vote that arrived shortly before this server began to look counts when it begins.
 // - Finalizing ends at once when every voter agrees or is known to be down, because no
 //   better vote can come.
+// - A server that joins a single voter votes for it, even if its own log is longer.
 #include "fle/fle.h"
 
 #include "base/must.h"
@@ -320,6 +321,15 @@ static void take_early(struct fle *f, struct mono now)
     f->early.n = 0;
 }
 
+// A single voter that adds a second one has all that is committed, and needs that server's vote.
+// The second one is no candidate yet, so a longer log of its own would block every election.
+static bool joins_single_voter(const struct fle *f)
+{
+    const struct members *c = f->committed, *next = f->last_seen;
+    return next && c->voters_n == 1 && next->voters_n == 2 && !next->hierarchical &&
+           members_is_voter(next, c->voters[0]) && c->voters[0] != f->settings.sid;
+}
+
 // A server without a vote says so in its notifications. Java's getInitId,
 // getInitLastLoggedZxid, getPeerEpoch.
 static void on_start(struct fle *f, const struct fle_event *ev)
@@ -334,7 +344,7 @@ static void on_start(struct fle *f, const struct fle_event *ev)
     if (!members_is_voter(f->committed, sid)) {
         own.leader = MEMBERS_NOBODY;
     }
-    if (members_is_observer(f->committed, sid)) {
+    if (members_is_observer(f->committed, sid) || (joins_single_voter(f) && own.zxid != -1)) {
         own.zxid = MEMBERS_NOBODY;
         own.peer_epoch = MEMBERS_NOBODY;
     }
