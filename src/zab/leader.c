@@ -560,6 +560,9 @@ static void on_peer_event(struct leader *l, const struct role_event *ev)
         break;
     case ROLE_IN_FED:
         p->deadline = leader_limit(l, l->s.init_limit + l->s.sync_limit);
+        if (l->phase == LEADER_SYNC) { // unlike Java, it waits as long as a snapshot makes progress
+            l->deadline = leader_limit(l, l->s.init_limit);
+        }
         break;
     }
 }

@@ -207,6 +207,22 @@ static void who_is_ahead_is_dropped_and_who_was_silent_too(void **state)
     end();
 }
 
+static void a_snapshot_that_makes_progress_may_exceed_init_limit(void **state)
+{
+    (void)state;
+    begin();
+    agree_with_1();
+    for (now_ms = 900; now_ms <= 2700; now_ms += 900) {
+        event(ROLE_IN_TICK, 0, 0, 0);
+        assert_int_equal(acted(ROLE_STEP_DOWN), 0);
+        event(ROLE_IN_FED, 1, 0, 0);
+    }
+    now_ms = 3700;
+    event(ROLE_IN_TICK, 0, 0, 0);
+    assert_int_equal(acted(ROLE_STEP_DOWN), 1);
+    end();
+}
+
 static void a_lost_quorum_ends_the_role(void **state)
 {
     (void)state;
@@ -675,6 +691,7 @@ int main(void)
         cmocka_unit_test(zookeeper_4394_no_commit_between_newleader_and_uptodate),
         cmocka_unit_test(zookeeper_4685_an_ack_that_overtook_does_no_harm),
         cmocka_unit_test(who_is_ahead_is_dropped_and_who_was_silent_too),
+        cmocka_unit_test(a_snapshot_that_makes_progress_may_exceed_init_limit),
         cmocka_unit_test(a_lost_quorum_ends_the_role),
         cmocka_unit_test(a_proposal_without_ack_cuts_a_learner_off),
         cmocka_unit_test(observers_are_informed_and_count_nowhere),
