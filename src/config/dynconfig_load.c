@@ -98,7 +98,7 @@ static enum err parse_myid(const struct load *l, const char *path, struct slice 
                 path, l->s->sid, SID_WITH_EXTENDED_MAX);
         return ERR_INVALID;
     }
-    if (l->s->sid > SID_IN_SESSIONS_MAX) {
+    if (l->s->sid > SID_IN_SESSIONS_MAX && !l->c->embedded) {
         log_warn(&l->env->log,
                  "%s: %" PRId64 " is above %d; session ids hold only its last byte, and two "
                  "servers with the same one may give out the same id",

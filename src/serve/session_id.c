@@ -6,7 +6,9 @@
 
 void session_ids_init(struct session_ids *s, int32_t server_id, struct wall now)
 {
-    s->next = (int64_t)((((uint64_t)now.ms << 24) >> 8) | (uint64_t)server_id << 56);
+    // Servers whose ids have the same low byte are years apart, even if they start together.
+    uint64_t ms = (uint64_t)now.ms + ((uint32_t)server_id >> 8) * 0x9e3779b97full;
+    s->next = (int64_t)(((ms << 24) >> 8) | (uint64_t)server_id << 56);
 }
 
 int64_t session_ids_next(struct session_ids *s)

@@ -39,6 +39,9 @@ static void ids_follow_clock_and_server(void **state)
     assert_int_equal((uint64_t)session_ids_next(&s) >> 56, 0);
     session_ids_init(&s, 200, (struct wall){1795213674310});
     assert_true(session_ids_next(&s) < 0);
+    session_ids_init(&s, 257, (struct wall){1795213674310});
+    assert_int_equal((uint64_t)s.next >> 56, 1);
+    assert_true(((s.next - first) >> 16) / 86400000 != 0); // not within a day of server 1
 }
 
 static void no_session_is_called_like_a_container(void **state)
