@@ -15,7 +15,14 @@
 #define NODES_FILE    "nodes"
 #define ENSEMBLE_FILE "ensemble.cfg"
 
-enum { RETRY_MS = 5000, TICKS_PER_TIMEOUT = 8, CATCH_UP_MS = 60000, TICK_MIN_MS = 10 };
+enum {
+    RETRY_MS = 5000,
+    TICKS_PER_TIMEOUT = 8,
+    TICK_MIN_MS = 10,
+    // A step of a catch-up may take this much longer than the timeout. So long there is no leader
+    // if a node loses its power right after an election.
+    CATCH_UP_MS = 8000
+};
 
 static enum err log_failure(struct kquorum *q, const char *name, enum err e)
 {
@@ -146,10 +153,8 @@ static enum err write_membership(struct env *env, const struct kquorum *q)
                      : plog_small_remove(env, dir, DISK_INITIALIZE);
     e = e ? e : plog_small_replace(env, dir, "myid", slice_str(arena_fmt(&mem, "%d\n", q->id)));
     e = e ? e : plog_small_replace(env, dir, name, buf_slice(&lines));
-    e = e ? e : env->ops->sync_dir(env, dir);
     const char *pointer = arena_fmt(&mem, "dynamicConfigFile=%s\n", name);
     e = e ? e : plog_small_replace(env, dir, ENSEMBLE_FILE, slice_str(pointer));
-    e = e ? e : env->ops->sync_dir(env, dir);
     buf_fini(&lines);
     arena_fini(&mem);
     return e;

@@ -17,7 +17,8 @@ void kmember_step(struct kmember *m, const struct env_event *ev)
     bool failed;
     m->env.now = m->q->env->now;
     m->env.wall = m->q->env->wall;
-    if (!node_stopped(m->node, &failed)) {
+    m->jobs -= ev->type == ENV_JOB_DONE;
+    if (ev->type == ENV_JOB_DONE || !node_stopped(m->node, &failed)) {
         struct env_event timed = *ev;
         timed.now = m->env.now;
         timed.wall = m->env.wall;
@@ -51,6 +52,11 @@ bool kmember_offers(const struct kmember *m, enum kchannel channel)
 
 void kmember_accept(struct kmember *m, enum kchannel channel, uint32_t conn, struct net_addr peer)
 {
+    if (!kmember_offers(m, channel)) { // it did when Hello was answered
+        kquorum_set_owner(m->q, conn, KOWNER_NOBODY);
+        m->q->env->ops->cut(m->q->env, conn);
+        return;
+    }
     kquorum_set_owner(m->q, conn, KOWNER_MEMBER);
     kmember_step(m, &(struct env_event){.type = ENV_ACCEPT,
                                         .conn = conn,
@@ -146,6 +152,7 @@ enum err kmember_start(struct kquorum *q)
     e = e ? e : node_new(&m->env, &m->config, &m->node);
     if (e) {
         m->has_ended = true;
+        kloop_cancel(&q->loop, &m->timer);
     } else {
         look(m);
     }
@@ -208,7 +215,10 @@ void kmember_turn(struct kmember *m)
     if (node_stopped(m->node, &failed)) {
         end(m, failed);
     } else if (m->view.serving) {
-        m->was_voter |= kvoters_have(&m->voters, m->q->id);
+        if (kvoters_have(&m->voters, m->q->id)) {
+            m->was_voter = true;
+            knodes_set_was_voter(&m->q->nodes, true);
+        }
         if (!view.serving || view.epoch != m->view.epoch ||
             !kvoters_are_same(&voters, &m->voters)) {
             log_voters(m);

@@ -43,6 +43,7 @@ static void forward_pause(struct env *e, uint32_t conn, bool paused)
 
 static void forward_job(struct env *e, enum env_lane lane, struct env_job *job)
 {
+    ((struct kmember *)e)->jobs++;
     outer(e)->ops->job(outer(e), lane, job);
 }
 

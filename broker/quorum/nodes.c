@@ -8,6 +8,8 @@
 #include "broker/config/settings.h"
 #include "broker/log/checkpoint.h"
 
+#define STARTED_MS_MAX (INT64_MAX / 2)
+
 struct knode *knodes_find(struct knodes *all, int32_t id)
 {
     for (struct knode *n = all->v; n < all->v + all->n; n++) {
@@ -31,17 +33,23 @@ struct knode *knodes_get(struct knodes *all, int32_t id)
 void knodes_learn(struct knodes *all, const struct hello_address *a, bool is_own)
 {
     bool is_valid = a->host.n && a->host.n <= KHOST_MAX && ksetting_is_host(a->host) &&
-                    a->port > 0 && a->port <= UINT16_MAX && a->started_ms >= 0;
+                    a->port > 0 && a->port <= UINT16_MAX && a->started_ms >= 0 &&
+                    a->started_ms <= STARTED_MS_MAX;
     struct knode *n = is_valid ? knodes_get(all, a->node_id) : NULL;
     if (!n || (!is_own && n->port && a->started_ms <= n->started_ms)) {
         return;
     }
-    all->has_changed |= !slice_eq_str(a->host, n->host) || a->port != n->port ||
-                        memcmp(&a->directory_id, &n->directory_id, sizeof(n->directory_id)) != 0;
+    bool is_new = !slice_eq_str(a->host, n->host) || a->port != n->port ||
+                  memcmp(&a->directory_id, &n->directory_id, sizeof(n->directory_id)) != 0;
+    if (a->started_ms > n->started_ms) {
+        n->started_ms = a->started_ms;
+    } else if (is_new && n->port && n->started_ms < STARTED_MS_MAX) { // its clock has gone back
+        n->started_ms++;
+    }
+    all->has_changed |= is_new;
     snprintf(n->host, sizeof(n->host), "%.*s", SLICE_ARG(a->host));
     n->port = (uint16_t)a->port;
     n->directory_id = a->directory_id;
-    n->started_ms = a->started_ms > n->started_ms ? a->started_ms : n->started_ms; // clocks jump
 }
 
 void knodes_keep(struct knodes *all, const struct kvoters *kept)
@@ -65,6 +73,12 @@ void knodes_set_founding_id(struct knodes *all, struct slice id)
     }
 }
 
+void knodes_set_was_voter(struct knodes *all, bool was)
+{
+    all->has_changed |= all->was_voter != was;
+    all->was_voter = was;
+}
+
 struct env_target knode_target(const struct knode *n)
 {
     return n->pinned ? (struct env_target){.host = slice_str(n->pinned->host), n->pinned->port}
@@ -84,7 +98,8 @@ struct hello_address knode_address(const struct knode *n)
 
 void knodes_fmt(const struct knodes *all, struct buf *text)
 {
-    buf_fmt(text, "founding.id=%s\n", all->founding_id);
+    buf_fmt(text, "founding.id=%s\nwas.voter=%s\n", all->founding_id,
+            all->was_voter ? "true" : "false");
     for (const struct knode *n = all->v; n < all->v + all->n; n++) {
         char directory[KID_TEXT + 1];
         kid_fmt(n->directory_id.bytes, directory);
@@ -124,6 +139,8 @@ enum err knodes_parse(struct knodes *all, struct slice text)
         if (slice_eq_str(key, "founding.id")) {
             knodes_set_founding_id(all, value);
             is_valid = has_id = slice_eq_str(value, all->founding_id);
+        } else if (slice_eq_str(key, "was.voter")) {
+            all->was_voter = slice_eq_str(value, "true");
         } else if (slice_has_prefix(key, prefix)) {
             is_valid = parse_node(all, slice_skip(key, prefix.n), value);
         }

@@ -4,6 +4,7 @@
 // in the file `nodes`, so that a start does not depend on one bootstrap server:
 //
 //   founding.id=ID
+//   was.voter=true
 //   node.7=STARTED_MS DIRECTORY_ID PORT HOST
 #pragma once
 
@@ -19,7 +20,8 @@ struct knode {
     char host[KHOST_MAX + 1];
     uint16_t port; // 0: the address is unknown
     struct kmsg_uuid directory_id;
-    int64_t started_ms; // of the process that has announced the address, by its own clock
+    // Of the process that has announced the address, by its own clock. It grows with each new one.
+    int64_t started_ms;
     const struct kcontroller *pinned; // the settings' address, which is dialed instead; or NULL
     bool wants_vote;
     char cluster_id[128]; // as it has said last
@@ -29,6 +31,7 @@ struct knodes {
     struct knode v[KNODES_MAX];
     size_t n;
     char founding_id[KID_TEXT + 1]; // empty: unknown
+    bool was_voter;                 // this node, since it has had its present data
     bool has_changed;               // since it was written
 };
 
@@ -40,6 +43,7 @@ void knodes_learn(struct knodes *all, const struct hello_address *a, bool is_own
 // Forgets the nodes that are neither in `kept` nor pinned. Pointers to nodes become invalid.
 void knodes_keep(struct knodes *all, const struct kvoters *kept);
 void knodes_set_founding_id(struct knodes *all, struct slice id);
+void knodes_set_was_voter(struct knodes *all, bool was);
 
 struct env_target knode_target(const struct knode *n); // port 0: it has none
 struct hello_address knode_address(const struct knode *n);

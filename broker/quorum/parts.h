@@ -91,8 +91,10 @@ const char *kadmit_node(struct kquorum *q, struct krequest *r);
 
 struct kseed { // a bootstrap server
     const struct kcontroller *at;
-    int32_t id; // of the node that has answered there; -1: none has
+    int32_t id;         // of the node that has answered there; -1: none has
+    int64_t started_ms; // of the process that has answered
     bool was_tried;
+    bool is_twin; // another process has answered there with the id of this node
 };
 
 struct ksearch {
@@ -141,11 +143,12 @@ struct kmember {
     struct config config;
     struct node *node; // NULL: this node is no member yet
     bool has_ended;
+    size_t jobs; // in flight; a server that fails does not wait for them
     bool listens[KCHANNELS];
     struct ktimer timer;
     struct node_view view; // at the last turn, as is the rest
     struct kvoters voters;
-    bool was_voter;
+    bool was_voter; // since this process has started
 };
 
 must_check enum err kmember_start(struct kquorum *q);

@@ -142,7 +142,7 @@ bool kquorum_has_stopped(const struct kquorum *q)
 {
     return kloop_is_stopping(&q->loop) && q->loop.files.connections == 0 && LIST_EMPTY(&q->calls) &&
            LIST_EMPTY(&q->relays) && !q->files.runs && kgssapi_is_idle(&q->auth) &&
-           (!q->member.node || q->member.has_ended);
+           (!q->member.node || q->member.has_ended) && !q->member.jobs;
 }
 
 bool kquorum_is_found(const struct kquorum *q)

@@ -44,8 +44,10 @@ void ksearch_init(struct kquorum *q)
         struct knode *node = knodes_get(&q->nodes, v->id);
         if (node) {
             node->pinned = q->set->voters_n ? v : NULL;
-            node->wants_vote = v->id == q->id;
         }
+    }
+    if (!q->files.has_membership || q->files.data_zxid < 0) {
+        knodes_set_was_voter(&q->nodes, false);
     }
     s->seeds = mem_alloc((q->set->bootstrap_n + 1) * sizeof(*s->seeds));
     for (; s->seeds_n < q->set->bootstrap_n; s->seeds_n++) {
@@ -79,6 +81,28 @@ struct env_target ksearch_target(struct kquorum *q, size_t i, int32_t *id)
 
 // ---- asking
 
+static bool is_twin(struct kquorum *q, const struct hello_status *s)
+{
+    const struct knode *self = knodes_get(&q->nodes, q->id);
+    if (s->node_id != q->id || (q->set->is_controller && !self->port)) {
+        return false;
+    }
+    bool is_self = false;
+    for (const struct hello_address *a = s->addresses; a < s->addresses + s->addresses_n; a++) {
+        is_self |= a->node_id == q->id && a->started_ms == self->started_ms &&
+                   slice_eq_str(a->host, self->host) && a->port == self->port;
+    }
+    return !is_self;
+}
+
+// The node that has answered at this bootstrap server, if it has restarted since then.
+static struct knode *find_restarted(struct kquorum *q, const struct kseed *seed)
+{
+    struct knode *n = knodes_find(&q->nodes, seed->id);
+    return n && n->pinned == seed->at && n->started_ms != seed->started_ms ? n : NULL;
+}
+
+// A node is dialed at its bootstrap server, as long as it is found there.
 static void on_status(struct kcall *c, enum kcall_result result, uint32_t conn,
                       const struct hello_status *status)
 {
@@ -89,7 +113,12 @@ static void on_status(struct kcall *c, enum kcall_result result, uint32_t conn,
         return;
     }
     seed->was_tried = true;
-    if (!status) {
+    seed->is_twin = status && is_twin(q, status);
+    if (!status || seed->is_twin) {
+        struct knode *moved = find_restarted(q, seed);
+        if (moved) {
+            moved->pinned = NULL;
+        }
         return;
     }
     struct knode *before = knodes_find(&q->nodes, seed->id);
@@ -101,6 +130,7 @@ static void on_status(struct kcall *c, enum kcall_result result, uint32_t conn,
         now->pinned = seed->at;
     }
     seed->id = status->node_id;
+    seed->started_ms = now ? now->started_ms : 0;
 }
 
 static bool is_being_asked(const struct kquorum *q, const struct kseed *seed, int32_t id)
@@ -161,8 +191,7 @@ static bool names_only_this_node(struct kquorum *q, const struct kcontroller *at
            is_same_host(at->host, knodes_get(&q->nodes, q->id)->host);
 }
 
-// Returns NULL, or the bootstrap server because of which the first voters are not known. Even named
-// voters wait until each bootstrap server was tried, because one may know of a running quorum.
+// Returns NULL, or the bootstrap server because of which the first voters are not known.
 static const struct kseed *find_first_voters(struct kquorum *q, struct kvoters *first)
 {
     const struct ksearch *s = &q->search;
@@ -171,9 +200,8 @@ static const struct kseed *find_first_voters(struct kquorum *q, struct kvoters *
     const struct kcontroller *voters = named_voters(q, &n);
     bool are_seeds = !n && !q->format->only_joins;
     for (const struct kseed *seed = s->seeds; seed < s->seeds + s->seeds_n; seed++) {
-        if (!seed->was_tried ||
-            (are_seeds && (!knodes_find(&q->nodes, seed->id) || !kvoters_add(&found, seed->id) ||
-                           (s->seeds_n == 1 && !names_only_this_node(q, seed->at))))) {
+        if (are_seeds && (!knodes_find(&q->nodes, seed->id) || !kvoters_add(&found, seed->id) ||
+                          (s->seeds_n == 1 && !names_only_this_node(q, seed->at)))) {
             return seed;
         }
     }
@@ -186,11 +214,26 @@ static const struct kseed *find_first_voters(struct kquorum *q, struct kvoters *
     return NULL;
 }
 
+// A node neither founds nor joins before it has tried each bootstrap server. One may know of a
+// running quorum, or have the id of this node. Returns NULL, or the one to wait for.
+static const struct kseed *find_open_seed(const struct ksearch *s)
+{
+    const struct kseed *open = NULL;
+    for (const struct kseed *seed = s->seeds; seed < s->seeds + s->seeds_n; seed++) {
+        open = seed->is_twin || (!open && !seed->was_tried) ? seed : open;
+    }
+    return open;
+}
+
 static void explain(struct kquorum *q, const struct kseed *seed, const struct kreport *obstacle)
 {
     struct knode *n = obstacle ? knodes_find(&q->nodes, obstacle->id) : NULL;
     struct env_target at = n ? knode_target(n) : (struct env_target){0};
-    if (seed && seed->id == q->id) {
+    if (seed && seed->is_twin) {
+        log_error(&q->log,
+                  "the controller at %s:%u has node.id %d, too; give each node an id of its own",
+                  seed->at->host, seed->at->port, q->id);
+    } else if (seed && seed->id == q->id) {
         log_warn(&q->log,
                  "no cluster is founded, because %s may stand for several nodes; list each "
                  "controller in controller.quorum.bootstrap.servers, or use "
@@ -258,6 +301,38 @@ static void explain_no_leader(struct kquorum *q)
              m->view.is_blank ? ". This node has no data, so it does not count" : "");
 }
 
+static bool is_first_voter(const struct kquorum *q)
+{
+    const struct ksearch *s = &q->search;
+    size_t n;
+    const struct kcontroller *voters = named_voters(q, &n);
+    bool is = false, are_seeds = !n && !q->format->only_joins && s->seeds_n > 1;
+    for (size_t i = 0; i < n; i++) {
+        is |= voters[i].id == q->id;
+    }
+    for (size_t i = 0; are_seeds && i < s->seeds_n; i++) {
+        is |= s->seeds[i].id == q->id;
+    }
+    return is;
+}
+
+// A first voter asks for its vote only until it has had it, so that a removal lasts.
+static void look_after_nodes(struct kquorum *q)
+{
+    knodes_get(&q->nodes, q->id)->wants_vote = !q->nodes.was_voter && is_first_voter(q);
+    for (size_t i = 0; i < q->search.seeds_n; i++) {
+        if (find_restarted(q, &q->search.seeds[i])) {
+            ask(q, i);
+        }
+    }
+    if (q->nodes.n == KNODES_MAX && q->member.view.serving) { // those that run say Hello again
+        struct kvoters kept = q->member.voters;
+        if (kvoters_add(&kept, q->id)) {
+            knodes_keep(&q->nodes, &kept);
+        }
+    }
+}
+
 void ksearch_run(struct kquorum *q)
 {
     struct ksearch *s = &q->search;
@@ -270,19 +345,19 @@ void ksearch_run(struct kquorum *q)
     s->is_settled = is_settled;
     bool explains = !is_settled && now.ns >= s->say_at.ns;
     s->say_at = explains ? mono_add_ms(now, WARNING_MS) : s->say_at;
+    look_after_nodes(q);
     if (q->has_failed) {
         return;
     }
-    if (q->set->is_controller && !q->member.node) {
-        if (!q->files.runs && now.ns >= q->files.retry_at.ns) {
-            decide(q, explains);
+    const struct kseed *open = find_open_seed(s);
+    bool decides = q->set->is_controller && !q->member.node;
+    if (open && (decides || open->is_twin)) {
+        if (explains) {
+            explain(q, open, NULL);
         }
-    } else if (explains) {
+    } else if (decides && !q->files.runs && now.ns >= q->files.retry_at.ns) {
+        decide(q, explains);
+    } else if (!decides && explains) {
         explain_no_leader(q);
-    }
-    for (size_t i = 0; i < s->seeds_n; i++) { // a first voter by the bootstrap servers
-        if (s->seeds[i].id == q->id && !q->format->only_joins && !q->format->voters_n) {
-            knodes_get(&q->nodes, q->id)->wants_vote |= s->seeds_n > 1;
-        }
     }
 }

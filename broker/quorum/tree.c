@@ -75,14 +75,19 @@ static const char *random_id(struct rng *rng, struct arena *mem)
     return text;
 }
 
-// Some voters may have been formatted, and others not.
+// Some voters may have been formatted, and others not. NULL: one that may have an id has not
+// answered since this node has started.
 static const char *choose_cluster_id(const struct kquorum *q, struct rng *rng, struct arena *mem)
 {
     const char *id = q->cluster_id;
+    size_t answers = 1;
     for (const struct knode *n = q->nodes.v; n < q->nodes.v + q->nodes.n && !*id; n++) {
-        id = kvoters_have(&q->member.voters, n->report.id) ? n->cluster_id : id;
+        if (n->report.id != q->id && kvoters_have(&q->member.voters, n->report.id)) {
+            answers += n->report.standing != KSTANDING_UNKNOWN;
+            id = n->cluster_id;
+        }
     }
-    return *id ? id : random_id(rng, mem);
+    return *id ? id : answers == q->member.voters.n ? random_id(rng, mem) : NULL;
 }
 
 // Data from a restore or from another service lack at most the founding id.
@@ -92,7 +97,11 @@ static void seed(struct kquorum *q)
     struct arena mem = {0};
     struct buf multi = {0}, json = {0};
     if (!data_of(q, CLUSTER_ID).p) {
-        kznode_put_cluster_id(&json, choose_cluster_id(q, &rng, &mem));
+        const char *id = choose_cluster_id(q, &rng, &mem);
+        if (!id) {
+            return;
+        }
+        kznode_put_cluster_id(&json, id);
         put_create(q, &multi, "/cluster", SLICE_NULL);
         put_create(q, &multi, CLUSTER_ID, buf_slice(&json));
         put_create(q, &multi, "/config", SLICE_NULL);
@@ -137,6 +146,8 @@ enum zkerr ktree_change_voters(struct kquorum *q, const struct kvoters *to)
     return e;
 }
 
+// One at a time: after a crash, the old voters cannot elect a leader if they need the votes of
+// several new ones whose logs are longer.
 static void add_voters(struct kquorum *q)
 {
     struct kvoters voters = q->member.voters;
@@ -145,7 +156,9 @@ static void add_voters(struct kquorum *q)
         struct knode *n = knodes_find(&q->nodes, (int32_t)learner.sid);
         if (n && learner.is_live && n->wants_vote) {
             n->wants_vote = !kvoters_have(&voters, n->report.id); // or a removal would not last
-            kvoters_add(&voters, n->report.id);
+            if (voters.n == q->member.voters.n) {
+                kvoters_add(&voters, n->report.id);
+            }
         }
     }
     if (voters.n > q->member.voters.n) {

@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Nodes with unusual ids, with the id of another node, or with another cluster's addresses."""
+import os
+
+import nodes
+from harness import poll_until
+
+
+def wait_for_line(node, text):
+    poll_until(lambda: text in node.log(0), 30, node.log)
+
+
+def has_founding_id(node):
+    with open(os.path.join(node.data, "reeve-quorum", "nodes"), encoding="utf-8") as file:
+        return "founding.id=\n" not in file.read()
+
+
+def test_ids_with_the_same_last_byte_form_a_cluster_without_a_warning(tmp_path):
+    with nodes.cluster(tmp_path, []) as c:
+        c.name_voters([c.add(node_id=i) for i in (0, 256, 2147483392)])
+        c.start()
+        poll_until(lambda: len(c.nodes[0].metadata()["brokers"]) == 3, 30, c.logs)
+        assert c.leader().quorum()[2] == [0, 256, 2147483392]
+        assert "session ids" not in c.logs()
+
+
+def test_a_second_node_with_the_id_of_a_controller_stays_out(tmp_path):
+    with nodes.cluster(tmp_path / "a", ["controller"] * 3) as c, \
+            nodes.cluster(tmp_path / "b", []) as others:
+        c.name_bootstrap_servers(c.nodes)
+        c.start()
+        twin, broker = others.add("controller", 2), others.add("broker", 1)
+        twin.properties["controller.quorum.bootstrap.servers"] = \
+            c.common["controller.quorum.bootstrap.servers"]
+        broker.properties["controller.quorum.bootstrap.servers"] = c.nodes[0].controller_address
+        for node in [n.launch() for n in others.nodes]:
+            wait_for_line(node, f"has node.id {node.id}, too")
+        assert not os.path.exists(os.path.join(twin.data, "reeve-quorum", "ensemble.cfg"))
+        c.stop()
+
+
+def test_two_clusters_that_are_pointed_at_each_other_stay_apart(tmp_path):
+    with nodes.cluster(tmp_path, []) as c:
+        for node in [c.add("controller"), c.add("controller")]:
+            node.properties["controller.quorum.voters"] = f"{node.id}@{node.controller_address}"
+        c.start()
+        poll_until(lambda: all(map(has_founding_id, c.nodes)), 30, c.logs)
+        c.stop()
+        c.name_voters(c.nodes)
+        c.start()
+        poll_until(lambda: "cannot be used" in c.logs(), 30, c.logs)
+        assert [n.quorum()[1:] for n in c.nodes] == [(1, [1]), (2, [2])]

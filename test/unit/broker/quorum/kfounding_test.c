@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Sets of voters, and the decision of a controller that has no membership.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "broker/quorum/founding.h"
+
+enum { NODES_MAX = 5 };
+
+static const char letters[] = "?BELHFM"; // by enum kstanding
+static const struct kvoters three = {.ids = {0, 1, 2}, .n = 3};
+static const struct kvoters running = {.version = 7, .ids = {0, 1, 2}, .n = 3};
+
+static struct kreport reports[NODES_MAX];
+static size_t reports_n;
+
+// Node i has the standing of letter i.
+static void report(const char *standings)
+{
+    for (reports_n = 0; standings[reports_n]; reports_n++) {
+        enum kstanding s = (enum kstanding)(strchr(letters, standings[reports_n]) - letters);
+        reports[reports_n] = (struct kreport){.id = (int32_t)reports_n, .standing = s};
+        if (s >= KSTANDING_FOUNDER) {
+            reports[reports_n].voters = s == KSTANDING_MEMBER ? running : three;
+        }
+    }
+}
+
+static struct kfounding decide(int32_t self)
+{
+    return kfounding_decide(self, &three, reports, reports_n);
+}
+
+static void voters_are_a_sorted_set_with_a_bound(void **state)
+{
+    (void)state;
+    static const int32_t given[] = {256, INT32_MAX, 0, 256, 3}, sorted[] = {0, 3, 256, INT32_MAX};
+    struct kvoters v = {0};
+    assert_false(kvoters_have(&v, 0));
+    for (size_t i = 0; i < 5; i++) {
+        assert_true(kvoters_add(&v, given[i]));
+    }
+    assert_int_equal(v.n, 4);
+    assert_memory_equal(v.ids, sorted, sizeof(sorted));
+    kvoters_remove(&v, 4);
+    kvoters_remove(&v, 3);
+    assert_true(kvoters_are_same(&v, &(struct kvoters){9, {0, 256, INT32_MAX}, 3}));
+    assert_false(kvoters_are_same(&v, &(struct kvoters){0, {0, 256}, 2}));
+    assert_false(kvoters_are_same(&v, &three));
+    for (int32_t id = 1000; v.n < KVOTERS_MAX; id++) {
+        assert_true(kvoters_add(&v, id));
+    }
+    assert_false(kvoters_add(&v, 1));
+    assert_true(kvoters_add(&v, 256));
+    assert_int_equal(v.n, KVOTERS_MAX);
+}
+
+static void node_0_decides_by_the_reports(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *standings;
+        enum kfounding_step step;
+        int32_t obstacle;
+        size_t voters_n;
+    } cases[] = {
+        {"EEE", KFOUNDING_BEGIN, -1, 3},  {"EFE", KFOUNDING_BEGIN, -1, 3},
+        {"EEE?", KFOUNDING_BEGIN, -1, 3}, {"EE?", KFOUNDING_WAIT, 2, 0},
+        {"EBE", KFOUNDING_WAIT, 1, 0},    {"ELE", KFOUNDING_WAIT, 1, 0},
+        {"LLL", KFOUNDING_WAIT, 0, 0},    {"EHE", KFOUNDING_WAIT, -1, 0},
+        {"LHL", KFOUNDING_WAIT, -1, 0},   {"HH?", KFOUNDING_WAIT, 2, 0},
+        {"HEL", KFOUNDING_RESUME, -1, 1}, {"HEH", KFOUNDING_RESUME, -1, 2},
+        {"H?M", KFOUNDING_RESUME, -1, 3}, {"E?M", KFOUNDING_JOIN, -1, 3},
+        {"LM?", KFOUNDING_JOIN, -1, 3},   {"EEEM", KFOUNDING_JOIN, -1, 3},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        report(cases[i].standings);
+        struct kfounding f = decide(0);
+        if (f.step != cases[i].step || (f.obstacle ? f.obstacle->id : -1) != cases[i].obstacle ||
+            f.voters.n != cases[i].voters_n) {
+            fail_msg("%s: step %d with %zu voters", cases[i].standings, f.step, f.voters.n);
+        }
+    }
+}
+
+static void an_empty_quorum_begins_only_if_nothing_speaks_of_data(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 3 * 7 * 7 * 7; i++) {
+        char s[] = {"ELH"[i % 3], letters[i / 3 % 7], letters[i / 21 % 7], letters[i / 147], '\0'};
+        report(s);
+        bool all_are_new = strspn(s, "EF") >= 3 && s[3] != 'M';
+        assert_int_equal(decide(0).step == KFOUNDING_BEGIN, all_are_new);
+        assert_true(decide(0).step != KFOUNDING_RESUME || s[0] == 'H');
+        assert_true(decide(0).step != KFOUNDING_JOIN || s[0] != 'H');
+    }
+}
+
+static void founders_must_agree_on_the_first_voters(void **state)
+{
+    (void)state;
+    report("EFE");
+    kvoters_remove(&reports[1].voters, 2);
+    assert_int_equal(decide(0).step, KFOUNDING_WAIT);
+    assert_ptr_equal(decide(0).obstacle, &reports[1]);
+}
+
+static void only_a_known_first_voter_founds(void **state)
+{
+    (void)state;
+    report("EEEE");
+    assert_int_equal(decide(3).step, KFOUNDING_WAIT);
+    assert_int_equal(kfounding_decide(0, &(struct kvoters){0}, reports, 4).step, KFOUNDING_WAIT);
+    report("EEME");
+    assert_int_equal(decide(3).step, KFOUNDING_JOIN);
+    assert_int_equal(kfounding_decide(0, &(struct kvoters){0}, reports, 4).step, KFOUNDING_JOIN);
+}
+
+static void the_newest_membership_counts(void **state)
+{
+    (void)state;
+    report("EMMM");
+    reports[2].voters = (struct kvoters){8, {1, 2, 3, 4}, 4};
+    assert_int_equal(decide(0).voters.version, 8);
+    assert_int_equal(decide(0).voters.n, 4);
+    reports[0].standing = KSTANDING_HOLDER;
+    assert_int_equal(decide(0).step, KFOUNDING_REFUSE);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(voters_are_a_sorted_set_with_a_bound),
+        cmocka_unit_test(node_0_decides_by_the_reports),
+        cmocka_unit_test(an_empty_quorum_begins_only_if_nothing_speaks_of_data),
+        cmocka_unit_test(founders_must_agree_on_the_first_voters),
+        cmocka_unit_test(only_a_known_first_voter_founds),
+        cmocka_unit_test(the_newest_membership_counts),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
