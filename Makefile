@@ -42,7 +42,7 @@ say      = $(if $(filter 1,$(V)),@:,@printf '  %-5s %s\n' $(1) $(2))
 FOLDERS  := $(foreach d,$(shell sed -n 's/^| `\([^`]*\)`.*/\1/p' docs/folders.md | tac),\
             $(if $(wildcard $(d)/*.c),$(d)))
 # These get no archive: see more_sim, the rule for examples, and bench/.
-FOLDERS  := $(filter-out sim/broker sim/backup examples bench/clients bench/kbench,$(FOLDERS))
+FOLDERS  := $(filter-out sim/% examples bench/clients bench/kbench,$(FOLDERS))
 # Folders of programs. Their files except main.c also go into archives, so that tests can link them.
 PROGDIRS := daemon cli bench sim broker/main
 parts     = $(filter $(1) $(addsuffix /%,$(1)),$(FOLDERS))
@@ -61,7 +61,7 @@ prog_bench  := reeve-bench
 prog_sim    := reeve-sim
 prog_broker/main := reeve-broker
 # More files of a program. These replace a part of libreeve, so no test may link them.
-more_sim := $(wildcard sim/broker/*.c sim/backup/*.c) broker/main/program.c
+more_sim := $(wildcard sim/broker/*.c sim/backup/*.c sim/quorum/*.c) broker/main/program.c
 PROGRAMS := $(foreach d,$(PROGDIRS),$(if $(wildcard $(d)/main.c),$(prog_$(d))))
 
 sources   = $(filter-out %/main.c,$(wildcard $(1)/*.c))

@@ -24,12 +24,12 @@ void faults_init(struct world *w, uint32_t targets_n)
     f->targets_n = targets_n;
     f->mean_gap_ns = (int64_t)(200 + world_below(w, 4000)) * SIM_MS;
     for (int k = 0; k < FAULT_HAND_OVER; k++) {
-        bool on = (w->opt.faults & 1u << k) && world_chance(w, 3, 5);
+        bool on = (w->opt.faults & fault_bit(k)) && world_chance(w, 3, 5);
         f->weight[k] = on ? 1 + (unsigned)world_below(w, 5) : 0;
     }
     // No random number decides about this one, so that seeds without it keep their histories.
-    bool hand_over = w->opt.faults == 1u << FAULT_HAND_OVER ||
-                     (w->opt.faults & 1u << FAULT_HAND_OVER && w->opt.seed % 4 == 3);
+    bool hand_over = w->opt.faults == fault_bit(FAULT_HAND_OVER) ||
+                     (w->opt.faults & fault_bit(FAULT_HAND_OVER) && w->opt.seed % 4 == 3);
     f->weight[FAULT_HAND_OVER] = hand_over ? 3 : 0;
     for (int k = FAULT_SPLIT; k < FAULTS && targets_n == 1; k++) {
         f->weight[k] = 0;

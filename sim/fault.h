@@ -41,7 +41,15 @@
     FAULT(NEW_DISK, "new-disk")        \
     FAULT(BAD_FILES, "bad-files")      \
     FAULT(LAST_ONE, "last-replica")    \
-    FAULT(LATE_WRITE, "late-proposal")
+    FAULT(LATE_WRITE, "late-proposal") \
+    /* of quorums: */                  \
+    FAULT(WIPE, "wiped-voter")         \
+    FAULT(CATCH_UP, "cut-catch-up")    \
+    FAULT(WIPE_MANY, "wiped-majority") \
+    FAULT(BLACKOUT, "blackout")        \
+    FAULT(LEADER, "leader-down")       \
+    FAULT(VOTERS, "voter-change")      \
+    FAULT(MOVE, "new-address")
 
 enum fault_kind {
 #define FAULT(id, name) FAULT_##id,
@@ -49,6 +57,11 @@ enum fault_kind {
 #undef FAULT
         FAULTS
 };
+
+static inline uint64_t fault_bit(int k)
+{
+    return (uint64_t)1 << k;
+}
 
 struct world;
 

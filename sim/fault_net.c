@@ -33,7 +33,7 @@ static uint32_t any_link(struct world *w, bool of_hosts)
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         uint32_t k = (at + i) % LINKS_MAX;
         const struct link *l = &w->net.links[k];
-        if (l->used && l->end[DIALER].open && l->end[ACCEPTOR].open &&
+        if (l->used && l->end[DIALER].open && l->end[ACCEPTOR].open && !net_is_pair(l) &&
             (!of_hosts || l->end[DIALER].is_host)) {
             return k;
         }

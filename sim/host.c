@@ -257,7 +257,7 @@ static void start_next(struct host *h, enum env_lane lane)
 bool host_run_job(struct host *h, struct env_job *job)
 {
     job->run(job);
-    if (!crashdisk_is_down(h->disk)) {
+    if (!crashdisk_is_down(h->disk) || h->waits) { // then the process sees the error, and ends
         return true;
     }
     report_line(&h->w->report, "host %u dies in a disk job", h->index);

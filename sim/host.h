@@ -159,6 +159,12 @@ struct host {
     uint64_t turns, boots;
 };
 
+// The env of another loop of a host's process. Its operations are a copy of host_env_ops.
+struct second_env {
+    struct env env; // first
+    struct host *host;
+};
+
 static inline bool host_runs(const struct host *h)
 {
     return h->node || h->process;

@@ -10,7 +10,7 @@
 
 static struct host *of(struct env *e)
 {
-    return (struct host *)(void *)e;
+    return e->ops == &host_env_ops ? (struct host *)(void *)e : ((struct second_env *)e)->host;
 }
 
 static const struct host_conn *conn_of(const struct host *h, uint32_t conn)

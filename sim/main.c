@@ -10,6 +10,7 @@
 #include "sim/backup/seeds.h"
 #include "sim/broker/cluster.h"
 #include "sim/guest.h"
+#include "sim/quorum/run.h"
 #include "sim/world.h"
 
 enum {
@@ -25,6 +26,8 @@ static const char usage[] =
     "  --plant NAME   plant one bug            --storm S     seconds of faults (30)\n"
     "  --servers N    voters (1..5; 0: by chance)   --observers N (0..2)\n"
     "  --brokers N    a Kafka cluster instead of clients (1..5; 0: by chance)\n"
+    "  --roles N      its nodes have process.roles (1) or zookeeper.connect (0)\n"
+    "  --quorum       only the controllers of such nodes, with a simple writer\n"
     "  --readers N    threads that answer reads early (0, 1, 2: several; by chance)\n"
     "  --clients N    how many clients (1..12) --no-faults   only load\n"
     "  --guests N     how many more use the client library and its recipes (0..4)\n"
@@ -64,7 +67,11 @@ static void print_total(const struct options *o, const struct total *t)
     printf("%" PRIu64 " seeds, %.2f simulated hours, %" PRIu64 " steps: %" PRIu64
            " requests, %" PRIu64 " replies, ",
            t->seeds, (double)f->sim_ns / 3.6e12, f->steps, f->requests, f->replies);
-    if (cluster) {
+    if (o->scenario == &quorum_scenario) {
+        printf("%" PRIu64 " entries, %" PRIu64 " starts, %" PRIu64 " leaders, %" PRIu64
+               " allowed losses\n",
+               f->commits, f->boots, f->leaders, f->losses);
+    } else if (cluster) {
         printf("%" PRIu64 " batches, %" PRIu64 " transactions, %" PRIu64 " starts, %" PRIu64
                " leaders, %" PRIu64 " allowed losses\n",
                f->batches, f->commits, f->boots, f->leaders, f->losses);
@@ -75,8 +82,10 @@ static void print_total(const struct options *o, const struct total *t)
                f->grants);
     }
     printf("faults:");
-    for (int k = 0; k < (cluster ? FAULTS : FAULT_AWAY); k++) {
-        printf(" %s %" PRIu64, fault_name((enum fault_kind)k), t->fig.faults[k]);
+    for (int k = 0; k < FAULTS; k++) {
+        if (k < FAULT_AWAY || (k < FAULT_WIPE ? cluster : o->scenario == &quorum_scenario)) {
+            printf(" %s %" PRIu64, fault_name((enum fault_kind)k), t->fig.faults[k]);
+        }
     }
     printf("\n");
 }
@@ -119,13 +128,21 @@ static int run_range(struct options *o, uint64_t from, uint64_t to)
     return bad ? 1 : 0;
 }
 
+static const struct scenario *scenario_of(int plant)
+{
+    return plant >= PLANTS_OF_QUORUMS    ? &quorum_scenario
+           : plant >= PLANTS_OF_CLUSTERS ? &cluster_scenario
+                                         : &ensemble_scenario;
+}
+
 static int run_plants(struct options *o, uint64_t from)
 {
     int missed = 0;
     o->silent = true;
-    bool cluster = o->scenario == &cluster_scenario;
-    int end = cluster ? PLANTS_COUNT : PLANTS_OF_CLUSTERS;
-    for (int p = cluster ? PLANTS_OF_CLUSTERS : PLANT_NONE + 1; p < end; p++) {
+    for (int p = PLANT_NONE + 1; p < PLANTS_COUNT; p++) {
+        if (scenario_of(p) != o->scenario) {
+            continue;
+        }
         struct total t = {0};
         bool found = false;
         char why[WHY_MAX] = "";
@@ -151,7 +168,7 @@ static bool parse_plant(struct options *o, const char *name)
             o->servers = plant_servers(o->plant);
             o->guests = plant_guests(o->plant);
             o->parts = plant_parts(o->plant);
-            o->scenario = p >= PLANTS_OF_CLUSTERS ? &cluster_scenario : o->scenario;
+            o->scenario = p >= PLANTS_OF_CLUSTERS ? scenario_of(p) : o->scenario;
             return true;
         }
     }
@@ -162,7 +179,7 @@ static bool parse_fault(struct options *o, const char *name)
 {
     for (int k = 0; k < FAULTS; k++) {
         if (strcmp(name, fault_name((enum fault_kind)k)) == 0) {
-            o->faults = 1u << k;
+            o->faults = fault_bit(k);
             return true;
         }
     }
@@ -220,6 +237,10 @@ static bool parse_value(struct command *c, const char *key, const char *value)
         c->o.brokers = (int)n;
         return true;
     }
+    if (strcmp(key, "--roles") == 0 && n <= 1) {
+        c->o.roles = (int)n;
+        return true;
+    }
     if (strcmp(key, "--readers") == 0 && n <= 2) {
         c->o.readers = (int)n;
         return true;
@@ -248,6 +269,8 @@ static bool parse(struct command *c, int argc, char **argv)
             c->plants = true;
         } else if (strcmp(argv[i], "--backups") == 0) {
             c->backups = true;
+        } else if (strcmp(argv[i], "--quorum") == 0) {
+            c->o.scenario = &quorum_scenario;
         } else if (strcmp(argv[i], "--no-faults") == 0) {
             c->o.faults = 0;
         } else if (strcmp(argv[i], "--quiet-node") == 0) {

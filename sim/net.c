@@ -23,6 +23,12 @@ void net_fini(struct world *w)
     }
 }
 
+bool net_is_pair(const struct link *l)
+{
+    return l->port == PORT_CLIENT && l->end[DIALER].is_host &&
+           l->end[DIALER].who == l->end[ACCEPTOR].who;
+}
+
 static struct link *at(struct world *w, uint32_t i)
 {
     must(i < LINKS_MAX && w->net.links[i].used);
@@ -64,7 +70,7 @@ static void forget_if_over(struct world *w, uint32_t i)
 static const struct path *path_of(const struct world *w, const struct link *l, enum side from)
 {
     const struct end *a = &l->end[from], *b = &l->end[other(from)];
-    return a->is_host && b->is_host ? &w->net.paths[a->who][b->who] : NULL;
+    return a->is_host && b->is_host && !net_is_pair(l) ? &w->net.paths[a->who][b->who] : NULL;
 }
 
 static void move_soon(struct world *w, uint32_t i, enum side from)
@@ -296,7 +302,7 @@ void net_forget_idle(struct world *w)
     for (uint32_t i = 0; i < LINKS_MAX; i++) {
         struct link *l = &w->net.links[i];
         const struct end *a = &l->end[DIALER], *b = &l->end[ACCEPTOR];
-        bool open = l->used && a->open && b->open && a->is_host && b->is_host;
+        bool open = l->used && a->open && b->open && a->is_host && b->is_host && !net_is_pair(l);
         if (open && !a->probes && !b->probes && w->now_ns - l->moved_ns > IDLE_MS * SIM_MS) {
             l->forgotten = true;
         }
@@ -323,7 +329,7 @@ void net_block(struct world *w, uint32_t from, uint32_t to, bool blocked)
 
 bool net_reaches(const struct world *w, uint32_t from, uint32_t to)
 {
-    return !w->net.paths[from][to].blocked && !w->net.paths[to][from].blocked;
+    return from == to || (!w->net.paths[from][to].blocked && !w->net.paths[to][from].blocked);
 }
 
 // ---- from the scheduler ----------------------------------------------------------------------

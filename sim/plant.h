@@ -52,14 +52,20 @@
     PLANT(NO_ABORTED, 0, "no-aborted", "consumers are not told of aborted transactions")        \
     PLANT(LOST_OFFSET, 0, "lost-offset", "a group's offset is acknowledged and not stored")     \
     PLANT(DEAF_BROKER, 0, "deaf-broker", "a broker hears nothing more about topics")            \
-    PLANT(NEEDS_SERVICE, 0, "needs-service", "brokers wait for the coordination service")
+    PLANT(NEEDS_SERVICE, 0, "needs-service", "brokers wait for the coordination service")       \
+    /* of quorums: */                                                                           \
+    PLANT(HASTY_FOUNDING, 0, "hasty-founding", "a majority of empty nodes founds a quorum")     \
+    PLANT(BLANK_VOTE, 0, "blank-vote", "a node that joins without data has a vote")             \
+    PLANT(UNSYNCED_VOTER, 0, "unsynced-voter", "the disks of controllers do not sync")          \
+    PLANT(NO_ELECTION, 0, "no-election", "controllers refuse new election channels")
 
 enum plant {
 #define PLANT(id, servers, name, what) PLANT_##id,
     PLANTS
 #undef PLANT
         PLANTS_COUNT,
-    PLANTS_OF_CLUSTERS = PLANT_EARLY_ACK // the first of them
+    PLANTS_OF_CLUSTERS = PLANT_EARLY_ACK, // the first of them
+    PLANTS_OF_QUORUMS = PLANT_HASTY_FOUNDING
 };
 
 const char *plant_name(enum plant p);

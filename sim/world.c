@@ -15,7 +15,8 @@ void options_init(struct options *o, uint64_t seed)
                           .servers = 0,
                           .observers = -1,
                           .readers = -1,
-                          .faults = ~0u,
+                          .roles = -1,
+                          .faults = UINT64_MAX,
                           .verbose_node = true};
 }
 

@@ -6,8 +6,8 @@
 //   sched -> world_step -> host | net | client | fault -> sched ...
 //                            '-> after each turn of a host: the scenario's checks
 //
-// A scenario says who lives in the world: Reeve with its clients (ensemble.c), or a Kafka cluster
-// (broker/cluster.h).
+// A scenario says who lives in the world: Reeve with its clients (ensemble.c), a Kafka cluster
+// (broker/cluster.h), or only its controllers (quorum/run.h).
 //
 // Phases: STORM (faults) -> CALM (none; everybody must be served in bounded time) -> DRAIN (clients
 // leave, sessions expire) -> STOP (clean stop) -> AGAIN (recovery after the stop) -> OVER.
@@ -62,7 +62,8 @@ struct options {
     int brokers;       // of a cluster; 0: random
     int readers;       // threads that answer reads between steps: 0, 1 or several; -1: random
     int observers;     // -1: random
-    unsigned faults;   // the kinds that may happen, as bits 1 << enum fault_kind
+    int roles;         // of a cluster: whether its nodes have process.roles; -1: by the seed
+    uint64_t faults;   // the kinds that may happen, as fault_bit()
     bool verbose_node; // the history includes the servers' own log lines
 };
 
@@ -76,6 +77,8 @@ struct figures {
 
 struct client;
 struct cluster;
+struct ledger;
+struct quorum_run;
 struct guest_common;
 struct check_tree;
 
@@ -95,6 +98,8 @@ struct world {
     struct guest_common *guests;
     struct thing things[THINGS];
     struct cluster *cluster;
+    struct ledger *ledger; // of nodes with process.roles
+    struct quorum_run *quorum_run;
     struct faults faults;
     enum phase phase;
     struct figures fig;

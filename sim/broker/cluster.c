@@ -17,13 +17,39 @@ static const char *const stage_names[] = {"begin", "storm", "calm", "away",
 
 struct broker *cluster_broker(const struct host *h)
 {
-    return h->program == &broker_program ? &h->w->cluster->brokers[h->index - h->w->conf.voters]
-                                         : NULL;
+    struct cluster *c = h->w->cluster;
+    return h->index < c->first_broker ? &c->controllers[h->index]
+                                      : &c->brokers[h->index - c->first_broker];
 }
 
 static void look_later(struct world *w)
 {
     world_later(w, LOOK_MS * SIM_MS, (struct sched_event){.kind = SCHED_PHASE});
+}
+
+// No random number decides about process.roles, so that the other seeds keep their histories.
+static void add_service(struct cluster *c)
+{
+    struct world *w = c->w;
+    bool by_seed = (w->opt.seed % 7 == 2 || w->opt.seed % 7 == 4) && !w->opt.plant;
+    uint32_t n = world_chance(w, 1, 2) ? 1 : 3;
+    c->has_roles = w->opt.roles < 0 ? by_seed : w->opt.roles;
+    if (!c->has_roles) {
+        hostconf_draw(w, w->opt.servers ? (uint32_t)w->opt.servers : n, 0);
+        while (w->hosts_n < w->conf.voters) {
+            hostconf_make(world_add_host(w, &server_program));
+        }
+        return;
+    }
+    bool is_combined = world_chance(w, 3, 4);
+    bool is_small = is_combined ? w->opt.brokers == 1 || w->opt.brokers == 2 : n == 1;
+    w->ledger = ledger_new(w);
+    w->conf.voters = is_small ? 1 : CONTROLLERS_MAX;
+    c->names_voters = world_chance(w, 1, 2);
+    for (uint32_t i = 0; !is_combined && i < w->conf.voters; i++) {
+        c->controllers[i] = (struct broker){.host = world_add_host(w, &broker_program),
+                                            .id = BROKERS_MAX + (int32_t)i};
+    }
 }
 
 static void begin(struct world *w)
@@ -35,14 +61,15 @@ static void begin(struct world *w)
     struct cluster *c = mem_zalloc(sizeof(*c));
     w->cluster = c;
     c->w = c->truth.w = w;
-    uint32_t servers = world_chance(w, 1, 2) ? 1 : 3;
-    hostconf_draw(w, w->opt.servers ? (uint32_t)w->opt.servers : servers, 0);
-    while (w->hosts_n < w->conf.voters) {
-        hostconf_make(world_add_host(w, &server_program));
-    }
+    add_service(c);
+    c->first_broker = w->hosts_n;
     c->brokers_n = w->opt.brokers ? w->opt.brokers : 3 + (int32_t)world_below(w, BROKERS_MAX - 2);
     c->away_ns = world_chance(w, 1, 4) ? (120 + (int64_t)world_below(w, 120)) * SIM_S : 0;
+    c->away_ns = c->first_broker ? c->away_ns : 0; // the service would take brokers with it
     cluster_draw_settings(c);
+    for (uint32_t i = 0; c->has_roles && i < c->first_broker; i++) {
+        broker_draw_settings(c, &c->controllers[i]);
+    }
     for (int32_t i = 0; i < c->brokers_n; i++) {
         c->brokers[i] = (struct broker){.host = world_add_host(w, &broker_program), .id = i};
         broker_draw_settings(c, &c->brokers[i]);
@@ -54,13 +81,23 @@ static void begin(struct world *w)
     look_later(w);
 }
 
+static void free_broker(struct broker *b)
+{
+    ksettings_fini(&b->settings);
+    buf_fini(&b->copy);
+    arena_fini(&b->format_mem);
+}
+
 static void end(struct world *w)
 {
     struct cluster *c = w->cluster;
     for (int32_t i = 0; i < c->brokers_n; i++) {
-        ksettings_fini(&c->brokers[i].settings);
-        buf_fini(&c->brokers[i].copy);
+        free_broker(&c->brokers[i]);
     }
+    for (uint32_t i = 0; c->has_roles && i < c->first_broker; i++) {
+        free_broker(&c->controllers[i]);
+    }
+    ledger_free(&w->ledger);
     for (size_t i = 0; i < c->users_n; i++) {
         user_free(&c->users[i]);
     }

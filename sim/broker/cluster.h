@@ -2,11 +2,13 @@
 //
 // struct cluster: a world with a Kafka cluster. Its first hosts run Reeve, the next ones
 // reeve-broker, and the last ones Kafka clients, which are called users here. All of them have the
-// network, the disks and the faults of sim/.
+// network, the disks and the faults of sim/. With process.roles the first hosts are controllers
+// instead, and usually brokers at the same time.
 //
 //   cluster.c    who is there, and the stages of a run      faults.c   faults that only it has
 //   process.c    a broker on its host                       session.c  its libreeve client
 //   settings.c   its server.properties                      plants.c   bugs planted on purpose
+//   quorum_loop.h  the second loop of a node with process.roles; ledger.h has its checks
 //   mishaps.c    what happens to a broker's files while it is down
 //   truth.h      what is committed, and all checks of safety
 //   health.c     whether the cluster has recovered
@@ -14,11 +16,13 @@
 #pragma once
 
 #include "broker/main/program.h"
+#include "sim/broker/ledger.h"
+#include "sim/broker/quorum_loop.h"
 #include "sim/broker/session.h"
 #include "sim/broker/truth.h"
 #include "sim/world.h"
 
-enum { USERS_MAX = 10, PORT_KAFKA = 9092 };
+enum { USERS_MAX = 10, CONTROLLERS_MAX = 3, PORT_KAFKA = 9092 };
 
 enum stage {
     STAGE_BEGIN, // the cluster forms
@@ -56,12 +60,20 @@ struct broker {
     bool has_run_since_copy;
     struct buf copy; // of its files at an earlier start
     bool started;    // the start of this process has succeeded
+
+    // With process.roles.
+    struct quorum_loop loop;
+    struct arena format_mem;
+    bool waits_for_quorum, has_failed;
 };
 
 struct cluster {
     struct world *w;
     struct broker brokers[BROKERS_MAX];
     int32_t brokers_n;
+    uint32_t first_broker;                      // the index of its host
+    struct broker controllers[CONTROLLERS_MAX]; // those that have no other role
+    bool has_roles, names_voters;
     struct user *users[USERS_MAX];
     size_t users_n;
     struct truth truth;
@@ -82,7 +94,7 @@ struct cluster {
 extern const struct scenario cluster_scenario;
 extern const struct program broker_program;
 
-struct broker *cluster_broker(const struct host *h); // NULL: the host is no broker's
+struct broker *cluster_broker(const struct host *h); // of a host with broker_program
 
 // settings.c
 void cluster_draw_settings(struct cluster *c);

@@ -10,18 +10,23 @@ void cluster_draw_faults(struct cluster *c)
     unsigned *weight = w->faults.weight;
     faults_init(w, w->hosts_n);
     weight[FAULT_ROT] = weight[FAULT_LOSS] = weight[FAULT_STALL] = 0;
-    for (int k = FAULT_AWAY; k < FAULTS; k++) {
+    for (int k = FAULT_AWAY; k < FAULT_WIPE; k++) {
         unsigned most = k == FAULT_EXPIRY || k == FAULT_OUTAGE ? 7 : 2;
-        bool only = w->opt.faults == 1U << k;
-        weight[k] = w->opt.faults & 1U << k ? only + (unsigned)world_below(w, most + 1) : 0;
+        bool only = w->opt.faults == fault_bit(k);
+        weight[k] = w->opt.faults & fault_bit(k) ? only + (unsigned)world_below(w, most + 1) : 0;
     }
+}
+
+static bool can_go_down(const struct host *h)
+{
+    return host_runs(h) && !h->waits;
 }
 
 void cluster_stop_service(struct cluster *c, int64_t for_ns)
 {
     struct world *w = c->w;
     for (uint32_t i = 0; i < w->conf.voters; i++) {
-        if (host_runs(w->hosts[i])) {
+        if (can_go_down(w->hosts[i])) {
             host_down(w->hosts[i], world_chance(w, 1, 2));
             host_boot_later(w->hosts[i], for_ns);
         }
@@ -43,11 +48,6 @@ static void expire(struct cluster *c, struct host *h, int64_t for_ns)
         net_block(w, i, h->index, true);
     }
     faults_end_later(w, FAULT_SPLIT, ++w->faults.paths_gen, for_ns);
-}
-
-static bool can_go_down(const struct host *h)
-{
-    return host_runs(h) && !h->waits;
 }
 
 static void take_down(struct host *h, bool power, int64_t for_ns)
@@ -134,6 +134,9 @@ void cluster_strike(struct world *w, enum fault_kind k)
     int64_t left_ns = c->stage_ns + w->opt.storm_s * SIM_S - w->now_ns;
     int64_t for_ns = c->session_ms * SIM_MS + faults_up_to(w, 8000);
     for_ns = for_ns < left_ns ? for_ns : left_ns > 0 ? left_ns : 0;
+    if (k == FAULT_NEW_DISK && c->has_roles && c->first_broker && world_chance(w, 1, 3)) {
+        b = &c->controllers[world_below(w, c->first_broker)];
+    }
     if (k == FAULT_AWAY) {
         cluster_stop_service(c, for_ns);
     } else if (k == FAULT_EXPIRY) {

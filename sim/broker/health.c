@@ -135,7 +135,7 @@ static unsigned steady_replicas(const struct cluster *c, const struct partition 
 // With other faults nothing has a deadline, so this check is for runs with full disks only.
 void cluster_check_full_disks(struct cluster *c)
 {
-    bool applies = c->w->opt.faults == 1U << FAULT_FULL && c->stage == STAGE_STORM;
+    bool applies = c->w->opt.faults == fault_bit(FAULT_FULL) && c->stage == STAGE_STORM;
     for (uint32_t i = 0; i < c->w->conf.voters; i++) {
         applies &= has_had_space(c->w->hosts[i]);
     }

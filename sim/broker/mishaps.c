@@ -179,7 +179,7 @@ static bool has_holes(const struct topic *t, int32_t id)
     return has;
 }
 
-void broker_meet_mishaps(struct broker *b)
+static void meet_as_broker(struct broker *b)
 {
     struct world *w = b->host->w;
     struct truth *truth = &w->cluster->truth;
@@ -197,6 +197,35 @@ void broker_meet_mishaps(struct broker *b)
     } else if (t && !has_holes(t, b->id) && (!b->copy.n || world_chance(w, 1, 4))) {
         make_copy(b);
         b->has_run_since_copy = false;
+    }
+}
+
+static bool has_quorum_files(struct broker *b)
+{
+    bool has = false;
+    crashdisk_each(b->host->disk, b->settings.quorum_dir, note_file, &has);
+    return has;
+}
+
+// A copy has nothing of the quorum's directory.
+void broker_meet_mishaps(struct broker *b)
+{
+    struct ledger *ledger = b->host->w->ledger;
+    bool had_files = has_quorum_files(b);
+    bool takes_them = b->mishap == MISHAP_NEW_DISK || b->mishap == MISHAP_EMPTY_DIR ||
+                      b->mishap == MISHAP_OLD_COPY;
+    if (ledger && takes_them && !ledger_allows_loss(ledger, b->host)) {
+        b->mishap = MISHAP_NONE;
+    }
+    if (b->settings.is_broker) {
+        meet_as_broker(b);
+    } else if (b->mishap) {
+        lose_below(b, "");
+    } else if (b->lost_power) {
+        crashdisk_lose_unsynced(b->host->disk);
+    }
+    if (b->mishap && had_files && !has_quorum_files(b)) {
+        ledger_on_loss(ledger, b->host);
     }
     b->lost_power = false;
     b->mishap = MISHAP_NONE;

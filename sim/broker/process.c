@@ -11,21 +11,10 @@
 enum { DROP_ROUNDS_MAX = 1000 };
 
 // After a start that fails the process ends and is started again, as a service manager does it.
-static enum err start(struct host *h)
+static void join(struct broker *b, enum err e)
 {
-    struct broker *b = cluster_broker(h);
-    h->process = b;
-    b->run = (struct kprogram){.env = &h->env, .set = &b->settings, .host_name = "unused"};
-    b->started = false;
-    host_use_threads(h, (uint32_t)b->settings.threads);
-    struct truth *truth = &h->w->cluster->truth;
-    broker_meet_mishaps(b);
-    truth->born[b->id] = 0;
+    struct host *h = b->host;
     session_init(&b->session, h);
-    enum err e = kprogram_open(&b->run);
-    if (!b->run.was_clean) {
-        truth_on_crash(truth, b->id, false);
-    }
     b->started = e == ERR_OK && kprogram_join(&b->run) == ERR_OK;
     b->has_run_since_copy |= b->started;
     if (b->started && h->stopping) { // the signal came during the start
@@ -33,6 +22,38 @@ static enum err start(struct host *h)
     }
     h->stopping |= !b->started;
     h->stop_since_ns = h->w->now_ns; // a start waits for the service, and only then sees a signal
+}
+
+static enum err open_dirs(struct broker *b)
+{
+    struct host *h = b->host;
+    struct truth *truth = &h->w->cluster->truth;
+    b->run = (struct kprogram){.env = &h->env, .set = &b->settings, .host_name = "unused"};
+    truth->born[b->id] = 0;
+    enum err e = kprogram_open(&b->run);
+    if (!b->run.was_clean) {
+        truth_on_crash(truth, b->id, false);
+    }
+    return e;
+}
+
+static enum err start(struct host *h)
+{
+    struct broker *b = cluster_broker(h);
+    const struct ksettings *s = b->loop.set = &b->settings;
+    h->process = b;
+    b->started = b->has_failed = false;
+    host_use_threads(h, (uint32_t)s->threads);
+    broker_meet_mishaps(b);
+    b->session = (struct session){.host = h};
+    arena_fini(&b->format_mem);
+    enum err e = s->quorum ? kformat_read(&h->env, s, &b->format_mem, &b->loop.format) : ERR_OK;
+    e = e || !s->is_broker ? e : open_dirs(b);
+    e = e || !s->quorum ? e : quorum_loop_start(&b->loop, h);
+    b->waits_for_quorum = s->quorum && !e;
+    if (!b->waits_for_quorum) {
+        join(b, e);
+    }
     return ERR_OK;
 }
 
@@ -64,7 +85,7 @@ static void check(struct broker *b)
 static void step(struct host *h, const struct env_event *ev)
 {
     struct broker *b = h->process;
-    if (session_on_event(&b->session, ev)) {
+    if (quorum_loop_on_event(&b->loop, ev) || session_on_event(&b->session, ev)) {
         return;
     }
     if (b->run.broker && !plant_drops_event(b, ev)) {
@@ -79,6 +100,10 @@ static void step(struct host *h, const struct env_event *ev)
 static void turn(struct host *h)
 {
     struct broker *b = h->process;
+    quorum_loop_turn(&b->loop);
+    if (b->loop.quorum && kquorum_node(b->loop.quorum) && !h->dropping) {
+        truth_read_znodes(&h->w->cluster->truth, kquorum_node(b->loop.quorum));
+    }
     if (b->run.broker) {
         kbroker_turn(b->run.broker);
         check_cores(b);
@@ -105,14 +130,25 @@ static void end(struct broker *b, bool clean)
     }
 }
 
+// The calls that block are made here, outside the turn. The quorum's loop stops after the broker.
 static bool exits(struct host *h, bool *failed)
 {
     struct broker *b = h->process;
+    if (b->waits_for_quorum && !h->stopping) {
+        if (b->settings.is_broker && kquorum_is_found(b->loop.quorum)) {
+            b->waits_for_quorum = false;
+            join(b, ERR_OK);
+            host_turn_soon(h);
+        }
+        return false;
+    }
     if (!has_stopped(b, failed)) {
         return false;
     }
+    b->has_failed |= *failed;
     end(b, b->started ? !*failed : b->run.was_clean);
-    return true;
+    *failed = b->has_failed;
+    return quorum_loop_stop(&b->loop);
 }
 
 // A broker frees its memory only by stopping. So one that is killed stops, and nothing of that
@@ -137,6 +173,7 @@ static void drop(struct host *h, bool power)
         host_finish_jobs(h);
     }
     end(b, false);
+    quorum_loop_drop(&b->loop);
     host_finish_jobs(h);
 }
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sim/broker/session.h"
 
+#include <stdio.h>
+
 #include "sim/world.h"
 
 enum { DIAL_MS = 60000 };              // the engine gives up earlier
@@ -107,7 +109,10 @@ static void wake(struct reeve *zk, void *ctx)
 static void dial(struct reeve *zk, void *ctx, uint32_t link, const char *host, uint16_t port)
 {
     struct session *s = ctx;
-    struct env_target to = {.host = slice_str(host), .port = port};
+    char self[16];
+    snprintf(self, sizeof(self), "h%u", s->host->index);
+    bool is_inside = strcmp(host, "127.0.0.1") == 0;
+    struct env_target to = {.host = slice_str(is_inside ? self : host), .port = port};
     (void)zk;
     s->links[link].state = SESSION_DIALING;
     host_dial(s->host, FIRST_DIAL + link, &to, 1, DIAL_MS);

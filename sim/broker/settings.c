@@ -20,20 +20,51 @@ void cluster_draw_settings(struct cluster *c)
     c->compresses = w->opt.seed % 4 == 1;
 }
 
-static void put_cluster(struct buf *text, const struct cluster *c)
+static void put_roles(struct buf *text, const struct cluster *c, const struct broker *b)
+{
+    uint32_t self = b->host->index;
+    bool is_broker = self >= c->first_broker, is_controller = self < c->w->conf.voters;
+    buf_fmt(text, "process.roles=%s%s%s\n", is_broker ? "broker" : "",
+            is_broker && is_controller ? "," : "", is_controller ? "controller" : "");
+    buf_fmt(text, "node.id=%d\ncontroller.listener.names=CONTROLLER\nlisteners=", b->id);
+    if (is_broker) {
+        buf_fmt(text, "PLAINTEXT://h%u:%d%s", self, PORT_KAFKA, is_controller ? "," : "");
+    }
+    if (is_controller) {
+        buf_fmt(text, "CONTROLLER://h%u:%d", self, PORT_CONTROLLER);
+    }
+    buf_fmt(text, "\ncontroller.quorum.%s=", c->names_voters ? "voters" : "bootstrap.servers");
+    for (uint32_t i = 0; i < c->w->conf.voters; i++) {
+        buf_fmt(text, "%s", i ? "," : "");
+        if (c->names_voters) {
+            buf_fmt(text, "%u@", c->first_broker ? BROKERS_MAX + i : i);
+        }
+        buf_fmt(text, "h%u:%d", i, PORT_CONTROLLER);
+    }
+    buf_fmt(text, "\nbroker.session.timeout.ms=%d\n", c->session_ms);
+    buf_fmt(text, "initial.broker.registration.timeout.ms=3000\n");
+}
+
+static void put_service(struct buf *text, const struct cluster *c, const struct broker *b)
 {
     buf_fmt(text, "zookeeper.connect=");
     for (uint32_t i = 0; i < c->w->conf.voters; i++) {
         buf_fmt(text, "%sh%u:%d", i ? "," : "", i, PORT_CLIENT);
     }
     buf_fmt(text, "\nzookeeper.session.timeout.ms=%d\n", c->session_ms);
+    buf_fmt(text, "zookeeper.connection.timeout.ms=3000\n");
+    buf_fmt(text, "broker.id=%d\nlisteners=PLAINTEXT://h%u:%d\n", b->id, b->host->index,
+            PORT_KAFKA);
+}
+
+static void put_cluster(struct buf *text, const struct cluster *c)
+{
     buf_fmt(text, "replica.lag.time.max.ms=%d\n", c->lag_ms);
     buf_fmt(text, "min.insync.replicas=%d\n", c->min_insync);
     buf_fmt(text, "transaction.state.log.min.isr=%d\n", c->min_insync);
     buf_fmt(text, "offsets.topic.replication.factor=%d\n", c->replicas);
     buf_fmt(text, "transaction.state.log.replication.factor=%d\n", c->replicas);
-    buf_fmt(text, "zookeeper.connection.timeout.ms=3000\n"
-                  "offsets.topic.num.partitions=2\n"
+    buf_fmt(text, "offsets.topic.num.partitions=2\n"
                   "transaction.state.log.num.partitions=2\n"
                   "group.initial.rebalance.delay.ms=100\n"
                   "log.retention.check.interval.ms=3000\n");
@@ -51,8 +82,6 @@ static void put_cluster(struct buf *text, const struct cluster *c)
 static void put_own(struct buf *text, const struct cluster *c, const struct broker *b)
 {
     struct world *w = c->w;
-    buf_fmt(text, "broker.id=%d\nlisteners=PLAINTEXT://h%u:%d\n", b->id, b->host->index,
-            PORT_KAFKA);
     buf_fmt(text, "num.threads=%d\n", 1 + (int)world_below(w, 4));
     buf_fmt(text, "log.dirs=%s\n", world_chance(w, 1, 3) ? "/one,/two" : "/one");
     buf_fmt(text, "log.segment.bytes=%d\n", 4096 << world_below(w, 6));
@@ -72,12 +101,16 @@ static void put_own(struct buf *text, const struct cluster *c, const struct brok
 void broker_draw_settings(struct cluster *c, struct broker *b)
 {
     struct buf text = {0}, why = {0};
+    (c->has_roles ? put_roles : put_service)(&text, c, b);
     put_cluster(&text, c);
     put_own(&text, c, b);
     ksettings_init(&b->settings);
     if (ksettings_parse(&b->settings, "server.properties", buf_slice(&text), &why) ||
         ksettings_finish(&b->settings, &why, &why)) {
         report_fail(&c->w->report, "the settings are refused: %.*s", SLICE_ARG(why));
+    }
+    if (c->has_roles) {
+        ledger_add(c->w->ledger, b->host, &b->settings);
     }
     crashdisk_set_open_max(b->host->disk, OPEN_FILES_MAX);
     crashdisk_set_lying(b->host->disk, c->w->opt.plant == PLANT_UNSYNCED_LOG);
