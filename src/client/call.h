@@ -25,6 +25,7 @@ struct call {
     bool write;   // fails if the connection is lost; reads are sent again
     bool newer;   // servers before 3.6 or 3.7 do not know the operation and close the connection
     bool silent;  // sent by the engine itself; nobody gets the result
+    bool passes;  // sent even while the engine holds calls; fails if the connection is lost
     uint8_t sent; // how often it was sent
     int32_t xid;  // on the present connection
     int32_t timeout_ms;

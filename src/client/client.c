@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/must.h"
+#include "client/connector.h"
 #include "client/hosts.h"
 
 enum { REQUEST_MAX = 1048575 }; // the default of jute.maxbuffer on servers
@@ -243,8 +244,8 @@ bool client_is_over(const struct reeve *zk)
 
 // ---- from any thread ----------------------------------------------------------------------------
 
-enum reeve_error reeve_submit(struct reeve *zk, const struct reeve_request *q, reeve_done_fn *done,
-                              void *ctx)
+static enum reeve_error submit(struct reeve *zk, const struct reeve_request *q, bool passes,
+                               reeve_done_fn *done, void *ctx)
 {
     struct call *c;
     enum reeve_error e = call_new(&zk->allocator, zk->chroot, zk->request_max, q, &c);
@@ -253,6 +254,7 @@ enum reeve_error reeve_submit(struct reeve *zk, const struct reeve_request *q, r
     }
     c->done = done;
     c->ctx = ctx;
+    c->passes = passes;
     c->submitted = zk->driver.clock(zk->driver.ctx); // not zk->now, because a callback may have
                                                      // been running for long
     e = client_put_call(zk, c);
@@ -260,6 +262,23 @@ enum reeve_error reeve_submit(struct reeve *zk, const struct reeve_request *q, r
         call_free(&c);
     }
     return e;
+}
+
+enum reeve_error reeve_submit(struct reeve *zk, const struct reeve_request *q, reeve_done_fn *done,
+                              void *ctx)
+{
+    return submit(zk, q, false, done, ctx);
+}
+
+enum reeve_error client_submit_passing(struct reeve *zk, const struct reeve_request *q,
+                                       reeve_done_fn *done, void *ctx)
+{
+    return submit(zk, q, true, done, ctx);
+}
+
+void client_hold(struct reeve *zk, bool is_held)
+{
+    engine_hold(zk->engine, is_held);
 }
 
 // This must not fail. If there is no memory, the item is on this thread's stack, and the thread

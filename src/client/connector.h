@@ -4,11 +4,22 @@
 // connecting to an address. This is not part of the public interface.
 #pragma once
 
-struct reeve;
+#include "reeve/reeve.h"
 
 // Returns a connected, non-blocking socket, which the client closes; or -1 with errno set. It is
 // called on the thread that runs the client.
 typedef int client_connector_fn(void *ctx);
 
-// Before the client begins to connect. The addresses of its servers only appear in log lines then.
+// The next two are called before the client begins to connect, or on the thread that runs it.
+
+// The client takes its session to the connector, or with NULL back to its list of servers. With a
+// connector it uses neither TLS nor SASL, and the addresses of that list only appear in log lines.
 void client_use_connector(struct reeve *zk, client_connector_fn *connector, void *ctx);
+// A client that is held keeps its session alive, but sends no requests. They wait, and the writes
+// among them fail if the connection ends.
+void client_hold(struct reeve *zk, bool is_held);
+
+// As reeve_submit(), but the request passes those that are held. It never waits for a later
+// connection.
+enum reeve_error client_submit_passing(struct reeve *zk, const struct reeve_request *q,
+                                       reeve_done_fn *done, void *ctx);

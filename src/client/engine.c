@@ -376,6 +376,25 @@ enum reeve_error engine_set_servers(struct engine *e, const char *servers)
     return REEVE_OK;
 }
 
+void engine_hold(struct engine *e, bool is_held)
+{
+    e->is_held = is_held;
+    e->dirty = true;
+}
+
+void engine_change_servers(struct engine *e, bool is_local)
+{
+    e->is_local = is_local;
+    e->dirty = true;
+    e->leaving = e->main >= 0 && e->links[e->main].use == LINK_SESSION;
+    snprintf(e->leaving_why, sizeof(e->leaving_why), "moving to other servers");
+    if (!e->leaving) {
+        links_cut_all(e);
+        calls_lost(e, e->leaving_why);
+        e->dial_after = e->now;
+    }
+}
+
 void engine_close(struct engine *e, bool end_session)
 {
     if (!e->close_asked) {

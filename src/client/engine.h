@@ -87,6 +87,9 @@ bool engine_use_mechanism(struct engine *e, engine_mechanism_fn *fn, void *ctx);
 enum reeve_error engine_set_servers(struct engine *e, const char *servers);
 void engine_unwatch(struct engine *e, const char *path, reeve_watch_fn *fn, void *ctx);
 void engine_close(struct engine *e, bool end_session);
+// For connector.h: client_hold() and client_use_connector().
+void engine_hold(struct engine *e, bool is_held);
+void engine_change_servers(struct engine *e, bool is_local);
 void engine_get_session(const struct engine *e, struct reeve_session *s);
 // "" or a path like "/app". The string is valid as long as the engine.
 const char *engine_chroot(const struct engine *e);

@@ -87,16 +87,16 @@ void calls_lost(struct engine *e, const char *why)
     struct call_list sent = e->sent, queue = e->queue;
     e->sent = e->queue = (struct call_list){NULL, NULL, 0};
     for (struct call *c = call_list_take(&sent); c; c = call_list_take(&sent)) {
-        if (c->write || c->silent || c->sent >= ENGINE_READS_MAX) {
+        if (c->write || c->silent || c->passes || c->sent >= ENGINE_READS_MAX) {
             fail_sent(e, c, REEVE_CONNECTION_LOSS);
         } else {
             call_list_add(&e->queue, c);
         }
     }
     // Requests that were not sent wait for the next connection, except writes after a lost write.
-    bool lost = has_failed_write(e);
+    bool lost = e->is_held || has_failed_write(e);
     for (struct call *c = call_list_take(&queue); c; c = call_list_take(&queue)) {
-        if (c->silent || (c->write && lost)) {
+        if (c->silent || c->passes || (c->write && lost)) {
             fail(e, c, REEVE_CONNECTION_LOSS);
         } else {
             call_list_add(&e->queue, c);
@@ -392,6 +392,17 @@ static void fill_close(struct engine *e)
     }
 }
 
+static void fill_passing(struct engine *e)
+{
+    struct call_list held = {NULL, NULL, 0};
+    for (struct call *c = e->queue.first; c; c = e->queue.first) {
+        if (!c->passes || !fill_call(e, c)) {
+            call_list_add(&held, call_list_take(&e->queue));
+        }
+    }
+    e->queue = held;
+}
+
 void calls_fill(struct engine *e)
 {
     if (e->pages.list) { // the answers to further requests would have to be held back
@@ -401,7 +412,10 @@ void calls_fill(struct engine *e)
     if (e->sasl.busy || e->close_sent || !fill_first(e) || e->leaving) {
         return;
     }
-    while (e->queue.first && fill_call(e, e->queue.first)) {
+    if (e->is_held) {
+        fill_passing(e);
+    }
+    while (!e->is_held && e->queue.first && fill_call(e, e->queue.first)) {
     }
     if (!e->queue.first) {
         fill_close(e);

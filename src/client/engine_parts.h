@@ -155,7 +155,9 @@ struct engine {
     struct reeve_result result;
     char result_why[ENGINE_WHY_MAX];
 
-    bool leaving; // the client moves to another server when everything sent is answered
+    bool is_held;  // see engine_hold()
+    bool is_local; // the servers are inside the program, and need no SASL
+    bool leaving;  // the client moves to another server when everything sent is answered
     char leaving_why[ENGINE_WHY_MAX];
     bool close_asked, closing, close_end_session, close_sent;
     int32_t close_xid;

@@ -92,10 +92,10 @@ static const char *step_mechanism(struct engine *e, struct slice token)
 void sasl_begin(struct engine *e)
 {
     struct engine_sasl *s = &e->sasl;
-    s->busy = s->user || s->mechanism;
-    if (s->mechanism) {
+    s->busy = !e->is_local && (s->user || s->mechanism);
+    if (s->busy && s->mechanism) {
         must(!step_mechanism(e, SLICE_NULL)); // the link has had it since before it connected
-    } else if (s->user) {
+    } else if (s->busy) {
         s->digest = (struct digest_client){0};
         digest_nonce(rng_next(&e->rng), rng_next(&e->rng), s->cnonce);
         send_token(e, SLICE_LIT(""));

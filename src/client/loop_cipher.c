@@ -9,7 +9,7 @@
 
 bool loop_cipher_begin(struct loop *l, struct loop_link *k)
 {
-    k->cipher = l->cipher.open ? &l->cipher : NULL;
+    k->cipher = l->cipher.open && !l->connector ? &l->cipher : NULL;
     k->secret = k->cipher ? k->cipher->open(k->cipher->ctx, k->host) : NULL;
     return !k->cipher || k->secret;
 }

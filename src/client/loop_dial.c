@@ -31,6 +31,7 @@ void client_use_connector(struct reeve *zk, client_connector_fn *connector, void
     struct loop *l = zk->driver.ctx;
     l->connector = connector;
     l->connector_ctx = ctx;
+    engine_change_servers(client_engine(zk), connector != NULL);
 }
 
 // Returns a socket that has begun to connect, or -1 with errno set.
@@ -112,7 +113,10 @@ void loop_dial(struct reeve *zk, void *ctx, uint32_t link, const char *host, uin
     lookup_free(&k->lookup);
     k->state = LINK_RESOLVING;
     snprintf(k->host, sizeof(k->host), "%s", host);
-    if (resolver_look_up(l->resolver, host, port, &k->addresses, &k->lookup) || !k->lookup) {
+    if (l->connector) {
+        k->addresses.n = 1;
+        begin(l, k);
+    } else if (resolver_look_up(l->resolver, host, port, &k->addresses, &k->lookup) || !k->lookup) {
         begin(l, k);
     }
 }

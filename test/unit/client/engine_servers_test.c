@@ -223,6 +223,39 @@ static void a_new_list_while_dialing_starts_over(void **state)
     }
 }
 
+static void a_held_client_takes_its_session_to_other_servers(void **state)
+{
+    (void)state;
+    struct erig *r = erig_connected(plain);
+    struct reeve_allocator allocator = erig_allocator(r);
+    struct reeve_request q = reeve_request_of(REEVE_OP_DELETE, "/passes");
+    struct call *passing;
+    engine_hold(r->e, true);
+    erig_set(r, "/write");
+    erig_get(r, "/read");
+    assert_false(erig_take(r, 0));
+    assert_int_equal(call_new(&allocator, "", 1000, &q, &passing), REEVE_OK);
+    passing->passes = true;
+    passing->submitted = r->now;
+    r->submitted++;
+    engine_submit(r->e, passing);
+    erig_run(r);
+    erig_serve(r, 0, OP_DELETE, 1, 0);
+    assert_false(erig_take(r, 0));
+    erig_forget(r);
+
+    engine_change_servers(r->e, true);
+    erig_run(r);
+    assert_true(erig_saw(r, "done set /write -4"));
+    erig_reconnect(r);
+    assert_false(erig_take(r, erig_link(r, NULL)));
+    engine_hold(r->e, false);
+    erig_run(r);
+    erig_serve(r, erig_link(r, NULL), OP_GET_DATA, 2, 0);
+    assert_true(erig_saw(r, "done get /read 0"));
+    erig_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -235,6 +268,7 @@ int main(void)
         cmocka_unit_test(a_new_list_moves_in_order),
         cmocka_unit_test(a_list_may_be_taken_back),
         cmocka_unit_test(a_new_list_while_dialing_starts_over),
+        cmocka_unit_test(a_held_client_takes_its_session_to_other_servers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
