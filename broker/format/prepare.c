@@ -24,7 +24,7 @@ static void on_file(void *found, const char *name, uint64_t size)
     *(bool *)found = true;
 }
 
-// A node that has run without a format may have nothing but the folder of its quorum.
+// A controller that has run without a format has nothing but the data of its quorum.
 static enum err find_data(struct env *env, const char *dir, bool *has_data)
 {
     char quorum[PLOG_PATH_MAX];
@@ -34,7 +34,7 @@ static enum err find_data(struct env *env, const char *dir, bool *has_data)
         return e;
     }
     *has_data = id.is_formatted || id.is_used;
-    plog_path(quorum, dir, PLOG_QUORUM_FOLDER, "");
+    plog_path(quorum, dir, PLOG_QUORUM_FOLDER, "/version-2");
     e = env->ops->list(env, quorum, on_file, has_data);
     return e == ERR_NOTFOUND ? ERR_OK : e;
 }

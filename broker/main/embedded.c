@@ -11,9 +11,11 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "broker/format/adopt.h"
 #include "broker/main/secure.h"
 #include "client/connector.h"
 #include "config/config.h"
+#include "disk/names.h"
 #include "node/node.h"
 #include "os/env_uv.h"
 
@@ -196,23 +198,23 @@ static enum err configure(struct embedded *of, const char *dir)
 }
 
 // Creates the directory and makes it private. An existing directory may have world-readable files.
-static enum err make_private_dir(struct env *env, const char *dir)
+static enum err make_private_dir(struct env *env, const char *what, const char *dir)
 {
     enum err e = env->ops->make_dir(env, dir);
     struct stat st;
     if (e) {
-        log_error(&env->log, "coordination service: cannot create %s: %s", dir, err_text(e));
+        log_error(&env->log, "%s: cannot create %s: %s", what, dir, err_text(e));
     } else if (chmod(dir, S_IRWXU) && (stat(dir, &st) || (st.st_mode & S_IRWXO))) {
         log_error(&env->log,
-                  "coordination service: %s is open to all users, and only its owner can change "
+                  "%s: %s is open to all users, and only its owner can change "
                   "that: chmod o= %s",
-                  dir, dir);
+                  what, dir, dir);
         e = ERR_DENIED;
     }
     return e;
 }
 
-static enum err begin(const char *dir, struct embedded **to)
+static enum err begin(struct embedded **to)
 {
     struct embedded *e = *to = mem_zalloc(sizeof(*e));
     pthread_condattr_t monotonic;
@@ -221,8 +223,7 @@ static enum err begin(const char *dir, struct embedded **to)
     pthread_cond_init(&e->has_news, &monotonic);
     pthread_condattr_destroy(&monotonic);
     pthread_mutex_init(&e->mutex, NULL);
-    enum err err = env_uv_new(LOG_WARN, &e->env);
-    return err ? err : make_private_dir(e->env, dir);
+    return env_uv_new(LOG_WARN, &e->env);
 }
 
 // `err` is the result so far.
@@ -242,8 +243,9 @@ static enum err finish_start(enum err err, struct embedded **to)
 
 enum err embedded_start(const char *dir, struct embedded **to)
 {
-    enum err err = begin(dir, to);
+    enum err err = begin(to);
     struct embedded *e = *to;
+    err = err ? err : make_private_dir(e->env, "coordination service", dir);
     if (err == ERR_OK) {
         e->ops = *e->env->ops;
         e->ops.listen = listen_nowhere;
@@ -254,10 +256,29 @@ enum err embedded_start(const char *dir, struct embedded **to)
     return finish_start(err ? err : node_new(e->env, &e->config, &e->node), to);
 }
 
+// The lock also keeps a restore away from a controller that still waits for its cluster.
+static enum err open_quorum_dir(struct env *env, const struct kquorum_options *o)
+{
+    const char *dir = o->set->quorum_dir;
+    enum err e = make_private_dir(env, "metadata.log.dir", dir);
+    if (e || !o->set->is_controller) {
+        return e;
+    }
+    char *lock = disk_path(dir, DISK_LOCK);
+    e = env->ops->lock(env, lock);
+    mem_free(lock);
+    if (e) {
+        log_error(&env->log, "metadata.log.dir: %s: %s", dir,
+                  e == ERR_BUSY ? "another process uses it" : err_text(e));
+    }
+    return e ? e : kformat_adopt(env, o->set, o->format);
+}
+
 enum err embedded_start_quorum(const struct kquorum_options *o, struct embedded **to)
 {
-    enum err err = begin(o->set->quorum_dir, to);
+    enum err err = begin(to);
     struct embedded *e = *to;
+    err = err || !o->set->quorum_dir ? err : open_quorum_dir(e->env, o);
     err = err ? err : secure_listeners(e->env, o->set->quorum);
     return finish_start(err ? err : kquorum_new(e->env, o, &e->quorum), to);
 }

@@ -255,7 +255,7 @@ static void test_a_format_spares_data(void **state)
     (void)state;
     struct rig r;
     begin(&r, 1);
-    plant(&r, "/m/" PLOG_QUORUM_FOLDER "/myid", "1");
+    plant(&r, "/m/" PLOG_QUORUM_FOLDER "/version-2/snapshot.0", "1");
     assert_int_equal(prepare(&r, CLUSTER, false), ERR_EXISTS);
     assert_int_equal(prepare(&r, NULL, true), ERR_INVALID);
     plant(&r, "/a/meta.properties", "version=0\nbroker.id=1\ncluster.id=old\n");
