@@ -58,17 +58,18 @@ static enum err advance_generation(struct kprogram *p, int64_t *reached)
     return ERR_OK;
 }
 
-static enum err check_generation(struct kprogram *p, size_t i, int64_t expected)
+static enum err check_generation(struct kprogram *p, size_t i, int64_t expected, bool is_restored)
 {
     int64_t found;
     enum err e = plog_dir_generation(p->dirs[i], &found);
     p->generation = found > p->generation ? found : p->generation;
-    if (e || found >= expected) {
+    if (e || (found >= expected && !is_restored)) {
         return e;
     }
-    log_warn(&p->env->log,
-             "log.dirs: %s is new, or an old copy; its replicas are fetched from other brokers",
-             p->set->dirs[i]);
+    log_warn(&p->env->log, "log.dirs: %s %s", p->set->dirs[i],
+             is_restored ? "may be newer than the restored metadata; a partition gets a leader "
+                           "when all its replicas run"
+                         : "is new, or an old copy; its replicas are fetched from other brokers");
     p->was_clean = false;
     return plog_mark_all(p->dirs[i]);
 }
@@ -76,10 +77,11 @@ static enum err check_generation(struct kprogram *p, size_t i, int64_t expected)
 static enum err find_old_dirs(struct kprogram *p, int64_t *generation)
 {
     int64_t expected;
-    enum err e = kzk_read_generation(p->kzk, p->self.id, &expected);
+    bool is_restored;
+    enum err e = kzk_read_generation(p->kzk, p->self.id, &expected, &is_restored);
     p->generation = expected;
     for (size_t i = 0; i < p->dirs_n && e == ERR_OK; i++) {
-        e = log_dir_failure(p, i, check_generation(p, i, expected));
+        e = log_dir_failure(p, i, check_generation(p, i, expected, is_restored));
     }
     return e ? e : advance_generation(p, generation);
 }
@@ -104,7 +106,8 @@ static enum err connect_cluster(struct kprogram *p)
     const struct ksettings *s = p->set;
     enum { PROTOCOL_TOPIC_IDS = 208 };
     int64_t protocol = ksetting_version(slice_str(s->protocol_version));
-    bool is_inside = p->embedded || s->quorum;
+    bool is_inside = (p->embedded || s->quorum) && !p->sides;
+    p->uses_controllers = s->quorum && is_inside;
     struct kzk_options o = {.env = p->env,
                             .connect = is_inside ? "127.0.0.1" : s->zookeeper_connect,
                             .cluster_id = cluster_of_dirs(p),
@@ -114,6 +117,8 @@ static enum err connect_cluster(struct kprogram *p)
                             .abstains = !s->eligible,
                             .keeps_topics = !s->delete_topics,
                             .protects = s->zk_set_acl && !is_inside, // there are no other clients
+                            .uses_controllers = s->quorum ? &p->uses_controllers : NULL,
+                            .finds_root = s->quorum && is_inside,
                             .secure = p->secure,
                             .secure_ctx = p,
                             .no_topic_ids = protocol < PROTOCOL_TOPIC_IDS,

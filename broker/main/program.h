@@ -16,11 +16,13 @@ struct kprogram {
     // The coordination service inside this process, to which `secure` connects the client.
     // NULL: the broker uses zookeeper.connect.
     struct embedded *embedded;
+    struct sides *sides; // with both process.roles and zookeeper.connect; else NULL
 
     struct plog_dir **dirs;
     size_t dirs_n; // the number of open directories
     bool was_clean;
     int64_t generation; // a counter that reveals old copies of the directories; 0: not used
+    _Atomic bool uses_controllers; // at present; `sides` changes it
     struct kbroker_self self;
     struct kzk *kzk;
     struct kbroker *broker;

@@ -50,15 +50,15 @@ static void finish(void *ctx, const struct reeve_result *r)
     struct kcluster_change *c = ctx;
     char text[300];
     int16_t error = r ? error_of(c, r->error) : KERR_UNKNOWN_SERVER_ERROR;
-    if (r && error) {
-        reeve_result_text(r, text, sizeof(text));
-    }
+    const char *why = !r || !error ? NULL
+                      : error == KERR_TOPIC_ALREADY_EXISTS
+                          ? "somebody else was faster"
+                          : kzk_result_text(kzk_of(c), r, text, sizeof(text));
     int64_t version = c->type == KCLUSTER_CONFIGURE && !error ? r->stat.version + 1 : 0;
-    const char *why = error == KERR_TOPIC_ALREADY_EXISTS ? "somebody else was faster" : text;
     if (!error || error == KERR_REQUEST_TIMED_OUT) { // the write may have taken effect
         notify(c);
     }
-    kzk_complete(kzk_of(c), c, error, r && error ? why : NULL, version);
+    kzk_complete(kzk_of(c), c, error, why, version);
 }
 
 static void submit(struct kcluster_change *c, struct reeve_request q)
@@ -218,7 +218,7 @@ static void on_targets_read(void *ctx, const struct reeve_result *r)
                                  : reeve_request_set(r->path, json.p, json.n, r->stat.version);
     if (json.n > KZK_NODE_MAX) {
         kzk_complete(kzk_of(c), c, KERR_INVALID_REQUEST,
-                     "too many partitions at a time: their list must fit into a znode of 1 MB", 0);
+                     "too many partitions at a time: their list must fit into 1 MB", 0);
     } else if (reeve_submit(kzk_of(c)->zk, &q, on_targets_written, c)) {
         finish(c, NULL);
     }
@@ -375,7 +375,10 @@ static void on_change(void *ctx)
         kcluster_change_free(&c);
     } else if (k->is_foreign && changes_znodes(c->type)) {
         kzk_complete(k, c, KERR_REQUEST_TIMED_OUT,
-                     "the coordination service has lost the znodes of this cluster", 0);
+                     kzk_is_inside(k)
+                         ? "the controllers have lost the metadata of this cluster"
+                         : "the coordination service has lost the znodes of this cluster",
+                     0);
     } else {
         serve(k, c);
     }

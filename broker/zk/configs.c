@@ -100,7 +100,7 @@ static void run_next(struct changes *c)
         }
         kzk_complete(c->k, c->queue[c->done++],
                      e == REEVE_BAD_ARGUMENTS ? KERR_INVALID_REQUEST : KERR_UNKNOWN_SERVER_ERROR,
-                     e == REEVE_BAD_ARGUMENTS ? "no znode can have this name" : reeve_error_text(e),
+                     e == REEVE_BAD_ARGUMENTS ? "this name cannot be stored" : reeve_error_text(e),
                      0);
     }
     knames_del(&c->k->entity_changes, &c->name);
@@ -241,7 +241,7 @@ static const char *encode_changed(const struct changes *c, struct slice data, st
         apply(c, c->queue[c->done], &t, &a);
         (c->place->of_acls ? kznode_put_acls : kznode_put_settings)(json, &t);
         if (json->n > KZK_NODE_MAX) {
-            why = "all its ACLs or settings together would not fit into a znode of 1,000,000 bytes";
+            why = "all its ACLs or settings together would not fit into 1,000,000 bytes";
         } else if (!reads_as(c->place, buf_slice(json), &t, &a)) {
             why = "a name or value is not valid UTF-8, or has a zero byte";
         }

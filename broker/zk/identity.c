@@ -6,8 +6,13 @@
 // the cluster id. Until the id matches, the broker gets no metadata and keeps what it has.
 //
 // The generation of a broker's directories is stored here as well: see broker/log/incomplete.h.
+//
+// A restore of the controllers writes to the parent of those znodes (offline/restore_kafka.h). The
+// metadata are then older than the logs of each broker that has not stored a generation since. Such
+// a broker stops if it runs, and has its logs compared with those of the others when it starts.
 #include <stdlib.h>
 
+#include "broker/zk/fence.h"
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
 
@@ -17,6 +22,20 @@ enum { LOG_INTERVAL_MS = 60000 };
 
 void kzk_log_foreign(const struct kzk *k, const char *expected, struct slice found)
 {
+    if (kfence_is_up(found)) {
+        log_error(&k->log,
+                  "`reeve-broker move` has taken the metadata away from %s; give this node "
+                  "both process.roles and zookeeper.connect, and it finds them",
+                  kzk_service(k));
+        return;
+    }
+    if (kzk_is_inside(k)) {
+        log_error(&k->log,
+                  "the controllers do not have the metadata of cluster %s%s%.*s. This broker "
+                  "deletes nothing; see \"When controllers have lost their data\" in the manual",
+                  expected, found.n ? ", but those of cluster " : "", SLICE_ARG(found));
+        return;
+    }
     log_error(&k->log,
               "the znodes of cluster %s are gone: the coordination service has %s%.*s. Check "
               "zookeeper.connect and the servers' dataDir, or restore their data from a backup. "
@@ -28,7 +47,8 @@ void kzk_log_foreign(const struct kzk *k, const char *expected, struct slice fou
 static void on_verified(struct kzk *k)
 {
     if (k->is_foreign) {
-        log_info(&k->log, "the znodes of cluster %s are back", k->cluster_id);
+        log_info(&k->log, "the %s of cluster %s are back", kzk_is_inside(k) ? "metadata" : "znodes",
+                 k->cluster_id);
     }
     k->is_verified = true;
     k->is_foreign = false;
@@ -50,21 +70,67 @@ static void on_foreign(struct kzk *k, struct slice found)
     k->is_foreign = true;
 }
 
-static void on_cluster_id(void *ctx, const struct reeve_result *r)
+// Returns whether the verification goes on with this result.
+static bool goes_on(struct kzk *k, const struct reeve_result *r)
+{
+    bool is_due = !k->left && !k->is_verified, has_failed = r->error && r->error != REEVE_NO_NODE;
+    if (is_due && has_failed) {
+        kzk_retry_later(k, kzk_verify);
+    }
+    return is_due && !has_failed;
+}
+
+static void on_own_generation(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
-    if (k->left || k->is_verified) {
+    if (!goes_on(k, r)) {
+        return;
+    }
+    if (r->error || r->stat.mzxid < k->restored_zxid) {
+        k->is_foreign = true;
+        kzk_fail(k, "the metadata were restored from a backup; start this broker again");
+    } else {
+        on_verified(k);
+    }
+}
+
+static int64_t restored_zxid(const struct reeve_result *generations)
+{
+    return generations->data_len ? generations->stat.mzxid : 0;
+}
+
+static void on_generations(void *ctx, const struct reeve_result *r)
+{
+    struct kzk *k = ctx;
+    if (!goes_on(k, r)) {
         return;
     }
     struct arena a = {0};
-    struct slice found = kznode_get_cluster_id(slice_of(r->data, r->data_len), &a);
-    if (!r->error && slice_eq_str(found, k->cluster_id)) {
-        on_verified(k);
+    k->restored_zxid = restored_zxid(r);
+    if (k->restored_zxid) {
+        reeve_get_async(k->zk, kzk_path(k, &a, KZK_GENERATIONS "/%d", k->self.id), NULL,
+                        on_own_generation, k);
     } else {
-        if (!r->error || r->error == REEVE_NO_NODE) {
-            on_foreign(k, found);
-        }
+        on_verified(k);
+    }
+    arena_fini(&a);
+}
+
+static void on_cluster_id(void *ctx, const struct reeve_result *r)
+{
+    struct kzk *k = ctx;
+    if (!goes_on(k, r)) {
+        return;
+    }
+    struct arena a = {0};
+    struct slice found = kznode_get_stored_id(slice_of(r->data, r->data_len), &a);
+    if (r->error || !slice_eq_str(found, k->cluster_id)) {
+        on_foreign(k, found);
         kzk_retry_later(k, kzk_verify);
+    } else if (k->born && k->options.uses_controllers) {
+        reeve_get_async(k->zk, kzk_path(k, &a, KZK_GENERATIONS), NULL, on_generations, k);
+    } else {
+        on_verified(k);
     }
     arena_fini(&a);
 }
@@ -81,17 +147,27 @@ void kzk_verify(void *kzk)
 
 // ---- generations
 
-enum err kzk_read_generation(struct kzk *k, int32_t broker, int64_t *generation)
+static enum err read_optional(struct kzk *k, const char *path, struct reeve_result *r)
+{
+    enum reeve_error e = reeve_get(k->zk, path, NULL, r);
+    return e && e != REEVE_NO_NODE ? kzk_log_failure(k, r) : ERR_OK;
+}
+
+enum err kzk_read_generation(struct kzk *k, int32_t broker, int64_t *generation, bool *is_restored)
 {
     struct arena a = {0};
-    struct reeve_result r;
-    enum reeve_error e = reeve_get(k->zk, kzk_path(k, &a, KZK_GENERATIONS "/%d", broker), NULL, &r);
-    *generation = !e && r.data ? strtoll(r.data, NULL, 10) : 0;
+    struct reeve_result own, all = {0};
+    enum err e = read_optional(k, kzk_path(k, &a, KZK_GENERATIONS "/%d", broker), &own);
+    if (!own.error && k->options.uses_controllers) {
+        e = read_optional(k, kzk_path(k, &a, KZK_GENERATIONS), &all);
+    }
+    *generation = !own.error && own.data ? strtoll(own.data, NULL, 10) : 0;
     *generation = *generation > 0 && *generation < INT64_MAX / 2 ? *generation : 0;
-    enum err result = e && e != REEVE_NO_NODE ? kzk_log_failure(k, &r) : ERR_OK;
-    reeve_result_fini(&r);
+    *is_restored = !own.error && own.stat.mzxid < restored_zxid(&all);
+    reeve_result_fini(&own);
+    reeve_result_fini(&all);
     arena_fini(&a);
-    return result;
+    return e;
 }
 
 // A lost write leaves a lower number, which is safe: no directory is mistaken for an old one.

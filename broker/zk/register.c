@@ -364,6 +364,39 @@ void kzk_elect(struct kzk *k)
 
 // ---- sessions
 
+static void log_outage(void *kzk)
+{
+    struct kzk *k = kzk;
+    if (!k->connected && !k->left) {
+        k->is_outage_logged = true;
+        log_warn(&k->log, "no connection to the controllers; clients are served, topics cannot be "
+                          "made or changed");
+    }
+}
+
+// Every election of the controllers ends the connection, which is no reason for a warning.
+static void log_session(struct kzk *k, const struct reeve_session *s)
+{
+    enum { ELECTION_MS = 3000 };
+    if (k->connected) {
+        reeve_cancel(k->zk, log_outage, k);
+        if (kzk_is_inside(k) ? k->is_outage_logged : s->id == k->session) {
+            log_info(&k->log, "connected to %s again", kzk_service(k));
+        }
+        k->is_outage_logged = false;
+    } else if (s->state == REEVE_STATE_LOST && kzk_is_inside(k)) {
+        log_warn(&k->log,
+                 "the session with the controllers has expired; this broker will register again");
+    } else if (s->state == REEVE_STATE_SUSPENDED && kzk_is_inside(k)) {
+        reeve_after(k->zk, ELECTION_MS, log_outage, k);
+    } else if (s->state == REEVE_STATE_SUSPENDED) {
+        log_warn(&k->log,
+                 "no connection to the coordination service (%s); clients are served, "
+                 "topics cannot be made or changed",
+                 s->why);
+    }
+}
+
 void kzk_on_session(void *ctx, const struct reeve_session *s)
 {
     struct kzk *k = ctx;
@@ -373,12 +406,7 @@ void kzk_on_session(void *ctx, const struct reeve_session *s)
                      : s->state == REEVE_STATE_LOST ? KCLUSTER_EXPIRED
                                                     : KCLUSTER_DISCONNECTED;
     kzk_publish(k, update);
-    if (s->state == REEVE_STATE_SUSPENDED) {
-        log_warn(&k->log,
-                 "no connection to the coordination service (%s); clients are served, "
-                 "topics cannot be made or changed",
-                 s->why);
-    }
+    log_session(k, s);
     // The listener is also called at the start, so only the id shows whether the session is new.
     if (k->connected && s->id != k->session) {
         k->session = s->id;
@@ -386,8 +414,6 @@ void kzk_on_session(void *ctx, const struct reeve_session *s)
         kzk_end_term(k);
         kzk_verify(k);
         k->wait_until_ms = reeve_now_ms(k->zk) + k->options.session_ms + 2000;
-    } else if (k->connected) {
-        log_info(&k->log, "connected to the coordination service again");
     }
     if (k->connected && k->resigned) {
         kzk_resign(k);

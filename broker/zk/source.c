@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "broker/wire/kid.h"
+#include "broker/zk/fence.h"
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
 
@@ -54,7 +55,7 @@ struct reeve_request kzk_create(const struct kzk *k, const char *path, const voi
                                            {REEVE_PERM_READ, "world", "anyone"}};
     struct reeve_request q = reeve_request_create(path, data, n, flags);
     struct slice rest = slice_str(path + strnlen(path, strlen(k->root)));
-    if (k->options.protects && !slice_eq_str(rest, "/consumers")) {
+    if (k->options.protects && !kzk_is_inside(k) && !slice_eq_str(rest, "/consumers")) {
         bool secret = slice_has_prefix(rest, SLICE_LIT("/config/users")) ||
                       slice_has_prefix(rest, SLICE_LIT("/config/brokers"));
         q.acl = acl;
@@ -119,21 +120,43 @@ void kzk_fail(struct kzk *k, const char *fmt, ...)
     kzk_publish(k, update);
 }
 
-// ---- start, on the caller's thread
+// ---- texts
+
+bool kzk_is_inside(const struct kzk *k)
+{
+    return k->options.uses_controllers && *k->options.uses_controllers;
+}
+
+const char *kzk_service(const struct kzk *k)
+{
+    return kzk_is_inside(k) ? "the controllers" : "the coordination service";
+}
+
+const char *kzk_result_text(const struct kzk *k, const struct reeve_result *r, char *text,
+                            size_t size)
+{
+    return kzk_is_inside(k) ? reeve_error_text(r->error) : reeve_result_text(r, text, size);
+}
 
 static void on_log(void *ctx, enum reeve_log_level level, const char *line)
 {
     const struct kzk *k = ctx;
-    log_fmt(&k->log, level == REEVE_LOG_INFO ? LOG_DEBUG : (enum log_level)level,
-            "coordination service: %s", line);
+    if (!kzk_is_inside(k)) { // kzk_on_session() logs what matters
+        log_fmt(&k->log, level == REEVE_LOG_INFO ? LOG_DEBUG : (enum log_level)level,
+                "coordination service: %s", line);
+    }
 }
 
 enum err kzk_log_failure(const struct kzk *k, const struct reeve_result *r)
 {
     char text[256];
-    log_error(&k->log, "zookeeper.connect: %s", reeve_result_text(r, text, sizeof(text)));
+    log_error(&k->log, "%s: %s",
+              kzk_is_inside(k) ? "a request to the controllers has failed" : "zookeeper.connect",
+              kzk_result_text(k, r, text, sizeof(text)));
     return ERR_IO;
 }
+
+// ---- start, on the caller's thread
 
 static enum err make_node(struct kzk *k, const char *path)
 {
@@ -202,9 +225,12 @@ static enum err read_cluster_id(struct kzk *k, const char *expected)
         reeve_call(k->zk, &q, NULL);
         reeve_get(k->zk, path, NULL, &r);
     }
-    struct slice id = kznode_get_cluster_id(slice_of(r.data, r.data_len), &a);
+    struct slice id = kznode_get_stored_id(slice_of(r.data, r.data_len), &a);
     if (expected && (!r.error || r.error == REEVE_NO_NODE) && !slice_eq_str(id, expected)) {
         kzk_log_foreign(k, expected, id);
+        e = ERR_INVALID;
+    } else if (kfence_is_up(id)) {
+        kzk_log_foreign(k, "", id);
         e = ERR_INVALID;
     } else if (r.error) {
         e = kzk_log_failure(k, &r);
@@ -223,13 +249,8 @@ static enum err read_cluster_id(struct kzk *k, const char *expected)
 static enum err start_client(struct kzk *k, const struct kzk_options *how)
 {
     const char *connect = how->connect;
-    const char *slash = strchr(connect, '/');
-    size_t n = slash ? (size_t)(slash - connect) : strlen(connect);
-    size_t root_n = slash ? strlen(slash) : 0;
-    while (root_n && slash[root_n - 1] == '/') {
-        root_n--;
-    }
-    k->root = arena_fmt(&k->mem, "%.*s", (int)root_n, connect + n);
+    size_t n = strcspn(connect, "/");
+    k->root = kzk_root_of(connect, &k->mem);
     const char *servers = arena_fmt(&k->mem, "%.*s", (int)n, connect);
     // The root may not exist yet, so the client does not use it as a chroot.
     struct reeve_options o = {.servers = servers,
@@ -249,12 +270,28 @@ static enum err start_client(struct kzk *k, const struct kzk_options *how)
         return ERR_INVALID;
     }
     e = reeve_wait_connected(k->zk, k->options.connect_ms);
-    if (e && e != REEVE_AUTH_FAILED) { // the first request reports a refused login
+    if (!e || e == REEVE_AUTH_FAILED) { // the first request reports a refused login
+        return ERR_OK;
+    }
+    if (kzk_is_inside(k)) {
+        log_error(&k->log, "no controller has answered for %d ms", k->options.connect_ms);
+    } else {
         log_error(&k->log, "zookeeper.connect=%s: no server there has answered for %d ms", connect,
                   k->options.connect_ms);
-        return ERR_IO;
     }
-    return ERR_OK;
+    return ERR_IO;
+}
+
+static enum err find_root(struct kzk *k)
+{
+    struct reeve_result r;
+    enum reeve_error re = reeve_get(k->zk, KZK_ROOT_NODE, NULL, &r);
+    enum err e = re && re != REEVE_NO_NODE ? kzk_log_failure(k, &r) : ERR_OK;
+    if (!re && r.data) {
+        k->root = kzk_root_of(r.data, &k->mem);
+    }
+    reeve_result_fini(&r);
+    return e;
 }
 
 enum err kzk_new(const struct kzk_options *o, struct kzk **to)
@@ -273,6 +310,7 @@ enum err kzk_new(const struct kzk_options *o, struct kzk **to)
     knames_init(&k->topics, o->env->seed);
     knames_init(&k->entity_changes, o->env->seed);
     enum err e = start_client(k, o);
+    e = e || !o->finds_root ? e : find_root(k);
     e = e ? e : make_base_paths(k);
     e = e ? e : read_cluster_id(k, o->cluster_id);
     *to = k;

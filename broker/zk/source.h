@@ -24,12 +24,15 @@ struct kzk_options {
     // The coordination service is embedded in this broker, so an existing registration with the
     // same id is from a former run.
     bool own;
-    bool unclean;          // unclean.leader.election.enable
-    int64_t balance_ms;    // the interval of preferred leader elections; 0: never
-    bool abstains;         // this broker never becomes the controller
-    bool keeps_topics;     // delete.topic.enable=false
-    bool no_topic_ids;     // as below inter.broker.protocol.version 2.8
-    bool protects;         // zookeeper.set.acl
+    bool unclean;       // unclean.leader.election.enable
+    int64_t balance_ms; // the interval of preferred leader elections; 0: never
+    bool abstains;      // this broker never becomes the controller
+    bool keeps_topics;  // delete.topic.enable=false
+    bool no_topic_ids;  // as below inter.broker.protocol.version 2.8
+    bool protects;      // zookeeper.set.acl
+    // With process.roles: whether the client is directed to the controllers at present. Else NULL.
+    const _Atomic bool *uses_controllers;
+    bool finds_root; // `connect` has no path, and the controllers know whether the cluster has one
     kzk_secure_fn *secure; // may be NULL
     void *secure_ctx;
 };
@@ -43,7 +46,9 @@ const char *kzk_cluster_id(const struct kzk *k);
 must_check enum err kzk_new_broker_id(struct kzk *k, int32_t *id);
 
 // Reads the lowest generation that the broker's log directories may have; 0: none. Blocks.
-must_check enum err kzk_read_generation(struct kzk *k, int32_t broker, int64_t *generation);
+// `is_restored`: it is from a backup, and the broker has not registered since the restore.
+must_check enum err kzk_read_generation(struct kzk *k, int32_t broker, int64_t *generation,
+                                        bool *is_restored);
 // Stores the generation of this broker, which must be registered. Does not block.
 void kzk_store_generation(struct kzk *k, int64_t generation);
 

@@ -77,11 +77,13 @@ struct kzk {
     int64_t wait_until_ms; // until then a former session of this or another broker may still exist
     int32_t controller_id; // -1: none
     bool controller_keeps_topics; // the controller has delete.topic.enable=false
-    bool waiting;                 // the reason for a wait has been logged
+    bool is_outage_logged;
+    bool waiting; // the reason for a wait has been logged
 
     // identity.c
     bool is_verified, is_foreign; // this session has read the right id; the last id was wrong
     int64_t foreign_logged_ms;
+    int64_t restored_zxid;        // of the last restore from a backup; 0: there was none
     struct buf deferred_entities; // paths that changed before the verification, each with its NUL
 
     // controller.c, broker_requests.c
@@ -145,6 +147,11 @@ void kzk_complete(struct kzk *k, struct kcluster_change *change, int16_t error, 
 void kzk_fail(struct kzk *k, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void kzk_retry_later(struct kzk *k, reeve_task_fn *fn); // calls fn(k) once, after KZK_RETRY_MS
 void kzk_random_id(struct kzk *k, uint8_t id[16]);
+// A user of process.roles knows of controllers, and of no other service and no addresses of it.
+bool kzk_is_inside(const struct kzk *k);
+const char *kzk_service(const struct kzk *k); // its name in a sentence
+const char *kzk_result_text(const struct kzk *k, const struct reeve_result *r, char *text,
+                            size_t size);
 enum err kzk_log_failure(const struct kzk *k, const struct reeve_result *r); // returns ERR_IO
 
 // identity.c: the cluster id, and the generation of the log directories

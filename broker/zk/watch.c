@@ -201,7 +201,7 @@ static void on_cache(void *ctx, const struct reeve_cache_event *ev)
         kzk_reconcile_soon(k);
         break;
     case REEVE_CACHE_FAILED:
-        kzk_fail(k, "cannot follow %s in the coordination service: %s", ev->path,
+        kzk_fail(k, "cannot follow %s in %s: %s", ev->path, kzk_service(k),
                  reeve_error_text(ev->error));
         break;
     case REEVE_CACHE_RESYNCED:

@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "broker/wire/kid.h"
+#include "broker/zk/fence.h"
 
 static json_t *parse(struct slice text)
 {
@@ -560,7 +561,7 @@ void kznode_put_dir_event(struct buf *b, int32_t broker)
 
 // ---- the cluster
 
-struct slice kznode_get_cluster_id(struct slice text, struct arena *a)
+struct slice kznode_get_stored_id(struct slice text, struct arena *a)
 {
     json_t *j = parse(text);
     struct slice id = text_of(json_object_get(j, "id"), a);
@@ -568,9 +569,24 @@ struct slice kznode_get_cluster_id(struct slice text, struct arena *a)
     return id;
 }
 
+struct slice kznode_get_cluster_id(struct slice text, struct arena *a)
+{
+    return kfence_cluster_id(kznode_get_stored_id(text, a));
+}
+
 void kznode_put_cluster_id(struct buf *b, const char *id)
 {
     buf_fmt(b, "{\"version\":\"1\",\"id\":\"%s\"}", id);
+}
+
+char *kzk_root_of(const char *connect, struct arena *a)
+{
+    const char *root = connect + strcspn(connect, "/");
+    size_t n = strlen(root);
+    while (n && root[n - 1] == '/') {
+        n--;
+    }
+    return arena_fmt(a, "%.*s", (int)n, root);
 }
 
 int64_t kznode_get_producer_ids(struct slice text)

@@ -55,9 +55,15 @@ void kznode_put_isr_changes(struct buf *b, struct slice all);
 int32_t kznode_get_dir_event(struct slice text);
 void kznode_put_dir_event(struct buf *b, int32_t broker);
 
-// /cluster/id. Returns null if the data has no id.
+// /cluster/id. They return null if the data has no id. Only the second one keeps a fence (fence.h).
 struct slice kznode_get_cluster_id(struct slice text, struct arena *a);
+struct slice kznode_get_stored_id(struct slice text, struct arena *a);
 void kznode_put_cluster_id(struct buf *b, const char *id);
+
+// The path at the end of zookeeper.connect; "" if there is none. A cluster that has moved to the
+// controllers keeps it, and they have it in this znode.
+#define KZK_ROOT_NODE "/cluster/root"
+char *kzk_root_of(const char *connect, struct arena *a);
 
 // /latest_producer_id_block: the first id that is not allocated.
 int64_t kznode_get_producer_ids(struct slice text); // -1: malformed
