@@ -199,7 +199,9 @@ static enum err list_server(struct run *r)
         e = ERR_INVALID;
     }
     if (!e && !r->snaps.n) {
-        snprintf(r->why, sizeof(r->why), "%s has no snapshot", r->server.snap_dir);
+        const char *node = r->server.node_dir;
+        snprintf(r->why, sizeof(r->why), "%s has no %s", node ? node : r->server.snap_dir,
+                 node ? "metadata; name a controller that has joined its cluster" : "snapshot");
         e = ERR_INVALID;
     }
     return e ? e : server_files_hole(&r->server, &r->p.o, &r->hole);

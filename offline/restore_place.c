@@ -11,8 +11,8 @@
 // One version-2 of the server.
 struct folder {
     struct offline *o;
-    const char *data_dir, *path;
-    char **files; // the former ones
+    const char *data_dir, *path; // data_dir: the one whose owner gets the files
+    char **files;                // the former ones
     size_t n, cap;
     char *aside; // where they go
 };
@@ -191,15 +191,50 @@ static bool move_both(struct offline_print *p, struct folder *data, struct folde
                   "the server starts");
 }
 
+// ---- a controller of reeve-broker ---------------------------------------------------------------
+
+// A controller that waits for a cluster has only this lock.
+static bool open_node(struct offline_print *p, const struct folder *data, const char *dir)
+{
+    struct env *env = p->o.env;
+    char *lock = disk_path(dir, DISK_LOCK);
+    enum err e = env->ops->make_dir(env, dir);
+    e = e ? e : env->ops->lock(env, lock);
+    e = e ? e : give(data, lock);
+    e = e ? e : give(data, dir);
+    mem_free(lock);
+    return report(p, dir, e, "nothing was restored");
+}
+
+// The files beside version-2 name the voters. Without them, the restored controllers found the
+// quorum again, and refuse one that goes on with the former data.
+static bool forget_voters(struct offline_print *p, const struct folder *data, const char *dir)
+{
+    struct env *env = p->o.env;
+    struct folder node = {.o = &p->o, .path = dir, .aside = data->aside};
+    enum err e = env->ops->list(env, dir, on_file, &node);
+    for (size_t i = 0; !e && i < node.n; i++) {
+        if (!node.aside || move_file(&node, node.files[i])) { // it may be on another disk
+            e = offline_remove(&p->o, dir, node.files[i]);
+        }
+    }
+    folder_fini(&node);
+    return report(p, dir, e ? e : env->ops->sync_dir(env, dir),
+                  "repeat the restore before the node starts");
+}
+
 bool restore_place(struct offline_print *p, const struct server_files *server,
                    struct snap_file *state, struct restore_moved *moved)
 {
-    struct folder data = {.o = &p->o, .data_dir = server->data_dir, .path = server->snap_dir};
+    const char *node = server->node_dir;
+    struct folder data = {
+        .o = &p->o, .data_dir = node ? node : server->data_dir, .path = server->snap_dir};
     struct folder logs = data;
     logs.path = server->one_dir ? NULL : server->log_dir;
-    mode_t before = umask(027); // the snapshot has what ACLs protect
-    bool done =
-        open_both(p, &data, &logs) && put_snapshot(p, &data, state) && move_both(p, &data, &logs);
+    mode_t before = umask(node ? 077 : 027); // the snapshot has what ACLs protect
+    bool done = (!node || open_node(p, &data, server->data_dir)) && open_both(p, &data, &logs) &&
+                put_snapshot(p, &data, state) && move_both(p, &data, &logs) &&
+                (!node || forget_voters(p, &data, server->data_dir));
     umask(before);
     *moved = (struct restore_moved){data.aside, logs.aside};
     folder_fini(&data);

@@ -7,10 +7,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "offline/backup_state.h"
 #include "offline/offline_text.h"
+#include "offline/restore_kafka.h"
 #include "offline/restore_place.h"
 #include "offline/snap_stream.h"
 #include "tree/apply.h"
@@ -24,6 +26,7 @@ struct run {
     struct rebuild state;
     int64_t moment; // the zxid that is restored
     int64_t epoch;  // the latest one that is known
+    int64_t zxid;   // of the restored state
     struct restore_moved moved;
 };
 
@@ -133,7 +136,8 @@ static bool load(struct run *r)
     if (strcmp(r->q->from, "-") == 0) {
         struct buf why = {0};
         int fd;
-        char *path = snap_stream_keep(stdin, r->server.data_dir, &fd, &why);
+        char *path = snap_stream_keep(
+            stdin, r->server.node_dir ? r->server.node_dir : r->server.data_dir, &fd, &why);
         bool done = path ? load_file(r, path)
                          : (offline_print_say(&r->p, "%.*s", SLICE_ARG(buf_slice(&why))), false);
         if (fd >= 0) {
@@ -208,19 +212,40 @@ static bool look_at_server(struct run *r)
     return true;
 }
 
+// The directory of a new machine is empty, so only the backup tells what kind of server it is for.
+static bool check_kind(struct run *r)
+{
+    const struct tree *t = r->state.snap.tree;
+    if (r->server.is_bare && restore_kafka_is_of_controllers(t)) {
+        server_files_take_as_node(&r->server);
+    }
+    return !r->server.node_dir || restore_kafka_has_cluster(t) ||
+           say(r, "the backup is not one of a Kafka cluster's controllers");
+}
+
 // A failed write changes nothing but the zxid.
 static bool begin_epoch(struct run *r)
 {
     r->moment = r->state.snap.zxid;
     see_epoch(r, r->moment);
-    if (r->epoch >= INT32_MAX) {
+    int64_t epoch = r->server.node_dir
+                        ? restore_kafka_epoch(r->state.snap.tree, (int64_t)time(NULL) * 1000)
+                        : 0;
+    epoch = epoch > r->epoch ? epoch : r->epoch + 1;
+    if (epoch > INT32_MAX) {
         return say(r, "a snapshot or log has the last possible epoch, so none can follow it");
     }
-    struct txn txn = {.hdr = {.zxid = (r->epoch + 1) << 32, .type = OP_ERROR},
-                      .body = {.type = OP_ERROR}};
+    r->zxid = epoch << 32;
+    if (r->server.node_dir) {
+        restore_kafka_prepare(r->state.snap.tree, r->zxid);
+    }
+    struct txn txn = {.hdr = {.zxid = r->zxid, .type = OP_ERROR}, .body = {.type = OP_ERROR}};
     struct arena mem = {0};
     struct apply_out out = {0};
     apply_txn(r->state.snap.tree, &txn, &mem, &out);
+    if (r->server.node_dir) {
+        snap_file_recount(&r->state.snap);
+    }
     arena_fini(&mem);
     return true;
 }
@@ -230,7 +255,7 @@ static bool begin_epoch(struct run *r)
 static void tell(struct run *r, uint64_t nodes, int64_t last_ms)
 {
     struct buf *b = &r->p.out;
-    int64_t zxid = (r->epoch + 1) << 32;
+    int64_t zxid = r->zxid;
     const char *old = r->moved.data ? r->moved.data : r->moved.logs;
     if (r->q->sh.json) {
         buf_fmt(b,
@@ -255,6 +280,10 @@ static void tell(struct run *r, uint64_t nodes, int64_t last_ms)
     if (r->moved.data && r->moved.logs) {
         buf_fmt(b, "its logs are in %s\n", r->moved.logs);
     }
+    if (r->server.node_dir) {
+        buf_fmt(b, "next: move the folder reeve-quorum away on all other controllers, and then "
+                   "start all nodes\n");
+    }
 }
 
 int restore_run(const struct restore_request *q)
@@ -264,7 +293,7 @@ int restore_run(const struct restore_request *q)
         return OFFLINE_NO;
     }
     bool done = server_files_find(&r.server, &r.p, q->server) && look_at_server(&r) && load(&r) &&
-                begin_epoch(&r);
+                check_kind(&r) && begin_epoch(&r);
     uint64_t nodes = r.state.snap.nodes;
     int64_t last_ms = r.state.last_ms;
     if (done && !q->look_only) {

@@ -3,12 +3,14 @@
 
 #include <stdio.h>
 
+#include "base/arena.h"
 #include "base/properties.h"
 #include "disk/apache_files.h"
 #include "limits.h"
 #include "os/config_file.h"
 
 #define VERSION_DIR "version-2"
+#define QUORUM_DIR  "reeve-quorum"
 
 static void trim(char *path)
 {
@@ -17,16 +19,18 @@ static void trim(char *path)
     }
 }
 
-// The operator may name version-2 itself. It may be a link, so ".." would lead elsewhere.
-static char *data_dir_of(const char *word)
+// If the path ends with this folder, it becomes that of the parent. The folder may be a link, so
+// ".." would lead elsewhere.
+static bool leave_folder(char *path, const char *name)
 {
-    char *path = mem_strdup(word);
     trim(path);
-    char *slash = strrchr(path, '/');
-    if (strcmp(slash ? slash + 1 : path, VERSION_DIR) == 0) {
-        snprintf(slash ? slash + 1 : path, sizeof(VERSION_DIR), "%s", slash ? "" : ".");
+    char *slash = strrchr(path, '/'), *last = slash ? slash + 1 : path;
+    if (strcmp(last, name) != 0) {
+        return false;
     }
-    return path;
+    snprintf(last, strlen(name), "%s", slash ? "" : ".");
+    trim(path);
+    return true;
 }
 
 // The system's files are read as streams, because the configuration may come from a pipe.
@@ -51,16 +55,14 @@ static bool read_text(struct offline_print *p, const char *path, struct buf *tex
     return done;
 }
 
-static void keep(char **to, const struct buf *value)
-{
-    mem_free(*to);
-    *to = mem_alloc(value->n + 1);
-    memcpy(*to, value->p, value->n);
-    (*to)[value->n] = '\0';
-}
+enum key { DATA_DIR, DATA_LOG_DIR, ROLES, METADATA_DIR, LOG_DIRS, LOG_DIR, KEYS };
 
-// Reads dataDir and dataLogDir of a zoo.cfg.
-static bool read_config(struct offline_print *p, const char *path, char **data, char **log)
+static const char *const keys[KEYS] = {"dataDir",          "dataLogDir", "process.roles",
+                                       "metadata.log.dir", "log.dirs",   "log.dir"};
+
+// A key that is missing or empty stays NULL.
+static bool read_keys(struct offline_print *p, const char *path, struct arena *mem,
+                      char *values[KEYS])
 {
     struct buf text = {0}, why = {0};
     enum err e = ERR_OK;
@@ -72,14 +74,11 @@ static bool read_config(struct offline_print *p, const char *path, char **data, 
     struct properties props;
     properties_init(&props, buf_slice(&text));
     while (done && properties_next(&props, &e)) {
-        bool is_log = slice_eq_str(buf_slice(&props.key), "dataLogDir");
-        if (props.value.n && (is_log || slice_eq_str(buf_slice(&props.key), "dataDir"))) {
-            keep(is_log ? log : data, &props.value);
+        for (int k = 0; k < KEYS && props.value.n; k++) {
+            if (slice_eq_str(buf_slice(&props.key), keys[k])) {
+                values[k] = arena_fmt(mem, "%.*s", SLICE_ARG(buf_slice(&props.value)));
+            }
         }
-    }
-    if (done && !*data) {
-        offline_print_say(p, "%s has no dataDir", path);
-        done = false;
     }
     properties_fini(&props);
     buf_fini(&text);
@@ -87,33 +86,106 @@ static bool read_config(struct offline_print *p, const char *path, char **data, 
     return done;
 }
 
+static void set_dirs(struct server_files *f, char *data, char *log)
+{
+    trim(data);
+    trim(log);
+    f->data_dir = mem_strdup(data);
+    f->snap_dir = disk_path(data, VERSION_DIR);
+    f->log_dir = disk_path(log, VERSION_DIR);
+    f->one_dir = strcmp(f->snap_dir, f->log_dir) == 0;
+}
+
+void server_files_take_as_node(struct server_files *f)
+{
+    char *node_dir = mem_strdup(f->data_dir), *data = disk_path(node_dir, QUORUM_DIR);
+    server_files_fini(f);
+    set_dirs(f, data, data);
+    f->node_dir = node_dir;
+    mem_free(data);
+}
+
+// Kafka: KafkaConfig.metadataLogDir.
+static char *metadata_dir_of(char *const values[KEYS], struct arena *mem)
+{
+    if (values[METADATA_DIR]) {
+        return values[METADATA_DIR];
+    }
+    const char *list = values[LOG_DIRS]  ? values[LOG_DIRS]
+                       : values[LOG_DIR] ? values[LOG_DIR]
+                                         : "/tmp/kafka-logs";
+    list += strspn(list, ", \t");
+    return arena_fmt(mem, "%.*s", SLICE_ARG(slice_trim(slice_of(list, strcspn(list, ",")))));
+}
+
+static bool find_by_config(struct server_files *f, struct offline_print *p, const char *path,
+                           struct arena *mem)
+{
+    char *v[KEYS] = {0};
+    if (!read_keys(p, path, mem, v)) {
+        return false;
+    }
+    if (v[DATA_DIR]) {
+        set_dirs(f, v[DATA_DIR], v[DATA_LOG_DIR] ? v[DATA_LOG_DIR] : v[DATA_DIR]);
+    } else if (v[ROLES] && strstr(v[ROLES], "controller")) {
+        char *dir = metadata_dir_of(v, mem);
+        set_dirs(f, dir, dir);
+        server_files_take_as_node(f);
+    } else {
+        offline_print_say(p, "%s %s", path,
+                          v[ROLES]
+                              ? "is of a node without the role controller, which has no metadata"
+                          : v[LOG_DIRS] || v[LOG_DIR] ? "has no process.roles"
+                                                      : "has no dataDir");
+    }
+    return f->data_dir != NULL;
+}
+
+struct signs {
+    bool of_server, of_node;
+};
+
+static void on_entry(void *ctx, const char *name, uint64_t size)
+{
+    (void)size;
+    struct signs *s = ctx;
+    s->of_server |= strcmp(name, VERSION_DIR) == 0 || strcmp(name, "myid") == 0;
+    s->of_node |= strcmp(name, QUORUM_DIR) == 0 || strcmp(name, "meta.properties") == 0;
+}
+
+// A directory that cannot be listed fails later, with the system's reason.
+static void find_by_dir(struct server_files *f, struct offline *o, char *dir)
+{
+    struct signs s = {.of_server = leave_folder(dir, VERSION_DIR)};
+    bool is_quorum = leave_folder(dir, QUORUM_DIR);
+    (void)!o->env->ops->list_dirs(o->env, dir, on_entry, &s);
+    (void)!o->env->ops->list(o->env, dir, on_entry, &s);
+    o->said[0] = '\0';
+    set_dirs(f, dir, dir);
+    f->is_bare = !s.of_server;
+    if (is_quorum || (s.of_node && !s.of_server)) {
+        server_files_take_as_node(f);
+    }
+}
+
 bool server_files_find(struct server_files *f, struct offline_print *p, const char *word)
 {
-    char *data = NULL, *log = NULL;
+    struct arena mem = {0};
     *f = (struct server_files){0};
     bool is_dir, found = offline_print_is_dir(p, word, &is_dir);
     if (found && !is_dir) {
-        found = read_config(p, word, &data, &log);
+        found = find_by_config(f, p, word, &mem);
     } else if (found) {
-        data = data_dir_of(word);
-    }
-    if (found) {
-        trim(data);
-        trim(log ? log : data);
-        f->snap_dir = disk_path(data, VERSION_DIR);
-        f->log_dir = disk_path(log ? log : data, VERSION_DIR);
-        f->one_dir = strcmp(f->snap_dir, f->log_dir) == 0;
-        f->data_dir = data;
-        data = NULL;
+        find_by_dir(f, &p->o, arena_fmt(&mem, "%s", word));
     }
     p->failed = p->failed || !found;
-    mem_free(data);
-    mem_free(log);
+    arena_fini(&mem);
     return found;
 }
 
 void server_files_fini(struct server_files *f)
 {
+    mem_free(f->node_dir);
     mem_free(f->data_dir);
     mem_free(f->snap_dir);
     mem_free(f->log_dir);

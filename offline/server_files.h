@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Finds the files of a server, which may be running, for backup and restore. The operator names its
-// zoo.cfg or its dataDir.
+// zoo.cfg or its dataDir. For a controller of reeve-broker she names its server.properties or its
+// metadata.log.dir, and the dataDir is the folder reeve-quorum in that.
 #pragma once
 
 #include "offline/offline_print.h"
@@ -9,6 +10,8 @@
 struct server_files {
     char *data_dir;
     char *snap_dir, *log_dir; // the folder version-2 below dataDir and below dataLogDir
+    char *node_dir;           // a controller's metadata.log.dir; NULL: it is another server
+    bool is_bare;             // it is a directory that was named, and shows no kind of server
     bool one_dir;             // both are the same
 };
 
@@ -16,6 +19,8 @@ struct server_files {
 // reason.
 must_check bool server_files_find(struct server_files *f, struct offline_print *p,
                                   const char *word);
+// Makes the dataDir that was found the metadata.log.dir of a controller.
+void server_files_take_as_node(struct server_files *f);
 void server_files_fini(struct server_files *f); // a zeroed struct is allowed
 
 // Whether a folder looks like a dataDir.

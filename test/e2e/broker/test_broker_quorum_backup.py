@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`reeve backup` and `reeve restore` for nodes with process.roles, and what such nodes log."""
+import contextlib
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+
+import kwire
+import nodes
+from brokers import BIN
+from harness import poll_until
+from test_broker_quorum import QUICK, consume, produce, wait_in_sync
+
+
+def reeve(*args, code=0):
+    done = subprocess.run([os.path.join(os.path.dirname(BIN), "reeve"), *args], text=True,
+                          capture_output=True, timeout=60, check=False)
+    assert done.returncode == code, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+def quorum_dir(node):
+    return pathlib.Path(node.data, "reeve-quorum")
+
+
+def new_producer_id(node):
+    def ask():
+        with contextlib.closing(kwire.Conn(node.port)) as conn:
+            ids.append(conn.ask("init_producer_id", 1, {"transactional_id": None})["producer_id"])
+        return ids[-1] >= 0
+
+    ids = []
+    poll_until(ask, 30, node.log)
+    return ids[-1]
+
+
+def test_restored_metadata_lose_no_record_of_newer_logs(tmp_path):
+    backup = tmp_path / "backup"
+    with nodes.cluster(tmp_path, ["controller"] * 3 + ["broker"] * 3, QUICK) as c:
+        controllers, brokers = c.start().nodes[:3], c.nodes[3:]
+        produce(brokers[0], "1")
+        wait_in_sync(brokers[0], 3)
+        reeve("backup", c.leader().file, backup)
+        assert "without the role controller" in reeve("backup", brokers[0].file, backup, code=1)
+        assert "stop the server" in reeve("restore", "--replace", backup, c.nodes[0].file, code=1)
+
+        leader_id = brokers[0].metadata()["topics"][0]["partitions"][0]["leader"]
+        produce(brokers[0], "its topic is not in the backup", "later")
+        behind = c.nodes[leader_id - 1]  # it leads in the backup
+        running = [n for n in brokers if n is not behind]
+        behind.stop()
+        produce(running[0], "2")
+        used = max(map(new_producer_id, running))
+
+        for node in controllers:
+            node.wipe()
+        os.makedirs(controllers[1].data)
+        reeve("restore", backup, controllers[1].data)
+        assert not [p for p in [quorum_dir(controllers[1]), *quorum_dir(controllers[1]).rglob("*")]
+                    if p.stat().st_mode & 0o077]
+        c.start(controllers + [behind])
+        for node in running:
+            assert node.process.wait(30) == 1
+            assert "restored from a backup; start this broker again" in node.log()
+        c.start(running)
+        assert new_producer_id(behind) > used + 1000
+        produce(behind, "3")
+        wait_in_sync(behind, 3)
+        assert consume(behind) == ["1", "2", "3"]
+        poll_until(lambda: c.leader().quorum()[2] == [1, 2, 3], 10, c.logs)
+        assert all(any(log.stat().st_size for log in pathlib.Path(n.data).glob("later-0/*.log"))
+                   for n in brokers)
+        behind.stop()
+        assert "restored" not in behind.start().log(0)
+        reeve("backup", c.leader().file, backup)
+
+
+def test_the_cluster_goes_on_from_one_surviving_voter(tmp_path):
+    with nodes.cluster(tmp_path, properties=QUICK) as c:
+        *lost, survivor = c.start().nodes
+        produce(survivor, "1")
+        wait_in_sync(survivor, 3)
+        for node in lost:
+            node.wipe()
+        for node in lost:
+            node.launch().wait_logged("joining the cluster")
+        survivor.wait_logged("no connection to the controllers")
+        c.kill()
+        assert not re.search("(?i)zookeeper|znode|coordination|:2181", c.logs())
+
+        reeve("backup", survivor.file, tmp_path / "backup")
+        reeve("restore", "--replace", tmp_path / "backup", survivor.file)
+        for node in lost:
+            shutil.rmtree(quorum_dir(node))
+        c.start()
+        produce(lost[0], "2")
+        wait_in_sync(survivor, 3)
+        poll_until(lambda: survivor.quorum()[2] == [1, 2, 3], 10, c.logs)
+        survivor.kill()
+        assert consume(lost[0]) == ["1", "2"]
+
+
+def test_an_election_is_no_reason_for_warnings(tmp_path):
+    with nodes.cluster(tmp_path, ["controller"] * 3 + ["broker"]) as c:
+        broker = c.start().nodes[3]
+        produce(broker, "1")
+        leader = c.leader()
+        leader.kill()
+        c.leader()
+        produce(broker, "2", "other")
+        assert not re.search("(?i)zookeeper|znode|coordination|:2181", c.logs())
+        assert "WARN" not in broker.log(0)
+        assert all(n.log(0).count("WARN") <= 1 for n in c.nodes), c.logs()
