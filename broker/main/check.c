@@ -205,3 +205,9 @@ enum err check_start(struct env *env, const struct options *o)
     return o->embedded ? check_dir(env, "coordination service", o->coordination)
                        : check_service(env, s);
 }
+
+void check_log_to_stderr(void *ctx, enum log_level level, const char *line)
+{
+    (void)ctx;
+    fprintf(stderr, "%s%s\n", level == LOG_ERROR ? "reeve-broker: " : "", line);
+}

@@ -10,3 +10,5 @@
 
 // Logs the reason of a failure.
 must_check enum err check_start(struct env *env, const struct options *o);
+// Writes log lines as the messages of a command, without a time.
+void check_log_to_stderr(void *ctx, enum log_level level, const char *line);

@@ -12,10 +12,12 @@
 #include "broker/main/check.h"
 #include "broker/main/embedded.h"
 #include "broker/main/format.h"
+#include "broker/main/move.h"
 #include "broker/main/options.h"
 #include "broker/main/program.h"
 #include "broker/main/secure.h"
 #include "broker/main/service.h"
+#include "broker/main/sides.h"
 #include "os/cores.h"
 #include "os/env_uv.h"
 #include "os/process.h"
@@ -117,6 +119,27 @@ static enum err wait_for_quorum(struct program *p)
     return news == EMBEDDED_FOUND ? ERR_OK : news ? ERR_CLOSED : ERR_IO;
 }
 
+// A move may be under way, whose end can wait for this node. So there is no time limit.
+static enum err wait_for_sides(struct program *p)
+{
+    enum { POLL_MS = 20 };
+    enum err e = sides_new(&p->run, p->format.cluster_id, &p->run.sides);
+    for (int64_t ms = 0; !e && !sides_have_metadata(p->run.sides); ms += POLL_MS) {
+        if (ms == NOTIFY_AFTER_MS) {
+            log_warn(&p->env->log,
+                     "waiting for the metadata, which neither the controllers nor "
+                     "zookeeper.connect=%s serve; check that key and its path, or finish "
+                     "`reeve-broker move`",
+                     p->run.set->zookeeper_connect);
+            process_notify_ready();
+        }
+        if (embedded_wait(p->run.embedded, EMBEDDED_SIGNALLED, POLL_MS) & EMBEDDED_SIGNALLED) {
+            e = ERR_CLOSED;
+        }
+    }
+    return e;
+}
+
 static enum err start_broker(struct program *p)
 {
     const struct ksettings *s = &p->options->settings;
@@ -126,7 +149,7 @@ static enum err start_broker(struct program *p)
     e = e ? e : kprogram_open(&p->run);
     if (e == ERR_OK && s->quorum) {
         e = start_quorum(p);
-        e = e ? e : wait_for_quorum(p);
+        e = e ? e : *s->zookeeper_connect ? wait_for_sides(p) : wait_for_quorum(p);
     } else if (e == ERR_OK && p->options->embedded) {
         e = embedded_start(p->options->coordination, &p->run.embedded);
     }
@@ -151,6 +174,7 @@ static void run_broker(struct program *p)
     }
     p->failed |= e && e != ERR_CLOSED;
     p->failed |= kprogram_end(&p->run, e ? p->run.was_clean : !p->failed) != ERR_OK;
+    sides_free(&p->run.sides);
 }
 
 static void run_controller(struct program *p)
@@ -191,19 +215,13 @@ static int serve(const struct options *o, const struct buf *warnings)
     return p.failed;
 }
 
-static void log_to_stderr(void *ctx, enum log_level level, const char *line)
-{
-    (void)ctx;
-    fprintf(stderr, "%s%s\n", level == LOG_ERROR ? "reeve-broker: " : "", line);
-}
-
 static int check(const struct options *o, const struct buf *warnings)
 {
     struct env *env;
     if (env_uv_new(LOG_WARN, &env)) {
         return 1;
     }
-    env->log.write = log_to_stderr;
+    env->log.write = check_log_to_stderr;
     struct buf changed = {0};
     ksettings_fmt_changed(&o->settings, &changed);
     printf("%.*s", SLICE_ARG(buf_slice(&changed)));
@@ -221,6 +239,9 @@ int main(int argc, char **argv)
     env_uv_ignore_signals();
     if (argc > 1 && strcmp(argv[1], "format") == 0) {
         return format_main(argc - 1, argv + 1);
+    }
+    if (argc > 1 && strcmp(argv[1], "move") == 0) {
+        return move_main(argc - 1, argv + 1);
     }
     struct options o = {0};
     struct buf warnings = {0};

@@ -5,8 +5,8 @@
 
 #include "broker/main/embedded.h"
 #include "broker/main/options.h"
-#include "broker/main/program.h"
 #include "broker/main/secure.h"
+#include "broker/main/sides.h"
 #include "reeve/kerberos.h"
 #include "sasl/login.h"
 
@@ -75,13 +75,8 @@ static bool use_login(const struct kprogram *p, struct reeve *zk)
     return has;
 }
 
-enum err service_secure(void *program, struct reeve *zk)
+static enum err secure_outside(const struct kprogram *p, struct reeve *zk)
 {
-    const struct kprogram *p = program;
-    if (p->embedded) {
-        embedded_admit(p->embedded, zk);
-        return ERR_OK;
-    }
     bool is_authenticated = use_login(p, zk) || (p->set->zk_tls && *p->set->zk_key_store);
     if (p->set->zk_set_acl && !is_authenticated) {
         log_error(&p->env->log, "zookeeper.set.acl=true needs a login in the section Client of the "
@@ -89,4 +84,38 @@ enum err service_secure(void *program, struct reeve *zk)
         return ERR_INVALID;
     }
     return p->set->zk_tls ? secure_zk_client(p->env, p->set, zk) : ERR_OK;
+}
+
+enum err service_secure(void *program, struct reeve *zk)
+{
+    const struct kprogram *p = program;
+    if (p->embedded && !p->sides) {
+        embedded_admit(p->embedded, zk);
+        return ERR_OK;
+    }
+    enum err e = secure_outside(p, zk);
+    return e || !p->sides ? e : sides_admit(p->sides, zk);
+}
+
+enum err service_connect(const struct kprogram *p, enum service_side side, struct reeve **zk)
+{
+    struct arena mem = {0};
+    const char *connect = p->set->zookeeper_connect;
+    struct reeve_options o = {.servers =
+                                  arena_fmt(&mem, "%.*s", (int)strcspn(connect, "/"), connect),
+                              .session_timeout_ms = (int32_t)p->set->session_ms};
+    enum err e = !*o.servers || reeve_new(zk, &o) ? ERR_INVALID : ERR_OK;
+    arena_fini(&mem);
+    if (e) {
+        log_error(&p->env->log, "zookeeper.connect=%s: must be host:port,host:port/path", connect);
+    } else if (side == SERVICE_INSIDE) {
+        embedded_admit(p->embedded, *zk);
+    } else {
+        e = secure_outside(p, *zk);
+    }
+    if (!e && reeve_start(*zk)) {
+        log_error(&p->env->log, "cannot start a thread");
+        e = ERR_IO;
+    }
+    return e;
 }

@@ -2,7 +2,7 @@
 //
 // The quorum's directory is the dataDir of the member. Beside that server's files it has `nodes`,
 // and its zoo.cfg is called `ensemble.cfg`. A node is a member once that file exists, so it is
-// written last.
+// written last. A guest, such as `reeve-broker move`, has no directory.
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -17,6 +17,7 @@
 
 enum {
     RETRY_MS = 5000,
+    LOOK_MS = 200,
     TICKS_PER_TIMEOUT = 8,
     TICK_MIN_MS = 10,
     // A step of a catch-up may take this much longer than the timeout. So long there is no leader
@@ -35,29 +36,31 @@ static enum err log_failure(struct kquorum *q, const char *name, enum err e)
 
 // ---- reading
 
-static enum err find_data(struct kquorum *q)
+static enum err find_data(struct env *env, const struct kquorum *q, int64_t *zxid)
 {
     struct disk_files files = {0};
     char *dir = disk_path(q->set->quorum_dir, "version-2");
-    enum err e = disk_files_list(q->env, dir, &files);
-    q->files.data_zxid = files.n ? files.v[files.n - 1].zxid : -1;
+    enum err e = disk_files_list(env, dir, &files);
+    *zxid = files.n ? files.v[files.n - 1].zxid : -1;
     disk_files_fini(&files);
     mem_free(dir);
-    return log_failure(q, "version-2", e == ERR_NOTFOUND ? ERR_OK : e);
+    return e == ERR_NOTFOUND ? ERR_OK : e;
 }
 
 enum err kfiles_read(struct kquorum *q)
 {
     const char *dir = q->set->quorum_dir;
     struct buf text = {0};
-    enum err e = plog_small_load(q->env, dir, NODES_FILE, &text);
+    enum err e = dir ? plog_small_load(q->env, dir, NODES_FILE, &text) : ERR_NOTFOUND;
     e = e == ERR_NOTFOUND ? ERR_OK : e ? e : knodes_parse(&q->nodes, buf_slice(&text));
     buf_fini(&text);
     if (log_failure(q, NODES_FILE, e) || !q->set->is_controller) {
         return e;
     }
     e = disk_file_exists(q->env, dir, ENSEMBLE_FILE, &q->files.has_membership);
-    return log_failure(q, ENSEMBLE_FILE, e) ? e : find_data(q);
+    return log_failure(q, ENSEMBLE_FILE, e)
+               ? e
+               : log_failure(q, "version-2", find_data(q->env, q, &q->files.data_zxid));
 }
 
 // ---- the member's settings
@@ -191,10 +194,30 @@ void kfiles_found(struct kquorum *q, const struct kfounding *f)
     begin(q);
 }
 
+static void look(struct env_job *job)
+{
+    struct kquorum *q = job->owner;
+    q->files.err = find_data(job->env, q, &q->files.found_zxid);
+}
+
+static bool awaits_move(const struct kquorum *q)
+{
+    return *q->set->zookeeper_connect && kquorum_standing(q) == KSTANDING_LOST;
+}
+
 void kfiles_run(struct kquorum *q)
 {
-    if (q->nodes.has_changed && !q->files.runs && q->env->now.ns >= q->files.retry_at.ns) {
+    struct kfiles *f = &q->files;
+    if (!q->set->quorum_dir || f->runs || q->env->now.ns < f->retry_at.ns) {
+        return;
+    }
+    if (q->nodes.has_changed) {
         begin(q);
+    } else if (awaits_move(q) && !f->look_timer.place) {
+        kloop_after(&q->loop, &f->look_timer, LOOK_MS);
+        f->runs = f->looks = true;
+        f->job = (struct env_job){.run = look, .owner = q};
+        q->env->ops->job(q->env, ENV_LANE_READ, &f->job);
     }
 }
 
@@ -204,7 +227,10 @@ void kfiles_on_job(struct kquorum *q)
     enum kfounding_step step = f->founding.step;
     f->runs = false;
     f->founding.step = KFOUNDING_WAIT;
-    if (f->err) {
+    if (f->looks) {
+        f->looks = false;
+        f->data_zxid = log_failure(q, "version-2", f->err) ? -1 : f->found_zxid;
+    } else if (f->err) {
         log_some(&q->log, LOG_ERROR, LOG_ONE, 0, "cannot write to %s: %s", q->set->quorum_dir,
                  err_text(f->err));
         q->nodes.has_changed = true;

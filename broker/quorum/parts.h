@@ -124,6 +124,9 @@ struct kfiles {
     struct kfounding founding; // for the job; WAIT: it writes only `nodes`
     enum err err;
     struct mono retry_at;
+    struct ktimer look_timer; // until the next look for data that `reeve-broker move` delivers
+    bool looks;               // that is what the job does
+    int64_t found_zxid;       // its result
 };
 
 must_check enum err kfiles_read(struct kquorum *q); // before the loop runs

@@ -1,0 +1,270 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The ways into process.roles: from --embedded, and from an external service and back."""
+import contextlib
+import itertools
+import os
+import shutil
+import signal
+import subprocess
+
+import harness
+import kwire
+import nodes
+import pytest
+from brokers import BIN, kcat
+from harness import poll_until
+from kafka_env import LAUNCHER
+from kazoo.client import KazooClient
+from stream import Stream
+from test_broker_mixed_secure import check_znodes, service  # noqa: F401
+
+REEVE = os.path.join(os.path.dirname(BIN), "reeve")
+TOPICS = {"default.replication.factor": 3, "min.insync.replicas": 2, "num.partitions": 3,
+          "offsets.topic.num.partitions": 2, "group.initial.rebalance.delay.ms": 0}
+long_test = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ,
+                               reason="make e2e-long ONLY=broker_move")
+
+
+class Moving:
+    """Three brokers that begin on an external service, and a stream of records through them."""
+
+    def __init__(self, stack, folder, server, keys):
+        self.folder, self.server, self.keys = folder, server, keys
+        self.cluster = stack.enter_context(nodes.cluster(folder, properties=TOPICS))
+        self.nodes = self.cluster.nodes
+        self.inside = {node: dict(node.properties) for node in self.nodes}
+        self.topics = (f"new{n}" for n in itertools.count())
+        self.commands = []
+        stack.callback(self.kill)
+        for node in self.nodes:
+            node.properties = self.outside(node)
+        self.cluster.start()
+        self.stream = stack.enter_context(Stream(folder, ",".join(n.address for n in self.nodes)))
+        self.stream.flows()
+
+    def outside(self, node):
+        return {**TOPICS, **self.keys, "broker.id": node.id, "log.dirs": node.data,
+                "listeners": f"PLAINTEXT://{node.address}"}
+
+    def both(self, node):
+        return {**self.inside[node], **self.keys}
+
+    def roll(self, properties_of, some=None):
+        for node in some or self.nodes:
+            self.stream.send()
+            node.stop()
+            node.properties = properties_of(node)
+            node.start()
+            poll_until(lambda node=node: self.states(node, "isrs", len) == {3}, 30,
+                       self.cluster.logs)
+        self.stream.flows()
+
+    @staticmethod
+    def states(node, field, of):
+        return {of(p[field]) for t in node.metadata()["topics"] for p in t["partitions"]}
+
+    def begin(self, *words, node=0, launcher=()):
+        self.stream.send()
+        self.commands.append(subprocess.Popen(
+            [*LAUNCHER, *launcher, BIN, "move", *words, self.nodes[node].file], text=True,
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT))
+        return self.commands[-1]
+
+    def end(self, command, says, code=0):
+        said = command.communicate(timeout=60)[0]
+        assert command.returncode == code and says in said, said + self.cluster.logs()
+
+    def run(self, *words, says, code=0, node=0):
+        self.end(self.begin(*words, node=node), says, code)
+
+    def kill(self):
+        for command in self.commands:
+            command.kill()
+            command.wait()
+
+    def restore(self, snapshot):
+        self.server.stop()
+        with open(snapshot, "rb") as file:
+            subprocess.run([REEVE, "restore", "--replace", "-", self.server.write_config()],
+                           stdin=file, check=True, timeout=60, capture_output=True)
+        self.server.start()
+
+    def move_out(self, snapshot):
+        command = self.begin("out", snapshot)
+        line = command.stdout.readline()
+        assert "has the metadata" in line, line
+        self.stream.flows()
+        self.restore(snapshot)
+        self.end(command, "all running brokers use them")
+
+    def works(self):
+        """Each broker can change the metadata, all see the changes, and records flow."""
+        made = {next(self.topics) for _ in self.nodes}
+        for node, name in zip(self.nodes, made, strict=True):
+            with contextlib.closing(kwire.Conn(node.port)) as conn:
+                topic = {"name": name, "num_partitions": 1, "replication_factor": 3}
+                response = conn.ask("create_topics", 1, {"topics": [topic], "timeout_ms": 30000})
+            assert response["topics"][0]["error_code"] == 0, self.cluster.logs()
+        poll_until(lambda: all(made <= {t["topic"] for t in n.metadata()["topics"]}
+                               for n in self.nodes), 30, self.cluster.logs)
+        self.stream.flows()
+
+    def count(self, text):
+        return sum(node.log(0).count(text) for node in self.nodes)
+
+
+@contextlib.contextmanager
+def moving(folder, server, keys=None):
+    with contextlib.ExitStack() as stack:
+        m = Moving(stack, folder, server, {"zookeeper.connect": server.hosts, **(keys or {})})
+        yield m
+        sent = set(range(m.stream.sent))
+        m.stream.flows()
+        poll_until(lambda: sent <= set(map(int, m.stream.out.read_bytes().split())), 60,
+                   "the group has read all records")
+
+
+def there_and_back(m, snapshot):
+    m.roll(m.both)
+    before = m.count("registered as broker"), m.count("controller of the cluster")
+    m.run("in", says="all running brokers use them")
+    m.works()
+    assert (m.count("registered as broker"), m.count("controller of the cluster")) == before
+    poll_until(lambda: m.nodes[0].quorum()[2] == [1, 2, 3], 10, m.cluster.logs)
+    m.server.stop()
+    m.roll(m.inside.get)
+    m.works()
+    m.server.start()
+    m.roll(m.both)
+    m.move_out(snapshot)
+    m.works()
+    m.roll(m.outside)
+    m.works()
+
+
+@pytest.mark.parametrize("kind, path", [
+    ("apache", "/kafka/one"), pytest.param("reeve", "", marks=long_test),
+    pytest.param("reeve", "/kafka", marks=long_test), pytest.param("apache", "", marks=long_test)])
+def test_in_and_back(tmp_path, kind, path):
+    server = harness.Server(kind, tmp_path / "service")
+    try:
+        with moving(tmp_path, server.start(), {"zookeeper.connect": server.hosts + path}) as m:
+            there_and_back(m, tmp_path / "snapshot")
+    finally:
+        server.kill()
+
+
+@long_test
+def test_a_secured_service(service, tmp_path):  # noqa: F811
+    keys = {"zookeeper.connect": f"{service.tls}/kafka", "zookeeper.set.acl": "true",
+            "zookeeper.ssl.client.enable": "true",
+            "zookeeper.ssl.truststore.location": service.ca.trust,
+            "zookeeper.ssl.keystore.location": service.ca.issue("broker")}
+    with moving(tmp_path, service, keys) as m:
+        there_and_back(m, tmp_path / "snapshot")
+    poll_until(lambda: service.guest.connected, 60)
+    check_znodes(service.guest)
+
+
+def interrupt(m, tmp_path):
+    one, two, three = m.nodes
+    m.roll(m.both, [one, two])
+    m.run("in", says="broker 3 cannot follow", code=1)
+    m.roll(m.both, [three])
+
+    harness.freeze(three.process.pid)  # the command waits for it, behind the fence
+    m.begin("in")
+    two.wait_logged("the metadata are being moved")
+    m.kill()
+    three.process.send_signal(signal.SIGCONT)
+    m.stream.flows()
+    m.run("cancel", says="node 1 has begun this move", code=1, node=1)
+    m.run("cancel", says="cancelled")
+    m.works()
+
+    three.stop()  # the controllers wait for it, with the copy
+    m.begin("in")
+    poll_until(lambda: os.path.exists(os.path.join(one.data, "reeve-quorum", "version-2")))
+    m.kill()
+    three.launch()
+    m.run("in", says="all running brokers use them")
+    three.wait_ready()
+    m.run("cancel", says="there is no unfinished move", code=1)
+    m.works()
+
+    assert "has the metadata" in m.begin("out", tmp_path / "stale").stdout.readline()
+    m.kill()
+    m.run("cancel", says="cancelled")
+    m.restore(tmp_path / "stale")
+    m.roll(m.both, [two])
+    assert "the metadata are with the controllers" in two.log(0)
+    m.works()
+
+    with contextlib.closing(KazooClient(m.server.hosts)) as zk:
+        zk.start(60)
+        zk.create("/hbase")
+        m.run("out", tmp_path / "snapshot", says="has /hbase of another program", code=1)
+        zk.delete("/hbase")
+        zk.stop()
+    assert "has the metadata" in m.begin("out", tmp_path / "snapshot").stdout.readline()
+    m.kill()
+    m.restore(tmp_path / "snapshot")
+    m.run("out", tmp_path / "snapshot", says="all running brokers use them")
+    m.works()
+    m.run("in", says="the controllers have metadata already", code=1)
+
+
+def test_interrupted_moves(make_server, tmp_path):
+    with moving(tmp_path, make_server()) as m:
+        interrupt(m, tmp_path)
+
+
+def killer(call, count):
+    """Kills a command just before one of its threads makes this system call for that time."""
+    return ["strace", "-f", "-qq", "-o", os.devnull, "-e", f"trace=/^{call}",
+            "-e", f"inject=/^{call}:signal=KILL:when={count}"]
+
+
+@long_test
+@pytest.mark.parametrize("call, count", [
+    *(("sendto", n) for n in range(1, 32, 2)), ("fsync", 1), ("fsync", 2), ("fsync", 3),
+    ("rename", 1)])
+def test_a_kill_at_each_step(make_server, tmp_path, call, count):
+    if not shutil.which("strace"):
+        harness.lacking("strace is not installed")
+    with moving(tmp_path, make_server()) as m:
+        m.roll(m.both)
+        m.begin("in", launcher=killer(call, count)).communicate(timeout=60)
+        m.stream.flows()
+        m.run("in", says="all running brokers use them")
+        m.works()
+        snapshot = tmp_path / "snapshot"
+        command = m.begin("out", snapshot, launcher=killer(call, count))
+        if "has the metadata" in command.stdout.readline():
+            m.restore(snapshot)
+            command.communicate(timeout=60)
+            m.run("out", snapshot, says="all running brokers use them")
+        else:
+            command.communicate(timeout=60)
+            m.move_out(snapshot)
+        m.works()
+
+
+def test_an_embedded_broker_grows_into_three_nodes(tmp_path):
+    with nodes.cluster(tmp_path) as c:
+        first, *others = c.nodes
+        roles = first.properties
+        first.properties = {"broker.id": 1, "log.dirs": first.data,
+                            "listeners": f"PLAINTEXT://{first.address}"}
+        first.launcher = ["sh", "-c", 'exec "$0" --embedded "$1"']
+        kcat(first.start(), "-P", "-t", "t", stdin="kept")
+        first.stop()
+        embedded = first.properties, first.launcher
+        first.properties, first.launcher = roles, []
+        c.start(others + [first])
+        poll_until(lambda: first.quorum()[2] == [1, 2, 3], 10, c.logs)
+        assert kcat(others[0], "-C", "-t", "t", "-e", "-q") == "kept\n"
+        first.stop()
+        kcat(c.leader(), "-P", "-t", "other", stdin="without the first")
+        first.properties, first.launcher = embedded
+        assert first.launch().process.wait(30) == 1, "it goes on with outdated metadata"
