@@ -319,7 +319,8 @@ static bool is_first_voter(const struct kquorum *q)
 // A first voter asks for its vote only until it has had it, so that a removal lasts.
 static void look_after_nodes(struct kquorum *q)
 {
-    knodes_get(&q->nodes, q->id)->wants_vote = !q->nodes.was_voter && is_first_voter(q);
+    knodes_get(&q->nodes, q->id)->wants_vote =
+        !q->nodes.was_voter && !kvoters_have(&q->member.voters, q->id) && is_first_voter(q);
     for (size_t i = 0; i < q->search.seeds_n; i++) {
         if (find_restarted(q, &q->search.seeds[i])) {
             ask(q, i);
