@@ -62,6 +62,7 @@ def test_the_format_gives_the_id_the_users_and_the_first_voters(java, tmp_path):
         c.stop()
 
 
+@pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="make e2e-long ONLY=kafka_storage")
 def test_a_history_of_kraft_is_refused_and_untouched(java, tmp_path):
     def contents():
         return {path: (path.stat().st_mtime_ns, path.is_file() and path.read_bytes())

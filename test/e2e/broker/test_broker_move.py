@@ -25,6 +25,14 @@ long_test = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ,
                                reason="make e2e-long ONLY=broker_move")
 
 
+def restore(server, snapshot):
+    server.stop()
+    with open(snapshot, "rb") as file:
+        subprocess.run([REEVE, "restore", "--replace", "-", server.write_config()], stdin=file,
+                       check=True, timeout=60, capture_output=True)
+    server.start()
+
+
 class Moving:
     """Three brokers that begin on an external service, and a stream of records through them."""
 
@@ -82,19 +90,12 @@ class Moving:
             command.kill()
             command.wait()
 
-    def restore(self, snapshot):
-        self.server.stop()
-        with open(snapshot, "rb") as file:
-            subprocess.run([REEVE, "restore", "--replace", "-", self.server.write_config()],
-                           stdin=file, check=True, timeout=60, capture_output=True)
-        self.server.start()
-
     def move_out(self, snapshot):
         command = self.begin("out", snapshot)
         line = command.stdout.readline()
         assert "has the metadata" in line, line
         self.stream.flows()
-        self.restore(snapshot)
+        restore(self.server, snapshot)
         self.end(command, "all running brokers use them")
 
     def works(self):
@@ -143,8 +144,8 @@ def there_and_back(m, snapshot):
 
 
 @pytest.mark.parametrize("kind, path", [
-    ("apache", "/kafka/one"), pytest.param("reeve", "", marks=long_test),
-    pytest.param("reeve", "/kafka", marks=long_test), pytest.param("apache", "", marks=long_test)])
+    ("reeve", "/kafka/one"), pytest.param("reeve", "", marks=long_test),
+    pytest.param("apache", "/kafka", marks=long_test), pytest.param("apache", "", marks=long_test)])
 def test_in_and_back(tmp_path, kind, path):
     server = harness.Server(kind, tmp_path / "service")
     try:
@@ -195,7 +196,7 @@ def interrupt(m, tmp_path):
     assert "has the metadata" in m.begin("out", tmp_path / "stale").stdout.readline()
     m.kill()
     m.run("cancel", says="cancelled")
-    m.restore(tmp_path / "stale")
+    restore(m.server, tmp_path / "stale")
     m.roll(m.both, [two])
     assert "the metadata are with the controllers" in two.log(0)
     m.works()
@@ -208,7 +209,7 @@ def interrupt(m, tmp_path):
         zk.stop()
     assert "has the metadata" in m.begin("out", tmp_path / "snapshot").stdout.readline()
     m.kill()
-    m.restore(tmp_path / "snapshot")
+    restore(m.server, tmp_path / "snapshot")
     m.run("out", tmp_path / "snapshot", says="all running brokers use them")
     m.works()
     m.run("in", says="the controllers have metadata already", code=1)
@@ -217,6 +218,47 @@ def interrupt(m, tmp_path):
 def test_interrupted_moves(make_server, tmp_path):
     with moving(tmp_path, make_server()) as m:
         interrupt(m, tmp_path)
+
+
+@long_test
+def test_the_node_of_a_move_loses_its_disk(make_server, tmp_path):
+    with moving(tmp_path, make_server()) as m:
+        one, two, three = m.nodes
+        m.roll(m.both)
+        harness.freeze(three.process.pid)
+        m.begin("in")
+        two.wait_logged("the metadata are being moved")
+        m.kill()
+        three.process.send_signal(signal.SIGCONT)
+        one.wipe()
+        one.launch().wait_logged("waiting for the metadata", 30)
+        m.run("in", says="all running brokers use them")
+        one.wait_ready()
+        m.works()
+
+
+def test_a_formatted_cluster_moves_out(make_server, tmp_path):
+    server, snapshot = make_server(), tmp_path / "snapshot"
+    with nodes.cluster(tmp_path, ["broker,controller"]) as c:
+        node = c.nodes[0]
+        c.name_bootstrap_servers([node])
+        node.write_file()
+        subprocess.run([BIN, "format", "-t", "SurWGDQZREKoD2cnhL6DJQ", "-c", node.file,
+                        "--standalone"], check=True, capture_output=True, timeout=60)
+        kcat(node.start(), "-P", "-t", "t", stdin="kept")
+        c.set({"zookeeper.connect": server.hosts})
+        node.restart()
+        with subprocess.Popen([*LAUNCHER, BIN, "move", "out", snapshot, node.file], text=True,
+                              stdout=subprocess.PIPE) as command:
+            try:
+                assert "has the metadata" in command.stdout.readline()
+                restore(server, snapshot)
+                assert command.wait(60) == 0
+            finally:
+                command.kill()
+        node.properties = {"broker.id": 1, "log.dirs": node.data, "zookeeper.connect": server.hosts,
+                           "listeners": f"PLAINTEXT://{node.address}"}
+        assert kcat(node.restart(), "-C", "-t", "t", "-e", "-q") == "kept\n"
 
 
 def killer(call, count):
@@ -241,7 +283,7 @@ def test_a_kill_at_each_step(make_server, tmp_path, call, count):
         snapshot = tmp_path / "snapshot"
         command = m.begin("out", snapshot, launcher=killer(call, count))
         if "has the metadata" in command.stdout.readline():
-            m.restore(snapshot)
+            restore(m.server, snapshot)
             command.communicate(timeout=60)
             m.run("out", snapshot, says="all running brokers use them")
         else:
