@@ -1,30 +1,54 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// DescribeCluster: the cluster's id, its controller and its brokers.
+// DescribeCluster: the cluster's id, and its brokers or, on a controller listener, its controllers.
+// A broker counts as fenced if it is registered and has no session. That needs process.roles.
 #include "broker/api/handlers.h"
+#include "broker/api/query.h"
+#include "broker/metadata/brokers.h"
+#include "broker/net/conn.h"
 
 enum { ENDPOINTS_BROKERS = 1, ENDPOINTS_CONTROLLERS = 2 }; // endpoint_type
 
-void kserve_describe_cluster(struct khandlers *h, struct krequest *r)
+static struct describe_cluster_response *make_response(struct krequest *r, int32_t room)
 {
     const struct describe_cluster_request *q = r->msg;
     struct describe_cluster_response *out = krequest_make(r, &kmsg_describe_cluster_response, 1);
-    if (q->endpoint_type != ENDPOINTS_BROKERS) {
-        out->error_code = q->endpoint_type == ENDPOINTS_CONTROLLERS
-                              ? KERR_MISMATCHED_ENDPOINT_TYPE
-                              : KERR_UNSUPPORTED_ENDPOINT_TYPE;
-        out->error_message = SLICE_LIT("only the endpoints of brokers can be asked for here");
-        krequest_respond(r, out);
-        return;
-    }
-    int32_t n = h->meta->brokers->brokers_n;
     out->cluster_authorized_operations =
         q->include_cluster_authorized_operations
             ? krequest_operations(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KOPERATIONS_OF_CLUSTER)
             : out->cluster_authorized_operations;
-    out->cluster_id = slice_str(h->meta->self.cluster_id);
+    out->endpoint_type = q->endpoint_type;
+    out->cluster_id = slice_str(r->handlers->meta->self.cluster_id);
+    out->brokers = krequest_make(r, &kmsg_describe_cluster_response_broker, room);
+    return out;
+}
+
+static void respond_controllers(struct krequest *r, const struct quorum_answer *a)
+{
+    if (a->error_code) {
+        kquery_respond_error(r, a);
+        return;
+    }
+    struct describe_cluster_response *out = make_response(r, a->endpoints_n);
+    for (int32_t i = 0; i < a->endpoints_n; i++) {
+        const struct quorum_endpoint *e = &a->endpoints[i];
+        out->controller_id = e->node_id == a->leader_id ? a->leader_id : out->controller_id;
+        out->brokers[out->brokers_n++] = (struct describe_cluster_response_broker){
+            .broker_id = e->node_id, .host = e->host, .port = e->port};
+    }
+    krequest_respond(r, out);
+}
+
+static void respond_brokers(struct krequest *r, const struct quorum_answer *registered)
+{
+    const struct khandlers *h = r->handlers;
+    if (registered->error_code || !r->conn) {
+        kquery_respond_error(r, registered);
+        return;
+    }
+    int32_t n = h->meta->brokers->brokers_n;
+    struct describe_cluster_response *out = make_response(r, n + registered->endpoints_n);
     out->controller_id = h->meta->controller;
-    out->brokers = krequest_make(r, &kmsg_describe_cluster_response_broker, n);
     for (int32_t i = 0; i < n; i++) {
         const struct kcluster_broker *of = &h->meta->brokers->brokers[i];
         const struct kcluster_endpoint *e = krequest_endpoint(r, of);
@@ -33,5 +57,44 @@ void kserve_describe_cluster(struct khandlers *h, struct krequest *r)
                 .broker_id = of->id, .host = e->host, .port = e->port, .rack = of->rack};
         }
     }
+    for (int32_t i = 0; i < registered->endpoints_n; i++) {
+        const struct quorum_endpoint *e = &registered->endpoints[i];
+        if (!kbrokers_find(h->meta, e->node_id) &&
+            slice_eq_str(e->listener, h->set->listeners[r->conn->listener].name)) {
+            out->brokers[out->brokers_n++] = (struct describe_cluster_response_broker){
+                e->node_id, e->host, e->port, e->rack, .is_fenced = true};
+        }
+    }
     krequest_respond(r, out);
+}
+
+static void refuse_type(struct krequest *r, int8_t own_type)
+{
+    int8_t type = ((const struct describe_cluster_request *)r->msg)->endpoint_type;
+    bool is_known = type == ENDPOINTS_BROKERS || type == ENDPOINTS_CONTROLLERS;
+    struct quorum_answer refusal = {
+        .error_code = r->head.version == 0 ? KERR_INVALID_REQUEST
+                      : is_known           ? KERR_MISMATCHED_ENDPOINT_TYPE
+                                           : KERR_UNSUPPORTED_ENDPOINT_TYPE,
+        .error_message =
+            own_type == ENDPOINTS_BROKERS
+                ? SLICE_LIT("only the endpoints of brokers can be asked for here")
+                : SLICE_LIT("only the endpoints of controllers can be asked for here")};
+    kquery_respond_error(r, &refusal);
+}
+
+void kserve_describe_cluster(struct khandlers *h, struct krequest *r)
+{
+    const struct describe_cluster_request *q = r->msg;
+    int8_t own_type = h->set->is_quorum ? ENDPOINTS_CONTROLLERS : ENDPOINTS_BROKERS;
+    if (q->endpoint_type != own_type) {
+        refuse_type(r, own_type);
+    } else if (own_type == ENDPOINTS_CONTROLLERS) {
+        kquery_begin(r, (struct quorum_question){.kind = KQUESTION_CONTROLLERS},
+                     respond_controllers);
+    } else if (q->include_fenced_brokers && h->quorum) {
+        kquery_begin(r, (struct quorum_question){.kind = KQUESTION_BROKERS}, respond_brokers);
+    } else {
+        respond_brokers(r, &(struct quorum_answer){0});
+    }
 }

@@ -24,12 +24,16 @@ struct khandlers {
     struct kadmin *admin;
     struct kreplicas *replicas;
     struct kcoordinators *coordinators;
+    struct kquorum_port *quorum; // NULL: the node has no process.roles
+    size_t queries;              // that wait for their answers (query.h)
     struct krefusals refusals;
     uint64_t metadata_responses; // a count, which numbers the responses
 };
 
 extern const struct kroute kroutes[];
 extern const size_t kroutes_n;
+// Copies the routes that a broker with or without process.roles serves, and returns their number.
+size_t kroutes_select(bool has_roles, struct kroute *to);
 
 // A request has a precheck or a filter only if its row names one.
 #define ROUTE(name, ...)                                         \

@@ -62,7 +62,7 @@ bool kauthorizer_is_on(const struct kauth *auth)
     return *auth->set->authorizer;
 }
 
-static bool is_super(const struct kauth *auth, const char *user)
+bool kauthorizer_is_super(const struct kauth *auth, const char *user)
 {
     for (struct slice rest = slice_str(auth->set->super_users); rest.n;) {
         struct slice one = slice_trim(kauth_next_field(&rest, ';'));
@@ -75,7 +75,7 @@ static bool is_super(const struct kauth *auth, const char *user)
 
 bool kauthorizer_allows_all(const struct kauth *auth, struct kprincipal who)
 {
-    return !kauthorizer_is_on(auth) || is_super(auth, who.user);
+    return !kauthorizer_is_on(auth) || kauthorizer_is_super(auth, who.user);
 }
 
 // The user and the address of a connection never change, so its verdicts last as long as the ACLs.
@@ -124,6 +124,11 @@ bool kauthorize(struct kauth *auth, struct kprincipal who, enum kacl_resource ty
     }
     struct kacl_case c = {
         .user = slice_str(who.user), .host = slice_str(who.host), .operation = (int8_t)operation};
+    if (auth->source.ctx) {
+        must(type == KACL_CLUSTER);
+        auth->source.apply_cluster_acls(auth->source.ctx, &c);
+        return kacl_decide(&c, auth->set->everyone);
+    }
     apply_acls(auth, who, find(auth, (struct kacl_target){(int8_t)type, KACL_LITERAL, name}), &c);
     apply_acls(auth, who, a->wildcards[type], &c);
     uint64_t hash = auth->env->seed;

@@ -93,7 +93,7 @@ static void find_unused(const struct ksettings *s, struct findings *f)
          "has no effect: no listener has the protocol SSL or SASL_SSL");
     note(f, !use.sasl && strcmp(s->sasl_mechanisms, "GSSAPI") != 0, "sasl.enabled.mechanisms",
          "has no effect: no listener has the protocol SASL_PLAINTEXT or SASL_SSL");
-    note(f, !*s->authorizer && *s->super_users, "super.users",
+    note(f, !*s->authorizer && *s->super_users && !*s->roles_text, "super.users",
          "has no effect: without authorizer.class.name everybody may do everything");
     note(f, !s->zk_tls && (*s->zk_key_store || *s->zk_trust_store), "zookeeper.ssl.client.enable",
          "is not true, so the stores of zookeeper.ssl.* are not used");

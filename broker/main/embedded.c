@@ -74,6 +74,11 @@ static int connect_inside(void *ctx)
     return ends[0];
 }
 
+struct kquorum_port *embedded_port(struct embedded *e)
+{
+    return kquorum_port(e->quorum);
+}
+
 void embedded_admit(struct embedded *e, struct reeve *zk)
 {
     client_use_connector(zk, connect_inside, e);
@@ -280,7 +285,14 @@ enum err embedded_start_quorum(const struct kquorum_options *o, struct embedded 
     struct embedded *e = *to;
     err = err || !o->set->quorum_dir ? err : open_quorum_dir(e->env, o);
     err = err ? err : secure_listeners(e->env, o->set->quorum);
-    return finish_start(err ? err : kquorum_new(e->env, o, &e->quorum), to);
+    err = err ? err : kquorum_new(e->env, o, &e->quorum);
+    struct arena mem = {0};
+    const char *subject = err ? NULL : secure_subject(o->set->quorum, &mem);
+    if (subject) {
+        kquorum_set_subject(e->quorum, subject);
+    }
+    arena_fini(&mem);
+    return finish_start(err, to);
 }
 
 void embedded_stop(struct embedded **ep)

@@ -14,6 +14,7 @@ struct reeve;
 // Starts a standalone server with its data in `dir`. Both log the reason of a failure.
 must_check enum err embedded_start(const char *dir, struct embedded **e);
 must_check enum err embedded_start_quorum(const struct kquorum_options *o, struct embedded **e);
+struct kquorum_port *embedded_port(struct embedded *e); // of a quorum
 // Directs a new client to the service. The client must be closed before embedded_stop().
 void embedded_admit(struct embedded *e, struct reeve *zk);
 

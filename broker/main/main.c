@@ -96,7 +96,9 @@ static void find_host_name(const struct ksettings *s, char *name, size_t size)
 static enum err start_quorum(struct program *p)
 {
     struct kquorum_options o = {&p->options->settings, &p->format, p->host_name};
-    return embedded_start_quorum(&o, &p->run.embedded);
+    enum err e = embedded_start_quorum(&o, &p->run.embedded);
+    p->run.quorum = e ? NULL : embedded_port(p->run.embedded);
+    return e;
 }
 
 // A controller waits for the others however long they take, and the service manager must not.

@@ -155,6 +155,7 @@ enum err kprogram_join(struct kprogram *p)
         struct kbroker_parts parts = {.set = p->set,
                                       .self = p->self,
                                       .cluster = kzk_port(p->kzk),
+                                      .quorum = p->quorum,
                                       .dirs = p->dirs,
                                       .dirs_n = p->dirs_n};
         e = kbroker_new(p->env, &parts, &p->broker);

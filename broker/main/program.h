@@ -16,7 +16,8 @@ struct kprogram {
     // The coordination service inside this process, to which `secure` connects the client.
     // NULL: the broker uses zookeeper.connect.
     struct embedded *embedded;
-    struct sides *sides; // with both process.roles and zookeeper.connect; else NULL
+    struct sides *sides;         // with both process.roles and zookeeper.connect; else NULL
+    struct kquorum_port *quorum; // NULL: the broker does not serve requests about controllers
 
     struct plog_dir **dirs;
     size_t dirs_n; // the number of open directories

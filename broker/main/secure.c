@@ -6,6 +6,7 @@
 #include "broker/main/options.h"
 #include "client_tls/cipher_tls.h"
 #include "os/env_uv.h"
+#include "tls/names.h"
 
 enum { HANDSHAKE_STEP_MS = 10000 };
 
@@ -86,6 +87,23 @@ static struct tls_settings settings_of(const struct ktls *t)
         .system_issuers = true,
         .trust_key_entries = true,
     };
+}
+
+const char *secure_subject(const struct ksettings *s, struct arena *mem)
+{
+    const struct klistener *l = &s->listeners[s->inter];
+    if (!l->tls.is_on || l->sasl.is_on) {
+        return NULL;
+    }
+    char why[TLS_WHY]; // secure_listeners() logs it
+    struct tls_settings settings = settings_of(&l->tls);
+    struct tls_context *c = tls_context_new(&settings, why);
+    const X509 *cert = c ? SSL_CTX_get0_certificate(c->ssl) : NULL;
+    char *name = cert ? names_java(X509_get_subject_name(cert)) : NULL;
+    const char *subject = name ? arena_fmt(mem, "%s", name) : NULL;
+    tls_text_free(name);
+    tls_context_free(&c);
+    return subject;
 }
 
 static void warn_of_ciphers(struct env *env, const struct klistener *l)

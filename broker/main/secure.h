@@ -10,5 +10,8 @@
 // Reads the certificates, if a listener needs any. The settings must outlive env. Logs the reason
 // of a failure.
 must_check enum err secure_listeners(struct env *env, const struct ksettings *s);
+// The subject of the certificate with which the node logs in at others. NULL: it has none that can
+// be read, or logs in with SASL.
+const char *secure_subject(const struct ksettings *s, struct arena *mem);
 // Applies zookeeper.ssl.* to the client. Logs the reason of a failure.
 must_check enum err secure_zk_client(struct env *env, const struct ksettings *s, struct reeve *zk);

@@ -6,7 +6,7 @@
 #include "base/histogram.h"
 #include "broker/net/request.h"
 
-enum { KMETRICS_ERRORS = 128 }; // above every error code
+enum { KMETRICS_ERRORS = 144 }; // above every error code
 
 struct krequest_metrics {
     struct histogram times;          // in microseconds

@@ -122,9 +122,7 @@ static enum result begin_scram(struct kconn *c, struct slice token, struct buf *
     if (!user.p) {
         return REFUSED;
     }
-    const char *path = arena_fmt(&a->mem, "users/%.*s", SLICE_ARG(kentity_encode(user, &a->mem)));
-    struct slice stored = kentity_value(kentities_get(&c->net->meta->entities, slice_str(path)),
-                                        ksasl_name(a->mechanism));
+    struct slice stored = kauth_credential(c->net->auth, user, ksasl_name(a->mechanism), &a->mem);
     *why = "there is no such user for this mechanism";
     if (!stored.p) {
         return REFUSED;

@@ -46,6 +46,7 @@ static bool on_response(struct kpeer *p, int16_t key, const void *msg)
     const char *why = is_answer ? khello_take(c->q, &a->status, &mem)
                                 : arena_fmt(&mem, "%.*s", SLICE_ARG(a->error_message));
     uint32_t conn = 0;
+    c->answer = &a->answer;
     if (why) {
         log_some(&c->q->log, LOG_ERROR, LOG_ONE, p->to.port + (uint64_t)c->to_id,
                  "the controller at %s:%u cannot be used: %s", c->host, p->to.port, why);
@@ -102,8 +103,10 @@ void kcalls_on_event(struct kquorum *q, const struct env_event *ev)
 static void ask(struct kcall *c)
 {
     struct arena mem = {0};
-    struct hello_request hello = {
-        .channel = (int8_t)c->channel, .to_id = c->to_id, .status = khello_status(c->q, &mem)};
+    struct hello_request hello = {.channel = (int8_t)c->channel,
+                                  .to_id = c->to_id,
+                                  .status = khello_status(c->q, &mem),
+                                  .question = c->question};
     c->has_asked = true;
     kpeer_request(&c->peer, KAPI_hello, 0, &hello);
     arena_fini(&mem);

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Hello: both nodes tell their status, and then the connection may become a channel.
-#include <stdio.h>
-
+// Hello: both nodes tell their status, and then the connection may become a channel. Instead of
+// that, the request may have a question for the leader.
 #include "base/hash.h"
 #include "base/mem.h"
 #include "broker/quorum/parts.h"
@@ -20,6 +19,7 @@ struct hello_status khello_status(struct kquorum *q, struct arena *mem)
         .standing = (int8_t)kquorum_standing(q),
         .wants_vote = asks_for_vote && !m->was_voter,
         .leader_id = kmember_offers(m, KCHANNEL_SESSION) ? (int32_t)m->view.leader : -1,
+        .epoch = (int32_t)m->view.epoch,
         .voters_version = m->voters.version,
         .voters = m->voters.ids,
         .voters_n = (int32_t)m->voters.n,
@@ -30,71 +30,6 @@ struct hello_status khello_status(struct kquorum *q, struct arena *mem)
         }
     }
     return s;
-}
-
-static bool differs(struct slice theirs, const char *ours)
-{
-    return theirs.n && *ours && !slice_eq_str(theirs, ours);
-}
-
-static const char *check(const struct kquorum *q, const struct hello_status *s, struct arena *mem)
-{
-    if (s->node_id < 0 || s->standing <= KSTANDING_UNKNOWN || s->standing > KSTANDING_MEMBER ||
-        s->voters_n > KVOTERS_MAX || s->voters_version < 0 ||
-        s->cluster_id.n >= sizeof(q->cluster_id) ||
-        (s->standing >= KSTANDING_FOUNDER && s->voters_n == 0)) {
-        return "its status is not valid";
-    }
-    for (int32_t i = 0; i < s->voters_n; i++) {
-        if (s->voters[i] < 0) {
-            return "its voters are not valid";
-        }
-    }
-    if (differs(s->cluster_id, q->cluster_id)) {
-        return arena_fmt(mem, "node %d belongs to cluster %.*s, and node %d to cluster %s",
-                         s->node_id, SLICE_ARG(s->cluster_id), q->id, q->cluster_id);
-    }
-    if (differs(s->founding_id, q->nodes.founding_id)) {
-        return arena_fmt(mem,
-                         "nodes %d and %d belong to two clusters that were founded separately with "
-                         "the same id; see \"When controllers have lost their data\" in the manual",
-                         s->node_id, q->id);
-    }
-    return NULL;
-}
-
-const char *khello_take(struct kquorum *q, const struct hello_status *s, struct arena *mem)
-{
-    const char *why = check(q, s, mem);
-    if (why || s->node_id == q->id) {
-        return why;
-    }
-    struct kreport report = {
-        s->node_id, (enum kstanding)s->standing, {.version = s->voters_version}};
-    for (int32_t i = 0; i < s->voters_n; i++) {
-        kvoters_add(&report.voters, s->voters[i]);
-    }
-    if (s->leader_id >= 0 && !q->set->is_controller) {
-        struct kvoters kept = report.voters;
-        kvoters_add(&kept, q->id);
-        knodes_keep(&q->nodes, &kept);
-    }
-    for (const struct hello_address *a = s->addresses; a < s->addresses + s->addresses_n; a++) {
-        if (a->node_id != q->id) {
-            knodes_learn(&q->nodes, a, a->node_id == s->node_id);
-        }
-    }
-    struct knode *n = knodes_find(&q->nodes, s->node_id);
-    if (n) {
-        n->report = report;
-        n->wants_vote = s->wants_vote;
-        snprintf(n->cluster_id, sizeof(n->cluster_id), "%.*s", SLICE_ARG(s->cluster_id));
-    }
-    if (s->leader_id >= 0) {
-        knodes_set_founding_id(&q->nodes, s->founding_id);
-        q->is_found = true;
-    }
-    return NULL;
 }
 
 // Returns NULL, or why the request is refused.
@@ -109,12 +44,24 @@ static const char *examine(struct kquorum *q, struct krequest *r, int16_t *error
     if (hello->channel < 0 || hello->channel >= KCHANNELS) {
         return "the channel is unknown";
     }
+    if (hello->question.kind < 0 || hello->question.kind >= KQUESTIONS ||
+        (hello->question.kind && hello->channel)) {
+        return "the question is unknown";
+    }
     if (hello->to_id >= 0 && hello->to_id != q->id) {
         return arena_fmt(&r->mem, "node %d expects node %d there, but finds node %d",
                          hello->status.node_id, hello->to_id, q->id);
     }
     *error = KERR_INCONSISTENT_CLUSTER_ID;
     return khello_take(q, &hello->status, &r->mem);
+}
+
+static void respond_with_answer(struct krequest *r, const struct quorum_answer *a)
+{
+    struct hello_response *out = krequest_make(r, &kmsg_hello_response, 1);
+    out->status = khello_status((struct kquorum *)r->handlers, &r->mem);
+    out->answer = *a;
+    krequest_respond(r, out);
 }
 
 void khello_serve(struct khandlers *h, struct krequest *r)
@@ -128,6 +75,10 @@ void khello_serve(struct khandlers *h, struct krequest *r)
                  "refused %s on the controller listener: %s", r->conn->ip, why);
         out->error_message = slice_str(why);
         krequest_respond(r, out);
+        return;
+    }
+    if (hello->question.kind) {
+        kquery_begin(r, hello->question, respond_with_answer);
         return;
     }
     enum kchannel channel = (enum kchannel)hello->channel;

@@ -3,7 +3,8 @@
 // The parts of struct kquorum, for the files of this folder.
 //
 //   quorum.c      makes the parts, delivers events, stops
-//   hello.c       what nodes tell each other, and the opening of channels
+//   hello.c       the request Hello, and the opening of channels
+//   status.c      takes note of what another node says in Hello
 //   admit.c       who counts as a node of the cluster
 //   call.c        one connection to a controller: dial, login, Hello
 //   search.c      asks the controllers for their status, and founds or joins the quorum
@@ -11,11 +12,17 @@
 //   member.c      the Reeve server, whose ports and dials are channels
 //   member_env.c  the rest of that server's env
 //   tree.c        what the quorum reads from the server's tree, and what its leader writes
+//   users.c       SCRAM users and ACLs, from that tree
+//   brokers.c     the brokers that have ever registered, in that tree
+//   inquiry.c     brings the questions of handlers to the leader
+//   describe.c    the leader's description of the quorum
+//   voters.c      adds and removes a voter on request
 //   relay.c       the session of this node's broker
 #pragma once
 
 #include "base/log_rate.h"
 #include "broker/api/handlers.h"
+#include "broker/api/query.h"
 #include "broker/net/net.h"
 #include "broker/peer/conn.h"
 #include "broker/peer/pool.h"
@@ -55,7 +62,9 @@ struct kcall {
     void (*done)(struct kcall *c, enum kcall_result result, uint32_t conn,
                  const struct hello_status *status);
     void *owner;
-    uint64_t tag; // for the owner
+    uint64_t tag;                       // for the owner
+    struct quorum_question question;    // the caller may set one if the call has no channel
+    const struct quorum_answer *answer; // during `done` with KCALL_OPEN
     struct ktimer timer;
     enum kcall_result failure;
     bool has_asked;
@@ -79,13 +88,19 @@ struct kopening { // a channel whose response is on its way
 void khello_serve(struct khandlers *h, struct krequest *r);
 void khello_open_channels(struct kquorum *q); // after knet_run()
 struct hello_status khello_status(struct kquorum *q, struct arena *mem);
-// Takes note of another node's status. Returns NULL, or why it cannot be of this cluster.
+
+// ---- status.c
+
+// Returns NULL, or why the node cannot be of this cluster.
 const char *khello_take(struct kquorum *q, const struct hello_status *s, struct arena *mem);
 
 // ---- admit.c
 
 // Returns NULL if the client of the request is a node of this cluster, or else why it is not.
 const char *kadmit_node(struct kquorum *q, struct krequest *r);
+// Finds the SCRAM credential with which the listener checks a user. See struct kauth_source.
+struct slice kadmit_credential(void *quorum, struct slice user, const char *mechanism,
+                               struct arena *mem);
 
 // ---- search.c
 
@@ -171,6 +186,81 @@ extern const struct env_ops kmember_forwarded_ops;
 void ktree_run(struct kquorum *q); // while the member serves
 // Proposes other voters. Only on the leader. The result shows in kmember.voters.
 enum zkerr ktree_change_voters(struct kquorum *q, const struct kvoters *to);
+struct slice ktree_data(const struct kquorum *q, const char *path); // null: no such znode
+// What precedes the paths of the brokers: "", or the chroot that they have moved in from.
+const char *ktree_root(const struct kquorum *q, struct arena *mem);
+// Whether this node has a copy of the metadata. It may be old unless the member serves.
+bool ktree_has_metadata(const struct kquorum *q);
+void ktree_write(struct kquorum *q, const char *path, struct slice data); // proposes; may create
+// Proposes a write without effect, which each learner that runs will acknowledge.
+void ktree_probe(struct kquorum *q);
+
+// ---- users.c
+
+// Null: the metadata have no such credential.
+struct slice ktree_credential(const struct kquorum *q, struct slice user, const char *mechanism,
+                              struct arena *mem);
+void ktree_apply_cluster_acls(void *quorum, struct kacl_case *c);
+
+// ---- inquiry.c
+
+// A query on the quorum's loop.
+struct kinquiry {
+    LIST_ENTRY(kinquiry) link;
+    struct kquorum *q;
+    struct kquery *query;
+    struct quorum_question *question;
+    struct mono deadline;
+    struct ktimer pause;
+    struct kcall *call; // to the leader
+    bool has_proposed;  // on this node
+    struct mono write_at;
+    int64_t since_zxid; // no later proposal was acknowledged before the question came; 0: not set
+};
+
+#define KINQUIRY_UNCOMMITTED "the change is not committed yet, and may still take effect"
+
+// A function for a kind of question, called on the leader in each turn until it returns true. If
+// the time is up first, the error that it has left in *a is the answer.
+typedef bool kanswer_fn(struct kinquiry *i, struct quorum_answer *a, struct arena *mem);
+
+void kinquiries_take(struct kquorum *q, struct kquery *query);
+void kinquiries_run(struct kquorum *q); // before kcalls_run()
+// The member may drop a write, so it is repeated. Returns true if it is time for the next attempt.
+bool kinquiry_may_write(struct kinquiry *i);
+void kanswer_set_error(struct quorum_answer *a, int16_t error, const char *message);
+
+// ---- describe.c
+
+// How far the learners have followed this node in the epoch that it leads.
+struct kprogress {
+    int64_t epoch;
+    struct quorum_replica v[KNODES_MAX];
+    size_t n;
+};
+
+void kprogress_update(struct kquorum *q); // on the leader
+int64_t kprogress_log_end(
+    const struct kquorum *q); // the highest zxid that some node is known to have
+kanswer_fn kdescribe_replicas;
+kanswer_fn kdescribe_controllers; // on any controller
+
+// ---- voters.c
+
+kanswer_fn kvoters_change, kvoters_unregister;
+
+// ---- brokers.c
+
+struct kbroker_copies {
+    int64_t zxid;   // of the last change of the registrations that the leader has seen
+    bool are_there; // all copies
+    struct ktimer pause;
+};
+
+void ktree_copy_brokers(struct kquorum *q); // on the leader
+// Returns the ids of the brokers that have a session.
+const int32_t *ktree_running_brokers(const struct kquorum *q, struct arena *mem, size_t *n);
+kanswer_fn ktree_describe_brokers, ktree_unregister_broker;
 
 // ---- relay.c
 
@@ -211,7 +301,16 @@ struct kquorum {
     struct ksearch search;
     struct kfiles files;
     struct kmember member;
+
+    const char *subject;        // of this node's certificate; NULL: it has none
+    const char *own_credential; // of this node's own SCRAM user, once it was needed
+    struct arena mem;           // holds these two
+    struct kquorum_port port;
+    LIST_HEAD(, kinquiry) inquiries;
+    struct kprogress progress;
+    struct kbroker_copies copies;
 };
 
 void kquorum_set_owner(struct kquorum *q, uint32_t conn, enum kconn_owner owner);
 enum kstanding kquorum_standing(const struct kquorum *q);
+int32_t kquorum_leader(const struct kquorum *q); // -1: none is known

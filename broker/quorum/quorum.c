@@ -6,14 +6,24 @@
 
 enum { LOG_TICK_MS = 10000 };
 
-static const struct kaccess_rule open_rules[] = {{KRULE_OPEN, 0, 0, "", ""},
-                                                 {KRULE_END, 0, 0, "", ""}};
+// The second rule of each is KRULE_END.
+static const struct kaccess_rule open_rules[2] = {{KRULE_OPEN, 0, 0, "", ""}};
+static const struct kaccess_rule describe_rules[2] = {
+    {KRULE_CLUSTER, KACL_CLUSTER, KACL_DESCRIBE, "", ""}};
+static const struct kaccess_rule alter_rules[2] = {
+    {KRULE_CLUSTER, KACL_CLUSTER, KACL_ALTER, "", ""}};
 
-// The controller listener serves nothing else.
+// The controller listener serves nothing else. Kafka: ControllerApis.
 static const struct kroute routes[] = {
     {KAPI_sasl_handshake, 0, 1, kserve_sasl_handshake, .rules = open_rules},
     {KAPI_api_versions, 0, 4, kserve_api_versions, .rules = open_rules},
     {KAPI_sasl_authenticate, 0, 2, kserve_sasl_authenticate, .rules = open_rules},
+    {KAPI_describe_quorum, 0, 2, kserve_describe_quorum, .rules = describe_rules},
+    {KAPI_describe_cluster, 0, 2, kserve_describe_cluster, .rules = alter_rules},
+    {KAPI_unregister_broker, 0, 0, kserve_unregister_broker, .rules = alter_rules},
+    {KAPI_add_raft_voter, 0, 1, kserve_add_raft_voter, .rules = alter_rules},
+    {KAPI_remove_raft_voter, 0, 0, kserve_remove_raft_voter, .rules = alter_rules},
+    {KAPI_unregister_controller, 0, 0, kserve_unregister_controller, .rules = alter_rules},
     {KAPI_hello, 0, 0, khello_serve, .rules = open_rules},
 };
 
@@ -40,7 +50,7 @@ static void make_parts(struct kquorum *q, const char *host_name)
 #define COMMON .env = q->env, .loop = &q->loop, .set = q->meta.set, .meta = &q->meta
     q->peers = (struct kpeers){COMMON, .auth = &q->auth};
     q->net = (struct knet){COMMON, .auth = &q->auth, .handlers = &q->handlers};
-    q->handlers = (struct khandlers){COMMON, .auth = &q->auth, .net = &q->net};
+    q->handlers = (struct khandlers){COMMON, .auth = &q->auth, .net = &q->net, .quorum = &q->port};
     knet_init(&q->net, routes, sizeof(routes) / sizeof(*routes));
 }
 
@@ -81,6 +91,7 @@ enum err kquorum_new(struct env *env, const struct kquorum_options *o, struct kq
     q->set = o->set;
     q->format = o->format;
     q->id = (int32_t)o->set->broker_id;
+    q->port = (struct kquorum_port){.env = env, .leader = -1};
     q->relay_cursor = env->seed % KNODES_MAX;
     q->log_rate.now = env->now;
     env->log.rate = &q->log_rate;
@@ -91,6 +102,7 @@ enum err kquorum_new(struct env *env, const struct kquorum_options *o, struct kq
     knodes_get(&q->nodes, q->id); // so that it always has room
     make_parts(q, o->host_name);
     enum err e = kauth_init(&q->auth, &q->meta);
+    q->auth.source = (struct kauth_source){kadmit_credential, ktree_apply_cluster_acls, q};
     e = e ? e : kfiles_read(q);
     ksearch_init(q);
     e = e || !q->set->is_controller ? e : start_controller(q);
@@ -98,6 +110,11 @@ enum err kquorum_new(struct env *env, const struct kquorum_options *o, struct kq
         kquorum_free(to);
     }
     return e;
+}
+
+void kquorum_set_subject(struct kquorum *q, const char *subject)
+{
+    q->subject = arena_fmt(&q->mem, "%s", subject);
 }
 
 void kquorum_free(struct kquorum **qp)
@@ -111,6 +128,7 @@ void kquorum_free(struct kquorum **qp)
     kmetadata_fini(&q->meta);
     ktimers_fini(&q->loop.timers);
     buf_fini(&q->files.text);
+    arena_fini(&q->mem);
     mem_free(q->search.seeds);
     mem_free(q->openings);
     mem_free(q->owners);
@@ -141,8 +159,8 @@ static void stop(struct kquorum *q)
 bool kquorum_has_stopped(const struct kquorum *q)
 {
     return kloop_is_stopping(&q->loop) && q->loop.files.connections == 0 && LIST_EMPTY(&q->calls) &&
-           LIST_EMPTY(&q->relays) && !q->files.runs && kgssapi_is_idle(&q->auth) &&
-           (!q->member.node || q->member.has_ended) && !q->member.jobs;
+           LIST_EMPTY(&q->relays) && !q->handlers.queries && !q->files.runs &&
+           kgssapi_is_idle(&q->auth) && (!q->member.node || q->member.has_ended) && !q->member.jobs;
 }
 
 bool kquorum_is_found(const struct kquorum *q)
@@ -158,6 +176,19 @@ bool kquorum_has_failed(const struct kquorum *q)
 const struct node *kquorum_node(const struct kquorum *q)
 {
     return q->member.has_ended ? NULL : q->member.node;
+}
+
+struct kquorum_port *kquorum_port(struct kquorum *q)
+{
+    return &q->port;
+}
+
+int32_t kquorum_leader(const struct kquorum *q)
+{
+    if (!q->set->is_controller) {
+        return q->port.leader;
+    }
+    return kmember_offers(&q->member, KCHANNEL_SESSION) ? (int32_t)q->member.view.leader : -1;
 }
 
 enum kstanding kquorum_standing(const struct kquorum *q)
@@ -231,6 +262,8 @@ void kquorum_step(struct kquorum *q, const struct env_event *ev)
     case ENV_JOB_DONE:
         if (ev->job == &q->files.job) {
             kfiles_on_job(q);
+        } else if (kquery_of(ev->job)) {
+            kinquiries_take(q, kquery_of(ev->job));
         } else if (!kgssapi_on_job(&q->auth, ev->job)) {
             kmember_step(&q->member, ev);
         }
@@ -242,6 +275,15 @@ void kquorum_step(struct kquorum *q, const struct env_event *ev)
         stop(q);
         break;
     }
+}
+
+static void publish(struct kquorum *q)
+{
+    const struct kmember *m = &q->member;
+    q->port.leader = kquorum_leader(q);
+    q->port.epoch = (int32_t)m->view.epoch;
+    q->port.voters = (int32_t)m->voters.n;
+    q->port.has_vote = m->view.serving && kvoters_have(&m->voters, q->id);
 }
 
 void kquorum_turn(struct kquorum *q)
@@ -256,9 +298,13 @@ void kquorum_turn(struct kquorum *q)
         ksearch_run(q);
         kfiles_run(q);
     }
+    kinquiries_run(q);
     krelays_run(q);
     kmember_turn(&q->member); // for what the other parts have given it
     kcalls_run(q);
+    if (q->set->is_controller) {
+        publish(q);
+    }
     struct mono at;
     if (ktimers_next(&q->loop.timers, &at)) {
         q->env->ops->timer(q->env, at);

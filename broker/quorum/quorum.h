@@ -14,6 +14,7 @@
 #include "env.h"
 
 struct kquorum;
+struct kquorum_port;
 struct node;
 
 // All of it must outlive the quorum.
@@ -27,11 +28,15 @@ struct kquorum_options {
 must_check enum err kquorum_new(struct env *env, const struct kquorum_options *o,
                                 struct kquorum **q);
 void kquorum_free(struct kquorum **q);
+// Before the loop runs: the node logs in with a certificate that has this subject. It is copied.
+void kquorum_set_subject(struct kquorum *q, const char *subject);
 
 void kquorum_step(struct kquorum *q, const struct env_event *ev);
 void kquorum_turn(struct kquorum *q);
 // Takes a new connection of this node's broker, which speaks ZooKeeper's client protocol.
 void kquorum_adopt(struct kquorum *q, uint32_t conn);
+// For the broker, which must stop before the quorum does.
+struct kquorum_port *kquorum_port(struct kquorum *q);
 
 // Whether a controller has been found that serves sessions. It stays true.
 bool kquorum_is_found(const struct kquorum *q);

@@ -19,8 +19,14 @@
 
 enum { PROPOSE_AGAIN_MS = 200 };
 
-// Null: there is no such znode.
-static struct slice data_of(const struct kquorum *q, const char *path)
+static void put_create_request(struct buf *to, const char *path, struct slice data)
+{
+    struct acl open = {PERM_ALL, {SLICE_LIT("world"), SLICE_LIT("anyone")}};
+    jute_put_record(to, &record_create_request,
+                    &(struct create_request){slice_str(path), data, {&open, 1}, 0});
+}
+
+struct slice ktree_data(const struct kquorum *q, const char *path)
 {
     const struct tree *t = node_tree(q->member.node);
     uint32_t node = tree_find(t, slice_str(path));
@@ -28,16 +34,44 @@ static struct slice data_of(const struct kquorum *q, const char *path)
     return node && !data.p ? SLICE_LIT("") : data;
 }
 
+const char *ktree_root(const struct kquorum *q, struct arena *mem)
+{
+    struct slice root = ktree_data(q, KZK_ROOT_NODE);
+    return root.n ? arena_fmt(mem, "%.*s", SLICE_ARG(root)) : "";
+}
+
+bool ktree_has_metadata(const struct kquorum *q)
+{
+    return q->member.node && ktree_data(q, CLUSTER_ID).p;
+}
+
+void ktree_write(struct kquorum *q, const char *path, struct slice data)
+{
+    struct buf body = {0};
+    bool exists = ktree_data(q, path).p != NULL;
+    if (exists) {
+        jute_put_record(&body, &record_set_data_request,
+                        &(struct set_data_request){slice_str(path), data, -1});
+    } else {
+        put_create_request(&body, path, data);
+    }
+    node_submit(q->member.node, exists ? OP_SET_DATA : OP_CREATE, buf_slice(&body));
+    buf_fini(&body);
+}
+
+void ktree_probe(struct kquorum *q)
+{
+    ktree_write(q, FOUNDING_ID, ktree_data(q, FOUNDING_ID));
+}
+
 // ---- the first transaction
 
 static void put_create(const struct kquorum *q, struct buf *multi, const char *path,
                        struct slice data)
 {
-    struct acl open = {PERM_ALL, {SLICE_LIT("world"), SLICE_LIT("anyone")}};
-    if (!data_of(q, path).p) {
+    if (!ktree_data(q, path).p) {
         jute_put_record(multi, &record_multi_header, &(struct multi_header){OP_CREATE, false, -1});
-        jute_put_record(multi, &record_create_request,
-                        &(struct create_request){slice_str(path), data, {&open, 1}, 0});
+        put_create_request(multi, path, data);
     }
 }
 
@@ -96,7 +130,7 @@ static void seed(struct kquorum *q)
     struct rng rng = {.state = q->env->salt};
     struct arena mem = {0};
     struct buf multi = {0}, json = {0};
-    if (!data_of(q, CLUSTER_ID).p) {
+    if (!ktree_data(q, CLUSTER_ID).p) {
         const char *id = choose_cluster_id(q, &rng, &mem);
         if (!id) {
             return;
@@ -122,14 +156,14 @@ static void seed(struct kquorum *q)
 static void read_ids(struct kquorum *q)
 {
     struct arena mem = {0};
-    struct slice id = kznode_get_cluster_id(data_of(q, CLUSTER_ID), &mem);
+    struct slice id = kznode_get_cluster_id(ktree_data(q, CLUSTER_ID), &mem);
     if (*q->cluster_id && id.n && !slice_eq_str(id, q->cluster_id)) {
         log_error(&q->log, "%s has the metadata of cluster %.*s, but the directories belong to %s",
                   q->set->quorum_dir, SLICE_ARG(id), q->cluster_id);
         q->has_failed = true;
-    } else if (data_of(q, FOUNDING_ID).p) {
+    } else if (ktree_data(q, FOUNDING_ID).p) {
         snprintf(q->cluster_id, sizeof(q->cluster_id), "%.*s", SLICE_ARG(id));
-        knodes_set_founding_id(&q->nodes, data_of(q, FOUNDING_ID));
+        knodes_set_founding_id(&q->nodes, ktree_data(q, FOUNDING_ID));
         q->is_seeded = q->is_found = true;
     }
     arena_fini(&mem);
@@ -170,6 +204,10 @@ void ktree_run(struct kquorum *q)
 {
     if (!q->is_seeded && !q->has_failed) {
         read_ids(q);
+    }
+    if (q->member.view.leading && q->is_seeded) {
+        kprogress_update(q);
+        ktree_copy_brokers(q);
     }
     if (!q->member.view.leading || q->has_failed || q->env->now.ns < q->propose_at.ns) {
         return;

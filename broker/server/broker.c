@@ -4,6 +4,7 @@
 #include "base/log_rate.h"
 #include "base/mem.h"
 #include "broker/admin/to_brokers.h"
+#include "broker/api/query.h"
 #include "broker/server/parts.h"
 
 enum {
@@ -28,7 +29,8 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
     kstore_init(&b->store, &b->loop, b->set, parts->dirs, parts->dirs_n);
     b->peers = (struct kpeers){COMMON, .auth = &b->auth};
     b->net = (struct knet){COMMON, .auth = &b->auth, .store = &b->store, .handlers = &b->handlers};
-    knet_init(&b->net, kroutes, kroutes_n);
+    b->routes = mem_alloc(kroutes_n * sizeof(*b->routes));
+    knet_init(&b->net, b->routes, kroutes_select(parts->quorum != NULL, b->routes));
     b->admin = (struct kadmin){COMMON, .peers = &b->peers, .cluster = parts->cluster};
     kadmin_init(&b->admin);
     b->replicas =
@@ -43,7 +45,8 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
                                      .net = &b->net,
                                      .admin = &b->admin,
                                      .replicas = &b->replicas,
-                                     .coordinators = &b->coordinators};
+                                     .coordinators = &b->coordinators,
+                                     .quorum = parts->quorum};
     krefusals_init(&b->handlers.refusals, b->env->seed);
 }
 
@@ -82,6 +85,7 @@ void kbroker_free(struct kbroker **bp)
     kreplicas_fini(&b->replicas);
     kadmin_fini(&b->admin);
     knet_fini(&b->net);
+    mem_free(b->routes);
     kpeers_fini(&b->peers);
     kstore_fini(&b->store);
     kauth_fini(&b->auth);
@@ -177,7 +181,8 @@ bool kbroker_stopped(const struct kbroker *b, bool *failed)
 {
     *failed = b->loop.has_failed;
     // A timer may have begun another job.
-    return b->loop.phase == KPHASE_LEFT && kstore_is_idle(&b->store) && kgssapi_is_idle(&b->auth);
+    return b->loop.phase == KPHASE_LEFT && kstore_is_idle(&b->store) && kgssapi_is_idle(&b->auth) &&
+           !b->handlers.queries;
 }
 
 // ---- updates of the cluster
@@ -261,7 +266,9 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
         kloop_fire_timers(&b->loop);
         break;
     case ENV_JOB_DONE:
-        if (!kstore_on_job(&b->store, ev->job) && !kgssapi_on_job(&b->auth, ev->job)) {
+        if (kquery_of(ev->job)) {
+            kquery_end(kquery_of(ev->job));
+        } else if (!kstore_on_job(&b->store, ev->job) && !kgssapi_on_job(&b->auth, ev->job)) {
             on_update(b, kcluster_update_of(ev->job));
         }
         break;

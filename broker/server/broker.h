@@ -20,7 +20,8 @@ struct kbroker_parts {
     const struct ksettings *set;
     struct kbroker_self self;
     struct kcluster_port cluster;
-    struct plog_dir **dirs; // open; the caller closes them after kbroker_free()
+    struct kquorum_port *quorum; // NULL: the node has no process.roles
+    struct plog_dir **dirs;      // open; the caller closes them after kbroker_free()
     size_t dirs_n;
 };
 

@@ -2,6 +2,7 @@
 //
 // The text of /metrics. docs/broker/monitoring.md lists the names.
 #include "base/prometheus.h"
+#include "broker/api/query.h"
 #include "broker/metadata/brokers.h"
 #include "broker/server/parts.h"
 
@@ -128,6 +129,20 @@ static void put_session(const struct kmetrics *m, struct page *p)
                  (double)m->expirations);
 }
 
+// A node that is only a broker learns of a lost leader by the loss of its connection.
+static void put_quorum(const struct kbroker *b, struct page *p)
+{
+    const struct kquorum_port *q = b->handlers.quorum;
+    bool is_cut_off = !b->set->is_controller && b->metrics.disconnected;
+    prom_gauge(&p->prom, "reeve_broker_quorum_leader",
+               "the node that leads the controllers; -1: none", is_cut_off ? -1 : q->leader);
+    prom_gauge(&p->prom, "reeve_broker_quorum_epoch", "grows with each new leader", q->epoch);
+    prom_gauge(&p->prom, "reeve_broker_quorum_voters", "voters, whether they run or not",
+               q->voters);
+    prom_gauge(&p->prom, "reeve_broker_quorum_has_vote",
+               "1 if this node is a voter that leads, or follows the leader", q->has_vote);
+}
+
 // "list_offsets" is "ListOffsets" in Kafka's metrics.
 static void put_request_label(struct buf *to, const struct kroute *route)
 {
@@ -152,18 +167,18 @@ static void put_requests(const struct kbroker *b, struct page *p)
     static const char count_name[] = "kafka_network_requestmetrics_requests_total";
     static const char time_name[] = "kafka_network_requestmetrics_totaltimems";
     (void)prom_family(&p->prom, count_name, "counter", NULL);
-    for (size_t i = 0; i < kroutes_n; i++) {
+    for (size_t i = 0; i < b->net.routes_n; i++) {
         if (b->net.metrics[i]) {
-            put_request_label(&p->labels, &kroutes[i]);
+            put_request_label(&p->labels, &b->routes[i]);
             put(p, count_name, (double)b->net.metrics[i]->times.all.n);
         }
     }
     (void)prom_family(&p->prom, time_name, "gauge",
                       "from a request to its response, since the start");
-    for (size_t i = 0; i < kroutes_n; i++) {
+    for (size_t i = 0; i < b->net.routes_n; i++) {
         const struct krequest_metrics *m = b->net.metrics[i];
         for (size_t k = 0; m && k < sizeof(quantiles) / sizeof(quantiles[0]); k++) {
-            put_request_label(&p->labels, &kroutes[i]);
+            put_request_label(&p->labels, &b->routes[i]);
             buf_fmt(&p->labels, "quantile=\"%s\",", quantiles[k].label);
             put(p, time_name, (double)histogram_quantile(&m->times, quantiles[k].per_mille) / 1000);
         }
@@ -175,17 +190,17 @@ static void put_errors(const struct kbroker *b, struct page *p)
     static const char name[] = "kafka_network_requestmetrics_errors_total";
     int64_t of_produce = 0, of_fetch = 0;
     (void)prom_family(&p->prom, name, "counter", NULL);
-    for (size_t i = 0; i < kroutes_n; i++) {
+    for (size_t i = 0; i < b->net.routes_n; i++) {
         for (int16_t error = 0; b->net.metrics[i] && error < KMETRICS_ERRORS; error++) {
             int64_t n = b->net.metrics[i]->errors[error];
             if (n) {
-                put_request_label(&p->labels, &kroutes[i]);
+                put_request_label(&p->labels, &b->routes[i]);
                 buf_fmt(&p->labels, "error=\"%s\",",
                         kerr_name(error ? error : KERR_UNKNOWN_SERVER_ERROR));
                 put(p, name, (double)n);
             }
-            of_produce += kroutes[i].key == KAPI_produce ? n : 0;
-            of_fetch += kroutes[i].key == KAPI_fetch ? n : 0;
+            of_produce += b->routes[i].key == KAPI_produce ? n : 0;
+            of_fetch += b->routes[i].key == KAPI_fetch ? n : 0;
         }
     }
     prom_counter(&p->prom, "kafka_server_brokertopicmetrics_failedproducerequests_total", NULL,
@@ -206,6 +221,9 @@ void kmetrics_write_page(const struct kbroker *b, struct buf *to)
     put_requests(b, &p);
     put_errors(b, &p);
     put_session(&b->metrics, &p);
+    if (b->handlers.quorum) {
+        put_quorum(b, &p);
+    }
     put_logs(&p);
     prom_gauge(&p.prom, "reeve_broker_connections", "open connections of clients",
                (double)b->loop.files.connections);

@@ -21,6 +21,7 @@ struct kbroker {
     struct kauth auth;
     struct kstore store;
     struct kpeers peers;
+    struct kroute *routes;
     struct knet net;
     struct kadmin admin;
     struct kreplicas replicas;

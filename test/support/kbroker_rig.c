@@ -74,11 +74,21 @@ void krig_run_short_jobs(struct krig *r)
     } while (krig_run_work(r, ENV_WORK_SHORT) || krig_run_job(r, ENV_LANE_LOG));
 }
 
+// A query is posted twice: with its question, and with its answer.
+struct env_job *krig_run_any(struct krig *r)
+{
+    struct env_job *job;
+    while ((job = fake_env_posted(r->f)) && !kquery_of(job)->answer.n) {
+        kquery_answer(kquery_of(job), &(struct quorum_answer){0});
+    }
+    return job ? job : fake_env_run_any(r->f);
+}
+
 void krig_turn(struct krig *r)
 {
     do {
         kbroker_turn(r->b);
-    } while (deliver(r, fake_env_run_any(r->f)));
+    } while (deliver(r, krig_run_any(r)));
 }
 
 static void tell_self(struct krig *r)
@@ -98,10 +108,12 @@ static void tell_self(struct krig *r)
 static void start(struct krig *r)
 {
     r->leader_epoch++;
+    r->quorum.env = &r->f->env;
     struct kbroker_parts parts = {
         .set = &r->set,
         .self = {.id = r->id, .cluster_id = "cluster", .host_name = "host"},
         .cluster = {on_ask, r},
+        .quorum = &r->quorum,
         .dirs = &r->dir,
         .dirs_n = 1,
     };

@@ -4,6 +4,7 @@
 // and out as structs of broker/wire/kmsg.h, through their real bytes.
 #pragma once
 
+#include "broker/api/query.h"
 #include "broker/server/broker.h"
 #include "broker/wire/api.h"
 #include "test/support/fake_env.h"
@@ -17,6 +18,7 @@ struct krig {
     struct plog_dir *dir;
     struct kcluster_change *asks[KRIG_ASKS]; // of the cluster, oldest first
     size_t asks_n;
+    struct kquorum_port quorum;
     struct arena mem;     // of what krig_answer() gave
     int32_t leader_epoch; // of all partitions; each start has a new one
     int32_t id;
@@ -81,6 +83,8 @@ void krig_vanish(struct krig *r, uint32_t conn);
 void krig_pass(struct krig *r, int64_t ms);
 bool krig_run_job(struct krig *r, enum env_lane lane); // false: there is none
 bool krig_run_work(struct krig *r, enum env_work kind);
+// Runs any job, or gives a query an empty answer. The caller delivers the result.
+struct env_job *krig_run_any(struct krig *r);
 void krig_run_random_job(struct krig *r, struct rng *rng);
 // Like krig_turn(), but only short jobs and the log lane run. Whatever waits or computes, hangs.
 void krig_run_short_jobs(struct krig *r);

@@ -6,6 +6,10 @@ import kwire
 
 NAME = b"\0\6tester"
 
+# Only nodes with process.roles serve these.
+OF_QUORUM = ("describe_quorum", "add_raft_voter", "remove_raft_voter", "unregister_broker",
+             "unregister_controller", "hello")
+
 
 def head(key, version, flexible=False):
     return struct.pack(">hhi", key, version, 7) + NAME + (b"\0" if flexible else b"")
@@ -26,7 +30,7 @@ def case_unknown(p):
     for key in (-1, 17 + 60, 200, 32767):
         p.raw(f"key {key}", head(key, 0))
     for name, api in kwire.tables()[1].items():
-        if name != "api_versions":
+        if name != "api_versions" and name not in OF_QUORUM:
             p.raw(f"{name} of a later version", head(api.key, api.last + 1, True) + b"\0" * 40)
             p.raw(f"{name} of version -1", head(api.key, -1) + b"\0" * 40)
 

@@ -178,8 +178,8 @@ def case_grow(p):
 
 
 def case_cluster(p):
-    p.each("cluster", "describe_cluster")
-    p.each("with rights", "describe_cluster", include_cluster_authorized_operations=1)
+    p.each("cluster", "describe_cluster", last=1)
+    p.each("with rights", "describe_cluster", last=1, include_cluster_authorized_operations=1)
     for kind in (0, 2, 3):
         p.ask(f"endpoint type {kind}", "describe_cluster", 1, endpoint_type=kind)
     p.each("folders of no topic", "describe_log_dirs", topics=[], last=3)

@@ -6,6 +6,7 @@
 //   <api>_<request|response> <version> <flexible> <hex bytes> <fields as kmsg_fmt() prints them>
 //
 // Run it with the class path of kafka-clients: java MessageRecorder.java key... >messages.txt
+// The lines of the keys 55, 60, 64, 80, 81 and 94 are from Kafka 4.4.0.
 
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -23,7 +24,6 @@ import org.apache.kafka.common.protocol.types.Schema;
 import org.apache.kafka.common.protocol.types.Struct;
 import org.apache.kafka.common.protocol.types.TaggedFields;
 import org.apache.kafka.common.protocol.types.Type;
-import org.apache.kafka.common.record.MemoryRecords;
 
 public class MessageRecorder {
     static final int SAMPLES = 2;
@@ -78,6 +78,8 @@ public class MessageRecorder {
             return say((byte) number(8), text);
         case "INT16":
             return say((short) number(16), text);
+        case "UINT16": // the tables hold it in an I16
+            return ((Short) say((short) number(16), text)) & 0xffff;
         case "INT32":
             return say((int) number(32), text);
         case "INT64":
@@ -102,10 +104,23 @@ public class MessageRecorder {
         case "RECORDS": case "COMPACT_RECORDS":
             byte[] r = bytes();
             text.append("<").append(r.length).append(" bytes>");
-            return MemoryRecords.readableRecords(ByteBuffer.wrap(r));
+            return records(ByteBuffer.wrap(r));
         default:
             throw new IllegalStateException("type " + name);
         }
+    }
+
+    // Kafka 4 has moved the class.
+    static Object records(ByteBuffer bytes) {
+        for (String folder : List.of("record", "record.internal")) {
+            try {
+                return Class.forName("org.apache.kafka.common." + folder + ".MemoryRecords")
+                    .getMethod("readableRecords", ByteBuffer.class).invoke(null, bytes);
+            } catch (ReflectiveOperationException e) {
+                continue;
+            }
+        }
+        throw new IllegalStateException("no MemoryRecords");
     }
 
     static Object say(Number v, StringBuilder text) {

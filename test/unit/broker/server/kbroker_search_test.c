@@ -169,7 +169,7 @@ static bool answer_asks(struct world *w)
 static bool run_job(struct world *w)
 {
     search_heap = &heap;
-    struct env_job *job = fake_env_run_any(w->r->f);
+    struct env_job *job = krig_run_any(w->r);
     search_heap = NULL;
     if (job) {
         run_round(w, &(struct env_event){.type = ENV_JOB_DONE, .job = job});

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Checks the status that another node has sent in Hello, and takes note of it.
+#include <stdio.h>
+
+#include "broker/quorum/parts.h"
+
+static bool differs(struct slice theirs, const char *ours)
+{
+    return theirs.n && *ours && !slice_eq_str(theirs, ours);
+}
+
+static const char *check(const struct kquorum *q, const struct hello_status *s, struct arena *mem)
+{
+    if (s->node_id < 0 || s->standing <= KSTANDING_UNKNOWN || s->standing > KSTANDING_MEMBER ||
+        s->voters_n > KVOTERS_MAX || s->voters_version < 0 ||
+        s->cluster_id.n >= sizeof(q->cluster_id) ||
+        (s->standing >= KSTANDING_FOUNDER && s->voters_n == 0)) {
+        return "its status is not valid";
+    }
+    for (int32_t i = 0; i < s->voters_n; i++) {
+        if (s->voters[i] < 0) {
+            return "its voters are not valid";
+        }
+    }
+    if (differs(s->cluster_id, q->cluster_id)) {
+        return arena_fmt(mem, "node %d belongs to cluster %.*s, and node %d to cluster %s",
+                         s->node_id, SLICE_ARG(s->cluster_id), q->id, q->cluster_id);
+    }
+    if (differs(s->founding_id, q->nodes.founding_id)) {
+        return arena_fmt(mem,
+                         "nodes %d and %d belong to two clusters that were founded separately with "
+                         "the same id; see \"When controllers have lost their data\" in the manual",
+                         s->node_id, q->id);
+    }
+    return NULL;
+}
+
+const char *khello_take(struct kquorum *q, const struct hello_status *s, struct arena *mem)
+{
+    const char *why = check(q, s, mem);
+    if (why || s->node_id == q->id) {
+        return why;
+    }
+    struct kreport report = {
+        s->node_id, (enum kstanding)s->standing, {.version = s->voters_version}};
+    for (int32_t i = 0; i < s->voters_n; i++) {
+        kvoters_add(&report.voters, s->voters[i]);
+    }
+    if (s->leader_id >= 0 && !q->set->is_controller) {
+        struct kvoters kept = report.voters;
+        kvoters_add(&kept, q->id);
+        knodes_keep(&q->nodes, &kept);
+        q->port.leader = s->leader_id;
+        q->port.epoch = s->epoch;
+        q->port.voters = s->voters_n;
+    }
+    for (const struct hello_address *a = s->addresses; a < s->addresses + s->addresses_n; a++) {
+        if (a->node_id != q->id) {
+            knodes_learn(&q->nodes, a, a->node_id == s->node_id);
+        }
+    }
+    struct knode *n = knodes_find(&q->nodes, s->node_id);
+    if (n) {
+        n->report = report;
+        n->wants_vote = s->wants_vote;
+        snprintf(n->cluster_id, sizeof(n->cluster_id), "%.*s", SLICE_ARG(s->cluster_id));
+    }
+    if (s->leader_id >= 0) {
+        knodes_set_founding_id(&q->nodes, s->founding_id);
+        q->is_found = true;
+    }
+    return NULL;
+}

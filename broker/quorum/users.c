@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The controller listener reads SCRAM credentials and ACLs from the member's tree. It cannot use
+// the broker's metadata, because it serves before the broker does, and on nodes without one.
+#include "broker/quorum/parts.h"
+#include "broker/zk/znodes.h"
+
+struct slice ktree_credential(const struct kquorum *q, struct slice user, const char *mechanism,
+                              struct arena *mem)
+{
+    const char *path = arena_fmt(mem, "%s/config/users/%.*s", ktree_root(q, mem),
+                                 SLICE_ARG(kentity_encode(user, mem)));
+    struct slice data = ktree_data(q, path);
+    struct kcluster_topic entity = {0};
+    bool is_read = data.n && kznode_get_settings(data, mem, &entity);
+    for (int32_t i = 0; is_read && i < entity.settings_n; i++) {
+        if (slice_eq_str(entity.settings[i].key, mechanism)) {
+            return entity.settings[i].value;
+        }
+    }
+    return SLICE_NULL;
+}
+
+// What cannot be read denies, as on a broker.
+static void apply_acls(const struct kquorum *q, const char *path, struct kacl_case *c,
+                       struct arena *mem)
+{
+    struct slice data = ktree_data(q, path);
+    struct kcluster_topic entity = {0};
+    if (data.n && !kznode_get_acls(data, mem, &entity)) {
+        c->any = c->denied = true;
+        return;
+    }
+    for (int32_t i = 0; i < entity.settings_n; i++) {
+        const struct kcluster_setting *s = &entity.settings[i];
+        struct kacl acl;
+        if (!kacl_read(s->key, s->value, &acl)) {
+            acl = (struct kacl){s->key, SLICE_LIT("*"), KACL_ALL, KACL_DENY};
+        }
+        kacl_apply(c, &acl, 1);
+    }
+}
+
+// A node without metadata denies, or allow.everyone.if.no.acl.found would open it to everybody.
+void ktree_apply_cluster_acls(void *quorum, struct kacl_case *c)
+{
+    const struct kquorum *q = quorum;
+    if (!ktree_has_metadata(q)) {
+        c->any = c->denied = true;
+        return;
+    }
+    struct arena mem = {0};
+    struct slice name = KACL_CLUSTER_NAME;
+    const char *root = ktree_root(q, &mem);
+    apply_acls(q, arena_fmt(&mem, "%s/kafka-acl/Cluster/*", root), c, &mem);
+    apply_acls(q, arena_fmt(&mem, "%s/kafka-acl/Cluster/%.*s", root, SLICE_ARG(name)), c, &mem);
+    for (; name.n; name.n--) {
+        apply_acls(
+            q,
+            arena_fmt(&mem, "%s/kafka-acl-extended/prefixed/Cluster/%.*s", root, SLICE_ARG(name)),
+            c, &mem);
+    }
+    arena_fini(&mem);
+}

@@ -1,0 +1,221 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A controller listener with a login lets in the cluster's nodes, and no ordinary user."""
+import base64
+import contextlib
+import hashlib
+import hmac
+import ssl
+import subprocess
+
+import brokers
+import kdc
+import kwire
+import nodes
+import pytest
+from certificates import Authority
+from harness import free_port
+from test_broker_kerberos import log_in as log_in_with_kerberos
+
+PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required "
+SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required "
+AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+              "super.users": "User:ANONYMOUS"}
+ALL_ROLES = ["broker,controller", "controller", "broker"]
+DENIED = 31
+ALTER, DESCRIBE, CLUSTER_ACTION = 7, 8, 9
+DENY, ALLOW = 2, 3
+
+
+def protocol(name):
+    return {"listener.security.protocol.map": f"PLAINTEXT:PLAINTEXT,CONTROLLER:{name}"}
+
+
+def sasl(mechanism, module):
+    return {**protocol("SASL_PLAINTEXT"), "sasl.mechanism.controller.protocol": mechanism,
+            "listener.name.controller.sasl.enabled.mechanisms": mechanism,
+            f"listener.name.controller.{mechanism.lower()}.sasl.jaas.config": module}
+
+
+def scram_user(name):
+    return sasl("SCRAM-SHA-256", f'{SCRAM}username="{name}" password="{name}-secret";')
+
+
+PLAIN_USERS = sasl("PLAIN", PLAIN + 'username="node" password="node-secret" '
+                                    'user_node="node-secret" user_alice="alice-secret";')
+
+
+@pytest.fixture
+def connect():
+    with contextlib.ExitStack() as stack:
+        yield lambda port: stack.enter_context(contextlib.closing(kwire.Conn(port)))
+
+
+def authenticate(conn, token):
+    return conn.ask("sasl_authenticate", 1, {"auth_bytes": token})
+
+
+def with_plain(conn, user):
+    conn.ask("sasl_handshake", 1, {"mechanism": "PLAIN"})
+    assert authenticate(conn, f"\0{user}\0{user}-secret".encode())["error_code"] == 0
+    return conn
+
+
+def with_scram(conn, user, password=None):
+    """None: the login is refused."""
+    conn.ask("sasl_handshake", 1, {"mechanism": "SCRAM-SHA-256"})
+    first = f"n={user},r=nonce"
+    response = authenticate(conn, b"n,," + first.encode())
+    if response["error_code"]:
+        return None
+    challenge = response["auth_bytes"].decode()
+    fields = dict(field.split("=", 1) for field in challenge.split(","))
+    salted = hashlib.pbkdf2_hmac("sha256", (password or user + "-secret").encode(),
+                                 base64.b64decode(fields["s"]), int(fields["i"]))
+    key, last = hmac.digest(salted, b"Client Key", "sha256"), f"c=biws,r={fields['r']}"
+    signature = hmac.digest(hashlib.sha256(key).digest(), f"{first},{challenge},{last}".encode(),
+                            "sha256")
+    proof = base64.b64encode(bytes(a ^ b for a, b in zip(key, signature, strict=True)))
+    return None if authenticate(conn, last.encode() + b",p=" + proof)["error_code"] else conn
+
+
+def set_password(conn, user, password):
+    salted = hashlib.pbkdf2_hmac("sha256", password.encode(), b"salt", 4096)
+    response = conn.ask("alter_user_scram_credentials", 0, {"upsertions": [
+        {"name": user, "mechanism": 1, "iterations": 4096, "salt": b"salt",
+         "salted_password": salted}]})
+    assert response["results"][0]["error_code"] == 0
+
+
+def add_acl(conn, operation, permission=ALLOW):
+    response = conn.ask("create_acls", 1, {"creations": [
+        {"resource_type": 4, "resource_name": "kafka-cluster", "resource_pattern_type": 3,
+         "principal": "User:alice", "host": "*", "operation": operation,
+         "permission_type": permission}]})
+    assert response["results"][0]["error_code"] == 0
+
+
+def is_admitted(conn):
+    """Asks for a broker's session."""
+    response = conn.ask("hello", 0, {"channel": 3, "status": {"node_id": 99, "standing": 1},
+                                     "question": {}})
+    if response["error_code"]:
+        assert response["error_code"] == DENIED and "super.users" in response["error_message"]
+        assert not response["status"]["cluster_id"] and not response["status"]["addresses"]
+        assert conn.ask("api_versions", 0, {})["error_code"] == 0  # it has become no channel
+    return not response["error_code"]
+
+
+def denied_requests(conn):
+    requests = {"describe_quorum": {}, "describe_cluster": {}, "add_raft_voter": {"voter_id": 1},
+                "remove_raft_voter": {}, "unregister_broker": {}, "unregister_controller": {}}
+    return {name for name, values in requests.items()
+            if conn.ask(name, 0, values)["error_code"] == DENIED}
+
+
+@pytest.mark.parametrize("more", [{}, {**AUTHORIZER, "allow.everyone.if.no.acl.found": "true"}],
+                         ids=["no-authorizer", "everyone-is-allowed"])
+def test_an_ordinary_user_is_no_node(tmp_path, connect, more):
+    with nodes.cluster(tmp_path, ALL_ROLES, {**PLAIN_USERS, **more}) as c:
+        node = c.start().nodes[0]
+        assert is_admitted(with_plain(connect(node.controller_port), "node"))
+        alice = with_plain(connect(node.controller_port), "alice")
+        assert not denied_requests(alice)
+        if more:  # as she could herself
+            add_acl(connect(node.port), CLUSTER_ACTION)
+        assert not is_admitted(alice)
+        with pytest.raises(kwire.Closed):
+            is_admitted(connect(node.controller_port))
+
+
+def test_acls_hold_on_the_controller_listener(tmp_path, connect):
+    with nodes.cluster(tmp_path, ALL_ROLES, {**PLAIN_USERS, **AUTHORIZER}) as c:
+        node = c.start().nodes[0]
+        admin, alice = connect(node.port), with_plain(connect(node.controller_port), "alice")
+        every = denied_requests(alice)
+        assert len(every) == 6
+        add_acl(admin, DESCRIBE)
+        assert denied_requests(alice) == every - {"describe_quorum"}
+        add_acl(admin, ALTER)
+        assert not denied_requests(alice) and not is_admitted(alice)
+        add_acl(admin, CLUSTER_ACTION)
+        assert is_admitted(with_plain(connect(node.controller_port), "alice"))
+        add_acl(admin, CLUSTER_ACTION, DENY)
+        assert not is_admitted(alice)
+
+
+def test_a_second_listener_without_a_login_is_closed_too(tmp_path, connect):
+    with nodes.cluster(tmp_path, ["controller"], PLAIN_USERS) as c:
+        node, port = c.nodes[0], free_port()
+        node.properties["listeners"] += f",TOOLS://127.0.0.1:{port}"
+        node.properties["listener.security.protocol.map"] += ",TOOLS:PLAINTEXT"
+        node.properties["controller.listener.names"] += ",TOOLS"
+        node.start()
+        assert not is_admitted(connect(port))
+
+
+def test_one_scram_user_needs_no_format_and_cannot_be_taken_over(tmp_path, connect):
+    with nodes.cluster(tmp_path, ALL_ROLES, scram_user("node")) as c:
+        node = c.start().nodes[0]
+        set_password(connect(node.port), "alice", "alice-secret")
+        set_password(connect(node.port), "node", "known-to-alice")
+        assert not is_admitted(with_scram(connect(node.controller_port), "alice"))
+        assert not with_scram(connect(node.controller_port), "node", "known-to-alice")
+        assert is_admitted(with_scram(connect(node.controller_port), "node"))
+
+
+def test_the_scram_users_of_the_format_let_the_first_nodes_in(tmp_path, connect):
+    names = ["n1", "n2", "n3", "alice"]
+    users = [f"--add-scram=SCRAM-SHA-256=[name={n},password={n}-secret]" for n in names]
+    supers = {**AUTHORIZER, "super.users": "User:ANONYMOUS;User:n1;User:n2;User:n3"}
+    with nodes.cluster(tmp_path, ALL_ROLES, supers) as c:
+        for node in c.nodes:
+            node.properties.update(scram_user(f"n{node.id}"))
+            node.write_file()
+            subprocess.run([brokers.BIN, "format", "-c", node.file, "-t", "MkU3OEVBNTcwNTJENDM2Qg",
+                            *users], check=True, capture_output=True)
+        node = c.start().nodes[0]
+        assert not is_admitted(with_scram(connect(node.controller_port), "alice"))
+        response = connect(node.port).ask("alter_user_scram_credentials", 0,
+                                          {"deletions": [{"name": "alice", "mechanism": 1}]})
+        assert response["results"][0]["error_code"] == 0
+        assert not with_scram(connect(node.controller_port), "alice")
+
+
+def with_tls(conn, authority, certificate=None):
+    context = ssl.create_default_context(cafile=authority.trust)
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    if certificate:
+        context.load_cert_chain(certificate)
+    conn.socket = context.wrap_socket(conn.socket, server_hostname="127.0.0.1")
+    return conn
+
+
+def test_certificates(tmp_path, connect):
+    authority = Authority(tmp_path / "certificates")
+    shared, own, alice = (authority.issue(name, ["127.0.0.1"]) for name in ("node", "n3", "alice"))
+    settings = {**protocol("SSL"), "ssl.client.auth": "requested", "ssl.keystore.type": "PEM",
+                "ssl.truststore.type": "PEM", "ssl.truststore.location": authority.trust,
+                "ssl.keystore.location": shared}
+    with nodes.cluster(tmp_path, ALL_ROLES, settings) as c:
+        node, _, broker = c.start(c.controllers).nodes
+        assert is_admitted(with_tls(connect(node.controller_port), authority, shared))
+        assert not is_admitted(with_tls(connect(node.controller_port), authority, alice))
+        assert not is_admitted(with_tls(connect(node.controller_port), authority))
+        broker.properties["ssl.keystore.location"] = own
+        broker.launch().wait_logged("User:CN=n3,O=Reeve tests is not known as a node")
+        c.kill()
+        c.set({"super.users": "User:CN=n3,O=Reeve tests"})
+        c.start()
+        assert "super.users" not in node.log()
+
+
+def test_kerberos(tmp_path, connect):
+    with kdc.running(tmp_path) as realm, nodes.cluster(tmp_path, ALL_ROLES) as c:
+        c.set({**sasl("GSSAPI", realm.module("kafka/localhost")),
+               "sasl.kerberos.service.name": "kafka",
+               "controller.quorum.voters":
+               ",".join(f"{n.id}@localhost:{n.controller_port}" for n in c.controllers)})
+        c.nodes[2].properties.update(sasl("GSSAPI", realm.module("kafka/broker.example.com")))
+        alice = connect(c.start().nodes[0].controller_port)
+        assert log_in_with_kerberos(realm, alice, "alice") == 0
+        assert not is_admitted(alice)
