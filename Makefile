@@ -184,7 +184,8 @@ ALL_SAN  := $(call archives,san,$(SUPPORT) $(FOLDERS))
 FUZZED   := $(SUPPORT) $(addprefix broker/,format auth metadata config group coord log wire base) \
             $(filter-out broker/% offline recipes src/node src/fle src/os $(LIB_TLS) \
             $(LIB_GSS),$(LAYERS))
-ALL_FUZZ := $(patsubst %,$(BUILD)/fuzz/obj/%.o,recipes/jview sim/crashdisk) \
+ALL_FUZZ := $(patsubst %,$(BUILD)/fuzz/obj/%.o,recipes/jview sim/crashdisk \
+            $(addprefix broker/quorum/,founding nodes status)) \
             $(call archives,fuzz,$(FUZZED))
 
 # Each *_test.c is a program. It runs in the top folder of the repository.
