@@ -61,7 +61,7 @@ struct quorum_run {
     int64_t phase_ns; // when it began
     int64_t look_ns;  // of the next regular look
 
-    uint64_t *entries; // the committed list
+    uint64_t *entries; // the committed list; 0: not seen yet
     size_t entries_n, entries_cap;
     uint64_t values;
     uint32_t history; // of the ledger, to which the entries belong

@@ -17,14 +17,18 @@ enum { PAUSE_MS = 300, SESSION_MS = 4000 };
 
 // ---- the list
 
+// An acknowledgement can come before any tree was seen with the entries in front of it.
 static void check_entry(struct sim_node *n, size_t i, uint64_t value)
 {
     struct quorum_run *r = n->run;
-    if (i == r->entries_n) {
-        mem_grow((void **)&r->entries, &r->entries_cap, i + 1, sizeof(*r->entries));
-        r->entries[r->entries_n++] = value;
+    mem_grow((void **)&r->entries, &r->entries_cap, i + 1, sizeof(*r->entries));
+    while (r->entries_n <= i) {
+        r->entries[r->entries_n++] = 0;
+    }
+    if (!r->entries[i]) {
+        r->entries[i] = value;
         r->w->fig.commits++;
-    } else if (i > r->entries_n || r->entries[i] != value) {
+    } else if (r->entries[i] != value) {
         report_fail(&r->w->report, "host %u has an entry %zu that was not committed",
                     n->host->index, i);
     }
