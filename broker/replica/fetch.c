@@ -231,6 +231,15 @@ static bool is_repeated(const struct kslot *x)
     return before && before->session == x->session;
 }
 
+// A consumer of one partition waits for its log, as with Kafka. It may take an empty response for
+// the end of the records.
+static bool is_alone(const struct kslot *x)
+{
+    const struct ksession *s = x->session;
+    return s->replica_id < 0 && TAILQ_EMPTY(&s->clean) && TAILQ_FIRST(&s->dirty) == x &&
+           !TAILQ_NEXT(x, dirty_link);
+}
+
 // Examines the dirty slots. An error or a redirect ends the wait, because the client must act.
 static void examine(struct kfetch *f)
 {
@@ -245,7 +254,7 @@ static void examine(struct kfetch *f)
         if (x->found.has_records && kslot_is_throttled(x)) {
             throttle(f, x);
         }
-        if (x->found.has_records && kstore_is_held(&x->replica->log)) {
+        if (x->found.has_records && kstore_is_held(&x->replica->log) && !is_alone(x)) {
             x->found.has_records = false; // the other partitions must not wait for it
             wait_at_most(f, KREPLICA_HELD_MS);
         }

@@ -178,6 +178,29 @@ static void beside_retention(void **state)
     end_with_response(&w, 1);
 }
 
+static void a_fetch_of_one_partition_waits_for_its_retention(void **state)
+{
+    (void)state;
+    struct world w = begin("log.retention.check.interval.ms=1000\n", "retention.ms", "100000");
+    krig_pass(w.r, 1000);
+    krig_run_short_jobs(w.r);
+    assert_true(krig_run_work(w.r, ENV_WORK_WAIT)); // of "quick"
+    struct fetch_request_partition p = {.current_leader_epoch = -1, .partition_max_bytes = 10000};
+    struct fetch_request_topic t = {
+        .topic = SLICE_LIT("slow"), .partitions = &p, .partitions_n = 1};
+    struct fetch_request q = {.replica_id = -1, .max_bytes = 100000, .topics = &t, .topics_n = 1};
+    struct buf request = {0};
+    krig_put_request(&request, KAPI_fetch, 4, 1, &q);
+    krig_bytes(w.r, w.consumer, buf_slice(&request));
+    buf_fini(&request);
+    krig_run_short_jobs(w.r);
+    assert_false(krig_has_answer(w.r, w.consumer));
+    krig_turn(w.r);
+    const struct fetch_response *a = krig_answer(w.r, w.consumer, KAPI_fetch, 4, 1);
+    assert_true(a->responses[0].partitions->records.n > 0);
+    krig_free(&w.r);
+}
+
 // They would otherwise take a round each, and the append would wait for all of them.
 static void many_lookups_of_one_log_share_their_jobs(void **state)
 {
@@ -242,6 +265,7 @@ int main(void)
         cmocka_unit_test(the_huge_batches_of_a_request_take_one_core),
         cmocka_unit_test(beside_a_change_of_codec),
         cmocka_unit_test(beside_retention),
+        cmocka_unit_test(a_fetch_of_one_partition_waits_for_its_retention),
         cmocka_unit_test(many_lookups_of_one_log_share_their_jobs),
         cmocka_unit_test(beside_a_write_that_hangs),
     };
