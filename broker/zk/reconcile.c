@@ -330,6 +330,7 @@ static void reconcile(void *ctx)
         publish_brokers(k);
         kzk_feed_brokers(k);
     }
+    kzk_check_registration(k);
     if (k->controller_dirty) {
         refuse_kraft(k);
     }

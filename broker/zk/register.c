@@ -241,6 +241,17 @@ void kzk_register(struct kzk *k)
     }
 }
 
+// A cache may skip a znode that has existed only for a moment, and then reports no deletion.
+void kzk_check_registration(struct kzk *k)
+{
+    const struct kcluster_broker *stored = kzk_broker(k, k->self.id);
+    if (k->registered && stored && stored->epoch > k->self.epoch) {
+        k->registered = false;
+        kzk_end_term(k);
+        kzk_register(k);
+    }
+}
+
 static void delete_if_own(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;

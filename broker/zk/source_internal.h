@@ -160,8 +160,9 @@ void kzk_log_foreign(const struct kzk *k, const char *expected, struct slice fou
 
 // register.c: the session, the registration, and the election of the controller
 void kzk_on_session(void *ctx, const struct reeve_session *s);
-void kzk_register(struct kzk *k); // does nothing if the broker is registered
-void kzk_elect(struct kzk *k);    // does nothing if this broker is elected
+void kzk_register(struct kzk *k);           // does nothing if the broker is registered
+void kzk_elect(struct kzk *k);              // does nothing if this broker is elected
+void kzk_check_registration(struct kzk *k); // registers again if another one has replaced it
 void kzk_resign(struct kzk *k);
 // How much longer a broker that has crashed waits for replicas that may have more records.
 int64_t kzk_recovery_wait_ms(const struct kzk *k);
