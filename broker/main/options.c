@@ -81,7 +81,6 @@ static void set_own(struct options *o)
     struct ksettings *s = &o->settings;
     if (!o->file) {
         ksettings_set(s, SLICE_LIT("listeners"), SLICE_LIT("PLAINTEXT://127.0.0.1:9092"));
-        ksettings_set(s, SLICE_LIT("broker.id"), SLICE_LIT("0"));
         // As in Kafka's sample server.properties, so that a first consumer does not wait.
         ksettings_set(s, SLICE_LIT("group.initial.rebalance.delay.ms"), SLICE_LIT("0"));
         o->data_dir = o->data_dir ? o->data_dir : "./data/kafka";
@@ -161,6 +160,10 @@ static enum err finish(struct options *o, const struct pair *sets, size_t sets_n
     set_own(o);
     for (size_t i = 0; i < sets_n; i++) {
         ksettings_set(&o->settings, sets[i].key, sets[i].value);
+    }
+    if (!o->file && !ksettings_given(&o->settings, SLICE_LIT("broker.id")) &&
+        !ksettings_given(&o->settings, SLICE_LIT("process.roles"))) {
+        ksettings_set(&o->settings, SLICE_LIT("broker.id"), SLICE_LIT("0"));
     }
     read_jaas(o, warnings);
     size_t memory = cgroup_memory("");
