@@ -98,7 +98,7 @@ class Network:
         self.spaces = []
 
 
-class Machines(ensemble.Ensemble, Network):
+class Machines(Network, ensemble.Ensemble):
     """An ensemble whose members have a namespace each. names=True: server lines use names."""
 
     def __init__(self, directory, members, names=False, **more):
