@@ -39,6 +39,7 @@ struct disk {
     // Only for a member of an ensemble.
     bool snapshots_allowed;
     bool blank;
+    bool receives_partial; // see disk_snap_receive_is_partial()
     struct disk_epochs epochs;
     struct log_tail log_tail; // the end of the log as it was opened
     struct epoch_save epoch_save;

@@ -233,6 +233,7 @@ static int on_truncated(struct disk *d, struct disk_event *event)
 void disk_snap_receive_begin(struct disk *d, int64_t zxid)
 {
     must(zxid >= 0);
+    d->receives_partial = false;
     snap_receive_begin(&d->snap_receive, zxid);
 }
 
@@ -260,6 +261,11 @@ void disk_snap_receive_commit(struct disk *d, struct tree *tree)
     disk_member_turn(d);
 }
 
+void disk_snap_receive_is_partial(struct disk *d)
+{
+    d->receives_partial = true;
+}
+
 void disk_snap_receive_abandon(struct disk *d)
 {
     snap_receive_abandon(&d->snap_receive);
@@ -271,7 +277,7 @@ static void start_commit(struct disk *d)
     struct snap_receive_job *j = &d->snap_receive.job;
     j->file = log_give_file(&d->log);
     j->broken = broken_snapshot(d);
-    j->is_blank = d->blank;
+    j->is_blank = d->blank || d->receives_partial;
     j->tree = tree_new(&d->tree_config, &d->env->log);
     snap_receive_commit(&d->snap_receive);
 }
@@ -291,6 +297,7 @@ static int on_commit(struct disk *d, struct disk_event *event)
         log_restart(&d->log, j->zxid, 0);
         set_snapshots(d, j->zxid, j->snap_bytes);
         d->snapshot_wanted = false;
+        d->blank = j->is_blank;
         log_tail_fini(&d->truncate.tail);
         return replaced(d, DISK_INSTALLED, j->zxid, &j->tree, event);
     }

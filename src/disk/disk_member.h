@@ -76,9 +76,9 @@ void disk_save_epoch(struct disk *d, enum disk_epoch which, int64_t epoch);
 const struct disk_entry *disk_log_tail(const struct disk *d, size_t *n);
 void disk_forget_log_tail(struct disk *d);
 
-// True if the folder is empty although disk_config.expect_data says that it should have data. Then
-// transactions that this server acknowledged may be lost. It may not vote or serve until it has
-// a leader's whole history, which it says by saving currentEpoch.
+// True if the folder is empty although disk_config.expect_data says that it should have data, or
+// after a partial snapshot. Then transactions that this server acknowledged may be lost. It may not
+// vote or serve until it has a leader's whole history, which it says by saving currentEpoch.
 bool disk_is_blank(const struct disk *d);
 
 // No appended entry waits to become durable, and no truncation or install is under way.
@@ -114,6 +114,9 @@ enum disk_snap_receive disk_snap_receive_put(struct disk *d, struct slice bytes,
 // Bytes that are not written yet. If there are many, pause the leader.
 size_t disk_snap_receive_backlog(const struct disk *d);
 void disk_snap_receive_commit(struct disk *d, struct tree *tree);
+// Before commit: the snapshot may lack transactions that this server has acknowledged. Once it is
+// installed, disk_is_blank() is true.
+void disk_snap_receive_is_partial(struct disk *d);
 void disk_snap_receive_abandon(struct disk *d);
 
 // Asks what could be sent to a learner whose last zxid is `after`: the ranges of the log from the

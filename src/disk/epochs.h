@@ -23,9 +23,9 @@
 //                                            that never began
 //                  below current             current
 //
-// A server that has lost its data (db.autocreate=false) sets currentEpoch to -1 before it installs
-// a snapshot. The snapshot may be older than what the server had acknowledged. So it has no vote,
-// also after a restart, until the end of its synchronisation replaces that number.
+// A server that has lost its data, or could not truncate its log, sets currentEpoch to -1 before it
+// installs a snapshot. The snapshot may be older than what the server had acknowledged. So it has
+// no vote, also after a restart, until the end of its synchronisation replaces that number.
 //
 // A file is replaced by rename, so a crash leaves the old or the new number. Apart from a first
 // start and a currentEpoch below E, the states above come from manual changes or a failing disk.

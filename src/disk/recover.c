@@ -372,8 +372,8 @@ static enum err forget_initialize(struct recovery *rc)
 static enum err recover_epochs(struct recovery *rc)
 {
     struct recovered *out = rc->out;
-    bool is_meant = !rc->cfg->expect_data, was_blank = out->blank;
-    enum err e = is_meant ? ERR_OK : initialize_file_find(rc->env, rc->cfg, &is_meant);
+    bool is_meant = false, was_blank = out->blank;
+    enum err e = initialize_file_find(rc->env, rc->cfg, &is_meant);
     if (e) {
         return disk_error(rc, e, rc->cfg->data_log_dir);
     }

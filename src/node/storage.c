@@ -106,6 +106,9 @@ bool storage_truncate(struct storage *s, int64_t zxid)
 
 void storage_install(struct storage *s)
 {
+    if (s->wants_snapshot && !s->ahead) { // the leader does not know how far this log goes
+        disk_snap_receive_is_partial(s->disk);
+    }
     disk_snap_receive_commit(s->disk, s->tree);
 }
 

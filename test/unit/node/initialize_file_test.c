@@ -232,6 +232,56 @@ static void a_snapshot_alone_gives_no_vote(void **state)
     nrig_free(&r);
 }
 
+// Leader 2 opens the synchronisation in this epoch. Returns the zxid that the server has reported.
+static int64_t be_offered(struct nrig *r, int64_t epoch, enum qpacket_type opening, int64_t zxid)
+{
+    struct leader_info info = {QPACKET_PROTOCOL};
+    struct qpacket k;
+    struct buf file = {0};
+    for (int64_t sid = 2; sid <= 3; sid++) {
+        nrig_note(r, sid,
+                  (struct note){.state = sid == 2 ? NOTE_LEADING : NOTE_FOLLOWING,
+                                .leader = 2,
+                                .zxid = 7,
+                                .peer_epoch = epoch});
+    }
+    uint32_t conn = nrig_dialed(r, NRIG_QUORUM + 2);
+    nrig_expect(r, conn, QPACKET_FOLLOWERINFO, NULL);
+    nrig_send_record(r, conn, QPACKET_LEADERINFO, zxid_of_epoch(epoch), &record_leader_info, &info,
+                     SLICE_NULL);
+    nrig_expect(r, conn, QPACKET_ACKEPOCH, &k);
+    nrig_send(r, conn, opening, zxid, SLICE_NULL);
+    if (opening == QPACKET_SNAP) {
+        nrig_put(r, conn, wire_snapshot(r, &file));
+    }
+    nrig_pass(r, 50);
+    if (nrig_open(r, conn)) {
+        nrig_hang_up(r, conn);
+    }
+    nrig_pass(r, 1000);
+    buf_fini(&file);
+    return k.zxid;
+}
+
+// The leader does not know how far this server was, and may send a snapshot from before that.
+static void an_older_snapshot_after_a_failed_truncation_gives_no_vote(void **state)
+{
+    (void)state;
+    struct nrig *r = nrig_new(1, 3, 0, NULL);
+    nrig_vote_conn(r, 2);
+    nrig_vote_conn(r, 3);
+    be_offered(r, 2, QPACKET_SNAP, zxid_of_epoch(1) + 7);
+    assert_int_equal(be_offered(r, 3, QPACKET_TRUNC, zxid_of_epoch(1) + 5), zxid_of_epoch(1) + 7);
+    assert_int_equal(be_offered(r, 4, QPACKET_SNAP, zxid_of_epoch(1) + 2), 0);
+    struct note n, last = {0};
+    while (nrig_next_note(r, 2, &n)) {
+        last = n;
+    }
+    assert_int_equal(last.zxid, -1);
+    assert_true(slice_eq_str(fake_env_peek(r->f, "/data/version-2/currentEpoch"), "-1"));
+    nrig_free(&r);
+}
+
 static void a_part_of_the_lost_data_gives_no_vote_after_a_restart(void **state)
 {
     (void)state;
@@ -264,6 +314,7 @@ int main(void)
         cmocka_unit_test(a_member_starts_blank),
         cmocka_unit_test(who_lost_its_data_has_no_vote_until_it_is_in_sync),
         cmocka_unit_test(a_snapshot_alone_gives_no_vote),
+        cmocka_unit_test(an_older_snapshot_after_a_failed_truncation_gives_no_vote),
         cmocka_unit_test(a_part_of_the_lost_data_gives_no_vote_after_a_restart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
