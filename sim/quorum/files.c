@@ -69,6 +69,7 @@ static struct kformat read_format(struct sim_node *n)
 
 void sim_node_read_files(struct sim_node *n)
 {
+    n->moved = 0;
     read_settings(n);
     n->loop.set = &n->settings;
     n->loop.format = read_format(n);

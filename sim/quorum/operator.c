@@ -209,7 +209,7 @@ static void ask_for_voters(struct sim_node *leader)
 // ---- addresses
 
 // The other nodes are not told, unless the only first voter moves. Then those that may know of no
-// other node restart with a new file.
+// other node restart with a new file. So does a broker whose file has no right address left.
 static void move(struct sim_node *n)
 {
     struct quorum_run *r = n->run;
@@ -219,6 +219,13 @@ static void move(struct sim_node *n)
     uint32_t from = r->layout == LAYOUT_STANDALONE ? r->controllers_n : 1;
     for (uint32_t i = from; r->first_n == 1 && n == r->nodes && i < r->nodes_n; i++) {
         take_down(&r->nodes[i], false, faults_up_to(r->w, 1500));
+    }
+    uint32_t first = (1U << r->first_n) - 1;
+    for (struct sim_node *b = r->nodes + r->controllers_n; b < r->nodes + r->nodes_n; b++) {
+        b->moved |= 1U << n->host->index;
+        if ((b->moved & first) == first) {
+            take_down(b, false, faults_up_to(r->w, 1500));
+        }
     }
 }
 

@@ -31,9 +31,10 @@ struct sim_node {
     int32_t id;
     uint16_t port;
     bool is_controller;
-    bool is_retired;   // it is no voter, and stays down
-    bool has_voted;    // since its last loss, and it has written its files since then
-    bool is_removed;   // after that, so it must not become a voter by itself
+    bool is_retired; // it is no voter, and stays down
+    uint32_t moved;  // a bit for each controller whose address has changed since its file was made
+    bool has_voted;  // since its last loss, and it has written its files since then
+    bool is_removed; // after that, so it must not become a voter by itself
     bool is_formatted; // the rest of its disk, beside the quorum's directory
     bool is_used;      // the same: a broker has served from it
     struct ksettings settings;
