@@ -15,6 +15,7 @@
 static const char usage[] =
     "usage: reeve-broker [options] [server.properties]\n"
     "       reeve-broker format --help\n"
+    "       reeve-broker move --help\n"
     "\n"
     "Serves Kafka's protocol in the foreground. Without a file it is a whole Kafka of one broker:\n"
     "it serves on 127.0.0.1:9092, keeps its data in ./data/kafka, and runs the coordination\n"

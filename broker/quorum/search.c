@@ -346,6 +346,8 @@ void ksearch_run(struct kquorum *q)
     s->is_settled = is_settled;
     bool explains = !is_settled && now.ns >= s->say_at.ns;
     s->say_at = explains ? mono_add_ms(now, WARNING_MS) : s->say_at;
+    // With zookeeper.connect it waits for `reeve-broker move`, and uses that service meanwhile.
+    explains &= !*q->set->zookeeper_connect || q->member.node;
     look_after_nodes(q);
     if (q->has_failed) {
         return;
