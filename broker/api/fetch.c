@@ -3,6 +3,7 @@
 // Fetch: begins a fetch operation (replica/fetch.h), and sends the records that it has found.
 #include "broker/replica/fetch.h"
 #include "broker/api/handlers.h"
+#include "broker/api/redirect.h"
 #include "broker/net/conn.h"
 
 static bool may_read(void *owner, struct slice topic)
@@ -15,7 +16,9 @@ static void respond(struct kfetch *f, const struct fetch_response *response)
     struct krequest *r = f->owner;
     r->files = f->files;
     r->files_n = f->files_n;
-    krequest_respond(r, response);
+    struct fetch_response out = *response;
+    kredirect_consumer(r->handlers, r, &out);
+    krequest_respond(r, &out);
 }
 
 static void cancel(struct krequest *r)

@@ -7,7 +7,7 @@
 // verified holds back the next request until then. produce_refusals.h deals with the batches behind
 // a refused batch.
 #include "broker/api/handlers.h"
-#include "broker/api/produce_redirect.h"
+#include "broker/api/redirect.h"
 #include "broker/coord_runtime/verify.h"
 #include "broker/net/conn.h"
 #include "broker/replica/append.h"
