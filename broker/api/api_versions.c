@@ -32,7 +32,8 @@ void kserve_api_versions(struct khandlers *h, struct krequest *r)
     for (size_t i = 0; i < h->net->routes_n; i++) {
         const struct kroute *route = &h->net->routes[i];
         // A request in an unknown version gets only the versions of ApiVersions itself.
-        if (!r->is_unsupported || route->key == KAPI_api_versions) {
+        if (r->is_unsupported ? route->key == KAPI_api_versions
+                              : route->key != KAPI_peer_heartbeat) {
             out->api_keys[out->api_keys_n++] = (struct api_versions_response_api_key){
                 .api_key = route->key, .min_version = route->first, .max_version = route->last};
         }

@@ -19,12 +19,21 @@ enum kphase {
     KPHASE_LEFT
 };
 
+// What this broker knows of itself (docs/decisions/0023). Only broker/server changes it.
+struct kown_health {
+    bool is_unwell;   // its disk hangs
+    bool is_cut_off;  // from the source of metadata
+    bool stays;       // it is cut off, and can go on without changing the metadata
+    bool is_isolated; // it reaches no other broker, or most of them do not reach it
+};
+
 struct kloop {
     struct env *env;
     struct ktimers timers;
     struct kbudget budget;
     struct kopen_files files;
     enum kphase phase;
+    struct kown_health health;
     bool has_failed; // a part has logged why the broker cannot go on; it stops after this event
 };
 

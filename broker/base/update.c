@@ -73,6 +73,23 @@ bool kcluster_ids_have(const int32_t *ids, int32_t n, int32_t id)
     return false;
 }
 
+struct kcluster_broker kcluster_broker_copy(struct arena *a, const struct kcluster_broker *from)
+{
+    struct kcluster_endpoint *all = arena_alloc(a, (size_t)from->endpoints_n * sizeof(*all));
+    for (int32_t i = 0; i < from->endpoints_n; i++) {
+        const struct kcluster_endpoint *e = &from->endpoints[i];
+        all[i] = (struct kcluster_endpoint){.listener = arena_copy(a, e->listener),
+                                            .host = arena_copy(a, e->host),
+                                            .protocol = arena_copy(a, e->protocol),
+                                            .port = e->port};
+    }
+    struct kcluster_broker to = *from;
+    to.rack = arena_copy(a, from->rack);
+    to.endpoints = all;
+    to.health.missed_by = kcluster_ids_copy(a, from->health.missed_by, from->health.missed_by_n);
+    return to;
+}
+
 struct kctl_item *kctl_items_copy(struct arena *a, const struct kctl_item *from, int32_t n)
 {
     struct kctl_item *all = arena_alloc(a, ((size_t)n + 1) * sizeof(*all));

@@ -97,6 +97,34 @@ struct kcluster_endpoint {
     struct slice protocol; // "PLAINTEXT", "SASL_SSL"
 };
 
+// What speaks against a broker (docs/decisions/0023). The numbers are stored in reports.
+enum kevidence {
+    KEVIDENCE_NONE,
+    KEVIDENCE_SILENT,
+    KEVIDENCE_LONG_SILENT,
+    KEVIDENCE_UNWELL, // it says that its disk hangs
+    KEVIDENCE_GONE,   // its connection has ended, and its port refuses
+    KEVIDENCES
+};
+
+// What this broker's heartbeats have shown of another broker.
+struct kcluster_sighting {
+    int32_t id;
+    int64_t process;
+    enum kevidence evidence;
+    bool stays;   // it is cut off from the source of metadata, and asks to remain in the cluster
+    bool is_deaf; // it has been cut off for some time in which this broker was not
+};
+
+// What the cluster holds of a broker. All zero: it is healthy, or is not watched.
+struct kcluster_health {
+    enum kevidence verdict;   // it is a suspect, and this is the strongest evidence
+    int32_t votes, witnesses; // of the verdict
+    bool is_deaf;             // it does not learn of changes of the metadata
+    const int32_t *missed_by; // brokers that do not reach it, and are no suspects themselves
+    int32_t missed_by_n;
+};
+
 struct kcluster_broker {
     int32_t id;
     struct slice rack; // null: none
@@ -108,7 +136,12 @@ struct kcluster_broker {
     bool crashed; // a reeve-broker that may have lost records before its start
     int64_t born; // only if `crashed`: the first epoch of its process; 0: the same as `epoch`
     bool too_old; // its inter.broker.protocol.version is below 2.7
+    // A random number that identifies its process in heartbeats; 0: it takes no part in them.
+    int64_t process;
+    struct kcluster_health health;
 };
+
+struct kcluster_broker kcluster_broker_copy(struct arena *a, const struct kcluster_broker *from);
 
 // ---- requests between the controller and brokers of Apache Kafka
 
@@ -214,6 +247,8 @@ enum kcluster_change_type {
     KCLUSTER_PRODUCER_IDS,    // the result's number is the first of KCLUSTER_PRODUCER_BLOCK new ids
     KCLUSTER_OFFLINE,         // targets: all offline replicas of this broker. No result
     KCLUSTER_CONDITIONS,      // conditions: all of this broker, replacing earlier ones. No result
+    KCLUSTER_SIGHTINGS,       // sightings: all of this broker, replacing earlier ones. No result
+    KCLUSTER_PROBE,           // succeeds if this broker is registered, and its writes get through
     KCLUSTER_BROKER_RESPONSE, // party, error, targets: the party's offline replicas. No result
     KCLUSTER_ALTER_PARTITION, // party, items. The result has each item's new state or its error
     KCLUSTER_SHUTDOWN, // party: ControlledShutdown. The result has the items that it still leads
@@ -235,6 +270,8 @@ struct kcluster_change {
     bool removes_acls;
     struct kcluster_condition *conditions;
     int32_t conditions_n;
+    struct kcluster_sighting *sightings;
+    int32_t sightings_n;
     struct kcluster_target *targets;
     int32_t targets_n;
     struct kcluster_party party;

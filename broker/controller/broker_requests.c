@@ -106,8 +106,8 @@ static int16_t check_alter(const struct kctl *c, const struct kctl_event *ev,
     bool has_leader = false;
     for (int32_t i = 0; i < ev->alter.isr_n; i++) {
         const struct kctl_broker *member = kctl_find_broker(c, ev->alter.isr[i]);
-        bool may_join = member && !member->stopping && klist_has(replicas, member->id) &&
-                        !klist_has(p->offline, member->id);
+        bool may_join = member && !member->stopping && !member->is_suspect &&
+                        klist_has(replicas, member->id) && !klist_has(p->offline, member->id);
         if (!may_join && !klist_has(p->state.isr, ev->alter.isr[i])) {
             return KERR_INELIGIBLE_REPLICA;
         }

@@ -22,11 +22,22 @@ enum {
     PENALTY_FULL = 1,
     PENALTY_DAMAGED = 2,
     PENALTY_STOPPING = 4,
-    PENALTY_CRASHED = 8,
-    PENALTY_REMOVED = 16, // a reassignment removes the replica
-    PENALTY_INCOMPLETE = 32,
-    PENALTY_DOWN = 64
+    PENALTY_SUSPECT = 8,
+    PENALTY_CRASHED = 16,
+    PENALTY_REMOVED = 32, // a reassignment removes the replica
+    PENALTY_INCOMPLETE = 64,
+    PENALTY_DOWN = 128
 };
+
+// Whether the broker leads, and several of its in-sync followers, which are most of them, miss it.
+static bool is_deserted(const struct kctl_partition *p, const struct kctl_broker *b)
+{
+    int32_t n = 0;
+    for (int32_t i = 0; b->id == p->state.leader && i < klist_n(b->missed_by); i++) {
+        n += klist_has(p->state.isr, b->missed_by->id[i]);
+    }
+    return n > 1 && n * 2 > klist_n(p->state.isr) - 1;
+}
 
 static int penalty(const struct kctl *c, const struct kctl_partition *p, const struct klist *set,
                    int32_t id)
@@ -39,6 +50,7 @@ static int penalty(const struct kctl *c, const struct kctl_partition *p, const s
         return PENALTY_DOWN;
     }
     return of_flaw[kctl_flaw(p, id)] | (b->stopping ? PENALTY_STOPPING : 0) |
+           (b->is_suspect || is_deserted(p, b) ? PENALTY_SUSPECT : 0) |
            (has_crashed(p, b) ? PENALTY_CRASHED : 0) | (klist_has(set, id) ? 0 : PENALTY_REMOVED);
 }
 
@@ -143,13 +155,44 @@ static struct klist *choose_isr(const struct kctl *c, const struct kctl_topic *t
     return only(id);
 }
 
+// A deaf broker may stay in an ISR, but would not learn of a new epoch.
+static void drop_deaf(const struct kctl *c, struct klist *isr)
+{
+    int32_t n = 0;
+    for (int32_t i = 0; i < isr->n; i++) {
+        if (!kctl_find_broker(c, isr->id[i])->is_deaf) {
+            isr->id[n++] = isr->id[i];
+        }
+    }
+    isr->n = n ? n : isr->n;
+}
+
+// Below min.insync.replicas nothing is committed, with or without a suspect. In the ISR it can
+// still take over if the new leader fails, too.
+static void keep_suspects(const struct kctl *c, const struct kctl_topic *t,
+                          const struct kctl_partition *p, const struct klist *set,
+                          struct klist **isr)
+{
+    for (int32_t i = 0; i < klist_n(p->state.isr) && (*isr)->n < t->min_insync; i++) {
+        if ((penalty(c, p, set, p->state.isr->id[i]) & ~PENALTY_SUSPECT) == 0) {
+            struct klist *one = only(p->state.isr->id[i]), *more = klist_with(*isr, one);
+            klist_free(&one);
+            klist_free(isr);
+            *isr = more;
+        }
+    }
+}
+
 // Computes the desired state. Returns false for a new partition that has no usable replica.
 static bool choose(const struct kctl *c, const struct kctl_topic *t, const struct kctl_partition *p,
-                   struct kctl_state *to)
+                   bool begins_epoch, struct kctl_state *to)
 {
     bool ends = p->remaining || kctl_can_finish(c, p);
     struct klist *set = klist_without(p->replicas, ends ? p->removing : NULL);
     struct klist *isr = choose_isr(c, t, p, set);
+    if (isr && begins_epoch) {
+        drop_deaf(c, isr);
+    }
     *to = (struct kctl_state){.leader = -1, .epoch = p->state.epoch + 1, .isr = isr};
     if (!isr) { // the ISR is kept, so that its members can lead later
         to->isr = klist_with(p->state.isr, NULL);
@@ -158,9 +201,12 @@ static bool choose(const struct kctl *c, const struct kctl_topic *t, const struc
     } else {
         to->leader = klist_has(isr, p->state.leader) ? p->state.leader : first_of(set, isr);
     }
+    if (isr) {
+        keep_suspects(c, t, p, set, &to->isr);
+    }
     to->forced = kctl_reports_incomplete(p, to->leader);
     klist_free(&set);
-    return isr || p->state.epoch >= 0;
+    return to->leader >= 0 || p->state.epoch >= 0;
 }
 
 static bool is_due(const struct kctl *c, const struct kctl_partition *p,
@@ -185,15 +231,16 @@ void kctl_reconcile_partition(struct kctl *c, struct kctl_topic *t, int32_t i, s
 {
     struct kctl_partition *p = &t->partitions[i];
     struct kctl_state next;
-    if (p->writing || p->checking || p->trust == KCTL_STALE || !choose(c, t, p, &next)) {
+    if (p->writing || p->checking || p->trust == KCTL_STALE || !choose(c, t, p, false, &next)) {
         return;
     }
     p->cause.finishes = !p->remaining && next.leader >= 0 && kctl_can_finish(c, p);
     // A crash is remembered until an election has taken it into account.
     int64_t crash_epoch = next.leader < 0 ? p->cause.crash_epoch : 0;
     if (is_due(c, p, &next)) {
+        klist_free(&next.isr);
+        choose(c, t, p, true, &p->next);
         p->writing = true;
-        p->next = next;
         p->written_cause = p->cause;
         p->cause = (struct kctl_cause){.crash_epoch = crash_epoch};
         kctl_write_state(c, t, i, out);

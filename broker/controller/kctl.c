@@ -24,7 +24,7 @@ void kctl_free(struct kctl **cp)
         kctl_free_topic(c, t);
     }
     knames_fini(&c->topics);
-    mem_free(c->brokers);
+    kctl_free_brokers(c);
     mem_free(c);
 }
 
@@ -168,7 +168,7 @@ static void on_event(struct kctl *c, const struct kctl_event *ev, struct kctl_ou
         kctl_on_brokers(c, ev->brokers, ev->brokers_n, out);
         break;
     case KCTL_TOPIC:
-        kctl_on_topic(c, ev->topic, ev->unclean);
+        kctl_on_topic(c, ev);
         break;
     case KCTL_TOPIC_DELETED:
         kctl_on_topic_deleted(c, ev->name);
@@ -213,7 +213,7 @@ static void on_event(struct kctl *c, const struct kctl_event *ev, struct kctl_ou
         }
         break;
     case KCTL_BALANCE:
-        kctl_balance(c);
+        kctl_balance(c, ev);
         break;
     case KCTL_SHUTDOWN:
         kctl_on_shutdown(c, ev, out);

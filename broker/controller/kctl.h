@@ -40,6 +40,7 @@ struct kctl_registration {
     // older, the controller prefers other members of the ISR and raises the leader epoch.
     int64_t lost;
     bool reports; // the broker reports the conditions of its replicas
+    struct kcluster_health health;
 };
 
 enum kctl_write_type {
@@ -81,9 +82,9 @@ enum kctl_event_type {
     KCTL_WRITTEN,       // written: one write, or several with the same outcome
     KCTL_SENT,          // sent: the result of a SEND
     KCTL_RETRY,         // the controller retries the brokers that were unreachable
-    KCTL_BALANCE,       // elects preferred leaders if too many partitions have another leader
-    KCTL_SHUTDOWN,      // shutdown: ControlledShutdown. RESPOND follows when the leaders have moved
-    KCTL_ALTER_ISR      // alter: a leader proposes a new ISR
+    KCTL_BALANCE,  // left_out: elects preferred leaders if too many partitions have another one
+    KCTL_SHUTDOWN, // shutdown: ControlledShutdown. RESPOND follows when the leaders have moved
+    KCTL_ALTER_ISR // alter: a leader proposes a new ISR
 };
 
 struct kctl_event {
@@ -96,6 +97,11 @@ struct kctl_event {
         struct {
             const struct kcluster_topic *topic; // its settings are ignored
             bool unclean;                       // its effective unclean.leader.election.enable
+            int32_t min_insync;                 // its effective min.insync.replicas
+        };
+        struct {
+            const int32_t *left_out; // brokers that get no leaderships back yet
+            int32_t left_out_n;
         };
         struct slice name;
         struct {

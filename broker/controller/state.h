@@ -77,6 +77,7 @@ struct kctl_topic {
     int64_t created;
     int32_t version;
     bool unclean;
+    int32_t min_insync;
     struct kctl_partition *partitions;
     int32_t partitions_n;
     bool dirty;
@@ -104,6 +105,8 @@ struct kctl_broker {
     bool resend;       // the next SEND has the whole state
     bool has_offline;  // some of its replicas may be offline
     bool reports, has_reports, waits;
+    bool is_suspect, is_deaf; // these three as in struct kcluster_health
+    struct klist *missed_by;
 };
 
 struct kctl {
@@ -141,8 +144,9 @@ struct kcluster_partition kctl_view(const struct kctl_partition *p, const struct
 // updates.c: applies the events about brokers and topics to the state
 void kctl_on_brokers(struct kctl *c, const struct kctl_registration *all, int32_t n,
                      struct kctl_out *out);
+void kctl_free_brokers(struct kctl *c);
 void kctl_on_offline(struct kctl *c, const struct kctl_event *ev);
-void kctl_on_topic(struct kctl *c, const struct kcluster_topic *topic, bool unclean);
+void kctl_on_topic(struct kctl *c, const struct kctl_event *ev);
 void kctl_on_topic_deleted(struct kctl *c, struct slice name);
 void kctl_free_topic(struct kctl *c, struct kctl_topic *t);
 
@@ -173,7 +177,7 @@ int32_t kctl_best_log(const struct kctl *c, const struct kctl_partition *p, cons
 void kctl_on_reassign(struct kctl *c, const struct kctl_event *ev);
 void kctl_on_prefer(struct kctl *c, const struct kctl_event *ev);
 void kctl_on_elect(struct kctl *c, const struct kctl_event *ev);
-void kctl_balance(struct kctl *c);
+void kctl_balance(struct kctl *c, const struct kctl_event *ev);
 void kctl_set_prefer(struct kctl *c, struct kctl_partition *p, bool to);
 void kctl_drop_target(struct kctl *c, struct kctl_partition *p);
 // Whether all replicas that stay are healthy members of the ISR, so that the reassignment can end.

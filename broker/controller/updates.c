@@ -82,6 +82,14 @@ static void record_crash(struct kctl *c, const struct kctl_broker *b, bool unnot
     }
 }
 
+void kctl_free_brokers(struct kctl *c)
+{
+    for (int32_t i = 0; i < c->brokers_n; i++) {
+        klist_free(&c->brokers[i].missed_by);
+    }
+    mem_free(c->brokers);
+}
+
 void kctl_on_brokers(struct kctl *c, const struct kctl_registration *all, int32_t n,
                      struct kctl_out *out)
 {
@@ -90,14 +98,19 @@ void kctl_on_brokers(struct kctl *c, const struct kctl_registration *all, int32_
     c->brokers_n = n;
     for (int32_t i = 0; i < n; i++) {
         const struct kctl_broker *known = kctl_find_broker(&old, all[i].id);
+        struct kctl_broker *b = &c->brokers[i];
         if (known && known->epoch == all[i].epoch) {
-            c->brokers[i] = *known;
-            continue;
+            *b = *known;
+        } else {
+            *b = (struct kctl_broker){.id = all[i].id,
+                                      .epoch = all[i].epoch,
+                                      .lost = all[i].lost,
+                                      .reports = all[i].reports};
+            record_crash(c, b, known ? b->lost > known->epoch : b->lost == b->epoch);
         }
-        c->brokers[i] = (struct kctl_broker){
-            .id = all[i].id, .epoch = all[i].epoch, .lost = all[i].lost, .reports = all[i].reports};
-        bool unnoticed = known ? all[i].lost > known->epoch : all[i].lost == all[i].epoch;
-        record_crash(c, &c->brokers[i], unnoticed);
+        b->is_suspect = all[i].health.verdict != KEVIDENCE_NONE;
+        b->is_deaf = all[i].health.is_deaf;
+        b->missed_by = klist_new(all[i].health.missed_by, all[i].health.missed_by_n);
     }
     qsort(c->brokers, (size_t)n, sizeof(*c->brokers), compare);
     for (int32_t i = 0; i < old.brokers_n; i++) {
@@ -112,7 +125,7 @@ void kctl_on_brokers(struct kctl *c, const struct kctl_registration *all, int32_
             kctl_respond(out, was->shutdown, KERR_BROKER_NOT_AVAILABLE, NULL, 0);
         }
     }
-    mem_free(old.brokers);
+    kctl_free_brokers(&old);
     c->brokers_changed = ++c->changes;
     kctl_mark_all(c);
 }
@@ -230,8 +243,9 @@ static void retire(struct kctl *c, struct kctl_topic *t)
     TAILQ_INSERT_TAIL(&c->deleted, t, deletion_link);
 }
 
-void kctl_on_topic(struct kctl *c, const struct kcluster_topic *topic, bool unclean)
+void kctl_on_topic(struct kctl *c, const struct kctl_event *ev)
 {
+    const struct kcluster_topic *topic = ev->topic;
     struct kctl_topic *t = kctl_find_topic(c, topic->name);
     if (t && t->created != topic->created) {
         retire(c, t);
@@ -239,7 +253,8 @@ void kctl_on_topic(struct kctl *c, const struct kcluster_topic *topic, bool uncl
     }
     t = t ? t : add(c, topic);
     memcpy(t->id, topic->id, sizeof(t->id));
-    t->unclean = unclean;
+    t->unclean = ev->unclean;
+    t->min_insync = ev->min_insync;
     t->late = false;
     if (t->write == KCTL_FAILED || (t->write == KCTL_ASSIGNED && topic->version > t->version)) {
         t->write = KCTL_NOTHING;

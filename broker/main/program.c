@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/rng.h"
 #include "broker/log/duplicates.h"
 #include "broker/log/incomplete.h"
 
@@ -123,6 +124,7 @@ static enum err connect_cluster(struct kprogram *p)
                             .secure_ctx = p,
                             .no_topic_ids = protocol < PROTOCOL_TOPIC_IDS,
                             .unclean = s->topic.unclean_election,
+                            .min_insync = (int32_t)s->topic.min_insync_replicas,
                             .balance_ms = s->balance ? s->balance_s * 1000 : 0};
     return kzk_new(&o, &p->kzk);
 }
@@ -133,8 +135,12 @@ static enum err find_self(struct kprogram *p)
     for (size_t i = 0; i < p->dirs_n && id < 0; i++) { // an ID from an earlier start
         id = plog_dir_owner(p->dirs[i])->broker_id;
     }
-    p->self = (struct kbroker_self){
-        .id = id, .cluster_id = kzk_cluster_id(p->kzk), .host_name = p->host_name};
+    // 52 bits are exact in every reader of JSON.
+    int64_t process = (int64_t)(rng_next(&(struct rng){.state = ~p->env->salt}) >> 12) | 1;
+    p->self = (struct kbroker_self){.id = id,
+                                    .cluster_id = kzk_cluster_id(p->kzk),
+                                    .host_name = p->host_name,
+                                    .process = p->set->suspicion_ms ? process : 0};
     return id < 0 ? kzk_new_broker_id(p->kzk, &p->self.id) : ERR_OK;
 }
 

@@ -13,6 +13,7 @@ struct kbroker_self {
     int32_t id;
     const char *cluster_id;
     const char *host_name; // advertised for a listener without a host
+    int64_t process;       // as in struct kcluster_broker
 };
 
 struct kmetadata {

@@ -113,6 +113,7 @@ enum kpart_event_type {
     KPART_GONE,       // broker: the broker with this id has left the cluster
     KPART_ISR_RESULT, // isr_result. ASSIGNED comes instead if the partition has changed meanwhile
     KPART_TICK,       // periodic, to find followers that have fallen behind
+    KPART_MISSED,     // missed: a follower reports that it does not reach this broker
     KPART_PRODUCED,   // producer: its records are in the log
     KPART_RECEIVED    // received
 };
@@ -147,6 +148,10 @@ struct kpart_event {
             struct kpart_epoch_end ours; // the greatest epoch <= last_epoch in the own log
         } fetched;
         int32_t broker;
+        struct {
+            int32_t by;
+            int64_t lag_max_ms; // for this follower
+        } missed;
         struct {
             int32_t epoch; // in which it was proposed
             bool accepted;

@@ -34,13 +34,18 @@ const struct kpart_replica *kpart_replica(const struct kpart *p, int32_t id)
 
 // ---- the high watermark
 
-bool kpart_has_enough(const struct kpart *p)
+static int32_t count_in_sync(const struct kpart *p)
 {
-    int64_t n = 0, enough = p->min_insync < p->replicas_n ? p->min_insync : p->replicas_n;
+    int32_t n = 0;
     for (int32_t i = 0; i < p->replicas_n; i++) {
         n += p->replicas[i].in_sync;
     }
-    return n >= enough;
+    return n;
+}
+
+bool kpart_has_enough(const struct kpart *p)
+{
+    return count_in_sync(p) >= (p->min_insync < p->replicas_n ? p->min_insync : p->replicas_n);
 }
 
 static bool is_caught_up(const struct kpart *p, const struct kpart_replica *r, struct mono now)
@@ -101,6 +106,17 @@ static void shrink(struct kpart *p, struct mono now, struct kpart_out *out)
     }
     if (any) {
         propose(p, out);
+    }
+}
+
+// Below min.insync.replicas nothing would be gained.
+static void on_missed(struct kpart *p, const struct kpart_event *ev, struct kpart_out *out)
+{
+    struct kpart_replica *r = find(p, ev->missed.by);
+    if (r && r->end != p->log.end && count_in_sync(p) - r->in_sync >= p->min_insync &&
+        mono_diff_ms(ev->now, r->caught_up) > ev->missed.lag_max_ms) {
+        r->was_caught_up = false;
+        shrink(p, ev->now, out);
     }
 }
 
@@ -240,6 +256,9 @@ void kpart_leader_step(struct kpart *p, const struct kpart_event *ev, struct kpa
         break;
     case KPART_ISR_RESULT:
         on_isr_result(p, ev);
+        break;
+    case KPART_MISSED:
+        on_missed(p, ev, out);
         break;
     case KPART_TICK:
         shrink(p, ev->now, out);

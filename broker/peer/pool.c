@@ -238,6 +238,16 @@ void kpeers_disconnect(struct kpeers *peers, int32_t broker, enum kpeers_use use
     disconnect(find(peers, broker, use));
 }
 
+void kpeers_disconnect_all(struct kpeers *peers, int32_t broker)
+{
+    struct kpeers_conn *conn;
+    LIST_FOREACH (conn, &peers->conns, link) {
+        if (conn->peer.id == broker) {
+            disconnect(conn);
+        }
+    }
+}
+
 void kpeers_on_brokers(struct kpeers *peers)
 {
     struct kpeers_conn *conn;

@@ -60,6 +60,7 @@ void kpeers_share(struct kpeers *peers, int32_t broker, const struct kpeers_shar
                   struct kpeers_call *c);
 // Closes a connection. Its calls complete without a response, at once or soon.
 void kpeers_disconnect(struct kpeers *peers, int32_t broker, enum kpeers_use use);
+void kpeers_disconnect_all(struct kpeers *peers, int32_t broker);
 // Disconnects each broker whose registration has ended, because its machine may have vanished.
 void kpeers_on_brokers(struct kpeers *peers);
 void kpeers_run(struct kpeers *peers);                                  // at the end of a turn

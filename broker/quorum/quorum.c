@@ -45,7 +45,7 @@ static void make_parts(struct kquorum *q, const char *host_name)
     ktimer_init(&q->log_timer, on_log_timer, q);
     kloop_after(&q->loop, &q->log_timer, LOG_TICK_MS);
     kmetadata_init(&q->meta, &q->loop, q->set->quorum,
-                   (struct kbroker_self){q->id, q->cluster_id, host_name});
+                   (struct kbroker_self){q->id, q->cluster_id, host_name, 0});
     q->meta.ready = true;
 #define COMMON .env = q->env, .loop = &q->loop, .set = q->meta.set, .meta = &q->meta
     q->peers = (struct kpeers){COMMON, .auth = &q->auth};

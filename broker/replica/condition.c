@@ -244,6 +244,7 @@ static void report_conditions(struct kreplicas *rm)
     size_t n = (size_t)collect(rm, NULL, NULL);
     change->conditions = arena_alloc(&change->mem, (n + 1) * sizeof(*change->conditions));
     change->conditions_n = collect(rm, change->conditions, &change->mem);
+    rm->conditions.reported_n = change->conditions_n;
     kchange_send(rm->admin, change);
     kloop_after(rm->loop, &rm->conditions.pause, REPORT_PAUSE_MS + (int64_t)n / 20);
 }

@@ -82,13 +82,14 @@ bool kslot_is_throttled(const struct kslot *x)
 
 // ---- followers
 
-// Whether the follower is not registered, or the fetch is one of a former registration (KIP-903).
+// Whether the follower is not registered or is a suspect, or the fetch is one of a former
+// registration (KIP-903).
 static bool is_gone(const struct kreplicas *rm, const struct kslot *x)
 {
     const struct fetch_request *q = x->session->fetch->request;
     const struct kcluster_broker *at = kbrokers_find(rm->meta, x->session->replica_id);
     int64_t epoch = q->replica_state.replica_id >= 0 ? q->replica_state.replica_epoch : -1;
-    return !at || (epoch >= 0 && epoch != at->epoch);
+    return !at || at->health.verdict || (epoch >= 0 && epoch != at->epoch);
 }
 
 // Messages of formats 0 and 1 have no epochs. If a returning follower has only those, it shares

@@ -93,6 +93,15 @@ static void check(struct kreplica *p)
             kreplica_step(p, (struct kpart_event){.type = KPART_GONE, .broker = r->id});
         }
     }
+    if (p->rm->loop->health.is_isolated) { // the followers must be able to take over
+        return;
+    }
+    const struct kcluster_broker *self = kbrokers_find(p->rm->meta, p->rm->self);
+    for (int32_t i = 0; self && i < self->health.missed_by_n; i++) {
+        kreplica_step(p, (struct kpart_event){.type = KPART_MISSED,
+                                              .missed = {self->health.missed_by[i],
+                                                         p->rm->set->suspicion_ms * 3 / 2}});
+    }
     kreplica_step(p, (struct kpart_event){.type = KPART_TICK});
 }
 
@@ -107,6 +116,24 @@ void kisr_check(struct kreplicas *rm)
             }
         }
     }
+}
+
+static bool has_shrink(const struct kproposals *list)
+{
+    const struct kreplica *p;
+    TAILQ_FOREACH (p, list, proposal.link) {
+        for (int32_t i = 0; i < p->core.replicas_n; i++) {
+            if (p->core.replicas[i].in_sync && !p->core.replicas[i].proposed) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+bool kisr_awaits_shrink(const struct kreplicas *rm)
+{
+    return has_shrink(&rm->isr.in_flight) || has_shrink(&rm->isr.failed);
 }
 
 static void on_lag_timer(void *owner)

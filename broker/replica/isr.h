@@ -22,3 +22,4 @@ void kisr_forget(struct kreplica *p); // drops the open proposal, if there is on
 void kisr_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition *state);
 // Looks for followers that have fallen behind or have left the cluster.
 void kisr_check(struct kreplicas *rm);
+bool kisr_awaits_shrink(const struct kreplicas *rm); // whether a proposed shrink is not written yet

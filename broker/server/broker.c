@@ -48,6 +48,7 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
                                      .coordinators = &b->coordinators,
                                      .quorum = parts->quorum};
     krefusals_init(&b->handlers.refusals, b->env->seed);
+    kheartbeats_init(b);
 }
 
 enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct kbroker **to)
@@ -80,6 +81,7 @@ void kbroker_free(struct kbroker **bp)
     *bp = NULL;
     b->env->log.rate = NULL;
     kmetrics_fini(b);
+    kheartbeats_fini(b);
     krefusals_fini(&b->handlers.refusals);
     kcoordinators_fini(&b->coordinators);
     kreplicas_fini(&b->replicas);
@@ -108,6 +110,7 @@ void kbroker_endpoints(const struct kbroker *b, struct arena *mem, struct kclust
     }
     *to = (struct kcluster_broker){.id = b->meta.self.id,
                                    .rack = *b->set->rack ? slice_str(b->set->rack) : SLICE_NULL,
+                                   .process = b->meta.self.process,
                                    .endpoints = e,
                                    .endpoints_n = (int32_t)b->listening.n};
 }
@@ -165,7 +168,7 @@ static void continue_stop(struct kbroker *b)
     }
     if (b->loop.phase == KPHASE_DISCONNECTING && b->loop.files.connections == 0 &&
         kfetchers_are_closed(&b->replicas) && kpeers_are_closed(&b->peers) &&
-        kmetrics_are_closed(b)) {
+        kheartbeats_are_closed(b) && kmetrics_are_closed(b)) {
         b->loop.phase = KPHASE_CLOSING;
         kpurgatory_check(&b->admin.waits);
         kpurgatory_check(&b->replicas.waits);
@@ -198,6 +201,9 @@ static void on_metadata(struct kbroker *b, struct kcluster_update *n)
     if (d.brokers) {
         kpeers_on_brokers(&b->peers);
     }
+    if (d.brokers || d.controller || d.became_ready) {
+        kheartbeats_on_brokers(b);
+    }
     knet_on_metadata(&b->net, &d);
     if (d.became_ready) {
         kproducer_ids_begin(&b->admin);
@@ -226,6 +232,7 @@ static void on_update(struct kbroker *b, struct kcluster_update *n)
         break;
     case KCLUSTER_SESSION:
         kmetrics_on_session(b, (enum kcluster_session)n->number);
+        kheartbeats_on_session(b, (enum kcluster_session)n->number);
         break;
     case KCLUSTER_FAILED:
         log_error(&b->env->log, "%.*s", SLICE_ARG(n->text));
@@ -243,7 +250,8 @@ static void on_update(struct kbroker *b, struct kcluster_update *n)
 // False: the event is not about a connection that this broker has made.
 static bool deliver_to_peers(struct kbroker *b, const struct env_event *ev)
 {
-    return kfetchers_on_event(&b->replicas, ev) || kpeers_on_event(&b->peers, ev);
+    return kfetchers_on_event(&b->replicas, ev) || kpeers_on_event(&b->peers, ev) ||
+           kheartbeats_on_event(b, ev);
 }
 
 void kbroker_step(struct kbroker *b, const struct env_event *ev)
@@ -298,6 +306,7 @@ void kbroker_turn(struct kbroker *b)
     } while (kfetches_are_due(&b->replicas));
     kreplicas_end_round(&b->replicas);
     kpeers_run(&b->peers);
+    kheartbeats_run(b);
     continue_stop(b);
     kstore_turn(&b->store);
     if (b->loop.phase == KPHASE_CLOSING) { // the store may have become idle without a job

@@ -119,6 +119,29 @@ static void put_health(const struct kbroker *b, struct page *p)
                "logs that may have lost records, and wait for a leader", (double)incomplete);
 }
 
+static void put_suspicions(const struct kbroker *b, struct page *p)
+{
+    static const char name[] = "reeve_broker_suspicions_total";
+    const int64_t *n = b->heartbeats.suspicions;
+    const struct {
+        const char *evidence;
+        int64_t n;
+    } all[] = {{"gone", n[KEVIDENCE_GONE]},
+               {"silent", n[KEVIDENCE_SILENT] + n[KEVIDENCE_LONG_SILENT]},
+               {"unwell", n[KEVIDENCE_UNWELL]},
+               {"cut_off", b->heartbeats.deaf_brokers}};
+    (void)prom_family(&p->prom, name, "counter", "failures of brokers that were found early");
+    for (size_t i = 0; i < sizeof(all) / sizeof(*all); i++) {
+        prom_put_label(&p->labels, "evidence", slice_str(all[i].evidence));
+        put(p, name, (double)all[i].n);
+    }
+    int32_t suspects = 0;
+    for (int32_t i = 0; b->meta.brokers && i < b->meta.brokers->brokers_n; i++) {
+        suspects += b->meta.brokers->brokers[i].health.verdict != KEVIDENCE_NONE;
+    }
+    prom_gauge(&p->prom, "reeve_broker_suspects", "registered brokers that have failed", suspects);
+}
+
 static void put_session(const struct kmetrics *m, struct page *p)
 {
     prom_gauge(&p->prom, "reeve_broker_coordination_connected",
@@ -217,6 +240,7 @@ void kmetrics_write_page(const struct kbroker *b, struct buf *to)
                      .topics_n = b->meta.topics.table.n};
     put_replicas(b, &p);
     put_health(b, &p);
+    put_suspicions(b, &p);
     put_traffic(b, &p);
     put_requests(b, &p);
     put_errors(b, &p);

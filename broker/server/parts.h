@@ -11,6 +11,7 @@
 #include "broker/net/net.h"
 #include "broker/replica/manager.h"
 #include "broker/server/broker.h"
+#include "broker/server/heartbeats.h"
 #include "broker/server/metrics.h"
 
 struct kbroker {
@@ -27,6 +28,7 @@ struct kbroker {
     struct kreplicas replicas;
     struct kcoordinators coordinators;
     struct khandlers handlers;
+    struct kheartbeats heartbeats;
     struct kmetrics metrics;
     struct klistening listening;
     struct log_rate log_rate;

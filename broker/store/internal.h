@@ -289,5 +289,7 @@ struct kspace {
     uint64_t reserve; // bytes in each directory; 0: none
     size_t full_n;    // directories that are full
     bool probes, is_due;
+    bool syncs;          // the running probe also tries a sync
+    struct mono since;   // of the running probe
     struct ktimer pause; // while it is set, only a refused write begins a probe
 };

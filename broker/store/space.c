@@ -2,7 +2,8 @@
 //
 // Finds the directories of log.dirs that are full. A probe reads the free space and writes a file,
 // so that quotas and a lack of inodes count, too. It runs after a write has failed, and twice a
-// second in a cluster or while a directory is full.
+// second in a cluster or while a directory is full. While an append is late, the probe also syncs
+// its file, which tells a disk that hangs from a broker that is only busy.
 //
 // Records fill the disks of all replicas at the same time, and a controller needs space to let a
 // topic be deleted. So on a controller each directory has a file in reserve. When the disk is full,
@@ -91,6 +92,11 @@ static void probe(struct kstore *store, struct ktask *task)
     for (size_t i = 0; i < store->dirs_n; i++) {
         struct kspace_dir *d = &store->space.dirs[i];
         d->has_space = store->dirs_failed[i] || has_space(store->env, d->path, d->wanted);
+        if (store->space.syncs && !store->dirs_failed[i]) {
+            (void)!plog_small_write(store->env, d->path, PROBE_FILE, SLICE_LIT("probe"));
+            (void)!plog_small_sync(store->env, d->path, PROBE_FILE);
+            (void)!plog_small_remove(store->env, d->path, PROBE_FILE);
+        }
         if (store->space.reserve && !store->dirs_failed[i]) {
             keep_reserve(store, i);
         }
@@ -140,6 +146,20 @@ void kspace_on_refused(struct kstore *store, size_t dir, int64_t bytes)
     store->space.is_due |= !store->dirs_full[dir];
 }
 
+// Whether an append has waited for so many suspicion timeouts.
+static bool is_late(const struct kstore *store, int64_t timeouts)
+{
+    const struct ktask *oldest = TAILQ_FIRST(&store->appends);
+    return oldest && store->set->suspicion_ms &&
+           mono_diff_ms(store->env->now, oldest->since) >= timeouts * store->set->suspicion_ms;
+}
+
+bool kspace_disk_hangs(const struct kstore *store)
+{
+    return is_late(store, 3) && store->space.probes &&
+           mono_diff_ms(store->env->now, store->space.since) >= store->set->suspicion_ms * 3 / 2;
+}
+
 void kspace_run(struct kstore *store, bool is_in_cluster)
 {
     struct kspace *s = &store->space;
@@ -157,6 +177,8 @@ void kspace_run(struct kstore *store, bool is_in_cluster)
         store->set->is_controller ? (uint64_t)(segment < RESERVE_MAX ? segment : RESERVE_MAX) : 0;
     s->is_due = false;
     s->probes = true;
+    s->syncs = is_in_cluster && is_late(store, 1);
+    s->since = store->env->now;
     s->probe = (struct ktask){.op = KTASK_RUN, .owner = store, .run = probe, .done = on_probed};
     kstore_put(store, &s->probe);
     kloop_after(store->loop, &s->pause, PAUSE_MS);

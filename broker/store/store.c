@@ -33,6 +33,7 @@ void kstore_init(struct kstore *s, struct kloop *loop, const struct ksettings *s
                          .dirs_full = mem_zalloc((dirs_n + 1) * sizeof(*s->dirs_full)),
                          .space.dirs = mem_zalloc((dirs_n + 1) * sizeof(struct kspace_dir)),
                          .retention.tour.visit = {.op = KTASK_RUN, .run = apply_retention}};
+    TAILQ_INIT(&s->appends);
     kqueues_init(&s->queues);
     kopener_init(s);
     kreads_init(&s->reads);
@@ -121,6 +122,10 @@ void kstore_put(struct kstore *s, struct ktask *t)
     s->tasks++;
     t->now = s->env->wall;
     t->left = t->work_n;
+    if (ktask_appends(t)) {
+        t->since = s->env->now;
+        TAILQ_INSERT_TAIL(&s->appends, t, appends_link);
+    }
     if (t->op == KTASK_OPEN || t->op == KTASK_CLOSE || t->op == KTASK_DELETE) {
         kopener_put(s, t);
     } else if (t->work_n == 0) {
@@ -150,6 +155,9 @@ void kstore_note_state(struct kstore *s, const struct kstore_log *l, const struc
 void kstore_end_task(struct kstore *s, struct ktask *t)
 {
     s->tasks--;
+    if (ktask_appends(t)) {
+        TAILQ_REMOVE(&s->appends, t, appends_link);
+    }
     t->done(t);
 }
 

@@ -32,8 +32,9 @@ struct kstore {
 
     struct kstore_log **logs; // that are open
     size_t logs_n, logs_cap;
-    size_t tasks, jobs; // that are not done
-    int64_t overruns;   // jobs of a log that have taken much longer than they should
+    size_t tasks, jobs;          // that are not done
+    TAILQ_HEAD(, ktask) appends; // the tasks that append, oldest first
+    int64_t overruns;            // jobs of a log that have taken much longer than they should
     struct kqueues queues;
     struct kchecks checks;
     struct kopener opener;
@@ -71,3 +72,5 @@ void kreads_close(struct kreads *r, struct plog_range *range);
 // A write of at most `bytes` has got KAFKA_STORAGE_ERROR in a directory that has not failed.
 void kspace_on_refused(struct kstore *store, size_t dir, int64_t bytes);
 void kspace_run(struct kstore *store, bool is_in_cluster); // in each round: begins a due probe
+// Whether an append has waited for long, and the probe shows that the disk is the reason.
+bool kspace_disk_hangs(const struct kstore *store);

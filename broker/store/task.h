@@ -139,6 +139,8 @@ struct ktask {
     // The store's.
     int32_t left; // works that have not completed
     struct wall now;
+    struct mono since; // if it appends: it is in kstore.appends from then on
+    TAILQ_ENTRY(ktask) appends_link;
     struct kstore_job job;      // if the task as a whole is a job
     struct plog_budget budget;  // APPEND
     struct kcheck *last_costly; // APPEND: see check.c

@@ -353,6 +353,12 @@ static void serve(struct kzk *k, struct kcluster_change *c)
         kzk_on_conditions(k, c);
         kcluster_change_free(&c);
         break;
+    case KCLUSTER_SIGHTINGS:
+        kzk_on_sightings(k, c);
+        break;
+    case KCLUSTER_PROBE:
+        kzk_probe(k, c);
+        break;
     case KCLUSTER_BROKER_RESPONSE:
         kzk_on_broker_response(k, c);
         kcluster_change_free(&c);

@@ -6,6 +6,9 @@
 // A broker of Apache Kafka gets requests, which broker/admin/to_brokers.c sends. A reeve-broker
 // needs none, because its own caches show the same state. The controller only waits for its reports
 // of deleted logs (reports.c).
+#include <stdio.h>
+#include <stdlib.h>
+
 #include "base/mem.h"
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
@@ -20,6 +23,7 @@ static void free_send(struct kzk_send *t)
 void kzk_end_term(struct kzk *k)
 {
     k->elected = false;
+    k->lost_writes_ms = 0;
     kzk_batches_drop(k);
     kzk_fail_requests(k);
     for (struct kzk_send *t; (t = LIST_FIRST(&k->sends));) {
@@ -172,22 +176,25 @@ void kzk_feed_brokers(struct kzk *k)
         // Kafka's brokers do not report a clean stop, so each of their starts counts as a crash.
         int64_t born = b->born ? b->born : b->epoch;
         all[i] = (struct kctl_registration){b->id, b->epoch, b->crashed || !b->is_reeve ? born : 0,
-                                            b->reports};
+                                            b->reports, b->health};
     }
     kzk_control(k, &(struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = n});
     mem_free(all);
 }
 
-// Returns `otherwise` if the settings do not have unclean.leader.election.enable.
-static bool is_unclean(const struct kcluster_topic *of, bool otherwise)
+// Sets the two members of a TOPIC event that the settings have.
+static void read_settings(const struct kcluster_topic *of, struct kctl_event *to)
 {
     for (int32_t i = 0; i < of->settings_n; i++) {
-        if (slice_eq_str(of->settings[i].key, "unclean.leader.election.enable")) {
-            struct slice value = slice_trim(of->settings[i].value);
-            return value.n == 4 && strncasecmp((const char *)value.p, "true", 4) == 0;
+        struct slice key = of->settings[i].key, value = slice_trim(of->settings[i].value);
+        if (slice_eq_str(key, "unclean.leader.election.enable")) {
+            to->unclean = value.n == 4 && strncasecmp((const char *)value.p, "true", 4) == 0;
+        } else if (slice_eq_str(key, "min.insync.replicas")) {
+            char text[10];
+            snprintf(text, sizeof(text), "%.*s", SLICE_ARG(value));
+            to->min_insync = (int32_t)strtol(text, NULL, 10);
         }
     }
-    return otherwise;
 }
 
 // As in Kafka, the setting of the controller's own broker overrides the default of the cluster.
@@ -196,17 +203,18 @@ void kzk_read_defaults(struct kzk *k)
     struct arena a = {0};
     const char *paths[] = {kzk_path(k, &a, "/config/brokers/<default>"),
                            kzk_path(k, &a, "/config/brokers/%d", k->self.id)};
-    bool unclean = k->options.unclean;
+    struct kctl_event ev = {.unclean = k->options.unclean, .min_insync = k->options.min_insync};
     for (size_t i = 0; i < sizeof(paths) / sizeof(*paths); i++) {
         struct slice data;
         struct kcluster_topic of = {0};
         if (kzk_node(k, KZK_CONFIGS, paths[i], &a, &data, NULL) && data.n) {
             (void)kznode_get_settings(data, &a, &of);
         }
-        unclean = is_unclean(&of, unclean);
+        read_settings(&of, &ev);
     }
-    if (unclean != k->unclean_default) {
-        k->unclean_default = unclean;
+    if (ev.unclean != k->unclean_default || ev.min_insync != k->min_insync_default) {
+        k->unclean_default = ev.unclean;
+        k->min_insync_default = ev.min_insync;
         kzk_mark_all(k);
     }
     arena_fini(&a);
@@ -214,8 +222,12 @@ void kzk_read_defaults(struct kzk *k)
 
 void kzk_feed_topic(struct kzk *k, const struct kcluster_topic *topic)
 {
-    bool unclean = is_unclean(topic, k->unclean_default);
-    kzk_control(k, &(struct kctl_event){.type = KCTL_TOPIC, .topic = topic, .unclean = unclean});
+    struct kctl_event ev = {.type = KCTL_TOPIC,
+                            .topic = topic,
+                            .unclean = k->unclean_default,
+                            .min_insync = k->min_insync_default};
+    read_settings(topic, &ev);
+    kzk_control(k, &ev);
 }
 
 static void feed_admin_znode(struct kzk *k, enum kctl_event_type type, const char *path,
@@ -240,12 +252,17 @@ void kzk_feed_admin_znodes(struct kzk *k)
     feed_admin_znode(k, KCTL_PREFER, "/admin/preferred_replica_election", &k->prefer_version);
 }
 
-static void balance(void *ctx)
+// Every broker counts the rounds, so that a new controller knows who has failed of late.
+void kzk_balance(void *kzk)
 {
-    struct kzk *k = ctx;
-    if (k->controller) {
-        kzk_control(k, &(struct kctl_event){.type = KCTL_BALANCE});
-        reeve_after(k->zk, k->options.balance_ms, balance, k);
+    struct kzk *k = kzk;
+    struct arena a = {0};
+    struct kctl_event ev = {.type = KCTL_BALANCE};
+    ev.left_out = kzk_next_balance(k, &a, &ev.left_out_n);
+    kzk_control(k, &ev);
+    arena_fini(&a);
+    if (k->options.balance_ms && !k->left) {
+        reeve_after(k->zk, k->options.balance_ms, kzk_balance, k);
     }
 }
 
@@ -260,8 +277,4 @@ void kzk_begin_term(struct kzk *k)
     k->brokers_dirty = k->admin_dirty = k->notifications_dirty = true;
     kzk_read_defaults(k);
     kzk_mark_all(k);
-    reeve_cancel(k->zk, balance, k); // the timer of an earlier term
-    if (k->options.balance_ms) {
-        reeve_after(k->zk, k->options.balance_ms, balance, k);
-    }
 }

@@ -7,11 +7,12 @@
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
 
-static const struct kcluster_broker *read_brokers(const struct kzk *k, struct arena *a, int32_t *n)
+static const struct kcluster_broker *read_brokers(struct kzk *k, struct arena *a, int32_t *n)
 {
     struct reeve_result r;
     reeve_cache_children(k->caches[KZK_BROKERS], kzk_path(k, a, "/brokers/ids"), &r);
-    struct kcluster_broker *all = arena_zalloc(a, (r.children_n + 1) * sizeof(*all));
+    struct kcluster_broker *all =
+        arena_zalloc(a, (r.children_n + (size_t)k->brokers_n + 1) * sizeof(*all));
     *n = 0;
     for (size_t i = 0; i < r.children_n; i++) {
         struct slice data;
@@ -25,6 +26,7 @@ static const struct kcluster_broker *read_brokers(const struct kzk *k, struct ar
         }
     }
     reeve_result_fini(&r);
+    kzk_judge(k, all, n, a);
     return all;
 }
 
@@ -61,8 +63,16 @@ static void on_too_old(struct kzk *k, int32_t id)
 
 static void publish_brokers(struct kzk *k)
 {
+    struct kcluster_update *update = kcluster_update_new(KCLUSTER_BROKERS);
+    update->brokers = read_brokers(k, &update->mem, &update->brokers_n);
     arena_reset(&k->brokers_mem);
-    k->brokers = read_brokers(k, &k->brokers_mem, &k->brokers_n);
+    struct kcluster_broker *own =
+        arena_alloc(&k->brokers_mem, ((size_t)update->brokers_n + 1) * sizeof(*own));
+    for (int32_t i = 0; i < update->brokers_n; i++) {
+        own[i] = kcluster_broker_copy(&k->brokers_mem, &update->brokers[i]);
+    }
+    k->brokers = own;
+    k->brokers_n = update->brokers_n;
     struct reeve_stat stat;
     (void)kzk_node(k, KZK_BROKERS, kzk_path(k, &k->brokers_mem, "/brokers/ids"), NULL, NULL, &stat);
     k->brokers_version = stat.version;
@@ -73,8 +83,6 @@ static void publish_brokers(struct kzk *k)
             on_too_old(k, k->brokers[i].id);
         }
     }
-    struct kcluster_update *update = kcluster_update_new(KCLUSTER_BROKERS);
-    update->brokers = read_brokers(k, &update->mem, &update->brokers_n);
     update->number = k->brokers_version;
     kzk_publish(k, update);
 }
@@ -342,6 +350,9 @@ static void reconcile(void *ctx)
         k->controller_dirty = false;
         publish_controller(k);
         mark_unpublished(k);
+    }
+    if (kzk_may_depose(k, k->controller_id)) {
+        kzk_elect(k);
     }
     reconcile_topics(k);
     kzk_report(k);

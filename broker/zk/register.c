@@ -277,7 +277,8 @@ void kzk_resign(struct kzk *k)
 static void on_elected(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
-    if (r->error == REEVE_NODE_EXISTS || r->error == REEVE_BAD_VERSION) {
+    if (r->error == REEVE_NODE_EXISTS || r->error == REEVE_BAD_VERSION ||
+        (r->error == REEVE_NO_NODE && k->deposes)) {
         read_controller(k);
         return;
     }
@@ -292,8 +293,9 @@ static void on_elected(void *ctx, const struct reeve_result *r)
     }
     k->elected = true;
     k->epoch++;
-    k->epoch_version = r->parts[1].stat.version;
-    log_info(&k->log, "controller of the cluster, epoch %d", k->epoch);
+    k->epoch_version = r->parts[r->parts_n - 1].stat.version;
+    log_info(&k->log, "controller of the cluster, epoch %d%s", k->epoch,
+             k->deposes ? ", in place of a broker that has failed" : "");
     kzk_reconcile_soon(k);
 }
 
@@ -317,18 +319,21 @@ static void on_epoch(void *ctx, const struct reeve_result *r)
     if (r->error == REEVE_NO_NODE) {
         struct reeve_request q = kzk_create(k, path, "0", 1, REEVE_PERSISTENT);
         reeve_submit(k->zk, &q, on_prepared, k);
-    } else if (r->error) {
+    } else if (r->error ||
+               (k->deposes && r->stat.mzxid > k->deposes)) { // or another has been elected
         give_up(k, &k->electing);
     } else {
         struct buf json = {0};
         k->epoch = r->data ? (int32_t)strtol(r->data, NULL, 10) : 0;
         const char *next = arena_fmt(&a, "%d", k->epoch + 1);
         kznode_put_controller(&json, k->self.id, k->options.keeps_topics, wall_ms());
+        const char *controller = kzk_path(k, &a, "/controller");
         struct reeve_request parts[] = {
-            kzk_create(k, kzk_path(k, &a, "/controller"), json.p, json.n, REEVE_EPHEMERAL),
+            kzk_versioned(REEVE_OP_DELETE, controller, REEVE_ANY_VERSION),
+            kzk_create(k, controller, json.p, json.n, REEVE_EPHEMERAL),
             reeve_request_set(path, next, strlen(next), r->stat.version),
         };
-        struct reeve_request q = kzk_multi(parts, 2);
+        struct reeve_request q = k->deposes ? kzk_multi(parts, 3) : kzk_multi(parts + 1, 2);
         reeve_submit(k->zk, &q, on_elected, k);
         buf_fini(&json);
     }
@@ -339,7 +344,9 @@ static void on_controller(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
     int32_t id = -1;
-    if (r->error == REEVE_NO_NODE && !k->options.abstains && k->registered) {
+    kznode_get_controller(slice_of(r->data, r->data_len), &id);
+    k->deposes = !r->error && kzk_may_depose(k, id) ? r->stat.czxid : 0;
+    if (k->deposes || (r->error == REEVE_NO_NODE && !k->options.abstains && k->registered)) {
         struct arena a = {0};
         reeve_get_async(k->zk, kzk_path(k, &a, "/controller_epoch"), NULL, on_epoch, k);
         arena_fini(&a);
@@ -349,7 +356,6 @@ static void on_controller(void *ctx, const struct reeve_result *r)
         give_up(k, &k->electing);
         return;
     }
-    kznode_get_controller(slice_of(r->data, r->data_len), &id);
     // The znode is from this session or a former run of this broker, so it is created again.
     if (id == k->self.id) {
         reeve_delete_async(k->zk, r->path, r->stat.version, on_prepared, k);
@@ -429,6 +435,7 @@ void kzk_on_session(void *ctx, const struct reeve_session *s)
     if (k->connected && k->resigned) {
         kzk_resign(k);
     } else if (k->connected) {
+        k->reports_due = true; // a report may have failed with the connection
         retry(k);
     }
 }

@@ -340,33 +340,19 @@ enum err kzk_new_broker_id(struct kzk *k, int32_t *id)
     return e;
 }
 
-static void copy_self(struct kzk *k, const struct kcluster_broker *self)
-{
-    struct kcluster_endpoint *e = arena_alloc(&k->mem, (size_t)self->endpoints_n * sizeof(*e));
-    for (int32_t i = 0; i < self->endpoints_n; i++) {
-        e[i] =
-            (struct kcluster_endpoint){.listener = arena_copy(&k->mem, self->endpoints[i].listener),
-                                       .host = arena_copy(&k->mem, self->endpoints[i].host),
-                                       .protocol = arena_copy(&k->mem, self->endpoints[i].protocol),
-                                       .port = self->endpoints[i].port};
-    }
-    k->self = *self;
-    k->self.rack = arena_copy(&k->mem, self->rack);
-    k->self.endpoints = e;
-}
-
 static void start_watch(void *ctx)
 {
     struct kzk *k = ctx;
     if (kzk_watch_start(k)) {
         kzk_fail(k, "cannot follow the cluster: out of memory");
     }
+    kzk_balance(k);
 }
 
 enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool crashed,
                   int64_t generation)
 {
-    copy_self(k, self);
+    k->self = kcluster_broker_copy(&k->mem, self);
     k->generation = generation;
     k->self.crashed = crashed;
     k->self.reports = true;
@@ -392,6 +378,8 @@ void kzk_free(struct kzk **kp)
     kctl_out_fini(&k->out);
     buf_fini(&k->isr_changes);
     buf_fini(&k->offline);
+    kcluster_change_free(&k->sightings);
+    mem_free(k->backoffs);
     buf_fini(&k->conditions);
     buf_fini(&k->deferred_entities);
     arena_fini(&k->brokers_mem);

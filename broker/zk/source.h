@@ -25,6 +25,7 @@ struct kzk_options {
     // same id is from a former run.
     bool own;
     bool unclean;       // unclean.leader.election.enable
+    int32_t min_insync; // min.insync.replicas
     int64_t balance_ms; // the interval of preferred leader elections; 0: never
     bool abstains;      // this broker never becomes the controller
     bool keeps_topics;  // delete.topic.enable=false

@@ -12,6 +12,7 @@
 
 #include "broker/base/names.h"
 #include "broker/controller/kctl.h"
+#include "broker/health/backoff.h"
 #include "broker/zk/parsed.h"
 #include "broker/zk/source.h"
 #include "reeve/cache.h"
@@ -71,6 +72,7 @@ struct kzk {
     bool resigned; // the broker does not register again
     bool registering, electing;
     int32_t epoch, epoch_version; // of /controller_epoch, while this broker is elected
+    int64_t deposes;              // czxid of the /controller that this election replaces; 0: none
     int64_t session;
     int64_t born;          // czxid of the first registration of this process; 0: none yet
     int64_t generation;    // of the log directories; 0: it is not stored
@@ -87,10 +89,11 @@ struct kzk {
     struct buf deferred_entities; // paths that changed before the verification, each with its NUL
 
     // controller.c, broker_requests.c
-    struct kctl *controller; // NULL: no term has begun
-    bool loaded;             // the controller has had KCTL_LOADED
-    bool retry_due;          // the timer for KCTL_RETRY is set
-    bool unclean_default;    // unclean.leader.election.enable, with the dynamic broker configs
+    struct kctl *controller;    // NULL: no term has begun
+    bool loaded;                // the controller has had KCTL_LOADED
+    bool retry_due;             // the timer for KCTL_RETRY is set
+    bool unclean_default;       // unclean.leader.election.enable, with the dynamic broker configs
+    int32_t min_insync_default; // the same for min.insync.replicas
     struct kctl_out out;
     int64_t terms; // counts the terms of this process
     LIST_HEAD(, kzk_send) sends;
@@ -103,6 +106,12 @@ struct kzk {
     size_t checks_n, checks_cap;
     TAILQ_HEAD(, kzk_batch) batches; // that are not submitted yet
     size_t in_flight;                // operations, including those of earlier terms
+    int64_t lost_writes_ms;          // since then no write has had a response; 0: the last one had
+
+    // suspicions.c
+    struct kcluster_change *sightings; // the latest; NULL: none
+    struct kbackoff *backoffs;         // of the brokers that have failed
+    size_t backoffs_n, backoffs_cap;
 
     // reports.c
     struct buf offline;             // the report of failed disks; empty: there are none
@@ -212,6 +221,19 @@ const char *kzk_conditions_path(const struct kzk *k, struct arena *a, int64_t ep
 struct slice kzk_next_conditions(struct kzk *k, struct arena *a, struct slice *rest);
 void kzk_feed_conditions(struct kzk *k);
 
+// suspicions.c: the reports on other brokers, and the verdicts
+void kzk_on_sightings(struct kzk *k, struct kcluster_change *change); // takes ownership
+void kzk_probe(struct kzk *k, struct kcluster_change *change);        // takes ownership
+const char *kzk_suspects_path(const struct kzk *k, struct arena *a, int64_t epoch);
+struct slice kzk_suspects(const struct kzk *k,
+                          struct arena *a); // this broker's report; may be empty
+// Adds the brokers that stay without a session, for which `all` has room, and sets the health of
+// each. k->brokers is still the previous list.
+void kzk_judge(struct kzk *k, struct kcluster_broker *all, int32_t *n, struct arena *a);
+bool kzk_may_depose(const struct kzk *k, int32_t controller);
+// Counts a round of the leader balance, and returns the brokers that are left out of it.
+const int32_t *kzk_next_balance(struct kzk *k, struct arena *a, int32_t *n);
+
 // broker_requests.c: AlterPartition and ControlledShutdown from brokers of Apache Kafka
 void kzk_on_broker_request(struct kzk *k, struct kcluster_change *change); // takes ownership
 void kzk_on_response(struct kzk *k, const struct kctl_action *a);
@@ -230,6 +252,7 @@ void kzk_feed_brokers(struct kzk *k);
 void kzk_feed_topic(struct kzk *k, const struct kcluster_topic *topic);
 void kzk_read_defaults(struct kzk *k); // after the settings of brokers have changed
 void kzk_feed_admin_znodes(struct kzk *k);
+void kzk_balance(void *kzk); // a round of the leader balance; sets the timer for the next one
 void kzk_on_broker_response(struct kzk *k, const struct kcluster_change *change);
 
 // writes.c: the controller's writes, batched into transactions

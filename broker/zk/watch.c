@@ -73,7 +73,7 @@ static struct slice name_after(const char *path, const char *prefix)
                                          : SLICE_LIT("");
 }
 
-// An ephemeral znode of the live session was deleted, which only an operator does.
+// An ephemeral znode of the live session was deleted, by an operator or by a new controller.
 static void on_own_deleted(struct kzk *k, const char *path)
 {
     if (strcmp(path, cached[KZK_CONTROLLER]) == 0) {
@@ -175,12 +175,14 @@ static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
     struct slice report = name_after(path, KZK_REPORTS "/");
     k->reports_due |= report.n > 0;
     k->offline_dirty |= report.n > 0;
+    k->brokers_dirty |= report.n > 0 && strcmp(path + strcspn(path, "-"), "-suspects") == 0;
     k->conditions_dirty |= report.n > 0 && strstr(path, "-conditions-");
     k->notifications_dirty |=
         ev->type == REEVE_CACHE_CREATED && (name_after(path, "/isr_change_notification/").n ||
                                             name_after(path, "/log_dir_event_notification/").n);
-    if (ev->type == REEVE_CACHE_DELETED && ev->old->stat.ephemeral_owner == k->session &&
-        k->session && ((controller && k->elected) || (registration && k->registered))) {
+    bool is_lost = ev->old && ev->old->stat.ephemeral_owner == k->session &&
+                   (!ev->node || ev->node->stat.ephemeral_owner != k->session);
+    if (is_lost && k->session && ((controller && k->elected) || (registration && k->registered))) {
         on_own_deleted(k, path);
     }
     kzk_reconcile_soon(k);

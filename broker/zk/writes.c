@@ -281,6 +281,11 @@ static void on_result(void *ctx, const struct reeve_result *r)
     while (failed < r->parts_n && !r->parts[failed].error) {
         failed++;
     }
+    if (!r->error || r->parts_n || !k->controller) {
+        k->lost_writes_ms = 0;
+    } else if (!k->lost_writes_ms) {
+        k->lost_writes_ms = reeve_now_ms(k->zk);
+    }
     if (!k->controller || b->term != k->terms) {
         free_batch(b);
     } else if (!r->error) {

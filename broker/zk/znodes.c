@@ -462,6 +462,7 @@ bool kznode_get_broker(struct slice text, struct arena *a, struct kcluster_broke
     to->reports = json_is_true(json_object_get(j, "reeve_reports"));
     to->crashed = json_is_true(json_object_get(j, "reeve_crashed"));
     to->born = number_of(json_object_get(j, "reeve_born"), 0);
+    to->process = number_of(json_object_get(j, "reeve_process"), 0);
     to->too_old = j && number_of(json_object_get(j, "version"), 0) < 5;
     json_decref(j);
     return to->endpoints_n > 0;
@@ -485,6 +486,9 @@ void kznode_put_broker(struct buf *b, const struct kcluster_broker *of, int64_t 
     buf_fmt(b, "],");
     if (of->reports) {
         buf_fmt(b, "\"reeve_reports\":true,");
+    }
+    if (of->process) {
+        buf_fmt(b, "\"reeve_process\":%lld,", (long long)of->process);
     }
     if (of->crashed) {
         buf_fmt(b, "\"reeve_crashed\":true,\"reeve_born\":%lld,", (long long)of->born);

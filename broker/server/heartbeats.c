@@ -1,0 +1,367 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/server/heartbeats.h"
+
+#include "base/log_rate.h"
+#include "base/mem.h"
+#include "broker/health/detector.h"
+#include "broker/metadata/brokers.h"
+#include "broker/peer/conn.h"
+#include "broker/server/parts.h"
+
+enum {
+    // A process that ends may still accept a connection, and reset it a moment later.
+    DIALS_IN_A_TICK = 3,
+    // TCP retries ever more slowly, so a new connection notices sooner that a link is back.
+    REDIAL_TICKS = 3 * KDETECTOR_TICKS,
+    PROBE_TICKS = KDETECTOR_TICKS / 4,
+    CLOSE_TICKS_MAX = 30 * KDETECTOR_TICKS
+};
+
+struct kwatch {
+    struct kpeer peer; // first
+    LIST_ENTRY(kwatch) link;
+    struct kdetector detector;
+    struct kcluster_sighting sighting; // the latest
+    bool is_suspect, is_deaf;          // in the cluster's view
+    bool has_ended;                    // it is freed when its connection is closed
+    bool is_due;                       // for a heartbeat
+    int32_t dials_left, waited_ticks;
+};
+
+// ---- one other broker
+
+// An error shows that the broker runs, and nothing else.
+static bool on_response(struct kpeer *p, int16_t key, const void *msg)
+{
+    (void)key;
+    struct kwatch *w = (struct kwatch *)p;
+    const struct peer_heartbeat_response *a = msg;
+    w->waited_ticks = 0;
+    if (a->error_code || a->process == w->detector.process) {
+        kdetector_on_response(&w->detector,
+                              (struct kdetector_status){a->is_unwell, a->is_cut_off, a->stays});
+    }
+    return true;
+}
+
+static void on_lost(struct kpeer *p)
+{
+    ((struct kwatch *)p)->is_due = true;
+}
+
+bool kheartbeats_on_event(struct kbroker *b, const struct env_event *ev)
+{
+    struct kwatch *w;
+    LIST_FOREACH (w, &b->heartbeats.watches, link) {
+        bool logs_in = !w->peer.is_ready;
+        if (!kpeer_on_event(&w->peer, ev)) {
+            continue;
+        }
+        if (ev->type == ENV_DATA && logs_in) {
+            kdetector_on_login(&w->detector);
+        }
+        if (ev->type == ENV_DIAL_FAILED && ev->dialed.why == ERR_REFUSED) {
+            kdetector_on_refused(&w->detector);
+            w->dials_left = 0;
+        }
+        return true;
+    }
+    return false;
+}
+
+static void send_heartbeat(struct kbroker *b, struct kwatch *w)
+{
+    if (w->is_due && kpeer_is_free(&w->peer)) {
+        w->is_due = false;
+        kpeer_request(&w->peer, KAPI_peer_heartbeat, 0,
+                      &(struct peer_heartbeat_request){.broker_id = b->meta.self.id});
+    } else if (!w->peer.conn && !w->peer.dial && w->dials_left) {
+        w->dials_left = w->sighting.evidence ? 0 : w->dials_left - 1;
+        w->waited_ticks = 0;
+        kpeer_dial(&b->peers, &w->peer);
+    }
+}
+
+static void look(struct kbroker *b, struct kwatch *w)
+{
+    struct kcluster_sighting was = w->sighting, is = kdetector_sighting(&w->detector);
+    w->sighting = is;
+    b->heartbeats.has_news |=
+        was.evidence != is.evidence || was.stays != is.stays || was.is_deaf != is.is_deaf;
+    if (!was.evidence && is.evidence) {
+        log_some(&b->env->log, LOG_INFO, LOG_MANY, (uint64_t)is.id,
+                 "reporting broker %d to the others: %s", is.id, kevidence_text(is.evidence));
+    }
+}
+
+// ---- this broker
+
+static void on_probed(void *owner, const struct kcluster_update *result)
+{
+    ((struct kheartbeats *)owner)->has_probe_failed = result->error != KERR_NONE;
+}
+
+static void probe(struct kbroker *b)
+{
+    struct kheartbeats *h = &b->heartbeats;
+    h->probe_ticks += h->probe_ticks < KDETECTOR_TICKS;
+    if (!h->probe.is_open && h->probe_ticks >= PROBE_TICKS) {
+        struct kcluster_change *change = kchange_message(&b->admin, KCLUSTER_PROBE, SLICE_LIT(""));
+        h->probe_ticks = 0;
+        kchange_await(&b->admin, &h->probe, change, on_probed, h);
+        kchange_send(&b->admin, change);
+    }
+    h->has_probe_failed |= h->probe_ticks >= KDETECTOR_TICKS;
+}
+
+void kheartbeats_on_session(struct kbroker *b, enum kcluster_session state)
+{
+    b->heartbeats.has_probe_failed |= state != KCLUSTER_CONNECTED && b->heartbeats.tick.place;
+}
+
+// The mildest evidence that another broker cannot be reached. NONE: one can, or there is none.
+static enum kevidence find_isolation(struct kbroker *b)
+{
+    enum kevidence mildest = KEVIDENCES;
+    struct kwatch *w;
+    LIST_FOREACH (w, &b->heartbeats.watches, link) {
+        enum kevidence e = w->sighting.evidence;
+        e = kevidence_is_unreachable(e) ? e : KEVIDENCE_NONE;
+        mildest = !w->has_ended && e < mildest ? e : mildest;
+    }
+    return mildest == KEVIDENCES ? KEVIDENCE_NONE : mildest;
+}
+
+static bool needs_controller(const struct kreplicas *rm)
+{
+    return rm->conditions.reported_n || rm->conditions.offline_n || kisr_awaits_shrink(rm);
+}
+
+static void examine_self(struct kbroker *b)
+{
+    struct kheartbeats *h = &b->heartbeats;
+    struct kown_health was = b->loop.health, *is = &b->loop.health;
+    is->is_unwell = kspace_disk_hangs(&b->store);
+    is->is_cut_off = h->has_probe_failed;
+    is->stays =
+        is->is_cut_off && b->loop.phase == KPHASE_RUNNING && !needs_controller(&b->replicas);
+    is->is_isolated = h->is_suspect || find_isolation(b);
+    if (is->is_unwell != was.is_unwell) {
+        log_some(&b->env->log, is->is_unwell ? LOG_ERROR : LOG_INFO, LOG_MANY, is->is_unwell, "%s",
+                 is->is_unwell ? "log.dirs: a disk hangs; asking the other brokers to take over"
+                               : "log.dirs: the disks respond again");
+    }
+}
+
+static bool has_pending_role(const struct kbroker *b)
+{
+    size_t at = 0;
+    for (const struct ktopic *t; (t = ktopics_next(&b->meta.topics, &at));) {
+        for (int32_t i = 0; i < t->replicas_n; i++) {
+            if (t->replicas[i]->state == KREPLICA_OPENING) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+// If others have probably taken over and this broker cannot say so, its clients must ask them. Some
+// come back, so this repeats, at ever longer intervals.
+static void send_clients_away(struct kbroker *b)
+{
+    struct kheartbeats *h = &b->heartbeats;
+    const char *why = NULL;
+    if (b->loop.health.is_unwell && h->is_suspect && has_pending_role(b)) {
+        why = "its disk hangs";
+    } else if (b->loop.health.is_cut_off && find_isolation(b) == KEVIDENCE_LONG_SILENT) {
+        why = "it is cut off from the whole cluster";
+    }
+    if (!why) {
+        h->stranded_ticks = h->close_at = 0;
+    } else if (h->stranded_ticks++ >= h->close_at) {
+        h->stranded_ticks = 0;
+        h->close_at =
+            h->close_at < CLOSE_TICKS_MAX ? 2 * h->close_at + KDETECTOR_TICKS : h->close_at;
+        log_warn(&b->env->log, "this broker closes its clients' connections, because %s", why);
+        knet_close_all(&b->net);
+    }
+}
+
+// ---- ticks
+
+static void set_timer(struct kbroker *b)
+{
+    kloop_after(&b->loop, &b->heartbeats.tick, b->set->suspicion_ms / KDETECTOR_TICKS + 1);
+}
+
+static void on_tick(void *owner)
+{
+    struct kbroker *b = owner;
+    probe(b);
+    struct kwatch *w;
+    LIST_FOREACH (w, &b->heartbeats.watches, link) {
+        kdetector_tick(&w->detector, b->heartbeats.has_probe_failed);
+        look(b, w);
+        w->is_due = true;
+        w->dials_left = DIALS_IN_A_TICK;
+        if (++w->waited_ticks >= REDIAL_TICKS) {
+            kpeer_close(&w->peer);
+        }
+        if (w->is_suspect && w->sighting.evidence && !w->has_ended) { // its leaders have moved
+            kpeers_disconnect_all(&b->peers, w->peer.id);
+        }
+    }
+    examine_self(b);
+    send_clients_away(b);
+    const struct kcluster_broker *self = kbrokers_find(&b->meta, b->meta.self.id);
+    if (self && self->health.missed_by_n) {
+        kisr_check(&b->replicas);
+    }
+    set_timer(b);
+}
+
+static void send_sightings(struct kbroker *b)
+{
+    struct kcluster_change *change = kcluster_change_new(KCLUSTER_SIGHTINGS, 0);
+    size_t n = (size_t)b->meta.brokers->brokers_n + 1;
+    change->sightings = arena_alloc(&change->mem, n * sizeof(*change->sightings));
+    struct kwatch *w;
+    LIST_FOREACH (w, &b->heartbeats.watches, link) {
+        if (!w->has_ended) {
+            change->sightings[change->sightings_n++] = w->sighting;
+        }
+    }
+    kchange_send(&b->admin, change);
+}
+
+static void free_watch(struct kwatch *w)
+{
+    LIST_REMOVE(w, link);
+    kpeer_fini(&w->peer);
+    mem_free(w);
+}
+
+void kheartbeats_run(struct kbroker *b)
+{
+    struct kheartbeats *h = &b->heartbeats;
+    bool is_stopping = kloop_is_stopping(&b->loop);
+    for (struct kwatch *w = LIST_FIRST(&h->watches), *next; w; w = next) {
+        next = LIST_NEXT(w, link);
+        if (!w->has_ended && !is_stopping) {
+            send_heartbeat(b, w);
+            look(b, w);
+            continue;
+        }
+        kpeer_close(&w->peer);
+        if (!w->peer.conn) {
+            free_watch(w);
+        }
+    }
+    if (h->has_news && !is_stopping) {
+        h->has_news = false;
+        send_sightings(b);
+    }
+    if (LIST_EMPTY(&h->watches) && h->tick.place) {
+        kloop_cancel(&b->loop, &h->tick);
+        kchange_cancel(&b->admin, &h->probe);
+        h->has_probe_failed = false;
+        b->loop.health = (struct kown_health){0};
+    }
+}
+
+// ---- the brokers of the cluster
+
+static void log_verdict(struct kbroker *b, const struct kcluster_broker *of, bool *was_suspect)
+{
+    const struct kcluster_health *health = &of->health;
+    if (health->verdict && !*was_suspect) {
+        b->heartbeats.suspicions[health->verdict]++;
+        log_warn(&b->env->log,
+                 "broker %d gives up its partitions: %s (reported by %d of %d brokers)", of->id,
+                 kevidence_text(health->verdict), health->votes, health->witnesses);
+    } else if (!health->verdict && *was_suspect) {
+        log_info(&b->env->log, "broker %d is no longer suspected", of->id);
+    }
+    *was_suspect = health->verdict != KEVIDENCE_NONE;
+}
+
+static struct kwatch *watch_of(struct kbroker *b, const struct kcluster_broker *of)
+{
+    struct kwatch *w;
+    LIST_FOREACH (w, &b->heartbeats.watches, link) {
+        if (w->peer.id == of->id && !w->has_ended) {
+            return w;
+        }
+    }
+    w = mem_alloc(sizeof(*w));
+    *w = (struct kwatch){
+        .peer = {.id = of->id, .pending_key = -1, .on_response = on_response, .on_lost = on_lost},
+        .detector = kdetector_of(of->id, of->process),
+        .is_due = true,
+        .dials_left = 1};
+    w->sighting = kdetector_sighting(&w->detector);
+    LIST_INSERT_HEAD(&b->heartbeats.watches, w, link);
+    if (!b->heartbeats.tick.place) {
+        set_timer(b);
+    }
+    return w;
+}
+
+static void update_watch(struct kbroker *b, const struct kcluster_broker *of)
+{
+    struct kwatch *w = watch_of(b, of);
+    log_verdict(b, of, &w->is_suspect);
+    if (of->health.is_deaf && !w->is_deaf) {
+        b->heartbeats.deaf_brokers++;
+        log_warn(&b->env->log,
+                 "broker %d says that it cannot read or write the metadata; it keeps its "
+                 "partitions until they need a change",
+                 of->id);
+    }
+    w->is_deaf = of->health.is_deaf;
+}
+
+void kheartbeats_on_brokers(struct kbroker *b)
+{
+    bool watches = b->meta.ready && b->meta.self.process && !kloop_is_stopping(&b->loop) &&
+                   !kbrokers_have_kafka_controller(&b->meta);
+    struct kwatch *w;
+    LIST_FOREACH (w, &b->heartbeats.watches, link) {
+        const struct kcluster_broker *of = kbrokers_find(&b->meta, w->peer.id);
+        if (!w->has_ended && (!watches || !of || of->process != w->detector.process)) {
+            w->has_ended = b->heartbeats.has_news = true;
+        }
+    }
+    for (int32_t i = 0; b->meta.brokers && i < b->meta.brokers->brokers_n; i++) {
+        const struct kcluster_broker *of = &b->meta.brokers->brokers[i];
+        if (of->id == b->meta.self.id && of->process == b->meta.self.process) {
+            log_verdict(b, of, &b->heartbeats.is_suspect);
+        } else if (watches && of->process && of->id != b->meta.self.id) {
+            update_watch(b, of);
+        }
+    }
+    b->loop.health.is_isolated = b->heartbeats.is_suspect || find_isolation(b);
+}
+
+// ---- life
+
+void kheartbeats_init(struct kbroker *b)
+{
+    ktimer_init(&b->heartbeats.tick, on_tick, b);
+}
+
+bool kheartbeats_are_closed(const struct kbroker *b)
+{
+    return LIST_EMPTY(&b->heartbeats.watches);
+}
+
+void kheartbeats_fini(struct kbroker *b)
+{
+    kchange_cancel(&b->admin, &b->heartbeats.probe);
+    kloop_cancel(&b->loop, &b->heartbeats.tick);
+    for (struct kwatch *w = LIST_FIRST(&b->heartbeats.watches), *next; w; w = next) {
+        next = LIST_NEXT(w, link);
+        free_watch(w);
+    }
+}

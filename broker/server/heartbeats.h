@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kheartbeats: watches the other brokers, and this one. It gives the detectors their events,
+// sends what they show to the source of metadata, and keeps kloop.health up to date. A broker that
+// has nobody to watch does none of this. docs/decisions/0023 has the design.
+#pragma once
+
+#include "broker/admin/change.h"
+#include "broker/base/timers.h"
+
+struct kbroker;
+
+struct kheartbeats {
+    LIST_HEAD(, kwatch) watches;
+    struct ktimer tick;
+    bool has_news; // the sightings differ from those that were sent
+    struct kchange probe;
+    int32_t probe_ticks; // since the last probe began
+    bool has_probe_failed;
+    int32_t stranded_ticks, close_at;             // see send_clients_away()
+    bool is_suspect;                              // this broker
+    int64_t suspicions[KEVIDENCES], deaf_brokers; // that have begun, for metrics
+};
+
+void kheartbeats_init(struct kbroker *b);
+void kheartbeats_fini(struct kbroker *b);
+void kheartbeats_on_brokers(struct kbroker *b); // the brokers or the controller have changed
+void kheartbeats_on_session(struct kbroker *b, enum kcluster_session state);
+bool kheartbeats_on_event(struct kbroker *b, const struct env_event *ev); // false: not theirs
+void kheartbeats_run(struct kbroker *b);                                  // at the end of a turn
+bool kheartbeats_are_closed(const struct kbroker *b);                     // during a stop
