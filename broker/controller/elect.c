@@ -20,23 +20,47 @@ static bool has_crashed(const struct kctl_partition *p, const struct kctl_broker
 // The reasons against a replica. Each one outweighs all the previous ones together.
 enum {
     PENALTY_FULL = 1,
-    PENALTY_DAMAGED = 2,
-    PENALTY_STOPPING = 4,
-    PENALTY_SUSPECT = 8,
+    PENALTY_SUSPECT = 2,
+    PENALTY_DAMAGED = 4,
+    PENALTY_STOPPING = 8,
     PENALTY_CRASHED = 16,
     PENALTY_REMOVED = 32, // a reassignment removes the replica
     PENALTY_INCOMPLETE = 64,
     PENALTY_DOWN = 128
 };
 
-// Whether the broker leads, and several of its in-sync followers, which are most of them, miss it.
+// Whether several other members of the ISR, which are most of them, miss the broker.
 static bool is_deserted(const struct kctl_partition *p, const struct kctl_broker *b)
 {
     int32_t n = 0;
-    for (int32_t i = 0; b->id == p->state.leader && i < klist_n(b->missed_by); i++) {
+    for (int32_t i = 0; b && i < klist_n(b->missed_by); i++) {
         n += klist_has(p->state.isr, b->missed_by->id[i]);
     }
     return n > 1 && n * 2 > klist_n(p->state.isr) - 1;
+}
+
+// A follower needs to reach only its leader. But it does not replace a deserted leader if it would
+// be deserted, too.
+static bool is_suspect(const struct kctl *c, const struct kctl_partition *p,
+                       const struct kctl_broker *b)
+{
+    return b->is_suspect ||
+           (is_deserted(p, b) && is_deserted(p, kctl_find_broker(c, p->state.leader)));
+}
+
+static bool is_deaf(const struct kctl *c, int32_t id)
+{
+    const struct kctl_broker *b = kctl_find_broker(c, id);
+    return b && b->is_deaf;
+}
+
+bool kctl_has_deaf_member(const struct kctl *c, const struct kctl_partition *p)
+{
+    bool has = false;
+    for (int32_t i = 0; i < klist_n(p->state.isr); i++) {
+        has |= is_deaf(c, p->state.isr->id[i]);
+    }
+    return has;
 }
 
 static int penalty(const struct kctl *c, const struct kctl_partition *p, const struct klist *set,
@@ -50,8 +74,8 @@ static int penalty(const struct kctl *c, const struct kctl_partition *p, const s
         return PENALTY_DOWN;
     }
     return of_flaw[kctl_flaw(p, id)] | (b->stopping ? PENALTY_STOPPING : 0) |
-           (b->is_suspect || is_deserted(p, b) ? PENALTY_SUSPECT : 0) |
-           (has_crashed(p, b) ? PENALTY_CRASHED : 0) | (klist_has(set, id) ? 0 : PENALTY_REMOVED);
+           (is_suspect(c, p, b) ? PENALTY_SUSPECT : 0) | (has_crashed(p, b) ? PENALTY_CRASHED : 0) |
+           (klist_has(set, id) ? 0 : PENALTY_REMOVED);
 }
 
 // Returns the members of `of` with the lowest penalty, provided that it is below the limit.
@@ -95,7 +119,7 @@ bool kctl_can_finish(const struct kctl *c, const struct kctl_partition *p)
     for (int32_t i = 0; can && i < klist_n(p->replicas); i++) {
         int32_t id = p->replicas->id[i];
         can = klist_has(p->removing, id) ||
-              (klist_has(p->state.isr, id) && !penalty(c, p, p->replicas, id));
+              (klist_has(p->state.isr, id) && !penalty(c, p, p->replicas, id) && !is_deaf(c, id));
     }
     return can;
 }
@@ -160,27 +184,48 @@ static void drop_deaf(const struct kctl *c, struct klist *isr)
 {
     int32_t n = 0;
     for (int32_t i = 0; i < isr->n; i++) {
-        if (!kctl_find_broker(c, isr->id[i])->is_deaf) {
+        if (!is_deaf(c, isr->id[i])) {
             isr->id[n++] = isr->id[i];
         }
     }
     isr->n = n ? n : isr->n;
 }
 
-// Below min.insync.replicas nothing is committed, with or without a suspect. In the ISR it can
-// still take over if the new leader fails, too.
-static void keep_suspects(const struct kctl *c, const struct kctl_topic *t,
-                          const struct kctl_partition *p, const struct klist *set,
-                          struct klist **isr)
+// Adds the deaf or the other members of the old ISR that are no worse than the new leader, except
+// for a suspicion, until the new ISR has `size` members.
+static void refill(const struct kctl *c, const struct kctl_partition *p, const struct klist *set,
+                   bool deaf, int32_t size, struct kctl_state *to)
 {
-    for (int32_t i = 0; i < klist_n(p->state.isr) && (*isr)->n < t->min_insync; i++) {
-        if ((penalty(c, p, set, p->state.isr->id[i]) & ~PENALTY_SUSPECT) == 0) {
-            struct klist *one = only(p->state.isr->id[i]), *more = klist_with(*isr, one);
+    int most = penalty(c, p, set, to->leader) & ~PENALTY_SUSPECT;
+    for (int32_t i = 0; i < klist_n(p->state.isr) && to->isr->n < size; i++) {
+        int32_t id = p->state.isr->id[i];
+        int d = penalty(c, p, set, id) & ~PENALTY_SUSPECT;
+        if (d <= most && d < PENALTY_CRASHED && is_deaf(c, id) == deaf) {
+            struct klist *one = only(id), *more = klist_with(to->isr, one);
             klist_free(&one);
-            klist_free(isr);
-            *isr = more;
+            klist_free(&to->isr);
+            to->isr = more;
         }
     }
+}
+
+// Below min.insync.replicas nothing is committed, with or without a suspect. In the ISR it can
+// still take over if the new leader fails, too. A leader that ignores verdicts would add a suspect
+// again each time that it is removed.
+static void keep_suspects(const struct kctl *c, const struct kctl_topic *t,
+                          const struct kctl_partition *p, const struct klist *set,
+                          struct kctl_state *to)
+{
+    bool keeps_all = kctl_find_broker(c, to->leader)->ignores_verdicts;
+    refill(c, p, set, false, keeps_all ? INT32_MAX : t->min_insync, to);
+    refill(c, p, set, true, t->min_insync, to);
+}
+
+// A preferred leader that would give way at once would be elected again and again.
+static bool can_take_over(const struct kctl *c, const struct kctl_partition *p, int32_t id)
+{
+    const struct kctl_broker *b = kctl_find_broker(c, id);
+    return !b->is_suspect && !b->is_deaf && !is_deserted(p, b);
 }
 
 // Computes the desired state. Returns false for a new partition that has no usable replica.
@@ -196,13 +241,13 @@ static bool choose(const struct kctl *c, const struct kctl_topic *t, const struc
     *to = (struct kctl_state){.leader = -1, .epoch = p->state.epoch + 1, .isr = isr};
     if (!isr) { // the ISR is kept, so that its members can lead later
         to->isr = klist_with(p->state.isr, NULL);
-    } else if (p->prefer && set && klist_has(isr, set->id[0])) {
+    } else if (p->prefer && set && klist_has(isr, set->id[0]) && can_take_over(c, p, set->id[0])) {
         to->leader = set->id[0];
     } else {
         to->leader = klist_has(isr, p->state.leader) ? p->state.leader : first_of(set, isr);
     }
     if (isr) {
-        keep_suspects(c, t, p, set, &to->isr);
+        keep_suspects(c, t, p, set, to);
     }
     to->forced = kctl_reports_incomplete(p, to->leader);
     klist_free(&set);

@@ -41,6 +41,7 @@ struct kctl_registration {
     int64_t lost;
     bool reports; // the broker reports the conditions of its replicas
     struct kcluster_health health;
+    bool ignores_verdicts; // it changes ISRs without the controller, and may not know of suspects
 };
 
 enum kctl_write_type {

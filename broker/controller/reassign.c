@@ -125,7 +125,8 @@ static void balance_broker(struct kctl *c, int32_t id)
     TAILQ_FOREACH (t, &c->all, link) {
         for (int32_t i = 0; i < t->partitions_n && !t->deleting && !t->deleted; i++) {
             struct kctl_partition *p = &t->partitions[i];
-            if (is_displaced(p, id) && klist_has(p->state.isr, id) && !p->adding && !p->removing) {
+            if (is_displaced(p, id) && klist_has(p->state.isr, id) && !p->adding && !p->removing &&
+                !kctl_has_deaf_member(c, p)) {
                 kctl_set_prefer(c, p, true);
                 kctl_mark(c, t);
             }

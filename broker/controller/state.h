@@ -105,6 +105,7 @@ struct kctl_broker {
     bool resend;       // the next SEND has the whole state
     bool has_offline;  // some of its replicas may be offline
     bool reports, has_reports, waits;
+    bool ignores_verdicts;
     bool is_suspect, is_deaf; // these three as in struct kcluster_health
     struct klist *missed_by;
 };
@@ -152,6 +153,7 @@ void kctl_free_topic(struct kctl *c, struct kctl_topic *t);
 
 // elect.c: chooses and writes the leader and the ISR
 void kctl_record_crash(struct kctl_partition *p, int64_t epoch); // see kctl_cause.crash_epoch
+bool kctl_has_deaf_member(const struct kctl *c, const struct kctl_partition *p); // in its ISR
 void kctl_write_state(struct kctl *c, struct kctl_topic *t, int32_t i, struct kctl_out *out);
 void kctl_reconcile_partition(struct kctl *c, struct kctl_topic *t, int32_t i,
                               struct kctl_out *out);

@@ -105,7 +105,8 @@ void kctl_on_brokers(struct kctl *c, const struct kctl_registration *all, int32_
             *b = (struct kctl_broker){.id = all[i].id,
                                       .epoch = all[i].epoch,
                                       .lost = all[i].lost,
-                                      .reports = all[i].reports};
+                                      .reports = all[i].reports,
+                                      .ignores_verdicts = all[i].ignores_verdicts};
             record_crash(c, b, known ? b->lost > known->epoch : b->lost == b->epoch);
         }
         b->is_suspect = all[i].health.verdict != KEVIDENCE_NONE;

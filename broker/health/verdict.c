@@ -63,7 +63,8 @@ static bool suffices(const struct trial *t, int32_t i)
            (h->verdict != KEVIDENCE_SILENT && !objects(t, i));
 }
 
-// Returns false if there is no further suspect.
+// Returns false if there is no further suspect. If all witnesses are accused alike, as in a cluster
+// that is split in halves, none of them could take over, so none is a suspect.
 static bool convict_most_accused(struct trial *t)
 {
     int32_t most = 0;
@@ -73,13 +74,17 @@ static bool convict_most_accused(struct trial *t)
         h->votes = suffices(t, i) ? h->votes : 0;
         most = h->votes > most ? h->votes : most;
     }
-    for (int32_t i = 0; most && i < t->brokers_n; i++) {
+    bool has_survivor = false;
+    for (int32_t i = 0; i < t->brokers_n; i++) {
+        has_survivor |= is_witness(&t->brokers[i]) && t->tallies[i].votes < most;
+    }
+    for (int32_t i = 0; has_survivor && i < t->brokers_n; i++) {
         if (t->tallies[i].votes == most) {
             t->tallies[i].is_deaf = t->brokers[i].health.is_deaf;
             t->brokers[i].health = t->tallies[i];
         }
     }
-    return most > 0;
+    return has_survivor;
 }
 
 static void list_who_misses(const struct trial *t, struct arena *mem)

@@ -110,7 +110,7 @@ enum kpart_event_type {
     KPART_CONFIGURED, // min_insync
     KPART_LOGGED,     // logged. At a follower: the APPEND or TRUNCATE is done
     KPART_FETCHED,    // fetched
-    KPART_GONE,       // broker: the broker with this id has left the cluster
+    KPART_GONE,       // broker: the broker with this id has left the cluster, or is a suspect
     KPART_ISR_RESULT, // isr_result. ASSIGNED comes instead if the partition has changed meanwhile
     KPART_TICK,       // periodic, to find followers that have fallen behind
     KPART_MISSED,     // missed: a follower reports that it does not reach this broker

@@ -113,10 +113,15 @@ static void shrink(struct kpart *p, struct mono now, struct kpart_out *out)
 static void on_missed(struct kpart *p, const struct kpart_event *ev, struct kpart_out *out)
 {
     struct kpart_replica *r = find(p, ev->missed.by);
-    if (r && r->end != p->log.end && count_in_sync(p) - r->in_sync >= p->min_insync &&
-        mono_diff_ms(ev->now, r->caught_up) > ev->missed.lag_max_ms) {
-        r->was_caught_up = false;
-        shrink(p, ev->now, out);
+    if (!r || p->proposes || r->end == p->log.end ||
+        mono_diff_ms(ev->now, r->caught_up) <= ev->missed.lag_max_ms ||
+        count_in_sync(p) - r->in_sync < p->min_insync) {
+        return;
+    }
+    r->was_caught_up = false;
+    if (r->in_sync) {
+        r->proposed = false;
+        propose(p, out);
     }
 }
 

@@ -85,15 +85,31 @@ static void on_retry_timer(void *owner)
     }
 }
 
+static bool is_healthy(const struct kcluster_broker *b)
+{
+    return b && !b->health.verdict;
+}
+
+// Whether the healthy brokers are this one and one other. Then neither can outvote the other.
+static bool is_one_of_two(const struct kreplicas *rm)
+{
+    int32_t n = 0;
+    for (int32_t i = 0; i < rm->meta->brokers->brokers_n; i++) {
+        n += is_healthy(&rm->meta->brokers->brokers[i]);
+    }
+    return n == 2 && is_healthy(kbrokers_find(rm->meta, rm->self));
+}
+
 static void check(struct kreplica *p)
 {
     for (int32_t i = 0; i < p->core.replicas_n; i++) {
         const struct kpart_replica *r = &p->core.replicas[i];
-        if (!r->in_sync && !kbrokers_find(p->rm->meta, r->id)) {
+        if (!r->in_sync && !is_healthy(kbrokers_find(p->rm->meta, r->id))) {
             kreplica_step(p, (struct kpart_event){.type = KPART_GONE, .broker = r->id});
         }
     }
-    if (p->rm->loop->health.is_isolated) { // the followers must be able to take over
+    bool is_isolated = p->rm->loop->health.is_isolated;
+    if (is_isolated && !is_one_of_two(p->rm)) { // the followers must be able to take over
         return;
     }
     const struct kcluster_broker *self = kbrokers_find(p->rm->meta, p->rm->self);
@@ -102,7 +118,9 @@ static void check(struct kreplica *p)
                                               .missed = {self->health.missed_by[i],
                                                          p->rm->set->suspicion_ms * 3 / 2}});
     }
-    kreplica_step(p, (struct kpart_event){.type = KPART_TICK});
+    if (!is_isolated) {
+        kreplica_step(p, (struct kpart_event){.type = KPART_TICK});
+    }
 }
 
 void kisr_check(struct kreplicas *rm)

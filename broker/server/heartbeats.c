@@ -119,10 +119,14 @@ void kheartbeats_on_session(struct kbroker *b, enum kcluster_session state)
     b->heartbeats.has_probe_failed |= state != KCLUSTER_CONNECTED && b->heartbeats.tick.place;
 }
 
-// The mildest evidence that another broker cannot be reached. NONE: one can, or there is none.
+// The mildest evidence that another broker cannot be reached. NONE: one can be reached or is not
+// watched, or there is none.
 static enum kevidence find_isolation(struct kbroker *b)
 {
     enum kevidence mildest = KEVIDENCES;
+    for (int32_t i = 0; b->meta.brokers && i < b->meta.brokers->brokers_n; i++) {
+        mildest = b->meta.brokers->brokers[i].process ? mildest : KEVIDENCE_NONE;
+    }
     struct kwatch *w;
     LIST_FOREACH (w, &b->heartbeats.watches, link) {
         enum kevidence e = w->sighting.evidence;

@@ -38,6 +38,7 @@ void kzk_on_deposed(struct kzk *k)
 {
     log_warn(&k->log, "another controller has taken over");
     kzk_end_term(k);
+    kzk_begin_patience(k);
     kzk_elect(k);
 }
 
@@ -175,8 +176,9 @@ void kzk_feed_brokers(struct kzk *k)
         const struct kcluster_broker *b = &k->brokers[i];
         // Kafka's brokers do not report a clean stop, so each of their starts counts as a crash.
         int64_t born = b->born ? b->born : b->epoch;
-        all[i] = (struct kctl_registration){b->id, b->epoch, b->crashed || !b->is_reeve ? born : 0,
-                                            b->reports, b->health};
+        all[i] =
+            (struct kctl_registration){b->id,      b->epoch,  b->crashed || !b->is_reeve ? born : 0,
+                                       b->reports, b->health, b->is_reeve && !b->process};
     }
     kzk_control(k, &(struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = n});
     mem_free(all);

@@ -112,6 +112,7 @@ struct kzk {
     struct kcluster_change *sightings; // the latest; NULL: none
     struct kbackoff *backoffs;         // of the brokers that have failed
     size_t backoffs_n, backoffs_cap;
+    bool is_patient; // it has just been replaced as the controller, and replaces no deaf one
 
     // reports.c
     struct buf offline;             // the report of failed disks; empty: there are none
@@ -230,6 +231,7 @@ struct slice kzk_suspects(const struct kzk *k,
 // Adds the brokers that stay without a session, for which `all` has room, and sets the health of
 // each. k->brokers is still the previous list.
 void kzk_judge(struct kzk *k, struct kcluster_broker *all, int32_t *n, struct arena *a);
+void kzk_begin_patience(struct kzk *k);
 bool kzk_may_depose(const struct kzk *k, int32_t controller);
 // Counts a round of the leader balance, and returns the brokers that are left out of it.
 const int32_t *kzk_next_balance(struct kzk *k, struct arena *a, int32_t *n);

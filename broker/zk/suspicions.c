@@ -46,6 +46,9 @@ static void on_probed(void *ctx, const struct reeve_result *r)
 {
     struct kcluster_change *change = ctx;
     struct kzk *k = change->owner;
+    if (!k->controller || !kctl_is_busy(k->controller)) { // no lost write is being retried
+        k->lost_writes_ms = 0;
+    }
     bool is_stuck = k->lost_writes_ms && reeve_now_ms(k->zk) - k->lost_writes_ms > LOST_WRITES_MS;
     bool is_good = !r->error && r->stat.ephemeral_owner == k->session && !is_stuck;
     kzk_complete(k, change, is_good ? KERR_NONE : KERR_REQUEST_TIMED_OUT, NULL, 0);
@@ -145,10 +148,24 @@ void kzk_judge(struct kzk *k, struct kcluster_broker *all, int32_t *n, struct ar
 
 // ---- the controller
 
+static void end_patience(void *kzk)
+{
+    struct kzk *k = kzk;
+    k->is_patient = false;
+    kzk_reconcile_soon(k);
+}
+
+// The work may be too much for any broker. Then they must not keep taking it from each other.
+void kzk_begin_patience(struct kzk *k)
+{
+    reeve_cancel(k->zk, end_patience, k);
+    k->is_patient = !reeve_after(k->zk, k->options.session_ms, end_patience, k);
+}
+
 bool kzk_may_depose(const struct kzk *k, int32_t controller)
 {
     const struct kcluster_broker *b = kzk_broker(k, controller), *self = kzk_broker(k, k->self.id);
-    return b && self && b != self && (b->health.verdict || b->health.is_deaf) &&
+    return b && self && b != self && (b->health.verdict || (b->health.is_deaf && !k->is_patient)) &&
            !self->health.verdict && !k->options.abstains && k->registered;
 }
 

@@ -79,6 +79,7 @@ static void on_own_deleted(struct kzk *k, const char *path)
     if (strcmp(path, cached[KZK_CONTROLLER]) == 0) {
         log_warn(&k->log, "somebody has deleted %s; electing again", path);
         kzk_end_term(k);
+        kzk_begin_patience(k);
         kzk_elect(k);
     } else {
         log_warn(&k->log, "somebody has deleted %s; registering again", path);

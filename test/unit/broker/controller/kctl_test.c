@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "base/rng.h"
 #include "broker/controller/kctl.h"
 #include "broker/wire/api.h"
 
@@ -25,6 +26,7 @@ static struct {
     struct kctl *c;
     struct kcluster_topic topic;
     bool unclean;
+    int32_t min_insync;
     struct kcluster_partition partitions[PARTITIONS];
     struct ids replicas[PARTITIONS], adding[PARTITIONS], removing[PARTITIONS], isr[PARTITIONS];
     bool conflict, silent; // the next write; brokers do not respond
@@ -60,13 +62,17 @@ static void feed_topic(void)
         p->isr = rig.isr[i].id;
         p->isr_n = rig.isr[i].n;
     }
-    step((struct kctl_event){.type = KCTL_TOPIC, .topic = &rig.topic, .unclean = rig.unclean});
+    step((struct kctl_event){.type = KCTL_TOPIC,
+                             .topic = &rig.topic,
+                             .unclean = rig.unclean,
+                             .min_insync = rig.min_insync});
 }
 
 static void apply(const struct kctl_write *w)
 {
     int i = w->partition;
     rig.writes += w->type == KCTL_STATE;
+    assert_true(rig.writes < 20);
     rig.removed += w->type == KCTL_REMOVE;
     rig.reassigned += w->type == KCTL_REASSIGNED;
     if (w->type == KCTL_STATE) {
@@ -237,7 +243,9 @@ static void test_a_broker_that_was_down_unnoticed_loses_its_place(void **state)
 static void test_after_a_crash_of_all_only_the_leader_is_in_sync(void **state)
 {
     (void)state;
-    struct kctl_registration all[] = {{1, 98, 98, false}, {2, 99, 99, false}, {3, 100, 100, false}};
+    struct kctl_registration all[] = {{.id = 1, .epoch = 98, .lost = 98},
+                                      {.id = 2, .epoch = 99, .lost = 99},
+                                      {.id = 3, .epoch = 100, .lost = 100}};
     step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = 3});
     expect(1, 1, "1");
     step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all + 1, .brokers_n = 2});
@@ -257,7 +265,8 @@ static void reporting_brokers(const char *dead, const char *crashed)
         int64_t lost = strchr(crashed, '0' + id) ? CRASH_EPOCH + id : 0;
         rig.epochs[id] = lost ? lost : 10 * id + 1;
         if (!strchr(dead, '0' + id)) {
-            all[n++] = (struct kctl_registration){id, rig.epochs[id], lost, true};
+            all[n++] = (struct kctl_registration){
+                .id = id, .epoch = rig.epochs[id], .lost = lost, .reports = true};
         }
     }
     step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = n});
@@ -457,8 +466,9 @@ static void test_a_conflict_waits_for_the_stored_state(void **state)
 static void test_a_new_controller_sees_who_has_crashed(void **state)
 {
     (void)state;
-    struct kctl_registration all[] = {
-        {1, 60, 60, false}, {2, 70, 55, false}, {3, 80, 30, false}}; // 3 has a new session
+    struct kctl_registration all[] = {{.id = 1, .epoch = 60, .lost = 60},
+                                      {.id = 2, .epoch = 70, .lost = 55},
+                                      {.id = 3, .epoch = 80, .lost = 30}}; // 3 has a new session
     kctl_free(&rig.c);
     rig.c = kctl_new(1);
     rig.partitions[0].written = 50;
@@ -606,6 +616,200 @@ static void test_a_deletion_waits_for_every_replica(void **state)
     assert_int_equal(rig.removed, 1);
 }
 
+// ---- suspects
+
+// Of the brokers 1 to 5, which are all registered.
+struct health {
+    const char *suspects, *deaf;
+    const char *old; // they ignore verdicts
+    struct ids missed_by[6];
+};
+
+static bool is_among(const char *ids, int32_t id)
+{
+    return ids && strchr(ids, '0' + id);
+}
+
+static void tell_health(struct health h)
+{
+    struct kctl_registration all[5];
+    for (int32_t id = 1; id <= 5; id++) {
+        rig.epochs[id] = 10 * id + is_among(h.old, id);
+        all[id - 1] = (struct kctl_registration){
+            .id = id,
+            .epoch = rig.epochs[id],
+            .health = {.verdict = is_among(h.suspects, id) ? KEVIDENCE_SILENT : KEVIDENCE_NONE,
+                       .is_deaf = is_among(h.deaf, id),
+                       .missed_by = h.missed_by[id].id,
+                       .missed_by_n = h.missed_by[id].n},
+            .ignores_verdicts = is_among(h.old, id)};
+    }
+    step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = 5});
+}
+
+static void set_isr(struct ids isr)
+{
+    rig.isr[0] = isr;
+    rig.partitions[0].version++;
+    feed_topic();
+}
+
+static void elect_preferred(void)
+{
+    struct kcluster_target request = {.topic = SLICE_LIT("t")};
+    step((struct kctl_event){.type = KCTL_ELECT, .targets = &request, .targets_n = 1});
+}
+
+static void test_a_suspect_gives_way_unless_it_is_the_last(void **state)
+{
+    (void)state;
+    rig.unclean = true;
+    feed_topic();
+    tell_health((struct health){.suspects = "1"});
+    expect(2, 1, "23");
+    assert_int_equal(propose(2, 1, 1, (struct ids){3, {2, 3, 1}}), KERR_INELIGIBLE_REPLICA);
+    tell_health((struct health){.suspects = "3"});
+    expect(2, 2, "2");
+    tell_health((struct health){.suspects = "2"});
+    expect(2, 2, "2");
+}
+
+static void test_a_suspect_stays_for_min_insync(void **state)
+{
+    (void)state;
+    rig.min_insync = 2;
+    feed_topic();
+    tell_health((struct health){.suspects = "12"});
+    expect(3, 1, "31");
+    tell_health((struct health){.suspects = "1"});
+    set_isr((struct ids){3, {3, 1, 2}});
+    expect(3, 2, "32");
+}
+
+static void test_a_suspect_outranks_a_replica_that_lacks_records(void **state)
+{
+    (void)state;
+    set_isr((struct ids){2, {1, 2}});
+    tell_health((struct health){0});
+    rig.conflict = true; // the write that removes the damaged replica fails
+    report_flaw(2, KFLAW_DAMAGED, -1);
+    tell_health((struct health){.suspects = "1"});
+    feed_topic();
+    expect(1, 1, "1");
+}
+
+static void test_a_suspect_outranks_a_replica_that_has_crashed(void **state)
+{
+    (void)state;
+    struct kctl_registration all[] = {{.id = 1, .epoch = 10, .health.verdict = KEVIDENCE_GONE},
+                                      {.id = 2, .epoch = 99, .lost = 99}};
+    step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = 2});
+    expect(1, 1, "1");
+}
+
+static void test_a_leader_that_ignores_verdicts_keeps_its_followers(void **state)
+{
+    (void)state;
+    tell_health((struct health){.suspects = "3", .old = "1"});
+    expect(1, 0, "123");
+}
+
+static void test_a_deserted_leader_gives_way_to_one_that_is_reached(void **state)
+{
+    (void)state;
+    struct ids but[] = {{0}, {2, {2, 3}}, {2, {1, 3}}, {2, {1, 2}}};
+    tell_health((struct health){.missed_by = {[1] = {2, {2, 4}}, [2] = but[2]}});
+    expect(1, 0, "123");
+    tell_health((struct health){.missed_by = {[1] = but[1], [2] = but[2], [3] = but[3]}});
+    expect(1, 0, "123");
+    tell_health((struct health){.missed_by = {[1] = but[1], [2] = but[2]}});
+    expect(3, 1, "3");
+}
+
+static void test_a_deaf_broker_stays_until_an_epoch_begins(void **state)
+{
+    (void)state;
+    tell_health((struct health){.deaf = "1"});
+    expect(1, 0, "123");
+    tell_health((struct health){.deaf = "1", .suspects = "3"});
+    expect(2, 1, "2");
+}
+
+static void test_the_balance_leaves_out_who_is_not_well(void **state)
+{
+    (void)state;
+    struct kctl_event balance = {.type = KCTL_BALANCE};
+    tell_health((struct health){.suspects = "1"});
+    tell_health((struct health){.deaf = "1"});
+    set_isr((struct ids){3, {2, 3, 1}});
+    elect_preferred();
+    tell_health((struct health){.deaf = "3"});
+    step(balance);
+    tell_health((struct health){.missed_by[1] = {1, {5}}});
+    step(balance);
+    tell_health((struct health){0});
+    step((struct kctl_event){.type = KCTL_BALANCE, .left_out = (int32_t[]){1}, .left_out_n = 1});
+    expect(2, 1, "231");
+    step(balance);
+    expect(1, 2, "231");
+}
+
+static void test_a_reassignment_waits_for_a_deaf_replica(void **state)
+{
+    (void)state;
+    struct kcluster_target to = {
+        .topic = SLICE_LIT("t"), .replicas = (int32_t[]){4}, .replicas_n = 1};
+    tell_health((struct health){.deaf = "4"});
+    step((struct kctl_event){.type = KCTL_REASSIGN, .targets = &to, .targets_n = 1});
+    set_isr((struct ids){4, {1, 2, 3, 4}});
+    expect(1, 1, "1234");
+    tell_health((struct health){0});
+    expect(4, 2, "4");
+}
+
+static void tell_random_health(struct rng *rng)
+{
+    char suspects[6] = "-----", deaf[6] = "-----";
+    struct health h = {.suspects = suspects, .deaf = deaf};
+    uint64_t missing = rng_below(rng, 5);
+    for (int32_t id = 1; id <= 5; id++) {
+        suspects[id - 1] = (char)(rng_chance(rng, 1, 4) ? '0' + id : '-');
+        deaf[id - 1] = (char)(rng_chance(rng, 1, 4) ? '0' + id : '-');
+        for (int32_t by = 1; by <= 5; by++) {
+            if (by != id && rng_chance(rng, missing, 4)) {
+                h.missed_by[id].id[h.missed_by[id].n++] = by;
+            }
+        }
+    }
+    tell_health(h);
+}
+
+// apply() fails a controller that never comes to rest.
+static void test_any_suspicions_keep_a_clean_leader_and_min_insync(void **state)
+{
+    (void)state;
+    struct rng rng = {1};
+    rig.unclean = true;
+    tell_health((struct health){0});
+    rig.replicas[0] = (struct ids){5, {1, 2, 3, 4, 5}};
+    for (int i = 0; i < 5000; i++) {
+        struct ids *isr = &rig.isr[0];
+        rig.writes = 0;
+        if (rng_chance(&rng, 1, 2) || i == 0) {
+            rig.min_insync = 1 + (int32_t)rng_below(&rng, 5);
+            set_isr(rig.replicas[0]);
+        }
+        struct ids before = *isr;
+        tell_random_health(&rng);
+        elect_preferred();
+        assert_true(isr->n >= rig.min_insync);
+        assert_true(kcluster_ids_have(isr->id, isr->n, rig.partitions[0].leader));
+        for (int32_t k = 0; k < isr->n; k++) {
+            assert_true(kcluster_ids_have(before.id, before.n, isr->id[k]));
+        }
+    }
+}
+
 #define RULE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -635,6 +839,16 @@ int main(void)
         RULE(test_a_leader_changes_the_isr),
         RULE(test_a_reassignment),
         RULE(test_a_deletion_waits_for_every_replica),
+        RULE(test_a_suspect_gives_way_unless_it_is_the_last),
+        RULE(test_a_suspect_stays_for_min_insync),
+        RULE(test_a_suspect_outranks_a_replica_that_lacks_records),
+        RULE(test_a_suspect_outranks_a_replica_that_has_crashed),
+        RULE(test_a_leader_that_ignores_verdicts_keeps_its_followers),
+        RULE(test_a_deserted_leader_gives_way_to_one_that_is_reached),
+        RULE(test_a_deaf_broker_stays_until_an_epoch_begins),
+        RULE(test_the_balance_leaves_out_who_is_not_well),
+        RULE(test_a_reassignment_waits_for_a_deaf_replica),
+        RULE(test_any_suspicions_keep_a_clean_leader_and_min_insync),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

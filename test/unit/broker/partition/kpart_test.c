@@ -207,6 +207,56 @@ static void test_epochs(void **state)
     end(&r);
 }
 
+static bool drops_missing(struct rig *r, int32_t follower)
+{
+    step(r, (struct kpart_event){.type = KPART_MISSED, .missed = {follower, LAG_MS / 10}});
+    return action(r, KPART_PROPOSE) != NULL;
+}
+
+static void accept_isr(struct rig *r)
+{
+    step(r, (struct kpart_event){.type = KPART_ISR_RESULT,
+                                 .isr_result = {.epoch = 5, .accepted = true, .version = 8}});
+}
+
+static void test_a_follower_that_misses_its_leader_leaves_early(void **state)
+{
+    (void)state;
+    struct rig r;
+    lead(&r, 3, 2);
+    fetched(&r, THIRD, 0);
+    r.now = mono_add_ms(r.now, LAG_MS / 2);
+    assert_false(drops_missing(&r, THIRD)); // it lacks nothing
+    append(&r, 10, 100, -1);
+    fetched(&r, SECOND, 10);
+    r.now = mono_add_ms(r.now, LAG_MS / 10);
+    assert_false(drops_missing(&r, THIRD));
+    r.now = mono_add_ms(r.now, 1);
+    assert_false(drops_missing(&r, THIRD + 1)); // it is no replica
+    assert_true(drops_missing(&r, THIRD));
+    assert_int_equal(r.p.high_watermark, 0);
+    accept_isr(&r);
+    assert_int_equal(r.p.high_watermark, 10);
+    end(&r);
+}
+
+static void test_followers_that_miss_their_leader_keep_min_insync(void **state)
+{
+    (void)state;
+    struct rig r;
+    lead(&r, 3, 2);
+    append(&r, 10, 100, -1);
+    r.now = mono_add_ms(r.now, LAG_MS / 2);
+    assert_true(drops_missing(&r, SECOND));
+    assert_false(drops_missing(&r, THIRD));
+    accept_isr(&r);
+    assert_false(drops_missing(&r, THIRD));
+    step(&r, (struct kpart_event){.type = KPART_TICK});
+    assert_null(action(&r, KPART_PROPOSE));
+    assert_true(kpart_has_enough(&r.p));
+    end(&r);
+}
+
 static void test_a_follower_cuts_what_its_leader_lacks(void **state)
 {
     (void)state;
@@ -246,6 +296,8 @@ int main(void)
         cmocka_unit_test(test_committed_bytes_are_counted),
         cmocka_unit_test(test_an_idle_follower_lags_from_the_next_append_on),
         cmocka_unit_test(test_epochs),
+        cmocka_unit_test(test_a_follower_that_misses_its_leader_leaves_early),
+        cmocka_unit_test(test_followers_that_miss_their_leader_keep_min_insync),
         cmocka_unit_test(test_a_follower_cuts_what_its_leader_lacks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,239 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What one broker does about failures: of its disk, and of its links to the others. The test is the
+// cluster. The other brokers never accept a connection.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "broker/server/parts.h"
+#include "test/support/kbroker_rig.h"
+
+enum { SELF = 7, SECOND, THIRD, OTHER_PORT = 9100, T_MS = 2000, STEP_MS = 50, LAG_MS = 30000 };
+
+static const int32_t ids[] = {SELF, SECOND, THIRD};
+static struct krig *r;
+static uint32_t client;
+
+// `missed_by_n` of the others report that they do not reach this broker.
+static void tell_brokers(int32_t n, int32_t missed_by_n)
+{
+    static const struct kcluster_endpoint other = {.listener = {(const uint8_t *)"PLAINTEXT", 9},
+                                                   .host = {(const uint8_t *)"127.0.0.1", 9},
+                                                   .port = OTHER_PORT};
+    struct kcluster_update *u = kcluster_update_new(KCLUSTER_BROKERS);
+    struct kcluster_broker *all = arena_zalloc(&u->mem, (size_t)n * sizeof(*all));
+    r->b->meta.self.process = SELF;
+    kbroker_endpoints(r->b, &u->mem, &all[0]);
+    all[0].health = (struct kcluster_health){.missed_by = ids + 1, .missed_by_n = missed_by_n};
+    for (int32_t i = 1; i < n; i++) {
+        all[i] = (struct kcluster_broker){
+            .id = ids[i], .endpoints = &other, .endpoints_n = 1, .process = ids[i]};
+    }
+    u->brokers = all;
+    u->brokers_n = n;
+    krig_tell(r, u);
+    krig_turn(r);
+}
+
+// The topic t has one partition, whose replicas are all in sync.
+static void tell_topic(const int32_t *replicas, int32_t n)
+{
+    struct kcluster_update *u = kcluster_update_new(KCLUSTER_TOPIC);
+    struct kcluster_topic *t = arena_zalloc(&u->mem, sizeof(*t));
+    struct kcluster_partition *p = arena_zalloc(&u->mem, sizeof(*p));
+    *p = (struct kcluster_partition){.leader = replicas[0],
+                                     .leader_epoch = 4,
+                                     .replicas = replicas,
+                                     .replicas_n = n,
+                                     .isr = replicas,
+                                     .isr_n = n};
+    *t = (struct kcluster_topic){
+        .name = SLICE_LIT("t"), .id = {1}, .partitions = p, .partitions_n = 1};
+    u->topic = t;
+    krig_tell(r, u);
+    krig_turn(r);
+}
+
+static int set_up(void **state)
+{
+    r = krig_new(*state ? *state : "");
+    client = krig_connect(r);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    krig_free(&r);
+    return 0;
+}
+
+// ---- the disk
+
+// The append does not run in this time. The probes do if the disk works.
+static void pass_without_append(int64_t ms, bool disk_works)
+{
+    for (; ms > 0; ms -= STEP_MS) {
+        krig_pass(r, STEP_MS);
+        krig_end_round(r);
+        while (disk_works && krig_run_work(r, ENV_WORK_WAIT)) {
+        }
+    }
+}
+
+static bool says_unwell(void)
+{
+    struct buf frame = {0};
+    uint32_t conn = krig_connect(r);
+    krig_put_request(&frame, KAPI_peer_heartbeat, 0, 1, &(struct peer_heartbeat_request){SECOND});
+    krig_bytes(r, conn, buf_slice(&frame));
+    buf_fini(&frame);
+    krig_end_round(r);
+    const struct peer_heartbeat_response *a = krig_answer(r, conn, KAPI_peer_heartbeat, 0, 1);
+    assert_int_equal(a->process, SELF);
+    return a->is_unwell;
+}
+
+static void begin_append(void)
+{
+    tell_brokers(2, 0);
+    tell_topic(ids, 1);
+    krig_send_record(r, client, "t", "value");
+    krig_end_round(r);
+}
+
+static void test_a_hanging_disk_is_told_until_it_responds(void **state)
+{
+    (void)state;
+    begin_append();
+    pass_without_append(3 * T_MS - STEP_MS, false);
+    assert_false(says_unwell());
+    pass_without_append(T_MS / 4, false);
+    assert_true(says_unwell());
+    krig_turn(r);
+    assert_int_equal(krig_produced(r, client)->error_code, KERR_NONE);
+    krig_pass_ms(r, T_MS / 4);
+    assert_false(says_unwell());
+}
+
+static void test_a_late_append_alone_is_no_hanging_disk(void **state)
+{
+    (void)state;
+    begin_append();
+    pass_without_append(5 * T_MS, true);
+    assert_false(krig_has_answer(r, client));
+    assert_false(says_unwell());
+}
+
+static void test_a_late_probe_alone_is_no_hanging_disk(void **state)
+{
+    (void)state;
+    tell_brokers(2, 0);
+    pass_without_append(5 * T_MS, false);
+    assert_false(says_unwell());
+}
+
+// ---- the links
+
+// The size of the ISR that this broker proposes while it reaches nobody; 0: it proposes none.
+static int32_t proposed_in_isolation(int32_t brokers)
+{
+    tell_brokers(brokers, 0);
+    tell_topic(ids, brokers);
+    krig_send_record(r, client, "t", "value");
+    for (int64_t ms = 0; ms < 2 * LAG_MS; ms += STEP_MS) {
+        krig_pass_ms(r, STEP_MS);
+        if (ms == 5 * T_MS) {
+            tell_brokers(brokers, 1);
+        }
+    }
+    for (size_t i = 0; i < r->asks_n; i++) {
+        if (r->asks[i]->type == KCLUSTER_ALTER_ISR) {
+            return r->asks[i]->topic.partitions->isr_n;
+        }
+    }
+    return 0;
+}
+
+static void test_a_leader_that_reaches_nobody_keeps_its_isr(void **state)
+{
+    (void)state;
+    assert_int_equal(proposed_in_isolation(3), 0);
+}
+
+static void test_one_of_two_goes_on_alone(void **state)
+{
+    (void)state;
+    assert_int_equal(proposed_in_isolation(2), 1);
+}
+
+static void test_one_of_two_keeps_a_follower_that_it_needs(void **state)
+{
+    (void)state;
+    assert_int_equal(proposed_in_isolation(2), 0);
+}
+
+// ---- clients
+
+static const struct fetch_response *fetch(int16_t version)
+{
+    struct fetch_request_partition p = {
+        .current_leader_epoch = 3, .last_fetched_epoch = -1, .partition_max_bytes = 1 << 20};
+    struct fetch_request_topic t = {.partitions = &p, .partitions_n = 1};
+    memcpy(&t.topic_id, (uint8_t[16]){1}, sizeof(t.topic_id));
+    struct fetch_request *q = kmsg_make(&r->mem, &kmsg_fetch_request, 1);
+    q->topics = &t;
+    q->topics_n = 1;
+    krig_ask(r, client, KAPI_fetch, version, 1, q);
+    return krig_answer(r, client, KAPI_fetch, version, 1);
+}
+
+static void test_a_consumer_is_told_the_leader(void **state)
+{
+    (void)state;
+    tell_brokers(2, 0);
+    tell_topic(ids + 1, 1);
+    const struct fetch_response *a = fetch(16);
+    assert_int_equal(a->responses->partitions->error_code, KERR_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(a->responses->partitions->current_leader.leader_id, SECOND);
+    assert_int_equal(a->responses->partitions->current_leader.leader_epoch, 4);
+    assert_int_equal(a->node_endpoints_n, 1);
+    assert_int_equal(a->node_endpoints->node_id, SECOND);
+    assert_int_equal(a->node_endpoints->port, OTHER_PORT);
+    assert_int_equal(fetch(15)->responses->partitions->current_leader.leader_id, -1);
+    tell_brokers(1, 0);
+    assert_int_equal(fetch(16)->node_endpoints_n, 0);
+}
+
+static void test_a_consumer_in_an_old_epoch_is_told_the_new_one(void **state)
+{
+    (void)state;
+    tell_topic(ids, 1);
+    const struct fetch_response *a = fetch(16);
+    assert_int_equal(a->responses->partitions->error_code, KERR_FENCED_LEADER_EPOCH);
+    assert_int_equal(a->responses->partitions->current_leader.leader_epoch, 4);
+    assert_int_equal(a->node_endpoints->node_id, SELF);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    static char needs_two[] = "min.insync.replicas=2";
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_hanging_disk_is_told_until_it_responds),
+        TEST(test_a_late_append_alone_is_no_hanging_disk),
+        TEST(test_a_late_probe_alone_is_no_hanging_disk),
+        TEST(test_a_leader_that_reaches_nobody_keeps_its_isr),
+        TEST(test_one_of_two_goes_on_alone),
+        cmocka_unit_test_prestate_setup_teardown(test_one_of_two_keeps_a_follower_that_it_needs,
+                                                 set_up, tear_down, needs_two),
+        TEST(test_a_consumer_is_told_the_leader),
+        TEST(test_a_consumer_in_an_old_epoch_is_told_the_new_one),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
