@@ -42,6 +42,14 @@
     FAULT(BAD_FILES, "bad-files")      \
     FAULT(LAST_ONE, "last-replica")    \
     FAULT(LATE_WRITE, "late-proposal") \
+    FAULT(KILLED, "killed-broker")     \
+    FAULT(FROZEN, "frozen-broker")     \
+    FAULT(ISOLATED, "isolated-broker") \
+    FAULT(BAD_LINK, "bad-link")        \
+    FAULT(CUT_OFF, "cut-off-broker")   \
+    FAULT(HANGING, "hanging-disk")     \
+    FAULT(MUTE, "mute-controller")     \
+    FAULT(SUSPICION, "wrong-suspect")  \
     /* of quorums: */                  \
     FAULT(WIPE, "wiped-voter")         \
     FAULT(CATCH_UP, "cut-catch-up")    \

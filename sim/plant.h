@@ -53,6 +53,10 @@
     PLANT(LOST_OFFSET, 0, "lost-offset", "a group's offset is acknowledged and not stored")     \
     PLANT(DEAF_BROKER, 0, "deaf-broker", "a broker hears nothing more about topics")            \
     PLANT(NEEDS_SERVICE, 0, "needs-service", "brokers wait for the coordination service")       \
+    PLANT(NO_HEARTBEATS, 0, "no-heartbeats", "only its session shows that a broker has failed") \
+    PLANT(LONE_LEADER, 0, "lone-leader", "a leader that reaches nobody shrinks its ISRs")       \
+    PLANT(NO_MINIMUM, 0, "no-minimum", "suspects leave an ISR below min.insync.replicas")       \
+    PLANT(NO_STAY, 0, "no-stay", "a broker loses its partitions with its session")              \
     /* of quorums: */                                                                           \
     PLANT(HASTY_FOUNDING, 0, "hasty-founding", "a majority of empty nodes founds a quorum")     \
     PLANT(BLANK_VOTE, 0, "blank-vote", "a node that joins without data has a vote")             \

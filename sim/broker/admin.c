@@ -85,7 +85,7 @@ static void begin_round(struct user *u)
         create(u, STEADY, STEADY_PARTITIONS);
     } else if (!scratch || !scratch->exists) {
         create(u, SCRATCH, 2);
-    } else if (u->cluster->stage != STAGE_STORM) {
+    } else if (u->cluster->stage != STAGE_STORM || u->cluster->trial.kind != FAULTS) {
         user_succeed(u);
     } else if (world_chance(u->w, 2, 5)) {
         change_scratch(u, scratch);

@@ -41,7 +41,8 @@ static void add_service(struct cluster *c)
         }
         return;
     }
-    bool is_combined = world_chance(w, 3, 4);
+    // A trial's failure must not hit the service, too.
+    bool is_combined = world_chance(w, 3, 4) && c->trial.kind == FAULTS;
     bool is_small = is_combined ? w->opt.brokers == 1 || w->opt.brokers == 2 : n == 1;
     w->ledger = ledger_new(w);
     w->conf.voters = is_small ? 1 : CONTROLLERS_MAX;
@@ -61,6 +62,7 @@ static void begin(struct world *w)
     struct cluster *c = mem_zalloc(sizeof(*c));
     w->cluster = c;
     c->w = c->truth.w = w;
+    c->trial.kind = trial_kind_of(&w->opt);
     add_service(c);
     c->first_broker = w->hosts_n;
     c->brokers_n = w->opt.brokers ? w->opt.brokers : 3 + (int32_t)world_below(w, BROKERS_MAX - 2);
@@ -143,7 +145,8 @@ static bool is_reached(const struct cluster *c, struct buf *why)
     int64_t for_ns = w->now_ns - c->stage_ns;
     switch (c->stage) {
     case STAGE_BEGIN: // some storms hit a cluster that is still forming
-        return w->opt.seed % 8 == 0 || (cluster_is_healthy(c, why) && users_got_on(c, 1, why));
+        return (w->opt.seed % 8 == 0 && c->trial.kind == FAULTS) ||
+               (cluster_is_healthy(c, why) && users_got_on(c, 1, why));
     case STAGE_STORM:
         return for_ns >= w->opt.storm_s * SIM_S;
     case STAGE_AWAY:
@@ -182,6 +185,9 @@ static void next_stage(struct cluster *c)
     case STAGE_CALM:
         w->phase = PHASE_CALM;
         cluster_heal(c);
+        if (c->trial.kind != FAULTS) {
+            trial_end(c);
+        }
         break;
     case STAGE_AWAY:
         cluster_stop_service(c, c->away_ns);
@@ -209,6 +215,9 @@ static void look(struct world *w)
     struct buf why = {0};
     cluster_look_for_faults(c);
     cluster_check_full_disks(c);
+    if (c->trial.kind != FAULTS && c->stage == STAGE_STORM) {
+        trial_look(c);
+    }
     if (is_reached(c, &why)) {
         next_stage(c);
     } else if (why.n && w->now_ns - c->stage_ns > PATIENCE_S * SIM_S) {

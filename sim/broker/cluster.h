@@ -10,12 +10,14 @@
 //   settings.c   its server.properties                      plants.c   bugs planted on purpose
 //   quorum_loop.h  the second loop of a node with process.roles; ledger.h has its checks
 //   mishaps.c    what happens to a broker's files while it is down
+//   failures.h   failures that brokers find by heartbeats, and their deadlines
 //   truth.h      what is committed, and all checks of safety
 //   health.c     whether the cluster has recovered
 //   user.h       producers, consumers, members of a group, an administrator
 #pragma once
 
 #include "broker/main/program.h"
+#include "sim/broker/failures.h"
 #include "sim/broker/ledger.h"
 #include "sim/broker/quorum_loop.h"
 #include "sim/broker/session.h"
@@ -77,13 +79,15 @@ struct cluster {
     struct user *users[USERS_MAX];
     size_t users_n;
     struct truth truth;
+    struct trial trial;
     enum stage stage;
     int64_t stage_ns; // when it began
     int64_t away_ns;  // the length of STAGE_AWAY; 0: this run has none
 
     // Settings that all brokers share.
     int16_t replicas;
-    int32_t min_insync, session_ms, lag_ms;
+    int32_t min_insync, session_ms, lag_ms, suspicion_ms;
+    bool mixes_suspicions; // each broker has its own timeout instead, or none
     bool racks;
     bool flushes;    // all topics have flush.messages=1, so a power cut may lose nothing
     bool compresses; // producers do
@@ -103,6 +107,7 @@ void broker_draw_settings(struct cluster *c, struct broker *b);
 // faults.c
 void cluster_draw_faults(struct cluster *c);
 void cluster_strike(struct world *w, enum fault_kind k);
+void cluster_take_down(struct host *h, bool power, int64_t for_ns);
 void cluster_stop_service(struct cluster *c, int64_t for_ns);
 void cluster_heal(struct cluster *c);
 void cluster_look_for_faults(struct cluster *c); // those that wait for their moment

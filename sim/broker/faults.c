@@ -11,9 +11,16 @@ void cluster_draw_faults(struct cluster *c)
     faults_init(w, w->hosts_n);
     weight[FAULT_ROT] = weight[FAULT_LOSS] = weight[FAULT_STALL] = 0;
     for (int k = FAULT_AWAY; k < FAULT_WIPE; k++) {
-        unsigned most = k == FAULT_EXPIRY || k == FAULT_OUTAGE ? 7 : 2;
+        unsigned most = k == FAULT_EXPIRY || k == FAULT_OUTAGE ? 7
+                        : fault_is_failure((enum fault_kind)k) ? 1
+                                                               : 2;
         bool only = w->opt.faults == fault_bit(k);
         weight[k] = w->opt.faults & fault_bit(k) ? only + (unsigned)world_below(w, most + 1) : 0;
+    }
+    if (c->trial.kind != FAULTS) {
+        memset(weight, 0, sizeof(w->faults.weight));
+        weight[c->trial.kind] = 1;
+        w->faults.mean_gap_ns = 300 * SIM_MS;
     }
 }
 
@@ -50,10 +57,14 @@ static void expire(struct cluster *c, struct host *h, int64_t for_ns)
     faults_end_later(w, FAULT_SPLIT, ++w->faults.paths_gen, for_ns);
 }
 
-static void take_down(struct host *h, bool power, int64_t for_ns)
+// A machine that stays up refuses connections.
+void cluster_take_down(struct host *h, bool power, int64_t for_ns)
 {
     if (can_go_down(h)) {
         host_down(h, power);
+        if (!power) {
+            crashdisk_up(h->disk);
+        }
         host_boot_later(h, for_ns);
     }
 }
@@ -65,8 +76,8 @@ static void strike_files(struct cluster *c, struct broker *b, enum mishap mishap
     if (world_chance(c->w, 1, 2)) {
         host_stop(b->host);
     } else {
-        take_down(b->host, world_chance(c->w, 1, 2),
-                  world_chance(c->w, 1, 2) ? for_ns : faults_up_to(c->w, 1000));
+        cluster_take_down(b->host, world_chance(c->w, 1, 2),
+                          world_chance(c->w, 1, 2) ? for_ns : faults_up_to(c->w, 1000));
     }
 }
 
@@ -75,7 +86,7 @@ static void leave_alone(struct cluster *c, struct broker *b, int64_t for_ns)
 {
     for (int32_t i = 0; i < c->brokers_n; i++) {
         if (i != b->id) {
-            take_down(c->brokers[i].host, false, for_ns + faults_up_to(c->w, 2000));
+            cluster_take_down(c->brokers[i].host, false, for_ns + faults_up_to(c->w, 2000));
         }
     }
     b->ends_when_alone = true;
@@ -124,7 +135,7 @@ void broker_delay_proposal(struct broker *b)
     }
     faults_end_later(w, FAULT_SPLIT, ++w->faults.paths_gen, c->session_ms * SIM_MS / 4);
     c->brokers[id].mishap = MISHAP_NEW_DISK;
-    take_down(c->brokers[id].host, false, SIM_MS);
+    cluster_take_down(c->brokers[id].host, false, SIM_MS);
 }
 
 void cluster_strike(struct world *w, enum fault_kind k)
@@ -137,12 +148,19 @@ void cluster_strike(struct world *w, enum fault_kind k)
     if (k == FAULT_NEW_DISK && c->has_roles && c->first_broker && world_chance(w, 1, 3)) {
         b = &c->controllers[world_below(w, c->first_broker)];
     }
-    if (k == FAULT_AWAY) {
+    if (k == c->trial.kind) {
+        trial_strike(c);
+    } else if (fault_is_failure(k)) {
+        struct failure f = failure_draw(c, k);
+        f.begin_ns = w->now_ns;
+        f.end_ns = w->now_ns + for_ns / (1 + (int64_t)world_below(w, 3));
+        failure_inflict(c, &f);
+    } else if (k == FAULT_AWAY) {
         cluster_stop_service(c, for_ns);
     } else if (k == FAULT_EXPIRY) {
         expire(c, b->host, for_ns);
     } else if (k == FAULT_OUTAGE) {
-        take_down(b->host, world_chance(w, 1, 2), for_ns);
+        cluster_take_down(b->host, world_chance(w, 1, 2), for_ns);
     } else if (k == FAULT_NEW_DISK) {
         strike_files(c, b, MISHAP_NEW_DISK, for_ns);
     } else if (k == FAULT_BAD_FILES) {

@@ -3,6 +3,7 @@
 // The planted bugs that reach into a broker from outside: they change its news, its state or its
 // tasks. Those of the users change a request or an answer, and are where that is made.
 #include "broker/server/parts.h"
+#include "broker/zk/source_internal.h"
 #include "sim/broker/cluster.h"
 
 bool plant_drops_event(struct broker *b, const struct env_event *ev)
@@ -71,6 +72,11 @@ void plant_in_broker(struct broker *b)
     }
     if (w->opt.plant == PLANT_OVERTAKING) {
         let_requests_overtake(core);
+    }
+    core->loop.health.is_isolated &= w->opt.plant != PLANT_LONE_LEADER;
+    core->loop.health.stays &= w->opt.plant != PLANT_NO_STAY;
+    if (w->opt.plant == PLANT_NO_MINIMUM) {
+        b->run.kzk->options.min_insync = 1;
     }
     size_t at = 0;
     for (const struct ktopic *t; (t = ktopics_next(&core->meta.topics, &at));) {

@@ -17,6 +17,17 @@ void session_init(struct session *s, struct host *h)
     starting = s;
 }
 
+static bool has_transaction(struct slice frames)
+{
+    enum { OP_AT = 8, OP_MULTI = 14 };
+    for (; frames.n >= OP_AT + 4; frames = slice_skip(frames, 4 + (size_t)be32_get(frames.p))) {
+        if (be32_get(frames.p + OP_AT) == OP_MULTI) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void session_run(struct session *s)
 {
     if (!s->zk) {
@@ -30,6 +41,9 @@ void session_run(struct session *s)
         while (s->links[i].state == SESSION_OPEN && engine_output(e, i).n) {
             buf_put_slice(&out, engine_output(e, i));
             engine_sent(e, i, out.n);
+            if (s->host->w->now_ns < s->loses_writes_until_ns && has_transaction(buf_slice(&out))) {
+                net_cut(s->host->w, s->host->conns[s->links[i].conn].link);
+            }
             env->ops->send(env, s->links[i].conn, &out);
         }
     }

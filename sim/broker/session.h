@@ -17,8 +17,9 @@ struct session {
         enum { SESSION_UNUSED, SESSION_DIALING, SESSION_OPEN } state;
         uint32_t conn;
     } links[ENGINE_LINKS_MAX];
-    bool owns[CONNS_MAX]; // until ENV_CLOSED
-    int64_t wake_ns;      // when the host gets a turn for the client's deadline
+    bool owns[CONNS_MAX];          // until ENV_CLOSED
+    int64_t wake_ns;               // when the host gets a turn for the client's deadline
+    int64_t loses_writes_until_ns; // until then each transaction ends its connection
     bool closed;
 };
 

@@ -18,6 +18,13 @@ void cluster_draw_settings(struct cluster *c)
     c->racks = world_chance(w, 1, 2);
     c->flushes = w->opt.seed % 3 == 2 && !w->opt.plant;
     c->compresses = w->opt.seed % 4 == 1;
+    // Heartbeats take most of a run's time if they are frequent while the service is away.
+    static const int32_t suspicions_ms[] = {0, 2000, 2000, 4000, 600, 1000};
+    c->suspicion_ms = suspicions_ms[world_below(w, c->away_ns ? 4 : 6)];
+    c->mixes_suspicions = world_chance(w, 1, 4);
+    if (c->trial.kind != FAULTS) {
+        trial_draw_settings(c);
+    }
 }
 
 static void put_roles(struct buf *text, const struct cluster *c, const struct broker *b)
@@ -89,7 +96,11 @@ static void put_own(struct buf *text, const struct cluster *c, const struct brok
     buf_fmt(text, "offsets.topic.segment.bytes=%d\n", 2048 << world_below(w, 5));
     buf_fmt(text, "transaction.state.log.segment.bytes=%d\n", 2048 << world_below(w, 5));
     buf_fmt(text, "log.cleaner.backoff.ms=%d\n", 1000 << world_below(w, 5));
-    buf_fmt(text, "leader.imbalance.check.interval.seconds=%d\n", world_chance(w, 1, 2) ? 4 : 3000);
+    bool balances = world_chance(w, 1, 2) && c->trial.kind != FAULT_CUT_OFF;
+    buf_fmt(text, "leader.imbalance.check.interval.seconds=%d\n", balances ? 4 : 3000);
+    int32_t halves = c->mixes_suspicions ? (int32_t)world_below(w, 5) : 2;
+    buf_fmt(text, "broker.suspicion.timeout.ms=%d\n",
+            w->opt.plant == PLANT_NO_HEARTBEATS ? 0 : c->suspicion_ms * halves / 2);
     if (c->racks) {
         buf_fmt(text,
                 "broker.rack=rack%d\nreplica.selector.class="

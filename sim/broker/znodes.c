@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "broker/replica/replica.h"
 #include "node/node.h"
-#include "sim/broker/truth.h"
+#include "sim/broker/cluster.h"
 #include "tree/tree.h"
 
 void truth_fini(struct truth *truth)
@@ -111,6 +111,7 @@ static void take_state(struct truth *truth, struct partition *p,
         report_fail(&truth->w->report, "%s had leader %d in epoch %d, and now has %d in epoch %d",
                     p->name, p->leader, p->epoch, is->leader, is->leader_epoch);
     }
+    trial_on_state(truth->w->cluster, p, is->leader_epoch, is->leader, in_sync);
     truth->w->fig.leaders += is->leader >= 0 && is->leader != p->leader;
     bool is_outsider = p->in_sync && !(p->in_sync & in_sync);
     if (truth->unclean && (is_outsider || is->forced)) {
