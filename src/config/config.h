@@ -118,6 +118,8 @@ must_check enum err config_finish(struct config *c, struct buf *warnings, struct
 bool config_has_provider(const struct config *c, const char *class);
 // Whether metricsProvider.className asks for ports that serve only the metrics.
 bool config_has_metrics_port(const struct config *c);
+// The suspicionTimeout in force. 0: it is off, or cannot be used with the other settings.
+int64_t config_suspicion_ms(const struct config *c);
 // Appends the values of superUser and superUser.N, each with a NUL at its end.
 void config_super_users(const struct config *c, struct buf *names);
 // Checks a membership before it is used, whichever file it is from. Java: parseDynamicConfig and

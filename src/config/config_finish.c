@@ -184,3 +184,10 @@ enum err config_finish(struct config *c, struct buf *warnings, struct buf *why)
     }
     return ERR_OK;
 }
+
+int64_t config_suspicion_ms(const struct config *c)
+{
+    enum { LEAST_MS = 50 }; // ten of the server's shortest ticks
+    int64_t ms = c->suspicion_ms < LEAST_MS ? LEAST_MS : c->suspicion_ms;
+    return c->suspicion_ms && ms < c->sync_limit * c->tick_ms && !c->oracle_path ? ms : 0;
+}

@@ -283,6 +283,12 @@ void clients_set_mode(struct clients *c, enum serve_mode mode)
     serve_set_mode(c->serve, mode, c->env->now, c->env->wall);
 }
 
+void clients_interrupt(struct clients *c)
+{
+    c->mode = SERVE_OFF;
+    serve_interrupt(c->serve, c->env->now, c->env->wall);
+}
+
 void clients_committed(struct clients *c, const struct txn *txn, const struct apply_out *out)
 {
     serve_on_commit(c->serve, txn, out, c->env->now, c->env->wall);

@@ -164,6 +164,9 @@ static void on_role_event(struct node *n, const struct work *w)
         backlog_forget(&n->backlog, w->event->sid);
         proposer_forget_renewals(&n->proposer, w->event->sid);
     }
+    if (node_lease_on_peer(n, w)) {
+        return;
+    }
     if (w->observer) {
         node_step_observer_master(n, w->event);
     } else {
@@ -417,6 +420,7 @@ static void on_disk(struct node *n, const struct disk_event *ev)
     default:
         break;
     }
+    n->log_idle_ms = ev->type == DISK_LOGGED ? 0 : n->log_idle_ms;
     bool matters = storage_on_disk(&n->storage, ev, &role);
     if (n->storage.broken) {
         node_fail(n);
@@ -532,6 +536,8 @@ static void on_conn(struct node *n, const struct env_event *ev)
     if (part == CONN_CLIENTS) {
         if (ev->type == ENV_CLOSED) {
             kerberos_closed(&n->kerberos, ev->conn);
+        } else if (ev->type == ENV_DATA) {
+            node_lease_check(n);
         }
         clients_on_env(&n->clients, ev);
     } else if (part == CONN_QUORUM_PORT) {
@@ -617,7 +623,9 @@ static void answer_early(const void *ctx, uint32_t conn, struct slice data, stru
                          struct env_answered *a)
 {
     const struct node *n = ctx;
-    serve_answer_early(n->clients.serve, conn, data, out, a);
+    if (node_has_lease(n)) {
+        serve_answer_early(n->clients.serve, conn, data, out, a);
+    }
 }
 
 struct env_reader node_reader(const struct node *n)
@@ -647,7 +655,8 @@ static void tick(struct node *n)
     n->next_tick = mono_add_ms(n->env->now, n->tick_ms);
     node_step_role(n, &(struct role_event){.type = ROLE_IN_TICK});
     node_step_observer_master(n, &(struct role_event){.type = ROLE_IN_TICK});
-    if (role_leads(&n->role)) {
+    node_lease_tick(n);
+    if (role_leads(&n->role) && n->leased == LEASED) {
         proposer_expire(&n->proposer, n->clients.serve, may_propose(n));
     }
     if (may_propose(n) && !n->writes_held) {
@@ -750,6 +759,7 @@ void node_turn(struct node *n)
         return;
     }
     node_notice_time(n);
+    node_lease_check(n);
     if (n->env->now.ns >= n->next_tick.ns) {
         tick(n);
     }

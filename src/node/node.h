@@ -38,7 +38,8 @@ void node_check(const struct node *n);              // invariants of all parts
 
 // What this server is to its ensemble.
 struct node_view {
-    bool serving; // what its tree shows is committed
+    bool serving;   // what its tree shows is committed
+    bool has_lease; // it serves, and a quorum has confirmed its leader recently
     bool leading;
     int64_t epoch; // current; 0 when standalone
     int64_t accepted_epoch;

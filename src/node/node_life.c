@@ -48,6 +48,8 @@ static void start_as_member(struct node *n)
 static void start_clocks(struct node *n)
 {
     int64_t ms = n->cfg->tick_ms / 4;
+    int64_t lease_ms = n->member ? config_suspicion_ms(n->cfg) / LEASE_TICKS : 0;
+    ms = lease_ms && lease_ms < ms ? lease_ms : ms;
     n->begun = true;
     n->started = n->last_step = n->env->now;
     n->tick_ms = ms > TICK_MS ? TICK_MS : ms < TICK_MIN_MS ? TICK_MIN_MS : ms;
@@ -365,6 +367,7 @@ void node_free(struct node **node)
     proposer_fini(&n->proposer);
     observer_master_end(&n->observer_master);
     role_fini(&n->role);
+    lease_fini(&n->lease);
     learner_feed_fini(&n->learner_feed);
     quorum_port_fini(&n->quorum_port);
     election_port_free(&n->election_port);
@@ -422,6 +425,7 @@ struct node_view node_view(const struct node *n)
         disk_get_epochs(n->storage.disk, &e);
     }
     return (struct node_view){.serving = n->role.serving,
+                              .has_lease = n->role.serving && n->leased == LEASED,
                               .leading = n->role.serving && n->role.run == RUN_LEADING,
                               .epoch = e.current,
                               .accepted_epoch = e.accepted,

@@ -6,6 +6,7 @@
 //   node_zab.c   gives each action of zab to its part
 //   node_role.c  what all parts do when a role begins, serves and ends, also for a hand-over or a
 //                restore
+//   node_lease.c when clients are served, and when a silent leader is left
 //   node_life.c  start and stop
 //   node_inside.c  for a program that has this server inside
 //   status.c     the figures for the four letter words and the admin server
@@ -38,6 +39,7 @@
 #include "node/storage.h"
 #include "node/work.h"
 #include "sasl/kerberos.h"
+#include "zab/lease.h"
 
 enum node_state { NODE_RUNNING, NODE_STOPPING, NODE_STOPPED };
 
@@ -73,6 +75,9 @@ struct node {
     struct forwarder forwarder; // requests on a learner
     struct reaper reaper;
     struct role role;
+    struct lease lease;                                       // of the role
+    enum { LEASED_NOT_YET, LEASED, LEASED_NO_LONGER } leased; // as node_lease_check() last found
+    int64_t log_idle_ms; // how long the leader's log has not advanced, although it has work
     struct storage storage;
     struct status status;
     struct admin_port admin;
@@ -128,6 +133,16 @@ void node_end_role(struct node *n, const char *why);
 void node_show_members(struct node *n); // in /zookeeper/config
 void node_ask_oracle(struct node *n);   // once per tick
 void node_tell_oracle(struct node *n, bool granted);
+
+// node_lease.c
+void node_lease_begin(struct node *n, bool leads); // a role begins
+void node_lease_open(struct node *n, int64_t sid); // before NEWLEADER is sent to sid
+// Sees each event of a peer before the core does. True: the core must not get it.
+bool node_lease_on_peer(struct node *n, const struct work *event);
+void node_lease_tick(struct node *n);
+bool node_has_lease(const struct node *n); // from any thread
+// Admits the clients or sends them away. Called in each turn, and before a client's bytes are read.
+void node_lease_check(struct node *n);
 
 // node_life.c
 void node_notice_time(struct node *n);              // before each event and turn

@@ -74,6 +74,7 @@ static void begin_role(struct node *n, enum run run, int64_t leader)
                                        .current_epoch = epochs.current,
                                        .last_zxid = tree_zxid(n->storage.tree),
                                        .leader = leader});
+    node_lease_begin(n, run == RUN_LEADING);
     if (run == RUN_LEADING) {
         quorum_port_lead(&n->quorum_port);
     } else {
@@ -143,7 +144,7 @@ static void settle(struct node *n)
 
 static void serve_as_leader(struct node *n)
 {
-    proposer_begin(&n->proposer);
+    proposer_begin(&n->proposer, LEASE_TIMEOUTS * n->lease.s.timeout_ms);
     reaper_init(&n->reaper, n->cfg->container_check_ms, n->cfg->container_per_minute,
                 n->cfg->container_never_used_ms, n->env->now);
 }
@@ -196,9 +197,8 @@ void node_serve(struct node *n)
         serve_as_learner(n);
     }
     disk_allow_snapshots(n->storage.disk, !n->storage.no_log);
-    if (r->learner || !n->member || n->cfg->leader_serves) {
-        clients_set_mode(&n->clients, SERVE_FULL);
-    }
+    n->leased = LEASED_NOT_YET;
+    node_lease_check(n);
 }
 
 // ---- a role ends --------------------------------------------------------------------------------
@@ -215,6 +215,7 @@ void node_end_role(struct node *n, const char *why)
     quorum_port_end(&n->quorum_port);
     observer_master_end(&n->observer_master);
     membership_end_role(m);
+    lease_fini(&n->lease);
     role_end(&n->role, why, expected);
     election_port_be_quiet(n->election_port);
     disk_allow_snapshots(n->storage.disk, false);

@@ -18,11 +18,22 @@ static void send_newleader(struct node *n, int64_t sid, const struct zab_packet 
     buf_fini(&text);
 }
 
+static void send_learner_info(struct node *n, int64_t sid, struct zab_packet k)
+{
+    k.suspicion_ms = (int32_t)n->lease.s.timeout_ms;
+    quorum_port_send(&n->quorum_port, sid, &k, SLICE_NULL);
+}
+
 static void send(struct node *n, int64_t sid, const struct zab_packet *k)
 {
     const struct logger *log = &n->env->log;
     switch ((int)k->type) {
+    case QPACKET_FOLLOWERINFO:
+    case QPACKET_OBSERVERINFO:
+        send_learner_info(n, sid, *k);
+        return;
     case QPACKET_NEWLEADER:
+        node_lease_open(n, sid);
         send_newleader(n, sid, k);
         return;
     case QPACKET_TRUNC:
@@ -142,6 +153,7 @@ static void act_on_peer(struct node *n, const struct role_action *a)
     case ROLE_DROP:
         learner_feed_forget(f, a->sid);
         forwarder_forget(&n->forwarder, a->sid);
+        lease_on_leave(&n->lease, a->sid);
         quorum_port_cut(&n->quorum_port, a->sid, a->why, true);
         break;
     case ROLE_ASK_DISK:

@@ -35,6 +35,7 @@ bool packet_read(const struct qpacket *k, bool from_leader, size_t bytes_max, st
             return false;
         }
         z->config_version = info.config_version;
+        z->suspicion_ms = qpacket_get_suspicion_ms(k->data);
         return info.protocol_version >= QPACKET_PROTOCOL;
     case QPACKET_ACKEPOCH:
         if (qpacket_get(k->data, &record_ack_epoch, &promise, NULL)) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/peers.h"
 
+#include "base/endian.h"
 #include "base/mem.h"
 
 enum { FIRST_BYTES_MAX = 1024 }; // longest data of a connection's first packet
@@ -126,7 +127,10 @@ struct buf *peers_out(struct peer_conn *c)
 static void put_learner_info(struct buf *b, const struct zab_packet *k, int64_t own_sid)
 {
     struct learner_info info = {own_sid, QPACKET_PROTOCOL, k->config_version};
-    qpacket_put_record(b, k->type, k->zxid, &record_learner_info, &info, SLICE_NULL);
+    uint8_t suspicion[4];
+    be32_put(suspicion, (uint32_t)k->suspicion_ms);
+    qpacket_put_record(b, k->type, k->zxid, &record_learner_info, &info,
+                       k->suspicion_ms ? slice_of(suspicion, sizeof(suspicion)) : SLICE_NULL);
 }
 
 void peers_send(struct peer_conn *c, const struct zab_packet *k, int64_t own_sid, struct slice text)

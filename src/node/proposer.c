@@ -48,7 +48,17 @@ static void track_all(struct proposer *p)
     expiry_free(&p->expiry);
     p->expiry = expiry_new((int32_t)p->cfg->tick_ms, p->env->seed);
     while (session_next(tree_sessions_const(p->tree), &cursor, &id, &timeout_ms)) {
-        expiry_add(p->expiry, id, timeout_ms, p->env->now);
+        expiry_add(p->expiry, id, timeout_ms, p->clocks_from);
+    }
+}
+
+void proposer_restart_clocks(struct proposer *p, struct mono at)
+{
+    size_t cursor = 0;
+    int64_t id;
+    int32_t timeout_ms;
+    while (session_next(tree_sessions_const(p->tree), &cursor, &id, &timeout_ms)) {
+        expiry_touch(p->expiry, id, at);
     }
 }
 
@@ -68,8 +78,9 @@ static void close_lost_sessions(struct proposer *p)
     }
 }
 
-void proposer_begin(struct proposer *p)
+void proposer_begin(struct proposer *p, int64_t lease_ms)
 {
+    p->clocks_from = mono_add_ms(p->env->now, lease_ms);
     proposer_reset(p);
     track_all(p);
     close_lost_sessions(p);
@@ -97,6 +108,7 @@ bool proposer_renew(struct proposer *p, const struct work *w)
     bool alive = is_alive(p, w->session);
     if (alive) {
         expiry_add(p->expiry, w->session, w->timeout_ms, p->env->now);
+        expiry_touch(p->expiry, w->session, p->clocks_from);
         expiry_set_owner(p->expiry, w->session, w->sid);
     }
     return alive;

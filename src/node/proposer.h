@@ -33,6 +33,7 @@ struct proposer {
     bool alone;
     struct pending *pending; // changes that are proposed and not applied: tree/pending.h
     struct expiry *expiry;   // empty on a learner
+    struct mono clocks_from; // not even a renewal counts a session's timeout from an earlier time
     struct buf entry;        // the transaction under construction
     struct summary prep_ns, proposal_bytes;
     int64_t prepared_zxid;     // the last one; 0: none in this role
@@ -48,7 +49,10 @@ void proposer_init(struct proposer *p, struct env *env, const struct config *cfg
                    struct work_queue *work, const struct tree *tree, int64_t sid, bool alone);
 void proposer_fini(struct proposer *p);
 
-void proposer_begin(struct proposer *p); // the leader begins to serve
+// The leader begins to serve. Servers of an earlier epoch may answer clients for `lease_ms` more.
+void proposer_begin(struct proposer *p, int64_t lease_ms);
+// No session expires before its timeout has passed since `at`.
+void proposer_restart_clocks(struct proposer *p, struct mono at);
 void proposer_reset(struct proposer *p); // what is proposed and not applied will never be applied
 void proposer_reset_stats(struct proposer *p);
 

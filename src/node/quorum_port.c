@@ -399,6 +399,7 @@ static void on_passed(struct quorum_port *p, struct peer_conn *c, struct slice b
 {
     c->unsent = drained ? 0 : c->unsent;
     if (bytes.n && !c->closing) {
+        p->heard_at = c->observer ? p->heard_at : p->env->now;
         peers_put(c, bytes);
         p->reading = c;
     }

@@ -43,7 +43,8 @@ struct quorum_port {
     // As learner.
     int64_t leader;
     bool observer;
-    int64_t master; // whom it is connected to, the leader or an observer master
+    int64_t master;       // whom it is connected to, the leader or an observer master
+    struct mono heard_at; // when the last bytes came from it
     struct masters masters;
     struct rng rng;
     struct dialer dialer;

@@ -110,6 +110,7 @@ static void reset(void *ctx)
     if (n->member) {
         struct status *st = &n->status;
         st->elections = n->role.elections;
+        st->suspicions = st->lease_lapses = 0;
         st->commits = st->led_commits = st->learnt_commits = st->diffs = st->snaps = 0;
         st->unavailable_ms = st->leader_unavailable_ms = (struct summary){0};
         st->follower_sync_ms = st->observer_sync_ms = (struct summary){0};
@@ -204,6 +205,9 @@ static const struct serve_ensemble *ensemble_facts(struct node *n)
         .proposal_max = -1,
         .role_ms = n->role.serving ? mono_diff_ms(n->env->now, n->role.began_at) : 0,
         .elections = n->role.elections - n->status.elections,
+        .suspicion_ms = n->lease.suspects ? n->lease.s.timeout_ms : 0,
+        .suspicions = n->status.suspicions,
+        .lease_lapses = n->status.lease_lapses,
         .election_reason = n->role.why,
         .role_was_lost = n->role.elections > 1,
         .election_ms = n->role.election_time,

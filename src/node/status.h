@@ -18,8 +18,9 @@ struct status {
     bool serving;
     struct mono idle_since;                       // since when no client is served
     int64_t commits, led_commits, learnt_commits; // all when the role began; of former roles
-    int64_t elections;                            // before the figures were reset
-    int64_t diffs, snaps;                         // learners brought up to date, and how
+    int64_t suspicions, lease_lapses;
+    int64_t elections;    // before the figures were reset
+    int64_t diffs, snaps; // learners brought up to date, and how
     struct summary unavailable_ms, leader_unavailable_ms, follower_sync_ms, observer_sync_ms;
 };
 

@@ -144,6 +144,14 @@ static void put_own(struct prom *p, const struct serve *s, const struct serve_fa
     if (f->ensemble) {
         prom_gauge(p, "reeve_server_id", "The number of this server.",
                    (double)f->ensemble->server_id);
+        prom_gauge(p, "reeve_suspicion_timeout_seconds",
+                   "The silence after which a leader is replaced. 0: syncLimit applies.",
+                   (double)f->ensemble->suspicion_ms / 1000);
+        prom_counter(p, "reeve_leader_suspicions_total", "Times this server left a silent leader.",
+                     (double)f->ensemble->suspicions);
+        prom_counter(p, "reeve_lease_lapses_total",
+                     "Times it sent its clients away because no quorum confirmed the leader.",
+                     (double)f->ensemble->lease_lapses);
         prom_gauge(p, "reeve_epoch", "The epoch of the present leader.",
                    (double)f->ensemble->epoch);
         put_learners(p, f->ensemble);

@@ -78,6 +78,9 @@ static void put_own(const struct serve_ensemble *e, struct buf *b)
 static void put_own_numbers(const struct serve_ensemble *e, struct buf *b)
 {
     put_number(b, "last_election_reason", e->role_was_lost);
+    put_number(b, "suspicion_timeout", e->suspicion_ms);
+    put_number(b, "leader_suspicions", e->suspicions);
+    put_number(b, "lease_lapses", e->lease_lapses);
     for (size_t i = 0; i < e->list_n; i++) {
         buf_fmt(b, "zk_learner_%" PRId64 "\t%d\n", e->list[i].sid, e->list[i].synced);
     }

@@ -94,9 +94,8 @@ void mode_tick(struct serve *s)
     }
 }
 
-// Closes all connections that have or want a session. The results of what they submitted in this
-// role will never arrive.
-static void end_role(struct serve *s)
+// Closes all connections that have or want a session.
+static void close_sessions(struct serve *s)
 {
     size_t n = 0;
     for (size_t i = 0; i < s->conns.by_id_n; i++) {
@@ -107,7 +106,6 @@ static void end_role(struct serve *s)
         }
     }
     s->out.submits_n = 0;
-    orphan_forget_all(&s->orphans, &s->items);
     forget_touched(s);
     if (s->mode == SERVE_READ_ONLY && !s->cfg.local_sessions) {
         local_end_all(s);
@@ -118,7 +116,7 @@ static void end_role(struct serve *s)
     }
 }
 
-void serve_set_mode(struct serve *s, enum serve_mode mode, struct mono now, struct wall wall)
+static void change_mode(struct serve *s, enum serve_mode mode, struct mono now, struct wall wall)
 {
     if (mode == s->mode) {
         return;
@@ -127,7 +125,7 @@ void serve_set_mode(struct serve *s, enum serve_mode mode, struct mono now, stru
     s->now = now;
     s->wall = wall;
     if (s->mode != SERVE_OFF) {
-        end_role(s);
+        close_sessions(s);
     }
     s->mode = mode;
     if (mode == SERVE_OFF) {
@@ -140,11 +138,23 @@ void serve_set_mode(struct serve *s, enum serve_mode mode, struct mono now, stru
     conn_input_resume_held(s);
 }
 
+void serve_set_mode(struct serve *s, enum serve_mode mode, struct mono now, struct wall wall)
+{
+    change_mode(s, mode, now, wall);
+    if (mode == SERVE_OFF) { // the results of what was submitted in this role will never arrive
+        orphan_forget_all(&s->orphans, &s->items);
+    }
+}
+
+void serve_interrupt(struct serve *s, struct mono now, struct wall wall)
+{
+    change_mode(s, SERVE_OFF, now, wall);
+}
+
 void mode_check(const struct serve *s)
 {
     expiry_check(s->locals);
     must(s->mode == SERVE_OFF || s->waiting[WAIT_MODE].n == 0);
-    must(s->mode != SERVE_OFF || s->orphans.first == 0);
     must(s->mode == SERVE_FULL || s->throttle.in_process == 0);
     size_t touched = 0;
     for (size_t i = 0; i < s->touched_n; i++) {

@@ -113,6 +113,8 @@ struct serve_ensemble {
     int64_t role_ms;                                   // time since the role began to serve
     const char *observer_master;                       // observer: the id of the server it follows
     // How often it has looked for a leader, and why the last time. NULL: never.
+    int64_t suspicion_ms; // 0: a silent leader is left only after syncLimit
+    int64_t suspicions, lease_lapses;
     int64_t elections;
     const char *election_reason;
     bool role_was_lost;   // it lost a role before the last election; false: it had started
@@ -295,6 +297,8 @@ size_t serve_in_process_max(const struct serve *s);
 // Apache's server forgets them. Local sessions of the read-only mode end with it, unless
 // localSessionsEnabled is on.
 void serve_set_mode(struct serve *s, enum serve_mode mode, struct mono now, struct wall wall);
+// Sets SERVE_OFF within a role, so the results of what was submitted still arrive.
+void serve_interrupt(struct serve *s, struct mono now, struct wall wall);
 // Tells serve that this server has everything up to zxid, although the last zxid of the tree may be
 // lower. This happens when a new epoch e has begun: Apache's leaders already report (e,0) to their
 // clients before the first transaction.

@@ -159,6 +159,11 @@ enum err qpacket_get_learner_info(struct slice data, struct learner_info *info)
     return ERR_OK;
 }
 
+int32_t qpacket_get_suspicion_ms(struct slice data)
+{
+    return data.n >= LEARNER_INFO_LEN + 4 ? (int32_t)be32_get(data.p + LEARNER_INFO_LEN) : 0;
+}
+
 enum err qpacket_get_touches(struct slice data, size_t *n)
 {
     bool whole = !slice_is_null(data) && data.n % QPACKET_TOUCH_LEN == 0;

@@ -22,6 +22,7 @@
 //   | NEWLEADER                  | text of a membership (wire/members.h), or null   |
 //   | FOLLOWERINFO, OBSERVERINFO | learner_info, also its shorter older forms       |
 //   | LEADERINFO, ACKEPOCH       | leader_info, ack_epoch                           |
+//   | LEASE                      | lease_grant; the answer: lease_reply             |
 //   | all others                 | null                                             |
 //
 // Malformed input is an error, and the caller drops the connection. An unknown type is no error,
@@ -74,6 +75,8 @@ must_check enum err qpacket_get(struct slice data, const struct record_type *typ
 // Reads all forms that learners ever sent: null, 8, 12 and 20 bytes. Missing fields are
 // QPACKET_SID_NONE, QPACKET_PROTOCOL_OLD and configuration 0. Java's LearnerHandler.run.
 must_check enum err qpacket_get_learner_info(struct slice data, struct learner_info *info);
+// The suspicionTimeout that follows a learner_info. 0: there is none.
+int32_t qpacket_get_suspicion_ms(struct slice data);
 // The number of sessions in the answer to a PING. ERR_MALFORMED: the data is null or
 // ends within a session.
 must_check enum err qpacket_get_touches(struct slice data, size_t *n);

@@ -47,6 +47,7 @@ size_t leader_in_flight(const struct leader *l);
 int64_t leader_designated(const struct leader *l);
 // The membership to send with NEWLEADER: the last seen one until it serves, then the committed one.
 const struct members *leader_members(const struct leader *l);
+const struct quorum *leader_quorum(const struct leader *l); // that decides new proposals
 // Whether this server and the followers that are synchronised are a quorum of m. The caller
 // proposes m only then: docs/protocol/quorum.md#reconfiguration
 bool leader_has_quorum(const struct leader *l, const struct members *m);

@@ -145,6 +145,11 @@ bool leader_has_quorum(const struct leader *l, const struct members *m)
     return quorum_reached(&q, &there) && leader_absent(l) == MEMBERS_NOBODY;
 }
 
+const struct quorum *leader_quorum(const struct leader *l)
+{
+    return &l->quorum;
+}
+
 int64_t leader_designated(const struct leader *l)
 {
     return l->designated;

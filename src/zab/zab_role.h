@@ -71,6 +71,7 @@ struct zab_packet {
     int64_t zxid;
     struct blob *txn;              // PROPOSAL, INFORM
     int64_t config_version;        // FOLLOWERINFO, OBSERVERINFO; the event has their sid
+    int32_t suspicion_ms;          // the same two: see zab/lease.h
     int64_t current_epoch;         // ACKEPOCH; -1: the sender promises nothing
     int64_t designated;            // COMMITANDACTIVATE and INFORMANDACTIVATE: the next leader.
                                    // INFORMANDACTIVATE has a txn, too

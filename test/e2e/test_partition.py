@@ -112,6 +112,29 @@ def test_a_leader_that_only_hears_or_only_speaks(make, members, way):
     checked(e, h)
 
 
+def test_a_cut_off_leader_is_replaced_early_and_keeps_no_promise_too_long(make):
+    """With a syncLimit of a minute, only the early detection explains an election. The former
+    leader answers for a while, and the session must outlast the last answer by its timeout."""
+    e = make("RRR", config={"syncLimit": 120, "suspicionTimeout": 600}).start(leader=3)
+    old, timeout_s = e[3], 1.0
+    holder = ensemble.connect(old, timeout_ms=int(timeout_s * 1000))
+    holder.create("/lock", b"", flags=zk.EPHEMERAL)
+    e.isolate(old)
+    answered = cut = time.monotonic()
+    with pytest.raises((zk.Closed, ConnectionError)):
+        while True:
+            sent = time.monotonic()
+            assert sent < cut + 20 and holder.exists("/lock")
+            answered = sent
+            time.sleep(0.05)
+    new = e.wait_leader(e.others(old))
+    with ensemble.connect(new) as c:
+        harness.poll_until(lambda: not c.exists("/lock"), 20, "the session expires")
+    assert time.monotonic() - answered >= timeout_s
+    assert all(m.mntr()["zk_leader_suspicions"] == "1" for m in e.others(old))
+    assert "no quorum has confirmed the leader" in old.stderr_tail()
+
+
 # -- others
 
 @compositions("RRR", more=["RAR", "ARA"])

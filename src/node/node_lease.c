@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Connects zab/lease.h to the quorum port, the clients and the sessions (docs/decisions/0024).
+//
+// This file reads the clock itself. The time of an event is older than its bytes if the process was
+// paused in between, and a lease must not be extended by that pause.
+#include <inttypes.h>
+
+#include "base/log_rate.h"
+#include "node/node_parts.h"
+#include "wire/jute.h"
+
+enum {
+    HUNG_LOG_TIMEOUTS = 8
+}; // the followers commit without the leader's log, so this can be long
+
+static struct mono read_clock(const struct node *n)
+{
+    return n->env->ops->clock(n->env);
+}
+
+static bool takes_part(const struct node *n)
+{
+    return n->lease.s.timeout_ms && !n->role.over;
+}
+
+void node_lease_begin(struct node *n, bool leads)
+{
+    lease_init(&n->lease, &(struct lease_settings){.sid = n->membership.sid,
+                                                   .timeout_ms = config_suspicion_ms(n->cfg),
+                                                   .sync_ms = n->cfg->sync_limit * n->cfg->tick_ms,
+                                                   .leads = leads});
+    n->log_idle_ms = 0;
+}
+
+// ---- packets ------------------------------------------------------------------------------------
+
+static void send(struct node *n, int64_t sid, const struct record_type *type, const void *record)
+{
+    struct buf b = {0};
+    jute_put_record(&b, type, record);
+    quorum_port_send(&n->quorum_port, sid,
+                     &(struct zab_packet){.type = QPACKET_LEASE, .data = buf_slice(&b)},
+                     SLICE_NULL);
+    buf_fini(&b);
+}
+
+static void renew_and_grant(struct node *n, struct mono now)
+{
+    if (n->role.leader) {
+        lease_renew(&n->lease, leader_quorum(n->role.leader), now);
+    }
+    for (size_t i = 0; i < n->lease.peers_n; i++) {
+        struct lease_grant grant;
+        if (lease_take_grant(&n->lease, i, now, &grant)) {
+            send(n, n->lease.peers[i].sid, &record_lease_grant, &grant);
+        }
+    }
+}
+
+void node_lease_open(struct node *n, int64_t sid)
+{
+    if (takes_part(n)) {
+        lease_open(&n->lease, sid);
+        renew_and_grant(n, read_clock(n));
+    }
+}
+
+static void on_join(struct node *n, int64_t sid, int64_t timeout_ms)
+{
+    if (timeout_ms != n->lease.s.timeout_ms) {
+        log_some(&n->env->log, LOG_INFO, LOG_MANY, (uint64_t)sid,
+                 "server %" PRId64 " has %s suspicionTimeout: while it is connected, a silent "
+                 "leader is replaced only after syncLimit",
+                 sid, timeout_ms ? "another" : "no");
+    }
+    lease_on_join(&n->lease, sid, timeout_ms);
+    renew_and_grant(n, read_clock(n));
+}
+
+static void on_lease(struct node *n, const struct work *w)
+{
+    const struct role_event *ev = w->event;
+    struct mono now = read_clock(n);
+    struct lease_grant grant;
+    struct lease_reply reply;
+    if (n->role.leader || w->observer) {
+        if (!qpacket_get(ev->packet->data, &record_lease_reply, &reply, NULL) &&
+            lease_on_reply(&n->lease, ev->sid, &reply, now)) {
+            renew_and_grant(n, now);
+        }
+    } else if (!qpacket_get(ev->packet->data, &record_lease_grant, &grant, NULL)) {
+        reply = lease_on_grant(&n->lease, &grant, now);
+        send(n, ev->sid, &record_lease_reply, &reply);
+        renew_and_grant(n, now);
+    }
+}
+
+bool node_lease_on_peer(struct node *n, const struct work *w)
+{
+    const struct role_event *ev = w->event;
+    int type = ev->type == ROLE_IN_PACKET ? (int)ev->packet->type : 0;
+    if (!takes_part(n)) {
+        return false;
+    }
+    if (type == QPACKET_LEASE) {
+        on_lease(n, w);
+    } else if (ev->type == ROLE_IN_PEER_UP || ev->type == ROLE_IN_PEER_DOWN) {
+        lease_on_leave(&n->lease, ev->sid);
+    } else if ((type == QPACKET_FOLLOWERINFO || type == QPACKET_OBSERVERINFO) &&
+               (n->role.leader || w->observer)) {
+        on_join(n, ev->sid, ev->packet->suspicion_ms);
+    }
+    return type == QPACKET_LEASE;
+}
+
+// ---- time ---------------------------------------------------------------------------------------
+
+// Only ticks are counted, so a pause of the process is not taken for one of the disk.
+static void look_at_log(struct node *n)
+{
+    bool waits = role_leads(&n->role) && n->lease.suspects && disk_backlog(n->storage.disk) > 0;
+    n->log_idle_ms = waits ? n->log_idle_ms + n->tick_ms : 0;
+    if (n->log_idle_ms >= HUNG_LOG_TIMEOUTS * n->lease.s.timeout_ms && !node_hand_over(n)) {
+        log_warn(&n->env->log,
+                 "a write of the transaction log has not ended for %" PRId64
+                 " ms, so another server must lead; check the disk",
+                 n->log_idle_ms);
+        n->log_idle_ms = 0;
+    }
+}
+
+void node_lease_tick(struct node *n)
+{
+    if (!takes_part(n)) {
+        return;
+    }
+    if (lease_tick(&n->lease, n->quorum_port.heard_at, n->env->now)) {
+        n->status.suspicions++;
+        role_resign(&n->role, "the leader has been silent for suspicionTimeout");
+        return;
+    }
+    renew_and_grant(n, read_clock(n));
+    look_at_log(n);
+}
+
+// ---- clients ------------------------------------------------------------------------------------
+
+bool node_has_lease(const struct node *n)
+{
+    return !n->lease.s.timeout_ms || lease_holds(&n->lease, read_clock(n));
+}
+
+static void admit_clients(struct node *n)
+{
+    if (n->leased == LEASED_NO_LONGER) {
+        log_info(&n->env->log, "a quorum confirms the leader again");
+    }
+    if (n->leased == LEASED_NO_LONGER && n->role.leader) {
+        proposer_restart_clocks(&n->proposer, n->env->now);
+    }
+    n->leased = LEASED;
+    if (n->role.learner || !n->member || n->cfg->leader_serves) {
+        clients_set_mode(&n->clients, SERVE_FULL);
+    }
+}
+
+void node_lease_check(struct node *n)
+{
+    if (!n->role.serving || n->role.over) {
+        return;
+    }
+    bool holds = node_has_lease(n);
+    if (!holds && n->role.leader) { // there may be replies since the last tick
+        lease_renew(&n->lease, leader_quorum(n->role.leader), read_clock(n));
+        holds = node_has_lease(n);
+    }
+    if (holds && n->leased != LEASED) {
+        admit_clients(n);
+    } else if (!holds && n->leased == LEASED) {
+        log_warn(&n->env->log,
+                 "no quorum has confirmed the leader for %" PRId64
+                 " ms, as far as this server knows: it serves no clients until that changes",
+                 LEASE_TIMEOUTS * n->lease.s.timeout_ms);
+        n->leased = LEASED_NO_LONGER;
+        n->status.lease_lapses++;
+        clients_interrupt(&n->clients);
+    }
+}
