@@ -25,6 +25,11 @@ void kcall_cancel(struct kcall *c)
     end(c, KCALL_FAILED, 0, NULL);
 }
 
+void kcall_repeat(struct kcall *c)
+{
+    c->has_asked = c->has_asked && !kpeer_is_free(&c->peer);
+}
+
 static void on_lost(struct kpeer *p)
 {
     struct kcall *c = (struct kcall *)p;
@@ -55,11 +60,16 @@ static bool on_response(struct kpeer *p, int16_t key, const void *msg)
         p->conn = 0;
         kgssapi_on_closed(&c->q->auth, conn);
     }
-    end(c,
-        why             ? KCALL_FAILED
-        : a->error_code ? KCALL_REFUSED
-                        : KCALL_OPEN,
-        conn, why ? NULL : &a->status);
+    if (!why && c->answered && c->done) {
+        kloop_cancel(&c->q->loop, &c->timer);
+        c->answered(c, &a->status);
+    } else {
+        end(c,
+            why             ? KCALL_FAILED
+            : a->error_code ? KCALL_REFUSED
+                            : KCALL_OPEN,
+            conn, why ? NULL : &a->status);
+    }
     arena_fini(&mem);
     return true;
 }

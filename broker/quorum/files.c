@@ -81,6 +81,7 @@ static void put_settings(const struct kquorum *q, struct buf *text)
     buf_fmt(text, "tickTime=%" PRId64 "\nsyncLimit=%d\ninitLimit=%" PRId64 "\nclientPort=%d\n",
             tick_ms, TICKS_PER_TIMEOUT, TICKS_PER_TIMEOUT + CATCH_UP_MS / tick_ms,
             KCHANNEL_SESSION);
+    buf_fmt(text, "suspicionTimeout=%" PRId64 "\n", kquorum_suspicion_ms(q));
     buf_fmt(text, "minSessionTimeout=100\nmaxSessionTimeout=3600000\nmaxClientCnxns=0\n"
                   "skipACL=yes\nstandaloneEnabled=false\nreconfigEnabled=true\n"
                   "db.autocreate=false\nquorumListenOnAllIPs=true\nadmin.enableServer=false\n"

@@ -47,7 +47,7 @@ static void unlisten(struct env *env, uint32_t listener)
 bool kmember_offers(const struct kmember *m, enum kchannel channel)
 {
     return m->listens[channel] && !m->has_ended &&
-           (channel != KCHANNEL_SESSION || (m->view.serving && m->q->is_seeded));
+           (channel != KCHANNEL_SESSION || (m->view.has_lease && m->q->is_seeded));
 }
 
 void kmember_accept(struct kmember *m, enum kchannel channel, uint32_t conn, struct net_addr peer)
@@ -184,7 +184,7 @@ static void end(struct kmember *m, bool failed)
     struct kquorum *q = m->q;
     q->has_failed |= failed;
     m->has_ended = true;
-    m->view.serving = m->view.leading = false;
+    m->view.serving = m->view.has_lease = m->view.leading = false;
     kloop_cancel(&q->loop, &m->timer);
     struct kcall *c;
     LIST_FOREACH (c, &q->calls, link) {

@@ -68,12 +68,16 @@ struct kcall {
     struct ktimer timer;
     enum kcall_result failure;
     bool has_asked;
+    // The caller may set this if the call has no channel. A response is then reported here and does
+    // not end the call, and kcall_repeat() asks again.
+    void (*answered)(struct kcall *c, const struct hello_status *status);
 };
 
 // The caller sets `done` and `owner` of the result. An address without a port fails.
 struct kcall *kcall_begin(struct kquorum *q, struct env_target to, int32_t to_id,
                           enum kchannel channel, int64_t timeout_ms);
 void kcall_cancel(struct kcall *c);
+void kcall_repeat(struct kcall *c); // unless a response is outstanding
 void kcalls_on_event(struct kquorum *q, const struct env_event *ev);
 void kcalls_run(struct kquorum *q);
 
@@ -313,4 +317,5 @@ struct kquorum {
 
 void kquorum_set_owner(struct kquorum *q, uint32_t conn, enum kconn_owner owner);
 enum kstanding kquorum_standing(const struct kquorum *q);
-int32_t kquorum_leader(const struct kquorum *q); // -1: none is known
+int64_t kquorum_suspicion_ms(const struct kquorum *q); // for a silent controller; 0: off
+int32_t kquorum_leader(const struct kquorum *q);       // -1: none is known

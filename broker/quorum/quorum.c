@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "broker/quorum/parts.h"
 
-enum { LOG_TICK_MS = 10000 };
+enum { LOG_TICK_MS = 10000, SUSPICION_MAX_MS = 3600000 };
 
 // The second rule of each is KRULE_END.
 static const struct kaccess_rule open_rules[2] = {{KRULE_OPEN, 0, 0, "", ""}};
@@ -189,6 +189,14 @@ int32_t kquorum_leader(const struct kquorum *q)
         return q->port.leader;
     }
     return kmember_offers(&q->member, KCHANNEL_SESSION) ? (int32_t)q->member.view.leader : -1;
+}
+
+// The brokers' verdicts need the controllers, so these must be faster.
+int64_t kquorum_suspicion_ms(const struct kquorum *q)
+{
+    int64_t brokers_ms = q->set->suspicion_ms, fetch_ms = q->set->quorum_timeout_ms;
+    int64_t ms = (brokers_ms > fetch_ms ? brokers_ms : fetch_ms) / 2;
+    return !brokers_ms ? 0 : ms < SUSPICION_MAX_MS ? ms : SUSPICION_MAX_MS;
 }
 
 enum kstanding kquorum_standing(const struct kquorum *q)

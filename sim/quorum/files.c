@@ -36,6 +36,7 @@ static void read_settings(struct sim_node *n)
     buf_fmt(&text, "controller.listener.names=CONTROLLER\nlisteners=%s://%s:%u\n",
             n->is_controller ? "CONTROLLER" : "PLAINTEXT", host_names[n->host->index], n->port);
     buf_fmt(&text, "controller.quorum.fetch.timeout.ms=%d\n", (int)r->timeout_ms);
+    buf_fmt(&text, "broker.suspicion.timeout.ms=%d\n", r->w->opt.seed % 4 ? (int)r->timeout_ms : 0);
     buf_fmt(&text, "controller.quorum.auto.join.enable=%s\n", r->auto_join ? "true" : "false");
     put_controllers(&text, n);
     ksettings_fini(&n->settings);
