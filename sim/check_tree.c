@@ -10,6 +10,7 @@
 #include "sim/world.h"
 #include "tree/tree.h"
 #include "wire/txn.h"
+#include "zab/lease.h"
 #include "zab/zab_role.h"
 
 enum { COMPARE_EVERY = 400, EQUAL_MS = 2000, QUIET_S = 8 };
@@ -88,6 +89,13 @@ static void on_expiry(struct check_tree *c, struct world *w, const struct txn *t
                     "session 0x%" PRIx64 " expired, but was never silent for longer than %" PRId64
                     " ms of its %d",
                     s->id, silence / SIM_MS, s->timeout_ms);
+    }
+    if (s->taken_epoch && s->taken_epoch < zxid_epoch(t->hdr.zxid) &&
+        w->now_ns - s->taken_ns < s->timeout_ms * SIM_MS) {
+        report_fail(&w->report,
+                    "session 0x%" PRIx64 " with a timeout of %d ms expired %" PRId64
+                    " ms after a server of the former epoch %" PRId64 " took a request of it",
+                    s->id, s->timeout_ms, (w->now_ns - s->taken_ns) / SIM_MS, s->taken_epoch);
     }
     decide_close(c->model, s->id, t->hdr.zxid);
 }
@@ -250,6 +258,23 @@ void check_tree_heard(struct check_tree *c, struct host *h, int64_t session)
         s->gap_ns = gap > s->gap_ns ? gap : s->gap_ns;
         s->heard_ns = awake;
         s->heard_host = h->index;
+    }
+}
+
+// A lease outlasts a pause in which the clock of its server stands still.
+static bool leases_hold(const struct world *w)
+{
+    int64_t lease_ns = (int64_t)LEASE_TIMEOUTS * w->conf.suspicion_ms * SIM_MS;
+    int64_t stood_ns = w->faults.clock_stood_ns;
+    return lease_ns && !w->conf.has_stranger && (!stood_ns || w->now_ns > stood_ns + lease_ns);
+}
+
+void check_tree_taken(struct check_tree *c, struct host *h, int64_t session)
+{
+    struct model_session *s = session ? model_session(c->model, session) : NULL;
+    if (s && leases_hold(h->w)) {
+        s->taken_ns = h->w->now_ns;
+        s->taken_epoch = node_view(h->node).epoch;
     }
 }
 

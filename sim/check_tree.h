@@ -38,6 +38,9 @@ void check_tree_follow(struct check_tree *c, struct host *h); // after each turn
 void check_tree_lead(struct check_tree *c, struct host *h);   // the server begins to lead
 // The host has read something that this session has sent.
 void check_tree_heard(struct check_tree *c, struct host *h, int64_t session);
+// The host has not sent the client away for it. From now on the client may count its timeout anew,
+// so no leader of a later epoch may expire the session before that time is over.
+void check_tree_taken(struct check_tree *c, struct host *h, int64_t session);
 // The host has sent this zxid to a client.
 void check_tree_told(struct check_tree *c, struct host *h, int64_t zxid);
 void check_tree_compare(struct check_tree *c, struct host *h);

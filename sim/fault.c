@@ -39,6 +39,10 @@ void faults_init(struct world *w, uint32_t targets_n)
     } else if (w->opt.plant == PLANT_NO_LOSS) {
         f->weight[FAULT_LOSS] = 20;
     }
+    if (w->opt.plant == PLANT_NO_LEASE) { // a partition must last until a session has expired
+        f->weight[FAULT_SPLIT] = 200;
+        f->mean_gap_ns = 4 * SIM_S;
+    }
     f->weight[FAULT_CUT] *= 3;
     f->weight[FAULT_ERRORS] = f->weight[FAULT_ERRORS] ? 1 : 0;
 }

@@ -77,6 +77,7 @@ struct faults {
     uint32_t targets_n; // the first hosts; faults of the others are only those of the network
     int64_t mean_gap_ns;
     int64_t healed_ns;       // when the storm ended
+    int64_t clock_stood_ns;  // until when a monotonic clock last stood still; 0: none has
     uint32_t paths_gen;      // the number of changes of paths so far
     unsigned weight[FAULTS]; // drawn per seed, so that seeds differ
 };

@@ -94,6 +94,9 @@ void host_pause(struct host *h, int64_t for_ns, bool unseen)
         h->paused_total_ns += h->pause_counts ? for_ns : 0;
         // Nobody reads the clock before the end of the pause.
         h->clock.mono_offset_ns -= unseen ? for_ns : 0;
+        if (unseen && h->paused_until_ns > h->w->faults.clock_stood_ns) {
+            h->w->faults.clock_stood_ns = h->paused_until_ns;
+        }
     }
 }
 

@@ -51,6 +51,20 @@ static void draw_tls(struct world *w)
     }
 }
 
+// As above. With the short timeouts, slow paths and short pauses cause wrong suspicions.
+static void draw_suspicion(struct world *w)
+{
+    static const uint32_t choices[] = {0, 100, 200, 300, 500, 500};
+    struct rng r = {w->opt.seed ^ 0x6c65617365u};
+    w->conf.suspicion_ms = choices[rng_below(&r, sizeof(choices) / sizeof(choices[0]))];
+    w->conf.has_stranger = rng_chance(&r, 1, 8);
+    if (w->opt.plant == PLANT_NO_LEASE) {
+        w->conf.suspicion_ms = 400;
+        w->conf.has_stranger = false;
+        w->conf.sync_limit = 14;
+    }
+}
+
 void hostconf_draw(struct world *w, uint32_t voters, uint32_t observers)
 {
     w->conf = (struct ensemble_conf){.voters = voters,
@@ -61,6 +75,7 @@ void hostconf_draw(struct world *w, uint32_t voters, uint32_t observers)
     w->conf.observer_masters = observers && world_chance(w, 1, 2);
     draw_auth(w);
     draw_tls(w);
+    draw_suspicion(w);
     w->conf.keeper = rng_chance(&(struct rng){w->opt.seed ^ 0x6b6565706572u}, 1, 2); // as above
     w->conf.expect_data = voters > 2 && (w->opt.plant == PLANT_NO_LOSS || world_chance(w, 1, 2));
 }
@@ -122,6 +137,7 @@ static void set_members(struct host *h)
     }
     set_number(h, "initLimit", c->init_limit);
     set_number(h, "syncLimit", c->sync_limit);
+    set_number(h, "suspicionTimeout", c->has_stranger && h->index == 0 ? 0 : c->suspicion_ms);
     set(h, "keeperOperations", c->keeper ? "true" : "false");
     if (c->observer_masters) {
         set_number(h, "observerMasterPort", PORT_OBSERVERS);

@@ -16,6 +16,8 @@ struct ensemble_conf {
     uint32_t voters, observers; // 1, 0: a standalone server
     bool observer_masters;      // observers connect to followers
     uint32_t init_limit, sync_limit;
+    uint32_t suspicion_ms;
+    bool has_stranger;   // the first server has no suspicionTimeout, like one of Apache
     bool ports_in_lines; // the server.N lines have the client ports
     bool expect_data;    // db.autocreate=false: disks may be lost
     bool keeper;         // clients also use ClickHouse Keeper's operations

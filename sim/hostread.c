@@ -17,14 +17,17 @@ static struct end *end_of(struct host *h, const struct reading *r)
     return l->used && l->gen == r->item.gen && e->open && !e->closing ? e : NULL;
 }
 
+// 0: the bytes are not from a client with a session.
+static int64_t session_of(const struct world *w, const struct reading *r)
+{
+    const struct end *peer = &w->net.links[r->item.link].end[!r->item.side];
+    return peer->is_host ? 0 : client_session(w->clients[peer->who], r->item.link);
+}
+
 static void receive(struct host *h, struct reading *r)
 {
-    struct world *w = h->w;
-    const struct end *peer = &w->net.links[r->item.link].end[!r->item.side];
-    net_read(w, r->item.link, r->item.side, &r->bytes);
-    if (!peer->is_host) {
-        check_tree_heard(w->check, h, client_session(w->clients[peer->who], r->item.link));
-    }
+    net_read(h->w, r->item.link, r->item.side, &r->bytes);
+    check_tree_heard(h->w->check, h, session_of(h->w, r));
 }
 
 static void answer_early(struct host *h, struct reading *r, uint32_t conn)
@@ -33,6 +36,7 @@ static void answer_early(struct host *h, struct reading *r, uint32_t conn)
     struct buf out = {0};
     reader.answer(reader.ctx, conn, buf_slice(&r->bytes), &out, &r->answered);
     if (out.n) {
+        check_tree_taken(h->w->check, h, session_of(h->w, r));
         r->answered.unsent = h->env.ops->send(&h->env, conn, &out);
     }
     buf_fini(&out);
@@ -47,7 +51,11 @@ static void deliver(struct host *h, struct reading *r)
         ev.conn = e->conn;
         ev.data = buf_slice(&r->bytes);
         ev.answered = r->answered.taken ? &r->answered : NULL;
+        int64_t session = session_of(h->w, r);
         h->program->step(h, &ev);
+        if (session && h->node && node_view(h->node).has_lease) {
+            check_tree_taken(h->w->check, h, session);
+        }
     }
     buf_fini(&r->bytes);
 }

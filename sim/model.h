@@ -44,6 +44,8 @@ struct model_session {
     int32_t last_xid;         // of the last executed request
     int64_t heard_ns, gap_ns; // gap_ns: the longest silence, in time that the server ran
     uint32_t heard_host;      // the host that heard it last
+    int64_t taken_ns;         // when a server last took a request of it, which it may answer
+    int64_t taken_epoch;      // of that server; 0: no lease covers that request
     bool said_dead;           // a client was told that it does not exist
 };
 

@@ -35,6 +35,7 @@
     PLANT(SWAP_ASKED, 3, "swap-asked", "two requests of a learner change places")               \
     PLANT(LOST_ASKED, 3, "lost-asked", "a learner's request does not reach the leader")         \
     PLANT(NO_TOUCH, 3, "no-touch", "learners tell the leader of no live session")               \
+    PLANT(NO_LEASE, 3, "no-lease", "followers leave early, but their leader has no lease")      \
     PLANT(SLOW_GUEST, 1, "slow-guest", "a library's clock goes at half speed: it is told late") \
     PLANT(NO_LOST, 1, "no-lost", "a guest that loses a lock does not notice")                   \
     PLANT(KEEP_ITEM, 1, "keep-item", "a guest that loses an item of a queue does not notice")   \

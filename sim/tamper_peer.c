@@ -119,6 +119,20 @@ static void no_touch(struct passing *p, const struct qpacket *k, struct slice by
     }
 }
 
+// The leader takes its learners for Apache's, so it needs no lease. They leave it early anyway.
+static void no_lease(struct passing *p, const struct qpacket *k, struct slice bytes)
+{
+    if (k->type == QPACKET_FOLLOWERINFO || k->type == QPACKET_OBSERVERINFO) {
+        qpacket_put(&p->out, k->type, k->zxid, slice_head(k->data, k->data.n - sizeof(int32_t)));
+        return;
+    }
+    put(p, bytes);
+    if (k->type == QPACKET_PING && p->side == ACCEPTOR) {
+        struct lease_grant endless = {.end_ns = INT64_MAX, .suspects = true};
+        qpacket_put_record(&p->out, QPACKET_LEASE, 0, &record_lease_grant, &endless, SLICE_NULL);
+    }
+}
+
 static void pass(struct passing *p, const struct qpacket *k, struct slice bytes)
 {
     p->end->live |= k->type == QPACKET_UPTODATE;
@@ -143,6 +157,9 @@ static void pass(struct passing *p, const struct qpacket *k, struct slice bytes)
     case PLANT_SWAP_ASKED:
     case PLANT_LOST_ASKED:
         asked(p, k, bytes);
+        break;
+    case PLANT_NO_LEASE:
+        no_lease(p, k, bytes);
         break;
     case PLANT_NO_TOUCH:
         no_touch(p, k, bytes);
