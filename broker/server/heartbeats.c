@@ -303,7 +303,7 @@ static struct kwatch *watch_of(struct kbroker *b, const struct kcluster_broker *
         .peer = {.id = of->id, .pending_key = -1, .on_response = on_response, .on_lost = on_lost},
         .detector = kdetector_of(of->id, of->process),
         .is_due = true,
-        .dials_left = 1};
+        .dials_left = DIALS_IN_A_TICK};
     w->sighting = kdetector_sighting(&w->detector);
     LIST_INSERT_HEAD(&b->heartbeats.watches, w, link);
     if (!b->heartbeats.tick.place) {

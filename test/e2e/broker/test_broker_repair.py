@@ -39,7 +39,9 @@ class Trio:
 
     def wait_whole(self, lines, topic="t"):
         wait_for(self.brokers[1], topic, [1, 2, 3], [1, 2, 3])
-        assert everything(self.brokers[1], topic) == sorted(lines)
+        # A new leader shows the last records only when all followers have fetched from it.
+        poll_until(lambda: everything(self.brokers[1], topic) == sorted(lines), 10,
+                   self.brokers[1].log)
         assert not list(self.folder.glob("[12]/logs/*/*/*.aside"))
 
 
