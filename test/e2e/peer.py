@@ -301,7 +301,8 @@ class Quorum(Stream):
 
     def learner_info(self, kind=FOLLOWERINFO):
         k = self.expect(kind)
-        self.sid, protocol, self.config_version = struct.unpack(">qiq", k.data)
+        # As Apache's leader, this ignores what follows: Reeve's suspicionTimeout.
+        self.sid, protocol, self.config_version = struct.unpack_from(">qiq", k.data)
         assert protocol == 0x10000
         assert k.zxid & 0xffffffff == 0
         self.accepted = k.zxid >> 32
