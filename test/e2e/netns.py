@@ -11,6 +11,8 @@ still considers open for minutes.
 Member N has the address NET.N. The name nN stands for it in a hosts file that only these processes
 see (`name` lines, see Machines.names). This needs root.
 """
+import atexit
+import itertools
 import os
 import random
 import shutil
@@ -40,12 +42,18 @@ def why_not():
     return None
 
 
+def make_veth(inside, outside, space):
+    ip("link", "add", outside, "type", "veth", "peer", "name", inside, "netns", space)
+
+
 class Network:
     """A bridge, and a namespace for each machine. A machine has a `host` on `net`."""
 
-    def __init__(self):
+    def __init__(self, make_cable=None):
+        self.make_cable = make_cable or make_veth
         self.spaces = []
-        self.dropped = []
+        atexit.register(self.remove)
+        self.repairs = []
         self.take_number()
         ip("addr", "add", f"{self.net}.254/24", "dev", self.bridge)
         ip("link", "set", self.bridge, "up")
@@ -67,31 +75,41 @@ class Network:
         inside = f"v{self.number}n{number}"
         ip("netns", "add", m.space)
         self.spaces.append(m.space)
-        ip("link", "add", inside + "o", "type", "veth", "peer", "name", inside, "netns", m.space)
+        self.make_cable(inside, inside + "o", m.space)
         ip("link", "set", inside + "o", "master", self.bridge, "up")
         ip("link", "set", "lo", "up", netns=m.space)
         ip("addr", "add", f"{m.host}/24", "dev", inside, netns=m.space)
         ip("link", "set", inside, "up", netns=m.space)
         m.device = inside
 
-    def drop(self, a, b, one_way=False):
-        """Drops packets from a to b, and also from b to a unless one_way is set."""
+    def drop(self, a, b, one_way=False, ports=()):
+        """Drops packets from a to b, and also from b to a unless one_way is set. With `ports`,
+        that hits only the connections to these ports, whichever side has opened them."""
         for x, y in [(a, b)] if one_way else [(a, b), (b, a)]:
-            ip("neigh", "replace", y.host, "lladdr", NOWHERE, "dev", x.device, "nud", "permanent",
+            lost = f"{self.net}.253" if ports else y.host
+            ip("neigh", "replace", lost, "lladdr", NOWHERE, "dev", x.device, "nud", "permanent",
                netns=x.space)
-            self.dropped.append((x, y.host))
-
-    def heal(self):
-        for x, host in self.dropped:
-            subprocess.run(["ip", "-n", x.space, "neigh", "del", host, "dev", x.device],
-                           capture_output=True, check=False)
-        self.dropped = []
+            if not ports:
+                self.repairs.append(["-n", x.space, "neigh", "del", lost, "dev", x.device])
+                continue
+            ip("route", "replace", "default", "via", lost, "table", "7", netns=x.space)
+            for end, port in itertools.product(("sport", "dport"), ports):
+                rule = ["to", y.host, "ipproto", "tcp", end, str(port), "table", "7"]
+                ip("rule", "add", *rule, netns=x.space)
+                self.repairs.append(["-n", x.space, "rule", "del", *rule])
 
     def unplug(self, m):
         """Disconnects its cable. Nobody can connect to it, not even the tests."""
         ip("link", "set", m.device + "o", "down")
+        self.repairs.append(["link", "set", m.device + "o", "up"])
+
+    def heal(self):
+        for repair in self.repairs:
+            subprocess.run(["ip", *repair], capture_output=True, check=False)
+        self.repairs = []
 
     def remove(self):
+        atexit.unregister(self.remove)
         for space in self.spaces:
             subprocess.run(["ip", "netns", "del", space], capture_output=True, check=False)
         subprocess.run(["ip", "link", "del", self.bridge], capture_output=True, check=False)
@@ -101,8 +119,8 @@ class Network:
 class Machines(Network, ensemble.Ensemble):
     """An ensemble whose members have a namespace each. names=True: server lines use names."""
 
-    def __init__(self, directory, members, names=False, **more):
-        Network.__init__(self)
+    def __init__(self, directory, members, names=False, make_cable=None, **more):
+        Network.__init__(self, make_cable)
         self.names = names
         ensemble.Ensemble.__init__(self, directory, members, **more)
         for m in self:

@@ -21,6 +21,7 @@ class Node(brokers.Broker):
         super().__init__(directory)
         self.id, self.roles, self.host = node_id, roles, host
         self.controller_port = free_port()
+        self.disks = {}  # by the setting that names a folder on it; see machines.py
         self.data = os.path.join(self.directory, "data")
         self.file = os.path.join(self.directory, "server.properties")
         listeners = {"broker": f"PLAINTEXT://{self.address}",
@@ -77,6 +78,7 @@ class Node(brokers.Broker):
 
 class Cluster:
     """Nodes 1, 2, ... with the given roles. The controllers are the voters in all files."""
+    node_class = Node
 
     def __init__(self, directory, roles=("broker,controller",) * 3, properties=None):
         self.directory = directory
@@ -89,7 +91,7 @@ class Cluster:
     def add(self, roles="broker,controller", node_id=None, host="127.0.0.1"):
         node_id = len(self.nodes) + 1 if node_id is None else node_id
         folder = os.path.join(self.directory, f"node{node_id}")
-        self.nodes.append(Node(folder, node_id, roles, host))
+        self.nodes.append(self.node_class(folder, node_id, roles, host))
         self.nodes[-1].properties.update(self.common)
         return self.nodes[-1]
 
