@@ -231,7 +231,8 @@ endif
         sim-seeds e2e bench bench-broker sim sim-broker fuzz e2e-long releases tidy format install \
         uninstall deb clean help san test-bins fuzz-bins pure-archives zoocfg-verdicts \
         search-requests search-histories kafka-histories kafka-suites kafka-answers kafka-configs \
-        run-broker-cluster sim-backup lint search-server tls-verdicts fuzz-replay races runnable
+        run-broker-cluster sim-backup lint search-server tls-verdicts fuzz-replay races runnable \
+        bench-failures false-alarms
 
 all: $(call programs,) $(BUILD)/kbench lib ## build build/reeved and its company
 
@@ -373,6 +374,14 @@ bench: all ## measure Reeve beside Apache's server and a bare one; see bench/
 bench-broker: all ## measure reeve-broker beside Apache Kafka and a bare server
 	@tools/setup.sh test
 	@exec bench/broker --build $(BUILD) $(ARGS)
+FAILURES := REEVE_BIN=$(abspath $(BUILD))/reeved REEVE_CACHE=$(abspath $(BUILD))/cache \
+            exec bench/failures
+bench-failures: all ## measure the pauses of clients after failures, beside Apache's servers (root)
+	@tools/setup.sh test
+	@$(FAILURES)/run $(ARGS)
+false-alarms: all ## delay, loss and saturation for TIME=600 s each must cause no failover (root)
+	@tools/setup.sh test
+	@$(FAILURES)/false-alarms $(if $(TIME),--seconds $(TIME)) $(if $(ONLY),--only $(ONLY))
 
 # ThreadSanitizer needs addresses that are not random. Its reports go to files, so that they count
 # even if a test kills the broker.

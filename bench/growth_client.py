@@ -8,7 +8,9 @@ from typing import NamedTuple
 
 from kafka_wire import (
     CREATE_TOPICS,
+    FIND_COORDINATOR,
     LIST_OFFSETS,
+    OFFSET_COMMIT,
     PRODUCE,
     TIMEOUT_MS,
     Answer,
@@ -21,7 +23,7 @@ from kafka_wire import (
 )
 from servers import Failed
 
-FETCH, OFFSET_COMMIT, OFFSET_FETCH, FIND_COORDINATOR, JOIN_GROUP, LEAVE_GROUP = 1, 8, 9, 10, 11, 13
+FETCH, OFFSET_FETCH, JOIN_GROUP, LEAVE_GROUP = 1, 9, 11, 13
 API_VERSIONS, DELETE_TOPICS, DELETE_RECORDS, INIT_PRODUCER_ID, ADD_PARTITIONS = 18, 20, 21, 22, 24
 END_TXN, CREATE_ACLS, DELETE_ACLS, INCREMENTAL_ALTER_CONFIGS = 26, 30, 31, 44
 # The coordinator is loading, not available or not this broker, or the last transaction is ending.

@@ -148,14 +148,17 @@ class Broker(Node):
         wait_until(self.door().knock, f"{self.name} does not serve {topic}", 0)
 
 
-class ZooKeeperBroker(Broker):
+class ReeveBroker(Broker):
     """A broker with a reeved as its coordination service."""
-    first: "ZooKeeperBroker"
+    name = "reeve-broker"
+    first: "ReeveBroker"
 
-    def __init__(self, top: str, build: str):
+    def __init__(self, top: str, build: str, program: str | None = None):
         super().__init__(top)
         self.zookeeper = servers.Reeve(os.path.join(top, self.name + "-zookeeper"), build)
         self.zookeeper.port = reserve_port()
+        self.program = program or os.path.join(build, "reeve-broker")
+        self.ended_s = 0.0  # the CPU time of its earlier processes
 
     def start(self, fresh: bool = True, settings: dict | None = None,
               limit_s: float = 180) -> float:
@@ -182,15 +185,6 @@ class ZooKeeperBroker(Broker):
         return {**super().settings(), "broker.id": self.id, "zookeeper.session.timeout.ms": 4000,
                 "zookeeper.connect": f"127.0.0.1:{self.first.zookeeper.port}"}
 
-
-class ReeveBroker(ZooKeeperBroker):
-    name = "reeve-broker"
-
-    def __init__(self, top: str, build: str, program: str | None = None):
-        super().__init__(top, build)
-        self.program = program or os.path.join(build, "reeve-broker")
-        self.ended_s = 0.0  # the CPU time of its earlier processes
-
     def cpu(self) -> float:
         """Returns the CPU time of all its runs, and more exactly than /proc does."""
         if self.child is None:
@@ -214,14 +208,14 @@ class ReeveBroker(ZooKeeperBroker):
 
 
 @functools.cache
-def class_path(pins: str, release: str) -> str:
-    """Fetches the jars of a release of Kafka."""
+def class_path() -> str:
+    """Fetches the jars of Kafka."""
     if shutil.which("java") is None:
         raise servers.Failed("Debian's package openjdk-17-jre-headless is not installed")
     tools = os.path.join(TOP, "tools")
     done = subprocess.run(
-        [os.path.join(tools, "apache-release"), "--pins", os.path.join(tools, pins), release],
-        capture_output=True, text=True, check=False)
+        [os.path.join(tools, "apache-release"), "--pins", os.path.join(tools, "kafka-4-jars.txt"),
+         "4.4.0"], capture_output=True, text=True, check=False)
     if done.returncode:
         raise servers.Failed(done.stderr.strip())
     return done.stdout.strip()
@@ -230,7 +224,7 @@ def class_path(pins: str, release: str) -> str:
 def run_tool(main_class: str, *args: object) -> None:
     """Runs one of the command line tools of Kafka."""
     done = subprocess.run(
-        ["java", "-Xmx512m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", Kafka.jars(),
+        ["java", "-Xmx512m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", class_path(),
          main_class, *map(str, args)], capture_output=True, text=True, check=False)
     if done.returncode:
         raise servers.Failed(f"{main_class}: {(done.stderr or done.stdout).strip()[-300:]}")
@@ -252,10 +246,6 @@ class Kafka(Broker):
         super().__init__(top)
         self.controller_port = reserve_port()
 
-    @staticmethod
-    def jars() -> str:
-        return class_path("kafka-4-jars.txt", "4.4.0")
-
     def settings(self) -> dict[str, object]:
         controller = f"127.0.0.1:{self.first.controller_port}"
         roles = {"process.roles": "broker,controller",
@@ -273,17 +263,4 @@ class Kafka(Broker):
         config = write_properties(self.dir, settings)
         if not os.path.exists(self.logs):
             run_tool("kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", config)
-        return [*JAVA, "-Xms1G", "-Xmx1G", "-cp", self.jars(), "kafka.Kafka", config]
-
-
-class KafkaOnZooKeeper(ZooKeeperBroker):
-    """The last release whose failover begins as reeve-broker's does, with the end of a session."""
-    name = "Kafka 3.9.1"
-
-    @staticmethod
-    def jars() -> str:
-        return class_path("kafka-jars.txt", "3.9.1-server")
-
-    def command(self, settings: dict) -> list[str]:
-        return [*JAVA, "-Xms2G", "-Xmx2G", "-cp", self.jars(), "kafka.Kafka",
-                write_properties(self.dir, settings)]
+        return [*JAVA, "-Xms1G", "-Xmx1G", "-cp", class_path(), "kafka.Kafka", config]

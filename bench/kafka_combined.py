@@ -67,11 +67,11 @@ class Combined(Side):
         with Connection(self.nodes[0].port) as c:
             if c.create_many(names, len(self.nodes)):
                 raise servers.Failed(f"{self.name} refuses some of {count} topics")
-            wait_until(lambda: sum(s.leader >= 0 for s in c.metadata(names)[1].values()) == count,
+            wait_until(lambda: sum(i >= 0 for i in c.metadata(names)[1].values()) == count,
                        f"{self.name} elects no leaders", 0.005)
-            states = c.metadata(names)[1]
+            leaders = c.metadata(names)[1]
         for node in self.nodes:
-            self.write_to_each(node, [p for p, state in states.items() if state.leader == node.id])
+            self.write_to_each(node, [p for p, leader in leaders.items() if leader == node.id])
         return time.monotonic() - begin
 
     def write_to_each(self, leader: kafka.Broker, partitions: list[tuple[str, int]]) -> None:

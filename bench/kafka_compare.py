@@ -111,8 +111,8 @@ class Comparison:
             with contextlib.suppress(servers.Failed, OSError):  # the next row reports a dead server
                 side.delete_topics()
 
-    def run(self, rows: list[Row], sides: list[Side], started_by_rows: bool) -> None:
-        """Measures with these sides, which are some or all of those of the table."""
+    def run(self, rows: list[Row], started_by_rows: bool) -> None:
+        sides = self.sides
         os.sync()
         try:
             self.wait_for_idle()

@@ -12,7 +12,6 @@ import busy
 import kafka
 import servers
 from kafka_combined import Combined
-from kafka_failover import Cluster
 from kafka_load import Load, Turn, touch_memory
 from kafka_sides import Brokers
 from kafka_wire import batch, batch_of_zeros
@@ -233,7 +232,7 @@ def stall(name: str, title: str, measure: Callable[[Turn], list[float]]) -> Row:
                rare=True)
 
 
-# ---- start and failover
+# ---- start
 
 def one_topic(turn: Turn) -> list[float]:
     side = brokers_of(turn)
@@ -272,19 +271,6 @@ def new_cluster(turn: Turn) -> list[float]:
         return [start, resident, side.create_many("topic", turn.scaled(1000))]
     finally:
         side.end()
-
-
-def broker_killed(name: str, partitions: int) -> Row:
-    return Row(name, f"broker killed, {partitions:,} partitions",
-               lambda t: [cast(Cluster, t.side).fail_over(partitions, False).longest_gap],
-               [Figure("longest gap, ms")], rare=True, slow=partitions > 1000)
-
-
-def controller_killed(name: str, partitions: int) -> Row:
-    return Row(name, f"controller killed, {partitions:,} partitions",
-               lambda t: list(cast(Cluster, t.side).fail_over(partitions, True)),
-               [Figure("until the new one acts, ms"), Figure("longest gap, ms")],
-               rare=True, slow=True)
 
 
 # ---- the tables
@@ -346,9 +332,5 @@ COMBINED = [
         [Figure("s until a record is on all three"), Figure("MB resident when idle, in all"),
          Figure("s for 1,000 more topics with a record each")], rare=True, slow=True),
 ]
-# A cluster keeps its partitions from row to row, so their numbers ascend.
-FAILOVER = [broker_killed("broker-10", 10), broker_killed("broker-10k", 10000),
-            controller_killed("controller-10k", 10000),
-            controller_killed("controller-100k", 100000)]
 # Makes Java compile the paths that all rows share, before any of them is measured.
 WARM_UP = requests("warm-up", "", Load(partitions=24, connections=24, depth=2, tail=True))

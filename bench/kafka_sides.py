@@ -18,7 +18,7 @@ class Side:
 
     def __init__(self, name: str, nodes: Sequence[kafka.Node], leaders: Sequence[kafka.Node]):
         self.name, self.nodes, self.leaders = name, nodes, leaders
-        self.is_kafka = isinstance(nodes[0], kafka.Kafka | kafka.KafkaOnZooKeeper)
+        self.is_kafka = isinstance(nodes[0], kafka.Kafka)
         self.topics: dict[str, str] = {}  # the present name of each topic that a row has asked for
         self.created = 0
 

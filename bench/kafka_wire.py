@@ -1,15 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The few requests of Kafka's protocol that bench/broker sends itself. A client library would add
-its own waits to the time of a start or of a failover."""
+"""The few requests of Kafka's protocol that the benchmarks send themselves. A client library would
+add its own waits to the time of a start or of a failover."""
 import functools
 import itertools
 import socket
 import struct
 import time
 from collections.abc import Iterable, Mapping, Sequence
-from typing import NamedTuple, Self
+from typing import Self
 
-PRODUCE, LIST_OFFSETS, METADATA, CREATE_TOPICS, ELECT_LEADERS = 0, 2, 3, 19, 43
+PRODUCE, LIST_OFFSETS, METADATA, CREATE_TOPICS = 0, 2, 3, 19
+OFFSET_COMMIT, FIND_COORDINATOR = 8, 10
 TOPIC_ALREADY_EXISTS = 36
 ZSTD, TRANSACTIONAL = 4, 16  # attributes of a batch
 NO_PRODUCER = (-1, -1, -1)
@@ -18,12 +19,6 @@ ZSTD_HEADER = b"\x28\xb5\x2f\xfd\0\x38"  # the magic number, no flags, a window 
 TIMEOUT_MS = 300000
 
 Partition = tuple[str, int]
-
-
-class State(NamedTuple):
-    leader: int
-    replicas: tuple[int, ...]
-    in_sync: tuple[int, ...]
 
 
 def text(value: str) -> bytes:
@@ -142,10 +137,10 @@ class Answer:
 
 
 class Connection:
-    """A connection to a broker on this machine, for a `with` statement."""
+    """A connection to a broker, for a `with` statement."""
 
-    def __init__(self, port: int, timeout_s: float = TIMEOUT_MS / 1000):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout_s)
+    def __init__(self, port: int, timeout_s: float = TIMEOUT_MS / 1000, host: str = "127.0.0.1"):
+        self.socket = socket.create_connection((host, port), timeout_s)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.input = self.socket.makefile("rb")
 
@@ -199,13 +194,20 @@ class Connection:
         results = [(answer.text(), answer.take(">h")[0], answer.text()) for _ in answer.items()]
         return [topic for topic, error, _ in results if error]
 
-    def elect_preferred(self, partitions: Iterable[Partition]) -> None:
-        self.ask(ELECT_LEADERS, 0, by_topic(partitions) + int32(TIMEOUT_MS))
+    def coordinator(self, group: str) -> int:
+        """Returns the id of the group's coordinator, or -1."""
+        error, node = self.ask(FIND_COORDINATOR, 0, text(group)).take(">hi")
+        return -1 if error else node
 
-    def metadata(self, topics: list[str]) -> tuple[list[int], dict[Partition, State]]:
-        """Returns the live brokers, and the state of each partition of the topics."""
+    def commit_offset(self, group: str, partition: Partition, offset: int) -> bool:
+        head = text(group) + int32(-1) + text("") + struct.pack(">q", -1)
+        offsets = by_topic([partition], struct.pack(">q", offset) + text(""))
+        return not self.ask(OFFSET_COMMIT, 2, head + offsets).last_error()
+
+    def metadata(self, topics: list[str]) -> tuple[list[int], dict[Partition, int]]:
+        """Returns the live brokers, and the leader of each partition of the topics."""
         answer = self.ask(METADATA, 1, array(map(text, topics)))
-        brokers, states = [], {}
+        brokers, leaders = [], {}
         for _ in answer.items():
             brokers.append(answer.take(">i")[0])
             answer.text()  # host
@@ -218,5 +220,7 @@ class Connection:
             answer.take(">b")  # internal
             for _ in answer.items():
                 _, index, leader = answer.take(">hii")
-                states[topic, index] = State(leader, answer.ids(), answer.ids())
-        return brokers, states
+                leaders[topic, index] = leader
+                answer.ids()  # replicas
+                answer.ids()  # those in sync
+        return brokers, leaders
