@@ -69,7 +69,7 @@ void node_lease_open(struct node *n, int64_t sid)
 static void on_join(struct node *n, int64_t sid, int64_t timeout_ms)
 {
     if (timeout_ms != n->lease.s.timeout_ms) {
-        log_some(&n->env->log, LOG_INFO, LOG_MANY, (uint64_t)sid,
+        log_some(&n->env->log, LOG_INFO, LOG_ONE, (uint64_t)sid,
                  "server %" PRId64 " has %s suspicionTimeout: while it is connected, a silent "
                  "leader is replaced only after syncLimit",
                  sid, timeout_ms ? "another" : "no");
