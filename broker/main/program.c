@@ -135,8 +135,7 @@ static enum err find_self(struct kprogram *p)
     for (size_t i = 0; i < p->dirs_n && id < 0; i++) { // an ID from an earlier start
         id = plog_dir_owner(p->dirs[i])->broker_id;
     }
-    // 52 bits are exact in every reader of JSON.
-    int64_t process = (int64_t)(rng_next(&(struct rng){.state = ~p->env->salt}) >> 12) | 1;
+    int64_t process = (int64_t)(rng_next(&(struct rng){.state = ~p->env->salt}) >> 1) | 1;
     p->self = (struct kbroker_self){.id = id,
                                     .cluster_id = kzk_cluster_id(p->kzk),
                                     .host_name = p->host_name,

@@ -487,11 +487,12 @@ void kznode_put_broker(struct buf *b, const struct kcluster_broker *of, int64_t 
     if (of->reports) {
         buf_fmt(b, "\"reeve_reports\":true,");
     }
+    // These numbers are text, because Kafka's old consumers refuse one with more than 32 bits.
     if (of->process) {
-        buf_fmt(b, "\"reeve_process\":%lld,", (long long)of->process);
+        buf_fmt(b, "\"reeve_process\":\"%lld\",", (long long)of->process);
     }
     if (of->crashed) {
-        buf_fmt(b, "\"reeve_crashed\":true,\"reeve_born\":%lld,", (long long)of->born);
+        buf_fmt(b, "\"reeve_crashed\":true,\"reeve_born\":\"%lld\",", (long long)of->born);
     }
     if (of->rack.p) {
         buf_fmt(b, "\"rack\":");
