@@ -36,7 +36,9 @@ void kzk_end_term(struct kzk *k)
 
 void kzk_on_deposed(struct kzk *k)
 {
-    log_warn(&k->log, "another controller has taken over");
+    log_warn(
+        &k->log,
+        "this broker is no longer the controller; another one or an operator has ended its term");
     kzk_end_term(k);
     kzk_begin_patience(k);
     kzk_elect(k);

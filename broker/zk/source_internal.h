@@ -245,7 +245,7 @@ void kzk_fail_requests(struct kzk *k);
 // Begins the term that this broker has won, once the caches show the broker's registration.
 void kzk_begin_term(struct kzk *k);
 void kzk_end_term(struct kzk *k);
-void kzk_on_deposed(struct kzk *k); // /controller_epoch has changed
+void kzk_on_deposed(struct kzk *k); // /controller or /controller_epoch has changed
 // Gives the controller an event and carries out its actions. Does nothing outside a term.
 void kzk_control(struct kzk *k, const struct kctl_event *ev);
 // As kzk_control(), for several events whose writes share transactions.

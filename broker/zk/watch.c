@@ -77,10 +77,7 @@ static struct slice name_after(const char *path, const char *prefix)
 static void on_own_deleted(struct kzk *k, const char *path)
 {
     if (strcmp(path, cached[KZK_CONTROLLER]) == 0) {
-        log_warn(&k->log, "somebody has deleted %s; electing again", path);
-        kzk_end_term(k);
-        kzk_begin_patience(k);
-        kzk_elect(k);
+        kzk_on_deposed(k);
     } else {
         log_warn(&k->log, "somebody has deleted %s; registering again", path);
         k->registered = false;
