@@ -85,8 +85,8 @@ TOPIC_AUTHORIZATION_FAILED, INVALID_CONFIG = 29, 40
 DERIVED = {"log.flush.interval.ms", "log.retention.ms", "log.roll.ms", "log.roll.jitter.ms"}
 # The order of Kafka's map is random. config.providers is listed only if it is set.
 UNCOMPARED = {"listener.security.protocol.map", "config.providers"}
-OWN_KEYS = {"allow.everyone.if.no.acl.found", "controller.eligible", "coordinator.hash",
-            "metrics.listener", "num.threads", "super.users"}
+OWN_KEYS = {"allow.everyone.if.no.acl.found", "broker.suspicion.timeout.ms", "controller.eligible",
+            "coordinator.hash", "metrics.listener", "num.threads", "super.users"}
 
 
 def describe(conn, kind, name):

@@ -138,6 +138,14 @@ def ask(node, name, version, **values):
         conn.close()
 
 
+def fill(node):
+    """Writes for up to two seconds. Returns whether the disk is full."""
+    subprocess.run(["kcat", "-b", node.address, "-P", "-t", "large", "-X", "acks=all",
+                    "-X", "message.timeout.ms=2000"], input=(b"x" * 9999 + b"\n") * 7000,
+                   capture_output=True, check=False, timeout=60)
+    return "no space left in log.dirs" in node.log(0)
+
+
 def test_a_topic_that_has_filled_all_disks_can_be_deleted(tmp_path):
     disks = [SmallDisk(tmp_path / f"disk{i}", 64 * 1024) for i in range(3)]
     try:
@@ -146,10 +154,7 @@ def test_a_topic_that_has_filled_all_disks_can_be_deleted(tmp_path):
                 node.launcher, node.properties["log.dirs"] = disk.launcher, disk.path
             first = c.start().nodes[0]
             produce(first, "kept", "small")
-            subprocess.run(["kcat", "-b", first.address, "-P", "-t", "large", "-X", "acks=all",
-                            "-X", "message.timeout.ms=2000"], input=(b"x" * 9999 + b"\n") * 7000,
-                           capture_output=True, check=False, timeout=60)
-            first.wait_logged("no space left in log.dirs")
+            poll_until(lambda: fill(first), 60, first.log)
             c.kill()  # a start needs space, too
             c.start()
             response = ask(first, "delete_topics", 1, topic_names=["large"], timeout_ms=30000)

@@ -97,7 +97,7 @@ def test_an_empty_broker_starts_first_after_a_crash_of_all(trio):
     for b in trio.brokers:
         b.kill()
     shutil.rmtree(trio.last_logs)
-    trio.brokers[2].start().wait_logged("this replica does not lead")
+    trio.brokers[2].start().wait_logged("is new, or an old copy")
     poll_until(lambda: {leader for leader, _ in partitions(trio.brokers[2], "t")} == {-1}, 30,
                trio.brokers[2].log, every_s=0.2)
     trio.brokers[0].start()
