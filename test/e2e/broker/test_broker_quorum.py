@@ -3,6 +3,7 @@
 import contextlib
 import os
 import shutil
+import signal
 import socket
 import struct
 import subprocess
@@ -180,3 +181,18 @@ def test_clients_that_take_all_open_files_leave_the_controller_its_own(tmp_path)
         assert c.leader() in others
         leader.wipe()
         leader.start()
+
+
+def test_a_broker_leaves_a_frozen_controller(tmp_path):
+    """The session's own timeout is too long to explain it."""
+    roles = ("controller",) * 3 + ("broker",)
+    with nodes.cluster(tmp_path, roles, {"broker.session.timeout.ms": 600000}) as c:
+        broker = c.start().nodes[3]
+        for controller in c.controllers:
+            c.leader()
+            controller.process.send_signal(signal.SIGSTOP)
+            produce(broker, "record", f"without-{controller.id}")
+            controller.process.send_signal(signal.SIGCONT)
+            if f"controller {controller.id} has been silent" in broker.log(0):
+                return
+        raise AssertionError(c.logs())
