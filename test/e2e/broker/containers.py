@@ -143,8 +143,11 @@ class Network:
         return done.stdout
 
     def close(self):
+        """A change of the user makes process 1 outlive its parent, so it is killed itself."""
         for container in self.containers:
-            if container.process:
+            if container.process and container.process.poll() is None:
+                with contextlib.suppress(OSError, ValueError):  # it is only starting, or ending
+                    container.stop(signal.SIGKILL)
                 container.process.kill()
                 container.process.wait(30)
         for space in list(self.spaces):
