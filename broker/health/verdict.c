@@ -41,11 +41,12 @@ static void tally(struct trial *t)
     }
 }
 
-// Whether the broker misses its only witness. Then the link between them is at fault.
+// Whether the broker misses its only witness, or has just missed it. Then the link between them is at fault.
 static bool objects(const struct trial *t, int32_t i)
 {
     for (const struct kaccusation *a = t->all; a < t->all + t->all_n; a++) {
-        if (a->by == i && kevidence_is_unreachable(a->evidence) && is_witness(&t->brokers[a->of])) {
+        if (a->by == i && a->of != i && a->evidence != KEVIDENCE_UNWELL &&
+            is_witness(&t->brokers[a->of])) {
             return true;
         }
     }

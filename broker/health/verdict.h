@@ -9,7 +9,7 @@
 // The two brokers are indexes into the list of brokers. A pair is in at most one accusation.
 struct kaccusation {
     int32_t by, of;
-    enum kevidence evidence;
+    enum kevidence evidence; // NONE: `by` reaches the other one again, and still objects to it
 };
 
 // Sets the health of each broker, except for `is_deaf`, which it reads: a deaf broker cannot

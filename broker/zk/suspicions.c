@@ -4,6 +4,8 @@
 // report is the znode E-suspects of reports.c, with a line for each accused broker:
 //
 //   ID PROCESS EVIDENCE
+//
+// A line with the evidence 0 is an objection: see objects_to().
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -28,12 +30,23 @@ const char *kzk_suspects_path(const struct kzk *k, struct arena *a, int64_t epoc
     return kzk_path(k, a, KZK_REPORTS "/%lld-suspects", (long long)epoch);
 }
 
+// The two ends of a bad link do not recover at the same moment. The first one keeps its line
+// without evidence, or the report of the second one would look like that of a lone witness.
+static bool objects_to(const struct kzk *k, int32_t id, struct arena *a)
+{
+    const struct kcluster_broker *self = kzk_broker(k, k->self.id);
+    struct slice own;
+    return self && kcluster_ids_have(self->health.missed_by, self->health.missed_by_n, id) &&
+           kzk_node(k, KZK_ADMIN, kzk_suspects_path(k, a, k->self.epoch), a, &own, NULL) &&
+           strstr(arena_fmt(a, "\n%.*s", SLICE_ARG(own)), arena_fmt(a, "\n%d ", id));
+}
+
 struct slice kzk_suspects(const struct kzk *k, struct arena *a)
 {
     struct buf text = {0};
     for (int32_t i = 0; k->sightings && i < k->sightings->sightings_n; i++) {
         const struct kcluster_sighting *s = &k->sightings->sightings[i];
-        if (s->evidence) {
+        if (s->evidence || objects_to(k, s->id, a)) {
             buf_fmt(&text, "%d %lld %d\n", s->id, (long long)s->process, (int)s->evidence);
         }
     }
@@ -105,13 +118,34 @@ static void read_report(const struct kcluster_broker *all, int32_t n, int32_t by
         int32_t of = index_of(all, n, strtoll(text, &at, 10));
         long long process = strtoll(at, &at, 10), evidence = strtoll(at, &at, 10);
         if (at == end && of >= 0 && !is_named[of] && all[of].process == process &&
-            evidence > KEVIDENCE_NONE && evidence < KEVIDENCES) {
+            evidence >= KEVIDENCE_NONE && evidence < KEVIDENCES) {
             is_named[of] = true;
             mem_grow((void **)&r->all, &r->cap, r->n + 1, sizeof(*r->all));
             r->all[r->n++] = (struct kaccusation){by, of, (enum kevidence)evidence};
         }
     }
     mem_free(is_named);
+}
+
+static bool still_accuses(const struct kzk *k, int32_t id)
+{
+    for (int32_t i = 0; k->sightings && i < k->sightings->sightings_n; i++) {
+        if (k->sightings->sightings[i].id == id) {
+            return k->sightings->sightings[i].evidence != KEVIDENCE_NONE;
+        }
+    }
+    return false;
+}
+
+// The cache may show that another broker has dropped its objection, before it shows the change of
+// this broker's report that was the reason.
+static void retract_own(const struct kzk *k, const struct kcluster_broker *all, struct reading *r)
+{
+    for (size_t i = 0; i < r->n; i++) {
+        if (all[r->all[i].by].id == k->self.id && !still_accuses(k, all[r->all[i].of].id)) {
+            r->all[i].evidence = KEVIDENCE_NONE;
+        }
+    }
 }
 
 static void update_backoff(struct kzk *k, const struct kcluster_broker *b)
@@ -139,6 +173,7 @@ void kzk_judge(struct kzk *k, struct kcluster_broker *all, int32_t *n, struct ar
             read_report(all, *n, i, arena_fmt(a, "%.*s", SLICE_ARG(data)), &r);
         }
     }
+    retract_own(k, all, &r);
     kverdicts_reach(all, *n, r.all, r.n, a);
     mem_free(r.all);
     for (int32_t i = 0; i < *n; i++) {

@@ -188,17 +188,16 @@ static void check_controller(struct cluster *c)
     }
 }
 
-static bool has_suspect(const struct cluster *c)
+// A broker remembers each one that has been a suspect, for however short a time.
+static void check_nobody_is_suspected(struct cluster *c)
 {
-    bool has = false;
     for (int32_t i = 0; i < c->brokers_n; i++) {
         const struct broker *b = &c->brokers[i];
-        const struct kcluster_update *all = b->started ? b->run.broker->meta.brokers : NULL;
-        for (int32_t k = 0; all && k < all->brokers_n; k++) {
-            has |= all->brokers[k].health.verdict != KEVIDENCE_NONE;
+        if (b->started && b->run.kzk->backoffs_n) {
+            report_fail(&c->w->report, "%s makes broker %d a suspect", fault_name(c->trial.kind),
+                        b->run.kzk->backoffs->id);
         }
     }
-    return has;
 }
 
 void trial_look(struct cluster *c)
@@ -209,11 +208,11 @@ void trial_look(struct cluster *c)
     bool is_healthy = !is_failing(c) && cluster_is_healthy(c, &why) && is_settled(c);
     buf_fini(&why);
     t->healthy_ns = !is_healthy ? 0 : t->healthy_ns ? t->healthy_ns : c->w->now_ns;
+    if (!is_victim_lost(c) && t->kind != FAULT_MUTE && t->kind != FAULT_SUSPICION) {
+        check_nobody_is_suspected(c);
+    }
     if (!is_failing(c) || f->kind == FAULT_SUSPICION || f->has_late_witnesses) {
         return;
-    }
-    if (!is_victim_lost(c) && f->kind != FAULT_MUTE && has_suspect(c)) {
-        report_fail(&c->w->report, "%s makes a broker a suspect", fault_name(f->kind));
     }
     check_controller(c);
     const struct topic *steady = truth_topic(&c->truth, topic_names[STEADY]);

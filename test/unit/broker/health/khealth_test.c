@@ -215,6 +215,8 @@ static void test_a_lone_witness_needs_more(void **state)
     assert_string_equal(suspects(&c), "0");
     accuse(&c, "0", "1", KEVIDENCE_SILENT);
     assert_string_equal(suspects(&c), "");
+    c.all[1].evidence = KEVIDENCE_NONE; // the link has recovered at one end
+    assert_string_equal(suspects(&c), "");
     c.all[0].evidence = KEVIDENCE_UNWELL; // it has said so itself
     assert_string_equal(suspects(&c), "0");
 }
