@@ -42,7 +42,7 @@ static enum err start(struct host *h)
     struct broker *b = cluster_broker(h);
     const struct ksettings *s = b->loop.set = &b->settings;
     h->process = b;
-    h->env.salt = ~h->env.seed;
+    h->env.salt = rng_next(&(struct rng){h->env.seed});
     b->started = b->has_failed = false;
     host_use_threads(h, (uint32_t)s->threads);
     broker_meet_mishaps(b);
