@@ -396,9 +396,13 @@ static int16_t end(struct ktxn_coord *c, const struct end_txn_request *q, struct
     if (x->meta.state == (q->committed ? KTXN_PREPARE_COMMIT : KTXN_PREPARE_ABORT)) {
         return KERR_CONCURRENT_TRANSACTIONS;
     }
-    return x->meta.state == (q->committed ? KTXN_COMPLETE_COMMIT : KTXN_COMPLETE_ABORT)
-               ? KERR_NONE // the producer has missed the first response
-               : KERR_INVALID_TXN_STATE;
+    if (x->meta.state != (q->committed ? KTXN_COMPLETE_COMMIT : KTXN_COMPLETE_ABORT)) {
+        return KERR_INVALID_TXN_STATE;
+    }
+    // The producer has missed the first response, or it ends a later transaction, of which a
+    // deposed coordinator knows nothing. Only the present coordinator can write the state again.
+    *w = ktxn_store(c, x, &x->meta, x->partitions);
+    return KERR_NONE;
 }
 
 void ktxn_on_end(struct ktxn_coord *c, const struct kcoord_request *r)

@@ -258,6 +258,9 @@ static void test_failed_writes_change_nothing(void **state)
     r.write_error = 0;
     ktxn_rig_pass(&r, 1000); // the coordinator tries again by itself
     assert_state(&r, "CompleteCommit", 0);
+    r.write_error = KERR_NOT_LEADER_OR_FOLLOWER; // the request may be for a later transaction
+    assert_int_equal(end(&r, p, true), KERR_NOT_COORDINATOR);
+    assert_state(&r, "CompleteCommit", 0);
     ktxn_rig_close(&r);
 }
 
