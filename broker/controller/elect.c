@@ -105,7 +105,7 @@ static struct klist *least_penalized(const struct kctl *c, const struct kctl_par
 
 static int32_t first_of(const struct klist *order, const struct klist *in)
 {
-    for (int32_t i = 0; i < klist_n(order); i++) {
+    for (int32_t i = 0; order && i < order->n; i++) {
         if (klist_has(in, order->id[i])) {
             return order->id[i];
         }

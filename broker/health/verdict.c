@@ -41,7 +41,7 @@ static void tally(struct trial *t)
     }
 }
 
-// Whether the broker misses its only witness, or has just missed it. Then the link between them is at fault.
+// Whether the broker misses its only witness, or has just missed it. Then their link is at fault.
 static bool objects(const struct trial *t, int32_t i)
 {
     for (const struct kaccusation *a = t->all; a < t->all + t->all_n; a++) {
