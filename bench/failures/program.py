@@ -16,9 +16,12 @@ TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))
 sys.path += [os.path.join(TOP, folder) for folder in ("bench", "test/e2e", "test/e2e/broker")]
 
 import harness
+import kafka
 import netns
 import servers
 from common import limit_time, machine, say
+
+CLONE_NEWNET = 0x40000000
 
 
 def make_parser(text: str) -> argparse.ArgumentParser:
@@ -29,10 +32,24 @@ def make_parser(text: str) -> argparse.ArgumentParser:
     return parser
 
 
+def java_class_path() -> str:
+    return f"{kafka.class_path()}:{harness.class_path((3, 9, 6))}"
+
+
+def leave_the_network() -> None:
+    """Gives this process a network namespace without a route. Otherwise a client that outlives its
+    cluster would send to the real network. The jars are fetched before."""
+    java_class_path()
+    if servers.LIBC.unshare(CLONE_NEWNET):
+        sys.exit(f"{sys.argv[0]}: cannot make a network namespace")
+    netns.ip("link", "set", "lo", "up")
+
+
 def begin(parent: str, limit_s: int) -> str:
     """Returns the folder of this run."""
     if why := netns.why_not():
         sys.exit(f"{sys.argv[0]}: {why}")
+    leave_the_network()
     limit_time(sys.argv[0], limit_s)
     servers.limits_raise()
     atexit.register(servers.reap)

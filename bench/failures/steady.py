@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 import harness
-import kafka
+import program
 import servers
 
 IDS = itertools.count(1)
@@ -72,10 +72,9 @@ class Jvm:
     """The process of Steady.java."""
 
     def __init__(self) -> None:
-        jars = f"{kafka.class_path()}:{harness.class_path((3, 9, 6))}"
         self.child = servers.spawn(
-            [*harness.JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "-cp", jars,
-             os.path.join(os.path.dirname(__file__), "Steady.java")],
+            [*harness.JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "-cp",
+             program.java_class_path(), os.path.join(os.path.dirname(__file__), "Steady.java")],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.clients: dict[int, Client] = {}
         threading.Thread(target=self.listen, daemon=True).start()
