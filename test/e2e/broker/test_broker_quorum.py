@@ -140,8 +140,9 @@ def ask(node, name, version, **values):
 
 
 def fill(node):
-    """Writes for up to two seconds. Returns whether the disk is full."""
-    subprocess.run(["kcat", "-b", node.address, "-P", "-t", "large", "-X", "acks=all",
+    """Writes for up to two seconds. Returns whether the disk is full. With acks=all the last disk
+    would not fill, because its replica is then alone in the ISR."""
+    subprocess.run(["kcat", "-b", node.address, "-P", "-t", "large", "-X", "acks=1",
                     "-X", "message.timeout.ms=2000"], input=(b"x" * 9999 + b"\n") * 7000,
                    capture_output=True, check=False, timeout=60)
     return "no space left in log.dirs" in node.log(0)
