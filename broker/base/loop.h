@@ -21,10 +21,11 @@ enum kphase {
 
 // What this broker knows of itself (docs/decisions/0023). Only broker/server changes it.
 struct kown_health {
-    bool is_unwell;   // its disk hangs
-    bool is_cut_off;  // from the source of metadata
-    bool stays;       // it is cut off, and can go on without changing the metadata
-    bool is_isolated; // it reaches no other broker, or most of them do not reach it
+    bool is_unwell;      // its disk hangs
+    bool is_cut_off;     // from the source of metadata
+    bool stays;          // it is cut off, and can go on without changing the metadata
+    bool awaits_leaders; // another broker has just died, so Metadata requests wait
+    bool is_isolated;    // it reaches no other broker, or most of them do not reach it
 };
 
 struct kloop {

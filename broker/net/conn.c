@@ -190,6 +190,9 @@ static bool may_begin(const struct kconn *c, const struct krequest *r)
                           c->throttle.timer.place || c->login.checking)) {
         return false;
     }
+    if (!c->is_closed && r->head.key == KAPI_metadata && c->net->loop->health.awaits_leaders) {
+        return false;
+    }
     const struct krequest *before = TAILQ_PREV(r, krequests, link);
     return c->begun == 0 ||
            (r->head.key == KAPI_produce && before->head.key == KAPI_produce && !before->holds_next);
@@ -327,6 +330,7 @@ static struct mono serve(struct kconn *c, struct mono now)
     c->next = TAILQ_NEXT(r, link);
     r->state = KREQUEST_BEGUN;
     c->begun++;
+    c->last_metadata = r->head.key == KAPI_metadata ? c->net->env->now : c->last_metadata;
     krequest_serve(r);
     struct mono end = c->net->env->ops->clock(c->net->env);
     kquotas_on_work(r, (double)(end.ns - now.ns) / 1e6);

@@ -43,8 +43,9 @@ struct kconn {
     struct kunsent on_budget;
     struct plog_range *files; // the records that env is still sending
     size_t files_n, files_cap;
-    size_t held;           // bytes of the requests in the queue
-    struct mono last_read; // when the last bytes arrived
+    size_t held;               // bytes of the requests in the queue
+    struct mono last_read;     // when the last bytes arrived
+    struct mono last_metadata; // when its last Metadata request was served
     bool paused, closing;
     bool is_closed;         // env has closed the socket, and only Produce requests remain
     bool is_greedy;         // the last turn took longer than its share

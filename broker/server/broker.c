@@ -298,6 +298,7 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
 
 void kbroker_turn(struct kbroker *b)
 {
+    ksuccession_run(b);
     do { // a follower's fetch can commit what a coordinator or another connection waits for
         kreplicas_run(&b->replicas);
         kadmin_run(&b->admin);

@@ -54,11 +54,16 @@ bool kheartbeats_on_event(struct kbroker *b, const struct env_event *ev)
     struct kwatch *w;
     LIST_FOREACH (w, &b->heartbeats.watches, link) {
         bool logs_in = !w->peer.is_ready;
+        bool was_well = !logs_in && !w->peer.closing && !w->has_ended && !w->sighting.evidence;
         if (!kpeer_on_event(&w->peer, ev)) {
             continue;
         }
         if (ev->type == ENV_DATA && logs_in) {
             kdetector_on_login(&w->detector);
+        } else if (ev->type == ENV_DATA) {
+            ksuccession_cancel(b, w->peer.id);
+        } else if (ev->type == ENV_CLOSED && was_well) {
+            ksuccession_begin(b, w->peer.id);
         }
         if (ev->type == ENV_DIAL_FAILED && ev->dialed.why == ERR_REFUSED) {
             kdetector_on_refused(&w->detector);
@@ -270,7 +275,7 @@ void kheartbeats_run(struct kbroker *b)
         kloop_cancel(&b->loop, &h->tick);
         kchange_cancel(&b->admin, &h->probe);
         h->has_probe_failed = false;
-        b->loop.health = (struct kown_health){0};
+        b->loop.health = (struct kown_health){.awaits_leaders = b->loop.health.awaits_leaders};
     }
 }
 

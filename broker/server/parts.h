@@ -13,6 +13,7 @@
 #include "broker/server/broker.h"
 #include "broker/server/heartbeats.h"
 #include "broker/server/metrics.h"
+#include "broker/server/succession.h"
 
 struct kbroker {
     struct env *env;
@@ -29,6 +30,7 @@ struct kbroker {
     struct kcoordinators coordinators;
     struct khandlers handlers;
     struct kheartbeats heartbeats;
+    struct ksuccession succession;
     struct kmetrics metrics;
     struct klistening listening;
     struct log_rate log_rate;
