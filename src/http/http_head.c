@@ -261,7 +261,7 @@ static bool put_line(struct http_chunks *c, struct slice *in)
 {
     struct slice line, before = *in;
     if (!take_line(in, &line)) {
-        c->state = before.n > CHUNK_LINE_MAX ? CHUNK_BAD : c->state;
+        c->state = before.n > CHUNK_LINE_MAX + 1 ? CHUNK_BAD : c->state; // a CR may be there
         return false;
     }
     if (line.n > CHUNK_LINE_MAX) {
