@@ -15,3 +15,21 @@ size_t cores_usable(void)
     size_t cores = n > 0 ? (size_t)n : 1, limit = cgroup_cores("");
     return limit < cores ? limit : cores;
 }
+
+void cores_avoid_mine(pthread_t thread, pthread_t model)
+{
+    cpu_set_t set;
+    int mine = sched_getcpu();
+    if (mine >= 0 && !pthread_getaffinity_np(model, sizeof(set), &set) && CPU_COUNT(&set) > 1) {
+        CPU_CLR((size_t)mine, &set);
+        pthread_setaffinity_np(thread, sizeof(set), &set);
+    }
+}
+
+void cores_use_all(pthread_t model)
+{
+    cpu_set_t set;
+    if (!pthread_getaffinity_np(model, sizeof(set), &set)) {
+        sched_setaffinity(0, sizeof(set), &set);
+    }
+}

@@ -6,7 +6,8 @@
 //
 // So one thread serves a request from its first byte to its response, and wakes nobody. Others are
 // woken for three reasons:
-// - The short jobs in the queue, or the one that begins, are worth more than the wake-up.
+// - The short jobs in the queue, or the one that begins, are worth more than the wake-up. Such a
+//   thread is woken on another core, since Linux often leaves it behind the one that has woken it.
 // - A job is not short.
 // - A short job has overrun, usually because the disk stalls. Its thread then no longer counts, and
 //   another one takes the loop. The thread that has called env_uv_run() waits for the alarm that
@@ -25,6 +26,7 @@
 #include <unistd.h>
 
 #include "base/give_way.h"
+#include "os/cores.h"
 #include "os/os.h"
 
 enum {
@@ -64,6 +66,7 @@ struct worker {
     struct env_job *job; // that it runs, or is woken for
     struct queue *from;  // of that job
     bool has_overrun;
+    bool starts_elsewhere; // than on the core of the thread that wakes it
     int64_t began_ns, yield_ns;
     struct worker *next; // in `idle` or `to_wake`
 };
@@ -71,6 +74,7 @@ struct worker {
 struct pool {
     struct env_uv *e;
     int alarm_fd;
+    pthread_t first;       // the thread of pool_run(); the others may use its cores
     pthread_mutex_t mutex; // guards the fields below
     struct queue queues[ENV_WORKS];
     struct env_jobs done;
@@ -107,6 +111,9 @@ static void unlock(struct pool *p)
     }
     while (w) {
         struct worker *next = w->next;
+        if (w->starts_elsewhere) {
+            cores_avoid_mine(w->thread, p->first);
+        }
         sem_post(&w->wake);
         w = next;
     }
@@ -270,7 +277,7 @@ static void before_job(struct pool *p, const struct queue *q, const struct env_j
     bool has_use = (weight >= SHARED_WEIGHT && next_inline(p)) ||
                    (job->weight >= LEAVING_WEIGHT && !p->loop_taken && !p->waking);
     if (is_inline(p, q) && has_use && count_inline(p) + p->waking < q->width && has_idle(p, 2)) {
-        wake_one(p);
+        wake_one(p)->starts_elsewhere = true;
         p->waking++;
     }
 }
@@ -407,6 +414,10 @@ static void *work(void *arg) // without the mutex
     for (bool over = false; !over;) {
         while (sem_wait(&w->wake)) {
         }
+        if (w->starts_elsewhere) {
+            w->starts_elsewhere = false;
+            cores_use_all(p->first);
+        }
         lock(p);
         read_clock(p);
         p->waking -= !w->job && !p->over;
@@ -442,6 +453,7 @@ static void stop_threads(struct pool *p)
 void pool_run(struct pool *p)
 {
     lock(p);
+    p->first = pthread_self();
     for (int i = 0; i < ENV_WORKS; i++) {
         queue_fresh(&p->queues[i]);
     }

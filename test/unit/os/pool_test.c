@@ -2,7 +2,9 @@
 //
 // spawn() of struct env on Linux. Jobs hang until the test lets them go, so a fault shows as a
 // test that does not end, and the alarm then kills it.
+#define _GNU_SOURCE // sched_getaffinity()
 #include <pthread.h>
+#include <sched.h>
 #include <semaphore.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -256,6 +258,28 @@ static void jobs_of_each_kind_run_side_by_side(void **state)
     }
 }
 
+static cpu_set_t all_cores;
+
+static void meet_with_all_cores(struct env_job *job)
+{
+    cpu_set_t mine;
+    sched_getaffinity(0, sizeof(mine), &mine);
+    w.most += CPU_EQUAL(&mine, &all_cores);
+    meet(job);
+}
+
+static void threads_that_were_woken_on_another_core_may_use_all_cores(void **state)
+{
+    (void)state;
+    assert_int_equal(sched_getaffinity(0, sizeof(all_cores), &all_cores), 0);
+    begin(4);
+    pthread_barrier_init(&w.barrier, NULL, 4);
+    spawn(ENV_WORK_SHORT, 4, 256 << 10, meet_with_all_cores);
+    run();
+    pthread_barrier_destroy(&w.barrier);
+    assert_int_equal(w.most, 4);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -266,6 +290,7 @@ int main(void)
         cmocka_unit_test(a_short_job_behind_one_that_hangs_needs_no_event),
         cmocka_unit_test(jobs_of_sockets_go_on_when_all_short_ones_hang),
         cmocka_unit_test(jobs_of_each_kind_run_side_by_side),
+        cmocka_unit_test(threads_that_were_woken_on_another_core_may_use_all_cores),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
