@@ -92,6 +92,9 @@ struct klog_job {
     bool journals, retracts;
     struct plog_validator *validator;
 
+    bool follows;    // it appends records from another broker
+    bool is_awaited; // it counts in kjournal.appends
+
     // The results.
     bool must_sync; // the appends complete when they are durable
     bool has_entry; // for the journal, so they need no sync
@@ -203,6 +206,7 @@ struct kjournal_batch {
     struct buf entries;
     struct kqueue **queues;
     size_t queues_n, queues_cap;
+    bool follows; // an entry has records from another broker
 };
 
 // Of one directory.
@@ -217,6 +221,9 @@ struct kjournal {
     size_t logs[2];     // by the half of their kqueue.lap
     uint64_t writes_begun, writes_ended;
     struct kjournal_batch next, running;
+    size_t appends;           // the running jobs that will probably bring an entry
+    bool gathers, has_waited; // the next write may wait for those, and has begun to
+    struct ktimer gather_timer;
     uint64_t at;  // of the running write
     enum err err; // its result
 };
@@ -232,7 +239,7 @@ void kjournals_fini(struct kstore *s);
 void kjournals_turn(struct kstore *s);
 struct kjournal *kjournal_of(const struct kqueue *q);
 // Returns the number of the write that makes the entry durable. 0: the log must be synced instead.
-uint64_t kjournal_add(struct kqueue *q, struct slice entry);
+uint64_t kjournal_add(struct kqueue *q, struct slice entry, bool follows);
 void kjournal_want(struct kqueue *q); // a log has been synced for its appends
 void kjournal_set_lap(struct kqueue *q, uint64_t lap);
 

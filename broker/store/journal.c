@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Writes the journal of each directory (broker/log/journal.h). One write runs at a time, and the
-// entries of all logs that arrive meanwhile share the next one.
+// entries of all logs that arrive meanwhile share the next one. A broker that follows others gets
+// entries from several sides and at different moments, so its writes also wait briefly for the
+// appends that are in progress.
 //
 // The two halves of the file are filled in turn. When a lap in one half begins, the logs with
 // entries in the other half are synced in the background, and then that half is free. Whenever the
@@ -15,6 +17,7 @@ enum {
     HALF_MIN = 8 * 1024,
     HALF_MAX = 16 * 1024 * 1024,
     RETRY_MS = 30000,
+    GATHER_NS = 200 * 1000, // the longest wait for appends in progress
     ENTRIES_KEPT = 256 * 1024
 };
 
@@ -41,7 +44,7 @@ void kjournal_set_lap(struct kqueue *q, uint64_t lap)
     q->lap = lap;
 }
 
-uint64_t kjournal_add(struct kqueue *q, struct slice entry)
+uint64_t kjournal_add(struct kqueue *q, struct slice entry, bool follows)
 {
     struct kjournal *j = kjournal_of(q);
     struct kjournal_batch *b = &j->next;
@@ -49,6 +52,7 @@ uint64_t kjournal_add(struct kqueue *q, struct slice entry)
         return 0;
     }
     buf_put_slice(&b->entries, entry);
+    b->follows |= follows;
     if (q->journal_write <= j->writes_begun) {
         q->journal_write = j->writes_begun + 1;
         mem_grow((void **)&b->queues, &b->queues_cap, b->queues_n + 1, sizeof(struct kqueue *));
@@ -89,6 +93,7 @@ static void end_batch(struct kjournal_batch *b)
         kqueue_on_journal(b->queues[i]);
     }
     b->queues_n = 0;
+    b->follows = false;
     buf_clear(&b->entries);
     if (b->entries.cap > ENTRIES_KEPT) {
         buf_fini(&b->entries);
@@ -111,8 +116,9 @@ static void on_written(struct kstore *s, struct kstore_job *job)
     } else {
         j->writes_ended++;
     }
+    j->gathers = j->running.follows;
     end_batch(&j->running);
-    if (j->next.entries.n) { // before this round sends its responses
+    if (j->next.entries.n && !j->gathers) { // before this round sends its responses
         begin_write(s, j);
     }
 }
@@ -127,12 +133,26 @@ static void begin(struct kstore *s, struct kjournal *j, struct kstore_job job)
 static void begin_write(struct kstore *s, struct kjournal *j)
 {
     struct kjournal_batch empty = j->running;
+    kloop_cancel(s->loop, &j->gather_timer);
+    j->has_waited = false;
     j->running = j->next;
     j->next = empty;
     j->at = j->lap % 2 * j->half_bytes + j->used;
     j->used += j->running.entries.n;
     j->writes_begun++;
     begin(s, j, (struct kstore_job){.job.run = run_write, .done = on_written});
+}
+
+static bool waits_for_appends(struct kstore *s, struct kjournal *j)
+{
+    if (!j->gathers || !j->appends) {
+        return false;
+    }
+    if (!j->has_waited) {
+        j->has_waited = true;
+        kloop_at(s->loop, &j->gather_timer, (struct mono){s->env->now.ns + GATHER_NS});
+    }
+    return s->env->now.ns < j->gather_timer.at.ns;
 }
 
 // ---- laps
@@ -153,7 +173,7 @@ void kjournals_turn(struct kstore *s)
     for (struct kjournal *j = all->v; j < all->v + s->dirs_n; j++) {
         if (!j->runs && j->state == KJOURNAL_WANTED && !kloop_is_stopping(s->loop)) {
             begin(s, j, (struct kstore_job){.job.run = run_create, .done = on_created});
-        } else if (!j->runs && j->next.entries.n) {
+        } else if (!j->runs && j->next.entries.n && !waits_for_appends(s, j)) {
             begin_write(s, j);
         }
         if (may_begin_lap(j)) {
@@ -187,6 +207,7 @@ void kjournals_init(struct kstore *s)
 void kjournals_fini(struct kstore *s)
 {
     for (struct kjournal *j = s->journals.v; j < s->journals.v + s->dirs_n; j++) {
+        kloop_cancel(s->loop, &j->gather_timer);
         buf_fini(&j->next.entries);
         buf_fini(&j->running.entries);
         mem_free((void *)j->next.queues);

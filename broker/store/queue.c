@@ -166,7 +166,7 @@ static void make_durable(struct kqueue *q, const struct klog_job *j, struct kdur
     if (j->has_entry && !j->entry.n) {
         return; // the works before them wait for these records
     }
-    durable->journal_write = j->has_entry ? kjournal_add(q, buf_slice(&j->entry)) : 0;
+    durable->journal_write = j->has_entry ? kjournal_add(q, buf_slice(&j->entry), j->follows) : 0;
     if (!durable->journal_write) {
         durable->sync = q->syncs_begun + !j->began_sync;
         q->wants_sync |= !j->began_sync;
@@ -248,6 +248,7 @@ static void on_job(struct kstore *s, struct kstore_job *job)
     // A duplicate has no records of its own, but is not acknowledged if the first one is lost.
     struct kdurable durable = {.is_needed = j->must_sync || has_waited};
     q->job = NULL;
+    kjournal_of(q)->appends -= j->is_awaited;
     q->durable_end = has_waited ? q->durable_end : q->state.end;
     q->state = j->state;
     if (job->job.overran) {
@@ -329,6 +330,9 @@ static enum env_work take_works(struct kqueue *q, struct klog_job *j)
     bool waits = q->searches || (first && holds_log(first->task)) ||
                  q->store->env->now.ns < q->slow_until.ns;
     q->searches = false;
+    j->follows = first && first->task->op == KTASK_FOLLOW;
+    j->is_awaited = first && ktask_appends(first->task) && q->lap && !waits;
+    kjournal_of(q)->appends += j->is_awaited;
     return waits ? ENV_WORK_WAIT : env_work_of(*weight);
 }
 

@@ -97,6 +97,7 @@ void kstore_turn(struct kstore *s)
     ktour_turn(s, &s->retention.tour);
     ktour_turn(s, &s->syncs.tour);
     ktour_turn(s, &s->cleaner.tour);
+    kqueues_turn(s); // so that the journals know of the appends that begin
     kjournals_turn(s);
     kqueues_turn(s);
     kopener_turn(s);

@@ -104,6 +104,46 @@ static void many_logs_share_a_sync(void **state)
     krig_free(&w.r);
 }
 
+// As if the last write had had the records of a follower.
+static void gather(const struct world *w)
+{
+    w->r->b->store.journals.v[0].gathers = true;
+}
+
+static void a_followers_write_waits_for_the_appends_in_progress(void **state)
+{
+    (void)state;
+    struct world w = begin(FLUSH "log.segment.bytes=100000\n");
+    produce_to_all(&w, 1);
+    syncs = 0;
+    gather(&w);
+    produce_to_all(&w, 1);
+    assert_int_equal(syncs, 1);
+    cut_power_and_check(&w);
+    krig_free(&w.r);
+}
+
+static void a_write_does_not_wait_for_an_append_that_hangs(void **state)
+{
+    (void)state;
+    struct world w = begin(FLUSH "log.segment.bytes=100000\n");
+    produce_to_all(&w, 1);
+    gather(&w);
+    send_to_all(&w);
+    krig_end_round(w.r);
+    assert_true(krig_run_work(w.r, ENV_WORK_SHORT));
+    krig_end_round(w.r);
+    assert_false(krig_run_work(w.r, ENV_WORK_URGENT));
+    krig_pass(w.r, 1);
+    krig_end_round(w.r);
+    assert_true(krig_run_work(w.r, ENV_WORK_URGENT));
+    krig_end_round(w.r);
+    assert_true(krig_has_answer(w.r, w.conns[0]));
+    krig_turn(w.r);
+    expect_responses(&w);
+    krig_free(&w.r);
+}
+
 static void records_are_not_committed_before_the_sync(void **state)
 {
     (void)state;
@@ -185,6 +225,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(many_logs_share_a_sync),
+        cmocka_unit_test(a_followers_write_waits_for_the_appends_in_progress),
+        cmocka_unit_test(a_write_does_not_wait_for_an_append_that_hangs),
         cmocka_unit_test(records_are_not_committed_before_the_sync),
         cmocka_unit_test(a_half_is_used_again_when_its_logs_are_synced),
         cmocka_unit_test(logs_are_synced_one_by_one_when_the_journal_fails),
