@@ -30,7 +30,8 @@ static const struct offset_commit_request *as_offset_commit(struct krequest *r)
         int32_t n = q->topics[i].partitions_n;
         struct offset_commit_request_partition *p =
             krequest_make(r, &kmsg_offset_commit_request_partition, n);
-        to->topics[i] = (struct offset_commit_request_topic){q->topics[i].name, p, n};
+        to->topics[i] = (struct offset_commit_request_topic){
+            .name = q->topics[i].name, .partitions = p, .partitions_n = n};
         for (int32_t k = 0; k < n; k++) {
             const struct txn_offset_commit_request_partition *from = &q->topics[i].partitions[k];
             p[k].partition_index = from->partition_index;
@@ -53,7 +54,8 @@ static void respond(struct krequest *r, const struct offset_commit_response *fro
         int32_t n = q->topics[i].partitions_n;
         struct txn_offset_commit_response_partition *p =
             krequest_make(r, &kmsg_txn_offset_commit_response_partition, n);
-        out->topics[i] = (struct txn_offset_commit_response_topic){q->topics[i].name, p, n};
+        out->topics[i] = (struct txn_offset_commit_response_topic){
+            .name = q->topics[i].name, .partitions = p, .partitions_n = n};
         for (int32_t k = 0; k < n; k++) {
             int16_t refusal = refused ? *refused++ : KERR_NONE;
             int16_t e = from ? from->topics[i].partitions[k].error_code : refusal ? refusal : error;

@@ -21,6 +21,7 @@
 #pragma once
 
 #include "base/arena.h"
+#include "broker/base/features.h"
 #include "env.h"
 
 // ---- metadata
@@ -196,6 +197,7 @@ enum kcluster_update_type {
     // users/U, users/U/clients/C, clients/C, ips/A or brokers/N. ACLs are the settings of
     // acls/literal/TYPE/NAME and acls/prefixed/TYPE/NAME, as in "User:ann" = "Allow Read *".
     KCLUSTER_ENTITY,
+    KCLUSTER_FEATURES,  // features: the levels that are in force
     KCLUSTER_READY,     // comes once, when the broker is registered and has the initial metadata
     KCLUSTER_RESULT,    // change, error, text; number or items if the type of the change has them
     KCLUSTER_TO_BROKER, // party, items: the broker sends them, and submits KCLUSTER_BROKER_RESPONSE
@@ -211,6 +213,7 @@ struct kcluster_update {
     const struct kcluster_broker *brokers;
     int32_t brokers_n;
     const struct kcluster_topic *topic;
+    struct kfeatures features;
     uint64_t change; // the id of the change
     int16_t error;   // enum kerr. After KERR_REQUEST_TIMED_OUT the change may have taken effect
     struct slice text;

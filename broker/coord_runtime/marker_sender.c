@@ -215,8 +215,13 @@ static const void *make_request(struct arena *mem, struct kpeers_call *const *ca
             t[k] = (struct write_txn_markers_request_topic){s->targets[k]->topic,
                                                             &s->targets[k]->partition, 1};
         }
-        q->markers[i] = (struct write_txn_markers_request_marker){
-            txn->producer_id, txn->producer_epoch, txn->commit, t, s->n, txn->coordinator_epoch};
+        q->markers[i] =
+            (struct write_txn_markers_request_marker){.producer_id = txn->producer_id,
+                                                      .producer_epoch = txn->producer_epoch,
+                                                      .transaction_result = txn->commit,
+                                                      .topics = t,
+                                                      .topics_n = s->n,
+                                                      .coordinator_epoch = txn->coordinator_epoch};
     }
     return q;
 }

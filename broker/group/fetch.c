@@ -117,7 +117,9 @@ static const struct offset_fetch_request_group *groups_of(struct kgroup_coord *c
     for (int32_t i = 0; i < g->topics_n; i++) {
         const struct offset_fetch_request_topic *from = &q->topics[i];
         g->topics[i] = (struct offset_fetch_request_group_topic){
-            from->name, from->partition_indexes, from->partition_indexes_n};
+            .name = from->name,
+            .partition_indexes = from->partition_indexes,
+            .partition_indexes_n = from->partition_indexes_n};
     }
     *n = 1;
     return g;

@@ -29,6 +29,9 @@ struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_u
     } else if (n->type == KCLUSTER_CONTROLLER) {
         d.controller = true;
         meta->controller = (int32_t)n->number;
+    } else if (n->type == KCLUSTER_FEATURES) {
+        d.features = true;
+        meta->features = n->features;
     } else if (n->type == KCLUSTER_READY) {
         d.became_ready = meta->ready = true;
     } else if (n->type == KCLUSTER_ENTITY) {

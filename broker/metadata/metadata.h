@@ -23,6 +23,7 @@ struct kmetadata {
     struct kbroker_config config; // has the settings in force, to which `set` of all parts points
     struct ktopics topics;
     struct kentities entities;
+    struct kfeatures features;
     struct kcluster_update *brokers; // the latest; NULL: none yet
     int32_t controller;              // -1: none
     bool ready;                      // the metadata are complete, so requests are served
@@ -33,7 +34,7 @@ struct kmetadata {
 struct kmetadata_delta {
     struct ktopic *removed_topic, *topic;    // the latter is new or changed
     struct kentity *removed_entity, *entity; // a changed one is removed and added
-    bool brokers, controller, became_ready;
+    bool brokers, controller, features, became_ready;
     bool settings;                 // of this broker, and so perhaps of all topics
     struct kcluster_update *spent; // an update that is no longer needed
 };

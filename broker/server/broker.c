@@ -221,6 +221,7 @@ static void on_update(struct kbroker *b, struct kcluster_update *n)
     case KCLUSTER_TOPIC:
     case KCLUSTER_TOPIC_DELETED:
     case KCLUSTER_ENTITY:
+    case KCLUSTER_FEATURES:
     case KCLUSTER_READY:
         on_metadata(b, n);
         return;

@@ -28,10 +28,11 @@ enum { LAST = INT8_MAX };
     {                                                  \
         typedef struct name_ self;                     \
         static const struct kmsg_field rows[] = {
-#define FIELD(...)       ROW(__VA_ARGS__),
-#define MANY(...)        ROW(__VA_ARGS__, .many = true),
-#define ONE(type_, ...)  ROW(STRUCT, __VA_ARGS__, .type = &kmsg_##type_),
-#define LIST(type_, ...) ROW(STRUCT, __VA_ARGS__, .type = &kmsg_##type_, .many = true),
+#define FIELD(...)        ROW(__VA_ARGS__),
+#define MANY(...)         ROW(__VA_ARGS__, .many = true),
+#define ONE(type_, ...)   ROW(STRUCT, __VA_ARGS__, .type = &kmsg_##type_),
+#define MAYBE(type_, ...) ROW(STRUCT, __VA_ARGS__, .type = &kmsg_##type_, .maybe = true),
+#define LIST(type_, ...)  ROW(STRUCT, __VA_ARGS__, .type = &kmsg_##type_, .many = true),
 #define END(name_)   \
     {                \
         .name = NULL \
@@ -111,7 +112,11 @@ static void init_value(const struct kmsg_field *f, void *at)
         *(struct slice *)at = f->null_from >= 0 ? SLICE_NULL : SLICE_LIT("");
         break;
     case KMSG_STRUCT:
-        kmsg_init(f->type, at);
+        if (f->maybe) {
+            *(void **)at = NULL;
+        } else {
+            kmsg_init(f->type, at);
+        }
         break;
     }
 }
@@ -158,6 +163,9 @@ static bool is_default(const struct kmsg_field *f, const void *at)
     if (f->many) {
         const struct kmsg_array *m = at;
         return m->n == 0 && (f->null_from < 0 || !m->v);
+    }
+    if (f->maybe) {
+        return !*(void *const *)at;
     }
     switch (f->kind) {
     case KMSG_UUID:
@@ -297,11 +305,24 @@ static void read_many(struct reader *r, const struct kmsg_field *f, struct kmsg_
     }
 }
 
+// A byte says whether the struct is there. Null is -1, and 0 in a tagged field.
+static void read_maybe(struct reader *r, const struct kmsg_field *f, void **to)
+{
+    int8_t mark = kin_i8(r->in);
+    if (mark >= (f->tag >= 0) && !r->in->err &&
+        spend(r, &r->left->memory, f->type->size, KMSG_MEMORY_EXCESS)) {
+        *to = arena_alloc(r->a, f->type->size);
+        read_struct(r, f->type, *to);
+    }
+}
+
 static void read_field(struct reader *r, const struct kmsg_field *f, void *msg)
 {
     void *to = (char *)msg + f->at;
     if (f->many) {
         read_many(r, f, to);
+    } else if (f->maybe) {
+        read_maybe(r, f, to);
     } else {
         read_one(r, f, to);
     }
@@ -473,8 +494,14 @@ static void write_elements(const struct writer *w, const struct kmsg_field *f,
 static void write_field(const struct writer *w, const struct kmsg_field *f, const void *msg)
 {
     const void *from = (const char *)msg + f->at;
+    if (f->maybe) {
+        from = *(const void *const *)from;
+        buf_put_u8(w->b, from ? 1 : 0xff);
+    }
     if (!f->many) {
-        write_one(w, f, from);
+        if (from) {
+            write_one(w, f, from);
+        }
         return;
     }
     const struct kmsg_array *m = from;
@@ -604,6 +631,11 @@ static void fmt_struct(struct buf *b, const struct kmsg_struct *type, int16_t ve
         }
         buf_fmt(b, "%s%s=", gap, f->name);
         gap = " ";
+        at = f->maybe ? *(const void *const *)at : at;
+        if (!at) {
+            buf_fmt(b, "null");
+            continue;
+        }
         if (!f->many) {
             fmt_one(b, f, version, at);
             continue;

@@ -7,7 +7,7 @@
 // version does not have keeps its default when decoded and is left out when encoded.
 //
 // Decoded strings, bytes and records point into the input; arrays live in the arena. Null and empty
-// differ: a null string has p == NULL, a null array has the pointer NULL.
+// differ: a null string has p == NULL, and a null array or struct has the pointer NULL.
 #pragma once
 
 #include <stdbool.h>
@@ -40,7 +40,8 @@ struct kmsg_uuid {
 #define MANY(kind, name, from, ...) \
     KMSG_C_##kind *name;            \
     int32_t name##_n;
-#define ONE(type, name, from, ...) struct type name;
+#define ONE(type, name, from, ...)   struct type name;
+#define MAYBE(type, name, from, ...) struct type *name;
 #define LIST(type, name, from, ...) \
     struct type *name;              \
     int32_t name##_n;
@@ -71,6 +72,7 @@ struct kmsg_field {
     uint32_t at; // offset in the struct; of an array the int32 count stands behind the pointer
     enum kmsg_kind kind;
     bool many;                      // an array
+    bool maybe;                     // a pointer to a struct, or NULL
     int8_t from, to;                // versions that have it
     int8_t null_from;               // first version in which it may be null; -1: never
     int8_t tag;                     // number of a tagged field; -1: it is an ordinary one
@@ -88,6 +90,7 @@ struct kmsg_struct {
 #define FIELD(...)
 #define MANY(...)
 #define ONE(...)
+#define MAYBE(...)
 #define LIST(...)
 #define END(name)
 #include "broker/wire/messages.def"

@@ -57,7 +57,10 @@ static void reassign(struct user *u, const struct partition *p)
             u->cluster->replicas - (u->cluster->replicas > 2 && world_chance(u->w, 1, 4));
     }
     struct alter_partition_reassignments_request_topic t = {slice_str(p->topic->name), &to, 1};
-    struct alter_partition_reassignments_request q = {BROKER_TIMEOUT_MS, &t, 1};
+    struct alter_partition_reassignments_request q = {.timeout_ms = BROKER_TIMEOUT_MS,
+                                                      .allow_replication_factor_change = true,
+                                                      .topics = &t,
+                                                      .topics_n = 1};
     user_ask(u, u->controller, KAPI_alter_partition_reassignments, 0, &q);
 }
 

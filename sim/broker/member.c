@@ -53,7 +53,8 @@ static void commit(struct member *m, int32_t coordinator)
     struct user *u = &m->user;
     struct offset_commit_request_partition p = {.partition_index = u->number,
                                                 .committed_offset = ++m->sent};
-    struct offset_commit_request_topic t = {slice_str(topic_names[STEADY]), &p, 1};
+    struct offset_commit_request_topic t = {
+        .name = slice_str(topic_names[STEADY]), .partitions = &p, .partitions_n = 1};
     struct offset_commit_request q = {.group_id = GROUP,
                                       .generation_id_or_member_epoch = m->generation,
                                       .member_id = slice_of(m->id, m->id_n),

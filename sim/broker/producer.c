@@ -54,8 +54,9 @@ void user_produce(struct user *u, int32_t broker, const struct produce *p)
             .index = p->batches[i].partition,
             .records = encode(u, &p->batches[i], p->transactional_id.n)};
     }
-    struct produce_request_topic t = {slice_str(topic_names[p->topic]), parts,
-                                      (int32_t)p->batches_n};
+    struct produce_request_topic t = {.name = slice_str(topic_names[p->topic]),
+                                      .partition_data = parts,
+                                      .partition_data_n = (int32_t)p->batches_n};
     struct produce_request q = {p->transactional_id, p->acks, BROKER_TIMEOUT_MS, &t, 1};
     if (u->w->opt.plant == PLANT_EARLY_ACK) {
         q.acks = 1;

@@ -113,7 +113,8 @@ static void commit_offset(struct transactor *t)
     struct user *u = &t->user;
     struct txn_offset_commit_request_partition p = {.partition_index = u->number,
                                                     .committed_offset = (int64_t)t->txn};
-    struct txn_offset_commit_request_topic topic = {slice_str(topic_names[STEADY]), &p, 1};
+    struct txn_offset_commit_request_topic topic = {
+        .name = slice_str(topic_names[STEADY]), .partitions = &p, .partitions_n = 1};
     struct txn_offset_commit_request q = {.transactional_id = id_of(u),
                                           .group_id = id_of(u),
                                           .producer_id = t->sender.producer_id,

@@ -25,6 +25,7 @@ static const struct kmsg_struct *const types[] = {
 #define FIELD(...)
 #define MANY(...)
 #define ONE(...)
+#define MAYBE(...)
 #define LIST(...)
 #define END(name)
 #include "broker/wire/messages.def"

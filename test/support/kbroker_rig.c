@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "broker/server/parts.h"
 #include "broker/wire/batch.h"
 
 enum { BROKER = 7, PORT = 9092 };
@@ -364,6 +365,15 @@ void krig_tell_entity(struct krig *r, const char *path, const struct kcluster_se
 void krig_tell_setting(struct krig *r, const char *path, const char *key, const char *value)
 {
     krig_tell_entity(r, path, &(struct kcluster_setting){slice_str(key), slice_str(value)}, 1);
+}
+
+void krig_feature(struct krig *r, enum kfeature feature, int16_t level)
+{
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_FEATURES);
+    n->features = r->b->meta.features;
+    n->features.epoch++;
+    n->features.levels[feature] = level;
+    krig_tell(r, n);
 }
 
 void krig_tell_topic(struct krig *r, const struct kcluster_topic *like)

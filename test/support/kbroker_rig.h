@@ -67,6 +67,7 @@ void krig_tell(struct krig *r, struct kcluster_update *n);
 void krig_tell_entity(struct krig *r, const char *path, const struct kcluster_setting *of,
                       int32_t n);
 void krig_tell_setting(struct krig *r, const char *path, const char *key, const char *value); // one
+void krig_feature(struct krig *r, enum kfeature feature, int16_t level); // all are off at first
 // The cluster has a topic that is led here.
 void krig_topic(struct krig *r, const char *name, int32_t partitions);
 void krig_topic_with(struct krig *r, const struct kcluster_topic *like); // as told, led here

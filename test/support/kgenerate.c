@@ -411,7 +411,13 @@ static bool holds(const struct kmsg_field *f, const struct kmsg_field *inner)
 static void put_field(struct maker *m, const struct kmsg_struct *type, const struct kmsg_field *f)
 {
     const struct meaning own = *meaning_of(type, f), *is = &own; // the cache may change below
-    if (!f->many) {
+    if (f->maybe) {
+        bool is_there = below(m, 2);
+        buf_put_u8(m->b, is_there ? 1 : 0xff);
+        if (is_there) {
+            put_value(m, is);
+        }
+    } else if (!f->many) {
         put_value(m, is);
     } else if (f == m->huge[0] || f == m->huge[1]) {
         put_huge(m, is, m->huge_n[f != m->huge[0]]);

@@ -189,7 +189,8 @@ static void commit(struct play *p)
         char *value;
         split(p, i, &to->partition_index, &value);
         to->committed_offset = strtol(value + 1, NULL, 10);
-        topics[q.topics_n++] = (struct offset_commit_request_topic){text(p->words[i]), to, 1};
+        topics[q.topics_n++] = (struct offset_commit_request_topic){
+            .name = text(p->words[i]), .partitions = to, .partitions_n = 1};
     }
     ask(p, who, KAPI_offset_commit, 7, &q);
 }

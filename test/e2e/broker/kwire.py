@@ -15,7 +15,8 @@ WIRE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", ".."
 LAST = 999
 NUMBERS = {"BOOL": ">b", "I8": ">b", "I16": ">h", "I32": ">i", "I64": ">q", "F64": ">d"}
 EMPTY = {"STR": "", "BYTES": b"", "RECORDS": b"", "UUID": bytes(16)}
-WORDS = {"LAST": LAST, "NEVER": LAST, "INT32_MIN": -2**31, "INT32_MAX": 2**31 - 1}
+WORDS = {"LAST": LAST, "NEVER": LAST, "INT32_MIN": -2**31, "INT32_MAX": 2**31 - 1,
+         "INT64_MAX": 2**63 - 1}
 
 
 class Field:
@@ -23,7 +24,7 @@ class Field:
 
     def __init__(self, row, kind, name, first, last, *more):
         self.name, self.kind = name, kind
-        self.many = row in ("MANY", "LIST")
+        self.many, self.maybe = row in ("MANY", "LIST"), row == "MAYBE"
         self.first, self.last = number(first), number(last)
         options = dict(re.findall(r"(\w+)\(([^()]*)\)", " ".join(more)))
         self.null_from = number(options.get("NULL_FROM", "LAST"))
@@ -104,6 +105,8 @@ class Writer:
         return self.struct(f.kind, v)
 
     def field(self, f, v):
+        if f.maybe:
+            return b"\xff" if v is None else b"\1" + self.value(f, v)
         if v is None and self.version < f.null_from:
             v = [] if f.many else EMPTY.get(f.kind)
         if not f.many:
@@ -163,6 +166,8 @@ class Reader:
         return self.struct(f.kind)
 
     def field(self, f):
+        if f.maybe and self.take(1) != b"\1":
+            return None
         if not f.many:
             return self.value(f)
         n = self.length(False)

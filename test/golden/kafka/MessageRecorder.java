@@ -6,7 +6,8 @@
 //   <api>_<request|response> <version> <flexible> <hex bytes> <fields as kmsg_fmt() prints them>
 //
 // Run it with the class path of kafka-clients: java MessageRecorder.java key... >messages.txt
-// The lines of the keys 55, 60, 64, 80, 81 and 94 are from Kafka 4.4.0.
+// key:version leaves out the earlier versions. The lines are from Kafka 3.9.1, which still has the
+// oldest versions, and from Kafka 4.4.0 for the versions and keys that came later.
 
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -101,7 +102,7 @@ public class MessageRecorder {
             byte[] b = bytes();
             text.append("<").append(b.length).append(" bytes>");
             return ByteBuffer.wrap(b);
-        case "RECORDS": case "COMPACT_RECORDS":
+        case "RECORDS": case "COMPACT_RECORDS": case "NULLABLE_RECORDS": case "COMPACT_NULLABLE_RECORDS":
             byte[] r = bytes();
             text.append("<").append(r.length).append(" bytes>");
             return records(ByteBuffer.wrap(r));
@@ -139,6 +140,13 @@ public class MessageRecorder {
         }
     }
 
+    // Kafka 4.4 has renamed this field of TxnOffsetCommit.
+    static String nameOf(String field, Schema schema) {
+        boolean renamed = field.equals("generation_id_or_member_epoch")
+            && schema.get("transactional_id") != null;
+        return renamed ? "generation_id" : field;
+    }
+
     static Struct struct(Schema schema, StringBuilder text) {
         Struct s = new Struct(schema);
         String gap = "";
@@ -161,7 +169,7 @@ public class MessageRecorder {
                 s.set(f, tags);
                 continue;
             }
-            text.append(gap).append(f.def.name).append("=");
+            text.append(gap).append(nameOf(f.def.name, schema)).append("=");
             gap = " ";
             s.set(f, value(f.def.type, text));
         }
@@ -182,9 +190,11 @@ public class MessageRecorder {
 
     public static void main(String[] args) {
         for (String key : args) {
-            ApiMessageType api = ApiMessageType.fromApiKey(Short.parseShort(key));
+            String[] parts = (key + ":0").split(":");
+            ApiMessageType api = ApiMessageType.fromApiKey(Short.parseShort(parts[0]));
+            short first = (short) Math.max(api.lowestSupportedVersion(), Short.parseShort(parts[1]));
             String name = api.name().toLowerCase();
-            for (short v = api.lowestSupportedVersion(); v <= api.highestSupportedVersion(true); v++) {
+            for (short v = first; v <= api.highestSupportedVersion(true); v++) {
                 boolean flexible = api.requestHeaderVersion(v) >= 2;
                 record(name + "_request", v, flexible, api.requestSchemas()[v]);
                 record(name + "_response", v, flexible, api.responseSchemas()[v]);

@@ -184,7 +184,8 @@ static int64_t committed(struct world *w, int16_t *error)
 static int16_t commit_offset(struct world *w, int64_t offset)
 {
     struct txn_offset_commit_request_partition p = {0, offset, -1, SLICE_LIT("")};
-    struct txn_offset_commit_request_topic t = {SLICE_LIT("t"), &p, 1};
+    struct txn_offset_commit_request_topic t = {
+        .name = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
     struct txn_offset_commit_request q = {.transactional_id = SLICE_LIT("x"),
                                           .group_id = SLICE_LIT("g"),
                                           .producer_id = w->id,
@@ -282,7 +283,12 @@ static void test_a_marker_needs_a_producer(void **state)
     begin(&w);
     int32_t zero = 0;
     struct write_txn_markers_request_topic t = {SLICE_LIT("t"), &zero, 1};
-    struct write_txn_markers_request_marker m = {-1, 0, true, &t, 1, 0};
+    struct write_txn_markers_request_marker m = {.producer_id = -1,
+                                                 .producer_epoch = 0,
+                                                 .transaction_result = true,
+                                                 .topics = &t,
+                                                 .topics_n = 1,
+                                                 .coordinator_epoch = 0};
     struct write_txn_markers_request q = {.markers = &m, .markers_n = 1};
     assert_int_equal(ASK(&w, write_txn_markers, 1, &q)->markers->topics->partitions->error_code,
                      KERR_INVALID_REQUEST);

@@ -112,7 +112,8 @@ static void test_a_commit_replaces_what_was_loaded(void **state)
     put_offset(&r, 0, "g", 5, 3);
     kgroup_rig_load(&r, 0);
     struct offset_commit_request_partition p = {0, 6, -1, -1, SLICE_NULL};
-    struct offset_commit_request_topic t = {SLICE_LIT("t"), &p, 1};
+    struct offset_commit_request_topic t = {
+        .name = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
     struct offset_commit_request q = {.group_id = SLICE_LIT("g"),
                                       .generation_id_or_member_epoch = -1,
                                       .member_id = SLICE_LIT(""),
@@ -318,7 +319,8 @@ static void test_many_offsets_are_deleted_in_several_batches(void **state)
     for (int32_t i = 0; i < PARTITIONS; i++) {
         of[i] = (struct offset_commit_request_partition){i, i, -1, -1, SLICE_NULL};
     }
-    struct offset_commit_request_topic t = {slice_str(name), of, PARTITIONS};
+    struct offset_commit_request_topic t = {
+        .name = slice_str(name), .partitions = of, .partitions_n = PARTITIONS};
     struct offset_commit_request q = {.group_id = SLICE_LIT("g"),
                                       .generation_id_or_member_epoch = -1,
                                       .member_id = SLICE_LIT(""),

@@ -62,7 +62,9 @@ static int16_t commit(struct kgroup_rig *r, struct slice group, int32_t n)
 {
     struct arena mem = {0};
     struct offset_commit_request_topic t = {
-        SLICE_LIT("t"), kmsg_make(&mem, &kmsg_offset_commit_request_partition, n), n};
+        .name = SLICE_LIT("t"),
+        .partitions = kmsg_make(&mem, &kmsg_offset_commit_request_partition, n),
+        .partitions_n = n};
     for (int32_t i = 0; i < n; i++) {
         t.partitions[i].partition_index = i;
     }

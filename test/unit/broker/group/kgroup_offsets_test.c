@@ -123,7 +123,8 @@ static void the_later_commit_holds_whatever_ends_first(void **state)
     r.hold_writes = true;
     for (int64_t i = 1; i <= 2; i++) {
         struct offset_commit_request_partition p = {0, i, -1, -1, SLICE_NULL};
-        struct offset_commit_request_topic t = {SLICE_LIT("t"), &p, 1};
+        struct offset_commit_request_topic t = {
+            .name = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
         struct offset_commit_request q = {.group_id = SLICE_LIT("g"),
                                           .generation_id_or_member_epoch = -1,
                                           .member_id = SLICE_LIT(""),
@@ -243,8 +244,9 @@ static void commits_are_answered_partition_by_partition(void **state)
             {1, 20 + v, 7, -1, SLICE_NULL},
             {2, 30 + v, 7, -1, slice_str(long_text)},
         };
-        struct offset_commit_request_topic topics[] = {{SLICE_LIT("none"), of, 1},
-                                                       {SLICE_LIT("t"), of, 3}};
+        struct offset_commit_request_topic topics[] = {
+            {.name = SLICE_LIT("none"), .partitions = of, .partitions_n = 1},
+            {.name = SLICE_LIT("t"), .partitions = of, .partitions_n = 3}};
         struct offset_commit_request q = {.group_id = SLICE_LIT("g"),
                                           .generation_id_or_member_epoch = -1,
                                           .member_id = SLICE_LIT(""),
@@ -283,7 +285,8 @@ static void a_commit_can_say_how_long_it_holds(void **state)
     struct kgroup_rig r;
     kgroup_rig_open(&r, &s);
     struct offset_commit_request_partition p = {0, 5, -1, -1, SLICE_NULL};
-    struct offset_commit_request_topic t = {SLICE_LIT("t"), &p, 1};
+    struct offset_commit_request_topic t = {
+        .name = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
     struct offset_commit_request q = {.group_id = SLICE_LIT("g"),
                                       .generation_id_or_member_epoch = -1,
                                       .member_id = SLICE_LIT(""),
@@ -313,7 +316,8 @@ static void each_version_of_a_fetch_has_its_place_for_errors(void **state)
     }
     int32_t one = 1;
     struct offset_fetch_request_topic t = {SLICE_LIT("t"), &one, 1};
-    struct offset_fetch_request_group_topic gt = {SLICE_LIT("t"), &one, 1};
+    struct offset_fetch_request_group_topic gt = {
+        .name = SLICE_LIT("t"), .partition_indexes = &one, .partition_indexes_n = 1};
     struct offset_fetch_request_group g[] = {
         {.group_id = SLICE_LIT("g"), .member_epoch = -1},
         {.group_id = SLICE_LIT("h"), .member_epoch = -1, .topics = &gt, .topics_n = 1}};
@@ -344,7 +348,8 @@ static void groups_are_listed_by_state(void **state)
     struct kgroup_rig r;
     kgroup_rig_open(&r, NULL);
     struct offset_commit_request_partition p = {0, 5, -1, -1, SLICE_NULL};
-    struct offset_commit_request_topic t = {SLICE_LIT("t"), &p, 1};
+    struct offset_commit_request_topic t = {
+        .name = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
     for (int i = 0; i < 20; i++) {
         char name[16];
         snprintf(name, sizeof(name), "g%d", i);

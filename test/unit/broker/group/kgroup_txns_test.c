@@ -22,7 +22,8 @@ static int16_t commit(struct kgroup_rig *r, int64_t producer, int64_t offset)
                                                 .committed_leader_epoch = -1,
                                                 .commit_timestamp = -1,
                                                 .committed_metadata = SLICE_LIT("")};
-    struct offset_commit_request_topic t = {SLICE_LIT("t"), &p, 1};
+    struct offset_commit_request_topic t = {
+        .name = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
     struct offset_commit_request q = {.group_id = SLICE_LIT("g"),
                                       .generation_id_or_member_epoch = -1,
                                       .member_id = SLICE_LIT(""),

@@ -99,7 +99,8 @@ static void beat(struct walk *w, struct client *c)
 static void commit(struct walk *w, struct client *c)
 {
     struct offset_commit_request_partition p = {0, ++w->offsets, -1, -1, SLICE_NULL};
-    struct offset_commit_request_topic t = {SLICE_LIT("t"), &p, 1};
+    struct offset_commit_request_topic t = {
+        .name = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
     struct offset_commit_request q = {.group_id = slice_str(w->names[c->group]),
                                       .generation_id_or_member_epoch = c->generation,
                                       .member_id = slice_str(c->id),

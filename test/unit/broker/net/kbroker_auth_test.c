@@ -144,7 +144,8 @@ static void test_nothing_before_the_login(void **state)
     struct krig *r = krig_new(SASL);
     uint32_t c = krig_connect(r);
     struct metadata_request q = {0};
-    struct api_versions_request v = {SLICE_LIT("test"), SLICE_LIT("1")};
+    struct api_versions_request v = {.client_software_name = SLICE_LIT("test"),
+                                     .client_software_version = SLICE_LIT("1")};
     krig_ask(r, c, KAPI_api_versions, 3, 1, &v);
     krig_answer(r, c, KAPI_api_versions, 3, 1);
     krig_ask(r, c, KAPI_metadata, 1, 1, &q);

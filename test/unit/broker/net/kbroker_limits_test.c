@@ -200,7 +200,8 @@ static void test_a_response_that_is_too_large(void **state)
     krig_topic(r, "x", 1);
     uint32_t c = krig_connect(r);
     struct offset_commit_request_partition p = {.committed_metadata = text_of(r, 30000)};
-    struct offset_commit_request_topic t = {SLICE_LIT("x"), &p, 1};
+    struct offset_commit_request_topic t = {
+        .name = SLICE_LIT("x"), .partitions = &p, .partitions_n = 1};
     krig_ask(
         r, c, KAPI_offset_commit, 0, 1,
         &(struct offset_commit_request){.group_id = SLICE_LIT("g"), .topics = &t, .topics_n = 1});
@@ -424,8 +425,10 @@ static void test_records_of_a_client_that_has_gone(void **state)
     kbatch_begin(&m, &batch, 0, r->f->env.wall.ms);
     kbatch_put(&m, SLICE_NULL, SLICE_LIT("v"), r->f->env.wall.ms);
     kbatch_end(&m);
-    struct produce_request_topic t = {SLICE_LIT("t"),
-                                      &(struct produce_request_partition){0, buf_slice(&batch)}, 1};
+    struct produce_request_topic t = {.name = SLICE_LIT("t"),
+                                      .partition_data =
+                                          &(struct produce_request_partition){0, buf_slice(&batch)},
+                                      .partition_data_n = 1};
     struct list_offsets_request_topic last = {
         SLICE_LIT("t"), &(struct list_offsets_request_partition){0, -1, -1, 1}, 1};
     krig_put_request(

@@ -15,7 +15,8 @@ static void test_api_versions(void **state)
     (void)state;
     struct krig *r = krig_new("");
     uint32_t c = krig_connect(r);
-    struct api_versions_request q = {SLICE_LIT("test"), SLICE_LIT("1.0")};
+    struct api_versions_request q = {.client_software_name = SLICE_LIT("test"),
+                                     .client_software_version = SLICE_LIT("1.0")};
     krig_ask(r, c, KAPI_api_versions, 3, 5, &q);
     const struct api_versions_response *a = krig_answer(r, c, KAPI_api_versions, 3, 5);
     assert_int_equal(a->error_code, 0);

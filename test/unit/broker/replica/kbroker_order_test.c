@@ -95,7 +95,8 @@ static struct produce_request_partition make_part(int32_t partition, bool transa
 static void put_produce(struct buf *to, struct produce p)
 {
     struct produce_request_partition parts[2];
-    struct produce_request_topic t = {SLICE_LIT("t"), parts, 0};
+    struct produce_request_topic t = {
+        .name = SLICE_LIT("t"), .partition_data = parts, .partition_data_n = 0};
     for (int32_t i = 0; i < 2; i++) {
         if (p.sequences[i] != NO_BATCH) {
             parts[t.partition_data_n++] =
@@ -346,7 +347,8 @@ static void test_the_second_batch_waits_for_the_halves_of_the_first(void **state
     }
     kbatch_end(&m);
     struct produce_request_partition part = {0, buf_slice(&batch)};
-    struct produce_request_topic t = {SLICE_LIT("t"), &part, 1};
+    struct produce_request_topic t = {
+        .name = SLICE_LIT("t"), .partition_data = &part, .partition_data_n = 1};
     krig_ask(r, client, KAPI_produce, 9, 1, &(struct produce_request){SLICE_NULL, -1, 0, &t, 1});
     buf_fini(&batch);
     assert_int_equal(result(client)->error_code, KERR_MESSAGE_TOO_LARGE);
@@ -390,7 +392,8 @@ static void test_a_request_has_one_transactional_producer(void **state)
     for (int32_t i = 0; i < 2; i++) {
         parts[i] = make_part(i, true, PRODUCER + i, 0);
     }
-    struct produce_request_topic t = {SLICE_LIT("t"), parts, 2};
+    struct produce_request_topic t = {
+        .name = SLICE_LIT("t"), .partition_data = parts, .partition_data_n = 2};
     krig_ask(r, client, KAPI_produce, 9, 1,
              &(struct produce_request){SLICE_LIT("x"), -1, 0, &t, 1});
     const struct produce_response_partition *a = result(client);
@@ -405,7 +408,8 @@ static void test_a_producer_is_told_the_leader(void **state)
     (void)state;
     tell_topic("t", OTHER, 1);
     struct produce_request_partition part = make_part(0, false, PRODUCER, 0);
-    struct produce_request_topic t = {SLICE_LIT("t"), &part, 1};
+    struct produce_request_topic t = {
+        .name = SLICE_LIT("t"), .partition_data = &part, .partition_data_n = 1};
     krig_ask(r, client, KAPI_produce, 10, 1, &(struct produce_request){SLICE_NULL, -1, 0, &t, 1});
     const struct produce_response *a = krig_answer(r, client, KAPI_produce, 10, 1);
     assert_int_equal(a->responses->partition_responses->current_leader.leader_id, OTHER);

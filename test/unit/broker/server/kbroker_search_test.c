@@ -285,7 +285,9 @@ static void commit_offsets(struct world *w, uint32_t conn)
 {
     struct arena mem = {0};
     struct offset_commit_request_topic t = {
-        SLICE_LIT("wide"), kmsg_make(&mem, &kmsg_offset_commit_request_partition, WIDE), WIDE};
+        .name = SLICE_LIT("wide"),
+        .partitions = kmsg_make(&mem, &kmsg_offset_commit_request_partition, WIDE),
+        .partitions_n = WIDE};
     for (int32_t i = 0; i < WIDE; i++) {
         t.partitions[i].partition_index = i;
         t.partitions[i].committed_metadata =
