@@ -17,6 +17,42 @@ static bool is_name(struct slice s)
     return s.n > 0;
 }
 
+// Kafka: ApiVersionsResponse.maybeFilterSupportedFeatureKeys. Clients that ask in version 3 fail
+// on a range that begins at level 0, and all ranges here do.
+static void put_features(const struct khandlers *h, struct krequest *r,
+                         struct api_versions_response *out)
+{
+    const struct kfeatures *in_force = &h->meta->features;
+    out->supported_features =
+        krequest_make(r, &kmsg_api_versions_response_supported_feature, KFEATURES);
+    out->finalized_features =
+        krequest_make(r, &kmsg_api_versions_response_finalized_feature, KFEATURES);
+    out->finalized_features_epoch = in_force->epoch ? in_force->epoch : -1;
+    for (enum kfeature i = 0; i < KFEATURES; i++) {
+        struct slice name = slice_str(kfeature_name(i));
+        int16_t most = kfeatures_supported.levels[i], level = in_force->levels[i];
+        if (most && r->head.version >= 4) {
+            out->supported_features[out->supported_features_n++] =
+                (struct api_versions_response_supported_feature){name, 0, most};
+        }
+        if (level) {
+            out->finalized_features[out->finalized_features_n++] =
+                (struct api_versions_response_finalized_feature){name, level, level};
+        }
+    }
+}
+
+// From version 5 on, a client can name the broker that it expects at this address (KIP-1242).
+static int16_t check_identity(const struct khandlers *h, const struct api_versions_request *q)
+{
+    const struct kbroker_self *self = &h->meta->self;
+    if (!q->cluster_id.p || q->node_id == -1) {
+        return q->cluster_id.p || q->node_id != -1 ? KERR_INVALID_REQUEST : KERR_NONE;
+    }
+    bool is_self = slice_eq_str(q->cluster_id, self->cluster_id) && q->node_id == self->id;
+    return is_self ? KERR_NONE : KERR_REBOOTSTRAP_REQUIRED;
+}
+
 void kserve_api_versions(struct khandlers *h, struct krequest *r)
 {
     struct api_versions_response *out = krequest_make(r, &kmsg_api_versions_response, 1);
@@ -24,6 +60,10 @@ void kserve_api_versions(struct khandlers *h, struct krequest *r)
     if (q && r->head.version >= 3 &&
         (!is_name(q->client_software_name) || !is_name(q->client_software_version))) {
         out->error_code = KERR_INVALID_REQUEST;
+    } else if (q && r->head.version >= 5) {
+        out->error_code = check_identity(h, q);
+    }
+    if (out->error_code) {
         krequest_respond(r, out);
         return;
     }
@@ -38,6 +78,7 @@ void kserve_api_versions(struct khandlers *h, struct krequest *r)
                 .api_key = route->key, .min_version = route->first, .max_version = route->last};
         }
     }
+    put_features(h, r, out);
     out->error_code = r->is_unsupported ? KERR_UNSUPPORTED_VERSION : KERR_NONE;
     krequest_respond(r, out);
 }

@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Kafka's features (KIP-584): protocols that are on or off for a whole cluster, at some level.
+// docs/decisions/0025 says who changes the levels.
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
+
+#include "base/buf.h"
 
 enum kfeature {
     KFEATURE_GROUP,       // 1: the consumer protocol (KIP-848)
@@ -17,3 +21,15 @@ struct kfeatures {
     int64_t epoch;             // grows with each change; 0: the cluster has never had levels
     int16_t levels[KFEATURES]; // 0: off
 };
+
+extern const struct kfeatures kfeatures_supported; // the highest levels of this release
+
+const char *kfeature_name(enum kfeature feature);
+enum kfeature kfeature_find(struct slice name); // KFEATURES: there is none
+
+bool kfeatures_same_levels(const struct kfeatures *a, const struct kfeatures *b);
+// Lowers each level of *f to that of *most. Returns whether any was higher.
+bool kfeatures_limit(struct kfeatures *f, const struct kfeatures *most);
+// Appends `prefix` and NAME=LEVEL for each level of *f that differs from that of *other.
+void kfeatures_fmt(struct buf *b, const char *prefix, const struct kfeatures *f,
+                   const struct kfeatures *other);

@@ -14,6 +14,7 @@
 // - A change that has a result gets one KCLUSTER_RESULT, unless KCLUSTER_LEFT comes first. Results
 //   can come in any order, and before or after the update that shows the change.
 // - The first KCLUSTER_BROKERS comes before the first KCLUSTER_TOPIC.
+// - The first KCLUSTER_FEATURES comes before the first KCLUSTER_TOPIC. Its epoch never falls.
 // - A source that is cut off from the cluster deletes nothing: the broker keeps its last metadata.
 //
 // The fields `epoch` and `born` of a broker, `created` and `written` are positions in one history
@@ -140,6 +141,7 @@ struct kcluster_broker {
     // A random number that identifies its process in heartbeats; 0: it takes no part in them.
     int64_t process;
     struct kcluster_health health;
+    struct kfeatures supported; // the highest levels that it has; the epoch is not used
 };
 
 struct kcluster_broker kcluster_broker_copy(struct arena *a, const struct kcluster_broker *from);
@@ -194,7 +196,7 @@ enum kcluster_update_type {
     KCLUSTER_TOPIC,         // topic: it has changed, or is new and its leaders have been chosen
     KCLUSTER_TOPIC_DELETED, // topic: only its name
     // topic: the name and all settings of an entity; a deleted entity has no settings. The name is
-    // users/U, users/U/clients/C, clients/C, ips/A or brokers/N. ACLs are the settings of
+    // users/U, users/U/clients/C, clients/C, ips/A, brokers/N or groups/G. ACLs are the settings of
     // acls/literal/TYPE/NAME and acls/prefixed/TYPE/NAME, as in "User:ann" = "Allow Read *".
     KCLUSTER_ENTITY,
     KCLUSTER_FEATURES,  // features: the levels that are in force
@@ -238,6 +240,8 @@ enum kcluster_change_type {
     // topic: the name of an entity and the settings to change; a null value removes a setting.
     // ACLs are added, or removed if removes_acls is set. The result's number is settings_version.
     KCLUSTER_CONFIGURE_ENTITY,
+    // features: the new levels, and -1 for those that stay. The result's number is the new epoch.
+    KCLUSTER_SET_FEATURES,
     // For the next three, success means that the request was accepted, not that it is complete.
     KCLUSTER_REASSIGN, // targets: with their new replicas
     KCLUSTER_PREFER,   // targets: a preferred leader election
@@ -271,6 +275,7 @@ struct kcluster_change {
     // joins the ISR may have restarted without its records. -1: no replica joins.
     int32_t brokers_version;
     bool removes_acls;
+    struct kfeatures features;
     struct kcluster_condition *conditions;
     int32_t conditions_n;
     struct kcluster_sighting *sightings;

@@ -85,6 +85,25 @@ static void find_contradictions(const struct ksettings *s, struct findings *f)
          "a Java class cannot be loaded; the broker acts as RackAwareReplicaSelector does");
 }
 
+// The bounds hold only for the values of single groups, so the broker's value is in force anyway.
+static void find_group_contradictions(const struct ksettings *s, struct findings *f)
+{
+    note(f, s->consumer_heartbeat_ms >= s->consumer_session_ms, "group.consumer.session.timeout.ms",
+         "should exceed group.consumer.heartbeat.interval.ms, or no member stays in its group");
+    note(f, s->share_heartbeat_ms >= s->share_session_ms, "group.share.session.timeout.ms",
+         "should exceed group.share.heartbeat.interval.ms, or no member stays in its group");
+    note(f,
+         s->consumer_assignment_ms < s->consumer_assignment_min_ms ||
+             s->consumer_assignment_ms > s->consumer_assignment_max_ms,
+         "group.consumer.assignment.interval.ms",
+         "should lie between group.consumer.min.assignment.interval.ms and its max");
+    note(f,
+         s->share_assignment_ms < s->share_assignment_min_ms ||
+             s->share_assignment_ms > s->share_assignment_max_ms,
+         "group.share.assignment.interval.ms",
+         "should lie between group.share.min.assignment.interval.ms and its max");
+}
+
 // Keys that protect nothing because the feature that they belong to is off.
 static void find_unused(const struct ksettings *s, struct findings *f)
 {
@@ -105,6 +124,7 @@ size_t ksettings_violations(const struct ksettings *s, struct kviolation found[K
     find_fatal(s, &f);
     f.are_fatal = false;
     find_contradictions(s, &f);
+    find_group_contradictions(s, &f);
     find_unused(s, &f);
     return f.n;
 }

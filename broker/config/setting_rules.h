@@ -14,7 +14,7 @@ struct kviolation {
     bool is_fatal;
 };
 
-enum { KVIOLATIONS_MAX = 24 };
+enum { KVIOLATIONS_MAX = 32 };
 enum { KSEGMENT_BYTES_MIN = 1 << 20 }; // with process.roles, as in Kafka 4
 
 // Returns the number of violations. The fatal violations come first.

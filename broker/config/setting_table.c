@@ -257,11 +257,11 @@ static size_t size_of(const struct ksetting *k)
                                                                       : sizeof(int64_t);
 }
 
-static bool read_choice(const char *choices, struct slice text, int64_t *v)
+static bool read_choice(const struct ksetting *k, struct slice text, int64_t *v)
 {
-    struct slice rest = slice_str(choices);
+    struct slice rest = slice_str(k->choices);
     for (*v = 0; rest.n && text.p; ++*v) {
-        if (slice_eq(ksetting_next_word(&rest, '|'), text)) {
+        if ((k->lo ? ksetting_same_word : slice_eq)(ksetting_next_word(&rest, '|'), text)) {
             return true;
         }
     }
@@ -322,7 +322,7 @@ static bool parse(const struct ksetting *k, struct slice text, union value *v)
         v->flag = ksetting_same_word(text, SLICE_LIT("true"));
         return v->flag ? k->lo == 0 : ksetting_same_word(text, SLICE_LIT("false"));
     case KSETTING_CHOICE:
-        return read_choice(k->choices, text, &v->number);
+        return read_choice(k, text, &v->number);
     case KSETTING_CLEANUP:
         return read_cleanup(text, &v->number);
     case KSETTING_REPLICAS:

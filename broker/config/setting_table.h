@@ -47,8 +47,9 @@ enum ksetting_flag {
     KSETTING_UNLISTED = 1 << 1, // DescribeConfigs lists it only if it is set
     KSETTING_UNIT = 1 << 2,     // a later row has the same field, and overrides this one
     KSETTING_ROLES = 1 << 6,    // it has an effect only with process.roles
-    KSETTING_NEW = 1 << 7,      // Kafka 4 has added it, so it is unknown without process.roles
+    KSETTING_NEW = 1 << 7,      // Kafka 4 has added it, so it is unlisted without process.roles
     KSETTING_OLD = 1 << 8,      // Kafka 4 has removed it, so process.roles makes it unlisted
+    KSETTING_LENIENT = 1 << 12, // an invalid value in the file gets a warning, and the default
     // A key with one of the following flags has no effect.
     KSETTING_IDLE = 1 << 3,    // harmless to ignore, so one warning lists all such keys
     KSETTING_MISSED = 1 << 4,  // a value other than the default gets a warning of its own

@@ -143,7 +143,7 @@ static void examine(struct ksettings *s, struct report *r, const struct kgiven *
         warn_unknown(r, g);
     } else if (!ksettings_knows(s, k)) {
         add_to_list(r, KAFKA_4, g);
-    } else if (k->flags & KSETTING_IGNORED) {
+    } else if (k->flags & KSETTING_IGNORED || (k->flags & KSETTING_LENIENT && !listener.p)) {
         struct ksetting row = ksettings_row(s, k);
         warn_ignored(r, g, &row);
     } else if (k->flags & KSETTING_OLD && !listener.p) {

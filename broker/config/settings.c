@@ -48,7 +48,8 @@ void ksettings_fini(struct ksettings *s)
 
 bool ksettings_knows(const struct ksettings *s, const struct ksetting *k)
 {
-    return k && (*s->roles_text || !(k->flags & KSETTING_NEW));
+    bool is_idle = k && k->flags & (KSETTING_IGNORED | KSETTING_ROLES);
+    return k && (*s->roles_text || !(k->flags & KSETTING_NEW) || !is_idle);
 }
 
 bool ksettings_lists(const struct ksettings *s, const struct ksetting *k)
@@ -206,7 +207,10 @@ static enum err apply(struct ksettings *s, struct buf *why)
         }
         if (g && (g->is_used = has_effect(s, k)) &&
             !ksetting_read(&row, slice_str(g->value), s, &s->mem)) {
-            return ksettings_refuse_value(g, &row, why);
+            if (!(k->flags & KSETTING_LENIENT)) {
+                return ksettings_refuse_value(g, &row, why);
+            }
+            g->is_used = false;
         }
     }
     return ERR_OK;
@@ -228,6 +232,40 @@ static enum err split_dirs(struct ksettings *s, struct buf *why)
         return ERR_INVALID;
     }
     return ERR_OK;
+}
+
+static void read_group_protocols(struct ksettings *s)
+{
+    for (struct slice rest = slice_str(s->group_protocols); rest.n;) {
+        s->has_consumer_protocol |= slice_eq_str(ksetting_next_word(&rest, ','), "consumer");
+    }
+}
+
+// Kafka also takes the names of its classes.
+static void read_assignors(struct ksettings *s, struct buf *warnings)
+{
+    static const char *const names[][2] = {
+        [KGROUP_UNIFORM] = {"uniform",
+                            "org.apache.kafka.coordinator.group.assignor.UniformAssignor"},
+        [KGROUP_RANGE] = {"range", "org.apache.kafka.coordinator.group.assignor.RangeAssignor"}};
+    enum { ALL = 1 << KGROUP_UNIFORM | 1 << KGROUP_RANGE };
+    s->assignors = 0;
+    for (struct slice rest = slice_str(s->consumer_assignors); rest.n;) {
+        struct slice word = ksetting_next_word(&rest, ',');
+        enum kgroup_assignor i = KGROUP_UNIFORM;
+        while (i <= KGROUP_RANGE && !slice_eq_str(word, names[i][0]) &&
+               !slice_eq_str(word, names[i][1])) {
+            i++;
+        }
+        if (i > KGROUP_RANGE) {
+            ksettings_blame(ksettings_given(s, SLICE_LIT("group.consumer.assignors")), warnings);
+            buf_fmt(warnings, "a Java class cannot be loaded; there are uniform and range\n");
+        } else {
+            s->default_assignor = s->assignors ? s->default_assignor : i;
+            s->assignors |= 1U << i;
+        }
+    }
+    s->assignors = s->assignors ? s->assignors : ALL;
 }
 
 // As in Kafka, broker.id and node.id are synonyms: setting either key sets both.
@@ -267,6 +305,8 @@ enum err ksettings_finish(struct ksettings *s, struct buf *warnings, struct buf 
     e = e ? e : kjaas_read(s, warnings, why);
     e = e ? e : ksettings_check_rules(s, warnings, why);
     if (e == ERR_OK) {
+        read_group_protocols(s);
+        read_assignors(s, warnings);
         ksettings_warn(s, warnings);
         sync_id_keys(s, warnings);
         ksettings_bound_times(s);

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "base/err.h"
+#include "broker/base/group_config.h"
 #include "broker/base/names.h"
 #include "broker/config/setting_table.h"
 
@@ -109,6 +110,9 @@ struct ksettings {
     struct klistener metrics; // name NULL: none
     char **dirs;              // of log.dirs
     size_t dirs_n;
+    bool has_consumer_protocol;
+    unsigned assignors; // of group.consumer.assignors, as in struct kgroup_config
+    enum kgroup_assignor default_assignor;
     bool is_broker, is_controller; // without process.roles, only is_broker
     struct kcontroller *voters;    // of controller.quorum.voters
     size_t voters_n;
@@ -144,6 +148,7 @@ void ksettings_fmt_changed(const struct ksettings *s, struct buf *b);
 void ksettings_fmt_help(struct buf *b);
 
 // A node with process.roles has the keys and defaults of Kafka 4, and another has those of 3.9.
+// Both know a new key that has its effect on both.
 bool ksettings_knows(const struct ksettings *s, const struct ksetting *k); // k may be NULL
 bool ksettings_lists(const struct ksettings *s, const struct ksetting *k); // even if it is not set
 struct ksetting ksettings_row(const struct ksettings *s, const struct ksetting *k);

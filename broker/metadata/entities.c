@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "broker/metadata/acl.h"
+#include "broker/metadata/group_config.h"
 #include "broker/metadata/metadata.h"
 
 #define DEFAULTS "<default>" // instead of a name
@@ -73,8 +74,10 @@ static void read_acls(struct kmetadata *meta, struct kentity *e)
 void kentities_apply(struct kmetadata *meta, struct kcluster_update *n, struct kmetadata_delta *d)
 {
     struct knames *table = &meta->entities.table;
+    bool of_group = slice_has_prefix(n->topic->name, SLICE_LIT(KGROUP_CONFIG_FOLDER));
     d->removed_entity = (struct kentity *)knames_get(table, n->topic->name);
     if (d->removed_entity) {
+        meta->entities.groups_n -= of_group;
         knames_del(table, &d->removed_entity->name);
     }
     if (!n->topic->settings_version) { // the entity has been deleted
@@ -84,6 +87,7 @@ void kentities_apply(struct kmetadata *meta, struct kcluster_update *n, struct k
     d->entity = mem_alloc(sizeof(*d->entity));
     *d->entity = (struct kentity){.name.name = n->topic->name, .update = n, .image = n->topic};
     knames_put(table, &d->entity->name);
+    meta->entities.groups_n += of_group;
     if (slice_has_prefix(n->topic->name, of_acls)) {
         read_acls(meta, d->entity);
     }

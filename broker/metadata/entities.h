@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Entities: the settings that the cluster stores for users, clients, addresses, brokers and the
-// resources of ACLs. They hold quotas, SCRAM credentials, dynamic configuration and ACLs.
+// Entities: the settings that the cluster stores for users, clients, addresses, brokers, groups and
+// the resources of ACLs. They hold quotas, SCRAM credentials, dynamic configuration and ACLs.
 #pragma once
 
 #include "broker/base/names.h"
@@ -20,6 +20,7 @@ struct kentity {
 
 struct kentities {
     struct knames table;
+    size_t groups_n; // of the entities, so many are settings of groups
 };
 
 void kentities_fini(struct kentities *es);

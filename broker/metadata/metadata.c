@@ -30,7 +30,7 @@ struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_u
         d.controller = true;
         meta->controller = (int32_t)n->number;
     } else if (n->type == KCLUSTER_FEATURES) {
-        d.features = true;
+        d.features = !kfeatures_same_levels(&meta->features, &n->features);
         meta->features = n->features;
     } else if (n->type == KCLUSTER_READY) {
         d.became_ready = meta->ready = true;

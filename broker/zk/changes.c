@@ -321,6 +321,9 @@ static void serve(struct kzk *k, struct kcluster_change *c)
     case KCLUSTER_CONFIGURE_ENTITY:
         kzk_change_entity(k, c);
         break;
+    case KCLUSTER_SET_FEATURES:
+        kzk_set_features(k, c);
+        break;
     case KCLUSTER_REASSIGN:
         add_targets(c);
         break;

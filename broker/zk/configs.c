@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Publishes and changes ACLs, and the settings in /config of users, clients, addresses and brokers.
+// Publishes and changes ACLs, and the settings in /config of all entities but topics.
 #include "base/mem.h"
 #include "broker/wire/api.h"
 #include "broker/zk/source_internal.h"
@@ -167,7 +167,7 @@ static void on_written(void *ctx, const struct reeve_result *r)
         if (c->place->of_acls) {
             kzk_notify_acls(c->k, c->place->cache == KZK_PREFIXED_ACLS,
                             slice_skip(c->name.name, strlen(c->place->name)));
-        } else {
+        } else if (!slice_has_prefix(c->name.name, SLICE_LIT("groups/"))) { // unknown to Kafka 3.9
             kzk_notify_config(c->k, "", c->name.name);
         }
         end(c, KERR_NONE, NULL, r->stat.version + 1);

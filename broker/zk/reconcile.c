@@ -334,13 +334,17 @@ static void reconcile(void *ctx)
     }
     if (k->brokers_dirty) {
         k->brokers_dirty = false;
-        k->offline_dirty = k->conditions_dirty = true;
+        k->offline_dirty = k->conditions_dirty = k->features.is_dirty = true;
         publish_brokers(k);
         kzk_feed_brokers(k);
     }
     kzk_check_registration(k);
     if (k->controller_dirty) {
         refuse_kraft(k);
+    }
+    kzk_reconcile_features(k);
+    if (!k->features.in_force.epoch) {
+        return; // a registration would hide that the cluster is new
     }
     if (!k->born) { // `born` decides which states are doubted, so the topics must wait
         kzk_register(k);

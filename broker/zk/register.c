@@ -2,24 +2,16 @@
 //
 // Each new session registers this broker and takes part in the election of the controller.
 //
-//   CONNECTED -> the cluster id matches and the caches are filled -> register -> elect
+//   CONNECTED -> the cluster id matches and the caches are filled -> features -> register -> elect
 //
 // After kill -9, the znodes of the former run exist until its session expires. If they name the
 // endpoints of this process, their owner must be dead, so the broker replaces them without waiting.
 // If the owner does register again, it runs elsewhere with the same settings, and this broker
 // stops.
 #include <stdlib.h>
-#include <time.h>
 
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
-
-static int64_t wall_ms(void) // only for the timestamps in znodes; no decision depends on it
-{
-    struct timespec t;
-    clock_gettime(CLOCK_REALTIME, &t);
-    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
 
 static void read_controller(struct kzk *k);
 
@@ -63,7 +55,7 @@ static void do_register(struct kzk *k)
     struct arena a = {0};
     struct buf json = {0};
     k->self.born = k->born;
-    kznode_put_broker(&json, &k->self, wall_ms());
+    kznode_put_broker(&json, &k->self, kzk_wall_ms());
     const char *path = kzk_path(k, &a, "/brokers/ids/%d", k->self.id);
     // Kafka creates the znode without data and then sets it. Its czxid is the broker's epoch.
     struct reeve_request parts[] = {
@@ -140,6 +132,14 @@ static void on_existing(void *ctx, const struct reeve_result *r)
     arena_fini(&a);
 }
 
+void kzk_fail_unauthorized(struct kzk *k, enum reeve_error e)
+{
+    kzk_fail(k,
+             "cannot register in the coordination service: %s; it needs the same login or "
+             "certificate there as the other brokers",
+             reeve_error_text(e));
+}
+
 static void on_registered(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
@@ -148,10 +148,7 @@ static void on_registered(void *ctx, const struct reeve_result *r)
         reeve_get_async(k->zk, kzk_path(k, &a, "/brokers/ids/%d", k->self.id), NULL, on_existing,
                         k);
     } else if (r->error == REEVE_NO_AUTH || r->error == REEVE_INVALID_ACL) {
-        kzk_fail(k,
-                 "cannot register in the coordination service: %s; it needs the same login or "
-                 "certificate there as the other brokers",
-                 reeve_error_text(r->error));
+        kzk_fail_unauthorized(k, r->error);
     } else if (r->error) {
         if (r->error == REEVE_NO_NODE) { // somebody has deleted the cluster's znodes
             kzk_verify(k);
@@ -326,7 +323,7 @@ static void on_epoch(void *ctx, const struct reeve_result *r)
         struct buf json = {0};
         k->epoch = r->data ? (int32_t)strtol(r->data, NULL, 10) : 0;
         const char *next = arena_fmt(&a, "%d", k->epoch + 1);
-        kznode_put_controller(&json, k->self.id, k->options.keeps_topics, wall_ms());
+        kznode_put_controller(&json, k->self.id, k->options.keeps_topics, kzk_wall_ms());
         const char *controller = kzk_path(k, &a, "/controller");
         struct reeve_request parts[] = {
             kzk_versioned(REEVE_OP_DELETE, controller, REEVE_ANY_VERSION),

@@ -3,6 +3,7 @@
 // The start and the end of struct kzk, and the helpers that all its files use.
 #include <stdarg.h>
 #include <stdio.h>
+#include <time.h>
 
 #include "base/mem.h"
 #include "broker/wire/kid.h"
@@ -83,6 +84,13 @@ void kzk_retry_later(struct kzk *k, reeve_task_fn *fn)
 {
     reeve_cancel(k->zk, fn, k);
     reeve_after(k->zk, KZK_RETRY_MS, fn, k);
+}
+
+int64_t kzk_wall_ms(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_REALTIME, &t);
+    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
 // ---- updates for the broker
@@ -356,6 +364,8 @@ enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool crashe
     k->generation = generation;
     k->self.crashed = crashed;
     k->self.reports = true;
+    // The protocols of the features identify topics by their ids.
+    k->self.supported = k->options.no_topic_ids ? (struct kfeatures){0} : kfeatures_supported;
     bool good = !reeve_post(k->zk, start_watch, k) && !reeve_listen(k->zk, kzk_on_session, k);
     return good ? ERR_OK : ERR_IO;
 }

@@ -57,6 +57,14 @@ enum kzk_cache {
     KZK_CACHES
 };
 
+struct kzk_features {
+    struct kfeatures in_force; // as the broker has them; epoch 0: it has none yet
+    int64_t epoch_min;         // a lower one in the cache is out of date; 0: none was written yet
+    int64_t epoch_read;        // from which the write in flight began
+    struct kfeatures advised;  // the levels that the log has last recommended
+    bool is_dirty, is_writing;
+};
+
 struct kzk {
     struct env *env;
     struct logger log;
@@ -135,6 +143,7 @@ struct kzk {
     bool ready;              // KCLUSTER_READY has been posted
     bool has_kafka_brokers;  // a broker of Apache Kafka is registered
 
+    struct kzk_features features; // features.c
     struct knames entity_changes; // configs.c: the changes in progress, by znode
 
     struct buf isr_changes; // notifications.c: the ISR changes that are not written yet
@@ -156,6 +165,7 @@ void kzk_complete(struct kzk *k, struct kcluster_change *change, int16_t error, 
                   int64_t number);
 void kzk_fail(struct kzk *k, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void kzk_retry_later(struct kzk *k, reeve_task_fn *fn); // calls fn(k) once, after KZK_RETRY_MS
+int64_t kzk_wall_ms(void); // only for what is written to znodes; no decision depends on it
 void kzk_random_id(struct kzk *k, uint8_t id[16]);
 // A user of process.roles knows of controllers, and of no other service and no addresses of it.
 bool kzk_is_inside(const struct kzk *k);
@@ -174,6 +184,7 @@ void kzk_register(struct kzk *k);           // does nothing if the broker is reg
 void kzk_elect(struct kzk *k);              // does nothing if this broker is elected
 void kzk_check_registration(struct kzk *k); // registers again if another one has replaced it
 void kzk_resign(struct kzk *k);
+void kzk_fail_unauthorized(struct kzk *k, enum reeve_error e);
 // How much longer a broker that has crashed waits for replicas that may have more records.
 int64_t kzk_recovery_wait_ms(const struct kzk *k);
 
@@ -193,7 +204,11 @@ bool kzk_parse_topic(const struct kzk *k, struct kzk_topic *t, struct arena *a);
 void kzk_reconcile_soon(struct kzk *k);
 const struct kcluster_broker *kzk_broker(const struct kzk *k, int32_t id); // NULL: not registered
 
-// configs.c: ACLs, and the settings of users, clients, addresses and brokers
+// features.c: the levels of the features
+void kzk_reconcile_features(struct kzk *k);
+void kzk_set_features(struct kzk *k, struct kcluster_change *change); // takes ownership
+
+// configs.c: ACLs, and the settings of users, clients, addresses, brokers and groups
 void kzk_publish_entity(struct kzk *k, const char *path); // ignores paths that are not entities
 void kzk_change_entity(struct kzk *k, struct kcluster_change *change); // takes ownership
 

@@ -167,6 +167,7 @@ static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
     bool controller = strcmp(path, cached[KZK_CONTROLLER]) == 0;
     bool registration = name_after(path, "/brokers/ids/").n > 0;
     k->controller_dirty |= controller;
+    k->features.is_dirty |= strcmp(path, KZK_FEATURES) == 0;
     k->brokers_dirty |= registration || strcmp(path, "/brokers/ids") == 0;
     k->admin_dirty |= strcmp(path, "/admin/reassign_partitions") == 0 ||
                       strcmp(path, "/admin/preferred_replica_election") == 0;

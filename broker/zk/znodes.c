@@ -440,6 +440,43 @@ static bool get_endpoint(struct slice text, struct kcluster_endpoint *e)
     return e->port > 0;
 }
 
+// Features that this release does not know are left out.
+static void get_levels(const json_t *j, struct kfeatures *f)
+{
+    for (enum kfeature i = 0; i < KFEATURES; i++) {
+        int64_t level = number_of(json_object_get(j, kfeature_name(i)), 0);
+        f->levels[i] = (int16_t)(level < 0 || level > INT16_MAX ? 0 : level);
+    }
+}
+
+static void put_levels(struct buf *b, const struct kfeatures *f)
+{
+    for (enum kfeature i = 0; i < KFEATURES; i++) {
+        buf_fmt(b, "%c\"%s\":%d", i ? ',' : '{', kfeature_name(i), f->levels[i]);
+    }
+    buf_put_u8(b, '}');
+}
+
+bool kznode_get_features(struct slice text, struct kfeatures *f)
+{
+    json_t *j = parse(text);
+    int64_t epoch = number_of(json_object_get(j, "epoch"), 0);
+    bool is_valid = epoch > 0 && epoch < INT64_MAX / 2;
+    if (is_valid) {
+        f->epoch = epoch;
+        get_levels(json_object_get(j, "levels"), f);
+    }
+    json_decref(j);
+    return is_valid;
+}
+
+void kznode_put_features(struct buf *b, const struct kfeatures *f)
+{
+    buf_fmt(b, "{\"version\":1,\"epoch\":%lld,\"levels\":", (long long)f->epoch);
+    put_levels(b, f);
+    buf_put_u8(b, '}');
+}
+
 bool kznode_get_broker(struct slice text, struct arena *a, struct kcluster_broker *to)
 {
     json_t *j = parse(text), *endpoints = json_object_get(j, "endpoints");
@@ -463,6 +500,7 @@ bool kznode_get_broker(struct slice text, struct arena *a, struct kcluster_broke
     to->crashed = json_is_true(json_object_get(j, "reeve_crashed"));
     to->born = number_of(json_object_get(j, "reeve_born"), 0);
     to->process = number_of(json_object_get(j, "reeve_process"), 0);
+    get_levels(json_object_get(j, "reeve_features"), &to->supported);
     to->too_old = j && number_of(json_object_get(j, "version"), 0) < 5;
     json_decref(j);
     return to->endpoints_n > 0;
@@ -486,6 +524,12 @@ void kznode_put_broker(struct buf *b, const struct kcluster_broker *of, int64_t 
     buf_fmt(b, "],");
     if (of->reports) {
         buf_fmt(b, "\"reeve_reports\":true,");
+    }
+    // The member `features` stays empty, or Kafka's controller would finalize them in /feature.
+    if (!kfeatures_same_levels(&of->supported, &(struct kfeatures){0})) {
+        buf_fmt(b, "\"reeve_features\":");
+        put_levels(b, &of->supported);
+        buf_put_u8(b, ',');
     }
     // These numbers are text, because Kafka's old consumers refuse one with more than 32 bits.
     if (of->process) {

@@ -24,6 +24,11 @@ void kznode_put_state(struct buf *b, const struct kcluster_partition *p, int32_t
 bool kznode_get_broker(struct slice text, struct arena *a, struct kcluster_broker *to);
 void kznode_put_broker(struct buf *b, const struct kcluster_broker *of, int64_t now_ms);
 
+// The levels of the features and their epoch. Kafka's own znode, /feature, is left alone.
+#define KZK_FEATURES "/admin/reeve_features"
+bool kznode_get_features(struct slice text, struct kfeatures *f);
+void kznode_put_features(struct buf *b, const struct kfeatures *f);
+
 // /controller
 bool kznode_get_controller(struct slice text, int32_t *id);
 bool kznode_is_kraft(struct slice controller);     // a migration to KRaft has taken over

@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/metadata/group_config.h"
+
+#include <stdio.h>
+
+#include "broker/base/text.h"
+#include "broker/config/duration.h"
+#include "broker/metadata/metadata.h"
+
+#define AT(field) offsetof(struct kgroup_config, field)
+#define IN(field) offsetof(struct ksettings, field)
+
+const struct kgroup_setting kgroup_settings[] = {
+#define ROW(key, broker_key, type, flags, at, lo, def, help) \
+    broker_key, key, KSETTING_##type, flags, at, lo, INT32_MAX, 1, def, NULL, help
+#define NUMBER(field, key, lo, of_broker, min, max, help) \
+    {{ROW(key, "group." key, INT, 0, AT(field), lo, NULL, help)}, IN(of_broker), IN(min), IN(max)},
+#define OWN(type, field, key, def, help) {.row = {ROW(key, "", type, 0, AT(field), 0, def, help)}},
+#define IGNORED(type, key, def, why) \
+    {.row = {                        \
+         ROW(key, "group." key, type, KSETTING_IDLE | KSETTING_UNLISTED, SIZE_MAX, 0, def, why)}},
+#include "broker/config/group_settings.def"
+};
+const size_t kgroup_settings_n = sizeof(kgroup_settings) / sizeof(*kgroup_settings);
+
+static const struct kgroup_setting *find(struct slice key)
+{
+    for (size_t i = 0; i < kgroup_settings_n; i++) {
+        if (slice_eq_str(key, kgroup_settings[i].row.topic_key)) {
+            return &kgroup_settings[i];
+        }
+    }
+    return NULL;
+}
+
+static int64_t number_at(const void *base, size_t at)
+{
+    return *(const int64_t *)(const void *)((const uint8_t *)base + at);
+}
+
+static void set_number(struct kgroup_config *c, const struct kgroup_setting *k, int64_t value)
+{
+    memcpy((uint8_t *)c + k->row.at, &value, sizeof(value));
+}
+
+// ---- values
+
+static bool read_reset(struct slice text, struct kgroup_config *c)
+{
+    static const struct slice by_duration = SLICE_LIT("by_duration:");
+    if (slice_eq_str(text, "latest")) {
+        c->reset = KGROUP_RESET_LATEST;
+    } else if (slice_eq_str(text, "earliest")) {
+        c->reset = KGROUP_RESET_EARLIEST;
+    } else if (slice_has_prefix(text, by_duration) &&
+               kduration_read(slice_skip(text, by_duration.n), &c->reset_ms)) {
+        c->reset = KGROUP_RESET_BY_DURATION;
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static bool read_topic(struct slice text, struct kgroup_config *c)
+{
+    if (text.n && (!ktopic_name_is_valid(text) || slice_has_prefix(text, SLICE_LIT("__")))) {
+        return false;
+    }
+    must(text.n < sizeof(c->dead_letter_topic));
+    snprintf(c->dead_letter_topic, sizeof(c->dead_letter_topic), "%.*s", SLICE_ARG(text));
+    return true;
+}
+
+// False: the value is invalid, and *c has not changed.
+static bool read_value(const struct kgroup_setting *k, struct slice text, struct kgroup_config *c)
+{
+    text = slice_trim(text);
+    switch (k->row.at) {
+    case SIZE_MAX:
+        return ksetting_accepts(&k->row, text);
+    case AT(reset):
+        return read_reset(text, c);
+    case AT(reads_committed):
+        c->reads_committed = slice_eq_str(text, "read_committed");
+        return c->reads_committed || slice_eq_str(text, "read_uncommitted");
+    case AT(dead_letter_topic):
+        return read_topic(text, c);
+    default:
+        return ksetting_read(&k->row, text, c, NULL);
+    }
+}
+
+static int64_t bounded(const struct ksettings *s, const struct kgroup_setting *k, int64_t value)
+{
+    int64_t min = number_at(s, k->min_at), max = number_at(s, k->max_at);
+    return value < min ? min : value > max ? max : value;
+}
+
+static struct kgroup_config defaults_of(const struct ksettings *s)
+{
+    struct kgroup_config c = {.consumer.members_max = s->consumer_members_max,
+                              .share.members_max = s->share_members_max,
+                              .has_consumer_protocol = s->has_consumer_protocol,
+                              .assignors = s->assignors,
+                              .default_assignor = s->default_assignor,
+                              .migration = (enum kgroup_migration)s->consumer_migration,
+                              .may_renew = true};
+    for (const struct kgroup_setting *k = kgroup_settings; k < kgroup_settings + kgroup_settings_n;
+         k++) {
+        if (k->default_at) {
+            set_number(&c, k, number_at(s, k->default_at));
+        }
+    }
+    return c;
+}
+
+// ---- of one group
+
+struct slice kgroup_config_path(struct slice group_id, struct arena *a)
+{
+    struct slice name = kentity_encode(group_id.p ? group_id : SLICE_LIT(""), a);
+    return slice_str(arena_fmt(a, KGROUP_CONFIG_FOLDER "%.*s", SLICE_ARG(name)));
+}
+
+struct kconfig kgroup_config_stored(const struct kmetadata *meta, struct slice group_id)
+{
+    if (!meta->entities.groups_n) {
+        return (struct kconfig){0};
+    }
+    struct arena a = {0};
+    const struct kentity *e = kentities_get(&meta->entities, kgroup_config_path(group_id, &a));
+    arena_fini(&a);
+    return e ? (struct kconfig){e->image->settings, e->image->settings_n} : (struct kconfig){0};
+}
+
+struct kgroup_config kgroup_config_of(const struct kmetadata *meta, struct slice group_id)
+{
+    struct kgroup_config c = defaults_of(meta->set);
+    struct kconfig own = kgroup_config_stored(meta, group_id);
+    for (int32_t i = 0; i < own.own_n; i++) {
+        const struct kgroup_setting *k = find(own.own[i].key);
+        if (k && read_value(k, own.own[i].value, &c) && k->default_at) {
+            set_number(&c, k, bounded(meta->set, k, number_at(&c, k->row.at)));
+        }
+    }
+    return c;
+}
+
+// ---- checks
+
+static bool check_value(const struct ksettings *s, struct kcluster_setting x,
+                        struct kgroup_config *c, struct buf *why)
+{
+    const struct kgroup_setting *k = find(x.key);
+    if (!k) {
+        bool of_streams = slice_has_prefix(x.key, SLICE_LIT("streams."));
+        buf_fmt(why, "Unknown group config name: %.*s%s", SLICE_ARG(x.key),
+                of_streams ? "; there are no streams groups" : "");
+        return false;
+    }
+    bool is_read = read_value(k, x.value, c);
+    if (k->default_at) {
+        int64_t value = number_at(c, k->row.at);
+        is_read &= value == bounded(s, k, value);
+    }
+    if (is_read) {
+        return true;
+    }
+    buf_fmt(why, "%s must be ", k->row.topic_key);
+    if (k->default_at) {
+        buf_fmt(why, "in the range %lld to %lld inclusive.", (long long)number_at(s, k->min_at),
+                (long long)number_at(s, k->max_at));
+    } else if (k->row.type == KSETTING_TEXT) {
+        buf_fmt(why, "%s", k->row.help);
+    } else {
+        ksetting_fmt_allowed(&k->row, why);
+    }
+    return false;
+}
+
+// A contradiction in the broker's own values does not prevent other settings.
+static bool check_times(const char *kind, const struct kgroup_members_config *own,
+                        const struct kgroup_members_config *of_broker, struct buf *why)
+{
+    if (own->session_ms > own->heartbeat_ms || (own->session_ms == of_broker->session_ms &&
+                                                own->heartbeat_ms == of_broker->heartbeat_ms)) {
+        return true;
+    }
+    buf_fmt(why, "%s.session.timeout.ms must be greater than %s.heartbeat.interval.ms", kind, kind);
+    return false;
+}
+
+bool kgroup_config_check(const struct kmetadata *meta, struct kconfig own, struct buf *why)
+{
+    struct kgroup_config of_broker = defaults_of(meta->set), c = of_broker;
+    for (int32_t i = 0; i < own.own_n; i++) {
+        if (!check_value(meta->set, own.own[i], &c, why)) {
+            return false;
+        }
+    }
+    return check_times("consumer", &c.consumer, &of_broker.consumer, why) &&
+           check_times("share", &c.share, &of_broker.share, why) && kconfig_check_size(own, why);
+}
