@@ -212,7 +212,7 @@ static bool substitute(const struct rule *rule, struct slice base, struct buf *b
         done = m.at[1];
         from = done + (m.at[0] == done);
         // Only Java looks for an empty match after a match that reaches the end.
-        again = rule->repeat && (done < base.n || !rule->from.is_posix);
+        again = rule->repeat && (done < base.n || rule->from.syntax != REGEX_POSIX);
     }
     buf_put_slice(b, slice_skip(base, done));
     return true;
