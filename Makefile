@@ -338,6 +338,7 @@ kafka-answers: all ## record anew what Apache Kafka answers to the requests of t
 	@$(SETUP_TEST)
 	@REEVE_BIN=$(abspath $(BUILD))/reeved REEVE_CACHE=$(abspath $(BUILD))/cache \
 	    test/golden/kafka/record
+	@REEVE_CACHE=$(abspath $(BUILD))/cache test/golden/kafka/record-4
 
 search-histories: all ## compare new histories with Apache Kafka for TIME=60 s, or SEEDS=N or N..M
 	@$(SETUP_TEST)

@@ -5,8 +5,13 @@ A case (cases_*.py) is a function that gets a Player. Each answer becomes a line
 "case: step", the version of the request, and the fields of the answer that differ from their
 defaults. Names take the place of what differs between two runs: ids, ports and times. Arrays of
 structs are sorted, and of an error's text only its presence counts.
+
+The files of FILES are played to Kafka 3.9, and share answers.txt. Each other cases_NAME.py is
+played to a new node of Kafka 4, with the module's SETTINGS if it has any. Its answers are in
+answers-4/NAME.txt, and its intended differences in answers-4/NAME-differences.txt.
 """
 import fnmatch
+import glob
 import gzip
 import importlib
 import os
@@ -24,6 +29,23 @@ SETTINGS = {"broker.id": "0", "offsets.topic.num.partitions": "1", "log.cleaner.
             "transaction.state.log.num.partitions": "1", "transaction.state.log.min.isr": "1",
             "transaction.state.log.replication.factor": "1"}
 FILES = ["frames", "topics", "configs", "records", "offsets", "groups", "admin", "txns"]
+SETTINGS_4 = {"offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "1",
+              "group.initial.rebalance.delay.ms": "0", "log.cleaner.enable": "false",
+              "transaction.state.log.num.partitions": "1", "transaction.state.log.min.isr": "1",
+              "transaction.state.log.replication.factor": "1",
+              "share.coordinator.state.topic.num.partitions": "1",
+              "share.coordinator.state.topic.min.isr": "1",
+              "share.coordinator.state.topic.replication.factor": "1"}
+# Where the versions of a release differ from those in the tables.
+LAST_OF_3 = {"produce": 11, "fetch": 17, "list_offsets": 9, "metadata": 12, "offset_commit": 9,
+             "offset_fetch": 9, "describe_groups": 5, "api_versions": 4, "init_producer_id": 5,
+             "end_txn": 4, "write_txn_markers": 1, "txn_offset_commit": 4, "describe_log_dirs": 4,
+             "delete_groups": 2, "alter_partition_reassignments": 0, "update_features": 1,
+             "list_transactions": 1}
+FIRST_OF_4 = {"produce": 3, "fetch": 4, "list_offsets": 1, "offset_commit": 2, "offset_fetch": 1,
+              "create_topics": 2, "delete_topics": 1, "offset_for_leader_epoch": 2,
+              "write_txn_markers": 1, "describe_acls": 1, "create_acls": 1, "delete_acls": 1,
+              "describe_configs": 1, "alter_replica_log_dirs": 1, "describe_log_dirs": 1}
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 NEAR_MS = 3_600_000
 DEFAULT_CONFIG = 5  # config_source
@@ -49,7 +71,8 @@ class Answer(NamedTuple):
 class Player:
     """Sends the requests of one case. Every connection has a name; the usual one is ""."""
 
-    def __init__(self, port, case, timeout_s):
+    def __init__(self, port, case, timeout_s, is_of_4=False):
+        self.is_of_4 = is_of_4
         self.port, self.case, self.timeout_s = port, case, timeout_s
         self.conns, self.names, self.answers = {}, {}, []
         self.asked = {}
@@ -95,10 +118,17 @@ class Player:
         self.send(step, api, version, on, **values)
         return self.receive(on)
 
+    def versions(self, api, first=0, last=None):
+        """Those that the recorded release of Kafka has."""
+        known = kwire.tables()[1][api]
+        first = max(first, known.first, FIRST_OF_4.get(api, 0) if self.is_of_4 else 0)
+        if last is None:
+            last = known.last if self.is_of_4 else LAST_OF_3.get(api, known.last)
+        return range(first, last + 1)
+
     def each(self, step, api, first=0, last=None, **values):
         """The same in every version. A value can be a function of the version."""
-        known = kwire.tables()[1][api]
-        for version in range(max(first, known.first), (known.last if last is None else last) + 1):
+        for version in self.versions(api, first, last):
             self.ask(step, api, version,
                      **{k: v(version) if callable(v) else v for k, v in values.items()})
 
@@ -199,6 +229,8 @@ class Player:
             return "PORT"
         if f.name == "producer_id" and value >= 0:
             return self.name("PRODUCER", value)
+        if f.name == "finalized_features_epoch":
+            return "EPOCH"
         if f.name == "session_id":
             return "SESSION"
         if f.kind == "I64" and abs(value - time.time() * 1000) < NEAR_MS:
@@ -230,9 +262,18 @@ class Player:
         return "".join(out) or "none"
 
 
-def cases(only=""):
+def files_of_4():
+    names = [os.path.basename(path)[6:-3] for path in glob.glob(os.path.join(HERE, "cases_*.py"))]
+    return sorted(set(names) - set(FILES))
+
+
+def settings_of_4(file):
+    return {**SETTINGS_4, **getattr(importlib.import_module("cases_" + file), "SETTINGS", {})}
+
+
+def cases(files, only):
     """(name, function) of every case, in order."""
-    for file in FILES:
+    for file in files:
         module = importlib.import_module("cases_" + file)
         for name, function in vars(module).items():
             if getattr(function, "__module__", "") == module.__name__ and name.startswith("case_"):
@@ -241,11 +282,11 @@ def cases(only=""):
                     yield label, function
 
 
-def play(port, only="", timeout_s=30.0):
+def play(port, only="", timeout_s=30.0, file_of_4=None):
     """All answers of the broker on this port. It must be a new one."""
     answers = []
-    for label, function in cases(only):
-        player = Player(port, label, timeout_s)
+    for label, function in cases([file_of_4] if file_of_4 else FILES, only):
+        player = Player(port, label, timeout_s, is_of_4=bool(file_of_4))
         try:
             function(player)
         except (AssertionError, TimeoutError, kwire.Closed, TypeError, LookupError) as why:
@@ -288,6 +329,8 @@ def read(path):
 
 
 def read_differences(name="differences.txt"):
+    if not os.path.exists(os.path.join(GOLDEN, name)):
+        return []
     with open(os.path.join(GOLDEN, name), encoding="utf-8") as file:
         return [line.rstrip("\n").split("\t") for line in file
                 if line.strip() and not line.startswith("#")]
@@ -312,9 +355,9 @@ def find_row(rows, step, theirs, ours):
     return None
 
 
-def compare(theirs, ours, only=""):
-    """Returns what differs without a row in differences.txt, and the rows that nothing needs."""
-    rows, used, wrong = read_differences(), set(), []
+def compare(theirs, ours, only="", differences="differences.txt"):
+    """Returns what differs without a row in the differences, and the rows that nothing needs."""
+    rows, used, wrong = read_differences(differences), set(), []
     left = {}  # the same step of the same version can occur several times
     for a in ours:
         left.setdefault((a.step, a.version), []).append(a.text)

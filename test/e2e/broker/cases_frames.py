@@ -9,6 +9,7 @@ NAME = b"\0\6tester"
 # Only nodes with process.roles serve these, or Kafka does not know them.
 OF_QUORUM = ("describe_quorum", "add_raft_voter", "remove_raft_voter", "unregister_broker",
              "unregister_controller", "hello", "peer_heartbeat")
+LAST_KEY_OF_3 = 67
 
 
 def head(key, version, flexible=False):
@@ -22,15 +23,15 @@ def case_api_versions(p):
     for name, number in (("", ""), ("a b", "1"), ("-a", "1"), ("a", "1."), ("ä", "1")):
         p.ask(f"odd name {name!r} {number!r}", "api_versions", 3, client_software_name=name,
               client_software_version=number)
-    p.raw("unknown version", head(18, 5) + b"\1\1\0")
+    p.raw("unknown version", head(18, 6) + b"\1\1\0")
     p.raw("unknown version without a body", struct.pack(">hhih", 18, 999, 7, -1))
 
 
 def case_unknown(p):
-    for key in (-1, 17 + 60, 200, 32767):
+    for key in (-1, 77, 200, 32767):
         p.raw(f"key {key}", head(key, 0))
     for name, api in kwire.tables()[1].items():
-        if name != "api_versions" and name not in OF_QUORUM:
+        if name != "api_versions" and name not in OF_QUORUM and api.key <= LAST_KEY_OF_3:
             p.raw(f"{name} of a later version", head(api.key, api.last + 1, True) + b"\0" * 40)
             p.raw(f"{name} of version -1", head(api.key, -1) + b"\0" * 40)
 

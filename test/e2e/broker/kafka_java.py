@@ -10,6 +10,7 @@ import harness
 from harness import free_port, poll_until
 
 RELEASE = "3.9.1"
+RELEASE_4 = "4.4.0"  # as a release of the functions below, it has the server, too
 HERE = os.path.dirname(os.path.abspath(__file__))
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-Xmx256m",
         "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
@@ -19,7 +20,8 @@ JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "
 def class_path(release=RELEASE):
     """The jars, fetched by Maven the first time, and the compiled programs of this folder."""
     tool = os.path.join(harness.REPO, "tools", "apache-release")
-    pins = os.path.join(harness.REPO, "tools", "kafka-jars.txt")
+    pins = os.path.join(harness.REPO, "tools",
+                        "kafka-4-jars.txt" if release == RELEASE_4 else "kafka-jars.txt")
     done = subprocess.run([tool, "--pins", pins, release], capture_output=True, text=True,
                           check=False)
     if done.returncode:
@@ -86,3 +88,31 @@ class Kafka:
     def end(self, how=signal.SIGTERM):
         self.process.send_signal(how)
         self.process.wait(200)
+
+
+class Kafka4(Kafka):
+    """Kafka's own server of RELEASE_4: node 1, which is a broker and the only controller."""
+
+    def __init__(self, folder, more):
+        super().__init__(folder, folder / "logs", "", {})
+        controller = f"127.0.0.1:{free_port()}"
+        settings = {"process.roles": "broker,controller", "node.id": 1, "log.dirs": folder / "logs",
+                    "listeners": f"PLAINTEXT://{self.address},CONTROLLER://{controller}",
+                    "controller.listener.names": "CONTROLLER",
+                    "controller.quorum.voters": f"1@{controller}", **more}
+        self.conf.write_text("".join(f"{k}={v}\n" for k, v in settings.items()))
+        self.log_level = "warn"
+
+    def start(self):
+        java("kafka.tools.StorageTool", "format", "--ignore-formatted", "-c", self.conf,
+             "-t", "SurWGDQZREKoD2cnhL6DJQ", release=RELEASE_4)
+        argv = [*JAVA, "-Xmx512m", f"-Dorg.slf4j.simpleLogger.defaultLogLevel={self.log_level}",
+                "-Dorg.slf4j.simpleLogger.log.kafka.server.KafkaRaftServer=info",
+                *os.environ.get("KAFKA_OPTS", "").split(), "-cp", class_path(RELEASE_4),
+                "kafka.Kafka", str(self.conf)]
+        with open(self.out, "wb") as out:
+            self.process = subprocess.Popen(argv, stdout=out, stderr=out)
+        poll_until(lambda: "Kafka Server started" in self.log(0) or self.process.poll(), 200,
+                   self.log, every_s=0.2)
+        assert self.process.poll() is None, self.log()
+        return self
