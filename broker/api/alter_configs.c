@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// AlterConfigs and IncrementalAlterConfigs, for topics and brokers. The first replaces all
+// AlterConfigs and IncrementalAlterConfigs, for topics, groups and brokers. The first replaces all
 // settings, and the second changes some. One invalid setting refuses all changes of its resource.
 #include "base/mem.h"
 #include "broker/admin/change.h"
 #include "broker/api/handlers.h"
+#include "broker/metadata/group_config.h"
 #include "broker/metadata/stored_settings.h"
 
-// The changes for one topic or broker.
+// The changes for one resource.
 struct changes {
     struct slice name;
     int8_t type;
@@ -31,31 +32,34 @@ static bool names_twice(const struct khandlers *h, const struct changes *c)
     return i < c->n;
 }
 
+// Gives a deletion a null value. `is_list`: the key's value can be appended to.
+static bool check_operation(struct kpending *op, struct kpending_item *i, struct kconfig_change *c,
+                            bool is_list)
+{
+    if (c->operation < KCONFIG_SET || c->operation > KCONFIG_SUBTRACT) {
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "%.*s: there is no operation %d",
+                        SLICE_ARG(c->key), c->operation);
+    } else if (c->operation == KCONFIG_DELETE) {
+        c->value = SLICE_NULL;
+    } else if (!c->value.p) {
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "%.*s has no value", SLICE_ARG(c->key));
+    } else if (c->operation != KCONFIG_SET && !is_list) {
+        kpending_refuse(op, i, KERR_INVALID_CONFIG, "%.*s is no list to append to or subtract from",
+                        SLICE_ARG(c->key));
+    }
+    return !i->error;
+}
+
 // ---- topics
 
 static bool check_change(struct khandlers *h, struct kpending *op, struct kpending_item *i,
                          const struct ktopic *t, struct kconfig_change *c)
 {
-    if (c->operation < KCONFIG_SET || c->operation > KCONFIG_SUBTRACT) {
-        kpending_refuse(op, i, KERR_INVALID_REQUEST, "%.*s: there is no operation %d",
-                        SLICE_ARG(c->key), c->operation);
-        return false;
-    }
-    if (c->operation == KCONFIG_DELETE) {
-        c->value = SLICE_NULL;
-        return true;
-    }
-    if (!c->value.p) {
-        kpending_refuse(op, i, KERR_INVALID_REQUEST, "%.*s has no value", SLICE_ARG(c->key));
-        return false;
+    const struct ksetting *k = ktopic_setting_find(c->key);
+    if (!check_operation(op, i, c, k && ksetting_is_list(k)) || !c->value.p) {
+        return !i->error;
     }
     if (c->operation != KCONFIG_SET) {
-        const struct ksetting *k = ktopic_setting_find(c->key);
-        if (!k || !ksetting_is_list(k)) {
-            kpending_refuse(op, i, KERR_INVALID_CONFIG,
-                            "%.*s is no list to append to or subtract from", SLICE_ARG(c->key));
-            return false;
-        }
         int8_t source;
         struct kconfig own = {t->image->settings, t->image->settings_n};
         struct slice current = kconfig_value(h->meta, own, k, op->mem, &source);
@@ -161,7 +165,7 @@ static bool check_whole(const struct khandlers *h, struct slice path, struct kco
            kstored_check_rules(h->meta->config.file, before, after, why);
 }
 
-static void send_broker_changes(struct kpending *op, struct kpending_item *i,
+static void send_entity_changes(struct kpending *op, struct kpending_item *i,
                                 struct kconfig dropped, const struct kconfig_change *changes,
                                 int32_t n)
 {
@@ -191,9 +195,38 @@ static void change_broker(struct khandlers *h, struct kpending *op, struct kpend
     } else if (validate_only) {
         i->done = true;
     } else {
-        send_broker_changes(op, i, c->keep ? none : stored, c->v, c->n);
+        send_entity_changes(op, i, c->keep ? none : stored, c->v, c->n);
     }
     buf_fini(&why);
+}
+
+// ---- groups
+
+static void change_group(struct khandlers *h, struct kpending *op, struct kpending_item *i,
+                         const struct changes *c, bool validate_only)
+{
+    if (!c->name.n) {
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "the name of a group cannot be empty");
+        return;
+    }
+    for (int32_t k = 0; k < c->n; k++) {
+        if (!check_operation(op, i, &c->v[k], false)) {
+            return;
+        }
+    }
+    struct arena mem = {0};
+    struct buf why = {0};
+    struct kconfig stored = kgroup_config_stored(h->meta, c->name), none = {0};
+    struct kconfig after = kconfig_after(c->keep ? stored : none, c->v, c->n, &mem);
+    if (!kgroup_config_check(h->meta, after, &why)) {
+        kpending_refuse(op, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
+    } else if (validate_only || (!stored.own_n && !after.own_n)) {
+        i->done = true;
+    } else {
+        send_entity_changes(op, i, c->keep ? none : stored, c->v, c->n);
+    }
+    buf_fini(&why);
+    arena_fini(&mem);
 }
 
 // ---- the requests
@@ -210,8 +243,11 @@ static void change_resource(struct khandlers *h, struct kpending *op, struct kpe
         kpending_refuse(op, i, KERR_INVALID_REQUEST, "the request names a key twice");
     } else if (c->type == KCONFIG_OF_TOPIC) {
         change_topic(h, op, i, c, validate_only);
+    } else if (c->type == KCONFIG_OF_GROUP) {
+        change_group(h, op, i, c, validate_only);
     } else if (c->type != KCONFIG_OF_BROKER) {
-        kpending_refuse(op, i, KERR_INVALID_REQUEST, "only topics and brokers can be configured");
+        kpending_refuse(op, i, KERR_INVALID_REQUEST,
+                        "only topics, groups and brokers can be configured");
     } else if (!i->name.p) {
         kpending_refuse(op, i, KERR_INVALID_REQUEST, "this is another broker");
     } else {
@@ -242,9 +278,10 @@ static void serve(struct khandlers *h, struct krequest *r, struct changes *all, 
     struct kpending *op = kpending_of(r, n, finish);
     op->context = all;
     for (int32_t i = 0; i < op->items_n; i++) {
-        op->items[i].name = all[i].type == KCONFIG_OF_BROKER
-                                ? kbroker_config_path(h->meta, all[i].name)
-                                : all[i].name;
+        op->items[i].name =
+            all[i].type == KCONFIG_OF_BROKER  ? kbroker_config_path(h->meta, all[i].name)
+            : all[i].type == KCONFIG_OF_GROUP ? kgroup_config_path(all[i].name, &r->mem)
+                                              : all[i].name;
     }
     kpending_find_duplicates(op);
     for (int32_t i = 0; i < op->items_n; i++) {

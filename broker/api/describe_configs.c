@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// DescribeConfigs: the settings of topics, of this broker, and those stored for all brokers.
+// DescribeConfigs: the settings of topics and groups, of this broker, and those stored for all
+// brokers.
 #include "broker/api/handlers.h"
+#include "broker/metadata/group_config.h"
 
 static int8_t wire_type(const struct ksetting *k)
 {
@@ -29,11 +31,11 @@ static void put_entry(struct krequest *r, const struct kconfig_entry *e,
                       struct describe_configs_response_result *to)
 {
     const struct describe_configs_request *q = r->msg;
-    bool of_topic = to->resource_type == KCONFIG_OF_TOPIC;
+    bool of_broker = to->resource_type == KCONFIG_OF_BROKER;
     to->configs[to->configs_n++] = (struct describe_configs_response_config){
         .name = e->name.name,
         .value = e->value,
-        .read_only = !of_topic && !(e->row && e->row->flags & KSETTING_LIVE),
+        .read_only = of_broker && !(e->row && e->row->flags & KSETTING_LIVE),
         .is_default = e->source == KCONFIG_DEFAULT,
         .config_source = e->source,
         .is_sensitive = e->is_sensitive,
@@ -44,21 +46,27 @@ static void put_entry(struct krequest *r, const struct kconfig_entry *e,
     };
 }
 
+// Puts a topic's or group's own value before the synonyms that it inherits.
+static void add_own_synonym(struct krequest *r, struct kconfig_entry *e)
+{
+    const struct describe_configs_response_synonym *inherited = e->synonyms;
+    e->synonyms = krequest_make(r, &kmsg_describe_configs_response_synonym, ++e->synonyms_n);
+    e->synonyms[0] = (struct describe_configs_response_synonym){e->name.name, e->value, e->source};
+    for (int32_t k = 1; k < e->synonyms_n; k++) {
+        e->synonyms[k] = inherited[k - 1];
+    }
+}
+
 // ---- topics
 
 static void put_of_topic(const struct khandlers *h, struct krequest *r, const struct ktopic *t,
                          size_t i, struct describe_configs_response_result *to)
 {
     struct kconfig own = {t->image->settings, t->image->settings_n};
-    const struct kconfig_entry *inherited = &kbroker_config_entries(h->meta)->of_topic[i];
-    struct kconfig_entry e = *inherited;
+    struct kconfig_entry e = kbroker_config_entries(h->meta)->of_topic[i];
     e.value = kconfig_value(h->meta, own, e.row, &r->mem, &e.source);
     if (e.source == KCONFIG_TOPIC) {
-        e.synonyms = krequest_make(r, &kmsg_describe_configs_response_synonym, ++e.synonyms_n);
-        e.synonyms[0] = (struct describe_configs_response_synonym){e.name.name, e.value, e.source};
-        for (int32_t k = 1; k < e.synonyms_n; k++) {
-            e.synonyms[k] = inherited->synonyms[k - 1];
-        }
+        add_own_synonym(r, &e);
     }
     if (ksettings_lists(h->meta->set, e.row) ||
         (e.source != KCONFIG_DEFAULT && ksettings_knows(h->meta->set, e.row))) {
@@ -90,6 +98,65 @@ static void describe_topic(const struct khandlers *h, struct krequest *r,
         if (wanted >> i & 1) {
             put_of_topic(h, r, t, i, to);
         }
+    }
+}
+
+// ---- groups
+
+static struct kconfig_entry inherited_by_group(struct krequest *r, const struct kgroup_setting *k)
+{
+    const struct kmetadata *meta = r->handlers->meta;
+    const struct kconfig_entry *of_broker = (struct kconfig_entry *)knames_get(
+        &kbroker_config_entries(meta)->of_broker.by_key, slice_str(k->row.key));
+    struct kconfig_entry e = {.name.name = slice_str(k->row.topic_key),
+                              .row = &k->row,
+                              .value = kgroup_config_default(meta, k, &r->mem),
+                              .source = KCONFIG_DEFAULT};
+    if (*k->row.key && of_broker) {
+        e.source = of_broker->source;
+        e.synonyms = of_broker->synonyms;
+        e.synonyms_n = of_broker->synonyms_n;
+    } else {
+        add_own_synonym(r, &e);
+    }
+    return e;
+}
+
+static bool is_wanted(const struct describe_configs_request_resource *q, const char *key)
+{
+    for (int32_t i = 0; i < q->configuration_keys_n; i++) {
+        if (slice_eq_str(q->configuration_keys[i], key)) {
+            return true;
+        }
+    }
+    return q->configuration_keys_n <= 0;
+}
+
+static void describe_group(const struct khandlers *h, struct krequest *r,
+                           const struct describe_configs_request_resource *q,
+                           struct describe_configs_response_result *to)
+{
+    if (!q->resource_name.n) {
+        to->error_code = KERR_INVALID_REQUEST;
+        to->error_message = SLICE_LIT("the name of a group cannot be empty");
+        return;
+    }
+    struct kconfig stored = kgroup_config_stored(h->meta, q->resource_name);
+    to->configs =
+        krequest_make(r, &kmsg_describe_configs_response_config, (int32_t)kgroup_settings_n);
+    for (const struct kgroup_setting *k = kgroup_settings; k < kgroup_settings + kgroup_settings_n;
+         k++) {
+        struct slice own = kconfig_own(stored, slice_str(k->row.topic_key));
+        if (!is_wanted(q, k->row.topic_key) || (k->row.flags & KSETTING_UNLISTED && !own.p)) {
+            continue;
+        }
+        struct kconfig_entry e = inherited_by_group(r, k);
+        if (own.p) {
+            e.value = ksetting_spell(&k->row, own, &r->mem);
+            e.source = KCONFIG_GROUP;
+            add_own_synonym(r, &e);
+        }
+        put_entry(r, &e, to);
     }
 }
 
@@ -148,11 +215,13 @@ void kserve_describe_configs(struct khandlers *h, struct krequest *r)
         to->resource_name = from->resource_name;
         if (from->resource_type == KCONFIG_OF_TOPIC) {
             describe_topic(h, r, from, to);
+        } else if (from->resource_type == KCONFIG_OF_GROUP) {
+            describe_group(h, r, from, to);
         } else if (from->resource_type == KCONFIG_OF_BROKER) {
             describe_broker(h, r, from, to);
         } else {
             to->error_code = KERR_INVALID_REQUEST;
-            to->error_message = slice_str("only topics and brokers can be described");
+            to->error_message = slice_str("only topics, groups and brokers can be described");
         }
     }
     krequest_respond(r, out);

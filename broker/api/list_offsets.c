@@ -4,8 +4,13 @@
 #include "broker/api/log_task.h"
 
 // Special timestamps of newer versions. There is no tiered storage, so all records are local.
-enum { EARLIEST_LOCAL = -4, LATEST_TIERED = -5 };
-enum { VERSION_MAX_TIMESTAMP = 7, VERSION_EARLIEST_LOCAL = 8, VERSION_LATEST_TIERED = 9 };
+enum { EARLIEST_LOCAL = -4, LATEST_TIERED = -5, EARLIEST_PENDING_UPLOAD = -6 };
+enum {
+    VERSION_MAX_TIMESTAMP = 7,
+    VERSION_EARLIEST_LOCAL = 8,
+    VERSION_LATEST_TIERED = 9,
+    VERSION_PENDING_UPLOAD = 11
+};
 
 static int64_t wanted_time(const struct krequest *r, int64_t time, int16_t *error)
 {
@@ -13,7 +18,8 @@ static int64_t wanted_time(const struct krequest *r, int64_t time, int16_t *erro
     bool known = time >= PLOG_EARLIEST ||
                  (time == PLOG_MAX_TIMESTAMP && version >= VERSION_MAX_TIMESTAMP) ||
                  (time == EARLIEST_LOCAL && version >= VERSION_EARLIEST_LOCAL) ||
-                 (time == LATEST_TIERED && version >= VERSION_LATEST_TIERED);
+                 (time == LATEST_TIERED && version >= VERSION_LATEST_TIERED) ||
+                 (time == EARLIEST_PENDING_UPLOAD && version >= VERSION_PENDING_UPLOAD);
     if (!known) {
         *error = KERR_UNSUPPORTED_VERSION;
     }
@@ -83,7 +89,7 @@ void kserve_list_offsets(struct khandlers *h, struct krequest *r)
                        klog_task_repeats(task, at)) {
                 *error = KERR_INVALID_REQUEST;
             }
-            if (at && !*error && time != LATEST_TIERED) {
+            if (at && !*error && time != LATEST_TIERED && time != EARLIEST_PENDING_UPLOAD) {
                 int64_t limit =
                     q->replica_id >= 0
                         ? at->core.log.end

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Metadata: the brokers, and the leader and replicas of each partition. It may auto-create topics.
+#include "broker/api/metadata.h"
+
 #include "broker/admin/auto_create.h"
-#include "broker/api/handlers.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
 
@@ -53,29 +54,37 @@ static void keep_reachable(const struct khandlers *h, struct krequest *r, int32_
     *n = kept_n;
 }
 
+void kdescribe_partition(struct krequest *r, const struct ktopic *t, int32_t index,
+                         struct metadata_response_partition *p)
+{
+    const struct khandlers *h = r->handlers;
+    const struct kcluster_partition *state = kleaders_latest(t, index);
+    // This broker is not available as leader until it has opened the log.
+    bool has_leader = state->leader >= 0 && (state->leader != h->meta->self.id ||
+                                             t->partitions[index].state == KREPLICA_OPEN);
+    p->error_code = has_leader ? KERR_NONE : KERR_LEADER_NOT_AVAILABLE;
+    p->partition_index = index;
+    p->leader_id = has_leader ? state->leader : -1;
+    p->leader_epoch = state->leader_epoch;
+    p->replica_nodes = (int32_t *)(uintptr_t)state->replicas;
+    p->replica_nodes_n = state->replicas_n;
+    p->isr_nodes = (int32_t *)(uintptr_t)state->isr;
+    p->isr_nodes_n = state->isr_n;
+    put_offline(h, r, &t->partitions[index], p);
+}
+
 static void put_partitions(const struct khandlers *h, struct krequest *r, const struct ktopic *t,
                            struct metadata_response_topic *to)
 {
     KLIST_MAKE(r, to->partitions, metadata_response_partition, t->image->partitions_n);
     for (int32_t i = 0; i < to->partitions_n; i++) {
-        const struct kcluster_partition *state = kleaders_latest(t, i);
         struct metadata_response_partition *p = &to->partitions[i];
-        // This broker is not available as leader until it has opened the log.
-        bool has_leader = state->leader >= 0 && (state->leader != h->meta->self.id ||
-                                                 t->partitions[i].state == KREPLICA_OPEN);
-        p->error_code = has_leader ? KERR_NONE : KERR_LEADER_NOT_AVAILABLE;
-        p->partition_index = i;
-        p->leader_id = has_leader ? state->leader : -1;
-        p->leader_epoch = state->leader_epoch;
-        p->replica_nodes = (int32_t *)(uintptr_t)state->replicas;
-        p->replica_nodes_n = state->replicas_n;
-        p->isr_nodes = (int32_t *)(uintptr_t)state->isr;
-        p->isr_nodes_n = state->isr_n;
-        put_offline(h, r, &t->partitions[i], p);
+        kdescribe_partition(r, t, i, p);
         if (r->head.version == 0) {
+            int32_t replicas_n = p->replica_nodes_n;
             keep_reachable(h, r, &p->replica_nodes, &p->replica_nodes_n);
             keep_reachable(h, r, &p->isr_nodes, &p->isr_nodes_n);
-            if (has_leader && p->replica_nodes_n < state->replicas_n) {
+            if (!p->error_code && p->replica_nodes_n < replicas_n) {
                 p->error_code = KERR_REPLICA_NOT_AVAILABLE;
             }
         }

@@ -23,6 +23,7 @@ static void cancel(struct kcluster_change *change, struct slice topic, int32_t p
 }
 
 static void reassign(const struct khandlers *h, struct kcluster_change *change, struct slice topic,
+                     bool keeps_factor,
                      const struct alter_partition_reassignments_request_topic_partition *q,
                      struct alter_partition_reassignments_response_response_partition *to)
 {
@@ -40,6 +41,9 @@ static void reassign(const struct khandlers *h, struct kcluster_change *change, 
     } else if (!kplacement_is_valid(h->admin, q->replicas, q->replicas_n)) {
         to->error_code = KERR_INVALID_REPLICA_ASSIGNMENT;
         to->error_message = SLICE_LIT("replicas are different brokers that run");
+    } else if (keeps_factor && q->replicas_n != p->replicas_n - p->removing_n) {
+        to->error_code = KERR_INVALID_REPLICATION_FACTOR;
+        to->error_message = SLICE_LIT("this would change the replication factor");
     } else if (is_reassigning(p) || p->replicas_n != q->replicas_n ||
                memcmp(p->replicas, q->replicas, (size_t)q->replicas_n * sizeof(*q->replicas)) !=
                    0) {
@@ -56,6 +60,7 @@ void kserve_alter_partition_reassignments(struct khandlers *h, struct krequest *
     struct alter_partition_reassignments_response *out =
         krequest_make(r, &kmsg_alter_partition_reassignments_response, 1);
     struct kcluster_change *change = kchange_message(h->admin, KCLUSTER_REASSIGN, SLICE_LIT(""));
+    out->allow_replication_factor_change = q->allow_replication_factor_change;
     KLIST_MAKE(r, out->responses, alter_partition_reassignments_response_response, q->topics_n);
     for (int32_t i = 0; i < q->topics_n; i++) {
         const struct alter_partition_reassignments_request_topic *from = &q->topics[i];
@@ -64,7 +69,8 @@ void kserve_alter_partition_reassignments(struct khandlers *h, struct krequest *
         KLIST_MAKE(r, to->partitions, alter_partition_reassignments_response_response_partition,
                    from->partitions_n);
         for (int32_t k = 0; k < from->partitions_n; k++) {
-            reassign(h, change, from->name, &from->partitions[k], &to->partitions[k]);
+            reassign(h, change, from->name, !q->allow_replication_factor_change,
+                     &from->partitions[k], &to->partitions[k]);
         }
     }
     ktargets_serve(h, r, change, out, &out->error_code, &out->error_message, q->timeout_ms);

@@ -30,32 +30,20 @@ const struct kroute kroutes[] = {
 
 const size_t kroutes_n = sizeof(kroutes) / sizeof(*kroutes);
 
-// The first version of a request that only a broker with process.roles serves.
-static int16_t first_with_roles(int16_t key)
+static bool needs_roles(int16_t key)
 {
-    switch (key) {
-    case KAPI_describe_quorum:
-    case KAPI_add_raft_voter:
-    case KAPI_remove_raft_voter:
-    case KAPI_unregister_broker:
-    case KAPI_unregister_controller:
-        return 0;
-    case KAPI_describe_cluster:
-        return 2;
-    default:
-        return INT16_MAX;
-    }
+    return key == KAPI_describe_quorum || key == KAPI_add_raft_voter ||
+           key == KAPI_remove_raft_voter || key == KAPI_unregister_broker ||
+           key == KAPI_unregister_controller;
 }
 
 size_t kroutes_select(bool has_roles, struct kroute *to)
 {
     size_t n = 0;
     for (const struct kroute *r = kroutes; r < kroutes + kroutes_n; r++) {
-        to[n] = *r;
-        if (!has_roles && r->last >= first_with_roles(r->key)) {
-            to[n].last = (int16_t)(first_with_roles(r->key) - 1);
+        if (has_roles || !needs_roles(r->key)) {
+            to[n++] = *r;
         }
-        n += to[n].last >= r->first;
     }
     return n;
 }

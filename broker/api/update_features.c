@@ -72,11 +72,6 @@ static void explain_unknown(const struct krequest *r, struct buf *why)
     }
 }
 
-static bool is_always_off(struct slice name)
-{
-    return slice_eq_str(name, "streams.version") || slice_eq_str(name, "kraft.version");
-}
-
 static bool check_update(const struct krequest *r,
                          const struct update_features_request_feature_update *u, struct buf *why)
 {
@@ -89,7 +84,7 @@ static bool check_update(const struct krequest *r,
     } else if (level < 0) {
         buf_fmt(why, "A level cannot be negative.");
     } else if (f == KFEATURES) {
-        if (level == 0 && is_always_off(u->feature)) {
+        if (level == 0 && kfeature_is_only_of_kafka(u->feature)) {
             return true;
         }
         explain_unknown(r, why);

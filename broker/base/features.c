@@ -34,6 +34,11 @@ enum kfeature kfeature_find(struct slice name)
     return f;
 }
 
+bool kfeature_is_only_of_kafka(struct slice name)
+{
+    return slice_eq_str(name, "streams.version") || slice_eq_str(name, "kraft.version");
+}
+
 bool kfeatures_same_levels(const struct kfeatures *a, const struct kfeatures *b)
 {
     return memcmp(a->levels, b->levels, sizeof(a->levels)) == 0;
@@ -49,6 +54,15 @@ bool kfeatures_limit(struct kfeatures *f, const struct kfeatures *most)
         }
     }
     return was_higher;
+}
+
+void kfeatures_overlay(struct kfeatures *f, const struct kfeatures *changes)
+{
+    for (enum kfeature i = 0; i < KFEATURES; i++) {
+        if (changes->levels[i] >= 0) {
+            f->levels[i] = changes->levels[i];
+        }
+    }
 }
 
 void kfeatures_fmt(struct buf *b, const char *prefix, const struct kfeatures *f,

@@ -25,11 +25,14 @@ struct kfeatures {
 extern const struct kfeatures kfeatures_supported; // the highest levels of this release
 
 const char *kfeature_name(enum kfeature feature);
-enum kfeature kfeature_find(struct slice name); // KFEATURES: there is none
+enum kfeature kfeature_find(struct slice name);    // KFEATURES: there is none
+bool kfeature_is_only_of_kafka(struct slice name); // and it can be off there
 
 bool kfeatures_same_levels(const struct kfeatures *a, const struct kfeatures *b);
 // Lowers each level of *f to that of *most. Returns whether any was higher.
 bool kfeatures_limit(struct kfeatures *f, const struct kfeatures *most);
+// Sets the levels of *f to those of *changes that are not negative.
+void kfeatures_overlay(struct kfeatures *f, const struct kfeatures *changes);
 // Appends `prefix` and NAME=LEVEL for each level of *f that differs from that of *other.
 void kfeatures_fmt(struct buf *b, const char *prefix, const struct kfeatures *f,
                    const struct kfeatures *other);

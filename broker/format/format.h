@@ -5,11 +5,13 @@
 //   meta.properties       in each directory: the ids of the cluster, the node and the directory
 //   __cluster_metadata-0/00000000000000000000-0000000000.checkpoint
 //                         in metadata.log.dir: the first voters; since Kafka 4.4 also the users
-//   bootstrap.checkpoint  the users, from earlier releases
+//                         and the levels of the features
+//   bootstrap.checkpoint  the users and the levels, from earlier releases
 //
 // The files stay as they are. They matter only until the cluster is founded.
 #pragma once
 
+#include "broker/base/features.h"
 #include "broker/config/settings.h"
 #include "env.h"
 
@@ -27,7 +29,8 @@ struct kformat {
     bool only_joins; // formatted with --no-initial-controllers, and the settings name no voters
     struct kformat_user *users;
     size_t users_n;
-    bool is_used; // a broker has served from these log directories before
+    struct kfeatures features; // epoch 0: the format has chosen no levels
+    bool is_used;              // a broker has served from these log directories before
 };
 
 // Reads log.dirs and metadata.log.dir of a node with process.roles, before any loop runs. Changes

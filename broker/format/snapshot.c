@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Kafka: RecordsSnapshotWriter, VotersRecord.json, UserScramCredentialRecord.json.
+// Kafka: RecordsSnapshotWriter, VotersRecord.json, UserScramCredentialRecord.json,
+// FeatureLevelRecord.json.
 #include "broker/format/snapshot.h"
 
 #include "base/base64.h"
@@ -8,7 +9,7 @@
 #include "broker/wire/batch.h"
 
 enum control_type { NO_CONTROL, HEADER = 3, FOOTER = 4, VOTERS = 6 };
-enum { FRAME_VERSION = 1, SCRAM_RECORD = 11 };
+enum { FRAME_VERSION = 1, SCRAM_RECORD = 11, FEATURE_RECORD = 12 };
 
 static const char *const mechanisms[] = {NULL, "SCRAM-SHA-256", "SCRAM-SHA-512"};
 
@@ -120,6 +121,30 @@ static void get_user(struct decoding *d, struct kin *in)
     buf_put(&d->users, &user, sizeof(user));
 }
 
+// Kafka always writes metadata.version, and leaves out the features that are off.
+static void get_feature(struct decoding *d, struct kin *in)
+{
+    if (kin_varuint(in, UINT32_MAX) != 0) {
+        kin_fail(in, ERR_UNSUPPORTED);
+    }
+    enum kfeature f = kfeature_find(get_bytes(in));
+    int16_t level = kin_i16(in);
+    d->format->features.epoch = 1;
+    if (f < KFEATURES && level > 0) {
+        d->format->features.levels[f] = level;
+    }
+}
+
+static void get_metadata(struct decoding *d, struct kin *in)
+{
+    uint64_t type = kin_varuint(in, UINT32_MAX);
+    if (type == SCRAM_RECORD) {
+        get_user(d, in);
+    } else if (type == FEATURE_RECORD) {
+        get_feature(d, in);
+    }
+}
+
 static enum err take_record(struct decoding *d, const struct krecord *r, bool is_control)
 {
     struct kin key = kin_of(r->key), value = kin_of(r->value);
@@ -132,8 +157,8 @@ static enum err take_record(struct decoding *d, const struct krecord *r, bool is
         }
     } else if (kin_varuint(&value, UINT32_MAX) != FRAME_VERSION) {
         kin_fail(&value, ERR_UNSUPPORTED);
-    } else if (kin_varuint(&value, UINT32_MAX) == SCRAM_RECORD) {
-        get_user(d, &value);
+    } else {
+        get_metadata(d, &value);
     }
     return key.err ? key.err : value.err;
 }
@@ -223,6 +248,14 @@ static void put_user(struct buf *b, const struct kformat_user *user)
     buf_fini(&salt);
 }
 
+static void put_feature(struct buf *b, enum kfeature f, int16_t level)
+{
+    buf_put(b, (const uint8_t[]){FRAME_VERSION, FEATURE_RECORD, 0}, 3);
+    put_bytes(b, slice_str(kfeature_name(f)));
+    kout_i16(b, level);
+    put_zeros(b, 1);
+}
+
 // Appends a batch with one record, and empties *value.
 static void put_batch(struct buf *b, int64_t *offset, enum control_type type, struct buf *value)
 {
@@ -247,6 +280,10 @@ void kformat_snapshot_encode(struct buf *b, const struct kformat *f, const char 
     }
     for (size_t i = 0; i < f->users_n; i++) {
         put_user(&value, &f->users[i]);
+        put_batch(b, &offset, NO_CONTROL, &value);
+    }
+    for (enum kfeature i = 0; i < KFEATURES && f->features.epoch; i++) {
+        put_feature(&value, i, f->features.levels[i]);
         put_batch(b, &offset, NO_CONTROL, &value);
     }
     put_zeros(&value, 2 + 1);

@@ -19,6 +19,7 @@ struct plog_conf plog_conf_default(void)
         .retention_ms = 7 * day,
         .index_interval_bytes = 4096,
         .max_message_bytes = 1048588,
+        .record_plain_max = INT32_MAX,
         .producer_expiration_ms = day,
         .timestamp_before_max_ms = INT64_MAX,
         .timestamp_after_max_ms = INT64_MAX,

@@ -81,6 +81,7 @@ struct plog_conf {
     int64_t retention_bytes, retention_ms;
     int64_t index_interval_bytes;
     int64_t max_message_bytes;
+    int64_t record_plain_max;       // bytes of one record in a compressed batch
     int64_t producer_expiration_ms; // producer.id.expiration.ms of the broker
     int64_t timestamp_before_max_ms, timestamp_after_max_ms; // message.timestamp.*.max.ms
     int64_t delete_retention_ms, min_compaction_lag_ms, max_compaction_lag_ms;

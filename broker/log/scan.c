@@ -124,7 +124,7 @@ static inline bool skip_bytes(struct plog_scan *s)
 
 bool plog_scan_next(struct plog_scan *s, struct plog_scanned *r)
 {
-    int64_t length = take_number(s, VARINT_MAX);
+    r->length = take_number(s, VARINT_MAX);
     uint64_t start = position(s);
     skip(s, 1); // attributes: none are defined
     r->timestamp_delta = take_number(s, VARLONG_MAX);
@@ -135,7 +135,7 @@ bool plog_scan_next(struct plog_scan *s, struct plog_scanned *r)
     for (; headers > 0 && !s->in.err && skip_bytes(s); headers--) { // a header has a key
         skip_bytes(s);
     }
-    if (headers != 0 || position(s) - start != (uint64_t)length) {
+    if (headers != 0 || position(s) - start != (uint64_t)r->length) {
         fail(s, ERR_MALFORMED);
     }
     return !s->in.err;

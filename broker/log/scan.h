@@ -17,7 +17,7 @@ struct plog_scan {
 };
 
 struct plog_scanned {
-    int64_t timestamp_delta;
+    int64_t length, timestamp_delta;
     int32_t offset_delta;
     bool has_key;
 };

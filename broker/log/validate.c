@@ -130,13 +130,22 @@ static void add_record_error(struct check *c, int32_t index, int16_t error, cons
     }
 }
 
+// Whether a record can exceed max.decompressed.message.bytes before it exceeds the fixed limits.
+static bool limits_records(const struct check *c)
+{
+    return kbatch_codec(c->b) != KBATCH_PLAIN && (uint64_t)c->conf->record_plain_max < allowance(c);
+}
+
 static void check_record(struct check *c, int32_t index, const struct plog_scanned *r)
 {
     int64_t ms = (int64_t)((uint64_t)c->b->base_timestamp + (uint64_t)r->timestamp_delta);
     c->latest_ms = ms > c->latest_ms ? ms : c->latest_ms;
     c->misnumbered |= r->offset_delta != index;
     const char *why = check_timestamp(c, ms);
-    if (c->conf->cleanup_compact && !r->has_key) {
+    if (r->length > c->conf->record_plain_max && kbatch_codec(c->b) != KBATCH_PLAIN) {
+        add_record_error(c, index, KERR_INVALID_RECORD,
+                         "a record is larger than max.decompressed.message.bytes");
+    } else if (c->conf->cleanup_compact && !r->has_key) {
         add_record_error(c, index, KERR_INVALID_RECORD,
                          "a compacted topic takes no record without a key");
     } else if (why) {
@@ -157,7 +166,7 @@ static bool accepts_all(const struct check *c, const struct plog_usual *u)
 static void check_each_record(struct check *c, struct plog_scan *s)
 {
     struct plog_scanned r;
-    bool hurries = true;
+    bool hurries = !limits_records(c);
     for (int32_t i = 0; i < c->b->count; i++) {
         struct plog_usual u = hurries ? plog_scan_usual(s, i, c->b->count) : (struct plog_usual){0};
         hurries &= !u.n || accepts_all(c, &u);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "broker/format/arguments.h"
+#include "broker/format/levels.h"
 #include "broker/format/prepare.h"
 #include "broker/main/options.h"
 #include "broker/wire/kid.h"
@@ -30,8 +31,9 @@ static const char usage[] =
     "                                a first user; the same for all first voters. Also takes\n"
     "                                SCRAM-SHA-512, iterations, salt and saltedpassword\n"
     "  -g, --ignore-formatted        leave formatted directories alone, and format the others\n"
-    "  -r, --release-version VERSION, -f, --feature NAME=LEVEL\n"
-    "                                are accepted and have no effect\n"
+    "  -r, --release-version VERSION the cluster begins with the features of this release\n"
+    "                                of Kafka, such as 4.1, instead of the newest\n"
+    "  -f, --feature NAME=LEVEL      the same for one feature, such as share.version=0\n"
     "      --random-uuid             print a new id, for a cluster or a directory\n";
 
 struct command {
@@ -40,7 +42,9 @@ struct command {
     char **words; // for options_read()
     int words_n;
     int quorum_option; // 's', 'I', 'N' or 0
-    const char *voters;
+    const char *voters, *release;
+    const char **features;
+    size_t features_n;
 };
 
 static void fill_randomly(uint8_t *p, size_t n)
@@ -118,7 +122,10 @@ static int take_option(struct command *c, int option)
         c->order.ignores_formatted = true;
         return -1;
     case 'r':
+        c->release = optarg;
+        return -1;
     case 'f':
+        c->features[c->features_n++] = optarg;
         return -1;
     case 'u':
         return print_id();
@@ -150,6 +157,7 @@ static int read_options(struct command *c, int argc, char **argv)
     c->words = arena_zalloc(&c->mem, ((size_t)argc + 1) * sizeof(*c->words));
     c->words[c->words_n++] = argv[0];
     c->order.format.users = arena_alloc(&c->mem, (size_t)argc * sizeof(struct kformat_user));
+    c->features = arena_alloc(&c->mem, (size_t)argc * sizeof(*c->features));
     int code = -1;
     for (int option;
          code < 0 && (option = getopt_long(argc, argv, "c:t:sI:NS:gr:f:h", longs, NULL)) != -1;) {
@@ -161,6 +169,20 @@ static int read_options(struct command *c, int argc, char **argv)
         return 2;
     }
     return code;
+}
+
+static int choose_features(struct command *c)
+{
+    struct buf notes = {0}, why = {0};
+    bool good = kformat_levels_choose(c->release, c->features, c->features_n,
+                                      &c->order.format.features, &notes, &why);
+    for (struct slice rest = buf_slice(good ? &notes : &why); rest.n;) {
+        struct slice line = ksetting_next_word(&rest, '\n');
+        fprintf(stderr, "reeve-broker: %.*s\n", SLICE_ARG(line));
+    }
+    buf_fini(&notes);
+    buf_fini(&why);
+    return good ? -1 : 2;
 }
 
 static void stand_alone(struct command *c, const struct ksettings *s)
@@ -238,6 +260,7 @@ int format_main(int argc, char **argv)
         optind = 0;
         code = options_read(c.words_n, c.words, &o, &warnings);
     }
+    code = code < 0 ? choose_features(&c) : code;
     code = code < 0 ? choose_voters(&c, &o.settings) : code;
     code = code < 0 ? write_dirs(&c, &o.settings) : code;
     buf_fini(&warnings);

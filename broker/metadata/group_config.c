@@ -119,6 +119,9 @@ static struct kgroup_config defaults_of(const struct ksettings *s)
 struct slice kgroup_config_path(struct slice group_id, struct arena *a)
 {
     struct slice name = kentity_encode(group_id.p ? group_id : SLICE_LIT(""), a);
+    if (slice_eq_str(name, ".") || slice_eq_str(name, "..")) { // no part of a path
+        name = slice_head(SLICE_LIT("%2E%2E"), 3 * name.n);
+    }
     return slice_str(arena_fmt(a, KGROUP_CONFIG_FOLDER "%.*s", SLICE_ARG(name)));
 }
 
@@ -144,6 +147,14 @@ struct kgroup_config kgroup_config_of(const struct kmetadata *meta, struct slice
         }
     }
     return c;
+}
+
+struct slice kgroup_config_default(const struct kmetadata *meta, const struct kgroup_setting *k,
+                                   struct arena *a)
+{
+    return slice_str(k->default_at
+                         ? arena_fmt(a, "%lld", (long long)number_at(meta->set, k->default_at))
+                         : k->row.def);
 }
 
 // ---- checks

@@ -23,5 +23,7 @@ struct kgroup_config kgroup_config_of(const struct kmetadata *meta, struct slice
 
 struct slice kgroup_config_path(struct slice group_id, struct arena *a);
 struct kconfig kgroup_config_stored(const struct kmetadata *meta, struct slice group_id);
+struct slice kgroup_config_default(const struct kmetadata *meta, const struct kgroup_setting *k,
+                                   struct arena *a);
 // Whether a group can have these values together. False: `why` explains it.
 bool kgroup_config_check(const struct kmetadata *meta, struct kconfig own, struct buf *why);

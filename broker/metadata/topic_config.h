@@ -9,14 +9,19 @@
 
 struct kmetadata;
 
-enum { KCONFIG_OF_TOPIC = 2, KCONFIG_OF_BROKER = 4 }; // types of resources, on the wire
+enum {
+    KCONFIG_OF_TOPIC = 2,
+    KCONFIG_OF_BROKER = 4,
+    KCONFIG_OF_GROUP = 32
+}; // types of resources, on the wire
 
 enum kconfig_source { // on the wire
     KCONFIG_TOPIC = 1,
     KCONFIG_ONE_BROKER = 2,  // changed at run time
     KCONFIG_ALL_BROKERS = 3, // changed at run time for all brokers
     KCONFIG_BROKER = 4,      // server.properties
-    KCONFIG_DEFAULT = 5
+    KCONFIG_DEFAULT = 5,
+    KCONFIG_GROUP = 8
 };
 
 // A topic's own values, or those that are stored for brokers.

@@ -241,10 +241,11 @@ static bool may_item(const struct krequest *r, const struct kaccess_rule *rule,
     struct slice name = name_of(r->net, list, item);
     int8_t resource = rule->resource;
     if (rule->kind == KRULE_CONFIGS) {
-        resource = (int8_t)item[kmsg_field(list->type, "resource_type")->at] == KCONFIG_OF_TOPIC
-                       ? KACL_TOPIC
-                       : KACL_CLUSTER;
-        name = resource == KACL_TOPIC ? name : KACL_CLUSTER_NAME;
+        int8_t type = (int8_t)item[kmsg_field(list->type, "resource_type")->at];
+        resource = type == KCONFIG_OF_TOPIC   ? KACL_TOPIC
+                   : type == KCONFIG_OF_GROUP ? KACL_GROUP
+                                              : KACL_CLUSTER;
+        name = resource == KACL_CLUSTER ? KACL_CLUSTER_NAME : name;
     }
     if (!name.p ||
         krequest_may(r, (enum kacl_resource)resource, name, (enum kacl_operation)rule->operation)) {

@@ -195,6 +195,7 @@ struct slice ktree_data(const struct kquorum *q, const char *path); // null: no 
 const char *ktree_root(const struct kquorum *q, struct arena *mem);
 // Whether this node has a copy of the metadata. It may be old unless the member serves.
 bool ktree_has_metadata(const struct kquorum *q);
+struct kfeatures ktree_features(const struct kquorum *q); // epoch 0: this node knows none
 void ktree_write(struct kquorum *q, const char *path, struct slice data); // proposes; may create
 // Proposes a write without effect, which each learner that runs will acknowledge.
 void ktree_probe(struct kquorum *q);

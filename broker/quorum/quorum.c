@@ -13,10 +13,18 @@ static const struct kaccess_rule describe_rules[2] = {
 static const struct kaccess_rule alter_rules[2] = {
     {KRULE_CLUSTER, KACL_CLUSTER, KACL_ALTER, "", ""}};
 
+static void serve_api_versions(struct khandlers *h, struct krequest *r)
+{
+    if (r->head.version >= 3) {
+        h->meta->features = ktree_features((struct kquorum *)h);
+    }
+    kserve_api_versions(h, r);
+}
+
 // The controller listener serves nothing else. Kafka: ControllerApis.
 static const struct kroute routes[] = {
     {KAPI_sasl_handshake, 0, 1, kserve_sasl_handshake, .rules = open_rules},
-    {KAPI_api_versions, 0, 4, kserve_api_versions, .rules = open_rules},
+    {KAPI_api_versions, 0, 5, serve_api_versions, .rules = open_rules},
     {KAPI_sasl_authenticate, 0, 2, kserve_sasl_authenticate, .rules = open_rules},
     {KAPI_describe_quorum, 0, 2, kserve_describe_quorum, .rules = describe_rules},
     {KAPI_describe_cluster, 0, 2, kserve_describe_cluster, .rules = alter_rules},

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The first leader writes the cluster's id, the users of the format and a random founding id, in
-// one transaction. No broker gets a session before that. The founding id tells apart clusters that
-// were formatted with the same id, so that no broker takes an empty one for its own.
+// The first leader writes the cluster's id, the users and features of the format and a random
+// founding id, in one transaction. No broker gets a session before that. The founding id tells
+// apart clusters that were formatted with the same id, so that no broker takes an empty one for its
+// own.
 //
 // The leader also makes voters of the controllers that ask for it, once they have caught up.
 #include <stdio.h>
@@ -43,6 +44,18 @@ const char *ktree_root(const struct kquorum *q, struct arena *mem)
 bool ktree_has_metadata(const struct kquorum *q)
 {
     return q->member.node && ktree_data(q, CLUSTER_ID).p;
+}
+
+struct kfeatures ktree_features(const struct kquorum *q)
+{
+    struct kfeatures f = {0};
+    struct arena mem = {0};
+    if (q->member.node) {
+        const char *path = arena_fmt(&mem, "%s" KZK_FEATURES, ktree_root(q, &mem));
+        (void)kznode_get_features(ktree_data(q, path), &f);
+    }
+    arena_fini(&mem);
+    return f;
 }
 
 void ktree_write(struct kquorum *q, const char *path, struct slice data)
@@ -98,6 +111,18 @@ static void put_user(const struct kquorum *q, struct buf *multi, size_t first, s
     buf_fini(&json);
 }
 
+// The first broker gives them a proper epoch.
+static void put_features(const struct kquorum *q, struct buf *multi)
+{
+    struct kfeatures f = q->format->features;
+    struct buf json = {0};
+    kfeatures_limit(&f, &kfeatures_supported);
+    kznode_put_features(&json, &f);
+    put_create(q, multi, "/admin", SLICE_NULL);
+    put_create(q, multi, KZK_FEATURES, buf_slice(&json));
+    buf_fini(&json);
+}
+
 static const char *random_id(struct rng *rng, struct arena *mem)
 {
     uint64_t random[2] = {rng_next(rng), rng_next(rng)};
@@ -142,6 +167,9 @@ static void seed(struct kquorum *q)
         put_create(q, &multi, "/config/users", SLICE_NULL);
         for (size_t i = 0; i < q->format->users_n; i++) {
             put_user(q, &multi, i, &mem);
+        }
+        if (q->format->features.epoch) {
+            put_features(q, &multi);
         }
     }
     const char *known = q->nodes.founding_id;

@@ -42,6 +42,7 @@ static struct plog_conf conf_of(const struct kreplicas *rm, const struct ktopic_
     conf.retention_ms = c->retention_ms;
     conf.index_interval_bytes = c->index_interval_bytes;
     conf.max_message_bytes = c->max_message_bytes;
+    conf.record_plain_max = c->max_plain_bytes;
     conf.producer_expiration_ms = rm->set->producer_expiration_ms;
     conf.timestamp_before_max_ms = c->timestamp_before_max_ms == INT64_MAX
                                        ? c->timestamp_difference_max_ms

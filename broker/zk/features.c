@@ -196,11 +196,7 @@ static void on_read(void *ctx, const struct reeve_result *r)
     struct kzk *k = c->owner;
     struct kfeatures next = k->features.in_force;
     (void)kznode_get_features(slice_of(r->data, r->data_len), &next);
-    for (enum kfeature i = 0; i < KFEATURES; i++) {
-        if (c->features.levels[i] >= 0) {
-            next.levels[i] = c->features.levels[i];
-        }
-    }
+    kfeatures_overlay(&next, &c->features);
     enum reeve_error e = r->error ? r->error : store(k, &next, r->stat.version, on_set, c);
     c->features.epoch = next.epoch;
     if (e) {

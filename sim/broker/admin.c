@@ -81,7 +81,7 @@ static void begin_round(struct user *u)
 {
     const struct truth *truth = &u->cluster->truth;
     const struct topic *scratch = truth_topic(truth, topic_names[SCRATCH]);
-    if (user_controller(u) < 0) {
+    if (user_controller(u) < 0 || user_updates_features(u)) {
         return;
     }
     if (!truth_topic(truth, topic_names[STEADY])) {

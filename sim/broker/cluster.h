@@ -49,6 +49,13 @@ enum mishap {
     MISHAPS
 };
 
+// What the administrator does with the features, which a new cluster has at their highest levels.
+enum feature_plan {
+    FEATURES_STAY,
+    FEATURES_OFF,   // from its first request on
+    FEATURES_CHANGE // during the storm; then they return to their highest levels
+};
+
 struct broker {
     struct host *host;
     int32_t id; // its index in cluster.brokers
@@ -60,8 +67,9 @@ struct broker {
     bool ends_when_alone;  // it goes down when no other broker is registered
     int64_t full_since_ns; // its disk has had no free block; 0: it has one
     bool has_run_since_copy;
-    struct buf copy; // of its files at an earlier start
-    bool started;    // the start of this process has succeeded
+    struct buf copy;        // of its files at an earlier start
+    int64_t features_epoch; // the highest that it has had, in any of its processes
+    bool started;           // the start of this process has succeeded
 
     // With process.roles.
     struct quorum_loop loop;
@@ -92,6 +100,9 @@ struct cluster {
     bool flushes;    // all topics have flush.messages=1, so a power cut may lose nothing
     bool compresses; // producers do
 
+    enum feature_plan feature_plan;
+    struct kfeatures features; // the newest that any broker has had
+
     bool delays_proposal; // the next one that adds a follower
 };
 
@@ -112,6 +123,9 @@ void cluster_stop_service(struct cluster *c, int64_t for_ns);
 void cluster_heal(struct cluster *c);
 void cluster_look_for_faults(struct cluster *c); // those that wait for their moment
 void broker_delay_proposal(struct broker *b);    // before its client sends
+
+// features.c
+void broker_check_features(struct broker *b);
 
 // mishaps.c
 void broker_meet_mishaps(struct broker *b); // before it starts

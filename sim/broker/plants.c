@@ -73,6 +73,9 @@ void plant_in_broker(struct broker *b)
     if (w->opt.plant == PLANT_OVERTAKING) {
         let_requests_overtake(core);
     }
+    if (w->opt.plant == PLANT_OLD_FEATURES && core->meta.ready) {
+        core->meta.features.epoch = 1;
+    }
     core->loop.health.is_isolated &= w->opt.plant != PLANT_LONE_LEADER;
     core->loop.health.stays &= w->opt.plant != PLANT_NO_STAY;
     if (w->opt.plant == PLANT_NO_MINIMUM) {

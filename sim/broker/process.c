@@ -80,6 +80,7 @@ static void check(struct broker *b)
         struct truth *truth = &b->host->w->cluster->truth;
         truth->born[b->id] = b->run.kzk->born;
         truth_check_broker(truth, b->id, b->run.broker);
+        broker_check_features(b);
     }
 }
 

@@ -17,6 +17,12 @@ void cluster_draw_settings(struct cluster *c)
     c->truth.unclean = w->opt.seed % 10 == 9;
     c->racks = world_chance(w, 1, 2);
     c->flushes = w->opt.seed % 3 == 2 && !w->opt.plant;
+    static const enum feature_plan plans[] = {FEATURES_STAY, FEATURES_CHANGE, FEATURES_STAY,
+                                              FEATURES_OFF,  FEATURES_CHANGE, FEATURES_STAY,
+                                              FEATURES_STAY, FEATURES_CHANGE, FEATURES_STAY,
+                                              FEATURES_STAY, FEATURES_OFF};
+    c->feature_plan =
+        w->opt.plant ? FEATURES_STAY : plans[w->opt.seed % (sizeof(plans) / sizeof(*plans))];
     c->compresses = w->opt.seed % 4 == 1;
     // Heartbeats take most of a run's time if they are frequent while the service is away.
     static const int32_t suspicions_ms[] = {0, 2000, 2000, 4000, 600, 1000};

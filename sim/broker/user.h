@@ -77,6 +77,9 @@ bool user_failed(struct user *u, int16_t error);
 void user_end(struct user *u, int16_t error);
 void user_succeed(struct user *u);
 
+// features.c: follows cluster.feature_plan. False: it has sent no request.
+bool user_updates_features(struct user *u);
+
 // producer.c: a batch of truth.sent. The same arguments give the same records.
 struct outgoing {
     int32_t partition;
