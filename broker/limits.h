@@ -133,4 +133,8 @@ enum {
     KLIMIT_OPEN_OFFSETS_BYTES = 16 << 20,
     // Of transactional ids, each about 350 bytes and 30 for each partition of its transaction.
     KLIMIT_TRANSACTIONS_BYTES = 1 << 30,
+    // Ranges of offsets in the durable state of a share partition, which must fit into one record.
+    KLIMIT_SHARE_STATE_BATCHES = 36000,
+    // Of those states, each about 300 bytes and 24 for each range. New ones get half of it.
+    KLIMIT_SHARE_STATE_BYTES = 256 << 20,
 };

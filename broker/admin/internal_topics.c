@@ -1,24 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/admin/admin.h"
 
-enum { OFFSETS, TRANSACTIONS };
+enum { OFFSETS, TRANSACTIONS, SHARES };
 
 static const struct {
     const char *name, *key; // the setting of its replication factor
 } topics[KINTERNAL_TOPICS] = {
     [OFFSETS] = {KGROUPS_TOPIC, "offsets.topic.replication.factor"},
     [TRANSACTIONS] = {KTXNS_TOPIC, "transaction.state.log.replication.factor"},
+    [SHARES] = {KSHARES_TOPIC, "share.coordinator.state.topic.replication.factor"},
 };
 
 static int index_of(struct slice name)
 {
     must(ktopic_name_is_internal(name));
-    return slice_eq_str(name, topics[OFFSETS].name) ? OFFSETS : TRANSACTIONS;
+    int which = 0;
+    while (!slice_eq_str(name, topics[which].name)) {
+        which++;
+    }
+    return which;
 }
 
-static int32_t wanted_replicas(const struct kadmin *admin, int which)
+static struct ktopic_shape wanted_shape(const struct ksettings *set, int which)
 {
-    return (int32_t)(which == OFFSETS ? admin->set->offsets_replicas : admin->set->txn_replicas);
+    const struct ktopic_shape shapes[KINTERNAL_TOPICS] = {
+        [OFFSETS] = {set->offsets_partitions, set->offsets_replicas},
+        [TRANSACTIONS] = {set->txn_partitions, set->txn_replicas},
+        [SHARES] = {set->share_state_partitions, set->share_state_replicas}};
+    return shapes[which];
 }
 
 // ---- creation
@@ -26,15 +35,14 @@ static int32_t wanted_replicas(const struct kadmin *admin, int which)
 struct ktopic_shape kinternal_topic_shape(const struct kadmin *admin, struct slice name)
 {
     int which = index_of(name);
-    int64_t replicas = wanted_replicas(admin, which);
+    struct ktopic_shape shape = wanted_shape(admin->set, which);
     if (!ksettings_is_given(admin->set, topics[which].key)) { // but not fewer than other topics get
         int64_t running = kplacement_replicas(admin, INT32_MAX);
         int64_t most =
             running > admin->set->replication_factor ? running : admin->set->replication_factor;
-        replicas = replicas < most ? replicas : most;
+        shape.replicas = shape.replicas < most ? shape.replicas : most;
     }
-    return (struct ktopic_shape){
-        which == OFFSETS ? admin->set->offsets_partitions : admin->set->txn_partitions, replicas};
+    return shape;
 }
 
 static struct slice number(struct kcluster_change *change, int64_t n)
@@ -55,11 +63,21 @@ void kinternal_topic_configure(const struct kadmin *admin, struct kcluster_chang
         {SLICE_LIT("min.insync.replicas"), number(change, set->txn_min_insync)},
         {SLICE_LIT("segment.bytes"), number(change, set->txn_segment_bytes)},
         {SLICE_LIT("unclean.leader.election.enable"), SLICE_LIT("false")}};
-    bool is_offsets = index_of(change->topic.name) == OFFSETS;
-    size_t size = is_offsets ? sizeof(of_offsets) : sizeof(of_txns);
-    change->topic.settings =
-        memcpy(arena_alloc(&change->mem, size), is_offsets ? of_offsets : of_txns, size);
-    change->topic.settings_n = (int32_t)(size / sizeof(*of_txns));
+    // Only the coordinator may delete its records. Kafka forgets retention.bytes.
+    const struct kcluster_setting of_shares[] = {
+        {SLICE_LIT("cleanup.policy"), SLICE_LIT("delete")},
+        {SLICE_LIT("compression.type"), SLICE_LIT("producer")},
+        {SLICE_LIT("min.insync.replicas"), number(change, set->share_state_min_insync)},
+        {SLICE_LIT("retention.bytes"), SLICE_LIT("-1")},
+        {SLICE_LIT("retention.ms"), SLICE_LIT("-1")},
+        {SLICE_LIT("segment.bytes"), number(change, set->share_state_segment_bytes)}};
+    const struct slice all[KINTERNAL_TOPICS] = {[OFFSETS] =
+                                                    slice_of(of_offsets, sizeof(of_offsets)),
+                                                [TRANSACTIONS] = slice_of(of_txns, sizeof(of_txns)),
+                                                [SHARES] = slice_of(of_shares, sizeof(of_shares))};
+    struct slice chosen = all[index_of(change->topic.name)];
+    change->topic.settings = memcpy(arena_alloc(&change->mem, chosen.n), chosen.p, chosen.n);
+    change->topic.settings_n = (int32_t)(chosen.n / sizeof(*of_txns));
 }
 
 // ---- more replicas
@@ -124,8 +142,8 @@ static bool are_all_ours(const struct kadmin *admin)
 
 static void check_replicas(struct kadmin *admin, int which, const struct kcluster_topic *t)
 {
-    int32_t wanted = wanted_replicas(admin, which), brokers = admin->meta->brokers->brokers_n,
-            fewest = wanted;
+    int32_t wanted = (int32_t)wanted_shape(admin->set, which).replicas,
+            brokers = admin->meta->brokers->brokers_n, fewest = wanted;
     for (int32_t i = 0; i < t->partitions_n; i++) {
         if (lacks_replicas(&t->partitions[i], fewest)) {
             fewest = t->partitions[i].replicas_n;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The topics of the two coordinators: their settings at creation, and how they get their replicas.
+// The topics of the coordinators: their settings at creation, and how they get their replicas.
 //
 // A single broker must work with the default replication factor of 3. So unless that setting is
 // given, such a topic is created with fewer replicas if fewer brokers run. When enough brokers have
@@ -9,7 +9,7 @@
 
 #include "broker/admin/change.h"
 
-enum { KINTERNAL_TOPICS = 2 };
+enum { KINTERNAL_TOPICS = 3 };
 
 struct kinternal_check {
     int32_t brokers; // how many were registered at the last check of the topic; 0: never checked

@@ -1,12 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// FindCoordinator: the coordinator of a group or transactional id is the leader of its partition of
+// FindCoordinator: the coordinator of a group, transactional id or share partition is the leader of its partition of
 // an internal topic, which the first such request creates.
 #include "broker/api/handlers.h"
 #include "broker/coord_runtime/coordinators.h"
+#include "broker/share_state/wire.h"
 
-enum { KEY_GROUP, KEY_TRANSACTION }; // key_type
-enum { VERSION_MANY_KEYS = 4 };
+enum { KEY_GROUP, KEY_TRANSACTION, KEY_SHARE }; // key_type
+enum { VERSION_MANY_KEYS = 4, VERSION_SHARE = 6 };
+
+// Returns the error for a share partition's key, or else gives *key its usual spelling.
+static int16_t check_share_key(struct krequest *r, struct slice *key)
+{
+    struct share_state_key parsed;
+    if (r->head.version < VERSION_SHARE) {
+        return KERR_INVALID_REQUEST;
+    }
+    if (!krequest_may_cluster(r, KACL_CLUSTER_ACTION)) {
+        return KERR_CLUSTER_AUTHORIZATION_FAILED;
+    }
+    if (!kshare_state_key_parse(*key, &parsed)) {
+        return KERR_INVALID_REQUEST;
+    }
+    *key = kshare_state_key_fmt(&r->mem, &parsed);
+    // A broker of an earlier release may lead partitions of the topic, and cannot coordinate.
+    return r->handlers->meta->features.levels[KFEATURE_SHARE] ? KERR_NONE
+                                                              : KERR_COORDINATOR_NOT_AVAILABLE;
+}
 
 static void find(struct khandlers *h, struct krequest *r, struct slice key,
                  struct find_coordinator_response_coordinator *to)
@@ -16,20 +36,26 @@ static void find(struct khandlers *h, struct krequest *r, struct slice key,
     to->node_id = -1;
     to->port = -1;
     to->host = SLICE_LIT("");
-    if (q->key_type != KEY_GROUP && q->key_type != KEY_TRANSACTION) {
+    struct kcoordinator *c = &h->coordinators->shares;
+    if (q->key_type == KEY_GROUP) {
+        c = &h->coordinators->groups;
+        bool may = krequest_may(r, KACL_GROUP, key, KACL_DESCRIBE);
+        to->error_code = may ? KERR_NONE : KERR_GROUP_AUTHORIZATION_FAILED;
+    } else if (q->key_type == KEY_TRANSACTION) {
+        c = &h->coordinators->txns;
+        bool may = krequest_may(r, KACL_TRANSACTIONAL_ID, key, KACL_DESCRIBE);
+        to->error_code = may ? KERR_NONE : KERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+    } else if (q->key_type == KEY_SHARE) {
+        to->error_code = check_share_key(r, &key);
+    } else {
         to->error_code = KERR_INVALID_REQUEST;
-        to->error_message = SLICE_LIT("there are coordinators of groups and of transactions");
-        return;
+        to->error_message = SLICE_LIT("there is no such type of coordinator");
     }
-    bool of_group = q->key_type == KEY_GROUP;
-    if (!krequest_may(r, of_group ? KACL_GROUP : KACL_TRANSACTIONAL_ID, key, KACL_DESCRIBE)) {
-        to->error_code =
-            of_group ? KERR_GROUP_AUTHORIZATION_FAILED : KERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+    if (to->error_code) {
         return;
     }
     int32_t partition;
-    const struct kcluster_broker *leader = kcoordinator_find(
-        of_group ? &h->coordinators->groups : &h->coordinators->txns, key, &partition);
+    const struct kcluster_broker *leader = kcoordinator_find(c, key, &partition);
     const struct kcluster_endpoint *e = leader ? krequest_endpoint(r, leader) : NULL;
     if (!e) {
         to->error_code = KERR_COORDINATOR_NOT_AVAILABLE; // the client retries

@@ -98,5 +98,6 @@ int32_t ktext_partition(struct slice id, int32_t partitions)
 
 bool ktopic_name_is_internal(struct slice name)
 {
-    return slice_eq_str(name, "__consumer_offsets") || slice_eq_str(name, "__transaction_state");
+    return slice_eq_str(name, "__consumer_offsets") || slice_eq_str(name, "__transaction_state") ||
+           slice_eq_str(name, "__share_group_state");
 }

@@ -11,7 +11,7 @@ size_t ktext_length(struct slice s); // String.length()
 // Returns the partition in which Kafka stores a group (__consumer_offsets) or a transactional id
 // (__transaction_state).
 int32_t ktext_partition(struct slice id, int32_t partitions);
-bool ktopic_name_is_internal(struct slice name); // one of these two topics
+bool ktopic_name_is_internal(struct slice name); // one of these, or __share_group_state
 
 struct slice ktext_keep(struct slice s); // returns a copy; null stays null
 void ktext_drop(struct slice *s);        // frees a copy and sets it to null

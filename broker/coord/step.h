@@ -41,7 +41,7 @@ struct kcoord_request {
 enum kcoord_event_type {
     KCOORD_REQUEST, // request, fresh_id
     KCOORD_TICK,    // `now` may have reached the deadline of the last step
-    KCOORD_WRITTEN, // write, error: the batch is committed (as with acks=all), or has failed
+    KCOORD_WRITTEN, // write, error, offset: the batch is committed (acks=all), or has failed
     KCOORD_LOAD,    // partition, partitions, epoch: this broker leads it. RECORDS and LOADED follow
     KCOORD_RECORDS, // partition, batches: the next whole batches of the log
     KCOORD_LOADED,  // partition, error: the log has been read to its end, or cannot be read
@@ -61,7 +61,8 @@ struct kcoord_event {
     const struct kcoord_request *request;
     int64_t fresh_id; // an unused producer id, or -1 if none is available
     uint64_t write, mark;
-    int16_t error; // enum kerr
+    int16_t error;  // enum kerr
+    int64_t offset; // of the batch
     int32_t partition;
     // Of the topic. The values of the first LOAD hold until no partition is loaded, because other
     // values would move the ids.
@@ -70,6 +71,7 @@ struct kcoord_event {
     int32_t epoch; // of this broker as the partition's leader
     struct slice batches;
     struct slice topic;
+    struct kmsg_uuid topic_id;
     int64_t producer_id;
     bool commit;
 };
@@ -78,6 +80,7 @@ enum kaction_type {
     KACTION_RESPOND, // respond: msg is the response for the request's key and version
     KACTION_WRITE,   // write: append the batch to that partition, with acks=all
     KACTION_MARK,    // mark: write markers until all have theirs, or `partition` is unloaded
+    KACTION_PRUNE,   // prune: delete the records of that partition before an offset
     KACTION_LOG      // log
 };
 
@@ -104,6 +107,10 @@ struct kaction {
             const struct transaction_log_value_topic *topics; // that get a marker
             int32_t topics_n;
         } mark;
+        struct {
+            int32_t partition;
+            int64_t before;
+        } prune;
         struct {
             enum log_level level;
             uint64_t subject; // for log_some(), because clients can cause any number of lines

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The two coordinators: their settings, and how each is run.
+// The three coordinators: their settings, and how each is run.
 #include "broker/coord_runtime/coordinators.h"
 
 #include "broker/admin/admin.h"
 #include "broker/group/kgroup.h"
 #include "broker/metadata/metadata.h"
+#include "broker/share_state/kshare_state.h"
 #include "broker/txn/ktxn.h"
 
 // ---- groups -------------------------------------------------------------------------------------
@@ -67,7 +68,7 @@ static void step_txns(struct kcoordinator *c, struct kcoord_event *ev, struct kc
     }
 }
 
-static void log_for_txns(struct logger *log, const struct kaction *line)
+static void log_by_subject(struct logger *log, const struct kaction *line)
 {
     log_some(log, line->log.level, LOG_MANY, line->log.subject, "%s", line->log.text);
 }
@@ -82,15 +83,55 @@ static int32_t txn_write_timeout_ms(const struct kcoordinator *c, uint64_t write
 static const struct kcoordinator_ops txn_ops = {.topic = KTXNS_TOPIC,
                                                 .loads_committed = true,
                                                 .step = step_txns,
-                                                .log = log_for_txns,
+                                                .log = log_by_subject,
                                                 .write_timeout_ms = txn_write_timeout_ms};
 
-// ---- both ---------------------------------------------------------------------------------------
+// ---- share partitions ---------------------------------------------------------------------------
+
+static bool has_topic(const void *metadata, const struct kmsg_uuid *id)
+{
+    const struct kmetadata *meta = metadata;
+    return !meta->ready || ktopics_get_id(&meta->topics, id);
+}
+
+static void *new_share_core(const struct kcoordinators *rt)
+{
+    return kshare_coord_new(&(struct kshare_coord_settings){
+        .seed = rt->env->seed,
+        .updates_max = (int32_t)rt->set->share_state_updates_max,
+        .prune_ms = (int32_t)rt->set->share_state_prune_ms,
+        .cold_ms = (int32_t)rt->set->share_state_cold_ms,
+        .bytes_max = kbudget_share(rt->set->memory_limit, KLIMIT_SHARE_STATE_BYTES),
+        .has_topic = has_topic,
+        .topics = rt->meta});
+}
+
+static void step_shares(struct kcoordinator *c, struct kcoord_event *ev, struct kcoord_out *out)
+{
+    kshare_coord_step(c->core, ev, out);
+}
+
+static int32_t share_write_timeout_ms(const struct kcoordinator *c, uint64_t write)
+{
+    (void)write;
+    return (int32_t)c->rt->set->share_state_timeout_ms;
+}
+
+// A snapshot that is not committed must not lead to the pruning of the one before it.
+static const struct kcoordinator_ops share_ops = {.topic = KSHARES_TOPIC,
+                                                  .loads_committed = true,
+                                                  .step = step_shares,
+                                                  .log = log_by_subject,
+                                                  .write_timeout_ms = share_write_timeout_ms};
+
+// ---- all ----------------------------------------------------------------------------------------
 
 void kcoordinators_init(struct kcoordinators *rt)
 {
     kcoordinator_init(rt, &rt->groups, &group_ops, new_group_core(rt->set, rt->env));
     kcoordinator_init(rt, &rt->txns, &txn_ops, new_txn_core(rt->set, rt->env->seed));
+    kcoordinator_init(rt, &rt->shares, &share_ops, new_share_core(rt));
+    kshare_state_init(rt);
     TAILQ_INIT(&rt->marker_sender.all);
     TAILQ_INIT(&rt->marker_sender.due);
 }
@@ -100,12 +141,28 @@ void kcoordinators_fini(struct kcoordinators *rt)
     must(TAILQ_EMPTY(&rt->marker_sender.all));
     kcoordinator_fini(&rt->groups);
     kcoordinator_fini(&rt->txns);
+    kcoordinator_fini(&rt->shares);
+    kshare_state_fini(rt);
+    kshare_coord_free(&(struct kshare_coord *){rt->shares.core});
     kgroup_free(&(struct kgroup_coord *){rt->groups.core});
     ktxn_free(&(struct ktxn_coord *){rt->txns.core});
 }
 
+static void tell_shares(struct kcoordinators *rt, const struct kmetadata_delta *d)
+{
+    if (d->removed_topic) {
+        struct kcoord_event ev = {.type = KCOORD_TOPIC_GONE};
+        memcpy(&ev.topic_id, d->removed_topic->image->id, sizeof(ev.topic_id));
+        kcoordinator_step(&rt->shares, ev);
+    }
+    if (d->topic && slice_eq_str(d->topic->image->name, KSHARES_TOPIC)) {
+        kshare_state_on_leaders(rt);
+    }
+}
+
 void kcoordinators_on_metadata(struct kcoordinators *rt, const struct kmetadata_delta *d)
 {
+    tell_shares(rt, d);
     if (d->removed_topic) {
         kcoordinator_step(&rt->groups,
                           (struct kcoord_event){.type = KCOORD_TOPIC_GONE,
@@ -120,4 +177,6 @@ void kcoordinators_run(struct kcoordinators *rt)
     kcoordinator_run(&rt->txns); // a write that has failed can lead to markers
     kmarker_sender_run(rt);
     kcoordinator_run(&rt->txns); // and markers to a write
+    kshare_state_run(rt);
+    kcoordinator_run(&rt->shares);
 }

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kcoordinators: the coordinators of groups and of transactions on this broker.
+// struct kcoordinators: the coordinators of groups, transactions and share partitions on this broker.
 #pragma once
 
 #include "broker/base/timers.h"
 #include "broker/coord_runtime/marker_sender.h"
 #include "broker/coord_runtime/runtime.h"
+#include "broker/coord_runtime/share_state.h"
 
 struct kmetadata_delta;
 
@@ -18,7 +19,8 @@ struct kcoordinators {
     struct kpeers *peers;
     struct kadmin *admin;
     struct kreplicas *replicas;
-    struct kcoordinator groups, txns;
+    struct kcoordinator groups, txns, shares;
+    struct kshare_state_client share_state;
     struct kmarker_sender marker_sender;
     struct ktimer next_round; // ensures a call of kcoordinators_run() when work is left for it
     uint64_t verifications;   // the number of the latest verification
@@ -29,3 +31,9 @@ void kcoordinators_init(struct kcoordinators *rt);
 void kcoordinators_fini(struct kcoordinators *rt);
 void kcoordinators_on_metadata(struct kcoordinators *rt, const struct kmetadata_delta *d);
 void kcoordinators_run(struct kcoordinators *rt); // ends a round
+
+// Whether operations have begun since kcoordinators_run(), which should not wait for the next turn.
+static inline bool kcoordinators_are_due(const struct kcoordinators *rt)
+{
+    return rt->share_state.has_news;
+}

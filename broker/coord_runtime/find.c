@@ -14,7 +14,7 @@ enum kcoord_hash kcoordinator_hash(const struct kcoordinator *c, const struct kt
 {
     int64_t setting = c->rt->set->coordinator_hash;
     bool is_former = setting == HASH_AUTO ? t->image->created_at_once : setting == HASH_FORMER;
-    return is_former ? KCOORD_HASH_FORMER : KCOORD_HASH_KAFKA;
+    return is_former && c != &c->rt->shares ? KCOORD_HASH_FORMER : KCOORD_HASH_KAFKA;
 }
 
 void kcoordinator_on_other_hash(const struct kcoordinator *c)

@@ -26,8 +26,11 @@ static void free_write(struct kcoordinator_write *w)
 
 static void end_write(struct kcoordinator_write *w, int16_t error)
 {
-    kcoordinator_step(w->coordinator, (struct kcoord_event){
-                                          .type = KCOORD_WRITTEN, .write = w->id, .error = error});
+    int64_t offset = error ? -1 : w->append.parts[0].work->append.out.base_offset;
+    kcoordinator_step(w->coordinator, (struct kcoord_event){.type = KCOORD_WRITTEN,
+                                                            .write = w->id,
+                                                            .error = error,
+                                                            .offset = offset});
     free_write(w);
 }
 
@@ -61,6 +64,34 @@ static void begin_write(struct kcoordinator *c, struct kaction *action)
     must(waits);
 }
 
+struct pruning {
+    struct ktask task; // first
+    struct kwork work;
+};
+
+static void on_pruned(struct ktask *task)
+{
+    mem_free(task);
+}
+
+// The followers learn the new start of the log with their next fetch.
+static void prune(struct kcoordinator *c, const struct kaction *action)
+{
+    int16_t error;
+    struct kreplica *p = kreplica_find(c->rt->replicas, slice_str(c->ops->topic),
+                                       action->prune.partition, -1, &error);
+    if (p && action->prune.before > p->log.state.start) {
+        struct pruning *x = mem_alloc(sizeof(*x));
+        x->work = (struct kwork){.log = &p->log, .delete_before = action->prune.before};
+        x->task = (struct ktask){.op = KTASK_DELETE_RECORDS,
+                                 .work = &x->work,
+                                 .work_n = 1,
+                                 .on_work = kreplica_on_search,
+                                 .done = on_pruned};
+        kstore_put(c->rt->store, &x->task);
+    }
+}
+
 // ---- steps --------------------------------------------------------------------------------------
 
 static void arm_tick(struct kcoordinator *c)
@@ -90,6 +121,8 @@ static const void *step(struct kcoordinator *c, struct kcoord_event *ev)
             begin_write(c, a);
         } else if (a->type == KACTION_MARK) {
             kmarker_sender_add(rt, a);
+        } else if (a->type == KACTION_PRUNE) {
+            prune(c, a);
         } else if (a->type == KACTION_LOG) {
             c->ops->log(&rt->env->log, a);
         } else if (ev->type == KCOORD_REQUEST && a->respond.request == ev->request) {

@@ -5,6 +5,9 @@
 // one share partition may overtake each other. Kafka: PersisterStateManager.
 #pragma once
 
+#include <sys/queue.h>
+
+#include "broker/base/timers.h"
 #include "broker/share_state/request.h"
 
 struct kcoordinators;
@@ -18,6 +21,7 @@ struct kshare_state_op {
     // that the ISR of __share_group_state has the change, and all that a READ returns.
     void (*done)(struct kshare_state_op *op, const struct kshare_state_result *result);
     void *owner;
+    bool is_from_peer;              // only this broker's coordinator is asked, and only once
     struct kshare_state_call *call; // NULL unless the operation is in flight
 };
 
@@ -27,3 +31,19 @@ void kshare_state_begin(struct kcoordinators *rt, struct kshare_state_op *op,
 // `done` is not called, and *op may be freed. A change may still take effect. It does nothing if
 // the operation is not in flight.
 void kshare_state_cancel(struct kshare_state_op *op);
+
+// ---- for coordinators.c
+
+TAILQ_HEAD(kshare_state_calls, kshare_state_call);
+
+struct kshare_state_client {
+    struct kshare_state_calls due, delayed;
+    LIST_HEAD(, kshare_state_peer) peers;
+    bool has_news; // since the last kshare_state_run()
+    struct ktimer retry;
+};
+
+void kshare_state_init(struct kcoordinators *rt);
+void kshare_state_fini(struct kcoordinators *rt);
+void kshare_state_on_leaders(struct kcoordinators *rt); // of __share_group_state
+void kshare_state_run(struct kcoordinators *rt);

@@ -18,6 +18,7 @@ struct kmetadata_delta;
 
 #define KGROUPS_TOPIC "__consumer_offsets"
 #define KTXNS_TOPIC   "__transaction_state"
+#define KSHARES_TOPIC "__share_group_state"
 
 enum { KTOPIC_NAME_MAX = 249 };
 

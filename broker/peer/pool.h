@@ -13,7 +13,15 @@
 
 // A transaction marker can wait long for a replica that only a request from or to the controller
 // brings back. The verifications for producers must not wait behind a marker either.
-enum kpeers_use { KPEERS_MARKERS, KPEERS_VERIFICATIONS, KPEERS_TO_BROKERS, KPEERS_TO_CONTROLLER };
+enum kpeers_use {
+    KPEERS_MARKERS,
+    KPEERS_VERIFICATIONS,
+    KPEERS_TO_BROKERS,
+    KPEERS_TO_CONTROLLER,
+    KPEERS_END_OFFSETS, // for the lag of share groups
+    KPEERS_SHARE_STATE,
+    KPEERS_SHARE_STATE_LAST = KPEERS_SHARE_STATE + 3
+};
 
 enum { KPEERS_PARTITIONS_MAX = 10000 }; // in a shared request, unless one call alone has more
 

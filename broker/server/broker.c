@@ -305,7 +305,7 @@ void kbroker_turn(struct kbroker *b)
         kadmin_run(&b->admin);
         kcoordinators_run(&b->coordinators);
         knet_run(&b->net);
-    } while (kfetches_are_due(&b->replicas));
+    } while (kfetches_are_due(&b->replicas) || kcoordinators_are_due(&b->coordinators));
     kreplicas_end_round(&b->replicas);
     kpeers_run(&b->peers);
     kheartbeats_run(b);

@@ -5,6 +5,7 @@
 #include "broker/api/query.h"
 #include "broker/metadata/brokers.h"
 #include "broker/server/parts.h"
+#include "broker/share_state/kshare_state.h"
 
 struct page {
     struct prom prom;
@@ -166,6 +167,22 @@ static void put_quorum(const struct kbroker *b, struct page *p)
                "1 if this node is a voter that leads, or follows the leader", q->has_vote);
 }
 
+static void put_share_state(const struct kbroker *b, struct page *p)
+{
+    struct kshare_coord_stats s = kshare_coord_stats(b->coordinators.shares.core);
+    prom_gauge(&p->prom, "reeve_broker_share_states",
+               "share partitions whose durable state this broker coordinates", (double)s.states);
+    prom_gauge(&p->prom, "reeve_broker_share_state_bytes",
+               "their memory; see the limit SHARE_STATE_BYTES", (double)s.bytes);
+    prom_counter(&p->prom, "reeve_broker_share_state_changes_total", "changes of these states",
+                 (double)s.changes);
+    prom_counter(&p->prom, "reeve_broker_share_state_records_total",
+                 "records that it has written to __share_group_state", (double)s.records);
+    prom_counter(&p->prom, "reeve_broker_share_state_failed_writes_total",
+                 "failed writes to that topic, which delay acknowledgements",
+                 (double)s.failed_writes);
+}
+
 // "list_offsets" is "ListOffsets" in Kafka's metrics.
 static void put_request_label(struct buf *to, const struct kroute *route)
 {
@@ -248,6 +265,7 @@ void kmetrics_write_page(const struct kbroker *b, struct buf *to)
     if (b->handlers.quorum) {
         put_quorum(b, &p);
     }
+    put_share_state(b, &p);
     put_logs(&p);
     prom_gauge(&p.prom, "reeve_broker_connections", "open connections of clients",
                (double)b->loop.files.connections);

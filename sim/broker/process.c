@@ -4,6 +4,7 @@
 // replicas are checked after every event.
 #include "broker/group/kgroup.h"
 #include "broker/server/parts.h"
+#include "broker/share_state/kshare_state.h"
 #include "broker/txn/ktxn.h"
 #include "broker/zk/source_internal.h"
 #include "sim/broker/cluster.h"
@@ -69,6 +70,7 @@ static void check_cores(const struct broker *b)
     }
     kgroup_check(core->coordinators.groups.core);
     ktxn_check(core->coordinators.txns.core);
+    kshare_coord_check(core->coordinators.shares.core);
     if (b->run.kzk->controller) {
         kctl_check(b->run.kzk->controller);
     }

@@ -79,7 +79,7 @@ static void on_action(struct kgroup_rig *r, struct kaction *a)
         r->says++;
         snprintf(r->said, sizeof(r->said), "%s", a->log.text);
         break;
-    case KACTION_MARK:
+    default:
         must(false);
     }
 }

@@ -76,6 +76,8 @@ static void on_action(struct ktxn_rig *r, int broker, struct kaction *a)
     case KACTION_LOG:
         r->says++;
         break;
+    default:
+        must(false);
     }
 }
 

@@ -309,6 +309,7 @@ static void open_world(struct world *w, uint64_t seed)
     krig_answer_ask(w->r, 0, 0); // for producer ids
     krig_topic(w->r, "__consumer_offsets", 2);
     krig_topic(w->r, "__transaction_state", 2);
+    krig_topic(w->r, "__share_group_state", 2);
     krig_topic(w->r, "t", 3);
     static const struct kcluster_setting compact = {SLICE_LIT("cleanup.policy"),
                                                     SLICE_LIT("compact")};
