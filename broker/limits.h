@@ -133,6 +133,9 @@ enum {
     KLIMIT_OPEN_OFFSETS_BYTES = 16 << 20,
     // Of transactional ids, each about 350 bytes and 30 for each partition of its transaction.
     KLIMIT_TRANSACTIONS_BYTES = 1 << 30,
+    // To match the pattern of ListTransactions with all ids, about 50 ms. A usual pattern takes a few
+    // steps for each character of an id that it has to look at.
+    KLIMIT_TRANSACTION_PATTERN_STEPS = 10000000,
     // Ranges of offsets in the durable state of a share partition, which must fit into one record.
     KLIMIT_SHARE_STATE_BATCHES = 36000,
     // Of those states, each about 300 bytes and 24 for each range. New ones get half of it.

@@ -75,7 +75,9 @@ void kserve_api_versions(struct khandlers *h, struct krequest *r)
         if (r->is_unsupported ? route->key == KAPI_api_versions
                               : route->key != KAPI_peer_heartbeat) {
             out->api_keys[out->api_keys_n++] = (struct api_versions_response_api_key){
-                .api_key = route->key, .min_version = route->first, .max_version = route->last};
+                .api_key = route->key,
+                .min_version = route->first,
+                .max_version = route->key == KAPI_produce ? kproduce_last_version(h) : route->last};
         }
     }
     put_features(h, r, out);

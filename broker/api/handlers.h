@@ -71,6 +71,8 @@ const struct ktopic *ktopic_with_partition(const struct khandlers *h, struct sli
 const struct kcluster_endpoint *krequest_endpoint(const struct krequest *r,
                                                   const struct kcluster_broker *of);
 
+int16_t kproduce_last_version(const struct khandlers *h); // that ApiVersions reports
+
 // ---- requests that change the cluster (admin/pending.h)
 
 enum { KPENDING_TIMEOUT_MS = 30000 }; // for requests without a timeout of their own

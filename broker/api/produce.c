@@ -18,7 +18,9 @@ enum {
     VERSION_FORMAT_2 = 3, // older versions may have older record formats
     VERSION_ZSTD = 7,
     VERSION_ABORTABLE = 11, // clients know TRANSACTION_ABORTABLE
-    LENGTH_AT = 8,          // the position of a batch's length field
+    VERSION_ADDS = 12,      // the leader adds the partition to the transaction (KIP-890)
+    VERSION_TOPIC_IDS = 13,
+    LENGTH_AT = 8, // the position of a batch's length field
     MAGIC_AT = 16,
     ATTRIBUTES_AT = 22 // the low byte of a batch's attributes
 };
@@ -69,6 +71,39 @@ static bool lacks_replicas(const struct produce_request *q, const struct kreplic
     return q->acks == -1 && !kpart_has_enough(&p->core);
 }
 
+// ---- topic ids
+
+// Topics from before Kafka 2.8 have no id, and Java's producer would name them by a null id for ever.
+int16_t kproduce_last_version(const struct khandlers *h)
+{
+    const struct ktopics *all = &h->meta->topics;
+    bool have_ids = all->ids.n == all->table.n &&
+                    ksetting_version(slice_str(h->set->protocol_version)) >= KPROTOCOL_TOPIC_IDS;
+    return have_ids ? VERSION_TOPIC_IDS : VERSION_TOPIC_IDS - 1;
+}
+
+// Names are looked up in the turn that has authorized the request. A topic that appears while the
+// request waits has not been authorized, and so keeps its empty name.
+static void find_names(struct khandlers *h, struct krequest *r)
+{
+    struct produce_request *q = r->msg;
+    for (struct produce_request_topic *t = q->topic_data; t < q->topic_data + q->topic_data_n;
+         t++) {
+        const struct ktopic *known = ktopics_get_id(&h->meta->topics, &t->topic_id);
+        t->name = known ? arena_copy(&r->mem, known->image->name) : SLICE_LIT("");
+    }
+}
+
+// While a request waits, its topic may be deleted, and another one may get that name.
+static void forget_deleted(struct khandlers *h, struct krequest *r)
+{
+    struct produce_request *q = r->msg;
+    for (struct produce_request_topic *t = q->topic_data; t < q->topic_data + q->topic_data_n;
+         t++) {
+        t->name.n = ktopics_get_id(&h->meta->topics, &t->topic_id) ? t->name.n : 0;
+    }
+}
+
 // ---- transactions
 
 // Whether the batch belongs to a transaction that is not verified for this replica.
@@ -84,7 +119,11 @@ static void begin(struct khandlers *h, struct krequest *r, const struct kverific
 
 static void on_verified(struct kverification *q)
 {
-    begin(krequest_of(q->owner)->handlers, q->owner, q, KERR_NONE);
+    struct krequest *r = q->owner;
+    if (r->head.version >= VERSION_TOPIC_IDS) {
+        forget_deleted(r->handlers, r);
+    }
+    begin(r->handlers, r, q, KERR_NONE);
 }
 
 // A request belongs to one transaction.
@@ -104,7 +143,7 @@ static bool has_two_producers(const struct produce_request *q)
     return false;
 }
 
-// Collects the partitions that the coordinator must verify. NULL: there are none.
+// Collects the partitions that the coordinator must verify or add. NULL: there are none.
 static struct kverification *verification_of(struct khandlers *h, struct krequest *r)
 {
     const struct produce_request *q = r->msg;
@@ -116,7 +155,8 @@ static struct kverification *verification_of(struct khandlers *h, struct kreques
             struct kbatch batch;
             const struct kreplica *p =
                 kreplica_find(h->replicas, t->name, t->partition_data[k].index, -1, &error);
-            if (!p || p->listener || !is_unverified(p, t->partition_data[k].records, &batch)) {
+            if (!p || p->listener || !is_unverified(p, t->partition_data[k].records, &batch) ||
+                check(r, t->partition_data[k].records)) {
                 continue;
             }
             if (!x) {
@@ -125,6 +165,7 @@ static struct kverification *verification_of(struct khandlers *h, struct kreques
                 *x = (struct kverification){.transactional_id = q->transactional_id,
                                             .producer_id = batch.producer_id,
                                             .epoch = batch.producer_epoch,
+                                            .adds = r->head.version >= VERSION_ADDS,
                                             .parts = arena_zalloc(&r->mem, n * sizeof(*x->parts)),
                                             .done = on_verified,
                                             .owner = r};
@@ -154,13 +195,18 @@ static int16_t check_writer(const struct krequest *r, struct produce *p, const s
                    : KERR_NOT_ENOUGH_REPLICAS; // a marker arrived meanwhile; the producer retries
 }
 
-static void add(struct khandlers *h, struct krequest *r, struct produce *p, struct slice topic,
-                const struct produce_request_partition *q, struct produce_response_partition *to)
+static void add(struct khandlers *h, struct krequest *r, struct produce *p,
+                const struct produce_request_topic *of, const struct produce_request_partition *q,
+                struct produce_response_partition *to)
 {
+    struct slice topic = of->name;
+    bool has_id = r->head.version >= VERSION_TOPIC_IDS;
     to->index = q->index;
     to->base_offset = -1;
     struct kreplica *at = kreplica_find(h->replicas, topic, q->index, -1, &to->error_code);
-    if (at && ktopic_name_is_internal(topic)) {
+    if (has_id && !topic.n) {
+        to->error_code = KERR_UNKNOWN_TOPIC_ID;
+    } else if (at && ktopic_name_is_internal(topic)) {
         to->error_code = KERR_INVALID_TOPIC; // only the broker itself writes there
         at = NULL;
     }
@@ -179,8 +225,11 @@ static void add(struct khandlers *h, struct krequest *r, struct produce *p, stru
     if (at && !to->error_code && lacks_replicas(r->msg, at)) {
         to->error_code = KERR_NOT_ENOUGH_REPLICAS;
     }
-    struct ksequence sequence = ksequence_of(topic, q->index, q->records);
+    struct slice key = has_id ? slice_of(&of->topic_id, sizeof(of->topic_id)) : topic;
+    struct ksequence sequence = ksequence_of(key, q->index, q->records);
     bool continues = krefusals_on_batch(&h->refusals, &sequence, h->env->now);
+    // In version 2 each transaction begins at sequence 0, so a missing first batch is always seen.
+    continues |= sequence.transactional && sequence.first > 0 && r->head.version >= VERSION_ADDS;
     if (to->error_code) {
         to->error_code = krefusals_on_result(&h->refusals, &sequence, to->error_code, h->env->now);
         p->failed = true;
@@ -283,9 +332,10 @@ static void begin(struct khandlers *h, struct krequest *r, const struct kverific
         const struct produce_request_topic *from = &q->topic_data[i];
         struct produce_response_topic *to = &p->response->responses[i];
         to->name = from->name;
+        to->topic_id = from->topic_id;
         KLIST_MAKE(r, to->partition_responses, produce_response_partition, from->partition_data_n);
         for (int32_t k = 0; k < from->partition_data_n; k++) {
-            add(h, r, p, from->name, &from->partition_data[k], &to->partition_responses[k]);
+            add(h, r, p, from, &from->partition_data[k], &to->partition_responses[k]);
         }
     }
     // A log accepts any sequence from a producer that it does not know. So the next request waits
@@ -302,6 +352,9 @@ static void begin(struct khandlers *h, struct krequest *r, const struct kverific
 
 void kserve_produce(struct khandlers *h, struct krequest *r)
 {
+    if (r->head.version >= VERSION_TOPIC_IDS) {
+        find_names(h, r);
+    }
     if (has_two_producers(r->msg)) {
         begin(h, r, NULL, KERR_INVALID_PRODUCER_ID_MAPPING);
         return;

@@ -53,6 +53,8 @@ static bool is_retriable(int16_t error)
 {
     switch (error) {
     case KERR_UNKNOWN_TOPIC_OR_PARTITION:
+    case KERR_UNKNOWN_TOPIC_ID:
+    case KERR_CONCURRENT_TRANSACTIONS:
     case KERR_NOT_LEADER_OR_FOLLOWER:
     case KERR_REQUEST_TIMED_OUT:
     case KERR_NOT_ENOUGH_REPLICAS:

@@ -27,7 +27,7 @@ struct krefusals {
 
 // A batch as its producer numbers it.
 struct ksequence {
-    struct slice topic;
+    struct slice topic; // its name or its id, as the request has it
     int32_t partition;
     int64_t producer_id; // -1: the batch has no sequence
     int16_t epoch;

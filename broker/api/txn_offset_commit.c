@@ -1,14 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // TxnOffsetCommit: an OffsetCommit in a transaction. The transaction coordinator first verifies
-// that the group's partition belongs to the transaction.
-#include "broker/api/groups.h"
+// that the group's partition belongs to the transaction, or from version 5 on adds it.
+#include "broker/api/handlers.h"
 #include "broker/coord_runtime/coordinators.h"
 #include "broker/coord_runtime/verify.h"
 #include "broker/replica/manager.h"
 #include "broker/replica/replica.h"
 
-enum { VERSION_OFFSET_COMMIT = 9, VERSION_LOAD_ERROR = 2, VERSION_ABORTABLE = 4 };
+enum {
+    VERSION_OFFSET_COMMIT = 9, // for the group's coordinator; the next one has topic ids
+    VERSION_LOAD_ERROR = 2,
+    VERSION_ABORTABLE = 4,
+    VERSION_ADDS = 5,
+    VERSION_TOPIC_IDS = 6
+};
 
 struct txn_commit {
     struct kverification verification; // first
@@ -17,7 +23,27 @@ struct txn_commit {
     struct kcoordinator_call *call; // of an OffsetCommit
 };
 
-static const struct offset_commit_request *as_offset_commit(struct krequest *r)
+// Gives the topic both its name and its id, and writes an error code for each of its partitions.
+static void resolve(struct krequest *r, struct offset_commit_request_topic *t, int16_t *errors)
+{
+    const struct ktopics *all = &r->handlers->meta->topics;
+    bool has_id = r->head.version >= VERSION_TOPIC_IDS;
+    const struct ktopic *known =
+        has_id ? ktopics_get_id(all, &t->topic_id) : ktopics_get(all, t->name);
+    if (known) {
+        t->name = arena_copy(&r->mem, known->image->name);
+        memcpy(t->topic_id.bytes, known->image->id, sizeof(t->topic_id.bytes));
+    }
+    for (int32_t i = 0; i < t->partitions_n; i++) {
+        int32_t index = t->partitions[i].partition_index;
+        bool exists = known && index >= 0 && index < known->image->partitions_n;
+        errors[i] = exists             ? KERR_NONE
+                    : has_id && !known ? KERR_UNKNOWN_TOPIC_ID
+                                       : KERR_UNKNOWN_TOPIC_OR_PARTITION;
+    }
+}
+
+static const struct offset_commit_request *as_offset_commit(struct krequest *r, int16_t *refused)
 {
     const struct txn_offset_commit_request *q = r->msg;
     struct offset_commit_request *to = krequest_make(r, &kmsg_offset_commit_request, 1);
@@ -30,8 +56,10 @@ static const struct offset_commit_request *as_offset_commit(struct krequest *r)
         int32_t n = q->topics[i].partitions_n;
         struct offset_commit_request_partition *p =
             krequest_make(r, &kmsg_offset_commit_request_partition, n);
-        to->topics[i] = (struct offset_commit_request_topic){
-            .name = q->topics[i].name, .partitions = p, .partitions_n = n};
+        to->topics[i] = (struct offset_commit_request_topic){.name = q->topics[i].name,
+                                                             .topic_id = q->topics[i].topic_id,
+                                                             .partitions = p,
+                                                             .partitions_n = n};
         for (int32_t k = 0; k < n; k++) {
             const struct txn_offset_commit_request_partition *from = &q->topics[i].partitions[k];
             p[k].partition_index = from->partition_index;
@@ -39,8 +67,21 @@ static const struct offset_commit_request *as_offset_commit(struct krequest *r)
             p[k].committed_leader_epoch = from->committed_leader_epoch;
             p[k].committed_metadata = from->committed_metadata;
         }
+        resolve(r, &to->topics[i], refused);
+        refused += n;
     }
     return to;
+}
+
+// Replaces the error codes that the client does not know.
+static int16_t error_for(int16_t version, int16_t error)
+{
+    if (error == KERR_COORDINATOR_LOAD_IN_PROGRESS && version < VERSION_LOAD_ERROR) {
+        return KERR_COORDINATOR_NOT_AVAILABLE;
+    }
+    return error == KERR_TRANSACTION_ABORTABLE && version < VERSION_ABORTABLE
+               ? KERR_INVALID_TXN_STATE
+               : error;
 }
 
 // Copies the coordinator's response. Without one, a partition gets its refusal, or else `error`.
@@ -54,15 +95,16 @@ static void respond(struct krequest *r, const struct offset_commit_response *fro
         int32_t n = q->topics[i].partitions_n;
         struct txn_offset_commit_response_partition *p =
             krequest_make(r, &kmsg_txn_offset_commit_response_partition, n);
-        out->topics[i] = (struct txn_offset_commit_response_topic){
-            .name = q->topics[i].name, .partitions = p, .partitions_n = n};
+        out->topics[i] =
+            (struct txn_offset_commit_response_topic){.name = q->topics[i].name,
+                                                      .topic_id = q->topics[i].topic_id,
+                                                      .partitions = p,
+                                                      .partitions_n = n};
         for (int32_t k = 0; k < n; k++) {
             int16_t refusal = refused ? *refused++ : KERR_NONE;
             int16_t e = from ? from->topics[i].partitions[k].error_code : refusal ? refusal : error;
-            bool old = r->head.version < VERSION_LOAD_ERROR; // the client lacks that error code
             p[k].partition_index = q->topics[i].partitions[k].partition_index;
-            p[k].error_code =
-                e == KERR_COORDINATOR_LOAD_IN_PROGRESS && old ? KERR_COORDINATOR_NOT_AVAILABLE : e;
+            p[k].error_code = error_for(r->head.version, e);
         }
     }
     krequest_respond(r, out);
@@ -73,15 +115,13 @@ static void on_committed(struct kcoordinator_call *call, const void *response)
     respond(call->owner, response, NULL, KERR_NONE);
 }
 
-static int16_t error_of_verification(const struct krequest *r, int16_t error)
+static int16_t error_of_verification(int16_t error)
 {
     switch (error) {
     case KERR_NOT_ENOUGH_REPLICAS:
         return KERR_COORDINATOR_NOT_AVAILABLE;
     case KERR_NOT_LEADER_OR_FOLLOWER:
         return KERR_NOT_COORDINATOR;
-    case KERR_TRANSACTION_ABORTABLE:
-        return r->head.version < VERSION_ABORTABLE ? KERR_INVALID_TXN_STATE : error;
     default:
         return error;
     }
@@ -91,24 +131,38 @@ static void on_verified(struct kverification *q)
 {
     struct txn_commit *t = (struct txn_commit *)q;
     if (t->part.error) {
-        respond(t->request, NULL, t->call->request.refused,
-                error_of_verification(t->request, t->part.error));
+        respond(t->request, NULL, t->call->request.refused, error_of_verification(t->part.error));
     } else {
         kcoordinator_serve(&t->request->handlers->coordinators->groups, t->call);
     }
 }
 
+static bool are_all_refused(const int16_t *refused, int32_t n)
+{
+    while (n > 0 && refused[n - 1]) {
+        n--;
+    }
+    return n == 0;
+}
+
 void kserve_txn_offset_commit(struct khandlers *h, struct krequest *r)
 {
     const struct txn_offset_commit_request *q = r->msg;
+    int32_t n = KLIST_TOTAL(q->topics, partitions);
+    int16_t *refused = arena_alloc(&r->mem, (size_t)(n + 1) * sizeof(*refused));
+    const struct offset_commit_request *commit = as_offset_commit(r, refused);
+    if (are_all_refused(refused, n)) { // such a request must not open a transaction
+        respond(r, NULL, refused, KERR_NONE);
+        return;
+    }
     struct txn_commit *t = arena_zalloc(&r->mem, sizeof(*t));
-    const struct offset_commit_request *commit = as_offset_commit(r);
     t->call = kcoordinator_call_of(r);
     t->call->request = (struct kcoord_request){.key = KAPI_offset_commit,
-                                               .version = VERSION_OFFSET_COMMIT,
+                                               .version = VERSION_OFFSET_COMMIT +
+                                                          (r->head.version >= VERSION_TOPIC_IDS),
                                                .client_id = r->head.client,
                                                .msg = commit,
-                                               .refused = koffset_commit_refusals(r, commit),
+                                               .refused = refused,
                                                .in_txn = true,
                                                .producer_id = q->producer_id,
                                                .producer_epoch = q->producer_epoch};
@@ -121,8 +175,7 @@ void kserve_txn_offset_commit(struct khandlers *h, struct krequest *r)
     const struct kreplica *p =
         leader ? kreplica_find(h->replicas, SLICE_LIT(KGROUPS_TOPIC), partition, -1, &error) : NULL;
     if (!p) {
-        respond(r, NULL, t->call->request.refused,
-                leader ? KERR_NOT_COORDINATOR : KERR_COORDINATOR_NOT_AVAILABLE);
+        respond(r, NULL, refused, leader ? KERR_NOT_COORDINATOR : KERR_COORDINATOR_NOT_AVAILABLE);
     } else if (ktxn_guards_allow(&p->txn_guards, q->producer_id, q->producer_epoch)) {
         kcoordinator_serve(&h->coordinators->groups, t->call);
     } else {
@@ -131,6 +184,7 @@ void kserve_txn_offset_commit(struct khandlers *h, struct krequest *r)
         t->verification = (struct kverification){.transactional_id = q->transactional_id,
                                                  .producer_id = q->producer_id,
                                                  .epoch = q->producer_epoch,
+                                                 .adds = r->head.version >= VERSION_ADDS,
                                                  .parts = &t->part,
                                                  .parts_n = 1,
                                                  .done = on_verified};

@@ -6,7 +6,7 @@
 const struct kfeatures kfeatures_supported = {
     .levels[KFEATURE_GROUP] = 0,
 
-    .levels[KFEATURE_TRANSACTION] = 0,
+    .levels[KFEATURE_TRANSACTION] = KTXN_VERSION_2,
 
     .levels[KFEATURE_SHARE] = 0,
 

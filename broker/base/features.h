@@ -17,6 +17,9 @@ enum kfeature {
     KFEATURES
 };
 
+// A level of KFEATURE_TRANSACTION, and also the version of one transaction in records and markers.
+enum { KTXN_VERSION_2 = 2 };
+
 struct kfeatures {
     int64_t epoch;             // grows with each change; 0: the cluster has never had levels
     int16_t levels[KFEATURES]; // 0: off

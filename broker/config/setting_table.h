@@ -111,3 +111,4 @@ bool ksetting_read_address(struct slice text, struct slice *scheme, struct slice
                            uint16_t *port);
 // A Kafka version as one number: 2.8-IV1 is 208. -1: the text is not a version.
 int64_t ksetting_version(struct slice text);
+enum { KPROTOCOL_TOPIC_IDS = 208 }; // the inter.broker.protocol.version from which topics have ids

@@ -59,7 +59,8 @@ struct kcoord_event {
     struct mono now;
     struct wall wall;
     const struct kcoord_request *request;
-    int64_t fresh_id; // an unused producer id, or -1 if none is available
+    int64_t fresh_id;  // an unused producer id, or -1 if none is available
+    int16_t txn_level; // of the feature transaction.version
     uint64_t write, mark;
     int16_t error;  // enum kerr
     int64_t offset; // of the batch
@@ -102,6 +103,7 @@ struct kaction {
             int64_t producer_id;
             int16_t producer_epoch;
             bool commit;
+            int8_t version; // of the transaction; from 2 on its end has raised the epoch
             bool inherited; // the transaction began under another coordinator
             int32_t coordinator_epoch;
             const struct transaction_log_value_topic *topics; // that get a marker

@@ -62,6 +62,7 @@ static void step_txns(struct kcoordinator *c, struct kcoord_event *ev, struct kc
         kmarker_sender_cancel(rt, ev->partition);
     }
     ev->fresh_id = ev->type == KCOORD_REQUEST ? kproducer_ids_next(rt->admin) : -1;
+    ev->txn_level = rt->meta->features.levels[KFEATURE_TRANSACTION];
     ktxn_step(c->core, ev, out);
     if (out->took_id) {
         kproducer_ids_take(rt->admin);

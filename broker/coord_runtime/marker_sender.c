@@ -81,7 +81,7 @@ void kmarker_sender_add(struct kcoordinators *rt, const struct kaction *a)
     e->mark = a->mark.id;
     e->partition = a->mark.partition;
     e->txn = (struct plog_txn){a->mark.producer_id, a->mark.producer_epoch,
-                               a->mark.coordinator_epoch, a->mark.commit};
+                               a->mark.coordinator_epoch, a->mark.commit, a->mark.version};
     int32_t all = 0;
     for (int32_t i = 0; i < a->mark.topics_n; i++) {
         all += a->mark.topics[i].partition_ids_n;
@@ -126,7 +126,7 @@ void kmarker_sender_cancel(struct kcoordinators *rt, int32_t partition)
 
 // ---- responses
 
-// A partition that has seen a higher producer epoch has already ended this transaction.
+// A partition that has seen a later epoch or transaction of the producer has already ended this one.
 static void take_result(struct target *p, int16_t error)
 {
     p->done = !error || error == KERR_INVALID_PRODUCER_EPOCH;
@@ -221,14 +221,15 @@ static const void *make_request(struct arena *mem, struct kpeers_call *const *ca
                                                       .transaction_result = txn->commit,
                                                       .topics = t,
                                                       .topics_n = s->n,
-                                                      .coordinator_epoch = txn->coordinator_epoch};
+                                                      .coordinator_epoch = txn->coordinator_epoch,
+                                                      .transaction_version = txn->version};
     }
     return q;
 }
 
 static void send_to(struct kpeers *peers, struct dispatch *s, int32_t leader)
 {
-    static const struct kpeers_shared markers = {KPEERS_MARKERS, KAPI_write_txn_markers, 0, 1,
+    static const struct kpeers_shared markers = {KPEERS_MARKERS, KAPI_write_txn_markers, 0, 2,
                                                  make_request};
     s->call = (struct kpeers_call){
         .subject = (uint64_t)s->send->txn.producer_id, .partitions = s->n, .done = on_response};

@@ -63,9 +63,11 @@ static void guard_parts(struct kcoordinators *rt, struct kverification *q)
 
 // Returns the error for the producer. Kafka:
 // ReplicaManager.maybeSendPartitionsToTransactionCoordinator
-static int16_t error_of(int16_t error)
+static int16_t error_of(const struct kverification *q, int16_t error)
 {
     switch (error) {
+    case KERR_CONCURRENT_TRANSACTIONS: // only clients of version 2 retry this
+        return q->adds ? error : KERR_NOT_ENOUGH_REPLICAS;
     case KERR_NONE:
     case KERR_INVALID_REQUEST: // an empty transactional id
     case KERR_INVALID_PRODUCER_ID_MAPPING:
@@ -87,7 +89,9 @@ static void finish_part(struct kcoordinators *rt, const struct kverification *q,
         kreplica_find(rt->replicas, part->topic, part->partition, -1, &lookup_error);
     struct ktxn_guard *x = p ? ktxn_guards_find(&p->txn_guards, q->producer_id) : NULL;
     bool same = x && x->verification == part->number;
-    part->error = !p ? lookup_error : same || error ? error_of(error) : KERR_NOT_ENOUGH_REPLICAS;
+    // If a marker has come meanwhile, the answer may be about the transaction that it has ended.
+    part->error =
+        p ? error_of(q, same || error ? error : KERR_CONCURRENT_TRANSACTIONS) : lookup_error;
     if (same && !error) {
         x->is_verified = true;
     } else if (same && !x->is_verified) {
@@ -127,12 +131,35 @@ static void finish(struct kcoordinators *rt, struct kverification *q,
     }
 }
 
-// ---- AddPartitionsToTxn
+// ---- retries
 
-struct remote_call {
-    struct kpeers_call call; // first
-    struct kverification *verification;
-};
+// A producer of version 2 begins its next transaction while the markers of the last one are being
+// written, and several leaders add partitions at once. Both pass within some milliseconds, and the
+// producer's own retry would come much later. Returns whether another attempt follows.
+static bool retries(struct kverification *q)
+{
+    struct kcoordinators *rt = q->rt;
+    bool is_busy = false;
+    for (int32_t i = 0; i < q->parts_n; i++) {
+        is_busy |= q->parts[i].error == KERR_CONCURRENT_TRANSACTIONS;
+    }
+    if (!is_busy || rt->env->now.ns >= q->retries_until.ns ||
+        !kdelayed_begin(&rt->replicas->waits, &q->pause, q->backoff_ms)) {
+        return false;
+    }
+    int64_t most_ms = rt->set->txn_add_backoff_ms;
+    q->backoff_ms = 2 * q->backoff_ms < most_ms ? 2 * q->backoff_ms : most_ms;
+    return true;
+}
+
+static void end_attempt(struct kverification *q)
+{
+    if (!retries(q)) {
+        q->done(q);
+    }
+}
+
+// ---- AddPartitionsToTxn
 
 static const void *make_request(struct arena *mem, struct kpeers_call *const *calls, int32_t n)
 {
@@ -140,7 +167,7 @@ static const void *make_request(struct arena *mem, struct kpeers_call *const *ca
     msg->transactions = arena_alloc(mem, (size_t)n * sizeof(*msg->transactions));
     msg->transactions_n = n;
     for (int32_t i = 0; i < n; i++) {
-        const struct kverification *q = ((struct remote_call *)calls[i])->verification;
+        const struct kverification *q = (struct kverification *)calls[i];
         struct add_partitions_to_txn_request_topic *t =
             arena_alloc(mem, (size_t)q->parts_n * sizeof(*t));
         for (int32_t k = 0; k < q->parts_n; k++) {
@@ -148,49 +175,73 @@ static const void *make_request(struct arena *mem, struct kpeers_call *const *ca
                                                                 &q->parts[k].partition, 1};
         }
         msg->transactions[i] = (struct add_partitions_to_txn_request_transaction){
-            q->transactional_id, q->producer_id, q->epoch, true, t, q->parts_n};
+            q->transactional_id, q->producer_id, q->epoch, !q->adds, t, q->parts_n};
     }
     return msg;
 }
 
-static const struct kpeers_shared verifications = {KPEERS_VERIFICATIONS, KAPI_add_partitions_to_txn,
-                                                   VERSION_VERIFY, VERSION_VERIFY, make_request};
-
 // A coordinator of Kafka before 3.6 cannot verify. Like Kafka, this broker then accepts the
-// records.
-static void on_response(struct kpeers_call *call, const void *response)
+// records, unless it had to add their partition.
+static void on_remote_response(struct kpeers_call *call, const void *response)
 {
-    struct kcoordinators *rt = call->owner;
+    struct kverification *q = (struct kverification *)call;
     const struct add_partitions_to_txn_response *a = response;
     if (a && a->error_code) {
-        log_some(&rt->env->log, LOG_WARN, LOG_ONE, 0,
+        log_some(&q->rt->env->log, LOG_WARN, LOG_ONE, 0,
                  "another broker refuses to verify transactions for this one: %s",
                  kerr_name(a->error_code));
     }
-    struct kverification *q = ((struct remote_call *)call)->verification;
-    finish(rt, q, a, call->unsupported ? KERR_NONE : KERR_COORDINATOR_NOT_AVAILABLE);
-    mem_free(call);
-    q->done(q);
+    finish(q->rt, q, a, call->unsupported && !q->adds ? KERR_NONE : KERR_COORDINATOR_NOT_AVAILABLE);
+    end_attempt(q);
 }
 
-static void verify_locally(struct kcoordinators *rt, struct kverification *q)
+static void ask_remote(struct kverification *q, int32_t broker)
 {
-    struct arena mem = {0};
-    struct remote_call a = {.verification = q};
-    struct kpeers_call *call = &a.call;
-    struct kcoordinator_call own = {.request = {.key = KAPI_add_partitions_to_txn,
-                                                .version = VERSION_VERIFY,
-                                                .msg = make_request(&mem, &call, 1)}};
-    const void *response = kcoordinator_begin(&rt->txns, &own);
-    must(response); // a verification writes nothing
-    finish(rt, q, response, KERR_COORDINATOR_NOT_AVAILABLE);
-    arena_fini(&mem);
+    static const struct kpeers_shared kinds[] = {{KPEERS_VERIFICATIONS, KAPI_add_partitions_to_txn,
+                                                  VERSION_VERIFY, VERSION_VERIFY, make_request},
+                                                 {KPEERS_ADDITIONS, KAPI_add_partitions_to_txn,
+                                                  VERSION_VERIFY, VERSION_VERIFY, make_request}};
+    q->remote = (struct kpeers_call){.subject = hash_bytes(0, q->transactional_id),
+                                     .partitions = q->parts_n,
+                                     .done = on_remote_response};
+    kpeers_share(q->rt->peers, broker, &kinds[q->adds], &q->remote);
 }
 
-bool kverification_begin(struct kcoordinators *rt, struct kverification *q)
+static void finish_local(struct kverification *q, const void *response)
 {
+    finish(q->rt, q, response, KERR_COORDINATOR_NOT_AVAILABLE);
+    arena_fini(&q->mem);
+    q->mem = (struct arena){0};
+}
+
+static void on_local_response(struct kcoordinator_call *call, const void *response)
+{
+    finish_local(call->owner, response);
+    end_attempt(call->owner);
+}
+
+// Returns whether the response waits for a write.
+static bool ask_local(struct kverification *q)
+{
+    struct kpeers_call *call = &q->remote;
+    q->local = (struct kcoordinator_call){.request = {.key = KAPI_add_partitions_to_txn,
+                                                      .version = VERSION_VERIFY,
+                                                      .msg = make_request(&q->mem, &call, 1)},
+                                          .done = on_local_response,
+                                          .owner = q};
+    const void *response = kcoordinator_begin(&q->rt->txns, &q->local);
+    if (response) {
+        finish_local(q, response);
+    }
+    return !response;
+}
+
+// Returns false if the parts have their results.
+static bool attempt(struct kverification *q)
+{
+    struct kcoordinators *rt = q->rt;
     guard_parts(rt, q);
-    if (!rt->set->txn_verification) {
+    if (!rt->set->txn_verification && !q->adds) {
         finish(rt, q, NULL, KERR_NONE);
         return false;
     }
@@ -199,16 +250,36 @@ bool kverification_begin(struct kcoordinators *rt, struct kverification *q)
         kcoordinator_find(&rt->txns, q->transactional_id, &partition);
     if (!to) {
         finish(rt, q, NULL, KERR_COORDINATOR_NOT_AVAILABLE);
-    } else if (to->id == rt->meta->self.id) {
-        verify_locally(rt, q);
-    } else {
-        struct remote_call *a = mem_alloc(sizeof(*a));
-        *a = (struct remote_call){.call = {.subject = hash_bytes(0, q->transactional_id),
-                                           .partitions = q->parts_n,
-                                           .done = on_response,
-                                           .owner = rt},
-                                  .verification = q};
-        kpeers_share(rt->peers, to->id, &verifications, &a->call);
+        return false;
     }
-    return to && to->id != rt->meta->self.id;
+    if (to->id == rt->meta->self.id) {
+        return ask_local(q) || retries(q);
+    }
+    ask_remote(q, to->id);
+    return true;
+}
+
+// A pause ends only with its time, or when the broker stops.
+static bool never(void *owner)
+{
+    (void)owner;
+    return false;
+}
+
+static void on_paused(void *owner)
+{
+    struct kverification *q = owner;
+    if (kloop_is_stopping(q->rt->loop) || !attempt(q)) {
+        q->done(q);
+    }
+}
+
+bool kverification_begin(struct kcoordinators *rt, struct kverification *q)
+{
+    q->rt = rt;
+    q->mem = (struct arena){0};
+    q->retries_until = mono_add_ms(rt->env->now, rt->set->txn_add_retry_ms);
+    q->backoff_ms = 1;
+    q->pause = (struct kdelayed){.is_complete = never, .done = on_paused, .owner = q};
+    return attempt(q);
 }

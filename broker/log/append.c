@@ -2,6 +2,7 @@
 //
 // Appends. A leader checks and changes what a producer has sent; a follower takes the leader's
 // bytes as they are. Both end in write_batches(), after which the batches are part of the log.
+#include "broker/base/features.h"
 #include "broker/log/log.h"
 #include "broker/log/old_format.h"
 #include "broker/log/txnindex.h"
@@ -361,6 +362,15 @@ void plog_append(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoc
     plog_validator_free(&v);
 }
 
+// In version 2 the next transaction has the epoch of this marker, and a late copy of the marker must
+// not end it. The last epoch has no next transaction. Kafka: ProducerAppendInfo.checkProducerEpoch
+static bool is_late(const struct plog_txn *t, const struct plog_producer *p)
+{
+    return t->producer_epoch < p->epoch ||
+           (t->version >= KTXN_VERSION_2 && t->producer_epoch == p->epoch && p->txn_start >= 0 &&
+            p->epoch < INT16_MAX);
+}
+
 // Kafka: ProducerAppendInfo.checkCoordinatorEpoch, EndTransactionMarker.
 void plog_end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epoch, struct wall now,
                   struct plog_appended *r)
@@ -369,7 +379,7 @@ void plog_end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epo
     const struct plog_producer *p = plog_producers_find(&log->producers, t->producer_id);
     if (log->failed) {
         r->error = KERR_KAFKA_STORAGE_ERROR;
-    } else if (p && t->producer_epoch < p->epoch) {
+    } else if (p && is_late(t, p)) {
         r->error = KERR_INVALID_PRODUCER_EPOCH;
     } else if (p && t->coordinator_epoch < p->coordinator_epoch) {
         r->error = KERR_TRANSACTION_COORDINATOR_FENCED;

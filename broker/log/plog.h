@@ -229,6 +229,7 @@ struct plog_txn {
     int16_t producer_epoch;
     int32_t coordinator_epoch;
     bool commit;
+    int8_t version; // of the transaction: 0 or KTXN_VERSION_2
 };
 
 // Ends a producer's open transaction, as its coordinator has decided, by a marker behind the other

@@ -105,7 +105,6 @@ static bool is_alone(const struct kprogram *p)
 static enum err connect_cluster(struct kprogram *p)
 {
     const struct ksettings *s = p->set;
-    enum { PROTOCOL_TOPIC_IDS = 208 };
     int64_t protocol = ksetting_version(slice_str(s->protocol_version));
     bool is_inside = (p->embedded || s->quorum) && !p->sides;
     p->uses_controllers = s->quorum && is_inside;
@@ -122,7 +121,7 @@ static enum err connect_cluster(struct kprogram *p)
                             .finds_root = s->quorum && is_inside,
                             .secure = p->secure,
                             .secure_ctx = p,
-                            .no_topic_ids = protocol < PROTOCOL_TOPIC_IDS,
+                            .no_topic_ids = protocol < KPROTOCOL_TOPIC_IDS,
                             .unclean = s->topic.unclean_election,
                             .min_insync = (int32_t)s->topic.min_insync_replicas,
                             .balance_ms = s->balance ? s->balance_s * 1000 : 0};

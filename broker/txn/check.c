@@ -22,6 +22,7 @@ static void check(const struct ktxn_coord *c, const struct ktxn_part *part, cons
     must(!x->mark_id || ktxn_is_ending(x));
     must(x->meta.epoch >= 0 || x->write);
     must(x->meta.state != KTXN_DEAD);
+    must(x->meta.next_producer < 0 || ktxn_is_ending(x));
 }
 
 void ktxn_check(const struct ktxn_coord *c)

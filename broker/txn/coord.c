@@ -157,6 +157,7 @@ void ktxn_step(struct ktxn_coord *c, const struct kcoord_event *ev, struct kcoor
     kframe_begin_step(&c->frame, ev->now, ev->wall);
     c->fresh_id = ev->type == KCOORD_REQUEST ? ev->fresh_id : -1;
     c->took_id = false;
+    c->level = ev->txn_level;
     handle(c, ev);
     *out = kframe_end_step(&c->frame);
     out->took_id = c->took_id;

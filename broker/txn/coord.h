@@ -3,7 +3,8 @@
 // The internals of struct ktxn_coord, for the files of this folder:
 //
 //   coord.c         dispatches events, and handles the results of writes
-//   requests.c      InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn
+//   requests.c      InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn
+//   end.c           EndTxn
 //   transaction.c   a transaction's records, markers, timeout and expiry
 //   describe.c      DescribeTransactions, ListTransactions
 //   partitions.c    sets of partitions
@@ -18,12 +19,17 @@
 //     |          '-----------------------------+
 //     '----------------------------------------' InitProducerId
 //
+// In version 2 each Prepare record raises the epoch, and an abort needs no open transaction. If that
+// uses the last epoch, the markers still have the old producer id, and the Complete record has the
+// next one with epoch 0.
+//
 // A state takes effect when its record is durable. An id has at most one write in flight, and a
 // request that needs another gets CONCURRENT_TRANSACTIONS.
 #pragma once
 
 #include <sys/queue.h>
 
+#include "broker/base/features.h"
 #include "broker/coord/frame.h"
 #include "broker/txn/ktxn.h"
 
@@ -39,8 +45,10 @@ enum ktxn_state { // with the values of the records
 
 struct ktxn_metadata {
     enum ktxn_state state;
-    int64_t producer, last_producer; // the current and the previous id, or -1
+    int64_t producer, last_producer; // the current id, and that of the state before; or -1
+    int64_t next_producer;           // the id after the markers; -1: it stays
     int16_t epoch, last_epoch;       // epoch is -1 until the id's first record is durable
+    int8_t version;                  // of the last transaction: 0 or KTXN_VERSION_2
     int32_t timeout_ms;
     int64_t started_ms; // of the last transaction; -1 if this producer has had none
     int64_t updated_ms;
@@ -94,7 +102,14 @@ struct ktxn_coord {
     // Of this step.
     int64_t fresh_id;
     bool took_id;
+    int16_t level; // of transaction.version
 };
+
+// No producer gets the last epoch: the coordinator needs a higher one to fence it.
+static inline bool ktxn_is_last_epoch(int16_t epoch)
+{
+    return epoch >= INT16_MAX - 1;
+}
 
 // ---- transaction.c
 
@@ -104,7 +119,12 @@ struct ktxn *ktxn_find(const struct ktxn_coord *c, struct slice id);
 struct ktxn *ktxn_add(struct ktxn_coord *c, struct slice id);
 void ktxn_drop(struct ktxn_coord *c, struct ktxn *x);
 bool ktxn_is_ending(const struct ktxn *x); // PrepareCommit or PrepareAbort
+bool ktxn_is_busy(const struct ktxn *x);   // it is ending, or has a write in flight
 const char *ktxn_state_name(enum ktxn_state s);
+bool ktxn_take_id(struct ktxn_coord *c, int64_t *id); // false: no producer id is available
+// Returns the metadata in a further state, for the caller to complete and store.
+struct ktxn_metadata ktxn_next(const struct ktxn_coord *c, const struct ktxn *x,
+                               enum ktxn_state state);
 // Begins to write the next metadata, and encodes its record.
 struct ktxn_write *ktxn_store(struct ktxn_coord *c, struct ktxn *x,
                               const struct ktxn_metadata *next, struct ktxn_partitions partitions);
@@ -115,8 +135,14 @@ void ktxn_on_marked(struct ktxn_coord *c, uint64_t mark);
 // Aborts a transaction on the coordinator's behalf, and fences its producer with a higher epoch.
 struct ktxn_write *ktxn_abort(struct ktxn_coord *c, struct ktxn *x);
 
-// ---- requests.c, describe.c
+// ---- requests.c, end.c, describe.c
 
+// Finds the id that a producer names. Returns an error unless this is its present id and epoch.
+int16_t ktxn_find_producer(const struct ktxn_coord *c, struct slice id, int64_t producer,
+                           int16_t epoch, struct ktxn **x);
+int16_t ktxn_error_for(const struct kcoord_request *r, int16_t error); // in the request's version
+// Responds at once, or after the write if one has begun.
+void ktxn_finish(struct ktxn_coord *c, struct kwaiter *t, struct ktxn_write *w);
 void ktxn_on_init(struct ktxn_coord *c, const struct kcoord_request *r);
 void ktxn_on_add_partitions(struct ktxn_coord *c, const struct kcoord_request *r);
 void ktxn_on_add_offsets(struct ktxn_coord *c, const struct kcoord_request *r);
@@ -138,6 +164,8 @@ struct transaction_log_value_topic *ktxn_partitions_by_topic(struct ktxn_coord *
                                                              int32_t *n);
 
 // ---- load.c
+
+enum { KTXN_VALUE_FLEXIBLE = 1 }; // the version of a record's value that has tagged fields
 
 // Decodes the value of a record. Returns false if it cannot be read.
 bool ktxn_decode(struct ktxn_coord *c, struct slice record, struct transaction_log_value *v);

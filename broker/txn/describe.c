@@ -4,6 +4,7 @@
 // Kafka: TransactionCoordinator.handleDescribeTransactions, TransactionStateManager
 #include <stdlib.h>
 
+#include "base/regex.h"
 #include "broker/txn/coord.h"
 
 static void describe(struct ktxn_coord *c, const struct ktxn *x,
@@ -54,6 +55,9 @@ struct filter {
     int64_t *producers; // sorted
     size_t producers_n; // 0: all
     int64_t duration_ms;
+    struct regex *pattern; // for the whole id; NULL: all
+    size_t steps;          // that it has taken
+    const char *refusal;   // of the pattern; NULL: none
 };
 
 static int compare_ids(const void *a, const void *b)
@@ -94,15 +98,34 @@ static struct filter filter_of(struct ktxn_coord *c, const struct list_transacti
         f.producers[i] = q->producer_id_filters[i];
     }
     qsort(f.producers, f.producers_n, sizeof(*f.producers), compare_ids);
+    if (q->transactional_id_pattern.n) {
+        f.pattern = arena_zalloc(&c->frame.mem, sizeof(*f.pattern));
+        bool is_valid =
+            regex_read(q->transactional_id_pattern, REGEX_RE2, &c->frame.mem, f.pattern);
+        f.refusal = is_valid ? NULL : f.pattern->error;
+    }
     return f;
 }
 
-static bool matches(const struct ktxn_coord *c, const struct ktxn *x, const struct filter *f)
+static bool fits_pattern(struct filter *f, struct slice id)
 {
-    return (f->states & 1U << x->meta.state) &&
+    enum { ID_STEPS_MAX = KLIMIT_TRANSACTION_PATTERN_STEPS / 10 }; // steps also take memory
+    enum regex_verdict verdict = regex_test(f->pattern, id, ID_STEPS_MAX, &f->steps);
+    if (verdict == REGEX_TOO_COSTLY || f->steps > KLIMIT_TRANSACTION_PATTERN_STEPS) {
+        f->refusal = "it takes too long (" KLIMIT_NAME(TRANSACTION_PATTERN_STEPS) ")";
+    } else if (verdict == REGEX_BEYOND_ASCII) {
+        f->refusal = "it needs the classes or cases of Unicode";
+    }
+    return verdict == REGEX_MATCH;
+}
+
+static bool matches(const struct ktxn_coord *c, const struct ktxn *x, struct filter *f)
+{
+    return !f->refusal && (f->states & 1U << x->meta.state) &&
            (!f->producers_n || bsearch(&x->meta.producer, f->producers, f->producers_n,
                                        sizeof(*f->producers), compare_ids)) &&
-           (f->duration_ms < 0 || c->frame.wall.ms - x->meta.started_ms > f->duration_ms);
+           (f->duration_ms < 0 || c->frame.wall.ms - x->meta.started_ms > f->duration_ms) &&
+           (!f->pattern || fits_pattern(f, x->id.name));
 }
 
 void ktxn_on_list(struct ktxn_coord *c, const struct kcoord_request *r)
@@ -124,6 +147,11 @@ void ktxn_on_list(struct ktxn_coord *c, const struct kcoord_request *r)
                         x->id.name, x->meta.producer, slice_str(ktxn_state_name(x->meta.state))};
             }
         }
+    }
+    if (!a->error_code && filter.refusal) { // the response has no field for the reason
+        kframe_log(&c->frame, LOG_INFO, "the pattern of a ListTransactions request is refused: %s",
+                   filter.refusal);
+        a->error_code = KERR_INVALID_REGULAR_EXPRESSION;
     }
     if (a->error_code) {
         a->transaction_states_n = a->unknown_state_filters_n = 0;

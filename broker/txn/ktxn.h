@@ -20,6 +20,10 @@
 // It serves InitProducerId with a transactional id, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn,
 // DescribeTransactions and ListTransactions in all versions of broker/wire/api.def.
 //
+// Each request decides on the version of its transaction (KIP-890), whatever the level of
+// transaction.version is. So a producer goes on if it has missed that the level was lowered. The
+// level decides on the format of the records, and on the version of the coordinator's own aborts.
+//
 // Beyond step.h, the caller guarantees that a partition refuses a marker whose coordinator epoch is
 // lower than one that it has seen for the producer.
 #pragma once

@@ -7,13 +7,13 @@
 #include "broker/base/text.h"
 #include "broker/txn/coord.h"
 
-enum { KEY_LAST = 0, VALUE_LAST = 1, VALUE_FLEXIBLE = 1 };
+enum { KEY_LAST = 0, VALUE_LAST = 1 };
 
 bool ktxn_decode(struct ktxn_coord *c, struct slice record, struct transaction_log_value *v)
 {
     struct kin in = kin_of(record);
     int16_t version = kin_i16(&in);
-    struct kmsg_form form = {&kmsg_transaction_log_value, version, version >= VALUE_FLEXIBLE};
+    struct kmsg_form form = {&kmsg_transaction_log_value, version, version >= KTXN_VALUE_FLEXIBLE};
     return !in.err && version >= 0 && version <= VALUE_LAST &&
            kframe_decode(&c->frame, &in, form, v) && v->transaction_status >= KTXN_EMPTY &&
            v->transaction_status < KTXN_DEAD && v->producer_epoch >= 0;
@@ -59,6 +59,9 @@ static bool restore(struct ktxn_coord *c, struct ktxn *x)
     x->meta.state = (enum ktxn_state)v.transaction_status;
     x->meta.producer = v.producer_id;
     x->meta.epoch = v.producer_epoch;
+    x->meta.version = v.client_transaction_version >= KTXN_VERSION_2 ? KTXN_VERSION_2 : 0;
+    x->meta.last_producer = v.previous_producer_id;
+    x->meta.next_producer = x->meta.version && ktxn_is_ending(x) ? v.next_producer_id : -1;
     x->meta.timeout_ms = v.transaction_timeout_ms;
     x->meta.started_ms = v.transaction_start_timestamp_ms;
     x->meta.updated_ms = v.transaction_last_update_timestamp_ms;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The requests of producers. Kafka: TransactionCoordinator, TransactionMetadata.
+// The requests that begin a producer or extend its transaction. Kafka: TransactionCoordinator, TransactionMetadata.
 #include "base/mem.h"
 #include "broker/txn/coord.h"
 
@@ -34,7 +34,7 @@ static const txn_request *transactions_of(struct kframe *f, const struct kcoord_
     return one;
 }
 
-static int16_t error_for(const struct kcoord_request *r, int16_t error)
+int16_t ktxn_error_for(const struct kcoord_request *r, int16_t error)
 {
     int16_t from = r->key == KAPI_init_producer_id ? VERSION_FENCED_INIT : VERSION_FENCED;
     return error == KERR_PRODUCER_FENCED && r->version < from ? KERR_INVALID_PRODUCER_EPOCH : error;
@@ -63,7 +63,7 @@ static void respond_add_partitions(struct kframe *f, const struct kwaiter *t)
                 (struct add_partitions_to_txn_response_topic){q[i].topics[k].name, p, all};
             for (int32_t j = 0; j < all; j++) {
                 p[j].partition_index = q[i].topics[k].partitions[j];
-                p[j].partition_error_code = error_for(t->request, *error++);
+                p[j].partition_error_code = ktxn_error_for(t->request, *error++);
             }
         }
     }
@@ -80,16 +80,12 @@ static void respond(struct kframe *f, const struct kwaiter *t)
         respond_add_partitions(f, t);
         return;
     }
-    int16_t error = error_for(t->request, t->errors[0]);
+    int16_t error = ktxn_error_for(t->request, t->errors[0]);
     if (t->request->key == KAPI_init_producer_id) {
         struct init_producer_id_response *a = kframe_make(f, &kmsg_init_producer_id_response, 1);
         a->error_code = error;
         a->producer_id = error ? -1 : t->producer_id;
         a->producer_epoch = error ? -1 : t->producer_epoch;
-        kframe_respond(f, t->request, a);
-    } else if (t->request->key == KAPI_end_txn) {
-        struct end_txn_response *a = kframe_make(f, &kmsg_end_txn_response, 1);
-        a->error_code = error;
         kframe_respond(f, t->request, a);
     } else {
         struct add_offsets_to_txn_response *a =
@@ -99,8 +95,7 @@ static void respond(struct kframe *f, const struct kwaiter *t)
     }
 }
 
-// Responds at once, or after the write if one has begun.
-static void finish(struct ktxn_coord *c, struct kwaiter *t, struct ktxn_write *w)
+void ktxn_finish(struct ktxn_coord *c, struct kwaiter *t, struct ktxn_write *w)
 {
     if (w) {
         kwaiter_add(t, &w->base, 0, t->items_n);
@@ -119,50 +114,38 @@ static int16_t refuse_for_memory(struct ktxn_coord *c, const char *what)
 
 // ---- InitProducerId
 
-// No producer gets the last epoch: the coordinator needs a higher one to fence it.
-static bool is_last(int16_t epoch)
-{
-    return epoch >= INT16_MAX - 1;
-}
-
 // A producer that recovers from an error sends its id and epoch. It may have missed a new id.
 static bool is_replaced(const struct ktxn_metadata *meta, const struct init_producer_id_request *q)
 {
     return q->producer_id != -1 && meta->epoch != -1 && q->producer_id != meta->producer &&
-           (q->producer_id != meta->last_producer || !is_last(q->producer_epoch));
-}
-
-static bool take_id(struct ktxn_coord *c, int64_t *id)
-{
-    if (c->fresh_id < 0 || c->took_id) {
-        return false;
-    }
-    *id = c->fresh_id;
-    c->took_id = true;
-    return true;
+           q->producer_id != meta->next_producer &&
+           (q->producer_id != meta->last_producer || !ktxn_is_last_epoch(q->producer_epoch));
 }
 
 // Assigns the next epoch, or a new producer id if the epochs are used up.
 static int16_t renew(struct ktxn_coord *c, const struct init_producer_id_request *q,
-                     const struct ktxn_metadata *meta, struct ktxn_metadata *next)
+                     const struct ktxn *x, struct ktxn_metadata *next)
 {
+    const struct ktxn_metadata *meta = &x->meta;
     bool is_recovery = q->producer_id != -1;
-    *next = *meta;
-    next->state = KTXN_EMPTY;
+    *next = ktxn_next(c, x, KTXN_EMPTY);
     next->timeout_ms = q->transaction_timeout_ms;
     next->started_ms = -1;
-    next->updated_ms = c->frame.wall.ms;
     if (is_recovery && meta->epoch != -1 && q->producer_epoch != meta->epoch) {
-        // Either the producer has missed the last response, which is repeated, or it was fenced.
-        return q->producer_epoch == meta->last_epoch ? KERR_NONE : KERR_PRODUCER_FENCED;
+        if (q->producer_epoch != meta->last_epoch) {
+            return KERR_PRODUCER_FENCED;
+        }
+        if (meta->epoch < INT16_MAX) { // the producer has missed its new epoch, and gets it again
+            next->last_producer = meta->last_producer;
+            return KERR_NONE;
+        }
     }
-    next->last_producer = meta->producer;
-    next->last_epoch = is_recovery ? meta->epoch : -1;
-    next->epoch++;
-    if (is_last(meta->epoch)) {
+    next->last_epoch = !is_recovery || meta->epoch == -1 ? -1 : q->producer_epoch;
+    if (ktxn_is_last_epoch(meta->epoch)) {
         next->epoch = 0;
-        return take_id(c, &next->producer) ? KERR_NONE : KERR_COORDINATOR_LOAD_IN_PROGRESS;
+        return ktxn_take_id(c, &next->producer) ? KERR_NONE : KERR_COORDINATOR_LOAD_IN_PROGRESS;
     }
+    next->epoch++;
     return KERR_NONE;
 }
 
@@ -185,7 +168,7 @@ static int16_t init(struct ktxn_coord *c, struct kwaiter *t, struct ktxn_write *
     }
     if (!x) {
         int64_t id;
-        if (!take_id(c, &id)) {
+        if (!ktxn_take_id(c, &id)) {
             return KERR_COORDINATOR_LOAD_IN_PROGRESS; // the client retries
         }
         x = ktxn_add(c, q->transactional_id);
@@ -206,7 +189,7 @@ static int16_t init(struct ktxn_coord *c, struct kwaiter *t, struct ktxn_write *
         return KERR_CONCURRENT_TRANSACTIONS;
     }
     struct ktxn_metadata next;
-    error = renew(c, q, &x->meta, &next);
+    error = renew(c, q, x, &next);
     if (!error) {
         *w = ktxn_store(c, x, &next, (struct ktxn_partitions){0});
         t->producer_id = next.producer;
@@ -220,16 +203,19 @@ void ktxn_on_init(struct ktxn_coord *c, const struct kcoord_request *r)
     struct kwaiter *t = kwaiter_new(r, 1, respond);
     struct ktxn_write *w = NULL;
     t->errors[0] = init(c, t, &w);
-    finish(c, t, w);
+    ktxn_finish(c, t, w);
 }
 
 // ---- the producer of a request
 
-static int16_t find(const struct ktxn_coord *c, struct slice id, int64_t producer, int16_t epoch,
-                    struct ktxn **x)
+int16_t ktxn_find_producer(const struct ktxn_coord *c, struct slice id, int64_t producer,
+                           int16_t epoch, struct ktxn **x)
 {
     int16_t error = ktxn_status(c, id);
     *x = error ? NULL : ktxn_find(c, id);
+    if (*x && producer >= 0 && (*x)->meta.next_producer == producer) {
+        return KERR_CONCURRENT_TRANSACTIONS; // the id counts when the markers are written
+    }
     return error                                    ? error
            : !*x || (*x)->meta.producer != producer ? KERR_INVALID_PRODUCER_ID_MAPPING
            : (*x)->meta.epoch != epoch              ? KERR_PRODUCER_FENCED
@@ -240,7 +226,7 @@ static int16_t find(const struct ktxn_coord *c, struct slice id, int64_t produce
 
 // Adds partitions that the transaction lacks. *w stays NULL if there is nothing to write.
 static int16_t add(struct ktxn_coord *c, struct ktxn *x, struct ktxn_partitions partitions,
-                   struct ktxn_write **w)
+                   int8_t version, struct ktxn_write **w)
 {
     if (x->meta.state == KTXN_ONGOING && !partitions.n) {
         return KERR_NONE;
@@ -254,9 +240,8 @@ static int16_t add(struct ktxn_coord *c, struct ktxn *x, struct ktxn_partitions 
         all.at[all.n++] = partitions.at[i];
     }
     ktxn_partitions_sort(&all);
-    struct ktxn_metadata next = x->meta;
-    next.state = KTXN_ONGOING;
-    next.updated_ms = c->frame.wall.ms;
+    struct ktxn_metadata next = ktxn_next(c, x, KTXN_ONGOING);
+    next.version = version;
     next.started_ms = x->meta.state == KTXN_ONGOING ? x->meta.started_ms : c->frame.wall.ms;
     x->began_here |= x->meta.state != KTXN_ONGOING;
     *w = ktxn_store(c, x, &next, all);
@@ -269,15 +254,16 @@ void ktxn_on_add_offsets(struct ktxn_coord *c, const struct kcoord_request *r)
     struct kwaiter *t = kwaiter_new(r, 1, respond);
     struct ktxn_write *w = NULL;
     struct ktxn *x;
-    t->errors[0] = find(c, q->transactional_id, q->producer_id, q->producer_epoch, &x);
-    if (!t->errors[0] && (x->write || ktxn_is_ending(x))) {
+    t->errors[0] =
+        ktxn_find_producer(c, q->transactional_id, q->producer_id, q->producer_epoch, &x);
+    if (!t->errors[0] && ktxn_is_busy(x)) {
         t->errors[0] = KERR_CONCURRENT_TRANSACTIONS;
     } else if (!t->errors[0]) {
         struct ktxn_partition p = {SLICE_LIT("__consumer_offsets"), r->offsets_partition};
         bool lacks = !ktxn_partitions_have(&x->partitions, p.topic, p.partition);
-        t->errors[0] = add(c, x, (struct ktxn_partitions){&p, lacks}, &w);
+        t->errors[0] = add(c, x, (struct ktxn_partitions){&p, lacks}, 0, &w);
     }
-    finish(c, t, w);
+    ktxn_finish(c, t, w);
 }
 
 static int32_t count_partitions(const txn_request *q)
@@ -339,8 +325,11 @@ static void add_transaction(struct ktxn_coord *c, struct kwaiter *t, const txn_r
     if (refuse(t->request, t->errors, item, n)) {
         return;
     }
-    int16_t error = find(c, q->transactional_id, q->producer_id, q->producer_epoch, &x);
-    if (!error && ((x->write && !q->verify_only) || ktxn_is_ending(x))) {
+    int16_t error =
+        ktxn_find_producer(c, q->transactional_id, q->producer_id, q->producer_epoch, &x);
+    // A leader adds partitions for a producer of version 2.
+    int8_t version = t->request->version >= VERSION_MANY && !q->verify_only ? KTXN_VERSION_2 : 0;
+    if (x && (!error || version) && (q->verify_only ? ktxn_is_ending(x) : ktxn_is_busy(x))) {
         error = KERR_CONCURRENT_TRANSACTIONS;
     }
     if (error) {
@@ -352,7 +341,7 @@ static void add_transaction(struct ktxn_coord *c, struct kwaiter *t, const txn_r
         return;
     }
     struct ktxn_write *w = NULL;
-    kwaiter_fail(t, item, n, add(c, x, missing_partitions(c, q, x), &w));
+    kwaiter_fail(t, item, n, add(c, x, missing_partitions(c, q, x), version, &w));
     if (w) {
         kwaiter_add(t, &w->base, item, n);
     }
@@ -372,43 +361,4 @@ void ktxn_on_add_partitions(struct ktxn_coord *c, const struct kcoord_request *r
         item += mine;
     }
     kwaiter_end_if_done(&c->frame, t);
-}
-
-// ---- EndTxn
-
-static int16_t end(struct ktxn_coord *c, const struct end_txn_request *q, struct ktxn_write **w)
-{
-    struct ktxn *x;
-    int16_t error = find(c, q->transactional_id, q->producer_id, q->producer_epoch, &x);
-    if (error) {
-        return error;
-    }
-    if (x->write) {
-        return KERR_CONCURRENT_TRANSACTIONS;
-    }
-    if (x->meta.state == KTXN_ONGOING) {
-        struct ktxn_metadata next = x->meta;
-        next.state = q->committed ? KTXN_PREPARE_COMMIT : KTXN_PREPARE_ABORT;
-        next.updated_ms = c->frame.wall.ms;
-        *w = ktxn_store(c, x, &next, x->partitions);
-        return KERR_NONE;
-    }
-    if (x->meta.state == (q->committed ? KTXN_PREPARE_COMMIT : KTXN_PREPARE_ABORT)) {
-        return KERR_CONCURRENT_TRANSACTIONS;
-    }
-    if (x->meta.state != (q->committed ? KTXN_COMPLETE_COMMIT : KTXN_COMPLETE_ABORT)) {
-        return KERR_INVALID_TXN_STATE;
-    }
-    // The producer has missed the first response, or it ends a later transaction, of which a
-    // deposed coordinator knows nothing. Only the present coordinator can write the state again.
-    *w = ktxn_store(c, x, &x->meta, x->partitions);
-    return KERR_NONE;
-}
-
-void ktxn_on_end(struct ktxn_coord *c, const struct kcoord_request *r)
-{
-    struct kwaiter *t = kwaiter_new(r, 1, respond);
-    struct ktxn_write *w = NULL;
-    t->errors[0] = end(c, r->msg, &w);
-    finish(c, t, w);
 }

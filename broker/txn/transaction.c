@@ -8,7 +8,7 @@
 #include "broker/txn/coord.h"
 
 enum { RETRY_MS = 500, RETRY_MAX_MS = 60000 }; // after a write that failed
-enum { KEY_VERSION = 0, VALUE_VERSION = 0 };
+enum { KEY_VERSION = 0 };
 
 const char *ktxn_state_name(enum ktxn_state s)
 {
@@ -25,6 +25,21 @@ const char *ktxn_state_name(enum ktxn_state s)
 bool ktxn_is_ending(const struct ktxn *x)
 {
     return x->meta.state == KTXN_PREPARE_COMMIT || x->meta.state == KTXN_PREPARE_ABORT;
+}
+
+bool ktxn_is_busy(const struct ktxn *x)
+{
+    return x->write || ktxn_is_ending(x);
+}
+
+bool ktxn_take_id(struct ktxn_coord *c, int64_t *id)
+{
+    if (c->fresh_id < 0 || c->took_id) {
+        return false;
+    }
+    *id = c->fresh_id;
+    c->took_id = true;
+    return true;
 }
 
 int16_t ktxn_status(const struct ktxn_coord *c, struct slice id)
@@ -47,6 +62,7 @@ struct ktxn *ktxn_add(struct ktxn_coord *c, struct slice id)
     x->part = &c->parts[kframe_partition(&c->frame, id)];
     x->meta = (struct ktxn_metadata){.producer = -1,
                                      .last_producer = -1,
+                                     .next_producer = -1,
                                      .epoch = -1,
                                      .last_epoch = -1,
                                      .started_ms = -1,
@@ -83,6 +99,24 @@ void ktxn_drop(struct ktxn_coord *c, struct ktxn *x)
 
 // ---- records
 
+struct ktxn_metadata ktxn_next(const struct ktxn_coord *c, const struct ktxn *x,
+                               enum ktxn_state state)
+{
+    struct ktxn_metadata next = x->meta;
+    next.state = state;
+    next.last_producer = x->meta.producer;
+    next.next_producer = -1;
+    next.updated_ms = c->frame.wall.ms;
+    return next;
+}
+
+// A transaction of version 2 needs the tagged fields at any level. Without them the next coordinator
+// would not recognize a repeated EndTxn, and would lose a producer id that was handed out.
+static bool is_flexible(const struct ktxn_coord *c, const struct ktxn_metadata *meta)
+{
+    return c->level > 0 || (meta->version >= KTXN_VERSION_2 && meta->state != KTXN_EMPTY);
+}
+
 static struct slice encode(struct ktxn_coord *c, const struct ktxn_metadata *meta,
                            const struct ktxn_partitions *partitions)
 {
@@ -91,13 +125,19 @@ static struct slice encode(struct ktxn_coord *c, const struct ktxn_metadata *met
                                       .transaction_timeout_ms = meta->timeout_ms,
                                       .transaction_status = (int8_t)meta->state,
                                       .transaction_last_update_timestamp_ms = meta->updated_ms,
-                                      .transaction_start_timestamp_ms = meta->started_ms};
+                                      .transaction_start_timestamp_ms = meta->started_ms,
+                                      .previous_producer_id = meta->last_producer,
+                                      .next_producer_id = meta->next_producer,
+                                      .client_transaction_version = meta->version,
+                                      .next_producer_epoch = -1};
     if (meta->state != KTXN_EMPTY) { // else null, as Kafka has it
         v.transaction_partitions =
             ktxn_partitions_by_topic(c, partitions, &v.transaction_partitions_n);
     }
     struct buf b = {0};
-    kframe_encode(&b, &kmsg_transaction_log_value, VALUE_VERSION, &v);
+    int16_t version = is_flexible(c, meta) ? KTXN_VALUE_FLEXIBLE : 0;
+    kout_i16(&b, version);
+    kmsg_encode(&b, (struct kmsg_form){&kmsg_transaction_log_value, version, version > 0}, &v);
     struct slice record = ktext_keep(buf_slice(&b));
     buf_fini(&b);
     return record;
@@ -129,21 +169,23 @@ struct ktxn_write *ktxn_store(struct ktxn_coord *c, struct ktxn *x,
 
 struct ktxn_write *ktxn_abort(struct ktxn_coord *c, struct ktxn *x)
 {
-    struct ktxn_metadata next = x->meta;
-    next.state = KTXN_PREPARE_ABORT;
+    struct ktxn_metadata next = ktxn_next(c, x, KTXN_PREPARE_ABORT);
     if (next.epoch < INT16_MAX) { // always, since no producer gets the last epoch
         next.epoch++;
     }
-    next.last_epoch = -1;
-    next.updated_ms = c->frame.wall.ms;
+    next.version = c->level >= KTXN_VERSION_2 ? KTXN_VERSION_2 : x->meta.version;
+    next.last_epoch = next.version ? x->meta.epoch : -1; // in version 2 the producer may recover
     return ktxn_store(c, x, &next, x->partitions);
 }
 
 static void complete(struct ktxn_coord *c, struct ktxn *x)
 {
-    struct ktxn_metadata next = x->meta;
-    next.state = x->meta.state == KTXN_PREPARE_COMMIT ? KTXN_COMPLETE_COMMIT : KTXN_COMPLETE_ABORT;
-    next.updated_ms = c->frame.wall.ms;
+    struct ktxn_metadata next = ktxn_next(
+        c, x, x->meta.state == KTXN_PREPARE_COMMIT ? KTXN_COMPLETE_COMMIT : KTXN_COMPLETE_ABORT);
+    if (x->meta.next_producer >= 0) {
+        next.producer = x->meta.next_producer;
+        next.epoch = 0;
+    }
     ktxn_store(c, x, &next, (struct ktxn_partitions){0});
 }
 
@@ -165,6 +207,7 @@ static void mark(struct ktxn_coord *c, struct ktxn *x)
     a->mark.producer_id = x->meta.producer;
     a->mark.producer_epoch = x->meta.epoch;
     a->mark.commit = x->meta.state == KTXN_PREPARE_COMMIT;
+    a->mark.version = x->meta.version;
     a->mark.inherited = !x->began_here;
     a->mark.coordinator_epoch = x->part->epoch;
     a->mark.topics = topics;
@@ -232,8 +275,7 @@ void ktxn_on_timer(struct ktxn_coord *c, struct ktxn *x)
                    SLICE_ARG(x->id.name), x->meta.timeout_ms);
         ktxn_abort(c, x);
     } else {
-        struct ktxn_metadata next = x->meta;
-        next.state = KTXN_DEAD;
+        struct ktxn_metadata next = ktxn_next(c, x, KTXN_DEAD);
         ktxn_store(c, x, &next, (struct ktxn_partitions){0});
     }
 }

@@ -46,6 +46,7 @@ static void on_mark(struct ktxn_rig *r, int broker, const struct kaction *a)
                                 .producer_id = a->mark.producer_id,
                                 .producer_epoch = a->mark.producer_epoch,
                                 .commit = a->mark.commit,
+                                .version = a->mark.version,
                                 .coordinator_epoch = a->mark.coordinator_epoch};
     struct transaction_log_value v = {
         .transaction_partitions = (struct transaction_log_value_topic *)(uintptr_t)a->mark.topics,
@@ -86,6 +87,7 @@ void ktxn_rig_step(struct ktxn_rig *r, int broker, struct kcoord_event ev)
     ev.now = r->now;
     ev.wall = r->wall;
     ev.fresh_id = r->no_ids ? -1 : r->next_id;
+    ev.txn_level = r->level;
     struct kcoord_out out;
     ktxn_step(r->coords[broker], &ev, &out);
     r->last[broker] = out;
@@ -256,6 +258,47 @@ void ktxn_rig_crash(struct ktxn_rig *r, int broker, size_t kept)
             load(r, i);
         }
     }
+}
+
+// ---- records
+
+void ktxn_rig_put(struct ktxn_rig *r, const char *id, const struct transaction_log_value *v)
+{
+    struct ktxn_rig_write w = {.partition = ktext_partition(slice_str(id), KTXN_RIG_PARTS)};
+    struct buf key = {0}, value = {0};
+    kout_i16(&key, 0);
+    kmsg_encode(&key, (struct kmsg_form){&kmsg_transaction_log_key, 0, false},
+                &(struct transaction_log_key){slice_str(id)});
+    kout_i16(&value, 1);
+    kmsg_encode(&value, (struct kmsg_form){&kmsg_transaction_log_value, 1, true}, v);
+    struct kbatch_builder m;
+    kbatch_begin(&m, &w.batch, 0, r->wall.ms);
+    kbatch_put(&m, buf_slice(&key), buf_slice(&value), r->wall.ms);
+    kbatch_end(&m);
+    append(r, &w);
+    buf_fini(&w.batch);
+    buf_fini(&key);
+    buf_fini(&value);
+    ktxn_rig_lead(r, w.partition, r->leaders[w.partition], 0);
+}
+
+int16_t ktxn_rig_last(struct ktxn_rig *r, const char *id, struct arena *mem,
+                      struct transaction_log_value *v)
+{
+    struct slice log = buf_slice(&r->logs[ktext_partition(slice_str(id), KTXN_RIG_PARTS)]);
+    struct kbatch b;
+    do {
+        must(!kbatch_next(&log, &b));
+    } while (log.n);
+    struct kin in = kin_of(b.records);
+    struct krecord record;
+    krecord_next(&in, &record);
+    in = kin_of(record.value);
+    int16_t version = kin_i16(&in);
+    kmsg_decode(&in, (struct kmsg_form){&kmsg_transaction_log_value, version, version > 0},
+                DECODED_MAX, mem, v);
+    must(!in.err);
+    return version;
 }
 
 // ---- life

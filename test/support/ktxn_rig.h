@@ -34,6 +34,7 @@ struct ktxn_rig_mark {
     int64_t producer_id;
     int16_t producer_epoch;
     bool commit;
+    int8_t version;
     int32_t coordinator_epoch;
     struct arena mem;
     const struct transaction_log_value_topic *topics;
@@ -53,6 +54,7 @@ struct ktxn_rig {
     int32_t epochs[KTXN_RIG_PARTS];
     int64_t next_id; // of producers
     bool no_ids;
+    int16_t level;    // of transaction.version
     bool hold_writes; // they wait for ktxn_rig_written()
     int16_t write_error;
     struct ktxn_rig_write *writes;
@@ -72,6 +74,12 @@ void ktxn_rig_pass(struct ktxn_rig *r, int64_t ms); // with every TICK that is d
 void ktxn_rig_written(struct ktxn_rig *r, size_t i, int16_t error);
 void ktxn_rig_drop_mark(struct ktxn_rig *r, size_t i);
 void ktxn_rig_marked(struct ktxn_rig *r); // all partitions have the markers of the oldest MARK
+
+// Appends a record as another coordinator would, and loads its partition again.
+void ktxn_rig_put(struct ktxn_rig *r, const char *id, const struct transaction_log_value *v);
+// Decodes the last record of the id's partition, and returns the version of its value.
+int16_t ktxn_rig_last(struct ktxn_rig *r, const char *id, struct arena *mem,
+                      struct transaction_log_value *v);
 
 // Another broker leads from now on. Of the writes under way the first `kept` are in its log.
 void ktxn_rig_lead(struct ktxn_rig *r, int32_t partition, int broker, size_t kept);

@@ -18,6 +18,7 @@ struct world {
     int64_t id; // of the producer
     int16_t epoch;
     int32_t sequence;
+    bool has_version_2;
 };
 
 #define ASK(w, name, version, q)                           \
@@ -64,7 +65,8 @@ static int16_t add(struct world *w, const char *topic)
         .partition_error_code;
 }
 
-static int16_t produce(struct world *w, const char *value)
+// Does not end the round. The rig gives a topic the bytes of its name as its id.
+static void send_record(struct world *w, const char *value)
 {
     struct buf batch = {0};
     struct kbatch_builder m;
@@ -74,22 +76,45 @@ static int16_t produce(struct world *w, const char *value)
     kbatch_end(&m);
     struct produce_request_partition p = {.index = 0, .records = buf_slice(&batch)};
     struct produce_request_topic t = {
-        .name = SLICE_LIT("t"), .partition_data = &p, .partition_data_n = 1};
+        .name = SLICE_LIT("t"), .topic_id = {"t"}, .partition_data = &p, .partition_data_n = 1};
     struct produce_request q = {.transactional_id = SLICE_LIT("x"),
                                 .acks = -1,
                                 .timeout_ms = 1000,
                                 .topic_data = &t,
                                 .topic_data_n = 1};
-    int16_t error = ASK(w, produce, 8, &q)->responses[0].partition_responses[0].error_code;
+    struct buf frame = {0};
+    krig_put_request(&frame, KAPI_produce, w->has_version_2 ? 13 : 8, 1, &q);
+    krig_bytes(w->r, w->c, buf_slice(&frame));
+    buf_fini(&frame);
     buf_fini(&batch);
+}
+
+static int16_t take_result(struct world *w)
+{
+    const struct produce_response *a =
+        krig_answer(w->r, w->c, KAPI_produce, w->has_version_2 ? 13 : 8, 1);
+    int16_t error = a->responses[0].partition_responses[0].error_code;
     w->sequence += !error;
     return error;
+}
+
+static int16_t produce(struct world *w, const char *value)
+{
+    send_record(w, value);
+    krig_turn(w->r);
+    return take_result(w);
 }
 
 static int16_t end(struct world *w, bool commit)
 {
     struct end_txn_request q = {SLICE_LIT("x"), w->id, w->epoch, commit};
-    return ASK(w, end_txn, 3, &q)->error_code;
+    const struct end_txn_response *a = ASK(w, end_txn, w->has_version_2 ? 5 : 3, &q);
+    if (w->has_version_2 && !a->error_code) {
+        w->id = a->producer_id;
+        w->epoch = a->producer_epoch;
+        w->sequence = 0;
+    }
+    return a->error_code;
 }
 
 static const struct fetch_response_partition *fetch(struct world *w, int64_t offset)
@@ -185,7 +210,7 @@ static int16_t commit_offset(struct world *w, int64_t offset)
 {
     struct txn_offset_commit_request_partition p = {0, offset, -1, SLICE_LIT("")};
     struct txn_offset_commit_request_topic t = {
-        .name = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
+        .name = SLICE_LIT("t"), .topic_id = {"t"}, .partitions = &p, .partitions_n = 1};
     struct txn_offset_commit_request q = {.transactional_id = SLICE_LIT("x"),
                                           .group_id = SLICE_LIT("g"),
                                           .producer_id = w->id,
@@ -194,7 +219,10 @@ static int16_t commit_offset(struct world *w, int64_t offset)
                                           .member_id = SLICE_LIT(""),
                                           .topics = &t,
                                           .topics_n = 1};
-    return ASK(w, txn_offset_commit, 3, &q)->topics[0].partitions[0].error_code;
+    return ASK(w, txn_offset_commit, w->has_version_2 ? 6 : 3, &q)
+        ->topics[0]
+        .partitions[0]
+        .error_code;
 }
 
 static void test_offsets_appear_with_the_commit(void **state)
@@ -306,6 +334,136 @@ static void test_without_verification(void **state)
     krig_free(&w.r);
 }
 
+// ---- version 2
+
+static void begin_2(struct world *w)
+{
+    begin(w);
+    krig_feature(w->r, KFEATURE_TRANSACTION, 2);
+    w->has_version_2 = true;
+}
+
+static int16_t send_marker(struct world *w, int16_t epoch)
+{
+    int32_t zero = 0;
+    struct write_txn_markers_request_topic t = {SLICE_LIT("t"), &zero, 1};
+    struct write_txn_markers_request_marker m = {w->id, epoch, false, &t, 1, w->r->leader_epoch, 2};
+    struct write_txn_markers_request q = {&m, 1};
+    return ASK(w, write_txn_markers, 2, &q)->markers->topics->partitions->error_code;
+}
+
+static void test_leaders_add_the_partitions(void **state)
+{
+    (void)state;
+    struct world w;
+    int16_t error;
+    begin_2(&w);
+    w.sequence = 1;
+    assert_int_equal(produce(&w, "second"), KERR_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    w.sequence = 0;
+    assert_int_equal(produce(&w, "a"), 0);
+    assert_int_equal(commit_offset(&w, 5), 0);
+    struct world late = w;
+    assert_int_equal(end(&w, true), 0);
+    assert_int_equal(committed(&w, &error), 5);
+    assert_int_equal(send_marker(&w, w.epoch), 0); // a retry
+    assert_int_equal(produce(&w, "b"), 0);
+    assert_int_equal(send_marker(&w, w.epoch), KERR_INVALID_PRODUCER_EPOCH);
+    assert_int_equal(produce(&late, "late"), KERR_INVALID_PRODUCER_EPOCH);
+    assert_int_equal(commit_offset(&late, 6), KERR_INVALID_PRODUCER_EPOCH);
+    assert_int_equal(produce(&w, "c"), 0);
+    assert_int_equal(fetch(&w, 0)->last_stable_offset, 3);
+    assert_int_equal(end(&w, true), 0);
+    assert_int_equal(fetch(&w, 0)->last_stable_offset, 6);
+    assert_int_equal(fetch(&w, 0)->aborted_transactions_n, 0);
+    krig_free(&w.r);
+}
+
+// Leaves a transaction in PrepareCommit: the new coordinator waits 10 s to hear of the topic "u".
+static void delay_markers(struct world *w)
+{
+    begin_2(w);
+    krig_topic(w->r, "u", 1);
+    assert_int_equal(add(w, "u"), 0);
+    krig_crash(w->r, false);
+    w->c = krig_connect(w->r);
+    krig_topic(w->r, "__transaction_state", 2);
+    krig_topic(w->r, "t", 1);
+    assert_int_equal(end(w, true), 0);
+}
+
+static void test_a_batch_waits_for_the_last_markers(void **state)
+{
+    (void)state;
+    struct world w;
+    delay_markers(&w);
+    send_record(&w, "a");
+    for (int ms = 0; ms < 100; ms++) {
+        assert_false(krig_has_answer(w.r, w.c));
+        krig_pass_ms(w.r, 1);
+    }
+    krig_pass_ms(w.r, 20);
+    assert_int_equal(take_result(&w), KERR_CONCURRENT_TRANSACTIONS);
+    send_record(&w, "a");
+    krig_turn(w.r);
+    krig_topic(w.r, "u", 1);
+    krig_pass_ms(w.r, 90); // the markers are sent again
+    krig_pass_ms(w.r, 20);
+    assert_int_equal(take_result(&w), 0);
+    krig_free(&w.r);
+}
+
+static void test_the_broker_stops_while_a_batch_waits(void **state)
+{
+    (void)state;
+    struct world w;
+    delay_markers(&w);
+    send_record(&w, "a");
+    krig_turn(w.r);
+    assert_false(krig_has_answer(w.r, w.c));
+    krig_free(&w.r);
+}
+
+static void test_a_topic_is_deleted_while_a_batch_waits(void **state)
+{
+    (void)state;
+    struct world w;
+    delay_markers(&w);
+    send_record(&w, "a");
+    krig_turn(w.r);
+    krig_topic_gone(w.r, "t");
+    krig_pass_ms(w.r, 1);
+    assert_int_equal(take_result(&w), KERR_UNKNOWN_TOPIC_ID);
+    assert_int_equal(commit_offset(&w, 5), KERR_UNKNOWN_TOPIC_ID);
+    krig_free(&w.r);
+}
+
+static void test_version_2_needs_the_coordinator_in_any_case(void **state)
+{
+    (void)state;
+    struct world w = {.r = krig_new("transaction.partition.verification.enable=false"),
+                      .has_version_2 = true};
+    w.c = krig_connect(w.r);
+    krig_topic(w.r, "t", 1);
+    assert_int_equal(produce(&w, "a"), KERR_NOT_ENOUGH_REPLICAS);
+    krig_free(&w.r);
+}
+
+static void test_old_protocols_have_no_topic_ids(void **state)
+{
+    (void)state;
+    for (int has_ids = 0; has_ids < 2; has_ids++) {
+        struct world w = {.r = krig_new(has_ids ? "" : "inter.broker.protocol.version=2.7")};
+        w.c = krig_connect(w.r);
+        krig_topic(w.r, "t", 1);
+        const struct api_versions_response_api_key *first =
+            ASK(&w, api_versions, 0, &(struct api_versions_request){0})->api_keys;
+        assert_int_equal(first->api_key, KAPI_produce);
+        assert_int_equal(first->max_version, 12 + has_ids);
+        krig_free(&w.r);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -318,6 +476,12 @@ int main(void)
         cmocka_unit_test(test_the_next_coordinator_gives_up_an_unknown_topic),
         cmocka_unit_test(test_a_marker_needs_a_producer),
         cmocka_unit_test(test_without_verification),
+        cmocka_unit_test(test_leaders_add_the_partitions),
+        cmocka_unit_test(test_a_batch_waits_for_the_last_markers),
+        cmocka_unit_test(test_the_broker_stops_while_a_batch_waits),
+        cmocka_unit_test(test_a_topic_is_deleted_while_a_batch_waits),
+        cmocka_unit_test(test_version_2_needs_the_coordinator_in_any_case),
+        cmocka_unit_test(test_old_protocols_have_no_topic_ids),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -93,6 +93,8 @@ static void fill(const struct kmsg_struct *type, uint8_t *msg, struct arena *a)
             } else if (f->kind == KMSG_STR) {
                 *(struct slice *)(void *)item = SLICE_LIT("x");
             }
+        } else if (f->kind == KMSG_UUID) {
+            *at = 'x'; // the id of the topic "x"
         } else if (f->kind == KMSG_STR) {
             bool none = strcmp(f->name, "transactional_id") == 0;
             *(struct slice *)(void *)at = none ? SLICE_NULL : SLICE_LIT("x");
@@ -156,7 +158,6 @@ static void test_every_request(void **state)
                 ((struct produce_request *)(void *)q)->acks = 1;
             } else if (route->key == KAPI_fetch) {
                 ((struct fetch_request *)(void *)q)->session_epoch = -1;
-                ((struct fetch_request *)(void *)q)->topics->topic_id.bytes[0] = 'x';
             } else if (route->key == KAPI_metadata) {
                 memset(&((struct metadata_request *)(void *)q)->topics->topic_id, 0, 16);
             }

@@ -2,7 +2,8 @@
 //
 // Producers with transactions over three coordinators, which crash and take over from each other at
 // any write, while answers are lost, markers are late and old producers go on. Each seed is one
-// history.
+// history. Half of the producers use version 2, the level of the feature changes, and in half of the
+// histories the ids begin near the end of their epochs.
 //
 // What must hold:
 //   - The records of a transaction are committed in all partitions or in none.
@@ -46,6 +47,7 @@ enum plant {
     PLANT_EARLY_ANSWER,    // a write counts before the other replicas have it
     PLANT_LOST_MARKER,     // a partition is left without its marker
     PLANT_NO_QUESTION,     // partitions do not ask the coordinator
+    PLANT_LAX_MARKER,      // a marker of version 2 ends a transaction of its own epoch
     PLANT_COUNT
 };
 
@@ -55,6 +57,7 @@ enum result { OPEN, COMMITTED, ABORTED };
 
 struct record {
     int producer, txn;
+    int64_t producer_id;
     enum result result;
 };
 
@@ -81,6 +84,7 @@ struct producer {
     enum step step;
     int64_t producer_id;
     int16_t epoch;
+    bool has_version_2;
     bool replaced; // a later one has its id
     int txn;
     unsigned places; // of the transaction, and where it still has to write
@@ -89,10 +93,11 @@ struct producer {
     struct ktxn_ask *ask;
     uint32_t ends; // WRITING: when the partition asked
     // A record that is still under way when the producer has given it up. It aborts the transaction
-    // and asks for a new epoch.
+    // and gets a new epoch.
     struct {
         bool is;
         int place, txn;
+        int64_t producer_id;
         int16_t epoch;
     } late;
     bool wanted[TXNS], told[TXNS];
@@ -105,7 +110,8 @@ struct world {
     struct place places[PLACES];
     struct producer producers[PRODUCERS];
     int producers_n;
-    const char *wrong; // the rule that was violated; NULL: none
+    struct ktxn_rig_mark copies[PLACES]; // of markers of version 2, which may arrive again
+    const char *wrong;                   // the rule that was violated; NULL: none
 };
 
 static uint32_t below(struct world *w, uint32_t n)
@@ -148,7 +154,7 @@ static bool write_record(struct world *w, const struct producer *p, int place, i
     s->epoch = epoch;
     s->open = true;
     assert_true(at->n < RECORDS);
-    at->records[at->n++] = (struct record){(int)(p - w->producers), txn, OPEN};
+    at->records[at->n++] = (struct record){(int)(p - w->producers), txn, p->producer_id, OPEN};
     return true;
 }
 
@@ -157,8 +163,12 @@ static void write_marker(struct world *w, const struct ktxn_rig_mark *m, int pla
     struct place *at = &w->places[place];
     struct seen *s = see(at, m->producer_id);
     bool old = m->coordinator_epoch < s->coordinator_epoch && w->plant != PLANT_OLD_COORDINATOR;
-    if (m->producer_epoch < s->epoch || old) {
+    bool is_next = m->version == 2 && m->producer_epoch == s->epoch && s->open;
+    if (m->producer_epoch < s->epoch || old || (is_next && w->plant != PLANT_LAX_MARKER)) {
         return;
+    }
+    if (m->version == 2) {
+        w->copies[place] = *m;
     }
     s->epoch = m->producer_epoch;
     s->coordinator_epoch = m->coordinator_epoch;
@@ -166,7 +176,7 @@ static void write_marker(struct world *w, const struct ktxn_rig_mark *m, int pla
     s->ends++;
     for (size_t i = 0; i < at->n; i++) {
         struct record *x = &at->records[i];
-        if (x->result == OPEN && w->producers[x->producer].producer_id == m->producer_id) {
+        if (x->result == OPEN && x->producer_id == m->producer_id) {
             x->result = m->commit ? COMMITTED : ABORTED;
         }
     }
@@ -188,7 +198,8 @@ static void ask_for_id(struct world *w, struct producer *p)
     ask(w, p, KAPI_init_producer_id, 4, &q);
 }
 
-// Of the places in a set of bits, all in the topic "t".
+// Of the places in a set of bits, all in the topic "t". Only a producer that adds them itself asks in
+// version 3.
 static void ask_to_add(struct world *w, struct producer *p, unsigned places, bool verify)
 {
     int32_t of[PLACES];
@@ -200,15 +211,16 @@ static void ask_to_add(struct world *w, struct producer *p, unsigned places, boo
     }
     struct add_partitions_to_txn_request_transaction x = {
         slice_str(ids[p->id]), p->producer_id, p->epoch, verify, &t, 1};
-    struct add_partitions_to_txn_request q = {.transactions = &x, .transactions_n = 1};
-    ask(w, p, KAPI_add_partitions_to_txn, 4, &q);
+    struct add_partitions_to_txn_request q = {&x, 1, x.transactional_id, p->producer_id, p->epoch,
+                                              &t, 1};
+    ask(w, p, KAPI_add_partitions_to_txn, verify || p->has_version_2 ? 4 : 3, &q);
 }
 
 static void ask_to_end(struct world *w, struct producer *p)
 {
     struct end_txn_request q = {slice_str(ids[p->id]), p->producer_id, p->epoch, p->commit};
     p->wanted[p->txn] |= p->commit;
-    ask(w, p, KAPI_end_txn, 3, &q);
+    ask(w, p, KAPI_end_txn, p->has_version_2 ? 5 : 3, &q);
 }
 
 static int first_of(unsigned places)
@@ -227,6 +239,7 @@ static void write_next(struct world *w, struct producer *p, int place, bool last
         p->late.place = place;
         p->late.txn = p->txn;
         p->late.epoch = p->epoch;
+        p->late.producer_id = p->producer_id;
         p->commit = false;
         p->step = ENDING;
         return;
@@ -248,8 +261,7 @@ static void go_on(struct world *w, struct producer *p)
         }
         p->places = p->to_write = 1 + below(w, (1 << PLACES) - 1);
         p->commit = below(w, 3) > 0;
-        p->step = ADDING;
-        ask_to_add(w, p, p->places, false);
+        p->step = p->has_version_2 ? WRITING : ADDING;
         break;
     case ADDING:
         ask_to_add(w, p, p->places, false);
@@ -261,7 +273,7 @@ static void go_on(struct world *w, struct producer *p)
             write_next(w, p, place, below(w, 2));
         } else {
             p->ends = s->ends;
-            ask_to_add(w, p, 1u << place, true);
+            ask_to_add(w, p, 1u << place, !p->has_version_2);
         }
         break;
     }
@@ -316,11 +328,14 @@ static int16_t error_of(const struct ktxn_ask *ask)
            : ask->key == KAPI_init_producer_id
                ? ((const struct init_producer_id_response *)a)->error_code
            : ask->key == KAPI_end_txn ? ((const struct end_txn_response *)a)->error_code
-                                      : ((const struct add_partitions_to_txn_response *)a)
-                                            ->results_by_transaction[0]
-                                            .topic_results[0]
-                                            .results_by_partition[0]
-                                            .partition_error_code;
+           : ask->version < 4
+               ? ((const struct add_partitions_to_txn_response *)a)
+                     ->results_by_topic_v3_and_below->results_by_partition->partition_error_code
+               : ((const struct add_partitions_to_txn_response *)a)
+                     ->results_by_transaction[0]
+                     .topic_results[0]
+                     .results_by_partition[0]
+                     .partition_error_code;
 }
 
 static void on_answer(struct world *w, struct producer *p)
@@ -336,7 +351,14 @@ static void on_answer(struct world *w, struct producer *p)
         on_id(w, p, a);
     } else if (!error && p->step == ENDING) {
         p->told[p->txn] = p->commit;
-        p->step = p->late.is && p->late.txn == p->txn ? START : IDLE;
+        p->step = !p->has_version_2 && p->late.is && p->late.txn == p->txn ? START : IDLE;
+        if (p->has_version_2) {
+            p->producer_id = ((const struct end_txn_response *)a)->producer_id;
+            p->epoch = ((const struct end_txn_response *)a)->producer_epoch;
+        }
+        if (p->epoch == INT16_MAX) {
+            blame(w, "a producer has the last epoch");
+        }
     } else if (!error) {
         on_added(w, p);
     }
@@ -360,6 +382,9 @@ static void deliver_late_record(struct world *w, struct producer *p)
         return;
     }
     p->late.is = false;
+    if (p->late.producer_id != p->producer_id) {
+        return;
+    }
     int16_t epoch = p->epoch;
     struct ktxn_ask *before = p->ask;
     p->epoch = p->late.epoch;
@@ -378,6 +403,7 @@ static void add_producer(struct world *w)
     if (w->producers_n < PRODUCERS) {
         struct producer *p = &w->producers[w->producers_n++];
         *p = (struct producer){.id = (int)below(w, IDS), .producer_id = -1, .epoch = -1, .txn = -1};
+        p->has_version_2 = below(w, 2);
     }
 }
 
@@ -433,8 +459,17 @@ static void deliver_marker(struct world *w)
     }
 }
 
+static void repeat_marker(struct world *w)
+{
+    int place = (int)below(w, PLACES);
+    if (w->copies[place].version) {
+        write_marker(w, &w->copies[place], place);
+    }
+}
+
 static void change_leader(struct world *w)
 {
+    w->r.level = (int16_t)below(w, 3);
     int32_t partition = (int32_t)below(w, KTXN_RIG_PARTS);
     int broker = (int)below(w, KTXN_RIG_BROKERS);
     if (broker == w->r.leaders[partition]) {
@@ -453,6 +488,8 @@ static void run_step(struct world *w)
         deliver_late_record(w, &w->producers[below(w, (uint32_t)w->producers_n)]);
     } else if (what < 780) {
         end_write(w, true);
+    } else if (what < 800) {
+        repeat_marker(w);
     } else if (what < 960) {
         deliver_marker(w);
     } else if (what < 970) {
@@ -507,6 +544,13 @@ static const char *run_seed(struct world *w, uint64_t seed, enum plant plant, si
     ktxn_rig_open(&w->r);
     w->r.hold_writes = true;
     for (int i = 0; i < IDS; i++) {
+        if (seed % 2) {
+            ktxn_rig_put(&w->r, ids[i],
+                         &(struct transaction_log_value){
+                             .producer_id = w->r.next_id++,
+                             .producer_epoch = (int16_t)(INT16_MAX - 1 - below(w, 8)),
+                             .transaction_last_update_timestamp_ms = w->r.wall.ms});
+        }
         add_producer(w);
     }
     for (int i = 0; i < STEPS && !w->wrong; i++) {

@@ -450,6 +450,212 @@ static void test_a_repeated_failure_is_logged_once(void **state)
     ktxn_rig_close(&r);
 }
 
+// ---- version 2
+
+// As a leader asks for a producer of version 2.
+static int16_t add_by_leader(struct ktxn_rig *r, struct producer p)
+{
+    int32_t partition = 0;
+    struct add_partitions_to_txn_request_topic t = {SLICE_LIT("t"), &partition, 1};
+    struct add_partitions_to_txn_request_transaction x = {SLICE_LIT(ID), p.id, p.epoch,
+                                                          false,         &t,   1};
+    struct add_partitions_to_txn_request q = {.transactions = &x, .transactions_n = 1};
+    const struct add_partitions_to_txn_response *a =
+        ktxn_rig_ask(r, ID, KAPI_add_partitions_to_txn, 4, &q)->answer;
+    return a->results_by_transaction->topic_results->results_by_partition->partition_error_code;
+}
+
+static struct producer end_2(struct ktxn_rig *r, struct producer p, bool commit)
+{
+    struct end_txn_request q = {SLICE_LIT(ID), p.id, p.epoch, commit};
+    const struct end_txn_response *a = ktxn_rig_ask(r, ID, KAPI_end_txn, 5, &q)->answer;
+    return (struct producer){a->error_code, a->producer_id, a->producer_epoch};
+}
+
+static void assert_granted(struct producer p, int64_t id, int epoch)
+{
+    assert_int_equal(p.error, 0);
+    assert_int_equal(p.id, id);
+    assert_int_equal(p.epoch, epoch);
+}
+
+static void change_coordinator(struct ktxn_rig *r)
+{
+    int32_t partition = ktext_partition(SLICE_LIT(ID), KTXN_RIG_PARTS);
+    while (r->marks_n) {
+        ktxn_rig_drop_mark(r, 0);
+    }
+    ktxn_rig_lead(r, partition, (r->leaders[partition] + 1) % KTXN_RIG_BROKERS, 0);
+}
+
+static struct producer open_at(struct ktxn_rig *r, int16_t level, int16_t epoch)
+{
+    ktxn_rig_open(r);
+    r->level = level;
+    struct transaction_log_value v;
+    kmsg_init(&kmsg_transaction_log_value, &v);
+    v.producer_id = r->next_id++;
+    v.producer_epoch = epoch;
+    v.transaction_timeout_ms = 60000;
+    v.transaction_last_update_timestamp_ms = r->wall.ms;
+    ktxn_rig_put(r, ID, &v);
+    return (struct producer){0, v.producer_id, epoch};
+}
+
+static void test_each_end_raises_the_epoch(void **state)
+{
+    (void)state;
+    for (int16_t level = 0; level <= 2; level++) {
+        struct ktxn_rig r;
+        struct producer p = open_at(&r, level, 7);
+        assert_int_equal(end_2(&r, p, true).error, KERR_INVALID_TXN_STATE);
+        assert_int_equal(add_by_leader(&r, p), 0);
+        struct producer next = end_2(&r, p, true);
+        assert_granted(next, p.id, 8);
+        change_coordinator(&r);
+        assert_int_equal(r.marks[0].producer_epoch, 8);
+        assert_int_equal(r.marks[0].version, 2);
+        assert_int_equal(end_2(&r, p, true).error, KERR_CONCURRENT_TRANSACTIONS);
+        assert_int_equal(end_2(&r, next, false).error, KERR_CONCURRENT_TRANSACTIONS);
+        assert_int_equal(add_by_leader(&r, next), KERR_CONCURRENT_TRANSACTIONS);
+        ktxn_rig_marked(&r);
+        change_coordinator(&r);
+        assert_granted(end_2(&r, p, true), p.id, 8);
+        assert_int_equal(end_2(&r, p, false).error, KERR_INVALID_TXN_STATE);
+        assert_int_equal(add_by_leader(&r, p), KERR_PRODUCER_FENCED);
+        assert_granted(end_2(&r, next, false), p.id, 9); // without a partition
+        assert_state(&r, "CompleteAbort", 0);
+        assert_granted(end_2(&r, next, false), p.id, 9);
+        assert_int_equal(end_2(&r, p, true).error, KERR_PRODUCER_FENCED);
+        ktxn_rig_close(&r);
+    }
+}
+
+static void test_the_last_end_gives_a_new_id(void **state)
+{
+    (void)state;
+    for (int16_t level = 0; level <= 2; level++) {
+        struct ktxn_rig r;
+        struct producer p = open_at(&r, level, INT16_MAX - 1);
+        assert_int_equal(add_by_leader(&r, p), 0);
+        r.no_ids = true;
+        assert_int_equal(end_2(&r, p, true).error, KERR_COORDINATOR_LOAD_IN_PROGRESS);
+        r.no_ids = false;
+        struct producer next = end_2(&r, p, true);
+        assert_granted(next, p.id + 1, 0);
+        change_coordinator(&r);
+        assert_int_equal(r.marks[0].producer_id, p.id);
+        assert_int_equal(r.marks[0].producer_epoch, INT16_MAX);
+        assert_int_equal(add_by_leader(&r, next), KERR_CONCURRENT_TRANSACTIONS);
+        assert_int_equal(add(&r, next, "t", 0), KERR_CONCURRENT_TRANSACTIONS);
+        assert_int_equal(go_on(&r, next.id, 0).error, KERR_CONCURRENT_TRANSACTIONS);
+        ktxn_rig_marked(&r);
+        change_coordinator(&r);
+        assert_granted(end_2(&r, p, true), next.id, 0);
+        assert_int_equal(add_by_leader(&r, next), 0);
+        assert_int_equal(end_2(&r, p, true).error, KERR_INVALID_PRODUCER_ID_MAPPING);
+        ktxn_rig_close(&r);
+    }
+}
+
+// The abort for a timeout can take the last epoch, with which no producer may go on (KAFKA-20090).
+static void test_a_producer_recovers_from_a_timeout(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        bool is_last = i & 1, by_init = i & 2;
+        struct ktxn_rig r;
+        struct producer p = open_at(&r, 2, is_last ? INT16_MAX - 1 : 7);
+        assert_int_equal(add_by_leader(&r, p), 0);
+        ktxn_rig_pass(&r, 60000);
+        assert_int_equal(r.marks[0].producer_epoch, p.epoch + 1);
+        ktxn_rig_marked(&r);
+        assert_int_equal(end_2(&r, p, true).error, KERR_INVALID_TXN_STATE);
+        for (int again = 0; again < 2; again++) {
+            assert_granted(by_init ? go_on(&r, p.id, p.epoch) : end_2(&r, p, false), p.id + is_last,
+                           is_last ? 0 : 8);
+        }
+        ktxn_rig_close(&r);
+    }
+}
+
+static void test_a_transaction_in_the_last_epoch_ends(void **state)
+{
+    (void)state;
+    struct ktxn_rig r;
+    struct producer p = open_at(&r, 2, INT16_MAX);
+    assert_int_equal(add_by_leader(&r, p), 0);
+    assert_granted(end_2(&r, p, true), p.id + 1, 0);
+    assert_int_equal(r.marks[0].producer_epoch, INT16_MAX);
+    ktxn_rig_close(&r);
+}
+
+// The successor has version 1, so its transaction ends in the epoch after that of the old producer.
+static void test_a_fenced_producer_gets_no_epoch(void **state)
+{
+    (void)state;
+    struct ktxn_rig r;
+    struct producer old = open_at(&r, 2, 7), p = init(&r);
+    assert_int_equal(end_2(&r, old, false).error, KERR_PRODUCER_FENCED);
+    assert_int_equal(add(&r, p, "t", 0), 0);
+    assert_int_equal(end(&r, p, false), 0);
+    assert_int_equal(r.marks[0].version, 0);
+    ktxn_rig_marked(&r);
+    assert_int_equal(end_2(&r, old, false).error, KERR_PRODUCER_FENCED);
+    ktxn_rig_close(&r);
+}
+
+static void test_the_level_decides_on_the_format(void **state)
+{
+    (void)state;
+    for (int16_t level = 0; level <= 2; level++) {
+        struct ktxn_rig r;
+        struct arena mem = {0};
+        struct transaction_log_value v;
+        struct producer p = open_at(&r, level, 7);
+        assert_int_equal(add(&r, p, "t", 0), 0);
+        assert_int_equal(ktxn_rig_last(&r, ID, &mem, &v), level > 0);
+        assert_int_equal(v.client_transaction_version, 0);
+        assert_int_equal(v.previous_producer_id, level ? p.id : -1);
+        assert_int_equal(v.next_producer_id, -1);
+        assert_int_equal(v.next_producer_epoch, -1);
+        ktxn_rig_pass(&r, 60000);
+        assert_int_equal(ktxn_rig_last(&r, ID, &mem, &v), level > 0);
+        assert_int_equal(v.client_transaction_version, level == 2 ? 2 : 0);
+        arena_fini(&mem);
+        ktxn_rig_close(&r);
+    }
+}
+
+// Returns the number of ids, or the negative error.
+static int count_matches(struct ktxn_rig *r, const char *pattern)
+{
+    struct list_transactions_request q = {.duration_filter = -1,
+                                          .transactional_id_pattern = slice_str(pattern)};
+    const struct list_transactions_response *a =
+        ktxn_rig_ask(r, NULL, KAPI_list_transactions, 2, &q)->answer;
+    return a->error_code ? -a->error_code : a->transaction_states_n;
+}
+
+static void test_list_by_pattern(void **state)
+{
+    (void)state;
+    struct ktxn_rig r;
+    ktxn_rig_open(&r);
+    assert_int_equal(init_named(&r, "orders-1"), 0);
+    assert_int_equal(init_named(&r, "orders-x"), 0);
+    assert_int_equal(count_matches(&r, ""), 2);
+    assert_int_equal(count_matches(&r, "orders"), 0);
+    assert_int_equal(count_matches(&r, "orders-\\d"), 1);
+    assert_int_equal(count_matches(&r, "(?=o).*"), -KERR_INVALID_REGULAR_EXPRESSION);
+    char id[8000] = {0};
+    memset(id, 'a', sizeof(id) - 1);
+    assert_int_equal(init_named(&r, id), 0);
+    assert_int_equal(count_matches(&r, "a*"), 1);
+    assert_int_equal(count_matches(&r, "(.*a){900}b"), -KERR_INVALID_REGULAR_EXPRESSION);
+    ktxn_rig_close(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -468,6 +674,13 @@ int main(void)
         cmocka_unit_test(test_damaged_log),
         cmocka_unit_test(test_memory_is_bounded),
         cmocka_unit_test(test_a_repeated_failure_is_logged_once),
+        cmocka_unit_test(test_each_end_raises_the_epoch),
+        cmocka_unit_test(test_the_last_end_gives_a_new_id),
+        cmocka_unit_test(test_a_producer_recovers_from_a_timeout),
+        cmocka_unit_test(test_a_transaction_in_the_last_epoch_ends),
+        cmocka_unit_test(test_a_fenced_producer_gets_no_epoch),
+        cmocka_unit_test(test_the_level_decides_on_the_format),
+        cmocka_unit_test(test_list_by_pattern),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
