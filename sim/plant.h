@@ -50,6 +50,7 @@
     PLANT(NO_SEQUENCE, 0, "no-sequence", "a repeated batch is not recognised")                   \
     PLANT(OVERTAKING, 0, "overtaking", "a request passes one that waits for the coordinator")    \
     PLANT(WRONG_MARKER, 0, "wrong-marker", "one partition aborts a committed transaction")       \
+    PLANT(SAME_EPOCH, 0, "same-epoch", "a marker of version 2 does not raise the epoch")         \
     PLANT(NO_ABORTED, 0, "no-aborted", "consumers are not told of aborted transactions")         \
     PLANT(LOST_OFFSET, 0, "lost-offset", "a group's offset is acknowledged and not stored")      \
     PLANT(DEAF_BROKER, 0, "deaf-broker", "a broker hears nothing more about topics")             \

@@ -61,7 +61,7 @@ void user_produce(struct user *u, int32_t broker, const struct produce *p)
     if (u->w->opt.plant == PLANT_EARLY_ACK) {
         q.acks = 1;
     }
-    user_ask(u, broker, KAPI_produce, 9, &q);
+    user_ask(u, broker, KAPI_produce, p->adds ? 12 : 9, &q);
 }
 
 // ---- plain --------------------------------------------------------------------------------------
@@ -88,7 +88,7 @@ static void begin_plain(struct user *u)
     p->offset = -1;
     for (size_t i = 0; i < n && leader >= 0; i++) {
         o.sent = p->sent[i] = truth_new_sent(&u->cluster->truth, 0, 0);
-        user_produce(u, leader, &(struct produce){topic, p->acks, SLICE_NULL, &o, 1});
+        user_produce(u, leader, &(struct produce){topic, p->acks, SLICE_NULL, &o, 1, false});
     }
 }
 

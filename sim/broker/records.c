@@ -3,6 +3,7 @@
 // Compares what is committed with what the producers have sent and were told:
 // - A batch that is acknowledged with acks=all is committed, at the offset of the answer.
 // - A batch is committed once, however often it was sent, and in the order of its producer.
+// - The markers of a transaction of version 2 have the epoch after that of its records.
 // - A transaction has one fate in all partitions, in its group's offsets and in the answer to its
 //   producer. It is committed only if the producer has asked for that.
 #include <inttypes.h>
@@ -61,6 +62,16 @@ enum fate marker_fate(const struct kbatch *marker)
     return be32_get(first_record(marker).key.p) == 1 ? FATE_COMMITTED : FATE_ABORTED;
 }
 
+static void check_epoch(struct truth *truth, const struct partition *p, const struct entry *e,
+                        const struct kbatch *marker)
+{
+    size_t txn = truth->sent[e->sent].txn;
+    if (truth->txns[txn].has_version_2 && marker->producer_epoch != e->producer_epoch + 1) {
+        report_fail(&truth->w->report, "transaction %zu of epoch %d has a marker of epoch %d in %s",
+                    txn, e->producer_epoch, marker->producer_epoch, p->name);
+    }
+}
+
 static void take_marker(struct truth *truth, struct partition *p, const struct kbatch *b)
 {
     enum fate fate = marker_fate(b);
@@ -73,6 +84,7 @@ static void take_marker(struct truth *truth, struct partition *p, const struct k
             e->fate = fate;
             if (e->sent) {
                 truth_on_fate(truth, truth->sent[e->sent].txn, fate, p->name);
+                check_epoch(truth, p, e, b);
             }
         }
     }
@@ -98,19 +110,23 @@ static size_t take_records(struct truth *truth, const struct partition *p, const
 }
 
 // A record of __transaction_state has the id at the end of its key, and a version and the producer
-// id before the epoch in its value.
+// id before the epoch in its value. The timeout and the state follow.
 static void take_epoch(struct truth *truth, const struct kbatch *b)
 {
     struct krecord r = first_record(b);
     int16_t *highest = &truth->producer_epochs[r.key.p[r.key.n - 1] - 'a'];
     int16_t epoch = (int16_t)be16_get(r.value.p + 2 + 8);
-    *highest = epoch > *highest ? epoch : *highest;
+    enum { PREPARE_COMMIT = 2, COMPLETE_COMMIT = 4 };
+    uint8_t state = r.value.p[2 + 8 + 2 + 4];
+    *highest =
+        epoch > *highest && state != PREPARE_COMMIT && state != COMPLETE_COMMIT ? epoch : *highest;
 }
 
 void truth_commit(struct truth *truth, struct partition *p, const struct kbatch *b)
 {
     struct entry e = {.base = b->base_offset,
                       .producer_id = b->producer_id,
+                      .producer_epoch = b->producer_epoch,
                       .leader_epoch = b->leader_epoch,
                       .crc = b->crc,
                       .fate = FATE_COMMITTED};

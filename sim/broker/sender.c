@@ -186,7 +186,9 @@ void sender_send(struct sender *s)
         for (size_t k = 0; k < n; k++) {
             s->requests[i][batches[k].partition] = batches[k].sent;
         }
-        user_produce(u, leader, &(struct produce){STEADY, -1, s->transactional_id, batches, n});
+        user_produce(
+            u, leader,
+            &(struct produce){STEADY, -1, s->transactional_id, batches, n, s->has_version_2});
     }
 }
 

@@ -49,6 +49,7 @@ struct sender {
     int16_t epoch;
     struct window windows[STEADY_PARTITIONS];
     bool must_bump;
+    bool has_version_2; // of transactions, which only Java has
     // Of this round: the batch that each request has for each partition. 0: none.
     size_t requests[IN_FLIGHT_MAX][STEADY_PARTITIONS];
     size_t answered;

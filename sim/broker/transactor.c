@@ -7,8 +7,10 @@
 //
 // An error that the client does not retry fails the run, unless Kafka would give it, too.
 //
-// In this version of the protocol a late request can end the next transaction of the same epoch. So
-// after a request without an answer the producer takes a new epoch for its next transaction.
+// In version 1 of the protocol a late request can end the next transaction of the same epoch. So
+// after a request without an answer the producer takes a new epoch for its next transaction. In
+// version 2 it takes no such care, and adds no partitions. Java changes between the versions at
+// random, as if it learned late of each level of the feature.
 #include <inttypes.h>
 
 #include "broker/base/text.h"
@@ -53,14 +55,15 @@ static void begin_transaction(struct transactor *t)
 {
     struct world *w = t->user.w;
     t->txn = truth_new_txn(&t->user.cluster->truth);
+    t->user.cluster->truth.txns[t->txn].has_version_2 = t->sender.has_version_2;
     t->added = 0;
     t->bursts = 1 + (int32_t)world_below(w, 3);
     t->with_offset = world_chance(w, 1, 2);
     t->commits = world_chance(w, 3, 4);
     t->step = WRITE;
-    report_line(&w->report, "%s: transaction %zu of producer %" PRId64 "/%d, to be %s",
+    report_line(&w->report, "%s: transaction %zu of producer %" PRId64 "/%d, version %d, to be %s",
                 t->user.name, t->txn, t->sender.producer_id, t->sender.epoch,
-                t->commits ? "committed" : "aborted");
+                1 + t->sender.has_version_2, t->commits ? "committed" : "aborted");
 }
 
 // ---- requests -----------------------------------------------------------------------------------
@@ -89,7 +92,7 @@ static void write_records(struct transactor *t)
     sender_expire(s);
     if (s->must_bump) {
         t->commits = false;
-        t->step = t->added ? END : INIT;
+        t->step = t->added || s->has_version_2 ? END : INIT;
         return;
     }
     if (t->bursts) {
@@ -98,13 +101,13 @@ static void write_records(struct transactor *t)
             sender_add(s, (int32_t)world_below(w, STEADY_PARTITIONS), t->txn);
         }
     }
-    t->adding = sender_partitions(s) & ~t->added;
+    t->adding = s->has_version_2 ? 0 : sender_partitions(s) & ~t->added;
     if (t->adding) {
         add_partitions(t);
     } else if (sender_partitions(s)) {
         sender_send(s);
     } else {
-        t->step = t->with_offset ? ADD_OFFSETS : END;
+        t->step = !t->with_offset ? END : s->has_version_2 ? COMMIT_OFFSET : ADD_OFFSETS;
     }
 }
 
@@ -123,7 +126,8 @@ static void commit_offset(struct transactor *t)
                                           .member_id = SLICE_LIT(""),
                                           .topics = &topic,
                                           .topics_n = 1};
-    user_ask(u, user_coordinator(u, OF_GROUP, id_of(u)), KAPI_txn_offset_commit, 3, &q);
+    user_ask(u, user_coordinator(u, OF_GROUP, id_of(u)), KAPI_txn_offset_commit,
+             t->sender.has_version_2 ? 5 : 3, &q);
 }
 
 static void ask_coordinator(struct transactor *t)
@@ -142,7 +146,7 @@ static void ask_coordinator(struct transactor *t)
                  &(struct add_offsets_to_txn_request){id, producer, epoch, id});
     } else {
         u->cluster->truth.txns[t->txn].commit_asked = t->commits;
-        user_ask(u, to, KAPI_end_txn, 3,
+        user_ask(u, to, KAPI_end_txn, t->sender.has_version_2 ? 5 : 3,
                  &(struct end_txn_request){id, producer, epoch, t->commits});
     }
 }
@@ -158,8 +162,14 @@ static void begin_round(struct user *u)
         return;
     } else if (t->step == START || (storm && world_chance(u->w, 1, 100))) {
         sender_init(&t->sender, u, id_of(u));
+        t->sender.has_version_2 = t->sender.client == JAVA && world_chance(u->w, 3, 4);
         t->step = INIT;
-    } else if (t->step == BEGIN && (u->in_doubt || t->sender.must_bump)) {
+    } else if (t->step == BEGIN && t->sender.client == JAVA && world_chance(u->w, 1, 20)) {
+        t->sender.has_version_2 = !t->sender.has_version_2;
+        t->step = t->sender.has_version_2 ? INIT : BEGIN; // Java leaves version 1 with a new epoch
+        return;
+    } else if (t->step == BEGIN && !t->sender.has_version_2 &&
+               (u->in_doubt || t->sender.must_bump)) {
         t->step = INIT;
     } else if (t->step == BEGIN) {
         begin_transaction(t);
@@ -197,11 +207,13 @@ static int16_t error_of(int16_t key, const void *answer)
     }
 }
 
-// A rival, a timeout or a late request of its own fences a producer.
+// A rival, a timeout or a late request of its own fences a producer. In version 2 a commit then finds
+// its transaction aborted.
 static bool is_justified(const struct transactor *t, int16_t error)
 {
     const struct user *u = &t->user;
     bool fenced = error == KERR_PRODUCER_FENCED || error == KERR_INVALID_PRODUCER_EPOCH;
+    fenced |= error == KERR_INVALID_TXN_STATE && t->sender.has_version_2 && t->step == END;
     if (fenced && u->cluster->truth.producer_epochs[id_of(u).p[0] - 'a'] > t->sender.epoch) {
         return true;
     }
@@ -249,6 +261,10 @@ static void on_done(struct transactor *t, const void *answer)
         truth_on_fate(&u->cluster->truth, t->txn, t->commits ? FATE_COMMITTED : FATE_ABORTED,
                       "the answer");
         t->offset = t->commits && t->with_offset ? (int64_t)t->txn : t->offset;
+        if (t->sender.has_version_2) {
+            const struct end_txn_response *a = answer;
+            sender_set_producer(&t->sender, a->producer_id, a->producer_epoch);
+        }
         t->step = world_chance(u->w, 1, 2) ? FETCH_OFFSET : BEGIN;
         user_succeed(u);
     } else {

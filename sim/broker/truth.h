@@ -29,6 +29,7 @@ enum fate { FATE_OPEN, FATE_COMMITTED, FATE_ABORTED };
 struct entry {
     int64_t base; // of its batch
     int64_t producer_id;
+    int16_t producer_epoch;
     int32_t leader_epoch;
     uint32_t crc;
     size_t sent;    // index in truth.sent; 0: a marker, or a coordinator's record
@@ -92,7 +93,7 @@ struct sent {
 };
 
 struct txn {
-    bool commit_asked;
+    bool commit_asked, has_version_2;
     enum fate fate; // as the first marker, answer or offset has shown it
 };
 
@@ -111,7 +112,8 @@ struct truth {
     size_t sent_n, sent_cap;
     struct txn *txns;
     size_t txns_n, txns_cap;
-    int16_t producer_epochs[2]; // the highest committed one of the transactional ids "a" and "b"
+    // The highest committed one of the transactional ids "a" and "b" that no commit has given.
+    int16_t producer_epochs[2];
 };
 
 struct kbroker;

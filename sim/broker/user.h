@@ -95,6 +95,7 @@ struct produce {
     struct slice transactional_id;
     const struct outgoing *batches; // each for another partition
     size_t batches_n;
+    bool adds; // the leader adds the partitions to the transaction
 };
 
 int32_t outgoing_records(size_t sent);
