@@ -180,6 +180,10 @@ class Player:
             lambda a: len(a["topics"][0]["partitions"]) == partitions and
             all(not p["error_code"] for p in a["topics"][0]["partitions"]), "metadata", 10,
             topics=[{"name": name}], allow_auto_topic_creation=0)
+        if self.is_of_4:  # its Metadata names the leader before that has opened the logs
+            self.until(lambda a: not any(p["error_code"] for p in a["topics"][0]["partitions"]),
+                       "list_offsets", 5, replica_id=-1, topics=[{"name": name, "partitions": [
+                           {"partition_index": i, "timestamp": -1} for i in range(partitions)]}])
         return answer["topics"][0]["topic_id"]
 
     # ---- text
