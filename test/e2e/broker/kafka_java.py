@@ -89,6 +89,10 @@ class Kafka:
         self.process.send_signal(how)
         self.process.wait(200)
 
+    def kill(self):
+        if self.process:
+            self.end(signal.SIGKILL)
+
 
 class Kafka4(Kafka):
     """Kafka's own server of RELEASE_4: node 1, which is a broker and the only controller."""

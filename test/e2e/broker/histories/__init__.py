@@ -8,6 +8,9 @@ histories by itself and writes a transcript, and the transcripts are compared.
 A history may depend on a response only as far as the transcript shows it. So both programs get the
 same requests up to their first difference, and a seed does the same alone as among others.
 
+Histories for Kafka 4 leave out what it has dropped, and the members of groups. They add topic ids
+and transactions of version 2, whose feature changes its level between the acts.
+
     play.py         plays histories in turns, and restarts the brokers
     history.py      the character of a history, and the choice of its steps
     producers.py    steps that write: Produce, transactions

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import harness
 import kwire
 from brokers import Broker
-from kafka_java import Kafka
+from kafka_java import Kafka, Kafka4
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoNodeError
 
@@ -19,8 +19,9 @@ from . import records
 
 BROKERS = (0, 1)
 INTERNAL_TOPICS = ["__consumer_offsets", "__transaction_state"]
-WAIT_S = 10
+WAIT_S = 20
 TOPIC, SET, DELETE = 2, 0, 1  # of IncrementalAlterConfigs
+UPGRADE, SAFE_DOWNGRADE = 1, 2  # of UpdateFeatures
 BALLAST = 200_000  # bytes; more than any log of a history
 SETTINGS = {
     "auto.create.topics.enable": "false", "auto.leader.rebalance.enable": "false",
@@ -34,16 +35,21 @@ SETTINGS = {
     "transaction.state.log.min.isr": 1, "transaction.state.log.num.partitions": 2,
     "transaction.state.log.replication.factor": 2, "transaction.state.log.segment.bytes": 10_000,
     "zookeeper.session.timeout.ms": 40_000}
+KAFKA_SETTINGS = {
+    "log.retention.check.interval.ms": 100, "log.cleaner.backoff.ms": 100,
+    "log.initial.task.delay.ms": 0, "log.flush.offset.checkpoint.interval.ms": 2**31 - 1,
+    "log.flush.start.offset.checkpoint.interval.ms": 500,
+    "producer.id.expiration.check.interval.ms": 2**31 - 1, "offsets.commit.timeout.ms": 60_000}
 
 
 def wait(check, what):
     return harness.poll_until(check, WAIT_S, what, every_s=0.005)
 
 
-def produce_request(topic, data, acks=-1, transactional_id=None):
+def produce_request(topic, data, acks=-1, transactional_id=None, topic_id=bytes(16)):
     """data: the records for each partition."""
     return {"acks": acks, "timeout_ms": 60_000, "transactional_id": transactional_id,
-            "topic_data": [{"name": topic, "partition_data": [
+            "topic_data": [{"name": topic, "topic_id": topic_id, "partition_data": [
                 {"index": p, "records": r} for p, r in data.items()]}]}
 
 
@@ -56,12 +62,14 @@ def settings_request(topic, settings):
 
 class Cluster:
     """A subclass for each program has make_broker() and stop_broker()."""
+    release = 3  # of Kafka
 
     def __init__(self, folder):
         self.folder = folder
         self.service = harness.Server("reeve", folder / "service")
         self.brokers, self.conns = [], {}
         self.probes = 0
+        self.level = None  # of transaction.version
 
     def __enter__(self):
         try:
@@ -144,6 +152,20 @@ class Cluster:
     def configure(self, topic, settings):
         wait(lambda: not self.ask(0, "incremental_alter_configs", 1, **settings_request(
             topic, settings))["responses"][0]["error_code"], f"{settings} for {topic}")
+
+    def set_level(self, level):
+        def is_known(broker):
+            features = self.ask(broker, "api_versions", 4, client_software_name="histories",
+                                client_software_version="1").get("finalized_features", [])
+            return level == sum(f["max_version_level"] for f in features
+                                if f["name"] == "transaction.version")
+        if not is_known(0):
+            response = self.ask(0, "update_features", 1, feature_updates=[{
+                "feature": "transaction.version", "max_version_level": level,
+                "upgrade_type": SAFE_DOWNGRADE if level < (self.level or 0) or not level else UPGRADE}])
+            assert not response["error_code"], response
+        wait(lambda: all(map(is_known, BROKERS)), f"level {level} of transaction.version")
+        self.level = level
 
     def fetch(self, broker, topic, partition, offset):
         return self.ask(broker, "fetch", 11, topics=[{"topic": topic, "partitions": [
@@ -266,6 +288,11 @@ class Cluster:
 
 
 class ReeveCluster(Cluster):
+    def start(self):
+        super().start()
+        if self.release < 4:
+            self.set_level(0)
+
     def make_broker(self, folder, settings):
         return Broker(folder, self.service.hosts, **settings, **{
             "log.retention.check.interval.ms": 20, "log.cleaner.backoff.ms": 20})
@@ -277,14 +304,13 @@ class ReeveCluster(Cluster):
             self.brokers[broker].stop()
 
 
+class ReeveCluster4(ReeveCluster):
+    release = 4
+
+
 class KafkaCluster(Cluster):
     def make_broker(self, folder, settings):
-        kafka = Kafka(folder, None, self.service.hosts, {
-            **settings, "log.retention.check.interval.ms": 100, "log.cleaner.backoff.ms": 100,
-            "log.initial.task.delay.ms": 0, "log.flush.offset.checkpoint.interval.ms": 2**31 - 1,
-            "log.flush.start.offset.checkpoint.interval.ms": 500,
-            "producer.id.expiration.check.interval.ms": 2**31 - 1,
-            "offsets.commit.timeout.ms": 60_000})
+        kafka = Kafka(folder, None, self.service.hosts, {**settings, **KAFKA_SETTINGS})
         kafka.log_level = "warn"
         return kafka
 
@@ -295,3 +321,33 @@ class KafkaCluster(Cluster):
             before = checkpoint.stat().st_mtime_ns
             wait(lambda before=before: checkpoint.stat().st_mtime_ns != before, "a checkpoint")
         self.brokers[broker].end(signal.SIGKILL if kill else signal.SIGTERM)
+
+
+class KafkaCluster4(KafkaCluster):
+    """Its service is a controller in a process of its own."""
+    release = 4
+
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.quorum = f"127.0.0.1:{harness.free_port()}"
+        (folder / "controller").mkdir(parents=True)
+        self.service = self.make_node(folder / "controller", {
+            "process.roles": "controller", "node.id": 9, "auto.leader.rebalance.enable": "false",
+            "listeners": f"CONTROLLER://{self.quorum}"})
+
+    def make_node(self, folder, settings):
+        return Kafka4(folder, {"controller.quorum.voters": f"9@{self.quorum}",
+                               "broker.session.timeout.ms": 6000,
+                               "broker.heartbeat.interval.ms": 300, **settings})
+
+    def make_broker(self, folder, settings):
+        kafka = self.make_node(folder, {
+            **settings, **KAFKA_SETTINGS, "process.roles": "broker", "node.id": settings["broker.id"],
+            "log.message.timestamp.after.max.ms": 2**63 - 1, "offsets.topic.segment.bytes": 1 << 20,
+            "transaction.state.log.segment.bytes": 1 << 20})
+        with kafka.conf.open("a") as file:
+            file.write(f"listeners=PLAINTEXT://{kafka.address}\n")
+        return kafka
+
+    def end_session(self, broker):
+        """The controller waits for the timeout."""

@@ -67,7 +67,7 @@ def head_text(result):
 
 def consume(h):
     # Kafka's conversion for old consumers stops at markers and empty batches, or repeats records.
-    old = [] if any(p.id >= 0 for p in h.producers) else [0, 1, 2, 3] * 2
+    old = [] if h.is_of_4 or any(p.id >= 0 for p in h.producers) else [0, 1, 2, 3] * 2
     partition, version = h.partition(), h.pick(*old, 4, 5, 7, 10, 11, 12, 13, 15, 17)
     offset = h.offset(partition)
     isolation = h.pick(UNCOMMITTED, COMMITTED, COMMITTED) if version >= 4 else UNCOMMITTED

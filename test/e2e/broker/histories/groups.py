@@ -9,7 +9,7 @@ def some_partitions(h):
 
 
 def offsets(h):
-    return [{"name": h.topic, "partitions": [
+    return [{"name": h.topic, "topic_id": h.topic_id, "partitions": [
         {"partition_index": index, "committed_offset": h.random.randrange(-1, 1000),
          "committed_leader_epoch": h.pick(-1, 0, 5),
          "committed_metadata": h.pick(None, "", "m", "m", "é")}
@@ -28,11 +28,11 @@ def commit_in_transaction(h):
     producer = producers.transactional(h)
     if not producer:
         return
-    if not h.chance(producer.mistakes):
+    if producer.adds and not h.chance(producer.mistakes):
         producer.step("add_offsets_to_txn", h.version(0, 4),
                       {**producer.identity(), "group_id": h.group.name})
     member_id, generation, instance_id = h.group.identity(instance_ids=True)
-    h.group.step("txn_offset_commit", h.version(0, 4), {
+    h.group.step("txn_offset_commit", h.version(0, 4) if producer.adds else h.version(5, 6), {
         **producer.identity(wrong_epochs=[-1]), "group_id": h.group.name, "member_id": member_id,
         "generation_id": generation, "group_instance_id": instance_id, "topics": offsets(h)})
 

@@ -41,6 +41,8 @@ STEPS = {  # with their usual weights
     members.join: 0.5, members.leave: 0.5, members.come_back: 0.3, members.heartbeat: 0.3,
     operators.change_setting: 1, operators.delete_records: 0.5, operators.expire: 0.5,
     operators.compact: 1.5, operators.move_leader: 0.5}
+WEIGHTS_OF_4 = {producers.end_transaction: 5, groups.commit: 0, groups.delete: 0, members.join: 0,
+                members.leave: 0, members.come_back: 0, members.heartbeat: 0}
 
 
 @dataclass
@@ -60,9 +62,11 @@ class History:
         self.seed, self.cluster, self.client = seed, cluster, Client(cluster)
         self.random = random.Random(seed)
         self.topic, self.topic_id, self.group = f"t{seed}", None, members.Group(self)
-        self.layout = self.pick(SIZED, TIMED, ROLLED, ROLLED, REPLICATED)
+        self.is_of_4 = cluster.release >= 4  # which has no small segments and no old formats
+        self.layout = self.pick(REPLICATED if self.is_of_4 else SIZED, TIMED, ROLLED, ROLLED,
+                                REPLICATED)
         # Such a history begins when broker 0 first stops, with the log of an old Kafka.
-        self.inherits = self.layout != REPLICATED and self.chance(0.3)
+        self.inherits = self.layout != REPLICATED and not self.is_of_4 and self.chance(0.3)
         self.begun = not self.inherits
         self.partitions = [Partition(i, self.replicas()) for i in range(2)]
         self.settings = operators.first_settings(self)
@@ -72,6 +76,8 @@ class History:
         self.weights = {step: weight * self.pick(0, 1, 1, 2) for step, weight in STEPS.items()}
         self.weights[producers.produce] = STEPS[producers.produce]
         self.weights[operators.roll] = 1.5 * (self.layout == ROLLED)
+        if self.is_of_4:
+            self.weights.update(WEIGHTS_OF_4)
         self.maker = batches.Maker(self)
         self.producers = producers.choose(self)
 
@@ -158,4 +164,5 @@ class History:
         for producer in self.producers:
             producer.describe()
         groups.fetch_offsets(self)
-        members.describe(self)
+        if not self.is_of_4:
+            members.describe(self)

@@ -12,6 +12,7 @@ from .history import History
 
 # After each act but the last a broker stops, and with kill -9 if the second value is true.
 STOPS = [(0, False), (1, True), (0, True), (1, False)]
+LEVELS = [2, 2, 0, 1, 2]  # of transaction.version in each act, for Kafka 4
 
 
 def play(cluster, seeds):
@@ -19,18 +20,24 @@ def play(cluster, seeds):
     histories = [History(seed, cluster) for seed in seeds]
     running = list(histories)
     in_turns(cluster, running, History.begin)
-    for (broker, kill), codec in zip(STOPS, codecs.NAMES):
+    for (broker, kill), codec, level in zip(STOPS, codecs.NAMES, LEVELS):
         for topic in INTERNAL_TOPICS:
             cluster.configure(topic, {"compression.type": codec})
-        in_turns(cluster, running, History.act)
+        act(cluster, running, level)
         cluster.stop(broker, kill)
         for history in running:
             history.while_stopped(broker, kill)
         cluster.resume(broker)
         in_turns(cluster, running, History.resume)
-    in_turns(cluster, running, History.act)
+    act(cluster, running, LEVELS[-1])
     in_turns(cluster, running, History.end)
     return {history.seed: history.client.steps for history in histories}
+
+
+def act(cluster, running, level):
+    if cluster.release >= 4:
+        cluster.set_level(level)
+    in_turns(cluster, running, History.act)
 
 
 def in_turns(cluster, running, part):

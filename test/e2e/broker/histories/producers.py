@@ -39,6 +39,8 @@ class Producer:
         pass
 
     def version(self):
+        if self.h.is_of_4 and not self.name:
+            return self.h.pick(3, 8, 11, 12, 13, 13)
         return self.h.version(0, 2) if self.magic < 2 else self.h.pick(3, 5, 7, 8, 8, 9, 11, 11)
 
     def draft(self, _):
@@ -119,6 +121,8 @@ class Idempotent(Producer):
 
 
 class Transactional(Idempotent):
+    adds = True  # its partitions to the transaction
+
     def __init__(self, h, name):
         super().__init__(h)
         self.name = name
@@ -133,10 +137,13 @@ class Transactional(Idempotent):
 
     def initialize(self):
         """Aborts the open transaction, if there is one."""
-        values = self.identity() if self.id >= 0 and self.h.chance(0.4) else {}
+        values = self.identity() if self.may_recover() and self.h.chance(0.4) else {}
         self.adopt(self.step("init_producer_id", self.h.version(3 if values else 0, 5), {
             **values, "transactional_id": self.name, "transaction_timeout_ms": TIMEOUT_MS}))
         self.wait_for_markers()
+
+    def may_recover(self):
+        return self.id >= 0
 
     def replace(self):
         self.id = -1
@@ -187,7 +194,35 @@ class Transactional(Idempotent):
         self.step("describe_transactions", 0, {"transactional_ids": [self.name]}, reads=True)
 
 
+class Transactional2(Transactional):
+    """A producer of version 2. It keeps to that at every level of the feature."""
+    adds = False
+
+    def version(self):
+        return self.h.pick(12, 13)
+
+    def may_recover(self):
+        """At lower levels Kafka fences a producer whose own request has aborted its transaction."""
+        return self.id >= 0 and self.h.cluster.level == 2
+
+    def add(self, partitions):
+        self.added |= partitions
+
+    def end(self):
+        values = {**self.identity(), "committed": int(self.h.chance(0.55))}
+        self.adopt(self.step("end_txn", 5, values))
+        self.wait_for_markers()
+        if self.h.chance(0.3):  # a retry, or the opposite
+            values["committed"] ^= self.h.chance(0.3)
+            self.adopt(self.step("end_txn", 5, values))
+            self.wait_for_markers()
+
+
 def choose(h):
+    if h.is_of_4:
+        others = [Producer(h), Idempotent(h), Transactional(h, f"x{h.seed}-0"),
+                  Transactional2(h, f"x{h.seed}-1")]
+        return [Transactional2(h, f"x{h.seed}-2"), *h.random.sample(others, h.pick(0, 1, 2, 4))]
     everybody = [Producer(h), Producer(h, 0), Producer(h, 1), Idempotent(h), Idempotent(h),
                  *(Transactional(h, f"x{h.seed}-{i}") for i in range(3))]
     return h.random.sample(everybody, h.pick(1, 2, 3, 4, 6))
@@ -208,7 +243,8 @@ def produce(h):
     requests = [make_request(h, h.pick(*few), partition) for _ in range(h.pick(1, 1, 2, 3, 5))]
     conn = h.cluster.conn(partition.leader)
     conn.send(*(conn.frame("produce", r.version, produce_request(
-        h.topic, {p: d.encode() for p, d in r.drafts.items()}, r.acks, r.producer.name))
+        h.topic, {p: d.encode() for p, d in r.drafts.items()}, r.acks, r.producer.name,
+        h.topic_id))
         for r in requests))
     for i, request in enumerate(requests):
         text = " ".join(f"{request.producer.remark(p, d)}{p}:{h.maker.text(d)}"

@@ -7,6 +7,7 @@ from typing import NamedTuple
 import answers
 
 RECORDING = os.path.join(answers.GOLDEN, "histories.txt.gz")
+RECORDING_4 = os.path.join(answers.GOLDEN, "histories-4.txt.gz")
 DIFFERENCES = "histories-differences.txt"
 
 
