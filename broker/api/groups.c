@@ -5,6 +5,8 @@
 #include "broker/api/groups.h"
 #include "broker/coord_runtime/coordinators.h"
 
+enum { VERSION_TOPIC_IDS = 10, VERSION_TXN_TOPIC_IDS = 6 };
+
 static void cancel(struct krequest *r)
 {
     kcoordinator_step(&r->handlers->coordinators->groups,
@@ -20,6 +22,13 @@ void kgroup_request_serve(struct khandlers *h, struct krequest *r, const int16_t
     kcoordinator_serve(&h->coordinators->groups, call);
 }
 
+// The name is copied, because the topic may be deleted while the request waits.
+struct slice kgroup_topic_name(struct krequest *r, const struct kmsg_uuid *id)
+{
+    const struct ktopic *t = ktopics_get_id(&r->handlers->meta->topics, id);
+    return t ? arena_copy(&r->mem, t->image->name) : SLICE_LIT("");
+}
+
 // The errors for the partitions of a request, in its order.
 struct refusals {
     struct buf errors;
@@ -27,11 +36,10 @@ struct refusals {
 };
 
 static void check_partition(struct khandlers *h, struct refusals *f, struct slice topic,
-                            int32_t index)
+                            int32_t index, int16_t error)
 {
     bool exists = ktopic_with_partition(h, topic, index) != NULL;
-    buf_put(&f->errors, &(int16_t){exists ? KERR_NONE : KERR_UNKNOWN_TOPIC_OR_PARTITION},
-            sizeof(int16_t));
+    buf_put(&f->errors, &(int16_t){exists ? KERR_NONE : error}, sizeof(int16_t));
     f->any |= !exists;
 }
 
@@ -47,9 +55,14 @@ const int16_t *koffset_commit_refusals(struct krequest *r, const struct offset_c
 {
     struct refusals f = {0};
     for (int32_t i = 0; i < q->topics_n; i++) {
-        for (int32_t k = 0; k < q->topics[i].partitions_n; k++) {
-            check_partition(r->handlers, &f, q->topics[i].name,
-                            q->topics[i].partitions[k].partition_index);
+        struct offset_commit_request_topic *t = &q->topics[i];
+        bool by_id = r->head.version >= (r->head.key == KAPI_offset_commit ? VERSION_TOPIC_IDS
+                                                                           : VERSION_TXN_TOPIC_IDS);
+        t->name = by_id ? kgroup_topic_name(r, &t->topic_id) : t->name;
+        int16_t error =
+            by_id && !t->name.n ? KERR_UNKNOWN_TOPIC_ID : KERR_UNKNOWN_TOPIC_OR_PARTITION;
+        for (int32_t k = 0; k < t->partitions_n; k++) {
+            check_partition(r->handlers, &f, t->name, t->partitions[k].partition_index, error);
         }
     }
     return keep_errors(r, &f);
@@ -61,7 +74,8 @@ void kserve_offset_delete(struct khandlers *h, struct krequest *r)
     struct refusals f = {0};
     for (int32_t i = 0; i < q->topics_n; i++) {
         for (int32_t k = 0; k < q->topics[i].partitions_n; k++) {
-            check_partition(h, &f, q->topics[i].name, q->topics[i].partitions[k].partition_index);
+            check_partition(h, &f, q->topics[i].name, q->topics[i].partitions[k].partition_index,
+                            KERR_UNKNOWN_TOPIC_OR_PARTITION);
         }
     }
     kgroup_request_serve(h, r, keep_errors(r, &f));

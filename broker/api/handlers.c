@@ -56,6 +56,7 @@ struct kcoordinator_call *kcoordinator_call_of(struct krequest *r)
                     .version = r->head.version,
                     .client_id = r->head.client,
                     .client_host = arena_copy(&r->mem, slice_str(r->conn->ip)),
+                    .user = krequest_user(r),
                     .msg = r->msg},
         .done = respond,
         .owner = r};

@@ -4,7 +4,7 @@
 // topic. A request need not name its topics, so the checks are made on the response.
 #include "broker/api/groups.h"
 
-enum { VERSION_GROUP_ERROR = 2, VERSION_MANY_GROUPS = 8 };
+enum { VERSION_GROUP_ERROR = 2, VERSION_MANY_GROUPS = 8, VERSION_TOPIC_IDS = 10 };
 
 // A request without a list of topics fetches all offsets. A group that the client may not describe
 // gets an empty list instead, so that the coordinator does no work for it.
@@ -24,9 +24,30 @@ enum kaccess kprecheck_offset_fetch(struct krequest *r)
     return KACCESS_BY_RULES;
 }
 
+// Gives the topics their names. Returns an error for each partition.
+static const int16_t *resolve_ids(struct krequest *r)
+{
+    const struct offset_fetch_request *q = r->msg;
+    size_t n = 0;
+    for (int32_t i = 0; i < q->groups_n; i++) {
+        n += (size_t)KLIST_TOTAL(q->groups[i].topics, partition_indexes);
+    }
+    int16_t *errors = arena_alloc(&r->mem, (n + 1) * sizeof(*errors)), *to = errors;
+    for (int32_t i = 0; i < q->groups_n; i++) {
+        for (int32_t k = 0; k < q->groups[i].topics_n; k++) {
+            struct offset_fetch_request_group_topic *t = &q->groups[i].topics[k];
+            t->name = kgroup_topic_name(r, &t->topic_id);
+            for (int32_t p = 0; p < t->partition_indexes_n; p++) {
+                *to++ = t->name.n ? KERR_NONE : KERR_UNKNOWN_TOPIC_ID;
+            }
+        }
+    }
+    return errors;
+}
+
 void kserve_offset_fetch(struct khandlers *h, struct krequest *r)
 {
-    kgroup_request_serve(h, r, NULL);
+    kgroup_request_serve(h, r, r->head.version >= VERSION_TOPIC_IDS ? resolve_ids(r) : NULL);
 }
 
 // A topic that the client may not describe gets an error if the request names it, and is left out
@@ -65,7 +86,8 @@ static void filter_group(struct krequest *r, bool names_topics,
     }
     for (int32_t i = 0; i < g->topics_n; i++) {
         struct offset_fetch_response_group_topic t = g->topics[i];
-        bool sees = krequest_may(r, KACL_TOPIC, t.name, KACL_DESCRIBE);
+        bool is_unknown = r->head.version >= VERSION_TOPIC_IDS && !t.name.n;
+        bool sees = is_unknown || krequest_may(r, KACL_TOPIC, t.name, KACL_DESCRIBE);
         for (int32_t k = 0; !sees && k < t.partitions_n; k++) {
             t.partitions[k] = (struct offset_fetch_response_group_topic_partition){
                 t.partitions[k].partition_index, -1, -1, SLICE_LIT(""),

@@ -26,6 +26,7 @@ struct kcoord_request {
     int16_t key, version;
     struct slice client_id;   // of the request's header
     struct slice client_host; // the client's IP address as text
+    const char *user;         // for the ACLs of the topics that a pattern finds
     const void *msg;          // the request's struct of kmsg.h
     // An error for each partition that msg names, in its order, or NULL. The response repeats the
     // error. Groups skip such a partition, and AddPartitionsToTxn adds none of that transaction.
@@ -49,7 +50,8 @@ enum kcoord_event_type {
     // For groups.
     KCOORD_GONE,       // request: its client has disconnected
     KCOORD_TXN_ENDED,  // partition, producer_id, commit: the marker is committed there
-    KCOORD_TOPIC_GONE, // topic: deleted, so its committed offsets are void
+    KCOORD_TOPIC,      // topic, topic_id, partitions: it is new or has changed
+    KCOORD_TOPIC_GONE, // topic, topic_id: deleted, so its committed offsets are void
     // For transactions.
     KCOORD_MARKED // mark: every partition has its marker, or was deleted
 };
@@ -82,6 +84,7 @@ enum kaction_type {
     KACTION_WRITE,   // write: append the batch to that partition, with acks=all
     KACTION_MARK,    // mark: write markers until all have theirs, or `partition` is unloaded
     KACTION_PRUNE,   // prune: delete the records of that partition before an offset
+    KACTION_RELOAD,  // reload: the core has unloaded it, and wants a LOAD if this broker leads it
     KACTION_LOG      // log
 };
 
@@ -113,6 +116,9 @@ struct kaction {
             int32_t partition;
             int64_t before;
         } prune;
+        struct {
+            int32_t partition;
+        } reload;
         struct {
             enum log_level level;
             uint64_t subject; // for log_some(), because clients can cause any number of lines

@@ -4,26 +4,58 @@
 #include "broker/coord_runtime/coordinators.h"
 
 #include "broker/admin/admin.h"
+#include "broker/auth/authorizer.h"
 #include "broker/group/kgroup.h"
+#include "broker/metadata/group_config.h"
 #include "broker/metadata/metadata.h"
+#include "broker/replica/manager.h"
 #include "broker/share_state/kshare_state.h"
 #include "broker/txn/ktxn.h"
 
 // ---- groups -------------------------------------------------------------------------------------
 
-static void *new_group_core(const struct ksettings *set, const struct env *env)
+static struct kgroup_config config_of_group(const void *of, struct slice id)
 {
-    return kgroup_new(
-        &(struct kgroup_settings){.seed = env->seed,
-                                  .salt = env->salt,
-                                  .session_min_ms = (int32_t)set->group_session_min_ms,
-                                  .session_max_ms = (int32_t)set->group_session_max_ms,
-                                  .initial_delay_ms = (int32_t)set->group_initial_delay_ms,
-                                  .members_max = (int32_t)set->group_members_max,
-                                  .metadata_max = (int32_t)set->offset_metadata_max,
-                                  .retention_ms = set->offsets_retention_minutes * 60000,
-                                  .retention_check_ms = set->offsets_check_ms,
-                                  .memory_limit = set->memory_limit});
+    return kgroup_config_of(((const struct kcoordinators *)of)->meta, id);
+}
+
+static size_t batch_max_of_groups(const void *of, int32_t partition)
+{
+    const struct kcoordinators *rt = of;
+    int16_t error;
+    const struct kreplica *p =
+        kreplica_find(rt->replicas, SLICE_LIT(KGROUPS_TOPIC), partition, -1, &error);
+    if (!p || !kpart_has_enough(&p->core)) {
+        return 0;
+    }
+    const struct ktopic_conf *conf = &p->topic->conf;
+    return (size_t)(conf->max_message_bytes < conf->segment_bytes ? conf->max_message_bytes
+                                                                  : conf->segment_bytes);
+}
+
+static bool may_describe(const void *of, const char *user, const char *host, struct slice topic)
+{
+    return kauthorize(((const struct kcoordinators *)of)->auth, (struct kprincipal){user, host, 0},
+                      KACL_TOPIC, topic, KACL_DESCRIBE);
+}
+
+static void *new_group_core(const struct kcoordinators *rt)
+{
+    const struct ksettings *set = rt->set;
+    const struct env *env = rt->env;
+    return kgroup_new(&(struct kgroup_settings){
+        .seed = env->seed,
+        .salt = env->salt,
+        .session_min_ms = (int32_t)set->group_session_min_ms,
+        .session_max_ms = (int32_t)set->group_session_max_ms,
+        .initial_delay_ms = (int32_t)set->group_initial_delay_ms,
+        .members_max = (int32_t)set->group_members_max,
+        .metadata_max = (int32_t)set->offset_metadata_max,
+        .retention_ms = set->offsets_retention_minutes * 60000,
+        .retention_check_ms = set->offsets_check_ms,
+        .pattern_refresh_ms = set->consumer_regex_refresh_ms,
+        .view = {rt, &rt->meta->features, config_of_group, batch_max_of_groups, may_describe},
+        .memory_limit = set->memory_limit});
 }
 
 static void step_groups(struct kcoordinator *c, struct kcoord_event *ev, struct kcoord_out *out)
@@ -129,7 +161,7 @@ static const struct kcoordinator_ops share_ops = {.topic = KSHARES_TOPIC,
 
 void kcoordinators_init(struct kcoordinators *rt)
 {
-    kcoordinator_init(rt, &rt->groups, &group_ops, new_group_core(rt->set, rt->env));
+    kcoordinator_init(rt, &rt->groups, &group_ops, new_group_core(rt));
     kcoordinator_init(rt, &rt->txns, &txn_ops, new_txn_core(rt->set, rt->env->seed));
     kcoordinator_init(rt, &rt->shares, &share_ops, new_share_core(rt));
     kshare_state_init(rt);
@@ -161,13 +193,22 @@ static void tell_shares(struct kcoordinators *rt, const struct kmetadata_delta *
     }
 }
 
+static void tell_topic(struct kcoordinator *c, enum kcoord_event_type type, const struct ktopic *t)
+{
+    struct kcoord_event ev = {.type = type, .topic = t->image->name};
+    memcpy(&ev.topic_id, t->image->id, sizeof(ev.topic_id));
+    ev.partitions = t->image->deleting ? 0 : t->image->partitions_n;
+    kcoordinator_step(c, ev);
+}
+
 void kcoordinators_on_metadata(struct kcoordinators *rt, const struct kmetadata_delta *d)
 {
     tell_shares(rt, d);
     if (d->removed_topic) {
-        kcoordinator_step(&rt->groups,
-                          (struct kcoord_event){.type = KCOORD_TOPIC_GONE,
-                                                .topic = d->removed_topic->image->name});
+        tell_topic(&rt->groups, KCOORD_TOPIC_GONE, d->removed_topic);
+    }
+    if (d->topic) {
+        tell_topic(&rt->groups, KCOORD_TOPIC, d->topic);
     }
 }
 

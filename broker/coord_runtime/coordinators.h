@@ -15,6 +15,7 @@ struct kcoordinators {
     struct kloop *loop;
     const struct ksettings *set;
     const struct kmetadata *meta;
+    struct kauth *auth;
     struct kstore *store;
     struct kpeers *peers;
     struct kadmin *admin;

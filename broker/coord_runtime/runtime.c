@@ -109,6 +109,7 @@ static const void *step(struct kcoordinator *c, struct kcoord_event *ev)
 {
     struct kcoordinators *rt = c->rt;
     const void *response = NULL;
+    int32_t reload = -1;
     struct kcoord_out out;
     ev->now = rt->env->now;
     ev->wall = rt->env->wall;
@@ -123,6 +124,8 @@ static const void *step(struct kcoordinator *c, struct kcoord_event *ev)
             kmarker_sender_add(rt, a);
         } else if (a->type == KACTION_PRUNE) {
             prune(c, a);
+        } else if (a->type == KACTION_RELOAD) {
+            reload = a->reload.partition;
         } else if (a->type == KACTION_LOG) {
             c->ops->log(&rt->env->log, a);
         } else if (ev->type == KCOORD_REQUEST && a->respond.request == ev->request) {
@@ -138,6 +141,11 @@ static const void *step(struct kcoordinator *c, struct kcoord_event *ev)
     // A TICK may leave overdue work for later rounds, so kcoordinator_run() arms its successor.
     if (ev->type != KCOORD_TICK) {
         arm_tick(c);
+    }
+    struct kreplica *p =
+        reload < 0 ? NULL : kreplica_get(rt->replicas, slice_str(c->ops->topic), reload);
+    if (p && p->coordinates) { // last, because it is another step
+        kcoordinator_load(&c->listener, p);
     }
     return response;
 }

@@ -7,11 +7,13 @@
 //   waiting      a JoinGroup waits only while the group prepares a rebalance or the member's record
 //                is being written; a SyncGroup waits only until the group is Stable
 //   deadlines    every wait for a client has a timer
+//   owners       a partition has at most one owner in a consumer group
+//   types        a consumer group or share group has no classic state
 //   offsets      every offset has a durable commit or one in flight
 //   memory       the byte counts match the objects
 //   partitions   a group is in the partition of its hash, and an unloaded partition has no groups
 #include "broker/base/text.h"
-#include "broker/group/coord.h"
+#include "broker/group/modern.h"
 
 static void check_member(const struct kgroup *g, const struct kmember *m)
 {
@@ -46,8 +48,8 @@ static void check_counts(const struct kgroup *g)
     must(g->owing_n == owing);
     int32_t shared = 0;
     size_t at = 0;
-    while (g->supports.n) {
-        const struct ksupport *s = (struct ksupport *)knames_next(&g->supports, &at);
+    while (g->supports.names.n) {
+        const struct ksupport *s = (struct ksupport *)knames_next(&g->supports.names, &at);
         if (!s) {
             break;
         }
@@ -87,6 +89,64 @@ static void check_offsets(const struct kgroup *g)
     }
 }
 
+static void check_modern_member(const struct kgroup *g, const struct kmodern_member *m)
+{
+    must(m->group == g);
+    must(kmodern_find(g, m->id.name) == m);
+    must(!m->instance.name.p || kmodern_find_instance(g, m->instance.name) == m);
+    must(m->has_metadata || m->has_target || m->has_current);
+    must(m->session.place);
+    must(m->subscription->members > 0);
+    must(m->deadline.place || m->current.state != KMODERN_UNREVOKED || m->current.epoch < 0 ||
+         kmodern_is_classic(m));
+}
+
+static void check_modern(const struct kgroup *g)
+{
+    const struct kmodern *s = g->modern;
+    if (!s) {
+        return;
+    }
+    must(g->state == KGROUP_EMPTY);
+    must(!g->generation);
+    must(!g->has_record);
+    must(!g->pending_members.n);
+    int32_t members = 0, classic = 0, targets = 0;
+    const struct kmodern_member *m;
+    TAILQ_FOREACH (m, &s->members, link) {
+        check_modern_member(g, m);
+        members++;
+        classic += kmodern_is_classic(m);
+        targets += m->has_target;
+    }
+    must(members == s->members_n);
+    must(classic == s->classic_n);
+    must(targets == s->targets_n);
+    const struct kmodern_subscription *of;
+    TAILQ_FOREACH (of, &s->subscriptions, link) {
+        members -= of->members;
+    }
+    must(members == 0);
+}
+
+// A log that no coordinator has written may break this rule, so it is not part of kgroup_check().
+void kgroup_check_owners(const struct kgroup_coord *c)
+{
+    size_t at = 0;
+    for (const struct kgroup *g; (g = (struct kgroup *)knames_next(&c->groups, &at));) {
+        if (kgroup_type(g) != KGROUP_CONSUMER ||
+            kframe_state(&c->frame, g->part->index) != KFRAME_LOADED) {
+            continue;
+        }
+        size_t owned = 0;
+        const struct kmodern_member *m;
+        TAILQ_FOREACH (m, &g->modern->members, link) {
+            owned += (size_t)m->current.assigned.n + (size_t)m->current.revoking.n;
+        }
+        must(owned == g->modern->owned.n);
+    }
+}
+
 void kgroup_check(const struct kgroup_coord *c)
 {
     size_t groups = 0;
@@ -105,12 +165,13 @@ void kgroup_check(const struct kgroup_coord *c)
             groups++;
             members_bytes += g->members_bytes;
             offsets_bytes += g->bytes + g->offsets_bytes;
-            must(g->members_n || g->pending_members.n || g->members_bytes == 0);
+            must(g->members_n || g->pending_members.n || g->modern || g->members_bytes == 0);
             must(g->offsets.n || g->offsets_bytes == 0);
             if (kframe_state(&c->frame, part->index) == KFRAME_LOADED) {
                 check_counts(g);
                 check_state(g);
                 check_offsets(g);
+                check_modern(g);
             }
         }
     }

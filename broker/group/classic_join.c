@@ -10,7 +10,7 @@
 
 #include "base/mem.h"
 #include "broker/base/text.h"
-#include "broker/group/coord.h"
+#include "broker/group/consumer.h"
 #include "broker/limits.h"
 
 enum {
@@ -126,7 +126,7 @@ void kjoin_on_pending_timeout(struct kgroup_coord *c, struct kpending_member *p)
 
 // ---- joining
 
-static int32_t rebalance_timeout_of(const struct kcoord_request *r)
+int32_t kjoin_rebalance_timeout_ms(const struct kcoord_request *r)
 {
     const struct join_group_request *q = r->msg;
     return r->version < VERSION_REBALANCE_TIMEOUT ? q->session_timeout_ms : q->rebalance_timeout_ms;
@@ -136,7 +136,7 @@ static void update(struct kgroup_coord *c, struct kmember *m, const struct kcoor
 {
     const struct join_group_request *q = r->msg;
     m->session_timeout_ms = q->session_timeout_ms;
-    m->rebalance_timeout_ms = rebalance_timeout_of(r);
+    m->rebalance_timeout_ms = kjoin_rebalance_timeout_ms(r);
     kmember_set_protocols(c, m, q->protocols, q->protocols_n);
     kmember_wait_join(c, m, r);
 }
@@ -151,8 +151,7 @@ static void add(struct kgroup_coord *c, struct kgroup *g, struct slice id,
     }
     struct kmember *m = kmember_new(c, g, id, q->group_instance_id);
     m->client_id = ktext_keep(r->client_id.p ? r->client_id : SLICE_LIT(""));
-    m->client_host = ktext_keep(slice_str(
-        arena_fmt(&c->frame.mem, "/%.*s", SLICE_ARG(r->client_host)))); // as Java prints an address
+    m->client_host = ktext_keep(kgroup_client_host(c, r));
     m->is_new = true;
     g->initial.more_came |= g->state == KGROUP_PREPARING_REBALANCE && !g->generation;
     update(c, m, r);
@@ -235,7 +234,7 @@ static bool needs_rebalance(const struct kgroup *g, const struct kmember *m,
     // A leader rejoins because the assignment must change, for example for new partitions.
     return g->state == KGROUP_PREPARING_REBALANCE ||
            (g->state == KGROUP_STABLE && g->leader == m) ||
-           !kmember_has_protocols(m, q->protocols, q->protocols_n);
+           !kprotocols_equal(m->protocols, m->protocols_n, q->protocols, q->protocols_n);
 }
 
 static void join_with_id(struct kgroup_coord *c, struct kgroup *g, const struct kcoord_request *r)
@@ -290,8 +289,16 @@ void kgroup_on_join_group(struct kgroup_coord *c, const struct kcoord_request *r
         error = KERR_INVALID_SESSION_TIMEOUT;
     }
     struct kgroup *g = error ? NULL : kgroup_find(c, q->group_id);
-    if (!error && !g && q->member_id.n) {
+    if (g && g->modern && (kgroup_members(g) || kgroup_type(g) != KGROUP_CONSUMER)) {
+        kconsumer_on_join_group(g, r);
+        return;
+    }
+    if (!error && (!g || g->modern) && q->member_id.n) {
         error = KERR_UNKNOWN_MEMBER_ID;
+    } else if (g && g->modern && !kmodern_can_write(c, g->part)) {
+        error = KERR_COORDINATOR_NOT_AVAILABLE;
+    } else if (g && g->modern) {
+        kconsumer_end(g, false); // an empty group takes the type of its first member
     }
     if (error) {
         kjoin_respond_error(c, r, q->member_id, error);

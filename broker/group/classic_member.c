@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The members of a group. Only this file changes the member counts in struct kgroup.
+// The members of a classic group. Only this file changes the member counts in struct kgroup.
 #include "base/mem.h"
 #include "broker/base/text.h"
 #include "broker/group/coord.h"
@@ -60,66 +60,16 @@ void kmember_rename(struct kgroup_coord *c, struct kmember *m, struct slice id)
 
 // ---- protocols
 
-// A client may name a protocol twice, which counts once.
-static void count_protocols(struct kgroup_coord *c, struct kmember *m, int32_t by)
-{
-    struct kgroup *g = m->group;
-    g->mark++;
-    for (int32_t i = 0; i < m->protocols_n; i++) {
-        struct ksupport *s = kgroup_table_get(&g->supports, m->protocols[i].name);
-        if (!s && by > 0) {
-            s = mem_zalloc(sizeof(*s));
-            s->name.name = ktext_keep(m->protocols[i].name);
-            kgroup_table_put(c, &g->supports, &s->name);
-        }
-        if (!s || s->mark == g->mark) {
-            continue;
-        }
-        s->mark = g->mark;
-        s->members += by;
-        if (!s->members) {
-            knames_del(&g->supports, &s->name);
-            ktext_drop(&s->name.name);
-            mem_free(s);
-        }
-    }
-}
-
 void kmember_set_protocols(struct kgroup_coord *c, struct kmember *m,
                            const struct join_group_request_protocol *of, int32_t n)
 {
     struct join_group_request_protocol *old = m->protocols;
-    count_protocols(c, m, -1);
-    size_t bytes = (size_t)n * sizeof(*of);
-    for (int32_t i = 0; i < n; i++) {
-        bytes += of[i].name.n + of[i].metadata.n;
-    }
-    m->protocols = mem_alloc(bytes + 1);
+    ksupports_count(c, &m->group->supports, old, m->protocols_n, -1);
+    m->protocols = kprotocols_copy(of, n);
     m->protocols_n = n;
-    uint8_t *p = (uint8_t *)(m->protocols + n);
-    for (int32_t i = 0; i < n; i++) {
-        struct slice from[] = {of[i].name, of[i].metadata};
-        struct slice *to[] = {&m->protocols[i].name, &m->protocols[i].metadata};
-        for (size_t k = 0; k < 2; k++) {
-            *to[k] = slice_of(p, from[k].n);
-            memcpy(p, from[k].n ? from[k].p : p, from[k].n);
-            p += from[k].n;
-        }
-    }
-    count_protocols(c, m, 1);
+    ksupports_count(c, &m->group->supports, m->protocols, n, 1);
     kmemory_count_member(m, true);
     mem_free(old);
-}
-
-bool kmember_has_protocols(const struct kmember *m, const struct join_group_request_protocol *of,
-                           int32_t n)
-{
-    bool same = m->protocols_n == n;
-    for (int32_t i = 0; same && i < n; i++) {
-        same = slice_eq(m->protocols[i].name, of[i].name) &&
-               slice_eq(m->protocols[i].metadata, of[i].metadata);
-    }
-    return same;
 }
 
 struct slice kmember_metadata(const struct kmember *m)
@@ -139,16 +89,7 @@ bool kgroup_supports(const struct kgroup *g, struct slice type,
     if (g->state == KGROUP_EMPTY) {
         return type.n && n;
     }
-    if (!slice_eq(g->protocol_type, type)) {
-        return false;
-    }
-    for (int32_t i = 0; i < n; i++) {
-        const struct ksupport *s = kgroup_table_get(&g->supports, of[i].name);
-        if ((s ? s->members : 0) == g->members_n) {
-            return true;
-        }
-    }
-    return false;
+    return slice_eq(g->protocol_type, type) && ksupports_any(&g->supports, g->members_n, of, n);
 }
 
 // Each member votes for the first protocol in its list that all members support. The first member
@@ -156,14 +97,14 @@ bool kgroup_supports(const struct kgroup *g, struct slice type,
 struct slice kgroup_select_protocol(struct kgroup *g)
 {
     size_t at = 0;
-    for (struct ksupport *s; (s = (struct ksupport *)knames_next(&g->supports, &at));) {
+    for (struct ksupport *s; (s = (struct ksupport *)knames_next(&g->supports.names, &at));) {
         s->votes = 0;
     }
     const struct ksupport *best = NULL;
     const struct kmember *m;
     TAILQ_FOREACH (m, &g->members, link) {
         for (int32_t i = 0; i < m->protocols_n; i++) {
-            struct ksupport *s = kgroup_table_get(&g->supports, m->protocols[i].name);
+            struct ksupport *s = kgroup_table_get(&g->supports.names, m->protocols[i].name);
             if (s->members == g->members_n) {
                 s->votes++;
                 break;
@@ -172,7 +113,7 @@ struct slice kgroup_select_protocol(struct kgroup *g)
     }
     m = TAILQ_FIRST(&g->members);
     for (int32_t i = 0; i < m->protocols_n; i++) {
-        const struct ksupport *s = kgroup_table_get(&g->supports, m->protocols[i].name);
+        const struct ksupport *s = kgroup_table_get(&g->supports.names, m->protocols[i].name);
         best = !best || s->votes > best->votes ? s : best;
     }
     must(best);
@@ -242,7 +183,7 @@ void kmember_remove(struct kgroup_coord *c, struct kmember *m, int16_t error)
     kmember_respond_sync(c, m, error);
     kmember_set_owes_sync(m, false);
     ktimers_clear(&c->frame.timers, &m->timer);
-    count_protocols(c, m, -1);
+    ksupports_count(c, &g->supports, m->protocols, m->protocols_n, -1);
     kmemory_count_member(m, false);
     knames_del(&g->ids, &m->id);
     if (m->instance.name.p) {

@@ -1,82 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The states of a group, from one generation of its members to the next.
-#include "base/mem.h"
+// The states of a classic group, from one generation of its members to the next.
 #include "broker/base/text.h"
 #include "broker/group/coord.h"
 
-struct kgroup *kgroup_make(struct kgroup_coord *c, struct slice id)
+void kclassic_reset(struct kgroup *g, int16_t error)
 {
-    struct kgroup *g = mem_zalloc(sizeof(*g));
-    g->id.name = ktext_keep(id);
-    g->coord = c;
-    kmemory_count_group(g, true);
-    g->since_ms = c->frame.wall.ms;
-    g->timer.kind = KGROUP_TIMER_GROUP;
-    TAILQ_INIT(&g->members);
-    TAILQ_INIT(&g->writes);
-    g->part = &c->parts[kframe_partition(&c->frame, id)];
-    TAILQ_INSERT_TAIL(&g->part->groups, g, link);
-    knames_put(&c->groups, &g->id);
-    kgroup_touch(c, g);
-    return g;
-}
-
-void kgroup_drop(struct kgroup_coord *c, struct kgroup *g)
-{
+    struct kgroup_coord *c = g->coord;
     while (!TAILQ_EMPTY(&g->members)) {
-        kmember_remove(c, TAILQ_FIRST(&g->members), KERR_NOT_COORDINATOR);
-    }
-    for (struct kwrite *w; (w = TAILQ_FIRST(&g->writes));) {
-        TAILQ_REMOVE(&g->writes, w, link);
-        w->group = NULL;
+        kmember_remove(c, TAILQ_FIRST(&g->members), error);
     }
     kjoin_drop_all_pending(c, g);
-    koffset_drop_all(g);
-    kmemory_count_group(g, false);
     ktimers_clear(&c->frame.timers, &g->timer);
-    TAILQ_REMOVE(&g->part->groups, g, link);
-    knames_del(&c->groups, &g->id);
-    if (g->touched) {
-        c->touched[g->touched - 1] = NULL;
-    }
     knames_fini(&g->ids);
     knames_fini(&g->instances);
     knames_fini(&g->pending_members);
-    knames_fini(&g->supports);
-    knames_fini(&g->offsets);
-    ktext_drop(&g->id.name);
+    knames_fini(&g->supports.names);
     ktext_drop(&g->protocol_type);
     ktext_drop(&g->protocol);
-    ktext_drop(&g->record);
-    mem_free(g);
-}
-
-void kgroup_touch(struct kgroup_coord *c, struct kgroup *g)
-{
-    if (!g->touched) {
-        mem_grow((void **)&c->touched, &c->touched_cap, c->touched_n + 1, sizeof(*c->touched));
-        c->touched[c->touched_n++] = g;
-        g->touched = c->touched_n;
-    }
-}
-
-// Drops the groups that a request has created in vain. A group that has had members has a record,
-// and stays until the next search for expired offsets (delete.c).
-void kgroup_drop_unused(struct kgroup_coord *c)
-{
-    for (size_t i = 0; i < c->touched_n; i++) {
-        struct kgroup *g = c->touched[i];
-        if (!g) {
-            continue;
-        }
-        g->touched = 0;
-        if (kframe_state(&c->frame, g->part->index) == KFRAME_LOADED && g->state == KGROUP_EMPTY &&
-            !g->generation && !g->pending_members.n && !g->offsets.n) {
-            kgroup_drop(c, g);
-        }
-    }
-    c->touched_n = 0;
+    g->state = KGROUP_EMPTY;
+    g->generation = 0;
+    g->has_record = g->initial.on = false;
+    g->assigning = NULL;
+    kmemory_count_group(g, true);
 }
 
 static const struct {

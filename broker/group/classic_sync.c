@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The members between two rebalances: SyncGroup, Heartbeat, LeaveGroup and session timeouts.
-#include "broker/group/coord.h"
+#include "broker/group/consumer.h"
 
 enum { VERSION_PROTOCOL_NAMED = 5, VERSION_LEAVE_MANY = 3 };
 
@@ -79,6 +79,10 @@ void kgroup_on_sync_group(struct kgroup_coord *c, const struct kcoord_request *r
         g = kgroup_find(c, q->group_id);
         error = g ? check_sync(g, r, &m) : KERR_UNKNOWN_MEMBER_ID;
     }
+    if (g && g->modern) {
+        kconsumer_on_sync_group(g, r);
+        return;
+    }
     if (error) {
         ksync_respond(c, r, NULL, error);
         return;
@@ -104,16 +108,18 @@ void kgroup_on_sync_group(struct kgroup_coord *c, const struct kcoord_request *r
 void kgroup_on_heartbeat(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct heartbeat_request *q = r->msg;
-    struct heartbeat_response *a = kframe_make(&c->frame, &kmsg_heartbeat_response, 1);
-    kframe_respond(&c->frame, r, a);
-    a->error_code = kgroup_status(c, q->group_id, false);
-    if (a->error_code) {
-        if (a->error_code == KERR_COORDINATOR_LOAD_IN_PROGRESS) {
-            a->error_code = KERR_NONE; // the group will be loaded soon
-        }
+    int16_t error = kgroup_status(c, q->group_id, false);
+    struct kgroup *g = error ? NULL : kgroup_find(c, q->group_id);
+    if (g && g->modern) {
+        kconsumer_on_heartbeat(g, r);
         return;
     }
-    struct kgroup *g = kgroup_find(c, q->group_id);
+    struct heartbeat_response *a = kframe_make(&c->frame, &kmsg_heartbeat_response, 1);
+    kframe_respond(&c->frame, r, a);
+    if (error) { // a group that is being loaded will be served soon
+        a->error_code = error == KERR_COORDINATOR_LOAD_IN_PROGRESS ? KERR_NONE : error;
+        return;
+    }
     a->error_code = KERR_UNKNOWN_MEMBER_ID;
     struct kmember *m =
         g ? kmember_named(g, q->member_id, q->group_instance_id, &a->error_code) : NULL;
@@ -158,6 +164,10 @@ void kgroup_on_leave_group(struct kgroup_coord *c, const struct kcoord_request *
     struct leave_group_response *a = kframe_make(&c->frame, &kmsg_leave_group_response, 1);
     a->error_code = kgroup_status(c, q->group_id, false);
     struct kgroup *g = a->error_code ? NULL : kgroup_find(c, q->group_id);
+    if (g && g->modern) {
+        kconsumer_on_leave_group(g, r);
+        return;
+    }
     if (!a->error_code && r->version < VERSION_LEAVE_MANY) {
         a->error_code = g ? leave(c, g, q->member_id, SLICE_NULL) : KERR_UNKNOWN_MEMBER_ID;
     } else if (!a->error_code) {

@@ -4,9 +4,10 @@
 // the old one. Kafka: GroupCoordinator.handleCommitOffsets, GroupMetadataManager.storeOffsets.
 #include "base/mem.h"
 #include "broker/base/text.h"
-#include "broker/group/coord.h"
+#include "broker/group/modern.h"
 
-enum { VERSION_MEMBERS = 1 };
+// A TxnOffsetCommit comes as version 10 if its client knows the errors of the consumer protocol.
+enum { VERSION_MEMBERS = 1, VERSION_MEMBER_EPOCH = 9, VERSION_TOPIC_IDS = 10 };
 
 // Checks whether the client may commit. Any client may if the group has no members: consumers that
 // assign their own partitions, and administrators. Kafka: validateOffsetCommit, doCommitOffsets
@@ -62,13 +63,64 @@ static const struct offset_commit_request_partition *next(const struct kwaiter *
     return &q->topics[at->topic].partitions[at->partition];
 }
 
+// A commit from an older epoch counts if the member has owned each of its partitions since then.
+// So a commit does not fail just because a heartbeat has overtaken it.
+static bool has_owned_all(const struct kmodern_member *m, const struct kwaiter *t)
+{
+    const struct offset_commit_request *q = t->request->msg;
+    const struct offset_commit_request_partition *p;
+    for (struct cursor at = {-1, -1, -1}; (p = next(t, &at));) {
+        const struct kcatalog_topic *topic =
+            kcatalog_get(&m->group->coord->catalog, q->topics[at.topic].name);
+        if (!topic || !topic->partitions) {
+            return false;
+        }
+        struct kmodern_partition key = {topic->id, p->partition_index, 0};
+        const struct kmodern_partition *owned = kmodern_partitions_find(m->current.assigned, &key);
+        owned = owned ? owned : kmodern_partitions_find(m->current.revoking, &key);
+        if (!owned || owned->epoch > q->generation_id_or_member_epoch) {
+            return false;
+        }
+    }
+    return true;
+}
+
+// Kafka: ConsumerGroup.validateOffsetCommit
+static int16_t check_modern(const struct kgroup *g, const struct kwaiter *t)
+{
+    const struct kcoord_request *r = t->request;
+    const struct offset_commit_request *q = r->msg;
+    int32_t epoch = q->generation_id_or_member_epoch;
+    if (kgroup_type(g) != KGROUP_CONSUMER) {
+        return KERR_GROUP_ID_NOT_FOUND;
+    }
+    if ((epoch < 0 && !kgroup_members(g)) ||
+        (r->in_txn && epoch == -1 && !q->member_id.n && !q->group_instance_id.p)) {
+        return KERR_NONE;
+    }
+    const struct kmodern_member *m = kmodern_find(g, q->member_id);
+    if (!m) {
+        return KERR_UNKNOWN_MEMBER_ID;
+    }
+    if (!r->in_txn && !kmodern_is_classic(m) && r->version < VERSION_MEMBER_EPOCH) {
+        return KERR_UNSUPPORTED_VERSION;
+    }
+    if (epoch == m->current.epoch || (epoch < m->current.epoch && has_owned_all(m, t))) {
+        return KERR_NONE;
+    }
+    bool is_old = kmodern_is_classic(m) || (r->in_txn && r->version < VERSION_TOPIC_IDS);
+    return is_old ? KERR_ILLEGAL_GENERATION : KERR_STALE_MEMBER_EPOCH;
+}
+
 static struct offset_commit_value value_of(const struct kwaiter *t, struct wall wall,
+                                           const struct kmsg_uuid *topic_id,
                                            const struct offset_commit_request_partition *p)
 {
     int64_t keep_ms = ((const struct offset_commit_request *)t->request->msg)->retention_time_ms;
     int64_t most_ms = INT64_MAX - wall.ms;
     return (struct offset_commit_value){
         .offset = p->committed_offset,
+        .topic_id = topic_id ? *topic_id : (struct kmsg_uuid){{0}},
         .leader_epoch = p->committed_leader_epoch,
         .metadata = p->committed_metadata.p ? p->committed_metadata : SLICE_LIT(""),
         .commit_timestamp = p->commit_timestamp == -1 ? wall.ms : p->commit_timestamp,
@@ -79,6 +131,9 @@ static void store(struct kgroup_coord *c, struct kgroup *g, struct kwaiter *t)
 {
     const struct offset_commit_request *q = t->request->msg;
     const struct kcoord_request *r = t->request;
+    // While the feature is off, all records keep the versions that Kafka 3.9 writes.
+    bool has_ids =
+        c->set.view.features->levels[KFEATURE_GROUP] > 0 && r->version >= VERSION_TOPIC_IDS;
     struct krecords s;
     if (r->in_txn) {
         krecords_begin_txn(&s, c, g, r->producer_id, r->producer_epoch);
@@ -87,13 +142,16 @@ static void store(struct kgroup_coord *c, struct kgroup *g, struct kwaiter *t)
     }
     const struct offset_commit_request_partition *p;
     for (struct cursor at = {-1, -1, -1}; (p = next(t, &at));) {
-        struct offset_commit_value v = value_of(t, c->frame.wall, p);
+        struct offset_commit_value v =
+            value_of(t, c->frame.wall, has_ids ? &q->topics[at.topic].topic_id : NULL, p);
         krecords_put_offset(&s, q->topics[at.topic].name, p->partition_index, &v);
         struct koffset *o = koffset_make(c, g, q->topics[at.topic].name, p->partition_index);
         o->born = o->known || o->pending ? o->born : c->frame.last_id + 1;
         o->pending++;
     }
-    kwaiter_add(t, &krecords_end(&s, KWRITE_COMMIT)->base, 0, t->items_n);
+    struct kwrite *w = krecords_end(&s, KWRITE_COMMIT);
+    w->has_topic_ids = has_ids;
+    kwaiter_add(t, &w->base, 0, t->items_n);
 }
 
 // The offset stays pending until the transaction ends.
@@ -117,7 +175,8 @@ void kcommit_on_written(struct kgroup_coord *c, const struct kwrite *w, bool ok)
         if (!o || o->born > w->base.id) {
             continue; // deleted meanwhile
         }
-        struct offset_commit_value v = value_of(w->base.waiter, w->wall, p);
+        struct offset_commit_value v = value_of(
+            w->base.waiter, w->wall, w->has_topic_ids ? &q->topics[at.topic].topic_id : NULL, p);
         if (ok && w->base.waiter->request->in_txn) {
             keep_txn_offset(w, q->topics[at.topic].name, p->partition_index, &v);
             continue;
@@ -182,6 +241,7 @@ static void respond(struct kframe *f, const struct kwaiter *t)
         const struct offset_commit_request_topic *from = &q->topics[i];
         struct offset_commit_response_topic *to = &a->topics[i];
         to->name = from->name;
+        to->topic_id = from->topic_id;
         to->partitions_n = from->partitions_n;
         to->partitions = kframe_make(f, &kmsg_offset_commit_response_partition, from->partitions_n);
         for (int32_t k = 0; k < from->partitions_n; k++) {
@@ -203,11 +263,13 @@ void kgroup_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request
         int16_t error = kgroup_status(c, q->group_id, true);
         struct kgroup *g = error ? NULL : kgroup_find(c, q->group_id);
         if (!error && !g && q->generation_id_or_member_epoch >= 0) {
-            error = r->in_txn ? KERR_UNKNOWN_MEMBER_ID : KERR_ILLEGAL_GENERATION;
+            error = r->version >= VERSION_TOPIC_IDS ? KERR_GROUP_ID_NOT_FOUND
+                    : r->in_txn                     ? KERR_UNKNOWN_MEMBER_ID
+                                                    : KERR_ILLEGAL_GENERATION;
         }
         if (!error) {
             g = g ? g : kgroup_make(c, q->group_id);
-            error = check(c, g, r);
+            error = g->modern ? check_modern(g, t) : check(c, g, r);
         }
         if (error) {
             kwaiter_fail(t, 0, t->items_n, error);

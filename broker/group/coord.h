@@ -2,20 +2,23 @@
 //
 // The internals of struct kgroup_coord, for the files of this folder:
 //
-//   coord.c         dispatches events, and handles the results of writes
-//   join.c          JoinGroup: new, known and replaced members
-//   sync.c          SyncGroup, Heartbeat, LeaveGroup, session timeouts
-//   rebalance.c     the states of a group
-//   member.c        the members of a group, their protocols and their waiting requests
-//   offsets.c       the offsets of a group; commit.c: OffsetCommit; fetch.c: OffsetFetch
-//   txn_offsets.c   the offsets of open transactions
-//   delete.c        DeleteGroups, OffsetDelete, deleted topics, expired offsets
-//   describe.c      ListGroups, DescribeGroups
-//   load.c          records of a partition -> groups; records.c: groups -> records
-//   memory.c        the limits of members and offsets
-//   check.c         invariants
+//   step.c              dispatches events, and handles the results of writes
+//   group.c             the life of a group of any type
+//   classic_*.c         the classic protocol, in which the members' leader assigns
+//   modern_*.c          what consumer groups and share groups have in common (modern.h)
+//   consumer_*.c        the consumer protocol, and classic members in a consumer group
+//   subscription.c      the topics whose offsets are in use
+//   catalog.c           the topics of the cluster
+//   offsets.c           the offsets of a group; commit.c: OffsetCommit; fetch.c: OffsetFetch
+//   txn_offsets.c       the offsets of open transactions
+//   delete.c            DeleteGroups, OffsetDelete, deleted topics, expired offsets
+//   describe.c          ListGroups, DescribeGroups
+//   load.c              records of a partition -> groups; records.c: groups -> records
+//   writes.c            the order of writes, and the responses that wait for them
+//   memory.c            the limits of members and offsets
+//   check.c             invariants
 //
-// The states of a group, named as DescribeGroups names them:
+// The states of a classic group, named as DescribeGroups names them:
 //
 //   Empty --> PreparingRebalance --> CompletingRebalance --> Stable
 //     ^         |    ^                  |                      |
@@ -29,7 +32,16 @@
 
 #include "base/rng.h"
 #include "broker/coord/frame.h"
+#include "broker/group/catalog.h"
 #include "broker/group/kgroup.h"
+
+enum kgroup_type { KGROUP_CLASSIC, KGROUP_CONSUMER, KGROUP_SHARE, KGROUP_TYPES };
+
+enum {
+    KGROUP_ASSIGNORS = KGROUP_RANGE + 1,
+    // The bits of READ, DELETE and DESCRIBE. Without an authorizer Kafka reports all of them.
+    KGROUP_OPERATIONS = 1 << 3 | 1 << 6 | 1 << 8
+};
 
 enum kgroup_state {
     KGROUP_EMPTY,
@@ -39,10 +51,13 @@ enum kgroup_state {
 };
 
 enum kgroup_timer {
-    KGROUP_TIMER_MEMBER,  // a session timeout
-    KGROUP_TIMER_PENDING, // a pending member has not joined
-    KGROUP_TIMER_GROUP,   // the end of a state
-    KGROUP_TIMER_EXPIRY   // the next partition is searched for expired offsets
+    KGROUP_TIMER_MEMBER,   // a session timeout
+    KGROUP_TIMER_PENDING,  // a pending member has not joined
+    KGROUP_TIMER_GROUP,    // the end of a state
+    KGROUP_TIMER_SESSION,  // of a struct kmodern_member
+    KGROUP_TIMER_DEADLINE, // the same
+    KGROUP_TIMER_SEARCH,   // the next turn of the searches for the topics of patterns
+    KGROUP_TIMER_EXPIRY    // the next partition is searched for expired offsets
 };
 
 struct kmember {
@@ -76,7 +91,12 @@ struct kpending_member {
 struct ksupport {
     struct kname name; // first
     int32_t members, votes;
-    uint32_t mark; // kgroup.mark of the last member that was counted
+    uint32_t mark; // ksupports.mark of the last member that was counted
+};
+
+struct ksupports {
+    struct knames names; // struct ksupport
+    uint32_t mark;
 };
 
 // The offsets that all groups have in one topic.
@@ -95,6 +115,7 @@ struct koffset {
     int32_t pending; // writes in flight and open transactions
     bool known;      // a commit is durable, so the other fields are valid
     struct slice metadata;
+    struct kmsg_uuid topic_id; // null if the commit has named the topic only by its name
     int64_t commit_ms;
     int64_t expire_ms; // -1: by retention_ms
     uint64_t write;    // the id of its write, or the log offset of its loaded record
@@ -107,7 +128,9 @@ struct kgroup {
     struct kgroup_coord *coord;
     struct kgroup_part *part;
     size_t bytes, members_bytes, offsets_bytes; // as last counted
+    struct kmodern *modern; // NULL in a classic group. Otherwise the classic fields are empty
     enum kgroup_state state;
+    bool has_record;            // of a classic group, even though its generation may be 0
     int64_t since_ms;           // of the last change of state; -1 if an old record lacks it
     struct slice protocol_type; // null: it has never had members
     struct slice protocol;      // null: none has been selected
@@ -115,8 +138,8 @@ struct kgroup {
     struct kmember *leader;
     TAILQ_HEAD(kmembers, kmember) members; // in the order of joining
     int32_t members_n, joining_n, owing_n; // all; `joined`; `owes_sync`
-    struct knames ids, instances, pending_members, supports;
-    uint32_t mark;
+    struct knames ids, instances, pending_members;
+    struct ksupports supports;
     struct kwrite *assigning;    // the assignment is being written
     TAILQ_HEAD(, kwrite) writes; // in flight
     struct knames offsets;
@@ -128,6 +151,7 @@ struct kgroup {
         int32_t left_ms;
     } initial;
     struct slice record; // while loading: the latest one of the group
+    bool lacks_leader;   // that record has members but no leader, which asks for a rebalance
     size_t touched;      // its position in kgroup_coord.touched, from 1; 0 if it is not listed
 };
 
@@ -145,6 +169,13 @@ struct kgroup_part {
     TAILQ_HEAD(, ktxn_offset) txn_offsets; // in the order of the log
     size_t txn_offsets_bytes;
     int64_t load_end; // the offset after the last record that was loaded
+    // For writes.c.
+    TAILQ_HEAD(kwrite_queue, kwrite) queue;
+    struct kwrite *in_flight, *last_replayed; // both of replayed records, or NULL
+    size_t backlog_bytes;
+    bool is_confirmed; // records were put since the load
+    bool is_ready;     // it is in kgroup_coord.ready
+    STAILQ_ENTRY(kgroup_part) ready_link;
 };
 
 enum kwrite_kind {
@@ -152,6 +183,7 @@ enum kwrite_kind {
     KWRITE_ASSIGNMENT, // the group in a new generation
     KWRITE_MEMBER,     // the group with a replaced static member
     KWRITE_GROUP,      // the group without members; no request waits for it
+    KWRITE_REPLAYED,   // records of any groups that have taken effect already
     KWRITE_TOMBSTONES  // with or without a waiter
 };
 
@@ -162,7 +194,16 @@ struct kwrite {
     struct kgroup *group;     // NULL if the group was dropped
     struct kmember *member;   // MEMBER; NULL if its JoinGroup no longer waits
     struct slice old_leader;  // MEMBER: the id that was replaced, if it led
+    bool has_topic_ids;       // COMMIT
     struct wall wall;
+    int32_t partition;
+    TAILQ_ENTRY(kwrite) queue_link;
+    struct buf batch; // until the write begins
+    // The rest is for REPLAYED.
+    struct kbatch_builder maker;
+    uint64_t step; // that has put the last record
+    size_t bytes;  // in the partition's backlog
+    STAILQ_HEAD(, kheld) held;
 };
 
 struct kgroup_coord {
@@ -178,10 +219,29 @@ struct kgroup_coord {
     struct kgroup **touched; // groups that may be unused at the end of this step
     size_t touched_n, touched_cap;
     bool was_late; // the last TICK
+    struct kcatalog catalog;
+    TAILQ_HEAD(, kpattern_search) searches;
+    struct ktimer search_timer;
+    STAILQ_HEAD(, kgroup_part) ready; // partitions into whose queue this step has put a write
+    uint64_t steps;
+    struct buf key, value; // of the record that is being put
 };
 
-// ---- coord.c
+// ---- group.c
 
+struct kgroup *kgroup_make(struct kgroup_coord *c, struct slice id);
+void kgroup_drop(struct kgroup_coord *c, struct kgroup *g);  // waiters get NOT_COORDINATOR
+void kgroup_touch(struct kgroup_coord *c, struct kgroup *g); // the group may be unused now
+void kgroup_drop_unused(struct kgroup_coord *c);             // at the end of a step
+enum kgroup_type kgroup_type(const struct kgroup *g);
+const char *kgroup_type_name(enum kgroup_type type);
+int32_t kgroup_members(const struct kgroup *g); // of any type
+struct kgroup_config kgroup_config(const struct kgroup_coord *c, struct slice group_id);
+// These three return texts for responses and records, in the memory of the step.
+struct slice kgroup_client_host(struct kgroup_coord *c, const struct kcoord_request *r);
+struct slice kgroup_message(struct kgroup_coord *c, const char *fmt, va_list ap)
+    __attribute__((format(printf, 2, 0)));
+struct slice kgroup_not_found(struct kgroup_coord *c, struct slice id, enum kgroup_type wanted);
 void kgroup_log(struct kgroup_coord *c, const struct kgroup *g, enum log_level level,
                 const char *fmt, ...) __attribute__((format(printf, 4, 5)));
 // Returns the error that keeps this broker from serving a group, or 0.
@@ -195,12 +255,10 @@ static inline void *kgroup_table_get(const struct knames *t, struct slice name)
     return t->n ? knames_get(t, name) : NULL;
 }
 
-// ---- rebalance.c
+// ---- classic_rebalance.c
 
-struct kgroup *kgroup_make(struct kgroup_coord *c, struct slice id);
-void kgroup_drop(struct kgroup_coord *c, struct kgroup *g);  // waiters get NOT_COORDINATOR
-void kgroup_touch(struct kgroup_coord *c, struct kgroup *g); // the group may be unused now
-void kgroup_drop_unused(struct kgroup_coord *c);             // at the end of a step
+// Leaves an empty classic group without a record. Waiting members get the error.
+void kclassic_reset(struct kgroup *g, int16_t error);
 const char *kgroup_state_name(enum kgroup_state s);
 void kgroup_rebalance(struct kgroup_coord *c, struct kgroup *g, const char *why);
 void kgroup_on_member_left(struct kgroup_coord *c, struct kgroup *g, const char *why);
@@ -209,7 +267,21 @@ void kgroup_on_timer(struct kgroup_coord *c, struct kgroup *g);
 void kgroup_give_up_assignment(struct kgroup_coord *c, struct kgroup *g, int16_t error);
 void kgroup_become_stable(struct kgroup_coord *c, struct kgroup *g); // the assignment is durable
 
-// ---- member.c
+// ---- classic_protocols.c
+
+// Returns one block on the heap with the protocols and all that they point to.
+struct join_group_request_protocol *kprotocols_copy(const struct join_group_request_protocol *of,
+                                                    int32_t n);
+bool kprotocols_equal(const struct join_group_request_protocol *a, int32_t a_n,
+                      const struct join_group_request_protocol *b, int32_t b_n);
+// Adds the protocols of one member (`by` is 1), or takes them away (-1).
+void ksupports_count(struct kgroup_coord *c, struct ksupports *all,
+                     const struct join_group_request_protocol *of, int32_t n, int32_t by);
+// Whether all members support one of these protocols.
+bool ksupports_any(const struct ksupports *all, int32_t members,
+                   const struct join_group_request_protocol *of, int32_t n);
+
+// ---- classic_member.c
 
 struct kmember *kmember_new(struct kgroup_coord *c, struct kgroup *g, struct slice id,
                             struct slice instance);
@@ -225,8 +297,6 @@ void kmember_renew_session(struct kgroup_coord *c, struct kmember *m);
 
 void kmember_set_protocols(struct kgroup_coord *c, struct kmember *m,
                            const struct join_group_request_protocol *of, int32_t n);
-bool kmember_has_protocols(const struct kmember *m, const struct join_group_request_protocol *of,
-                           int32_t n);
 struct slice kmember_metadata(const struct kmember *m); // for the protocol of the group
 bool kgroup_supports(const struct kgroup *g, struct slice type,
                      const struct join_group_request_protocol *of, int32_t n);
@@ -240,8 +310,9 @@ void kmember_fail_join(struct kgroup_coord *c, struct kmember *m, struct slice i
 void kmember_respond_sync(struct kgroup_coord *c, struct kmember *m, int16_t error);
 void kmember_set_owes_sync(struct kmember *m, bool owes);
 
-// ---- join.c
+// ---- classic_join.c
 
+int32_t kjoin_rebalance_timeout_ms(const struct kcoord_request *r);
 void kgroup_on_join_group(struct kgroup_coord *c, const struct kcoord_request *r);
 void kjoin_on_written(struct kgroup_coord *c, const struct kwrite *w, int16_t error);
 void kjoin_on_pending_timeout(struct kgroup_coord *c, struct kpending_member *p);
@@ -253,7 +324,7 @@ void kjoin_respond_error(struct kgroup_coord *c, const struct kcoord_request *r,
 void kjoin_respond_generation(struct kgroup_coord *c, const struct kcoord_request *r,
                               const struct kmember *m, struct slice leader, bool skip_assignment);
 
-// ---- sync.c
+// ---- classic_sync.c
 
 void kgroup_on_sync_group(struct kgroup_coord *c, const struct kcoord_request *r);
 void kgroup_on_heartbeat(struct kgroup_coord *c, const struct kcoord_request *r);
@@ -266,6 +337,8 @@ void ksync_respond(struct kgroup_coord *c, const struct kcoord_request *r, const
 
 // ---- offsets.c
 
+// Whether the offset may be of the topic with this id. A null id on either side matches any.
+bool koffset_is_of(const struct koffset *o, const struct kmsg_uuid *id);
 struct slice koffset_topic(const struct koffset *o);
 int32_t koffset_partition(const struct koffset *o);
 struct koffset *koffset_find(struct kgroup_coord *c, const struct kgroup *g, struct slice topic,
@@ -290,7 +363,7 @@ void kgroup_on_describe_groups(struct kgroup_coord *c, const struct kcoord_reque
 
 void kgroup_on_delete_groups(struct kgroup_coord *c, const struct kcoord_request *r);
 void kgroup_on_offset_delete(struct kgroup_coord *c, const struct kcoord_request *r);
-void kdelete_topic(struct kgroup_coord *c, struct slice topic);
+void kdelete_topic(struct kgroup_coord *c, struct slice topic, const struct kmsg_uuid *id);
 void kdelete_expired(struct kgroup_coord *c);
 
 // ---- memory.c
@@ -327,6 +400,7 @@ struct krecords {
     struct kgroup *g;
     struct kbatch_builder maker;
     struct buf batch, key, value;
+    bool has_group_record;
 };
 
 void krecords_begin(struct krecords *s, struct kgroup_coord *c, struct kgroup *g);
@@ -343,8 +417,25 @@ void krecords_encode_offset(struct buf *key, struct buf *value, struct slice gro
 void krecords_put_group(struct krecords *s, const struct group_metadata_value *v);
 bool krecords_are_many(const struct krecords *s); // further records need another batch
 struct kwrite *krecords_end(struct krecords *s, enum kwrite_kind kind);
+struct group_metadata_value krecords_value_of(struct kgroup *g, bool next_assignment);
+// Puts the record of a classic group, or its tombstone, among the replayed records.
+void kclassic_put_record(struct kgroup *g, const struct group_metadata_value *v);
 // Writes the group, with the next assignment if the kind is ASSIGNMENT.
 struct kwrite *krecords_of_group(struct kgroup_coord *c, struct kgroup *g, enum kwrite_kind kind);
+
+// ---- writes.c
+
+bool kwrites_are_queued(const struct kgroup_part *part); // so a group's record would have to wait
+bool kwrites_have_room(const struct kgroup_part *part);
+void kwrites_submit(struct kgroup_coord *c, struct kwrite *w, bool has_group_record);
+void kwrites_put_replayed(struct kgroup *g, struct slice key, struct slice value);
+void kwrites_flush(struct kgroup_coord *c); // at the end of a step
+// Releases the held responses. Returns false if the partition must be loaded again.
+bool kwrites_on_replayed(struct kgroup_coord *c, struct kwrite *w, int16_t error);
+void kwrites_cancel(struct kgroup_coord *c, struct kgroup_part *part); // after its groups have gone
+void kwrite_free(void *write);
+// Sends a response that has nothing but its error_code.
+void kgroup_refuse(struct kgroup_coord *c, const struct kcoord_request *r, int16_t error);
 
 // ---- txn_offsets.c
 
@@ -363,6 +454,8 @@ void ktxn_offset_drop(struct kgroup_part *part, struct ktxn_offset *o);
 bool kload_decode_offset(struct kgroup_coord *c, struct slice key, struct slice value,
                          struct offset_commit_key *k, struct offset_commit_value *v);
 
+// Finds or makes the group of a record. Returns NULL if it belongs to another partition.
+struct kgroup *kload_group(struct kgroup_coord *c, int32_t partition, struct slice id);
 void kload_begin(struct kgroup_coord *c, const struct kcoord_event *ev);
 bool kload_take(void *coord, int32_t partition, const struct kbatch *b, const struct krecord *r);
 void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error);

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "broker/group/coord.h"
+#include "broker/group/modern.h"
 #include "broker/limits.h"
 
 // The tombstones of one group, in as many batches as they need.
@@ -16,6 +16,7 @@ struct deletion {
     int32_t item, items_n;
     struct krecords records;
     bool open;
+    bool is_expiry;
 };
 
 static void end(struct deletion *b)
@@ -49,7 +50,15 @@ static void delete_offset(struct deletion *b, struct koffset *o)
 
 static void delete_group(struct deletion *b)
 {
-    if (b->g->generation) { // else it has no record
+    if (b->g->modern || kwrites_are_queued(b->g->part)) {
+        end(b); // the tombstones of offsets must not wait, or a later commit could overtake them
+    }
+    if (b->g->modern) {
+        kmodern_put_tombstones(b->g);
+        if (b->waiter) {
+            kmodern_await(b->g, b->waiter, b->item);
+        }
+    } else if (b->g->generation || b->g->has_record) {
         begin(b);
         krecords_put_group(&b->records, NULL);
     }
@@ -57,10 +66,15 @@ static void delete_group(struct deletion *b)
     kgroup_drop(b->c, b->g);
 }
 
-// A group without members lives as long as it has offsets. Kafka: cleanupGroupMetadata
+// A group without members lives as long as it has offsets. A consumer group lives until the next
+// search for expired offsets, and a share group until it is deleted. Kafka: cleanupGroupMetadata
 static void end_or_delete_group(struct deletion *b)
 {
-    if (b->g->state == KGROUP_EMPTY && !b->g->offsets.n && !b->g->pending_members.n) {
+    const struct kgroup *g = b->g;
+    bool may = g->modern ? b->is_expiry && kgroup_type(g) == KGROUP_CONSUMER &&
+                               !kgroup_members(g) && kmodern_can_write(b->c, g->part)
+                         : g->state == KGROUP_EMPTY && !g->pending_members.n;
+    if (may && !g->offsets.n) {
         delete_group(b);
     } else {
         end(b);
@@ -93,8 +107,10 @@ void kgroup_on_delete_groups(struct kgroup_coord *c, const struct kcoord_request
         struct kgroup *g = error ? NULL : kgroup_find(c, q->groups_names[i]);
         if (!g) {
             kwaiter_fail(t, i, 1, error ? error : KERR_GROUP_ID_NOT_FOUND);
-        } else if (g->state != KGROUP_EMPTY) {
+        } else if (g->state != KGROUP_EMPTY || kgroup_members(g)) {
             kwaiter_fail(t, i, 1, KERR_NON_EMPTY_GROUP);
+        } else if (g->modern && !kmodern_can_write(c, g->part)) {
+            kwaiter_fail(t, i, 1, KERR_COORDINATOR_NOT_AVAILABLE);
         } else if (deleted >= KLIMIT_DELETED_OFFSETS) {
             kwaiter_fail(t, i, 1, KERR_COORDINATOR_LOAD_IN_PROGRESS); // clients retry these
         } else {
@@ -116,7 +132,7 @@ static int16_t check_delete(const struct kgroup_coord *c, const struct offset_de
 {
     int16_t error = kgroup_status(c, q->group_id, false);
     *g = error ? NULL : kgroup_find(c, q->group_id);
-    if (!*g) {
+    if (!*g || kgroup_type(*g) == KGROUP_SHARE) {
         return error ? error : KERR_GROUP_ID_NOT_FOUND;
     }
     bool may = (*g)->state == KGROUP_EMPTY || slice_eq_str((*g)->protocol_type, "consumer");
@@ -193,13 +209,14 @@ static int compare_groups(const void *a, const void *b)
                                 : kname_compare(x->group->id.name, y->group->id.name);
 }
 
-void kdelete_topic(struct kgroup_coord *c, struct slice topic)
+void kdelete_topic(struct kgroup_coord *c, struct slice topic, const struct kmsg_uuid *id)
 {
     const struct ktopic_offsets *t = kgroup_table_get(&c->topics, topic);
     struct koffset **all = NULL;
     size_t n = 0, cap = 0;
     for (struct koffset *o = t ? LIST_FIRST(&t->all) : NULL; o; o = LIST_NEXT(o, topic_link)) {
-        if (kframe_state(&c->frame, o->group->part->index) == KFRAME_LOADED) {
+        if (kframe_state(&c->frame, o->group->part->index) == KFRAME_LOADED &&
+            koffset_is_of(o, id)) {
             mem_grow((void **)&all, &cap, n + 1, sizeof(struct koffset *));
             all[n++] = o;
         }
@@ -221,6 +238,11 @@ void kdelete_topic(struct kgroup_coord *c, struct slice topic)
 // member subscribes to its topic. Returns -1 if it is in use. Kafka: removeExpiredOffsets
 static int64_t unused_since(const struct kgroup *g, const struct koffset *o)
 {
+    if (g->modern) {
+        // Kafka counts from the commit, so a short stop of all members can cost an idle offset.
+        int64_t empty_ms = kgroup_members(g) ? 0 : g->modern->assigned_ms;
+        return empty_ms > o->commit_ms ? empty_ms : o->commit_ms;
+    }
     if (g->protocol_type.p && g->state == KGROUP_EMPTY) {
         return g->since_ms == -1 ? o->commit_ms : g->since_ms;
     }
@@ -280,7 +302,7 @@ void kdelete_expired(struct kgroup_coord *c)
     for (struct kgroup *g = is_here ? TAILQ_FIRST(&c->parts[c->expiry_next].groups) : NULL, *next;
          g; g = next) {
         next = TAILQ_NEXT(g, link);
-        struct deletion b = {.c = c, .g = g};
+        struct deletion b = {.c = c, .g = g, .is_expiry = true};
         remove_expired(&b);
         end_or_delete_group(&b);
     }

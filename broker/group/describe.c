@@ -3,10 +3,9 @@
 // ListGroups and DescribeGroups. Kafka: GroupCoordinator.handleListGroups, GroupMetadata.summary.
 #include <strings.h>
 
-#include "broker/group/coord.h"
+#include "broker/group/modern.h"
 
-// The bits of READ, DELETE and DESCRIBE. Without an authorizer Kafka reports all these operations.
-enum { ALL_OPERATIONS = 1 << 3 | 1 << 6 | 1 << 8 };
+enum { VERSION_NOT_FOUND = 6 };
 
 static bool has_word(const struct slice *of, int32_t n, const char *word)
 {
@@ -17,16 +16,39 @@ static bool has_word(const struct slice *of, int32_t n, const char *word)
     return found;
 }
 
+// Remembers its verdict on each state, because a request's filter can be long.
+struct state_filter {
+    const struct list_groups_request *request;
+    struct {
+        const char *name;
+        bool is_wanted;
+    } known[8];
+};
+
+static bool is_wanted(struct state_filter *f, const char *state)
+{
+    size_t i = 0;
+    while (f->known[i].name && strcmp(f->known[i].name, state) != 0) {
+        must(++i < sizeof(f->known) / sizeof(*f->known));
+    }
+    if (!f->known[i].name) {
+        f->known[i].name = state;
+        f->known[i].is_wanted =
+            has_word(f->request->states_filter, f->request->states_filter_n, state);
+    }
+    return f->known[i].is_wanted;
+}
+
 void kgroup_on_list_groups(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct list_groups_request *q = r->msg;
     struct list_groups_response *a = kframe_make(&c->frame, &kmsg_list_groups_response, 1);
     a->groups = kframe_make(&c->frame, &kmsg_list_groups_response_group, (int32_t)c->groups.n);
-    bool any = has_word(q->types_filter, q->types_filter_n, "classic");
-    bool wanted[KGROUP_STABLE + 1];
-    for (enum kgroup_state s = KGROUP_EMPTY; s <= KGROUP_STABLE; s++) {
-        wanted[s] = any && has_word(q->states_filter, q->states_filter_n, kgroup_state_name(s));
+    bool types[KGROUP_TYPES];
+    for (enum kgroup_type type = KGROUP_CLASSIC; type < KGROUP_TYPES; type++) {
+        types[type] = has_word(q->types_filter, q->types_filter_n, kgroup_type_name(type));
     }
+    struct state_filter states = {.request = q};
     for (int32_t i = 0; i < c->frame.parts_n; i++) {
         const struct kgroup_part *part = &c->parts[i];
         if (kframe_state(&c->frame, part->index) == KFRAME_LOADING) {
@@ -35,10 +57,11 @@ void kgroup_on_list_groups(struct kgroup_coord *c, const struct kcoord_request *
         }
         const struct kgroup *g;
         TAILQ_FOREACH (g, &part->groups, link) {
-            const char *state = kgroup_state_name(g->state);
-            if (wanted[g->state]) {
+            const char *state = g->modern ? kmodern_state_name(g) : kgroup_state_name(g->state);
+            struct slice type = slice_str(kgroup_type_name(kgroup_type(g)));
+            if (types[kgroup_type(g)] && is_wanted(&states, state)) {
                 a->groups[a->groups_n++] = (struct list_groups_response_group){
-                    g->id.name, g->protocol_type, slice_str(state), SLICE_LIT("classic")};
+                    g->id.name, g->modern ? type : g->protocol_type, slice_str(state), type};
             }
         }
     }
@@ -76,13 +99,17 @@ void kgroup_on_describe_groups(struct kgroup_coord *c, const struct kcoord_reque
         to->group_id = q->groups[i];
         to->error_code = kgroup_status(c, q->groups[i], true);
         const struct kgroup *g = to->error_code ? NULL : kgroup_find(c, q->groups[i]);
-        if (g) {
+        if (g && !g->modern) {
             describe(c, g, to);
+        } else if (!to->error_code && r->version >= VERSION_NOT_FOUND) {
+            to->group_state = SLICE_LIT("Dead");
+            to->error_code = KERR_GROUP_ID_NOT_FOUND;
+            to->error_message = kgroup_not_found(c, q->groups[i], KGROUP_CLASSIC);
         } else if (!to->error_code) {
             to->group_state = SLICE_LIT("Dead");
         }
         if (q->include_authorized_operations && !to->error_code) {
-            to->authorized_operations = ALL_OPERATIONS;
+            to->authorized_operations = KGROUP_OPERATIONS;
         }
     }
     kframe_respond(&c->frame, r, a);

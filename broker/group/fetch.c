@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // OffsetFetch. Kafka: GroupCoordinator.handleFetchOffsets, OffsetFetchResponse.
-#include "broker/group/coord.h"
+#include "broker/group/modern.h"
 
-enum { VERSION_GROUP_ERROR = 2, VERSION_MANY_GROUPS = 8 };
+enum { VERSION_GROUP_ERROR = 2, VERSION_MANY_GROUPS = 8, VERSION_TOPIC_IDS = 10 };
 
 typedef struct offset_fetch_response_group_topic_partition put_partition;
 
@@ -20,8 +20,9 @@ static void put_offset(const struct koffset *o, bool require_stable, put_partiti
     }
 }
 
+// With `by_id`, only the offsets of topics that exist are listed.
 static void put_all_offsets(struct kgroup_coord *c, const struct kgroup *g, bool require_stable,
-                            struct offset_fetch_response_group *to)
+                            bool by_id, struct offset_fetch_response_group *to)
 {
     struct koffset **all = koffset_sorted(c, g);
     int32_t n = (int32_t)g->offsets.n;
@@ -29,12 +30,15 @@ static void put_all_offsets(struct kgroup_coord *c, const struct kgroup *g, bool
     put_partition *p = kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic_partition, n);
     struct offset_fetch_response_group_topic *topic = NULL;
     for (; *all; all++) {
-        if (!(*all)->known) {
+        const struct kcatalog_topic *t =
+            by_id ? kcatalog_get(&c->catalog, koffset_topic(*all)) : NULL;
+        if (!(*all)->known || (by_id && (!t || !t->partitions || !koffset_is_of(*all, &t->id)))) {
             continue;
         }
         if (!topic || !slice_eq(topic->name, koffset_topic(*all))) {
             topic = &to->topics[to->topics_n++];
             topic->name = koffset_topic(*all);
+            topic->topic_id = t ? t->id : topic->topic_id;
             topic->partitions = p;
         }
         topic->partitions_n++;
@@ -56,6 +60,7 @@ static const int16_t *put_requested_offsets(struct kgroup_coord *c, const struct
         const struct offset_fetch_request_group_topic *requested = &from->topics[i];
         struct offset_fetch_response_group_topic *topic = &to->topics[i];
         topic->name = requested->name;
+        topic->topic_id = requested->topic_id;
         topic->partitions_n = requested->partition_indexes_n;
         topic->partitions =
             kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic_partition,
@@ -65,8 +70,11 @@ static const int16_t *put_requested_offsets(struct kgroup_coord *c, const struct
             int32_t index = requested->partition_indexes[k];
             int16_t error = refused ? *refused++ : KERR_NONE;
             p->partition_index = index;
-            put_offset(g && !error ? koffset_find(c, g, requested->name, index) : NULL,
-                       require_stable, p);
+            const struct koffset *o =
+                g && !error ? koffset_find(c, g, requested->name, index) : NULL;
+            bool is_of_another =
+                o && !koffset_is_of(o, &requested->topic_id) && !(o->pending && require_stable);
+            put_offset(is_of_another ? NULL : o, require_stable, p);
             p->error_code = error ? error : p->error_code;
         }
     }
@@ -125,6 +133,19 @@ static const struct offset_fetch_request_group *groups_of(struct kgroup_coord *c
     return g;
 }
 
+// Clients that are no members name none. Kafka: ConsumerGroup.validateOffsetFetch
+static int16_t check_member(const struct kgroup *g, const struct offset_fetch_request_group *q)
+{
+    if (kgroup_type(g) != KGROUP_CONSUMER || (!q->member_id.p && q->member_epoch < 0)) {
+        return KERR_NONE;
+    }
+    const struct kmodern_member *m = kmodern_find(g, q->member_id);
+    return !m                                    ? KERR_UNKNOWN_MEMBER_ID
+           : q->member_epoch == m->current.epoch ? KERR_NONE
+           : kmodern_is_classic(m)               ? KERR_ILLEGAL_GENERATION
+                                                 : KERR_STALE_MEMBER_EPOCH;
+}
+
 void kgroup_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct offset_fetch_request *q = r->msg;
@@ -137,10 +158,13 @@ void kgroup_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request 
         to[i].group_id = from[i].group_id;
         to[i].error_code = kgroup_status(c, from[i].group_id, true);
         const struct kgroup *g = to[i].error_code ? NULL : kgroup_find(c, from[i].group_id);
+        if (g && r->version > VERSION_MANY_GROUPS) {
+            to[i].error_code = check_member(g, &from[i]);
+        }
         if (from[i].topics) {
             refused = put_requested_offsets(c, g, q->require_stable, &from[i], refused, &to[i]);
         } else if (g) {
-            put_all_offsets(c, g, q->require_stable, &to[i]);
+            put_all_offsets(c, g, q->require_stable, r->version >= VERSION_TOPIC_IDS, &to[i]);
         }
         if (to[i].error_code && r->version >= VERSION_GROUP_ERROR) {
             to[i].topics_n = 0;

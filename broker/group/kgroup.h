@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// kgroup: the coordinator of consumer groups (Kafka's classic protocol) as a pure function: event
-// in, actions out. One struct kgroup_coord serves the groups of all partitions of
+// kgroup: the coordinator of groups, with the classic and the consumer protocol, as a pure function:
+// event in, actions out. One struct kgroup_coord serves the groups of all partitions of
 // __consumer_offsets that this broker leads.
 //
 //   runtime                          kgroup
@@ -14,14 +14,29 @@
 //     UNLOAD ->                      its leadership has ended
 //                                 <- RESPOND NOT_COORDINATOR to waiting members; commits get the
 //                                    result of their write
+//                                 <- RELOAD after a failed write of a consumer group
+//     TOPIC, TOPIC_GONE ->           each topic of the cluster, and each change of it
 //     TICK at the deadline ->        only a TICK ends a session or a rebalance
 //
 // It serves JoinGroup, SyncGroup, Heartbeat, LeaveGroup, OffsetCommit, OffsetFetch, ListGroups,
-// DescribeGroups, DeleteGroups and OffsetDelete in all versions of broker/wire/api.def; also
+// DescribeGroups, DeleteGroups, OffsetDelete, ConsumerGroupHeartbeat and ConsumerGroupDescribe in all versions of broker/wire/api.def; also
 // version 0 of OffsetCommit and OffsetFetch, whose offsets Kafka keeps in ZooKeeper.
 #pragma once
 
+#include "broker/base/features.h"
+#include "broker/base/group_config.h"
 #include "broker/coord/step.h"
+
+// What the coordinator reads of its broker during a step. These functions change nothing.
+struct kgroup_view {
+    const void *of; // their first argument
+    const struct kfeatures *features;
+    struct kgroup_config (*config)(const void *of, struct slice group_id);
+    // Returns the largest batch that a partition of __consumer_offsets takes, or 0 if it takes none
+    // now, because it has too few replicas in sync.
+    size_t (*batch_max)(const void *of, int32_t partition);
+    bool (*may_describe)(const void *of, const char *user, const char *host, struct slice topic);
+};
 
 struct kgroup_settings {
     uint64_t seed; // random: for tables
@@ -33,7 +48,9 @@ struct kgroup_settings {
     int32_t metadata_max;       // offset.metadata.max.bytes, which counts UTF-16 units
     int64_t retention_ms;       // offsets.retention.minutes
     int64_t retention_check_ms; // offsets.retention.check.interval.ms
-    size_t memory_limit;        // for kbudget_share()
+    int64_t pattern_refresh_ms; // group.consumer.regex.refresh.interval.ms
+    struct kgroup_view view;
+    size_t memory_limit; // for kbudget_share()
 };
 
 struct kgroup_coord;
@@ -41,4 +58,5 @@ struct kgroup_coord;
 struct kgroup_coord *kgroup_new(const struct kgroup_settings *s);
 void kgroup_free(struct kgroup_coord **c); // waiting requests get no response: UNLOAD first
 void kgroup_step(struct kgroup_coord *c, const struct kcoord_event *ev, struct kcoord_out *out);
-void kgroup_check(const struct kgroup_coord *c); // invariants, after every step in tests
+void kgroup_check(const struct kgroup_coord *c);        // invariants, after every step in tests
+void kgroup_check_owners(const struct kgroup_coord *c); // no partition has two owners

@@ -3,12 +3,12 @@
 // Loads and unloads the partitions of __consumer_offsets. Kafka:
 // GroupMetadataManager.doLoadGroupsAndOffsets
 //
-// The last record of a key wins. A group's record is decoded only at the end, because a log that
+// The last record of a key wins. A classic group's record is decoded only at the end, because a log that
 // has not been compacted has many of them. The records of a transaction take effect with its
 // marker, unless a later record has replaced them.
 #include "base/mem.h"
 #include "broker/base/text.h"
-#include "broker/group/coord.h"
+#include "broker/group/modern.h"
 
 enum { KEY_OFFSET_LAST = 1, KEY_GROUP = 2, VALUE_LAST = 4, VALUE_FLEXIBLE = 4, MARKER_COMMIT = 1 };
 
@@ -22,8 +22,8 @@ static bool decode(struct kgroup_coord *c, struct kin *in, int16_t version,
                          (struct kmsg_form){type, version, version >= VALUE_FLEXIBLE}, msg);
 }
 
-// Returns NULL if the group has moved to another partition, because the topic got more of them.
-static struct kgroup *group_of(struct kgroup_coord *c, int32_t partition, struct slice id)
+// A group moves to another partition when the topic gets more of them.
+struct kgroup *kload_group(struct kgroup_coord *c, int32_t partition, struct slice id)
 {
     if (!kframe_belongs(&c->frame, partition, id)) {
         return NULL;
@@ -41,7 +41,7 @@ static bool take_offset(struct kgroup_coord *c, int32_t partition, struct kin *k
     if (!decode(c, key, version, &kmsg_offset_commit_key, &k)) {
         return false;
     }
-    struct kgroup *g = group_of(c, partition, k.group);
+    struct kgroup *g = kload_group(c, partition, k.group);
     struct koffset *o = g ? koffset_find(c, g, k.topic, k.partition) : NULL;
     if (!g || (o && o->write > (uint64_t)at)) {
         return true; // a later commit has replaced the transaction's offset
@@ -72,17 +72,21 @@ static bool take_record(struct kgroup_coord *c, int32_t partition, struct slice 
     if (version <= KEY_OFFSET_LAST) {
         return take_offset(c, partition, &in, version, value, at);
     }
-    if (version == KEY_GROUP) {
-        struct group_metadata_key k;
-        if (!decode(c, &in, version, &kmsg_group_metadata_key, &k)) {
-            return false;
-        }
-        struct kgroup *g = group_of(c, partition, k.group);
-        if (g) {
-            ktext_set(&g->record, value);
-        }
+    if (version > KEY_GROUP) {
+        return kmodern_replay(c, partition, version, &in, value);
     }
-    return true; // later versions are of the other protocols for groups
+    struct group_metadata_key k;
+    if (!decode(c, &in, version, &kmsg_group_metadata_key, &k)) {
+        return false;
+    }
+    struct kgroup *g = kload_group(c, partition, k.group);
+    if (g && value.p) {
+        kmodern_drop(g); // a coordinator without the consumer protocol writes no tombstones for it
+    }
+    if (g) {
+        ktext_set(&g->record, value);
+    }
+    return true;
 }
 
 bool kload_decode_offset(struct kgroup_coord *c, struct slice key, struct slice value,
@@ -155,6 +159,7 @@ static bool restore(struct kgroup_coord *c, struct kgroup *g)
         return false;
     }
     g->generation = v.generation;
+    g->has_record = true;
     g->since_ms = v.current_state_timestamp;
     g->protocol_type = ktext_keep(v.protocol_type.n ? v.protocol_type : SLICE_NULL);
     g->protocol = ktext_keep(v.protocol);
@@ -167,6 +172,7 @@ static bool restore(struct kgroup_coord *c, struct kgroup *g)
     }
     struct kmember *leader = kmember_find(g, v.leader.p ? v.leader : SLICE_LIT(""));
     g->leader = leader ? leader : g->leader;
+    g->lacks_leader = v.members_n && !v.leader.p;
     return true;
 }
 
@@ -178,6 +184,10 @@ static void start(struct kgroup_coord *c, struct kgroup *g)
     }
     if (g->members_n > c->set.members_max) {
         kgroup_rebalance(c, g, "it has more members than group.max.size");
+    } else if (g->lacks_leader) {
+        kgroup_rebalance(c, g, "it was a consumer group until its last record");
+    } else if (g->modern) {
+        kmodern_start(g);
     }
     kgroup_touch(c, g); // there may be only tombstones of it
 }
@@ -192,6 +202,7 @@ static void drop_groups(struct kgroup_coord *c, struct kgroup_part *part)
     while (!TAILQ_EMPTY(&part->txn_offsets)) {
         ktxn_offset_drop(part, TAILQ_FIRST(&part->txn_offsets));
     }
+    kwrites_cancel(c, part);
 }
 
 void kload_begin(struct kgroup_coord *c, const struct kcoord_event *ev)
@@ -203,6 +214,7 @@ void kload_begin(struct kgroup_coord *c, const struct kcoord_event *ev)
             c->parts[i] = (struct kgroup_part){.index = i};
             TAILQ_INIT(&c->parts[i].groups);
             TAILQ_INIT(&c->parts[i].txn_offsets);
+            TAILQ_INIT(&c->parts[i].queue);
         }
         c->expiry_next = 0;
         kframe_set_timer(&c->frame, &c->expiry, c->set.retention_check_ms / partitions + 1);

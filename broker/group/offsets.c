@@ -27,6 +27,12 @@ int32_t koffset_partition(const struct koffset *o)
     return (int32_t)be32_get(o->key.name.p + o->key.name.n - 4);
 }
 
+bool koffset_is_of(const struct koffset *o, const struct kmsg_uuid *id)
+{
+    return kcatalog_id_is_null(id) || kcatalog_id_is_null(&o->topic_id) ||
+           memcmp(id, &o->topic_id, sizeof(*id)) == 0;
+}
+
 struct koffset *koffset_find(struct kgroup_coord *c, const struct kgroup *g, struct slice topic,
                              int32_t partition)
 {
@@ -98,6 +104,7 @@ void koffset_set(struct koffset *o, const struct offset_commit_value *v, uint64_
     kmemory_count_offset(o, false);
     ktext_set(&o->metadata, v->metadata);
     kmemory_count_offset(o, true);
+    o->topic_id = v->topic_id;
     o->commit_ms = v->commit_timestamp;
     o->expire_ms = v->expire_timestamp;
     o->write = write;

@@ -36,8 +36,12 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
     b->replicas =
         (struct kreplicas){COMMON, .store = &b->store, .peers = &b->peers, .admin = &b->admin};
     kreplicas_init(&b->replicas);
-    b->coordinators = (struct kcoordinators){COMMON, .store = &b->store, .peers = &b->peers,
-                                             .admin = &b->admin, .replicas = &b->replicas};
+    b->coordinators = (struct kcoordinators){COMMON,
+                                             .auth = &b->auth,
+                                             .store = &b->store,
+                                             .peers = &b->peers,
+                                             .admin = &b->admin,
+                                             .replicas = &b->replicas};
     kcoordinators_init(&b->coordinators);
     b->handlers = (struct khandlers){COMMON,
                                      .auth = &b->auth,

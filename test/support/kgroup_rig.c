@@ -79,6 +79,9 @@ static void on_action(struct kgroup_rig *r, struct kaction *a)
         r->says++;
         snprintf(r->said, sizeof(r->said), "%s", a->log.text);
         break;
+    case KACTION_RELOAD:
+        r->must_reload[a->reload.partition] = true;
+        break;
     default:
         must(false);
     }
@@ -94,6 +97,7 @@ struct kgroup_settings kgroup_settings_default(void)
         .metadata_max = 4096,
         .retention_ms = (int64_t)7 * 24 * 60 * 60 * 1000,
         .retention_check_ms = 10 * 60 * 1000,
+        .pattern_refresh_ms = 10 * 60 * 1000,
     };
 }
 
@@ -108,6 +112,13 @@ void kgroup_rig_step(struct kgroup_rig *r, struct kcoord_event ev)
         on_action(r, &out.actions[i]);
     }
     kgroup_check(r->c);
+    for (int32_t i = 0; i < KGROUP_RIG_PARTS; i++) {
+        if (r->must_reload[i]) {
+            r->must_reload[i] = false;
+            r->reloads++;
+            kgroup_rig_load(r, i);
+        }
+    }
     while (!r->hold_writes && r->writes_n) {
         kgroup_rig_written(r, r->write_error);
     }
@@ -150,11 +161,45 @@ void kgroup_rig_reload(struct kgroup_rig *r)
     }
 }
 
+void kgroup_rig_topic(struct kgroup_rig *r, const char *name, uint8_t id, int32_t partitions)
+{
+    kgroup_rig_step(r, (struct kcoord_event){partitions ? KCOORD_TOPIC : KCOORD_TOPIC_GONE,
+                                             .topic = slice_str(name), .topic_id = {{id}},
+                                             .partitions = partitions});
+}
+
+static struct kgroup_config config_of(const void *of, struct slice group_id)
+{
+    (void)group_id;
+    return ((const struct kgroup_rig *)of)->config;
+}
+
+static size_t batch_max_of(const void *of, int32_t partition)
+{
+    (void)partition;
+    return ((const struct kgroup_rig *)of)->batch_max;
+}
+
+static bool may_describe(const void *of, const char *user, const char *host, struct slice topic)
+{
+    const char *hidden = ((const struct kgroup_rig *)of)->hidden;
+    must(strcmp(user, "alice") == 0);
+    must(strcmp(host, "192.0.2.7") == 0);
+    return !hidden || topic.n < strlen(hidden) || memcmp(topic.p, hidden, strlen(hidden)) != 0;
+}
+
 void kgroup_rig_open(struct kgroup_rig *r, const struct kgroup_settings *set)
 {
     *r = (struct kgroup_rig){
         .now = {1000000000}, .wall = {1700000000000}, .parts = KGROUP_RIG_PARTS};
     r->set = set ? *set : kgroup_settings_default();
+    r->set.view = (struct kgroup_view){r, &r->features, config_of, batch_max_of, may_describe};
+    r->features.levels[KFEATURE_GROUP] = 1;
+    r->config = (struct kgroup_config){.consumer = {45000, 5000, 1000, INT32_MAX},
+                                       .share = {45000, 5000, 1000, 200},
+                                       .has_consumer_protocol = true,
+                                       .assignors = 1 << KGROUP_UNIFORM | 1 << KGROUP_RANGE};
+    r->batch_max = 1048588;
     r->c = kgroup_new(&r->set);
     for (int32_t i = 0; i < KGROUP_RIG_PARTS; i++) {
         kgroup_rig_load(r, i);
@@ -224,6 +269,7 @@ struct kask *kgroup_rig_ask(struct kgroup_rig *r, int16_t key, int16_t version, 
         .version = version,
         .client_id = arena_copy(&a->asked, SLICE_LIT("app")),
         .client_host = arena_copy(&a->asked, SLICE_LIT("192.0.2.7")),
+        .user = "alice",
         .msg = travel(&a->asked, kapi_request_form(kapi_find(key), version), msg),
         .refused = refused,
         .in_txn = r->in_txn,

@@ -45,6 +45,13 @@ struct kgroup_rig {
     int64_t producer_id;
     struct kask *asks;
     size_t says, asks_open;
+    // What the coordinator sees of its broker.
+    struct kfeatures features;
+    struct kgroup_config config; // of every group
+    size_t batch_max;
+    const char *hidden; // topics whose names begin with this may not be described, unless NULL
+    bool must_reload[KGROUP_RIG_PARTS];
+    size_t reloads;
     char said[1024]; // the last line
 };
 
@@ -58,6 +65,8 @@ void kgroup_rig_reload(struct kgroup_rig *r); // all partitions, as after a rest
 // The oldest write ends. Its batch is in the log, unless there is an error; and even then it may
 // be, if the partition was loaded meanwhile.
 void kgroup_rig_written(struct kgroup_rig *r, int16_t error);
+// Creates or grows a topic, or deletes it if it has no partitions. `id` is the id's first byte.
+void kgroup_rig_topic(struct kgroup_rig *r, const char *name, uint8_t id, int32_t partitions);
 void kgroup_rig_pass(struct kgroup_rig *r, int64_t ms); // with every TICK that is due on the way
 void kgroup_rig_step(struct kgroup_rig *r, struct kcoord_event ev);
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/group/coord.h"
-
+//
+// The steps of the group coordinator: passes each event to the file that handles it.
 #include "base/mem.h"
-#include "broker/base/text.h"
+#include "broker/group/consumer.h"
 
 // Longer than a busy round of the server takes, shorter than any session.
 enum { LATE_MS = 1000 };
@@ -13,46 +13,13 @@ struct kgroup_coord *kgroup_new(const struct kgroup_settings *s)
     c->set = *s;
     c->rng.state = s->seed ^ s->salt;
     c->expiry.kind = KGROUP_TIMER_EXPIRY;
+    c->search_timer.kind = KGROUP_TIMER_SEARCH;
+    TAILQ_INIT(&c->searches);
+    STAILQ_INIT(&c->ready);
+    kcatalog_init(&c->catalog, s->seed);
     knames_init(&c->groups, rng_next(&c->rng));
     kframe_init(&c->frame, "__consumer_offsets", "groups", rng_next(&c->rng));
     return c;
-}
-
-enum { NAME_MAX_BYTES = 256 }; // in the log; names can have 32 KB
-
-void kgroup_log(struct kgroup_coord *c, const struct kgroup *g, enum log_level level,
-                const char *fmt, ...)
-{
-    struct slice id = g->id.name;
-    const char *prefix = arena_fmt(
-        &c->frame.mem, "group %.*s: ", (int)(id.n < NAME_MAX_BYTES ? id.n : NAME_MAX_BYTES), id.p);
-    va_list ap;
-    va_start(ap, fmt);
-    kframe_log_about(&c->frame, level, g->id.hash, prefix, fmt, ap);
-    va_end(ap);
-}
-
-// ---- groups
-
-struct kgroup *kgroup_find(const struct kgroup_coord *c, struct slice group_id)
-{
-    return (struct kgroup *)knames_get(&c->groups, group_id);
-}
-
-int16_t kgroup_status(const struct kgroup_coord *c, struct slice group_id, bool may_be_empty)
-{
-    if (!group_id.p || (!group_id.n && !may_be_empty)) {
-        return KERR_INVALID_GROUP_ID;
-    }
-    return kframe_status(&c->frame, group_id);
-}
-
-void kgroup_table_put(struct kgroup_coord *c, struct knames *t, struct kname *x)
-{
-    if (!t->slots) {
-        knames_init(t, rng_next(&c->rng));
-    }
-    knames_put(t, x);
 }
 
 // ---- writes
@@ -89,11 +56,14 @@ static int16_t error_of_group(int16_t error)
                                                   : e;
 }
 
-static void free_write(void *write)
+static void reload(struct kgroup_coord *c, int32_t partition, int16_t error)
 {
-    struct kwrite *w = write;
-    ktext_drop(&w->old_leader);
-    mem_free(w);
+    kframe_log(&c->frame, LOG_WARN,
+               "a write to partition %d of __consumer_offsets failed, so its groups are loaded "
+               "again: %s",
+               partition, kerr_name(error));
+    kload_unload(c, partition);
+    kframe_act(&c->frame, KACTION_RELOAD)->reload.partition = partition;
 }
 
 static void on_written(struct kgroup_coord *c, uint64_t id, int16_t error)
@@ -114,9 +84,11 @@ static void on_written(struct kgroup_coord *c, uint64_t id, int16_t error)
         ksync_on_written(c, w->group, error_of_group(error));
     } else if (w->kind == KWRITE_MEMBER && w->member) {
         kjoin_on_written(c, w, error_of_group(error));
+    } else if (w->kind == KWRITE_REPLAYED && !kwrites_on_replayed(c, w, error)) {
+        reload(c, w->partition, error);
     }
     kframe_end_write(&c->frame, &w->base, error_of_offsets(error));
-    free_write(w);
+    kwrite_free(w);
 }
 
 // ---- steps
@@ -135,6 +107,8 @@ static const struct {
     {KAPI_list_groups, kgroup_on_list_groups},
     {KAPI_describe_groups, kgroup_on_describe_groups},
     {KAPI_delete_groups, kgroup_on_delete_groups},
+    {KAPI_consumer_group_heartbeat, kgroup_on_consumer_heartbeat},
+    {KAPI_consumer_group_describe, kgroup_on_consumer_describe},
 };
 
 static void on_request(struct kgroup_coord *c, const struct kcoord_request *r)
@@ -146,19 +120,28 @@ static void on_request(struct kgroup_coord *c, const struct kcoord_request *r)
     routes[i].serve(c, r);
 }
 
-#define OWNER(type, t) ((struct type *)(void *)((uint8_t *)(t)-offsetof(struct type, timer)))
+#define OWNER(type, field, t) ((struct type *)(void *)((uint8_t *)(t)-offsetof(struct type, field)))
 
 static void on_timer(struct kgroup_coord *c, struct ktimer *t)
 {
     switch ((enum kgroup_timer)t->kind) {
     case KGROUP_TIMER_MEMBER:
-        ksync_on_session_timeout(c, OWNER(kmember, t));
+        ksync_on_session_timeout(c, OWNER(kmember, timer, t));
         break;
     case KGROUP_TIMER_PENDING:
-        kjoin_on_pending_timeout(c, OWNER(kpending_member, t));
+        kjoin_on_pending_timeout(c, OWNER(kpending_member, timer, t));
         break;
     case KGROUP_TIMER_GROUP:
-        kgroup_on_timer(c, OWNER(kgroup, t));
+        kgroup_on_timer(c, OWNER(kgroup, timer, t));
+        break;
+    case KGROUP_TIMER_SESSION:
+        kmodern_on_timeout(OWNER(kmodern_member, session, t), t);
+        break;
+    case KGROUP_TIMER_DEADLINE:
+        kmodern_on_timeout(OWNER(kmodern_member, deadline, t), t);
+        break;
+    case KGROUP_TIMER_SEARCH:
+        kpattern_on_timer(c);
         break;
     case KGROUP_TIMER_EXPIRY:
         kdelete_expired(c);
@@ -176,7 +159,7 @@ static void on_tick(struct kgroup_coord *c)
     bool give_back = late_ms >= LATE_MS && !c->was_late;
     c->was_late = late_ms >= LATE_MS;
     for (struct ktimer *t; (t = ktimers_due(&c->frame.timers, c->frame.now));) {
-        if (give_back && t->kind != KGROUP_TIMER_EXPIRY) {
+        if (give_back && t->kind != KGROUP_TIMER_EXPIRY && t->kind != KGROUP_TIMER_SEARCH) {
             kframe_set_timer(&c->frame, t, late_ms);
         } else {
             on_timer(c, t);
@@ -214,8 +197,12 @@ static void handle(struct kgroup_coord *c, const struct kcoord_event *ev)
     case KCOORD_TXN_ENDED:
         ktxn_offsets_complete(c, ev->partition, ev->producer_id, ev->commit);
         break;
+    case KCOORD_TOPIC:
+        kcatalog_put(&c->catalog, ev->topic, ev->topic_id, ev->partitions);
+        break;
     case KCOORD_TOPIC_GONE:
-        kdelete_topic(c, ev->topic);
+        kcatalog_put(&c->catalog, ev->topic, ev->topic_id, 0);
+        kdelete_topic(c, ev->topic, &ev->topic_id);
         break;
     default:
         break;
@@ -227,6 +214,7 @@ void kgroup_step(struct kgroup_coord *c, const struct kcoord_event *ev, struct k
     kframe_begin_step(&c->frame, ev->now, ev->wall);
     handle(c, ev);
     kgroup_drop_unused(c);
+    kwrites_flush(c);
     *out = kframe_end_step(&c->frame);
 }
 
@@ -238,7 +226,10 @@ void kgroup_free(struct kgroup_coord **cp)
     }
     knames_fini(&c->groups);
     knames_fini(&c->topics);
-    kframe_fini(&c->frame, free_write);
+    kcatalog_fini(&c->catalog);
+    buf_fini(&c->key);
+    buf_fini(&c->value);
+    kframe_fini(&c->frame, kwrite_free);
     mem_free(c->parts);
     mem_free(c->touched);
     mem_free(c);

@@ -1,11 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The topics that the members of a consumer group have subscribed to. The coordinator treats the
+// The topics that the members of a consumer group have subscribed to. The coordinator treats classic
 // members' metadata as opaque, except that it must know which offsets are still in use. All
 // versions of a subscription begin with the fields of version 0. Kafka:
 // GroupMetadata.computeSubscribedTopics
-#include "broker/group/coord.h"
+#include "broker/group/modern.h"
 #include "broker/limits.h"
+
+static void add(struct ksubscription *s, struct kgroup_coord *c, struct slice topic)
+{
+    if (topic.p && !kgroup_table_get(&s->topics, topic)) {
+        struct kname *x = arena_zalloc(&c->frame.mem, sizeof(*x));
+        x->name = topic;
+        kgroup_table_put(c, &s->topics, x);
+    }
+}
+
+static void take_modern(struct ksubscription *s, struct kgroup_coord *c, const struct kgroup *g)
+{
+    struct kcatalog_list all = kmodern_topics(g);
+    for (int32_t i = 0; i < all.n; i++) {
+        add(s, c, all.of[i]->name.name);
+    }
+    const struct kpattern *p;
+    TAILQ_FOREACH (p, &g->modern->patterns, link) {
+        s->unknown = s->unknown || (!p->has_record && !p->failure);
+    }
+}
 
 static bool take_topics(struct ksubscription *s, struct kgroup_coord *c, struct slice metadata)
 {
@@ -16,11 +37,7 @@ static bool take_topics(struct ksubscription *s, struct kgroup_coord *c, struct 
             return false;
         }
         struct slice topic = kin_str(&in);
-        if (topic.p && !kgroup_table_get(&s->topics, topic)) {
-            struct kname *x = arena_zalloc(&c->frame.mem, sizeof(*x));
-            x->name = topic;
-            kgroup_table_put(c, &s->topics, x);
-        }
+        add(s, c, topic);
     }
     return !in.err;
 }
@@ -28,6 +45,9 @@ static bool take_topics(struct ksubscription *s, struct kgroup_coord *c, struct 
 void ksubscription_init(struct ksubscription *s, struct kgroup_coord *c, const struct kgroup *g)
 {
     *s = (struct ksubscription){0};
+    if (g->modern) {
+        take_modern(s, c, g);
+    }
     if (!g->members_n) {
         return;
     }

@@ -1,0 +1,283 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The topics of a consumer group or share group, its epoch, and the targets of its members. Kafka:
+// GroupMetadataManager.updateSubscriptionMetadata, TargetAssignmentBuilder.
+#include <stdlib.h>
+
+#include "broker/group/modern.h"
+#include "broker/limits.h"
+
+// ---- topics
+
+static struct kcatalog_list matches_of(const struct kmodern_subscription *s)
+{
+    return s->pattern ? s->pattern->topics : (struct kcatalog_list){0};
+}
+
+bool kmodern_subscribes(const struct kmodern_subscription *s, const struct kcatalog_topic *t)
+{
+    return kcatalog_list_has(s->names, t) || kcatalog_list_has(matches_of(s), t);
+}
+
+// Adds the topics that exist and do not have the mark yet.
+static void gather(struct kcatalog_list from, uint64_t mark, struct kcatalog_list *to)
+{
+    for (int32_t i = 0; i < from.n; i++) {
+        if (from.of[i]->partitions && from.of[i]->mark != mark) {
+            from.of[i]->mark = mark;
+            to->of[to->n++] = from.of[i];
+        }
+    }
+}
+
+static struct kcatalog_list make_list(struct kgroup_coord *c, size_t room)
+{
+    size_t bytes = (room + 1) * sizeof(struct kcatalog_topic *);
+    return (struct kcatalog_list){arena_alloc(&c->frame.mem, bytes), 0};
+}
+
+static struct kcatalog_list unsorted_topics(const struct kgroup *g)
+{
+    size_t room = 0;
+    const struct kmodern_subscription *s;
+    const struct kpattern *p;
+    TAILQ_FOREACH (s, &g->modern->subscriptions, link) {
+        room += (size_t)s->names.n;
+    }
+    TAILQ_FOREACH (p, &g->modern->patterns, link) {
+        room += (size_t)p->topics.n;
+    }
+    struct kcatalog_list all = make_list(g->coord, room);
+    uint64_t mark = ++g->coord->catalog.mark;
+    TAILQ_FOREACH (s, &g->modern->subscriptions, link) {
+        gather(s->names, mark, &all);
+    }
+    TAILQ_FOREACH (p, &g->modern->patterns, link) {
+        if (p->subscriptions) {
+            gather(p->topics, mark, &all);
+        }
+    }
+    return all;
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return memcmp(&(*(struct kcatalog_topic *const *)a)->id,
+                  &(*(struct kcatalog_topic *const *)b)->id, sizeof(struct kmsg_uuid));
+}
+
+struct kcatalog_list kmodern_topics(const struct kgroup *g)
+{
+    struct kcatalog_list all = unsorted_topics(g);
+    qsort((void *)all.of, (size_t)all.n, sizeof(struct kcatalog_topic *), compare_ids);
+    return all;
+}
+
+// Kafka computes another hash. So a group gets one more epoch when it moves between the two.
+int64_t kmodern_topics_hash(const struct kgroup *g)
+{
+    struct kcatalog_list all = unsorted_topics(g);
+    uint64_t hash = 0;
+    for (int32_t i = 0; i < all.n; i++) {
+        hash += all.of[i]->hash;
+    }
+    return (int64_t)hash;
+}
+
+bool kmodern_refresh(struct kgroup *g, bool changed)
+{
+    struct kmodern *s = g->modern;
+    bool is_current = s->topics_seen == g->coord->catalog.changes;
+    int64_t hash = is_current ? s->topics_hash : kmodern_topics_hash(g);
+    s->topics_seen = g->coord->catalog.changes;
+    if (!changed && hash == s->topics_hash) {
+        return false;
+    }
+    int32_t last = s->epoch > s->assignment_epoch ? s->epoch : s->assignment_epoch;
+    kmodern_put_epoch(g, last > 0 && last < INT32_MAX ? last + 1 : 2, hash);
+    if (s->type == KGROUP_CONSUMER && s->has_old_record) {
+        kmodern_put(g, KGROUP_CONSUMER, KMODERN_TOPICS, SLICE_NULL, NULL);
+    }
+    return true;
+}
+
+// ---- targets
+
+// The input of an assignor. Topics are in the order of their ids, as in a set of partitions.
+struct problem {
+    struct kgroup *g;
+    struct kcatalog_list topics;
+    int32_t *partitions; // of each topic
+    struct kassign_member *members;
+};
+
+static int compare_indexes(const void *a, const void *b)
+{
+    return *(const int32_t *)a - *(const int32_t *)b;
+}
+
+static void index_subscription(struct kgroup_coord *c, struct kmodern_subscription *s)
+{
+    struct kcatalog_list all = make_list(c, (size_t)s->names.n + (size_t)matches_of(s).n);
+    uint64_t mark = ++c->catalog.mark;
+    gather(s->names, mark, &all);
+    gather(matches_of(s), mark, &all);
+    int32_t *indexes = arena_alloc(&c->frame.mem, ((size_t)all.n + 1) * sizeof(*indexes));
+    for (int32_t i = 0; i < all.n; i++) {
+        indexes[i] = all.of[i]->index;
+    }
+    qsort(indexes, (size_t)all.n, sizeof(*indexes), compare_indexes);
+    s->indexes = indexes;
+    s->indexes_n = all.n;
+}
+
+static struct kassign_member describe_member(const struct problem *p,
+                                             const struct kmodern_member *m)
+{
+    struct kgroup_coord *c = p->g->coord;
+    struct kassign_partition *last =
+        arena_alloc(&c->frame.mem, ((size_t)m->target.n + 1) * sizeof(*last));
+    int32_t n = 0;
+    for (int32_t i = 0; i < m->target.n; i++) {
+        const struct kcatalog_topic *t = kcatalog_get_id(&c->catalog, &m->target.of[i].topic);
+        if (t && t->index < p->topics.n && p->topics.of[t->index] == t) {
+            last[n++] = (struct kassign_partition){t->index, m->target.of[i].index};
+        }
+    }
+    return (struct kassign_member){.order = m->instance.name.p ? m->instance.name : m->id.name,
+                                   .is_static = m->instance.name.p != NULL,
+                                   .topics = m->subscription->indexes,
+                                   .topics_n = m->subscription->indexes_n,
+                                   .current = last,
+                                   .current_n = n};
+}
+
+static void solve(struct problem *p)
+{
+    struct kgroup_coord *c = p->g->coord;
+    struct kmodern *s = p->g->modern;
+    struct kmodern_subscription *of;
+    TAILQ_FOREACH (of, &s->subscriptions, link) {
+        index_subscription(c, of);
+    }
+    p->members = arena_alloc(&c->frame.mem, ((size_t)s->members_n + 1) * sizeof(*p->members));
+    int32_t n = 0;
+    const struct kmodern_member *m;
+    TAILQ_FOREACH (m, &s->members, link) {
+        p->members[n++] = describe_member(p, m);
+    }
+    void (*assign)(struct arena *, const int32_t *, int32_t, struct kassign_member *, int32_t) =
+        s->type == KGROUP_SHARE                  ? kassign_simple
+        : kmodern_assignor(p->g) == KGROUP_RANGE ? kassign_range
+                                                 : kassign_uniform;
+    assign(&c->frame.mem, p->partitions, p->topics.n, p->members, n);
+}
+
+// Returns the limit that the assignor's work or the memory of its result would exceed, or NULL.
+static const char *check_size(const struct problem *p)
+{
+    const struct kmodern *s = p->g->modern;
+    size_t distinct = 0, repeated = 0, partitions = 0;
+    const struct kmodern_subscription *of;
+    TAILQ_FOREACH (of, &s->subscriptions, link) {
+        size_t n = (size_t)of->names.n + (size_t)matches_of(of).n;
+        distinct += n;
+        repeated += of->members == s->members_n ? n : n * (size_t)of->members;
+    }
+    for (int32_t i = 0; i < p->topics.n; i++) {
+        partitions += (size_t)p->partitions[i];
+    }
+    return distinct > KLIMIT_SUBSCRIBED_TOPICS ? KLIMIT_NAME(SUBSCRIBED_TOPICS)
+           : repeated > KLIMIT_ASSIGNOR_TOPICS ? KLIMIT_NAME(ASSIGNOR_TOPICS)
+                                               : kmemory_check_targets(p->g, partitions);
+}
+
+// Whether each member's current assignment will fit into a record. While it gives up partitions,
+// that record can name each topic twice.
+static bool fits_records(const struct problem *p)
+{
+    enum { TOPIC_BYTES = 2 * 28, PARTITION_BYTES = 8 };
+    const struct kassign_member *to = p->members;
+    size_t room = kmodern_record_max(p->g);
+    const struct kmodern_member *m;
+    TAILQ_FOREACH (m, &p->g->modern->members, link) {
+        size_t bytes = m->id.name.n + (size_t)to->target_n * PARTITION_BYTES;
+        for (int32_t i = 0; i < to->target_n; i++) {
+            bytes += !i || to->target[i].topic != to->target[i - 1].topic ? TOPIC_BYTES : 0;
+        }
+        if (bytes > room) {
+            return false;
+        }
+        to++;
+    }
+    return true;
+}
+
+static void put_targets(const struct problem *p)
+{
+    struct kgroup *g = p->g;
+    const struct kassign_member *from = p->members;
+    struct kmodern_member *m;
+    int32_t changed = 0;
+    TAILQ_FOREACH (m, &g->modern->members, link) {
+        struct kmodern_partitions target = kmodern_partitions_make(g->coord, from->target_n);
+        for (; target.n < from->target_n; target.n++) {
+            struct kassign_partition x = from->target[target.n];
+            target.of[target.n] =
+                (struct kmodern_partition){p->topics.of[x.topic]->id, x.partition, 0};
+        }
+        if (!m->has_target || !kmodern_partitions_equal(m->target, target)) {
+            kmodern_put_target(g, m->id.name, target);
+            changed++;
+        }
+        from++;
+    }
+    kmodern_put_assignment_epoch(g, g->modern->epoch, g->coord->frame.wall.ms);
+    kgroup_log(g->coord, g, LOG_INFO, "epoch %d has %d members, of which %d get a new assignment",
+               g->modern->epoch, g->modern->members_n, changed);
+}
+
+static bool is_due(const struct kgroup *g)
+{
+    const struct kmodern *s = g->modern;
+    if (s->epoch == s->assignment_epoch) {
+        return false;
+    }
+    struct kgroup_config config = kgroup_config(g->coord, g->id.name);
+    int64_t interval_ms = (s->type == KGROUP_SHARE ? config.share : config.consumer).assignment_ms;
+    int64_t now_ms = g->coord->frame.wall.ms;
+    // The clock of an earlier coordinator may have been ahead.
+    bool is_recent =
+        s->targets_n && s->assigned_ms > now_ms - interval_ms && s->assigned_ms <= now_ms;
+    bool is_refused = s->refused_epoch == s->epoch && g->coord->frame.now.ns < s->retry_at.ns;
+    return !is_recent && !is_refused;
+}
+
+void kmodern_assign(struct kgroup *g,
+                    int32_t (*assignable)(const struct kgroup *g, const struct kcatalog_topic *t))
+{
+    enum { RETRY_MS = 60 * 1000 }; // a limit may have been raised, or memory been freed
+    if (!is_due(g)) {
+        return;
+    }
+    struct problem p = {.g = g, .topics = kmodern_topics(g)};
+    p.partitions = arena_alloc(&g->coord->frame.mem, ((size_t)p.topics.n + 1) * sizeof(int32_t));
+    for (int32_t i = 0; i < p.topics.n; i++) {
+        p.topics.of[i]->index = i;
+        p.partitions[i] = assignable ? assignable(g, p.topics.of[i]) : p.topics.of[i]->partitions;
+    }
+    const char *limit = check_size(&p);
+    if (!limit) {
+        solve(&p);
+        limit = fits_records(&p) ? NULL : "max.message.bytes of __consumer_offsets";
+    }
+    if (!limit) {
+        put_targets(&p);
+        return;
+    }
+    g->modern->refused_epoch = g->modern->epoch;
+    g->modern->retry_at = mono_add_ms(g->coord->frame.now, RETRY_MS);
+    kgroup_log(g->coord, g, LOG_WARN,
+               "its members keep their partitions, because a new assignment is too large (%s)",
+               limit);
+}
