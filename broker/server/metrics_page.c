@@ -91,6 +91,16 @@ static void put_replicas(const struct kbroker *b, struct page *p)
                b->meta.controller == b->meta.self.id ? (double)offline : 0);
 }
 
+static void put_features(const struct kbroker *b, struct page *p)
+{
+    static const char name[] = "reeve_broker_feature_level";
+    (void)prom_family(&p->prom, name, "gauge", "the level that is in force");
+    for (enum kfeature f = 0; f < KFEATURES; f++) {
+        prom_put_label(&p->labels, "feature", slice_str(kfeature_name(f)));
+        put(p, name, b->meta.features.levels[f]);
+    }
+}
+
 static void put_health(const struct kbroker *b, struct page *p)
 {
     int64_t failed = 0, damaged = 0, incomplete = 0;
@@ -257,6 +267,7 @@ void kmetrics_write_page(const struct kbroker *b, struct buf *to)
                      .topics_n = b->meta.topics.table.n};
     put_replicas(b, &p);
     put_health(b, &p);
+    put_features(b, &p);
     put_suspicions(b, &p);
     put_traffic(b, &p);
     put_requests(b, &p);

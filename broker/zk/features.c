@@ -114,6 +114,9 @@ static void publish(struct kzk *k, const struct kfeatures *f)
     if (text.n) {
         log_info(&k->log, "features in force:%.*s", SLICE_ARG(buf_slice(&text)));
     }
+    if (text.n && k->controller) {
+        kzk_mark_all(k); // for kzk_give_topic_id()
+    }
     buf_fini(&text);
     s->in_force = *f;
     s->epoch_min = f->epoch;
@@ -169,6 +172,46 @@ void kzk_reconcile_features(struct kzk *k)
     if (k->born) {
         advise(k);
     }
+}
+
+// ---- the ids of topics
+
+static void mark_all(void *ctx)
+{
+    kzk_mark_all(ctx);
+}
+
+// After a conflict, the other write marks the topic.
+static void on_id_given(void *ctx, const struct reeve_result *r)
+{
+    if (r->error && r->error != REEVE_BAD_VERSION && r->error != REEVE_NO_NODE) {
+        kzk_retry_later(ctx, mark_all);
+    }
+}
+
+// Kafka: KafkaController.processTopicIds. A level in force shows that all brokers know of ids.
+void kzk_give_topic_id(struct kzk *k, const struct kcluster_topic *topic)
+{
+    static const uint8_t none[sizeof(topic->id)];
+    if (!k->controller || topic->deleting || memcmp(topic->id, none, sizeof(none)) != 0 ||
+        kfeatures_same_levels(&k->features.in_force, &(struct kfeatures){0})) {
+        return;
+    }
+    struct arena a = {0};
+    struct buf json = {0};
+    struct kcluster_topic with_id = *topic;
+    kzk_random_id(k, with_id.id);
+    kznode_put_topic(&json, &with_id);
+    const char *path = kzk_path(k, &a, "/brokers/topics/%.*s", SLICE_ARG(topic->name));
+    struct reeve_request parts[] = {
+        kzk_versioned(REEVE_OP_CHECK, kzk_path(k, &a, "/controller_epoch"), k->epoch_version),
+        reeve_request_set(path, json.p, json.n, topic->version)};
+    struct reeve_request q = kzk_multi(parts, 2);
+    if (reeve_submit(k->zk, &q, on_id_given, k)) {
+        kzk_retry_later(k, mark_all);
+    }
+    buf_fini(&json);
+    arena_fini(&a);
 }
 
 // ---- UpdateFeatures

@@ -259,6 +259,7 @@ static void reconcile_topic(struct kzk *k, struct kzk_topic *t)
                  SLICE_ARG(topic->name));
     }
     kzk_feed_topic(k, topic);
+    kzk_give_topic_id(k, topic);
     // Only the first update of a topic waits until its leaders are chosen.
     if (t->published ? !t->changed : is_late(k, t, topic)) {
         kcluster_update_free(&update);

@@ -206,6 +206,8 @@ const struct kcluster_broker *kzk_broker(const struct kzk *k, int32_t id); // NU
 
 // features.c: the levels of the features
 void kzk_reconcile_features(struct kzk *k);
+// The new protocols name topics only by id. So the controller gives one to a topic without it.
+void kzk_give_topic_id(struct kzk *k, const struct kcluster_topic *topic);
 void kzk_set_features(struct kzk *k, struct kcluster_change *change); // takes ownership
 
 // configs.c: ACLs, and the settings of users, clients, addresses, brokers and groups

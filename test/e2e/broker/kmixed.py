@@ -208,8 +208,8 @@ class Cluster:
 class Load:
     """Kafka's verifiable producer and consumer on "plain", and Ledger.java on "ledger"."""
 
-    def __init__(self, cluster):
-        self.cluster, self.partitions = cluster, cluster.replicas
+    def __init__(self, cluster, release=RELEASE + "-server"):
+        self.cluster, self.partitions, self.release = cluster, cluster.replicas, release
         ids = [m.id for m in cluster.live()]
         for topic in ("plain", "ledger"):
             cluster.create(topic,
@@ -231,7 +231,7 @@ class Load:
 
     def spawn(self, name, *argv):
         folder = self.cluster.folder
-        path = f"{class_path(RELEASE + '-server')}:{classes(str(folder.parent / 'classes'))}"
+        path = f"{class_path(self.release)}:{classes(str(folder.parent / 'classes'))}"
         with open(folder / f"{name}.out", "wb") as out, open(folder / f"{name}.err", "wb") as err:
             self.cluster.clients.append(subprocess.Popen(
                 [*JAVA, "-cp", path, *map(str, argv)], stdin=subprocess.PIPE,

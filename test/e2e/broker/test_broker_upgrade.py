@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Offsets and open transactions that were stored with the former hash survive an upgrade.
+"""Offsets and open transactions that were stored with the former hash survive an upgrade, and a
+cluster gets its features after one.
+
+REEVE_EARLIER_BROKER may name a reeve-broker without features. Without it the present program stands
+in, with inter.broker.protocol.version=2.7.
 
 REEVE_FORMER_BROKER may name a reeve-broker of the release with that hash. Without it the present
 program stands in: it gets coordinator.hash=former, and topics that look like those of that release.
@@ -11,14 +15,20 @@ import os
 import pathlib
 
 import brokers
+import features
+import kmixed
 import kwire
 import pytest
 from brokers import kcat
 from cases_records import TRANSACTIONAL, data
 from harness import poll_until
+from kafka_java import RELEASE_4
 from kazoo.client import KazooClient
+from stream import Stream
 
 FORMER = os.environ.get("REEVE_FORMER_BROKER")
+EARLIER = os.environ.get("REEVE_EARLIER_BROKER")
+IS_LONG = "REEVE_E2E_LONG" in os.environ
 OFFSETS, TXNS, PARTITIONS = "__consumer_offsets", "__transaction_state", 3
 # Each has a negative hash, which Kafka puts into partition 2 and the former release into 0.
 GROUP, COMMITS, ABANDONS = "group0", "group3", "group6"
@@ -202,3 +212,57 @@ def test_topics_of_kafka_with_former_records_need_the_setting(make_cluster, monk
     broker.settings["coordinator_hash"] = "former"
     broker.start()
     finish(cluster, me)
+
+
+def replace(c, member, is_earlier, monkeypatch):
+    if member.alive():
+        member.stop()
+    with monkeypatch.context() as patch:
+        if is_earlier and EARLIER:
+            patch.setattr(brokers, "BIN", EARLIER)
+        stand_in = {"inter.broker.protocol.version": "2.7"} if is_earlier and not EARLIER else {}
+        c.start(member, "R", **stand_in)
+    c.settle()
+
+
+def test_the_features_are_raised_after_an_upgrade_under_load(make_server, tmp_path_factory,
+                                                             monkeypatch):
+    """The long way adds producers, consumers and transactions of Java 4."""
+    def flows():
+        stream.flows()
+        if load:
+            load.goes_on()
+
+    folder = tmp_path_factory.mktemp("upgrade")
+    with contextlib.closing(kmixed.Cluster(folder, make_server(), 3, 3, {})) as c:
+        first = c.members[0]
+        for member in c.members:
+            replace(c, member, True, monkeypatch)
+        c.create("t", [[1, 2, 3], [2, 3, 1], [3, 1, 2]])
+        load = kmixed.Load(c, RELEASE_4) if IS_LONG else None
+        with Stream(folder, ",".join(m.address for m in c.members)) as stream:
+            flows()
+            for is_earlier in (False, True):  # going back is possible
+                replace(c, first, is_earlier, monkeypatch)
+                flows()
+            replace(c, first, False, monkeypatch)
+            highest = features.supported(first.port)
+            for member in c.members[1:]:
+                flows()
+                assert "only supports" in features.update(first.port, highest)
+                replace(c, member, False, monkeypatch)
+            assert features.in_force(first.port) == {}
+            first.program.wait_logged("kafka-features.sh --bootstrap-server")
+            assert features.update(first.port, highest) is None
+            for member in c.members:
+                features.wait_for(member.port, highest)
+            c.wait(lambda: all(any(t["topic_id"]) for m in c.members
+                               for t in m.ask("metadata", 12, topics=None)["topics"]), "ids")
+            flows()
+            for member in c.members if load else [first]:  # clients learn of them when they connect
+                replace(c, member, False, monkeypatch)
+                flows()
+        if load:
+            load.finish()
+        replace(c, first, True, monkeypatch)
+        features.wait_for(c.members[1].port, {})

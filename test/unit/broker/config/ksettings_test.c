@@ -56,6 +56,22 @@ static void test_settings(void **state)
     buf_fini(&why);
 }
 
+static void test_wrong_values_for_groups_do_not_stop_the_start(void **state)
+{
+    (void)state;
+    struct ksettings s;
+    struct buf warnings = {0}, why = {0};
+    const char *text = "group.share.max.size=many\ngroup.consumer.assignors=com.example.Mine\n";
+    assert_int_equal(read(&s, text, &warnings, &why), ERR_OK);
+    assert_int_equal(s.share_members_max, 200);
+    assert_int_equal(s.assignors, 1 << KGROUP_UNIFORM | 1 << KGROUP_RANGE);
+    assert_non_null(strstr((char *)warnings.p, "f:1: group.share.max.size has no effect"));
+    assert_non_null(strstr((char *)warnings.p, "Mine: a Java class cannot be loaded"));
+    ksettings_fini(&s);
+    buf_fini(&warnings);
+    buf_fini(&why);
+}
+
 #define PLAIN     "org.apache.kafka.common.security.plain.PlainLoginModule required "
 #define WITH_SASL "listeners=PLAINTEXT://:1,SASL_PLAINTEXT://:2\nsasl.enabled.mechanisms=PLAIN\n"
 #define OWN_JAAS  "listener.name.sasl_plaintext.plain.sasl.jaas.config="
@@ -322,6 +338,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_settings),
+        cmocka_unit_test(test_wrong_values_for_groups_do_not_stop_the_start),
         cmocka_unit_test(test_warnings),
         cmocka_unit_test(test_no_key_is_ignored_silently),
         cmocka_unit_test(test_changed_values),

@@ -412,6 +412,25 @@ static void test_settings_of_a_new_topic_need_a_right(void **state)
     krig_free(&r);
 }
 
+static void test_a_page_names_no_hidden_topic(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(ON);
+    krig_topic(r, "a", 1);
+    krig_topic(r, "b", 1);
+    krig_topic(r, "c", 1);
+    tell_rule(r, "acls/literal/Topic/a", "Allow Describe *");
+    tell_rule(r, "acls/literal/Topic/c", "Allow Describe *");
+    uint32_t c = krig_connect(r);
+    krig_ask(r, c, KAPI_describe_topic_partitions, 0, 1,
+             &(struct describe_topic_partitions_request){.response_partition_limit = 1});
+    const struct describe_topic_partitions_response *a =
+        krig_answer(r, c, KAPI_describe_topic_partitions, 0, 1);
+    assert_int_equal(a->topics_n, 1);
+    assert_true(slice_eq_str(a->next_cursor->topic_name, "c"));
+    krig_free(&r);
+}
+
 static void test_a_transaction_hides_topics(void **state)
 {
     (void)state;
@@ -507,6 +526,7 @@ int main(void)
         cmocka_unit_test(test_prefixes_come_and_go),
         cmocka_unit_test(test_many_acls_of_one_resource),
         cmocka_unit_test(test_settings_of_a_new_topic_need_a_right),
+        cmocka_unit_test(test_a_page_names_no_hidden_topic),
         cmocka_unit_test(test_a_transaction_hides_topics),
         cmocka_unit_test(test_operations_on_groups),
         cmocka_unit_test(test_delete),

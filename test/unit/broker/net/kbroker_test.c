@@ -32,13 +32,13 @@ static void test_api_versions(void **state)
     krig_free(&r);
 }
 
-// The answer of Kafka 3.9.1 to a version that it does not know: the layout of version 0, with the
+// The answer of Kafka 4.4.0 to a version that it does not know: the layout of version 0, with the
 // one range that helps.
 static void test_api_versions_of_the_future(void **state)
 {
     (void)state;
     static const uint8_t want[] = {0, 0, 0, 16, 0, 0,    0, 9, 0, 0x23,
-                                   0, 0, 0, 1,  0, 0x12, 0, 0, 0, 4};
+                                   0, 0, 0, 1,  0, 0x12, 0, 0, 0, 5};
     struct krig *r = krig_new("");
     uint32_t c = krig_connect(r);
     static const uint8_t frame[] = {0, 0, 0, 13, 0, 18, 0, 99, 0, 0, 0, 9, 0, 1, 'x', 0, 0};

@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The levels of the features: where they come from, and when they change.
+
+A broker with inter.broker.protocol.version=2.7 has no features, and stands for an earlier release.
+"""
+import subprocess
+import time
+
+import brokers
+import features
+import nodes
+import pytest
+from brokers import kcat
+from harness import poll_until
+from kazoo.client import KazooClient
+
+TXN, GROUP = "transaction.version", "group.version"
+ZNODE = "/admin/reeve_features"
+
+
+def test_an_earlier_broker_lowers_the_levels_and_holds_them_down(make_server, make_broker):
+    begin_ms = time.time() * 1000
+    zk = make_server({"tickTime": 500})
+    first = make_broker(zookeeper=zk.hosts, broker_id=1, default_replication_factor=2)
+    highest, epoch = features.supported(first.port), features.epoch(first.port)
+    assert features.in_force(first.port) == highest
+    assert highest[TXN] == 2
+    assert epoch >= int(begin_ms)
+
+    second = make_broker(zookeeper=zk.hosts, broker_id=2, inter_broker_protocol_version="2.7")
+    features.wait_for(first.port, {})
+    assert features.epoch(first.port) > epoch
+    assert "broker 2 lacks" in first.log() + second.log()
+    assert "Broker 2 only supports versions 0-0" in features.update(first.port, {TXN: 2})
+
+    kcat(first, "-P", "-t", "t", stdin="a\n")
+    second.stop()
+    poll_until(lambda: "1 brokers" in kcat(first, "-L"), 30, first.log)
+    assert "Broker 2 has a replica of t-0 and does not run" in features.update(first.port, {TXN: 2})
+
+    del second.settings["inter_broker_protocol_version"]
+    second.start().wait_logged(f"--feature {TXN}=2")
+    assert features.in_force(second.port) == {}
+    assert features.update(second.port, highest) is None
+    assert features.in_force(second.port) == highest
+    features.wait_for(first.port, highest)
+
+
+def test_the_epoch_does_not_fall_with_the_stored_one(make_server, make_broker):
+    """As after a restore of the coordination service, under a running and a stopped broker."""
+    zk = make_server({"tickTime": 500})
+    b = make_broker(zookeeper=zk.hosts)
+    client = KazooClient(zk.hosts)
+    client.start()
+    try:
+        highest, old = features.in_force(b.port), client.get(ZNODE)[0]
+        for is_running in (True, False):
+            assert features.update(b.port, {TXN: 0}, features.DOWNGRADE) is None
+            epoch = features.epoch(b.port)
+            if not is_running:
+                b.stop()
+            client.set(ZNODE, old)
+            if not is_running:
+                b.start()
+            features.wait_for(b.port, highest)
+            assert features.epoch(b.port) > epoch
+        for damage in (lambda: client.set(ZNODE, b"{"), lambda: client.delete(ZNODE)):
+            epoch = features.epoch(b.port)
+            damage()
+            poll_until(lambda epoch=epoch: features.epoch(b.port) > epoch, 30, b.log)
+            assert features.in_force(b.port) == highest
+    finally:
+        client.stop()
+        client.close()
+
+
+def reeve_format(node, *options):
+    return subprocess.run([brokers.BIN, "format", "-c", node.file, *options], capture_output=True,
+                          text=True, check=False)
+
+
+@pytest.mark.parametrize(("options", "levels"), [
+    (["-r", "3.9"], {}),
+    (["--release-version", "4.0-IV1"], {GROUP: 1}),
+    (["-r", "4.0.1", "--feature", f"{GROUP}=0", "-f", "streams.version=1"], {TXN: 2}),
+    (["-f", f"{TXN}=1", "-f", "metadata.version=21"], {TXN: 1})])
+def test_a_format_chooses_the_first_levels(tmp_path, options, levels):
+    with nodes.cluster(tmp_path, ["broker,controller"]) as c:
+        node = c.nodes[0]
+        node.write_file()
+        for wrong in (["-r", "3.2"], ["-r", "new"], ["-f", TXN], ["-f", f"{TXN}=3"], ["-f", "x=1"]):
+            done = reeve_format(node, *wrong)
+            assert done.returncode == 2
+            assert wrong[1] in done.stderr
+        assert reeve_format(node, *options).returncode == 0
+        c.start()
+        assert features.in_force(node.port) == features.in_force(node.controller_port) == levels
+
+
+def test_the_settings_of_a_group_survive_a_kill(make_broker):
+    b = make_broker()
+    resource = {"resource_type": 32, "resource_name": "a/b"}
+    key = "share.auto.offset.reset"
+    answer = features.ask(b.port, "incremental_alter_configs", 1, resources=[
+        {**resource, "configs": [{"name": key, "value": "earliest"}]}])
+    assert answer["responses"][0]["error_code"] == 0
+    answer = features.ask(b.restart(kill=True).port, "describe_configs", 4,
+                          resources=[{**resource, "configuration_keys": [key]}])
+    assert [c["value"] for c in answer["results"][0]["configs"]] == ["earliest"]
