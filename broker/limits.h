@@ -116,6 +116,13 @@ enum {
     KLIMIT_STORED_NAME_BYTES = 900,
     // Of all cached fetch sessions: about half a million partitions.
     KLIMIT_FETCH_SESSIONS_BYTES = 128 << 20,
+    // Of all share sessions with their partitions: some hundred thousand.
+    KLIMIT_SHARE_SESSIONS_BYTES = 128 << 20,
+    // Records in flight of one share partition, also within one batch. Each may need a range of its
+    // own in the stored state, which has to fit into one record.
+    KLIMIT_SHARE_IN_FLIGHT = 20000,
+    // Of the ranges of records in flight in all share partitions, each 56 bytes.
+    KLIMIT_SHARE_RANGES_BYTES = 64 << 20,
     // Of the accounts of quotas. Clients choose their ids, and each id may get an account.
     KLIMIT_QUOTA_ACCOUNTS_BYTES = 16 << 20,
     // Assignors that one member of a group offers. Clients have up to five.
