@@ -100,7 +100,8 @@ static void on_result(void *owner, const struct kcluster_update *n)
     }
 }
 
-bool kauto_create_topic(struct kadmin *admin, struct slice name)
+bool kauto_create_topic_with(struct kadmin *admin, struct slice name,
+                             const struct kcluster_setting *settings, int32_t settings_n)
 {
     struct kauto_create *a = &admin->auto_create;
     struct ktopic_shape s = shape_of(admin, name);
@@ -111,6 +112,10 @@ bool kauto_create_topic(struct kadmin *admin, struct slice name)
     struct kcluster_change *change = kchange_message(admin, KCLUSTER_CREATE, name);
     if (ktopic_name_is_internal(name)) {
         kinternal_topic_configure(admin, change);
+    } else if (settings_n) {
+        size_t size = (size_t)settings_n * sizeof(*settings);
+        change->topic.settings = memcpy(arena_alloc(&change->mem, size), settings, size);
+        change->topic.settings_n = settings_n;
     }
     struct creation *c = mem_zalloc(sizeof(*c) + 2 * name.n);
     c->admin = admin;
@@ -125,6 +130,11 @@ bool kauto_create_topic(struct kadmin *admin, struct slice name)
     knames_put(&a->creations, &c->name);
     kchange_send(admin, change);
     return true;
+}
+
+bool kauto_create_topic(struct kadmin *admin, struct slice name)
+{
+    return kauto_create_topic_with(admin, name, NULL, 0);
 }
 
 // ---- requests that wait

@@ -24,6 +24,9 @@ void kauto_create_fini(struct kauto_create *a);
 // Creates a topic with a valid name and the default settings. False: its creation is already in
 // progress, the name collides with another, or there are too few brokers or open files.
 bool kauto_create_topic(struct kadmin *admin, struct slice name);
+// The same with settings, whose texts must be constants.
+bool kauto_create_topic_with(struct kadmin *admin, struct slice name,
+                             const struct kcluster_setting *settings, int32_t settings_n);
 // The error for a Metadata request that names a topic which may be created, and does not exist.
 int16_t kauto_create_error(const struct kadmin *admin, struct slice name);
 // Waits until the topics that a Metadata request names are created. `is_first`: the request has

@@ -26,11 +26,6 @@ static void cancel(struct krequest *r)
     kfetch_cancel(r->operation);
 }
 
-static void drop_session(struct khandlers *h, struct kconn *c)
-{
-    ksessions_drop(h->replicas, &c->session);
-}
-
 // A follower reads beyond the high watermark and changes the ISR, so READ on topics is not enough.
 enum kaccess kprecheck_fetch(struct krequest *r)
 {
@@ -55,7 +50,7 @@ void kserve_fetch(struct khandlers *h, struct krequest *r)
                          .owner = r};
     r->operation = f;
     r->cancel = cancel;
-    r->conn->on_close = drop_session;
+    r->conn->on_close = khandlers_on_close;
     int16_t error = kfetch_begin(h->replicas, f);
     if (error) {
         krequest_respond(r, &(struct fetch_response){.error_code = error});

@@ -3,6 +3,13 @@
 #include "broker/coord_runtime/runtime.h"
 #include "broker/metadata/brokers.h"
 #include "broker/net/conn.h"
+#include "broker/share_fetch/shares.h"
+
+void khandlers_on_close(struct khandlers *h, struct kconn *c)
+{
+    ksessions_drop(h->replicas, &c->session);
+    kshares_on_closed(h->shares, c->serial);
+}
 
 const struct ktopic *ktopic_with_partition(const struct khandlers *h, struct slice name,
                                            int32_t partition)

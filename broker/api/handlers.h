@@ -24,6 +24,7 @@ struct khandlers {
     struct kadmin *admin;
     struct kreplicas *replicas;
     struct kcoordinators *coordinators;
+    struct kshares *shares;
     struct kquorum_port *quorum; // NULL: the node has no process.roles
     size_t queries;              // that wait for their answers (query.h)
     struct krefusals refusals;
@@ -63,6 +64,9 @@ static inline struct krequest *krequest_of(void *owner)
 {
     return owner;
 }
+
+// For kconn.on_close: ends the fetch session and the share sessions of a connection.
+void khandlers_on_close(struct khandlers *h, struct kconn *c);
 
 // NULL: the topic or this partition of it does not exist.
 const struct ktopic *ktopic_with_partition(const struct khandlers *h, struct slice name,

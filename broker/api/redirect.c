@@ -88,3 +88,30 @@ void kredirect_consumer(struct khandlers *h, struct krequest *r, struct fetch_re
             leaders.all[i]->id, e->host, e->port, leaders.all[i]->rack};
     }
 }
+
+void kredirect_sharer(struct khandlers *h, struct krequest *r, struct share_fetch_response *out)
+{
+    struct leaders leaders = {0};
+    for (int32_t i = 0; i < out->responses_n; i++) {
+        struct share_fetch_response_topic *of = &out->responses[i];
+        for (int32_t k = 0; k < of->partitions_n; k++) {
+            struct share_fetch_response_partition *p = &of->partitions[k];
+            int16_t error = p->error_code ? p->error_code : p->acknowledge_error_code;
+            const struct ktopic *t = error ? ktopics_get_id(&h->meta->topics, &of->topic_id) : NULL;
+            const struct kcluster_partition *is =
+                look_up(r, t, p->partition_index, error, &leaders);
+            if (is) {
+                p->current_leader =
+                    (struct share_fetch_response_current_leader){is->leader, is->leader_epoch};
+            }
+        }
+    }
+    if (leaders.n) {
+        KLIST_MAKE(r, out->node_endpoints, share_fetch_response_node_endpoint, leaders.n);
+    }
+    for (int32_t i = 0; i < leaders.n; i++) {
+        const struct kcluster_endpoint *e = krequest_endpoint(r, leaders.all[i]);
+        out->node_endpoints[i] = (struct share_fetch_response_node_endpoint){
+            leaders.all[i]->id, e->host, e->port, leaders.all[i]->rack};
+    }
+}

@@ -11,3 +11,4 @@ struct krequest;
 // These complete the partitions whose error says that another broker or epoch leads.
 void kredirect_producer(struct khandlers *h, struct krequest *r, struct produce_response *out);
 void kredirect_consumer(struct khandlers *h, struct krequest *r, struct fetch_response *out);
+void kredirect_sharer(struct khandlers *h, struct krequest *r, struct share_fetch_response *out);

@@ -176,7 +176,7 @@ int32_t kquotas_on_response(struct krequest *r)
     if (r->head.key == KAPI_produce) {
         bytes = account_of(r, KQUOTA_PRODUCE);
         kaccount_owe(bytes, now, (double)r->frame.n);
-    } else if (r->head.key == KAPI_fetch) {
+    } else if (r->head.key == KAPI_fetch || r->head.key == KAPI_share_fetch) {
         bytes = account_of(r, KQUOTA_FETCH);
         kaccount_owe(bytes, now, (double)be32_get(r->out.p)); // includes the records in files
     }

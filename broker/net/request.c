@@ -168,7 +168,8 @@ static void refuse_too_large(const struct krequest *r)
 static bool encode(struct krequest *r, const void *response)
 {
     // One batch may be larger than any limit, and a consumer must get past it.
-    size_t max = r->head.key == KAPI_fetch ? INT32_MAX : KLIMIT_RESPONSE_BYTES;
+    bool has_records = r->head.key == KAPI_fetch || r->head.key == KAPI_share_fetch;
+    size_t max = has_records ? INT32_MAX : KLIMIT_RESPONSE_BYTES;
     int16_t version = r->is_unsupported ? 0 : r->head.version;
     size_t *gaps = r->gaps = arena_alloc(&r->mem, ((size_t)r->files_n + 1) * sizeof(*gaps));
     buf_put_i32(&r->out, 0);

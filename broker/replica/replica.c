@@ -46,6 +46,14 @@ static int32_t count_isr(const struct kpart *core, enum kpart_event_type type)
     return n;
 }
 
+static void notify(struct kreplica *p, bool has_stopped)
+{
+    for (struct kreplica_watch *w = LIST_FIRST(&p->watches), *next; w; w = next) {
+        next = LIST_NEXT(w, link);
+        w->on_event(w->owner, has_stopped);
+    }
+}
+
 void kreplica_step(struct kreplica *p, struct kpart_event ev)
 {
     const struct kpart *core = &p->core;
@@ -67,6 +75,7 @@ void kreplica_step(struct kreplica *p, struct kpart_event ev)
     if (epoch != core->epoch || version != core->version ||
         high_watermark != core->high_watermark || memcmp(&log, &core->log, sizeof(log)) != 0) {
         kfetches_on_change(p);
+        notify(p, false);
     }
     for (size_t i = 0; i < p->rm->part_out.n; i++) {
         act(p, &p->rm->part_out.actions[i]);
@@ -123,6 +132,7 @@ void kreplica_assign(struct kreplica *p, const struct kcluster_partition *state)
 void kreplica_stop(struct kreplica *p)
 {
     kfetches_on_stop(p);
+    notify(p, true);
     kreplica_step(p, (struct kpart_event){.type = KPART_STOPPED});
     kfetcher_set_state(p, KFOLLOW_NONE);
     ktxn_guards_clear(&p->txn_guards);

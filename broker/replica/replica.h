@@ -64,6 +64,14 @@ struct kreplica_listener {
     struct kreplica_listener *next;
 };
 
+// Receives the events of one replica: an offset, the epoch or the ISR has changed, or the role has
+// ended. It may remove itself, and must do so in the last case.
+struct kreplica_watch {
+    void (*on_event)(void *owner, bool has_stopped);
+    void *owner;
+    LIST_ENTRY(kreplica_watch) link;
+};
+
 enum { KREPLICA_HELD_MS = 5 };       // after which a log that kstore_is_held() is tried again
 enum { KREPLICA_NOT_DIVERGED = -2 }; // an epoch; -1 means that the leader does not know the epoch
 
@@ -84,6 +92,7 @@ struct kreplica {
     struct kcondition condition;        // what is wrong with the replica
     struct kfollow follow;
     TAILQ_HEAD(, kslot) slots; // of the fetch sessions that read it
+    LIST_HEAD(, kreplica_watch) watches;
     struct plog_epochs epochs; // a copy of the log's, so that a fetch needs no job for them
     bool throttles_leader, throttles_follower; // its topic lists it as throttled
     struct kpart_epoch_end diverging;          // the result of the last KPART_FETCHED

@@ -43,6 +43,9 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
                                              .admin = &b->admin,
                                              .replicas = &b->replicas};
     kcoordinators_init(&b->coordinators);
+    b->shares =
+        (struct kshares){COMMON, .replicas = &b->replicas, .coordinators = &b->coordinators};
+    kshares_init(&b->shares);
     b->handlers = (struct khandlers){COMMON,
                                      .auth = &b->auth,
                                      .store = &b->store,
@@ -50,6 +53,7 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
                                      .admin = &b->admin,
                                      .replicas = &b->replicas,
                                      .coordinators = &b->coordinators,
+                                     .shares = &b->shares,
                                      .quorum = parts->quorum};
     krefusals_init(&b->handlers.refusals, b->env->seed);
     kheartbeats_init(b);
@@ -87,6 +91,7 @@ void kbroker_free(struct kbroker **bp)
     kmetrics_fini(b);
     kheartbeats_fini(b);
     krefusals_fini(&b->handlers.refusals);
+    kshares_fini(&b->shares);
     kcoordinators_fini(&b->coordinators);
     kreplicas_fini(&b->replicas);
     kadmin_fini(&b->admin);
@@ -214,6 +219,7 @@ static void on_metadata(struct kbroker *b, struct kcluster_update *n)
     }
     kcoordinators_on_metadata(&b->coordinators, &d);
     kreplicas_on_metadata(&b->replicas, &d);
+    kshares_on_metadata(&b->shares, &d);
     kmetadata_delta_fini(&d);
 }
 
@@ -307,9 +313,11 @@ void kbroker_turn(struct kbroker *b)
     do { // a follower's fetch can commit what a coordinator or another connection waits for
         kreplicas_run(&b->replicas);
         kadmin_run(&b->admin);
+        kshares_run(&b->shares);
         kcoordinators_run(&b->coordinators);
         knet_run(&b->net);
-    } while (kfetches_are_due(&b->replicas) || kcoordinators_are_due(&b->coordinators));
+    } while (kfetches_are_due(&b->replicas) || kcoordinators_are_due(&b->coordinators) ||
+             kshares_are_due(&b->shares));
     kreplicas_end_round(&b->replicas);
     kpeers_run(&b->peers);
     kheartbeats_run(b);

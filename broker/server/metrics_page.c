@@ -193,6 +193,37 @@ static void put_share_state(const struct kbroker *b, struct page *p)
                  (double)s.failed_writes);
 }
 
+static void put_shares(const struct kshares *rt, struct page *p)
+{
+    static const char acks[] = "kafka_server_sharegroupmetrics_recordacknowledgements_total";
+    const struct kshare_tally *n = &rt->tally;
+    const struct {
+        const char *type;
+        int64_t n;
+    } of[] = {{"Accept", n->accepted}, {"Release", n->released}, {"Reject", n->rejected}};
+    prom_gauge(&p->prom, "kafka_server_sharesessioncache_sharesessionscount", NULL,
+               (double)rt->sessions.n);
+    (void)prom_family(&p->prom, acks, "counter", NULL);
+    for (size_t i = 0; i < sizeof(of) / sizeof(of[0]); i++) {
+        buf_fmt(&p->labels, "ackType=\"%s\",", of[i].type);
+        put(p, acks, (double)of[i].n);
+    }
+    prom_gauge(&p->prom, "reeve_broker_share_partitions", "share partitions that are loaded here",
+               (double)rt->partitions.n);
+    prom_counter(&p->prom, "reeve_broker_share_deliveries_total",
+                 "records that members of share groups have acquired", (double)n->delivered);
+    prom_counter(&p->prom, "reeve_broker_share_lock_timeouts_total",
+                 "records whose lock has ended without an acknowledgement", (double)n->expired);
+    prom_counter(&p->prom, "reeve_broker_share_exhausted_total",
+                 "records that have reached the delivery limit", (double)n->exhausted);
+    prom_counter(&p->prom, "reeve_broker_share_write_failures_total",
+                 "writes to the share coordinator that have failed", (double)rt->failed_writes);
+    prom_counter(&p->prom, "reeve_broker_share_dead_letters_total",
+                 "dead letters that were written", (double)n->dead_letters);
+    prom_counter(&p->prom, "reeve_broker_share_dead_letter_failures_total",
+                 "attempts to write dead letters that have failed", (double)rt->failed_letters);
+}
+
 // "list_offsets" is "ListOffsets" in Kafka's metrics.
 static void put_request_label(struct buf *to, const struct kroute *route)
 {
@@ -277,6 +308,7 @@ void kmetrics_write_page(const struct kbroker *b, struct buf *to)
         put_quorum(b, &p);
     }
     put_share_state(b, &p);
+    put_shares(&b->shares, &p);
     put_logs(&p);
     prom_gauge(&p.prom, "reeve_broker_connections", "open connections of clients",
                (double)b->loop.files.connections);

@@ -14,6 +14,7 @@
 #include "broker/server/heartbeats.h"
 #include "broker/server/metrics.h"
 #include "broker/server/succession.h"
+#include "broker/share_fetch/shares.h"
 
 struct kbroker {
     struct env *env;
@@ -28,6 +29,7 @@ struct kbroker {
     struct kadmin admin;
     struct kreplicas replicas;
     struct kcoordinators coordinators;
+    struct kshares shares;
     struct khandlers handlers;
     struct kheartbeats heartbeats;
     struct ksuccession succession;

@@ -134,8 +134,10 @@ static void read_partition(struct ktask *t, struct kwork *w)
     struct plog_range r;
     size_t max = smaller(w->read.max, t->room);
     w->error = plog_seek_end(&w->read.seek, max, !t->has_records, &r, &w->read.next);
-    // A response with aborted transactions needs the last offset, which only the batches have.
-    if (t->from_files && !r.empty && r.n >= FILE_MIN && !w->read.aborted_n) {
+    if (t->take_range && r.n) {
+        w->error = t->take_range(t, w, &r) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+    } else if (t->from_files && !r.empty && r.n >= FILE_MIN && !w->read.aborted_n) {
+        // A response with aborted transactions needs the last offset, which only the batches have.
         if (plog_range_warm(&r)) {
             w->error = KERR_KAFKA_STORAGE_ERROR;
         } else {

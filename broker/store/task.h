@@ -156,5 +156,8 @@ struct ktask {
     bool converts;   // the consumer knows only message formats up to `format`
     int8_t format;
     bool has_records; // so far
+    // Optional. It gets the batches that were found, in a job, instead of the store's own copy or
+    // range. It sets w->read.n, and may take *r. With `converts` it runs on the read lane.
+    enum err (*take_range)(struct ktask *task, struct kwork *w, struct plog_range *r);
 };
 TAILQ_HEAD(ktasks, ktask);

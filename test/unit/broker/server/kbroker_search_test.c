@@ -300,6 +300,17 @@ static void commit_offsets(struct world *w, uint32_t conn)
     arena_fini(&mem);
 }
 
+// The share group "g" reads "t" from its start.
+static void open_queue(struct world *w, uint32_t conn)
+{
+    struct initialize_share_group_state_request_partition p[] = {{0, 1, 0}, {1, 1, 0}, {2, 1, 0}};
+    struct initialize_share_group_state_request_topic t = {{"t"}, p, 3};
+    krig_feature(w->r, KFEATURE_SHARE, 2);
+    assert_non_null(ask(w, conn, KAPI_initialize_share_group_state, 0,
+                        &(struct initialize_share_group_state_request){SLICE_LIT("g"), &t, 1}));
+    buf_put_slice(&w->g.learned[0].text, SLICE_LIT("m")); // a member id that nobody has to assign
+}
+
 static void open_world(struct world *w, uint64_t seed)
 {
     w->is_secured = seed % 2;
@@ -328,6 +339,7 @@ static void open_world(struct world *w, uint64_t seed)
     w->r->b->admin.cluster = (struct kcluster_port){on_ask, w};
     uint32_t conn = connect_as(w, ADMIN);
     commit_offsets(w, conn);
+    open_queue(w, conn);
     assert_non_null(ask(w, conn, KAPI_init_producer_id, 1,
                         &(struct init_producer_id_request){.transactional_id = SLICE_LIT("x"),
                                                            .transaction_timeout_ms = 900000}));
@@ -350,7 +362,8 @@ static const struct kroute *pick_route(struct world *w)
 {
     // These have most states, so they come more often.
     static const int16_t keys[] = {KAPI_produce,    KAPI_fetch,         KAPI_join_group,
-                                   KAPI_sync_group, KAPI_offset_commit, KAPI_add_partitions_to_txn};
+                                   KAPI_sync_group, KAPI_offset_commit, KAPI_add_partitions_to_txn,
+                                   KAPI_share_fetch};
     size_t n = kroutes_n;
     size_t i = (size_t)rng_below(&w->g.rng, n + 3 * sizeof(keys) / sizeof(*keys));
     if (i >= n) {

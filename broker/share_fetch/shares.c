@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/share_fetch/shares.h"
+
+#include "broker/share_fetch/fetch.h"
+
+void kshares_init(struct kshares *rt)
+{
+    knames_init(&rt->sessions, rt->env->seed);
+    knames_init(&rt->partitions, rt->env->seed);
+    TAILQ_INIT(&rt->all_sessions);
+    TAILQ_INIT(&rt->due_fetches);
+    TAILQ_INIT(&rt->due_partitions);
+    TAILQ_INIT(&rt->listings);
+}
+
+void kshares_fini(struct kshares *rt)
+{
+    must(!rt->sessions.n);
+    must(!rt->partitions.n);
+    knames_fini(&rt->sessions);
+    knames_fini(&rt->partitions);
+    arena_fini(&rt->scratch);
+}
+
+// Offers the records of a partition to the members that wait for it, the longest waiting first. It
+// stops when none are left, so a few records do not wake a hundred members.
+static void offer(struct kshare_partition *p)
+{
+    struct kshare_slot *x;
+    for (size_t n = p->waiting_n; n && !p->reading && (x = TAILQ_FIRST(&p->waiting)); n--) {
+        if (!x->awaits_read && !kshare_partition_supply(p).n) {
+            break;
+        }
+        kshare_slot_end_wait(x);
+        kshare_slot_set_ready(x, true);
+        if (x->session->fetch) {
+            kshare_fetch_examine(x->session->fetch);
+        }
+    }
+}
+
+// Partitions come first, so that members that have waited get records before those that arrive.
+void kshares_run(struct kshares *rt)
+{
+    while (kshares_are_due(rt)) {
+        struct kshare_partition *p = TAILQ_FIRST(&rt->due_partitions);
+        if (!p) {
+            kshare_fetch_examine(TAILQ_FIRST(&rt->due_fetches));
+            continue;
+        }
+        kshare_partition_refresh(p);
+        offer(p);
+        kshare_partition_continue(p);
+    }
+    klistings_trim(rt);
+}
+
+static void end_session(struct kshare_session *s, int16_t error)
+{
+    if (s->fetch) {
+        kshare_fetch_abort(s->fetch, error);
+    }
+    kshare_session_free(s);
+}
+
+void kshares_on_closed(struct kshares *rt, uint64_t connection)
+{
+    for (struct kshare_session *s = TAILQ_FIRST(&rt->all_sessions), *next; s; s = next) {
+        next = TAILQ_NEXT(s, link);
+        if (s->connection == connection) {
+            end_session(s, KERR_SHARE_SESSION_NOT_FOUND);
+        }
+    }
+}
+
+void kshares_on_metadata(struct kshares *rt, const struct kmetadata_delta *d)
+{
+    bool ends = d->features && !rt->meta->features.levels[KFEATURE_SHARE];
+    for (struct kshare_session *s = TAILQ_FIRST(&rt->all_sessions), *next; ends && s; s = next) {
+        next = TAILQ_NEXT(s, link);
+        end_session(s, KERR_UNSUPPORTED_VERSION);
+    }
+}
