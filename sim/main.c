@@ -53,6 +53,7 @@ static void add(struct total *t, const struct figures *f)
     t->fig.grants += f->grants;
     t->fig.calls += f->calls;
     t->fig.batches += f->batches;
+    t->fig.eligible_leaders += f->eligible_leaders;
     t->fig.losses += f->losses;
     t->fig.sim_ns += f->sim_ns;
     for (int k = 0; k < FAULTS; k++) {
@@ -73,8 +74,8 @@ static void print_total(const struct options *o, const struct total *t)
                f->commits, f->boots, f->leaders, f->losses);
     } else if (cluster) {
         printf("%" PRIu64 " batches, %" PRIu64 " transactions, %" PRIu64 " starts, %" PRIu64
-               " leaders, %" PRIu64 " allowed losses\n",
-               f->batches, f->commits, f->boots, f->leaders, f->losses);
+               " leaders, %" PRIu64 " from the ELR, %" PRIu64 " allowed losses\n",
+               f->batches, f->commits, f->boots, f->leaders, f->eligible_leaders, f->losses);
     } else {
         printf("%" PRIu64 " notifications, %" PRIu64 " transactions, %" PRIu64 " sessions, %" PRIu64
                " starts, %" PRIu64 " leaders, %" PRIu64 " calls and %" PRIu64 " grants of guests\n",

@@ -60,6 +60,7 @@
     PLANT(NO_MINIMUM, 0, "no-minimum", "suspects leave an ISR below min.insync.replicas")        \
     PLANT(NO_STAY, 0, "no-stay", "a broker loses its partitions with its session")               \
     PLANT(OLD_FEATURES, 0, "old-features", "a broker goes back to an earlier epoch of features") \
+    PLANT(STALE_ELR, 0, "stale-elr", "a leader commits without its eligible replicas")           \
     /* of quorums: */                                                                            \
     PLANT(HASTY_FOUNDING, 0, "hasty-founding", "a majority of empty nodes founds a quorum")      \
     PLANT(BLANK_VOTE, 0, "blank-vote", "a node that joins without data has a vote")              \

@@ -70,7 +70,7 @@ struct options {
 struct figures {
     uint64_t steps, turns, requests, replies, notifications, sessions, boots, commits, leaders,
         grants, calls;
-    uint64_t batches, losses; // of clusters
+    uint64_t batches, losses, eligible_leaders; // of clusters
     uint64_t faults[FAULTS];
     int64_t sim_ns;
 };

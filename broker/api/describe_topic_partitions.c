@@ -6,6 +6,8 @@
 #include <stdlib.h>
 
 #include "broker/api/metadata.h"
+#include "broker/metadata/brokers.h"
+#include "broker/metadata/leaders.h"
 
 static int compare(const void *a, const void *b)
 {
@@ -28,10 +30,27 @@ static struct slice *list_names(struct krequest *r, int32_t *n)
     return names;
 }
 
+// The last known ELR has the replicas that are eligible in the stored state, but have crashed since.
+static void put_eligible(struct krequest *r, const struct kcluster_partition *state,
+                         struct describe_topic_partitions_response_partition *to)
+{
+    const struct kmetadata *meta = r->handlers->meta;
+    int32_t n = meta->features.levels[KFEATURE_ELR] ? state->elr_n : 0;
+    to->eligible_leader_replicas = arena_alloc(&r->mem, (2 * (size_t)n + 1) * sizeof(int32_t));
+    to->last_known_elr = to->eligible_leader_replicas + n;
+    for (int32_t i = 0; i < n; i++) {
+        const struct kcluster_broker *b = kbrokers_find(meta, state->elr[i]);
+        if (b && b->crashed && (b->born ? b->born : b->epoch) > state->elr_since) {
+            to->last_known_elr[to->last_known_elr_n++] = b->id;
+        } else {
+            to->eligible_leader_replicas[to->eligible_leader_replicas_n++] = state->elr[i];
+        }
+    }
+}
+
 static void put_partition(struct krequest *r, const struct ktopic *t, int32_t index,
                           struct describe_topic_partitions_response_partition *to)
 {
-    static int32_t none[1];
     struct metadata_response_partition p = {0};
     kdescribe_partition(r, t, index, &p);
     *to = (struct describe_topic_partitions_response_partition){
@@ -42,10 +61,9 @@ static void put_partition(struct krequest *r, const struct ktopic *t, int32_t in
         .replica_nodes_n = p.replica_nodes_n,
         .isr_nodes = p.isr_nodes,
         .isr_nodes_n = p.isr_nodes_n,
-        .eligible_leader_replicas = none,
-        .last_known_elr = none,
         .offline_replicas = p.offline_replicas,
         .offline_replicas_n = p.offline_replicas_n};
+    put_eligible(r, kleaders_latest(t, index), to);
 }
 
 static void end_page(struct krequest *r, struct slice topic, int32_t partition,

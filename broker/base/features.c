@@ -10,7 +10,7 @@ const struct kfeatures kfeatures_supported = {
 
     .levels[KFEATURE_SHARE] = 0,
 
-    .levels[KFEATURE_ELR] = 0,
+    .levels[KFEATURE_ELR] = 1,
 };
 
 const char *kfeature_name(enum kfeature feature)

@@ -90,6 +90,11 @@ struct kcluster_broker kcluster_broker_copy(struct arena *a, const struct kclust
     return to;
 }
 
+bool kcluster_relies_on(const struct kcluster_partition *p, int32_t id)
+{
+    return kcluster_ids_have(p->isr, p->isr_n, id) || kcluster_ids_have(p->elr, p->elr_n, id);
+}
+
 struct kctl_item *kctl_items_copy(struct arena *a, const struct kctl_item *from, int32_t n)
 {
     struct kctl_item *all = arena_alloc(a, ((size_t)n + 1) * sizeof(*all));
@@ -101,6 +106,7 @@ struct kctl_item *kctl_items_copy(struct arena *a, const struct kctl_item *from,
         to->offline = kcluster_ids_copy(a, to->offline, to->offline_n);
         to->state.replicas = kcluster_ids_copy(a, to->state.replicas, to->state.replicas_n);
         to->state.isr = kcluster_ids_copy(a, to->state.isr, to->state.isr_n);
+        to->state.elr = kcluster_ids_copy(a, to->state.elr, to->state.elr_n);
         to->state.adding = kcluster_ids_copy(a, to->state.adding, to->state.adding_n);
         to->state.removing = kcluster_ids_copy(a, to->state.removing, to->state.removing_n);
     }

@@ -38,6 +38,11 @@ struct kcluster_partition {
     // The position at which the state was written. A state without a leader keeps the position of
     // the previous state, because no leader has checked its ISR for crashes since then.
     int64_t written;
+    // The eligible leader replicas (docs/decisions/0028). They are outside of the ISR, and have all
+    // committed records unless they have crashed after the position `elr_since`.
+    const int32_t *elr;
+    int32_t elr_n;
+    int64_t elr_since;
     bool before_start; // the partition had a state before this process registered
     bool before_crash; // the state is older than a crash in which this broker may have lost records
     // The state is older than that crash, and names this broker as the leader. The broker must not
@@ -176,6 +181,8 @@ struct kctl_item {
 struct kctl_item *kctl_items_copy(struct arena *a, const struct kctl_item *from, int32_t n);
 int32_t *kcluster_ids_copy(struct arena *a, const int32_t *ids, int32_t n);
 bool kcluster_ids_have(const int32_t *ids, int32_t n, int32_t id);
+// Whether the replica is in the ISR or the ELR, and so may be elected without a look at its log.
+bool kcluster_relies_on(const struct kcluster_partition *p, int32_t id);
 
 // The broker to which the controller sends a request, or from which it has received one.
 struct kcluster_party {

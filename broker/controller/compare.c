@@ -118,6 +118,12 @@ static bool may_be_complete(const struct kctl_partition *p, int32_t id)
     return klist_has(p->state.isr, id) && kctl_flaw(p, id) != KFLAW_INCOMPLETE;
 }
 
+// Such a replica has crashed, or it would have been elected without a comparison.
+static bool was_eligible(const struct kctl_partition *p, int32_t id)
+{
+    return klist_has(p->state.elr, id) && kctl_flaw(p, id) != KFLAW_INCOMPLETE;
+}
+
 int32_t kctl_best_log(const struct kctl *c, const struct kctl_partition *p, const struct klist *of)
 {
     const struct kcluster_condition *best = NULL, *in_sync = NULL;
@@ -126,7 +132,8 @@ int32_t kctl_best_log(const struct kctl *c, const struct kctl_partition *p, cons
         for (int32_t i = 0; i < klist_n(of); i++) {
             const struct kcluster_condition *log = log_of(c, p, of->id[i]);
             if (log && may_be_complete(p, of->id[i]) == (round == 0) &&
-                (!best || is_better(log, best)) && (!in_sync || surpasses(log, in_sync))) {
+                (!best || is_better(log, best)) &&
+                (!in_sync || was_eligible(p, of->id[i]) || surpasses(log, in_sync))) {
                 best = log;
                 id = of->id[i];
             }
@@ -176,5 +183,6 @@ bool kctl_awaits_reports(const struct kctl *c, const struct kctl_partition *p,
             lacks_one |= is_online(c, p, id) && b->reports;
         }
     }
-    return !kctl_all_have_reported(c, p, p->state.isr, true) || (lacks_one && is_patient);
+    return !kctl_all_have_reported(c, p, p->state.isr, true) ||
+           !kctl_all_have_reported(c, p, p->state.elr, true) || (lacks_one && is_patient);
 }

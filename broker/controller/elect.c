@@ -12,7 +12,7 @@ void kctl_record_crash(struct kctl_partition *p, int64_t epoch)
     }
 }
 
-static bool has_crashed(const struct kctl_partition *p, const struct kctl_broker *b)
+bool kctl_has_crashed(const struct kctl_partition *p, const struct kctl_broker *b)
 {
     return b && p->cause.crash_epoch && b->lost >= p->cause.crash_epoch;
 }
@@ -74,7 +74,8 @@ static int penalty(const struct kctl *c, const struct kctl_partition *p, const s
         return PENALTY_DOWN;
     }
     return of_flaw[kctl_flaw(p, id)] | (b->stopping ? PENALTY_STOPPING : 0) |
-           (is_suspect(c, p, b) ? PENALTY_SUSPECT : 0) | (has_crashed(p, b) ? PENALTY_CRASHED : 0) |
+           (is_suspect(c, p, b) ? PENALTY_SUSPECT : 0) |
+           (kctl_has_crashed(p, b) ? PENALTY_CRASHED : 0) |
            (klist_has(set, id) ? 0 : PENALTY_REMOVED);
 }
 
@@ -163,18 +164,65 @@ static int32_t choose_outside_isr(const struct kctl *c, const struct kctl_topic 
     return id;
 }
 
+// Returns the best of the eligible replicas that can learn of an election, provided that its
+// penalty is below the limit, or else -1.
+static int32_t choose_eligible(const struct kctl *c, const struct kctl_partition *p,
+                               const struct klist *set, const struct klist *eligible, int limit)
+{
+    int32_t best = -1;
+    for (int32_t i = 0; eligible && i < klist_n(set); i++) {
+        int32_t id = set->id[i];
+        if (klist_has(eligible, id) && !is_deaf(c, id) && penalty(c, p, set, id) < limit) {
+            limit = penalty(c, p, set, id);
+            best = id;
+        }
+    }
+    return best;
+}
+
+// No live member of the ISR is known to have all records. `crashed` has those that may, or is NULL.
+// An eligible replica has them, so it is worth waiting for.
+static int32_t choose_without_isr(const struct kctl *c, const struct kctl_topic *t,
+                                  const struct kctl_partition *p, const struct klist *set,
+                                  const struct klist *crashed)
+{
+    struct klist *eligible = kctl_eligible(c, p, set), *all = klist_with(set, p->state.isr);
+    int32_t id = choose_eligible(c, p, set, eligible, PENALTY_CRASHED);
+    if (id < 0 && (!eligible || t->unclean || p->unclean)) {
+        id = crashed ? choose_after_crash(c, t, p, all, crashed) : choose_outside_isr(c, t, p, all);
+    }
+    klist_free(&eligible);
+    klist_free(&all);
+    return id;
+}
+
+// Returns a healthy eligible replica if the best member of the ISR is a suspect, or else -1. From
+// any other leader it would catch up and join the ISR.
+static int32_t replace_suspect(const struct kctl *c, const struct kctl_partition *p,
+                               const struct klist *set, int32_t best)
+{
+    struct klist *eligible =
+        kctl_find_broker(c, best)->is_suspect ? kctl_eligible(c, p, set) : NULL;
+    int32_t id = choose_eligible(c, p, set, eligible, PENALTY_SUSPECT);
+    klist_free(&eligible);
+    return id;
+}
+
 // Returns NULL if no replica can lead yet.
 static struct klist *choose_isr(const struct kctl *c, const struct kctl_topic *t,
                                 const struct kctl_partition *p, const struct klist *set)
 {
     bool is_new = p->state.epoch < 0;
     struct klist *isr = least_penalized(c, p, set, is_new ? set : p->state.isr, PENALTY_INCOMPLETE);
-    if (is_new || (isr && !has_crashed(p, kctl_find_broker(c, isr->id[0])))) {
+    if (is_new) {
         return isr;
     }
-    struct klist *all = klist_with(set, p->state.isr);
-    int32_t id = isr ? choose_after_crash(c, t, p, all, isr) : choose_outside_isr(c, t, p, all);
-    klist_free(&all);
+    bool is_whole = isr && !kctl_has_crashed(p, kctl_find_broker(c, isr->id[0]));
+    int32_t id =
+        is_whole ? replace_suspect(c, p, set, isr->id[0]) : choose_without_isr(c, t, p, set, isr);
+    if (is_whole && id < 0) {
+        return isr;
+    }
     klist_free(&isr);
     return only(id);
 }
@@ -250,6 +298,7 @@ static bool choose(const struct kctl *c, const struct kctl_topic *t, const struc
         keep_suspects(c, t, p, set, to);
     }
     to->forced = kctl_reports_incomplete(p, to->leader);
+    kctl_choose_elr(c, t, p, set, to);
     klist_free(&set);
     return to->leader >= 0 || p->state.epoch >= 0;
 }
@@ -259,7 +308,8 @@ static bool is_due(const struct kctl *c, const struct kctl_partition *p,
 {
     return p->state.epoch < 0 || p->cause.replicas || p->cause.finishes || p->cause.stale_leader ||
            next->leader != p->state.leader || !klist_match(next->isr, p->state.isr) ||
-           has_crashed(p, kctl_find_broker(c, next->leader)) ||
+           !klist_match(next->elr, p->state.elr) ||
+           kctl_has_crashed(p, kctl_find_broker(c, next->leader)) ||
            kctl_flaw(p, next->leader) == KFLAW_INCOMPLETE;
 }
 
@@ -283,7 +333,7 @@ void kctl_reconcile_partition(struct kctl *c, struct kctl_topic *t, int32_t i, s
     // A crash is remembered until an election has taken it into account.
     int64_t crash_epoch = next.leader < 0 ? p->cause.crash_epoch : 0;
     if (is_due(c, p, &next)) {
-        klist_free(&next.isr);
+        kctl_state_fini(&next);
         choose(c, t, p, true, &p->next);
         p->writing = true;
         p->written_cause = p->cause;
@@ -291,7 +341,7 @@ void kctl_reconcile_partition(struct kctl *c, struct kctl_topic *t, int32_t i, s
         kctl_write_state(c, t, i, out);
         return;
     }
-    klist_free(&next.isr);
+    kctl_state_fini(&next);
     p->cause.crash_epoch = crash_epoch;
     p->unclean = false;
     kctl_set_prefer(c, p, false); // the preferred replica leads already, or cannot lead
@@ -324,9 +374,9 @@ void kctl_on_state_written(struct kctl *c, const struct kctl_write *w, enum kctl
     } else {
         p->trust = KCTL_VERIFIED;
         if (p->writing && p->version == w->version) { // otherwise the TOPIC event came first
-            klist_free(&p->state.isr);
+            kctl_state_fini(&p->state);
             p->state = p->next;
-            p->next.isr = NULL;
+            p->next.isr = p->next.elr = NULL;
             p->version++;
         }
         if (p->written_cause.finishes && (p->adding || p->removing)) {
@@ -335,7 +385,7 @@ void kctl_on_state_written(struct kctl *c, const struct kctl_write *w, enum kctl
         }
         kctl_changed(c, w->owner, p);
     }
-    klist_free(&p->next.isr);
+    kctl_state_fini(&p->next);
     p->written_cause = (struct kctl_cause){0};
     p->writing = p->checking = false;
     p->alter_request = 0;

@@ -113,6 +113,9 @@ struct kcluster_partition kctl_view(const struct kctl_partition *p, const struct
         .forced = s->forced,
         .replicas = p->replicas ? p->replicas->id : NULL,
         .isr = s->isr ? s->isr->id : NULL,
+        .elr = s->elr ? s->elr->id : NULL,
+        .elr_n = klist_n(s->elr),
+        .elr_since = s->elr_since,
         .adding = p->adding ? p->adding->id : NULL,
         .removing = p->removing ? p->removing->id : NULL,
         .replicas_n = klist_n(p->replicas),
@@ -120,6 +123,12 @@ struct kcluster_partition kctl_view(const struct kctl_partition *p, const struct
         .adding_n = klist_n(p->adding),
         .removing_n = klist_n(p->removing),
     };
+}
+
+void kctl_state_fini(struct kctl_state *s)
+{
+    klist_free(&s->isr);
+    klist_free(&s->elr);
 }
 
 // ---- events
@@ -165,6 +174,7 @@ static void on_event(struct kctl *c, const struct kctl_event *ev, struct kctl_ou
 {
     switch (ev->type) {
     case KCTL_BROKERS:
+        c->has_elr = ev->has_elr;
         kctl_on_brokers(c, ev->brokers, ev->brokers_n, out);
         break;
     case KCTL_TOPIC:
@@ -283,6 +293,7 @@ static void check_partition(const struct kctl_partition *p)
     must(!p->writing || !p->checking);
     must(!p->next.isr || p->writing);
     must(!p->writing || p->next.leader < 0 || klist_has(p->next.isr, p->next.leader));
+    must(!klist_has(p->next.elr, p->next.leader));
     must(!p->alter_request || p->writing);
     must(!p->writing || !p->next.forced || p->next.leader >= 0);
 }

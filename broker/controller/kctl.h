@@ -17,15 +17,15 @@
 //
 // - The caller's copy of the znodes may be older than this term. So the controller checks the
 //   version of a state's znode before it sends the state to a broker.
-// - Every change of the leader, the ISR or the replicas raises the leader epoch, except a change
-//   that the leader has proposed (ALTER_ISR).
+// - Every change of the leader, the ISR, the ELR or the replicas raises the leader epoch, except a
+//   change that the leader has proposed (ALTER_ISR).
 // - A broker has one SEND in flight. The next SEND has everything that has changed meanwhile.
 //
 // The caller guarantees:
 // - A write takes effect only if /controller_epoch is that of this term and the znode has the given
 //   version. If the epoch differs, the term is over, and the caller frees the struct.
 // - A write that was not DONE is followed by a TOPIC event for its topic.
-// - BROKERS comes before the first TOPIC, and again whenever the brokers change.
+// - BROKERS comes before the first TOPIC, and again whenever the brokers or `has_elr` change.
 #pragma once
 
 #include "broker/base/update.h"
@@ -69,7 +69,7 @@ enum kctl_outcome {
 };
 
 enum kctl_event_type {
-    KCTL_BROKERS,       // brokers: all that are registered
+    KCTL_BROKERS,       // brokers: all that are registered; has_elr
     KCTL_TOPIC,         // topic: the content of its znodes
     KCTL_TOPIC_DELETED, // name: a topic whose znode does not exist
     KCTL_REASSIGN,      // targets, has_znode: /admin/reassign_partitions
@@ -94,6 +94,7 @@ struct kctl_event {
         struct {
             const struct kctl_registration *brokers;
             int32_t brokers_n;
+            bool has_elr; // the cluster keeps eligible leader replicas
         };
         struct {
             const struct kcluster_topic *topic; // its settings are ignored

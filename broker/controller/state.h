@@ -19,8 +19,9 @@ enum kctl_trust {
 
 struct kctl_state {
     int32_t leader, epoch;
-    struct klist *isr;
-    bool forced; // as in struct kcluster_partition
+    struct klist *isr, *elr;
+    int64_t elr_since; // these two as in struct kcluster_partition
+    bool forced;
 };
 
 struct kctl_report {
@@ -111,7 +112,7 @@ struct kctl_broker {
 };
 
 struct kctl {
-    bool loaded;
+    bool loaded, has_elr;
     struct kctl_broker *brokers; // sorted by id
     int32_t brokers_n;
     struct knames topics; // struct kctl_topic
@@ -142,6 +143,8 @@ struct kctl_write *kctl_write(struct kctl *c, struct kctl_topic *t, enum kctl_wr
 // The result points into the lists of `p` and `s`.
 struct kcluster_partition kctl_view(const struct kctl_partition *p, const struct kctl_state *s);
 
+void kctl_state_fini(struct kctl_state *s);
+
 // updates.c: applies the events about brokers and topics to the state
 void kctl_on_brokers(struct kctl *c, const struct kctl_registration *all, int32_t n,
                      struct kctl_out *out);
@@ -153,12 +156,22 @@ void kctl_free_topic(struct kctl *c, struct kctl_topic *t);
 
 // elect.c: chooses and writes the leader and the ISR
 void kctl_record_crash(struct kctl_partition *p, int64_t epoch); // see kctl_cause.crash_epoch
-bool kctl_has_deaf_member(const struct kctl *c, const struct kctl_partition *p); // in its ISR
+bool kctl_has_crashed(const struct kctl_partition *p, const struct kctl_broker *b); // b may be NULL
+bool kctl_has_deaf_member(const struct kctl *c, const struct kctl_partition *p);    // in its ISR
 void kctl_write_state(struct kctl *c, struct kctl_topic *t, int32_t i, struct kctl_out *out);
 void kctl_reconcile_partition(struct kctl *c, struct kctl_topic *t, int32_t i,
                               struct kctl_out *out);
 void kctl_on_state_written(struct kctl *c, const struct kctl_write *w, enum kctl_outcome outcome,
                            struct kctl_out *out);
+
+// eligible.c: the eligible leader replicas. `set` has the replicas that stay.
+// Returns those members of the ELR that are not known to lack records.
+struct klist *kctl_eligible(const struct kctl *c, const struct kctl_partition *p,
+                            const struct klist *set);
+// Completes a state whose leader and ISR are chosen.
+void kctl_choose_elr(const struct kctl *c, const struct kctl_topic *t,
+                     const struct kctl_partition *p, const struct klist *set,
+                     struct kctl_state *to);
 
 // compare.c: the brokers' reports, and the comparison of logs. `of` lists the candidates.
 void kctl_on_conditions(struct kctl *c, const struct kctl_event *ev);

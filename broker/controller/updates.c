@@ -66,7 +66,12 @@ static int compare(const void *x, const void *y)
     return (a->id > b->id) - (a->id < b->id);
 }
 
-// The broker has restarted. It may lack records of the partitions whose ISR still lists it, and the
+static bool relies_on(const struct kctl_state *s, int32_t id)
+{
+    return klist_has(s->isr, id) || klist_has(s->elr, id);
+}
+
+// The broker has restarted. It may lack records of the partitions that still rely on it, and the
 // partitions that it leads need a new epoch.
 static void record_crash(struct kctl *c, const struct kctl_broker *b, bool unnoticed)
 {
@@ -75,7 +80,7 @@ static void record_crash(struct kctl *c, const struct kctl_broker *b, bool unnot
         for (int32_t i = 0; i < t->partitions_n; i++) {
             struct kctl_partition *p = &t->partitions[i];
             if ((unnoticed || b->lost > p->written) &&
-                (klist_has(p->state.isr, b->id) || klist_has(p->next.isr, b->id))) {
+                (relies_on(&p->state, b->id) || relies_on(&p->next, b->id))) {
                 kctl_record_crash(p, b->lost);
             }
         }
@@ -171,6 +176,8 @@ static void apply_state(struct kctl *c, struct kctl_topic *t, struct kctl_partit
     p->state.forced = stored->forced;
     p->version = stored->version;
     replace(&p->state.isr, klist_new(stored->isr, stored->isr_n));
+    replace(&p->state.elr, klist_new(stored->elr, stored->elr_n));
+    p->state.elr_since = stored->elr_since;
     for (int32_t i = 0; i < stored->isr_n; i++) {
         const struct kctl_broker *b = kctl_find_broker(c, stored->isr[i]);
         if (b && b->lost > stored->written) {
@@ -193,8 +200,8 @@ static void free_partition(struct kctl_partition *p)
     klist_free(&p->offline);
     klist_free(&p->target);
     klist_free(&p->remaining);
-    klist_free(&p->state.isr);
-    klist_free(&p->next.isr);
+    kctl_state_fini(&p->state);
+    kctl_state_fini(&p->next);
     mem_free(p->reports);
 }
 

@@ -95,6 +95,9 @@ struct kpart {
     int32_t replicas_n;
     int64_t epoch_start; // where the log ended when it became leader
     bool proposes;       // a change of the ISR is in flight
+    // The state of `version` lists eligible leader replicas. They get no new records, so nothing is
+    // committed. A proposal with at least kpart_minimum() replicas lists none.
+    bool has_elr;
     struct kpart_mark marks[KPART_MARKS];
     int marks_n;
     int64_t bytes_committed;
@@ -131,6 +134,7 @@ struct kpart_event {
             int32_t leader, epoch, version;
             const int32_t *replicas, *isr;
             int32_t replicas_n, isr_n;
+            bool has_elr;
             struct kpart_log log;
             int64_t high_watermark; // of the last run; for the first ASSIGNED
         } assigned;
@@ -156,6 +160,7 @@ struct kpart_event {
             int32_t epoch; // in which it was proposed
             bool accepted;
             int32_t version; // if accepted
+            bool has_elr;    // if accepted
             // The controller's ISR in that version, even if nothing was proposed. NULL means the
             // proposed ISR.
             const int32_t *isr;
@@ -209,7 +214,8 @@ void kpart_check(const struct kpart *p); // its invariants
 int16_t kpart_check_epoch(const struct kpart *p, int32_t epoch);
 // The same for a request that a follower may serve, too.
 int16_t kpart_compare_epoch(const struct kpart *p, int32_t epoch);
-// Returns whether the ISR is large enough for writes with acks=all.
+// Returns the size of the ISR that writes with acks=all need, and whether the ISR has it.
+int32_t kpart_minimum(const struct kpart *p);
 bool kpart_has_enough(const struct kpart *p);
 // Returns the offset below which a consumer reads: the high watermark, or the last stable offset
 // for committed records only. Neither is below the start of the log.

@@ -43,9 +43,20 @@ static int32_t count_in_sync(const struct kpart *p)
     return n;
 }
 
+int32_t kpart_minimum(const struct kpart *p)
+{
+    return p->min_insync < p->replicas_n ? (int32_t)p->min_insync : p->replicas_n;
+}
+
 bool kpart_has_enough(const struct kpart *p)
 {
-    return count_in_sync(p) >= (p->min_insync < p->replicas_n ? p->min_insync : p->replicas_n);
+    return count_in_sync(p) >= kpart_minimum(p);
+}
+
+static void propose(struct kpart *p, struct kpart_out *out)
+{
+    p->proposes = true;
+    kpart_act(out, KPART_PROPOSE);
 }
 
 static bool is_caught_up(const struct kpart *p, const struct kpart_replica *r, struct mono now)
@@ -69,19 +80,16 @@ static void commit(struct kpart *p, struct mono now, struct kpart_out *out)
     if (to < p->log.start) {
         to = p->log.start; // deleted records need no replication
     }
-    if (to > p->high_watermark && kpart_has_enough(p)) {
+    if (p->has_elr && !p->proposes && kpart_has_enough(p)) {
+        propose(p, out); // the same ISR: the list was made for a higher minimum than this one
+    }
+    if (to > p->high_watermark && !p->has_elr && kpart_has_enough(p)) {
         kpart_move_high_watermark(p, to, out);
     }
     kpart_wake(p, out);
 }
 
 // ---- the ISR
-
-static void propose(struct kpart *p, struct kpart_out *out)
-{
-    p->proposes = true;
-    kpart_act(out, KPART_PROPOSE);
-}
 
 // Kafka: Partition.maybeExpandIsr. A follower that has not reached the start of the epoch may lack
 // records that the former leader had committed.
@@ -144,6 +152,7 @@ static void on_isr_result(struct kpart *p, const struct kpart_event *ev)
     }
     if (ev->isr_result.accepted) {
         p->version = ev->isr_result.version;
+        p->has_elr = ev->isr_result.has_elr;
     }
 }
 
@@ -229,6 +238,7 @@ void kpart_lead(struct kpart *p, const struct kpart_event *ev, struct kpart_out 
     p->role = KPART_LEADER;
     p->epoch_start = p->log.end; // also if it led before: others may have led in between
     p->proposes = false;
+    p->has_elr = ev->assigned.has_elr;
     p->replicas = mem_realloc(p->replicas, (size_t)n * sizeof(*p->replicas));
     p->replicas_n = n;
     for (int32_t i = 0; i < n; i++) {

@@ -26,6 +26,12 @@ static bool is_in_isr(const struct kreplicas *rm, const struct kcluster_partitio
     return state && kcluster_ids_have(state->isr, state->isr_n, rm->self);
 }
 
+// In the ISR or the ELR.
+static bool is_electable(const struct kreplicas *rm, const struct kcluster_partition *state)
+{
+    return state && kcluster_relies_on(state, rm->self);
+}
+
 // ---- small tasks for the log
 
 struct log_task {
@@ -65,7 +71,7 @@ bool kcondition_is_relied_on(const struct kreplica *p)
 {
     bool had_log = (p->log.state.segments && !p->removed) ||
                    p->topic->image->partitions[p->index].before_start;
-    return had_log && is_in_isr(p->rm, latest_state(p));
+    return had_log && is_electable(p->rm, latest_state(p));
 }
 
 static bool is_only_replica(const struct kreplicas *rm, const struct kcluster_partition *state)
@@ -78,7 +84,7 @@ void kcondition_on_opened(struct kreplica *p, bool is_incomplete)
     const struct kcluster_partition *state = latest_state(p);
     p->condition.is_incomplete = state && is_incomplete;
     p->condition.incomplete_in = state ? state->leader_epoch : -1;
-    if (!is_incomplete || !is_in_isr(p->rm, state) || is_only_replica(p->rm, state)) {
+    if (!is_incomplete || !is_electable(p->rm, state) || is_only_replica(p->rm, state)) {
         return;
     }
     struct slice topic = p->topic->image->name;
@@ -103,7 +109,7 @@ static bool has_to_lead(const struct kreplica *p, const struct kcluster_partitio
 void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition *state)
 {
     struct kcondition *c = &p->condition;
-    if (c->is_incomplete && (!is_in_isr(p->rm, state) || has_to_lead(p, state))) {
+    if (c->is_incomplete && (!is_electable(p->rm, state) || has_to_lead(p, state))) {
         if (state->leader == p->rm->self) {
             log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
                      "%.*s-%d: this replica may have lost records, and leads because no other "
@@ -147,16 +153,33 @@ void kcondition_on_log(struct kreplica *p)
     }
 }
 
+static void warn_of_wait(const struct kreplica *p, const struct kcluster_partition *state)
+{
+    struct slice topic = p->topic->image->name;
+    bool waits = state->leader < 0 && is_in_isr(p->rm, state) && !p->topic->conf.unclean_election &&
+                 (state->before_crash || p->condition.is_incomplete);
+    for (int32_t i = 0; waits && i < state->elr_n; i++) {
+        if (!kbrokers_find(p->rm->meta, state->elr[i])) {
+            log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
+                     "%.*s-%d: this replica may have lost records that broker %d has, so the "
+                     "partition waits for that broker. If it is lost for good, run "
+                     "kafka-leader-election.sh --election-type unclean --topic %.*s --partition %d",
+                     SLICE_ARG(topic), p->index, state->elr[i], SLICE_ARG(topic), p->index);
+        }
+    }
+}
+
 // A leader that has received a fetch of this replica may be adding it to the ISR. So a repair,
 // which shortens the log, begins only before the first fetch of an epoch.
 void kcondition_on_role(struct kreplica *p, const struct kcluster_partition *state)
 {
     struct kcondition *c = &p->condition;
     bool has_fetched = !c->repairs && state->leader_epoch < c->unfetched_from;
-    c->repairs = c->is_damaged && !has_fetched && !is_in_isr(p->rm, state);
+    c->repairs = c->is_damaged && !has_fetched && !is_electable(p->rm, state);
     if (kcondition_leader(p, state) >= 0) {
         c->unfetched_from = state->leader_epoch + 1;
     }
+    warn_of_wait(p, state);
 }
 
 bool kcondition_withholds(const struct kreplicas *rm, const struct kreplica *p)
@@ -201,8 +224,8 @@ void kcondition_review(struct kreplica *p)
     bool reports_end = state && state->leader < 0 && state->version >= 0 &&
                        p->state == KREPLICA_OPEN && p->core.epoch == state->leader_epoch;
     struct kcluster_condition now = {.partition = p->index,
-                                     .flaw = reports_end || is_in_isr(p->rm, state) ? flaw_of(p)
-                                                                                    : KFLAW_NONE,
+                                     .flaw = reports_end || is_electable(p->rm, state) ? flaw_of(p)
+                                                                                       : KFLAW_NONE,
                                      .leader_epoch = state ? state->leader_epoch : -1,
                                      .log_epoch = reports_end ? p->log.state.leader_epoch : -1,
                                      .end = reports_end ? p->log.state.end : -1,

@@ -8,6 +8,8 @@
 //   full         leads or follows as well as it can    fetches nothing until there is space
 //   damaged      the same                              fetches the damaged part again
 //   incomplete   neither leads nor follows             follows, and is no longer incomplete
+//
+// A damaged or incomplete replica in the ELR acts as in the ISR, until the controller removes it.
 #pragma once
 
 #include "broker/base/timers.h"

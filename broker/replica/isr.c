@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/replica/isr.h"
 #include "broker/metadata/brokers.h"
+#include "broker/metadata/leaders.h"
 #include "broker/replica/manager.h"
 
 enum { RETRY_MS = 500 };
@@ -33,6 +34,29 @@ static void on_result(void *owner, const struct kcluster_update *result)
     }
 }
 
+// Below the minimum nothing is committed, so the replicas that leave the ISR stay eligible. The
+// controller judges their crashes and flaws. An empty list is always safe.
+static void put_elr(const struct kreplica *p, struct kcluster_partition *to, struct arena *mem)
+{
+    const struct kcluster_partition *from = kleaders_latest(p->topic, p->index);
+    if (!p->rm->meta->features.levels[KFEATURE_ELR] || from->version != to->version ||
+        to->isr_n >= kpart_minimum(&p->core)) {
+        return;
+    }
+    int32_t *elr = arena_alloc(mem, ((size_t)from->replicas_n + 1) * sizeof(*elr));
+    to->elr = elr;
+    to->elr_since = from->written;
+    for (int32_t i = 0; i < from->replicas_n; i++) {
+        int32_t id = from->replicas[i];
+        if (kcluster_relies_on(from, id) && !kcluster_ids_have(to->isr, to->isr_n, id)) {
+            elr[to->elr_n++] = id;
+            if (kcluster_ids_have(from->elr, from->elr_n, id)) {
+                to->elr_since = from->elr_since;
+            }
+        }
+    }
+}
+
 void kisr_put_state(const struct kreplica *p, bool proposed, struct kcluster_change *change)
 {
     struct kcluster_partition *state = arena_alloc(&change->mem, sizeof(*state));
@@ -46,6 +70,7 @@ void kisr_put_state(const struct kreplica *p, bool proposed, struct kcluster_cha
             isr[state->isr_n++] = p->core.replicas[i].id;
         }
     }
+    put_elr(p, state, &change->mem);
     change->topic.partitions = state;
     change->topic.partitions_n = 1;
     change->partition = p->index;
@@ -72,6 +97,7 @@ void kisr_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition 
                                               .isr_result = {.epoch = state->leader_epoch,
                                                              .accepted = true,
                                                              .version = state->version,
+                                                             .has_elr = state->elr_n > 0,
                                                              .isr = state->isr,
                                                              .isr_n = state->isr_n}});
     }

@@ -68,7 +68,7 @@ static bool is_new(const struct kreplica *p)
     const struct kcluster_broker *self = kbrokers_find(p->rm->meta, p->rm->self);
     bool is_young = state->version == 0 && self && state->written > self->epoch;
     bool was_open = p->log.state.segments && !p->removed;
-    return !was_open && (is_young || !kcluster_ids_have(state->isr, state->isr_n, p->rm->self));
+    return !was_open && (is_young || !kcluster_relies_on(state, p->rm->self));
 }
 
 static void begin_task(struct kreplica *p, enum ktask_op op, int32_t epoch)
@@ -105,7 +105,7 @@ static const struct kcluster_partition *state_in_force(const struct kreplica *p)
     const struct kcluster_partition *state = kleaders_in_force(p->topic, p->index);
     bool here = state && (state->leader == p->rm->self ||
                           kcluster_ids_have(state->replicas, state->replicas_n, p->rm->self) ||
-                          kcluster_ids_have(state->isr, state->isr_n, p->rm->self));
+                          kcluster_relies_on(state, p->rm->self));
     return here ? state : NULL;
 }
 

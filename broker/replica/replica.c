@@ -123,6 +123,7 @@ void kreplica_assign(struct kreplica *p, const struct kcluster_partition *state)
                                           .replicas_n = n,
                                           .isr = state->isr,
                                           .isr_n = state->isr_n,
+                                          .has_elr = state->elr_n > 0,
                                           .log = log_of(&p->log.state),
                                           .high_watermark = p->log.state.high_watermark}};
     kreplica_step(p, ev);

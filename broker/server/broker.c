@@ -131,7 +131,7 @@ bool kbroker_has_joined(const struct kbroker *b)
         const struct kcluster_topic *t = topic->image;
         for (int32_t i = 0; i < t->partitions_n && !t->deleting; i++) {
             const struct kcluster_partition *p = &t->partitions[i];
-            if (p->before_crash && kcluster_ids_have(p->isr, p->isr_n, b->meta.self.id)) {
+            if (p->before_crash && kcluster_relies_on(p, b->meta.self.id)) {
                 return false;
             }
         }

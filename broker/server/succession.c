@@ -14,7 +14,8 @@ static bool has_successors(const struct kmetadata *meta, int32_t id)
     size_t at = 0;
     for (const struct ktopic *t; (t = ktopics_next(&meta->topics, &at));) {
         for (int32_t i = 0; i < t->image->partitions_n && !t->image->deleting; i++) {
-            if (t->image->partitions[i].leader == id && t->image->partitions[i].isr_n > 1) {
+            const struct kcluster_partition *p = &t->image->partitions[i];
+            if (p->leader == id && p->isr_n + p->elr_n > 1) {
                 return true;
             }
         }

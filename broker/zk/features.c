@@ -123,6 +123,7 @@ static void publish(struct kzk *k, const struct kfeatures *f)
     struct kcluster_update *update = kcluster_update_new(KCLUSTER_FEATURES);
     update->features = *f;
     kzk_publish(k, update);
+    kzk_feed_brokers(k); // the controller learns whether it keeps eligible leader replicas
 }
 
 static void advise(struct kzk *k)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The four lists of a partition share one block of memory, which begins with its replicas.
+// The lists of a partition share one block of memory, which begins with its replicas.
 #include "broker/zk/parsed.h"
 
 #include "base/mem.h"
@@ -8,7 +8,8 @@
 
 static size_t block_size(const struct kcluster_partition *p)
 {
-    return (size_t)(p->replicas_n + p->isr_n + p->adding_n + p->removing_n + 1) * sizeof(int32_t);
+    int32_t n = p->replicas_n + p->isr_n + p->elr_n + p->adding_n + p->removing_n;
+    return ((size_t)n + 1) * sizeof(int32_t);
 }
 
 static const int32_t *append(int32_t **end, const int32_t *ids, int32_t n)
@@ -24,6 +25,7 @@ static struct kcluster_partition copy_into(int32_t *block, struct kcluster_parti
 {
     p.replicas = append(&block, p.replicas, p.replicas_n);
     p.isr = append(&block, p.isr, p.isr_n);
+    p.elr = append(&block, p.elr, p.elr_n);
     p.adding = append(&block, p.adding, p.adding_n);
     p.removing = append(&block, p.removing, p.removing_n);
     return p;

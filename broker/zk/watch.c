@@ -92,7 +92,7 @@ static void parse_state(const struct kzk *k, struct kzk_topic *t, int32_t i,
     struct arena a = {0};
     struct kcluster_partition p = t->parsed.partitions[i];
     p.leader = p.leader_epoch = -1;
-    p.isr_n = 0;
+    p.isr_n = p.elr_n = 0;
     p.forced = false;
     p.before_start = node && node->stat.czxid < k->born;
     p.version = node ? node->stat.version : -1;
@@ -100,7 +100,8 @@ static void parse_state(const struct kzk *k, struct kzk_topic *t, int32_t i,
     if (node) {
         (void)kznode_get_state(slice_of(node->data, node->data_len), &a, &p);
     }
-    p.before_crash = k->self.crashed && p.written < k->born;
+    bool is_eligible = kcluster_ids_have(p.elr, p.elr_n, k->self.id);
+    p.before_crash = k->self.crashed && (is_eligible ? p.elr_since : p.written) < k->born;
     p.doubted = p.before_crash && p.leader == k->self.id;
     kparsed_put(&t->parsed, i, &p);
     arena_fini(&a);

@@ -265,6 +265,7 @@ static bool get_usual_state(struct slice text, struct arena *a, struct kcluster_
 
 bool kznode_get_state(struct slice text, struct arena *a, struct kcluster_partition *p)
 {
+    p->elr_n = 0;
     if (get_usual_state(text, a, p)) {
         return true;
     }
@@ -273,6 +274,8 @@ bool kznode_get_state(struct slice text, struct arena *a, struct kcluster_partit
     p->leader_epoch = (int32_t)number_of(json_object_get(j, "leader_epoch"), -1);
     p->written = number_of(json_object_get(j, "reeve_isr_zxid"), p->written);
     p->forced = json_is_true(json_object_get(j, "reeve_forced"));
+    p->elr_since = number_of(json_object_get(j, "reeve_elr_zxid"), 0);
+    (void)ids_of(json_object_get(j, "reeve_elr"), a, &p->elr, &p->elr_n);
     bool good = ids_of(json_object_get(j, "isr"), a, &p->isr, &p->isr_n) && p->leader_epoch >= 0;
     json_decref(j);
     return good;
@@ -290,6 +293,10 @@ void kznode_put_state(struct buf *b, const struct kcluster_partition *p, int32_t
     put_ids(b, p->isr, p->isr_n);
     if (p->leader < 0 && p->written > 0) {
         buf_fmt(b, ",\"reeve_isr_zxid\":%lld", (long long)p->written);
+    }
+    if (p->elr_n) {
+        buf_fmt(b, ",\"reeve_elr_zxid\":%lld,\"reeve_elr\":", (long long)p->elr_since);
+        put_ids(b, p->elr, p->elr_n);
     }
     if (p->forced) {
         buf_fmt(b, ",\"reeve_forced\":true");

@@ -81,12 +81,16 @@ static void strike_files(struct cluster *c, struct broker *b, enum mishap mishap
     }
 }
 
-// All others go down, and the broker follows them when it is the last in-sync replica.
+// All others go down, and the broker follows them when it is the last in-sync replica. In even
+// seeds the others only stand still, and so can be elected from the ELR.
 static void leave_alone(struct cluster *c, struct broker *b, int64_t for_ns)
 {
     for (int32_t i = 0; i < c->brokers_n; i++) {
-        if (i != b->id) {
-            cluster_take_down(c->brokers[i].host, false, for_ns + faults_up_to(c->w, 2000));
+        struct host *h = c->brokers[i].host;
+        if (i != b->id && c->w->opt.seed % 2) {
+            cluster_take_down(h, false, for_ns + faults_up_to(c->w, 2000));
+        } else if (i != b->id && can_go_down(h)) {
+            host_pause(h, for_ns + faults_up_to(c->w, 2000), false);
         }
     }
     b->ends_when_alone = true;

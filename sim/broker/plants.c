@@ -23,6 +23,9 @@ static void plant_in_partition(struct broker *b, struct kreplica *p)
     struct kpart *core = &p->core;
     if (w->opt.plant == PLANT_EARLY_COMMIT && core->role == KPART_LEADER) {
         core->replicas[core->replicas_n - 1].end = core->log.end;
+    } else if (w->opt.plant == PLANT_STALE_ELR && core->has_elr) {
+        core->has_elr = false;
+        core->min_insync = 1;
     } else if (w->opt.plant == PLANT_TWO_LEADERS && core->role == KPART_FOLLOWER) {
         core->role = KPART_LEADER; // only for the check, because the broker would not survive it
         truth_check_broker(&w->cluster->truth, b->id, b->run.broker);

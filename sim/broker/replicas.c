@@ -5,7 +5,7 @@
 // - Below its high watermark a replica equals the truth. So replicas are equal there, and the
 //   offset of a record never changes.
 // - Each in-sync replica has all that is committed. So the high watermark never passes one of them,
-//   and no acknowledged record is lost while one of them lives.
+//   and no acknowledged record is lost while one of them lives. The same holds for eligible ones.
 #include <inttypes.h>
 
 #include "base/crc32c.h"
@@ -128,7 +128,7 @@ void truth_check_in_sync(struct truth *truth, struct partition *p)
 {
     for (int32_t id = 0; id < BROKERS_MAX && !p->topic->deleted && !truth->lost; id++) {
         struct replica *r = &p->replicas[id];
-        if (!(p->in_sync & 1U << id) || r->damaged || r->hole) {
+        if (!((p->in_sync | p->eligible) & 1U << id) || r->damaged || r->hole) {
             continue;
         }
         if (r->open) {
@@ -137,8 +137,9 @@ void truth_check_in_sync(struct truth *truth, struct partition *p)
         if (r->end < p->end) {
             report_fail(&truth->w->report,
                         "%s is committed below %" PRId64 ", but ends at %" PRId64
-                        " on broker %d, which is in sync",
-                        p->name, p->end, r->end, id);
+                        " on broker %d, which is %s",
+                        p->name, p->end, r->end, id,
+                        p->in_sync & 1U << id ? "in sync" : "eligible");
         }
         r->intact_to = p->end;
     }
@@ -157,8 +158,9 @@ void truth_on_short_leader(struct truth *truth, struct partition *p, int32_t id,
     bool is_wrong = p->had_intact && truth_has_intact(p, p->in_sync);
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
         const struct replica *o = &p->replicas[other];
-        is_wrong |= p->assigned & 1U << other && o->intact_to > end &&
-                    (!is_silent || (p->compared & p->was_in_sync & 1U << other));
+        unsigned known = (p->compared & p->was_in_sync) | (o->crashed ? 0 : p->was_eligible);
+        is_wrong |=
+            p->assigned & 1U << other && o->intact_to > end && (!is_silent || known & 1U << other);
     }
     if (is_wrong) {
         report_fail(&truth->w->report,
@@ -216,7 +218,8 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     r->crashed &=
         r->checked < p->end || is->core.epoch <= r->crash_epoch || p->written < truth->born[id];
     r->damaged &= r->crashed;
-    r->is_incomplete &= r->damaged && p->in_sync & 1U << id; // outside, its log is what it seems
+    // Outside of the ISR and the ELR, its log is what it seems.
+    r->is_incomplete &= r->damaged && (p->in_sync | p->eligible) & 1U << id;
     if (p->end > committed || r->end < end) {
         truth_check_in_sync(truth, p);
     }
@@ -299,7 +302,7 @@ bool truth_allows_loss(struct truth *truth, int32_t id, bool at_once)
 static void note_crash(struct partition *p, int32_t id)
 {
     p->replicas[id].crashed = true;
-    p->replicas[id].crash_epoch = p->in_sync & 1U << id ? p->epoch : -1;
+    p->replicas[id].crash_epoch = (p->in_sync | p->eligible) & 1U << id ? p->epoch : -1;
 }
 
 void truth_on_damage(struct partition *p, int32_t id, bool is_incomplete)

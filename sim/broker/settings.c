@@ -12,6 +12,7 @@ void cluster_draw_settings(struct cluster *c)
     int32_t replicas = world_chance(w, 1, 4) ? 2 : 3;
     c->replicas = (int16_t)(replicas < c->brokers_n ? replicas : c->brokers_n);
     c->min_insync = c->replicas > 1 && world_chance(w, 1, 2) ? 2 : 1;
+    c->min_insync = w->opt.plant == PLANT_STALE_ELR ? 2 : c->min_insync;
     c->session_ms = 2000 + (int32_t)world_below(w, 5000);
     c->lag_ms = 2000 + (int32_t)world_below(w, 6000);
     c->truth.unclean = w->opt.seed % 10 == 9;
@@ -73,7 +74,6 @@ static void put_service(struct buf *text, const struct cluster *c, const struct 
 static void put_cluster(struct buf *text, const struct cluster *c)
 {
     buf_fmt(text, "replica.lag.time.max.ms=%d\n", c->lag_ms);
-    buf_fmt(text, "min.insync.replicas=%d\n", c->min_insync);
     buf_fmt(text, "transaction.state.log.min.isr=%d\n", c->min_insync);
     buf_fmt(text, "offsets.topic.replication.factor=%d\n", c->replicas);
     buf_fmt(text, "transaction.state.log.replication.factor=%d\n", c->replicas);
@@ -107,6 +107,9 @@ static void put_own(struct buf *text, const struct cluster *c, const struct brok
     int32_t halves = c->mixes_suspicions ? (int32_t)world_below(w, 5) : 2;
     buf_fmt(text, "broker.suspicion.timeout.ms=%d\n",
             w->opt.plant == PLANT_NO_HEARTBEATS ? 0 : c->suspicion_ms * halves / 2);
+    // A leader may have another minimum than the controller, as it has while that is being changed.
+    bool differs = w->opt.seed % 5 == 3 && b->id % 2 && c->trial.kind == FAULTS;
+    buf_fmt(text, "min.insync.replicas=%d\n", differs ? 3 - c->min_insync : c->min_insync);
     if (c->racks) {
         buf_fmt(text,
                 "broker.rack=rack%d\nreplica.selector.class="

@@ -229,7 +229,8 @@ void trial_on_state(struct cluster *c, const struct partition *p, int32_t epoch,
     const struct failure *f = &c->trial.failure;
     struct report *report = &c->w->report;
     if (!f->victim || c->stage != STAGE_STORM || !p->in_sync ||
-        (epoch == p->epoch && in_sync == p->in_sync)) {
+        (epoch == p->epoch && in_sync == p->in_sync) ||
+        (leader >= 0 && p->eligible & 1U << leader)) {
         return;
     }
     bool shrinks = p->in_sync & ~in_sync;

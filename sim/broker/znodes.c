@@ -79,6 +79,7 @@ static void begin_epoch(const struct truth *truth, struct partition *p, unsigned
 {
     p->had_intact = p->in_sync & in_sync && truth_has_intact(p, in_sync);
     p->was_in_sync = p->in_sync;
+    p->was_eligible = p->eligible;
     p->compared = 0;
     for (int32_t id = 0; id < BROKERS_MAX; id++) {
         const struct kreplica *is = p->replicas[id].open;
@@ -103,9 +104,12 @@ static void take_state(struct truth *truth, struct partition *p,
                        const struct kcluster_partition *is)
 {
     unsigned in_sync = set_of(is->isr, is->isr_n), assigned = set_of(is->replicas, is->replicas_n);
-    if (is->leader_epoch != p->epoch || in_sync != p->in_sync || assigned != p->assigned) {
-        report_line(&truth->w->report, "%s: leader %d in epoch %d, in sync 0x%x of 0x%x", p->name,
-                    is->leader, is->leader_epoch, in_sync, assigned);
+    unsigned eligible = set_of(is->elr, is->elr_n);
+    if (is->leader_epoch != p->epoch || in_sync != p->in_sync || assigned != p->assigned ||
+        eligible != p->eligible) {
+        report_line(&truth->w->report,
+                    "%s: leader %d in epoch %d, in sync 0x%x and eligible 0x%x of 0x%x", p->name,
+                    is->leader, is->leader_epoch, in_sync, eligible, assigned);
     }
     if (is->leader_epoch < p->epoch || (is->leader_epoch == p->epoch && is->leader != p->leader)) {
         report_fail(&truth->w->report, "%s had leader %d in epoch %d, and now has %d in epoch %d",
@@ -113,6 +117,7 @@ static void take_state(struct truth *truth, struct partition *p,
     }
     trial_on_state(truth->w->cluster, p, is->leader_epoch, is->leader, in_sync);
     truth->w->fig.leaders += is->leader >= 0 && is->leader != p->leader;
+    truth->w->fig.eligible_leaders += is->leader >= 0 && p->eligible & 1U << is->leader;
     bool is_outsider = p->in_sync && !(p->in_sync & in_sync);
     if (truth->unclean && (is_outsider || is->forced)) {
         truth_on_loss(truth, p);
@@ -125,6 +130,7 @@ static void take_state(struct truth *truth, struct partition *p,
     p->leader = is->leader;
     p->epoch = is->leader_epoch;
     p->in_sync = in_sync;
+    p->eligible = eligible;
     p->assigned = assigned;
     p->moving = is->adding_n || is->removing_n;
     // A damaged one is judged when it begins to lead.

@@ -12,10 +12,17 @@ void kw_feed_brokers(struct kw *w, int node)
     for (int i = KW_NODES - 1; i >= 0; i--) {
         if (w->nodes[node].copy.brokers[i]) {
             int64_t epoch = w->nodes[node].copy.brokers[i];
-            all[n++] = (struct kctl_registration){.id = i, .epoch = epoch, .lost = epoch};
+            int64_t lost = !w->with_elr                  ? epoch
+                           : w->plant == KW_CRASH_HIDDEN ? 0
+                                                         : w->nodes[node].copy.lost[i];
+            all[n++] = (struct kctl_registration){.id = i, .epoch = epoch, .lost = lost};
         }
     }
-    kw_step(w, node, &(struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = n});
+    kw_step(w, node,
+            &(struct kctl_event){.type = KCTL_BROKERS,
+                                 .brokers = all,
+                                 .brokers_n = n,
+                                 .has_elr = w->nodes[node].copy.has_elr});
 }
 
 void kw_feed_topic(struct kw *w, int node, int topic)
@@ -30,7 +37,10 @@ void kw_feed_topic(struct kw *w, int node, int topic)
     for (int i = 0; i < t->partitions_n; i++) {
         p[i] = (struct kcluster_partition){.leader = t->state[i].leader,
                                            .leader_epoch = t->state[i].epoch,
-                                           .written = INT64_MAX, // this world loses no records
+                                           .written = w->with_elr ? t->state[i].written : INT64_MAX,
+                                           .elr = t->state[i].elr.id,
+                                           .elr_n = t->state[i].elr.n,
+                                           .elr_since = t->state[i].elr_since,
                                            .version = t->state[i].version,
                                            .replicas = t->replicas[i].id,
                                            .replicas_n = t->replicas[i].n,
@@ -49,7 +59,10 @@ void kw_feed_topic(struct kw *w, int node, int topic)
                                     .partitions_n = t->partitions_n};
     memcpy(stored.id, &t->created, sizeof(t->created));
     kw_step(w, node,
-            &(struct kctl_event){.type = KCTL_TOPIC, .topic = &stored, .unclean = t->unclean});
+            &(struct kctl_event){.type = KCTL_TOPIC,
+                                 .topic = &stored,
+                                 .unclean = t->unclean,
+                                 .min_insync = w->with_elr ? KW_MIN_INSYNC : 0});
 }
 
 void kw_feed_admin_znode(struct kw *w, int node, enum kctl_event_type type,
@@ -87,7 +100,10 @@ bool kw_refresh(struct kw *w, int node, int what)
         if (x->core && from->epoch != x->epoch) {
             kw_end_term(x); // somebody had deleted /controller
         }
-        bool same = memcmp(to->brokers, from->brokers, sizeof(to->brokers)) == 0;
+        bool same = memcmp(to->brokers, from->brokers, sizeof(to->brokers)) == 0 &&
+                    to->has_elr == from->has_elr;
+        to->has_elr = from->has_elr;
+        memcpy(to->lost, from->lost, sizeof(to->lost));
         memcpy(to->brokers, from->brokers, sizeof(to->brokers));
         if (x->core && !same) {
             kw_feed_brokers(w, node);

@@ -26,6 +26,41 @@ static bool heal_once(struct kw *w)
     return busy || w->messages_n;
 }
 
+// At rest, a partition with an eligible replica that runs has a leader.
+static void check_eligible_lead(struct kw *w)
+{
+    for (int round = 0, quiet = 0; round < 100 && quiet < 2; round++) {
+        quiet = heal_once(w) ? 0 : quiet + 1;
+    }
+    for (int k = 0; k < KW_TOPICS * KW_PARTITIONS; k++) {
+        const struct kw_topic *t = &w->tree.topics[k % KW_TOPICS];
+        const struct kw_state *s = &t->state[k / KW_TOPICS];
+        for (int32_t i = 0; !t->deleting && s->leader < 0 && i < s->elr.n; i++) {
+            if (w->tree.brokers[s->elr.id[i]] && w->tree.lost[s->elr.id[i]] <= s->elr_since) {
+                kw_fail(w, "an eligible replica runs, and its partition has no leader");
+            }
+        }
+    }
+}
+
+// The brokers stop or crash one after the other, and return in another order.
+static void restart_all(struct kw *w)
+{
+    check_eligible_lead(w);
+    for (int i = 0, first = kw_below(w, KW_NODES); i < KW_NODES; i++) {
+        int node = (first + i) % KW_NODES;
+        kw_stop_node(w, node);
+        kw_expire(w, node);
+        w->nodes[node].crashed = kw_below(w, 3) == 0;
+        check_eligible_lead(w);
+    }
+    for (int i = 0, first = kw_below(w, KW_NODES); i < KW_NODES; i++) {
+        w->nodes[(first + i) % KW_NODES].up = true;
+        kw_connect(w, (first + i) % KW_NODES);
+        check_eligible_lead(w);
+    }
+}
+
 void kw_heal(struct kw *w)
 {
     w->calm = true;
@@ -35,6 +70,9 @@ void kw_heal(struct kw *w)
         }
         w->nodes[i].up = true;
         kw_connect(w, i);
+    }
+    if (w->with_elr) {
+        restart_all(w);
     }
     for (int phase = 0; phase < 2 && !w->why; phase++) {
         int rounds = 0, quiet = 0;
@@ -59,7 +97,7 @@ static void check_partition(struct kw *w, int topic, int i)
         kw_fail(w, "a partition has no leader in the end");
         return;
     }
-    if (state->isr.n != t->replicas[i].n || t->adding[i].n || t->removing[i].n) {
+    if (state->isr.n != t->replicas[i].n || state->elr.n || t->adding[i].n || t->removing[i].n) {
         kw_fail(w, "a replica is not in sync in the end, or not removed");
     }
     if (state->leader != t->replicas[i].id[0]) {

@@ -33,8 +33,9 @@ struct kw_message {
     int topic; // WRITE, RESULT: -1: none
     int64_t created;
     struct kw_state state;
-    bool proposed; // by the leader
-    bool deposed;  // RESULT: /controller_epoch is another one
+    int64_t lost[KW_NODES]; // WRITE: the crashes that the controller knows
+    bool proposed;          // by the leader
+    bool deposed;           // RESULT: /controller_epoch is another one
     struct kw_topic assignment;
     enum kctl_outcome outcome;
     int64_t session; // TELL, TOLD: of the broker
@@ -54,6 +55,7 @@ struct kw_list kw_list_of(const int32_t *id, int32_t n);
 void kw_step(struct kw *w, int node, const struct kctl_event *ev);
 void kw_end_term(struct kw_node *x);
 void kw_stop_node(struct kw *w, int node);
+void kw_expire(struct kw *w, int node); // its session
 void kw_connect(struct kw *w, int node);
 void kw_elect(struct kw *w, int node);
 void kw_deliver(struct kw *w, size_t at);
@@ -73,5 +75,6 @@ bool kw_refresh(struct kw *w, int node, int what);
 
 // kctl_requests.c
 void kw_propose(struct kw *w, int broker, int topic, int i);
+void kw_commit(struct kw *w, int broker, int topic, int i);
 void kw_shut_down(struct kw *w, int broker);
 void kw_use(struct kw *w);

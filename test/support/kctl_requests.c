@@ -35,6 +35,45 @@ static uint64_t add_request(struct kw *w, int broker, int topic, int i)
     return id;
 }
 
+// Leaders need not have the controller's minimum.
+static int32_t minimum_of(int broker)
+{
+    return broker ? KW_MIN_INSYNC : 1;
+}
+
+// As broker/replica/isr.c does it.
+static void change_elr(const struct kw *w, int broker, const struct kw_replica *r,
+                       struct kw_state *to)
+{
+    const struct kw_state *from = &r->state;
+    to->elr.n = 0;
+    to->elr_since = from->elr.n ? from->elr_since : from->written;
+    for (int32_t id = 0; id < KW_NODES && w->nodes[broker].copy.has_elr; id++) {
+        if (to->isr.n < minimum_of(broker) && !kw_has(&to->isr, id) &&
+            (kw_has(&from->isr, id) || kw_has(&from->elr, id))) {
+            to->elr.id[to->elr.n++] = id;
+        }
+    }
+}
+
+// A leader commits a record if the ISR that it knows follows it, however old that knowledge is.
+void kw_commit(struct kw *w, int broker, int topic, int i)
+{
+    const struct kw_replica *r = &w->nodes[broker].replicas[topic][i];
+    const struct kw_topic *t = &w->tree.topics[topic];
+    bool commits = r->leads && r->topic == t->created && r->state.isr.n >= minimum_of(broker) &&
+                   (!r->state.elr.n || w->plant == KW_ELR_IGNORED);
+    for (int32_t k = 0; k < r->state.isr.n; k++) {
+        commits &= w->nodes[r->state.isr.id[k]].replicas[topic][i].state.epoch == r->state.epoch;
+    }
+    for (int32_t k = 0; commits && !t->unclean && k < t->state[i].elr.n; k++) {
+        int32_t id = t->state[i].elr.id[k];
+        if (!kw_has(&r->state.isr, id) && !kw_has(&r->proposed, id)) {
+            kw_fail(w, "a record is committed that an eligible replica lacks");
+        }
+    }
+}
+
 // As in Kafka, some leaders send AlterPartition, and the others write the znode.
 void kw_propose(struct kw *w, int broker, int topic, int i)
 {
@@ -69,6 +108,8 @@ void kw_propose(struct kw *w, int broker, int topic, int i)
         struct kw_state to = r->state;
         to.isr = isr;
         to.version++;
+        to.written = ++w->zxid;
+        change_elr(w, broker, r, &to);
         kw_check_state(w, t, topic, i, &to, true);
         t->state[i] = r->state = to;
     }
@@ -108,6 +149,10 @@ void kw_use(struct kw *w)
 {
     if (kw_below(w, 20) == 0) {
         w->tree.controller = -1; // by hand
+        return;
+    }
+    if (w->with_elr && kw_below(w, w->tree.has_elr ? 30 : 4) == 0) {
+        w->tree.has_elr = !w->tree.has_elr;
         return;
     }
     int topic = kw_below(w, KW_TOPICS);

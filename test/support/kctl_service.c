@@ -7,6 +7,30 @@
 
 // ---- what the service checks
 
+static bool relies_on(const struct kw_state *s, int32_t id)
+{
+    return kw_has(&s->isr, id) || kw_has(&s->elr, id);
+}
+
+static void check_elr(struct kw *w, const struct kw_topic *t, const struct kw_state *old,
+                      const struct kw_state *to)
+{
+    for (int32_t k = 0; k < to->elr.n; k++) {
+        if (!relies_on(old, to->elr.id[k]) || kw_has(&to->isr, to->elr.id[k])) {
+            kw_fail(w, "a replica is eligible that has not left the ISR");
+        }
+        if (kw_has(&old->elr, to->elr.id[k]) && to->elr_since > old->elr_since) {
+            kw_fail(w, "the crash of an eligible replica would be forgotten");
+        }
+    }
+    if (kw_has(&old->elr, to->leader)) {
+        w->eligible_leaders++;
+        if (!t->unclean && w->tree.lost[to->leader] > old->elr_since) {
+            kw_fail(w, "an eligible replica leads after a crash");
+        }
+    }
+}
+
 void kw_check_state(struct kw *w, const struct kw_topic *t, int topic, int i,
                     const struct kw_state *to, bool by_leader)
 {
@@ -21,9 +45,10 @@ void kw_check_state(struct kw *w, const struct kw_topic *t, int topic, int i,
     if (to->leader >= 0 && !kw_has(&to->isr, to->leader)) {
         kw_fail(w, "a leader is not in sync");
     }
-    if (!is_new && to->leader >= 0 && !t->unclean && !kw_has(&old->isr, to->leader)) {
+    if (!is_new && to->leader >= 0 && !t->unclean && !relies_on(old, to->leader)) {
         kw_fail(w, "a leader was not in sync");
     }
+    check_elr(w, t, old, to);
     if (to->isr.n == 0) {
         kw_fail(w, "nobody is in sync any more");
     }
@@ -52,7 +77,11 @@ static enum kctl_outcome write_state(struct kw *w, const struct kw_message *m)
     if (!fits && (w->plant != KW_VERSION_IGNORED || !t->created || i >= t->partitions_n)) {
         return KCTL_CONFLICT;
     }
+    if (memcmp(m->lost, w->tree.lost, sizeof(m->lost)) != 0) {
+        return KCTL_CONFLICT; // the version of /brokers/ids
+    }
     struct kw_state to = m->state;
+    to.written = to.leader < 0 ? to.written : w->zxid;
     to.version = t->state[i].version + 1;
     if (w->plant == KW_EPOCH_KEPT && t->state[i].version >= 0) {
         to.epoch = t->state[i].epoch;

@@ -52,7 +52,13 @@ static int topic_of(struct slice name)
 
 static struct kw_state state_of(const struct kcluster_partition *p)
 {
-    return (struct kw_state){p->version, p->leader, p->leader_epoch, kw_list_of(p->isr, p->isr_n)};
+    return (struct kw_state){p->version,
+                             p->leader,
+                             p->leader_epoch,
+                             kw_list_of(p->isr, p->isr_n),
+                             kw_list_of(p->elr, p->elr_n),
+                             p->written,
+                             p->elr_since};
 }
 
 // ---- messages
@@ -207,6 +213,7 @@ static void carry_write(struct kw *w, int node, const struct kctl_write *q)
     m.created = m.topic >= 0 ? w->nodes[node].copy.topics[m.topic].created : 0;
     if (q->type == KCTL_STATE) {
         m.state = state_of(&q->state);
+        memcpy(m.lost, w->nodes[node].copy.lost, sizeof(m.lost));
     }
     for (int32_t i = 0; q->assignment && i < q->assignment->partitions_n; i++) {
         const struct kcluster_partition *p = &q->assignment->partitions[i];
@@ -255,7 +262,7 @@ static void carry_send(struct kw *w, int node, const struct kctl_action *a)
     send(w, &m);
 }
 
-static void expire(struct kw *w, int node)
+void kw_expire(struct kw *w, int node)
 {
     w->sessions[node] = 0;
     w->tree.brokers[node] = 0;
@@ -302,7 +309,7 @@ static void on_response(struct kw *w, int node, const struct kctl_action *a)
         w->departures++;
         check_departure(w, node, broker);
         kw_stop_node(w, broker);
-        expire(w, broker);
+        kw_expire(w, broker);
     }
 }
 
@@ -356,9 +363,13 @@ void kw_connect(struct kw *w, int node)
         return;
     }
     kw_end_term(x);
-    expire(w, node); // a former run of it
+    kw_expire(w, node); // a former run of it
     x->stopping = false;
     x->session = w->sessions[node] = w->tree.brokers[node] = ++w->zxid;
+    if (x->crashed && w->with_elr) {
+        w->tree.lost[node] = x->session;
+    }
+    x->crashed = false;
 }
 
 void kw_elect(struct kw *w, int node)
@@ -390,6 +401,7 @@ void kw_elect(struct kw *w, int node)
 void kw_init(struct kw *w, uint64_t seed, enum kw_plant plant)
 {
     *w = (struct kw){.rng = {seed}, .plant = plant, .tree = {.controller = -1}, .proposing = -1};
+    w->with_elr = w->tree.has_elr = seed % 2 == 0;
     for (int i = 0; i < KW_NODES; i++) {
         w->nodes[i].copy.controller = -1;
         kw_stop_node(w, i);
@@ -412,13 +424,14 @@ static void act_on_node(struct kw *w, int node, int what)
 {
     struct kw_node *x = &w->nodes[node];
     if (what < 1) {
+        x->crashed |= w->with_elr && x->up && kw_chance(w, 50);
         kw_stop_node(w, node);
     } else if (what < 2) {
         x->cut = true;
     } else if (what < 3) {
         kw_shut_down(w, node);
     } else if (what < 7 && (!x->up || x->cut)) {
-        expire(w, node);
+        kw_expire(w, node);
     } else if (what < 12) {
         x->up = true;
         kw_connect(w, node);
@@ -430,6 +443,8 @@ static void act_on_node(struct kw *w, int node, int what)
         kw_step(w, node, &(struct kctl_event){.type = KCTL_BALANCE});
     } else if (what < 60) {
         kw_refresh(w, node, kw_below(w, KW_PARTS));
+    } else if (what < 70 && w->with_elr) {
+        kw_commit(w, node, kw_below(w, KW_TOPICS), kw_below(w, KW_PARTITIONS));
     } else {
         kw_propose(w, node, kw_below(w, KW_TOPICS), kw_below(w, KW_PARTITIONS));
     }

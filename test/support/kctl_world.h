@@ -8,6 +8,8 @@
 // After every write of a state and every message to a broker these are checked: leader epochs only
 // rise; an epoch has one leader; a leader was in sync, unless the topic allows others; a controller
 // that was deposed changes nothing; no broker gets a state that was outdated when the term began.
+// Even seeds have eligible leader replicas, and brokers that crash or only stop. There, a leader
+// may also come from the ELR unless it has crashed, and the ELR gets all that is committed.
 // The first violation is kept in `why`.
 #pragma once
 
@@ -20,7 +22,8 @@ enum {
     KW_PARTITIONS = 3,
     KW_EPOCHS = 8192,
     KW_NAME = 3,
-    KW_REQUESTS = 64
+    KW_REQUESTS = 64,
+    KW_MIN_INSYNC = 2
 };
 
 // Bugs of the caller, which the checks must find.
@@ -34,6 +37,8 @@ enum kw_plant {
     KW_LOST_IS_SENT,    // a message to a broker that was lost counts as delivered
     KW_ISR_FORGOTTEN,   // the leader of a state is a replica that is not in sync
     KW_EPOCH_KEPT,      // the leader epoch does not rise
+    KW_ELR_IGNORED,     // a leader with a lower minimum commits in a state with an ELR
+    KW_CRASH_HIDDEN,    // the controller is not told of crashes
     KW_PLANTS
 };
 
@@ -43,7 +48,8 @@ struct kw_list {
 
 struct kw_state {
     int32_t version, leader, epoch; // version -1: there is no such node
-    struct kw_list isr;
+    struct kw_list isr, elr;
+    int64_t written, elr_since;
 };
 
 struct kw_topic {
@@ -65,6 +71,8 @@ struct kw_tree {
     int controller; // node; -1: none
     int32_t epoch;
     int64_t brokers[KW_NODES]; // epochs; 0: not registered
+    int64_t lost[KW_NODES];    // the first epoch after the last crash
+    bool has_elr;              // the feature is on
     struct kw_topic topics[KW_TOPICS];
     struct kw_admin_znode reassign, prefer;
 };
@@ -90,7 +98,7 @@ struct kw_node {
     int32_t controller_epoch; // the greatest that it has heard of
     struct kw_replica replicas[KW_TOPICS][KW_PARTITIONS];
     int32_t leaders[KW_TOPICS][KW_PARTITIONS]; // its metadata; -1: none
-    bool stopping;
+    bool stopping, crashed;
 };
 
 struct kw_message;
@@ -98,6 +106,7 @@ struct kw_message;
 struct kw {
     struct rng rng;
     enum kw_plant plant;
+    bool with_elr;     // this history uses the feature
     bool calm;         // nothing is lost
     int32_t proposing; // a leader of this epoch, by the controller, just now; -1: none
     int64_t zxid;
@@ -113,7 +122,7 @@ struct kw {
         int64_t session;
     } requests[KW_REQUESTS];
     uint64_t requests_n;
-    uint32_t elections, terms, conflicts, deletions, reassignments, departures;
+    uint32_t elections, terms, conflicts, deletions, reassignments, departures, eligible_leaders;
     const char *why; // what is wrong; NULL: nothing
 };
 

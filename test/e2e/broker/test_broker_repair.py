@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Brokers whose disks are full, wiped, restored or damaged give way, and are repaired."""
+import contextlib
 import os
 import shutil
 
+import kwire
 import pytest
 from brokers import Broker, kcat
 from harness import poll_until
@@ -89,6 +91,40 @@ def test_the_last_replica_loses_records(trio, mishap):
     trio.brokers[0].start()
     trio.brokers[1].start()
     trio.wait_whole(lines)
+
+
+def leaders_and_eligible(broker):
+    with contextlib.closing(kwire.Conn(broker.port)) as conn:
+        found = conn.ask("describe_topic_partitions", 0,
+                         {"topics": [{"name": "t"}], "response_partition_limit": 10})
+    return {(p["leader_id"], *p["eligible_leader_replicas"])
+            for p in found["topics"][0]["partitions"]}
+
+
+def test_an_eligible_replica_leads_without_the_others(trio):
+    first, second, last = trio.brokers
+
+    def wait_until(broker, leader_and_eligible):
+        poll_until(lambda: leaders_and_eligible(broker) == {leader_and_eligible}, 30, broker.log)
+
+    trio.start()
+    lines = trio.put("all")
+    wait_for(second, "t", [1, 2, 3], [1, 2, 3])
+    first.stop()
+    lines += put(second, "t", "two")
+    second.stop()
+    wait_until(last, (3, 2))
+    last.kill()
+    remove_last_segments(trio.last_logs, None)
+    last.start().wait_logged("the partition waits for that broker")
+    last.stop()
+    second.start()
+    poll_until(lambda: {state[0] for state in leaders_and_eligible(second)} == {2}, 30, second.log)
+    first.start()
+    poll_until(lambda: everything(second, "t") == sorted(lines), 30, second.log)
+    last.start()
+    trio.wait_whole(lines)
+    assert all(len(state) == 1 for state in leaders_and_eligible(second))
 
 
 def test_an_empty_broker_starts_first_after_a_crash_of_all(trio):

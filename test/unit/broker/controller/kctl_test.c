@@ -25,10 +25,11 @@ struct ids {
 static struct {
     struct kctl *c;
     struct kcluster_topic topic;
-    bool unclean;
+    bool unclean, has_elr;
     int32_t min_insync;
     struct kcluster_partition partitions[PARTITIONS];
     struct ids replicas[PARTITIONS], adding[PARTITIONS], removing[PARTITIONS], isr[PARTITIONS];
+    struct ids elr[PARTITIONS];
     bool conflict, silent; // the next write; brokers do not respond
     int64_t epochs[IDS];   // of reporting_brokers()
     int writes, removed, reassigned;
@@ -61,6 +62,8 @@ static void feed_topic(void)
         p->removing_n = rig.removing[i].n;
         p->isr = rig.isr[i].id;
         p->isr_n = rig.isr[i].n;
+        p->elr = rig.elr[i].id;
+        p->elr_n = rig.elr[i].n;
     }
     step((struct kctl_event){.type = KCTL_TOPIC,
                              .topic = &rig.topic,
@@ -82,6 +85,8 @@ static void apply(const struct kctl_write *w)
         rig.partitions[i].forced = w->state.forced;
         rig.partitions[i].leader_epoch = w->state.leader_epoch;
         rig.isr[i] = ids_of(w->state.isr, w->state.isr_n);
+        rig.elr[i] = ids_of(w->state.elr, w->state.elr_n);
+        rig.partitions[i].elr_since = w->state.elr_since;
     }
     for (i = 0; w->type == KCTL_ASSIGNMENT && i < w->assignment->partitions_n; i++) {
         const struct kcluster_partition *p = &w->assignment->partitions[i];
@@ -131,6 +136,9 @@ static void carry_out(const struct kctl_action *a)
 static void step(struct kctl_event ev)
 {
     struct kctl_out out = {0};
+    if (ev.type == KCTL_BROKERS) {
+        ev.has_elr = rig.has_elr;
+    }
     kctl_step(rig.c, &ev, &out);
     kctl_check(rig.c);
     for (size_t i = 0; i < out.n; i++) {
@@ -812,6 +820,123 @@ static void test_any_suspicions_keep_a_clean_leader_and_min_insync(void **state)
 
 #define RULE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+// ---- eligible leader replicas
+
+static void expect_elr(const char *elr)
+{
+    assert_int_equal(rig.elr[0].n, strlen(elr));
+    for (int32_t i = 0; i < rig.elr[0].n; i++) {
+        assert_non_null(strchr(elr, '0' + rig.elr[0].id[i]));
+    }
+}
+
+// Brokers 1 and 2 stop in turn. Only the second one has everything.
+static void leave_the_last_alone(void)
+{
+    rig.has_elr = true;
+    rig.min_insync = 2;
+    feed_topic();
+    reporting_brokers("1", "");
+    expect_elr("");
+    reporting_brokers("12", "");
+    expect(3, 2, "3");
+    expect_elr("2");
+}
+
+static void test_an_eligible_replica_leads_without_the_others(void **state)
+{
+    (void)state;
+    leave_the_last_alone();
+    reporting_brokers("23", "");
+    expect(-1, 3, "3");
+    reporting_brokers("13", "");
+    expect(2, 4, "2");
+    expect_elr("3");
+    reporting_brokers("1", "3");
+    expect(2, 5, "2");
+    expect_elr("");
+}
+
+static void test_a_crashed_leader_waits_for_an_eligible_replica(void **state)
+{
+    (void)state;
+    leave_the_last_alone();
+    reporting_brokers("2", "3");
+    report_log(1, (struct kcluster_condition){.end = 10}, false);
+    report_log(3, (struct kcluster_condition){.end = 20}, false);
+    expect(-1, 3, "3");
+    reporting_brokers("", "3");
+    expect(2, 4, "2");
+    expect_elr("");
+}
+
+static void test_an_unclean_election_does_not_wait_for_it(void **state)
+{
+    (void)state;
+    struct kcluster_target request = {.topic = SLICE_LIT("t")};
+    leave_the_last_alone();
+    reporting_brokers("12", "3");
+    step((struct kctl_event){.type = KCTL_UNCLEAN, .targets = &request, .targets_n = 1});
+    expect(3, 4, "3");
+    expect_elr("");
+}
+
+static void test_an_eligible_replica_that_has_crashed_is_compared(void **state)
+{
+    (void)state;
+    leave_the_last_alone();
+    reporting_brokers("12", "3");
+    report_log(3, (struct kcluster_condition){.log_epoch = 0, .end = 20}, false);
+    reporting_brokers("1", "23");
+    expect(-1, 3, "3");
+    report_end(2, 1, 30);
+    expect(2, 4, "2");
+    expect_elr("");
+}
+
+static void test_an_incomplete_eligible_replica_gives_way_again(void **state)
+{
+    (void)state;
+    leave_the_last_alone();
+    reporting_brokers("13", ""); // its report comes too late
+    expect(2, 3, "2");
+    report_flaw(2, KFLAW_INCOMPLETE, -1);
+    expect(-1, 4, "2");
+    reporting_brokers("1", "");
+    expect(3, 5, "3");
+    expect_elr("");
+}
+
+static void test_an_eligible_replica_replaces_a_frozen_leader(void **state)
+{
+    (void)state;
+    leave_the_last_alone();
+    tell_health((struct health){.suspects = "23"});
+    expect(3, 2, "3");
+    tell_health((struct health){.suspects = "3"});
+    expect(2, 3, "23");
+}
+
+static void test_a_replica_that_is_moved_away_is_not_eligible(void **state)
+{
+    (void)state;
+    leave_the_last_alone();
+    rig.replicas[0] = (struct ids){2, {1, 3}};
+    rig.topic.version++;
+    feed_topic();
+    expect_elr("");
+}
+
+static void test_without_the_feature_nobody_is_eligible(void **state)
+{
+    (void)state;
+    leave_the_last_alone();
+    rig.has_elr = false;
+    reporting_brokers("13", "");
+    expect(-1, 3, "3");
+    expect_elr("");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -849,6 +974,14 @@ int main(void)
         RULE(test_the_balance_leaves_out_who_is_not_well),
         RULE(test_a_reassignment_waits_for_a_deaf_replica),
         RULE(test_any_suspicions_keep_a_clean_leader_and_min_insync),
+        RULE(test_an_eligible_replica_leads_without_the_others),
+        RULE(test_a_crashed_leader_waits_for_an_eligible_replica),
+        RULE(test_an_unclean_election_does_not_wait_for_it),
+        RULE(test_an_eligible_replica_that_has_crashed_is_compared),
+        RULE(test_an_incomplete_eligible_replica_gives_way_again),
+        RULE(test_an_eligible_replica_replaces_a_frozen_leader),
+        RULE(test_a_replica_that_is_moved_away_is_not_eligible),
+        RULE(test_without_the_feature_nobody_is_eligible),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -118,6 +118,29 @@ static void test_below_min_insync_nothing_is_committed(void **state)
     end(&r);
 }
 
+static void test_a_lower_minimum_first_ends_the_elr(void **state)
+{
+    (void)state;
+    static const int32_t alone[] = {SELF};
+    struct kpart_event result = {
+        .type = KPART_ISR_RESULT,
+        .isr_result = {.epoch = 5, .accepted = true, .has_elr = true, .isr = alone, .isr_n = 1}};
+    struct rig r;
+    lead(&r, 2, 2);
+    step(&r, result);
+    append(&r, 10, 100, -1);
+    assert_null(action(&r, KPART_PROPOSE));
+    step(&r, (struct kpart_event){.type = KPART_CONFIGURED, .min_insync = 1});
+    assert_non_null(action(&r, KPART_PROPOSE));
+    r.now.ns += 2000000 * (int64_t)LAG_MS;
+    step(&r, (struct kpart_event){.type = KPART_TICK});
+    assert_int_equal(r.p.high_watermark, 0);
+    result.isr_result.has_elr = false;
+    step(&r, result);
+    assert_int_equal(r.p.high_watermark, 10);
+    end(&r);
+}
+
 static void test_a_removed_replica_holds_nothing_back(void **state)
 {
     (void)state;
@@ -290,6 +313,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_stable_offset_is_not_below_the_start),
         cmocka_unit_test(test_all_in_sync_replicas_commit),
+        cmocka_unit_test(test_a_lower_minimum_first_ends_the_elr),
         cmocka_unit_test(test_below_min_insync_nothing_is_committed),
         cmocka_unit_test(test_a_slow_follower_leaves),
         cmocka_unit_test(test_a_removed_replica_holds_nothing_back),
