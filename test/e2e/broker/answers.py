@@ -7,7 +7,7 @@ defaults. Names take the place of what differs between two runs: ids, ports and 
 structs are sorted, and of an error's text only its presence counts.
 
 The files of FILES are played to Kafka 3.9, and share answers.txt. Each other cases_NAME.py is
-played to a new node of Kafka 4, with the module's SETTINGS if it has any. Its answers are in
+played to a new node of Kafka 4, with the module's SETTINGS and FILES if it has any. Its answers are in
 answers-4/NAME.txt, and its intended differences in answers-4/NAME-differences.txt.
 """
 import fnmatch
@@ -45,10 +45,15 @@ LAST_OF_3 = {"produce": 11, "fetch": 17, "list_offsets": 9, "metadata": 12, "off
 FIRST_OF_4 = {"produce": 3, "fetch": 4, "list_offsets": 1, "offset_commit": 2, "offset_fetch": 1,
               "create_topics": 2, "delete_topics": 1, "offset_for_leader_epoch": 2,
               "write_txn_markers": 1, "describe_acls": 1, "create_acls": 1, "delete_acls": 1,
-              "describe_configs": 1, "alter_replica_log_dirs": 1, "describe_log_dirs": 1}
+              "describe_configs": 1, "alter_replica_log_dirs": 1, "describe_log_dirs": 1,
+              "create_delegation_token": 1, "renew_delegation_token": 1,
+              "expire_delegation_token": 1, "describe_delegation_token": 1}
+ALTERING = ("alter_configs", "incremental_alter_configs", "alter_client_quotas", "create_topics",
+            "alter_user_scram_credentials", "create_partitions", "delete_topics")
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 NEAR_MS = 3_600_000
 DEFAULT_CONFIG = 5  # config_source
+STORED_MINIMUM = "min.insync.replicas", 3  # Kafka 4 stores one for all brokers by itself
 GZIP = 1  # the codec of a batch
 SILENCE_S = 0.3
 MISSING = "no such step"
@@ -96,9 +101,13 @@ class Player:
 
     # ---- requests
 
+    def served(self, api, version):
+        """The oldest version stands for those that Kafka 4 has dropped."""
+        return max(version, FIRST_OF_4.get(api, 0)) if self.is_of_4 else version
+
     def send(self, step, api, version, on="", **values):
         """The answer is taken by receive()."""
-        conn = self.conn(on)
+        conn, version = self.conn(on), self.served(api, version)
         self.asked[on] = step, api, version
         conn.send(conn.frame(api, version, values))
 
@@ -111,7 +120,19 @@ class Player:
             self.put(step, version, "closed" if isinstance(why, kwire.Closed) else "no answer")
             return None
         self.put(step, version, self.text_of(api + "_response", version, answer))
+        if self.is_of_4 and api in ALTERING and self.case.partition(".")[0] in FILES:
+            self.settle()
         return answer
+
+    def settle(self):
+        """Kafka 4 answers a change before its broker has it. Changes arrive in their order, so this
+        makes one more, and waits for that."""
+        group = {"resource_type": 32, "resource_name": "settle"}
+        key, value = "errors.deadletterqueue.topic.name", f"t{time.monotonic_ns()}"
+        self.quiet("alter_configs", 2,
+                   resources=[{**group, "configs": [{"name": key, "value": value}]}])
+        self.until(lambda a: a["results"][0]["configs"][0]["value"] == value, "describe_configs", 4,
+                   resources=[{**group, "configuration_keys": [key]}])
 
     def ask(self, step, api, version, on="", **values):
         """Returns the answer, or None if the broker has closed the connection."""
@@ -121,7 +142,7 @@ class Player:
     def versions(self, api, first=0, last=None):
         """Those that the recorded release of Kafka has."""
         known = kwire.tables()[1][api]
-        first = max(first, known.first, FIRST_OF_4.get(api, 0) if self.is_of_4 else 0)
+        first = self.served(api, max(first, known.first))
         if last is None:
             last = known.last if self.is_of_4 else LAST_OF_3.get(api, known.last)
         return range(first, last + 1)
@@ -135,7 +156,7 @@ class Player:
     def quiet(self, api, version, on="", **values):
         """A request that only prepares something: its answer is not compared."""
         conn = self.conn(on)
-        return conn.ask(api, version, values)
+        return conn.ask(api, self.served(api, version), values)
 
     def raw(self, step, frame, on=""):
         """Any bytes behind a right length. Only the beginning of the answer is shown."""
@@ -207,7 +228,8 @@ class Player:
         if not f.many:
             return self.one(f, version, value)
         if f.kind == "create_topics_response_config":
-            value = [v for v in value if v["config_source"] != DEFAULT_CONFIG]
+            value = [v for v in value if v["config_source"] != DEFAULT_CONFIG and
+                     (v["name"], v["config_source"]) != STORED_MINIMUM]
         texts = [self.one(f, version, v) for v in value]
         plain = f.kind in kwire.NUMBERS or f.kind == "STR"
         return "[" + " ".join(texts if plain else sorted(texts)) + "]"
@@ -272,13 +294,14 @@ def files_of_4():
 
 
 def settings_of_4(file):
-    return {**SETTINGS_4, **getattr(importlib.import_module("cases_" + file), "SETTINGS", {})}
+    return {"node.id": "1", **SETTINGS_4, **getattr(importlib.import_module("cases_" + file), "SETTINGS", {})}
 
 
 def cases(files, only):
     """(name, function) of every case, in order."""
     for file in files:
         module = importlib.import_module("cases_" + file)
+        yield from cases(getattr(module, "FILES", []), only)
         for name, function in vars(module).items():
             if getattr(function, "__module__", "") == module.__name__ and name.startswith("case_"):
                 label = f"{file}.{name[5:]}"

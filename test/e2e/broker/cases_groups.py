@@ -90,6 +90,7 @@ def case_find(p):
 def case_unknown(p):
     """A group that does not exist."""
     find(p, "gu")
+    p.until(lambda a: not a["groups"][0]["error_code"], "describe_groups", 0, groups=["gu"])
     m = Member(p, "gu", "a")
     m.id, m.generation = "nobody", 1
     for version in range(5):

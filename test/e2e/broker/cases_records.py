@@ -107,7 +107,7 @@ def bad_batches():
 def case_bad_batches(p):
     """Each has a partition of its own."""
     batches = bad_batches()
-    p.topic("bb", len(batches), max_message_bytes=2000, segment_bytes=100000)
+    p.topic("bb", len(batches), max_message_bytes=2000, segment_bytes=1 << 20)
     for i, (step, records) in enumerate(batches.items()):
         put(p, step, "bb", records, partition=i)
         fetch(p, step + ", then", get("bb", partition=i))

@@ -95,7 +95,7 @@ class Kafka:
 
 
 class Kafka4(Kafka):
-    """Kafka's own server of RELEASE_4: node 1, which is a broker and the only controller."""
+    """Kafka's own server of RELEASE_4: one node, which is a broker and the only controller."""
 
     def __init__(self, folder, more):
         super().__init__(folder, folder / "logs", "", {})
@@ -103,7 +103,7 @@ class Kafka4(Kafka):
         settings = {"process.roles": "broker,controller", "node.id": 1, "log.dirs": folder / "logs",
                     "listeners": f"PLAINTEXT://{self.address},CONTROLLER://{controller}",
                     "controller.listener.names": "CONTROLLER",
-                    "controller.quorum.voters": f"1@{controller}", **more}
+                    "controller.quorum.voters": f"{more.get('node.id', 1)}@{controller}", **more}
         self.conf.write_text("".join(f"{k}={v}\n" for k, v in settings.items()))
         self.log_level = "warn"
 

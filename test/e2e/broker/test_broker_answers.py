@@ -27,7 +27,9 @@ def test_same_answers(make_broker):
 
 @pytest.mark.parametrize("file", answers.files_of_4())
 def test_same_answers_as_kafka_4(tmp_path, file):
-    with nodes.cluster(tmp_path, ["broker,controller"], answers.settings_of_4(file)) as c:
+    settings = answers.settings_of_4(file)
+    with nodes.cluster(tmp_path, [], settings) as c:
+        c.name_voters([c.add(node_id=int(settings["node.id"]))])
         ours = answers.play(c.start().nodes[0].port, file_of_4=file)
         c.stop()
     check(ours, f"answers-4/{file}.txt", f"answers-4/{file}-differences.txt")
