@@ -66,6 +66,15 @@ size_t ktext_length(struct slice s)
     return n;
 }
 
+bool ktext_is_blank(struct slice s)
+{
+    size_t i = 0;
+    while (i < s.n && s.p[i] <= ' ') {
+        i++;
+    }
+    return s.p && i == s.n;
+}
+
 struct slice ktext_keep(struct slice s)
 {
     if (!s.p) {

@@ -8,6 +8,7 @@
 
 int32_t ktext_hash(struct slice s);  // String.hashCode()
 size_t ktext_length(struct slice s); // String.length()
+bool ktext_is_blank(struct slice s); // String.trim().isEmpty(); false for null
 // Returns the partition in which Kafka stores a group (__consumer_offsets) or a transactional id
 // (__transaction_state).
 int32_t ktext_partition(struct slice id, int32_t partitions);

@@ -54,6 +54,7 @@ struct kwaiter {
     void (*respond)(struct kframe *f, const struct kwaiter *t);
     int64_t producer_id; // the result of InitProducerId
     int16_t producer_epoch;
+    uint64_t errand; // of a share group that waits instead of a request
     int32_t writes, items_n;
     int16_t errors[];
 };

@@ -48,10 +48,11 @@ enum kcoord_event_type {
     KCOORD_LOADED,  // partition, error: the log has been read to its end, or cannot be read
     KCOORD_UNLOAD,  // partition: leadership or the broker ends, even during a load
     // For groups.
-    KCOORD_GONE,       // request: its client has disconnected
-    KCOORD_TXN_ENDED,  // partition, producer_id, commit: the marker is committed there
-    KCOORD_TOPIC,      // topic, topic_id, partitions: it is new or has changed
-    KCOORD_TOPIC_GONE, // topic, topic_id: deleted, so its committed offsets are void
+    KCOORD_GONE,        // request: its client has disconnected
+    KCOORD_TXN_ENDED,   // partition, producer_id, commit: the marker is committed there
+    KCOORD_TOPIC,       // topic, topic_id, partitions: it is new or has changed
+    KCOORD_TOPIC_GONE,  // topic, topic_id: deleted, so its committed offsets are void
+    KCOORD_SHARE_STATE, // errand, list: it has the results of that action
     // For transactions.
     KCOORD_MARKED // mark: every partition has its marker, or was deleted
 };
@@ -63,7 +64,8 @@ struct kcoord_event {
     const struct kcoord_request *request;
     int64_t fresh_id;  // an unused producer id, or -1 if none is available
     int16_t txn_level; // of the feature transaction.version
-    uint64_t write, mark;
+    uint64_t write, mark, errand;
+    const struct kshare_state_list *list;
     int16_t error;  // enum kerr
     int64_t offset; // of the batch
     int32_t partition;
@@ -85,7 +87,8 @@ enum kaction_type {
     KACTION_MARK,    // mark: write markers until all have theirs, or `partition` is unloaded
     KACTION_PRUNE,   // prune: delete the records of that partition before an offset
     KACTION_RELOAD,  // reload: the core has unloaded it, and wants a LOAD if this broker leads it
-    KACTION_LOG      // log
+    KACTION_SHARE_STATE, // share: ask the share coordinators, or cancel that if `list` is NULL
+    KACTION_LOG          // log
 };
 
 struct kaction {
@@ -116,6 +119,10 @@ struct kaction {
             int32_t partition;
             int64_t before;
         } prune;
+        struct {
+            uint64_t id; // for SHARE_STATE, which does not come after a cancellation
+            const struct kshare_state_list *list;
+        } share;
         struct {
             int32_t partition;
         } reload;

@@ -53,6 +53,7 @@ static void *new_group_core(const struct kcoordinators *rt)
         .metadata_max = (int32_t)set->offset_metadata_max,
         .retention_ms = set->offsets_retention_minutes * 60000,
         .retention_check_ms = set->offsets_check_ms,
+        .share_repair_ms = set->share_initialize_retry_ms,
         .pattern_refresh_ms = set->consumer_regex_refresh_ms,
         .view = {rt, &rt->meta->features, config_of_group, batch_max_of_groups, may_describe},
         .memory_limit = set->memory_limit});

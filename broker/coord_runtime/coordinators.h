@@ -22,6 +22,7 @@ struct kcoordinators {
     struct kreplicas *replicas;
     struct kcoordinator groups, txns, shares;
     struct kshare_state_client share_state;
+    LIST_HEAD(, kshare_errand) errands; // of share groups: see share_task.c
     struct kmarker_sender marker_sender;
     struct ktimer next_round; // ensures a call of kcoordinators_run() when work is left for it
     uint64_t verifications;   // the number of the latest verification

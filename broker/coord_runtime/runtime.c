@@ -2,6 +2,7 @@
 #include "broker/coord_runtime/runtime.h"
 
 #include "broker/coord_runtime/coordinators.h"
+#include "broker/coord_runtime/share_task.h"
 #include "broker/replica/append.h"
 #include "broker/replica/manager.h"
 
@@ -126,6 +127,8 @@ static const void *step(struct kcoordinator *c, struct kcoord_event *ev)
             prune(c, a);
         } else if (a->type == KACTION_RELOAD) {
             reload = a->reload.partition;
+        } else if (a->type == KACTION_SHARE_STATE) {
+            kshare_task_for_groups(rt, a);
         } else if (a->type == KACTION_LOG) {
             c->ops->log(&rt->env->log, a);
         } else if (ev->type == KCOORD_REQUEST && a->respond.request == ev->request) {

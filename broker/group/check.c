@@ -8,12 +8,13 @@
 //                is being written; a SyncGroup waits only until the group is Stable
 //   deadlines    every wait for a client has a timer
 //   owners       a partition has at most one owner in a consumer group
+//   shares       a share group has no members during an operator's errand
 //   types        a consumer group or share group has no classic state
 //   offsets      every offset has a durable commit or one in flight
 //   memory       the byte counts match the objects
 //   partitions   a group is in the partition of its hash, and an unloaded partition has no groups
 #include "broker/base/text.h"
-#include "broker/group/modern.h"
+#include "broker/group/share.h"
 
 static void check_member(const struct kgroup *g, const struct kmember *m)
 {
@@ -101,6 +102,25 @@ static void check_modern_member(const struct kgroup *g, const struct kmodern_mem
          kmodern_is_classic(m));
 }
 
+static void check_share(const struct kgroup *g, const struct kshare_group *s)
+{
+    must(g->modern->type == KGROUP_SHARE);
+    size_t topics = 0;
+    const struct kshare_topic *t;
+    TAILQ_FOREACH (t, &s->topics, link) {
+        must(kshare_topics_find(g, &t->id) == t);
+        topics++;
+    }
+    must(topics == s->ids.n);
+    const struct kerrand *e = s->errand;
+    if (e) {
+        must(e->group == g);
+        must(e->n > 0);
+        must((e->client.waiter != NULL) == (e->type >= KERRAND_ALTER));
+        must(!e->client.waiter || !g->modern->members_n);
+    }
+}
+
 static void check_modern(const struct kgroup *g)
 {
     const struct kmodern *s = g->modern;
@@ -111,6 +131,9 @@ static void check_modern(const struct kgroup *g)
     must(!g->generation);
     must(!g->has_record);
     must(!g->pending_members.n);
+    if (s->share) {
+        check_share(g, s->share);
+    }
     int32_t members = 0, classic = 0, targets = 0;
     const struct kmodern_member *m;
     TAILQ_FOREACH (m, &s->members, link) {

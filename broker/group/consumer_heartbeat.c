@@ -3,6 +3,7 @@
 // ConsumerGroupHeartbeat, with which a member joins, subscribes, gets and gives up partitions, and
 // leaves. A request is checked completely before it puts its first record. Kafka:
 // GroupMetadataManager.consumerGroupHeartbeat.
+#include "broker/base/text.h"
 #include "broker/group/consumer.h"
 
 enum {
@@ -45,15 +46,6 @@ bool kconsumer_is_on(const struct kgroup_coord *c, const struct kgroup_config *c
     return c->set.view.features->levels[KFEATURE_GROUP] > 0 && config->has_consumer_protocol;
 }
 
-static bool is_blank(struct slice s)
-{
-    size_t i = 0;
-    while (i < s.n && s.p[i] <= ' ') {
-        i++;
-    }
-    return s.p && i == s.n;
-}
-
 // Kafka: GroupCoordinatorService.throwIfConsumerGroupHeartbeatRequestIsInvalid
 static const char *fault_of(const struct consumer_group_heartbeat_request *q, int16_t version)
 {
@@ -64,10 +56,10 @@ static const char *fault_of(const struct consumer_group_heartbeat_request *q, in
         bool applies;
         const char *text;
     } faults[] = {
-        {needs_id && is_blank(q->member_id), "MemberId can't be empty."},
-        {is_blank(q->group_id), "GroupId can't be empty."},
-        {is_blank(q->instance_id), "InstanceId can't be empty."},
-        {is_blank(q->rack_id), "RackId can't be empty."},
+        {needs_id && ktext_is_blank(q->member_id), "MemberId can't be empty."},
+        {ktext_is_blank(q->group_id), "GroupId can't be empty."},
+        {ktext_is_blank(q->instance_id), "InstanceId can't be empty."},
+        {ktext_is_blank(q->rack_id), "RackId can't be empty."},
         {joins && q->rebalance_timeout_ms == -1,
          "RebalanceTimeoutMs must be provided in first request."},
         {joins && (!q->topic_partitions || q->topic_partitions_n),

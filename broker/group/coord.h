@@ -7,6 +7,7 @@
 //   classic_*.c         the classic protocol, in which the members' leader assigns
 //   modern_*.c          what consumer groups and share groups have in common (modern.h)
 //   consumer_*.c        the consumer protocol, and classic members in a consumer group
+//   share_*.c           share groups (share.h)
 //   subscription.c      the topics whose offsets are in use
 //   catalog.c           the topics of the cluster
 //   offsets.c           the offsets of a group; commit.c: OffsetCommit; fetch.c: OffsetFetch
@@ -220,6 +221,7 @@ struct kgroup_coord {
     size_t touched_n, touched_cap;
     bool was_late; // the last TICK
     struct kcatalog catalog;
+    struct knames errands; // struct kerrand
     TAILQ_HEAD(, kpattern_search) searches;
     struct ktimer search_timer;
     STAILQ_HEAD(, kgroup_part) ready; // partitions into whose queue this step has put a write
@@ -379,6 +381,8 @@ size_t kmemory_offset_size(const struct kgroup *g, struct slice topic, struct sl
 int16_t kmemory_admit_join(const struct kgroup *g, const struct kcoord_request *r);
 // The sizes are the growth of the committed offsets and of those in open transactions.
 int16_t kmemory_admit_offsets(const struct kgroup *g, size_t bytes, size_t txn_offsets_bytes);
+// The list of a share group's partitions counts like offsets.
+int16_t kmemory_admit_share_topics(const struct kgroup *g, size_t bytes);
 
 // ---- subscription.c
 

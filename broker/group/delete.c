@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "broker/group/modern.h"
+#include "broker/group/share.h"
 #include "broker/limits.h"
 
 // The tombstones of one group, in as many batches as they need.
@@ -113,6 +113,8 @@ void kgroup_on_delete_groups(struct kgroup_coord *c, const struct kcoord_request
             kwaiter_fail(t, i, 1, KERR_COORDINATOR_NOT_AVAILABLE);
         } else if (deleted >= KLIMIT_DELETED_OFFSETS) {
             kwaiter_fail(t, i, 1, KERR_COORDINATOR_LOAD_IN_PROGRESS); // clients retry these
+        } else if (kgroup_type(g) == KGROUP_SHARE) {
+            deleted += 1 + kshare_group_delete(g, t, i);
         } else {
             struct deletion b = {.c = c, .g = g, .waiter = t, .item = i, .items_n = 1};
             deleted += 1 + g->offsets.n;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// kgroup: the coordinator of groups, with the classic and the consumer protocol, as a pure function:
+// kgroup: the coordinator of classic groups, consumer groups and share groups as a pure function:
 // event in, actions out. One struct kgroup_coord serves the groups of all partitions of
 // __consumer_offsets that this broker leads.
 //
@@ -16,10 +16,11 @@
 //                                    result of their write
 //                                 <- RELOAD after a failed write of a consumer group
 //     TOPIC, TOPIC_GONE ->           each topic of the cluster, and each change of it
+//                                 <- SHARE_STATE: initialize or delete the state of a share group
+//     SHARE_STATE (the results) ->
 //     TICK at the deadline ->        only a TICK ends a session or a rebalance
 //
-// It serves JoinGroup, SyncGroup, Heartbeat, LeaveGroup, OffsetCommit, OffsetFetch, ListGroups,
-// DescribeGroups, DeleteGroups, OffsetDelete, ConsumerGroupHeartbeat and ConsumerGroupDescribe in all versions of broker/wire/api.def; also
+// It serves the requests in the table of step.c, in all versions of broker/wire/api.def; also
 // version 0 of OffsetCommit and OffsetFetch, whose offsets Kafka keeps in ZooKeeper.
 #pragma once
 
@@ -49,6 +50,7 @@ struct kgroup_settings {
     int64_t retention_ms;       // offsets.retention.minutes
     int64_t retention_check_ms; // offsets.retention.check.interval.ms
     int64_t pattern_refresh_ms; // group.consumer.regex.refresh.interval.ms
+    int64_t share_repair_ms;    // group.share.initialize.retry.interval.ms
     struct kgroup_view view;
     size_t memory_limit; // for kbudget_share()
 };

@@ -3,7 +3,7 @@
 // Counts and limits the memory of members and offsets. Only requests are refused: what is loaded
 // from the log is always kept.
 #include "broker/base/budget.h"
-#include "broker/group/modern.h"
+#include "broker/group/share.h"
 
 enum { OVERHEAD = 64 }; // bytes of the allocator and of the tables, for one object
 
@@ -203,7 +203,7 @@ int16_t kmodern_admit(const struct kgroup *g, const struct kmodern_member *m, st
 void kmemory_count_group(struct kgroup *g, bool exists)
 {
     size_t bytes = sizeof(*g) + OVERHEAD + g->id.name.n + g->protocol_type.n + g->protocol.n +
-                   (g->modern ? sizeof(*g->modern) + TABLES_BYTES : 0);
+                   (g->modern ? sizeof(*g->modern) + TABLES_BYTES : 0) + kshare_topics_bytes(g);
     g->coord->offsets_bytes += (exists ? bytes : 0) - g->bytes;
     g->bytes = bytes;
 }
@@ -237,4 +237,11 @@ int16_t kmemory_admit_offsets(const struct kgroup *g, size_t bytes, size_t txn_o
                       KERR_COORDINATOR_NOT_AVAILABLE);
     }
     return KERR_NONE;
+}
+
+int16_t kmemory_admit_share_topics(const struct kgroup *g, size_t bytes)
+{
+    bool fits = g->coord->offsets_bytes + bytes <= share(g->coord, KLIMIT_OFFSETS_BYTES);
+    return fits ? KERR_NONE
+                : refuse(g, "a topic", KLIMIT_NAME(OFFSETS_BYTES), KERR_POLICY_VIOLATION);
 }

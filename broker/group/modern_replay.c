@@ -4,7 +4,7 @@
 // record that is put is encoded, and then takes the same way as one that is loaded. Kafka:
 // GroupCoordinatorRecordHelpers, GroupMetadataManager.replay.
 #include "broker/base/text.h"
-#include "broker/group/modern.h"
+#include "broker/group/share.h"
 
 // A key is its number, the group id, and perhaps a name.
 struct format {
@@ -147,6 +147,9 @@ static void apply(struct kgroup *g, enum kmodern_record record, struct slice nam
         break;
     case KMODERN_TOPICS:
         g->modern->has_old_record = value != NULL;
+        if (g->modern->type == KGROUP_SHARE) {
+            kshare_topics_replay(g, value);
+        }
         break;
     case KMODERN_EPOCH:
         apply_epoch(g->modern, value);

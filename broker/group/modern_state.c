@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/base/text.h"
 #include "broker/group/consumer.h"
+#include "broker/group/share.h"
 
 struct kmodern_member *kmodern_find(const struct kgroup *g, struct slice id)
 {
@@ -359,6 +360,7 @@ void kmodern_drop(struct kgroup *g)
     for (struct kpattern *p; (p = TAILQ_FIRST(&s->patterns));) {
         kmodern_set_pattern(g, p->text.name, NULL);
     }
+    kshare_group_drop(g);
     knames_fini(&s->ids);
     knames_fini(&s->instances);
     knames_fini(&s->subscription_keys);

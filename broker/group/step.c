@@ -3,6 +3,7 @@
 // The steps of the group coordinator: passes each event to the file that handles it.
 #include "base/mem.h"
 #include "broker/group/consumer.h"
+#include "broker/group/share.h"
 
 // Longer than a busy round of the server takes, shorter than any session.
 enum { LATE_MS = 1000 };
@@ -109,6 +110,11 @@ static const struct {
     {KAPI_delete_groups, kgroup_on_delete_groups},
     {KAPI_consumer_group_heartbeat, kgroup_on_consumer_heartbeat},
     {KAPI_consumer_group_describe, kgroup_on_consumer_describe},
+    {KAPI_share_group_heartbeat, kgroup_on_share_heartbeat},
+    {KAPI_share_group_describe, kgroup_on_share_describe},
+    {KAPI_describe_share_group_offsets, kgroup_on_list_share_partitions},
+    {KAPI_alter_share_group_offsets, kgroup_on_alter_share_offsets},
+    {KAPI_delete_share_group_offsets, kgroup_on_delete_share_offsets},
 };
 
 static void on_request(struct kgroup_coord *c, const struct kcoord_request *r)
@@ -197,6 +203,9 @@ static void handle(struct kgroup_coord *c, const struct kcoord_event *ev)
     case KCOORD_TXN_ENDED:
         ktxn_offsets_complete(c, ev->partition, ev->producer_id, ev->commit);
         break;
+    case KCOORD_SHARE_STATE:
+        kerrand_on_results(c, ev);
+        break;
     case KCOORD_TOPIC:
         kcatalog_put(&c->catalog, ev->topic, ev->topic_id, ev->partitions);
         break;
@@ -226,6 +235,7 @@ void kgroup_free(struct kgroup_coord **cp)
     }
     knames_fini(&c->groups);
     knames_fini(&c->topics);
+    knames_fini(&c->errands);
     kcatalog_fini(&c->catalog);
     buf_fini(&c->key);
     buf_fini(&c->value);

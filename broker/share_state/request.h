@@ -46,3 +46,15 @@ struct kshare_state_result {
     struct slice message;      // explains the error; may be null
     struct kshare_state state; // for READ and SUMMARY
 };
+
+// One partition in a list: first what is asked, then the result.
+struct kshare_state_item {
+    struct share_state_key key;
+    struct kshare_state_result is;
+};
+
+struct kshare_state_list {
+    enum kshare_state_verb verb;
+    struct kshare_state_item *items; // of one group
+    int32_t n;
+};

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/base64.h"
+#include "broker/base/text.h"
 #include "broker/wire/api.h"
 
 // ---- keys
@@ -72,12 +73,9 @@ static bool parse_number(struct slice text, int32_t *to)
 bool kshare_state_key_parse(struct slice text, struct share_state_key *key)
 {
     struct slice number = take_last(&text), id = take_last(&text);
-    size_t blanks = 0;
-    while (blanks < text.n && text.p[blanks] <= ' ') {
-        blanks++;
-    }
     key->group_id = text;
-    return blanks < text.n && parse_id(id, &key->topic_id) && parse_number(number, &key->partition);
+    return text.n && !ktext_is_blank(text) && parse_id(id, &key->topic_id) &&
+           parse_number(number, &key->partition);
 }
 
 // ---- messages

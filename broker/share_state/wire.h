@@ -12,12 +12,6 @@ struct slice kshare_state_key_fmt(struct arena *mem, const struct share_state_ke
 // Returns false if the text is no key. The group id points into the text.
 bool kshare_state_key_parse(struct slice text, struct share_state_key *key);
 
-// One partition of a request or response. It has default values where the message has no field.
-struct kshare_state_item {
-    struct share_state_key key;
-    struct kshare_state_result is;
-};
-
 int16_t kshare_state_api_key(enum kshare_state_verb verb);
 // Returns a message of this type that lists the items in their order. It points to their texts and
 // batches. A request gets the group id of the first item.

@@ -79,6 +79,9 @@ static void on_action(struct kgroup_rig *r, struct kaction *a)
         r->says++;
         snprintf(r->said, sizeof(r->said), "%s", a->log.text);
         break;
+    case KACTION_SHARE_STATE:
+        r->on_share_state(r, a);
+        break;
     case KACTION_RELOAD:
         r->must_reload[a->reload.partition] = true;
         break;
@@ -97,6 +100,7 @@ struct kgroup_settings kgroup_settings_default(void)
         .metadata_max = 4096,
         .retention_ms = (int64_t)7 * 24 * 60 * 60 * 1000,
         .retention_check_ms = 10 * 60 * 1000,
+        .share_repair_ms = 30000,
         .pattern_refresh_ms = 10 * 60 * 1000,
     };
 }

@@ -52,7 +52,8 @@ struct kgroup_rig {
     const char *hidden; // topics whose names begin with this may not be described, unless NULL
     bool must_reload[KGROUP_RIG_PARTS];
     size_t reloads;
-    char said[1024]; // the last line
+    void (*on_share_state)(struct kgroup_rig *r, const struct kaction *a); // for share groups
+    char said[1024];                                                       // the last line
 };
 
 // With Kafka's defaults, if set is NULL, and all partitions loaded.
