@@ -2,6 +2,7 @@
 //
 // Reads patterns in the syntax of Java and of POSIX.
 #include "base/mem.h"
+#include "base/must.h"
 #include "base/regex_program.h"
 
 enum { JAVA_TEXT_MAX = 1024, JAVA_OPS_MAX = 2048, POSIX_OPS_MAX = 1 << 17 };
@@ -201,6 +202,7 @@ bool regex_read(struct slice text, enum regex_syntax syntax, struct arena *a, st
     }
     emit(&r, OP_SAVE, 1, 0);
     emit(&r, OP_MATCH, 0, 0);
+    must(r.ops);
     size_t size = (size_t)r.n * sizeof(*r.ops);
     *p = (struct regex){.ops = memcpy(arena_alloc(a, size), r.ops, size),
                         .ops_n = (size_t)r.n,
