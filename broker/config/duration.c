@@ -4,7 +4,7 @@
 enum { DIGITS_MAX = 18 };
 
 // Takes the character off the text if it is next, in either case.
-static bool take(struct slice *text, char c)
+static bool take(struct slice *text, uint8_t c)
 {
     bool is_letter = c >= 'A' && c <= 'Z';
     bool is_next = text->n && (text->p[0] == c || (is_letter && text->p[0] == (c | 0x20)));
@@ -43,7 +43,7 @@ static int64_t take_fraction_ms(struct slice *text)
 
 // Adds a number with this unit to *sum if it is next. Otherwise, or if the sum would overflow, the
 // text stays as it is.
-static bool take_part(struct slice *text, char unit, int64_t unit_ms, int64_t *sum)
+static bool take_part(struct slice *text, uint8_t unit, int64_t unit_ms, int64_t *sum)
 {
     struct slice rest = *text;
     int64_t v, fraction_ms = 0;

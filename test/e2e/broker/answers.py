@@ -7,8 +7,8 @@ defaults. Names take the place of what differs between two runs: ids, ports and 
 structs are sorted, and of an error's text only its presence counts.
 
 The files of FILES are played to Kafka 3.9, and share answers.txt. Each other cases_NAME.py is
-played to a new node of Kafka 4, with the module's SETTINGS and FILES if it has any. Its answers are in
-answers-4/NAME.txt, and its intended differences in answers-4/NAME-differences.txt.
+played to a new node of Kafka 4, with the module's SETTINGS and FILES if it has any. Its answers
+are in answers-4/NAME.txt, and its intended differences in answers-4/NAME-differences.txt.
 """
 import fnmatch
 import glob
@@ -294,7 +294,8 @@ def files_of_4():
 
 
 def settings_of_4(file):
-    return {"node.id": "1", **SETTINGS_4, **getattr(importlib.import_module("cases_" + file), "SETTINGS", {})}
+    own = getattr(importlib.import_module("cases_" + file), "SETTINGS", {})
+    return {"node.id": "1", **SETTINGS_4, **own}
 
 
 def cases(files, only):

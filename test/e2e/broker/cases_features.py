@@ -2,13 +2,13 @@
 """Features, the settings of groups, and the versions of requests that Kafka 4 has added."""
 import gzip
 
-from cases_configs import (APPEND, BROKER, BROKER_LOGGER, CLIENT_METRICS, DELETE, GROUP, SET, TOPIC,
-                           change, new, resource)
+from cases_configs import APPEND, BROKER, DELETE, GROUP, SET, TOPIC, change, new, resource
 from kwire import batch, record
 
 SETTINGS = {"max.request.partition.size.limit": "6", "group.share.heartbeat.interval.ms": "6000"}
 CLIENT = {"client_software_name": "a", "client_software_version": "1"}
 UPGRADE, DOWNGRADE, UNSAFE_DOWNGRADE = 1, 2, 3
+BROKER_LOGGER, CLIENT_METRICS = 8, 16
 OF_GROUP = 8  # config_source
 
 
@@ -29,7 +29,8 @@ def case_identity(p):
     cluster = p.quiet("metadata", 12, topics=[])["cluster_id"]
     for step, cluster_id, node_id in (("right", cluster, 1), ("none", None, -1),
                                       ("another cluster", "x", 1), ("another node", cluster, 2),
-                                      ("only the cluster", cluster, -1), ("only the node", None, 1)):
+                                      ("only the cluster", cluster, -1),
+                                      ("only the node", None, 1)):
         answer = p.quiet("api_versions", 5, on=step, cluster_id=cluster_id, node_id=node_id,
                          **CLIENT)
         p.put(step, 5, f"{answer['error_code']} {bool(answer['api_keys'])}")

@@ -119,7 +119,8 @@ def test_a_node_has_the_keys_and_defaults_of_kafka_4(tmp_path):
         if entry and entry["config_source"] == DEFAULT and key not in DERIVED:
             value = entry["value"]
             found = TYPES[entry["config_type"]], "null" if value is None else value
-            wrong += [(key, found, kind, default)] * (found != (kind, default))
+            wanted = kind, default.removesuffix(",streams")  # there are no streams groups
+            wrong += [(key, found, wanted)] * (found != wanted)
         wrong += [key] * (not entry)
     assert not wrong, wrong
     assert (ours["broker"].keys() - OWN_KEYS, ours["topic"]) == (set(), {})

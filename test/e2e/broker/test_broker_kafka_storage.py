@@ -4,6 +4,7 @@ import os
 import pathlib
 import subprocess
 
+import features
 import harness
 import kafka_java
 import nodes
@@ -34,14 +35,14 @@ def kafka_storage(java, node, *args):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_the_format_gives_the_id_the_users_and_the_first_voters(java, tmp_path):
+def test_the_format_gives_the_id_the_users_the_features_and_the_first_voters(java, tmp_path):
     with nodes.cluster(tmp_path, ["controller", "controller", "broker"]) as c:
         one, two, broker = c.nodes
         c.name_bootstrap_servers([one])
         voters = ",".join(f"{n.id}@{n.controller_address}:{directory_id}"
                           for n, directory_id in zip(c.controllers, DIRECTORY_IDS, strict=False))
         for node in c.controllers:
-            kafka_storage(java, node, "--initial-controllers", voters,
+            kafka_storage(java, node, "--initial-controllers", voters, "--release-version", "4.0",
                           "--add-scram", "SCRAM-SHA-512=[name=alice,password=secret]")
         broker.properties.update({
             "listeners": f"SASL_PLAINTEXT://{broker.address}",
@@ -54,6 +55,7 @@ def test_the_format_gives_the_id_the_users_and_the_first_voters(java, tmp_path):
                 'username="alice" password="secret";'})
         c.start()
         assert two.quorum()[2] == [1, 2]
+        features.wait_for(two.controller_port, {"group.version": 1, "transaction.version": 2})
         assert f"of cluster {CLUSTER_ID}" in broker.log()
         login = ["-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.mechanism=SCRAM-SHA-512",
                  "-X", "sasl.username=alice", "-X", "sasl.password=secret"]

@@ -7,6 +7,7 @@ import re
 import shutil
 import subprocess
 
+import features
 import kwire
 import nodes
 from brokers import BIN
@@ -53,6 +54,8 @@ def test_restored_metadata_lose_no_record_of_newer_logs(tmp_path):
         behind.stop()
         produce(running[0], "2")
         used = max(map(new_producer_id, running))
+        assert features.update(running[0].port, {"group.version": 0}, features.DOWNGRADE) is None
+        epoch = features.epoch(running[0].port)
 
         for node in controllers:
             node.wipe()
@@ -66,6 +69,7 @@ def test_restored_metadata_lose_no_record_of_newer_logs(tmp_path):
             assert "restored from a backup; start this broker again" in node.log()
         c.start(running)
         assert new_producer_id(behind) > used + 1000
+        assert features.epoch(behind.port) > epoch
         produce(behind, "3")
         wait_in_sync(behind, 3)
         assert consume(behind) == ["1", "2", "3"]

@@ -3,6 +3,8 @@
 import java.io.BufferedReader;
 import java.io.ByteArrayInputStream;
 import java.io.InputStreamReader;
+import java.io.OutputStream;
+import java.io.PrintStream;
 import java.lang.reflect.InvocationTargetException;
 import java.util.Arrays;
 import org.apache.kafka.common.utils.internals.Exit;
@@ -13,6 +15,7 @@ import org.apache.kafka.common.utils.internals.Exit;
  */
 public class Tools {
     static volatile Integer code;
+    static final PrintStream OUT = System.out, ERR = System.err;
 
     static class Exited extends Error {
     }
@@ -29,6 +32,8 @@ public class Tools {
                 code = 1;
             }
         }
+        System.setOut(OUT);
+        System.setErr(ERR);
         System.out.println("\nexit " + (code == null ? 0 : code));
     }
 
@@ -36,6 +41,9 @@ public class Tools {
         BufferedReader lines = new BufferedReader(new InputStreamReader(System.in));
         Exit.setExitProcedure((status, message) -> {
             code = code == null ? status : code;
+            // Some tools catch this error, and print it.
+            System.setOut(new PrintStream(OutputStream.nullOutputStream()));
+            System.setErr(System.out);
             throw new Exited();
         });
         Exit.setShutdownHookAdder((name, hook) -> { });
