@@ -9,10 +9,18 @@ enum { DECODED_MAX = 256 * 1024 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static const int16_t keys[] = {KAPI_join_group,     KAPI_sync_group,    KAPI_heartbeat,
-                               KAPI_leave_group,    KAPI_list_groups,   KAPI_offset_commit,
-                               KAPI_offset_fetch,   KAPI_offset_delete, KAPI_delete_groups,
-                               KAPI_describe_groups};
+static const int16_t keys[] = {KAPI_join_group,
+                               KAPI_sync_group,
+                               KAPI_heartbeat,
+                               KAPI_leave_group,
+                               KAPI_list_groups,
+                               KAPI_offset_commit,
+                               KAPI_offset_fetch,
+                               KAPI_offset_delete,
+                               KAPI_delete_groups,
+                               KAPI_describe_groups,
+                               KAPI_consumer_group_heartbeat,
+                               KAPI_consumer_group_describe};
 
 static void ask(struct kgroup_rig *r, struct kin *in)
 {
@@ -40,6 +48,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct kgroup_rig r;
     struct kin in = kin_of(slice_of(data + 1, size - 1));
     kgroup_rig_open(&r, NULL);
+    kgroup_rig_topic(&r, "t", 1, 3);
     if (data[0] % 2 == 0) {
         for (int32_t i = 0; i < KGROUP_RIG_PARTS; i++) {
             kgroup_rig_unload(&r, i);

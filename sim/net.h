@@ -16,7 +16,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 
-enum { LINKS_MAX = 512, LINK_NONE = UINT32_MAX, NET_HOSTS_MAX = 20 };
+enum { LINKS_MAX = 512, LINK_NONE = UINT32_MAX, NET_HOSTS_MAX = 28 };
 enum side { DIALER, ACCEPTOR };
 
 struct stream {

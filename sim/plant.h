@@ -53,6 +53,7 @@
     PLANT(SAME_EPOCH, 0, "same-epoch", "a marker of version 2 does not raise the epoch")         \
     PLANT(NO_ABORTED, 0, "no-aborted", "consumers are not told of aborted transactions")         \
     PLANT(LOST_OFFSET, 0, "lost-offset", "a group's offset is acknowledged and not stored")      \
+    PLANT(EARLY_RELEASE, 0, "early-release", "a partition is given away before it is revoked")   \
     PLANT(DEAF_BROKER, 0, "deaf-broker", "a broker hears nothing more about topics")             \
     PLANT(NEEDS_SERVICE, 0, "needs-service", "brokers wait for the coordination service")        \
     PLANT(NO_HEARTBEATS, 0, "no-heartbeats", "only its session shows that a broker has failed")  \

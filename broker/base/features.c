@@ -4,7 +4,7 @@
 #include "base/must.h"
 
 const struct kfeatures kfeatures_supported = {
-    .levels[KFEATURE_GROUP] = 0,
+    .levels[KFEATURE_GROUP] = 1,
 
     .levels[KFEATURE_TRANSACTION] = KTXN_VERSION_2,
 

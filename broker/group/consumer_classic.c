@@ -116,6 +116,8 @@ void kconsumer_on_join_group(struct kgroup *g, const struct kcoord_request *r)
                                  .subscribed_topic_regex = SLICE_LIT(""),
                                  .rebalance_timeout_ms = kjoin_rebalance_timeout_ms(r),
                                  .classic_member_metadata = &classic};
+    // The successor of a static member keeps its vote, so that the group keeps its assignment.
+    v.server_assignor = arena_copy(&c->frame.mem, kmodern_metadata_of(m).server_assignor);
     kmodern_set_client(c, &v, r);
     error = kmodern_admit(g, m, id, &v, &message);
     if (error) {
@@ -205,8 +207,10 @@ void kconsumer_on_heartbeat(struct kgroup *g, const struct kcoord_request *r)
     bool may_change = !a->error_code && kmodern_can_write(g->coord, g->part);
     if (may_change && !kconsumer_is_on(g->coord, &config) && kconsumer_downgrade(g, true)) {
         a->error_code = KERR_REBALANCE_IN_PROGRESS;
-    } else if (may_change) {
-        refresh_targets(g, false);
+    } else if (!a->error_code) {
+        if (may_change) {
+            refresh_targets(g, false);
+        }
         a->error_code = must_join(m) ? send_to_join(m) : KERR_NONE;
     }
     respond(g, r, a);

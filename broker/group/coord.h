@@ -41,7 +41,9 @@ enum kgroup_type { KGROUP_CLASSIC, KGROUP_CONSUMER, KGROUP_SHARE, KGROUP_TYPES }
 enum {
     KGROUP_ASSIGNORS = KGROUP_RANGE + 1,
     // The bits of READ, DELETE and DESCRIBE. Without an authorizer Kafka reports all of them.
-    KGROUP_OPERATIONS = 1 << 3 | 1 << 6 | 1 << 8
+    KGROUP_OPERATIONS_OF_3 = 1 << 3 | 1 << 6 | 1 << 8,
+    // Since Kafka 4 a group also has DESCRIBE_CONFIGS and ALTER_CONFIGS.
+    KGROUP_OPERATIONS = KGROUP_OPERATIONS_OF_3 | 1 << 10 | 1 << 11
 };
 
 enum kgroup_state {

@@ -5,7 +5,7 @@
 
 #include "broker/group/modern.h"
 
-enum { VERSION_NOT_FOUND = 6 };
+enum { VERSION_OF_4 = 6 }; // the first DescribeGroups that Kafka 3.9 lacks
 
 static bool has_word(const struct slice *of, int32_t n, const char *word)
 {
@@ -101,7 +101,7 @@ void kgroup_on_describe_groups(struct kgroup_coord *c, const struct kcoord_reque
         const struct kgroup *g = to->error_code ? NULL : kgroup_find(c, q->groups[i]);
         if (g && !g->modern) {
             describe(c, g, to);
-        } else if (!to->error_code && r->version >= VERSION_NOT_FOUND) {
+        } else if (!to->error_code && r->version >= VERSION_OF_4) {
             to->group_state = SLICE_LIT("Dead");
             to->error_code = KERR_GROUP_ID_NOT_FOUND;
             to->error_message = kgroup_not_found(c, q->groups[i], KGROUP_CLASSIC);
@@ -109,7 +109,8 @@ void kgroup_on_describe_groups(struct kgroup_coord *c, const struct kcoord_reque
             to->group_state = SLICE_LIT("Dead");
         }
         if (q->include_authorized_operations && !to->error_code) {
-            to->authorized_operations = KGROUP_OPERATIONS;
+            to->authorized_operations =
+                r->version >= VERSION_OF_4 ? KGROUP_OPERATIONS : KGROUP_OPERATIONS_OF_3;
         }
     }
     kframe_respond(&c->frame, r, a);

@@ -58,7 +58,8 @@ static void begin(struct world *w)
     static const struct role *const roles[USERS_MAX] = {
         &admin_role,      &plain_producer_role, &producer_role, &transactor_role,
         &transactor_role, &transactor_role,     &consumer_role, &committed_consumer_role,
-        &member_role,     &member_role};
+        &member_role,     &member_role,         &owner_role,    &owner_role,
+        &owner_role};
     struct cluster *c = mem_zalloc(sizeof(*c));
     w->cluster = c;
     c->w = c->truth.w = w;

@@ -24,7 +24,9 @@
 #include "sim/broker/truth.h"
 #include "sim/world.h"
 
-enum { USERS_MAX = 10, CONTROLLERS_MAX = 3, PORT_KAFKA = 9092 };
+enum { USERS_MAX = 13, CONTROLLERS_MAX = 3, PORT_KAFKA = 9092 };
+
+enum { OWNER_SESSION_MS = 6000 }; // of owner.c
 
 enum stage {
     STAGE_BEGIN, // the cluster forms

@@ -69,6 +69,7 @@ static void check_cores(const struct broker *b)
         }
     }
     kgroup_check(core->coordinators.groups.core);
+    kgroup_check_owners(core->coordinators.groups.core);
     ktxn_check(core->coordinators.txns.core);
     kshare_coord_check(core->coordinators.shares.core);
     if (b->run.kzk->controller) {

@@ -81,6 +81,8 @@ static void put_cluster(struct buf *text, const struct cluster *c)
                   "transaction.state.log.num.partitions=2\n"
                   "group.initial.rebalance.delay.ms=100\n"
                   "log.retention.check.interval.ms=3000\n");
+    buf_fmt(text, "group.consumer.session.timeout.ms=%d\n", OWNER_SESSION_MS);
+    buf_fmt(text, "group.consumer.min.session.timeout.ms=%d\n", OWNER_SESSION_MS);
     if (c->flushes) {
         buf_fmt(text, "log.flush.interval.messages=1\n");
     }

@@ -51,6 +51,12 @@ static void append(struct kgroup_rig *r, struct kgroup_rig_write *w)
     buf_put_slice(&r->logs[w->partition], buf_slice(&w->batch));
 }
 
+void kgroup_rig_append(struct kgroup_rig *r)
+{
+    must(r->writes_n);
+    append(r, &r->writes[0]);
+}
+
 void kgroup_rig_written(struct kgroup_rig *r, int16_t error)
 {
     must(r->writes_n);
@@ -260,6 +266,25 @@ void kgroup_rig_pass(struct kgroup_rig *r, int64_t ms)
     r->now = end;
 }
 
+// The broker's handlers give the topics their names if a request has only their ids.
+static void name_topics(const struct kcoord_request *r, const void *original)
+{
+    enum { VERSION_TOPIC_IDS = 10 };
+    if (r->key == KAPI_offset_commit && r->version >= VERSION_TOPIC_IDS) {
+        const struct offset_commit_request *to = r->msg, *from = original;
+        for (int32_t i = 0; i < to->topics_n; i++) {
+            to->topics[i].name = from->topics[i].name;
+        }
+    } else if (r->key == KAPI_offset_fetch && r->version >= VERSION_TOPIC_IDS) {
+        const struct offset_fetch_request *to = r->msg, *from = original;
+        for (int32_t i = 0; i < to->groups_n; i++) {
+            for (int32_t k = 0; k < to->groups[i].topics_n; k++) {
+                to->groups[i].topics[k].name = from->groups[i].topics[k].name;
+            }
+        }
+    }
+}
+
 struct kask *kgroup_rig_ask(struct kgroup_rig *r, int16_t key, int16_t version, const void *msg,
                             const int16_t *refused)
 {
@@ -278,6 +303,7 @@ struct kask *kgroup_rig_ask(struct kgroup_rig *r, int16_t key, int16_t version, 
         .refused = refused,
         .in_txn = r->in_txn,
         .producer_id = r->producer_id};
+    name_topics(a->request, msg);
     kgroup_rig_step(r, (struct kcoord_event){KCOORD_REQUEST, .request = a->request});
     return a;
 }

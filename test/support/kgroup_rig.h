@@ -66,6 +66,7 @@ void kgroup_rig_reload(struct kgroup_rig *r); // all partitions, as after a rest
 // The oldest write ends. Its batch is in the log, unless there is an error; and even then it may
 // be, if the partition was loaded meanwhile.
 void kgroup_rig_written(struct kgroup_rig *r, int16_t error);
+void kgroup_rig_append(struct kgroup_rig *r); // the oldest write is in the log, however it ends
 // Creates or grows a topic, or deletes it if it has no partitions. `id` is the id's first byte.
 void kgroup_rig_topic(struct kgroup_rig *r, const char *name, uint8_t id, int32_t partitions);
 void kgroup_rig_pass(struct kgroup_rig *r, int64_t ms); // with every TICK that is due on the way
