@@ -4,7 +4,7 @@
 // settings, and the second changes some. One invalid setting refuses all changes of its resource.
 #include "base/mem.h"
 #include "broker/admin/change.h"
-#include "broker/api/handlers.h"
+#include "broker/api/loggers.h"
 #include "broker/metadata/group_config.h"
 #include "broker/metadata/stored_settings.h"
 
@@ -245,6 +245,8 @@ static void change_resource(struct khandlers *h, struct kpending *op, struct kpe
         change_topic(h, op, i, c, validate_only);
     } else if (c->type == KCONFIG_OF_GROUP) {
         change_group(h, op, i, c, validate_only);
+    } else if (c->type == KCONFIG_OF_LOGGERS && c->keep) {
+        kloggers_alter(h, i, c->v, c->n, validate_only);
     } else if (c->type != KCONFIG_OF_BROKER) {
         kpending_refuse(op, i, KERR_INVALID_REQUEST,
                         "only topics, groups and brokers can be configured");

@@ -2,7 +2,7 @@
 //
 // DescribeConfigs: the settings of topics and groups, of this broker, and those stored for all
 // brokers.
-#include "broker/api/handlers.h"
+#include "broker/api/loggers.h"
 #include "broker/metadata/group_config.h"
 
 static int8_t wire_type(const struct ksetting *k)
@@ -219,9 +219,11 @@ void kserve_describe_configs(struct khandlers *h, struct krequest *r)
             describe_group(h, r, from, to);
         } else if (from->resource_type == KCONFIG_OF_BROKER) {
             describe_broker(h, r, from, to);
+        } else if (from->resource_type == KCONFIG_OF_LOGGERS) {
+            kloggers_describe(h, r, from, to);
         } else {
             to->error_code = KERR_INVALID_REQUEST;
-            to->error_message = slice_str("only topics, groups and brokers can be described");
+            to->error_message = slice_str("only topics, groups, brokers and loggers have settings");
         }
     }
     krequest_respond(r, out);

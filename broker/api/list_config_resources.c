@@ -7,10 +7,9 @@
 
 // Each type is one bit.
 enum {
-    OF_LOGGER = 8,
     OF_CLIENT_METRICS = 16,
-    ALL_TYPES =
-        KCONFIG_OF_TOPIC | KCONFIG_OF_BROKER | OF_LOGGER | OF_CLIENT_METRICS | KCONFIG_OF_GROUP
+    ALL_TYPES = KCONFIG_OF_TOPIC | KCONFIG_OF_BROKER | KCONFIG_OF_LOGGERS | OF_CLIENT_METRICS |
+                KCONFIG_OF_GROUP
 };
 
 // Returns -1 if the request has an unknown type.
@@ -58,8 +57,8 @@ static void add_all(struct krequest *r, int wanted, struct list_config_resources
     }
     for (int32_t i = 0; i < meta->brokers->brokers_n; i++) {
         struct slice id = slice_str(arena_fmt(&r->mem, "%d", meta->brokers->brokers[i].id));
-        if (wanted & OF_LOGGER) {
-            add(out, OF_LOGGER, id);
+        if (wanted & KCONFIG_OF_LOGGERS) {
+            add(out, KCONFIG_OF_LOGGERS, id);
         }
         if (wanted & KCONFIG_OF_BROKER) {
             add(out, KCONFIG_OF_BROKER, id);

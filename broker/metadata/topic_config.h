@@ -12,6 +12,7 @@ struct kmetadata;
 enum {
     KCONFIG_OF_TOPIC = 2,
     KCONFIG_OF_BROKER = 4,
+    KCONFIG_OF_LOGGERS = 8,
     KCONFIG_OF_GROUP = 32
 }; // types of resources, on the wire
 
@@ -21,6 +22,7 @@ enum kconfig_source { // on the wire
     KCONFIG_ALL_BROKERS = 3, // changed at run time for all brokers
     KCONFIG_BROKER = 4,      // server.properties
     KCONFIG_DEFAULT = 5,
+    KCONFIG_LOGGER = 6,
     KCONFIG_GROUP = 8
 };
 

@@ -11,6 +11,7 @@
 #include "broker/metadata/metadata.h"
 #include "broker/net/conn.h"
 #include "broker/net/listen.h"
+#include "broker/net/loggers.h"
 #include "broker/net/request_metrics.h"
 
 struct knet {
@@ -22,6 +23,7 @@ struct knet {
     struct kstore *store;       // closes the files that have been sent
     struct khandlers *handlers; // the context of the routes
     struct kquotas quotas;
+    struct kloggers loggers;
     const struct kroute *routes;
     size_t routes_n;
     // One for each route, NULL before its first request. The array is NULL if metrics are off.

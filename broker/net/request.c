@@ -77,6 +77,7 @@ static void complete(struct krequest *r)
     must(r->state == KREQUEST_BEGUN);
     r->state = KREQUEST_DONE;
     krequest_count_time(r);
+    kloggers_on_done(r);
     if (r->conn) {
         kconn_on_response(r->conn, r);
     } else {

@@ -146,6 +146,12 @@ const char *kzk_result_text(const struct kzk *k, const struct reeve_result *r, c
     return kzk_is_inside(k) ? reeve_error_text(r->error) : reeve_result_text(r, text, size);
 }
 
+// The level of env's logger may change. Its limits on the rate belong to the loop.
+static void write_log(void *env, enum log_level level, const char *line)
+{
+    log_fmt(&((struct env *)env)->log, level, "%s", line);
+}
+
 static void on_log(void *ctx, enum reeve_log_level level, const char *line)
 {
     const struct kzk *k = ctx;
@@ -307,7 +313,7 @@ enum err kzk_new(const struct kzk_options *o, struct kzk **to)
     struct kzk *k = mem_zalloc(sizeof(*k));
     *k = (struct kzk){
         .env = o->env,
-        .log = {.write = o->env->log.write, .ctx = o->env->log.ctx, .level = o->env->log.level},
+        .log = {.write = o->env->log.write ? write_log : NULL, .ctx = o->env, .level = LOG_DEBUG},
         .options = *o,
         .controller_id = -1,
     };

@@ -19,7 +19,7 @@ static void clean(char *line)
 
 void log_fmt(const struct logger *lg, enum log_level level, const char *fmt, ...)
 {
-    if (!lg || !lg->write || level > lg->level) {
+    if (!lg || !lg->write || level > __atomic_load_n(&lg->level, __ATOMIC_RELAXED)) {
         return;
     }
     char line[LINE_MAX_BYTES];

@@ -54,7 +54,7 @@ void log_rate_tick(const struct logger *lg)
 void log_some(const struct logger *lg, enum log_level level, uint32_t most, uint64_t subject,
               const char *fmt, ...)
 {
-    if (!lg || !lg->write || level > lg->level) {
+    if (!lg || !lg->write || level > __atomic_load_n(&lg->level, __ATOMIC_RELAXED)) {
         return;
     }
     log_rate_tick(lg);
