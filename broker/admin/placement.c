@@ -3,6 +3,7 @@
 // The brokers form a ring in which the racks alternate. Leaders are assigned round robin. Followers
 // come from a distance that grows with each round, so that the load of a failed broker spreads over
 // all others. Kafka: AdminUtils.assignReplicasToBrokers
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "broker/admin/admin.h"
@@ -26,11 +27,30 @@ int32_t kplacement_replicas(const struct kadmin *admin, int64_t wanted)
     return wanted < all ? (int32_t)wanted : all;
 }
 
+// Only the stored setting is known of other brokers, and not which folders they have.
+static bool is_cordoned(const struct kadmin *admin, int32_t id)
+{
+    char path[32];
+    snprintf(path, sizeof(path), "brokers/%d", id);
+    const struct kentity *e = kentities_get(&admin->meta->entities, slice_str(path));
+    return slice_eq_str(slice_trim(kentity_value(e, "cordoned.log.dirs")), "*");
+}
+
+int32_t kplacement_uncordoned(const struct kadmin *admin)
+{
+    int32_t n = kplacement_replicas(admin, INT32_MAX);
+    for (int32_t i = 0; i < admin->meta->brokers->brokers_n; i++) {
+        n -= is_cordoned(admin, admin->meta->brokers->brokers[i].id);
+    }
+    return n;
+}
+
 bool kplacement_is_valid(const struct kadmin *admin, const int32_t *ids, int32_t n)
 {
     bool good = n > 0;
     for (int32_t i = 0; good && i < n; i++) {
-        good = kbrokers_find(admin->meta, ids[i]) && !kcluster_ids_have(ids, i, ids[i]);
+        good = kbrokers_find(admin->meta, ids[i]) && !kcluster_ids_have(ids, i, ids[i]) &&
+               !is_cordoned(admin, ids[i]);
     }
     return good;
 }
@@ -41,14 +61,22 @@ static int compare(const void *x, const void *y)
     return a->rank != b->rank ? a->rank - b->rank : a->rack - b->rack;
 }
 
-static struct ring make_ring(const struct kadmin *admin, struct arena *mem)
+// Cordoned brokers get seats only if the others are too few, as they may be for an internal topic.
+static struct ring make_ring(const struct kadmin *admin, int32_t replicas, struct arena *mem)
 {
-    const struct kcluster_broker *all = admin->meta->brokers->brokers;
-    struct ring r = {.n = kplacement_replicas(admin, INT32_MAX), .racks = 1};
+    const struct kcluster_update *brokers = admin->meta->brokers;
+    bool takes_all = kplacement_uncordoned(admin) < replicas;
+    struct kcluster_broker *all = arena_alloc(mem, (size_t)(brokers->brokers_n + 1) * sizeof(*all));
+    struct ring r = {.racks = 1};
+    for (int32_t i = 0; i < brokers->brokers_n; i++) {
+        all[r.n] = brokers->brokers[i];
+        r.n += takes_all || !is_cordoned(admin, all[r.n].id);
+    }
+    r.n += r.n == 0;
     r.seats = arena_zalloc(mem, (size_t)r.n * sizeof(*r.seats));
     r.used = arena_alloc(mem, (size_t)r.n * sizeof(*r.used));
     // The list of brokers may be empty while this broker is not registered.
-    r.seats[0].id = admin->meta->brokers->brokers_n ? all[0].id : admin->meta->self.id;
+    r.seats[0].id = brokers->brokers_n ? all[0].id : admin->meta->self.id;
     for (int32_t i = 1; i < r.n; i++) {
         r.seats[i] = (struct seat){.id = all[i].id, .rack = r.racks};
         for (int32_t k = 0; k < i; k++) {
@@ -105,7 +133,7 @@ struct kcluster_partition *kplacement_assign(struct kadmin *admin, struct kclust
                                              int32_t n, int32_t replicas)
 {
     struct kcluster_partition *p = arena_alloc(&change->mem, (size_t)n * sizeof(*p));
-    struct ring r = make_ring(admin, &change->mem);
+    struct ring r = make_ring(admin, replicas, &change->mem);
     uint64_t turn = first_turn(admin, &r, change->topic.name, n), seats = (uint64_t)r.n;
     must(replicas > 0);
     must(replicas <= r.n);

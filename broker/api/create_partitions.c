@@ -4,6 +4,8 @@
 #include "broker/admin/change.h"
 #include "broker/api/creation.h"
 
+enum { VERSION_STRICT_QUOTA = 3 };
+
 // Returns the topic, or NULL if the item is refused.
 static const struct kcluster_topic *check_growth(const struct khandlers *h, struct kpending *op,
                                                  struct kpending_item *i)
@@ -36,8 +38,9 @@ static bool check_new_assignments(const struct khandlers *h, struct kpending *op
     if (!good) {
         kpending_refuse(
             op, i, KERR_INVALID_REPLICA_ASSIGNMENT,
-            "each of the %d new partitions needs a list of %d different brokers that run", more,
-            replicas);
+            "each of the %d new partitions needs a list of %d different brokers that run and are "
+            "not cordoned",
+            more, replicas);
     }
     return good;
 }
@@ -66,7 +69,8 @@ static void grow(struct kpending *op, int32_t index)
         p[k].replicas = kcluster_ids_copy(&change->mem, q->assignments[k].broker_ids, replicas);
     }
     bool good = kcreation_add_replicas(op->context, i, p, more);
-    kcreation_send(i, change, good && !all->validate_only);
+    kcreation_send(i, change,
+                   good && !all->validate_only && kcreation_charge(i, more, VERSION_STRICT_QUOTA));
 }
 
 static void finish(struct kpending *op)

@@ -4,7 +4,10 @@
 #include "broker/admin/change.h"
 #include "broker/api/creation.h"
 
-enum { VERSION_CONFIGS = 5 }; // the response describes the new topics
+enum {
+    VERSION_CONFIGS = 5, // the response describes the new topics
+    VERSION_STRICT_QUOTA = 6
+};
 
 struct accepted {
     struct kname folded; // first; see ktopic_name_fold()
@@ -76,7 +79,7 @@ static bool check_assignments(struct khandlers *h, struct kpending *op, struct k
             !kplacement_is_valid(h->admin, x->broker_ids, x->broker_ids_n)) {
             kpending_refuse(op, i, KERR_INVALID_REPLICA_ASSIGNMENT,
                             "partitions must be numbered from 0, and have the same number of "
-                            "replicas, on different brokers that run");
+                            "replicas, on different brokers that run and are not cordoned");
             return false;
         }
         seen[x->partition_index] = true;
@@ -224,7 +227,8 @@ static void create(struct kpending *op, int32_t index)
         return;
     }
     struct kcluster_change *change = kchange_message(h->admin, KCLUSTER_CREATE, q->name);
-    bool good = take_settings(h, op, i, q, change) && place(h, op, i, q, replicas, change);
+    bool good = take_settings(h, op, i, q, change) && place(h, op, i, q, replicas, change) &&
+                (all->validate_only || kcreation_charge(i, i->partitions, VERSION_STRICT_QUOTA));
     if (good) {
         note_accepted(c, op->mem, i->name);
     }

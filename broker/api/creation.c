@@ -2,6 +2,7 @@
 #include "broker/api/creation.h"
 #include "broker/base/open_files.h"
 #include "broker/metadata/brokers.h"
+#include "broker/net/quota.h"
 
 bool kcreation_check_replicas(struct kpending_item *i, int32_t n)
 {
@@ -13,6 +14,10 @@ bool kcreation_check_replicas(struct kpending_item *i, int32_t n)
         kpending_refuse(i->of, i, KERR_INVALID_REPLICATION_FACTOR,
                         "Replication factor: %d larger than available brokers: %d.", n,
                         h->meta->brokers->brokers_n);
+    } else if (kplacement_uncordoned(h->admin) < n) {
+        kpending_refuse(i->of, i, KERR_INVALID_REPLICATION_FACTOR,
+                        "only %d brokers take new replicas; the others have cordoned.log.dirs=*",
+                        kplacement_uncordoned(h->admin));
     }
     return !i->done;
 }
@@ -44,6 +49,22 @@ bool kcreation_add_replicas(struct kcreation *c, struct kpending_item *i,
     }
     c->replicas_here += n;
     return true;
+}
+
+// Kafka: ControllerMutationQuotaManager
+bool kcreation_charge(struct kpending_item *i, int32_t n, int16_t strict_from)
+{
+    struct krequest *r = krequest_of(i->of->owner);
+    bool is_strict = r->head.version >= strict_from;
+    bool is_refused = is_strict && !kquotas_may_mutate(r);
+    if (is_refused) {
+        kpending_refuse(i->of, i, KERR_THROTTLING_QUOTA_EXCEEDED,
+                        "the quota controller_mutation_rate is exceeded");
+    } else {
+        kquotas_on_mutations(r, n);
+    }
+    r->exceeds_mutations |= is_refused || !is_strict;
+    return !is_refused;
 }
 
 void kcreation_send(struct kpending_item *i, struct kcluster_change *change, bool wanted)

@@ -3,9 +3,9 @@
 // DeleteTopics. The response is sent when the topics have left the metadata.
 #include "broker/admin/auto_create.h"
 #include "broker/admin/change.h"
-#include "broker/api/handlers.h"
+#include "broker/api/creation.h"
 
-enum { VERSION_DELETION_DISABLED = 3, VERSION_DELETE_BY_ID = 6 };
+enum { VERSION_DELETION_DISABLED = 3, VERSION_STRICT_QUOTA = 5, VERSION_DELETE_BY_ID = 6 };
 
 static void finish(struct kpending *op)
 {
@@ -67,7 +67,7 @@ static void delete_topic(struct kpending *op, int32_t index)
                         "delete.topic.enable is false");
     } else if (!t || t->image->created != i->created) {
         kpending_refuse(op, i, KERR_UNKNOWN_TOPIC_OR_PARTITION, "there is no such topic");
-    } else {
+    } else if (kcreation_charge(i, t->image->partitions_n, VERSION_STRICT_QUOTA)) {
         kpending_send(i, kchange_message(h->admin, KCLUSTER_DELETE, i->name));
     }
 }

@@ -6,6 +6,7 @@
 #include "broker/admin/auto_create.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
+#include "broker/net/quota.h"
 
 enum { VERSION_BY_ID = 12 };
 
@@ -263,8 +264,10 @@ void kserve_metadata(struct khandlers *h, struct krequest *r)
     for (int32_t i = 0; may && i < q->topics_n; i++) {
         struct slice name = q->topics[i].name;
         if (!ktopics_get(&h->meta->topics, name) && ktopic_name_is_valid(name) &&
-            may_create(h, r, all, name) && krequest_may(r, KACL_TOPIC, name, KACL_DESCRIBE)) {
-            creating = kauto_create_topic(h->admin, name) || creating;
+            may_create(h, r, all, name) && krequest_may(r, KACL_TOPIC, name, KACL_DESCRIBE) &&
+            kquotas_may_mutate(r) && kauto_create_topic(h->admin, name)) {
+            kquotas_on_mutations(r, h->set->partitions);
+            creating = true;
         }
     }
     if (!kauto_create_wait(h->admin, q, creating, &r->mem, respond, r)) {

@@ -40,7 +40,8 @@ static void reassign(const struct khandlers *h, struct kcluster_change *change, 
         cancel(change, topic, q->partition_index, p);
     } else if (!kplacement_is_valid(h->admin, q->replicas, q->replicas_n)) {
         to->error_code = KERR_INVALID_REPLICA_ASSIGNMENT;
-        to->error_message = SLICE_LIT("replicas are different brokers that run");
+        to->error_message =
+            SLICE_LIT("replicas are different brokers that run and are not cordoned");
     } else if (keeps_factor && q->replicas_n != p->replicas_n - p->removing_n) {
         to->error_code = KERR_INVALID_REPLICATION_FACTOR;
         to->error_message = SLICE_LIT("this would change the replication factor");

@@ -12,12 +12,13 @@
 
 enum {
     WINDOW_S = 10,                    // quota.window.num - 1 windows of quota.window.size.seconds
+    MUTATIONS_BURST_MS = 11000,       // Kafka: TokenBucket, with controller.quota.window.num
     THROTTLE_MAX_MS = 60 * 60 * 1000, // also for a quota of 0
     WORK_THROTTLE_MAX_MS = 1000       // for the time of handlers, as in Kafka
 };
 
 static const char *const keys[KQUOTAS] = {"producer_byte_rate", "consumer_byte_rate",
-                                          "request_percentage"};
+                                          "request_percentage", "controller_mutation_rate"};
 
 // ---- accounts
 
@@ -166,6 +167,22 @@ static struct kaccount *account_of(const struct krequest *r, enum kquota kind)
 
 // ---- charging
 
+static int32_t mutations_wait_ms(const struct krequest *r)
+{
+    return kaccount_wait_ms(account_of(r, KQUOTA_MUTATIONS), r->net->env->now, MUTATIONS_BURST_MS,
+                            THROTTLE_MAX_MS);
+}
+
+bool kquotas_may_mutate(const struct krequest *r)
+{
+    return mutations_wait_ms(r) == 0;
+}
+
+void kquotas_on_mutations(const struct krequest *r, int64_t partitions)
+{
+    kaccount_owe(account_of(r, KQUOTA_MUTATIONS), r->net->env->now, (double)partitions);
+}
+
 int32_t kquotas_on_response(struct krequest *r)
 {
     struct mono now = r->net->env->now;
@@ -183,7 +200,9 @@ int32_t kquotas_on_response(struct krequest *r)
     int32_t ms = kaccount_wait_ms(bytes, now, WINDOW_S * 1000, THROTTLE_MAX_MS);
     int32_t work_ms = kaccount_wait_ms(account_of(r, KQUOTA_REQUESTS), now, WINDOW_S * 1000,
                                        WORK_THROTTLE_MAX_MS);
+    int32_t mutations_ms = r->exceeds_mutations ? mutations_wait_ms(r) : 0;
     ms = ms > work_ms ? ms : work_ms;
+    ms = ms > mutations_ms ? ms : mutations_ms;
     if (ms && r->conn) {
         kquotas_hold(r->conn, ms);
     }

@@ -11,7 +11,7 @@
 #include "broker/metadata/entities.h"
 #include "broker/net/request.h"
 
-enum kquota { KQUOTA_PRODUCE, KQUOTA_FETCH, KQUOTA_REQUESTS, KQUOTAS };
+enum kquota { KQUOTA_PRODUCE, KQUOTA_FETCH, KQUOTA_REQUESTS, KQUOTA_MUTATIONS, KQUOTAS };
 
 struct kquotas {
     struct knames accounts;
@@ -40,5 +40,8 @@ void kquotas_drop(struct kconn *c); // when the connection is freed
 int32_t kquotas_on_response(struct krequest *r);
 // Charges the time that a handler has taken.
 void kquotas_on_work(const struct krequest *r, double ms);
+// Whether the client may create or delete partitions, which it may unless it has exceeded its quota.
+bool kquotas_may_mutate(const struct krequest *r);
+void kquotas_on_mutations(const struct krequest *r, int64_t partitions);
 // The most bytes of records for one response to a consumer, so that it does not exceed the quota.
 int64_t kquotas_room(const struct krequest *r);

@@ -43,6 +43,7 @@ struct krequest {
     void *msg;              // the request's struct of kmsg.h; NULL until it is decoded
     bool is_unsupported;    // ApiVersions in an unknown version; msg is NULL then
     bool holds_next;        // Produce: the connection's next request must not begin yet
+    bool exceeds_mutations; // the response is throttled by controller_mutation_rate
     struct kdenied *denied; // the unauthorized elements, which the handler does not see
     // Set by a handler that waits. `cancel` is called if the connection closes first.
     void (*cancel)(struct krequest *r);

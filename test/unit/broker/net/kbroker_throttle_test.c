@@ -109,12 +109,73 @@ static void test_answers_say_so(void **state)
     krig_free(&r);
 }
 
+// The cluster refuses what is sent to it, which still counts as a mutation.
+static const void *mutate(struct krig *r, int16_t key, int16_t version, const void *q)
+{
+    uint32_t c = krig_connect(r);
+    krig_ask(r, c, key, version, 1, q);
+    while (r->asks_n) {
+        krig_answer_ask(r, KERR_POLICY_VIOLATION, 0);
+    }
+    krig_turn(r);
+    return krig_answer(r, c, key, version, 1);
+}
+
+static void test_controller_mutations(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    krig_topic(r, "t", 4);
+    while (r->asks_n) {
+        krig_drop_ask(r);
+    }
+    set(r, "clients/test", "controller_mutation_rate", "2"); // and 22 at once
+    struct create_topics_request_topic t[] = {
+        {.name = SLICE_LIT("a"), .num_partitions = 20, .replication_factor = 1},
+        {.name = SLICE_LIT("b"), .num_partitions = 10, .replication_factor = 1},
+        {.name = SLICE_LIT("c"), .num_partitions = 1, .replication_factor = 1}};
+    struct create_topics_request create = {t, 3, .timeout_ms = 1000, .validate_only = true};
+    const struct create_topics_response *a = mutate(r, KAPI_create_topics, 6, &create);
+    assert_int_equal(a->topics[2].error_code, KERR_NONE);
+    create.validate_only = false;
+    a = mutate(r, KAPI_create_topics, 6, &create);
+    assert_int_equal(a->topics[1].error_code, KERR_POLICY_VIOLATION);
+    assert_int_equal(a->topics[2].error_code, KERR_THROTTLING_QUOTA_EXCEEDED);
+    assert_in_range(a->throttle_time_ms, 4000, 4001);
+
+    struct create_partitions_request_topic more = {.name = SLICE_LIT("t"), .count = 6};
+    struct create_partitions_request grow = {&more, 1, .timeout_ms = 1000};
+    const struct create_partitions_response *b = mutate(r, KAPI_create_partitions, 3, &grow);
+    assert_int_equal(b->results->error_code, KERR_THROTTLING_QUOTA_EXCEEDED);
+    b = mutate(r, KAPI_create_partitions, 2, &grow);
+    assert_int_equal(b->results->error_code, KERR_POLICY_VIOLATION);
+    assert_in_range(b->throttle_time_ms, 5000, 5001);
+
+    struct delete_topics_request delete = {
+        .topic_names = &more.name, .topic_names_n = 1, .timeout_ms = 1000};
+    const struct delete_topics_response *c = mutate(r, KAPI_delete_topics, 5, &delete);
+    assert_int_equal(c->responses->error_code, KERR_THROTTLING_QUOTA_EXCEEDED);
+    struct metadata_request_topic unknown = {.name = SLICE_LIT("new")};
+    struct metadata_request use = {&unknown, 1, .allow_auto_topic_creation = true};
+    krig_ask(r, krig_connect(r), KAPI_metadata, 9, 1, &use);
+    assert_int_equal(r->asks_n, 0);
+
+    krig_pass_ms(r, 5001);
+    c = mutate(r, KAPI_delete_topics, 5, &delete);
+    assert_int_equal(c->responses->error_code, KERR_POLICY_VIOLATION);
+    assert_int_equal(c->throttle_time_ms, 0); // only a refusal is throttled
+    c = mutate(r, KAPI_delete_topics, 4, &delete);
+    assert_in_range(c->throttle_time_ms, 3999, 4001);
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_producer),
         cmocka_unit_test(test_order),
         cmocka_unit_test(test_answers_say_so),
+        cmocka_unit_test(test_controller_mutations),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
