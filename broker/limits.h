@@ -109,6 +109,8 @@ enum {
     // Of the keys and values that are stored for one topic or broker. They share a znode, and JSON
     // may need six bytes for one.
     KLIMIT_SETTINGS_BYTES = 128 << 10,
+    // Directories that clients have named for replicas which are not here. The oldest is forgotten.
+    KLIMIT_WANTED_DIRS = 20000,
     // Topics that are being created automatically at one time.
     KLIMIT_AUTO_CREATIONS = 1000,
     // Of the name of an ACL's resource, of a principal, a host, a user or a client id that is

@@ -34,7 +34,7 @@ struct names {
 // A change of names that is not durable yet. to is NULL: an unlink; from is NULL: a create.
 struct move {
     char *from, *to;
-    struct file *file;
+    struct file *file; // NULL: a folder is renamed
 };
 
 struct crashdisk {
@@ -119,8 +119,32 @@ static bool name_was_reused(struct names *ns, const struct move *m)
     return now && now->file != m->file;
 }
 
+static bool is_below(const char *path, const char *folder)
+{
+    size_t n = strlen(folder);
+    return strncmp(path, folder, n) == 0 && path[n] == '/';
+}
+
+// Gives a path the new name of its folder. The path may be NULL, or that of the folder itself.
+static void follow(char **path, const char *from, const char *to)
+{
+    if (*path && (is_below(*path, from) || strcmp(*path, from) == 0)) {
+        struct buf b = {0};
+        buf_fmt(&b, "%s%s", to, *path + strlen(from));
+        mem_free(*path);
+        *path = mem_text(buf_slice(&b));
+        buf_fini(&b);
+    }
+}
+
 static void carry_out(struct names *ns, const struct move *m)
 {
+    if (!m->file) {
+        for (size_t i = 0; i < ns->n; i++) {
+            follow(&ns->v[i].path, m->from, m->to);
+        }
+        return;
+    }
     if (m->from && !name_was_reused(ns, m)) {
         forget(ns, m->from);
     }
@@ -132,7 +156,9 @@ static void carry_out(struct names *ns, const struct move *m)
 static void note(struct crashdisk *d, const char *from, const char *to, struct file *f)
 {
     mem_grow((void **)&d->journal, &d->journal_cap, d->journal_n + 1, sizeof(*d->journal));
-    f->refs++;
+    if (f) {
+        f->refs++;
+    }
     struct move m = {from ? mem_strdup(from) : NULL, to ? mem_strdup(to) : NULL, f};
     carry_out(&d->seen, &m);
     d->journal[d->journal_n++] = m;
@@ -142,7 +168,9 @@ static void drop_move(struct move *m)
 {
     mem_free(m->from);
     mem_free(m->to);
-    unref(m->file);
+    if (m->file) {
+        unref(m->file);
+    }
 }
 
 static void set_size(struct buf *b, uint64_t size)
@@ -273,6 +301,13 @@ static void survive_names(struct crashdisk *d)
     for (size_t i = 0; i < d->journal_n; i++) {
         if (ordered ? i < keep : rng_chance(d->rng, 1, 2)) {
             carry_out(&d->synced, &d->journal[i]);
+        } else if (!d->journal[i].file) { // later changes happen in the folder under its old name
+            for (size_t k = i + 1; k < d->journal_n; k++) {
+                follow(&d->journal[k].from, d->journal[i].to, d->journal[i].from);
+                if (d->journal[k].file) {
+                    follow(&d->journal[k].to, d->journal[i].to, d->journal[i].from);
+                }
+            }
         }
     }
     for (size_t i = 0; i < d->journal_n; i++) {
@@ -559,6 +594,16 @@ enum err crashdisk_truncate(struct crashdisk *d, int fd, uint64_t size)
     return ERR_OK;
 }
 
+static bool has_files(const struct crashdisk *d, const char *folder)
+{
+    for (size_t i = 0; i < d->seen.n; i++) {
+        if (is_below(d->seen.v[i].path, folder)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum err crashdisk_rename(struct crashdisk *d, const char *from, const char *to)
 {
     enum err e = enter(d);
@@ -566,10 +611,13 @@ enum err crashdisk_rename(struct crashdisk *d, const char *from, const char *to)
         return e;
     }
     struct name *n = find(&d->seen, from);
-    if (!n) {
+    if (!n && !has_files(d, from)) {
         return ERR_NOTFOUND;
     }
-    note(d, from, to, n->file);
+    if (!n && has_files(d, to)) {
+        return ERR_EXISTS;
+    }
+    note(d, from, to, n ? n->file : NULL);
     return ERR_OK;
 }
 
@@ -587,6 +635,17 @@ enum err crashdisk_unlink(struct crashdisk *d, const char *path)
     return ERR_OK;
 }
 
+// A sync of a folder also makes the name durable that it has got by a rename.
+static bool is_synced_with(const struct crashdisk *d, size_t i, const char *dir)
+{
+    const struct move *m = &d->journal[i];
+    bool is_renamed = false;
+    for (size_t k = i; !m->file && k < d->journal_n; k++) {
+        is_renamed |= !d->journal[k].file && strcmp(d->journal[k].to, dir) == 0;
+    }
+    return is_renamed || in_dir(m->to ? m->to : m->from, dir);
+}
+
 enum err crashdisk_sync_dir(struct crashdisk *d, const char *dir)
 {
     enum err e = enter(d);
@@ -596,8 +655,12 @@ enum err crashdisk_sync_dir(struct crashdisk *d, const char *dir)
     size_t kept = 0;
     for (size_t i = 0; i < d->journal_n; i++) {
         struct move *m = &d->journal[i];
-        if (in_dir(m->to ? m->to : m->from, dir)) {
+        if (is_synced_with(d, i, dir)) {
             carry_out(&d->synced, m);
+            for (size_t k = 0; !m->file && k < kept; k++) {
+                follow(&d->journal[k].from, m->from, m->to);
+                follow(&d->journal[k].to, m->from, m->to);
+            }
             drop_move(m);
         } else {
             d->journal[kept++] = *m;

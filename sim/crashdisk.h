@@ -53,7 +53,7 @@ enum err crashdisk_warm(struct crashdisk *d);
 enum err crashdisk_write(struct crashdisk *d, int fd, uint64_t off, const void *p, size_t n);
 enum err crashdisk_sync(struct crashdisk *d, int fd);
 enum err crashdisk_truncate(struct crashdisk *d, int fd, uint64_t size);
-enum err crashdisk_rename(struct crashdisk *d, const char *from, const char *to);
+enum err crashdisk_rename(struct crashdisk *d, const char *from, const char *to); // or of a folder
 enum err crashdisk_unlink(struct crashdisk *d, const char *path);
 enum err crashdisk_sync_dir(struct crashdisk *d, const char *dir);
 enum err crashdisk_sync_all(struct crashdisk *d);

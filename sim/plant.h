@@ -46,6 +46,7 @@
     PLANT(TWO_LEADERS, 0, "two-leaders", "a follower leads in its leader's epoch")               \
     PLANT(OTHER_BATCH, 0, "other-batch", "a follower stores other bytes than its leader")        \
     PLANT(DEEP_CUT, 0, "deep-cut", "a follower truncates committed records")                     \
+    PLANT(WRONG_COPY, 0, "wrong-copy", "a move between directories copies a byte wrongly")       \
     PLANT(UNSYNCED_LOG, 0, "unsynced-log", "a clean stop does not sync the logs")                \
     PLANT(NO_SEQUENCE, 0, "no-sequence", "a repeated batch is not recognised")                   \
     PLANT(OVERTAKING, 0, "overtaking", "a request passes one that waits for the coordinator")    \

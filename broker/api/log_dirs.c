@@ -1,11 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // DescribeLogDirs reports the size of each partition in each directory of log.dirs.
-// AlterReplicaLogDirs refuses to move a partition to another directory.
+// AlterReplicaLogDirs begins or cancels its move to another one.
+#include "broker/config/log_dirs.h"
 #include "broker/api/handlers.h"
-#include "broker/replica/replica.h"
+#include "broker/log/move.h"
+#include "broker/replica/manager.h"
 
 enum { VERSION_SPACE = 4 }; // DescribeLogDirs has the total and usable bytes
+
+// Returns false if the replica has neither its log nor the copy of a move in this directory.
+static bool put_partition(const struct kreplica *p, size_t dir,
+                          struct describe_log_dirs_response_partition *to)
+{
+    const struct plog_state *state = &p->log.state;
+    struct kmove_progress move;
+    *to = (struct describe_log_dirs_response_partition){.partition_index = p->index,
+                                                        .partition_size = state->bytes};
+    if (!kstore_is_open(&p->log) || p->log.dir == dir) {
+        return kstore_is_open(&p->log);
+    }
+    if (!kmoves_progress(&p->log, &move) || move.dir != dir) {
+        return false;
+    }
+    int64_t end = move.end > state->start ? move.end : state->start;
+    to->partition_size = move.bytes;
+    to->offset_lag = state->end > end ? state->end - end : 0;
+    to->is_future_key = true;
+    return true;
+}
 
 // Lists a topic's partitions in one directory: all, or those of `wanted`. False: there are none.
 static bool put_topic(struct krequest *r, size_t dir, const struct ktopic *t,
@@ -19,10 +42,7 @@ static bool put_topic(struct krequest *r, size_t dir, const struct ktopic *t,
     for (int32_t i = 0; i < n; i++) {
         int32_t at = wanted ? wanted->partitions[i] : i;
         const struct kreplica *p = at >= 0 && at < t->replicas_n ? t->replicas[at] : NULL;
-        if (p && p->state == KREPLICA_OPEN && p->log.dir == dir) {
-            to->partitions[to->partitions_n++] = (struct describe_log_dirs_response_partition){
-                .partition_index = at, .partition_size = p->log.state.bytes};
-        }
+        to->partitions_n += p && put_partition(p, dir, &to->partitions[to->partitions_n]);
     }
     return to->partitions_n > 0;
 }
@@ -42,6 +62,7 @@ static void describe(struct khandlers *h, struct krequest *r, const struct plog_
             to->error_code = KERR_KAFKA_STORAGE_ERROR;
             continue;
         }
+        to->is_cordoned = h->store->dirs_cordoned[dir];
         if (space) {
             to->total_bytes = space[dir].total;
             to->usable_bytes = space[dir].usable;
@@ -87,24 +108,30 @@ void kserve_describe_log_dirs(struct khandlers *h, struct krequest *r)
     kstore_put(h->store, &m->task);
 }
 
-static int16_t check_move(const struct khandlers *h, struct slice dir, struct slice topic,
-                          int32_t partition)
+// The directory is remembered for a replica that is not here yet, although that is an error.
+// Kafka: ReplicaManager.alterReplicaLogDirs
+static int16_t move(struct khandlers *h, size_t dir, struct slice topic, int32_t partition)
 {
-    size_t i = 0;
-    while (i < h->set->dirs_n && !slice_eq_str(dir, h->set->dirs[i])) {
-        i++;
+    struct kreplica *p = kreplica_get(h->replicas, topic, partition);
+    bool is_open = p && kstore_is_open(&p->log), stays = is_open && p->log.dir == dir;
+    if (!stays && !plog_move_name_fits(topic, partition)) {
+        return KERR_INVALID_TOPIC;
     }
-    if (i == h->set->dirs_n) {
+    if (dir == h->set->dirs_n) {
         return KERR_LOG_DIR_NOT_FOUND;
     }
-    const struct ktopic *t = ktopics_get(&h->meta->topics, topic);
-    if (!t || partition < 0 || partition >= t->replicas_n) {
-        return KERR_UNKNOWN_TOPIC_OR_PARTITION;
+    if (h->store->dirs_failed[dir] || (p && p->state == KREPLICA_OFFLINE) ||
+        (is_open && h->store->dirs_failed[p->log.dir])) {
+        return KERR_KAFKA_STORAGE_ERROR;
     }
-    const struct kreplica *p = t->replicas[partition];
-    return p->state != KREPLICA_OPEN ? KERR_REPLICA_NOT_AVAILABLE
-           : p->log.dir == i         ? KERR_NONE
-                                     : KERR_INVALID_REQUEST;
+    if (!stays && h->store->dirs_cordoned[dir]) { // a move away from there can be cancelled
+        return KERR_INVALID_REPLICA_ASSIGNMENT;
+    }
+    if (ktopic_name_is_valid(topic) && partition >= 0) {
+        kmoves_request(h->store, &(struct plog_id){.topic = topic, .partition = partition},
+                       is_open ? &p->log : NULL, dir);
+    }
+    return is_open ? KERR_NONE : p ? KERR_REPLICA_NOT_AVAILABLE : KERR_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
 void kserve_alter_replica_log_dirs(struct khandlers *h, struct krequest *r)
@@ -116,6 +143,7 @@ void kserve_alter_replica_log_dirs(struct khandlers *h, struct krequest *r)
     int32_t n = KLIST_TOTAL(q->dirs, topics);
     out->results = krequest_make(r, &kmsg_alter_replica_log_dirs_response_result, n);
     for (int32_t i = 0; i < q->dirs_n; i++) {
+        size_t dir = klog_dirs_find(h->set, q->dirs[i].path);
         for (int32_t k = 0; k < q->dirs[i].topics_n; k++) {
             const struct alter_replica_log_dirs_request_dir_topic *from = &q->dirs[i].topics[k];
             struct alter_replica_log_dirs_response_result *to = &out->results[out->results_n++];
@@ -124,9 +152,8 @@ void kserve_alter_replica_log_dirs(struct khandlers *h, struct krequest *r)
                        from->partitions_n);
             for (int32_t p = 0; p < from->partitions_n; p++) {
                 to->partitions[p].partition_index = from->partitions[p];
-                to->partitions[p].error_code =
-                    may ? check_move(h, q->dirs[i].path, from->name, from->partitions[p])
-                        : KERR_CLUSTER_AUTHORIZATION_FAILED;
+                to->partitions[p].error_code = may ? move(h, dir, from->name, from->partitions[p])
+                                                   : KERR_CLUSTER_AUTHORIZATION_FAILED;
             }
         }
     }

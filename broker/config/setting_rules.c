@@ -2,6 +2,7 @@
 #include "broker/config/setting_rules.h"
 
 #include "broker/config/listeners.h"
+#include "broker/config/log_dirs.h"
 #include "broker/limits.h"
 
 static bool are_valid_overrides(const char *text)
@@ -81,6 +82,8 @@ static void find_contradictions(const struct ksettings *s, struct findings *f)
          "log.dir", "has no effect: it is overridden by log.dirs");
     note(f, !*s->log_dirs && ksettings_is_given(s, "log.dirs"), "log.dirs",
          "has no effect: it is empty, so the records go to log.dir");
+    note(f, !klog_dirs_has_cordoned(s), "cordoned.log.dirs",
+         "should be *, or name only folders of log.dirs");
     note(f, !is_known_selector(s->replica_selector), "replica.selector.class",
          "a Java class cannot be loaded; the broker acts as RackAwareReplicaSelector does");
 }

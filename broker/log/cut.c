@@ -52,6 +52,7 @@ enum err plog_remove_segments(struct plog *log, size_t from, size_t to)
 
 static void clamp(struct plog *log, int64_t end)
 {
+    plog_note_rewritten(log, plog_active(log)->base);
     plog_forget_damage(log, end);
     log->end = end;
     log->start = log->start < end ? log->start : end;

@@ -339,6 +339,23 @@ enum err plog_dir_renew(struct plog_dir *d, struct plog_entry *e)
     return unlock(d, err);
 }
 
+enum err plog_dir_adopt(struct plog_dir *d, struct plog_entry *e, const struct plog *log)
+{
+    lock(d);
+    e->offsets[PLOG_RECOVERY_POINT] = log->end;
+    e->offsets[PLOG_LOG_START] = log->start > plog_first_base(log) ? log->start : -1;
+    e->offsets[PLOG_HIGH_WATERMARK] = log->high_watermark;
+    e->offsets[PLOG_FIRST_DIRTY] = log->entry->offsets[PLOG_FIRST_DIRTY];
+    return unlock(d, write_checkpoints(d));
+}
+
+void plog_dir_shun(struct plog_dir *d, struct plog_entry *e)
+{
+    lock(d);
+    e->is_shunned = d->unclean = true;
+    unlock(d, ERR_OK);
+}
+
 // ---- open and close
 
 static void free_dir(struct plog_dir **dp)
@@ -349,6 +366,7 @@ static void free_dir(struct plog_dir **dp)
         free_entry(d->entries[i]);
     }
     mem_free(d->entries);
+    mem_free(d->futures);
     for (int i = 0; i < PLOG_CHECKPOINTS; i++) {
         buf_fini(&d->written[i]);
     }

@@ -12,7 +12,7 @@
 
 #include <pthread.h>
 
-#include "broker/log/file.h"
+#include "broker/log/names.h"
 #include "broker/log/plog.h"
 
 enum plog_checkpoint {
@@ -29,8 +29,16 @@ struct plog_entry {
     _Atomic int64_t offsets[PLOG_CHECKPOINTS];   // as in the checkpoint files; -1: no entry
     _Atomic int64_t published[PLOG_FIRST_DIRTY]; // for the next checkpoint, while the log is open
     _Atomic bool is_open;
-    bool gone;      // the log is deleted, but the files may still name it
-    bool recovered; // the log has been opened since the broker started
+    bool gone;       // the log is deleted, but the files may still name it
+    bool recovered;  // the log has been opened since the broker started
+    bool is_shunned; // its folder is the copy of a move that has failed
+};
+
+// The folder of a move that an earlier run has left.
+struct plog_future {
+    char name[PLOG_NAME_MAX]; // without the suffix
+    char topic[PLOG_TOPIC_MAX + 1];
+    int32_t partition;
 };
 
 struct plog_dir {
@@ -42,6 +50,8 @@ struct plog_dir {
     struct plog_file *journal; // NULL: there is none
     _Atomic bool refuses_appends;
     _Atomic uint64_t marks;      // that logs have made for it
+    struct plog_future *futures; // only at startup
+    size_t futures_n, futures_cap;
     pthread_mutex_t mutex;       // guards the fields below, and the entries
     bool unclean;                // a log was closed in such a way that the next start must check it
     struct plog_entry **entries; // sorted by topic and partition
@@ -65,5 +75,9 @@ void plog_dir_forget(struct plog_dir *d, struct plog_entry *e);
 must_check enum err plog_lower_recovery(struct plog_dir *d, struct plog_entry *e, int64_t offset);
 // Removes the checkpointed offsets of a former log of this name, before a new one is created.
 must_check enum err plog_dir_renew(struct plog_dir *d, struct plog_entry *e);
+// Checkpoints the offsets of a log that is about to move here, and whose copy is synced.
+must_check enum err plog_dir_adopt(struct plog_dir *d, struct plog_entry *e,
+                                   const struct plog *log);
+void plog_dir_shun(struct plog_dir *d, struct plog_entry *e); // no log is opened there in this run
 // Makes the log start durable.
 must_check enum err plog_dir_set_start(struct plog_dir *d, struct plog_entry *e, int64_t offset);

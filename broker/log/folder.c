@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/mem.h"
 #include "broker/log/file.h"
 #include "broker/log/names.h"
 #include "broker/log/topicid.h"
@@ -131,7 +132,7 @@ enum err plog_set_aside(struct plog_dir *d, const struct plog_id *id)
 {
     enum { TOPIC_MAX = 200 }; // so that the name has 255 bytes at most
     char name[256], from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
-    snprintf(name, sizeof(name), "%.*s-%d.%016llx%016llx-stray",
+    snprintf(name, sizeof(name), "%.*s-%d.%016llx%016llx" PLOG_STRAY,
              (int)(id->topic.n < TOPIC_MAX ? id->topic.n : TOPIC_MAX), id->topic.p, id->partition,
              (unsigned long long)be64_get(id->topic_id),
              (unsigned long long)be64_get(id->topic_id + 8));
@@ -149,12 +150,10 @@ enum err plog_set_aside(struct plog_dir *d, const struct plog_id *id)
 
 // ---- at startup
 
-// Kafka: LocalLog.DeleteDirPattern, "<partition's folder>.<32 digits>-delete". Its server removes
-// such a folder a minute after the deletion, if it still runs.
-static bool is_marked_deleted(struct slice name)
+// Whether the name is "<partition's folder>.<32 digits><end>". Kafka: LocalLog.DeleteDirPattern
+static bool is_marked(struct slice name, struct slice end)
 {
-    static const struct slice end = SLICE_LIT("-delete");
-    enum { DIGITS = 32 };
+    enum { DIGITS = PLOG_FOLDER_ID_DIGITS };
     if (name.n < DIGITS + 1 + end.n || !slice_eq(slice_skip(name, name.n - end.n), end)) {
         return false;
     }
@@ -167,6 +166,26 @@ static bool is_marked_deleted(struct slice name)
     return digits[-1] == '.';
 }
 
+bool plog_folder_note_future(struct plog_dir *d, const char *name)
+{
+    struct plog_future f = {0};
+    struct slice topic;
+    char own[PLOG_NAME_MAX];
+    if (strlen(name) >= PLOG_NAME_MAX || !is_marked(slice_str(name), SLICE_LIT(PLOG_FUTURE))) {
+        return false;
+    }
+    int n = (int)(strlen(name) - strlen(PLOG_FUTURE));
+    snprintf(f.name, sizeof(f.name), "%.*s", n, name);
+    snprintf(own, sizeof(own), "%.*s", n - PLOG_FOLDER_ID_DIGITS - 1, name);
+    if (!plog_folder_parse(own, &topic, &f.partition)) {
+        return false;
+    }
+    memcpy(f.topic, topic.p, topic.n);
+    mem_grow((void **)&d->futures, &d->futures_cap, d->futures_n + 1, sizeof(f));
+    d->futures[d->futures_n++] = f;
+    return true;
+}
+
 static bool ends_with(const char *text, const char *end)
 {
     size_t n = strlen(text), m = strlen(end);
@@ -177,8 +196,7 @@ static void warn_unknown(struct plog_dir *d, const char *path)
 {
     if (!ends_with(path, "/lost+found")) {
         log_warn(&d->env->log, "%s is left alone and not served: %s", path,
-                 ends_with(path, "-future")  ? "Kafka had not finished moving a partition there"
-                 : ends_with(path, "-stray") ? "it has records of a former topic"
+                 ends_with(path, PLOG_STRAY) ? "it has records of a former topic or of a move"
                                              : "it is not the folder of a partition");
     }
 }
@@ -192,8 +210,13 @@ static enum err take(struct plog_dir *d, const char *name)
     if (strcmp(name, PLOG_QUORUM_FOLDER) == 0 || strcmp(name, PLOG_KRAFT_FOLDER) == 0) {
         return ERR_OK;
     }
-    if (is_marked_deleted(slice_str(name))) {
-        return remove_folder(d, path);
+    if (is_marked(slice_str(name), SLICE_LIT(PLOG_DELETE))) {
+        // A power cut must not give a part of it the name of the partition back.
+        enum err e = d->env->ops->sync_dir(d->env, d->path);
+        return e ? e : remove_folder(d, path);
+    }
+    if (plog_folder_note_future(d, name)) {
+        return ERR_OK;
     }
     if (!plog_folder_parse(name, &topic, &partition)) {
         warn_unknown(d, path);

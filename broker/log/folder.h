@@ -9,6 +9,8 @@
 // *exists: the folder is there and holds a log.
 must_check enum err plog_folder_probe(struct env *env, const char *path, bool *exists);
 must_check enum err plog_folder_remove(struct plog_dir *d, const char *path);
+// Adds the folder to d->futures. False: its name is not that of a move's copy.
+bool plog_folder_note_future(struct plog_dir *d, const char *name);
 // At startup: adds an entry for every log that has a folder, and finishes interrupted deletions,
 // including Kafka's.
 must_check enum err plog_folders_find(struct plog_dir *d);

@@ -215,11 +215,15 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
     if (!plog_topic_is_valid(id->topic) || id->partition < 0) {
         return ERR_INVALID;
     }
-    bool known = plog_dir_entry(d, id->topic, id->partition, false) != NULL;
+    const struct plog_entry *known = plog_dir_entry(d, id->topic, id->partition, false);
+    if (known && known->is_shunned) {
+        return mode == PLOG_OPEN_EXISTING ? ERR_NOTFOUND : ERR_EXISTS;
+    }
     struct plog *log = mem_zalloc(sizeof(*log));
     log->env = d->env;
     log->dir = d;
     log->active_since = now;
+    log->rewritten = INT64_MAX;
     log->entry = plog_dir_entry(d, id->topic, id->partition, true);
     must(!log->entry->is_open);
     plog_configure(log, conf);

@@ -90,7 +90,10 @@ struct plog {
     struct plog_compaction *compaction; // in progress, or NULL
     struct wall compact_from;           // earliest retry after a failed compaction
     uint64_t cuts;                      // counts changes and removals of old segments
-    bool names_changed;                 // the folder has unsynced entries
+    // The base of the first segment whose files have changed in another way than by appends, since
+    // a move has last looked. INT64_MAX: there is none.
+    int64_t rewritten;
+    bool names_changed; // the folder has unsynced entries
     bool failed;
     bool compacted;       // at least once since it was opened
     bool rolled;          // the folder has the file that plog_prepare_roll() makes
@@ -117,6 +120,11 @@ size_t plog_segment_of(const struct plog *log, int64_t offset);
 static inline bool plog_never_had_records(const struct plog *log)
 {
     return log->end == 0 && log->cuts == 0;
+}
+
+static inline void plog_note_rewritten(struct plog *log, int64_t base)
+{
+    log->rewritten = base < log->rewritten ? base : log->rewritten;
 }
 
 int64_t plog_first_base(const struct plog *log);

@@ -15,6 +15,15 @@ enum { PLOG_NAME_MAX = 256 };
 // An empty file has the generation in its name, so that a full disk can take the next one.
 #define PLOG_GENERATION_PREFIX "reeve-generation-"
 
+// Kafka's names for other folders of a partition: <topic>-<partition>.<id> and one of these.
+#define PLOG_FUTURE "-future" // the copy of a move
+#define PLOG_DELETE "-delete" // to be removed
+#define PLOG_STRAY  "-stray"  // for an operator to look at
+enum { PLOG_FOLDER_ID_DIGITS = 32 };
+// An empty file in the copy of a move. Kafka and every release of this broker remove a file with
+// such a name when they open the log.
+#define PLOG_COPY_MARK "04611686018427387903.index.deleted"
+
 enum plog_kind {
     PLOG_KIND_LOG,
     PLOG_KIND_INDEX,

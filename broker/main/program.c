@@ -29,7 +29,7 @@ enum err kprogram_open(struct kprogram *p)
         p->dirs_n++;
         p->was_clean &= plog_dir_was_clean(p->dirs[i]);
     }
-    return plog_refuse_duplicates(p->dirs, p->dirs_n);
+    return plog_resolve_duplicates(p->dirs, p->dirs_n);
 }
 
 static enum err claim_dirs(struct kprogram *p)

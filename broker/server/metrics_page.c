@@ -120,6 +120,13 @@ static void put_health(const struct kbroker *b, struct page *p)
     prom_gauge(&p->prom, "kafka_log_logmanager_offlinelogdirectorycount", NULL, (double)failed);
     prom_gauge(&p->prom, "reeve_broker_full_log_directories", "directories without space",
                (double)b->store.space.full_n);
+    prom_gauge(&p->prom, "reeve_broker_log_moves", "replicas that move to another directory",
+               (double)b->store.moves.n);
+    prom_counter(&p->prom, "reeve_broker_log_move_bytes_total", "bytes that such moves have copied",
+                 (double)b->store.moves.copied);
+    prom_counter(&p->prom, "reeve_broker_log_move_failures_total",
+                 "such moves that have failed, and have left their replica where it was",
+                 (double)b->store.moves.failures);
     prom_gauge(&p->prom, "reeve_broker_log_tasks",
                "appends, reads and other work on logs in progress", (double)b->store.tasks);
     prom_counter(&p->prom, "reeve_broker_log_stalls_total",

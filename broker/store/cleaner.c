@@ -76,7 +76,7 @@ static void put_task(struct kstore *s, void (*run)(struct kstore *s, struct ktas
 static void on_part(struct kstore *s, struct kstore_job *j)
 {
     struct kcleaner *c = &s->cleaner;
-    if (!c->more || c->work.log->queue->closes) {
+    if (!c->more || c->work.log->queue->closes || c->work.log->queue->is_copied) {
         put_task(s, end);
     } else if (plog_compact_can_swap(c->compaction)) {
         put_task(s, swap);
@@ -98,7 +98,9 @@ static void choose_log(struct kstore *s)
     struct kqueue *best = NULL;
     for (size_t i = 0; i < s->logs_n; i++) {
         struct kqueue *q = s->logs[i]->queue;
-        best = !q->closes && q->dirty_ratio > (best ? best->dirty_ratio : 0) ? q : best;
+        best = !q->closes && !q->is_copied && q->dirty_ratio > (best ? best->dirty_ratio : 0)
+                   ? q
+                   : best;
     }
     if (best) {
         c->state = KCLEANER_COMPACTING;
@@ -141,7 +143,7 @@ static void on_timer(void *owner)
     kloop_after(s->loop, &s->cleaner.timer, s->cleaner.backoff_ms);
 }
 
-void kstore_configure(struct kstore *s)
+void kcleaner_configure(struct kstore *s)
 {
     if (s->set->cleaner && s->set->cleaner_backoff_ms != s->cleaner.backoff_ms) {
         s->cleaner.backoff_ms = s->set->cleaner_backoff_ms;
@@ -157,5 +159,4 @@ void kcleaner_init(struct kstore *s)
                                    .tour = {.visit = visit, .wants = compacts, .done = choose_log},
                                    .job = {.job.run = run_part, .done = on_part}};
     ktimer_init(&s->cleaner.timer, on_timer, s);
-    kstore_configure(s);
 }

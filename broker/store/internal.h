@@ -74,6 +74,10 @@ struct kqueue {
     bool has_unsynced_segment; // other than the active one
     double dirty_ratio;        // when the cleaner last looked; 0: no compaction is due
 
+    struct kmove *move; // to another directory, or NULL
+    bool is_copied;     // for that move, so it is not compacted
+    bool changes_dir;   // the last step of a move is in flight, which may be a cancelled one
+
     // Only for the job that has the log.
     int64_t flush_messages;
     int64_t unsynced; // records since the last sync began
@@ -146,9 +150,9 @@ void kcheck_begin(struct kqueue *q);          // for the first works of q->order
 struct kopener {
     struct kstore_job job; // first; on the log lane
     struct ktasks next, running;
-    bool closes_all;   // no client waits, so the logs of the job share their syncs
-    int64_t room;      // the job may open so many more logs
-    size_t *dirs_used; // the number of logs in each directory; only for the job
+    bool closes_all;           // no client waits, so the logs of the job share their syncs
+    int64_t room;              // the job may open so many more logs
+    _Atomic size_t *dirs_used; // the number of logs in each directory
 };
 
 void kopener_init(struct kstore *s);
@@ -280,6 +284,7 @@ struct kcleaner {
 };
 
 void kcleaner_init(struct kstore *s);
+void kcleaner_configure(struct kstore *s);
 void kcleaner_on_synced(struct kstore *s);
 
 // ---- space.c

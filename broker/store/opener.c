@@ -30,24 +30,26 @@ static enum err open_existing(struct plog_dir *d, struct kwork *w, struct wall n
     return e ? e : plog_open(d, &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING, now, log);
 }
 
-static bool is_better_dir(const struct kstore *s, size_t i, size_t than)
+// Lower is better. A cordoned directory is used only if all others have failed.
+static int rank_of(const struct kstore *s, size_t i, size_t wanted)
 {
-    if (s->dirs_failed[i] || s->dirs_failed[than]) {
-        return !s->dirs_failed[i];
-    }
-    return s->dirs_full[i] == s->dirs_full[than]
-               ? s->opener.dirs_used[i] < s->opener.dirs_used[than]
-               : s->dirs_full[than];
+    return 8 * s->dirs_failed[i] + 4 * s->dirs_cordoned[i] + 2 * s->dirs_full[i] + (i != wanted);
 }
 
-// Uses the directory that has the log, or else a sound directory with space and the fewest logs.
+static bool is_better_dir(const struct kstore *s, size_t i, size_t than, size_t wanted)
+{
+    int a = rank_of(s, i, wanted), b = rank_of(s, than, wanted);
+    return a == b ? s->opener.dirs_used[i] < s->opener.dirs_used[than] : a < b;
+}
+
+// Uses the directory that has the log, or else the best one with the fewest logs.
 static enum err open_log(struct kstore *s, struct kwork *w)
 {
     struct kstore_log *l = w->log;
     enum err e = ERR_NOTFOUND;
     size_t best = 0;
     for (size_t i = 0; i < s->dirs_n && e == ERR_NOTFOUND; i++) {
-        if (is_better_dir(s, i, best)) {
+        if (is_better_dir(s, i, best, w->open.wanted_dir)) {
             best = i;
         }
         if (s->dirs_failed[i] && w->open.is_new) {
@@ -177,6 +179,9 @@ static void on_opened(struct kstore *s, const struct kwork *w)
         kstore_note_state(s, w->log, &w->state);
         ksyncs_watch(q, &w->state);
     }
+    if (!w->error && q->openers == 1) {
+        kmoves_on_opened(s, w);
+    }
 }
 
 static void unlist(struct kstore *s, struct kqueue *q)
@@ -219,6 +224,9 @@ void kopener_put(struct kstore *s, struct ktask *t)
     q->openers++;
     q->closes = t->op != KTASK_OPEN;
     kloop_cancel(s->loop, &q->flush_timer);
+    if (q->closes) {
+        kmoves_on_closing(s, t->work);
+    }
     TAILQ_INSERT_TAIL(&s->opener.next, t, link);
 }
 
@@ -248,6 +256,9 @@ void kopener_turn(struct kstore *s)
         }
         if (l->queue->is_listed) {
             unlist(s, l->queue);
+        }
+        if (t->op == KTASK_OPEN) {
+            t->work->open.wanted_dir = kmoves_wanted_dir(s, &t->work->open.id);
         }
         TAILQ_REMOVE(&o->next, t, link);
         TAILQ_INSERT_TAIL(&o->running, t, link);

@@ -97,6 +97,11 @@ static bool holds_log(const struct ktask *t)
     return t->op == KTASK_TRUNCATE || (t->op == KTASK_RUN && !t->is_short);
 }
 
+bool kstore_is_open(const struct kstore_log *l)
+{
+    return l->queue && l->queue->is_listed && !l->queue->openers;
+}
+
 bool kstore_is_held(const struct kstore_log *l)
 {
     return l->queue && l->queue->holders;
@@ -303,7 +308,8 @@ static struct kwork *next_ordered(const struct kqueue *q)
     if (!w || mixes(w)) {
         return w && !kcheck_is_needed(w) ? w : NULL;
     }
-    bool must_wait = !STAILQ_EMPTY(&q->reads) || (q->lap && q->sync_state == KSYNC_RUNS);
+    bool must_wait = !STAILQ_EMPTY(&q->reads) ||
+                     ((q->lap || w->task->excludes_syncs) && q->sync_state == KSYNC_RUNS);
     return STAILQ_EMPTY(&q->written) && !(holds_log(w->task) && must_wait) ? w : NULL;
 }
 

@@ -2,6 +2,7 @@
 #include "broker/store/store.h"
 
 #include "base/mem.h"
+#include "broker/config/log_dirs.h"
 
 // ---- retention
 
@@ -31,6 +32,7 @@ void kstore_init(struct kstore *s, struct kloop *loop, const struct ksettings *s
                          .dirs_n = dirs_n,
                          .dirs_failed = mem_zalloc((dirs_n + 1) * sizeof(*s->dirs_failed)),
                          .dirs_full = mem_zalloc((dirs_n + 1) * sizeof(*s->dirs_full)),
+                         .dirs_cordoned = mem_zalloc((dirs_n + 1) * sizeof(*s->dirs_cordoned)),
                          .space.dirs = mem_zalloc((dirs_n + 1) * sizeof(struct kspace_dir)),
                          .retention.tour.visit = {.op = KTASK_RUN, .run = apply_retention}};
     TAILQ_INIT(&s->appends);
@@ -42,18 +44,30 @@ void kstore_init(struct kstore *s, struct kloop *loop, const struct ksettings *s
     ktimer_init(&s->retention.timer, on_retention_timer, s);
     kloop_after(loop, &s->retention.timer, set->retention_check_ms);
     kcleaner_init(s);
+    kmoves_init(s);
+    kstore_configure(s);
+}
+
+void kstore_configure(struct kstore *s)
+{
+    kcleaner_configure(s);
+    for (size_t i = 0; i < s->dirs_n; i++) {
+        s->dirs_cordoned[i] = klog_dirs_is_cordoned(s->set, i);
+    }
 }
 
 void kstore_fini(struct kstore *s)
 {
     must(kstore_is_idle(s));
     must(s->logs_n == 0);
+    kmoves_fini(s);
     kreads_fini(&s->reads);
     kjournals_fini(s);
     kchecks_trim(&s->checks);
     kqueues_fini(&s->queues);
     mem_free(s->space.dirs);
-    mem_free(s->opener.dirs_used);
+    mem_free((void *)s->opener.dirs_used);
+    mem_free((void *)s->dirs_cordoned);
     mem_free((void *)s->dirs_failed);
     mem_free((void *)s->dirs_full);
     mem_free((void *)s->logs);
@@ -62,7 +76,7 @@ void kstore_fini(struct kstore *s)
 bool kstore_is_idle(const struct kstore *s)
 {
     return !s->tasks && !s->jobs && !s->syncs.in_round && s->cleaner.state == KCLEANER_IDLE &&
-           kreads_is_idle(&s->reads);
+           kreads_is_idle(&s->reads) && kmoves_are_idle(s);
 }
 
 // ---- jobs
@@ -97,6 +111,7 @@ void kstore_turn(struct kstore *s)
     ktour_turn(s, &s->retention.tour);
     ktour_turn(s, &s->syncs.tour);
     ktour_turn(s, &s->cleaner.tour);
+    kmoves_turn(s);
     kqueues_turn(s); // so that the journals know of the appends that begin
     kjournals_turn(s);
     kqueues_turn(s);

@@ -18,6 +18,7 @@
 #include "broker/base/loop.h"
 #include "broker/config/settings.h"
 #include "broker/store/internal.h"
+#include "broker/store/moves.h"
 
 struct kstore {
     struct env *env;
@@ -25,7 +26,7 @@ struct kstore {
     const struct ksettings *set;
     struct plog_dir **dirs; // of log.dirs
     size_t dirs_n;
-    _Atomic bool *dirs_failed, *dirs_full; // for each directory; jobs read them, too
+    _Atomic bool *dirs_failed, *dirs_full, *dirs_cordoned; // for each one; jobs read them, too
     // For broker/replica, which clears them.
     bool dirs_changed;  // a directory has failed, is full, or has space again
     bool may_open_more; // logs for which there was no space should be retried
@@ -43,6 +44,7 @@ struct kstore {
     struct kjournals journals;
     struct kcleaner cleaner;
     struct kspace space;
+    struct kmoves moves;
     struct {
         struct ktimer timer;
         struct ktour tour;
@@ -53,11 +55,12 @@ struct kstore {
 void kstore_init(struct kstore *s, struct kloop *loop, const struct ksettings *set,
                  struct plog_dir **dirs, size_t dirs_n);
 void kstore_fini(struct kstore *s);      // when the store is idle
-void kstore_configure(struct kstore *s); // after log.cleaner.backoff.ms may have changed
+void kstore_configure(struct kstore *s); // after the settings have changed
 bool kstore_is_idle(const struct kstore *s);
 
 void kstore_put(struct kstore *s, struct ktask *task);
 void kstore_set_high_watermark(struct kstore_log *l, int64_t offset);
+bool kstore_is_open(const struct kstore_log *l); // and no task is about to close it
 // Whether retention, a truncation or the like has the log, so that other works would wait long.
 bool kstore_is_held(const struct kstore_log *l);
 // Ends a round of the loop: starts the jobs that can begin.

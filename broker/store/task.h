@@ -69,6 +69,7 @@ struct kwork {
             struct plog_id id;
             struct plog_conf conf;
             int64_t flush_messages;
+            size_t wanted_dir;  // for a log that is created; the store's
             bool is_new;        // so the log cannot be in a directory that has failed
             bool is_relied_on;  // the cluster counts on the records of this replica
             bool is_incomplete; // out: the log may have lost some of those records
@@ -137,7 +138,8 @@ struct ktask {
     bool is_short;                                     // RUN: it does not wait for the disk
 
     // The store's.
-    int32_t left; // works that have not completed
+    bool excludes_syncs; // RUN: it waits until no sync of its log runs
+    int32_t left;        // works that have not completed
     struct wall now;
     struct mono since; // if it appends: it is in kstore.appends from then on
     TAILQ_ENTRY(ktask) appends_link;

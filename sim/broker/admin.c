@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // An administrator. It creates the steady topic. During the storm it moves partitions of all
-// topics, cancels moves, asks for preferred leaders, and creates, grows, trims and deletes the
+// topics between brokers and directories, cancels moves, asks for preferred leaders, and creates, grows, trims and deletes the
 // scratch topic. Most answers do not matter: whatever has begun must end, and lose nothing.
 #include "sim/broker/user.h"
 
@@ -64,6 +64,17 @@ static void reassign(struct user *u, const struct partition *p)
     user_ask(u, u->controller, KAPI_alter_partition_reassignments, 0, &q);
 }
 
+// The broker may not have the replica, or not yet.
+static void change_dir(struct user *u, const struct partition *p, const struct broker *b)
+{
+    struct alter_replica_log_dirs_request_dir_topic t = {slice_str(p->topic->name),
+                                                         &(int32_t){p->index}, 1};
+    const char *path = b->settings.dirs[world_below(u->w, b->settings.dirs_n)];
+    struct alter_replica_log_dirs_request_dir to = {slice_str(path), &t, 1};
+    user_ask(u, b->id, KAPI_alter_replica_log_dirs, 2,
+             &(struct alter_replica_log_dirs_request){&to, 1});
+}
+
 static const struct partition *any_partition(struct user *u)
 {
     const struct partition *p = NULL;
@@ -81,6 +92,8 @@ static void begin_round(struct user *u)
 {
     const struct truth *truth = &u->cluster->truth;
     const struct topic *scratch = truth_topic(truth, topic_names[SCRATCH]);
+    const struct broker *b =
+        &u->cluster->brokers[world_below(u->w, (uint64_t)u->cluster->brokers_n)];
     if (user_controller(u) < 0 || user_updates_features(u)) {
         return;
     }
@@ -90,6 +103,8 @@ static void begin_round(struct user *u)
         create(u, SCRATCH, 2);
     } else if (u->cluster->stage != STAGE_STORM || u->cluster->trial.kind != FAULTS) {
         user_succeed(u);
+    } else if (b->settings.dirs_n > 1 && world_chance(u->w, 2, 3)) {
+        change_dir(u, any_partition(u), b);
     } else if (world_chance(u->w, 2, 5)) {
         change_scratch(u, scratch);
     } else if (world_chance(u->w, 1, 4)) {

@@ -105,6 +105,12 @@ static bool replicas_are_equal(const struct cluster *c, struct buf *why)
 
 bool cluster_is_at_rest(const struct cluster *c, struct buf *why)
 {
+    for (int32_t id = 0; id < c->brokers_n; id++) {
+        if (c->brokers[id].run.broker->store.moves.n) {
+            buf_fmt(why, "a move between the directories of broker %d has not ended", id);
+            return false;
+        }
+    }
     return (c->truth.lost || all_partitions(c, partition_is_at_rest, why)) &&
            (c->truth.serves_holes || replicas_are_equal(c, why));
 }

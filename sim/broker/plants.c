@@ -2,6 +2,7 @@
 //
 // The planted bugs that reach into a broker from outside: they change its news, its state or its
 // tasks. Those of the users change a request or an answer, and are where that is made.
+#include "broker/log/names.h"
 #include "broker/server/parts.h"
 #include "broker/zk/source_internal.h"
 #include "sim/broker/cluster.h"
@@ -54,6 +55,23 @@ static void plant_in_work(struct world *w, enum ktask_op op, struct kwork *work)
     }
 }
 
+struct spoiling {
+    struct crashdisk *disk;
+    const char *dir;
+};
+
+static void spoil_copy(void *ctx, const char *folder, uint64_t size)
+{
+    (void)size;
+    enum { IN_HEADER = 30 }; // of the first batch, and below its checksum
+    const struct spoiling *s = ctx;
+    char path[PLOG_PATH_MAX];
+    plog_path(path, s->dir, folder, "/00000000000000000000.log");
+    if (strstr(folder, PLOG_FUTURE) && crashdisk_peek(s->disk, path).n > IN_HEADER) {
+        crashdisk_poke(s->disk, path, IN_HEADER, 0x55, 1);
+    }
+}
+
 static void let_requests_overtake(struct kbroker *core)
 {
     for (size_t i = 0; i < core->net.at_cap; i++) {
@@ -82,6 +100,10 @@ void plant_in_broker(struct broker *b)
     }
     if (w->opt.plant == PLANT_OLD_FEATURES && core->meta.ready) {
         core->meta.features.epoch = 1;
+    }
+    for (size_t i = 0; w->opt.plant == PLANT_WRONG_COPY && i < b->settings.dirs_n; i++) {
+        struct spoiling s = {b->host->disk, b->settings.dirs[i]};
+        (void)!crashdisk_list_dirs(s.disk, s.dir, spoil_copy, &s);
     }
     core->loop.health.is_isolated &= w->opt.plant != PLANT_LONE_LEADER;
     core->loop.health.stays &= w->opt.plant != PLANT_NO_STAY;

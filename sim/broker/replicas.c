@@ -6,6 +6,7 @@
 //   offset of a record never changes.
 // - Each in-sync replica has all that is committed. So the high watermark never passes one of them,
 //   and no acknowledged record is lost while one of them lives. The same holds for eligible ones.
+// - A replica that has had committed records, and has lost nothing, does not count as incomplete.
 #include <inttypes.h>
 
 #include "base/crc32c.h"
@@ -96,7 +97,8 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
     if (log->failed && r->open->core.role != KPART_LEADER) { // perhaps within a truncation
         return;
     }
-    if (r->cuts != log->cuts || log->end < r->checked) {
+    if (r->cuts != log->cuts || log->end < r->checked || r->dir != log->dir) {
+        r->dir = log->dir;
         r->cuts = log->cuts;
         r->checked = r->segment = -1;
     }
@@ -208,6 +210,11 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     r->end = is->log.plog->end;
     if (is->core.role == KPART_LEADER) {
         check_leader(truth, p, id, &is->core);
+    }
+    if (is->condition.is_incomplete && r->intact_to && !r->damaged && !r->hole && !truth->lost &&
+        !p->topic->deleted) {
+        report_fail(&truth->w->report,
+                    "%s counts as incomplete on broker %d, which has lost nothing", p->name, id);
     }
     if (truth->lost || (p->topic->deleted && r->damaged) || is->condition.is_incomplete) {
         return;

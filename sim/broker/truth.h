@@ -41,9 +41,10 @@ struct entry {
 struct replica {
     const struct kreplica *open; // NULL: its log is closed, or its broker is down
     int64_t end;
-    int64_t checked;          // it equals the truth below this offset
-    uint64_t cuts, old_bytes; // of its log, at that time
-    int64_t segment;          // the base of the file, and the place in it, where the check goes on
+    int64_t checked;            // it equals the truth below this offset
+    uint64_t cuts, old_bytes;   // of its log, at that time
+    const struct plog_dir *dir; // after a move, all is checked again
+    int64_t segment; // the base of the file, and the place in it, where the check goes on
     size_t at;
     bool crashed; // and has not caught up since, so the controller cannot know that it is intact
     bool damaged;

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "broker/log/duplicates.h"
 #include "broker/server/parts.h"
 #include "broker/wire/batch.h"
 
@@ -115,10 +116,14 @@ static void start(struct krig *r)
         .self = {.id = r->id, .cluster_id = "cluster", .host_name = "host"},
         .cluster = {on_ask, r},
         .quorum = &r->quorum,
-        .dirs = &r->dir,
-        .dirs_n = 1,
+        .dirs = r->dirs,
+        .dirs_n = r->dirs_n = r->set.dirs_n,
     };
-    assert_int_equal(plog_dir_open(&r->f->env, "/kafka", &r->dir), ERR_OK);
+    for (size_t i = 0; i < r->dirs_n; i++) {
+        const char *path = r->dirs_n > 1 ? r->set.dirs[i] : "/kafka";
+        assert_int_equal(plog_dir_open(&r->f->env, path, &r->dirs[i]), ERR_OK);
+    }
+    assert_int_equal(plog_resolve_duplicates(r->dirs, r->dirs_n), ERR_OK);
     assert_int_equal(kbroker_new(&r->f->env, &parts, &r->b), ERR_OK);
     tell_self(r);
     krig_turn(r);
@@ -187,7 +192,9 @@ void krig_crash(struct krig *r, bool power)
         crashdisk_crash_after(r->f->disk, 1);
     }
     stop(r);
-    (void)!plog_dir_close(&r->dir, false, -1);
+    for (size_t i = 0; i < r->dirs_n; i++) {
+        (void)!plog_dir_close(&r->dirs[i], false, -1);
+    }
     fake_env_reboot(r->f, power);
     start(r);
 }
@@ -197,7 +204,9 @@ void krig_free(struct krig **rp)
     struct krig *r = *rp;
     *rp = NULL;
     stop(r);
-    assert_int_equal(plog_dir_close(&r->dir, true, -1), ERR_OK);
+    for (size_t i = 0; i < r->dirs_n; i++) {
+        assert_int_equal(plog_dir_close(&r->dirs[i], true, -1), ERR_OK);
+    }
     ksettings_fini(&r->set);
     arena_fini(&r->mem);
     fake_env_free(&r->f);

@@ -15,7 +15,8 @@ struct krig {
     struct fake_env *f;
     struct ksettings set;
     struct kbroker *b;
-    struct plog_dir *dir;
+    struct plog_dir *dirs[3]; // "/kafka", unless log.dirs names several
+    size_t dirs_n;
     struct kcluster_change *asks[KRIG_ASKS]; // of the cluster, oldest first
     size_t asks_n;
     struct kquorum_port quorum;

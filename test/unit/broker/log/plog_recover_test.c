@@ -461,7 +461,7 @@ static void test_a_partition_in_two_directories_is_refused(void **state)
         struct plog_dir *dirs[2];
         assert_int_equal(plog_dir_open(&k.f->env, PKIT_DIR, &dirs[0]), ERR_OK);
         assert_int_equal(plog_dir_open(&k.f->env, "/two", &dirs[1]), ERR_OK);
-        assert_int_equal(plog_refuse_duplicates(dirs, 2), cases[i].result);
+        assert_int_equal(plog_resolve_duplicates(dirs, 2), cases[i].result);
         assert_int_equal(fake_env_logged(k.f, PKIT_LOG " and /two/t-0"), cases[i].result != ERR_OK);
         plog_dir_close(&dirs[0], false, -1);
         plog_dir_close(&dirs[1], false, -1);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The broker's core with its logs in a simulated world: producers, a consumer and a group that
-// commits, while the process or the machine dies at any file call. Each seed is one history.
+// commits, while the process or the machine dies at any file call. In half of the seeds the logs
+// also move between directories. Each seed is one history.
 //
 // What must hold: an offset never has another record; a record or commit that was acknowledged
 // stays; each idempotent producer has its records in the log once and in order, although it sends
@@ -52,7 +53,7 @@ struct world {
     struct rng rng;
     bool synced; // before the answer
     struct producer producers[PRODUCERS];
-    struct client consumer, committer;
+    struct client consumer, committer, mover;
     int32_t fetched;                    // partition of the consumer's fetch
     int64_t commits, committed;         // offsets 1, 2, 3 ...: sent, acknowledged
     int64_t starts[PARTITIONS];         // of the logs
@@ -217,12 +218,26 @@ static void check_commits(struct world *w, bool lossy)
 
 // ---- the world
 
+static void move_a_log(struct world *w)
+{
+    int32_t partition = (int32_t)below(w, PARTITIONS + 1);
+    struct alter_replica_log_dirs_request_dir_topic t = {
+        .name = slice_str(partition < PARTITIONS ? "t" : "__consumer_offsets"),
+        .partitions = &(int32_t){partition % PARTITIONS},
+        .partitions_n = 1};
+    struct alter_replica_log_dirs_request_dir d = {
+        .path = slice_str(w->r->set.dirs[below(w, 3)]), .topics = &t, .topics_n = 1};
+    send_request(w, &w->mover, KAPI_alter_replica_log_dirs, 2,
+                 &(struct alter_replica_log_dirs_request){.dirs = &d, .dirs_n = 1});
+}
+
 static void connect_all(struct world *w)
 {
     for (int i = 0; i < PRODUCERS; i++) {
         w->producers[i].c = (struct client){.conn = krig_connect(w->r)};
     }
     w->consumer = (struct client){.conn = krig_connect(w->r)};
+    w->mover = (struct client){.conn = krig_connect(w->r)};
     w->committer = (struct client){.conn = krig_connect(w->r)};
 }
 
@@ -245,7 +260,9 @@ static void act(struct world *w)
 {
     struct producer *p = &w->producers[below(w, PRODUCERS)];
     uint32_t what = below(w, 20);
-    if (what < 8 && p->sent - p->acknowledged < WINDOW) {
+    if (w->r->dirs_n > 1 && below(w, 30) == 0) {
+        move_a_log(w);
+    } else if (what < 8 && p->sent - p->acknowledged < WINDOW) {
         produce(w, p);
     } else if (what < 10 && w->consumer.first == w->consumer.next) {
         fetch(w, (int32_t)below(w, PARTITIONS), below(w, 50), (int32_t)below(w, 500));
@@ -345,8 +362,11 @@ static void run_seed(uint64_t seed)
 {
     static struct world w;
     w = (struct world){.rng = {seed}, .synced = seed % 2};
-    w.r = krig_new(w.synced ? "log.segment.bytes=700\nlog.flush.interval.messages=1\n"
-                            : "log.segment.bytes=700\n");
+    char settings[200];
+    snprintf(settings, sizeof(settings), "log.segment.bytes=700\n%s%s",
+             w.synced ? "log.flush.interval.messages=1\n" : "",
+             seed % 4 < 2 ? "log.dirs=/a,/b,/c\n" : "");
+    w.r = krig_new(settings);
     w.r->f->rng.state = seed;
     w.r->f->cold_one_in = (uint32_t)(seed % 3);
     for (int i = 0; i < PRODUCERS; i++) {

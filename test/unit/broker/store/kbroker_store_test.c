@@ -176,7 +176,7 @@ static enum err count_sync(struct env *e, int fd)
 // Returns whether the directory was closed cleanly. If so, all files must have been durable.
 static bool check_stopped(struct krig *r)
 {
-    bool clean = !r->dir->unclean;
+    bool clean = !r->dirs[0]->unclean;
     if (clean) {
         crashdisk_lose_unsynced(r->f->disk);
     }
@@ -240,7 +240,7 @@ static void a_new_log_rewrites_the_checkpoints_only_if_they_name_it(void **state
     assert_int_equal(fake_env_peek(r->f, path).n, size);
     krig_topic(r, "t0", 1);
     assert_int_equal(fake_env_peek(r->f, path).n, size - 2 * strlen("t0 0 1\n"));
-    assert_int_equal(r->dir->n, TOPICS);
+    assert_int_equal(r->dirs[0]->n, TOPICS);
     krig_free(&r);
 }
 

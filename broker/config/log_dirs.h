@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The folders of log.dirs, as clients and cordoned.log.dirs name them.
+#pragma once
+
+#include "broker/config/settings.h"
+
+// Returns the index in s->dirs, or s->dirs_n. Slashes at the end of a path do not count.
+size_t klog_dirs_find(const struct ksettings *s, struct slice path);
+bool klog_dirs_is_cordoned(const struct ksettings *s, size_t dir);
+bool klog_dirs_has_cordoned(const struct ksettings *s); // every folder that the setting names

@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Partitions that move between the folders of log.dirs while clients write and read.
+`make e2e-long ONLY=broker_log_dirs` uses Kafka's tools, on three nodes that are killed."""
+import json
+import os
+import random
+import time
+
+import kwire
+import nodes
+import pytest
+from brokers import kcat
+from harness import poll_until
+from kafka_java import RELEASE_4, java, tool
+from stream import Stream
+
+LONG_S = float(os.environ.get("REEVE_E2E_LONG", "0"))
+RATE = "replica.alter.log.dirs.io.max.bytes.per.second"
+
+
+def ask(broker, api, version, **values):
+    conn = kwire.Conn(broker.port)
+    try:
+        return conn.ask(api, version, values)
+    finally:
+        conn.close()
+
+
+def move(broker, folder, partitions, topic="t"):
+    answer = ask(broker, "alter_replica_log_dirs", 2, dirs=[
+        {"path": str(folder), "topics": [{"name": topic, "partitions": list(partitions)}]}])
+    return not any(p["error_code"] for p in answer["results"][0]["partitions"])
+
+
+def folders(folder, prefix="t-"):
+    return sorted(name for name in os.listdir(folder) if name.startswith(prefix))
+
+
+def test_a_move_goes_on_after_a_kill(make_broker, tmp_path):
+    one, two = tmp_path / "one", tmp_path / "two"
+    broker = make_broker(log_dirs=f"{one},{two}", num_partitions=2, log_segment_bytes=2000,
+                         offsets_topic_num_partitions=1, group_initial_rebalance_delay_ms=0,
+                         **{RATE: 1})
+    with Stream(tmp_path, broker.address) as stream:
+        stream.flows()
+        assert move(broker, two, (0, 1))
+        poll_until(lambda: any(n.endswith("-future") for n in folders(two)), 20, broker.log)
+        del broker.settings[RATE]
+        broker.restart(kill=True)
+        poll_until(lambda: (folders(one), folders(two)) == ([], ["t-0", "t-1"]), 20, broker.log)
+        stream.flows()
+
+
+@pytest.mark.skipif(not LONG_S, reason="make e2e-long ONLY=broker_log_dirs")
+def test_kafkas_tools_and_kills(tmp_path):
+    def reassign(*args):
+        return tool(first, "reassign.ReassignPartitionsCommand", "--reassignment-json-file", plan,
+                    *args, release=RELEASE_4)
+
+    def configs(*args):
+        return java("kafka.admin.ConfigCommand", "--bootstrap-server", first.address,
+                    "--entity-type", "broker-loggers", "--entity-name", 1, *args, release=RELEASE_4)
+
+    def write_plan(side):
+        plan.write_text(json.dumps({"version": 1, "partitions": [
+            {"topic": "t", "partition": i, "replicas": [1, 2, 3],
+             "log_dirs": [dirs[n][side] for n in cluster.nodes]} for i in range(3)]}))
+
+    def are_all_in(side):
+        return all(folders(dirs[n][side]) == ["t-0", "t-1", "t-2"] and
+                   not folders(dirs[n][1 - side]) for n in cluster.nodes)
+
+    plan = tmp_path / "plan.json"
+    settings = {"num.partitions": 3, "default.replication.factor": 2,
+                "log.flush.interval.messages": 1, "broker.session.timeout.ms": 3000,
+                "offsets.topic.num.partitions": 3}
+    with nodes.cluster(tmp_path, properties=settings) as cluster:
+        dirs = {n: [f"{n.directory}/{name}" for name in "ab"] for n in cluster.nodes}
+        for node in cluster.nodes:
+            node.properties["log.dirs"] = ",".join(dirs[node])
+        first = cluster.start().nodes[0]
+        with Stream(tmp_path, ",".join(n.address for n in cluster.nodes)) as stream:
+            stream.flows()
+            write_plan(1)  # a third of these replicas does not exist yet
+            reassign("--execute", "--replica-alter-log-dirs-throttle", 100000)
+            poll_until(lambda: stream.send() and are_all_in(1), 60, cluster.logs, every_s=0.2)
+            assert "Clearing broker-level throttles" in reassign("--verify")
+
+            write_plan(0)
+            reassign("--execute", "--replica-alter-log-dirs-throttle", 1)
+            described = tool(first, "LogDirsCommand", "--describe", release=RELEASE_4)
+            assert '"isFuture":true' in described
+            reassign("--cancel")
+            poll_until(lambda: are_all_in(1), 60, cluster.logs)
+
+            configs("--alter", "--add-config", "kafka.request.logger=DEBUG")
+            assert "kafka.request.logger=DEBUG" in configs("--describe")
+            first.wait_logged("DEBUG request describe_configs")
+
+            end = time.monotonic() + LONG_S
+            while time.monotonic() < end:
+                node = random.choice(cluster.nodes)
+                stream.send()
+                move(node, random.choice(dirs[node]), range(3))
+                time.sleep(random.random() * 0.05)  # where in the moves it is killed
+                node.kill()
+                node.start()
+                stream.flows()
+            poll_until(lambda: all(move(n, dirs[n][0], range(3)) for n in cluster.nodes) and
+                       are_all_in(0), 60, cluster.logs)
+            assert "is missing, cut short" not in cluster.logs()
+        assert kcat(first, "-L", "-t", "t").count("partition ") == 3
+        cluster.stop()

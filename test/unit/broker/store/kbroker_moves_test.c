@@ -1,0 +1,311 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Moves between the directories of log.dirs, as clients see them. plog_move_crash_test.c and
+// kbroker_crash_test.c have the crashes.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "broker/server/parts.h"
+#include "test/support/kbroker_rig.h"
+
+#define DIRS   "log.dirs=/a,/b,/c\nlog.segment.bytes=2000\n"
+#define SLOWLY "replica.alter.log.dirs.io.max.bytes.per.second=1000\n"
+#define ID     "0123456789abcdef0123456789abcdef"
+
+enum { RECORDS = 20, RECORD_BYTES = 400 };
+
+static uint32_t admin;
+
+static void produce(struct krig *r, int64_t from, int64_t to)
+{
+    char value[RECORD_BYTES + 1] = {0};
+    memset(value, 'x', RECORD_BYTES);
+    for (int64_t i = from; i < to; i++) {
+        assert_int_equal(krig_produce_keyed(r, admin, "t", "key", value)->base_offset, i);
+    }
+}
+
+// Topic t is in /a.
+static struct krig *setup(const char *properties)
+{
+    struct krig *r = krig_new(properties);
+    admin = krig_connect(r);
+    krig_topic(r, "t", 1);
+    produce(r, 0, RECORDS);
+    return r;
+}
+
+// Runs no job.
+static int16_t request(struct krig *r, const char *topic, const char *dir)
+{
+    struct alter_replica_log_dirs_request_dir_topic t = {slice_str(topic), &(int32_t){0}, 1};
+    struct alter_replica_log_dirs_request_dir to = {slice_str(dir), &t, 1};
+    struct buf b = {0};
+    krig_put_request(&b, KAPI_alter_replica_log_dirs, 2, 1,
+                     &(struct alter_replica_log_dirs_request){&to, 1});
+    krig_bytes(r, admin, buf_slice(&b));
+    buf_fini(&b);
+    krig_end_round(r);
+    const struct alter_replica_log_dirs_response *a =
+        krig_answer(r, admin, KAPI_alter_replica_log_dirs, 2, 1);
+    return a->results->partitions->error_code;
+}
+
+static const struct describe_log_dirs_response_result *describe(struct krig *r)
+{
+    krig_ask(r, admin, KAPI_describe_log_dirs, 5, 1, &(struct describe_log_dirs_request){0});
+    const struct describe_log_dirs_response *a =
+        krig_answer(r, admin, KAPI_describe_log_dirs, 5, 1);
+    return a->results;
+}
+
+static void count(void *n, const char *name, uint64_t size)
+{
+    (void)name, (void)size;
+    ++*(int *)n;
+}
+
+// For each directory: L has the log, F has its copy, and - has no folder.
+static void assert_places(struct krig *r, const char *expected)
+{
+    krig_turn(r);
+    const struct describe_log_dirs_response_result *dirs = describe(r);
+    char found[4] = "---";
+    for (size_t i = 0; i < 3; i++) {
+        int folders = 0;
+        assert_int_equal(crashdisk_list_dirs(r->f->disk, r->set.dirs[i], count, &folders), ERR_OK);
+        assert_int_equal(folders, dirs[i].topics_n);
+        if (dirs[i].topics_n) {
+            found[i] = dirs[i].topics->partitions->is_future_key ? 'F' : 'L';
+        }
+    }
+    assert_string_equal(found, expected);
+}
+
+static void pass_s(struct krig *r, int seconds)
+{
+    for (int i = 0; i < 10 * seconds; i++) {
+        krig_pass_ms(r, 100);
+    }
+}
+
+static struct kstore_log *log_of_t(struct krig *r)
+{
+    return &kreplica_get(&r->b->replicas, SLICE_LIT("t"), 0)->log;
+}
+
+static void restart(struct krig *r)
+{
+    krig_crash(r, false);
+    admin = krig_connect(r);
+    krig_topic(r, "t", 1);
+}
+
+static void test_a_throttled_move_shows_its_progress(void **state)
+{
+    (void)state;
+    struct krig *r = setup(DIRS SLOWLY);
+    assert_int_equal(request(r, "t", "/b/"), KERR_NONE);
+    pass_s(r, 5);
+    assert_int_equal(request(r, "t", "/b"), KERR_NONE); // the same move goes on
+    assert_places(r, "LF-");
+    const struct describe_log_dirs_response_partition *copy = describe(r)[1].topics->partitions;
+    assert_in_range(copy->partition_size, 4000, 5600);
+    assert_in_range(copy->offset_lag, 8, 12);
+    krig_tell_setting(r, "brokers/7", "replica.alter.log.dirs.io.max.bytes.per.second", "1000000");
+    pass_s(r, 1);
+    assert_places(r, "-L-");
+    assert_int_equal(describe(r)[1].topics->partitions->partition_size, log_of_t(r)->state.bytes);
+    produce(r, RECORDS, RECORDS + 1);
+    krig_free(&r);
+}
+
+static void test_a_move_is_redirected_and_cancelled(void **state)
+{
+    (void)state;
+    struct krig *r = setup(DIRS SLOWLY);
+    request(r, "t", "/b");
+    pass_s(r, 1);
+    request(r, "t", "/c");
+    assert_places(r, "L-F");
+    request(r, "t", "/a");
+    assert_places(r, "L--");
+    restart(r);
+    assert_places(r, "L--");
+    krig_free(&r);
+}
+
+// A cancellation, a deletion or a stop comes after any number of the move's jobs.
+static void test_an_end_at_any_moment(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 3 * 7; i++) {
+        struct krig *r = setup(DIRS "log.flush.interval.messages=1\n");
+        request(r, "t", "/b");
+        for (int jobs = i / 3; jobs > 0; jobs--) {
+            (void)(krig_run_work(r, ENV_WORK_SHORT) || krig_run_work(r, ENV_WORK_WAIT));
+            krig_end_round(r);
+        }
+        if (i % 3 == 0) {
+            request(r, "t", "/a");
+            assert_places(r, "L--");
+            produce(r, RECORDS, RECORDS + 1);
+        } else if (i % 3 == 1) {
+            krig_topic_with(r, &(struct kcluster_topic){
+                                   .name = SLICE_LIT("t"), .partitions_n = 1, .deleting = true});
+            assert_places(r, "---");
+        }
+        krig_free(&r);
+    }
+}
+
+static void test_the_log_is_served_while_its_copy_hangs(void **state)
+{
+    (void)state;
+    struct krig *r = setup(DIRS);
+    request(r, "t", "/b");
+    assert_true(krig_run_work(r, ENV_WORK_WAIT));
+    krig_run_short_jobs(r);
+    krig_send_record(r, admin, "t", "value");
+    krig_run_short_jobs(r);
+    assert_int_equal(krig_produced(r, admin)->base_offset, RECORDS);
+    krig_tell_gone(r, "t");
+    krig_run_short_jobs(r);
+    assert_int_equal(r->b->store.logs_n, 0);
+    krig_free(&r);
+}
+
+static void test_compaction_waits_for_the_end(void **state)
+{
+    (void)state;
+    struct krig *r = setup(DIRS SLOWLY "log.cleanup.policy=compact\nlog.cleaner.backoff.ms=1000\n");
+    int64_t bytes = log_of_t(r)->state.bytes;
+    request(r, "t", "/b");
+    pass_s(r, 5);
+    assert_int_equal(plog_state(log_of_t(r)->plog).bytes, bytes);
+    pass_s(r, 10);
+    assert_places(r, "-L-");
+    assert_true(plog_state(log_of_t(r)->plog).bytes < bytes / 2);
+    krig_free(&r);
+}
+
+static void test_a_move_outlives_a_restart(void **state)
+{
+    (void)state;
+    struct krig *r = setup(DIRS SLOWLY);
+    request(r, "t", "/c");
+    pass_s(r, 3);
+    restart(r);
+    assert_places(r, "L-F");
+    pass_s(r, 15);
+    assert_places(r, "--L");
+    restart(r);
+    produce(r, RECORDS, RECORDS + 1);
+    krig_free(&r);
+}
+
+static void test_the_folders_that_kafka_leaves(void **state)
+{
+    (void)state;
+    struct krig *r = setup(DIRS);
+    fake_env_plant(r->f, "/b/t-0." ID "-future/00000000000000000000.log", SLICE_LIT("other bytes"));
+    fake_env_plant(r->f, "/a/t-0." ID "-future/00000000000000000000.log", SLICE_LIT(""));
+    restart(r);
+    assert_places(r, "-L-");
+    restart(r);
+    assert_int_equal(log_of_t(r)->state.damaged, -1);
+    produce(r, RECORDS, RECORDS + 1);
+    fake_env_plant(r->f, "/c/lost-0." ID "-future/00000000000000000000.log", SLICE_LIT("records"));
+    restart(r);
+    assert_int_equal(fake_env_peek(r->f, "/c/lost-0." ID "-stray/00000000000000000000.log").n, 7);
+    krig_free(&r);
+}
+
+static void test_a_move_fills_no_disk(void **state)
+{
+    (void)state;
+    struct krig *r = setup(DIRS);
+    crashdisk_set_capacity(r->f->disk, crashdisk_used(r->f->disk) * 3 / 2);
+    request(r, "t", "/b");
+    assert_places(r, "L--");
+    assert_true(fake_env_logged(r->f, "t-0 cannot be moved to /b"));
+    assert_false(crashdisk_refused(r->f->disk));
+    assert_int_equal(r->b->store.moves.failures, 1);
+    produce(r, RECORDS, RECORDS + 1);
+    crashdisk_set_capacity(r->f->disk, UINT64_MAX);
+    krig_free(&r);
+}
+
+static void test_a_replica_is_created_where_it_is_wanted(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(DIRS);
+    admin = krig_connect(r);
+    assert_int_equal(request(r, "t", "/c"), KERR_UNKNOWN_TOPIC_OR_PARTITION);
+    assert_int_equal(request(r, "t", "/d"), KERR_LOG_DIR_NOT_FOUND);
+    assert_int_equal(request(r, "../t", "/b"), KERR_UNKNOWN_TOPIC_OR_PARTITION);
+    krig_topic(r, "t", 1);
+    assert_places(r, "--L");
+    assert_int_equal(r->b->store.moves.copied, 0);
+    assert_int_equal(r->b->store.moves.wanted.n, 0);
+    krig_free(&r);
+}
+
+static void test_a_long_name(void **state)
+{
+    (void)state;
+    char name[PLOG_TOPIC_MAX + 1] = {0};
+    struct krig *r = krig_new(DIRS);
+    admin = krig_connect(r);
+    memset(name, 'n', 213); // the longest that fits
+    krig_topic(r, name, 1);
+    assert_int_equal(request(r, name, "/b"), KERR_NONE);
+    assert_places(r, "-L-");
+    name[213] = 'n';
+    assert_int_equal(request(r, name, "/b"), KERR_INVALID_TOPIC);
+    krig_free(&r);
+}
+
+static void test_cordoned_directories(void **state)
+{
+    (void)state;
+    struct krig *r = setup(DIRS "cordoned.log.dirs=/a, /b/\n");
+    assert_places(r, "--L");
+    assert_true(describe(r)[1].is_cordoned);
+    assert_false(describe(r)[2].is_cordoned);
+    assert_int_equal(request(r, "t", "/b"), KERR_INVALID_REPLICA_ASSIGNMENT);
+    krig_tell_setting(r, "brokers/7", "cordoned.log.dirs", "/c");
+    assert_int_equal(request(r, "t", "/b"), KERR_NONE);
+    assert_places(r, "-L-");
+
+    krig_tell_setting(r, "brokers/7", "cordoned.log.dirs", "*");
+    struct create_topics_request_topic t = {
+        .name = SLICE_LIT("u"), .num_partitions = 1, .replication_factor = 1};
+    krig_ask(r, admin, KAPI_create_topics, 7, 1,
+             &(struct create_topics_request){&t, 1, 1000, true});
+    const struct create_topics_response *a = krig_answer(r, admin, KAPI_create_topics, 7, 1);
+    assert_int_equal(a->topics->error_code, KERR_INVALID_REPLICATION_FACTOR);
+    krig_free(&r);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_throttled_move_shows_its_progress),
+        cmocka_unit_test(test_a_move_is_redirected_and_cancelled),
+        cmocka_unit_test(test_an_end_at_any_moment),
+        cmocka_unit_test(test_the_log_is_served_while_its_copy_hangs),
+        cmocka_unit_test(test_compaction_waits_for_the_end),
+        cmocka_unit_test(test_a_move_outlives_a_restart),
+        cmocka_unit_test(test_the_folders_that_kafka_leaves),
+        cmocka_unit_test(test_a_move_fills_no_disk),
+        cmocka_unit_test(test_a_replica_is_created_where_it_is_wanted),
+        cmocka_unit_test(test_a_long_name),
+        cmocka_unit_test(test_cordoned_directories),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
