@@ -2,7 +2,7 @@
 //
 // TxnOffsetCommit: an OffsetCommit in a transaction. The transaction coordinator first verifies
 // that the group's partition belongs to the transaction, or from version 5 on adds it.
-#include "broker/api/handlers.h"
+#include "broker/api/groups.h"
 #include "broker/coord_runtime/coordinators.h"
 #include "broker/coord_runtime/verify.h"
 #include "broker/replica/manager.h"
@@ -23,27 +23,7 @@ struct txn_commit {
     struct kcoordinator_call *call; // of an OffsetCommit
 };
 
-// Gives the topic both its name and its id, and writes an error code for each of its partitions.
-static void resolve(struct krequest *r, struct offset_commit_request_topic *t, int16_t *errors)
-{
-    const struct ktopics *all = &r->handlers->meta->topics;
-    bool has_id = r->head.version >= VERSION_TOPIC_IDS;
-    const struct ktopic *known =
-        has_id ? ktopics_get_id(all, &t->topic_id) : ktopics_get(all, t->name);
-    if (known) {
-        t->name = arena_copy(&r->mem, known->image->name);
-        memcpy(t->topic_id.bytes, known->image->id, sizeof(t->topic_id.bytes));
-    }
-    for (int32_t i = 0; i < t->partitions_n; i++) {
-        int32_t index = t->partitions[i].partition_index;
-        bool exists = known && index >= 0 && index < known->image->partitions_n;
-        errors[i] = exists             ? KERR_NONE
-                    : has_id && !known ? KERR_UNKNOWN_TOPIC_ID
-                                       : KERR_UNKNOWN_TOPIC_OR_PARTITION;
-    }
-}
-
-static const struct offset_commit_request *as_offset_commit(struct krequest *r, int16_t *refused)
+static const struct offset_commit_request *as_offset_commit(struct krequest *r)
 {
     const struct txn_offset_commit_request *q = r->msg;
     struct offset_commit_request *to = krequest_make(r, &kmsg_offset_commit_request, 1);
@@ -67,8 +47,6 @@ static const struct offset_commit_request *as_offset_commit(struct krequest *r, 
             p[k].committed_leader_epoch = from->committed_leader_epoch;
             p[k].committed_metadata = from->committed_metadata;
         }
-        resolve(r, &to->topics[i], refused);
-        refused += n;
     }
     return to;
 }
@@ -137,9 +115,10 @@ static void on_verified(struct kverification *q)
     }
 }
 
-static bool are_all_refused(const int16_t *refused, int32_t n)
+static bool has_nothing_to_commit(const struct offset_commit_request *q, const int16_t *refused)
 {
-    while (n > 0 && refused[n - 1]) {
+    int32_t n = KLIST_TOTAL(q->topics, partitions);
+    while (refused && n > 0 && refused[n - 1]) {
         n--;
     }
     return n == 0;
@@ -148,10 +127,9 @@ static bool are_all_refused(const int16_t *refused, int32_t n)
 void kserve_txn_offset_commit(struct khandlers *h, struct krequest *r)
 {
     const struct txn_offset_commit_request *q = r->msg;
-    int32_t n = KLIST_TOTAL(q->topics, partitions);
-    int16_t *refused = arena_alloc(&r->mem, (size_t)(n + 1) * sizeof(*refused));
-    const struct offset_commit_request *commit = as_offset_commit(r, refused);
-    if (are_all_refused(refused, n)) { // such a request must not open a transaction
+    const struct offset_commit_request *commit = as_offset_commit(r);
+    const int16_t *refused = koffset_commit_refusals(r, commit);
+    if (has_nothing_to_commit(commit, refused)) { // such a request must not open a transaction
         respond(r, NULL, refused, KERR_NONE);
         return;
     }
