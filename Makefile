@@ -340,15 +340,18 @@ kafka-answers: all ## record anew what Apache Kafka answers to the requests of t
 	    test/golden/kafka/record
 	@REEVE_CACHE=$(abspath $(BUILD))/cache test/golden/kafka/record-4
 
-search-histories: all ## compare new histories with Apache Kafka for TIME=60 s, or SEEDS=N or N..M
+search-histories: all ## compare new histories with Kafka (KAFKA=3 or 4) for TIME=60 s, or SEEDS=N or N..M
 	@$(SETUP_TEST)
 	@REEVE_BIN=$(abspath $(BUILD))/reeved REEVE_CACHE=$(abspath $(BUILD))/cache \
-	    test/golden/kafka/search --time $(or $(TIME),60) $(if $(SEEDS),--seeds $(SEEDS))
+	    test/golden/kafka/search --release $(or $(KAFKA),3) --time $(or $(TIME),60) \
+	    $(if $(SEEDS),--seeds $(SEEDS))
 
 kafka-histories: all ## record anew Apache Kafka's side of the histories that `make test` replays
 	@$(SETUP_TEST)
 	@REEVE_BIN=$(abspath $(BUILD))/reeved REEVE_CACHE=$(abspath $(BUILD))/cache \
 	    test/golden/kafka/search --seeds 1..12 --record test/golden/kafka/histories.txt.gz
+	@REEVE_BIN=$(abspath $(BUILD))/reeved REEVE_CACHE=$(abspath $(BUILD))/cache \
+	    test/golden/kafka/search --release 4 --seeds 1..6 --record test/golden/kafka/histories-4.txt.gz
 
 fuzz: ## run every fuzzer for TIME=60 seconds each (ONLY=word picks some)
 	@$(SETUP_TEST)

@@ -12,7 +12,8 @@ from .history import History
 
 # After each act but the last a broker stops, and with kill -9 if the second value is true.
 STOPS = [(0, False), (1, True), (0, True), (1, False)]
-LEVELS = [2, 2, 0, 1, 2]  # of transaction.version in each act, for Kafka 4
+# Of transaction.version in each act, for Kafka 4. At level 0 it fails on a producer of version 2.
+LEVELS = [2, 2, 1, 2, 2]
 
 
 def play(cluster, seeds):

@@ -45,7 +45,14 @@ def read(path):
     return transcripts
 
 
-def compare(kafka, reeve):
+def is_same(theirs, ours, release):
+    """The controller of Kafka 4 keeps a leader's epoch when it shrinks the ISR."""
+    if release >= 4:
+        theirs, ours = (text.replace("epoch=LATER", "epoch=0") for text in (theirs, ours))
+    return theirs == ours
+
+
+def compare(kafka, reeve, release):
     """Returns the differences that are not intended. A history counts up to the first one that may
     have changed the state, because all later ones could follow from it."""
     rows, found = answers.read_differences(DIFFERENCES), []
@@ -56,7 +63,7 @@ def compare(kafka, reeve):
                                         f"{theirs.request} {theirs.response}",
                                         f"{ours.request} {ours.response}"))
                 break
-            if theirs.response == ours.response or answers.find_row(
+            if is_same(theirs.response, ours.response, release) or answers.find_row(
                     rows, ours.request, theirs.response, ours.response) is not None:
                 continue
             found.append(Difference(seed, number, ours.request, theirs.response, ours.response))

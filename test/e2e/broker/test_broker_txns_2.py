@@ -1,0 +1,228 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Transactions of version 2 with Kafka 4's Java clients, and with its server on the same files."""
+import concurrent.futures
+import contextlib
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+
+import answers
+import cases_txns
+import cases_txns_2
+import kafka_java
+import kwire
+import nodes
+import pytest
+from brokers import kcat
+from harness import poll_until
+from kafka_java import RELEASE_4, Kafka4, java, tool
+
+long_test = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ,
+                               reason="make e2e-long ONLY=txns_2")
+LAST_EPOCH = 32766  # that a producer can have
+UPGRADE, SAFE_DOWNGRADE = 1, 2
+
+
+@pytest.fixture(scope="module")
+def classes(tmp_path_factory):
+    return str(tmp_path_factory.mktemp("classes"))
+
+
+@contextlib.contextmanager
+def java_producer(broker, name, classes):
+    """Gives a function that lets the producer take some steps (java/Steps.java)."""
+    def take(*steps):
+        for step in steps:
+            print(step, file=process.stdin, flush=True)
+            assert process.stdout.readline() == f"{step}\n", broker.log()
+
+    path = f"{kafka_java.class_path(RELEASE_4)}:{kafka_java.classes(classes)}"
+    with subprocess.Popen([*kafka_java.JAVA, "-cp", path, "Steps", broker.address, name], text=True,
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        try:
+            yield take
+        finally:
+            process.kill()
+
+
+def player(broker):
+    return contextlib.closing(answers.Player(broker.port, "", 30, is_of_4=True))
+
+
+def ended(broker, name):
+    """Waits for the markers, and returns the producer id and the epoch."""
+    with player(broker) as p:
+        state = p.until(lambda a: a["transaction_states"][0]["transaction_state"][:4] == "Comp",
+                        "describe_transactions", 0, transactional_ids=[name])["transaction_states"][0]
+    return state["producer_id"], state["producer_epoch"]
+
+
+def committed(broker, name):
+    """The records and the offset of a Java producer."""
+    ended(broker, name)
+    with player(broker) as p:
+        offset = p.until(lambda a: not a["error_code"], "offset_fetch", 7, group_id=name, topics=[
+            {"name": name, "partition_indexes": [0]}])["topics"][0]["partitions"][0]
+    lines = kcat(broker, "-C", "-q", "-e", "-o", "beginning", "-t", name, "-X", "fetch.wait.max.ms=10")
+    return list(map(int, lines.split())), offset["committed_offset"]
+
+
+def set_level(broker, level, upgrade_type):
+    with player(broker) as p:
+        assert not p.quiet("update_features", 2, feature_updates=[{
+            "feature": "transaction.version", "max_version_level": level,
+            "upgrade_type": upgrade_type}])["error_code"]
+
+
+def use_up_epochs(p, producer, last):
+    while producer.epoch < last:
+        producer.epoch = p.quiet("init_producer_id", 4, transactional_id=producer.name,
+                                 transaction_timeout_ms=600_000)["producer_epoch"]
+
+
+def test_the_level_changes_under_a_running_producer(make_broker, classes):
+    """Java learns of a level on a new connection, and follows it from its next transaction on."""
+    def epochs_of(number):
+        before = ended(broker, "t")[1]
+        take("begin", number, "commit")
+        return ended(broker, "t")[1] - before
+
+    broker = make_broker(offsets_topic_num_partitions=1, transaction_state_log_num_partitions=1)
+    with java_producer(broker, "t", classes) as take:
+        take("begin", 0, "abort")
+        assert epochs_of(1) == 1
+        set_level(broker, 0, SAFE_DOWNGRADE)
+        take("begin", 2)
+        broker.restart(kill=True)
+        take(3, "commit")
+        assert epochs_of(4) == 0
+        set_level(broker, 2, UPGRADE)
+        take("begin", 5)
+        broker.restart()
+        take(6, "commit", "begin", 7, "commit")
+        assert epochs_of(8) == 1
+    assert committed(broker, "t") == (list(range(1, 9)), 8)
+
+
+@long_test
+def test_java_passes_the_last_epoch(make_broker, classes):
+    broker = make_broker()
+    with player(broker) as p:
+        p.topic("t")
+        first = cases_txns.Producer(p, "t")
+        use_up_epochs(p, first, LAST_EPOCH - 2)
+    with java_producer(broker, "t", classes) as take:
+        for number in range(4):
+            take("begin", number, "commit")
+    producer_id, epoch = ended(broker, "t")
+    assert producer_id != first.id
+    assert epoch == 2
+    assert committed(broker, "t") == ([0, 1, 2, 3], 3)
+    text = tool(broker, "TransactionsCommand", "list", "--transactional-id-pattern", "[s-u]",
+                release=RELEASE_4)
+    assert re.search(rf"t\s+\S+\s+{producer_id}\s+CompleteCommit", text), text
+
+
+@long_test
+def test_exactly_once_while_brokers_are_killed(tmp_path, classes):
+    """Each part of the records is copied while one node is killed, so all roles move."""
+    def copied(node):
+        assert not done.done() or done.result()
+        return len(kcat(node, "-C", "-q", "-e", "-o", "beginning", "-t", "to", "-X",
+                        "fetch.wait.max.ms=10").splitlines())
+
+    def is_in_sync(node):
+        return all(len(p["isrs"]) == 3 for t in node.metadata()["topics"] for p in t["partitions"])
+
+    parts, part = 6, 3000
+    lines = [f"value {i}" for i in range(parts * part)]
+    settings = {"default.replication.factor": 3, "min.insync.replicas": 2, "num.partitions": 6,
+                "offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3,
+                "group.initial.rebalance.delay.ms": 0}
+    with nodes.cluster(tmp_path, properties=settings) as c, \
+            concurrent.futures.ThreadPoolExecutor() as pool:
+        c.start()
+        for topic in "from", "to":
+            poll_until(lambda t=topic: "6 partitions" in kcat(c.nodes[0], "-L", "-t", t), 30, c.logs)
+        done = pool.submit(java, "Transfer", ",".join(n.address for n in c.nodes), "from", "to",
+                           len(lines), folder=classes, release=RELEASE_4, timeout=400)
+        for i in range(parts):
+            victim, other = c.nodes[i % 3], c.nodes[(i + 1) % 3]
+            kcat(other, "-P", "-t", "from", "-X", "enable.idempotence=true", "-X",
+                 "sticky.partitioning.linger.ms=0", stdin="\n".join(lines[i::parts]) + "\n")
+            poll_until(lambda n=other, i=i: copied(n) > i * part, 120, c.logs)
+            victim.kill()
+            poll_until(lambda n=other, i=i: copied(n) == (i + 1) * part, 120, c.logs, every_s=0.5)
+            victim.start()
+            poll_until(lambda n=other: is_in_sync(n), 60, c.logs, every_s=0.2)
+        assert sorted(done.result().splitlines()) == sorted(lines)
+
+
+def move_logs(source, target, topics):
+    """Copies only the records, without the last one of __transaction_state. So its last transaction
+    is prepared, and has its markers."""
+    for folder in (f"{topic}-0" for topic in topics):
+        for path in (target / folder).iterdir():
+            if path.name != "partition.metadata":
+                path.unlink()
+        for path in (source / folder).glob("*.log"):
+            shutil.copy(path, target / folder)
+    path = max((target / "__transaction_state-0").glob("*.log"))
+    data, last, end = path.read_bytes(), 0, 0
+    while end < len(data):
+        last, end = end, end + 12 + int.from_bytes(data[end + 8:end + 12], "big")
+    path.write_bytes(data[:last])
+
+
+def commit_last(broker, name, epoch):
+    """Returns a request that has ended a transaction, and its response."""
+    with player(broker) as p:
+        producer = cases_txns_2.Producer(p, name)
+        use_up_epochs(p, producer, epoch)
+        producer.send("")
+        request = producer.values(committed=1)
+        response = p.quiet("end_txn", 5, **request)
+    assert ended(broker, name) == (response["producer_id"], response["producer_epoch"])
+    return request, response
+
+
+def assert_repeats(broker, request, response):
+    ended(broker, request["transactional_id"])
+    with contextlib.closing(kwire.Conn(broker.port)) as conn:
+        assert conn.ask("end_txn", 5, request) == response
+
+
+@long_test
+def test_a_producer_goes_from_kafka_4_to_reeve_and_back(tmp_path, classes):
+    """Both have the same address in turn, and each ends a transaction that the other has begun."""
+    topics = ["t", "last", "__consumer_offsets", "__transaction_state"]
+    kafka = Kafka4(tmp_path, answers.SETTINGS_4)
+    with nodes.cluster(tmp_path, ["broker,controller"], answers.SETTINGS_4) as c:
+        ours, their_logs = c.nodes[0], tmp_path / "logs"
+        with player(ours.start()) as p:
+            p.topic("t")
+            cases_txns_2.Producer(p, "last")
+            p.until(lambda a: not a["error_code"], "find_coordinator", 1, key="t")
+        ours.stop()
+        ours.properties["listeners"] = ours.properties["listeners"].replace(ours.address,
+                                                                            kafka.address)
+        ours.port = kafka.port
+        try:
+            with java_producer(kafka.start(), "t", classes) as take:
+                take("begin", 1, "commit", "begin", 2)
+                last = commit_last(kafka, "last", 3)
+                kafka.kill()
+                move_logs(their_logs, pathlib.Path(ours.data), topics)
+                assert_repeats(ours.start(), *last)
+                take(3, "commit", "begin", 0, "abort", "begin", 4)
+                last = commit_last(ours, "last", LAST_EPOCH)
+                assert last[1]["producer_epoch"] == 0
+                ours.stop()
+                move_logs(pathlib.Path(ours.data), their_logs, topics)
+                assert_repeats(kafka.start(), *last)
+                take(5, "commit")
+            assert committed(kafka, "t") == ([1, 2, 3, 4, 5], 5)
+        finally:
+            kafka.kill()
