@@ -63,6 +63,10 @@
     PLANT(NO_STAY, 0, "no-stay", "a broker loses its partitions with its session")               \
     PLANT(OLD_FEATURES, 0, "old-features", "a broker goes back to an earlier epoch of features") \
     PLANT(STALE_ELR, 0, "stale-elr", "a leader commits without its eligible replicas")           \
+    PLANT(SHORT_LOCKS, 0, "short-locks", "the lock of a shared record ends at once")             \
+    PLANT(UNWRITTEN_ACKS, 0, "unwritten-acks", "an acceptance is confirmed and not stored")      \
+    PLANT(SKIPPED_RECORDS, 0, "skipped", "a share group passes records that nobody has got")     \
+    PLANT(NO_LETTERS, 0, "no-letters", "a record is archived without its dead letter")           \
     /* of quorums: */                                                                            \
     PLANT(HASTY_FOUNDING, 0, "hasty-founding", "a majority of empty nodes founds a quorum")      \
     PLANT(BLANK_VOTE, 0, "blank-vote", "a node that joins without data has a vote")              \

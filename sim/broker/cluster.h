@@ -12,6 +12,7 @@
 //   mishaps.c    what happens to a broker's files while it is down
 //   failures.h   failures that brokers find by heartbeats, and their deadlines
 //   truth.h      what is committed, and all checks of safety
+//   queue.h      the same for the records of a share group
 //   health.c     whether the cluster has recovered
 //   user.h       producers, consumers, members of a group, an administrator
 #pragma once
@@ -19,12 +20,13 @@
 #include "broker/main/program.h"
 #include "sim/broker/failures.h"
 #include "sim/broker/ledger.h"
+#include "sim/broker/queue.h"
 #include "sim/broker/quorum_loop.h"
 #include "sim/broker/session.h"
 #include "sim/broker/truth.h"
 #include "sim/world.h"
 
-enum { USERS_MAX = 13, CONTROLLERS_MAX = 3, PORT_KAFKA = 9092 };
+enum { USERS_MAX = 15, CONTROLLERS_MAX = 3, PORT_KAFKA = 9092 };
 
 enum { OWNER_SESSION_MS = 6000 }; // of owner.c
 
@@ -89,6 +91,7 @@ struct cluster {
     struct user *users[USERS_MAX];
     size_t users_n;
     struct truth truth;
+    struct queue queue;
     struct trial trial;
     enum stage stage;
     int64_t stage_ns; // when it began

@@ -105,6 +105,7 @@ void plant_in_broker(struct broker *b)
         struct spoiling s = {b->host->disk, b->settings.dirs[i]};
         (void)!crashdisk_list_dirs(s.disk, s.dir, spoil_copy, &s);
     }
+    queue_plant(b);
     core->loop.health.is_isolated &= w->opt.plant != PLANT_LONE_LEADER;
     core->loop.health.stays &= w->opt.plant != PLANT_NO_STAY;
     if (w->opt.plant == PLANT_NO_MINIMUM) {

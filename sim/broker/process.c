@@ -114,6 +114,7 @@ static void turn(struct host *h)
         check_cores(b);
         plant_in_broker(b);
         check(b);
+        queue_check_broker(b);
         broker_delay_proposal(b);
     }
     session_run(&b->session);

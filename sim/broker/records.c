@@ -9,7 +9,7 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
-#include "sim/broker/truth.h"
+#include "sim/broker/queue.h"
 
 size_t truth_new_sent(struct truth *truth, size_t txn, size_t behind)
 {
@@ -134,6 +134,8 @@ void truth_commit(struct truth *truth, struct partition *p, const struct kbatch 
         take_marker(truth, p, b);
     } else if (strcmp(p->topic->name, "__transaction_state") == 0) {
         take_epoch(truth, b);
+    } else if (strcmp(p->topic->name, QUEUE_LETTERS) == 0) {
+        queue_on_letters(truth->w->cluster, b);
     } else {
         e.sent = p->topic->internal ? 0 : take_records(truth, p, b);
         e.fate = b->attributes & KBATCH_TRANSACTIONAL ? FATE_OPEN : FATE_COMMITTED;

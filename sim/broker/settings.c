@@ -83,6 +83,18 @@ static void put_cluster(struct buf *text, const struct cluster *c)
                   "log.retention.check.interval.ms=3000\n");
     buf_fmt(text, "group.consumer.session.timeout.ms=%d\n", OWNER_SESSION_MS);
     buf_fmt(text, "group.consumer.min.session.timeout.ms=%d\n", OWNER_SESSION_MS);
+    buf_fmt(text, "default.replication.factor=%d\n", c->replicas);
+    buf_fmt(text, "share.coordinator.state.topic.replication.factor=%d\n", c->replicas);
+    buf_fmt(text, "share.coordinator.state.topic.min.isr=%d\n", c->min_insync);
+    buf_fmt(text, "group.share.record.lock.duration.ms=%d\n", QUEUE_LOCK_MS);
+    buf_fmt(text, "group.share.delivery.count.limit=%d\n", QUEUE_DELIVERIES);
+    buf_fmt(text, "share.coordinator.state.topic.num.partitions=2\n"
+                  "share.coordinator.state.topic.segment.bytes=8192\n"
+                  "share.coordinator.state.topic.prune.interval.ms=7000\n"
+                  "share.coordinator.snapshot.update.records.per.snapshot=10\n"
+                  "group.share.min.record.lock.duration.ms=1000\n"
+                  "group.share.partition.max.record.locks=100\n"
+                  "errors.deadletterqueue.auto.create.topics.enable=true\n");
     if (c->flushes) {
         buf_fmt(text, "log.flush.interval.messages=1\n");
     }

@@ -52,6 +52,7 @@ bool user_retries(struct user *u, int16_t error)
     }
     switch (error) {
     case KERR_UNKNOWN_TOPIC_OR_PARTITION:
+    case KERR_UNKNOWN_TOPIC_ID:
     case KERR_LEADER_NOT_AVAILABLE:
     case KERR_NOT_LEADER_OR_FOLLOWER:
     case KERR_REQUEST_TIMED_OUT:
