@@ -8,7 +8,7 @@ const struct kfeatures kfeatures_supported = {
 
     .levels[KFEATURE_TRANSACTION] = KTXN_VERSION_2,
 
-    .levels[KFEATURE_SHARE] = 0,
+    .levels[KFEATURE_SHARE] = 2,
 
     .levels[KFEATURE_ELR] = 1,
 };
