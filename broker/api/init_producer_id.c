@@ -5,6 +5,7 @@
 #include "broker/admin/admin.h"
 #include "broker/api/handlers.h"
 #include "broker/coord_runtime/coordinators.h"
+#include "broker/net/conn.h"
 
 static void give_producer_id(struct khandlers *h, struct krequest *r)
 {
@@ -30,6 +31,7 @@ void kserve_init_producer_id(struct khandlers *h, struct krequest *r)
 {
     const struct init_producer_id_request *q = r->msg;
     if (q->transactional_id.p) {
+        r->conn->of_transactions = true;
         kcoordinator_serve(&h->coordinators->txns, kcoordinator_call_of(r));
     } else {
         give_producer_id(h, r);

@@ -4,6 +4,7 @@
 // AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, DescribeTransactions and ListTransactions.
 #include "broker/api/handlers.h"
 #include "broker/coord_runtime/coordinators.h"
+#include "broker/net/conn.h"
 
 // Writes an error code for each partition of the topics to *errors, and advances that pointer.
 static void refuse_unknown(struct khandlers *h, const struct add_partitions_to_txn_request_topic *t,
@@ -87,11 +88,16 @@ void kfilter_describe_transactions(struct krequest *r, void *response)
     }
 }
 
+void kserve_end_txn(struct khandlers *h, struct krequest *r)
+{
+    r->conn->of_transactions = true;
+    kcoordinator_serve(&h->coordinators->txns, kcoordinator_call_of(r));
+}
+
 #define SERVE(name)                                                          \
     void kserve_##name(struct khandlers *h, struct krequest *r)              \
     {                                                                        \
         kcoordinator_serve(&h->coordinators->txns, kcoordinator_call_of(r)); \
     }
-SERVE(end_txn)
 SERVE(describe_transactions)
 SERVE(list_transactions)

@@ -31,6 +31,8 @@ struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_u
         meta->controller = (int32_t)n->number;
     } else if (n->type == KCLUSTER_FEATURES) {
         d.features = !kfeatures_same_levels(&meta->features, &n->features);
+        d.ends_transactions_2 = meta->features.levels[KFEATURE_TRANSACTION] >= KTXN_VERSION_2 &&
+                                n->features.levels[KFEATURE_TRANSACTION] < KTXN_VERSION_2;
         meta->features = n->features;
     } else if (n->type == KCLUSTER_READY) {
         d.became_ready = meta->ready = true;

@@ -63,12 +63,24 @@ void knet_close_all(struct knet *net)
     knet_for_each_conn(net, kconn_close);
 }
 
+// A producer learns of the features only when it connects. With version 2 of transactions it would
+// fail at a broker of an earlier release.
+static void reconnect_producer(struct kconn *c)
+{
+    if (c->of_transactions) {
+        kconn_close(c);
+    }
+}
+
 void knet_on_metadata(struct knet *net, const struct kmetadata_delta *d)
 {
     kquotas_on_entity(net, d->removed_entity, false);
     kquotas_on_entity(net, d->entity, true);
     if (d->settings) {
         kadmission_configure(net);
+    }
+    if (d->ends_transactions_2) {
+        knet_for_each_conn(net, reconnect_producer);
     }
     if (d->became_ready) {
         knet_for_each_conn(net, kconn_update_pause);

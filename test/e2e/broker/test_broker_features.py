@@ -5,9 +5,11 @@ A broker with inter.broker.protocol.version=2.7 has no features, and stands for 
 """
 import subprocess
 import time
+from contextlib import closing
 
 import brokers
 import features
+import kwire
 import nodes
 import pytest
 from brokers import kcat
@@ -72,6 +74,19 @@ def test_the_epoch_does_not_fall_with_the_stored_one(make_server, make_broker):
     finally:
         client.stop()
         client.close()
+
+
+def test_only_transactional_producers_are_disconnected_when_their_level_falls(make_broker):
+    b = make_broker()
+    with closing(kwire.Conn(b.port)) as plain, closing(kwire.Conn(b.port)) as transactional:
+        plain.ask("init_producer_id", 5, {})
+        transactional.ask("init_producer_id", 5, {"transactional_id": "x"})
+        assert features.update(b.port, {GROUP: 0}, features.DOWNGRADE) is None
+        transactional.ask("api_versions", 0, {})
+        assert features.update(b.port, {TXN: 1}, features.DOWNGRADE) is None
+        with pytest.raises(kwire.Closed):
+            transactional.receive()
+        plain.ask("api_versions", 0, {})
 
 
 def reeve_format(node, *options):

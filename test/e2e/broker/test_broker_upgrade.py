@@ -262,7 +262,14 @@ def test_the_features_are_raised_after_an_upgrade_under_load(make_server, tmp_pa
             for member in c.members if load else [first]:  # clients learn of them when they connect
                 replace(c, member, False, monkeypatch)
                 flows()
+            assert features.update(first.port, {"transaction.version": 0},
+                                   features.DOWNGRADE) is None
+            if load:
+                load.goes_on()  # a producer changes its version after two transactions
+            for member in c.members if load else [first]:
+                flows()
+                replace(c, member, True, monkeypatch)
+                features.wait_for(c.members[-1].port, {})  # the others have fallen by themselves
+            flows()
         if load:
             load.finish()
-        replace(c, first, True, monkeypatch)
-        features.wait_for(c.members[1].port, {})
