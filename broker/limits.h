@@ -55,6 +55,24 @@ enum {
     KLIMIT_REQUEST_NEW_PARTITIONS = 100000,
 };
 
+// ---- OAUTHBEARER
+
+enum {
+    // Tokens with hundreds of groups or roles have a quarter of this.
+    KLIMIT_TOKEN_BYTES = 64 << 10,
+    // Of the user's name in a token. It becomes a part of log lines and of the names of quotas.
+    KLIMIT_TOKEN_USER_BYTES = 1024,
+    // Keys that are tried for one token. Only a token without a key id fits more than one or two.
+    KLIMIT_TOKEN_KEYS = 8,
+    // Of a set of keys, and of the response with a node's own token.
+    KLIMIT_ISSUER_BYTES = 1 << 20,
+    KLIMIT_ISSUER_TIMEOUT_MS = 15000,
+    // Between two requests for keys that tokens with unknown keys cause. Anybody can send those.
+    KLIMIT_ISSUER_PAUSE_MS = 5000,
+    // Of one listener, that wait for keys.
+    KLIMIT_WAITING_LOGINS = 1000,
+};
+
 // ---- one connection
 
 enum {
@@ -148,8 +166,8 @@ enum {
     KLIMIT_OPEN_OFFSETS_BYTES = 16 << 20,
     // Of transactional ids, each about 350 bytes and 30 for each partition of its transaction.
     KLIMIT_TRANSACTIONS_BYTES = 1 << 30,
-    // To match the pattern of ListTransactions with all ids, about 50 ms. A usual pattern takes a few
-    // steps for each character of an id that it has to look at.
+    // To match the pattern of ListTransactions with all ids, about 50 ms. A usual pattern takes a
+    // few steps for each character of an id that it has to look at.
     KLIMIT_TRANSACTION_PATTERN_STEPS = 10000000,
     // Ranges of offsets in the durable state of a share partition, which must fit into one record.
     KLIMIT_SHARE_STATE_BATCHES = 36000,

@@ -59,7 +59,45 @@ enum env_security {
     ENV_WEB_TLS,        // listeners only: for the admin server
     ENV_WEB_EITHER,     // listeners only
     ENV_METRICS_TLS,    // listeners only: for the port of metrics
-    ENV_METRICS_EITHER  // listeners only
+    ENV_METRICS_EITHER, // listeners only
+    ENV_NUMBERED_TLS    // the first result of env_numbered_tls()
+};
+
+// A program may also give each of its listeners rules and certificates of its own.
+enum { ENV_NUMBERED_MAX = 16 };
+
+static inline enum env_security env_numbered_tls(size_t number)
+{
+    return (enum env_security)(ENV_NUMBERED_TLS + number);
+}
+
+// Where this side's certificate and the trusted issuers are. NULL: not set. A text is PEM that is
+// used instead of a file, and the store is then its name in messages.
+struct env_stores {
+    const char *key_store, *key_text, *key_password;
+    const char *key_entry_password; // of the key in the file, if it is not that of the file
+    const char *trust_store, *trust_text, *trust_password;
+};
+
+enum env_renewal {
+    ENV_RENEW_TAKE = 1,         // new connections use the stores; otherwise they are only checked
+    ENV_RENEW_SAME_SUBJECT = 2, // as the certificate in use
+    ENV_RENEW_SAME_NAMES = 4,   // it has all alternative names of the certificate in use
+    ENV_RENEW_MUTUAL = 8        // servers with the former and with the new stores admit each other
+};
+
+// A request over HTTP or HTTPS. Redirections are not followed.
+struct env_fetch {
+    const char *url;
+    const char *authorization; // the value of that header; NULL: none
+    const char *form;          // the body of a POST; NULL: it is a GET
+    struct env_stores stores;  // without a trust store, the default issuers are trusted
+    int32_t timeout_ms;        // for the whole request
+    size_t bytes_max;          // of the response's body
+    bool is_dry_run;           // only loads the library and reads the stores
+    _Atomic bool is_cancelled; // from any thread; the request then fails within about a second
+    int status;                // of the response
+    struct buf body;
 };
 
 // The destination of a dial: a host name, or a literal address without brackets. With TLS the
@@ -304,6 +342,9 @@ struct env_ops {
     // have asked its env for threads. The core thread is then a role: it may be another thread in
     // each round.
     void (*spawn)(struct env *e, enum env_work work, struct env_job *job);
+    // Runs a job on a thread of its own, so that it may wait for another machine and delays no
+    // other job. For work that is rare. NULL in an env without fetch().
+    void (*aside)(struct env *e, struct env_job *job);
     // From any thread: sends a message to the core thread. It arrives as ENV_JOB_DONE, like a job
     // that has run, but run() is not called. The messages of one thread keep their order. Not
     // allowed after the loop has ended.
@@ -373,6 +414,16 @@ struct env_ops {
     enum env_gss_result (*gss_ask)(struct env *e, struct env_gss *gss, struct env_gss_talk **talk,
                                    const char *to, struct slice token, struct buf *out);
     void (*gss_end)(struct env *e, struct env_gss *gss, struct env_gss_talk *talk);
+
+    // These two block, like the file calls. On an error `why` gets a sentence without secrets.
+    //
+    // Reads other stores for the connections of one kind, whose other rules stay. Open connections
+    // are not affected. how: bits of enum env_renewal. Without a trust store, the one of the start
+    // counts. The texts are copied. It may also be called by a job of another env.
+    enum err (*renew_tls)(struct env *e, enum env_security kind, const struct env_stores *stores,
+                          unsigned how, struct buf *why);
+    // ERR_OK: a response has come, with any status.
+    enum err (*fetch)(struct env *e, struct env_fetch *f, struct buf *why);
 
     // The present time, only for measurements and for the length of turns: everything else uses
     // env.now. From any thread.

@@ -17,7 +17,7 @@ set -eu
 lib='libdeflate-dev libssl-dev'
 deb='debhelper python3'
 build='libuv1-dev libssl-dev libkrb5-dev libdeflate-dev zlib1g-dev libsnappy-dev libstdc++-12-dev
-    liburing-dev libedit-dev libjansson-dev liblz4-dev libzstd-dev'
+    liburing-dev libedit-dev libjansson-dev liblz4-dev libzstd-dev libcurl4-openssl-dev'
 test='python3 libcmocka-dev clang libclang-rt-14-dev lld clang-format python3-pytest
     python3-pytest-timeout python3-pytest-xdist python3-kazoo python3-pure-sasl
     krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit python3-gssapi

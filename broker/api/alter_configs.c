@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/admin/change.h"
 #include "broker/api/loggers.h"
+#include "broker/auth/certificates.h"
 #include "broker/metadata/group_config.h"
 #include "broker/metadata/stored_settings.h"
 
@@ -14,7 +15,8 @@ struct changes {
     int8_t type;
     struct kconfig_change *v;
     int32_t n;
-    bool keep; // settings that the request does not name keep their values
+    bool keep;                    // settings that the request does not name keep their values
+    struct krenewal certificates; // of a broker
 };
 
 static bool names_twice(const struct khandlers *h, const struct changes *c)
@@ -252,6 +254,8 @@ static void change_resource(struct khandlers *h, struct kpending *op, struct kpe
                         "only topics, groups and brokers can be configured");
     } else if (!i->name.p) {
         kpending_refuse(op, i, KERR_INVALID_REQUEST, "this is another broker");
+    } else if (c->certificates.refusal) {
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "%s", c->certificates.refusal);
     } else {
         change_broker(h, op, i, c, validate_only);
     }
@@ -274,10 +278,20 @@ static void finish(struct kpending *op)
     krequest_respond(op->owner, &to);
 }
 
-static void serve(struct khandlers *h, struct krequest *r, struct changes *all, int32_t n,
-                  bool validate_only)
+struct alteration {
+    struct krequest *request;
+    struct changes *all;
+    int32_t n;
+    bool validate_only;
+};
+
+static void change_resources(void *alteration)
 {
-    struct kpending *op = kpending_of(r, n, finish);
+    const struct alteration *a = alteration;
+    struct krequest *r = a->request;
+    struct khandlers *h = r->handlers;
+    struct changes *all = a->all;
+    struct kpending *op = kpending_of(r, a->n, finish);
     op->context = all;
     for (int32_t i = 0; i < op->items_n; i++) {
         op->items[i].name =
@@ -287,9 +301,35 @@ static void serve(struct khandlers *h, struct krequest *r, struct changes *all, 
     }
     kpending_find_duplicates(op);
     for (int32_t i = 0; i < op->items_n; i++) {
-        change_resource(h, op, &op->items[i], &all[i], validate_only);
+        change_resource(h, op, &op->items[i], &all[i], a->validate_only);
     }
     kpending_serve(op, KPENDING_TIMEOUT_MS);
+}
+
+// Checks the certificates of the first resource with this name. A second one is refused anyway.
+// Returns whether it waits.
+static bool check_certificates(struct khandlers *h, struct alteration *a, struct slice path)
+{
+    for (struct changes *c = a->all; c < a->all + a->n; c++) {
+        if (c->type == KCONFIG_OF_BROKER && slice_eq(kbroker_config_path(h->meta, c->name), path)) {
+            c->certificates = (struct krenewal){
+                c->v, c->n, c->keep, a->validate_only, &a->request->mem, change_resources, a, NULL};
+            return c->n <= KLIMIT_CHANGES && kcertificates_check(h->auth, &c->certificates, path);
+        }
+    }
+    return false;
+}
+
+static void serve(struct khandlers *h, struct krequest *r, struct changes *all, int32_t n,
+                  bool validate_only)
+{
+    struct alteration *a = arena_alloc(&r->mem, sizeof(*a));
+    *a = (struct alteration){r, all, n, validate_only};
+    bool waits = check_certificates(h, a, SLICE_LIT(KBROKER_CONFIG_OF_ALL));
+    must(!waits); // Stores cannot be set for all brokers.
+    if (!check_certificates(h, a, slice_str(h->meta->config.own_path))) {
+        change_resources(a);
+    }
 }
 
 void kserve_alter_configs(struct khandlers *h, struct krequest *r)

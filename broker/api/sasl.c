@@ -11,7 +11,7 @@ void kserve_sasl_handshake(struct khandlers *h, struct krequest *r)
     struct sasl_handshake_response *out = krequest_make(r, &kmsg_sasl_handshake_response, 1);
     struct kconn *c = r->conn;
     const struct ksasl *sasl = &h->set->listeners[c->listener].sasl;
-    if (!sasl->is_on || (c->login.state == KLOGIN_COMPLETE && !h->set->reauth_ms) ||
+    if (!sasl->is_on || (c->login.state == KLOGIN_COMPLETE && !c->login.until.ns) ||
         c->login.state == KLOGIN_AUTHENTICATING || c->login.state == KLOGIN_FAILED) {
         out->error_code = KERR_ILLEGAL_SASL_STATE;
         krequest_respond(r, out);

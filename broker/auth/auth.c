@@ -1,16 +1,79 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/auth/auth.h"
 
-enum err kauth_init(struct kauth *auth, const struct kmetadata *meta)
+static enum err open_issuers(struct kauth *auth, struct kloop *loop)
+{
+    for (size_t i = 0; i < auth->set->listeners_n; i++) {
+        const struct koauth_settings *o = auth->set->listeners[i].sasl.oauth;
+        if (o && o->keys.url && !(auth->issuers[i] = kissuer_new(loop, o, &o->keys))) {
+            return ERR_INVALID;
+        }
+        if (o && o->token.url &&
+            !(auth->issuers[KAUTH_OWN_TOKEN] = kissuer_new(loop, o, &o->token))) {
+            return ERR_INVALID;
+        }
+    }
+    return ERR_OK;
+}
+
+static void free_issuers(struct kauth *auth)
+{
+    for (size_t i = 0; i < KAUTH_ISSUERS; i++) {
+        kissuer_free(&auth->issuers[i]);
+    }
+}
+
+enum err kauth_init(struct kauth *auth, struct kloop *loop, const struct kmetadata *meta)
 {
     *auth = (struct kauth){.env = meta->env, .set = meta->set, .meta = meta};
-    return kgssapi_open(auth);
+    enum err e = kgssapi_open(auth);
+    return e ? e : open_issuers(auth, loop);
 }
 
 void kauth_fini(struct kauth *auth)
 {
+    free_issuers(auth);
     kgssapi_fini(auth);
     kauthorizer_fini(&auth->authorizer);
+}
+
+enum err kauth_check_issuers(struct env *env, const struct ksettings *set)
+{
+    struct kloop loop = {.env = env};
+    struct kauth auth = {.set = set};
+    enum err e = open_issuers(&auth, &loop);
+    free_issuers(&auth);
+    ktimers_fini(&loop.timers);
+    return e;
+}
+
+bool kauth_on_job(struct kauth *auth, struct env_job *job)
+{
+    for (size_t i = 0; i < KAUTH_ISSUERS; i++) {
+        if (auth->issuers[i] && job == &auth->issuers[i]->job) {
+            kissuer_on_job(auth->issuers[i]);
+            return true;
+        }
+    }
+    return kcertificates_on_job(auth, job) || kgssapi_on_job(auth, job);
+}
+
+void kauth_stop(struct kauth *auth)
+{
+    for (size_t i = 0; i < KAUTH_ISSUERS; i++) {
+        if (auth->issuers[i]) {
+            kissuer_stop(auth->issuers[i]);
+        }
+    }
+}
+
+bool kauth_is_idle(const struct kauth *auth)
+{
+    bool is_idle = kgssapi_is_idle(auth) && !auth->certificates.jobs;
+    for (size_t i = 0; i < KAUTH_ISSUERS; i++) {
+        is_idle &= !auth->issuers[i] || !auth->issuers[i]->is_running;
+    }
+    return is_idle;
 }
 
 void kauth_nonce(struct kauth *auth, char nonce[DIGEST_NONCE])

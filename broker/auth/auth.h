@@ -4,6 +4,8 @@
 #pragma once
 
 #include "broker/auth/authorizer.h"
+#include "broker/auth/certificates.h"
+#include "broker/auth/issuer.h"
 #include "broker/auth/kerberos.h"
 #include "sasl/digest_md5.h"
 
@@ -17,6 +19,8 @@ struct kauth_source {
     void *ctx; // NULL: `meta` has the entities
 };
 
+enum { KAUTH_OWN_TOKEN = KLISTENERS_MAX, KAUTH_ISSUERS };
+
 struct kauth {
     struct env *env;
     const struct ksettings *set;
@@ -24,12 +28,23 @@ struct kauth {
     struct kauth_source source;
     struct kauthorizer authorizer;
     struct kgssapi gssapi;
-    uint64_t nonces; // how many have been made
+    // For OAUTHBEARER: the keys of each listener, and then this node's own token. NULL: not needed.
+    struct kissuer *issuers[KAUTH_ISSUERS];
+    struct kcertificates certificates;
+    uint64_t failed_logins; // of clients
+    uint64_t nonces;        // how many have been made
 };
 
 // Logs an error that it returns. The caller must call kauth_fini() in either case.
-must_check enum err kauth_init(struct kauth *auth, const struct kmetadata *meta);
+must_check enum err kauth_init(struct kauth *auth, struct kloop *loop,
+                               const struct kmetadata *meta);
 void kauth_fini(struct kauth *auth);
+// Checks what kauth_init() needs for OAUTHBEARER, without a request to an issuer.
+must_check enum err kauth_check_issuers(struct env *env, const struct ksettings *set);
+// Returns false if the job belongs to another part.
+bool kauth_on_job(struct kauth *auth, struct env_job *job);
+void kauth_stop(struct kauth *auth);                            // gives up the requests to issuers
+bool kauth_is_idle(const struct kauth *auth);                   // whether no job is running
 void kauth_nonce(struct kauth *auth, char nonce[DIGEST_NONCE]); // for SCRAM
 // The stored SCRAM credential of a user. Null: it has none for this mechanism.
 struct slice kauth_credential(const struct kauth *auth, struct slice user, const char *mechanism,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/auth/sasl_client.h"
 
+#include "broker/auth/jwt.h"
 #include "broker/config/jaas.h"
 #include "broker/wire/api.h"
 
@@ -22,7 +23,7 @@ static void put_token(struct ksasl_client *l, struct slice token, struct buf *ou
     put_request(l, KAPI_sasl_authenticate, &q, out);
 }
 
-void ksasl_client_begin(struct ksasl_client *l, const struct ksasl *as, struct slice nonce,
+void ksasl_client_begin(struct ksasl_client *l, const struct ksasl *as, struct slice fresh,
                         struct buf *out)
 {
     ksasl_client_fini(l);
@@ -32,10 +33,12 @@ void ksasl_client_begin(struct ksasl_client *l, const struct ksasl *as, struct s
         buf_put_slice(&l->token, as->own.name);
         buf_put_u8(&l->token, 0);
         buf_put_slice(&l->token, as->own.password);
+    } else if (as->own_mechanism == KSASL_OAUTHBEARER) {
+        jwt_message_put(as->oauth, fresh, &l->token);
     } else if (as->own_mechanism != KSASL_GSSAPI) {
         scram_client_begin(&l->scram,
                            as->own_mechanism == KSASL_SCRAM_SHA_256 ? SCRAM_SHA_256 : SCRAM_SHA_512,
-                           as->own.name, nonce, &l->token);
+                           as->own.name, fresh, &l->token);
     }
     struct sasl_handshake_request q = {.mechanism = slice_str(ksasl_name(as->own_mechanism))};
     put_request(l, KAPI_sasl_handshake, &q, out);
@@ -46,6 +49,9 @@ static bool step_token(struct ksasl_client *l, struct slice token, struct buf *o
     struct buf proof = {0};
     bool ok = true;
     if (l->as->own_mechanism == KSASL_PLAIN) {
+        l->state = KSASL_CLIENT_DONE;
+    } else if (l->as->own_mechanism == KSASL_OAUTHBEARER) {
+        ok = token.n == 0; // A refusal comes as a challenge.
         l->state = KSASL_CLIENT_DONE;
     } else if (l->state == KSASL_CLIENT_PROOF) {
         ok = scram_client_end(&l->scram, token);
@@ -79,6 +85,7 @@ static bool take_response(struct ksasl_client *l, struct kin *in, struct arena *
         buf_fmt(why, "%s %.*s", kerr_name(error), SLICE_ARG(a.error_message));
         return false;
     }
+    l->session_ms = a.session_lifetime_ms;
     if (l->as->own_mechanism == KSASL_GSSAPI) {
         l->state = l->state == KSASL_CLIENT_PROOF ? KSASL_CLIENT_DONE : KSASL_CLIENT_KERBEROS;
         buf_clear(&l->token);
@@ -91,7 +98,10 @@ static bool take_response(struct ksasl_client *l, struct kin *in, struct arena *
         return true;
     }
     if (!step_token(l, a.auth_bytes, out)) {
-        buf_fmt(why, "it does not know the password either");
+        buf_fmt(why, "%s",
+                l->as->own_mechanism == KSASL_OAUTHBEARER
+                    ? "it does not accept the token, and its log says why"
+                    : "it does not know the password either");
         return false;
     }
     return true;

@@ -21,10 +21,12 @@ struct ksasl_client {
     int32_t correlation;
     struct buf token; // the first token to send; with GSSAPI the last token received
     struct scram_client scram;
+    int64_t session_ms; // when it is done: how long the login counts; 0: for ever
 };
 
-// Appends the first request to `out`. nonce: random text without commas, for SCRAM.
-void ksasl_client_begin(struct ksasl_client *l, const struct ksasl *as, struct slice nonce,
+// Appends the first request to `out`. fresh: random text without commas for SCRAM, and the node's
+// token for OAUTHBEARER.
+void ksasl_client_begin(struct ksasl_client *l, const struct ksasl *as, struct slice fresh,
                         struct buf *out);
 // Takes a response without its length. If the login fails, it returns false and fills `why`.
 must_check bool ksasl_client_step(struct ksasl_client *l, struct slice response, struct buf *out,

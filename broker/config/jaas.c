@@ -7,6 +7,7 @@
 #include "broker/config/jaas.h"
 
 #include "broker/config/listeners.h"
+#include "broker/config/oauth.h"
 #include "sasl/jaas.h"
 #include "sasl/principal.h"
 
@@ -19,6 +20,8 @@ static const struct {
     [KSASL_SCRAM_SHA_512] = {"SCRAM-SHA-512", "scram-sha-512.sasl.jaas.config",
                              ".ScramLoginModule"},
     [KSASL_GSSAPI] = {"GSSAPI", "gssapi.sasl.jaas.config", ".Krb5LoginModule"},
+    [KSASL_OAUTHBEARER] = {"OAUTHBEARER", "oauthbearer.sasl.jaas.config",
+                           ".OAuthBearerLoginModule"},
 };
 
 static const char general_key[] = "sasl.jaas.config";
@@ -94,6 +97,8 @@ static bool read_section(struct ksettings *s, struct ksasl *to, enum ksasl_mecha
             to->kerberos = (struct ksasl_kerberos){.principal = option(s, module, "principal"),
                                                    .keytab = option(s, module, "keyTab"),
                                                    .service = option(s, module, "serviceName")};
+        } else if (m == KSASL_OAUTHBEARER) {
+            koauth_read_module(s, to->oauth, module);
         }
         if (m == to->own_mechanism) {
             to->own.name = arena_copy(&s->mem, jaas_option(module, "username"));
@@ -156,8 +161,8 @@ static enum err read_mechanisms(struct ksettings *s, struct klistener *l, struct
         enum ksasl_mechanism m = ksasl_find(name);
         if (m == KSASL_MECHANISMS) {
             buf_fmt(why,
-                    "sasl.enabled.mechanisms: %s has %.*s, and this version has GSSAPI, PLAIN, "
-                    "SCRAM-SHA-256 and SCRAM-SHA-512",
+                    "sasl.enabled.mechanisms: %s has %.*s, and this version has GSSAPI, "
+                    "OAUTHBEARER, PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512",
                     l->name, SLICE_ARG(name));
             return ERR_UNSUPPORTED;
         }
@@ -223,7 +228,9 @@ static enum err check_own_login(const struct ksettings *s, const struct klistene
                 s->is_quorum ? "controller" : "inter.broker", own_mechanism_of(s), who, l->name);
         return ERR_INVALID;
     }
-    if (sasl->own_mechanism != KSASL_GSSAPI && (!sasl->own.name.n || !sasl->own.password.n)) {
+    bool has_password =
+        sasl->own_mechanism != KSASL_GSSAPI && sasl->own_mechanism != KSASL_OAUTHBEARER;
+    if (has_password && (!sasl->own.name.n || !sasl->own.password.n)) {
         buf_fmt(why,
                 "listeners: %s on %s, so its login module for %s needs a username and a password",
                 who, l->name, ksasl_name(sasl->own_mechanism));
@@ -233,7 +240,7 @@ static enum err check_own_login(const struct ksettings *s, const struct klistene
 }
 
 static enum err read_listener(struct ksettings *s, struct klistener *l, const struct jaas *file,
-                              struct buf *why)
+                              struct buf *warnings, struct buf *why)
 {
     bool is_inter = l == &s->listeners[s->inter], is_outgoing = klisteners_are_outgoing(s);
     l->sasl.own_mechanism =
@@ -245,6 +252,7 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, const st
     } else {
         e = read_mechanisms(s, l, why);
     }
+    l->sasl.oauth = l->sasl.mechanisms & 1U << KSASL_OAUTHBEARER ? koauth_settings_new(s) : NULL;
     for (enum ksasl_mechanism m = 0; m < KSASL_MECHANISMS && e == ERR_OK; m++) {
         bool any = true;
         if (l->sasl.mechanisms & 1U << m) {
@@ -261,15 +269,19 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, const st
     if (e == ERR_OK && l->sasl.mechanisms & 1U << KSASL_GSSAPI) {
         e = read_kerberos(s, l, why);
     }
+    if (e == ERR_OK && l->sasl.oauth) {
+        e = koauth_read(s, l, l->sasl.oauth, warnings, why);
+    }
     return e == ERR_OK && is_inter ? check_own_login(s, l, why) : e;
 }
 
-static enum err read_listeners(struct ksettings *s, const struct jaas *file, struct buf *why)
+static enum err read_listeners(struct ksettings *s, const struct jaas *file, struct buf *warnings,
+                               struct buf *why)
 {
     enum err e = ERR_OK;
     for (size_t i = 0; i < s->listeners_n && e == ERR_OK; i++) {
         if (s->listeners[i].sasl.is_on) {
-            e = read_listener(s, &s->listeners[i], file, why);
+            e = read_listener(s, &s->listeners[i], file, warnings, why);
         }
     }
     return e;
@@ -287,8 +299,8 @@ enum err kjaas_read(struct ksettings *s, struct buf *warnings, struct buf *why)
     if (any && s->jaas_text.n) {
         e = jaas_read(&file, s->jaas_file, s->jaas_text, why);
     }
-    e = e ? e : read_listeners(s, &file, why);
-    e = e || !s->quorum ? e : read_listeners(s->quorum, &file, why);
+    e = e ? e : read_listeners(s, &file, warnings, why);
+    e = e || !s->quorum ? e : read_listeners(s->quorum, &file, warnings, why);
     if (general && !general->is_used) {
         buf_fmt(warnings, "%s: %s has no effect: %s\n", general->where, general_key,
                 any ? "the JAAS file and the keys of the mechanisms come first"

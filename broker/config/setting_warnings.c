@@ -146,6 +146,8 @@ static void examine(struct ksettings *s, struct report *r, const struct kgiven *
     } else if (k->flags & KSETTING_IGNORED || (k->flags & KSETTING_LENIENT && !listener.p)) {
         struct ksetting row = ksettings_row(s, k);
         warn_ignored(r, g, &row);
+    } else if (k->flags & KSETTING_OAUTH && !listener.p) {
+        add_to_list(r, HARMLESS, g);
     } else if (k->flags & KSETTING_OLD && !listener.p) {
         warn(r, g, "process.roles is set", "");
     } else if (k->flags & KSETTING_ROLES && !listener.p) {

@@ -10,6 +10,7 @@
 #include "base/utf8.h"
 #include "broker/config/jaas.h"
 #include "broker/config/listeners.h"
+#include "broker/config/oauth.h"
 #include "broker/config/roles.h"
 #include "broker/config/setting_rules.h"
 #include "broker/config/setting_warnings.h"
@@ -167,7 +168,7 @@ static enum err refuse_unsafe(const struct ksettings *s, struct buf *why)
         struct slice listener;
         const struct ksetting *k = g->later ? NULL : ksetting_find_any(g->name.name, &listener);
         bool is_idle = !s->zk_tls && slice_has_prefix(g->name.name, SLICE_LIT("zookeeper.ssl."));
-        if (k && k->flags & KSETTING_REFUSED && !is_idle &&
+        if (k && k->flags & KSETTING_REFUSED && !is_idle && !koauth_is_validator(g) &&
             !ksetting_is_default(k, slice_str(g->value))) {
             buf_fmt(why, "%s: %s=%s asks for %s; take the line out to start without it", g->where,
                     g->key, g->written, k->help);
@@ -181,6 +182,9 @@ static enum err refuse_unsafe(const struct ksettings *s, struct buf *why)
 // service count only while the cluster moves, and the controllers' keys give the timeouts.
 static bool has_effect(const struct ksettings *s, const struct ksetting *k)
 {
+    if (k->flags & KSETTING_OAUTH) {
+        return koauth_is_named(s);
+    }
     if (!*s->roles_text) {
         return !(k->flags & (KSETTING_IGNORED | KSETTING_ROLES));
     }

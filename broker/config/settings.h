@@ -29,16 +29,15 @@ struct ktls {
     const char *client_auth, *protocols, *ciphers, *check_hosts;
     const char *own_pem, *issuers_pem; // that PEM in OpenSSL's layout; NULL: files are used
     bool is_on;
+    bool asks_certificates; // ssl.client.auth says so, even if this node does not open the listener
 };
-
-// Listeners with equal TLS settings share a set.
-enum ktls_set { KTLS_CLIENTS, KTLS_BROKERS, KTLS_OTHERS, KTLS_SETS };
 
 enum ksasl_mechanism {
     KSASL_PLAIN,
     KSASL_SCRAM_SHA_256,
     KSASL_SCRAM_SHA_512,
     KSASL_GSSAPI,
+    KSASL_OAUTHBEARER,
     KSASL_MECHANISMS
 };
 
@@ -59,6 +58,7 @@ struct ksasl {
     const struct ksasl_user *users; // of PLAIN
     size_t users_n;
     struct ksasl_kerberos kerberos;
+    struct koauth_settings *oauth; // NULL: the listener has no OAUTHBEARER
     // How this broker authenticates to other brokers. Only the inter-broker listener has these.
     enum ksasl_mechanism own_mechanism;
     struct ksasl_user own;
@@ -71,7 +71,6 @@ struct klistener {
     uint16_t port, advertised_port;
     const char *protocol; // "PLAINTEXT", "SSL", "SASL_PLAINTEXT" or "SASL_SSL"
     struct ktls tls;
-    enum ktls_set tls_set;
     const struct kprincipal_rule *subjects; // from certificates to users; only with "SSL"
     struct ksasl sasl;
     int64_t connections_max, connection_rate_max; // for this listener alone
@@ -101,9 +100,7 @@ struct ksettings {
     // After ksettings_finish().
     struct klistener listeners[KLISTENERS_MAX];
     size_t listeners_n;
-    size_t inter; // index of the inter-broker listener
-    // NULL: not needed. KTLS_BROKERS also serves outgoing connections to other brokers.
-    const struct ktls *tls_sets[KTLS_SETS];
+    size_t inter;          // index of the inter-broker listener
     const char *jaas_file; // the JAAS file and its text, if ksettings_set_jaas() was called
     struct slice jaas_text;
     size_t memory_limit;      // of the control group, in bytes; 0: none. Set it before the finish.

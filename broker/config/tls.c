@@ -10,14 +10,14 @@ static const struct {
     const char *key;
     size_t at;
 } texts[] = {
-    {"ssl.keystore.location", offsetof(struct ktls, key_store)},
-    {"ssl.keystore.password", offsetof(struct ktls, store_password)},
-    {"ssl.key.password", offsetof(struct ktls, key_password)},
-    {"ssl.truststore.location", offsetof(struct ktls, trust_store)},
-    {"ssl.truststore.password", offsetof(struct ktls, trust_password)},
-    {"ssl.keystore.key", offsetof(struct ktls, key)},
-    {"ssl.keystore.certificate.chain", offsetof(struct ktls, chain)},
-    {"ssl.truststore.certificates", offsetof(struct ktls, issuers)},
+    [KTLS_KEY_STORE] = {"ssl.keystore.location", offsetof(struct ktls, key_store)},
+    [KTLS_STORE_PASSWORD] = {"ssl.keystore.password", offsetof(struct ktls, store_password)},
+    [KTLS_KEY_PASSWORD] = {"ssl.key.password", offsetof(struct ktls, key_password)},
+    [KTLS_KEY] = {"ssl.keystore.key", offsetof(struct ktls, key)},
+    [KTLS_CHAIN] = {"ssl.keystore.certificate.chain", offsetof(struct ktls, chain)},
+    [KTLS_TRUST_STORE] = {"ssl.truststore.location", offsetof(struct ktls, trust_store)},
+    [KTLS_TRUST_PASSWORD] = {"ssl.truststore.password", offsetof(struct ktls, trust_password)},
+    [KTLS_ISSUERS] = {"ssl.truststore.certificates", offsetof(struct ktls, issuers)},
     {"ssl.client.auth", offsetof(struct ktls, client_auth)},
     {"ssl.enabled.protocols", offsetof(struct ktls, protocols)},
     {"ssl.cipher.suites", offsetof(struct ktls, ciphers)},
@@ -25,18 +25,47 @@ static const struct {
 };
 enum { TEXTS = sizeof(texts) / sizeof(*texts) };
 
-static const char *text_of(const struct ktls *t, size_t i)
+static const char **field_of(struct ktls *t, size_t i)
 {
-    return *(const char *const *)(const void *)((const uint8_t *)t + texts[i].at);
+    return (const char **)(void *)((uint8_t *)t + texts[i].at);
 }
 
-static bool have_same_settings(const struct ktls *a, const struct ktls *b)
+const char *ktls_store_key_name(enum ktls_store_key key)
 {
-    bool all = true;
-    for (size_t i = 0; i < TEXTS; i++) {
-        all &= strcmp(text_of(a, i), text_of(b, i)) == 0;
+    return texts[key].key;
+}
+
+enum ktls_store_key ktls_store_key_of(const struct ksetting *row)
+{
+    enum ktls_store_key key = 0;
+    while (key < KTLS_STORE_KEYS && (!row || strcmp(row->key, texts[key].key) != 0)) {
+        key++;
     }
-    return all;
+    return key;
+}
+
+const char **ktls_store_field(struct ktls *t, enum ktls_store_key key)
+{
+    return field_of(t, key);
+}
+
+static const char *or_null(const char *text)
+{
+    return *text ? text : NULL;
+}
+
+struct env_stores ktls_stores(const struct ktls *t)
+{
+    // Kafka has a password for the file and one for the key in it, which are the same in PKCS12.
+    const char *password = !t->own_pem && *t->store_password ? t->store_password : t->key_password;
+    return (struct env_stores){
+        .key_store = t->own_pem ? texts[KTLS_KEY].key : or_null(t->key_store),
+        .key_text = t->own_pem,
+        .key_password = or_null(password),
+        .key_entry_password = or_null(t->key_password),
+        .trust_store = t->issuers_pem ? texts[KTLS_ISSUERS].key : or_null(t->trust_store),
+        .trust_text = t->issuers_pem,
+        .trust_password = or_null(t->trust_password)};
 }
 
 // ---- PEM
@@ -64,15 +93,21 @@ static void put_pem(const char *text, struct buf *to)
     }
 }
 
-static const char *make_pem(struct ksettings *s, const char *key, const char *certificates)
+static const char *make_pem(struct arena *mem, const char *key, const char *certificates)
 {
     struct buf b = {0};
     put_pem(key, &b);
     put_pem(certificates, &b);
     buf_put_u8(&b, 0);
-    const char *text = (const char *)arena_copy(&s->mem, buf_slice(&b)).p;
+    const char *text = (const char *)arena_copy(mem, buf_slice(&b)).p;
     buf_fini(&b);
     return text;
+}
+
+void ktls_lay_out_pem(struct ktls *t, struct arena *mem)
+{
+    t->own_pem = *t->key ? make_pem(mem, t->key, t->chain) : NULL;
+    t->issuers_pem = *t->issuers ? make_pem(mem, "", t->issuers) : NULL;
 }
 
 // ---- one listener
@@ -133,9 +168,9 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, struct b
                               struct buf *why)
 {
     for (size_t i = 0; i < TEXTS; i++) {
-        const char **at = (const char **)(void *)((uint8_t *)&l->tls + texts[i].at);
-        *at = ksettings_of_listener(s, l->name, texts[i].key);
+        *field_of(&l->tls, i) = ksettings_of_listener(s, l->name, texts[i].key);
     }
+    l->tls.asks_certificates = strcmp(l->tls.client_auth, "none") != 0;
     // As in Kafka, the broker-wide ssl.client.auth does not apply to listeners with SASL.
     const struct kgiven *auth = ksettings_own_of_listener(s, l->name, "ssl.client.auth");
     if (klisteners_are_outgoing(s)) {
@@ -147,8 +182,7 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, struct b
                 l->name, l->name);
         l->tls.client_auth = "none";
     }
-    l->tls.own_pem = *l->tls.key ? make_pem(s, l->tls.key, l->tls.chain) : NULL;
-    l->tls.issuers_pem = *l->tls.issuers ? make_pem(s, "", l->tls.issuers) : NULL;
+    ktls_lay_out_pem(&l->tls, &s->mem);
     const char *rules = ksettings_of_listener(s, l->name, "ssl.principal.mapping.rules");
     enum err e = l->sasl.is_on ? ERR_OK : kprincipal_rules_read(rules, &s->mem, &l->subjects, why);
     e = e ? e : check_engine(s, l, why);
@@ -157,58 +191,25 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, struct b
 
 // ---- all listeners
 
-// Assigns the listener a set with equal settings, or else a free set. False: no set is free.
-static bool choose_set(struct ksettings *s, struct klistener *l)
-{
-    static const enum ktls_set free_first[] = {KTLS_CLIENTS, KTLS_OTHERS, KTLS_BROKERS};
-    for (enum ktls_set i = 0; i < KTLS_SETS; i++) {
-        if (s->tls_sets[i] && have_same_settings(&l->tls, s->tls_sets[i])) {
-            l->tls_set = i;
-            return true;
-        }
-    }
-    for (size_t i = 0; i < KTLS_SETS; i++) {
-        if (!s->tls_sets[free_first[i]]) {
-            s->tls_sets[free_first[i]] = &l->tls;
-            l->tls_set = free_first[i];
-            return true;
-        }
-    }
-    return false;
-}
-
-// Log lines describe the peers of the set KTLS_BROKERS as servers. If all listeners share that set,
-// most peers are clients, so the listeners use it under the name KTLS_CLIENTS.
-static void share_single_set(struct ksettings *s)
-{
-    if (s->tls_sets[KTLS_BROKERS] && !s->tls_sets[KTLS_CLIENTS]) {
-        s->tls_sets[KTLS_CLIENTS] = s->tls_sets[KTLS_BROKERS];
-        for (size_t i = 0; i < s->listeners_n; i++) {
-            s->listeners[i].tls_set = KTLS_CLIENTS;
-        }
-    }
-}
-
 enum err ktls_read(struct ksettings *s, struct buf *warnings, struct buf *why)
 {
-    const struct klistener *inter = &s->listeners[s->inter];
     enum err e = ERR_OK;
     for (size_t i = 0; i < s->listeners_n && e == ERR_OK; i++) {
         if (s->listeners[i].tls.is_on) {
             e = read_listener(s, &s->listeners[i], warnings, why);
         }
     }
-    s->tls_sets[KTLS_BROKERS] = inter->tls.is_on ? &inter->tls : NULL;
-    for (size_t i = 0; i < s->listeners_n && e == ERR_OK; i++) {
-        struct klistener *l = &s->listeners[i];
-        if (l->tls.is_on && !choose_set(s, l)) {
-            buf_fmt(why, "listeners: %s: there can be only %d different sets of TLS settings",
-                    l->name, KTLS_SETS);
-            e = ERR_LIMIT;
+    return e;
+}
+
+const struct klistener *ktls_find_listener(const struct ksettings *s, struct slice name)
+{
+    for (; s; s = s->quorum) {
+        for (const struct klistener *l = s->listeners; l < s->listeners + s->listeners_n; l++) {
+            if (l->tls.is_on && ksetting_same_word(slice_str(l->name), name)) {
+                return l;
+            }
         }
     }
-    if (!klisteners_are_outgoing(s)) {
-        share_single_set(s);
-    }
-    return e;
+    return NULL;
 }

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "broker/auth/auth.h"
 #include "broker/config/listeners.h"
 #include "broker/format/format.h"
 #include "broker/log/owner.h"
@@ -167,6 +168,7 @@ static enum err check_service(struct env *env, const struct ksettings *s)
 static enum err check_listeners(struct env *env, const struct ksettings *s)
 {
     enum err e = secure_listeners(env, s);
+    e = e ? e : kauth_check_issuers(env, s);
     for (size_t i = 0; i < s->listeners_n && e == ERR_OK; i++) {
         const struct klistener *l = &s->listeners[i];
         e = l->sasl.kerberos.principal ? check_keytab(env, l) : ERR_OK;

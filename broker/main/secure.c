@@ -3,6 +3,7 @@
 
 #include <strings.h>
 
+#include "broker/config/tls.h"
 #include "broker/main/options.h"
 #include "client_tls/cipher_tls.h"
 #include "os/env_uv.h"
@@ -68,16 +69,7 @@ enum err secure_zk_client(struct env *env, const struct ksettings *s, struct ree
 
 static struct tls_settings settings_of(const struct ktls *t)
 {
-    // Kafka has a password for the file and one for the key in it, which are the same in PKCS12.
-    const char *password = !t->own_pem && *t->store_password ? t->store_password : t->key_password;
-    return (struct tls_settings){
-        .key_store = t->own_pem ? "ssl.keystore.key" : or_null(t->key_store),
-        .key_text = t->own_pem,
-        .key_password = or_null(password),
-        .key_entry_password = or_null(t->key_password),
-        .trust_store = t->issuers_pem ? "ssl.truststore.certificates" : or_null(t->trust_store),
-        .trust_text = t->issuers_pem,
-        .trust_password = or_null(t->trust_password),
+    struct tls_settings s = {
         .protocols = or_null(t->protocols),
         .ciphers = or_null(t->ciphers),
         .client_auth = strcmp(t->client_auth, "required") == 0    ? TLS_AUTH_NEED
@@ -87,6 +79,9 @@ static struct tls_settings settings_of(const struct ktls *t)
         .system_issuers = true,
         .trust_key_entries = true,
     };
+    struct env_stores stores = ktls_stores(t);
+    env_uv_put_stores(&s, &stores);
+    return s;
 }
 
 const char *secure_subject(const struct ksettings *s, struct arena *mem)
@@ -145,25 +140,26 @@ static enum err check_trust(struct env *env, const struct tls_settings *s, bool 
 
 enum err secure_listeners(struct env *env, const struct ksettings *s)
 {
-    struct tls_settings sets[KTLS_SETS];
-    struct env_uv_keys keys[KTLS_SETS];
+    _Static_assert((int)KLISTENERS_MAX <= (int)ENV_NUMBERED_MAX, "a listener has no number");
+    struct tls_settings settings[KLISTENERS_MAX];
+    struct env_uv_keys keys[KLISTENERS_MAX];
+    const char *trust = NULL, *password = NULL;
+    use_default_trust(&trust, &password);
+    env_uv_trust_by_default(env, trust, password);
     bool any = false;
     for (size_t i = 0; i < s->listeners_n; i++) {
-        warn_of_ciphers(env, &s->listeners[i]);
-    }
-    for (size_t i = 0; i < KTLS_SETS; i++) {
+        const struct klistener *l = &s->listeners[i];
+        warn_of_ciphers(env, l);
         keys[i] = (struct env_uv_keys){.reload = true, .answer_ms = HANDSHAKE_STEP_MS};
-        if (s->tls_sets[i]) {
-            sets[i] = settings_of(s->tls_sets[i]);
-            use_default_trust(&sets[i].trust_store, &sets[i].trust_password);
-            if (check_trust(env, &sets[i], i == KTLS_BROKERS)) {
+        if (l->tls.is_on) {
+            settings[i] = settings_of(&l->tls);
+            use_default_trust(&settings[i].trust_store, &settings[i].trust_password);
+            if (check_trust(env, &settings[i], i == s->inter)) {
                 return ERR_UNSUPPORTED;
             }
-            keys[i].settings = &sets[i];
+            keys[i].settings = &settings[i];
             any = true;
         }
     }
-    return any ? env_uv_secure(env, &keys[KTLS_CLIENTS], &keys[KTLS_BROKERS], &keys[KTLS_OTHERS],
-                               &(struct env_uv_keys){0})
-               : ERR_OK;
+    return any ? env_uv_secure_numbered(env, keys, s->listeners_n) : ERR_OK;
 }

@@ -3,6 +3,7 @@
 
 #include "broker/config/listeners.h"
 #include "broker/config/setting_rules.h"
+#include "broker/config/tls.h"
 
 enum { WARNINGS_PER_MINUTE = 50 };
 
@@ -26,14 +27,11 @@ static enum verdict explain(enum verdict v, struct buf *why, const char *reason)
     return v;
 }
 
-// Operators make Kafka read a renewed store by setting its location again. Here, renewed files
-// are read anyway.
-static bool is_same_store(const struct klistener *l, const struct ksetting *k, struct slice value)
+// broker/auth/certificates.c checks these keys, and puts them in force.
+static bool is_of_stores(const struct ksetting *k)
 {
-    const char *path = strcmp(k->key, "ssl.keystore.location") == 0     ? l->tls.key_store
-                       : strcmp(k->key, "ssl.truststore.location") == 0 ? l->tls.trust_store
-                                                                        : NULL;
-    return path && slice_eq_str(slice_trim(value), path);
+    return ktls_store_key_of(k) != KTLS_STORE_KEYS || strcmp(k->key, "ssl.keystore.type") == 0 ||
+           strcmp(k->key, "ssl.truststore.type") == 0;
 }
 
 // The messages show no value, which may be a password.
@@ -47,8 +45,13 @@ static enum verdict apply_key(struct ksettings *s, struct kcluster_setting x, st
     }
     struct ksetting row = ksettings_row(s, k);
     k = &row;
-    if (l && is_same_store(l, k, x.value)) {
-        return IN_FORCE;
+    if (is_of_stores(k) && !name.p) {
+        return explain(REFUSED, why, "it needs listener.name.NAME. before it");
+    }
+    if (is_of_stores(k)) {
+        return ktls_find_listener(s, name)
+                   ? IN_FORCE
+                   : explain(REFUSED, why, "this broker has no such listener with TLS");
     }
     bool is_ignored = k->flags & KSETTING_IGNORED;
     if (!(k->flags & KSETTING_LIVE) || (name.p && !is_ignored && !klistener_has_limit(k))) {

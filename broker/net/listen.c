@@ -16,13 +16,10 @@ enum err klistener_resolve(struct env *env, const struct klistener *l, struct ne
 
 static enum err listen_at(struct env *env, const struct klistener *l, struct klistening *ports)
 {
-    static const enum env_security securities[] = {[KTLS_CLIENTS] = ENV_CLIENTS_TLS,
-                                                   [KTLS_BROKERS] = ENV_SERVERS_TLS,
-                                                   [KTLS_OTHERS] = ENV_WEB_TLS};
     struct net_addr at, bound;
     enum err e = klistener_resolve(env, l, &at);
     if (e == ERR_OK) {
-        enum env_security security = l->tls.is_on ? securities[l->tls_set] : ENV_PLAIN;
+        enum env_security security = l->tls.is_on ? env_numbered_tls(ports->n) : ENV_PLAIN;
         e = env->ops->listen(env, &at, security, 0, &ports->v[ports->n].listener, &bound);
     }
     if (e) {

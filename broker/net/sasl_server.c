@@ -10,7 +10,10 @@
 #include "base/mem.h"
 #include "broker/config/jaas.h"
 #include "broker/config/principal_rules.h"
+#include "broker/limits.h"
 #include "broker/net/net.h"
+
+#define INVALID_TOKEN "{\"status\":\"invalid_token\"}"
 
 enum result { MORE, PROVED, REFUSED };
 
@@ -25,6 +28,7 @@ void klogin_on_closed(struct kconn *c)
     if (a->mechanism == KSASL_GSSAPI) {
         kgssapi_on_closed(c->net->auth, c->id);
     }
+    kissuer_cancel(&a->issuer);
     if (a->waiting) {
         krequest_free(&a->waiting);
     }
@@ -60,9 +64,12 @@ bool klogin_allows(const struct kconn *c, const struct krequest *r)
         return true;
     }
     if (c->login.state != KLOGIN_FAILED) {
-        log_refusal(
-            c, is_expired ? "it has not authenticated again within connections.max.reauth.ms"
-                          : "it has not authenticated (client: security.protocol, sasl.mechanism)");
+        log_refusal(c, !is_expired
+                           ? "it has not authenticated (client: security.protocol, sasl.mechanism)"
+                       : c->login.token_ms
+                           ? "it has not authenticated again before its token expired, or within "
+                             "connections.max.reauth.ms"
+                           : "it has not authenticated again within connections.max.reauth.ms");
     }
     return false;
 }
@@ -154,7 +161,7 @@ static enum result step_scram(struct kconn *c, struct slice token, struct buf *o
 
 // ---- the exchange of tokens
 
-void klogin_refuse(struct kconn *c, const char *why)
+static void log_failed_login(struct kconn *c, const char *why)
 {
     struct klogin *a = &c->login;
     if (a->claimed_user.n) {
@@ -162,7 +169,36 @@ void klogin_refuse(struct kconn *c, const char *why)
                         SLICE_ARG(a->claimed_user));
     }
     log_refusal(c, why);
-    a->state = KLOGIN_FAILED;
+    c->net->auth->failed_logins++;
+}
+
+void klogin_refuse(struct kconn *c, const char *why)
+{
+    if (!c->login.is_token_refused) {
+        log_failed_login(c, why);
+    }
+    c->login.state = KLOGIN_FAILED;
+}
+
+// 0: the login counts for ever.
+static int64_t session_ms(const struct kconn *c)
+{
+    int64_t most_ms = c->net->set->reauth_ms, token_ms = c->login.token_ms;
+    return token_ms && (!most_ms || token_ms < most_ms) ? token_ms : most_ms;
+}
+
+// The client must not learn whether the user or the password is wrong.
+static struct slice refusal_of(const struct klogin *a)
+{
+    if (a->mechanism == KSASL_OAUTHBEARER) {
+        return a->is_token_refused
+                   ? SLICE_LIT(INVALID_TOKEN)
+                   : SLICE_LIT(
+                         "Authentication failed: the message is malformed or names another user");
+    }
+    return a->mechanism == KSASL_GSSAPI
+               ? SLICE_LIT("Authentication failed: the ticket or principal is refused")
+               : SLICE_LIT("Authentication failed: wrong user name or password");
 }
 
 static void respond_raw(struct kconn *c, enum result result, struct slice token)
@@ -183,15 +219,11 @@ static void respond(struct krequest *r, enum result result, struct slice token)
 {
     struct sasl_authenticate_response *a = krequest_make(r, &kmsg_sasl_authenticate_response, 1);
     if (result == REFUSED) {
-        // The client must not learn whether the user or the password is wrong.
         a->error_code = KERR_SASL_AUTHENTICATION_FAILED;
-        a->error_message =
-            r->conn->login.mechanism == KSASL_GSSAPI
-                ? SLICE_LIT("Authentication failed: the ticket or principal is refused")
-                : SLICE_LIT("Authentication failed: wrong user name or password");
+        a->error_message = refusal_of(&r->conn->login);
     } else {
         a->auth_bytes = arena_copy(&r->mem, token);
-        a->session_lifetime_ms = result == PROVED ? r->net->set->reauth_ms : 0;
+        a->session_lifetime_ms = result == PROVED ? session_ms(r->conn) : 0;
     }
     krequest_respond(r, a);
 }
@@ -207,7 +239,8 @@ static void conclude(struct kconn *c, enum result result, const char *why, struc
         result = REFUSED;
     }
     if (result == PROVED) {
-        int64_t ms = c->net->set->reauth_ms;
+        a->token_ms = a->mechanism == KSASL_OAUTHBEARER ? a->token_ms : 0;
+        int64_t ms = session_ms(c);
         mem_free(a->user);
         a->user = mem_text(a->claimed_user);
         a->until = ms ? mono_add_ms(c->net->env->now, ms) : (struct mono){0};
@@ -225,6 +258,8 @@ static void conclude(struct kconn *c, enum result result, const char *why, struc
         respond_raw(c, result, token);
     }
 }
+
+// ---- GSSAPI
 
 static void on_kerberos(void *owner, const struct kerberos_answer *step)
 {
@@ -251,8 +286,104 @@ static void on_kerberos(void *owner, const struct kerberos_answer *step)
     kconn_on_waited(c);
 }
 
+// ---- OAUTHBEARER
+
+// Clients give up after a refusal, but try again after a disconnect.
+static void drop_unchecked(struct kconn *c, const char *why)
+{
+    log_refusal(c, why);
+    c->login.checking = true;
+    kconn_close(c);
+}
+
+static void on_issuer(void *owner);
+
+// Returns whether the login waits, or has been dropped.
+static bool awaits_issuer(struct kconn *c, const struct jwt *t)
+{
+    struct klogin *a = &c->login;
+    struct kissuer *keys = c->net->auth->issuers[c->listener];
+    struct kissuer *own = c->net->auth->issuers[KAUTH_OWN_TOKEN];
+    // A controller recognises other nodes by the user of its own token.
+    bool needs_own =
+        !t->refusal && c->net->set->is_quorum && own && !own->now.token.p && a->awaited != own;
+    if (t->lacks_key && a->awaited && keys->failures) {
+        drop_unchecked(
+            c, "its token cannot be checked while sasl.oauthbearer.jwks.endpoint.url fails");
+        return true;
+    }
+    if (!needs_own && (!t->lacks_key || a->awaited)) {
+        return false;
+    }
+    a->checking = true;
+    a->awaited = needs_own ? own : keys;
+    a->issuer = (struct kissuer_wait){.done = on_issuer, .owner = c};
+    if (!kissuer_await(a->awaited, &a->issuer)) {
+        drop_unchecked(c, "too many logins wait for keys (" KLIMIT_NAME(WAITING_LOGINS) ")");
+    }
+    return true;
+}
+
+// A token that has expired counts only within the allowed skew of the clocks.
+static int64_t rest_of_life_ms(const struct kconn *c, const struct jwt *t)
+{
+    int64_t ms = t->expires.ms - c->net->env->wall.ms;
+    return ms > 0 ? ms : ms + listener_of(c)->sasl.oauth->skew_s * 1000;
+}
+
+// RFC 7628, 3.2.2: a refusal is first sent as a challenge.
+static void check_bearer(struct kconn *c)
+{
+    struct klogin *a = &c->login;
+    struct arena mem = {0};
+    struct jwt t =
+        jwt_check(listener_of(c)->sasl.oauth, &c->net->auth->issuers[c->listener]->now.keys,
+                  a->bearer.token, c->net->env->wall, &mem);
+    a->claimed_user = arena_copy(&a->mem, t.user);
+    arena_fini(&mem);
+    if (awaits_issuer(c, &t)) {
+        a->bearer.token = arena_copy(&a->mem, a->bearer.token);
+    } else if (t.refusal) {
+        log_failed_login(c, t.refusal);
+        a->is_token_refused = true;
+        conclude(c, MORE, NULL, SLICE_LIT(INVALID_TOKEN));
+    } else if (a->bearer.acts_as.n && !slice_eq(a->bearer.acts_as, a->claimed_user)) {
+        conclude(c, REFUSED, "a user cannot act as another one", SLICE_NULL);
+    } else {
+        a->token_ms = rest_of_life_ms(c, &t);
+        conclude(c, PROVED, NULL, SLICE_LIT(""));
+    }
+}
+
+static void on_issuer(void *owner)
+{
+    struct kconn *c = owner;
+    c->login.checking = false;
+    if (!c->closing) {
+        check_bearer(c);
+        kconn_on_waited(c);
+    }
+}
+
+static void step_oauth(struct kconn *c, struct slice message)
+{
+    struct klogin *a = &c->login;
+    a->awaited = NULL;
+    if (a->is_token_refused || !jwt_message_read(message, &a->bearer, &a->mem)) {
+        conclude(c, REFUSED, "its message for OAUTHBEARER is malformed", SLICE_NULL);
+    } else {
+        check_bearer(c);
+    }
+}
+
+// ---- all mechanisms
+
 void klogin_step(struct kconn *c, struct slice token)
 {
+    if (c->login.mechanism == KSASL_OAUTHBEARER) {
+        step_oauth(c, token);
+        return;
+    }
     if (c->login.mechanism == KSASL_GSSAPI) {
         c->login.checking = true;
         c->login.kerberos = (struct kgssapi_step){c->id, on_kerberos, c};

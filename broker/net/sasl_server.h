@@ -7,7 +7,8 @@
 //                           ^  '--refused--> FAILED                               |
 //                           '--------------------SaslHandshake--------------------'
 //
-// With connections.max.reauth.ms a client has to authenticate again in time, as the same user.
+// With connections.max.reauth.ms, and before its token expires, a client has to authenticate again
+// as the same user.
 #pragma once
 
 #include "broker/auth/auth.h"
@@ -26,9 +27,14 @@ struct klogin {
     struct slice claimed_user; // in `mem`
     struct arena mem;
     struct scram_server scram;
-    bool checking; // GSSAPI: a job is checking the last token
+    bool checking; // the last token waits for a job
     struct kgssapi_step kerberos;
-    struct krequest *waiting; // the request that has brought the token; NULL if `raw`
+    struct kissuer_wait issuer; // OAUTHBEARER: for keys with which to check `bearer`
+    struct jwt_message bearer;  // in `mem`
+    struct kissuer *awaited;    // what the check of `bearer` has last waited for; NULL: nothing
+    bool is_token_refused;      // the client has been told so, and has to confirm it
+    int64_t token_ms;           // the rest of the token's life; 0: there is no token
+    struct krequest *waiting;   // the request that has brought the token; NULL if `raw`
 };
 
 void klogin_on_closed(struct kconn *c); // after its requests have left the queue

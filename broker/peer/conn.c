@@ -16,6 +16,7 @@ void kpeer_fini(struct kpeer *p)
 {
     must(!p->conn);
     buf_fini(&p->in);
+    buf_fini(&p->held);
     ksasl_client_fini(&p->login);
 }
 
@@ -48,7 +49,8 @@ void kpeer_dial(struct kpeers *peers, struct kpeer *p)
 {
     p->peers = peers;
     struct env_target at = target_of(p);
-    at.security = peers->set->listeners[peers->set->inter].tls.is_on ? ENV_SERVERS_TLS : ENV_PLAIN;
+    size_t inter = peers->set->inter;
+    at.security = peers->set->listeners[inter].tls.is_on ? env_numbered_tls(inter) : ENV_PLAIN;
     if (at.port) {
         p->dial = ++peers->dials;
         peers->env->ops->dial(peers->env, p->dial, &at, 1, DIAL_MS);
@@ -75,6 +77,8 @@ static void send_and_free(struct kpeer *p, struct buf *out)
     buf_fini(out);
 }
 
+static void begin_login(void *peer);
+
 void kpeer_send(struct kpeer *p, struct buf *frame)
 {
     enum { KEY_AT = 4, VERSION_AT = 6, CORRELATION_AT = 8 };
@@ -82,7 +86,13 @@ void kpeer_send(struct kpeer *p, struct buf *frame)
     p->pending_key = (int16_t)be16_get(frame->p + KEY_AT);
     p->version = (int16_t)be16_get(frame->p + VERSION_AT);
     be32_put(frame->p + CORRELATION_AT, (uint32_t)++p->correlation);
-    send_and_free(p, frame);
+    if (p->login_due.ns && p->peers->env->now.ns >= p->login_due.ns) {
+        p->held = *frame;
+        *frame = (struct buf){0};
+        begin_login(p);
+    } else {
+        send_and_free(p, frame);
+    }
 }
 
 void kpeer_request(struct kpeer *p, int16_t key, int16_t version, const void *msg)
@@ -111,13 +121,38 @@ static bool take_response(struct kpeer *p, struct slice frame)
 
 // ---- authentication
 
-static void begin_login(struct kpeer *p, const struct ksasl *as)
+static void begin_login(void *peer)
 {
+    struct kpeer *p = peer;
+    struct kissuer *own = p->peers->auth->issuers[KAUTH_OWN_TOKEN];
+    if (p->closing) {
+        return;
+    }
+    if (own && !own->now.token.p) {
+        p->token = (struct kissuer_wait){.done = begin_login, .owner = p};
+        if (!kissuer_await(own, &p->token)) {
+            kpeer_close(p);
+        }
+        return;
+    }
     char nonce[DIGEST_NONCE];
     struct buf out = {0};
     kauth_nonce(p->peers->auth, nonce);
-    ksasl_client_begin(&p->login, as, slice_of(nonce, sizeof(nonce)), &out);
+    ksasl_client_begin(&p->login, &p->peers->set->listeners[p->peers->set->inter].sasl,
+                       own ? own->now.token : slice_of(nonce, sizeof(nonce)), &out);
     send_and_free(p, &out);
+}
+
+// A node renews its token after 80 % of its life, so the next login has the new one.
+static void end_login(struct kpeer *p)
+{
+    const int64_t year_ms = INT64_C(365) * 86400 * 1000;
+    int64_t ms = p->login.session_ms < year_ms ? p->login.session_ms : year_ms;
+    p->login_due = ms > 0 ? mono_add_ms(p->peers->env->now, ms * 85 / 100) : (struct mono){0};
+    p->is_ready = true;
+    if (p->held.n) {
+        send_and_free(p, &p->held);
+    }
 }
 
 static void on_kerberos(void *owner, const struct kerberos_answer *a)
@@ -155,7 +190,11 @@ static bool take_login(struct kpeer *p, struct slice frame)
     } else if (out.n) {
         send_and_free(p, &out);
     }
-    p->is_ready = ok && p->login.state == KSASL_CLIENT_DONE;
+    if (ok && p->login.state == KSASL_CLIENT_DONE) {
+        end_login(p);
+    } else if (!ok && p->peers->auth->issuers[KAUTH_OWN_TOKEN]) {
+        kissuer_want(p->peers->auth->issuers[KAUTH_OWN_TOKEN]); // its key may have been withdrawn
+    }
     buf_fini(&out);
     buf_fini(&why);
     return ok;
@@ -165,8 +204,8 @@ static bool take_login(struct kpeer *p, struct slice frame)
 
 static bool take_frame(struct kpeer *p, struct slice frame)
 {
-    if (!p->is_ready) {
-        return take_login(p, frame);
+    if (!p->is_ready || p->held.n) {
+        return p->login.as && take_login(p, frame); // nothing may come before the first request
     }
     bool ok = p->pending_key >= 0 && take_response(p, frame);
     if (!ok) {
@@ -219,12 +258,16 @@ bool kpeer_on_event(struct kpeer *p, const struct env_event *ev)
         const struct ksasl *as = &p->peers->set->listeners[p->peers->set->inter].sasl;
         p->is_ready = !as->is_on;
         if (as->is_on) {
-            begin_login(p, as);
+            begin_login(p);
         }
     } else if (ev->type == ENV_DATA) {
         on_data(p, ev->data);
     } else if (ev->type != ENV_DRAINED) {
         kgssapi_on_closed(p->peers->auth, p->conn);
+        kissuer_cancel(&p->token);
+        ksasl_client_fini(&p->login);
+        buf_fini(&p->held);
+        p->login_due = (struct mono){0};
         p->dial = p->conn = 0;
         p->pending_key = -1;
         p->closing = p->is_ready = false;

@@ -2,8 +2,12 @@
 //
 // struct kpeer: a connection to another broker, with at most one request in flight. A user that
 // needs more opens several connections.
+//
+// If the other broker limits the life of a login, the login is repeated before a request once most
+// of that time has passed. The user does not notice it.
 #pragma once
 
+#include "broker/auth/issuer.h"
 #include "broker/auth/kerberos.h"
 #include "broker/auth/sasl_client.h"
 #include "broker/wire/api.h"
@@ -18,7 +22,10 @@ struct kpeer {
     bool is_ready; // connected, and authenticated if that is required
     struct ksasl_client login;
     struct kgssapi_step kerberos;
-    int16_t pending_key; // the key of the request in flight; -1: none
+    struct kissuer_wait token; // for the node's first token
+    struct mono login_due;     // when the login is to be repeated; 0 ns: never
+    struct buf held;           // the request that waits for that
+    int16_t pending_key;       // the key of the request in flight; -1: none
     int16_t version;
     int32_t correlation;
     struct buf in;

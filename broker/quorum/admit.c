@@ -37,6 +37,10 @@ static bool is_own_user(const struct kquorum *q, const struct kconn *c)
         (sasl->is_on && c->login.mechanism != sasl->own_mechanism)) {
         return false;
     }
+    if (sasl->is_on && sasl->own_mechanism == KSASL_OAUTHBEARER) {
+        // Another listener may trust another issuer, whose users have the same names.
+        return l == own && slice_eq_str(q->auth.issuers[KAUTH_OWN_TOKEN]->now.user, c->login.user);
+    }
     if (sasl->is_on && sasl->own_mechanism != KSASL_GSSAPI) {
         return slice_eq_str(sasl->own.name, c->login.user);
     }

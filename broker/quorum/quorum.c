@@ -109,7 +109,7 @@ enum err kquorum_new(struct env *env, const struct kquorum_options *o, struct kq
              o->format->cluster_id ? o->format->cluster_id : "");
     knodes_get(&q->nodes, q->id); // so that it always has room
     make_parts(q, o->host_name);
-    enum err e = kauth_init(&q->auth, &q->meta);
+    enum err e = kauth_init(&q->auth, &q->loop, &q->meta);
     q->auth.source = (struct kauth_source){kadmit_credential, ktree_apply_cluster_acls, q};
     e = e ? e : kfiles_read(q);
     ksearch_init(q);
@@ -151,6 +151,7 @@ static void stop(struct kquorum *q)
     q->loop.phase = KPHASE_DISCONNECTING;
     knet_unlisten(&q->net, &q->listening);
     knet_close_all(&q->net);
+    kauth_stop(&q->auth);
     krelays_close(q);
     kloop_cancel(&q->loop, &q->search.timer);
     struct kcall *c;
@@ -168,7 +169,7 @@ bool kquorum_has_stopped(const struct kquorum *q)
 {
     return kloop_is_stopping(&q->loop) && q->loop.files.connections == 0 && LIST_EMPTY(&q->calls) &&
            LIST_EMPTY(&q->relays) && !q->handlers.queries && !q->files.runs &&
-           kgssapi_is_idle(&q->auth) && (!q->member.node || q->member.has_ended) && !q->member.jobs;
+           kauth_is_idle(&q->auth) && (!q->member.node || q->member.has_ended) && !q->member.jobs;
 }
 
 bool kquorum_is_found(const struct kquorum *q)
@@ -280,7 +281,7 @@ void kquorum_step(struct kquorum *q, const struct env_event *ev)
             kfiles_on_job(q);
         } else if (kquery_of(ev->job)) {
             kinquiries_take(q, kquery_of(ev->job));
-        } else if (!kgssapi_on_job(&q->auth, ev->job)) {
+        } else if (!kauth_on_job(&q->auth, ev->job)) {
             kmember_step(&q->member, ev);
         }
         break;

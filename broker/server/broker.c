@@ -73,7 +73,8 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     kmetadata_init(&b->meta, &b->loop, set, parts->self);
     b->set = b->meta.set;
     make_parts(b, parts);
-    enum err e = kauth_init(&b->auth, &b->meta);
+    enum err e = kauth_init(&b->auth, &b->loop, &b->meta);
+    b->auth.certificates.quorum_env = parts->quorum ? parts->quorum->env : NULL;
     e = e ? e : knet_listen(&b->net, &b->listening);
     kmetrics_open(b);
     *to = b;
@@ -148,6 +149,7 @@ static void stop(void *owner)
         b->loop.phase = KPHASE_DISCONNECTING;
         knet_unlisten(&b->net, &b->listening);
         knet_close_all(&b->net);
+        kauth_stop(&b->auth);
         kmetrics_close(b);
         kfetchers_close(&b->replicas);
         kpeers_close(&b->peers);
@@ -193,7 +195,7 @@ bool kbroker_stopped(const struct kbroker *b, bool *failed)
 {
     *failed = b->loop.has_failed;
     // A timer may have begun another job.
-    return b->loop.phase == KPHASE_LEFT && kstore_is_idle(&b->store) && kgssapi_is_idle(&b->auth) &&
+    return b->loop.phase == KPHASE_LEFT && kstore_is_idle(&b->store) && kauth_is_idle(&b->auth) &&
            !b->handlers.queries;
 }
 
@@ -206,6 +208,7 @@ static void on_metadata(struct kbroker *b, struct kcluster_update *n)
     kauthorizer_on_metadata(&b->auth, &d);
     if (d.settings) {
         kstore_configure(&b->store);
+        kcertificates_on_settings(&b->auth);
     }
     if (d.brokers) {
         kpeers_on_brokers(&b->peers);
@@ -287,7 +290,7 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
     case ENV_JOB_DONE:
         if (kquery_of(ev->job)) {
             kquery_end(kquery_of(ev->job));
-        } else if (!kstore_on_job(&b->store, ev->job) && !kgssapi_on_job(&b->auth, ev->job)) {
+        } else if (!kstore_on_job(&b->store, ev->job) && !kauth_on_job(&b->auth, ev->job)) {
             on_update(b, kcluster_update_of(ev->job));
         }
         break;

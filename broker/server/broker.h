@@ -2,7 +2,7 @@
 //
 // struct kbroker: a Kafka broker without an operating system and without the coordination service.
 // It gets the events of env and the updates of the cluster, and acts through env and kcluster_port.
-// Everything but the jobs of broker/store and of Kerberos runs on the event loop.
+// Everything but the jobs of broker/store and broker/auth runs on the event loop.
 //
 // The broker listens from the start, so that a port in use is noticed at once. It reads requests
 // only after the update KCLUSTER_READY.

@@ -297,6 +297,24 @@ static void put_errors(const struct kbroker *b, struct page *p)
                  (double)of_fetch);
 }
 
+static void put_logins(const struct kbroker *b, struct page *p)
+{
+    uint64_t failures = 0;
+    int64_t age_ms = 0;
+    for (size_t i = 0; i < KAUTH_ISSUERS; i++) {
+        const struct kissuer *s = b->auth.issuers[i];
+        int64_t ms = s && i != KAUTH_OWN_TOKEN ? mono_diff_ms(b->env->now, s->fetched) : 0;
+        failures += s ? s->failures_total : 0;
+        age_ms = ms > age_ms ? ms : age_ms;
+    }
+    prom_counter(&p->prom, "reeve_broker_failed_logins_total", "SASL logins that were refused",
+                 (double)b->auth.failed_logins);
+    prom_counter(&p->prom, "reeve_broker_oauth_fetch_failures_total",
+                 "failed attempts to get keys or a token from an issuer", (double)failures);
+    prom_gauge(&p->prom, "reeve_broker_oauth_keys_age_seconds",
+               "since the oldest keys for tokens were fetched", (double)age_ms / 1000);
+}
+
 void kmetrics_write_page(const struct kbroker *b, struct buf *to)
 {
     struct arena mem = {0};
@@ -310,6 +328,7 @@ void kmetrics_write_page(const struct kbroker *b, struct buf *to)
     put_traffic(b, &p);
     put_requests(b, &p);
     put_errors(b, &p);
+    put_logins(b, &p);
     put_session(&b->metrics, &p);
     if (b->handlers.quorum) {
         put_quorum(b, &p);

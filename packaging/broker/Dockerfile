@@ -17,7 +17,8 @@ COPY packaging/broker/entrypoint packaging/broker/layout /tmp/install/
 # The user has the number that it has in the images of Apache and Confluent. The group root lets
 # any other user write, too, as OpenShift and Bitnami expect.
 RUN useradd --uid 1000 --gid 0 --home-dir /var/lib/kafka --no-create-home appuser && \
-    apt-get update && apt-get install -y --no-install-recommends /tmp/install/*.deb && \
+    apt-get update && apt-get install -y --no-install-recommends /tmp/install/*.deb \
+        ca-certificates libcurl4 && \
     /tmp/install/layout / && \
     chown -R appuser /etc/kafka /etc/confluent /var/lib/kafka /var/lib/zookeeper /bitnami && \
     rm -rf /tmp/install /var/lib/apt/lists/*

@@ -262,6 +262,9 @@ static const struct env_ops ops = {
     .gss_step = gss_step,
     .gss_ask = gss_ask,
     .gss_end = gss_end,
+    .aside = aside_run,
+    .renew_tls = secure_renew,
+    .fetch = fetch_url,
     .clock = clock_now,
     .sysinfo = sysinfo_get,
 };
@@ -380,6 +383,7 @@ void env_uv_free(struct env **env)
     struct env_uv *e = env_uv_of(*env);
     *env = NULL;
     direct_finish(e);
+    aside_fini(e);
     for (int i = 0; i < ENV_LANES; i++) {
         lane_stop(&e->lanes[i]);
     }

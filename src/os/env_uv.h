@@ -39,6 +39,13 @@ must_check enum err env_uv_secure(struct env *env, const struct env_uv_keys *cli
                                   const struct env_uv_keys *servers, const struct env_uv_keys *web,
                                   const struct env_uv_keys *metrics);
 
+// Instead of that: the rules of env_numbered_tls(0) and the following kinds.
+must_check enum err env_uv_secure_numbered(struct env *env, const struct env_uv_keys *v, size_t n);
+// Lets the texts of the settings point to those of the stores.
+void env_uv_put_stores(struct tls_settings *to, const struct env_stores *from);
+// The issuers that fetch() trusts by default, instead of the system's. The texts must outlive env.
+void env_uv_trust_by_default(struct env *env, const char *store, const char *password);
+
 // Lets `reader` answer requests on so many threads, of which the core thread is one. At most once,
 // before the loop runs. If the system refuses a thread, that is logged and fewer are used.
 void env_uv_read_with(struct env *env, struct env_reader reader, size_t threads);

@@ -11,6 +11,7 @@
 
 #include "base/hash.h"
 #include "os/os.h"
+#include "tls/renewal.h"
 
 enum { DAY_S = 86400, WARN_DAYS = 30 };
 
@@ -124,11 +125,8 @@ static void read_again(struct keys *k)
              date[0] ? ", valid until " : "", date);
 }
 
-void keys_look(struct keys *k)
+static void look(struct keys *k)
 {
-    if (!k->context) {
-        return;
-    }
     warn_in_time(k);
     uint64_t state = k->reload ? state_of(&k->settings) : k->seen;
     if (state != k->seen && state == k->changing) {
@@ -138,7 +136,91 @@ void keys_look(struct keys *k)
     k->changing = state;
 }
 
+void keys_look(struct keys *k)
+{
+    pthread_mutex_lock(&k->mutex);
+    if (k->context) {
+        look(k);
+    }
+    pthread_mutex_unlock(&k->mutex);
+}
+
+// ---- other stores -------------------------------------------------------------------------------
+
+void env_uv_put_stores(struct tls_settings *to, const struct env_stores *from)
+{
+    to->key_store = from->key_store;
+    to->key_text = from->key_text;
+    to->key_password = from->key_password;
+    to->key_entry_password = from->key_entry_password;
+    if (from->trust_store) {
+        to->trust_store = from->trust_store;
+        to->trust_text = from->trust_text;
+        to->trust_password = from->trust_password;
+    }
+}
+
+static void copy_texts(struct tls_settings *s, struct arena *mem)
+{
+    const char **const texts[] = {&s->key_store,          &s->key_text,    &s->key_password,
+                                  &s->key_entry_password, &s->trust_store, &s->trust_text,
+                                  &s->trust_password};
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        *texts[i] = *texts[i] ? arena_fmt(mem, "%s", *texts[i]) : NULL;
+    }
+}
+
+// Reading a pipe or a device may never end. A missing file is reported when it is read.
+static bool is_file(const char *path, const char *text, char why[TLS_WHY])
+{
+    struct stat st;
+    if (!path || text || stat(path, &st) || S_ISREG(st.st_mode)) {
+        return true;
+    }
+    snprintf(why, TLS_WHY, "%.400s is not a file", path);
+    return false;
+}
+
+static bool may_replace(const struct tls_context *old, const struct tls_context *c, unsigned how,
+                        char why[TLS_WHY])
+{
+    return (!(how & ENV_RENEW_SAME_SUBJECT) || renewal_keeps_subject(old, c, why)) &&
+           (!(how & ENV_RENEW_SAME_NAMES) || renewal_keeps_names(old, c, why)) &&
+           (!(how & ENV_RENEW_MUTUAL) || renewal_is_mutual(old, c, why));
+}
+
+// The stores are read without the mutex, so that handshakes go on meanwhile.
+enum err keys_renew(struct keys *k, const struct env_stores *stores, unsigned how, struct buf *why)
+{
+    char text[TLS_WHY];
+    struct tls_settings s = k->first;
+    env_uv_put_stores(&s, stores);
+    uint64_t state = state_of(&s);
+    bool good =
+        is_file(s.key_store, s.key_text, text) && is_file(s.trust_store, s.trust_text, text);
+    struct tls_context *c = good ? tls_context_new(&s, text) : NULL;
+    pthread_mutex_lock(&k->mutex);
+    must(k->context);
+    good = c && is_usable(c, text) && may_replace(k->context, c, how, text);
+    if (good && how & ENV_RENEW_TAKE) {
+        arena_fini(&k->texts);
+        copy_texts(&s, &k->texts);
+        k->settings = s;
+        k->seen = k->changing = state;
+        take(k, c);
+    } else {
+        tls_context_free(&c);
+    }
+    pthread_mutex_unlock(&k->mutex);
+    if (!good) {
+        buf_fmt(why, "%s", text);
+    }
+    return good ? ERR_OK : ERR_INVALID;
+}
+
 void keys_fini(struct keys *k)
 {
     tls_context_free(&k->context);
+    arena_fini(&k->texts);
+    pthread_mutex_destroy(&k->mutex);
 }

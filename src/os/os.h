@@ -19,6 +19,8 @@
 //   pool.c     the threads that run jobs side by side, and take turns at the loop
 //   transfer.c the sends and reads of a connection as a job of the pool
 //   gss.c      Kerberos
+//   fetch.c    requests over HTTP and HTTPS
+//   aside.c    jobs with a thread of their own
 //   heap.c     malloc, and the page faults of a start
 //   file.c     file calls         sysinfo.c  facts for monitoring        stderr.c  log lines
 #pragma once
@@ -27,6 +29,7 @@
 #include <sys/queue.h>
 #include <uv.h>
 
+#include "base/arena.h"
 #include "env.h"
 #include "os/env_uv.h"
 #include "os/poller.h"
@@ -44,6 +47,7 @@ struct listener;
 struct dial;
 struct resolver;
 struct secure;
+struct aside;
 struct peer;
 TAILQ_HEAD(conn_list, conn);
 TAILQ_HEAD(dial_list, dial);
@@ -114,6 +118,8 @@ struct env_uv {
     uint64_t dial_serial;   // of the last one
 
     struct secure *secure; // secure.c; NULL: no TLS is configured
+    struct aside *asides;  // aside.c: the threads that are not joined yet
+    const char *default_trust, *default_trust_password; // fetch.c; NULL: the system's issuers
 
     // names.c
     struct resolver *resolver;
@@ -252,11 +258,16 @@ int64_t secure_pending(const struct env_uv *e);                 // handshakes in
 int64_t secure_cert_ends(const struct env_uv *e, bool servers); // as in struct env_sysinfo
 // The log lines about a handshake that has failed.
 void secure_say_failed(struct env_uv *e, const struct peer *p);
+enum err secure_renew(struct env *env, enum env_security kind, const struct env_stores *stores,
+                      unsigned how, struct buf *why);
 
 // keys.c: except for the first call and the last one, only for the thread for handshakes
 struct keys {
     const struct logger *log;
+    struct tls_settings first; // of the start
+    pthread_mutex_t mutex;     // guards all below against keys_renew(), which runs in a job
     struct tls_settings settings;
+    struct arena texts; // of the renewed stores
     bool reload, record_per_frame;
     int32_t answer_ms;
     struct tls_context *context;
@@ -267,6 +278,8 @@ struct keys {
 
 must_check enum err keys_read(struct keys *k);
 void keys_look(struct keys *k); // from time to time: whether the files have changed
+must_check enum err keys_renew(struct keys *k, const struct env_stores *stores, unsigned how,
+                               struct buf *why);
 void keys_fini(struct keys *k);
 
 // names.c
@@ -329,6 +342,13 @@ void stderr_write_line(void *ctx, enum log_level level, const char *line);
 void stderr_find_journal(void); // before other threads run
 // Opens the log file again. False: there is none.
 bool stderr_reopen(const struct logger *log);
+
+// fetch.c
+enum err fetch_url(struct env *env, struct env_fetch *f, struct buf *why);
+
+// aside.c
+void aside_run(struct env *env, struct env_job *job);
+void aside_fini(struct env_uv *e); // waits for the threads
 
 // gss.c
 enum err gss_open(struct env *e, const char *principal, const char *keytab, struct env_gss **out,

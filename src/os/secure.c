@@ -29,7 +29,8 @@ enum {
     LINGER_MS = 1000 // for a refused peer to read the reason
 };
 
-enum { CLIENTS, SERVERS, WEB, METRICS, KINDS }; // in the order of enum env_security
+// In the order of enum env_security.
+enum { CLIENTS, SERVERS, WEB, METRICS, NUMBERED, KINDS = NUMBERED + ENV_NUMBERED_MAX };
 
 struct secure {
     struct env_uv *e;
@@ -157,10 +158,18 @@ static size_t read_record(struct handshake *k, uint8_t *to, size_t room)
 
 // ---- the handshake ------------------------------------------------------------------------------
 
+static struct keys *keys_of_kind(struct secure *s, enum env_security kind)
+{
+    must(kind != ENV_PLAIN);
+    size_t i = kind < ENV_NUMBERED_TLS ? (size_t)(kind - ENV_CLIENTS_TLS) / 2
+                                       : NUMBERED + (size_t)(kind - ENV_NUMBERED_TLS);
+    must(i < KINDS);
+    return &s->keys[i];
+}
+
 static struct keys *keys_of(struct secure *s, const struct peer *p)
 {
-    must(p->security != ENV_PLAIN);
-    return &s->keys[(p->security - ENV_CLIENTS_TLS) / 2];
+    return keys_of_kind(s, p->security);
 }
 
 static bool may_be_plain(const struct peer *p)
@@ -174,18 +183,20 @@ static void fmt_address(const struct net_addr *a, char text[INET6_ADDRSTRLEN])
     inet_ntop(a->family == 6 ? AF_INET6 : AF_INET, a->ip, text, INET6_ADDRSTRLEN);
 }
 
-static bool new_tls(const struct keys *keys, struct peer *p)
+static bool new_tls(struct keys *keys, struct peer *p)
 {
     struct sockaddr_storage peer;
     socklen_t n = sizeof(peer);
     char address[NI_MAXHOST] = "";
     if (!p->dial) {
         fmt_address(&p->addr, address);
-    } else if (keys->settings.is_quorum && getpeername(p->fd, (struct sockaddr *)&peer, &n) == 0) {
+    } else if (keys->first.is_quorum && getpeername(p->fd, (struct sockaddr *)&peer, &n) == 0) {
         getnameinfo((struct sockaddr *)&peer, n, address, sizeof(address), NULL, 0, NI_NUMERICHOST);
     }
     p->record_per_frame = keys->record_per_frame;
+    pthread_mutex_lock(&keys->mutex);
     p->tls = tls_new(keys->context, p->dial ? p->host : NULL);
+    pthread_mutex_unlock(&keys->mutex);
     return p->tls && (!address[0] || tls_set_address(p->tls, address));
 }
 
@@ -216,7 +227,7 @@ static bool begin(struct handshake *k)
 static bool has_name(struct secure *s, const struct peer *p)
 {
     const struct tls_context *clients = s->keys[CLIENTS].context;
-    return !keys_of(s, p)->settings.names_are_of_clients ||
+    return !keys_of(s, p)->first.names_are_of_clients ||
            (clients && tls_peer_is_trusted_by(p->tls, clients));
 }
 
@@ -477,6 +488,14 @@ int64_t secure_cert_ends(const struct env_uv *e, bool servers)
     return e->secure ? atomic_load(&e->secure->keys[servers ? SERVERS : CLIENTS].ends_s) : 0;
 }
 
+enum err secure_renew(struct env *env, enum env_security kind, const struct env_stores *stores,
+                      unsigned how, struct buf *why)
+{
+    struct secure *s = env_uv_of(env)->secure;
+    must(s);
+    return keys_renew(keys_of_kind(s, kind), stores, how, why);
+}
+
 // ---- life ---------------------------------------------------------------------------------------
 
 static struct secure *secure_new(struct env_uv *e)
@@ -485,6 +504,9 @@ static struct secure *secure_new(struct env_uv *e)
     s->e = e;
     TAILQ_INIT(&s->all);
     must(pthread_mutex_init(&s->mutex, NULL) == 0);
+    for (size_t i = 0; i < KINDS; i++) {
+        must(pthread_mutex_init(&s->keys[i].mutex, NULL) == 0);
+    }
     must(uv_loop_init(&s->loop) == 0);
     must(uv_async_init(&s->loop, &s->wake, on_wake) == 0);
     must(uv_async_init(&e->loop, &s->ready, on_done) == 0);
@@ -500,11 +522,21 @@ static enum err read_keys(struct secure *s, struct keys *k, const struct env_uv_
         return ERR_OK;
     }
     k->log = &s->e->env.log;
-    k->settings = *from->settings;
+    k->first = k->settings = *from->settings;
     k->reload = from->reload;
     k->record_per_frame = from->record_per_frame;
     k->answer_ms = from->answer_ms;
     return keys_read(k);
+}
+
+static enum err start_thread(struct secure *s)
+{
+    s->running = pthread_create(&s->thread, NULL, run, s) == 0;
+    if (!s->running) {
+        log_error(&s->e->env.log, "the system has no thread for TLS handshakes");
+        return ERR_IO;
+    }
+    return ERR_OK;
 }
 
 enum err env_uv_secure(struct env *env, const struct env_uv_keys *clients,
@@ -518,12 +550,21 @@ enum err env_uv_secure(struct env *env, const struct env_uv_keys *clients,
         read_keys(s, &s->keys[WEB], web) || read_keys(s, &s->keys[METRICS], metrics)) {
         return ERR_INVALID;
     }
-    s->running = pthread_create(&s->thread, NULL, run, s) == 0;
-    if (!s->running) {
-        log_error(&env->log, "the system has no thread for TLS handshakes");
-        return ERR_IO;
+    return start_thread(s);
+}
+
+enum err env_uv_secure_numbered(struct env *env, const struct env_uv_keys *v, size_t n)
+{
+    struct env_uv *e = env_uv_of(env);
+    must(!e->secure);
+    must(n <= ENV_NUMBERED_MAX);
+    struct secure *s = e->secure = secure_new(e);
+    for (size_t i = 0; i < n; i++) {
+        if (read_keys(s, &s->keys[NUMBERED + i], &v[i])) {
+            return ERR_INVALID;
+        }
     }
-    return ERR_OK;
+    return start_thread(s);
 }
 
 void secure_fini(struct env_uv *e)

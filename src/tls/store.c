@@ -260,6 +260,27 @@ struct store *store_add_key(struct store *s, EVP_PKEY *key)
     return s;
 }
 
+static bool put_certificates(BIO *to, const STACK_OF(X509) * certs)
+{
+    bool good = true;
+    for (int i = 0; good && i < sk_X509_num(certs); i++) {
+        good = PEM_write_bio_X509(to, sk_X509_value(certs, i));
+    }
+    return good;
+}
+
+char *store_fmt_pem(const struct store *s)
+{
+    BIO *b = BIO_new(BIO_s_secmem());
+    bool good = b && (!s->key || PEM_write_bio_PrivateKey(b, s->key, NULL, NULL, 0, NULL, NULL)) &&
+                put_certificates(b, s->certs) && put_certificates(b, s->owned);
+    char *p;
+    long n = good ? BIO_get_mem_data(b, &p) : 0;
+    char *text = n > 0 ? OPENSSL_strndup(p, (size_t)n) : NULL;
+    BIO_free(b);
+    return text;
+}
+
 static void free_parts(struct store *s)
 {
     EVP_PKEY_free(s->key);

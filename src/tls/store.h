@@ -38,6 +38,9 @@ bool store_read_text(const char *name, const char *text, const char *password, b
                      struct store *s, char why[TLS_WHY]);
 // Takes over `key`, and returns the store whose `certs` get its chain. NULL: there is no memory.
 struct store *store_add_key(struct store *s, EVP_PKEY *key);
+// The first key of a store, if it has one, and its certificates as PEM, for another library. The
+// text is to be freed with tls_text_free(). NULL: there is no memory.
+char *store_fmt_pem(const struct store *s);
 void store_fini(struct store *s);
 // Reads a password from a file as Apache's server does: all but the end of the last line. The text
 // is to be freed with tls_text_free().

@@ -236,6 +236,27 @@ static void spawn(struct env *e, enum env_work kind, struct env_job *job)
     STAILQ_INSERT_TAIL(&of(e)->spawned[kind], job, link);
 }
 
+static void aside(struct env *e, struct env_job *job)
+{
+    add_job(e, ENV_LANE_BACKGROUND, job);
+}
+
+static enum err fetch(struct env *e, struct env_fetch *request, struct buf *why)
+{
+    struct fake_env *f = (struct fake_env *)e;
+    if (request->is_dry_run) {
+        return ERR_OK;
+    }
+    f->web.requests++;
+    if (!f->web.status) {
+        buf_fmt(why, "no server answers");
+        return ERR_IO;
+    }
+    request->status = f->web.status;
+    buf_put_slice(&request->body, f->web.body);
+    return ERR_OK;
+}
+
 static void post(struct env *e, struct env_job *message)
 {
     struct fake_env *f = of(e);
@@ -267,6 +288,8 @@ struct fake_env *fake_env_new(uint64_t seed)
     f->disk = crashdisk_new(&f->rng, &f->env.wall);
     f->ops = (struct env_ops){.job = add_job,
                               .spawn = spawn,
+                              .aside = aside,
+                              .fetch = fetch,
                               .post = post,
                               .file_open = file_open,
                               .file_close = file_close,

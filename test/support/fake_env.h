@@ -35,6 +35,11 @@ struct fake_env {
     size_t locks_n;
     struct buf log; // all log lines
     struct fake_net net;
+    struct {
+        int status; // 0: no server answers
+        struct slice body;
+        size_t requests;
+    } web; // the response to every fetch()
 };
 
 struct fake_env *fake_env_new(uint64_t seed);

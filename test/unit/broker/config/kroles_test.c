@@ -104,9 +104,7 @@ static void a_controller_has_its_own_tls_and_login(void **state)
     const struct ksettings *q = r.s.quorum;
     assert_false(r.s.is_broker);
     assert_int_equal(r.s.listeners_n, 0);
-    assert_null(r.s.tls_sets[KTLS_BROKERS]);
-    assert_string_equal(q->tls_sets[KTLS_BROKERS]->key_store, "/k");
-    assert_string_equal(q->tls_sets[q->listeners[0].tls_set]->key_store, "/k");
+    assert_string_equal(q->listeners[0].tls.key_store, "/k");
     assert_true(slice_eq_str(q->listeners[0].sasl.own.name, "node"));
     assert_true(slice_eq_str(ksasl_password(&q->listeners[0].sasl, SLICE_LIT("node")), "p"));
     assert_string_equal(r.s.quorum_dir, "/m/reeve-quorum");
@@ -125,8 +123,7 @@ static void a_broker_needs_only_a_login_at_controllers(void **state)
     const struct ksettings *q = r.s.quorum;
     assert_false(r.s.is_controller);
     assert_int_equal(q->listeners_n, 1);
-    assert_non_null(q->tls_sets[KTLS_BROKERS]);
-    assert_null(q->tls_sets[KTLS_CLIENTS]);
+    assert_true(q->listeners[0].tls.is_on);
     assert_int_equal(q->listeners[0].sasl.own_mechanism, KSASL_PLAIN);
     assert_true(slice_eq_str(q->listeners[0].sasl.own.password, "p"));
     reading_fini(&r);

@@ -270,7 +270,8 @@ static void test_greatest_values(void **state)
     (void)state;
     struct buf text = {0};
     for (const struct ksetting *k = ksettings_rows; k < ksettings_rows + ksettings_n; k++) {
-        if (k->type == KSETTING_LONG && *k->key && !(k->flags & KSETTING_IGNORED)) {
+        if (k->type == KSETTING_LONG && *k->key &&
+            !(k->flags & (KSETTING_IGNORED | KSETTING_OAUTH))) {
             buf_fmt(&text, "%s=%lld\n", k->key, (long long)k->hi);
         }
     }

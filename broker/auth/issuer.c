@@ -1,0 +1,303 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/auth/issuer.h"
+
+#include <jansson.h>
+
+#include "base/hash.h"
+#include "base/log_rate.h"
+#include "broker/config/tls.h"
+#include "broker/limits.h"
+
+enum {
+    FILE_MS = 1000,
+    RETRY_MIN_MS = 100,
+    RETRY_MAX_MS = 10000,
+    RENEW_MIN_MS = 1000,
+    RENEW_MAX_MS = 86400 * 1000,
+    HTTP_OK = 200
+};
+
+static bool is_of_token(const struct kissuer *s)
+{
+    return s->place == &s->set->token;
+}
+
+static void document_fini(struct kissuer_document *d)
+{
+    jwks_fini(&d->keys);
+    arena_fini(&d->mem);
+    *d = (struct kissuer_document){0};
+}
+
+// ---- in the job
+
+static bool read_file(struct kissuer *s)
+{
+    struct env *env = s->loop->env;
+    struct buf *to = &s->fetch.body;
+    uint64_t size = 0;
+    int fd;
+    enum err e = env->ops->file_open(env, s->place->path, ENV_OPEN_READ, &fd);
+    if (e == ERR_OK) {
+        e = env->ops->file_size(env, fd, &size);
+        if (e == ERR_OK && size <= KLIMIT_ISSUER_BYTES) {
+            buf_grow(to, (size_t)size + 1);
+            e = env->ops->file_read(env, fd, 0, to->p, (size_t)size, &to->n);
+        }
+        env->ops->file_close(env, fd);
+    }
+    if (e || size > KLIMIT_ISSUER_BYTES) {
+        buf_fmt(&s->why, "%s", e ? err_text(e) : "it is too large (" KLIMIT_NAME(ISSUER_BYTES) ")");
+    }
+    return !s->why.n;
+}
+
+// Of the response only the code of RFC 6749 is shown, because some issuers repeat the request.
+static void explain_status(struct kissuer *s)
+{
+    enum { CODE_MAX = 40 };
+    struct slice body = buf_slice(&s->fetch.body);
+    json_t *j = json_loadb((const char *)body.p, body.n, 0, NULL);
+    const char *code = json_string_value(json_object_get(j, "error"));
+    buf_fmt(&s->why, "the response has the status %d", s->fetch.status);
+    if (code && strlen(code) <= CODE_MAX && !code[strspn(code, "abcdefghijklmnopqrstuvwxyz_")]) {
+        buf_fmt(&s->why, " (%s)", code);
+    } else if (s->fetch.status / 100 == 3) {
+        buf_fmt(&s->why, ", and redirections are not followed");
+    }
+    json_decref(j);
+}
+
+static bool request(struct kissuer *s)
+{
+    struct env *env = s->loop->env;
+    if (env->ops->fetch(env, &s->fetch, &s->why) == ERR_OK && s->fetch.status != HTTP_OK) {
+        explain_status(s);
+    }
+    return !s->why.n;
+}
+
+// Kafka: JwtResponseParser. A file has only the token.
+static void read_token(struct kissuer *s, struct slice text)
+{
+    struct kissuer_document *d = &s->next;
+    json_t *j = NULL;
+    if (!s->place->path) {
+        j = json_loadb((const char *)text.p, text.n, JSON_DECODE_INT_AS_REAL, NULL);
+        text = slice_str(json_string_value(json_object_get(j, "access_token")));
+        text = text.n ? text : slice_str(json_string_value(json_object_get(j, "id_token")));
+    }
+    d->token = arena_copy(&d->mem, slice_trim(text));
+    struct jwt t = jwt_peek(s->set, d->token, &d->mem);
+    d->user = t.user;
+    d->expires = t.expires;
+    if (t.refusal) {
+        buf_fmt(&s->why, "%s", text.p ? t.refusal : "the response has no access_token");
+    }
+    json_decref(j);
+}
+
+static void run(struct env_job *job)
+{
+    struct kissuer *s = (struct kissuer *)job;
+    if (s->place->path ? read_file(s) : request(s)) {
+        struct slice text = buf_slice(&s->fetch.body);
+        uint64_t hash = hash_bytes(s->loop->env->seed, text) | 1;
+        s->next.hash = hash == s->now.hash ? 0 : hash;
+        if (s->next.hash && is_of_token(s)) {
+            read_token(s, text);
+        } else if (s->next.hash && !jwks_read(&s->next.keys, text, &s->why)) {
+            must(s->why.n);
+        }
+    }
+    buf_fini(&s->fetch.body);
+}
+
+// ---- on the loop
+
+static void on_timer(void *issuer)
+{
+    struct kissuer *s = issuer;
+    struct env *env = s->loop->env;
+    if (kloop_is_stopping(s->loop)) {
+        return;
+    }
+    s->is_running = true;
+    if (s->place->path) {
+        env->ops->job(env, ENV_LANE_READ, &s->job);
+    } else {
+        env->ops->aside(env, &s->job);
+    }
+}
+
+static void take(struct kissuer *s)
+{
+    const struct logger *log = &s->loop->env->log;
+    const struct koauth_place *p = s->place;
+    bool is_new = s->next.hash != 0;
+    if (is_new) {
+        document_fini(&s->now);
+        s->now = s->next;
+        s->next = (struct kissuer_document){0};
+    }
+    const struct jwks *keys = &s->now.keys;
+    if (is_new && !is_of_token(s) && (keys->skipped || !keys->n)) {
+        log_some(log, LOG_WARN, LOG_ONE, hash_bytes(0, slice_str(p->url)), "%s=%s: %s", p->key,
+                 p->url, keys->skipped ? keys->skipped : "it has no key for signatures");
+    }
+    if (is_new && !is_of_token(s)) {
+        log_info(log, "%s has new keys for tokens; %zu can be used", p->url, keys->n);
+    } else if (s->failures) {
+        log_info(log, "%s=%s works again", p->key, p->url);
+    }
+    s->fetched = s->loop->env->now;
+    s->failures = 0;
+}
+
+static void note_failure(struct kissuer *s)
+{
+    const struct koauth_place *p = s->place;
+    const char *effect = s->now.hash      ? "what it gave last stays in use"
+                         : is_of_token(s) ? "this node cannot log in at others"
+                                          : "no token can be checked";
+    s->failures++;
+    s->failures_total++;
+    log_some(&s->loop->env->log, s->now.hash ? LOG_WARN : LOG_ERROR, LOG_ONE,
+             hash_bytes(0, slice_str(p->url)), "%s=%s: %.*s; %s, and it is tried again", p->key,
+             p->url, SLICE_ARG(buf_slice(&s->why)), effect);
+}
+
+static int64_t pause_ms(const struct kissuer *s)
+{
+    if (s->place->path) {
+        return FILE_MS;
+    }
+    if (s->failures) {
+        int64_t ms = (int64_t)RETRY_MIN_MS << (s->failures < 16 ? s->failures - 1 : 15);
+        return ms < RETRY_MAX_MS ? ms : RETRY_MAX_MS;
+    }
+    if (!is_of_token(s)) {
+        return s->set->refresh_ms;
+    }
+    int64_t ms = (s->now.expires.ms - s->loop->env->wall.ms) / 5 * 4;
+    return ms < 0              ? RETRY_MAX_MS // the clocks differ
+           : ms < RENEW_MIN_MS ? RENEW_MIN_MS
+           : ms > RENEW_MAX_MS ? RENEW_MAX_MS
+                               : ms;
+}
+
+void kissuer_on_job(struct kissuer *s)
+{
+    s->is_running = false;
+    if (!s->why.n) {
+        take(s);
+    } else if (!s->fetch.is_cancelled) {
+        note_failure(s);
+    }
+    document_fini(&s->next);
+    buf_clear(&s->why);
+    kloop_after(s->loop, &s->timer, pause_ms(s));
+    for (size_t n = s->waits_n; n > 0 && s->waits_n; n--) { // `done` may begin to wait again
+        struct kissuer_wait *w = TAILQ_FIRST(&s->waits);
+        kissuer_cancel(w);
+        w->done(w->owner);
+    }
+}
+
+void kissuer_want(struct kissuer *s)
+{
+    struct mono now = s->loop->env->now, at = s->quiet_until.ns > now.ns ? s->quiet_until : now;
+    if (!s->is_running && s->timer.at.ns > at.ns) {
+        kloop_at(s->loop, &s->timer, at);
+        s->quiet_until = mono_add_ms(at, KLIMIT_ISSUER_PAUSE_MS);
+    }
+}
+
+bool kissuer_await(struct kissuer *s, struct kissuer_wait *w)
+{
+    must(!w->of);
+    if (s->waits_n == KLIMIT_WAITING_LOGINS) {
+        return false;
+    }
+    w->of = s;
+    TAILQ_INSERT_TAIL(&s->waits, w, link);
+    s->waits_n++;
+    kissuer_want(s);
+    return true;
+}
+
+void kissuer_cancel(struct kissuer_wait *w)
+{
+    if (w->of) {
+        TAILQ_REMOVE(&w->of->waits, w, link);
+        w->of->waits_n--;
+        w->of = NULL;
+    }
+}
+
+// ---- life
+
+static void try_at_start(struct kissuer *s)
+{
+    if (!s->place->path) {
+        s->fetch.is_dry_run = true;
+        s->loop->env->ops->fetch(s->loop->env, &s->fetch, &s->why);
+        s->fetch.is_dry_run = false;
+        return;
+    }
+    run(&s->job);
+    const struct jwks *keys = &s->next.keys;
+    if (!s->why.n && !is_of_token(s) && !keys->n) {
+        buf_fmt(&s->why, "%s", keys->skipped ? keys->skipped : "it has no key for signatures");
+    }
+}
+
+struct kissuer *kissuer_new(struct kloop *loop, const struct koauth_settings *set,
+                            const struct koauth_place *place)
+{
+    struct kissuer *s = mem_alloc(sizeof(*s));
+    bool wants_token = place == &set->token;
+    *s = (struct kissuer){.job.run = run,
+                          .loop = loop,
+                          .set = set,
+                          .place = place,
+                          .fetched = loop->env->now,
+                          .quiet_until = loop->env->now,
+                          .fetch = {.url = place->url,
+                                    .authorization = wants_token ? set->authorization : NULL,
+                                    .form = wants_token ? set->form : NULL,
+                                    .stores = ktls_stores(&set->tls),
+                                    .timeout_ms = KLIMIT_ISSUER_TIMEOUT_MS,
+                                    .bytes_max = KLIMIT_ISSUER_BYTES}};
+    TAILQ_INIT(&s->waits);
+    ktimer_init(&s->timer, on_timer, s);
+    try_at_start(s);
+    if (s->why.n) {
+        log_error(&loop->env->log, "%s=%s: %.*s", place->key, place->url,
+                  SLICE_ARG(buf_slice(&s->why)));
+        kissuer_free(&s);
+    } else if (place->path) {
+        kissuer_on_job(s);
+    } else {
+        kloop_after(loop, &s->timer, 0);
+    }
+    return s;
+}
+
+void kissuer_stop(struct kissuer *s)
+{
+    s->fetch.is_cancelled = true;
+}
+
+void kissuer_free(struct kissuer **sp)
+{
+    struct kissuer *s = *sp;
+    *sp = NULL;
+    if (s) {
+        kloop_cancel(s->loop, &s->timer);
+        document_fini(&s->now);
+        document_fini(&s->next);
+        buf_fini(&s->why);
+        mem_free(s);
+    }
+}

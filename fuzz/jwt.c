@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Reads any bytes as what OAUTHBEARER takes from outside, and as an encrypted setting.
+//
+// Input: a byte that says what the rest is. k: a set of keys, a line break and a token. m: the
+// first message of a client. c: claims, which get a right signature. s: an encrypted setting.
+#include "broker/auth/jwt.h"
+#include "base/must.h"
+#include "broker/auth/auth.h"
+#include "broker/auth/sealed.h"
+#include "test/support/token_kit.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static const struct koauth_settings settings = {
+    .issuer = "i", .audiences = "a,b", .subject_claim = "sub", .skew_s = 30, .extensions = ""};
+static const struct wall now = {1000000};
+
+static void check(struct slice keys_text, struct slice token, struct arena *mem)
+{
+    struct jwks keys;
+    struct buf why = {0};
+    bool is_set = jwks_read(&keys, keys_text, &why);
+    must(is_set == !why.n);
+    struct jwt t = jwt_check(&settings, &keys, token, now, mem);
+    struct jwt own = jwt_peek(&settings, token, mem);
+    if (!t.refusal) {
+        must(keys.n > 0);
+        must(t.user.n > 0 && !memchr(t.user.p, 0, t.user.n));
+        must(t.expires.ms + settings.skew_s * 1000 > now.ms);
+        must(own.refusal || slice_eq(own.user, t.user));
+    }
+    jwks_fini(&keys);
+    buf_fini(&why);
+}
+
+static void read_message(struct slice text, struct arena *mem)
+{
+    struct jwt_message m, again;
+    if (jwt_message_read(text, &m, mem)) {
+        struct buf b = {0};
+        jwt_message_put(&settings, m.token, &b);
+        bool is_read = jwt_message_read(buf_slice(&b), &again, mem);
+        must(is_read && slice_eq(again.token, m.token));
+        buf_fini(&b);
+    }
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct arena mem = {0};
+    struct slice rest = slice_skip(slice_of(data, size), size > 0);
+    uint8_t kind = size ? data[0] : 0;
+    if (kind == 'm') {
+        read_message(rest, &mem);
+    } else if (kind == 'c') {
+        check(token_kit_keys(1, &mem), token_kit_sign(1, rest, &mem), &mem);
+    } else if (kind == 's') {
+        ksealed_open("secret", rest, &mem);
+    } else {
+        struct slice keys = kauth_next_field(&rest, '\n');
+        check(keys, rest, &mem);
+    }
+    arena_fini(&mem);
+    return 0;
+}

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Jobs with a thread of their own. A thread that has ended is joined when the next one starts.
+#include "base/mem.h"
+#include "os/os.h"
+
+struct aside {
+    struct aside *next;
+    pthread_t thread;
+    struct env_job *job;
+    _Atomic bool has_ended;
+};
+
+static void *work(void *arg)
+{
+    struct aside *a = arg;
+    struct env *env = a->job->env;
+    a->job->run(a->job);
+    a->has_ended = true;
+    env->ops->post(env, a->job);
+    return NULL;
+}
+
+static void join(struct env_uv *e, bool all)
+{
+    for (struct aside **at = &e->asides, *a; (a = *at);) {
+        if (all || a->has_ended) {
+            *at = a->next;
+            pthread_join(a->thread, NULL);
+            mem_free(a);
+        } else {
+            at = &a->next;
+        }
+    }
+}
+
+void aside_run(struct env *env, struct env_job *job)
+{
+    struct env_uv *e = env_uv_of(env);
+    join(e, false);
+    struct aside *a = mem_alloc(sizeof(*a));
+    *a = (struct aside){.next = e->asides, .job = job};
+    job->env = env;
+    if (env_uv_start_thread(e, &a->thread, 0, work, a) == ERR_OK) {
+        e->asides = a;
+    } else {
+        mem_free(a);
+        env->ops->job(env, ENV_LANE_BACKGROUND, job);
+    }
+}
+
+void aside_fini(struct env_uv *e)
+{
+    join(e, true);
+}
