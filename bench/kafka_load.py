@@ -4,7 +4,7 @@ import contextlib
 import mmap
 import os
 import subprocess
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 import servers
@@ -76,6 +76,15 @@ def touch_memory(megabytes: int) -> None:
         memory[::mmap.PAGESIZE] = bytes(len(memory) // mmap.PAGESIZE)
 
 
+def launch(args: Sequence[object]) -> subprocess.Popen:
+    """Starts kbench, and returns when it begins to measure."""
+    child = servers.spawn([*map(str, args)], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.PIPE, text=True)
+    while os.read(child.stdout.fileno(), 1) not in (b"\n", b""):
+        pass  # its first line ends the warm-up
+    return child
+
+
 class Turn:
     """What a row can do with a side."""
 
@@ -99,11 +108,7 @@ class Turn:
             args += ["--pid", pid]
         flags = {"--tls": load.tls, "--tail": load.tail, "--acks-all": len(self.side.nodes) > 1}
         args += [flag for flag, is_set in flags.items() if is_set]
-        child = servers.spawn([*map(str, args)], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.PIPE, text=True)
-        while os.read(child.stdout.fileno(), 1) not in (b"\n", b""):
-            pass  # its first line ends the warm-up
-        return child
+        return launch(args)
 
     def finish(self, child: subprocess.Popen) -> Result:
         return Result(**servers.finish(child, self.side.name, PATIENCE_S))

@@ -10,7 +10,7 @@
 #include "fatal.h"
 
 static const char usage[] =
-    "usage: kbench produce|consume|transact|bare --port N [OPTION ...]\n"
+    "usage: kbench produce|consume|transact|group|bare --port N [OPTION ...]\n"
     "\n"
     "A load prints the line \"measuring\" after its warm-up, and one line of JSON at its end.\n"
     "  --port N          on 127.0.0.1; if repeated, the leaders of the partitions in turn\n"
@@ -30,6 +30,9 @@ static const char usage[] =
     "  --megabytes N     ends after so much (1000); with --tls it needs as much memory\n"
     "  --acks-all\n"
     "  --tail            a consumer follows each partition\n"
+    "group, with the consumer protocol:\n"
+    "  --topic A,B,...   existing topics, each with --partitions\n"
+    "  --connections N   its members\n"
     "bare:\n"
     "  --dir FOLDER      an empty folder for the logs (.)\n"
     "  --follower PORT   another bare server that gets all batches; may be repeated\n"
@@ -82,11 +85,8 @@ static const struct command {
     const char *name;
     void (*run)(const struct options *o);
 } commands[] = {
-    {"produce", produce_run},
-    {"consume", consume_run},
-    {"transact", transact_run},
-    {"bare", bare_run},
-    {0},
+    {"produce", produce_run}, {"consume", consume_run}, {"transact", transact_run},
+    {"group", group_run},     {"bare", bare_run},       {0},
 };
 
 static int parse_number(const struct flag *f, const char *text)

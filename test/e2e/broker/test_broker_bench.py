@@ -36,13 +36,13 @@ def broker_with_a_topic(make_broker):
 def test_every_row_of_one_and_three_brokers_gives_its_figures(tmp_path):
     done = subprocess.run(
         [os.path.join(TOP, "bench", "broker"), "--smoke", "--alone", "--only", "single", "three",
-         "loops", "many", "combined", "--build", BUILD, "--dir", tmp_path / "bench"],
+         "loops", "group", "many", "combined", "--build", BUILD, "--dir", tmp_path / "bench"],
         capture_output=True, text=True, timeout=280, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "not for publication" in done.stdout
     tables = [[line[1:-1].split("|") for line in text.splitlines() if line.startswith("| ")]
               for text in done.stdout.split("\n\n")[1:]]
-    assert len(tables) == 5
+    assert len(tables) == 6
     for head, *lines in tables:
         column = max(i for i, name in enumerate(head) if "/" not in name)
         assert lines
