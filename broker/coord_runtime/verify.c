@@ -134,8 +134,8 @@ static void finish(struct kcoordinators *rt, struct kverification *q,
 // ---- retries
 
 // A producer of version 2 begins its next transaction while the markers of the last one are being
-// written, and several leaders add partitions at once. Both pass within some milliseconds, and the
-// producer's own retry would come much later. Returns whether another attempt follows.
+// written. That takes some milliseconds, and the producer's own retry would come much later.
+// Returns whether another attempt follows.
 static bool retries(struct kverification *q)
 {
     struct kcoordinators *rt = q->rt;

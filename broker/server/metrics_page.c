@@ -6,6 +6,7 @@
 #include "broker/metadata/brokers.h"
 #include "broker/server/parts.h"
 #include "broker/share_state/kshare_state.h"
+#include "broker/txn/ktxn.h"
 
 struct page {
     struct prom prom;
@@ -184,6 +185,19 @@ static void put_quorum(const struct kbroker *b, struct page *p)
                "1 if this node is a voter that leads, or follows the leader", q->has_vote);
 }
 
+static void put_transactions(const struct kbroker *b, struct page *p)
+{
+    struct ktxn_stats s = ktxn_stats(b->coordinators.txns.core);
+    prom_gauge(&p->prom, "reeve_broker_transactional_ids", "that this broker coordinates",
+               (double)s.ids);
+    prom_gauge(&p->prom, "reeve_broker_transactional_id_bytes",
+               "their memory; see the limit TRANSACTIONS_BYTES", (double)s.bytes);
+    prom_counter(&p->prom, "reeve_broker_transactions_total", "transactions that have ended",
+                 (double)(s.ended[0] + s.ended[1]));
+    prom_counter(&p->prom, "reeve_broker_transactions_v2_total", "those of version 2",
+                 (double)s.ended[1]);
+}
+
 static void put_share_state(const struct kbroker *b, struct page *p)
 {
     struct kshare_coord_stats s = kshare_coord_stats(b->coordinators.shares.core);
@@ -333,6 +347,7 @@ void kmetrics_write_page(const struct kbroker *b, struct buf *to)
     if (b->handlers.quorum) {
         put_quorum(b, &p);
     }
+    put_transactions(b, &p);
     put_share_state(b, &p);
     put_shares(&b->shares, &p);
     put_logs(&p);

@@ -19,6 +19,11 @@ struct ktxn_coord *ktxn_new(const struct ktxn_settings *s)
     return c;
 }
 
+struct ktxn_stats ktxn_stats(const struct ktxn_coord *c)
+{
+    return (struct ktxn_stats){c->txns.n, c->bytes, {c->ended[0], c->ended[1]}};
+}
+
 // ---- writes
 
 // Returns the client's error for a failed write. Kafka:
@@ -45,6 +50,13 @@ static int16_t error_of(int16_t error)
 static void free_write(void *write)
 {
     struct ktxn_write *w = write;
+    for (struct ktxn_addition *a; (a = w->additions);) { // only when the coordinator is freed
+        w->additions = a->next;
+        if (--a->wait.waiter->writes == 0) {
+            mem_free(a->wait.waiter);
+        }
+        mem_free(a);
+    }
     ktext_drop(&w->next.record);
     mem_free(w);
 }
@@ -69,19 +81,22 @@ static void on_written(struct ktxn_coord *c, uint64_t id, int16_t error)
 {
     struct ktxn_write *w = kframe_take_write(&c->frame, id);
     struct ktxn *x = w->txn;
-    kframe_end_write(&c->frame, &w->base,
-                     error ? error_of(error)
-                     : x   ? w->error
-                           : KERR_NOT_COORDINATOR);
+    int16_t result = error ? error_of(error) : x ? w->error : KERR_NOT_COORDINATOR;
+    kframe_end_write(&c->frame, &w->base, result);
     if (x) {
         x->write = NULL;
         note_result(c, x->part, error);
         if (!error) {
             struct slice old = x->meta.record;
+            c->ended[x->meta.version != 0] += ktxn_is_ending(x); // its next record completes it
             x->meta = w->next;
             w->next.record = old;
         }
         ktxn_advance(c, x, error != 0);
+    }
+    if (w->additions) {
+        ktxn_continue_additions(c, x, w->additions, result);
+        w->additions = NULL;
     }
     free_write(w);
 }

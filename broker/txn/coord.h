@@ -24,7 +24,7 @@
 // next one with epoch 0.
 //
 // A state takes effect when its record is durable. An id has at most one write in flight, and a
-// request that needs another gets CONCURRENT_TRANSACTIONS.
+// request that needs another gets CONCURRENT_TRANSACTIONS, unless it is a ktxn_addition.
 #pragma once
 
 #include <sys/queue.h>
@@ -86,11 +86,20 @@ struct ktxn_part {
     TAILQ_HEAD(, ktxn) txns;
 };
 
+// The leaders of a producer of version 2 add their partitions at the same moment. Those that find
+// the write of another one in flight wait for it, and share the next write.
+struct ktxn_addition {
+    struct kframe_write wait; // holds the response back; it is no write of its own
+    const struct add_partitions_to_txn_request_transaction *request;
+    struct ktxn_addition *next;
+};
+
 struct ktxn_write {
     struct kframe_write base; // first
     struct ktxn *txn;         // NULL if the id was unloaded
     struct ktxn_metadata next;
     int16_t error; // for the waiter if the write succeeds
+    struct ktxn_addition *additions;
 };
 
 struct ktxn_coord {
@@ -99,6 +108,7 @@ struct ktxn_coord {
     struct knames txns, marks;
     struct ktxn_part *parts; // of __transaction_state
     size_t bytes;            // of memory, for all ids
+    uint64_t ended[2];       // transactions of versions 1 and 2
     // Of this step.
     int64_t fresh_id;
     bool took_id;
@@ -145,6 +155,9 @@ int16_t ktxn_error_for(const struct kcoord_request *r, int16_t error); // in the
 void ktxn_finish(struct ktxn_coord *c, struct kwaiter *t, struct ktxn_write *w);
 void ktxn_on_init(struct ktxn_coord *c, const struct kcoord_request *r);
 void ktxn_on_add_partitions(struct ktxn_coord *c, const struct kcoord_request *r);
+// The write of the additions has ended. x may be NULL if there is an error.
+void ktxn_continue_additions(struct ktxn_coord *c, struct ktxn *x, struct ktxn_addition *all,
+                             int16_t error);
 void ktxn_on_add_offsets(struct ktxn_coord *c, const struct kcoord_request *r);
 void ktxn_on_end(struct ktxn_coord *c, const struct kcoord_request *r);
 void ktxn_on_describe(struct ktxn_coord *c, const struct kcoord_request *r);

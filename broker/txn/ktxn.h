@@ -38,6 +38,11 @@ struct ktxn_settings {
     size_t bytes_max;       // KLIMIT_TRANSACTIONS_BYTES, or less in tests
 };
 
+struct ktxn_stats {
+    size_t ids, bytes;
+    uint64_t ended[2]; // transactions of versions 1 and 2
+};
+
 struct ktxn_coord;
 
 struct ktxn_coord *ktxn_new(const struct ktxn_settings *s);
@@ -45,4 +50,5 @@ void ktxn_free(struct ktxn_coord **c); // waiting requests get no response
 void ktxn_step(struct ktxn_coord *c, const struct kcoord_event *ev, struct kcoord_out *out);
 // A WRITE may wait for the ISR as long as its transaction may last.
 int32_t ktxn_write_timeout_ms(const struct ktxn_coord *c, uint64_t write);
+struct ktxn_stats ktxn_stats(const struct ktxn_coord *c);
 void ktxn_check(const struct ktxn_coord *c); // invariants, after every step in tests

@@ -287,21 +287,56 @@ static void verify(const txn_request *q, const struct ktxn *x, int16_t *errors)
     }
 }
 
-static struct ktxn_partitions missing_partitions(struct ktxn_coord *c, const txn_request *q,
-                                                 const struct ktxn *x)
+// Appends the partitions that the transaction lacks, and returns whether there are any.
+static bool collect_missing(const txn_request *q, const struct ktxn *x, struct ktxn_partitions *s)
 {
-    struct ktxn_partitions s =
-        ktxn_partitions_copy(c, &(struct ktxn_partitions){0}, count_partitions(q));
+    int32_t before = s->n;
     for (int32_t i = 0; i < q->topics_n; i++) {
         for (int32_t k = 0; k < q->topics[i].partitions_n; k++) {
             if (!ktxn_partitions_have(&x->partitions, q->topics[i].name,
                                       q->topics[i].partitions[k])) {
-                s.at[s.n++] =
+                s->at[s->n++] =
                     (struct ktxn_partition){q->topics[i].name, q->topics[i].partitions[k]};
             }
         }
     }
-    return s;
+    return s->n > before;
+}
+
+static void end_addition(struct ktxn_coord *c, struct ktxn_addition *a, int16_t error)
+{
+    kframe_end_write(&c->frame, &a->wait, error);
+    mem_free(a);
+}
+
+void ktxn_continue_additions(struct ktxn_coord *c, struct ktxn *x, struct ktxn_addition *all,
+                             int16_t error)
+{
+    int32_t n = 0;
+    for (const struct ktxn_addition *a = all; a; a = a->next) {
+        n += a->wait.items_n;
+    }
+    struct ktxn_partitions missing = ktxn_partitions_copy(c, &(struct ktxn_partitions){0}, n);
+    struct ktxn_addition *left = NULL;
+    for (struct ktxn_addition *a; (a = all);) {
+        all = a->next;
+        if (error || !collect_missing(a->request, x, &missing)) {
+            end_addition(c, a, error);
+        } else {
+            a->next = left;
+            left = a;
+        }
+    }
+    struct ktxn_write *w = NULL;
+    error = left ? add(c, x, missing, KTXN_VERSION_2, &w) : error;
+    if (w) {
+        w->additions = left;
+        return;
+    }
+    for (struct ktxn_addition *a; (a = left);) {
+        left = a->next;
+        end_addition(c, a, error);
+    }
 }
 
 // If one partition cannot be added, none is.
@@ -329,6 +364,13 @@ static void add_transaction(struct ktxn_coord *c, struct kwaiter *t, const txn_r
         ktxn_find_producer(c, q->transactional_id, q->producer_id, q->producer_epoch, &x);
     // A leader adds partitions for a producer of version 2.
     int8_t version = t->request->version >= VERSION_MANY && !q->verify_only ? KTXN_VERSION_2 : 0;
+    if (!error && version && x->write && x->write->next.state == KTXN_ONGOING) {
+        struct ktxn_addition *a = mem_alloc(sizeof(*a));
+        *a = (struct ktxn_addition){.request = q, .next = x->write->additions};
+        x->write->additions = a;
+        kwaiter_add(t, &a->wait, item, n);
+        return;
+    }
     if (x && (!error || version) && (q->verify_only ? ktxn_is_ending(x) : ktxn_is_busy(x))) {
         error = KERR_CONCURRENT_TRANSACTIONS;
     }
@@ -341,7 +383,9 @@ static void add_transaction(struct ktxn_coord *c, struct kwaiter *t, const txn_r
         return;
     }
     struct ktxn_write *w = NULL;
-    kwaiter_fail(t, item, n, add(c, x, missing_partitions(c, q, x), version, &w));
+    struct ktxn_partitions missing = ktxn_partitions_copy(c, &(struct ktxn_partitions){0}, n);
+    collect_missing(q, x, &missing);
+    kwaiter_fail(t, item, n, add(c, x, missing, version, &w));
     if (w) {
         kwaiter_add(t, &w->base, item, n);
     }

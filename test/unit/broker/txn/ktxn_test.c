@@ -453,16 +453,26 @@ static void test_a_repeated_failure_is_logged_once(void **state)
 // ---- version 2
 
 // As a leader asks for a producer of version 2.
-static int16_t add_by_leader(struct ktxn_rig *r, struct producer p)
+static const struct ktxn_ask *ask_by_leader(struct ktxn_rig *r, struct producer p,
+                                            int32_t partition)
 {
-    int32_t partition = 0;
     struct add_partitions_to_txn_request_topic t = {SLICE_LIT("t"), &partition, 1};
     struct add_partitions_to_txn_request_transaction x = {SLICE_LIT(ID), p.id, p.epoch,
                                                           false,         &t,   1};
     struct add_partitions_to_txn_request q = {.transactions = &x, .transactions_n = 1};
-    const struct add_partitions_to_txn_response *a =
-        ktxn_rig_ask(r, ID, KAPI_add_partitions_to_txn, 4, &q)->answer;
+    return ktxn_rig_ask(r, ID, KAPI_add_partitions_to_txn, 4, &q);
+}
+
+static int16_t result_of(const struct ktxn_ask *ask)
+{
+    const struct add_partitions_to_txn_response *a = ask->answer;
+    assert_non_null(a);
     return a->results_by_transaction->topic_results->results_by_partition->partition_error_code;
+}
+
+static int16_t add_by_leader(struct ktxn_rig *r, struct producer p)
+{
+    return result_of(ask_by_leader(r, p, 0));
 }
 
 static struct producer end_2(struct ktxn_rig *r, struct producer p, bool commit)
@@ -527,6 +537,41 @@ static void test_each_end_raises_the_epoch(void **state)
         assert_state(&r, "CompleteAbort", 0);
         assert_granted(end_2(&r, next, false), p.id, 9);
         assert_int_equal(end_2(&r, p, true).error, KERR_PRODUCER_FENCED);
+        assert_int_equal(ktxn_stats(r.coords[2]).ended[1], 1); // the third coordinator's
+        ktxn_rig_close(&r);
+    }
+}
+
+static void test_leaders_share_a_write(void **state)
+{
+    (void)state;
+    enum { WRITTEN, FAILED, UNLOADED, FREED };
+    for (int second = WRITTEN; second <= FREED; second++) {
+        struct ktxn_rig r;
+        struct producer p = open_at(&r, 2, 7);
+        const struct ktxn_ask *asks[10];
+        r.hold_writes = true;
+        for (int32_t i = 0; i < 10; i++) {
+            asks[i] = ask_by_leader(&r, p, i / 2);
+        }
+        assert_null(asks[1]->answer);
+        ktxn_rig_written(&r, 0, 0);
+        assert_int_equal(result_of(asks[0]), 0);
+        assert_int_equal(result_of(asks[1]), 0);
+        assert_null(asks[2]->answer);
+        if (second == UNLOADED) {
+            change_coordinator(&r);
+        }
+        if (second != FREED) {
+            ktxn_rig_written(&r, 0, second == FAILED ? KERR_NOT_ENOUGH_REPLICAS : 0);
+            assert_int_equal(r.writes_n, 0);
+            assert_state(&r, "Ongoing", second == WRITTEN ? 5 : 1);
+        }
+        for (int32_t i = 2; second != FREED && i < 10; i++) {
+            assert_int_equal(result_of(asks[i]), second == WRITTEN  ? 0
+                                                 : second == FAILED ? KERR_COORDINATOR_NOT_AVAILABLE
+                                                                    : KERR_NOT_COORDINATOR);
+        }
         ktxn_rig_close(&r);
     }
 }
@@ -675,6 +720,7 @@ int main(void)
         cmocka_unit_test(test_memory_is_bounded),
         cmocka_unit_test(test_a_repeated_failure_is_logged_once),
         cmocka_unit_test(test_each_end_raises_the_epoch),
+        cmocka_unit_test(test_leaders_share_a_write),
         cmocka_unit_test(test_the_last_end_gives_a_new_id),
         cmocka_unit_test(test_a_producer_recovers_from_a_timeout),
         cmocka_unit_test(test_a_transaction_in_the_last_epoch_ends),
