@@ -30,7 +30,7 @@ static struct slice *list_names(struct krequest *r, int32_t *n)
     return names;
 }
 
-// The last known ELR has the replicas that are eligible in the stored state, but have crashed since.
+// The last known ELR has the replicas that are eligible in the stored state, but have crashed.
 static void put_eligible(struct krequest *r, const struct kcluster_partition *state,
                          struct describe_topic_partitions_response_partition *to)
 {

@@ -2,13 +2,13 @@
 """Features, the settings of groups, and the versions of requests that Kafka 4 has added."""
 import gzip
 
-from cases_configs import APPEND, BROKER, DELETE, GROUP, SET, TOPIC, change, new, resource
+from cases_configs import APPEND, DELETE, SET, change, new, resource
 from kwire import batch, record
 
 SETTINGS = {"max.request.partition.size.limit": "6", "group.share.heartbeat.interval.ms": "6000"}
 CLIENT = {"client_software_name": "a", "client_software_version": "1"}
 UPGRADE, DOWNGRADE, UNSAFE_DOWNGRADE = 1, 2, 3
-BROKER_LOGGER, CLIENT_METRICS = 8, 16
+TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP = 2, 4, 8, 16, 32
 OF_GROUP = 8  # config_source
 
 
