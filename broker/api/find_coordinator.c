@@ -47,6 +47,9 @@ static void find(struct khandlers *h, struct krequest *r, struct slice key,
         to->error_code = may ? KERR_NONE : KERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
     } else if (q->key_type == KEY_SHARE) {
         to->error_code = check_share_key(r, &key);
+        if (r->head.version < VERSION_MANY_KEYS) {
+            to->error_message = SLICE_LIT("this version cannot find a share coordinator");
+        }
     } else {
         to->error_code = KERR_INVALID_REQUEST;
         to->error_message = SLICE_LIT("there is no such type of coordinator");

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Operations on the state of share partitions through whole brokers: with the coordinator here, and
-// at a second broker to which the test carries the bytes.
+// at a second broker to which the test carries the bytes. Then share groups, which use them.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "broker/server/parts.h"
+#include "broker/share_state/kshare_state.h"
 #include "test/support/kbroker_rig.h"
 
 enum { OTHER = 8, OTHER_PORT = 9100, PARTITIONS = 40 };
@@ -111,11 +112,29 @@ static void test_retries_end(void **state)
 
 // ---- two brokers
 
-static void tell_of_other(struct krig *r)
+static void tell_foreign_topic(struct krig *r, const char *name, int32_t partitions)
 {
     static const int32_t ids[] = {OTHER};
-    static const struct kcluster_partition p = {
-        .leader = OTHER, .replicas = ids, .replicas_n = 1, .isr = ids, .isr_n = 1};
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_TOPIC);
+    struct kcluster_topic *t = arena_alloc(&n->mem, sizeof(*t));
+    struct kcluster_partition *p = arena_alloc(&n->mem, (size_t)partitions * sizeof(*p));
+    for (int32_t i = 0; i < partitions; i++) {
+        p[i] = (struct kcluster_partition){.leader = OTHER,
+                                           .leader_epoch = 9,
+                                           .replicas = ids,
+                                           .replicas_n = 1,
+                                           .isr = ids,
+                                           .isr_n = 1};
+    }
+    *t = (struct kcluster_topic){
+        .name = slice_str(name), .partitions = p, .partitions_n = partitions};
+    memcpy(t->id, name, t->name.n < sizeof(t->id) ? t->name.n : sizeof(t->id));
+    n->topic = t;
+    krig_tell(r, n);
+}
+
+static void tell_of_other(struct krig *r)
+{
     static const struct kcluster_endpoint other = {.listener = {(const uint8_t *)"PLAINTEXT", 9},
                                                    .host = {(const uint8_t *)"127.0.0.1", 9},
                                                    .port = OTHER_PORT};
@@ -126,12 +145,7 @@ static void tell_of_other(struct krig *r)
     n->brokers = all;
     n->brokers_n = 2;
     krig_tell(r, n);
-    n = kcluster_update_new(KCLUSTER_TOPIC);
-    struct kcluster_topic *t = arena_zalloc(&n->mem, sizeof(*t));
-    *t = (struct kcluster_topic){
-        .name = SLICE_LIT(KSHARES_TOPIC), .partitions = &p, .partitions_n = 1};
-    n->topic = t;
-    krig_tell(r, n);
+    tell_foreign_topic(r, KSHARES_TOPIC, 1);
 }
 
 static void carry(struct krig *from, uint32_t out, struct krig *to, uint32_t in)
@@ -180,10 +194,131 @@ static void test_operations_share_requests(void **state)
     krig_free(&b);
 }
 
+// ---- share groups
+
+#define ASK(r, c, name, version, ...)                                                \
+    (krig_ask(r, c, KAPI_##name, version, 1, &(struct name##_request){__VA_ARGS__}), \
+     (const struct name##_response *)answer(r, c, KAPI_##name, version))
+
+static const void *answer(struct krig *r, uint32_t conn, int16_t key, int16_t version)
+{
+    for (int i = 0; i < 1000 && !krig_has_answer(r, conn); i++) {
+        krig_pass_ms(r, 0); // a round takes only a part of many operations
+    }
+    return krig_answer(r, conn, key, version, 1);
+}
+
+static struct krig *new_with_groups(const char *properties)
+{
+    struct krig *r = krig_new(properties);
+    krig_feature(r, KFEATURE_SHARE, 1);
+    krig_topic(r, KGROUPS_TOPIC, 1);
+    tell_topics(r);
+    return r;
+}
+
+static void test_a_group_with_the_largest_topic(void **state)
+{
+    (void)state;
+    enum { N = KLIMIT_TOPIC_PARTITIONS };
+    struct krig *r = new_with_groups("group.share.assignment.interval.ms=0\n");
+    tell_foreign_topic(r, "wide", N);
+    uint32_t c = krig_connect(r);
+    struct slice g = SLICE_LIT("g"), wide = SLICE_LIT("wide");
+    const struct share_group_heartbeat_response *beat;
+    int rounds = 0;
+    do {
+        assert_true(rounds++ < 100);
+        krig_pass_ms(r, 0);
+        beat = ASK(r, c, share_group_heartbeat, 1, g, g, 0, SLICE_NULL, &wide, 1);
+    } while (!beat->assignment->topic_partitions_n);
+    assert_int_equal(beat->assignment->topic_partitions->partitions_n, N);
+    assert_int_equal(
+        ASK(r, c, share_group_heartbeat, 1, .group_id = g, .member_id = g, .member_epoch = -1)
+            ->error_code,
+        0);
+    struct describe_share_group_offsets_request_group all[] = {{.group_id = g}, {.group_id = g}};
+    assert_int_equal(
+        ASK(r, c, describe_share_group_offsets, 1, all, 2)->groups[1].topics->partitions_n, N);
+    assert_int_equal(ASK(r, c, delete_groups, 2, &g, 1)->results->error_code, 0);
+    assert_int_equal(kshare_coord_stats(r->b->coordinators.shares.core).bytes, 0);
+    krig_free(&r);
+}
+
+static void test_an_errand_ends_with_its_coordinator(void **state)
+{
+    (void)state;
+    struct krig *r = new_with_groups("");
+    tell_of_other(r);
+    struct alter_share_group_offsets_request_partition p = {0, 5};
+    struct alter_share_group_offsets_request_topic t = {SLICE_LIT("t"), &p, 1};
+    uint32_t c = krig_connect(r);
+    krig_ask(r, c, KAPI_alter_share_group_offsets, 0, 1,
+             &(struct alter_share_group_offsets_request){SLICE_LIT("g"), &t, 1});
+    assert_int_not_equal(krig_dialed(r, OTHER_PORT), 0);
+    assert_false(krig_has_answer(r, c));
+    krig_topic_gone(r, KGROUPS_TOPIC);
+    const struct alter_share_group_offsets_response *a =
+        krig_answer(r, c, KAPI_alter_share_group_offsets, 0, 1);
+    assert_int_equal(a->error_code, KERR_NOT_COORDINATOR);
+    krig_free(&r);
+}
+
+static void test_acls_on_topics(void **state)
+{
+    (void)state;
+    struct krig *r =
+        new_with_groups("authorizer.class.name=kafka.security.authorizer.AclAuthorizer\n"
+                        "group.share.assignment.interval.ms=0\n");
+    krig_tell_setting(r, "acls/literal/Group/g", "User:ANONYMOUS", "Allow All *");
+    krig_tell_setting(r, "acls/literal/Topic/t", "User:ANONYMOUS", "Allow Describe *");
+    uint32_t c = krig_connect(r);
+    struct slice g = SLICE_LIT("g"), t = SLICE_LIT("t");
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(
+            ASK(r, c, share_group_heartbeat, 1, g, g, 0, SLICE_NULL, &t, 1)->error_code, 0);
+    }
+    int32_t zero = 0;
+    struct describe_share_group_offsets_request_topic named = {t, &zero, 1};
+    struct describe_share_group_offsets_request_group groups[] = {{.group_id = g}, {g, &named, 1}};
+    assert_int_equal(ASK(r, c, describe_share_group_offsets, 1, groups, 2)->groups->topics_n, 1);
+    assert_int_equal(ASK(r, c, share_group_describe, 1, &g, 1, false)->groups->members_n, 1);
+
+    const int16_t denied = KERR_TOPIC_AUTHORIZATION_FAILED;
+    krig_tell_setting(r, "acls/literal/Topic/t", "User:ANONYMOUS", "Deny Describe *");
+    assert_int_equal(ASK(r, c, share_group_heartbeat, 1, g, g, 0, SLICE_NULL, &t, 1)->error_code,
+                     denied);
+    assert_int_equal(ASK(r, c, share_group_describe, 1, &g, 1, false)->groups->error_code, denied);
+    const struct describe_share_group_offsets_response *a =
+        ASK(r, c, describe_share_group_offsets, 1, groups, 2);
+    assert_int_equal(a->groups[0].topics_n, 0);
+    assert_int_equal(a->groups[1].topics->partitions->error_code, denied);
+
+    krig_tell_setting(r, "acls/literal/Topic/t", "User:ANONYMOUS", "Allow Describe *");
+    assert_int_equal(
+        ASK(r, c, share_group_heartbeat, 1, .group_id = g, .member_id = g, .member_epoch = -1)
+            ->error_code,
+        0);
+    struct alter_share_group_offsets_request_topic alter = {
+        t, &(struct alter_share_group_offsets_request_partition){0, 5}, 1};
+    struct delete_share_group_offsets_request_topic forget = {t};
+    assert_int_equal(
+        ASK(r, c, alter_share_group_offsets, 0, g, &alter, 1)->responses->partitions->error_code,
+        denied);
+    assert_int_equal(ASK(r, c, delete_share_group_offsets, 0, g, &forget, 1)->responses->error_code,
+                     denied);
+    assert_int_equal(run(r, KSHARE_STATE_READ, 0).start, -1);
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_state_outlasts_pruning_and_a_crash),
-        cmocka_unit_test(test_retries_end), cmocka_unit_test(test_operations_share_requests)};
+        cmocka_unit_test(test_retries_end),
+        cmocka_unit_test(test_operations_share_requests),
+        cmocka_unit_test(test_a_group_with_the_largest_topic),
+        cmocka_unit_test(test_an_errand_ends_with_its_coordinator),
+        cmocka_unit_test(test_acls_on_topics)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
