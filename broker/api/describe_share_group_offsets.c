@@ -4,152 +4,51 @@
 // - The group's coordinator lists the share partitions, unless the request does.
 // - The share coordinators have their start offsets, and count the records done beyond those.
 // - The leaders of the partitions have the end offsets, from which the lag follows.
-#include <stdlib.h>
-
 #include "broker/api/handlers.h"
 #include "broker/coord_runtime/coordinators.h"
+#include "broker/coord_runtime/end_offsets.h"
 #include "broker/coord_runtime/share_task.h"
-#include "broker/peer/pool.h"
-#include "broker/replica/manager.h"
 
-enum { LIST_OFFSETS_VERSION = 1 };
-
+// The items of `task`, the parts of `ends` and `places` have the same indexes.
 struct job {
-    struct kshare_task task; // first
     struct krequest *r;
     struct describe_share_group_offsets_response *out;
-    struct place *places; // one for each item of the task
-    int32_t waits;
+    struct kshare_task task;
+    struct kend_offsets ends;
+    struct describe_share_group_offsets_response_partition **places; // in the response
 };
 
-// Where the result of an item goes.
-struct place {
-    struct describe_share_group_offsets_response_partition *to;
-    struct slice topic;
-    int64_t done; // the offset at which the lag is 0
-    int32_t leader;
-};
+// ---- offsets
 
-// A ListOffsets request.
-struct question {
-    struct kpeers_call call; // first
-    struct place **places;
-    int32_t n;
-};
-
-static void end_wait(struct job *j)
+static void on_ends(struct kend_offsets *op)
 {
-    if (--j->waits == 0) {
-        krequest_respond(j->r, j->out);
-    }
-}
-
-// ---- end offsets
-
-static void set_lag(const struct place *p, int64_t end)
-{
-    p->to->lag = end > p->done ? end - p->done : 0;
-}
-
-// The lag stays unknown if the leader cannot be asked.
-static void on_end_offsets(struct kpeers_call *call, const void *response)
-{
-    const struct question *q = (struct question *)call;
-    const struct list_offsets_response *a = response;
-    for (int32_t i = 0; a && i < a->topics_n && i < q->n; i++) {
-        const struct list_offsets_response_topic *t = &a->topics[i];
-        const struct place *p = q->places[i];
-        if (t->partitions_n && slice_eq(t->name, p->topic) && !t->partitions->error_code &&
-            t->partitions->partition_index == p->to->partition_index) {
-            set_lag(p, t->partitions->offset);
+    struct job *j = op->owner;
+    for (int32_t i = 0; i < op->parts_n; i++) {
+        const struct kshare_state_result *is = &j->task.list.items[i].is;
+        struct describe_share_group_offsets_response_partition *to = j->places[i];
+        to->start_offset = is->error ? -1 : is->state.start_offset;
+        to->leader_epoch = is->error ? 0 : is->state.leader_epoch;
+        if (op->parts[i].end >= 0 && to->start_offset >= 0 && is->state.complete_count >= 0) {
+            int64_t left = op->parts[i].end - to->start_offset;
+            to->lag = left > is->state.complete_count ? left - is->state.complete_count : 0;
         }
     }
-    end_wait(call->owner);
-}
-
-// It asks as a replica, so that this broker needs no ACLs on the topics.
-static void ask_leader(struct job *j, struct place **places, int32_t n)
-{
-    struct khandlers *h = j->r->handlers;
-    struct arena mem = {0};
-    struct list_offsets_request msg = {.replica_id = h->meta->self.id, .topics_n = n};
-    msg.topics = kmsg_make(&mem, &kmsg_list_offsets_request_topic, n);
-    struct list_offsets_request_partition *p =
-        kmsg_make(&mem, &kmsg_list_offsets_request_partition, n);
-    for (int32_t i = 0; i < n; i++) {
-        p[i].partition_index = places[i]->to->partition_index;
-        p[i].timestamp = PLOG_LATEST;
-        msg.topics[i] = (struct list_offsets_request_topic){places[i]->topic, &p[i], 1};
-    }
-    struct question *q = arena_alloc(&j->r->mem, sizeof(*q));
-    *q = (struct question){
-        {.use = KPEERS_END_OFFSETS, .done = on_end_offsets, .owner = j}, places, n};
-    j->waits++;
-    kpeers_request(h->coordinators->peers, places[0]->leader, KAPI_list_offsets,
-                   LIST_OFFSETS_VERSION, &msg, &q->call);
-    arena_fini(&mem);
-}
-
-static int compare_leaders(const void *a, const void *b)
-{
-    const struct place *x = *(struct place *const *)a, *y = *(struct place *const *)b;
-    return x->leader != y->leader ? (x->leader > y->leader) - (x->leader < y->leader)
-                                  : (x > y) - (x < y);
-}
-
-static void ask_leaders(struct job *j, struct place **places, int32_t n)
-{
-    qsort((void *)places, (size_t)n, sizeof(struct place *), compare_leaders);
-    for (int32_t first = 0, i = 1; i <= n; i++) {
-        if (i == n || places[i]->leader != places[first]->leader ||
-            i - first == KPEERS_PARTITIONS_MAX) {
-            ask_leader(j, places + first, i - first);
-            first = i;
-        }
-    }
-}
-
-// ---- start offsets
-
-// Returns whether another broker has to be asked for the lag.
-static bool take_summary(struct khandlers *h, const struct kshare_state_item *item, struct place *p)
-{
-    const struct kshare_state *s = &item->is.state;
-    const struct ktopic *t = ktopics_get_id(&h->meta->topics, &item->key.topic_id);
-    int32_t index = item->key.partition;
-    p->to->start_offset = s->start_offset;
-    p->to->leader_epoch = s->leader_epoch;
-    if (!t || index >= t->image->partitions_n || s->start_offset < 0 || s->complete_count < 0 ||
-        __builtin_add_overflow(s->start_offset, s->complete_count, &p->done)) {
-        return false;
-    }
-    int16_t error;
-    const struct kreplica *own = kreplica_find(h->replicas, p->topic, index, -1, &error);
-    if (own) {
-        set_lag(p, own->core.log.end);
-    }
-    p->leader = t->image->partitions[index].leader;
-    return p->leader >= 0 && p->leader != h->meta->self.id;
+    krequest_respond(j->r, j->out);
 }
 
 // Kafka shows no offset if a share coordinator is unavailable. An error lets the client retry.
 static void on_summaries(struct kshare_task *task)
 {
-    struct job *j = (struct job *)task;
-    struct describe_share_group_offsets_response_group *group = j->out->groups;
-    struct place **remote = arena_alloc(&j->r->mem, (size_t)task->list.n * sizeof(struct place *));
-    int32_t n = 0;
+    struct job *j = task->owner;
     for (int32_t i = 0; i < task->list.n; i++) {
-        const struct kshare_state_item *item = &task->list.items[i];
-        if (item->is.error == KERR_COORDINATOR_NOT_AVAILABLE) {
-            group->error_code = item->is.error;
-            group->topics_n = 0;
-        } else if (!item->is.error && take_summary(j->r->handlers, item, &j->places[i])) {
-            remote[n++] = &j->places[i];
+        if (task->list.items[i].is.error == KERR_COORDINATOR_NOT_AVAILABLE) {
+            j->out->groups->error_code = KERR_COORDINATOR_NOT_AVAILABLE;
+            j->out->groups->topics_n = j->ends.parts_n = 0;
         }
     }
-    ask_leaders(j, remote, group->error_code ? 0 : n);
-    end_wait(j);
+    if (!kend_offsets_begin(j->r->handlers->coordinators, &j->ends, &j->r->mem)) {
+        on_ends(&j->ends);
+    }
 }
 
 // The response lists the partitions, and has ids for the topics that exist and may be described.
@@ -160,20 +59,22 @@ static void ask_coordinators(struct job *j)
     struct kshare_state_list *list = &j->task.list;
     list->verb = KSHARE_STATE_SUMMARY;
     list->items = arena_alloc(&j->r->mem, most * sizeof(*list->items));
-    j->places = arena_alloc(&j->r->mem, most * sizeof(*j->places));
+    j->ends.parts = arena_alloc(&j->r->mem, most * sizeof(*j->ends.parts));
+    j->places = arena_alloc(&j->r->mem, most * sizeof(void *));
     for (int32_t i = 0; i < group->topics_n; i++) {
         const struct describe_share_group_offsets_response_topic *t = &group->topics[i];
         for (int32_t k = 0; k < t->partitions_n && !ktopic_id_is_null(&t->topic_id); k++) {
-            j->places[list->n] = (struct place){.to = &t->partitions[k], .topic = t->topic_name};
+            j->places[list->n] = &t->partitions[k];
+            j->ends.parts[j->ends.parts_n++] = (struct kend_offset){
+                .topic = t->topic_name, .partition = t->partitions[k].partition_index};
             list->items[list->n++] = (struct kshare_state_item){
                 .key = {group->group_id, t->topic_id, t->partitions[k].partition_index}};
         }
     }
     if (list->n && group->group_id.n) {
-        j->task.done = on_summaries;
         kshare_task_begin(j->r->handlers->coordinators, &j->task);
     } else {
-        end_wait(j);
+        krequest_respond(j->r, j->out);
     }
 }
 
@@ -237,10 +138,11 @@ void kserve_describe_share_group_offsets(struct khandlers *h, struct krequest *r
 {
     const struct describe_share_group_offsets_request *q = r->msg;
     struct job *j = arena_alloc(&r->mem, sizeof(*j));
-    *j = (struct job){.r = r, .waits = 1};
+    *j = (struct job){
+        .r = r, .task = {.done = on_summaries, .owner = j}, .ends = {.done = on_ends, .owner = j}};
     j->out = krequest_make(r, &kmsg_describe_share_group_offsets_response, 1);
     if (!q->groups_n) {
-        end_wait(j);
+        krequest_respond(j->r, j->out);
         return;
     }
     must(q->groups_n == 1);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// FindCoordinator: the coordinator of a group, transactional id or share partition is the leader of its partition of
-// an internal topic, which the first such request creates.
+// FindCoordinator: the coordinator of a group, transactional id or share partition is the leader of
+// its partition of an internal topic, which the first such request creates.
 #include "broker/api/handlers.h"
 #include "broker/coord_runtime/coordinators.h"
 #include "broker/share_state/wire.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kframe: what the group and transaction coordinators have in common. Both keep their state
+// struct kframe: what the coordinators have in common. They keep their state
 // in the partitions of an internal topic, serve the ids of the loaded partitions, hold responses
 // back until their writes have ended, and collect the actions of a step.
 #pragma once

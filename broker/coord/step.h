@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The events and actions of a coordinator's step, which are the same for groups and transactions. A
+// The events and actions of a coordinator's step, which are the same for all coordinators. A
 // coordinator keeps its state in the partitions of an internal topic.
 //
 // The caller guarantees:
@@ -38,7 +38,7 @@ struct kcoord_request {
     int32_t offsets_partition; // AddOffsetsToTxn: the group's partition of __consumer_offsets
 };
 
-// A coordinator ignores the events that are meant for the other one.
+// A coordinator ignores the events that are meant for the others.
 enum kcoord_event_type {
     KCOORD_REQUEST, // request, fresh_id
     KCOORD_TICK,    // `now` may have reached the deadline of the last step

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kcoordinators: the coordinators of groups, transactions and share partitions on this broker.
+// struct kcoordinators: this broker's coordinators of groups, transactions and share partitions.
 #pragma once
 
 #include "broker/base/timers.h"

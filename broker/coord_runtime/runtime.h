@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kcoordinator: runs a pure coordinator (broker/group, broker/txn or broker/share_state) on the partitions of
-// its internal topic. When this broker begins to lead a partition, the coordinator gets all its
-// records. A write ends only when the ISR has it, because responses depend on it. Kafka:
-// CoordinatorRuntime.
+// struct kcoordinator: runs a pure coordinator (broker/group, broker/txn or broker/share_state) on
+// the partitions of its internal topic. When this broker begins to lead a partition, the
+// coordinator gets all its records. A write ends only when the ISR has it, because responses depend
+// on it. Kafka: CoordinatorRuntime.
 #pragma once
 
 #include "broker/coord/step.h"

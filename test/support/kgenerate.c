@@ -94,6 +94,7 @@ static const struct {
     {"max_bytes", {1, 1000, 1 << 20, 50 << 20}},
     {"replica_id", {-1, -1, -1, 8}},
     {"leader_epoch", {-1, -1, -1, 1}},
+    {"share_group_heartbeat_request.member_epoch", {0, 0, -1, -1}},
     {"share_session_epoch", {0, 0, 1, 1}},
     {"max_records", {1, 1, 500, 0}},
     {"acknowledge_types", {1, 2, 3, 4}},
@@ -121,8 +122,12 @@ static const struct {
     const char *values[6]; // NULL: fewer
 } texts[] = {
     {"instance_id", {"i"}},
+    {"share_group_heartbeat_request.group_id", {"s", "s", "h"}},
+    {"share_group_offsets_request.group_id", {"s", "s", "h"}},
+    {"share_group_offsets_request_group.group_id", {"s", "s", "h"}},
+    {"share_group_describe_request.group_ids", {"s", "s", "h"}},
     {"group_id", {"g", "g", "h"}},
-    {".groups", {"g", "g", "h"}},
+    {".groups", {"g", "g", "h", "s"}},
     {"transactional_id", {"x", "x", "y"}},
     {"coordinator", {"g", "x"}},
     {"protocol_type", {"consumer"}},
@@ -162,6 +167,9 @@ static const struct meaning *meaning_of(const struct kmsg_struct *type, const st
         char name[200];
         snprintf(name, sizeof(name), "%s.%s", type->name, f->name);
         *is = (struct meaning){.field = f, .learnable = learnable_index(f->name)};
+        if (strcmp(name, "share_group_heartbeat_request.member_id") == 0) {
+            is->learnable = -1; // the ids of other groups are too long for it
+        }
         while (!strstr(name, numbers[is->number_row].word)) {
             is->number_row++;
         }

@@ -222,8 +222,9 @@ def case_wrong_heartbeats(p):
     join = {"subscribed_topic_names": ["none"]}
     for step, values in {
             "no group": join | {"group_id": ""}, "no member": join | {"member_id": ""},
-            "a long member": join | {"member_id": "x" * 37}, "an empty rack": join | {"rack_id": ""},
-            "null topics": {}, "no topics": {"subscribed_topic_names": []},
+            "a long member": join | {"member_id": "x" * 37},
+            "an empty rack": join | {"rack_id": ""}, "null topics": {},
+            "no topics": {"subscribed_topic_names": []},
             "epoch -2": {"member_epoch": -2}, "an unknown group": {"member_epoch": 1},
             "leave an unknown group": {"member_epoch": -1}}.items():
         m.beat(step, **values)

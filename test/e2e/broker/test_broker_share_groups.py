@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The coordinators of share groups on three brokers, with Kafka's tool, and beside Kafka's own."""
 import base64
-import contextlib
 import json
 import os
 import pathlib
@@ -15,6 +14,7 @@ from cases_records import data
 from cases_share_groups import ACKNOWLEDGED, AVAILABLE, Member, State, batches
 from harness import poll_until
 from kwire import batch
+from test_broker_consumers import player
 from test_broker_old_files import plant_znodes
 
 long = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ,
@@ -23,10 +23,6 @@ SETTINGS = {"offsets.topic.num.partitions": 1, "share.coordinator.state.topic.nu
             "group.share.assignment.interval.ms": 0}
 PARTITIONS, RECORDS = 6, 20
 RETRIABLE = {14, 15, 16}
-
-
-def player(port):
-    return contextlib.closing(answers.Player(port, "", 60, is_of_4=True))
 
 
 def coordinator(cluster, group):
@@ -156,7 +152,8 @@ def state_of(port, topic_id, groups):
         for group in groups:
             state = State(p, group, topic_id)
             p.ask("", "share_group_describe", 1, group_ids=[group])
-            p.ask("", "describe_share_group_offsets", 0, groups=[{"group_id": group, "topics": None}])
+            p.ask("", "describe_share_group_offsets", 0,
+                  groups=[{"group_id": group, "topics": None}])
             state.ask("", "summary", 1)
             state.ask("", "read", leader_epoch=2)
             state.ask("", "read", leader_epoch=3)

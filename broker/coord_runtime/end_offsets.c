@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/coord_runtime/end_offsets.h"
+
+#include <stdlib.h>
+
+#include "broker/coord_runtime/coordinators.h"
+#include "broker/peer/pool.h"
+#include "broker/replica/manager.h"
+
+enum { VERSION = 1 }; // of ListOffsets
+
+// A request, which has one topic for each of its parts.
+struct question {
+    struct kpeers_call call; // first
+    struct kend_offset **parts;
+    int32_t n;
+};
+
+static void on_response(struct kpeers_call *call, const void *response)
+{
+    const struct question *q = (struct question *)call;
+    const struct list_offsets_response *a = response;
+    for (int32_t i = 0; a && i < a->topics_n && i < q->n; i++) {
+        const struct list_offsets_response_topic *t = &a->topics[i];
+        struct kend_offset *p = q->parts[i];
+        if (t->partitions_n && slice_eq(t->name, p->topic) && !t->partitions->error_code &&
+            t->partitions->partition_index == p->partition) {
+            p->end = t->partitions->offset;
+        }
+    }
+    struct kend_offsets *op = call->owner;
+    if (--op->requests == 0) {
+        op->done(op);
+    }
+}
+
+// It asks as a replica, so that this broker needs no ACLs on the topics.
+static void ask(struct kcoordinators *rt, struct question *q)
+{
+    struct arena mem = {0};
+    struct list_offsets_request msg = {.replica_id = rt->meta->self.id, .topics_n = q->n};
+    msg.topics = kmsg_make(&mem, &kmsg_list_offsets_request_topic, q->n);
+    struct list_offsets_request_partition *p =
+        kmsg_make(&mem, &kmsg_list_offsets_request_partition, q->n);
+    for (int32_t i = 0; i < q->n; i++) {
+        p[i].partition_index = q->parts[i]->partition;
+        p[i].timestamp = PLOG_LATEST;
+        msg.topics[i] = (struct list_offsets_request_topic){q->parts[i]->topic, &p[i], 1};
+    }
+    kpeers_request(rt->peers, q->parts[0]->leader, KAPI_list_offsets, VERSION, &msg, &q->call);
+    arena_fini(&mem);
+}
+
+// Returns whether another broker has to be asked.
+static bool look_here(struct kcoordinators *rt, struct kend_offset *p)
+{
+    int16_t error;
+    const struct kreplica *own = kreplica_find(rt->replicas, p->topic, p->partition, -1, &error);
+    const struct ktopic *t = ktopics_get(&rt->meta->topics, p->topic);
+    bool exists = t && p->partition >= 0 && p->partition < t->image->partitions_n;
+    p->end = own ? own->core.log.end : -1;
+    p->leader = exists ? t->image->partitions[p->partition].leader : -1;
+    return p->leader >= 0 && p->leader != rt->meta->self.id;
+}
+
+static int compare_leaders(const void *a, const void *b)
+{
+    const struct kend_offset *x = *(struct kend_offset *const *)a;
+    const struct kend_offset *y = *(struct kend_offset *const *)b;
+    return x->leader != y->leader ? x->leader - y->leader : (x > y) - (x < y);
+}
+
+bool kend_offsets_begin(struct kcoordinators *rt, struct kend_offsets *op, struct arena *mem)
+{
+    struct kend_offset **remote =
+        arena_alloc(mem, (size_t)op->parts_n * sizeof(struct kend_offset *));
+    int32_t n = 0;
+    for (int32_t i = 0; i < op->parts_n; i++) {
+        if (look_here(rt, &op->parts[i])) {
+            remote[n++] = &op->parts[i];
+        }
+    }
+    qsort((void *)remote, (size_t)n, sizeof(struct kend_offset *), compare_leaders);
+    op->requests = 0;
+    for (int32_t first = 0, i = 1; i <= n; i++) {
+        if (i == n || remote[i]->leader != remote[first]->leader ||
+            i - first == KPEERS_PARTITIONS_MAX) {
+            struct question *q = arena_alloc(mem, sizeof(*q));
+            *q = (struct question){{.use = KPEERS_END_OFFSETS, .done = on_response, .owner = op},
+                                   remote + first,
+                                   i - first};
+            ask(rt, q);
+            op->requests++;
+            first = i;
+        }
+    }
+    return op->requests > 0;
+}
