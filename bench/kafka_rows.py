@@ -52,6 +52,7 @@ BULK_TLS = BULK._replace(partitions=8, connections=8, tls=True)
 COSTLY = Load(partitions=8, connections=8, depth=4, records=2000, codec="zstd")
 SYNCED = Load(partitions=8, connections=8, role="synced", settings=FLUSH)
 BYSTANDER = Load(depth=5, rate=500, role="bystander")
+QUEUE = BULK_16K._replace(partitions=10, connections=100)
 FILL_MB = 256
 ZEROS = 60 << 20
 
@@ -118,6 +119,17 @@ def consumers(name: str, title: str, load: Load, from_disk: bool = False) -> Row
         return [result.servers_cpu_s * 1e6 / result.megabytes, result.megabytes_per_second]
 
     return Row(name, title, measure, [Figure("µs CPU per MB"), THROUGHPUT], bare=True)
+
+
+def share_group(name: str, megabytes: int) -> Row:
+    def measure(turn: Turn) -> list[float]:
+        size = turn.scaled(megabytes)
+        turn.fill(QUEUE, size)
+        result = turn.finish(turn.spawn("share", QUEUE, max(2 * turn.size.seconds, 0.2), size))
+        return [result.per_second, result.cpu_us * 1000]
+
+    return Row(name, "a share group with 100 members on 10 partitions, records of 100 B", measure,
+               [Figure("records a second", Better.MORE), Figure("µs CPU per 1,000 records")])
 
 
 def java_consumer(turn: Turn) -> list[float]:
@@ -296,6 +308,7 @@ SINGLE = [
         [Figure("µs CPU per batch"), Figure("ms until consumed, p50")], bare=True),
     latency("latency", 1, 2000),
     transactions("transactions", Load(8, 8)),
+    share_group("share", 800),
     requests("flush", "`flush.messages=1`, 8 producers and partitions", SYNCED, bare=False),
     neighbour("beside-flush", "those 8 producers", SYNCED),
     neighbour("beside-bulk", "600 MB a second in batches of 64 KB", BULK._replace(rate=9300)),
@@ -317,6 +330,7 @@ THREE = [
          BULK._replace(partitions=3, connections=3)),
     latency("three-latency", 3, 500),
     transactions("three-transactions", Load(6, 6)),
+    share_group("three-share", 400),
 ]
 LOOPS = [loops("loops-zstd", COSTLY_TITLE, COSTLY), loops("loops-tls", TLS_TITLE, BULK_TLS)]
 START = [

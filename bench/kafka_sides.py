@@ -84,6 +84,8 @@ class Brokers(Side):
             node.more_settings = {
                 **SETTINGS, "min.insync.replicas": in_sync,
                 "transaction.state.log.min.isr": in_sync,
+                "share.coordinator.state.topic.min.isr": in_sync,
+                "share.coordinator.state.topic.replication.factor": len(nodes),
                 "transaction.state.log.replication.factor": len(nodes), **settings}
 
     def start(self) -> None:

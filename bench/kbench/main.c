@@ -10,7 +10,7 @@
 #include "fatal.h"
 
 static const char usage[] =
-    "usage: kbench produce|consume|transact|group|bare --port N [OPTION ...]\n"
+    "usage: kbench produce|consume|transact|group|share|bare --port N [OPTION ...]\n"
     "\n"
     "A load prints the line \"measuring\" after its warm-up, and one line of JSON at its end.\n"
     "  --port N          on 127.0.0.1; if repeated, the leaders of the partitions in turn\n"
@@ -33,6 +33,9 @@ static const char usage[] =
     "group, with the consumer protocol:\n"
     "  --topic A,B,...   existing topics, each with --partitions\n"
     "  --connections N   its members\n"
+    "share, which counts accepted records as requests:\n"
+    "  --connections N   the members, a multiple of the partitions\n"
+    "  --megabytes N     that the topic has, in records of --size bytes\n"
     "bare:\n"
     "  --dir FOLDER      an empty folder for the logs (.)\n"
     "  --follower PORT   another bare server that gets all batches; may be repeated\n"
@@ -85,8 +88,13 @@ static const struct command {
     const char *name;
     void (*run)(const struct options *o);
 } commands[] = {
-    {"produce", produce_run}, {"consume", consume_run}, {"transact", transact_run},
-    {"group", group_run},     {"bare", bare_run},       {0},
+    {"produce", produce_run},
+    {"consume", consume_run},
+    {"transact", transact_run},
+    {"group", group_run},
+    {"share", share_run},
+    {"bare", bare_run},
+    {0},
 };
 
 static int parse_number(const struct flag *f, const char *text)
