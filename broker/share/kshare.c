@@ -154,7 +154,7 @@ void kshare_on_log_start(struct kshare *s, int64_t offset)
 
 static bool continues(const struct share_state_batch *b, const struct kshare_run *r)
 {
-    return b->last_offset + 1 == r->first && b->delivery_state == r->state &&
+    return b->last_offset + 1 == r->first && b->delivery_state == (int8_t)r->state &&
            b->delivery_count == r->count;
 }
 

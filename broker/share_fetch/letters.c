@@ -14,6 +14,7 @@
 #include "broker/replica/append.h"
 
 enum {
+    IN_FLIGHT_MAX = 64, // batches, of all share partitions
     RANGES_MAX = 256,
     BATCH_BYTES = 256 * 1024, // a batch takes no further letter beyond it
     READ_BYTES = 1 << 20,
@@ -81,6 +82,7 @@ static void finish(struct kletters *l, int16_t error)
         p->letters = NULL;
         kshare_partition_set_due(p);
     }
+    l->rt->letters_n--;
     buf_fini(&l->batch);
     buf_fini(&l->headers);
     arena_fini(&l->mem);
@@ -191,7 +193,10 @@ static int32_t put_headers(struct kletters *l)
 // Adds the next letter. It has no key and no value if they are too large for the topic.
 static void put_letter(struct kletters *l, struct slice key, struct slice value)
 {
-    struct krecord r = {.offset_delta = l->builder.count, .key = key, .value = value};
+    bool fits = key.n + value.n <= l->bytes_max;
+    struct krecord r = {.offset_delta = l->builder.count,
+                        .key = fits ? key : SLICE_NULL,
+                        .value = fits ? value : SLICE_NULL};
     r.headers_n = put_headers(l);
     r.headers = buf_slice(&l->headers);
     size_t before = l->batch.n;
@@ -297,13 +302,14 @@ static void begin_read(struct kletters *l, struct kreplica *replica)
     l->work = (struct kwork){
         .log = &replica->log,
         .read = {.offset = l->next, .limit = replica->core.high_watermark, .max = READ_BYTES}};
-    kstore_put(l->rt->replicas->store, &l->task);
+    kstore_put(replica->rm->store, &l->task);
 }
 
 static void begin(struct kshare_partition *p, const struct ktopic *t)
 {
     struct kletters *l = p->letters = mem_zalloc(sizeof(*l));
     l->rt = p->rt;
+    l->rt->letters_n++;
     l->partition = p;
     l->group = arena_copy(&l->mem, p->group);
     l->source = arena_copy(&l->mem, p->replica->topic->image->name);
@@ -363,6 +369,8 @@ void kletters_continue(struct kshare_partition *p)
     const char *why = check_topic(p->rt, name, t);
     if (why) {
         fail(p, why);
+    } else if (p->rt->letters_n >= IN_FLIGHT_MAX) {
+        p->letters_at = mono_add_ms(p->rt->env->now, DELAY_MIN_MS);
     } else {
         begin(p, t);
     }

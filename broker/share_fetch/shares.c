@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/share_fetch/shares.h"
 
+#include "broker/metadata/group_config.h"
 #include "broker/share_fetch/fetch.h"
 
 void kshares_init(struct kshares *rt)
@@ -73,8 +74,19 @@ void kshares_on_closed(struct kshares *rt, uint64_t connection)
     }
 }
 
+static bool is_group(const struct kentity *e)
+{
+    return e && slice_has_prefix(e->name.name, SLICE_LIT(KGROUP_CONFIG_FOLDER));
+}
+
+// New settings may let members that wait have records.
 void kshares_on_metadata(struct kshares *rt, const struct kmetadata_delta *d)
 {
+    bool configures = d->settings || is_group(d->entity) || is_group(d->removed_entity);
+    size_t at = 0;
+    for (struct kname *p; configures && (p = knames_next(&rt->partitions, &at));) {
+        kshare_partition_set_due((struct kshare_partition *)p);
+    }
     bool ends = d->features && !rt->meta->features.levels[KFEATURE_SHARE];
     for (struct kshare_session *s = TAILQ_FIRST(&rt->all_sessions), *next; ends && s; s = next) {
         next = TAILQ_NEXT(s, link);

@@ -28,6 +28,7 @@ struct kshares {
     TAILQ_HEAD(, kshare_partition) due_partitions;
     TAILQ_HEAD(, klisting) listings; // that are complete, oldest first
     size_t listings_n;
+    size_t letters_n; // batches of dead letters in flight
     uint64_t last_member;
     size_t bytes; // of the sessions, slots and partitions
     struct kshare_tally tally;

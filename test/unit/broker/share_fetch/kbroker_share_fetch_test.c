@@ -366,6 +366,39 @@ static void test_one_read_serves_many_fetches_from_the_file(void **state)
     assert_string_equal(fetch(&a), "[0] 0-3:2");
 }
 
+static void test_compaction_removes_released_and_new_records(void **state)
+{
+    (void)state;
+    begin("log.cleanup.policy=compact\nlog.segment.bytes=30000", 0);
+    produce(0, 2, 10000);
+    struct member a = join("a");
+    assert_string_equal(fetch(&a), "[0] 0-1:1");
+    krig_disconnect(r, a.conn);
+    for (int i = 0; i < 3; i++) {
+        produce(0, 2, 10000);
+    }
+    for (int i = 0; i < 10; i++) {
+        krig_pass_ms(r, 15000);
+    }
+    a = join("a");
+    assert_string_equal(fetch(&a), "[0] 4-5:1"); // the member reports 4 as a gap
+    assert_string_equal(exchange(&a, 4, 5, KSHARE_ACCEPT), "[0] 6-7:1");
+    assert_int_equal(r->b->shares.tally.skipped, 4);
+}
+
+static void test_more_locks_wake_a_waiting_member(void **state)
+{
+    (void)state;
+    begin("group.share.partition.max.record.locks=100", 0);
+    produce(0, 100, 1);
+    produce(0, 1, 1);
+    struct member a = join("a");
+    assert_string_equal(fetch(&a), "[0] 0-99:1");
+    assert_string_equal(fetch(&a), "");
+    krig_tell_setting(r, "groups/g", "share.partition.max.record.locks", "200");
+    assert_string_equal(fetch(&a), "[0] 100-100:1");
+}
+
 static void test_a_second_connection_takes_over_a_session(void **state)
 {
     (void)state;
@@ -495,6 +528,8 @@ int main(void)
         TEST(test_a_deleted_topic_and_a_lowered_level_end_a_wait),
         TEST(test_waiting_members_and_partitions_take_turns),
         TEST(test_one_read_serves_many_fetches_from_the_file),
+        TEST(test_compaction_removes_released_and_new_records),
+        TEST(test_more_locks_wake_a_waiting_member),
         TEST(test_a_second_connection_takes_over_a_session),
         TEST(test_the_fetch_quota_counts_the_records),
         TEST(test_the_right_to_read_a_topic_is_checked_for_each_request),
