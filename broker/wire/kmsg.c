@@ -496,7 +496,7 @@ static void write_field(const struct writer *w, const struct kmsg_field *f, cons
     const void *from = (const char *)msg + f->at;
     if (f->maybe) {
         from = *(const void *const *)from;
-        buf_put_u8(w->b, from ? 1 : 0xff);
+        buf_put_u8(w->b, from ? 1 : f->tag < 0 ? 0xff : 0); // in a tagged field it is a varint
     }
     if (!f->many) {
         if (from) {
@@ -514,13 +514,14 @@ static void write_field(const struct writer *w, const struct kmsg_field *f, cons
     }
 }
 
+// A null struct is written too, because Kafka reads a missing one as an empty struct.
 static void write_tags(const struct writer *w, const struct kmsg_struct *type, const void *msg)
 {
     const struct kmsg_field *set[8];
     size_t n = 0;
     for (const struct kmsg_field *f = type->fields(); f->name; f++) {
         if (f->tag >= 0 && kmsg_in_version(f, w->version) &&
-            !is_default(f, (const char *)msg + f->at)) {
+            (f->maybe || !is_default(f, (const char *)msg + f->at))) {
             must(n < sizeof(set) / sizeof(set[0]));
             must(n == 0 || set[n - 1]->tag < f->tag); // the tables list them in order
             set[n++] = f;
