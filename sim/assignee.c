@@ -259,7 +259,7 @@ static const void *ask_sync(const struct assignee *a, struct arena *mem)
     return q;
 }
 
-// Deals the partitions to their subscribers. One that another member claims waits for a later round.
+// Deals the partitions to their subscribers. One that another member claims waits a round.
 static void plan(struct assignee *a, const struct join_group_response *r)
 {
     enum { MEMBERS_MAX = sizeof(a->plan) / sizeof(*a->plan) };

@@ -93,7 +93,7 @@ static const char *read_group(const struct kgroup *g, struct convert *all)
     if (g->members_n > config.consumer.members_max) {
         return "the group size exceeds the consumer group maximum size";
     }
-    size_t topics = 0, partitions = 0;
+    size_t topics = 0, unknown = 0, partitions = 0;
     const struct kmember *m;
     TAILQ_FOREACH (m, &g->members, link) {
         const char *obstacle = read_member(m, all);
@@ -102,7 +102,11 @@ static const char *read_group(const struct kgroup *g, struct convert *all)
         }
         topics += (size_t)all->metadata.subscribed_topic_names_n;
         partitions += (size_t)all->assigned.n + (size_t)all->claimed.n;
-        if (topics > KLIMIT_SUBSCRIBED_TOPICS || kmemory_check_targets(g, partitions / 2)) {
+        for (int32_t i = 0; i < all->metadata.subscribed_topic_names_n; i++) {
+            unknown += !kcatalog_get(&g->coord->catalog, all->metadata.subscribed_topic_names[i]);
+        }
+        if (topics > KLIMIT_SUBSCRIBED_TOPICS || kmemory_check_targets(g, partitions / 2) ||
+            (unknown && kmemory_check_members(g, unknown * sizeof(struct kcatalog_topic)))) {
             return "the group is too large for the limits of the coordinator";
         }
         all++;

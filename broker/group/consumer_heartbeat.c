@@ -11,6 +11,7 @@ enum {
     EPOCH_LEAVE = -1,
     EPOCH_STATIC_LEAVE = -2, // the member keeps its partitions for a successor
     VERSION_OWN_ID = 1,
+    SHOWN_PATTERN_BYTES = 512, // in a message, which is cut and has the reason last
     // A member that waits for partitions is told to ask again this soon. Kafka lets it wait for its
     // next regular heartbeat, and nobody consumes those partitions meanwhile.
     WAITING_INTERVAL_MS = 500
@@ -127,6 +128,9 @@ static bool find_group(struct heartbeat *h)
     }
     h->g = h->g ? h->g : kgroup_make(h->c, id);
     enum kgroup_type type = kgroup_type(h->g);
+    if (type == KGROUP_CLASSIC && h->q->member_epoch > 0) {
+        return true; // it was removed, and should join again. Kafka's GROUP_ID_NOT_FOUND is fatal
+    }
     if (type == KGROUP_SHARE || (type == KGROUP_CLASSIC && !joins)) {
         return refuse(h, KERR_GROUP_ID_NOT_FOUND, "Group %.*s is not a consumer group.",
                       SLICE_ARG(id));
@@ -226,6 +230,7 @@ static bool check_pattern(struct heartbeat *h, struct slice text)
 {
     const struct kpattern *p = text.n ? kmodern_find_pattern(h->g, text) : NULL;
     const char *fault = p || !text.n ? NULL : kpattern_check(h->c, text);
+    text.n = text.n < SHOWN_PATTERN_BYTES ? text.n : SHOWN_PATTERN_BYTES;
     if (fault) {
         return refuse(h, KERR_INVALID_REGULAR_EXPRESSION,
                       "SubscribedTopicRegex `%.*s` is not a valid regular expression: %s.",

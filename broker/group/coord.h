@@ -227,7 +227,7 @@ struct kgroup_coord {
     TAILQ_HEAD(, kpattern_search) searches;
     struct ktimer search_timer;
     STAILQ_HEAD(, kgroup_part) ready; // partitions into whose queue this step has put a write
-    uint64_t steps;
+    uint64_t steps, assignments, reloads;
     struct buf key, value; // of the record that is being put
 };
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// ListGroups and DescribeGroups. Kafka: GroupCoordinator.handleListGroups, GroupMetadata.summary.
+// ListGroups, DescribeGroups and the metrics. Kafka: GroupCoordinator.handleListGroups, GroupMetadata.summary.
 #include <strings.h>
 
 #include "broker/group/modern.h"
@@ -114,4 +114,24 @@ void kgroup_on_describe_groups(struct kgroup_coord *c, const struct kcoord_reque
         }
     }
     kframe_respond(&c->frame, r, a);
+}
+
+struct kgroup_stats kgroup_stats(const struct kgroup_coord *c)
+{
+    struct kgroup_stats s = {
+        .members_bytes = c->members_bytes, .assignments = c->assignments, .reloads = c->reloads};
+    size_t at = 0;
+    for (const struct kgroup *g; (g = (struct kgroup *)knames_next(&c->groups, &at));) {
+        s.classic += kgroup_type(g) == KGROUP_CLASSIC;
+        s.share += kgroup_type(g) == KGROUP_SHARE;
+        if (kgroup_type(g) == KGROUP_CONSUMER) {
+            const char *state = kmodern_state_name(g);
+            s.consumer++;
+            s.empty += strcmp(state, "Empty") == 0;
+            s.assigning += strcmp(state, "Assigning") == 0;
+            s.reconciling += strcmp(state, "Reconciling") == 0;
+            s.stable += strcmp(state, "Stable") == 0;
+        }
+    }
+    return s;
 }

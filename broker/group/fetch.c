@@ -118,10 +118,12 @@ static const struct offset_fetch_request_group *groups_of(struct kgroup_coord *c
     struct offset_fetch_request_group *g =
         kframe_make(&c->frame, &kmsg_offset_fetch_request_group, 1);
     g->group_id = q->group_id;
-    if (q->topics) {
-        g->topics_n = q->topics_n;
-        g->topics = kframe_make(&c->frame, &kmsg_offset_fetch_request_group_topic, q->topics_n);
+    *n = 1;
+    if (!q->topics) {
+        return g;
     }
+    g->topics_n = q->topics_n;
+    g->topics = kframe_make(&c->frame, &kmsg_offset_fetch_request_group_topic, q->topics_n);
     for (int32_t i = 0; i < g->topics_n; i++) {
         const struct offset_fetch_request_topic *from = &q->topics[i];
         g->topics[i] = (struct offset_fetch_request_group_topic){
@@ -129,7 +131,6 @@ static const struct offset_fetch_request_group *groups_of(struct kgroup_coord *c
             .partition_indexes = from->partition_indexes,
             .partition_indexes_n = from->partition_indexes_n};
     }
-    *n = 1;
     return g;
 }
 

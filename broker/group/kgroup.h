@@ -62,3 +62,12 @@ void kgroup_free(struct kgroup_coord **c); // waiting requests get no response: 
 void kgroup_step(struct kgroup_coord *c, const struct kcoord_event *ev, struct kcoord_out *out);
 void kgroup_check(const struct kgroup_coord *c);        // invariants, after every step in tests
 void kgroup_check_owners(const struct kgroup_coord *c); // no partition has two owners
+
+struct kgroup_stats {
+    size_t classic, consumer, share;              // groups
+    size_t empty, assigning, reconciling, stable; // consumer groups
+    size_t members_bytes;
+    uint64_t assignments, reloads; // since the start
+};
+
+struct kgroup_stats kgroup_stats(const struct kgroup_coord *c); // visits all groups

@@ -118,9 +118,10 @@ struct kmodern {
     int32_t votes[KGROUP_ASSIGNORS]; // members that ask for each assignor
     struct kshare_group *share;      // of a share group, or NULL
     // The rest is not stored.
-    uint64_t topics_seen;  // kcatalog.changes when `topics_hash` was last compared
-    int32_t refused_epoch; // its targets exceed a limit
-    struct mono retry_at;  // of those targets
+    uint64_t topics_seen;     // kcatalog.changes when `topics_hash` was last compared
+    int32_t refused_epoch;    // its targets exceed a limit
+    bool has_expired_members; // in this step
+    struct mono retry_at;     // of those targets
 };
 
 static inline bool kmodern_is_classic(const struct kmodern_member *m)
@@ -227,6 +228,7 @@ bool kmodern_is_free(const struct kmodern_member *m, const struct kmodern_partit
 bool kmodern_reconcile(struct kmodern_member *m, const struct kmodern_partitions *owned,
                        bool subscription_changed);
 void kmodern_renew_session(struct kmodern_member *m, const struct kgroup_config *config);
+// Removes the member. The step ends with kmodern_on_members_left().
 void kmodern_on_timeout(struct kmodern_member *m, struct ktimer *t);
 void kmodern_start(struct kgroup *g); // at the end of a load
 

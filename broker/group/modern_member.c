@@ -312,7 +312,8 @@ void kmodern_on_timeout(struct kmodern_member *m, struct ktimer *t)
                : kmodern_is_classic(m) ? "it has not joined again within its rebalance timeout"
                                        : "it has kept partitions beyond its rebalance timeout");
     kmodern_remove(m);
-    kmodern_on_members_left(g);
+    g->modern->has_expired_members = true;
+    kgroup_touch(g->coord, g);
 }
 
 void kmodern_start(struct kgroup *g)

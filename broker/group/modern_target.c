@@ -233,6 +233,7 @@ static void put_targets(const struct problem *p)
         from++;
     }
     kmodern_put_assignment_epoch(g, g->modern->epoch, g->coord->frame.wall.ms);
+    g->coord->assignments++;
     kgroup_log(g->coord, g, LOG_INFO, "epoch %d has %d members, of which %d get a new assignment",
                g->modern->epoch, g->modern->members_n, changed);
 }

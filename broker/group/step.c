@@ -63,6 +63,7 @@ static void reload(struct kgroup_coord *c, int32_t partition, int16_t error)
                "a write to partition %d of __consumer_offsets failed, so its groups are loaded "
                "again: %s",
                partition, kerr_name(error));
+    c->reloads++;
     kload_unload(c, partition);
     kframe_act(&c->frame, KACTION_RELOAD)->reload.partition = partition;
 }
@@ -169,6 +170,14 @@ static void on_tick(struct kgroup_coord *c)
             kframe_set_timer(&c->frame, t, late_ms);
         } else {
             on_timer(c, t);
+        }
+    }
+    // All members of a group may expire at once, and the next epoch costs as much as its topics.
+    for (size_t i = 0; i < c->touched_n; i++) {
+        struct kgroup *g = c->touched[i];
+        if (g && g->modern && g->modern->has_expired_members) {
+            g->modern->has_expired_members = false;
+            kmodern_on_members_left(g);
         }
     }
 }

@@ -3,6 +3,7 @@
 // The text of /metrics. docs/broker/monitoring.md lists the names.
 #include "base/prometheus.h"
 #include "broker/api/query.h"
+#include "broker/group/kgroup.h"
 #include "broker/metadata/brokers.h"
 #include "broker/server/parts.h"
 #include "broker/share_state/kshare_state.h"
@@ -198,6 +199,38 @@ static void put_transactions(const struct kbroker *b, struct page *p)
                  (double)s.ended[1]);
 }
 
+static void put_groups(const struct kbroker *b, struct page *p)
+{
+    static const char all[] = "kafka_server_group_coordinator_metrics_group_count";
+    static const char states[] = "kafka_server_group_coordinator_metrics_consumer_group_count";
+    struct kgroup_stats s = kgroup_stats(b->coordinators.groups.core);
+    const struct {
+        const char *metric, *label;
+        size_t n;
+    } of[] = {{all, "protocol=\"classic\",", s.classic},
+              {all, "protocol=\"consumer\",", s.consumer},
+              {all, "protocol=\"share\",", s.share},
+              {states, "state=\"empty\",", s.empty},
+              {states, "state=\"assigning\",", s.assigning},
+              {states, "state=\"reconciling\",", s.reconciling},
+              {states, "state=\"stable\",", s.stable}};
+    for (size_t i = 0; i < sizeof(of) / sizeof(of[0]); i++) {
+        if (!i || of[i].metric != of[i - 1].metric) {
+            (void)prom_family(&p->prom, of[i].metric, "gauge", NULL);
+        }
+        buf_fmt(&p->labels, "%s", of[i].label);
+        put(p, of[i].metric, (double)of[i].n);
+    }
+    prom_counter(&p->prom, "reeve_broker_group_assignments_total",
+                 "assignments of consumer groups and share groups", (double)s.assignments);
+    prom_counter(&p->prom, "reeve_broker_group_reloads_total",
+                 "partitions of __consumer_offsets that were loaded again after a failed write",
+                 (double)s.reloads);
+    prom_gauge(&p->prom, "reeve_broker_group_members_bytes",
+               "memory of the members of groups; see the limit MEMBERS_BYTES",
+               (double)s.members_bytes);
+}
+
 static void put_share_state(const struct kbroker *b, struct page *p)
 {
     struct kshare_coord_stats s = kshare_coord_stats(b->coordinators.shares.core);
@@ -348,6 +381,7 @@ void kmetrics_write_page(const struct kbroker *b, struct buf *to)
         put_quorum(b, &p);
     }
     put_transactions(b, &p);
+    put_groups(b, &p);
     put_share_state(b, &p);
     put_shares(&b->shares, &p);
     put_logs(&p);

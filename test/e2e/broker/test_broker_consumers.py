@@ -2,9 +2,9 @@
 """The consumer protocol (KIP-848) with real clients, with ACLs, and beside Kafka's coordinator."""
 import base64
 import contextlib
-import glob
 import json
 import os
+import pathlib
 import struct
 import subprocess
 import threading
@@ -35,7 +35,8 @@ def kill_coordinator(cluster, group):
     """It starts again when another broker has the group."""
     def coordinator(node):
         with player(node.port) as p:
-            return p.until(lambda a: not a["error_code"], "find_coordinator", 1, key=group)["node_id"]
+            found = p.until(lambda a: not a["error_code"], "find_coordinator", 1, key=group)
+        return found["node_id"]
 
     node = cluster.nodes[coordinator(cluster.nodes[0]) - 1]
     node.kill()
@@ -52,7 +53,8 @@ def test_java_members_change_their_protocol(tmp_path, brokers):
                 kafka_java.class_path(kafka_java.RELEASE_4),
                 os.path.join(kafka_java.HERE, "java4", "Migration.java"),
                 ",".join(n.address for n in c.start().nodes), str(brokers)]
-        with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as jvm:
+        with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              text=True) as jvm:
             patience = threading.Timer(280, jvm.kill)
             patience.start()
             try:
@@ -119,13 +121,14 @@ def test_librdkafka_members_change_their_protocol(tmp_path):
         group.add("t", classic)
         group.add("t", classic)
         group.settle(c.logs)
-        for topic, settings in [("t", consumer), ("^t$", {**consumer, "group.remote.assignor": "range"}),
-                                ("t", classic), ("t", classic)]:
+        by_range = {**consumer, "group.remote.assignor": "range"}
+        for topic, settings in [("t", consumer), ("^t$", by_range), ("t", classic), ("t", classic)]:
             group.add(topic, settings)
             group.settle(c.logs)
             kill_coordinator(c, "g")
             group.members.pop(0).close()
             group.settle(c.logs)
+        group.producer.flush()
         for member in group.members:
             member.close()
         assert "it becomes a classic group" in "".join(n.log(0) for n in c.nodes)
@@ -180,8 +183,8 @@ def make_groups(p, topic_id, suffix):
     new.beat("", member_epoch=-1)
     p.quiet("offset_commit", 10, group_id="empty" + suffix, topics=[
         {"topic_id": topic_id, "partitions": [{"partition_index": 1, "committed_offset": 7}]}])
-    return [name + suffix for name in ("revoking", "away", "replaced", "pattern", "empty", "deleted",
-                                       "mixed", "downgraded")]
+    return [name + suffix for name in ("revoking", "away", "replaced", "pattern", "empty",
+                                       "deleted", "mixed", "downgraded")]
 
 
 def state_of(port, groups):
@@ -193,12 +196,15 @@ def state_of(port, groups):
             p.ask("", "consumer_group_describe", 1, group_ids=[group])
             p.ask("", "offset_fetch", 10, groups=[{"group_id": group, "topics": None}])
         listed = p.quiet("list_groups", 5)["groups"]
-        return [a.text for a in p.answers], {g["group_id"]: g["group_type"] for g in listed}
+        return [a.text for a in p.answers] + sorted(g["group_id"] + g["group_type"] for g in listed)
+
+
+def segment_of(folder):
+    return next(pathlib.Path(folder).glob(f"**/{OFFSETS}-0/*.log"))
 
 
 def batches_of(folder):
-    with open(glob.glob(f"{folder}/**/{OFFSETS}-0/*.log", recursive=True)[0], "rb") as file:
-        data = file.read()
+    data = segment_of(folder).read_bytes()
     while data:
         size = 12 + struct.unpack_from(">i", data, 8)[0]
         yield data[:size]
@@ -224,9 +230,8 @@ def test_coordinators_load_the_records_of_each_other(tmp_path, make_server, make
         plant_znodes(server, {"/brokers/topics/t": json.dumps({
             "version": 3, "topic_id": base64.urlsafe_b64encode(topic_id).decode().rstrip("="),
             "partitions": {str(i): [1] for i in range(4)}}).encode()})
-        b.kill()
-        with open(glob.glob(f"{b.directory}/**/{OFFSETS}-0/*.log", recursive=True)[0], "wb") as file:
-            file.write(b"".join(theirs))
+        b.stop()
+        segment_of(b.directory).write_bytes(b"".join(theirs))
         assert state_of(b.start().port, groups) == state
 
         with player(b.port) as p:
@@ -244,7 +249,9 @@ def test_coordinators_load_the_records_of_each_other(tmp_path, make_server, make
                     "name": OFFSETS, "partition_data": [{"records": bytes(8) + batch[8:]}]}])
                 assert answer["responses"][0]["partition_responses"][0]["error_code"] == 0
         kafka.end()
-        assert state_of(kafka.start().port, groups) == state
+        for got, wanted in zip(state_of(kafka.start().port, groups), state, strict=True):
+            assert got == wanted
         assert "ERROR" not in kafka.log(0)
     finally:
         kafka.kill()
+        print(kafka.log())

@@ -185,7 +185,7 @@ static void test_a_failed_write_takes_its_successors_back(void **state)
     kgroup_rig_written(r, KERR_NOT_ENOUGH_REPLICAS);
     assert_int_equal(answer(b)->error_code, KERR_COORDINATOR_NOT_AVAILABLE);
     assert_int_equal(answer(c)->error_code, KERR_NOT_COORDINATOR);
-    assert_int_equal(r->reloads, 1);
+    assert_int_equal(kgroup_stats(r->c).reloads, 1);
     assert_int_equal(r->writes_n, 0);
     // What was loaded may not be committed, so the first response waits for a write.
     struct kask *a = send(r, beat_of("a", 2));
@@ -227,6 +227,21 @@ static void test_records_have_the_order_that_kafka_needs(void **state)
     assert_int_equal(r->c->groups.n + r->c->members_bytes + r->c->offsets_bytes, 0);
 }
 
+static void test_a_member_record_says_that_it_is_not_classic(void **state)
+{
+    struct kgroup_rig *r = *state;
+    beat(r, "a", 0);
+    struct slice log = buf_slice(&r->logs[partition_of_g()]);
+    struct kbatch b;
+    assert_int_equal(kbatch_next(&log, &b), ERR_OK);
+    struct kin in = kin_of(b.records);
+    struct krecord x;
+    krecord_next(&in, &x);
+    krecord_next(&in, &x);
+    assert_int_equal(be16_get(x.key.p), 5);
+    assert_memory_equal(x.value.p + x.value.n - 4, "\1\0\1\0", 4); // tag 0 is null
+}
+
 // ---- time
 
 static void test_a_member_that_keeps_partitions_is_removed(void **state)
@@ -244,6 +259,18 @@ static void test_a_member_that_keeps_partitions_is_removed(void **state)
     const struct consumer_group_heartbeat_response *b = beat(r, "b", 3);
     assert_int_equal(assigned(b), 4);
     assert_int_equal(b->heartbeat_interval_ms, 5000);
+}
+
+static void test_members_that_expire_together_cost_one_epoch(void **state)
+{
+    struct kgroup_rig *r = *state;
+    beat(r, "a", 0);
+    beat(r, "b", 0);
+    beat(r, "c", 0);
+    assert_int_equal(kgroup_stats(r->c).reconciling, 1);
+    kgroup_rig_pass(r, 45000);
+    assert_int_equal(kgroup_stats(r->c).empty, 1);
+    assert_int_equal(describe(r)->group_epoch, 5);
 }
 
 static void test_targets_keep_their_interval(void **state)
@@ -543,7 +570,9 @@ int main(void)
         TEST(test_a_failed_write_takes_its_successors_back),
         TEST(test_nothing_changes_without_enough_replicas),
         TEST(test_records_have_the_order_that_kafka_needs),
+        TEST(test_a_member_record_says_that_it_is_not_classic),
         TEST(test_a_member_that_keeps_partitions_is_removed),
+        TEST(test_members_that_expire_together_cost_one_epoch),
         TEST(test_targets_keep_their_interval),
         TEST(test_offsets_expire_after_the_last_member),
         TEST(test_a_transaction_commits_in_a_member_epoch),

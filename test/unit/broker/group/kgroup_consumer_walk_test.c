@@ -120,7 +120,8 @@ static void go_on(struct walk *w, struct client *c)
     if (c->ask && c->ask->answer) {
         int16_t e = assignee_take(&c->member, c->ask->key, c->ask->answer);
         if (e && e != KERR_NOT_COORDINATOR && e != KERR_COORDINATOR_NOT_AVAILABLE &&
-            e != KERR_REQUEST_TIMED_OUT && !(e == KERR_INCONSISTENT_GROUP_PROTOCOL && c->may_be_refused)) {
+            e != KERR_REQUEST_TIMED_OUT &&
+            !(e == KERR_INCONSISTENT_GROUP_PROTOCOL && c->may_be_refused)) {
             fail_msg("a member gets %s", kerr_name(e));
         }
         kgroup_rig_drop(&w->rig, &c->ask);

@@ -311,6 +311,24 @@ static void open_queue(struct world *w, uint32_t conn)
     buf_put_slice(&w->g.learned[0].text, SLICE_LIT("m")); // a member id that nobody has to assign
 }
 
+// "h" is a consumer group, whose member has all partitions of "wide" and "t".
+static void open_consumer_group(struct world *w, uint32_t conn)
+{
+    struct consumer_group_heartbeat_request_topic_partition none = {0};
+    struct consumer_group_heartbeat_request q = {
+        .group_id = SLICE_LIT("h"),
+        .member_id = SLICE_LIT("m"),
+        .instance_id = SLICE_LIT("i"),
+        .rebalance_timeout_ms = 60000,
+        .subscribed_topic_names = (struct slice[]){SLICE_LIT("wide"), SLICE_LIT("t")},
+        .subscribed_topic_names_n = 2,
+        .topic_partitions = &none};
+    krig_feature(w->r, KFEATURE_GROUP, 1);
+    const struct consumer_group_heartbeat_response *a =
+        ask(w, conn, KAPI_consumer_group_heartbeat, 1, &q);
+    assert_int_equal(a->member_epoch, 2);
+}
+
 static void open_world(struct world *w, uint64_t seed)
 {
     w->is_secured = seed % 2;
@@ -340,6 +358,7 @@ static void open_world(struct world *w, uint64_t seed)
     uint32_t conn = connect_as(w, ADMIN);
     commit_offsets(w, conn);
     open_queue(w, conn);
+    open_consumer_group(w, conn);
     assert_non_null(ask(w, conn, KAPI_init_producer_id, 1,
                         &(struct init_producer_id_request){.transactional_id = SLICE_LIT("x"),
                                                            .transaction_timeout_ms = 900000}));
@@ -361,9 +380,10 @@ static void close_world(struct world *w)
 static const struct kroute *pick_route(struct world *w)
 {
     // These have most states, so they come more often.
-    static const int16_t keys[] = {KAPI_produce,    KAPI_fetch,         KAPI_join_group,
-                                   KAPI_sync_group, KAPI_offset_commit, KAPI_add_partitions_to_txn,
-                                   KAPI_share_fetch};
+    static const int16_t keys[] = {KAPI_produce,       KAPI_fetch,
+                                   KAPI_join_group,    KAPI_sync_group,
+                                   KAPI_offset_commit, KAPI_add_partitions_to_txn,
+                                   KAPI_share_fetch,   KAPI_consumer_group_heartbeat};
     size_t n = kroutes_n;
     size_t i = (size_t)rng_below(&w->g.rng, n + 3 * sizeof(keys) / sizeof(*keys));
     if (i >= n) {
