@@ -340,7 +340,7 @@ kafka-answers: all ## record anew what Apache Kafka answers to the requests of t
 	    test/golden/kafka/record
 	@REEVE_CACHE=$(abspath $(BUILD))/cache test/golden/kafka/record-4
 
-search-histories: all ## compare new histories with Kafka (KAFKA=3 or 4) for TIME=60 s, or SEEDS=N or N..M
+search-histories: all ## compare histories with KAFKA=3 or 4 for TIME=60 s, or SEEDS=N or N..M
 	@$(SETUP_TEST)
 	@REEVE_BIN=$(abspath $(BUILD))/reeved REEVE_CACHE=$(abspath $(BUILD))/cache \
 	    test/golden/kafka/search --release $(or $(KAFKA),3) --time $(or $(TIME),60) \

@@ -73,7 +73,8 @@ static bool lacks_replicas(const struct produce_request *q, const struct kreplic
 
 // ---- topic ids
 
-// Topics from before Kafka 2.8 have no id, and Java's producer would name them by a null id for ever.
+// Topics from before Kafka 2.8 have no id, and Java's producer would name them by a null id for
+// ever.
 int16_t kproduce_last_version(const struct khandlers *h)
 {
     const struct ktopics *all = &h->meta->topics;

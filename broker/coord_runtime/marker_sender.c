@@ -126,7 +126,8 @@ void kmarker_sender_cancel(struct kcoordinators *rt, int32_t partition)
 
 // ---- responses
 
-// A partition that has seen a later epoch or transaction of the producer has already ended this one.
+// A partition that has seen a later epoch or transaction of the producer has already ended this
+// one.
 static void take_result(struct target *p, int16_t error)
 {
     p->done = !error || error == KERR_INVALID_PRODUCER_EPOCH;

@@ -201,10 +201,11 @@ static void ask_remote(struct kverification *q, int32_t broker)
                                                   VERSION_VERIFY, VERSION_VERIFY, make_request},
                                                  {KPEERS_ADDITIONS, KAPI_add_partitions_to_txn,
                                                   VERSION_VERIFY, VERSION_VERIFY, make_request}};
+    struct kpeers *peers = q->rt->peers;
     q->remote = (struct kpeers_call){.subject = hash_bytes(0, q->transactional_id),
                                      .partitions = q->parts_n,
                                      .done = on_remote_response};
-    kpeers_share(q->rt->peers, broker, &kinds[q->adds], &q->remote);
+    kpeers_share(peers, broker, &kinds[q->adds], &q->remote);
 }
 
 static void finish_local(struct kverification *q, const void *response)

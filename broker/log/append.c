@@ -2,7 +2,6 @@
 //
 // Appends. A leader checks and changes what a producer has sent; a follower takes the leader's
 // bytes as they are. Both end in write_batches(), after which the batches are part of the log.
-#include "broker/base/features.h"
 #include "broker/log/log.h"
 #include "broker/log/old_format.h"
 #include "broker/log/txnindex.h"
@@ -362,12 +361,14 @@ void plog_append(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoc
     plog_validator_free(&v);
 }
 
-// In version 2 the next transaction has the epoch of this marker, and a late copy of the marker must
-// not end it. The last epoch has no next transaction. Kafka: ProducerAppendInfo.checkProducerEpoch
+// In version 2 the next transaction has the epoch of this marker, and a late copy of the marker
+// must not end it. The last epoch has no next transaction. Kafka:
+// ProducerAppendInfo.checkProducerEpoch
 static bool is_late(const struct plog_txn *t, const struct plog_producer *p)
 {
+    enum { VERSION_NEW_EPOCH = 2 };
     return t->producer_epoch < p->epoch ||
-           (t->version >= KTXN_VERSION_2 && t->producer_epoch == p->epoch && p->txn_start >= 0 &&
+           (t->version >= VERSION_NEW_EPOCH && t->producer_epoch == p->epoch && p->txn_start >= 0 &&
             p->epoch < INT16_MAX);
 }
 

@@ -19,9 +19,9 @@
 //     |          '-----------------------------+
 //     '----------------------------------------' InitProducerId
 //
-// In version 2 each Prepare record raises the epoch, and an abort needs no open transaction. If that
-// uses the last epoch, the markers still have the old producer id, and the Complete record has the
-// next one with epoch 0.
+// In version 2 each Prepare record raises the epoch, and an abort needs no open transaction. If
+// that uses the last epoch, the markers still have the old producer id, and the Complete record has
+// the next one with epoch 0.
 //
 // A state takes effect when its record is durable. An id has at most one write in flight, and a
 // request that needs another gets CONCURRENT_TRANSACTIONS, unless it is a ktxn_addition.

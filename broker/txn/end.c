@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// EndTxn. From version 5 on it raises the epoch, so no late request of a transaction can become part
-// of the next one (KIP-890). Kafka: TransactionCoordinator.endTransaction
+// EndTxn. From version 5 on it raises the epoch, so no late request of a transaction can become
+// part of the next one (KIP-890). Kafka: TransactionCoordinator.endTransaction
 #include "broker/txn/coord.h"
 
 enum { VERSION_NEW_EPOCH = 5 };
@@ -47,8 +47,8 @@ static int16_t end_in_epoch(struct ktxn_coord *c, const struct end_txn_request *
 
 // ---- the epoch rises
 
-// Whether the request's transaction is the one that has ended last. If that had version 1, the epoch
-// before it belongs to a producer that was fenced. Kafka would take that producer back.
+// Whether the request's transaction is the one that has ended last. If that had version 1, the
+// epoch before it belongs to a producer that was fenced. Kafka would take that producer back.
 static bool has_ended(const struct ktxn_metadata *meta, const struct end_txn_request *q)
 {
     if (meta->version < KTXN_VERSION_2 ||
@@ -120,10 +120,13 @@ static int16_t end_with_new_epoch(struct ktxn_coord *c, struct kwaiter *t, struc
     struct ktxn *x;
     int16_t error =
         ktxn_find_producer(c, q->transactional_id, q->producer_id, q->producer_epoch, &x);
-    if (x && ktxn_is_busy(x)) { // the id and the epoch may be about to change
+    if (!x) {
+        return error;
+    }
+    if (ktxn_is_busy(x)) { // the id and the epoch may be about to change
         return KERR_CONCURRENT_TRANSACTIONS;
     }
-    if (x && has_ended(&x->meta, q)) {
+    if (has_ended(&x->meta, q)) {
         return repeat(c, x, t, w);
     }
     return error ? error : prepare(c, x, t, w);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The requests that begin a producer or extend its transaction. Kafka: TransactionCoordinator, TransactionMetadata.
+// The requests that begin a producer or extend its transaction. Kafka: TransactionCoordinator,
+// TransactionMetadata.
 #include "base/mem.h"
 #include "broker/txn/coord.h"
 

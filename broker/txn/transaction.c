@@ -110,8 +110,9 @@ struct ktxn_metadata ktxn_next(const struct ktxn_coord *c, const struct ktxn *x,
     return next;
 }
 
-// A transaction of version 2 needs the tagged fields at any level. Without them the next coordinator
-// would not recognize a repeated EndTxn, and would lose a producer id that was handed out.
+// A transaction of version 2 needs the tagged fields at any level. Without them the next
+// coordinator would not recognize a repeated EndTxn, and would lose a producer id that was handed
+// out.
 static bool is_flexible(const struct ktxn_coord *c, const struct ktxn_metadata *meta)
 {
     return c->level > 0 || (meta->version >= KTXN_VERSION_2 && meta->state != KTXN_EMPTY);

@@ -207,8 +207,8 @@ static int16_t error_of(int16_t key, const void *answer)
     }
 }
 
-// A rival, a timeout or a late request of its own fences a producer. In version 2 a commit then finds
-// its transaction aborted.
+// A rival, a timeout or a late request of its own fences a producer. In version 2 a commit then
+// finds its transaction aborted.
 static bool is_justified(const struct transactor *t, int16_t error)
 {
     const struct user *u = &t->user;

@@ -152,10 +152,10 @@ def case_offsets(p):
         one = Producer(p, f"o-{version}")
 
         def commit(step, name=one.name, topic_id=one.topic_id, one=one, version=version, **more):
-            p.ask(step, "txn_offset_commit", version, **one.values(**{
-                "group_id": one.name, "topics": [{"name": name, "topic_id": topic_id, "partitions": [
-                    {"partition_index": i, "committed_offset": one.epoch} for i in (0, 7)]}],
-                **more}))
+            offsets = [{"name": name, "topic_id": topic_id, "partitions": [
+                {"partition_index": i, "committed_offset": one.epoch} for i in (0, 7)]}]
+            p.ask(step, "txn_offset_commit", version,
+                  **one.values(**{"group_id": one.name, "topics": offsets, **more}))
 
         commit("unknown topic", "none", UNKNOWN_ID)
         commit("no id", "", NO_ID)
@@ -197,12 +197,13 @@ def case_markers(p):
 def case_list(p):
     for name in "l-1", "l-22", "l-x", "l-é":
         p.name("PRODUCER", cases_txns.Producer(p, name).id)
-    for pattern in (r"l-\d", r"l-\d+", "l-", "l-.", "(?i)L-X", r"l-[[:digit:]]{2}", "l-(?=1).*", "(",
-                    r"(l)\1"):
+    for pattern in (r"l-\d", r"l-\d+", "l-", "l-.", "(?i)L-X", r"l-[[:digit:]]{2}", "l-(?=1).*",
+                    "(", r"(l)\1"):
         p.ask(f"pattern {pattern}", "list_transactions", 2, transactional_id_pattern=pattern)
     one = cases_txns.Producer(p, "l-1")
     for pattern in None, "", "l-x":
-        p.ask(f"an id, and pattern {pattern}", "list_transactions", 2, state_filters=["Empty", "Odd"],
-              producer_id_filters=[one.id], transactional_id_pattern=pattern)
+        p.ask(f"an id, and pattern {pattern}", "list_transactions", 2,
+              state_filters=["Empty", "Odd"], producer_id_filters=[one.id],
+              transactional_id_pattern=pattern)
     p.ask("an odd state and pattern", "list_transactions", 2, state_filters=["Odd"],
           transactional_id_pattern="(")

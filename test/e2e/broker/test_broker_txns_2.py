@@ -54,8 +54,9 @@ def player(broker):
 def ended(broker, name):
     """Waits for the markers, and returns the producer id and the epoch."""
     with player(broker) as p:
-        state = p.until(lambda a: a["transaction_states"][0]["transaction_state"][:4] == "Comp",
-                        "describe_transactions", 0, transactional_ids=[name])["transaction_states"][0]
+        answer = p.until(lambda a: "Complete" in a["transaction_states"][0]["transaction_state"],
+                         "describe_transactions", 0, transactional_ids=[name])
+    state = answer["transaction_states"][0]
     return state["producer_id"], state["producer_epoch"]
 
 
@@ -65,7 +66,8 @@ def committed(broker, name):
     with player(broker) as p:
         offset = p.until(lambda a: not a["error_code"], "offset_fetch", 7, group_id=name, topics=[
             {"name": name, "partition_indexes": [0]}])["topics"][0]["partitions"][0]
-    lines = kcat(broker, "-C", "-q", "-e", "-o", "beginning", "-t", name, "-X", "fetch.wait.max.ms=10")
+    lines = kcat(broker, "-C", "-q", "-e", "-o", "beginning", "-t", name,
+                 "-X", "fetch.wait.max.ms=10")
     return list(map(int, lines.split())), offset["committed_offset"]
 
 
@@ -145,7 +147,8 @@ def test_exactly_once_while_brokers_are_killed(tmp_path, classes):
             concurrent.futures.ThreadPoolExecutor() as pool:
         c.start()
         for topic in "from", "to":
-            poll_until(lambda t=topic: "6 partitions" in kcat(c.nodes[0], "-L", "-t", t), 30, c.logs)
+            poll_until(lambda t=topic: "6 partitions" in kcat(c.nodes[0], "-L", "-t", t), 30,
+                       c.logs)
         done = pool.submit(java, "Transfer", ",".join(n.address for n in c.nodes), "from", "to",
                            len(lines), folder=classes, release=RELEASE_4, timeout=400)
         for i in range(parts):

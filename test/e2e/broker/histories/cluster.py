@@ -160,9 +160,10 @@ class Cluster:
             return level == sum(f["max_version_level"] for f in features
                                 if f["name"] == "transaction.version")
         if not is_known(0):
+            kind = UPGRADE if level > (self.level or 0) else SAFE_DOWNGRADE
             response = self.ask(0, "update_features", 1, feature_updates=[{
                 "feature": "transaction.version", "max_version_level": level,
-                "upgrade_type": SAFE_DOWNGRADE if level < (self.level or 0) or not level else UPGRADE}])
+                "upgrade_type": kind}])
             assert not response["error_code"], response
         wait(lambda: all(map(is_known, BROKERS)), f"level {level} of transaction.version")
         self.level = level
@@ -342,9 +343,9 @@ class KafkaCluster4(KafkaCluster):
 
     def make_broker(self, folder, settings):
         kafka = self.make_node(folder, {
-            **settings, **KAFKA_SETTINGS, "process.roles": "broker", "node.id": settings["broker.id"],
-            "log.message.timestamp.after.max.ms": 2**63 - 1, "offsets.topic.segment.bytes": 1 << 20,
-            "transaction.state.log.segment.bytes": 1 << 20})
+            **settings, **KAFKA_SETTINGS, "process.roles": "broker",
+            "node.id": settings["broker.id"], "log.message.timestamp.after.max.ms": 2**63 - 1,
+            "offsets.topic.segment.bytes": 1 << 20, "transaction.state.log.segment.bytes": 1 << 20})
         with kafka.conf.open("a") as file:
             file.write(f"listeners=PLAINTEXT://{kafka.address}\n")
         return kafka

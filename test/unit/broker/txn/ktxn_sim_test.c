@@ -2,8 +2,8 @@
 //
 // Producers with transactions over three coordinators, which crash and take over from each other at
 // any write, while answers are lost, markers are late and old producers go on. Each seed is one
-// history. Half of the producers use version 2, the level of the feature changes, and in half of the
-// histories the ids begin near the end of their epochs.
+// history. Half of the producers use version 2, the level of the feature changes, and in half of
+// the histories the ids begin near the end of their epochs.
 //
 // What must hold:
 //   - The records of a transaction are committed in all partitions or in none.
@@ -198,8 +198,8 @@ static void ask_for_id(struct world *w, struct producer *p)
     ask(w, p, KAPI_init_producer_id, 4, &q);
 }
 
-// Of the places in a set of bits, all in the topic "t". Only a producer that adds them itself asks in
-// version 3.
+// Of the places in a set of bits, all in the topic "t". Only a producer that adds them itself asks
+// in version 3.
 static void ask_to_add(struct world *w, struct producer *p, unsigned places, bool verify)
 {
     int32_t of[PLACES];
