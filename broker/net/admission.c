@@ -74,12 +74,28 @@ static struct kaddress *use_address(struct kadmission *a, const char ip[KADDRESS
     return x;
 }
 
+// Writes the longest run of zeros in an IPv6 address as "::", as people do (RFC 5952).
+static const char *shortened(const char *ip, struct arena *mem)
+{
+    static const char zeros[] = ":0:0:0:0:0:0:0:0:";
+    const char *framed = arena_fmt(mem, ":%s:", ip), *end = framed + strlen(framed) - 1;
+    for (const char *run = zeros; strlen(run) >= strlen(":0:0:"); run += 2) {
+        const char *at = strstr(framed, run), *behind = at ? at + strlen(run) : NULL;
+        if (at) {
+            return arena_fmt(mem, "%.*s::%.*s", at > framed ? (int)(at - framed - 1) : 0, ip,
+                             behind < end ? (int)(end - behind) : 0, behind);
+        }
+    }
+    return ip;
+}
+
 // Returns the quota connection_creation_rate of an address, or INT32_MAX if it has none.
 static double rate_of(const struct knet *net, const char *ip)
 {
     struct arena mem = {0};
-    struct slice names[] = {slice_str(ip), SLICE_NULL}, value = SLICE_NULL;
-    for (size_t i = 0; i < 2 && !value.p && net->meta->entities.table.n; i++) {
+    struct slice names[] = {slice_str(ip), slice_str(shortened(ip, &mem)), SLICE_NULL};
+    struct slice value = SLICE_NULL;
+    for (size_t i = 0; i < 3 && !value.p && net->meta->entities.table.n; i++) {
         const char *path = arena_fmt(&mem, "ips/%.*s", SLICE_ARG(kentity_encode(names[i], &mem)));
         value = kentity_value(kentities_get(&net->meta->entities, slice_str(path)),
                               "connection_creation_rate");

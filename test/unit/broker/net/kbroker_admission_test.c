@@ -130,6 +130,24 @@ static void test_rate_of_an_address(void **state)
     krig_free(&r);
 }
 
+static void test_rate_of_a_short_ipv6_address(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *path;
+        struct net_addr peer;
+    } cases[] = {{"ips/%3A%3A1", {.family = 6, .ip = {[15] = 1}}},
+                 {"ips/fd00%3A%3A", {.family = 6, .ip = {0xfd}}},
+                 {"ips/fd00%3A0%3A0%3A1%3A%3A10", {.family = 6, .ip = {0xfd, [7] = 1, [15] = 16}}}};
+    struct krig *r = krig_new("");
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        assert_false(krig_is_closed(r, krig_connect_from(r, cases[i].peer, BROKERS)));
+        krig_tell_setting(r, cases[i].path, "connection_creation_rate", "0");
+        assert_true(krig_is_closed(r, krig_connect_from(r, cases[i].peer, BROKERS)));
+    }
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -139,6 +157,7 @@ int main(void)
         cmocka_unit_test(test_a_lower_maximum_at_run_time),
         cmocka_unit_test(test_rate_of_the_broker),
         cmocka_unit_test(test_rate_of_an_address),
+        cmocka_unit_test(test_rate_of_a_short_ipv6_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
