@@ -367,7 +367,8 @@ search-server: $(SEARCH_SERVER) ## send extreme requests to reeved for TIME=60 s
 sim-backup: ## simulate backup, --keep and restore: SEEDS=1000 new seeds, or for TIME= seconds
 	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --backups sim-long
 
-SEEDED := $(call test_bin,san,kbroker_crash_test) $(call test_bin,san,kctl_net_test)
+SEEDED := $(call test_bin,san,kbroker_crash_test) $(call test_bin,san,kctl_net_test) \
+          $(call test_bin,san,plog_move_crash_test)
 sim-broker: ## simulate Kafka clusters, then one broker and the controller: SEEDS=1000 of each
 	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --brokers sim-long
 	@$(MAKE) --no-print-directory $(SEEDED)

@@ -4,7 +4,6 @@
 // AlterReplicaLogDirs begins or cancels its move to another one.
 #include "broker/config/log_dirs.h"
 #include "broker/api/handlers.h"
-#include "broker/log/move.h"
 #include "broker/replica/manager.h"
 
 enum { VERSION_SPACE = 4 }; // DescribeLogDirs has the total and usable bytes

@@ -3,8 +3,8 @@
 // struct plog_mirror: makes a folder equal to that of a log which is in use, in passes. A pass
 // compares the names and sizes in both folders, removes what is stale, and copies what is missing.
 //
-// Sizes suffice because a log only appends to the files that a pass takes, except in a truncation or
-// a compaction, of which the next pass is told. The other files are left to a last pass, during
+// Sizes suffice because a log only appends to the files that a pass takes, except in a truncation
+// or a compaction, of which the next pass is told. The other files are left to a last pass, during
 // which the log stands still.
 #pragma once
 

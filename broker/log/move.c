@@ -175,7 +175,7 @@ static enum err complete_copy(struct plog_move *m, const struct plog *log, uint6
     }
     e = e ? e : write_epochs(m, log);
     e = e ? e : run(m, UINT64_MAX / 2, p);
-    // The original may still have the mark from an earlier move, and must not lose against the copy.
+    // The original may still have the mark of an earlier move, and must win against the copy.
     e = e ? e : plog_small_remove(m->env, log->path, PLOG_COPY_MARK);
     return e ? e : m->env->ops->sync_dir(m->env, log->path);
 }

@@ -40,7 +40,7 @@ void kquotas_drop(struct kconn *c); // when the connection is freed
 int32_t kquotas_on_response(struct krequest *r);
 // Charges the time that a handler has taken.
 void kquotas_on_work(const struct krequest *r, double ms);
-// Whether the client may create or delete partitions, which it may unless it has exceeded its quota.
+// Whether the client is within its quota for creating and deleting partitions.
 bool kquotas_may_mutate(const struct krequest *r);
 void kquotas_on_mutations(const struct krequest *r, int64_t partitions);
 // The most bytes of records for one response to a consumer, so that it does not exceed the quota.

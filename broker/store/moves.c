@@ -11,7 +11,6 @@
 
 #include "base/log_rate.h"
 #include "base/mem.h"
-#include "broker/log/move.h"
 #include "broker/store/store.h"
 
 enum {

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "broker/base/rate.h"
+#include "broker/log/move.h"
 #include "broker/store/task.h"
 
 TAILQ_HEAD(kmove_list, kmove);

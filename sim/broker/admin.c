@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // An administrator. It creates the steady topic. During the storm it moves partitions of all
-// topics between brokers and directories, cancels moves, asks for preferred leaders, and creates, grows, trims and deletes the
-// scratch topic. Most answers do not matter: whatever has begun must end, and lose nothing.
+// topics between brokers and directories, cancels moves, asks for preferred leaders, and creates,
+// grows, trims and deletes the scratch topic. Most answers do not matter: whatever has begun must
+// end, and lose nothing.
 #include "sim/broker/user.h"
 
 struct admin {

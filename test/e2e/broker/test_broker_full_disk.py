@@ -5,6 +5,7 @@ import subprocess
 import pytest
 from brokers import Broker, kcat
 from smalldisk import SmallDisk
+from test_broker_log_dirs import move
 
 
 @pytest.fixture
@@ -34,5 +35,30 @@ def test_goes_on_when_there_is_space(small_disk, tmp_path):
         assert kcat(b, "-C", "-q", "-e", "-o", "0", "-t", "t") == "before\n" + late
         kcat(b, "-P", "-t", "new", stdin="x\n")
         b.stop()
+    finally:
+        b.kill()
+
+
+def test_a_partition_moves_away_from_a_full_disk_but_not_to_one(small_disk, tmp_path):
+    small, large = f"{small_disk.path}/logs", tmp_path / "large"
+    b = Broker(tmp_path / "broker", log_dirs=f"{small},{large}")
+    b.launcher = small_disk.launcher
+    b.start()
+    try:
+        kcat(b, "-P", "-t", "t", stdin="before\n")
+        small_disk.fill()
+        late = "".join(f"{i} {'x' * 100}\n" for i in range(1000))
+        with subprocess.Popen(["kcat", "-b", b.address, "-P", "-t", "t", "-X", "max.in.flight=1"],
+                              stdin=subprocess.PIPE, text=True) as producer:
+            producer.stdin.write(late)
+            producer.stdin.close()
+            b.wait_logged("no space left in log.dirs")
+            assert move(b, large, [0])
+            assert producer.wait(30) == 0
+        assert move(b, small, [0])
+        b.wait_logged("t-0 cannot be moved")
+        b.restart(kill=True)
+        read = kcat(b, "-C", "-q", "-e", "-o", "0", "-t", "t")
+        assert sorted(read.splitlines()) == sorted(["before", *late.splitlines()])
     finally:
         b.kill()

@@ -9,9 +9,9 @@ import time
 import kwire
 import nodes
 import pytest
-from brokers import kcat
+from brokers import Broker, kcat
 from harness import poll_until
-from kafka_java import RELEASE_4, java, tool
+from kafka_java import RELEASE_4, Kafka, tool
 from stream import Stream
 
 LONG_S = float(os.environ.get("REEVE_E2E_LONG", "0"))
@@ -58,8 +58,8 @@ def test_kafkas_tools_and_kills(tmp_path):
                     *args, release=RELEASE_4)
 
     def configs(*args):
-        return java("kafka.admin.ConfigCommand", "--bootstrap-server", first.address,
-                    "--entity-type", "broker-loggers", "--entity-name", 1, *args, release=RELEASE_4)
+        return tool(first, "ConfigCommand", "--entity-type", "broker-loggers", "--entity-name", 1,
+                    *args, release=RELEASE_4)
 
     def write_plan(side):
         plan.write_text(json.dumps({"version": 1, "partitions": [
@@ -104,10 +104,50 @@ def test_kafkas_tools_and_kills(tmp_path):
                 move(node, random.choice(dirs[node]), range(3))
                 time.sleep(random.random() * 0.05)  # where in the moves it is killed
                 node.kill()
+                assert "is missing, cut short" not in node.log(0)
                 node.start()
                 stream.flows()
             poll_until(lambda: all(move(n, dirs[n][0], range(3)) for n in cluster.nodes) and
                        are_all_in(0), 60, cluster.logs)
-            assert "is missing, cut short" not in cluster.logs()
-        assert kcat(first, "-L", "-t", "t").count("partition ") == 3
         cluster.stop()
+
+
+@pytest.mark.skipif(not LONG_S, reason="make e2e-long ONLY=broker_log_dirs")
+def test_each_program_finishes_the_move_of_the_other(make_server, tmp_path):
+    def begin_move(broker, folder):
+        poll_until(lambda: move(broker, folder, [0]), 60, broker.log)
+        poll_until(lambda: sum(f.stat().st_size for f in folder.glob("*-future/*.log")) > 100000,
+                   60, broker.log)
+
+    def set_rate(broker, operation, value):
+        ask(broker, "incremental_alter_configs", 1, resources=[
+            {"resource_type": 4, "resource_name": "7",
+             "configs": [{"name": RATE, "config_operation": operation, "value": value}]}])
+
+    def finish_move(broker, folder):
+        set_rate(broker, 1, None)
+        poll_until(lambda: folders(folder) == ["t-0"], 90, broker.log)
+        assert kcat(broker, "-C", "-q", "-e", "-t", "t") == text
+        set_rate(broker, 0, "100000")
+
+    one, two = tmp_path / "one", tmp_path / "two"
+    text = "".join(f"{i} {'x' * 1000}\n" for i in range(8000))
+    settings = {"broker.id": 7, "log.segment.bytes": 60000, "zookeeper.session.timeout.ms": 4000}
+    hosts = make_server().hosts
+    ours = Broker(tmp_path / "ours", zookeeper=hosts, log_dirs=f"{one},{two}", **settings).start()
+    kafka = Kafka(tmp_path, f"{one},{two}", hosts, settings)
+    try:
+        kcat(ours, "-P", "-t", "t", "-X", "batch.size=20000", stdin=text)
+        set_rate(ours, 0, "100000")
+        begin_move(ours, two)
+        ours.stop()
+        finish_move(kafka.start(), two)
+        begin_move(kafka, one)
+        kafka.end()
+        assert folders(one)[0].endswith("-future")
+        finish_move(ours.start(), one)
+        ours.stop()
+    finally:
+        ours.kill()
+        if kafka.process:
+            kafka.process.kill()

@@ -96,7 +96,7 @@ static void test_create_refused(void **state)
           .assignments_n = 1},
          KERR_INVALID_REPLICA_ASSIGNMENT,
          "partitions must be numbered from 0, and have the same number of replicas, on different "
-         "brokers that run"},
+         "brokers that run and are not cordoned"},
         {{.name = SLICE_LIT("t"),
           .num_partitions = 1,
           .replication_factor = 1,

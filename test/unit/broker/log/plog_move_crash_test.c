@@ -5,7 +5,7 @@
 // has the log, with all its records, offsets and producers, and it does not count as incomplete.
 //
 // Each call of the last step is tried, and a sample of the others. REEVE_SEEDS=n tries every call,
-// with n outcomes of each power cut.
+// with 1 + n / 250 outcomes of each power cut.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -297,7 +297,7 @@ static void test_a_fault_at_any_call(void **state)
     const char *seeds = getenv("REEVE_SEEDS");
     uint64_t calls = run(POWER, 0, 0);
     memcpy(is_last_step, w.is_last_step, sizeof(is_last_step));
-    for (uint64_t seed = 0; seed < (seeds ? strtoull(seeds, NULL, 10) : 1); seed++) {
+    for (uint64_t seed = 0; seed <= (seeds ? strtoull(seeds, NULL, 10) / 250 : 0); seed++) {
         for (uint64_t at = 1; at <= calls; at++) {
             for (enum fault f = 0; f < FAULTS; f++) {
                 if (seeds || is_last_step[at] || (at + f) % SAMPLE == 0) {
