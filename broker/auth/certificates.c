@@ -40,7 +40,7 @@ static struct store_key store_key_of(struct slice name)
                                      ? ksetting_find_any(name, &k.listener)
                                      : NULL;
     k.key = ktls_store_key_of(row);
-    k.is_hidden = k.key != KTLS_STORE_KEYS && row->type == KSETTING_SECRET;
+    k.is_hidden = row && k.key != KTLS_STORE_KEYS && row->type == KSETTING_SECRET;
     return k;
 }
 
@@ -184,13 +184,18 @@ static void check(struct job *j, const struct port *p)
     if (!is_named || r->refusal) {
         return;
     }
-    struct ktls t;
+    struct ktls t, was;
     const char *why = find_stores(j, p->l, j->after, &t);
-    unsigned how = r->validate_only ? 0 : ENV_RENEW_TAKE;
+    unsigned how = 0;
     if (!why && !is_in_force(j, p, &t)) {
         how = (j->file->ssl_allow_subject ? 0 : ENV_RENEW_SAME_SUBJECT) |
               (j->file->ssl_allow_names ? 0 : ENV_RENEW_SAME_NAMES) |
               (p->is_between_nodes ? ENV_RENEW_MUTUAL : 0);
+    }
+    // If the stored settings stay as they are, no second step follows.
+    if (!why && !r->validate_only && !find_stores(j, p->l, j->before, &was) &&
+        hash_of(j, was) == hash_of(j, t)) {
+        how |= ENV_RENEW_TAKE;
     }
     why = why ? why : renew(j, p, &t, how);
     r->refusal = why ? arena_fmt(r->mem, "listener %s: %s", p->l->name, why) : NULL;
@@ -211,6 +216,7 @@ static void seal(struct job *j, struct kconfig_change *c)
 static void run(struct env_job *job)
 {
     struct job *j = (struct job *)job;
+    bool encrypts = j->check && *j->file->encoder_secret;
     for (const struct ksettings *s = j->file; s; s = s->quorum) {
         for (size_t i = 0; i < s->listeners_n; i++) {
             struct port p = {&s->listeners[i], s->is_quorum ? j->all->quorum_env : job->env,
@@ -221,10 +227,10 @@ static void run(struct env_job *job)
             }
         }
     }
-    for (int32_t i = 0; j->check && i < j->check->changes_n && !j->check->refusal; i++) {
+    for (int32_t i = 0; encrypts && i < j->check->changes_n && !j->check->refusal; i++) {
         struct kconfig_change *c = &j->check->changes[i];
-        if (*j->file->encoder_secret && c->operation == KCONFIG_SET && c->value.p &&
-            store_key_of(c->key).is_hidden && !ksealed_is(c->value)) {
+        if (c->operation == KCONFIG_SET && c->value.p && store_key_of(c->key).is_hidden &&
+            !ksealed_is(c->value)) {
             seal(j, c);
         }
     }

@@ -6,6 +6,7 @@
 
 #include "base/properties.h"
 #include "base/regex.h"
+#include "broker/config/oauth.h"
 #include "broker/main/options.h"
 #include "limits.h"
 
@@ -284,11 +285,19 @@ static void mark_options_used(struct lookup *l)
     }
 }
 
-static bool has_effect(const struct kgiven *g)
+// Returns whether the start goes on although a reference of this key cannot be resolved. The
+// reference must not become a secret.
+static bool tolerate(struct ksettings *s, struct kgiven *g, struct buf *warnings)
 {
     struct slice listener;
     const struct ksetting *k = ksetting_find_any(g->name.name, &listener);
-    return k && !(k->flags & (KSETTING_IDLE | KSETTING_MISSED));
+    if (k && k->flags & KSETTING_LENIENT && k->type == KSETTING_SECRET) {
+        buf_fmt(warnings, "%s: %s has no effect: its reference cannot be resolved\n", g->where,
+                g->key);
+        g->value = "";
+    }
+    return !k || k->flags & (KSETTING_IDLE | KSETTING_MISSED | KSETTING_LENIENT) ||
+           (k->flags & KSETTING_OAUTH && !koauth_is_named(s));
 }
 
 enum err providers_resolve(struct ksettings *s, struct buf *warnings, struct buf *why)
@@ -300,7 +309,7 @@ enum err providers_resolve(struct ksettings *s, struct buf *warnings, struct buf
     for (size_t i = 0; i < s->given_n && e == ERR_OK; i++) {
         struct kgiven *g = s->given[i];
         buf_clear(&reason);
-        if (!g->later && !resolve(&l, g, warnings) && has_effect(g)) {
+        if (!g->later && !resolve(&l, g, warnings) && !tolerate(s, g, warnings)) {
             buf_fmt(why, "%s: %s: %.*s: %.*s", g->where, g->key, SLICE_ARG(l.ref.whole),
                     SLICE_ARG(buf_slice(&reason)));
             e = ERR_INVALID;

@@ -26,7 +26,7 @@ enum { QUICK_EXIT = 322 };
     X(slist_free_all)
 
 static struct {
-#define FIELD(name) __typeof__(&curl_##name) name;
+#define FIELD(name) __typeof__ (&curl_##name)(name);
     CALLS(FIELD)
     char why[256]; // empty: the library is loaded
 } curl;

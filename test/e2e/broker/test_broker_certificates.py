@@ -106,6 +106,11 @@ def test_one_listener_changes(tmp_path, ca):
         assert shown(b.outer, ca) == certificate_in(second)
         b.restart(kill=True)
         await_certificate(b, b.outer, ca, second)
+        os.rename(second, second + ".away")
+        b.restart().wait_logged("listener OUTER cannot use the stores that were set at run time")
+        os.rename(second + ".away", second)
+        assert alter(b, "outer", {LOCATION: second}) == ""
+        assert shown(b.outer, ca) == certificate_in(second)
 
         assert "more.example" in alter(b, "outer", dict.fromkeys(values))
         third = renewed(ca, "third", hosts=[*HOSTS, "more.example"])

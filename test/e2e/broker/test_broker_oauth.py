@@ -347,25 +347,30 @@ def test_java(tmp_path, monkeypatch):
 
 # ---- between nodes
 
+def give_tokens(c, issuer):
+    c.set({"listener.security.protocol.map":
+           "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,INNER:SASL_PLAINTEXT",
+           "inter.broker.listener.name": "INNER", "sasl.enabled.mechanisms": "OAUTHBEARER",
+           "sasl.mechanism.inter.broker.protocol": "OAUTHBEARER",
+           "sasl.mechanism.controller.protocol": "OAUTHBEARER",
+           "sasl.jaas.config": MODULE + 'clientId="node" clientSecret="node-secret" '
+                                        'scope="a b" extension_cluster="one";',
+           "sasl.login.callback.handler.class": PACKAGE + "OAuthBearerLoginCallbackHandler",
+           "sasl.oauthbearer.jwks.endpoint.url": issuer.url + "/keys",
+           "sasl.oauthbearer.token.endpoint.url": issuer.url + "/token",
+           "sasl.oauthbearer.expected.issuer": NAME,
+           "sasl.oauthbearer.expected.audience": AUDIENCE,
+           "default.replication.factor": len(c.nodes), "min.insync.replicas": 2})
+    for node in c.nodes:
+        node.properties["listeners"] += f",INNER://127.0.0.1:{free_port()}"
+
+
 def test_nodes_log_in_with_tokens(tmp_path):
     """The issuer is down at first. Later its tokens expire while records are replicated."""
     with Issuer([P256]) as issuer, nodes.cluster(tmp_path, ["broker,controller", "broker"]) as c:
         issuer.life_s, issuer.failure = 3, (503, "")
-        c.set({"listener.security.protocol.map":
-               "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,INNER:SASL_PLAINTEXT",
-               "inter.broker.listener.name": "INNER", "sasl.enabled.mechanisms": "OAUTHBEARER",
-               "sasl.mechanism.inter.broker.protocol": "OAUTHBEARER",
-               "sasl.mechanism.controller.protocol": "OAUTHBEARER",
-               "sasl.jaas.config": MODULE + 'clientId="node" clientSecret="node-secret" '
-                                            'scope="a b" extension_cluster="one";',
-               "sasl.login.callback.handler.class": PACKAGE + "OAuthBearerLoginCallbackHandler",
-               "sasl.oauthbearer.jwks.endpoint.url": issuer.url + "/keys",
-               "sasl.oauthbearer.token.endpoint.url": issuer.url + "/token",
-               "sasl.oauthbearer.expected.issuer": NAME,
-               "sasl.oauthbearer.expected.audience": AUDIENCE, "default.replication.factor": 2,
-               "min.insync.replicas": 2})
+        give_tokens(c, issuer)
         for node in c.nodes:
-            node.properties["listeners"] += f",INNER://127.0.0.1:{free_port()}"
             node.launch()
         c.nodes[1].wait_logged("status 503; this node cannot log in at others")
         issuer.failure = None
@@ -385,6 +390,33 @@ def test_nodes_log_in_with_tokens(tmp_path):
             log = node.log(0)
             for text in ("eyJ", "-secret", "no effect", "has not authenticated again"):
                 assert text not in log
+
+
+@long
+def test_nodes_are_killed_while_the_keys_change(tmp_path):
+    """Node 3 has its token in a file."""
+    with Issuer([P256]) as issuer, nodes.cluster(tmp_path) as c:
+        issuer.life_s = 4
+        give_tokens(c, issuer)
+        token = tmp_path / "token"
+        token.write_text(P256.token(sub="node") + "\n")
+        c.nodes[2].properties["sasl.oauthbearer.token.endpoint.url"] = f"file:{token}"
+        c.start()
+
+        def all_in_sync():
+            topics = c.nodes[0].metadata()["topics"]
+            return topics and len(topics[0]["partitions"][0]["isrs"]) == 3
+
+        for victim, other in zip(c.nodes, c.nodes[1:] + c.nodes):
+            kcat(victim, "-P", "-t", "t", "-X", "acks=all", stdin="before\n")
+            poll_until(all_in_sync, 60, c.logs)
+            issuer.keys.append(Key(f"after {victim.id}"))
+            victim.kill()
+            kcat(other, "-P", "-t", "t", "-X", "acks=all", stdin="after\n")
+            victim.start()
+        poll_until(all_in_sync, 60, c.logs)
+        assert kcat(c.nodes[0], "-C", "-q", "-e", "-t", "t") == "before\nafter\n" * 3
+        assert "refused 127" not in "".join(node.log(0) for node in c.nodes), c.logs()
 
 
 def test_a_wrong_client_secret(tmp_path):
@@ -436,3 +468,16 @@ def test_settings(tmp_path, keys_file, more, says):
                           capture_output=True, text=True, timeout=20, check=False)
     assert done.returncode == bool(says) and (says or "") in done.stderr, done.stderr
     assert "-secret" not in done.stderr and "no effect" not in done.stderr
+
+
+def test_keys_that_nothing_uses_do_not_stop_the_start(tmp_path):
+    provider = "org.apache.kafka.common.config.provider.EnvVarConfigProvider"
+    settings = ["config.providers=env", "sasl.oauthbearer.clock.skew.seconds=soon",
+                f"config.providers.env.class={provider}",
+                "sasl.oauthbearer.client.credentials.client.secret=${env:NOT_SET}",
+                "password.encoder.secret=${env:NOT_SET}", "ssl.allow.dn.changes=yes"]
+    words = [word for setting in settings for word in ("--set", setting)]
+    done = subprocess.run([BIN, "--check-config", "--data-dir", tmp_path, *words],
+                          capture_output=True, text=True, timeout=20, check=False)
+    assert done.returncode == 0 and "password.encoder.secret has no effect" in done.stderr
+    assert "password.encoder.secret" not in done.stdout
