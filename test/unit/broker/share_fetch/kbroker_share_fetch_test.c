@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -21,6 +22,7 @@ enum { PARTITIONS = 3, VERSION = 2, WAIT_MS = 500, LOCK_MS = 30000, NO_ACK = -1 
 static const struct kmsg_uuid topic_id = {"t"};
 static struct krig *r;
 static uint32_t admin;
+static const char *group; // of the next request
 
 struct member {
     const char *id;
@@ -40,7 +42,7 @@ static void initialize(int32_t partition, int32_t epoch, int64_t start)
 {
     struct initialize_share_group_state_request_partition p = {partition, epoch, start};
     struct initialize_share_group_state_request_topic t = {topic_id, &p, 1};
-    struct initialize_share_group_state_request q = {SLICE_LIT("g"), &t, 1};
+    struct initialize_share_group_state_request q = {slice_str(group), &t, 1};
     krig_ask(r, admin, KAPI_initialize_share_group_state, 0, 1, &q);
     const struct initialize_share_group_state_response *a =
         krig_answer(r, admin, KAPI_initialize_share_group_state, 0, 1);
@@ -50,6 +52,7 @@ static void initialize(int32_t partition, int32_t epoch, int64_t start)
 static void begin(const char *properties, int64_t start)
 {
     r = krig_new(properties);
+    group = "g";
     tell_cluster();
     for (int32_t i = 0; i < PARTITIONS; i++) {
         initialize(i, 1, start);
@@ -96,7 +99,7 @@ static void send_fetch(struct member *m, int64_t first, int64_t last, int8_t typ
     struct share_fetch_request_partition p[PARTITIONS] = {
         {0, &range, type != NO_ACK}, {.partition_index = 1}, {.partition_index = 2}};
     struct share_fetch_request_topic t = {topic_id, p, m->epoch ? 1 : m->partitions};
-    struct share_fetch_request q = {.group_id = SLICE_LIT("g"),
+    struct share_fetch_request q = {.group_id = slice_str(group),
                                     .member_id = slice_str(m->id),
                                     .share_session_epoch = m->epoch,
                                     .max_wait_ms = WAIT_MS,
@@ -469,11 +472,18 @@ static void test_a_session_cannot_use_up_the_memory(void **state)
 
 // ---- dead letters
 
+static void make_fit(const char *topic)
+{
+    static const struct kcluster_setting fit = {SLICE_LIT("errors.deadletterqueue.group.enable"),
+                                                SLICE_LIT("true")};
+    struct kcluster_topic t = {
+        .name = slice_str(topic), .partitions_n = 1, .settings = &fit, .settings_n = 1};
+    krig_topic_with(r, &t);
+}
+
 static void test_a_record_is_archived_only_with_its_letter(void **state)
 {
     (void)state;
-    static const struct kcluster_setting fit = {SLICE_LIT("errors.deadletterqueue.group.enable"),
-                                                SLICE_LIT("true")};
     begin("group.share.partition.max.record.locks=100", 0);
     krig_tell_setting(r, "groups/g", "errors.deadletterqueue.topic.name", "dlq.t");
     produce(0, 3000, 1);
@@ -490,12 +500,35 @@ static void test_a_record_is_archived_only_with_its_letter(void **state)
     assert_string_equal(fetch(&a), "");
     assert_int_equal(end_of("dlq.t"), 0);
 
-    krig_topic_with(
-        r, &(struct kcluster_topic){
-               .name = SLICE_LIT("dlq.t"), .partitions_n = 1, .settings = &fit, .settings_n = 1});
+    make_fit("dlq.t");
     krig_pass_ms(r, 5000);
     assert_int_equal(end_of("dlq.t"), 3000);
     assert_string_equal(fetch(&a), "[0] 3000-3000:1");
+}
+
+static void test_the_letters_of_many_groups_take_turns(void **state)
+{
+    (void)state;
+    enum { N = 70 };
+    begin("", 0);
+    produce(0, 1, 1);
+    for (int i = 0; i < N; i++) {
+        static char name[8];
+        snprintf(name, sizeof(name), "g%d", i);
+        group = name;
+        krig_tell_setting(r, arena_fmt(&r->mem, "groups/%s", group),
+                          "errors.deadletterqueue.topic.name", "dlq.t");
+        initialize(0, 1, 0);
+        struct member a = {.id = "a", .conn = admin, .partitions = 1, .max_records = 1};
+        assert_string_equal(fetch(&a), "[0] 0-0:1");
+        a.max_records = 0;
+        assert_string_equal(exchange(&a, 0, 0, KSHARE_REJECT), "");
+    }
+    make_fit("dlq.t");
+    krig_pass_ms(r, WAIT_MS); // all retry at once
+    assert_in_range(end_of("dlq.t"), 1, N - 1);
+    krig_pass_ms(r, WAIT_MS);
+    assert_int_equal(end_of("dlq.t"), N);
 }
 
 static void test_removing_the_topic_name_frees_the_group(void **state)
@@ -535,6 +568,7 @@ int main(void)
         TEST(test_the_right_to_read_a_topic_is_checked_for_each_request),
         TEST(test_a_session_cannot_use_up_the_memory),
         TEST(test_a_record_is_archived_only_with_its_letter),
+        TEST(test_the_letters_of_many_groups_take_turns),
         TEST(test_removing_the_topic_name_frees_the_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
