@@ -123,9 +123,9 @@ def consumers(name: str, title: str, load: Load, from_disk: bool = False) -> Row
 
 def share_group(name: str, megabytes: int) -> Row:
     def measure(turn: Turn) -> list[float]:
-        size = turn.scaled(megabytes)
+        size = max(turn.scaled(megabytes), 30)  # the members have 7 MB at a time
         turn.fill(QUEUE, size)
-        result = turn.finish(turn.spawn("share", QUEUE, max(2 * turn.size.seconds, 0.2), size))
+        result = turn.finish(turn.spawn("share", QUEUE, 2 * turn.size.seconds, size))
         return [result.per_second, result.cpu_us * 1000]
 
     return Row(name, "a share group with 100 members on 10 partitions, records of 100 B", measure,

@@ -198,10 +198,14 @@ static void receive(struct member *m)
     fetch(m, p);
 }
 
-// Goes on until so many records are accepted in all, or until the time.
+// Goes on until so many records are accepted in all, or until the time if it has got any.
 static void work(struct pollfd *fds, int64_t records, int64_t until_ns)
 {
-    while (group.records < records && report_now_ns() < until_ns) {
+    int64_t begin_ns = report_now_ns(), before = group.records;
+    while (group.records < records && (report_now_ns() < until_ns || group.records == before)) {
+        if (report_now_ns() - begin_ns > (int64_t)LINK_PATIENCE_MS * 1000000) {
+            fatal("the group gets too few records");
+        }
         fatal_if_negative(poll(fds, (nfds_t)group.o->connections, WAIT_MS), "poll");
         for (int i = 0; i < group.o->connections; i++) {
             if (fds[i].revents) {
@@ -238,10 +242,7 @@ void share_run(const struct options *o)
     for (int i = 0; i < n; i++) {
         fetch(&group.members[i], NULL);
     }
-    work(fds, tenth, report_now_ns() + (int64_t)LINK_PATIENCE_MS * 1000000);
-    if (group.records < tenth) {
-        fatal("the group gets too few records");
-    }
+    work(fds, tenth, INT64_MAX);
     report_begin(&group.report, o);
     work(fds, 7 * tenth, group.report.begin_ns + (int64_t)o->milliseconds * 1000000);
     report_end(&group.report, o);
