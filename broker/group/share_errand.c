@@ -142,7 +142,7 @@ static bool note_results(struct kerrand *e, const struct kshare_state_item *resu
         for (size_t k = i; k < end; k++) {
             int32_t index = e->partitions[k].index;
             bool is_done = e->type == KERRAND_ALTER ? !results[k].is.error : !error;
-            if (is_done && kshare_topic_mark(t, index) == KSHARE_INITIALIZING) {
+            if (t && is_done && kshare_topic_mark(t, index) == KSHARE_INITIALIZING) {
                 changed = true;
                 t->marks[index] = KSHARE_READY;
             }

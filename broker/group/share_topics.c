@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "broker/base/text.h"
 #include "broker/group/share.h"
+#include "broker/limits.h"
 
 enum {
     MARKS_MAX = 1 << 17, // The metadata of a topic have no room for so many partitions.
@@ -146,6 +147,8 @@ static void replay_list(struct kgroup *g, const struct share_group_topic *list, 
             int32_t index = from->partitions[i];
             marks_n = index >= marks_n && index < MARKS_MAX ? index + 1 : marks_n;
         }
+        // Only a record that no coordinator has written can ask for so much memory.
+        marks_n = g->modern->share->record_bytes > KLIMIT_GROUP_OFFSETS_BYTES ? 0 : marks_n;
         struct kshare_topic *t = make(g, from->topic_id, from->topic_name, marks_n);
         for (int32_t i = 0; i < from->partitions_n; i++) {
             if (from->partitions[i] >= 0 && from->partitions[i] < marks_n) {
