@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // JoinGroup, SyncGroup, Heartbeat and LeaveGroup in a consumer group. Its classic members are led
-// through the same reconciliation as the others. A JoinGroup stands for a heartbeat, and is answered
-// at once with the member epoch as the generation and with no leader. SyncGroup fetches the
-// assignment, and Heartbeat sends the member back to JoinGroup when that has to change. Kafka:
+// through the same reconciliation as the others. A JoinGroup stands for a heartbeat, and is
+// answered at once with the member epoch as the generation and with no leader. SyncGroup fetches
+// the assignment, and Heartbeat sends the member back to JoinGroup when that has to change. Kafka:
 // GroupMetadataManager.classicGroupJoinToConsumerGroup and its neighbours.
 #include "broker/group/consumer.h"
 #include "broker/limits.h"

@@ -2,8 +2,8 @@
 //
 // Changes of a group's type while it runs, and of a static member's identity. A classic group
 // becomes a consumer group when the first member of the consumer protocol joins, and changes back
-// when the last one has gone. The tombstones of the old type come before the records of the new one.
-// Kafka: GroupMetadataManager.convertToConsumerGroup, convertToClassicGroup.
+// when the last one has gone. The tombstones of the old type come before the records of the new
+// one. Kafka: GroupMetadataManager.convertToConsumerGroup, convertToClassicGroup.
 #include "broker/base/text.h"
 #include "broker/group/consumer.h"
 #include "broker/limits.h"

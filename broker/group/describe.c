@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// ListGroups, DescribeGroups and the metrics. Kafka: GroupCoordinator.handleListGroups, GroupMetadata.summary.
+// ListGroups, DescribeGroups and the metrics. Kafka: GroupCoordinator.handleListGroups,
+// GroupMetadata.summary.
 #include <strings.h>
 
 #include "broker/group/modern.h"

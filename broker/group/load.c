@@ -3,8 +3,8 @@
 // Loads and unloads the partitions of __consumer_offsets. Kafka:
 // GroupMetadataManager.doLoadGroupsAndOffsets
 //
-// The last record of a key wins. A classic group's record is decoded only at the end, because a log that
-// has not been compacted has many of them. The records of a transaction take effect with its
+// The last record of a key wins. A classic group's record is decoded only at the end, because a log
+// that has not been compacted has many of them. The records of a transaction take effect with its
 // marker, unless a later record has replaced them.
 #include "base/mem.h"
 #include "broker/base/text.h"

@@ -212,7 +212,8 @@ void *kmodern_partitions_encode(struct kgroup_coord *c, struct kmodern_partition
 struct kmodern_metadata kmodern_metadata_of(const struct kmodern_member *m);
 void kmodern_set_client(struct kgroup_coord *c, struct kmodern_metadata *v,
                         const struct kcoord_request *r);
-// Here and in kmodern_admit(), a NULL list of topics means that the member keeps its topics. `m` may be NULL.
+// Here and in kmodern_admit(), a NULL list of topics means that the member keeps its topics. `m`
+// may be NULL.
 bool kmodern_differs(const struct kmodern_member *m, const struct kmodern_metadata *v);
 // Adds or changes a member. A classic group without members gets the new type.
 // Returns whether the group needs a new epoch for it.
@@ -238,10 +239,11 @@ void kmodern_start(struct kgroup *g); // at the end of a load
 struct kcatalog_list kmodern_topics(const struct kgroup *g);
 int64_t kmodern_topics_hash(const struct kgroup *g);
 bool kmodern_subscribes(const struct kmodern_subscription *s, const struct kcatalog_topic *t);
-// Raises the group epoch if `changed`, or if a subscribed topic has changed. Returns whether it did.
+// Raises the group epoch if `changed`, or if a subscribed topic has changed. Returns whether it
+// did.
 bool kmodern_refresh(struct kgroup *g, bool changed);
-// Computes the targets if the group epoch is ahead of them and the assignment interval has passed. Of each
-// topic the first assignable() partitions count, or all if that is NULL.
+// Computes the targets if the group epoch is ahead of them and the assignment interval has passed.
+// Of each topic the first assignable() partitions count, or all if that is NULL.
 void kmodern_assign(struct kgroup *g,
                     int32_t (*assignable)(const struct kgroup *g, const struct kcatalog_topic *t));
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The topics that the members of a consumer group have subscribed to. The coordinator treats classic
-// members' metadata as opaque, except that it must know which offsets are still in use. All
+// The topics that the members of a consumer group have subscribed to. The coordinator treats
+// classic members' metadata as opaque, except that it must know which offsets are still in use. All
 // versions of a subscription begin with the fields of version 0. Kafka:
 // GroupMetadata.computeSubscribedTopics
 #include "broker/group/modern.h"
