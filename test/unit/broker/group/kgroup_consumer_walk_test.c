@@ -407,6 +407,7 @@ static void walk(struct walk *w, uint64_t seed)
     }
     settle(w);
     w->rig.hold_writes = false;
+    kgroup_rig_reload(&w->rig); // a commit that has failed may be only in the log
     kgroup_rig_pass(&w->rig, 4 * set.retention_ms);
     assert_int_equal(compact(w, true), 0);
     assert_int_equal(w->rig.asks_open, 0);
