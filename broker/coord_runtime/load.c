@@ -96,9 +96,8 @@ static void on_committed(struct kcommit_wait *w, int16_t error)
     }
 }
 
-void kcoordinator_load(struct kreplica_listener *listener, struct kreplica *p)
+static struct kcoordinator_load *begin(struct kcoordinator *c, struct kreplica *p)
 {
-    struct kcoordinator *c = (struct kcoordinator *)listener;
     struct kcoordinator_load *l = mem_alloc(sizeof(*l));
     *l = (struct kcoordinator_load){.wait.done = on_committed, .coordinator = c, .replica = p};
     LIST_INSERT_HEAD(&c->loads, l, link);
@@ -107,7 +106,21 @@ void kcoordinator_load(struct kreplica_listener *listener, struct kreplica *p)
                                                .partitions = p->topic->image->partitions_n,
                                                .hash = kcoordinator_hash(c, p->topic),
                                                .epoch = p->core.epoch});
+    return l;
+}
+
+void kcoordinator_load(struct kreplica_listener *listener, struct kreplica *p)
+{
+    struct kcoordinator *c = (struct kcoordinator *)listener;
+    struct kcoordinator_load *l = begin(c, p);
     kreplica_await_commit(p, c->ops->loads_committed ? p->core.log.end - 1 : -1, &l->wait);
+}
+
+// A step of the replica may have reported the failed write, and must not be entered again.
+void kcoordinator_reload(struct kcoordinator *c, struct kreplica *p)
+{
+    must(!c->ops->loads_committed);
+    read_from(begin(c, p), p->log.state.start);
 }
 
 void kcoordinator_unload(struct kreplica_listener *listener, struct kreplica *p)

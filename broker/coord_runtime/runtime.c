@@ -147,8 +147,8 @@ static const void *step(struct kcoordinator *c, struct kcoord_event *ev)
     }
     struct kreplica *p =
         reload < 0 ? NULL : kreplica_get(rt->replicas, slice_str(c->ops->topic), reload);
-    if (p && p->coordinates) { // last, because it is another step
-        kcoordinator_load(&c->listener, p);
+    if (p && p->coordinates && p->state == KREPLICA_OPEN) { // last, because it is another step
+        kcoordinator_reload(c, p);
     }
     return response;
 }

@@ -68,4 +68,5 @@ void kcoordinator_on_other_hash(const struct kcoordinator *c);
 // ---- load.c -------------------------------------------------------------------------------------
 
 void kcoordinator_load(struct kreplica_listener *listener, struct kreplica *p);
+void kcoordinator_reload(struct kcoordinator *c, struct kreplica *p); // for KACTION_RELOAD
 void kcoordinator_unload(struct kreplica_listener *listener, struct kreplica *p);
