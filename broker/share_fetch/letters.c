@@ -35,7 +35,8 @@ struct kletters {
     struct arena mem;
     struct slice group, source, topic; // copies, because a job reads them
     int32_t source_index, index;
-    size_t bytes_max; // max.message.bytes of the topic
+    size_t bytes_max; // of a batch in the topic
+    int32_t count_max;
 
     struct kshare_letters ranges[RANGES_MAX];
     int32_t ranges_n;
@@ -68,6 +69,9 @@ static void fail(struct kshare_partition *p, const char *why)
 static void finish(struct kletters *l, int16_t error)
 {
     struct kshare_partition *p = l->partition;
+    if (p && (error == KERR_MESSAGE_TOO_LARGE || error == KERR_RECORD_LIST_TOO_LARGE)) {
+        p->letters_refused = l->builder.count;
+    }
     if (p && error) {
         fail(p, kerr_name(error));
     } else if (p) {
@@ -77,6 +81,7 @@ static void finish(struct kletters *l, int16_t error)
         kshare_on_letters(&p->core, l->ranges, l->at);
         l->rt->tally.dead_letters += l->builder.count;
         p->letters_delay_ms = 0;
+        p->letters_refused = 0;
     }
     if (p) {
         p->letters = NULL;
@@ -211,7 +216,7 @@ static void put_letter(struct kletters *l, struct slice key, struct slice value)
         krecord_encode(&l->batch, &r);
     }
     l->builder.count++;
-    l->is_full |= l->batch.n >= BATCH_BYTES;
+    l->is_full |= l->batch.n >= BATCH_BYTES || l->builder.count >= l->count_max;
     if (++l->next == l->ranges[l->at].end) {
         l->next = ++l->at < l->ranges_n ? l->ranges[l->at].first : INT64_MAX;
     }
@@ -316,11 +321,16 @@ static void begin(struct kshare_partition *p, const struct ktopic *t)
     l->topic = arena_copy(&l->mem, t->image->name);
     l->source_index = p->id.index;
     l->index = p->id.index % t->image->partitions_n;
-    l->bytes_max = (size_t)t->conf.max_message_bytes;
+    l->bytes_max =
+        (size_t)(t->conf.max_message_bytes < t->conf.segment_bytes ? t->conf.max_message_bytes
+                                                                   : t->conf.segment_bytes);
+    // The leader of the topic may have lower defaults than this broker.
+    l->count_max = p->letters_refused ? p->letters_refused / 2 : INT32_MAX;
+    bool copies = p->config.dead_letter_copies && p->letters_refused != 1;
     l->ranges_n = kshare_list_letters(&p->core, l->ranges, RANGES_MAX);
     l->next = l->ranges[0].first;
     kbatch_begin(&l->builder, &l->batch, 0, p->rt->env->wall.ms);
-    put_below(l, p->config.dead_letter_copies ? p->replica->core.log.start : INT64_MAX);
+    put_below(l, copies ? p->replica->core.log.start : INT64_MAX);
     if (l->builder.count) {
         send_batch(l);
     } else {

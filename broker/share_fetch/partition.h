@@ -34,6 +34,7 @@ struct kshare_partition {
     struct klisting *listing, *reading; // each may be NULL
     struct kletters *letters;           // NULL: none are in flight
     int64_t letters_delay_ms;           // 0 unless the last attempt has failed
+    int32_t letters_refused;            // in the last batch, if it was too large
     struct mono letters_at;
 
     struct kshare_slots slots, waiting, unconfirmed;

@@ -531,6 +531,29 @@ static void test_the_letters_of_many_groups_take_turns(void **state)
     assert_int_equal(end_of("dlq.t"), N);
 }
 
+static void test_batches_of_letters_fit_into_small_segments(void **state)
+{
+    (void)state;
+    begin("log.segment.bytes=4096", 0);
+    krig_tell_setting(r, "groups/g", "errors.deadletterqueue.topic.name", "dlq.t");
+    make_fit("dlq.t");
+    produce(0, 100, 1);
+    struct member a = join("a");
+    fetch(&a);
+    assert_string_equal(exchange(&a, 0, 49, KSHARE_REJECT), "");
+    assert_int_equal(end_of("dlq.t"), 50);
+    assert_int_equal(r->b->shares.failed_letters, 0);
+
+    // As if the topic's leader had another default.
+    ktopics_get(&r->b->meta.topics, SLICE_LIT("dlq.t"))->conf.segment_bytes = 1 << 20;
+    assert_string_equal(exchange(&a, 50, 99, KSHARE_REJECT), "");
+    for (int i = 0; i < 10; i++) {
+        krig_pass_ms(r, 1000);
+    }
+    assert_int_equal(end_of("dlq.t"), 100);
+    assert_true(r->b->shares.failed_letters > 0);
+}
+
 static void test_removing_the_topic_name_frees_the_group(void **state)
 {
     (void)state;
@@ -569,6 +592,7 @@ int main(void)
         TEST(test_a_session_cannot_use_up_the_memory),
         TEST(test_a_record_is_archived_only_with_its_letter),
         TEST(test_the_letters_of_many_groups_take_turns),
+        TEST(test_batches_of_letters_fit_into_small_segments),
         TEST(test_removing_the_topic_name_frees_the_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
