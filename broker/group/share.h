@@ -79,8 +79,9 @@ enum kshare_mark kshare_topic_mark(const struct kshare_topic *t, int32_t index);
 // Returns how many of the topic's first partitions are ready.
 int32_t kshare_topics_ready(const struct kgroup *g, const struct kcatalog_topic *of);
 size_t kshare_topics_bytes(const struct kgroup *g);
-// The first two change the list, and kshare_topics_put() must follow in the same step. It replays the
-// record, which ends all pointers to topics.
+// kshare_topics_put() must follow the next two in the same step. It replays the record, which ends
+// all pointers to topics.
+//
 // Returns the topic with room for all its marks, or NULL if that would exceed a limit.
 struct kshare_topic *kshare_topics_add(struct kgroup *g, const struct kcatalog_topic *of);
 void kshare_topic_begin_deletion(struct kshare_topic *t);

@@ -213,6 +213,8 @@ def test_coordinators_load_the_records_of_each_other(tmp_path, make_server, make
         kafka.end()
         assert state_of(kafka.start().port, topic_id, groups) == state
         errors = [line for line in kafka.log(0).splitlines() if "ERROR" in line]
-        assert all("leader epoch" in line for line in errors)  # state_of() tests the fence
+        # state_of() reads with a fenced epoch, and reads the state of deleted groups.
+        assert all("Read request leader epoch" in line or "Read on uninitialized" in line
+                   for line in errors), errors
     finally:
         kafka.kill()
