@@ -65,11 +65,15 @@ static void reassign(struct user *u, const struct partition *p)
     user_ask(u, u->controller, KAPI_alter_partition_reassignments, 0, &q);
 }
 
-// The broker may not have the replica, or not yet.
-static void change_dir(struct user *u, const struct partition *p, const struct broker *b)
+// The broker may not have the replicas, or not yet.
+static void change_dirs(struct user *u, const struct topic *topic, const struct broker *b)
 {
-    struct alter_replica_log_dirs_request_dir_topic t = {slice_str(p->topic->name),
-                                                         &(int32_t){p->index}, 1};
+    int32_t all[PARTITIONS_MAX];
+    for (int32_t i = 0; i < topic->partitions_n; i++) {
+        all[i] = i;
+    }
+    struct alter_replica_log_dirs_request_dir_topic t = {slice_str(topic->name), all,
+                                                         topic->partitions_n};
     const char *path = b->settings.dirs[world_below(u->w, b->settings.dirs_n)];
     struct alter_replica_log_dirs_request_dir to = {slice_str(path), &t, 1};
     user_ask(u, b->id, KAPI_alter_replica_log_dirs, 2,
@@ -105,7 +109,7 @@ static void begin_round(struct user *u)
     } else if (u->cluster->stage != STAGE_STORM || u->cluster->trial.kind != FAULTS) {
         user_succeed(u);
     } else if (b->settings.dirs_n > 1 && world_chance(u->w, 2, 3)) {
-        change_dir(u, any_partition(u), b);
+        change_dirs(u, any_partition(u)->topic, b);
     } else if (world_chance(u->w, 2, 5)) {
         change_scratch(u, scratch);
     } else if (world_chance(u->w, 1, 4)) {

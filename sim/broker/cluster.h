@@ -127,6 +127,7 @@ void cluster_take_down(struct host *h, bool power, int64_t for_ns);
 void cluster_stop_service(struct cluster *c, int64_t for_ns);
 void cluster_heal(struct cluster *c);
 void cluster_look_for_faults(struct cluster *c); // those that wait for their moment
+void broker_cut_move(struct broker *b);          // after each round
 void broker_delay_proposal(struct broker *b);    // before its client sends
 
 // features.c

@@ -142,6 +142,23 @@ void broker_delay_proposal(struct broker *b)
     cluster_take_down(c->brokers[id].host, false, SIM_MS);
 }
 
+// The last step of a move between directories is so short that chance would hardly hit it.
+void broker_cut_move(struct broker *b)
+{
+    enum { CALLS = 60 }; // about those of that step
+    struct world *w = b->host->w;
+    const struct kstore *store = &b->run.broker->store;
+    bool may = w->faults.weight[FAULT_POWER_IN_JOB] && w->cluster->stage == STAGE_STORM &&
+               store->moves.n && !b->host->dropping;
+    for (size_t i = 0; may && i < store->logs_n; i++) {
+        if (store->logs[i]->queue->changes_dir && world_chance(w, 1, 6)) {
+            report_line(&w->report, "broker %d will die at the end of a move", b->id);
+            b->host->kill_only = world_chance(w, 1, 2);
+            crashdisk_crash_after(b->host->disk, 1 + world_below(w, CALLS));
+        }
+    }
+}
+
 void cluster_strike(struct world *w, enum fault_kind k)
 {
     struct cluster *c = w->cluster;

@@ -116,6 +116,7 @@ static void turn(struct host *h)
         check(b);
         queue_check_broker(b);
         broker_delay_proposal(b);
+        broker_cut_move(b);
     }
     session_run(&b->session);
 }

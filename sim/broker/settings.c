@@ -111,8 +111,7 @@ static void put_own(struct buf *text, const struct cluster *c, const struct brok
     struct world *w = c->w;
     buf_fmt(text, "num.threads=%d\n", 1 + (int)world_below(w, 4));
     buf_fmt(text, "log.dirs=%s\n", world_chance(w, 1, 3) ? "/one,/two" : "/one");
-    buf_fmt(text, "replica.alter.log.dirs.io.max.bytes.per.second=%d\n",
-            32768 << world_below(w, 6));
+    buf_fmt(text, "replica.alter.log.dirs.io.max.bytes.per.second=%d\n", 8192 << world_below(w, 6));
     buf_fmt(text, "log.segment.bytes=%d\n", 4096 << world_below(w, 6));
     buf_fmt(text, "log.index.interval.bytes=%d\n", 128 << world_below(w, 6));
     buf_fmt(text, "offsets.topic.segment.bytes=%d\n", 2048 << world_below(w, 5));
