@@ -406,23 +406,27 @@ static bool is_throttled(struct kstore *s)
     return ms > 0;
 }
 
-static void run_mover(struct kstore *s, struct kmover *mover)
+// Returns the first move of the line if its next step can begin. It ends those that are over.
+static struct kmove *next_in_line(struct kstore *s, struct kmover *mover)
 {
-    while (!mover->runs) {
-        struct kmove *m = TAILQ_FIRST(&mover->chores);
-        if (m) {
-            begin(m);
-        } else if (!(m = TAILQ_FIRST(&mover->line)) || must_wait(s, m)) {
-            return;
-        } else if (has_arrived(m)) {
+    for (struct kmove *m; (m = TAILQ_FIRST(&mover->line)) && !must_wait(s, m);) {
+        if (has_arrived(m)) {
             end(m);
         } else if (s->dirs_failed[m->to] || s->dirs_failed[m->log->dir]) {
             fail(m, "one of the two directories has failed");
-        } else if (kloop_is_stopping(s->loop) || is_throttled(s)) {
-            return;
         } else {
-            begin(m);
+            return kloop_is_stopping(s->loop) || is_throttled(s) ? NULL : m;
         }
+    }
+    return NULL;
+}
+
+static void run_mover(struct kstore *s, struct kmover *mover)
+{
+    struct kmove *m = mover->runs ? NULL : next_in_line(s, mover);
+    m = mover->runs || TAILQ_EMPTY(&mover->chores) ? m : TAILQ_FIRST(&mover->chores);
+    if (m) {
+        begin(m);
     }
 }
 

@@ -1,6 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """What an operator changes at run time: log levels, limits, quotas and cordoned directories."""
-from cases_configs import APPEND, BROKER, BROKER_LOGGER, DELETE, SET, change, new, resource
+from cases_configs import (
+    APPEND,
+    BROKER,
+    BROKER_LOGGER,
+    DELETE,
+    SET,
+    change,
+    new,
+    resource,
+)
 
 REQUESTS = "kafka.request.logger"
 
