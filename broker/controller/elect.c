@@ -164,12 +164,13 @@ static int32_t choose_outside_isr(const struct kctl *c, const struct kctl_topic 
     return id;
 }
 
-// Returns the best of the eligible replicas that can learn of an election, provided that its
-// penalty is below the limit, or else -1.
+// Returns the best of the eligible replicas that can serve, or -1. One that is deaf, stopping or a
+// suspect would only take the place of the ISR, and would prevent an unclean election.
 static int32_t choose_eligible(const struct kctl *c, const struct kctl_partition *p,
-                               const struct klist *set, const struct klist *eligible, int limit)
+                               const struct klist *set, const struct klist *eligible)
 {
     int32_t best = -1;
+    int limit = PENALTY_SUSPECT;
     for (int32_t i = 0; eligible && i < klist_n(set); i++) {
         int32_t id = set->id[i];
         if (klist_has(eligible, id) && !is_deaf(c, id) && penalty(c, p, set, id) < limit) {
@@ -187,7 +188,7 @@ static int32_t choose_without_isr(const struct kctl *c, const struct kctl_topic 
                                   const struct klist *crashed)
 {
     struct klist *eligible = kctl_eligible(c, p, set), *all = klist_with(set, p->state.isr);
-    int32_t id = choose_eligible(c, p, set, eligible, PENALTY_CRASHED);
+    int32_t id = choose_eligible(c, p, set, eligible);
     if (id < 0 && (!eligible || t->unclean || p->unclean)) {
         id = crashed ? choose_after_crash(c, t, p, all, crashed) : choose_outside_isr(c, t, p, all);
     }
@@ -203,7 +204,7 @@ static int32_t replace_suspect(const struct kctl *c, const struct kctl_partition
 {
     struct klist *eligible =
         kctl_find_broker(c, best)->is_suspect ? kctl_eligible(c, p, set) : NULL;
-    int32_t id = choose_eligible(c, p, set, eligible, PENALTY_SUSPECT);
+    int32_t id = choose_eligible(c, p, set, eligible);
     klist_free(&eligible);
     return id;
 }

@@ -159,7 +159,8 @@ static void warn_of_wait(const struct kreplica *p, const struct kcluster_partiti
     bool waits = state->leader < 0 && is_in_isr(p->rm, state) && !p->topic->conf.unclean_election &&
                  (state->before_crash || p->condition.is_incomplete);
     for (int32_t i = 0; waits && i < state->elr_n; i++) {
-        if (!kbrokers_find(p->rm->meta, state->elr[i])) {
+        const struct kcluster_broker *b = kbrokers_find(p->rm->meta, state->elr[i]);
+        if (!b || b->health.verdict || b->health.is_deaf) {
             log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
                      "%.*s-%d: this replica may have lost records that broker %d has, so the "
                      "partition waits for that broker. If it is lost for good, run "
