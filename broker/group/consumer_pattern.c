@@ -99,8 +99,9 @@ static const char *advance(struct kpattern_search *s, size_t *steps)
 {
     struct kgroup_coord *c = s->pattern->group->coord;
     struct regex compiled;
-    *steps += COMPILE_STEPS * s->pattern->text.name.n;
-    if (!regex_read(s->pattern->text.name, REGEX_RE2, &c->frame.mem, &compiled)) {
+    bool is_valid = regex_read(s->pattern->text.name, REGEX_RE2, &c->frame.mem, &compiled);
+    *steps += compiled.steps + COMPILE_STEPS * (compiled.ops_n + s->pattern->text.name.n);
+    if (!is_valid) {
         return compiled.error;
     }
     size_t end = *steps + TURN_STEPS, at = kcatalog_after(&c->catalog, s->serial);
@@ -119,7 +120,6 @@ static const char *advance(struct kpattern_search *s, size_t *steps)
         s->serial = c->catalog.entries[at].serial;
     }
     s->serial = at == c->catalog.entries_n ? c->catalog.serial : s->serial;
-    *steps += COMPILE_STEPS * compiled.ops_n;
     bool adds = !s->is_full && s->found.n && s->serial == c->catalog.serial;
     for (int32_t i = 0; adds && i < s->pattern->topics.n; i++) {
         if (s->pattern->topics.of[i]->partitions) {

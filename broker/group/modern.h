@@ -121,7 +121,7 @@ struct kmodern {
     uint64_t topics_seen;     // kcatalog.changes when `topics_hash` was last compared
     int32_t refused_epoch;    // its targets exceed a limit
     bool has_expired_members; // in this step
-    struct mono retry_at;     // of those targets
+    struct mono refused_at;   // when those targets were refused
 };
 
 static inline bool kmodern_is_classic(const struct kmodern_member *m)

@@ -213,6 +213,18 @@ static bool fits_records(const struct problem *p)
     return true;
 }
 
+// Returns the limit that the result exceeds, or NULL. A share group can give a partition to many
+// members.
+static const char *check_result(const struct problem *p)
+{
+    size_t partitions = 0;
+    for (int32_t i = 0; i < p->g->modern->members_n; i++) {
+        partitions += (size_t)p->members[i].target_n;
+    }
+    const char *limit = kmemory_check_targets(p->g, partitions);
+    return limit || fits_records(p) ? limit : "max.message.bytes of __consumer_offsets";
+}
+
 static void put_targets(const struct problem *p)
 {
     struct kgroup *g = p->g;
@@ -238,8 +250,10 @@ static void put_targets(const struct problem *p)
                g->modern->epoch, g->modern->members_n, changed);
 }
 
+// A refused assignment has cost its time, too. So the next epoch waits for the usual interval.
 static bool is_due(const struct kgroup *g)
 {
+    enum { RETRY_MS = 60 * 1000 }; // a limit may have been raised, or memory been freed
     const struct kmodern *s = g->modern;
     if (s->epoch == s->assignment_epoch) {
         return false;
@@ -250,14 +264,15 @@ static bool is_due(const struct kgroup *g)
     // The clock of an earlier coordinator may have been ahead.
     bool is_recent =
         s->targets_n && s->assigned_ms > now_ms - interval_ms && s->assigned_ms <= now_ms;
-    bool is_refused = s->refused_epoch == s->epoch && g->coord->frame.now.ns < s->retry_at.ns;
+    int64_t pause_ms = s->refused_epoch == s->epoch ? RETRY_MS : interval_ms;
+    bool is_refused =
+        s->refused_epoch && mono_diff_ms(g->coord->frame.now, s->refused_at) < pause_ms;
     return !is_recent && !is_refused;
 }
 
 void kmodern_assign(struct kgroup *g,
                     int32_t (*assignable)(const struct kgroup *g, const struct kcatalog_topic *t))
 {
-    enum { RETRY_MS = 60 * 1000 }; // a limit may have been raised, or memory been freed
     if (!is_due(g)) {
         return;
     }
@@ -270,14 +285,14 @@ void kmodern_assign(struct kgroup *g,
     const char *limit = check_size(&p);
     if (!limit) {
         solve(&p);
-        limit = fits_records(&p) ? NULL : "max.message.bytes of __consumer_offsets";
+        limit = check_result(&p);
     }
     if (!limit) {
         put_targets(&p);
         return;
     }
     g->modern->refused_epoch = g->modern->epoch;
-    g->modern->retry_at = mono_add_ms(g->coord->frame.now, RETRY_MS);
+    g->modern->refused_at = g->coord->frame.now;
     kgroup_log(g->coord, g, LOG_WARN,
                "its members keep their partitions, because a new assignment is too large (%s)",
                limit);

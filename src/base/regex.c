@@ -208,6 +208,7 @@ bool regex_read(struct slice text, enum regex_syntax syntax, struct arena *a, st
                         .ops_n = (size_t)r.n,
                         .groups_n = (size_t)r.groups_n,
                         .bytes = size + r.class_bytes,
+                        .steps = r.work,
                         .syntax = syntax};
     if (r.failed && syntax == REGEX_RE2) {
         p->error = r.error ? r.error : "expression too large";

@@ -39,6 +39,7 @@ struct regex {
     size_t ops_n;
     size_t groups_n;
     size_t bytes; // that it takes in the arena
+    size_t steps; // RE2: that reading it has cost, also if it was refused. At most about 2 million
     enum regex_syntax syntax;
     const char *error; // RE2: why the pattern was refused, in RE2's words
 };

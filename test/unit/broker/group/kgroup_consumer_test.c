@@ -406,6 +406,27 @@ static void test_searches_take_turns(void **state)
     assert_int_equal(r->reloads, 0);
 }
 
+// These patterns are short and compile to almost nothing, but reading one takes a whole turn.
+static void test_reading_a_pattern_counts_for_the_turn(void **state)
+{
+    struct kgroup_rig *r = *state;
+    const char *ids[] = {"a", "b", "c"};
+    for (int i = 0; i < 3; i++) {
+        struct buf text = {0};
+        for (int k = 0; k < 20; k++) {
+            buf_fmt(&text, "((a{1000}){16}){0}");
+        }
+        buf_fmt(&text, "%d%c", i, 0);
+        assert_int_equal(join_by_pattern(r, ids[i], (const char *)text.p)->error_code, KERR_NONE);
+        buf_fini(&text);
+    }
+    int turns = 0;
+    for (; !TAILQ_EMPTY(&r->c->searches); turns++) {
+        kgroup_rig_pass(r, 2);
+    }
+    assert_int_equal(turns, 3);
+}
+
 // ---- sizes
 
 static void test_a_join_costs_what_it_changes(void **state)
@@ -579,6 +600,7 @@ int main(void)
         TEST(test_an_offset_is_not_of_a_later_topic),
         TEST(test_a_pattern_finds_what_its_user_may_describe),
         TEST(test_searches_take_turns),
+        TEST(test_reading_a_pattern_counts_for_the_turn),
         TEST(test_a_join_costs_what_it_changes),
         TEST(test_large_changes_take_several_batches),
         TEST(test_what_exceeds_a_limit_is_not_written),

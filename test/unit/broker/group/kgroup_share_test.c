@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/rng.h"
@@ -406,14 +407,87 @@ static void test_a_list_that_fits_no_record(void **state)
     kgroup_rig_close(&w.r);
 }
 
+// ---- many pools
+
+enum { BITS = 8, POOLS = (1 << BITS) - 1 };
+
+struct crowd {
+    struct kgroup_rig r; // first
+    uint64_t errand;
+    struct kshare_state_list list;
+    struct kshare_state_item items[POOLS];
+};
+
+static void keep_errand(struct kgroup_rig *r, const struct kaction *a)
+{
+    struct crowd *c = (struct crowd *)r;
+    assert_in_range(a->share.list->n, 1, POOLS);
+    c->errand = a->share.id;
+    c->list = (struct kshare_state_list){a->share.list->verb, c->items, a->share.list->n};
+    memcpy(c->items, a->share.list->items, (size_t)c->list.n * sizeof(*c->items));
+}
+
+// The first members subscribe to one bit of the topic's number, and the others to all topics.
+static void join_crowd(struct crowd *c, int member)
+{
+    struct arena a = {0};
+    struct slice topics[POOLS];
+    struct share_group_heartbeat_request q = {.group_id = SLICE_LIT("g"),
+                                              .member_id = slice_str(arena_fmt(&a, "%d", member)),
+                                              .subscribed_topic_names = topics};
+    for (int t = 1; t <= POOLS; t++) {
+        if (member >= BITS || t >> member & 1) {
+            topics[q.subscribed_topic_names_n++] = slice_str(arena_fmt(&a, "%d", t));
+        }
+    }
+    struct kask *ask = kgroup_rig_ask(&c->r, KAPI_share_group_heartbeat, 1, &q, NULL);
+    for (uint64_t errand; (errand = c->errand);) {
+        c->errand = 0;
+        kgroup_rig_step(
+            &c->r, (struct kcoord_event){KCOORD_SHARE_STATE, .errand = errand, .list = &c->list});
+    }
+    kgroup_rig_drop(&c->r, &ask);
+    arena_fini(&a);
+}
+
+// No two topics have the same subscribers, so each member gets each of its topics.
+static void test_a_partition_counts_for_each_of_its_members(void **state)
+{
+    (void)state;
+    enum { CROWD = 700 };
+    struct crowd c = {0};
+    kgroup_rig_open(&c.r, NULL);
+    c.r.features.levels[KFEATURE_SHARE] = 1;
+    c.r.on_share_state = keep_errand;
+    c.r.config.share.members_max = CROWD + 2;
+    c.r.config.share.assignment_ms = 1000;
+    for (int t = 1; t <= POOLS; t++) {
+        char name[8];
+        snprintf(name, sizeof(name), "%d", t);
+        kgroup_rig_topic(&c.r, name, (uint8_t)t, 1);
+    }
+    for (int i = 0; i < CROWD; i++) {
+        join_crowd(&c, i);
+    }
+    kgroup_rig_pass(&c.r, 1000);
+    join_crowd(&c, CROWD);
+    assert_non_null(strstr(c.r.said, "too large (limit GROUP_MEMBERS_BYTES"));
+    c.r.said[0] = 0;
+    join_crowd(&c, CROWD + 1); // within the interval, nothing is computed again
+    assert_null(strstr(c.r.said, "too large"));
+    kgroup_rig_close(&c.r);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_walk),
-                                       cmocka_unit_test(test_where_partitions_begin),
-                                       cmocka_unit_test(test_an_order_keeps_members_out),
-                                       cmocka_unit_test(test_state_that_a_former_group_has_left),
-                                       cmocka_unit_test(test_lost_state_is_repaired),
-                                       cmocka_unit_test(test_a_new_coordinator_that_lacks_a_topic),
-                                       cmocka_unit_test(test_a_list_that_fits_no_record)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_walk),
+        cmocka_unit_test(test_where_partitions_begin),
+        cmocka_unit_test(test_an_order_keeps_members_out),
+        cmocka_unit_test(test_state_that_a_former_group_has_left),
+        cmocka_unit_test(test_lost_state_is_repaired),
+        cmocka_unit_test(test_a_new_coordinator_that_lacks_a_topic),
+        cmocka_unit_test(test_a_list_that_fits_no_record),
+        cmocka_unit_test(test_a_partition_counts_for_each_of_its_members)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
