@@ -127,12 +127,17 @@ enum {
     // Of the keys and values that are stored for one topic or broker. They share a znode, and JSON
     // may need six bytes for one.
     KLIMIT_SETTINGS_BYTES = 128 << 10,
+    // Groups with settings of their own. Each has a znode, which stays when the group is deleted.
+    // Even with the longest names, the list of these znodes fits into one response.
+    KLIMIT_CONFIGURED_GROUPS = 20000,
+    // Of the keys and values of one of them. All keys with their longest values need half of it.
+    KLIMIT_GROUP_SETTINGS_BYTES = 2 << 10,
     // Directories that clients have named for replicas which are not here. The oldest is forgotten.
     KLIMIT_WANTED_DIRS = 20000,
     // Topics that are being created automatically at one time.
     KLIMIT_AUTO_CREATIONS = 1000,
-    // Of the name of an ACL's resource, of a principal, a host, a user or a client id that is
-    // stored in the cluster. Some are parts of a znode's path.
+    // Of the name of an ACL's resource, of a principal, a host, a user, a client id or a group
+    // that is stored in the cluster. Some are parts of a znode's path.
     KLIMIT_STORED_NAME_BYTES = 900,
     // Of all cached fetch sessions: about half a million partitions.
     KLIMIT_FETCH_SESSIONS_BYTES = 128 << 20,

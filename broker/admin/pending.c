@@ -93,7 +93,8 @@ static bool is_done(const struct kpending *a, const struct kpending_item *i)
     const struct ktopic *t = ktopics_get(&meta->topics, i->name);
     if (i->is_entity) {
         const struct kentity *e = kentities_get(&meta->entities, i->name);
-        return e && e->image->settings_version >= i->settings;
+        // A deletion has no version to wait for. Its event precedes its result.
+        return !i->settings || (e && e->image->settings_version >= i->settings);
     }
     if (a->deletes) {
         return !t || t->image->created != i->created;

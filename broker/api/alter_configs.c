@@ -204,11 +204,22 @@ static void change_broker(struct khandlers *h, struct kpending *op, struct kpend
 
 // ---- groups
 
+// Each change in flight may add a group.
+static bool has_room_for_group(const struct khandlers *h)
+{
+    return h->meta->entities.groups_n + h->admin->changes.n < KLIMIT_CONFIGURED_GROUPS;
+}
+
 static void change_group(struct khandlers *h, struct kpending *op, struct kpending_item *i,
                          const struct changes *c, bool validate_only)
 {
     if (!c->name.n) {
         kpending_refuse(op, i, KERR_INVALID_REQUEST, "the name of a group cannot be empty");
+        return;
+    }
+    if (c->name.n > KLIMIT_STORED_NAME_BYTES) {
+        kpending_refuse(op, i, KERR_INVALID_REQUEST,
+                        "the name is too long (" KLIMIT_NAME(STORED_NAME_BYTES) ")");
         return;
     }
     for (int32_t k = 0; k < c->n; k++) {
@@ -220,9 +231,14 @@ static void change_group(struct khandlers *h, struct kpending *op, struct kpendi
     struct buf why = {0};
     struct kconfig stored = kgroup_config_stored(h->meta, c->name), none = {0};
     struct kconfig after = kconfig_after(c->keep ? stored : none, c->v, c->n, &mem);
+    bool fits = stored.own_n || has_room_for_group(h);
     if (!kgroup_config_check(h->meta, after, &why)) {
         kpending_refuse(op, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
-    } else if (validate_only || (!stored.own_n && !after.own_n)) {
+    } else if (!fits && after.own_n) {
+        kpending_refuse(op, i, KERR_POLICY_VIOLATION,
+                        "too many groups have settings; delete those of former groups "
+                        "(" KLIMIT_NAME(CONFIGURED_GROUPS) ")");
+    } else if (validate_only || !fits) {
         i->done = true;
     } else {
         send_entity_changes(op, i, c->keep ? none : stored, c->v, c->n);

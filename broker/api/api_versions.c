@@ -53,6 +53,24 @@ static int16_t check_identity(const struct khandlers *h, const struct api_versio
     return is_self ? KERR_NONE : KERR_REBOOTSTRAP_REQUIRED;
 }
 
+// These versions name topics only by id. Java's producer and some releases of franz-go use them
+// even for a topic without an id, and then fail. For Fetch they fall back to names.
+static int16_t last_version(const struct kroute *route, bool have_topic_ids)
+{
+    static const struct {
+        int16_t key, version;
+    } by_id[] = {{KAPI_produce, 13},
+                 {KAPI_offset_commit, 10},
+                 {KAPI_offset_fetch, 10},
+                 {KAPI_txn_offset_commit, 6}};
+    for (size_t i = 0; !have_topic_ids && i < sizeof(by_id) / sizeof(*by_id); i++) {
+        if (by_id[i].key == route->key) {
+            return (int16_t)(by_id[i].version - 1);
+        }
+    }
+    return route->last;
+}
+
 void kserve_api_versions(struct khandlers *h, struct krequest *r)
 {
     struct api_versions_response *out = krequest_make(r, &kmsg_api_versions_response, 1);
@@ -69,6 +87,7 @@ void kserve_api_versions(struct khandlers *h, struct krequest *r)
     }
     out->api_keys =
         krequest_make(r, &kmsg_api_versions_response_api_key, (int32_t)h->net->routes_n);
+    bool have_topic_ids = khandlers_have_topic_ids(h);
     for (size_t i = 0; i < h->net->routes_n; i++) {
         const struct kroute *route = &h->net->routes[i];
         // A request in an unknown version gets only the versions of ApiVersions itself.
@@ -77,7 +96,7 @@ void kserve_api_versions(struct khandlers *h, struct krequest *r)
             out->api_keys[out->api_keys_n++] = (struct api_versions_response_api_key){
                 .api_key = route->key,
                 .min_version = route->first,
-                .max_version = route->key == KAPI_produce ? kproduce_last_version(h) : route->last};
+                .max_version = last_version(route, have_topic_ids)};
         }
     }
     put_features(h, r, out);

@@ -127,9 +127,7 @@ static void put_page(struct krequest *r, const struct slice *names, int32_t n,
 {
     const struct describe_topic_partitions_request *q = r->msg;
     int32_t room = page_size(r);
-    // Of all topics, each has a partition, except the one at the cursor.
-    out->topics = krequest_make(r, &kmsg_describe_topic_partitions_response_topic,
-                                q->topics_n || n <= room ? n : room + 1);
+    out->topics = krequest_make(r, &kmsg_describe_topic_partitions_response_topic, n);
     for (int32_t i = 0; i < n && !out->next_cursor; i++) {
         if (i && slice_eq(names[i], names[i - 1])) {
             continue;

@@ -75,7 +75,8 @@ const struct ktopic *ktopic_with_partition(const struct khandlers *h, struct sli
 const struct kcluster_endpoint *krequest_endpoint(const struct krequest *r,
                                                   const struct kcluster_broker *of);
 
-int16_t kproduce_last_version(const struct khandlers *h); // that ApiVersions reports
+// Whether all topics have an id, and new ones get one. Topics from before Kafka 2.8 have none.
+bool khandlers_have_topic_ids(const struct khandlers *h);
 
 // ---- requests that change the cluster (admin/pending.h)
 

@@ -73,14 +73,15 @@ static bool lacks_replicas(const struct produce_request *q, const struct kreplic
 
 // ---- topic ids
 
-// Topics from before Kafka 2.8 have no id, and Java's producer would name them by a null id for
-// ever.
-int16_t kproduce_last_version(const struct khandlers *h)
+// Whether the producer has learned our versions before a topic without an id appeared.
+static bool has_stale_versions(const struct khandlers *h, const struct produce_request *q)
 {
-    const struct ktopics *all = &h->meta->topics;
-    bool have_ids = all->ids.n == all->table.n &&
-                    ksetting_version(slice_str(h->set->protocol_version)) >= KPROTOCOL_TOPIC_IDS;
-    return have_ids ? VERSION_TOPIC_IDS : VERSION_TOPIC_IDS - 1;
+    for (int32_t i = 0; i < q->topic_data_n; i++) {
+        if (ktopic_id_is_null(&q->topic_data[i].topic_id)) {
+            return !khandlers_have_topic_ids(h);
+        }
+    }
+    return false;
 }
 
 // Names are looked up in the turn that has authorized the request. A topic that appears while the
@@ -354,6 +355,10 @@ static void begin(struct khandlers *h, struct krequest *r, const struct kverific
 void kserve_produce(struct khandlers *h, struct krequest *r)
 {
     if (r->head.version >= VERSION_TOPIC_IDS) {
+        if (has_stale_versions(h, r->msg)) {
+            krequest_end_silently(r, true); // on its next connection it sends names
+            return;
+        }
         find_names(h, r);
     }
     if (has_two_producers(r->msg)) {

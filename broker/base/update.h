@@ -245,7 +245,8 @@ enum kcluster_change_type {
     KCLUSTER_GROW,      // topic: name, id and all partitions. Existing ones keep their replicas
     KCLUSTER_CONFIGURE, // topic: name and all settings. The result's number is settings_version
     // topic: the name of an entity and the settings to change; a null value removes a setting.
-    // ACLs are added, or removed if removes_acls is set. The result's number is settings_version.
+    // ACLs are added, or removed if removes_acls is set. The result's number is settings_version,
+    // or 0 for a group without settings, whose entity is deleted.
     KCLUSTER_CONFIGURE_ENTITY,
     // features: the new levels, and -1 for those that stay. The result's number is the new epoch.
     KCLUSTER_SET_FEATURES,

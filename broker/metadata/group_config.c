@@ -5,6 +5,7 @@
 
 #include "broker/base/text.h"
 #include "broker/config/duration.h"
+#include "broker/limits.h"
 #include "broker/metadata/metadata.h"
 
 #define AT(field) offsetof(struct kgroup_config, field)
@@ -204,11 +205,17 @@ static bool check_times(const char *kind, const struct kgroup_members_config *ow
 bool kgroup_config_check(const struct kmetadata *meta, struct kconfig own, struct buf *why)
 {
     struct kgroup_config of_broker = defaults_of(meta->set), c = of_broker;
+    size_t bytes = 0;
     for (int32_t i = 0; i < own.own_n; i++) {
         if (!check_value(meta->set, own.own[i], &c, why)) {
             return false;
         }
+        bytes += own.own[i].key.n + own.own[i].value.n;
+    }
+    if (bytes > KLIMIT_GROUP_SETTINGS_BYTES) {
+        buf_fmt(why, "the values are too long (" KLIMIT_NAME(GROUP_SETTINGS_BYTES) ")");
+        return false;
     }
     return check_times("consumer", &c.consumer, &of_broker.consumer, why) &&
-           check_times("share", &c.share, &of_broker.share, why) && kconfig_check_size(own, why);
+           check_times("share", &c.share, &of_broker.share, why);
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The settings of groups. A group's own values are the entity groups/G, which exists independently
-// of the group. Kafka: GroupConfig.
+// of the group, and ends with its last value. Kafka: GroupConfig.
 #pragma once
 
 #include "broker/base/group_config.h"

@@ -153,6 +153,23 @@ static void make_parent(struct changes *c)
     submit(c, kzk_create(c->k, part, NULL, 0, REEVE_PERSISTENT), on_parent);
 }
 
+// Groups come and go, so they leave no empty znodes. Kafka 3.9 does not know their settings.
+static bool is_of_group(const struct changes *c)
+{
+    return slice_has_prefix(c->name.name, SLICE_LIT("groups/"));
+}
+
+static void on_deleted(void *ctx, const struct reeve_result *r)
+{
+    if (r->error == REEVE_BAD_VERSION) {
+        run_next(ctx);
+    } else if (r->error && r->error != REEVE_NO_NODE) {
+        fail(ctx, r);
+    } else {
+        end(ctx, KERR_NONE, NULL, 0);
+    }
+}
+
 static void on_written(void *ctx, const struct reeve_result *r)
 {
     struct changes *c = ctx;
@@ -167,7 +184,7 @@ static void on_written(void *ctx, const struct reeve_result *r)
         if (c->place->of_acls) {
             kzk_notify_acls(c->k, c->place->cache == KZK_PREFIXED_ACLS,
                             slice_skip(c->name.name, strlen(c->place->name)));
-        } else if (!slice_has_prefix(c->name.name, SLICE_LIT("groups/"))) { // unknown to Kafka 3.9
+        } else if (!is_of_group(c)) {
             kzk_notify_config(c->k, "", c->name.name);
         }
         end(c, KERR_NONE, NULL, r->stat.version + 1);
@@ -230,6 +247,7 @@ static bool reads_as(const struct place *at, struct slice json, const struct kcl
 }
 
 // Puts the znode's new data into *json and returns NULL, or returns why the change is invalid.
+// *json stays empty if there is to be no znode.
 static const char *encode_changed(const struct changes *c, struct slice data, struct buf *json)
 {
     struct arena a = {0};
@@ -239,7 +257,9 @@ static const char *encode_changed(const struct changes *c, struct slice data, st
         why = "its znode is malformed; correct or delete it in the coordination service";
     } else {
         apply(c, c->queue[c->done], &t, &a);
-        (c->place->of_acls ? kznode_put_acls : kznode_put_settings)(json, &t);
+        if (t.settings_n || !is_of_group(c)) {
+            (c->place->of_acls ? kznode_put_acls : kznode_put_settings)(json, &t);
+        }
         if (json->n > KZK_NODE_MAX) {
             why = "all its ACLs or settings together would not fit into 1,000,000 bytes";
         } else if (!reads_as(c->place, buf_slice(json), &t, &a)) {
@@ -263,6 +283,10 @@ static void on_read(void *ctx, const struct reeve_result *r)
     const char *path = kzk_path(c->k, &c->queue[c->done]->mem, "%s", c->path);
     if (why) {
         end(c, KERR_INVALID_REQUEST, why, 0);
+    } else if (!json.n && r->error) {
+        end(c, KERR_NONE, NULL, 0);
+    } else if (!json.n) {
+        submit(c, kzk_versioned(REEVE_OP_DELETE, path, r->stat.version), on_deleted);
     } else if (r->error) {
         submit(c, kzk_create(c->k, path, json.p, json.n, REEVE_PERSISTENT), on_written);
     } else if (slice_eq(data, buf_slice(&json))) {

@@ -122,3 +122,56 @@ def test_the_settings_of_a_group_survive_a_kill(make_broker):
     answer = features.ask(b.restart(kill=True).port, "describe_configs", 4,
                           resources=[{**resource, "configuration_keys": [key]}])
     assert [c["value"] for c in answer["results"][0]["configs"]] == ["earliest"]
+
+
+def alter_groups(port, names, value):
+    """Sets or deletes one key, and returns the errors."""
+    config = {"name": "share.auto.offset.reset", "value": value, "config_operation": value is None}
+    answer = features.ask(port, "incremental_alter_configs", 1, resources=[
+        {"resource_type": 32, "resource_name": name, "configs": [config]} for name in names])
+    return [kwire.error_names()[r["error_code"]] for r in answer["responses"]]
+
+
+def test_the_settings_of_groups_have_limits_and_leave_nothing_behind(make_server, make_broker):
+    zk = make_server({"tickTime": 500})
+    b = make_broker(zookeeper=zk.hosts)
+    assert alter_groups(b.port, ["/" * 901, "/" * 900], "latest") == ["INVALID_REQUEST", "NONE"]
+    assert alter_groups(b.port, ["g"], "latest" + " " * 2048) == ["INVALID_CONFIG"]
+    errors = alter_groups(b.port, map(str, range(20000)), "latest")
+    assert errors == ["NONE"] * 19999 + ["POLICY_VIOLATION"]
+    assert alter_groups(b.port, ["0", "g"], "earliest") == ["NONE", "POLICY_VIOLATION"]
+    assert alter_groups(b.port, ["g", "0", "1"], None) == ["NONE"] * 3
+    assert alter_groups(b.port, ["1"], None) == ["NONE"]
+    assert alter_groups(b.port, ["g"], "earliest") == ["NONE"]
+    with closing(KazooClient(zk.hosts)) as client:
+        client.start()
+        assert client.exists("/config/groups").numChildren == 19999
+        client.stop()
+
+
+def test_topics_without_an_id_or_partitions(make_server, make_broker):
+    """Old tools create a topic by writing its znode."""
+    def last_versions():
+        last = {k["api_key"]: k["max_version"] for k in features.versions(b.port)["api_keys"]}
+        return [last[key] for key in (0, 8, 9, 28)]
+
+    def listed():
+        page = features.ask(b.port, "describe_topic_partitions", 0, response_partition_limit=1)
+        return [t["name"] for t in page["topics"]]
+
+    zk = make_server({"tickTime": 500})
+    b = make_broker(zookeeper=zk.hosts)
+    highest, names = features.in_force(b.port), [f"t{i:03}" for i in range(200)]
+    assert features.update(b.port, dict.fromkeys(highest, 0), features.DOWNGRADE) is None
+    assert last_versions() == [13, 10, 10, 6]
+    with closing(KazooClient(zk.hosts)) as client:
+        client.start()
+        for name in names:
+            client.create(f"/brokers/topics/{name}", b'{"version":1,"partitions":{}}')
+        client.stop()
+    poll_until(lambda: listed() == names, 30, b.log)
+    assert last_versions() == [12, 9, 9, 5]
+    with pytest.raises(kwire.Closed):  # so the producer asks for the versions again
+        features.ask(b.port, "produce", 13, acks=1, topic_data=[{}])
+    assert features.update(b.port, highest) is None
+    poll_until(lambda: last_versions() == [13, 10, 10, 6], 30, b.log)
