@@ -14,7 +14,8 @@ struct kcoordinator_load {
     struct kreplica *replica;
     struct ktask task;
     struct kwork work;
-    bool is_retry; // the read in flight repeats a failed one
+    bool is_retry;      // the read in flight repeats a failed one
+    bool awaits_writes; // it has not begun to read
 };
 
 static void on_read(struct ktask *t);
@@ -116,11 +117,24 @@ void kcoordinator_load(struct kreplica_listener *listener, struct kreplica *p)
     kreplica_await_commit(p, c->ops->loads_committed ? p->core.log.end - 1 : -1, &l->wait);
 }
 
-// A step of the replica may have reported the failed write, and must not be entered again.
+// A step of the replica may have reported the failed write, and must not be entered again. A read
+// can overtake an append, so it waits until the partition's other writes have ended too.
 void kcoordinator_reload(struct kcoordinator *c, struct kreplica *p)
 {
     must(!c->ops->loads_committed);
-    read_from(begin(c, p), p->log.state.start);
+    begin(c, p)->awaits_writes = true;
+}
+
+void kcoordinator_resume_loads(struct kcoordinator *c)
+{
+    struct kcoordinator_load *l;
+    LIST_FOREACH (l, &c->loads, link) {
+        struct kreplica *p = l->replica;
+        if (l->awaits_writes && p->state == KREPLICA_OPEN && !kcoordinator_writes_to(c, p->index)) {
+            l->awaits_writes = false;
+            read_from(l, p->log.state.start);
+        }
+    }
 }
 
 void kcoordinator_unload(struct kreplica_listener *listener, struct kreplica *p)
@@ -130,7 +144,9 @@ void kcoordinator_unload(struct kreplica_listener *listener, struct kreplica *p)
     while (l && l->replica != p) {
         l = LIST_NEXT(l, link);
     }
-    if (l) { // the load is freed when its read or wait ends
+    if (l && l->awaits_writes) {
+        drop(l);
+    } else if (l) { // the load is freed when its read or wait ends
         LIST_REMOVE(l, link);
         l->coordinator = NULL;
     }

@@ -15,6 +15,7 @@ struct kcoordinator_write {
     struct arena mem;
     struct buf batch;
     uint64_t id;
+    int32_t partition;
     int16_t error; // of a write that could not begin
 };
 
@@ -32,11 +33,23 @@ static void end_write(struct kcoordinator_write *w, int16_t error)
                                                             .write = w->id,
                                                             .error = error,
                                                             .offset = offset});
+    kcoordinator_resume_loads(w->coordinator);
     free_write(w);
+}
+
+bool kcoordinator_writes_to(const struct kcoordinator *c, int32_t partition)
+{
+    const struct kcoordinator_write *w = TAILQ_FIRST(&c->appending);
+    while (w && w->partition != partition) {
+        w = TAILQ_NEXT(w, link);
+    }
+    return w != NULL;
 }
 
 static void on_appended(struct kappend *a)
 {
+    struct kcoordinator_write *w = a->owner;
+    TAILQ_REMOVE(&w->coordinator->appending, w, link);
     end_write(a->owner, a->parts[0].error);
 }
 
@@ -44,8 +57,10 @@ static void begin_write(struct kcoordinator *c, struct kaction *action)
 {
     struct kcoordinators *rt = c->rt;
     struct kcoordinator_write *w = mem_alloc(sizeof(*w));
-    *w = (struct kcoordinator_write){
-        .coordinator = c, .batch = action->write.batch, .id = action->write.id};
+    *w = (struct kcoordinator_write){.coordinator = c,
+                                     .batch = action->write.batch,
+                                     .id = action->write.id,
+                                     .partition = action->write.partition};
     action->write.batch = (struct buf){0};
     struct kreplica *p = kreplica_find(rt->replicas, slice_str(c->ops->topic),
                                        action->write.partition, -1, &w->error);
@@ -61,6 +76,7 @@ static void begin_write(struct kcoordinator *c, struct kaction *action)
     w->append.timeout_ms = ms > rt->set->commit_timeout_ms ? ms : rt->set->commit_timeout_ms;
     w->append.done = on_appended;
     w->append.owner = w;
+    TAILQ_INSERT_TAIL(&c->appending, w, link);
     bool waits = kappend_begin(&w->append);
     must(waits);
 }
@@ -196,6 +212,7 @@ void kcoordinator_init(struct kcoordinators *rt, struct kcoordinator *c,
         .ops = ops,
         .core = core};
     TAILQ_INIT(&c->refused);
+    TAILQ_INIT(&c->appending);
     ktimer_init(&c->tick, on_tick, c);
     kreplicas_listen(rt->replicas, &c->listener);
 }

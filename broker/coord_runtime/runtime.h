@@ -36,6 +36,7 @@ struct kcoordinator {
     LIST_HEAD(, kcoordinator_load) loads;
     // Writes that could not begin. They end with the round, and not inside a step of the core.
     TAILQ_HEAD(, kcoordinator_write) refused;
+    TAILQ_HEAD(, kcoordinator_write) appending; // the others
 };
 
 // A request to a coordinator. The response is valid until the coordinator's next step.
@@ -49,6 +50,7 @@ void kcoordinator_init(struct kcoordinators *rt, struct kcoordinator *c,
                        const struct kcoordinator_ops *ops, void *core);
 void kcoordinator_fini(struct kcoordinator *c); // the caller frees the core
 void kcoordinator_run(struct kcoordinator *c);  // ends a round
+bool kcoordinator_writes_to(const struct kcoordinator *c, int32_t partition); // at present
 void kcoordinator_step(struct kcoordinator *c, struct kcoord_event ev);
 // Returns the response if the coordinator has it at once. Otherwise it returns NULL, and `done`
 // follows.
@@ -69,4 +71,5 @@ void kcoordinator_on_other_hash(const struct kcoordinator *c);
 
 void kcoordinator_load(struct kreplica_listener *listener, struct kreplica *p);
 void kcoordinator_reload(struct kcoordinator *c, struct kreplica *p); // for KACTION_RELOAD
+void kcoordinator_resume_loads(struct kcoordinator *c);               // after a write has ended
 void kcoordinator_unload(struct kreplica_listener *listener, struct kreplica *p);

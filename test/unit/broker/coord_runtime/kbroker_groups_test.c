@@ -129,6 +129,88 @@ static void test_a_request_arms_the_timer(void **state)
     krig_free(&r);
 }
 
+// The one partition of __consumer_offsets has a replica in sync that never fetches.
+static void tell_leader(struct krig *r, int32_t leader, int32_t epoch)
+{
+    static const int32_t both[] = {7, 8};
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_TOPIC);
+    struct kcluster_topic *t = arena_alloc(&n->mem, sizeof(*t));
+    struct kcluster_partition *p = arena_alloc(&n->mem, sizeof(*p));
+    *p = (struct kcluster_partition){leader, epoch, epoch, both, both, .replicas_n = 2, .isr_n = 2};
+    *t = (struct kcluster_topic){.name = SLICE_LIT("__consumer_offsets"),
+                                 .id = "offsets",
+                                 .partitions = p,
+                                 .partitions_n = 1};
+    n->topic = t;
+    krig_tell(r, n);
+    krig_turn(r);
+}
+
+static void send_join_and_commit(struct krig *r, uint32_t member, uint32_t other)
+{
+    struct consumer_group_heartbeat_request_topic_partition none = {0};
+    struct consumer_group_heartbeat_request join = {.group_id = SLICE_LIT("new"),
+                                                    .member_id = SLICE_LIT("m"),
+                                                    .rebalance_timeout_ms = 60000,
+                                                    .subscribed_topic_names = &SLICE_LIT("t"),
+                                                    .subscribed_topic_names_n = 1,
+                                                    .topic_partitions = &none};
+    krig_ask(r, member, KAPI_consumer_group_heartbeat, 1, 1, &join);
+    krig_pass_ms(r, 1000);
+    struct offset_commit_request_partition p = {.committed_offset = 42};
+    struct offset_commit_request_topic t = {
+        .name = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
+    struct offset_commit_request q = {.group_id = SLICE_LIT("g"),
+                                      .generation_id_or_member_epoch = -1,
+                                      .topics = &t,
+                                      .topics_n = 1};
+    krig_ask(r, other, KAPI_offset_commit, 7, 2, &q);
+    assert_false(krig_has_answer(r, member));
+}
+
+static int16_t error_of_join(struct krig *r, uint32_t c)
+{
+    const struct consumer_group_heartbeat_response *a =
+        krig_answer(r, c, KAPI_consumer_group_heartbeat, 1, 1);
+    return a->error_code;
+}
+
+static int16_t error_of_commit(struct krig *r, uint32_t c)
+{
+    const struct offset_commit_response *a = krig_answer(r, c, KAPI_offset_commit, 7, 2);
+    return a->topics->partitions->error_code;
+}
+
+static int16_t error_of_list(struct krig *r, uint32_t c)
+{
+    krig_ask(r, c, KAPI_list_groups, 0, 3, &(struct list_groups_request){0});
+    return ((const struct list_groups_response *)krig_answer(r, c, KAPI_list_groups, 0, 3))
+        ->error_code;
+}
+
+static void test_a_reload_waits_for_other_writes(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    uint32_t member = krig_connect(r), other = krig_connect(r);
+    krig_feature(r, KFEATURE_GROUP, 1);
+    krig_topic(r, "t", 1);
+    tell_leader(r, 7, 1);
+    send_join_and_commit(r, member, other);
+    krig_pass_ms(r, 4500);
+    assert_int_equal(error_of_join(r, member), KERR_COORDINATOR_NOT_AVAILABLE);
+    assert_int_equal(error_of_list(r, member), KERR_COORDINATOR_LOAD_IN_PROGRESS);
+    krig_pass_ms(r, 1000);
+    assert_int_equal(error_of_commit(r, other), KERR_REQUEST_TIMED_OUT);
+    assert_int_equal(error_of_list(r, member), KERR_NONE);
+
+    send_join_and_commit(r, member, other);
+    tell_leader(r, -1, 2); // both writes fail in one step of the replica
+    assert_int_equal(error_of_join(r, member), KERR_NOT_COORDINATOR);
+    assert_int_equal(error_of_commit(r, other), KERR_NOT_COORDINATOR);
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -136,6 +218,7 @@ int main(void)
         cmocka_unit_test(test_offsets),
         cmocka_unit_test(test_members_that_go),
         cmocka_unit_test(test_a_request_arms_the_timer),
+        cmocka_unit_test(test_a_reload_waits_for_other_writes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
