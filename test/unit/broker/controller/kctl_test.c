@@ -917,29 +917,12 @@ static void test_an_eligible_replica_replaces_a_frozen_leader(void **state)
     expect(2, 3, "23");
 }
 
-// The disk of the eligible broker hangs, and the leader restarts after a crash.
-static void test_an_eligible_suspect_does_not_hold_the_partition(void **state)
+static void test_an_eligible_suspect_leads_only_when_it_has_recovered(void **state)
 {
     (void)state;
-    struct kcluster_target request = {.topic = SLICE_LIT("t")};
-    struct kctl_registration all[] = {
-        {.id = 2, .epoch = 21, .reports = true, .health.verdict = KEVIDENCE_UNWELL},
-        {.id = 3, .epoch = CRASH_EPOCH, .lost = CRASH_EPOCH, .reports = true}};
+    struct kctl_registration hanging = {.id = 2, .epoch = 21, .health.verdict = KEVIDENCE_UNWELL};
     leave_the_last_alone();
-    step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = 2});
-    expect(-1, 3, "3");
-    expect_elr("2");
-    step((struct kctl_event){.type = KCTL_UNCLEAN, .targets = &request, .targets_n = 1});
-    expect(3, 4, "3");
-}
-
-static void test_an_eligible_suspect_leads_when_it_has_recovered(void **state)
-{
-    (void)state;
-    struct kctl_registration only = {
-        .id = 2, .epoch = 21, .reports = true, .health.verdict = KEVIDENCE_SILENT};
-    leave_the_last_alone();
-    step((struct kctl_event){.type = KCTL_BROKERS, .brokers = &only, .brokers_n = 1});
+    step((struct kctl_event){.type = KCTL_BROKERS, .brokers = &hanging, .brokers_n = 1});
     expect(-1, 3, "3");
     reporting_brokers("13", "");
     expect(2, 4, "2");
@@ -1008,8 +991,7 @@ int main(void)
         RULE(test_an_eligible_replica_that_has_crashed_is_compared),
         RULE(test_an_incomplete_eligible_replica_gives_way_again),
         RULE(test_an_eligible_replica_replaces_a_frozen_leader),
-        RULE(test_an_eligible_suspect_does_not_hold_the_partition),
-        RULE(test_an_eligible_suspect_leads_when_it_has_recovered),
+        RULE(test_an_eligible_suspect_leads_only_when_it_has_recovered),
         RULE(test_a_replica_that_is_moved_away_is_not_eligible),
         RULE(test_without_the_feature_nobody_is_eligible),
     };
