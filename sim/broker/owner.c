@@ -16,6 +16,7 @@ struct owner {
     struct assignee member;
     struct assignee_topic topic;
     int starts;
+    bool awaits_answer;
     bool is_leaving; // its request is no heartbeat
 };
 
@@ -54,7 +55,10 @@ static void begin_round(struct user *u)
     if (!o->starts || o->is_leaving || u->in_doubt) {
         start(o, true);
     }
-    o->is_leaving = u->in_doubt = false;
+    if (o->awaits_answer) { // its request has found no connection
+        assignee_on_lost(&o->member);
+    }
+    o->is_leaving = o->awaits_answer = u->in_doubt = false;
     int32_t coordinator = user_coordinator(u, OF_GROUP, SLICE_LIT(GROUP));
     if (coordinator < 0) {
         return;
@@ -68,6 +72,7 @@ static void begin_round(struct user *u)
     if (u->w->opt.plant == PLANT_EARLY_RELEASE && q.key == KAPI_consumer_group_heartbeat) {
         ((struct consumer_group_heartbeat_request *)(uintptr_t)q.msg)->topic_partitions_n = 0;
     }
+    o->awaits_answer = true;
     user_ask(u, coordinator, q.key, q.version, q.msg);
 }
 
@@ -104,6 +109,7 @@ static void on_answer(struct user *u, int16_t key, const void *answer)
     struct owner *o = (struct owner *)u;
     const struct topic *offsets = truth_topic(&u->cluster->truth, "__consumer_offsets");
     int32_t partition = ktext_partition(SLICE_LIT(GROUP), offsets->partitions_n);
+    o->awaits_answer = false;
     if (o->is_leaving || !truth_leads(&offsets->partitions[partition], u->broker)) {
         u->coordinators[OF_GROUP] = -1;
         assignee_on_lost(&o->member);
