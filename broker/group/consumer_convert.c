@@ -58,7 +58,9 @@ static const char *read_member(const struct kmember *m, struct convert *to)
         !kembedded_decode_assignment(c, m->assignment, &to->assigned, &has_user_data)) {
         return "the embedded consumer protocol is malformed";
     }
-    if (has_user_data) {
+    // librdkafka's leader copies the data of each sticky member's subscription into its assignment,
+    // and no member reads it there.
+    if (has_user_data && !slice_eq_str(m->group->protocol, "cooperative-sticky")) {
         return "an unsupported custom assignor is in use. Please refer to the documentation or "
                "switch to a default assignor before re-attempting the upgrade";
     }

@@ -118,9 +118,9 @@ def test_librdkafka_members_change_their_protocol(tmp_path):
             p.quiet("create_topics", 4, timeout_ms=30000,
                     topics=[{"name": "t", "num_partitions": 6, "replication_factor": 3}])
         group = Librdkafka(client, ",".join(n.address for n in c.nodes))
-        group.add("t", classic)
-        group.add("t", classic)
-        group.settle(c.logs)
+        for _ in range(2):  # the second assignment has the data of the sticky assignor
+            group.add("t", classic)
+            group.settle(c.logs)
         by_range = {**consumer, "group.remote.assignor": "range"}
         for topic, settings in [("t", consumer), ("^t$", by_range), ("t", classic), ("t", classic)]:
             group.add(topic, settings)
