@@ -183,8 +183,10 @@ void klogin_refuse(struct kconn *c, const char *why)
 // 0: the login counts for ever.
 static int64_t session_ms(const struct kconn *c)
 {
+    const int64_t century_ms = INT64_C(36500) * 86400 * 1000; // Clients count in nanoseconds, too.
     int64_t most_ms = c->net->set->reauth_ms, token_ms = c->login.token_ms;
-    return token_ms && (!most_ms || token_ms < most_ms) ? token_ms : most_ms;
+    int64_t ms = token_ms && (!most_ms || token_ms < most_ms) ? token_ms : most_ms;
+    return ms < century_ms ? ms : century_ms;
 }
 
 // The client must not learn whether the user or the password is wrong.

@@ -62,6 +62,11 @@ bool kpeer_is_free(const struct kpeer *p)
     return p->conn && p->is_ready && p->pending_key < 0 && !p->closing;
 }
 
+bool kpeer_logs_in(const struct kpeer *p)
+{
+    return !p->is_ready || p->held.n;
+}
+
 void kpeer_encode(struct buf *frame, int16_t key, int16_t version, const void *msg)
 {
     struct kapi_header h = {key, version, 0, SLICE_LIT("broker")};
@@ -204,7 +209,7 @@ static bool take_login(struct kpeer *p, struct slice frame)
 
 static bool take_frame(struct kpeer *p, struct slice frame)
 {
-    if (!p->is_ready || p->held.n) {
+    if (kpeer_logs_in(p)) {
         return p->login.as && take_login(p, frame); // nothing may come before the first request
     }
     bool ok = p->pending_key >= 0 && take_response(p, frame);

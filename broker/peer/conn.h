@@ -41,6 +41,8 @@ void kpeer_fini(struct kpeer *p);
 void kpeer_dial(struct kpeers *peers, struct kpeer *p);
 // Whether the connection is ready and has no request in flight.
 bool kpeer_is_free(const struct kpeer *p);
+// Whether what arrives belongs to a login, which may be a repeated one.
+bool kpeer_logs_in(const struct kpeer *p);
 void kpeer_request(struct kpeer *p, int16_t key, int16_t version, const void *msg);
 // The same in two steps, for a request that has to wait.
 void kpeer_encode(struct buf *frame, int16_t key, int16_t version, const void *msg);

@@ -53,8 +53,9 @@ bool kheartbeats_on_event(struct kbroker *b, const struct env_event *ev)
 {
     struct kwatch *w;
     LIST_FOREACH (w, &b->heartbeats.watches, link) {
-        bool logs_in = !w->peer.is_ready;
-        bool was_well = !logs_in && !w->peer.closing && !w->has_ended && !w->sighting.evidence;
+        bool logs_in = kpeer_logs_in(&w->peer);
+        bool was_well =
+            w->peer.is_ready && !w->peer.closing && !w->has_ended && !w->sighting.evidence;
         if (!kpeer_on_event(&w->peer, ev)) {
             continue;
         }

@@ -4,6 +4,7 @@ import contextlib
 import os
 import signal
 import subprocess
+import time
 
 import gssapi
 import kdc
@@ -188,18 +189,37 @@ def test_between_brokers(realm, start, make_server):
     first.stop()
 
 
+def check_repeated_logins(realm, first, second, life_ms):
+    """A session ends by the clock, so the records are sent for a time."""
+    end = time.monotonic() + 1.5 * life_ms / 1000
+    while time.monotonic() < end:
+        check_replication(realm, first, second)
+    check_replication(realm, first, second)
+    assert "refuses the login" not in first.log(0)
+
+
+@pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="make e2e-long ONLY=broker_kerberos")
+def test_brokers_log_in_again(realm, start, make_server):
+    zk = make_server()
+    first, second = (start(zookeeper=zk.hosts, broker_id=i, connections_max_reauth_ms=4000, **PAIR)
+                     for i in (1, 2))
+    check_repeated_logins(realm, first, second, 4000)
+    assert "authenticated again" not in first.log(0) + second.log(0)
+
+
 @pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="make e2e-long ONLY=broker_kerberos")
 def test_beside_kafka(realm, start, make_server, tmp_path, monkeypatch):
     jaas = realm.write("mixed.conf", f"KafkaServer {{ {realm.module(SERVICE)} }};")
     monkeypatch.setenv("KAFKA_OPTS", f"-Djava.security.auth.login.config={jaas} "
                                      f"-Djava.security.krb5.conf={realm.krb5_conf}")
     zk = make_server()
-    both = PAIR | {"zookeeper.session.timeout.ms": 30000}
+    both = PAIR | {"zookeeper.session.timeout.ms": 30000, "connections.max.reauth.ms": 4000}
     ours = start(zookeeper=zk.hosts, broker_id=1, **both)
     kafka = Kafka(tmp_path, tmp_path / "logs", zk.hosts,
                   settings(realm, free_port()) | both | {"broker.id": 2})
     try:
         check_replication(realm, ours, kafka.start())
+        check_repeated_logins(realm, ours, kafka, 4000)
         check_replication(realm, ours.restart(), kafka)  # now Kafka controls
     finally:
         kafka.end(signal.SIGKILL)

@@ -298,6 +298,17 @@ def test_keys_change_and_the_issuer_fails(tmp_path, ca):
     assert "Operation" not in b.log(0), "the stop has waited for the timeout"
 
 
+@long
+def test_an_issuer_that_does_not_respond(tmp_path):
+    with Issuer([P256]) as issuer:
+        issuer.may_respond.clear()
+        with serving(tmp_path, issuer.url + "/keys") as b:
+            assert verdict(b.token_port, P256.token()) == "closed"
+            assert "timed out" in b.log(0)
+            issuer.may_respond.set()
+            assert verdict(b.token_port, P256.token()) == "accepted"
+
+
 @pytest.mark.parametrize("trusts, says", [(False, "certificate problem"), (True, "target host")])
 def test_an_issuer_with_a_wrong_certificate(tmp_path, ca, trusts, says):
     options = f'ssl.truststore.location="{ca.trust}"' if trusts else ""

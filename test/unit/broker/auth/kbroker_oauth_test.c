@@ -165,6 +165,49 @@ static void test_a_session_ends_with_its_token(void **state)
     end(&w);
 }
 
+static void test_the_longest_sessions_do_not_overflow(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w, "connections.max.reauth.ms=9223372036854775807\n");
+    publish(&w, 1);
+    krig_pass_ms(w.r, 1000);
+    uint32_t c = send_token(&w, 0, 1, INT64_MAX / 2);
+    assert_in_range(result_of(&w, c), HOUR_MS, INT64_MAX / 2000000);
+    assert_true(serves(&w, c));
+    end(&w);
+}
+
+static void count(void *n)
+{
+    ++*(size_t *)n;
+}
+
+static void test_only_so_many_logins_wait_for_keys(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w, "");
+    publish(&w, 1);
+    krig_pass_ms(w.r, 1000);
+    assert_int_equal(result_of(&w, send_token(&w, 0, 9, 600)), 0);
+    publish(&w, 2);
+    size_t woken = 0;
+    for (int i = 1; i < KLIMIT_WAITING_LOGINS; i++) { // The fake network has fewer connections.
+        struct kissuer_wait *other = arena_alloc(&w.mem, sizeof(*other));
+        *other = (struct kissuer_wait){.done = count, .owner = &woken};
+        assert_true(kissuer_await(w.r->b->auth.issuers[1], other));
+    }
+    uint32_t last = send_token(&w, 0, 2, 600);
+    assert_true(krig_is_closed(w.r, send_token(&w, 0, 2, 600)));
+    assert_true(fake_env_logged(w.r->f, "too many logins wait for keys"));
+    assert_true(result_of(&w, send_token(&w, 0, 1, 600)) > 0);
+    krig_pass_ms(w.r, KLIMIT_ISSUER_PAUSE_MS);
+    assert_true(result_of(&w, last) > 0);
+    assert_int_equal(woken, KLIMIT_WAITING_LOGINS - 1);
+    end(&w);
+}
+
 // After version 0 of SaslHandshake the bytes of the token are gone while the login waits.
 static void test_a_raw_token_waits_for_its_key(void **state)
 {
@@ -194,6 +237,8 @@ int main(void)
         cmocka_unit_test(test_unknown_keys_are_fetched_at_a_limited_rate),
         cmocka_unit_test(test_the_last_keys_count_while_the_issuer_is_down),
         cmocka_unit_test(test_a_session_ends_with_its_token),
+        cmocka_unit_test(test_the_longest_sessions_do_not_overflow),
+        cmocka_unit_test(test_only_so_many_logins_wait_for_keys),
         cmocka_unit_test(test_a_raw_token_waits_for_its_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

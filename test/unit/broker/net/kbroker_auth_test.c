@@ -222,6 +222,19 @@ static void test_again(void **state)
     krig_free(&r);
 }
 
+// Operators write the largest number for "never".
+static void test_the_longest_session(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(SASL "connections.max.reauth.ms=9223372036854775807\n");
+    uint32_t c = krig_connect(r);
+    assert_int_equal(handshake(r, c, "PLAIN", 1), 0);
+    assert_in_range(authenticate(r, c, SLICE_LIT("\0alice\0a-secret"))->session_lifetime_ms,
+                    INT32_MAX, INT64_MAX / 2000000);
+    assert_serves(r, c);
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -230,6 +243,7 @@ int main(void)
         cmocka_unit_test(test_nothing_before_the_login),
         cmocka_unit_test(test_old_clients),
         cmocka_unit_test(test_again),
+        cmocka_unit_test(test_the_longest_session),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
