@@ -277,6 +277,9 @@ struct env_ops {
     enum err (*listen)(struct env *e, const struct net_addr *at, enum env_security security,
                        int backlog, uint32_t *listener, struct net_addr *bound);
     void (*unlisten)(struct env *e, uint32_t listener);
+    // While a listener is held, new connections wait in the system's queue, and no handshake of TLS
+    // begins. NULL in an env without renew_tls().
+    void (*hold_listener)(struct env *e, uint32_t listener, bool is_held);
     // Connects to the first target that answers. All are tried at the same time, and names are
     // resolved now, so a target that is down or does not resolve delays no other. If a name does
     // not resolve, its last known addresses are used. `dial` is an id chosen by the caller that is

@@ -299,10 +299,14 @@ bool kcertificates_check(struct kauth *auth, struct krenewal *r, struct slice pa
 {
     const struct kbroker_config *config = &auth->meta->config;
     bool is_for_all = !slice_eq_str(path, config->own_path);
-    bool is_named = !r->keeps && has_store_keys(kbroker_config_stored(auth->meta, path));
+    struct kconfig stored = kbroker_config_stored(auth->meta, path);
+    bool is_named = !r->keeps && has_store_keys(stored);
     for (int32_t i = 0; i < r->changes_n; i++) {
         struct kconfig_change *c = &r->changes[i];
-        const char *why = check_key(config->file, c, is_for_all);
+        // Tools write back all stored settings, also those of a listener that is gone.
+        bool is_stored = c->operation == KCONFIG_SET && c->value.n &&
+                         slice_eq(c->value, kconfig_own(stored, c->key));
+        const char *why = is_stored ? NULL : check_key(config->file, c, is_for_all);
         if (why) {
             r->refusal = arena_fmt(r->mem, "%.*s cannot be changed: %s", SLICE_ARG(c->key), why);
             return false;

@@ -44,6 +44,16 @@ enum err knet_listen(struct knet *net, struct klistening *ports)
     return e;
 }
 
+void knet_hold_tls(struct knet *net, struct klistening *ports, bool is_held)
+{
+    ports->holds_tls = is_held;
+    for (size_t i = 0; i < ports->n && net->env->ops->hold_listener; i++) {
+        if (net->set->listeners[i].tls.is_on) {
+            net->env->ops->hold_listener(net->env, ports->v[i].listener, is_held);
+        }
+    }
+}
+
 void knet_unlisten(struct knet *net, const struct klistening *ports)
 {
     for (size_t i = 0; i < ports->n; i++) {

@@ -14,6 +14,7 @@ struct klistening {
         uint16_t port;     // that was bound
     } v[KLISTENERS_MAX];   // in the order of the settings
     size_t n;
+    bool holds_tls;
 };
 
 // Finds the address to listen on. It may block, so it is called before the loop runs.
@@ -21,5 +22,7 @@ must_check enum err klistener_resolve(struct env *env, const struct klistener *l
                                       struct net_addr *at);
 // Opens all ports. On failure a line has been logged that says what to do.
 must_check enum err knet_listen(struct knet *net, struct klistening *ports);
+// While the ports with TLS are held, their new connections wait before the handshake.
+void knet_hold_tls(struct knet *net, struct klistening *ports, bool is_held);
 void knet_unlisten(struct knet *net, const struct klistening *ports);
 void knet_on_accept(struct knet *net, const struct klistening *ports, const struct env_event *ev);

@@ -76,6 +76,7 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     enum err e = kauth_init(&b->auth, &b->loop, &b->meta);
     b->auth.certificates.quorum_env = parts->quorum ? parts->quorum->env : NULL;
     e = e ? e : knet_listen(&b->net, &b->listening);
+    knet_hold_tls(&b->net, &b->listening, true);
     kmetrics_open(b);
     *to = b;
     if (e) {
@@ -261,6 +262,16 @@ static void on_update(struct kbroker *b, struct kcluster_update *n)
 
 // ---- events
 
+// The metadata may name other stores than server.properties. An earlier handshake could admit a
+// client whose issuer is no longer trusted, or refuse a right one, which Java takes as final.
+static void release_tls(struct kbroker *b)
+{
+    if (b->listening.holds_tls && b->meta.ready && !b->auth.certificates.jobs &&
+        !kloop_is_stopping(&b->loop)) {
+        knet_hold_tls(&b->net, &b->listening, false);
+    }
+}
+
 // False: the event is not about a connection that this broker has made.
 static bool deliver_to_peers(struct kbroker *b, const struct env_event *ev)
 {
@@ -293,6 +304,7 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
         } else if (!kstore_on_job(&b->store, ev->job) && !kauth_on_job(&b->auth, ev->job)) {
             on_update(b, kcluster_update_of(ev->job));
         }
+        release_tls(b);
         break;
     case ENV_STOP:
         resign(b);

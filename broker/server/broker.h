@@ -5,7 +5,7 @@
 // Everything but the jobs of broker/store and broker/auth runs on the event loop.
 //
 // The broker listens from the start, so that a port in use is noticed at once. It reads requests
-// only after the update KCLUSTER_READY.
+// and begins handshakes of TLS only after the update KCLUSTER_READY.
 #pragma once
 
 #include "broker/base/update.h"

@@ -215,6 +215,7 @@ static void on_job_done(struct env_uv *e, struct polled *p, uint32_t events)
 static const struct env_ops ops = {
     .listen = listener_open,
     .unlisten = listener_close,
+    .hold_listener = listener_hold,
     .dial = dial_begin,
     .undial = dial_forget,
     .resolve = names_resolve,

@@ -32,6 +32,7 @@ struct listener {
     uint32_t id;
     struct listener *twin; // the other socket of the same listener, or NULL
     bool any;              // bound to every address, so the local one differs per connection
+    bool is_held;
     enum env_security security;
     struct net_addr bound;
 };
@@ -66,7 +67,7 @@ static void rest_or_listen(struct env_uv *e, bool rest)
 {
     for (size_t i = 0; i < e->listeners_n; i++) {
         for (struct listener *l = e->listeners[i]; l; l = l->twin) {
-            must(poller_watch(&e->poller, &l->poll, rest ? 0 : EPOLLIN));
+            must(poller_watch(&e->poller, &l->poll, rest || l->is_held ? 0 : EPOLLIN));
         }
     }
 }
@@ -316,6 +317,16 @@ enum err listener_open(struct env *env, const struct net_addr *at, enum env_secu
         l->security = security;
     }
     return ERR_OK;
+}
+
+void listener_hold(struct env *env, uint32_t listener, bool is_held)
+{
+    struct env_uv *e = env_uv_of(env);
+    must(listener < e->listeners_n);
+    for (struct listener *l = e->listeners[listener]; l; l = l->twin) {
+        l->is_held = is_held;
+        must(poller_watch(&e->poller, &l->poll, is_held ? 0 : EPOLLIN));
+    }
 }
 
 void listener_close(struct env *env, uint32_t listener)

@@ -2,8 +2,10 @@
 """Key stores and trust stores that AlterConfigs changes while the broker runs."""
 import contextlib
 import os
+import socket
 import ssl
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import kwire
 import nodes
@@ -105,7 +107,7 @@ def test_one_listener_changes(tmp_path, ca):
         assert alter(b, "outer", {LOCATION: second}) == ""
         assert shown(b.outer, ca) == certificate_in(second)
         b.restart(kill=True)
-        await_certificate(b, b.outer, ca, second)
+        assert shown(b.outer, ca) == certificate_in(second)
         os.rename(second, second + ".away")
         b.restart().wait_logged("listener OUTER cannot use the stores that were set at run time")
         os.rename(second + ".away", second)
@@ -169,6 +171,40 @@ def test_another_issuer_of_clients_and_other_names(tmp_path, ca):
         assert not admits(b.outer, ca, ca.first) and admits(b.inner, ca, ca.first)
         assert alter(b, "outer", {"ssl.truststore.certificates": None, LOCATION: None}) == ""
         poll_until(lambda: admits(b.outer, ca, ca.first), 10, b.log)
+
+
+def test_no_handshake_with_the_former_stores_after_a_restart(tmp_path, ca, make_server):
+    """The client connects as soon as the port is open, which is before the metadata are read."""
+    zk, second = make_server({"tickTime": 500}), renewed(ca, "second")
+    context = ssl.create_default_context(cafile=ca.trust)
+    context.load_cert_chain(ca.first)
+
+    def first_shown():
+        with contextlib.suppress(ConnectionRefusedError), context.wrap_socket(
+                socket.create_connection(("127.0.0.1", b.outer), 30),
+                server_hostname="127.0.0.1") as conn:
+            return conn.getpeercert(binary_form=True)
+        return None
+
+    with serving(tmp_path, ca, zookeeper=zk.hosts) as b, ThreadPoolExecutor() as pool:
+        assert alter(b, "outer", {LOCATION: second}) == ""
+        b.kill()
+        early = pool.submit(poll_until, first_shown, 10, b.log, every_s=0)
+        b.start()
+        assert early.result() == certificate_in(second)
+
+
+def test_keys_of_a_listener_that_is_gone_can_be_written_back(tmp_path, ca):
+    """kafka-configs before 4.0 sends all stored keys with each change."""
+    with serving(tmp_path, ca) as b:
+        for name in ("", "0"):
+            assert alter(b, "outer", {LOCATION: ca.first}, name) == ""
+        b.settings["listeners"] = b.settings["listeners"].rpartition(",")[0]
+        b.restart()
+        values = {f"listener.name.outer.{LOCATION}": ca.first, "log.retention.ms": "100000000"}
+        for name in ("", "0"):
+            assert alter(b, "", values, name) == ""
+            assert "no such listener" in alter(b, "outer", {TRUST: ca.trust}, name)
 
 
 def test_secrets_in_an_external_service(tmp_path, ca, make_server):
@@ -237,6 +273,10 @@ def test_secrets_need_a_closed_controller_listener(tmp_path, ca):
         c.start()
         assert "give that listener a login" in alter(node, "ssl", as_pem(second), name="1")
         assert alter(node, "ssl", {LOCATION: second}, name="1") == ""
+        node.properties["password.encoder.secret"] = "first-secret"
+        node.restart()
+        assert alter(node, "ssl", as_pem(second) | {LOCATION: None}, name="1") == ""
+        assert "no effect" not in node.log(0)
         c.stop()
 
 
