@@ -109,6 +109,8 @@ static struct consumer_group_heartbeat_request *heartbeat_of(const struct assign
 static const void *ask_consumer(struct assignee *a, struct arena *mem)
 {
     bool joins = a->state == ASSIGNEE_JOINS;
+    a->sends_all |= a->is_unanswered; // like real clients after any failure
+    a->is_unanswered = true;
     struct consumer_group_heartbeat_request *q = heartbeat_of(a, mem, joins ? 0 : a->epoch);
     if (joins || a->sends_all) {
         subscribe(a, mem, q);
@@ -130,6 +132,7 @@ static const void *ask_consumer(struct assignee *a, struct arena *mem)
 static int16_t take_consumer(struct assignee *a, const struct consumer_group_heartbeat_response *r)
 {
     int16_t e = r->error_code;
+    a->is_unanswered = false;
     if (e == KERR_UNKNOWN_MEMBER_ID || e == KERR_FENCED_MEMBER_EPOCH ||
         e == KERR_GROUP_ID_NOT_FOUND) {
         a->state = ASSIGNEE_JOINS;

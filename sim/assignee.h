@@ -36,6 +36,7 @@ struct assignee {
     int32_t epoch; // or generation
     enum { ASSIGNEE_JOINS, ASSIGNEE_SYNCS, ASSIGNEE_STAYS } state;
     bool sends_all, sends_owned; // in its next ConsumerGroupHeartbeat
+    bool is_unanswered;          // its last heartbeat of the consumer protocol
     uint64_t owned, assigned, claimed;
     int64_t sent_ms, lease_ms;
     struct assignee_plan { // what a classic leader assigns
