@@ -29,7 +29,7 @@ enum { SEEDS = 40, STEPS = 1500, CLIENTS = 6, STATICS = 2, TOPICS = 3, TIMEOUT_M
 
 struct client {
     struct assignee member;
-    char instance[16];
+    char instance[24];
     struct kask *ask; // whose response it awaits
     bool is_down;
     bool may_be_refused; // by the migration policy, when it asked

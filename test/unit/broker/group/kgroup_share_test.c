@@ -462,7 +462,7 @@ static void test_a_partition_counts_for_each_of_its_members(void **state)
     c.r.config.share.members_max = CROWD + 2;
     c.r.config.share.assignment_ms = 1000;
     for (int t = 1; t <= POOLS; t++) {
-        char name[8];
+        char name[16];
         snprintf(name, sizeof(name), "%d", t);
         kgroup_rig_topic(&c.r, name, (uint8_t)t, 1);
     }

@@ -513,7 +513,7 @@ static void test_the_letters_of_many_groups_take_turns(void **state)
     begin("", 0);
     produce(0, 1, 1);
     for (int i = 0; i < N; i++) {
-        static char name[8];
+        static char name[16];
         snprintf(name, sizeof(name), "g%d", i);
         group = name;
         krig_tell_setting(r, arena_fmt(&r->mem, "groups/%s", group),
