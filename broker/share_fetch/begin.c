@@ -49,7 +49,7 @@ static int16_t find_session(struct kshare_fetch *f)
     s = f->session = s ? s : kshare_session_new(f->rt, q->group_id, q->member_id);
     if (s && opens) {
         reopen(s);
-        s->connection = f->connection;
+        kshare_session_bind(s, f->connection);
     }
     if (s) {
         s->fetch = f;
@@ -181,6 +181,7 @@ int16_t kshare_fetch_begin(struct kshares *rt, struct kshare_fetch *f)
         forget_partitions(f);
     }
     f->room = room_of(f);
+    f->records_max = q->max_records < KSHARE_FETCH_RECORDS ? q->max_records : KSHARE_FETCH_RECORDS;
     f->deadline = mono_add_ms(rt->env->now, q->max_wait_ms);
     ktimer_init(&f->timer, on_timer, f);
     kshare_fetch_set_due(f);

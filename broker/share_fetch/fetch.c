@@ -80,7 +80,7 @@ static bool is_short(const struct kshare_fetch *f, const struct kshare_partition
     const struct klisting *l = p->listing;
     int64_t listed = l->end - supply.first, bytes = (int64_t)klisting_bytes(l, from);
     return (!f->has_looked || bytes < f->request->min_bytes) && listed < supply.n &&
-           listed < f->request->max_records && bytes < (int64_t)f->room &&
+           listed < f->records_max && bytes < (int64_t)f->room &&
            (from != l->batches || l->end == l->work.read.limit);
 }
 
@@ -115,7 +115,7 @@ static void look_at(struct kshare_fetch *f, struct kshare_slot *x, struct outloo
 
 static bool is_full(const struct kshare_fetch *f, const struct outlook *o)
 {
-    return o->records >= f->request->max_records || o->slots == KSHARE_FETCH_PARTITIONS;
+    return o->records >= f->records_max || o->slots == KSHARE_FETCH_PARTITIONS;
 }
 
 // An error ends the wait, because the member must act.
@@ -147,9 +147,14 @@ static void fetch_records(struct kshare_fetch *f)
 {
     struct mono now = f->rt->env->now;
     struct outlook o = {.patience = now};
+    // The listings may have expired during the wait, so the last look waits for reads, too.
+    if (!f->is_late && f->deadline.ns <= now.ns) {
+        f->is_late = true;
+        f->has_looked = false;
+    }
     look(f, &o);
     bool is_reading = o.patience.ns > now.ns;
-    bool must_respond = f->must_respond || f->deadline.ns <= now.ns || f->request->min_bytes <= 0 ||
+    bool must_respond = f->must_respond || f->is_late || f->request->min_bytes <= 0 ||
                         TAILQ_EMPTY(&f->session->slots);
     bool has_enough =
         o.listed_n && (o.bytes >= f->request->min_bytes || o.has_more || is_full(f, &o));

@@ -16,6 +16,9 @@ enum { KSHARE_EPOCH_OPENS = 0, KSHARE_EPOCH_CLOSES = -1 };
 enum kshare_mode { KSHARE_MODE_BATCHES, KSHARE_MODE_EXACT }; // share.acquire.mode
 enum { KSHARE_MEMBER_ID_MAX = 36 };
 enum { KSHARE_FETCH_PARTITIONS = 128 }; // with records in one response
+// In one response, before rounding. Their acknowledgements must fit into one request, even if each
+// record has a range of its own.
+enum { KSHARE_FETCH_RECORDS = KLIMIT_REQUEST_ITEMS / 5 };
 
 struct kshare_fetch {
     // Set by the caller, who zeroes the rest.
@@ -38,8 +41,10 @@ struct kshare_fetch {
     int32_t reported_n;
     int32_t unconfirmed; // slots whose acknowledgements are not yet durable
     size_t room;         // the most bytes of records; 0: the request wants none
-    bool must_respond;   // it does not wait for records
-    bool has_looked;     // for records
+    int32_t records_max;
+    bool must_respond; // it does not wait for records
+    bool has_looked;   // for records. It is cleared once, at the deadline
+    bool is_late;      // the deadline has passed
     struct mono first_look, deadline;
     struct ktimer timer;
     bool is_due;

@@ -378,7 +378,7 @@ static struct kshare_partition *new_partition(const struct kshare_slot *x, struc
 
 // Nobody tells the leader when a group is reset or deleted. That needs a group without members, but
 // the session of a former member may keep the partition loaded. So a new member has the state read
-// again, if that loses nothing.
+// again, if that loses nothing. The members that this detaches are not new when they return.
 static bool may_be_stale(const struct kshare_partition *p)
 {
     return p->is_loaded && kshare_is_durable(&p->core) && p->core.expiry.ns == INT64_MAX &&
@@ -389,7 +389,7 @@ int16_t kshare_partition_join(struct kshare_slot *x, struct kreplica *replica)
 {
     struct kshares *rt = x->session->rt;
     struct kshare_partition *p = kshare_partition_get(x);
-    if (p && may_be_stale(p)) {
+    if (p && !x->was_attached && may_be_stale(p)) {
         drop(p, KERR_NONE);
         p = NULL;
     }

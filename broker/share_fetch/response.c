@@ -20,14 +20,18 @@ static struct allowance allowance_of(const struct kshare_fetch *f)
 {
     bool is_short = f->copies_files && kbudget_responses_are_short(&f->rt->loop->budget);
     size_t room = is_short && f->room > KBUDGET_SMALL ? KBUDGET_SMALL : f->room;
-    return (struct allowance){f->request->max_records, room, !is_short};
+    return (struct allowance){f->records_max, room, !is_short};
 }
 
 static void acquire(struct kshare_fetch *f, struct kshare_slot *x, struct allowance *left)
 {
     struct kshare_partition *p = x->partition;
     const struct klisting *l = p->listing;
-    const struct kshare_batch *from = klisting_find(l, kshare_partition_supply(p).first);
+    struct kshare_supply supply = kshare_partition_supply(p);
+    if (!supply.n) { // an earlier partition of this fetch has used up the memory for ranges
+        return;
+    }
+    const struct kshare_batch *from = klisting_find(l, supply.first);
     must(from);
     struct kshare_acquisition q = {.member = f->session->member,
                                    .now = f->rt->env->now,
@@ -135,7 +139,7 @@ bool kshare_fetch_respond(struct kshare_fetch *f, struct kshare_slot *const *slo
     for (int32_t i = 0; i < n && left.records > 0; i++) {
         acquire(f, slots[i], &left);
     }
-    if (left.records == q->max_records && !may_be_empty) {
+    if (left.records == f->records_max && !may_be_empty) {
         return false;
     }
     int64_t lock_ms = n ? slots[0]->partition->config.lock_ms

@@ -61,6 +61,7 @@ void kshare_slot_attach(struct kshare_slot *x, struct kshare_partition *p)
     x->partition = p;
     if (p) {
         TAILQ_INSERT_TAIL(&p->slots, x, partition_link);
+        x->was_attached = true;
     }
 }
 
@@ -161,9 +162,16 @@ struct kshare_session *kshare_session_new(struct kshares *rt, struct slice group
     TAILQ_INIT(&s->slots);
     TAILQ_INIT(&s->ready);
     knames_put(&rt->sessions, &s->key);
-    TAILQ_INSERT_TAIL(&rt->all_sessions, s, link);
+    LIST_INSERT_HEAD(kshares_bucket(rt, s->connection), s, link);
     rt->bytes += sizeof(*s) + key.n;
     return s;
+}
+
+void kshare_session_bind(struct kshare_session *s, uint64_t connection)
+{
+    s->connection = connection;
+    LIST_REMOVE(s, link);
+    LIST_INSERT_HEAD(kshares_bucket(s->rt, connection), s, link);
 }
 
 void kshare_session_release(struct kshare_session *s)
@@ -189,7 +197,7 @@ void kshare_session_free(struct kshare_session *s)
     }
     knames_fini(&s->table);
     knames_del(&rt->sessions, &s->key);
-    TAILQ_REMOVE(&rt->all_sessions, s, link);
+    LIST_REMOVE(s, link);
     rt->bytes -= sizeof(*s) + s->key.name.n;
     mem_free(s);
 }

@@ -20,6 +20,7 @@ struct kshare_slot {
     struct kshare_session *session;
     struct kshare_partition *partition; // NULL: not attached
     bool is_fetched;                    // otherwise it only has records that are not acknowledged
+    bool was_attached;
     bool is_ready, is_waiting;
     bool awaits_read; // it waits, and is woken when the partition's read ends
     int16_t error;    // for the next response
@@ -46,7 +47,7 @@ struct kshare_session {
     struct kshare_fetch *fetch; // NULL: none is in flight
     struct knames table;
     struct kshare_slots slots, ready;
-    TAILQ_ENTRY(kshare_session) link;
+    LIST_ENTRY(kshare_session) link; // in kshares.by_connection
     uint8_t text[];
 };
 
@@ -55,6 +56,7 @@ struct kshare_session *kshare_session_get(struct kshares *rt, struct slice group
 // Returns NULL if there are too many sessions.
 struct kshare_session *kshare_session_new(struct kshares *rt, struct slice group,
                                           struct slice member_id);
+void kshare_session_bind(struct kshare_session *s, uint64_t connection); // it ends with that one
 void kshare_session_release(struct kshare_session *s); // all records of the member
 void kshare_session_free(struct kshare_session *s);    // releases them, too
 

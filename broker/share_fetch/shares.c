@@ -8,7 +8,6 @@ void kshares_init(struct kshares *rt)
 {
     knames_init(&rt->sessions, rt->env->seed);
     knames_init(&rt->partitions, rt->env->seed);
-    TAILQ_INIT(&rt->all_sessions);
     TAILQ_INIT(&rt->due_fetches);
     TAILQ_INIT(&rt->due_partitions);
     TAILQ_INIT(&rt->listings);
@@ -66,8 +65,9 @@ static void end_session(struct kshare_session *s, int16_t error)
 
 void kshares_on_closed(struct kshares *rt, uint64_t connection)
 {
-    for (struct kshare_session *s = TAILQ_FIRST(&rt->all_sessions), *next; s; s = next) {
-        next = TAILQ_NEXT(s, link);
+    for (struct kshare_session *s = LIST_FIRST(kshares_bucket(rt, connection)), *next; s;
+         s = next) {
+        next = LIST_NEXT(s, link);
         if (s->connection == connection) {
             end_session(s, KERR_SHARE_SESSION_NOT_FOUND);
         }
@@ -88,8 +88,10 @@ void kshares_on_metadata(struct kshares *rt, const struct kmetadata_delta *d)
         kshare_partition_set_due((struct kshare_partition *)p);
     }
     bool ends = d->features && !rt->meta->features.levels[KFEATURE_SHARE];
-    for (struct kshare_session *s = TAILQ_FIRST(&rt->all_sessions), *next; ends && s; s = next) {
-        next = TAILQ_NEXT(s, link);
-        end_session(s, KERR_UNSUPPORTED_VERSION);
+    for (size_t i = 0; ends && i < KSHARES_BUCKETS; i++) {
+        for (struct kshare_session *s = LIST_FIRST(&rt->by_connection[i]), *next; s; s = next) {
+            next = LIST_NEXT(s, link);
+            end_session(s, KERR_UNSUPPORTED_VERSION);
+        }
     }
 }

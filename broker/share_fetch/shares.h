@@ -14,6 +14,9 @@
 #include "broker/replica/manager.h"
 #include "broker/share/kshare.h"
 
+enum { KSHARES_BUCKETS = 256 };
+LIST_HEAD(kshare_sessions, kshare_session);
+
 struct kshares {
     struct env *env;
     struct kloop *loop;
@@ -23,7 +26,7 @@ struct kshares {
     struct kcoordinators *coordinators;
 
     struct knames sessions, partitions;
-    TAILQ_HEAD(, kshare_session) all_sessions;
+    struct kshare_sessions by_connection[KSHARES_BUCKETS];
     TAILQ_HEAD(, kshare_fetch) due_fetches;
     TAILQ_HEAD(, kshare_partition) due_partitions;
     TAILQ_HEAD(, klisting) listings; // that are complete, oldest first
@@ -42,6 +45,12 @@ void kshares_run(struct kshares *rt);  // in each round
 void kshares_on_metadata(struct kshares *rt, const struct kmetadata_delta *d);
 // Ends the sessions that a connection has opened, and releases their records.
 void kshares_on_closed(struct kshares *rt, uint64_t connection);
+
+// Returns the list that has the sessions of a connection, among others.
+static inline struct kshare_sessions *kshares_bucket(struct kshares *rt, uint64_t connection)
+{
+    return &rt->by_connection[connection % KSHARES_BUCKETS];
+}
 
 static inline bool kshares_are_due(const struct kshares *rt)
 {

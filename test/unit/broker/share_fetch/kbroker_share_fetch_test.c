@@ -14,6 +14,7 @@
 #include "broker/share_fetch/fetch.h"
 #include "broker/wire/batch.h"
 #include "test/support/kbroker_rig.h"
+#include "test/support/plog_kit.h"
 
 #define STATE_TOPIC "__share_group_state"
 
@@ -27,7 +28,7 @@ static const char *group; // of the next request
 struct member {
     const char *id;
     uint32_t conn;
-    int32_t epoch, partitions, max_records;
+    int32_t epoch, partitions, max_records, min_bytes, wait_ms;
 };
 
 static void tell_cluster(void)
@@ -89,7 +90,12 @@ static void produce(int32_t partition, int records, size_t size)
 
 static struct member join(const char *id)
 {
-    return (struct member){.id = id, .conn = krig_connect(r), .partitions = 1, .max_records = 1};
+    return (struct member){.id = id,
+                           .conn = krig_connect(r),
+                           .partitions = 1,
+                           .max_records = 1,
+                           .min_bytes = 1,
+                           .wait_ms = WAIT_MS};
 }
 
 // Acknowledges a range of partition 0, unless the type is NO_ACK. The round does not end.
@@ -102,8 +108,8 @@ static void send_fetch(struct member *m, int64_t first, int64_t last, int8_t typ
     struct share_fetch_request q = {.group_id = slice_str(group),
                                     .member_id = slice_str(m->id),
                                     .share_session_epoch = m->epoch,
-                                    .max_wait_ms = WAIT_MS,
-                                    .min_bytes = 1,
+                                    .max_wait_ms = m->wait_ms,
+                                    .min_bytes = m->min_bytes,
                                     .max_bytes = 1 << 20,
                                     .max_records = m->max_records,
                                     .batch_size = m->max_records,
@@ -145,7 +151,7 @@ static const char *receive(const struct member *m)
 {
     krig_turn(r);
     if (!krig_has_answer(r, m->conn)) {
-        krig_pass_ms(r, WAIT_MS);
+        krig_pass_ms(r, m->wait_ms);
     }
     const struct share_fetch_response *a = last_response =
         krig_answer(r, m->conn, KAPI_share_fetch, VERSION, 1);
@@ -263,6 +269,30 @@ static void test_locks_stay_while_the_coordinator_is_away(void **state)
     assert_string_equal(receive(&a), "[0] 1-1:2");
 }
 
+static void test_a_full_disk_confirms_nothing_and_loses_nothing(void **state)
+{
+    (void)state;
+    begin("", 0);
+    produce(0, 2, 1);
+    struct member a = join("a");
+    assert_string_equal(fetch(&a), "[0] 0-1:1");
+    crashdisk_set_capacity(r->f->disk, crashdisk_used(r->f->disk));
+    send_fetch(&a, 1, 1, KSHARE_ACCEPT);
+    for (int i = 0; i < 2 * KSHARE_STATE_RETRIES_MS / 500 && !krig_has_answer(r, a.conn); i++) {
+        krig_pass_ms(r, 500);
+    }
+    assert_string_equal(receive(&a), " ack COORDINATOR_NOT_AVAILABLE");
+    crashdisk_set_capacity(r->f->disk, UINT64_MAX);
+    for (int i = 0; i < 2 * LOCK_MS / 1000; i++) {
+        krig_pass_ms(r, 1000);
+    }
+    krig_crash(r, false);
+    tell_cluster();
+    a = join("a");
+    a.max_records = 10;
+    assert_string_equal(fetch(&a), "[0] 0-0:2");
+}
+
 static void test_a_reset_is_noticed_by_a_write_or_a_new_member(void **state)
 {
     (void)state;
@@ -278,7 +308,47 @@ static void test_a_reset_is_noticed_by_a_write_or_a_new_member(void **state)
     assert_string_equal(fetch(&b), "[0] 0-1:1");
 }
 
+static void test_slow_members_do_not_make_each_other_read_the_state_again(void **state)
+{
+    (void)state;
+    begin("", 0);
+    struct member m[] = {join("a"), join("b")};
+    int64_t before = end_of(STATE_TOPIC);
+    for (int i = 0; i < 6; i++) {
+        assert_string_equal(fetch(&m[i % 2]), "");
+        krig_pass_ms(r, 1000);
+    }
+    assert_int_equal(end_of(STATE_TOPIC), before + 2);
+}
+
 // ---- the cluster
+
+static void test_locks_and_waits_outlast_a_move_to_another_directory(void **state)
+{
+    (void)state;
+    begin("log.dirs=/a,/b", 0);
+    produce(0, 1, 20000);
+    produce(0, 1, 20000);
+    struct member a = join("a"), b = join("b");
+    assert_string_equal(fetch(&a), "[0] 0-0:1");
+    const struct kstore_log *log = &kreplica_get(&r->b->replicas, SLICE_LIT("t"), 0)->log;
+    for (int i = 1; i <= 2; i++) {
+        bool is_in_a = log->dir == 0;
+        struct alter_replica_log_dirs_request_dir_topic t = {SLICE_LIT("t"), &(int32_t){0}, 1};
+        struct alter_replica_log_dirs_request_dir to = {slice_str(is_in_a ? "/b" : "/a"), &t, 1};
+        send_fetch(&b, 0, 0, NO_ACK);
+        krig_ask(r, admin, KAPI_alter_replica_log_dirs, 2, 1,
+                 &(struct alter_replica_log_dirs_request){&to, 1});
+        krig_answer(r, admin, KAPI_alter_replica_log_dirs, 2, 1);
+        krig_pass_ms(r, 100);
+        assert_int_equal(log->dir, is_in_a);
+        if (i == 2) {
+            produce(0, 1, 20000);
+        }
+        assert_string_equal(receive(&b), arena_fmt(&r->mem, "[0] %d-%d:1", i, i));
+    }
+    assert_string_equal(exchange(&a, 0, 0, KSHARE_RELEASE), "[0] 0-0:2");
+}
 
 static void test_locks_outlast_only_the_next_epoch_of_the_same_leader(void **state)
 {
@@ -367,6 +437,76 @@ static void test_one_read_serves_many_fetches_from_the_file(void **state)
     krig_pass_ms(r, LOCK_MS);
     assert_int_equal(r->b->shares.listings_n, 0);
     assert_string_equal(fetch(&a), "[0] 0-3:2");
+}
+
+static void test_a_long_wait_for_min_bytes_ends_with_the_records_that_exist(void **state)
+{
+    (void)state;
+    begin("", 0);
+    produce(0, 1, 1);
+    struct member a = join("a");
+    a.max_records = 10;
+    a.min_bytes = 10000;
+    a.wait_ms = 10000; // a listing does not live so long
+    assert_string_equal(fetch(&a), "[0] 0-0:1");
+}
+
+static void test_memory_for_ranges_runs_short_within_a_fetch(void **state)
+{
+    (void)state;
+    begin("", 0);
+    struct member a = join("a"), b = join("b");
+    a.partitions = b.partitions = b.max_records = 2;
+    produce(1, 1, 1);
+    assert_string_equal(fetch(&a), "[1] 0-0:1");
+    produce(0, 1, 1);
+    produce(1, 1, 1);
+    size_t *runs = &r->b->shares.tally.runs;
+    size_t bytes = kbudget_share(r->b->loop.budget.memory_limit, KLIMIT_SHARE_RANGES_BYTES);
+    size_t of_others = bytes / sizeof(struct kshare_run) - *runs;
+    *runs += of_others;
+    assert_string_equal(fetch(&b), "[0] 0-0:1");
+    *runs -= of_others;
+    assert_string_equal(fetch(&b), "[1] 1-1:1");
+}
+
+static void test_a_response_has_no_more_records_than_a_request_can_acknowledge(void **state)
+{
+    (void)state;
+    begin("", 0);
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        produce(i, KSHARE_FETCH_RECORDS / 2, 0);
+    }
+    struct member a = join("a");
+    a.partitions = PARTITIONS;
+    a.max_records = INT32_MAX;
+    assert_string_equal(fetch(&a), "[0] 0-19999:1[1] 0-19999:1");
+    assert_string_equal(fetch(&a), "[2] 0-19999:1");
+}
+
+// A compressed message has only its last offset, so the gap before it counts as its records.
+static void test_a_log_in_the_old_formats_is_delivered(void **state)
+{
+    (void)state;
+    r = krig_new("");
+    struct buf b = {0};
+    pkit_messages(&b, 0, KBATCH_PLAIN, 0, 2);
+    pkit_messages(&b, 1, KBATCH_LZ4, 2, 10);
+    pkit_messages(&b, 1, KBATCH_LZ4, 20, 10);
+    fake_env_plant(r->f, PKIT_LOG "/00000000000000000000.log", buf_slice(&b));
+    buf_fini(&b);
+    group = "g";
+    tell_cluster();
+    initialize(0, 1, 1);
+    produce(0, 1, 1);
+    struct member a = join("a");
+    assert_string_equal(fetch(&a), "[0] 1-1:1");
+    assert_string_equal(exchange(&a, 1, 1, KSHARE_ACCEPT), "[0] 2-11:1");
+    assert_string_equal(fetch(&a), "[0] 12-29:1");
+    assert_string_equal(fetch(&a), "[0] 30-30:1");
+    krig_pass_ms(r, 5000); // the next listing begins inside a message
+    assert_string_equal(exchange(&a, 25, 26, KSHARE_RELEASE), "[0] 25-26:2");
+    assert_string_equal(exchange(&a, 21, 21, KSHARE_RELEASE), "[0] 21-21:2");
 }
 
 static void test_compaction_removes_released_and_new_records(void **state)
@@ -519,7 +659,12 @@ static void test_the_letters_of_many_groups_take_turns(void **state)
         krig_tell_setting(r, arena_fmt(&r->mem, "groups/%s", group),
                           "errors.deadletterqueue.topic.name", "dlq.t");
         initialize(0, 1, 0);
-        struct member a = {.id = "a", .conn = admin, .partitions = 1, .max_records = 1};
+        struct member a = {.id = "a",
+                           .conn = admin,
+                           .partitions = 1,
+                           .max_records = 1,
+                           .min_bytes = 1,
+                           .wait_ms = WAIT_MS};
         assert_string_equal(fetch(&a), "[0] 0-0:1");
         a.max_records = 0;
         assert_string_equal(exchange(&a, 0, 0, KSHARE_REJECT), "");
@@ -579,11 +724,18 @@ int main(void)
         TEST(test_acknowledgements_wait_for_one_common_write),
         TEST(test_a_crash_keeps_confirmed_states_and_the_chosen_start),
         TEST(test_locks_stay_while_the_coordinator_is_away),
+        TEST(test_a_full_disk_confirms_nothing_and_loses_nothing),
         TEST(test_a_reset_is_noticed_by_a_write_or_a_new_member),
+        TEST(test_slow_members_do_not_make_each_other_read_the_state_again),
+        TEST(test_locks_and_waits_outlast_a_move_to_another_directory),
         TEST(test_locks_outlast_only_the_next_epoch_of_the_same_leader),
         TEST(test_a_deleted_topic_and_a_lowered_level_end_a_wait),
         TEST(test_waiting_members_and_partitions_take_turns),
         TEST(test_one_read_serves_many_fetches_from_the_file),
+        TEST(test_a_long_wait_for_min_bytes_ends_with_the_records_that_exist),
+        TEST(test_memory_for_ranges_runs_short_within_a_fetch),
+        TEST(test_a_response_has_no_more_records_than_a_request_can_acknowledge),
+        TEST(test_a_log_in_the_old_formats_is_delivered),
         TEST(test_compaction_removes_released_and_new_records),
         TEST(test_more_locks_wake_a_waiting_member),
         TEST(test_a_second_connection_takes_over_a_session),
