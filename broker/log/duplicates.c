@@ -35,21 +35,16 @@ static enum err look(struct folder *f)
     return e && e != ERR_NOTFOUND ? e : plog_topic_id_check(env, f->path, no_id, f->topic_id);
 }
 
-static enum err rename_folder(struct plog_dir *d, const char *from, const char *to)
-{
-    enum err e = d->env->ops->rename(d->env, from, to);
-    return e ? e : d->env->ops->sync_dir(d->env, d->path);
-}
-
 // The move had not reached its commit point. Its offsets in the checkpoints count for nothing.
 static enum err withdraw(const struct folder *f)
 {
+    struct env *env = f->dir->env;
     char name[PLOG_NAME_MAX + 64], to[PLOG_PATH_MAX];
     snprintf(name, sizeof(name), "%s-%d.%016llx%016llx" PLOG_FUTURE, f->entry->topic,
-             f->entry->partition, (unsigned long long)f->dir->env->wall.ms,
-             (unsigned long long)f->dir->env->seed);
+             f->entry->partition, (unsigned long long)env->wall.ms, (unsigned long long)env->seed);
     plog_path(to, f->dir->path, name, "");
-    enum err e = rename_folder(f->dir, f->path, to);
+    enum err e = env->ops->rename(env, f->path, to);
+    e = e ? e : env->ops->sync_dir(env, f->dir->path);
     return e || plog_folder_note_future(f->dir, name) ? e : ERR_INVALID;
 }
 
@@ -90,39 +85,58 @@ static enum err compare(struct plog_dir *one, struct plog_dir *other)
 
 // ---- the copies of moves
 
-static enum err has_log(struct plog_dir *d, const struct plog_future *f, bool *has)
+// Adds the size of the log in f->dir to *bytes, if the copy may have been made from it.
+static enum err find_original(struct folder *f, const struct folder *copy, bool *has,
+                              uint64_t *bytes)
 {
-    char path[PLOG_PATH_MAX];
-    const struct plog_entry *entry = plog_dir_entry(d, slice_str(f->topic), f->partition, false);
-    if (!entry) {
-        return ERR_OK;
+    enum err e = f->entry ? look(f) : ERR_OK;
+    if (e || !f->exists || are_of_two_topics(f, copy)) {
+        return e;
     }
-    plog_dir_path(d, entry, path);
-    return plog_folder_probe(d->env, path, has);
+    *has = true;
+    return plog_folder_add_bytes(f->dir->env, f->path, bytes);
 }
 
-// A copy without its original may be all that is left of the records. It must not be taken for a
-// copy of the empty log that is created in the original's place.
-static enum err set_orphans_aside(struct plog_dir *const *dirs, size_t n, struct plog_dir *d)
+// A move that resumes discards its copy. But the copy may be all that is left of the records: the
+// original may be missing, or an earlier start may have created a new log in its place. A log that
+// was only trimmed looks the same, and then the copy is kept without need. *why is NULL if the move
+// may resume.
+static enum err judge(struct plog_dir *const *dirs, size_t n, struct plog_dir *d,
+                      const struct plog_future *f, const char **why)
+{
+    struct folder copy = {.dir = d};
+    uint64_t copied = 0, bytes = 0;
+    bool has = false;
+    plog_path(copy.path, d->path, f->name, PLOG_FUTURE);
+    enum err e = plog_folder_add_bytes(d->env, copy.path, &copied);
+    e = e || !copied ? e : plog_topic_id_check(d->env, copy.path, no_id, copy.topic_id);
+    if (e) {
+        *why = "it cannot be read";
+        return ERR_OK;
+    }
+    for (size_t i = 0; i < n && !e; i++) {
+        struct folder log = {.dir = dirs[i],
+                             .entry =
+                                 plog_dir_entry(dirs[i], slice_str(f->topic), f->partition, false)};
+        e = find_original(&log, &copy, &has, &bytes);
+    }
+    *why = !has                 ? "its original is not in log.dirs"
+           : bytes < copied / 2 ? "its original is much smaller"
+                                : NULL;
+    return e;
+}
+
+static enum err keep_orphans(struct plog_dir *const *dirs, size_t n, struct plog_dir *d)
 {
     enum err e = ERR_OK;
     for (size_t k = d->futures_n; k-- > 0 && !e;) {
-        char from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
-        bool has = false;
-        for (size_t i = 0; i < n && !e && !has; i++) {
-            e = has_log(dirs[i], &d->futures[k], &has);
+        const char *why;
+        e = judge(dirs, n, d, &d->futures[k], &why);
+        if (!e && why) {
+            e = plog_folder_keep_copy(d, d->futures[k].name, why);
+            e = e == ERR_NOSPACE ? ERR_OK : e; // it is left alone, and a full disk can still serve
+            d->futures[k] = d->futures[--d->futures_n];
         }
-        if (e || has) {
-            continue;
-        }
-        plog_path(from, d->path, d->futures[k].name, PLOG_FUTURE);
-        plog_path(to, d->path, d->futures[k].name, PLOG_STRAY);
-        log_warn(&d->env->log,
-                 "%s is an unfinished copy of a partition that is not in log.dirs; it is moved to "
-                 "%s, which can be deleted",
-                 from, to);
-        e = rename_folder(d, from, to);
-        d->futures[k] = d->futures[--d->futures_n];
     }
     return e;
 }
@@ -136,7 +150,7 @@ enum err plog_resolve_duplicates(struct plog_dir *const *dirs, size_t n)
         }
     }
     for (size_t i = 0; i < n && !e; i++) {
-        e = set_orphans_aside(dirs, n, dirs[i]);
+        e = keep_orphans(dirs, n, dirs[i]);
     }
     return e;
 }

@@ -148,6 +148,34 @@ enum err plog_set_aside(struct plog_dir *d, const struct plog_id *id)
     return e ? e : drop(d, from);
 }
 
+// ---- the copy of a move
+
+static void add_segment(void *bytes, const char *name, uint64_t size)
+{
+    struct plog_name n;
+    if (plog_name_parse(name, &n) && n.kind == PLOG_KIND_LOG && n.stage == PLOG_STAGE_LIVE) {
+        *(uint64_t *)bytes += size;
+    }
+}
+
+enum err plog_folder_add_bytes(struct env *env, const char *path, uint64_t *bytes)
+{
+    return env->ops->list(env, path, add_segment, bytes);
+}
+
+enum err plog_folder_keep_copy(struct plog_dir *d, const char *name, const char *why)
+{
+    char from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
+    plog_path(from, d->path, name, PLOG_FUTURE);
+    plog_path(to, d->path, name, PLOG_STRAY);
+    log_warn(&d->env->log,
+             "%s is the copy of an unfinished move, and %s; it is moved to %s, which can be "
+             "deleted if its records are not missed",
+             from, why, to);
+    enum err e = d->env->ops->rename(d->env, from, to);
+    return e ? e : d->env->ops->sync_dir(d->env, d->path);
+}
+
 // ---- at startup
 
 // Whether the name is "<partition's folder>.<32 digits><end>". Kafka: LocalLog.DeleteDirPattern

@@ -195,6 +195,7 @@ enum err plog_mirror_begin(struct plog_mirror *m, struct plog_outline outline)
     plog_mirror_fini(m);
     m->outline = outline;
     enum err e = list(m->env, m->from, &from);
+    m->is_unreadable = e != ERR_OK;
     e = e ? e : list(m->env, m->to, &to);
     if (!e) {
         keep_wanted(&outline, &from);
@@ -229,6 +230,7 @@ static enum err copy_bytes(struct plog_mirror *m, struct plog_mirror_step *s,
     while (s->at < until && !e) {
         size_t n = until - s->at < room ? (size_t)(until - s->at) : room, got;
         e = ops->file_read(m->env, from->fd, s->at, piece, n, &got);
+        m->is_unreadable = e != ERR_OK;
         e = e ? e : got < n ? ERR_CUT : ops->file_write(m->env, to->fd, s->at, piece, n);
         s->at += e ? 0 : n;
         m->left -= e ? 0 : n;
@@ -260,6 +262,7 @@ static enum err copy(struct plog_mirror *m, struct plog_mirror_step *s, uint64_t
     struct plog_file *from = NULL, *to = NULL;
     enum err e = open_in(m->env, m->from, s->name, ENV_OPEN_READ, &from);
     bool is_gone = e == ERR_NOTFOUND;
+    m->is_unreadable = e == ERR_IO;
     e = e ? e : open_in(m->env, m->to, s->name, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &to);
     e = e ? e : copy_bytes(m, s, from, to, s->size - s->at < bytes ? s->size : s->at + bytes);
     if ((is_gone || e == ERR_CUT) && !m->outline.is_last) {

@@ -29,6 +29,7 @@ struct plog_mirror {
     uint64_t left_to_last; // at its beginning, those of them that only a last pass takes
     uint64_t bytes;        // of the segments in `to`
     int64_t end;           // an estimate of the offset behind their last record; -1: there is none
+    bool is_unreadable;    // an error of this pass has come from the disk of `from`
 };
 
 void plog_mirror_fini(struct plog_mirror *m);

@@ -276,6 +276,7 @@ enum err plog_move_finish(struct plog_move *m, struct plog *log, uint64_t bytes_
     must(m->state == COPYING);
     must(log->dir != m->to);
     if (log->failed) {
+        m->mirror.is_unreadable = true;
         return ERR_IO;
     }
     if (log->sync || log->compaction || log->rewritten != INT64_MAX) {
@@ -285,15 +286,30 @@ enum err plog_move_finish(struct plog_move *m, struct plog *log, uint64_t bytes_
     enum err e = complete_copy(m, log, bytes_max, p);
     e = e ? e : install_copy(m, log, &h);
     e = e ? e : replace_original(m, log, &h);
-    if (!e) { // a mark that stays does no harm, and opening the log removes it
-        (void)!plog_small_remove(m->env, log->path, PLOG_COPY_MARK);
-        log->names_changed = true;
+    if (!e) { // with the mark it would lose against a log that is created while its disk is missing
+        (void)!plog_small_remove(m->env, log->path, PLOG_COPY_MARK); // opening the log retries
+        log->names_changed = m->env->ops->sync_dir(m->env, log->path) != ERR_OK;
         plog_check(log);
     }
     return e;
 }
 
 // ---- what is left over
+
+bool plog_move_original_has_failed(const struct plog_move *m)
+{
+    return m->mirror.is_unreadable;
+}
+
+// After an error the next start decides about the copy.
+void plog_move_keep_copy(struct plog_move *m)
+{
+    uint64_t bytes = 0;
+    if (m->state == COPYING && (plog_folder_add_bytes(m->env, m->spare, &bytes) || bytes)) {
+        (void)!plog_folder_keep_copy(m->to, m->name, "the disk of its original has failed");
+        m->state = ENDED;
+    }
+}
 
 // The sync also keeps a copy that was withdrawn from getting the log's name back in a power cut.
 static enum err discard_copy(struct plog_move *m)

@@ -7,7 +7,7 @@
 //   1. The copy is completed and synced, and its directory's checkpoints get the log's offsets.
 //   2. The copy gets the log's name. It has a mark, with which it loses against the original.
 //   3. The original is renamed to <...>-delete. This is the commit point.
-//   4. The mark is removed.
+//   4. The mark is removed, durably.
 //
 // A failure before step 3 leaves the log where it was. If the result of step 3 is unknown, the log
 // fails, so both folders stay equal. docs/decisions/0030-a-log-moves-as-files.md has the reasons.
@@ -47,6 +47,10 @@ must_check enum err plog_move_copy(struct plog_move *m, uint64_t bytes,
 // [disk]
 must_check enum err plog_move_finish(struct plog_move *m, struct plog *log, uint64_t bytes_max,
                                      struct plog_move_progress *p);
+// Whether the move's last error has come from the original. [memory]
+bool plog_move_original_has_failed(const struct plog_move *m);
+// Lets plog_move_clean() leave a copy with records to the operator, as <...>-stray. [disk]
+void plog_move_keep_copy(struct plog_move *m);
 // Ends the move: removes a part of the folder that is left over, which is the original or the copy.
 // False: nothing more is to be done. After the first call, the next start removes the rest. [disk]
 bool plog_move_clean(struct plog_move *m);

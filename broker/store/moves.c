@@ -41,6 +41,7 @@ struct kmove {
     TAILQ_ENTRY(kmove) link;
     enum step step;                  // the next one
     bool runs, is_stale;             // a job or task is in flight, and its result does not count
+    bool keeps_copy;                 // it has failed, and the copy may be the best that is left
     uint64_t pass_bytes, last_bytes; // of this pass so far, and of the one before
     struct kmove_progress progress;
 
@@ -70,6 +71,9 @@ static void run_job(struct env_job *job)
     } else if (m->running == COPY) {
         m->err = plog_move_copy(m->files, m->part_bytes, &m->result);
     } else {
+        if (m->keeps_copy) {
+            plog_move_keep_copy(m->files);
+        }
         m->has_more = plog_move_clean(m->files);
     }
 }
@@ -245,7 +249,9 @@ size_t kmoves_wanted_dir(const struct kstore *s, const struct plog_id *id)
 void kmoves_on_opened(struct kstore *s, const struct kwork *w)
 {
     struct kmove *m = find(s, &w->open.id);
-    if (m && !m->log) {
+    if (m && !m->files && s->dirs_cordoned[m->to]) { // since the request
+        end(m);
+    } else if (m && !m->log) {
         attach(m, w->log);
     }
 }
@@ -267,6 +273,8 @@ static void fail(struct kmove *m, const char *why)
 {
     struct kstore *s = m->store;
     s->moves.failures++;
+    m->keeps_copy =
+        plog_move_original_has_failed(m->files) || (m->log && s->dirs_failed[m->log->dir]);
     log_some(&s->env->log, LOG_ERROR, LOG_MANY, 0,
              "%s cannot be moved to %s, and stays where it is: %s", m->text, s->set->dirs[m->to],
              why);

@@ -385,8 +385,30 @@ enum err file_list_dirs(struct env *env, const char *dir,
     return list(env, dir, S_IFDIR, each, ctx);
 }
 
+static void note_entry(void *is_empty, const char *name, uint64_t size)
+{
+    (void)name, (void)size;
+    *(bool *)is_empty = false;
+}
+
+// A link counts as the folder it leads to, as in list(). That folder stays.
+static enum err remove_link(struct env *env, const char *path)
+{
+    bool is_empty = true;
+    enum err e = list(env, path, S_IFREG, note_entry, &is_empty);
+    e = e ? e : list(env, path, S_IFDIR, note_entry, &is_empty);
+    if (e || !is_empty) {
+        return e ? e : ERR_EXISTS;
+    }
+    return unlink(path) == 0 ? ERR_OK : failed(env, "remove the link", path);
+}
+
 enum err file_remove_dir(struct env *env, const char *path)
 {
+    struct stat st;
+    if (lstat(path, &st) == 0 && S_ISLNK(st.st_mode)) {
+        return remove_link(env, path);
+    }
     if (rmdir(path) == 0) {
         return ERR_OK;
     }

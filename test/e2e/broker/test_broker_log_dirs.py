@@ -51,6 +51,21 @@ def test_a_move_goes_on_after_a_kill(make_broker, tmp_path):
         stream.flows()
 
 
+def test_a_partition_whose_folder_is_a_link(make_broker, tmp_path):
+    one, two, other = tmp_path / "one", tmp_path / "two", tmp_path / "other"
+    broker = make_broker(log_dirs=f"{one},{two}")
+    kcat(broker, "-P", "-t", "t", stdin="record\n")
+    broker.stop()
+    (one / "t-0").rename(other)
+    (one / "t-0").symlink_to(other)
+    broker.start()
+    poll_until(lambda: move(broker, two, [0]), 20, broker.log)
+    poll_until(lambda: (folders(one), folders(two)) == ([], ["t-0"]), 20, broker.log)
+    broker.restart()
+    assert kcat(broker, "-C", "-q", "-e", "-t", "t") == "record\n"
+    assert not os.listdir(other)
+
+
 @pytest.mark.skipif(not LONG_S, reason="make e2e-long ONLY=broker_log_dirs")
 def test_kafkas_tools_and_kills(tmp_path):
     def reassign(*args):

@@ -144,6 +144,13 @@ static void test_folders(void **state)
     assert_int_equal(o->list_dirs(e, dir, count_folder, &folders), ERR_OK);
     assert_int_equal(folders, 1);
     assert_int_equal(o->remove_dir(e, dir), ERR_EXISTS);
+    char link[sizeof(file)];
+    snprintf(link, sizeof(link), "%s/link", dir);
+    assert_int_equal(symlink(dir, link), 0);
+    assert_int_equal(o->remove_dir(e, link), ERR_EXISTS);
+    assert_int_equal(unlink(link), 0);
+    assert_int_equal(symlink(folder, link), 0);
+    assert_int_equal(o->remove_dir(e, link), ERR_OK);
     assert_int_equal(o->remove_dir(e, folder), ERR_OK);
     assert_int_equal(o->remove_dir(e, folder), ERR_NOTFOUND);
     assert_int_equal(o->unlink(e, file), ERR_OK);

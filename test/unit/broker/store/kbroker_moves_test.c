@@ -6,9 +6,11 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
+#include "broker/log/names.h"
 #include "broker/server/parts.h"
 #include "test/support/kbroker_rig.h"
 
@@ -225,6 +227,96 @@ static void test_the_folders_that_kafka_leaves(void **state)
     krig_free(&r);
 }
 
+static void note_name(void *to, const char *name, uint64_t size)
+{
+    (void)size;
+    snprintf(to, PLOG_NAME_MAX, "%s", name);
+}
+
+// The only folder in /b is a copy that was kept, and has the first segment.
+static void assert_copy_is_kept(struct krig *r)
+{
+    char name[PLOG_NAME_MAX] = "", path[PLOG_PATH_MAX];
+    krig_turn(r);
+    assert_int_equal(crashdisk_list_dirs(r->f->disk, "/b", note_name, name), ERR_OK);
+    assert_non_null(strstr(name, "-stray"));
+    plog_path(path, "/b", name, "/00000000000000000000.log");
+    assert_true(fake_env_peek(r->f, path).n > RECORD_BYTES);
+    assert_int_equal(r->b->store.moves.wanted.n, 0);
+}
+
+static enum err fail_to_read(struct env *env, int fd, uint64_t at, void *p, size_t n, size_t *got)
+{
+    (void)env, (void)fd, (void)at, (void)p, (void)n;
+    *got = 0;
+    return ERR_IO;
+}
+
+static void test_the_copy_outlives_the_disk_of_its_original(void **state)
+{
+    (void)state;
+    for (int by_append = 0; by_append < 2; by_append++) {
+        struct krig *r = setup(DIRS SLOWLY);
+        struct env_ops ops = r->f->ops;
+        request(r, "t", "/b");
+        pass_s(r, 5);
+        if (by_append) {
+            r->f->next_write = ERR_IO;
+            assert_int_equal(krig_produce_keyed(r, admin, "t", "key", "value")->error_code,
+                             KERR_KAFKA_STORAGE_ERROR);
+        } else {
+            r->f->ops.file_read = fail_to_read;
+        }
+        pass_s(r, 1);
+        r->f->ops = ops;
+        assert_copy_is_kept(r);
+        restart(r);
+        assert_copy_is_kept(r);
+        krig_free(&r);
+    }
+}
+
+// An earlier release creates the log again, and leaves the copy alone.
+static void test_a_copy_is_not_discarded_for_a_log_that_replaces_its_original(void **state)
+{
+    (void)state;
+    static const char segment[4 * RECORDS * RECORD_BYTES];
+    struct krig *r = setup(DIRS);
+    fake_env_plant(r->f, "/b/t-0." ID "-future/00000000000000000000.log",
+                   slice_of(segment, sizeof(segment)));
+    restart(r);
+    assert_copy_is_kept(r);
+    krig_free(&r);
+
+    r = setup(DIRS);
+    fake_env_plant(r->f, "/a/t-0/partition.metadata",
+                   SLICE_LIT("version: 0\ntopic_id: AQAAAAAAAAAAAAAAAAAAAA"));
+    fake_env_plant(r->f, "/b/t-0." ID "-future/partition.metadata",
+                   SLICE_LIT("version: 0\ntopic_id: AgAAAAAAAAAAAAAAAAAAAA"));
+    fake_env_plant(r->f, "/b/t-0." ID "-future/00000000000000000000.log", slice_of(segment, 1000));
+    krig_crash(r, false);
+    assert_copy_is_kept(r);
+    krig_free(&r);
+}
+
+// With the mark, the log would lose against one that is created while its disk is missing.
+static void test_no_power_cut_brings_the_mark_back(void **state)
+{
+    (void)state;
+    struct krig *r = setup(DIRS);
+    for (int i = 0; i < 8; i++) {
+        request(r, "t", i % 2 ? "/c" : "/b");
+        assert_places(r, i % 2 ? "--L" : "-L-");
+        krig_crash(r, true);
+        const char *folder = i % 2 ? "/c/t-0" : "/b/t-0";
+        assert_int_equal(plog_small_load(&r->f->env, folder, PLOG_COPY_MARK, &(struct buf){0}),
+                         ERR_NOTFOUND);
+        admin = krig_connect(r);
+        krig_topic(r, "t", 1);
+    }
+    krig_free(&r);
+}
+
 static void test_a_move_fills_no_disk(void **state)
 {
     (void)state;
@@ -252,6 +344,18 @@ static void test_a_replica_is_created_where_it_is_wanted(void **state)
     assert_places(r, "--L");
     assert_int_equal(r->b->store.moves.copied, 0);
     assert_int_equal(r->b->store.moves.wanted.n, 0);
+    krig_free(&r);
+}
+
+static void test_a_wanted_directory_is_cordoned(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(DIRS);
+    admin = krig_connect(r);
+    request(r, "t", "/c");
+    krig_tell_setting(r, "brokers/7", "cordoned.log.dirs", "/c");
+    krig_topic(r, "t", 1);
+    assert_places(r, "L--");
     krig_free(&r);
 }
 
@@ -302,8 +406,12 @@ int main(void)
         cmocka_unit_test(test_compaction_waits_for_the_end),
         cmocka_unit_test(test_a_move_outlives_a_restart),
         cmocka_unit_test(test_the_folders_that_kafka_leaves),
+        cmocka_unit_test(test_the_copy_outlives_the_disk_of_its_original),
+        cmocka_unit_test(test_a_copy_is_not_discarded_for_a_log_that_replaces_its_original),
+        cmocka_unit_test(test_no_power_cut_brings_the_mark_back),
         cmocka_unit_test(test_a_move_fills_no_disk),
         cmocka_unit_test(test_a_replica_is_created_where_it_is_wanted),
+        cmocka_unit_test(test_a_wanted_directory_is_cordoned),
         cmocka_unit_test(test_a_long_name),
         cmocka_unit_test(test_cordoned_directories),
     };
