@@ -56,7 +56,7 @@ bool kcreation_charge(struct kpending_item *i, int32_t n, int16_t strict_from)
 {
     struct krequest *r = krequest_of(i->of->owner);
     bool is_strict = r->head.version >= strict_from;
-    bool is_refused = is_strict && !kquotas_may_mutate(r);
+    bool is_refused = (is_strict || !r->conn) && !kquotas_may_mutate(r);
     if (is_refused) {
         kpending_refuse(i->of, i, KERR_THROTTLING_QUOTA_EXCEEDED,
                         "the quota controller_mutation_rate is exceeded");

@@ -173,9 +173,10 @@ static int32_t mutations_wait_ms(const struct krequest *r)
                             THROTTLE_MAX_MS);
 }
 
+// A long request goes on in parts, and the account is unknown once its client has left.
 bool kquotas_may_mutate(const struct krequest *r)
 {
-    return mutations_wait_ms(r) == 0;
+    return r->conn ? mutations_wait_ms(r) == 0 : !r->net->quotas.quotas_n[KQUOTA_MUTATIONS];
 }
 
 void kquotas_on_mutations(const struct krequest *r, int64_t partitions)

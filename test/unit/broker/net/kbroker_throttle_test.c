@@ -169,6 +169,32 @@ static void test_controller_mutations(void **state)
     krig_free(&r);
 }
 
+static void test_a_client_that_leaves_does_not_escape_its_quota(void **state)
+{
+    (void)state;
+    enum { TOPICS = 300 }; // more than a request begins at once
+    static struct create_topics_request_topic t[TOPICS];
+    struct krig *r = krig_new("");
+    set(r, "clients/test", "controller_mutation_rate", "1");
+    for (int i = 0; i < TOPICS; i++) {
+        t[i] = (struct create_topics_request_topic){.name = slice_str(arena_fmt(&r->mem, "t%d", i)),
+                                                    .num_partitions = 1,
+                                                    .replication_factor = 1};
+    }
+    size_t asks_n = r->asks_n;
+    uint32_t c = krig_connect(r);
+    krig_ask(r, c, KAPI_create_topics, 6, 1,
+             &(struct create_topics_request){t, TOPICS, .timeout_ms = 1000});
+    krig_disconnect(r, c);
+    assert_int_equal(r->asks_n - asks_n, 12);
+    for (size_t n = r->asks_n; n > 0; n--) {
+        krig_answer_ask(r, KERR_POLICY_VIOLATION, 0);
+    }
+    krig_pass_ms(r, 10);
+    assert_int_equal(r->asks_n, 0);
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -176,6 +202,7 @@ int main(void)
         cmocka_unit_test(test_order),
         cmocka_unit_test(test_answers_say_so),
         cmocka_unit_test(test_controller_mutations),
+        cmocka_unit_test(test_a_client_that_leaves_does_not_escape_its_quota),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
