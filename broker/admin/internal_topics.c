@@ -75,7 +75,9 @@ void kinternal_topic_configure(const struct kadmin *admin, struct kcluster_chang
                                                     slice_of(of_offsets, sizeof(of_offsets)),
                                                 [TRANSACTIONS] = slice_of(of_txns, sizeof(of_txns)),
                                                 [SHARES] = slice_of(of_shares, sizeof(of_shares))};
-    struct slice chosen = all[index_of(change->topic.name)];
+    size_t i = (size_t)index_of(change->topic.name);
+    must(i < KINTERNAL_TOPICS);
+    struct slice chosen = all[i];
     change->topic.settings = memcpy(arena_alloc(&change->mem, chosen.n), chosen.p, chosen.n);
     change->topic.settings_n = (int32_t)(chosen.n / sizeof(*of_txns));
 }

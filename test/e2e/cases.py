@@ -14,9 +14,9 @@ import mover
 import zk
 
 
-# A syncLimit for the cases below that hold back the packets of a member. The leader must not drop
+# Settings for the cases below that hold back the packets of a member. The leader must not drop
 # that member before another one has started, which may be a slow JVM.
-PATIENT_TICKS = 120
+PATIENT = {"syncLimit": 120, "suspicionTimeout": 0}
 
 
 def fill(conn, path, count, size=20):

@@ -50,7 +50,7 @@ def test_the_other_program_goes_on(make_ensemble, first):
     letters = "RRR" if first == "reeve" else "AAA"
     e = make_ensemble(letters, relays=True, apache=apache, config={
         "snapshotSizeFactor": -1, "commitLogCount": 50,
-        "syncLimit": cases.PATIENT_TICKS}).start(leader=3)
+        **cases.PATIENT}).start(leader=3)
     x = e[3]
     cases.sync_trunc(e, x)
     cases.sync_trunc_diff(e, x)

@@ -69,7 +69,7 @@ def test_synchronisation(make_ensemble, members, apache, factor):
     """sid 3 returns as a learner of sid 2, which runs the other program, with every kind of
     synchronisation."""
     e = make_ensemble(members, apache=apache, relays=True, config={
-        "snapshotSizeFactor": factor, "syncLimit": cases.PATIENT_TICKS}).start(leader=3)
+        "snapshotSizeFactor": factor, **cases.PATIENT}).start(leader=3)
     if factor == -1:
         assert cases.sync_far_behind(e, e[3]) in ("SNAP",) + ("DIFF",) * (not e[2].is_apache)
         cases.sync_empty(e, e[3])

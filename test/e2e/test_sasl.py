@@ -306,6 +306,7 @@ def test_servers_authenticate(make_ensemble, tmp_path, members):
         with zk.Conn(e[1].port) as conn:
             conn.create(f"/led-by-{leader}")
         if leader == 3:
+            e.wait_equal()  # or server 1 may have the longer log, and win
             e[3].stop()
             assert e.wait_leader().sid == 2
             e[3].start()

@@ -160,6 +160,7 @@ class Cluster:
             return level == sum(f["max_version_level"] for f in features
                                 if f["name"] == "transaction.version")
         if not is_known(0):
+            self.disconnect_all()  # reeve-broker closes those of transactions when the level falls
             kind = UPGRADE if level > (self.level or 0) else SAFE_DOWNGRADE
             response = self.ask(0, "update_features", 1, feature_updates=[{
                 "feature": "transaction.version", "max_version_level": level,

@@ -52,7 +52,7 @@ static struct slice message_of(struct world *w, uint8_t key, int64_t life_s)
 {
     const char *claims =
         arena_fmt(&w->mem, "{\"iss\":\"i\",\"aud\":\"a\",\"sub\":\"u\",\"iat\":0,\"exp\":%lld}",
-                  (long long)(w->r->f->env.wall.ms / 1000 + life_s));
+                  (long long)w->r->f->env.wall.ms / 1000 + life_s);
     struct slice token = token_kit_sign(key, slice_str(claims), &w->mem);
     return slice_str(arena_fmt(&w->mem, "n,,\001auth=Bearer %.*s\001\001", SLICE_ARG(token)));
 }
