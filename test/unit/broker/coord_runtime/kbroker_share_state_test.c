@@ -203,7 +203,7 @@ static void test_operations_share_requests(void **state)
 static const void *answer(struct krig *r, uint32_t conn, int16_t key, int16_t version)
 {
     for (int i = 0; i < 1000 && !krig_has_answer(r, conn); i++) {
-        krig_pass_ms(r, 1); // a round takes only a part of many operations, and a leader may be away
+        krig_pass_ms(r, 1); // a round takes only some operations, and a leader may be away
     }
     return krig_answer(r, conn, key, version, 1);
 }
