@@ -52,6 +52,7 @@ enum kcoord_event_type {
     KCOORD_TXN_ENDED,   // partition, producer_id, commit: the marker is committed there
     KCOORD_TOPIC,       // topic, topic_id, partitions: it is new or has changed
     KCOORD_TOPIC_GONE,  // topic, topic_id: deleted, so its committed offsets are void
+    KCOORD_FEATURES,    // their levels have changed
     KCOORD_SHARE_STATE, // errand, list: it has the results of that action
     // For transactions.
     KCOORD_MARKED // mark: every partition has its marker, or was deleted

@@ -205,6 +205,9 @@ static void tell_topic(struct kcoordinator *c, enum kcoord_event_type type, cons
 void kcoordinators_on_metadata(struct kcoordinators *rt, const struct kmetadata_delta *d)
 {
     tell_shares(rt, d);
+    if (d->features) {
+        kcoordinator_step(&rt->groups, (struct kcoord_event){.type = KCOORD_FEATURES});
+    }
     if (d->removed_topic) {
         tell_topic(&rt->groups, KCOORD_TOPIC_GONE, d->removed_topic);
     }

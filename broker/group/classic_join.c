@@ -298,7 +298,7 @@ void kgroup_on_join_group(struct kgroup_coord *c, const struct kcoord_request *r
     } else if (g && g->modern && !kmodern_can_write(c, g->part)) {
         error = KERR_COORDINATOR_NOT_AVAILABLE;
     } else if (g && g->modern) {
-        kconsumer_end(g, false); // an empty group takes the type of its first member
+        kconsumer_end(g); // an empty group takes the type of its first member
     }
     if (error) {
         kjoin_respond_error(c, r, q->member_id, error);

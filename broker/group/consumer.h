@@ -27,10 +27,12 @@ struct kmodern_member *kconsumer_take_over(struct kgroup *g, struct slice id,
                                            struct slice instance);
 // Converts a classic group with members. Returns why that is refused, or NULL.
 const char *kconsumer_upgrade(struct kgroup *g);
-// Converts a group that has only classic members, if that is allowed. Returns whether it did.
-bool kconsumer_downgrade(struct kgroup *g, bool has_lost_members);
+// Converts a group that has only classic members, if that is allowed, and one without members if
+// the protocol is off. Returns whether it did.
+bool kconsumer_downgrade(struct kgroup *g);
+void kconsumer_downgrade_if_off(struct kgroup_coord *c, int32_t partition); // all its groups
 // Replaces the records of a consumer group with that of its classic fields.
-void kconsumer_end(struct kgroup *g, bool without_leader);
+void kconsumer_end(struct kgroup *g);
 
 // ---- consumer_embedded.c
 

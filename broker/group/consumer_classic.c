@@ -86,7 +86,7 @@ static void join(struct kgroup *g, const struct kcoord_request *r, struct slice 
     a->generation_id = m->current.epoch;
     a->protocol_type = q->protocol_type;
     a->protocol_name = q->protocols[0].name;
-    if (others && kconsumer_downgrade(g, false)) {
+    if (others && kconsumer_downgrade(g)) {
         a->protocol_name = arena_copy(&c->frame.mem, g->protocol);
     }
     kmodern_respond(g, r, a, refuse_join);
@@ -195,20 +195,15 @@ static bool must_join(const struct kmodern_member *m)
     return is_free || is_behind(m) || m->current.state == KMODERN_UNREVOKED;
 }
 
-// The group may have only classic members, so their heartbeats keep the targets current too. They
-// also convert the group when the protocol has been turned off.
+// The group may have only classic members, so their heartbeats keep the targets current too.
 void kconsumer_on_heartbeat(struct kgroup *g, const struct kcoord_request *r)
 {
     const struct heartbeat_request *q = r->msg;
     struct heartbeat_response *a = kframe_make(&g->coord->frame, &kmsg_heartbeat_response, 1);
     struct kmodern_member *m;
     a->error_code = find_classic(g, q->member_id, q->group_instance_id, q->generation_id, &m);
-    struct kgroup_config config = kgroup_config(g->coord, g->id.name);
-    bool may_change = !a->error_code && kmodern_can_write(g->coord, g->part);
-    if (may_change && !kconsumer_is_on(g->coord, &config) && kconsumer_downgrade(g, true)) {
-        a->error_code = KERR_REBALANCE_IN_PROGRESS;
-    } else if (!a->error_code) {
-        if (may_change) {
+    if (!a->error_code) {
+        if (kmodern_can_write(g->coord, g->part)) {
             refresh_targets(g, false);
         }
         a->error_code = must_join(m) ? send_to_join(m) : KERR_NONE;

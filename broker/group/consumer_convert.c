@@ -137,6 +137,21 @@ static void give(struct kgroup *g, struct slice id, struct kmodern_partitions s)
     }
 }
 
+// Whether the leader has assigned all partitions. It may not know of new ones yet, and a
+// cooperative assignor leaves those that move to its next round.
+static bool is_complete(const struct kgroup *g, const struct convert *all)
+{
+    struct kcatalog_list topics = kmodern_topics(g);
+    int64_t unassigned = 0;
+    for (int32_t i = 0; i < topics.n; i++) {
+        unassigned += topics.of[i]->partitions;
+    }
+    for (int32_t i = 0; i < g->members_n; i++) {
+        unassigned -= all[i].assigned.n;
+    }
+    return g->state == KGROUP_STABLE && !unassigned;
+}
+
 // During a rebalance, a cooperative member still owns partitions that are in no assignment. It has
 // named them in its subscription. Kafka would give them to another member at once.
 const char *kconsumer_upgrade(struct kgroup *g)
@@ -153,8 +168,8 @@ const char *kconsumer_upgrade(struct kgroup *g)
     for (int32_t i = 0; i < n; i++) {
         kmodern_put_metadata(g, KGROUP_CONSUMER, all[i].from->id.name, &all[i].metadata);
     }
-    // The assignment of a group that was rebalancing is incomplete, so no hash describes it.
-    kmodern_put_epoch(g, epoch, g->state == KGROUP_STABLE ? kmodern_topics_hash(g) : 0);
+    // Without a hash the group gets a new epoch, even if the new member replaces a static one.
+    kmodern_put_epoch(g, epoch, is_complete(g, all) ? kmodern_topics_hash(g) : 0);
     for (int32_t i = 0; i < n; i++) {
         kmodern_put_target(g, all[i].from->id.name, all[i].assigned);
     }
@@ -172,17 +187,21 @@ const char *kconsumer_upgrade(struct kgroup *g)
 
 // ---- from consumer to classic
 
+static bool is_off(const struct kgroup *g)
+{
+    struct kgroup_config config = kgroup_config(g->coord, g->id.name);
+    return !kconsumer_is_on(g->coord, &config);
+}
+
 static bool may_downgrade(const struct kgroup *g)
 {
     const struct kmodern *s = g->modern;
-    const struct kgroup_coord *c = g->coord;
     const struct kmodern_member *first = TAILQ_FIRST(&s->members);
-    if (!first || s->classic_n != s->members_n || s->members_n > c->set.members_max) {
+    if (!first || s->classic_n != s->members_n || s->members_n > g->coord->set.members_max) {
         return false;
     }
-    struct kgroup_config config = kgroup_config(c, g->id.name);
-    return (config.migration == KGROUP_MIGRATION_BOTH ||
-            config.migration == KGROUP_MIGRATION_DOWNGRADE || !kconsumer_is_on(c, &config)) &&
+    enum kgroup_migration policy = kgroup_config(g->coord, g->id.name).migration;
+    return (policy == KGROUP_MIGRATION_BOTH || policy == KGROUP_MIGRATION_DOWNGRADE || is_off(g)) &&
            ksupports_any(&s->supports, s->members_n, first->protocols, first->protocols_n);
 }
 
@@ -213,10 +232,15 @@ static size_t record_size(const struct kgroup *g)
     return bytes;
 }
 
-// The record of a group that must rebalance names no leader, so that it also does after a load.
-bool kconsumer_downgrade(struct kgroup *g, bool has_lost_members)
+// The group always rebalances, because no member knows that it leads, and only a leader notices
+// new partitions. Its record names no leader, so that it also rebalances after a load.
+bool kconsumer_downgrade(struct kgroup *g)
 {
     struct kgroup_coord *c = g->coord;
+    if (kgroup_type(g) == KGROUP_CONSUMER && !kgroup_members(g) && is_off(g)) {
+        kconsumer_end(g);
+        return true;
+    }
     if (!may_downgrade(g)) {
         return false;
     }
@@ -230,23 +254,34 @@ bool kconsumer_downgrade(struct kgroup *g, bool has_lost_members)
         return false;
     }
     kgroup_log(c, g, LOG_INFO, "it becomes a classic group with its %d members", g->members_n);
-    bool rebalances = has_lost_members || strcmp(kmodern_state_name(g), "Stable") != 0;
     g->generation = g->modern->epoch > 0 ? g->modern->epoch : 1;
     g->state = KGROUP_STABLE;
-    kconsumer_end(g, rebalances);
-    if (rebalances) {
-        kgroup_rebalance(c, g, "the last member of the consumer protocol has gone");
-    }
+    kconsumer_end(g);
+    kgroup_rebalance(c, g, "the last member of the consumer protocol has gone");
     return true;
 }
 
-void kconsumer_end(struct kgroup *g, bool without_leader)
+// An earlier release reads only classic records. Without one, it would count the retention of a
+// group's offsets from their commits, and delete those of idle partitions at once.
+void kconsumer_downgrade_if_off(struct kgroup_coord *c, int32_t partition)
+{
+    struct kgroup_part *part = &c->parts[partition];
+    bool is_loaded = kframe_state(&c->frame, partition) == KFRAME_LOADED;
+    for (struct kgroup *g = is_loaded ? TAILQ_FIRST(&part->groups) : NULL; g;
+         g = TAILQ_NEXT(g, link)) {
+        if (kgroup_type(g) == KGROUP_CONSUMER && is_off(g) && kmodern_can_write(c, part)) {
+            kconsumer_downgrade(g);
+        }
+    }
+}
+
+void kconsumer_end(struct kgroup *g)
 {
     kmodern_put_tombstones(g);
     ktext_set(&g->protocol_type, SLICE_LIT("consumer"));
     g->since_ms = g->coord->frame.wall.ms;
     kmemory_count_group(g, true);
     struct group_metadata_value v = krecords_value_of(g, false);
-    v.leader = without_leader ? SLICE_NULL : v.leader;
+    v.leader = SLICE_NULL;
     kclassic_put_record(g, &v);
 }

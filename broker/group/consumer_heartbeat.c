@@ -331,10 +331,13 @@ static void stay(struct heartbeat *h, struct slice id)
     h->a->member_epoch = m->current.epoch;
     h->a->heartbeat_interval_ms =
         is_waiting(m) && interval_ms > WAITING_INTERVAL_MS ? WAITING_INTERVAL_MS : interval_ms;
-    // A client sends all fields after an error, when it may have missed a response.
+    // An assignment is repeated until the member confirms it. Kafka repeats it only for a request
+    // with all fields, which librdkafka does not send after a heartbeat has timed out.
+    m->has_confirmed = h->owned.of ? kmodern_partitions_equal(h->owned, m->current.assigned)
+                                   : m->has_confirmed && !changed;
     bool is_full = q->rebalance_timeout_ms != -1 && q->topic_partitions &&
                    (q->subscribed_topic_names || q->subscribed_topic_regex.p);
-    if (changed || is_full) {
+    if (changed || is_full || !m->has_confirmed) {
         struct consumer_group_heartbeat_response_assignment *to = h->a->assignment =
             kframe_make(&h->c->frame, &kmsg_consumer_group_heartbeat_response_assignment, 1);
         to->topic_partitions = kmodern_partitions_encode(

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "broker/group/consumer.h"
 #include "broker/group/share.h"
 #include "broker/limits.h"
 
@@ -240,6 +241,9 @@ void kdelete_topic(struct kgroup_coord *c, struct slice topic, const struct kmsg
 // member subscribes to its topic. Returns -1 if it is in use. Kafka: removeExpiredOffsets
 static int64_t unused_since(const struct kgroup *g, const struct koffset *o)
 {
+    if (g->modern && g->modern->has_expired_members) {
+        return -1; // assigned_ms is set at the end of this step
+    }
     if (g->modern) {
         // Kafka counts from the commit, so a short stop of all members can cost an idle offset.
         int64_t empty_ms = kgroup_members(g) ? 0 : g->modern->assigned_ms;
@@ -300,6 +304,7 @@ void kdelete_expired(struct kgroup_coord *c)
     if (!c->frame.parts_used) {
         return;
     }
+    kconsumer_downgrade_if_off(c, c->expiry_next);
     bool is_here = kframe_state(&c->frame, c->expiry_next) == KFRAME_LOADED;
     for (struct kgroup *g = is_here ? TAILQ_FIRST(&c->parts[c->expiry_next].groups) : NULL, *next;
          g; g = next) {

@@ -16,6 +16,7 @@
 //                                    result of their write
 //                                 <- RELOAD after a failed write of a consumer group
 //     TOPIC, TOPIC_GONE ->           each topic of the cluster, and each change of it
+//     FEATURES ->                    without group.version, consumer groups become classic ones
 //                                 <- SHARE_STATE: initialize or delete the state of a share group
 //     SHARE_STATE (the results) ->
 //     TICK at the deadline ->        only a TICK ends a session or a rebalance

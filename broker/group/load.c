@@ -8,7 +8,7 @@
 // marker, unless a later record has replaced them.
 #include "base/mem.h"
 #include "broker/base/text.h"
-#include "broker/group/modern.h"
+#include "broker/group/consumer.h"
 
 enum { KEY_OFFSET_LAST = 1, KEY_GROUP = 2, VALUE_LAST = 4, VALUE_FLEXIBLE = 4, MARKER_COMMIT = 1 };
 
@@ -248,6 +248,7 @@ void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error)
     TAILQ_FOREACH (g, &part->groups, link) {
         start(c, g);
     }
+    kconsumer_downgrade_if_off(c, partition);
 }
 
 void kload_unload(struct kgroup_coord *c, int32_t partition)

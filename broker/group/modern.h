@@ -63,7 +63,7 @@ struct kpattern {
     bool was_searched;              // since the load
     const char *failure;            // of the last search, or NULL
     uint64_t searched;              // the serial number of the last topic that was tried
-    struct mono searched_at;        // when the last search of all topics began
+    struct mono searched_at;        // when the last search of all topics ended
     struct kpattern_search *search; // NULL: none runs
     size_t found_cap;               // of the search's list
 };
@@ -100,6 +100,7 @@ struct kmodern_member {
     struct ktimer session;
     struct ktimer deadline; // for a revocation, or for a classic member's JoinGroup or SyncGroup
     size_t bytes;           // as last counted
+    bool has_confirmed;     // it has said that it owns just `assigned`. This is not stored
 };
 
 struct kmodern {

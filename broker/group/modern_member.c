@@ -130,7 +130,7 @@ void kmodern_remove(struct kmodern_member *m)
 
 void kmodern_on_members_left(struct kgroup *g)
 {
-    if (kconsumer_downgrade(g, true)) {
+    if (kconsumer_downgrade(g)) {
         return;
     }
     kmodern_refresh(g, true);

@@ -215,6 +215,11 @@ static void handle(struct kgroup_coord *c, const struct kcoord_event *ev)
     case KCOORD_SHARE_STATE:
         kerrand_on_results(c, ev);
         break;
+    case KCOORD_FEATURES:
+        for (int32_t i = 0; i < c->frame.parts_n; i++) {
+            kconsumer_downgrade_if_off(c, i);
+        }
+        break;
     case KCOORD_TOPIC:
         kcatalog_put(&c->catalog, ev->topic, ev->topic_id, ev->partitions);
         break;

@@ -16,14 +16,23 @@ static void add(struct ksubscription *s, struct kgroup_coord *c, struct slice to
     }
 }
 
+static void add_all(struct ksubscription *s, struct kgroup_coord *c, struct kcatalog_list topics)
+{
+    for (int32_t i = 0; i < topics.n; i++) {
+        add(s, c, topics.of[i]->name.name);
+    }
+}
+
+// A name also counts if the catalog lacks its topic, which may have no id or be unknown so far.
 static void take_modern(struct ksubscription *s, struct kgroup_coord *c, const struct kgroup *g)
 {
-    struct kcatalog_list all = kmodern_topics(g);
-    for (int32_t i = 0; i < all.n; i++) {
-        add(s, c, all.of[i]->name.name);
+    const struct kmodern_subscription *of;
+    TAILQ_FOREACH (of, &g->modern->subscriptions, link) {
+        add_all(s, c, of->names);
     }
     const struct kpattern *p;
     TAILQ_FOREACH (p, &g->modern->patterns, link) {
+        add_all(s, c, p->topics);
         s->unknown = s->unknown || (!p->has_record && !p->failure);
     }
 }

@@ -242,6 +242,43 @@ static void test_a_member_record_says_that_it_is_not_classic(void **state)
     assert_memory_equal(x.value.p + x.value.n - 4, "\1\0\1\0", 4); // tag 0 is null
 }
 
+// ---- lost responses
+
+// The member says that it owns these partitions of t.
+static const struct consumer_group_heartbeat_response *report(struct kgroup_rig *r, const char *id,
+                                                              int32_t epoch, int32_t *indexes,
+                                                              int32_t n)
+{
+    struct consumer_group_heartbeat_request q = beat_of(id, epoch);
+    q.topic_partitions =
+        &(struct consumer_group_heartbeat_request_topic_partition){{{1}}, indexes, n};
+    q.topic_partitions_n = 1;
+    return answer(send(r, q));
+}
+
+// After a timeout, librdkafka goes on with the fields that it would have sent anyway.
+static void test_an_assignment_is_repeated_until_it_is_confirmed(void **state)
+{
+    struct kgroup_rig *r = *state;
+    r->config.default_assignor = KGROUP_RANGE;
+    beat(r, "a", 0);
+    assert_null(report(r, "a", 2, (int32_t[]){0, 1, 2, 3}, 4)->assignment);
+    assert_null(beat(r, "a", 2)->assignment);
+    beat(r, "b", 0);
+    assert_null(beat(r, "b", 3)->assignment);
+    for (int lost = 0; lost < 3; lost++) {
+        assert_int_equal(assigned(beat(r, "a", 2)), 2);
+    }
+    assert_null(report(r, "a", 2, (int32_t[]){0, 1}, 2)->assignment);
+    for (int lost = 0; lost < 3; lost++) {
+        assert_int_equal(assigned(beat(r, "b", 3)), 2);
+    }
+    kgroup_rig_reload(r);
+    assert_int_equal(assigned(beat(r, "b", 3)), 2);
+    assert_null(report(r, "b", 3, (int32_t[]){2, 3}, 2)->assignment);
+    assert_null(beat(r, "b", 3)->assignment);
+}
+
 // ---- time
 
 static void test_a_member_that_keeps_partitions_is_removed(void **state)
@@ -253,7 +290,7 @@ static void test_a_member_that_keeps_partitions_is_removed(void **state)
     kgroup_rig_reload(r);
     kgroup_rig_pass(r, 19000);
     assert_int_equal(beat(r, "a", 2)->error_code, KERR_NONE);
-    assert_null(beat(r, "b", 3)->assignment);
+    assert_int_equal(assigned(beat(r, "b", 3)), 0);
     kgroup_rig_pass(r, 1000);
     assert_int_equal(beat(r, "a", 2)->error_code, KERR_UNKNOWN_MEMBER_ID);
     const struct consumer_group_heartbeat_response *b = beat(r, "b", 3);
@@ -298,6 +335,35 @@ static void test_offsets_expire_after_the_last_member(void **state)
     kgroup_rig_pass(r, r->set.retention_ms);
     assert_int_equal(fetch(r, 9, 0), -1);
     assert_int_equal(r->c->groups.n, 0);
+}
+
+static void test_offsets_outlast_members_that_expire_at_a_search(void **state)
+{
+    struct kgroup_rig *r = *state;
+    r->config.consumer.session_ms = 2 * r->set.retention_ms;
+    beat(r, "a", 0);
+    assert_int_equal(commit(r, 9, "a", 2), KERR_NONE);
+    kgroup_rig_pass(r, r->config.consumer.session_ms - 1);
+    r->c->expiry_next = partition_of_g();
+    r->now = mono_add_ms(r->now, 2);
+    ktimers_set(&r->c->frame.timers, &r->c->expiry, r->now);
+    kgroup_rig_step(r, (struct kcoord_event){.type = KCOORD_TICK});
+    assert_int_equal(describe(r)->members_n, 0);
+    assert_int_equal(fetch(r, 9, 0), 7);
+}
+
+static void test_offsets_of_a_subscribed_topic_without_an_id_stay(void **state)
+{
+    struct kgroup_rig *r = *state;
+    r->config.consumer.session_ms = 2 * r->set.retention_ms;
+    kgroup_rig_topic(r, "t", 0, 4);
+    assert_int_equal(commit(r, 9, "", -1), KERR_NONE);
+    assert_int_equal(assigned(beat(r, "a", 0)), 0);
+    kgroup_rig_pass(r, r->set.retention_ms * 3 / 2);
+    assert_int_equal(fetch(r, 9, 0), 7);
+    kgroup_rig_topic(r, "t", 1, 4);
+    assert_int_equal(assigned(beat(r, "a", 2)), 4);
+    assert_int_equal(fetch(r, 10, 1), 7);
 }
 
 // ---- offsets
@@ -368,11 +434,11 @@ static void test_a_pattern_finds_what_its_user_may_describe(void **state)
     assert_int_equal(assigned(beat(r, "a", 1)), 2);
     r->hidden = NULL;
     add_topics(r, "xnew", 1);
-    assert_null(beat(r, "a", 2)->assignment);
+    assert_int_equal(assigned(beat(r, "a", 2)), 2);
     kgroup_rig_pass(r, 100);
     assert_int_equal(assigned(beat(r, "a", 2)), 3);
     for (int64_t ms = 0; ms < r->set.pattern_refresh_ms; ms += 5000) {
-        assert_null(beat(r, "a", 3)->assignment);
+        assert_int_equal(assigned(beat(r, "a", 3)), 3);
         kgroup_rig_pass(r, 5000);
     }
     beat(r, "a", 3);
@@ -446,7 +512,7 @@ static void test_a_join_costs_what_it_changes(void **state)
     }
     assert_true(slice_eq_str(describe(r)->group_state, "Stable"));
     size_t bytes = log_bytes(r);
-    assert_null(beat(r, "7", describe(r)->group_epoch)->assignment);
+    assert_int_equal(assigned(beat(r, "7", describe(r)->group_epoch)), 10);
     assert_int_equal(log_bytes(r), bytes);
     beat(r, "new", 0);
     assert_string_equal(keys_since(r, bytes), "5 3 7 7 7 7 7 7 7 7 7 7 6 8");
@@ -493,7 +559,7 @@ static void test_what_exceeds_a_limit_is_not_written(void **state)
     assert_non_null(strstr(r->said, "max.message.bytes"));
     assert_int_equal(assigned(beat(r, "b", 0)), 1000);
     kgroup_rig_topic(r, "t", 1, 1000000);
-    assert_null(beat(r, "b", 3)->assignment);
+    assert_int_equal(assigned(beat(r, "b", 3)), 1000);
     assert_non_null(strstr(r->said, "GROUP_MEMBERS_BYTES"));
     assert_true(slice_eq_str(describe(r)->group_state, "Assigning"));
 
@@ -513,7 +579,7 @@ static void run_classic(struct kgroup_rig *r, struct assignee *m, int requests)
 {
     static const struct assignee_topic t = {"t", {{1}}, 4};
     if (!m->group) {
-        *m = (struct assignee){"g", NULL, &t, 1, 30000, 1, .protocol = ASSIGNEE_COOPERATIVE};
+        *m = (struct assignee){"g", m->instance, &t, 1, 30000, 1, .protocol = ASSIGNEE_COOPERATIVE};
     }
     for (int i = 0; i < requests; i++) {
         struct arena mem = {0};
@@ -562,9 +628,47 @@ static void test_the_policy_and_the_feature_decide(void **state)
     r->features.levels[KFEATURE_GROUP] = 0;
     assert_int_equal(beat(r, "new", 0)->error_code, KERR_UNSUPPORTED_VERSION);
     assert_int_equal(describe(r)->error_code, KERR_UNSUPPORTED_VERSION);
+    kgroup_rig_step(r, (struct kcoord_event){.type = KCOORD_FEATURES});
     run_classic(r, &old, 3);
     assert_true(slice_eq_str(classic_state(r), "Stable"));
     assert_int_equal(old.owned, 15);
+}
+
+static void test_static_members_change_the_protocol_and_all_is_assigned(void **state)
+{
+    struct kgroup_rig *r = *state;
+    struct assignee old = {.instance = "one"}, successor = {.instance = "one"};
+    run_classic(r, &old, 3);
+    kgroup_rig_topic(r, "t", 1, 6); // the leader has not noticed
+    struct consumer_group_heartbeat_request q = beat_of("new", 0);
+    q.instance_id = SLICE_LIT("one");
+    assert_int_equal(assigned(answer(send(r, q))), 6);
+    run_classic(r, &successor, 4);
+    assert_true(slice_eq_str(classic_state(r), "Stable"));
+    assert_int_equal(successor.plan_n, 1); // it knows that it leads
+}
+
+static void test_only_a_classic_record_is_left_without_the_feature(void **state)
+{
+    struct kgroup_rig *r = *state;
+    for (int way = 0; way < 3; way++) {
+        r->features.levels[KFEATURE_GROUP] = 1;
+        assert_int_equal(commit(r, 10, "a", beat(r, "a", 0)->member_epoch), KERR_NONE);
+        if (way) {
+            beat(r, "a", -1);
+        }
+        size_t bytes = log_bytes(r);
+        r->features.levels[KFEATURE_GROUP] = 0;
+        if (way < 2) {
+            kgroup_rig_step(r, (struct kcoord_event){.type = KCOORD_FEATURES});
+        }
+        const int64_t waits_ms[] = {r->config.consumer.session_ms, 0, r->set.retention_check_ms};
+        kgroup_rig_pass(r, waits_ms[way]);
+        assert_string_equal(keys_since(r, bytes), way ? "-6 -4 -3 2" : "-8 -7 -5 -6 -4 -3 2");
+        kgroup_rig_reload(r);
+        assert_true(slice_eq_str(classic_state(r), "Empty"));
+        assert_int_equal(fetch(r, 9, 0), 7);
+    }
 }
 
 // A coordinator of an earlier release skips the records of a consumer group, and writes its own.
@@ -592,10 +696,13 @@ int main(void)
         TEST(test_nothing_changes_without_enough_replicas),
         TEST(test_records_have_the_order_that_kafka_needs),
         TEST(test_a_member_record_says_that_it_is_not_classic),
+        TEST(test_an_assignment_is_repeated_until_it_is_confirmed),
         TEST(test_a_member_that_keeps_partitions_is_removed),
         TEST(test_members_that_expire_together_cost_one_epoch),
         TEST(test_targets_keep_their_interval),
         TEST(test_offsets_expire_after_the_last_member),
+        TEST(test_offsets_outlast_members_that_expire_at_a_search),
+        TEST(test_offsets_of_a_subscribed_topic_without_an_id_stay),
         TEST(test_a_transaction_commits_in_a_member_epoch),
         TEST(test_an_offset_is_not_of_a_later_topic),
         TEST(test_a_pattern_finds_what_its_user_may_describe),
@@ -606,6 +713,8 @@ int main(void)
         TEST(test_what_exceeds_a_limit_is_not_written),
         TEST(test_a_downgraded_group_rebalances_after_a_load),
         TEST(test_the_policy_and_the_feature_decide),
+        TEST(test_static_members_change_the_protocol_and_all_is_assigned),
+        TEST(test_only_a_classic_record_is_left_without_the_feature),
         TEST(test_a_later_classic_record_replaces_a_consumer_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
