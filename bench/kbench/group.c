@@ -37,7 +37,8 @@ struct group {
     int32_t topics_n, topic_ids_n;
     bool *is_owned; // by the index in topic_ids, and the partition
     struct member *members;
-    int n; // that have joined
+    int n;            // that have joined
+    bool was_refused; // in this round
 };
 
 static bool *partitions_of(struct group *g, const struct kmsg_uuid *topic_id)
@@ -123,9 +124,10 @@ static void await_response(struct group *g, struct member *m)
         fatal("a response to ConsumerGroupHeartbeat is malformed");
     }
     m->waits = false;
-    if (m->epoch == 0 && (r.error_code == KERR_COORDINATOR_LOAD_IN_PROGRESS ||
-                          r.error_code == KERR_NOT_COORDINATOR)) {
-        usleep(RETRY_US);
+    if (r.error_code == KERR_COORDINATOR_LOAD_IN_PROGRESS || r.error_code == KERR_NOT_COORDINATOR ||
+        r.error_code == KERR_COORDINATOR_NOT_AVAILABLE) {
+        m->acknowledges = true;
+        g->was_refused = true;
         return; // the next round tries again
     }
     fatal_if_refused(r.error_code, "ConsumerGroupHeartbeat");
@@ -150,6 +152,10 @@ static void run_round(struct group *g, int first)
                 waits |= m->waits;
             }
         }
+    }
+    if (g->was_refused) {
+        g->was_refused = false;
+        usleep(RETRY_US);
     }
 }
 
