@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The requests that are only passed to the group coordinator (broker/group): JoinGroup, SyncGroup,
-// Heartbeat, LeaveGroup, OffsetCommit, OffsetDelete, DescribeGroups, ListGroups and DeleteGroups.
+// Heartbeat, LeaveGroup, OffsetCommit, OffsetDelete, DescribeGroups, ListGroups, DeleteGroups,
+// ShareGroupDescribe, AlterShareGroupOffsets and DeleteShareGroupOffsets.
 #include "broker/api/groups.h"
 #include "broker/coord_runtime/coordinators.h"
 
@@ -123,3 +124,6 @@ SERVE(sync_group)
 SERVE(describe_groups)
 SERVE(list_groups)
 SERVE(delete_groups)
+SERVE(share_group_describe)
+SERVE(alter_share_group_offsets)
+SERVE(delete_share_group_offsets)

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The requests of share groups that the group coordinator serves: ShareGroupHeartbeat,
-// ShareGroupDescribe, AlterShareGroupOffsets and DeleteShareGroupOffsets. Beside its rights on the
-// group, a client needs DESCRIBE on the topics that it subscribes to, or that a description shows.
+// The ACLs of ShareGroupHeartbeat and ShareGroupDescribe. Beside its rights on the group, a client
+// needs DESCRIBE on the topics that it subscribes to, or that a description shows.
 #include "broker/api/groups.h"
 
 void kserve_share_group_heartbeat(struct khandlers *h, struct krequest *r)
@@ -49,12 +48,3 @@ void kfilter_share_group_describe(struct krequest *r, void *response)
         }
     }
 }
-
-#define SERVE(name)                                             \
-    void kserve_##name(struct khandlers *h, struct krequest *r) \
-    {                                                           \
-        kgroup_request_serve(h, r, NULL);                       \
-    }
-SERVE(share_group_describe)
-SERVE(alter_share_group_offsets)
-SERVE(delete_share_group_offsets)
