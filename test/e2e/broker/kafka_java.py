@@ -20,8 +20,10 @@ JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "
 def class_path(release=RELEASE):
     """The jars, fetched by Maven the first time, and the compiled programs of this folder."""
     tool = os.path.join(harness.REPO, "tools", "apache-release")
-    pins = os.path.join(harness.REPO, "tools",
-                        "kafka-4-jars.txt" if release == RELEASE_4 else "kafka-jars.txt")
+    pins = os.path.join(HERE, "jars.txt")
+    if release.startswith((RELEASE, RELEASE_4)):
+        pins = os.path.join(harness.REPO, "tools",
+                            "kafka-4-jars.txt" if release == RELEASE_4 else "kafka-jars.txt")
     done = subprocess.run([tool, "--pins", pins, release], capture_output=True, text=True,
                           check=False)
     if done.returncode:
@@ -36,11 +38,12 @@ def classes(folder):
     return folder
 
 
-def java(main, *args, folder=None, timeout=200, release=RELEASE):
+def java(main, *args, folder=None, timeout=200, release=RELEASE, options=()):
     """Runs a main class and returns what it prints to stdout."""
     path = class_path(release) + (":" + classes(folder) if folder else "")
-    done = subprocess.run([*JAVA, "-cp", path, main, *map(str, args)], stdin=subprocess.DEVNULL,
-                          text=True, capture_output=True, timeout=timeout, check=False)
+    done = subprocess.run([*JAVA, *options, "-cp", path, main, *map(str, args)], text=True,
+                          stdin=subprocess.DEVNULL, capture_output=True, timeout=timeout,
+                          check=False)
     assert done.returncode == 0, done.stdout[-2000:] + done.stderr[-4000:]
     return done.stdout
 

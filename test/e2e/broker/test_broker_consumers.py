@@ -2,24 +2,29 @@
 """The consumer protocol (KIP-848) with real clients, with ACLs, and beside Kafka's coordinator."""
 import base64
 import contextlib
+import importlib
 import json
 import os
 import pathlib
 import struct
 import subprocess
+import sys
 import threading
 
 import answers
 import cases_consumers
+import kafka_env
 import kafka_java
 import nodes
 import pytest
+import secured
 from cases_consumers import Classic, Member
-from harness import poll_until
+from harness import lacking, poll_until
 from test_broker_old_files import plant_znodes
 
 long = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ,
                           reason="make e2e-long ONLY=broker_consumers")
+CONFLUENT_KAFKA = "2.16.2"
 OFFSETS = "__consumer_offsets"
 SETTINGS = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
             "group.initial.rebalance.delay.ms": 0, "group.consumer.assignment.interval.ms": 0,
@@ -46,13 +51,13 @@ def kill_coordinator(cluster, group):
     node.start()
 
 
-@pytest.mark.parametrize("brokers", [1, pytest.param(3, marks=long)])
-def test_java_members_change_their_protocol(tmp_path, brokers):
+@pytest.mark.parametrize(("brokers", "is_secured"), [
+    (1, False), pytest.param(3, False, marks=long), pytest.param(3, True, marks=long)])
+def test_java_members_change_their_protocol(tmp_path, brokers, is_secured):
     with nodes.cluster(tmp_path, ("broker,controller",) * brokers, SETTINGS) as c:
-        argv = [*kafka_java.JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp",
-                kafka_java.class_path(kafka_java.RELEASE_4),
-                os.path.join(kafka_java.HERE, "java4", "Migration.java"),
-                ",".join(n.address for n in c.start().nodes), str(brokers)]
+        argv = [*kafka_java.JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+                *secured.start(c, is_secured), "-cp", kafka_java.class_path(kafka_java.RELEASE_4),
+                os.path.join(kafka_java.HERE, "java4", "Migration.java"), str(brokers)]
         with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                               text=True) as jvm:
             patience = threading.Timer(280, jvm.kill)
@@ -108,9 +113,22 @@ class Librdkafka:
         poll_until(self.is_settled, 120, logs)
 
 
+@pytest.fixture
+def client(monkeypatch):
+    """Debian's librdkafka lacks the consumer protocol, so pip installs one into the cache."""
+    home = kafka_env.cache_dir() / f"confluent-kafka-{CONFLUENT_KAFKA}"
+    if not (home / "confluent_kafka").exists():
+        done = subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--target", home,
+                               f"confluent-kafka=={CONFLUENT_KAFKA}"], capture_output=True,
+                              text=True, check=False)
+        if done.returncode:
+            lacking(f"cannot install confluent-kafka:\n{done.stderr}")
+    monkeypatch.syspath_prepend(home)
+    return importlib.import_module("confluent_kafka")
+
+
 @long
-def test_librdkafka_members_change_their_protocol(tmp_path):
-    client = pytest.importorskip("confluent_kafka", "2.12")
+def test_librdkafka_members_change_their_protocol(tmp_path, client):
     classic = {"partition.assignment.strategy": "cooperative-sticky", "heartbeat.interval.ms": 200}
     consumer = {"group.protocol": "consumer"}
     with nodes.cluster(tmp_path, properties=SETTINGS) as c:

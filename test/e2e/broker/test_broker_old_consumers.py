@@ -1,25 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """The consumers of Kafka 0.8 and 0.9. They find the brokers in the coordination service, divide the
-partitions among themselves there, and fetch records in the oldest format."""
+partitions among themselves there, and fetch records in the oldest format.
+The long way adds Java's clients of 0.10."""
 import os
-import subprocess
 
-import harness
 import kafka_env
+import kafka_java
 import pytest
 from brokers import kcat
 from harness import poll_until
 from test_broker_cluster import wait_for
 from test_kafka import owners
-
-
-def jars_of_0_8():
-    pins = os.path.join(os.path.dirname(__file__), "kafka-0.8-jars.txt")
-    done = subprocess.run([os.path.join(harness.REPO, "tools", "apache-release"), "--pins", pins,
-                           "0.8.2.2"], capture_output=True, text=True, check=False)
-    if done.returncode:
-        harness.lacking(done.stderr.strip())
-    return done.stdout.strip()
 
 
 @pytest.fixture
@@ -61,7 +52,7 @@ def test_they_share_partitions_and_rebalance(old, make_broker):
     wait_shares(4)
     assert deliver("alone") == [200]
 
-    old.class_path = jars_of_0_8() + ":" + old.class_path
+    old.class_path = kafka_java.class_path("0.8.2.2") + ":" + old.class_path
     old.consumer("g", "t")
     wait_shares(2, 2)
     assert deliver("shared") == [100, 100]
@@ -73,3 +64,19 @@ def test_they_share_partitions_and_rebalance(old, make_broker):
     of_0_9.kill()
     wait_shares(4)
     assert deliver("inherited") == [0, 200]
+
+
+@pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="make e2e-long ONLY=old_consumers")
+@pytest.mark.parametrize("release", ["0.10.0.1", "0.10.2.2"])
+def test_java_0_10_goes_on_at_the_offsets_of_its_group(make_broker, tmp_path, release):
+    def run(tag):
+        return kafka_java.java("Old", b.address, tag, 200, folder=str(tmp_path),
+                               release=release).splitlines()
+
+    b = make_broker(group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1)
+    for tag in "first", "second":
+        new = [f"{tag} new {n}" for n in range(100)]
+        kcat(b, "-P", "-t", "t", "-z", "gzip", "-X", "enable.idempotence=true",
+             stdin="\n".join(new) + "\n")
+        assert run(tag) == [release, *new, *(f"{tag} old {n}" for n in range(100))]
+        b.restart(kill=True)

@@ -13,6 +13,7 @@ import kafka_java
 import kwire
 import nodes
 import pytest
+import secured
 from harness import poll_until
 from kafka_java import RELEASE_4
 
@@ -27,8 +28,9 @@ def ask(node, api, version, **values):
 
 
 @contextlib.contextmanager
-def queue(folder, count):
-    """A cluster with the topic and the group NAME, and with its topic for dead letters."""
+def queue(folder, count, is_secured=False):
+    """A cluster with the topic and the group NAME, and with its topic for dead letters. Gives it
+    and the options for a JVM with clients."""
     settings = {"offsets.topic.num.partitions": 2, "offsets.topic.replication.factor": count,
                 "share.coordinator.state.topic.num.partitions": 3,
                 "share.coordinator.state.topic.replication.factor": count,
@@ -39,7 +41,7 @@ def queue(folder, count):
     group = {"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": LETTERS,
              "errors.deadletterqueue.copy.record.enable": "true"}
     with nodes.cluster(folder, ["broker,controller"] * count, settings) as c:
-        first = c.start().nodes[0]
+        options, first = secured.start(c, is_secured), c.nodes[0]
         poll_until(lambda: len(ask(first, "metadata", 9, topics=[])["brokers"]) == count, 60)
         made = ask(first, "create_topics", 4, timeout_ms=30000, topics=[
             {"name": NAME, "num_partitions": count, "replication_factor": count},
@@ -49,19 +51,18 @@ def queue(folder, count):
             {"resource_type": GROUP, "resource_name": NAME,
              "configs": [{"name": k, "value": v} for k, v in group.items()]}])
         assert not any(x["error_code"] for x in made["topics"] + altered["responses"])
-        yield c
+        yield c, options
         c.stop()
 
 
 class Workers:
     """java4/Workers.java, for a `with` statement."""
 
-    def __init__(self, c, folder):
+    def __init__(self, c, options, folder):
         self.cluster, self.out = c, folder / "workers.log"
-        argv = [*kafka_java.JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp",
+        argv = [*kafka_java.JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", *options, "-cp",
                 kafka_java.class_path(RELEASE_4),
-                os.path.join(kafka_java.HERE, "java4", "Workers.java"),
-                ",".join(n.address for n in c.nodes), NAME, LETTERS]
+                os.path.join(kafka_java.HERE, "java4", "Workers.java"), NAME, LETTERS]
         with open(self.out, "wb") as out:
             self.process = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=out, stderr=out)
 
@@ -99,7 +100,7 @@ def lag_of(node):
 
 
 def test_each_record_is_confirmed_once_or_gets_a_letter(tmp_path):
-    with queue(tmp_path, 1) as c, Workers(c, tmp_path) as workers:
+    with queue(tmp_path, 1) as (c, options), Workers(c, options, tmp_path) as workers:
         workers.advance()
         got = workers.finish()
         assert got["confirmed"] + got["letters"] == got["sent"], got
@@ -108,8 +109,9 @@ def test_each_record_is_confirmed_once_or_gets_a_letter(tmp_path):
 
 
 @long_test
-def test_no_record_is_lost_while_brokers_are_killed(tmp_path):
-    with queue(tmp_path, 3) as c, Workers(c, tmp_path) as workers:
+@pytest.mark.parametrize("is_secured", [False, True])
+def test_no_record_is_lost_while_brokers_are_killed(tmp_path, is_secured):
+    with queue(tmp_path, 3, is_secured) as (c, options), Workers(c, options, tmp_path) as workers:
         workers.advance()
         end, kills = time.monotonic() + LONG_S, 0
         while kills < 3 or time.monotonic() < end:
@@ -137,7 +139,7 @@ def test_the_console_and_performance_tools(tmp_path):
                         c.nodes[0].address, "--topic", NAME, "--num-records", count,
                         "--throughput", -1, "--record-size", 100, release=RELEASE_4)
 
-    with queue(tmp_path, 3) as c:
+    with queue(tmp_path, 3) as (c, _):
         produce(50010)
         printed = run("consumer.ConsoleShareConsumer", "--group", NAME, "--max-messages", 10)
         assert len(printed.splitlines()) == 10

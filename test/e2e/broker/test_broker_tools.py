@@ -13,6 +13,8 @@ import subprocess
 import kafka_java
 import nodes
 import pytest
+from brokers import kcat
+from harness import poll_until
 
 pytestmark = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ,
                                 reason="make e2e-long ONLY=broker_tools")
@@ -32,7 +34,9 @@ CLASSES = {
     "share-consumer-perf-test": "ShareConsumerPerformance",
     "share-groups": "consumer.group.ShareGroupCommand",
     "streams-application-reset": "StreamsResetter", "streams-groups": "streams.StreamsGroupCommand",
-    "topics": "TopicCommand", "transactions": "TransactionsCommand"}
+    "topics": "TopicCommand", "transactions": "TransactionsCommand",
+    "verifiable-consumer": "VerifiableConsumer", "verifiable-producer": "VerifiableProducer",
+    "verifiable-share-consumer": "VerifiableShareConsumer"}
 
 
 def write_files(folder):
@@ -90,4 +94,23 @@ def test_every_tool(tmp_path):
         finally:
             jvm.kill()
         assert not wrong, "\n".join(wrong)
+        c.stop()
+
+
+def test_replica_verification(tmp_path):
+    """The tool reads from followers, too, and never ends."""
+    log = tmp_path / "tool.log"
+    with nodes.cluster(tmp_path, properties={"default.replication.factor": 3}) as c:
+        node = c.start().nodes[0]
+        kcat(node, "-P", "-t", "t", stdin="a\nb\nc\n")
+        argv = [*kafka_java.JAVA, "-cp", kafka_java.class_path(kafka_java.RELEASE_4),
+                "org.apache.kafka.tools.ReplicaVerificationTool", "--broker-list", node.address,
+                "--time", "-2", "--report-interval-ms", "100"]
+        with open(log, "wb") as out, subprocess.Popen(argv, stdout=out, stderr=out) as jvm:
+            try:
+                poll_until(lambda: "max lag is 0 for partition t-0 at offset 3" in log.read_text(),
+                           90, log.read_text)
+            finally:
+                jvm.kill()
+        assert "match" not in log.read_text()
         c.stop()

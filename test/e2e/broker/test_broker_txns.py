@@ -13,7 +13,8 @@ RECORDS = 500
 def transfer(broker, folder):
     lines = sorted(f"value {i}" for i in range(RECORDS))
     kcat(broker, "-P", "-t", "from", stdin="\n".join(lines) + "\n")
-    got = java("Transfer", broker.address, "from", "to", RECORDS, folder=str(folder))
+    got = java("Transfer", "from", "to", RECORDS, folder=str(folder),
+               options=[f"-Dbootstrap.servers={broker.address}"])
     assert sorted(got.splitlines()) == lines
     # The aborted records are there for whoever wants them.
     assert len(kcat(broker, "-C", "-q", "-e", "-o", "beginning", "-t", "to", "-X",
@@ -65,8 +66,8 @@ def test_a_broker_dies(make_server, make_broker, tmp_path):
 
     feed(0)
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        done = pool.submit(java, "Transfer", first.address, "from", "to", len(lines),
-                           folder=str(tmp_path))
+        done = pool.submit(java, "Transfer", "from", "to", len(lines), folder=str(tmp_path),
+                           options=[f"-Dbootstrap.servers={first.address}"])
         poll_until(committed, 120, first.log, every_s=0.1)
         second.kill()
         feed(1)

@@ -15,6 +15,7 @@ import kafka_java
 import kwire
 import nodes
 import pytest
+import secured
 from brokers import kcat
 from harness import poll_until
 from kafka_java import RELEASE_4, Kafka4, java, tool
@@ -128,7 +129,8 @@ def test_java_passes_the_last_epoch(make_broker, classes):
 
 
 @long_test
-def test_exactly_once_while_brokers_are_killed(tmp_path, classes):
+@pytest.mark.parametrize(("protocol", "is_secured"), [("classic", False), ("consumer", True)])
+def test_exactly_once_while_brokers_are_killed(tmp_path, classes, protocol, is_secured):
     """Each part of the records is copied while one node is killed, so all roles move."""
     def copied(node):
         assert not done.done() or done.result()
@@ -145,12 +147,12 @@ def test_exactly_once_while_brokers_are_killed(tmp_path, classes):
                 "group.initial.rebalance.delay.ms": 0}
     with nodes.cluster(tmp_path, properties=settings) as c, \
             concurrent.futures.ThreadPoolExecutor() as pool:
-        c.start()
+        options = [*secured.start(c, is_secured), f"-Dgroup.protocol={protocol}"]
         for topic in "from", "to":
             poll_until(lambda t=topic: "6 partitions" in kcat(c.nodes[0], "-L", "-t", t), 30,
                        c.logs)
-        done = pool.submit(java, "Transfer", ",".join(n.address for n in c.nodes), "from", "to",
-                           len(lines), folder=classes, release=RELEASE_4, timeout=400)
+        done = pool.submit(java, "Transfer", "from", "to", len(lines), folder=classes,
+                           release=RELEASE_4, timeout=400, options=options)
         for i in range(parts):
             victim, other = c.nodes[i % 3], c.nodes[(i + 1) % 3]
             kcat(other, "-P", "-t", "from", "-X", "enable.idempotence=true", "-X",

@@ -17,13 +17,13 @@ import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
  * Copies a topic exactly once, a batch of records and their offsets in each transaction. Every third
- * transaction is aborted and done again. Arguments: address, from, to, number of records. Prints the
- * values that a consumer of committed records finds in the copy.
+ * transaction is aborted and done again. Arguments: from, to, number of records. The system
+ * properties are the settings of all clients. Prints the values that a consumer of committed records
+ * finds in the copy.
  */
 public class Transfer {
-    static KafkaConsumer<String, String> consumer(String address, String group) {
-        Properties settings = new Properties();
-        settings.put("bootstrap.servers", address);
+    static KafkaConsumer<String, String> consumer(String group) {
+        Properties settings = (Properties) System.getProperties().clone();
         settings.put("group.id", group);
         settings.put("enable.auto.commit", "false");
         settings.put("auto.offset.reset", "earliest");
@@ -60,19 +60,18 @@ public class Transfer {
     }
 
     public static void main(String[] args) {
-        int count = Integer.parseInt(args[3]);
-        Properties settings = new Properties();
-        settings.put("bootstrap.servers", args[0]);
+        int count = Integer.parseInt(args[2]);
+        Properties settings = (Properties) System.getProperties().clone();
         settings.put("transactional.id", "transfer");
         try (KafkaProducer<String, String> producer =
                 new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
-                KafkaConsumer<String, String> from = consumer(args[0], "copy")) {
+                KafkaConsumer<String, String> from = consumer("copy")) {
             producer.initTransactions();
-            from.subscribe(List.of(args[1]));
-            copy(from, producer, args[2], count);
+            from.subscribe(List.of(args[0]));
+            copy(from, producer, args[1], count);
         }
-        try (KafkaConsumer<String, String> to = consumer(args[0], "check")) {
-            to.subscribe(List.of(args[2]));
+        try (KafkaConsumer<String, String> to = consumer("check")) {
+            to.subscribe(List.of(args[1]));
             while (count > 0) {
                 for (ConsumerRecord<String, String> r : to.poll(Duration.ofSeconds(1))) {
                     System.out.println(r.value());

@@ -3,9 +3,9 @@
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Properties;
 import java.util.Scanner;
 import java.util.Set;
 import java.util.concurrent.Callable;
@@ -30,14 +30,14 @@ import org.apache.kafka.common.serialization.IntegerSerializer;
 /**
  * The members of a group change to the consumer protocol and back, one after the other. After each
  * change it prints the group's type and members, and waits for a line of input. It fails if a
- * partition has two owners, or if a record is not consumed. Arguments: address, replicas.
+ * partition has two owners, or if a record is not consumed. The argument is the number of
+ * replicas. The system properties are the settings of all clients.
  */
 public class Migration {
     static final int PARTITIONS = 6;
     static final Map<TopicPartition, Member> owners = new ConcurrentHashMap<>();
     static final Set<Integer> consumed = ConcurrentHashMap.newKeySet();
     static final List<Member> members = new ArrayList<>();
-    static String address;
     static Admin admin;
     static KafkaProducer<Integer, Integer> producer;
     static int produced;
@@ -47,8 +47,8 @@ public class Migration {
         volatile boolean ends;
 
         Member(String protocol, boolean byPattern) {
-            Map<String, Object> settings = new HashMap<>(Map.of("bootstrap.servers", address,
-                    "group.id", "g", "group.protocol", protocol, "auto.offset.reset", "earliest"));
+            Properties settings = settings(
+                    Map.of("group.id", "g", "group.protocol", protocol, "auto.offset.reset", "earliest"));
             if (protocol.equals("classic")) {
                 settings.put("heartbeat.interval.ms", 200);
                 settings.put("partition.assignment.strategy",
@@ -83,6 +83,12 @@ public class Migration {
             }
             consumer.close();
         }
+    }
+
+    static Properties settings(Map<String, Object> more) {
+        Properties all = (Properties) System.getProperties().clone();
+        all.putAll(more);
+        return all;
     }
 
     static void fail(Throwable why) {
@@ -130,8 +136,8 @@ public class Migration {
     }
 
     static void commitInTransaction() throws Exception {
-        Map<String, Object> settings = Map.of("bootstrap.servers", address, "group.id", "copy",
-                "group.protocol", "consumer", "enable.auto.commit", false, "transactional.id", "x");
+        Properties settings = settings(Map.of("group.id", "copy", "group.protocol", "consumer",
+                "enable.auto.commit", false, "transactional.id", "x"));
         TopicPartition first = new TopicPartition("t", 0);
         try (var c = new KafkaConsumer<>(settings, new IntegerDeserializer(), new IntegerDeserializer());
                 var p = new KafkaProducer<>(settings, new IntegerSerializer(), new IntegerSerializer())) {
@@ -147,11 +153,10 @@ public class Migration {
 
     public static void main(String[] args) throws Exception {
         Thread.setDefaultUncaughtExceptionHandler((thread, why) -> fail(why));
-        address = args[0];
-        admin = Admin.create(Map.of("bootstrap.servers", address));
-        admin.createTopics(List.of(new NewTopic("t", PARTITIONS, Short.parseShort(args[1]))))
+        admin = Admin.create(System.getProperties());
+        admin.createTopics(List.of(new NewTopic("t", PARTITIONS, Short.parseShort(args[0]))))
                 .all().get();
-        producer = new KafkaProducer<>(Map.of("bootstrap.servers", address),
+        producer = new KafkaProducer<>(System.getProperties(),
                 new IntegerSerializer(), new IntegerSerializer());
         Scanner input = new Scanner(System.in);
         add("classic", false);

@@ -22,10 +22,12 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
- * A producer, three members of a share group, and a reader of its dead letters. Arguments: address,
- * topic and group, topic of the letters. The producer sends numbers until stdin ends. The members
- * reject some, release some once and some always, renew some, and accept the rest. The program
- * prints "progress N" for each thousand confirmed records, and its counts when all are done.
+ * A producer, three members of a share group, and a reader of its dead letters. Arguments: topic
+ * and group, topic of the letters. The system properties are the settings of all clients.
+ *
+ * The producer sends numbers until stdin ends. The members reject some, release some once and some
+ * always, renew some, and accept the rest. The program prints "progress N" for each thousand
+ * confirmed records, and its counts when all are done.
  */
 public class Workers {
     static final Set<Integer> accepted = ConcurrentHashMap.newKeySet();
@@ -35,9 +37,8 @@ public class Workers {
     static final AtomicInteger twice = new AtomicInteger(), failed = new AtomicInteger();
     static volatile boolean produces = true, consumes = true;
 
-    static Properties settings(String address, String... more) {
-        Properties all = new Properties();
-        all.put("bootstrap.servers", address);
+    static Properties settings(String... more) {
+        Properties all = (Properties) System.getProperties().clone();
         for (int i = 0; i < more.length; i += 2) {
             all.put(more[i], more[i + 1]);
         }
@@ -81,8 +82,8 @@ public class Workers {
         });
     }
 
-    static void work(String address, String name, String mode) {
-        Properties all = settings(address, "group.id", name, "share.acquire.mode", mode,
+    static void work(String name, String mode) {
+        Properties all = settings("group.id", name, "share.acquire.mode", mode,
                 "share.acknowledgement.mode", "explicit", "max.poll.records", "120");
         try (KafkaShareConsumer<String, String> member =
                 new KafkaShareConsumer<>(all, new StringDeserializer(), new StringDeserializer())) {
@@ -93,9 +94,9 @@ public class Workers {
         }
     }
 
-    static void readLetters(String address, String topic) {
+    static void readLetters(String topic) {
         try (KafkaConsumer<String, String> reader = new KafkaConsumer<>(
-                settings(address, "auto.offset.reset", "earliest"), new StringDeserializer(),
+                settings("auto.offset.reset", "earliest"), new StringDeserializer(),
                 new StringDeserializer())) {
             reader.assign(List.of(new TopicPartition(topic, 0)));
             while (consumes) {
@@ -106,10 +107,10 @@ public class Workers {
     }
 
     // It stays only a little ahead of the members, so that they finish soon after it.
-    static int produce(String address, String topic) throws Exception {
+    static int produce(String topic) throws Exception {
         int sent = 0;
         try (KafkaProducer<String, String> producer = new KafkaProducer<>(
-                settings(address, "compression.type", "gzip"), new StringSerializer(),
+                settings("compression.type", "gzip"), new StringSerializer(),
                 new StringSerializer())) {
             for (int reported = 0; produces; Thread.sleep(20)) {
                 for (int i = 0; i < 100 && sent < accepted.size() + letters.size() + 3000; i++) {
@@ -131,15 +132,15 @@ public class Workers {
         });
         List<Thread> threads = new ArrayList<>();
         for (String mode : List.of("batch_optimized", "batch_optimized", "record_limit")) {
-            threads.add(new Thread(() -> work(args[0], args[1], mode)));
+            threads.add(new Thread(() -> work(args[0], mode)));
         }
-        threads.add(new Thread(() -> readLetters(args[0], args[2])));
+        threads.add(new Thread(() -> readLetters(args[1])));
         threads.add(new Thread(() -> {
             new java.util.Scanner(System.in).hasNext();
             produces = false;
         }));
         threads.forEach(Thread::start);
-        int sent = produce(args[0], args[1]);
+        int sent = produce(args[0]);
         for (int n = 0; n < sent; n++) {
             while (!letters.contains(n) && !accepted.contains(n)) {
                 Thread.sleep(20);
