@@ -5,6 +5,7 @@
 
 #include "broker/log/dir.h"
 #include "broker/log/folder.h"
+#include "broker/log/overlap.h"
 #include "broker/log/topicid.h"
 
 static const uint8_t no_id[16];
@@ -85,28 +86,15 @@ static enum err compare(struct plog_dir *one, struct plog_dir *other)
 
 // ---- the copies of moves
 
-// Adds the size of the log in f->dir to *bytes, if the copy may have been made from it.
-static enum err find_original(struct folder *f, const struct folder *copy, bool *has,
-                              uint64_t *bytes)
-{
-    enum err e = f->entry ? look(f) : ERR_OK;
-    if (e || !f->exists || are_of_two_topics(f, copy)) {
-        return e;
-    }
-    *has = true;
-    return plog_folder_add_bytes(f->dir->env, f->path, bytes);
-}
-
-// A move that resumes discards its copy. But the copy may be all that is left of the records: the
-// original may be missing, or an earlier start may have created a new log in its place. A log that
-// was only trimmed looks the same, and then the copy is kept without need. *why is NULL if the move
-// may resume.
+// A move that resumes discards its copy. But the copy may be all that is left of some records: the
+// original may be missing, may have lost its end, or may be a new log in the place of a lost one. A
+// log that was truncated or compacted on purpose looks the same, and then the copy is kept without
+// need. *why is NULL if the move may resume.
 static enum err judge(struct plog_dir *const *dirs, size_t n, struct plog_dir *d,
                       const struct plog_future *f, const char **why)
 {
     struct folder copy = {.dir = d};
-    uint64_t copied = 0, bytes = 0;
-    bool has = false;
+    uint64_t copied = 0;
     plog_path(copy.path, d->path, f->name, PLOG_FUTURE);
     enum err e = plog_folder_add_bytes(d->env, copy.path, &copied);
     e = e || !copied ? e : plog_topic_id_check(d->env, copy.path, no_id, copy.topic_id);
@@ -114,15 +102,18 @@ static enum err judge(struct plog_dir *const *dirs, size_t n, struct plog_dir *d
         *why = "it cannot be read";
         return ERR_OK;
     }
-    for (size_t i = 0; i < n && !e; i++) {
+    *why = "its original is not in log.dirs";
+    for (size_t i = 0; i < n && !e && *why; i++) {
         struct folder log = {.dir = dirs[i],
                              .entry =
                                  plog_dir_entry(dirs[i], slice_str(f->topic), f->partition, false)};
-        e = find_original(&log, &copy, &has, &bytes);
+        e = log.entry ? look(&log) : ERR_OK;
+        if (!e && log.exists && !are_of_two_topics(&log, &copy)) {
+            *why = plog_contains_copy(d->env, log.path, copy.path)
+                       ? NULL
+                       : "it may have records that the log lacks";
+        }
     }
-    *why = !has                 ? "its original is not in log.dirs"
-           : bytes < copied / 2 ? "its original is much smaller"
-                                : NULL;
     return e;
 }
 

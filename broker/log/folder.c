@@ -169,7 +169,8 @@ enum err plog_folder_keep_copy(struct plog_dir *d, const char *name, const char 
     plog_path(from, d->path, name, PLOG_FUTURE);
     plog_path(to, d->path, name, PLOG_STRAY);
     log_warn(&d->env->log,
-             "%s is the copy of an unfinished move, and %s; it is moved to %s, which can be "
+             "%s is the copy of an unfinished move, and %s; the move ends, and the copy is renamed "
+             "to %s, which can be "
              "deleted if its records are not missed",
              from, why, to);
     enum err e = d->env->ops->rename(d->env, from, to);

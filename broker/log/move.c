@@ -9,6 +9,7 @@
 #include "broker/log/folder.h"
 #include "broker/log/log.h"
 #include "broker/log/mirror.h"
+#include "broker/log/overlap.h"
 
 enum { CLEAN_BYTES = 8 * 1024 * 1024 }; // of plog_mirror_run(): 64 files, or one of 512 MB
 
@@ -28,6 +29,7 @@ struct plog_move {
     struct plog_mirror mirror;
     struct plog_outline planned;
     bool is_planned; // and the pass has not begun
+    bool has_log_failed, is_log_damaged;
 };
 
 static void set_path(char **path, const struct plog_dir *d, const char *name, const char *suffix)
@@ -123,9 +125,22 @@ void plog_move_plan(struct plog_move *m, struct plog *log, bool is_first)
     mem_free(m->source);
     m->mirror.from = m->source = mem_strdup(log->path);
     m->is_planned = true;
+    m->has_log_failed = log->failed;
+    m->is_log_damaged = plog_state(log).damaged >= 0;
     m->planned = log->failed ? (struct plog_outline){0} : outline_of(log);
     m->planned.rewritten = is_first ? -1 : log->rewritten;
     log->rewritten = INT64_MAX;
+}
+
+static bool is_empty(const struct plog_move *m)
+{
+    uint64_t bytes = 0;
+    return !plog_folder_add_bytes(m->env, m->spare, &bytes) && !bytes;
+}
+
+bool plog_move_copy_is_spare(const struct plog_move *m)
+{
+    return m->is_log_damaged ? is_empty(m) : plog_contains_copy(m->env, m->source, m->spare);
 }
 
 static enum err run(struct plog_move *m, uint64_t bytes, struct plog_move_progress *p)
@@ -141,6 +156,9 @@ static enum err run(struct plog_move *m, uint64_t bytes, struct plog_move_progre
 
 enum err plog_move_copy(struct plog_move *m, uint64_t bytes, struct plog_move_progress *p)
 {
+    if (m->has_log_failed) { // a pass would remove what the log has lost
+        return ERR_IO;
+    }
     enum err e = m->is_planned ? plog_mirror_begin(&m->mirror, m->planned) : ERR_OK;
     m->is_planned = false;
     return e ? e : run(m, bytes, p);
@@ -247,7 +265,7 @@ static enum err replace_original(struct plog_move *m, struct plog *log, struct h
     if (e) {
         plog_file_drop(&h->active);
     }
-    if (e == ERR_NOSPACE) {
+    if (e == ERR_NOSPACE || e == ERR_UNSUPPORTED) { // nothing has been renamed
         withdraw_copy(m, h);
         return e;
     }
@@ -276,7 +294,7 @@ enum err plog_move_finish(struct plog_move *m, struct plog *log, uint64_t bytes_
     must(m->state == COPYING);
     must(log->dir != m->to);
     if (log->failed) {
-        m->mirror.is_unreadable = true;
+        m->has_log_failed = true;
         return ERR_IO;
     }
     if (log->sync || log->compaction || log->rewritten != INT64_MAX) {
@@ -298,15 +316,14 @@ enum err plog_move_finish(struct plog_move *m, struct plog *log, uint64_t bytes_
 
 bool plog_move_original_has_failed(const struct plog_move *m)
 {
-    return m->mirror.is_unreadable;
+    return m->has_log_failed || m->mirror.is_unreadable;
 }
 
 // After an error the next start decides about the copy.
 void plog_move_keep_copy(struct plog_move *m)
 {
-    uint64_t bytes = 0;
-    if (m->state == COPYING && (plog_folder_add_bytes(m->env, m->spare, &bytes) || bytes)) {
-        (void)!plog_folder_keep_copy(m->to, m->name, "the disk of its original has failed");
+    if (m->state == COPYING && !is_empty(m)) {
+        (void)!plog_folder_keep_copy(m->to, m->name, "its original is lost or damaged");
         m->state = ENDED;
     }
 }

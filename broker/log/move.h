@@ -39,12 +39,14 @@ struct plog_move_progress {
 
 // Begins a pass, which copies what the log has now. is_first: since the log was opened. [memory]
 void plog_move_plan(struct plog_move *m, struct plog *log, bool is_first);
+// After plog_move_plan(): whether the log has all records of the copy. [disk]
+bool plog_move_copy_is_spare(const struct plog_move *m);
 // Copies up to `bytes` of the pass. The log may be in use or closed. [disk]
 must_check enum err plog_move_copy(struct plog_move *m, uint64_t bytes,
                                    struct plog_move_progress *p);
 // The last step, after a pass. ERR_BUSY: another pass must come first, because more than bytes_max
 // are missing, or because of a sync, a truncation or a compaction. Any other error ends the move.
-// [disk]
+// ERR_UNSUPPORTED: one of the two folders is a mount point. [disk]
 must_check enum err plog_move_finish(struct plog_move *m, struct plog *log, uint64_t bytes_max,
                                      struct plog_move_progress *p);
 // Whether the move's last error has come from the original. [memory]

@@ -41,7 +41,7 @@ struct kmove {
     TAILQ_ENTRY(kmove) link;
     enum step step;                  // the next one
     bool runs, is_stale;             // a job or task is in flight, and its result does not count
-    bool keeps_copy;                 // it has failed, and the copy may be the best that is left
+    bool keeps_copy;                 // the copy may have records that the log lacks
     uint64_t pass_bytes, last_bytes; // of this pass so far, and of the one before
     struct kmove_progress progress;
 
@@ -51,7 +51,7 @@ struct kmove {
     struct ktask task;
     struct kwork work;
     uint64_t part_bytes;
-    bool is_first, has_more;
+    bool is_first, is_doubted, has_more;
     enum err err;
     struct plog_move_progress result;
 };
@@ -69,9 +69,10 @@ static void run_job(struct env_job *job)
     if (m->running == PREPARE) {
         m->err = plog_move_prepare(m->files);
     } else if (m->running == COPY) {
-        m->err = plog_move_copy(m->files, m->part_bytes, &m->result);
+        bool is_needed = m->is_doubted && !plog_move_copy_is_spare(m->files);
+        m->err = is_needed ? ERR_CORRUPT : plog_move_copy(m->files, m->part_bytes, &m->result);
     } else {
-        if (m->keeps_copy) {
+        if (m->is_doubted) {
             plog_move_keep_copy(m->files);
         }
         m->has_more = plog_move_clean(m->files);
@@ -252,6 +253,9 @@ void kmoves_on_opened(struct kstore *s, const struct kwork *w)
     if (m && !m->files && s->dirs_cordoned[m->to]) { // since the request
         end(m);
     } else if (m && !m->log) {
+        // The log may be a new one in the place of the original, or its recovery has found a loss.
+        m->keeps_copy |=
+            m->has_folder && (!w->state.bytes || w->open.is_incomplete || w->state.damaged >= 0);
         attach(m, w->log);
     }
 }
@@ -269,11 +273,25 @@ void kmoves_on_closing(struct kstore *s, const struct kwork *w)
 
 // ---- a step has run
 
+static const char *explain(enum err e)
+{
+    switch (e) {
+    case ERR_EXISTS:
+        return "there is another folder of this name";
+    case ERR_UNSUPPORTED:
+        return "its folder, or the one of its name there, is a mount point or cannot be renamed";
+    case ERR_CORRUPT:
+        return "it may have lost records since its copy began";
+    default:
+        return err_text(e);
+    }
+}
+
 static void fail(struct kmove *m, const char *why)
 {
     struct kstore *s = m->store;
     s->moves.failures++;
-    m->keeps_copy =
+    m->keeps_copy |=
         plog_move_original_has_failed(m->files) || (m->log && s->dirs_failed[m->log->dir]);
     log_some(&s->env->log, LOG_ERROR, LOG_MANY, 0,
              "%s cannot be moved to %s, and stays where it is: %s", m->text, s->set->dirs[m->to],
@@ -283,6 +301,7 @@ static void fail(struct kmove *m, const char *why)
 
 static enum step after_part(struct kmove *m)
 {
+    m->keeps_copy = false;
     m->progress.bytes = (int64_t)m->result.bytes;
     m->progress.end = m->result.end;
     m->pass_bytes += m->result.copied;
@@ -302,7 +321,7 @@ static void go_on(struct kmove *m)
         set_list(m, NULL); // the other chores come first
         enlist(m);
     } else if (m->err && m->err != ERR_BUSY) {
-        fail(m, err_text(m->err));
+        fail(m, explain(m->err));
     } else {
         m->step = m->running == PLAN ? COPY : m->running == COPY ? after_part(m) : PLAN;
         enlist(m);
@@ -341,7 +360,7 @@ static void on_finished(struct ktask *t, struct kwork *w)
     size_t from = w->log->dir;
     q->changes_dir = false;
     if (m->err && m->err != ERR_BUSY && m->step != CLEAN) { // even if the log is being closed
-        fail(m, m->err == ERR_EXISTS ? "there is another folder of this name" : err_text(m->err));
+        fail(m, explain(m->err));
     }
     if (m->err) {
         return;
@@ -368,6 +387,7 @@ static void begin(struct kmove *m)
     m->runs = s->moves.movers[m->to].runs = true;
     m->running = m->step;
     m->has_folder = true;
+    m->is_doubted = m->keeps_copy;
     m->err = ERR_OK;
     m->result = (struct plog_move_progress){0};
     if (m->step != PLAN && m->step != FINISH) {

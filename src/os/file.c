@@ -233,9 +233,15 @@ enum err file_truncate(struct env *env, int fd, uint64_t size)
     return r ? file_failed(env, "set the length of", fd) : ERR_OK;
 }
 
+// ERR_UNSUPPORTED: a mount is in the way. The disk is sound, and nothing has changed.
 enum err file_rename(struct env *env, const char *from, const char *to)
 {
-    return rename(from, to) ? failed(env, "rename", from) : ERR_OK;
+    if (rename(from, to) == 0) {
+        return ERR_OK;
+    }
+    bool is_mount = errno == EBUSY || errno == EXDEV;
+    enum err e = failed(env, "rename", from);
+    return is_mount ? ERR_UNSUPPORTED : e;
 }
 
 enum err file_unlink(struct env *env, const char *path)
@@ -412,7 +418,9 @@ enum err file_remove_dir(struct env *env, const char *path)
     if (rmdir(path) == 0) {
         return ERR_OK;
     }
-    return errno == ENOTEMPTY ? ERR_EXISTS : failed(env, "remove the folder", path);
+    // A mount point stays, like a folder that is not empty.
+    return errno == ENOTEMPTY || errno == EBUSY ? ERR_EXISTS
+                                                : failed(env, "remove the folder", path);
 }
 
 // Java programs (FileChannel.lock) see record locks only, and no flock. This kind of record lock

@@ -4,6 +4,7 @@
 import json
 import os
 import random
+import subprocess
 import time
 
 import kwire
@@ -12,6 +13,7 @@ import pytest
 from brokers import Broker, kcat
 from harness import poll_until
 from kafka_java import RELEASE_4, Kafka, tool
+from smalldisk import SmallDisk
 from stream import Stream
 
 LONG_S = float(os.environ.get("REEVE_E2E_LONG", "0"))
@@ -64,6 +66,39 @@ def test_a_partition_whose_folder_is_a_link(make_broker, tmp_path):
     broker.restart()
     assert kcat(broker, "-C", "-q", "-e", "-t", "t") == "record\n"
     assert not os.listdir(other)
+
+
+@pytest.fixture
+def mounted(tmp_path):
+    """A broker whose partition t-0 has a disk of its own."""
+    disk = SmallDisk(tmp_path / "disk", 1024)
+    broker = Broker(tmp_path / "broker", log_dirs=f"{tmp_path}/one,{tmp_path}/two")
+    broker.launcher = disk.launcher
+    try:
+        kcat(broker.start(), "-P", "-t", "t", stdin="first\n")
+        broker.stop()
+        subprocess.run([*disk.launcher, "sh", "-c", 'mv "$1"/* "$2" && mount --bind "$2" "$1"',
+                        "sh", tmp_path / "one/t-0", disk.path], check=True)
+        yield broker.start()
+    finally:
+        broker.kill()
+        disk.close()
+
+
+def test_a_mount_point_is_not_moved(mounted, tmp_path):
+    poll_until(lambda: move(mounted, tmp_path / "two", [0]), 20, mounted.log)
+    mounted.wait_logged("stays where it is: its folder, or the one of its name there, is a mount")
+    poll_until(lambda: not folders(tmp_path / "two"), 20, mounted.log)
+    kcat(mounted, "-P", "-t", "t", stdin="second\n")
+    assert kcat(mounted.restart(), "-C", "-q", "-e", "-t", "t") == "first\nsecond\n"
+
+
+def test_a_mount_point_outlives_its_topic(mounted):
+    answer = ask(mounted, "delete_topics", 1, topic_names=["t"], timeout_ms=20000)
+    assert answer["responses"][0]["error_code"] == 0
+    kcat(mounted.restart(), "-P", "-t", "t", stdin="new\n")
+    assert kcat(mounted, "-C", "-q", "-e", "-t", "t") == "new\n"
+    assert "ERROR" not in mounted.log(0)
 
 
 @pytest.mark.skipif(not LONG_S, reason="make e2e-long ONLY=broker_log_dirs")

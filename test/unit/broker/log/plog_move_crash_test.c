@@ -308,9 +308,31 @@ static void test_a_fault_at_any_call(void **state)
     }
 }
 
+static void test_a_pass_leaves_the_copy_of_a_failed_log_alone(void **state)
+{
+    (void)state;
+    w = (struct world){0};
+    pkit_init(&w.k, 1);
+    start(PLOG_OPEN_OR_CREATE);
+    append("old", 9);
+    w.move = plog_move_new(w.dirs[1], id.topic, 0, w.k.now);
+    assert_int_equal(plog_move_prepare(w.move), ERR_OK);
+    assert_int_equal(pass(true, NULL), ERR_OK);
+    plog_fail(w.k.log, ERR_IO, "a write");
+    uint64_t used = crashdisk_used(w.k.f->disk);
+    enum err e = pass(false, NULL);
+    assert_int_equal(crashdisk_used(w.k.f->disk), used);
+    assert_int_equal(e, ERR_IO);
+    assert_true(plog_move_original_has_failed(w.move));
+    plog_move_free(&w.move);
+    crash(false);
+    pkit_fini(&w.k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(test_a_fault_at_any_call, say_where)};
+        cmocka_unit_test_teardown(test_a_fault_at_any_call, say_where),
+        cmocka_unit_test(test_a_pass_leaves_the_copy_of_a_failed_log_alone)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "broker/log/incomplete.h"
 #include "broker/log/names.h"
 #include "broker/server/parts.h"
 #include "test/support/kbroker_rig.h"
@@ -299,6 +300,74 @@ static void test_a_copy_is_not_discarded_for_a_log_that_replaces_its_original(vo
     krig_free(&r);
 }
 
+// Makes a copy in /b of the first `n` segments of t, in one file, as Kafka may have rolled it.
+static void plant_copy(struct krig *r, int n)
+{
+    struct buf all = {0};
+    for (int64_t base = 0; n > 0; base++) {
+        char path[PLOG_PATH_MAX];
+        plog_name_path(path, "/a/t-0", base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
+        struct slice segment = fake_env_peek(r->f, path);
+        buf_put_slice(&all, segment);
+        n -= segment.n > 0;
+    }
+    all.n -= RECORD_BYTES / 2; // it ends within a batch
+    fake_env_plant(r->f, "/b/t-0." ID "-future/00000000000000000000.log", buf_slice(&all));
+    buf_fini(&all);
+}
+
+static void test_a_copy_is_discarded_only_if_the_log_has_its_records(void **state)
+{
+    (void)state;
+    enum { WHOLE, TRIMMED, INCOMPLETE, OTHER_RECORDS, SHORTER, HOLE, CASES };
+    static const char first[] = "/a/t-0/00000000000000000000.log",
+                      second[] = "/a/t-0/00000000000000000004.log",
+                      last[] = "/a/t-0/00000000000000000016.log";
+    for (int i = 0; i < CASES; i++) {
+        struct krig *r = setup(DIRS);
+        struct env *env = &r->f->env;
+        plant_copy(r, 5);
+        if (i == OTHER_RECORDS) { // as many bytes, at the same offsets
+            struct buf b = {0};
+            buf_put_slice(&b, fake_env_peek(r->f, last));
+            for (size_t at = 0; at < b.n; at += b.n / 4) {
+                kbatch_stamp(b.p + at, b.n / 4, 0, 1);
+            }
+            fake_env_plant(r->f, last, buf_slice(&b));
+            buf_fini(&b);
+        } else if (i == INCOMPLETE) {
+            fake_env_plant(r->f, "/a/t-0/" PLOG_INCOMPLETE_FILE, SLICE_LIT(""));
+        } else if (i != WHOLE) {
+            const char *lost = i == TRIMMED ? first : i == HOLE ? second : last;
+            assert_int_equal(env->ops->unlink(env, lost), ERR_OK);
+        }
+        restart(r);
+        if (i < OTHER_RECORDS) {
+            assert_places(r, "-L-");
+        } else {
+            assert_copy_is_kept(r);
+        }
+        krig_free(&r);
+    }
+}
+
+static void test_the_original_is_lost_after_the_start(void **state)
+{
+    (void)state;
+    struct krig *r = setup(DIRS);
+    plant_copy(r, 5);
+    krig_crash(r, false);
+    for (int64_t base = 0; base <= RECORDS; base++) {
+        char name[PLOG_NAME_MAX];
+        plog_name_fmt(name, base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
+        assert_int_equal(plog_small_remove(&r->f->env, "/a/t-0", name), ERR_OK);
+    }
+    krig_topic(r, "t", 1);
+    assert_copy_is_kept(r);
+    assert_true(fake_env_logged(r->f, "lost records since its copy began"));
+    krig_free(&r);
+}
+
 // With the mark, the log would lose against one that is created while its disk is missing.
 static void test_no_power_cut_brings_the_mark_back(void **state)
 {
@@ -408,6 +477,8 @@ int main(void)
         cmocka_unit_test(test_the_folders_that_kafka_leaves),
         cmocka_unit_test(test_the_copy_outlives_the_disk_of_its_original),
         cmocka_unit_test(test_a_copy_is_not_discarded_for_a_log_that_replaces_its_original),
+        cmocka_unit_test(test_a_copy_is_discarded_only_if_the_log_has_its_records),
+        cmocka_unit_test(test_the_original_is_lost_after_the_start),
         cmocka_unit_test(test_no_power_cut_brings_the_mark_back),
         cmocka_unit_test(test_a_move_fills_no_disk),
         cmocka_unit_test(test_a_replica_is_created_where_it_is_wanted),
