@@ -24,6 +24,9 @@ struct kquorum_port {
     _Atomic int32_t leader; // -1: none
     _Atomic int32_t epoch, voters;
     _Atomic bool has_vote;
+    // For metrics, too: the node's own struct kauth_counts on that loop.
+    _Atomic uint64_t failed_logins, failed_fetches;
+    _Atomic int64_t keys_fetched_ns;
 };
 
 // The numbers are sent in Hello. The comments name the lists of the answer.

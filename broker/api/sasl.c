@@ -27,6 +27,9 @@ void kserve_sasl_handshake(struct khandlers *h, struct krequest *r)
     if (m == KSASL_MECHANISMS || !(sasl->mechanisms & 1U << m)) {
         out->error_code = KERR_UNSUPPORTED_SASL_MECHANISM;
         klogin_refuse(c, "it wants a mechanism that sasl.enabled.mechanisms does not have");
+    } else if (c->login.state == KLOGIN_COMPLETE && m != c->login.mechanism) {
+        out->error_code = KERR_ILLEGAL_SASL_STATE; // Kafka: ReauthInfo.saslMechanismUnchanged
+        klogin_refuse(c, "it wants to authenticate again with another mechanism");
     } else {
         c->login.state = KLOGIN_AUTHENTICATING;
         c->login.mechanism = m;

@@ -76,6 +76,19 @@ bool kauth_is_idle(const struct kauth *auth)
     return is_idle;
 }
 
+struct kauth_counts kauth_count(const struct kauth *auth)
+{
+    struct kauth_counts n = {.failed_logins = auth->failed_logins, .keys_fetched_ns = INT64_MAX};
+    for (size_t i = 0; i < KAUTH_ISSUERS; i++) {
+        const struct kissuer *s = auth->issuers[i];
+        n.failed_fetches += s ? s->failures_total : 0;
+        if (s && i != KAUTH_OWN_TOKEN && s->fetched.ns < n.keys_fetched_ns) {
+            n.keys_fetched_ns = s->fetched.ns;
+        }
+    }
+    return n;
+}
+
 void kauth_nonce(struct kauth *auth, char nonce[DIGEST_NONCE])
 {
     digest_nonce(auth->env->seed, ++auth->nonces, nonce);

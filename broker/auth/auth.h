@@ -35,6 +35,12 @@ struct kauth {
     uint64_t nonces;        // how many have been made
 };
 
+// For metrics.
+struct kauth_counts {
+    uint64_t failed_logins, failed_fetches;
+    int64_t keys_fetched_ns; // the oldest keys, on the monotonic clock; INT64_MAX: there are none
+};
+
 // Logs an error that it returns. The caller must call kauth_fini() in either case.
 must_check enum err kauth_init(struct kauth *auth, struct kloop *loop,
                                const struct kmetadata *meta);
@@ -43,8 +49,9 @@ void kauth_fini(struct kauth *auth);
 must_check enum err kauth_check_issuers(struct env *env, const struct ksettings *set);
 // Returns false if the job belongs to another part.
 bool kauth_on_job(struct kauth *auth, struct env_job *job);
-void kauth_stop(struct kauth *auth);                            // gives up the requests to issuers
-bool kauth_is_idle(const struct kauth *auth);                   // whether no job is running
+void kauth_stop(struct kauth *auth);          // gives up the requests to issuers
+bool kauth_is_idle(const struct kauth *auth); // whether no job is running
+struct kauth_counts kauth_count(const struct kauth *auth);
 void kauth_nonce(struct kauth *auth, char nonce[DIGEST_NONCE]); // for SCRAM
 // The stored SCRAM credential of a user. Null: it has none for this mechanism.
 struct slice kauth_credential(const struct kauth *auth, struct slice user, const char *mechanism,

@@ -241,7 +241,6 @@ static void conclude(struct kconn *c, enum result result, const char *why, struc
         result = REFUSED;
     }
     if (result == PROVED) {
-        a->token_ms = a->mechanism == KSASL_OAUTHBEARER ? a->token_ms : 0;
         int64_t ms = session_ms(c);
         mem_free(a->user);
         a->user = mem_text(a->claimed_user);

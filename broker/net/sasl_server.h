@@ -8,7 +8,7 @@
 //                           '--------------------SaslHandshake--------------------'
 //
 // With connections.max.reauth.ms, and before its token expires, a client has to authenticate again
-// as the same user.
+// as the same user, and with the same mechanism.
 #pragma once
 
 #include "broker/auth/auth.h"

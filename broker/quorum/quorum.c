@@ -99,7 +99,7 @@ enum err kquorum_new(struct env *env, const struct kquorum_options *o, struct kq
     q->set = o->set;
     q->format = o->format;
     q->id = (int32_t)o->set->broker_id;
-    q->port = (struct kquorum_port){.env = env, .leader = -1};
+    q->port = (struct kquorum_port){.env = env, .leader = -1, .keys_fetched_ns = INT64_MAX};
     q->relay_cursor = env->seed % KNODES_MAX;
     q->log_rate.now = env->now;
     env->log.rate = &q->log_rate;
@@ -303,6 +303,14 @@ static void publish(struct kquorum *q)
     q->port.has_vote = m->view.serving && kvoters_have(&m->voters, q->id);
 }
 
+static void publish_logins(struct kquorum *q)
+{
+    struct kauth_counts n = kauth_count(&q->auth);
+    q->port.failed_logins = n.failed_logins;
+    q->port.failed_fetches = n.failed_fetches;
+    q->port.keys_fetched_ns = n.keys_fetched_ns;
+}
+
 void kquorum_turn(struct kquorum *q)
 {
     knet_run(&q->net);
@@ -322,6 +330,7 @@ void kquorum_turn(struct kquorum *q)
     if (q->set->is_controller) {
         publish(q);
     }
+    publish_logins(q);
     struct mono at;
     if (ktimers_next(&q->loop.timers, &at)) {
         q->env->ops->timer(q->env, at);

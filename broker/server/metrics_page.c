@@ -346,18 +346,20 @@ static void put_errors(const struct kbroker *b, struct page *p)
 
 static void put_logins(const struct kbroker *b, struct page *p)
 {
-    uint64_t failures = 0;
-    int64_t age_ms = 0;
-    for (size_t i = 0; i < KAUTH_ISSUERS; i++) {
-        const struct kissuer *s = b->auth.issuers[i];
-        int64_t ms = s && i != KAUTH_OWN_TOKEN ? mono_diff_ms(b->env->now, s->fetched) : 0;
-        failures += s ? s->failures_total : 0;
-        age_ms = ms > age_ms ? ms : age_ms;
+    const struct kquorum_port *q = b->handlers.quorum;
+    struct kauth_counts n = kauth_count(&b->auth);
+    if (q) {
+        int64_t ns = q->keys_fetched_ns;
+        n.failed_logins += q->failed_logins;
+        n.failed_fetches += q->failed_fetches;
+        n.keys_fetched_ns = ns < n.keys_fetched_ns ? ns : n.keys_fetched_ns;
     }
+    struct mono now = b->env->now, fetched = {n.keys_fetched_ns};
+    int64_t age_ms = fetched.ns < now.ns ? mono_diff_ms(now, fetched) : 0;
     prom_counter(&p->prom, "reeve_broker_failed_logins_total", "SASL logins that were refused",
-                 (double)b->auth.failed_logins);
+                 (double)n.failed_logins);
     prom_counter(&p->prom, "reeve_broker_oauth_fetch_failures_total",
-                 "failed attempts to get keys or a token from an issuer", (double)failures);
+                 "failed attempts to get keys or a token from an issuer", (double)n.failed_fetches);
     prom_gauge(&p->prom, "reeve_broker_oauth_keys_age_seconds",
                "since the oldest keys for tokens were fetched", (double)age_ms / 1000);
 }

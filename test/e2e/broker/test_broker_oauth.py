@@ -6,6 +6,7 @@ import json
 import os
 import subprocess
 import time
+import urllib.request
 
 import kwire
 import nodes
@@ -401,6 +402,25 @@ def test_nodes_log_in_with_tokens(tmp_path):
             log = node.log(0)
             for text in ("eyJ", "-secret", "no effect", "has not authenticated again"):
                 assert text not in log
+
+
+def test_metrics_count_the_controller_listener(tmp_path):
+    def metric(name):
+        with urllib.request.urlopen(address + "/metrics", timeout=30) as response:
+            return float(response.read().decode().split(f"\nreeve_broker_{name} ")[1].split()[0])
+
+    address = f"http://127.0.0.1:{free_port()}"
+    with Issuer([P256]) as issuer, nodes.cluster(tmp_path, ["broker,controller"]) as c:
+        give_tokens(c, issuer)
+        c.set({"listener.security.protocol.map":
+               "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,INNER:PLAINTEXT",
+               "metrics.listener": address, "sasl.oauthbearer.jwks.endpoint.refresh.ms": 1000})
+        node = c.start().nodes[0]
+        assert verdict(node.controller_port, P256.token(aud="other")) == "refused"
+        issuer.failure = (503, "")
+        poll_until(lambda: metric("failed_logins_total") == 1 and
+                   metric("oauth_fetch_failures_total") > 0 and
+                   1 <= metric("oauth_keys_age_seconds") < 600, 10, c.logs)
 
 
 @long

@@ -222,6 +222,20 @@ static void test_again(void **state)
     krig_free(&r);
 }
 
+static void test_again_with_another_mechanism(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(SASL "connections.max.reauth.ms=60000\n");
+    uint32_t c = krig_connect(r);
+    assert_int_equal(handshake(r, c, "PLAIN", 1), 0);
+    assert_int_equal(authenticate(r, c, SLICE_LIT("\0alice\0a-secret"))->error_code, 0);
+    assert_int_equal(handshake(r, c, "SCRAM-SHA-256", 1), KERR_ILLEGAL_SASL_STATE);
+    assert_true(fake_env_logged(r->f, "again with another mechanism"));
+    krig_ask(r, c, KAPI_metadata, 1, 3, &(struct metadata_request){0});
+    assert_true(krig_is_closed(r, c));
+    krig_free(&r);
+}
+
 // Operators write the largest number for "never".
 static void test_the_longest_session(void **state)
 {
@@ -243,6 +257,7 @@ int main(void)
         cmocka_unit_test(test_nothing_before_the_login),
         cmocka_unit_test(test_old_clients),
         cmocka_unit_test(test_again),
+        cmocka_unit_test(test_again_with_another_mechanism),
         cmocka_unit_test(test_the_longest_session),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
