@@ -204,7 +204,7 @@ SEARCH_SERVER := $(call test_bin,rel,server_search_test)
     LIBS += $(foreach f,malloc calloc realloc aligned_alloc free,-Wl,--wrap=$(f))
 $(SEARCH_BROKER) $(SEARCH_SERVER): $(BUILD)/rel/%: $(BUILD)/rel/obj/%.o \
         $(patsubst %,$(BUILD)/rel/obj/%.o,sim/crashdisk $(addprefix $(SUPPORT)/,search fake_env \
-        fake_net kgenerate kbroker_rig zgenerate crowd node_rig serve_rig tree_kit)) \
+        fake_net token_kit kgenerate kbroker_rig zgenerate crowd node_rig serve_rig tree_kit)) \
         $(call archives,rel,$(LAYERS))
 	$(call say,LINK,$@)
 	$(Q)mkdir -p $(@D)

@@ -3,6 +3,7 @@
 // Generated requests (kgenerate.h) of every kind and version against a whole broker, from clients
 // with all rights, with some, with none, and without a login. The broker must not abort, its
 // responses must be decodable, and no request may take too much memory or pause the loop too long.
+// With every fourth seed the clients log in with tokens, which expire, and also send extreme ones.
 //
 // Each seed is one broker and one history. REEVE_SEED is the first seed, REEVE_SECONDS makes the
 // search go on for so long with the largest requests, and REEVE_TRACE prints each request.
@@ -19,6 +20,7 @@
 #include "test/support/kbroker_rig.h"
 #include "test/support/kgenerate.h"
 #include "test/support/search.h"
+#include "test/support/token_kit.h"
 
 enum {
     SEEDS = 4,
@@ -37,6 +39,10 @@ enum {
     "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required "        \
     "username=\"admin\" password=\"p\" user_admin=\"p\" user_member=\"p\" user_guest=\"p\";\n"  \
     "authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=User:admin\n"
+#define TOKENS                                                            \
+    "listener.name.plaintext.sasl.enabled.mechanisms=PLAIN,OAUTHBEARER\n" \
+    "sasl.oauthbearer.jwks.endpoint.url=https://issuer/keys\n"            \
+    "sasl.oauthbearer.expected.issuer=i\nsasl.oauthbearer.expected.audience=a\n"
 #define COMMON "group.initial.rebalance.delay.ms=0\n"
 
 enum user { ADMIN, MEMBER, GUEST, STRANGER, USERS };
@@ -45,7 +51,9 @@ static const char *const user_names[USERS] = {"admin", "member", "guest", "a str
 struct world {
     struct krig *r;
     struct kgenerate g;
-    bool is_secured;
+    bool is_secured, has_tokens;
+    uint8_t key; // with which the issuer signs
+    struct arena issuer_mem;
     uint32_t conns[USERS]; // 0: not connected
     struct kcluster_change **asks;
     size_t asks_n, asks_cap;
@@ -246,13 +254,109 @@ static const void *ask(struct world *w, uint32_t conn, int16_t key, int16_t vers
     return read_responses(w, conn, key, version);
 }
 
+// ---- tokens
+
+static void change_key(struct world *w)
+{
+    w->r->f->web.status = 200;
+    w->r->f->web.body = token_kit_keys(++w->key, &w->issuer_mem);
+}
+
+static size_t below(struct world *w, size_t n)
+{
+    return (size_t)rng_below(&w->g.rng, n);
+}
+
+static const char *repeated(struct world *w, const char *text, struct arena *mem)
+{
+    static const size_t lengths[] = {300, 3000, 40000, 400000};
+    size_t one = strlen(text), n = lengths[below(w, 4)] / one;
+    char *all = arena_zalloc(mem, n * one + 1);
+    for (size_t i = 0; i < n * one; i++) {
+        all[i] = text[i % one];
+    }
+    return all;
+}
+
+static const char *odd_json(struct world *w, struct arena *mem)
+{
+    static const char *const values[] = {
+        "null", "-1",          "0",        "1e308",     "1e999", "9223372036854775808",
+        "\"\"", "\"\\u0000\"", "\"\xff\"", "\"%n\\n\"", "{}",    "1,\"sub\":\"admin\""};
+    switch (below(w, 6)) {
+    case 0:
+        return arena_fmt(mem, "\"%s\"", repeated(w, "a", mem));
+    case 1:
+        return arena_fmt(mem, "[%s\"a\"]", repeated(w, "{},", mem));
+    case 2:
+        return repeated(w, "[", mem);
+    default:
+        return values[below(w, sizeof(values) / sizeof(*values))];
+    }
+}
+
+// How a login differs from a good one. Those from WRONG_KEY on must fail.
+enum flaw { NO_FLAW, ODD_CLAIM, EXTENSIONS, WRONG_KEY, EXPIRED, CHANGED, CUT, ODD_HEADER, FLAWS };
+
+static struct slice make_token(struct world *w, enum user u, enum flaw flaw, struct arena *mem)
+{
+    long long now_s = w->r->f->env.wall.ms / 1000;
+    long long life_s = flaw == EXPIRED ? -60 : 10 << below(w, 8);
+    const char *v[] = {"\"i\"", "\"a\"", arena_fmt(mem, "\"%s\"", user_names[u]),
+                       "0",     "0",     arena_fmt(mem, "%lld", now_s + life_s),
+                       "[]"};
+    if (flaw == ODD_CLAIM) {
+        v[below(w, sizeof(v) / sizeof(*v))] = odd_json(w, mem);
+    }
+    const char *claims = arena_fmt(
+        mem, "{\"iss\":%s,\"aud\":%s,\"sub\":%s,\"iat\":%s,\"nbf\":%s,\"exp\":%s,\"groups\":%s}",
+        v[0], v[1], v[2], v[3], v[4], v[5], v[6]);
+    struct slice token = token_kit_sign(flaw == WRONG_KEY ? 0 : w->key, slice_str(claims), mem);
+    if (flaw == CHANGED) { // some bits of the last character do not count
+        ((uint8_t *)(uintptr_t)token.p)[below(w, token.n - 1)] ^= (uint8_t)(1 + below(w, 255));
+    } else if (flaw == CUT) {
+        token.n = below(w, token.n);
+    } else if (flaw == ODD_HEADER) { // {"alg":"EdDSA","kid":[ and then [[[ or {}, again and again
+        const char *filler = repeated(w, below(w, 2) ? "W1tb" : "e30s", mem);
+        kauth_next_field(&token, '.');
+        token = slice_str(arena_fmt(mem, "eyJhbGciOiJFZERTQSIsImtpZCI6ICBb%se31dfQ.%.*s", filler,
+                                    SLICE_ARG(token)));
+    }
+    return token;
+}
+
+// The first login of a connection, or a later one. Returns whether it has succeeded.
+static bool send_token(struct world *w, uint32_t conn, enum user u, enum flaw flaw)
+{
+    struct arena mem = {0};
+    const struct fake_conn *c = &w->r->f->net.conns[conn];
+    struct slice token = make_token(w, u, flaw, &mem);
+    const char *more = flaw == EXTENSIONS ? repeated(w, "k=v\001", &mem) : "";
+    struct sasl_authenticate_request q = {
+        slice_str(arena_fmt(&mem, "n,,\001auth=Bearer %.*s\001%s\001", SLICE_ARG(token), more))};
+    ask(w, conn, KAPI_sasl_handshake, 1,
+        &(struct sasl_handshake_request){SLICE_LIT("OAUTHBEARER")});
+    const struct sasl_authenticate_response *a = ask(w, conn, KAPI_sasl_authenticate, 1, &q);
+    arena_fini(&mem);
+    if (!a && !c->closing && below(w, 8) + (flaw == NO_FLAW)) { // or the client gives up
+        settle(w, KLIMIT_ISSUER_PAUSE_MS);
+        a = read_responses(w, conn, KAPI_sasl_authenticate, 1);
+        assert_true(a || c->closing);
+    }
+    return a && !a->error_code && !a->auth_bytes.n;
+}
+
+// ---- logins
+
 static uint32_t connect_as(struct world *w, enum user u)
 {
     if (w->conns[u]) {
         return w->conns[u];
     }
     uint32_t conn = w->conns[u] = krig_connect(w->r);
-    if (w->is_secured && u != STRANGER) {
+    if (w->has_tokens && u != STRANGER) {
+        assert_true(send_token(w, conn, u, NO_FLAW));
+    } else if (w->is_secured && u != STRANGER) {
         char token[32];
         int n = snprintf(token, sizeof(token), "%c%s%cp", 0, user_names[u], 0);
         ask(w, conn, KAPI_sasl_handshake, 1, &(struct sasl_handshake_request){SLICE_LIT("PLAIN")});
@@ -332,7 +436,11 @@ static void open_consumer_group(struct world *w, uint32_t conn)
 static void open_world(struct world *w, uint64_t seed)
 {
     w->is_secured = seed % 2;
-    w->r = krig_new(w->is_secured ? SECURED COMMON : COMMON);
+    w->has_tokens = seed % 4 == 3;
+    w->r = krig_new(w->has_tokens   ? SECURED TOKENS COMMON
+                    : w->is_secured ? SECURED COMMON
+                                    : COMMON);
+    change_key(w);
     w->g.rng.state = seed;
     w->g.now_ms = w->r->f->env.wall.ms;
     krig_answer_ask(w->r, 0, 0); // for producer ids
@@ -373,6 +481,7 @@ static void close_world(struct world *w)
     }
     mem_free((void *)w->asks);
     kgenerate_fini(&w->g);
+    arena_fini(&w->issuer_mem);
 }
 
 // ---- the search
@@ -421,11 +530,36 @@ static void send_request(struct world *w, enum user u, const struct kapi *api, i
     }
 }
 
-// Returns whether the broker has kept its bounds.
-static bool try_one(struct world *w, uint64_t seed, int step)
+static void begin_measuring(struct world *w)
 {
-    static const enum user users[] = {ADMIN, ADMIN, ADMIN, MEMBER, MEMBER, MEMBER, GUEST, STRANGER};
-    enum user u = users[rng_below(&w->g.rng, sizeof(users) / sizeof(*users))];
+    search_begin();
+    w->pause_ns = heap.now = heap.peak = 0;
+}
+
+static void try_login(struct world *w, enum user u)
+{
+    enum user as = below(w, 4) ? u : (enum user)below(w, USERS);
+    enum flaw flaw = below(w, 3) ? (enum flaw)below(w, FLAWS) : ODD_CLAIM;
+    buf_fmt(&search_what, "a token for %s with flaw %d from %s", user_names[as], flaw,
+            user_names[u]);
+    begin_measuring(w);
+    uint32_t conn = connect_as(w, u);
+    if (below(w, 10) == 0 && w->key < UINT8_MAX) {
+        change_key(w);
+    }
+    bool is_in = send_token(w, conn, as, flaw);
+    assert_false(is_in && flaw >= WRONG_KEY);
+    assert_false(is_in && as != u && u != STRANGER);
+    if (!is_in) {
+        assert_null(ask(w, conn, KAPI_list_groups, 0, &(struct list_groups_request){0}));
+    }
+    if (!is_in || u == STRANGER) {
+        disconnect(w, u);
+    }
+}
+
+static void try_request(struct world *w, enum user u)
+{
     const struct kroute *route = pick_route(w);
     const struct kapi *api = kapi_find(route->key);
     int16_t version =
@@ -433,19 +567,30 @@ static bool try_one(struct world *w, uint64_t seed, int step)
                   (int)rng_below(&w->g.rng, (uint64_t)(route->last - route->first) + 1));
     struct buf frame = {0};
     kgenerate_request(&w->g, api, version, &frame);
-    buf_fmt(&search_what, "seed %llu, request %d: %s v%d of %zu bytes from %s%.*s",
-            (unsigned long long)seed, step, api->name, version, frame.n,
+    buf_fmt(&search_what, "%s v%d of %zu bytes from %s%.*s", api->name, version, frame.n,
             w->is_secured ? user_names[u] : "anybody", SLICE_ARG(buf_slice(&w->g.shape)));
-    search_begin();
-    w->pause_ns = heap.now = heap.peak = 0;
+    begin_measuring(w);
     send_request(w, u, api, version, &frame);
+    buf_fini(&frame);
+}
+
+// Returns whether the broker has kept its bounds.
+static bool try_one(struct world *w, uint64_t seed, int step)
+{
+    static const enum user users[] = {ADMIN, ADMIN, ADMIN, MEMBER, MEMBER, MEMBER, GUEST, STRANGER};
+    enum user u = users[below(w, sizeof(users) / sizeof(*users))];
+    buf_fmt(&search_what, "seed %llu, request %d: ", (unsigned long long)seed, step);
+    if (w->has_tokens && below(w, 4) == 0) {
+        try_login(w, u);
+    } else {
+        try_request(w, u);
+    }
     buf_clear(&w->r->f->log);
     bool is_good = w->pause_ns / 1000000 <= SEARCH_PAUSE_MAX_MS && heap.peak <= MEMORY_MAX;
     if (!is_good) {
         fprintf(stderr, "%.*s: a pause of %lld ms, %lld MB\n", SLICE_ARG(buf_slice(&search_what)),
                 (long long)w->pause_ns / 1000000, (long long)heap.peak >> 20);
     }
-    buf_fini(&frame);
     buf_fini(&search_what);
     return is_good;
 }
