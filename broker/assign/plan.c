@@ -93,9 +93,11 @@ static void make_pools(struct kplan *p, const int32_t *partitions_of_topic)
         pool->partitions = kplan_numbers(p, pool->partitions_n);
         pool->partitions_n = 0;
     }
+    p->topic_of_partition = kplan_numbers(p, p->first_of_topic[p->topics_n]);
     for (int32_t t = 0; t < p->topics_n; t++) {
         for (int32_t i = p->first_of_topic[t]; i < p->first_of_topic[t + 1]; i++) {
             struct kplan_pool *pool = &p->pools[p->pool_of_topic[t]];
+            p->topic_of_partition[i] = t;
             pool->partitions[pool->partitions_n++] = i;
         }
     }
@@ -229,24 +231,41 @@ void kplan_count(struct kplan *p, struct kplan_pool *pool)
     }
 }
 
-// A seat that shrinks gives up partitions at even distances, and the free ones go to the growing
-// seats in turn. That spreads each topic over the members, whose topics are rarely equally busy.
+// A seat that shrinks keeps the same share of each topic, and of those its first partitions, as in
+// Kafka. Its credit carries the fractions over to the next topic.
+static void keep(struct kplan *p, const struct kplan_pool *pool)
+{
+    int64_t *credit = array(p, pool->seats_n, sizeof(*credit));
+    kplan_enter(p, pool);
+    for (int32_t done = 0; done < pool->partitions_n;) {
+        int32_t begin = pool->partitions[done];
+        int32_t end = p->first_of_topic[p->topic_of_partition[begin] + 1];
+        for (int32_t i = begin; i < end; i++) {
+            if (p->last[i]) {
+                int32_t at = p->seat_of_member[p->last[i]->member];
+                credit[at] += pool->seats[at].quota;
+            }
+        }
+        for (int32_t i = begin; i < end; i++) {
+            int32_t at = p->last[i] ? p->seat_of_member[p->last[i]->member] : 0;
+            if (p->last[i] && credit[at] >= pool->seats[at].had) {
+                credit[at] -= pool->seats[at].had;
+                kplan_grant(p, i, p->last[i]->member);
+            }
+        }
+        done += end - begin;
+    }
+}
+
+// The free partitions go to the growing seats in turn. That spreads each topic over the members,
+// whose topics are rarely equally busy.
 void kplan_deal(struct kplan *p, const struct kplan_pool *pool)
 {
     struct turn {
         int32_t member, wanted;
     } *turns = array(p, pool->partitions_n, sizeof(*turns));
-    int32_t *credit = kplan_numbers(p, pool->seats_n), turns_n = 0;
-    kplan_enter(p, pool);
-    for (int32_t i = 0; i < pool->partitions_n; i++) {
-        const struct kplan_holder *h = p->last[pool->partitions[i]];
-        int32_t at = h ? p->seat_of_member[h->member] : 0;
-        const struct kplan_seat *s = &pool->seats[at];
-        if (h && (s->quota >= s->had || (credit[at] += s->quota) >= s->had)) {
-            credit[at] %= s->had;
-            kplan_grant(p, pool->partitions[i], h->member);
-        }
-    }
+    int32_t turns_n = 0;
+    keep(p, pool);
     for (const struct kplan_seat *s = pool->seats; s < pool->seats + pool->seats_n; s++) {
         if (s->quota > s->had) {
             turns[turns_n++] = (struct turn){s->member, s->quota - s->had};

@@ -35,6 +35,7 @@ struct kplan {
     int32_t members_n, pools_n, topics_n;
     int32_t *pool_of_topic;  // -1: the topic has no subscriber or no partition
     int32_t *first_of_topic; // the number of its partition 0; one more element ends the last topic
+    int32_t *topic_of_partition;
     struct kplan_holder **last, **next; // for each partition, in the two assignments
     int32_t *seat_of_member;            // in the pool of the latest kplan_enter()
 };

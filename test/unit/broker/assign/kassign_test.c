@@ -321,6 +321,28 @@ static void a_join_moves_little_in_a_large_group(void **state)
     arena_fini(&a);
 }
 
+static void members_keep_the_first_partitions_of_each_topic(void **state)
+{
+    (void)state;
+    struct arena a = {0};
+    const int32_t sizes[] = {6, 6};
+    const char *owners[] = {"000000000000", "000111000111", "002112002112"};
+    struct kassign_member *members = crowd(&a, 3, 2, 0);
+    for (int32_t n = 1; n <= 3; n++) {
+        char found[13] = {0};
+        kassign_uniform(&a, sizes, 2, members, n);
+        adopt_targets(members, n);
+        for (int32_t i = 0; i < n; i++) {
+            for (int32_t k = 0; k < members[i].target_n; k++) {
+                struct kassign_partition t = members[i].target[k];
+                found[t.topic * 6 + t.partition] = (char)('0' + i);
+            }
+        }
+        assert_string_equal(found, owners[n - 1]);
+    }
+    arena_fini(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -328,6 +350,7 @@ int main(void)
         cmocka_unit_test(range_follows_the_order_of_members),
         cmocka_unit_test(simple_serves_all_members_and_partitions),
         cmocka_unit_test(a_join_moves_little_in_a_large_group),
+        cmocka_unit_test(members_keep_the_first_partitions_of_each_topic),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
