@@ -66,8 +66,10 @@ struct broker {
     struct ksettings settings;
     struct kprogram run;
     struct session session;
-    bool lost_power; // the next start decides whether that has cost unsynced data
+    bool lost_power;     // the next start decides whether that has cost unsynced data
+    bool loses_unsynced; // it does, if any other replica has the records
     enum mishap mishap;
+    int64_t away_ns;       // its next process cannot register for so long
     bool ends_when_alone;  // it goes down when no other broker is registered
     int64_t full_since_ns; // its disk has had no free block; 0: it has one
     bool has_run_since_copy;
@@ -108,7 +110,8 @@ struct cluster {
     enum feature_plan feature_plan;
     struct kfeatures features; // the newest that any broker has had
 
-    bool delays_proposal; // the next one that adds a follower
+    bool delays_proposal;   // the next one that adds a follower
+    bool strikes_successor; // the next leader from the ELR
 };
 
 extern const struct scenario cluster_scenario;
@@ -126,9 +129,11 @@ void cluster_strike(struct world *w, enum fault_kind k);
 void cluster_take_down(struct host *h, bool power, int64_t for_ns);
 void cluster_stop_service(struct cluster *c, int64_t for_ns);
 void cluster_heal(struct cluster *c);
-void cluster_look_for_faults(struct cluster *c); // those that wait for their moment
-void broker_cut_move(struct broker *b);          // after each round
-void broker_delay_proposal(struct broker *b);    // before its client sends
+void cluster_look_for_faults(struct cluster *c);      // those that wait for their moment
+void broker_stay_away(struct broker *b);              // when it starts
+void broker_strike_successor(const struct broker *b); // after each round
+void broker_cut_move(struct broker *b);               // after each round
+void broker_delay_proposal(struct broker *b);         // before its client sends
 
 // features.c
 void broker_check_features(struct broker *b);

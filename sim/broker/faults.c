@@ -2,7 +2,7 @@
 //
 // The faults that only a cluster has. All others are those of sim/fault.c.
 #include "broker/server/parts.h"
-#include "sim/broker/cluster.h"
+#include "sim/broker/user.h"
 
 void cluster_draw_faults(struct cluster *c)
 {
@@ -40,6 +40,17 @@ void cluster_stop_service(struct cluster *c, int64_t for_ns)
     }
 }
 
+// From the coordination service.
+static void cut_off(const struct host *h, int64_t for_ns)
+{
+    struct world *w = h->w;
+    for (uint32_t i = 0; i < w->conf.voters; i++) {
+        net_block(w, h->index, i, true);
+        net_block(w, i, h->index, true);
+    }
+    faults_end_later(w, FAULT_SPLIT, ++w->faults.paths_gen, for_ns);
+}
+
 // The broker loses its session. It is either paused, or cut off from the service alone; then it
 // goes on serving with what it knew.
 static void expire(struct cluster *c, struct host *h, int64_t for_ns)
@@ -48,13 +59,9 @@ static void expire(struct cluster *c, struct host *h, int64_t for_ns)
     report_line(&w->report, "host %u loses its session", h->index);
     if (world_chance(w, 1, 3)) {
         host_pause(h, for_ns, world_chance(w, 1, 3));
-        return;
+    } else {
+        cut_off(h, for_ns);
     }
-    for (uint32_t i = 0; i < w->conf.voters; i++) {
-        net_block(w, h->index, i, true);
-        net_block(w, i, h->index, true);
-    }
-    faults_end_later(w, FAULT_SPLIT, ++w->faults.paths_gen, for_ns);
 }
 
 // A machine that stays up refuses connections.
@@ -81,29 +88,80 @@ static void strike_files(struct cluster *c, struct broker *b, enum mishap mishap
     }
 }
 
-// All others go down, and the broker follows them when it is the last in-sync replica. In even
-// seeds the others only stand still, and so can be elected from the ELR.
-static void leave_alone(struct cluster *c, struct broker *b, int64_t for_ns)
+// What happens to the others when a broker is left alone. Unless they crash, they stay eligible.
+enum absence {
+    ABSENCE_CRASH,
+    ABSENCE_PAUSE,
+    ABSENCE_POWER_CUT, // a pause, and the first one that is elected loses its power at once
+    ABSENCE_BAD_FILES  // a clean stop, after which a segment is cut
+};
+
+static enum absence absence_of(const struct cluster *c)
 {
-    for (int32_t i = 0; i < c->brokers_n; i++) {
-        struct host *h = c->brokers[i].host;
-        if (i != b->id && c->w->opt.seed % 2) {
-            cluster_take_down(h, false, for_ns + faults_up_to(c->w, 2000));
-        } else if (i != b->id && can_go_down(h)) {
-            host_pause(h, for_ns + faults_up_to(c->w, 2000), false);
-        }
-    }
-    b->ends_when_alone = true;
+    uint64_t seed = c->w->opt.seed;
+    return seed % 2        ? ABSENCE_CRASH
+           : seed % 4      ? ABSENCE_POWER_CUT
+           : seed % 8 == 4 ? ABSENCE_BAD_FILES
+                           : ABSENCE_PAUSE;
 }
 
+// All others go away, and the broker follows them when it is the last in-sync replica.
+static void leave_alone(struct cluster *c, struct broker *last, int64_t for_ns)
+{
+    for (struct broker *b = c->brokers; b < c->brokers + c->brokers_n; b++) {
+        if (b != last && absence_of(c) == ABSENCE_CRASH) {
+            cluster_take_down(b->host, false, for_ns + faults_up_to(c->w, 2000));
+        } else if (b != last && can_go_down(b->host) && absence_of(c) == ABSENCE_BAD_FILES) {
+            b->mishap = world_chance(c->w, 1, 2) ? MISHAP_HOLE : MISHAP_LOST_END;
+            b->away_ns = for_ns;
+            host_stop(b->host);
+        } else if (b != last && can_go_down(b->host)) {
+            host_pause(b->host, for_ns + faults_up_to(c->w, 2000), false);
+        }
+    }
+    last->ends_when_alone = true;
+}
+
+void broker_stay_away(struct broker *b)
+{
+    if (b->away_ns && b->host->w->cluster->stage == STAGE_STORM) {
+        cut_off(b->host, b->away_ns);
+    }
+    b->away_ns = 0;
+}
+
+// If its successor is to fail, the last in-sync replica is only killed, and so keeps its records.
 void cluster_look_for_faults(struct cluster *c)
 {
+    enum absence absence = absence_of(c);
     for (int32_t i = 0; i < c->brokers_n && c->stage == STAGE_STORM; i++) {
         struct broker *b = &c->brokers[i];
-        if (b->ends_when_alone && c->truth.registered == 1U << i && world_chance(c->w, 1, 2)) {
-            b->ends_when_alone = false;
+        if (!b->ends_when_alone || c->truth.registered != 1U << i || !world_chance(c->w, 1, 2)) {
+            continue;
+        }
+        b->ends_when_alone = false;
+        c->strikes_successor = absence == ABSENCE_POWER_CUT;
+        if (absence == ABSENCE_POWER_CUT || absence == ABSENCE_BAD_FILES) {
+            cluster_take_down(b->host, false, faults_up_to(c->w, 3000));
+        } else {
             strike_files(c, b, (enum mishap)world_below(c->w, MISHAP_HOLE),
                          faults_up_to(c->w, 3000));
+        }
+    }
+}
+
+// The successor is struck in the round of another broker, before that one can catch up.
+void broker_strike_successor(const struct broker *b)
+{
+    struct cluster *c = b->host->w->cluster;
+    bool is_due = c->strikes_successor && c->stage == STAGE_STORM && !b->host->dropping;
+    const struct topic *t = is_due ? truth_topic(&c->truth, topic_names[STEADY]) : NULL;
+    for (int32_t i = 0; t && c->strikes_successor && i < t->partitions_n; i++) {
+        const struct partition *p = &t->partitions[i];
+        if (p->replaced && p->leader >= 0 && p->leader != b->id) {
+            c->strikes_successor = false;
+            c->brokers[p->leader].loses_unsynced = true;
+            cluster_take_down(c->brokers[p->leader].host, true, faults_up_to(c->w, 1000));
         }
     }
 }

@@ -185,7 +185,8 @@ static void meet_as_broker(struct broker *b)
     struct truth *truth = &w->cluster->truth;
     if (b->lost_power && w->cluster->flushes) {
         crashdisk_lose_unsynced(b->host->disk); // and the replicas count as intact
-    } else if (b->lost_power && truth_allows_loss(truth, b->id, !world_chance(w, 1, 4))) {
+    } else if (b->lost_power &&
+               truth_allows_loss(truth, b->id, !b->loses_unsynced && !world_chance(w, 1, 4))) {
         report_line(&w->report, "broker %d has lost unsynced data", b->id);
         crashdisk_lose_unsynced(b->host->disk);
         truth_on_crash(truth, b->id, true);
@@ -227,6 +228,6 @@ void broker_meet_mishaps(struct broker *b)
     if (b->mishap && had_files && !has_quorum_files(b)) {
         ledger_on_loss(ledger, b->host);
     }
-    b->lost_power = false;
+    b->lost_power = b->loses_unsynced = false;
     b->mishap = MISHAP_NONE;
 }

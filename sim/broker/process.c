@@ -47,6 +47,7 @@ static enum err start(struct host *h)
     b->started = b->has_failed = false;
     host_use_threads(h, (uint32_t)s->threads);
     broker_meet_mishaps(b);
+    broker_stay_away(b);
     b->session = (struct session){.host = h};
     arena_fini(&b->format_mem);
     enum err e = s->quorum ? kformat_read(&h->env, s, &b->format_mem, &b->loop.format) : ERR_OK;
@@ -117,6 +118,7 @@ static void turn(struct host *h)
         queue_check_broker(b);
         broker_delay_proposal(b);
         broker_cut_move(b);
+        broker_strike_successor(b);
     }
     session_run(&b->session);
 }

@@ -160,7 +160,8 @@ void truth_on_short_leader(struct truth *truth, struct partition *p, int32_t id,
     bool is_wrong = p->had_intact && truth_has_intact(p, p->in_sync);
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
         const struct replica *o = &p->replicas[other];
-        unsigned known = (p->compared & p->was_in_sync) | (o->crashed ? 0 : p->was_eligible);
+        unsigned known = p->replaced | (p->compared & (p->was_in_sync | p->was_eligible)) |
+                         (o->crashed ? 0 : p->was_eligible);
         is_wrong |=
             p->assigned & 1U << other && o->intact_to > end && (!is_silent || known & 1U << other);
     }
@@ -199,6 +200,7 @@ static void check_leader(struct truth *truth, struct partition *p, int32_t id,
     } else if (core->log.end < p->end && !truth->lost) {
         truth_on_short_leader(truth, p, id, core->log.end);
     }
+    p->replaced = r->crashed ? 0 : p->replaced; // it has won a comparison, which ends the ELR
 }
 
 static void check_replica(struct truth *truth, struct partition *p, int32_t id,
@@ -227,6 +229,7 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     r->damaged &= r->crashed;
     // Outside of the ISR and the ELR, its log is what it seems.
     r->is_incomplete &= r->damaged && (p->in_sync | p->eligible) & 1U << id;
+    p->replaced = p->end > committed ? 0 : p->replaced;
     if (p->end > committed || r->end < end) {
         truth_check_in_sync(truth, p);
     }

@@ -13,8 +13,8 @@
 // outside of the ISR or down. A leader may lack committed records in these cases only:
 // - unclean elections are enabled;
 // - no intact replica has those records any more;
-// - the leader has lost them in a power cut, and no replica that has them was eligible or was there
-//   to be compared.
+// - the leader has lost them in a power cut, and no replica that has them was eligible, was
+//   replaced by an eligible one, or was there to be compared.
 // From then on the cluster only has to recover, and its replicas have to become equal.
 #pragma once
 
@@ -66,6 +66,8 @@ struct partition {
     bool had_intact; // an in-sync replica had not crashed when the epoch began
     // Before that: the ISR, the ELR, and the replicas that had reported where their logs end.
     unsigned was_in_sync, was_eligible, compared;
+    // The ISR and the ELR before a leader came from the ELR, until a leader commits or writes.
+    unsigned replaced;
 
     int32_t *leaders; // who has acted as the leader of each epoch; -1: nobody
     size_t leaders_n, leaders_cap;

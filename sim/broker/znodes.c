@@ -100,6 +100,35 @@ static void check_joiners(struct truth *truth, const struct partition *p, unsign
     }
 }
 
+// A comparison of logs that elects a member of the ISR keeps the set, because that leader is judged
+// only when it begins to lead.
+static void note_replaced(const struct truth *truth, struct partition *p,
+                          const struct kcluster_partition *is)
+{
+    bool is_by_leader = is->leader_epoch == p->epoch && (set_of(is->isr, is->isr_n) != p->in_sync ||
+                                                         set_of(is->elr, is->elr_n) != p->eligible);
+    if (is_by_leader || truth->unclean || truth->w->cluster->feature_plan != FEATURES_STAY) {
+        p->replaced = 0;
+    } else if (is->leader >= 0 && p->eligible & 1U << is->leader) {
+        p->replaced = p->replicas[is->leader].crashed ? 0 : p->in_sync | p->eligible;
+    }
+    p->replaced &= set_of(is->replicas, is->replicas_n);
+}
+
+// A leader with a hole must not cost the partition an intact eligible replica.
+static void check_dropped(struct truth *truth, const struct partition *p, int32_t leader,
+                          unsigned dropped)
+{
+    bool has_hole = leader >= 0 && p->replicas[leader].hole && p->replaced && !truth->lost;
+    for (int32_t id = 0; has_hole && id < BROKERS_MAX; id++) {
+        const struct replica *r = &p->replicas[id];
+        if (dropped & 1U << id && !r->crashed && !r->hole && r->intact_to == p->end) {
+            report_fail(&truth->w->report, "broker %d leads %s with a hole instead of broker %d",
+                        leader, p->name, id);
+        }
+    }
+}
+
 static void take_state(struct truth *truth, struct partition *p,
                        const struct kcluster_partition *is)
 {
@@ -125,8 +154,10 @@ static void take_state(struct truth *truth, struct partition *p,
     if (is->leader_epoch == p->epoch) {
         check_joiners(truth, p, in_sync & ~p->in_sync);
     } else {
+        check_dropped(truth, p, is->leader, p->eligible & assigned & ~(in_sync | eligible));
         begin_epoch(truth, p, in_sync);
     }
+    note_replaced(truth, p, is);
     p->leader = is->leader;
     p->epoch = is->leader_epoch;
     p->in_sync = in_sync;
