@@ -106,8 +106,8 @@ static bool is_better(const struct kcluster_condition *a, const struct kcluster_
     return a->end == b->end ? a->flaw < b->flaw : a->end > b->end;
 }
 
-// A later epoch alone does not beat a member of the ISR that may be complete, because the other log
-// may end in records of a deposed leader that were never committed.
+// A later epoch alone does not beat a log that may be complete, because the other log may end in
+// records of a deposed leader that were never committed.
 static bool surpasses(const struct kcluster_condition *a, const struct kcluster_condition *in_sync)
 {
     return a->log_epoch == in_sync->log_epoch || a->high_watermark > in_sync->end;
@@ -115,13 +115,19 @@ static bool surpasses(const struct kcluster_condition *a, const struct kcluster_
 
 static bool may_be_complete(const struct kctl_partition *p, int32_t id)
 {
-    return klist_has(p->state.isr, id) && kctl_flaw(p, id) != KFLAW_INCOMPLETE;
+    return (klist_has(p->state.isr, id) || klist_has(p->state.elr, id)) &&
+           kctl_flaw(p, id) != KFLAW_INCOMPLETE;
 }
 
-// Such a replica has crashed, or it would have been elected without a comparison.
-static bool was_eligible(const struct kctl_partition *p, int32_t id)
+// Both logs have had all committed records. So one that reaches as far as a damaged one has no
+// fewer of them, even if the damaged one has begun a later epoch.
+static bool is_more_complete(const struct kcluster_condition *a, const struct kcluster_condition *b)
 {
-    return klist_has(p->state.elr, id) && kctl_flaw(p, id) != KFLAW_INCOMPLETE;
+    bool is_a_damaged = a->flaw == KFLAW_DAMAGED, is_b_damaged = b->flaw == KFLAW_DAMAGED;
+    if (is_a_damaged != is_b_damaged && (is_a_damaged ? b->end >= a->end : a->end >= b->end)) {
+        return is_b_damaged;
+    }
+    return is_better(a, b);
 }
 
 int32_t kctl_best_log(const struct kctl *c, const struct kctl_partition *p, const struct klist *of)
@@ -132,8 +138,8 @@ int32_t kctl_best_log(const struct kctl *c, const struct kctl_partition *p, cons
         for (int32_t i = 0; i < klist_n(of); i++) {
             const struct kcluster_condition *log = log_of(c, p, of->id[i]);
             if (log && may_be_complete(p, of->id[i]) == (round == 0) &&
-                (!best || is_better(log, best)) &&
-                (!in_sync || was_eligible(p, of->id[i]) || surpasses(log, in_sync))) {
+                (!best || (round == 0 ? is_more_complete : is_better)(log, best)) &&
+                (!in_sync || surpasses(log, in_sync))) {
                 best = log;
                 id = of->id[i];
             }
@@ -176,7 +182,7 @@ bool kctl_awaits_reports(const struct kctl *c, const struct kctl_partition *p,
         int32_t id = of->id[i];
         const struct kctl_broker *b = kctl_find_broker(c, id);
         if (log_of(c, p, id)) {
-            is_patient &= b->waits || !may_be_complete(p, id);
+            is_patient &= b->waits || !klist_has(p->state.isr, id) || !may_be_complete(p, id);
         } else if (klist_has(p->state.isr, id)) {
             lacks_one |= !klist_has(p->offline, id);
         } else {

@@ -130,9 +130,9 @@ static struct klist *only(int32_t id)
     return klist_new(&id, id >= 0);
 }
 
-// Every live member of the ISR has crashed, and may have lost records. Only the new leader stays in
-// the ISR. The others must catch up first, or the next election would assume that they are
-// complete.
+// Every live member of the ISR has crashed or is damaged, and may have lost records. Only the new
+// leader stays in the ISR. The others must catch up first, or the next election would assume that
+// they are complete.
 static int32_t choose_after_crash(const struct kctl *c, const struct kctl_topic *t,
                                   const struct kctl_partition *p, const struct klist *all,
                                   const struct klist *crashed)
@@ -209,6 +209,13 @@ static int32_t replace_suspect(const struct kctl *c, const struct kctl_partition
     return id;
 }
 
+// A damaged replica leads only if no replica is listed that may have what it lacks.
+static bool is_trusted(const struct kctl *c, const struct kctl_partition *p, int32_t id)
+{
+    return !kctl_has_crashed(p, kctl_find_broker(c, id)) &&
+           !(kctl_flaw(p, id) == KFLAW_DAMAGED && c->has_elr && p->state.elr);
+}
+
 // Returns NULL if no replica can lead yet.
 static struct klist *choose_isr(const struct kctl *c, const struct kctl_topic *t,
                                 const struct kctl_partition *p, const struct klist *set)
@@ -218,7 +225,7 @@ static struct klist *choose_isr(const struct kctl *c, const struct kctl_topic *t
     if (is_new) {
         return isr;
     }
-    bool is_whole = isr && !kctl_has_crashed(p, kctl_find_broker(c, isr->id[0]));
+    bool is_whole = isr && is_trusted(c, p, isr->id[0]);
     int32_t id =
         is_whole ? replace_suspect(c, p, set, isr->id[0]) : choose_without_isr(c, t, p, set, isr);
     if (is_whole && id < 0) {

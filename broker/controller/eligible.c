@@ -5,26 +5,17 @@
 // lists any. Kafka: PartitionChangeBuilder.maybePopulateTargetElr
 #include "broker/controller/state.h"
 
-// Of a broker that is down, nothing is known before it registers.
+// Of a replica that is down or offline, nothing is known before its broker registers again.
 static bool may_lack_records(const struct kctl *c, const struct kctl_partition *p, int32_t id)
 {
     const struct kctl_broker *b = kctl_find_broker(c, id);
     bool has_crashed_outside = b && klist_has(p->state.elr, id) && b->lost > p->state.elr_since;
-    return has_crashed_outside || kctl_has_crashed(p, b) || klist_has(p->offline, id) ||
-           kctl_flaw(p, id) >= KFLAW_DAMAGED;
+    return has_crashed_outside || kctl_has_crashed(p, b) || kctl_flaw(p, id) >= KFLAW_DAMAGED;
 }
 
-// Returns the members of `of` that stay replicas, and are whole if that is asked for.
-static struct klist *filter(const struct kctl *c, const struct kctl_partition *p,
-                            const struct klist *set, const struct klist *of, bool only_whole)
+// Keeps the first n members.
+static struct klist *shorten(struct klist *l, int32_t n)
 {
-    struct klist *l = c->has_elr ? klist_with(of, NULL) : NULL;
-    int32_t n = 0;
-    for (int32_t i = 0; i < klist_n(l); i++) {
-        if (klist_has(set, l->id[i]) && !(only_whole && may_lack_records(c, p, l->id[i]))) {
-            l->id[n++] = l->id[i];
-        }
-    }
     if (n) {
         l->n = n;
     } else {
@@ -36,12 +27,35 @@ static struct klist *filter(const struct kctl *c, const struct kctl_partition *p
 struct klist *kctl_eligible(const struct kctl *c, const struct kctl_partition *p,
                             const struct klist *set)
 {
-    return filter(c, p, set, p->state.elr, true);
+    struct klist *l = c->has_elr ? klist_with(p->state.elr, NULL) : NULL;
+    int32_t n = 0;
+    for (int32_t i = 0; l && i < l->n; i++) {
+        if (klist_has(set, l->id[i]) && !may_lack_records(c, p, l->id[i])) {
+            l->id[n++] = l->id[i];
+        }
+    }
+    return shorten(l, n);
 }
 
-// Without a leader the flawed members stay, so that the comparison of logs waits for their reports.
-// A leader that may lack records makes the others truncate, so none of them stays eligible. As long
-// as the ISR does not change, the leader's own minimum decides when the list ends.
+// The leader may be dead or flawed without anybody knowing it yet. So a replica that has crashed
+// stays listed for a comparison of logs, provided that the list shows its crash. An incomplete one
+// must leave the list to follow, and a damaged one to repair its log. The latter can wait until it
+// has been in the ISR again, unless an ordinary change of the ISR removes it.
+static bool stays_beside(const struct kctl *c, const struct kctl_partition *p, int32_t leader,
+                         int32_t id)
+{
+    const struct kctl_broker *b = kctl_find_broker(c, id);
+    bool is_listed = klist_has(p->state.elr, id);
+    enum kflaw flaw = kctl_flaw(p, id);
+    if (kctl_has_crashed(p, b) && b->lost <= (is_listed ? p->state.elr_since : p->written)) {
+        return false;
+    }
+    return flaw == KFLAW_DAMAGED ? is_listed || klist_has(p->state.elr, leader)
+                                 : flaw != KFLAW_INCOMPLETE;
+}
+
+// A leader that may lack records makes the others truncate, so none of them stays eligible. Any
+// other leader ends the list itself when its own minimum is met, and so proves that it runs.
 void kctl_choose_elr(const struct kctl *c, const struct kctl_topic *t,
                      const struct kctl_partition *p, const struct klist *set, struct kctl_state *to)
 {
@@ -50,19 +64,18 @@ void kctl_choose_elr(const struct kctl *c, const struct kctl_topic *t,
         return;
     }
     struct klist *trusted = klist_with(from->elr, from->isr);
-    struct klist *outside = klist_without(trusted, to->isr);
-    bool is_short = klist_n(to->isr) < t->min_insync || klist_match(to->isr, from->isr);
-    if (to->leader < 0) {
-        to->elr = filter(c, p, set, outside, false);
-    } else if (is_short && klist_has(trusted, to->leader) && !may_lack_records(c, p, to->leader)) {
-        to->elr = filter(c, p, set, outside, true);
-    }
+    bool keeps_list =
+        to->leader < 0 || (klist_has(trusted, to->leader) && !may_lack_records(c, p, to->leader));
+    struct klist *l = keeps_list ? klist_without(trusted, to->isr) : NULL;
+    int32_t n = 0;
     to->elr_since = p->written;
-    for (int32_t i = 0; i < klist_n(to->elr); i++) {
-        if (klist_has(from->elr, to->elr->id[i])) {
-            to->elr_since = from->elr_since;
+    for (int32_t i = 0; l && i < l->n; i++) {
+        int32_t id = l->id[i];
+        if (klist_has(set, id) && (to->leader < 0 || stays_beside(c, p, to->leader, id))) {
+            l->id[n++] = id;
+            to->elr_since = klist_has(from->elr, id) ? from->elr_since : to->elr_since;
         }
     }
+    to->elr = shorten(l, n);
     klist_free(&trusted);
-    klist_free(&outside);
 }

@@ -157,7 +157,7 @@ static void warn_of_wait(const struct kreplica *p, const struct kcluster_partiti
 {
     struct slice topic = p->topic->image->name;
     bool waits = state->leader < 0 && is_in_isr(p->rm, state) && !p->topic->conf.unclean_election &&
-                 (state->before_crash || p->condition.is_incomplete);
+                 (state->before_crash || p->condition.is_incomplete || p->condition.is_damaged);
     for (int32_t i = 0; waits && i < state->elr_n; i++) {
         const struct kcluster_broker *b = kbrokers_find(p->rm->meta, state->elr[i]);
         if (!b || b->health.verdict || b->health.is_deaf) {
@@ -189,7 +189,7 @@ bool kcondition_withholds(const struct kreplicas *rm, const struct kreplica *p)
         return true;
     }
     const struct kcluster_partition *state = p->condition.is_damaged ? latest_state(p) : NULL;
-    return state && (state->isr_n > 1 || !is_in_isr(rm, state)) &&
+    return state && (state->isr_n + state->elr_n > 1 || !is_in_isr(rm, state)) &&
            mono_diff_ms(rm->env->now, p->condition.damaged_since) < WITHHOLD_MS;
 }
 

@@ -9,7 +9,7 @@
 //   damaged      the same                              fetches the damaged part again
 //   incomplete   neither leads nor follows             follows, and is no longer incomplete
 //
-// A damaged or incomplete replica in the ELR acts as in the ISR, until the controller removes it.
+// A damaged or incomplete replica in the ELR acts as in the ISR while it is listed.
 #pragma once
 
 #include "broker/base/timers.h"

@@ -43,6 +43,18 @@ static void check_eligible_lead(struct kw *w)
     }
 }
 
+// The broker registers and crashes, so the controller may elect it while it is dead.
+static void die_unnoticed(struct kw *w, int node)
+{
+    w->nodes[node].up = true;
+    kw_connect(w, node);
+    kw_stop_node(w, node);
+    w->nodes[node].crashed = true;
+    for (int round = 0; round < 5; round++) {
+        heal_once(w);
+    }
+}
+
 // The brokers stop or crash one after the other, and return in another order.
 static void restart_all(struct kw *w)
 {
@@ -55,8 +67,12 @@ static void restart_all(struct kw *w)
         check_eligible_lead(w);
     }
     for (int i = 0, first = kw_below(w, KW_NODES); i < KW_NODES; i++) {
-        w->nodes[(first + i) % KW_NODES].up = true;
-        kw_connect(w, (first + i) % KW_NODES);
+        int node = (first + i) % KW_NODES;
+        if (i > 0 && kw_below(w, 2) == 0) {
+            die_unnoticed(w, node);
+        }
+        w->nodes[node].up = true;
+        kw_connect(w, node);
         check_eligible_lead(w);
     }
 }

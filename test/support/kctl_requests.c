@@ -153,6 +153,7 @@ void kw_use(struct kw *w)
     }
     if (w->with_elr && kw_below(w, w->tree.has_elr ? 30 : 4) == 0) {
         w->tree.has_elr = !w->tree.has_elr;
+        w->keeps_elr = false;
         return;
     }
     int topic = kw_below(w, KW_TOPICS);

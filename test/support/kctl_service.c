@@ -31,6 +31,23 @@ static void check_elr(struct kw *w, const struct kw_topic *t, const struct kw_st
     }
 }
 
+// A leader from the ELR may be dead already, and return with less than the replicas that it has
+// replaced. So the controller forgets none of them, unless the list cannot show a crash.
+static void check_nobody_is_forgotten(struct kw *w, const struct kw_topic *t, int i,
+                                      const struct kw_state *to)
+{
+    const struct kw_state *old = &t->state[i];
+    bool is_whole = kw_has(&old->elr, to->leader) && w->tree.lost[to->leader] <= old->elr_since;
+    w->dead_leaders += is_whole && w->nodes[to->leader].crashed;
+    for (int32_t id = 0; is_whole && w->keeps_elr && id < KW_NODES; id++) {
+        if (relies_on(old, id) && !relies_on(to, id) && kw_has(&t->replicas[i], id) &&
+            !t->removing[i].n && !t->adding[i].n && !t->unclean &&
+            (!w->tree.lost[id] || w->tree.lost[id] > old->written)) {
+            kw_fail(w, "an eligible leader makes the controller forget a replica");
+        }
+    }
+}
+
 void kw_check_state(struct kw *w, const struct kw_topic *t, int topic, int i,
                     const struct kw_state *to, bool by_leader)
 {
@@ -49,6 +66,7 @@ void kw_check_state(struct kw *w, const struct kw_topic *t, int topic, int i,
         kw_fail(w, "a leader was not in sync");
     }
     check_elr(w, t, old, to);
+    check_nobody_is_forgotten(w, t, i, to);
     if (to->isr.n == 0) {
         kw_fail(w, "nobody is in sync any more");
     }

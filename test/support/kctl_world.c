@@ -401,7 +401,7 @@ void kw_elect(struct kw *w, int node)
 void kw_init(struct kw *w, uint64_t seed, enum kw_plant plant)
 {
     *w = (struct kw){.rng = {seed}, .plant = plant, .tree = {.controller = -1}, .proposing = -1};
-    w->with_elr = w->tree.has_elr = seed % 2 == 0;
+    w->with_elr = w->keeps_elr = w->tree.has_elr = seed % 2 == 0;
     for (int i = 0; i < KW_NODES; i++) {
         w->nodes[i].copy.controller = -1;
         kw_stop_node(w, i);

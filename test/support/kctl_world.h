@@ -10,6 +10,7 @@
 // that was deposed changes nothing; no broker gets a state that was outdated when the term began.
 // Even seeds have eligible leader replicas, and brokers that crash or only stop. There, a leader
 // may also come from the ELR unless it has crashed, and the ELR gets all that is committed.
+// Such a leader may be dead, so the replicas that it replaces must stay listed.
 // The first violation is kept in `why`.
 #pragma once
 
@@ -107,6 +108,7 @@ struct kw {
     struct rng rng;
     enum kw_plant plant;
     bool with_elr;     // this history uses the feature
+    bool keeps_elr;    // and has never turned it off
     bool calm;         // nothing is lost
     int32_t proposing; // a leader of this epoch, by the controller, just now; -1: none
     int64_t zxid;
@@ -123,7 +125,8 @@ struct kw {
     } requests[KW_REQUESTS];
     uint64_t requests_n;
     uint32_t elections, terms, conflicts, deletions, reassignments, departures, eligible_leaders;
-    const char *why; // what is wrong; NULL: nothing
+    uint32_t dead_leaders; // from the ELR
+    const char *why;       // what is wrong; NULL: nothing
 };
 
 void kw_init(struct kw *w, uint64_t seed, enum kw_plant plant);

@@ -230,8 +230,10 @@ static void test_an_eligible_replica_leads_without_the_others(void **state)
     expect(2, 4, "2");
     expect_elr("3");
     reporting_brokers("1", "3");
-    expect(2, 5, "2");
-    expect_elr("");
+    expect(2, 4, "2");
+    expect_elr("3"); // only for a comparison
+    reporting_brokers("12", "3");
+    expect(-1, 5, "2");
 }
 
 static void test_a_crashed_leader_waits_for_an_eligible_replica(void **state)
@@ -244,7 +246,7 @@ static void test_a_crashed_leader_waits_for_an_eligible_replica(void **state)
     expect(-1, 3, "3");
     reporting_brokers("", "3");
     expect(2, 4, "2");
-    expect_elr("");
+    expect_elr("3");
 }
 
 static void test_an_unclean_election_does_not_wait_for_it(void **state)
@@ -281,6 +283,126 @@ static void test_an_incomplete_eligible_replica_gives_way_again(void **state)
     expect(-1, 4, "2");
     reporting_brokers("1", "");
     expect(3, 5, "3");
+    expect_elr("");
+}
+
+// Broker 3 returns from a crash, and broker 2 is elected, of which nothing bad is known yet.
+static void replace_the_crashed_last(void)
+{
+    leave_the_last_alone();
+    reporting_brokers("1", "3");
+    expect(2, 3, "2");
+}
+
+static void test_a_crashed_leader_is_compared_with_its_dead_successor(void **state)
+{
+    (void)state;
+    replace_the_crashed_last();
+    reporting_brokers("1", "23");
+    report_end(2, 0, 10); // it has lost its page cache, and with it the records of epoch 1
+    report_end(3, 1, 30);
+    expect(3, 5, "3");
+    expect_elr("");
+}
+
+static void test_a_crashed_successor_waits_for_the_former_leader(void **state)
+{
+    (void)state;
+    replace_the_crashed_last();
+    reporting_brokers("13", "2");
+    report_log(2, (struct kcluster_condition){.end = 10}, false);
+    expect(-1, 4, "2");
+}
+
+static void test_a_crashed_successor_waits_for_an_offline_replica(void **state)
+{
+    (void)state;
+    struct kcluster_target replica = {.topic = SLICE_LIT("t")};
+    leave_the_last_alone();
+    reporting_brokers("1", "");
+    step((struct kctl_event){.type = KCTL_OFFLINE, .offline = {3, rig.epochs[3], &replica, 1}});
+    expect(2, 3, "2");
+    reporting_brokers("1", "2");
+    report_log(2, (struct kcluster_condition){.end = 10}, false);
+    expect(-1, 4, "2");
+}
+
+// The leader's minimum is 3, and the controller's is 1.
+static void test_a_dead_successor_does_not_end_the_list(void **state)
+{
+    (void)state;
+    rig.has_elr = true;
+    reporting_brokers("", "");
+    rig.elr[0] = (struct ids){2, {2, 3}};
+    set_isr((struct ids){1, {1}});
+    reporting_brokers("1", "");
+    expect(2, 1, "2");
+    reporting_brokers("1", "2");
+    expect(3, 2, "3");
+}
+
+// The state is younger than the crash, so the list could not show it.
+static void test_a_crash_is_not_forgotten_in_the_list(void **state)
+{
+    (void)state;
+    rig.has_elr = true;
+    rig.min_insync = 3;
+    reporting_brokers("", "");
+    rig.partitions[0].written = 2 * CRASH_EPOCH;
+    feed_topic();
+    reporting_brokers("", "3");
+    expect(1, 1, "12");
+    expect_elr("");
+}
+
+static void test_an_outsider_must_prove_more_than_an_eligible_replica(void **state)
+{
+    (void)state;
+    replace_the_crashed_last();
+    reporting_brokers("", "3");
+    report_flaw(2, KFLAW_INCOMPLETE, -1);
+    report_flaw(2, KFLAW_INCOMPLETE, 0);
+    report_end(1, 1, 12); // records of a deposed leader
+    report_end(3, 0, 30);
+    expect(3, 5, "3");
+}
+
+static void test_a_damaged_successor_gives_way_to_a_whole_replica(void **state)
+{
+    (void)state;
+    leave_the_last_alone();
+    reporting_brokers("13", "");
+    report_flaw(2, KFLAW_DAMAGED, -1);
+    expect(-1, 4, "2");
+    reporting_brokers("1", "");
+    expect(3, 5, "3");
+    expect_elr("2"); // broker 3 may be dead
+    rig.elr[0].n = 0;
+    set_isr((struct ids){2, {3, 2}});
+    expect(3, 6, "3");
+    expect_elr(""); // so that it can repair its log
+}
+
+static void test_a_damaged_successor_is_compared_with_a_crashed_leader(void **state)
+{
+    (void)state;
+    struct kcluster_condition hole = {.flaw = KFLAW_DAMAGED, .log_epoch = 3, .end = 30};
+    replace_the_crashed_last();
+    report_flaw(2, KFLAW_DAMAGED, -1);
+    report_log(2, hole, false); // it has begun its epoch
+    report_end(3, 1, 30);
+    expect(3, 5, "3");
+}
+
+static void test_a_damaged_successor_leads_if_it_has_more(void **state)
+{
+    (void)state;
+    struct kcluster_condition hole = {.flaw = KFLAW_DAMAGED, .log_epoch = 1, .end = 30};
+    replace_the_crashed_last();
+    report_flaw(2, KFLAW_DAMAGED, -1);
+    report_log(2, hole, false);
+    report_end(3, 1, 29);
+    expect(2, 5, "2");
     expect_elr("");
 }
 
@@ -343,6 +465,15 @@ int main(void)
         RULE(test_an_unclean_election_does_not_wait_for_it),
         RULE(test_an_eligible_replica_that_has_crashed_is_compared),
         RULE(test_an_incomplete_eligible_replica_gives_way_again),
+        RULE(test_a_crashed_leader_is_compared_with_its_dead_successor),
+        RULE(test_a_crashed_successor_waits_for_the_former_leader),
+        RULE(test_a_crashed_successor_waits_for_an_offline_replica),
+        RULE(test_a_dead_successor_does_not_end_the_list),
+        RULE(test_a_crash_is_not_forgotten_in_the_list),
+        RULE(test_an_outsider_must_prove_more_than_an_eligible_replica),
+        RULE(test_a_damaged_successor_gives_way_to_a_whole_replica),
+        RULE(test_a_damaged_successor_is_compared_with_a_crashed_leader),
+        RULE(test_a_damaged_successor_leads_if_it_has_more),
         RULE(test_an_eligible_replica_replaces_a_frozen_leader),
         RULE(test_an_eligible_suspect_leads_only_when_it_has_recovered),
         RULE(test_a_replica_that_is_moved_away_is_not_eligible),

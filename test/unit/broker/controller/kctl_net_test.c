@@ -39,7 +39,7 @@ static void test_the_cluster_keeps_its_rules(void **state)
     const char *text = getenv("REEVE_SEEDS");
     uint64_t seeds = text ? strtoull(text, NULL, 10) : SEEDS;
     uint32_t elections = 0, terms = 0, conflicts = 0, deletions = 0, moves = 0, departures = 0;
-    uint32_t eligible_leaders = 0;
+    uint32_t eligible_leaders = 0, dead_leaders = 0;
     for (uint64_t seed = 1; seed <= seeds; seed++) {
         const char *why = run(seed, KW_NO_PLANT);
         if (why) {
@@ -51,6 +51,7 @@ static void test_the_cluster_keeps_its_rules(void **state)
         deletions += w.deletions;
         moves += w.reassignments;
         eligible_leaders += w.eligible_leaders;
+        dead_leaders += w.dead_leaders;
         departures += w.departures;
     }
     print_message("per seed: %.1f elections, %.1f terms, %.1f conflicts, %.1f deletions, %.1f "
@@ -64,6 +65,7 @@ static void test_the_cluster_keeps_its_rules(void **state)
     assert_true(deletions > seeds / 2);
     assert_true(moves > seeds);
     assert_true(eligible_leaders > seeds / 2);
+    assert_true(dead_leaders > seeds / 50);
     assert_true(departures > seeds / 2);
 }
 
