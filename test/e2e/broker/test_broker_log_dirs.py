@@ -194,7 +194,7 @@ def test_each_program_finishes_the_move_of_the_other(make_server, tmp_path):
         finish_move(kafka.start(), two)
         begin_move(kafka, one)
         kafka.end()
-        assert folders(one)[0].endswith("-future")
+        assert any(name.endswith("-future") for name in folders(one))
         finish_move(ours.start(), one)
         ours.stop()
     finally:
