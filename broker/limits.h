@@ -156,8 +156,8 @@ enum {
     KLIMIT_SUBSCRIBED_TOPICS = 500000,
     // Names that one member of a consumer group or share group subscribes to. They are sorted.
     KLIMIT_MEMBER_TOPICS = 50000,
-    // Topics of all members of such a group, unless all subscribe alike. An assignor visits each.
-    KLIMIT_ASSIGNOR_TOPICS = 2000000,
+    // Topics of all members of such a group, where those with the same subscribers count as one.
+    KLIMIT_ASSIGNOR_TOPICS = 500000,
     // Of such groups' records that wait for one partition's replicas, with the held responses.
     KLIMIT_GROUP_BACKLOG_BYTES = 4 << 20,
     // Of members with their subscriptions and assignments, pending members included. The leader

@@ -4,8 +4,8 @@
 // last assignment to the next one. The result does not depend on the order of `members`.
 //
 // Time and memory are linear in the partitions of the subscribed topics plus the sums of `topics_n`
-// and `current_n`, so the caller bounds those. If all members have one `topics` array, it counts
-// only once.
+// and `current_n`, so the caller bounds those. A `topics` array that members share counts once. An
+// assignor returns false, without a result, if the subscriptions exceed KLIMIT_ASSIGNOR_TOPICS.
 #pragma once
 
 #include "base/arena.h"
@@ -32,17 +32,17 @@ struct kassign_member {
 // Gives each subscribed partition to one member, so that no other subscriber of its topic has two
 // partitions fewer. With equal subscriptions, as few partitions as possible move. With different
 // ones the search for that balance is bounded, and the next assignment continues it.
-void kassign_uniform(struct arena *a, const int32_t *partitions_of_topic, int32_t topics_n,
+bool kassign_uniform(struct arena *a, const int32_t *partitions_of_topic, int32_t topics_n,
                      struct kassign_member *members, int32_t members_n);
 
 // Divides each topic into consecutive ranges for its subscribers, static members first. So topics
 // of equal size and with the same subscribers are divided alike, and a static member that returns
 // gets the same partitions. Kafka: RangeAssignor.
-void kassign_range(struct arena *a, const int32_t *partitions_of_topic, int32_t topics_n,
+bool kassign_range(struct arena *a, const int32_t *partitions_of_topic, int32_t topics_n,
                    struct kassign_member *members, int32_t members_n);
 
 // For share groups. Topics with the same subscribers are divided evenly among those, and members
 // keep their partitions where they can. If there are more subscribers than partitions, each gets
 // one or two, and all partitions get the same number of members.
-void kassign_simple(struct arena *a, const int32_t *partitions_of_topic, int32_t topics_n,
+bool kassign_simple(struct arena *a, const int32_t *partitions_of_topic, int32_t topics_n,
                     struct kassign_member *members, int32_t members_n);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/must.h"
+#include "broker/limits.h"
 
 static void *array(struct kplan *p, int32_t n, size_t size)
 {
@@ -26,71 +27,123 @@ static int by_order(const void *left, const void *right)
     return order ? order : (a->order.n > n) - (b->order.n > n);
 }
 
-// Returns the first member behind `i` that has another subscription.
-static int32_t end_of_run(const struct kplan *p, int32_t i)
+// The members that have one array of topics. It is read once for all of them.
+struct subscription {
+    const int32_t *topics;
+    int32_t *pools;
+    int32_t topics_n, pools_n, members_n;
+};
+
+struct subscriptions {
+    struct subscription *of, **of_member;
+    int32_t n;
+};
+
+static int by_topics(const void *left, const void *right)
 {
-    const struct kassign_member *a = p->members[i];
-    while (++i < p->members_n) {
-        const struct kassign_member *b = p->members[i];
-        if (a->topics_n != b->topics_n ||
-            (a->topics_n && a->topics != b->topics &&
-             memcmp(a->topics, b->topics, (size_t)a->topics_n * sizeof(*a->topics)) != 0)) {
-            break;
-        }
-    }
-    return i;
+    const struct kassign_member *a = **(struct kassign_member * *const *)left;
+    const struct kassign_member *b = **(struct kassign_member * *const *)right;
+    uintptr_t x = (uintptr_t)a->topics, y = (uintptr_t)b->topics;
+    return x != y ? (x > y) - (x < y) : a->topics_n - b->topics_n;
 }
 
-// Returns a class for each topic, below topics_n + 2. Topics of one class have the same
-// subscribers, and those of class 0 have none. Each subscription splits the classes that it covers
-// in part.
-static int32_t *classify(struct kplan *p)
+// Their order depends on addresses, but the pools and seats do not depend on that order.
+static struct subscriptions find_subscriptions(struct kplan *p)
+{
+    struct subscriptions all = {array(p, p->members_n, sizeof(*all.of)),
+                                array(p, p->members_n, sizeof(struct subscription *)), 0};
+    struct kassign_member ***sorted = array(p, p->members_n, sizeof(*sorted));
+    for (int32_t i = 0; i < p->members_n; i++) {
+        sorted[i] = &p->members[i];
+    }
+    qsort((void *)sorted, (size_t)p->members_n, sizeof(*sorted), by_topics);
+    for (int32_t i = 0; i < p->members_n; i++) {
+        const struct kassign_member *m = *sorted[i];
+        if (!i || by_topics((void *)&sorted[i - 1], (void *)&sorted[i])) {
+            all.of[all.n++] = (struct subscription){.topics = m->topics, .topics_n = m->topics_n};
+        }
+        all.of[all.n - 1].members_n++;
+        all.of_member[sorted[i] - p->members] = &all.of[all.n - 1];
+    }
+    return all;
+}
+
+// Topics of one class have the same subscribers, and those of class 0 have none.
+struct class
+{
+    int32_t size, members_n;
+    int32_t covered, heir; // while a subscription splits it
+};
+
+// Returns the class of each topic. Each subscription splits the classes that it covers in part.
+static int32_t *classify(struct kplan *p, struct subscriptions all, struct class *classes)
 {
     int32_t *class_of = kplan_numbers(p, p->topics_n), classes_n = 1;
-    struct {
-        int32_t size, covered, heir;
-    } *classes = array(p, p->topics_n + 1, sizeof(*classes));
     classes[0].size = p->topics_n + 1;
-    for (int32_t i = 0; i < p->members_n; i = end_of_run(p, i)) {
-        const struct kassign_member *m = p->members[i];
-        for (int32_t k = 0; k < m->topics_n; k++) {
-            must(m->topics[k] > (k ? m->topics[k - 1] : -1));
-            must(m->topics[k] < p->topics_n);
-            classes[class_of[m->topics[k]]].covered++;
+    for (const struct subscription *s = all.of; s < all.of + all.n; s++) {
+        for (int32_t k = 0; k < s->topics_n; k++) {
+            must(s->topics[k] > (k ? s->topics[k - 1] : -1));
+            must(s->topics[k] < p->topics_n);
+            classes[class_of[s->topics[k]]].covered++;
         }
-        for (int32_t k = 0; k < m->topics_n; k++) {
-            int32_t c = class_of[m->topics[k]];
-            if (classes[c].covered) {
-                classes[c].heir = classes[c].covered == classes[c].size ? c : classes_n++;
-                classes[c].size -= classes[c].covered;
-                classes[classes[c].heir].size += classes[c].covered;
-                classes[c].covered = 0;
+        for (int32_t k = 0; k < s->topics_n; k++) {
+            int32_t number = class_of[s->topics[k]];
+            struct class *c = &classes[number];
+            if (c->covered) {
+                c->heir = c->covered == c->size ? number : classes_n++;
+                c->size -= c->covered;
+                classes[c->heir].size += c->covered;
+                classes[c->heir].members_n = c->members_n + s->members_n;
+                c->covered = 0;
             }
-            class_of[m->topics[k]] = classes[c].heir;
+            class_of[s->topics[k]] = c->heir;
         }
     }
     return class_of;
 }
 
-static void make_pools(struct kplan *p, const int32_t *partitions_of_topic)
+// Numbers the partitions and the pools, and sets the sizes of the pools.
+static void make_pools(struct kplan *p, const int32_t *partitions_of_topic,
+                       struct subscriptions all)
 {
-    int32_t *class_of = classify(p), *number_of_class = kplan_numbers(p, p->topics_n + 1);
-    p->pools = array(p, p->topics_n, sizeof(*p->pools));
+    struct class *classes = array(p, p->topics_n + 1, sizeof(*classes));
+    int32_t *class_of = classify(p, all, classes);
+    int32_t *number_of_class = kplan_numbers(p, p->topics_n + 1); // of its pool, from 1
+    int32_t *fewer = kplan_numbers(p, p->members_n + 1); // pools with fewer seats than the index
     for (int32_t t = 0; t < p->topics_n; t++) {
         int32_t n = class_of[t] ? partitions_of_topic[t] : 0;
-        int32_t *number = &number_of_class[class_of[t]]; // of its pool, from 1
         must(n >= 0);
         must(n < INT32_MAX - p->first_of_topic[t]);
         p->first_of_topic[t + 1] = p->first_of_topic[t] + n;
+        if (n && !number_of_class[class_of[t]]) {
+            number_of_class[class_of[t]] = -1;
+            fewer[classes[class_of[t]].members_n + 1]++;
+            p->pools_n++;
+        }
+    }
+    for (int32_t i = 0; i < p->members_n; i++) {
+        fewer[i + 1] += fewer[i];
+    }
+    p->pools = array(p, p->pools_n, sizeof(*p->pools));
+    for (int32_t t = 0; t < p->topics_n; t++) {
+        int32_t n = p->first_of_topic[t + 1] - p->first_of_topic[t];
+        int32_t *number = &number_of_class[class_of[t]], seats_n = classes[class_of[t]].members_n;
         p->pool_of_topic[t] = -1;
         if (n) {
-            *number = *number ? *number : ++p->pools_n;
+            *number = *number > 0 ? *number : ++fewer[seats_n];
             p->pool_of_topic[t] = *number - 1;
+            p->pools[*number - 1].seats_n = seats_n;
             p->pools[*number - 1].partitions_n += n;
         }
     }
+}
+
+static void list_partitions(struct kplan *p)
+{
+    int32_t *room = kplan_numbers(p, p->first_of_topic[p->topics_n]);
     for (struct kplan_pool *pool = p->pools; pool < p->pools + p->pools_n; pool++) {
-        pool->partitions = kplan_numbers(p, pool->partitions_n);
+        pool->partitions = room;
+        room += pool->partitions_n;
         pool->partitions_n = 0;
     }
     p->topic_of_partition = kplan_numbers(p, p->first_of_topic[p->topics_n]);
@@ -103,24 +156,44 @@ static void make_pools(struct kplan *p, const int32_t *partitions_of_topic)
     }
 }
 
-// Counts the seats of each pool, and fills them if they are allocated.
-static void seat_members(struct kplan *p)
+static void list_pools(struct kplan *p, struct subscriptions all)
 {
-    int32_t *seated_below = kplan_numbers(p, p->pools_n);
-    for (int32_t begin = 0, end; begin < p->members_n; begin = end) {
-        const struct kassign_member *m = p->members[begin];
-        end = end_of_run(p, begin);
-        for (int32_t k = 0; k < m->topics_n; k++) {
-            int32_t at = p->pool_of_topic[m->topics[k]];
-            if (at < 0 || seated_below[at] == end) {
-                continue;
+    int32_t *listed_by = kplan_numbers(p, p->pools_n); // the last subscription, from 1
+    for (int32_t i = 0; i < all.n; i++) {
+        struct subscription *s = &all.of[i];
+        s->pools = kplan_numbers(p, s->topics_n);
+        for (int32_t k = 0; k < s->topics_n; k++) {
+            int32_t at = p->pool_of_topic[s->topics[k]];
+            if (at >= 0 && listed_by[at] != i + 1) {
+                listed_by[at] = i + 1;
+                s->pools[s->pools_n++] = at;
             }
-            struct kplan_pool *pool = &p->pools[at];
-            for (int32_t i = begin; pool->seats && i < end; i++) {
-                pool->seats[pool->seats_n + i - begin].member = i;
+        }
+    }
+}
+
+// The seats of all pools are one array, which the assignors read from its start to its end.
+static void seat_members(struct kplan *p, struct subscriptions all)
+{
+    int32_t *next = kplan_numbers(p, p->pools_n); // the free seat of each pool
+    for (int32_t i = 0; i < p->pools_n; i++) {
+        next[i + 1] = next[i] + p->pools[i].seats_n;
+    }
+    struct kplan_seat *seats =
+        arena_alloc(&p->scratch, ((size_t)next[p->pools_n] + 1) * sizeof(*seats));
+    for (int32_t i = 0; i < p->pools_n; i++) {
+        p->pools[i].seats = seats + next[i];
+    }
+    // Neighbours with one subscription get adjacent seats.
+    for (int32_t begin = 0, end = 0; begin < p->members_n; begin = end) {
+        const struct subscription *s = all.of_member[begin];
+        while (end < p->members_n && all.of_member[end] == s) {
+            end++;
+        }
+        for (int32_t k = 0; k < s->pools_n; k++) {
+            for (int32_t i = begin; i < end; i++) {
+                seats[next[s->pools[k]]++] = (struct kplan_seat){.member = i};
             }
-            pool->seats_n += end - begin;
-            seated_below[at] = end;
         }
     }
 }
@@ -132,29 +205,25 @@ static void hold(struct kplan *p, struct kplan_holder **holders, int32_t member)
     *holders = h;
 }
 
-static bool subscribes(const struct kassign_member *m, int32_t topic)
+// Returns the position of the member's first topic that is not below `topic`. It is not before
+// `low`, and often close to it.
+static int32_t seek(const struct kassign_member *m, int32_t low, int32_t topic)
 {
-    int32_t low = 0, high = m->topics_n;
-    while (low < high) {
-        int32_t middle = low + (high - low) / 2;
-        if (m->topics[middle] < topic) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
+    for (int32_t step = 1; step;) {
+        bool is_below = step <= m->topics_n - low && m->topics[low + step - 1] < topic;
+        low += is_below ? step : 0;
+        step = is_below ? 2 * step : step / 2;
     }
-    return low < m->topics_n && m->topics[low] == topic;
+    return low;
 }
 
 static void note_current(struct kplan *p, int32_t member)
 {
     const struct kassign_member *m = p->members[member];
-    bool is_subscribed = false;
-    for (int32_t k = 0; k < m->current_n; k++) {
+    for (int32_t k = 0, at = 0; k < m->current_n; k++) {
         struct kassign_partition c = m->current[k];
-        if (!k || c.topic != m->current[k - 1].topic) {
-            is_subscribed = subscribes(m, c.topic);
-        }
+        at = seek(m, at, c.topic);
+        bool is_subscribed = at < m->topics_n && m->topics[at] == c.topic;
         if (is_subscribed && c.partition >= 0 &&
             c.partition < p->first_of_topic[c.topic + 1] - p->first_of_topic[c.topic]) {
             hold(p, &p->last[p->first_of_topic[c.topic] + c.partition], member);
@@ -162,7 +231,7 @@ static void note_current(struct kplan *p, int32_t member)
     }
 }
 
-void kplan_init(struct kplan *p, const int32_t *partitions_of_topic, int32_t topics_n,
+bool kplan_init(struct kplan *p, const int32_t *partitions_of_topic, int32_t topics_n,
                 struct kassign_member *members, int32_t members_n)
 {
     *p = (struct kplan){.members_n = members_n, .topics_n = topics_n};
@@ -175,18 +244,27 @@ void kplan_init(struct kplan *p, const int32_t *partitions_of_topic, int32_t top
     p->pool_of_topic = kplan_numbers(p, topics_n);
     p->first_of_topic = kplan_numbers(p, topics_n + 1);
     p->seat_of_member = kplan_numbers(p, members_n);
-    make_pools(p, partitions_of_topic);
-    seat_members(p);
-    for (struct kplan_pool *pool = p->pools; pool < p->pools + p->pools_n; pool++) {
-        pool->seats = array(p, pool->seats_n, sizeof(*pool->seats));
-        pool->seats_n = 0;
+    p->credit = array(p, members_n, sizeof(*p->credit));
+    p->turns = array(p, members_n, sizeof(*p->turns));
+    struct subscriptions all = find_subscriptions(p);
+    make_pools(p, partitions_of_topic, all);
+    int64_t seats = 0;
+    for (int32_t i = 0; i < p->pools_n; i++) {
+        seats += p->pools[i].seats_n;
     }
-    seat_members(p);
+    if (seats > KLIMIT_ASSIGNOR_TOPICS) {
+        arena_fini(&p->scratch);
+        return false;
+    }
+    list_partitions(p);
+    list_pools(p, all);
+    seat_members(p, all);
     p->last = array(p, p->first_of_topic[topics_n], sizeof(struct kplan_holder *));
     p->next = array(p, p->first_of_topic[topics_n], sizeof(struct kplan_holder *));
     for (int32_t i = 0; i < members_n; i++) {
         note_current(p, i);
     }
+    return true;
 }
 
 void kplan_grant(struct kplan *p, int32_t partition, int32_t member)
@@ -235,7 +313,7 @@ void kplan_count(struct kplan *p, struct kplan_pool *pool)
 // Kafka. Its credit carries the fractions over to the next topic.
 static void keep(struct kplan *p, const struct kplan_pool *pool)
 {
-    int64_t *credit = array(p, pool->seats_n, sizeof(*credit));
+    int64_t *credit = memset(p->credit, 0, (size_t)pool->seats_n * sizeof(*credit));
     kplan_enter(p, pool);
     for (int32_t done = 0; done < pool->partitions_n;) {
         int32_t begin = pool->partitions[done];
@@ -261,14 +339,12 @@ static void keep(struct kplan *p, const struct kplan_pool *pool)
 // whose topics are rarely equally busy.
 void kplan_deal(struct kplan *p, const struct kplan_pool *pool)
 {
-    struct turn {
-        int32_t member, wanted;
-    } *turns = array(p, pool->partitions_n, sizeof(*turns));
+    struct kplan_turn *turns = p->turns;
     int32_t turns_n = 0;
     keep(p, pool);
     for (const struct kplan_seat *s = pool->seats; s < pool->seats + pool->seats_n; s++) {
         if (s->quota > s->had) {
-            turns[turns_n++] = (struct turn){s->member, s->quota - s->had};
+            turns[turns_n++] = (struct kplan_turn){s->member, s->quota - s->had};
         }
     }
     for (int32_t i = 0, at = 0; i < pool->partitions_n; i++) {

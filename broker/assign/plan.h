@@ -31,16 +31,22 @@ struct kplan_pool {
 struct kplan {
     struct arena scratch;
     struct kassign_member **members;
-    struct kplan_pool *pools;
+    struct kplan_pool *pools; // those with few seats first, then by their first topic
     int32_t members_n, pools_n, topics_n;
     int32_t *pool_of_topic;  // -1: the topic has no subscriber or no partition
     int32_t *first_of_topic; // the number of its partition 0; one more element ends the last topic
     int32_t *topic_of_partition;
     struct kplan_holder **last, **next; // for each partition, in the two assignments
     int32_t *seat_of_member;            // in the pool of the latest kplan_enter()
+    // For kplan_deal(), with room for the seats of any pool.
+    int64_t *credit;
+    struct kplan_turn {
+        int32_t member, wanted;
+    } * turns;
 };
 
-void kplan_init(struct kplan *p, const int32_t *partitions_of_topic, int32_t topics_n,
+// Returns false if the pools have too many seats. The plan is freed then.
+bool kplan_init(struct kplan *p, const int32_t *partitions_of_topic, int32_t topics_n,
                 struct kassign_member *members, int32_t members_n);
 // Writes the members' targets into the arena, and frees the plan.
 void kplan_finish(struct kplan *p, struct arena *a);

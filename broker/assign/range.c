@@ -3,11 +3,13 @@
 // The assignor `range`. It ignores the last assignment, and its result is Kafka's.
 #include "broker/assign/plan.h"
 
-void kassign_range(struct arena *a, const int32_t *partitions_of_topic, int32_t topics_n,
+bool kassign_range(struct arena *a, const int32_t *partitions_of_topic, int32_t topics_n,
                    struct kassign_member *members, int32_t members_n)
 {
     struct kplan p;
-    kplan_init(&p, partitions_of_topic, topics_n, members, members_n);
+    if (!kplan_init(&p, partitions_of_topic, topics_n, members, members_n)) {
+        return false;
+    }
     for (int32_t t = 0; t < topics_n; t++) {
         int32_t next = p.first_of_topic[t], end = p.first_of_topic[t + 1], n = end - next;
         for (int32_t seat = 0; next < end; seat++) {
@@ -18,4 +20,5 @@ void kassign_range(struct arena *a, const int32_t *partitions_of_topic, int32_t 
         }
     }
     kplan_finish(&p, a);
+    return true;
 }

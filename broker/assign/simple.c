@@ -112,11 +112,13 @@ static void share(struct kplan *p, struct kplan_pool *pool)
     give_seconds(&s);
 }
 
-void kassign_simple(struct arena *a, const int32_t *partitions_of_topic, int32_t topics_n,
+bool kassign_simple(struct arena *a, const int32_t *partitions_of_topic, int32_t topics_n,
                     struct kassign_member *members, int32_t members_n)
 {
     struct kplan p;
-    kplan_init(&p, partitions_of_topic, topics_n, members, members_n);
+    if (!kplan_init(&p, partitions_of_topic, topics_n, members, members_n)) {
+        return false;
+    }
     for (int32_t i = 0; i < p.pools_n; i++) {
         if (p.pools[i].seats_n <= p.pools[i].partitions_n) {
             divide(&p, &p.pools[i], i);
@@ -125,4 +127,5 @@ void kassign_simple(struct arena *a, const int32_t *partitions_of_topic, int32_t
         }
     }
     kplan_finish(&p, a);
+    return true;
 }

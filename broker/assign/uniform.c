@@ -4,8 +4,6 @@
 // what they had, and partitions without an owner go to the subscribers with the least load. Then
 // each uneven pool is divided anew, until all are even. Each such step lowers the sum of the
 // squares of the loads, so the search ends. With one pool it ends after one step.
-#include <stdlib.h>
-
 #include "broker/assign/plan.h"
 
 // No further round over the pools begins after so many visits of seats: about 10 ms.
@@ -94,20 +92,14 @@ static bool even_out(struct balance *b, struct kplan_pool *pool)
     return is_uneven;
 }
 
-// Pools with few subscribers have the least choice, so they choose first.
-static int by_choice(const void *left, const void *right)
-{
-    const struct kplan_pool *a = left, *b = right;
-    return a->seats_n != b->seats_n ? a->seats_n - b->seats_n : a->partitions[0] - b->partitions[0];
-}
-
-void kassign_uniform(struct arena *a, const int32_t *partitions_of_topic, int32_t topics_n,
+// Pools with few subscribers have the least choice, and the plan lets them choose first.
+bool kassign_uniform(struct arena *a, const int32_t *partitions_of_topic, int32_t topics_n,
                      struct kassign_member *members, int32_t members_n)
 {
     struct kplan p;
-    kplan_init(&p, partitions_of_topic, topics_n, members, members_n);
-    qsort(p.pools, (size_t)p.pools_n, sizeof(*p.pools), by_choice);
-    p.pool_of_topic = NULL; // it refers to the former order
+    if (!kplan_init(&p, partitions_of_topic, topics_n, members, members_n)) {
+        return false;
+    }
     struct balance b = {.load = kplan_numbers(&p, members_n)};
     int32_t *owned = kplan_numbers(&p, p.pools_n);
     for (int32_t i = 0; i < p.pools_n; i++) {
@@ -134,4 +126,5 @@ void kassign_uniform(struct arena *a, const int32_t *partitions_of_topic, int32_
         kplan_deal(&p, &p.pools[i]);
     }
     kplan_finish(&p, a);
+    return true;
 }

@@ -19,13 +19,26 @@ bool kmodern_subscribes(const struct kmodern_subscription *s, const struct kcata
     return kcatalog_list_has(s->names, t) || kcatalog_list_has(matches_of(s), t);
 }
 
+// Returns a topic of a list that is read in order. A large group has more topics than the
+// processor's cache holds, and waiting for each one would be most of the cost of an assignment.
+static struct kcatalog_topic *visit(struct kcatalog_list list, int32_t i)
+{
+    enum { AHEAD = 16 };
+    if (i + AHEAD < list.n) {
+        __builtin_prefetch(&list.of[i + AHEAD]->id);
+        __builtin_prefetch(&list.of[i + AHEAD]->mark);
+    }
+    return list.of[i];
+}
+
 // Adds the topics that exist and do not have the mark yet.
 static void gather(struct kcatalog_list from, uint64_t mark, struct kcatalog_list *to)
 {
     for (int32_t i = 0; i < from.n; i++) {
-        if (from.of[i]->partitions && from.of[i]->mark != mark) {
-            from.of[i]->mark = mark;
-            to->of[to->n++] = from.of[i];
+        struct kcatalog_topic *t = visit(from, i);
+        if (t->partitions && t->mark != mark) {
+            t->mark = mark;
+            to->of[to->n++] = t;
         }
     }
 }
@@ -60,16 +73,75 @@ static struct kcatalog_list unsorted_topics(const struct kgroup *g)
     return all;
 }
 
+// Topics in the order of their ids. Ids are random, so their first bits divide them into small
+// buckets. Sorting and searching then read this table, and not the scattered topics.
+struct directory {
+    struct listing {
+        struct kmsg_uuid id; // first
+        struct kcatalog_topic *topic;
+    } * of;
+    int32_t n, bits;
+    int32_t *starts; // of each bucket; one more element ends the last
+};
+
 static int compare_ids(const void *a, const void *b)
 {
-    return memcmp(&(*(struct kcatalog_topic *const *)a)->id,
-                  &(*(struct kcatalog_topic *const *)b)->id, sizeof(struct kmsg_uuid));
+    return memcmp(a, b, sizeof(struct kmsg_uuid));
+}
+
+static int32_t *bucket_of(const struct directory *d, const struct kmsg_uuid *id)
+{
+    return &d->starts[be32_get(id->bytes) >> (32 - d->bits)];
+}
+
+static struct directory make_directory(const struct kgroup *g)
+{
+    struct arena *mem = &g->coord->frame.mem;
+    struct kcatalog_list all = unsorted_topics(g);
+    struct directory d = {.n = all.n, .bits = 1};
+    while (d.n >> d.bits) {
+        d.bits++;
+    }
+    size_t buckets = (size_t)1 << d.bits;
+    d.of = arena_alloc(mem, ((size_t)d.n + 1) * sizeof(*d.of));
+    struct listing *unsorted = arena_alloc(mem, ((size_t)d.n + 1) * sizeof(*unsorted));
+    d.starts = arena_zalloc(mem, (buckets + 1) * sizeof(*d.starts));
+    for (int32_t i = 0; i < d.n; i++) {
+        unsorted[i] = (struct listing){visit(all, i)->id, all.of[i]};
+    }
+    for (int32_t i = 0; i < d.n; i++) {
+        ++*bucket_of(&d, &unsorted[i].id);
+    }
+    for (size_t i = 0; i < buckets; i++) {
+        d.starts[i + 1] += d.starts[i];
+    }
+    for (int32_t i = 0; i < d.n; i++) { // each bucket fills from its end
+        d.of[--*bucket_of(&d, &unsorted[i].id)] = unsorted[i];
+    }
+    for (const int32_t *b = d.starts; b < d.starts + buckets; b++) {
+        if (b[1] - b[0] > 1) {
+            qsort(d.of + b[0], (size_t)(b[1] - b[0]), sizeof(*d.of), compare_ids);
+        }
+    }
+    return d;
+}
+
+// Returns -1 if the topic is not listed.
+static int32_t index_of(const struct directory *d, const struct kmsg_uuid *id)
+{
+    const int32_t *b = bucket_of(d, id);
+    const struct listing *x =
+        bsearch(id, d->of + b[0], (size_t)(b[1] - b[0]), sizeof(*d->of), compare_ids);
+    return x ? (int32_t)(x - d->of) : -1;
 }
 
 struct kcatalog_list kmodern_topics(const struct kgroup *g)
 {
-    struct kcatalog_list all = unsorted_topics(g);
-    qsort((void *)all.of, (size_t)all.n, sizeof(struct kcatalog_topic *), compare_ids);
+    struct directory d = make_directory(g);
+    struct kcatalog_list all = make_list(g->coord, (size_t)d.n);
+    for (; all.n < d.n; all.n++) {
+        all.of[all.n] = d.of[all.n].topic;
+    }
     return all;
 }
 
@@ -79,7 +151,7 @@ int64_t kmodern_topics_hash(const struct kgroup *g)
     struct kcatalog_list all = unsorted_topics(g);
     uint64_t hash = 0;
     for (int32_t i = 0; i < all.n; i++) {
-        hash += all.of[i]->hash;
+        hash += visit(all, i)->hash;
     }
     return (int64_t)hash;
 }
@@ -106,29 +178,51 @@ bool kmodern_refresh(struct kgroup *g, bool changed)
 // The input of an assignor. Topics are in the order of their ids, as in a set of partitions.
 struct problem {
     struct kgroup *g;
-    struct kcatalog_list topics;
+    struct directory topics;
     int32_t *partitions; // of each topic
     struct kassign_member *members;
 };
 
-static int compare_indexes(const void *a, const void *b)
+// Sorts numbers below `limit` by their bytes, the lowest first. Returns `of` or `spare`.
+static int32_t *sort_indexes(int32_t *of, int32_t *spare, int32_t n, int32_t limit)
 {
-    return *(const int32_t *)a - *(const int32_t *)b;
+    for (int shift = 0; shift < 32 && limit >> shift; shift += 8) {
+        int32_t starts[UINT8_MAX + 2] = {0}, *from = of;
+        for (int32_t i = 0; i < n; i++) {
+            starts[(from[i] >> shift & UINT8_MAX) + 1]++;
+        }
+        for (int i = 0; i < UINT8_MAX; i++) {
+            starts[i + 1] += starts[i];
+        }
+        for (int32_t i = 0; i < n; i++) {
+            spare[starts[from[i] >> shift & UINT8_MAX]++] = from[i];
+        }
+        of = spare;
+        spare = from;
+    }
+    return of;
 }
 
-static void index_subscription(struct kgroup_coord *c, struct kmodern_subscription *s)
+static void index_subscription(const struct problem *p, struct kmodern_subscription *s)
 {
-    struct kcatalog_list all = make_list(c, (size_t)s->names.n + (size_t)matches_of(s).n);
-    uint64_t mark = ++c->catalog.mark;
-    gather(s->names, mark, &all);
-    gather(matches_of(s), mark, &all);
-    int32_t *indexes = arena_alloc(&c->frame.mem, ((size_t)all.n + 1) * sizeof(*indexes));
-    for (int32_t i = 0; i < all.n; i++) {
-        indexes[i] = all.of[i]->index;
+    const struct kcatalog_list lists[] = {s->names, matches_of(s)};
+    size_t room = (size_t)lists[0].n + (size_t)lists[1].n + 1;
+    int32_t *indexes = arena_alloc(&p->g->coord->frame.mem, 2 * room * sizeof(*indexes)), n = 0;
+    for (const struct kcatalog_list *l = lists; l < lists + 2; l++) {
+        for (int32_t i = 0; i < l->n; i++) {
+            const struct kcatalog_topic *t = visit(*l, i);
+            indexes[n] = t->index;
+            n += t->partitions > 0;
+        }
     }
-    qsort(indexes, (size_t)all.n, sizeof(*indexes), compare_indexes);
+    indexes = sort_indexes(indexes, indexes + room, n, p->topics.n);
     s->indexes = indexes;
-    s->indexes_n = all.n;
+    s->indexes_n = 0;
+    for (int32_t i = 0; i < n; i++) { // a topic may be in both lists
+        if (!i || indexes[i] != indexes[i - 1]) {
+            indexes[s->indexes_n++] = indexes[i];
+        }
+    }
 }
 
 static struct kassign_member describe_member(const struct problem *p,
@@ -139,10 +233,9 @@ static struct kassign_member describe_member(const struct problem *p,
         arena_alloc(&c->frame.mem, ((size_t)m->target.n + 1) * sizeof(*last));
     int32_t n = 0;
     for (int32_t i = 0; i < m->target.n; i++) {
-        const struct kcatalog_topic *t = kcatalog_get_id(&c->catalog, &m->target.of[i].topic);
-        if (t && t->index < p->topics.n && p->topics.of[t->index] == t) {
-            last[n++] = (struct kassign_partition){t->index, m->target.of[i].index};
-        }
+        last[n] = (struct kassign_partition){index_of(&p->topics, &m->target.of[i].topic),
+                                             m->target.of[i].index};
+        n += last[n].topic >= 0;
     }
     return (struct kassign_member){.order = m->instance.name.p ? m->instance.name : m->id.name,
                                    .is_static = m->instance.name.p != NULL,
@@ -152,13 +245,13 @@ static struct kassign_member describe_member(const struct problem *p,
                                    .current_n = n};
 }
 
-static void solve(struct problem *p)
+static bool solve(struct problem *p)
 {
     struct kgroup_coord *c = p->g->coord;
     struct kmodern *s = p->g->modern;
     struct kmodern_subscription *of;
     TAILQ_FOREACH (of, &s->subscriptions, link) {
-        index_subscription(c, of);
+        index_subscription(p, of);
     }
     p->members = arena_alloc(&c->frame.mem, ((size_t)s->members_n + 1) * sizeof(*p->members));
     int32_t n = 0;
@@ -166,29 +259,26 @@ static void solve(struct problem *p)
     TAILQ_FOREACH (m, &s->members, link) {
         p->members[n++] = describe_member(p, m);
     }
-    void (*assign)(struct arena *, const int32_t *, int32_t, struct kassign_member *, int32_t) =
+    bool (*assign)(struct arena *, const int32_t *, int32_t, struct kassign_member *, int32_t) =
         s->type == KGROUP_SHARE                  ? kassign_simple
         : kmodern_assignor(p->g) == KGROUP_RANGE ? kassign_range
                                                  : kassign_uniform;
-    assign(&c->frame.mem, p->partitions, p->topics.n, p->members, n);
+    return assign(&c->frame.mem, p->partitions, p->topics.n, p->members, n);
 }
 
 // Returns the limit that the assignor's work or the memory of its result would exceed, or NULL.
 static const char *check_size(const struct problem *p)
 {
     const struct kmodern *s = p->g->modern;
-    size_t distinct = 0, repeated = 0, partitions = 0;
+    size_t distinct = 0, partitions = 0;
     const struct kmodern_subscription *of;
     TAILQ_FOREACH (of, &s->subscriptions, link) {
-        size_t n = (size_t)of->names.n + (size_t)matches_of(of).n;
-        distinct += n;
-        repeated += of->members == s->members_n ? n : n * (size_t)of->members;
+        distinct += (size_t)of->names.n + (size_t)matches_of(of).n;
     }
     for (int32_t i = 0; i < p->topics.n; i++) {
         partitions += (size_t)p->partitions[i];
     }
     return distinct > KLIMIT_SUBSCRIBED_TOPICS ? KLIMIT_NAME(SUBSCRIBED_TOPICS)
-           : repeated > KLIMIT_ASSIGNOR_TOPICS ? KLIMIT_NAME(ASSIGNOR_TOPICS)
                                                : kmemory_check_targets(p->g, partitions);
 }
 
@@ -236,7 +326,7 @@ static void put_targets(const struct problem *p)
         for (; target.n < from->target_n; target.n++) {
             struct kassign_partition x = from->target[target.n];
             target.of[target.n] =
-                (struct kmodern_partition){p->topics.of[x.topic]->id, x.partition, 0};
+                (struct kmodern_partition){p->topics.of[x.topic].id, x.partition, 0};
         }
         if (!m->has_target || !kmodern_partitions_equal(m->target, target)) {
             kmodern_put_target(g, m->id.name, target);
@@ -276,16 +366,16 @@ void kmodern_assign(struct kgroup *g,
     if (!is_due(g)) {
         return;
     }
-    struct problem p = {.g = g, .topics = kmodern_topics(g)};
+    struct problem p = {.g = g, .topics = make_directory(g)};
     p.partitions = arena_alloc(&g->coord->frame.mem, ((size_t)p.topics.n + 1) * sizeof(int32_t));
     for (int32_t i = 0; i < p.topics.n; i++) {
-        p.topics.of[i]->index = i;
-        p.partitions[i] = assignable ? assignable(g, p.topics.of[i]) : p.topics.of[i]->partitions;
+        struct kcatalog_topic *t = p.topics.of[i].topic;
+        t->index = i;
+        p.partitions[i] = assignable ? assignable(g, t) : t->partitions;
     }
     const char *limit = check_size(&p);
     if (!limit) {
-        solve(&p);
-        limit = check_result(&p);
+        limit = solve(&p) ? check_result(&p) : KLIMIT_NAME(ASSIGNOR_TOPICS);
     }
     if (!limit) {
         put_targets(&p);

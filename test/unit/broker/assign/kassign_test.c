@@ -12,10 +12,11 @@
 
 #include "base/rng.h"
 #include "broker/assign/kassign.h"
+#include "broker/limits.h"
 
 enum { TOPICS = 6, PARTITIONS = 12, MEMBERS = 24, SEEDS = 150, CHANGES = 12 };
 
-typedef void assignor(struct arena *, const int32_t *, int32_t, struct kassign_member *, int32_t);
+typedef bool assignor(struct arena *, const int32_t *, int32_t, struct kassign_member *, int32_t);
 
 struct group {
     struct arena arena;
@@ -343,6 +344,24 @@ static void members_keep_the_first_partitions_of_each_topic(void **state)
     arena_fini(&a);
 }
 
+static void only_topics_with_other_subscribers_count_for_the_limit(void **state)
+{
+    (void)state;
+    enum { MEMBERS_N = 1000, TOPICS_N = 3000 };
+    struct arena a = {0};
+    int32_t sizes[TOPICS_N];
+    for (int32_t t = 0; t < TOPICS_N; t++) {
+        sizes[t] = 1;
+    }
+    struct kassign_member *rolling = crowd(&a, MEMBERS_N, TOPICS_N, 0);
+    rolling[7].topics_n--;
+    assert_true(kassign_uniform(&a, sizes, TOPICS_N, rolling, MEMBERS_N));
+    assert_int_equal(rolling[7].target_n, TOPICS_N / MEMBERS_N);
+    struct kassign_member *chain = crowd(&a, MEMBERS_N, KLIMIT_ASSIGNOR_TOPICS / MEMBERS_N + 1, 1);
+    assert_false(kassign_uniform(&a, sizes, TOPICS_N, chain, MEMBERS_N));
+    arena_fini(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -351,6 +370,7 @@ int main(void)
         cmocka_unit_test(simple_serves_all_members_and_partitions),
         cmocka_unit_test(a_join_moves_little_in_a_large_group),
         cmocka_unit_test(members_keep_the_first_partitions_of_each_topic),
+        cmocka_unit_test(only_topics_with_other_subscribers_count_for_the_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
