@@ -25,8 +25,9 @@ struct slice kconsumer_make_id(struct kgroup_coord *c);
 // Returns the member that a join continues, or NULL. It replaces another one of that instance id.
 struct kmodern_member *kconsumer_take_over(struct kgroup *g, struct slice id,
                                            struct slice instance);
-// Converts a classic group with members. Returns why that is refused, or NULL.
-const char *kconsumer_upgrade(struct kgroup *g);
+// Converts a classic group with members. Returns why that is refused, or NULL. *may_retry says
+// whether the obstacle passes by itself.
+const char *kconsumer_upgrade(struct kgroup *g, bool *may_retry);
 // Converts a group that has only classic members, if that is allowed, and one without members if
 // the protocol is off. Returns whether it did.
 bool kconsumer_downgrade(struct kgroup *g);
@@ -36,10 +37,16 @@ void kconsumer_end(struct kgroup *g);
 
 // ---- consumer_embedded.c
 
+// Classic members name topics, and may know one before the coordinator has its id.
+struct kembedded_partitions {
+    struct kmodern_partitions known;
+    bool has_unknown; // they are not in `known`
+};
+
 struct kembedded_subscription {
     struct slice *topics;
     int32_t topics_n;
-    struct kmodern_partitions owned;
+    struct kembedded_partitions owned;
     struct slice rack;
 };
 
@@ -47,7 +54,7 @@ struct kembedded_subscription {
 bool kembedded_decode_subscription(struct kgroup_coord *c, struct slice bytes,
                                    struct kembedded_subscription *s);
 bool kembedded_decode_assignment(struct kgroup_coord *c, struct slice bytes,
-                                 struct kmodern_partitions *s, bool *has_user_data);
+                                 struct kembedded_partitions *s, bool *has_user_data);
 // The result has the version of the member's subscription.
 struct slice kembedded_encode_assignment(struct kgroup_coord *c, struct kmodern_partitions s,
                                          struct slice subscription);

@@ -68,7 +68,7 @@ static void refuse_join(struct kgroup_coord *c, const struct kcoord_request *r, 
 }
 
 static void join(struct kgroup *g, const struct kcoord_request *r, struct slice id,
-                 const struct kmodern_metadata *v, struct kmodern_partitions owned)
+                 const struct kmodern_metadata *v, const struct kembedded_partitions *owned)
 {
     const struct join_group_request *q = r->msg;
     struct kgroup_coord *c = g->coord;
@@ -77,7 +77,7 @@ static void join(struct kgroup *g, const struct kcoord_request *r, struct slice 
     bool differs = kmodern_differs(m, v);
     refresh_targets(g, differs && kmodern_update(g, KGROUP_CONSUMER, id, v));
     m = kmodern_find(g, id);
-    kmodern_reconcile(m, &owned, differs);
+    kmodern_reconcile(m, owned->has_unknown ? NULL : &owned->known, differs);
     renew_session(m);
     kframe_set_timer(&c->frame, &m->deadline, v->rebalance_timeout_ms);
 
@@ -123,7 +123,7 @@ void kconsumer_on_join_group(struct kgroup *g, const struct kcoord_request *r)
     if (error) {
         refuse_join(c, r, error);
     } else {
-        join(g, r, id, &v, s.owned);
+        join(g, r, id, &v, &s.owned);
     }
 }
 

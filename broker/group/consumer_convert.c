@@ -44,7 +44,7 @@ struct convert {
     const struct kmember *from;
     struct kmodern_classic classic;
     struct kmodern_metadata metadata;
-    struct kmodern_partitions assigned, claimed;
+    struct kembedded_partitions assigned, claimed;
 };
 
 // Returns why the member cannot be converted, or NULL.
@@ -77,7 +77,7 @@ static const char *read_member(const struct kmember *m, struct convert *to)
                                              .rebalance_timeout_ms = m->rebalance_timeout_ms,
                                              .classic_member_metadata = &to->classic};
     enum { PARTITION_BYTES = 36 }; // in a record, if each is of another topic
-    size_t partitions = (size_t)to->assigned.n + (size_t)to->claimed.n;
+    size_t partitions = (size_t)to->assigned.known.n + (size_t)to->claimed.known.n;
     bool fits = !kmodern_admit(m->group, NULL, m->id.name, &to->metadata, &message) &&
                 m->id.name.n + partitions * PARTITION_BYTES <= kmodern_record_max(m->group);
     return fits ? NULL : "a member is too large for the limits of the coordinator";
@@ -103,7 +103,7 @@ static const char *read_group(const struct kgroup *g, struct convert *all)
             return obstacle;
         }
         topics += (size_t)all->metadata.subscribed_topic_names_n;
-        partitions += (size_t)all->assigned.n + (size_t)all->claimed.n;
+        partitions += (size_t)all->assigned.known.n + (size_t)all->claimed.known.n;
         for (int32_t i = 0; i < all->metadata.subscribed_topic_names_n; i++) {
             unknown += !kcatalog_get(&g->coord->catalog, all->metadata.subscribed_topic_names[i]);
         }
@@ -114,6 +114,21 @@ static const char *read_group(const struct kgroup *g, struct convert *all)
         all++;
     }
     return NULL;
+}
+
+// Only partitions of known topics can have owners in a consumer group. A member's claim of others
+// may be as old as its last JoinGroup, so the group rebalances to renew it.
+static bool awaits_topics(struct kgroup *g, const struct convert *all)
+{
+    bool is_assigned = false, is_claimed = false;
+    for (int32_t i = 0; i < g->members_n; i++) {
+        is_assigned = is_assigned || all[i].assigned.has_unknown;
+        is_claimed = is_claimed || all[i].claimed.has_unknown;
+    }
+    if (is_claimed && !is_assigned && g->state == KGROUP_STABLE) {
+        kgroup_rebalance(g->coord, g, "a member may still own partitions of a deleted topic");
+    }
+    return is_assigned || is_claimed;
 }
 
 // Adds those partitions to what the member owns that have no owner yet.
@@ -147,21 +162,23 @@ static bool is_complete(const struct kgroup *g, const struct convert *all)
         unassigned += topics.of[i]->partitions;
     }
     for (int32_t i = 0; i < g->members_n; i++) {
-        unassigned -= all[i].assigned.n;
+        unassigned -= all[i].assigned.known.n;
     }
     return g->state == KGROUP_STABLE && !unassigned;
 }
 
 // During a rebalance, a cooperative member still owns partitions that are in no assignment. It has
 // named them in its subscription. Kafka would give them to another member at once.
-const char *kconsumer_upgrade(struct kgroup *g)
+const char *kconsumer_upgrade(struct kgroup *g, bool *may_retry)
 {
     struct kgroup_coord *c = g->coord;
     int32_t n = g->members_n, epoch = g->generation > 0 ? g->generation : 1;
     struct convert *all = arena_alloc(&c->frame.mem, (size_t)n * sizeof(*all));
     const char *obstacle = read_group(g, all);
-    if (obstacle) {
-        return obstacle;
+    *may_retry = !obstacle && awaits_topics(g, all);
+    if (obstacle || *may_retry) {
+        return obstacle ? obstacle
+                        : "a member owns partitions of a topic that is unknown or has no id";
     }
     kgroup_log(c, g, LOG_INFO, "it becomes a consumer group with its %d classic members", n);
     kclassic_put_record(g, NULL);
@@ -171,14 +188,14 @@ const char *kconsumer_upgrade(struct kgroup *g)
     // Without a hash the group gets a new epoch, even if the new member replaces a static one.
     kmodern_put_epoch(g, epoch, is_complete(g, all) ? kmodern_topics_hash(g) : 0);
     for (int32_t i = 0; i < n; i++) {
-        kmodern_put_target(g, all[i].from->id.name, all[i].assigned);
+        kmodern_put_target(g, all[i].from->id.name, all[i].assigned.known);
     }
     kmodern_put_assignment_epoch(g, epoch, 0);
     for (int32_t i = 0; i < n; i++) {
-        give(g, all[i].from->id.name, all[i].assigned);
+        give(g, all[i].from->id.name, all[i].assigned.known);
     }
     for (int32_t i = 0; i < n; i++) {
-        give(g, all[i].from->id.name, all[i].claimed);
+        give(g, all[i].from->id.name, all[i].claimed.known);
     }
     kclassic_reset(g, KERR_REBALANCE_IN_PROGRESS);
     kmodern_start(g);

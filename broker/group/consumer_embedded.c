@@ -27,8 +27,8 @@ static size_t skip_user_data(struct kin *in)
     return n > 0 ? (size_t)n : 0;
 }
 
-// Leaves out the topics that do not exist. The first pass only counts.
-static struct kmodern_partitions read_partitions(struct kgroup_coord *c, struct kin *in)
+// The first pass only counts.
+static struct kembedded_partitions read_partitions(struct kgroup_coord *c, struct kin *in)
 {
     struct kin ahead = *in;
     int32_t total = 0;
@@ -40,19 +40,21 @@ static struct kmodern_partitions read_partitions(struct kgroup_coord *c, struct 
     }
     if (ahead.err || total > KLIMIT_REQUEST_ITEMS) {
         kin_fail(in, ERR_MALFORMED);
-        return kmodern_partitions_make(c, 0);
+        return (struct kembedded_partitions){0};
     }
-    struct kmodern_partitions s = kmodern_partitions_make(c, total);
+    struct kembedded_partitions s = {.known = kmodern_partitions_make(c, total)};
     for (int32_t n = kin_i32(in); n > 0; n--) {
         const struct kcatalog_topic *t = kcatalog_get(&c->catalog, kin_str(in));
         for (int32_t indexes = kin_i32(in); indexes > 0; indexes--) {
             int32_t index = kin_i32(in);
-            if (t && t->partitions && index >= 0) {
-                s.of[s.n++] = (struct kmodern_partition){t->id, index, 0};
+            if (!t || !t->partitions) {
+                s.has_unknown = true;
+            } else if (index >= 0) {
+                s.known.of[s.known.n++] = (struct kmodern_partition){t->id, index, 0};
             }
         }
     }
-    kmodern_partitions_sort(&s);
+    kmodern_partitions_sort(&s.known);
     return s;
 }
 
@@ -73,7 +75,8 @@ bool kembedded_decode_subscription(struct kgroup_coord *c, struct slice bytes,
         }
     }
     skip_user_data(&in);
-    s->owned = version >= VERSION_OWNED ? read_partitions(c, &in) : kmodern_partitions_make(c, 0);
+    s->owned =
+        version >= VERSION_OWNED ? read_partitions(c, &in) : (struct kembedded_partitions){0};
     kin_take(&in, version >= VERSION_GENERATION ? sizeof(int32_t) : 0);
     s->rack = version >= VERSION_RACK ? kin_str(&in) : SLICE_NULL;
     s->rack = s->rack.n ? s->rack : SLICE_NULL;
@@ -81,11 +84,11 @@ bool kembedded_decode_subscription(struct kgroup_coord *c, struct slice bytes,
 }
 
 bool kembedded_decode_assignment(struct kgroup_coord *c, struct slice bytes,
-                                 struct kmodern_partitions *s, bool *has_user_data)
+                                 struct kembedded_partitions *s, bool *has_user_data)
 {
     *has_user_data = false;
     if (!bytes.n) {
-        *s = kmodern_partitions_make(c, 0);
+        *s = (struct kembedded_partitions){0};
         return true;
     }
     struct kin in = kin_of(bytes);

@@ -290,10 +290,11 @@ static void leave(struct heartbeat *h)
 static struct slice join(struct heartbeat *h)
 {
     const struct consumer_group_heartbeat_request *q = h->q;
-    const char *obstacle = h->g->members_n ? kconsumer_upgrade(h->g) : NULL;
+    bool may_retry = false;
+    const char *obstacle = h->g->members_n ? kconsumer_upgrade(h->g, &may_retry) : NULL;
     if (obstacle) {
         kgroup_log(h->c, h->g, LOG_WARN, "it stays a classic group, because %s", obstacle);
-        refuse(h, KERR_GROUP_ID_NOT_FOUND,
+        refuse(h, may_retry ? KERR_COORDINATOR_NOT_AVAILABLE : KERR_GROUP_ID_NOT_FOUND,
                "Cannot upgrade classic group %.*s to consumer group because %s.",
                SLICE_ARG(q->group_id), obstacle);
         return SLICE_NULL;
