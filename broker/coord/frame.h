@@ -65,6 +65,7 @@ struct kframe_write {
     uint64_t id;
     struct kwaiter *waiter; // may be NULL
     int32_t item, items_n;  // the waiter's items that depend on this write
+    bool has_any_size;      // for the action
 };
 
 void kframe_init(struct kframe *f, const char *topic, const char *content, uint64_t seed);

@@ -103,6 +103,8 @@ struct kaction {
             uint64_t id; // for WRITTEN
             int32_t partition;
             struct buf batch; // may be taken over by leaving an empty buf here
+            // The records have taken effect already, so the topic's limits of size do not apply.
+            bool has_any_size;
         } write;
         struct {
             uint64_t id; // for MARKED

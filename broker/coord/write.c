@@ -20,6 +20,7 @@ struct buf *kframe_begin_write(struct kframe *f, struct kframe_write *w, int32_t
     struct kaction *a = kframe_act(f, KACTION_WRITE);
     a->write.id = w->id;
     a->write.partition = partition;
+    a->write.has_any_size = w->has_any_size;
     return &a->write.batch;
 }
 

@@ -74,6 +74,7 @@ static void begin_write(struct kcoordinator *c, struct kaction *action)
     kappend_init(rt->replicas, &w->append, &w->mem, 1);
     kappend_add_batch(&w->append, p, buf_slice(&w->batch), false);
     w->append.timeout_ms = ms > rt->set->commit_timeout_ms ? ms : rt->set->commit_timeout_ms;
+    w->append.task.budget.takes_any_size = action->write.has_any_size;
     w->append.done = on_appended;
     w->append.owner = w;
     TAILQ_INSERT_TAIL(&c->appending, w, link);

@@ -8,7 +8,9 @@
 // many requests share a batch. The records of classic groups wait there too, because a group may
 // have changed its type. Offsets are independent of both, and never wait.
 //
-// After a failure the memory is ahead of the log, so the partition is loaded again.
+// After a failure the memory is ahead of the log, so the partition is loaded again. The topic's
+// largest batch therefore limits only what a group admits. If it is lowered afterwards, the log
+// still takes the group's records.
 #include "base/mem.h"
 #include "broker/base/text.h"
 #include "broker/group/modern.h"
@@ -59,6 +61,8 @@ static void enqueue(struct kgroup_coord *c, struct kgroup_part *part, struct kwr
 
 static void begin(struct kgroup_coord *c, struct kwrite *w)
 {
+    w->base.has_any_size =
+        w->kind == KWRITE_REPLAYED || w->kind == KWRITE_TOMBSTONES || w->kind == KWRITE_GROUP;
     *kframe_begin_write(&c->frame, &w->base, w->partition) = w->batch;
     w->batch = (struct buf){0};
 }

@@ -164,6 +164,7 @@ struct plog_appended {
 struct plog_budget {
     _Atomic int64_t plain_bytes;
     _Atomic int32_t record_errors;
+    bool takes_any_size; // max.message.bytes and segment.bytes refuse none of these batches
 };
 
 // Memory for decompression, which the checks on one thread reuse.

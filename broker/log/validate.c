@@ -66,6 +66,11 @@ static uint64_t allowance(const struct check *c)
     return left > 0 ? (uint64_t)left : 0;
 }
 
+static bool exceeds(const struct check *c, int64_t bytes_max)
+{
+    return c->b->bytes.n > (size_t)bytes_max && !c->v->budget->takes_any_size;
+}
+
 static int16_t refuse_plain_size(const struct check *c)
 {
     c->result->why = "the records are too large when they are decompressed";
@@ -80,7 +85,7 @@ static int16_t check_header(const struct check *c)
     if (b->base_offset != 0) {
         return KERR_INVALID_RECORD;
     }
-    if (b->bytes.n > (size_t)c->conf->max_message_bytes) {
+    if (exceeds(c, c->conf->max_message_bytes)) {
         return KERR_MESSAGE_TOO_LARGE;
     }
     if (!kbatch_crc_is_valid(b)) {
@@ -275,7 +280,7 @@ static void correct_times(const struct check *c)
 // Messages of formats 0 and 1 become one plain batch in *remade.
 static int16_t take_messages(struct check *c, struct slice messages, struct buf *remade)
 {
-    if (c->b->bytes.n > (size_t)c->conf->max_message_bytes) {
+    if (exceeds(c, c->conf->max_message_bytes)) {
         return KERR_MESSAGE_TOO_LARGE;
     }
     if (allowance(c) <= messages.n * KLIMIT_PLAIN_RATIO) { // earlier batches have used up all
@@ -325,10 +330,10 @@ static int16_t validate(struct check *c, struct slice bytes, struct buf *remade)
         c->v->budget->record_errors += c->result->blamed_n;
         return error;
     }
-    if (c->b->bytes.n > (size_t)conf->max_message_bytes) {
+    if (exceeds(c, conf->max_message_bytes)) {
         return KERR_MESSAGE_TOO_LARGE;
     }
-    if (c->b->bytes.n > (size_t)conf->segment_bytes) {
+    if (exceeds(c, conf->segment_bytes)) {
         return KERR_RECORD_LIST_TOO_LARGE;
     }
     correct_times(c);

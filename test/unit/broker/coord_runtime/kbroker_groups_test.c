@@ -211,6 +211,49 @@ static void test_a_reload_waits_for_other_writes(void **state)
     krig_free(&r);
 }
 
+static int16_t beat_as_static(struct krig *r, uint32_t c, int32_t epoch)
+{
+    struct consumer_group_heartbeat_request_topic_partition none = {0};
+    struct consumer_group_heartbeat_request q = {.group_id = SLICE_LIT("new"),
+                                                 .member_id = SLICE_LIT("m"),
+                                                 .member_epoch = epoch,
+                                                 .instance_id = SLICE_LIT("i"),
+                                                 .rebalance_timeout_ms = 60000,
+                                                 .subscribed_topic_names = &SLICE_LIT("t"),
+                                                 .subscribed_topic_names_n = 1,
+                                                 .topic_partitions = &none};
+    krig_ask(r, c, KAPI_consumer_group_heartbeat, 1, 1, &q);
+    return error_of_join(r, c);
+}
+
+static void test_a_lower_limit_refuses_only_what_is_new(void **state)
+{
+    (void)state;
+    const char *keys[] = {"max.message.bytes", "segment.bytes"};
+    for (int i = 0; i < 2; i++) {
+        uint32_t c;
+        struct krig *r = with_groups(&c);
+        krig_feature(r, KFEATURE_GROUP, 1);
+        assert_int_equal(commit(r, c, 0, 42), KERR_NONE);
+        assert_int_equal(beat_as_static(r, c, 0), KERR_NONE);
+        krig_topic_with(
+            r, &(struct kcluster_topic){
+                   .name = SLICE_LIT("__consumer_offsets"),
+                   .partitions_n = 2,
+                   .settings = &(struct kcluster_setting){slice_str(keys[i]), SLICE_LIT("64")},
+                   .settings_n = 1});
+        assert_int_equal(commit(r, c, 0, 43), KERR_INVALID_COMMIT_OFFSET_SIZE);
+        assert_int_equal(beat_as_static(r, c, -2), KERR_NONE);
+        assert_int_equal(beat_as_static(r, c, -1), KERR_NONE);
+        assert_int_equal(beat_as_static(r, c, 0), KERR_INVALID_REQUEST);
+        krig_ask(r, c, KAPI_delete_groups, 1, 4,
+                 &(struct delete_groups_request){&SLICE_LIT("g"), 1});
+        const struct delete_groups_response *a = krig_answer(r, c, KAPI_delete_groups, 1, 4);
+        assert_int_equal(a->results->error_code, KERR_NONE);
+        krig_free(&r);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -219,6 +262,7 @@ int main(void)
         cmocka_unit_test(test_members_that_go),
         cmocka_unit_test(test_a_request_arms_the_timer),
         cmocka_unit_test(test_a_reload_waits_for_other_writes),
+        cmocka_unit_test(test_a_lower_limit_refuses_only_what_is_new),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
