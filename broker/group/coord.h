@@ -155,7 +155,10 @@ struct kgroup {
     } initial;
     struct slice record; // while loading: the latest one of the group
     bool lacks_leader;   // that record has members but no leader, which asks for a rebalance
-    size_t touched;      // its position in kgroup_coord.touched, from 1; 0 if it is not listed
+    // The keys of a consumer group or share group that an earlier release has replaced with this
+    // classic one. Their records are still in the log.
+    struct buf leftovers;
+    size_t touched; // its position in kgroup_coord.touched, from 1; 0 if it is not listed
 };
 
 // An offset that an open transaction has committed, as its encoded record.
@@ -424,7 +427,8 @@ void krecords_put_group(struct krecords *s, const struct group_metadata_value *v
 bool krecords_are_many(const struct krecords *s); // further records need another batch
 struct kwrite *krecords_end(struct krecords *s, enum kwrite_kind kind);
 struct group_metadata_value krecords_value_of(struct kgroup *g, bool next_assignment);
-// Puts the record of a classic group, or its tombstone, among the replayed records.
+// Puts the record of a classic group, or its tombstone, among the replayed records. The tombstones
+// of its leftovers follow its own.
 void kclassic_put_record(struct kgroup *g, const struct group_metadata_value *v);
 // Writes the group, with the next assignment if the kind is ASSIGNMENT.
 struct kwrite *krecords_of_group(struct kgroup_coord *c, struct kgroup *g, enum kwrite_kind kind);

@@ -49,13 +49,28 @@ static void delete_offset(struct deletion *b, struct koffset *o)
     koffset_drop(b->c, b->g, o);
 }
 
+// Whether the group's tombstones are replayed records.
+static bool ends_by_replay(const struct kgroup *g)
+{
+    return g->modern || g->leftovers.n;
+}
+
+static bool can_delete(const struct kgroup *g)
+{
+    return !ends_by_replay(g) || kmodern_can_write(g->coord, g->part);
+}
+
 static void delete_group(struct deletion *b)
 {
-    if (b->g->modern || kwrites_are_queued(b->g->part)) {
+    if (ends_by_replay(b->g) || kwrites_are_queued(b->g->part)) {
         end(b); // the tombstones of offsets must not wait, or a later commit could overtake them
     }
-    if (b->g->modern) {
-        kmodern_put_tombstones(b->g);
+    if (ends_by_replay(b->g)) {
+        if (b->g->modern) {
+            kmodern_put_tombstones(b->g);
+        } else {
+            kclassic_put_record(b->g, NULL);
+        }
         if (b->waiter) {
             kmodern_await(b->g, b->waiter, b->item);
         }
@@ -72,10 +87,9 @@ static void delete_group(struct deletion *b)
 static void end_or_delete_group(struct deletion *b)
 {
     const struct kgroup *g = b->g;
-    bool may = g->modern ? b->is_expiry && kgroup_type(g) == KGROUP_CONSUMER &&
-                               !kgroup_members(g) && kmodern_can_write(b->c, g->part)
+    bool may = g->modern ? b->is_expiry && kgroup_type(g) == KGROUP_CONSUMER && !kgroup_members(g)
                          : g->state == KGROUP_EMPTY && !g->pending_members.n;
-    if (may && !g->offsets.n) {
+    if (may && !g->offsets.n && can_delete(g)) {
         delete_group(b);
     } else {
         end(b);
@@ -110,7 +124,7 @@ void kgroup_on_delete_groups(struct kgroup_coord *c, const struct kcoord_request
             kwaiter_fail(t, i, 1, error ? error : KERR_GROUP_ID_NOT_FOUND);
         } else if (g->state != KGROUP_EMPTY || kgroup_members(g)) {
             kwaiter_fail(t, i, 1, KERR_NON_EMPTY_GROUP);
-        } else if (g->modern && !kmodern_can_write(c, g->part)) {
+        } else if (!can_delete(g)) {
             kwaiter_fail(t, i, 1, KERR_COORDINATOR_NOT_AVAILABLE);
         } else if (deleted >= KLIMIT_DELETED_OFFSETS) {
             kwaiter_fail(t, i, 1, KERR_COORDINATOR_LOAD_IN_PROGRESS); // clients retry these

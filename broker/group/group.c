@@ -125,6 +125,7 @@ void kgroup_drop(struct kgroup_coord *c, struct kgroup *g)
     knames_fini(&g->offsets);
     ktext_drop(&g->id.name);
     ktext_drop(&g->record);
+    buf_fini(&g->leftovers);
     mem_free(g);
 }
 
@@ -149,7 +150,7 @@ void kgroup_drop_unused(struct kgroup_coord *c)
         g->touched = 0;
         if (kframe_state(&c->frame, g->part->index) == KFRAME_LOADED && g->state == KGROUP_EMPTY &&
             !g->modern && !g->generation && !g->has_record && !g->pending_members.n &&
-            !g->offsets.n) {
+            !g->offsets.n && !g->leftovers.n) {
             kgroup_drop(c, g);
         }
     }

@@ -80,8 +80,8 @@ static bool take_record(struct kgroup_coord *c, int32_t partition, struct slice 
         return false;
     }
     struct kgroup *g = kload_group(c, partition, k.group);
-    if (g && value.p) {
-        kmodern_drop(g); // a coordinator without the consumer protocol writes no tombstones for it
+    if (g && g->modern) {
+        g->modern->is_replaced = true; // by an earlier release, which writes no tombstones for it
     }
     if (g) {
         ktext_set(&g->record, value);
@@ -188,6 +188,8 @@ static void start(struct kgroup_coord *c, struct kgroup *g)
         kgroup_rebalance(c, g, "it was a consumer group until its last record");
     } else if (g->modern) {
         kmodern_start(g);
+    } else if (g->leftovers.n && !g->has_record && kmodern_can_write(c, g->part)) {
+        kclassic_put_record(g, NULL);
     }
     kgroup_touch(c, g); // there may be only tombstones of it
 }
@@ -232,6 +234,9 @@ void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error)
     struct kgroup_part *part = &c->parts[partition];
     struct kgroup *g;
     TAILQ_FOREACH (g, &part->groups, link) {
+        if (g->modern && g->modern->is_replaced) {
+            kmodern_retire(g);
+        }
         if (!error && !c->frame.parts[partition].failure && g->record.p && !restore(c, g)) {
             kframe_skip(&c->frame, partition, -1); // it keeps its offsets, and its members rejoin
         }

@@ -203,7 +203,8 @@ int16_t kmodern_admit(const struct kgroup *g, const struct kmodern_member *m, st
 void kmemory_count_group(struct kgroup *g, bool exists)
 {
     size_t bytes = sizeof(*g) + OVERHEAD + g->id.name.n + g->protocol_type.n + g->protocol.n +
-                   (g->modern ? sizeof(*g->modern) + TABLES_BYTES : 0) + kshare_topics_bytes(g);
+                   g->leftovers.n + (g->modern ? sizeof(*g->modern) + TABLES_BYTES : 0) +
+                   kshare_topics_bytes(g);
     g->coord->offsets_bytes += (exists ? bytes : 0) - g->bytes;
     g->bytes = bytes;
 }

@@ -122,6 +122,7 @@ struct kmodern {
     uint64_t topics_seen;     // kcatalog.changes when `topics_hash` was last compared
     int32_t refused_epoch;    // its targets exceed a limit
     bool has_expired_members; // in this step
+    bool is_replaced;         // while loading: a classic group's record or tombstone has followed
     struct mono refused_at;   // when those targets were refused
 };
 
@@ -186,6 +187,8 @@ void kmodern_put_assignment_epoch(struct kgroup *g, int32_t epoch, int64_t assig
 void kmodern_put_target(struct kgroup *g, struct slice id, struct kmodern_partitions v);
 void kmodern_put_current(struct kgroup *g, struct slice id, const struct kmodern_current *v);
 void kmodern_put_tombstones(struct kgroup *g); // of all records; g->modern is NULL afterwards
+void kmodern_retire(struct kgroup *g); // drops g->modern, and keeps its keys as g->leftovers
+void kmodern_bury(struct kgroup *g);   // puts the tombstones of g->leftovers
 
 // ---- modern_partitions.c
 

@@ -174,6 +174,9 @@ static bool replay(struct kgroup_coord *c, int32_t partition, enum kgroup_type t
     }
     struct kgroup *g = kload_group(c, partition, id);
     if (g && v) {
+        if (g->modern && g->modern->is_replaced) {
+            kmodern_drop(g);
+        }
         // The group has this type, even if compaction has taken the tombstones of a former one.
         kmodern_make(g, type);
         ktext_drop(&g->record);
@@ -200,28 +203,37 @@ bool kmodern_replay(struct kgroup_coord *c, int32_t partition, int16_t number, s
 
 // ---- putting
 
+static struct slice encode_key(struct kgroup *g, enum kgroup_type type, enum kmodern_record record,
+                               struct slice name)
+{
+    must(formats[type][record].number);
+    struct consumer_group_member_metadata_key key = {g->id.name, name};
+    kframe_encode(&g->coord->key,
+                  has_name(record) ? &kmsg_consumer_group_member_metadata_key
+                                   : &kmsg_consumer_group_metadata_key,
+                  formats[type][record].number, &key);
+    return buf_slice(&g->coord->key);
+}
+
+static void put_encoded(struct kgroup *g, struct slice key, struct slice value)
+{
+    kwrites_put_replayed(g, key, value);
+    struct kin in = kin_of(key);
+    int16_t number = kin_i16(&in);
+    bool is_read = kmodern_replay(g->coord, g->part->index, number, &in, value);
+    must(is_read);
+}
+
 void kmodern_put(struct kgroup *g, enum kgroup_type type, enum kmodern_record record,
                  struct slice name, const void *value)
 {
-    struct kgroup_coord *c = g->coord;
-    const struct format *f = &formats[type][record];
-    must(f->number);
-    struct consumer_group_member_metadata_key key = {g->id.name, name};
-    kframe_encode(&c->key,
-                  has_name(record) ? &kmsg_consumer_group_member_metadata_key
-                                   : &kmsg_consumer_group_metadata_key,
-                  f->number, &key);
-    struct slice bytes = SLICE_NULL;
+    struct buf *b = &g->coord->value;
     if (value) {
-        buf_clear(&c->value);
-        kout_i16(&c->value, 0);
-        kmsg_encode(&c->value, (struct kmsg_form){f->value, 0, true}, value);
-        bytes = buf_slice(&c->value);
+        buf_clear(b);
+        kout_i16(b, 0);
+        kmsg_encode(b, (struct kmsg_form){formats[type][record].value, 0, true}, value);
     }
-    kwrites_put_replayed(g, buf_slice(&c->key), bytes);
-    struct kin in = kin_of(slice_skip(buf_slice(&c->key), sizeof(f->number)));
-    bool is_read = kmodern_replay(c, g->part->index, f->number, &in, bytes);
-    must(is_read);
+    put_encoded(g, encode_key(g, type, record, name), value ? buf_slice(b) : SLICE_NULL);
 }
 
 void kmodern_put_metadata(struct kgroup *g, enum kgroup_type type, struct slice id,
@@ -276,35 +288,67 @@ void kmodern_put_current(struct kgroup *g, struct slice id, const struct kmodern
     kmodern_put(g, KGROUP_CONSUMER, KMODERN_CURRENT, id, &to);
 }
 
+// ---- the end of a group
+
+static void list_key(struct kgroup *g, enum kmodern_record record, struct slice name,
+                     struct buf *keys)
+{
+    struct slice key = encode_key(g, g->modern->type, record, name);
+    buf_put_i32(keys, (int32_t)key.n);
+    buf_put_slice(keys, key);
+}
+
 // Kafka's loader refuses any other order, and it needs the tombstone of the assignment epoch even
-// if the group has no such record. The names are copied, because their owners go on the way.
+// if the group has no such record.
+static struct buf list_keys(struct kgroup *g)
+{
+    struct buf keys = {0};
+    const struct kmodern_member *m;
+    const struct kpattern *p;
+    for (enum kmodern_record record = 0; record < KMODERN_RECORDS; record++) {
+        if (record == KMODERN_PATTERN) {
+            TAILQ_FOREACH (p, &g->modern->patterns, link) {
+                if (p->has_record) {
+                    list_key(g, record, p->text.name, &keys);
+                }
+            }
+        } else if (has_name(record)) {
+            TAILQ_FOREACH (m, &g->modern->members, link) {
+                list_key(g, record, m->id.name, &keys);
+            }
+        } else {
+            list_key(g, record, SLICE_NULL, &keys);
+        }
+    }
+    return keys;
+}
+
+static void put_tombstones_of(struct kgroup *g, struct buf *keys)
+{
+    for (struct kin in = kin_of(buf_slice(keys)); kin_left(&in);) {
+        size_t n = (size_t)kin_i32(&in);
+        put_encoded(g, slice_of(kin_take(&in, n), n), SLICE_NULL);
+    }
+    buf_fini(keys);
+}
+
 void kmodern_put_tombstones(struct kgroup *g)
 {
-    struct arena *mem = &g->coord->frame.mem;
-    const struct kmodern *s = g->modern;
-    enum kgroup_type type = s->type;
-    size_t members_n = 0, n = 0;
-    struct slice *names = arena_alloc(mem, (s->ids.n + s->pattern_texts.n + 1) * sizeof(*names));
-    const struct kmodern_member *m;
-    TAILQ_FOREACH (m, &s->members, link) {
-        names[n++] = arena_copy(mem, m->id.name);
-        members_n++;
-    }
-    const struct kpattern *p;
-    TAILQ_FOREACH (p, &s->patterns, link) {
-        if (p->has_record) {
-            names[n++] = arena_copy(mem, p->text.name);
-        }
-    }
-    for (enum kmodern_record record = 0; record < KMODERN_RECORDS; record++) {
-        if (!has_name(record)) {
-            kmodern_put(g, type, record, SLICE_NULL, NULL);
-            continue;
-        }
-        bool of_patterns = record == KMODERN_PATTERN;
-        for (size_t i = of_patterns ? members_n : 0; i < (of_patterns ? n : members_n); i++) {
-            kmodern_put(g, type, record, names[i], NULL);
-        }
-    }
+    struct buf keys = list_keys(g);
+    put_tombstones_of(g, &keys);
     must(!g->modern);
+}
+
+// Only the classic record hides these records from a load. But Kafka's loader refuses their
+// tombstones while that record exists, so they wait for its tombstone.
+void kmodern_retire(struct kgroup *g)
+{
+    g->leftovers = list_keys(g);
+    kmodern_drop(g);
+}
+
+void kmodern_bury(struct kgroup *g)
+{
+    put_tombstones_of(g, &g->leftovers);
+    kmemory_count_group(g, true);
 }

@@ -3,7 +3,7 @@
 // Writes the records of offsets and of classic groups as Kafka 3.9 does. Only an offset with the id
 // of its topic has the version of Kafka 4.
 #include "base/mem.h"
-#include "broker/group/coord.h"
+#include "broker/group/modern.h"
 
 enum {
     KEY_OFFSET = 1, // versions of keys
@@ -81,6 +81,9 @@ void kclassic_put_record(struct kgroup *g, const struct group_metadata_value *v)
     struct kgroup_coord *c = g->coord;
     encode_group(&c->key, &c->value, g, v);
     kwrites_put_replayed(g, buf_slice(&c->key), v ? buf_slice(&c->value) : SLICE_NULL);
+    if (!v) {
+        kmodern_bury(g);
+    }
 }
 
 bool krecords_are_many(const struct krecords *s)

@@ -648,6 +648,52 @@ static void test_static_members_change_the_protocol_and_all_is_assigned(void **s
     assert_int_equal(successor.plan_n, 1); // it knows that it leads
 }
 
+// The clients know the topic, but the coordinator does not, or it has no id yet.
+static void test_an_upgrade_waits_for_the_topics_of_the_members(void **state)
+{
+    struct kgroup_rig *r = *state;
+    struct assignee old = {0};
+    kgroup_rig_topic(r, "t", 0, 4);
+    run_classic(r, &old, 3);
+    assert_int_equal(beat(r, "new", 0)->error_code, KERR_COORDINATOR_NOT_AVAILABLE);
+    assert_true(slice_eq_str(classic_state(r), "Stable"));
+    kgroup_rig_topic(r, "t", 1, 4);
+    assert_int_equal(assigned(beat(r, "new", 0)), 0);
+    assert_int_equal(old.owned, 15);
+}
+
+static void test_an_upgrade_does_not_wait_for_an_old_claim(void **state)
+{
+    struct kgroup_rig *r = *state;
+    struct assignee old = {0};
+    run_classic(r, &old, 3);
+    kgroup_rig_topic(r, "t", 1, 0);
+    old.subscribed = 0;
+    assignee_rejoin(&old);
+    run_classic(r, &old, 2); // it has claimed the deleted topic, and has got nothing
+    assert_int_equal(beat(r, "new", 0)->error_code, KERR_COORDINATOR_NOT_AVAILABLE);
+    assert_true(slice_eq_str(classic_state(r), "PreparingRebalance"));
+    run_classic(r, &old, 4);
+    assert_int_equal(beat(r, "new", 0)->error_code, KERR_NONE);
+}
+
+// The group has moved to a coordinator whose metadata is older.
+static void test_a_classic_member_keeps_an_unknown_topic_until_it_gives_it_up(void **state)
+{
+    struct kgroup_rig *r = *state;
+    struct assignee old = {0};
+    run_classic(r, &old, 3);
+    beat(r, "new", 0);
+    kgroup_rig_topic(r, "t", 0, 4);
+    run_classic(r, &old, 2);
+    kgroup_rig_topic(r, "t", 1, 4);
+    assert_int_equal(old.owned, 15);
+    assert_int_equal(assigned(beat(r, "new", 0)), 0);
+    run_classic(r, &old, 8);
+    assert_int_equal(__builtin_popcountll(old.owned), 2);
+    assert_int_equal(assigned(beat(r, "new", 0)), 2);
+}
+
 static void test_only_a_classic_record_is_left_without_the_feature(void **state)
 {
     struct kgroup_rig *r = *state;
@@ -671,18 +717,101 @@ static void test_only_a_classic_record_is_left_without_the_feature(void **state)
     }
 }
 
-// A coordinator of an earlier release skips the records of a consumer group, and writes its own.
+// ---- earlier releases
+
+// Compaction keeps the last record of each key, and later removes the tombstones too.
+static void compact(struct kgroup_rig *r)
+{
+    struct krecord all[64];
+    size_t n = 0;
+    struct buf *log = &r->logs[partition_of_g()], next = {0};
+    struct slice rest = buf_slice(log);
+    for (struct kbatch b; kbatch_next(&rest, &b) == ERR_OK;) {
+        for (struct kin in = kin_of(b.records); kin_left(&in); n++) {
+            assert_true(n < sizeof(all) / sizeof(*all));
+            krecord_next(&in, &all[n]);
+            for (size_t i = 0; i < n; i++) {
+                all[i].value = slice_eq(all[i].key, all[n].key) ? SLICE_NULL : all[i].value;
+            }
+        }
+    }
+    for (size_t i = 0; i < n; i++) {
+        if (all[i].value.p) {
+            struct kbatch_builder m;
+            kbatch_begin(&m, &next, 0, 0);
+            kbatch_put(&m, all[i].key, all[i].value, 0);
+            kbatch_end(&m);
+        }
+    }
+    buf_fini(log);
+    *log = next;
+}
+
+// A coordinator of an earlier release skips the records of a consumer group. It writes the record
+// of a classic group without members, or its tombstone. Then this release returns.
+static void go_back(struct kgroup_rig *r, bool deletes)
+{
+    struct buf key = {0}, value = {0};
+    kframe_encode(&key, &kmsg_group_metadata_key, 2, &(struct group_metadata_key){G});
+    kframe_encode(&value, &kmsg_group_metadata_value, 3,
+                  &(struct group_metadata_value){SLICE_LIT("consumer"), .generation = 2});
+    struct kbatch_builder m;
+    kbatch_begin(&m, &r->logs[partition_of_g()], 0, 0);
+    kbatch_put(&m, buf_slice(&key), deletes ? SLICE_NULL : buf_slice(&value), 0);
+    kbatch_end(&m);
+    buf_fini(&key);
+    buf_fini(&value);
+    kgroup_rig_reload(r);
+}
+
+static void test_replaced_members_do_not_return_after_an_upgrade(void **state)
+{
+    struct kgroup_rig *r = *state;
+    beat(r, "former", 0);
+    go_back(r, false);
+    assert_true(slice_eq_str(classic_state(r), "Empty"));
+    size_t bytes = log_bytes(r);
+    assert_int_equal(assigned(beat(r, "new", 0)), 4);
+    assert_string_equal(keys_since(r, bytes), "-2 -8 -7 -6 -5 -4 -3 5 3 7 6 8");
+    compact(r);
+    kgroup_rig_reload(r);
+    assert_int_equal(describe(r)->members_n, 1);
+    kgroup_check_owners(r->c);
+}
+
+static void test_replaced_members_end_with_their_group(void **state)
+{
+    enum { BY_REQUEST, BY_EXPIRY, BY_EARLIER_RELEASE, THE_SAME_WITHOUT_REPLICAS, WAYS };
+    struct kgroup_rig *r = *state;
+    size_t most = r->batch_max;
+    for (int way = 0; way < WAYS; way++) {
+        beat(r, "former", 0);
+        r->batch_max = way == THE_SAME_WITHOUT_REPLICAS ? 0 : most;
+        go_back(r, way >= BY_EARLIER_RELEASE);
+        r->batch_max = most;
+        assert_int_equal(describe(r)->error_code, KERR_GROUP_ID_NOT_FOUND);
+        if (way == BY_REQUEST) {
+            kgroup_rig_ask(r, KAPI_delete_groups, 2, &(struct delete_groups_request){&G, 1}, NULL);
+        } else if (way != BY_EARLIER_RELEASE) {
+            kgroup_rig_pass(r, 2 * r->set.retention_check_ms);
+        }
+        compact(r);
+        assert_int_equal(log_bytes(r), 0);
+        assert_int_equal(r->c->groups.n + r->c->offsets_bytes, 0);
+    }
+}
+
+// Kafka's loader fails on a consumer group's tombstone while the group is classic.
 static void test_a_later_classic_record_replaces_a_consumer_group(void **state)
 {
     struct kgroup_rig *r = *state;
     struct assignee old = {0};
+    beat(r, "former", 0);
+    size_t bytes = log_bytes(r);
+    go_back(r, false);
     run_classic(r, &old, 3);
-    struct buf *log = &r->logs[partition_of_g()], classic = {0};
-    buf_put_slice(&classic, buf_slice(log));
-    beat(r, "new", 0);
-    kbatch_assign_offset(classic.p, r->ends[partition_of_g()]++, 0);
-    buf_put_slice(log, buf_slice(&classic));
-    buf_fini(&classic);
+    assert_string_equal(keys_since(r, bytes), "2 2");
+    compact(r);
     kgroup_rig_reload(r);
     assert_true(slice_eq_str(classic_state(r), "Stable"));
 }
@@ -714,7 +843,12 @@ int main(void)
         TEST(test_a_downgraded_group_rebalances_after_a_load),
         TEST(test_the_policy_and_the_feature_decide),
         TEST(test_static_members_change_the_protocol_and_all_is_assigned),
+        TEST(test_an_upgrade_waits_for_the_topics_of_the_members),
+        TEST(test_an_upgrade_does_not_wait_for_an_old_claim),
+        TEST(test_a_classic_member_keeps_an_unknown_topic_until_it_gives_it_up),
         TEST(test_only_a_classic_record_is_left_without_the_feature),
+        TEST(test_replaced_members_do_not_return_after_an_upgrade),
+        TEST(test_replaced_members_end_with_their_group),
         TEST(test_a_later_classic_record_replaces_a_consumer_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
