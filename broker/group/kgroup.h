@@ -35,7 +35,7 @@ struct kgroup_view {
     const struct kfeatures *features;
     struct kgroup_config (*config)(const void *of, struct slice group_id);
     // Returns the largest batch that a partition of __consumer_offsets takes, or 0 if it takes none
-    // now, because it has too few replicas in sync.
+    // now, because it has too few replicas in sync or its disk is full.
     size_t (*batch_max)(const void *of, int32_t partition);
     bool (*may_describe)(const void *of, const char *user, const char *host, struct slice topic);
 };

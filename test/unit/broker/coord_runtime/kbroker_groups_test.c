@@ -254,6 +254,25 @@ static void test_a_lower_limit_refuses_only_what_is_new(void **state)
     }
 }
 
+static void test_a_full_disk_causes_one_reload(void **state)
+{
+    (void)state;
+    uint32_t c;
+    struct krig *r = with_groups(&c);
+    krig_feature(r, KFEATURE_GROUP, 1);
+    assert_int_equal(beat_as_static(r, c, 0), KERR_NONE);
+    crashdisk_set_capacity(r->f->disk, crashdisk_used(r->f->disk));
+    assert_int_equal(beat_as_static(r, c, -2), KERR_NOT_COORDINATOR); // its write has failed
+    for (int i = 0; i < 3; i++) {
+        krig_pass_ms(r, 1000);
+        assert_int_equal(beat_as_static(r, c, 2), KERR_COORDINATOR_NOT_AVAILABLE);
+    }
+    crashdisk_set_capacity(r->f->disk, UINT64_MAX);
+    krig_pass_ms(r, 30000);
+    assert_int_equal(beat_as_static(r, c, 2), KERR_NONE);
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -263,6 +282,7 @@ int main(void)
         cmocka_unit_test(test_a_request_arms_the_timer),
         cmocka_unit_test(test_a_reload_waits_for_other_writes),
         cmocka_unit_test(test_a_lower_limit_refuses_only_what_is_new),
+        cmocka_unit_test(test_a_full_disk_causes_one_reload),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
