@@ -30,7 +30,7 @@ struct kshare_state_call {
     struct kshare_state_request request;
     struct mono deadline;
     size_t bytes;
-    struct share_state_batch batches[]; // followed by the group id
+    struct share_state_batch batches[]; // followed by the log's epochs and the group id
 };
 
 struct lane {
@@ -62,23 +62,27 @@ static void wake(struct kcoordinators *rt)
     kloop_after(rt->loop, &rt->next_round, 0);
 }
 
+// Advances *to, and returns the copy.
+static void *copy(uint8_t **to, const void *from, size_t n)
+{
+    *to += n;
+    return n ? memcpy(*to - n, from, n) : *to;
+}
+
 void kshare_state_begin(struct kcoordinators *rt, struct kshare_state_op *op,
                         const struct kshare_state_request *request)
 {
     struct slice group = request->key.group_id;
     size_t batches = (size_t)request->state.batches_n * sizeof(struct share_state_batch);
-    size_t bytes = sizeof(struct kshare_state_call) + batches + group.n;
+    size_t epochs = (size_t)request->state.log_epochs_n * sizeof(struct share_log_epoch);
+    size_t bytes = sizeof(struct kshare_state_call) + batches + epochs + group.n;
     struct kshare_state_call *call = op->call = mem_alloc(bytes);
     *call = (struct kshare_state_call){.rt = rt, .op = op, .request = *request, .bytes = bytes};
     call->deadline = mono_add_ms(rt->env->now, KSHARE_STATE_RETRIES_MS);
-    call->request.state.batches = call->batches;
-    call->request.key.group_id.p = (uint8_t *)call->batches + batches;
-    if (batches) {
-        memcpy(call->batches, request->state.batches, batches);
-    }
-    if (group.n) {
-        memcpy((uint8_t *)call->batches + batches, group.p, group.n);
-    }
+    uint8_t *to = (uint8_t *)call->batches;
+    call->request.state.batches = copy(&to, request->state.batches, batches);
+    call->request.state.log_epochs = copy(&to, request->state.log_epochs, epochs);
+    call->request.key.group_id.p = copy(&to, group.p, group.n);
     TAILQ_INSERT_TAIL(&rt->share_state.due, call, link);
     wake(rt);
 }

@@ -212,6 +212,8 @@ struct kwrite {
     STAILQ_HEAD(, kheld) held;
 };
 
+enum { KGROUP_DELETED_EPOCHS = 1021 };
+
 struct kgroup_coord {
     struct kframe frame; // first
     struct kgroup_settings set;
@@ -227,6 +229,8 @@ struct kgroup_coord {
     bool was_late; // the last TICK
     struct kcatalog catalog;
     struct knames errands; // struct kerrand
+    // By the hash of the name: the highest epoch of the share groups that were deleted.
+    int32_t deleted_epochs[KGROUP_DELETED_EPOCHS];
     TAILQ_HEAD(, kpattern_search) searches;
     struct ktimer search_timer;
     STAILQ_HEAD(, kgroup_part) ready; // partitions into whose queue this step has put a write

@@ -152,6 +152,9 @@ static void apply(struct kgroup *g, enum kmodern_record record, struct slice nam
         }
         break;
     case KMODERN_EPOCH:
+        if (!value && g->modern->type == KGROUP_SHARE) {
+            kshare_group_on_deleted(g);
+        }
         apply_epoch(g->modern, value);
         break;
     case KMODERN_RECORDS:

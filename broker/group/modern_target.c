@@ -4,7 +4,7 @@
 // GroupMetadataManager.updateSubscriptionMetadata, TargetAssignmentBuilder.
 #include <stdlib.h>
 
-#include "broker/group/modern.h"
+#include "broker/group/share.h"
 #include "broker/limits.h"
 
 // ---- topics
@@ -166,6 +166,9 @@ bool kmodern_refresh(struct kgroup *g, bool changed)
         return false;
     }
     int32_t last = s->epoch > s->assignment_epoch ? s->epoch : s->assignment_epoch;
+    if (s->type == KGROUP_SHARE && last <= 1) {
+        last = kshare_group_former_epoch(g);
+    }
     kmodern_put_epoch(g, last > 0 && last < INT32_MAX ? last + 1 : 2, hash);
     if (s->type == KGROUP_CONSUMER && s->has_old_record) {
         kmodern_put(g, KGROUP_CONSUMER, KMODERN_TOPICS, SLICE_NULL, NULL);

@@ -11,7 +11,8 @@
 //
 // If the errand fails or the coordinator changes, the list still names all state that may exist.
 // The next heartbeat or the client's retry then begins a new errand. A group has one errand at a
-// time. The state epoch is the group's epoch of step 1, so a late initialization is fenced.
+// time. The state epoch is the group's epoch of step 1, so a late initialization or deletion is
+// fenced. That also holds if the group is deleted and made anew, because its epochs go on.
 #pragma once
 
 #include "broker/group/modern.h"
@@ -72,6 +73,9 @@ struct kshare_group {
 
 struct kshare_group *kshare_group_of(struct kgroup *g); // makes it at the first call
 void kshare_group_drop(struct kgroup *g);
+void kshare_group_on_deleted(const struct kgroup *g); // before it loses its epoch
+// Returns an epoch that no deleted group of this name has exceeded.
+int32_t kshare_group_former_epoch(const struct kgroup *g);
 void kshare_topics_replay(struct kgroup *g,
                           const struct share_group_state_partition_metadata_value *v);
 struct kshare_topic *kshare_topics_find(const struct kgroup *g, const struct kmsg_uuid *id);

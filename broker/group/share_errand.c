@@ -277,8 +277,8 @@ static void initialize(struct kgroup *g, struct kcatalog_list topics)
     kerrand_begin(e, NULL, 0);
 }
 
-// An unclean election in __share_group_state can take state that the list calls ready, and so can a
-// late deletion from a former coordinator. Without a repair nobody could consume those partitions.
+// An unclean election in __share_group_state can take state that the list calls ready. Without a
+// repair nobody could consume those partitions.
 static void repair(struct kgroup *g, struct kcatalog_list topics)
 {
     struct kerrand *e = kerrand_new(g, KERRAND_REPAIR);

@@ -10,7 +10,9 @@ enum {
     MARKS_MAX = 1 << 17, // The metadata of a topic have no room for so many partitions.
     // A broker learns of topics one by one. A loaded topic that it lacks for so long is deleted.
     UNKNOWN_TOPIC_MS = 5 * 60 * 1000,
-    TOPIC_RECORD_BYTES = 24
+    TOPIC_RECORD_BYTES = 24,
+    EPOCH_BY_OFFSET_END = 1 << 30,
+    FORMER_EPOCH_MAX = 3 << 29 // leaves room for the epochs of the new group
 };
 
 struct kshare_group *kshare_group_of(struct kgroup *g)
@@ -49,6 +51,28 @@ void kshare_group_drop(struct kgroup *g)
         mem_free(s);
         g->modern->share = NULL;
     }
+}
+
+// ---- the epochs of deleted groups
+
+static int32_t *deleted_epoch(const struct kgroup *g)
+{
+    int32_t i = kcoord_partition(KCOORD_HASH_KAFKA, g->id.name, KGROUP_DELETED_EPOCHS);
+    return &g->coord->deleted_epochs[i];
+}
+
+void kshare_group_on_deleted(const struct kgroup *g)
+{
+    int32_t *highest = deleted_epoch(g), epoch = g->modern->epoch;
+    *highest = epoch > *highest && epoch <= FORMER_EPOCH_MAX ? epoch : *highest;
+}
+
+// Compaction may have removed a deleted group before the load. Each of its epochs took a record, so
+// the end of the log is above them. When that number wraps, an epoch is still unlikely to repeat.
+int32_t kshare_group_former_epoch(const struct kgroup *g)
+{
+    int32_t seen = *deleted_epoch(g), unseen = (int32_t)(g->part->load_end % EPOCH_BY_OFFSET_END);
+    return seen > unseen ? seen : unseen;
 }
 
 // ---- questions

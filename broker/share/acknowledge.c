@@ -82,6 +82,32 @@ static int64_t first_of(const struct kshare *s, const struct share_acknowledgeme
     return b->first_offset > floor ? b->first_offset : floor;
 }
 
+// Returns the type for an offset of the range. *end: up to where, below its present value, the
+// following offsets have the same type.
+static int8_t type_at(const struct share_acknowledgement *b, int64_t offset, int64_t *end)
+{
+    if (b->acknowledge_types_n == 1) {
+        return b->acknowledge_types[0];
+    }
+    const int8_t *types = &b->acknowledge_types[offset - b->first_offset];
+    int64_t n = 1;
+    while (offset + n < *end && types[n] == types[0]) {
+        n++;
+    }
+    *end = offset + n;
+    return types[0];
+}
+
+// Whether the range says of the run's records from `offset` on what a failed acknowledgement of the
+// member has said. Kafka undoes such an acknowledgement, so clients expect their retry to succeed.
+static bool is_retry(const struct kshare_run *r, uint64_t member,
+                     const struct share_acknowledgement *b, int64_t offset)
+{
+    int64_t end = kshare_min(r->end, b->last_offset + 1), alike_end = end;
+    return r->may_retry && r->acker == member && type_at(b, offset, &alike_end) == r->ack_type &&
+           alike_end == end;
+}
+
 static struct kshare_verdict refusal(int16_t error, const char *why)
 {
     return (struct kshare_verdict){.error = error, .why = why};
@@ -107,7 +133,7 @@ static struct kshare_verdict judge(const struct kshare *s, const struct kshare_a
         }
         for (; offset <= b->last_offset; offset = r->end) {
             r = kshare_seek(r, offset);
-            if (r->member != q->member) {
+            if (r->member != q->member && !is_retry(r, q->member, b, offset)) {
                 return refusal(KERR_INVALID_RECORD_STATE,
                                r->member ? "Another member has acquired the record."
                                          : "The record is not acquired. Its lock may have ended.");
@@ -119,22 +145,6 @@ static struct kshare_verdict judge(const struct kshare *s, const struct kshare_a
         }
     }
     return (struct kshare_verdict){0};
-}
-
-// Returns the type for an offset of the range. *end: up to where, below its present value, the
-// following offsets have the same type.
-static int8_t type_at(const struct share_acknowledgement *b, int64_t offset, int64_t *end)
-{
-    if (b->acknowledge_types_n == 1) {
-        return b->acknowledge_types[0];
-    }
-    const int8_t *types = &b->acknowledge_types[offset - b->first_offset];
-    int64_t n = 1;
-    while (offset + n < *end && types[n] == types[0]) {
-        n++;
-    }
-    *end = offset + n;
-    return types[0];
 }
 
 struct kshare_verdict kshare_acknowledge(struct kshare *s, const struct kshare_acks *q)
@@ -150,10 +160,18 @@ struct kshare_verdict kshare_acknowledge(struct kshare *s, const struct kshare_a
         only_renews &= !has_type(b, KSHARE_GAP, KSHARE_REJECT);
         for (int64_t offset = first_of(s, b); offset <= b->last_offset; offset = r->end) {
             r = kshare_seek(r, offset);
+            if (r->member != q->member) {
+                continue; // a retry
+            }
             int64_t end = kshare_min(r->end, b->last_offset + 1);
             int8_t type = type_at(b, offset, &end);
             r = kshare_carve(s, r, offset, end);
             apply(s, r, type, q->now);
+            if (type != KSHARE_RENEW) {
+                r->acker = q->member;
+                r->ack_type = type;
+                r->may_retry = false;
+            }
         }
     }
     kshare_settle(s);

@@ -66,7 +66,8 @@ static bool are_alike(const struct kshare_run *a, const struct kshare_run *b)
 {
     return a->state == b->state && a->count == b->count && a->sync == b->sync &&
            a->member == b->member && a->deadline.ns == b->deadline.ns && a->span == b->span &&
-           a->is_rejected == b->is_rejected;
+           a->is_rejected == b->is_rejected && a->acker == b->acker && a->ack_type == b->ack_type &&
+           a->may_retry == b->may_retry;
 }
 
 void kshare_settle(struct kshare *s)
@@ -196,6 +197,11 @@ void kshare_end_write(struct kshare *s, bool is_written)
     TAILQ_FOREACH (r, &s->runs, link) {
         if (r->sync == KSHARE_WRITING) {
             r->sync = is_written ? KSHARE_CLEAN : KSHARE_DIRTY;
+        }
+        r->may_retry |= r->acker && !is_written;
+        if (r->sync == KSHARE_CLEAN && !r->may_retry) {
+            r->acker = 0;
+            r->ack_type = 0;
         }
     }
     s->is_new &= !is_written;

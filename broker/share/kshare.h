@@ -23,14 +23,7 @@
 #include "base/mtime.h"
 #include "broker/share_state/request.h"
 
-// The numbers of these two enums are Kafka's.
-enum kshare_record_state {
-    KSHARE_AVAILABLE,
-    KSHARE_ACQUIRED,
-    KSHARE_ACKNOWLEDGED,
-    KSHARE_ARCHIVING,
-    KSHARE_ARCHIVED
-};
+// The numbers are Kafka's.
 enum kshare_ack_type { KSHARE_GAP, KSHARE_ACCEPT, KSHARE_RELEASE, KSHARE_REJECT, KSHARE_RENEW };
 
 enum kshare_sync { KSHARE_CLEAN, KSHARE_DIRTY, KSHARE_WRITING };
@@ -40,11 +33,14 @@ struct kshare_run {
     int64_t first, end;
     uint64_t member;      // ACQUIRED: who holds the lock
     struct mono deadline; // ACQUIRED: when the lock ends
+    uint64_t acker;       // whose acknowledgement of them is not confirmed; 0: nobody's
     int32_t span;         // how many records were first delivered together with these
     int16_t count;        // of deliveries
     uint8_t state;        // enum kshare_record_state
     uint8_t sync;         // enum kshare_sync
     bool is_rejected;     // ARCHIVING: otherwise it has reached the delivery limit
+    int8_t ack_type;      // of `acker`
+    bool may_retry;       // `acker` has got an error, although its acknowledgement is in effect
 };
 TAILQ_HEAD(kshare_runs, kshare_run);
 
@@ -97,7 +93,8 @@ static inline bool kshare_is_durable(const struct kshare *s)
 
 // Returns the start offset, the count of complete records, and the changed ranges.
 struct kshare_state kshare_begin_write(struct kshare *s, struct arena *mem);
-// After a failure the next write repeats the changes.
+// After a failure the next write repeats the changes. All acknowledgements that wait then count as
+// failed, and their members may retry them.
 void kshare_end_write(struct kshare *s, bool is_written);
 
 // ---- acquire.c
@@ -161,7 +158,8 @@ struct kshare_verdict {
 // Whether the ranges ascend, and have one known type, or one for each offset.
 bool kshare_acks_are_valid(const struct kshare_acks *q, bool may_renew);
 // Applies all of these valid acknowledgements, or none. Those for records that are below the start
-// offset or the start of the log succeed without an effect. Kafka: SharePartition.acknowledge
+// offset or the start of the log succeed without an effect, and so do retries.
+// Kafka: SharePartition.acknowledge
 struct kshare_verdict kshare_acknowledge(struct kshare *s, const struct kshare_acks *q);
 bool kshare_has_locks(const struct kshare *s, uint64_t member);
 void kshare_release(struct kshare *s, uint64_t member); // all its records

@@ -87,7 +87,8 @@ static bool is_short(const struct kshare_fetch *f, const struct kshare_partition
 static void look_at(struct kshare_fetch *f, struct kshare_slot *x, struct outlook *o)
 {
     struct kshare_partition *p = x->partition;
-    struct kshare_supply supply = kshare_partition_supply(p);
+    struct kshare_supply supply =
+        kshare_partition_admit(x) ? kshare_partition_supply(p) : (struct kshare_supply){0};
     const struct kshare_batch *from = supply.n ? klisting_find(p->listing, supply.first) : NULL;
     if (supply.n && !p->reading && (!from || is_short(f, p, from, supply))) {
         klisting_begin(p, supply.first);

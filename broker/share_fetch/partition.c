@@ -7,8 +7,8 @@
 #include "broker/share_fetch/letters.h"
 
 enum {
-    RETRY_MS = 200, // after a failure of the coordinator or of a search
-    STALE_MS = 1000 // see may_be_stale()
+    RETRY_MS = 200,  // after a failure of the coordinator or of a search
+    EPOCHS_MAX = 256 // the last ones of the log, in a READ
 };
 
 struct kshare_search {
@@ -126,10 +126,24 @@ static void drop(struct kshare_partition *p, int16_t error)
 static void begin_op(struct kshare_partition *p, enum kshare_state_verb verb,
                      struct kshare_state state)
 {
-    state.leader_epoch = p->leader_epoch;
+    p->op_begun++;
+    state.leader_epoch = p->latest_epoch;
     state.state_epoch = p->state_epoch;
     struct kshare_state_request request = {verb, {p->group, p->id.topic, p->id.index}, state};
     kshare_state_begin(p->rt->coordinators, &p->op, &request);
+}
+
+// The epochs tell the coordinator whether the log has lost records that the state knows of.
+static void begin_read(struct kshare_partition *p)
+{
+    const struct plog_epochs *all = &p->replica->epochs;
+    struct share_log_epoch epochs[EPOCHS_MAX + 1];
+    int32_t n = 0;
+    for (size_t i = all->n > EPOCHS_MAX ? all->n - EPOCHS_MAX : 0; i < all->n; i++) {
+        epochs[n++] = (struct share_log_epoch){all->v[i].epoch, all->v[i].start};
+    }
+    epochs[n++] = (struct share_log_epoch){INT32_MAX, p->replica->core.log.end};
+    begin_op(p, KSHARE_STATE_READ, (struct kshare_state){.log_epochs = epochs, .log_epochs_n = n});
 }
 
 static void retry_later(struct kshare_partition *p)
@@ -232,7 +246,7 @@ static void on_state(struct kshare_state_op *op, const struct kshare_state_resul
         on_failure(p, result);
         return;
     }
-    p->contacted = p->rt->env->now;
+    p->op_done = p->op_begun;
     if (p->is_loaded) {
         kshare_end_write(&p->core, true);
         confirm(p, KERR_NONE);
@@ -303,9 +317,8 @@ void kshare_partition_continue(struct kshare_partition *p)
     }
     bool may_begin = !p->op.call && !p->search && p->retry_at.ns <= rt->env->now.ns;
     if (may_begin && !p->is_loaded) {
-        p->leader_epoch = p->replica->core.epoch;
-        begin_op(p, KSHARE_STATE_READ, (struct kshare_state){0});
-    } else if (may_begin && !kshare_is_durable(&p->core)) {
+        begin_read(p);
+    } else if (may_begin && (!kshare_is_durable(&p->core) || p->op_wanted > p->op_done)) {
         arena_reset(&rt->scratch);
         begin_op(p, KSHARE_STATE_WRITE, kshare_begin_write(&p->core, &rt->scratch));
     }
@@ -376,23 +389,20 @@ static struct kshare_partition *new_partition(const struct kshare_slot *x, struc
     return p;
 }
 
-// Nobody tells the leader when a group is reset or deleted. That needs a group without members, but
-// the session of a former member may keep the partition loaded. So a new member has the state read
-// again, if that loses nothing. The members that this detaches are not new when they return.
-static bool may_be_stale(const struct kshare_partition *p)
+bool kshare_partition_admit(struct kshare_slot *x)
 {
-    return p->is_loaded && kshare_is_durable(&p->core) && p->core.expiry.ns == INT64_MAX &&
-           !p->letters && mono_diff_ms(p->rt->env->now, p->contacted) >= STALE_MS;
+    struct kshare_partition *p = x->partition;
+    if (!x->first_op) {
+        x->first_op = p->op_wanted = p->op_begun + 1;
+        kshare_partition_set_due(p);
+    }
+    return p->op_done >= x->first_op;
 }
 
 int16_t kshare_partition_join(struct kshare_slot *x, struct kreplica *replica)
 {
     struct kshares *rt = x->session->rt;
     struct kshare_partition *p = kshare_partition_get(x);
-    if (p && !x->was_attached && may_be_stale(p)) {
-        drop(p, KERR_NONE);
-        p = NULL;
-    }
     if (!p && !kshares_have_room(rt, bytes_of(sizeof(x->id) + x->session->group.n))) {
         log_some(&rt->env->log, LOG_WARN, LOG_ONE, 0,
                  "share groups read too many partitions (" KLIMIT_NAME(SHARE_SESSIONS_BYTES) ")");

@@ -26,10 +26,12 @@ struct kshare_partition {
 
     bool is_loaded;
     struct kshare core; // if it is loaded
-    int32_t leader_epoch, state_epoch;
+    int32_t state_epoch;
     struct kshare_state_op op;
-    struct kshare_search *search;    // for the start offset, by time; NULL: none is in flight
-    struct mono contacted, retry_at; // of the coordinator: the last success, and the next attempt
+    // The numbers of the last operations that have begun, have succeeded, and a slot waits for.
+    uint64_t op_begun, op_done, op_wanted;
+    struct kshare_search *search; // for the start offset, by time; NULL: none is in flight
+    struct mono retry_at;         // of the next attempt at the coordinator
 
     struct klisting *listing, *reading; // each may be NULL
     struct kletters *letters;           // NULL: none are in flight
@@ -48,6 +50,10 @@ struct kshare_partition {
 // Attaches the slot to its share partition, which begins to load if it is new. The replica must
 // lead. Returns the error for the member.
 int16_t kshare_partition_join(struct kshare_slot *x, struct kreplica *replica);
+// Returns whether the slot may acquire records. Nobody tells the leader when a group is reset or
+// deleted, and the session of a former member may keep the old state loaded. So a slot that begins
+// to fetch waits for an operation that begins later, which the coordinator fences in that case.
+bool kshare_partition_admit(struct kshare_slot *x);
 // Returns the share partition of a slot that is not attached, or NULL if nobody has loaded it.
 struct kshare_partition *kshare_partition_get(const struct kshare_slot *x);
 void kshare_partition_configure(struct kshare_partition *p); // takes the group's present settings

@@ -59,9 +59,9 @@ void kshare_slot_attach(struct kshare_slot *x, struct kshare_partition *p)
         kshare_partition_set_due(x->partition);
     }
     x->partition = p;
+    x->first_op = 0;
     if (p) {
         TAILQ_INSERT_TAIL(&p->slots, x, partition_link);
-        x->was_attached = true;
     }
 }
 
@@ -69,6 +69,7 @@ void kshare_slot_set_fetched(struct kshare_slot *x, bool is_fetched)
 {
     if (is_fetched != x->is_fetched) {
         x->is_fetched = is_fetched;
+        x->first_op = 0;
         kshare_slot_set_ready(x, is_fetched);
         kshare_slot_end_wait(x);
     }

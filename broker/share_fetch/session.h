@@ -20,7 +20,7 @@ struct kshare_slot {
     struct kshare_session *session;
     struct kshare_partition *partition; // NULL: not attached
     bool is_fetched;                    // otherwise it only has records that are not acknowledged
-    bool was_attached;
+    uint64_t first_op;                  // see kshare_partition_admit(); 0: it has not been called
     bool is_ready, is_waiting;
     bool awaits_read; // it waits, and is woken when the partition's read ends
     int16_t error;    // for the next response

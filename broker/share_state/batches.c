@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/share_state/batches.h"
 
+#include "broker/share_state/request.h"
+
 static int32_t rank(const struct share_state_batch *b)
 {
     return b->delivery_count * 256 + b->delivery_state;
@@ -85,4 +87,26 @@ struct kshare_batches kshare_batches_of(struct arena *mem, const struct share_st
         }
     }
     return all;
+}
+
+struct kshare_batches kshare_batches_below(struct arena *mem, struct kshare_batches a, int64_t end)
+{
+    struct kshare_batches kept = {arena_alloc(mem, (size_t)a.n * sizeof(*a.v)), 0};
+    for (; kept.n < a.n && a.v[kept.n].first_offset < end; kept.n++) {
+        struct share_state_batch b = a.v[kept.n];
+        b.last_offset = b.last_offset < end ? b.last_offset : end - 1;
+        kept.v[kept.n] = b;
+    }
+    return kept;
+}
+
+int32_t kshare_batches_complete(struct kshare_batches a)
+{
+    int64_t n = 0;
+    for (int32_t i = 0; i < a.n; i++) {
+        int8_t state = a.v[i].delivery_state;
+        bool is_done = state == KSHARE_ACKNOWLEDGED || state == KSHARE_ARCHIVED;
+        n += is_done ? a.v[i].last_offset - a.v[i].first_offset + 1 : 0;
+    }
+    return n < INT32_MAX ? (int32_t)n : INT32_MAX;
 }

@@ -18,3 +18,7 @@ struct kshare_batches kshare_batches_of(struct arena *mem, const struct share_st
 // higher delivery count wins, and then the higher state.
 struct kshare_batches kshare_batches_merge(struct arena *mem, struct kshare_batches a,
                                            struct kshare_batches b, int64_t start);
+// Returns the parts of the batches that lie below `end`.
+struct kshare_batches kshare_batches_below(struct arena *mem, struct kshare_batches a, int64_t end);
+// Counts the records that are acknowledged or archived. No batch may end at INT64_MAX.
+int32_t kshare_batches_complete(struct kshare_batches a);

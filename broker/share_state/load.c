@@ -22,9 +22,12 @@ static bool take_snapshot(struct kshare_coord *c, struct kshare_entry *e, struct
         return false;
     }
     kshare_entry_reset(c, e,
-                       &(struct kshare_state){v.state_epoch, v.leader_epoch, v.start_offset,
-                                              v.delivery_complete_count, v.state_batches,
-                                              v.state_batches_n});
+                       &(struct kshare_state){.state_epoch = v.state_epoch,
+                                              .leader_epoch = v.leader_epoch,
+                                              .start_offset = v.start_offset,
+                                              .complete_count = v.delivery_complete_count,
+                                              .batches = v.state_batches,
+                                              .batches_n = v.state_batches_n});
     e->snapshot_epoch = v.snapshot_epoch;
     e->created_ms = v.create_timestamp;
     e->updates = 0;

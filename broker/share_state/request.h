@@ -9,14 +9,25 @@
 enum kshare_state_verb {
     // state_epoch, start_offset: creates the state or replaces it. A repetition changes nothing.
     KSHARE_STATE_INITIALIZE,
-    // leader_epoch: fences earlier leaders, and returns the whole state.
+    // leader_epoch, log_epochs: fences earlier leaders, forgets the offsets that the log has lost,
+    // and returns the whole state.
     KSHARE_STATE_READ,
     // state_epoch, leader_epoch, start_offset, complete_count, batches: merges them into the state.
     KSHARE_STATE_WRITE,
+    // state_epoch: deletes the state unless it has a higher one. With 0 it deletes any state.
     KSHARE_STATE_DELETE,
     // Returns the state without its batches. It has start_offset -1 if there is none.
     KSHARE_STATE_SUMMARY,
     KSHARE_STATE_VERBS
+};
+
+// The numbers are Kafka's.
+enum kshare_record_state {
+    KSHARE_AVAILABLE,
+    KSHARE_ACQUIRED,
+    KSHARE_ACKNOWLEDGED,
+    KSHARE_ARCHIVING,
+    KSHARE_ARCHIVED
 };
 
 // The durable state of a share partition, or a change of it.
@@ -24,12 +35,17 @@ enum kshare_state_verb {
 // A write only moves the state forward, so writes may be repeated and reordered. The start offset
 // never falls. For each offset the higher delivery count wins, and then the higher delivery state.
 struct kshare_state {
-    int32_t state_epoch, leader_epoch;
+    int32_t state_epoch;
+    int32_t leader_epoch;   // the offsets are those of this leader's log; -1: none has read them
     int64_t start_offset;   // -1: share.auto.offset.reset has yet to decide it
     int32_t complete_count; // records from start_offset on that are acknowledged or archived, or -1
     // In a result they are sorted, do not overlap, and begin at start_offset or later.
     const struct share_state_batch *batches;
     int32_t batches_n;
+    // Where the epochs of the leader's log begin, in ascending order. The last entry has epoch
+    // INT32_MAX and the end of the log. The list is not stored.
+    const struct share_log_epoch *log_epochs;
+    int32_t log_epochs_n;
 };
 
 struct kshare_state_request {

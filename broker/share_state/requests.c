@@ -2,12 +2,14 @@
 //
 // What the share coordinator checks and does for each verb. Kafka: ShareCoordinatorShard.
 //
-// It is stricter than Kafka's in three ways, each of which keeps accepted records from being
-// delivered again:
+// It is stricter than Kafka's in these ways, which keep records from being skipped, or from being
+// delivered after their acceptance:
 // - A READ or DELETE always waits for a record. A coordinator that has been replaced without
 //   knowing it cannot commit one, so it never confirms what is outdated.
 // - An INITIALIZE with the present state epoch is a repetition, and does not reset the state.
 // - A WRITE needs exactly the present state epoch. A higher one is from a deleted group.
+// - A DELETE spares a state with a higher epoch, which belongs to a later group.
+// - The READ of a new leader cuts the state where the log of the last one has been cut.
 #include "broker/limits.h"
 #include "broker/share_state/coord.h"
 #include "broker/share_state/wire.h"
@@ -31,6 +33,7 @@ static struct kshare_state_result check(const struct job *j)
     const struct kshare_entry *e = j->entry && j->entry->exists ? j->entry : NULL;
     bool writes = j->q->verb == KSHARE_STATE_WRITE, resets = j->q->verb == KSHARE_STATE_INITIALIZE;
     bool of_leader = writes || j->q->verb == KSHARE_STATE_READ;
+    bool deletes_older = j->q->verb == KSHARE_STATE_DELETE && s->state_epoch > 0;
     if (j->q->key.partition < 0) {
         return failure(KERR_INVALID_REQUEST, "the partition is negative");
     }
@@ -44,7 +47,7 @@ static struct kshare_state_result check(const struct job *j)
         return failure(KERR_FENCED_LEADER_EPOCH, "a later leader has the share partition");
     }
     if ((writes && s->state_epoch != e->state_epoch) ||
-        (resets && e && s->state_epoch < e->state_epoch)) {
+        ((resets || deletes_older) && e && s->state_epoch < e->state_epoch)) {
         return failure(KERR_FENCED_STATE_EPOCH, "the share partition has another state epoch");
     }
     if (j->request->refused) {
@@ -83,6 +86,7 @@ static struct kshare_state_result initialize(struct kshare_coord *c, struct job 
         kshare_entry_reset(
             c, e,
             &(struct kshare_state){.state_epoch = s->state_epoch,
+                                   .leader_epoch = -1,
                                    .start_offset = s->start_offset,
                                    .complete_count = s->start_offset == -1 ? -1 : 0});
         e->needs_snapshot = true;
@@ -91,12 +95,47 @@ static struct kshare_state_result initialize(struct kshare_coord *c, struct job 
     return await(c, j, NULL);
 }
 
+// Returns the offset from which the reader's log has none of the records that the state is about:
+// the beginning of the next epoch. Without a loss, no offset of the state is beyond it.
+static int64_t end_of_known(const struct kshare_entry *e, const struct kshare_state *q)
+{
+    // The request of the same leader may be late, and so its end of the log may be outdated.
+    for (int32_t i = 0; q->leader_epoch > e->leader_epoch && i < q->log_epochs_n; i++) {
+        const struct share_log_epoch *next = &q->log_epochs[i];
+        if (e->leader_epoch < 0 ? next->epoch == INT32_MAX : next->epoch > e->leader_epoch) {
+            return next->start_offset > 0 ? next->start_offset : 0;
+        }
+    }
+    return INT64_MAX;
+}
+
+// Forgets all offsets from `end` on. The same record has the new leader epoch, so a failover cannot
+// separate the two.
+static void cut(struct kshare_coord *c, struct kshare_entry *e, int64_t end)
+{
+    int64_t last = e->batches.n ? e->batches.v[e->batches.n - 1].last_offset : -1;
+    if (end == INT64_MAX || (e->start_offset <= end && last < end)) {
+        return;
+    }
+    kframe_log(&c->frame, LOG_WARN,
+               "share partition %.*s has start offset %lld, but its log lacks the records from "
+               "%lld on: new records at those offsets will be delivered",
+               SLICE_ARG(e->name.name), (long long)e->start_offset, (long long)end);
+    struct kshare_batches kept = kshare_batches_below(&c->frame.mem, e->batches, end);
+    kshare_entry_keep(c, &e->batches, kept);
+    kshare_entry_keep(c, &e->changes, (struct kshare_batches){0});
+    e->start_offset = e->start_offset < end ? e->start_offset : end;
+    e->complete_count = kshare_batches_complete(kept);
+    e->needs_snapshot = true;
+}
+
 static struct kshare_state_result read_state(struct kshare_coord *c, struct job *j)
 {
     struct kshare_entry *e = j->entry;
     if (c->stats.bytes > c->set.bytes_max && !STAILQ_EMPTY(&e->waiters)) {
         return lack_of_memory(c); // each waiting READ has a copy
     }
+    cut(c, e, end_of_known(e, &j->q->state));
     e->fence = e->leader_epoch = j->q->state.leader_epoch;
     struct kshare_state state = kshare_entry_state(e);
     return await(c, j, &state);
@@ -130,6 +169,7 @@ static struct kshare_state_result write_state(struct kshare_coord *c, struct job
         e->complete_count = s->complete_count;
     }
     e->start_offset = start;
+    e->fence = e->leader_epoch = s->leader_epoch; // a leader keeps its state in its next epoch
     return await(c, j, NULL);
 }
 
@@ -146,6 +186,8 @@ static struct kshare_state_result summarize(struct kshare_coord *c, struct job *
     struct kshare_state_result result = {.state = {.start_offset = -1, .complete_count = -1}};
     if (j->entry) {
         result.state = kshare_entry_state(j->entry);
+        result.state.leader_epoch =
+            j->entry->leader_epoch < 0 ? 0 : j->entry->leader_epoch; // as Kafka
         result.state.batches = NULL;
         result.state.batches_n = 0;
     }

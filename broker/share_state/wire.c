@@ -97,7 +97,7 @@ int16_t kshare_state_api_key(enum kshare_state_verb verb)
             sizeof(((struct kshare_state_item *)NULL)->member) \
     }
 
-// The fields that a partition may have, beside its batches.
+// The fields that a partition may have, beside its lists.
 static const struct {
     const char *name;
     size_t at, size;
@@ -113,7 +113,8 @@ enum { COLUMNS = sizeof(columns) / sizeof(*columns) };
 
 // The fields of one type of message; NULL: it has no such field.
 struct layout {
-    const struct kmsg_field *group_id, *topics, *topic_id, *partitions, *batches, *columns[COLUMNS];
+    const struct kmsg_field *group_id, *topics, *topic_id, *partitions, *batches, *log_epochs;
+    const struct kmsg_field *columns[COLUMNS];
 };
 
 static struct layout layout_of(const struct kmsg_struct *type)
@@ -123,6 +124,7 @@ static struct layout layout_of(const struct kmsg_struct *type)
     l.topic_id = kmsg_field(l.topics->type, "topic_id");
     l.partitions = kmsg_field(l.topics->type, "partitions");
     l.batches = kmsg_field(l.partitions->type, "state_batches");
+    l.log_epochs = kmsg_field(l.partitions->type, "log_epochs");
     for (size_t i = 0; i < COLUMNS; i++) {
         l.columns[i] = kmsg_field(l.partitions->type, columns[i].name);
     }
@@ -145,6 +147,10 @@ static void put_partition(const struct layout *l, const struct kshare_state_item
         kmsg_array(to, l->batches)->v = (void *)(uintptr_t)item->is.state.batches;
         kmsg_array(to, l->batches)->n = item->is.state.batches_n;
     }
+    if (l->log_epochs) {
+        kmsg_array(to, l->log_epochs)->v = (void *)(uintptr_t)item->is.state.log_epochs;
+        kmsg_array(to, l->log_epochs)->n = item->is.state.log_epochs_n;
+    }
 }
 
 static void get_partition(const struct layout *l, const uint8_t *from, struct kshare_state_item *to)
@@ -157,6 +163,10 @@ static void get_partition(const struct layout *l, const uint8_t *from, struct ks
     if (l->batches) {
         to->is.state.batches = kmsg_array(from, l->batches)->v;
         to->is.state.batches_n = kmsg_array(from, l->batches)->n;
+    }
+    if (l->log_epochs) {
+        to->is.state.log_epochs = kmsg_array(from, l->log_epochs)->v;
+        to->is.state.log_epochs_n = kmsg_array(from, l->log_epochs)->n;
     }
 }
 

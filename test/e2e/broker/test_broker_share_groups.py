@@ -211,7 +211,9 @@ def test_coordinators_load_the_records_of_each_other(tmp_path, make_server, make
             for t in TOPICS:
                 produce(p, t, log_of(b.directory, t).read_bytes()[len(theirs[t]):])
         kafka.end()
-        assert state_of(kafka.start().port, topic_id, groups) == state
+        # Our records have epoch -1 until a leader reads them. Only Kafka shows that, instead of 0.
+        assert [text.replace(" leader_epoch=-1", "")
+                for text in state_of(kafka.start().port, topic_id, groups)] == state
         errors = [line for line in kafka.log(0).splitlines() if "ERROR" in line]
         # state_of() reads with a fenced epoch, and reads the state of deleted groups.
         assert all("Read request leader epoch" in line or "Read on uninitialized" in line

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Share groups beside a model of the share coordinators. In the random walk, writes and errands
-// fail, the coordinator changes at any moment, and a cancelled initialization arrives late.
+// fail, the coordinator changes at any moment, and cancelled requests arrive late.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,7 +13,7 @@
 #include <stdlib.h>
 
 #include "base/rng.h"
-#include "broker/share_state/request.h"
+#include "broker/group/share.h"
 #include "test/support/kgroup_rig.h"
 
 enum { TOPICS = 2, PARTITIONS = 6, MEMBERS = 3, ITEMS = 2 * TOPICS * PARTITIONS, ALTERED = 100 };
@@ -45,6 +45,7 @@ struct world {
     uint64_t errand; // 0: none
     struct kshare_state_list list;
     struct kshare_state_item items[ITEMS], late[ITEMS];
+    enum kshare_state_verb late_verb;
     int32_t done, late_n;
 };
 
@@ -65,7 +66,8 @@ static void on_share_state(struct kgroup_rig *r, const struct kaction *a)
         w->list = (struct kshare_state_list){a->share.list->verb, w->items, a->share.list->n};
         memcpy(w->items, a->share.list->items, (size_t)w->list.n * sizeof(*w->items));
         w->done = 0;
-    } else if (w->list.verb == KSHARE_STATE_INITIALIZE) {
+    } else {
+        w->late_verb = w->list.verb;
         w->late_n = w->list.n - w->done;
         memcpy(w->late, w->items + w->done, (size_t)w->late_n * sizeof(*w->late));
     }
@@ -75,12 +77,12 @@ static void execute(struct world *w, enum kshare_state_verb verb, struct kshare_
 {
     struct state *s = &w->states[item->key.topic_id.bytes[0] - 1][item->key.partition];
     struct kshare_state *q = &item->is.state;
-    if (verb == KSHARE_STATE_DELETE) {
-        *s = (struct state){0};
-        w->late_n = 0; // no message is so late
-    } else if (s->exists && s->epoch > q->state_epoch) {
+    if (s->exists && s->epoch > q->state_epoch) {
         item->is.error = KERR_FENCED_STATE_EPOCH;
         q->state_epoch = s->epoch;
+    } else if (verb == KSHARE_STATE_DELETE) {
+        assert_false(s->is_in_use);
+        *s = (struct state){0};
     } else if (!s->exists || s->epoch < q->state_epoch) {
         assert_false(s->is_in_use && q->start_offset < ALTERED);
         *s = (struct state){true, false, q->state_epoch, q->start_offset};
@@ -271,7 +273,7 @@ static void take_step(struct world *w, bool members_leave)
     } else if (dice >= 175 && dice < 190) {
         kgroup_rig_pass(&w->r, below(w, 4000));
     } else if (dice >= 190 && dice < 195 && w->late_n) {
-        execute(w, KSHARE_STATE_INITIALIZE, &w->late[--w->late_n]);
+        execute(w, w->late_verb, &w->late[--w->late_n]);
     } else if (dice >= 195 && dice < 199) {
         kgroup_rig_reload(&w->r);
         while (w->r.writes_n) {
@@ -356,6 +358,28 @@ static void test_state_that_a_former_group_has_left(void **state)
     assert_int_equal(order(&w, KAPI_alter_share_group_offsets), 0);
     settle(&w);
     assert_int_equal(w.states[1][0].start, -1);
+    kgroup_rig_close(&w.r);
+}
+
+static void test_a_group_that_is_made_anew_has_higher_epochs(void **state)
+{
+    (void)state;
+    struct world w;
+    open_world(&w, 1);
+    for (int32_t i = 0, last = 0; i < 4; i++) {
+        assert_int_equal(order(&w, KAPI_alter_share_group_offsets), 0);
+        assert_true(w.states[0][0].epoch > last);
+        settle(&w);
+        leave_all(&w);
+        assert_int_equal(order(&w, KAPI_delete_groups), 0);
+        last = w.items[0].is.state.state_epoch;
+        if (i) {
+            kgroup_rig_reload(&w.r);
+        }
+        if (i == 2) { // as if compaction had left no record of the group for the load
+            memset(w.r.c->deleted_epochs, 0, sizeof(w.r.c->deleted_epochs));
+        }
+    }
     kgroup_rig_close(&w.r);
 }
 
@@ -485,6 +509,7 @@ int main(void)
         cmocka_unit_test(test_where_partitions_begin),
         cmocka_unit_test(test_an_order_keeps_members_out),
         cmocka_unit_test(test_state_that_a_former_group_has_left),
+        cmocka_unit_test(test_a_group_that_is_made_anew_has_higher_epochs),
         cmocka_unit_test(test_lost_state_is_repaired),
         cmocka_unit_test(test_a_new_coordinator_that_lacks_a_topic),
         cmocka_unit_test(test_a_list_that_fits_no_record),

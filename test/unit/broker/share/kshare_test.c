@@ -193,6 +193,11 @@ struct record {
 };
 
 struct world {
+    struct ack {
+        uint64_t member; // 0: it is confirmed
+        int8_t type;
+        bool has_failed;
+    } acks[OFFSETS];
     struct rng rng;
     struct kshare core;
     struct kshare_conf conf;
@@ -386,12 +391,19 @@ static int32_t draw_ranges(struct world *w, uint64_t member, struct share_acknow
     return n;
 }
 
-static void acknowledge_in_model(struct world *w, int offset, int8_t type, uint64_t change)
+static int8_t type_of(const struct share_acknowledgement *b, int64_t offset)
+{
+    return b->acknowledge_types[b->acknowledge_types_n > 1 ? offset - b->first_offset : 0];
+}
+
+static void acknowledge_in_model(struct world *w, uint64_t member, int offset, int8_t type,
+                                 uint64_t change)
 {
     w->confirms_at[offset] = type == KSHARE_ACCEPT ? change : w->confirms_at[offset];
-    if (offset < w->start || offset < w->log_start) {
+    if (offset < w->start || offset < w->log_start || w->records[offset].member != member) {
         return;
     }
+    w->acks[offset] = type == KSHARE_RENEW ? w->acks[offset] : (struct ack){member, type, false};
     if (type == KSHARE_RENEW) {
         w->records[offset].deadline_ms = w->now_ms + w->conf.lock_ms;
     } else if (type == KSHARE_RELEASE || type == KSHARE_REJECT) {
@@ -409,7 +421,9 @@ static void step_acknowledge(struct world *w)
     bool is_right = true;
     for (b = ranges; b < ranges + q.batches_n; b++) {
         for (int64_t i = b->first_offset; i <= b->last_offset; i++) {
-            is_right &= i < w->start || i < w->log_start || w->records[i].member == q.member;
+            const struct ack *a = &w->acks[i];
+            is_right &= i < w->start || i < w->log_start || w->records[i].member == q.member ||
+                        (a->has_failed && a->member == q.member && a->type == type_of(b, i));
         }
     }
     assert_true(kshare_acks_are_valid(&q, true));
@@ -417,9 +431,7 @@ static void step_acknowledge(struct world *w)
     assert_int_equal(!verdict.error, is_right);
     for (b = ranges; is_right && b < ranges + q.batches_n; b++) {
         for (int i = (int)b->first_offset; i <= b->last_offset; i++) {
-            int8_t type =
-                b->acknowledge_types[b->acknowledge_types_n > 1 ? i - b->first_offset : 0];
-            acknowledge_in_model(w, i, type, verdict.change);
+            acknowledge_in_model(w, q.member, i, type_of(b, i), verdict.change);
         }
     }
 }
@@ -474,6 +486,8 @@ static void step_write(struct world *w)
     store(w, &w->writes[is_written ? w->writes_n - 1 : below(w, w->writes_n)]);
     kshare_end_write(&w->core, is_written);
     for (int i = 0; i < OFFSETS; i++) {
+        w->acks[i].has_failed |= w->acks[i].member && !is_written;
+        w->acks[i].member = w->acks[i].has_failed || w->records[i].is_dirty ? w->acks[i].member : 0;
         w->is_confirmed[i] |= w->confirms_at[i] && w->confirms_at[i] <= w->core.durable;
     }
 }

@@ -269,6 +269,62 @@ static void test_locks_stay_while_the_coordinator_is_away(void **state)
     assert_string_equal(receive(&a), "[0] 1-1:2");
 }
 
+static void test_a_failed_acknowledgement_can_be_retried(void **state)
+{
+    (void)state;
+    begin("", 0);
+    produce(0, 3, 1);
+    struct member a = join("a");
+    assert_string_equal(fetch(&a), "[0] 0-2:1");
+    tell_leader(STATE_TOPIC, 1, 8, 1);
+    for (int attempt = 0; attempt < 2; attempt++) {
+        send_fetch(&a, 1, 1, KSHARE_ACCEPT);
+        for (int i = 0; i < 2 * KSHARE_STATE_RETRIES_MS / 500 && !krig_has_answer(r, a.conn); i++) {
+            krig_pass_ms(r, 500);
+        }
+        assert_string_equal(receive(&a), " ack COORDINATOR_NOT_AVAILABLE");
+    }
+    tell_leader(STATE_TOPIC, 1, r->id, 2);
+    krig_pass_ms(r, 1000);
+    krig_pass_ms(r, 1000);
+    a.max_records = 0;
+    assert_string_equal(exchange(&a, 1, 1, KSHARE_REJECT), " ack INVALID_RECORD_STATE");
+    assert_string_equal(exchange(&a, 1, 1, KSHARE_ACCEPT), "");
+}
+
+// The log loses all records, and has grown beyond its old end when the next member comes.
+static void test_new_records_at_lost_offsets_are_delivered(void **state)
+{
+    (void)state;
+    begin("", 0);
+    produce(0, 6, 1);
+    struct member a = join("a");
+    assert_string_equal(fetch(&a), "[0] 0-5:1");
+    assert_string_equal(exchange(&a, 0, 1, KSHARE_ACCEPT), "");
+    assert_string_equal(exchange(&a, 4, 5, KSHARE_ACCEPT), "");
+    krig_crash(r, false);
+    fake_env_plant(r->f, PKIT_LOG "/00000000000000000000.log", SLICE_LIT(""));
+    tell_cluster();
+    assert_int_equal(end_of("t"), 0);
+    produce(0, 8, 1);
+    a = join("a");
+    assert_string_equal(fetch(&a), "[0] 0-7:1");
+}
+
+static void test_records_of_a_later_epoch_of_the_same_leader_stay_done(void **state)
+{
+    (void)state;
+    begin("", 0);
+    struct member a = join("a");
+    assert_string_equal(fetch(&a), "");
+    tell_leader("t", PARTITIONS, r->id, 1);
+    produce(0, 2, 1);
+    assert_string_equal(fetch(&a), "[0] 0-1:1");
+    assert_string_equal(exchange(&a, 0, 0, KSHARE_ACCEPT), "");
+    tell_leader("t", PARTITIONS, r->id, 3);
+    assert_string_equal(fetch(&a), "[0] 1-1:1");
+}
+
 static void test_a_full_disk_confirms_nothing_and_loses_nothing(void **state)
 {
     (void)state;
@@ -304,8 +360,10 @@ static void test_a_reset_is_noticed_by_a_write_or_a_new_member(void **state)
     assert_string_equal(exchange(&a, 0, 1, KSHARE_ACCEPT), " ack NOT_LEADER_OR_FOLLOWER[0] 1-1:1");
     assert_string_equal(exchange(&a, 1, 1, KSHARE_ACCEPT), "");
     initialize(0, 3, 0);
-    krig_pass_ms(r, 1000);
     assert_string_equal(fetch(&b), "[0] 0-1:1");
+    initialize(0, 4, 1); // while b has locks
+    a = join("a");
+    assert_string_equal(fetch(&a), "[0] 1-1:1");
 }
 
 static void test_slow_members_do_not_make_each_other_read_the_state_again(void **state)
@@ -724,6 +782,9 @@ int main(void)
         TEST(test_acknowledgements_wait_for_one_common_write),
         TEST(test_a_crash_keeps_confirmed_states_and_the_chosen_start),
         TEST(test_locks_stay_while_the_coordinator_is_away),
+        TEST(test_a_failed_acknowledgement_can_be_retried),
+        TEST(test_new_records_at_lost_offsets_are_delivered),
+        TEST(test_records_of_a_later_epoch_of_the_same_leader_stay_done),
         TEST(test_a_full_disk_confirms_nothing_and_loses_nothing),
         TEST(test_a_reset_is_noticed_by_a_write_or_a_new_member),
         TEST(test_slow_members_do_not_make_each_other_read_the_state_again),

@@ -207,13 +207,16 @@ static int16_t apply(struct key *k, struct model *m, const struct kshare_state_r
 {
     const struct kshare_state *s = &q->state;
     if (q->verb == KSHARE_STATE_DELETE) {
+        if (m->exists && s->state_epoch && s->state_epoch < m->state_epoch) {
+            return KERR_FENCED_STATE_EPOCH;
+        }
         *m = (struct model){0};
         k->fence = 0;
     } else if (q->verb == KSHARE_STATE_INITIALIZE) {
         if (m->exists && s->state_epoch <= m->state_epoch) {
             return s->state_epoch < m->state_epoch ? KERR_FENCED_STATE_EPOCH : KERR_NONE;
         }
-        *m = (struct model){s->start_offset, 1, s->state_epoch, 0, -(s->start_offset < 0), {0}};
+        *m = (struct model){s->start_offset, 1, s->state_epoch, -1, -(s->start_offset < 0), {0}};
     } else if (!m->exists || s->leader_epoch < k->fence) {
         return m->exists ? KERR_FENCED_LEADER_EPOCH : KERR_INVALID_REQUEST;
     } else if (q->verb == KSHARE_STATE_READ) {
@@ -226,6 +229,7 @@ static int16_t apply(struct key *k, struct model *m, const struct kshare_state_r
             m->start = s->start_offset;
             m->complete = s->complete_count;
         }
+        k->fence = m->leader_epoch = s->leader_epoch;
         paint(m, s->batches, s->batches_n);
     }
     return KERR_NONE;
@@ -249,14 +253,14 @@ static void send_any(struct world *w)
     struct model m = k->versions[k->last];
     struct call *call = mem_zalloc(sizeof(*call));
     int32_t dice = below(w, m.exists ? 40 : 4), start = (int32_t)m.start + 1 - below(w, 4);
-    call->q = (struct kshare_state_request){.verb = dice < 1   ? KSHARE_STATE_DELETE
-                                                    : dice < 3 ? KSHARE_STATE_INITIALIZE
-                                                    : dice < 8 ? KSHARE_STATE_READ
-                                                               : KSHARE_STATE_WRITE,
-                                            .key = k->key,
-                                            .state = {near(w, m.state_epoch), near(w, k->fence),
-                                                      start < 0 ? -1 : start % OFFSETS, below(w, 9),
-                                                      call->batches, below(w, BATCHES + 1)}};
+    call->q = (struct kshare_state_request){
+        .verb = dice < 1   ? KSHARE_STATE_DELETE
+                : dice < 3 ? KSHARE_STATE_INITIALIZE
+                : dice < 8 ? KSHARE_STATE_READ
+                           : KSHARE_STATE_WRITE,
+        .key = k->key,
+        .state = {near(w, m.state_epoch), near(w, k->fence), start < 0 ? -1 : start % OFFSETS,
+                  below(w, 9), .batches = call->batches, .batches_n = below(w, BATCHES + 1)}};
     for (int i = 0; i < BATCHES; i++) {
         int32_t first = below(w, OFFSETS - 8);
         call->batches[i] = (struct share_state_batch){
@@ -399,6 +403,48 @@ static void test_writes_share_a_record(void **state)
     world_free(w);
 }
 
+// The log has epoch 0 from offset 0, epoch 3 from `start`, and ends at `end`.
+static struct kshare_state read_as(struct world *w, int32_t epoch, int64_t start, int64_t end)
+{
+    struct share_log_epoch log[] = {{0, 0}, {3, start}, {INT32_MAX, end}};
+    struct kshare_state s = {.leader_epoch = epoch, .log_epochs = log, .log_epochs_n = 3};
+    assert_int_equal(ask(w, KSHARE_STATE_READ, 0, s), 0);
+    step(w, (struct kcoord_event){.type = KCOORD_UNLOAD, .partition = w->keys[0].part});
+    load(w, w->keys[0].part);
+    return kshare_entry_state(kshare_entry_find(w->c, w->keys[0].name));
+}
+
+static void test_a_new_leader_cuts_the_state_where_its_log_differs(void **state)
+{
+    (void)state;
+    struct world *w = world_new(1, SIZE_MAX);
+    struct share_state_batch b[] = {{12, 19, KSHARE_ACKNOWLEDGED, 1}, {20, 29, KSHARE_ARCHIVED, 1}};
+    struct kshare_state written = {1, 2, 10, 18, .batches = b, .batches_n = 2};
+    assert_int_equal(ask(w, KSHARE_STATE_INITIALIZE, 0, (struct kshare_state){.state_epoch = 1}),
+                     0);
+    assert_int_equal(ask(w, KSHARE_STATE_WRITE, 0, written), 0);
+    struct kshare_state s = read_as(w, 3, 15, 100);
+    assert_int_equal(s.start_offset, 10);
+    assert_int_equal(s.complete_count, 3);
+    assert_int_equal(s.batches_n, 1);
+    assert_int_equal(s.batches->last_offset, 14);
+    assert_int_equal(ask(w, KSHARE_STATE_WRITE, 0, written), KERR_FENCED_LEADER_EPOCH);
+
+    assert_int_equal(
+        ask(w, KSHARE_STATE_WRITE, 0, (struct kshare_state){1, 3, .start_offset = 200}), 0);
+    assert_int_equal(read_as(w, 3, 15, 100).start_offset, 200); // a late copy of the first READ
+    assert_int_equal(read_as(w, 4, 15, 150).start_offset, 150);
+
+    // The offset of a reset belongs to no epoch, so only the end of the log limits it.
+    assert_int_equal(
+        ask(w, KSHARE_STATE_INITIALIZE, 0, (struct kshare_state){2, .start_offset = 90}), 0);
+    assert_int_equal(read_as(w, 4, 15, 150).start_offset, 90);
+    assert_int_equal(
+        ask(w, KSHARE_STATE_INITIALIZE, 0, (struct kshare_state){3, .start_offset = 190}), 0);
+    assert_int_equal(read_as(w, 4, 15, 150).start_offset, 150);
+    world_free(w);
+}
+
 static void test_deleted_topics(void **state)
 {
     (void)state;
@@ -471,9 +517,12 @@ static void test_keys(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_beside_the_model),
-                                       cmocka_unit_test(test_writes_share_a_record),
-                                       cmocka_unit_test(test_deleted_topics),
-                                       cmocka_unit_test(test_limits), cmocka_unit_test(test_keys)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_beside_the_model),
+        cmocka_unit_test(test_writes_share_a_record),
+        cmocka_unit_test(test_a_new_leader_cuts_the_state_where_its_log_differs),
+        cmocka_unit_test(test_deleted_topics),
+        cmocka_unit_test(test_limits),
+        cmocka_unit_test(test_keys)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
