@@ -26,7 +26,7 @@
 #include "sim/broker/truth.h"
 #include "sim/world.h"
 
-enum { USERS_MAX = 15, CONTROLLERS_MAX = 3, PORT_KAFKA = 9092 };
+enum { USERS_MAX = 16, CONTROLLERS_MAX = 3, PORT_KAFKA = 9092 };
 
 enum { OWNER_SESSION_MS = 6000 }; // of owner.c
 

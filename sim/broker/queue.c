@@ -93,6 +93,11 @@ void queue_on_letters(struct cluster *c, const struct kbatch *b)
 
 // ---- the brokers
 
+static bool is_of_queue(const struct kshare_partition *p)
+{
+    return p->is_loaded && slice_eq_str(p->group, QUEUE_GROUP);
+}
+
 static void check_done(struct broker *b, int32_t partition, int64_t first, int64_t end)
 {
     struct cluster *c = b->host->w->cluster;
@@ -149,7 +154,7 @@ void queue_check_broker(struct broker *b)
         if (p->is_loaded) {
             kshare_check(&p->core);
         }
-        if (p->is_loaded && !c->truth.lost && !b->host->dropping) {
+        if (is_of_queue(p) && !c->truth.lost && !b->host->dropping) {
             check_partition(b, p);
         }
     }
@@ -183,7 +188,7 @@ void queue_plant(struct broker *b)
     size_t at = 0;
     for (struct kname *x; (x = knames_next(&b->run.broker->shares.partitions, &at));) {
         struct kshare_partition *p = (struct kshare_partition *)x;
-        if (p->is_loaded) {
+        if (is_of_queue(p)) {
             uint64_t before = p->core.changes + p->core.durable;
             plant(b->host->w->opt.plant, p);
             if (before != p->core.changes + p->core.durable) {

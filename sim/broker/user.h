@@ -29,7 +29,7 @@ struct role {
 };
 
 extern const struct role admin_role, plain_producer_role, producer_role, transactor_role,
-    consumer_role, committed_consumer_role, member_role, owner_role, sharer_role;
+    consumer_role, committed_consumer_role, member_role, owner_role, sharer_role, steward_role;
 
 struct user {
     const struct role *role;
