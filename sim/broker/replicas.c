@@ -213,8 +213,10 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     if (is->core.role == KPART_LEADER) {
         check_leader(truth, p, id, &is->core);
     }
+    // After an I/O error a broker may not know whether the log has a mark, and assumes that it has.
+    bool may_doubt = truth->w->cluster->brokers[id].host->may_fail;
     if (is->condition.is_incomplete && r->intact_to && !r->damaged && !r->hole && !truth->lost &&
-        !p->topic->deleted) {
+        !p->topic->deleted && !may_doubt) {
         report_fail(&truth->w->report,
                     "%s counts as incomplete on broker %d, which has lost nothing", p->name, id);
     }
