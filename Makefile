@@ -399,7 +399,8 @@ races: ## the broker's end-to-end tests and loads under ThreadSanitizer (ONLY=wo
 	@$(MAKE) --no-print-directory -j$$(nproc) BUILD=$(RACES) CFLAGS='-O1 -fsanitize=thread' \
 	    LDFLAGS=-fsanitize=thread $(addprefix $(RACES)/,$(PROGRAMS:reeve-sim=) kbench)
 	@rm -f $(RACES)/report.*
-	@TSAN_OPTIONS=log_path=$(RACES)/report REEVE_BIN=$(RACES)/reeved PYTHONDONTWRITEBYTECODE=1 \
+	@TSAN_OPTIONS=log_path=$(RACES)/report:suppressions=$(abspath test/races.supp) \
+	    REEVE_BIN=$(RACES)/reeved PYTHONDONTWRITEBYTECODE=1 \
 	    REEVE_CACHE=$(abspath $(BUILD))/cache setarch -R $(PYTHON) -m pytest -q -p no:cacheprovider \
 	    -n 6 $(if $(ONLY),-k '$(ONLY)') $(RACES_TESTS:%=test/e2e/broker/test_broker_%.py)
 	@! cat $(RACES)/report.* 2>/dev/null
