@@ -24,10 +24,17 @@ static struct klist *shorten(struct klist *l, int32_t n)
     return l;
 }
 
+// Without the feature a leader might commit beside a list. But a list that was written without a
+// leader stays true until there is one, so lowering the feature does not end a wait.
+static bool list_counts(const struct kctl *c, const struct kctl_partition *p)
+{
+    return c->has_elr || (p->state.leader < 0 && p->state.elr);
+}
+
 struct klist *kctl_eligible(const struct kctl *c, const struct kctl_partition *p,
                             const struct klist *set)
 {
-    struct klist *l = c->has_elr ? klist_with(p->state.elr, NULL) : NULL;
+    struct klist *l = list_counts(c, p) ? klist_with(p->state.elr, NULL) : NULL;
     int32_t n = 0;
     for (int32_t i = 0; l && i < l->n; i++) {
         if (klist_has(set, l->id[i]) && !may_lack_records(c, p, l->id[i])) {
@@ -60,7 +67,8 @@ void kctl_choose_elr(const struct kctl *c, const struct kctl_topic *t,
                      const struct kctl_partition *p, const struct klist *set, struct kctl_state *to)
 {
     const struct kctl_state *from = &p->state;
-    if (!c->has_elr || (!from->elr && klist_n(to->isr) >= t->min_insync)) {
+    bool may_list = to->leader < 0 ? list_counts(c, p) : c->has_elr;
+    if (!may_list || (!from->elr && klist_n(to->isr) >= t->min_insync)) {
         return;
     }
     struct klist *trusted = klist_with(from->elr, from->isr);

@@ -447,6 +447,21 @@ static void test_without_the_feature_nobody_is_eligible(void **state)
     expect_elr("");
 }
 
+static void test_lowering_the_feature_does_not_end_a_wait(void **state)
+{
+    (void)state;
+    leave_the_last_alone();
+    reporting_brokers("2", "3");
+    rig.has_elr = false;
+    reporting_brokers("2", "3");
+    report_log(1, (struct kcluster_condition){.end = 10}, false);
+    report_log(3, (struct kcluster_condition){.end = 20}, false);
+    expect(-1, 3, "3");
+    reporting_brokers("", "3");
+    expect(2, 4, "2");
+    expect_elr("");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -478,6 +493,7 @@ int main(void)
         RULE(test_an_eligible_suspect_leads_only_when_it_has_recovered),
         RULE(test_a_replica_that_is_moved_away_is_not_eligible),
         RULE(test_without_the_feature_nobody_is_eligible),
+        RULE(test_lowering_the_feature_does_not_end_a_wait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
