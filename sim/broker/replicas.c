@@ -11,6 +11,7 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "broker/log/dir.h"
 #include "broker/log/log.h"
 #include "broker/server/parts.h"
 #include "sim/broker/user.h"
@@ -213,10 +214,13 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     if (is->core.role == KPART_LEADER) {
         check_leader(truth, p, id, &is->core);
     }
-    // After an I/O error a broker may not know whether the log has a mark, and assumes that it has.
-    bool may_doubt = truth->w->cluster->brokers[id].host->may_fail;
+    // A broker assumes the worst if an I/O error hides the log's mark, or if the log's end is
+    // damaged and no checkpoint says how far it was synced.
+    bool may_doubt = truth->w->cluster->brokers[id].host->may_fail ||
+                     plog_checkpointed(is->log.plog, PLOG_RECOVERY_POINT) < 0;
+    r->is_doubted = is->condition.is_incomplete && (r->is_doubted || may_doubt);
     if (is->condition.is_incomplete && r->intact_to && !r->damaged && !r->hole && !truth->lost &&
-        !p->topic->deleted && !may_doubt) {
+        !p->topic->deleted && !r->is_doubted) {
         report_fail(&truth->w->report,
                     "%s counts as incomplete on broker %d, which has lost nothing", p->name, id);
     }
