@@ -100,7 +100,7 @@ static size_t check_waiters(const struct kshare_waiters *all, bool has_record)
     const struct kshare_waiter *w;
     STAILQ_FOREACH (w, all, link) {
         must(has_record);
-        bytes += (size_t)w->state.batches_n * sizeof(*w->batches);
+        bytes += (size_t)w->result.state.batches_n * sizeof(*w->batches);
     }
     return bytes;
 }

@@ -23,7 +23,7 @@ enum { KSHARE_RECORD_SNAPSHOT, KSHARE_RECORD_UPDATE }; // the types of keys
 struct kshare_waiter {
     STAILQ_ENTRY(kshare_waiter) link;
     const struct kcoord_request *request;
-    struct kshare_state state; // the result of a READ
+    struct kshare_state_result result; // if the record is committed; its message is static
     struct share_state_batch batches[];
 };
 STAILQ_HEAD(kshare_waiters, kshare_waiter);
@@ -105,9 +105,9 @@ void kshare_entry_on_snapshot(struct kshare_coord *c, struct kshare_entry *e, in
 // Replaces a list of an entry with a copy of another one.
 void kshare_entry_keep(struct kshare_coord *c, struct kshare_batches *to,
                        struct kshare_batches from);
-// The request gets its response with the entry's next record. `result` may be NULL.
+// The request gets its response with the entry's next record.
 void kshare_entry_await(struct kshare_coord *c, struct kshare_entry *e,
-                        const struct kcoord_request *r, const struct kshare_state *result);
+                        const struct kcoord_request *r, struct kshare_state_result result);
 void kshare_waiters_end(struct kshare_coord *c, struct kshare_waiters *all, int16_t error);
 
 // ---- requests.c

@@ -105,16 +105,14 @@ void kshare_entry_keep(struct kshare_coord *c, struct kshare_batches *to,
 // ---- waiters
 
 void kshare_entry_await(struct kshare_coord *c, struct kshare_entry *e,
-                        const struct kcoord_request *r, const struct kshare_state *result)
+                        const struct kcoord_request *r, struct kshare_state_result result)
 {
-    size_t bytes = result ? bytes_of(result->batches_n) : 0;
+    size_t bytes = bytes_of(result.state.batches_n);
     struct kshare_waiter *w = mem_zalloc(sizeof(*w) + bytes);
     w->request = r;
-    if (result) {
-        w->state = *result;
-    }
+    w->result = result;
     if (bytes) {
-        memcpy(w->batches, result->batches, bytes);
+        memcpy(w->batches, result.state.batches, bytes);
     }
     c->stats.bytes += bytes;
     STAILQ_INSERT_TAIL(&e->waiters, w, link);
@@ -125,10 +123,10 @@ void kshare_waiters_end(struct kshare_coord *c, struct kshare_waiters *all, int1
     for (struct kshare_waiter *w; (w = STAILQ_FIRST(all));) {
         STAILQ_REMOVE_HEAD(all, link);
         struct kshare_state_result *result = arena_zalloc(&c->frame.mem, sizeof(*result));
-        size_t bytes = bytes_of(w->state.batches_n);
+        size_t bytes = bytes_of(w->result.state.batches_n);
         result->error = error;
         if (!error) {
-            result->state = w->state;
+            *result = w->result;
             result->state.batches = memcpy(arena_alloc(&c->frame.mem, bytes), w->batches, bytes);
         }
         kframe_respond(&c->frame, w->request, result);

@@ -5,7 +5,8 @@
 // It is stricter than Kafka's in these ways, which keep records from being skipped, or from being
 // delivered after their acceptance:
 // - A READ or DELETE always waits for a record. A coordinator that has been replaced without
-//   knowing it cannot commit one, so it never confirms what is outdated.
+//   knowing it cannot commit one, so it never confirms what is outdated. So does a refusal
+//   for lack of an initialization, which its successor may have.
 // - An INITIALIZE with the present state epoch is a repetition, and does not reset the state.
 // - A WRITE needs exactly the present state epoch. A higher one is from a deleted group.
 // - A DELETE spares a state with a higher epoch, which belongs to a later group.
@@ -19,6 +20,7 @@ struct job {
     const struct kshare_state_request *q;
     struct slice name;
     struct kshare_entry *entry; // NULL: there is none
+    bool may_be_outdated;       // the refusal is wrong if another coordinator has taken over
 };
 
 static struct kshare_state_result failure(int16_t error, const char *message)
@@ -27,7 +29,7 @@ static struct kshare_state_result failure(int16_t error, const char *message)
 }
 
 // Returns the first reason to refuse the request, in Kafka's order.
-static struct kshare_state_result check(const struct job *j)
+static struct kshare_state_result check(struct job *j)
 {
     const struct kshare_state *s = &j->q->state;
     const struct kshare_entry *e = j->entry && j->entry->exists ? j->entry : NULL;
@@ -41,6 +43,7 @@ static struct kshare_state_result check(const struct job *j)
         return failure(KERR_INVALID_REQUEST, "an epoch is negative");
     }
     if (of_leader && !e) {
+        j->may_be_outdated = true;
         return failure(KERR_INVALID_REQUEST, "the share partition is not initialized");
     }
     if (of_leader && s->leader_epoch < e->fence) {
@@ -48,6 +51,7 @@ static struct kshare_state_result check(const struct job *j)
     }
     if ((writes && s->state_epoch != e->state_epoch) ||
         ((resets || deletes_older) && e && s->state_epoch < e->state_epoch)) {
+        j->may_be_outdated = s->state_epoch > e->state_epoch;
         return failure(KERR_FENCED_STATE_EPOCH, "the share partition has another state epoch");
     }
     if (j->request->refused) {
@@ -65,7 +69,7 @@ static struct kshare_state_result lack_of_memory(struct kshare_coord *c)
 }
 
 static struct kshare_state_result await(struct kshare_coord *c, const struct job *j,
-                                        const struct kshare_state *result)
+                                        struct kshare_state_result result)
 {
     kshare_entry_await(c, j->entry, j->request, result);
     kshare_coord_change(c, j->entry);
@@ -92,7 +96,7 @@ static struct kshare_state_result initialize(struct kshare_coord *c, struct job 
         e->needs_snapshot = true;
         e->created_ms = c->frame.wall.ms;
     }
-    return await(c, j, NULL);
+    return await(c, j, (struct kshare_state_result){0});
 }
 
 // Returns the offset from which the reader's log has none of the records that the state is about:
@@ -137,8 +141,7 @@ static struct kshare_state_result read_state(struct kshare_coord *c, struct job 
     }
     cut(c, e, end_of_known(e, &j->q->state));
     e->fence = e->leader_epoch = j->q->state.leader_epoch;
-    struct kshare_state state = kshare_entry_state(e);
-    return await(c, j, &state);
+    return await(c, j, (struct kshare_state_result){.state = kshare_entry_state(e)});
 }
 
 static struct kshare_state_result write_state(struct kshare_coord *c, struct job *j)
@@ -170,14 +173,25 @@ static struct kshare_state_result write_state(struct kshare_coord *c, struct job
     }
     e->start_offset = start;
     e->fence = e->leader_epoch = s->leader_epoch; // a leader keeps its state in its next epoch
-    return await(c, j, NULL);
+    return await(c, j, (struct kshare_state_result){0});
 }
 
 static struct kshare_state_result delete_state(struct kshare_coord *c, struct job *j)
 {
     j->entry = j->entry ? j->entry : kshare_entry_add(c, j->name, &j->q->key);
     kshare_entry_reset(c, j->entry, NULL);
-    return await(c, j, NULL);
+    return await(c, j, (struct kshare_state_result){0});
+}
+
+// The record only repeats the present state, or its absence.
+static struct kshare_state_result refuse_later(struct kshare_coord *c, struct job *j,
+                                               struct kshare_state_result refusal)
+{
+    if (!j->entry) {
+        j->entry = kshare_entry_add(c, j->name, &j->q->key);
+        kshare_entry_reset(c, j->entry, NULL);
+    }
+    return await(c, j, refusal);
 }
 
 static struct kshare_state_result summarize(struct kshare_coord *c, struct job *j)
@@ -207,7 +221,11 @@ void kshare_coord_on_request(struct kshare_coord *c, const struct kcoord_request
     j.entry = kshare_entry_find(c, j.name);
     struct kshare_state_result result = {.error = kframe_status(&c->frame, j.name)};
     result = result.error ? result : check(&j);
-    result = result.error ? result : verbs[j.q->verb](c, &j);
+    if (j.may_be_outdated) {
+        result = refuse_later(c, &j, result);
+    } else if (!result.error) {
+        result = verbs[j.q->verb](c, &j);
+    }
     if (result.error || j.q->verb == KSHARE_STATE_SUMMARY) {
         void *copy = arena_alloc(&c->frame.mem, sizeof(result));
         kframe_respond(&c->frame, r, memcpy(copy, &result, sizeof(result)));

@@ -99,8 +99,7 @@ static void on_response(struct world *w, struct call *call, const struct kshare_
     struct key *k = call->key;
     if (!k) {
         w->result = *r;
-    } else if (call->expected ||
-               (r->error != KERR_NOT_COORDINATOR && r->error != KERR_COORDINATOR_NOT_AVAILABLE)) {
+    } else if (r->error != KERR_NOT_COORDINATOR && r->error != KERR_COORDINATOR_NOT_AVAILABLE) {
         assert_int_equal(r->error, call->expected);
     }
     if (k && !r->error) {
@@ -403,6 +402,31 @@ static void test_writes_share_a_record(void **state)
     world_free(w);
 }
 
+// Asks a coordinator that has been replaced without knowing it, and so cannot commit.
+static int16_t ask_replaced(struct world *w, enum kshare_state_verb verb, struct kshare_state s)
+{
+    send(w, verb, 0, s);
+    step(w, (struct kcoord_event){.type = KCOORD_TICK});
+    end_write(w, &w->logs[w->keys[0].part], KERR_REQUEST_TIMED_OUT, false);
+    return w->result.error;
+}
+
+static void test_a_replaced_coordinator_denies_no_initialization(void **state)
+{
+    (void)state;
+    struct world *w = world_new(1, SIZE_MAX);
+    struct kshare_state first = {.state_epoch = 1}, second = {.state_epoch = 2};
+    assert_int_equal(ask_replaced(w, KSHARE_STATE_READ, first), KERR_COORDINATOR_NOT_AVAILABLE);
+    assert_int_equal(ask_replaced(w, KSHARE_STATE_WRITE, first), KERR_COORDINATOR_NOT_AVAILABLE);
+    assert_int_equal(ask(w, KSHARE_STATE_READ, 0, first), KERR_INVALID_REQUEST);
+    assert_int_equal(kshare_coord_stats(w->c).bytes, 0);
+
+    assert_int_equal(ask(w, KSHARE_STATE_INITIALIZE, 0, first), 0);
+    assert_int_equal(ask_replaced(w, KSHARE_STATE_WRITE, second), KERR_COORDINATOR_NOT_AVAILABLE);
+    assert_int_equal(ask(w, KSHARE_STATE_WRITE, 0, second), KERR_FENCED_STATE_EPOCH);
+    world_free(w);
+}
+
 // The log has epoch 0 from offset 0, epoch 3 from `start`, and ends at `end`.
 static struct kshare_state read_as(struct world *w, int32_t epoch, int64_t start, int64_t end)
 {
@@ -520,6 +544,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_beside_the_model),
         cmocka_unit_test(test_writes_share_a_record),
+        cmocka_unit_test(test_a_replaced_coordinator_denies_no_initialization),
         cmocka_unit_test(test_a_new_leader_cuts_the_state_where_its_log_differs),
         cmocka_unit_test(test_deleted_topics),
         cmocka_unit_test(test_limits),
