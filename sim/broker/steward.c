@@ -14,6 +14,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "broker/replica/replica.h"
 #include "broker/share/kshare.h"
 #include "sim/broker/user.h"
 
@@ -226,6 +227,18 @@ static void end_chore(struct steward *s)
     }
 }
 
+// A coordinator that does not know of its successor still has the members that have left since.
+static bool is_deposed(struct user *u)
+{
+    const struct topic *t = truth_topic(&u->cluster->truth, "__consumer_offsets");
+    bool is = false;
+    for (int32_t i = 0; i < t->partitions_n; i++) {
+        const struct kreplica *r = t->partitions[i].replicas[u->broker].open;
+        is |= r && r->core.role == KPART_LEADER && !truth_leads(&t->partitions[i], u->broker);
+    }
+    return is;
+}
+
 static void on_answer(struct user *u, int16_t key, const void *answer)
 {
     struct steward *s = (struct steward *)u;
@@ -233,6 +246,7 @@ static void on_answer(struct user *u, int16_t key, const void *answer)
         take_fetch(s, answer);
     } else if (s->chore < CHANGE_LATE || s->chore == LEAVE) {
         int16_t error = take_order(s, key, answer);
+        error = error == KERR_NON_EMPTY_GROUP && is_deposed(u) ? KERR_NOT_COORDINATOR : error;
         bool was_done = // by an earlier attempt, or by the end of the member's session
             (s->chore == DELETE || s->chore == LEAVE) &&
             (error == KERR_GROUP_ID_NOT_FOUND || error == KERR_UNKNOWN_MEMBER_ID ||
