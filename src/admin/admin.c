@@ -9,7 +9,7 @@
 #include "admin/console_talk.h"
 #include "admin/guard.h"
 #include "admin/health.h"
-#include "admin/json.h"
+#include "base/json.h"
 #include "base/prometheus.h"
 #include "limits.h"
 

@@ -3,8 +3,8 @@
 // The commands of the admin server that describe the ensemble.
 #pragma once
 
-#include "admin/json.h"
 #include "admin/view.h"
+#include "base/json.h"
 
 void command_put_leader(struct json *j, const struct admin_view *v);
 void command_put_observers(struct json *j, const struct admin_view *v);

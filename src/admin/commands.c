@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "admin/command_members.h"
-#include "admin/json.h"
+#include "base/json.h"
 #include "http/http_head.h"
 
 struct answer {

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "admin/json.h"
+#include "base/json.h"
 #include "config/address.h"
 #include "serve/auth.h"
 #include "tree/read.h"

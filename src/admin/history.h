@@ -4,7 +4,7 @@
 // console. So a page that was just opened shows the past, too.
 #pragma once
 
-#include "admin/json.h"
+#include "base/json.h"
 #include "serve/stats.h"
 
 enum { HISTORY_SECONDS = 600 };

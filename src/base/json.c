@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "admin/json.h"
+#include "base/json.h"
 
+#include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -73,8 +74,16 @@ static void put_string(struct buf *b, struct slice s)
     buf_put_u8(b, '"');
 }
 
+static void put_layout(struct json *j, const char *compact, const char *pretty)
+{
+    buf_put_slice(j->b, slice_str(j->compact ? compact : pretty));
+}
+
 static void new_line(struct json *j)
 {
+    if (j->compact) {
+        return;
+    }
     buf_put_u8(j->b, '\n');
     for (int i = 0; i < j->depth; i++) {
         buf_put(j->b, "  ", 2);
@@ -88,7 +97,7 @@ void json_key(struct json *j, struct slice key)
     }
     new_line(j);
     put_string(j->b, key);
-    buf_put(j->b, " : ", 3);
+    put_layout(j, ":", " : ");
     j->follows = false;
 }
 
@@ -98,7 +107,7 @@ static void begin(struct json *j, const char *key)
     if (key) {
         json_key(j, slice_str(key));
     } else if (j->arrays & 1) {
-        buf_put_slice(j->b, j->follows ? SLICE_LIT(", ") : SLICE_LIT(" "));
+        put_layout(j, j->follows ? "," : "", j->follows ? ", " : " ");
     }
     j->follows = true;
 }
@@ -125,7 +134,7 @@ void json_object_end(struct json *j)
         new_line(j);
         buf_put_u8(j->b, '}');
     } else {
-        buf_put(j->b, " }", 2);
+        put_layout(j, "}", " }");
     }
     j->follows = true;
 }
@@ -137,7 +146,7 @@ void json_begin_array(struct json *j, const char *key)
 
 void json_array_end(struct json *j)
 {
-    buf_put(j->b, " ]", 2);
+    put_layout(j, "]", " ]");
     j->arrays >>= 1;
     j->follows = true;
 }
@@ -158,6 +167,34 @@ void json_int(struct json *j, const char *key, int64_t v)
     buf_put(j->b, text + at, sizeof(text) - at);
 }
 
+void json_ints(struct json *j, const char *key, const int32_t *v, size_t n)
+{
+    json_begin_array(j, key);
+    for (size_t i = 0; i < n; i++) {
+        json_int(j, NULL, v[i]);
+    }
+    json_array_end(j);
+}
+
+void json_int_or_null(struct json *j, const char *key, int64_t v)
+{
+    if (v < 0) {
+        json_put_null(j, key);
+    } else {
+        json_int(j, key, v);
+    }
+}
+
+void json_double(struct json *j, const char *key, double v)
+{
+    if (isfinite(v)) {
+        begin(j, key);
+        buf_fmt(j->b, "%.15g", v);
+    } else {
+        json_put_null(j, key);
+    }
+}
+
 void json_bool(struct json *j, const char *key, bool v)
 {
     begin(j, key);
@@ -174,6 +211,15 @@ void json_text(struct json *j, const char *key, struct slice text)
 {
     begin(j, key);
     put_string(j->b, text);
+}
+
+void json_text_or_null(struct json *j, const char *key, struct slice text)
+{
+    if (slice_is_null(text)) {
+        json_put_null(j, key);
+    } else {
+        json_text(j, key, text);
+    }
 }
 
 void json_fmt(struct json *j, const char *key, const char *fmt, ...)
