@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kown_client: a client of a Kafka cluster with an event loop of its own, for a program that
+// is not a broker. The loop runs only inside kown_client_run().
+#pragma once
+
+#include "broker/client/client.h"
+
+struct kown_client_options {
+    const char *bootstrap;       // "host:port,..."; NULL: bootstrap.servers, or localhost:9092
+    const char *file;            // client.properties; NULL: none
+    const char *const *settings; // "key=value", which override the file
+    size_t settings_n;
+    int32_t timeout_ms; // 0: default.api.timeout.ms, or 15 s
+};
+
+struct kown_client;
+
+// Reads the settings, certificates and keys, and does not connect yet. `warnings` gets whole lines.
+// NULL: `why` has the reason.
+struct kown_client *kown_client_new(const struct kown_client_options *o, struct buf *warnings,
+                                    struct buf *why);
+void kown_client_free(struct kown_client **c); // after ktask_fini() of all tasks; *c may be NULL
+struct kclient *kown_client_get(struct kown_client *c);
+// Runs the loop until *is_done, such as that of a task. False: SIGINT or SIGTERM has come first.
+// The tasks then still run, and the loop can be run again.
+must_check bool kown_client_run(struct kown_client *c, const bool *is_done);
