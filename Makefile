@@ -92,9 +92,11 @@ $(BUILD)/$(1)/obj/%.o: %.c tools/flags.mk | $(BUILD)/.deps-$(if $(filter pic,$(1
 endef
 $(foreach f,rel pic san fuzz,$(eval $(call flavour_rules,$(f))))
 
-# The files of the web console are part of this object.
-$(foreach f,rel san fuzz,$(BUILD)/$(f)/obj/src/admin/console_files.o): \
-    $(wildcard src/admin/console/*)
+# The files of the web consoles are part of these objects.
+embedder = $(foreach f,rel san fuzz,$(BUILD)/$(f)/obj/$(1).o)
+$(call embedder,src/web/files): $(wildcard src/web/*.js src/web/*.css)
+$(call embedder,src/admin/console_files): $(wildcard src/admin/console/*)
+$(call embedder,broker/console/page): $(wildcard broker/console/page/*)
 
 # $(1): flavour, $(2): folder. The folder itself is a prerequisite: its modification time changes
 # when a file is added or removed, and then the archive is rebuilt. The path is written as ./folder,

@@ -12,6 +12,7 @@
 #include "base/json.h"
 #include "base/prometheus.h"
 #include "limits.h"
+#include "web/files.h"
 
 static const char json_type[] = "application/json";
 
@@ -308,13 +309,6 @@ static bool serve_monitoring(const struct admin_view *v, const struct http_reque
 
 // ---- the console --------------------------------------------------------------------------------
 
-// Only the console's own files and answers, and no other page may show this one.
-static const char console_fields[] =
-    "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; "
-    "connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; "
-    "frame-ancestors 'none'\r\nReferrer-Policy: no-referrer\r\n"
-    "Cross-Origin-Resource-Policy: same-origin\r\n";
-
 // A form or an image of a foreign page cannot send the field X-Reeve-Console.
 static void change_data(const struct admin_view *v, const struct http_request *r, struct slice what,
                         struct admin_reply *reply)
@@ -346,7 +340,7 @@ static void serve_console(const struct admin *a, const struct admin_view *v,
                           struct admin_reply *reply)
 {
     struct slice what = below(r->path, "/console/api"), content;
-    buf_put(&reply->extra, console_fields, sizeof(console_fields) - 1);
+    buf_put(&reply->extra, WEB_FIELDS, sizeof(WEB_FIELDS) - 1);
     if (what.p && r->method == HTTP_POST) {
         change_data(v, r, what, reply);
     } else if (what.p) {

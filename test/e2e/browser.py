@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A real browser without a window: Chromium, driven through chromedriver's WebDriver protocol."""
+import base64
 import json
 import os
 import shutil
@@ -65,6 +66,26 @@ class Browser:
     def wait(self, expression, what=None):
         """Waits until an expression is true in the page, and returns its value."""
         return harness.poll_until(lambda: self.run(f"return {expression}"), 15, what or expression)
+
+    def press(self, text, within="body"):
+        """Clicks the visible button, link or label with this text, as soon as there is one."""
+        self.wait(f"""[...document.querySelectorAll({json.dumps(within)} + " :is(button, a, label)")]
+            .filter((e) => e.textContent === {json.dumps(text)} && e.checkVisibility() && !e.disabled)
+            .slice(0, 1).map((e) => e.click()).length""", f"something to press: {text}")
+
+    def type(self, selector, keys):
+        """Sends keys to an element, as a keyboard does."""
+        self.wait(f"!!document.querySelector({json.dumps(selector)})")
+        found = self.call("/element", {"using": "css selector", "value": selector})
+        self.call(f"/element/{next(iter(found.values()))}/value", {"text": keys})
+
+    def resize(self, width, height):
+        self.call("/goog/cdp/execute", {"cmd": "Emulation.setDeviceMetricsOverride", "params": {
+            "width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}})
+
+    def screenshot(self):
+        """The window as a PNG file."""
+        return base64.b64decode(self.call("/screenshot"))
 
     def log(self):
         return [line["message"] for line in self.call("/se/log", {"type": "browser"})]

@@ -93,13 +93,6 @@ def page(console, tmp_path):
     b.close()
 
 
-PRESS = """
-const button = [...document.querySelectorAll(arguments[0] + " button")]
-    .find((b) => b.textContent === arguments[1]);
-button.click();
-"""
-
-
 def test_in_a_browser(console, page):
     """Stored names and data are shown as text, and data can be changed."""
     name = "<img src=x onerror=document.title='evil'>"
@@ -119,10 +112,10 @@ def test_in_a_browser(console, page):
     page.wait("document.querySelector('#node pre.hex')?.textContent.startsWith('000000  00 01')")
 
     page.run("location.hash = '#/data/page'")
-    page.wait("document.querySelector('#node h3')?.textContent === 'Data: none'")
-    page.run(PRESS, "#node", "Edit")
+    page.wait("document.querySelector('#node h3')?.textContent === 'Data: empty'")
+    page.press("Edit", "#node")
     page.run("document.querySelector('#dialog textarea').value = 'from the page'")
-    page.run(PRESS, "#dialog", "Save")
+    page.press("Save", "#dialog")
     page.wait("document.querySelector('#node pre')?.textContent === 'from the page'")
     with zk.Conn(console.server.port) as c:
         assert c.get("/page")[0] == b"from the page"
@@ -130,7 +123,8 @@ def test_in_a_browser(console, page):
     page.wait("document.querySelector('#node pre')?.textContent === 'from a client'")
 
     page.run("document.querySelector('[data-view=connections]').click()")
-    page.wait("document.querySelector('#connections thead th')")
+    with zk.Conn(console.server.port):
+        page.wait("document.querySelector('#connections tbody td')")
     assert "Reeve" in page.run("return document.title")
     assert page.log() == []
 
@@ -146,3 +140,26 @@ def test_long_names_and_times_keep_to_one_line(console, page):
     assert page.wait(f"{row}?.title") == name
     assert page.run(f"return {row}.offsetHeight") < 30
     assert page.run("return document.documentElement.scrollWidth <= window.innerWidth")
+
+
+def test_many_children_and_much_data_are_shown_in_parts(console, page):
+    with zk.Conn(console.server.port) as c:
+        c.create("/many", b"some words \x1b" * 83000)
+        c.create("/exact", b'{"id":9007199254740993,"id":[]}')
+        for first in range(0, 10000, 1000):
+            c.multi([(zk.CREATE, zk.create_request(f"/many/{first + i}")) for i in range(1000)])
+    page.run("location.hash = '#/data/many'")
+    children = "document.querySelectorAll('[aria-selected=true] [role=treeitem]').length"
+    for n in (1000, 4000):
+        page.wait(f"{children} === {n}")
+        page.press("Show more", "#tree")
+    page.wait(f"{children} === 10000 && !document.querySelector('#tree .more')")
+    shown = "document.querySelector('#node pre').textContent.length"
+    assert page.run(f"return {shown}") < 100000
+    assert page.run("return document.querySelectorAll('#node *').length") < 3000
+    page.press("Show more", "#node")
+    assert page.run(f"return {shown}") > 100000
+    page.run("location.hash = '#/data/exact'")
+    page.wait("document.querySelector('#node .json-key')")
+    assert page.run("return document.querySelector('#node pre').textContent") == \
+        '{\n  "id": 9007199254740993,\n  "id": []\n}'

@@ -2,10 +2,18 @@
 //
 // The view of the data: the tree on one side, the chosen node on the other.
 
-import { Refusal, age, ask, bytes, count, dialog, el, link, safe } from "/console/console.js";
+import {
+  $, Refusal, age, ask, button, compareNames, count, dialog, el, label, save, shorten, terms, visible,
+} from "/console/ui.js";
+import { asText, viewer } from "/console/viewer.js";
 
-const SHOWN = 65536; // bytes of data that are shown at first
-const $ = (id) => document.getElementById(id);
+const EDIT_MAX = 65536; // bytes; a browser edits longer texts only slowly
+const SKIP_MAX = 100000; // the server lists no children beyond this number
+
+// The address of a node in this page.
+export function link(path) {
+  return `#/data${path.split("/").map(encodeURIComponent).join("/")}`;
+}
 
 const errors = {
   NONODE: "This node does not exist.",
@@ -42,13 +50,15 @@ const parent = (path) => path.slice(0, path.lastIndexOf("/")) || "/";
 // ---- the tree
 
 const items = new Map(); // path -> its <li>
+const wanted = new Map(); // path -> how many children the user has asked to see
 let chosen = null;
 
 function makeItem(path, name, child) {
-  const row = el("div", { className: "row", title: safe(name).textContent }, safe(name),
+  const row = el("div", { className: "row", title: visible(shorten(name, 1000)) }, label(name, 100),
     child.children && path !== "/" ? el("small", {}, count(child.children)) : null);
   const li = el("li", { role: "treeitem", tabIndex: -1, className: child.ephemeral ? "ephemeral" : "" }, row);
   li.path = path;
+  li.ariaSelected = path === chosen?.path ? "true" : null;
   if (child.children) li.setAttribute("aria-expanded", "false");
   row.addEventListener("click", (e) => {
     if (e.offsetX < 20 && child.children && e.target === row) toggle(li);
@@ -67,14 +77,20 @@ function fill(li, node) {
   const open = new Set([...li.querySelectorAll('[aria-expanded="true"]')].map((x) => x.path));
   const focused = li.contains(document.activeElement) && document.activeElement.path;
   forget(li);
-  const names = node.children.sort((a, b) => a.name.localeCompare(b.name, undefined, { numeric: true }));
-  const list = el("ul", { role: "group" },
-    ...names.map((c) => makeItem(join(node.path, c.name), c.name, c)));
+  const names = node.children.sort((a, b) => compareNames(a.name, b.name));
+  const list = el("ul", { role: "group" });
+  for (const c of names) list.append(makeItem(join(node.path, c.name), c.name, c));
   const left = node.stat.num_children - names.length;
   if (left > 0) {
-    list.append(el("li", { className: "more", role: "none" }, `and ${count(left)} more: enter a path above`));
+    const more = () => {
+      wanted.set(li.path, Math.min(names.length * 4, SKIP_MAX));
+      expand(li);
+    };
+    list.append(el("li", { className: "more", role: "none" }, `and ${count(left)} more `,
+      names.length < SKIP_MAX ? button("Show more", more) : "(enter a path above)"));
   }
   li.append(list);
+  li.pzxid = node.stat.pzxid;
   li.setAttribute("aria-expanded", "true");
   for (const path of open) if (items.has(path)) expand(items.get(path));
   items.get(focused)?.focus();
@@ -82,13 +98,22 @@ function fill(li, node) {
 
 async function expand(li) {
   try {
-    fill(li, await (await ask("node", { path: li.path })).json());
+    const page = async (skip) => (await ask("node", { path: li.path, skip })).json();
+    const node = await page(0), most = Math.min(wanted.get(li.path) ?? 0, node.stat.num_children);
+    const children = new Map(node.children.map((c) => [c.name, c])); // pages overlap if the node changes meanwhile
+    for (let skip = children.size, got = skip; got && skip < most; skip += got) {
+      const next = (await page(skip)).children;
+      for (const c of next) children.set(c.name, c);
+      got = next.length;
+    }
+    fill(li, { ...node, children: [...children.values()] });
   } catch { /* the node itself says why, when it is chosen */ }
 }
 
 async function toggle(li) {
   if (li.getAttribute("aria-expanded") === "true") {
     forget(li);
+    wanted.delete(li.path);
     li.setAttribute("aria-expanded", "false");
   } else {
     await expand(li);
@@ -120,7 +145,7 @@ async function reveal(path) {
 
 function onKey(event) {
   const li = event.target.closest("li");
-  if (!li?.path) return;
+  if (!li?.path) return; // the button for more children
   const all = [...$("tree").querySelectorAll('li[role="treeitem"]')], at = all.indexOf(li);
   const open = li.getAttribute("aria-expanded");
   const go = {
@@ -139,62 +164,13 @@ function onKey(event) {
   }
 }
 
-// ---- the data of a node
-
-function asText(data) {
-  try {
-    const text = new TextDecoder("utf-8", { fatal: true }).decode(data);
-    const strange = (text.match(/[\u0000-\u0008\u000e-\u001f]/g) ?? []).length;
-    return strange > text.length / 20 ? null : text;
-  } catch {
-    return null;
-  }
-}
-
-function hex(data) {
-  const lines = [];
-  for (let at = 0; at < Math.min(data.length, 16384); at += 16) {
-    const row = [...data.subarray(at, at + 16)];
-    const codes = row.map((b) => b.toString(16).padStart(2, "0")).join(" ").padEnd(48);
-    const letters = row.map((b) => b > 31 && b < 127 ? String.fromCharCode(b) : "·").join("");
-    lines.push(`${at.toString(16).padStart(6, "0")}  ${codes} ${letters}`);
-  }
-  return lines.join("\n");
-}
-
-function pretty(text) {
-  try {
-    return /^\s*[[{]/.test(text) ? JSON.stringify(JSON.parse(text), null, 2) : text;
-  } catch {
-    return text;
-  }
-}
-
-function showBytes(node, data) {
-  const length = node.stat.data_length;
-  // The last character of a part may be cut.
-  const text = asText(data) ?? (data.length < length ? asText(data.subarray(0, -3)) : null);
-  const box = text === null ? el("pre", { className: "hex" }, hex(data)) : safe(pretty(text), "pre");
-  const part = data.length < length ? `, the first ${bytes(data.length)} of ${bytes(length)}` : `, ${bytes(length)}`;
-  const kind = length === 0 ? "none" : (text === null ? "binary" : "text") + part;
-  box.tabIndex = 0;
-  return [el("h3", {}, `Data: ${kind}`), length ? box : null, text];
-}
-
-async function download(path) {
-  const blob = await (await ask("data", { path })).blob();
-  const a = el("a", { href: URL.createObjectURL(blob), download: path.split("/").pop() || "root" });
-  a.click();
-  setTimeout(() => URL.revokeObjectURL(a.href), 10000);
-}
-
 // ---- changes
 
 const aclHelp = "Access: scheme:id:rights, separated by commas. Rights are c, d, r, w, a. " +
   "auth::cdrwa stands for the logged-in user.";
 
 function edit(node, text) {
-  dialog(`Data of ${node.path}`, [
+  dialog(["Data of ", label(node.path, 44)], [
     el("label", {}, "Text", el("textarea", { name: "text", value: text, spellcheck: false })),
   ], "Save", async (fields) => {
     await change("set", { path: node.path, version: node.stat.version }, fields.text.replace(/\r\n/g, "\n"));
@@ -203,22 +179,22 @@ function edit(node, text) {
 }
 
 function create(node) {
-  dialog(`New node below ${node.path}`, [
+  dialog(["New node below ", label(node.path, 44)], [
     el("label", {}, "Name", el("input", { name: "name", required: true, autocomplete: "off" })),
     el("label", {}, "Text", el("textarea", { name: "text", spellcheck: false })),
     el("label", {}, aclHelp, el("input", { name: "acl", value: "world:anyone:cdrwa" })),
     el("label", {}, el("input", { type: "checkbox", name: "sequential" }), "with a number behind the name"),
   ], "Create", async (fields) => {
-    const wanted = { path: join(node.path, fields.name), acl: fields.acl };
-    if (fields.sequential) wanted.sequential = 1;
-    const made = await change("create", wanted, fields.text.replace(/\r\n/g, "\n"));
+    const child = { path: join(node.path, fields.name), acl: fields.acl };
+    if (fields.sequential) child.sequential = 1;
+    const made = await change("create", child, fields.text.replace(/\r\n/g, "\n"));
     await expand(items.get(node.path) ?? items.get("/"));
     location.hash = link(made.path);
   });
 }
 
 function editAcl(node) {
-  dialog(`Access to ${node.path}`, [
+  dialog(["Access to ", label(node.path, 44)], [
     el("label", {}, aclHelp, el("input", { name: "acl", value: node.acl.join(",") })),
   ], "Save", async ({ acl }) => {
     await change("acl", { path: node.path, version: node.stat.aversion, acl });
@@ -227,7 +203,7 @@ function editAcl(node) {
 }
 
 function remove(node) {
-  dialog(`Delete ${node.path}?`, [
+  dialog(["Delete ", label(node.path, 44), "?"], [
     el("p", {}, "This cannot be undone."),
   ], "Delete", async () => {
     await change("delete", { path: node.path, version: node.stat.version });
@@ -245,7 +221,7 @@ function crumbs(path) {
   path.split("/").filter(Boolean).forEach((name, i) => {
     at += `/${name}`;
     const a = el("a", { href: link(at) });
-    a.append(safe(name));
+    a.append(label(name, 60));
     h2.append(i ? "/" : "", a);
   });
   return h2;
@@ -259,22 +235,14 @@ function showStat(s, watches) {
     ["Children", count(s.num_children)], ["Watches here", watches < 0 ? "–" : count(watches)],
     ["Created at zxid", s.czxid], ["Changed at zxid", s.mzxid]];
   if (s.owner !== "0x0") rows.push(["Session that owns it", s.owner]);
-  return el("dl", { className: "stat" },
-    ...rows.map(([k, v]) => el("div", {}, el("dt", {}, k), el("dd", {}, v instanceof Node ? v : `${v}`))));
-}
-
-function tool(name, act, kind = "") {
-  return el("button", {
-    type: "button", className: kind,
-    onclick: () => Promise.resolve(act()).catch((e) => dialog("That did not work", [explain(e)], "Close", () => {})),
-  }, name);
+  return el("dl", { className: "stat" }, terms(rows));
 }
 
 async function show(path) {
   let node, data = new Uint8Array(0), refused = null;
   try {
     node = await (await ask("node", { path })).json();
-    data = new Uint8Array(await (await ask("data", { path, max: SHOWN })).arrayBuffer());
+    data = new Uint8Array(await (await ask("data", { path })).arrayBuffer());
   } catch (e) {
     refused = explain(e);
   }
@@ -285,19 +253,21 @@ async function show(path) {
     return;
   }
   chosen.seen = JSON.stringify([node.stat, node.acl]);
-  const [title, box, text] = showBytes(node, data);
-  const whole = data.length === node.stat.data_length;
+  const text = !refused && data.length <= EDIT_MAX ? asText(data) : null;
   const tools = el("div", { className: "tools" },
-    !refused && whole && text !== null ? tool("Edit", () => edit(node, text)) : null,
-    !refused && node.stat.data_length ? tool("Download", () => download(path)) : null,
-    tool("New child", () => create(node)),
-    node.acl ? tool("Access", () => editAcl(node)) : null,
-    path === "/" ? null : tool("Delete", () => remove(node), "danger"));
-  $("node").replaceChildren(el("header", {}, crumbs(path), tools),
-    ...refused ? [el("p", { className: "error" }, refused)] : [title, box].filter(Boolean),
+    text !== null && button("Edit", () => edit(node, text)),
+    data.length > 0 && button("Download", () => save(data, path.split("/").pop() || "root")),
+    button("New child", () => create(node)),
+    node.acl && button("Access", () => editAcl(node)),
+    path !== "/" && button("Delete", () => remove(node), "danger"));
+  // What the user has chosen in the viewer stays, unless the data have changed.
+  const version = refused ?? node.stat.mzxid;
+  if (chosen.version !== version) chosen.viewer = refused ? el("p", { className: "error" }, refused) : viewer("Data", data);
+  chosen.version = version;
+  $("node").replaceChildren(el("header", {}, crumbs(path), tools), chosen.viewer,
     el("h3", {}, "State"), showStat(node.stat, node.watches),
     el("h3", {}, "Access"),
-    el("ul", { className: "mono" }, ...(node.acl ?? ["not shown to you"]).map((a) => safe(a, "li"))));
+    el("ul", { className: "mono" }, (node.acl ?? ["not shown to you"]).map((a) => el("li", {}, label(a, 200)))));
 }
 
 // ---- for console.js
@@ -324,7 +294,7 @@ export async function refreshData(again) {
     const node = await (await ask("node", { path })).json();
     if (path !== chosen.path || JSON.stringify([node.stat, node.acl]) === seen) return;
     const li = items.get(path);
-    if (li?.getAttribute("aria-expanded") === "true") fill(li, node);
+    if (li?.getAttribute("aria-expanded") === "true" && node.stat.pzxid !== li.pzxid) await expand(li);
     if (!$("dialog").open) await show(path);
   } catch (e) {
     if (e instanceof Refusal) await show(path);

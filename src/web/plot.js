@@ -3,9 +3,8 @@
 // A plot of one or two series over the last minutes. All plots share the time under the pointer, so that one
 // moment can be compared in all of them.
 
-import { el } from "/console/console.js";
+import { el } from "/console/ui.js";
 
-const plots = [];
 let pointed = null; // time in ms, or null
 
 // The next number above v of the form 1, 2 or 5 times a power of ten.
@@ -16,9 +15,10 @@ function ceiling(v) {
 
 export class Plot {
   // series: [{name, at}], where `at` is the position in a sample. least: the smallest top of the scale.
-  constructor(title, series, format, least = 1) {
-    Object.assign(this, { title, series, format, least, samples: [], seconds: 180 });
-    this.canvas = el("canvas", { role: "img" });
+  // A line is broken where two samples are more than `gap_ms` apart.
+  constructor(title, series, format, least = 1, gap_ms = 3500) {
+    Object.assign(this, { title, series, format, least, gap_ms, samples: [], seconds: 180 });
+    this.canvas = el("canvas", { role: "img", plot: this });
     this.values = series.map(() => el("b", {}, "–"));
     const keys = series.map((s, i) =>
       el("span", { className: "key" }, el("i", { className: "ab"[i] }),
@@ -28,7 +28,6 @@ export class Plot {
     this.canvas.addEventListener("pointermove", (e) => this.point(e));
     this.canvas.addEventListener("pointerleave", () => { pointed = null; drawAll(); });
     new ResizeObserver(() => this.draw()).observe(this.canvas);
-    plots.push(this);
   }
 
   point(event) {
@@ -55,7 +54,7 @@ export class Plot {
     const c = canvas.getContext("2d");
     c.scale(scale, scale);
     const end = this.samples.at(-1)[0], begin = end - seconds * 1000;
-    const seen = this.samples.filter((s) => s[0] >= begin - 1500);
+    const seen = this.samples.filter((s) => s[0] >= begin - this.gap_ms);
     const top = ceiling(Math.max(this.least, ...seen.flatMap((s) => this.series.map((x) => s[x.at]))));
     const view = {
       x: (t) => (t - begin) / (end - begin) * width,
@@ -83,20 +82,16 @@ export class Plot {
   }
 
   line(c, view, seen, at, colour) {
-    c.beginPath();
-    seen.forEach((s, i) => {
-      const gap = i && s[0] - seen[i - 1][0] > 3500; // the server did not run
-      c[i && !gap ? "lineTo" : "moveTo"](view.x(s[0]), view.y(s[at]));
-    });
-    c.strokeStyle = colour;
-    c.lineWidth = 1.6;
-    c.lineJoin = "round";
-    c.stroke();
-    if (seen.length > 1) {
-      c.lineTo(view.x(seen.at(-1)[0]), view.y(0));
-      c.lineTo(view.x(seen[0][0]), view.y(0));
+    Object.assign(c, { strokeStyle: colour, fillStyle: colour, lineWidth: 1.6, lineJoin: "round", lineCap: "round" });
+    for (let from = 0, to = 1; from < seen.length; from = to++) {
+      while (to < seen.length && seen[to][0] - seen[to - 1][0] <= this.gap_ms) to++;
+      c.beginPath();
+      c.moveTo(view.x(seen[from][0]), view.y(seen[from][at]));
+      for (const s of seen.slice(from, to)) c.lineTo(view.x(s[0]), view.y(s[at]));
+      c.stroke();
+      c.lineTo(view.x(seen[to - 1][0]), view.y(0));
+      c.lineTo(view.x(seen[from][0]), view.y(0));
       c.globalAlpha = 0.1;
-      c.fillStyle = colour;
       c.fill();
       c.globalAlpha = 1;
     }
@@ -116,6 +111,8 @@ export class Plot {
   }
 }
 
-export function drawAll() {
-  for (const p of plots) p.draw();
+function drawAll() {
+  for (const canvas of document.querySelectorAll(".plot canvas")) canvas.plot.draw();
 }
+
+document.addEventListener("theme", drawAll);
