@@ -18,6 +18,7 @@
 #include "os/env_uv.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -376,6 +377,36 @@ void env_uv_run(struct env *env, const struct env_uv_user *user)
         user->turn(user->ctx);
     }
     signal_stop(e);
+    e->user = NULL;
+}
+
+// How long the loop may sleep, at most timeout_ms.
+static int sleep_ms(struct env_uv *e, int timeout_ms)
+{
+    uv_update_time(&e->loop);
+    int own_ms = e->loop_due || !TAILQ_EMPTY(&e->gone) ? 0 : uv_backend_timeout(&e->loop);
+    return timeout_ms < 0 || (own_ms >= 0 && own_ms < timeout_ms) ? own_ms : timeout_ms;
+}
+
+void env_uv_round(struct env *env, const struct env_uv_user *user, struct pollfd *fds, size_t n,
+                  int timeout_ms)
+{
+    struct env_uv *e = env_uv_of(env);
+    must(!e->pool);
+    must(n <= ENV_UV_ROUND_FDS_MAX);
+    struct pollfd all[ENV_UV_ROUND_FDS_MAX + 1];
+    for (size_t i = 0; i < n; i++) {
+        all[i] = (struct pollfd){.fd = fds[i].fd, .events = fds[i].events};
+    }
+    all[n] = (struct pollfd){.fd = e->poller.fd, .events = POLLIN};
+    e->user = user;
+    bool is_ready = poll(all, n + 1, sleep_ms(e, timeout_ms)) > 0;
+    for (size_t i = 0; i < n; i++) {
+        fds[i].revents = is_ready ? all[i].revents : 0;
+    }
+    env_uv_poll(e, false);
+    env_uv_refresh_clock(e);
+    user->turn(user->ctx);
     e->user = NULL;
 }
 
