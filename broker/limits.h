@@ -169,6 +169,9 @@ enum {
     KLIMIT_OFFSETS_BYTES = 1 << 30,
     // Of the offsets that open transactions have committed to one partition of __consumer_offsets.
     KLIMIT_OPEN_OFFSETS_BYTES = 16 << 20,
+    // Pairs of a group and a topic whose lag a broker's /metrics shows, and the id of such a group.
+    KLIMIT_LAG_SERIES = 10000,
+    KLIMIT_LAG_GROUP_ID_BYTES = 255,
     // Of transactional ids, each about 350 bytes and 30 for each partition of its transaction.
     KLIMIT_TRANSACTIONS_BYTES = 1 << 30,
     // To match the pattern of ListTransactions with all ids, about 50 ms. A usual pattern takes a

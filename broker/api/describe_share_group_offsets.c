@@ -6,8 +6,7 @@
 // - The leaders of the partitions have the end offsets, from which the lag follows.
 #include "broker/api/handlers.h"
 #include "broker/coord_runtime/coordinators.h"
-#include "broker/coord_runtime/end_offsets.h"
-#include "broker/coord_runtime/share_task.h"
+#include "broker/coord_runtime/lag.h"
 
 // The items of `task`, the parts of `ends` and `places` have the same indexes.
 struct job {
@@ -28,10 +27,7 @@ static void on_ends(struct kend_offsets *op)
         struct describe_share_group_offsets_response_partition *to = j->places[i];
         to->start_offset = is->error ? -1 : is->state.start_offset;
         to->leader_epoch = is->error ? 0 : is->state.leader_epoch;
-        if (op->parts[i].end >= 0 && to->start_offset >= 0 && is->state.complete_count >= 0) {
-            int64_t left = op->parts[i].end - to->start_offset;
-            to->lag = left > is->state.complete_count ? left - is->state.complete_count : 0;
-        }
+        to->lag = klag_of_share(is, op->parts[i].end);
     }
     krequest_respond(j->r, j->out);
 }

@@ -14,6 +14,7 @@ static bool may_read(void *owner, struct slice topic)
 static void respond(struct kfetch *f, const struct fetch_response *response)
 {
     struct krequest *r = f->owner;
+    r->waited_ns = f->waited_ns;
     r->files = f->files;
     r->files_n = f->files_n;
     struct fetch_response out = *response;

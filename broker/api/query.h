@@ -23,6 +23,7 @@ struct kquorum_port {
     // For metrics. A node that is only a broker has them from the last controller that it asked.
     _Atomic int32_t leader; // -1: none
     _Atomic int32_t epoch, voters;
+    _Atomic int32_t live_voters; // that lead or have caught up; 0: this node does not lead
     _Atomic bool has_vote;
     // For metrics, too: the node's own struct kauth_counts on that loop.
     _Atomic uint64_t failed_logins, failed_fetches;

@@ -16,6 +16,7 @@ static bool may_read(void *owner, struct slice topic)
 static void respond_to_fetch(struct kshare_fetch *f, struct share_fetch_response *out)
 {
     struct krequest *r = f->owner;
+    r->waited_ns = f->waited_ns;
     r->files = f->files;
     r->files_n = f->files_n;
     kredirect_sharer(r->handlers, r, out);

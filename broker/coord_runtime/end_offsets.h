@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct kend_offsets: an operation that asks the leaders of partitions where their logs end, for
-// the lag of share groups. It does not retry. Kafka: PartitionMetadataClient.
+// the lag of groups. It does not retry. Kafka: PartitionMetadataClient.
 #pragma once
 
 #include "base/arena.h"

@@ -51,6 +51,10 @@ void kcoordinator_init(struct kcoordinators *rt, struct kcoordinator *c,
 void kcoordinator_fini(struct kcoordinator *c); // the caller frees the core
 void kcoordinator_run(struct kcoordinator *c);  // ends a round
 bool kcoordinator_writes_to(const struct kcoordinator *c, int32_t partition); // at present
+static inline bool kcoordinator_is_loading(const struct kcoordinator *c)
+{
+    return !LIST_EMPTY(&c->loads);
+}
 void kcoordinator_step(struct kcoordinator *c, struct kcoord_event ev);
 // Returns the response if the coordinator has it at once. Otherwise it returns NULL, and `done`
 // follows.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kshare_task: one operation of share_state.h for each share partition in a list of one
-// group. Only some are in flight at a time. If a coordinator stays unavailable, the rest of the
+// struct kshare_task: one operation of share_state.h for each share partition in a list. Its
+// group ids have about the same length. Only some are in flight at a time. If a coordinator stays unavailable, the rest of the
 // list fails, too.
 #pragma once
 

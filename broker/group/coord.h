@@ -14,6 +14,7 @@
 //   txn_offsets.c       the offsets of open transactions
 //   delete.c            DeleteGroups, OffsetDelete, deleted topics, expired offsets
 //   describe.c          ListGroups, DescribeGroups
+//   positions.c         where groups read, for their lag
 //   load.c              records of a partition -> groups; records.c: groups -> records
 //   writes.c            the order of writes, and the responses that wait for them
 //   memory.c            the limits of members and offsets

@@ -72,3 +72,18 @@ struct kgroup_stats {
 };
 
 struct kgroup_stats kgroup_stats(const struct kgroup_coord *c); // visits all groups
+
+// A partition that a group reads.
+struct kgroup_position {
+    struct slice group, topic;
+    int32_t partition;
+    int64_t offset;                       // that is committed, unless:
+    const struct kmsg_uuid *shared_topic; // a share coordinator has the position
+};
+
+typedef void kgroup_position_fn(void *ctx, const struct kgroup_position *p);
+
+// Visits the groups of a partition of __consumer_offsets one after the other, if it is loaded.
+// Returns false if there is no such partition.
+bool kgroup_visit_positions(const struct kgroup_coord *c, int32_t partition,
+                            kgroup_position_fn *visit, void *ctx);

@@ -455,16 +455,20 @@ void plog_dir_refuse_appends(struct plog_dir *d, bool refuses)
     d->refuses_appends = refuses;
 }
 
-struct plog_space plog_dir_space(const struct plog_dir *d)
+struct plog_space plog_space_of(struct env *env, const char *dir)
 {
     uint64_t total, usable;
-    if (d->env->ops->total_space(d->env, d->path, &total) ||
-        d->env->ops->free_space(d->env, d->path, &usable)) {
+    if (env->ops->total_space(env, dir, &total) || env->ops->free_space(env, dir, &usable)) {
         return (struct plog_space){-1, -1};
     }
     // Some network file systems report more than fits.
     return (struct plog_space){total < INT64_MAX ? (int64_t)total : INT64_MAX,
                                usable < INT64_MAX ? (int64_t)usable : INT64_MAX};
+}
+
+struct plog_space plog_dir_space(const struct plog_dir *d)
+{
+    return plog_space_of(d->env, d->path);
 }
 
 // After an unclean start a log that was never opened may still end in a torn batch.

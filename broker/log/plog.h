@@ -55,7 +55,8 @@ struct plog_space {
     int64_t total, usable;
 };
 
-struct plog_space plog_dir_space(const struct plog_dir *d); // [cache]
+struct plog_space plog_space_of(struct env *env, const char *dir); // [cache]
+struct plog_space plog_dir_space(const struct plog_dir *d);        // [cache]
 // Lets all appends fail as if the disk were full. From any thread. [memory]
 void plog_dir_refuse_appends(struct plog_dir *d, bool refuses);
 

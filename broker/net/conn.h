@@ -46,6 +46,7 @@ struct kconn {
     size_t held;               // bytes of the requests in the queue
     struct mono last_read;     // when the last bytes arrived
     struct mono last_metadata; // when its last Metadata request was served
+    struct mono held_until;    // the end of the last wait on purpose: see struct klatency
     bool paused, closing;
     bool is_closed;         // env has closed the socket, and only Produce requests remain
     bool of_transactions;   // a transactional producer uses it for its coordinator

@@ -36,8 +36,7 @@ void knet_init(struct knet *net, const struct kroute *routes, size_t routes_n)
     kloop_after(net->loop, &net->idle_timer, IDLE_CHECK_MS);
     net->routes = routes;
     net->routes_n = routes_n;
-    net->metrics =
-        net->set->metrics.name ? mem_zalloc(routes_n * sizeof(struct krequest_metrics *)) : NULL;
+    net->metrics = mem_zalloc(routes_n * sizeof(struct krequest_metrics *));
     TAILQ_INIT(&net->due);
     TAILQ_INIT(&net->greedy);
     kreceiver_init(net);
@@ -51,7 +50,7 @@ void knet_fini(struct knet *net)
     kquotas_fini(&net->quotas);
     kreceiver_fini(&net->receiver);
     kadmission_fini(&net->admission);
-    for (size_t i = 0; net->metrics && i < net->routes_n; i++) {
+    for (size_t i = 0; i < net->routes_n; i++) {
         mem_free(net->metrics[i]);
     }
     mem_free(net->metrics);

@@ -26,7 +26,7 @@ struct knet {
     struct kloggers loggers;
     const struct kroute *routes;
     size_t routes_n;
-    // One for each route, NULL before its first request. The array is NULL if metrics are off.
+    // One for each route, NULL before its first request.
     struct krequest_metrics **metrics;
     struct kreceiver receiver;
     struct ktimer memory_timer; // runs while memory is short

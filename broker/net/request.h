@@ -31,6 +31,7 @@ struct krequest {
     enum krequest_state state;
     struct kapi_header head;
     struct mono received;
+    int64_t waited_ns; // for records, as the client has asked; the handler sets it
     struct buf frame, out;
     size_t body_at;           // where the message begins in the frame
     size_t held;              // the bytes that the budget counts for the request

@@ -8,8 +8,24 @@
 
 enum { KMETRICS_ERRORS = 144 }; // above every error code
 
+enum { KLATENCY_BUCKETS = 18 };
+
+// The times of requests, without what they have waited on purpose: a fetch for records, any request
+// for a quota, or behind a request that waits so. JoinGroup and SyncGroup wait for other clients,
+// and are not counted. The difference of two readings has the requests between them.
+struct klatency {
+    int64_t n, sum_us;
+    int64_t buckets[KLATENCY_BUCKETS]; // not cumulative
+};
+
+extern const int64_t klatency_ends_us[KLATENCY_BUCKETS - 1]; // the last bucket has no end
+
+// Interpolates within the bucket, as Prometheus does. 0 if there is no request.
+int64_t klatency_quantile_us(const struct klatency *l, int64_t per_mille);
+
 struct krequest_metrics {
-    struct histogram times;          // in microseconds
+    struct klatency latency;
+    struct histogram times;          // in microseconds, with all waiting
     int64_t errors[KMETRICS_ERRORS]; // in responses, by code; index 0 is UNKNOWN_SERVER_ERROR
 };
 

@@ -19,7 +19,7 @@ enum kpeers_use {
     KPEERS_ADDITIONS, // of partitions to transactions; unlike verifications they wait for a write
     KPEERS_TO_BROKERS,
     KPEERS_TO_CONTROLLER,
-    KPEERS_END_OFFSETS, // for the lag of share groups
+    KPEERS_END_OFFSETS, // for the lag of groups
     KPEERS_DEAD_LETTERS,
     KPEERS_SHARE_STATE,
     KPEERS_SHARE_STATE_LAST = KPEERS_SHARE_STATE + 3

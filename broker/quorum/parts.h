@@ -18,11 +18,13 @@
 //   describe.c    the leader's description of the quorum
 //   voters.c      adds and removes a voter on request
 //   relay.c       the session of this node's broker
+//   metrics.c     metrics.listener of a node without a broker
 #pragma once
 
 #include "base/log_rate.h"
 #include "broker/api/handlers.h"
 #include "broker/api/query.h"
+#include "broker/monitor/monitor.h"
 #include "broker/net/net.h"
 #include "broker/peer/conn.h"
 #include "broker/peer/pool.h"
@@ -273,6 +275,19 @@ void krelays_on_event(struct kquorum *q, const struct env_event *ev);
 void krelays_run(struct kquorum *q);
 void krelays_close(struct kquorum *q);
 
+// ---- metrics.c
+
+struct kquorum_metrics {
+    struct kmonitor monitor;
+    struct plog_space space, measured; // the latter belongs to the job
+    struct env_job job;
+    bool measures; // the job runs
+    struct ktimer timer;
+};
+
+void kquorum_metrics_open(struct kquorum *q);
+void kquorum_metrics_on_job(struct kquorum *q);
+
 // ---- quorum.c
 
 struct kquorum {
@@ -314,6 +329,7 @@ struct kquorum {
     LIST_HEAD(, kinquiry) inquiries;
     struct kprogress progress;
     struct kbroker_copies copies;
+    struct kquorum_metrics metrics;
 };
 
 void kquorum_set_owner(struct kquorum *q, uint32_t conn, enum kconn_owner owner);

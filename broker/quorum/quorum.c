@@ -89,6 +89,9 @@ static enum err start_controller(struct kquorum *q)
     if (!e) {
         announce(q);
     }
+    if (!e && !q->set->is_broker) {
+        kquorum_metrics_open(q);
+    }
     return e || !q->files.has_membership ? e : kmember_start(q);
 }
 
@@ -130,6 +133,7 @@ void kquorum_free(struct kquorum **qp)
     struct kquorum *q = *qp;
     *qp = NULL;
     q->env->log.rate = NULL;
+    kmonitor_fini(&q->metrics.monitor);
     kmember_fini(&q->member);
     knet_fini(&q->net);
     kauth_fini(&q->auth);
@@ -152,6 +156,7 @@ static void stop(struct kquorum *q)
     knet_unlisten(&q->net, &q->listening);
     knet_close_all(&q->net);
     kauth_stop(&q->auth);
+    kmonitor_close(&q->metrics.monitor);
     krelays_close(q);
     kloop_cancel(&q->loop, &q->search.timer);
     struct kcall *c;
@@ -169,7 +174,8 @@ bool kquorum_has_stopped(const struct kquorum *q)
 {
     return kloop_is_stopping(&q->loop) && q->loop.files.connections == 0 && LIST_EMPTY(&q->calls) &&
            LIST_EMPTY(&q->relays) && !q->handlers.queries && !q->files.runs &&
-           kauth_is_idle(&q->auth) && (!q->member.node || q->member.has_ended) && !q->member.jobs;
+           kauth_is_idle(&q->auth) && (!q->member.node || q->member.has_ended) && !q->member.jobs &&
+           kmonitor_is_closed(&q->metrics.monitor) && !q->metrics.measures;
 }
 
 bool kquorum_is_found(const struct kquorum *q)
@@ -256,6 +262,10 @@ static void on_conn(struct kquorum *q, const struct env_event *ev)
 void kquorum_step(struct kquorum *q, const struct env_event *ev)
 {
     q->log_rate.now = ev->now;
+    if (kmonitor_on_event(&q->metrics.monitor, ev)) {
+        kquorum_set_owner(q, ev->conn, KOWNER_NOBODY);
+        return;
+    }
     switch (ev->type) {
     case ENV_ACCEPT:
         kquorum_set_owner(q, ev->conn, KOWNER_LISTENER);
@@ -279,6 +289,8 @@ void kquorum_step(struct kquorum *q, const struct env_event *ev)
     case ENV_JOB_DONE:
         if (ev->job == &q->files.job) {
             kfiles_on_job(q);
+        } else if (ev->job == &q->metrics.job) {
+            kquorum_metrics_on_job(q);
         } else if (kquery_of(ev->job)) {
             kinquiries_take(q, kquery_of(ev->job));
         } else if (!kauth_on_job(&q->auth, ev->job)) {
@@ -294,12 +306,27 @@ void kquorum_step(struct kquorum *q, const struct env_event *ev)
     }
 }
 
+static int32_t count_live_voters(const struct kquorum *q)
+{
+    const struct kmember *m = &q->member;
+    if (!kquorum_node(q) || !m->view.serving || !m->view.leading) {
+        return 0;
+    }
+    int32_t n = kvoters_have(&m->voters, q->id);
+    for (size_t i = 0; i < node_learners(m->node); i++) {
+        struct node_learner l = node_learner(m->node, i);
+        n += l.is_live && l.sid <= INT32_MAX && kvoters_have(&m->voters, (int32_t)l.sid);
+    }
+    return n;
+}
+
 static void publish(struct kquorum *q)
 {
     const struct kmember *m = &q->member;
     q->port.leader = kquorum_leader(q);
     q->port.epoch = (int32_t)m->view.epoch;
     q->port.voters = (int32_t)m->voters.n;
+    q->port.live_voters = count_live_voters(q);
     q->port.has_vote = m->view.serving && kvoters_have(&m->voters, q->id);
 }
 

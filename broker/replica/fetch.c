@@ -47,6 +47,8 @@ static void end_wait(struct kfetch *f)
 {
     f->must_respond = true;
     if (f->state == KFETCH_WAITING) {
+        struct mono now = f->rm->env->now, end = now.ns < f->deadline.ns ? now : f->deadline;
+        f->waited_ns += end.ns > f->wait_began.ns ? end.ns - f->wait_began.ns : 0;
         kloop_cancel(f->rm->loop, &f->timer);
         set_state(f, KFETCH_DUE);
     }
@@ -62,6 +64,7 @@ static void begin_wait(struct kfetch *f)
     ktimer_init(&f->timer, on_timer, f);
     kloop_at(f->rm->loop, &f->timer, f->deadline);
     f->has_waited = true;
+    f->wait_began = f->rm->env->now;
     set_state(f, KFETCH_WAITING);
     if (f->available >= f->min_bytes) {
         end_wait(f);

@@ -44,6 +44,8 @@ struct kfetch {
     size_t room;     // the most bytes of records in the response
     size_t reserved; // bytes of the budget, for the read in flight
     bool has_waited;
+    struct mono wait_began;
+    int64_t waited_ns; // in the state WAITING
     bool must_respond; // the next read is the last one, however little it finds
     TAILQ_ENTRY(kfetch) link;
 };

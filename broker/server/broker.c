@@ -100,6 +100,7 @@ void kbroker_free(struct kbroker **bp)
     knet_fini(&b->net);
     mem_free(b->routes);
     kpeers_fini(&b->peers);
+    klag_fini(&b->lag);
     kstore_fini(&b->store);
     kauth_fini(&b->auth);
     kmetadata_fini(&b->meta);

@@ -198,6 +198,22 @@ static void send_clients_away(struct kbroker *b)
     }
 }
 
+bool kheartbeats_is_stranded(const struct kbroker *b)
+{
+    return b->heartbeats.close_at && b->heartbeats.tick.place;
+}
+
+bool kheartbeats_miss(const struct kbroker *b, int32_t id)
+{
+    const struct kwatch *w;
+    LIST_FOREACH (w, &b->heartbeats.watches, link) {
+        if (w->peer.id == id && !w->has_ended) {
+            return kevidence_is_unreachable(w->sighting.evidence);
+        }
+    }
+    return false;
+}
+
 // ---- ticks
 
 static void set_timer(struct kbroker *b)

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/metrics.h"
 
-#include "base/mem.h"
 #include "broker/server/parts.h"
 
-enum { TICK_MS = 100, IDLE_MS = 60000, BODY_MAX = 1024 };
+enum { START_CHECK_MS = 1000 };
 
 // ---- counting
 
@@ -16,112 +15,80 @@ void kmetrics_on_session(struct kbroker *b, enum kcluster_session state)
     m->disconnected = state != KCLUSTER_CONNECTED;
 }
 
-// ---- HTTP
-
-// NULL: the broker is ready.
-static const char *why_not_ready(const struct kbroker *b)
+struct kmetrics_totals kmetrics_totals(const struct kbroker *b)
 {
-    if (!b->meta.ready) {
-        return "the cluster has not accepted this broker yet";
-    }
-    for (size_t i = 0; i < b->store.dirs_n; i++) {
-        if (!b->store.dirs_failed[i] && !b->store.dirs_full[i]) {
-            return NULL;
+    struct kmetrics_totals t = {.records_in = b->replicas.traffic[KTRAFFIC_MESSAGES_IN],
+                                .bytes_in = b->replicas.traffic[KTRAFFIC_BYTES_IN],
+                                .bytes_out = b->replicas.traffic[KTRAFFIC_BYTES_OUT]};
+    for (size_t i = 0; i < b->net.routes_n; i++) {
+        const struct krequest_metrics *m = b->net.metrics[i];
+        if (!m) {
+            continue;
         }
+        t.requests += m->times.all.n;
+        for (size_t error = 0; error < KMETRICS_ERRORS; error++) {
+            t.errors += m->errors[error];
+        }
+        t.produce = b->routes[i].key == KAPI_produce ? m->latency : t.produce;
+        t.fetch = b->routes[i].key == KAPI_fetch ? m->latency : t.fetch;
     }
-    return b->store.space.full_n ? "the disk is full" : "the disk has failed";
+    return t;
 }
 
-static void respond(struct kbroker *b, const struct http_request *r)
+// ---- the listener
+
+static void write_metrics(void *broker, struct prom *to)
 {
-    struct buf body = {0};
-    struct http_answer a = {.status = 200, .type = "text/plain; version=0.0.4; charset=utf-8"};
-    bool health = slice_eq_str(r->path, "/livez") || slice_eq_str(r->path, "/readyz");
-    if (r->method != HTTP_GET) {
-        http_refuse(b->metrics.http, r->conn, 405, "only GET");
-        return;
-    }
-    if (health) {
-        const char *why = slice_eq_str(r->path, "/livez") ? NULL : why_not_ready(b);
-        a.status = why ? 500 : 200;
-        buf_fmt(&body, "%s\n", why ? why : "ok");
-    } else if (slice_eq_str(r->path, "/metrics")) {
-        kmetrics_write_page(b, &body);
-    } else {
-        http_refuse(b->metrics.http, r->conn, 404, "there are /metrics, /livez and /readyz");
-        return;
-    }
-    a.body = buf_slice(&body);
-    http_answer(b->metrics.http, r->conn, &a);
-    buf_fini(&body);
+    kmetrics_write_page(broker, to);
 }
 
-static void serve_requests(struct kbroker *b)
+static const char *why_not_ready(void *broker)
 {
-    for (struct http_request r; http_next(b->metrics.http, &r);) {
-        respond(b, &r);
-    }
+    return kmetrics_why_not_ready(broker);
 }
 
-bool kmetrics_on_event(struct kbroker *b, const struct env_event *ev)
+// The start must end even if nobody asks /readyz, or a later fault would count as a part of it.
+static void on_start_timer(void *broker)
 {
-    struct http *h = b->metrics.http;
-    bool of_conn = ev->type == ENV_DATA || ev->type == ENV_DRAINED || ev->type == ENV_CLOSED;
-    if (!h || !(ev->type == ENV_ACCEPT ? http_listens(h, ev->accept.listener)
-                                       : of_conn && http_has(h, ev->conn))) {
-        return false;
+    struct kbroker *b = broker;
+    (void)kmetrics_why_not_ready(b);
+    if (!b->metrics.has_started) {
+        kloop_after(&b->loop, &b->metrics.start_timer, START_CHECK_MS);
     }
-    http_on_env(h, ev);
-    serve_requests(b);
-    return true;
-}
-
-// ---- life
-
-static void on_timer(void *owner)
-{
-    struct kbroker *b = owner;
-    http_on_tick(b->metrics.http);
-    serve_requests(b);
-    kloop_after(&b->loop, &b->metrics.timer, TICK_MS);
 }
 
 void kmetrics_open(struct kbroker *b)
 {
     struct kmetrics *m = &b->metrics;
-    const struct klistener *l = &b->set->metrics;
-    struct net_addr at, bound;
-    if (!l->name) {
-        return;
+    m->monitor = (struct kmonitor){.loop = &b->loop,
+                                   .write_metrics = write_metrics,
+                                   .why_not_ready = why_not_ready,
+                                   .owner = b};
+    kmonitor_open(&m->monitor, b->set);
+    if (m->monitor.http) {
+        ktimer_init(&m->start_timer, on_start_timer, b);
+        kloop_after(&b->loop, &m->start_timer, START_CHECK_MS);
+        b->store.space.measures = true;
+        klag_start(&b->lag, &b->coordinators);
     }
-    m->http = http_new(b->env, IDLE_MS, BODY_MAX);
-    enum err e = klistener_resolve(b->env, l, &at);
-    e = e ? e : http_listen(m->http, &at, ENV_PLAIN, 0, &bound);
-    if (e) {
-        log_warn(&b->env->log, "metrics.listener: there are no metrics at http://%s:%u: %s",
-                 l->host, l->port, err_text(e));
-        return;
-    }
-    ktimer_init(&m->timer, on_timer, b);
-    kloop_after(&b->loop, &m->timer, TICK_MS);
+}
+
+bool kmetrics_on_event(struct kbroker *b, const struct env_event *ev)
+{
+    return kmonitor_on_event(&b->metrics.monitor, ev);
 }
 
 void kmetrics_close(struct kbroker *b)
 {
-    if (b->metrics.http) {
-        http_close(b->metrics.http);
-    }
+    kmonitor_close(&b->metrics.monitor);
 }
 
 bool kmetrics_are_closed(const struct kbroker *b)
 {
-    return !b->metrics.http || http_count(b->metrics.http) == 0;
+    return kmonitor_is_closed(&b->metrics.monitor);
 }
 
 void kmetrics_fini(struct kbroker *b)
 {
-    struct kmetrics *m = &b->metrics;
-    if (m->http) {
-        http_free(&m->http);
-    }
+    kmonitor_fini(&b->metrics.monitor);
 }

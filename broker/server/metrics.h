@@ -1,26 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What Prometheus reads at metrics.listener: /metrics, with the names that Kafka's metrics get from
-// the configuration kafka-2_0_0.yml of Prometheus' JMX exporter, so that dashboards for Kafka work.
-// /livez and /readyz are for load balancers.
-//
-// Without that setting nothing is counted.
+// What a broker serves at metrics.listener. The names in /metrics are those that Kafka's metrics
+// get from the configuration kafka-2_0_0.yml of Prometheus' JMX exporter, so that dashboards for
+// Kafka work.
 #pragma once
 
-#include "broker/base/timers.h"
 #include "broker/base/update.h"
-#include "http/http.h"
+#include "broker/monitor/monitor.h"
+#include "broker/net/request_metrics.h"
 
 struct kbroker;
 
 struct kmetrics {
-    struct http *http; // NULL: nobody reads metrics
-    struct ktimer timer;
+    struct kmonitor monitor;
     bool disconnected; // from the coordination service
     int64_t disconnects, expirations;
+    bool has_started; // see ready.c
+    struct ktimer start_timer;
 };
 
-// If the port is in use, the broker logs a warning and runs without metrics.
+// Since the start of the broker. They are counted without metrics.listener, too.
+struct kmetrics_totals {
+    int64_t records_in, bytes_in, bytes_out;
+    int64_t requests, errors; // an error is a code in a response
+    struct klatency produce, fetch;
+};
+
 void kmetrics_open(struct kbroker *b);
 void kmetrics_close(struct kbroker *b);
 bool kmetrics_are_closed(const struct kbroker *b);
@@ -29,5 +34,8 @@ void kmetrics_fini(struct kbroker *b);
 bool kmetrics_on_event(struct kbroker *b, const struct env_event *ev); // false: not about metrics
 
 void kmetrics_on_session(struct kbroker *b, enum kcluster_session state);
+struct kmetrics_totals kmetrics_totals(const struct kbroker *b);
 
-void kmetrics_write_page(const struct kbroker *b, struct buf *to);
+const char *kmetrics_why_not_ready(struct kbroker *b);              // ready.c; NULL: it is ready
+void kmetrics_write_page(struct kbroker *b, struct prom *to);       // metrics_page.c
+void kmetrics_put_requests(const struct knet *net, struct prom *p); // metrics_requests.c

@@ -5,6 +5,7 @@
 #include "broker/api/query.h"
 #include "broker/group/kgroup.h"
 #include "broker/metadata/brokers.h"
+#include "broker/monitor/node_metrics.h"
 #include "broker/server/parts.h"
 #include "broker/share_state/kshare_state.h"
 #include "broker/txn/ktxn.h"
@@ -18,9 +19,7 @@ struct page {
 
 static void put(struct page *p, const char *name, double v)
 {
-    buf_put_u8(&p->labels, 0);
-    prom_value(&p->prom, name, (const char *)p->labels.p, v);
-    buf_clear(&p->labels);
+    prom_sample(&p->prom, name, &p->labels, v);
 }
 
 static void put_traffic(const struct kbroker *b, struct page *p)
@@ -52,7 +51,9 @@ static void put_logs(struct page *p)
                 const int64_t values[] = {is->bytes, is->segments, is->start, is->end};
                 if (t->replicas[n]->state == KREPLICA_OPEN) {
                     prom_put_label(&p->labels, "topic", t->image->name);
-                    buf_fmt(&p->labels, "partition=\"%d\",", n);
+                    buf_put_slice(&p->labels, SLICE_LIT("partition=\""));
+                    prom_put_number(&p->labels, n);
+                    buf_put_slice(&p->labels, SLICE_LIT("\","));
                     put(p, names[k], (double)values[k]);
                 }
             }
@@ -91,6 +92,31 @@ static void put_replicas(const struct kbroker *b, struct page *p)
     // Dashboards add this up over all brokers, so only the controller counts.
     prom_gauge(&p->prom, "kafka_controller_kafkacontroller_offlinepartitionscount", NULL,
                b->meta.controller == b->meta.self.id ? (double)offline : 0);
+}
+
+// Without the controllers the metadata keep the leaders that have died, so heartbeats count, too.
+static void put_leaderless(const struct kbroker *b, struct page *p, struct arena *mem)
+{
+    const struct kcluster_update *all = b->meta.brokers;
+    if (!b->meta.ready) {
+        return;
+    }
+    int32_t *live = arena_alloc(mem, ((size_t)all->brokers_n + 1) * sizeof(*live)), live_n = 0;
+    for (int32_t i = 0; i < all->brokers_n; i++) {
+        if (!kheartbeats_miss(b, all->brokers[i].id)) {
+            live[live_n++] = all->brokers[i].id;
+        }
+    }
+    int64_t n = 0;
+    for (size_t i = 0; i < p->topics_n; i++) {
+        const struct kcluster_topic *t = p->topics[i]->image;
+        for (int32_t k = 0; k < t->partitions_n && !t->deleting; k++) {
+            n += !kcluster_ids_have(live, live_n, t->partitions[k].leader);
+        }
+    }
+    prom_gauge(&p->prom, "reeve_broker_leaderless_partitions",
+               "partitions of the cluster that have no leader which this broker reaches",
+               (double)n);
 }
 
 static void put_features(const struct kbroker *b, struct page *p)
@@ -172,18 +198,30 @@ static void put_session(const struct kmetrics *m, struct page *p)
                  (double)m->expirations);
 }
 
-// A node that is only a broker learns of a lost leader by the loss of its connection.
-static void put_quorum(const struct kbroker *b, struct page *p)
+static void put_disks(const struct kbroker *b, struct page *p, struct arena *mem)
 {
-    const struct kquorum_port *q = b->handlers.quorum;
-    bool is_cut_off = !b->set->is_controller && b->metrics.disconnected;
-    prom_gauge(&p->prom, "reeve_broker_quorum_leader",
-               "the node that leads the controllers; -1: none", is_cut_off ? -1 : q->leader);
-    prom_gauge(&p->prom, "reeve_broker_quorum_epoch", "grows with each new leader", q->epoch);
-    prom_gauge(&p->prom, "reeve_broker_quorum_voters", "voters, whether they run or not",
-               q->voters);
-    prom_gauge(&p->prom, "reeve_broker_quorum_has_vote",
-               "1 if this node is a voter that leads, or follows the leader", q->has_vote);
+    struct kdisk *disks = arena_alloc(mem, b->store.dirs_n * sizeof(*disks));
+    for (size_t i = 0; i < b->store.dirs_n; i++) {
+        disks[i] = (struct kdisk){b->set->dirs[i], b->store.space.dirs[i].space};
+    }
+    knode_put_disks(&p->prom, disks, b->store.dirs_n);
+}
+
+static void put_lag(const struct klag_rows *rows, struct page *p)
+{
+    static const char name[] = "reeve_broker_group_lag";
+    if (!rows) {
+        return;
+    }
+    (void)prom_family(&p->prom, name, "gauge", "records of a topic that a group has yet to read");
+    for (size_t i = 0; i < rows->n; i++) {
+        prom_put_label(&p->labels, "group", rows->v[i].group);
+        prom_put_label(&p->labels, "topic", rows->v[i].topic);
+        put(p, name, (double)rows->v[i].lag);
+    }
+    prom_gauge(&p->prom, "reeve_broker_group_lags_omitted",
+               "pairs of a group and a topic whose lag is unknown, or not shown",
+               (double)rows->omitted);
 }
 
 static void put_transactions(const struct kbroker *b, struct page *p)
@@ -278,72 +316,6 @@ static void put_shares(const struct kshares *rt, struct page *p)
                  "attempts to write dead letters that have failed", (double)rt->failed_letters);
 }
 
-// "list_offsets" is "ListOffsets" in Kafka's metrics.
-static void put_request_label(struct buf *to, const struct kroute *route)
-{
-    bool begins = true;
-    buf_fmt(to, "request=\"");
-    for (const char *c = kapi_find(route->key)->name; *c; c++) {
-        if (*c != '_') {
-            buf_put_u8(to, (uint8_t)(begins ? *c - 'a' + 'A' : *c));
-        }
-        begins = *c == '_';
-    }
-    buf_fmt(to, "\",");
-}
-
-static void put_requests(const struct kbroker *b, struct page *p)
-{
-    static const struct {
-        const char *label;
-        int64_t per_mille;
-    } quantiles[] = {{"0.50", 500}, {"0.75", 750}, {"0.95", 950},
-                     {"0.98", 980}, {"0.99", 990}, {"0.999", 999}};
-    static const char count_name[] = "kafka_network_requestmetrics_requests_total";
-    static const char time_name[] = "kafka_network_requestmetrics_totaltimems";
-    (void)prom_family(&p->prom, count_name, "counter", NULL);
-    for (size_t i = 0; i < b->net.routes_n; i++) {
-        if (b->net.metrics[i]) {
-            put_request_label(&p->labels, &b->routes[i]);
-            put(p, count_name, (double)b->net.metrics[i]->times.all.n);
-        }
-    }
-    (void)prom_family(&p->prom, time_name, "gauge",
-                      "from a request to its response, since the start");
-    for (size_t i = 0; i < b->net.routes_n; i++) {
-        const struct krequest_metrics *m = b->net.metrics[i];
-        for (size_t k = 0; m && k < sizeof(quantiles) / sizeof(quantiles[0]); k++) {
-            put_request_label(&p->labels, &b->routes[i]);
-            buf_fmt(&p->labels, "quantile=\"%s\",", quantiles[k].label);
-            put(p, time_name, (double)histogram_quantile(&m->times, quantiles[k].per_mille) / 1000);
-        }
-    }
-}
-
-static void put_errors(const struct kbroker *b, struct page *p)
-{
-    static const char name[] = "kafka_network_requestmetrics_errors_total";
-    int64_t of_produce = 0, of_fetch = 0;
-    (void)prom_family(&p->prom, name, "counter", NULL);
-    for (size_t i = 0; i < b->net.routes_n; i++) {
-        for (int16_t error = 0; b->net.metrics[i] && error < KMETRICS_ERRORS; error++) {
-            int64_t n = b->net.metrics[i]->errors[error];
-            if (n) {
-                put_request_label(&p->labels, &b->routes[i]);
-                buf_fmt(&p->labels, "error=\"%s\",",
-                        kerr_name(error ? error : KERR_UNKNOWN_SERVER_ERROR));
-                put(p, name, (double)n);
-            }
-            of_produce += b->routes[i].key == KAPI_produce ? n : 0;
-            of_fetch += b->routes[i].key == KAPI_fetch ? n : 0;
-        }
-    }
-    prom_counter(&p->prom, "kafka_server_brokertopicmetrics_failedproducerequests_total", NULL,
-                 (double)of_produce);
-    prom_counter(&p->prom, "kafka_server_brokertopicmetrics_failedfetchrequests_total", NULL,
-                 (double)of_fetch);
-}
-
 static void put_logins(const struct kbroker *b, struct page *p)
 {
     const struct kquorum_port *q = b->handlers.quorum;
@@ -354,36 +326,35 @@ static void put_logins(const struct kbroker *b, struct page *p)
         n.failed_fetches += q->failed_fetches;
         n.keys_fetched_ns = ns < n.keys_fetched_ns ? ns : n.keys_fetched_ns;
     }
-    struct mono now = b->env->now, fetched = {n.keys_fetched_ns};
-    int64_t age_ms = fetched.ns < now.ns ? mono_diff_ms(now, fetched) : 0;
-    prom_counter(&p->prom, "reeve_broker_failed_logins_total", "SASL logins that were refused",
-                 (double)n.failed_logins);
-    prom_counter(&p->prom, "reeve_broker_oauth_fetch_failures_total",
-                 "failed attempts to get keys or a token from an issuer", (double)n.failed_fetches);
-    prom_gauge(&p->prom, "reeve_broker_oauth_keys_age_seconds",
-               "since the oldest keys for tokens were fetched", (double)age_ms / 1000);
+    knode_put_logins(&p->prom, n, b->env->now);
 }
 
-void kmetrics_write_page(const struct kbroker *b, struct buf *to)
+void kmetrics_write_page(struct kbroker *b, struct prom *to)
 {
     struct arena mem = {0};
-    struct page p = {.prom = {.b = to},
+    struct page p = {.prom = *to,
                      .topics = ktopics_sorted(&b->meta.topics, &mem),
                      .topics_n = b->meta.topics.table.n};
     put_replicas(b, &p);
+    put_leaderless(b, &p, &mem);
     put_health(b, &p);
+    put_disks(b, &p, &mem);
+    prom_gauge(&p.prom, "reeve_broker_ready", "1 if /readyz answers 200",
+               !kmetrics_why_not_ready(b));
     put_features(b, &p);
     put_suspicions(b, &p);
     put_traffic(b, &p);
-    put_requests(b, &p);
-    put_errors(b, &p);
+    kmetrics_put_requests(&b->net, &p.prom);
     put_logins(b, &p);
     put_session(&b->metrics, &p);
     if (b->handlers.quorum) {
-        put_quorum(b, &p);
+        // A node that is only a broker learns of a lost leader by the loss of its connection.
+        knode_put_quorum(&p.prom, b->handlers.quorum,
+                         !b->set->is_controller && b->metrics.disconnected);
     }
     put_transactions(b, &p);
     put_groups(b, &p);
+    put_lag(klag_result(&b->lag), &p);
     put_share_state(b, &p);
     put_shares(&b->shares, &p);
     put_logs(&p);

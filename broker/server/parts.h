@@ -8,6 +8,7 @@
 #include "broker/api/handlers.h"
 #include "broker/auth/auth.h"
 #include "broker/coord_runtime/coordinators.h"
+#include "broker/coord_runtime/lag.h"
 #include "broker/net/net.h"
 #include "broker/replica/manager.h"
 #include "broker/server/broker.h"
@@ -29,6 +30,7 @@ struct kbroker {
     struct kadmin admin;
     struct kreplicas replicas;
     struct kcoordinators coordinators;
+    struct klag lag;
     struct kshares shares;
     struct khandlers handlers;
     struct kheartbeats heartbeats;

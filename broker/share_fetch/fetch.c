@@ -141,6 +141,8 @@ static void look(struct kshare_fetch *f, struct outlook *o)
 
 static void wait_until(struct kshare_fetch *f, struct mono at)
 {
+    f->awaits_records = at.ns == f->deadline.ns;
+    f->wait_began = f->rt->env->now;
     kloop_at(f->rt->loop, &f->timer, at);
 }
 
@@ -176,6 +178,8 @@ static void fetch_records(struct kshare_fetch *f)
 void kshare_fetch_examine(struct kshare_fetch *f)
 {
     kshare_fetch_clear_due(f);
+    f->waited_ns += f->awaits_records ? f->rt->env->now.ns - f->wait_began.ns : 0;
+    f->awaits_records = false;
     if (!f->session && f->deadline.ns > f->rt->env->now.ns) { // or the member would retry at once
         wait_until(f, f->deadline);
     } else if (!f->session) {

@@ -47,6 +47,9 @@ struct kshare_fetch {
     bool is_late;      // the deadline has passed
     struct mono first_look, deadline;
     struct ktimer timer;
+    bool awaits_records; // since `wait_began`
+    struct mono wait_began;
+    int64_t waited_ns; // in all such waits
     bool is_due;
     TAILQ_ENTRY(kshare_fetch) due_link;
 };

@@ -292,8 +292,10 @@ void kcleaner_on_synced(struct kstore *s);
 struct kspace {
     struct ktask probe;
     struct kspace_dir {
-        uint64_t needed; // bytes that a refused write may have needed; 0: none was refused
+        uint64_t needed;         // bytes that a refused write may have needed; 0: none was refused
+        struct plog_space space; // for metrics, from the last probe
         // Of the running probe.
+        struct plog_space measured;
         const char *path;
         uint64_t wanted;
         bool has_space, has_reserve;
@@ -301,6 +303,7 @@ struct kspace {
     uint64_t reserve; // bytes in each directory; 0: none
     size_t full_n;    // directories that are full
     bool probes, is_due;
+    bool measures;       // the free space, for metrics; it is set before the first probe
     bool syncs;          // the running probe also tries a sync
     struct mono since;   // of the running probe
     struct ktimer pause; // while it is set, only a refused write begins a probe

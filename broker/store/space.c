@@ -2,7 +2,7 @@
 //
 // Finds the directories of log.dirs that are full. A probe reads the free space and writes a file,
 // so that quotas and a lack of inodes count, too. It runs after a write has failed, and twice a
-// second in a cluster or while a directory is full. While an append is late, the probe also syncs
+// second in a cluster, for metrics, or while a directory is full. While an append is late, the probe also syncs
 // its file, which tells a disk that hangs from a broker that is only busy.
 //
 // Records fill the disks of all replicas at the same time, and a controller needs space to let a
@@ -92,6 +92,8 @@ static void probe(struct kstore *store, struct ktask *task)
     for (size_t i = 0; i < store->dirs_n; i++) {
         struct kspace_dir *d = &store->space.dirs[i];
         d->has_space = store->dirs_failed[i] || has_space(store->env, d->path, d->wanted);
+        bool measures = store->space.measures && !store->dirs_failed[i];
+        d->measured = measures ? plog_dir_space(store->dirs[i]) : (struct plog_space){-1, -1};
         if (store->space.syncs && !store->dirs_failed[i]) {
             (void)!plog_small_write(store->env, d->path, PROBE_FILE, SLICE_LIT("probe"));
             (void)!plog_small_sync(store->env, d->path, PROBE_FILE);
@@ -112,6 +114,7 @@ static void on_probed(struct ktask *task)
     s->probes = false;
     for (size_t i = 0; i < store->dirs_n; i++) {
         struct kspace_dir *d = &s->dirs[i];
+        d->space = d->measured;
         if (d->has_space && d->wanted && !s->is_due) {
             d->needed = 0;
         }
@@ -163,7 +166,7 @@ bool kspace_disk_hangs(const struct kstore *store)
 void kspace_run(struct kstore *store, bool is_in_cluster)
 {
     struct kspace *s = &store->space;
-    bool watches = s->full_n || is_in_cluster || store->set->is_controller;
+    bool watches = s->full_n || is_in_cluster || store->set->is_controller || s->measures;
     if (s->probes || kloop_is_stopping(store->loop) ||
         !(s->is_due || (watches && !s->pause.place))) {
         return;

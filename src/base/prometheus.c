@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/prometheus.h"
 
-#include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+#include "base/utf8.h"
 
 static bool is_wanted(const struct prom *p, struct slice name)
 {
@@ -28,32 +29,78 @@ bool prom_family(struct prom *p, const char *name, const char *type, const char 
     return true;
 }
 
+void prom_put_number(struct buf *b, int64_t v)
+{
+    char digits[20], *at = digits + sizeof(digits);
+    uint64_t rest = v < 0 ? -(uint64_t)v : (uint64_t)v;
+    do {
+        *--at = (char)('0' + rest % 10);
+    } while (rest /= 10);
+    if (v < 0) {
+        buf_put_u8(b, '-');
+    }
+    buf_put(b, at, (size_t)(digits + sizeof(digits) - at));
+}
+
+// A page can have 100,000 samples, so the usual ones are written without printf.
+static void put_sample(struct buf *b, const char *name, struct slice labels, double v)
+{
+    buf_put_slice(b, slice_str(name));
+    if (labels.p) {
+        buf_put_u8(b, '{');
+        buf_put_slice(b, labels);
+        buf_put_u8(b, '}');
+    }
+    buf_put_u8(b, ' ');
+    if (isnan(v)) {
+        buf_fmt(b, "NaN\n");
+    } else if (fabs(v) < 1e15 && v == (double)(int64_t)v) {
+        prom_put_number(b, (int64_t)v);
+        buf_put(b, ".0\n", 3);
+    } else {
+        buf_fmt(b, "%.12g\n", v);
+    }
+}
+
 void prom_value(struct prom *p, const char *name, const char *labels, double v)
 {
-    buf_fmt(p->b, labels ? "%s{%s} " : "%s%s ", name, labels ? labels : "");
-    if (isnan(v)) {
-        buf_fmt(p->b, "NaN\n");
-    } else if (fabs(v) < 1e15 && v == (double)(int64_t)v) {
-        buf_fmt(p->b, "%" PRId64 ".0\n", (int64_t)v);
-    } else {
-        buf_fmt(p->b, "%.12g\n", v);
+    put_sample(p->b, name, labels ? slice_str(labels) : SLICE_NULL, v);
+}
+
+void prom_sample(struct prom *p, const char *name, struct buf *labels, double v)
+{
+    put_sample(p->b, name, buf_slice(labels), v);
+    buf_clear(labels);
+}
+
+bool prom_is_label(struct slice value)
+{
+    for (unsigned c; value.n;) {
+        size_t n = utf8_decode(value, &c);
+        if (!n || !c || (c >= 0xd800 && c <= 0xdfff)) {
+            return false;
+        }
+        value = slice_skip(value, n);
     }
+    return true;
 }
 
 void prom_put_label(struct buf *b, const char *key, struct slice value)
 {
-    buf_fmt(b, "%s=\"", key);
+    size_t done = 0;
+    buf_put_slice(b, slice_str(key));
+    buf_put(b, "=\"", 2);
     for (size_t i = 0; i < value.n; i++) {
-        if (value.p[i] == '\n') {
-            buf_put(b, "\\n", 2);
-            continue;
-        }
-        if (value.p[i] == '"' || value.p[i] == '\\') {
+        uint8_t c = value.p[i];
+        if (c == '\n' || c == '"' || c == '\\') {
+            buf_put(b, value.p + done, i - done);
             buf_put_u8(b, '\\');
+            buf_put_u8(b, c == '\n' ? 'n' : c);
+            done = i + 1;
         }
-        buf_put_u8(b, value.p[i]);
     }
-    buf_fmt(b, "\",");
+    buf_put_slice(b, done ? slice_skip(value, done) : value);
+    buf_put(b, "\",", 2);
 }
 
 void prom_gauge(struct prom *p, const char *name, const char *help, double v)

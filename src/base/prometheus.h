@@ -23,6 +23,11 @@ bool prom_family(struct prom *p, const char *name, const char *type, const char 
 // labels: "key=\"value\"," or NULL. Values in it must be escaped: see prom_put_label().
 void prom_value(struct prom *p, const char *name, const char *labels, double v);
 void prom_put_label(struct buf *b, const char *key, struct slice value);
+// The same as prom_value(), for labels that were put into a buffer. It clears the buffer.
+void prom_sample(struct prom *p, const char *name, struct buf *labels, double v);
+// Whether these bytes can be the value of a label. With others Prometheus refuses the whole page.
+bool prom_is_label(struct slice value);
+void prom_put_number(struct buf *b, int64_t v); // in decimal, and much faster than buf_fmt()
 
 // Complete families with one value.
 void prom_gauge(struct prom *p, const char *name, const char *help, double v);
