@@ -225,6 +225,7 @@ struct env_event {
         struct {
             uint64_t dial;
             enum err why; // DIAL_FAILED: ERR_REFUSED (nobody listens on any address) or ERR_IO
+            const char *detail; // DIAL_FAILED: for a message, valid during the step; may be NULL
         } dialed;
         struct {
             uint64_t id;
@@ -405,6 +406,7 @@ struct env_ops {
     // Kerberos, for the SASL mechanism GSSAPI. These calls may wait for files, name servers or a
     // KDC. gss_open() finds the key of a principal in a keytab (NULL: the system's) before the loop
     // runs. On an error `why` gets a part of a sentence. *realm is the default realm, or empty.
+    // The keytab "" means the tickets of kinit, only for gss_ask(). The principal may then be "".
     enum err (*gss_open)(struct env *e, const char *principal, const char *keytab,
                          struct env_gss **gss, struct buf *realm, struct buf *why);
     void (*gss_close)(struct env *e, struct env_gss *gss);
@@ -414,6 +416,7 @@ struct env_ops {
                                     struct slice token, struct buf *out);
     // The other side, also inside a job: authenticates with the same key to the principal `to`, and
     // takes that server's tokens. The first call has an empty one. DONE: `out` has the last token.
+    // A `to` without a slash is service@host, which krb5.conf turns into a principal.
     enum env_gss_result (*gss_ask)(struct env *e, struct env_gss *gss, struct env_gss_talk **talk,
                                    const char *to, struct slice token, struct buf *out);
     void (*gss_end)(struct env *e, struct env_gss *gss, struct env_gss_talk *talk);

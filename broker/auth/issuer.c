@@ -2,6 +2,7 @@
 #include "broker/auth/issuer.h"
 
 #include <jansson.h>
+#include <stdio.h>
 
 #include "base/hash.h"
 #include "base/log_rate.h"
@@ -160,6 +161,7 @@ static void note_failure(struct kissuer *s)
     const char *effect = s->now.hash      ? "what it gave last stays in use"
                          : is_of_token(s) ? "this node cannot log in at others"
                                           : "no token can be checked";
+    snprintf(s->failure, sizeof(s->failure), "%.*s", SLICE_ARG(buf_slice(&s->why)));
     s->failures++;
     s->failures_total++;
     log_some(&s->loop->env->log, s->now.hash ? LOG_WARN : LOG_ERROR, LOG_ONE,

@@ -34,6 +34,7 @@ struct kissuer {
     const struct koauth_place *place; // of `set`
     struct kissuer_document now;
     uint32_t failures;       // in a row
+    char failure[256];       // the reason of the last one
     uint64_t failures_total; // for metrics
     struct mono fetched;     // at the last success
     struct mono quiet_until; // no request on demand begins before

@@ -2,6 +2,7 @@
 #include "broker/auth/kerberos.h"
 
 #include "broker/auth/auth.h"
+#include "broker/config/listeners.h"
 
 static enum err open_listener(struct kauth *auth, size_t i, struct buf *why)
 {
@@ -23,8 +24,8 @@ enum err kgssapi_open(struct kauth *auth)
         const struct klistener *l = &auth->set->listeners[i];
         e = l->sasl.kerberos.principal ? open_listener(auth, i, &why) : ERR_OK;
         if (e) {
-            log_error(&auth->env->log, "listeners: %s cannot use Kerberos: %.*s", l->name,
-                      SLICE_ARG(buf_slice(&why)));
+            log_error(&auth->env->log, "%s%s cannot use Kerberos: %.*s",
+                      klisteners_prefix(auth->set), l->name, SLICE_ARG(buf_slice(&why)));
         }
     }
     buf_fini(&why);
@@ -53,14 +54,15 @@ void kgssapi_accept(struct kauth *auth, struct kgssapi_step *step, size_t listen
     kerberos_step(&g->talks, &a);
 }
 
-// The principal of the other broker is SERVICE/host, in the realm of this broker.
+// The principal of the other broker is SERVICE/host, in the realm of this broker. A client may be in
+// another realm, so krb5.conf decides for it.
 void kgssapi_initiate(struct kauth *auth, struct kgssapi_step *step, struct slice host,
                       struct slice token)
 {
     const struct ksasl_kerberos *k = &auth->set->listeners[auth->set->inter].sasl.kerberos;
-    const char *realm = strchr(k->principal, '@');
+    const char *realm = auth->set->is_client ? NULL : strchr(k->principal, '@');
     struct buf to = {0};
-    buf_fmt(&to, "%s/", k->service);
+    buf_fmt(&to, "%s%c", k->service, auth->set->is_client ? '@' : '/');
     for (size_t i = 0; i < host.n; i++) {
         uint8_t c = host.p[i];
         buf_put_u8(&to, c >= 'A' && c <= 'Z' ? (uint8_t)(c - 'A' + 'a') : c);

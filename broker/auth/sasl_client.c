@@ -83,6 +83,13 @@ static bool take_response(struct ksasl_client *l, struct kin *in, struct arena *
     }
     if (error) {
         buf_fmt(why, "%s %.*s", kerr_name(error), SLICE_ARG(a.error_message));
+        if (error == KERR_ILLEGAL_SASL_STATE && is_handshake) {
+            buf_fmt(why, "(this listener has no SASL)");
+        }
+        for (int32_t i = 0; error == KERR_UNSUPPORTED_SASL_MECHANISM && i < h.mechanisms_n; i++) {
+            buf_fmt(why, "%s%.*s%s", i ? ", " : "(it has ", SLICE_ARG(h.mechanisms[i]),
+                    i + 1 == h.mechanisms_n ? ")" : "");
+        }
         return false;
     }
     l->session_ms = a.session_lifetime_ms;

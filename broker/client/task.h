@@ -18,7 +18,8 @@
 // The caller of an operation runs ktask_init() or ktask_init_child(), then the operation's own
 // function, and ktask_fini() when it has used the result. A task ends when a stage names no next
 // one or has called ktask_fail(). Stages and `done` run from the loop, never inside a call of this
-// header, so an operation may also fail or end in its first function.
+// header, so an operation may also fail or end in its first function. A task that has ended without
+// a failure goes on when it is given another call, child or stage.
 #pragma once
 
 #include <sys/queue.h>
@@ -99,7 +100,8 @@ struct kcall {
     // Whether it is sent again if its response was lost. The default is false for requests whose
     // repetition does harm or misleads: Produce, CreateTopics, DeleteTopics and the like.
     bool is_repeatable;
-    // Optional. Runs before each attempt, and returns the request for c->version.
+    // Optional. Runs before each attempt, and returns the request for c->version, which is encoded at
+    // once. Not for ktask_send_to_leaders().
     const void *(*adapt)(struct kcall *c);
     void *owner;
 
@@ -113,6 +115,10 @@ struct kcall {
     int16_t key;
     const void *request;
     struct kto to;
+
+    // Private.
+    struct arena *mem; // for the result
+    bool may_retry;    // after its failure
 };
 
 // The calls of ktask_send_to_all(), in the order of the nodes' ids.
@@ -138,8 +144,8 @@ struct ktask {
     struct ktask *parent;
     LIST_HEAD(, ktask) children;
     LIST_ENTRY(ktask) sibling;
-    LIST_HEAD(, kflight) flights; // the calls that have not ended
-    size_t running;               // children that have not ended
+    size_t running;                   // children that have not ended, and holds
+    void (*discard)(struct ktask *t); // frees a task that has no owner
     void (*next)(struct ktask *t);
     struct mono not_before;
     struct ktimer timer;

@@ -310,3 +310,28 @@ enum err kjaas_read(struct ksettings *s, struct buf *warnings, struct buf *why)
     jaas_fini(&file);
     return e;
 }
+
+enum err kjaas_read_client(struct ksettings *s, struct buf *why)
+{
+    struct klistener *l = &s->listeners[0];
+    enum ksasl_mechanism m = l->sasl.own_mechanism;
+    const struct kgiven *g = ksettings_given(s, slice_str(general_key));
+    const char *where = g && *g->value ? g->where : s->jaas_file;
+    bool any = false;
+    enum err e = ERR_OK;
+    if (g && *g->value) {
+        e = read_jaas_config(s, l, m, g, &any, why);
+    } else if (where) {
+        struct jaas file;
+        e = jaas_read(&file, s->jaas_file, s->jaas_text, why);
+        any = !e && read_section(s, &l->sasl, m, jaas_find(&file, SLICE_LIT("KafkaClient")));
+        jaas_fini(&file);
+    }
+    if (e == ERR_OK && where && !any) {
+        buf_fmt(why, "%s: sasl.mechanism is %s, so %s needs the login module %s", where,
+                mechanisms[m].name, g && *g->value ? general_key : "the section KafkaClient",
+                mechanisms[m].module + 1);
+        return ERR_INVALID;
+    }
+    return e;
+}

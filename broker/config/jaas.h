@@ -9,6 +9,8 @@
 
 // Fills the SASL settings of the listeners of `s` and s->quorum. `why` explains an error.
 must_check enum err kjaas_read(struct ksettings *s, struct buf *warnings, struct buf *why);
+// The same for a client whose mechanism is known. It may have no login module.
+must_check enum err kjaas_read_client(struct ksettings *s, struct buf *why);
 
 const char *ksasl_name(enum ksasl_mechanism m);
 // Returns KSASL_MECHANISMS if the mechanism is not supported.

@@ -50,7 +50,12 @@ struct klisteners_use klisteners_use(const struct ksettings *s)
 
 bool klisteners_are_outgoing(const struct ksettings *s)
 {
-    return s->is_quorum && !s->is_controller;
+    return s->is_client || (s->is_quorum && !s->is_controller);
+}
+
+const char *klisteners_prefix(const struct ksettings *s)
+{
+    return s->is_client ? "" : "listeners: ";
 }
 
 static bool is_controller_listener(const struct ksettings *s, struct slice name)

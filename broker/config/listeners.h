@@ -21,3 +21,4 @@ bool klisteners_are_outgoing(const struct ksettings *s);
 bool klistener_has_limit(const struct ksetting *k);
 // Sets a connection limit of the listener. False: the value is invalid.
 bool klistener_set_limit(struct klistener *l, const struct ksetting *k, struct slice value);
+const char *klisteners_prefix(const struct ksettings *s); // of a message about a listener

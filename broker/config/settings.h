@@ -124,6 +124,7 @@ struct ksettings {
     // The keys and texts are shared with this struct. Nothing changes them after the finish.
     struct ksettings *quorum;
     bool is_quorum; // this struct is the `quorum` of another
+    bool is_client; // it is from client.properties (client.h)
 
     struct arena mem;      // holds all texts
     struct kgiven **given; // in the order in which they were set

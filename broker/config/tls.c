@@ -118,26 +118,25 @@ static enum err check(const struct ksettings *s, const struct klistener *l, stru
     const char *auth = t->client_auth;
     bool needs_key = !klisteners_are_outgoing(s) || *t->key || *t->chain;
     if (needs_key && !*t->key_store && (!*t->key || !*t->chain)) {
-        buf_fmt(
-            why,
-            "listeners: %s needs a certificate: set ssl.keystore.location to a PEM, PKCS12 or JKS "
-            "file with the private key and its certificate, or ssl.keystore.key and "
-            "ssl.keystore.certificate.chain",
-            l->name);
+        buf_fmt(why,
+                "%s%s needs a certificate: set ssl.keystore.location to a PEM, PKCS12 or JKS "
+                "file with the private key and its certificate, or ssl.keystore.key and "
+                "ssl.keystore.certificate.chain",
+                klisteners_prefix(s), l->name);
         return ERR_INVALID;
     }
     if (*t->key_store && (*t->key || *t->chain)) {
         buf_fmt(why,
-                "listeners: %s has its certificate twice: in ssl.keystore.location and in "
+                "%s%s has its certificate twice: in ssl.keystore.location and in "
                 "ssl.keystore.key or ssl.keystore.certificate.chain",
-                l->name);
+                klisteners_prefix(s), l->name);
         return ERR_INVALID;
     }
     if (*t->trust_store && *t->issuers) {
         buf_fmt(why,
-                "listeners: %s has its issuers twice: in ssl.truststore.location and in "
+                "%s%s has its issuers twice: in ssl.truststore.location and in "
                 "ssl.truststore.certificates",
-                l->name);
+                klisteners_prefix(s), l->name);
         return ERR_INVALID;
     }
     if (strcmp(auth, "none") != 0 && strcmp(auth, "requested") != 0 &&

@@ -13,8 +13,8 @@
 #include "broker/format/format.h"
 #include "broker/log/owner.h"
 #include "broker/main/program.h"
-#include "broker/main/secure.h"
 #include "broker/main/service.h"
+#include "broker/os/listeners_tls.h"
 #include "os/env_uv.h"
 #include "reeve/reeve.h"
 

@@ -12,7 +12,7 @@
 
 #include "base/mem.h"
 #include "broker/format/adopt.h"
-#include "broker/main/secure.h"
+#include "broker/os/listeners_tls.h"
 #include "client/connector.h"
 #include "config/config.h"
 #include "disk/names.h"

@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/main/providers.h"
+#include "broker/os/java_options.h"
+#include "broker/os/providers.h"
 #include "limits.h"
 #include "node/version.h"
 #include "os/cgroup.h"
-#include "os/config_file.h"
 
 static const char usage[] =
     "usage: reeve-broker [options] [server.properties]\n"
@@ -54,21 +54,10 @@ struct pair {
     struct slice key, value;
 };
 
-enum err options_read_file(const char *path, struct buf *text, struct buf *why)
-{
-    enum err e = os_read_config_file(path, text, why);
-    if (e == ERR_OK && text->n > LIMIT_CONFIG_FILE) {
-        buf_fmt(why, "%s: longer than %d bytes; is it a configuration file?", path,
-                LIMIT_CONFIG_FILE);
-        return ERR_LIMIT;
-    }
-    return e;
-}
-
 static enum err read_file(struct options *o, struct buf *why)
 {
     struct buf text = {0};
-    enum err e = options_read_file(o->file, &text, why);
+    enum err e = java_options_read_file(o->file, &text, why);
     if (e == ERR_OK) {
         e = ksettings_parse(&o->settings, o->file, buf_slice(&text), why);
     }
@@ -93,33 +82,17 @@ static void set_own(struct options *o)
     }
 }
 
-bool options_java_property(const char *name, char *value, size_t size)
-{
-    char flag[128];
-    snprintf(flag, sizeof(flag), "-D%s=", name);
-    const char *at = NULL;
-    for (const char *p = getenv("KAFKA_OPTS"); p && (p = strstr(p, flag)); p++) {
-        at = p; // the last one counts, as in Java
-    }
-    if (at) {
-        at += strlen(flag);
-        at += *at == '='; // in Java, "==" makes the file replace the default files
-        snprintf(value, size, "%.*s", (int)strcspn(at, " \t\n"), at);
-    }
-    return at != NULL;
-}
-
 static void read_jaas(struct options *o, struct buf *warnings)
 {
     char path[4096];
-    if (options_java_property("java.security.krb5.conf", path, sizeof(path))) {
+    if (java_option("java.security.krb5.conf", path, sizeof(path))) {
         setenv("KRB5_CONFIG", path, 1); // for MIT's library; no other thread runs yet
     }
-    if (!options_java_property("java.security.auth.login.config", path, sizeof(path))) {
+    if (!java_option("java.security.auth.login.config", path, sizeof(path))) {
         return;
     }
     struct buf text = {0}, why = {0};
-    if (options_read_file(path, &text, &why) == ERR_OK) {
+    if (java_options_read_file(path, &text, &why) == ERR_OK) {
         ksettings_set_jaas(&o->settings, path, buf_slice(&text));
     } else {
         buf_fmt(warnings, "KAFKA_OPTS: java.security.auth.login.config: %.*s\n",
@@ -147,7 +120,7 @@ static void read_client_properties(struct options *o)
     };
     char value[4096];
     for (size_t i = 0; i < sizeof(all) / sizeof(*all); i++) {
-        if (options_java_property(all[i].property, value, sizeof(value))) {
+        if (java_option(all[i].property, value, sizeof(value))) {
             ksettings_set(&o->settings, slice_str(all[i].key), slice_str(value));
         }
     }

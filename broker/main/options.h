@@ -16,7 +16,3 @@ struct options {
 // Returns -1 to go on, or the exit code: everything has been said then. `warnings` are for the log.
 int options_read(int argc, char **argv, struct options *o, struct buf *warnings);
 void options_fini(struct options *o);
-// Reads a file of at most LIMIT_CONFIG_FILE bytes.
-must_check enum err options_read_file(const char *path, struct buf *text, struct buf *why);
-// Finds -Dname=value in KAFKA_OPTS, which Kafka's scripts pass to Java. False: it is not there.
-bool options_java_property(const char *name, char *value, size_t size);

@@ -7,6 +7,7 @@
 #include "broker/main/options.h"
 #include "broker/main/secure.h"
 #include "broker/main/sides.h"
+#include "broker/os/java_options.h"
 #include "reeve/kerberos.h"
 #include "sasl/login.h"
 
@@ -29,10 +30,10 @@ static enum err use_kerberos(const struct login *l, struct reeve *zk, struct buf
     char service[256], server[512];
     struct reeve_kerberos_options o = {
         .principal = l->principal, .keytab = login_keytab(l), .ticket_cache = l->ticket_cache};
-    if (options_java_property("zookeeper.sasl.client.username", service, sizeof(service))) {
+    if (java_option("zookeeper.sasl.client.username", service, sizeof(service))) {
         o.service = service;
     }
-    if (options_java_property("zookeeper.server.principal", server, sizeof(server))) {
+    if (java_option("zookeeper.server.principal", server, sizeof(server))) {
         o.server_principal = server;
     }
     if (reeve_use_kerberos(zk, &o)) { // libreeve has logged what is missing

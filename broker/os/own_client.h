@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct kown_client: a client of a Kafka cluster with an event loop of its own, for a program that
-// is not a broker. The loop runs only inside kown_client_run().
+// is not a broker. The loop runs only inside kown_client_round().
 #pragma once
 
 #include "broker/client/client.h"
@@ -22,6 +22,6 @@ struct kown_client *kown_client_new(const struct kown_client_options *o, struct 
                                     struct buf *why);
 void kown_client_free(struct kown_client **c); // after ktask_fini() of all tasks; *c may be NULL
 struct kclient *kown_client_get(struct kown_client *c);
-// Runs the loop until *is_done, such as that of a task. False: SIGINT or SIGTERM has come first.
-// The tasks then still run, and the loop can be run again.
-must_check bool kown_client_run(struct kown_client *c, const bool *is_done);
+// Runs one round of the loop; the arguments are those of env_uv_round().
+struct pollfd;
+void kown_client_round(struct kown_client *c, struct pollfd *fds, size_t n, int timeout_ms);

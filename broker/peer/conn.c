@@ -45,6 +45,16 @@ static void warn(const struct kpeer *p, const char *before, const char *after, s
     arena_fini(&mem);
 }
 
+// Returns false if the owner does not keep the reason. The first reason counts.
+static bool note_loss(const struct kpeer *p, int kind, struct slice detail)
+{
+    if (p->loss && p->loss->kind == KPEER_CLOSED) {
+        p->loss->kind = kind;
+        buf_put_slice(&p->loss->detail, detail);
+    }
+    return p->loss != NULL;
+}
+
 void kpeer_dial(struct kpeers *peers, struct kpeer *p)
 {
     p->peers = peers;
@@ -110,6 +120,11 @@ void kpeer_request(struct kpeer *p, int16_t key, int16_t version, const void *ms
 static bool take_response(struct kpeer *p, struct slice frame)
 {
     int16_t key = p->pending_key;
+    if (p->on_frame) {
+        p->pending_key = -1;
+        return frame.n >= 4 && be32_get(frame.p) == (uint32_t)p->correlation &&
+               p->on_frame(p, slice_skip(frame, 4));
+    }
     struct kmsg_form form = kapi_response_form(kapi_find(key), p->version);
     struct arena mem = {0};
     void *msg = arena_zalloc(&mem, form.type->size);
@@ -131,6 +146,12 @@ static void begin_login(void *peer)
     struct kpeer *p = peer;
     struct kissuer *own = p->peers->auth->issuers[KAUTH_OWN_TOKEN];
     if (p->closing) {
+        return;
+    }
+    if (own && !own->now.token.p && own->failures && p->loss) {
+        note_loss(p, KPEER_LOGIN_FAILED, SLICE_LIT("sasl.oauthbearer.token.endpoint.url: "));
+        buf_fmt(&p->loss->detail, "%s", own->failure);
+        kpeer_close(p);
         return;
     }
     if (own && !own->now.token.p) {
@@ -164,7 +185,9 @@ static void on_kerberos(void *owner, const struct kerberos_answer *a)
 {
     struct kpeer *p = owner;
     if (a->result == ENV_GSS_FAILED) {
-        warn(p, "cannot log in at ", "with Kerberos: ", a->text);
+        if (!note_loss(p, KPEER_LOGIN_FAILED, a->text)) {
+            warn(p, "cannot log in at ", "with Kerberos: ", a->text);
+        }
         kpeer_close(p);
     } else if (!p->closing) {
         struct buf out = {0};
@@ -189,7 +212,9 @@ static bool take_login(struct kpeer *p, struct slice frame)
     struct buf out = {0}, why = {0};
     bool ok = ksasl_client_step(&p->login, frame, &out, &why);
     if (!ok) {
-        warn(p, "", "refuses the login of this one: ", buf_slice(&why));
+        if (!note_loss(p, KPEER_LOGIN_FAILED, buf_slice(&why))) {
+            warn(p, "", "refuses the login of this one: ", buf_slice(&why));
+        }
     } else if (p->login.state == KSASL_CLIENT_KERBEROS) {
         ok = step_kerberos(p);
     } else if (out.n) {
@@ -213,7 +238,7 @@ static bool take_frame(struct kpeer *p, struct slice frame)
         return p->login.as && take_login(p, frame); // nothing may come before the first request
     }
     bool ok = p->pending_key >= 0 && take_response(p, frame);
-    if (!ok) {
+    if (!ok && !p->loss) {
         warn(p, "", "answers a request with something else", SLICE_LIT(""));
     }
     return ok;
@@ -224,6 +249,19 @@ void kpeer_keep_response(struct kpeer *p, struct buf *to)
     struct buf spare = *to;
     *to = p->in;
     p->in = spare;
+}
+
+// What the first four bytes of something that is no response say about the other side.
+static const char *confusion_of(const uint8_t *start)
+{
+    enum { TLS_ALERT = 21, TLS_HANDSHAKE = 22, TLS_MAJOR = 3 };
+    if ((start[0] == TLS_ALERT || start[0] == TLS_HANDSHAKE) && start[1] == TLS_MAJOR) {
+        return "speaks TLS; set security.protocol=SSL or SASL_SSL";
+    }
+    return memcmp(start, "HTTP", 4) == 0 ? "speaks HTTP; use the port of a Kafka listener"
+           : be32_get(start) > RESPONSE_MAX
+               ? "does not speak Kafka's protocol, or sends a response of more than 256 MiB"
+               : "does not answer in Kafka's protocol; check the port";
 }
 
 // Only one request is in flight, so no bytes may follow a response. env reads the rest of a long
@@ -244,7 +282,9 @@ static void on_data(struct kpeer *p, struct slice data)
         p->peers->env->ops->offer(p->peers->env, p->conn, p->in.p + p->in.n, n - got);
         return;
     }
+    const char *confusion = p->loss ? confusion_of(p->in.p) : "";
     if (got != n || !take_frame(p, slice_of(p->in.p + 4, n))) {
+        note_loss(p, KPEER_CONFUSED, slice_str(confusion));
         kpeer_close(p);
     }
     buf_clear(&p->in);
@@ -268,6 +308,10 @@ bool kpeer_on_event(struct kpeer *p, const struct env_event *ev)
     } else if (ev->type == ENV_DATA) {
         on_data(p, ev->data);
     } else if (ev->type != ENV_DRAINED) {
+        if (dialed) {
+            const char *detail = ev->dialed.detail;
+            note_loss(p, KPEER_UNREACHED, slice_str(detail ? detail : err_text(ev->dialed.why)));
+        }
         kgssapi_on_closed(p->peers->auth, p->conn);
         kissuer_cancel(&p->token);
         ksasl_client_fini(&p->login);
@@ -291,5 +335,13 @@ void kpeer_close(struct kpeer *p)
     if (p->conn && !p->closing) {
         p->closing = true;
         p->peers->env->ops->close(p->peers->env, p->conn);
+    }
+}
+
+void kpeer_abort(struct kpeer *p)
+{
+    kpeer_close(p);
+    if (p->conn && p->peers->env->ops->cut) {
+        p->peers->env->ops->cut(p->peers->env, p->conn);
     }
 }

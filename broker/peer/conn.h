@@ -12,10 +12,16 @@
 #include "broker/auth/sasl_client.h"
 #include "broker/wire/api.h"
 
+// Why a connection has ended.
+struct kpeer_loss {
+    enum { KPEER_CLOSED, KPEER_UNREACHED, KPEER_LOGIN_FAILED, KPEER_CONFUSED } kind;
+    struct buf detail; // of KPEER_CONFUSED: a sentence without its subject
+};
+
 struct kpeer {
     struct kpeers *peers; // set by kpeer_dial()
     int32_t id;
-    struct env_target to; // a controller listener; port 0: the broker `id`
+    struct env_target to; // an address; port 0: the broker `id`
     uint64_t dial;        // the id of the pending dial; 0: none
     uint32_t conn;        // 0: none
     bool closing;
@@ -32,6 +38,9 @@ struct kpeer {
     // `msg` is a struct of kmsg.h that is valid during the call. The function returns false if the
     // response is invalid, which closes the connection.
     bool (*on_response)(struct kpeer *p, int16_t key, const void *msg);
+    // Instead of on_response: takes the bytes that follow the correlation id.
+    bool (*on_frame)(struct kpeer *p, struct slice body);
+    struct kpeer_loss *loss; // if it is set, failures go there and not to the log
     // The connection has closed, or the dial has failed. A request in flight gets no response.
     void (*on_lost)(struct kpeer *p);
 };
@@ -53,3 +62,4 @@ void kpeer_keep_response(struct kpeer *p, struct buf *to);
 bool kpeer_on_event(struct kpeer *p, const struct env_event *ev);
 // Begins to close the connection. `conn` becomes 0 when it is closed.
 void kpeer_close(struct kpeer *p);
+void kpeer_abort(struct kpeer *p); // the same, without sending what is left

@@ -19,6 +19,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -53,6 +54,7 @@ struct dial {
     size_t waits_n;    // targets whose names are being resolved
     size_t attempts_n; // made so far
     size_t secures_n;  // connections whose TLS handshake is in progress
+    char why[TLS_WHY]; // the failure that says most so far
     size_t targets_n;
     struct target targets[];
 };
@@ -116,14 +118,24 @@ static void on_timer(uv_timer_t *t)
     struct env_event ev = {.type = ENV_DIAL_FAILED};
     ev.dialed.dial = d->id;
     ev.dialed.why = over && is_refused(d) ? ERR_REFUSED : ERR_IO;
+    char why[TLS_WHY];
+    snprintf(why, sizeof(why), "%s",
+             over           ? d->why
+             : d->secures_n ? "it does not answer the TLS handshake; does this port have TLS?"
+             : d->waits_n   ? "the name server does not answer"
+                            : "it does not answer");
+    ev.dialed.detail = *why ? why : NULL;
     dial_free(d);
     env_uv_emit(e, &ev);
 }
 
 // ---- attempts
 
-static void note_failure(struct target *t, int error)
+static void note_failure(struct dial *d, struct target *t, int error)
 {
+    if (!*d->why) {
+        snprintf(d->why, sizeof(d->why), "%s", uv_strerror(-error));
+    }
     switch (error) {
     case ECONNREFUSED:
         t->refused = true;
@@ -201,7 +213,7 @@ static void on_connected(uv_poll_t *poll, int status, int events)
     } else if (win(d, fd, NULL)) {
         return;
     }
-    note_failure(t, error ? error : ENOMEM);
+    note_failure(d, t, error ? error : ENOMEM);
     settle(d);
 }
 
@@ -226,6 +238,7 @@ void dial_on_secured(struct env_uv *e, struct peer *p)
         }
     } else {
         secure_say_failed(e, p);
+        snprintf(d->why, sizeof(d->why), "no TLS connection: %.*s", TLS_WHY - 32, p->why);
     }
     for (size_t i = 0; i < d->targets_n; i++) {
         d->targets[i].failed |= strcmp(d->targets[i].host, p->host) == 0;
@@ -274,7 +287,7 @@ static void try_address(struct dial *d, struct target *t, const struct addrinfo 
     d->attempts_n++;
     int fd = connect_to((struct sockaddr *)&to, ai->ai_addrlen);
     if (fd < 0) {
-        note_failure(t, errno);
+        note_failure(d, t, errno);
         return;
     }
     struct attempt *a = mem_zalloc(sizeof(*a));
@@ -297,6 +310,9 @@ static void try_address(struct dial *d, struct target *t, const struct addrinfo 
 static void try_addresses(struct dial *d, struct target *t, const struct addrinfo *found)
 {
     t->failed |= !found;
+    if (!found && !*d->why) {
+        snprintf(d->why, sizeof(d->why), "the host name is unknown");
+    }
     for (const struct addrinfo *ai = found; ai; ai = ai->ai_next) {
         try_address(d, t, ai);
     }

@@ -50,8 +50,9 @@ enum err gss_open(struct env *e, const char *principal, const char *keytab, stru
     (void)e;
     struct env_gss *g = mem_zalloc(sizeof(*g));
     struct gss_talk t = {.lib = &g->lib};
-    struct gss_self self = {.principal = principal, .keytab = keytab};
-    if (!gss_library_load(&g->lib, t.why) || !gss_talk_find_key(&t, &self)) {
+    struct gss_self self = {.principal = *principal ? principal : NULL, .keytab = keytab};
+    bool has_key = !keytab || *keytab;
+    if (!gss_library_load(&g->lib, t.why) || (has_key && !gss_talk_find_key(&t, &self))) {
         buf_fmt(why, "%s", t.why);
         mem_free(g);
         return ERR_NOTFOUND;
@@ -106,8 +107,10 @@ enum env_gss_result gss_ask(struct env *e, struct env_gss *g, struct env_gss_tal
 {
     (void)e;
     struct gss_talk *t = talk_of(g, talk);
-    struct gss_self self = {.principal = g->principal, .keytab = g->keytab};
-    bool ready = t->peer || (gss_talk_name_server(t, to, true) && gss_talk_find_tickets(t, &self));
+    struct gss_self self = {.principal = *g->principal ? g->principal : NULL,
+                            .keytab = *g->keytab ? g->keytab : NULL};
+    bool ready = t->peer || (gss_talk_name_server(t, to, strchr(to, '/') != NULL) &&
+                             gss_talk_find_tickets(t, &self));
     return report(t, ready ? gss_talk_ask(t, token.p, token.n) : GSS_FAILED, out);
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/main/providers.h"
+#include "broker/os/providers.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 #include "base/properties.h"
 #include "base/regex.h"
 #include "broker/config/oauth.h"
-#include "broker/main/options.h"
+#include "broker/os/java_options.h"
 #include "limits.h"
 
 #define PROVIDERS "config.providers"
@@ -101,7 +101,7 @@ static bool read_allowed(struct lookup *l, const char *path, struct buf *text)
     if (!*l->ref.path) {
         return fail(l, "this provider needs a path and a key");
     }
-    if (!check_path(l, path) || options_read_file(path, text, l->why)) {
+    if (!check_path(l, path) || java_options_read_file(path, text, l->why)) {
         return false;
     }
     struct buf kind = {0};

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Reads client.properties, in the spelling of Java's clients or of librdkafka. The result is a
+// struct ksettings with one listener, which stands for the inter-broker listener: a client connects
+// and logs in with the same code as a broker does at its peers.
+//
+//   ksettings_init -> ksettings_parse -> ksettings_set -> kclient_settings_finish
+#pragma once
+
+#include "broker/config/settings.h"
+#include "env.h"
+
+struct kclient_settings {
+    struct env_target *bootstrap; // all in the arena of the ksettings
+    size_t bootstrap_n;
+    const char *client_id; // NULL: not set
+    int32_t timeout_ms;    // 0: not set
+};
+
+// Keys of producers and consumers are ignored. `warnings` gets whole lines.
+must_check enum err kclient_settings_finish(struct ksettings *s, struct kclient_settings *out,
+                                            struct buf *warnings, struct buf *why);
