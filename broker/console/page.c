@@ -3,10 +3,28 @@
 
 #include "web/files.h"
 
-WEB_EMBED(kconsole_index, "broker/console/page/index.html");
+WEB_EMBED(kconsole_index_html, "broker/console/page/index.html");
+WEB_EMBED(kconsole_page_css, "broker/console/page/page.css");
+WEB_EMBED(kconsole_main_js, "broker/console/page/main.js");
+WEB_EMBED(kconsole_kit_js, "broker/console/page/kit.js");
+WEB_EMBED(kconsole_cluster_js, "broker/console/page/cluster.js");
+WEB_EMBED(kconsole_topics_js, "broker/console/page/topics.js");
+WEB_EMBED(kconsole_records_js, "broker/console/page/records.js");
+WEB_EMBED(kconsole_settings_js, "broker/console/page/settings.js");
+WEB_EMBED(kconsole_groups_js, "broker/console/page/groups.js");
+WEB_EMBED(kconsole_reassignments_js, "broker/console/page/reassignments.js");
 
 static const struct web_file files[] = {
-    {"", kconsole_index, kconsole_index_end},
+    {"", kconsole_index_html, kconsole_index_html_end},
+    {"page.css", kconsole_page_css, kconsole_page_css_end},
+    {"main.js", kconsole_main_js, kconsole_main_js_end},
+    {"kit.js", kconsole_kit_js, kconsole_kit_js_end},
+    {"cluster.js", kconsole_cluster_js, kconsole_cluster_js_end},
+    {"topics.js", kconsole_topics_js, kconsole_topics_js_end},
+    {"records.js", kconsole_records_js, kconsole_records_js_end},
+    {"settings.js", kconsole_settings_js, kconsole_settings_js_end},
+    {"groups.js", kconsole_groups_js, kconsole_groups_js_end},
+    {"reassignments.js", kconsole_reassignments_js, kconsole_reassignments_js_end},
     {0},
 };
 

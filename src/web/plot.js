@@ -61,23 +61,25 @@ export class Plot {
       y: (v) => height - 3 - v / top * (height - 18),
     };
     const style = getComputedStyle(document.documentElement);
-    this.grid(c, view, top, width, style);
+    c.fillStyle = style.getPropertyValue("--line");
+    for (const v of [0, top / 2, top]) c.fillRect(0, Math.round(view.y(v)), width, 1);
     this.series.forEach((s, i) => this.line(c, view, seen, s.at, style.getPropertyValue(i ? "--b" : "--a")));
+    this.scale(c, view, top, style);
     const chosen = this.mark(c, view, seen, height, style) ?? seen.at(-1);
     this.values.forEach((b, i) => { b.textContent = this.format(chosen[this.series[i].at]); });
     canvas.ariaLabel = `${this.title}: ${this.values.map((b, i) =>
       `${this.series[i].name} ${b.textContent}`).join(", ")}`;
   }
 
-  grid(c, view, top, width, style) {
-    c.font = "11px system-ui, sans-serif";
-    for (const v of [0, top / 2, top]) {
-      c.fillStyle = style.getPropertyValue("--line");
-      c.fillRect(0, Math.round(view.y(v)), width, 1);
-      if (v) {
-        c.fillStyle = style.getPropertyValue("--dim");
-        c.fillText(this.format(v), 1, view.y(v) - 3);
-      }
+  // The figures have an outline, so that they can be read on top of a line.
+  scale(c, view, top, style) {
+    Object.assign(c, {
+      font: "11px system-ui, sans-serif", lineWidth: 3,
+      fillStyle: style.getPropertyValue("--dim"), strokeStyle: style.getPropertyValue("--panel"),
+    });
+    for (const v of [top / 2, top]) {
+      c.strokeText(this.format(v), 1, view.y(v) - 3);
+      c.fillText(this.format(v), 1, view.y(v) - 3);
     }
   }
 

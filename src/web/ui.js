@@ -157,9 +157,12 @@ export function dialog(title, fields, verb, act, danger = false) {
   const submit = el("button", { type: "submit", className: danger ? "danger" : "main" }, verb);
   const form = el("form", { method: "dialog" }, el("h2", { id: "dialog-title" }, title), fields, error,
     el("div", { className: "tools" }, button("Cancel", () => box.close()), submit));
+  // A double click or a key that is held must not confirm a second step that the user has not seen.
+  submit.addEventListener("click", (e) => e.detail > 1 && e.preventDefault());
+  form.addEventListener("keydown", (e) => e.key === "Enter" && e.repeat && !e.target.matches("textarea") && e.preventDefault());
   form.addEventListener("submit", async (event) => {
     event.preventDefault();
-    if (form.ariaBusy) return; // a double click must not make a change twice
+    if (form.ariaBusy) return;
     form.ariaBusy = "true";
     error.replaceChildren();
     try {
