@@ -109,6 +109,29 @@ class Kafka4(Kafka):
                     "controller.quorum.voters": f"{more.get('node.id', 1)}@{controller}", **more}
         self.conf.write_text("".join(f"{k}={v}\n" for k, v in settings.items()))
         self.log_level = "warn"
+        self.login_address = None
+
+    @classmethod
+    def alone(cls, folder):
+        """A whole cluster, with an authorizer and a second listener for logins."""
+        plain, login, controller = (f"127.0.0.1:{free_port()}" for _ in range(3))
+        topics = ["offsets.topic", "transaction.state.log", "share.coordinator.state.topic"]
+        kafka = cls(folder, {
+            "listeners": f"PLAINTEXT://{plain},SASL_PLAINTEXT://{login},CONTROLLER://{controller}",
+            "controller.quorum.voters": f"1@{controller}",
+            "listener.security.protocol.map":
+                "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+            "sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512",
+            **{f"listener.name.sasl_plaintext.scram-sha-{bits}.sasl.jaas.config":
+               "org.apache.kafka.common.security.scram.ScramLoginModule required;"
+               for bits in (256, 512)},
+            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "super.users": "User:ANONYMOUS", "group.initial.rebalance.delay.ms": 0,
+            **{f"{topic}.num.partitions": 3 for topic in topics},
+            **{f"{topic}.replication.factor": 1 for topic in topics},
+            "transaction.state.log.min.isr": 1, "share.coordinator.state.topic.min.isr": 1})
+        kafka.address, kafka.port, kafka.login_address = plain, int(plain.split(":")[1]), login
+        return kafka
 
     def start(self):
         java("kafka.tools.StorageTool", "format", "--ignore-formatted", "-c", self.conf,
