@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Plans new offsets for a group, and stores them if `execute` is set. With `execute`, the task fails
-// with NON_EMPTY_GROUP while the group has members. A partition with a failure keeps its offset, and
-// the others are changed.
+// Plans new offsets for a group, and stores them if `execute` is set. With `execute`, the task
+// fails with NON_EMPTY_GROUP while the group has members. A partition with a failure keeps its
+// offset, and the others are changed.
 //
 // To store exactly what a plan has shown, send its partitions back with KMANAGE_TO_LISTED.
 #pragma once

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/manage/coordinators.h"
+
+struct kcall *kmanage_coordinators_send(struct ktask *t, struct slice topic)
+{
+    struct metadata_request *q = KTASK_NEW(t, metadata_request);
+    q->topics = KTASK_NEW(t, metadata_request_topic);
+    q->topics_n = 1;
+    q->topics->name = topic;
+    q->allow_auto_topic_creation = false;
+    struct kcall *c = ktask_send(t, kto_any(), KAPI_metadata, q);
+    c->version_min = 4;
+    return c;
+}
+
+struct kfailure kmanage_coordinators_gap(const struct kcall *c, const char *things)
+{
+    const struct metadata_response *r = c->response;
+    int32_t offline = 0;
+    for (int32_t i = 0; r && r->topics_n == 1 && i < r->topics->partitions_n; i++) {
+        offline += r->topics->partitions[i].leader_id < 0;
+    }
+    if (offline == 0) {
+        return c->failure;
+    }
+    return (struct kfailure){KERR_COORDINATOR_NOT_AVAILABLE,
+                             arena_fmt(&c->task->mem,
+                                       "%s may be missing, because %.*s has no leader for %d of "
+                                       "its partitions; see `reeve kafka status`",
+                                       things, SLICE_ARG(r->topics->name), offline)};
+}

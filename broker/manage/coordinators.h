@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Tells whether a listing of groups or transactions is complete. A broker that is down is not asked
+// for its list, so only the coordinators' topic shows that something is missing.
+#pragma once
+
+#include "broker/manage/manage.h"
+
+struct kcall *kmanage_coordinators_send(struct ktask *t, struct slice topic);
+// Reads the response in the next stage. `things` is "groups" or "transactions". A user who may not
+// describe the topic learns of no gap.
+struct kfailure kmanage_coordinators_gap(const struct kcall *c, const char *things);
