@@ -3,7 +3,7 @@
 // struct kreader: reads the records of one topic from the leaders, outside of any group.
 //
 // The reader keeps a position in each partition. Its operations run in a task that the caller has
-// just initialized, one at a time. Nothing of the reader lives in that task, so a caller that
+// just initialized, one at a time, and use its `owner`. Nothing of the reader lives there, so a caller that
 // finishes it after each round can read for ever.
 #pragma once
 
@@ -57,7 +57,7 @@ struct kreader {
 
     // Private.
     struct klayout layout;
-    struct kcall *calls[3];
+    struct kcall *calls[2];
     int32_t wait_ms;    // of the present round
     int64_t stalled_ms; // how long rounds have waited in vain for records before the end
     bool was_idle;      // the last round has read nothing

@@ -7,8 +7,8 @@
 // the writer gives a batch up, it sends nothing more to that partition. So what a partition has
 // stored is always the beginning of what it was given.
 //
-// The operations run in a task that the caller has just initialized, one at a time. Records may be
-// put while one runs.
+// The operations run in a task that the caller has just initialized, one at a time, and use its
+// `owner`. Records may be put while one runs.
 #pragma once
 
 #include "broker/manage/layout.h"
@@ -32,13 +32,16 @@ struct kwriter {
     int64_t last_offset;     // of its first record; -1: unknown
 
     // Private.
+    struct env *env;
     struct arena mem;
+    struct buf plain, packed;
     struct kwrite_partition *v;
     int32_t n;
     int64_t producer_id;
     int16_t producer_epoch;
     int32_t sticky; // the partition for records without a key
     size_t sticky_bytes;
+    bool is_stuck; // no batch of the last round was stored
     struct kcall *call;
     char delay_text[512];
 };

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kfetched: the records in one partition of a Fetch response, as an application sees them.
+// It checks and decompresses batches of all formats, and leaves out control records and aborted
+// transactions.
+#pragma once
+
+#include "broker/manage/record_json.h"
+#include "broker/wire/batch.h"
+#include "broker/wire/kmsg.h"
+
+struct kfetched {
+    int64_t next;                 // the offset from which the partition has not been passed on
+    struct kmanage_record record; // what kfetched_peek() has found; it has no topic
+    // The batch at `next` cannot be read: ERR_CORRUPT (its checksum), ERR_MALFORMED, or ERR_LIMIT.
+    enum err error;
+
+    // Private.
+    int64_t end;
+    struct slice batches; // those behind the present one
+    struct kbatch batch;
+    struct kin records;
+    int32_t records_left;
+    bool is_in_batch;
+    struct buf upgraded, plain;
+    struct kfetched_abort *aborts; // sorted by producer and offset
+    size_t aborts_n;
+};
+
+// Reads the offsets from `next` to before `end`. *p must stay valid.
+void kfetched_init(struct kfetched *f, const struct fetch_response_partition *p, int64_t next,
+                   int64_t end, bool is_committed);
+void kfetched_fini(struct kfetched *f);
+// Finds the next record, which stays valid until the next call. It reduces *budget by the bytes
+// that it decompresses, and begins no compressed batch at 0. False: there is no further record.
+bool kfetched_peek(struct kfetched *f, size_t *budget);
+
+static inline void kfetched_take(struct kfetched *f)
+{
+    f->next = f->record.offset + 1;
+}

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/manage/page.h"
+
+#include "broker/client/client.h"
+
+enum {
+    JSON_BYTES = 4 << 20,  // A page ends with the record that exceeds this,
+    WORK_BYTES = 128 << 20 // or with the round that has fetched and decompressed this much.
+};
+
+static struct mono now_of(const struct kmanage_page *op)
+{
+    return kclient_loop(op->task.client)->env->now;
+}
+
+static bool is_full(const struct kmanage_page *op)
+{
+    return op->records_n == op->max || op->bytes > JSON_BYTES;
+}
+
+static struct slice keep(struct kmanage_page *op, struct buf *b)
+{
+    struct slice copy = arena_copy(&op->task.mem, buf_slice(b));
+    buf_fini(b);
+    return copy;
+}
+
+static bool on_record(void *owner, const struct kmanage_record *r)
+{
+    struct kmanage_page *op = owner;
+    struct buf text = {0};
+    kmanage_record_json(&(struct json){.b = &text, .compact = true}, r, op->cut);
+    op->bytes += text.n;
+    op->records[op->records_n++] = keep(op, &text);
+    return !is_full(op);
+}
+
+static bool has_next(const struct kmanage_page *op)
+{
+    for (int32_t i = 0; i < op->reader.n; i++) {
+        if (op->reader.v[i].next < op->reader.v[i].latest) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool goes_on(const struct kmanage_page *op)
+{
+    const struct kreader *r = &op->reader;
+    if (is_full(op) || r->work > WORK_BYTES) {
+        return false;
+    }
+    if (!r->follows) {
+        return !kreader_is_at_end(r);
+    }
+    bool waits = op->records_n == 0 && mono_diff_ms(op->deadline, now_of(op)) > 0;
+    return waits || (has_next(op) && !r->was_idle);
+}
+
+static void on_round(struct ktask *t)
+{
+    struct kmanage_page *op = (struct kmanage_page *)t;
+    if (!kmanage_pass(t, &op->child.failure)) {
+        return;
+    }
+    ktask_fini(&op->child);
+    if (goes_on(op)) {
+        ktask_init_child(&op->child, t);
+        kreader_poll(&op->reader, &op->child);
+        ktask_then(t, on_round);
+    }
+}
+
+static void on_open(struct ktask *t)
+{
+    struct kmanage_page *op = (struct kmanage_page *)t;
+    struct buf text = {0};
+    kreader_fmt_position(&text, &op->reader);
+    op->previous = keep(op, &text);
+    for (int32_t i = 0; i < op->reader.n; i++) {
+        op->has_previous |= op->reader.v[i].next > op->reader.v[i].start;
+    }
+    on_round(t);
+}
+
+void kmanage_page_begin(struct kmanage_page *op)
+{
+    struct ktask *t = &op->task;
+    if (op->max < 1 || op->max > KMANAGE_PAGE_MAX) {
+        ktask_fail(t, KERR_INVALID_REQUEST, "a page has 1 to %d records", KMANAGE_PAGE_MAX);
+        return;
+    }
+    op->records = KMANAGE_ARRAY(t, struct slice, op->max);
+    op->deadline = mono_add_ms(now_of(op), op->wait_ms);
+    op->reader = (struct kreader){.mem = &t->mem,
+                                  .topic = op->topic,
+                                  .only = &op->partition,
+                                  .only_n = op->partition >= 0,
+                                  .from = op->from,
+                                  .follows = op->wait_ms > 0,
+                                  .is_committed = op->is_committed,
+                                  .work_max = WORK_BYTES / 2,
+                                  .on_record = on_record,
+                                  .owner = op};
+    if (op->from.kind == KREAD_LAST) {
+        op->reader.from.number = op->max;
+    }
+    ktask_init_child(&op->child, t);
+    kreader_open(&op->reader, &op->child);
+    ktask_then(t, on_open);
+}
+
+void kmanage_page_json(struct json *j, const struct kmanage_page *op)
+{
+    json_begin_object(j, NULL);
+    json_begin_array(j, "records");
+    for (int32_t i = 0; i < op->records_n; i++) {
+        json_raw(j, NULL, op->records[i]);
+    }
+    json_array_end(j);
+    struct buf next = {0};
+    kreader_fmt_position(&next, &op->reader);
+    json_text(j, "previous", op->previous);
+    json_text(j, "next", buf_slice(&next));
+    buf_fini(&next);
+    json_bool(j, "has_previous", op->has_previous);
+    json_bool(j, "has_next", has_next(op));
+    json_object_end(j);
+}
