@@ -82,8 +82,8 @@ void kserve_delete_records(struct khandlers *h, struct krequest *r)
 {
     const struct delete_records_request *q = r->msg;
     struct delete_records_response *out = krequest_make(r, &kmsg_delete_records_response, 1);
-    struct klog_task *task =
-        klog_task_new(r, KTASK_DELETE_RECORDS, KLIST_TOTAL(q->topics, partitions), out, put_result);
+    struct klog_task *task = klog_task_new(r, KSTORE_DELETE_RECORDS,
+                                           KLIST_TOTAL(q->topics, partitions), out, put_result);
     task->done = await_followers;
     KLIST_MAKE(r, out->topics, delete_records_response_topic, q->topics_n);
     for (int32_t i = 0; i < q->topics_n; i++) {

@@ -33,7 +33,7 @@ void kserve_describe_producers(struct khandlers *h, struct krequest *r)
     struct describe_producers_response *out =
         krequest_make(r, &kmsg_describe_producers_response, 1);
     struct klog_task *task = klog_task_new(
-        r, KTASK_LIST_PRODUCERS, KLIST_TOTAL(q->topics, partition_indexes), out, put_result);
+        r, KSTORE_LIST_PRODUCERS, KLIST_TOTAL(q->topics, partition_indexes), out, put_result);
     KLIST_MAKE(r, out->topics, describe_producers_response_topic, q->topics_n);
     for (int32_t i = 0; i < q->topics_n; i++) {
         const struct describe_producers_request_topic *from = &q->topics[i];

@@ -69,7 +69,7 @@ void kserve_list_offsets(struct khandlers *h, struct krequest *r)
     const struct list_offsets_request *q = r->msg;
     struct list_offsets_response *out = krequest_make(r, &kmsg_list_offsets_response, 1);
     struct klog_task *task =
-        klog_task_new(r, KTASK_FIND_TIME, KLIST_TOTAL(q->topics, partitions), out, put_result);
+        klog_task_new(r, KSTORE_FIND_TIME, KLIST_TOTAL(q->topics, partitions), out, put_result);
     KLIST_MAKE(r, out->topics, list_offsets_response_topic, q->topics_n);
     for (int32_t i = 0; i < q->topics_n; i++) {
         const struct list_offsets_request_topic *from = &q->topics[i];

@@ -77,11 +77,11 @@ static void describe(struct khandlers *h, struct krequest *r, const struct plog_
 }
 
 struct measurement {
-    struct ktask task; // first
+    struct kstore_task task; // first
     struct plog_space space[];
 };
 
-static void measure(struct kstore *s, struct ktask *t) // in a job
+static void measure(struct kstore *s, struct kstore_task *t) // in a job
 {
     for (size_t i = 0; i < s->dirs_n; i++) {
         if (!s->dirs_failed[i]) {
@@ -90,7 +90,7 @@ static void measure(struct kstore *s, struct ktask *t) // in a job
     }
 }
 
-static void on_measured(struct ktask *t)
+static void on_measured(struct kstore_task *t)
 {
     struct khandlers *h = krequest_of(t->owner)->handlers;
     describe(h, t->owner, ((struct measurement *)t)->space);
@@ -103,7 +103,8 @@ void kserve_describe_log_dirs(struct khandlers *h, struct krequest *r)
         return;
     }
     struct measurement *m = arena_alloc(&r->mem, sizeof(*m) + h->store->dirs_n * sizeof(*m->space));
-    m->task = (struct ktask){.op = KTASK_RUN, .owner = r, .run = measure, .done = on_measured};
+    m->task =
+        (struct kstore_task){.op = KSTORE_RUN, .owner = r, .run = measure, .done = on_measured};
     kstore_put(h->store, &m->task);
 }
 

@@ -2,12 +2,12 @@
 #include "broker/api/log_task.h"
 #include "base/hash.h"
 
-static void on_work(struct ktask *task, struct kwork *w)
+static void on_work(struct kstore_task *task, struct kwork *w)
 {
     ((struct klog_task *)task)->put(task->owner, w, w->item);
 }
 
-static void on_done(struct ktask *task)
+static void on_done(struct kstore_task *task)
 {
     struct klog_task *t = (struct klog_task *)task;
     if (t->done) {
@@ -17,13 +17,13 @@ static void on_done(struct ktask *task)
     }
 }
 
-struct klog_task *klog_task_new(struct krequest *r, enum ktask_op op, int32_t partitions,
+struct klog_task *klog_task_new(struct krequest *r, enum kstore_task_op op, int32_t partitions,
                                 const void *response, klog_task_put *put)
 {
     size_t n = (size_t)partitions;
     struct klog_task *t = arena_alloc(&r->mem, sizeof(*t));
     *t = (struct klog_task){.response = response, .put = put, .seen_n = 2 * n + 1};
-    t->task = (struct ktask){.op = op, .owner = r, .on_work = on_work, .done = on_done};
+    t->task = (struct kstore_task){.op = op, .owner = r, .on_work = on_work, .done = on_done};
     t->task.work = arena_alloc(&r->mem, n * sizeof(*t->task.work));
     return t;
 }

@@ -11,7 +11,7 @@
 typedef void klog_task_put(struct krequest *r, struct kwork *w, void *item);
 
 struct klog_task {
-    struct ktask task; // first; its owner is the request
+    struct kstore_task task; // first; its owner is the request
     const void *response;
     klog_task_put *put;
     void (*done)(struct klog_task *t); // optional; runs after `put`, and must send the response
@@ -20,7 +20,7 @@ struct klog_task {
 };
 
 // The task is in the request's memory, and has room for so many partitions.
-struct klog_task *klog_task_new(struct krequest *r, enum ktask_op op, int32_t partitions,
+struct klog_task *klog_task_new(struct krequest *r, enum kstore_task_op op, int32_t partitions,
                                 const void *response, klog_task_put *put);
 // Returns true if it was called for this replica before. Handlers refuse such a partition, so that
 // a small request cannot cause the same expensive search many times.

@@ -24,7 +24,7 @@ void kserve_offset_for_leader_epoch(struct khandlers *h, struct krequest *r)
     struct offset_for_leader_epoch_response *out =
         krequest_make(r, &kmsg_offset_for_leader_epoch_response, 1);
     struct klog_task *task =
-        klog_task_new(r, KTASK_FIND_EPOCH, KLIST_TOTAL(q->topics, partitions), out, put_result);
+        klog_task_new(r, KSTORE_FIND_EPOCH, KLIST_TOTAL(q->topics, partitions), out, put_result);
     KLIST_MAKE(r, out->topics, offset_for_leader_epoch_response_topic, q->topics_n);
     for (int32_t i = 0; i < q->topics_n; i++) {
         const struct offset_for_leader_epoch_request_topic *from = &q->topics[i];

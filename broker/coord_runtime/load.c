@@ -12,26 +12,26 @@ struct kcoordinator_load {
     LIST_ENTRY(kcoordinator_load) link;
     struct kcoordinator *coordinator; // NULL if the leadership has ended
     struct kreplica *replica;
-    struct ktask task;
+    struct kstore_task task;
     struct kwork work;
     bool is_retry;      // the read in flight repeats a failed one
     bool awaits_writes; // it has not begun to read
 };
 
-static void on_read(struct ktask *t);
+static void on_read(struct kstore_task *t);
 
 static void read_from(struct kcoordinator_load *l, int64_t offset)
 {
     struct kreplica *p = l->replica;
     l->work = (struct kwork){
         .log = &p->log, .read = {.offset = offset, .limit = p->core.log.end, .max = LOAD_BYTES}};
-    l->task = (struct ktask){.op = KTASK_READ,
-                             .work = &l->work,
-                             .work_n = 1,
-                             .owner = l,
-                             .done = on_read,
-                             .on_work = kreplica_on_search,
-                             .room = LOAD_BYTES};
+    l->task = (struct kstore_task){.op = KSTORE_READ,
+                                   .work = &l->work,
+                                   .work_n = 1,
+                                   .owner = l,
+                                   .done = on_read,
+                                   .on_work = kreplica_on_search,
+                                   .room = LOAD_BYTES};
     kstore_put(l->coordinator->rt->store, &l->task);
 }
 
@@ -66,7 +66,7 @@ static void take(struct kcoordinator_load *l, struct slice data)
     }
 }
 
-static void on_read(struct ktask *t)
+static void on_read(struct kstore_task *t)
 {
     struct kcoordinator_load *l = t->owner;
     struct buf data = t->data;

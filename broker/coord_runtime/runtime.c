@@ -83,11 +83,11 @@ static void begin_write(struct kcoordinator *c, struct kaction *action)
 }
 
 struct pruning {
-    struct ktask task; // first
+    struct kstore_task task; // first
     struct kwork work;
 };
 
-static void on_pruned(struct ktask *task)
+static void on_pruned(struct kstore_task *task)
 {
     mem_free(task);
 }
@@ -101,11 +101,11 @@ static void prune(struct kcoordinator *c, const struct kaction *action)
     if (p && action->prune.before > p->log.state.start) {
         struct pruning *x = mem_alloc(sizeof(*x));
         x->work = (struct kwork){.log = &p->log, .delete_before = action->prune.before};
-        x->task = (struct ktask){.op = KTASK_DELETE_RECORDS,
-                                 .work = &x->work,
-                                 .work_n = 1,
-                                 .on_work = kreplica_on_search,
-                                 .done = on_pruned};
+        x->task = (struct kstore_task){.op = KSTORE_DELETE_RECORDS,
+                                       .work = &x->work,
+                                       .work_n = 1,
+                                       .on_work = kreplica_on_search,
+                                       .done = on_pruned};
         kstore_put(c->rt->store, &x->task);
     }
 }

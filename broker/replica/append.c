@@ -30,7 +30,7 @@ static void end_part(struct kcommit_wait *wait, int16_t error)
     struct kappend *a = part->of;
     struct kreplica *p = kreplica_of(part->work);
     part->error = error;
-    if (!error && a->task.op == KTASK_END_TXN && p->listener) {
+    if (!error && a->task.op == KSTORE_END_TXN && p->listener) {
         p->listener->on_marker(p->listener, p->index, &part->work->append.txn);
     }
     if (a->on_part) {
@@ -53,7 +53,7 @@ static void on_timeout(void *owner)
 }
 
 // With flush.messages it is called twice: before and after the sync.
-static void on_part_logged(struct ktask *task, struct kwork *w)
+static void on_part_logged(struct kstore_task *task, struct kwork *w)
 {
     (void)task;
     struct kappend_part *part = w->item;
@@ -61,7 +61,7 @@ static void on_part_logged(struct ktask *task, struct kwork *w)
     part->is_logged = true;
 }
 
-static void on_part_written(struct ktask *task, struct kwork *w)
+static void on_part_written(struct kstore_task *task, struct kwork *w)
 {
     const struct kappend *a = (struct kappend *)task;
     struct kappend_part *part = w->item;
@@ -73,7 +73,7 @@ static void on_part_written(struct ktask *task, struct kwork *w)
     }
 }
 
-static void on_written(struct ktask *task)
+static void on_written(struct kstore_task *task)
 {
     struct kappend *a = (struct kappend *)task;
     if (a->on_written) {
@@ -89,7 +89,7 @@ static void on_written(struct ktask *task)
 
 void kappend_init(struct kreplicas *rm, struct kappend *a, struct arena *mem, size_t parts_max)
 {
-    *a = (struct kappend){.task = {.op = KTASK_APPEND,
+    *a = (struct kappend){.task = {.op = KSTORE_APPEND,
                                    .on_unsynced = on_part_logged,
                                    .on_work = on_part_written,
                                    .done = on_written},
@@ -125,7 +125,7 @@ void kappend_add_marker(struct kappend *a, struct slice topic, int32_t partition
         a->parts[a->parts_n++] = (struct kappend_part){.error = error};
         return;
     }
-    a->task.op = KTASK_END_TXN;
+    a->task.op = KSTORE_END_TXN;
     kappend_add_batch(a, p, (struct slice){NULL, MARKER_BYTES}, false);
     a->task.work[a->task.work_n - 1].append.txn = *txn;
     ktxn_guards_forget(&p->txn_guards, txn->producer_id);

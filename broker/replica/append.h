@@ -20,7 +20,7 @@ struct kappend_part {
 };
 
 struct kappend {
-    struct ktask task;          // first
+    struct kstore_task task;    // first
     struct kappend_part *parts; // in the order in which they were added
     int32_t parts_n;
     // Set by the caller, after kappend_init().

@@ -35,31 +35,31 @@ static bool is_electable(const struct kreplicas *rm, const struct kcluster_parti
 // ---- small tasks for the log
 
 struct log_task {
-    struct ktask task; // first
+    struct kstore_task task; // first
     struct kwork work;
 };
 
-static void free_task(struct ktask *task)
+static void free_task(struct kstore_task *task)
 {
     mem_free(task);
 }
 
-static void begin_task(struct kreplica *p, void (*run)(struct kstore *s, struct ktask *task))
+static void begin_task(struct kreplica *p, void (*run)(struct kstore *s, struct kstore_task *task))
 {
     struct log_task *c = mem_zalloc(sizeof(*c));
-    c->task = (struct ktask){
-        .op = KTASK_RUN, .work = &c->work, .work_n = 1, .run = run, .done = free_task};
+    c->task = (struct kstore_task){
+        .op = KSTORE_RUN, .work = &c->work, .work_n = 1, .run = run, .done = free_task};
     c->work = (struct kwork){.log = &p->log, .truncate = p->condition.repaired_at};
     kstore_put(p->rm->store, &c->task);
 }
 
-static void unmark(struct kstore *s, struct ktask *task)
+static void unmark(struct kstore *s, struct kstore_task *task)
 {
     (void)s;
     plog_unmark(task->work->log->plog);
 }
 
-static void drop_salvage(struct kstore *s, struct ktask *task)
+static void drop_salvage(struct kstore *s, struct kstore_task *task)
 {
     (void)s;
     (void)!plog_salvage_drop(task->work->log->plog, task->work->truncate);

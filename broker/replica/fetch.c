@@ -130,7 +130,7 @@ void kfetches_on_epoch(struct kreplicas *rm)
 // Whether the budget has room for the records that would stay in memory until they are sent.
 static bool has_memory(const struct kfetch *f)
 {
-    const struct ktask *t = &f->task;
+    const struct kstore_task *t = &f->task;
     bool copies_files = f->copies_files && !f->is_cancelled;
     size_t bytes = t->data.n;
     for (int32_t i = 0; copies_files && i < t->work_n; i++) {
@@ -140,7 +140,7 @@ static bool has_memory(const struct kfetch *f)
            !kbudget_responses_are_short(&f->rm->loop->budget);
 }
 
-static void on_read(struct ktask *t)
+static void on_read(struct kstore_task *t)
 {
     struct kfetch *f = t->owner;
     bool may_send = has_memory(f);
@@ -166,7 +166,7 @@ static void on_read(struct ktask *t)
 // count, because only the read shows which of them can be sent from their files.
 static void reserve(struct kfetch *f)
 {
-    struct ktask *t = &f->task;
+    struct kstore_task *t = &f->task;
     size_t bytes = 0;
     for (int32_t i = 0; i < t->work_n && bytes < t->room; i++) {
         bytes += t->work[i].read.max;
@@ -184,17 +184,17 @@ static void reserve(struct kfetch *f)
 // Reads the first n slots that have records. The store calls on_read() when it has finished.
 static void begin_read(struct kfetch *f, int32_t n)
 {
-    struct ktask *t = &f->task;
-    *t = (struct ktask){.op = KTASK_READ,
-                        .converts = f->version < KFETCH_VERSION_FORMAT_2,
-                        .format = (int8_t)(f->version >= KFETCH_VERSION_FORMAT_1),
-                        .work = arena_alloc(f->mem, (size_t)n * sizeof(*t->work)),
-                        .owner = f,
-                        .done = on_read,
-                        .on_work = kreplica_on_search,
-                        .room = f->room,
-                        .committed = f->session->committed,
-                        .from_files = f->version >= KFETCH_VERSION_FORMAT_2};
+    struct kstore_task *t = &f->task;
+    *t = (struct kstore_task){.op = KSTORE_READ,
+                              .converts = f->version < KFETCH_VERSION_FORMAT_2,
+                              .format = (int8_t)(f->version >= KFETCH_VERSION_FORMAT_1),
+                              .work = arena_alloc(f->mem, (size_t)n * sizeof(*t->work)),
+                              .owner = f,
+                              .done = on_read,
+                              .on_work = kreplica_on_search,
+                              .room = f->room,
+                              .committed = f->session->committed,
+                              .from_files = f->version >= KFETCH_VERSION_FORMAT_2};
     for (struct kslot *x = TAILQ_FIRST(&f->session->dirty); x && t->work_n < n;
          x = TAILQ_NEXT(x, dirty_link)) {
         int32_t max = x->request.partition_max_bytes;

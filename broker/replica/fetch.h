@@ -37,7 +37,7 @@ struct kfetch {
     bool is_cancelled;
     struct ksession *session;
     enum kfetch_state state;
-    struct ktask task;
+    struct kstore_task task;
     struct mono deadline;
     int64_t min_bytes,
         available;   // available: the bytes of the last read, plus those appended since

@@ -35,7 +35,7 @@ struct kfetcher {
     struct arena mem; // of the next request
 
     // One task appends the records of the last response, directly from its buffer.
-    struct ktask append;
+    struct kstore_task append;
     size_t append_cap;
     struct buf response;
     struct slice records; // of the present KPART_RECEIVED event

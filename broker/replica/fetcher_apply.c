@@ -10,20 +10,20 @@
 
 // A task that changes the log of one replica.
 struct change {
-    struct ktask task;
+    struct kstore_task task;
     struct kwork work;
     struct kpart_epoch_end diverging; // FIND_EPOCH: of the leader's log
     bool is_futile;                   // the same repair was made before
 };
 
-static void on_changed(struct ktask *t);
+static void on_changed(struct kstore_task *t);
 
-static struct change *new_change(struct kreplica *p, enum ktask_op op)
+static struct change *new_change(struct kreplica *p, enum kstore_task_op op)
 {
     struct change *c = mem_zalloc(sizeof(*c));
     kfetcher_set_state(p, KFOLLOW_BUSY);
     c->work.log = &p->log;
-    c->task = (struct ktask){.op = op, .work = &c->work, .work_n = 1, .done = on_changed};
+    c->task = (struct kstore_task){.op = op, .work = &c->work, .work_n = 1, .done = on_changed};
     return c;
 }
 
@@ -37,7 +37,7 @@ static void follow_start(struct kreplica *p)
 {
     int64_t start = p->follow.leader_start;
     if (start > p->core.log.start && start <= p->core.high_watermark) {
-        struct change *c = new_change(p, KTASK_DELETE_RECORDS);
+        struct change *c = new_change(p, KSTORE_DELETE_RECORDS);
         c->work.delete_before = start;
         put_change(c);
     }
@@ -61,11 +61,11 @@ static void end_change(const struct kwork *w, size_t appended)
     follow_start(p);
 }
 
-static void on_changed(struct ktask *t)
+static void on_changed(struct kstore_task *t)
 {
     struct change *c = (struct change *)t;
     struct kreplica *p = kreplica_of(&c->work);
-    if (t->op == KTASK_FIND_EPOCH && p->follow.state == KFOLLOW_BUSY && !c->work.error) {
+    if (t->op == KSTORE_FIND_EPOCH && p->follow.state == KFOLLOW_BUSY && !c->work.error) {
         struct plog_epoch_end ours = c->work.epoch_end.out;
         kreplica_step(p, (struct kpart_event){.type = KPART_RECEIVED,
                                               .received = {.epoch = p->core.epoch,
@@ -77,7 +77,7 @@ static void on_changed(struct ktask *t)
     mem_free(c);
 }
 
-static void salvage(struct kstore *s, struct ktask *t)
+static void salvage(struct kstore *s, struct kstore_task *t)
 {
     (void)s;
     enum err e = plog_salvage_from(t->work->log->plog, t->work->truncate);
@@ -97,7 +97,7 @@ void kfetchers_truncate(struct kreplica *p, int64_t offset)
                  (long long)p->core.high_watermark - 1,
                  keeps ? "moved to files *.aside in its folder" : "removed", p->core.leader);
     }
-    struct change *c = new_change(p, keeps ? KTASK_RUN : KTASK_TRUNCATE);
+    struct change *c = new_change(p, keeps ? KSTORE_RUN : KSTORE_TRUNCATE);
     c->task.run = salvage;
     c->work.truncate = offset;
     put_change(c);
@@ -105,7 +105,7 @@ void kfetchers_truncate(struct kreplica *p, int64_t offset)
 
 // ---- repairs
 
-static void cut_damage(struct kstore *s, struct ktask *t)
+static void cut_damage(struct kstore *s, struct kstore_task *t)
 {
     (void)s;
     struct change *c = (struct change *)t;
@@ -114,7 +114,7 @@ static void cut_damage(struct kstore *s, struct ktask *t)
     c->work.error = e && !c->is_futile ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
-static void on_damage_cut(struct ktask *t)
+static void on_damage_cut(struct kstore_task *t)
 {
     struct change *c = (struct change *)t;
     struct kcondition *condition = &kreplica_of(&c->work)->condition;
@@ -140,7 +140,7 @@ static void repair(struct kreplica *p)
              "old files are *.log.damaged-%lld until that is done",
              SLICE_ARG(p->topic->image->name), p->index, (long long)at, p->core.leader,
              (long long)at);
-    struct change *c = new_change(p, KTASK_RUN);
+    struct change *c = new_change(p, KSTORE_RUN);
     c->task.run = cut_damage;
     c->task.done = on_damage_cut;
     c->work.truncate = at;
@@ -168,13 +168,13 @@ static void check_for_gap(struct kreplica *p, struct slice records)
 
 // ---- records
 
-static void on_partition_appended(struct ktask *t, struct kwork *w)
+static void on_partition_appended(struct kstore_task *t, struct kwork *w)
 {
     (void)t;
     end_change(w, w->follow.n);
 }
 
-static void on_appended(struct ktask *t)
+static void on_appended(struct kstore_task *t)
 {
     t->work_n = 0;
 }
@@ -182,7 +182,7 @@ static void on_appended(struct ktask *t)
 void kfetchers_append(struct kreplica *p)
 {
     struct kfetcher *f = p->follow.fetcher;
-    struct ktask *t = &f->append;
+    struct kstore_task *t = &f->append;
     mem_grow((void **)&t->work, &f->append_cap, (size_t)t->work_n + 1, sizeof(*t->work));
     t->work[t->work_n++] = (struct kwork){.log = &p->log, .follow = f->records};
     kfetcher_set_state(p, KFOLLOW_BUSY);
@@ -232,7 +232,7 @@ static void take_partition(struct kreplica *p, const struct fetch_response_parti
         kfetcher_retry(p); // until both brokers know the latest leader and epoch
     } else if (from->diverging_epoch.epoch >= 0) {
         // The core needs the end of that epoch in the local log to find where the logs diverge.
-        struct change *c = new_change(p, KTASK_FIND_EPOCH);
+        struct change *c = new_change(p, KSTORE_FIND_EPOCH);
         c->work.epoch_end.wanted = from->diverging_epoch.epoch;
         c->diverging =
             (struct kpart_epoch_end){from->diverging_epoch.epoch, from->diverging_epoch.end_offset};
@@ -261,7 +261,7 @@ void kfetcher_take_records(struct kfetcher *f, const struct fetch_response *resp
     }
     if (f->append.work_n) {
         kpeer_keep_response(&f->peer, &f->response);
-        f->append.op = KTASK_FOLLOW;
+        f->append.op = KSTORE_FOLLOW;
         f->append.on_work = on_partition_appended;
         f->append.done = on_appended;
         kstore_put(f->rm->store, &f->append);

@@ -7,12 +7,12 @@
 #include "broker/replica/manager.h"
 
 struct log_task {
-    struct ktask task; // first
+    struct kstore_task task; // first
     struct kwork work;
     uint8_t name[PLOG_TOPIC_MAX]; // a copy, because the topic may be freed while the lane runs
 };
 
-static void on_task(struct ktask *task);
+static void on_task(struct kstore_task *task);
 
 void kreplica_free(struct kreplica *p)
 {
@@ -71,19 +71,19 @@ static bool is_new(const struct kreplica *p)
     return !was_open && (is_young || !kcluster_relies_on(state, p->rm->self));
 }
 
-static void begin_task(struct kreplica *p, enum ktask_op op, int32_t epoch)
+static void begin_task(struct kreplica *p, enum kstore_task_op op, int32_t epoch)
 {
     struct log_task *t = mem_zalloc(sizeof(*t));
-    t->task = (struct ktask){.op = op, .work = &t->work, .work_n = 1, .done = on_task};
+    t->task = (struct kstore_task){.op = op, .work = &t->work, .work_n = 1, .done = on_task};
     t->work = (struct kwork){.log = &p->log, .epoch = epoch};
-    if (p->topic && op != KTASK_CLOSE) {
+    if (p->topic && op != KSTORE_CLOSE) {
         struct slice name = p->topic->image->name;
         memcpy(t->name, name.p, name.n);
         t->work.open.id.topic = slice_of(t->name, name.n);
         t->work.open.id.partition = p->index;
         memcpy(t->work.open.id.topic_id, p->topic->image->id, sizeof(p->topic->image->id));
-        t->work.open.is_new = op == KTASK_OPEN && is_new(p);
-        t->work.open.is_relied_on = op == KTASK_OPEN && kcondition_is_relied_on(p);
+        t->work.open.is_new = op == KSTORE_OPEN && is_new(p);
+        t->work.open.is_relied_on = op == KSTORE_OPEN && kcondition_is_relied_on(p);
         t->work.open.conf = conf_of(p->rm, &p->topic->conf);
         t->work.open.conf.internal = p->listener != NULL;
         t->work.open.flush_messages = p->topic->conf.flush_messages;
@@ -130,7 +130,7 @@ static void enter(struct kreplica *p, int32_t epoch)
     const struct kcluster_partition *state = state_in_force(p);
     bool leads = choose_leader(p, state) == p->rm->self;
     if (leads && state->leader_epoch != epoch) { // the epoch has changed while the task ran
-        begin_task(p, KTASK_CONFIGURE, state->leader_epoch);
+        begin_task(p, KSTORE_CONFIGURE, state->leader_epoch);
         return;
     }
     set_state(p, KREPLICA_OPEN);
@@ -168,9 +168,9 @@ static bool changes_role(const struct kreplica *p, const struct kcluster_partiti
 }
 
 // Ends the role of an open replica, and begins the task that leads to its next state.
-static void leave(struct kreplica *p, enum ktask_op op, int32_t epoch)
+static void leave(struct kreplica *p, enum kstore_task_op op, int32_t epoch)
 {
-    set_state(p, op == KTASK_CONFIGURE ? KREPLICA_OPENING : KREPLICA_CLOSING);
+    set_state(p, op == KSTORE_CONFIGURE ? KREPLICA_OPENING : KREPLICA_CLOSING);
     kreplica_stop(p);
     begin_task(p, op, epoch);
 }
@@ -183,19 +183,19 @@ static void update_open(struct kreplica *p, const struct kcluster_partition *sta
         bool deletes =
             p->topic && !kloop_is_closing(p->rm->loop) &&
             (kleaders_in_force(p->topic, p->index) || kleaders_deletes(p->topic, p->index));
-        leave(p, deletes ? KTASK_DELETE : KTASK_CLOSE, -1);
+        leave(p, deletes ? KSTORE_DELETE : KSTORE_CLOSE, -1);
     } else if (must_go_offline(p, state)) {
-        leave(p, KTASK_CLOSE, -1);
+        leave(p, KSTORE_CLOSE, -1);
     } else if (leads && p->core.role == KPART_LEADER) {
         kisr_on_leader_and_isr(p, state);
         if (state->leader_epoch > p->core.epoch || p->needs_configure) {
             kreplica_assign(p, state);
-            begin_task(p, KTASK_CONFIGURE, p->core.epoch);
+            begin_task(p, KSTORE_CONFIGURE, p->core.epoch);
         }
     } else if (changes_role(p, state, leader)) {
-        leave(p, KTASK_CONFIGURE, leads ? state->leader_epoch : -1);
+        leave(p, KSTORE_CONFIGURE, leads ? state->leader_epoch : -1);
     } else if (p->needs_configure) {
-        begin_task(p, KTASK_CONFIGURE, -1);
+        begin_task(p, KSTORE_CONFIGURE, -1);
     }
 }
 
@@ -206,10 +206,10 @@ void kreplica_update(struct kreplica *p)
         update_open(p, state);
     } else if (p->state == KREPLICA_ELSEWHERE && must_delete(p)) {
         set_state(p, KREPLICA_CLOSING);
-        begin_task(p, KTASK_DELETE, -1);
+        begin_task(p, KSTORE_DELETE, -1);
     } else if (p->state == KREPLICA_ELSEWHERE && state) {
         set_state(p, KREPLICA_OPENING);
-        begin_task(p, KTASK_OPEN, state->leader == p->rm->self ? state->leader_epoch : -1);
+        begin_task(p, KSTORE_OPEN, state->leader == p->rm->self ? state->leader_epoch : -1);
     }
     kcondition_review(p);
 }
@@ -252,19 +252,19 @@ static void on_opened(struct kreplica *p, const struct kwork *w)
     }
 }
 
-static void on_task(struct ktask *task)
+static void on_task(struct kstore_task *task)
 {
     struct kreplica *p = kreplica_of(task->work);
     struct kreplicas *rm = p->rm;
     bool is_last = task == p->last_task; // appends of the old role may follow an earlier task
     p->last_task = is_last ? NULL : p->last_task;
     kreplica_on_work(task->work, 0);
-    if (task->op == KTASK_OPEN && p->state != KREPLICA_CLOSING) { // else it was abandoned
+    if (task->op == KSTORE_OPEN && p->state != KREPLICA_CLOSING) { // else it was abandoned
         on_opened(p, task->work);
-    } else if (task->op == KTASK_CONFIGURE && p->state == KREPLICA_OPENING && is_last) {
+    } else if (task->op == KSTORE_CONFIGURE && p->state == KREPLICA_OPENING && is_last) {
         enter(p, task->work->epoch);
-    } else if (task->op == KTASK_CLOSE || task->op == KTASK_DELETE) {
-        p->removed = task->op == KTASK_DELETE;
+    } else if (task->op == KSTORE_CLOSE || task->op == KSTORE_DELETE) {
+        p->removed = task->op == KSTORE_DELETE;
         bool is_offline = !p->removed && rm->store->dirs_failed[p->log.dir];
         set_state(p, is_offline ? KREPLICA_OFFLINE : KREPLICA_ELSEWHERE);
         rm->conditions.offline_changed |= is_offline;
@@ -305,7 +305,7 @@ void kreplicas_abandon(struct ktopic *t)
         } else if (p->state == KREPLICA_OPENING) {
             // The log must be closed before the next topic of this name opens the same folder.
             set_state(p, KREPLICA_CLOSING);
-            begin_task(p, KTASK_CLOSE, -1);
+            begin_task(p, KSTORE_CLOSE, -1);
         } else {
             kreplica_update(p);
         }

@@ -182,7 +182,7 @@ void kreplica_on_work(const struct kwork *w, size_t appended)
     }
 }
 
-void kreplica_on_search(struct ktask *t, struct kwork *w)
+void kreplica_on_search(struct kstore_task *t, struct kwork *w)
 {
     (void)t;
     kreplica_on_work(w, 0);

@@ -81,11 +81,12 @@ struct kreplica {
     struct ktopic *topic; // NULL: the topic was removed
     int32_t index;
     enum kreplica_state state;
-    struct kpart core;             // who leads, what is committed, who waits for it
-    bool no_space;                 // the log could not be opened for lack of space
-    bool removed;                  // its log was deleted
-    bool needs_configure;          // the topic has changed since its settings were given to the log
-    const struct ktask *last_task; // the newest one in flight that opens, configures or closes
+    struct kpart core;    // who leads, what is committed, who waits for it
+    bool no_space;        // the log could not be opened for lack of space
+    bool removed;         // its log was deleted
+    bool needs_configure; // the topic has changed since its settings were given to the log
+    const struct kstore_task
+        *last_task;                     // the newest one in flight that opens, configures or closes
     struct kreplica_listener *listener; // NULL for an ordinary topic
     bool coordinates;                   // the listener has had on_lead, and no on_resign since
     struct ktxn_guards txn_guards;      // producers with a transaction here
@@ -120,6 +121,6 @@ void kreplica_stop(struct kreplica *p); // ends the role, and all that waits for
 
 // Takes over the state of the log after a work, which has added `appended` bytes to it.
 void kreplica_on_work(const struct kwork *w, size_t appended);
-void kreplica_on_search(struct ktask *t, struct kwork *w);    // the same as `on_work` of a read
-void kreplica_on_no_space(const struct kreplica *p);          // the disk has refused a write
-void kreplica_count(struct kreplica *p, int what, int64_t n); // `what` is a KTRAFFIC_*
+void kreplica_on_search(struct kstore_task *t, struct kwork *w); // the same as `on_work` of a read
+void kreplica_on_no_space(const struct kreplica *p);             // the disk has refused a write
+void kreplica_count(struct kreplica *p, int what, int64_t n);    // `what` is a KTRAFFIC_*

@@ -26,7 +26,7 @@ enum {
 };
 
 struct kletters {
-    struct ktask task; // first: the read
+    struct kstore_task task; // first: the read
     struct kwork work;
     struct kappend append;
     struct kpeers_call call;
@@ -261,7 +261,7 @@ static size_t copy_from(struct kletters *l, struct kbatch b)
 }
 
 // It runs on the read lane.
-static enum err take_range(struct ktask *t, struct kwork *w, struct plog_range *r)
+static enum err take_range(struct kstore_task *t, struct kwork *w, struct plog_range *r)
 {
     struct kletters *l = (struct kletters *)t;
     uint8_t *bytes = mem_alloc(r->n);
@@ -277,7 +277,7 @@ static enum err take_range(struct ktask *t, struct kwork *w, struct plog_range *
 
 // ---- beginning
 
-static void on_read(struct ktask *t)
+static void on_read(struct kstore_task *t)
 {
     struct kletters *l = (struct kletters *)t;
     if (l->work.error || !l->partition || kloop_is_stopping(l->rt->loop)) {
@@ -296,14 +296,14 @@ static void on_read(struct ktask *t)
 
 static void begin_read(struct kletters *l, struct kreplica *replica)
 {
-    l->task = (struct ktask){.op = KTASK_READ,
-                             .work = &l->work,
-                             .work_n = 1,
-                             .on_work = kreplica_on_search,
-                             .done = on_read,
-                             .take_range = take_range,
-                             .room = READ_BYTES,
-                             .converts = true};
+    l->task = (struct kstore_task){.op = KSTORE_READ,
+                                   .work = &l->work,
+                                   .work_n = 1,
+                                   .on_work = kreplica_on_search,
+                                   .done = on_read,
+                                   .take_range = take_range,
+                                   .room = READ_BYTES,
+                                   .converts = true};
     l->work = (struct kwork){
         .log = &replica->log,
         .read = {.offset = l->next, .limit = replica->core.high_watermark, .max = READ_BYTES}};

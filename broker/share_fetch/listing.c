@@ -96,7 +96,7 @@ static enum err list(struct klisting *l, const struct plog_range *r)
     return e == ERR_NOTFOUND || plog_walk_is_damage(e) ? ERR_OK : e;
 }
 
-static enum err take_range(struct ktask *t, struct kwork *w, struct plog_range *r)
+static enum err take_range(struct kstore_task *t, struct kwork *w, struct plog_range *r)
 {
     enum err e = list((struct klisting *)t, r);
     r->n = w->read.n;
@@ -133,7 +133,7 @@ static void forget(void *owner)
     free_listing(l);
 }
 
-static void on_read(struct ktask *t)
+static void on_read(struct kstore_task *t)
 {
     struct klisting *l = (struct klisting *)t;
     struct kshare_partition *p = l->partition;
@@ -165,7 +165,7 @@ void klisting_begin(struct kshare_partition *p, int64_t offset)
     must(!p->reading);
     struct klisting *l = p->reading = mem_alloc(sizeof(*l));
     *l = (struct klisting){
-        .task = {.op = KTASK_READ,
+        .task = {.op = KSTORE_READ,
                  .work = &l->work,
                  .work_n = 1,
                  .on_work = kreplica_on_search,

@@ -11,8 +11,8 @@
 #include "broker/share_fetch/shares.h"
 
 struct klisting {
-    struct ktask task; // first; task.data has the bytes of a short listing
-    struct kwork work; // work.read.range has those of a long one
+    struct kstore_task task; // first; task.data has the bytes of a short listing
+    struct kwork work;       // work.read.range has those of a long one
     struct kshares *rt;
     struct kshare_partition *partition; // NULL: it was dropped during the read
     struct mono began;

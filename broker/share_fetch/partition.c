@@ -12,7 +12,7 @@ enum {
 };
 
 struct kshare_search {
-    struct ktask task; // first; its owner is the partition, or NULL after a drop
+    struct kstore_task task; // first; its owner is the partition, or NULL after a drop
     struct kwork work;
 };
 
@@ -165,7 +165,7 @@ static void load(struct kshare_partition *p, struct kshare_state state, bool is_
     }
 }
 
-static void on_found(struct ktask *t)
+static void on_found(struct kstore_task *t)
 {
     struct kshare_partition *p = t->owner;
     const struct kwork *w = t->work;
@@ -195,12 +195,12 @@ static void choose_start(struct kshare_partition *p)
     }
     int64_t now = p->rt->env->wall.ms, age = p->config.reset_ms;
     struct kshare_search *s = p->search = mem_alloc(sizeof(*s));
-    s->task = (struct ktask){.op = KTASK_FIND_TIME,
-                             .work = &s->work,
-                             .work_n = 1,
-                             .owner = p,
-                             .on_work = kreplica_on_search,
-                             .done = on_found};
+    s->task = (struct kstore_task){.op = KSTORE_FIND_TIME,
+                                   .work = &s->work,
+                                   .work_n = 1,
+                                   .owner = p,
+                                   .on_work = kreplica_on_search,
+                                   .done = on_found};
     s->work = (struct kwork){
         .log = &p->replica->log,
         .time = {.wanted = now > age ? now - age : 0, .limit = replica->high_watermark}};

@@ -24,8 +24,8 @@ enum {
 struct kcheck {
     struct kstore_job job; // first
     enum env_work kind;
-    struct ktask *line;  // whose costly checks run one at a time; NULL: this one is not costly
-    struct kcheck *next; // in that line
+    struct kstore_task *line; // whose costly checks run one at a time; NULL: this one is not costly
+    struct kcheck *next;      // in that line
     struct kqueue *queue;
     struct kworks works;
     struct wall now;
@@ -95,7 +95,7 @@ void kchecks_trim(struct kchecks *c)
 
 bool kcheck_is_needed(const struct kwork *w)
 {
-    return w->task->op == KTASK_APPEND && !w->append.is_checked &&
+    return w->task->op == KSTORE_APPEND && !w->append.is_checked &&
            !plog_batch_is_plain(w->log->plog, slice_of(w->append.batch, w->append.n));
 }
 

@@ -14,13 +14,13 @@ enum { PART_BYTES = 16 * 1024 * 1024 }; // read at a time: closing the log waits
 
 // ---- in jobs
 
-static void measure(struct kstore *s, struct ktask *t)
+static void measure(struct kstore *s, struct kstore_task *t)
 {
     (void)s;
     t->work->dirty_ratio = plog_dirty_ratio(t->work->log->plog, t->now);
 }
 
-static void begin(struct kstore *s, struct ktask *t)
+static void begin(struct kstore *s, struct kstore_task *t)
 {
     s->cleaner.compaction = plog_compact_begin(t->work->log->plog, t->now);
 }
@@ -31,13 +31,13 @@ static void run_part(struct env_job *job)
     c->more = plog_compact_run(c->compaction, PART_BYTES);
 }
 
-static void swap(struct kstore *s, struct ktask *t)
+static void swap(struct kstore *s, struct kstore_task *t)
 {
     (void)t;
     plog_compact_swap(s->cleaner.compaction);
 }
 
-static void end(struct kstore *s, struct ktask *t)
+static void end(struct kstore *s, struct kstore_task *t)
 {
     (void)t;
     (void)!plog_compact_end(&s->cleaner.compaction); // broker/log logs a failure
@@ -47,7 +47,7 @@ static void end(struct kstore *s, struct ktask *t)
 
 static void choose_log(struct kstore *s);
 
-static void on_task(struct ktask *t)
+static void on_task(struct kstore_task *t)
 {
     struct kstore *s = t->owner;
     struct kcleaner *c = &s->cleaner;
@@ -60,16 +60,16 @@ static void on_task(struct ktask *t)
     }
 }
 
-static void put_task(struct kstore *s, void (*run)(struct kstore *s, struct ktask *t))
+static void put_task(struct kstore *s, void (*run)(struct kstore *s, struct kstore_task *t))
 {
     struct kcleaner *c = &s->cleaner;
-    c->task = (struct ktask){.op = KTASK_RUN,
-                             .work = &c->work,
-                             .work_n = 1,
-                             .owner = s,
-                             .run = run,
-                             .is_short = run == begin,
-                             .done = on_task};
+    c->task = (struct kstore_task){.op = KSTORE_RUN,
+                                   .work = &c->work,
+                                   .work_n = 1,
+                                   .owner = s,
+                                   .run = run,
+                                   .is_short = run == begin,
+                                   .done = on_task};
     kstore_put(s, &c->task);
 }
 
@@ -120,7 +120,7 @@ static bool compacts(const struct kqueue *q)
     return q->compacts;
 }
 
-static void on_measured(struct ktask *t, struct kwork *w)
+static void on_measured(struct kstore_task *t, struct kwork *w)
 {
     (void)t;
     w->log->queue->dirty_ratio = w->dirty_ratio;
@@ -153,8 +153,8 @@ void kcleaner_configure(struct kstore *s)
 
 void kcleaner_init(struct kstore *s)
 {
-    const struct ktask visit = {
-        .op = KTASK_RUN, .run = measure, .is_short = true, .on_work = on_measured};
+    const struct kstore_task visit = {
+        .op = KSTORE_RUN, .run = measure, .is_short = true, .on_work = on_measured};
     s->cleaner = (struct kcleaner){.backoff_ms = -1,
                                    .tour = {.visit = visit, .wants = compacts, .done = choose_log},
                                    .job = {.job.run = run_part, .done = on_part}};

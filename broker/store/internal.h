@@ -15,16 +15,16 @@ void kstore_put_on_lane(struct kstore *s, enum env_lane lane, struct kstore_job 
 void kstore_note_state(struct kstore *s, const struct kstore_log *l,
                        const struct plog_state *state);
 void kstore_end_work(struct kstore *s, struct kwork *w);
-void kstore_end_task(struct kstore *s, struct ktask *t); // may free it
+void kstore_end_task(struct kstore *s, struct kstore_task *t); // may free it
 
-static inline struct ktask *ktask_of_job(struct kstore_job *j)
+static inline struct kstore_task *kstore_task_of_job(struct kstore_job *j)
 {
-    return (struct ktask *)((char *)j - offsetof(struct ktask, job));
+    return (struct kstore_task *)((char *)j - offsetof(struct kstore_task, job));
 }
 
-static inline bool ktask_appends(const struct ktask *t)
+static inline bool kstore_task_appends(const struct kstore_task *t)
 {
-    return t->op == KTASK_APPEND || t->op == KTASK_END_TXN || t->op == KTASK_FOLLOW;
+    return t->op == KSTORE_APPEND || t->op == KSTORE_END_TXN || t->op == KSTORE_FOLLOW;
 }
 
 // ---- queue.c
@@ -57,7 +57,7 @@ struct kqueue {
     enum { KSYNC_NONE, KSYNC_RUNS, KSYNC_HAS_RUN } sync_state;
     bool wants_sync;
     uint64_t syncs_begun, syncs_ended;
-    struct kworks sync_works; // of KTASK_SYNC
+    struct kworks sync_works; // of KSTORE_SYNC
     struct plog_sync *sync;
     struct kstore_job sync_job;
     struct ktimer flush_timer; // of flush.ms
@@ -149,21 +149,21 @@ void kcheck_begin(struct kqueue *q);          // for the first works of q->order
 
 struct kopener {
     struct kstore_job job; // first; on the log lane
-    struct ktasks next, running;
+    struct kstore_tasks next, running;
     bool closes_all;           // no client waits, so the logs of the job share their syncs
     int64_t room;              // the job may open so many more logs
     _Atomic size_t *dirs_used; // the number of logs in each directory
 };
 
 void kopener_init(struct kstore *s);
-void kopener_put(struct kstore *s, struct ktask *t); // OPEN, CLOSE or DELETE
+void kopener_put(struct kstore *s, struct kstore_task *t); // OPEN, CLOSE or DELETE
 void kopener_turn(struct kstore *s);
 
 // ---- read.c
 
 struct kreads {
-    struct kstore_job job;       // first; on the read lane
-    struct ktasks next, running; // these convert to an old format
+    struct kstore_job job;             // first; on the read lane
+    struct kstore_tasks next, running; // these convert to an old format
     bool runs;
     struct kranges {
         struct plog_range *v;
@@ -174,8 +174,8 @@ struct kreads {
 void kreads_init(struct kreads *r);
 void kreads_fini(struct kreads *r);
 bool kreads_is_idle(const struct kreads *r);
-void kreads_search(struct kwork *w);                     // in a job of its log
-void kreads_on_found(struct kstore *s, struct ktask *t); // all its searches have run
+void kreads_search(struct kwork *w);                           // in a job of its log
+void kreads_on_found(struct kstore *s, struct kstore_task *t); // all its searches have run
 void kreads_turn(struct kstore *s);
 
 // ---- tour.c
@@ -185,14 +185,14 @@ enum { KTOUR_VISITS = 4 }; // at a time
 // Gives each open log a task, a few at a time.
 struct ktour {
     // Set by the owner.
-    struct ktask visit;                    // the model of these tasks
+    struct kstore_task visit;              // the model of these tasks
     bool (*wants)(const struct kqueue *q); // optional
     void (*done)(struct kstore *s);        // optional
 
     bool runs;
     size_t left; // it has yet to visit so many of kstore.logs
     struct kvisit {
-        struct ktask task; // first
+        struct kstore_task task; // first
         struct kwork work;
         bool runs;
     } visits[KTOUR_VISITS];
@@ -252,7 +252,7 @@ void kjournal_set_lap(struct kqueue *q, uint64_t lap);
 struct ksyncs {
     struct ktimer timer;
     struct ktour tour;
-    struct ktask checkpoint;
+    struct kstore_task checkpoint;
     bool in_round;
     bool round_due; // a round of all logs follows this round
 };
@@ -276,7 +276,7 @@ struct kcleaner {
     int64_t backoff_ms; // of the timer; -1: it is not set
     struct ktour tour;
     bool has_compacted; // since the last tour
-    struct ktask task;
+    struct kstore_task task;
     struct kwork work;     // on the log that is being compacted
     struct kstore_job job; // on the background lane
     struct plog_compaction *compaction;
@@ -290,7 +290,7 @@ void kcleaner_on_synced(struct kstore *s);
 // ---- space.c
 
 struct kspace {
-    struct ktask probe;
+    struct kstore_task probe;
     struct kspace_dir {
         uint64_t needed;         // bytes that a refused write may have needed; 0: none was refused
         struct plog_space space; // for metrics, from the last probe

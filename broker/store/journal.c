@@ -197,7 +197,7 @@ void kjournals_init(struct kstore *s)
     int64_t half = s->set->topic.segment_bytes;
     half = half < HALF_MIN ? HALF_MIN : half > HALF_MAX ? HALF_MAX : half;
     s->journals = (struct kjournals){.v = mem_alloc((s->dirs_n + 1) * sizeof(struct kjournal)),
-                                     .tour = {.visit.op = KTASK_SYNC, .wants = holds_old_half}};
+                                     .tour = {.visit.op = KSTORE_SYNC, .wants = holds_old_half}};
     for (size_t i = 0; i < s->dirs_n; i++) {
         s->journals.v[i] =
             (struct kjournal){.dir = s->dirs[i], .half_bytes = (uint64_t)half, .lap = 2};

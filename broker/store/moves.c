@@ -48,7 +48,7 @@ struct kmove {
     // For the step that runs.
     enum step running;
     struct kstore_job job;
-    struct ktask task;
+    struct kstore_task task;
     struct kwork work;
     uint64_t part_bytes;
     bool is_first, is_doubted, has_more;
@@ -79,7 +79,7 @@ static void run_job(struct env_job *job)
     }
 }
 
-static void run_task(struct kstore *s, struct ktask *t)
+static void run_task(struct kstore *s, struct kstore_task *t)
 {
     (void)s;
     struct kmove *m = t->owner;
@@ -263,7 +263,7 @@ void kmoves_on_opened(struct kstore *s, const struct kwork *w)
 void kmoves_on_closing(struct kstore *s, const struct kwork *w)
 {
     struct kmove *m = w->log->queue->move;
-    if (w->task->op == KTASK_DELETE && (m || (m = find(s, &w->open.id)))) {
+    if (w->task->op == KSTORE_DELETE && (m || (m = find(s, &w->open.id)))) {
         end(m);
     } else if (m) {
         detach(m);
@@ -346,13 +346,13 @@ static void on_job(struct kstore *s, struct kstore_job *j)
     on_step(move_of(&j->job));
 }
 
-static void on_task(struct ktask *t)
+static void on_task(struct kstore_task *t)
 {
     on_step(t->owner);
 }
 
 // No job has the log, and none of its appends waits for the journal.
-static void on_finished(struct ktask *t, struct kwork *w)
+static void on_finished(struct kstore_task *t, struct kwork *w)
 {
     struct kmove *m = t->owner;
     struct kstore *s = m->store;
@@ -404,15 +404,15 @@ static void begin(struct kmove *m)
     q->is_copied = true;
     q->changes_dir = m->step == FINISH;
     m->work = (struct kwork){.log = m->log};
-    m->task = (struct ktask){.op = KTASK_RUN,
-                             .work = &m->work,
-                             .work_n = 1,
-                             .owner = m,
-                             .run = run_task,
-                             .is_short = m->step == PLAN,
-                             .excludes_syncs = m->step == FINISH,
-                             .on_work = m->step == FINISH ? on_finished : NULL,
-                             .done = on_task};
+    m->task = (struct kstore_task){.op = KSTORE_RUN,
+                                   .work = &m->work,
+                                   .work_n = 1,
+                                   .owner = m,
+                                   .run = run_task,
+                                   .is_short = m->step == PLAN,
+                                   .excludes_syncs = m->step == FINISH,
+                                   .on_work = m->step == FINISH ? on_finished : NULL,
+                                   .done = on_task};
     kstore_put(s, &m->task);
 }
 

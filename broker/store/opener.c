@@ -126,11 +126,11 @@ static void do_close(struct kstore *s, struct kwork *w, bool delete)
 }
 
 // The logs of this task and of the CLOSE tasks that directly follow it share their syncs.
-static void settle_closing(struct kstore *s, const struct ktask *t)
+static void settle_closing(struct kstore *s, const struct kstore_task *t)
 {
     struct plog **logs = NULL;
     size_t n = 0, cap = 0;
-    for (; t && t->op == KTASK_CLOSE; t = TAILQ_NEXT(t, link)) {
+    for (; t && t->op == KSTORE_CLOSE; t = TAILQ_NEXT(t, link)) {
         if (t->work->log->plog) {
             mem_grow((void **)&logs, &cap, n + 1, sizeof(struct plog *));
             logs[n++] = t->work->log->plog;
@@ -145,15 +145,15 @@ static void settle_closing(struct kstore *s, const struct ktask *t)
 static void run(struct env_job *job)
 {
     struct kstore *s = job->owner;
-    const struct ktask *t, *before = NULL;
+    const struct kstore_task *t, *before = NULL;
     TAILQ_FOREACH (t, &s->opener.running, link) {
-        if (t->op == KTASK_CLOSE && s->opener.closes_all && !(before && before->op == t->op)) {
+        if (t->op == KSTORE_CLOSE && s->opener.closes_all && !(before && before->op == t->op)) {
             settle_closing(s, t);
         }
-        if (t->op == KTASK_OPEN) {
+        if (t->op == KSTORE_OPEN) {
             do_open(s, t->work);
         } else {
-            do_close(s, t->work, t->op == KTASK_DELETE);
+            do_close(s, t->work, t->op == KSTORE_DELETE);
         }
         before = t;
     }
@@ -194,12 +194,12 @@ static void unlist(struct kstore *s, struct kqueue *q)
 static void on_job(struct kstore *s, struct kstore_job *j)
 {
     (void)j;
-    for (struct ktask *t; (t = TAILQ_FIRST(&s->opener.running));) {
+    for (struct kstore_task *t; (t = TAILQ_FIRST(&s->opener.running));) {
         struct kqueue *q = t->work->log->queue;
         TAILQ_REMOVE(&s->opener.running, t, link);
-        if (t->op == KTASK_OPEN) {
+        if (t->op == KSTORE_OPEN) {
             on_opened(s, t->work);
-        } else if (t->work->open.is_durable || (t->op == KTASK_DELETE && !t->work->error)) {
+        } else if (t->work->open.is_durable || (t->op == KSTORE_DELETE && !t->work->error)) {
             kjournal_set_lap(q, 0);
         }
         if (--q->openers == 0 && !q->is_listed) {
@@ -217,12 +217,12 @@ void kopener_init(struct kstore *s)
     TAILQ_INIT(&s->opener.running);
 }
 
-void kopener_put(struct kstore *s, struct ktask *t)
+void kopener_put(struct kstore *s, struct kstore_task *t)
 {
     struct kqueue *q = kqueue_of(s, t->work->log);
     t->work->task = t;
     q->openers++;
-    q->closes = t->op != KTASK_OPEN;
+    q->closes = t->op != KSTORE_OPEN;
     kloop_cancel(s->loop, &q->flush_timer);
     if (q->closes) {
         kmoves_on_closing(s, t->work);
@@ -231,10 +231,10 @@ void kopener_put(struct kstore *s, struct ktask *t)
 }
 
 // A log that is being opened has no index in kstore.logs yet, so it is closed by a later job.
-static bool may_begin(const struct ktask *t, bool is_first)
+static bool may_begin(const struct kstore_task *t, bool is_first)
 {
     const struct kqueue *q = t->work->log->queue;
-    return kqueue_is_idle(q) && (t->op == KTASK_OPEN || is_first || q->openers == 1);
+    return kqueue_is_idle(q) && (t->op == KSTORE_OPEN || is_first || q->openers == 1);
 }
 
 void kopener_turn(struct kstore *s)
@@ -245,7 +245,7 @@ void kopener_turn(struct kstore *s)
     }
     o->closes_all = kloop_is_closing(s->loop);
     o->room = kopen_files_logs_max(s->loop->files.max) - (int64_t)s->logs_n;
-    struct ktask *t;
+    struct kstore_task *t;
     for (int n = 0; (t = TAILQ_FIRST(&o->next)) && (n < TASKS_MAX || o->closes_all); n++) {
         struct kstore_log *l = t->work->log;
         if (!may_begin(t, n == 0)) {
@@ -257,7 +257,7 @@ void kopener_turn(struct kstore *s)
         if (l->queue->is_listed) {
             unlist(s, l->queue);
         }
-        if (t->op == KTASK_OPEN) {
+        if (t->op == KSTORE_OPEN) {
             t->work->open.wanted_dir = kmoves_wanted_dir(s, &t->work->open.id);
         }
         TAILQ_REMOVE(&o->next, t, link);

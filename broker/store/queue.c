@@ -80,21 +80,21 @@ void kqueue_set_due(struct kqueue *q)
 
 static bool is_search(const struct kwork *w)
 {
-    return w->task->op == KTASK_FIND_TIME && w->time.wanted != PLOG_LATEST &&
+    return w->task->op == KSTORE_FIND_TIME && w->time.wanted != PLOG_LATEST &&
            w->time.wanted != PLOG_EARLIEST;
 }
 
 // It needs no disk, and changes nothing. One request can have many for the same log.
 static bool is_lookup(const struct kwork *w)
 {
-    enum ktask_op op = w->task->op;
-    return op == KTASK_FIND_EPOCH || op == KTASK_LIST_PRODUCERS ||
-           (op == KTASK_FIND_TIME && !is_search(w));
+    enum kstore_task_op op = w->task->op;
+    return op == KSTORE_FIND_EPOCH || op == KSTORE_LIST_PRODUCERS ||
+           (op == KSTORE_FIND_TIME && !is_search(w));
 }
 
-static bool holds_log(const struct ktask *t)
+static bool holds_log(const struct kstore_task *t)
 {
-    return t->op == KTASK_TRUNCATE || (t->op == KTASK_RUN && !t->is_short);
+    return t->op == KSTORE_TRUNCATE || (t->op == KSTORE_RUN && !t->is_short);
 }
 
 bool kstore_is_open(const struct kstore_log *l)
@@ -120,12 +120,12 @@ void kqueue_put(struct kstore *s, struct kwork *w)
         STAILQ_INSERT_TAIL(&s->queues.searches, w, link);
         return;
     }
-    if (w->task->op == KTASK_SYNC) {
+    if (w->task->op == KSTORE_SYNC) {
         STAILQ_INSERT_TAIL(&q->sync_works, w, link);
         q->wants_sync = true;
         w->durable.sync = UINT64_MAX; // until a job takes wants_sync
     } else {
-        STAILQ_INSERT_TAIL(w->task->op == KTASK_READ ? &q->reads : &q->ordered, w, link);
+        STAILQ_INSERT_TAIL(w->task->op == KSTORE_READ ? &q->reads : &q->ordered, w, link);
     }
     q->holders += holds_log(w->task);
     kqueue_set_due(q);
@@ -269,7 +269,7 @@ static void on_job(struct kstore *s, struct kstore_job *job)
     ksyncs_watch(q, &j->state);
     for (struct kwork *w; (w = STAILQ_FIRST(&j->works));) {
         STAILQ_REMOVE_HEAD(&j->works, link);
-        if (w->task->op == KTASK_READ || is_search(w) || (is_lookup(w) && durable.is_needed)) {
+        if (w->task->op == KSTORE_READ || is_search(w) || (is_lookup(w) && durable.is_needed)) {
             w->state.segments = durable.is_needed ? 0 : w->state.segments; // it may be unsynced
             s->queues.searching -= is_search(w);
             kstore_end_work(s, w);
@@ -290,13 +290,15 @@ static void on_job(struct kstore *s, struct kstore_job *job)
 
 static size_t weight_of(const struct kwork *w)
 {
-    enum ktask_op op = w->task->op;
-    return KWORK_WEIGHT + (op == KTASK_APPEND ? w->append.n : op == KTASK_FOLLOW ? w->follow.n : 0);
+    enum kstore_task_op op = w->task->op;
+    return KWORK_WEIGHT + (op == KSTORE_APPEND   ? w->append.n
+                           : op == KSTORE_FOLLOW ? w->follow.n
+                                                 : 0);
 }
 
 static bool mixes(const struct kwork *w)
 {
-    return ktask_appends(w->task) || is_lookup(w);
+    return kstore_task_appends(w->task) || is_lookup(w);
 }
 
 // Returns the first ordered work if a job can take it now. Other works than appends and lookups
@@ -315,8 +317,9 @@ static struct kwork *next_ordered(const struct kqueue *q)
 
 static bool may_share_job(const struct kwork *first, const struct kwork *w)
 {
-    return mixes(first) ? mixes(w)
-                        : first->task->op == KTASK_DELETE_RECORDS && w->task->op == first->task->op;
+    return mixes(first)
+               ? mixes(w)
+               : first->task->op == KSTORE_DELETE_RECORDS && w->task->op == first->task->op;
 }
 
 static enum env_work take_works(struct kqueue *q, struct klog_job *j)
@@ -331,13 +334,13 @@ static enum env_work take_works(struct kqueue *q, struct klog_job *j)
         STAILQ_INSERT_TAIL(&j->works, w, link);
         *weight += weight_of(w);
     }
-    j->configures = first && first->task->op == KTASK_CONFIGURE;
+    j->configures = first && first->task->op == KSTORE_CONFIGURE;
     q->compacts = j->configures ? first->open.conf.cleanup_compact : q->compacts;
     bool waits = q->searches || (first && holds_log(first->task)) ||
                  q->store->env->now.ns < q->slow_until.ns;
     q->searches = false;
-    j->follows = first && first->task->op == KTASK_FOLLOW;
-    j->is_awaited = first && ktask_appends(first->task) && q->lap && !waits;
+    j->follows = first && first->task->op == KSTORE_FOLLOW;
+    j->is_awaited = first && kstore_task_appends(first->task) && q->lap && !waits;
     kjournal_of(q)->appends += j->is_awaited;
     return waits ? ENV_WORK_WAIT : env_work_of(*weight);
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// How a fetch gets its bytes: tasks of type KTASK_READ. Each partition is read in two steps.
+// How a fetch gets its bytes: tasks of type KSTORE_READ. Each partition is read in two steps.
 //
 //   1. kreads_search(), in a job of the log, finds the segment that has the offset.
 //   2. read_partition() finds the batches in that segment. It leaves a large range in its file, to
@@ -40,7 +40,7 @@ static void add_aborted(void *ctx, int64_t producer_id, int64_t first_offset)
     w->read.aborted[w->read.aborted_n++] = (struct kaborted){producer_id, first_offset};
 }
 
-static int16_t begin_search(const struct ktask *t, struct kwork *w)
+static int16_t begin_search(const struct kstore_task *t, struct kwork *w)
 {
     struct plog *log = w->log->plog;
     struct plog_seek *s = &w->read.seek;
@@ -79,7 +79,7 @@ static int64_t end_of_empty(struct slice in)
 
 // Replaces the batches that were just copied by messages of an old format. Decompressed bytes count
 // against the task's room, too, which bounds the work for one request.
-static int16_t convert(struct ktask *t, struct kwork *w, size_t max)
+static int16_t convert(struct kstore_task *t, struct kwork *w, size_t max)
 {
     struct slice batches = slice_of(t->data.p + w->read.at, w->read.n);
     struct buf messages = {0};
@@ -101,7 +101,8 @@ static int16_t convert(struct ktask *t, struct kwork *w, size_t max)
 
 // The search continues after batches without records. librdkafka takes a response that has only
 // such batches for a response whose first record did not fit.
-static void copy_range(struct ktask *t, struct kwork *w, const struct plog_range *r, size_t max)
+static void copy_range(struct kstore_task *t, struct kwork *w, const struct plog_range *r,
+                       size_t max)
 {
     bool may_exceed = t->all_excess && (r->n > max || t->converts);
     if (may_exceed && *t->all_excess >= t->all_excess_max) {
@@ -129,7 +130,7 @@ static void copy_range(struct ktask *t, struct kwork *w, const struct plog_range
     }
 }
 
-static void read_partition(struct ktask *t, struct kwork *w)
+static void read_partition(struct kstore_task *t, struct kwork *w)
 {
     struct plog_range r;
     size_t max = smaller(w->read.max, t->room);
@@ -156,7 +157,7 @@ static void read_partition(struct ktask *t, struct kwork *w)
     }
 }
 
-static void read_pending(struct ktask *t)
+static void read_pending(struct kstore_task *t)
 {
     for (int32_t i = 0; i < t->work_n; i++) {
         if (is_pending(&t->work[i])) {
@@ -167,13 +168,13 @@ static void read_pending(struct ktask *t)
 
 static void run_task(struct env_job *job)
 {
-    read_pending(ktask_of_job((struct kstore_job *)job));
+    read_pending(kstore_task_of_job((struct kstore_job *)job));
 }
 
 static void run_lane(struct env_job *job)
 {
     struct kreads *r = (struct kreads *)job;
-    struct ktask *t;
+    struct kstore_task *t;
     for (size_t i = 0; i < r->closing.n; i++) {
         plog_range_free(&r->closing.v[i]);
     }
@@ -185,7 +186,7 @@ static void run_lane(struct env_job *job)
 
 // ---- on the loop
 
-static void on_read(struct kstore *s, struct ktask *t)
+static void on_read(struct kstore *s, struct kstore_task *t)
 {
     for (struct kwork *w = t->work; w < t->work + t->work_n; w++) {
         if (is_pending(w)) {
@@ -204,10 +205,10 @@ static void on_read(struct kstore *s, struct ktask *t)
 
 static void on_task_job(struct kstore *s, struct kstore_job *j)
 {
-    on_read(s, ktask_of_job(j));
+    on_read(s, kstore_task_of_job(j));
 }
 
-void kreads_on_found(struct kstore *s, struct ktask *t)
+void kreads_on_found(struct kstore *s, struct kstore_task *t)
 {
     if (t->converts) {
         TAILQ_INSERT_TAIL(&s->reads.next, t, link);
@@ -225,7 +226,7 @@ void kreads_on_found(struct kstore *s, struct ktask *t)
 static void on_lane_job(struct kstore *s, struct kstore_job *j)
 {
     (void)j;
-    for (struct ktask *t; (t = TAILQ_FIRST(&s->reads.running));) {
+    for (struct kstore_task *t; (t = TAILQ_FIRST(&s->reads.running));) {
         TAILQ_REMOVE(&s->reads.running, t, link);
         on_read(s, t);
     }

@@ -24,7 +24,7 @@ static void begin_append(struct klog_job *j, struct kwork *w)
 static struct kwork *run_appends(struct klog_job *j, struct kwork *first)
 {
     struct kwork *behind = first;
-    for (; behind && behind->task->op == KTASK_APPEND; behind = STAILQ_NEXT(behind, link)) {
+    for (; behind && behind->task->op == KSTORE_APPEND; behind = STAILQ_NEXT(behind, link)) {
         begin_append(j, behind);
     }
     plog_append_end(first->log->plog);
@@ -69,36 +69,36 @@ static void run_work(struct klog_job *j, struct kwork *w)
 {
     struct plog *log = w->log->plog;
     switch (w->task->op) {
-    case KTASK_CONFIGURE:
+    case KSTORE_CONFIGURE:
         configure(j->queue, w);
         break;
-    case KTASK_READ:
+    case KSTORE_READ:
         kreads_search(w);
         break;
-    case KTASK_FIND_TIME:
+    case KSTORE_FIND_TIME:
         w->error = plog_find_time(log, w->time.wanted, w->time.limit, &w->time.out);
         break;
-    case KTASK_FIND_EPOCH:
+    case KSTORE_FIND_EPOCH:
         w->epoch_end.out = plog_epoch_end(log, w->epoch_end.wanted);
         break;
-    case KTASK_LIST_PRODUCERS:
+    case KSTORE_LIST_PRODUCERS:
         w->producers.n = plog_list_producers(log, &w->producers.v);
         break;
-    case KTASK_DELETE_RECORDS:
+    case KSTORE_DELETE_RECORDS:
         w->error = plog_delete_records(log, w->delete_before);
         break;
-    case KTASK_END_TXN:
+    case KSTORE_END_TXN:
         plog_end_txn(log, &w->append.txn, w->epoch, j->now, &w->append.out);
         w->error = w->append.out.error;
         break;
-    case KTASK_FOLLOW:
+    case KSTORE_FOLLOW:
         w->error = follow(log, w->follow, j->now);
         break;
-    case KTASK_TRUNCATE:
+    case KSTORE_TRUNCATE:
         w->error = truncate_at(log, w->truncate);
         break;
     default:
-        must(w->task->op == KTASK_RUN);
+        must(w->task->op == KSTORE_RUN);
         w->task->run(j->queue->store, w->task);
     }
     w->state = plog_state(log);
@@ -122,8 +122,8 @@ void klog_job_run(struct env_job *job)
     int64_t end = plog_state(log).end;
     bool appends = false;
     for (struct kwork *w = STAILQ_FIRST(&j->works); w;) {
-        appends |= ktask_appends(w->task);
-        if (w->task->op == KTASK_APPEND) {
+        appends |= kstore_task_appends(w->task);
+        if (w->task->op == KSTORE_APPEND) {
             w = run_appends(j, w);
         } else {
             run_work(j, w);

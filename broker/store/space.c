@@ -86,7 +86,7 @@ static void keep_reserve(struct kstore *store, size_t i)
     }
 }
 
-static void probe(struct kstore *store, struct ktask *task)
+static void probe(struct kstore *store, struct kstore_task *task)
 {
     (void)task;
     for (size_t i = 0; i < store->dirs_n; i++) {
@@ -107,7 +107,7 @@ static void probe(struct kstore *store, struct ktask *task)
 
 // ---- on the loop
 
-static void on_probed(struct ktask *task)
+static void on_probed(struct kstore_task *task)
 {
     struct kstore *store = task->owner;
     struct kspace *s = &store->space;
@@ -152,7 +152,7 @@ void kspace_on_refused(struct kstore *store, size_t dir, int64_t bytes)
 // Whether an append has waited for so many suspicion timeouts.
 static bool is_late(const struct kstore *store, int64_t timeouts)
 {
-    const struct ktask *oldest = TAILQ_FIRST(&store->appends);
+    const struct kstore_task *oldest = TAILQ_FIRST(&store->appends);
     return oldest && store->set->suspicion_ms &&
            mono_diff_ms(store->env->now, oldest->since) >= timeouts * store->set->suspicion_ms;
 }
@@ -182,7 +182,8 @@ void kspace_run(struct kstore *store, bool is_in_cluster)
     s->probes = true;
     s->syncs = is_in_cluster && is_late(store, 1);
     s->since = store->env->now;
-    s->probe = (struct ktask){.op = KTASK_RUN, .owner = store, .run = probe, .done = on_probed};
+    s->probe =
+        (struct kstore_task){.op = KSTORE_RUN, .owner = store, .run = probe, .done = on_probed};
     kstore_put(store, &s->probe);
     kloop_after(store->loop, &s->pause, PAUSE_MS);
 }

@@ -7,7 +7,7 @@
 // ---- retention
 
 // broker/log logs a failure, and the next round retries.
-static void apply_retention(struct kstore *s, struct ktask *t)
+static void apply_retention(struct kstore *s, struct kstore_task *t)
 {
     (void)s;
     (void)!plog_apply_retention(t->work->log->plog, t->now);
@@ -34,7 +34,7 @@ void kstore_init(struct kstore *s, struct kloop *loop, const struct ksettings *s
                          .dirs_full = mem_zalloc((dirs_n + 1) * sizeof(*s->dirs_full)),
                          .dirs_cordoned = mem_zalloc((dirs_n + 1) * sizeof(*s->dirs_cordoned)),
                          .space.dirs = mem_zalloc((dirs_n + 1) * sizeof(struct kspace_dir)),
-                         .retention.tour.visit = {.op = KTASK_RUN, .run = apply_retention}};
+                         .retention.tour.visit = {.op = KSTORE_RUN, .run = apply_retention}};
     TAILQ_INIT(&s->appends);
     kqueues_init(&s->queues);
     kopener_init(s);
@@ -123,29 +123,29 @@ void kstore_turn(struct kstore *s)
 
 static void run_without_log(struct env_job *job)
 {
-    struct ktask *t = ktask_of_job((struct kstore_job *)job);
+    struct kstore_task *t = kstore_task_of_job((struct kstore_job *)job);
     t->run(job->owner, t);
 }
 
 static void on_run_without_log(struct kstore *s, struct kstore_job *j)
 {
-    kstore_end_task(s, ktask_of_job(j));
+    kstore_end_task(s, kstore_task_of_job(j));
 }
 
-void kstore_put(struct kstore *s, struct ktask *t)
+void kstore_put(struct kstore *s, struct kstore_task *t)
 {
     must(t->done);
     s->tasks++;
     t->now = s->env->wall;
     t->left = t->work_n;
-    if (ktask_appends(t)) {
+    if (kstore_task_appends(t)) {
         t->since = s->env->now;
         TAILQ_INSERT_TAIL(&s->appends, t, appends_link);
     }
-    if (t->op == KTASK_OPEN || t->op == KTASK_CLOSE || t->op == KTASK_DELETE) {
+    if (t->op == KSTORE_OPEN || t->op == KSTORE_CLOSE || t->op == KSTORE_DELETE) {
         kopener_put(s, t);
     } else if (t->work_n == 0) {
-        must(t->op == KTASK_RUN);
+        must(t->op == KSTORE_RUN);
         t->job = (struct kstore_job){.job.run = run_without_log, .done = on_run_without_log};
         kstore_spawn(s, ENV_WORK_WAIT, &t->job);
     } else {
@@ -168,10 +168,10 @@ void kstore_note_state(struct kstore *s, const struct kstore_log *l, const struc
     }
 }
 
-void kstore_end_task(struct kstore *s, struct ktask *t)
+void kstore_end_task(struct kstore *s, struct kstore_task *t)
 {
     s->tasks--;
-    if (ktask_appends(t)) {
+    if (kstore_task_appends(t)) {
         TAILQ_REMOVE(&s->appends, t, appends_link);
     }
     t->done(t);
@@ -179,15 +179,15 @@ void kstore_end_task(struct kstore *s, struct ktask *t)
 
 void kstore_end_work(struct kstore *s, struct kwork *w)
 {
-    struct ktask *t = w->task;
-    w->log->queue->users -= t->op != KTASK_READ; // a read may have to search again
+    struct kstore_task *t = w->task;
+    w->log->queue->users -= t->op != KSTORE_READ; // a read may have to search again
     if (t->on_work) {
         t->on_work(t, w);
     }
     if (--t->left) {
         return;
     }
-    if (t->op == KTASK_READ) {
+    if (t->op == KSTORE_READ) {
         kreads_on_found(s, t);
     } else {
         kstore_end_task(s, t);

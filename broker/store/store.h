@@ -33,9 +33,9 @@ struct kstore {
 
     struct kstore_log **logs; // that are open
     size_t logs_n, logs_cap;
-    size_t tasks, jobs;          // that are not done
-    TAILQ_HEAD(, ktask) appends; // the tasks that append, oldest first
-    int64_t overruns;            // jobs of a log that have taken much longer than they should
+    size_t tasks, jobs;                // that are not done
+    TAILQ_HEAD(, kstore_task) appends; // the tasks that append, oldest first
+    int64_t overruns;                  // jobs of a log that have taken much longer than they should
     struct kqueues queues;
     struct kchecks checks;
     struct kopener opener;
@@ -58,7 +58,7 @@ void kstore_fini(struct kstore *s);      // when the store is idle
 void kstore_configure(struct kstore *s); // after the settings have changed
 bool kstore_is_idle(const struct kstore *s);
 
-void kstore_put(struct kstore *s, struct ktask *task);
+void kstore_put(struct kstore *s, struct kstore_task *task);
 void kstore_set_high_watermark(struct kstore_log *l, int64_t offset);
 bool kstore_is_open(const struct kstore_log *l); // and no task is about to close it
 // Whether retention, a truncation or the like has the log, so that other works would wait long.

@@ -9,7 +9,7 @@ enum { ROUND_MS = 30000 }; // a start after a crash checks at most the records o
 
 // ---- rounds. broker/log logs a failure, and the next round retries.
 
-static void write_checkpoints(struct kstore *s, struct ktask *t)
+static void write_checkpoints(struct kstore *s, struct kstore_task *t)
 {
     (void)t;
     for (size_t i = 0; i < s->dirs_n; i++) {
@@ -17,7 +17,7 @@ static void write_checkpoints(struct kstore *s, struct ktask *t)
     }
 }
 
-static void end_round(struct ktask *t)
+static void end_round(struct kstore_task *t)
 {
     struct kstore *s = t->owner;
     s->syncs.in_round = false;
@@ -29,8 +29,8 @@ static void end_round(struct ktask *t)
 
 static void on_synced(struct kstore *s)
 {
-    s->syncs.checkpoint =
-        (struct ktask){.op = KTASK_RUN, .owner = s, .run = write_checkpoints, .done = end_round};
+    s->syncs.checkpoint = (struct kstore_task){
+        .op = KSTORE_RUN, .owner = s, .run = write_checkpoints, .done = end_round};
     kstore_put(s, &s->syncs.checkpoint);
 }
 
@@ -65,7 +65,7 @@ static void on_round_timer(void *owner)
 
 void ksyncs_init(struct kstore *s)
 {
-    s->syncs = (struct ksyncs){.tour = {.visit.op = KTASK_SYNC, .done = on_synced}};
+    s->syncs = (struct ksyncs){.tour = {.visit.op = KSTORE_SYNC, .done = on_synced}};
     ktimer_init(&s->syncs.timer, on_round_timer, s);
     kloop_after(s->loop, &s->syncs.timer, ROUND_MS);
 }

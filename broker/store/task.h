@@ -24,26 +24,26 @@ struct kstore_log {
     struct plog_state state; // the owner copies it from each work that completes
     int64_t flush_ms;        // flush.ms; set by the owner
     size_t dir;              // index in log.dirs, once the log is open
-    struct plog *plog;       // only for jobs, and for ktask.on_work
+    struct plog *plog;       // only for jobs, and for kstore_task.on_work
     struct kqueue *queue;    // the store's, from the log's first task until it is closed
 };
 
-enum ktask_op {
-    KTASK_OPEN,
-    KTASK_CONFIGURE,
-    KTASK_CLOSE,
-    KTASK_DELETE,
-    KTASK_APPEND,
-    KTASK_READ,
-    KTASK_FIND_TIME,
-    KTASK_FIND_EPOCH,
-    KTASK_LIST_PRODUCERS,
-    KTASK_DELETE_RECORDS,
-    KTASK_END_TXN,
-    KTASK_FOLLOW, // appends the batches that the leader has sent
-    KTASK_TRUNCATE,
-    KTASK_SYNC, // only for the store's own use
-    KTASK_RUN   // calls the task's own function
+enum kstore_task_op {
+    KSTORE_OPEN,
+    KSTORE_CONFIGURE,
+    KSTORE_CLOSE,
+    KSTORE_DELETE,
+    KSTORE_APPEND,
+    KSTORE_READ,
+    KSTORE_FIND_TIME,
+    KSTORE_FIND_EPOCH,
+    KSTORE_LIST_PRODUCERS,
+    KSTORE_DELETE_RECORDS,
+    KSTORE_END_TXN,
+    KSTORE_FOLLOW, // appends the batches that the leader has sent
+    KSTORE_TRUNCATE,
+    KSTORE_SYNC, // only for the store's own use
+    KSTORE_RUN   // calls the task's own function
 };
 
 // An aborted transaction, for consumers with isolation.level=read_committed.
@@ -54,8 +54,8 @@ struct kaborted {
 // One partition's part of a task. Results are marked "out", and the owner frees their memory.
 struct kwork {
     struct kstore_log *log;
-    void *item;         // for the owner
-    struct ktask *task; // this and the next two are the store's
+    void *item;               // for the owner
+    struct kstore_task *task; // this and the next two are the store's
     STAILQ_ENTRY(kwork) link;
     struct kdurable {
         bool is_needed;
@@ -89,11 +89,12 @@ struct kwork {
             struct plog_checked checked;
         } append;
         struct {
-            int64_t offset, limit;    // records at and above the limit are not read
-            size_t max;               // bytes for this partition
-            size_t at, n;             // out: n bytes, at this position in ktask.data
-            struct plog_range range;  // out: or in this file; see kreads_close()
-            struct kaborted *aborted; // out, with ktask.committed: those that may overlap the bytes
+            int64_t offset, limit;   // records at and above the limit are not read
+            size_t max;              // bytes for this partition
+            size_t at, n;            // out: n bytes, at this position in kstore_task.data
+            struct plog_range range; // out: or in this file; see kreads_close()
+            struct kaborted
+                *aborted; // out, with kstore_task.committed: those that may overlap the bytes
             size_t aborted_n, aborted_cap;
             // Only for read.c.
             struct plog_seek seek;
@@ -121,28 +122,28 @@ struct kwork {
 
 // The works on one log run and complete in the order of their tasks, except that reads and searches
 // by time are not ordered. The works on different logs do not wait for each other.
-struct ktask {
-    TAILQ_ENTRY(ktask) link;
-    enum ktask_op op;
+struct kstore_task {
+    TAILQ_ENTRY(kstore_task) link;
+    enum kstore_task_op op;
     struct kwork *work; // OPEN, CONFIGURE, CLOSE and DELETE have exactly one, RUN at most one
     int32_t work_n;
     void *owner;
     // Optional. A work has completed, and no job has its log. A read calls it after each search.
-    void (*on_work)(struct ktask *task, struct kwork *w);
+    void (*on_work)(struct kstore_task *task, struct kwork *w);
     // Optional. An append is in the log, and waits until it is durable. Without this function,
     // nobody learns of its records before that.
-    void (*on_unsynced)(struct ktask *task, struct kwork *w);
+    void (*on_unsynced)(struct kstore_task *task, struct kwork *w);
     // All works have completed. If there are several, their logs may be closed by now.
-    void (*done)(struct ktask *task);
-    void (*run)(struct kstore *s, struct ktask *task); // RUN: in a job
-    bool is_short;                                     // RUN: it does not wait for the disk
+    void (*done)(struct kstore_task *task);
+    void (*run)(struct kstore *s, struct kstore_task *task); // RUN: in a job
+    bool is_short;                                           // RUN: it does not wait for the disk
 
     // The store's.
     bool excludes_syncs; // RUN: it waits until no sync of its log runs
     int32_t left;        // works that have not completed
     struct wall now;
     struct mono since; // if it appends: it is in kstore.appends from then on
-    TAILQ_ENTRY(ktask) appends_link;
+    TAILQ_ENTRY(kstore_task) appends_link;
     struct kstore_job job;      // if the task as a whole is a job
     struct plog_budget budget;  // APPEND
     struct kcheck *last_costly; // APPEND: see check.c
@@ -160,6 +161,6 @@ struct ktask {
     bool has_records; // so far
     // Optional. It gets the batches that were found, in a job, instead of the store's own copy or
     // range. It sets w->read.n, and may take *r. With `converts` it runs on the read lane.
-    enum err (*take_range)(struct ktask *task, struct kwork *w, struct plog_range *r);
+    enum err (*take_range)(struct kstore_task *task, struct kwork *w, struct plog_range *r);
 };
-TAILQ_HEAD(ktasks, ktask);
+TAILQ_HEAD(kstore_tasks, kstore_task);

@@ -4,7 +4,7 @@
 // at a time, so it leaves the disk and the threads to the clients, and delays no log's close.
 #include "broker/store/store.h"
 
-static void on_visited(struct ktask *t)
+static void on_visited(struct kstore_task *t)
 {
     ((struct kvisit *)t)->runs = false;
 }

@@ -34,18 +34,18 @@ static void plant_in_partition(struct broker *b, struct kreplica *p)
     }
 }
 
-static void plant_in_work(struct world *w, enum ktask_op op, struct kwork *work)
+static void plant_in_work(struct world *w, enum kstore_task_op op, struct kwork *work)
 {
-    if (w->opt.plant == PLANT_WRONG_MARKER && op == KTASK_END_TXN &&
+    if (w->opt.plant == PLANT_WRONG_MARKER && op == KSTORE_END_TXN &&
         kreplica_of(work)->index == 1) {
         work->append.txn.commit = false;
-    } else if (w->opt.plant == PLANT_SAME_EPOCH && op == KTASK_END_TXN &&
+    } else if (w->opt.plant == PLANT_SAME_EPOCH && op == KSTORE_END_TXN &&
                work->append.txn.version) {
         work->append.txn.version = 0;
         work->append.txn.producer_epoch--;
-    } else if (w->opt.plant == PLANT_DEEP_CUT && op == KTASK_TRUNCATE) {
+    } else if (w->opt.plant == PLANT_DEEP_CUT && op == KSTORE_TRUNCATE) {
         work->truncate = kreplica_of(work)->log.state.start;
-    } else if (w->opt.plant == PLANT_OTHER_BATCH && op == KTASK_FOLLOW) {
+    } else if (w->opt.plant == PLANT_OTHER_BATCH && op == KSTORE_FOLLOW) {
         struct slice bytes = work->follow;
         struct kbatch batch;
         if (kbatch_next(&bytes, &batch) == ERR_OK) {
