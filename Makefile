@@ -426,7 +426,8 @@ FILL = sed -e 's|@PREFIX@|$(PREFIX)|g' -e 's|@BINDIR@|$(PREFIX)/bin|g' \
        -e 's|@LIBDIR@|$(LIBDIR)|g' -e 's|@VERSION@|$(VERSION)|g'
 MANUALS = rm -rf $(BUILD)/man && tools/manpages $(BUILD)/man && \
           tools/manprograms $(BUILD) $(BUILD)/man && mkdir -p $(BUILD)/man/man1 && \
-          $(BUILD)/reeve --manual >$(BUILD)/man/man1/reeve.1
+          $(BUILD)/reeve --manual >$(BUILD)/man/man1/reeve.1 && \
+          $(BUILD)/reeve kafka --manual >$(BUILD)/man/man1/reeve-kafka.1
 
 ifneq ($(and $(filter install uninstall,$(MAKECMDGOALS)),$(word 2,$(DESTDIR)$(PREFIX))),)
 $(error DESTDIR and PREFIX must not have blanks; install elsewhere and move the folder)

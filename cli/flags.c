@@ -12,7 +12,7 @@
 struct known {
     const char *name;
     size_t len;
-    bool value;
+    bool value, repeats;
     int group; // the same for entries that are joined by |
 };
 
@@ -27,9 +27,10 @@ static bool next_known(const char **at, struct known *k)
         return false;
     }
     k->name = p;
-    k->len = strcspn(p, " :|");
+    k->len = strcspn(p, " :*|");
     p += k->len;
-    k->value = *p == ':';
+    k->repeats = *p == '*';
+    k->value = *p == ':' || k->repeats;
     *at = p + (k->value ? 1 : 0);
     return true;
 }
@@ -64,7 +65,7 @@ static int find_flag(const struct args *a, const char *name, size_t len)
 static bool excluded(const struct args *a, const char *known, const struct known *k, char *why,
                      size_t why_size)
 {
-    if (find_flag(a, k->name, k->len) >= 0 && k->value) {
+    if (find_flag(a, k->name, k->len) >= 0 && k->value && !k->repeats) {
         snprintf(why, why_size, "option -%.*s is given twice", (int)k->len, k->name);
         return true;
     }
@@ -86,7 +87,7 @@ static bool put(struct args *a, const char *known, const struct known *k, const 
     if (excluded(a, known, k, why, why_size)) {
         return false;
     }
-    if (find_flag(a, k->name, k->len) >= 0) {
+    if (!k->repeats && find_flag(a, k->name, k->len) >= 0) {
         return true;
     }
     if (a->flags_n == FLAGS_MAX) {
@@ -136,6 +137,7 @@ static bool take_option(struct args *a, const char *known, int *i, int words_n, 
             return true;
         }
     }
+    a->unknown = word;
     snprintf(why, why_size, "there is no option %s", word);
     return false;
 }

@@ -5,14 +5,15 @@
 // everything is an argument. A negative number and a single `-` are arguments.
 //
 // One string lists the options of a command, separated by spaces. A colon after a name means that
-// the option has a value: "s w v: add:". Names separated by | exclude each other: "n:|b:|N:|B:".
+// the option has a value: "s w v: add:". Names separated by | exclude each other: "n:|b:|N:|B:". A star
+// instead of the colon allows the option several times.
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-enum { FLAGS_MAX = 16 };
+enum { FLAGS_MAX = 128 };
 
 struct args {
     int n;      // number of arguments that are no options
@@ -23,7 +24,8 @@ struct args {
         const char *value; // NULL: it has no value
     } flag[FLAGS_MAX];
     int flags_n;
-    int dashes; // number of arguments before "--"; -1: there was none
+    int dashes;          // number of arguments before "--"; -1: there was none
+    const char *unknown; // the word that is no option, if parsing has failed for that reason
 };
 
 // Separates options and arguments. False: `why` has the reason. The strings still belong to `words`

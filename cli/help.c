@@ -93,8 +93,7 @@ static size_t width_of(const struct out *o)
     return known ? size.ws_col : SIZE_MAX;
 }
 
-// Prints text that begins in column `at`. Further lines have the same indentation.
-static void print_wrapped(struct out *o, const char *text, size_t at, size_t width)
+void help_wrap(struct out *o, const char *text, size_t at, size_t width)
 {
     size_t room = width - at, n = strlen(text);
     while (n > room) {
@@ -120,12 +119,12 @@ static void print_row(struct out *o, const struct cli_command *row)
     bool narrow = width < TWO_COLUMNS;
     out_printf(o, "  %s%s%s ", out_color(o, OUT_BOLD), row->name, out_color_end(o));
     if (narrow || n > FIRST - 2) {
-        print_wrapped(o, row->synopsis, narrow ? name_n + 3 : 0, width);
+        help_wrap(o, row->synopsis, narrow ? name_n + 3 : 0, width);
         out_printf(o, "%*s", narrow ? INDENT : FIRST + 2, "");
     } else {
         out_printf(o, "%s%*s", row->synopsis, FIRST - n, "");
     }
-    print_wrapped(o, row->help, narrow ? INDENT : FIRST + 2, width);
+    help_wrap(o, row->help, narrow ? INDENT : FIRST + 2, width);
 }
 
 static void print_commands(struct out *o)
@@ -157,8 +156,8 @@ void help_program(FILE *to)
     fprintf(to, "\n%s\n", words_text);
 }
 
-// Escapes text for a manual page: a backslash is \e, and no line may begin with a dot or a quote.
-static void manual_text(FILE *to, const char *s)
+// A backslash is \e, and no line may begin with a dot or a quote.
+void help_roff(FILE *to, const char *s)
 {
     if (*s == '.' || *s == '\'') {
         fputs("\\&", to);
@@ -178,8 +177,8 @@ static void manual_text(FILE *to, const char *s)
 static void manual_item(FILE *to, const char *head, const char *more, const char *text)
 {
     fprintf(to, ".TP\n\\fB%s\\fR ", head);
-    manual_text(to, more);
-    manual_text(to, text);
+    help_roff(to, more);
+    help_roff(to, text);
 }
 
 void help_manual(FILE *to)
@@ -188,11 +187,11 @@ void help_manual(FILE *to)
             ".TH REEVE 1 \"\" \"reeve %s\"\n.SH NAME\nreeve \\- shell of a coordination "
             "service\n.SH SYNOPSIS\n",
             reeve_version());
-    manual_text(to, synopsis);
+    help_roff(to, synopsis);
     fprintf(to, ".SH DESCRIPTION\n");
-    manual_text(to, intro);
+    help_roff(to, intro);
     fprintf(to, ".PP\n");
-    manual_text(to, words_text);
+    help_roff(to, words_text);
     fprintf(to, ".SH OPTIONS\n");
     for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
         manual_item(to, options[i].option, "", options[i].text);
@@ -208,7 +207,7 @@ void help_manual(FILE *to)
     fprintf(to, ".SH EXIT STATUS\n");
     print_codes(to, ".TP\n\\fB", "\\fR\n", "\n");
     fprintf(to, ".SH FILES\n.TP\n\\fB~/.reeve_history\\fR\nthe last lines of interactive shells; "
-                "REEVE_HISTORY names another file\n");
+                "REEVE_HISTORY names another file\n.SH SEE ALSO\nreeve\\-kafka(1), reeved(8)\n");
 }
 
 static json_t *json_row(const struct cli_command *row)
@@ -230,7 +229,7 @@ int help_command(struct cli *c, const char *name)
         out_json(&c->out, json_row(row));
     } else {
         out_printf(&c->out, "%s %s\n    ", row->name, row->synopsis);
-        print_wrapped(&c->out, row->help, 4, width_of(&c->out));
+        help_wrap(&c->out, row->help, 4, width_of(&c->out));
         if (row->aliases[0]) {
             out_printf(&c->out, "    also: %s\n", row->aliases);
         }

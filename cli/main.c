@@ -4,7 +4,8 @@
 // input, or the interactive shell. enum cli_exit has the exit codes, which --help explains.
 //
 // It accepts Apache's options (-server, -timeout, -r, -waitforconnection) and its own with two
-// dashes. They end at the first word without a dash, which is the command.
+// dashes. They end at the first word without a dash, which is the command. `reeve kafka` has its
+// own options and commands, in the folder kafka.
 #include <locale.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +14,9 @@
 #include "cli/cli.h"
 #include "cli/complete.h"
 #include "cli/help.h"
+#include "cli/kafka/program.h"
 #include "cli/line.h"
+#include "cli/spelling.h"
 #include "cli/words.h"
 
 struct settings {
@@ -267,13 +270,32 @@ static int print_choices(int argc, char **argv)
     return CLI_OK;
 }
 
+// Whether the command is `kafka`, behind at most the options that it has, too. If so, the word is
+// removed, and argv + 2 has the others.
+static bool take_kafka(int argc, char **argv)
+{
+    int i = 1;
+    while (i < argc && spelling_is_among("--json --color --no-color --help -h", argv[i])) {
+        i++;
+    }
+    if (i >= argc || strcmp(argv[i], "kafka") != 0) {
+        return false;
+    }
+    memmove(argv + 2, argv + 1, (size_t)(i - 1) * sizeof(*argv));
+    return true;
+}
+
 int main(int argc, char **argv)
 {
     if (argc > 1 && strcmp(argv[1], "--complete") == 0) {
-        return print_choices(argc - 1, argv + 1);
+        return take_kafka(argc - 2, argv + 1) ? kshell_complete(argc - 3, argv + 3)
+                                              : print_choices(argc - 1, argv + 1);
     }
     if (!setlocale(LC_CTYPE, "") || MB_CUR_MAX == 1) {
         setlocale(LC_CTYPE, "C.UTF-8"); // names of nodes are always UTF-8
+    }
+    if (take_kafka(argc, argv)) {
+        return kshell_main(argc - 2, argv + 2);
     }
     struct settings s;
     int first = parse(&s, argc, argv);

@@ -8,6 +8,7 @@
 #include "cli/help.h"
 #include "cli/history.h"
 #include "cli/kinds.h"
+#include "cli/spelling.h"
 #include "cli/words.h"
 
 #define SECTION(title) {.help = title},
@@ -20,78 +21,27 @@ const struct cli_command cli_commands[] = {
 #undef SECTION
 const size_t cli_commands_n = sizeof(cli_commands) / sizeof(cli_commands[0]);
 
-static bool is_alias(const char *aliases, const char *name)
-{
-    size_t n = strlen(name);
-    while (*aliases) {
-        size_t len = strcspn(aliases, " ");
-        if (len == n && memcmp(aliases, name, n) == 0) {
-            return true;
-        }
-        aliases += len;
-        aliases += strspn(aliases, " ");
-    }
-    return false;
-}
-
 const struct cli_command *cli_command_find(const char *name)
 {
     for (size_t i = 0; i < cli_commands_n; i++) {
         const struct cli_command *row = &cli_commands[i];
-        if (row->name && (strcmp(row->name, name) == 0 || is_alias(row->aliases, name))) {
+        if (row->name && (strcmp(row->name, name) == 0 || spelling_is_among(row->aliases, name))) {
             return row;
         }
     }
     return NULL;
 }
 
-static char lower(char c)
-{
-    return c >= 'A' && c <= 'Z' ? (char)(c - 'A' + 'a') : c;
-}
-
-// The number of letters to change, add, remove or swap. Upper and lower case are equal.
-static size_t distance(const char *a, const char *b)
-{
-    enum { LONGEST = 32 };
-    size_t n = strlen(b), rows[3][LONGEST + 1];
-    if (n > LONGEST) {
-        return LONGEST;
-    }
-    for (size_t j = 0; j <= n; j++) {
-        rows[0][j] = j;
-    }
-    size_t i = 0;
-    for (; a[i]; i++) {
-        const size_t *above = rows[i % 3], *before = rows[(i + 2) % 3];
-        size_t *row = rows[(i + 1) % 3];
-        row[0] = i + 1;
-        for (size_t j = 0; j < n; j++) {
-            size_t change = above[j] + (lower(a[i]) != lower(b[j]));
-            size_t less = (row[j] < above[j + 1] ? row[j] : above[j + 1]) + 1;
-            row[j + 1] = change < less ? change : less;
-            bool swapped =
-                i > 0 && j > 0 && lower(a[i]) == lower(b[j - 1]) && lower(a[i - 1]) == lower(b[j]);
-            if (swapped && before[j - 1] + 1 < row[j + 1]) {
-                row[j + 1] = before[j - 1] + 1;
-            }
-        }
-    }
-    return rows[i % 3][n];
-}
-
 const struct cli_command *cli_command_near(const char *name)
 {
-    const struct cli_command *best = NULL;
-    size_t least = strlen(name) > 4 ? 3 : 2;
+    struct spelling s = {.typed = name};
     for (size_t i = 0; i < cli_commands_n; i++) {
         const struct cli_command *row = &cli_commands[i];
-        if (row->name && !(row->flags & CLI_HIDDEN) && distance(name, row->name) < least) {
-            least = distance(name, row->name);
-            best = row;
+        if (row->name && !(row->flags & CLI_HIDDEN)) {
+            spelling_offer(&s, row->name);
         }
     }
-    return best;
+    return s.best ? cli_command_find(s.best) : NULL;
 }
 
 // How long a command with --timeout may wait for a connection, in ms. -1: it has no valid

@@ -7,6 +7,9 @@
 
 enum { GAP = 2, SHRINKS_TO = 12, REST_INDENT = 4 };
 
+// In a file or pipe, a longer cell pushes its own row to the right, and does not widen its column.
+enum { ALIGNED_MAX = 256 };
+
 struct table_cell {
     char *text;
     enum out_color color;
@@ -20,7 +23,7 @@ struct table_row {
 
 struct layout {
     size_t width[TABLE_COLUMNS_MAX];
-    bool shown[TABLE_COLUMNS_MAX];
+    bool shown[TABLE_COLUMNS_MAX], shrunk[TABLE_COLUMNS_MAX];
 };
 
 int table_width(const struct out *o)
@@ -103,7 +106,7 @@ static size_t total(const struct table *t, const struct layout *l)
     return n ? n - GAP : 0;
 }
 
-static void measure(const struct table *t, const struct out *o, struct layout *l)
+static void measure(const struct table *t, const struct out *o, int width, struct layout *l)
 {
     struct string room = {0};
     for (size_t k = 0; k < t->columns_n; k++) {
@@ -114,7 +117,8 @@ static void measure(const struct table *t, const struct out *o, struct layout *l
         for (size_t i = 0; i < t->rows_n; i++) {
             const struct table_row *r = &t->rows[i];
             size_t n = k < r->n ? length(out_safe(o, r->cells[k].text, &room)) : 0;
-            l->width[k] = n > l->width[k] ? n : l->width[k];
+            bool counts = width < TABLE_WIDE || n <= ALIGNED_MAX;
+            l->width[k] = counts && n > l->width[k] ? n : l->width[k];
         }
     }
     string_fini(&room);
@@ -133,6 +137,7 @@ static void fit(const struct table *t, int width, struct layout *l)
         if (t->columns[k].shrinks && l->width[k] > SHRINKS_TO) {
             bool enough = l->width[k] - SHRINKS_TO > over;
             l->width[k] = enough ? l->width[k] - over : SHRINKS_TO;
+            l->shrunk[k] = true;
         }
     }
 }
@@ -157,27 +162,32 @@ static void trim(struct string *s)
 static size_t put_text(struct string *s, const char *text, size_t width)
 {
     size_t n = length(text), bytes = strlen(text);
-    if (n <= width || width < SHRINKS_TO || n != bytes) {
+    if (n <= width) {
         string_add(s, text);
         return n;
     }
     const char *colon = strrchr(text, ':');
     size_t tail = colon && strlen(colon) <= 6 ? strlen(colon) : 0;
-    string_add_n(s, text, width - tail - 2);
+    const char *end = text + bytes - tail;
+    size_t head = 0;
+    for (size_t left = width - length(end) - 2; left > 0;) {
+        left -= ((unsigned char)text[++head] & 0xc0) != 0x80;
+    }
+    string_add_n(s, text, head);
     string_add(s, "..");
-    string_add(s, text + bytes - tail);
+    string_add(s, end);
     return width;
 }
 
 static void put_cell(const struct out *o, const struct table_cell *c, size_t width, bool right,
-                     bool last, struct string *s)
+                     bool last, bool shrunk, struct string *s)
 {
     struct string room = {0};
     const char *text = out_safe(o, c->text, &room);
     size_t n = length(text);
     pad(s, right && n < width ? width - n : 0);
     string_add(s, c->color == OUT_PLAIN ? "" : out_color(o, c->color));
-    n = put_text(s, text, width);
+    n = put_text(s, text, shrunk ? width : SIZE_MAX);
     string_add(s, c->color == OUT_PLAIN ? "" : out_color_end(o));
     pad(s, !right && !last && n < width ? width - n : 0);
     string_fini(&room);
@@ -208,7 +218,7 @@ static void put_row(const struct table *t, const struct out *o, const struct tab
     for (size_t k = 0; k < r->n; k++) {
         if (l->shown[k]) {
             bool ends = k == last && !r->rest.text;
-            put_cell(o, &r->cells[k], l->width[k], t->columns[k].right, ends, s);
+            put_cell(o, &r->cells[k], l->width[k], t->columns[k].right, ends, l->shrunk[k], s);
             pad(s, ends ? 0 : GAP);
             used += l->width[k] + GAP;
         }
@@ -227,7 +237,7 @@ void table_fmt(const struct table *t, const struct out *o, int width, struct str
     for (size_t k = 0; k < t->columns_n; k++) {
         titles.cells[k] = (struct table_cell){(char *)(uintptr_t)t->columns[k].title, OUT_BOLD};
     }
-    measure(t, o, &l);
+    measure(t, o, width, &l);
     fit(t, width, &l);
     put_row(t, o, &titles, &l, width, s);
     for (size_t i = 0; i < t->rows_n; i++) {

@@ -2,7 +2,7 @@
 # shellcheck shell=bash
 #
 # Completion of the commands of Reeve. The shell itself knows its commands and options, and asks the
-# server for paths.
+# servers for paths, topics and groups.
 
 _reeve()
 {

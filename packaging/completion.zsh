@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Completion of the commands of Reeve. The shell itself knows its commands and options, and asks the
-# server for paths.
+# servers for paths, topics and groups.
 
 if [[ $service == reeve ]]; then
     local -a choices

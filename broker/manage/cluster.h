@@ -81,7 +81,7 @@ struct kmanage_cluster {
     struct ktask task;
 
     struct slice cluster_id;
-    int32_t controller; // -1: none. With a quorum, Apache Kafka names any broker here.
+    int32_t controller;             // -1: none. With a quorum, Apache Kafka names any broker here.
     struct kmanage_broker *brokers; // sorted by id
     int32_t brokers_n;
     struct kmanage_quorum quorum; // only if it has no failure
@@ -96,6 +96,8 @@ struct kmanage_cluster {
 };
 
 void kmanage_cluster_begin(struct kmanage_cluster *op);
+// Sets the problems, the verdict and the summary from the other results.
+void kmanage_cluster_judge(struct kmanage_cluster *op);
 void kmanage_cluster_json(struct json *j, const struct kmanage_cluster *op);
 void kmanage_brokers_json(struct json *j, const char *key, const struct kmanage_cluster *op);
 const char *kmanage_verdict_name(enum kmanage_verdict v);

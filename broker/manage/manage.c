@@ -5,7 +5,7 @@
 
 #include "broker/base/names.h"
 
-enum { NAME_SHOWN_MAX = 255, MESSAGE_SHOWN_MAX = 2000 };
+enum { NAME_SHOWN_MAX = 255, MESSAGE_SHOWN_MAX = 2000, OPTIONAL_MS = 5000 };
 
 #define NO_ACL "is not allowed for this user; `reeve kafka acl list` shows who may do what"
 
@@ -34,9 +34,12 @@ static const struct {
     {KERR_NON_EMPTY_GROUP, false, "has members; stop them first"},
     {KERR_GROUP_SUBSCRIBED_TO_TOPIC, false, "is still being read by the group; stop it first"},
     {KERR_REASSIGNMENT_IN_PROGRESS, false, "is being reassigned; try again when that has ended"},
-    {KERR_TOPIC_DELETION_DISABLED, false, "cannot be deleted, because delete.topic.enable is false"},
+    {KERR_TOPIC_DELETION_DISABLED, false,
+     "cannot be deleted, because delete.topic.enable is false"},
     {KERR_SECURITY_DISABLED, false, "has no authorizer; set authorizer.class.name at the brokers"},
     {KERR_REQUEST_TIMED_OUT, true, "has not been served in time; a change may still take effect"},
+    {KERR_PREFERRED_LEADER_NOT_AVAILABLE, false, "has a preferred leader that is not in sync"},
+    {KERR_ELIGIBLE_LEADERS_NOT_AVAILABLE, false, "has no replica that runs"},
     {KERR_TOPIC_AUTHORIZATION_FAILED, false, NO_ACL},
     {KERR_GROUP_AUTHORIZATION_FAILED, false, NO_ACL},
     {KERR_CLUSTER_AUTHORIZATION_FAILED, false, NO_ACL},
@@ -45,7 +48,7 @@ static const struct {
 
 static const char *subject_of(struct arena *mem, const char *kind, struct slice name)
 {
-    if (slice_is_null(name)) {
+    if (name.n == 0) {
         return kind;
     }
     bool is_long = name.n > NAME_SHOWN_MAX;
@@ -106,6 +109,48 @@ void kmanage_failure_json(struct json *j, const char *key, const struct kfailure
     json_object_end(j);
 }
 
+int32_t kmanage_optional_ms(const struct ktask *t)
+{
+    return t->timeout_ms < OPTIONAL_MS ? t->timeout_ms : OPTIONAL_MS;
+}
+
+int32_t kmanage_server_ms(const struct ktask *t)
+{
+    return t->timeout_ms - t->timeout_ms / 10;
+}
+
+struct kcall *kmanage_ask_metadata(struct ktask *t, const struct slice *names, int32_t n)
+{
+    struct metadata_request *q = KTASK_NEW(t, metadata_request);
+    q->allow_auto_topic_creation = false;
+    q->topics_n = n < 0 ? 0 : n;
+    q->topics = n < 0 ? NULL : KTASK_ARRAY(t, metadata_request_topic, n + 1);
+    for (int32_t i = 0; i < n; i++) {
+        q->topics[i].name = names[i];
+    }
+    return ktask_send(t, kto_any(), KAPI_metadata, q);
+}
+
+void kmanage_outcomes_init(struct ktask *t, struct kmanage_outcomes *o, const struct slice *names,
+                           int32_t n)
+{
+    o->v = KMANAGE_ARRAY(t, struct kmanage_outcome, n + 1);
+    for (int32_t i = 0; i < n; i++) {
+        o->v[i] = (struct kmanage_outcome){
+            names[i], -1, {KERR_UNKNOWN_SERVER_ERROR, "the response leaves out a part"}};
+    }
+    o->n = kmanage_sort_unique(o->v, n, sizeof(*o->v));
+}
+
+void kmanage_outcome_set(struct ktask *t, struct kmanage_outcomes *o, int16_t code,
+                         struct slice message, const char *kind, struct slice name)
+{
+    struct kmanage_outcome *x = kmanage_find(o->v, o->n, sizeof(*x), name);
+    if (x) {
+        x->failure = kmanage_failure(t, code, message, kind, name);
+    }
+}
+
 void kmanage_outcomes_json(struct json *j, const struct kmanage_outcomes *o)
 {
     json_begin_object(j, NULL);
@@ -125,7 +170,8 @@ void kmanage_outcomes_json(struct json *j, const struct kmanage_outcomes *o)
 
 static int by_name(const void *a, const void *b)
 {
-    return kname_compare(*(const struct slice *)a, *(const struct slice *)b);
+    const struct slice *x = a, *y = b;
+    return x->n && y->n ? kname_compare(*x, *y) : (x->n > 0) - (y->n > 0);
 }
 
 void kmanage_sort(void *v, int32_t n, size_t size)
@@ -133,6 +179,19 @@ void kmanage_sort(void *v, int32_t n, size_t size)
     if (n > 1) {
         qsort(v, (size_t)n, size, by_name);
     }
+}
+
+int32_t kmanage_sort_unique(void *v, int32_t n, size_t size)
+{
+    uint8_t *bytes = v;
+    size_t kept = 0;
+    kmanage_sort(v, n, size);
+    for (size_t i = 0; i < (size_t)n; i++) {
+        if (kept == 0 || by_name(bytes + (kept - 1) * size, bytes + i * size) != 0) {
+            memmove(bytes + kept++ * size, bytes + i * size, size);
+        }
+    }
+    return (int32_t)kept;
 }
 
 void *kmanage_find(const void *v, int32_t n, size_t size, struct slice name)
@@ -148,4 +207,18 @@ bool kmanage_has_id(const int32_t *ids, int32_t n, int32_t id)
         }
     }
     return false;
+}
+
+void kmanage_add(int64_t *sum, int64_t v)
+{
+    if (v >= 0) {
+        *sum = *sum < 0 ? v : *sum > INT64_MAX - v ? INT64_MAX : *sum + v;
+    }
+}
+
+struct slice kmanage_id_text(const struct kmsg_uuid *id, char text[KID_TEXT + 1])
+{
+    static const struct kmsg_uuid none;
+    kid_fmt(id->bytes, text);
+    return memcmp(id, &none, sizeof(none)) == 0 ? SLICE_NULL : slice_str(text);
 }

@@ -15,6 +15,7 @@
 
 #include "base/json.h"
 #include "broker/client/task.h"
+#include "broker/wire/kid.h"
 
 // n zeroed elements in the task's arena.
 #define KMANAGE_ARRAY(t, type, n) ((type *)arena_zalloc(&(t)->mem, (size_t)(n) * sizeof(type)))
@@ -32,6 +33,13 @@ bool kmanage_pass(struct ktask *t, const struct kfailure *f);
 bool kmanage_is_unreachable(const struct kfailure *f);
 void kmanage_failure_json(struct json *j, const char *key, const struct kfailure *f); // 0: null
 
+// The timeout for a request whose result may be missing, so that a silent node delays little.
+int32_t kmanage_optional_ms(const struct ktask *t);
+// The time that a request gives a node, so that its refusal arrives before the task's own timeout.
+int32_t kmanage_server_ms(const struct ktask *t);
+// Asks any broker for the Metadata of n topics (-1: all), and creates none of them.
+struct kcall *kmanage_ask_metadata(struct ktask *t, const struct slice *names, int32_t n);
+
 // What has become of one of several things that an operation changes.
 struct kmanage_outcome {
     struct slice name;
@@ -44,10 +52,21 @@ struct kmanage_outcomes {
     int32_t n;
 };
 
+// Makes an outcome for each different name, sorted. Each is a failure until it is set.
+void kmanage_outcomes_init(struct ktask *t, struct kmanage_outcomes *o, const struct slice *names,
+                           int32_t n);
+// Sets one of those. The other arguments are those of kmanage_failure().
+void kmanage_outcome_set(struct ktask *t, struct kmanage_outcomes *o, int16_t code,
+                         struct slice message, const char *kind, struct slice name);
 // {"results": [{"name": "orders", "partition": 3, "error": null}]}; "partition" only if it has one
 void kmanage_outcomes_json(struct json *j, const struct kmanage_outcomes *o);
 
 // Sorts structs that begin with a struct slice, by that name, and finds one of them (or NULL).
 void kmanage_sort(void *v, int32_t n, size_t size);
 void *kmanage_find(const void *v, int32_t n, size_t size, struct slice name);
+// The same, and removes all but one of the structs with the same name. Returns their new number.
+int32_t kmanage_sort_unique(void *v, int32_t n, size_t size);
 bool kmanage_has_id(const int32_t *ids, int32_t n, int32_t id);
+// Adds v to a sum. Negative numbers are unknown and do not count, and the sum does not overflow.
+void kmanage_add(int64_t *sum, int64_t v);
+struct slice kmanage_id_text(const struct kmsg_uuid *id, char text[KID_TEXT + 1]); // null: zero

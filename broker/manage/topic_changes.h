@@ -28,7 +28,7 @@ struct kmanage_topic_change {
 
     struct kcall *call; // private
     struct kcalls *seen;
-    int32_t rounds;
+    struct mono changed_at;
 };
 
 // These end when all brokers that answer know of the change, or after two more seconds.

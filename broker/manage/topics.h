@@ -9,7 +9,8 @@ struct kmanage_partition {
     int32_t index;
     int32_t leader, leader_epoch; // -1: none
     const int32_t *replicas, *isr, *offline, *eligible;
-    int32_t replicas_n, isr_n, offline_n, eligible_n;
+    const int32_t *adding; // those of the replicas that a reassignment is filling
+    int32_t replicas_n, isr_n, offline_n, eligible_n, adding_n;
     // -1: it was not requested, or is unknown.
     int64_t start_offset, end_offset;
     int64_t bytes;     // of the largest replica
@@ -34,7 +35,7 @@ struct kmanage_topic {
     enum kmanage_health *health;          // of each partition
     int32_t partitions_n;
     int32_t replication_factor; // the fewest replicas of a partition
-    int32_t min_isr;            // -1: it was not requested, or is unknown
+    int32_t min_isr;            // -1: unknown. Without names, only topics in trouble have it.
     int32_t counts[KMANAGE_HEALTHS];
     int64_t records, bytes, all_bytes;   // sums of the partitions; -1: none is known
     const struct kmanage_config *config; // NULL: it was not requested
@@ -69,6 +70,9 @@ struct kmanage_partition *kmanage_partition_find(const struct kmanage_topic *t, 
 enum kmanage_health kmanage_topic_health(const struct kmanage_topic *t); // of its worst partition
 const char *kmanage_health_name(enum kmanage_health h);
 
+// Sets the health of the partitions, and the sums and counts of the topic.
+void kmanage_topic_judge(struct kmanage_topic *t);
+
 // {"topics": [{"name": "orders", "id": "base64" or null, "internal": false, "error": null,
 //   "partition_count": 6, "replication_factor": 3, "min_isr": 2, "health": "ok",
 //   "under_replicated": 0, "below_min_isr": 0, "offline": 0,
@@ -77,7 +81,7 @@ const char *kmanage_health_name(enum kmanage_health h);
 void kmanage_topics_json(struct json *j, const struct kmanage_topics *op);
 // The same, and each topic also has
 //   "partitions": [{"partition": 0, "leader": 1, "leader_epoch": 4, "replicas": [1, 2], "isr": [1],
-//     "offline_replicas": [2], "eligible": [], "health": "under_replicated",
+//     "offline_replicas": [2], "eligible": [], "adding": [], "health": "under_replicated",
 //     "start_offset": 0, "end_offset": 200, "bytes": 11000}],
 //   "settings": [SETTING of configs.h]
 void kmanage_topics_describe_json(struct json *j, const struct kmanage_topics *op);

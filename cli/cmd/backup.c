@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // backup, restore: parse their options. offline_run.h does the work.
-#define _GNU_SOURCE // strptime, timegm
 #include <string.h>
 #include <time.h>
 
 #include "cli/cli.h"
+#include "cli/kinds.h"
 #include "cli/offline_shell.h"
 #include "offline/offline_run.h"
 
@@ -33,31 +33,6 @@ int cmd_backup(struct cli *c, const struct args *a)
     }
     q.keep_ms = days * DAY_MS;
     return backup_run(&q);
-}
-
-// "2026-11-21 10:11:12" or "2026-11-21T10:11:12Z". Seconds, and the time of day, may be missing.
-// Without Z it is local time.
-static bool parse_time(const char *s, int64_t *ms)
-{
-    static const char *const forms[] = {"%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M",
-                                        "%Y-%m-%d %H:%M", "%Y-%m-%d"};
-    for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
-        struct tm tm = {.tm_isdst = -1};
-        const char *end = strptime(s, forms[i], &tm);
-        int64_t part = 0, unit = 100;
-        if (end && *end == '.' && i < 2) { // as times are printed
-            for (end++; *end >= '0' && *end <= '9'; end++, unit /= 10) {
-                part += (*end - '0') * unit;
-            }
-        }
-        bool utc = end && strcmp(end, "Z") == 0;
-        if (end && (utc || *end == '\0')) {
-            time_t t = utc ? timegm(&tm) : mktime(&tm);
-            *ms = (int64_t)t * 1000 + part;
-            return true;
-        }
-    }
-    return false;
 }
 
 int cmd_restore(struct cli *c, const struct args *a)

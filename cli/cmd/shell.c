@@ -131,3 +131,12 @@ int cmd_version(struct cli *c, const struct args *a)
     }
     return CLI_OK;
 }
+
+// main() runs `reeve kafka` itself, unless it follows options for ZooKeeper or is a line of input.
+int cmd_kafka(struct cli *c, const struct args *a)
+{
+    (void)a;
+    out_error(&c->out, "kafka: it is no command of a session, and has options of its own; run it "
+                       "as in: reeve kafka -b host:9092 topic list");
+    return CLI_USAGE;
+}

@@ -22,12 +22,15 @@ struct kshell {
     struct arena mem;       // lives as long as the command
     struct args args;       // args.n and args.arg: the arguments behind the verb
     int32_t timeout_ms;     // --timeout
-    bool interrupted;       // by Ctrl-C, SIGTERM or SIGHUP. Clear it to clean up with more requests
+    bool interrupted;       // by a signal, or output has failed. Clear it to send more requests
 
     // Private.
     const struct kshell_row *command;
-    struct kshell_loop *loop;
-    struct ktask calls;
+    struct kown_client *own;
+    int wake_fd; // for signals
+    int signal;  // the last one that has interrupted; 0: none
+    bool has_lost_output;
+    struct ktask *calls; // those of kshell_call(), linked by `owner`
     struct buf json_text;
     struct json json;
 };
