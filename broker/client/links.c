@@ -147,7 +147,10 @@ static void explain(const struct klink *l, struct kexchange *f)
                                                  : KERR_NETWORK_EXCEPTION;
     if (l->loss.kind == KPEER_UNREACHED) {
         buf_fmt(&f->why, "cannot connect to %s: %.*s", name, SLICE_ARG(detail));
-        if (!s->is_bootstrap && !s->was_reached && s->node >= 0) {
+        static const struct slice hung_up = SLICE_LIT("no TLS connection: it has ");
+        if (slice_has_prefix(detail, hung_up) && !l->client->links.was_reached) {
+            buf_fmt(&f->why, "; if the port has no TLS, change security.protocol");
+        } else if (!s->is_bootstrap && !s->was_reached && s->node >= 0) {
             buf_fmt(&f->why, "; the broker is down, or its advertised.listeners has an address "
                              "that does not work from here");
         }

@@ -111,7 +111,7 @@ bool kmap_is_unreachable(const struct kclient *c)
             return false;
         }
     }
-    return c->map.nodes_n > 0;
+    return c->map.has_all_nodes && c->map.nodes_n > 0;
 }
 
 // ---- learning
@@ -143,6 +143,7 @@ void kmap_learn(struct kclient *c, const struct metadata_response *r)
         mark_stations(m, true);
         m->controller = r->controller_id;
         m->is_doubted = false;
+        m->has_all_nodes = true;
     }
     if (m->topics.n > ENTRIES_MAX) {
         clear(&m->topics);

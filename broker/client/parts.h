@@ -115,6 +115,7 @@ struct kmap_node {
 struct kmap {
     struct kmap_node *nodes; // sorted by id
     size_t nodes_n, nodes_cap;
+    bool has_all_nodes; // they are from a Metadata response
     bool is_doubted;    // an address has failed since the last Metadata response
     int32_t controller; // -1: unknown
     struct knames topics, coordinators[KTO_SHARE + 1];

@@ -4,6 +4,8 @@
 // while the client is set up, and are dropped afterwards, because a failed call says what matters.
 #include "broker/os/own_client.h"
 
+#include <stdlib.h>
+
 #include "base/mem.h"
 #include "broker/auth/auth.h"
 #include "broker/config/client.h"
@@ -118,6 +120,9 @@ static enum err read_jaas_file(struct ksettings *s, struct buf *why)
     char path[4096];
     struct buf text = {0};
     enum err e = ERR_OK;
+    if (java_option("java.security.krb5.conf", path, sizeof(path))) {
+        setenv("KRB5_CONFIG", path, 1); // for MIT's library; no other thread runs yet
+    }
     if (ksettings_is_given(s, "security.protocol") && !ksettings_is_given(s, "sasl.jaas.config") &&
         !ksettings_is_given(s, "sasl.username") &&
         java_option("java.security.auth.login.config", path, sizeof(path))) {
