@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kmonitor: the HTTP listener of metrics.listener, with /metrics, /livez and /readyz. It runs
-// on the loop that it reports on, so a loop that hangs gives no answer.
+// struct kmonitor: the HTTP listener of metrics.listener, with /metrics, /livez and /readyz. It
+// runs on the loop that it reports on, so a loop that hangs gives no answer.
 #pragma once
 
 #include "base/prometheus.h"

@@ -4,8 +4,8 @@
 //
 // - A rolling restart stops the next broker when this one is ready. So a start ends only when this
 //   broker can take over from any other.
-// - A load balancer sends no client to a broker that is not ready. So after the start only faults of
-//   this broker count. The loss of the controllers or a slow leader would hit all brokers at once.
+// - A load balancer sends no client to a broker that is not ready. So after the start only faults
+//   of this broker count. A loss of the controllers would hit all brokers at once.
 #include "broker/api/query.h"
 #include "broker/metadata/brokers.h"
 #include "broker/server/parts.h"

@@ -2,8 +2,8 @@
 //
 // Finds the directories of log.dirs that are full. A probe reads the free space and writes a file,
 // so that quotas and a lack of inodes count, too. It runs after a write has failed, and twice a
-// second in a cluster, for metrics, or while a directory is full. While an append is late, the probe also syncs
-// its file, which tells a disk that hangs from a broker that is only busy.
+// second in a cluster, for metrics, or while a directory is full. While an append is late, the
+// probe also syncs its file, which tells a disk that hangs from a broker that is only busy.
 //
 // Records fill the disks of all replicas at the same time, and a controller needs space to let a
 // topic be deleted. So on a controller each directory has a file in reserve. When the disk is full,

@@ -160,7 +160,7 @@ def test_nodes_without_a_majority_say_so_and_stop(tmp_path):
             client = urllib.request.build_opener(urllib.request.ProxyHandler({}))
             with client.open(addresses[node] + "/metrics", timeout=30) as response:
                 found = re.findall(r"(?m)^reeve_broker_quorum_(\w+) (.*)", response.read().decode())
-            return {name: float(value) for name, value in found}
+            return {name: float(value) for name, value in found if name != "live_voters"}
 
         epoch, leader, _ = c.start().leader().quorum()
         for node in addresses:

@@ -34,6 +34,20 @@ static void numbers(void **state)
     expect("x{k=\"a\\\"b\\\\c\\nd\",");
 }
 
+static void labels(void **state)
+{
+    (void)state;
+    assert_true(prom_is_label(SLICE_LIT("")));
+    assert_true(prom_is_label(SLICE_LIT("gr\xc3\xbcn\n\"\xf0\x9f\x98\x80")));
+    assert_false(prom_is_label(SLICE_LIT("a\xff")));
+    assert_false(prom_is_label(SLICE_LIT("a\xc3")));
+    assert_false(prom_is_label(SLICE_LIT("a\0b")));
+    assert_false(prom_is_label(SLICE_LIT("\xed\xa0\x80")));
+    prom_put_number(&b, INT64_MIN);
+    prom_put_number(&b, 0);
+    expect("-92233720368547758080");
+}
+
 static void summaries(void **state)
 {
     (void)state;
@@ -87,8 +101,8 @@ static void some_families(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(numbers), cmocka_unit_test(summaries),
-                                       cmocka_unit_test(histograms),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(numbers), cmocka_unit_test(labels),
+                                       cmocka_unit_test(summaries), cmocka_unit_test(histograms),
                                        cmocka_unit_test(some_families)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

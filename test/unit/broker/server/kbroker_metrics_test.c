@@ -8,9 +8,12 @@
 
 #include <cmocka.h>
 
+#include "broker/limits.h"
+#include "broker/server/metrics.h"
 #include "test/support/kbroker_rig.h"
 
 enum { PORT = 7071 };
+#define LISTENER "metrics.listener=http://127.0.0.1:7071\n"
 
 // Returns the whole answer, valid until the next one.
 static const char *get(struct krig *r, uint32_t conn, const char *path)
@@ -36,7 +39,7 @@ static void assert_has(const char *text, const char *line)
 static void test_metrics(void **state)
 {
     (void)state;
-    struct krig *r = krig_new("metrics.listener=http://127.0.0.1:7071\n");
+    struct krig *r = krig_new(LISTENER);
     uint32_t client = krig_connect(r), prometheus = krig_connect_to(r, PORT);
     krig_topic(r, "orders", 2);
     assert_int_equal(krig_produce(r, client, "orders", "one")->error_code, 0);
@@ -90,6 +93,7 @@ static void test_what_alarms_are_set_on(void **state)
     tell_number(r, KCLUSTER_SESSION, KCLUSTER_EXPIRED);
     const char *text = get(r, prometheus, "/metrics");
     assert_has(text, "\nkafka_controller_kafkacontroller_offlinepartitionscount 1.0\n");
+    assert_has(text, "\nreeve_broker_leaderless_partitions 1.0\n");
     assert_has(text, "\nkafka_server_replicamanager_underminisrpartitioncount 1.0\n");
     assert_has(text, "\nkafka_network_requestmetrics_errors_total{request=\"Produce\","
                      "error=\"UNKNOWN_TOPIC_OR_PARTITION\",} 1.0\n");
@@ -106,7 +110,7 @@ static void test_what_alarms_are_set_on(void **state)
 static void test_a_full_disk(void **state)
 {
     (void)state;
-    struct krig *r = krig_new("metrics.listener=http://127.0.0.1:7071\n");
+    struct krig *r = krig_new(LISTENER);
     uint32_t client = krig_connect(r), prometheus = krig_connect_to(r, PORT);
     krig_topic(r, "t", 1);
     crashdisk_set_capacity(r->f->disk, crashdisk_used(r->f->disk));
@@ -115,9 +119,225 @@ static void test_a_full_disk(void **state)
     assert_has(get(r, prometheus, "/readyz"), "HTTP/1.1 500 ");
     assert_has(get(r, prometheus, "/readyz"), "\r\n\r\nthe disk is full\n");
     assert_has(get(r, prometheus, "/livez"), "HTTP/1.1 200 ");
+    assert_has(get(r, prometheus, "/metrics"), "\nreeve_broker_disk_free_bytes{dir=\"");
     crashdisk_set_capacity(r->f->disk, UINT64_MAX);
     krig_pass_ms(r, 1000);
     assert_has(get(r, prometheus, "/readyz"), "HTTP/1.1 200 ");
+    krig_free(&r);
+}
+
+#define LATENCY "\nreeve_broker_request_duration_seconds"
+
+// ---- latency
+
+static void test_waiting_on_purpose_is_no_latency(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(LISTENER);
+    uint32_t client = krig_connect(r), prometheus = krig_connect_to(r, PORT);
+    krig_topic(r, "t", 1);
+    struct fetch_request_partition p = {.current_leader_epoch = -1, .partition_max_bytes = 1000};
+    struct fetch_request_topic t = {.topic = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
+    struct fetch_request q = {.replica_id = -1,
+                              .max_wait_ms = 5000,
+                              .min_bytes = 1,
+                              .max_bytes = 1000,
+                              .topics = &t,
+                              .topics_n = 1};
+    krig_ask(r, client, KAPI_fetch, 4, 1, &q);
+    krig_ask(r, client, KAPI_api_versions, 0, 2, &(struct api_versions_request){0});
+    krig_pass_ms(r, 5000);
+    krig_answer(r, client, KAPI_fetch, 4, 1);
+    krig_answer(r, client, KAPI_api_versions, 0, 2);
+    const char *text = get(r, prometheus, "/metrics");
+    assert_has(text, "totaltimems{request=\"Fetch\",quantile=\"0.50\",} 5000.0\n");
+    assert_has(text, LATENCY "_bucket{request=\"Fetch\",le=\"0.0001\",} 1.0\n");
+    assert_has(text, LATENCY "_bucket{request=\"ApiVersions\",le=\"0.0001\",} 1.0\n");
+    krig_free(&r);
+}
+
+static void test_a_rebalance_is_no_latency(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(LISTENER "group.initial.rebalance.delay.ms=3000\n");
+    uint32_t client = krig_connect(r), prometheus = krig_connect_to(r, PORT);
+    krig_topic(r, "__consumer_offsets", 1);
+    struct join_group_request_protocol p = {SLICE_LIT("range"), SLICE_LIT("")};
+    struct join_group_request q = {.group_id = SLICE_LIT("g"),
+                                   .session_timeout_ms = 10000,
+                                   .rebalance_timeout_ms = 60000,
+                                   .member_id = SLICE_LIT(""),
+                                   .protocol_type = SLICE_LIT("consumer"),
+                                   .protocols = &p,
+                                   .protocols_n = 1};
+    krig_ask(r, client, KAPI_join_group, 3, 1, &q);
+    krig_ask(r, client, KAPI_api_versions, 0, 2, &(struct api_versions_request){0});
+    krig_pass_ms(r, 3000);
+    const char *text = get(r, prometheus, "/metrics");
+    assert_has(text, "totaltimems{request=\"JoinGroup\",quantile=\"0.50\",} 3000.0\n");
+    assert_null(strstr(text, LATENCY "_count{request=\"JoinGroup\""));
+    assert_has(text, LATENCY "_bucket{request=\"ApiVersions\",le=\"0.0001\",} 1.0\n");
+    krig_free(&r);
+}
+
+static void test_a_slow_disk_is_latency(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(""); // the totals need no listener
+    uint32_t client = krig_connect(r);
+    krig_topic(r, "t", 1);
+    krig_send_record(r, client, "t", "v");
+    krig_end_round(r);
+    krig_pass(r, 200);
+    krig_turn(r);
+    assert_int_equal(krig_produced(r, client)->error_code, 0);
+    struct kmetrics_totals all = kmetrics_totals(r->b);
+    assert_int_equal(all.records_in, 1);
+    assert_int_equal(all.produce.n, 1);
+    assert_int_equal(all.produce.sum_us, 200000);
+    assert_int_equal(klatency_quantile_us(&all.produce, 500), 175000); // the middle of its bucket
+    assert_int_equal(klatency_quantile_us(&all.fetch, 500), 0);
+    krig_free(&r);
+}
+
+// ---- readiness
+
+static void tell_brokers(struct krig *r, int32_t first, enum kevidence verdict)
+{
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_BROKERS);
+    struct kcluster_broker *all = arena_zalloc(&n->mem, 2 * sizeof(*all));
+    for (int32_t i = 0; i < 2; i++) {
+        kbroker_endpoints(r->b, &n->mem, &all[i]);
+        all[i].id = first + i;
+    }
+    all->health.verdict = verdict;
+    n->brokers = all;
+    n->brokers_n = 2;
+    krig_tell(r, n);
+}
+
+static void test_readiness(void **state)
+{
+    (void)state;
+    static const int32_t both[] = {8, 7};
+    static const struct kcluster_partition
+        behind = {.leader = 8, .replicas = both, .replicas_n = 2, .isr = both, .isr_n = 1},
+        in_sync =
+            {.leader = 8, .version = 1, .replicas = both, .replicas_n = 2, .isr = both, .isr_n = 2},
+        dropped = {
+            .leader = 8, .version = 2, .replicas = both, .replicas_n = 2, .isr = both, .isr_n = 1};
+    struct krig *r = krig_new(LISTENER);
+    uint32_t probe = krig_connect_to(r, PORT);
+    tell_brokers(r, 7, KEVIDENCE_NONE);
+    tell_partitions(r, &behind, 1);
+    assert_has(kmetrics_why_not_ready(r->b), "opening its logs");
+    krig_turn(r);
+    assert_has(get(r, probe, "/readyz"), "have not caught up");
+    assert_has(get(r, probe, "/metrics"), "\nreeve_broker_ready 0.0\n");
+    tell_partitions(r, &in_sync, 1);
+    krig_pass_ms(r, 1000); // the start ends without a probe
+
+    tell_partitions(r, &dropped, 1);
+    tell_number(r, KCLUSTER_CONTROLLER, -1);
+    tell_number(r, KCLUSTER_SESSION, KCLUSTER_DISCONNECTED);
+    assert_has(get(r, probe, "/readyz"), "HTTP/1.1 200 ");
+    tell_brokers(r, 7, KEVIDENCE_SILENT);
+    assert_has(get(r, probe, "/readyz"), "count this one as failed");
+    tell_brokers(r, 8, KEVIDENCE_NONE);
+    assert_has(get(r, probe, "/readyz"), "lost its registration");
+    tell_brokers(r, 7, KEVIDENCE_NONE);
+    assert_has(get(r, probe, "/readyz"), "HTTP/1.1 200 ");
+    krig_step(r, (struct env_event){.type = ENV_STOP});
+    assert_has(kmetrics_why_not_ready(r->b), "stopping");
+    krig_free(&r);
+}
+
+// ---- lag
+
+static void commit(struct krig *r, uint32_t conn, struct slice group, const char *topic,
+                   int64_t offset)
+{
+    struct offset_commit_request_partition p = {.committed_offset = offset};
+    struct offset_commit_request_topic t = {
+        .name = slice_str(topic), .partitions = &p, .partitions_n = 1};
+    struct offset_commit_request q = {.group_id = group,
+                                      .generation_id_or_member_epoch = -1,
+                                      .member_id = SLICE_LIT(""),
+                                      .topics = &t,
+                                      .topics_n = 1};
+    krig_ask(r, conn, KAPI_offset_commit, 5, 1, &q);
+    const struct offset_commit_response *a = krig_answer(r, conn, KAPI_offset_commit, 5, 1);
+    assert_int_equal(a->topics->partitions->error_code, 0);
+}
+
+static const char *measure(struct krig *r, uint32_t prometheus)
+{
+    for (int i = 0; i < 10; i++) { // two rounds
+        krig_pass_ms(r, 100);
+    }
+    return get(r, prometheus, "/metrics");
+}
+
+static struct krig *with_three_records(uint32_t *client, uint32_t *prometheus)
+{
+    struct krig *r = krig_new(LISTENER "metrics.group.lag.interval.ms=100\n");
+    *client = krig_connect(r);
+    *prometheus = krig_connect_to(r, PORT);
+    krig_topic(r, "__consumer_offsets", 2);
+    krig_topic(r, "t", 1);
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(krig_produce(r, *client, "t", "v")->error_code, 0);
+    }
+    return r;
+}
+
+static void test_lag(void **state)
+{
+    (void)state;
+    static const int32_t self[] = {7};
+    static const struct kcluster_partition leaderless = {
+        .leader = -1, .leader_epoch = 9, .version = 9, .replicas = self, .replicas_n = 1};
+    char long_id[KLIMIT_LAG_GROUP_ID_BYTES + 1];
+    memset(long_id, 'x', sizeof(long_id));
+    uint32_t client, prometheus;
+    struct krig *r = with_three_records(&client, &prometheus);
+    krig_topic(r, "u", 1);
+    commit(r, client, SLICE_LIT("a\"\n"), "t", 1);
+    commit(r, client, SLICE_LIT("a\"\n"), "u", 0);
+    commit(r, client, SLICE_LIT("ahead"), "t", INT64_MAX);
+    commit(r, client, SLICE_LIT("none"), "t", -1);
+    commit(r, client, slice_of(long_id, sizeof(long_id)), "t", 1);
+    const char *text = measure(r, prometheus);
+    assert_has(text, "\nreeve_broker_group_lag{group=\"a\\\"\\n\",topic=\"t\",} 2.0\n");
+    assert_has(text, "\nreeve_broker_group_lag{group=\"a\\\"\\n\",topic=\"u\",} 0.0\n");
+    assert_has(text, "\nreeve_broker_group_lag{group=\"ahead\",topic=\"t\",} 0.0\n");
+    assert_null(strstr(text, "group=\"none\""));
+    assert_has(text, "\nreeve_broker_group_lags_omitted 1.0\n");
+
+    struct kcluster_update *news = kcluster_update_new(KCLUSTER_TOPIC);
+    struct kcluster_topic *t = arena_alloc(&news->mem, sizeof(*t));
+    *t = (struct kcluster_topic){
+        .name = SLICE_LIT("t"), .id = {'t'}, .partitions = &leaderless, .partitions_n = 1};
+    news->topic = t;
+    krig_tell(r, news);
+    text = measure(r, prometheus);
+    assert_null(strstr(text, "\",topic=\"t\",} "));
+    assert_has(text, "\",topic=\"u\",} 0.0\n");
+    assert_has(text, "\nreeve_broker_group_lags_omitted 3.0\n");
+    krig_free(&r);
+}
+
+static void test_the_largest_lags_are_shown(void **state)
+{
+    (void)state;
+    uint32_t client, prometheus;
+    struct krig *r = with_three_records(&client, &prometheus);
+    for (int i = 0; i < KLIMIT_LAG_SERIES + 5; i++) {
+        commit(r, client, slice_str(arena_fmt(&r->mem, "g%d", i)), "t", i < 5 ? 3 : 1);
+    }
+    const char *text = measure(r, prometheus);
+    assert_has(text, "\nreeve_broker_group_lags_omitted 5.0\n");
+    assert_null(strstr(text, "\",topic=\"t\",} 0.0\n"));
     krig_free(&r);
 }
 
@@ -125,6 +345,13 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_metrics),
                                        cmocka_unit_test(test_a_full_disk),
+                                       cmocka_unit_test(test_waiting_on_purpose_is_no_latency),
+                                       cmocka_unit_test(test_a_rebalance_is_no_latency),
+                                       cmocka_unit_test(test_a_slow_disk_is_latency),
+                                       cmocka_unit_test(test_readiness),
+                                       cmocka_unit_test(test_lag),
+                                       cmocka_unit_test(test_the_largest_lags_are_shown),
+
                                        cmocka_unit_test(test_what_alarms_are_set_on)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
