@@ -420,6 +420,8 @@ PLACED := $(foreach f,zoo.cfg zookeeper.conf server.properties,$(f):$(PREFIX)/sh
           $(foreach f,reeved.service reeve-backup.service reeve-backup.timer reeve-broker.service,\
           $(f):$(UNITDIR)/$(f)) \
           $(foreach p,reeve reeved reeve-bench reeve-broker,completion.bash:$(COMPLETE)/$(p)) \
+          $(foreach f,alerts.yml dashboard.json,\
+          monitoring/reeve-broker-$(f):$(PREFIX)/share/reeve/reeve-broker-$(f)) \
           completion.zsh:$(ZSHDIR)/_reeve \
           $(foreach f,reeve-config.cmake reeve-config-version.cmake,$(f):$(LIBDIR)/cmake/reeve/$(f))
 FILL = sed -e 's|@PREFIX@|$(PREFIX)|g' -e 's|@BINDIR@|$(PREFIX)/bin|g' \

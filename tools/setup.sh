@@ -29,7 +29,7 @@ test='python3 libcmocka-dev clang libclang-rt-14-dev lld clang-format python3-py
 # If the command exists, its package is not needed, because the program may come from elsewhere (a
 # newer compiler, node's own npm). The form is command:package.
 build_commands='cc:gcc cc:libc6-dev ar:binutils'
-test_commands='npm:npm mvn:maven'
+test_commands='npm:npm mvn:maven prometheus:prometheus promtool:prometheus'
 
 check=no
 if [ "${1:-}" = --check ]; then
@@ -63,7 +63,10 @@ installed:$p
     esac
 done
 for c in $commands; do
-    command -v "${c%%:*}" >/dev/null || missing="$missing ${c#*:}"
+    command -v "${c%%:*}" >/dev/null || case "$missing " in
+    *" ${c#*:} "*) ;;
+    *) missing="$missing ${c#*:}" ;;
+    esac
 done
 [ -n "$missing" ] || exit 0
 
@@ -81,8 +84,9 @@ if [ "$(id -u)" -ne 0 ]; then
     sudo='sudo'
 fi
 echo "installing:$missing" >&2
-log=$(mktemp)
-trap 'rm -f "$log"' EXIT
+work=$(mktemp -d)
+log=$work/log
+trap 'rm -rf "$work"' EXIT
 apt() {
     $sudo env DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=300 \
         -o Acquire::Retries=3 "$@" >"$log" 2>&1 </dev/null || {
@@ -93,5 +97,15 @@ apt() {
 }
 # The install may still succeed with the old package list.
 apt update || true
+# Installing Debian's prometheus would start a server that listens on all addresses. So only its two
+# programs are taken out of the package. It is the last in the list.
+case "$missing" in
+*" prometheus")
+    missing=${missing% prometheus}
+    (cd "$work" && apt download prometheus)
+    dpkg-deb -x "$work"/prometheus_*.deb "$work/files"
+    $sudo install "$work/files/usr/bin/prometheus" "$work/files/usr/bin/promtool" /usr/local/bin
+    ;;
+esac
 # shellcheck disable=SC2086
-apt install -y --no-install-recommends $missing
+[ -z "$missing" ] || apt install -y --no-install-recommends $missing

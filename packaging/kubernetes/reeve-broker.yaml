@@ -54,7 +54,7 @@ spec:
   # All nodes start at once, because a new cluster forms only when all three voters run. Updates
   # still replace one after the other.
   podManagementPolicy: Parallel
-  # A node that is ready may still have to catch up with the leaders of its partitions.
+  # A node is ready when it is in sync again. This leaves its clients some time to return.
   minReadySeconds: 30
   selector:
     matchLabels: {app.kubernetes.io/name: kafka}

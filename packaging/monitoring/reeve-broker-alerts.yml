@@ -1,0 +1,169 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Prometheus' alert rules for reeve-broker. They expect one job for each cluster, which scrapes all
+# its nodes. "critical" means that clients fail now or soon, and "warning" that someone should look.
+groups:
+  - name: reeve-broker-nodes
+    rules:
+      - alert: ReeveNodeDown
+        # Every node has this metric, so it tells which jobs are clusters.
+        expr: up == 0 and on (job) last_over_time(reeve_broker_failed_logins_total[1d])
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          description: Start the node, or take it out of the job if it has left the cluster.
+      - alert: ReeveBrokerFailed
+        expr: max by (job) (increase(reeve_broker_suspicions_total{evidence!="cut_off"}[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A broker of {{ $labels.job }} has died or hung in the last 10 minutes
+          description: The other brokers' logs name it. A regular stop does not count.
+      - alert: ReeveBrokerNotReady
+        expr: reeve_broker_ready == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready"
+          description: Its /readyz gives the reason.
+
+  - name: reeve-broker-controllers
+    rules:
+      - alert: ReeveQuorumHasNoLeader
+        expr: max by (job) (reeve_broker_quorum_leader) < 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: The controllers of {{ $labels.job }} have no leader
+          description: No failed broker is replaced. Start a majority of the voters.
+      - alert: ReeveQuorumLacksVoter
+        expr: reeve_broker_quorum_live_voters < reeve_broker_quorum_voters
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A voter of {{ $labels.job }} does not follow the leader
+          description: "`reeve kafka status` names it. Stop no other controller until it is back."
+      - alert: ReeveQuorumElectsOften
+        expr: max by (job) (changes(reeve_broker_quorum_epoch[15m])) > 5
+        labels: {severity: warning}
+        annotations:
+          summary: The controllers of {{ $labels.job }} keep changing their leader
+          description: Look for a slow disk, a lack of CPU time or packet loss on the controllers.
+      - alert: ReeveNoController
+        # A broker that is cut off still believes that it is the controller.
+        expr: |
+          sum by (job) (kafka_controller_kafkacontroller_activecontrollercount
+            * reeve_broker_coordination_connected) != 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} does not have exactly one active controller"
+          description: Partitions get no new leaders. Check the controllers, or ZooKeeper.
+      - alert: ReeveBrokerCutOff
+        expr: |
+          reeve_broker_coordination_connected == 0
+            and on (job) reeve_broker_coordination_connected == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not reach the metadata, but other brokers do"
+          description: Check its network and its log.
+
+  - name: reeve-broker-partitions
+    rules:
+      - alert: ReevePartitionsWithoutLeader
+        expr: max by (job) (reeve_broker_leaderless_partitions) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} have no leader"
+          description: They cannot be written or read. `reeve kafka status` lists them.
+      - alert: ReevePartitionsBelowMinIsr
+        expr: sum by (job) (kafka_server_replicamanager_underminisrpartitioncount) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} are below min.insync.replicas"
+          description: They refuse acks=all. Bring back the brokers of the missing replicas.
+      - alert: ReevePartitionsUnderReplicated
+        expr: sum by (job) (kafka_server_replicamanager_underreplicatedpartitions) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} lack a replica in their ISR"
+          description: A broker is down or too slow, or a reassignment is still copying.
+      - alert: ReeveIsrKeepsShrinking
+        # A restart shrinks many ISRs, but only once.
+        expr: sum by (job) (increase(kafka_server_replicamanager_isrshrinks_total[5m])) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Replicas of {{ $labels.job }} keep leaving the ISR
+          description: Look for a follower with a slow disk or network.
+      - alert: ReeveReplicasUnusable
+        expr: kafka_server_replicamanager_offlinereplicacount + reeve_broker_damaged_replicas > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has replicas that are offline or damaged"
+          description: Its log names them, and says why.
+
+  - name: reeve-broker-disks
+    rules:
+      - alert: ReeveLogDirectoryUnusable
+        expr: kafka_log_logmanager_offlinelogdirectorycount + reeve_broker_full_log_directories > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A log directory of {{ $labels.instance }} is full or has failed
+          description: Free some space, or replace the disk and restart the broker.
+      - alert: ReeveDiskAlmostFull
+        expr: reeve_broker_disk_free_bytes / reeve_broker_disk_size_bytes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Less than 10 % are free in {{ $labels.dir }} on {{ $labels.instance }}
+          description: Shorten the retention, add space, or move replicas with `reeve kafka balance`.
+      - alert: ReeveDiskFillsUp
+        expr: |
+          predict_linear(reeve_broker_disk_free_bytes[1h], 4 * 3600) < 0
+            and reeve_broker_disk_free_bytes / reeve_broker_disk_size_bytes < 0.3
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.dir }} on {{ $labels.instance }} will be full within four hours"
+          description: Shorten the retention, add space, or move replicas with `reeve kafka balance`.
+
+  - name: reeve-broker-clients
+    rules:
+      - alert: ReeveRequestsFail
+        # Other errors are a client's fault, or belong to a change of the leader.
+        expr: |
+          sum by (job, instance, request, error) (rate(kafka_network_requestmetrics_errors_total{
+            error=~"UNKNOWN_SERVER_ERROR|KAFKA_STORAGE_ERROR|REQUEST_TIMED_OUT|NOT_ENOUGH_REPLICAS.*|COORDINATOR_NOT_AVAILABLE"
+          }[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.request }} fails with {{ $labels.error }} on {{ $labels.instance }}"
+          description: See the broker's log, and the alerts about partitions and disks.
+      - alert: ReeveRequestsAreSlow
+        expr: |
+          histogram_quantile(0.99, sum by (job, instance, request, le) (rate(
+            reeve_broker_request_duration_seconds_bucket{request=~"Produce|Fetch|ShareFetch|OffsetCommit"}[5m]
+          ))) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Over 1 % of {{ $labels.request }} take more than a second on {{ $labels.instance }}
+          description: Look at the disks and CPUs of this broker, and for Produce also of its followers.
+      - alert: ReeveGroupFallsBehind
+        # After a change of the coordinator, two brokers report a group for a moment.
+        expr: |
+          max by (job, group, topic) (reeve_broker_group_lag) > 1000
+            and max by (job, group, topic) (reeve_broker_group_lag)
+              > max by (job, group, topic) (reeve_broker_group_lag offset 15m)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Group {{ $labels.group }} falls behind in {{ $labels.topic }}
+          description: Its consumers are too slow or have stopped. Delete it if it is abandoned.

@@ -1,0 +1,376 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# For `promtool test rules`: each alert fires when it should, and is silent in a harmless case.
+rule_files: [../../../packaging/monitoring/reeve-broker-alerts.yml]
+tests:
+  - name: a node stays down, another only restarts, and other jobs do not count
+    interval: 1m
+    input_series:
+      - series: 'up{job="k",instance="a"}'
+        values: 1 0x90
+      - series: 'up{job="k",instance="b"}'
+        values: 1x5 0 0 1x83
+      - series: 'up{job="web",instance="a"}'
+        values: 0x90
+      - series: 'reeve_broker_failed_logins_total{job="k",instance="a"}'
+        values: '0'
+    alert_rule_test:
+      - {eval_time: 4m, alertname: ReeveNodeDown}
+      - eval_time: 9m
+        alertname: ReeveNodeDown
+        exp_alerts:
+          - exp_labels: {job: k, instance: a, severity: critical}
+            exp_annotations:
+              summary: a does not answer
+              description: Start the node, or take it out of the job if it has left the cluster.
+      - eval_time: 90m
+        alertname: ReeveNodeDown
+        exp_alerts:
+          - exp_labels: {job: k, instance: a, severity: critical}
+            exp_annotations:
+              summary: a does not answer
+              description: Start the node, or take it out of the job if it has left the cluster.
+
+  - name: a broker dies, and later the controllers are away
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_suspicions_total{job="k",instance="a",evidence="gone"}'
+        values: 0x4 1x30
+      - series: 'reeve_broker_suspicions_total{job="k",instance="a",evidence="cut_off"}'
+        values: 0x20 1x10
+    alert_rule_test:
+      - {eval_time: 4m, alertname: ReeveBrokerFailed}
+      - eval_time: 5m
+        alertname: ReeveBrokerFailed
+        exp_alerts:
+          - exp_labels: {job: k, severity: warning}
+            exp_annotations:
+              summary: A broker of k has died or hung in the last 10 minutes
+              description: The other brokers' logs name it. A regular stop does not count.
+      - {eval_time: 25m, alertname: ReeveBrokerFailed}
+
+  - name: a start does not end
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_ready{job="k",instance="a"}'
+        values: 0x20
+      - series: 'reeve_broker_ready{job="k",instance="b"}'
+        values: 0x9 1x10
+    alert_rule_test:
+      - {eval_time: 9m, alertname: ReeveBrokerNotReady}
+      - eval_time: 16m
+        alertname: ReeveBrokerNotReady
+        exp_alerts:
+          - exp_labels: {job: k, instance: a, severity: warning}
+            exp_annotations:
+              summary: a is not ready
+              description: Its /readyz gives the reason.
+
+  - name: first one node knows no leader, and then none does
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_quorum_leader{job="k",instance="a"}'
+        values: -1+0x10
+      - series: 'reeve_broker_quorum_leader{job="k",instance="b"}'
+        values: 0x4 -1+0x5
+    alert_rule_test:
+      - {eval_time: 4m, alertname: ReeveQuorumHasNoLeader}
+      - eval_time: 7m
+        alertname: ReeveQuorumHasNoLeader
+        exp_alerts:
+          - exp_labels: {job: k, severity: critical}
+            exp_annotations:
+              summary: The controllers of k have no leader
+              description: No failed broker is replaced. Start a majority of the voters.
+
+  - name: a voter stays away
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_quorum_live_voters{job="k",instance="a"}'
+        values: 3x4 2x10
+      - series: 'reeve_broker_quorum_voters{job="k",instance="a"}'
+        values: 3x15
+      - series: 'reeve_broker_quorum_voters{job="k",instance="b"}'
+        values: 3x15
+    alert_rule_test:
+      - {eval_time: 7m, alertname: ReeveQuorumLacksVoter}
+      - eval_time: 11m
+        alertname: ReeveQuorumLacksVoter
+        exp_alerts:
+          - exp_labels: {job: k, instance: a, severity: warning}
+            exp_annotations:
+              summary: A voter of k does not follow the leader
+              description: "`reeve kafka status` names it. Stop no other controller until it is back."
+
+  - name: a rolling restart is fine, but an election each minute is not
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_quorum_epoch{job="k",instance="a"}'
+        values: 1 2 3 4x20 5+1x10
+    alert_rule_test:
+      - {eval_time: 10m, alertname: ReeveQuorumElectsOften}
+      - eval_time: 32m
+        alertname: ReeveQuorumElectsOften
+        exp_alerts:
+          - exp_labels: {job: k, severity: warning}
+            exp_annotations:
+              summary: The controllers of k keep changing their leader
+              description: Look for a slow disk, a lack of CPU time or packet loss on the controllers.
+
+  - name: the controller is cut off and replaced, and then its successor is cut off
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="k",instance="a"}'
+        values: 1x12
+      - series: 'reeve_broker_coordination_connected{job="k",instance="a"}'
+        values: 1 0x11
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="k",instance="b"}'
+        values: 0 1x11
+      - series: 'reeve_broker_coordination_connected{job="k",instance="b"}'
+        values: 1x5 0x6
+    alert_rule_test:
+      - {eval_time: 5m, alertname: ReeveNoController}
+      - eval_time: 8m
+        alertname: ReeveNoController
+        exp_alerts:
+          - exp_labels: {job: k, severity: critical}
+            exp_annotations:
+              summary: k does not have exactly one active controller
+              description: Partitions get no new leaders. Check the controllers, or ZooKeeper.
+
+  - name: one broker is cut off, and then all are
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_coordination_connected{job="k",instance="a"}'
+        values: 0x10
+      - series: 'reeve_broker_coordination_connected{job="k",instance="b"}'
+        values: 1x4 0x5
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: ReeveBrokerCutOff
+        exp_alerts:
+          - exp_labels: {job: k, instance: a, severity: warning}
+            exp_annotations:
+              summary: a does not reach the metadata, but other brokers do
+              description: Check its network and its log.
+      - {eval_time: 8m, alertname: ReeveBrokerCutOff}
+
+  - name: a failover is fine, and brokers do not count a partition twice
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_leaderless_partitions{job="k",instance="a"}'
+        values: 0 9 0 0 2x5
+      - series: 'reeve_broker_leaderless_partitions{job="k",instance="b"}'
+        values: 0 9 0 0 2x5
+    alert_rule_test:
+      - {eval_time: 1m, alertname: ReevePartitionsWithoutLeader}
+      - eval_time: 6m
+        alertname: ReevePartitionsWithoutLeader
+        exp_alerts:
+          - exp_labels: {job: k, severity: critical}
+            exp_annotations:
+              summary: 2 partitions of k have no leader
+              description: They cannot be written or read. `reeve kafka status` lists them.
+
+  - name: each leader counts its own partitions
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_replicamanager_underminisrpartitioncount{job="k",instance="a"}'
+        values: 0x3 2x5
+      - series: 'kafka_server_replicamanager_underminisrpartitioncount{job="k",instance="b"}'
+        values: 0x3 1x5
+    alert_rule_test:
+      - {eval_time: 3m, alertname: ReevePartitionsBelowMinIsr}
+      - eval_time: 6m
+        alertname: ReevePartitionsBelowMinIsr
+        exp_alerts:
+          - exp_labels: {job: k, severity: critical}
+            exp_annotations:
+              summary: 3 partitions of k are below min.insync.replicas
+              description: They refuse acks=all. Bring back the brokers of the missing replicas.
+
+  - name: a restart is fine, but a lasting lack is not
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_replicamanager_underreplicatedpartitions{job="k",instance="a"}'
+        values: 5x9 0 4x20
+    alert_rule_test:
+      - {eval_time: 9m, alertname: ReevePartitionsUnderReplicated}
+      - eval_time: 27m
+        alertname: ReevePartitionsUnderReplicated
+        exp_alerts:
+          - exp_labels: {job: k, severity: warning}
+            exp_annotations:
+              summary: 4 partitions of k lack a replica in their ISR
+              description: A broker is down or too slow, or a reassignment is still copying.
+
+  - name: one large shrink is fine, but lasting small ones are not
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_replicamanager_isrshrinks_total{job="k",instance="a"}'
+        values: 0 500x40 501+1x40
+    alert_rule_test:
+      - {eval_time: 35m, alertname: ReeveIsrKeepsShrinking}
+      - eval_time: 80m
+        alertname: ReeveIsrKeepsShrinking
+        exp_alerts:
+          - exp_labels: {job: k, severity: warning}
+            exp_annotations:
+              summary: Replicas of k keep leaving the ISR
+              description: Look for a follower with a slow disk or network.
+
+  - name: a replica is damaged
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_replicamanager_offlinereplicacount{job="k",instance="a"}'
+        values: 0x12
+      - series: 'reeve_broker_damaged_replicas{job="k",instance="a"}'
+        values: 0x4 1x7
+    alert_rule_test:
+      - {eval_time: 4m, alertname: ReeveReplicasUnusable}
+      - eval_time: 11m
+        alertname: ReeveReplicasUnusable
+        exp_alerts:
+          - exp_labels: {job: k, instance: a, severity: warning}
+            exp_annotations:
+              summary: a has replicas that are offline or damaged
+              description: Its log names them, and says why.
+
+  - name: a directory is full, and later one fails
+    interval: 1m
+    input_series:
+      - series: 'kafka_log_logmanager_offlinelogdirectorycount{job="k",instance="a"}'
+        values: 0 0 0 1
+      - series: 'reeve_broker_full_log_directories{job="k",instance="a"}'
+        values: 0 1 0 0
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: ReeveLogDirectoryUnusable
+        exp_alerts:
+          - exp_labels: {job: k, instance: a, severity: critical}
+            exp_annotations:
+              summary: A log directory of a is full or has failed
+              description: Free some space, or replace the disk and restart the broker.
+      - {eval_time: 2m, alertname: ReeveLogDirectoryUnusable}
+      - eval_time: 3m
+        alertname: ReeveLogDirectoryUnusable
+        exp_alerts:
+          - exp_labels: {job: k, instance: a, severity: critical}
+            exp_annotations:
+              summary: A log directory of a is full or has failed
+              description: Free some space, or replace the disk and restart the broker.
+
+  - name: the free space falls below a tenth
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_disk_free_bytes{job="k",instance="a",dir="/d"}'
+        values: 11x9 9x9
+      - series: 'reeve_broker_disk_size_bytes{job="k",instance="a",dir="/d"}'
+        values: 100x20
+    alert_rule_test:
+      - {eval_time: 9m, alertname: ReeveDiskAlmostFull}
+      - eval_time: 16m
+        alertname: ReeveDiskAlmostFull
+        exp_alerts:
+          - exp_labels: {job: k, instance: a, dir: /d, severity: warning}
+            exp_annotations:
+              summary: Less than 10 % are free in /d on a
+              description: Shorten the retention, add space, or move replicas with `reeve kafka balance`.
+
+  - name: one disk fills up, and another stays at a fifth
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_disk_free_bytes{job="k",instance="a",dir="/d"}'
+        values: 1000-10x95
+      - series: 'reeve_broker_disk_size_bytes{job="k",instance="a",dir="/d"}'
+        values: 1000x95
+      - series: 'reeve_broker_disk_free_bytes{job="k",instance="b",dir="/d"}'
+        values: 200x95
+      - series: 'reeve_broker_disk_size_bytes{job="k",instance="b",dir="/d"}'
+        values: 1000x95
+    alert_rule_test:
+      - {eval_time: 40m, alertname: ReeveDiskFillsUp}
+      - eval_time: 90m
+        alertname: ReeveDiskFillsUp
+        exp_alerts:
+          - exp_labels: {job: k, instance: a, dir: /d, severity: critical}
+            exp_annotations:
+              summary: /d on a will be full within four hours
+              description: Shorten the retention, add space, or move replicas with `reeve kafka balance`.
+
+  - name: only the broker's own faults count
+    interval: 1m
+    input_series:
+      - series: 'kafka_network_requestmetrics_errors_total{job="k",instance="a",request="Produce",error="KAFKA_STORAGE_ERROR"}'
+        values: 0+60x20
+      - series: 'kafka_network_requestmetrics_errors_total{job="k",instance="a",request="Metadata",error="UNKNOWN_TOPIC_OR_PARTITION"}'
+        values: 0+600x20
+    alert_rule_test:
+      - {eval_time: 5m, alertname: ReeveRequestsFail}
+      - eval_time: 15m
+        alertname: ReeveRequestsFail
+        exp_alerts:
+          - exp_labels: {job: k, instance: a, request: Produce, error: KAFKA_STORAGE_ERROR, severity: warning}
+            exp_annotations:
+              summary: Produce fails with KAFKA_STORAGE_ERROR on a
+              description: See the broker's log, and the alerts about partitions and disks.
+
+  - name: Produce is slow, Fetch is not, and CreateTopics may be
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_request_duration_seconds_bucket{job="k",instance="a",request="Produce",le="0.1"}'
+        values: 0+900x30
+      - series: 'reeve_broker_request_duration_seconds_bucket{job="k",instance="a",request="Produce",le="1"}'
+        values: 0+900x30
+      - series: 'reeve_broker_request_duration_seconds_bucket{job="k",instance="a",request="Produce",le="5"}'
+        values: 0+1000x30
+      - series: 'reeve_broker_request_duration_seconds_bucket{job="k",instance="a",request="Produce",le="+Inf"}'
+        values: 0+1000x30
+      - series: 'reeve_broker_request_duration_seconds_bucket{job="k",instance="a",request="Fetch",le="0.1"}'
+        values: 0+999x30
+      - series: 'reeve_broker_request_duration_seconds_bucket{job="k",instance="a",request="Fetch",le="1"}'
+        values: 0+999x30
+      - series: 'reeve_broker_request_duration_seconds_bucket{job="k",instance="a",request="Fetch",le="5"}'
+        values: 0+1000x30
+      - series: 'reeve_broker_request_duration_seconds_bucket{job="k",instance="a",request="Fetch",le="+Inf"}'
+        values: 0+1000x30
+      - series: 'reeve_broker_request_duration_seconds_bucket{job="k",instance="a",request="CreateTopics",le="0.1"}'
+        values: 0+0x30
+      - series: 'reeve_broker_request_duration_seconds_bucket{job="k",instance="a",request="CreateTopics",le="1"}'
+        values: 0+0x30
+      - series: 'reeve_broker_request_duration_seconds_bucket{job="k",instance="a",request="CreateTopics",le="5"}'
+        values: 0+10x30
+      - series: 'reeve_broker_request_duration_seconds_bucket{job="k",instance="a",request="CreateTopics",le="+Inf"}'
+        values: 0+10x30
+    alert_rule_test:
+      - {eval_time: 5m, alertname: ReeveRequestsAreSlow}
+      - eval_time: 15m
+        alertname: ReeveRequestsAreSlow
+        exp_alerts:
+          - exp_labels: {job: k, instance: a, request: Produce, severity: warning}
+            exp_annotations:
+              summary: Over 1 % of Produce take more than a second on a
+              description: Look at the disks and CPUs of this broker, and for Produce also of its followers.
+
+  - name: only a large lag that grows counts, also when the coordinator changes
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_group_lag{job="k",instance="a",group="slow",topic="t"}'
+        values: 2000+100x20 stale
+      - series: 'reeve_broker_group_lag{job="k",instance="b",group="slow",topic="t"}'
+        values: _x20 4000+100x20
+      - series: 'reeve_broker_group_lag{job="k",instance="a",group="recovers",topic="t"}'
+        values: 90000-100x40
+      - series: 'reeve_broker_group_lag{job="k",instance="a",group="idle",topic="t"}'
+        values: 5000x40
+      - series: 'reeve_broker_group_lag{job="k",instance="a",group="small",topic="t"}'
+        values: 0+10x40
+    alert_rule_test:
+      - {eval_time: 20m, alertname: ReeveGroupFallsBehind}
+      - eval_time: 35m
+        alertname: ReeveGroupFallsBehind
+        exp_alerts:
+          - exp_labels: {job: k, group: slow, topic: t, severity: warning}
+            exp_annotations:
+              summary: Group slow falls behind in t
+              description: Its consumers are too slow or have stopped. Delete it if it is abandoned.
