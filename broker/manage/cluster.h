@@ -35,7 +35,7 @@ struct kmanage_broker {
 struct kmanage_voter {
     int32_t id;
     struct kmsg_uuid directory_id;
-    struct slice host; // null: unknown
+    struct slice listener, host; // null: unknown
     int32_t port;
     const char *role;  // "leader", "follower" or "observer"
     int64_t lag;       // offsets behind the leader; -1: unknown
@@ -92,7 +92,7 @@ struct kmanage_cluster {
     int32_t problems_n;
     const char *summary;
 
-    struct kcall *fenced; // private
+    struct kcall *first, *fenced; // private
 };
 
 void kmanage_cluster_begin(struct kmanage_cluster *op);
@@ -100,6 +100,17 @@ void kmanage_cluster_begin(struct kmanage_cluster *op);
 void kmanage_cluster_judge(struct kmanage_cluster *op);
 void kmanage_cluster_json(struct json *j, const struct kmanage_cluster *op);
 void kmanage_brokers_json(struct json *j, const char *key, const struct kmanage_cluster *op);
+struct kmanage_broker *kmanage_broker_find(const struct kmanage_cluster *op, int32_t id); // or NULL
+
+// Iterates over the partitions that are not healthy, the worst first. It begins zeroed.
+struct kmanage_trouble {
+    enum kmanage_health health;
+    const struct kmanage_topic *topic;
+    const struct kmanage_partition *partition;
+};
+
+bool kmanage_trouble_next(const struct kmanage_cluster *op, struct kmanage_trouble *x);
+
 const char *kmanage_verdict_name(enum kmanage_verdict v);
 const char *kmanage_broker_state_name(enum kmanage_broker_state s);
 const char *kmanage_disk_state_name(const struct kmanage_disk *d);

@@ -20,6 +20,7 @@ static const struct {
     {KERR_GROUP_ID_NOT_FOUND, false, "does not exist"},
     {KERR_TRANSACTIONAL_ID_NOT_FOUND, false, "does not exist"},
     {KERR_RESOURCE_NOT_FOUND, true, "does not exist"},
+    {KERR_BROKER_ID_NOT_REGISTERED, false, "is not in the cluster"},
     {KERR_TOPIC_ALREADY_EXISTS, false, "exists already"},
     {KERR_INVALID_TOPIC, true,
      "is not a valid name: it has 1 to 249 letters, digits, dots, hyphens and underscores"},

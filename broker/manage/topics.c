@@ -50,6 +50,7 @@ void kmanage_topic_judge(struct kmanage_topic *t)
 {
     memset(t->counts, 0, sizeof(t->counts));
     t->records = t->bytes = t->all_bytes = -1;
+    bool has_all_offsets = true;
     for (int32_t i = 0; i < t->partitions_n; i++) {
         const struct kmanage_partition *p = &t->partitions[i];
         int32_t replicas = p->replicas_n - p->adding_n;
@@ -58,12 +59,15 @@ void kmanage_topic_judge(struct kmanage_topic *t)
         }
         t->health[i] = health_of(p, t->min_isr);
         t->counts[t->health[i]]++;
-        if (p->start_offset >= 0 && p->end_offset >= p->start_offset) {
-            kmanage_add(&t->records, p->end_offset - p->start_offset);
+        has_all_offsets &= p->start_offset >= 0 && p->end_offset >= 0;
+        if (has_all_offsets) { // the start may have been read later than the end
+            kmanage_add(&t->records,
+                        p->end_offset > p->start_offset ? p->end_offset - p->start_offset : 0);
         }
         kmanage_add(&t->bytes, p->bytes);
         kmanage_add(&t->all_bytes, p->all_bytes);
     }
+    t->records = has_all_offsets ? t->records : -1;
 }
 
 enum kmanage_health kmanage_topic_health(const struct kmanage_topic *t)

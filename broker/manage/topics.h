@@ -37,7 +37,8 @@ struct kmanage_topic {
     int32_t replication_factor; // the fewest replicas of a partition
     int32_t min_isr;            // -1: unknown. Without names, only topics in trouble have it.
     int32_t counts[KMANAGE_HEALTHS];
-    int64_t records, bytes, all_bytes;   // sums of the partitions; -1: none is known
+    int64_t records;                     // -1: that of a partition is unknown
+    int64_t bytes, all_bytes;            // sums of the partitions; -1: none is known
     const struct kmanage_config *config; // NULL: it was not requested
 };
 

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// broker list, disks and unregister.
+#include "cli/kafka/status.h"
+
+static int with_cluster(struct kshell *k,
+                        int (*use)(struct kshell *, const struct kmanage_cluster *))
+{
+    struct kmanage_cluster c = {0};
+    kmanage_cluster_begin(kshell_task(k, &c.task));
+    int code = kshell_wait(k, &c.task);
+    code = code == CLI_OK ? use(k, &c) : code;
+    ktask_fini(&c.task);
+    return code;
+}
+
+static int print_json(struct kshell *k, const struct kmanage_cluster *c)
+{
+    struct json *j = kshell_json(k);
+    json_begin_object(j, NULL);
+    kmanage_brokers_json(j, "brokers", c);
+    json_object_end(j);
+    kshell_json_end(k);
+    return CLI_OK;
+}
+
+static int print_brokers(struct kshell *k, const struct kmanage_cluster *c)
+{
+    kshell_print_brokers(k, c);
+    return CLI_OK;
+}
+
+int kcmd_broker_list(struct kshell *k)
+{
+    return with_cluster(k, k->out.json ? print_json : print_brokers);
+}
+
+static void add_disk(struct kshell *k, struct table *t, int32_t broker,
+                     const struct kmanage_disk *d)
+{
+    table_row(t);
+    table_cell(t, OUT_PLAIN, "%d", broker);
+    table_cell(t, OUT_PLAIN, "%s", kshell_text(k, d->path));
+    table_cell(t, d->has_failed ? OUT_RED : OUT_PLAIN, "%s", kmanage_disk_state_name(d));
+    table_cell(t, OUT_PLAIN, "%d", d->replicas);
+    table_cell(t, OUT_PLAIN, "%s", kshell_bytes_text(k, d->bytes));
+    table_cell(t, OUT_PLAIN, "%s", kshell_bytes_text(k, d->free_bytes));
+    table_cell(t, OUT_PLAIN, "%s", kshell_bytes_text(k, d->total_bytes));
+}
+
+static int print_disks(struct kshell *k, const struct kmanage_cluster *c)
+{
+    static const struct table_column columns[] = {
+        {.title = "BROKER"},
+        {.title = "FOLDER", .shrinks = true},
+        {.title = "STATE"},
+        {.title = "REPLICAS", .right = true},
+        {.title = "SIZE", .right = true},
+        {.title = "FREE", .right = true},
+        {.title = "TOTAL", .rank = 1, .right = true},
+    };
+    struct table t = {.columns = columns, .columns_n = sizeof(columns) / sizeof(columns[0])};
+    for (const struct kmanage_broker *b = c->brokers; b < c->brokers + c->brokers_n; b++) {
+        for (int32_t i = 0; i < b->disks_n; i++) {
+            add_disk(k, &t, b->id, &b->disks[i]);
+        }
+        if (b->disks_n == 0) {
+            table_row(&t);
+            table_cell(&t, OUT_PLAIN, "%d", b->id);
+            table_rest(&t, OUT_RED, "%s",
+                       b->state == KMANAGE_UP ? "unknown: this user may not describe the cluster"
+                                              : kmanage_broker_state_name(b->state));
+        }
+    }
+    kshell_table(k, &t);
+    return CLI_OK;
+}
+
+int kcmd_broker_disks(struct kshell *k)
+{
+    return with_cluster(k, k->out.json ? print_json : print_disks);
+}
+
+// Kafka unregisters any broker, also one that has the last copy of a partition.
+static int check_gone(struct kshell *k, const struct kmanage_broker *b)
+{
+    if (b->replicas > 0 && !kshell_has(k, "force")) {
+        return kshell_refuse(k,
+                             "broker %d still has replicas (%d); `reeve kafka drain %d` moves "
+                             "them, and --force goes on without that",
+                             b->id, b->replicas, b->id);
+    }
+    if (b->state != KMANAGE_DOWN) {
+        return kshell_refuse(k,
+                             "broker %d is still running, or its session has not ended; stop it "
+                             "first",
+                             b->id);
+    }
+    return CLI_OK;
+}
+
+static int unregister(struct kshell *k, const struct kmanage_cluster *c)
+{
+    struct unregister_broker_request q;
+    if (!kshell_node_id(k, k->args.arg[0], &q.broker_id)) {
+        return CLI_USAGE;
+    }
+    const struct kmanage_broker *b = kmanage_broker_find(c, q.broker_id);
+    struct kmanage_outcome done = {.name = slice_str(k->args.arg[0]), .partition = -1};
+    int code = b ? check_gone(k, b) : CLI_OK;
+    // Without a quorum, a registration ends with the broker's session.
+    if (code == CLI_OK && c->quorum.task.failure.code != KERR_UNSUPPORTED_VERSION) {
+        const struct unregister_broker_response *r =
+            kshell_call(k, kto_any(), KAPI_unregister_broker, &q, &code);
+        code = r ? kshell_check(k, r->error_code, r->error_message, "broker", done.name) : code;
+    }
+    if (code != CLI_OK) {
+        return code;
+    }
+    kshell_outcomes(k, &(struct kmanage_outcomes){&done, 1}, "unregistered broker");
+    for (int32_t i = 0; i < c->quorum.voters_n; i++) {
+        if (c->quorum.nodes[i].id == q.broker_id) {
+            out_note(&k->out,
+                     "the node is still a voter; to end that: reeve kafka quorum remove %d",
+                     q.broker_id);
+        }
+    }
+    return CLI_OK;
+}
+
+int kcmd_broker_unregister(struct kshell *k)
+{
+    int32_t id;
+    return kshell_node_id(k, k->args.arg[0], &id) ? with_cluster(k, unregister) : CLI_USAGE;
+}
