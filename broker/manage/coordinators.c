@@ -1,6 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/manage/coordinators.h"
 
+const struct kfailure *kmanage_coordinators_silence(const struct kcalls *listings)
+{
+    for (int32_t i = 0; i < listings->n; i++) {
+        if (listings->v[i]->response) {
+            return &listings->like.failure;
+        }
+    }
+    return listings->n > 0 ? &listings->v[0]->failure : &listings->like.failure;
+}
+
 struct kcall *kmanage_coordinators_send(struct ktask *t, struct slice topic)
 {
     struct metadata_request *q = KTASK_NEW(t, metadata_request);

@@ -360,7 +360,8 @@ static void read_members(struct kmanage_groups *op, const struct batch *b)
 static void guess_again(struct kmanage_groups *op, struct kmanage_group *g, int32_t node)
 {
     int16_t code = g->failure.code;
-    bool is_other = code == KERR_GROUP_ID_NOT_FOUND || code == KERR_UNSUPPORTED_VERSION;
+    bool is_other = code == KERR_GROUP_ID_NOT_FOUND ||
+                    (code == KERR_UNSUPPORTED_VERSION && g->type != KMANAGE_GROUP_CLASSIC);
     g->coordinator = node >= 0 ? node : g->coordinator;
     if (is_other && g->type < KMANAGE_GROUP_STREAMS) {
         g->type++;
@@ -454,7 +455,8 @@ static void on_listings(struct ktask *t)
 {
     struct kmanage_groups *op = (struct kmanage_groups *)t;
     struct kmanage_groups_work *w = op->work;
-    if (w->listings && !kmanage_pass(t, &w->listings->like.failure)) {
+    if (w->listings ? !kmanage_pass(t, kmanage_coordinators_silence(w->listings))
+                    : !ktask_response(t, w->listing)) {
         return;
     }
     struct kcall *const *calls = w->listings ? w->listings->v : &w->listing;

@@ -1,0 +1,328 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The commands `group list` and `group describe`. A cell is "-" if there is no such thing, and "?"
+// if a node has not told it.
+#include <inttypes.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#include "broker/base/names.h"
+#include "broker/manage/groups.h"
+#include "cli/kafka/kshell.h"
+
+enum { NOTES_MAX = 5, TOPICS_SHOWN_MAX = 3 };
+
+// Notes go to standard error. A broker that is down causes thousands, so only the first are shown.
+static void note(struct kshell *k, int64_t *notes, const struct kfailure *f)
+{
+    if (f->code && ++*notes <= NOTES_MAX) {
+        out_note(&k->out, "%s", kshell_text(k, slice_str(f->text)));
+    }
+}
+
+static void end_notes(struct kshell *k, int64_t notes)
+{
+    if (notes > NOTES_MAX) {
+        out_note(&k->out, "and %" PRId64 " more; --json shows all", notes - NOTES_MAX);
+    }
+}
+
+static const char *text_or(struct kshell *k, struct slice s, const char *otherwise)
+{
+    return s.n > 0 ? kshell_text(k, s) : otherwise;
+}
+
+static const char *number_or_unknown(struct kshell *k, int64_t v, bool is_unknown)
+{
+    return v < 0 && is_unknown ? "?" : kshell_number_text(k, v);
+}
+
+static const char *lag_text(struct kshell *k, const struct kmanage_group *g)
+{
+    if (g->lag >= 0 && g->is_lag_partial) {
+        return arena_fmt(&k->mem, "%" PRId64 "+?", g->lag);
+    }
+    return number_or_unknown(k, g->lag, g->is_lag_partial);
+}
+
+// "classic", or "classic/connect" if the members are no consumers.
+static const char *type_text(struct kshell *k, const struct kmanage_group *g)
+{
+    const char *type = kmanage_group_type_name(g->type);
+    if (g->type == KMANAGE_GROUP_CLASSIC && g->protocol.n > 0 &&
+        !slice_eq_str(g->protocol, "consumer")) {
+        return arena_fmt(&k->mem, "%s/%s", type, kshell_text(k, g->protocol));
+    }
+    return type ? type : "?";
+}
+
+static enum out_color state_color(const struct kmanage_group *g)
+{
+    return slice_eq_str(g->state, "Stable")  ? OUT_GREEN
+           : slice_eq_str(g->state, "Empty") ? OUT_DIM
+                                             : OUT_YELLOW;
+}
+
+// ---- list
+
+static bool matches(struct kshell *k, const char *option, struct slice value)
+{
+    const char *wanted = NULL;
+    for (size_t i = 0; (wanted = kshell_option_at(k, option, i)) != NULL; i++) {
+        if (value.n > 0 && strlen(wanted) == value.n &&
+            strncasecmp(wanted, (const char *)value.p, value.n) == 0) {
+            return true;
+        }
+    }
+    return !kshell_has(k, option);
+}
+
+// A group that may match is kept, so that a silent node hides nothing.
+static bool is_selected(struct kshell *k, const struct kmanage_group *g)
+{
+    const char *topic = kshell_option(k, "topic");
+    bool has_topic = !topic || g->failure.code;
+    for (int32_t i = 0; i < g->positions_n && !has_topic; i++) {
+        has_topic = slice_eq_str(g->positions[i].topic, topic);
+    }
+    return has_topic && (!g->state.p || matches(k, "state", g->state)) &&
+           matches(k, "type", slice_str(kmanage_group_type_name(g->type)));
+}
+
+static int by_lag(const void *a, const void *b)
+{
+    const struct kmanage_group *x = a, *y = b;
+    return x->lag != y->lag ? (x->lag < y->lag ? 1 : -1) : kname_compare(x->name, y->name);
+}
+
+static const char *topics_text(struct kshell *k, const struct kmanage_group *g)
+{
+    const char *text = "-";
+    int n = 0;
+    for (int32_t i = 0; i < g->positions_n; i++) {
+        struct slice topic = g->positions[i].topic;
+        if ((i == 0 || !slice_eq(topic, g->positions[i - 1].topic)) && ++n <= TOPICS_SHOWN_MAX) {
+            text = n == 1 ? kshell_text(k, topic)
+                          : arena_fmt(&k->mem, "%s,%s", text, kshell_text(k, topic));
+        }
+    }
+    return n > TOPICS_SHOWN_MAX ? arena_fmt(&k->mem, "%s,+%d", text, n - TOPICS_SHOWN_MAX) : text;
+}
+
+static void print_list(struct kshell *k, const struct kmanage_groups *op)
+{
+    static const struct table_column columns[] = {
+        {.title = "GROUP", .shrinks = true},
+        {.title = "TYPE", .rank = 2, .shrinks = true},
+        {.title = "STATE"},
+        {.title = "MEMBERS", .rank = 1, .right = true},
+        {.title = "LAG", .right = true},
+        {.title = "TOPICS", .rank = 3, .shrinks = true},
+    };
+    struct table t = {.columns = columns, .columns_n = sizeof(columns) / sizeof(columns[0])};
+    for (const struct kmanage_group *g = op->groups; g < op->groups + op->groups_n; g++) {
+        table_row(&t);
+        table_cell(&t, OUT_PLAIN, "%s", text_or(k, g->name, "\"\""));
+        table_cell(&t, OUT_PLAIN, "%s", type_text(k, g));
+        table_cell(&t, state_color(g), "%s", text_or(k, g->state, "?"));
+        table_cell(&t, OUT_PLAIN, "%s", number_or_unknown(k, g->members_n, true));
+        table_cell(&t, g->is_lag_partial ? OUT_YELLOW : OUT_PLAIN, "%s", lag_text(k, g));
+        table_cell(&t, OUT_PLAIN, "%s", topics_text(k, g));
+    }
+    kshell_table(k, &t);
+}
+
+// Gives one reason for each group with a "?".
+static void explain_list(struct kshell *k, const struct kmanage_groups *op)
+{
+    int64_t notes = 0;
+    note(k, &notes, &op->gap);
+    const char *last = "";
+    for (const struct kmanage_group *g = op->groups; g < op->groups + op->groups_n; g++) {
+        const struct kfailure *f = &g->failure;
+        for (int32_t i = 0; i < g->positions_n && !f->code; i++) {
+            f = &g->positions[i].failure;
+        }
+        if (f->code && strcmp(f->text, last) != 0) {
+            note(k, &notes, f);
+            last = f->text;
+        }
+    }
+    end_notes(k, notes);
+}
+
+int kcmd_group_list(struct kshell *k)
+{
+    bool names_only = kshell_has(k, "names");
+    bool is_enough = names_only && !kshell_has(k, "topic") && !kshell_has(k, "state") &&
+                     !kshell_has(k, "by-lag");
+    struct kmanage_groups op = {.details = is_enough ? 0 : KMANAGE_GROUP_LISTED};
+    kmanage_groups_begin(kshell_task(k, &op.task));
+    int code = kshell_wait(k, &op.task);
+    if (code != CLI_OK) {
+        goto out;
+    }
+    int32_t n = 0;
+    for (int32_t i = 0; i < op.groups_n; i++) {
+        if (is_selected(k, &op.groups[i])) {
+            op.groups[n++] = op.groups[i];
+        }
+    }
+    op.groups_n = n;
+    if (kshell_has(k, "by-lag")) {
+        qsort(op.groups, (size_t)n, sizeof(*op.groups), by_lag);
+    }
+    if (k->out.json) {
+        kmanage_groups_json(kshell_json(k), &op);
+        kshell_json_end(k);
+        goto out;
+    }
+    for (int32_t i = 0; i < n && names_only; i++) {
+        out_printf(&k->out, "%s\n", kshell_text(k, op.groups[i].name));
+    }
+    if (!names_only) {
+        print_list(k, &op);
+    }
+    explain_list(k, &op);
+out:
+    ktask_fini(&op.task);
+    return code;
+}
+
+// ---- describe
+
+// "orders:0,1 payments:3"
+static const char *assignment_text(struct kshell *k, const struct kmanage_member *m)
+{
+    struct string s = {0};
+    for (const struct kmanage_assigned *a = m->assigned; a && a < m->assigned + m->assigned_n;
+         a++) {
+        string_addf(&s, "%s%s:%s", s.len ? " " : "", kshell_text(k, a->topic),
+                    kshell_ids_text(k, a->partitions, a->partitions_n));
+    }
+    const char *text = arena_fmt(&k->mem, "%s", s.len ? s.s : "-");
+    string_fini(&s);
+    return text;
+}
+
+static void print_members(struct kshell *k, const struct kmanage_group *g)
+{
+    static const struct table_column columns[] = {
+        {.title = "MEMBER", .shrinks = true},
+        {.title = "INSTANCE", .rank = 3, .shrinks = true},
+        {.title = "CLIENT", .rank = 2, .shrinks = true},
+        {.title = "HOST"},
+        {.title = "LAG", .rank = 1, .right = true},
+        {.title = "PARTITIONS", .shrinks = true},
+    };
+    struct table t = {.columns = columns, .columns_n = sizeof(columns) / sizeof(columns[0])};
+    for (const struct kmanage_member *m = g->members; m < g->members + g->members_n; m++) {
+        table_row(&t);
+        table_cell(&t, OUT_PLAIN, "%s", text_or(k, m->id, "-"));
+        table_cell(&t, OUT_PLAIN, "%s", text_or(k, m->instance_id, "-"));
+        table_cell(&t, OUT_PLAIN, "%s", text_or(k, m->client_id, "-"));
+        table_cell(&t, OUT_PLAIN, "%s", text_or(k, m->host, "-"));
+        table_cell(&t, OUT_PLAIN, "%s", kshell_number_text(k, m->lag));
+        table_cell(&t, OUT_PLAIN, "%s", assignment_text(k, m));
+    }
+    out_printf(&k->out, "\n");
+    kshell_table(k, &t);
+}
+
+static void print_positions(struct kshell *k, const struct kmanage_group *g)
+{
+    static const struct table_column columns[] = {
+        {.title = "TOPIC", .shrinks = true},
+        {.title = "PARTITION", .right = true},
+        {.title = "START", .rank = 3, .right = true},
+        {.title = "OFFSET", .right = true},
+        {.title = "END", .right = true},
+        {.title = "LAG", .right = true},
+        {.title = "CLIENT", .rank = 1, .shrinks = true},
+        {.title = "HOST", .rank = 2},
+    };
+    struct table t = {.columns = columns, .columns_n = sizeof(columns) / sizeof(columns[0])};
+    for (const struct kmanage_position *p = g->positions; p < g->positions + g->positions_n; p++) {
+        const struct kmanage_member *m = p->member >= 0 ? &g->members[p->member] : NULL;
+        bool is_unknown = p->failure.code || g->failure.code;
+        table_row(&t);
+        table_cell(&t, OUT_PLAIN, "%s", kshell_text(k, p->topic));
+        table_cell(&t, OUT_PLAIN, "%d", p->partition);
+        table_cell(&t, OUT_PLAIN, "%s", number_or_unknown(k, p->start_offset, true));
+        table_cell(&t, OUT_PLAIN, "%s", number_or_unknown(k, p->offset, is_unknown));
+        table_cell(&t, OUT_PLAIN, "%s", number_or_unknown(k, p->end_offset, true));
+        table_cell(&t, is_unknown ? OUT_YELLOW : OUT_PLAIN, "%s",
+                   number_or_unknown(k, p->lag, is_unknown));
+        table_cell(&t, OUT_PLAIN, "%s", m ? text_or(k, m->client_id, "-") : "-");
+        table_cell(&t, OUT_PLAIN, "%s", m ? text_or(k, m->host, "-") : "-");
+    }
+    out_printf(&k->out, "\n");
+    kshell_table(k, &t);
+}
+
+static void print_group(struct kshell *k, const struct kmanage_group *g)
+{
+    struct out *o = &k->out;
+    out_printf(o, "group        %s\n", kshell_text(k, g->name));
+    out_printf(o, "type         %s\n", type_text(k, g));
+    out_printf(o, "state        %s%s%s\n", out_color(o, state_color(g)), text_or(k, g->state, "?"),
+               out_color_end(o));
+    out_printf(o, "assignor     %s\n", text_or(k, g->assignor, "-"));
+    out_printf(o, "coordinator  %s\n", number_or_unknown(k, g->coordinator, true));
+    out_printf(o, "members      %s\n", number_or_unknown(k, g->members_n, true));
+    out_printf(o, "lag          %s\n", lag_text(k, g));
+    if (g->members_n > 0) {
+        print_members(k, g);
+    }
+    if (g->positions_n > 0) {
+        print_positions(k, g);
+    }
+    int64_t notes = 0;
+    for (const struct kmanage_position *p = g->positions; p < g->positions + g->positions_n; p++) {
+        struct kfailure f = p->failure;
+        if (!f.code && p->offset >= 0 && p->offset < p->start_offset) {
+            f.code = KERR_OFFSET_OUT_OF_RANGE;
+            f.text = arena_fmt(&k->mem,
+                               "%.*s-%d has lost %" PRId64 " offsets before the group read them",
+                               SLICE_ARG(p->topic), p->partition, p->start_offset - p->offset);
+        }
+        note(k, &notes, &f);
+    }
+    end_notes(k, notes);
+}
+
+int kcmd_group_describe(struct kshell *k)
+{
+    struct kmanage_groups op = {.details = KMANAGE_GROUP_DESCRIBED};
+    op.names = kshell_names(k, 0, &op.names_n);
+    kmanage_groups_begin(kshell_task(k, &op.task));
+    int code = kshell_wait(k, &op.task);
+    if (code != CLI_OK) {
+        goto out;
+    }
+    if (k->out.json) {
+        struct json *j = kshell_json(k);
+        kmanage_groups_describe_json(j, &op);
+        if (json_is_full(j)) {
+            code =
+                kshell_refuse(k, "the JSON exceeds %d MB; name fewer groups", JSON_BYTES_MAX >> 20);
+            goto out;
+        }
+        kshell_json_end(k);
+    }
+    int shown = 0;
+    for (const struct kmanage_group *g = op.groups; g < op.groups + op.groups_n; g++) {
+        if (!k->out.json && (g->type != KMANAGE_GROUP_UNKNOWN || !g->failure.code)) {
+            out_printf(&k->out, "%s", shown++ ? "\n" : "");
+            print_group(k, g);
+        }
+        int failed = kshell_fail(k, &g->failure);
+        code = op.names_n > 0 && failed ? failed : code;
+    }
+    if (op.gap.code) {
+        out_note(&k->out, "%s", op.gap.text);
+    }
+out:
+    ktask_fini(&op.task);
+    return code;
+}
