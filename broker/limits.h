@@ -181,4 +181,16 @@ enum {
     KLIMIT_SHARE_STATE_BATCHES = 36000,
     // Of those states, each about 300 bytes and 24 for each range. New ones get half of it.
     KLIMIT_SHARE_STATE_BYTES = 256 << 20,
+    // The body of a request to the console. A record of a megabyte fits, however it is escaped.
+    KLIMIT_CONSOLE_REQUEST_BYTES = 8 << 20,
+    // Failed logins in a row from one address. After them it may try once in two seconds.
+    KLIMIT_CONSOLE_LOGINS = 10,
+    // A session of the console ends this long after its login, and after its last request.
+    KLIMIT_CONSOLE_SESSION_MS = 12 * 60 * 60 * 1000,
+    KLIMIT_CONSOLE_IDLE_MS = 30 * 60 * 1000,
+    // Sessions of one user and of all. One more ends the oldest.
+    KLIMIT_CONSOLE_USER_SESSIONS = 32,
+    KLIMIT_CONSOLE_SESSIONS = 1024,
+    // Groups whose lag is recorded, for all users together. Each costs a few requests in 5 seconds.
+    KLIMIT_CONSOLE_LAG_PLOTS = 64,
 };

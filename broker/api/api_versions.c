@@ -71,6 +71,16 @@ static int16_t last_version(const struct kroute *route, bool have_topic_ids)
     return route->last;
 }
 
+// A request in an unknown version gets only the versions of ApiVersions itself.
+static bool is_listed(const struct krequest *r, int16_t key)
+{
+    if (r->is_unsupported) {
+        return key == KAPI_api_versions;
+    }
+    return key == KAPI_envelope ? r->conn->listener == r->net->set->inter
+                                : key != KAPI_peer_heartbeat;
+}
+
 void kserve_api_versions(struct khandlers *h, struct krequest *r)
 {
     struct api_versions_response *out = krequest_make(r, &kmsg_api_versions_response, 1);
@@ -90,9 +100,7 @@ void kserve_api_versions(struct khandlers *h, struct krequest *r)
     bool have_topic_ids = khandlers_have_topic_ids(h);
     for (size_t i = 0; i < h->net->routes_n; i++) {
         const struct kroute *route = &h->net->routes[i];
-        // A request in an unknown version gets only the versions of ApiVersions itself.
-        if (r->is_unsupported ? route->key == KAPI_api_versions
-                              : route->key != KAPI_peer_heartbeat) {
+        if (is_listed(r, route->key)) {
             out->api_keys[out->api_keys_n++] = (struct api_versions_response_api_key){
                 .api_key = route->key,
                 .min_version = route->first,

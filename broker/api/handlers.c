@@ -62,7 +62,7 @@ struct kcoordinator_call *kcoordinator_call_of(struct krequest *r)
         .request = {.key = r->head.key,
                     .version = r->head.version,
                     .client_id = r->head.client,
-                    .client_host = arena_copy(&r->mem, slice_str(r->conn->ip)),
+                    .client_host = arena_copy(&r->mem, slice_str(krequest_principal(r).host)),
                     .user = krequest_user(r),
                     .msg = r->msg},
         .done = respond,

@@ -196,6 +196,12 @@ static bool is_bearer_token(struct slice token)
     return token.n > 0;
 }
 
+int64_t jwt_life_ms(const struct koauth_settings *o, const struct jwt *t, struct wall now)
+{
+    int64_t ms = t->expires.ms - now.ms;
+    return ms > 0 ? ms : ms + o->skew_s * 1000;
+}
+
 struct jwt jwt_peek(const struct koauth_settings *o, struct slice token, struct arena *mem)
 {
     struct parts p;

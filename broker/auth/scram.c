@@ -129,6 +129,21 @@ const char *scram_keys_make(enum scram_digest d, struct slice salted_password, s
     return text;
 }
 
+bool scram_keys_match(const struct scram_keys *k, enum scram_digest d, struct slice password)
+{
+    uint8_t salted[SCRAM_KEY_MAX], client[SCRAM_KEY_MAX], stored[SCRAM_KEY_MAX];
+    uint8_t *salt = mem_alloc(k->salt.n + 2);
+    size_t salt_n;
+    bool is_read = base64_decode(salt, &salt_n, k->salt);
+    if (is_read) {
+        scram_salt_password(d, password, slice_of(salt, salt_n), k->iterations, salted);
+        sign(d, salted, key_len(d), SLICE_LIT("Client Key"), client);
+        hash(d, client, stored);
+    }
+    mem_free(salt);
+    return is_read && CRYPTO_memcmp(stored, k->stored, key_len(d)) == 0;
+}
+
 // ---- the server
 
 bool scram_read_first(struct slice token, struct scram_first *f)

@@ -33,6 +33,9 @@ const char *scram_keys_make(enum scram_digest digest, struct slice salted_passwo
 struct slice scram_salt_password(enum scram_digest digest, struct slice password, struct slice salt,
                                  int32_t times, uint8_t to[SCRAM_KEY_MAX]);
 
+// Whether the keys were made of this password. It takes milliseconds.
+bool scram_keys_match(const struct scram_keys *k, enum scram_digest digest, struct slice password);
+
 struct scram_server {
     enum scram_digest digest;
     struct scram_keys keys;

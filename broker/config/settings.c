@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/properties.h"
 #include "base/utf8.h"
+#include "broker/config/console.h"
 #include "broker/config/jaas.h"
 #include "broker/config/listeners.h"
 #include "broker/config/oauth.h"
@@ -307,6 +308,7 @@ enum err ksettings_finish(struct ksettings *s, struct buf *warnings, struct buf 
     e = e ? e : ktls_read(s, warnings, why);
     e = e || !s->quorum ? e : ktls_read(s->quorum, warnings, why);
     e = e ? e : kjaas_read(s, warnings, why);
+    e = e ? e : kconsole_settings_read(s, warnings, why);
     e = e ? e : ksettings_check_rules(s, warnings, why);
     if (e == ERR_OK) {
         read_group_protocols(s);

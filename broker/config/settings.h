@@ -76,6 +76,15 @@ struct klistener {
     int64_t connections_max, connection_rate_max; // for this listener alone
 };
 
+struct kconsole_settings {
+    const char *host; // NULL: there is no console; "": every address
+    uint16_t port;
+    bool is_given, is_https;
+    bool has_logins, broker_has_logins;
+    size_t logins, tls; // indexes of the listeners that lend them
+    const char *closed; // why nobody can log in, or NULL
+};
+
 struct kcontroller {
     int32_t id;       // -1: unknown
     const char *host; // without brackets
@@ -105,7 +114,8 @@ struct ksettings {
     struct slice jaas_text;
     size_t memory_limit;      // of the control group, in bytes; 0: none. Set it before the finish.
     struct klistener metrics; // name NULL: none
-    char **dirs;              // of log.dirs
+    struct kconsole_settings console;
+    char **dirs; // of log.dirs
     size_t dirs_n;
     bool has_consumer_protocol;
     unsigned assignors; // of group.consumer.assignors, as in struct kgroup_config

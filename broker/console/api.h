@@ -26,11 +26,12 @@
 //   GET   topic       topic=.  manage/topics.h
 //   GET   configs     topic=, or node=.  manage/configs.h
 //   GET   records     topic= partition=(all) max=50 cut=1024, and one of
-//                       from=newest (the last `max`), from=oldest, offset=N, time_ms=N,
+//                       from=oldest, offset=N, time_ms=N,
+//                       from=newest (the last `max`), perhaps with before=an earlier "previous",
 //                       next=what an earlier response has, with wait_ms=(at most 10000) to follow.
-//                     {"records": [manage/record_json.h, with fields cut to `cut` bytes], "next"}.
+//                     manage/page.h, with fields cut to `cut` bytes.
 //                     For one whole record: partition= offset= max=1 cut=0.
-//   GET   groups      filter= skip=0 max=100.  {"total", "groups": [...]}, with their lag
+//   GET   groups      filter= skip=0 max=100 sort=lag.  manage/groups.h, and "total"
 //   GET   group       group=.  manage/groups.h
 //   GET   lag         group=.  {"samples": [[time_ms, lag], ...]}: one every five seconds, for up to
 //                     an hour. They begin with the user's first request for this group.
@@ -41,4 +42,10 @@
 //   POST  produce           topic= record=(JSON as in manage/record_json.h).  {"partition", "offset"}
 //   POST  reset-offsets     group= topic=(all of the group) to=earliest|latest|offset|time|shift
 //                           value=N execute=1.  manage/reset.h; without `execute` it is only a plan.
+//                           to=listed stores a plan, with target=TOPIC:PARTITION:OFFSET for each row.
 #pragma once
+
+#include "broker/console/web_request.h"
+
+// NULL: there is none. The first three requests are those of login.h.
+const struct kconsole_route *kconsole_find_route(struct slice name);

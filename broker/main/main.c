@@ -58,7 +58,17 @@ static void log_lines(const struct logger *log, struct slice rest)
     }
 }
 
-static void print_banner(const struct kbroker *b)
+static void open_console(struct program *p, struct buf *url)
+{
+    uint8_t secret[KBROKER_SECRET_BYTES];
+    if (getentropy(secret, sizeof(secret)) == 0) {
+        kbroker_open_console(p->run.broker, secret, url);
+    } else {
+        log_warn(&p->env->log, "there is no console, because the system gives no random numbers");
+    }
+}
+
+static void print_banner(const struct kbroker *b, struct slice console, const char *closed)
 {
     struct arena mem = {0};
     struct kcluster_broker self;
@@ -66,6 +76,11 @@ static void print_banner(const struct kbroker *b)
     const struct kcluster_endpoint *at = &self.endpoints[0];
     printf("reeve-broker serves Kafka clients on %.*s:%d. Next: kcat -b %.*s:%d -L\n",
            SLICE_ARG(at->host), at->port, SLICE_ARG(at->host), at->port);
+    if (console.n && closed) {
+        printf("The console is closed: %s.\n", closed);
+    } else if (console.n) {
+        printf("The console is at %.*s\n", SLICE_ARG(console));
+    }
     fflush(stdout);
     arena_fini(&mem);
 }
@@ -163,7 +178,10 @@ static enum err start_broker(struct program *p)
     if (p->run.embedded && embedded_wait(p->run.embedded, 0, 0) & EMBEDDED_SIGNALLED) {
         kill(getpid(), SIGTERM); // only the other loop has seen it
     }
-    print_banner(p->run.broker);
+    struct buf url = {0};
+    open_console(p, &url);
+    print_banner(p->run.broker, buf_slice(&url), s->console.closed);
+    buf_fini(&url);
     process_notify_ready();
     return ERR_OK;
 }

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/log_rate.h"
 #include "broker/metadata/metadata.h"
+#include "broker/net/envelope.h"
 #include "broker/net/net.h"
 
 // The items of one list that one rule has removed from a request with the same error.
@@ -21,11 +22,18 @@ struct kdenied {
 
 const char *krequest_user(const struct krequest *r)
 {
+    if (r->envelope) {
+        return r->envelope->user;
+    }
     return r->conn && r->conn->login.user ? r->conn->login.user : "ANONYMOUS";
 }
 
+// The Envelopes of one connection have many users, so their verdicts are not cached.
 struct kprincipal krequest_principal(const struct krequest *r)
 {
+    if (r->envelope) {
+        return (struct kprincipal){r->envelope->user, r->envelope->ip, 0};
+    }
     return (struct kprincipal){krequest_user(r), r->conn ? r->conn->ip : "",
                                r->conn ? r->conn->serial : 0};
 }

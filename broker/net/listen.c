@@ -14,6 +14,14 @@ enum err klistener_resolve(struct env *env, const struct klistener *l, struct ne
     return ERR_OK;
 }
 
+const char *klistener_why_not(enum err e)
+{
+    return e == ERR_BUSY       ? "another program has the port"
+           : e == ERR_NOTFOUND ? "this machine has no such address"
+           : e == ERR_DENIED   ? "the port needs privileges"
+                               : err_text(e);
+}
+
 static enum err listen_at(struct env *env, const struct klistener *l, struct klistening *ports)
 {
     struct net_addr at, bound;
@@ -24,11 +32,7 @@ static enum err listen_at(struct env *env, const struct klistener *l, struct kli
     }
     if (e) {
         log_error(&env->log, "listeners: cannot listen on %s://%s:%u: %s", l->name, l->host,
-                  l->port,
-                  e == ERR_BUSY       ? "another program has the port"
-                  : e == ERR_NOTFOUND ? "this machine has no such address"
-                  : e == ERR_DENIED   ? "the port needs privileges"
-                                      : err_text(e));
+                  l->port, klistener_why_not(e));
         return e;
     }
     ports->v[ports->n++].port = bound.port;

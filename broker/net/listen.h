@@ -20,6 +20,7 @@ struct klistening {
 // Finds the address to listen on. It may block, so it is called before the loop runs.
 must_check enum err klistener_resolve(struct env *env, const struct klistener *l,
                                       struct net_addr *at);
+const char *klistener_why_not(enum err e); // explains why a port cannot be opened
 // Opens all ports. On failure a line has been logged that says what to do.
 must_check enum err knet_listen(struct knet *net, struct klistening *ports);
 // While the ports with TLS are held, their new connections wait before the handshake.

@@ -44,7 +44,8 @@ void kloggers_on_done(const struct krequest *r)
     struct logger log = unfiltered(r->net->env);
     struct slice client = r->head.client.p ? r->head.client : SLICE_LIT("");
     log_debug(&log, "request %s v%d #%d of %s at %s, client id %.*s: %zu bytes in, %u out, %.3f ms",
-              r->api->name, r->head.version, r->head.correlation, krequest_user(r), r->conn->ip,
-              SLICE_ARG(client), r->frame.n, r->out.n ? be32_get(r->out.p) : 0,
+              r->api->name, r->head.version, r->head.correlation, krequest_user(r),
+              krequest_principal(r).host, SLICE_ARG(client), r->frame.n,
+              r->out.n ? be32_get(r->out.p) : 0,
               (double)(r->net->env->now.ns - r->received.ns) / 1e6);
 }

@@ -88,6 +88,9 @@ void knet_on_metadata(struct knet *net, const struct kmetadata_delta *d)
 
 void knet_on_conn(struct knet *net, const struct env_event *ev)
 {
+    if (ev->conn >= net->at_cap || !net->at[ev->conn]) {
+        return; // An HTTP server has closed it to make room, and has forgotten it.
+    }
     if (ev->type == ENV_DATA) {
         kreceiver_on_data(net, ev);
     } else if (ev->type == ENV_DRAINED) {

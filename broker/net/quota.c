@@ -148,7 +148,8 @@ static struct kaccount *account_of(const struct krequest *r, enum kquota kind)
     struct kquota_client *cached = &r->conn->throttle;
     struct slice client = r->head.client.p ? r->head.client : SLICE_LIT("");
     client.n = client.n < KLIMIT_STORED_NAME_BYTES ? client.n : KLIMIT_STORED_NAME_BYTES;
-    if (cached->changes != t->changes || !cached->client || !slice_eq_str(client, cached->client)) {
+    if (r->envelope || cached->changes != t->changes || !cached->client ||
+        !slice_eq_str(client, cached->client)) {
         struct arena a = {0};
         if (t->bytes >= KLIMIT_QUOTA_ACCOUNTS_BYTES) {
             forget_accounts(t, r->net->env->now, KLIMIT_QUOTA_ACCOUNTS_BYTES / 2);
@@ -159,7 +160,7 @@ static struct kaccount *account_of(const struct krequest *r, enum kquota kind)
         }
         mem_free(cached->client);
         cached->client = mem_text(client);
-        cached->changes = t->changes;
+        cached->changes = r->envelope ? 0 : t->changes; // the next one may have another user
         arena_fini(&a);
     }
     return cached->accounts[kind];

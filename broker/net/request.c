@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "broker/metadata/brokers.h"
 #include "broker/net/authorize.h"
+#include "broker/net/envelope.h"
 #include "broker/net/net.h"
 #include "broker/net/split.h"
 #include "broker/store/store.h"
@@ -11,7 +12,7 @@
 // About what a handler allocates for one element of a request, the decoded element included.
 enum { ITEM_BYTES = 256 };
 
-static const struct kroute *find_route(const struct knet *net, int16_t key)
+const struct kroute *krequest_find_route(const struct knet *net, int16_t key)
 {
     for (size_t i = 0; i < net->routes_n; i++) {
         if (net->routes[i].key == key) {
@@ -31,8 +32,8 @@ struct krequest *krequest_new(struct kconn *c, struct buf *frame)
     *frame = (struct buf){0};
     struct kin in = kin_of(buf_slice(&r->frame));
     kapi_get_header(&in, &r->head);
-    r->body_at = r->frame.n - kin_left(&in);
-    r->route = find_route(c->net, h->key);
+    r->body = slice_of(in.p, kin_left(&in));
+    r->route = krequest_find_route(c->net, h->key);
     r->api = kapi_find(h->key);
     r->is_unsupported = r->route && (h->version < r->route->first || h->version > r->route->last);
     if (in.err == ERR_LIMIT) {
@@ -125,7 +126,7 @@ static bool decode(struct krequest *r)
     }
     size_t items = left.items;
     struct kmsg_form form = kapi_request_form(r->api, r->head.version);
-    struct kin in = kin_of(slice_skip(buf_slice(&r->frame), r->body_at));
+    struct kin in = kin_of(r->body);
     r->msg = arena_zalloc(&r->mem, form.type->size);
     enum kmsg_excess excess = kmsg_decode_within(&in, form, &left, &r->mem, r->msg);
     if (in.err) {
@@ -186,6 +187,7 @@ static bool encode(struct krequest *r, const void *response)
     for (int32_t i = 0; i < r->files_n; i++) {
         n += r->files[i].n;
     }
+    n = r->envelope ? kenvelope_wrap(r, n) : n;
     be32_put(r->out.p, (uint32_t)n);
     return true;
 }

@@ -33,12 +33,13 @@ struct krequest {
     struct mono received;
     int64_t waited_ns; // for records, as the client has asked; the handler sets it
     struct buf frame, out;
-    size_t body_at;           // where the message begins in the frame
-    size_t held;              // the bytes that the budget counts for the request
-    size_t response_held;     // the same for the response, until env has it
-    struct ksplit *split;     // NULL if the request is served in one piece
-    struct plog_range *files; // records of the response that are sent from their files
-    size_t *gaps;             // for each range, how many bytes of `out` precede it
+    struct slice body;          // the message in the frame
+    struct kenvelope *envelope; // NULL: the request is the connection's own
+    size_t held;                // the bytes that the budget counts for the request
+    size_t response_held;       // the same for the response, until env has it
+    struct ksplit *split;       // NULL if the request is served in one piece
+    struct plog_range *files;   // records of the response that are sent from their files
+    size_t *gaps;               // for each range, how many bytes of `out` precede it
     int32_t files_n;
     struct arena mem;
     void *msg;              // the request's struct of kmsg.h; NULL until it is decoded
@@ -87,6 +88,7 @@ struct kroute {
     void (*filter)(struct krequest *r, void *response);
 };
 
+const struct kroute *krequest_find_route(const struct knet *net, int16_t key); // NULL: none
 // Takes a whole frame without its length, reads the header and finds the route. If that fails, it
 // closes the connection and returns NULL.
 struct krequest *krequest_new(struct kconn *c, struct buf *frame);

@@ -325,13 +325,6 @@ static bool awaits_issuer(struct kconn *c, const struct jwt *t)
     return true;
 }
 
-// A token that has expired counts only within the allowed skew of the clocks.
-static int64_t rest_of_life_ms(const struct kconn *c, const struct jwt *t)
-{
-    int64_t ms = t->expires.ms - c->net->env->wall.ms;
-    return ms > 0 ? ms : ms + listener_of(c)->sasl.oauth->skew_s * 1000;
-}
-
 // RFC 7628, 3.2.2: a refusal is first sent as a challenge.
 static void check_bearer(struct kconn *c)
 {
@@ -351,7 +344,7 @@ static void check_bearer(struct kconn *c)
     } else if (a->bearer.acts_as.n && !slice_eq(a->bearer.acts_as, a->claimed_user)) {
         conclude(c, REFUSED, "a user cannot act as another one", SLICE_NULL);
     } else {
-        a->token_ms = rest_of_life_ms(c, &t);
+        a->token_ms = jwt_life_ms(listener_of(c)->sasl.oauth, &t, c->net->env->wall);
         conclude(c, PROVED, NULL, SLICE_LIT(""));
     }
 }

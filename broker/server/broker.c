@@ -21,6 +21,28 @@ static void on_log_timer(void *owner)
     kloop_after(&b->loop, &b->log_timer, LOG_TICK_MS);
 }
 
+static int64_t p99_since(const struct klatency *before, struct klatency now)
+{
+    now.n -= before->n;
+    for (size_t i = 0; i < KLATENCY_BUCKETS; i++) {
+        now.buckets[i] -= before->buckets[i];
+    }
+    return klatency_quantile_us(&now, 990);
+}
+
+static void measure(void *owner, int64_t figures[KCONSOLE_FIGURES])
+{
+    struct kbroker *b = owner;
+    const struct kmetrics_totals now = kmetrics_totals(b), *was = &b->plotted;
+    const int64_t v[KCONSOLE_FIGURES] = {
+        now.records_in - was->records_in, now.bytes_in - was->bytes_in,
+        now.bytes_out - was->bytes_out,   now.requests - was->requests,
+        now.errors - was->errors,         p99_since(&was->produce, now.produce),
+        p99_since(&was->fetch, now.fetch)};
+    memcpy(figures, v, sizeof(v));
+    b->plotted = now;
+}
+
 // Each part gets pointers to the lower parts that it uses.
 #define COMMON .env = b->env, .loop = &b->loop, .set = b->set, .meta = &b->meta
 
@@ -91,6 +113,7 @@ void kbroker_free(struct kbroker **bp)
     *bp = NULL;
     b->env->log.rate = NULL;
     kmetrics_fini(b);
+    kconsole_free(&b->console);
     kheartbeats_fini(b);
     krefusals_fini(&b->handlers.refusals);
     kshares_fini(&b->shares);
@@ -106,6 +129,21 @@ void kbroker_free(struct kbroker **bp)
     kmetadata_fini(&b->meta);
     ktimers_fini(&b->loop.timers);
     mem_free(b);
+}
+
+void kbroker_open_console(struct kbroker *b, const uint8_t secret[KBROKER_SECRET_BYTES],
+                          struct buf *url)
+{
+    _Static_assert((int)KBROKER_SECRET_BYTES == (int)KCONSOLE_SECRET_BYTES, "two sizes");
+    b->console = kconsole_new(&(struct kconsole_options){.loop = &b->loop,
+                                                         .auth = &b->auth,
+                                                         .peers = &b->peers,
+                                                         .secret = secret,
+                                                         .measure = measure,
+                                                         .owner = b});
+    if (b->console) {
+        kconsole_fmt_url(b->console, url);
+    }
 }
 
 void kbroker_endpoints(const struct kbroker *b, struct arena *mem, struct kcluster_broker *to)
@@ -153,6 +191,7 @@ static void stop(void *owner)
         knet_close_all(&b->net);
         kauth_stop(&b->auth);
         kmetrics_close(b);
+        kconsole_close(b->console);
         kfetchers_close(&b->replicas);
         kpeers_close(&b->peers);
     }
@@ -181,7 +220,7 @@ static void continue_stop(struct kbroker *b)
     }
     if (b->loop.phase == KPHASE_DISCONNECTING && b->loop.files.connections == 0 &&
         kfetchers_are_closed(&b->replicas) && kpeers_are_closed(&b->peers) &&
-        kheartbeats_are_closed(b) && kmetrics_are_closed(b)) {
+        kconsole_is_closed(b->console) && kheartbeats_are_closed(b) && kmetrics_are_closed(b)) {
         b->loop.phase = KPHASE_CLOSING;
         kpurgatory_check(&b->admin.waits);
         kpurgatory_check(&b->replicas.waits);
@@ -270,6 +309,7 @@ static void release_tls(struct kbroker *b)
     if (b->listening.holds_tls && b->meta.ready && !b->auth.certificates.jobs &&
         !kloop_is_stopping(&b->loop)) {
         knet_hold_tls(&b->net, &b->listening, false);
+        kconsole_release_tls(b->console);
     }
 }
 
@@ -284,7 +324,8 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
 {
     b->log_rate.now = ev->now;
     bool of_conn = ev->type == ENV_DATA || ev->type == ENV_DRAINED || ev->type == ENV_CLOSED;
-    if (kmetrics_on_event(b, ev) || (of_conn && deliver_to_peers(b, ev))) {
+    if (kmetrics_on_event(b, ev) || kconsole_on_event(b->console, ev) ||
+        (of_conn && deliver_to_peers(b, ev))) {
         return;
     }
     switch (ev->type) {

@@ -30,6 +30,13 @@ must_check enum err kbroker_new(struct env *env, const struct kbroker_parts *par
                                 struct kbroker **b);
 void kbroker_free(struct kbroker **b);
 
+enum { KBROKER_SECRET_BYTES = 32 };
+
+// Opens console.listener, before the loop runs. `secret` is random. `url` gets the console's
+// address, or nothing if there is none.
+void kbroker_open_console(struct kbroker *b, const uint8_t secret[KBROKER_SECRET_BYTES],
+                          struct buf *url);
+
 // The advertised endpoints, with the ports that were bound. A listener without a host gets
 // self.host_name.
 void kbroker_endpoints(const struct kbroker *b, struct arena *mem, struct kcluster_broker *to);

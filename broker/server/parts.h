@@ -7,6 +7,7 @@
 #include "broker/admin/admin.h"
 #include "broker/api/handlers.h"
 #include "broker/auth/auth.h"
+#include "broker/console/console.h"
 #include "broker/coord_runtime/coordinators.h"
 #include "broker/coord_runtime/lag.h"
 #include "broker/net/net.h"
@@ -36,6 +37,8 @@ struct kbroker {
     struct kheartbeats heartbeats;
     struct ksuccession succession;
     struct kmetrics metrics;
+    struct kconsole *console;       // NULL: there is none
+    struct kmetrics_totals plotted; // at the console's last sample
     struct klistening listening;
     struct log_rate log_rate;
     struct ktimer log_timer, resign;

@@ -7,10 +7,10 @@
 #include "admin/commands.h"
 #include "admin/console.h"
 #include "admin/console_talk.h"
-#include "admin/guard.h"
 #include "admin/health.h"
 #include "base/json.h"
 #include "base/prometheus.h"
+#include "http/guard.h"
 #include "limits.h"
 #include "web/files.h"
 
@@ -378,6 +378,20 @@ void admin_fmt_talk(struct slice heard, struct admin_reply *reply)
 
 // ---- routes -------------------------------------------------------------------------------------
 
+// The names of this machine and of the servers of the ensemble, and admin.allowedHosts.
+static bool knows_host(const struct admin_view *v, struct slice host)
+{
+    bool is_known = guard_allows_host(host, slice_str(v->facts->sys.host_name)) ||
+                    guard_allows_host(host, slice_str(v->cfg->admin_address)) ||
+                    guard_allows_host(host, slice_str(v->cfg->admin_hosts));
+    for (size_t i = 0; v->members && i < v->members->n; i++) {
+        for (size_t k = 0; k < v->members->servers[i].addrs_n; k++) {
+            is_known = is_known || guard_allows_host(host, v->members->servers[i].addrs[k].host);
+        }
+    }
+    return is_known;
+}
+
 void admin_serve(struct admin *a, const struct admin_view *v, const struct http_request *r,
                  struct admin_reply *reply)
 {
@@ -393,7 +407,7 @@ void admin_serve(struct admin *a, const struct admin_view *v, const struct http_
     }
     if (r->service == ADMIN_METRICS) {
         say(reply, 404, "this port has /metrics, /livez and /readyz");
-    } else if (!guard_knows_host(v, r->fields->host)) {
+    } else if (!knows_host(v, r->fields->host)) {
         say(reply, 421,
             "this server does not know the name that the request gives it; add the name to "
             "admin.allowedHosts");

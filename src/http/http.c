@@ -639,6 +639,13 @@ void http_close(struct http *h)
     }
 }
 
+void http_hold(struct http *h, bool is_held)
+{
+    for (size_t i = 0; i < h->listeners_n && h->env->ops->hold_listener; i++) {
+        h->env->ops->hold_listener(h->env, h->listeners[i].id, is_held);
+    }
+}
+
 bool http_listens(const struct http *h, uint32_t listener)
 {
     for (size_t i = 0; i < h->listeners_n; i++) {

@@ -68,6 +68,8 @@ void http_free(struct http **h);
 must_check enum err http_listen(struct http *h, const struct net_addr *at,
                                 enum env_security security, int service, struct net_addr *bound);
 void http_close(struct http *h); // closes listeners and connections; answers are still sent
+// While the listeners are held, new connections wait before their handshake.
+void http_hold(struct http *h, bool is_held);
 bool http_listens(const struct http *h, uint32_t listener);
 
 void http_on_env(struct http *h, const struct env_event *ev); // ACCEPT, DATA, DRAINED, CLOSED

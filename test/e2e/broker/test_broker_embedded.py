@@ -31,7 +31,7 @@ def open_umask():
 
 
 def test_it_has_no_port(make_broker):
-    b = make_broker()
+    b = make_broker(console_listener="off")
     kcat(b, "-P", "-t", "t", stdin="kept\n")
     assert listening(b.process.pid) == {b.port}
     b.settings["zookeeper_set_acl"] = "true"

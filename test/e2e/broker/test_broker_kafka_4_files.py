@@ -86,6 +86,8 @@ DERIVED = {"log.flush.interval.ms", "log.retention.ms", "log.roll.ms", "log.roll
 # The order of Kafka's map is random. config.providers is listed only if it is set.
 UNCOMPARED = {"listener.security.protocol.map", "config.providers"}
 OWN_KEYS = {"allow.everyone.if.no.acl.found", "broker.suspicion.timeout.ms", "controller.eligible",
+            "console.allow.anonymous", "console.allowed.hosts", "console.listener",
+            "console.login.listener.name",
             "coordinator.hash", "metrics.listener", "num.threads", "super.users"}
 
 

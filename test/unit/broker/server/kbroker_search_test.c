@@ -558,6 +558,21 @@ static void try_login(struct world *w, enum user u)
     }
 }
 
+// Puts a frame into an Envelope, in the name of a user.
+static void wrap(struct buf *frame, const char *user)
+{
+    struct buf inner = *frame, principal = {0};
+    kout_i16(&principal, 0);
+    kmsg_encode(&principal, (struct kmsg_form){&kmsg_default_principal_data, 0, true},
+                &(struct default_principal_data){SLICE_LIT("User"), slice_str(user), false});
+    *frame = (struct buf){0};
+    krig_put_request(frame, KAPI_envelope, 0, 1,
+                     &(struct envelope_request){slice_skip(buf_slice(&inner), 4),
+                                                buf_slice(&principal), SLICE_LIT("\12\0\0\1")});
+    buf_fini(&inner);
+    buf_fini(&principal);
+}
+
 static void try_request(struct world *w, enum user u)
 {
     const struct kroute *route = pick_route(w);
@@ -569,6 +584,13 @@ static void try_request(struct world *w, enum user u)
     kgenerate_request(&w->g, api, version, &frame);
     buf_fmt(&search_what, "%s v%d of %zu bytes from %s%.*s", api->name, version, frame.n,
             w->is_secured ? user_names[u] : "anybody", SLICE_ARG(buf_slice(&w->g.shape)));
+    if (below(w, 8) == 0) {
+        const char *user = user_names[below(w, USERS)];
+        buf_fmt(&search_what, ", in an Envelope for %s", user);
+        wrap(&frame, user);
+        api = kapi_find(KAPI_envelope);
+        version = 0;
+    }
     begin_measuring(w);
     send_request(w, u, api, version, &frame);
     buf_fini(&frame);

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "admin/guard.h"
+#include "http/guard.h"
 
 #include <strings.h>
-
-#include "tree/ip.h"
 
 static bool eq_nocase(struct slice a, struct slice b)
 {
@@ -38,21 +36,22 @@ static bool is_private(struct slice name)
     return false;
 }
 
-static bool is_member(const struct members *m, struct slice name)
+// The last part of a name cannot be a number, and a name has no colon.
+static bool is_address(struct slice name)
 {
-    for (size_t i = 0; m && i < m->n; i++) {
-        for (size_t k = 0; k < m->servers[i].addrs_n; k++) {
-            if (eq_nocase(name, m->servers[i].addrs[k].host)) {
-                return true;
-            }
+    bool is_v6 = memchr(name.p, ':', name.n) != NULL;
+    const char *allowed = is_v6 ? "0123456789abcdefABCDEF:." : "0123456789.";
+    for (size_t i = 0; i < name.n; i++) {
+        if (!name.p[i] || !strchr(allowed, name.p[i])) {
+            return false;
         }
     }
-    return false;
+    return true;
 }
 
-static bool is_listed(const char *list, struct slice name)
+static bool is_listed(struct slice rest, struct slice name)
 {
-    for (struct slice rest = slice_str(list ? list : ""); rest.n;) {
+    while (rest.n) {
         const uint8_t *comma = memchr(rest.p, ',', rest.n);
         size_t n = comma ? (size_t)(comma - rest.p) : rest.n;
         struct slice word = slice_trim(slice_head(rest, n));
@@ -64,15 +63,11 @@ static bool is_listed(const char *list, struct slice name)
     return false;
 }
 
-bool guard_knows_host(const struct admin_view *v, struct slice host)
+bool guard_allows_host(struct slice host, struct slice names)
 {
-    struct ip_net ip;
     struct slice name = without_port(host);
-    return !host.p || ip_parse(name, &ip) || (name.n && !memchr(name.p, '.', name.n)) ||
-           is_private(name) || eq_nocase(name, slice_str(v->facts->sys.host_name)) ||
-           is_member(v->members, name) ||
-           eq_nocase(name, slice_str(v->cfg->admin_address ? v->cfg->admin_address : "")) ||
-           is_listed(v->cfg->admin_hosts, name);
+    return !host.p || is_listed(names, name) ||
+           (name.n && (is_address(name) || !memchr(name.p, '.', name.n) || is_private(name)));
 }
 
 bool guard_is_own_page(const struct http_request *r)

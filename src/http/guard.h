@@ -9,11 +9,10 @@
 // server that it does not know.
 #pragma once
 
-#include "admin/view.h"
 #include "http/http.h"
 
-// Whether a foreign web page cannot have this name: an address, a name without a dot, a name of
-// this machine or of a server of the ensemble, or one of admin.allowedHosts.
-bool guard_knows_host(const struct admin_view *v, struct slice host);
+// Whether a foreign web page cannot have this Host field: it is an address, a name without a dot,
+// or one of `names`. Commas separate those, and * stands for all.
+bool guard_allows_host(struct slice host, struct slice names);
 // Whether the request cannot come from another web page.
 bool guard_is_own_page(const struct http_request *r);

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/console/records.h"
+
+#include "broker/manage/page.h"
+#include "broker/manage/send.h"
+
+enum { WAIT_MAX_MS = 10000 }; // so long may a user go on reading after her session has ended
+
+static void put_records(struct ktask *t)
+{
+    const struct kmanage_page *op = kweb_result(t);
+    if (op) {
+        kmanage_page_json(kweb_json(t), op);
+    }
+}
+
+static struct kread_from read_from(struct kweb_request *x)
+{
+    int64_t offset = kweb_number(x, "offset", -1, 0, INT64_MAX);
+    int64_t time_ms = kweb_number(x, "time_ms", -1, 0, INT64_MAX);
+    struct slice next = kweb_text(x, "next"), from = kweb_text(x, "from");
+    if (next.p) {
+        return (struct kread_from){.kind = KREAD_POSITION, .position = next};
+    }
+    if (offset >= 0) {
+        return (struct kread_from){.kind = KREAD_OFFSET, .number = offset};
+    }
+    if (time_ms >= 0) {
+        return (struct kread_from){.kind = KREAD_TIME, .number = time_ms};
+    }
+    if (slice_eq_str(from, "oldest")) {
+        return (struct kread_from){.kind = KREAD_OLDEST};
+    }
+    if (from.p && !slice_eq_str(from, "newest")) {
+        ktask_fail(&x->task, KERR_INVALID_REQUEST, "from must be oldest or newest");
+    }
+    return (struct kread_from){.kind = KREAD_LAST, .position = kweb_text(x, "before")};
+}
+
+void kconsole_get_records(struct kweb_request *x)
+{
+    struct kmanage_page *op = KMANAGE_ARRAY(&x->task, struct kmanage_page, 1);
+    op->topic = kweb_name(x, "topic");
+    op->partition = (int32_t)kweb_number(x, "partition", -1, 0, INT32_MAX);
+    op->from = read_from(x);
+    op->max = (int32_t)kweb_number(x, "max", 50, 1, KMANAGE_PAGE_MAX);
+    op->cut = (size_t)kweb_number(x, "cut", 1024, 0, INT32_MAX);
+    op->wait_ms = (int32_t)kweb_number(x, "wait_ms", 0, 0, WAIT_MAX_MS);
+    if (kweb_start(x, &op->task, put_records)) {
+        kmanage_page_begin(op);
+    }
+}
+
+static void put_sent(struct ktask *t)
+{
+    const struct kmanage_send *op = kweb_result(t);
+    if (op) {
+        kmanage_send_json(kweb_json(t), op);
+    }
+}
+
+static void fini_send(struct ktask *op)
+{
+    kmanage_send_fini((struct kmanage_send *)op);
+}
+
+void kconsole_produce(struct kweb_request *x)
+{
+    struct kmanage_send *op = KMANAGE_ARRAY(&x->task, struct kmanage_send, 1);
+    struct slice text = kweb_needed(x, "record");
+    const char *fault = text.n ? kmanage_record_from_json(text, &x->task.mem, &op->record) : NULL;
+    if (fault) {
+        ktask_fail(&x->task, KERR_INVALID_REQUEST, "%s", fault);
+    }
+    op->topic = kweb_name(x, "topic");
+    if (kweb_start(x, &op->task, put_sent)) {
+        x->fini_op = fini_send;
+        kmanage_send_begin(op);
+    }
+}
