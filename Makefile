@@ -188,7 +188,8 @@ FUZZED   := $(SUPPORT) $(addprefix broker/,format auth metadata config group ass
             $(filter-out broker/% offline recipes src/node src/fle src/os $(LIB_TLS) \
             $(LIB_GSS),$(LAYERS))
 ALL_FUZZ := $(patsubst %,$(BUILD)/fuzz/obj/%.o,recipes/jview sim/crashdisk \
-            $(addprefix broker/quorum/,founding nodes status)) \
+            $(addprefix broker/quorum/,founding nodes status) \
+            $(addprefix broker/manage/,fetched record_json)) \
             $(call archives,fuzz,$(FUZZED))
 
 # Each *_test.c is a program. It runs in the top folder of the repository.

@@ -3,28 +3,12 @@
 // Any bytes as what a producer sends, in any message format, with right checksums. What a leader
 // accepts must be a batch whose header agrees with its records, and must convert to old messages.
 #include "broker/log/old_format.h"
-#include "base/hash.h"
 #include "base/must.h"
 #include "broker/log/codec.h"
 #include "broker/log/validate.h"
+#include "test/support/batch_sums.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-enum { AT_SUM = 12, AT_MAGIC = 16 };
-
-static void mend_sums(struct buf *b)
-{
-    struct slice in = buf_slice(b);
-    struct kbatch m;
-    while (kbatch_next(&in, &m) == ERR_OK) {
-        uint8_t *p = b->p + (m.bytes.p - b->p);
-        if (m.magic < KBATCH_MAGIC) {
-            be32_put(p + AT_SUM, hash_crc32(HASH_CRC_INIT, slice_skip(m.bytes, AT_MAGIC)));
-        } else {
-            kbatch_stamp(p, m.bytes.n, m.attributes, m.max_timestamp);
-        }
-    }
-}
 
 // Reads it with another decoder than the leader's.
 static void check_accepted(const struct kbatch *b)
@@ -55,7 +39,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct buf sent = {0}, remade = {0}, back = {0};
     buf_put(&sent, data, size);
-    mend_sums(&sent);
+    batch_sums_mend(&sent);
     size_t unpacked; // stored ones may be damaged
     (void)!plog_to_old(buf_slice(&sent), 0, 0, SIZE_MAX, &back, &unpacked);
     struct plog_validator *v = plog_validator_new();

@@ -3,18 +3,58 @@
 
 #include "broker/client/client.h"
 
-enum { STALE_MS = 5000 };
+enum {
+    STALE_MS = 2000,
+    // A node may not know a topic that has just been created. The pause doubles between these.
+    PAUSE_MIN_MS = 25,
+    PAUSE_MAX_MS = 100
+};
+
+struct question {
+    struct ktask task; // first
+    struct klayout *layout;
+    struct metadata_request *request;
+    int64_t pause_ms;
+};
+
+static void ask(struct ktask *t);
+
+static void on_answer(struct ktask *t)
+{
+    struct question *q = (struct question *)t;
+    const struct metadata_response *r = q->layout->call->response;
+    int code = r && r->topics_n > 0 ? r->topics->error_code : 0;
+    if ((code == KERR_UNKNOWN_TOPIC_OR_PARTITION || code == KERR_LEADER_NOT_AVAILABLE) &&
+        q->pause_ms <= PAUSE_MAX_MS) {
+        ktask_after(t, q->pause_ms, ask);
+        q->pause_ms *= 2;
+    }
+}
+
+static void ask(struct ktask *t)
+{
+    struct question *q = (struct question *)t;
+    struct klayout *l = q->layout;
+    l->call = ktask_send(t, kto_any(), KAPI_metadata, q->request);
+    if (l->partitions > 0) {
+        l->call->retry_ms = 0;
+    } else {
+        ktask_then(t, on_answer);
+    }
+}
 
 void klayout_ask(struct klayout *l, struct ktask *t, struct slice topic)
 {
-    struct metadata_request *q = KTASK_NEW(t, metadata_request);
-    q->topics = KTASK_NEW(t, metadata_request_topic);
-    q->topics_n = 1;
-    q->topics->name = topic;
-    q->allow_auto_topic_creation = false;
-    l->call = ktask_send(t, kto_any(), KAPI_metadata, q);
-    l->call->retry_ms = l->partitions ? 0 : l->call->retry_ms;
+    struct question *q = KMANAGE_ARRAY(t, struct question, 1);
+    *q = (struct question){
+        .layout = l, .request = KTASK_NEW(t, metadata_request), .pause_ms = PAUSE_MIN_MS};
+    q->request->topics = KTASK_NEW(t, metadata_request_topic);
+    q->request->topics_n = 1;
+    q->request->topics->name = topic;
+    q->request->allow_auto_topic_creation = false;
     l->asked = kclient_loop(t->client)->env->now;
+    ktask_init_child(&q->task, t);
+    ask(&q->task);
 }
 
 static bool has_id(const struct kmsg_uuid *id)

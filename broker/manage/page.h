@@ -17,7 +17,7 @@ enum { KMANAGE_PAGE_MAX = 1000 }; // records
 struct kmanage_page {
     struct ktask task;
 
-    // `from` selects the records. With KREAD_LAST they are the last `max`, and from.number is unused.
+    // `from` selects the records. With KREAD_LAST, `max` takes the place of from.number.
     struct slice topic;
     int32_t partition; // -1: all
     struct kread_from from;

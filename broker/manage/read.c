@@ -9,6 +9,7 @@
 
 #include <inttypes.h>
 
+#include "broker/client/client.h"
 #include "broker/limits.h"
 #include "broker/manage/fetched.h"
 #include "broker/manage/seek.h"
@@ -17,7 +18,7 @@ enum {
     WAIT_MS = 200,
     PARTITION_BYTES = 1 << 20,
     LEADER_BYTES = 4 << 20,
-    // A round begins no further batch when it has decompressed this much. The rest is fetched again.
+    // A round begins no further batch after it has decompressed this much.
     ROUND_PLAIN_BYTES = 16 << 20
 };
 
@@ -26,6 +27,11 @@ struct source {
     struct kfetched fetched;
     struct kread_partition *partition;
 };
+
+static struct mono now_of(const struct ktask *t)
+{
+    return kclient_loop(t->client)->env->now;
+}
 
 bool kreader_is_at_end(const struct kreader *r)
 {
@@ -112,6 +118,14 @@ static void check_progress(struct kreader *r, struct ktask *t, const struct krea
     }
 }
 
+// A leader that has not answered may be replaced or started again, so it gets another timeout.
+// A call gives up a little before its timeout, which must not earn the leader a third one.
+static bool is_worth_retry(const struct kreader *r, const struct ktask *t, int16_t code)
+{
+    return (code == KERR_NETWORK_EXCEPTION || code == KERR_REQUEST_TIMED_OUT) &&
+           (!r->is_failing || mono_diff_ms(now_of(t), r->failed) < t->timeout_ms / 4 * 3);
+}
+
 // Returns whether the partition has records to read.
 static bool take_partition(struct kreader *r, struct ktask *t,
                            const struct fetch_response_partition *in, struct source *s)
@@ -119,7 +133,7 @@ static bool take_partition(struct kreader *r, struct ktask *t,
     struct kread_partition *p = s->partition = kseek_find(r, in->partition_index);
     p->is_lost = in->error_code == KERR_OFFSET_OUT_OF_RANGE;
     if (in->error_code) {
-        if (!p->is_lost) {
+        if (!p->is_lost && !is_worth_retry(r, t, in->error_code)) {
             kseek_fail(r, t, r->calls[0], p->index, in->error_code);
         }
         return false;
@@ -153,6 +167,12 @@ static void on_fetched(struct ktask *t)
             fail_unreadable(r, t, &s->fetched);
         }
         kfetched_fini(&s->fetched);
+    }
+    r->failed = r->is_failing ? r->failed : now_of(t);
+    r->is_failing = r->calls[0]->failure.code != KERR_NONE;
+    if (r->is_failing) {
+        ktask_after(t, r->was_idle ? WAIT_MS : 0, NULL);
+        return;
     }
     check_progress(r, t, kseek_find(r, topic->partitions[0].partition_index));
     if (n < (size_t)topic->partitions_n && !t->failure.code) {

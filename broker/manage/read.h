@@ -3,8 +3,8 @@
 // struct kreader: reads the records of one topic from the leaders, outside of any group.
 //
 // The reader keeps a position in each partition. Its operations run in a task that the caller has
-// just initialized, one at a time, and use its `owner`. Nothing of the reader lives there, so a caller that
-// finishes it after each round can read for ever.
+// just initialized, one at a time, and use its `owner`. Nothing of the reader lives there, so a
+// caller that finishes it after each round can read for ever.
 #pragma once
 
 #include "broker/manage/layout.h"
@@ -18,7 +18,7 @@ struct kread_from {
         KREAD_OFFSET,  // `number`, or the nearest offset that the partition has
         KREAD_TIME,    // the first record whose timestamp is at least `number`
         KREAD_LAST,    // the `number` newest records of all partitions together; 0: the end
-        KREAD_POSITION // `position`; partitions that it does not name begin with their oldest record
+        KREAD_POSITION // `position`; other partitions begin with their oldest record
     } kind;
     int64_t number;
     // As kreader_fmt_position() writes it. With KREAD_LAST it is optional, and replaces the end.
@@ -61,6 +61,8 @@ struct kreader {
     int32_t wait_ms;    // of the present round
     int64_t stalled_ms; // how long rounds have waited in vain for records before the end
     bool was_idle;      // the last round has read nothing
+    bool is_failing;    // a leader has not answered in the last round
+    struct mono failed; // when that began
     uint32_t turn;      // which partition comes first in a request
 };
 

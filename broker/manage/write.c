@@ -219,7 +219,7 @@ static void give_up(struct kwriter *w, struct kwrite_partition *p, struct kfailu
     }
 }
 
-// What an error says about the attempt.
+// What an error says about the attempt. Any other one is final, and leaves the batch in doubt.
 static const struct verdict {
     int16_t code;
     bool is_retriable, may_be_stored;
@@ -235,7 +235,15 @@ static const struct verdict {
     {KERR_NETWORK_EXCEPTION, true, true},
     {KERR_BROKER_NOT_AVAILABLE, true, true},
     {KERR_KAFKA_STORAGE_ERROR, true, true},
-    {KERR_UNKNOWN_SERVER_ERROR, false, true},
+    {KERR_MESSAGE_TOO_LARGE, false, false},
+    {KERR_RECORD_LIST_TOO_LARGE, false, false},
+    {KERR_INVALID_RECORD, false, false},
+    {KERR_INVALID_TIMESTAMP, false, false},
+    {KERR_CORRUPT_MESSAGE, false, false},
+    {KERR_INVALID_TOPIC, false, false},
+    {KERR_OUT_OF_ORDER_SEQUENCE_NUMBER, false, false},
+    {KERR_TOPIC_AUTHORIZATION_FAILED, false, false},
+    {KERR_UNSUPPORTED_VERSION, false, false},
 };
 
 static struct verdict verdict_of(int16_t code)
@@ -245,7 +253,7 @@ static struct verdict verdict_of(int16_t code)
             return verdicts[i];
         }
     }
-    return (struct verdict){code, false, false};
+    return (struct verdict){code, false, true};
 }
 
 static void on_refused(struct kwriter *w, struct kwrite_partition *p, struct kfailure f)
@@ -272,7 +280,7 @@ static void on_refused(struct kwriter *w, struct kwrite_partition *p, struct kfa
 // before it are written.
 static bool can_split(const struct kwrite_partition *p, int16_t code)
 {
-    return p->batch.count > 1 &&
+    return p->batch.count > 1 && !p->batch.is_in_doubt &&
            (code == KERR_MESSAGE_TOO_LARGE || code == KERR_RECORD_LIST_TOO_LARGE ||
             code == KERR_INVALID_RECORD || code == KERR_INVALID_TIMESTAMP);
 }
@@ -385,14 +393,26 @@ void kwriter_send(struct kwriter *w, struct ktask *t)
     ktask_after(t, w->is_stuck ? BACKOFF_MS : 0, begin_round);
 }
 
-static void on_producer_id(struct ktask *t)
+// ---- opening
+
+static void ask_for_id(struct ktask *t);
+
+static void on_id(struct ktask *t)
 {
     struct kwriter *w = t->owner;
     const struct init_producer_id_response *r = ktask_response(t, w->call);
-    if (!r ||
-        !kmanage_check(t, r->error_code, SLICE_NULL, "idempotent writing to topic", w->topic)) {
+    if (!r) {
         return;
     }
+    // A broker that has just started has no ids to give yet.
+    bool is_early = r->error_code == KERR_COORDINATOR_LOAD_IN_PROGRESS ||
+                    r->error_code == KERR_COORDINATOR_NOT_AVAILABLE ||
+                    r->error_code == KERR_REQUEST_TIMED_OUT;
+    if (is_early && mono_diff_ms(w->env->now, w->layout.asked) < t->timeout_ms) {
+        ktask_after(t, BACKOFF_MS, ask_for_id);
+        return;
+    }
+    kmanage_check(t, r->error_code, SLICE_NULL, "idempotent writing to topic", w->topic);
     w->producer_id = r->producer_id;
     w->producer_epoch = r->producer_epoch;
     for (int32_t i = 0; i < w->n; i++) {
@@ -403,16 +423,20 @@ static void on_producer_id(struct ktask *t)
     w->sticky_bytes = STICKY_BYTES;
 }
 
-static void on_layout(struct ktask *t)
+static void ask_for_id(struct ktask *t)
 {
     struct kwriter *w = t->owner;
-    if (take_layout(w, t)) {
-        struct init_producer_id_request *q = KTASK_NEW(t, init_producer_id_request);
-        q->transactional_id = SLICE_NULL;
-        q->transaction_timeout_ms = INT32_MAX;
-        w->call = ktask_send(t, kto_any(), KAPI_init_producer_id, q);
-        w->call->is_repeatable = true;
-        ktask_then(t, on_producer_id);
+    struct init_producer_id_request *q = KTASK_NEW(t, init_producer_id_request);
+    q->transactional_id = SLICE_NULL;
+    q->transaction_timeout_ms = INT32_MAX;
+    w->call = ktask_send(t, kto_any(), KAPI_init_producer_id, q);
+    ktask_then(t, on_id);
+}
+
+static void on_layout(struct ktask *t)
+{
+    if (take_layout(t->owner, t)) {
+        ask_for_id(t);
     }
 }
 
